@@ -9,6 +9,8 @@ type (
 	AccountHolder = agent.AccountHolder
 	// AccountSummary is the public state of an account.
 	AccountSummary = agent.AccountSummary
+	// ReplacedChannel is a payment channel whose deposit a replaced key can still spend.
+	ReplacedChannel = agent.ReplacedChannel
 	// Maker adds device models and certifies devices.
 	Maker = agent.Maker
 	// DeviceCertificate lets the holder of a device's key register the device.

@@ -82,8 +82,7 @@ func portalAccountTransfer(c *common) *cobra.Command {
 
 const rekeyEffects = `The account keeps its tokens, roles, devices, bids and purchases. Restart your programs and load
 the new key in your browsers. Passwords of earlier purchases stay valid until they expire; with an external broker,
-only the old key recovers them. Open payment channels still accept the old key's promises: end them with
-"portal channel close". Unused device certificates and invitations must be issued again.`
+only the old key recovers them. Unused device certificates and invitations must be issued again.`
 
 func portalAccountRekey(c *common) *cobra.Command {
 	var h portal.AccountHolder
@@ -92,7 +91,7 @@ func portalAccountRekey(c *common) *cobra.Command {
 		Long: `Gives your account the private key in the file NEWKEY, which is generated if it does not exist. The command
 never changes or deletes a key file. Rerun it after an interruption.
 
-` + rekeyEffects,
+` + rekeyEffects + replacedChannelsHelp,
 		Example: "  edgebft portal account rekey alice-2.key --key alice.key",
 	}
 	return asUser(cmd, &h.User, func(ctx context.Context, args []string) error {
@@ -104,7 +103,8 @@ never changes or deletes a key file. Rerun it after an interruption.
 		if err != nil {
 			return err
 		}
-		return c.result(fields{"account": fmt.Sprint(number), "file": args[0]},
-			"Account %d has the key in %s. Back up that file.\n%s\n", number, args[0], rekeyEffects)
+		h.Key = next
+		return finishRekey(ctx, c, h.User, fields{"account": fmt.Sprint(number), "file": args[0]},
+			fmt.Sprintf("Account %d has the key in %s. Back up that file.\n%s\n", number, args[0], rekeyEffects))
 	})
 }

@@ -40,7 +40,7 @@ func channelOpenCommand(c *common) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "open DEVICE", Short: "lock a deposit in a channel to a device", Args: cobra.ExactArgs(1),
 		Long: `Opens a channel and prints its ID. If you already have an open channel to the device, prints that ID
-and locks nothing.`,
+and locks nothing. Channels that you opened with an earlier key start settling.`,
 		Example: "  edgebft portal channel open 00112233445566778899aabbccddeeff --key shop/keys/bob.key --deposit 600",
 	}
 	deposit := cmd.Flags().Uint64("deposit", 0, "tokens to lock; closing the channel refunds the unspent part")
@@ -80,6 +80,9 @@ and locks nothing.`,
 // ensureChannel opens a channel unless the payer has an open one to the same device.
 func ensureChannel(ctx context.Context, payer *client.Account, o client.ReadingOffer, deposit uint64,
 ) (ch *client.Channel, opened bool, err error) {
+	if _, err := payer.SettleReplacedChannels(ctx); err != nil {
+		return nil, false, err
+	}
 	if ch, err = channelTo(ctx, payer, o.Payee, o.Owner); err != nil || ch != nil && payable(ch, o.Owner) {
 		return ch, false, err
 	}

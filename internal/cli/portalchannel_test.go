@@ -4,6 +4,7 @@ package cli
 
 import (
 	"bufio"
+	"errors"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -12,7 +13,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/internal/app/founders"
 	"github.com/edgebft/edgebft/internal/harness/testenv"
+	"github.com/edgebft/edgebft/portal"
 	"github.com/edgebft/edgebft/portal/client"
 )
 
@@ -73,6 +76,20 @@ func TestChannelManual(t *testing.T) {
 	refused(pay+" --max-price 1", "above the limit")
 	require.Regexp(t, `^time,device,value\n(\S+Z,`+id+`,[\d.]+\n){2}$`, run(pay))
 	require.Contains(t, run(strings.Replace(pay, "DEVICE", channel, 1)+" --count 1 --json"), `{"count":"3","cum":"6",`)
+
+	// A payer continues with a new key, whether or not "account rekey" installed it.
+	run(open + " --key shop/keys/provider.key")
+	require.Contains(t, run("edgebft portal account rekey second.key --key shop/keys/provider.key"), "up to 100 tokens")
+	require.Contains(t, run(open+" --key second.key"), "Locked 100")
+	second, errSecond := seedIn(filepath.Join(x.dir, "second.key"))
+	third, errThird := founders.DurableSeed(filepath.Join(x.dir, "third.key"))
+	holder := portal.AccountHolder{User: portal.User{Portal: url, Key: second}}
+	_, errRekey := holder.Rekey(t.Context(), third)
+	require.NoError(t, errors.Join(errSecond, errThird, errRekey))
+	require.Contains(t, run(open+" --key third.key"), "Locked 100")
+	run(pay + " --key third.key --count 1")
+	run(end + " --key third.key")
+
 	kill()
 	require.Contains(t, run(end), "is settling")
 	startDevice(sell + " --reading-price 0")
@@ -82,7 +99,14 @@ func TestChannelManual(t *testing.T) {
 	})
 	require.Contains(t, run(strings.Replace(end, "DEVICE", channel, 1)), "6 paid, 94 refunded")
 	require.Contains(t, run(claim), "nothing to claim")
-	require.Contains(t, run("edgebft portal key replace DEVICE plug-2.key --key shop/keys/alice.key"), "has the key in")
+	plug, err := seedIn(filepath.Join(x.dir, "plug.key"))
+	require.NoError(t, err)
+	payer, err := api.Account(t.Context(), plug)
+	require.NoError(t, err)
+	_, err = payer.OpenChannel(t.Context(), client.ReadingOffer{Payee: 13, SettleMS: 3_600_000}, 7)
+	require.NoError(t, err)
+	require.Regexp(t, `(?s)has the key in.*is settling.*up to 7 tokens from it to account 13 until`,
+		run("edgebft portal key replace DEVICE plug-2.key --key shop/keys/alice.key"))
 	refused(sell, "has replaced the key")
 
 	testenv.Eventually(t, "the demo's battery pays its meter", func() bool {

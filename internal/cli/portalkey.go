@@ -41,16 +41,17 @@ Anyone who has the file controls the account, and a lost key cannot be recovered
 
 const replaceEffects = `The device keeps its ID, account, prices and buyers. Stop it, overwrite its key file with the
 new one, and restart it; its promises and charging records are found by that file's name. Open insurance
-policies do not trust the new key. Drivers with a reservation get a new token from "portal charge show".`
+policies do not trust the new key. Drivers with a reservation get a new token from "portal charge show".
+If the device's account owns it or has roles besides meter and device, that account keeps the old key.`
 
 func keyReplaceCommand(c *common) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "replace DEVICE NEWKEY", Short: "replace the key of a device that you own", Args: cobra.ExactArgs(2),
 		Long: `Gives a device the private key in the file NEWKEY, which is generated if it does not exist. Copies of the
-old key, which the maker and former owners may have, stop working. The old key is not needed. The command needs rules
-version 6 and never changes a key file. Rerun it after an interruption.
+old key, which the maker and former owners may have, no longer authenticate the device. The old key is not needed. The
+command needs rules version 6 and never changes a key file. Rerun it after an interruption.
 
-` + replaceEffects,
+` + replaceEffects + replacedChannelsHelp,
 		Example: "  edgebft portal key replace 00112233445566778899aabbccddeeff plug-2.key --key alice.key",
 	}
 	var h portal.AccountHolder
@@ -59,10 +60,14 @@ version 6 and never changes a key file. Rerun it after an interruption.
 		if err != nil {
 			return usageError{err}
 		}
-		if err := h.RekeyDevice(ctx, device, func() ([32]byte, error) { return founders.DurableSeed(args[1]) }); err != nil {
+		next := h.User
+		if err := h.RekeyDevice(ctx, device, func() (_ [32]byte, err error) {
+			next.Key, err = founders.DurableSeed(args[1])
+			return next.Key, err
+		}); err != nil {
 			return err
 		}
-		return c.result(fields{"device": fmt.Sprintf("%x", device), "file": args[1]},
-			"Device %x has the key in %s.\n%s\n", device, args[1], replaceEffects)
+		return finishRekey(ctx, c, next, fields{"device": fmt.Sprintf("%x", device), "file": args[1]},
+			fmt.Sprintf("Device %x has the key in %s.\n%s\n", device, args[1], replaceEffects))
 	})
 }

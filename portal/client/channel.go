@@ -36,6 +36,8 @@ type ChannelRecord struct {
 	Until, Paid uint64 `json:",string"`
 	// Since rules version 6: the price at the opening, the device owner who is paid, and the device's pending claim.
 	Price, Owner, Claimed uint64 `json:",string"`
+	// PayerKey is the public key, in hex, that opened the channel. It is empty or zero for the payer's first key.
+	PayerKey string
 }
 
 // Channel is the payer's end of a payment channel. It needs no storage: promises are cumulative, and the device returns
@@ -247,6 +249,10 @@ func (c *Channel) Close(ctx context.Context) error {
 	if err := c.refresh(ctx); err != nil || c.State != "open" {
 		return err
 	}
+	return c.startSettling(ctx)
+}
+
+func (c *Channel) startSettling(ctx context.Context) error {
 	_, err := c.account.Send(ctx, &market.ChannelStartSettle{Channel: c.ID})
 	if p := problem(err); err != nil && (p == nil || market.Code(p.Code) != market.ErrChannelState) {
 		return err

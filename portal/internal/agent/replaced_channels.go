@@ -1,0 +1,53 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package agent
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/edgebft/edgebft/portal/client"
+	"github.com/edgebft/edgebft/protocols/auth"
+)
+
+// ReplacedChannel is a payment channel whose deposit a replaced key can still spend.
+type ReplacedChannel struct {
+	Channel string `json:"channel"`
+	Payer   uint64 `json:"payer,string"`
+	// Recipient is the only account that the channel can pay.
+	Recipient uint64 `json:"recipient,string"`
+	Deposit   uint64 `json:"deposit,string"`
+	// Until is the end of the settlement period, or zero if that has not started.
+	Until time.Time `json:"until,omitzero"`
+}
+
+// SettleReplacedChannels calls [client.Account.SettleReplacedChannels], unless the holder's key has no account.
+func (h *AccountHolder) SettleReplacedChannels(ctx context.Context) ([]ReplacedChannel, error) {
+	v := visit{client: client.New(h.Portal)}
+	if absent(v.client.Get(ctx, fmt.Sprintf("/v1/accounts?key=%x", auth.RealApp().Public(h.Key)), new(struct{}))) {
+		return nil, nil
+	}
+	own, err := v.client.Account(ctx, h.Key)
+	if err != nil {
+		return nil, err
+	}
+	if err := v.client.Get(ctx, "/v1/status", &v.status); err != nil {
+		return nil, err
+	}
+	channels, err := own.SettleReplacedChannels(ctx)
+	var list []ReplacedChannel
+	for _, c := range channels {
+		r := ReplacedChannel{
+			Channel: fmt.Sprintf("%x", c.ID), Payer: c.Payer, Recipient: cmp.Or(c.Owner, c.Payee), Deposit: c.Deposit,
+		}
+		if c.State == "settling" {
+			r.Until = v.moment(min(c.Until, 1<<47)) // the old key chose the period, and JSON ends with the year 9999
+		}
+		if c.State != "closed" {
+			list = append(list, r)
+		}
+	}
+	return list, err
+}
