@@ -80,7 +80,7 @@ func TestRegistrationInBrowser(t *testing.T) {
 		HTMLAnchorElement.prototype.click = () => {};
 		document.querySelector('[name=generate]').click();
 		return await file.text()`)
-	for _, step := range [][2]string{{string(certificate), "not a valid key file"}, {saved, "old key no longer works"}} {
+	for _, step := range [][2]string{{string(certificate), "not a valid key file"}, {saved, "key is replaced"}} {
 		chooseFile(alice, "newKey", step[0])
 		alice.Click(".rekey > button")
 		alice.Wait("#told", step[1])

@@ -22,6 +22,12 @@ const (
 
 // particular are remedies for codes whose meaning depends on the type of the transaction.
 var particular = map[refusal]string{
+	{market.TypeOwnershipTransfer, market.ErrNonceReplay}: "The seller's account has sent a transaction since it made " +
+		"this offer: unless the device is already yours, ask the seller for a new link or draft.",
+	{market.TypeOwnershipTransfer, market.ErrExpired}: "The offer has expired: ask the seller for a new link or draft.",
+	{market.TypeParamSet, market.ErrNonceReplay}: "The first signer has sent a transaction since signing: unless the " +
+		"change is already accepted, discard the signatures and collect them again.",
+
 	{market.TypeAuctionOpen, market.ErrEscrow}: "The bond is too small for the reserve price: raise" +
 		" bond, or use mode full.",
 	{market.TypeBidCommit, market.ErrEscrow}: "The lock does not fit the auction: lock at least " +

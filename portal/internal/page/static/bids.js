@@ -6,6 +6,7 @@
 import { accountOf, brokerOf, tokens } from './find.js';
 import { checkOverlap } from './grants.js';
 import { base64url, edit, load, unhex, unbase64url } from './keys.js';
+import { report } from './messages.js';
 import { join, unseal } from './seal.js';
 import { fairRules, get, number, Problem, send } from './send.js';
 import { confirmWarnings, holdCost, max } from './terms.js';
@@ -21,6 +22,8 @@ const minute = 60_000n; // ms; browsers wake pages in the background once a minu
 const none = '0'.repeat(32);
 
 const margin = 10_000n; // ms added to the owner's bidding time, which the ledger measures on execution
+
+const sealed = (state = 'pending') => state === 'pending' || state === 'bidding is open';
 
 function checkReserve(amount, reserve) {
   if (amount < BigInt(reserve)) throw new Problem(`the minimum bid is ${tokens(reserve)}`);
@@ -127,8 +130,10 @@ export async function placeBids(form, tell) {
     w.input.value = '';
     placed++;
   });
+  const waiting = Object.values(await load('bids') ?? {}).some(bid => sealed(bid.state));
   tell([
-    placed && `${placed} ${placed === 1 ? 'bid' : 'bids'} placed. Keep a page of the marketplace open until the bids are revealed: “My account” shows them.`,
+    placed && `${placed} ${placed === 1 ? 'bid' : 'bids'} placed.`,
+    waiting && 'Keep a page of the marketplace open until the bids are revealed: “My account” shows them.',
     ...notes,
     ...refused.map(r => `${r.title}: refused, ${r.why}.`),
   ].filter(Boolean).join(' '), refused.length ? 'error' : 'ok');
@@ -195,26 +200,31 @@ async function takeKey(auction, bid, wallet, account) {
 }
 
 // startBids looks after all bids every few seconds, in one tab at a time.
-export function startBids(tell, changed) {
+export function startBids(changed) {
   const look = () => navigator.locks.request('edgebft-auctions', { ifAvailable: true }, async lock => {
     const wallet = lock && await load('key');
     const open = Object.entries(wallet && await load('bids') || {}).filter(([, bid]) => !bid.over);
     if (!open.length) return;
     const account = await accountOf(wallet.publicKey);
     for (const [auction, bid] of open) {
-      const [state, over] = await step(auction, bid, wallet, account, tell).catch(e => {
-        tell(`${bid.title}: the bid could not be updated: ${e.message}`, 'error');
+      const progress = (text, kind) => report('step ' + auction, text && `${bid.title}: ${text}`, kind);
+      let failure = '';
+      const [state, over] = await step(auction, bid, wallet, account, progress).catch(e => {
+        failure = `the bid could not be updated: ${e.message}`;
         return [bid.state];
       });
+      progress(failure, 'error');
       if (state === bid.state) continue;
       await edit('bids', bids => {
         if (bids[auction]) Object.assign(bids[auction], { state, over });
       });
-      tell(`${bid.title}: ${state}.`);
+      if (!sealed(state)) report(auction, `${bid.title}: ${state}.`);
       await changed();
     }
   });
-  const again = () => look().catch(e => tell(`Your bids could not be updated: ${e.message}`, 'error')).finally(() => setTimeout(again, 2000));
+  const again = () => look()
+    .then(() => report('bids', ''), e => report('bids', `Your bids could not be updated: ${e.message}`, 'error'))
+    .finally(() => setTimeout(again, 2000));
   again();
 }
 

@@ -5,22 +5,12 @@
 import { chart, quantity } from './chart.js';
 import { own, thingOf, tokens } from './find.js';
 import { edit, load } from './keys.js';
-import { Payer } from './payer.js';
+import { Payer, unclosedChannels } from './payer.js';
 import { get, Problem, resume, send } from './send.js';
 import { moment } from './terms.js';
 
 const find = id => document.getElementById(id);
 const transient = e => e instanceof TypeError || e.status === 429 || e.status === 503;
-
-async function unclosedChannels(account) {
-  const list = [];
-  for (let after = ''; ;) {
-    const page = await get(`/v1/accounts/${account}/channels?limit=500${after}`);
-    list.push(...page.items.filter(c => c.payer === account && c.state !== 'closed'));
-    if (!page.next) return list;
-    after = '&after=' + page.next;
-  }
-}
 
 // sellerOf describes the device that has the payee's key. A channel opened by other means may pay any account.
 async function sellerOf(payee) {
@@ -149,7 +139,7 @@ async function open(me, form, tell) {
   }
   await resume(tell);
   const usable = c => c.payee === offer.payee && c.state === 'open' && (c.owner ?? offer.owner) === offer.owner;
-  if ((await unclosedChannels(me.account)).some(usable)) {
+  if ((await unclosedChannels(me.account)).some(c => usable(c) && !c.replaced)) {
     return 'You already have an open channel to this device. Nothing more was locked.';
   }
   if (!offer.owner) await edit('prices', prices => { prices[offer.payee] = offer.price; }); // before rules version 6

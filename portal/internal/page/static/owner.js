@@ -106,7 +106,8 @@ async function sell(form, tell) {
   const id = await draft(wallet, 'ownershipTransfer', { device, prevLink: head, to, price: form.elements.price.value, grantsUntil });
   const link = form.querySelector('output');
   link.textContent = `${location.origin}/wallet#draft=${id}`;
-  tell(`Send the link to the buyer of ${title}, who has 10 minutes to sign. If you do anything else with your account meanwhile, the offer is void.`);
+  tell(`Send the link to the buyer of ${title}, who has 10 minutes to sign. Any other transaction of your account ` +
+    'voids the offer, even a key delivery by one of your devices: then make a new offer.');
 }
 
 // addDevice registers a device and shows its card.
@@ -173,11 +174,29 @@ async function showGrants(section, { sender, payload }) {
   })));
 }
 
+const voidOffer = cause => new Problem(`${cause}. Ask the seller for a new link.`);
+
+// checkOffer rejects an offer that the ledger can no longer accept.
+async function checkOffer({ sender, nonce, validUntil, payload }) {
+  const [seller, status] = await Promise.all([get('/v1/accounts/' + sender), get('/v1/status')]);
+  const { owner } = await get('/v1/devices/' + payload.device); // last, because the sale itself uses the nonce
+  if (owner === payload.to) throw new Problem('You already own this device.');
+  if (BigInt(seller.nonce) >= BigInt(nonce)) {
+    throw voidOffer("This offer is void, because the seller's account has sent a transaction since making it");
+  }
+  if (BigInt(validUntil) && BigInt(validUntil) < BigInt(status.time)) throw voidOffer('This offer has expired');
+}
+
+function explainMissingOffer(e) {
+  throw e.status === 404 ? voidOffer('This offer has expired or was already used') : e;
+}
+
 // showDraft says what a draft is about that somebody sent, and lets the browser's key sign it.
 export async function showDraft(section, id, attempt, tell) {
   const me = await own();
-  const d = await get('/v1/drafts/' + id);
+  const d = await get('/v1/drafts/' + id).catch(explainMissingOffer);
   if (!me || d.type !== 'ownershipTransfer' || d.payload.to !== me.account) throw new Problem('This offer is not for the account of this browser.');
+  await checkOffer(d);
   const { device, price } = d.payload;
   const link = section.querySelector('a');
   link.href = '/devices/' + device;
@@ -186,9 +205,12 @@ export async function showDraft(section, id, attempt, tell) {
   section.querySelector('.price').textContent = tokens(price);
   await showGrants(section, d);
   section.hidden = false;
-  section.querySelector('button').addEventListener('click', e => attempt(e.target, async () => {
-    const sent = await signDraft(me.wallet, id, 'counterparty-' + me.account, d, tell);
+  section.querySelector('button').onclick = e => attempt(e.target, async () => {
+    const sent = await signDraft(me.wallet, id, 'counterparty-' + me.account, d, tell).catch(async failure => {
+      await checkOffer(d);
+      explainMissingOffer(failure);
+    });
     section.hidden = true;
     tell(sent ? `${link.textContent} is yours now. Its data are sold at the prices that you set under “Owners”.` : 'Signed. The seller has to sign, too.');
-  }));
+  });
 }

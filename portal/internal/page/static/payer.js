@@ -71,10 +71,28 @@ export class Payer {
   async close(tell) {
     await this.#promise(0n, 'close').catch(() => {}); // the ledger has the outcome
     await this.refresh();
+    await this.startSettling(tell);
+  }
+
+  async startSettling(tell) {
     if (this.record.state !== 'open') return;
     await send(this.wallet, 'channelStartSettle', this.record, tell).catch(e => {
       if (e.code !== errChannelState) throw e;
     });
     await this.refresh();
+  }
+}
+
+// unclosedChannels returns the channels in which an account has a deposit. Those that an earlier key opened accept
+// only that key's promises, and are marked as replaced.
+export async function unclosedChannels(account) {
+  const { key, keys } = await get('/v1/accounts/' + account);
+  const replaced = c => [c.payerKey, keys?.first, key].find(k => k && /[^0]/.test(k)) !== key;
+  const list = [];
+  for (let after = ''; ;) {
+    const page = await get(`/v1/accounts/${account}/channels?limit=500${after}`);
+    list.push(...page.items.filter(c => c.payer === account && c.state !== 'closed'));
+    if (!page.next) return list.map(c => ({ ...c, replaced: replaced(c) }));
+    after = '&after=' + page.next;
   }
 }

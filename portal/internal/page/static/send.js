@@ -3,6 +3,7 @@
 // Transactions: written down as docs/reference/transactions.md says, signed here, and sent until there is an answer.
 
 import { forget, hex, load, save, unhex } from './keys.js';
+import { report } from './messages.js';
 import { join } from './seal.js';
 
 const ascii = text => new TextEncoder().encode(text);
@@ -161,7 +162,7 @@ async function finish(bytes, tell) {
 // device's key that signs too.
 export const send = (wallet, type, fields, tell, device) => once(async () => {
   const earlier = await load('pending');
-  if (earlier) await finish(earlier, tell).catch(() => tell('An earlier transaction was rejected.', 'error'));
+  if (earlier) await finish(earlier, tell).catch(() => report('pending', 'An earlier transaction was rejected.', 'error'));
   const made = await sign(wallet, type, fields);
   const signatures = [join(number(0, 1), number(made.account, 8), made.signature)];
   if (device) signatures.push(join(number(3, 1), number(0, 8), await signature(device, made.body)));

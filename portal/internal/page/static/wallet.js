@@ -8,6 +8,7 @@ import { accountOf, brokerOf } from './find.js';
 import { checkOverlap } from './grants.js';
 import { accept, enter, invitationIn } from './join.js';
 import { forget, keep, load, newSeed, save } from './keys.js';
+import { clearReports, report, tell } from './messages.js';
 import { showDraft, startOwner } from './owner.js';
 import { get, Problem, resume, send } from './send.js';
 import { confirmWarnings, moment } from './terms.js';
@@ -17,12 +18,10 @@ import { day, fingerprint, startBadge, startChecks } from './verify.js';
 const find = id => document.getElementById(id);
 const show = (id, on = true) => { find(id).hidden = !on; };
 
-// tell shows a message; kind is 'ok', 'warn', 'error' or absent.
-const tell = (text, kind = '') => { Object.assign(find('told'), { textContent: text, className: `notice ${kind}` }); };
-
 // attempt runs what a click asks for, with the button off meanwhile, and says what went wrong.
 async function attempt(button, act) {
   button.disabled = true;
+  clearReports();
   try {
     await act();
   } catch (e) {
@@ -172,7 +171,17 @@ function startForms() {
   }
 }
 
+async function showOffer() {
+  show('offer', false);
+  const [, id] = location.hash.match(/^#draft=([0-9a-f]{64})$/) ?? [];
+  if (!id) return;
+  tell('');
+  await showDraft(find('offer'), id, attempt, tell).catch(e => tell(e.message, 'error'));
+}
+
 async function start() {
+  // An unrevealed bid is fined, so this runs on every page and before anything that can fail.
+  if (window.isSecureContext) startBids(() => find('make') && showWallet());
   if (!find('told') && !find('yours')) return;
   if (!window.isSecureContext) {
     tell('Browsers only store keys for secure pages. Open this page over HTTPS or on localhost.', 'warn');
@@ -182,8 +191,11 @@ async function start() {
     startWallet();
     await takeInvitation();
     await showWallet();
-    const [, offer] = location.hash.match(/^#draft=([0-9a-f]{64})$/) ?? [];
-    if (offer) await showDraft(find('offer'), offer, attempt, tell);
+    let shown = showOffer(); // in sequence, so that the button signs the offer that is shown
+    window.addEventListener('hashchange', () => {
+      if (location.hash.startsWith('#draft=')) shown = shown.then(showOffer);
+    });
+    await shown;
   }
   startForms();
   if (find('my-channels')) await (await import('./channels.js')).startChannels(attempt, tell);
@@ -210,9 +222,10 @@ async function start() {
       attempt(batch.querySelector('button'), () => placeBids(batch, tell));
     });
   }
-  startBids(tell, () => find('make') && showWallet());
-  if (await resume(tell)) tell('Your pending transaction has completed.');
+  const pending = (text, kind) => report('pending', text, kind);
+  const completed = await resume(pending).catch(e => pending(e.message, 'error'));
+  if (completed) pending('Your pending transaction has completed.');
   if (find('bought')) await showPurchases();
 }
 
-start().catch(e => tell(e.message, 'error'));
+start().catch(e => report('start', e.message, 'error'));
