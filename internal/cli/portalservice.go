@@ -80,7 +80,7 @@ images with "portal service watch". With DEVICE, which you must own, providers p
 	s.Mechanism = market.Uptime
 	f.Var((*methodFlag)(&s.Mechanism), "method", "verify frames by "+methodChoices)
 	f.Var((*districtFlag)(&s.District), "district", "area of a hired camera: south,west,north,east in degrees")
-	f.Uint8Var(&s.Quorum, "quorum", 0, "minimum number of equal votes for a verdict (default: a majority of all voters)")
+	f.Uint8Var(&s.Quorum, "quorum", 0, "minimum number of equal votes for a verdict; the ledger keeps it at a majority")
 	cmd.AddCommand(serviceShowCommand(c), serviceWatchCommand(c), serviceEndCommand(c), serviceLeaveCommand(c))
 	cmd.AddCommand(onReadings(c, post, &s.Portal, &s.Key, &s.Device, func(cmd *cobra.Command) error {
 		if !(uptime >= 0 && uptime <= 100) {
@@ -139,6 +139,10 @@ images with "portal service watch". With DEVICE, which you must own, providers p
 			interval = `500ms, unless the auditor sets "portal audit --interval"`
 		}
 		fmt.Fprintf(c.err, "locked %d tokens; audited by %s; a %s is due every %s\n", x.Budget, auditor, unit, interval)
+		if x.Deposit != 0 {
+			fmt.Fprintf(c.err, "locked %d more for the hold cost of %d per started hour; the unused part is refunded\n",
+				x.Deposit, x.HoldRate)
+		}
 		return c.result(fields{
 			"service": fmt.Sprintf("%x", x.ID), "auditor": fmt.Sprint(x.Auditor), "budget": fmt.Sprint(x.Budget),
 			"intervalMs": fmt.Sprint(x.Interval.Milliseconds()),
@@ -160,11 +164,12 @@ With --resolution, it answers requests for camera frames instead; a real camera 
 is also offered to every client that hires a camera in its district.
 
 It declines terms beyond its limits and logs why. Before you stop it for good, run "portal service leave". The stake
-stays locked for a while after the offer ends: see "portal stake show".`,
+stays locked until the offer's epochs are settled, and longer after a failure: see "portal stake show".`,
 		Example: "  edgebft portal provide 00112233445566778899aabbccddeeff --key provider.key --price 1000 --stake 1000 --from mqtt://192.168.1.5:1883/tele/plug",
 	}
 	f := cmd.Flags()
-	f.Uint64Var(&p.Price, "price", 0, "price per epoch")
+	f.Var(priceFlag{&p.Price, &p.PricePer}, "price",
+		"price per time, such as 10/20s; a bare number buys an epoch, but at most an hour of a hired device")
 	f.Uint64Var(&p.Stake, "stake", 0, "stake per service; 0 means the stake that the client requires, up to ten times the price")
 	f.StringVar(&p.From, "from", "", sourceUsage)
 	f.Uint64Var(&p.Auditor, "auditor", 0, "offer only for services that name this auditor account")

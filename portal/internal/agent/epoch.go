@@ -60,6 +60,8 @@ func (e Epoch) reason() string {
 	switch {
 	case e.Verdict == market.None && e.Cause == market.NoCause:
 		return "no auditor reported in time"
+	case e.Verdict == market.None && e.Cause == market.CauseMissing:
+		return "the auditor could not reach the provider"
 	case e.Verdict == market.None:
 		return e.Cause.String()
 	case e.Cause != market.NoCause:
@@ -100,7 +102,11 @@ func (e Epoch) String() string {
 	case market.Fail:
 		s += fmt.Sprintf("earned nothing and lost %d of the stake, because %s", e.Lost, e.reason())
 	default:
-		s += "earned and lost nothing, because " + e.reason()
+		result := "earned and lost nothing"
+		if e.Lost != 0 {
+			result = fmt.Sprintf("earned nothing and was fined %d", e.Lost)
+		}
+		s += result + ", because " + e.reason()
 	}
 	return s + fmt.Sprintf(". Balance %d, reputation %d of 10000", e.Balance, e.Reputation)
 }

@@ -49,7 +49,11 @@ type Provider struct {
 	// The defaults are 500 ms, 500 ms and 99 %.
 	MinDelay, MinInterval time.Duration
 	MaxUptime             uint16
+	// PricePer, if set, is the time that Price buys. Otherwise Price buys an epoch, but at most an hour of a hired device.
+	PricePer time.Duration
 }
+
+const surveyPeriod = 10 * time.Second
 
 // publishTimeout keeps a broker that hangs from delaying a move beyond reconnectGraceMS.
 const publishTimeout = 5 * time.Second
@@ -61,15 +65,28 @@ type provider struct {
 	table *table // nil if nothing is saved
 
 	engaged chan struct{} // closed once there is an offer
-	// closed is true for a service that gets no further offer in this run, because one was sent or has ended. It is false
-	// for a service that was declined, for a reason that was logged.
+	// closed is true for a service that gets no further offer in this run, because one was sent or has ended, except by
+	// retries. It is false for a service that was declined, for a reason that was logged.
 	closed map[id]bool
+	// retries holds the services in which an offer ended because its epochs went unpaid.
+	retries map[id]offerRetry
+	// auditors caches the auditor of each service in which an offer has lost stake.
+	auditors map[id]uint64
+	// unlocking is set if an offer waits for stake that is about to unlock.
+	unlocking bool
 	// foreign holds the services in which the account offers another camera.
 	foreign map[market.ID]bool
 
 	mu sync.Mutex
 	// turns are the services whose provider is this account now.
 	turns map[market.ID]*turn
+}
+
+func newProvider(p *Provider, party *party) *provider {
+	return &provider{
+		Provider: p, party: party, engaged: make(chan struct{}), closed: make(map[id]bool), retries: make(map[id]offerRetry),
+		auditors: make(map[id]uint64),
+	}
 }
 
 // turn is a service that is being provided.
@@ -87,7 +104,7 @@ func (p *Provider) Run(ctx context.Context) (err error) {
 	if p.Logger == nil {
 		p.Logger = slog.New(slog.DiscardHandler)
 	}
-	w := &provider{Provider: p, engaged: make(chan struct{}), closed: make(map[id]bool)}
+	w := newProvider(p, nil)
 	if w.party, err = newParty(ctx, p.Portal, p.Key, p.Device, "provider", p.Logger); err != nil {
 		return err
 	}
@@ -192,9 +209,13 @@ func (w *provider) follow(ctx context.Context) error {
 			"device", fmt.Sprintf("%x", w.device), "owner", w.owner)
 	}
 	news := w.news(ctx, applied)
-	resurvey := time.NewTicker(10 * time.Second) // no event announces unlocked stake or a suspension
+	resurvey := time.NewTicker(surveyPeriod) // no event announces unlocked stake or a suspension
 	defer resurvey.Stop()
 	for {
+		if w.unlocking {
+			w.unlocking = false
+			resurvey.Reset(time.Second)
+		}
 		due, at := w.nextAnchor()
 		var alarm <-chan time.Time
 		if due != nil {
@@ -214,6 +235,7 @@ func (w *provider) follow(ctx context.Context) error {
 				}
 			}
 		case <-resurvey.C:
+			resurvey.Reset(surveyPeriod)
 			if _, err := w.survey(ctx); err != nil {
 				return quiet(ctx, err)
 			}
@@ -230,7 +252,9 @@ func (w *provider) follow(ctx context.Context) error {
 // concerns reports whether an event may change this account's offers or turns.
 func (w *provider) concerns(e *client.Event) bool {
 	involved := func(a uint64) bool { return a == w.owner || a == w.account.Number }
-	return involved(e.Account) || involved(e.Counterparty) || w.forHire && e.Type == "servicePosted"
+	service, _ := ParseID(e.Object)
+	return involved(e.Account) || involved(e.Counterparty) || w.closed[id(service)] && e.Type == "providerSelected" ||
+		w.forHire && e.Type == "servicePosted"
 }
 
 // quiet forgets an error that comes from the end of ctx.

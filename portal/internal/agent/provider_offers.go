@@ -3,8 +3,10 @@
 package agent
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"log/slog"
 	"maps"
 	"slices"
 
@@ -31,9 +33,10 @@ func (w *provider) survey(ctx context.Context) (applied uint64, err error) {
 		}
 		list = slices.DeleteFunc(list, func(s service) bool { return w.foreign[market.ID(s.Service)] })
 		w.updateTurns(list, offers)
-		sent = false
-		for i := 0; i < len(list) && !sent; i++ {
-			if sent, err = w.offer(ctx, &list[i], offers); err != nil {
+		slices.SortStableFunc(list, func(a, b service) int { return cmp.Compare(a.needsOfferAt(), b.needsOfferAt()) })
+		sent, w.unlocking = false, false
+		for i := 0; i < len(list) && !sent && !w.unlocking; i++ {
+			if sent, err = w.offer(ctx, &list[i], list, offers); err != nil {
 				return 0, err
 			}
 		}
@@ -74,57 +77,111 @@ func (w *provider) updateTurns(list []service, offers map[id]offer) {
 	}
 	w.turns = mine
 	maps.DeleteFunc(w.closed, func(key id, _ bool) bool { return !current[key] })
+	maps.DeleteFunc(w.auditors, func(key id, _ uint64) bool { return offers[key].Lost == 0 })
+	maps.DeleteFunc(w.retries, func(key id, _ offerRetry) bool { return !current[key] })
 }
 
-// offer makes an offer for a service or changes its price, and reports whether it sent a transaction.
-func (w *provider) offer(ctx context.Context, s *service, offers map[id]offer) (sent bool, err error) {
-	o, exists := offers[s.Service]
+// offerRetry delays a new offer until an epoch. The pause doubles each time, so a client gains little by not paying.
+type offerRetry struct{ at, pause uint64 }
+
+// firstPause is in epochs.
+const firstPause = 8
+
+// wantsOffer reports whether a service lacks an offer of this account at its price. o is zero if there is none.
+func (w *provider) wantsOffer(s *service, o *offer) bool {
+	price := o.Price
 	if o.Repriced {
-		o.Price = o.NextPrice
+		price = o.NextPrice
 	}
-	if o.State == "leaving" || o.Notice {
+	r, standing := w.retries[s.Service], o.State != "" && o.State != "leaving"
+	replaced := slices.Index(o.Verdicts, "fail") == 0 && s.Device == id{}
+	switch _, known := w.closed[s.Service]; {
+	case standing:
+		r.at = 0
+		if o.Notice || price == w.priceFor(s) {
+			w.closed[s.Service] = true
+		}
+	case r.at == 0 && o.Unpaid != 0 && !o.Notice && !replaced:
+		r.pause = max(2*r.pause, firstPause)
+		r.at, w.closed[s.Service] = uint64(s.Epoch)+r.pause, true
+		w.log.Warn("the offer has ended because its epochs went unpaid", "service", fmt.Sprintf("%x", s.Service),
+			"next_offer_in_epoch", r.at)
+	case r.at != 0 && r.at <= uint64(s.Epoch):
+		r.at, w.closed[s.Service] = uint64(s.Epoch)+r.pause, false
+	case o.State == "leaving" && (!known || !s.queues()):
 		w.closed[s.Service] = true
 	}
-	closed, logged := w.closed[s.Service]
-	if closed || exists && o.Price == w.Price || s.Notice || s.Epoch == s.Epochs {
-		return false, nil
-	}
+	w.retries[s.Service] = r
+	return !w.closed[s.Service] && (!o.Notice || o.Penalised) && !s.Notice && s.Epoch != s.Epochs
+}
+
+// termsLog returns a logger with the terms that an offer accepts.
+func (w *provider) termsLog(s *service) *slog.Logger {
 	log := w.log.With("service", fmt.Sprintf("%x", s.Service)).With(s.auditAttrs()...)
 	if w.cameras {
 		log = log.With("resolution", s.Resolution, "delay_ms", s.DelayMS, "uptime_bps", s.UptimeBps, "method", s.Mechanism)
 	}
+	if s.Quorum != 0 {
+		log = log.With("quorum", s.Quorum)
+	}
+	return log.With("epoch_length", periodText(uint64(s.EpochMS)))
+}
+
+// offer makes an offer for a service or changes its price, and reports whether it sent a transaction.
+func (w *provider) offer(ctx context.Context, s *service, list []service, offers map[id]offer) (sent bool, err error) {
+	o := offers[s.Service]
+	if !w.wantsOffer(s, &o) {
+		return false, nil
+	}
 	p := &market.ProviderOffer{
-		Service: market.ID(s.Service), Price: w.Price, Stake: max(w.Stake, s.MinStake, o.Stake),
+		Service: market.ID(s.Service), Price: w.priceFor(s), Stake: max(w.stakeFor(s), o.Stake),
 		Q: max(s.QMin, s.UptimeBps), TTLEpochs: s.Epochs,
 	}
 	if s.Hire {
 		p.Device = w.device
 	}
-	reason := w.objection(s)
-	if reason == "" || exists && p.Stake == o.Stake { // a new price alone adds no risk
-		reason = w.overLimit(offers, p.Stake-o.Stake)
+	var self account
+	more, reason := p.Stake-o.Stake, ""
+	if more > 0 || o.State == "" || o.State == "leaving" { // a new price alone adds no risk
+		if reason = w.objection(s); reason == "" {
+			reason, err = w.costlyAuditor(ctx, s, offers)
+		}
+		if reason == "" && err == nil {
+			self, err = w.read(ctx, w.account.Number)
+			risk := p.Stake + o.Lost - o.exposure() // above more if retained stake is put at risk again
+			funds := self.FreeStake + self.Balance + risk - more
+			if reason = w.overLimit(offers, risk, funds); reason != "" && err == nil {
+				sent, err = w.makeRoom(ctx, s, list, offers, risk, funds)
+			}
+		}
+		if sent || err != nil || w.unlocking {
+			return sent, err
+		}
 	}
+	_, logged := w.closed[s.Service]
 	if w.closed[s.Service] = reason == ""; reason != "" {
 		if !logged {
-			log.Warn("no offer: " + reason)
+			w.termsLog(s).Warn("no offer: " + reason)
 		}
 		return false, nil
 	}
+	return true, w.sendOffer(ctx, s, p, more-min(more, self.FreeStake))
+}
+
+// sendOffer deposits the missing stake, and offers.
+func (w *provider) sendOffer(ctx context.Context, s *service, p *market.ProviderOffer, missing uint64) error {
+	log := w.termsLog(s)
 	if s.IntervalMS > uint64(s.EpochMS) {
 		log.Warn("the interval exceeds the epoch, so epochs without a reading may be unverified and unpaid")
 	}
-	self, err := w.read(ctx, w.account.Number)
-	if err != nil {
-		return false, err
-	}
-	if need := p.Stake - o.Stake; need > self.FreeStake {
-		if _, err = w.account.Send(ctx, &market.StakeDeposit{Amount: need - self.FreeStake}); err != nil {
-			return true, refusal(log, "no offer: the stake is missing", err)
+	if missing > 0 {
+		if _, err := w.account.Send(ctx, &market.StakeDeposit{Amount: missing}); err != nil {
+			return refusal(log, "no offer: the stake is missing", err)
 		}
 	}
-	if _, err = w.account.Send(ctx, p); err != nil {
-		return true, refusal(log, "no offer", err)
+	if _, err := w.account.Send(ctx, p); err != nil {
+		return refusal(log, "no offer", err)
 	}
-	log.Info("offered", "price", w.Price, "stake", p.Stake)
-	return true, nil
+	log.Info("offered", "price", p.Price, "stake", p.Stake)
+	return nil
 }

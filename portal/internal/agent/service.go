@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/edgebft/edgebft/internal/system/warn"
 	"github.com/edgebft/edgebft/portal/client"
 	"github.com/edgebft/edgebft/portal/internal/feed"
 	"github.com/edgebft/edgebft/workloads/market"
@@ -48,6 +49,8 @@ type PostedService struct {
 	ID              market.ID
 	Auditor, Budget uint64
 	Interval        time.Duration
+	// Since rules version 7, the service costs HoldRate per started hour, for which Deposit is locked beside the budget.
+	HoldRate, Deposit uint64
 }
 
 // Open is like Post, and also returns the recorded terms.
@@ -61,7 +64,12 @@ func (s *Service) Open(ctx context.Context) (PostedService, error) {
 		return PostedService{ID: id}, fmt.Errorf("service %x was posted, but reading its terms failed: %w", id, err)
 	}
 	budget := (x.PriceMax + x.PanelFee) * uint64(x.Epochs)
-	return PostedService{id, x.Auditor, budget, time.Duration(x.IntervalMS) * time.Millisecond}, nil
+	if s.Quorum != 0 && s.Quorum != x.Quorum {
+		warn.Printf(ctx, "the ledger recorded a quorum of %d instead of %d: a quorum is a majority of the organisations "+
+			"that can vote", x.Quorum, s.Quorum)
+	}
+	interval := time.Duration(x.IntervalMS) * time.Millisecond
+	return PostedService{id, x.Auditor, budget, interval, x.HoldRate, x.Deposit}, nil
 }
 
 // auditTerms checks Auditor and Interval, and returns the interval to record.

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"slices"
 	"sync"
 	"time"
 
@@ -73,7 +72,7 @@ func (c *ServiceContract) Status(ctx context.Context) (x ServiceStatus, err erro
 		State: s.State, Client: s.Client, Provider: s.Active, Budget: s.Budget, Epoch: s.Epoch, Epochs: s.Epochs,
 		Quorum: int(s.Quorum), Notice: s.Notice,
 	}
-	x.Voters = len(slices.DeleteFunc(s.Roster.Voters, func(e enrolment) bool { return e.Until != 0 }))
+	x.Voters = s.seated()
 	if x.Camera, err = c.camera(ctx, portal, &s); err != nil {
 		return x, err
 	}

@@ -111,7 +111,7 @@ func TestProviderKeepsItsLimits(t *testing.T) {
 	// offers posts a service, and reports whether a restarted provider offers for it.
 	offers := func(edit func(*Service)) (ok bool) {
 		s.service = s.request(edit)
-		w := &provider{Provider: p, party: party, engaged: make(chan struct{}), closed: make(map[id]bool)}
+		w := newProvider(p, party)
 		_, err := w.survey(t.Context())
 		require.NoError(t, err)
 		ok = s.state().Offers == 1

@@ -19,6 +19,12 @@ const (
 	defaultMaxUptime   = 9900
 	// maxOffers bounds a provider's load from services that require no stake.
 	maxOffers = 64
+	// maxSampleRisk is the expected number of bad samples, in 1/10,000, under the default sample size and uptime.
+	maxSampleRisk = sampleSize * (fullQuality - defaultMaxUptime)
+	// finesStaked is the number of fines that an offer's stake covers if the client requires less.
+	finesStaked = 5
+	// pricedMS is the longest time that one price buys of a hired device, and the unit of the ledger's hold cost.
+	pricedMS = 3_600_000
 )
 
 // times multiplies, and saturates on overflow.
@@ -48,6 +54,28 @@ func (s *service) delayBelow(limit time.Duration) string {
 // maxServiceStake is the most that the provider stakes for one service.
 func (p *Provider) maxServiceStake() uint64 { return cmp.Or(p.Stake, times(p.Price, 10)) }
 
+func (p *Provider) maxTotalStake() uint64 {
+	return cmp.Or(p.MaxStake, times(p.maxServiceStake(), defaultStakes))
+}
+
+// queues reports whether a service was posted under rules version 7 or later.
+func (s *service) queues() bool { return s.Posted != 0 || s.HoldRate != 0 }
+
+// stakeFor returns the stake of an offer. The ledger prefers offers that can pay its fines.
+func (p *Provider) stakeFor(s *service) uint64 {
+	fines := times(s.HoldRate, finesStaked*prorate(1, uint64(s.EpochMS), pricedMS))
+	return max(p.Stake, s.MinStake, min(fines, p.maxServiceStake()))
+}
+
+// priceFor returns the price of one epoch of a service, rounded up.
+func (p *Provider) priceFor(s *service) uint64 {
+	per, epoch := uint64(p.PricePer.Milliseconds()), uint64(s.EpochMS)
+	if per == 0 && (!s.Hire || epoch <= pricedMS) {
+		return p.Price
+	}
+	return prorate(p.Price, epoch, cmp.Or(per, pricedMS))
+}
+
 // objection returns why the provider declines a service's terms, or "".
 func (p *Provider) objection(s *service) string {
 	interval, uptime := cmp.Or(p.MinInterval, min(p.Pause, defaultMinInterval)), cmp.Or(p.MaxUptime, defaultMaxUptime)
@@ -58,8 +86,11 @@ func (p *Provider) objection(s *service) string {
 		return fmt.Sprintf("the client requires a higher resolution, %dp", s.Resolution)
 	case s.MinStake > p.maxServiceStake():
 		return fmt.Sprintf("the client requires a higher stake, %d; --stake allows %d", s.MinStake, p.maxServiceStake())
-	case s.PriceMax < p.Price:
-		return fmt.Sprintf("the client's maximum price is too low: %d", s.PriceMax)
+	case s.PriceMax < p.priceFor(s):
+		return fmt.Sprintf("the client's maximum price is too low: %d, for an epoch that costs %d", s.PriceMax, p.priceFor(s))
+	case s.mechanism() == market.Sampling && uint64(s.SampleK)*uint64(fullQuality-uptime) > maxSampleRisk &&
+		s.SampleK > sampleSize:
+		return fmt.Sprintf("%d samples per epoch require more than --max-uptime %s", s.SampleK, percent(uptime))
 	case cmp.Or(s.IntervalMS, defaultSlotMS) < uint64(interval.Milliseconds()):
 		return fmt.Sprintf("the required interval is below --min-interval %v", interval)
 	case s.UptimeBps > uptime && s.mechanism() != market.Sampling:
@@ -69,21 +100,57 @@ func (p *Provider) objection(s *service) string {
 }
 
 // overLimit returns why the account cannot lock more stake, or "". Offers that have ended count until their stake
-// unlocks, so a series of short services cannot drain the account either.
-func (p *Provider) overLimit(offers map[id]offer, more uint64) string {
+// unlocks, and so does what they lost. A series of short services therefore cannot drain the account.
+func (p *Provider) overLimit(offers map[id]offer, more, funds uint64) string {
 	var locked, standing uint64
 	for _, o := range offers {
-		if locked += o.Stake; o.State != "leaving" {
+		if locked += o.exposure(); o.State != "leaving" {
 			standing++
 		}
 	}
-	switch limit := cmp.Or(p.MaxStake, times(p.maxServiceStake(), defaultStakes)); {
+	switch limit := p.maxTotalStake(); {
 	case more > limit-min(limit, locked):
 		return fmt.Sprintf("%d tokens are locked in offers, and %d more would exceed --max-stake %d", locked, more, limit)
+	case more > funds:
+		return fmt.Sprintf("the stake is missing: the offer needs %d tokens, and the account has %d", more, funds)
 	case standing >= maxOffers:
 		return fmt.Sprintf("a provider keeps at most %d offers", maxOffers)
 	}
 	return ""
+}
+
+// exposure is what an offer has lost or can still lose.
+func (o *offer) exposure() uint64 {
+	if o.Penalised {
+		return o.Lost
+	}
+	return o.Stake + o.Lost
+}
+
+// costlyAuditor declines a stranger's service whose auditor has recently slashed a fifth of the provider's limit. One
+// hostile auditor could otherwise use up the limit, and so keep the provider from all other services.
+func (w *provider) costlyAuditor(ctx context.Context, s *service, offers map[id]offer) (reason string, err error) {
+	var lost uint64
+	for key, o := range offers {
+		if o.Lost == 0 || !s.Hire || s.Auditor == 0 || w.Auditor != 0 {
+			continue
+		}
+		if _, known := w.auditors[key]; !known {
+			var x service
+			if err := ask(ctx, w.client, fmt.Sprintf("/v1/services/%x", key), &x); err != nil && !absent(err) {
+				return "", err
+			}
+			w.auditors[key] = x.Auditor
+		}
+		if w.auditors[key] == s.Auditor {
+			lost += o.Lost
+		}
+	}
+	if lost > w.maxTotalStake()/defaultStakes {
+		reason = fmt.Sprintf("this auditor has recently slashed %d tokens, over a fifth of --max-stake; "+
+			"name it with --auditor if you trust it", lost)
+	}
+	return reason, nil
 }
 
 // ownOffers returns all offers of the account, by service.

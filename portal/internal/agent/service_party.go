@@ -74,6 +74,10 @@ type (
 		Quorum     uint8 // 0 unless voters enrol
 		Notice     bool
 		Roster     struct{ Voters []enrolment }
+		Idle       uint32
+		// Since rules version 7.
+		HoldRate, Deposit, Posted uint64 `json:",string"`
+		Device                    id
 	}
 	enrolment struct {
 		Voter uint64 `json:",string"`
@@ -88,7 +92,11 @@ type (
 		State     string
 		UnlockAt  uint64 `json:",string"`
 		Repriced  bool
-		NextPrice uint64 `json:",string"`
+		NextPrice uint64   `json:",string"`
+		Verdicts  []string // newest first
+		Unpaid    uint8
+		Lost      uint64 `json:",string"`
+		Penalised bool
 	}
 	judgement struct {
 		Provider uint64 `json:",string"`

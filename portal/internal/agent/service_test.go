@@ -43,7 +43,7 @@ func TestServiceRecordsAuditorAndInterval(t *testing.T) {
 			continue
 		}
 		require.NoError(t, err)
-		require.Equal(t, PostedService{x.ID, c.auditor, 20, c.interval}, x)
+		require.Equal(t, PostedService{ID: x.ID, Auditor: c.auditor, Budget: 20, Interval: c.interval}, x)
 	}
 }
 
@@ -55,10 +55,7 @@ func TestServicePartiesCheckAuditorSourceAndOwner(t *testing.T) {
 		require.NoError(t, err)
 		return p
 	}
-	p := &provider{
-		Provider: &Provider{Price: 10, Auditor: 3}, party: join(4, "provider"),
-		engaged: make(chan struct{}), closed: make(map[id]bool),
-	}
+	p := newProvider(&Provider{Price: 10, Auditor: 3}, join(4, "provider"))
 	require.ErrorContains(t, p.checkSettings(ctx), "--from")
 	for _, named := range []uint64{2, 3} {
 		_, err := s.post(Service{Auditor: named})

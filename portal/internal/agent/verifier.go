@@ -68,6 +68,7 @@ type verifier struct {
 	candidates  map[id]*candidate
 	assignments map[id]*assignment
 	idle        bool // the last step found no service
+	vacated     bool // this step gave up a seat, which the next step fills
 
 	elapsed func() uint64 // a stopwatch
 	process *heartbeat

@@ -28,6 +28,7 @@ type candidate struct {
 	independent bool          // of the client
 	declined    string        // the reason that was logged last
 	enrolAfter  uint64
+	neededAt    uint64 // see rankSeats
 }
 
 type serviceCamera struct {
@@ -100,13 +101,16 @@ func (w *verifier) vacancy(s *service) bool {
 	return !w.engaged(s) && s.Active != 0
 }
 
-// choose returns the services to verify, and enrols where that is required. It prefers high fees.
+// choose returns the services to verify, and enrols where that is required.
 func (w *verifier) choose(ctx context.Context, list []service) (chosen []service, err error) {
 	chosen = slices.DeleteFunc(slices.Clone(list), func(s service) bool { return !w.engaged(&s) })
-	slices.SortStableFunc(list, func(a, b service) int { return cmp.Compare(b.PanelFee, a.PanelFee) })
+	if err := w.rankSeats(ctx, list); err != nil {
+		return nil, err
+	}
+	w.vacated = false
 	for i := range list {
 		s, c := &list[i], w.candidates[list[i].Service]
-		if !w.vacancy(s) || w.elapsed() < c.enrolAfter {
+		if !w.vacancy(s) || w.elapsed() < c.enrolAfter || w.vacated && s.Quorum != 0 {
 			continue
 		}
 		reason := w.objection(s, len(chosen))
@@ -127,7 +131,10 @@ func (w *verifier) choose(ctx context.Context, list []service) (chosen []service
 
 // objection returns why the verifier declines a service's terms, or "".
 func (w *verifier) objection(s *service, assigned int) string {
-	switch {
+	// Up to twice the quorum of voters share the fee, and each sends two transactions.
+	switch cost := uint64(w.account.Fee()) * max(4*uint64(s.Quorum), 1); {
+	case s.PanelFee < cost && s.queues() && w.foreignDevices:
+		return fmt.Sprintf("the fee of %d does not cover the verifiers' transaction fees of %d", s.PanelFee, cost)
 	case s.PanelFee < w.MinFee:
 		return fmt.Sprintf("the fee of %d is below --min-fee %d", s.PanelFee, w.MinFee)
 	case assigned >= maxAssignments:
@@ -155,14 +162,18 @@ func (w *verifier) enrol(ctx context.Context, s *service, chosen []service) (rea
 	}
 	perService := times(stake, 2) // a bond and a vote
 	if limit := cmp.Or(w.MaxStake, times(perService, defaultStakes)); times(perService, votes) > limit {
-		return fmt.Sprintf("another stake of %d would exceed --max-stake %d", perService, limit), nil
+		return fmt.Sprintf("another stake of %d would exceed --max-stake %d", perService, limit), w.makeRoom(ctx, s, chosen)
 	}
 	if s.Quorum == 0 {
 		return "", nil
 	}
 	self, err := w.read(ctx, w.account.Number)
-	if need := times(stake, votes+1); err != nil || self.FreeStake < need {
-		return fmt.Sprintf(`the bond and the votes need %d of free stake; run "portal stake deposit"`, need), err
+	if err != nil {
+		return "", err
+	}
+	if need := times(stake, votes+1); self.FreeStake < need {
+		return fmt.Sprintf(`the bond and the votes need %d of free stake; run "portal stake deposit"`, need),
+			w.makeRoom(ctx, s, chosen)
 	}
 	log := w.log.With("service", fmt.Sprintf("%x", s.Service))
 	if _, err := w.account.Send(ctx, &market.VoterEnrol{Service: market.ID(s.Service)}); err != nil {

@@ -21,6 +21,12 @@ const (
 	doubtfulEpochs = 2
 )
 
+// These reasons for a missing verdict are in the provider's control.
+const (
+	reasonBlind   = "this verifier's portal lacks the camera's description, or that names a local or private broker"
+	reasonStalled = "the broker that the provider chose has stalled"
+)
+
 // openVerdict is the ledger's record of an epoch that has ended.
 type openVerdict struct {
 	judgement
@@ -54,6 +60,10 @@ func (w *verifier) conclude(ctx context.Context, s *service, o *observation, now
 	switch reason, err := w.inconclusive(ctx, s, o); {
 	case err != nil:
 		return false, err
+	case (reason == reasonBlind || reason == reasonStalled) && s.queues() && m != market.Voting:
+		log.Warn("reporting the provider as unreachable: " + reason)
+		_, err := w.account.Send(ctx, &market.VerdictAbstain{Service: market.ID(o.Service), Epoch: o.Epoch})
+		return true, refusal(log, "the ledger rejected the abstention", err)
 	case reason != "":
 		log.Warn("report skipped: " + reason)
 		return true, nil
@@ -106,7 +116,7 @@ func (w *verifier) inconclusive(ctx context.Context, s *service, o *observation)
 		return "", err
 	}
 	if o.Blind {
-		return "this verifier's portal lacks the camera's description, or that names a local or private broker", nil
+		return reasonBlind, nil
 	}
 	for back := uint32(1); back <= doubtfulEpochs; back++ {
 		var j openVerdict
@@ -116,7 +126,7 @@ func (w *verifier) inconclusive(ctx context.Context, s *service, o *observation)
 			}
 		}
 		if j.Provider != o.Provider || j.Verdict != "none" {
-			return "the broker that the provider chose has stalled", nil
+			return reasonStalled, nil
 		}
 	}
 	return "", nil

@@ -1,0 +1,129 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package agent
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+// Providers and voters have limited stake, and anybody can post requests that never begin. At its limit, a party
+// therefore moves stake that is only waiting to the service that can begin first. It never abandons its work.
+
+// unlockSoonMS is how long a provider waits for stake to unlock instead of withdrawing another offer.
+const unlockSoonMS = 2000
+
+// fresh reports whether a service is still before its first selection.
+func (s *service) fresh() bool { return s.State == "open" && s.Idle == 0 }
+
+func (s *service) seated() (n int) {
+	for _, e := range s.Roster.Voters {
+		if e.Until == 0 {
+			n++
+		}
+	}
+	return n
+}
+
+// needsOfferAt returns the time at which an offer would let the service begin, or Forever.
+func (s *service) needsOfferAt() uint64 {
+	if s.Active != 0 || !s.hasNextEpoch() || !s.fresh() && s.seated() < int(s.Quorum) {
+		return market.Forever
+	}
+	return s.NextEdge
+}
+
+// makeRoom withdraws the least urgent waiting offer, if withdrawing all that are less urgent than s would free enough
+// for it. The list is sorted by needsOfferAt. makeRoom reports whether it withdrew an offer.
+func (w *provider) makeRoom(
+	ctx context.Context, s *service, list []service, offers map[id]offer, more, funds uint64,
+) (bool, error) {
+	kept := maps.Clone(offers)
+	release := func(o offer) {
+		funds += o.Stake - min(o.Stake, o.Lost)
+		kept[o.Service] = offer{State: "leaving", Lost: o.Lost}
+	}
+	for _, o := range offers {
+		if o.State == "leaving" && !o.Penalised && o.UnlockAt <= w.clock()+unlockSoonMS {
+			release(o)
+		}
+	}
+	if w.overLimit(kept, more, funds) == "" {
+		w.unlocking = true
+		return false, nil
+	}
+	var last *service
+	for i := range list {
+		x := &list[i]
+		if o := offers[x.Service]; o.State == "candidate" && x.queues() && x.Epoch < x.Epochs &&
+			x.needsOfferAt() > s.needsOfferAt() {
+			release(o)
+			last = x
+		}
+	}
+	if w.overLimit(kept, more, funds) != "" {
+		return false, nil
+	}
+	log := w.log.With("service", fmt.Sprintf("%x", last.Service))
+	if _, err := w.account.Send(ctx, &market.ServiceNotice{Service: market.ID(last.Service)}); err != nil {
+		return false, refusal(log, "cannot withdraw a waiting offer", err)
+	}
+	log.Info("withdrew a waiting offer, because another service needs its stake sooner")
+	w.closed[last.Service] = false
+	return true, nil
+}
+
+// rankSeats sorts services by the time at which they need voters, and then by descending fee. A service that has a
+// provider needs them now. One that has already waited and has no offer needs none.
+func (w *verifier) rankSeats(ctx context.Context, list []service) error {
+	for i := range list {
+		s, c := &list[i], w.candidates[list[i].Service]
+		switch {
+		case s.Active != 0 || s.Quorum == 0:
+			c.neededAt = 0
+		case s.fresh():
+			c.neededAt = s.NextEdge
+		case w.elapsed() >= c.enrolAfter:
+			c.neededAt = market.Forever
+			_, err := all(ctx, w.client, fmt.Sprintf("/v1/services/%x/offers?limit=500", s.Service), func(o offer) {
+				if o.State != "leaving" {
+					c.neededAt = s.NextEdge
+				}
+			})
+			if err != nil && !absent(err) {
+				return err
+			}
+		}
+	}
+	slices.SortStableFunc(list, func(a, b service) int {
+		return cmp.Or(cmp.Compare(w.neededAt(&a), w.neededAt(&b)), cmp.Compare(b.PanelFee, a.PanelFee))
+	})
+	return nil
+}
+
+func (w *verifier) neededAt(s *service) uint64 { return w.candidates[s.Service].neededAt }
+
+// makeRoom gives up the seat that is needed last, if s needs a voter sooner.
+func (w *verifier) makeRoom(ctx context.Context, s *service, chosen []service) error {
+	last := s
+	for i := range chosen {
+		if x := &chosen[i]; x.enrolled(w.account.Number) && w.neededAt(x) > w.neededAt(last) {
+			last = x
+		}
+	}
+	if last == s {
+		return nil
+	}
+	log := w.log.With("service", fmt.Sprintf("%x", last.Service))
+	if _, err := w.account.Send(ctx, &market.VoterLeave{Service: market.ID(last.Service)}); err != nil {
+		return refusal(log, "cannot give up a seat", err)
+	}
+	log.Info("gave up a seat in a service without a provider, because another service needs a voter sooner")
+	w.candidates[s.Service].enrolAfter, w.vacated = 0, true
+	return nil
+}
