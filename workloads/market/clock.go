@@ -103,7 +103,7 @@ func (s *State) drain() {
 			if acc, ok := accountOfID(k.id); ok {
 				s.unbond(acc)
 			} else {
-				s.unlockOffers(k.id)
+				s.unlockOffers(k.id, k.deadline)
 			}
 		case ExpireBeaconEpoch:
 			s.beaconEdge(k.deadline)

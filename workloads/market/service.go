@@ -209,8 +209,11 @@ func (s *State) leave(id ID, v *Service, provider uint64) {
 }
 
 // unlockOffers frees the stakes of providers who left long enough ago.
-func (s *State) unlockOffers(id ID) {
+func (s *State) unlockOffers(id ID, deadline uint64) {
 	now := s.Now()
+	if v := s.services.get(id); v != nil && s.queues(v) {
+		now = deadline // a later verdict may still be in the expiry queue
+	}
 	for _, acc := range slices.Clone(s.index.offerers[id]) {
 		k := partyKey{id, acc}
 		o := s.offers.get(k)

@@ -96,9 +96,9 @@ func (l *Ledger) expire(e expiry) {
 		l.settleChannel(l.channels[e.id], 0)
 	case market.ExpireUnbonding:
 		if v := l.services[e.id]; v != nil {
-			l.release(v)
-		} else {
-			l.unbond(l.accounts[binary.BigEndian.Uint64(e.id[8:])])
+			l.release(v, e.deadline)
+		} else if a := l.accounts[binary.BigEndian.Uint64(e.id[8:])]; a != nil { // else the service was pruned
+			l.unbond(a)
 		}
 	case market.ExpireBeaconEpoch:
 		l.beaconEdge(e.deadline)

@@ -228,14 +228,14 @@ func (l *Ledger) dismiss(v *service, who uint64) {
 }
 
 // release frees the stakes of offers that ended long enough ago.
-func (l *Ledger) release(v *service) {
-	if v == nil {
-		return
+func (l *Ledger) release(v *service, at uint64) {
+	if !v.queues {
+		at = l.now
 	}
 	for _, who := range slices.Sorted(maps.Keys(v.offers)) {
-		if o := v.offers[who]; o.leaving && o.free <= l.now && o.lost > 0 && !o.penalised {
+		if o := v.offers[who]; o.leaving && o.free <= at && o.lost > 0 && !o.penalised {
 			l.retain(v, who)
-		} else if o.leaving && o.free <= l.now {
+		} else if o.leaving && o.free <= at {
 			l.accounts[who].stake += o.stake
 			delete(v.offers, who)
 		}

@@ -1,0 +1,212 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package agent
+
+import (
+	"math"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+// hireOpponents are colluding clients, providers, auditors and voters. Each trial draws how often they make each move,
+// so that some trials have floods of one move and others lack it.
+type hireOpponents struct {
+	*hireWorld
+	accounts uint64
+	moves    []func(market.ID, *market.Service)
+	// terms is reused by most requests of a trial. One in wildness of all values is drawn from its whole range.
+	terms    market.ServicePost
+	wildness int
+	// passes is the share of their verdicts that pass, and diligence the share of their duties that they fulfil.
+	passes, diligence float64
+
+	room    int // for more requests
+	nonces  map[uint64]uint64
+	block   [][]byte
+	ballots map[hireSeat]*market.VerdictReveal
+}
+
+type hireSeat struct {
+	service market.ID
+	epoch   uint32
+	voter   uint64
+}
+
+func newHireOpponents(w *hireWorld, accounts uint64) *hireOpponents {
+	g := &hireOpponents{
+		hireWorld: w, accounts: accounts, wildness: hireDraw(w.Rand, 4, 12, 40),
+		passes: hireDraw(w.Rand, 0, 0, 0.6, 1), diligence: hireDraw(w.Rand, 0, 0.3, 1, 1),
+		nonces: make(map[uint64]uint64), ballots: make(map[hireSeat]*market.VerdictReveal),
+	}
+	g.terms, g.moves = g.drawTerms(), append(g.moves, g.post)
+	for _, move := range []func(market.ID, *market.Service){
+		g.post, g.end, g.offer, g.offer, g.withdraw, g.enrol, g.leave, g.changeCamera, g.finalize,
+	} {
+		for range hireDraw(w.Rand, 0, 0, 1, 10, 40) {
+			g.moves = append(g.moves, move)
+		}
+	}
+	usual := hireDelivery(g.IntN(int(hireDeliveries)))
+	for n := range accounts {
+		g.delivery[hireOpponent+n] = hireDraw(w.Rand, usual, usual, hireDelivery(g.IntN(int(hireDeliveries))))
+	}
+	return g
+}
+
+// account returns an opponent of one of some kinds: see hireGenesis.
+func (g *hireOpponents) account(kinds ...uint64) uint64 {
+	return hireOpponent + 4*g.Uint64N(g.accounts/4) + hireDraw(g.Rand, kinds...)
+}
+
+// value returns one of the usual values, or else a number of any magnitude up to so many bits.
+func (g *hireOpponents) value(bits int, usual ...uint64) uint64 {
+	if g.IntN(g.wildness) != 0 {
+		return hireDraw(g.Rand, usual...)
+	}
+	return g.Uint64() >> (64 - g.IntN(bits+1))
+}
+
+func (g *hireOpponents) drawTerms() market.ServicePost {
+	p := market.ServicePost{
+		QMin: uint16(g.value(14, 0)), DelayMS: uint16(g.value(16, 0, 1000)), UptimeBps: uint16(g.value(14, 9900)),
+		PriceMax: g.value(24, hirePrice, 50, 100_000), PanelFee: g.value(20, 0, 3, 500), MinStake: g.value(20, 0, 100, 100),
+		EpochMS: uint32(g.value(32, g.epochMS, g.epochMS, g.epochMS, 2*g.epochMS, 24*hour, math.MaxUint32)),
+		Epochs:  uint32(g.value(7, 1, 12, 40)), Trust: uint32(g.value(32, 2)), SampleK: uint16(g.value(16, 10)),
+		HystBps: uint16(g.value(16, 1000)), IntervalMS: g.value(24, 2000), Resolution: uint16(g.value(10, 9)),
+		Hire:      g.value(1, 1) == 1,
+		Mechanism: hireDraw(g.Rand, market.Voting, market.Voting, market.Voting, market.Uptime, market.Sampling, market.TEE),
+	}
+	if int64(p.EpochMS) >= minCameraEpoch.Milliseconds() { // the programs must get a step in each window
+		p.EpochMS = max(p.EpochMS, uint32(g.epochMS))
+	}
+	if p.Mechanism == market.Voting {
+		p.Quorum = uint8(g.value(6, 0, 2, 3, 4, 5))
+	} else {
+		p.Auditor = g.value(6, 0, g.account(1))
+	}
+	if p.Hire && g.IntN(g.wildness) == 0 {
+		p.District = market.BBox{MinLat: 1, MaxLat: 2}
+	}
+	p.Budget = (p.PriceMax + p.PanelFee) * uint64(p.Epochs)
+	return p
+}
+
+func (g *hireOpponents) send(sender uint64, p market.Payload) {
+	w := market.Wallet{
+		Scheme: hireScheme{}, Chain: g.genesis.Chain, Account: sender, Nonce: g.nonces[sender], ValidUntil: market.Forever,
+	}
+	op, err := w.Tx(p)
+	require.NoError(g, err)
+	g.block, g.nonces[sender] = append(g.block, op), w.Nonce
+}
+
+func (g *hireOpponents) flush() {
+	if len(g.block) > 0 {
+		g.order(g.block...)
+	}
+	g.block = nil
+}
+
+// act makes some moves, and posts only while fewer than maxLive services exist.
+func (g *hireOpponents) act(moves, maxLive int) {
+	live := g.live()
+	g.room = maxLive - len(live)
+	for range moves {
+		var id market.ID
+		if len(live) > 0 {
+			id = hireDraw(g.Rand, live...)
+		}
+		s, _ := g.state.Service(id)
+		hireDraw(g.Rand, g.moves...)(id, &s)
+	}
+	for _, id := range live {
+		if s, _ := g.state.Service(id); s.Judged < s.Epoch && g.Float64() < g.diligence {
+			g.judge(id, &s)
+		}
+	}
+	g.flush()
+}
+
+func (g *hireOpponents) post(market.ID, *market.Service) {
+	if p := hireDraw(g.Rand, g.terms, g.terms, g.drawTerms()); g.room > 0 {
+		g.room--
+		g.send(g.account(0), &p)
+	}
+}
+
+func (g *hireOpponents) end(id market.ID, s *market.Service) {
+	if s.Client >= hireOpponent {
+		g.send(s.Client, &market.ServiceNotice{Service: id})
+	}
+}
+
+func (g *hireOpponents) offer(id market.ID, s *market.Service) {
+	n := g.account(1, 2, 3)
+	old, _ := g.state.Offer(id, n)
+	g.send(n, &market.ProviderOffer{
+		Service: id, Price: g.value(10, 0, 1, 5, s.PriceMax), Stake: max(old.Stake, s.MinStake) + g.value(14, 0, 0, 2),
+		Q: uint16(g.value(14, fullQuality)), TTLEpochs: uint32(g.value(4, 1, 99, 99)), Device: g.cameras[n],
+	})
+}
+
+func (g *hireOpponents) withdraw(id market.ID, _ *market.Service) {
+	g.send(g.account(1, 2, 3), &market.ServiceNotice{Service: id})
+}
+
+func (g *hireOpponents) enrol(id market.ID, _ *market.Service) {
+	g.send(g.account(2, 3), &market.VoterEnrol{Service: id})
+}
+
+func (g *hireOpponents) leave(id market.ID, s *market.Service) {
+	for _, e := range s.Voters() {
+		if e.Voter >= hireOpponent && g.IntN(2) == 0 {
+			g.send(e.Voter, &market.VoterLeave{Service: id})
+		}
+	}
+}
+
+func (g *hireOpponents) changeCamera(_ market.ID, s *market.Service) {
+	switch choice := g.IntN(200); {
+	case s.Active < hireOpponent:
+	case choice == 0:
+		g.send(hireOpponent, &market.DeviceRevoke{Device: g.cameras[s.Active]})
+	case choice < 20:
+		g.delivery[s.Active] = hireDelivery(g.IntN(int(hireDeliveries)))
+	}
+}
+
+func (g *hireOpponents) finalize(id market.ID, s *market.Service) {
+	g.send(g.account(0, 1, 2, 3), hireDraw[market.Payload](g.Rand,
+		&market.VerdictFinalize{Service: id, Epoch: s.Judged}, &market.VerdictAbstain{Service: id, Epoch: s.Judged}))
+}
+
+// judge reports or votes on a service's open epoch, whatever was delivered.
+func (g *hireOpponents) judge(id market.ID, s *market.Service) {
+	j, _ := g.state.Judgement(id, s.Judged)
+	verdict, good := market.Fail, uint16(0)
+	if g.Float64() < g.passes {
+		verdict, good = market.Pass, 1
+	}
+	abstention, total := &market.VerdictAbstain{Service: id, Epoch: s.Judged}, uint64(s.EpochMS)
+	if s.Auditor >= hireOpponent {
+		g.send(s.Auditor, hireDraw[market.Payload](g.Rand, abstention,
+			&market.UptimeReport{Service: id, Epoch: s.Judged, UpMS: uint64(good) * total, TotalMS: total, DelayMS: 1},
+			&market.SampleReport{Service: id, Epoch: s.Judged, K: s.SampleK, Fails: (1 - good) * s.SampleK, DelayMS: 1}))
+	}
+	for _, voter := range j.Panel {
+		switch seat := (hireSeat{id, s.Judged, voter}); {
+		case voter < hireOpponent:
+		case g.ballots[seat] != nil:
+			g.send(voter, g.ballots[seat])
+		case g.IntN(g.wildness) == 0:
+			g.send(voter, abstention)
+		default:
+			q := uint16(g.value(16, uint64(good)*fullQuality))
+			g.ballots[seat] = &market.VerdictReveal{Service: id, Epoch: s.Judged, Verdict: verdict, QBucket: q}
+			seal := market.VoteSeal(id, s.Judged, voter, verdict, q, market.Hash{}, market.Hash{})
+			g.send(voter, &market.VerdictCommit{Service: id, Epoch: s.Judged, Seal: seal})
+		}
+	}
+}

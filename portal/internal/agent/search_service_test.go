@@ -1,0 +1,181 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package agent
+
+import (
+	"flag"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/internal/app/marketmodel"
+	"github.com/edgebft/edgebft/internal/harness/testenv"
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+var (
+	hireTransactions = flag.Int("hire", testenv.Size(1500, 12_000), "accepted transactions in the search on services")
+	hireFirstSeed    = flag.Uint64("hire.seed", 0, "first seed of the search on services")
+)
+
+// hireTrial plays the honest programs against opponents.
+type hireTrial struct {
+	*hireChecker
+	opponents  *hireOpponents
+	holdAgreed uint64
+}
+
+// step advances time and runs each program once. The opponents act before any one of them.
+func (x *hireTrial) step(moves, maxLive int) {
+	x.tick(x.stepMS)
+	x.observe()
+	turn := max(x.IntN(12)-7, 0)
+	for i := range 1 + len(x.verifiers) {
+		if i == turn {
+			x.opponents.act(moves, maxLive)
+			x.observe()
+		}
+		if i == 0 {
+			x.provide()
+		} else {
+			x.verify(x.verifiers[i-1])
+		}
+	}
+	x.observe()
+}
+
+func (x *hireTrial) post(epochs uint32) market.ID {
+	s, err := (&Service{
+		Portal: x.url, Key: seedOf(hireClient), Price: 12, Fee: 3, Stake: hireDraw[uint64](x.Rand, 0, 100), Uptime: 9900,
+		Epoch: time.Duration(x.epochMS) * time.Millisecond, Epochs: epochs, Resolution: 240, Interval: 2 * time.Second,
+		Mechanism: hireDraw(x.Rand, market.Uptime, market.Sampling, market.TEE, market.Voting),
+	}).Open(x.Context())
+	require.NoError(x, err)
+	x.holdAgreed += s.Deposit
+	return s.ID
+}
+
+// endServices ends the opponents' services, except for those that begin after a time, and waits for their verdicts.
+func (x *hireTrial) endServices(keepAfter uint64) {
+	ends := func(id market.ID) bool {
+		s, _ := x.state.Service(id)
+		return s.State == market.ServiceActive || s.NextEdge <= keepAfter
+	}
+	ending := slices.DeleteFunc(x.live(), func(id market.ID) bool { return !ends(id) })
+	for _, id := range ending {
+		s, _ := x.state.Service(id)
+		x.opponents.end(id, &s)
+		if s.Client == hireClient {
+			_, err := (&ServiceContract{User: User{x.url, seedOf(hireClient)}, Service: id}).End(x.Context())
+			require.NoError(x, err)
+		}
+	}
+	for x.opponents.flush(); slices.ContainsFunc(x.live(), func(id market.ID) bool { return slices.Contains(ending, id) }); {
+		x.step(0, 0)
+	}
+}
+
+// serveLatecomer checks that requests which have ended or not begun keep no program from a new client.
+func (x *hireTrial) serveLatecomer() {
+	for range 2 { // the first round may take so long that other requests come near
+		x.endServices(x.now + 12*x.epochMS)
+	}
+	id := x.post(2)
+	for range 3 * x.epochMS / x.stepMS {
+		x.step(0, 0)
+	}
+	s, _ := x.state.Service(id)
+	busy := slices.ContainsFunc(x.live(), func(other market.ID) bool {
+		o, _ := x.state.Service(other)
+		return other != id && o.State == market.ServiceActive
+	})
+	if !busy && x.recentLoss(market.Forever)+10*hirePrice <= 50*hirePrice {
+		x.expect(s.State != market.ServiceOpen && s.Start != 0, "decoys kept a client from being served", s)
+	}
+}
+
+func runHireTrial(t *testing.T, rules uint8, seed uint64, reached map[string]int) *hireTrial {
+	r := rand.New(rand.NewPCG(seed, 0))
+	accounts := hireDraw[uint64](r, 4, 4, 8, 16, 100)
+	w, stop := newHireWorld(t, r, hireGenesis(r, rules, accounts))
+	defer stop()
+	x := &hireTrial{opponents: newHireOpponents(w, accounts), hireChecker: &hireChecker{
+		hireWorld: w, findings: make(map[string]string), reached: reached, history: make(map[market.ID]*hireHistory),
+		paid: make(map[uint64]uint64),
+	}}
+	moves, maxLive, start := hireDraw(r, 2, 20, 100), hireDraw(r, 0, 2, 4, 8), r.IntN(10)
+	for i := range hireDraw(r, 20, 60, 120) {
+		if i == start {
+			x.post(30)
+		}
+		x.step(moves, maxLive)
+	}
+	x.serveLatecomer()
+	x.endServices(market.Forever)
+	for range 3 {
+		x.tick(13 * hour)
+		x.observe()
+	}
+	x.checkAccounts(x.holdAgreed)
+	require.NoError(t, market.Check(x.state), "seed %d", seed)
+	return x
+}
+
+// compareWithModel replays a trial beside the reference model.
+func (x *hireTrial) compareWithModel() error {
+	judge, err := marketmodel.NewJudge(x.genesis)
+	require.NoError(x, err)
+	for _, op := range x.ops {
+		judge.Apply(op, func(protocols.SigCheck) bool { return true })
+		judge.Release(judge.Version())
+	}
+	return judge.Err()
+}
+
+func TestServiceProgramsHoldAgainstOpponents(t *testing.T) {
+	if testing.Short() {
+		t.Skip("sequential, so the race detector can find nothing; run without -short")
+	}
+	accepted, reached, total, seed := make(map[market.Type]int), make(map[string]int), 0, *hireFirstSeed
+	for ; total < *hireTransactions; seed++ {
+		x := runHireTrial(t, market.MaxRules(), seed, reached)
+		require.Empty(t, x.findings, "-hire.seed %d", seed)
+		if len(x.ops) < 1000 { // the comparison reads the whole state after each operation
+			require.NoError(t, x.compareWithModel(), "-hire.seed %d", seed)
+		}
+		delete(x.accepted, market.TypeClockTick)
+		for typ, n := range x.accepted {
+			accepted[typ] += n
+			total += n
+		}
+	}
+	t.Logf("%d trials, %d accepted transactions without ticks: %v", seed-*hireFirstSeed, total, accepted)
+	for _, finding := range slices.Sorted(maps.Keys(reached)) {
+		t.Logf("checked %d times whether %s", reached[finding], finding)
+	}
+}
+
+// The same programs and opponents must expose what version 6 of the rules allows.
+func TestSearchFindsServiceFaultsOfVersion6(t *testing.T) {
+	testenv.Long(t)
+	missing := []string{
+		"a client locked honest stake for free", "decoys kept a client from being served",
+		"the provider could be bound for over a day", "a minority withheld the provider's pay",
+		"a minority slashed the provider", "the provider kept working unpaid",
+		"an honest offer waited too long", "a provider held a service for free", "a verifier lost stake",
+	}
+	for seed := uint64(0); seed < 1000 && len(missing) > 0; seed++ {
+		for finding := range runHireTrial(t, 6, seed, make(map[string]int)).findings {
+			if i := slices.Index(missing, finding); i >= 0 {
+				t.Logf("seed %d: %s", seed, finding)
+				missing = slices.Delete(missing, i, i+1)
+			}
+		}
+	}
+	require.Empty(t, missing)
+}

@@ -1,0 +1,291 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package agent
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"image"
+	"image/color"
+	"image/png"
+	"io"
+	"math/rand/v2"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/portal/internal/api"
+	"github.com/edgebft/edgebft/portal/internal/feed"
+	"github.com/edgebft/edgebft/portal/internal/ledger"
+	"github.com/edgebft/edgebft/portal/internal/portaltest"
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/auth"
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+// The accounts of a hireWorld. Those from hireOpponent on collude.
+const (
+	hireClient = 1 + iota
+	hireAuditor
+	hireProvider
+	hireVoter // and the next two
+
+	hireValidator = 11
+	hireOpponent  = 20
+
+	hirePrice = 10
+	hireFunds = 1 << 40
+)
+
+// hireWorld runs the programs of an honest client, provider, auditor and three voters, step by step, on the real API
+// and ledger. Only the transport of frames is simulated.
+type hireWorld struct {
+	*testing.T
+	*rand.Rand
+	*portaltest.Cluster
+	genesis *market.Genesis
+	state   *market.State
+	handler http.Handler
+	url     string
+	// responses caches reads until the next block.
+	responses map[string]*httptest.ResponseRecorder
+
+	// epochMS is the epoch of the honest client, and stepMS the time between two steps of the programs.
+	now, epochMS, stepMS uint64
+	provider             *provider
+	verifiers            []*verifier
+	cameras              map[uint64]market.ID
+	// delivery is what each provider's camera does now.
+	delivery map[uint64]hireDelivery
+
+	ops      [][]byte
+	accepted map[market.Type]int
+	services []market.ID
+}
+
+type hireDelivery int
+
+const (
+	hireDelivers hireDelivery = iota
+	hireStarvesOneVoter
+	hireServesOneVoter
+	// From here on, no honest verifier gets a good frame.
+	hireSendsNothing
+	hireSendsGarbage
+	hireHides // the camera's portal withholds its description
+	hireStallsBroker
+	hireDeliveries
+)
+
+// hireScheme saves the time for signatures. Opponents send only from their own accounts.
+type hireScheme struct{ protocols.AppScheme }
+
+func (hireScheme) Sign([32]byte, []byte) (sig [64]byte) { return sig }
+func (hireScheme) Verify([32]byte, []byte, []byte) bool { return true }
+
+// hireTransport connects the programs to their worlds, by host name.
+type hireTransport struct{ sync.Map }
+
+var hireWorlds = new(hireTransport)
+
+func init() { http.DefaultTransport.(*http.Transport).RegisterProtocol("hire", hireWorlds) }
+
+func (h *hireTransport) RoundTrip(r *http.Request) (*http.Response, error) {
+	found, _ := h.Load(r.URL.Host)
+	w, path := found.(*hireWorld), r.URL.RequestURI()
+	answer := w.responses[path]
+	if answer == nil || r.Method != http.MethodGet {
+		answer = httptest.NewRecorder()
+		if r = r.Clone(r.Context()); r.Body == nil {
+			r.Body = http.NoBody
+		}
+		w.handler.ServeHTTP(answer, r)
+		require.Less(w, answer.Code, http.StatusTooManyRequests, path)
+		w.responses[path] = answer
+	}
+	body := io.NopCloser(bytes.NewReader(answer.Body.Bytes()))
+	return &http.Response{StatusCode: answer.Code, Header: answer.Header(), Body: body}, nil
+}
+
+// hireGenesis gives the opponents a minority of two voting organisations, and any number of providers and auditors.
+func hireGenesis(r *rand.Rand, rules uint8, opponents uint64) *market.Genesis {
+	g := &market.Genesis{
+		Chain: 7, Rules: rules, Replicas: []uint64{hireValidator},
+		// A step stands for many ticks.
+		Params:  []market.GenesisParam{{Key: market.PanelSize, Value: 9}, {Key: market.ExpiryBatch, Value: 1 << 20}},
+		Models:  []market.GenesisModel{{ID: market.ID{1}, Model: market.Model{OEM: hireValidator}}},
+		Brokers: []market.GenesisBroker{{Account: hireAuditor, Until: market.Forever}},
+	}
+	g.Models = append(g.Models, market.GenesisModel{ID: market.ID{2}, Model: market.Model{OEM: hireOpponent}})
+	add := func(n, org, stake uint64, roles uint16) {
+		g.Accounts = append(g.Accounts, market.GenesisAccount{
+			ID: n, Key: auth.RealApp().Public(seedOf(n)), Balance: hireFunds, FreeStake: stake, Roles: roles, Org: uint32(org),
+		})
+		if roles&market.Provider != 0 {
+			model := g.Models[min(n/hireOpponent, 1)].ID
+			g.Devices = append(g.Devices, market.GenesisDevice{Key: auth.RealApp().Public(seedOf(128 + n)), Model: model, Owner: n})
+		}
+	}
+	add(hireClient, hireClient, 0, 0)
+	add(hireAuditor, hireAuditor, 0, market.Auditor|market.TEEBroker)
+	add(hireProvider, hireProvider, 0, market.Provider)
+	for n, stake := uint64(hireVoter), hireDraw[uint64](r, 200, 1000); n < hireVoter+3; n++ {
+		add(n, n, stake, market.Voter)
+	}
+	add(hireValidator, hireValidator, 0, market.Replica|market.OEM)
+	auditors := hireDraw[uint16](r, 0, market.Auditor)
+	for n := uint64(hireOpponent); n < hireOpponent+opponents; n++ {
+		switch n % 4 {
+		case 0:
+			add(n, n, 0, market.OEM) // a client
+		case 1:
+			add(n, n, hireFunds, market.Provider|auditors)
+		default:
+			add(n, 1000+n%4, hireFunds, market.Provider|market.Voter)
+		}
+	}
+	return g
+}
+
+func hireDraw[T any](r *rand.Rand, choices ...T) T { return choices[r.IntN(len(choices))] }
+
+func newHireWorld(t *testing.T, r *rand.Rand, g *market.Genesis) (w *hireWorld, stop func()) {
+	w = &hireWorld{
+		T: t, Rand: r, genesis: g, Cluster: portaltest.New(t, g, hireScheme{}),
+		responses: make(map[string]*httptest.ResponseRecorder), cameras: make(map[uint64]market.ID),
+		delivery: make(map[uint64]hireDelivery), accepted: make(map[market.Type]int),
+		epochMS: hireDraw[uint64](r, 20_000, 60_000, hour),
+	}
+	w.stepMS = w.epochMS / 5 // the length of the reveal window
+	w.Ledger.View(func(v *ledger.View) { w.state = v.State })
+	for _, d := range g.Devices {
+		w.cameras[d.Owner] = market.DeviceID(d.Key)
+	}
+	dir, err := os.MkdirTemp("", "hire")
+	require.NoError(t, err)
+	w.url = "hire://" + filepath.Base(dir)
+	hireWorlds.Store(filepath.Base(dir), w)
+	w.handler, err = api.New(w.Ledger, w, api.Options{
+		Log: orSilent(nil), Reads: 1e9, Writes: 1e9, Broker: &api.Broker{Address: hireBroker.address},
+	})
+	require.NoError(t, err)
+	w.tick(20_000)
+
+	party, err := newParty(t.Context(), w.url, seedOf(hireProvider), w.cameras[hireProvider], "", orSilent(nil))
+	require.NoError(t, err)
+	party.cameras, party.forHire = true, true
+	w.provider = newProvider(&Provider{Price: hirePrice, Resolution: 240, Pause: defaultMinInterval}, party)
+	for _, n := range []uint64{hireAuditor, hireVoter, hireVoter + 1, hireVoter + 2} {
+		v, err := (&Verifier{User: User{w.url, seedOf(n)}, State: filepath.Join(dir, fmt.Sprint(n))}).start(t.Context())
+		require.NoError(t, err)
+		v.elapsed = func() uint64 { return w.now }
+		v.process = newHeartbeat(v.elapsed)
+		v.spawn = func(context.Context, func(context.Context)) context.CancelFunc { return func() {} }
+		w.verifiers = append(w.verifiers, v)
+	}
+	return w, func() {
+		for _, v := range w.verifiers {
+			require.NoError(t, v.records.close())
+		}
+		hireWorlds.Delete(filepath.Base(dir))
+		require.NoError(t, os.RemoveAll(dir))
+	}
+}
+
+// Send orders a transaction of an honest program.
+func (w *hireWorld) Send(ctx context.Context, op []byte) (ledger.Receipt, error) {
+	r, err := w.Cluster.Send(ctx, op)
+	w.ordered(op, r.Code)
+	return r, err
+}
+
+func (w *hireWorld) order(ops ...[]byte) {
+	results, err := w.Order(ops...)
+	require.NoError(w, err)
+	for i, op := range ops {
+		w.ordered(op, market.CodeOf(results[i]))
+	}
+}
+
+func (w *hireWorld) ordered(op []byte, code market.Code) {
+	clear(w.responses)
+	if w.ops = append(w.ops, op); code != market.OK {
+		return
+	}
+	x, p, err := market.DecodeTx(op)
+	require.NoError(w, err)
+	if w.accepted[p.Type()]++; p.Type() == market.TypeServicePost {
+		w.services = append(w.services, market.ServiceID(x.Chain, x.Sender, x.Nonce))
+	}
+}
+
+func (w *hireWorld) tick(ms uint64) {
+	w.now += ms
+	op, err := market.NewClockTick(w.genesis.Chain, w.state.Clock().Tick+1, []market.ClockReport{{Time: w.now}})
+	require.NoError(w, err)
+	w.order(op)
+}
+
+func (w *hireWorld) provide() {
+	w.provider.now(w.Context())
+	_, err := w.provider.survey(w.Context())
+	require.NoError(w, err)
+}
+
+var hireBroker = place{address: "mqtt://portal.example"}
+
+// hireImage returns a frame with at least a resolution, which is 9 or 240.
+var hireImage = func() func(uint16) []byte {
+	var images [2]bytes.Buffer
+	for i, size := range []image.Point{{16, 9}, {427, 240}} {
+		_ = png.Encode(&images[i], image.NewPaletted(image.Rectangle{Max: size}, color.Palette{color.Black}))
+	}
+	return func(lines uint16) []byte { return images[min(lines/10, 1)].Bytes() }
+}()
+
+// verify delivers the providers' frames to a verifier, and runs its step. A probe stands for the whole step.
+func (w *hireWorld) verify(v *verifier) {
+	v.process.last, v.brokers[hireBroker] = w.now, &brokerWatch{v.process, func() {}}
+	for key, a := range v.assignments {
+		x, singledOut := a.stream, v.account.Number == hireVoter
+		if x == nil {
+			continue
+		}
+		s, _ := w.state.Service(market.ID(key))
+		camera, _ := w.state.Device(x.camera)
+		x.broker, x.listening, x.lookupErr, x.revoked = hireBroker, true, nil, camera.Revoked
+		frame := feed.Frame{Image: hireImage(s.Resolution), Captured: w.now, Arrived: w.now}
+		switch d := w.delivery[a.provider]; {
+		case d == hireHides:
+			x.broker, x.listening, x.lookupErr = place{}, false, errNoDescription
+		case d == hireStallsBroker:
+			x.broker, x.listening = place{address: "mqtt://provider.example"}, false
+		case d == hireSendsNothing, d == hireStarvesOneVoter && singledOut, d == hireServesOneVoter && !singledOut:
+		case d == hireSendsGarbage:
+			frame.Image = []byte("garbage")
+			fallthrough
+		default:
+			x.frames.Latest, x.heard = frame, w.now
+		}
+	}
+	for i := range v.records.list {
+		o := &v.records.list[i]
+		o.ObservedMS = o.Probes * w.stepMS
+	}
+	require.NoError(w, v.step(w.Context()))
+}
+
+// live returns the services that have not ended.
+func (w *hireWorld) live() []market.ID {
+	return slices.DeleteFunc(slices.Clone(w.services), func(id market.ID) bool {
+		s, ok := w.state.Service(id)
+		return !ok || s.State == market.ServiceEnded
+	})
+}
