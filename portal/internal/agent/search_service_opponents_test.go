@@ -21,6 +21,8 @@ type hireOpponents struct {
 	wildness int
 	// passes is the share of their verdicts that pass, and diligence the share of their duties that they fulfil.
 	passes, diligence float64
+	// baits means that they leave their own services to the honest provider, and keep them running.
+	baits bool
 
 	room    int // for more requests
 	nonces  map[uint64]uint64
@@ -38,11 +40,12 @@ func newHireOpponents(w *hireWorld, accounts uint64) *hireOpponents {
 	g := &hireOpponents{
 		hireWorld: w, accounts: accounts, wildness: hireDraw(w.Rand, 4, 12, 40),
 		passes: hireDraw(w.Rand, 0, 0, 0.6, 1), diligence: hireDraw(w.Rand, 0, 0.3, 1, 1),
+		baits: w.IntN(2) == 0,
 		nonces: make(map[uint64]uint64), ballots: make(map[hireSeat]*market.VerdictReveal),
 	}
 	g.terms, g.moves = g.drawTerms(), append(g.moves, g.post)
 	for _, move := range []func(market.ID, *market.Service){
-		g.post, g.end, g.offer, g.offer, g.withdraw, g.enrol, g.leave, g.changeCamera, g.finalize,
+		g.post, g.end, g.offer, g.offer, g.withdraw, g.enrol, g.enrol, g.leave, g.changeCamera, g.finalize,
 	} {
 		for range hireDraw(w.Rand, 0, 0, 1, 10, 40) {
 			g.moves = append(g.moves, move)
@@ -76,15 +79,15 @@ func (g *hireOpponents) drawTerms() market.ServicePost {
 		Epochs:  uint32(g.value(7, 1, 12, 40)), Trust: uint32(g.value(32, 2)), SampleK: uint16(g.value(16, 10)),
 		HystBps: uint16(g.value(16, 1000)), IntervalMS: g.value(24, 2000), Resolution: uint16(g.value(10, 9)),
 		Hire:      g.value(1, 1) == 1,
-		Mechanism: hireDraw(g.Rand, market.Voting, market.Voting, market.Voting, market.Uptime, market.Sampling, market.TEE),
+		Mechanism: hireDraw(g.Rand, market.Voting, market.Voting, market.Uptime, market.Sampling, market.TEE),
 	}
 	if int64(p.EpochMS) >= minCameraEpoch.Milliseconds() { // the programs must get a step in each window
 		p.EpochMS = max(p.EpochMS, uint32(g.epochMS))
 	}
 	if p.Mechanism == market.Voting {
-		p.Quorum = uint8(g.value(6, 0, 2, 3, 4, 5))
+		p.Quorum = uint8(g.value(6, 0, 2, 5))
 	} else {
-		p.Auditor = g.value(6, 0, g.account(1))
+		p.Auditor = g.value(6, 0, g.account(1), g.account(1))
 	}
 	if p.Hire && g.IntN(g.wildness) == 0 {
 		p.District = market.BBox{MinLat: 1, MaxLat: 2}
@@ -131,18 +134,23 @@ func (g *hireOpponents) act(moves, maxLive int) {
 
 func (g *hireOpponents) post(market.ID, *market.Service) {
 	if p := hireDraw(g.Rand, g.terms, g.terms, g.drawTerms()); g.room > 0 {
-		g.room--
+		if g.room--; p.Auditor >= hireOpponent {
+			p.Auditor = g.account(1)
+		}
 		g.send(g.account(0), &p)
 	}
 }
 
 func (g *hireOpponents) end(id market.ID, s *market.Service) {
-	if s.Client >= hireOpponent {
+	if s.Client >= hireOpponent && (!g.baits || s.Active == 0 && s.Idle+s.Epoch > 0 || uint64(s.EpochMS) > 2*g.epochMS) {
 		g.send(s.Client, &market.ServiceNotice{Service: id})
 	}
 }
 
 func (g *hireOpponents) offer(id market.ID, s *market.Service) {
+	if g.baits && s.Client != hireClient {
+		return
+	}
 	n := g.account(1, 2, 3)
 	old, _ := g.state.Offer(id, n)
 	g.send(n, &market.ProviderOffer{
@@ -161,7 +169,7 @@ func (g *hireOpponents) enrol(id market.ID, _ *market.Service) {
 
 func (g *hireOpponents) leave(id market.ID, s *market.Service) {
 	for _, e := range s.Voters() {
-		if e.Voter >= hireOpponent && g.IntN(2) == 0 {
+		if e.Voter >= hireOpponent && !g.baits && g.IntN(2) == 0 {
 			g.send(e.Voter, &market.VoterLeave{Service: id})
 		}
 	}
@@ -191,9 +199,9 @@ func (g *hireOpponents) judge(id market.ID, s *market.Service) {
 	}
 	abstention, total := &market.VerdictAbstain{Service: id, Epoch: s.Judged}, uint64(s.EpochMS)
 	if s.Auditor >= hireOpponent {
-		g.send(s.Auditor, hireDraw[market.Payload](g.Rand, abstention,
-			&market.UptimeReport{Service: id, Epoch: s.Judged, UpMS: uint64(good) * total, TotalMS: total, DelayMS: 1},
-			&market.SampleReport{Service: id, Epoch: s.Judged, K: s.SampleK, Fails: (1 - good) * s.SampleK, DelayMS: 1}))
+		uptime := &market.UptimeReport{Service: id, Epoch: s.Judged, UpMS: uint64(good) * total, TotalMS: total, DelayMS: 1}
+		sample := &market.SampleReport{Service: id, Epoch: s.Judged, K: s.SampleK, Fails: (1 - good) * s.SampleK, DelayMS: 1}
+		g.send(s.Auditor, hireDraw[market.Payload](g.Rand, abstention, uptime, uptime, sample, sample))
 	}
 	for _, voter := range j.Panel {
 		switch seat := (hireSeat{id, s.Judged, voter}); {

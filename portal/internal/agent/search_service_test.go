@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/edgebft/edgebft/internal/app/marketmodel"
@@ -34,7 +35,7 @@ type hireTrial struct {
 func (x *hireTrial) step(moves, maxLive int) {
 	x.tick(x.stepMS)
 	x.observe()
-	turn := max(x.IntN(12)-7, 0)
+	turn := x.IntN(2) * x.IntN(1+len(x.verifiers))
 	for i := range 1 + len(x.verifiers) {
 		if i == turn {
 			x.opponents.act(moves, maxLive)
@@ -69,8 +70,9 @@ func (x *hireTrial) endServices(keepAfter uint64) {
 	ending := slices.DeleteFunc(x.live(), func(id market.ID) bool { return !ends(id) })
 	for _, id := range ending {
 		s, _ := x.state.Service(id)
-		x.opponents.end(id, &s)
-		if s.Client == hireClient {
+		if s.Client != hireClient {
+			x.opponents.send(s.Client, &market.ServiceNotice{Service: id})
+		} else {
 			_, err := (&ServiceContract{User: User{x.url, seedOf(hireClient)}, Service: id}).End(x.Context())
 			require.NoError(x, err)
 		}
@@ -94,7 +96,7 @@ func (x *hireTrial) serveLatecomer() {
 		o, _ := x.state.Service(other)
 		return other != id && o.State == market.ServiceActive
 	})
-	if !busy && x.recentLoss(market.Forever)+10*hirePrice <= 50*hirePrice {
+	if !busy && int(s.Quorum) < len(x.verifiers) && x.recentLoss(market.Forever)+10*hirePrice <= 50*hirePrice {
 		x.expect(s.State != market.ServiceOpen && s.Start != 0, "decoys kept a client from being served", s)
 	}
 }
@@ -144,9 +146,9 @@ func TestServiceProgramsHoldAgainstOpponents(t *testing.T) {
 	accepted, reached, total, seed := make(map[market.Type]int), make(map[string]int), 0, *hireFirstSeed
 	for ; total < *hireTransactions; seed++ {
 		x := runHireTrial(t, market.MaxRules(), seed, reached)
-		require.Empty(t, x.findings, "-hire.seed %d", seed)
+		assert.Empty(t, x.findings, "-hire.seed %d", seed)
 		if len(x.ops) < 1000 { // the comparison reads the whole state after each operation
-			require.NoError(t, x.compareWithModel(), "-hire.seed %d", seed)
+			assert.NoError(t, x.compareWithModel(), "-hire.seed %d", seed)
 		}
 		delete(x.accepted, market.TypeClockTick)
 		for typ, n := range x.accepted {

@@ -140,7 +140,7 @@ func hireGenesis(r *rand.Rand, rules uint8, opponents uint64) *market.Genesis {
 		add(n, n, stake, market.Voter)
 	}
 	add(hireValidator, hireValidator, 0, market.Replica|market.OEM)
-	auditors := hireDraw[uint16](r, 0, market.Auditor)
+	auditors := hireDraw[uint16](r, 0, market.Auditor, market.Auditor, market.Auditor)
 	for n := uint64(hireOpponent); n < hireOpponent+opponents; n++ {
 		switch n % 4 {
 		case 0:
@@ -182,7 +182,8 @@ func newHireWorld(t *testing.T, r *rand.Rand, g *market.Genesis) (w *hireWorld, 
 	require.NoError(t, err)
 	party.cameras, party.forHire = true, true
 	w.provider = newProvider(&Provider{Price: hirePrice, Resolution: 240, Pause: defaultMinInterval}, party)
-	for _, n := range []uint64{hireAuditor, hireVoter, hireVoter + 1, hireVoter + 2} {
+	online := hireDraw(r, 0, 1, 3, 3, 3, 3) // voters
+	for _, n := range []uint64{hireAuditor, hireVoter, hireVoter + 1, hireVoter + 2}[:1+online] {
 		v, err := (&Verifier{User: User{w.url, seedOf(n)}, State: filepath.Join(dir, fmt.Sprint(n))}).start(t.Context())
 		require.NoError(t, err)
 		v.elapsed = func() uint64 { return w.now }
