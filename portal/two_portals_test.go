@@ -5,11 +5,14 @@ package portal
 import (
 	"fmt"
 	"net/http"
+	"net/http/httptest"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/edgebft/edgebft/internal/harness/testenv"
+	"github.com/edgebft/edgebft/portal/client"
+	"github.com/edgebft/edgebft/workloads/market"
 	"github.com/edgebft/edgebft/workloads/market/founding"
 )
 
@@ -35,4 +38,25 @@ func TestBatchThroughTwoPortalsTakesEffectOnce(t *testing.T) {
 		}
 	}
 	require.Equal(t, receipts[0], receipts[1])
+}
+
+func TestClientBypassesAPortalThatForgesReceipts(t *testing.T) {
+	t.Parallel()
+	f := &fleet{t: t}
+	g := newWorld(t, func(file *founding.File) { f.enrol(file, 1) }).portal(0)
+	path, body, _ := transfers(f.wallets)
+	testenv.Eventually(t, "a block is certified", func() bool { return f.post(g, path, body) })
+	hostile := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Method == http.MethodPost {
+			fmt.Fprint(w, `{"certified":true}`)
+			return
+		}
+		http.Redirect(w, r, g.url+r.URL.RequestURI(), http.StatusFound)
+	}))
+	defer hostile.Close()
+	a, err := client.New(hostile.URL+","+g.url).Account(t.Context(), f.wallets[0].Seed)
+	require.NoError(t, err)
+	_, err = a.Send(t.Context(), &market.Transfer{To: sink, Amount: 1})
+	require.NoError(t, err)
+	require.Equal(t, "2", g.get(fmt.Sprint("/v1/accounts/", sink))["balance"])
 }

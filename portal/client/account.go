@@ -133,10 +133,8 @@ func (a *Account) affordable() error {
 func (a *Account) Sign(ctx context.Context, p market.Payload) (op []byte, err error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	var now struct {
-		Nonce uint64 `json:",string"`
-	}
-	if err := a.client.Get(ctx, fmt.Sprintf("/v1/accounts/%d", a.Number), &now); err != nil {
+	nonce, err := a.lastNonce(ctx)
+	if err != nil {
 		return nil, err
 	}
 	if err := a.look(ctx); err != nil {
@@ -146,8 +144,16 @@ func (a *Account) Sign(ctx context.Context, p market.Payload) (op []byte, err er
 		return nil, err
 	}
 	w := a.wallet
-	w.Nonce, w.ValidUntil = now.Nonce, a.soon()
+	w.Nonce, w.ValidUntil = nonce, a.soon()
 	return w.Tx(p)
+}
+
+func (a *Account) lastNonce(ctx context.Context) (uint64, error) {
+	var now struct {
+		Nonce uint64 `json:",string"`
+	}
+	err := a.client.Get(ctx, fmt.Sprintf("/v1/accounts/%d", a.Number), &now)
+	return now.Nonce, err
 }
 
 // Send signs a transaction, with co-signers if it needs any, and retries until the portal reports the outcome. A
@@ -163,7 +169,13 @@ func (a *Account) Send(ctx context.Context, p market.Payload, co ...market.Signe
 		if err := a.affordable(); err != nil {
 			return nil, err
 		}
-		before := a.wallet.Nonce
+		proved := a.client.portals.proved.Load() != nil
+		if proved { // the rejection of an outdated nonce would have no proof
+			if nonce, err := a.lastNonce(ctx); err == nil {
+				a.wallet.Nonce = nonce
+			}
+		}
+		before, fee := a.wallet.Nonce, a.wallet.Fee
 		a.wallet.ValidUntil = a.soon()
 		op, err := a.wallet.Tx(p, co...)
 		if err != nil {
@@ -178,7 +190,8 @@ func (a *Account) Send(ctx context.Context, p market.Payload, co ...market.Signe
 			a.wallet.Nonce = refusal.NextNonce - 1
 		}
 		if c := market.Code(refusal.Code); (c == market.ErrExpired || c == market.ErrFee) && !looked {
-			if looked = a.look(ctx) == nil; looked {
+			// A transaction whose sender only lacked the fee can still execute, so it must not get a twin.
+			if looked = a.look(ctx) == nil; looked && (!proved || c == market.ErrExpired || a.wallet.Fee > fee) {
 				continue
 			}
 		}
@@ -193,6 +206,16 @@ func (a *Account) Send(ctx context.Context, p market.Payload, co ...market.Signe
 // Post submits a signed transaction and retries until the portal reports the outcome. It is idempotent.
 func (c *Client) Post(ctx context.Context, op []byte) (*Receipt, error) {
 	for {
+		if l, err := c.proved(ctx); err != nil {
+			return nil, err
+		} else if l != nil {
+			if x, _, err := market.DecodeTx(op); err == nil && x.Sender != 0 {
+				if r, err := c.postProved(ctx, l, x, op); !errors.Is(err, errReplaced) {
+					return r, err
+				}
+				continue
+			}
+		}
 		r := new(Receipt)
 		_, err := c.do(ctx, http.MethodPost, "/v1/transactions", op, r)
 		wait := again

@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/edgebft/edgebft/portal/internal/relay"
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
@@ -24,7 +25,39 @@ type ReadingOffer struct {
 // ReadingOffer returns the offer of a device that is connected to this portal.
 func (c *Client) ReadingOffer(ctx context.Context, device market.ID) (o ReadingOffer, err error) {
 	err = c.Get(ctx, fmt.Sprintf("/v1/devices/%x/offer", device), &o)
+	if err == nil && c.portals.proved.Load() != nil {
+		err = c.correctOffer(ctx, device, &o)
+	}
 	return o, err
+}
+
+// correctOffer replaces the terms that follow from the ledger. Only the price remains the portal's claim.
+func (c *Client) correctOffer(ctx context.Context, device market.ID, o *ReadingOffer) error {
+	var d, payee struct {
+		Key            string
+		Account, Owner uint64 `json:",string"`
+	}
+	var rules struct {
+		Params struct {
+			Version   uint64 `json:"rules_version,string"`
+			Settle    uint64 `json:"channel_settle_ms,string"`
+			MinSettle uint64 `json:"s_min_ms,string"`
+		}
+	}
+	if err := c.Get(ctx, fmt.Sprintf("/v1/devices/%x", device), &d); err != nil {
+		return err
+	}
+	if err := errors.Join(c.Get(ctx, "/v1/accounts?key="+d.Key, &payee), c.Get(ctx, "/v1/params", &rules)); err != nil {
+		return err
+	}
+	if o.Price == 0 { // the channel would have no price limit
+		return fmt.Errorf("%s reports an offer without a price; use another portal", c.URL())
+	}
+	o.SettleMS = max(rules.Params.Settle, rules.Params.MinSettle, uint64(relay.MinSettle.Milliseconds()))
+	if o.Payee, o.Owner = payee.Account, d.Owner; rules.Params.Version < 6 {
+		o.Owner = 0
+	}
+	return nil
 }
 
 // ChannelRecord is the ledger's record of a payment channel.
@@ -126,6 +159,12 @@ func (a *Account) Channels(ctx context.Context) (list []*Channel, err error) {
 			if err != nil {
 				return nil, err
 			}
+			if x.Payer == a.Number && x.State != "closed" && a.client.portals.proved.Load() != nil { // lists have no proofs
+				x.ChannelRecord = ChannelRecord{}
+				if err := a.client.Get(ctx, fmt.Sprintf("/v1/channels/%x", id), &x.ChannelRecord); err != nil {
+					return nil, err
+				}
+			}
 			if x.Payer == a.Number && x.State != "closed" {
 				list = append(list, a.channel(id, x.ChannelRecord))
 			}
@@ -162,14 +201,17 @@ func (c *Channel) Last(ctx context.Context) (Sale, error) { return c.promise(ctx
 // Pay buys one new reading. It retries until ctx ends while the portal, the device or a new reading is unavailable.
 // Neither a retry nor a call after an error pays twice.
 func (c *Channel) Pay(ctx context.Context) (Sale, error) {
+	// A device may keep a promise that it refused. That is this call's payment, and no base for another promise.
+	signed := map[uint64]bool{}
 	for {
 		cum, err := c.next(ctx)
 		if err != nil {
 			return Sale{}, err
 		}
+		signed[cum] = true
 		s, err := c.promise(ctx, "promises", cum)
 		switch p := problem(err); {
-		case err == nil && cum > 0 && s.Cum == cum:
+		case err == nil && s.Cum > 0 && signed[s.Cum]:
 			return s, nil
 		case err == nil: // resumed, or overtaken by another process
 			continue

@@ -24,7 +24,7 @@ import (
 	"github.com/edgebft/edgebft/internal/system/warn"
 )
 
-// Client talks to one portal at a time.
+// Client talks to the portals of one marketplace.
 type Client struct {
 	portals *portals
 	http    *http.Client
@@ -32,6 +32,8 @@ type Client struct {
 
 // New returns a client of the portal at a URL such as http://127.0.0.1:8080. Given several URLs separated by commas,
 // the client starts with the first, and switches to another when its portal is down, hangs or lags behind the ledger.
+// It then also verifies records and outcomes against the validators' certificates, so that one correct portal suffices.
+// docs/marketplace/outages.md lists the exceptions.
 func New(url string) *Client {
 	return &Client{portals: newPortals(url), http: &http.Client{}}
 }
@@ -67,7 +69,23 @@ func ageIn(h http.Header, name string) time.Duration {
 // Get fetches a path such as /v1/devices?class=1 and decodes the response with encoding/json. The API encodes 64-bit
 // numbers as strings (json:",string").
 func (c *Client) Get(ctx context.Context, path string, into any) error {
-	_, err := c.do(ctx, http.MethodGet, path, nil, into)
+	l, err := c.proved(ctx)
+	if err != nil {
+		return err
+	}
+	if l != nil {
+		body, err := c.getProved(ctx, l, path)
+		if hasStatus(err, http.StatusServiceUnavailable) {
+			c.checkPortal(ctx, probeInterval) // the ledger may have been restored
+		}
+		if err != nil {
+			return err
+		}
+		if body != nil {
+			return json.Unmarshal(body, into)
+		}
+	}
+	_, err = c.do(ctx, http.MethodGet, path, nil, into)
 	return err
 }
 

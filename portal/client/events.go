@@ -37,10 +37,20 @@ const lineMost = 1 << 20
 // Events streams events until ctx ends or the caller stops iterating. query is a filter, such as
 // "type=auctionAwarded&account=13". after is the ID of the last event seen, the Applied value of a response, or "" for
 // new events only. Events reconnects after a broken connection without missing events. Any other failure ends the
-// sequence with an error.
+// sequence with an error. Events have no proofs: read the record before you act on one.
 func (c *Client) Events(ctx context.Context, query, after string) iter.Seq2[Event, error] {
 	return func(yield func(Event, error) bool) {
 		for {
+			if l, err := c.proved(ctx); err != nil {
+				yield(Event{}, err)
+				return
+			} else if l != nil {
+				if !c.compareEvents(ctx, l, query, after, yield) {
+					return
+				}
+				after = ""
+				continue
+			}
 			going, err := c.stream(ctx, query, &after, func(e Event) bool { return yield(e, nil) })
 			switch {
 			case !going:

@@ -9,9 +9,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"net/http"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/edgebft/edgebft/internal/system/warn"
@@ -28,11 +30,15 @@ const (
 // portals selects one of a marketplace's portals. It leaves a portal only for another one that responds.
 type portals struct {
 	urls []string
+	// proved is set once a portal has shown a certificate. Until then, conflict is set while they serve different ledgers.
+	proved   atomic.Pointer[provedLedger]
+	conflict atomic.Pointer[Problem]
 
-	// turn is held during a health check, and guards the next two fields.
-	turn    chan struct{}
-	checked time.Time
-	ledger  health // the last report of the portal in use
+	// turn is held during a health check, and guards the next three fields.
+	turn       chan struct{}
+	checked    time.Time
+	identifyAt time.Time
+	ledger     health // the last report of the portal in use
 
 	mu      sync.Mutex
 	current string
@@ -42,7 +48,7 @@ type portals struct {
 // health is the part of a portal's status that failover needs.
 type health struct {
 	Status
-	Behind uint64 `json:",string"`
+	Behind, Cluster uint64 `json:",string"`
 }
 
 func newPortals(list string) *portals {
@@ -127,12 +133,27 @@ func (c *Client) checkPortal(ctx context.Context, maxAge time.Duration) {
 
 func (c *Client) checkHealth(ctx context.Context) {
 	p := c.portals
+	if l := p.proved.Load(); l != nil && l.tooNew.Load() {
+		warn.Printf(ctx, "this release cannot verify the ledger's records, and trusts the portal in use; upgrade it")
+		p.proved.Store(nil)
+		p.identifyAt = time.Now().Add(math.MaxInt64)
+	} else if l != nil {
+		if _, err := c.selectPortal(ctx, l); err != nil {
+			c.identify(ctx)
+		}
+		return
+	}
+	var identifying sync.WaitGroup
+	defer identifying.Wait()
+	if time.Now().After(p.identifyAt) {
+		identifying.Go(func() { c.identify(ctx) })
+	}
 	own, err := c.probe(ctx, c.URL())
 	switch {
 	case err == nil:
 		p.ledger = own
 		if p.observe(own.Applied); own.Behind > maxLagMS {
-			c.failOver(ctx, own.Time+maxLagMS/2, errors.New("its data is out of date"))
+			c.failOver(ctx, own.Time+maxLagMS/2, errBehind)
 		}
 	case !errors.Is(err, errThrottled):
 		c.failOver(ctx, 0, err)

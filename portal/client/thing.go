@@ -15,6 +15,9 @@ import (
 
 // Thing fetches the exact bytes of a device description and verifies them against the hash from the ledger.
 func (c *Client) Thing(ctx context.Context, h market.Hash) ([]byte, error) {
+	if l := c.portals.proved.Load(); l != nil {
+		return race(ctx, l.peers, func(ctx context.Context, peer *Client) ([]byte, error) { return peer.Thing(ctx, h) })
+	}
 	b, err := c.thing(ctx, http.MethodGet, h, "", nil)
 	if err == nil && sha256.Sum256(b) != h {
 		err = fmt.Errorf("%s returned a description that does not match the ledger's hash %x", c.URL(), h)

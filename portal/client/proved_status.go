@@ -1,0 +1,90 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package client
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"time"
+
+	"github.com/edgebft/edgebft/internal/system/warn"
+)
+
+// checkedStatus is a portal's status whose height and time agree with the certificates.
+type checkedStatus struct {
+	url  string
+	body json.RawMessage
+	// lead is the time in ms that programs add to the ledger's time. It has no proof.
+	lead uint64
+}
+
+// selectPortal returns the status of the portal in use, after switching portals if that status is missing or false.
+func (c *Client) selectPortal(ctx context.Context, l *provedLedger) ([]byte, error) {
+	var best *checkedStatus
+	var reason error
+	current, floor := c.URL(), l.floor(ctx)
+	for _, peer := range l.startingWith(current) {
+		probe, cancel := context.WithTimeout(ctx, probeTimeout)
+		r := insist(probe, func() (*checkedStatus, error) { return l.statusAt(probe, peer, floor) })
+		cancel()
+		reason = cmp.Or(reason, r.err, errors.New("its clock is ahead"))
+		if r.err == nil && (best == nil || r.value.lead < best.lead-maxLagMS) {
+			if best = r.value; best.lead <= maxLagMS {
+				break
+			}
+		}
+	}
+	switch {
+	case ctx.Err() != nil:
+		return nil, context.Cause(ctx)
+	case best == nil:
+		return nil, unavailable(reason)
+	case best.url != current:
+		warn.Printf(ctx, "switching from portal %s to %s: %v", current, best.url, reason)
+		c.portals.mu.Lock()
+		defer c.portals.mu.Unlock()
+		c.portals.current = best.url
+	}
+	return best.body, nil
+}
+
+func (l *provedLedger) statusAt(ctx context.Context, peer *Client, floor progress) (*checkedStatus, error) {
+	s := &checkedStatus{url: peer.URL()}
+	if err := peer.Get(ctx, "/v1/status", &s.body); err != nil {
+		return nil, err
+	}
+	var h struct { // all fields that programs decode, so that a malformed one cannot block them
+		health
+		Stalled, Paused, Position uint64 `json:",string"`
+		Origin                    time.Time
+		Broker                    *struct {
+			Address                          string
+			Key                              hexKey
+			AccountPasswords, BoundPasswords bool
+		}
+	}
+	err := json.Unmarshal(s.body, &h)
+	switch {
+	case err != nil:
+		return nil, err
+	case h.identity() != l.identity:
+		return nil, errors.New("it serves another marketplace")
+	case h.Time+maxLagMS < floor.time, !l.reached(ctx, peer, h.Applied):
+		return nil, errBehind
+	case h.Time > l.progress().time:
+		return nil, errors.New("its time has no certificate")
+	}
+	s.lead = h.Behind - h.Stalled
+	return s, nil
+}
+
+// hexKey decodes only from a key in hexadecimal.
+type hexKey struct{}
+
+// UnmarshalText implements encoding.TextUnmarshaler.
+func (*hexKey) UnmarshalText(text []byte) error {
+	_, err := hash(string(text))
+	return err
+}
