@@ -4,6 +4,7 @@ package agent
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -68,7 +69,21 @@ type bidder struct {
 	skipped, failed []error
 	// uncollected has the won auctions whose key could not be fetched. Their bids stay in the file for the next run.
 	uncollected map[id]bool
+	// handled has the stage of each auction that needs no further step, so that a repeated event costs no fee.
+	handled map[id]auctionStage
+	// funds is the balance that no bid needs.
+	funds           uint64
+	begun, reviewed time.Time
 }
+
+type auctionStage struct {
+	phase    string
+	position uint8
+}
+
+// reviewInterval is the time after which all pending bids are checked without an event. Placing other bids may take
+// long, and a portal limits the event streams of an address.
+const reviewInterval = 15 * time.Second
 
 func (b *bidder) report(device id, u BidUpdate) {
 	if u.Device = fmt.Sprintf("%x", device); b.want.OnBid != nil {
@@ -83,8 +98,11 @@ func (b *bidder) skip(device market.ID, err error) {
 }
 
 func (b *bidder) fail(device id, err error) {
-	b.Logger.Error("a bid failed", "device", fmt.Sprintf("%x", device), "error", err)
-	b.failed = append(b.failed, fmt.Errorf("bid on %x: %w", device, err))
+	failure := fmt.Errorf("bid on %x: %w", device, err)
+	if !slices.ContainsFunc(b.failed, func(old error) bool { return old.Error() == failure.Error() }) {
+		b.Logger.Error("a bid failed", "device", fmt.Sprintf("%x", device), "error", err)
+		b.failed = append(b.failed, failure)
+	}
 }
 
 // Run bids, reveals, takes the keys that were won, and reads until the access ends.
@@ -93,7 +111,7 @@ func (a *Auction) Run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	b := &bidder{want: a, shopper: s, uncollected: make(map[id]bool)}
+	b := &bidder{want: a, shopper: s, uncollected: map[id]bool{}, handled: map[id]auctionStage{}, begun: time.Now()}
 	if b.bids, err = openBids(a.Bids); err == nil {
 		err = errors.Join(b.run(ctx), b.bids.close())
 	}
@@ -107,6 +125,9 @@ func (b *bidder) run(ctx context.Context) error {
 	devices, err := b.chosen(ctx)
 	if err == nil && len(devices) == 0 && !b.pending() {
 		b.Logger.Warn("no pending bids to resume; check --key and --bids, or name a device to bid for", "file", b.want.Bids)
+	}
+	if err := b.loadFunds(ctx); err != nil {
+		return err
 	}
 	for part := range slices.Chunk(devices, batch) {
 		err = errors.Join(err, b.enter(ctx, part))
@@ -132,6 +153,11 @@ const batch = 256
 func (b *bidder) chosen(ctx context.Context) ([]market.ID, error) {
 	list := slices.Clone(b.want.Devices)
 	if b.want.Where != "" {
+		if b.pending() {
+			var cancel func()
+			ctx, cancel = context.WithTimeoutCause(ctx, reviewInterval, errors.New("the portal did not list the devices"))
+			defer cancel()
+		}
 		_, err := all(ctx, b.client, "/v1/devices?checkedIn=true&"+b.want.Where, func(d device) { list = append(list, market.ID(d.Device)) })
 		if err != nil {
 			return nil, err
@@ -146,15 +172,10 @@ func (b *bidder) chosen(ctx context.Context) ([]market.ID, error) {
 
 // enter checks each bid, opens the missing auctions, and bids.
 func (b *bidder) enter(ctx context.Context, devices []market.ID) error {
-	var funds struct {
-		Balance uint64 `json:",string"`
-	}
-	if err := ask(ctx, b.client, fmt.Sprintf("/v1/accounts/%d", b.account.Number), &funds); err != nil {
-		return err
-	}
 	byWindow := make(map[uint64][]bidPlan) // one owner's long window must not delay the other auctions
 	for _, d := range devices {
-		switch p, err := b.plan(ctx, d, &funds.Balance); {
+		b.reviewIfDue(ctx)
+		switch p, err := b.plan(ctx, d); {
 		case ctx.Err() != nil:
 			return context.Cause(ctx)
 		case err != nil:
@@ -164,39 +185,51 @@ func (b *bidder) enter(ctx context.Context, devices []market.ID) error {
 		}
 	}
 	for _, window := range slices.Sorted(maps.Keys(byWindow)) {
-		plans := byWindow[window]
-		if window != 0 {
-			plans = b.openAll(ctx, window, plans)
-		}
-		for _, p := range plans {
-			if err := b.bid(ctx, p); err != nil {
-				b.fail(id(p.device), err)
+		for _, plans := range b.requests(byWindow[window]) {
+			if b.reviewIfDue(ctx); window != 0 {
+				b.open(ctx, window, plans)
+			}
+			for _, p := range plans {
+				if err := b.bid(ctx, p); err != nil {
+					b.fail(id(p.device), err)
+				}
+				b.reviewIfDue(ctx)
 			}
 		}
 	}
 	return nil
 }
 
-// open starts auctions with one bidding window, and returns the plans whose devices have an auction now.
-func (b *bidder) open(ctx context.Context, window uint64, plans []bidPlan) (live []bidPlan) {
+// requests groups plans by term and bond, of which a request has only one.
+func (b *bidder) requests(plans []bidPlan) (groups [][]bidPlan) {
+	for _, p := range plans {
+		i := slices.IndexFunc(groups, func(g []bidPlan) bool {
+			return g[0].term == p.term && (!b.want.Bond || g[0].reserve == p.reserve)
+		})
+		if i < 0 {
+			i, groups = len(groups), append(groups, nil)
+		}
+		groups[i] = append(groups[i], p)
+	}
+	return groups
+}
+
+// open starts auctions with one bidding window, and records failures in the plans.
+func (b *bidder) open(ctx context.Context, window uint64, plans []bidPlan) {
 	if window > uint64(b.want.Commit.Milliseconds()) {
 		b.Logger.Warn("--commit is raised to "+periodText(window)+" to cover the owner's minimum", "devices", len(plans))
 	}
 	if b.revealMS() > uint64(b.want.Reveal.Milliseconds()) {
 		b.Logger.Warn("--reveal is raised to the ledger's minimum of " + periodText(b.revealMS()))
 	}
-	request := &market.AuctionBatchOpen{
-		Kind: market.FirstPrice, Mode: market.Full, Term: uint64(b.want.Term.Milliseconds()),
-	}
+	// Without the term, an owner could shorten it first and keep the deposit of an auction that is not worth a bid.
+	request := &market.AuctionBatchOpen{Kind: market.FirstPrice, Mode: market.Full, Term: plans[0].term}
 	if b.want.Bond {
 		request.Mode, request.Bond, request.PayMS = market.Bond, plans[0].reserve, b.payMS()
 	}
 	for _, p := range plans {
 		request.MaxPrice = max(request.MaxPrice, p.reserve) // the request is public, so it omits the bid
 		request.Devices = append(request.Devices, p.device)
-		if b.rules.version < 2 { // where 0 means no access at all
-			request.Term = max(request.Term, p.term)
-		}
 	}
 	var now status
 	var r *client.Receipt
@@ -206,33 +239,49 @@ func (b *bidder) open(ctx context.Context, window uint64, plans []bidPlan) (live
 		request.RevealUntil = request.CommitUntil + b.revealMS()
 		r, err = b.account.Send(ctx, request)
 	}
-	for i, p := range plans {
-		if err != nil {
-			b.skip(p.device, err)
-			continue
+	for i := range plans {
+		if plans[i].notOpened = err; err == nil {
+			plans[i].notOpened = batchError(r, i)
 		}
-		var result map[string]any
-		if codes, _ := r.Result["devices"].([]any); i < len(codes) {
-			result, _ = codes[i].(map[string]any)
-		}
-		if n, _ := result["code"].(float64); market.Code(n) != market.OK && market.Code(n) != market.ErrAuctionLive {
-			b.skip(p.device, fmt.Errorf("%v", result["title"]))
-			continue
-		}
-		live = append(live, p)
 	}
-	return live
+}
+
+// batchError returns the reason why a request opened no auction on its i-th device, or nil.
+func batchError(r *client.Receipt, i int) error {
+	var result map[string]any
+	if codes, _ := r.Result["devices"].([]any); i < len(codes) {
+		result, _ = codes[i].(map[string]any)
+	}
+	if n, _ := result["code"].(float64); market.Code(n) != market.OK && market.Code(n) != market.ErrAuctionLive {
+		return fmt.Errorf("%v", result["title"])
+	}
+	return nil
+}
+
+// liveAuction returns a device's running auction, or one without a phase. Unlike lists, these records have proofs.
+func liveAuction(ctx context.Context, c *client.Client, device market.ID) (a auction, applied uint64, err error) {
+	var d struct {
+		LiveAuction id
+		Applied     uint64 `json:",string"`
+	}
+	if err = ask(ctx, c, fmt.Sprintf("/v1/devices/%x", device), &d); err == nil && d.LiveAuction != (id{}) {
+		err = ask(ctx, c, fmt.Sprintf("/v1/auctions/%x", d.LiveAuction), &a)
+	}
+	return a, d.Applied, err
 }
 
 // bid commits to a bid in the auction that runs on a device. Its terms may differ from the planned ones.
 func (b *bidder) bid(ctx context.Context, p bidPlan) error {
-	var a auction
-	_, err := all(ctx, b.client, fmt.Sprintf("/v1/auctions?phase=commit&device=%x", p.device), func(x auction) { a = x })
+	a, _, err := liveAuction(ctx, b.client, p.device)
 	if err != nil {
 		return err
 	}
-	if err := b.checkAuction(&a, p.term); err != nil {
-		b.skip(p.device, err)
+	b.funds += p.budget
+	if err = cmp.Or(b.checkAuction(&a, p.term), b.checkLength(&a)); err == nil {
+		_, err = b.reserveFunds(&a, 0)
+	}
+	if err != nil {
+		b.skip(p.device, cmp.Or(p.notOpened, err))
 		return nil
 	}
 	if err := b.bids.add(market.ID(a.Auction), p.device, b.want.Bid); err != nil {
@@ -263,10 +312,18 @@ func (b *bidder) commit(ctx context.Context, x bid, a *auction) error {
 	if a.Mode == bondMode {
 		lock = a.Bond
 	}
-	_, err := b.account.Send(ctx, &market.BidCommit{
-		Auction: market.ID(x.Auction), Lock: lock,
-		Commitment: market.BidCommitment(b.chain, market.ID(x.Auction), b.account.Number, x.Amount, market.Hash(x.Salt)),
-	})
+	sealed := market.BidCommitment(b.chain, market.ID(x.Auction), b.account.Number, x.Amount, market.Hash(x.Salt))
+	_, err := b.account.Send(ctx, &market.BidCommit{Auction: market.ID(x.Auction), Lock: lock, Commitment: sealed})
+	if err != nil { // the transaction of an interrupted run may have overtaken this one
+		var mine struct{ Commitment hash }
+		path := fmt.Sprintf("/v1/auctions/%x/bids/%d", x.Auction, b.account.Number)
+		if err := ask(ctx, b.client, path, &mine); err != nil && !absent(err) {
+			return err
+		}
+		if mine.Commitment == hash(sealed) {
+			err = nil
+		}
+	}
 	if problem := (*client.Problem)(nil); errors.As(err, &problem) {
 		return errors.Join(err, b.bids.drop(market.ID(x.Auction)))
 	}
@@ -278,9 +335,36 @@ func (b *bidder) commit(ctx context.Context, x bid, a *auction) error {
 
 // advance runs a step and records its failure. The bid stays in the file until its auction has closed.
 func (b *bidder) advance(ctx context.Context, x bid) {
-	delete(b.uncollected, x.Auction)
-	if err := b.step(ctx, x); err != nil && ctx.Err() == nil {
+	if b.uncollected[x.Auction] {
+		return
+	}
+	var a auction
+	err := ask(ctx, b.client, fmt.Sprintf("/v1/auctions/%x", x.Auction), &a)
+	stage := auctionStage{a.Phase, a.Position}
+	if last, ok := b.handled[x.Auction]; ok && last == stage {
+		return
+	}
+	if err == nil || absent(err) {
+		err = b.step(ctx, x, a)
+	}
+	if err == nil || errors.Is(err, errUnpaid) {
+		b.handled[x.Auction] = stage
+	}
+	if err != nil && ctx.Err() == nil {
 		b.fail(x.Device, err)
+	}
+}
+
+func (b *bidder) review(ctx context.Context) {
+	for _, x := range slices.Clone(b.bids.list) {
+		b.advance(ctx, x)
+	}
+	b.reviewed = time.Now()
+}
+
+func (b *bidder) reviewIfDue(ctx context.Context) {
+	if time.Since(b.reviewed) >= reviewInterval {
+		b.review(ctx)
 	}
 }
 
@@ -293,21 +377,20 @@ func (b *bidder) follow(ctx context.Context) error {
 	if err := ask(ctx, b.client, "/v1/status", &now); err != nil {
 		return err
 	}
-	for _, x := range slices.Clone(b.bids.list) {
-		b.advance(ctx, x)
-	}
-	if !b.pending() {
+	if b.review(ctx); !b.pending() {
 		return nil
 	}
 	const news = "type=auctionRevealing,paymentDue,auctionAwarded,keyDelivered,keyWithheld,auctionCancelled,auctionFailed"
-	for e, err := range b.client.Events(ctx, news, fmt.Sprint(now.Applied)) {
-		if err != nil || e.Type == client.Resync {
-			return err
+	soon, cancel := context.WithTimeout(ctx, reviewInterval)
+	defer cancel()
+	for e, err := range b.client.Events(soon, news, fmt.Sprint(now.Applied)) {
+		if soon.Err() != nil || e.Type == client.Resync {
+			return context.Cause(ctx)
 		}
-		object, err := ParseID(e.Object)
 		if err != nil {
 			return err
 		}
+		object, _ := ParseID(e.Object) // a malformed event matches no bid
 		if x, ours := b.bids.of(object); ours {
 			b.advance(ctx, x)
 			if !b.pending() {
@@ -319,12 +402,8 @@ func (b *bidder) follow(ctx context.Context) error {
 }
 
 // step does what an auction asks of a bidder in its present phase.
-func (b *bidder) step(ctx context.Context, x bid) error {
+func (b *bidder) step(ctx context.Context, x bid, a auction) error {
 	log := b.Logger.With("device", fmt.Sprintf("%x", x.Device), "bid", x.Amount)
-	var a auction
-	if err := ask(ctx, b.client, fmt.Sprintf("/v1/auctions/%x", x.Auction), &a); err != nil && !absent(err) {
-		return err
-	}
 	if a.Phase != "commit" && a.Phase != "reveal" {
 		missed, err := b.missedReveal(ctx, x, &a)
 		if err != nil {
@@ -353,6 +432,13 @@ func (b *bidder) step(ctx context.Context, x bid) error {
 		}
 		return err
 	case "reveal":
+		if x.Fine == 0 { // an earlier run may have revealed it, and a repetition costs a fee
+			var mine struct{ State string }
+			err := ask(ctx, b.client, fmt.Sprintf("/v1/auctions/%x/bids/%d", x.Auction, b.account.Number), &mine)
+			if absent(err) || mine.State == "revealed" {
+				return nil
+			}
+		}
 		_, err := b.account.Send(ctx, &market.BidReveal{Auction: market.ID(x.Auction), Amount: x.Amount, Salt: market.Hash(x.Salt)})
 		switch {
 		case err == nil:

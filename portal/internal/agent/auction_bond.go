@@ -4,15 +4,16 @@ package agent
 
 import (
 	"context"
+	"errors"
 	"fmt"
-	"maps"
 	"math"
-	"slices"
 
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
 const bondMode = "bond"
+
+var errUnpaid = errors.New("cannot pay the winning bid")
 
 // payMS is each candidate's time to pay in a new auction, or 0 without bond mode.
 func (b *bidder) payMS() uint32 {
@@ -20,21 +21,6 @@ func (b *bidder) payMS() uint32 {
 		return 0
 	}
 	return uint32(min(2*b.revealMS(), math.MaxUint32))
-}
-
-// openAll is like open, but in bond mode sends a request per reserve price, because a request has a single bond.
-func (b *bidder) openAll(ctx context.Context, window uint64, plans []bidPlan) (live []bidPlan) {
-	if !b.want.Bond {
-		return b.open(ctx, window, plans)
-	}
-	byReserve := make(map[uint64][]bidPlan)
-	for _, p := range plans {
-		byReserve[p.reserve] = append(byReserve[p.reserve], p)
-	}
-	for _, reserve := range slices.Sorted(maps.Keys(byReserve)) {
-		live = append(live, b.open(ctx, window, byReserve[reserve])...)
-	}
-	return live
 }
 
 // payAward pays the bid if it is this account's turn.
@@ -48,8 +34,8 @@ func (b *bidder) payAward(ctx context.Context, x bid, a *auction) error {
 	case refused(err, market.ErrAlreadyAwarded, market.ErrPhase, market.ErrNotWinner, market.ErrPayLate):
 		return nil // the next event reports the outcome
 	case refused(err, market.ErrFunds):
-		return fmt.Errorf("cannot pay the winning bid of %d: fund the account and rerun the command within %s, "+
-			"or the bond is forfeited", x.Amount, periodText(uint64(a.PayMS)))
+		return fmt.Errorf("%w of %d: fund the account and rerun the command within %s, "+
+			"or the bond is forfeited", errUnpaid, x.Amount, periodText(uint64(a.PayMS)))
 	}
 	return err
 }

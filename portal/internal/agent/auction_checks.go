@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/edgebft/edgebft/portal/internal/feed"
 	"github.com/edgebft/edgebft/workloads/market"
@@ -42,12 +43,16 @@ type bidPlan struct {
 	// term is the duration of access in ms. window is the bidding time of a new auction, or 0 if one is running.
 	term, window uint64
 	reserve      uint64
+	// budget is the part of the balance that is set aside for the bid.
+	budget uint64
+	// notOpened is the portal's reason for a failed request. It has no proof, so the device's record decides.
+	notOpened error
 	// resumed is set if the bid exists already.
 	resumed bool
 }
 
 // plan checks a bid against the running auction, or else the owner's terms, and subtracts its cost from funds.
-func (b *bidder) plan(ctx context.Context, device market.ID, funds *uint64) (p bidPlan, err error) {
+func (b *bidder) plan(ctx context.Context, device market.ID) (p bidPlan, err error) {
 	var d struct {
 		ownerTerms
 		Owner       uint64 `json:",string"`
@@ -63,7 +68,7 @@ func (b *bidder) plan(ctx context.Context, device market.ID, funds *uint64) (p b
 	asked := uint64(b.want.Term.Milliseconds())
 	a := auction{Phase: "commit", Mode: "full", Term: cmp.Or(d.Term, b.rules.defaultTerm), Reserve: d.MinPrice}
 	p.term = cmp.Or(asked, a.Term)
-	costs := 3 * uint64(b.account.Fee()) // to open, commit and reveal
+	costs := uint64(b.account.Fee()) // of opening the auction
 	switch {
 	case d.Owner == b.account.Number:
 		return p, errors.New("you own this device")
@@ -83,14 +88,17 @@ func (b *bidder) plan(ctx context.Context, device market.ID, funds *uint64) (p b
 			a.Term = min(a.Term, p.term)
 		} else {
 			p.window = max(p.window, min(cmp.Or(d.WindowMS, b.rules.minWindow), 1<<60)+windowMarginMS)
-			costs += prorate(1, p.window+b.revealMS()+b.rules.cascade*uint64(b.payMS())+windowMarginMS, hour) * b.rules.holdPrice
+			if err := b.checkWindow(p.window); err != nil {
+				return p, err
+			}
+			costs += b.deposit(p.window)
 		}
 		a.Reserve = max(d.MinPrice, prorate(d.HourPrice, a.Term, hour))
 		if b.want.Bond {
 			a.Mode, a.Bond, a.PayMS = bondMode, a.Reserve, b.payMS()
 		}
 	}
-	if err := b.checkAuction(&a, p.term); err != nil {
+	if err := cmp.Or(b.checkAuction(&a, p.term), b.checkLength(&a)); err != nil {
 		return p, err
 	}
 	if err := b.checkActivity(ctx, device); err != nil {
@@ -99,21 +107,87 @@ func (b *bidder) plan(ctx context.Context, device market.ID, funds *uint64) (p b
 	if err := b.checkOverlap(ctx, device, feed.ID(b.chain, device, feed.Live), a.Term); err != nil {
 		return p, err
 	}
-	lock := max(b.want.Most, b.want.Bid)
-	if a.Mode == bondMode { // the bond is still locked when the winner pays
-		lock, costs = b.want.Bid, costs+min(a.Bond, 1<<63)+uint64(b.account.Fee())
-	}
-	if *funds < lock || *funds-lock < costs {
-		return p, fmt.Errorf("the bid locks %d tokens and needs %d for deposit and fees, but the remaining balance is %d",
-			lock, costs, *funds)
-	}
 	p.reserve = a.Reserve
-	*funds -= lock + costs
-	return p, nil
+	p.budget, err = b.reserveFunds(&a, costs)
+	return p, err
+}
+
+// loadFunds reads the balance, less what the stored bids may still have to pay.
+func (b *bidder) loadFunds(ctx context.Context) error {
+	var own struct {
+		Balance uint64 `json:",string"`
+	}
+	if err := ask(ctx, b.client, fmt.Sprintf("/v1/accounts/%d", b.account.Number), &own); err != nil {
+		return err
+	}
+	b.funds = own.Balance
+	for _, x := range b.bids.list {
+		var a auction
+		if err := ask(ctx, b.client, fmt.Sprintf("/v1/auctions/%x", x.Auction), &a); err != nil && !absent(err) {
+			return err
+		}
+		if a.Phase == "commit" || a.Phase == "reveal" || a.Phase == "pay" {
+			if b.funds -= min(b.funds, 2*uint64(b.account.Fee())); a.Mode == bondMode {
+				b.funds -= min(b.funds, x.Amount)
+			}
+		}
+	}
+	return nil
+}
+
+// reserveFunds sets aside the cost of opening an auction and the budget for completing a bid in it.
+func (b *bidder) reserveFunds(a *auction, opening uint64) (budget uint64, err error) {
+	fee := uint64(b.account.Fee())
+	lock, costs := max(b.want.Most, b.want.Bid), opening+2*fee
+	if a.Mode == bondMode { // the bond is still locked when the winner pays
+		lock, costs = b.want.Bid, costs+min(a.Bond, 1<<63)+fee
+	}
+	if b.funds < lock || b.funds-lock < costs {
+		return 0, fmt.Errorf("the bid locks %d tokens and needs %d for deposit and fees, but the remaining balance is %d",
+			lock, costs, b.funds)
+	}
+	b.funds -= lock + costs
+	return lock + costs - opening, nil
+}
+
+// lengthMS is the duration of an auction that this bidder opens with a bidding window.
+func (b *bidder) lengthMS(window uint64) uint64 {
+	return window + b.revealMS() + b.rules.cascade*uint64(b.payMS())
+}
+
+func (b *bidder) deposit(window uint64) uint64 {
+	return prorate(1, b.lengthMS(window)+windowMarginMS, hour) * b.rules.holdPrice
+}
+
+// checkWindow rejects an owner's minimum bidding time that costs much more time or money than the user asked for.
+func (b *bidder) checkWindow(window uint64) error {
+	asked := uint64(b.want.Commit.Milliseconds())
+	switch deposit := b.deposit(window); {
+	case window > asked+maxImposedMS:
+		return fmt.Errorf("the owner requires %s of bidding, which locks the bid: raise --commit to accept that",
+			periodText(window))
+	case deposit > max(b.want.Bid, b.deposit(asked)):
+		return fmt.Errorf("the owner requires %s of bidding, and the deposit of %d tokens for that is refunded only "+
+			"up to the bid: raise --commit to accept that", periodText(window), deposit)
+	}
+	return nil
 }
 
 func (b *bidder) revealMS() uint64 {
 	return max(uint64(b.want.Reveal.Milliseconds()), b.rules.minWindow)
+}
+
+// checkLength rejects another account's auction that locks the bid for much longer than the user asked for.
+func (b *bidder) checkLength(a *auction) error {
+	left := a.RevealUntil - min(a.RevealUntil, b.portal.current()+uint64(time.Since(b.begun).Milliseconds()))
+	if a.Mode == bondMode {
+		left += b.rules.cascade * uint64(a.PayMS)
+	}
+	if a.Requester != b.account.Number && left > b.lengthMS(uint64(b.want.Commit.Milliseconds()))+maxImposedMS {
+		return fmt.Errorf("the auction may lock the bid for %s: bid later, or raise --commit to accept that",
+			periodText(left))
+	}
+	return nil
 }
 
 // checkAuction returns an error if the bid cannot win the auction, or would win less than term.

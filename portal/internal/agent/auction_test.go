@@ -129,3 +129,19 @@ func TestBuyerRefusesASilentDevice(t *testing.T) {
 		portal.Close()
 	}
 }
+
+// The commitment of an interrupted run may execute after the next run has found it missing.
+func TestRepeatedCommitmentKeepsTheSalt(t *testing.T) {
+	s := openAuctionShop(t, 5)
+	a := Auction{Devices: []market.ID{s.device}, Bid: 800, Bids: filepath.Join(t.TempDir(), "bids")}
+	_, _ = s.bidUntil("placed", a)
+	a.Portal, a.Key = s.url, seedOf(2)
+	buyer, err := a.begin(t.Context())
+	require.NoError(t, err)
+	stored, err := openBids(a.Bids)
+	require.NoError(t, err)
+	defer stored.close()
+	b := bidder{shopper: buyer, want: &a, bids: stored}
+	require.NoError(t, b.commit(t.Context(), stored.list[0], new(auction)))
+	require.Len(t, stored.list, 1)
+}

@@ -15,6 +15,9 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
+// maxImposedMS is how much longer than requested another account's terms may make a purchase or an auction.
+const maxImposedMS = 24 * hour
+
 // Buyer is what all who buy readings say.
 type Buyer struct {
 	// Portal is its URL, Key the secret of the buyer's account.
@@ -135,6 +138,10 @@ func (a *Access) pay(ctx context.Context, s *shopper, id market.ID, owner uint64
 		return fmt.Errorf("%v exceeds the maximum duration of one purchase", a.For)
 	}
 	price, ms := prorate(t.UnitPrice, units, 1), prorate(t.UnitMS, units, 1)
+	if a.Most == 0 && price > 0 && ms > uint64(a.For.Milliseconds())+maxImposedMS {
+		return fmt.Errorf("the device's terms round %v up to %s, for %d tokens: set --max to accept that",
+			a.For, periodText(ms), price)
+	}
 	if err := s.checkOverlap(ctx, id, a.Device, ms); err != nil {
 		return err
 	}

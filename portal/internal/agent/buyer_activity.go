@@ -4,6 +4,7 @@ package agent
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/edgebft/edgebft/workloads/market"
@@ -22,6 +23,10 @@ func (s *shopper) checkActivity(ctx context.Context, device market.ID) error {
 		Heard    bool
 		SilentMS uint64 `json:",string"`
 	}
+	// Only the portal in use has this information, and pending bids must not wait for it.
+	ctx, cancel := context.WithTimeoutCause(ctx, reviewInterval,
+		errors.New("the portal did not report whether the device is publishing: retry later"))
+	defer cancel()
 	err := ask(ctx, s.client, fmt.Sprintf("/v1/devices/%x/activity", device), &a)
 	log, silence := s.Logger.With("device", fmt.Sprintf("%x", device)), periodText(a.SilentMS/1000*1000)
 	switch {

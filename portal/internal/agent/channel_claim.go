@@ -97,7 +97,7 @@ func (s *seller) claimIfDue(ctx context.Context, id market.ID, c *sellerChannel,
 	}
 	fee := s.account.Fee()
 	s.mu.Lock()
-	if r.State == "closed" {
+	if r.State == "closed" || c.Cum == 0 && c.closing && (r.State != "open" || !c.claimable(fee)) {
 		defer s.mu.Unlock()
 		if r.Paid < c.Cum {
 			s.log.Warn("a channel closed before its last promise was claimed",
@@ -126,6 +126,12 @@ func (c *sellerChannel) claimable(fee uint32) bool {
 }
 
 func (s *seller) closeOnRequest(ctx context.Context, p market.Promise) relay.Reply {
+	select {
+	case s.closeTurn <- struct{}{}:
+		defer func() { <-s.closeTurn }()
+	case <-ctx.Done():
+		return refusePromise(http.StatusServiceUnavailable, "the device cannot claim now")
+	}
 	fee := s.account.Fee()
 	s.mu.Lock()
 	c := s.channel(p)

@@ -34,10 +34,13 @@ type seller struct {
 	*Device
 	client *client.Client
 	claimants
-	id     market.ID
-	scheme protocols.AppScheme
-	chain  uint32
-	log    *slog.Logger
+	id          market.ID
+	scheme      protocols.AppScheme
+	chain       uint32
+	log         *slog.Logger
+	maxSettleMS uint64
+	// closeTurn is held during a claim that a payer requested, so that a due claim waits for at most one of them.
+	closeTurn chan struct{}
 
 	mu       sync.Mutex
 	file     *promiseFile
@@ -50,9 +53,10 @@ type seller struct {
 
 type sellerChannel struct {
 	soldReading
-	sequence uint64 // of the last reading sold since the start
-	waiting  int
-	closing  bool
+	sequence  uint64 // of the last reading sold since the start
+	waiting   int
+	closing   bool
+	confirmed confirmedTerms
 }
 
 // startSeller adds the sale of single readings to a running device, and returns the function that takes its readings.
@@ -75,13 +79,16 @@ func newSeller(ctx context.Context, d *Device) (*seller, error) {
 	}
 	s := &seller{
 		Device: d, client: client.New(d.Portal), scheme: auth.RealApp(), log: orSilent(d.Logger),
-		channels: make(map[market.ID]*sellerChannel), changed: make(chan struct{}),
+		channels: make(map[market.ID]*sellerChannel), changed: make(chan struct{}), closeTurn: make(chan struct{}, 1),
 	}
 	now, err := s.client.Status(ctx)
 	if err != nil {
 		return nil, err
 	}
 	s.chain = now.Chain
+	if s.maxSettleMS, err = maxSettleMS(ctx, s.client); err != nil {
+		return nil, err
+	}
 	if s.id, err = deviceWithKey(ctx, s.client, d.Key); err != nil {
 		return nil, err
 	}
@@ -168,12 +175,30 @@ func (s *seller) handle(ctx context.Context, q *relay.Request) relay.Reply {
 	case p.Cum > q.Deposit:
 		return refusePromise(http.StatusUnprocessableEntity, "the promise of %d exceeds the deposit, %d", p.Cum, q.Deposit)
 	case q.Close:
-		return s.closeOnRequest(ctx, p)
 	case q.SettleMS < uint64(relay.MinSettle.Milliseconds()):
 		return refusePromise(http.StatusUnprocessableEntity,
 			"the settlement period is %d ms; open a channel with at least %d", q.SettleMS, relay.MinSettle.Milliseconds())
+	case q.SettleMS > s.maxSettleMS:
+		return refusePromise(http.StatusUnprocessableEntity,
+			"the settlement period is %d ms; open a channel with at most %d", q.SettleMS, s.maxSettleMS)
+	}
+	defer s.evictUnused(p.Channel)
+	if err := s.confirmTerms(ctx, p, q); err != nil {
+		return refusePromise(http.StatusServiceUnavailable, "the device cannot confirm the channel: %.500s", err.Error())
+	}
+	if q.Close {
+		return s.closeOnRequest(ctx, p)
 	}
 	return s.sell(ctx, p)
+}
+
+// evictUnused drops a channel that has bought nothing. Such channels are free, and would delay the claims of others.
+func (s *seller) evictUnused(id market.ID) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if c := s.channels[id]; c != nil && c.Cum == 0 && c.waiting == 0 && !c.closing {
+		delete(s.channels, id)
+	}
 }
 
 // channel returns the state of a verified promise's channel. The caller holds mu.

@@ -54,15 +54,9 @@ func (p *plug) deliverKeys(ctx context.Context) error {
 // awards sends all keys that are due, and then each that becomes due. It returns when some may have been missed, and after some time in
 // any case: a portal gives an address few streams of events, and a house may have more devices than that.
 func (p *plug) awards(ctx context.Context, sender *client.Account) error {
-	var due []auction
-	applied, err := all(ctx, p.client, fmt.Sprintf("/v1/auctions?limit=500&phase=awarded&device=%x", p.device), func(a auction) { due = append(due, a) })
+	applied, err := p.deliverDue(ctx, sender)
 	if err != nil {
 		return err
-	}
-	for _, a := range due {
-		if err := p.deliver(ctx, sender, market.ID(a.Auction), a.Winner); err != nil {
-			return err
-		}
 	}
 	soon, cancel := context.WithTimeout(ctx, p.relook)
 	defer cancel()
@@ -70,18 +64,23 @@ func (p *plug) awards(ctx context.Context, sender *client.Account) error {
 		if soon.Err() != nil || e.Type == client.Resync {
 			return nil
 		}
-		if err != nil {
-			return err
-		}
-		auction, err := ParseID(e.Object)
 		if err == nil {
-			err = p.deliver(ctx, sender, auction, e.Account)
+			_, err = p.deliverDue(ctx, sender)
 		}
 		if err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// deliverDue takes the winner from the auction's record, because an event may be forged.
+func (p *plug) deliverDue(ctx context.Context, sender *client.Account) (applied uint64, err error) {
+	a, applied, err := liveAuction(ctx, p.client, p.device)
+	if err == nil && a.Phase == "awarded" {
+		err = p.deliver(ctx, sender, market.ID(a.Auction), a.Winner)
+	}
+	return applied, err
 }
 
 // deliver seals the key to the winner. An error is worth another attempt; what is not is logged, and the winner gets the money back.
@@ -94,9 +93,9 @@ func (p *plug) deliver(ctx context.Context, sender *client.Account, auction mark
 	var secret seal.Secret
 	_, _ = rand.Read(secret[:]) // never fails
 	sealed, err := sealTo(market.Key(account.Key), auction, secret)
-	if err != nil {
-		log.Error("cannot encrypt to the winner's key", "error", err)
-		return nil
+	if err != nil { // without a delivery, the winner would get a refund and the owner would lose reputation
+		log.Warn("cannot encrypt to the winner's invalid key; delivering a blank one", "error", err)
+		sealed = make([]byte, market.SealedSize)
 	}
 	_, err = sender.Send(ctx, &market.KeyDeliver{Auction: auction, SealedKey: sealed, KeyHash: sha256.Sum256(secret[:])})
 	problem := (*client.Problem)(nil)
