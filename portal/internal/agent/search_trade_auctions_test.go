@@ -1,0 +1,267 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package agent
+
+import (
+	"context"
+	"fmt"
+	"path/filepath"
+	"time"
+
+	"github.com/edgebft/edgebft/portal/client"
+	"github.com/edgebft/edgebft/portal/internal/feed"
+	"github.com/edgebft/edgebft/portal/internal/ledger"
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+// tradeBid is an opponent's sealed bid.
+type tradeBid struct {
+	auction        market.ID
+	bidder, amount uint64
+}
+
+func (r *tradeRound) opponent() uint64 { return r.oneOf(r.opponents...) }
+
+func (r *tradeRound) anyDevice() (market.ID, market.Device) {
+	id := r.devices[r.IntN(len(r.devices))]
+	d, _ := r.state().Device(id)
+	return id, d
+}
+
+func (r *tradeRound) putTopic() {
+	id, d := r.anyDevice()
+	r.send(d.Owner, &market.TopicPut{
+		Device: id, Topic: feed.Hash(feed.Live), Kind: market.Live, UnitPrice: r.number(1, 10, 500),
+		UnitMS: r.number(1000, hour, hour, 30*tradeDay), MinUnits: uint16(r.number(0, 1, 1, 900)),
+	})
+}
+
+func (r *tradeRound) checkIn() {
+	id, d := r.anyDevice()
+	r.send(d.Owner, &market.DeviceCheckIn{
+		Device: id, MinPrice: r.number(0, 1, 2, 100), HourPrice: r.number(0), Term: r.number(0, 1, hour),
+		WindowMS: r.number(0, 0, 1, 20*hour, 6*tradeDay),
+	})
+}
+
+func (r *tradeRound) withdraw() {
+	switch id, d := r.anyDevice(); r.IntN(24) {
+	case 0:
+		r.send(tradeMaker, &market.DeviceRevoke{Device: id})
+	case 1, 2, 3:
+		r.send(d.Owner, &market.DeviceCheckOut{Device: id})
+	default:
+		to := r.opponent()
+		r.send(d.Owner, &market.OwnershipTransfer{Device: id, PrevLink: d.Head, To: to},
+			market.Signer{Role: market.RoleCounterparty, Account: to})
+	}
+}
+
+func (r *tradeRound) openAuction() {
+	id, d := r.anyDevice()
+	if len(r.auctions) > 2*len(r.devices) {
+		return
+	}
+	p := &market.AuctionOpen{
+		Device: id, Kind: market.FirstPrice, Mode: market.Full, Reserve: r.number(d.MinPrice), Term: r.number(0, 0, 1),
+		CommitUntil: r.state().Now() + r.number(1, 60_000, 60_000, 3*tradeDay),
+	}
+	p.RevealUntil = p.CommitUntil + r.number(60_000, 60_000, 3*tradeDay)
+	switch r.IntN(6) {
+	case 0:
+		p.Kind = market.SecondPrice
+	case 1:
+		p.Kind = market.English
+	case 2, 3, 4:
+		p.Mode, p.Bond, p.PayMS = market.Bond, r.number(p.Reserve, 100, 5000), uint32(r.number(1, 60_000, 60_000, tradeDay))
+	}
+	r.send(r.opponent(), p)
+}
+
+func (r *tradeRound) rivalBid() {
+	_, d := r.anyDevice()
+	a, live := r.state().Auction(d.LiveAuction)
+	b := tradeBid{d.LiveAuction, r.opponent(), r.number(a.Reserve, 100, 1000)}
+	p := &market.BidCommit{
+		Auction: b.auction, Lock: b.amount,
+		Commitment: market.BidCommitment(tradeChain, b.auction, b.bidder, b.amount, market.Hash{}),
+	}
+	if a.Mode == market.Bond {
+		p.Lock = a.Bond
+	}
+	switch {
+	case !live || r.state().Now() >= a.CommitUntil:
+	case a.Kind == market.English:
+		r.send(b.bidder, &market.BidOpen{Auction: b.auction, Amount: b.amount})
+	case r.send(b.bidder, p):
+		r.sealed = append(r.sealed, b)
+	}
+}
+
+func (r *tradeRound) honourBid() {
+	for _, b := range r.sealed {
+		a, _ := r.state().Auction(b.auction)
+		switch own, _ := r.state().Bid(b.auction, b.bidder); {
+		case r.IntN(2) == 0:
+		case a.Phase == market.PhasePay && a.Candidate == b.bidder:
+			r.send(b.bidder, &market.AwardPay{Auction: b.auction, Amount: b.amount})
+		case own.State == market.BidCommitted && r.state().Now() >= a.CommitUntil:
+			r.send(b.bidder, &market.BidReveal{Auction: b.auction, Amount: b.amount})
+		}
+	}
+}
+
+func (r *tradeRound) deliverJunk() {
+	if _, d := r.anyDevice(); r.state().PhaseOf(d.LiveAuction) == market.PhaseAwarded {
+		r.send(d.Owner, &market.KeyDeliver{Auction: d.LiveAuction, SealedKey: make([]byte, market.SealedSize)})
+	}
+}
+
+// rekey may install a point of small order, for which anyone can sign and nobody can encrypt.
+func (r *tradeRound) rekey() {
+	if r.IntN(8) != 0 {
+		return
+	}
+	n, key := r.opponent(), r.newKey()
+	p := &market.AccountRekey{Account: n, Key: r.scheme.Public(key), Scheme: market.SchemeEd25519}
+	if r.IntN(2) == 0 {
+		p.Key = market.Key{0: byte(r.IntN(2)), 31: byte(r.oneOf(0, 0x80))}
+	}
+	if r.send(n, p, market.Signer{Role: market.RoleNewKey}) {
+		r.keys[n] = key
+	}
+}
+
+// tradeAccess buys an hour. The user agrees to --max, or else to the posted rate for at most a day more.
+func tradeAccess(r *tradeRound) {
+	const funds = 1_000_000
+	buyer, device := r.newAccount(r.newKey(), funds), r.newDevice(r.newKey(), r.opponent())
+	topic := feed.ID(tradeChain, device, feed.Live)
+	r.putTopic()
+	posted, _ := r.state().Topic(topic)
+	moves := r.movesLeft
+	r.movesLeft, r.onSubmit = 0, func() { r.movesLeft, r.onSubmit = min(moves, r.IntN(4)), nil }
+	r.allow(r.putTopic, r.withdraw)
+	a := Access{Buyer: Buyer{Portal: r.urls, Key: r.keys[buyer]}, Device: device, For: time.Hour, Most: r.oneOf(0, 0, 600)}
+	r.start("buy access", a.Run)
+	r.finish(0)
+	g, _ := r.state().Grant(topic, buyer)
+	paid, limit := funds-r.account(buyer).Balance-r.charged*r.fee, float64(a.Most)
+	if a.Most == 0 {
+		limit = float64(posted.UnitPrice) * float64((hour+tradeDay)/max(1, posted.UnitMS))
+	}
+	r.check(r.charged <= 1, "one purchase took %d transactions", r.charged)
+	r.check(float64(paid) <= limit, "paid %d for an hour at %+v", paid, posted)
+	r.check(paid == 0 || g.End-g.Start >= hour, "paid for an hour and got %d ms", g.End-g.Start)
+}
+
+// tradeBids bids on the opponents' devices. The user agrees to pay the bid for each, and to wait for about a day.
+func tradeBids(r *tradeRound) {
+	for range r.oneOf(1, 2, 6) {
+		owner := r.opponent()
+		r.send(owner, &market.DeviceCheckIn{Device: r.newDevice(r.newKey(), owner), MinPrice: r.oneOf(1, 100)})
+	}
+	a := Auction{
+		Devices: r.devices, Bid: r.oneOf(2, 100, 150), Bond: r.IntN(4) == 0, Term: time.Duration(r.IntN(2)) * time.Hour,
+		Commit: time.Minute, Reveal: time.Minute + time.Second, Bids: filepath.Join(r.t.TempDir(), "bids"),
+	}
+	n := uint64(len(r.devices))
+	funds := r.oneOf(1e6, n*(a.Bid+3*r.fee+1), 2*a.Bid+5*r.fee)
+	buyer := r.newAccount(r.newKey(), funds)
+	a.Portal, a.Key = r.urls, r.keys[buyer]
+	r.allow(r.checkIn, r.withdraw, r.openAuction, r.openAuction, r.rivalBid, r.honourBid, r.deliverJunk)
+	r.interfere()
+	begun, since := r.state().Now(), r.cluster.Ledger.LastEvent()
+	restarts := r.oneOf(0, 0, 1)
+	crashAfter := time.Duration(r.IntN(150_000)) * time.Millisecond
+	if len(r.faults) > 0 { // a hostile portal can prevent a start
+		restarts = 0
+	}
+	r.noStreams = r.IntN(16) == 0
+	r.start("buy auction", func(ctx context.Context) error {
+		if restarts > 0 {
+			first, cancel := context.WithTimeout(ctx, crashAfter)
+			defer cancel()
+			_ = a.Run(first)
+			resumed := a
+			resumed.Devices = nil
+			return resumed.Run(ctx)
+		}
+		return a.Run(ctx)
+	})
+	r.finish(30 * time.Second)
+
+	fines, _, _ := r.cluster.Ledger.Events(since, 1, func(e *ledger.Event) bool {
+		return e.Type == ledger.BidForfeited && e.Account == buyer
+	})
+	r.check(len(fines) == 0, "a bid was fined: %+v", fines)
+	r.check(r.charged <= 4*n, "%d bids took %d transactions", n, r.charged)
+	locks := map[market.ID]uint64{}
+	for _, p := range r.accepted {
+		if c, ok := p.(*market.BidCommit); ok {
+			locks[c.Auction] = c.Lock
+		}
+	}
+	agreed := r.charged * r.fee
+	for _, id := range r.auctions {
+		x, _ := r.state().Auction(id)
+		lock, placed := locks[id]
+		if placed {
+			r.reached[fmt.Sprintf("bid: mode %v, ended %v, won: %v", x.Mode, x.Phase, x.Winner == buyer)]++
+			r.check(lock <= a.Bid && x.Term >= uint64(a.Term.Milliseconds()), "locked %d in %+v", lock, x)
+			end := x.RevealUntil + 3*uint64(x.PayMS)
+			r.check(end <= begun+tradeDay+hour, "a bid was locked for %d hours", (end-begun)/hour)
+		}
+		switch {
+		case x.Winner == buyer && x.Phase == market.PhaseDelivered:
+			agreed += a.Bid
+		case x.Requester == buyer && x.Phase == market.PhaseCancelled && x.Winner == 0: // costs part of the deposit
+			agreed += a.Bid
+		}
+	}
+	lost := funds - r.account(buyer).Balance
+	r.check(lost <= agreed, "the bidder lost %d and agreed to %d", lost, agreed)
+}
+
+// tradeKeys runs a device that opponents auction. Each auction must earn its owner the price or the hold cost.
+func tradeKeys(r *tradeRound) {
+	const funds, minPrice = 1000, 100
+	key, owner := r.newKey(), r.newAccount(r.newKey(), funds+r.fee)
+	device, own := r.newDevice(key, owner), r.newAccount(key, funds)
+	r.send(owner, &market.DeviceCheckIn{Device: device, MinPrice: minPrice})
+	reputation, ownerKey, withOwner := r.account(owner).Rep, r.keys[owner], r.IntN(2) == 0
+	p := &plug{
+		Device:  &Device{Key: key, Logger: orSilent(nil), relook: time.Minute},
+		station: station{client: client.New(r.urls), device: device},
+	}
+	r.start("device", func(ctx context.Context) (err error) {
+		if p.owner, err = p.client.Account(ctx, ownerKey); err != nil {
+			return err
+		}
+		if !withOwner {
+			p.owner = nil
+		}
+		go func() { _ = p.deliverKeys(ctx) }()
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		r.moves = append(r.moves, r.openAuction, r.rivalBid, r.honourBid)
+		r.allow(r.rivalBid, r.rekey)
+		return nil
+	})
+	r.finish(70 * time.Second)
+	var due, sales uint64
+	for _, id := range r.auctions {
+		x, _ := r.state().Auction(id)
+		r.reached[fmt.Sprintf("own auction: kind %v, ended %v", x.Kind, x.Phase)]++
+		r.check(x.Winner == 0 || x.Phase == market.PhaseDelivered, "a winner got no key, and blocked the device for free")
+		if x.Winner != 0 {
+			due, sales = due+max(x.Price, minPrice), sales+1
+		} else {
+			due += 1 + (x.RevealUntil-x.CommitUntil)/hour
+		}
+	}
+	r.check(r.charged <= sales, "%d sales took %d transactions", sales, r.charged)
+	r.check(r.account(owner).Rep >= reputation, "the owner lost reputation")
+	earned := r.account(owner).Balance + r.account(own).Balance + r.charged*r.fee - 2*funds
+	r.check(earned >= due, "the auctions earned %d instead of %d", earned, due)
+}

@@ -1,0 +1,223 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package agent
+
+import (
+	"cmp"
+	"context"
+	"encoding/hex"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/edgebft/edgebft/portal/client"
+	"github.com/edgebft/edgebft/portal/internal/relay"
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+// tradePayment is the opponents' view of a channel to an honest device.
+type tradePayment struct {
+	key           [32]byte
+	cum, readings uint64
+}
+
+// tradeSeller sells readings to opponents. Each must be paid for, unless its channel is not worth the fee of a claim.
+// The search replaces the WebSocket relay, which needs a network.
+func tradeSeller(r *tradeRound) {
+	const funds, price = 10_000, 3
+	key, owner := r.newKey(), r.newAccount(r.newKey(), funds)
+	r.newDevice(key, owner)
+	payee := r.newAccount(key, funds)
+	d := &Device{Portal: r.urls, Key: key, ReadingPrice: price, Promises: filepath.Join(r.t.TempDir(), "promises")}
+	if r.IntN(2) == 0 {
+		d.Owner = new(r.keys[owner])
+	}
+	payments, requests := map[market.ID]*tradePayment{}, make(chan *relay.Request, 16)
+	open := func() {
+		payer := r.opponent()
+		p := &market.ChannelOpen{
+			Payee: r.oneOf(payee, payee, payee, r.opponent()), Deposit: r.number(0, 7, 100, 100),
+			SettleMS: r.oneOf(hour, hour, hour, hour, hour, 2*tradeDay, 1<<62, r.number(hour)),
+		}
+		if r.send(payer, p) {
+			id := r.account(payer).Last.Made
+			r.channels, payments[id] = append(r.channels, id), &tradePayment{key: r.keys[payer]}
+		}
+	}
+	onChannel := func(move func(market.ID, market.Channel)) func() {
+		return func() {
+			if n := len(r.channels); n > 0 {
+				id := r.channels[n-1-r.IntN(min(n, 4))]
+				c, _ := r.state().Channel(id)
+				move(id, c)
+			}
+		}
+	}
+	promise := onChannel(func(id market.ID, c market.Channel) {
+		x := payments[id]
+		signer := x.key
+		payer, _ := r.state().Account(c.Payer)
+		if payer.Keys != nil {
+			c.PayerKey = cmp.Or(c.PayerKey, payer.Keys.First)
+		}
+		c.PayerKey = cmp.Or(c.PayerKey, payer.Key)
+		switch {
+		case len(r.faults) > 0 && r.IntN(3) == 0:
+			r.reached["portal: false channel terms"]++
+			if c.Deposit, c.SettleMS = r.oneOf(c.Deposit, 1000), hour; r.IntN(2) == 0 {
+				signer = r.newKey()
+				c.PayerKey = r.scheme.Public(signer)
+			}
+		case c.State != market.ChannelOpened || c.Payee != payee:
+			return
+		}
+		p := market.SignPromise(r.scheme.AppScheme, signer, tradeChain, id, r.number(0, x.cum+price, x.cum+price))
+		select {
+		case requests <- &relay.Request{
+			Promise: p.Append(nil), PayerKey: c.PayerKey[:], Deposit: c.Deposit, SettleMS: c.SettleMS, Close: r.IntN(12) == 0,
+		}:
+		default:
+		}
+	})
+	tracked, claimAll := 0, false
+	serve := func(ctx context.Context, s *seller) {
+		defer s.file.close()
+		for claims := time.Tick(claimInterval); ctx.Err() == nil; {
+			var sale relay.Reply
+			select {
+			case q := <-requests:
+				s.measure(1)
+				sale = s.handle(ctx, q)
+			case now := <-claims:
+				r.mu.Lock()
+				if claimAll {
+					now = now.Add(25 * time.Hour)
+				}
+				r.mu.Unlock()
+				_ = s.claimDue(ctx, now)
+			case <-ctx.Done():
+			}
+			r.mu.Lock()
+			if tracked = len(s.channels); sale.Sold {
+				p, _ := market.DecodePromise(sale.Promise)
+				payments[p.Channel].cum = p.Cum
+				payments[p.Channel].readings++
+				r.reached["reading sold"]++
+				r.changed = time.Now()
+			}
+			r.mu.Unlock()
+		}
+	}
+	r.start("seller", func(ctx context.Context) error {
+		s, err := newSeller(ctx, d)
+		if err == nil {
+			go serve(ctx, s)
+			r.mu.Lock()
+			defer r.mu.Unlock()
+			r.moves = append(r.moves, open, promise, promise)
+			r.allow(open, r.rekey, onChannel(func(id market.ID, c market.Channel) {
+				r.send(c.Payer, &market.ChannelStartSettle{Channel: id})
+			}), onChannel(func(id market.ID, c market.Channel) {
+				r.send(c.Payer, &market.ChannelDeposit{Channel: id, Amount: r.number(3)})
+			}))
+		}
+		return err
+	})
+	r.finish(70 * time.Second)
+	r.movesLeft, claimAll = 0, true // as after a day without a purchase
+	r.finish(70 * time.Second)
+	paying := 0
+	for id, x := range payments {
+		c, _ := r.state().Channel(id)
+		if x.readings > 0 {
+			paying++
+			r.check(c.Payee == payee && (c.Paid >= x.readings*price || x.cum < r.fee), "%d readings for %+v", x.readings, c)
+		}
+	}
+	r.check(tracked <= paying, "the device tracks %d channels, of which %d paid", tracked, paying)
+	r.check(r.account(owner).Balance+r.account(payee).Balance >= 2*funds, "claims cost more than they earned")
+}
+
+// tradePayer buys readings from a hostile device. The user agrees to the opening price for each reading that it asks
+// for, and to the ledger's settlement period.
+func tradePayer(r *tradeRound) {
+	const funds, deposit, price = 1000, 600, 3
+	key, owner := r.newKey(), r.opponent()
+	device, payee, payer := r.newDevice(key, owner), r.newAccount(key, funds), r.newAccount(r.newKey(), funds)
+	var held []market.Promise
+	var best market.Promise
+	asked, honesty, payerKey := uint64(0), int(r.oneOf(1, 2, 10)), r.keys[payer]
+	r.mayHang = len(r.faults) > 0 // readings come only through the portal in use
+	r.device = func(w http.ResponseWriter, q *http.Request) {
+		if q.Method == http.MethodGet {
+			fmt.Fprintf(w, `{"payee":"%d","price":"%d","settleMs":"%d","owner":"%d"}`, payee, price, 2*tradeDay, owner)
+			return
+		}
+		var in struct {
+			Cum       uint64 `json:",string"`
+			Signature string
+		}
+		_ = json.NewDecoder(q.Body).Decode(&in)
+		signature, _ := hex.DecodeString(in.Signature)
+		id, _ := ParseID(strings.Split(q.URL.Path, "/")[3])
+		p := market.Promise{Channel: id, Cum: in.Cum, Sig: market.Sig(signature)}
+		if held = append(held, p); p.Cum >= best.Cum {
+			best = p
+		}
+		p, quote := best, uint64(price)
+		switch {
+		case r.IntN(honesty) != 0:
+		case in.Cum > 0 && r.IntN(3) > 0:
+			r.reached["device keeps a promise and refuses"]++
+			w.WriteHeader(int(r.oneOf(http.StatusPaymentRequired, http.StatusServiceUnavailable)))
+		case r.IntN(2) == 0:
+			p = held[r.IntN(len(held))]
+		default:
+			p.Cum, quote = r.number(p.Cum, p.Cum, p.Cum+100), r.number(1, price, 100)
+		}
+		fmt.Fprintf(w, `{"cum":"%d","signature":"%x","price":"%d"}`, p.Cum, p.Sig, quote)
+	}
+	r.movesLeft = min(r.movesLeft, 20)
+	r.allow(func() { r.send(r.oneOf(payee, owner), best.Claim()) })
+	r.start("channel", func(ctx context.Context) error {
+		c := client.New(r.urls)
+		a, err := c.Account(ctx, payerKey)
+		if err != nil {
+			return err
+		}
+		offer, err := c.ReadingOffer(ctx, device)
+		if err != nil {
+			return err
+		}
+		channel, err := a.OpenChannel(ctx, offer, deposit)
+		if err != nil {
+			return err
+		}
+		if list, _ := a.Channels(ctx); len(list) > 0 { // as "channel pay DEVICE" does
+			channel = list[0]
+		}
+		for n := 0; n < 5 && err == nil; n++ {
+			r.mu.Lock()
+			asked++
+			r.mu.Unlock()
+			_, err = channel.Pay(ctx)
+		}
+		return channel.Close(ctx)
+	})
+	r.finish(0)
+	r.check(r.charged <= 2, "one channel took %d transactions", r.charged)
+	if len(r.accepted) == 0 {
+		return
+	}
+	opened := r.accepted[0].(*market.ChannelOpen)
+	r.check(opened.Payee == payee && opened.SettleMS <= 2*tradeDay, "opened %+v", opened)
+	r.check(best.Cum <= asked*opened.Price, "promised %d for %d readings at %d", best.Cum, asked, opened.Price)
+	if r.programs == 0 {
+		r.channels = append(r.channels, market.ChannelID(tradeChain, payer, payee, 1))
+		r.finish(0)
+		r.check(r.account(payer).Balance+best.Cum+r.charged*r.fee >= funds, "the deposit was not refunded")
+	}
+}

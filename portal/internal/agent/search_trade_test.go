@@ -1,0 +1,343 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package agent
+
+import (
+	"context"
+	"crypto/sha256"
+	"flag"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/internal/harness/testenv"
+	"github.com/edgebft/edgebft/portal/internal/api"
+	"github.com/edgebft/edgebft/portal/internal/ledger"
+	"github.com/edgebft/edgebft/portal/internal/portaltest"
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/auth"
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+var (
+	tradeTarget = flag.Int("trade", 0, "accepted transactions, without ticks, after which TestTradeSearch stops")
+	tradeSeed   = flag.Uint64("trade-seed", 0, "first seed of TestTradeSearch")
+)
+
+// TestTradeSearch runs buy, device and channel against accounts that choose any terms and timing, and for every fifth
+// seed behind hostile portals. The oracles read only the ledger, the user's arguments and the traffic. A seed fixes the
+// opponents' dice, but not the order of goroutines.
+func TestTradeSearch(t *testing.T) {
+	reached, seeds := map[string]int{}, testenv.Size[uint64](1, 5)
+	target := *tradeTarget
+	if target == 0 && testenv.IsLong() {
+		target = 20_000
+	}
+	for n := uint64(0); !t.Failed() && (reached["accepted"] < target || target == 0 && n < seeds); n++ {
+		synctest.Test(t, func(t *testing.T) {
+			w := newTradeWorld(t, *tradeSeed+n, reached)
+			stories := []func(*tradeRound){tradeAccess, tradeBids, tradeKeys, tradeBids, tradeSeller, tradeBids, tradePayer}
+			for i := 0; i < 2*len(stories) && !t.Failed(); i++ {
+				w.play(stories[i%len(stories)])
+			}
+		})
+	}
+	for _, situation := range slices.Sorted(maps.Keys(reached)) {
+		t.Logf("%8d %s", reached[situation], situation)
+	}
+}
+
+const (
+	tradeChain = 7
+	tradeBank  = 1 // registrar and source of all tokens
+	tradeMaker = 2 // colludes with the opponents
+	tradeDay   = 24 * hour
+	tradeStep  = 5 * time.Second
+)
+
+// tradeScheme saves the time for the ledger's signatures, which no opponent forges. Promises and certificates are real.
+type tradeScheme struct{ protocols.AppScheme }
+
+func (tradeScheme) Sign([32]byte, []byte) [64]byte { return [64]byte{} }
+
+func (s tradeScheme) Verify(key [32]byte, message, signature []byte) bool {
+	return !strings.HasPrefix(string(message), "BFTMKT/promise") || s.AppScheme.Verify(key, message, signature)
+}
+
+// tradeWorld is a ledger with a correct portal.
+type tradeWorld struct {
+	t         *testing.T
+	seed, fee uint64
+	cluster   *portaltest.Cluster
+	scheme    tradeScheme
+	portal    http.Handler
+
+	// mu guards the rest and the round. A story holds it except while time passes.
+	mu sync.Mutex
+	*rand.Rand
+	reached map[string]int
+	keys    map[uint64][32]byte
+	round   *tradeRound
+}
+
+func newTradeWorld(t *testing.T, seed uint64, reached map[string]int) *tradeWorld {
+	w := &tradeWorld{
+		t: t, seed: seed, Rand: rand.New(rand.NewPCG(seed, 71)), reached: reached,
+		scheme: tradeScheme{auth.RealApp()}, keys: map[uint64][32]byte{},
+	}
+	w.fee = w.oneOf(0, 0, 1, 5)
+	g := &market.Genesis{
+		Chain: tradeChain, Rules: market.MaxRules(), F: 1, Replicas: []uint64{3, 4, 5, 6},
+		Models: []market.GenesisModel{{ID: market.ID{1}, Model: market.Model{OEM: tradeMaker}}},
+		Params: []market.GenesisParam{
+			{Key: market.MinimumFee, Value: w.fee},
+			{Key: market.BeaconEpoch, Value: 1 << 50},
+			{Key: market.TRetain, Value: 1 << 50}, // the oracles read ended auctions and channels
+		},
+	}
+	for n := uint64(1); n <= 6; n++ {
+		g.Accounts = append(g.Accounts, market.GenesisAccount{ID: n, Key: w.scheme.Public(seedOf(n)), Balance: 1e15})
+	}
+	g.Accounts[0].Roles, g.Accounts[1].Roles = market.Registrar, market.OEM
+	w.cluster = portaltest.New(t, g, w.scheme)
+	genesis := w.cluster.GenesisFile()
+	var err error
+	w.portal, err = api.New(w.cluster.Ledger, w, api.Options{
+		Log: orSilent(nil), Founded: genesis, Genesis: sha256.Sum256(genesis), Cluster: w.cluster.Keys.Cluster(),
+	})
+	require.NoError(t, err)
+	w.tick(hour)
+	return w
+}
+
+func (w *tradeWorld) oneOf(values ...uint64) uint64 { return values[w.IntN(len(values))] }
+
+// number draws a usual value, a neighbour of it, or a value of any magnitude.
+func (w *tradeWorld) number(usual ...uint64) uint64 {
+	v := w.oneOf(usual...)
+	return w.oneOf(v, v, v, v, v, v+1, v-1, w.Uint64()>>w.IntN(65))
+}
+
+// state is for reading while mu is held.
+func (w *tradeWorld) state() (s *market.State) {
+	w.cluster.Ledger.View(func(v *ledger.View) { s = v.State })
+	return s
+}
+
+func (w *tradeWorld) account(n uint64) market.Account {
+	a, _ := w.state().Account(n)
+	return a
+}
+
+func (w *tradeWorld) tick(to uint64) {
+	k := w.state().Clock().Tick + 1
+	var reports []market.ClockReport
+	for r := range uint16(3) {
+		reports = append(reports, market.SignClock(w.scheme, [32]byte{}, tradeChain, r, k, to))
+	}
+	op, err := market.NewClockTick(tradeChain, k, reports)
+	require.NoError(w.t, err)
+	_, err = w.cluster.Order(op)
+	require.NoError(w.t, err)
+	require.Equal(w.t, to, w.state().Now())
+}
+
+// send orders a transaction that no program signs, and reports whether it was accepted.
+func (w *tradeWorld) send(sender uint64, p market.Payload, co ...market.Signer) bool {
+	wallet := market.Wallet{
+		Scheme: w.scheme, Chain: tradeChain, Account: sender, Nonce: w.account(sender).Nonce, Fee: uint32(w.fee),
+	}
+	op, err := wallet.Tx(p, co...)
+	if err != nil {
+		return false
+	}
+	results, err := w.cluster.Order(op)
+	w.round.check(err == nil, "ordering failed: %v", err)
+	if market.CodeOf(results[0]) != market.OK {
+		return false
+	}
+	w.reached["accepted"]++
+	w.reached["others: "+p.Type().String()]++
+	w.round.observe()
+	return true
+}
+
+// Send implements order.Sender. Opponents see each honest transaction first, and may overtake it.
+func (w *tradeWorld) Send(ctx context.Context, op []byte) (ledger.Receipt, error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	r := w.round
+	r.interfere()
+	x, p, _ := market.DecodeTx(op)
+	before := w.account(x.Sender).Nonce
+	receipt, err := w.cluster.Send(ctx, op)
+	if w.account(x.Sender).Nonce != before {
+		r.check(uint64(x.Fee) == w.fee, "paid a fee of %d", x.Fee)
+		r.charged++
+		if receipt.Code == market.OK {
+			r.accepted = append(r.accepted, p)
+			w.reached["accepted"]++
+		}
+		w.reached[fmt.Sprintf("honest: %v: %v", x.Type, receipt.Code)]++
+		r.observe()
+	}
+	return receipt, err
+}
+
+// tradeRound is one story with new accounts and devices.
+type tradeRound struct {
+	*tradeWorld
+	tradePortals
+	ctx      context.Context
+	programs int // that are running
+
+	opponents []uint64
+	devices   []market.ID
+	auctions  []market.ID
+	channels  []market.ID
+	sealed    []tradeBid
+	moves     []func() // of the opponents
+	movesLeft int
+	changed   time.Time
+
+	// charged counts the honest transactions that cost a fee.
+	charged  uint64
+	accepted []market.Payload
+}
+
+func (w *tradeWorld) play(story func(*tradeRound)) {
+	ctx, cancel := context.WithCancel(w.t.Context())
+	r := &tradeRound{tradeWorld: w, ctx: ctx}
+	w.mu.Lock()
+	defer func() {
+		cancel()
+		w.mu.Unlock()
+		time.Sleep(10 * time.Minute) // of simulated time, in which all requests end
+	}()
+	w.round, r.movesLeft = r, int(w.oneOf(10, 100, 400))
+	r.openPortals()
+	for range w.oneOf(1, 2, 3, 8) {
+		r.opponents = append(r.opponents, r.newAccount(r.newKey(), 1e9))
+	}
+	story(r)
+}
+
+func (r *tradeRound) check(holds bool, format string, args ...any) {
+	if !holds && !r.t.Failed() {
+		r.t.Errorf("seed %d, portal faults %q: %s", r.seed, r.faults, fmt.Sprintf(format, args...))
+	}
+}
+
+func (r *tradeRound) newKey() [32]byte { return sha256.Sum256(fmt.Append(nil, r.Uint64())) }
+
+func (r *tradeRound) newAccount(key [32]byte, balance uint64) uint64 {
+	n := r.state().Clock().NextAccount
+	open := &market.AccountOpen{Key: r.scheme.Public(key), Scheme: market.SchemeEd25519}
+	require.True(r.t, r.send(tradeBank, open, market.Signer{Role: market.RoleNewKey}))
+	require.True(r.t, r.send(tradeBank, &market.Transfer{To: n, Amount: balance}))
+	r.keys[n] = key
+	return n
+}
+
+func (r *tradeRound) newDevice(key [32]byte, owner uint64) market.ID {
+	p := &market.DeviceRegister{DeviceKey: r.scheme.Public(key), Model: market.ID{1}}
+	id := market.DeviceID(p.DeviceKey)
+	description, err := describe(tradeChain, id, label{}, place{"mqtt://never-dialled.invalid:1883", [32]byte{9}})
+	require.NoError(r.t, err)
+	p.TDHash = sha256.Sum256(description)
+	r.things[fmt.Sprintf("/v1/things/%x", p.TDHash)] = description
+	require.True(r.t, r.send(tradeMaker, p,
+		market.Signer{Role: market.RoleOwner, Account: owner}, market.Signer{Role: market.RoleDevice}))
+	r.devices = append(r.devices, id)
+	return id
+}
+
+// observe runs after each transaction.
+func (r *tradeRound) observe() {
+	r.changed = time.Now()
+	for _, id := range r.devices {
+		if d, _ := r.state().Device(id); d.LiveAuction != (market.ID{}) && !slices.Contains(r.auctions, d.LiveAuction) {
+			r.auctions = append(r.auctions, d.LiveAuction)
+		}
+	}
+}
+
+// allow gives the opponents a random subset of moves, so that no move always masks another.
+func (r *tradeRound) allow(moves ...func()) {
+	for _, move := range moves {
+		r.moves = append(r.moves, slices.Repeat([]func(){move}, int(r.oneOf(0, 0, 1, 1, 4)))...)
+	}
+}
+
+func (r *tradeRound) interfere() {
+	for n := r.oneOf(0, 1, 2, 4, 16); n > 0 && r.movesLeft > 0 && len(r.moves) > 0; n-- {
+		r.movesLeft--
+		r.moves[r.IntN(len(r.moves))]()
+	}
+}
+
+// start runs a program that must end by itself.
+func (r *tradeRound) start(name string, program func(context.Context) error) {
+	r.programs++
+	go func() {
+		err := program(r.ctx)
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		r.programs--
+		r.reached[fmt.Sprintf("program %s: succeeded: %v", name, err == nil)]++
+	}()
+}
+
+// finish lets time pass until no deadline is left. Ledger time skips ahead only after a calm period, which is the time
+// that programs get to react.
+func (r *tradeRound) finish(calm time.Duration) {
+	for r.changed = time.Now(); !r.t.Failed(); {
+		r.check(r.charged < uint64(len(r.accepted))+100, "the program keeps paying for rejected transactions")
+		r.mu.Unlock()
+		time.Sleep(tradeStep)
+		synctest.Wait()
+		r.mu.Lock()
+		next, to := r.nextDeadline(), r.state().Now()+uint64(tradeStep.Milliseconds())
+		switch idle := time.Since(r.changed); {
+		case next == 0 && idle > calm && (r.programs == 0 || idle > 3*time.Minute):
+			r.check(r.programs == 0 || r.mayHang, "the program hangs")
+			return
+		case next != 0 && (idle > calm && next > to+60_000 || next <= to):
+			to, r.changed = max(to, next), time.Now()
+		}
+		r.tick(to)
+		r.interfere()
+	}
+}
+
+// nextDeadline returns the next deadline within a year, or 0.
+func (r *tradeRound) nextDeadline() (next uint64) {
+	s := r.state()
+	var times []uint64
+	for _, id := range r.auctions {
+		a, _ := s.Auction(id)
+		if d, _ := s.Device(a.Device); d.LiveAuction == id {
+			times = append(times, a.CommitUntil, a.RevealUntil, a.Deadline)
+		}
+	}
+	for _, id := range r.channels {
+		if c, _ := s.Channel(id); c.State == market.ChannelSettling {
+			times = append(times, c.Until)
+		}
+	}
+	for _, t := range times {
+		if t > s.Now() && t < s.Now()+365*tradeDay && (next == 0 || t < next) {
+			next = t
+		}
+	}
+	return next
+}
