@@ -64,7 +64,7 @@ func (r *tradeRound) openAuction() {
 	}
 	p := &market.AuctionOpen{
 		Device: id, Kind: market.FirstPrice, Mode: market.Full, Reserve: r.number(d.MinPrice), Term: r.number(0, 0, 1),
-		CommitUntil: r.state().Now() + r.number(1, 60_000, 60_000, 3*tradeDay),
+		CommitUntil: r.state().Now() + r.number(60_000, 60_000, 1, 3*tradeDay),
 	}
 	p.RevealUntil = p.CommitUntil + r.number(60_000, 60_000, 3*tradeDay)
 	switch r.IntN(6) {
@@ -73,7 +73,7 @@ func (r *tradeRound) openAuction() {
 	case 1:
 		p.Kind = market.English
 	case 2, 3, 4:
-		p.Mode, p.Bond, p.PayMS = market.Bond, r.number(p.Reserve, 100, 5000), uint32(r.number(1, 60_000, 60_000, tradeDay))
+		p.Mode, p.Bond, p.PayMS = market.Bond, r.number(p.Reserve, 100, 5000), uint32(r.number(60_000, 60_000, 1, tradeDay))
 	}
 	r.send(r.opponent(), p)
 }
@@ -170,7 +170,9 @@ func tradeBids(r *tradeRound) {
 	buyer := r.newAccount(r.newKey(), funds)
 	a.Portal, a.Key = r.urls, r.keys[buyer]
 	r.allow(r.checkIn, r.withdraw, r.openAuction, r.openAuction, r.rivalBid, r.honourBid, r.deliverJunk)
-	r.interfere()
+	if r.IntN(2) == 0 {
+		r.interfere()
+	}
 	begun, since := r.state().Now(), r.cluster.Ledger.LastEvent()
 	restarts := r.oneOf(0, 0, 1)
 	crashAfter := time.Duration(r.IntN(150_000)) * time.Millisecond
@@ -206,6 +208,8 @@ func tradeBids(r *tradeRound) {
 	for _, id := range r.auctions {
 		x, _ := r.state().Auction(id)
 		lock, placed := locks[id]
+		r.check(x.Requester != buyer || placed || x.Winner == 0 && x.Phase == market.PhaseCancelled,
+			"paid a deposit for an auction that was not worth a bid")
 		if placed {
 			r.reached[fmt.Sprintf("bid: mode %v, ended %v, won: %v", x.Mode, x.Phase, x.Winner == buyer)]++
 			r.check(lock <= a.Bid && x.Term >= uint64(a.Term.Milliseconds()), "locked %d in %+v", lock, x)

@@ -121,8 +121,12 @@ func newTradeWorld(t *testing.T, seed uint64, reached map[string]int) *tradeWorl
 
 func (w *tradeWorld) oneOf(values ...uint64) uint64 { return values[w.IntN(len(values))] }
 
-// number draws a usual value, a neighbour of it, or a value of any magnitude.
+// number draws a usual value, a neighbour of it, or a value of any magnitude. In a subtle round it is mostly the
+// first value, so that a single harmful term passes the checks of the others.
 func (w *tradeWorld) number(usual ...uint64) uint64 {
+	if w.round.subtle && w.IntN(4) != 0 {
+		return usual[0]
+	}
 	v := w.oneOf(usual...)
 	return w.oneOf(v, v, v, v, v, v+1, v-1, w.Uint64()>>w.IntN(65))
 }
@@ -207,6 +211,7 @@ type tradeRound struct {
 	sealed    []tradeBid
 	moves     []func() // of the opponents
 	movesLeft int
+	subtle    bool
 	changed   time.Time
 
 	// charged counts the honest transactions that cost a fee.
@@ -223,7 +228,7 @@ func (w *tradeWorld) play(story func(*tradeRound)) {
 		w.mu.Unlock()
 		time.Sleep(10 * time.Minute) // of simulated time, in which all requests end
 	}()
-	w.round, r.movesLeft = r, int(w.oneOf(10, 100, 400))
+	w.round, r.movesLeft, r.subtle = r, int(w.oneOf(10, 100, 400)), w.IntN(2) == 0
 	r.openPortals()
 	for range w.oneOf(1, 2, 3, 8) {
 		r.opponents = append(r.opponents, r.newAccount(r.newKey(), 1e9))
