@@ -145,3 +145,22 @@ func TestRepeatedCommitmentKeepsTheSalt(t *testing.T) {
 	require.NoError(t, b.commit(t.Context(), stored.list[0], new(auction)))
 	require.Len(t, stored.list, 1)
 }
+
+// An auction in bond mode that overtakes the bidder's own needs more funds than planned.
+func TestBidderSkipsAWinThatItCannotPay(t *testing.T) {
+	s := openAuctionShop(t, 5)
+	s.send(&market.AuctionOpen{
+		Device: s.device, Kind: market.FirstPrice, Mode: market.Bond, Reserve: 500, Bond: 2000, PayMS: 60_000,
+		CommitUntil: shopTime(time.Hour), RevealUntil: shopTime(2 * time.Hour),
+	})
+	a := Auction{Buyer: Buyer{Portal: s.url, Key: seedOf(2)}, Bid: 2000}
+	buyer, err := a.begin(t.Context())
+	require.NoError(t, err)
+	stored, err := openBids(filepath.Join(t.TempDir(), "bids"))
+	require.NoError(t, err)
+	defer stored.close()
+	b := bidder{shopper: buyer, want: &a, bids: stored, funds: 1000}
+	require.NoError(t, b.bid(t.Context(), bidPlan{device: s.device, budget: 2000}))
+	require.Empty(t, stored.list)
+	require.ErrorContains(t, b.skipped[0], "remaining balance is 3000")
+}
