@@ -28,8 +28,8 @@ type identity struct {
 
 func (h *health) identity() identity { return identity{h.Chain, h.Genesis, h.Cluster} }
 
-// provedLedger accesses a ledger through several portals, of which only one has to be correct. A correct portal responds
-// within probeTimeout and lags by at most maxLagMS.
+// provedLedger accesses a ledger through several portals, of which only one has to be correct. A correct portal
+// responds within probeTimeout and lags by at most maxLagMS.
 //
 // The portals agree on the genesis at the first contact, so its validators are the real ones. Their certificates rule
 // out false records. Stale records are ruled out because all portals are polled for their newest certificate.

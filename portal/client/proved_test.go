@@ -174,7 +174,8 @@ func TestHostilePortalCannotFalsifyResponses(t *testing.T) {
 		require.Equal(x, []any{uint64(1), uint32(0), "1000"}, []any{a.Number, a.Fee(), x.balance(x.client, 1)})
 		c, err := a.OpenChannel(x.Context(), ReadingOffer{Payee: 2, SettleMS: 3_600_000}, 5)
 		require.NoError(x, err)
-		r, err := a.Send(x.Context(), &market.AccountOpen{Key: auth.RealApp().Public(seedOf(3)), Scheme: market.SchemeEd25519},
+		r, err := a.Send(x.Context(),
+			&market.AccountOpen{Key: auth.RealApp().Public(seedOf(3)), Scheme: market.SchemeEd25519},
 			market.Signer{Role: market.RoleNewKey, Seed: seedOf(3)})
 		require.NoError(x, err)
 		require.Equal(x, "15", r.Result["account"])
