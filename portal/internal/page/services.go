@@ -54,7 +54,7 @@ func (s *server) serviceCard(v *ledger.View, id market.ID, epochs int) serviceCa
 		Running: x.State != market.ServiceEnded && x.Epoch < x.Epochs,
 	}
 	if c.Known {
-		c.Title = s.named(v, c.Device).Title
+		c.Title = s.named(v, c.serviceSubject.Device).Title
 	}
 	if x.Hire {
 		c.Title = "Sensor for " + s.person(x.Client).Name
