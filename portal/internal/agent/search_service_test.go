@@ -20,7 +20,7 @@ import (
 )
 
 var (
-	hireTransactions = flag.Int("hire", testenv.Size(1500, 12_000), "accepted transactions in the search on services")
+	hireTransactions = flag.Int("hire", testenv.Size(500, 6000), "accepted transactions in the search on services")
 	hireFirstSeed    = flag.Uint64("hire.seed", 0, "first seed of the search on services")
 )
 

@@ -157,7 +157,16 @@ func (w *provider) costlyAuditor(ctx context.Context, s *service, offers map[id]
 func (w *provider) ownOffers(ctx context.Context, list []service) (map[id]offer, error) {
 	offers := make(map[id]offer)
 	path := fmt.Sprintf("/v1/accounts/%d/offers?limit=500", w.account.Number)
-	if _, err := all(ctx, w.client, path, func(o offer) { offers[o.Service] = o }); !absent(err) {
+	found, _, err := listed(ctx, w.party, path, func(o *offer) string {
+		if o.State == "" {
+			return ""
+		}
+		return fmt.Sprintf("/v1/services/%x/offers/%d", o.Service, w.account.Number)
+	})
+	for _, o := range found {
+		offers[o.Service] = o
+	}
+	if !absent(err) {
 		return offers, err
 	}
 	for i := range list { // the portal of an earlier release

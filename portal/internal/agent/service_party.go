@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/edgebft/edgebft/portal/client"
@@ -30,6 +31,7 @@ type party struct {
 	// foreignDevices means that strangers choose the devices, and thus the brokers.
 	foreignDevices bool
 	portals        []*client.Client // one for each portal in the user's list
+	listings       sync.Map         // a listing for each path
 }
 
 // What a party needs of the portal's answers.
@@ -185,16 +187,22 @@ func (p *party) services(ctx context.Context) (list []service, applied uint64, e
 	}
 	seen := make(map[id]bool)
 	for _, state := range []string{"open", "active"} {
-		at, err := all(ctx, p.client, path+"&state="+state, func(s service) {
+		found, at, err := listed(ctx, p, path+"&state="+state, func(s *service) string {
 			if !unbound && !s.Hire {
 				s.Resolution = feed.Resolution(p.device, market.Hash(s.SpecHash))
 			}
-			if !seen[s.Service] && (unbound || p.matches(&s, &d)) {
-				list, seen[s.Service] = append(list, s), true
+			if s.State != state || !unbound && !p.matches(s, &d) {
+				return ""
 			}
+			return fmt.Sprintf("/v1/services/%x", s.Service)
 		})
 		if err != nil {
 			return nil, 0, err
+		}
+		for _, s := range found {
+			if !seen[s.Service] {
+				list, seen[s.Service] = append(list, s), true
+			}
 		}
 		applied = cmp.Or(applied, at)
 	}

@@ -6,6 +6,7 @@ import (
 	"context"
 	"crypto/ecdh"
 	"crypto/rand"
+	"crypto/sha256"
 	"fmt"
 	"net"
 	"net/http/httptest"
@@ -73,7 +74,8 @@ func openCameraShop(t *testing.T, rules int64, m market.Mechanism) *cameraShop {
 	s.broker = api.Broker{Address: "mqtt://" + b.Address(), Key: [32]byte(key.PublicKey().Bytes())}
 	h, err := api.New(s.Ledger, s.Cluster, api.Options{
 		Log: orSilent(nil), Reads: 1e6, Writes: 1e6, Broker: &s.broker, Things: t.TempDir(),
-		Live: &api.Live{Frame: b.Frame, Now: s.access.Now, Scheme: scheme},
+		Live:    &api.Live{Frame: b.Frame, Now: s.access.Now, Scheme: scheme},
+		Founded: s.GenesisFile(), Genesis: sha256.Sum256(s.GenesisFile()), Cluster: s.Keys.Cluster(),
 	})
 	require.NoError(t, err)
 	server := httptest.NewServer(h)
