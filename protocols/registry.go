@@ -76,6 +76,9 @@ type Config struct {
 	// OnStateSize, if set, is called at some checkpoints with the approximate size of the state's snapshot (package
 	// smr). The lane that executes requests calls it.
 	OnStateSize func(bytes int64)
+	// OnStateChange, if set, is called with the replica's application at the start, and after every execution, rollback
+	// and state transfer (package smr). The lane that executes requests calls it. It may only read the application.
+	OnStateChange func(Application)
 	// SingleRelease declares that all nodes run this release, and that no other has written their logs, as in a
 	// simulation. A protocol may then use rules that otherwise need a cluster version.
 	SingleRelease bool

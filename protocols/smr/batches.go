@@ -222,6 +222,7 @@ func (x *Replica) applyFetchedBatches(s *State, slot uint64, digest protocols.Di
 			snapshot: s,
 		})
 	} else {
+		defer x.exec.stateChanged()
 		return errors.Join(err, x.exec.rewind(begin))
 	}
 	x.retainBatch(slot, all)

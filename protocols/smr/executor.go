@@ -27,7 +27,8 @@ type Executor struct {
 	blockTree        *merklePeak // Merkle tree of the current block
 	undo             []undoRecord
 	undoEnabled      bool
-	journal          protocols.Journal // may be nil
+	journal          protocols.Journal           // may be nil
+	onStateChange    func(protocols.Application) // may be nil
 
 	// prechecked holds the signature results of the request being executed. verify caches the method value verifyApp,
 	// to avoid an allocation per request.
@@ -162,6 +163,7 @@ func (x *Executor) Apply(r *protocols.Request, known *Prechecked) Result {
 		return Result{Request: r, Reply: reply, Duplicate: true}
 	}
 	reply := x.execute(r, known)
+	x.stateChanged()
 	x.compaction.operationBytes += int64(len(r.Op))
 	x.env.Emit(protocols.Event{
 		Kind: protocols.EventExecuted, Index: x.executedCount, Client: r.Client, Timestamp: r.Timestamp,
@@ -243,6 +245,7 @@ func (x *Executor) replay(requests []protocols.Request, want protocols.Digest) e
 			}
 		}
 		if got, _ = x.Digest(); got == want {
+			x.stateChanged()
 			return nil
 		}
 		if err := x.rewind(begin); err != nil {
@@ -264,6 +267,7 @@ func (x *Executor) Rollback(index uint64) error {
 	if err := x.rewind(index); err != nil {
 		return err
 	}
+	x.stateChanged()
 	if index < x.compaction.endIndex {
 		x.compaction.cancel()
 	}

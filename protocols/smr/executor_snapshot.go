@@ -138,7 +138,9 @@ func (x *Executor) replaceBy(fresh *Executor) {
 	x.compaction.cancel()
 	x.CancelEnd()
 	fresh.size = sizeReport{onSize: x.size.onSize, meter: x.size.meter}
+	fresh.onStateChange = x.onStateChange
 	*x = *fresh
+	x.stateChanged()
 	x.reportSize()
 }
 

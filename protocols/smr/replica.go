@@ -111,6 +111,7 @@ func (x *Replica) Start(env protocols.Env, boot protocols.Boot) {
 	x.budget = budget.New(env, x.cfg.N, x.opt.TransferTimeout)
 	x.exec = NewExecutor(env, x.cfg.NewApplication, x.opt.Window, true, x.opt.Block)
 	x.exec.size.onSize = x.cfg.OnStateSize
+	x.exec.ReportState(x.cfg.OnStateChange)
 	x.exec.journal = x.cfg.Journal
 	if x.cfg.Options.Has("client_timeout_max") {
 		x.progress.ClientMax = x.cfg.Options.Duration("client_timeout_max")

@@ -99,6 +99,7 @@ func (x *Replica) Start(env protocols.Env, boot protocols.Boot) {
 		panic("raft: this host cannot run native protocols; they need TCP and do not support adversaries")
 	}
 	x.exec = smr.NewExecutor(env, x.cfg.NewApplication, 1, false, 0)
+	x.exec.ReportState(x.cfg.OnStateChange)
 	x.exec.UseJournal(x.cfg.Journal)
 	lib, err := x.begin(boot)
 	if u := (unfit{}); errors.As(err, &u) {
