@@ -41,7 +41,11 @@ func (w *Workload) clocks(env *Env, origin protocols.Time, tick time.Duration, k
 	}
 	return func(i int, seed [32]byte) Agent {
 		cfg := agents.ClockConfig{Seed: seed, Scheme: env.Scheme, Ledger: ledger, Origin: origin, Collectors: env.Collector, Source: w.timeSource}
-		return Agent{ID: protocols.FirstAgent + protocols.NodeID(i), Beside: protocols.NodeID(i), New: func() protocols.Node { return agents.NewClock(cfg) }}
+		cfg.View = &agents.View{Origin: origin}
+		return Agent{
+			ID: protocols.FirstAgent + protocols.NodeID(i), Beside: protocols.NodeID(i), View: cfg.View,
+			New: func() protocols.Node { return agents.NewClock(cfg) },
+		}
 	}, nil
 }
 

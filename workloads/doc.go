@@ -8,6 +8,7 @@
 //	config.NewApplication = built.NewApplication
 //	// Start one client process for each of built.Loads.
 //	// Start one node for each of built.Agents, on the host of that agent's replica.
+//	// Call Agent.Attach with the configuration of that replica.
 //	// If built.Collector is not nil, start one more client and wrap it with the collector.
 //
 // The applications are listed by [Apps]: micro (no operation), kv (registers whose histories can be checked for

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/workloads/agents"
 	"github.com/edgebft/edgebft/workloads/arrival"
 	"github.com/edgebft/edgebft/workloads/gateway"
 	"github.com/edgebft/edgebft/workloads/load"
@@ -122,11 +123,13 @@ type Agent struct {
 	ID, Beside protocols.NodeID
 	// New returns a fresh node; it is called again at every restart.
 	New func() protocols.Node
+	// View is a clock's view of the replica's ledger; see Attach. It is nil for other agents.
+	View *agents.View
 }
 
 // Beside returns the IDs of the agents on a replica's host.
-func Beside(agents []Agent, replica protocols.NodeID) (ids []protocols.NodeID) {
-	for _, a := range agents {
+func Beside(all []Agent, replica protocols.NodeID) (ids []protocols.NodeID) {
+	for _, a := range all {
 		if a.Beside == replica {
 			ids = append(ids, a.ID)
 		}

@@ -402,6 +402,12 @@ func (a *Assembly) replicas(checker *observe.Checker) error {
 		if g := a.Scenario.Gossip; g == nil || g.Tiered() {
 			c.NewApplication = followers.KeepCoalescing(c.NewApplication)
 		}
+		for _, g := range a.agents {
+			// A simulated ledger keeps its first clocks, which must outlast their replicas if the members change.
+			if g.Beside == c.Self && a.Scenario.Membership == nil {
+				g.Attach(&c)
+			}
+		}
 		if err := a.addReplica(c, a.Hosts[i], a.lies[c.Self], false); err != nil {
 			return err
 		}

@@ -31,6 +31,15 @@ type bank struct {
 	history  []uint64
 	when     []protocols.Time
 	verdicts [5]int
+	views    []*View // by clock; nil for a clock without one
+}
+
+func (b *bank) publish() {
+	for _, v := range b.views {
+		if v != nil {
+			v.Store(Position{Tick: b.tick, Reading: b.now})
+		}
+	}
 }
 
 func (b *bank) rules() Ledger {
@@ -54,6 +63,7 @@ func (b *bank) rules() Ledger {
 }
 
 func (b *bank) apply(at protocols.Time, op []byte) Verdict {
+	defer b.publish()
 	k := binary.BigEndian.Uint64(op)
 	switch {
 	case k <= b.tick:
@@ -104,6 +114,7 @@ func (c *client) Invoke(id uint64, op []byte) {
 	require.Equal(c.net.t, 1, c.open, "one operation at a time")
 	result := []byte("foreign")
 	if string(op) == "how far?" {
+		c.bank.publish()
 		result = binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, c.bank.tick), c.bank.now)
 	} else if id&ownID != 0 {
 		v := c.bank.apply(c.net.now, op)
@@ -127,12 +138,32 @@ type cluster struct {
 	clocks []*host
 	coll   *host
 	// signed[i] is what clock i said for each tick, over all of its lives.
-	signed []map[uint64]uint64
+	signed     []map[uint64]uint64
+	signatures int
+}
+
+type clusterConstructor func(require.TestingT, uint64, int, time.Duration, func(int) time.Duration) *cluster
+
+// withBothClocks runs a test on clocks with and without a view of their ledger.
+func withBothClocks(t *testing.T, test func(*testing.T, clusterConstructor)) {
+	t.Run("view", func(t *testing.T) { test(t, newCluster) })
+	t.Run("no view", func(t *testing.T) { test(t, newClusterWithoutViews) })
 }
 
 func newCluster(t require.TestingT, seed uint64, f int, period time.Duration, skew func(i int) time.Duration) *cluster {
+	c := newClusterWithoutViews(t, seed, f, period, skew)
+	for i := range c.bank.views {
+		c.bank.views[i] = new(View)
+	}
+	return c
+}
+
+func newClusterWithoutViews(
+	t require.TestingT, seed uint64, f int, period time.Duration, skew func(i int) time.Duration,
+) *cluster {
 	n := 3*f + 1
 	c := &cluster{net: newNet(t, seed), bank: &bank{t: t, f: f}, signed: make([]map[uint64]uint64, n)}
+	c.bank.views = make([]*View, n)
 	var keys [][32]byte
 	var group protocols.Group
 	for i := range n {
@@ -144,14 +175,18 @@ func newCluster(t require.TestingT, seed uint64, f int, period time.Duration, sk
 	for i, id := range group {
 		mine := rules
 		mine.Message = func(k, ts uint64) []byte {
-			if old, ok := c.signed[i][k]; ok {
+			c.signatures++
+			if old, ok := c.signed[i][k]; ok && c.bank.views[i] == nil {
 				require.Equal(t, old, ts, "clock %d signs tick %d twice", i, k)
 			}
 			c.signed[i][k] = ts
 			return clockMessage(k, ts)
 		}
 		c.clocks = append(c.clocks, c.add(id, skew(i), func() protocols.Node {
-			return NewClock(ClockConfig{Seed: seedOf(i), Scheme: scheme{}, Ledger: mine, Collectors: protocols.Group{collectorID, collectorID + 1}})
+			return NewClock(ClockConfig{
+				Seed: seedOf(i), Scheme: scheme{}, Ledger: mine, View: c.bank.views[i],
+				Collectors: protocols.Group{collectorID, collectorID + 1},
+			})
 		}))
 	}
 	cfg := CollectorConfig{Ledger: rules, Agents: group, Keys: keys, Quorum: 2*f + 1, Weak: f + 1, Median: f, Period: period}
@@ -162,6 +197,7 @@ func newCluster(t require.TestingT, seed uint64, f int, period time.Duration, sk
 }
 
 func (c *cluster) startAll() {
+	c.bank.publish()
 	for _, h := range c.clocks {
 		h.start(protocols.Fresh)
 	}
@@ -171,89 +207,101 @@ func (c *cluster) startAll() {
 func none(int) time.Duration { return 0 }
 
 func TestTicksComeOncePerPeriod(t *testing.T) {
-	c := newCluster(t, 1, 1, 250*time.Millisecond, func(i int) time.Duration { return time.Duration(i*20) * time.Millisecond })
-	c.startAll()
-	c.play(10*time.Second + 20*time.Millisecond)
-	require.Equal(t, uint64(41), c.bank.tick)
-	require.Equal(t, [5]int{41, 0, 0, 0, 0}, c.bank.verdicts)
-	for i := 1; i < len(c.bank.when); i++ {
-		require.InDelta(t, 250, c.bank.when[i].Sub(c.bank.when[i-1]).Milliseconds(), 10)
-	}
-	// No more messages than one round of requests and reports per tick.
-	require.Equal(t, 41*4, c.sent[TagClockRequest])
-	require.Equal(t, 41*4, c.sent[TagClockReport])
-	coll := c.coll.node.(*Collector)
-	require.Equal(t, uint64(41), coll.Applied())
-	require.Equal(t, c.bank.now, coll.LedgerTime())
+	withBothClocks(t, func(t *testing.T, newCluster clusterConstructor) {
+		c := newCluster(t, 1, 1, 250*time.Millisecond, func(i int) time.Duration { return time.Duration(i*20) * time.Millisecond })
+		c.startAll()
+		c.play(10*time.Second + 20*time.Millisecond)
+		require.Equal(t, uint64(41), c.bank.tick)
+		require.Equal(t, [5]int{41, 0, 0, 0, 0}, c.bank.verdicts)
+		for i := 1; i < len(c.bank.when); i++ {
+			require.InDelta(t, 250, c.bank.when[i].Sub(c.bank.when[i-1]).Milliseconds(), 10)
+		}
+		// No more messages than one round of requests and reports per tick.
+		require.Equal(t, 41*4, c.sent[TagClockRequest])
+		require.Equal(t, 41*4, c.sent[TagClockReport])
+		coll := c.coll.node.(*Collector)
+		require.Equal(t, uint64(41), coll.Applied())
+		require.Equal(t, c.bank.now, coll.LedgerTime())
+	})
 }
 
 func TestTimeSurvivesLossAndCrashedClocks(t *testing.T) {
-	c := newCluster(t, 2, 2, 100*time.Millisecond, none)
-	c.loss = 30
-	c.startAll()
-	c.clocks[0].crash()
-	c.clocks[3].crash()
-	c.play(20 * time.Second)
-	require.Greater(t, c.bank.tick, uint64(40))
-	c.loss = 0
-	at := c.bank.tick
-	c.play(25 * time.Second)
-	require.InDelta(t, 50, c.bank.tick-at, 2)
+	withBothClocks(t, func(t *testing.T, newCluster clusterConstructor) {
+		c := newCluster(t, 2, 2, 100*time.Millisecond, none)
+		c.loss = 30
+		c.startAll()
+		c.clocks[0].crash()
+		c.clocks[3].crash()
+		c.play(20 * time.Second)
+		require.Greater(t, c.bank.tick, uint64(40))
+		c.loss = 0
+		at := c.bank.tick
+		c.play(25 * time.Second)
+		require.InDelta(t, 50, c.bank.tick-at, 2)
+	})
 }
 
 func TestTooFewClocksStopTime(t *testing.T) {
-	c := newCluster(t, 3, 1, 100*time.Millisecond, none)
-	c.startAll()
-	c.play(time.Second)
-	c.clocks[0].crash()
-	c.clocks[1].crash()
-	c.play(time.Second + 50*time.Millisecond) // what is under way ends
-	at := c.bank.tick
-	c.play(5 * time.Second)
-	require.LessOrEqual(t, c.bank.tick, at+1)
-	c.clocks[1].start(protocols.Recovered)
-	c.play(6 * time.Second)
-	require.Greater(t, c.bank.tick, at+5, "and one that recovers starts it again")
+	withBothClocks(t, func(t *testing.T, newCluster clusterConstructor) {
+		c := newCluster(t, 3, 1, 100*time.Millisecond, none)
+		c.startAll()
+		c.play(time.Second)
+		c.clocks[0].crash()
+		c.clocks[1].crash()
+		c.play(time.Second + 50*time.Millisecond) // what is under way ends
+		at := c.bank.tick
+		c.play(5 * time.Second)
+		require.LessOrEqual(t, c.bank.tick, at+1)
+		c.clocks[1].start(protocols.Recovered)
+		c.play(6 * time.Second)
+		require.Greater(t, c.bank.tick, at+5, "and one that recovers starts it again")
+	})
 }
 
 func TestCollectorRestartsFromNothing(t *testing.T) {
-	for _, kind := range []protocols.BootKind{protocols.Recovered, protocols.Wiped} {
-		c := newCluster(t, 4, 1, 100*time.Millisecond, none)
-		c.startAll()
-		for s := 1; s <= 5; s++ {
-			c.play(time.Duration(s)*4*time.Second + 3*time.Millisecond)
-			c.coll.crash()
-			c.play(time.Duration(s)*4*time.Second + 500*time.Millisecond)
-			c.coll.start(kind)
+	withBothClocks(t, func(t *testing.T, newCluster clusterConstructor) {
+		for _, kind := range []protocols.BootKind{protocols.Recovered, protocols.Wiped} {
+			c := newCluster(t, 4, 1, 100*time.Millisecond, none)
+			c.startAll()
+			for s := 1; s <= 5; s++ {
+				c.play(time.Duration(s)*4*time.Second + 3*time.Millisecond)
+				c.coll.crash()
+				c.play(time.Duration(s)*4*time.Second + 500*time.Millisecond)
+				c.coll.start(kind)
+			}
+			c.play(24 * time.Second)
+			require.Greater(t, c.bank.tick, uint64(200), "more ticks than the clocks remember")
+			require.Zero(t, c.bank.verdicts[NotAhead])
+			require.Zero(t, c.bank.verdicts[Early])
 		}
-		c.play(24 * time.Second)
-		require.Greater(t, c.bank.tick, uint64(200), "more ticks than the clocks remember")
-		require.Zero(t, c.bank.verdicts[NotAhead])
-		require.Zero(t, c.bank.verdicts[Early])
-	}
+	})
 }
 
 func TestSlowClocksAnswerWhenTheyMay(t *testing.T) {
-	// Half of the clocks are a second ahead: no reading may waste a tick.
-	c := newCluster(t, 5, 1, 100*time.Millisecond, func(i int) time.Duration { return time.Duration(i%2) * time.Second })
-	c.startAll()
-	c.play(20 * time.Second)
-	require.Greater(t, c.bank.tick, uint64(30), "as often as the slow half permits")
-	require.Zero(t, c.bank.verdicts[NotAhead])
+	withBothClocks(t, func(t *testing.T, newCluster clusterConstructor) {
+		// Half of the clocks are a second ahead: no reading may waste a tick.
+		c := newCluster(t, 5, 1, 100*time.Millisecond, func(i int) time.Duration { return time.Duration(i%2) * time.Second })
+		c.startAll()
+		c.play(20 * time.Second)
+		require.Greater(t, c.bank.tick, uint64(30), "as often as the slow half permits")
+		require.Zero(t, c.bank.verdicts[NotAhead])
+	})
 }
 
 func TestTwoCollectorsShareTheClock(t *testing.T) {
-	c := newCluster(t, 6, 1, 100*time.Millisecond, none)
-	c.startAll()
-	second := c.hosts[collectorID+1]
-	c.play(3 * time.Second)
-	second.start(protocols.Fresh)
-	c.play(6 * time.Second)
-	c.coll.crash()
-	at := c.bank.tick
-	c.play(9 * time.Second)
-	require.Greater(t, c.bank.tick, at+20)
-	require.Zero(t, c.bank.verdicts[Early])
+	withBothClocks(t, func(t *testing.T, newCluster clusterConstructor) {
+		c := newCluster(t, 6, 1, 100*time.Millisecond, none)
+		c.startAll()
+		second := c.hosts[collectorID+1]
+		c.play(3 * time.Second)
+		second.start(protocols.Fresh)
+		c.play(6 * time.Second)
+		c.coll.crash()
+		at := c.bank.tick
+		c.play(9 * time.Second)
+		require.Greater(t, c.bank.tick, at+20)
+		require.Zero(t, c.bank.verdicts[Early])
+	})
 }
 
 func TestForeignOperationsPassThrough(t *testing.T) {
@@ -304,7 +352,7 @@ func TestForgedReportsDoNotCount(t *testing.T) {
 }
 
 func TestAWipedClockStaysSilentForWhatItMayHaveSigned(t *testing.T) {
-	c := newCluster(t, 10, 1, 100*time.Millisecond, none)
+	c := newClusterWithoutViews(t, 10, 1, 100*time.Millisecond, none)
 	c.startAll()
 	c.play(950 * time.Millisecond)
 	c.clocks[2].crash()
@@ -322,48 +370,50 @@ func TestAWipedClockStaysSilentForWhatItMayHaveSigned(t *testing.T) {
 }
 
 // Random schedules of loss, crashes with and without disk, skew and collector
-// restarts: no clock contradicts itself (checked in newCluster), time only grows,
+// restarts: no clock without a view contradicts itself, time only grows,
 // and it goes on once the network is calm.
 func TestRandomSchedules(t *testing.T) {
-	for seed := range testenv.Size[uint64](10, 60) {
-		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			r := rand.New(rand.NewPCG(seed, 77))
-			f := 1 + int(seed%2)
-			c := newCluster(t, seed, f, time.Duration(20+r.IntN(200))*time.Millisecond, func(int) time.Duration {
-				return time.Duration(r.IntN(400)-200) * time.Millisecond
-			})
-			c.loss = r.IntN(40)
-			c.startAll()
-			end := time.Duration(0)
-			for range 30 {
-				end += time.Duration(r.IntN(300)) * time.Millisecond
-				c.play(end)
-				i := r.IntN(len(c.clocks) + 1)
-				h, kind := c.coll, protocols.Recovered
-				if i < len(c.clocks) {
-					h = c.clocks[i]
-					if i < f && r.IntN(2) == 0 { // only f clocks ever lose their disks
-						kind = protocols.Wiped
+	withBothClocks(t, func(t *testing.T, newCluster clusterConstructor) {
+		for seed := range testenv.Size[uint64](10, 60) {
+			t.Run(fmt.Sprint(seed), func(t *testing.T) {
+				r := rand.New(rand.NewPCG(seed, 77))
+				f := 1 + int(seed%2)
+				c := newCluster(t, seed, f, time.Duration(20+r.IntN(200))*time.Millisecond, func(int) time.Duration {
+					return time.Duration(r.IntN(400)-200) * time.Millisecond
+				})
+				c.loss = r.IntN(40)
+				c.startAll()
+				end := time.Duration(0)
+				for range 30 {
+					end += time.Duration(r.IntN(300)) * time.Millisecond
+					c.play(end)
+					i := r.IntN(len(c.clocks) + 1)
+					h, kind := c.coll, protocols.Recovered
+					if i < len(c.clocks) {
+						h = c.clocks[i]
+						if i < f && r.IntN(2) == 0 { // only f clocks ever lose their disks
+							kind = protocols.Wiped
+						}
+					}
+					if h.up {
+						h.crash()
+					} else {
+						h.start(kind)
 					}
 				}
-				if h.up {
-					h.crash()
-				} else {
-					h.start(kind)
+				c.loss = 0
+				for _, h := range append(slices.Clone(c.clocks), c.coll) {
+					if !h.up {
+						h.start(protocols.Recovered)
+					}
 				}
-			}
-			c.loss = 0
-			for _, h := range append(slices.Clone(c.clocks), c.coll) {
-				if !h.up {
-					h.start(protocols.Recovered)
-				}
-			}
-			at := c.bank.tick
-			c.play(end + 10*time.Second)
-			require.Greater(t, c.bank.tick, at+10)
-			require.True(t, slices.IsSorted(c.bank.history))
-		})
-	}
+				at := c.bank.tick
+				c.play(end + 10*time.Second)
+				require.Greater(t, c.bank.tick, at+10)
+				require.True(t, slices.IsSorted(c.bank.history))
+			})
+		}
+	})
 }
 
 func TestConfigurationIsChecked(t *testing.T) {
@@ -411,28 +461,32 @@ func FuzzDecode(f *testing.F) {
 
 // After a power cut clocks and collector begin anew, where the ledger has had a hundred thousand ticks. Time goes on within seconds.
 func TestTimeGoesOnAfterEverybodyStartedAnew(t *testing.T) {
-	c := newCluster(t, 1, 1, time.Second, none)
-	c.bank.tick = 100_000
-	c.startAll()
-	c.play(10 * time.Second)
-	require.Greater(t, c.bank.tick, uint64(100_004))
-	require.LessOrEqual(t, c.bank.verdicts[Passed], behind)
+	withBothClocks(t, func(t *testing.T, newCluster clusterConstructor) {
+		c := newCluster(t, 1, 1, time.Second, none)
+		c.bank.tick = 100_000
+		c.startAll()
+		c.play(10 * time.Second)
+		require.Greater(t, c.bank.tick, uint64(100_004))
+		require.LessOrEqual(t, c.bank.verdicts[Passed], behind)
+	})
 }
 
 // So it does where the ledger cannot be asked how far it is.
 func TestTheLastTickIsSearchedFor(t *testing.T) {
-	for _, last := range []uint64{3, 4, 5, 6, 7, 12, 13, 100_000} {
-		c := newCluster(t, 1, 1, time.Second, none)
-		asking := c.coll.build
-		c.coll.build = func() protocols.Node {
-			k := asking().(*Collector)
-			k.cfg.Ledger.Ask = nil
-			return k
+	withBothClocks(t, func(t *testing.T, newCluster clusterConstructor) {
+		for _, last := range []uint64{3, 4, 5, 6, 7, 12, 13, 100_000} {
+			c := newCluster(t, 1, 1, time.Second, none)
+			asking := c.coll.build
+			c.coll.build = func() protocols.Node {
+				k := asking().(*Collector)
+				k.cfg.Ledger.Ask = nil
+				return k
+			}
+			c.bank.tick = last
+			c.startAll()
+			c.play(10 * time.Second)
+			require.Greater(t, c.bank.tick, last+4)
+			require.Less(t, c.bank.verdicts[Passed]+c.bank.verdicts[Early], 40)
 		}
-		c.bank.tick = last
-		c.startAll()
-		c.play(10 * time.Second)
-		require.Greater(t, c.bank.tick, last+4)
-		require.Less(t, c.bank.verdicts[Passed]+c.bank.verdicts[Early], 40)
-	}
+	})
 }

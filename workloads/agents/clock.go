@@ -8,7 +8,7 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Memory is how many of its last reports a clock can repeat.
+// Memory is how many of its last reports a clock without a view can repeat.
 const Memory = 16
 
 // ClockConfig configures the clock of one replica.
@@ -23,7 +23,11 @@ type ClockConfig struct {
 	// Collectors are the nodes whose requests are answered.
 	Collectors protocols.Group
 	// Source, if set, replaces the wall clock. It returns ledger time in ms. While it stands still, each tick adds 1 ms.
+	// Such a clock also follows ClockRequest.After, so it suits only generated workloads.
 	Source func() uint64
+	// View is the replica's ledger. The clock then signs only the tick that this ledger expects next. While View is nil or
+	// empty, the clock trusts its collectors.
+	View *View
 }
 
 // Clock signs readings of the wall clock of its host. It implements
@@ -37,11 +41,16 @@ type Clock struct {
 	signed []ClockReport // the last ones, ascending by tick
 	// waits holds at most one request per collector whose time has not come.
 	waits []wait
+
+	// With a view, the latest reading and the time of its signature replace wiped, floor and signed.
+	reading ClockReport
+	readAt  protocols.Time
 }
 
 type wait struct {
 	request ClockRequest
 	timer   protocols.TimerID
+	polls   int
 }
 
 var _ protocols.Node = (*Clock)(nil)
@@ -74,6 +83,10 @@ func (c *Clock) Receive(e *protocols.Envelope, m protocols.Message, _ protocols.
 	if !ok || i < 0 || e.Path != c.env.Path() {
 		return
 	}
+	if p := c.cfg.View.Load(); p != nil {
+		c.onRequest(i, *r, p)
+		return
+	}
 	if c.wiped { // see the package comment
 		if !r.Synced {
 			return
@@ -85,14 +98,19 @@ func (c *Clock) Receive(e *protocols.Envelope, m protocols.Message, _ protocols.
 	c.answer(i, *r)
 }
 
-// Timeout implements protocols.Node: the reading passed the ledger time.
+// Timeout implements protocols.Node. It reconsiders a waiting request.
 func (c *Clock) Timeout(t protocols.Timer) {
 	if i := int(t.Arg); i < len(c.waits) && c.waits[i].timer == t.ID {
 		c.waits[i].timer = 0
-		c.answer(i, c.waits[i].request)
+		if p := c.cfg.View.Load(); p != nil {
+			c.reportNextTick(i, p)
+		} else {
+			c.answer(i, c.waits[i].request)
+		}
 	}
 }
 
+// answer handles a request at a clock that has no view of its ledger.
 func (c *Clock) answer(collector int, r ClockRequest) {
 	w := &c.waits[collector]
 	c.env.CancelTimer(w.timer)
@@ -127,14 +145,17 @@ func (c *Clock) answer(collector int, r ClockRequest) {
 	c.send(to, c.signed[len(c.signed)-1])
 }
 
-func (c *Clock) sign(tick, now uint64) {
-	auth := c.env.Auth()
-	auth.Charge(protocols.OpSign, 0)
+func (c *Clock) newReport(tick, now uint64) ClockReport {
+	c.env.Auth().Charge(protocols.OpSign, 0)
 	sig := c.cfg.Scheme.Sign(c.cfg.Seed, c.cfg.Ledger.Message(tick, now))
+	return ClockReport{Tick: tick, Time: now, Signature: sig[:]}
+}
+
+func (c *Clock) sign(tick, now uint64) {
 	if len(c.signed) == Memory {
 		c.signed = append(c.signed[:0], c.signed[1:]...)
 	}
-	c.signed = append(c.signed, ClockReport{Tick: tick, Time: now, Signature: sig[:]})
+	c.signed = append(c.signed, c.newReport(tick, now))
 	c.floor = tick
 	// The record replaces all earlier ones, so the log stays small.
 	c.env.Compact(&ClockRecord{Floor: c.floor, Reports: append([]ClockReport(nil), c.signed...)})

@@ -7,6 +7,7 @@ import (
 	"math"
 	"slices"
 	"sort"
+	"sync/atomic"
 	"time"
 
 	"github.com/edgebft/edgebft/protocols"
@@ -101,6 +102,10 @@ type Collector struct {
 	applied uint64
 	reserve reserve
 	standby standby
+	pauses  pauseBudget
+
+	answered   []int // the clocks that have sent any report since this tick began
+	unanswered atomic.Bool
 
 	busy  bool // the inner client has an operation
 	ours  uint64
@@ -145,6 +150,10 @@ func (c *Collector) Applied() uint64 { return c.applied }
 
 // LedgerTime returns the last ledger time in ms that the collector knows.
 func (c *Collector) LedgerTime() uint64 { return c.now }
+
+// Unanswered reports whether the collector is repeating a request because fewer than a quorum of clocks have answered.
+// Any goroutine may call it.
+func (c *Collector) Unanswered() bool { return c.unanswered.Load() }
 
 // Start implements protocols.Node.
 func (c *Collector) Start(env protocols.Env, boot protocols.Boot) {
@@ -217,7 +226,7 @@ func (c *Collector) follow() bool {
 	if k == nil || k == c.since {
 		return false
 	}
-	c.since = k
+	c.since, c.reserve.paused = k, nil
 	c.cfg.Agents, c.cfg.Keys, c.cfg.Quorum, c.cfg.Weak, c.cfg.Median = k.Agents, k.Keys, k.Quorum, k.Weak, k.Median
 	c.reports, c.heard = make([]*Report, len(k.Agents)), make([]ClockReport, len(k.Agents))
 	return true
@@ -228,6 +237,7 @@ func (c *Collector) collect() {
 	c.follow()
 	c.asking, c.stuck, c.doubted, c.began = true, false, false, c.env.Now()
 	clear(c.reports)
+	c.answered = c.answered[:0]
 	c.env.Multicast(c.cfg.Agents, c.request())
 	c.arm(c.cfg.Retry, timerRetry)
 }
@@ -246,9 +256,21 @@ func (c *Collector) ask() {
 		c.collect()
 		return
 	}
+	timeout := max(splitTimeout, c.cfg.Retry)
+	if c.stuck { // the missing readings come first
+		timeout *= 2
+	}
+	overdue := c.env.Now().Sub(c.began) >= timeout
+	if len(c.answered) < c.cfg.Quorum {
+		c.unanswered.Store(true)
+	} else if overdue {
+		c.locate()
+		c.pump()
+		return
+	}
 	r := c.request()
 	for i, a := range c.cfg.Agents {
-		if c.reports[i] == nil {
+		if c.reports[i] == nil || overdue { // all validators then show that a collector is waiting
 			c.env.Send(a, r)
 		}
 	}
@@ -261,6 +283,15 @@ func (c *Collector) arm(d time.Duration, kind uint32) {
 }
 
 func (c *Collector) report(i int, r *ClockReport) {
+	if !slices.Contains(c.answered, i) {
+		if c.answered = append(c.answered, i); len(c.answered) >= c.cfg.Quorum {
+			c.unanswered.Store(false)
+		}
+	}
+	if r.Tick == 0 {
+		c.overhearPauses(i, r.Time)
+		return
+	}
 	if c.reserve.resting {
 		c.overhear(i, r)
 		return
@@ -276,7 +307,9 @@ func (c *Collector) report(i int, r *ClockReport) {
 		c.heard[i] = *r
 	}
 	if r.Tick > c.tick {
-		c.catchUp()
+		if synced := c.synced; c.catchUp() && !c.yields(synced) {
+			c.collect()
+		}
 		return
 	}
 	c.reports[i] = &Report{Replica: i, Time: r.Time, Signature: [64]byte(r.Signature)}
@@ -322,10 +355,11 @@ func (c *Collector) reached() uint64 {
 
 // catchUp joins a correct clock that is ahead. The readings there lie past the
 // ledger time that they were asked for, so the lowest of them stands in for it.
-func (c *Collector) catchUp() {
+// It reports whether there is such a clock.
+func (c *Collector) catchUp() bool {
 	t, heard := c.reached(), c.heard
 	if t <= c.tick {
-		return
+		return false
 	}
 	var times []uint64
 	for i := range heard {
@@ -336,7 +370,24 @@ func (c *Collector) catchUp() {
 	slices.Sort(times)
 	c.now = max(c.now, times[len(times)-c.cfg.Weak]-1)
 	c.tick, c.synced = t, false
-	c.collect()
+	return true
+}
+
+// yields reports whether a standby that the clocks have overtaken leaves the next tick to others, and then sets the timer.
+// wasActive is true if the last tick that it knew was its own.
+func (c *Collector) yields(wasActive bool) bool {
+	switch {
+	case c.distrustsOthers():
+		return false
+	case c.standby.observe != nil:
+		c.asking, c.standby.waiting, c.standby.since = false, true, c.env.Now()
+		c.arm(c.cfg.Period/pollsPerPeriod, timerTick)
+	case c.reserve.patience > 0 && wasActive:
+		c.rest()
+	default:
+		return false
+	}
+	return true
 }
 
 // chosen returns a quorum of the readings in ascending order of replica, or fewer:
@@ -412,15 +463,6 @@ func (c *Collector) complete(r protocols.Completion) {
 // behind is from how many ticks in a row on that were applied before the ledger is asked how far it is.
 const behind = 3
 
-// learn goes on from where the ledger is.
-func (c *Collector) learn(result []byte) {
-	c.reading = false
-	if tick, now, ok := c.cfg.Ledger.Answer(result); ok && tick >= c.tick {
-		c.tick, c.now = tick+1, max(c.now, now)
-	}
-	c.arm(0, timerTick)
-}
-
 func (c *Collector) decided(v Verdict) {
 	if c.passed++; v != Passed {
 		c.passed = 0
@@ -432,6 +474,7 @@ func (c *Collector) decided(v Verdict) {
 		c.now = max(c.now, c.median())
 		c.tick++
 		c.synced = true
+		c.standby.dateReading(c.median(), c.env.Now())
 		if c.standby.observe == nil { // a portal resumes from its ledger, and its requests must not wait for a disk
 			c.env.Compact(&ClockProgress{Tick: c.tick, Now: c.now})
 		}
@@ -443,21 +486,19 @@ func (c *Collector) decided(v Verdict) {
 		c.synced, c.standby.waiting, c.standby.since = false, true, c.env.Now()
 		c.now = max(c.now, c.median()) // another collector got it applied with similar readings
 		c.tick++
-		if c.passed >= behind && c.cfg.Ledger.Ask != nil {
-			c.reading, c.ready = true, c.cfg.Ledger.Ask
-			return // pump follows
-		}
 		if c.passed >= behind {
-			c.search = &search{passed: c.tick - 1}
-			c.probe()
+			c.locate()
+			return
+		}
+		if c.standby.observe != nil && c.distrustsOthers() { // the other tick may have been stale
+			c.arm(c.cfg.Period/pollsPerPeriod, timerTick)
 			return
 		}
 	case Early:
 		c.synced = false
 		c.tick = max(c.tick-1, 1)
 	case NotAhead, Short:
-		// The clocks cannot sign this tick again: only readings that are still
-		// missing can help.
+		// Readings that are still missing may help. Otherwise, ask starts over.
 		c.stuck = true
 		c.asking, c.began = true, c.env.Now()
 		c.arm(c.cfg.Retry, timerRetry)

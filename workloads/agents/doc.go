@@ -4,7 +4,7 @@
 // clock: ledger time advances only by ordered ticks that carry clock readings signed by replicas.
 //
 //   - A [Clock] runs next to each replica and signs, with the replica's
-//     application key, at most one reading per tick number.
+//     application key, readings for the tick that the replica's ledger expects next.
 //   - A [Collector] is a client. It asks the clocks (CLOCK-REQUEST), gathers a
 //     quorum of readings (CLOCK-REPORT), submits the tick through the ordinary
 //     protocol client that it wraps, and moves on when the tick was applied.
@@ -12,28 +12,31 @@
 // The agents access the ledger through the functions of [Ledger] only. For them, ledger time is the reading of the last
 // tick; the marketplace subtracts its outages from that.
 //
-// # Liveness of ledger time
+// # Faulty collectors
 //
-// A clock never signs twice for one tick number: it logs the reading before it sends the report, and answers repeated
-// requests with the logged reading. A tick whose readings are not ahead of ledger time could therefore never be
-// retried. To prevent this, a request carries the collector's view of ledger time, and a clock delays its reply until
-// its reading is later. A collector that claims a time far in the future gets no replies; a collector that requests
-// tick numbers early wastes them. Collectors are thus trusted for liveness but not for correctness, and clocks answer
-// only configured collectors.
+// A clock takes the tick number and the time to exceed from its replica's ledger ([View]), never from a request. A
+// reading for tick k+1 is therefore younger than the execution of tick k, and while nothing is executed, only one tick
+// can be collected. A clock signs that tick again for a later request, so an early request cannot make the readings of
+// others stale. This is safe, because no correct reading is in the future. The clock thus needs no disk, and follows its
+// replica through rollbacks, state transfers and restores.
 //
-// The collector tolerates lost messages and crashed clocks by retrying, until a quorum has answered. A clock that is
-// asked for a tick below its last one sends its last one too; when enough of them agree that time has advanced (another
-// collector, or an earlier incarnation of this one), the collector continues from there. The log of its last tick
-// usually makes that unnecessary.
+// The view is the executed state, not the final one, because some protocols finalize only at checkpoints. A faulty
+// collector can split the views of speculative replicas. A collector that gets answers but no quorum for one tick
+// therefore orders a query, which makes the protocol reconcile the replicas, and continues from its result. It retries
+// lost requests, and joins f+1 clocks that report a later tick.
 //
-// A clock that lost its disk has no record of its earlier signatures. It learns the current tick from the first request
-// whose collector itself saw the previous tick applied. It does not sign that tick, the next one (the request may be a
-// delayed duplicate), or any earlier one.
+// Only one collector should be active at a time, because two make Quorum abort. Standbys ([Collector.Standby],
+// [Collector.Reserve]) take over when ticks are overdue, and sooner once late ticks have paused the ledger for more than
+// 1/32 of the time.
 //
-// Only one collector should be active at a time. Standbys ([Collector.Reserve]) take over when it fails. Two active
-// collectors are usually harmless, but each has only an estimate of the ledger time of the other's ticks. If clock skew
-// exceeds the tick period, one may then collect readings that do not advance time, or cause a clock that lost its disk
-// to sign a tick twice.
+// # Clocks without a view
+//
+// Such a clock trusts its collectors: one that requests ticks early can stop time or hide an outage. The clock signs
+// each tick number once, in ascending order, when its reading exceeds the time in the request. It logs the reading, and
+// answers a request for an earlier tick with the logged reading and its last one. After a disk loss, it learns the
+// current tick from the first request whose collector saw the previous tick applied, and skips that tick and the next.
+//
+// # Reconfiguration
 //
 // After a reconfiguration, the collector switches to the clocks of the current replicas ([CollectorConfig.Present]) and
 // asks for the same tick again.

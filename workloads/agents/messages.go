@@ -35,6 +35,9 @@ type ClockRequest struct {
 }
 
 // ClockReport (CLOCK-REPORT) is a clock's signed reading for a tick.
+//
+// A clock with a view acknowledges a request for tick 0, or for a tick ahead of its ledger, with a report for tick 0. Its
+// signature is zero, and its Time is the total of the ledger's pauses.
 type ClockReport struct {
 	Tick uint64
 	// Time is the reading in ms.

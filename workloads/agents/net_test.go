@@ -45,8 +45,11 @@ type host struct {
 	complete func(protocols.Completion)
 }
 
+// fastT hides the method Helper, which would take most of the time of a search.
+type fastT struct{ require.TestingT }
+
 func newNet(t require.TestingT, seed uint64) *net {
-	return &net{t: t, rand: rand.New(rand.NewPCG(seed, 9)), hosts: map[protocols.NodeID]*host{}, sent: map[protocols.Tag]int{}}
+	return &net{t: fastT{t}, rand: rand.New(rand.NewPCG(seed, 9)), hosts: map[protocols.NodeID]*host{}, sent: map[protocols.Tag]int{}}
 }
 
 func (n *net) add(id protocols.NodeID, offset time.Duration, build func() protocols.Node) *host {
@@ -96,6 +99,8 @@ func (n *net) play(end time.Duration) {
 	}
 }
 
+var messageTable = protocols.NewMessageTable(Messages())
+
 // env implements protocols.Env.
 type env struct {
 	h    *host
@@ -116,12 +121,7 @@ func (e *env) Send(to protocols.NodeID, m protocols.WireMessage) {
 	if n.hosts[to] == nil || n.rand.IntN(100) < n.loss {
 		return
 	}
-	var mt *protocols.MessageType
-	for _, t := range Messages() {
-		if t.Tag == m.Tag() {
-			mt = &t
-		}
-	}
+	mt := messageTable.Lookup(m.Tag())
 	require.NotNil(n.t, mt, "a message that no table declares")
 	body, err := m.MarshalMsg(nil)
 	require.NoError(n.t, err)

@@ -3,6 +3,7 @@
 package agents
 
 import (
+	"math"
 	"time"
 
 	"github.com/edgebft/edgebft/protocols"
@@ -17,6 +18,8 @@ type Observation struct {
 	Age time.Duration
 	// Submitted counts the portal's other operations.
 	Submitted uint64
+	// Paused is the total of the ledger's pauses in ms.
+	Paused uint64
 }
 
 // standby lets the collectors of several portals take turns, because two portals that send requests make Quorum abort.
@@ -28,6 +31,21 @@ type standby struct {
 	started   bool           // Observation.Age has been used, or is ignored
 	resuming  bool           // no tick has been seen or sent since then
 	busyTicks int            // consecutive ticks of other portals between which this portal submitted operations
+
+	reading uint64         // of the last tick, in ms
+	readAt  protocols.Time // when it was taken; see dateReading
+}
+
+// dateReading estimates when the reading of a new tick was taken, because its collector may have held it back. It uses
+// the distance from the previous reading, with a margin for drift, so the portal's wall clock does not matter.
+func (s *standby) dateReading(reading uint64, now protocols.Time) {
+	if reading <= s.reading {
+		return
+	}
+	if gap := time.Duration(min(reading-s.reading, math.MaxUint32)) * time.Millisecond; s.reading > 0 {
+		now = min(now, s.readAt.Add(gap+gap/64))
+	}
+	s.reading, s.readAt = reading, now
 }
 
 const (
@@ -56,6 +74,10 @@ func (c *Collector) leavesTickToOthers() bool {
 		return false
 	}
 	o, period := s.observe(), c.cfg.Period
+	if o.Tick > 0 {
+		s.dateReading(o.Now, c.env.Now())
+		c.pauses.observe(c.env.Now(), o.Paused, period+idleGrace)
+	}
 	if o.Tick >= c.tick {
 		c.tick, c.now, c.synced = o.Tick+1, max(c.now, o.Now), false
 		if s.busyTicks++; o.Submitted == s.submitted {
@@ -71,7 +93,8 @@ func (c *Collector) leavesTickToOthers() bool {
 	if o.Submitted != s.submitted || s.resuming {
 		wait = min(wait, period+period/4)
 	}
-	if !s.waiting || s.busyTicks >= preemptTicks || c.env.Now().Sub(s.since) >= wait {
+	stale := c.distrustsOthers() && c.env.Now().Sub(s.readAt) >= period+period/2
+	if !s.waiting || stale || s.busyTicks >= preemptTicks || c.env.Now().Sub(s.since) >= wait {
 		s.waiting, s.resuming, s.busyTicks = false, false, 0
 		return false
 	}

@@ -2,32 +2,59 @@
 
 package agents
 
-// search finds the last tick of a ledger that cannot be asked for it, with about twice as many operations as that number has bits. A tick
-// without reports changes nothing, and its verdict says whether its number is passed, the next one, or early. The clocks are left
-// alone: they would not sign a lower number after a higher one.
+import "time"
+
+// splitTimeout is for how long a quorum of clocks may answer without agreeing on a tick. The collector then locates the
+// ledger. That operation also makes lagging replicas catch up, and speculative ones reconcile their histories.
+const splitTimeout = time.Second
+
+// search finds the last tick of a ledger that cannot be asked for it, in steps that double and then halve. A tick
+// without reports changes nothing, and its verdict says whether its number is passed, the next one, or early.
 type search struct {
-	passed, early uint64 // the nearest ticks of which that is known; early is 0 while there is none
-	tried         uint64
+	passed, early uint64 // the nearest ticks of which that is known, or 0
+	tried, step   uint64
 }
 
-// probe tries the next number, or goes on from the one that was found.
-func (c *Collector) probe() {
-	s := c.search
-	if s.tried = 2 * s.passed; s.early > 0 {
-		s.tried = s.passed + (s.early-s.passed)/2
-	}
-	op, err := c.cfg.Ledger.Tick(s.tried, nil)
-	if err == nil && s.tried > s.passed {
-		c.ready = op // pump follows
+// locate finds the ledger's next tick by ordered operations. The caller must call pump.
+func (c *Collector) locate() {
+	c.asking = false
+	if c.cfg.Ledger.Ask != nil {
+		c.reading, c.ready = true, c.cfg.Ledger.Ask
 		return
 	}
-	c.search, c.tick, c.passed = nil, s.passed+1, 0
+	c.search = &search{step: 1}
+	c.probe(c.tick)
+}
+
+// learn takes the result of Ledger.Ask.
+func (c *Collector) learn(result []byte) {
+	if tick, now, ok := c.cfg.Ledger.Answer(result); ok {
+		c.tick, c.now = tick+1, now
+	}
+	c.resumeAt(c.tick)
+}
+
+// resumeAt continues with the tick that the ledger expects, even if clocks have reported later ones.
+func (c *Collector) resumeAt(tick uint64) {
+	c.tick, c.reading, c.search, c.passed, c.reserve.newest = tick, false, nil, 0, 0
+	clear(c.heard)
 	c.arm(0, timerTick)
+}
+
+// probe tries a number, unless the search is complete.
+func (c *Collector) probe(tick uint64) {
+	op, err := c.cfg.Ledger.Tick(tick, nil)
+	if err != nil || tick <= c.search.passed {
+		c.resumeAt(c.search.passed + 1)
+		return
+	}
+	c.search.tried, c.ready = tick, op
 }
 
 // probed takes the verdict on a number.
 func (c *Collector) probed(v Verdict) {
-	switch s := c.search; v {
+	s := c.search
+	switch v {
 	case Passed:
 		s.passed = s.tried
 	case Early:
@@ -35,5 +62,12 @@ func (c *Collector) probed(v Verdict) {
 	default:
 		s.passed, s.early = s.tried-1, s.tried
 	}
-	c.probe()
+	next := s.passed + (s.early-s.passed)/2
+	if s.early == 0 {
+		next = s.passed + s.step
+	} else if s.passed == 0 && 0 < s.step && s.step < s.early {
+		next = s.early - s.step
+	}
+	s.step *= 2
+	c.probe(next)
 }

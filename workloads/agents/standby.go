@@ -3,6 +3,7 @@
 package agents
 
 import (
+	"slices"
 	"time"
 
 	"github.com/edgebft/edgebft/protocols"
@@ -18,6 +19,7 @@ type reserve struct {
 	news     protocols.Time // when that last grew
 	sure     bool           // the clocks were asked once more after the patience ended
 	passed   int            // ticks in a row that others had applied
+	paused   []uint64       // the total of the ledger's pauses, by clock
 }
 
 // Reserve makes a collector rest until time has not advanced for so long, at least three periods, and rest again when it finds another one
@@ -50,7 +52,7 @@ func (c *Collector) listen() {
 	left := r.patience - c.env.Now().Sub(r.news)
 	again := min(r.patience/4, left)
 	switch {
-	case left > 0:
+	case left > 0 && !c.distrustsOthers():
 		r.sure = false
 	case !r.sure: // somebody may have taken over since they were asked
 		r.sure, again = true, c.cfg.Period
@@ -58,9 +60,7 @@ func (c *Collector) listen() {
 		r.sure = false
 		r.say(true)
 		c.catchUp()
-		if !c.asking {
-			c.collect()
-		}
+		c.collect()
 		return
 	}
 	c.env.Multicast(c.cfg.Agents, &ClockRequest{}) // no tick has this number
@@ -78,9 +78,24 @@ func (c *Collector) overhear(i int, m *ClockReport) {
 	}
 }
 
+// overhearPauses takes the total of the ledger's pauses from a clock, and uses one that a correct clock has reached.
+func (c *Collector) overhearPauses(i int, ms uint64) {
+	r := &c.reserve
+	if !r.resting {
+		return
+	}
+	if r.paused == nil {
+		r.paused = make([]uint64, len(c.cfg.Agents))
+	}
+	r.paused[i] = ms + 1 // 0 is a clock that has not answered
+	if total := slices.Sorted(slices.Values(r.paused))[len(r.paused)-c.cfg.Weak]; total > 0 {
+		c.pauses.observe(c.env.Now(), total-1, r.patience+r.patience/4+c.cfg.Period)
+	}
+}
+
 // overtaken says whether others make time advance: a tick that was passed may be the one that somebody left behind, but not two, nor the
 // one after a tick of this collector's own.
 func (c *Collector) overtaken() bool {
 	c.reserve.passed++
-	return c.reserve.patience > 0 && (c.synced || c.reserve.passed > 1)
+	return c.reserve.patience > 0 && !c.distrustsOthers() && (c.synced || c.reserve.passed > 1)
 }

@@ -15,75 +15,79 @@ import (
 
 // Collectors in reserve: whoever is started when time stands still takes over, one of them, and the others rest.
 func TestCollectorsInReserve(t *testing.T) {
-	for seed := range testenv.Size[uint64](3, 20) {
-		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			c := newCluster(t, seed, 1, 100*time.Millisecond, none)
-			all := []*host{c.coll, c.hosts[collectorID+1]}
-			works := make([]bool, len(all))
-			for i, h := range all {
-				build := h.build
-				h.build = func() protocols.Node {
-					n := build().(*Collector)
-					n.Reserve(time.Second, i, func(now bool) {
-						works[i] = now
-						require.False(t, works[0] && works[1], "one at a time")
-					})
-					return n
+	withBothClocks(t, func(t *testing.T, newCluster clusterConstructor) {
+		for seed := range testenv.Size[uint64](3, 20) {
+			t.Run(fmt.Sprint(seed), func(t *testing.T) {
+				c := newCluster(t, seed, 1, 100*time.Millisecond, none)
+				all := []*host{c.coll, c.hosts[collectorID+1]}
+				works := make([]bool, len(all))
+				for i, h := range all {
+					build := h.build
+					h.build = func() protocols.Node {
+						n := build().(*Collector)
+						n.Reserve(time.Second, i, func(now bool) {
+							works[i] = now
+							require.False(t, works[0] && works[1], "one at a time")
+						})
+						return n
+					}
 				}
-			}
-			c.startAll()
-			all[1].start(protocols.Fresh)
-			end := 4 * time.Second
-			c.play(end)
-			one := 0
-			if works[1] {
-				one = 1
-			}
-			for range 5 {
-				require.True(t, works[one])
-				require.False(t, works[1-one])
-				at, sent := c.bank.tick, all[1-one].node.(*Collector).ours
-				end += 10 * time.Second
+				c.startAll()
+				all[1].start(protocols.Fresh)
+				end := 4 * time.Second
 				c.play(end)
-				require.InDelta(t, 100, c.bank.tick-at, 2)
-				require.Equal(t, sent, all[1-one].node.(*Collector).ours, "it sends nothing into the order")
+				one := 0
+				if works[1] {
+					one = 1
+				}
+				for range 5 {
+					require.True(t, works[one])
+					require.False(t, works[1-one])
+					at, sent := c.bank.tick, all[1-one].node.(*Collector).ours
+					end += 10 * time.Second
+					c.play(end)
+					require.InDelta(t, 100, c.bank.tick-at, 2)
+					require.Equal(t, sent, all[1-one].node.(*Collector).ours, "it sends nothing into the order")
 
-				at = c.bank.tick
-				all[one].crash()
-				works[one] = false
-				end += 3 * time.Second
-				c.play(end)
-				require.Greater(t, c.bank.tick, at+10, "the other one has taken over")
-				all[one].start(protocols.Fresh) // it comes back, and rests
-				one = 1 - one
-			}
-			require.Zero(t, c.bank.verdicts[NotAhead])
-			require.Zero(t, c.bank.verdicts[Early])
-		})
-	}
+					at = c.bank.tick
+					all[one].crash()
+					works[one] = false
+					end += 3 * time.Second
+					c.play(end)
+					require.Greater(t, c.bank.tick, at+10, "the other one has taken over")
+					all[one].start(protocols.Fresh) // it comes back, and rests
+					one = 1 - one
+				}
+				require.Zero(t, c.bank.verdicts[NotAhead])
+				require.Zero(t, c.bank.verdicts[Early])
+			})
+		}
+	})
 }
 
 // One that always works, as a portal has it, leaves nothing to do for those in reserve, and does no harm when it comes back.
 func TestReserveOfAPortal(t *testing.T) {
-	c := newCluster(t, 1, 1, 100*time.Millisecond, none)
-	second := c.hosts[collectorID+1]
-	build, works := second.build, false
-	second.build = func() protocols.Node {
-		n := build().(*Collector)
-		n.Reserve(time.Second, 0, func(now bool) { works = now })
-		return n
-	}
-	c.startAll()
-	second.start(protocols.Fresh)
-	c.play(10 * time.Second)
-	require.False(t, works)
-	c.coll.crash()
-	c.play(12 * time.Second)
-	require.True(t, works)
-	c.coll.start(protocols.Fresh)
-	at := c.bank.tick
-	c.play(22 * time.Second)
-	require.InDelta(t, 100, c.bank.tick-at, 2)
-	require.Zero(t, c.bank.verdicts[NotAhead])
-	require.Zero(t, c.bank.verdicts[Early])
+	withBothClocks(t, func(t *testing.T, newCluster clusterConstructor) {
+		c := newCluster(t, 1, 1, 100*time.Millisecond, none)
+		second := c.hosts[collectorID+1]
+		build, works := second.build, false
+		second.build = func() protocols.Node {
+			n := build().(*Collector)
+			n.Reserve(time.Second, 0, func(now bool) { works = now })
+			return n
+		}
+		c.startAll()
+		second.start(protocols.Fresh)
+		c.play(10 * time.Second)
+		require.False(t, works)
+		c.coll.crash()
+		c.play(12 * time.Second)
+		require.True(t, works)
+		c.coll.start(protocols.Fresh)
+		at := c.bank.tick
+		c.play(22 * time.Second)
+		require.InDelta(t, 100, c.bank.tick-at, 2)
+		require.Zero(t, c.bank.verdicts[NotAhead])
+		require.Zero(t, c.bank.verdicts[Early])
+	})
 }

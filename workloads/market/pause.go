@@ -39,6 +39,15 @@ func (v *Clock) Wall(ms uint64) uint64 {
 // reading is the validators' time at the last tick.
 func (v *Clock) reading() uint64 { return v.Now + v.Paused }
 
+// LastTick has the number of a ledger's last tick, the validators' time at that tick, and Clock.Paused.
+type LastTick struct{ Tick, Reading, Paused uint64 }
+
+// LastTick returns the part of the state that a validator needs to sign the next tick.
+func (s *State) LastTick() LastTick {
+	c := s.clock.get(0)
+	return LastTick{c.Tick, c.reading(), c.Paused}
+}
+
 func (v *Clock) pauses() []Pause {
 	if v.History == nil {
 		return nil

@@ -57,6 +57,9 @@ func (r *sharedReplica) Audit() error { return r.exec.checkOut(r.current()).Audi
 // CoalescesBlocks is State.CoalescesBlocks.
 func (r *sharedReplica) CoalescesBlocks() bool { return r.current().signing.rules >= batchRules }
 
+// LastTick is State.LastTick.
+func (r *sharedReplica) LastTick() LastTick { return r.current().lastTick }
+
 // Version implements protocols.Application.
 func (r *sharedReplica) Version() uint64 { return r.current().version }
 

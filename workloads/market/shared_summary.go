@@ -44,6 +44,7 @@ type stateSummary struct {
 	stateID
 	// count is the number of rows, bytes their size in a snapshot, and tables the number of tables in a snapshot.
 	count, bytes, tables int
+	lastTick             LastTick
 }
 
 // snapshotSize is the number of bytes that State.Snapshot writes.
@@ -79,6 +80,7 @@ func (h *rowHasher) advance(before stateSummary, s *State) stateSummary {
 func (h *rowHasher) finish(s *State) stateSummary {
 	h.sum.version, h.sum.tables = s.version, len(s.kept())+len(s.optional())
 	h.sum.signing.rules, h.sum.signing.tier = uint8(s.rules()), uint8(s.Param(Tier))
+	h.sum.lastTick = s.LastTick()
 	return h.sum
 }
 

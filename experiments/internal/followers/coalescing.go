@@ -2,10 +2,7 @@
 
 package followers
 
-import (
-	"github.com/edgebft/edgebft/internal/app/wrapper"
-	"github.com/edgebft/edgebft/protocols"
-)
+import "github.com/edgebft/edgebft/protocols"
 
 type coalescer interface{ CoalescesBlocks() bool }
 
@@ -14,7 +11,7 @@ type coalescingApp struct {
 	coalescer
 }
 
-func (c coalescingApp) ChargeRoot(a protocols.Auth) { wrapper.ChargeRoot(c.Application, a) }
+func (c coalescingApp) Unwrap() protocols.Application { return c.Application }
 
 // KeepCoalescing lets a replica whose application is wrapped by an observer certify a whole batch as one block, as a
 // real replica does. The wrapper hides that capability, because other readers need blocks of one size.

@@ -117,7 +117,7 @@ func (p *portal) Bounds(dst []protocols.Bound) []protocols.Bound {
 
 func (p *portal) observe() agents.Observation {
 	c := p.Clock()
-	return agents.Observation{Tick: c.Tick, Now: c.Wall(c.Now), Submitted: p.batcher.Added()}
+	return agents.Observation{Tick: c.Tick, Now: c.Wall(c.Now), Paused: c.Paused, Submitted: p.batcher.Added()}
 }
 
 // Start implements protocols.Node.

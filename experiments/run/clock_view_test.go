@@ -1,0 +1,30 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package run
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/protocols"
+)
+
+// With one replica down, every tick needs the views of all others, including one that has restarted.
+func TestClocksFollowTheirReplicas(t *testing.T) {
+	for _, protocol := range portalProtocols {
+		t.Run(protocol, func(t *testing.T) {
+			s := portalScenario(t, "protocol="+protocol, "clients=2", "client_hosts=1", "window={warmup: 0s, measure: 30s}",
+				"workload={app: market, mix: {transfer: 1}, think: 1h, options: {tick: 1s}}",
+				"faults=[{kind: crash, nodes: [2], at: 2s, for: 5s}, {kind: crash, nodes: [0], at: 12s}]")
+			require.NoError(t, s.Resolve(Catalog()))
+			x := newRun(s, Options{})
+			require.NoError(t, x.build(Catalog()))
+			require.NoError(t, x.Sim.Run(protocols.Time(30*time.Second)))
+			for _, clock := range x.load.Agents[1:] {
+				require.Greater(t, clock.View.Load().Reading, uint64(28_000))
+			}
+		})
+	}
+}

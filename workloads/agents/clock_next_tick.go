@@ -1,0 +1,63 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package agents
+
+import "time"
+
+const (
+	// readingReuse is for how long a clock repeats a reading. It bounds the signatures that requests can cause.
+	readingReuse = 50 * time.Millisecond
+	// A request that is ahead of the ledger or the wall clock is reconsidered every viewPoll, at most maxViewPolls times.
+	// By then, its collector has repeated it.
+	viewPoll     = 10 * time.Millisecond
+	maxViewPolls = 100
+)
+
+// onRequest handles a request at a clock that has a view of its ledger.
+func (c *Clock) onRequest(collector int, r ClockRequest, p *Position) {
+	if r.Tick == 0 || r.Tick > p.Tick+1 {
+		c.send(c.cfg.Collectors[collector], ClockReport{Time: p.Paused, Signature: make([]byte, 64)})
+	}
+	if r.Tick > 0 {
+		c.cfg.View.requestedAt.Store(int64(c.env.Clock()))
+	}
+	w := &c.waits[collector]
+	c.env.CancelTimer(w.timer)
+	*w = wait{request: r}
+	c.reportNextTick(collector, p)
+}
+
+// reportNextTick answers a collector's request with a reading for the tick after p, even if it names an earlier one. A
+// request for a later tick waits until the replica has caught up.
+func (c *Clock) reportNextTick(collector int, p *Position) {
+	w := &c.waits[collector]
+	if w.request.Tick <= p.Tick+1 && c.refreshReading(p, w.request.After) {
+		c.send(c.cfg.Collectors[collector], c.reading)
+		if w.request.Tick == c.reading.Tick {
+			c.cfg.View.signedTick.Store(c.reading.Tick)
+		}
+		return
+	}
+	if w.polls++; w.polls <= maxViewPolls {
+		w.timer = c.env.SetTimer(viewPoll, 0, uint64(collector))
+	}
+}
+
+// refreshReading makes c.reading a recent reading that advances the ledger at p. It returns false if the wall clock is
+// not ahead of the ledger.
+func (c *Clock) refreshReading(p *Position, after uint64) bool {
+	now := uint64(max(c.env.Clock().Sub(c.cfg.Origin).Milliseconds(), 0))
+	recent := c.env.Now().Sub(c.readAt) < readingReuse
+	if c.cfg.Source != nil {
+		now = max(c.cfg.Source(), after+1, p.Reading+1)
+		recent = now == c.reading.Time
+	}
+	if c.reading.Tick == p.Tick+1 && c.reading.Time > p.Reading && recent {
+		return true
+	}
+	if now <= p.Reading {
+		return false
+	}
+	c.reading, c.readAt = c.newReport(p.Tick+1, now), c.env.Now()
+	return true
+}
