@@ -45,6 +45,8 @@ func (p *process) pages(chosenName func(uint64) string) (http.Handler, error) {
 	}
 	if p.Follow != nil {
 		options.Validators, options.Consensus, options.Uplink = nil, nil, p.link.Uplink
+	} else {
+		options.ClockProblem = p.link.ClockProblem
 	}
 	return page.New(p.ledger, options)
 }

@@ -13,6 +13,37 @@ groups:
         annotations:
           summary: "{{ $labels.job }}: requests are pending, but none is being executed"
 
+      - alert: EdgebftLedgerTime
+        expr: |
+          min by (job) (edgebft_tick_overdue_seconds) > 30
+          and sum by (job) (edgebft_clock_reading{step="signed"}) < max by (job) (edgebft_quorum)
+          and max by (job) (max_over_time(edgebft_clock_reading{step="requested"}[30s])) == 0
+          and count by (job) (edgebft_tick_overdue_seconds) >= max by (job) (edgebft_quorum)
+        for: 1m
+        labels: {severity: critical, problem: no-collector}
+        annotations:
+          summary: "{{ $labels.job }}: ledger time stands still: no portal collects clock readings"
+      - alert: EdgebftLedgerTime
+        expr: |
+          min by (job) (edgebft_tick_overdue_seconds) > 30
+          and sum by (job) (edgebft_clock_reading{step="signed"}) < max by (job) (edgebft_quorum)
+          and (
+            max by (job) (max_over_time(edgebft_clock_reading{step="requested"}[30s])) == 1
+            or count by (job) (edgebft_tick_overdue_seconds) < max by (job) (edgebft_quorum)
+          )
+        for: 1m
+        labels: {severity: critical, problem: too-few-answers}
+        annotations:
+          summary: "{{ $labels.job }}: ledger time stands still: too few validators answer"
+      - alert: EdgebftLedgerTime
+        expr: |
+          min by (job) (edgebft_tick_overdue_seconds) > 30
+          and sum by (job) (edgebft_clock_reading{step="signed"}) >= max by (job) (edgebft_quorum)
+        for: 1m
+        labels: {severity: critical, problem: not-ordered}
+        annotations:
+          summary: "{{ $labels.job }}: ledger time stands still: the next tick is signed, but not ordered"
+
       - alert: EdgebftNextFaultStops
         expr: |
           sum by (job) (edgebft_ready{check="caught-up"}) <= on (job) max by (job) (edgebft_quorum)

@@ -25,6 +25,38 @@ tests:
           - exp_labels: {severity: critical, job: edgebft-stuck}
             exp_annotations: {summary: 'edgebft-stuck: requests are pending, but none is being executed'}
 
+  - name: ledger time stands still
+    interval: 30s
+    input_series:
+      - {series: 'edgebft_quorum{job="a"}', values: '1x20'}
+      - {series: 'edgebft_tick_overdue_seconds{job="a"}', values: '0x10 30+30x10'}
+      - {series: 'edgebft_clock_reading{job="a",step="requested"}', values: '0x20'}
+      - {series: 'edgebft_clock_reading{job="a",step="signed"}', values: '0x20'}
+      - {series: 'edgebft_quorum{job="b"}', values: '1x20'}
+      - {series: 'edgebft_tick_overdue_seconds{job="b"}', values: '0x10 30+30x10'}
+      - {series: 'edgebft_clock_reading{job="b",step="requested"}', values: '1x20'}
+      - {series: 'edgebft_clock_reading{job="b",step="signed"}', values: '0x20'}
+      - {series: 'edgebft_quorum{job="c"}', values: '1x20'}
+      - {series: 'edgebft_tick_overdue_seconds{job="c"}', values: '0x10 30+30x10'}
+      - {series: 'edgebft_clock_reading{job="c",step="requested"}', values: '0x20'}
+      - {series: 'edgebft_clock_reading{job="c",step="signed"}', values: '1x20'}
+      # One replica that lags is not a stall.
+      - {series: 'edgebft_quorum{job="d"}', values: '1x20'}
+      - {series: 'edgebft_tick_overdue_seconds{job="d",replica="0"}', values: '0x20'}
+      - {series: 'edgebft_tick_overdue_seconds{job="d",replica="1"}', values: '0+30x20'}
+      - {series: 'edgebft_clock_reading{job="d",step="signed"}', values: '1x20'}
+    alert_rule_test:
+      - {alertname: EdgebftLedgerTime, eval_time: 6m}
+      - alertname: EdgebftLedgerTime
+        eval_time: 8m
+        exp_alerts:
+          - exp_labels: {severity: critical, problem: no-collector, job: a}
+            exp_annotations: {summary: 'a: ledger time stands still: no portal collects clock readings'}
+          - exp_labels: {severity: critical, problem: too-few-answers, job: b}
+            exp_annotations: {summary: 'b: ledger time stands still: too few validators answer'}
+          - exp_labels: {severity: critical, problem: not-ordered, job: c}
+            exp_annotations: {summary: 'c: ledger time stands still: the next tick is signed, but not ordered'}
+
   - name: no replica to spare
     interval: 1m
     input_series:

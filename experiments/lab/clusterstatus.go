@@ -38,6 +38,9 @@ func ClusterStatus(ctx context.Context, w IO, o ClusterOptions) error {
 	_, f := c.Size()
 	markMissedPanics(list, f)
 	h := healthOf(c, list)
+	if problem := describeStoppedClock(list, h); problem != "" {
+		defer fmt.Fprintln(w.Err, "warning:", problem)
+	}
 	var verdict error
 	diverged := slices.IndexFunc(list, func(st deploy.Status) bool { return st.Said.DivergedAt > 0 })
 	if o.Check && diverged >= 0 {

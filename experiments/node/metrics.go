@@ -22,6 +22,7 @@ import (
 	"github.com/edgebft/edgebft/internal/system/disk"
 	"github.com/edgebft/edgebft/nettcp"
 	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/workloads/agents"
 )
 
 // metrics of one replica.
@@ -40,6 +41,7 @@ type metrics struct {
 	behind        func() string // why the replica has not caught up
 	health        *health
 	source        *sourceAgent
+	clock         *agents.View // may be nil
 	readings      func() nettcp.Readings
 	certificates  func() (own *x509.Certificate, authorities []*x509.Certificate)
 	about         about
@@ -174,6 +176,8 @@ type State struct {
 	Edge bool `json:"edge,omitempty"`
 	// EdgeChanged is true if Edge differs from the replica's scenario file, because of a reconfiguration.
 	EdgeChanged bool `json:"edge_changed,omitempty"`
+	// LedgerTime is set for a marketplace with a genesis file.
+	LedgerTime *agents.ClockStatus `json:"ledger_time,omitempty"`
 }
 
 // status serves State.
@@ -184,6 +188,7 @@ func (m *metrics) status(w http.ResponseWriter, _ *http.Request) {
 	going, at := m.network(), m.size.Load()
 	st.ModelVersion, st.Edge, st.EdgeChanged = scenario.ModelVersion, at.edge, at.edge != m.about.edge
 	st.DivergedAt, st.MaxRules = m.divergence.position.Load(), m.about.maxRules
+	st.LedgerTime = m.clockStatus()
 	m.panics.report(&st)
 	if target := m.replayTarget.Load(); st.Height < target {
 		st.ReplayTarget = target
@@ -210,6 +215,7 @@ func (m *metrics) serve(w http.ResponseWriter, _ *http.Request) {
 	x.buildInfo("build_info")
 	m.membership(x)
 	m.progress(x)
+	m.ledgerTime(x)
 	x.family("events_total", "counter", "protocol events at the replica")
 	for k := protocols.EventExecuted; k <= protocols.EventProtocol; k++ {
 		x.add("events_total", m.events[k].Load(), "kind", k.String())

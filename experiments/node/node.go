@@ -196,13 +196,19 @@ func serveReplica(ctx context.Context, n *localNode, c *Cluster, logger *slog.Lo
 	if err != nil {
 		return wrong(err)
 	}
+	beside, err := cluster.AgentsOf(x, id, identity.Seed)
+	if err != nil {
+		return wrong(err)
+	}
+	for _, a := range beside {
+		a.Attach(replicaConfig)
+		if c.Genesis() != nil { // the time of a generated ledger advances only under load
+			m.clock = a.View
+		}
+	}
 	if err := h.AddReplica(nettcp.ReplicaSpec{
 		New: func() []protocols.Node { return x.Entry.NewReplica(replicaConfig) }, Adversary: lies.Of(id, x.Config(id, s)),
 	}); err != nil {
-		return wrong(err)
-	}
-	beside, err := cluster.AgentsOf(x, id, identity.Seed)
-	if err != nil {
 		return wrong(err)
 	}
 	for _, a := range beside {

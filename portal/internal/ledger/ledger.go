@@ -27,12 +27,13 @@ type Ledger struct {
 	// to whoever calls Apply.
 	Committee func(applied uint64) *market.Committee
 
-	scheme   protocols.AppScheme
-	genesis  *market.Genesis
-	good     goodSignatures
-	batches  sharedBatches
-	clock    atomic.Pointer[market.Clock] // see publishClock
-	progress atomic.Pointer[Progress]
+	scheme      protocols.AppScheme
+	genesis     *market.Genesis
+	good        goodSignatures
+	batches     sharedBatches
+	clock       atomic.Pointer[market.Clock] // see publishClock
+	progress    atomic.Pointer[Progress]
+	tickArrived atomic.Int64 // in Unix ns
 
 	mu       sync.RWMutex
 	view     View

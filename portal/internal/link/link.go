@@ -25,6 +25,7 @@ import (
 	"github.com/edgebft/edgebft/portal/internal/ledger"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/epoch"
+	"github.com/edgebft/edgebft/workloads/agents"
 )
 
 // Config of a Link.
@@ -61,7 +62,8 @@ type Link struct {
 	reader    protocols.NodeID
 	invoke    func(ctx context.Context, op []byte) ([]byte, error) // enqueue, except in tests
 	outbox    outbox
-	ticks     tickClient // idle unless the portal collects ledger time
+	ticks     tickClient                       // idle unless the portal collects ledger time
+	collector atomic.Pointer[agents.Collector] // nil without Config.Clock
 	caughtUp  atomic.Bool
 	tail      *tail   // nil if blocks are certified
 	uplink    *uplink // nil without Config.Follow

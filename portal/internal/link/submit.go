@@ -48,9 +48,10 @@ func (l *Link) addSenders(c *Config, newClient func(protocols.NodeID) protocols.
 		if id != grant.Collector() {
 			return b.AddClient(newClient(id))
 		}
-		collector := l.system.Load.Collector(&l.ticks)
+		collector := l.system.Load.Collector(&l.ticks).(*agents.Collector)
+		l.collector.Store(collector)
 		if l.tail == nil { // a copy that polls the journal shows ticks too late
-			collector.(*agents.Collector).Standby(c.Portal, l.observe)
+			collector.Standby(c.Portal, l.observe)
 		}
 		return collector
 	}})
@@ -77,7 +78,7 @@ func (l *Link) canBundle() bool {
 
 func (l *Link) observe() agents.Observation {
 	caughtUp, p := l.caughtUp.Load(), l.ledger.Progress()
-	o := agents.Observation{Tick: p.Tick, Now: p.Reading, Submitted: l.outbox.batcher.Added()}
+	o := agents.Observation{Tick: p.Tick, Now: p.Reading, Paused: p.Paused, Submitted: l.outbox.batcher.Added()}
 	if caughtUp { // until then, the last tick may be old only in this copy
 		o.Age = time.Since(time.Unix(0, l.cluster.Origin)) - time.Duration(p.Reading)*time.Millisecond
 	}

@@ -36,6 +36,7 @@ type finding struct {
 // health is the page of who runs the marketplace.
 type health struct {
 	Consensus *consensus
+	Stall     *stall
 	Verdict   string
 	Good      bool
 	Findings  []finding
@@ -44,7 +45,7 @@ type health struct {
 }
 
 func (s *server) operator(w http.ResponseWriter, r *http.Request) {
-	x := health{Consensus: s.consensus()}
+	x := health{Consensus: s.consensus(), Stall: s.stall()}
 	offline := false
 	if s.o.Uplink != nil {
 		f := uplinkFinding(s.o.Uplink())
@@ -56,6 +57,8 @@ func (s *server) operator(w http.ResponseWriter, r *http.Request) {
 		switch {
 		case up < need:
 			f.Good, f.Meaning = false, fmt.Sprintf("No quorum: ordering needs %d validators. Committed transactions are safe and can still be read here.", need)
+		case x.Stall != nil && x.Stall.Silent: // the clock's finding has the cause
+			f.Meaning = "They are connected, but make no progress."
 		case up < all:
 			f.Good, f.Meaning = false, fmt.Sprintf("The marketplace is still available: the quorum is %d. Restart the other validators.", need)
 		}
@@ -84,10 +87,12 @@ func (s *server) operator(w http.ResponseWriter, r *http.Request) {
 	switch behind := wall.Sub(s.at(now).at); {
 	case offline && behind >= time.Second:
 		clock = finding{"Ledger clock", span(behind) + " behind", "It catches up when the uplink is back.", false}
-	case now == 0:
+	case now == 0 && (x.Stall == nil || !x.Stall.Silent):
 		clock = finding{"Ledger clock", "not started", "It advances while a portal collects the clocks of the validators.", false}
-	case behind > late:
-		clock = finding{"Ledger clock", span(behind) + " behind", "Auctions and access do not expire on time. One portal has to run without --no-clock, or \"edgebft portal clock\" has to run as well.", false}
+	case x.Stall != nil:
+		clock = finding{"Ledger clock", x.Stall.Behind + " behind", x.Stall.Cause + " " + x.Stall.Remedy, false}
+	case behind > late && s.o.ClockProblem == nil:
+		clock = finding{"Ledger clock", span(behind) + " behind", `No ticks arrive. "edgebft cluster status" shows why.`, false}
 	case behind >= time.Second:
 		clock.Value, clock.Meaning = span(behind)+" behind", "This is normal: it advances about once a second."
 	case behind < -late:

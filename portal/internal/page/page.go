@@ -42,6 +42,8 @@ type Options struct {
 	Validators func() (up, need, all int)
 	// Uplink is set if the portal takes its blocks from a follower.
 	Uplink func() monitor.Uplink
+	// ClockProblem, if set, returns why ledger time is behind. It excludes Uplink.
+	ClockProblem func() monitor.ClockProblem
 	// AccountName, if set, returns the name of an account that Accounts lacks, or "".
 	AccountName func(uint64) string
 	// ChosenName, if set, returns the name that an account gave itself, or "".
@@ -184,6 +186,7 @@ type frame struct {
 	Unproven             string
 	Time                 moment // of the ledger
 	Freshness            *freshness
+	Stall                *stall
 	Body                 any
 }
 
@@ -191,7 +194,7 @@ type frame struct {
 func (s *server) show(w http.ResponseWriter, r *http.Request, status int, name, title, every string, body any) {
 	f := frame{Title: title, Here: name, Address: r.URL.RequestURI(), Every: every, Unproven: s.o.Unproven, Body: body}
 	s.ledger.View(func(v *ledger.View) { f.Applied, f.Time = v.Position(), s.at(v.Now()) })
-	f.Freshness = s.freshness()
+	f.Freshness, f.Stall = s.freshness(), s.stall()
 	var b bytes.Buffer
 	if err := s.pages[name].ExecuteTemplate(&b, "frame.html", &f); err != nil {
 		s.o.Log.Error("internal error while rendering a page", "path", r.URL.Path, "error", err)

@@ -1,0 +1,31 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package lab
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/experiments/deploy"
+	"github.com/edgebft/edgebft/workloads/agents"
+)
+
+func TestStatusNamesTheCauseOfAStoppedClock(t *testing.T) {
+	idle := &agents.ClockStatus{OverdueMS: 30_000}
+	signed := &agents.ClockStatus{OverdueMS: 30_000, Requested: true, Signed: true}
+	describe := func(clocks ...*agents.ClockStatus) string {
+		list := make([]deploy.Status, len(clocks))
+		for i, c := range clocks {
+			list[i].State, list[i].Said.LedgerTime = "up", c
+		}
+		return describeStoppedClock(list, health{members: 4, f: 1, quorum: 3, available: len(clocks)})
+	}
+	require.Empty(t, describe())
+	require.Empty(t, describe(idle, nil, nil, nil))
+	require.Empty(t, describe(idle, idle, idle, new(agents.ClockStatus)))
+	require.Contains(t, describe(idle, idle, idle, idle), "stood still for 30s: no portal collects")
+	require.Contains(t, describe(signed, signed), "too few validators are ready")
+	require.Contains(t, describe(signed, signed, idle, idle), "too few validators answer")
+	require.Contains(t, describe(signed, signed, signed, idle), "have not ordered it")
+}

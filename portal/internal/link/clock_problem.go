@@ -1,0 +1,23 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package link
+
+import (
+	"time"
+
+	"github.com/edgebft/edgebft/portal/internal/monitor"
+)
+
+// ClockProblem returns why the portal's ledger time is behind, provided that it is. It does not support Config.Follow.
+func (l *Link) ClockProblem() monitor.ClockProblem {
+	const recent = 6 * time.Second // three challenges of the validators, or twice a standby's timeout
+	collector, pending := l.collector.Load(), l.ticks.pendingSince.Load()
+	age, proved := l.ProvedAge()
+	return monitor.ClockEvidence{
+		Collects:    collector != nil,
+		Unanswered:  l.Up() < l.Quorum() || collector != nil && collector.Unanswered(),
+		Pending:     pending != nil && time.Since(*pending) > time.Second,
+		TicksArrive: time.Since(l.ledger.TickArrived()) < recent,
+		Unvouched:   proved && age > recent || !proved && l.freshness.load().Expected,
+	}.Problem()
+}

@@ -1,0 +1,45 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package monitor
+
+// ClockProblem is the reason why a portal's ledger time is behind its wall clock.
+type ClockProblem int
+
+// The reasons.
+const (
+	NoCollector ClockProblem = iota
+	TooFewAnswers
+	NotOrdered
+	PortalLags
+)
+
+// ClockEvidence is what a portal observes of ledger time.
+type ClockEvidence struct {
+	// Collects is true if the portal has a collector, which takes over whenever ticks are overdue.
+	Collects bool
+	// Unanswered is true if fewer than a quorum of validators are connected, or answer that collector.
+	Unanswered bool
+	// Pending is true if the collector's operation has been waiting for its result.
+	Pending bool
+	// TicksArrive is true if the portal's ledger has recently executed a tick.
+	TicksArrive bool
+	// Unvouched is true if the validators have stopped vouching for the portal's state.
+	Unvouched bool
+}
+
+// Problem returns the reason for a ledger time that is behind.
+func (e ClockEvidence) Problem() ClockProblem {
+	switch {
+	case e.TicksArrive:
+		return PortalLags
+	case e.Unanswered:
+		return TooFewAnswers
+	case e.Pending:
+		return NotOrdered
+	case e.Collects:
+		return PortalLags
+	case e.Unvouched:
+		return TooFewAnswers
+	}
+	return NoCollector
+}

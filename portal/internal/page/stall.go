@@ -1,0 +1,51 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package page
+
+import (
+	"github.com/edgebft/edgebft/portal/internal/ledger"
+	"github.com/edgebft/edgebft/portal/internal/monitor"
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+// stall explains a ledger time that is behind. Every page shows Cause, and the operator's page adds Remedy.
+type stall struct {
+	Behind, Cause, Remedy string
+	// Silent is true if the validators are at fault.
+	Silent bool
+}
+
+var stalls = map[monitor.ClockProblem]stall{
+	monitor.NoCollector: {
+		Cause:  "No portal collects the validators' clock readings, so no deadline expires.",
+		Remedy: `Run a portal without --no-clock, or "edgebft portal clock".`,
+	},
+	monitor.TooFewAnswers: {
+		Cause:  "Too few validators answer this portal.",
+		Remedy: `Check "edgebft cluster status", the network and the validators' system clocks.`, Silent: true,
+	},
+	monitor.NotOrdered: {
+		Cause:  "The validators do not order this portal's transactions.",
+		Remedy: `Check "edgebft cluster status" and the validators' logs.`, Silent: true,
+	},
+	monitor.PortalLags: {
+		Cause:  "This portal lags behind the validators, or its system clock is ahead. Deadlines keep running.",
+		Remedy: "Check its log, its load and its system clock.",
+	},
+}
+
+// stall returns nil if ledger time is current, or if the portal cannot observe the validators.
+func (s *server) stall() *stall {
+	if s.o.ClockProblem == nil {
+		return nil
+	}
+	var now, period uint64
+	s.ledger.View(func(v *ledger.View) { now, period = v.Now(), v.Param(market.TickPeriod) })
+	behind := s.o.Now().Sub(s.at(now).at)
+	if behind <= max(late, 2*milliseconds(period)) {
+		return nil
+	}
+	x := stalls[s.o.ClockProblem()]
+	x.Behind = span(behind)
+	return &x
+}
