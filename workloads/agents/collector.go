@@ -7,7 +7,7 @@ import (
 	"math"
 	"slices"
 	"sort"
-	"sync/atomic"
+	"sync/atomic" //lint:allow determinism only monitoring reads the flag
 	"time"
 
 	"github.com/edgebft/edgebft/protocols"

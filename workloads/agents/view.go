@@ -3,7 +3,7 @@
 package agents
 
 import (
-	"sync/atomic"
+	"sync/atomic" //lint:allow determinism only real hosts use a view from several goroutines
 	"time"
 
 	"github.com/edgebft/edgebft/protocols"

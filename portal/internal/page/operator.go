@@ -92,7 +92,7 @@ func (s *server) operator(w http.ResponseWriter, r *http.Request) {
 	case x.Stall != nil:
 		clock = finding{"Ledger clock", x.Stall.Behind + " behind", x.Stall.Cause + " " + x.Stall.Remedy, false}
 	case behind > late && s.o.ClockProblem == nil:
-		clock = finding{"Ledger clock", span(behind) + " behind", `No ticks arrive. "edgebft cluster status" shows why.`, false}
+		clock = finding{"Ledger clock", span(behind) + " behind", `"edgebft cluster status" shows why.`, false}
 	case behind >= time.Second:
 		clock.Value, clock.Meaning = span(behind)+" behind", "This is normal: it advances about once a second."
 	case behind < -late:
