@@ -1,0 +1,114 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package agent
+
+import (
+	"math/rand/v2"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+func TestProviderPricesTime(t *testing.T) {
+	for _, c := range []struct {
+		per, epoch time.Duration
+		hire       bool
+		want       uint64
+	}{
+		{0, 20 * time.Second, true, 10},
+		{0, 61 * time.Minute, true, 11},
+		{0, 24 * time.Hour, false, 10},
+		{20 * time.Second, time.Hour, false, 1800},
+		{time.Hour, 20 * time.Second, true, 1},
+	} {
+		p := Provider{Price: 10, PricePer: c.per}
+		require.Equal(t, c.want, p.priceFor(&service{EpochMS: uint32(c.epoch.Milliseconds()), Hire: c.hire}), "%+v", c)
+	}
+}
+
+func TestProviderDeclinesSamplesThatRequireAHigherUptime(t *testing.T) {
+	s := &service{EpochMS: 60_000, Mechanism: "sampling", SampleK: 100}
+	require.Contains(t, new(Provider).objection(s), "--max-uptime")
+	require.Empty(t, (&Provider{MaxUptime: 9990}).objection(s))
+}
+
+// scriptedOpponents have ten auditors, which fail every epoch when they act.
+func scriptedOpponents(t *testing.T, params ...market.GenesisParam) *hireOpponents {
+	r := rand.New(rand.NewPCG(0, 0))
+	genesis := hireGenesis(r, market.MaxRules(), 40)
+	genesis.Params = append(genesis.Params, params...)
+	for i, a := range genesis.Accounts {
+		if a.ID > hireOpponent && a.ID%4 == 1 {
+			genesis.Accounts[i].Roles |= market.Auditor
+		}
+	}
+	w, stop := newHireWorld(t, r, genesis)
+	t.Cleanup(stop)
+	g := newHireOpponents(w, 40)
+	g.passes, g.diligence = 0, 1
+	return g
+}
+
+// request posts a service with epochs of 20 s, and reports whether the provider offers for it.
+func (g *hireOpponents) request(auditor uint64, epochs uint32) (id market.ID, offered bool) {
+	g.send(hireOpponent, &market.ServicePost{
+		PriceMax: hirePrice, Budget: hirePrice * uint64(epochs), MinStake: 100, EpochMS: 20_000, Epochs: epochs,
+		Mechanism: market.Uptime, UptimeBps: 9900, Auditor: auditor, Hire: true, Resolution: 9,
+	})
+	g.flush()
+	g.provide()
+	id = g.services[len(g.services)-1]
+	_, offered = g.state.Offer(id, hireProvider)
+	return id, offered
+}
+
+func TestProviderPausesEverLongerForAClientThatDoesNotPay(t *testing.T) {
+	g := scriptedOpponents(t)
+	id, _ := g.request(hireOpponent+1, 60)
+	var served []uint32
+	for range 60 {
+		g.tick(20_000)
+		g.provide()
+		if s, _ := g.state.Service(id); s.Active == hireProvider {
+			served = append(served, s.Epoch)
+		}
+	}
+	require.Equal(t, []uint32{0, 1, 2, 3, 13, 14, 15, 16, 34, 35, 36, 37}, served)
+}
+
+func TestHostileAuditorsCannotDrainAProvider(t *testing.T) {
+	g := scriptedOpponents(t)
+	drain := func(auditor uint64) (lost uint64) {
+		for range 20 {
+			if _, offered := g.request(auditor, 3); !offered {
+				break
+			}
+			for range 12 {
+				g.tick(10_000)
+				g.act(0, 0)
+			}
+		}
+		for _, id := range g.services {
+			o, _ := g.state.Offer(id, hireProvider)
+			lost += o.Lost
+		}
+		return lost
+	}
+	require.InDelta(t, 125, drain(hireOpponent+1), 25, "one auditor gets a fifth of the limit, and one service more")
+	var lost uint64
+	for auditor := uint64(hireOpponent + 5); auditor < hireOpponent+40; auditor += 4 {
+		lost = drain(auditor)
+	}
+	require.InDelta(t, 450, lost, 50, "all auditors together get at most the limit")
+}
+
+func TestVerifierDeclinesAFeeBelowItsTransactionFees(t *testing.T) {
+	v := scriptedOpponents(t, market.GenesisParam{Key: market.MinimumFee, Value: 2}).verifiers[0]
+	s := &service{EpochMS: 60_000, Mechanism: "voting", Quorum: 3, HoldRate: 1, PanelFee: 23}
+	require.Contains(t, v.objection(s, 0), "transaction fees")
+	s.PanelFee++
+	require.Empty(t, v.objection(s, 0))
+}
