@@ -22,6 +22,8 @@ type (
 	ServiceVerdict = agent.ServiceVerdict
 	// ServiceFrame is an image from a service's active provider.
 	ServiceFrame = agent.ServiceFrame
+	// ServiceReading is a message from a hired sensor.
+	ServiceReading = agent.ServiceReading
 	// Staker manages the stake of a provider or voter.
 	Staker = agent.Staker
 	// StakeStatus lists an account's stake.

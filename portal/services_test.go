@@ -368,5 +368,5 @@ func TestAuditorsAreThirdParties(t *testing.T) {
 	err := (&Provider{Portal: g.url, Key: w.seeds["bob"], Device: p.id}).Run(t.Context())
 	require.ErrorContains(t, err, "lacks the role provider")
 	_, err = (&Service{Portal: g.url, Key: w.seeds["bob"], Device: p.id, Epoch: time.Hour, Epochs: 1}).Post(t.Context())
-	require.ErrorContains(t, err, "belongs to account")
+	require.ErrorContains(t, err, "another owner's sensor needs an --interval")
 }

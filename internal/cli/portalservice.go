@@ -49,19 +49,20 @@ func onReadings(c *common, cmd *cobra.Command, url *string, key *[32]byte, devic
 }
 
 func portalServiceCommand(c *common) *cobra.Command {
-	cmd := &cobra.Command{Use: "service", Short: "hire cameras or providers of readings, and watch or end such services"}
+	cmd := &cobra.Command{Use: "service", Short: "hire cameras, sensors or providers, and watch or end such services"}
 	var s portal.Service
 	uptime := defaultUptime
 	post := &cobra.Command{
-		Use: "post [DEVICE]", Short: "request offers for camera frames, or for publishing your device's readings",
+		Use: "post [DEVICE]", Short: "request camera frames, or a device's readings at a verified uptime",
 		Args: cobra.MaximumNArgs(1),
 		Long: `Posts your requirements, locks the payment for all epochs, and prints the service id. The ledger selects the
 best offer and pays for each epoch that verifiers accept. After a failed epoch, it slashes part of the provider's stake
 and selects the next offer.
 
 Without DEVICE, providers offer their own cameras: set --resolution, and optionally --district and --delay. Receive the
-images with "portal service watch". With DEVICE, which you must own, providers publish that device's readings, or with
---resolution its frames.`,
+images with "portal service watch". With your own DEVICE, providers publish its readings, or with --resolution its
+frames. With another owner's DEVICE (rules version 7), that owner accepts with "portal provide". You receive the data
+while it serves, and pay only for epochs that meet --uptime.`,
 		Example: "  edgebft portal service post --key bob.key --price 12 --resolution 720 --district 52.51,13.39,52.53,13.42\n" +
 			"  edgebft portal service post 00112233445566778899aabbccddeeff --key alice.key --price 1000 --fee 50 --epoch 1h --epochs 24",
 	}
@@ -90,7 +91,7 @@ images with "portal service watch". With DEVICE, which you must own, providers p
 			return usageError{errors.New("--price is missing: the maximum price per epoch")}
 		}
 		if f.NArg() == 0 && s.Resolution == 0 {
-			return usageError{errors.New("add --resolution to hire a camera, or name your own DEVICE")}
+			return usageError{errors.New("add --resolution to hire a camera, or name a DEVICE")}
 		}
 		s.Uptime = uint16(math.Round(100 * uptime))
 		s.IntervalOptional = !f.Changed("interval")
@@ -143,12 +144,24 @@ images with "portal service watch". With DEVICE, which you must own, providers p
 			fmt.Fprintf(c.err, "locked %d more for the hold cost of %d per started hour; the unused part is refunded\n",
 				x.Deposit, x.HoldRate)
 		}
+		if x.Owner != 0 {
+			fmt.Fprint(c.err, nextSteps(&s, x.Owner))
+		}
 		return c.result(fields{
 			"service": fmt.Sprintf("%x", x.ID), "auditor": fmt.Sprint(x.Auditor), "budget": fmt.Sprint(x.Budget),
 			"intervalMs": fmt.Sprint(x.Interval.Milliseconds()),
 		}, "%x\n", x.ID)
 	}))
 	return cmd
+}
+
+// nextSteps names the commands that a service for another owner's device waits for.
+func nextSteps(s *portal.Service, owner uint64) string {
+	text := fmt.Sprintf(`the owner, account %d, accepts with "portal provide %x`, owner, s.Device)
+	if s.Resolution != 0 {
+		return fmt.Sprintf("%s --resolution %d\"\n", text, s.Resolution)
+	}
+	return fmt.Sprintf("%s\"\nthe auditor must run \"portal audit %x\"\n", text, s.Device)
 }
 
 func portalProvideCommand(c *common) *cobra.Command {
@@ -162,6 +175,9 @@ provider role. An offer accepts the service's auditor and interval, which are lo
 
 With --resolution, it answers requests for camera frames instead; a real camera needs --frames. If you own DEVICE, it
 is also offered to every client that hires a camera in its district.
+
+The owner of DEVICE also accepts buyers' requests that name it, and needs no role for these. For a sensor, keep the
+device running and omit --from: the command measures its readings, and declines an interval that they do not keep.
 
 It declines terms beyond its limits and logs why. Before you stop it for good, run "portal service leave". The stake
 stays locked until the offer's epochs are settled, and longer after a failure: see "portal stake show".`,

@@ -35,6 +35,10 @@ func verdictLine(v portal.ServiceVerdict) string {
 		outcome = fmt.Sprintf("passed, provider %d earned %d", v.Provider, v.Paid)
 	case market.Fail:
 		outcome = fmt.Sprintf("failed, provider %d lost %d", v.Provider, v.Slashed)
+	default:
+		if v.Slashed != 0 {
+			outcome += fmt.Sprintf("; provider %d was fined %d", v.Provider, v.Slashed)
+		}
 	}
 	return fmt.Sprintf("epoch %d %s: %s\n", v.Epoch, outcome, v.Reason)
 }
@@ -54,6 +58,8 @@ func serviceText(s *portal.ServiceStatus) string {
 	}
 	if s.Camera != (market.ID{}) {
 		fmt.Fprintf(&b, "camera    %x\n", s.Camera)
+	} else if s.Device != (market.ID{}) {
+		fmt.Fprintf(&b, "device    %x\n", s.Device)
 	}
 	for _, v := range s.Verdicts {
 		b.WriteString(verdictLine(v))
@@ -82,6 +88,7 @@ func serviceShowCommand(c *common) *cobra.Command {
 			"state": s.State, "client": fmt.Sprint(s.Client), "provider": fmt.Sprint(s.Provider),
 			"camera": fmt.Sprintf("%x", s.Camera), "budget": fmt.Sprint(s.Budget), "epoch": s.Epoch, "epochs": s.Epochs,
 			"offers": s.Offers, "voters": s.Voters, "quorum": s.Quorum, "notice": s.Notice, "verdicts": verdicts,
+			"device": fmt.Sprintf("%x", s.Device),
 		}, "%s", serviceText(&s))
 	}))
 }
@@ -124,17 +131,26 @@ func serviceWatchCommand(c *common) *cobra.Command {
 	var x portal.ServiceContract
 	var saver frameSaver
 	cmd := &cobra.Command{
-		Use: "watch SERVICE", Short: "follow your service's frames and verdicts, and save the images",
+		Use: "watch SERVICE", Short: "follow your service's data and verdicts, and save the data",
 		Long: `Prints each frame's resolution and delay, and each epoch's verdict with its reason. Follows the service from
-provider to provider until it ends. Saved images are named after their arrival time (UTC) and their camera.`,
+provider to provider until it ends. Saved images are named after their arrival time (UTC) and their camera.
+
+For another owner's sensor, it prints the readings and a login for other MQTT clients. It warns if an epoch was paid
+although nothing arrived.`,
 		Example: "  edgebft portal service watch " + exampleService + " --key bob.key --save frames",
 		Args:    cobra.ExactArgs(1),
 	}
-	cmd.Flags().StringVar(&saver.dir, "save", "", "directory to save the images in")
+	cmd.Flags().StringVar(&saver.dir, "save", "", "directory to save the images or readings.csv in")
 	cmd.Flags().DurationVar(&saver.period, "every", 200*time.Millisecond, "minimum time between two saved images")
-	count := cmd.Flags().Uint("count", 0, "exit after this many frames; with --save, after this many files")
+	count := cmd.Flags().Uint("count", 0, "exit after this many frames or readings; with --save, only saved images count")
 	errEnough := errors.New("received the requested frames")
 	var received uint
+	counted := func(err error) error {
+		if received++; err == nil && received == *count {
+			return errEnough
+		}
+		return err
+	}
 	x.OnVerdict = func(v portal.ServiceVerdict) error { return c.result(verdictFields(v), "%s", verdictLine(v)) }
 	x.OnFrame = func(f portal.ServiceFrame) error {
 		file, err := saver.save(&f)
@@ -145,16 +161,23 @@ provider to provider until it ends. Saved images are named after their arrival t
 			"camera": fmt.Sprintf("%x", f.Camera), "arrived": f.Arrived, "resolution": f.Resolution,
 			"delayMs": f.Delay.Milliseconds(), "file": file,
 		}, "%s: %dp, delay %v\n", cmp.Or(file, fmt.Sprintf("frame from %x", f.Camera)), f.Resolution, f.Delay)
-		if received++; err == nil && received == *count {
-			return errEnough
-		}
-		return err
+		return counted(err)
+	}
+	x.OnReading = func(r portal.ServiceReading) error {
+		return counted(c.result(fields{"device": fmt.Sprintf("%x", r.Device), "arrived": r.Arrived, "value": r.Value},
+			"reading %q\n", r.Value))
+	}
+	x.OnAccess = func(b portal.Bought) error {
+		return c.result(fields{
+			"event": "access", "broker": b.Broker, "topic": b.Topic, "user": b.User, "password": b.Password,
+		}, "%x: %s\n  topic %s, user %s, password %s\n", b.Device, b.Broker, b.Topic, b.User, b.Password)
 	}
 	return asUser(cmd, &x.User, onID(func(ctx context.Context, id market.ID) error {
 		if saver.dir != "" {
 			if err := saver.prepare(); err != nil {
 				return usageError{fmt.Errorf("--save: %w", err)}
 			}
+			x.ReadingsFile = filepath.Join(saver.dir, "readings.csv")
 		}
 		x.Service, x.Logger = id, slog.New(slog.NewTextHandler(c.err, nil))
 		if err := x.Watch(ctx); !errors.Is(err, errEnough) {

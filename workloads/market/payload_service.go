@@ -37,7 +37,8 @@ type ServicePost struct {
 	// the nearest value between that default and a majority of all those organisations.
 	Quorum uint8
 
-	// Device (since version 7), unless zero, is the only device that offers may name. It requires Hire.
+	// Device (since version 7), unless zero, is the only device that offers may name. It requires Hire. Its owner
+	// needs no provider role.
 	Device ID
 }
 

@@ -76,11 +76,10 @@ func (v *Service) admits(reporter uint64) bool { return v.Auditor == 0 || v.Audi
 
 func (s *State) providerOffer(p *ProviderOffer) Code {
 	provider := s.tx.Sender
-	a := s.accounts.get(provider)
-	if !a.Has(Provider) {
+	a, v := s.accounts.get(provider), s.services.get(p.Service)
+	if !a.Has(Provider) && (v == nil || v.Device == ID{}) { // the owner of a named device needs no role
 		return ErrRole
 	}
-	v := s.services.get(p.Service)
 	if v == nil || v.State == ServiceEnded {
 		return ErrWindow
 	}

@@ -146,6 +146,14 @@ var queueCases = []contractCase{
 		require.Equal(c.t, CauseNoQuorum, c.verdict(0).Cause)
 		c.gained(gains{"bob": 160 - 3200 - 1, "carol": -300, "treasury": 300})
 	}},
+	{"only the owner of a named device needs no provider role", Uptime, func(c contract) {
+		require.Equal(c.t, OK, c.sellCamera("p1"))
+		c.ok("carol", &StakeDeposit{1000})
+		c.refuse(ErrRole, "carol", c.offerOf("p1"))
+		c = c.another(func(p *ServicePost) { p.Device = cameraOf("p1") })
+		c.refuse(ErrNotOwner, "bob", c.offerOf("p1"))
+		c.ok("carol", c.offerOf("p1"))
+	}},
 	{"a named device excludes all others", Uptime, func(c contract) {
 		c.refuse(ErrLimit, "bob", &ServicePost{EpochMS: 1000, Epochs: 1, Mechanism: Uptime, Device: cameraOf("p1")})
 		c = c.another(func(p *ServicePost) { p.Device = cameraOf("p1") })

@@ -141,7 +141,7 @@ func (l *Ledger) servicePost(p *market.ServicePost) market.Code {
 func (l *Ledger) providerOffer(p *market.ProviderOffer) market.Code {
 	v, who := l.services[p.Service], l.tx.Sender
 	switch {
-	case !l.sender().has(market.Provider):
+	case !l.sender().has(market.Provider) && (v == nil || v.terms.Device == market.ID{}):
 		return market.ErrRole
 	case v == nil || v.state == market.ServiceEnded:
 		return market.ErrWindow

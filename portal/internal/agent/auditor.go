@@ -18,8 +18,8 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// Auditor judges how reliably the live readings of a device come, for the services that its owner asks for: the ledger pays or punishes their
-// providers by its reports. It is of another organisation than both.
+// Auditor measures the uptime of a device's live readings, for the services that its owner or its buyers post. The
+// ledger pays or slashes providers by its reports. It must not belong to a client's or provider's organisation.
 type Auditor struct {
 	// Portal is its URL, Key the secret of the auditor's account.
 	Portal string
@@ -49,9 +49,13 @@ type auditor struct {
 	looks bool // it hears readings now, and has done since then
 	since uint64
 	seen  device // the latest record
-	// pulse is nil with a custom Clock. Its stalls up to the time copied are in the tally.
-	pulse  *heartbeat
-	copied uint64
+	// pulse watches the broker, and process only this program. Both are nil with a custom Clock. Their stalls up to the
+	// time copied are in the tally.
+	pulse, process *heartbeat
+	copied         uint64
+	broker         place
+	// counted is the ledger time of the last count, and settled the end of the grace time for the device's last move.
+	counted, settled uint64
 	// skipped are epochs that this auditor leaves to others, by service.
 	skipped map[market.ID]uint32
 }
@@ -77,6 +81,7 @@ func (a *Auditor) Run(ctx context.Context) (err error) {
 	}
 	if w.Clock == nil {
 		w.Clock, w.pulse = w.clock, newHeartbeat(stopwatch())
+		w.process = newHeartbeat(w.pulse.elapsed)
 	}
 	list, applied, err := w.assigned(ctx)
 	if err != nil {
@@ -96,8 +101,12 @@ func (a *Auditor) Run(ctx context.Context) (err error) {
 		return err
 	}
 	w.tally.track(list, w.Clock())
+	w.counted = w.Clock()
 	var listening sync.WaitGroup
 	stop := background(ctx, &listening, func(ctx context.Context) {
+		if w.process != nil {
+			listening.Go(func() { w.process.watchProcess(ctx) })
+		}
 		w.followBroker(ctx, w.device, w.noteDevice, w.listen)
 	})
 	err = w.follow(ctx, list, applied)
@@ -137,10 +146,11 @@ func (w *auditor) noteDevice(d device, lookupErr error) {
 // excuseMove discards the silence before a move, which the provider may have followed first, and gives it time to
 // reconnect.
 func (w *auditor) excuseMove() {
+	w.mu.Lock()
 	if w.pulse != nil {
 		w.pulse.beat(true)
 	}
-	w.mu.Lock()
+	w.settled = w.Clock() + reconnectGraceMS
 	w.count()
 	w.mu.Unlock()
 	w.deaf()
@@ -151,32 +161,30 @@ func (w *auditor) listen(ctx context.Context, at place) {
 	if w.listened {
 		w.excuseMove()
 	}
-	w.listened = true
+	w.mu.Lock()
+	w.listened, w.broker = true, at
+	w.mu.Unlock()
 	var watching sync.WaitGroup
 	defer watching.Wait()
 	if w.pulse != nil {
 		watching.Go(func() { w.pulse.watchBroker(ctx, at.address) })
 	}
-	topic := feed.Topic(w.device, feed.Live)
-	c := w.login(ctx, w.device, at, func(o *paho.ClientOptions) {
+	receive := func(_ paho.Client, m paho.Message) {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		w.tally.heard(w.Clock())
+		w.log.Debug("reading", "value", string(m.Payload()))
+	}
+	c := w.login(ctx, w.device, at, reconnectQuickly, func(o *paho.ClientOptions) {
 		o.SetOnConnectHandler(func(c paho.Client) {
-			t := c.Subscribe(topic, 0, func(_ paho.Client, m paho.Message) {
-				w.mu.Lock()
-				defer w.mu.Unlock()
-				w.tally.heard(w.Clock())
-				w.log.Debug("reading", "value", string(m.Payload()))
-			})
-			go func() { // which ends with the connection
-				if err := subscribed(t); err != nil {
-					w.log.Warn("cannot subscribe to the readings", "error", err)
-					return
-				}
-				w.hears(true)
-				w.log.Info("listening", "device", fmt.Sprintf("%x", w.device), "broker", at.address)
-				if w.Ready != nil {
-					w.Ready()
-				}
-			}()
+			if !awaitSubscription(ctx, c, feed.Topic(w.device, feed.Live), receive) {
+				return
+			}
+			w.hears(true)
+			w.log.Info("listening", "device", fmt.Sprintf("%x", w.device), "broker", at.address)
+			if w.Ready != nil {
+				w.Ready()
+			}
 		}).SetConnectionLostHandler(func(_ paho.Client, err error) {
 			w.hears(false)
 			w.deaf()
@@ -223,18 +231,27 @@ func (w *auditor) save() error {
 
 // count notes that the auditor has looked until now, and the stalls meanwhile.
 func (w *auditor) count() {
+	var ofProcess, ofBroker []span
+	at := w.Clock()
 	if w.pulse != nil {
-		at, now := w.Clock(), w.pulse.elapsed()
+		now := w.pulse.elapsed()
 		w.tally.rewind(at)
 		w.since = min(w.since, at)
 		ledgerTime := func(t uint64) uint64 { return at - min(at, span{t, now}.length()) }
-		for _, s := range w.pulse.since(w.copied) {
-			w.tally.Stalls = addSpan(w.tally.Stalls, span{ledgerTime(s[0]), ledgerTime(s[1])})
+		newStalls := func(h *heartbeat) (list []span) {
+			for _, s := range h.since(w.copied) {
+				list = append(list, span{ledgerTime(s[0]), ledgerTime(s[1])})
+			}
+			return list
 		}
+		ofProcess, ofBroker = newStalls(w.process), newStalls(w.pulse)
 		w.copied = now
 	}
+	for _, s := range ofBroker {
+		w.tally.Stalls = addSpan(w.tally.Stalls, s)
+	}
+	w.countExcused(at, ofProcess, ofBroker)
 	if w.looks {
-		at := w.Clock()
 		w.tally.watched(w.since, at)
 		w.since = at
 	}
@@ -255,7 +272,7 @@ func (w *auditor) adjustTime(ctx context.Context) {
 // follow reports on each epoch when it is due, in their order.
 func (w *auditor) follow(ctx context.Context, list []service, applied uint64) (err error) {
 	if len(list) == 0 {
-		w.log.Info("the owner has no active service for these readings with this auditor; waiting for one",
+		w.log.Info("there is no active service for these readings with this auditor; waiting for one",
 			"device", fmt.Sprintf("%x", w.device), "owner", w.owner)
 	}
 	keep := time.NewTicker(saveCounts)
@@ -358,11 +375,19 @@ func (w *auditor) judge(ctx context.Context, s *service) error {
 	w.noteDevice(d, nil)
 	w.mu.Lock()
 	up, measured := w.tally.measure(s, j.Provider)
+	doubtful := false
+	if s.Hire {
+		up, measured, doubtful = w.tally.measureHired(s, j.Provider)
+	}
 	w.mu.Unlock()
 	switch {
 	case s.DelayMS != 0:
 		log.Warn("report skipped: the client also bounds the delay of readings, which this auditor does not measure")
-	case d.Owner != w.owner || d.Revoked:
+	case causes[j.Cause] == market.CauseRevoked:
+		return w.abstain(ctx, log, s, market.CauseRevoked.String())
+	case doubtful:
+		return w.abstain(ctx, log, s, "readings are missing while the owner's broker stalled, moved or was out of reach")
+	case !s.Hire && (d.Owner != w.owner || d.Revoked):
 		log.Warn("report skipped: the provider cannot publish, because the device was sold or revoked")
 	case !measured:
 		log.Warn("report skipped: this auditor observed less than half of the epoch, or no reading was due yet")

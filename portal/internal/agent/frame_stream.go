@@ -105,12 +105,9 @@ func (x *frameStream) receive(part []byte, now uint64) {
 func (x *frameStream) listen(ctx context.Context, p *party, at place) {
 	receive := func(_ paho.Client, m paho.Message) { x.receive(m.Payload(), p.clock()) }
 	subscribe := func(c paho.Client) {
-		for subscribed(c.Subscribe(feed.Topic(x.camera, feed.Frames(x.service)), 0, receive)) != nil {
-			if rest(ctx, time.Second) != nil || !c.IsConnectionOpen() {
-				return
-			}
+		if awaitSubscription(ctx, c, feed.Topic(x.camera, feed.Frames(x.service)), receive) {
+			x.update(func() { x.listening, x.subscribed = c.IsConnectionOpen(), x.elapsed() })
 		}
-		x.update(func() { x.listening, x.subscribed = c.IsConnectionOpen(), x.elapsed() })
 	}
 	lost := func(c paho.Client, err error) {
 		p.log.Info("lost the connection to the broker; retrying", "error", err)

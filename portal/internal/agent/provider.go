@@ -20,6 +20,9 @@ import (
 // Provider publishes a device's readings or frames for the services that the device's owner posts. If the account owns
 // the camera, Provider also offers it to all clients that hire one in its district. Each offer locks a stake, part of
 // which is slashed for a failed epoch.
+//
+// The device's owner also accepts services that name the device, and needs no provider role for them. For readings,
+// Provider then publishes nothing: the device itself does.
 type Provider struct {
 	// Portal is its URL, Key the secret of the provider's account.
 	Portal string
@@ -76,6 +79,9 @@ type provider struct {
 	unlocking bool
 	// foreign holds the services in which the account offers another camera.
 	foreign map[market.ID]bool
+	// sensor and credit decide on the offers for the account's own sensor.
+	sensor arrivals
+	credit creditHistory
 
 	mu sync.Mutex
 	// turns are the services whose provider is this account now.
@@ -85,7 +91,7 @@ type provider struct {
 func newProvider(p *Provider, party *party) *provider {
 	return &provider{
 		Provider: p, party: party, engaged: make(chan struct{}), closed: make(map[id]bool), retries: make(map[id]offerRetry),
-		auditors: make(map[id]uint64),
+		auditors: make(map[id]uint64), sensor: arrivals{elapsed: stopwatch()},
 	}
 }
 
@@ -131,6 +137,9 @@ func (p *Provider) Run(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+	if w.forHire {
+		both.Go(func() error { return w.measureSensor(ctx) })
+	}
 	both.Go(func() error { return w.follow(ctx) })
 	both.Go(func() error { return w.syncClock(ctx) })
 	both.Go(func() error { return w.provide(ctx, readings) })
@@ -156,7 +165,11 @@ func (w *provider) provide(ctx context.Context, readings <-chan float64) error {
 			return nil
 		}
 	}
-	w.atBroker(ctx, func(ctx context.Context, c paho.Client) { w.publish(ctx, c, readings, w.From == "", w.take) })
+	if !w.namedOnly {
+		w.atBroker(ctx, func(ctx context.Context, c paho.Client) { w.publish(ctx, c, readings, w.From == "", w.take) })
+	} else if w.Ready != nil {
+		w.Ready()
+	}
 	return nil
 }
 
@@ -179,19 +192,22 @@ func (w *provider) atBroker(ctx context.Context, publish func(context.Context, p
 }
 
 // take notes a reading for the anchors, and says whether to publish it.
-func (w *provider) take(v float64) bool {
+func (w *provider) take(v float64) (publish bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, t := range w.turns {
-		t.add(v)
-		t.checkGap(w.log, &t.service, time.Now())
+		if !t.Hire { // a hired sensor publishes by itself
+			publish = true
+			t.add(v)
+			t.checkGap(w.log, &t.service, time.Now())
+		}
 	}
-	if len(w.turns) > 0 && w.table != nil {
+	if publish && w.table != nil {
 		if err := w.table.add(w.device, number(v)); err != nil {
 			w.log.Error("cannot save the reading", "error", err)
 		}
 	}
-	return len(w.turns) > 0
+	return publish
 }
 
 // follow makes offers, learns whose turn it is, and anchors what was published in each epoch shortly before that ends.
@@ -200,7 +216,7 @@ func (w *provider) follow(ctx context.Context) error {
 	if err != nil {
 		return quiet(ctx, err)
 	}
-	if len(w.closed) == 0 && !w.offering() {
+	if len(w.retries) == 0 && !w.offering() {
 		kind := "these readings (camera frames need --resolution)"
 		if w.cameras {
 			kind = "these camera frames"

@@ -14,6 +14,7 @@ import (
 )
 
 // checkSettings runs before the first offer. It rejects an invalid auditor, and the simulation of a real device.
+// It also determines which services a sensor's owner answers.
 func (w *provider) checkSettings(ctx context.Context) error {
 	if w.MaxStake != 0 && w.Stake > w.MaxStake {
 		return fmt.Errorf("--stake %d exceeds --max-stake %d, so no offer is possible", w.Stake, w.MaxStake)
@@ -33,6 +34,11 @@ func (w *provider) checkSettings(ctx context.Context) error {
 			return err
 		}
 	}
+	ownSensor := w.Resolution == 0 && w.owner == w.account.Number &&
+		needRulesVersion(ctx, w.client, namedDeviceRules, "") == nil
+	if w.forHire = ownSensor; w.namedOnly && (w.From != "" || w.Save != "") {
+		return errors.New("omit --from and --save: without the role provider, you offer what the device itself publishes")
+	}
 	if w.From != "" {
 		return nil
 	}
@@ -44,7 +50,12 @@ func (w *provider) checkSettings(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if labelIn(td).source == sourceRelayed {
+	relayed := labelIn(td).source == sourceRelayed
+	if ownSensor {
+		w.namedOnly = w.namedOnly || relayed
+		return nil
+	}
+	if relayed {
 		return errors.New("cannot sell simulated " + what + " of a real device: " + remedy)
 	}
 	w.log.Warn("publishing simulated " + what + "; for a real device, " + remedy)
@@ -53,6 +64,10 @@ func (w *provider) checkSettings(ctx context.Context) error {
 
 // checkPosition warns the owner of a camera that was registered without a position.
 func (w *provider) checkPosition(ctx context.Context) {
+	if w.namedOnly {
+		w.log.Info("without the role provider, this account answers only services that name this camera")
+		return
+	}
 	if d, err := deviceOf(ctx, w.client, w.device); err == nil && d.Owner == w.account.Number && d.Lat == 0 && d.Lon == 0 {
 		w.log.Warn("the camera has no position, so services with a district will not hire it; " +
 			`set --lat and --lon with "portal device"`)

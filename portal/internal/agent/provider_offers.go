@@ -34,7 +34,7 @@ func (w *provider) survey(ctx context.Context) (applied uint64, err error) {
 		list = slices.DeleteFunc(list, func(s service) bool { return w.foreign[market.ID(s.Service)] })
 		w.updateTurns(list, offers)
 		slices.SortStableFunc(list, func(a, b service) int { return cmp.Compare(a.needsOfferAt(), b.needsOfferAt()) })
-		sent, w.unlocking = false, false
+		sent, w.unlocking, w.credit.current = false, false, false
 		for i := 0; i < len(list) && !sent && !w.unlocking; i++ {
 			if sent, err = w.offer(ctx, &list[i], list, offers); err != nil {
 				return 0, err
@@ -120,6 +120,8 @@ func (w *provider) termsLog(s *service) *slog.Logger {
 	log := w.log.With("service", fmt.Sprintf("%x", s.Service)).With(s.auditAttrs()...)
 	if w.cameras {
 		log = log.With("resolution", s.Resolution, "delay_ms", s.DelayMS, "uptime_bps", s.UptimeBps, "method", s.Mechanism)
+	} else {
+		log = log.With("uptime_bps", s.UptimeBps)
 	}
 	if s.Quorum != 0 {
 		log = log.With("quorum", s.Quorum)
@@ -130,7 +132,7 @@ func (w *provider) termsLog(s *service) *slog.Logger {
 // offer makes an offer for a service or changes its price, and reports whether it sent a transaction.
 func (w *provider) offer(ctx context.Context, s *service, list []service, offers map[id]offer) (sent bool, err error) {
 	o := offers[s.Service]
-	if !w.wantsOffer(s, &o) {
+	if !w.wantsOffer(s, &o) || s.hiresSensor() && !w.sensor.sufficient() {
 		return false, nil
 	}
 	p := &market.ProviderOffer{
@@ -145,6 +147,9 @@ func (w *provider) offer(ctx context.Context, s *service, list []service, offers
 	if more > 0 || o.State == "" || o.State == "leaving" { // a new price alone adds no risk
 		if reason = w.objection(s); reason == "" {
 			reason, err = w.costlyAuditor(ctx, s, offers)
+		}
+		if reason == "" && err == nil && s.hiresSensor() {
+			reason, err = w.sensorObjection(ctx, s)
 		}
 		if reason == "" && err == nil {
 			self, err = w.read(ctx, w.account.Number)

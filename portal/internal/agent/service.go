@@ -19,7 +19,8 @@ type Service struct {
 	// Portal is its URL, Key the private key of the client's account.
 	Portal string
 	Key    [32]byte
-	// Device is the client's own device. If it is zero (since rules version 6), providers offer their own cameras.
+	// Device is the client's own device, which providers operate, or (since rules version 7) another owner's, which only
+	// that owner can offer. If it is zero (since rules version 6), providers offer their own cameras.
 	Device market.ID
 	// Price is the most to pay for an epoch, Fee what the auditor gets for each, Stake the least that providers lock.
 	Price, Fee, Stake uint64
@@ -51,6 +52,8 @@ type PostedService struct {
 	Interval        time.Duration
 	// Since rules version 7, the service costs HoldRate per started hour, for which Deposit is locked beside the budget.
 	HoldRate, Deposit uint64
+	// Owner is the account that must accept a service for another owner's device, and otherwise 0.
+	Owner uint64
 }
 
 // Open is like Post, and also returns the recorded terms.
@@ -60,7 +63,12 @@ func (s *Service) Open(ctx context.Context) (PostedService, error) {
 		return PostedService{}, err
 	}
 	var x service
-	if err := ask(ctx, client.New(s.Portal), fmt.Sprintf("/v1/services/%x", id), &x); err != nil {
+	var d device
+	c := client.New(s.Portal)
+	if err = ask(ctx, c, fmt.Sprintf("/v1/services/%x", id), &x); err == nil && x.Hire && !s.hires() {
+		d, err = deviceOf(ctx, c, s.Device)
+	}
+	if err != nil {
 		return PostedService{ID: id}, fmt.Errorf("service %x was posted, but reading its terms failed: %w", id, err)
 	}
 	budget := (x.PriceMax + x.PanelFee) * uint64(x.Epochs)
@@ -68,8 +76,11 @@ func (s *Service) Open(ctx context.Context) (PostedService, error) {
 		warn.Printf(ctx, "the ledger recorded a quorum of %d instead of %d: a quorum is a majority of the organisations "+
 			"that can vote", x.Quorum, s.Quorum)
 	}
+	if d.Owner != 0 && x.Auditor != 0 {
+		warnOfRelatedAuditor(ctx, c, d.Owner, x.Auditor)
+	}
 	interval := time.Duration(x.IntervalMS) * time.Millisecond
-	return PostedService{id, x.Auditor, budget, interval, x.HoldRate, x.Deposit}, nil
+	return PostedService{id, x.Auditor, budget, interval, x.HoldRate, x.Deposit, d.Owner}, nil
 }
 
 // auditTerms checks Auditor and Interval, and returns the interval to record.
@@ -103,20 +114,24 @@ func (s *Service) auditTerms(ctx context.Context, c *client.Client, owner uint64
 
 func (s *Service) hires() bool { return s.Device == market.ID{} }
 
-// checkDevice checks that the client owns the device, or that the ledger can hire one.
-func (s *Service) checkDevice(ctx context.Context, c *client.Client, self uint64) error {
+// checkDevice checks that the client owns the device, or that the ledger can hire it. foreign means that the service
+// names another owner's device.
+func (s *Service) checkDevice(ctx context.Context, c *client.Client, self uint64) (foreign bool, err error) {
 	if s.hires() && s.Resolution == 0 {
-		return errors.New("a service needs a device for readings, or a resolution to hire a camera")
+		return false, errors.New("a service needs a device for readings, or a resolution to hire a camera")
 	}
 	if s.hires() {
-		return needHiringRules(ctx, c, "a service without a device")
+		return false, needHiringRules(ctx, c, "a service without a device")
 	}
 	d, err := deviceOf(ctx, c, s.Device)
-	if err == nil && d.Owner != self {
-		err = fmt.Errorf("device %x belongs to account %d, not to %d: name your own device, or none to hire a camera",
-			s.Device, d.Owner, self)
+	if err != nil || d.Owner == self {
+		return false, err
 	}
-	return err
+	if d.Revoked {
+		return true, fmt.Errorf("device %x was revoked, so its owner cannot offer it", s.Device)
+	}
+	return true, needRulesVersion(ctx, c, namedDeviceRules,
+		fmt.Sprintf("device %x belongs to account %d, and a service for another owner's device", s.Device, d.Owner))
 }
 
 // Post asks for the service, locks the money for all epochs, and returns the service's id.
@@ -135,7 +150,8 @@ func (s *Service) Post(ctx context.Context) (id market.ID, err error) {
 	if err != nil {
 		return id, err
 	}
-	if err := s.checkDevice(ctx, c, a.Number); err != nil {
+	foreign, err := s.checkDevice(ctx, c, a.Number)
+	if err != nil {
 		return id, err
 	}
 	hysteresis, err := param(ctx, c, market.DefaultHystBps)
@@ -158,6 +174,13 @@ func (s *Service) Post(ctx context.Context) (id market.ID, err error) {
 	if s.Resolution != 0 {
 		if err := s.addCameraTerms(ctx, c, p); err != nil {
 			return id, err
+		}
+	}
+	if foreign {
+		p.Hire, p.Device = true, s.Device
+		terms := service{Mechanism: "uptime", EpochMS: p.EpochMS, IntervalMS: interval}
+		if reason := terms.unauditable(); reason != "" && s.Resolution == 0 {
+			return id, errors.New(reason)
 		}
 	}
 	r, err := a.Send(ctx, p)

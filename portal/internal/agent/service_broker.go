@@ -155,9 +155,26 @@ func (p *party) followBroker(
 
 // login connects to a device's broker as a party. It retries until ctx ends, and then returns nil.
 func (p *party) login(ctx context.Context, source market.ID, at place, edit ...func(*paho.ClientOptions)) paho.Client {
+	return p.loginAs(ctx, feed.Party(p.account.Number, source), source, at, edit...)
+}
+
+// awaitSubscription retries until the broker grants a subscription. It returns false if the connection or ctx ends.
+func awaitSubscription(ctx context.Context, c paho.Client, topic string, receive paho.MessageHandler) bool {
+	for subscribed(c.Subscribe(topic, 0, receive)) != nil {
+		if rest(ctx, time.Second) != nil || !c.IsConnectionOpen() {
+			return false
+		}
+	}
+	return true
+}
+
+// loginAs is like login with another user name, such as the ID of the account's own device.
+func (p *party) loginAs(
+	ctx context.Context, user string, source market.ID, at place, edit ...func(*paho.ClientOptions),
+) paho.Client {
 	s := &station{
 		client: p.client, log: p.log, key: p.key, chain: p.chain,
-		device: source, user: feed.Party(p.account.Number, source), where: at,
+		device: source, user: user, where: at,
 	}
 	s.adjustClock(p.clock(), time.Now(), time.Now())
 	for {

@@ -29,10 +29,14 @@ const (
 )
 
 func needHiringRules(ctx context.Context, c *client.Client, what string) error {
+	return needRulesVersion(ctx, c, hiringRules, what)
+}
+
+func needRulesVersion(ctx context.Context, c *client.Client, version uint64, what string) error {
 	rules, err := param(ctx, c, market.RulesVersion)
-	if err == nil && rules < hiringRules {
+	if err == nil && rules < version {
 		err = fmt.Errorf("%s needs rules version %d, but the ledger has version %d: ask its administrators to raise it",
-			what, hiringRules, rules)
+			what, version, rules)
 	}
 	return err
 }

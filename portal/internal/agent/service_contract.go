@@ -7,11 +7,9 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"sync"
 	"time"
 
 	"github.com/edgebft/edgebft/portal/client"
-	"github.com/edgebft/edgebft/portal/internal/feed"
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
@@ -20,9 +18,21 @@ type ServiceContract struct {
 	User
 	Service market.ID
 	Logger  *slog.Logger
-	// OnFrame and OnVerdict, if set, are called by Watch, one call at a time. An error ends Watch.
+	// Watch calls the callbacks that are set, one at a time. An error ends Watch.
 	OnFrame   func(ServiceFrame) error
 	OnVerdict func(ServiceVerdict) error
+	OnReading func(ServiceReading) error
+	// OnAccess receives the MQTT login for a hired sensor, without Until and Unit. It works while the owner serves.
+	OnAccess func(Bought) error
+	// ReadingsFile, if set, is the CSV file to which Watch appends a hired sensor's readings.
+	ReadingsFile string
+}
+
+// ServiceReading is a message from a hired sensor.
+type ServiceReading struct {
+	Device  market.ID
+	Value   string
+	Arrived time.Time
 }
 
 // ServiceFrame is an image from the active provider.
@@ -55,6 +65,8 @@ type ServiceStatus struct {
 	Notice                 bool
 	// Verdicts are those that the ledger still stores, oldest first.
 	Verdicts []ServiceVerdict
+	// Device is set if the service names another owner's device.
+	Device market.ID
 }
 
 const verdictsShown = 64
@@ -70,7 +82,7 @@ func (c *ServiceContract) Status(ctx context.Context) (x ServiceStatus, err erro
 	}
 	x = ServiceStatus{
 		State: s.State, Client: s.Client, Provider: s.Active, Budget: s.Budget, Epoch: s.Epoch, Epochs: s.Epochs,
-		Quorum: int(s.Quorum), Notice: s.Notice,
+		Quorum: int(s.Quorum), Notice: s.Notice, Device: market.ID(s.Device),
 	}
 	x.Voters = s.seated()
 	if x.Camera, err = c.camera(ctx, portal, &s); err != nil {
@@ -100,21 +112,28 @@ func (c *ServiceContract) camera(ctx context.Context, portal *client.Client, s *
 func (c *ServiceContract) verdicts(
 	ctx context.Context, portal *client.Client, s *service, from uint32,
 ) (list []ServiceVerdict, err error) {
-	for epoch := max(from, s.Judged-min(s.Judged, verdictsShown)); epoch < s.Judged; epoch++ {
-		var j judgement
-		if err := ask(ctx, portal, fmt.Sprintf("%s/verdicts/%d", c.path(), epoch), &j); absent(err) {
-			continue
-		} else if err != nil {
-			return nil, err
-		}
-		e := s.outcome(epoch, &j, s.Resolution != 0)
+	err = eachVerdict(ctx, portal, s, from, func(epoch uint32, j *judgement) {
+		e := s.outcome(epoch, j, s.Resolution != 0)
 		v := ServiceVerdict{epoch, e.Verdict, j.Provider, e.Earned, e.Lost, e.reason()}
 		if j.Provider == 0 {
 			v.Reason = "the service had no provider"
 		}
 		list = append(list, v)
+	})
+	return list, err
+}
+
+// eachVerdict visits the settled epochs that the ledger still stores, beginning with from.
+func eachVerdict(ctx context.Context, c *client.Client, s *service, from uint32, visit func(uint32, *judgement)) error {
+	for epoch := max(from, s.Judged-min(s.Judged, verdictsShown)); epoch < s.Judged; epoch++ {
+		var j judgement
+		if err := ask(ctx, c, fmt.Sprintf("/v1/services/%x/verdicts/%d", s.Service, epoch), &j); err == nil {
+			visit(epoch, &j)
+		} else if !absent(err) {
+			return err
+		}
 	}
-	return list, nil
+	return nil
 }
 
 // open reads the service and the user's account. Unlike newParty, it does not wait for the portal.
@@ -182,90 +201,4 @@ func (p *party) restOfEpoch(s *service) time.Duration {
 		return 0
 	}
 	return time.Duration(span{p.clock(), s.NextEdge}.length()) * time.Millisecond
-}
-
-// Watch delivers a service's verdicts and frames to its client, across handovers, until the service or ctx ends.
-func (c *ServiceContract) Watch(ctx context.Context) error {
-	p, s, err := c.open(ctx)
-	if err != nil {
-		return quiet(ctx, err)
-	}
-	if s.Client != p.account.Number {
-		return fmt.Errorf(`only the client, account %d, can watch this service; "portal service show" lists its verdicts`,
-			s.Client)
-	}
-	if s.State == "open" {
-		p.log.Info("waiting for the ledger to select a provider")
-	}
-	p.foreignDevices = s.Hire
-	w := &watcher{ServiceContract: c, party: p, frames: make(chan ServiceFrame, 16), unsubscribe: func() {}}
-	defer w.tasks.Wait()
-	defer func() { w.unsubscribe() }()
-	poll := time.NewTicker(time.Second)
-	defer poll.Stop()
-	ended, err := w.poll(ctx)
-	for err == nil && !ended {
-		select {
-		case <-poll.C:
-			ended, err = w.poll(ctx)
-		case f := <-w.frames:
-			err = c.OnFrame(f)
-		case <-ctx.Done():
-			return nil
-		}
-	}
-	return quiet(ctx, err)
-}
-
-// watcher is a running Watch.
-type watcher struct {
-	*ServiceContract
-	*party
-	judged      uint32
-	current     market.ID // the camera of the subscription
-	frames      chan ServiceFrame
-	unsubscribe func()
-	tasks       sync.WaitGroup
-}
-
-// poll delivers new verdicts and follows the service to its current camera.
-func (w *watcher) poll(ctx context.Context) (ended bool, err error) {
-	var s service
-	if err := ask(ctx, w.client, w.path(), &s); err != nil {
-		return false, err
-	}
-	w.now(ctx)
-	camera, err := w.camera(ctx, w.client, &s)
-	if err != nil {
-		return false, err
-	}
-	if ended = s.State == "ended"; !ended && camera != w.current && w.OnFrame != nil {
-		w.unsubscribe()
-		if w.current = camera; camera != (market.ID{}) {
-			w.unsubscribe = background(ctx, &w.tasks, func(ctx context.Context) { w.receive(ctx, camera) })
-		}
-	}
-	list, err := w.verdicts(ctx, w.client, &s, w.judged)
-	for i := 0; err == nil && w.OnVerdict != nil && i < len(list); i++ {
-		err = w.OnVerdict(list[i])
-	}
-	w.judged = max(w.judged, s.Judged)
-	return ended, err
-}
-
-func (w *watcher) receive(ctx context.Context, camera market.ID) {
-	x := &frameStream{camera: camera, service: w.Service, elapsed: stopwatch()}
-	x.onFrame = func(f feed.Frame) {
-		arrived, delay := time.Now(), time.Duration(span{f.Captured, f.Arrived}.length())*time.Millisecond
-		lines, err := frameResolution(f.Image)
-		if err != nil {
-			w.log.Warn("skipping a frame", "error", err)
-			return
-		}
-		select {
-		case w.frames <- ServiceFrame{f.Image, f.Format(), camera, arrived, lines, delay}:
-		case <-ctx.Done():
-		}
-	}
-	x.follow(ctx, w.party)
 }

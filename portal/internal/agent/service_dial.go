@@ -15,7 +15,7 @@ import (
 	paho "github.com/eclipse/paho.mqtt.golang"
 )
 
-var errLocalBroker = errors.New("the camera's description names a local or private address; " +
+var errLocalBroker = errors.New("the device's description names a local or private address; " +
 	"if you trust that broker, add its portal to --portal")
 
 var (

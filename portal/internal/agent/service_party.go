@@ -5,6 +5,7 @@ package agent
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"slices"
@@ -26,6 +27,10 @@ type party struct {
 	cameras bool // the party serves camera services instead of those for readings
 	// forHire adds the services that would hire the device, while the account owns it.
 	forHire bool
+	// namedOnly restricts the device's owner to the services in which another account names the device.
+	namedOnly bool
+	// audits adds the services that hire the device as a sensor, whoever owns it.
+	audits bool
 	// retain, if set, selects the services that stay in the list after their client has sold the device.
 	retain func(*service) bool
 	// foreignDevices means that strangers choose the devices, and thus the brokers.
@@ -124,7 +129,8 @@ func (s *service) onRoster(voter uint64) bool {
 // hasNextEpoch reports whether another epoch will begin.
 func (s *service) hasNextEpoch() bool { return s.State == "open" || s.Epochs-s.Epoch > 1 }
 
-// newParty finds the account, which must have the role if one is given, and checks the device.
+// newParty finds the account, which must have the role if one is given, and checks the device. The device's owner
+// needs no provider role.
 func newParty(ctx context.Context, portal string, key [32]byte, id market.ID, role string, log *slog.Logger) (*party, error) {
 	p := &party{station: station{client: client.New(portal), log: log, device: id, key: key}}
 	for url := range strings.SplitSeq(portal, ",") {
@@ -140,13 +146,18 @@ func newParty(ctx context.Context, portal string, key [32]byte, id market.ID, ro
 	if p.self, err = p.read(ctx, p.account.Number); err != nil {
 		return nil, err
 	}
-	if role != "" && !slices.Contains(p.self.Roles, role) {
-		return nil, fmt.Errorf("account %d lacks the role %s, which a registrar gives when it opens an account", p.account.Number, role)
-	}
 	if id == (market.ID{}) && role == "" {
 		return p, nil
 	}
 	d, err := deviceOf(ctx, p.client, id)
+	if p.audits = role == "auditor"; err == nil && role != "" && !slices.Contains(p.self.Roles, role) {
+		lacks := fmt.Sprintf("account %d lacks the role %s, which a registrar gives when it opens an account",
+			p.account.Number, role)
+		if p.namedOnly = role == "provider" && d.Owner == p.account.Number; !p.namedOnly {
+			return nil, errors.New(lacks)
+		}
+		err = needRulesVersion(ctx, p.client, namedDeviceRules, lacks+"; an owner's offer without it")
+	}
 	if err == nil && role != "" { // a voter must be able to reveal and abstain without a broker
 		var at place
 		if at, err = describedBroker(ctx, p.client, id, d.TDHash); err == nil {
@@ -181,7 +192,7 @@ func (p *party) services(ctx context.Context) (list []service, applied uint64, e
 		if d, err = deviceOf(ctx, p.client, p.device); err != nil { // it may have been sold
 			return nil, 0, err
 		}
-		if p.owner = d.Owner; p.retain == nil && (!p.forHire || d.Owner != p.account.Number) {
+		if p.owner = d.Owner; p.retain == nil && !p.audits && (!p.forHire || d.Owner != p.account.Number) {
 			path += fmt.Sprintf("&client=%d", d.Owner)
 		}
 	}
@@ -212,10 +223,15 @@ func (p *party) services(ctx context.Context) (list []service, applied uint64, e
 // matches reports whether a service requests what the party's device delivers.
 func (p *party) matches(s *service, d *device) bool {
 	switch self := p.account.Number; {
+	case s.Device != id(p.device) && (p.namedOnly || s.Device != id{}):
+		return false
+	case s.Hire && p.audits:
+		return s.hiresSensor()
 	case s.Hire:
 		terms := market.Service{Hire: true, District: s.District}
 		fits := terms.Accepts(&market.Device{Owner: d.Owner, Lat: d.Lat, Lon: d.Lon, Revoked: d.Revoked}, self)
-		return p.forHire && s.Resolution != 0 && s.Client != self && (fits == market.OK || s.Active == self)
+		delivers := p.cameras && s.Resolution != 0 || !p.cameras && s.hiresSensor()
+		return p.forHire && delivers && s.Client != self && (fits == market.OK || s.Active == self)
 	case s.Client != d.Owner:
 		return s.Resolution != 0 && p.retain != nil && p.retain(s)
 	case p.cameras:

@@ -78,6 +78,7 @@ func TestServicePartiesCheckAuditorSourceAndOwner(t *testing.T) {
 	}
 
 	a := &auditor{Auditor: new(Auditor), party: join(3, "auditor"), tally: new(tally), skipped: map[market.ID]uint32{}}
+	a.Clock = a.clock
 	list, _, err := a.assigned(ctx)
 	require.NoError(t, err)
 	require.Len(t, list, 1)

@@ -27,6 +27,10 @@ type tally struct {
 	Watched []span `json:"watched"`
 	// Stalls are the times in which the broker or the auditor stalled. Readings that are missing then do not count.
 	Stalls []span `json:"stalls,omitempty"`
+	// Running and Excused replace Watched and Stalls for a hired sensor: the times in which the auditor ran, and the
+	// interruptions that the sensor's owner cannot have caused.
+	Running []span `json:"running,omitempty"`
+	Excused []span `json:"excused,omitempty"`
 	// Services holds the state of each audited service, by its ID in hex.
 	Services map[string]*serviceTally `json:"services,omitempty"`
 
@@ -127,6 +131,7 @@ func (t *tally) uptime(from, to uint64) (up, watched uint64) {
 // rewind moves future times to the present: estimated ledger time steps back after an outage.
 func (t *tally) rewind(now uint64) {
 	t.Up, t.Watched, t.Stalls = rewound(t.Up, now, t.slot), rewound(t.Watched, now, 0), rewound(t.Stalls, now, 0)
+	t.Running, t.Excused = rewound(t.Running, now, 0), rewound(t.Excused, now, 0)
 	for _, x := range t.Services {
 		x.Runs = rewound(x.Runs, now, 0)
 	}
@@ -136,10 +141,11 @@ func (t *tally) rewind(now uint64) {
 func (t *tally) forget(before uint64) {
 	over := func(s span) bool { return s[1] < before }
 	t.Up, t.Watched = slices.DeleteFunc(t.Up, over), slices.DeleteFunc(t.Watched, over)
+	t.Running = slices.DeleteFunc(t.Running, over)
 	for _, x := range t.Services { // a gap that reaches into an open epoch needs its earlier stalls
 		before -= min(before, maxGap(x.IntervalMS))
 	}
-	t.Stalls = slices.DeleteFunc(t.Stalls, over)
+	t.Stalls, t.Excused = slices.DeleteFunc(t.Stalls, over), slices.DeleteFunc(t.Excused, over)
 }
 
 // encode returns what openTally reads.

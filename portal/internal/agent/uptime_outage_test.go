@@ -16,6 +16,7 @@ func TestAuditorDiscountsOutage(t *testing.T) {
 		var now, paused uint64
 		w := &auditor{Auditor: &Auditor{Clock: func() uint64 { return now }}, party: new(party), tally: &tally{slot: 500}}
 		w.pulse = newHeartbeat(func() uint64 { return now + paused })
+		w.process = w.pulse
 		list := []service{{State: "active", Active: 7, EpochMS: 60_000, IntervalMS: interval}}
 		receiveUntil := func(end uint64) {
 			for ; now < end; now += 100 {

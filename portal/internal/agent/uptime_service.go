@@ -72,7 +72,12 @@ func (t *tally) measure(s *service, provider uint64) (upMS uint64, ok bool) {
 	if len(x.Handovers) == 0 || x.Handovers[0].Provider != provider {
 		return 0, false
 	}
-	start, to := x.Handovers[0].At, s.begins(s.Judged+1)
+	return t.measureFrom(s, x, x.Handovers[0].At)
+}
+
+// measureFrom is like measure for a turn that began at start.
+func (t *tally) measureFrom(s *service, x *serviceTally, start uint64) (upMS uint64, ok bool) {
+	to := s.begins(s.Judged + 1)
 	from := min(max(start, s.begins(s.Judged)), to)
 	var up, watched uint64
 	if x.IntervalMS == 0 {

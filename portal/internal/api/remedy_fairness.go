@@ -50,8 +50,8 @@ var fairRemedies = map[refusal]string{
 		"owner sets a price.",
 	{market.TypeServicePost, market.ErrRole}: "The service needs an auditor outside your " +
 		"organisation: name such an account in auditor. Voting takes no auditor.",
-	{market.TypeProviderOffer, market.ErrRole}: "The sender needs the role provider, and must not " +
-		"belong to the organisation of the service's auditor.",
+	{market.TypeProviderOffer, market.ErrRole}: "The sender needs the role provider unless the service names its " +
+		"device, and must not belong to the organisation of the service's auditor.",
 	{market.TypeServicePost, market.ErrLimit}: "The account has too many open objects, or a value is out of range: " +
 		"epochs must be at least 1, epochMs at least 10, and qMin and uptimeBps at most 10000. A district needs hire " +
 		"and ascending bounds. A quorum needs voting and is 2 to 33. A device needs hire. With hire or voting, an " +

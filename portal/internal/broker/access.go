@@ -168,7 +168,7 @@ func (a *Access) Holds(s Session) bool {
 			}
 		}
 	})
-	return a.opens(s, list)
+	return a.opens(s, list) || len(a.hiredTopics(s)) > 0
 }
 
 // opens says whether the password of a reader is valid for one of its grants.
@@ -230,7 +230,7 @@ func (a *Access) MayRead(s Session, topic string) bool {
 			}
 		}
 	})
-	return public || a.opens(s, list)
+	return public || a.opens(s, list) || name == feed.Live && a.hires(s, device)
 }
 
 // owns reports whether a device session was signed by the device's current owner. The device's own key gives no access

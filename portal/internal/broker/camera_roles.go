@@ -16,7 +16,9 @@ func cameraServices(v *ledger.View, camera market.ID) (ids []market.ID) {
 		ids = append(ids, v.Wanted[feed.WantFrames(camera, lines)]...)
 	}
 	for _, o := range v.Offered[camera] {
-		ids = append(ids, o.Service)
+		if s, _ := v.Service(o.Service); !feed.HiresSensor(&s) {
+			ids = append(ids, o.Service)
+		}
 	}
 	return ids
 }

@@ -87,6 +87,11 @@ func (a *Access) Rights(s Session) (r Rights) {
 			}
 		}
 	}
+	for _, topic := range a.hiredTopics(s) {
+		if !slices.Contains(r.Read, topic) {
+			r.Read = append(r.Read, topic)
+		}
+	}
 	return r
 }
 

@@ -8,14 +8,14 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// part is what an account has to do with the live readings of a device, by the services that the device's owner asked for.
+// part is an account's role in the services of a device.
 type part uint8
 
 const (
 	stranger part = iota
 	// candidate has an offer, and is connected when its turn comes. It neither reads nor publishes.
 	candidate
-	// auditor reads. Voters and the client of a camera service have this role too.
+	// auditor reads. Voters and the client of a camera or a hired sensor have this role too.
 	auditor
 	// provider publishes, as long as the ledger says that it is its turn.
 	provider
@@ -52,6 +52,9 @@ func (a *Access) partOf(s Session) (p part) {
 		}
 		for _, id := range v.Wanted[feed.Want(s.Device)] {
 			service, _ := v.Service(id)
+			if feed.HiresSensor(&service) {
+				p = max(p, sensorPart(v, id, &service, s.Account))
+			}
 			if service.Hire || service.Client != d.Owner { // others may want what they like, but the device is not theirs
 				continue
 			}

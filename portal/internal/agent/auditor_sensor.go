@@ -1,0 +1,61 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package agent
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+// The owner of a hired sensor chooses its broker, so it can fake stalls, drop the auditor, or move and hide the broker.
+// An epoch is therefore paid only if it passes without these excuses, and slashed only if it fails even with them.
+
+// countExcused extends tally.Running and tally.Excused to the present. The stalls are in ledger time.
+func (w *auditor) countExcused(now uint64, ofProcess, ofBroker []span) {
+	t, step := w.tally, span{min(w.counted, now), now}
+	t.Running, w.counted = addSpan(t.Running, step), now
+	for _, s := range ofProcess {
+		t.Excused = addSpan(t.Excused, s)
+	}
+	if !w.ownBrokers.contains(w.broker) {
+		return
+	}
+	if !w.looks {
+		ofBroker = append(ofBroker, step)
+	}
+	w.settled = min(w.settled, now+reconnectGraceMS) // the clock steps back after an outage
+	for _, s := range ofBroker {
+		if s[0] = max(s[0], w.settled); s.length() > 0 {
+			t.Excused = addSpan(t.Excused, s)
+		}
+	}
+}
+
+// measureHired is like measure for a hired sensor. doubtful means that the verdict depends on time in which the owner
+// may have kept the auditor from the readings.
+func (t *tally) measureHired(s *service, provider uint64) (upMS uint64, ok, doubtful bool) {
+	x := t.Services[fmt.Sprintf("%x", s.Service)]
+	if len(x.Handovers) == 0 {
+		return 0, false, false
+	}
+	passes := func(up uint64) bool { return up*fullQuality >= uint64(s.EpochMS)*uint64(s.UptimeBps) }
+	// The broker admits the auditor only once the turn has begun.
+	admitted := s.begins(x.Handovers[0].Epoch) + min(reconnectGraceMS, uint64(s.EpochMS/4))
+	strict := tally{Up: t.Up, Watched: t.Running, Stalls: t.Excused}
+	if upMS, ok = strict.measureFrom(s, x, admitted); !ok || passes(upMS) {
+		return upMS, ok, false
+	}
+	upMS, ok = t.measure(s, provider)
+	return upMS, ok, !ok || passes(upMS)
+}
+
+// abstain settles an epoch as unpaid, which costs the provider only the service's fine.
+func (w *auditor) abstain(ctx context.Context, log *slog.Logger, s *service, reason string) error {
+	log.Warn("reporting the provider as unreachable: " + reason)
+	w.skipped[market.ID(s.Service)] = s.Judged
+	_, err := w.account.Send(ctx, &market.VerdictAbstain{Service: market.ID(s.Service), Epoch: s.Judged})
+	return refusal(log, "the ledger rejected the abstention", err)
+}

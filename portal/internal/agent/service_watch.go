@@ -1,0 +1,167 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package agent
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"sync"
+	"time"
+
+	"github.com/edgebft/edgebft/portal/internal/feed"
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+// Watch delivers a service's verdicts, and its frames or a hired sensor's readings, to its client. It continues across
+// handovers until the service or ctx ends.
+func (c *ServiceContract) Watch(ctx context.Context) (err error) {
+	p, s, err := c.open(ctx)
+	if err != nil {
+		return quiet(ctx, err)
+	}
+	if s.Client != p.account.Number {
+		return fmt.Errorf(`only the client, account %d, can watch this service; "portal service show" lists its verdicts`,
+			s.Client)
+	}
+	p.foreignDevices = s.Hire
+	w := &watcher{
+		ServiceContract: c, party: p, calls: make(chan func() error, 16), unsubscribe: func() {},
+		received: make(map[uint32]bool),
+	}
+	if s.State == "open" {
+		p.log.Info("waiting for the ledger to select a provider")
+	} else {
+		w.firstWhole = s.Epoch + 1
+	}
+	if s.hiresSensor() && c.ReadingsFile != "" {
+		if w.table, err = openTable(c.ReadingsFile); err != nil {
+			return err
+		}
+		defer func() { err = errors.Join(err, w.table.close()) }()
+	}
+	defer w.tasks.Wait()
+	defer func() { w.unsubscribe() }()
+	poll := time.NewTicker(time.Second)
+	defer poll.Stop()
+	ended, err := w.poll(ctx)
+	for err == nil && !ended {
+		select {
+		case <-poll.C:
+			ended, err = w.poll(ctx)
+		case call := <-w.calls:
+			err = call()
+		case <-ctx.Done():
+			return nil
+		}
+	}
+	return quiet(ctx, err)
+}
+
+// watcher is a running Watch.
+type watcher struct {
+	*ServiceContract
+	*party
+	// epoch is running, judged is the next to get a verdict, and firstWhole the first that is watched from its start.
+	epoch, judged, firstWhole uint32
+	received                  map[uint32]bool // by unsettled epoch
+
+	current     market.ID         // the device of the subscription
+	calls       chan func() error // from the subscription to Watch
+	table       *table            // nil if no readings are saved
+	unsubscribe func()
+	tasks       sync.WaitGroup
+}
+
+// poll delivers new verdicts and follows the service to its current device.
+func (w *watcher) poll(ctx context.Context) (ended bool, err error) {
+	var s service
+	if err := ask(ctx, w.client, w.path(), &s); err != nil {
+		return false, err
+	}
+	w.now(ctx)
+	source, err := w.camera(ctx, w.client, &s)
+	if err != nil {
+		return false, err
+	}
+	receive, wanted := w.receiveFrames, s.Resolution != 0 && w.OnFrame != nil
+	if s.hiresSensor() {
+		receive, wanted = w.receiveSensor, w.OnReading != nil || w.OnAccess != nil || w.table != nil
+		if s.Active != 0 && s.Epoch < s.Epochs {
+			source = market.ID(s.Device)
+		}
+	}
+	if w.epoch, ended = s.Epoch, s.State == "ended"; !ended && source != w.current {
+		w.unsubscribe()
+		if w.current = source; wanted && source != (market.ID{}) {
+			w.unsubscribe = background(ctx, &w.tasks, func(ctx context.Context) { receive(ctx, source) })
+		}
+	}
+	list, err := w.verdicts(ctx, w.client, &s, w.judged)
+	for i := 0; err == nil && i < len(list); i++ {
+		v := list[i]
+		if wanted && v.Verdict == market.Pass && v.Epoch >= w.firstWhole && !w.received[v.Epoch] {
+			w.log.Warn("an epoch was paid, but nothing arrived here: the provider's broker may serve only the verifiers; "+
+				`if your connection works, stop paying with "portal service end"`, "epoch", v.Epoch, "provider", v.Provider)
+		}
+		if w.OnVerdict != nil {
+			err = w.OnVerdict(v)
+		}
+	}
+	w.judged = max(w.judged, s.Judged)
+	maps.DeleteFunc(w.received, func(epoch uint32, _ bool) bool { return epoch < w.judged })
+	return ended, err
+}
+
+// enqueue has Watch run a call.
+func (w *watcher) enqueue(ctx context.Context, call func() error) {
+	select {
+	case w.calls <- call:
+	case <-ctx.Done():
+	}
+}
+
+func (w *watcher) receiveFrames(ctx context.Context, camera market.ID) {
+	x := &frameStream{camera: camera, service: w.Service, elapsed: stopwatch()}
+	x.onFrame = func(f feed.Frame) {
+		arrived, delay := time.Now(), time.Duration(span{f.Captured, f.Arrived}.length())*time.Millisecond
+		lines, err := frameResolution(f.Image)
+		if err != nil {
+			w.log.Warn("skipping a frame", "error", err)
+			return
+		}
+		w.enqueue(ctx, func() error {
+			w.received[w.epoch] = true
+			return w.OnFrame(ServiceFrame{f.Image, f.Format(), camera, arrived, lines, delay})
+		})
+	}
+	x.follow(ctx, w.party)
+}
+
+func (w *watcher) receiveSensor(ctx context.Context, sensor market.ID) {
+	w.followBroker(ctx, sensor, nil, func(ctx context.Context, at place) {
+		buyer := shopper{Buyer: &Buyer{Key: w.Key}, account: w.account, chain: w.chain}
+		if secret, err := buyer.password(at); err == nil && w.OnAccess != nil {
+			login := Bought{
+				Device: sensor, Broker: at.address, User: fmt.Sprint(w.account.Number), Password: secret.Password(),
+				Topic: feed.Topic(sensor, feed.Live),
+			}
+			w.enqueue(ctx, func() error { return w.OnAccess(login) })
+		}
+		w.receiveReadings(ctx, feed.Party(w.account.Number, sensor), sensor, at, func(value string) {
+			r := ServiceReading{sensor, value, time.Now()}
+			w.enqueue(ctx, func() error { return w.deliverReading(r) })
+		})
+	})
+}
+
+func (w *watcher) deliverReading(r ServiceReading) (err error) {
+	if w.received[w.epoch] = true; w.table != nil {
+		err = w.table.add(r.Device, r.Value)
+	}
+	if err == nil && w.OnReading != nil {
+		err = w.OnReading(r)
+	}
+	return err
+}
