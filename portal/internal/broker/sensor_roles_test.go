@@ -1,0 +1,107 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package broker
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/portal/internal/feed"
+	"github.com/edgebft/edgebft/portal/internal/ledger"
+	"github.com/edgebft/edgebft/portal/seal"
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+// demand posts the buyer's service of two epochs for the plug, and has the owner accept it. It begins at 2000.
+func (s *shop) demand(resolution uint16) (id market.ID) {
+	s.tick(1000)
+	s.send(buyer, &market.ServicePost{
+		SpecHash: feed.Want(s.plug), Hire: true, Device: s.plug, Resolution: resolution, EpochMS: 1000, Epochs: 2,
+		Mechanism: market.Uptime,
+	})
+	s.Ledger.View(func(v *ledger.View) { id = v.Posted[buyer][0] })
+	require.Empty(s, s.liveReaders())
+	s.send(owner, &market.ProviderOffer{Service: id, Device: s.plug, TTLEpochs: 2})
+	require.Empty(s, s.liveReaders())
+	return id
+}
+
+func (s *shop) passwordOf(account uint64) string {
+	own, err := seal.AccountSecret(seedOf(account))
+	require.NoError(s, err)
+	secret, err := feed.AccountPassword(own, s.access.Key.PublicKey(), chain, account, s.access.Address)
+	require.NoError(s, err)
+	return secret.Password()
+}
+
+// liveReaders returns the user names that may read the plug, and requires that none may publish.
+func (s *shop) liveReaders() (users []string) {
+	live := feed.Topic(s.plug, feed.Live)
+	try := func(user, password string) {
+		session, _ := s.access.Login(user, password)
+		require.False(s, s.access.MayPublish(session, live), user)
+		if s.access.MayRead(session, live) {
+			users = append(users, user)
+		}
+	}
+	for _, account := range []uint64{owner, buyer, other, first, watch, friend} {
+		try(fmt.Sprint(account), s.passwordOf(account))
+		try(feed.Party(account, s.plug), s.pass(account, hour))
+	}
+	try(fmt.Sprint(buyer), s.passwordOf(other))
+	return users
+}
+
+func TestHiredSensorServesItsClientAndOtherBuyers(t *testing.T) {
+	onBoth(t, func(t *testing.T, open opener) {
+		s := open()
+		live, plug := feed.Topic(s.plug, feed.Live), s.device()
+		s.demand(0)
+		s.tick(2000)
+		require.Equal(t, []string{"4", feed.Party(buyer, s.plug), feed.Party(watch, s.plug)}, s.liveReaders())
+		readers := []*visitor{
+			s.login(fmt.Sprint(buyer), s.passwordOf(buyer)), s.login(feed.Party(watch, s.plug), s.pass(watch, hour)),
+			s.login(fmt.Sprint(other), s.buy(other, seal.Secret{1})),
+		}
+		for _, r := range readers {
+			require.True(t, r.subscribe(live))
+		}
+		plug.publish(live, "1")
+		for _, r := range readers {
+			r.hears("sensor/live 1")
+		}
+		s.tick(4000) // the last verdict is pending
+		s.told()
+		plug.publish(live, "2")
+		readers[2].hears("sensor/live 2")
+		for _, r := range readers[:2] {
+			<-r.lost
+			require.Empty(t, r.heard)
+		}
+	})
+}
+
+func TestHiredSensorAccessFollowsTheOffer(t *testing.T) {
+	s := open(t, nil)
+	s.demand(720)
+	s.tick(2000)
+	require.Empty(t, s.liveReaders(), "an offer of frames does not include the readings")
+
+	s = open(t, nil)
+	s.demand(0)
+	s.tick(2000)
+	s.send(owner, &market.DeviceRekey{Device: s.plug, Key: scheme.Public(seedOf(77))},
+		market.Signer{Role: market.RoleDevice, Seed: seedOf(77)})
+	require.Len(t, s.liveReaders(), 3)
+	s.send(maker, &market.DeviceRevoke{Device: s.plug})
+	require.Empty(t, s.liveReaders())
+
+	s = open(t, nil)
+	id := s.demand(0)
+	s.tick(2000)
+	s.send(owner, &market.ServiceNotice{Service: id})
+	s.tick(3000)
+	require.Empty(t, s.liveReaders())
+}
