@@ -45,8 +45,8 @@ func TestVerifiedServiceInBrowser(t *testing.T) {
 		want            string
 	}{
 		{50, 10, "at least 4 data intervals"},
-		{20_000, 2, "This needs 80,012 tokens, but you have 50,000 tokens."},
-		{50, 2, "posted, with 212 tokens locked"},
+		{20_000, 2, "This needs 80,013 tokens, but you have 50,000 tokens."},
+		{50, 2, "posted, with 213 tokens locked"},
 	} {
 		alice.Fill("[name=price]", step.price)
 		alice.Fill("[name=interval]", step.interval)
@@ -107,5 +107,5 @@ func TestVerifiedServiceInBrowser(t *testing.T) {
 	alice.Wait(".services", "Garden camera Ended")
 	alice.Click("#service-form summary")
 	alice.Screenshot("services")
-	w.balances(g, map[string]string{"alice": "49868", "provider": "40030", "auditor": "12"})
+	w.balances(g, map[string]string{"alice": "49867", "provider": "40030", "auditor": "12"})
 }

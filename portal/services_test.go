@@ -145,8 +145,8 @@ func TestUptimeOfAnHour(t *testing.T) {
 		stake, reputation string
 		next, words       string
 	}{
-		72: {"pass", "41000", "47700", "10000", "5156", "provider", "earned 1000, because uptime was 99.00 %"},
-		73: {"fail", "40000", "48700", "9800", "3333", "bob", "lost 200 of the stake, because uptime was only 98.98 %"},
+		72: {"pass", "41000", "47695", "10000", "5156", "provider", "earned 1000, because uptime was 99.00 %"},
+		73: {"fail", "40000", "48695", "9800", "3333", "bob", "lost 200 of the stake, because uptime was only 98.98 %"},
 	} {
 		t.Run(fmt.Sprint(missing), func(t *testing.T) {
 			t.Parallel()

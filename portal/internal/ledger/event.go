@@ -84,7 +84,7 @@ type Event struct {
 	// Verdict on an epoch of a service.
 	Epoch   uint32
 	Verdict market.Verdict
-	// OfferEnd is the cause of OfferWithdrawn, and Slashed the stake that a verdict took.
+	// OfferEnd is the cause of OfferWithdrawn, and Slashed the stake that a verdict took or that the offer has lost.
 	OfferEnd OfferEnd
 	Slashed  uint64
 	// Side and Wh are those of energy, Temp is in tenths of °C, and Number is a connector, a version, a feature or a count.

@@ -252,7 +252,10 @@ func (v *View) watcher(h *history) *market.Watcher {
 			case before == nil || before.Price != now.Price, before.State == market.OfferLeaving && now.State != before.State:
 				h.add(Event{Type: OfferMade, Account: provider, Object: id, Amount: now.Price})
 			case before.State != market.OfferLeaving && now.State == market.OfferLeaving:
-				h.add(Event{Type: OfferWithdrawn, Account: provider, Object: id, Until: now.UnlockAt, OfferEnd: v.offerEnd(id, now)})
+				h.add(Event{
+					Type: OfferWithdrawn, Account: provider, Object: id, Until: now.UnlockAt,
+					OfferEnd: v.offerEnd(id, provider, now), Slashed: now.Lost,
+				})
 			}
 		},
 		Judgement: func(id market.ID, epoch uint32, before, now *market.Judgement) {

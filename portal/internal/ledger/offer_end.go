@@ -16,18 +16,22 @@ const (
 	GaveNotice
 	EndedAfterFailure
 	EndedUnpaid
+	EndedWithDevice
 )
 
 // FailedLast reports whether the latest verdict on an offer is Fail.
 func FailedLast(o *market.Offer) bool { return market.Verdict(o.Verdicts&3) == market.Fail }
 
 // offerEnd returns the cause for an offer that has just begun to leave.
-func (v *View) offerEnd(service market.ID, o *market.Offer) OfferEnd {
+func (v *View) offerEnd(service market.ID, provider uint64, o *market.Offer) OfferEnd {
+	d, _ := v.Device(o.Device)
 	switch s, _ := v.Service(service); {
 	case s.State == market.ServiceEnded:
 		return EndedWithService
 	case o.Notice:
 		return GaveNotice
+	case s.Hire && s.Accepts(&d, provider) != market.OK:
+		return EndedWithDevice
 	case (o.LastTill <= s.Epoch || s.Active == 0) && FailedLast(o):
 		return EndedAfterFailure
 	case o.LastTill <= s.Epoch:

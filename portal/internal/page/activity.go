@@ -122,7 +122,7 @@ func (s *server) news(want func(*ledger.Event) bool) (list []news) {
 			e := &events[i]
 			n := news{Time: s.at(e.Time), Text: s.sentence(e)}
 			if x, ok := v.Service(e.Object); ok && aboutService(e) {
-				e.Device = s.subjects.find(v, &x).Device
+				e.Device = s.subjects.find(v, &x).Subject
 			}
 			if d, ok := v.Device(e.Device); ok && e.Device != (market.ID{}) {
 				n.Device, n.Title = hex.EncodeToString(e.Device[:]), s.title(&d)

@@ -54,6 +54,8 @@ type single struct {
 	Software   *software
 	// Station says that it has a tariff, and Insurable that the ledger takes covers.
 	Station, Insurable bool
+	// Hireable is set if a buyer can demand the uptime of its readings.
+	Hireable bool
 }
 
 func (s *server) device(w http.ResponseWriter, r *http.Request) {
@@ -79,6 +81,7 @@ func (s *server) single(v *ledger.View, in *scope, id market.ID, x *single) bool
 	x.device, x.Maker = s.deviceOf(v, id, &d), s.person(d.OEM)
 	x.Software, x.Insurable = softwareOf(v, in, id, &d), v.Tier2On()
 	x.Free = s.previewOf(id, &d)
+	x.Hireable = v.Param(market.RulesVersion) >= queueRules && !d.Revoked && x.Free.Broker != ""
 	_, x.Station = v.Tariff(id)
 	owner, _ := v.Account(d.Owner)
 	for _, a := range d.Attrs {

@@ -49,6 +49,9 @@ func epochRows(v *ledger.View, id market.ID, s *market.Service, limit int) (rows
 		default:
 			r.Status = statusBadge{"Not verified", "warn"}
 		}
+		if j.Slashed != 0 && j.Verdict != market.Fail {
+			r.Outcome += ", provider fined " + tokens(j.Slashed)
+		}
 		if s.Mechanism == market.Voting && j.Provider != 0 {
 			r.Quality = grouped(uint64(j.Reveals)) + " of " + count(len(j.Panel), "vote", "votes") + " cast"
 			if j.Quorum != 0 {
@@ -79,6 +82,8 @@ func reasonFor(s *market.Service, j *market.Judgement) string {
 	switch {
 	case j.State != market.JudgementSettled || j.Verdict == market.Pass || j.Provider == 0:
 		return ""
+	case j.Verdict == market.None && j.Cause == market.CauseMissing:
+		return "the auditor could not reach the provider"
 	case j.Cause != market.NoCause:
 		return j.Cause.String()
 	case j.Verdict == market.None:
@@ -102,10 +107,11 @@ type providerRow struct {
 	Source     *named
 }
 
-func (s *server) providerRowOf(v *ledger.View, id market.ID, provider uint64) providerRow {
-	o, _ := v.Offer(id, provider)
+func (s *server) providerRowOf(v *ledger.View, c *serviceCard, provider uint64) providerRow {
+	o, _ := v.Offer(c.ID, provider)
+	served := slices.ContainsFunc(c.History, func(e epochRow) bool { return e.Provider == provider })
 	a, _ := v.Account(provider)
-	r := providerRow{Offer: o, Account: provider, Reputation: a.Rep / 100, Status: statusBadge{"Inactive", ""}}
+	r := providerRow{Offer: o, Account: provider, Reputation: a.Rep / 100, Status: statusBadge{"Offer ended", ""}}
 	r.Source = s.offered(v, o.Device)
 	switch {
 	case o.Notice && o.State == market.OfferActive:
@@ -114,12 +120,26 @@ func (s *server) providerRowOf(v *ledger.View, id market.ID, provider uint64) pr
 		r.Status = statusBadge{"Gave notice", ""}
 	case o.State == market.OfferActive:
 		r.Status = statusBadge{"Serving", "ok"}
+	case o.State == market.OfferCandidate && served:
+		r.Status = statusBadge{"Standing by again", ""}
 	case o.State == market.OfferCandidate:
 		r.Status = statusBadge{"Standing by", ""}
 	case ledger.FailedLast(&o):
 		r.Status = statusBadge{"Slashed", "bad"}
 	}
 	return r
+}
+
+// providersOf includes former providers whose offers the ledger has deleted.
+func providersOf(v *ledger.View, c *serviceCard) []uint64 {
+	list := slices.AppendSeq(slices.Clone(v.Providers[c.ID]), maps.Keys(v.Standings(c.ID)))
+	for _, e := range c.History {
+		if e.Provider != 0 {
+			list = append(list, e.Provider)
+		}
+	}
+	slices.Sort(list)
+	return slices.Compact(list)
 }
 
 // serviceView is the page of one service. Paid and Slashed are sums over History.
@@ -144,9 +164,9 @@ func (s *server) service(w http.ResponseWriter, r *http.Request) {
 			return
 		}
 		x.serviceCard = s.serviceCard(v, id, epochsShown)
-		providers := slices.Sorted(maps.Keys(v.Standings(id)))
+		providers := providersOf(v, &x.serviceCard)
 		x.Providers = leaf(&scope{Path: r.URL.Path, query: r.URL.Query()}, "page", providers, nil,
-			func(n uint64) providerRow { return s.providerRowOf(v, id, n) })
+			func(n uint64) providerRow { return s.providerRowOf(v, &x.serviceCard, n) })
 		x.Seats, x.Parties = voterRows(&x.serviceCard), partiesOf(v, &x.serviceCard, providers)
 		x.Charts = s.standingCharts(v, &x.serviceCard, providers)
 	})

@@ -23,6 +23,7 @@ var offerEndings = map[ledger.OfferEnd]string{
 	ledger.GaveNotice:           "WHO left after giving notice",
 	ledger.EndedAfterFailure:    "the offer of WHO ended after a failed epoch",
 	ledger.EndedUnpaid:          "the offer of WHO ended after three unpaid epochs",
+	ledger.EndedWithDevice:      "the offer of WHO ended because its device was sold, moved or revoked",
 	ledger.OfferExpired:         "the offer of WHO expired",
 	ledger.ReplacedAfterFailure: "WHO was replaced after a failed epoch",
 	ledger.ReplacedByBetter:     "WHO was replaced by a better offer",
@@ -31,6 +32,8 @@ var offerEndings = map[ledger.OfferEnd]string{
 // sentenceFor returns an event's sentence with its placeholders. Those of services depend on the outcome.
 func sentenceFor(e *ledger.Event) string {
 	switch {
+	case e.Type == ledger.OfferWithdrawn && e.Slashed != 0:
+		return offerEndings[e.OfferEnd] + "; its stake unlocks at END, but as much as it lost stays locked longer"
 	case e.Type == ledger.OfferWithdrawn:
 		return offerEndings[e.OfferEnd] + "; its stake unlocks at END"
 	case e.Type != ledger.VerdictGiven:

@@ -4,6 +4,7 @@ package page
 
 import (
 	"encoding/json"
+	"maps"
 	"slices"
 
 	"github.com/edgebft/edgebft/portal/internal/ledger"
@@ -45,16 +46,17 @@ func (s *server) standingCharts(v *ledger.View, service *serviceCard, providers 
 	for _, e := range service.History {
 		served[e.Provider] = max(served[e.Provider], uint64(e.Number)+1)
 	}
-	c.Omitted = max(0, len(providers)-providersCharted)
-	providers = ranked(providers, func(n uint64) uint64 { return served[n] })[:len(providers)-c.Omitted]
-	slices.Sort(providers) // so that a switch does not change the colours
+	charted := ranked(slices.Sorted(maps.Keys(v.Standings(service.ID))), func(n uint64) uint64 { return served[n] })
+	charted = charted[:min(len(charted), providersCharted)]
+	c.Omitted = len(providers) - len(charted)
+	slices.Sort(charted) // so that a switch does not change the colours
 	unix := func(ms uint64) int64 { return s.at(ms).at.UnixMilli() }
 	end := v.Now()
 	if service.State == market.ServiceEnded {
 		end = min(end, service.NextEdge+2*uint64(service.EpochMS)) // includes the last verdict, but not the unbonding
 	}
 	c.End = unix(end)
-	for _, n := range providers {
+	for _, n := range charted {
 		series := standingSeries{Name: s.person(n).Name}
 		history := v.Standings(service.ID)[n]
 		current := history[len(history)-1]

@@ -12,9 +12,9 @@ import (
 
 // serviceSubject is the meaning of a Service.SpecHash. Lines is 0 for numeric readings.
 type serviceSubject struct {
-	Device market.ID
-	Lines  uint16
-	Known  bool
+	Subject market.ID
+	Lines   uint16
+	Known   bool
 }
 
 // serviceSubjects caches the requirement hashes of the clients' devices.
@@ -27,7 +27,7 @@ type serviceSubjects struct {
 // find returns the zero value unless the service hires devices, or is for a device that its client owns.
 func (c *serviceSubjects) find(v *ledger.View, s *market.Service) serviceSubject {
 	if s.Hire {
-		return serviceSubject{Lines: s.Resolution}
+		return serviceSubject{Subject: s.Device, Lines: s.Resolution}
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -47,7 +47,7 @@ func (c *serviceSubjects) find(v *ledger.View, s *market.Service) serviceSubject
 		}
 	}
 	found := c.bySpec[s.SpecHash]
-	if d, _ := v.Device(found.Device); d.Owner != s.Client {
+	if d, _ := v.Device(found.Subject); d.Owner != s.Client {
 		return serviceSubject{}
 	}
 	return found

@@ -35,8 +35,11 @@ type serviceCard struct {
 	// Running is set while the service has epochs to come.
 	Running bool
 	History []epochRow
-	// Source is the device of the active offer, if the service hires devices.
+	// Source is the device that the service names, or else the hired device of the active offer.
 	Source *named
+	// Owner is set if the service names another owner's device, and Sensor if it demands that device's readings.
+	Owner  uint64
+	Sensor bool
 	// Enrolments counts the voters that have not left.
 	Enrolments int
 }
@@ -54,7 +57,7 @@ func (s *server) serviceCard(v *ledger.View, id market.ID, epochs int) serviceCa
 		Running: x.State != market.ServiceEnded && x.Epoch < x.Epochs,
 	}
 	if c.Known {
-		c.Title = s.named(v, c.serviceSubject.Device).Title
+		c.Title = s.named(v, c.Subject).Title
 	}
 	if x.Hire {
 		c.Title = "Sensor for " + s.person(x.Client).Name
@@ -63,6 +66,10 @@ func (s *server) serviceCard(v *ledger.View, id market.ID, epochs int) serviceCa
 		}
 		active, _ := v.Offer(id, x.Active)
 		c.Source = s.offered(v, active.Device)
+	}
+	if d, ok := v.Device(x.Device); ok {
+		c.Owner, c.Source, c.Sensor = d.Owner, s.offered(v, x.Device), feed.HiresSensor(&x)
+		c.Title = c.Source.Title + " for " + s.person(x.Client).Name
 	}
 	for _, e := range x.Voters() {
 		if e.Until == 0 {
@@ -78,6 +85,11 @@ func (s *server) serviceCard(v *ledger.View, id market.ID, epochs int) serviceCa
 		c.Status = statusBadge{"Notice given", "warn"}
 	case x.Active == 0 && c.Enrolments < int(x.Quorum):
 		c.Status = statusBadge{"Waiting for voters", "warn"}
+	case x.Active == 0 && c.Owner != 0:
+		c.Status = statusBadge{"Waiting for the owner", "warn"}
+		if offer, _ := v.Offer(id, c.Owner); offer.State == market.OfferCandidate {
+			c.Status.Text = "Accepted by the owner"
+		}
 	case x.Active == 0:
 		c.Status = statusBadge{"Open for offers", "warn"}
 	default:
@@ -123,10 +135,12 @@ func (c serviceCard) Area() string {
 func (s *server) services(w http.ResponseWriter, r *http.Request) {
 	body := struct {
 		scope
-		Services    sheet[serviceCard]
-		Resolutions []uint16
-		BadSamples  uint64
-		Hiring      bool
+		Services       sheet[serviceCard]
+		Resolutions    []uint16
+		BadSamples     uint64
+		Hiring, Queues bool
+		// Demand is the device from whose page the user came.
+		Demand *serviceOption
 	}{scope: scope{Path: r.URL.Path, query: r.URL.Query()}, Resolutions: feed.Resolutions[:]}
 	var missing string
 	s.ledger.View(func(v *ledger.View) {
@@ -134,6 +148,11 @@ func (s *server) services(w http.ResponseWriter, r *http.Request) {
 			return
 		}
 		body.BadSamples, body.Hiring = v.Param(market.SampleC), v.Param(market.RulesVersion) >= 6
+		body.Queues = v.Param(market.RulesVersion) >= queueRules
+		demanded, _ := idOf(r.FormValue("demand"))
+		if d, ok := v.Device(demanded); ok && body.Queues && !d.Revoked {
+			body.Demand = &serviceOption{Value: fmt.Sprintf("%x", demanded), Label: s.title(&d)}
+		}
 		body.Services = leaf(&body.scope, "page", body.choose(v.Services, v.Posted, nil), func(id market.ID) uint64 {
 			x, _ := v.Service(id)
 			return urgency(x.State != market.ServiceEnded, x.Opened)

@@ -11,6 +11,7 @@ import (
 	"image/png"
 	"io/fs"
 	"net/http"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -134,6 +135,37 @@ func TestHireACameraInBrowser(t *testing.T) {
 	client.Wait("#told", "You gave notice")
 	f.tick(150 * second)
 	client.Wait("#frame-status", "The service has ended.")
+}
+
+func TestDemandUptimeInBrowser(t *testing.T) {
+	testenv.Needs(t, "Chromium")
+	f := openWithRules(t, queueRules, func(g *market.Genesis) {
+		a := &g.Accounts[slices.IndexFunc(g.Accounts, func(a market.GenesisAccount) bool { return a.ID == maker })]
+		a.Org, a.Roles = 1, a.Roles|market.Auditor
+	})
+	sensor := f.device("<i>Boiler", 0, 0, 0, 0)
+	client, seller := f.tab(f.portal(), buyer), f.tab(f.portal(), owner)
+	client.Go(fmt.Sprintf("/services?demand=%x", sensor))
+	client.Fill("[name=epochs]", 120)
+	client.Fill("[name=stake]", 5001)
+	client.Wait("#post-service output", "a deposit of 6 tokens for the hold cost of 2 tokens per started hour")
+	require.Equal(t, "86400", client.Eval("return document.querySelector('[name=seconds]').max"))
+	client.Screenshot("demand")
+	client.Click("#post-service button")
+	client.Wait("#told", "If the owner accepts")
+	id, s := f.onlyService()
+	require.True(t, feed.HiresSensor(&s))
+	require.EqualValues(t, 6, s.Deposit)
+	require.Contains(t, f.read("/services"), "Boiler for boris Waiting for the owner")
+
+	seller.Go(fmt.Sprintf("/services/%x", id))
+	seller.Click("#offer-service button")
+	seller.Wait("#told", "You offer 15 tokens")
+	f.tick(120 * second)
+	f.do(maker, &market.VerdictAbstain{Service: id})
+	seller.Wait("#epoch-0", "provider fined 2 tokens")
+	require.Equal(t, "true", seller.Eval("return document.documentElement.scrollWidth <= innerWidth"))
+	seller.Screenshot("sensor-service")
 }
 
 func TestPostUnderOlderRulesInBrowser(t *testing.T) {

@@ -27,8 +27,8 @@ type serviceFair struct {
 	path    string
 }
 
-func openService(t *testing.T, m market.Mechanism) *serviceFair {
-	g := &market.Genesis{Chain: 7, F: 1, Replicas: []uint64{11, 12, 13, 14}, Rules: market.MaxRules()}
+func openService(t *testing.T, rules uint8, m market.Mechanism) *serviceFair {
+	g := &market.Genesis{Chain: 7, F: 1, Replicas: []uint64{11, 12, 13, 14}, Rules: rules}
 	f := &serviceFair{fair: open(t), genesis: g}
 	f.scheme = auth.ModelledApp(1)
 	roles := map[uint64]uint16{
@@ -72,8 +72,16 @@ func (f *serviceFair) report(epoch uint32, upMS uint64) {
 	f.do(maker, &market.UptimeReport{Service: f.id, Epoch: epoch, UpMS: upMS, TotalMS: second})
 }
 
+func (f *serviceFair) restart() *ledger.Ledger {
+	var file bytes.Buffer
+	require.NoError(f, f.Ledger.Save(&file))
+	restarted, err := ledger.Load(&file, f.genesis, f.scheme)
+	require.NoError(f, err)
+	return restarted
+}
+
 func TestServiceHistoryAcrossARestart(t *testing.T) {
-	f := openService(t, market.Uptime)
+	f := openService(t, 6, market.Uptime)
 	f.report(0, 1000)
 	f.report(1, 500)
 	f.tick(4 * second)
@@ -88,10 +96,7 @@ func TestServiceHistoryAcrossARestart(t *testing.T) {
 			require.Contains(t, f.read(path), line)
 		}
 	}
-	var file bytes.Buffer
-	require.NoError(t, f.Ledger.Save(&file))
-	restarted, err := ledger.Load(&file, f.genesis, f.scheme)
-	require.NoError(t, err)
+	restarted := f.restart()
 	for l, want := range map[*ledger.Ledger][]ledger.Standing{
 		f.Ledger: {
 			{Stake: 1000, Rep: 5000},
@@ -116,13 +121,56 @@ func TestServiceHistoryAcrossARestart(t *testing.T) {
 	}
 }
 
+func (f *serviceFair) shows(parts ...string) {
+	f.Helper()
+	text := f.read(f.path)
+	for _, part := range parts {
+		require.Contains(f, text, part)
+	}
+}
+
+func TestServicePageExplainsFinesAndUnlockedStake(t *testing.T) {
+	f := openService(t, queueRules, market.Uptime)
+	require.Contains(t, f.get(http.StatusOK, f.path), `name="stake" type="number" min="0" value="5"`)
+	f.tick(2 * second)
+	f.do(maker, &market.VerdictAbstain{Service: f.id})
+	f.shows("hold cost of 1 token per started hour, from a deposit of 1 token", "Standing by again",
+		"rita replaced boris after epoch 0, which got no verdict (the auditor could not reach the provider)",
+		"client refunded, provider fined 1 token")
+	f.report(1, 500)
+	f.tick(3*second + 500)
+	f.shows("boris replaced rita, who failed epoch 1", "unlocked, except for 200 tokens until", "stays locked longer")
+	restarted := f.restart()
+	restarted.View(func(v *ledger.View) { require.EqualValues(t, 1000, v.Standings(f.id)[buyer][0].Stake) })
+	f.tick(48 * hour)
+	f.Ledger.View(func(v *ledger.View) {
+		history := v.Standings(f.id)[rival]
+		require.EqualValues(t, 800, history[len(history)-1].Stake, "unlocked stake is not charted as a loss")
+	})
+}
+
+func TestServicePageNamesAReplacedProviderAfterARestart(t *testing.T) {
+	for rules, want := range map[uint8]string{6: "boris was replaced by a better offer", 7: "Standing by again"} {
+		f := openService(t, rules, market.Uptime)
+		f.offer(rival, 5, 100)
+		for epoch := range uint32(6) {
+			f.report(epoch, 1000)
+		}
+		f.shows(want)
+		f.do(owner, &market.ServiceNotice{Service: f.id})
+		f.report(6, 1000)
+		f.tick(48 * hour)
+		f.serve(f.restart())
+		f.shows("rita replaced boris", "Offer ended Stake unlocked", "The charts omit 2")
+	}
+}
+
 func TestServiceHistoryIsBounded(t *testing.T) {
-	f := openService(t, market.Uptime)
+	f := openService(t, market.MaxRules(), market.Uptime)
 	f.offer(rival, 5, 100)
 	for epoch := range uint32(100) {
 		f.report(epoch, 1000)
 	}
-	require.Contains(t, f.read("/owner?account=4"), "boris was replaced by a better offer")
 	page := f.get(http.StatusOK, f.path)
 	require.Equal(t, epochsShown, strings.Count(page, `id="epoch-`))
 	require.Contains(t, page, "Tokens paid, last 64 epochs")
@@ -137,7 +185,7 @@ func TestServicePagesDescribeTheMethod(t *testing.T) {
 	for m, want := range map[market.Mechanism]string{
 		market.TEE: "attestation (simulated)", market.Sampling: "samples per epoch", market.Voting: "Verified by voting",
 	} {
-		f := openService(t, m)
+		f := openService(t, market.MaxRules(), m)
 		f.tick(2 * second)
 		for _, path := range []string{"/services?account=3", f.path} {
 			require.Contains(t, f.read(path), want)
@@ -147,7 +195,7 @@ func TestServicePagesDescribeTheMethod(t *testing.T) {
 }
 
 func TestServiceChoicesOmitTheClientsOrganisation(t *testing.T) {
-	f := openService(t, market.Uptime)
+	f := openService(t, market.MaxRules(), market.Uptime)
 	require.JSONEq(t, fmt.Sprintf(`{"devices": [{"value": "%x", "label": "<img>Gate"}], "voters": 0,
 		"attested": false, "auditors": [{"value": "2", "label": "maker"}]}`, f.devices[0]),
 		f.get(http.StatusOK, "/services/choices?account=3"))

@@ -25,12 +25,12 @@ const trailing = {
   shipmentEscrow: ['payee'], coverOpen: ['gateway'], servicePost: ['auditor', 'intervalMs'],
 };
 
-// appended encodes the fields that rules version 6 appends after those. They too are omitted if all are 0.
+// appended encodes the fields that rules versions 6 and 7 append after those. They too are omitted if all are 0.
 const appended = {
   servicePost: x => [
     number(x.hire ? 1 : 0, 1), number(x.resolution ?? 0, 2),
     ...['minLat', 'maxLat', 'minLon', 'maxLon'].map(bound => number(x.district?.[bound] ?? 0, 4)),
-    number(x.quorum ?? 0, 1)],
+    number(x.quorum ?? 0, 1), ...x.device ? [unhex(x.device)] : []],
   providerOffer: x => x.device ? [unhex(x.device)] : [],
 };
 

@@ -5,19 +5,44 @@
 import { districtIn, startDistrict } from './district.js';
 import { own, tokens } from './find.js';
 import { fairRules, get, Problem, send } from './send.js';
-import { max } from './terms.js';
+import { hour, max } from './terms.js';
 
 const sampling = '1', voting = '2', attested = '3', audit = '4';
 // The same terms as "portal service post".
 const sampleSize = 10, majorityTrust = 2, minIntervals = 4;
 // The default limits of "portal provide".
 const minDelayMS = 500, maxUptime = 99;
+// The ledger's limits on an epoch, in seconds.
+const maxEpoch = 4_294_967, maxOpenEpoch = 86_400;
 
 // hiring reports whether the ledger's services can hire devices, and have notice and a quorum.
 const hiring = params => Number(params.rules_version) >= 6;
+// queueing reports whether services have a hold cost, a bounded epoch and a bounded quorum.
+const queueing = params => Number(params.rules_version) >= 7;
+// foreign reports whether the form names another owner's device.
+const foreign = f => 'foreign' in f.device.selectedOptions[0].dataset;
+const hires = f => !f.device.value || foreign(f);
 const camerasFirst = (a, b) => !a.camera - !b.camera || a.label.localeCompare(b.label);
 const whole = input => BigInt(/^\d+$/.test(input.value) ? input.value : input.valueAsNumber);
 const budgetOf = f => (whole(f.price) + whole(f.fee)) * whole(f.epochs);
+
+// holdOf returns the hourly hold cost and its deposit, as the ledger computes them.
+function holdOf(f, params) {
+  if (!queueing(params)) return { rate: 0n, deposit: 0n };
+  const started = (amount, unit) => max(1, (BigInt(amount) + BigInt(unit) - 1n) / BigInt(unit));
+  const epoch = 1000n * whole(f.seconds), stakes = started(whole(f.stake), params.stake_ref);
+  const life = 2n * whole(f.epochs) * epoch + epoch * BigInt(params.final_tenths) / 10n;
+  const rate = BigInt(params.hold_price) * stakes * started(params.tick_period_ms, epoch);
+  return { rate, deposit: rate * started(life, hour) };
+}
+
+function costText(f, params) {
+  const { rate, deposit } = holdOf(f, params);
+  const ending = hiring(params) ? 'until the service ends, or you give notice' : 'and cannot be cancelled';
+  return `This locks ${tokens(budgetOf(f) + deposit)} ${ending}. ` + (deposit ?
+    `That includes a deposit of ${tokens(deposit)} for the hold cost of ${tokens(rate)} per started hour, which is ` +
+    'due even without a provider. ' : '') + 'Whatever is not spent is refunded.';
+}
 
 function requireBalance(account, amount, remedy) {
   if (amount > BigInt(account.balance)) {
@@ -40,9 +65,9 @@ function adapt(form, params) {
   document.getElementById('method-help').textContent = f.mechanism.selectedOptions[0].dataset.help;
   document.getElementById('strict-terms').hidden =
     !(!f.delay.disabled && f.delay.valueAsNumber < minDelayMS || !f.uptime.disabled && f.uptime.value > maxUptime);
-  const ending = hiring(params) ? 'until the service ends, or you give notice' : 'and cannot be cancelled';
-  form.querySelector('output').textContent = [f.price, f.fee, f.epochs].every(input => input.validity.valid) ?
-    `This locks ${tokens(budgetOf(f))} ${ending}. Whatever is not spent is refunded.` : '';
+  f.seconds.max = queueing(params) && (hires(f) || f.mechanism.value === voting) ? maxOpenEpoch : maxEpoch;
+  const valid = [f.price, f.fee, f.epochs, f.seconds, f.stake].every(input => input.validity.valid);
+  form.querySelector('output').textContent = valid ? costText(f, params) : '';
 }
 
 // preparePost fills the form's lists. It returns the reason if the account cannot post.
@@ -55,6 +80,11 @@ async function preparePost(form, me) {
   const f = form.elements;
   devices.sort(camerasFirst);
   f.device.append(...devices.map(d => new Option(`Your device: ${d.label}`, d.value)));
+  if (foreign(f) && devices.some(d => d.value === f.device.value)) {
+    const [duplicate] = f.device.selectedOptions;
+    duplicate.remove();
+    f.device.value = duplicate.value;
+  }
   f.auditor.append(...auditors.map(a => new Option(a.label, a.value)));
   for (const option of f.mechanism.options) {
     option.disabled = option.value === voting && available.voters < (hiring(params) ? 2 : 1) ||
@@ -63,7 +93,7 @@ async function preparePost(form, me) {
   }
   f.quorum.max = Math.min(f.quorum.max, available.voters);
   const suggest = () => {
-    f.resolution.value = !f.device.value || devices.find(d => d.value === f.device.value).camera ? '720' : '0';
+    f.resolution.value = !f.device.value || devices.find(d => d.value === f.device.value)?.camera ? '720' : '0';
   };
   f.device.addEventListener('input', suggest);
   form.addEventListener('input', () => adapt(form, params));
@@ -79,8 +109,8 @@ async function post(form, me, tell) {
     throw new Problem('There is no auditor outside your organisation. Ask a registrar to admit one.');
   }
   const optional = input => input.disabled || !input.value ? 0 : input.value;
-  const hire = !f.device.value, resolution = Number(f.resolution.value), district = districtIn(f);
-  const topic = (hire ? '' : f.device.value + '/') + (resolution ? `camera/${resolution}p` : 'sensor/live');
+  const hire = hires(f), resolution = Number(f.resolution.value), district = districtIn(f);
+  const topic = (f.device.value && f.device.value + '/') + (resolution ? `camera/${resolution}p` : 'sensor/live');
   const terms = {
     mechanism, budget, auditor: optional(f.auditor), priceMax: whole(f.price), panelFee: whole(f.fee),
     delayMs: Number(optional(f.delay)), uptimeBps: Math.round(100 * optional(f.uptime)), minStake: whole(f.stake),
@@ -92,13 +122,18 @@ async function post(form, me, tell) {
     throw new Problem(`An epoch needs at least ${minIntervals} data intervals to be verified. Lengthen the epoch.`);
   }
   const [account, { params }] = await Promise.all([get('/v1/accounts/' + me.account), get('/v1/params')]);
-  requireBalance(account, budget + BigInt(params.minimum_fee), 'Lower the price or the number of epochs.');
+  const locked = budget + holdOf(f, params).deposit;
+  requireBalance(account, locked + BigInt(params.minimum_fee), 'Lower the price or the number of epochs.');
   if (hiring(params)) Object.assign(terms, { hire, resolution, district, quorum: Number(optional(f.quorum)) });
+  if (foreign(f)) terms.device = f.device.value;
   const { result } = await send(me.wallet, 'servicePost', { ...terms, hystBps: params.hyst_bps }, tell);
   form.closest('details').open = false;
   form.closest('details').querySelector('summary').focus();
-  tell(`Your requirements are posted, with ${tokens(budget)} locked. ` +
-    `The best offer is selected in ${terms.epochMs / 1000n} seconds. `, 'ok');
+  const { quorum } = await get('/v1/services/' + result.service).catch(() => ({}));
+  tell(`Your requirements are posted, with ${tokens(locked)} locked. ` +
+    (quorum ? `The ledger recorded a quorum of ${quorum}. ` : '') +
+    (terms.device ? 'If the owner accepts, the service begins' : 'The best offer is selected') +
+    ` in ${terms.epochMs / 1000n} seconds. `, 'ok');
   document.getElementById('told').append(
     Object.assign(document.createElement('a'), { href: '/services/' + result.service, textContent: 'Open the service' }));
 }
@@ -121,10 +156,14 @@ async function listDevices(form, me) {
 async function prepareOffer(form, me) {
   const [account, { auditor }] =
     await Promise.all([get('/v1/accounts/' + me.account), get('/v1/services/' + form.dataset.service)]);
-  if (!account.roles?.includes('provider')) return 'Only providers can offer. Ask a registrar for such an account.';
+  const { owner } = form.dataset;
+  if (owner && owner !== String(me.account)) return 'Only the owner of the device can offer.';
+  if (!owner && !account.roles?.includes('provider')) {
+    return 'Only providers can offer. Ask a registrar for such an account.';
+  }
   const related = Number(auditor) && (await get('/v1/accounts/' + auditor)).org === account.org;
   if (related) return 'You cannot offer, because the auditor of this service belongs to your organisation.';
-  return form.elements.device ? listDevices(form, me) : '';
+  return form.elements.device && !owner ? listDevices(form, me) : '';
 }
 
 // offer deposits the missing stake, but only after checking that the ledger will accept the offer.
@@ -136,7 +175,7 @@ async function offer(form, me, tell) {
   ]);
   const locked = BigInt(earlier?.stake ?? 0), device = form.elements.device?.value;
   if (terms.state === 'ended' || terms.epoch === terms.epochs) throw new Problem('This service has no epochs left.');
-  if (earlier && (earlier.state === 'leaving' || !(Number(params.rules_version) >= 2))) {
+  if (earlier && (earlier.state === 'leaving' && form.dataset.queues !== 'true' || !(Number(params.rules_version) >= 2))) {
     throw new Problem('You can offer again when the stake of your earlier offer has unlocked.');
   }
   if (terms.notice) throw new Problem('The client has given notice, so this service needs no more offers.');
