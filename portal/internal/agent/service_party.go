@@ -225,8 +225,8 @@ func (p *party) matches(s *service, d *device) bool {
 	switch self := p.account.Number; {
 	case s.Device != id(p.device) && (p.namedOnly || s.Device != id{}):
 		return false
-	case s.Hire && p.audits:
-		return s.hiresSensor()
+	case s.Hire && p.audits: // anybody can post, so only a service that the owner has accepted gets a tally
+		return s.hiresSensor() && s.State == "active"
 	case s.Hire:
 		terms := market.Service{Hire: true, District: s.District}
 		fits := terms.Accepts(&market.Device{Owner: d.Owner, Lat: d.Lat, Lon: d.Lon, Revoked: d.Revoked}, self)

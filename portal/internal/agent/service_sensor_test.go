@@ -126,8 +126,10 @@ func TestAuditorPaysNoGapThatTheOwnerControls(t *testing.T) {
 		if c.ownBroker {
 			w.broker = w.ownBrokers.inUse()
 		}
+		s.request(func(x *Service) { x.Key, x.Resolution, x.Delay, x.Interval = seedOf(6), 0, 0, time.Millisecond })
 		list, _, err := w.assigned(t.Context())
 		require.NoError(t, err)
+		require.Len(t, list, 1, "the owner has not accepted the second service")
 		for w.forget(list); now < 40_000; now += 100 {
 			gap := !c.healthy && now >= 28_000 && now < 34_000
 			if !gap || !c.stalls {
