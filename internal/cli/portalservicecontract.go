@@ -142,7 +142,7 @@ although nothing arrived.`,
 	}
 	cmd.Flags().StringVar(&saver.dir, "save", "", "directory to save the images or readings.csv in")
 	cmd.Flags().DurationVar(&saver.period, "every", 200*time.Millisecond, "minimum time between two saved images")
-	count := cmd.Flags().Uint("count", 0, "exit after this many frames or readings; with --save, only saved images count")
+	count := cmd.Flags().Uint("count", 0, "exit after this many frames or readings; with --save, saved ones")
 	errEnough := errors.New("received the requested frames")
 	var received uint
 	counted := func(err error) error {

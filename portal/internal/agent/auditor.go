@@ -386,7 +386,7 @@ func (w *auditor) judge(ctx context.Context, s *service) error {
 	case causes[j.Cause] == market.CauseRevoked:
 		return w.abstain(ctx, log, s, market.CauseRevoked.String())
 	case doubtful:
-		return w.abstain(ctx, log, s, "readings are missing while the owner's broker stalled, moved or was out of reach")
+		return w.abstain(ctx, log, s, "readings are missing while the owner's broker stalled, moved or was unreachable")
 	case !s.Hire && (d.Owner != w.owner || d.Revoked):
 		log.Warn("report skipped: the provider cannot publish, because the device was sold or revoked")
 	case !measured:

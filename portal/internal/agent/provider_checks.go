@@ -37,7 +37,7 @@ func (w *provider) checkSettings(ctx context.Context) error {
 	ownSensor := w.Resolution == 0 && w.owner == w.account.Number &&
 		needRulesVersion(ctx, w.client, namedDeviceRules, "") == nil
 	if w.forHire = ownSensor; w.namedOnly && (w.From != "" || w.Save != "") {
-		return errors.New("omit --from and --save: without the role provider, you offer what the device itself publishes")
+		return errors.New("omit --from and --save: without the role provider, you offer what the device publishes")
 	}
 	if w.From != "" {
 		return nil

@@ -19,8 +19,8 @@ type Service struct {
 	// Portal is its URL, Key the private key of the client's account.
 	Portal string
 	Key    [32]byte
-	// Device is the client's own device, which providers operate, or (since rules version 7) another owner's, which only
-	// that owner can offer. If it is zero (since rules version 6), providers offer their own cameras.
+	// Device is the client's own device, which providers operate, or (since rules version 7) another owner's, which
+	// only that owner can offer. If it is zero (since rules version 6), providers offer their own cameras.
 	Device market.ID
 	// Price is the most to pay for an epoch, Fee what the auditor gets for each, Stake the least that providers lock.
 	Price, Fee, Stake uint64

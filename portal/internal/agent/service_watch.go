@@ -102,8 +102,9 @@ func (w *watcher) poll(ctx context.Context) (ended bool, err error) {
 	for i := 0; err == nil && i < len(list); i++ {
 		v := list[i]
 		if wanted && v.Verdict == market.Pass && v.Epoch >= w.firstWhole && !w.received[v.Epoch] {
-			w.log.Warn("an epoch was paid, but nothing arrived here: the provider's broker may serve only the verifiers; "+
-				`if your connection works, stop paying with "portal service end"`, "epoch", v.Epoch, "provider", v.Provider)
+			w.log.Warn("an epoch was paid, but nothing arrived: the provider's broker may serve only the verifiers; "+
+				`if your connection works, stop paying with "portal service end"`,
+				"epoch", v.Epoch, "provider", v.Provider)
 		}
 		if w.OnVerdict != nil {
 			err = w.OnVerdict(v)

@@ -175,7 +175,8 @@ async function offer(form, me, tell) {
   ]);
   const locked = BigInt(earlier?.stake ?? 0), device = form.elements.device?.value;
   if (terms.state === 'ended' || terms.epoch === terms.epochs) throw new Problem('This service has no epochs left.');
-  if (earlier && (earlier.state === 'leaving' && form.dataset.queues !== 'true' || !(Number(params.rules_version) >= 2))) {
+  const renewable = form.dataset.queues === 'true';
+  if (earlier && (earlier.state === 'leaving' && !renewable || !(Number(params.rules_version) >= 2))) {
     throw new Problem('You can offer again when the stake of your earlier offer has unlocked.');
   }
   if (terms.notice) throw new Problem('The client has given notice, so this service needs no more offers.');
