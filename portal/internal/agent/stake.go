@@ -120,7 +120,8 @@ func (w *provider) announceUnlock(ctx context.Context, object string) {
 		l, err = v.offeredStake(ctx, service, w.account.Number)
 	}
 	if err == nil && !l.Until.IsZero() {
-		w.log.Info(`the offer has ended; once its stake unlocks, reuse it or run "portal stake withdraw"`,
+		w.log.Info(`the offer has ended; once its stake unlocks, reuse it or run "portal stake withdraw"; `+
+			`after a loss, "portal stake show" lists the part that stays locked for longer`,
 			"service", object, "stake", l.Amount, "unlocks", l.Until.Format(time.RFC3339))
 	}
 }
