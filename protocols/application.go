@@ -129,4 +129,6 @@ type Sample struct {
 	// Work is the kind of useful work that the operation completed, such as a settled auction. It counts from 1 in the
 	// workload's list of outcomes; 0 is none.
 	Work uint8
+	// StoryEvents has a bit for each event that the operation's result confirmed, in the order of the workload's list.
+	StoryEvents uint16
 }

@@ -221,6 +221,11 @@ func ledgerOptions(defaults mix.Config) []protocols.Option {
 				Doc: "start without sessions, or with sessions at every stage and deadlines counted in transactions",
 			},
 			count("horizon", mix.MinHorizon, mix.MinHorizon, mix.MaxHorizon, "with start: steady, the transactions that may overtake a step before it misses its deadline"),
+			protocols.Option{
+				Name: "stories", Kind: protocols.OptionBool,
+				Doc: "add and count certified registrations, device sales, batch requests, defaults, provider replacements " +
+					"and payments to device owners",
+			},
 		)
 	}
 	return options

@@ -354,7 +354,12 @@ func (s *Spec) mix(app *App, clients []int, outstanding int, o protocols.Options
 			cfg.Explicit = v == 1
 		case "fail":
 			cfg.FailPermille = v
+		case "stories":
+			cfg.Stories = v == 1
 		}
+	}
+	if cfg.Stories && cfg.FailPermille != ledgers[s.App].FailPermille && cfg.Weights[mix.Uptime] == 0 {
+		return cfg, fmt.Errorf("workload %s: stories have a fixed share of failed epochs; remove fail or stories", s.App)
 	}
 	if err := cfg.ResolveEpochs(s.Until); err != nil {
 		return cfg, fmt.Errorf("workload %s: %w", s.App, err)
@@ -400,7 +405,7 @@ func (w *Workload) ledger(s *Spec, env *Env, o protocols.Options) error {
 	if env.SharedExecution != nil {
 		w.NewApplication = market.NewShared(w.NewApplication().(*market.State), env.SharedExecution)
 	}
-	w.Due, w.Outcomes = worlds[0].Due, worlds[0].Outcomes()
+	w.Due, w.Outcomes, w.StoryEvents = worlds[0].Due, worlds[0].Outcomes(), worlds[0].StoryEvents()
 	w.Questions = func(process int) []market.Question { return worlds[process].Questions() }
 	if cfg.Horizon > 0 {
 		w.timeSource, w.Due, w.Questions = worlds[0].SteadyTime, nil, nil

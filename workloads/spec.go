@@ -146,6 +146,8 @@ type Workload struct {
 	Genesis *market.Genesis
 	// Outcomes names the kinds of useful work that the loads complete, in the order of protocols.Sample.Work.
 	Outcomes []string
+	// StoryEvents names the bits of protocols.Sample.StoryEvents, from the lowest.
+	StoryEvents []string
 	// Loads has one load per process of Env.Clients.
 	Loads []load.Load
 	// Outstanding is the maximum number of outstanding operations per client.

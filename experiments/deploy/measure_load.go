@@ -159,7 +159,7 @@ func (c *testbed) drive(ctx context.Context, s *scenario.Scenario, o LoadOptions
 		return nil, err
 	}
 	if d.recorder, err = result.NewRecorder(result.RecorderConfig{
-		Classes: x.Load.App.Classes, Outcomes: x.Load.Outcomes,
+		Classes: x.Load.App.Classes, Outcomes: x.Load.Outcomes, StoryEvents: x.Load.StoryEvents,
 		Start: s.Window.Start(), End: s.Window.End(), Timeout: s.Workload.Timeout.Std(),
 	}); err != nil {
 		return nil, err

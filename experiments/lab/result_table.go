@@ -123,6 +123,9 @@ func usefulWork(r *result.Result) (rows [][]string) {
 	for _, o := range r.Outcomes {
 		rows = append(rows, []string{strings.ReplaceAll(o.Name, "_", " "), fmt.Sprintf("%d (%s/s)", o.Count, short(o.PerS))})
 	}
+	for _, e := range r.StoryEvents {
+		rows = append(rows, []string{strings.ReplaceAll(e.Name, "_", " "), fmt.Sprintf("%d (%s/s)", e.Count, short(e.PerS))})
+	}
 	if r.Validity.GeneratorLimited {
 		rows = append(rows, []string{"limited by", "the workload, which left clients idle; the protocol may be faster"})
 	}

@@ -7,9 +7,11 @@ import (
 	"fmt"
 	"math"
 	"math/big"
+	"math/bits"
 	"time"
 
 	"github.com/HdrHistogram/hdrhistogram-go"
+
 	"github.com/edgebft/edgebft/protocols"
 )
 
@@ -26,6 +28,8 @@ type RecorderConfig struct {
 	Classes []string
 	// Outcomes names the kinds of useful work, in the order of protocols.Sample.Work.
 	Outcomes []string
+	// StoryEvents names the bits of protocols.Sample.StoryEvents, from the lowest.
+	StoryEvents []string
 	// Origin is the time at which the run started; all other times count from it.
 	Origin protocols.Time
 	// Start and End bound the measured window.
@@ -58,6 +62,7 @@ type Recorder struct {
 	outages    outages
 	service    service
 	work       [256]int64 // completed in the window, by protocols.Sample.Work
+	events     [16]int64  // confirmed in the window, by bit of protocols.Sample.StoryEvents
 }
 
 type classRecorder struct {
@@ -83,6 +88,9 @@ func NewRecorder(cfg RecorderConfig) (*Recorder, error) {
 		return nil, fmt.Errorf("recorder: window %s..%s with timeout %s; need 0 <= start < end and a positive timeout", cfg.Start, cfg.End, cfg.Timeout)
 	}
 	r := &Recorder{cfg: cfg, start: int64(cfg.Start), end: int64(cfg.End), timeout: int64(cfg.Timeout)}
+	if len(cfg.StoryEvents) > len(r.events) {
+		return nil, fmt.Errorf("%d kinds of story events; at most %d are recorded", len(cfg.StoryEvents), len(r.events))
+	}
 	r.outages = newOutages(r.start, r.end)
 	r.highest = max(2*r.timeout, 1<<20)
 	if r.timeout > math.MaxInt64/4 {
@@ -147,6 +155,9 @@ func (r *Recorder) Add(s protocols.Sample) {
 	}
 	if !censored && finished >= r.start && finished < r.end {
 		r.work[s.Work]++
+		for set := s.StoryEvents; set != 0; set &= set - 1 {
+			r.events[bits.TrailingZeros16(set)]++
+		}
 		if finished < middle {
 			r.halves[0]++
 		} else {
@@ -273,6 +284,8 @@ type Load struct {
 	OfferedTPS Fixed
 	// Outcomes is the useful work that was completed in the window.
 	Outcomes []WorkloadOutcome
+	// StoryEvents are the events that were confirmed in the window.
+	StoryEvents []StoryEvent
 	// Dropped is the number of intended requests of the window that were never
 	// submitted, Offered all of them.
 	Offered int64
@@ -317,6 +330,10 @@ func (r *Recorder) Finish() *Load {
 	for i, name := range r.cfg.Outcomes {
 		n := r.work[uint8(i+1)]
 		l.Outcomes = append(l.Outcomes, WorkloadOutcome{Name: name, Count: n, PerS: perSecond(n, r.end-r.start)})
+	}
+	for i, name := range r.cfg.StoryEvents {
+		n := r.events[i]
+		l.StoryEvents = append(l.StoryEvents, StoryEvent{Name: name, Count: n, PerS: perSecond(n, r.end-r.start)})
 	}
 	l.Halves, l.Slices, l.resent = r.halves, r.slices, r.resent
 	l.MeanService, l.MinService = time.Duration(r.service.sumMicros/max(r.service.count, 1))*time.Microsecond, r.service.fastest

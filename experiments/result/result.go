@@ -51,6 +51,8 @@ type Result struct {
 
 	// Outcomes is empty for a workload that defines none, such as micro.
 	Outcomes []WorkloadOutcome `json:"outcomes,omitempty" doc:"useful work that the workload completed in the window, such as auctions settled"`
+	// StoryEvents is empty unless the workload has the option stories.
+	StoryEvents []StoryEvent `json:"story_events,omitempty" doc:"events that the ledger confirmed in the window; with workload.options.stories"`
 
 	// Counters are counts of the load over the whole run, for example off-ledger payments ("promises") or the
 	// most arrivals that waited in one process.
@@ -133,6 +135,13 @@ type Class struct {
 // WorkloadOutcome counts one kind of useful work that was completed in the measured window.
 type WorkloadOutcome struct {
 	Name  string `json:"name" doc:"devices_registered, auctions_settled, verdicts or channels_settled"`
+	Count int64  `json:"count"`
+	PerS  Fixed  `json:"per_s" doc:"count per second of the window"`
+}
+
+// StoryEvent counts one kind of event of a marketplace workload in the measured window.
+type StoryEvent struct {
+	Name  string `json:"name" doc:"for example devices_sold, winners_defaulted, providers_replaced or claims_paid_to_owners"`
 	Count int64  `json:"count"`
 	PerS  Fixed  `json:"per_s" doc:"count per second of the window"`
 }
@@ -399,7 +408,7 @@ func (r *Result) SetLoad(l *Load) {
 	r.OfferedTPS, r.Committed, r.Rejected = l.OfferedTPS, l.Total.Committed, l.Total.Rejected
 	r.ThroughputTPS, r.LatencyMS = l.Total.ThroughputTPS, l.Total.LatencyMS
 	r.Failed, r.TimedOut, r.Classes = l.Total.Failed, l.Total.TimedOut, l.Classes
-	r.GoodputTPS, r.Outcomes, r.Outages = r.goodput(), l.Outcomes, l.Outages
+	r.GoodputTPS, r.Outcomes, r.StoryEvents, r.Outages = r.goodput(), l.Outcomes, l.StoryEvents, l.Outages
 	r.LongestOutageMS = l.longestOutage
 	if r.Load == "open" {
 		r.ArrivalDispersion = l.Dispersion

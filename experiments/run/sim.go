@@ -147,7 +147,7 @@ func (x *run) build(c *scenario.Catalog) error {
 		return err
 	}
 	if x.recorder, err = result.NewRecorder(result.RecorderConfig{
-		Classes: x.load.App.Classes, Outcomes: x.load.Outcomes,
+		Classes: x.load.App.Classes, Outcomes: x.load.Outcomes, StoryEvents: x.load.StoryEvents,
 		Start: s.Window.Start(), End: s.Window.End(), Timeout: s.Workload.Timeout.Std(),
 	}); err != nil {
 		return err

@@ -40,6 +40,12 @@ type Worker interface {
 	Work(user int) uint8
 }
 
+// StoryReporter is a Generator whose results may confirm events, such as the replacement of a provider.
+type StoryReporter interface {
+	// StoryEvents returns protocols.Sample.StoryEvents for the user's last operation, which the application accepted.
+	StoryEvents(user int) uint16
+}
+
 // Counter is what a Generator may implement to have its own counters in the result.
 type Counter interface {
 	// Counters calls add for every counter, in a fixed order. All of them add up.
@@ -213,6 +219,9 @@ func (p *pool) completed(client int, c protocols.Completion) int {
 		sample := protocols.Sample{Class: s.class, Intended: s.intended, Sent: s.sent, Finished: now, Outcome: outcome, Retransmissions: c.Retransmissions, Stalled: s.stalled}
 		if w, ok := p.gen.(Worker); ok && outcome == protocols.Done {
 			sample.Work = w.Work(user)
+		}
+		if r, ok := p.gen.(StoryReporter); ok && outcome == protocols.Done {
+			sample.StoryEvents = r.StoryEvents(user)
 		}
 		p.env.Record(sample)
 	}

@@ -26,6 +26,9 @@ type auction struct {
 	revealing   int // reveals that are not decided yet
 	candidates  []int
 	position    int
+	defaults    bool     // the winner does not pay, and the runner-up does
+	buyer       *account // whose batch request opened the auction, if any
+	bidDelay    int64    // from the opening to the bids
 }
 
 type bid struct {
@@ -47,10 +50,10 @@ const (
 	stepKey
 )
 
-// startAuction takes a popular device whose last auction is over.
-func (g *Generator) startAuction() bool {
+// newAuction reserves a popular device whose last auction is over. It returns nil if it finds none.
+func (g *Generator) newAuction() *auction {
 	if len(g.devices) == 0 || !g.canPlan() {
-		return false
+		return nil
 	}
 	d, old := 0, len(g.c.devices)
 	if old > 0 {
@@ -63,7 +66,7 @@ func (g *Generator) startAuction() bool {
 	for i := 0; g.devices[d].busy || g.devices[d].free > now || g.account(g.c.users, g.devices[d].owner).busy; i++ {
 		switch {
 		case i == 256:
-			return false
+			return nil
 		case i < 8:
 			d = (d + 1) % len(g.devices)
 		default: // the popular devices are taken, and the others take turns
@@ -72,8 +75,14 @@ func (g *Generator) startAuction() bool {
 		}
 	}
 	g.devices[d].busy = true
-	s := &auction{device: d, owner: g.account(g.c.users, g.devices[d].owner), kind: market.FirstPrice, mode: market.Full}
+	return &auction{device: d, owner: g.account(g.c.users, g.devices[d].owner), kind: market.FirstPrice, mode: market.Full}
+}
+
+func (g *Generator) startAuction() bool {
+	s := g.newAuction()
 	switch {
+	case s == nil:
+		return false
 	case g.chance(g.cfg.BondPermille):
 		s.mode = market.Bond
 	case g.chance(500):
@@ -97,7 +106,9 @@ func (s *auction) plan(g *Generator) {
 	if g.planned() {
 		s.revealUntil += g.window() / 2
 	}
-	if g.cfg.DefaultPermille == 0 { // no session waits for the end of this window
+	if s.defaults { // the runner-up's window opens after two waits for ledger time
+		s.payMS = 2*g.reached(0) + g.allowance(g.cfg.Bidders)
+	} else if g.cfg.DefaultPermille == 0 { // no session waits for the end of this window
 		s.payMS *= 16
 	}
 }
@@ -139,15 +150,11 @@ func (s *auction) result(g *Generator, j *job, code market.Code, result []byte) 
 	now := g.clock()
 	switch j.step {
 	case stepAuctionOpen:
-		g.unsentBids -= g.cfg.Bidders
-		if code != market.OK || len(result) < 18 {
-			g.auctions.pending--
-			s.end(g, now+20*g.tick)
-			g.stats.GivenUp++
-			return
+		accepted := code == market.OK && len(result) >= 18
+		if accepted {
+			s.id = market.ID(result[2:18])
 		}
-		s.id = market.ID(result[2:18])
-		s.placeBids(g, now)
+		s.opened(g, accepted)
 	case stepCommit:
 		if code == expired {
 			g.unsentBids--
@@ -155,6 +162,9 @@ func (s *auction) result(g *Generator, j *job, code market.Code, result []byte) 
 		if code != market.OK {
 			s.revealDone(g)
 			return
+		}
+		if s.mode == market.Full {
+			g.confirm(fullDeposit)
 		}
 		s.scheduleReveal(g, j.arg)
 	case stepReveal:
@@ -171,6 +181,9 @@ func (s *auction) result(g *Generator, j *job, code market.Code, result []byte) 
 	case stepPay:
 		switch {
 		case code == market.OK:
+			if j.arg != s.candidates[0] {
+				g.confirm(winnerDefaulted)
+			}
 			g.after(0, s, s.owner, stepKey, 0)
 		case (code == market.ErrPhase || code == market.ErrNotWinner) && g.retry(j):
 		default:
@@ -190,6 +203,18 @@ func (s *auction) result(g *Generator, j *job, code market.Code, result []byte) 
 	}
 }
 
+// opened continues after the result of the opening.
+func (s *auction) opened(g *Generator, accepted bool) {
+	g.unsentBids -= g.cfg.Bidders
+	if !accepted {
+		g.auctions.pending--
+		s.end(g, g.clock()+20*g.tick)
+		g.stats.GivenUp++
+		return
+	}
+	s.placeBids(g, g.clock())
+}
+
 // placeBids draws the bidders. Under a timetable they bid late, by the power law; other loads decide by themselves
 // when transactions are sent, and the bids are next.
 func (s *auction) placeBids(g *Generator, now int64) {
@@ -200,7 +225,10 @@ func (s *auction) placeBids(g *Generator, now int64) {
 	draw := func() int { return g.w.bidder.Key(g.r.Uint64()) }
 	bidsAlready := func(user int) bool { return slices.Contains(seen, g.account(g.c.users, user)) }
 	for i := range min(g.cfg.Bidders, g.c.users.n-1) {
-		acc := g.account(g.c.users, g.pickUser(draw, bidsAlready))
+		acc := s.buyer
+		if acc == nil || slices.Contains(seen, acc) {
+			acc = g.account(g.c.users, g.pickUser(draw, bidsAlready))
+		}
 		seen = append(seen, acc)
 		b := bid{acc: acc, amount: uint64(floorPrice + g.uniform(9*floorPrice)), salt: salt(acc.w.Seed, s.id, uint64(i)), hidden: g.chance(g.cfg.UnrevealedPermille)}
 		b.lock = b.amount + uint64(g.uniform(floorPrice))
@@ -211,6 +239,9 @@ func (s *auction) placeBids(g *Generator, now int64) {
 		s.revealing++
 		g.unsentBids++
 		due := int64(0)
+		if s.bidDelay > 0 {
+			due = now + s.bidDelay
+		}
 		if g.planned() && span > 0 {
 			before := g.w.sniper.Before(g.r.Uint64(), time.Duration(span)*time.Millisecond)
 			due = s.commitUntil - guard - before.Milliseconds()
@@ -226,6 +257,9 @@ func (s *auction) scheduleReveal(g *Generator, i int) {
 		return
 	}
 	spread := max((s.revealUntil-s.revealFrom-g.allowance(g.cfg.Bidders))/2, 0)
+	if s.buyer != nil { // the rest of the window is for the later lots
+		spread = 0
+	}
 	g.between(s.revealFrom+int64(g.uniform(int(min(spread, 1<<30))+1)), s.revealUntil, s, s.bids[i].acc, stepReveal, i)
 }
 
@@ -277,13 +311,15 @@ func (s *auction) closed(g *Generator, now int64) {
 // candidate's time begins at the latest.
 func (s *auction) pay(g *Generator, from int64) {
 	cascade, margin := g.cfg.param(market.Cascade), g.lag()
-	if g.cfg.steady() { // the margins add up, and must stay within the last candidate's window
+	if s.defaults {
+		margin = g.reached(0)
+	} else if g.cfg.steady() { // the margins add up, and must stay within the last candidate's window
 		margin /= 2 * int64(cascade)
 	}
 	for ; s.position < len(s.candidates) && uint64(s.position) < cascade; from += s.payMS + margin {
 		i := s.candidates[s.position]
 		s.position++
-		if !g.chance(g.cfg.DefaultPermille) {
+		if s.defaults && s.position > 1 || !s.defaults && !g.chance(g.cfg.DefaultPermille) {
 			g.between(from, from+s.payMS, s, s.bids[i].acc, stepPay, i)
 			return
 		}

@@ -12,6 +12,8 @@ type channel struct {
 	settle       uint64 // ms
 	way          uint8
 	lifetime     int64
+	// With stories, payeeAccount is that of a device, and payee, who claims, is the device's owner. If the deposit is
+	// used up, the device claims itself. The ledger pays either claim to the owner at once.
 	payeeAccount uint64
 }
 
@@ -37,6 +39,12 @@ const (
 // per second of a one-second tick.
 const promiseEvery = 2
 
+const promisePrice = 7
+
+func (s *channel) payments(g *Generator) uint64 {
+	return uint64(max(1, s.lifetime*promiseEvery/g.tick))
+}
+
 func (g *Generator) startChannel() bool {
 	n := g.c.users.n
 	from := g.free(g.c.users, g.uniform(n))
@@ -58,6 +66,12 @@ func (g *Generator) startChannel() bool {
 		s.way = wayClaimSettling
 	case 47:
 		s.way = waySettle
+	}
+	if g.cfg.Stories {
+		s.payeeAccount = g.c.account(g.c.sensors, to)
+		if g.channels%4 == 1 {
+			s.payee, s.deposit = g.account(g.c.sensors, to), s.payments(g)*promisePrice
+		}
 	}
 	g.channels++
 	g.after(0, s, s.payer, stepOpen, 0)
@@ -114,9 +128,8 @@ func (s *channel) result(g *Generator, j *job, code market.Code, result []byte) 
 			return
 		}
 		s.id = market.ID(result[2:18])
-		payments := uint64(max(1, s.lifetime*promiseEvery/g.tick))
-		s.cum = payments * 7
-		g.stats.Promises += payments
+		s.cum = s.payments(g) * promisePrice
+		g.stats.Promises += s.payments(g)
 		end := now + s.lifetime
 		switch s.way {
 		case wayClaim:
@@ -126,6 +139,8 @@ func (s *channel) result(g *Generator, j *job, code market.Code, result []byte) 
 		default:
 			g.after(end, s, s.payer, stepStartSettle, 0)
 		}
+	case stepClaim:
+		g.confirm(ownerPaid)
 	case stepDeposit:
 		s.deposit += 1_000
 		g.after(now+s.lifetime/2, s, s.payee, stepClaim, 0)

@@ -147,6 +147,9 @@ type Config struct {
 	// sent while one request or one clock tick is under way, MinHorizon..MaxHorizon. It replaces Tick, TickDelay,
 	// Explicit, ExpiryBatch, the shards, and the number and periods of services.
 	Horizon int
+	// Stories adds the central steps of each family's story in fixed shares: see the package comment. It needs version 6
+	// of the rules. FailPermille then applies only to the family Uptime.
+	Stories bool
 
 	hires bool // the mix includes hirings; NewWorld sets it
 }
@@ -310,6 +313,9 @@ func (c Config) Check() error {
 	if ms := c.Tick.Milliseconds() * int64(c.EpochTicks); ms > math.MaxUint32 {
 		return fmt.Errorf("mix: an epoch of %d ticks of %v is %d ms; at most %d ms are allowed: shorten the tick or the epoch", c.EpochTicks, c.Tick, ms, uint32(math.MaxUint32))
 	}
+	if err := c.checkStories(); err != nil {
+		return err
+	}
 	if c.Horizon != 0 {
 		if err := c.checkSteady(); err != nil {
 			return err
@@ -404,9 +410,15 @@ const opsPerSampling = 3000 + 2000*sampledEpochs
 func (c *Config) opsPerSession(f Family) uint64 {
 	switch f {
 	case Register:
+		if c.Stories {
+			return 2000 + 1000/uint64(len(registrationRound)) // one sale
+		}
 		return 2000
 	case Auction: // open, bids, key; bonds are paid for
 		n := 2000 + 2000*c.Bidders + c.BondPermille
+		if c.Stories { // per auction: the lots of a batch share one opening, and the runner-up of a default pays
+			n += (plainAuctions*c.BondPermille+1000-(batchLots-1)*1000)/auctionsInRound - c.BondPermille
+		}
 		if c.Explicit {
 			n += 1000
 		}

@@ -41,6 +41,13 @@
 // nor latency. The script's beginning is executed into the genesis state, so a load finds sessions at every stage. All
 // clients take their transactions from the one script, so they and the clock collector must run in one process.
 //
+// # Stories
+//
+// [Config.Stories] adds, in fixed rounds: registrations by certificate and sales of devices; batch requests with full
+// deposits and winners that default; services whose provider fails, is slashed and is replaced; and channels that pay a
+// device's owner. A generator cannot read the ledger, so each event is followed by a transaction that the ledger accepts
+// only if the event took place, and is counted with that result. docs/research/workloads.md has the shares.
+//
 // # Tier 2
 //
 // A mix in which charging, supply chain, energy, insurance or firmware has a positive weight has a ledger with version

@@ -49,6 +49,11 @@ func (g *Generator) classify() {
 	// Unsent is a released constant, so later types share the classes of their closest relatives.
 	g.classOfType[market.TypeServiceNotice] = g.classOfType[market.TypeServicePost]
 	g.classOfType[market.TypeVoterEnrol] = g.classOfType[market.TypeProviderOffer]
+	g.classOfType[market.TypeDeviceClaim] = g.classOfType[market.TypeDeviceRegister]
+	g.classOfType[market.TypeOwnershipTransfer] = g.classOfType[market.TypeTransfer]
+	for i, e := range g.cfg.events() {
+		g.bitOfEvent[e] = 1 << i
+	}
 	for f, name := range familyNames {
 		g.classOfFamily[f] = place(name)
 	}
@@ -143,6 +148,10 @@ type Generator struct {
 	classOfType   [256]uint8
 	classOfFamily [allFamilies]uint8
 	workOfType    [256]uint8
+	bitOfEvent    [numEvents]uint16 // 0 if the mix does not count the event
+
+	confirmed    uint16   // events of the result that is being handled
+	eventsOfUser []uint16 // events of each user's last result
 
 	accounts []account
 	devices  []device
@@ -177,6 +186,7 @@ type Generator struct {
 	auctions, panels     calendar
 	checkIns, claims     calendar
 	sinceHiring          int // votes opened
+	replacements         int // opened
 	unsentBids           int // of the auctions that were opened
 	nextUser, nextDevice int // where the search resumes when the popular ones are taken
 
@@ -194,7 +204,7 @@ type Generator struct {
 func (w *World) NewGenerator(env protocols.LoadEnv, users int) *Generator {
 	g := &Generator{
 		w: w, c: &w.shards[w.cfg.Shard], cfg: &w.cfg, env: env, open: make([]*job, users), sent: make([]protocols.Time, users),
-		freed: make([]protocols.Time, users), types: make([]market.Type, users),
+		freed: make([]protocols.Time, users), types: make([]market.Type, users), eventsOfUser: make([]uint16, users),
 		tick: w.cfg.Tick.Milliseconds(), lat: -50_000, idle: -1, stats: Stats{Codes: make(map[market.Code]uint64)},
 	}
 	g.seed1, g.seed2 = env.Stream("market")
@@ -224,6 +234,9 @@ func (w *World) NewGenerator(env protocols.LoadEnv, users int) *Generator {
 		}
 	}
 	g.service = int64(w.cfg.opsPerSession(Service))
+	if w.cfg.Stories {
+		g.sinceHiring = votesPerHiring - g.turn(0, votesPerHiring)
+	}
 	if w.past != nil {
 		g.resume(w.past)
 	}
@@ -504,6 +517,7 @@ func (g *Generator) Result(user int, now protocols.Time, _, result []byte) proto
 	g.r, g.family, g.now = j.r, j.family, now
 	g.release(j.acc)
 	j.s.result(g, j, code, result)
+	g.eventsOfUser[user], g.confirmed = g.confirmed, 0
 	if code != market.OK {
 		g.stats.Rejected++
 		g.stats.Codes[code]++
@@ -524,6 +538,8 @@ func (g *Generator) start() bool {
 				ops := g.cfg.opsPerSession(f)
 				if f == Service {
 					ops = uint64(g.service)
+				} else if f == Auction && g.cfg.Stories {
+					ops = ops * auctionsInRound / sessionsInRound
 				}
 				weight[f] = uint64(*g.cfg.Weight(f)) * 1_000_000_000 / ops
 				total += weight[f]
@@ -588,6 +604,9 @@ func (g *Generator) startFamily(f Family) bool {
 	case Register:
 		return g.startRegistration()
 	case Auction:
+		if g.cfg.Stories {
+			return g.startAuctionStory()
+		}
 		return g.startAuction()
 	case Service:
 		return g.startService()

@@ -35,9 +35,18 @@ const (
 )
 
 // opsPerHiring counts the post, the offers, the notice, the enrolments and a vote, in thousandths.
-func (c *Config) opsPerHiring() uint64 { return uint64(4000+1000*c.Panel) + c.opsPerVote() }
+func (c *Config) opsPerHiring() uint64 {
+	if c.Stories {
+		return c.opsPerReplacement()
+	}
+	return uint64(4000+1000*c.Panel) + c.opsPerVote()
+}
 
+// startHiring opens a hiring, or with stories a replacement.
 func (g *Generator) startHiring() bool {
+	if g.cfg.Stories {
+		return g.startReplacement(replacementRound[g.turn(g.replacements, len(replacementRound))])
+	}
 	client := g.free(g.c.users, g.uniform(g.c.users.n))
 	if client < 0 {
 		return false
@@ -48,19 +57,19 @@ func (g *Generator) startHiring() bool {
 }
 
 // hiringEpochMS returns an epoch whose shortest window suffices although its position in ledger time is uncertain.
-func (g *Generator) hiringEpochMS() int64 {
+func (g *Generator) hiringEpochMS(shortestTenths int) int64 {
 	if g.cfg.steady() {
 		return g.cfg.steadyHiringEpochMS()
 	}
 	window := 2 * (g.reached(0) + g.allowance(g.cfg.Panel+2))
-	return min(window*10/int64(min(g.cfg.CommitTenths, g.cfg.RevealTenths, 10)), 1<<31)
+	return min(window*10/int64(min(shortestTenths, 10)), 1<<31)
 }
 
 func (s *hiring) payload(g *Generator, step uint8, provider int) (market.Payload, []market.Signer) {
 	const epochs = 24
 	switch step {
 	case stepRequire:
-		s.epochMS, s.earliest = g.hiringEpochMS(), g.clock()-g.reached(0)
+		s.epochMS, s.earliest = g.hiringEpochMS(min(g.cfg.CommitTenths, g.cfg.RevealTenths)), g.clock()-g.reached(0)
 		return g.w.requireCamera(&market.ServicePost{
 			SpecHash: sha256.Sum256([]byte("camera/720p")), DelayMS: 200, PriceMax: servicePrice, EpochMS: uint32(s.epochMS),
 			Epochs: epochs, Mechanism: market.Voting, MinStake: minStake, PanelFee: panelFee,
@@ -107,12 +116,17 @@ func (s *hiring) conclude(g *Generator) {
 		return
 	}
 	g.after(g.reached(s.latest+s.epochMS), s, s.client, stepNotice, 0)
-	due := 2 * s.epochMS // after the post
-	reveal := due + s.epochMS*int64(g.cfg.CommitTenths)/10
-	g.openVote(vote{
-		id: s.id, hired: true, commitFrom: g.reached(s.latest + due), commitUntil: s.earliest + reveal,
-		revealFrom: g.reached(s.latest + reveal), revealUntil: s.earliest + reveal + s.epochMS*int64(g.cfg.RevealTenths)/10,
-	}, s.voter)
+	g.openVote(g.hiredVote(s.id, 0, s.epochMS, s.earliest, s.latest), s.voter)
+}
+
+// hiredVote plans the vote on an epoch of a service that was posted between two ledger times.
+func (g *Generator) hiredVote(id market.ID, epoch int, epochMS, earliest, latest int64) vote {
+	due := int64(epoch+2) * epochMS // after the post
+	reveal := due + epochMS*int64(g.cfg.CommitTenths)/10
+	return vote{
+		id: id, epoch: uint32(epoch), hired: true, commitFrom: g.reached(latest + due), commitUntil: earliest + reveal,
+		revealFrom: g.reached(latest + reveal), revealUntil: earliest + reveal + epochMS*int64(g.cfg.RevealTenths)/10,
+	}
 }
 
 func (g *Generator) voter(i int) *account { return g.account(g.c.voters, i%g.c.voters.n) }

@@ -17,7 +17,7 @@ type outcome struct {
 }
 
 var outcomes = []outcome{
-	{"devices_registered", []Family{Register}, []market.Type{market.TypeDeviceRegister}},
+	{"devices_registered", []Family{Register}, []market.Type{market.TypeDeviceRegister, market.TypeDeviceClaim}},
 	{"auctions_settled", []Family{Auction, English}, []market.Type{market.TypeKeyDeliver}},
 	{"verdicts", []Family{Service, Uptime}, []market.Type{market.TypeVerdictFinalize, market.TypeSampleReport, market.TypeUptimeReport}},
 	{"channels_settled", []Family{Channel}, []market.Type{market.TypeChannelClaim, market.TypeChannelSettle}},

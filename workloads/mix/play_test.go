@@ -37,6 +37,7 @@ type stage struct {
 	count   map[uint8]int
 	origin  protocols.Time
 	applied func(op, result []byte)
+	watcher market.Watcher
 	waited  int // ticks until the ledger had caught up
 }
 
@@ -134,6 +135,7 @@ func (s *stage) play(clients int, end time.Duration) {
 			p := &s.queue[best]
 			p.applied = true
 			p.result = s.state.Apply(p.op, s.verify)
+			s.state.Changes(s.state.Version()-1, &s.watcher)
 			s.state.Release(s.state.Version())
 			s.applied(p.op, p.result)
 			if p.client < 0 {

@@ -167,6 +167,9 @@ func (g *Generator) resume(p *past) {
 	for i := range g.c.oems.n {
 		g.earlier += g.account(g.c.oems, i).w.Nonce
 	}
+	for i := 0; g.cfg.Stories && i < g.c.users.n; i++ { // owners register devices too
+		g.earlier += g.account(g.c.users, i).w.Nonce
+	}
 }
 
 // avoid excludes the devices that have an auction. It spreads them evenly over the ranks of popularity: they

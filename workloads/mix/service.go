@@ -20,6 +20,9 @@ type vote struct {
 	commitFrom                           int64 // wall clock
 	hired                                bool  // part of a hiring, and not in the calendar of panels
 	sealed                               bool  // some voter has committed and failed to reveal
+	// failing is set if this is the failed epoch of a replacement. against counts the accepted reveals of a Fail.
+	failing *replacement
+	against int
 }
 
 type seat struct {
@@ -88,17 +91,20 @@ func (g *Generator) startVote() bool {
 	return false
 }
 
+// drawFailure reports whether an epoch fails. With stories, only the providers of replacements fail.
+func (g *Generator) drawFailure() bool { return !g.cfg.Stories && g.chance(g.cfg.FailPermille) }
+
 func (g *Generator) openVote(s vote, firstVoter int) {
 	verdict := market.Pass
-	if g.chance(g.cfg.FailPermille) {
+	if s.failing != nil || g.drawFailure() {
 		verdict = market.Fail
 	}
 	for j := range g.cfg.Panel {
 		acc := g.voter(firstVoter + j)
 		v := verdict
 		// Several mistakes leave a panel of five without a verdict, and the call for one is refused. Only mixes of
-		// tier 1 with a cold start have that.
-		if g.chance(20) && (j == 4 || !g.cfg.tier2() && !g.cfg.steady()) {
+		// tier 1 with a cold start and no stories have that.
+		if g.chance(20) && (j == 4 || !g.cfg.tier2() && !g.cfg.steady() && !g.cfg.Stories) {
 			v = market.Pass + market.Fail - v // an honest mistake
 		}
 		s.seats = append(s.seats, seat{acc: acc, verdict: v, salt: salt(acc.w.Seed, s.id, uint64(s.epoch))})
@@ -134,6 +140,9 @@ func (s *vote) result(g *Generator, j *job, code market.Code, _ []byte) {
 	switch {
 	case j.step == stepFinalize && code == market.OK:
 		g.stats.Judged++
+		if s.failing != nil && 2*s.against > len(s.seats) {
+			s.failing.failed(g)
+		}
 	case j.step == stepFinalize:
 		g.stats.GivenUp++
 	case code == market.ErrWindow && g.clock()+g.tick < j.deadline && g.retry(j): // ledger time is not there yet
@@ -142,6 +151,9 @@ func (s *vote) result(g *Generator, j *job, code market.Code, _ []byte) {
 	default:
 		if code == market.OK {
 			s.revealed++
+			if s.seats[j.arg].verdict == market.Fail {
+				s.against++
+			}
 		} else if j.step == stepOpenVote {
 			s.sealed = true
 		}
@@ -208,6 +220,9 @@ func (g *Generator) startSampling() bool {
 		client: g.account(g.c.users, client), auditor: g.account(g.c.auditors, g.uniform(g.c.auditors.n)), offers: [2]int{first, second},
 		epochMS: max(g.window(), 2*(g.reached(0)+g.latency())),
 	}
+	if g.cfg.Stories { // replacements continue when no epoch is left to vote on
+		g.sinceHiring++
+	}
 	g.after(0, s, s.client, stepPost, 0)
 	return true
 }
@@ -229,20 +244,31 @@ func (s *sampled) payload(g *Generator, step uint8, arg int) (market.Payload, []
 			Device: g.c.camera(s.offers[arg]),
 		}, nil
 	case stepAnchor:
-		return &market.AnchorReadings{
-			Site: market.ServiceSite(s.id), Slot: uint64(arg), SlotMS: uint32(min(s.epochMS, 1<<31)), Count: 120,
-			Root: salt(s.client.w.Seed, s.id, uint64(arg)), Sum: 120 * 20, Min: 15, Max: 25,
-		}, nil
+		return epochAnchor(s.id, arg, s.epochMS, s.client), nil
 	default:
-		p := &market.SampleReport{Service: s.id, Epoch: uint32(arg), K: sampleK, EvidenceRoot: salt(s.auditor.w.Seed, s.id, uint64(arg))}
-		if g.w.genesis.Rules >= 2 { // reports must state the delay
-			p.DelayMS = 150
-		}
-		if s.failed {
-			p.Fails, p.Cause = 2, g.w.cause(market.Fail)
-		}
-		return p, nil
+		return g.w.sampleReport(s.id, arg, s.auditor, s.failed), nil
 	}
+}
+
+// epochAnchor returns a provider's commitment to the data of an epoch.
+func epochAnchor(service market.ID, epoch int, epochMS int64, client *account) *market.AnchorReadings {
+	return &market.AnchorReadings{
+		Site: market.ServiceSite(service), Slot: uint64(epoch), SlotMS: uint32(min(epochMS, 1<<31)), Count: 120,
+		Root: salt(client.w.Seed, service, uint64(epoch)), Sum: 120 * 20, Min: 15, Max: 25,
+	}
+}
+
+func (w *World) sampleReport(service market.ID, epoch int, auditor *account, failed bool) *market.SampleReport {
+	p := &market.SampleReport{
+		Service: service, Epoch: uint32(epoch), K: sampleK, EvidenceRoot: salt(auditor.w.Seed, service, uint64(epoch)),
+	}
+	if w.genesis.Rules >= 2 { // reports must state the delay
+		p.DelayMS = 150
+	}
+	if failed {
+		p.Fails, p.Cause = sampleFails, w.cause(market.Fail)
+	}
+	return p
 }
 
 func (s *sampled) result(g *Generator, j *job, code market.Code, result []byte) {
@@ -279,6 +305,7 @@ func (s *sampled) result(g *Generator, j *job, code market.Code, result []byte) 
 		switch {
 		case code == market.OK:
 			g.stats.Judged++
+			g.confirm(epochSampled)
 			// A provider that failed may be replaced at once; the data of the present epoch then belongs to no
 			// provider.
 			if j.arg+1 < sampledEpochs && !s.failed {
@@ -293,7 +320,7 @@ func (s *sampled) result(g *Generator, j *job, code market.Code, result []byte) 
 
 // begin plays an epoch: the active provider anchors its data, the auditor reports.
 func (s *sampled) begin(g *Generator, epoch int) {
-	s.failed = g.chance(g.cfg.FailPermille)
+	s.failed = g.drawFailure()
 	active := 0
 	if s.accepted&1 == 0 {
 		active = 1

@@ -40,6 +40,7 @@ type source struct {
 	start          func(*Generator) bool
 	next, interval int64
 	length         int64 // from the first to the last transaction of a session
+	lots           int   // devices that a session auctions
 }
 
 func (s *script) Clock() protocols.Time {
@@ -168,6 +169,13 @@ func (p scriptPart) Work(user int) uint8 {
 	p.script.mu.Lock()
 	defer p.script.mu.Unlock()
 	return p.script.g.Work(p.first + user)
+}
+
+// StoryEvents implements load.StoryReporter.
+func (p scriptPart) StoryEvents(user int) uint16 {
+	p.script.mu.Lock()
+	defer p.script.mu.Unlock()
+	return p.script.g.StoryEvents(p.first + user)
 }
 
 // Counters implements load.Counter. The first process reports for all.

@@ -32,12 +32,21 @@ func (c *Config) stepMS() int64    { return stepTicks * c.Tick.Milliseconds() }
 
 func (c *Config) steadyHiringEpochMS() int64 { return 2 * (c.horizonMS() + c.stepMS()) }
 
+// lastRevealMS is the time from the post of a voted service to its last reveal window.
+func (c *Config) lastRevealMS() int64 {
+	tenths := 20 + steadyCommitTenths
+	if c.Stories {
+		tenths += 10 * c.successorEpoch(market.Voting)
+	}
+	return c.steadyHiringEpochMS() * int64(tenths) / 10
+}
+
 // hiringLeadMS delays the services of the genesis, so that the prelude does not vote on them for the length of a hiring.
 func (c *Config) hiringLeadMS() int64 {
 	if !c.steady() || !c.hires {
 		return 0
 	}
-	return c.steadyHiringEpochMS()*(20+steadyCommitTenths)/10 - c.epoch().Milliseconds()*steadyCommitTenths/10
+	return c.lastRevealMS() - c.epoch().Milliseconds()*steadyCommitTenths/10
 }
 
 func (c *Config) checkSteady() error {
@@ -72,11 +81,11 @@ func (c *Config) fitHorizon() {
 	c.Tick = time.Duration(tick) * time.Millisecond
 	c.Users = max(c.Users, c.Horizon/3)
 	for _, src := range c.sources() {
-		switch open := int(src.length / src.interval); src.family {
+		switch src.family {
 		case Register:
-			c.Makers = max(c.Makers, 2*open)
+			c.Makers = max(c.Makers, 2*int(c.stepMS()/src.interval))
 		case Auction:
-			c.Devices = min(c.Devices+open*5/4, MaxDevices)
+			c.Devices = min(c.Devices+src.lots*int(src.length/src.interval)*5/4, MaxDevices)
 		}
 	}
 }
@@ -99,27 +108,52 @@ func (c *Config) interval(f Family) int64 {
 // sources returns the kinds of session of a steady mix.
 func (c *Config) sources() (list []source) {
 	horizon, step := c.horizonMS(), c.stepMS()
-	add := func(f Family, start func(*Generator) bool, first, length int64) {
-		if c.has(f) {
-			list = append(list, source{family: f, start: start, next: first, interval: c.interval(f), length: length})
+	// A source has one in every so many of its family's sessions.
+	add := func(every int64, src source) {
+		if c.has(src.family) {
+			src.interval = every * c.interval(src.family)
+			list = append(list, src)
 		}
 	}
-	auction := 4*horizon + 2*step // two windows, and a wait for ledger time after each
+	bidding := 4*horizon + 2*step // two windows, and a wait for ledger time after each
+	auction := source{family: Auction, start: (*Generator).startAuction, length: bidding, lots: 1}
 	if c.BondPermille > 0 && c.DefaultPermille > 0 {
-		auction += 3 * horizon * (min(int64(c.param(market.Cascade)), int64(c.Bidders)) - 1)
+		auction.length += 3 * horizon * (min(int64(c.param(market.Cascade)), int64(c.Bidders)) - 1)
 	}
-	add(Register, (*Generator).startRegistration, 0, step)
-	add(Auction, (*Generator).startAuction, 0, auction)
-	add(Channel, (*Generator).startChannel, 0, 3*step)
-	add(Transfer, (*Generator).startTransfer, 0, 0)
+	if c.Stories {
+		add(1, source{family: Register, start: (*Generator).startRegistration, length: 2 * step})
+		add(auctionsInRound/plainAuctions, auction)
+		add(auctionsInRound, source{family: Auction, start: (*Generator).startDefault, length: bidding + 4*horizon, lots: 1})
+		add(auctionsInRound, source{
+			family: Auction, start: (*Generator).startRequest, length: bidding + 2*(batchLots-1)*step, lots: batchLots,
+		})
+	} else {
+		add(1, source{family: Register, start: (*Generator).startRegistration, length: step})
+		add(1, auction)
+	}
+	add(1, source{family: Channel, start: (*Generator).startChannel, length: 3 * step})
+	add(1, source{family: Transfer, start: (*Generator).startTransfer})
 	epoch := c.epoch().Milliseconds()
-	add(Service, (*Generator).startVote, c.hiringLeadMS()+epoch+horizon, epoch*steadyCommitTenths/10+step)
+	add(1, source{
+		family: Service, start: (*Generator).startVote,
+		next: c.hiringLeadMS() + epoch + horizon, length: epoch*steadyCommitTenths/10 + step,
+	})
 	if !c.NoSampling {
-		add(Service, (*Generator).startSampling, 0, (2*sampledEpochs+3)*(horizon+step))
+		add(1, source{family: Service, start: (*Generator).startSampling, length: (2*sampledEpochs + 3) * (horizon + step)})
 	}
-	if c.hires {
-		add(Service, (*Generator).startHiring, 0, c.steadyHiringEpochMS()*(20+steadyCommitTenths)/10+horizon+2*step)
-		list[len(list)-1].interval *= votesPerHiring
+	voted := c.lastRevealMS() + horizon + 2*step
+	switch {
+	case c.Stories && c.hires:
+		for i, m := range replacementRound {
+			src := source{family: Service, start: func(g *Generator) bool { return g.startReplacement(m) }, length: voted}
+			if m != market.Voting {
+				src.length = int64(c.successorEpoch(m)+2)*c.steadyHiringEpochMS() + horizon + step
+				src.length += int64(i) * min(votesPerHiring*c.interval(Service), horizon) // so that the sources take turns
+			}
+			add(votesPerHiring*int64(len(replacementRound)), src)
+		}
+	case c.hires:
+		add(votesPerHiring, source{family: Service, start: (*Generator).startHiring, length: voted})
 	}
 	return list
 }

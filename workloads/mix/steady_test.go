@@ -16,9 +16,8 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// playSteady runs a closed loop for a number of mean latencies, and returns the share of each class. It requires that
-// the ledger accepts every transaction.
-func playSteady(t *testing.T, cfg Config, clients int, latency time.Duration, latencies int) []float64 {
+// newSteadyStage returns a closed loop with a mean latency.
+func newSteadyStage(t *testing.T, cfg Config, clients int, latency time.Duration) *stage {
 	c := cluster()
 	c.CopyGenesis, cfg.Horizon, cfg.Clients = true, MinHorizon, clients
 	s, r := newStageOn(t, cfg, c, modelled()), rand.New(rand.NewPCG(1, 2))
@@ -30,6 +29,13 @@ func playSteady(t *testing.T, cfg Config, clients int, latency time.Duration, la
 		Generator: func(protocols.LoadEnv, int) load.Generator { return s.world.SteadyGenerator(0) },
 	}})
 	require.NoError(t, err)
+	return s
+}
+
+// playSteady runs a closed loop for a number of mean latencies, and returns the share of each class. It requires that
+// the ledger accepts every transaction.
+func playSteady(t *testing.T, cfg Config, clients int, latency time.Duration, latencies int) []float64 {
+	s := newSteadyStage(t, cfg, clients, latency)
 	s.play(clients, time.Duration(latencies)*latency)
 	stats := s.world.script.g.Stats()
 	require.Empty(t, stats.Codes)

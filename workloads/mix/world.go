@@ -71,11 +71,15 @@ type cast struct {
 	channels  []pair
 	// Of tier 2: homes that trade energy, their market operators, and the accounts of the first devices.
 	households, operators, gadgets group
+	// sensors are the accounts of the devices that channels pay, with stories. User i owns sensor i.
+	sensors group
 }
 
 // groups returns all groups in the order of their accounts.
 func (k *cast) groups() []group {
-	return []group{k.users, k.oems, k.providers, k.auditors, k.voters, k.gateways, k.households, k.operators, k.gadgets}
+	return []group{
+		k.users, k.oems, k.providers, k.auditors, k.voters, k.gateways, k.households, k.operators, k.gadgets, k.sensors,
+	}
 }
 
 // pair are the users of a channel.
@@ -112,6 +116,8 @@ const (
 	minStake     = 1_000
 	voterStake   = 50
 	sampleK      = 10
+	sampleFails  = 2 // in the sample of a failed epoch
+	devicePrice  = 50
 	voterScore   = 30
 )
 
@@ -119,6 +125,10 @@ const (
 func NewWorld(cfg Config, cluster Cluster, scheme protocols.AppScheme) (*World, error) {
 	if err := cfg.Check(); err != nil {
 		return nil, err
+	}
+	if cfg.Stories && cluster.Rules < storyRules {
+		return nil, fmt.Errorf("mix: stories need version %d of the ledger's rules, but this ledger began with version %d; "+
+			"set stories to false, or create a new cluster", storyRules, max(cluster.Rules, 1))
 	}
 	cfg.fill()
 	cfg.hires = cluster.Rules >= 6 && cfg.has(Service) && cfg.Panel > 1
@@ -367,6 +377,13 @@ func (w *World) buildShard(shard int, next uint64) uint64 {
 		g.Devices = append(g.Devices, market.GenesisDevice{
 			Key: key, Model: modelID(shard, i%k.oems.n), Owner: k.account(k.users, owner), CheckedIn: true, MinPrice: floorPrice,
 			Gateway: w.ifFair(k.gatewayOf(i)),
+		})
+	}
+	if c.Stories && c.has(Channel) {
+		k.sensors = add("sensor", c.Users, func(i int, a *market.GenesisAccount) {
+			a.Balance = 0
+			owner := k.account(k.users, i)
+			g.Devices = append(g.Devices, market.GenesisDevice{Key: a.Key, Model: modelID(shard, 0), Owner: owner})
 		})
 	}
 	if c.Weights[Service] > 0 {
