@@ -86,6 +86,8 @@ func (a *App) Warmup(o protocols.Options) time.Duration {
 			if o.Int(name) == startSteady {
 				return steadyWarmTicks * o.Duration("tick")
 			}
+		case "stories":
+			ticks = max(ticks, a.coldWarmTicks(o.Int(name) == 1))
 		case "tick_delay":
 			delay = o.Duration(name)
 		}
@@ -93,6 +95,14 @@ func (a *App) Warmup(o protocols.Options) time.Duration {
 	// A session waits for ledger time twice at most. The ticks cover a delay of up to two of them.
 	tick := o.Duration("tick")
 	return time.Duration(ticks)*tick + 2*max(delay-2*tick, 0)
+}
+
+// coldWarmTicks allows for the defaults and replacements of stories, which take longer than other sessions.
+func (a *App) coldWarmTicks(stories bool) int {
+	if w := ledgers[a.Name].Weights; stories && w[mix.Auction]+w[mix.Service] > 0 {
+		return 40
+	}
+	return a.warmTicks
 }
 
 // Messages returns the types of the application's agents, for the message table of

@@ -88,7 +88,7 @@ type derivation struct {
 
 // cold sizes a mix whose sessions follow the wall clock.
 func (d *derivation) cold(e Estimate) {
-	if d.warmTicks = d.app.warmTicks; e.MaxStep > 0 {
+	if d.warmTicks = d.app.coldWarmTicks(d.cfg.Stories); e.MaxStep > 0 {
 		d.step, d.warmTicks = min(d.step, e.MaxStep), 0
 	}
 	d.tick(e.Stall)
@@ -200,7 +200,11 @@ func (d *derivation) auctions() {
 	}
 	// An auction lasts some 20 latencies and 6 ticks, and has 13 transactions.
 	perTick := per(d.share(mix.Auction, d.rate), d.cfg.Tick)
-	d.raise("spare_devices", min(2*d.share(mix.Auction, d.inFlight)+perTick/2, mix.MaxDevices)-int64(d.Keys), 0)
+	devices := 2*d.share(mix.Auction, d.inFlight) + perTick/2
+	if d.cfg.Stories { // batches and defaults take longer
+		devices += devices / 2
+	}
+	d.raise("spare_devices", min(devices, mix.MaxDevices)-int64(d.Keys), 0)
 	if d.cfg.Explicit && d.isGiven("closing") {
 		return
 	}

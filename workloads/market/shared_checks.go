@@ -40,6 +40,8 @@ func (x *sharedExecution) checks(dst []protocols.SigCheck, at *historyNode, op [
 	switch p := p.(type) {
 	case *ChannelClaim:
 		defer rewindRow(w.channels, p.Channel, at.version)()
+	case *DeviceClaim:
+		defer rewindRow(w.models, p.Model, at.version)()
 	case *ClockTick:
 		defer rewindRow(w.clock, 0, at.version)()
 	case innerSigned:

@@ -57,11 +57,11 @@ func (g *Generator) startHiring() bool {
 }
 
 // hiringEpochMS returns an epoch whose shortest window suffices although its position in ledger time is uncertain.
-func (g *Generator) hiringEpochMS(shortestTenths int) int64 {
+func (g *Generator) hiringEpochMS(shortestTenths, parties int) int64 {
 	if g.cfg.steady() {
 		return g.cfg.steadyHiringEpochMS()
 	}
-	window := 2 * (g.reached(0) + g.allowance(g.cfg.Panel+2))
+	window := 2 * (g.reached(0) + g.allowance(parties))
 	return min(window*10/int64(min(shortestTenths, 10)), 1<<31)
 }
 
@@ -69,7 +69,8 @@ func (s *hiring) payload(g *Generator, step uint8, provider int) (market.Payload
 	const epochs = 24
 	switch step {
 	case stepRequire:
-		s.epochMS, s.earliest = g.hiringEpochMS(min(g.cfg.CommitTenths, g.cfg.RevealTenths)), g.clock()-g.reached(0)
+		s.epochMS = g.hiringEpochMS(min(g.cfg.CommitTenths, g.cfg.RevealTenths), g.cfg.Panel+2)
+		s.earliest = g.clock() - g.reached(0)
 		return g.w.requireCamera(&market.ServicePost{
 			SpecHash: sha256.Sum256([]byte("camera/720p")), DelayMS: 200, PriceMax: servicePrice, EpochMS: uint32(s.epochMS),
 			Epochs: epochs, Mechanism: market.Voting, MinStake: minStake, PanelFee: panelFee,

@@ -108,16 +108,16 @@ func (s *replacement) post(g *Generator) *market.ServicePost {
 		SpecHash: sha256.Sum256([]byte("camera/720p")), QMin: 8500, DelayMS: 200, PriceMax: servicePrice, Epochs: epochs,
 		Mechanism: s.mechanism, MinStake: minStake, PanelFee: panelFee, Budget: uint64(epochs) * (servicePrice + panelFee),
 	}
-	shortest := g.cfg.finalTenths()
+	shortest, parties := g.cfg.finalTenths(), len(s.providers)
 	switch s.mechanism {
 	case market.Voting:
-		shortest = min(g.cfg.CommitTenths, g.cfg.RevealTenths)
+		shortest, parties = min(g.cfg.CommitTenths, g.cfg.RevealTenths), parties+g.cfg.Panel
 	case market.Sampling:
 		p.Auditor, p.SampleK = s.auditor.w.Account, sampleK
 	default:
 		p.Auditor, p.UptimeBps = s.auditor.w.Account, 9900
 	}
-	s.epochMS, s.earliest = g.hiringEpochMS(shortest), g.clock()-g.reached(0)
+	s.epochMS, s.earliest = g.hiringEpochMS(shortest, parties), g.clock()-g.reached(0)
 	p.EpochMS = uint32(s.epochMS)
 	return g.w.requireCamera(p)
 }

@@ -7,7 +7,7 @@ quick_cpu: 15s
 base:
   protocol: pbft
   clients: 128 # enough for the arrivals while direct download blocks the validators' links
-  workload: {app: market, kind: open, rate: 50/s}
+  workload: {app: market, kind: open, rate: 50/s, options: {stories: true}}
   options: {block: 50}
   gossip: {content: blocks}
   window: {warmup: 13s, measure: 40s, cooldown: 7s}

@@ -8,7 +8,7 @@ base:
   n: 4
   topology: site-2.4ghz
   options: {block: 1024} # every protocol certifies blocks, and all log durably by default
-  workload: {app: savs, kind: closed, options: {start: steady}, timeout: 1h} # long latencies are not cut off
+  workload: {app: savs, kind: closed, options: {start: steady, stories: true}, timeout: 1h} # no latency is cut off
   checks: {liveness_bound: 1h}
   window: {measure: 3s, precision: 5%} # at least 3 s, and until the run is steady
 matrix:
@@ -142,7 +142,8 @@ profiles:
 modes:
   # All processes share this machine, so the loads are light. They cannot emulate a channel, so the links are private.
   local:
-    base: {protocol: pbft, n: 4, client_hosts: 16, options: {block: 1024}, workload: {kind: closed}, window: {measure: 3s, cooldown: 0s}}
+    base: {protocol: pbft, n: 4, client_hosts: 16, options: {block: 1024}, workload: {app: savs, kind: closed, options: {stories: true}},
+      window: {measure: 3s, cooldown: 0s}}
     matrix.topology: [t1-site]
     matrix.clients: [16, 128]
     runs: []
@@ -157,7 +158,7 @@ modes:
       protocol: pbft
       n: 4
       options: {block: 1024}
-      workload: {app: savs, kind: closed, options: {start: steady}, timeout: 1m}
+      workload: {app: savs, kind: closed, options: {start: steady, stories: true}, timeout: 1m}
       window: {warmup: 3s, measure: 8s, cooldown: 0s}
     matrix.variant: {quorum: {protocol: quorum}, chain: {protocol: chain}, rbft: {protocol: rbft}, xpaxos: {protocol: xpaxos}}
     matrix.clients: [4, 16, 64, 256]

@@ -79,7 +79,7 @@ runs:
   # Members follow the marketplace of the committee; the first fifth of them forwards nothing.
   # This run uses the deprecated roster: ledger. The suite edge-scale measures the deployed relays.
   - name: blocks
-    set: {workload: {app: market, kind: open, rate: 200/s}, clients: 200, options.block: 50, gossip.content: blocks, gossip.nodes: 200, gossip.round: 250ms, gossip.free_riders: 20%, window.measure: 10s}
+    set: {workload: {app: market, kind: open, rate: 200/s, options: {stories: true}}, clients: 200, options.block: 50, gossip.content: blocks, gossip.nodes: 200, gossip.round: 250ms, gossip.free_riders: 20%, window.measure: 10s}
     matrix:
       variant:
         free riders only: {}
@@ -87,7 +87,7 @@ runs:
         and a dead validator: {faults: [{kind: crash, at: 1s, nodes: [2]}]}
 profiles:
   quick:
-    "runs[8].set": {workload: {app: market, kind: open, rate: 100/s}, clients: 100, options.block: 25, gossip.content: blocks, gossip.nodes: 50, gossip.round: 250ms, gossip.free_riders: 20%, window.measure: 4s}
+    "runs[8].set": {workload: {app: market, kind: open, rate: 100/s, options: {stories: true}}, clients: 100, options.block: 25, gossip.content: blocks, gossip.nodes: 50, gossip.round: 250ms, gossip.free_riders: 20%, window.measure: 4s}
     "claims[5].known": [] # 50 members need fewer rounds
     base.gossip.nodes: 200
     base.window.measure: 6s

@@ -9,7 +9,7 @@ base:
   protocol: pbft
   clients: 256
   client_hosts: 1
-  workload: {app: market, kind: open, arrivals: poisson, rate: 200/s, timeout: 5s, options: {tick: 20ms, epoch_ticks: 30}}
+  workload: {app: market, kind: open, arrivals: poisson, rate: 200/s, timeout: 5s, options: {stories: true, tick: 20ms, epoch_ticks: 30}}
   topology: lan
   window: {warmup: 800ms, measure: 1s, cooldown: 50ms}
 matrix:
@@ -21,12 +21,12 @@ runs:
     set:
       f: 1
       clients: 1024
-      workload: {app: market, kind: open, arrivals: poisson, rate: 300/s, timeout: 5s}
+      workload: {app: market, kind: open, arrivals: poisson, rate: 300/s, timeout: 5s, options: {stories: true}}
       window: {warmup: 1s, measure: 8s, cooldown: 100ms}
       faults: [{kind: crash, at: 3s, for: 2s, nodes: [0]}]
   - name: capacity
     set:
-      workload: {app: market, kind: closed, timeout: 5s, options: {tick: 10ms, epoch_ticks: 40}}
+      workload: {app: market, kind: closed, timeout: 5s, options: {stories: true, tick: 10ms, epoch_ticks: 40}}
       window: {warmup: 200ms, measure: 150ms, cooldown: 0s}
     matrix: {f: [1, 2, 3]}
 figures:
