@@ -48,6 +48,13 @@ func TestRunWithPortals(t *testing.T) {
 		}},
 		{"restart", "protocol=rbft;gateways.batch=1;faults=[{kind: crash, nodes: [g0], at: 200ms, for: 300ms}]", true, nil},
 		{"steady start", "protocol=xpaxos;workload.app=market;workload.options.start=steady", true, nil},
+		{
+			"stories", "protocol=chain;workload.app=registrations;workload.options.stories=true", true,
+			func(t *testing.T, r *result.Result) {
+				require.Len(t, r.StoryEvents, 2)
+				require.Positive(t, min(r.StoryEvents[0].Count, r.StoryEvents[1].Count))
+			},
+		},
 		{"partition", "protocol=xpaxos;client_hosts=16;faults=[{kind: isolate, nodes: [c0], at: 200ms, for: 500ms}]", true, nil},
 	} {
 		t.Run(c.name, func(t *testing.T) {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/edgebft/edgebft/internal/harness/testenv"
 	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/auth"
 )
 
 type sha256Hasher struct{}
@@ -160,4 +161,18 @@ func TestSharedReplicasExecuteOnceInBoundedMemory(t *testing.T) {
 		retained++
 	}
 	require.LessOrEqual(t, retained, max(2*window, last.count/2))
+}
+
+// Moving the working copy for each lagging replica would repeat the execution of recent operations.
+func TestChecksOfADeviceClaimKeepTheWorkingCopy(t *testing.T) {
+	x := shareChance(t, maxRules, 256)
+	ahead, lagging := x.newReplica(), x.newReplica()
+	for range 3 {
+		ahead.Apply([]byte("malformed"), nil)
+	}
+	claim, err := (&Wallet{Scheme: auth.ModelledApp(1), Account: 1}).Tx(&DeviceClaim{}, Signer{Role: RoleDevice})
+	require.NoError(t, err)
+	lagging.Checks(nil, claim)
+	require.Len(t, x.copies, 1)
+	require.Equal(t, ahead.Version(), x.copies[0].Version())
 }

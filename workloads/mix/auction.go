@@ -29,6 +29,8 @@ type auction struct {
 	defaults    bool     // the winner does not pay, and the runner-up does
 	buyer       *account // whose batch request opened the auction, if any
 	bidDelay    int64    // from the opening to the bids
+	// runnerUpDelay is the time from the earliest default to the runner-up's payment.
+	runnerUpDelay int64
 }
 
 type bid struct {
@@ -107,7 +109,11 @@ func (s *auction) plan(g *Generator) {
 		s.revealUntil += g.window() / 2
 	}
 	if s.defaults { // the runner-up's window opens after two waits for ledger time
-		s.payMS = 2*g.reached(0) + g.allowance(g.cfg.Bidders)
+		slack := g.allowance(g.cfg.Bidders)
+		if s.runnerUpDelay = 2 * g.reached(0); !g.cfg.steady() { // the latency may rise during so long a session
+			s.runnerUpDelay += slack
+		}
+		s.payMS = s.runnerUpDelay + slack
 	} else if g.cfg.DefaultPermille == 0 { // no session waits for the end of this window
 		s.payMS *= 16
 	}
@@ -310,10 +316,13 @@ func (s *auction) closed(g *Generator, now int64) {
 // pay lets the next candidate of a bond auction pay, or fail to. from is when the
 // candidate's time begins at the latest.
 func (s *auction) pay(g *Generator, from int64) {
+	if s.defaults && len(s.candidates) > 1 && !g.cfg.Explicit {
+		turn, runnerUp := s.revealUntil+s.payMS, s.candidates[1]
+		g.between(turn+s.runnerUpDelay, turn+s.payMS, s, s.bids[runnerUp].acc, stepPay, runnerUp)
+		return
+	}
 	cascade, margin := g.cfg.param(market.Cascade), g.lag()
-	if s.defaults {
-		margin = g.reached(0)
-	} else if g.cfg.steady() { // the margins add up, and must stay within the last candidate's window
+	if g.cfg.steady() { // the margins add up, and must stay within the last candidate's window
 		margin /= 2 * int64(cascade)
 	}
 	for ; s.position < len(s.candidates) && uint64(s.position) < cascade; from += s.payMS + margin {

@@ -36,9 +36,11 @@ const (
 
 const replacementStake = 2 * minStake
 
-// replacementRound has the mechanisms of consecutive replacements.
+// replacementRound has the mechanisms of consecutive replacements. Voting is rare, because such a service lasts many
+// epochs, all of which the prelude of a steady mix has to play.
 var replacementRound = [...]market.Mechanism{
 	market.Sampling, market.Uptime, market.Voting, market.Sampling, market.Uptime,
+	market.Sampling, market.Uptime, market.Sampling, market.Uptime,
 }
 
 // successorEpoch returns the first epoch that certainly begins after the verdict on epoch 0. A report arrives during
@@ -108,10 +110,10 @@ func (s *replacement) post(g *Generator) *market.ServicePost {
 		SpecHash: sha256.Sum256([]byte("camera/720p")), QMin: 8500, DelayMS: 200, PriceMax: servicePrice, Epochs: epochs,
 		Mechanism: s.mechanism, MinStake: minStake, PanelFee: panelFee, Budget: uint64(epochs) * (servicePrice + panelFee),
 	}
-	shortest, parties := g.cfg.finalTenths(), len(s.providers)
+	shortest, parties := g.cfg.finalTenths(), len(s.providers)+1 // with the auditor
 	switch s.mechanism {
 	case market.Voting:
-		shortest, parties = min(g.cfg.CommitTenths, g.cfg.RevealTenths), parties+g.cfg.Panel
+		shortest, parties = min(g.cfg.CommitTenths, g.cfg.RevealTenths), len(s.providers)+g.cfg.Panel
 	case market.Sampling:
 		p.Auditor, p.SampleK = s.auditor.w.Account, sampleK
 	default:

@@ -174,7 +174,7 @@ func TestSteadyStoriesKeepTheirShares(t *testing.T) {
 			requireShares := func(got eventCounts) {
 				for event, n := range round.events {
 					want := float64(n*len(s.samples)) / float64(round.transactions)
-					require.InDelta(t, want, got[event], want/50+float64(n), event)
+					require.InDelta(t, want, got[event], want/50+float64(n+3)/2, event)
 				}
 			}
 			requireShares(onLedger)

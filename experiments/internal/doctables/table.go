@@ -21,6 +21,7 @@ import (
 type marker struct {
 	Suite   string      `key:"suite" doc:"embedded suite, or a suite file in docs/results/suites"`
 	Profile string      `key:"profile" doc:"profile of the suite"`
+	Set     []string    `key:"set" doc:"changes to the suite, as for edgebft sweep --set"`
 	Model   int         `key:"model" doc:"older model version that the values are from; remove it to regenerate them"`
 	Where   suite.Match `key:"where" doc:"cells of the table"`
 	By      []string    `key:"by" doc:"axes or fields; each combination of their values is a row"`
@@ -133,6 +134,11 @@ func (t *table) split(where suite.Match, keys ...string) []row {
 func (t *table) layOut() (err error) {
 	if t.suite, err = suite.Load(t.Suite, t.Profile); err != nil {
 		return err
+	}
+	if len(t.Set) > 0 {
+		if t.suite, err = t.suite.With(t.Set); err != nil {
+			return err
+		}
 	}
 	if t.cells, err = t.suite.Expand(run.Catalog()); err != nil {
 		return err

@@ -52,7 +52,8 @@ runs:
         crash: {faults: [{kind: crash, nodes: [0], at: 10s}]}
         slow-leader: {adversaries: [{nodes: [0], attack: delay, options: {after: 10s}}]}
   - name: tuned # the gain from tuned options, on private links and a new ledger
-    set: {topology: t1-site, workload.app: registrations, clients: 256, client_hosts: 64, window: {warmup: 2s, measure: 3s}}
+    set: {topology: t1-site, workload.app: registrations, clients: 256, client_hosts: 64, window: {warmup: 2s, measure: 3s},
+      workload.options.stories: false} # as in docs/results/tuning.md
     matrix: {protocol: [quorum, chain, rbft, xpaxos, pbft]}
   - name: edge
     set: {options.edge: true}
