@@ -34,7 +34,10 @@ const (
 	stepVerify
 )
 
-const replacementStake = 2 * minStake
+const (
+	replacementStake = 2 * minStake
+	minSlashBps      = 10_000 / replacementStake // less rounds to nothing
+)
 
 // replacementRound has the mechanisms of consecutive replacements. Voting is rare, because such a service lasts many
 // epochs, all of which the prelude of a steady mix has to play.
@@ -230,7 +233,7 @@ func (s *replacement) verified(g *Generator, epoch int) {
 	} else {
 		g.confirm(epochAudited)
 	}
-	if epoch == 0 && (s.mechanism != market.Sampling || g.cfg.param(market.SampleC) < sampleFails) {
+	if epoch == 0 {
 		s.failed(g)
 	}
 	if epoch < s.lastEpoch {
@@ -240,9 +243,7 @@ func (s *replacement) verified(g *Generator, epoch int) {
 
 // failed continues after the ledger has settled the first epoch as a failure.
 func (s *replacement) failed(g *Generator) {
-	if replacementStake*g.cfg.param(market.SlashBps)/10_000 > 0 {
-		g.confirm(providerSlashed)
-	}
+	g.confirm(providerSlashed)
 	if g.clock() >= s.start(s.lastEpoch) { // the incumbent may have kept the last epoch
 		g.stats.GivenUp++
 		return

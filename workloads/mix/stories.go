@@ -62,6 +62,10 @@ func (c *Config) checkStories() error {
 		return fmt.Errorf("mix: a timetable has no stories; set stories to false")
 	case c.has(Service) && c.Panel < 2:
 		return fmt.Errorf("mix: panel is %d, but stories need 2 or more voters for a quorum", c.Panel)
+	case c.has(Service) && c.param(market.SlashBps) < minSlashBps:
+		return fmt.Errorf("mix: param.slash_bps is %d, but stories need %d or more", c.param(market.SlashBps), minSlashBps)
+	case c.has(Service) && c.param(market.SampleC) >= sampleFails:
+		return fmt.Errorf("mix: param.sample_c is %d, but stories need less than %d", c.param(market.SampleC), sampleFails)
 	case c.has(Auction) && (c.Bidders < 2 || c.param(market.Cascade) < 2):
 		return fmt.Errorf("mix: bidders is %d and param.cascade is %d, but stories need 2 or more of each, so that "+
 			"the runner-up can replace a defaulting winner", c.Bidders, c.param(market.Cascade))

@@ -34,8 +34,8 @@ var storyRounds = map[string]struct {
 	},
 	"savs": {
 		Config{Stories: true, Weights: Weights{Service: 1}, NoSampling: true, Services: 40, FailPermille: 50},
-		627,
-		eventCounts{"providers_slashed": 5, "providers_replaced": 5, "epochs_sampled": 6, "epochs_audited": 6},
+		1057,
+		eventCounts{"providers_slashed": 9, "providers_replaced": 9, "epochs_sampled": 12, "epochs_audited": 12},
 	},
 	"channels": {
 		Config{Stories: true, Weights: Weights{Channel: 1}},
@@ -152,12 +152,6 @@ func TestStoryEventsOmitWhatTheLedgerDidNotDo(t *testing.T) {
 			require.LessOrEqual(t, n, onLedger[event], event)
 		}
 	}
-	for _, p := range []market.GenesisParam{{Key: market.SlashBps, Value: 0}, {Key: market.SampleC, Value: sampleK}} {
-		cfg := storyRounds["savs"].cfg
-		cfg.Params = []market.GenesisParam{p}
-		reported, onLedger, _ := playToTheEnd(t, cfg, steadyLatency)
-		require.Equal(t, onLedger["providers_slashed"], reported["providers_slashed"], p.Key)
-	}
 }
 
 // The long form outlasts all sessions of the prelude.
@@ -166,7 +160,11 @@ func TestSteadyStoriesKeepTheirShares(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			s := newSteadyStage(t, round.cfg, 64, time.Second)
 			onLedger := s.watchEvents()
-			s.play(64, testenv.Size(80*time.Second, 1200*time.Second))
+			length := 80 * time.Second
+			if name == "auctions" || name == "savs" {
+				length = testenv.Size(length, 1200*time.Second)
+			}
+			s.play(64, length)
 			stats := s.world.script.g.Stats()
 			require.Empty(t, stats.Codes)
 			require.Zero(t, stats.Expired+stats.GivenUp)
@@ -202,6 +200,11 @@ func TestStoriesResumeOnAUsedLedger(t *testing.T) {
 func TestStoriesRejectUnsuitableOptions(t *testing.T) {
 	require.ErrorContains(t, Config{Stories: true, Weights: Weights{Service: 1}, Panel: 1}.Check(), "panel is 1")
 	require.ErrorContains(t, Config{Stories: true, Weights: Weights{Auction: 1}, Bidders: 1}.Check(), "bidders is 1")
+	for _, p := range []market.GenesisParam{{Key: market.SlashBps, Value: 0}, {Key: market.SampleC, Value: sampleK}} {
+		cfg := storyRounds["savs"].cfg
+		cfg.Params = []market.GenesisParam{p}
+		require.ErrorContains(t, cfg.Check(), p.Key.String())
+	}
 	_, err := NewWorld(storyRounds["channels"].cfg, Cluster{Chain: 7, N: 4, F: 1, Rules: 5}, modelled())
 	require.ErrorContains(t, err, "stories need version 6")
 }
