@@ -21,7 +21,8 @@ func (s *State) servicePost(p *ServicePost) Code {
 	// An epoch shorter than ten ms has no voting windows, and quality and uptime
 	// are shares of 10,000.
 	if p.EpochMS < 10 || p.Epochs == 0 || p.QMin > maxRep || p.UptimeBps > maxRep || !p.validRequirements() ||
-		s.rules() >= queueRules && (p.Hire || p.Mechanism == Voting) && p.EpochMS > maxOpenEpochMS || s.atLimit(client) {
+		s.rules() >= queueRules && (p.Hire || p.Mechanism == Voting) && uint64(p.EpochMS) > s.maxOpenEpochMS() ||
+		s.atLimit(client) {
 		return ErrLimit
 	}
 	auditor, ok := s.auditorFor(client, p)

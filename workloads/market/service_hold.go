@@ -5,12 +5,13 @@ package market
 // This file has the rules of version 7 on the cost of time. A client pays for as long as its service can lock the stake
 // of others, and a provider pays for each epoch in which it holds a service without delivering.
 
-// maxOpenEpochMS bounds the epoch of a service that binds strangers, who cannot leave before the epoch ends.
-const maxOpenEpochMS = day
+// maxOpenEpochMS bounds the epoch of a service that binds strangers, who cannot leave before the epoch ends. The
+// bound is a day, unless ticks are so rare that an epoch's windows need more, as in the script time of a steady mix.
+func (s *State) maxOpenEpochMS() uint64 { return max(day, 64*s.param(TickPeriod)) }
 
 // holdTerms returns the hourly hold cost of a new service, and the deposit for its longest possible life.
 func (s *State) holdTerms(p *ServicePost) (rate, deposit uint64) {
-	if s.rules() < queueRules {
+	if s.rules() < queueRules || s.Position() == 0 { // the services of a Prelude belong to the genesis
 		return 0, 0
 	}
 	rate = mulSat(s.param(HoldPrice), max(mulDivUp(p.MinStake, 1, s.param(StakeRef)), 1))

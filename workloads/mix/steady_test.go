@@ -111,3 +111,11 @@ func TestStandingPanelsEqualListedPanels(t *testing.T) {
 func TestSteadyStartRefusals(t *testing.T) {
 	require.ErrorContains(t, Config{Weights: Weights{Uptime: 1}, Horizon: MinHorizon}.Check(), "uptime has no steady start")
 }
+
+// With this horizon, the epoch of a posted service lasts more than a day of script time.
+func TestSteadyStartPostsServicesWithALongHorizon(t *testing.T) {
+	testenv.Campaign(t)
+	cfg := Config{Weights: Weights{Service: 1, Transfer: 50}, NoSampling: true, Services: 1, Horizon: 40_000}
+	_, err := NewWorld(cfg, cluster(), modelled())
+	require.NoError(t, err)
+}

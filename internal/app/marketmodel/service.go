@@ -118,7 +118,8 @@ func (l *Ledger) servicePost(p *market.ServicePost) market.Code {
 	case l.sender().balance < p.Budget, l.sender().balance-p.Budget < deposit:
 		return market.ErrFunds
 	case p.EpochMS < 10 || p.Epochs == 0 || p.QMin > full || p.UptimeBps > full || l.crowded(l.tx.Sender),
-		badRequirements(p), l.rules >= 7 && p.EpochMS > 24*hour && (p.Hire || p.Mechanism == market.Voting):
+		badRequirements(p), l.rules >= 7 && p.EpochMS > 24*hour && uint64(p.EpochMS) > 64*l.present(market.TickPeriod) &&
+			(p.Hire || p.Mechanism == market.Voting):
 		return market.ErrLimit
 	}
 	auditor, ok := l.chooseAuditor(l.tx.Sender, p)
