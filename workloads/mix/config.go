@@ -426,7 +426,8 @@ func (c *Config) opsPerSession(f Family) uint64 {
 	case Service: // as long as none has been opened
 		switch {
 		case c.NoSampling && c.hires:
-			return (votesPerHiring*c.opsPerVote() + c.opsPerHiring()) / (votesPerHiring + 1)
+			votes := uint64(c.votesPerHiring())
+			return (votes*c.opsPerVote() + c.opsPerHiring()) / (votes + 1)
 		case c.NoSampling:
 			return c.opsPerVote()
 		case c.Services == 0:

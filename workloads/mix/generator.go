@@ -235,7 +235,7 @@ func (w *World) NewGenerator(env protocols.LoadEnv, users int) *Generator {
 	}
 	g.service = int64(w.cfg.opsPerSession(Service))
 	if w.cfg.Stories {
-		g.sinceHiring = votesPerHiring - g.turn(0, votesPerHiring)
+		g.sinceHiring = g.cfg.votesPerHiring() - g.turn(0, g.cfg.votesPerHiring())
 	}
 	if w.past != nil {
 		g.resume(w.past)

@@ -9,7 +9,12 @@ import (
 )
 
 // votesPerHiring is the number of votes on services of the genesis between two hirings.
-const votesPerHiring = 9
+func (c *Config) votesPerHiring() int {
+	if c.Stories { // replacements are longer than hirings
+		return 12
+	}
+	return 9
+}
 
 // district contains the cameras of all providers.
 var district = market.BBox{MinLat: 48_100, MaxLat: 48_200, MinLon: 11_500, MaxLon: 11_600}

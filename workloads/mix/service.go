@@ -43,7 +43,7 @@ func (g *Generator) startService() bool {
 	if !g.canPlan() {
 		return false
 	}
-	if g.cfg.hires && g.sinceHiring >= votesPerHiring && g.startHiring() {
+	if g.cfg.hires && g.sinceHiring >= g.cfg.votesPerHiring() && g.startHiring() {
 		g.sinceHiring = 0
 		g.service += (int64(g.cfg.opsPerHiring()) - g.service) / 16
 		return true

@@ -98,7 +98,7 @@ func (c *Config) interval(f Family) int64 {
 			ops += opsPerSampling
 		}
 		if c.hires {
-			ops += c.opsPerHiring() / votesPerHiring
+			ops += c.opsPerHiring() / uint64(c.votesPerHiring())
 		}
 	}
 	ms := int64(ops * transactionMS / 1000 * c.whole() / uint64(*c.Weight(f)))
@@ -141,19 +141,19 @@ func (c *Config) sources() (list []source) {
 	if !c.NoSampling {
 		add(1, source{family: Service, start: (*Generator).startSampling, length: (2*sampledEpochs + 3) * (horizon + step)})
 	}
-	voted := c.lastRevealMS() + horizon + 2*step
+	votes, voted := int64(c.votesPerHiring()), c.lastRevealMS()+horizon+2*step
 	switch {
 	case c.Stories && c.hires:
 		for i, m := range replacementRound {
 			src := source{family: Service, start: func(g *Generator) bool { return g.startReplacement(m) }, length: voted}
 			if m != market.Voting {
 				src.length = int64(c.successorEpoch(m)+2)*c.steadyHiringEpochMS() + horizon + step
-				src.length += int64(i) * min(votesPerHiring*c.interval(Service), horizon) // so that the sources take turns
+				src.length += int64(i) * min(votes*c.interval(Service), horizon) // so that the sources take turns
 			}
-			add(votesPerHiring*int64(len(replacementRound)), src)
+			add(votes*int64(len(replacementRound)), src)
 		}
 	case c.hires:
-		add(votesPerHiring, source{family: Service, start: (*Generator).startHiring, length: voted})
+		add(votes, source{family: Service, start: (*Generator).startHiring, length: voted})
 	}
 	return list
 }

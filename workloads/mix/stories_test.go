@@ -34,7 +34,7 @@ var storyRounds = map[string]struct {
 	},
 	"savs": {
 		Config{Stories: true, Weights: Weights{Service: 1}, NoSampling: true, Services: 40, FailPermille: 50},
-		1057,
+		1354,
 		eventCounts{"providers_slashed": 9, "providers_replaced": 9, "epochs_sampled": 12, "epochs_audited": 12},
 	},
 	"channels": {
