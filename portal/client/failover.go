@@ -30,7 +30,8 @@ const (
 // portals selects one of a marketplace's portals. It leaves a portal only for another one that responds.
 type portals struct {
 	urls []string
-	// proved is set once a portal has shown a certificate. Until then, conflict is set while they serve different ledgers.
+	// proved is set once a portal has shown a certificate. Until then, conflict is set while they serve different ledgers
+	// or one limits the rate.
 	proved   atomic.Pointer[provedLedger]
 	conflict atomic.Pointer[Problem]
 

@@ -43,7 +43,10 @@ func quietly(ctx context.Context) context.Context { return warn.To(ctx, io.Disca
 // insist repeats a request while the portal is behind or limits the rate, until ctx ends.
 func insist[T any](ctx context.Context, request func() (T, error)) (r response[T]) {
 	for {
-		r.value, r.err = request()
+		previous := r
+		if r.value, r.err = request(); r.err != nil && ctx.Err() != nil && throttled(previous.err) {
+			return previous // the portal must not count as down
+		}
 		if !throttled(r.err) && !errors.Is(r.err, errBehind) || pause(ctx, again) != nil {
 			return r
 		}

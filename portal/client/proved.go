@@ -16,6 +16,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/edgebft/edgebft/internal/system/warn"
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
@@ -82,6 +83,10 @@ func (c *Client) identify(ctx context.Context) {
 	})
 	var up []*Client
 	for i, r := range reports {
+		if throttled(r.err) {
+			p.conflict.Store(rateLimited(l.peers[i]))
+			return
+		}
 		if r.err != nil || r.value.Genesis == "" {
 			continue
 		}
@@ -91,19 +96,49 @@ func (c *Client) identify(ctx context.Context) {
 		}
 		l.identity, up = r.value.identity(), append(up, l.peers[i])
 	}
-	p.conflict.Store(nil)
 	old := p.proved.Load()
 	if len(up) == 0 || old != nil && (len(up) < len(l.peers) || old.identity == l.identity) {
+		p.conflict.Store(nil)
 		return
 	}
-	var err error
-	if l.checker, err = race(ctx, up, l.fetchValidators); err == nil {
-		l.poll(ctx, up)
-	}
-	if p.identifyAt = time.Now().Add(time.Minute); l.progress().height == 0 {
-		l = nil
+	if limiting := l.start(ctx, up); l.progress().height == 0 {
+		if limiting != nil {
+			p.conflict.Store(rateLimited(limiting))
+			return
+		}
+		if p.identifyAt.IsZero() {
+			warn.Printf(ctx, "no portal has shown a certificate; trusting the portal in use until one does")
+		}
+		p.identifyAt, l = time.Now().Add(catchUpTime), nil
 	}
 	p.proved.Store(l)
+	p.conflict.Store(nil)
+}
+
+// start fetches the validators and the first certificates. It returns a portal that limited the rate, or nil.
+func (l *provedLedger) start(ctx context.Context, up []*Client) *Client {
+	var limiting atomic.Pointer[Client]
+	checker, err := race(ctx, up, func(ctx context.Context, peer *Client) (*Checker, error) {
+		k, err := l.fetchValidators(ctx, peer)
+		if throttled(err) {
+			limiting.Store(peer)
+		}
+		return k, err
+	})
+	if l.checker = checker; err == nil {
+		for i, r := range l.poll(ctx, up) {
+			if throttled(r.err) {
+				return up[i]
+			}
+		}
+	}
+	return limiting.Load()
+}
+
+// rateLimited postpones the first contact, because the portal is up and may be the only correct one.
+func rateLimited(peer *Client) *Problem {
+	return &Problem{Status: http.StatusServiceUnavailable, Detail: peer.URL() +
+		" limits this client's rate; retry, or remove it from the list of portals"}
 }
 
 var errReplaced = errors.New("the ledger was replaced")
@@ -203,11 +238,12 @@ func (l *provedLedger) lags(ctx context.Context, peer *Client) bool {
 	return err == nil && own.time+maxLagMS < now
 }
 
-func (l *provedLedger) poll(ctx context.Context, peers []*Client) {
-	gather(ctx, peers, l.clockAt)
+func (l *provedLedger) poll(ctx context.Context, peers []*Client) []response[progress] {
+	responses := gather(ctx, peers, l.clockAt)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.polled, l.polling = time.Now(), nil
+	return responses
 }
 
 // floor returns the progress that a read must reflect. It waits for a poll only after an idle period, so that a slow

@@ -11,6 +11,12 @@ import (
 	"time"
 )
 
+// Parameters are reused for paramsReuse times as long as their request exceeded promptParams.
+const (
+	promptParams = 50 * time.Millisecond
+	paramsReuse  = 8
+)
+
 // agreedParams is the last response to /v1/params that no portal contradicted.
 type agreedParams struct {
 	body []byte
@@ -50,9 +56,7 @@ func (l *provedLedger) agreeOnParams(ctx context.Context) ([]byte, error) {
 	case l.params.body == nil:
 		return nil, err
 	}
-	if time.Since(begun) > probeInterval {
-		l.params.reuseUntil = time.Now().Add(requestTimeout)
-	}
+	l.params.reuseUntil = time.Now().Add(paramsReuse * (time.Since(begun) - promptParams))
 	return l.params.body, nil
 }
 

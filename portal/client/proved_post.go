@@ -56,8 +56,8 @@ func (o *outcome) has(code market.Code) bool {
 func (c *Client) postProved(ctx context.Context, l *provedLedger, x *market.Tx, op []byte) (*Receipt, error) {
 	ctx, cancel := c.whileUsing(ctx, l)
 	defer cancel()
-	outcomes := make(chan outcome)
-	for i, peer := range l.startingWith(c.URL()) {
+	outcomes, peers := make(chan outcome), l.startingWith(c.URL())
+	for i, peer := range peers {
 		go func() {
 			for wait := time.Duration(min(i, 1)) * again; pause(ctx, wait) == nil; wait = min(wait+again, probeInterval) {
 				o := l.submit(quietly(ctx), peer, x, op)
@@ -71,7 +71,8 @@ func (c *Client) postProved(ctx context.Context, l *provedLedger, x *market.Tx, 
 	}
 	latest, slow := make([]outcome, len(l.peers)), time.Tick(catchUpTime)
 	var deadline <-chan time.Time
-	for overdue := false; !overdue; {
+	clocks := make(chan []response[progress], 1)
+	for overdue, probing := false, false; !overdue; {
 		select {
 		case o := <-outcomes:
 			if latest[o.portal] = o; o.evidence == proven {
@@ -79,6 +80,15 @@ func (c *Client) postProved(ctx context.Context, l *provedLedger, x *market.Tx, 
 			}
 			if o.nonceUsed && deadline == nil {
 				deadline = time.After(catchUpTime)
+			}
+			if o.evidence == claimed && !probing { // a broken portal would never confirm the claim
+				probing = true
+				go func() { clocks <- gather(ctx, peers, l.clockAt) }()
+			}
+		case responses := <-clocks:
+			probing = false
+			if o := unanimous(withoutBroken(latest, responses), false); o != nil && ctx.Err() == nil {
+				return o.result()
 			}
 		case <-deadline:
 			overdue = true
@@ -93,6 +103,16 @@ func (c *Client) postProved(ctx context.Context, l *provedLedger, x *market.Tx, 
 	}
 	return nil, fmt.Errorf("the portals disagree about the outcome of transaction %x; "+
 		"check the account before you repeat the command", x.ID())
+}
+
+// withoutBroken returns the outcomes, except for those of portals that have neither a claim nor a certificate.
+func withoutBroken(latest []outcome, clocks []response[progress]) (working []outcome) {
+	for i, o := range latest {
+		if err := clocks[i].err; err == nil || throttled(err) || o.evidence == claimed {
+			working = append(working, o)
+		}
+	}
+	return working
 }
 
 // unanimous returns the outcome that all working portals claim, or nil.

@@ -4,6 +4,7 @@ package client
 
 import (
 	"bytes"
+	"context"
 	"crypto/sha256"
 	"encoding/json"
 	"fmt"
@@ -251,5 +252,69 @@ func TestClientFollowsAllPortalsToARestoredLedger(t *testing.T) {
 		x.client.checkPortal(x.Context(), 0)
 		require.Equal(x, "1000", x.balance(x.client, 1))
 		require.Nil(x, x.client.portals.proved.Load())
+	})
+}
+
+func TestRateLimitAtTheCorrectPortalKeepsVerification(t *testing.T) {
+	t.Parallel()
+	withTwoPortals(t, func(x *twoPortals) {
+		healthy := *x.correct.Load()
+		x.turn(func(w http.ResponseWriter, r *http.Request) {
+			if r.URL.Path == "/v1/status" {
+				healthy.ServeHTTP(w, r)
+			} else {
+				_, _ = io.WriteString(w, `{"balance":"2"}`)
+			}
+		})
+		for _, path := range []string{"/v1/status", "/v1/genesis", "/v1/clock"} {
+			x.correct.Store(new(http.Handler(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+				if r.URL.Path != path {
+					healthy.ServeHTTP(w, r)
+					return
+				}
+				time.Sleep(690 * time.Millisecond) // the deadline interrupts the last attempt
+				http.Error(w, "{}", http.StatusTooManyRequests)
+			}))))
+			c := New(x.urls)
+			require.True(x, hasStatus(c.Get(x.Context(), "/v1/accounts/1", new(any)), http.StatusServiceUnavailable), path)
+			x.correct.Store(&healthy)
+			time.Sleep(probeInterval)
+			require.Equal(x, "1000", x.balance(c, 1), path)
+		}
+	})
+}
+
+func TestBrokenPortalDoesNotHoldBackARejection(t *testing.T) {
+	t.Parallel()
+	withTwoPortals(t, func(x *twoPortals) {
+		w := market.Wallet{Scheme: auth.RealApp(), Chain: 7, Account: 1, Seed: seedOf(1), Nonce: 5}
+		op, err := w.Tx(&market.Transfer{To: 2, Amount: 1})
+		require.NoError(x, err)
+		for i, broken := range []http.HandlerFunc{
+			func(w http.ResponseWriter, _ *http.Request) { http.Error(w, "{}", http.StatusServiceUnavailable) },
+			func(http.ResponseWriter, *http.Request) { time.Sleep(2 * requestTimeout) },
+		} {
+			x.turn(broken)
+			ctx, cancel := context.WithTimeout(x.Context(), catchUpTime)
+			_, err := x.client.Post(ctx, op)
+			cancel()
+			require.True(x, hasStatus(err, http.StatusConflict), "%d: %v", i, err)
+		}
+	})
+}
+
+func TestSlowPortalDoesNotDelayEveryReadOfParameters(t *testing.T) {
+	t.Parallel()
+	withTwoPortals(t, func(x *twoPortals) {
+		var requests atomic.Int32
+		x.intercept("/v1/params", func(w http.ResponseWriter, r *http.Request) {
+			requests.Add(1)
+			time.Sleep(900 * time.Millisecond)
+			x.ServeHTTP(w, r)
+		})
+		for range 5 {
+			require.NoError(x, x.client.Get(x.Context(), "/v1/params", new(any)))
+		}
+		require.EqualValues(x, 1, requests.Load())
 	})
 }
