@@ -403,8 +403,8 @@ func (a *Assembly) replicas(checker *observe.Checker) error {
 			c.NewApplication = followers.KeepCoalescing(c.NewApplication)
 		}
 		for _, g := range a.agents {
-			// A simulated ledger keeps its first clocks, which must outlast their replicas if the members change.
-			if g.Beside == c.Self && a.Scenario.Membership == nil {
+			// A simulated ledger keeps its first clocks, so the clock of a replica that leaves must outlast it.
+			if g.Beside == c.Self && !a.leaves(c.Self) {
 				g.Attach(&c)
 			}
 		}

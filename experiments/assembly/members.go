@@ -4,6 +4,7 @@ package assembly
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/netsim"
@@ -72,6 +73,18 @@ func (a *Assembly) withEpochs() error {
 		a.Kernel.Table = withGossip(a.Kernel.Table, s.Gossip)
 	}
 	return nil
+}
+
+// leaves reports whether a change of the members removes a replica.
+func (a *Assembly) leaves(replica protocols.NodeID) bool {
+	if m := a.Scenario.Membership; m != nil {
+		for _, c := range m.Changes {
+			if slices.Contains(NodeIDs(c.Leave), replica) {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // seat tells an application that keeps the membership of a gossip who the validators are.
