@@ -4,9 +4,6 @@ package market
 
 import (
 	"bufio"
-	"encoding/binary"
-	"fmt"
-	"io"
 	"iter"
 	"slices"
 
@@ -119,7 +116,7 @@ func allRows[K comparable, V any](t *table[K, V]) iter.Seq2[K, *row[K, V]] {
 func writable[K comparable, V any](t *table[K, V], slot uint32) *row[K, V] {
 	r := &t.blocks[slot/rowBlock][slot%rowBlock]
 	if len(t.views) > 0 {
-		t.views = slices.DeleteFunc(t.views, func(v anyView) bool { return !v.save(slot) })
+		t.views = saveInViews(t.views, slot)
 	}
 	return r
 }
@@ -317,51 +314,26 @@ func (t *tableStore[K, V]) encodeDirty(c *codec, r *row[K, V]) (keyEnd int) {
 	return keyEnd
 }
 
-// maxRow bounds one row of a snapshot.
-const maxRow = 4096
-
 // read replaces the rows by those of a snapshot. Memory grows only by what was
 // read.
 func (t *tableStore[K, V]) read(r *bufio.Reader, tree *merkle.Tree, buf []byte) error {
-	var n [8]byte
-	if _, err := io.ReadFull(r, n[:]); err != nil {
-		return err
-	}
-	count := binary.BigEndian.Uint64(n[:])
 	var (
-		prev    []byte
-		c       codec
 		k       K
 		v, zero V
 	)
-	for i := range count {
-		if _, err := io.ReadFull(r, n[:2]); err != nil {
-			return err
+	in := rowReader{r: r, table: t.id, buf: buf}
+	for in.next() {
+		v = zero
+		t.key(&in.row, &k)
+		keyLen := in.row.off
+		if t.val(&in.row, &v); !in.accept(keyLen) {
+			break
 		}
-		size := int(binary.BigEndian.Uint16(n[:2]))
-		if size > maxRow {
-			return fmt.Errorf("table %02x row %d of %d bytes, at most %d allowed", t.id, i, size, maxRow)
-		}
-		b := buf[:size]
-		if _, err := io.ReadFull(r, b); err != nil {
-			return err
-		}
-		c, v = codec{b: b}, zero
-		t.key(&c, &k)
-		keyLen := c.off
-		t.val(&c, &v)
-		if !c.done() {
-			return fmt.Errorf("table %02x row %d of %d bytes is malformed", t.id, i, size)
-		}
-		if i > 0 && string(prev) >= string(b[:keyLen]) {
-			return fmt.Errorf("table %02x row %d: keys do not ascend", t.id, i)
-		}
-		prev = append(prev[:0], b[:keyLen]...)
-		if t.insert(k, v); len(t.dirty) == flushInterval || i == count-1 {
+		if t.insert(k, v); len(t.dirty) == flushInterval || in.done == in.count {
 			t.flush(tree, buf) // while the rows are in the CPU cache
 		}
 	}
-	return nil
+	return in.err
 }
 
 // clear empties the table, journal included. The index over it is the caller's to

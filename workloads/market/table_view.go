@@ -19,6 +19,14 @@ type anyView interface {
 	close()
 }
 
+// saveInViews saves a slot in the views that are still open, and returns those. It would otherwise be inlined into
+// several methods of each table.
+//
+//go:noinline
+func saveInViews(views []anyView, slot uint32) []anyView {
+	return slices.DeleteFunc(views, func(v anyView) bool { return !v.save(slot) })
+}
+
 // tableView is a copy-on-write view of a table. It shares the table's blocks, and holds a copy of only the rows that
 // have changed since. The copies are shallow, because slices and pointers in rows are replaced and never modified.
 type tableView[K comparable, V any] struct {
