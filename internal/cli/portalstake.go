@@ -17,8 +17,9 @@ func portalStakeCommand(c *common) *cobra.Command {
 	cmd := &cobra.Command{Use: "stake", Short: "show, deposit and withdraw the stake of a provider or voter"}
 	var s portal.Staker
 	add := func(sub *cobra.Command, change func(context.Context, uint64) error) {
-		sub.Long = `Offers and votes lock free stake. An offer's stake becomes free t_unbond_ms (by default a day) after the
-offer ends. Withdrawn stake returns to the balance after the same time. Prints the stake and when it unlocks.`
+		sub.Long = `Offers and votes lock free stake. An offer's stake becomes free once the offer has ended and its epochs
+are settled. As much as it lost, and before rules version 7 all of it, stays locked for t_unbond_ms (by default a day).
+Withdrawn stake returns to the balance after the same time. Prints the stake and when it unlocks.`
 		cmd.AddCommand(asUser(sub, &s.User, func(ctx context.Context, args []string) (err error) {
 			var amount uint64
 			if len(args) > 0 {

@@ -44,8 +44,8 @@ func portalVerifyCommand(c *common) *cobra.Command {
 With DEVICE, it verifies only the services that the owner posts for that camera.
 
 An auditor reports uptime, samples and attested results. A voter enrols and votes. A seat and each vote lock voter_stake
-tokens of free stake, which a silent or outvoted voter can lose. Runs until interrupted, then gives up its seats, and
-resumes after a restart.
+tokens of free stake, which a silent voter can lose, and before rules version 7 an outvoted one. Runs until interrupted,
+then gives up its seats, and resumes after a restart.
 
 Attestation is simulated: ordinary keys stand in for the enclave and its broker.`,
 		Example: "  edgebft portal verify --key auditor.key --method sampling",

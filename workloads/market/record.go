@@ -288,7 +288,8 @@ type Service struct {
 	// Since version 7. The client has locked Deposit to pay HoldRate for each started hour since the time Posted.
 	HoldRate, Deposit, Posted uint64
 	Device                    ID // see ServicePost
-	// Setbacks counts the providers whose first epoch was unpaid, up to six. Each doubles CooldownEpochs.
+	// Setbacks counts the providers with an unpaid epoch among their first eight, up to six. Each doubles
+	// CooldownEpochs.
 	Setbacks uint8
 }
 
@@ -343,7 +344,8 @@ type Offer struct {
 	// Since version 7.
 	Queued    uint32 // place in the queue; the lowest is the front
 	Unpaid    uint8  // the last eight settled epochs, newest lowest: a bit is set unless the verdict was Pass
-	Lost      uint64 // stake slashed so far
+	Lost      uint64 // stake slashed; cleared once TUnbond has passed since the last loss
+	LostAt    uint64 // time of the last loss
 	Penalised bool   // the offer has ended, and only the equivalent of Lost is still locked
 }
 

@@ -145,12 +145,12 @@ func (v *Service) optionalFields(c *codec) {
 func (o *Offer) hasVersion6() bool { return o.Device != ID{} || o.Notice || o.hasVersion7() }
 
 func (o *Offer) hasVersion7() bool {
-	return o.Queued != 0 || o.Unpaid != 0 || o.Lost != 0 || o.Penalised
+	return o.Queued != 0 || o.Unpaid != 0 || o.Lost != 0 || o.LostAt != 0 || o.Penalised
 }
 
 func (o *Offer) optionalFields(c *codec) {
 	if !c.enc {
-		o.Device, o.Notice, o.Queued, o.Unpaid, o.Lost, o.Penalised = ID{}, false, 0, 0, 0, false
+		o.Device, o.Notice, o.Queued, o.Unpaid, o.Lost, o.LostAt, o.Penalised = ID{}, false, 0, 0, 0, 0, false
 	}
 	if !c.hasGroup6(o.hasVersion6(), 0) {
 		return
@@ -161,6 +161,7 @@ func (o *Offer) optionalFields(c *codec) {
 		c.u32(&o.Queued)
 		c.u8(&o.Unpaid)
 		c.u64(&o.Lost)
+		c.u64(&o.LostAt)
 		c.flag(&o.Penalised)
 		c.require(o.hasVersion7())
 	}

@@ -123,7 +123,7 @@ func (s *State) providerOffer(p *ProviderOffer) Code {
 	if old != nil {
 		o := s.offers.mut(k)
 		if o.State == OfferLeaving {
-			v.renew(o, p.Price)
+			v.renew(o, p)
 		}
 		o.Stake, o.LastTill = p.Stake, uint32(min(till, 1<<32-1))
 		o.Repriced, o.NextPrice, o.Notice = false, 0, false
@@ -262,6 +262,7 @@ func (s *State) serviceEdge(id ID, at uint64) {
 	s.reprice(id)
 	s.lapse(id, v)
 	if s.queues(v) {
+		s.clearOldLosses(id, v)
 		s.chooseProvider(id, v)
 	} else if v.Active == 0 || s.soundAt(v.Opened) && s.reviewProvider(id, v) {
 		if p, _ := s.best(id, v, v.Active); p != 0 {
@@ -417,7 +418,7 @@ func (s *State) slash(id ID, v *Service, j *Judgement, shareBps uint64) {
 		v.BonusPool = addSat(v.BonusPool, j.Slashed-min(j.Slashed, v.fine()))
 	}
 	if s.queues(v) {
-		o.Lost = addSat(o.Lost, j.Slashed)
+		o.Lost, o.LostAt = addSat(o.Lost, j.Slashed), s.Now()
 	}
 }
 

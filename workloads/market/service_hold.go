@@ -52,6 +52,16 @@ func (s *State) answerableUntil(id ID, v *Service, provider uint64) uint64 {
 	return at
 }
 
+// clearOldLosses keeps old losses of standing offers from counting against their providers' limits.
+func (s *State) clearOldLosses(id ID, v *Service) {
+	for _, acc := range s.index.offerers[id] {
+		k := partyKey{id, acc}
+		if o := s.offers.get(k); o.Lost != 0 && o.State != OfferLeaving && s.Now()-o.LostAt >= s.paramAt(TUnbond, v.Opened) {
+			s.offers.mut(k).Lost = 0
+		}
+	}
+}
+
 // removalTime returns when a leaving offer is deleted.
 func (s *State) removalTime(id ID, o *Offer) uint64 {
 	if o.Lost == 0 || o.Penalised {

@@ -40,14 +40,14 @@ func (s *State) recordOutcome(id ID, v *Service, j *Judgement) {
 	if o == nil {
 		return
 	}
-	first := o.Verdicts == 0 && o.Unpaid == 0
+	setback := o.Unpaid == 0 && o.Verdicts>>(2*7) == 0 // it has fewer than eight verdicts
 	o.Unpaid, o.Queued = o.Unpaid<<1, 0
 	if j.Verdict == Pass {
 		return
 	}
 	o.Unpaid |= 1
 	v.enqueue(o)
-	if first {
+	if setback {
 		v.Setbacks = min(v.Setbacks+1, maxSetbacks)
 	}
 	if j.Verdict == None {
@@ -87,7 +87,8 @@ func (s *State) challenger(id ID, v *Service) (provider uint64) {
 }
 
 // renew puts an offer that has ended back into the queue. Its losses and its two latest outcomes still count.
-func (v *Service) renew(o *Offer, price uint64) {
-	o.State, o.Price, o.UnlockAt, o.Penalised, o.Unpaid = OfferCandidate, price, 0, false, o.Unpaid&0b11
+func (v *Service) renew(o *Offer, p *ProviderOffer) {
+	o.Qs, o.Q = 1, [qualityWindow]uint16{p.Q}
+	o.State, o.Price, o.UnlockAt, o.Penalised, o.Unpaid = OfferCandidate, p.Price, 0, false, o.Unpaid&0b11
 	v.enqueue(o)
 }

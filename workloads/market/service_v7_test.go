@@ -124,6 +124,23 @@ var queueCases = []contractCase{
 		}
 		require.EqualValues(c.t, 1, c.audit(3, 0).Slashed)
 	}},
+	{"a provider that stops after a paid epoch is a setback, and its loss expires", Uptime, func(c contract) {
+		c = c.another(func(p *ServicePost) { p.EpochMS, p.QMin = day, 9000 })
+		c.offerAt("p1", 100, 1000)
+		for epoch, up := range []uint64{day, 0} {
+			c.at(uint64(epoch+2) * day)
+			c.ok("auditor", &UptimeReport{Service: c.id, Epoch: uint32(epoch), UpMS: up, TotalMS: day})
+		}
+		require.EqualValues(c.t, 1, c.record().Setbacks)
+		c.at(4 * day)
+		require.Zero(c.t, c.s.offers.get(partyKey{c.id, accountNamed("p1")}).Lost)
+		c.ok("p1", c.notice())
+		c.at(5 * day)
+		c.offerAt("p1", 100, 1000)
+		c.ok("auditor", &UptimeReport{Service: c.id, Epoch: 3, UpMS: day, TotalMS: day})
+		c.at(6 * day)
+		c.activeIs("p1") // a renewed offer starts with its promised quality
+	}},
 	{"a revoked device pays for the epoch that it held", Uptime, func(c contract) {
 		c.begin()
 		c.ok("oem", &DeviceRevoke{Device: cameraOf("p1")})

@@ -54,7 +54,8 @@ type offer struct {
 	failures     int // since the last pass
 	place        uint64
 	paid         []bool // by settled epoch
-	lost         uint64
+	lost, lostAt uint64
+	verdicts     int
 	penalised    bool
 }
 
@@ -179,7 +180,7 @@ func (l *Ledger) providerOffer(p *market.ProviderOffer) market.Code {
 		o.price, o.quality, o.failures = old.price, old.quality, old.failures
 	}
 	if v.queues {
-		v.join(o, old)
+		v.join(o, old, p.Q)
 	}
 	o.device = p.Device
 	v.offers[who] = o
@@ -265,6 +266,9 @@ func (l *Ledger) edge(v *service, at uint64) {
 		o := v.offers[who]
 		if !o.leaving && (o.till <= uint64(v.epoch) || v.hopeless(o) || l.suitable(v, who, o.device) != market.OK) {
 			l.dismiss(v, who)
+		}
+		if !o.leaving && l.now-o.lostAt >= l.param(market.TUnbond, v.opened) {
+			o.lost = 0
 		}
 	}
 	v.begin(at)
@@ -406,6 +410,7 @@ func (l *Ledger) settle(v *service, j *verdict, result market.Verdict, quality u
 	}
 	if o := v.offers[j.provider]; result != market.None && o != nil {
 		o.quality = append(o.quality, min(quality, full))
+		o.verdicts++
 		running := v.state == market.ServiceActive && v.epoch < v.terms.Epochs && v.active == j.provider
 		if result == market.Pass {
 			o.failures = 0

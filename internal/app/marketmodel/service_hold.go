@@ -40,7 +40,7 @@ func (l *Ledger) fineOffer(v *service, o *offer, amount uint64) {
 		v.bonusPool += amount - hold
 	}
 	if v.queues {
-		o.lost += amount
+		o.lost, o.lostAt = o.lost+amount, l.now
 	}
 }
 

@@ -23,13 +23,14 @@ func (o *offer) unpaid(last int) (n int) {
 func (v *service) failed(o *offer) bool { return o.failures > 0 || o.measure() < uint64(v.terms.QMin) }
 
 // join places a new offer in the queue. old is the provider's previous offer, or nil.
-func (v *service) join(o, old *offer) {
-	switch o.place = uint64(v.running() + 1); {
-	case old == nil:
-	case old.leaving:
-		o.price, o.lost, o.paid = o.next, old.lost, old.paid[max(len(old.paid)-2, 0):]
-	default:
-		o.place, o.lost, o.paid = old.place, old.lost, old.paid
+func (v *service) join(o, old *offer, promised uint16) {
+	if o.place = uint64(v.running() + 1); old == nil {
+		return
+	}
+	if o.lost, o.lostAt, o.verdicts = old.lost, old.lostAt, old.verdicts; old.leaving {
+		o.price, o.quality, o.paid = o.next, []uint64{uint64(promised)}, old.paid[max(len(old.paid)-2, 0):]
+	} else {
+		o.place, o.paid = old.place, old.paid
 	}
 }
 
@@ -70,7 +71,7 @@ func (l *Ledger) requeue(v *service, who uint64, result market.Verdict) {
 	if o.paid, o.place = append(o.paid, result == market.Pass), 0; result == market.Pass {
 		return
 	}
-	if o.place = uint64(v.epoch) + 1; len(o.paid) == 1 {
+	if o.place = uint64(v.epoch) + 1; o.unpaid(9) == 1 && o.verdicts < 8 {
 		v.setbacks++
 	}
 	if result == market.None {

@@ -359,7 +359,9 @@ func (w *provider) tell(ctx context.Context, e *client.Event) {
 	}
 	var totals struct{ Pots map[string]string }
 	if err == nil {
-		err = ask(ctx, w.client, "/v1/totals", &totals)
+		hints, cancel := w.forHints(ctx)
+		defer cancel()
+		err = ask(hints, w.client, "/v1/totals", &totals)
 	}
 	if err != nil {
 		w.log.Warn("cannot fetch an epoch's verdict from the portal", "error", err)

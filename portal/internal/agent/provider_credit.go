@@ -2,7 +2,10 @@
 
 package agent
 
-import "context"
+import (
+	"context"
+	"fmt"
+)
 
 // A client reads a hired sensor before the verdict, so its auditor can make epochs free. Services and accounts are
 // cheap, but only a registrar admits an auditor. The owner therefore limits the unpaid time per auditor. It reads that
@@ -53,11 +56,11 @@ func (h *creditHistory) pausedUntil(auditor uint64) (until uint64) {
 
 // readCredit adds the new verdicts to the history.
 func (w *provider) readCredit(ctx context.Context) error {
-	var list []service
-	_, err := all(ctx, w.client, "/v1/services?limit=500", func(s service) {
-		if s.Device == id(w.device) && s.hiresSensor() && s.Judged > 0 {
-			list = append(list, s)
+	list, _, err := listed(ctx, w.party, "/v1/services?limit=500", func(s *service) string {
+		if s.Device != id(w.device) || !s.hiresSensor() || s.Judged == 0 {
+			return ""
 		}
+		return fmt.Sprintf("/v1/services/%x", s.Service)
 	})
 	if err != nil {
 		return err

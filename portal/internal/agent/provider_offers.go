@@ -179,6 +179,9 @@ func (w *provider) sendOffer(ctx context.Context, s *service, p *market.Provider
 	if s.IntervalMS > uint64(s.EpochMS) {
 		log.Warn("the interval exceeds the epoch, so epochs without a reading may be unverified and unpaid")
 	}
+	if p.Stake < s.fines(2) {
+		log.Warn("the offer waits behind all that can pay two fines; raise --stake", "needed", s.fines(2))
+	}
 	if missing > 0 {
 		if _, err := w.account.Send(ctx, &market.StakeDeposit{Amount: missing}); err != nil {
 			return refusal(log, "no offer: the stake is missing", err)

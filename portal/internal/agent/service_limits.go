@@ -63,8 +63,12 @@ func (s *service) queues() bool { return s.Posted != 0 || s.HoldRate != 0 }
 
 // stakeFor returns the stake of an offer. The ledger prefers offers that can pay its fines.
 func (p *Provider) stakeFor(s *service) uint64 {
-	fines := times(s.HoldRate, finesStaked*prorate(1, uint64(s.EpochMS), pricedMS))
-	return max(p.Stake, s.MinStake, min(fines, p.maxServiceStake()))
+	return max(p.Stake, s.MinStake, min(s.fines(finesStaked), p.maxServiceStake()))
+}
+
+// fines returns the hold cost of n epochs.
+func (s *service) fines(n uint64) uint64 {
+	return times(s.HoldRate, n*prorate(1, uint64(s.EpochMS), pricedMS))
 }
 
 // priceFor returns the price of one epoch of a service, rounded up.

@@ -112,3 +112,17 @@ func TestVerifierDeclinesAFeeBelowItsTransactionFees(t *testing.T) {
 	s.PanelFee++
 	require.Empty(t, v.objection(s, 0))
 }
+
+func TestDecoysDoNotDisplaceAnOfferBehindAnUnprovenProvider(t *testing.T) {
+	g := scriptedOpponents(t)
+	id, _ := g.request(hireAuditor, 9)
+	g.send(hireOpponent+2, &market.ProviderOffer{Service: id, Stake: 100, TTLEpochs: 9, Device: g.cameras[hireOpponent+2]})
+	g.flush()
+	g.tick(21_000)
+	for range defaultStakes {
+		g.request(hireAuditor, 1)
+	}
+	g.tick(39_000)
+	s, _ := g.state.Service(id)
+	require.EqualValues(t, hireProvider, s.Active)
+}

@@ -5,6 +5,7 @@ package agent
 import (
 	"cmp"
 	"context"
+	"errors"
 	"io"
 	"net/url"
 	"reflect"
@@ -27,6 +28,15 @@ const (
 	maxRefuted = 8
 	maxListed  = 1 << 14
 )
+
+// forHints bounds the time for responses that have no proof. The portal in use could otherwise keep a party from its
+// duties by withholding one.
+func (p *party) forHints(ctx context.Context) (context.Context, context.CancelFunc) {
+	if len(p.portals) > 1 {
+		return context.WithTimeout(ctx, listTimeout/2)
+	}
+	return ctx, func() {}
+}
 
 // listing is what a party's portals report for one path.
 type listing[T any] struct {
@@ -94,7 +104,10 @@ func listed[T any](ctx context.Context, p *party, path string, route func(*T) st
 	if len(p.portals) > 1 {
 		stored, _ := p.listings.LoadOrStore(path, new(listing[T]))
 		l := stored.(*listing[T])
-		answers := l.refresh(ctx, p.portals, path)
+		answers := slices.DeleteFunc(l.refresh(ctx, p.portals, path), func(a listAnswer[T]) bool {
+			_, responded := errors.AsType[*client.Problem](a.err)
+			return a.err != nil && !responded // a portal that is down is not the correct one
+		})
 		if slices.ContainsFunc(answers, func(a listAnswer[T]) bool { return a.err == nil && a.applied != 0 }) {
 			return l.merge(ctx, p.client, answers, route)
 		}

@@ -3,6 +3,8 @@
 package agent
 
 import (
+	"bytes"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -19,8 +21,6 @@ import (
 func TestHostilePortalCannotFalsifyAPartysLists(t *testing.T) {
 	s := openCameraShop(t, 7, market.Uptime)
 	s.tick(20_000)
-	target, err := url.Parse(s.url)
-	require.NoError(t, err)
 	read := func(t *testing.T, portals string) ([]service, map[id]offer) {
 		p, err := newParty(t.Context(), portals, seedOf(3), market.ID{}, "", orSilent(nil))
 		require.NoError(t, err)
@@ -44,21 +44,49 @@ func TestHostilePortalCannotFalsifyAPartysLists(t *testing.T) {
 		"garbles":   {`{`, `<`},
 	} {
 		t.Run(name, func(t *testing.T) {
-			hostile := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-				answer := httptest.NewRecorder()
-				r.Header.Del("Accept-Encoding")
-				httputil.NewSingleHostReverseProxy(target).ServeHTTP(answer, r)
-				body := answer.Body.String()
+			portals := s.behindHostilePortal(func(r *http.Request, answer *httptest.ResponseRecorder) {
 				if r.URL.Query().Has("limit") {
-					body = strings.NewReplacer(edits...).Replace(body)
+					answer.Body = bytes.NewBufferString(strings.NewReplacer(edits...).Replace(answer.Body.String()))
 				}
-				w.WriteHeader(answer.Code)
-				fmt.Fprint(w, body)
-			}))
-			defer hostile.Close()
-			gotServices, gotOffers := read(t, hostile.URL+","+s.url)
+			})
+			gotServices, gotOffers := read(t, portals)
 			require.Equal(t, services, gotServices)
 			require.Equal(t, offers, gotOffers)
 		})
+	}
+}
+
+// behindHostilePortal returns a list of portals whose first one edits the responses of the second.
+func (s *cameraShop) behindHostilePortal(edit func(*http.Request, *httptest.ResponseRecorder)) string {
+	target, err := url.Parse(s.url)
+	require.NoError(s, err)
+	hostile := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		answer := httptest.NewRecorder()
+		r.Header.Del("Accept-Encoding")
+		httputil.NewSingleHostReverseProxy(target).ServeHTTP(answer, r)
+		edit(r, answer)
+		w.WriteHeader(answer.Code)
+		_, _ = answer.Body.WriteTo(w)
+	}))
+	s.Cleanup(hostile.Close)
+	return hostile.URL + "," + s.url
+}
+
+func TestHostilePortalCannotHoldUpAVoter(t *testing.T) {
+	t.Parallel()
+	s := openCameraShop(t, 7, market.Voting)
+	s.tick(20_000)
+	s.request(func(x *Service) { x.Mechanism, x.Key, x.Device = market.Voting, seedOf(3), s.cameras[3] })
+	correct, now := s.url, uint64(20_000)
+	for i, status := range []int{http.StatusBadRequest, http.StatusServiceUnavailable} {
+		s.url = s.behindHostilePortal(func(r *http.Request, answer *httptest.ResponseRecorder) {
+			if strings.HasSuffix(r.URL.Path, "/camera") || strings.HasSuffix(r.URL.Path, "/offers") {
+				answer.Code = status
+			}
+		})
+		w := s.scripted(uint64(5+i), &now)
+		require.NoError(t, errors.Join(w.step(t.Context()), w.records.close()))
+		s.url = correct
+		require.Equal(t, i+1, s.state().Voters)
 	}
 }

@@ -30,9 +30,10 @@ func (s *service) seated() (n int) {
 	return n
 }
 
-// needsOfferAt returns the time at which an offer would let the service begin, or Forever.
+// needsOfferAt returns the time at which an offer would let the service begin, or Forever. A service needs offers until
+// the first epoch of its provider is settled.
 func (s *service) needsOfferAt() uint64 {
-	if s.Active != 0 || !s.hasNextEpoch() || !s.fresh() && s.seated() < int(s.Quorum) {
+	if s.Active != 0 && s.Judged > s.LastSwitch || !s.hasNextEpoch() || !s.fresh() && s.seated() < int(s.Quorum) {
 		return market.Forever
 	}
 	return s.NextEdge
@@ -80,7 +81,9 @@ func (w *provider) makeRoom(
 
 // rankSeats sorts services by the time at which they need voters, and then by descending fee. A service that has a
 // provider needs them now. One that has already waited and has no offer needs none.
-func (w *verifier) rankSeats(ctx context.Context, list []service) error {
+func (w *verifier) rankSeats(ctx context.Context, list []service) {
+	ctx, cancel := w.forHints(ctx)
+	defer cancel()
 	for i := range list {
 		s, c := &list[i], w.candidates[list[i].Service]
 		switch {
@@ -95,15 +98,14 @@ func (w *verifier) rankSeats(ctx context.Context, list []service) error {
 					c.neededAt = s.NextEdge
 				}
 			})
-			if err != nil && !absent(err) {
-				return err
+			if err != nil {
+				c.neededAt = s.NextEdge
 			}
 		}
 	}
 	slices.SortStableFunc(list, func(a, b service) int {
 		return cmp.Or(cmp.Compare(w.neededAt(&a), w.neededAt(&b)), cmp.Compare(b.PanelFee, a.PanelFee))
 	})
-	return nil
 }
 
 func (w *verifier) neededAt(s *service) uint64 { return w.candidates[s.Service].neededAt }

@@ -25,6 +25,7 @@ const (
 // candidate caches what a verifier has looked up about a service.
 type candidate struct {
 	camera      serviceCamera // zero for a hired camera
+	lacksCamera bool          // the portal has yet to name it
 	independent bool          // of the client
 	declined    string        // the reason that was logged last
 	enrolAfter  uint64
@@ -43,6 +44,8 @@ func (w *verifier) discover(ctx context.Context) (found []service, err error) {
 	if err != nil {
 		return nil, err
 	}
+	hints, cancel := w.forHints(ctx)
+	defer cancel()
 	known := make(map[id]*candidate)
 	for _, s := range list {
 		if !slices.Contains(w.mechanisms, s.mechanism()) || s.Auditor != 0 && s.Auditor != w.account.Number {
@@ -53,6 +56,10 @@ func (w *verifier) discover(ctx context.Context) (found []service, err error) {
 			if c, err = w.lookUp(ctx, &s); err != nil {
 				return nil, err
 			}
+		}
+		if c.lacksCamera {
+			err := ask(hints, w.client, fmt.Sprintf("/v1/services/%x/camera", s.Service), &c.camera)
+			c.lacksCamera = err != nil && !absent(err)
 		}
 		if known[s.Service] = c; !s.Hire {
 			s.Resolution = c.camera.Resolution
@@ -73,9 +80,7 @@ func (w *verifier) lookUp(ctx context.Context, s *service) (*candidate, error) {
 	case w.device != market.ID{}:
 		c.camera = serviceCamera{id(w.device), s.Resolution}
 	default:
-		if err = ask(ctx, w.client, fmt.Sprintf("/v1/services/%x/camera", s.Service), &c.camera); absent(err) {
-			err = nil
-		}
+		c.lacksCamera = true
 	}
 	return c, err
 }
@@ -104,9 +109,7 @@ func (w *verifier) vacancy(s *service) bool {
 // choose returns the services to verify, and enrols where that is required.
 func (w *verifier) choose(ctx context.Context, list []service) (chosen []service, err error) {
 	chosen = slices.DeleteFunc(slices.Clone(list), func(s service) bool { return !w.engaged(&s) })
-	if err := w.rankSeats(ctx, list); err != nil {
-		return nil, err
-	}
+	w.rankSeats(ctx, list)
 	w.vacated = false
 	for i := range list {
 		s, c := &list[i], w.candidates[list[i].Service]

@@ -33,7 +33,7 @@ var added = map[reflect.Type][]string{
 		"HoldRate", "Deposit", "Posted", "Device", "Setbacks",
 	},
 	reflect.TypeFor[market.ProviderOffer]():   {"Device"},
-	reflect.TypeFor[market.Offer]():           {"Device", "Notice", "Queued", "Unpaid", "Lost", "Penalised"},
+	reflect.TypeFor[market.Offer]():           {"Device", "Notice", "Queued", "Unpaid", "Lost", "LostAt", "Penalised"},
 	reflect.TypeFor[market.Judgement]():       {"Cause", "Device", "UnservedMS", "Quorum", "Delayed"},
 	reflect.TypeFor[market.VerdictReveal]():   {"Cause"},
 	reflect.TypeFor[market.SampleReport]():    {"Cause"},
