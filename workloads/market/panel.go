@@ -3,7 +3,6 @@
 package market
 
 import (
-	"cmp"
 	"crypto/sha256"
 	"slices"
 )
@@ -80,7 +79,9 @@ func (s *State) voterEnrol(p *VoterEnrol) Code {
 	s.accounts.mut(voter).FreeStake -= seat.Bond
 	s.pay(PotVotes, seat.Bond)
 	voters = append(slices.Clip(voters), seat)
-	slices.SortStableFunc(voters, func(a, b Enrolment) int { return cmp.Compare(a.Voter, b.Voter) })
+	for i := len(voters) - 1; i > 0 && voters[i-1].Voter > voter; i-- {
+		voters[i-1], voters[i] = voters[i], voters[i-1]
+	}
 	s.services.mut(p.Service).setVoters(voters)
 	return OK
 }

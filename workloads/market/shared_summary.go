@@ -122,10 +122,17 @@ func (t *tableStore[K, V]) sumRow(h *rowHasher, k *K, v *V, sign int) {
 	keyEnd := len(c.b)
 	c.b[1] = byte(keyEnd)
 	t.val(c, v)
+	a, _ := any(v).(*Account)
+	h.addRow(keyEnd, a, sign)
+}
+
+// addRow adds the encoded row in h.out to the sum. a is the row if it is an account.
+func (h *rowHasher) addRow(keyEnd int, a *Account, sign int) {
+	c := &h.out
 	h.sum.rows.add(h.Digest(c.b), sign)
 	h.sum.count += sign
 	h.sum.bytes += sign * len(c.b)
-	if a, ok := any(v).(*Account); ok {
+	if a != nil {
 		if c.b = append(c.b[:keyEnd], a.Key[:]...); a.Keys != nil {
 			c.b = append(c.b, a.Keys.First[:]...)
 		}

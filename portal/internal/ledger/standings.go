@@ -52,7 +52,8 @@ func (v *View) recordStanding(service market.ID, provider uint64) {
 	}
 	if len(list) == 0 {
 		list = v.rebuildStandings(service, &s, provider, &o)
-	} else if last := list[len(list)-1]; last.Stake == now.Stake && last.Rep == now.Rep && last.Active == now.Active && last.Lost == now.Lost {
+	} else if last := list[len(list)-1]; last.Stake == now.Stake && last.Rep == now.Rep && last.Active == now.Active &&
+		last.Lost == now.Lost {
 		return
 	}
 	list = append(list, now)
