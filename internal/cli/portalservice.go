@@ -191,7 +191,8 @@ stays locked until the offer's epochs are settled, and longer after a failure: s
 	f.Uint64Var(&p.Auditor, "auditor", 0, "offer only for services that name this auditor account")
 	f.StringVar(&p.Save, "save", "", "CSV file to append the published readings to; the ledger stores only their hashes")
 	f.Uint16Var(&p.Resolution, "resolution", 0, "provide camera frames of this height, such as 720")
-	f.Uint64Var(&p.MaxStake, "max-stake", 0, "limit on the stake of all your offers (default: five services' stake)")
+	f.Uint64Var(&p.MaxStake, "max-stake", 0,
+		"limit on your locked stake and the last day's losses (default: five services' stake)")
 	f.DurationVar(&p.MinDelay, "min-delay", defaultMinPeriod, "decline services that require a shorter delay")
 	f.DurationVar(&p.MinInterval, "min-interval", defaultMinPeriod, "decline services that require a shorter interval")
 	uptime := f.Float64("max-uptime", defaultUptime, "decline services that require a higher uptime, in percent")

@@ -16,7 +16,7 @@ type Epoch struct {
 	Verdict market.Verdict
 	// Uptime is what an auditor measured, Wanted what the client asked for, in 1/10,000.
 	Uptime, Wanted uint16
-	// Earned is the price, Lost is gone from the stake. Bonus says that the ledger added something from what others had lost.
+	// Earned is the price, Lost is gone from the stake. Bonus is set if the ledger added some slashed stake.
 	Earned, Lost uint64
 	Bonus        bool
 	// Balance and Reputation (0 to 10,000) are those after it.
@@ -96,7 +96,7 @@ func (e Epoch) String() string {
 	case market.Pass:
 		more := ""
 		if e.Bonus {
-			more = " and a bonus from the fines of others"
+			more = " and a bonus from slashed stake"
 		}
 		s += fmt.Sprintf("earned %d%s, because %s", e.Earned, more, e.reason())
 	case market.Fail:

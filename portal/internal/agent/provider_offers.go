@@ -82,7 +82,10 @@ func (w *provider) updateTurns(list []service, offers map[id]offer) {
 }
 
 // offerRetry delays a new offer until an epoch. The pause doubles each time, so a client gains little by not paying.
-type offerRetry struct{ at, pause uint64 }
+type offerRetry struct {
+	at, pause uint64
+	announced bool // the log promises an offer, so declining it needs a reason
+}
 
 // firstPause is in epochs.
 const firstPause = 8
@@ -102,7 +105,7 @@ func (w *provider) wantsOffer(s *service, o *offer) bool {
 			w.closed[s.Service] = true
 		}
 	case r.at == 0 && o.Unpaid != 0 && !o.Notice && !replaced:
-		r.pause = max(2*r.pause, firstPause)
+		r.pause, r.announced = max(2*r.pause, firstPause), true
 		r.at, w.closed[s.Service] = uint64(s.Epoch)+r.pause, true
 		w.log.Warn("the offer has ended because its epochs went unpaid", "service", fmt.Sprintf("%x", s.Service),
 			"next_offer_in_epoch", r.at)
@@ -164,6 +167,10 @@ func (w *provider) offer(ctx context.Context, s *service, list []service, offers
 		}
 	}
 	_, logged := w.closed[s.Service]
+	if r := w.retries[s.Service]; r.announced {
+		logged, r.announced = false, false
+		w.retries[s.Service] = r
+	}
 	if w.closed[s.Service] = reason == ""; reason != "" {
 		if !logged {
 			w.termsLog(s).Warn("no offer: " + reason)

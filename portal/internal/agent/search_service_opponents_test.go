@@ -40,7 +40,7 @@ func newHireOpponents(w *hireWorld, accounts uint64) *hireOpponents {
 	g := &hireOpponents{
 		hireWorld: w, accounts: accounts, wildness: hireDraw(w.Rand, 4, 12, 40),
 		passes: hireDraw(w.Rand, 0, 0, 0.6, 1), diligence: hireDraw(w.Rand, 0, 0.3, 1, 1),
-		baits: w.IntN(2) == 0,
+		baits:  w.IntN(2) == 0,
 		nonces: make(map[uint64]uint64), ballots: make(map[hireSeat]*market.VerdictReveal),
 	}
 	g.terms, g.moves = g.drawTerms(), append(g.moves, g.post)

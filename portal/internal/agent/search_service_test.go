@@ -77,7 +77,8 @@ func (x *hireTrial) endServices(keepAfter uint64) {
 			require.NoError(x, err)
 		}
 	}
-	for x.opponents.flush(); slices.ContainsFunc(x.live(), func(id market.ID) bool { return slices.Contains(ending, id) }); {
+	x.opponents.flush()
+	for slices.ContainsFunc(x.live(), func(id market.ID) bool { return slices.Contains(ending, id) }) {
 		x.step(0, 0)
 	}
 }

@@ -129,8 +129,8 @@ func hireGenesis(r *rand.Rand, rules uint8, opponents uint64) *market.Genesis {
 			ID: n, Key: auth.RealApp().Public(seedOf(n)), Balance: hireFunds, FreeStake: stake, Roles: roles, Org: uint32(org),
 		})
 		if roles&market.Provider != 0 {
-			model := g.Models[min(n/hireOpponent, 1)].ID
-			g.Devices = append(g.Devices, market.GenesisDevice{Key: auth.RealApp().Public(seedOf(128 + n)), Model: model, Owner: n})
+			key, model := auth.RealApp().Public(seedOf(128+n)), g.Models[min(n/hireOpponent, 1)].ID
+			g.Devices = append(g.Devices, market.GenesisDevice{Key: key, Model: model, Owner: n})
 		}
 	}
 	add(hireClient, hireClient, 0, 0)

@@ -39,7 +39,7 @@ func sentenceFor(e *ledger.Event) string {
 	case e.Type != ledger.VerdictGiven:
 		return sentences[e.Type]
 	case e.Verdict == market.Pass:
-		return fmt.Sprintf("WHO passed epoch %d; OTHER paid SUM", e.Epoch)
+		return fmt.Sprintf("WHO passed epoch %d; OTHER paid SUM and the verification fee", e.Epoch)
 	case e.Verdict == market.Fail:
 		return fmt.Sprintf("WHO failed epoch %d and was slashed by %s; OTHER paid only the verification fee",
 			e.Epoch, tokens(e.Slashed))
