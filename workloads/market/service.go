@@ -414,7 +414,8 @@ func (s *State) slash(id ID, v *Service, j *Judgement, shareBps uint64) {
 	o.Stake -= j.Slashed
 	s.draw(PotOffers, j.Slashed)
 	s.pay(Kitty, j.Slashed)
-	if s.fairAt(v.Opened) { // the fine is excluded, or an accomplice could earn it back
+	// An accomplice could earn back the fine, and the owner of a named device would earn back everything.
+	if s.fairAt(v.Opened) && v.Device == (ID{}) {
 		v.BonusPool = addSat(v.BonusPool, j.Slashed-min(j.Slashed, v.fine()))
 	}
 	if s.queues(v) {

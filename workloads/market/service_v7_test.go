@@ -171,11 +171,13 @@ var queueCases = []contractCase{
 		c.refuse(ErrNotOwner, "bob", c.offerOf("p1"))
 		c.ok("carol", c.offerOf("p1"))
 	}},
-	{"a named device excludes all others", Uptime, func(c contract) {
+	{"a named device excludes all others, and its owner earns no slash back", Uptime, func(c contract) {
 		c.refuse(ErrLimit, "bob", &ServicePost{EpochMS: 1000, Epochs: 1, Mechanism: Uptime, Device: cameraOf("p1")})
 		c = c.another(func(p *ServicePost) { p.Device = cameraOf("p1") })
 		c.refuse(ErrTermsChanged, "p2", c.offerOf("p2"))
-		c.ok("p1", c.offerOf("p1"))
+		c.begin()
+		require.EqualValues(c.t, 200, c.audit(0, 0).Slashed)
+		require.Zero(c.t, c.record().BonusPool)
 	}},
 }
 

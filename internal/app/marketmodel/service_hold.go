@@ -36,7 +36,7 @@ func (l *Ledger) fineOffer(v *service, o *offer, amount uint64) {
 	amount = max(amount, hold)
 	o.stake -= amount
 	l.kitty += amount
-	if v.fair {
+	if v.fair && v.terms.Device == (market.ID{}) {
 		v.bonusPool += amount - hold
 	}
 	if v.queues {

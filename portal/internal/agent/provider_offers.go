@@ -97,7 +97,7 @@ func (w *provider) wantsOffer(s *service, o *offer) bool {
 		price = o.NextPrice
 	}
 	r, standing := w.retries[s.Service], o.State != "" && o.State != "leaving"
-	replaced := slices.Index(o.Verdicts, "fail") == 0 && s.Device == id{}
+	replaced := slices.Contains(o.Verdicts[:min(len(o.Verdicts), 2)], "fail") && s.Device == id{} // it may pass its last
 	switch _, known := w.closed[s.Service]; {
 	case standing:
 		r.at = 0

@@ -54,6 +54,11 @@ func (s *service) delayBelow(limit time.Duration) string {
 // maxServiceStake is the most that the provider stakes for one service.
 func (p *Provider) maxServiceStake() uint64 { return cmp.Or(p.Stake, times(p.Price, 10)) }
 
+// stakeLimit lowers the default of maxServiceStake for epochs that are shorter than PricePer.
+func (p *Provider) stakeLimit(s *service) uint64 {
+	return cmp.Or(p.Stake, times(min(p.Price, p.priceFor(s)), 10))
+}
+
 func (p *Provider) maxTotalStake() uint64 {
 	return cmp.Or(p.MaxStake, times(p.maxServiceStake(), defaultStakes))
 }
@@ -63,7 +68,7 @@ func (s *service) queues() bool { return s.Posted != 0 || s.HoldRate != 0 }
 
 // stakeFor returns the stake of an offer. The ledger prefers offers that can pay its fines.
 func (p *Provider) stakeFor(s *service) uint64 {
-	return max(p.Stake, s.MinStake, min(s.fines(finesStaked), p.maxServiceStake()))
+	return max(p.Stake, s.MinStake, min(s.fines(finesStaked), p.stakeLimit(s)))
 }
 
 // fines returns the hold cost of n epochs.
@@ -88,8 +93,8 @@ func (p *Provider) objection(s *service) string {
 		return fmt.Sprintf("the service does not name the required auditor, account %d", p.Auditor)
 	case s.Resolution > p.Resolution:
 		return fmt.Sprintf("the client requires a higher resolution, %dp", s.Resolution)
-	case s.MinStake > p.maxServiceStake():
-		return fmt.Sprintf("the client requires a higher stake, %d; --stake allows %d", s.MinStake, p.maxServiceStake())
+	case s.MinStake > p.stakeLimit(s):
+		return fmt.Sprintf("the client requires a higher stake, %d; --stake allows %d", s.MinStake, p.stakeLimit(s))
 	case s.PriceMax < p.priceFor(s):
 		return fmt.Sprintf("the client's maximum price is too low: %d, for an epoch that costs %d", s.PriceMax, p.priceFor(s))
 	case s.mechanism() == market.Sampling && uint64(s.SampleK)*uint64(fullQuality-uptime) > maxSampleRisk &&

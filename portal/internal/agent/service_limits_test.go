@@ -29,6 +29,11 @@ func TestProviderPricesTime(t *testing.T) {
 	}
 }
 
+func TestProviderStakesAtMostThePayForTenEpochs(t *testing.T) {
+	p, s := Provider{Price: 1800, PricePer: time.Hour}, &service{EpochMS: 20_000, PriceMax: 10, MinStake: 101}
+	require.Contains(t, p.objection(s), "--stake allows 100")
+}
+
 func TestProviderDeclinesSamplesThatRequireAHigherUptime(t *testing.T) {
 	s := &service{EpochMS: 60_000, Mechanism: "sampling", SampleK: 100}
 	require.Contains(t, new(Provider).objection(s), "--max-uptime")
