@@ -178,10 +178,10 @@ func TestRecordBytes(t *testing.T) {
 	require.NotZero(t, newer)
 }
 
-// optionalGroups has the sizes of the groups of fields that rules versions 5 and 6 appended, the last group first.
+// optionalGroups has the sizes of the groups of fields that rules versions 5 to 7 appended, the last group first.
 var optionalGroups = map[string][]int{
 	"Auction": {1}, "Topic": {2}, "Session": {1}, "Slot": {2}, "Order": {1}, "Shipment": {3}, "Cover": {2},
-	"Device": {1, 2}, "Channel": {3}, "Service": {7, 3}, "Judgement": {4},
+	"Device": {1, 2}, "Channel": {3}, "Service": {5, 7, 3}, "Judgement": {1, 4},
 }
 
 // encodedFields counts the fields of a struct, without the final groups that are all zero.
