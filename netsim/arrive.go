@@ -71,6 +71,7 @@ func (s *Sim) onArrive(ref uint32, src, dst int32, key uint64, flags uint32) {
 				}
 			}
 		}
+		s.meterMessage(pl, h, flags, rx)
 	}
 	if s.trace.hasSink && flags&flagLoopback == 0 && h.rx.rate > 0 && s.cfg.Transport != TCP {
 		s.scratch.record = Record{

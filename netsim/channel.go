@@ -23,6 +23,7 @@ type channel struct {
 	*wifi.Channel[*packet]
 	plain *plainChannel
 	index uint32
+	meter linkMeter
 	timer alarm
 }
 

@@ -301,6 +301,9 @@ func (c *Config) check() error {
 	if err := c.checkChannels(); err != nil {
 		return err
 	}
+	if err := c.checkUplinks(); err != nil {
+		return err
+	}
 	d := c.Datagram
 	if d.DuplicatePPM < 0 || d.DuplicatePPM > 1_000_000 || d.ReorderPPM < 0 || d.ReorderPPM > 1_000_000 {
 		return fmt.Errorf("netsim: duplicates of %d ppm, reordering of %d ppm; allowed are 0 to 1000000",

@@ -59,8 +59,10 @@
 //
 //	flow.go      messages as bytes of a connection, written when their step ends; internal/tcp has window and recovery
 //	port.go      which connection of a host sends next, by Config.Sched; protocols.QueueDelay from the real queues
-//	packet.go    the route of a packet: uplink, bus, channel, path, channel, bus, downlink
+//	packet.go    the route of a packet: link, bus, channel, site uplink, path, and the same in reverse order
 //	channel.go   stations and their buses; internal/wifi has contention and aggregation
+//
+// The shared uplink of a place (site_uplink.go) is a drop-tail queue per direction, with a constant or recorded rate.
 //
 // A message departs, and meets link faults, when its first byte enters a segment. Only loss faults act on packets.
 // After such a fault, a connection keeps its reduced window but not its backoff. The packets of several messages
@@ -157,9 +159,10 @@
 //   - If a process is paused during a step, the step completes. Its messages, and any messages that were waiting for
 //     the disk, are sent after the pause. A paused process verifies nothing: arriving messages are admitted after the
 //     pause.
-//   - A fault has no effect after its end. When it ends, messages delayed by a slow, rate-limited or clogged link are
-//     released, and a slow CPU or disk finishes its current work at full speed. TCP segments that a lossy link dropped
-//     arrive one retransmission timeout later.
+//   - A fault has no effect after its end. When it ends, messages delayed by a slow or clogged link are released, the
+//     backlog of a rate limit drains at the rate of the host's link, and a slow CPU or disk finishes its current work at
+//     full speed. TCP segments that a lossy link dropped arrive one retransmission timeout later.
+//   - Consecutive link faults of one kind act as one fault whose value changes: held messages pass to the next.
 //   - Nodes get no notices about lost datagrams.
 //   - Loss, duplication and reordering also affect messages between two processes of one host; the packet loss
 //     configured in the topology does not.
@@ -184,7 +187,7 @@
 //   - With up to 4,096 processes, connections with jitter take 8 bytes per process pair and traffic class. Larger runs
 //     keep state only for messages in flight. Lossy datagram paths take one entry per process pair used.
 //   - TCP takes about 1 kB per connection ever opened, and has at most 4 MiB in flight in each direction. Packets that
-//     exceed the queue of a downlink, bus or access point are dropped and retransmitted.
+//     exceed the queue of a downlink, bus, access point or site uplink are dropped and retransmitted.
 //
 // Nodes declare their own memory bounds, and violations are reported to observers (Config.BoundsEvery).
 //

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"sort"
 
 	"github.com/edgebft/edgebft/protocols"
 )
@@ -16,6 +17,8 @@ import (
 type faultPlan struct {
 	all              []*faultState
 	activeLinkFaults []*faultState // active link faults, sorted by descending Rate
+	// upcomingLinkFaults are the scheduled link faults that have not begun, in the order in which they will.
+	upcomingLinkFaults []*faultState
 	// stableUntil is the earliest time at which a fault can begin or end, or 0 if that can happen at any time.
 	stableUntil int64
 	// lossless is set while all processes are up and no partition or capacity limit is active.
@@ -37,11 +40,12 @@ type faultState struct {
 	began            bool
 	ended            bool
 	active           bool
+	namesLeader      bool
 	leaderUnresolved bool // the fault refers to Leader and has not begun
 	// maxLogBytes is the log size limit that a FaultDiskFull sets for each process in procs.
 	maxLogBytes []int64
-	// bottlenecks holds the rate-limited link that a FaultCapacity gives each sending process.
-	bottlenecks []nic
+	// queues holds the queues of a FaultCapacity by sending process; see queueOf.
+	queues []*limitQueue
 }
 
 // compileFault validates a fault and resolves its node ids to processes.
@@ -60,7 +64,7 @@ func (s *Sim) compileFault(f Fault) (*faultState, error) {
 					return fmt.Errorf("%s: it names the leader; set Config.Leader, which returns the node that leads",
 						f.Kind)
 				}
-				x.leaderUnresolved = true
+				x.namesLeader, x.leaderUnresolved = true, true
 				continue
 			}
 			eps := s.directory.lookup(id)
@@ -202,6 +206,10 @@ func (s *Sim) scheduleFault(i int, at int64) {
 	x.scheduled = true
 	x.begin = min(at, endOfTime)
 	at, x.end = x.begin, saturatingAdd(x.begin, int64(x.For))
+	if list := s.faults.upcomingLinkFaults; x.isLinkFault() {
+		next := sort.Search(len(list), func(i int) bool { return list[i].begin > x.begin })
+		s.faults.upcomingLinkFaults = slices.Insert(list, next, x)
+	}
 	// Faults have the smallest tie keys, so they precede all simultaneous events. Ends precede beginnings.
 	s.queue.push(event{at: at, key: 1<<32 + uint64(i), src: int32(i), kind: evFault, ref: uint32(i)})
 	if x.For > 0 {

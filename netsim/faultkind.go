@@ -60,7 +60,7 @@ const (
 	FaultDiskFull
 	// FaultCapacity limits each node to a total of Rate bit/s over the links between Nodes and Peers. Excess messages
 	// are queued up to the queue size of the host's link, then dropped with a notice. A message is forwarded once it
-	// has passed the bottleneck completely.
+	// has passed the bottleneck completely. A backlog passes to the next limit, or drains at the rate of the host's link.
 	FaultCapacity
 	// FaultDiskMisdirect sends, with probability Fault.PPM, each record that Nodes write to the wrong position in the
 	// log while the disk reports success: the record is missing where it belongs, and another may be overwritten by it.

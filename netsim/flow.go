@@ -44,6 +44,8 @@ type flow struct {
 	packetsSent      uint64
 	packetsInTransit int
 	route            routeState
+	// siteOut and siteIn are the shared uplinks on the route, or nil.
+	siteOut, siteIn *uplinkQueue
 }
 
 // flowMessage is a copy of a message in a flow.
@@ -87,9 +89,12 @@ func (s *Sim) flowOf(from, to *proc, class protocols.Class) *flow {
 	mtu := min(from.host.link.MTU, to.host.link.MTU)
 	rtt := s.pathAt(from.endpoints[0], to.endpoints[0], s.now).medianDelay +
 		s.pathAt(to.endpoints[0], from.endpoints[0], s.now).medianDelay + 2*radioDelay(from.host, to.host)
+	out, in := s.uplinksBetween(from.host, to.host)
+	rtt += 2 * (out.medianDelay() + in.medianDelay())
 	open := func(from, to *proc) *flow {
 		ref, f := s.tcp.flows.take()
 		*f = flow{ref: ref, from: from, to: to, class: class, stream: tcp.NewStream(Payload(TCP, mtu), rtt)}
+		f.siteOut, f.siteIn = s.uplinksBetween(from.host, to.host)
 		// Offset the counter, so that a new connection does not repeat the losses of the previous one.
 		f.packetsSent = uint64(from.incarnation+to.incarnation) << 40
 		s.tcp.openFlows[flowKey(from, to, class)] = f
@@ -143,7 +148,7 @@ func (s *Sim) fillTCPStream(f *flow) {
 		m := f.messages.At(f.departedCount)
 		f.addQueuedBytes(-int64(m.bytes))
 		if fx, at, ok := s.applyLinkFaults(m.ref, s.slabs.payloads.get(m.ref), m.dst, &m.flags); ok {
-			m.faultDelay, m.faultEnd = at-s.now, fx.delayEnd
+			m.faultDelay, m.faultEnd = at-s.now, max(fx.delayEnd, at)
 			f.from.stats.SendQueued += s.now - m.writtenAt
 			f.stream.Write(int64(m.bytes))
 			f.departedCount++
@@ -170,6 +175,7 @@ func (s *Sim) sendSegment(f *flow) {
 func (s *Sim) receivePacket(p *packet) {
 	f := p.flow
 	f.to.stats.Received[f.class].Wire += uint64(p.size() + f.to.host.rx.framing)
+	s.meterPacket(p)
 	if p.segment.Bytes > 0 {
 		f.arrivedBytes += f.stream.Receive(s.now, p.segment)
 		f.arrivedAirtime += p.airtime

@@ -85,6 +85,8 @@ func (s *Sim) onFault(i uint32, phase int32) {
 	x := s.faults.all[i]
 	begin := phase == 0
 	x.began, x.ended = true, !begin
+	s.settleLimitedCopies()
+	s.faults.upcomingLinkFaults = slices.DeleteFunc(s.faults.upcomingLinkFaults, func(y *faultState) bool { return y == x })
 	defer s.updateStablePeriod()
 	if begin && x.leaderUnresolved {
 		if err := s.resolveLeader(x); err != nil {
@@ -136,7 +138,9 @@ func (s *Sim) onFault(i uint32, phase int32) {
 			s.resetBackoff(x)
 		}
 	case FaultCapacity:
-		x.bottlenecks = make([]nic, len(s.procs))
+		if !begin {
+			s.drainCapacityQueues(x)
+		}
 	case FaultRecover:
 		for _, p := range x.procs {
 			s.recoverProc(p, x.Wipe, x.Amnesia)

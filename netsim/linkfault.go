@@ -4,6 +4,7 @@ package netsim
 
 import (
 	"slices"
+	"sort"
 
 	"github.com/edgebft/edgebft/internal/measure/jitter"
 	"github.com/edgebft/edgebft/netsim/internal/tcp"
@@ -68,7 +69,9 @@ func (plan *faultPlan) linkEffectsBetween(src, dst *proc, mt *protocols.MessageT
 		case FaultCorrupt:
 			fx.corruptPPM = min(fx.corruptPPM+x.PPM, 1_000_000)
 		case FaultClog:
-			fx.cloggedUntil = max(fx.cloggedUntil, x.end)
+			for ; x != nil; x = plan.successor(x, src, dst) {
+				fx.cloggedUntil = max(fx.cloggedUntil, x.end)
+			}
 		case FaultCapacity:
 			fx.rateLimited = true
 		}
@@ -93,24 +96,23 @@ func (x *faultState) endTime() int64 {
 	return x.end
 }
 
-// applyCapacityLimits passes a message copy through each rate-limited link on its route. It returns when the copy
-// leaves the last link, or false if a queue is full. Copies that are still queued when a fault ends are released at
-// that time.
-func (s *Sim) applyCapacityLimits(pl *payload, dst int32, at int64) (int64, bool) {
-	src := s.endpoints[pl.src].proc
-	for _, x := range s.faults.activeLinkFaults {
-		if x.Kind != FaultCapacity || at >= x.endTime() || !x.affectsLink(src, s.endpoints[dst].proc) {
-			continue
+// follows reports whether an upcoming fault takes over the messages from src to dst that an earlier fault holds. Faults
+// on the leader are assumed to find the same leader.
+func (x *faultState) follows(earlier *faultState, src, dst *proc) bool {
+	return x.Kind == earlier.Kind && (x.affectsLink(src, dst) || x.namesLeader && earlier.namesLeader) &&
+		slices.Equal(x.Messages, earlier.Messages)
+}
+
+// successor returns the fault that continues x on a link without a gap, or nil.
+func (plan *faultPlan) successor(x *faultState, src, dst *proc) *faultState {
+	list := plan.upcomingLinkFaults
+	i := sort.Search(len(list), func(i int) bool { return list[i].begin >= x.endTime() })
+	for ; i < len(list) && list[i].begin == x.endTime(); i++ {
+		if list[i].endTime() > x.endTime() && list[i].follows(x, src, dst) {
+			return list[i]
 		}
-		bottleneck := &x.bottlenecks[src.id]
-		bottleneck.rate = uint64(x.Rate)
-		if bottleneck.busyUntil-at > drainTime(src.host.link.Queue, bottleneck.rate) {
-			return 0, false
-		}
-		q, r := serialisationTime(pl.wireBytes, bottleneck.rate)
-		at = min(bottleneck.serve(at, q, r), x.endTime())
 	}
-	return at, true
+	return nil
 }
 
 // transmission is a multi-packet message copy that a NIC is sending. A crash of the sender aborts it.
@@ -217,7 +219,7 @@ func (s *Sim) applyLinkFaults(ref uint32, pl *payload, dst int32, flags *uint32)
 	// Apply FaultCapacity before FaultClog, so that the messages that FaultClog holds back do not occupy the
 	// rate-limited link.
 	if fx.rateLimited {
-		if at, ok = s.applyCapacityLimits(pl, dst, at); !ok {
+		if at, ok = s.applyCapacityLimits(pl, dst); !ok {
 			s.dropInFlightMessage(ref, pl, dst, DropSendQueue)
 			return fx, 0, false
 		}
@@ -239,7 +241,7 @@ func (s *Sim) delayAndCorrupt(fx *linkEffects, pl *payload, dst int32, at int64,
 }
 
 // applyDelayFaults returns at plus the delays of the matching FaultDelay faults. No fault delays a message copy beyond
-// its own end. maxJitter is the sum of the faults' Jitter values.
+// its own end, but a successor applies its own delay to that copy. maxJitter is the sum of the faults' Jitter values.
 func (s *Sim) applyDelayFaults(maxJitter int64, pl *payload, dst int32, at int64) int64 {
 	var drawn int64
 	if d := jitter.Uniform(maxJitter); s.cfg.Topology.IndependentJitter {
@@ -247,13 +249,19 @@ func (s *Sim) applyDelayFaults(maxJitter int64, pl *payload, dst int32, at int64
 	} else if d > 0 {
 		drawn = jitter.Delay(d, s.draw(drawDelay, s.endpoints[pl.src].hostID, s.endpoints[dst].hostID, 0), at)
 	}
+	src, to := s.endpoints[pl.src].proc, s.endpoints[dst].proc
 	for _, x := range s.faults.activeLinkFaults {
-		if x.Kind != FaultDelay || !x.affectsLink(s.endpoints[pl.src].proc, s.endpoints[dst].proc) {
+		if x.Kind != FaultDelay || !x.affectsLink(src, to) {
 			continue
 		}
 		part := min(drawn, int64(x.Jitter))
 		drawn -= part
-		at = max(at, min(saturatingAdd(saturatingAdd(at, int64(x.Delay)), part), x.endTime()))
+		for entered := at; x != nil; x = s.faults.successor(x, src, to) {
+			due := saturatingAdd(saturatingAdd(entered, int64(x.Delay)), min(part, int64(x.Jitter)))
+			if at = max(at, min(due, x.endTime())); due <= x.endTime() {
+				break
+			}
+		}
 	}
 	return at
 }

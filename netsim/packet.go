@@ -11,17 +11,21 @@ type packetModel struct {
 	openFlows map[uint64]*flow // keyed by flowKey
 	packets   slab[packet]
 	channels  []*channel
-	eventSeq  uint64 // orders events with equal time and key; see pushInOrder
+	uplinks   []*siteUplink // by place; nil for a place without an uplink
+	eventSeq  uint64        // orders events with equal time and key; see pushInOrder
 }
 
-// hop is a part of a packet's route. Wired hosts skip the bus and the channel.
+// hop is a part of a packet's route. Wired hosts skip the bus and the channel, and places without a shared uplink
+// skip hopToRouter and hopSiteIn.
 type hop uint8
 
 const (
 	hopUplink hop = iota
 	hopBusOut
 	hopChannelUp
-	hopPath
+	hopToRouter
+	hopPath // includes the uplink of the sender's place
+	hopSiteIn
 	hopChannelDown
 	hopBusIn
 	hopRadioDelay
@@ -55,6 +59,21 @@ type routeState struct {
 	inLossBurst                bool
 }
 
+// loses reports whether a path drops the next packet, given a random value.
+func (r *routeState) loses(path *pathInfo, departure int64, u uint64) bool {
+	switch {
+	case path.LossPPM == 0:
+		r.inLossBurst = false
+	case departure-r.lastDeparture > path.medianDelay:
+		// A loss burst ends when the flow is idle. Otherwise it would drop successive retransmissions, seconds apart.
+		r.inLossBurst = occursWithPPM(u, path.LossPPM)
+	default:
+		r.inLossBurst = path.dropsPacket(r.inLossBurst, u)
+	}
+	r.lastDeparture = departure
+	return r.inLossBurst
+}
+
 // sendPacket puts a packet on the sender's uplink. sentAt is the time at which the node sent its first byte.
 func (s *Sim) sendPacket(f *flow, seg tcp.Segment, sentAt int64) *packet {
 	ref, p := s.tcp.packets.take()
@@ -70,7 +89,7 @@ func (s *Sim) sendPacket(f *flow, seg tcp.Segment, sentAt int64) *packet {
 		s.setProbeAlarm(f)
 	}
 	if h.station == nil {
-		s.propagatePacket(p, done)
+		s.leaveHost(p, done)
 		return p
 	}
 	h.station.sendTimes.Push(sentAt)
@@ -85,7 +104,10 @@ func (s *Sim) sendPacket(f *flow, seg tcp.Segment, sentAt int64) *packet {
 // forwardPacket moves a packet that has completed a hop to the next one.
 func (s *Sim) forwardPacket(p *packet) {
 	from, to := p.flow.from.host, p.flow.to.host
-	if p.hop++; p.hop == hopChannelDown && to.station == nil {
+	if p.hop++; p.hop == hopSiteIn && p.flow.siteIn == nil {
+		p.hop++
+	}
+	if p.hop == hopChannelDown && to.station == nil {
 		if c := to.plainChannel; c != nil && c == from.plainChannel {
 			s.enterPlainChannel(c, p)
 			return
@@ -97,10 +119,18 @@ func (s *Sim) forwardPacket(p *packet) {
 		s.enterBus(from, p)
 	case hopChannelUp:
 		s.enterChannel(from.station, p)
-	case hopPath:
+	case hopToRouter:
 		from.station.sendTimes.Pop()
-		s.propagatePacket(p, s.now)
+		s.leaveHost(p, s.now)
 		s.sendQueuedSegments(from)
+	case hopPath:
+		if at, ok := s.crossUplink(p.flow.siteOut, p); ok {
+			s.propagatePacket(p, at)
+		}
+	case hopSiteIn:
+		if at, ok := s.crossUplink(p.flow.siteIn, p); ok {
+			s.forwardPacketAt(p, at)
+		}
 	case hopChannelDown:
 		s.enterChannel(to.station, p)
 	case hopBusIn:
@@ -118,6 +148,17 @@ func (s *Sim) forwardPacket(p *packet) {
 	}
 }
 
+// leaveHost passes a packet to the path, or first to the uplink of the sender's place. The hosts of a place must enter
+// its uplink in time order, which takes an event.
+func (s *Sim) leaveHost(p *packet, departure int64) {
+	if p.flow.siteOut == nil {
+		s.propagatePacket(p, departure)
+		return
+	}
+	p.hop = hopToRouter
+	s.forwardPacketAt(p, departure)
+}
+
 // forwardPacketAt schedules the end of a packet's current hop.
 func (s *Sim) forwardPacketAt(p *packet, at int64) {
 	f := p.flow
@@ -130,17 +171,11 @@ func (s *Sim) propagatePacket(p *packet, departure int64) {
 	f := p.flow
 	src, dst, route := f.from.endpoints[0], f.to.endpoints[0], &f.route
 	path, counter := s.pathAt(src, dst, departure), p.seqInFlow<<8+uint64(f.class)
-	switch {
-	case path.LossPPM == 0:
-		route.inLossBurst = false
-	case departure-route.lastDeparture > path.medianDelay:
-		// A loss burst ends when the flow is idle. Otherwise it would drop successive retransmissions, seconds apart.
-		route.inLossBurst = occursWithPPM(s.draw(drawLossBurst, src, dst, counter), path.LossPPM)
-	default:
-		route.inLossBurst = path.dropsPacket(route.inLossBurst, s.draw(drawLossBurst, src, dst, counter))
+	var u uint64
+	if path.LossPPM > 0 {
+		u = s.draw(drawLossBurst, src, dst, counter)
 	}
-	route.lastDeparture = departure
-	if route.inLossBurst ||
+	if route.loses(path, departure, u) ||
 		len(s.faults.activeLinkFaults) > 0 &&
 			occursWithPPM(s.draw(drawTCPLoss, src, dst, counter), s.faults.packetLossPPM(p)) {
 		s.dropPacket(p)

@@ -26,6 +26,14 @@ type pathInfo struct {
 	jitterProcess jitter.Process
 }
 
+func newPathInfo(p topology.Path) pathInfo {
+	info := pathInfo{Path: p, medianDelay: p.Quantile(500_000)}
+	if p.Jitter != nil {
+		info.jitterProcess = jitter.New(p.Jitter)
+	}
+	return info
+}
+
 // pathPhase holds the properties that a path has from a given time until its next change.
 type pathPhase struct {
 	startTime int64
@@ -36,11 +44,7 @@ type pathPhase struct {
 func (table *pathTable) load(t *topology.Topology) {
 	derive := func(p topology.Path) pathInfo {
 		table.maxDelay = max(table.maxDelay, p.Quantile(1_000_000))
-		info := pathInfo{Path: p, medianDelay: p.Quantile(500_000)}
-		if p.Jitter != nil {
-			info.jitterProcess = jitter.New(p.Jitter)
-		}
-		return info
+		return newPathInfo(p)
 	}
 	table.placeCount = len(t.Places)
 	for _, row := range t.Paths {

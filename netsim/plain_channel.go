@@ -9,6 +9,7 @@ type plainChannel struct {
 	link       nic
 	maxBacklog int64 // size of the queue, in ns
 	stats      ChannelStats
+	meter      linkMeter
 }
 
 func newPlainChannel(spec *topology.Channel) *plainChannel {

@@ -28,6 +28,8 @@ const (
 	drawChangePoint
 	drawFailpoint
 	drawBackoff
+	drawUplinkLoss
+	drawUplinkJitter
 )
 
 // mix64 is a bijective 64-bit finaliser: every input bit reaches every output bit.

@@ -95,6 +95,7 @@ type Sim struct {
 	typeByTag [256]*[256]uint16 // index into types, by the high and low byte of the tag
 	groups    groupCache
 	tcp       packetModel
+	meters    linkMeters
 	scheduler *deliveryScheduler // nil if delays determine the delivery order
 
 	// The current step.
@@ -176,6 +177,7 @@ func New(cfg Config) (*Sim, error) {
 	s.chargeCPU, s.chargeExtraCPU = s.charge, s.surcharge
 	s.paths.load(cfg.Topology)
 	s.openChannels()
+	s.openUplinks()
 	s.types = make([]typeInfo, 1, 64)
 	for _, mt := range cfg.Table.Types() {
 		pg := s.typeByTag[mt.Tag>>8]
@@ -267,6 +269,7 @@ func (s *Sim) start() error {
 			}
 		}
 	}
+	s.meters.hosts = make([]struct{ up, down linkMeter }, len(s.hosts))
 	s.conns.lastArrival.procCount, s.conns.lastAdmission.procCount = len(s.procs), len(s.procs)
 	s.trackInFlight = len(s.cfg.Faults) > 0 || s.cfg.Interactive || s.cfg.Manual || s.cfg.Priorities != nil
 	// With TCP, acknowledgements and Wi-Fi channels can affect a host at any time. No work can therefore be done early.

@@ -130,6 +130,8 @@ type Stats struct {
 	Types   []TypeStats
 	// Channels is in the order of Topology.Channels.
 	Channels []ChannelStats
+	// Uplinks has an entry for each place with a shared uplink.
+	Uplinks []UplinkStats
 }
 
 // Node returns the entry of a node, or nil.
@@ -201,6 +203,11 @@ func (s *Sim) Stats() Stats {
 	}
 	for i, c := range s.tcp.channels {
 		st.Channels[i].Capacity = c.capacity(&s.cfg.Topology.Channels[i])
+	}
+	for i, u := range s.tcp.uplinks {
+		if u != nil {
+			st.Uplinks = append(st.Uplinks, UplinkStats{Place: i, Up: u.up.statsAt(s.now), Down: u.down.statsAt(s.now)})
+		}
 	}
 	for _, x := range s.faults.all {
 		if !x.scheduled {

@@ -12,14 +12,17 @@ import (
 	"github.com/edgebft/edgebft/netsim/topology"
 )
 
-// CheckChannels rejects a simulated scenario that does not fit the shared channels of its topology. fail returns the
-// error for a key of the scenario.
+// CheckChannels rejects a simulated scenario that does not fit the shared channels or uplinks of its topology. fail
+// returns the error for a key of the scenario.
 func CheckChannels(s *scenario.Scenario, fail func(key, format string, args ...any) error) error {
 	shared.Lock()
 	defer shared.Unlock()
 	t, err := shared.topology(s.Topology, s.TopologyFile)
 	if err != nil || s.Mode != scenario.Sim {
 		return err
+	}
+	if t.HasUplinks() && s.Transport != "tcp" {
+		return fail("transport", "a shared uplink needs transport tcp, not %s; leave transport out", s.Transport)
 	}
 	for i, c := range t.Channels {
 		if s.Transport != "tcp" {

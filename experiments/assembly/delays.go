@@ -32,7 +32,7 @@ var shared = struct {
 // Delays estimates the message delays from which a scenario's timeouts are derived. A delay is the sum of:
 //   - the 99th percentile of the slowest path, plus one TCP retransmission timeout if that path loses packets;
 //   - the time to send a copy to every replica through the sender's link;
-//   - the wait for a shared channel (channelDelays), and the delay of the radios at both ends;
+//   - the wait for a shared channel (channelDelays) or uplink (uplinkDelay), and the delay of the radios at both ends;
 //   - the 99th percentile of syncing one batch on the slowest disk of a replica.
 func Delays(s *scenario.Scenario) (scenario.Delays, error) {
 	shared.Lock()
@@ -60,8 +60,9 @@ func Delays(s *scenario.Scenario) (scenario.Delays, error) {
 	}
 	replicaWait, clientWait := channelDelays(s, t, size)
 	radio := radioDelays{radioDelay(t, replicas, costs.Replica), radioDelay(t, clients, costs.Client)}
-	replicaWait += 2 * radio.replica
-	clientWait += radio.client + radio.replica
+	uplink := uplinkDelay(s, t, s.ActiveClients(), size+packetOverhead, max(size, batchBytes), tailPPM)
+	replicaWait += uplink + 2*radio.replica
+	clientWait += uplink + radio.client + radio.replica
 	d := scenario.Delays{Replica: fsync + replicaWait + slowest(t, replicas, replicas, int64(s.N-1)*max(size, batchBytes), frequentLossPPM)}
 	d.Client = max(d.Replica, fsync+clientWait+slowest(t, clients, replicas, int64(s.N)*size, 1))
 	d.Expected = estimate(s, t, replicas, costs.Replica(replicas[0]), medianSync, radio)
@@ -78,21 +79,22 @@ func slowest(t *topology.Topology, from, to []int, bytes, lossPPM int64) (longes
 			transmit = time.Duration(bytes*8_000_000/rate) * time.Microsecond
 		}
 		for _, j := range to {
-			longest = max(longest, transmit+tail(&t.Paths[i][j], lossPPM), transmit+tail(&t.Paths[j][i], lossPPM))
+			longest = max(longest, transmit+tail(t, i, j, lossPPM), transmit+tail(t, j, i, lossPPM))
 		}
 	}
 	return longest
 }
 
-// tail returns the one-way delay that a path rarely exceeds. Any loss adds minRTO; a loss of lossPPM or more adds the
+// tail returns the one-way delay that a route rarely exceeds. Any loss adds minRTO; a loss of lossPPM or more adds the
 // rest of a retransmission timeout, one round trip.
-func tail(p *topology.Path, lossPPM int64) time.Duration {
-	d := time.Duration(p.Quantile(tailPPM))
-	if p.LossPPM > 0 {
+func tail(t *topology.Topology, from, to int, lossPPM int64) time.Duration {
+	delay, loss := t.Route(from, to, tailPPM)
+	d := time.Duration(delay)
+	if loss > 0 {
 		d += minRTO
 	}
-	if p.LossPPM >= lossPPM {
-		d += 2 * time.Duration(p.Quantile(medianPPM))
+	if loss >= lossPPM {
+		d += 2 * routeDelay(t, from, to, medianPPM)
 	}
 	return d
 }

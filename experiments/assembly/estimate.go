@@ -33,6 +33,7 @@ func estimate(s *scenario.Scenario, t *topology.Topology, replicas []int, host *
 	_, farthest := delayRange(t, clients, replicas, slowPPM)
 	e := workloads.Estimate{MinLatency: 2*nearest + fsync}
 	e.Latency, e.Interval = channelEstimate(s, t)
+	e.Latency += uplinkDelay(s, t, int64(s.ClientHosts), packetOverhead, packetOverhead, slowPPM)
 	e.Latency += 2*farthest + time.Duration(phases)*(between+fsync)
 	e.Latency += 2*(radio.client+radio.replica) + time.Duration(phases)*2*radio.replica
 	if host != nil {
@@ -59,7 +60,7 @@ func delayRange(t *topology.Topology, from, to []int, ppm int64) (least, greates
 	for k, i := range from {
 		delays := make([]time.Duration, len(to))
 		for n, j := range to {
-			delays[n] = time.Duration(t.Paths[i][j].Quantile(ppm))
+			delays[n] = routeDelay(t, i, j, ppm)
 		}
 		slices.Sort(delays)
 		d := delays[len(delays)/2]

@@ -92,7 +92,7 @@ const noticeable = 1000
 func clientsLose(t *topology.Topology) bool {
 	for _, i := range t.Replicas {
 		for _, j := range t.Clients {
-			if t.Paths[j][i].LossPPM >= noticeable {
+			if _, loss := t.Route(j, i, 0); loss >= noticeable {
 				return true
 			}
 		}

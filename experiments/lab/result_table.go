@@ -230,8 +230,15 @@ func percent(permille int) string {
 	return fmt.Sprintf("%d.%d %%", permille/10, permille%10)
 }
 
-// channelRows describes the use of shared channels.
+// channelRows describes the use of shared channels and uplinks.
 func channelRows(r *result.Result) (rows [][]string) {
+	for _, u := range r.Uplinks {
+		describe := func(t result.UplinkTraffic) string {
+			return fmt.Sprintf("%.0f %% of %s Mbit/s", 100*t.Utilization.Float(), short(t.CapacityMbit))
+		}
+		rows = append(rows, []string{"uplink of " + u.Site, fmt.Sprintf("up %s, down %s; packets dropped: %d",
+			describe(u.Up), describe(u.Down), u.Up.Dropped+u.Down.Dropped)})
+	}
 	for _, c := range r.Channels {
 		rows = append(rows, []string{"channel " + c.Name, fmt.Sprintf("%.0f %% busy (collisions %.0f %%, neighbours %.0f %%); stations: %d, device radios: %d",
 			100*c.Utilization.Float(), 100*c.Collisions.Float(), 100*c.Neighbours.Float(), c.Stations, c.DeviceRadios)})

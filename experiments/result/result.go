@@ -81,6 +81,7 @@ type Result struct {
 	Contention *Contention `json:"contention,omitempty" doc:"contention between requests of different clients"`
 
 	Channels []Channel `json:"channels,omitempty" doc:"use of the shared channels of the topology in the window; simulator only"`
+	Uplinks  []Uplink  `json:"uplinks,omitempty" doc:"use of the shared uplinks of the sites in the window; simulator only"`
 
 	Gossip *Gossip `json:"gossip,omitempty" doc:"dissemination of content to members outside the committee"`
 
@@ -313,7 +314,7 @@ type Validity struct {
 	// thousandths; -1 is unknown.
 	BottleneckPermille int `json:"bottleneck_permille" doc:"utilisation of the busiest lane, host, disk or link of a replica, or of a shared channel; -1 is unknown"`
 	// Bottleneck is empty where BottleneckPermille is unknown.
-	Bottleneck string `json:"bottleneck,omitempty" doc:"the busiest resource, which need not be the limit (see the top-level key bottleneck): core (one single-threaded lane), cpu (all cores of a host), disk, uplink, downlink, bus (to the Wi-Fi radio) or channel (shared)"`
+	Bottleneck string `json:"bottleneck,omitempty" doc:"the busiest resource, which need not be the limit (see the top-level key bottleneck): core (one single-threaded lane), cpu (all cores of a host), disk, uplink, downlink, bus (to the Wi-Fi radio), channel (shared) or site-uplink (shared, in either direction)"`
 	// GeneratorLimited does not make a run invalid.
 	GeneratorLimited bool `json:"generator_limited,omitempty" doc:"the workload left clients of a closed loop idle, so the throughput is a limit of the generator and not of the protocol"`
 	// Throttled: a host was throttled or shifted its frequency.

@@ -23,7 +23,7 @@ func (x *run) saturated(busy int64) bool { return busy*10 >= int64(x.s.Window.Me
 
 // bottleneck returns the busiest resource of a correct replica between two counts, and its busy time in nanoseconds.
 // The resources are a lane (core), the cores of a host on average (cpu), the disk, each direction of the link, the
-// Wi-Fi bus, and the shared channels.
+// Wi-Fi bus, and the shared channels and uplinks.
 func (x *run) bottleneck(from, to counters) (resource string, busy int64) {
 	consider := func(name string, t int64) {
 		if t > busy {
@@ -44,6 +44,7 @@ func (x *run) bottleneck(from, to counters) (resource string, busy int64) {
 		consider("bus", to.buses[h]-from.buses[h])
 		consider("cpu", (to.hosts[h]-from.hosts[h])/x.Cores[h])
 	}
+	consider("site-uplink", x.uplinkBusyTime(from, to))
 	// A channel and a disk are busy well below their capacity, because aggregates and group commits grow with the load.
 	// Another resource that is saturated is the limit.
 	if !x.saturated(busy) {

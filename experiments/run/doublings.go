@@ -47,6 +47,7 @@ func (x *run) doublings() []doubling {
 	hardware(x.Costs.Charged(), "disk", "disk speed", doubleDisk)
 	hardware(limited || shared, "link", "rate of each host's link", doubleLinks)
 	hardware(shared, "channel", "speed of the shared channels", doubleChannels)
+	hardware(x.Topology.HasUplinks(), "site-uplink", "rate of the sites' shared uplinks", doubleUplinks)
 	for _, names := range windowOptions {
 		if d := x.doubleOptions(names); d.change != "" {
 			list = append(list, d)

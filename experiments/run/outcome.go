@@ -33,6 +33,7 @@ type counters struct {
 	sent, received  map[netsim.HostID]int64 // bytes on the link
 	buses           map[netsim.HostID]int64 // busy time of the Wi-Fi bus
 	channels        []netsim.ChannelStats
+	uplinks         []netsim.UplinkStats
 	types           []netsim.TypeStats
 	payload         payload
 	clients         []*netsim.NodeStats // the processes that generate the load
@@ -47,7 +48,7 @@ func (x *run) count() counters {
 	perHost := func() map[netsim.HostID]int64 { return make(map[netsim.HostID]int64) }
 	c := counters{
 		macs: make([]uint64, x.s.Machines()), cpus: make([]int64, x.s.Machines()), hosts: perHost(), disks: perHost(), sent: perHost(), received: perHost(),
-		buses: perHost(), channels: st.Channels, types: st.Types,
+		buses: perHost(), channels: st.Channels, uplinks: st.Uplinks, types: st.Types,
 	}
 	for _, l := range x.loads {
 		if !l.ignored {
@@ -181,6 +182,7 @@ func (x *run) outcome(from, to counters) (*result.Outcome, error) {
 		r.Labels = append(r.Labels, "devices behind gateways, "+s.Gateways.Mode)
 	}
 	x.channels(r, from, to)
+	x.uplinks(r, from, to)
 	r.Traffic = x.traffic(r.Committed, from, to)
 	window := int64(s.Window.Measure)
 	if x.Costs.Charged() {
@@ -298,6 +300,9 @@ func (x *run) cost(r *result.Result, from, to counters) {
 		w.Hosts, w.Traffic = x.Metered(
 			func(h netsim.HostID) int64 { return to.hosts[h] - from.hosts[h] },
 			func(h netsim.HostID) int64 { return to.sent[h] - from.sent[h] + to.received[h] - from.received[h] })
+		if x.s.Prices.Traffic == 0 { // that price replaces all prices of the topology
+			w.Traffic = append(w.Traffic, x.uplinkTraffic(from, to)...)
+		}
 	}
 	w.Report(r, x.s)
 }

@@ -19,7 +19,8 @@ const nearSaturation = 800
 var resources = map[string]string{
 	"core": "one core of a replica", "cpu": "a replica's CPU", "disk": "a replica's disk",
 	"uplink": "a replica's uplink", "downlink": "a replica's downlink", "bus": "a replica's Wi-Fi bus",
-	"channel": "the shared channel",
+	"site-uplink": "a site's shared uplink",
+	"channel":     "the shared channel",
 }
 
 // batches reports whether a resource is busy well below its capacity, because its group commits or aggregates grow with

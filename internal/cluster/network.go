@@ -440,6 +440,10 @@ func (c *Cluster) readTopology() error {
 
 // CheckTopology rejects topologies that real links cannot emulate.
 func CheckTopology(t *topology.Topology) error {
+	if t.HasUplinks() {
+		return fmt.Errorf("topology %s has shared uplinks, which separate processes cannot emulate; use mode sim, "+
+			"or mode cluster behind real or shaped uplinks", t.Name)
+	}
 	if len(t.Changes) > 0 {
 		return fmt.Errorf("topology %s has changes, which only the simulator applies during a run; remove changes, and use slow-link faults or edgebft cluster fault shape", t.Name)
 	}

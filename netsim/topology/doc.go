@@ -22,7 +22,8 @@
 // The simulator and the traffic shaper reuse a drawn delay for some time, unless Topology.IndependentJitter is set. The
 // distribution is stationary, but a file may schedule changes to a path ([Change]).
 //
-// Links are private to a host. A [Channel] is shared by the hosts of all places that name it.
+// Links are private to a host. A [Channel] is shared by the hosts of all places that name it. An [Uplink] is shared by
+// the hosts of one place, and its rate can follow a recorded trace.
 //
 // # Decisions where the sources are silent
 //
@@ -36,7 +37,7 @@
 //     delay with rare spikes of about a second, as caused by retransmissions. Each direction therefore has the full
 //     spike about 1/1,200 of the time. The 99.999th percentile and the maxima (up to three minutes) are outages, which
 //     a scenario models as faults rather than jitter.
-//   - Paths have no queues; access links and channels do.
+//   - Paths have no queues; access links, channels and uplinks do.
 //   - Loss is a property of the path. Its effect depends on the run's transport: datagrams are dropped, and streams
 //     retransmit.
 //   - The hierarchical deployment consists of several clusters. t8-hierarchical models only its upper level: the metro

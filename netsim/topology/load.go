@@ -16,6 +16,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/edgebft/edgebft/internal/format/ratetrace"
 	"github.com/edgebft/edgebft/internal/format/strict"
 	"github.com/edgebft/edgebft/protocols"
 )
@@ -54,6 +55,9 @@ func Load(nameOrFile string) (*Topology, error) {
 			return nil, fmt.Errorf("unknown topology %q%s (as a file: %w)", nameOrFile, protocols.Suggest(nameOrFile, Names()), err)
 		}
 		return nil, fmt.Errorf("topology: %w", err)
+	}
+	if data, err = EmbedTraces(nameOrFile, data); err != nil {
+		return nil, err
 	}
 	return Parse(nameOrFile, data)
 }
@@ -97,10 +101,12 @@ const (
 //	channels:                  # optional: shared channels; only rate is required
 //	  hub:  {kind: plain, rate: 10Mbit/s, framing: 38, burst: 0, queue: 65536}
 //	  wifi: {rate: 72.2Mbit/s, preamble: 36us, neighbours: 20%, queue: 4194304}
+//	uplinks:                   # optional: kinds of shared uplink; only up and down are required
+//	  lte: {up: 12Mbit/s, down: 35Mbit/s, rtt: {median: 45ms}, loss_ppm: 500, burst: 5, queue: 375000, usd_gb: 2}
 //	jitter: correlated         # optional: or independent, for a draw per message
 //	places:                    # locations of hosts
 //	  - {name: north, link: fibre, profile: server, channel: hub}
-//	  - {name: south, link: free, channel: wifi}
+//	  - {name: south, link: free, channel: wifi, uplink: lte}
 //	within: {delay: {median: 150us, p99: 500us}}       # between hosts of one place
 //	default: {rtt: {median: 2ms, p99: 5ms}}            # optional, for pairs not listed
 //	paths:                     # between places: both ways, or one way
@@ -118,8 +124,11 @@ const (
 // is constant. With sigma instead of p99, the delay is normally distributed, truncated at 3.7 standard deviations from
 // the median. "spike: 1s" adds rare delay spikes of that length (see the package comment). Two entries for the same
 // direction are an error. mtu defaults to 1500 bytes and queue to 67108864.
+//
+// The rate of an uplink may name a trace file instead. Load reads that file, whereas Parse needs the result of
+// [EmbedTraces], which stores the trace under up_steps or down_steps.
 func Parse(file string, data []byte) (*Topology, error) {
-	p := parser{reader: strict.NewReader(file, data), jitterTables: make(map[[3]int64]*Quantiles)}
+	p := newParser(file, data)
 	t := p.parseTopology()
 	if err := p.reader.Err(); err != nil {
 		return nil, err
@@ -132,11 +141,18 @@ type parser struct {
 	reader       *strict.Reader
 	places       []string
 	jitterTables map[[3]int64]*Quantiles // equal paths share one table
+	// readTrace, if set, reads a rate trace that is not embedded.
+	readTrace func(uplink, direction, path string) ([]ratetrace.Step, error)
+}
+
+func newParser(file string, data []byte) *parser {
+	return &parser{reader: strict.NewReader(file, data), jitterTables: make(map[[3]int64]*Quantiles)}
 }
 
 func (p *parser) parseTopology() *Topology {
 	t := new(Topology)
-	top := p.reader.Root().Map("schema", "name", "doc", "links", "channels", "jitter", "places", "within", "default", "paths", "changes", "replicas", "clients", "gateways", "devices")
+	top := p.reader.Root().Map("schema", "name", "doc", "links", "channels", "uplinks", "jitter", "places",
+		"within", "default", "paths", "changes", "replicas", "clients", "gateways", "devices")
 	top.Need("schema").Int(1, 1)
 	t.Name, t.Doc = top.Need("name").Name(), top.Need("doc").Text()
 
@@ -155,7 +171,7 @@ func (p *parser) parseTopology() *Topology {
 		t.IndependentJitter = v.OneOf("correlated", "independent") == "independent"
 	}
 	for _, v := range top.Need("places").List(1, maxPlaces) {
-		m := v.Map("name", "link", "profile", "channel")
+		m := v.Map("name", "link", "profile", "channel", "uplink")
 		place := Place{Name: m.Need("name").Name()}
 		if slices.Contains(p.places, place.Name) {
 			v.Failf("place %q is given twice", place.Name)
@@ -176,6 +192,7 @@ func (p *parser) parseTopology() *Topology {
 			top.Get("channels").AnyMap().Get(c.Name).Failf("no place uses this channel; add channel: %s to a place, or remove it", c.Name)
 		}
 	}
+	p.parseUplinks(t, top)
 	p.parsePaths(t, top)
 	p.parseChanges(t, top)
 	t.Replicas, t.Clients = p.parsePlaceList(top.Need("replicas")), p.parsePlaceList(top.Need("clients"))
@@ -362,13 +379,7 @@ func (p *parser) parsePath(v strict.Cursor, m strict.Fields) (path Path) {
 	if e := m.Get("spike"); e.Present() {
 		spike = e.Duration(0, maxDelay)
 	}
-	path.Burst = 1
-	if e := m.Get("loss_ppm"); e.Present() {
-		path.LossPPM = e.Int(0, maxLossPPM)
-	}
-	if e := m.Get("burst"); e.Present() {
-		path.Burst = e.Int(1, maxLossBurstPackets)
-	}
+	parseLoss(&path, m)
 	if p.reader.Err() != nil {
 		return Path{}
 	}
@@ -387,6 +398,11 @@ func (p *parser) parsePath(v strict.Cursor, m strict.Fields) (path Path) {
 	path.Floor = int64(median) - int64(median)/2
 	path.Jitter = p.jitterTable(int64(median), int64(p99), int64(spike))
 	return path
+}
+
+func parseLoss(path *Path, m strict.Fields) {
+	path.LossPPM = optionalInt(m.Get("loss_ppm"), 0, maxLossPPM)
+	path.Burst = max(optionalInt(m.Get("burst"), 1, maxLossBurstPackets), 1)
 }
 
 func (p *parser) jitterTable(median, p99, spike int64) *Quantiles {
@@ -441,6 +457,14 @@ func (t *Topology) hash() string {
 				k, c.Name, c.Rate, c.Preamble, c.NeighboursPPM, c.Queue, c.DoubleSpeed)
 			if c.Plain {
 				fmt.Fprintf(h, "plain %d %d\n", c.Framing, c.Burst)
+			}
+		}
+		if u := p.Uplink; u != nil {
+			first := slices.IndexFunc(t.Places, func(p Place) bool { return p.Uplink == u })
+			fmt.Fprintf(h, "uplink of %d\n", first)
+			if first == i {
+				u.hashRates(h)
+				path(&u.Path)
 			}
 		}
 		for j := range t.Paths[i] {

@@ -15,9 +15,10 @@ const (
 	minBuffer  = 1500
 )
 
-// PacketLevel reports whether a link has properties that take effect only in a simulation of single TCP packets.
+// PacketLevel reports whether a place has an uplink, or a link with properties that take effect only in a simulation of
+// single TCP packets.
 func (t *Topology) PacketLevel() bool {
-	return slices.ContainsFunc(t.Places, func(p Place) bool { return p.Link.packetLevel() })
+	return t.HasUplinks() || slices.ContainsFunc(t.Places, func(p Place) bool { return p.Link.packetLevel() })
 }
 
 func (l *Link) packetLevel() bool { return l.Framing != 0 || l.Burst != 0 || l.Buffer != 0 }

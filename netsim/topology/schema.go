@@ -73,10 +73,21 @@ func JSONSchema() map[string]any {
 	places := func(doc string) object { return list(name("place"), 1, maxPlacementEntries, doc) }
 	framing := integer(1, maxFraming, "bytes per packet beyond its IP size; 38 if left out; not for Wi-Fi")
 	burst := integer(0, maxBurst, "size of a token bucket in bytes; 0 if left out; not for Wi-Fi")
+	uplink := path(object{
+		"up":         text("rate of the traffic that leaves the place, or the file of a trace (Mahimahi or CSV)"),
+		"down":       text("rate of the traffic that enters the place, or the file of a trace"),
+		"up_steps":   text("content of the trace that up names, in the copies of a topology that results hold"),
+		"down_steps": text("content of the trace that down names"),
+		"queue": integer(minBuffer, maxQueueBytes,
+			"queue size in bytes in each direction; 250ms at the mean rate, and at least 65536, if left out"),
+		"usd_gb": object{"type": "number", "minimum": 0, "description": "US dollars for 10^9 bytes"},
+	})
+	uplink["required"] = []string{"up", "down"}
 	s := closedObject(object{
-		"schema": object{"const": 1, "description": "version of this format"},
-		"name":   name("name in results"),
-		"doc":    text("one-line description"),
+		"uplinks": object{"type": "object", "description": "kinds of shared uplink by name", "additionalProperties": uplink},
+		"schema":  object{"const": 1, "description": "version of this format"},
+		"name":    name("name in results"),
+		"doc":     text("one-line description"),
 		"links": object{"type": "object", "description": "kinds of access link by name", "additionalProperties": closedObject(object{
 			"up":      rate("uplink rate of a host, for example 100Mbit/s, or unlimited"),
 			"down":    rate("downlink rate of a host"),
@@ -102,6 +113,7 @@ func JSONSchema() map[string]any {
 		}, "rate")},
 		"jitter": object{"enum": []string{"correlated", "independent"}, "description": "correlated (if left out): a path's delay varies over time; independent: each message draws its own delay, which reorders more but grows with the message rate"},
 		"places": list(closedObject(object{
+			"uplink":  text("kind of the uplink that its hosts share for traffic to other places; none if left out"),
 			"channel": text("shared channel that its hosts use in addition to their links; none if left out"),
 			"name":    name("name of the place"), "link": text("kind of access link"), "profile": name("CPU profile of its hosts; see edgebft list profiles"),
 		}, "name", "link"), 1, maxPlaces, "locations of hosts"),

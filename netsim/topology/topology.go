@@ -42,6 +42,8 @@ type Place struct {
 	Profile string
 	// Channel names the shared channel that the hosts use in addition to their links; "" is none.
 	Channel string
+	// Uplink, if not nil, carries all traffic between the hosts of this place and other places.
+	Uplink *Uplink
 }
 
 // Topology is a set of places and the paths between them.

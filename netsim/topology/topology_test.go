@@ -357,7 +357,8 @@ func TestSchemaHasEveryKey(t *testing.T) {
 		}
 	}
 	all := `{schema: 1, name: a, doc: d, links: {l: {up: 1Mbit/s, down: unlimited, mtu: 1500, queue: 65536, usd_gb: 2}},
-places: [{name: p, link: l, profile: server}, {name: q, link: l}], within: {delay: {median: 2ms, sigma: 10us}, burst: 1, loss_ppm: 1},
+uplinks: {u: {up: t, up_steps: 1500 1 1, down: 1Mbit/s, rtt: {median: 1ms}, loss_ppm: 1, burst: 1, queue: 9000, usd_gb: 2}},
+places: [{name: p, link: l, profile: server}, {name: q, link: l, uplink: u}], within: {delay: {median: 2ms, sigma: 10us}, burst: 1, loss_ppm: 1},
 default: {rtt: {median: 2ms, p99: 3ms}, spike: 1s, burst: 1, loss_ppm: 1}, paths: [{between: [p, q], rtt: {median: 1ms}, spike: 1s, burst: 1, loss_ppm: 1}],
 changes: [{at: 1s, from: p, to: q, delay: {median: 1ms}}, {at: 2s, between: [p, q], delay: {median: 1ms, p99: 2ms}, spike: 1s, burst: 1, loss_ppm: 1}],
 replicas: [p], clients: [p], gateways: [p], devices: [q]}`

@@ -26,7 +26,7 @@ const (
 )
 
 // BuiltinNote states the limits of the embedded rows.
-const BuiltinNote = "The references are an ideal Wi-Fi channel in ns-3 and Linux TCP on emulated private links. " +
+const BuiltinNote = "The references are an ideal Wi-Fi channel in ns-3 and Linux TCP on emulated links. " +
 	"No real radio or board was measured."
 
 // Comparison is the result of one row.
@@ -107,7 +107,10 @@ func (r *Row) parameters() string {
 	if r.Window > 1 {
 		text += fmt.Sprintf(" window=%d", r.Window)
 	}
-	if r.Link == privateLink {
+	if r.Link == sharedUplink {
+		text += fmt.Sprintf(" uplinks=%d", r.Sites)
+	}
+	if r.statesLink() {
 		text += fmt.Sprintf(" %v %gMbit/s loss=%g%%", r.RTT, float64(r.Rate)/1e6, float64(r.LossPPM)/1e4)
 	}
 	return text

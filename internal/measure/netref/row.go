@@ -3,6 +3,7 @@
 package netref
 
 import (
+	"cmp"
 	_ "embed"
 	"fmt"
 	"maps"
@@ -24,9 +25,12 @@ type Row struct {
 	Profile string
 	// Origin is the file and line, for errors.
 	Origin string
-	// RTT, LossPPM and Rate (bit/s) describe a private link.
+	// RTT, LossPPM and Rate (bit/s) describe a private link, or the uplink of each site.
 	RTT           time.Duration
 	LossPPM, Rate int64
+	// Sites is the number of sites with an uplink, Down their rate for incoming traffic, and Queue their queue in bytes.
+	Sites       int
+	Down, Queue int64
 
 	N, Clients, Size, Count, Reply, Window int
 	Pause, Warmup, Measure                 time.Duration
@@ -34,10 +38,15 @@ type Row struct {
 	Reference float64
 }
 
-// privateLink is the Link of rows that state their own delay, loss and rate. The other links are shipped topologies.
-const privateLink = "private"
+// The links of rows that state their own delay, loss and rate. The other links are shipped topologies.
+const (
+	privateLink  = "private"
+	sharedUplink = "uplink"
+)
 
-var links = []string{"site-2.4ghz", "site-5ghz", privateLink}
+func (r *Row) statesLink() bool { return r.Link == privateLink || r.Link == sharedUplink }
+
+var links = []string{"site-2.4ghz", "site-5ghz", privateLink, sharedUplink}
 
 // Bounds of a row.
 const (
@@ -50,7 +59,7 @@ var (
 	textColumns   = []string{"pattern", "id", "link", "profile"}
 	numberColumns = []string{
 		"rtt_ms", "loss_ppm", "rate_kbit", "n", "clients", "size", "count", "reply", "window",
-		"pause_ms", "warmup_ms", "measure_ms", "reference",
+		"pause_ms", "warmup_ms", "measure_ms", "reference", "uplinks", "down_kbit", "queue_bytes",
 	}
 	columns = slices.Concat(textColumns, numberColumns)
 )
@@ -103,6 +112,10 @@ func (t table) row(file string) Row {
 		Warmup:  t.duration("warmup_ms"),
 		Measure: t.duration("measure_ms"),
 	}
+	if r.Link == sharedUplink {
+		r.Sites, r.Queue = t.integer("uplinks", 1, 1, 63), int64(t.integer("queue_bytes", 0, 0, 1<<30))
+		r.Down = cmp.Or(int64(t.integer("down_kbit", 0, 0, 100_000_000))*1000, r.Rate)
+	}
 	if t.text("profile") != "" {
 		r.Profile = t.oneOf("profile", profile.Names())
 	}
@@ -122,11 +135,11 @@ func (t table) row(file string) Row {
 
 func (t table) checkLink(r *Row) {
 	switch {
-	case r.Link != privateLink && (r.RTT > 0 || r.LossPPM > 0 || r.Rate > 0):
+	case !r.statesLink() && (r.RTT > 0 || r.LossPPM > 0 || r.Rate > 0):
 		t.fail("link", "is %s, which takes no rtt_ms, loss_ppm or rate_kbit; clear them, or use %s", r.Link, privateLink)
-	case r.Link == privateLink && r.RTT == 0:
+	case r.statesLink() && r.RTT == 0:
 		t.fail("rtt_ms", "is missing or 0; give the round-trip time of the link, for example 45")
-	case r.Link == privateLink && r.Rate == 0:
+	case r.statesLink() && r.Rate == 0:
 		t.fail("rate_kbit", "is missing or 0; give the rate of the link in kbit/s, for example 12000")
 	}
 }

@@ -1,0 +1,58 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package assembly
+
+import (
+	"slices"
+	"time"
+
+	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/netsim/topology"
+)
+
+// hostsAt counts the hosts at a place, among hosts that are assigned to places round-robin.
+func hostsAt(place int, places []int, hosts int64) (n int64) {
+	for i, p := range places {
+		if p == place {
+			n += (hosts + int64(len(places)-1-i)) / int64(len(places))
+		}
+	}
+	return n
+}
+
+// transferTime returns a quantile of the time in which a link carries a number of bytes, over evenly spaced starting
+// points in its trace.
+func transferTime(r *topology.Rate, bytes, ppm int64) time.Duration {
+	if bytes == 0 {
+		return 0
+	}
+	const samples = 200
+	_, length := r.Trace()
+	times := make([]int64, samples)
+	for i := range times {
+		start := length / samples * int64(i)
+		times[i] = r.TimeFor(r.BytesBy(start)+bytes) - start
+	}
+	slices.Sort(times)
+	return min(time.Duration(times[ppm*(samples-1)/1_000_000]), time.Hour)
+}
+
+// uplinkDelay returns a quantile of the time that one round takes on the busiest shared uplink. In a round, each of
+// clients sends request bytes to every replica, and each replica sends vote bytes to every other.
+func uplinkDelay(s *scenario.Scenario, t *topology.Topology, clients, request, vote, ppm int64) (longest time.Duration) {
+	n := int64(s.N)
+	for i := range t.Places {
+		if u := t.Places[i].Uplink; u != nil {
+			replicas, local := hostsAt(i, t.Replicas, n), hostsAt(i, clientPlaces(s, t), clients)
+			votes := replicas * (n - replicas) * vote
+			longest = max(longest, transferTime(u.Up, votes+local*(n-replicas)*request, ppm),
+				transferTime(u.Down, votes+(clients-local)*replicas*request, ppm))
+		}
+	}
+	return longest
+}
+
+func routeDelay(t *topology.Topology, from, to int, ppm int64) time.Duration {
+	delay, _ := t.Route(from, to, ppm)
+	return time.Duration(delay)
+}

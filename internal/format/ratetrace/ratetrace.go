@@ -1,0 +1,183 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package ratetrace reads recordings of a link's capacity.
+//
+// [Parse] accepts two formats. A Mahimahi trace has one time in milliseconds per line, at which the link can deliver
+// 1,500 bytes. A CSV table has a column of times and a column of rates; each rate holds until the next row, and the last
+// one for as long as the one before it. [Encode] and [Decode] convert the result to and from one line of text.
+package ratetrace
+
+import (
+	"fmt"
+	"io"
+	"os"
+	"strings"
+
+	"github.com/edgebft/edgebft/internal/format/csvtable"
+)
+
+// Step is a period of constant capacity: the link carries Bytes in Millis.
+type Step struct{ Millis, Bytes int64 }
+
+// Limits of a trace.
+const (
+	maxFile   = 64 << 20 // bytes
+	MaxRate   = 40e9     // bit/s
+	maxMillis = 1000 * 3_600_000
+)
+
+// mahimahiPacket is the number of IP bytes that one line of a Mahimahi trace stands for.
+const mahimahiPacket = 1500
+
+// Read reads the file of a trace; see Parse.
+func Read(path, direction string) ([]Step, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, fmt.Errorf("give a rate such as 12Mbit/s, or the file of a trace: %w", err)
+	}
+	defer f.Close()
+	data, err := io.ReadAll(io.LimitReader(f, maxFile+1))
+	switch {
+	case err != nil:
+		return nil, err
+	case len(data) > maxFile:
+		return nil, fmt.Errorf("%s is larger than %d bytes; shorten the trace", path, maxFile)
+	}
+	return Parse(path, data, direction)
+}
+
+// Parse reads a trace. direction, "up" or "down", selects the column of a table that has both.
+func Parse(file string, data []byte, direction string) ([]Step, error) {
+	var steps []Step
+	var err error
+	if r, ok := csvtable.NewListReader(file, data, csvtable.Column{Name: "time_ms", Number: true}); ok {
+		steps, err = parseMahimahi(r)
+	} else {
+		steps, err = parseTable(file, data, direction)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if err := Check(steps); err != nil {
+		return nil, fmt.Errorf("%s: %w", file, err)
+	}
+	return steps, nil
+}
+
+// Check returns an error if steps exceed a limit or carry nothing.
+func Check(steps []Step) error {
+	var millis, bytes int64
+	for _, s := range steps {
+		if s.Millis < 1 || s.Millis > maxMillis-millis {
+			return fmt.Errorf("a step lasts %d ms; each must last at least 1 ms, and the trace at most 1000h", s.Millis)
+		}
+		if s.Bytes < 0 || s.Bytes > s.Millis*(MaxRate/8000) {
+			return fmt.Errorf("the rate after %d ms is outside the range of 0 to 40Gbit/s; check the unit", millis)
+		}
+		millis, bytes = millis+s.Millis, bytes+s.Bytes
+	}
+	if bytes == 0 || 8*bytes < millis {
+		return fmt.Errorf("the trace carries %d bytes in %d ms; its mean rate must be at least 1kbit/s", bytes, millis)
+	}
+	return nil
+}
+
+// parseMahimahi spreads each delivery over the millisecond before it. The trace repeats after its last line, so
+// deliveries at time 0 coincide with the last ones.
+func parseMahimahi(r *csvtable.Reader) (steps []Step, _ error) {
+	const format = "a file with one column is a Mahimahi trace, which lists ascending times in milliseconds"
+	var last, atZero int64
+	for r.Next() {
+		at, ok := r.Number(0, 0, maxMillis)
+		switch {
+		case !ok:
+		case at < last:
+			r.Failf(0, "%d follows %d", at, last)
+		case at == 0:
+			atZero += mahimahiPacket
+		case at == last:
+			steps[len(steps)-1].Bytes += mahimahiPacket
+		default:
+			if at > last+1 {
+				steps = append(steps, Step{Millis: at - last - 1})
+			}
+			steps, last = append(steps, Step{1, mahimahiPacket}), at
+		}
+	}
+	if err := r.Err(); err != nil {
+		return nil, fmt.Errorf("%w (%s)", err, format)
+	}
+	if len(steps) > 0 {
+		steps[len(steps)-1].Bytes += atZero
+	}
+	return steps, nil
+}
+
+// unit is the last word of a column name, with the number of decimals that convert it to ms or bit/s.
+type unit struct {
+	names    string
+	decimals int
+}
+
+var (
+	timeUnits = []unit{{"s sec seconds", 3}, {"ms", 0}}
+	rateUnits = []unit{{"mbit mbit/s mbps", 6}, {"kbit kbit/s kbps", 3}, {"bit/s bps bits_per_second", 0}}
+)
+
+// findColumn returns the first column whose name is one of the words followed by a unit, or a unit alone.
+func findColumn(data []byte, words string, units []unit) (name string, decimals int) {
+	var names []string
+	scale := map[string]int{}
+	for _, word := range append(strings.Fields(words), "") {
+		for _, u := range units {
+			for _, suffix := range strings.Fields(u.names) {
+				name := strings.TrimPrefix(word+"_"+suffix, "_")
+				names, scale[name] = append(names, name), u.decimals
+			}
+		}
+	}
+	if found := csvtable.FindColumns(data, names...); len(found) > 0 {
+		return found[0], scale[found[0]]
+	}
+	return "", 0
+}
+
+func parseTable(file string, data []byte, direction string) (steps []Step, _ error) {
+	timeName, timeDecimals := findColumn(data, "time timestamp at t elapsed", timeUnits)
+	rateWords := fmt.Sprintf("%[1]s %[1]slink %[1]sload %.1[1]sl rate throughput bandwidth bitrate capacity", direction)
+	rateName, rateDecimals := findColumn(data, rateWords, rateUnits)
+	if timeName == "" || rateName == "" {
+		return nil, fmt.Errorf("%s: not a rate trace; give a Mahimahi trace, or a table whose header names the time and "+
+			"the rate with their units: time_s or time_ms, and rate_mbit, rate_kbit or %s_mbit", file, direction)
+	}
+	r, err := csvtable.NewReader(file, data,
+		csvtable.Column{Name: timeName, Number: true}, csvtable.Column{Name: rateName, Number: true})
+	if err != nil {
+		return nil, err
+	}
+	// millibits is the fraction of a byte that the previous steps left over.
+	last, rate, millis, millibits := int64(-1), int64(0), int64(1000), int64(0)
+	closeStep := func() {
+		millibits += rate % 8000 * millis
+		steps = append(steps, Step{millis, rate/8000*millis + millibits/8000})
+		millibits %= 8000
+	}
+	for r.Next() {
+		at, hasTime := r.Number(0, timeDecimals, 1e14)
+		next, hasRate := r.Number(1, rateDecimals, MaxRate)
+		switch {
+		case !hasTime:
+			r.Failf(0, "is missing")
+		case !hasRate:
+			r.Failf(1, "is missing; write 0 for an outage, or remove the row")
+		case at <= last:
+			r.Failf(0, "is %s; each row must be at least 1 ms later than the row before it", r.Text(0))
+		case last >= 0:
+			millis = at - last
+			closeStep()
+		}
+		last, rate = at, next
+	}
+	closeStep()
+	return steps, r.Err()
+}
