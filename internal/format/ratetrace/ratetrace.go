@@ -50,7 +50,8 @@ func Read(path, direction string) ([]Step, error) {
 func Parse(file string, data []byte, direction string) ([]Step, error) {
 	var steps []Step
 	var err error
-	if r, ok := csvtable.NewListReader(file, data, csvtable.Column{Name: "time_ms", Number: true}); ok {
+	r, oneColumn := csvtable.NewListReader(file, data, csvtable.Column{Name: "time_ms", Number: true})
+	if rates, _ := findRateColumn(data, direction); oneColumn && rates == "" {
 		steps, err = parseMahimahi(r)
 	} else {
 		steps, err = parseTable(file, data, direction)
@@ -142,10 +143,17 @@ func findColumn(data []byte, words string, units []unit) (name string, decimals 
 	return "", 0
 }
 
+func findRateColumn(data []byte, direction string) (name string, decimals int) {
+	words := "up uplink upload ul"
+	if direction == "down" {
+		words = "down downlink download dl"
+	}
+	return findColumn(data, words+" rate throughput bandwidth bitrate capacity", rateUnits)
+}
+
 func parseTable(file string, data []byte, direction string) (steps []Step, _ error) {
 	timeName, timeDecimals := findColumn(data, "time timestamp at t elapsed", timeUnits)
-	rateWords := fmt.Sprintf("%[1]s %[1]slink %[1]sload %.1[1]sl rate throughput bandwidth bitrate capacity", direction)
-	rateName, rateDecimals := findColumn(data, rateWords, rateUnits)
+	rateName, rateDecimals := findRateColumn(data, direction)
 	if timeName == "" || rateName == "" {
 		return nil, fmt.Errorf("%s: not a rate trace; give a Mahimahi trace, or a table whose header names the time and "+
 			"the rate with their units: time_s or time_ms, and rate_mbit, rate_kbit or %s_mbit", file, direction)
