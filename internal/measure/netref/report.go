@@ -110,6 +110,9 @@ func (r *Row) parameters() string {
 	if r.Link == sharedUplink {
 		text += fmt.Sprintf(" uplinks=%d", r.Sites)
 	}
+	if r.trace != nil {
+		text += " trace"
+	}
 	if r.statesLink() {
 		text += fmt.Sprintf(" %v %gMbit/s loss=%g%%", r.RTT, float64(r.Rate)/1e6, float64(r.LossPPM)/1e4)
 	}

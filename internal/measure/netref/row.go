@@ -3,7 +3,6 @@
 package netref
 
 import (
-	"cmp"
 	_ "embed"
 	"fmt"
 	"maps"
@@ -28,9 +27,7 @@ type Row struct {
 	// RTT, LossPPM and Rate (bit/s) describe a private link, or the uplink of each site.
 	RTT           time.Duration
 	LossPPM, Rate int64
-	// Sites is the number of sites with an uplink, Down their rate for incoming traffic, and Queue their queue in bytes.
-	Sites       int
-	Down, Queue int64
+	uplinks
 
 	N, Clients, Size, Count, Reply, Window int
 	Pause, Warmup, Measure                 time.Duration
@@ -56,7 +53,7 @@ const (
 )
 
 var (
-	textColumns   = []string{"pattern", "id", "link", "profile"}
+	textColumns   = []string{"pattern", "id", "link", "profile", "trace"}
 	numberColumns = []string{
 		"rtt_ms", "loss_ppm", "rate_kbit", "n", "clients", "size", "count", "reply", "window",
 		"pause_ms", "warmup_ms", "measure_ms", "reference", "uplinks", "down_kbit", "queue_bytes",
@@ -113,8 +110,7 @@ func (t table) row(file string) Row {
 		Measure: t.duration("measure_ms"),
 	}
 	if r.Link == sharedUplink {
-		r.Sites, r.Queue = t.integer("uplinks", 1, 1, 63), int64(t.integer("queue_bytes", 0, 0, 1<<30))
-		r.Down = cmp.Or(int64(t.integer("down_kbit", 0, 0, 100_000_000))*1000, r.Rate)
+		r.uplinks = t.uplinks(r.Rate)
 	}
 	if t.text("profile") != "" {
 		r.Profile = t.oneOf("profile", profile.Names())

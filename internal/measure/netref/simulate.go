@@ -5,7 +5,6 @@ package netref
 import (
 	"cmp"
 	"context"
-	"slices"
 	"time"
 
 	"github.com/edgebft/edgebft/experiments/exit"
@@ -22,8 +21,6 @@ const (
 	pollInterval = 50 * time.Millisecond
 	// privateQueue bounds the queues of a private link, in bytes.
 	privateQueue = 64 << 20
-	// lanDelay is the delay between hosts, apart from that of their uplinks.
-	lanDelay = 50 * time.Microsecond
 )
 
 // meter accumulates the operations that complete after the warm-up.
@@ -109,7 +106,7 @@ func (r *Row) assemble(seed uint64, m *meter) (*netsim.Sim, error) {
 
 func (r *Row) topology() (*topology.Topology, error) {
 	if r.Link == sharedUplink {
-		return r.sites(), nil
+		return r.sites()
 	}
 	if r.Link != privateLink {
 		return topology.Load(r.Link)
@@ -120,20 +117,4 @@ func (r *Row) topology() (*topology.Topology, error) {
 		Places: []topology.Place{{Name: "hosts", Link: topology.Link{Up: r.Rate, Queue: privateQueue}}},
 		Paths:  [][]topology.Path{{{Floor: int64(r.RTT / 2), LossPPM: r.LossPPM}}},
 	}, nil
-}
-
-// sites returns the places behind uplinks, followed by the place of the wired host.
-func (r *Row) sites() *topology.Topology {
-	uplink := &topology.Uplink{
-		Up: topology.ConstantRate(r.Rate), Down: topology.ConstantRate(r.Down), Queue: r.Queue,
-		Path: topology.Path{Floor: int64(r.RTT / 2), LossPPM: r.LossPPM},
-	}
-	paths := slices.Repeat([]topology.Path{{Floor: int64(lanDelay)}}, r.Sites+1)
-	t := &topology.Topology{
-		Name:   sharedUplink,
-		Places: slices.Repeat([]topology.Place{{Link: topology.Link{Queue: privateQueue}, Uplink: uplink}}, len(paths)),
-		Paths:  slices.Repeat([][]topology.Path{paths}, len(paths)),
-	}
-	t.Places[r.Sites].Uplink = nil
-	return t
 }

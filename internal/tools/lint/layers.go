@@ -91,7 +91,7 @@ var layers = []layer{
 	{"internal/measure/jitter", none, none},
 	{"internal/format/ratetrace", []string{"internal/format/csvtable"}, none},
 	{"internal/format/csvtable", []string{"protocols"}, none},
-	{"internal/measure/netref", []string{"protocols", "netsim/...", "experiments/exit", "internal/format/csvtable"}, []string{"golang.org/x/sync"}},
+	{"internal/measure/netref", []string{"protocols", "netsim/...", "experiments/exit", "internal/format/csvtable", "internal/format/ratetrace"}, []string{"golang.org/x/sync"}},
 	{"internal/format/pings", []string{"internal/format/csvtable", "internal/format/strict"}, []string{"golang.org/x/text"}},
 	{"internal/app/marketmodel", []string{"protocols", "protocols/auth", "workloads/..."}, none},
 	{"internal/format/canonical", none, []string{msgp}},
