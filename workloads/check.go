@@ -152,7 +152,7 @@ func (s *Spec) checkKind() error {
 	if s.Trace != nil {
 		return nil
 	}
-	_, err := s.newLoad(func(protocols.LoadEnv, int) load.Generator { return nil }, 0, max(s.Outstanding, 1), 0, []int{1})
+	_, err := s.newLoad(func(protocols.LoadEnv, int) load.Generator { return nil }, 0, max(s.Outstanding, 1), 0, []int{1}, nil)
 	return err
 }
 

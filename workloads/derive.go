@@ -104,7 +104,9 @@ const horizonLatencies = 6
 
 // steady sizes a steady mix. Without outages, no value depends on the length of the load or its warm-up.
 func (d *derivation) steady(e Estimate) {
-	d.step = e.Latency
+	if d.step = e.Latency; !e.Outages { // a lost tick would take too long to replace
+		d.step = max(d.step, d.sparseStep())
+	}
 	d.tick(0)
 	inFlight := d.inFlight // by Little's law also the transactions per mean latency
 	lag := d.cfg.Tick + e.Stall

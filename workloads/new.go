@@ -105,10 +105,10 @@ func (w *Workload) gateways(s *Spec, env *Env) error {
 // addLoads makes one load per process. generators returns the generator of a
 // process.
 func (w *Workload) addLoads(s *Spec, env *Env, unsent uint8, generator func(process int) func(protocols.LoadEnv, int) load.Generator) error {
-	for i := range env.Clients {
+	for i, part := range s.splitTrace(env.Clients, w.App.Replays == Replays{}) {
 		if s.Trace != nil && w.App.Replays != (Replays{}) {
 			g := generator(i)
-			events, arrivals := s.part(i, env.Clients)
+			events, arrivals := part.events, part.arrivals
 			l, err := load.NewReplay(load.ReplayConfig{Arrivals: arrivals, Queue: s.Queue, Config: load.Config{
 				Timeout: s.Timeout, Until: s.Until, Unsent: unsent,
 				Generator: func(le protocols.LoadEnv, users int) load.Generator {
@@ -121,7 +121,7 @@ func (w *Workload) addLoads(s *Spec, env *Env, unsent uint8, generator func(proc
 			w.Loads = append(w.Loads, l)
 			continue
 		}
-		l, err := s.newLoad(generator(i), unsent, w.Outstanding, i, env.Clients)
+		l, err := s.newLoad(generator(i), unsent, w.Outstanding, i, env.Clients, part.times)
 		if err != nil {
 			return err
 		}
@@ -130,13 +130,16 @@ func (w *Workload) addLoads(s *Spec, env *Env, unsent uint8, generator func(proc
 	return nil
 }
 
-func (s *Spec) newLoad(g func(protocols.LoadEnv, int) load.Generator, unsent uint8, outstanding, process int, clients []int) (load.Load, error) {
+func (s *Spec) newLoad(
+	g func(protocols.LoadEnv, int) load.Generator, unsent uint8, outstanding, process int, clients []int,
+	recorded recordedTimes,
+) (load.Load, error) {
 	c := load.Config{Generator: g, Outstanding: outstanding, Timeout: s.Timeout, Until: s.Until, Unsent: unsent}
 	if s.Arrivals.Kind == arrival.Timetable {
 		return load.NewPlanned(c)
 	}
 	if s.Trace != nil {
-		return load.NewOpen(load.OpenConfig{Config: c, Process: s.recorded(process, clients), Queue: s.Queue})
+		return load.NewOpen(load.OpenConfig{Config: c, Process: &recorded, Queue: s.Queue})
 	}
 	if s.Kind == Open {
 		return load.NewOpen(load.OpenConfig{Config: c, Arrivals: s.Arrivals.Share(process, len(clients)), Queue: s.Queue})

@@ -160,7 +160,10 @@ func TestTraces(t *testing.T) {
 	s := Spec{App: "kv", Kind: Open, Keys: 5, Trace: parse("t_ms,client\n1,4\n2,\n3,5\n")}
 	require.ErrorContains(t, s.CheckFor([]int{3, 2}, 1), "t.csv:4: client 5; there are 5, numbered from 0")
 	s.Trace = parse("t_ms,client\n1,4\n2,\n3,\n4,\n5,\n6,0\n")
-	events, arrivals := s.part(1, []int{3, 2})
+	const ms = time.Millisecond
+	require.Equal(t, recordedTimes{ms, 3 * ms, 5 * ms}, s.splitTrace([]int{3, 2}, true)[1].times)
+	part := s.splitTrace([]int{3, 2}, false)[1]
+	events, arrivals := part.events, part.arrivals
 	require.Equal(t, []load.Arrival{{At: time.Millisecond, Client: 1}, {At: 5 * time.Millisecond, Client: 0}}, arrivals)
 	require.Len(t, events, 2)
 }

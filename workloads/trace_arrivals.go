@@ -3,9 +3,12 @@
 package workloads
 
 import (
+	"slices"
 	"time"
 
 	"github.com/edgebft/edgebft/workloads/arrival"
+	"github.com/edgebft/edgebft/workloads/load"
+	"github.com/edgebft/edgebft/workloads/mix"
 	"github.com/edgebft/edgebft/workloads/replay"
 )
 
@@ -30,25 +33,56 @@ func (r *recordedTimes) Next() (at time.Duration, ok bool) {
 	return at, ok
 }
 
-// recorded returns the arrivals of one client process: those of its clients, and in turn those without a client.
-func (s *Spec) recorded(process int, clients []int) arrival.Process {
-	first, turn := 0, 0
-	for _, n := range clients[:process] {
-		first += n
+// tracePart is the part of a trace for one client process.
+type tracePart struct {
+	// times is set for an application that takes only times, events and arrivals for the others.
+	times    recordedTimes
+	events   []*replay.Event
+	arrivals []load.Arrival
+}
+
+// splitTrace divides the trace, if any, among the client processes in one pass. Requests without a client go to the
+// clients in turn, or with timesOnly to the processes.
+func (s *Spec) splitTrace(clients []int, timesOnly bool) []tracePart {
+	parts := make([]tracePart, len(clients))
+	if s.Trace == nil {
+		return parts
 	}
-	var times recordedTimes
+	var first, processOf []int
+	for process, n := range clients {
+		first, processOf = append(first, len(processOf)), append(processOf, slices.Repeat([]int{process}, n)...)
+	}
+	turn := 0
 	for i := range s.Trace.Events {
 		e := &s.Trace.Events[i]
-		own := e.Client >= first && e.Client < first+clients[process]
-		if e.Client == replay.Left {
-			own = turn%len(clients) == process
+		client := e.Client
+		if client == replay.Left {
+			if client = turn % len(processOf); timesOnly {
+				client = first[turn%len(clients)]
+			}
 			turn++
+		} else if client >= len(processOf) { // CheckFor rejects it
+			continue
 		}
-		if own {
-			times = append(times, e.At)
+		if p := &parts[processOf[client]]; timesOnly {
+			p.times = append(p.times, e.At)
+		} else {
+			p.events = append(p.events, e)
+			p.arrivals = append(p.arrivals, load.Arrival{At: e.At, Client: client - first[processOf[client]]})
 		}
 	}
-	return &times
+	return parts
+}
+
+// sparseStep returns the mean time between the requests of a trace, in whole seconds, as the tick of a steady mix.
+// Its ledger time advances with the requests, so more frequent ticks change no outcome. The tick stays so short that
+// the busiest second, if it lasted, would fill at most half of the smallest horizon.
+func (d *derivation) sparseStep() time.Duration {
+	if d.Trace == nil || len(d.Trace.Events) == 0 {
+		return 0
+	}
+	limit := mix.MinHorizon / 2 * time.Second / time.Duration(max(d.rate, 1))
+	return min(d.Trace.Length()/time.Duration(len(d.Trace.Events)), limit).Truncate(time.Second)
 }
 
 // meanRate returns the mean rate of an open load.

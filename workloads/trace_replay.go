@@ -73,27 +73,3 @@ func (s *Spec) checkTrace(a *App) error {
 	}
 	return nil
 }
-
-// part returns the part of the trace for one process of clients.
-func (s *Spec) part(process int, clients []int) (events []*replay.Event, arrivals []load.Arrival) {
-	first, total := 0, 0
-	for i, n := range clients {
-		if i < process {
-			first += n
-		}
-		total += n
-	}
-	turn := 0
-	for i := range s.Trace.Events {
-		e := &s.Trace.Events[i]
-		client := e.Client
-		if client == replay.Left {
-			client = turn % total
-			turn++
-		}
-		if client >= first && client < first+clients[process] {
-			events, arrivals = append(events, e), append(arrivals, load.Arrival{At: e.At, Client: client - first})
-		}
-	}
-	return events, arrivals
-}

@@ -82,7 +82,7 @@ func (p *Parts) Begin(s *scenario.Scenario, o Options) (*Assembly, error) {
 		return nil, err
 	}
 	a.Entry = a.parts.entry
-	if a.Topology, err = p.topology(s.Topology, s.TopologyFile); err != nil {
+	if a.Topology, err = p.topology(s.Topology, s.EffectiveTopology()); err != nil {
 		return nil, err
 	}
 	if a.Costs, err = p.costs(s, a.Topology, o.Apart); err != nil {

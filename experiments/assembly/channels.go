@@ -17,7 +17,7 @@ import (
 func CheckChannels(s *scenario.Scenario, fail func(key, format string, args ...any) error) error {
 	shared.Lock()
 	defer shared.Unlock()
-	t, err := shared.topology(s.Topology, s.TopologyFile)
+	t, err := shared.topology(s.Topology, s.EffectiveTopology())
 	if err != nil || s.Mode != scenario.Sim {
 		return err
 	}

@@ -37,7 +37,7 @@ var shared = struct {
 func Delays(s *scenario.Scenario) (scenario.Delays, error) {
 	shared.Lock()
 	defer shared.Unlock()
-	t, err := shared.topology(s.Topology, s.TopologyFile)
+	t, err := shared.topology(s.Topology, s.EffectiveTopology())
 	if err != nil {
 		return scenario.Delays{}, err
 	}

@@ -29,6 +29,9 @@ func estimate(s *scenario.Scenario, t *topology.Topology, replicas []int, host *
 	}
 	const slowPPM = 900_000 // a phase waits for the slower of its messages
 	_, between := delayRange(t, replicas, replicas, slowPPM)
+	if phases > 3 && s.SiteKey() != "" { // a chain follows the placement; its backup still needs three phases
+		between = max(meanHop(t, s.N, slowPPM), 3*between/time.Duration(phases))
+	}
 	nearest, _ := delayRange(t, clients, replicas, medianPPM)
 	_, farthest := delayRange(t, clients, replicas, slowPPM)
 	e := workloads.Estimate{MinLatency: 2*nearest + fsync}

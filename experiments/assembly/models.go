@@ -3,12 +3,10 @@
 package assembly
 
 import (
-	"os"
 	"slices"
 	"sync"
 
 	"github.com/edgebft/edgebft/experiments/scenario"
-	"github.com/edgebft/edgebft/internal/format/pings"
 	"github.com/edgebft/edgebft/netsim/profile"
 	"github.com/edgebft/edgebft/netsim/topology"
 )
@@ -57,20 +55,14 @@ func ProfileHash(name string, file *scenario.File) (string, error) {
 
 // LoadTopology returns an embedded topology, or that of a file, which may be a table of pings.
 func LoadTopology(name string, file *scenario.File) (*topology.Topology, error) {
-	if file == nil && pings.IsTable(name) {
-		data, err := os.ReadFile(name)
-		if err != nil {
-			return nil, err
-		}
-		if data, err = pings.Topology(name, data); err != nil {
-			return nil, err
-		}
-		return topology.Parse(name, data)
+	if file == nil && slices.Contains(topology.Names(), name) {
+		return topology.Load(name)
 	}
-	if file != nil {
-		return topology.Parse(file.Path, file.Data)
+	file, err := TopologySource(name, file, nil)
+	if err != nil {
+		return nil, err
 	}
-	return topology.Load(name)
+	return ParseTopology(file.Path, file.Data)
 }
 
 // LoadProfile returns an embedded CPU profile, or that of a file.

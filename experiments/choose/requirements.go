@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/internal/format/strict"
 	"github.com/edgebft/edgebft/protocols"
 )
@@ -22,6 +23,8 @@ type Need struct {
 	Nodes    int    `key:"nodes" min:"1" max:"100" doc:"number of machines that can run a replica"`
 	Topology string `key:"topology" doc:"topology name or file: the machines' locations and the links between them"`
 	Costs    string `key:"costs" doc:"name or file of the machines' CPU profile; defaults to the topology's profile"`
+
+	Sites *scenario.Sites `key:"sites" json:",omitempty" doc:"sites of the latency table or topology to use, by name; all by default"`
 
 	Workload string      `key:"workload" doc:"the replicated application"`
 	Clients  int         `key:"clients" min:"1" max:"100000" doc:"number of clients; defaults to as many as the load needs"`

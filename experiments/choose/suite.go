@@ -10,7 +10,6 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/edgebft/edgebft/experiments/assembly"
 	"github.com/edgebft/edgebft/experiments/catalog"
 	"github.com/edgebft/edgebft/experiments/internal/capacity"
 	"github.com/edgebft/edgebft/experiments/internal/display"
@@ -39,7 +38,7 @@ type Unfit struct {
 
 // Candidates sorts the protocols of a registry.
 func Candidates(n *Need, r *protocols.Registry) ([]Candidate, []Unfit, error) {
-	top, err := assembly.LoadTopology(n.Topology, nil)
+	top, err := n.LoadTopology(nil)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -166,6 +165,9 @@ func Suite(n *Need, candidates []Candidate) ([]byte, error) {
 		"workload": m{"app": n.Workload, "kind": "open", "rate": n.Rate.String(), "timeout": "30s"},
 		"checks":   m{"linearizability": false},
 	}
+	if n.Sites != nil {
+		base["sites"] = n.Sites
+	}
 	if n.Costs != "" {
 		base["costs"] = n.Costs
 	}
@@ -203,6 +205,9 @@ func Cluster(n *Need, c *Candidate) ([]byte, error) {
 	s := m{
 		"mode": "local", "protocol": c.Entry.Name, "f": n.Survive, "topology": n.Topology,
 		"workload": m{"app": n.Workload, "kind": "open", "rate": n.Rate.String()},
+	}
+	if n.Sites != nil {
+		s["sites"] = n.Sites
 	}
 	if len(c.Options) > 0 {
 		s["options"] = c.Options

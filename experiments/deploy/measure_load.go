@@ -58,6 +58,7 @@ func fixed(a, b *scenario.Scenario) error {
 		{"f", a.F == b.F},
 		{"clients", a.Clients == b.Clients},
 		{"topology", a.Topology == b.Topology},
+		{b.SiteKey(), b.SiteKey() == ""}, // the cluster's topology file has its placement
 		{"workload.app", a.Workload.App == b.Workload.App},
 	} {
 		if !k.same {

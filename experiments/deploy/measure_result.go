@@ -41,7 +41,7 @@ func (d *drive) outcome(ctx context.Context, p *played) (*result.Outcome, error)
 		where = "replicas on several machines; the load of the machine is that of the clients"
 	}
 	if t := d.c.Topology(); t != nil {
-		r.Topology = t.Name
+		r.Topology, r.Placement = t.Name, assembly.Placement(s, t)
 	}
 	l := d.recorder.Finish()
 	r.SetLoad(l)

@@ -145,7 +145,11 @@ func (sh *shrinker) network() bool {
 			return was != 0
 		},
 		func(s *scenario.Scenario) bool { was := s.Costs; s.Costs = "none"; return was != "none" },
-		func(s *scenario.Scenario) bool { was := s.Topology; s.Topology = "lan"; return was != "lan" },
+		func(s *scenario.Scenario) bool {
+			was := s.Topology
+			s.Topology, s.Sites, s.ReplicaSites = "lan", nil, nil
+			return was != "lan"
+		},
 		func(s *scenario.Scenario) bool {
 			was := s.Transport
 			s.Transport = "stream"

@@ -31,7 +31,7 @@ func honours(s *scenario.Scenario) error {
 		bad        bool
 	}{
 		{"mode", "schedules are explored in mode sim only", s.Mode != scenario.Sim},
-		{"placement", "exploration uses one host per replica: leave placement out", s.Placement != "spread"},
+		{"placement", "exploration uses one host per replica: leave placement out", s.Placement != "spread" && s.Placement != scenario.Grouped},
 		{"hosts", "exploration uses one host per replica: leave hosts out", len(s.Hosts) > 0},
 		{"nic", "exploration uses the default network cards: leave nic out", s.NIC.Sched == "fair" || s.NIC.Forward == "store"},
 		{"workload.app", "exploration supports only the applications kv, micro, market and city, and those that a program adds", fixedLoad && w.App != "kv" && w.App != "micro"},

@@ -71,7 +71,7 @@ func (b *builder) setting() string {
 	for _, g := range b.groups {
 		r := g.Records[0].Result
 		apps.add(r.Workload)
-		topologies.add(filepath.Base(r.Topology))
+		topologies.add(filepath.Base(r.Topology) + siteNote(g.Scenario))
 		ns.add(strconv.Itoa(r.N))
 		fs.add(strconv.Itoa(r.F))
 		clients.add(count(r.Clients, "client"))

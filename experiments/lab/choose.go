@@ -10,7 +10,6 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/edgebft/edgebft/experiments/assembly"
 	"github.com/edgebft/edgebft/experiments/choose"
 	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/experiments/internal/tune"
@@ -76,7 +75,7 @@ func Choose(ctx context.Context, w IO, o ChooseOptions) error {
 		return exit.Wrap(exit.Usage, err)
 	}
 	catalog := w.catalog()
-	top, err := assembly.LoadTopology(need.Topology, catalog.TopologyFiles[need.Topology])
+	top, err := need.LoadTopology(catalog.TopologyFiles[need.Topology])
 	if err != nil {
 		return exit.Wrap(exit.Usage, err)
 	}

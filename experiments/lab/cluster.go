@@ -87,6 +87,12 @@ func ClusterInit(w IO, o ClusterOptions) error {
 	if err != nil {
 		return err
 	}
+	if s.SiteKey() != "" && !s.Document().HasKey("client_hosts") { // a cluster's clients are one process at one site
+		set = append(slices.Clone(set), "client_hosts=1")
+		if s, err = loadScenario(c, o.File, set); err != nil {
+			return err
+		}
+	}
 	if o.Relays > 0 && s.Certifies() && s.Options.Set[scenario.BlockOption] == "" { // followers see only whole blocks
 		if set = append(set, fmt.Sprint("options.block=", enrol.DefaultBlock)); s.Options.Set["certificates"] == "" {
 			set = append(set, fmt.Sprint("options.certificates=", enrol.DefaultCertificates))
@@ -111,7 +117,7 @@ func ClusterInit(w IO, o ClusterOptions) error {
 		if !w.Quiet {
 			fmt.Fprintf(w.Err, "using the real network links; add --topology %s to emulate the scenario's topology on top of them\n", s.Topology)
 		}
-		keep := []string{"topology=lan"}
+		keep := []string{"topology=lan", "sites=[]", "replica_sites=[]"}
 		derived := s.Derived() // the topology still describes the real links, so these values hold
 		for _, key := range slices.Sorted(maps.Keys(derived)) {
 			keep = append(keep, key+"="+derived[key])

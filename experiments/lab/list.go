@@ -19,7 +19,6 @@ import (
 	"github.com/edgebft/edgebft/experiments/sweep"
 	"github.com/edgebft/edgebft/internal/app/founders"
 	"github.com/edgebft/edgebft/internal/follow/relay"
-	roundtrips "github.com/edgebft/edgebft/internal/format/pings"
 	"github.com/edgebft/edgebft/internal/format/strict"
 	"github.com/edgebft/edgebft/netsim/topology"
 	"github.com/edgebft/edgebft/protocols"
@@ -73,8 +72,8 @@ var Listable = []string{"protocols", "attacks", "member-attacks", "faults", "poi
 
 // List prints the names of one kind, one line each. With a name it prints the details.
 func List(w IO, what, name string) error {
-	if what == "topologies" && roundtrips.IsTable(name) {
-		return measured(w, name)
+	if what == "topologies" && strings.ContainsAny(name, `./\`) {
+		return ListTopology(w, name)
 	}
 	var all []listed
 	switch what {

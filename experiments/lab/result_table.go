@@ -47,6 +47,7 @@ func printResult(w IO, r *result.Result) error {
 	if r.LongestOutageMS > 0 && (r.ViewChanges > 0 || r.InstanceChanges > 0) {
 		rows = append(rows, []string{"longest outage", short(r.LongestOutageMS) + " ms"})
 	}
+	rows = append(rows, placementRows(r.Placement)...)
 	rows = append(rows, contentionRows(r.Contention)...)
 	rows = append(rows, instances(r)...)
 	rows = append(rows, gossipRows(r.Gossip)...)

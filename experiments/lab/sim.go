@@ -100,7 +100,9 @@ func Sim(ctx context.Context, w IO, o SimOptions) error {
 	if err != nil {
 		return err
 	}
+	w.noteLongRecordings(&suite.Cell{Scenario: s})
 	if o.DryRun {
+		w.notePlacements(&suite.Cell{Scenario: s})
 		return w.json(s)
 	}
 	if !s.Document().HasKey("workload.app") {

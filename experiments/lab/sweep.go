@@ -139,7 +139,9 @@ func Sweep(ctx context.Context, w IO, o SweepOptions) error {
 		return err
 	}
 	twin := x.twin(w)
+	w.noteLongRecordings(x.cells...)
 	if o.DryRun {
+		w.notePlacements(x.cells...)
 		if twin != nil {
 			fmt.Fprintf(w.Err, "the same cells are also simulated, into %s, unless they are recorded\n", twin.store.Dir)
 		}

@@ -31,6 +31,8 @@ type Result struct {
 	Seed      int64   `json:"seed"`
 	DurationS Seconds `json:"duration_s" doc:"length of the measured window in seconds"`
 
+	Placement *Placement `json:"placement,omitempty" doc:"sites of the hosts; absent if the topology has one site for replicas"`
+
 	ModelVersion int `json:"model_version,omitempty" doc:"version of the network and hardware model; absent for real processes on unshaped links, and in results of version 1"`
 
 	// OfferedTPS is the rate at which requests were intended in the window.
@@ -395,6 +397,7 @@ func New(s *scenario.Scenario) *Result {
 	if s.Costs == "none" && s.Mode == scenario.Sim {
 		r.Labels = append(r.Labels, "network-only model")
 	}
+	r.Labels = append(r.Labels, s.TraceNotes()...)
 	if warning := s.TraceTooShort(); warning != "" {
 		r.Warnings = append(r.Warnings, warning)
 	}

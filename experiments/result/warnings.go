@@ -27,6 +27,7 @@ var (
 // no counts, so that a sweep can print each of them once.
 func (r *Result) Warn(s *scenario.Scenario, l *Load) {
 	r.warnOfWindow(s)
+	r.labelBackground(s)
 	if len(s.Faults) > 0 || len(s.Adversaries) > 0 || s.Membership != nil {
 		return
 	}

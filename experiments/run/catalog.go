@@ -26,11 +26,11 @@ func CatalogOf(own *catalog.Own) *scenario.Catalog {
 		Topologies:      topology.Names(),
 		DefaultTopology: "lan", DefaultCosts: scenario.HostProfile,
 		TopologyModel: assembly.TopologyModel, ProfileHash: assembly.ProfileHash, Delays: assembly.Delays,
-		Topology: func(path string, data []byte) error { _, err := topology.Parse(path, data); return err },
+		Topology: func(path string, data []byte) error { _, err := assembly.ParseTopology(path, data); return err },
 		Apps:     node.Apps(),
 		Profile:  func(path string, data []byte) error { _, err := profile.Parse(path, data); return err },
 	}
-	c.Check = check
+	c.Check, c.LatencyTable, c.Arrange = check, assembly.LatencyTable, assembly.Arrange
 	node.Add(c, own)
 	for _, name := range profile.Names() {
 		if name != scenario.CostsNone { // package scenario has these already

@@ -7,6 +7,7 @@ import (
 	"sort"
 	"time"
 
+	"github.com/edgebft/edgebft/experiments/assembly"
 	"github.com/edgebft/edgebft/experiments/internal/gossip"
 	"github.com/edgebft/edgebft/experiments/internal/loadcheck"
 	"github.com/edgebft/edgebft/experiments/internal/usage"
@@ -143,6 +144,7 @@ func (x *run) tick() {
 func (x *run) outcome(from, to counters) (*result.Outcome, error) {
 	s := x.s
 	r := result.New(s)
+	r.Placement = assembly.Placement(s, x.Topology)
 	l := x.recorder.Finish()
 	r.SetLoad(l)
 	r.LatencyBreakdownMS = x.breakdown(r.LatencyMS)

@@ -3,18 +3,20 @@
 package scenario
 
 import (
+	"cmp"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
 
-	"github.com/edgebft/edgebft/internal/format/pings"
+	"github.com/edgebft/edgebft/internal/format/csvtable"
 	"github.com/edgebft/edgebft/internal/format/strict"
 )
 
 // resolveName checks an embedded name, or reads a file.
 func (s *Scenario) resolveName(c *Catalog, key, name string, known []string, parse func(string, []byte) error) (*File, error) {
-	table := key == "topology" && pings.IsTable(name)
+	table := key == "topology" && csvtable.IsTable(name)
 	if !strings.ContainsAny(name, `/\`) && !strings.HasSuffix(name, ".yaml") && !strings.HasSuffix(name, ".yml") && !table {
 		var own *File
 		if key == "topology" {
@@ -23,6 +25,11 @@ func (s *Scenario) resolveName(c *Catalog, key, name string, known []string, par
 			}
 		}
 		if own == nil && known != nil && !contains(known, name) {
+			if key == "topology" && exists(name) { // report a wrong format first
+				if _, err := s.readFile(c, key, name, parse); err != nil {
+					return nil, err
+				}
+			}
 			return nil, s.doc.Errorf(key, "unknown name %q%s; a file is written with its path, ./name.yaml", name, strict.Suggest(name, known))
 		}
 		return own, nil
@@ -32,7 +39,11 @@ func (s *Scenario) resolveName(c *Catalog, key, name string, known []string, par
 
 // readFile reads a file beside the scenario, or at the path that is given.
 func (s *Scenario) readFile(c *Catalog, key, name string, parse func(string, []byte) error) (*File, error) {
-	if f := c.Files[name]; f != nil {
+	table, recorded := key == "topology" && csvtable.IsTable(name), name
+	if table && len(s.Sites) > 0 { // a suite records one topology for each selection from a table
+		recorded = fmt.Sprintf("%s %q", name, s.Sites)
+	}
+	if f := cmp.Or(c.Files[recorded], c.Files[name]); f != nil {
 		if parse != nil {
 			if err := parse(f.Path, f.Data); err != nil {
 				return nil, s.doc.Errorf(key, "%v", err)
@@ -48,7 +59,7 @@ func (s *Scenario) readFile(c *Catalog, key, name string, parse func(string, []b
 	}
 	info, err := os.Stat(path)
 	most := int64(strict.MaxFile)
-	if key == "workload.trace" {
+	if key == "workload.trace" || table {
 		most = maxTrace
 	}
 	if err == nil && info.Size() > most {
@@ -62,8 +73,11 @@ func (s *Scenario) readFile(c *Catalog, key, name string, parse func(string, []b
 		}
 		return nil, s.doc.Errorf(key, "cannot read %s: %v", path, err)
 	}
-	if key == "topology" && pings.IsTable(path) {
-		if data, err = pings.Topology(path, data); err != nil { // the recorded file is the topology
+	if table && c.LatencyTable == nil {
+		return nil, s.doc.Errorf(key,
+			"this program reads no latency tables; convert %s with edgebft list topologies", path)
+	} else if table {
+		if data, err = c.LatencyTable(path, data, s.Sites); err != nil { // the recorded file is the topology
 			return nil, s.doc.Errorf(key, "%v", err)
 		}
 	}
@@ -72,10 +86,10 @@ func (s *Scenario) readFile(c *Catalog, key, name string, parse func(string, []b
 			return nil, s.doc.Errorf(key, "%v", err)
 		}
 	}
-	return NewFile(name, path, data), nil
+	return NewFile(recorded, path, data), nil
 }
 
-// maxTrace bounds the file of a recorded load.
+// maxTrace bounds the file of a recorded load or a latency table.
 const maxTrace = 1 << 30
 
 func exists(path string) bool {

@@ -52,7 +52,7 @@ func (s *Scenario) resolveModels(c *Catalog) error {
 	top := TopologyModel{}
 	if c.TopologyModel != nil {
 		var err error
-		if top, err = c.TopologyModel(s.Topology, s.TopologyFile); err != nil {
+		if top, err = c.TopologyModel(s.Topology, s.EffectiveTopology()); err != nil {
 			return s.doc.Errorf("topology", "%v", err)
 		}
 		s.model.topology = top.Hash

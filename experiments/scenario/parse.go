@@ -42,6 +42,7 @@ var exclusive = [][2]string{
 	{"workload.kind=closed", "workload.rate"},
 	{"workload.kind=closed", "workload.arrivals"},
 	{"workload.kind=closed", "workload.trace"},
+	{"workload.kind=closed", "workload.trace_speed"},
 	{"workload.trace=", "workload.rate"},
 	{"workload.trace=", "workload.arrivals"},
 }

@@ -75,6 +75,9 @@ func (s *Scenario) Resolve(c *Catalog) error {
 	}
 	if s.ClientHosts == 0 {
 		hosts := defaultClientHosts
+		if n := len(s.Sites); n > 0 { // the same number at each site
+			hosts = (hosts + n - 1) / n * n
+		}
 		if radios := s.model.channels && s.Placement != "controller"; radios && s.Workload.Kind == "open" {
 			hosts = min(max(s.Clients/minPool, hosts), defaultRadios)
 		} else if radios {
@@ -224,6 +227,9 @@ func (s *Scenario) resolveNetwork(c *Catalog) error {
 		s.Topology = orElse(c.DefaultTopology, "lan")
 	}
 	if s.TopologyFile, err = s.resolveName(c, "topology", s.Topology, c.Topologies, c.Topology); err != nil {
+		return err
+	}
+	if err := s.resolveSites(c); err != nil {
 		return err
 	}
 	if err := s.resolveModels(c); err != nil {

@@ -49,8 +49,8 @@ type Scenario struct {
 	// Timing is not hashed, because the values that it causes are.
 	Timing      string `key:"timing" later:"1" hash:"-" enum:"derived,fixed,long" doc:"timeouts and ledger periods that the scenario leaves out: raised to suit the topology (derived, if left out), the plain defaults (fixed), or derived with the timeouts of the protocol 64 times as long, as a reference in which none expires (long)"`
 	Clients     int    `key:"clients" min:"1" max:"1000000" doc:"number of client nodes; if left out 16, 1 with gossip, as many as phases of the load need, or for an open load the number of requests per second, 64 to 4096"`
-	ClientHosts int    `key:"client_hosts" min:"1" max:"4096" doc:"number of hosts that the clients are spread over, which on a shared channel is the number of device radios; if left out at most 4, or 64 in a topology with a channel"`
-	Placement   string `key:"placement" enum:"spread,shared,controller" doc:"spread: one host per replica; shared: all nodes on one host; controller: like spread, but the client hosts are processes on one machine"`
+	ClientHosts int    `key:"client_hosts" min:"1" max:"4096" doc:"number of hosts that the clients are spread over, which on a shared channel is the number of device radios; if left out at most 4, with sites rounded up to a multiple of their number, or 64 in a topology with a channel"`
+	Placement   string `key:"placement" enum:"spread,shared,controller,grouped" doc:"spread: one host per replica, assigned to the sites round-robin; grouped: like spread, but consecutive replicas share a site; shared: all nodes on one host; controller: like spread, but the client hosts are processes on one machine"`
 
 	Gateways *Gateways `key:"gateways" later:"1" doc:"gateways between the clients (devices) and the replicas; {} uses the defaults; none if left out"`
 
@@ -68,6 +68,9 @@ type Scenario struct {
 	Loss      strict.PPM `key:"loss" max:"1000000" doc:"fraction of messages (datagram) or segments (tcp) lost, in addition to the packets that the topology loses"`
 	Duplicate strict.PPM `key:"duplicate" max:"1000000" doc:"fraction of messages delivered twice (datagram)"`
 	Reorder   strict.PPM `key:"reorder" max:"1000000" doc:"fraction of messages delayed past later ones (datagram)"`
+
+	Sites        Sites `key:"sites" later:"1" doc:"sites of the latency table or topology to use, by name; all if left out"`
+	ReplicaSites Sites `key:"replica_sites" later:"1" doc:"sites of replicas 0, 1, and so on, repeated as often as n needs; if left out those of sites, or of the topology"`
 
 	NIC NIC `key:"nic" later:"1" doc:"how network cards treat messages of several packets"`
 
@@ -109,6 +112,7 @@ type Scenario struct {
 	entry    *protocols.Entry
 	app      *workloads.App // nil if package workloads lists it
 	model    model
+	arranged *File // see EffectiveTopology
 	derived  map[string]string
 }
 
@@ -170,6 +174,8 @@ type Workload struct {
 	Options      Options         `key:"options" doc:"options of the application"`
 
 	Trace string `key:"trace" later:"1" doc:"file of recorded requests or arrival times to replay (go doc ./workloads/replay has the format), instead of rate and arrivals (open)"`
+
+	TraceSpeed strict.Milli `key:"trace_speed" later:"1" min:"1000" max:"1000000000000" doc:"factor by which trace is compressed in time: 60 replays an hour in a minute; 1 if left out"`
 
 	// Process is Arrivals and Rate of a resolved open workload, TraceFile the content of Trace.
 	Process   arrival.Config

@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.yaml.in/yaml/v3"
 
+	"github.com/edgebft/edgebft/internal/format/pings"
 	"github.com/edgebft/edgebft/protocols"
 )
 
@@ -572,7 +573,9 @@ func TestTopologiesFromPings(t *testing.T) {
 		require.NoError(t, os.WriteFile(path, []byte(table), 0o644))
 		s, err := Parse("s.yaml", []byte("{protocol: pbft, topology: "+path+"}"))
 		require.NoError(t, err)
-		return s, s.Resolve(testCatalog())
+		c := testCatalog()
+		c.LatencyTable = func(path string, data []byte, _ []string) ([]byte, error) { return pings.Topology(path, data) }
+		return s, s.Resolve(c)
 	}
 	s, err := resolve("site,a,b\na,0,12.5\nb,12.5,0\n")
 	require.NoError(t, err)

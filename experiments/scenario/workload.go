@@ -15,10 +15,11 @@ import (
 // resolveTrace reads the recorded load, if there is one.
 func (s *Scenario) resolveTrace(c *Catalog) error {
 	w := &s.Workload
-	if w.Trace == "" {
-		return nil
-	}
 	switch {
+	case w.Trace == "" && w.TraceSpeed != 0:
+		return s.doc.Errorf("workload.trace_speed", "there is no recording to compress; name one with workload.trace")
+	case w.Trace == "":
+		return nil
 	case w.Kind != "open":
 		return s.doc.Errorf("workload.trace", "a trace replays requests at their recorded times, even when answers are late; write kind: open")
 	case w.Rate != 0 || w.Arrivals != "":
@@ -26,7 +27,9 @@ func (s *Scenario) resolveTrace(c *Catalog) error {
 	}
 	var err error
 	w.TraceFile, err = s.readFile(c, "workload.trace", w.Trace, func(path string, data []byte) (err error) {
-		w.trace, err = replay.Parse(path, data)
+		if w.trace, err = replay.Parse(path, data); err == nil && w.TraceSpeed != 0 {
+			w.trace.Compress(int64(w.TraceSpeed))
+		}
 		return err
 	})
 	return err

@@ -72,6 +72,7 @@ func setups(t *suite.Tuning, by string, groups []*Group) []setup {
 			case by == "" && under(key, systemKeys...):
 				system[key] = value
 			case by != "" && under(key, by), by == "topology" && !axis && under(key, "costs", "transport"):
+			case by == "sites" && key == "topology (content)": // a table is recorded with the selected sites only
 			default:
 				conditions[key] = value
 			}

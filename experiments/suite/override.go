@@ -3,6 +3,7 @@
 package suite
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"fmt"
 	"maps"
@@ -102,6 +103,8 @@ func parseOverride(assignment string) (*override, error) {
 	}
 	v := doc.At("value")
 	switch {
+	case v.IsList() && len(v.Node.Content) > 0 && siteCoordinate(o.key, v.Node.Content[0]) != "":
+		o.isAxis = true
 	case v.IsList():
 		_, err := scenario.FromDocument(strict.New(o.origin), o.key+"=[]")
 		o.isAxis = err != nil // otherwise the key itself takes a list, as faults does
@@ -114,7 +117,7 @@ func parseOverride(assignment string) (*override, error) {
 	}
 	if o.isAxis && v.IsList() {
 		for _, item := range v.Node.Content {
-			o.values = append(o.values, item.Value)
+			o.values = append(o.values, cmp.Or(siteCoordinate(o.key, item), item.Value))
 		}
 	}
 	return o, nil

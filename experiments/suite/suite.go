@@ -3,6 +3,7 @@
 package suite
 
 import (
+	"cmp"
 	"embed"
 	"fmt"
 	"os"
@@ -138,7 +139,7 @@ func (m *Matrix) DecodeNode(v *strict.Value) error {
 				return err
 			}
 			for i, it := range items {
-				x := value{node: it, text: fmt.Sprintf("#%d", i+1)}
+				x := value{node: it, text: cmp.Or(siteCoordinate(p.Key, it.Node), fmt.Sprintf("#%d", i+1))}
 				if !it.IsMap() && !it.IsList() {
 					text, err := it.Text()
 					if err != nil {

@@ -31,6 +31,7 @@ Built-in examples: ` + strings.Join(choose.Examples(), ", ") + ". For the file f
 	for _, k := range []struct{ key, doc string }{
 		{"nodes", "number of machines that can run a replica"},
 		{"topology", "topology name or file"},
+		{"sites", sitesUsage},
 		{"costs", "CPU profile of the machines"},
 		{"workload", "application"},
 		{"rate", "expected request rate, for example 200/s"},

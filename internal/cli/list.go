@@ -8,11 +8,13 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/experiments/lab"
 )
 
 func listCommand(c *common) *cobra.Command {
-	return &cobra.Command{
+	var sites string
+	cmd := &cobra.Command{
 		Use: "list " + strings.Join(lab.Listable, "|") + " [NAME]", Short: "list protocols, workloads, topologies and more, or show one in detail", Args: func(_ *cobra.Command, args []string) error {
 			if len(args) == 0 || len(args) > 2 {
 				return fmt.Errorf("expected a category (%s) and an optional name, as in edgebft list protocols pbft", strings.Join(lab.Listable, ", "))
@@ -21,12 +23,20 @@ func listCommand(c *common) *cobra.Command {
 		},
 		Example: "  edgebft list protocols rbft\n  edgebft list faults partition\n  edgebft list attacks rbft\n" +
 			"  edgebft list attacks rbft/worst-attack-2",
-		RunE: func(_ *cobra.Command, args []string) error {
+		RunE: func(cmd *cobra.Command, args []string) error {
 			name := ""
 			if len(args) == 2 {
 				name = args[1]
 			}
-			return lab.List(c.io(), args[0], name)
+			if !cmd.Flags().Changed("sites") {
+				return lab.List(c.io(), args[0], name)
+			} else if args[0] != "topologies" || name == "" {
+				return exit.Errorf(exit.Usage, "--sites needs a topology: edgebft list topologies pings.csv --sites A,B")
+			}
+			return lab.ListTopology(c.io(), name, "sites="+sites)
 		},
 	}
+	cmd.Flags().StringVar(&sites, "sites", "", sitesUsage)
+	markShorthand(cmd.Flags(), "sites", "sites")
+	return cmd
 }

@@ -10,6 +10,8 @@ import (
 	"github.com/spf13/pflag"
 )
 
+const sitesUsage = "sites of the topology or latency table to use, for example 'Paris,New York,Tokyo'"
+
 // scenarioFlags adds the shorthands for keys of a scenario, and --set. The function
 // returns the overrides in the order of precedence: shorthands, then --set.
 func scenarioFlags(cmd *cobra.Command) func() []string {
@@ -22,6 +24,7 @@ func scenarioFlags(cmd *cobra.Command) func() []string {
 		{"workload", "workload.app", "application: micro, kv, market, ..."},
 		{"rate", "workload.rate", "open-loop request rate, for example 10k/s"},
 		{"topology", "topology", "topology name or file"},
+		{"sites", "sites", sitesUsage},
 		{"costs", "costs", "CPU profile name or file, or none"},
 		{"transport", "transport", "stream, datagram or tcp"},
 		{"duration", "duration", "measurement duration, for example 5s"},

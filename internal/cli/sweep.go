@@ -88,9 +88,10 @@ SUITE is the name of a built-in suite, "all", a suite file, or a results directo
 // suiteFlags adds the flags that change all cells of a suite. The function returns their assignments.
 func suiteFlags(f *pflag.FlagSet) func() []string {
 	f.String("topology", "", "topology name or file, for all cells")
+	f.String("sites", "", sitesUsage)
 	f.String("costs", "", "CPU profile name or file, or none, for all cells")
 	set := f.StringArray("set", nil, "override a scenario key in all cells: path=value or 'path=[a, b]' (repeatable)")
-	shorthands := []string{"topology", "costs"}
+	shorthands := []string{"topology", "sites", "costs"}
 	for _, key := range shorthands {
 		markShorthand(f, key, key)
 	}

@@ -12,8 +12,10 @@
 // the application's operation classes and defaults to the first. key (from 0) and size (in bytes) apply if the
 // application supports them. Empty fields and missing columns count as unset.
 //
-// A column of timestamps may replace t_ms: ISO 8601 dates, Unix times, or numbers whose unit ends the column's name
+// A column of timestamps may replace t_ms: dates with times, Unix times, or numbers whose unit ends the column's name
 // (time_s). They are sorted, and the load starts with the earliest. A file with no other column needs no header.
+// Dates may be in a column of their own. If the rows leave their order open, the column's name must state it (date_dmy,
+// timestamp_mdy). Clients may have names instead of numbers, also in a column client_id.
 //
 // CSV files saved by spreadsheets and data frame libraries are accepted; package csvtable defines the rules.
 package replay
@@ -52,6 +54,8 @@ type Event struct {
 type Trace struct {
 	File   string
 	Events []Event
+	// Notes name the ignored columns that may have been meant as known ones.
+	Notes []string
 }
 
 // The columns of a trace.
@@ -61,32 +65,34 @@ const (
 	class
 	key
 	size
+	date // of a log with separate dates and times
 )
 
 var columns = [...]csvtable.Column{at: {Name: "t_ms", Number: true}, client: {Name: "client", Number: true}, class: {Name: "class"}, key: {Name: "key", Number: true}, size: {Name: "size", Number: true}}
 
 // Parse reads a trace. file appears in errors, with the line.
 func Parse(file string, data []byte) (*Trace, error) {
-	r, timeColumn, err := open(file, data)
+	r, own, err := open(file, data)
 	if err != nil {
 		return nil, err
 	}
-	t := &Trace{File: file}
+	t := &Trace{File: file, Notes: r.Notes()}
+	names := clientNames(r, own[client])
 	var format timeFormat
 	for r.Next() {
-		e := Event{Client: Left, Key: Left, Size: Left, Line: r.Line()}
+		e := Event{Key: Left, Size: Left, Line: r.Line()}
 		if csvtable.Blank(r.Text(at)) {
 			r.Failf(at, "is empty; every request needs its time")
 		}
 		if len(t.Events) == 0 {
-			format = detectFormat(r, timeColumn)
+			format = detectFormat(r, own)
 		}
-		e.At = format.read(r)
+		e.At, e.Client = format.read(r), readClient(r, names)
 		for _, x := range []struct {
 			column int
 			v      *int
 			most   int64
-		}{{client, &e.Client, MaxClient - 1}, {key, &e.Key, 1 << 30}, {size, &e.Size, protocols.MaxOperation}} {
+		}{{key, &e.Key, 1 << 30}, {size, &e.Size, protocols.MaxOperation}} {
 			if v, ok := r.Number(x.column, 0, x.most); ok {
 				*x.v = int(v)
 			}
@@ -107,12 +113,26 @@ func Parse(file string, data []byte) (*Trace, error) {
 		return nil, r.Err()
 	case len(t.Events) == 0:
 		return nil, fmt.Errorf("%s:%d: there are no requests", file, r.Line())
-	case !format.offsets:
+	case format.calendar != nil:
+		if err := format.calendar.addDates(t); err != nil {
+			return nil, err
+		}
+	}
+	if !format.offsets {
 		if err := t.rebase(); err != nil {
 			return nil, err
 		}
 	}
 	return t, nil
+}
+
+// Compress divides all times by a speed of 1 or more, which is given in thousandths.
+func (t *Trace) Compress(speedMilli int64) {
+	speed := time.Duration(max(speedMilli, 1000))
+	for i := range t.Events {
+		e := &t.Events[i]
+		e.At = e.At/speed*1000 + e.At%speed*1000/speed
+	}
 }
 
 // Clients is how many clients the trace names: one more than the highest number, 0 if it names

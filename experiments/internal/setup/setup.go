@@ -31,10 +31,10 @@ func Shape(s *scenario.Scenario) ([]byte, error) {
 	switch {
 	case s.Mode == scenario.Cluster: // the topology only describes the links
 		return nil, nil
-	case s.TopologyFile != nil:
-		return s.TopologyFile.Data, nil
-	case slices.Contains(Unshaped, s.Topology):
+	case s.TopologyFile == nil && slices.Contains(Unshaped, s.Topology):
 		return nil, nil
+	case s.EffectiveTopology() != nil:
+		return s.EffectiveTopology().Data, nil
 	}
 	return topology.Source(s.Topology)
 }

@@ -59,7 +59,7 @@ func (sp space) withEdge(s *scenario.Scenario) (space, error) {
 	if _, fixed := s.Options.Set[edge.Name]; fixed || !scenario.HasEdge(s.Entry()) {
 		return sp, nil
 	}
-	t, err := assembly.LoadTopology(s.Topology, s.TopologyFile)
+	t, err := assembly.LoadTopology(s.Topology, s.EffectiveTopology())
 	if err != nil || len(t.Channels) == 0 {
 		return sp, err
 	}

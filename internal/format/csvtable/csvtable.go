@@ -19,6 +19,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 )
 
@@ -27,6 +28,12 @@ type Column struct {
 	Name string
 	// Number says that cells are read by Reader.Number.
 	Number bool
+}
+
+// IsTable reports whether a file is a table, by its name.
+func IsTable(name string) bool {
+	name = strings.ToLower(name)
+	return strings.HasSuffix(name, ".csv") || strings.HasSuffix(name, ".tsv")
 }
 
 // Reader reads the rows of a table, one after the other. The first error ends the table.
@@ -41,12 +48,21 @@ type Reader struct {
 	numbers int      // place of a column that only numbers the rows, or -1
 	decimal byte     // mark before the decimals, 0 if the table does not tell
 	err     error
+
+	start start
+	unit  string // may follow a number
+	log   bool   // see NewLogReader
+	notes []string
 }
 
 // NewReader reads the names of the columns. The first of columns must be there. file is named in
 // errors.
 func NewReader(file string, data []byte, columns ...Column) (*Reader, error) {
-	r := &Reader{file: file, columns: columns, line: 1, numbers: -1, decimal: '.'}
+	return newReader(&Reader{file: file, columns: columns}, data)
+}
+
+func newReader(r *Reader, data []byte) (*Reader, error) {
+	r.line, r.numbers, r.decimal = 1, -1, '.'
 	s, err := r.open(data, namedColumns(r.known()))
 	if err != nil {
 		return nil, err
@@ -69,9 +85,17 @@ func (r *Reader) open(data []byte, score func(start) int) (start, error) {
 		return start{}, r.errorf("%v", err)
 	}
 	s, _ := findStart(text, score)
-	r.csv = parser(s.text, s.separator)
-	r.next()
+	r.start = s
+	r.Rewind()
 	return s, r.err
+}
+
+// Rewind returns to the header, and clears any error of the rows after it.
+func (r *Reader) Rewind() {
+	r.csv, r.err = parser(r.start.text, r.start.separator), nil
+	if r.next() && r.log {
+		r.names = slices.Clone(r.cells)
+	}
 }
 
 func (r *Reader) findDecimalMark(s start) {
@@ -133,7 +157,11 @@ func quoting(e *csv.ParseError) string {
 
 // Next goes to the next row. It returns false at the end, and where Err says why.
 func (r *Reader) Next() bool {
-	if !r.next() {
+	more := r.next()
+	for more && r.log && r.betweenBlocks() {
+		more = r.next()
+	}
+	if !more {
 		return false
 	}
 	for at, cell := range r.cells {

@@ -3,6 +3,7 @@
 package csvtable
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 )
@@ -60,8 +61,11 @@ func namedColumns(known []string) func(start) int {
 	return func(s start) (n int) {
 		line, _, _ := strings.Cut(s.text, "\n")
 		cells := strings.Split(line, string(s.separator))
+		for i, cell := range cells {
+			cells[i] = name(strings.Trim(cell, "\" \t"))
+		}
 		for _, k := range known {
-			if slices.ContainsFunc(cells, func(cell string) bool { return name(strings.Trim(cell, "\" \t")) == k }) {
+			if slices.Contains(cells, k) {
 				n++
 			}
 		}
@@ -81,13 +85,20 @@ func CountColumns(data []byte, names ...string) int {
 
 // FindColumns returns those of the given column names that the header of a table has.
 func FindColumns(data []byte, names ...string) []string {
+	header := Header(data, names...)
+	return slices.DeleteFunc(slices.Clone(names), func(known string) bool { return !slices.Contains(header, known) })
+}
+
+// Header returns the line that has the most of the given column names, with all its names in the form rtt_ms.
+func Header(data []byte, names ...string) (header []string) {
 	r := &Reader{}
 	if _, err := r.open(data, namedColumns(names)); err != nil {
 		return nil
 	}
-	return slices.DeleteFunc(slices.Clone(names), func(known string) bool {
-		return !slices.ContainsFunc(r.cells, func(cell string) bool { return name(cell) == known })
-	})
+	for _, cell := range r.cells {
+		header = append(header, name(cell))
+	}
+	return header
 }
 
 // name returns a column name in lower case with underscores between its words: "RTT (ms)" is rtt_ms.
@@ -116,7 +127,11 @@ func (r *Reader) header() error {
 	}
 	for at, cell := range r.cells {
 		for i, k := range known {
-			if r.place[i] < 0 && !slices.Contains(r.place, at) && resembles(name(cell), k) {
+			switch {
+			case r.place[i] >= 0 || slices.Contains(r.place, at) || !resembles(name(cell), k):
+			case r.log && strings.Contains(name(cell), "_"):
+				r.notes = append(r.notes, fmt.Sprintf("column %q is ignored; to use it, rename it to %s", cell, k))
+			default:
 				return r.errorf("unknown column %q; did you mean %q? Rename it to that, or to an unrelated name to have it ignored", cell, k)
 			}
 		}
@@ -130,19 +145,22 @@ func (r *Reader) header() error {
 // resembles reports whether a column name may be meant as a known one: it is misspelled (clinet), has more words
 // (client_id), or has another unit or none (at_ms for at_s).
 func resembles(got, known string) bool {
+	if got == "site" || got == "side" { // ordinary words, not misspellings of size
+		return false
+	}
 	words := strings.Split(got, "_")
 	if stem, _, hasUnit := strings.Cut(known, "_"); hasUnit && words[0] == stem || slices.Contains(words, known) {
 		return true
 	}
 	a, b := []rune(got), []rune(known)
 	if len(b) < 6 {
-		return withinEdits(a, b, 1)
+		return WithinEdits(a, b, 1)
 	}
-	return withinEdits(a, b, 2)
+	return WithinEdits(a, b, 2)
 }
 
-// withinEdits reports whether at most n insertions, deletions, substitutions or swaps of neighbours turn a into b.
-func withinEdits(a, b []rune, n int) bool {
+// WithinEdits reports whether at most n insertions, deletions, substitutions or swaps of neighbours turn a into b.
+func WithinEdits(a, b []rune, n int) bool {
 	for len(a) > 0 && len(b) > 0 && a[0] == b[0] {
 		a, b = a[1:], b[1:]
 	}
@@ -153,6 +171,6 @@ func withinEdits(a, b []rune, n int) bool {
 		return false
 	}
 	swapped := len(a) > 1 && len(b) > 1 && a[0] == b[1] && a[1] == b[0]
-	return withinEdits(a[1:], b, n-1) || withinEdits(a, b[1:], n-1) || withinEdits(a[1:], b[1:], n-1) ||
-		swapped && withinEdits(a[2:], b[2:], n-1)
+	return WithinEdits(a[1:], b, n-1) || WithinEdits(a, b[1:], n-1) || WithinEdits(a[1:], b[1:], n-1) ||
+		swapped && WithinEdits(a[2:], b[2:], n-1)
 }

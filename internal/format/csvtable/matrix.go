@@ -10,6 +10,9 @@ import (
 // maxMatrixRows bounds the rows that are examined to find the layout of a matrix.
 const maxMatrixRows = 256
 
+// maxLabelledRows bounds them if only the header and the label column are needed.
+const maxLabelledRows = 32
+
 // Names of columns that number the rows of a matrix, and that summarize them.
 var (
 	counters  = []string{"#", "id", "index", "no", "no.", "nr", "nr.", "row", "unnamed:_0"}
@@ -21,11 +24,54 @@ var (
 // names[i]: in the order of the header if the label column comes first, and otherwise in the order of the rows.
 //
 // A column without a row is ignored if it has text, numbers the rows or is a summary such as "mean". Otherwise it is an
-// item, because a triangular matrix needs no last row.
-func NewMatrix(file string, data []byte, key func(string) string) (r *Reader, names []string, err error) {
-	r = &Reader{file: file, line: 1, numbers: -1, decimal: '.'}
+// item, because a triangular matrix needs no last row. Numbers may end with the unit.
+func NewMatrix(file string, data []byte, key func(string) string, unit string) (r *Reader, names []string, err error) {
+	r = &Reader{file: file, unit: unit}
+	return r.openMatrix(data, key, maxMatrixRows, func(table [][]string, label int) []int {
+		r.trimUnits(table[1:], label)
+		return itemColumns(table, label, key)
+	})
+}
+
+// trimUnits removes the unit from all cells but the labels, if most cells with a value have it.
+func (r *Reader) trimUnits(rows [][]string, label int) {
+	var cells []*string
+	without := 0
+	for _, row := range rows {
+		for at, cell := range row {
+			if at != label && r.bare(cell) != cell {
+				cells = append(cells, &row[at])
+			} else if at != label && !Blank(cell) && cell != "0" {
+				without++
+			}
+		}
+	}
+	if len(cells) > without {
+		for _, cell := range cells {
+			*cell = r.bare(*cell)
+		}
+	}
+}
+
+// NewLabelled is NewMatrix for a caller that selects the items itself: every named column is one, in header order.
+func NewLabelled(file string, data []byte, key func(string) string, unit string) (*Reader, []string, error) {
+	r := &Reader{file: file, unit: unit}
+	return r.openMatrix(data, key, maxLabelledRows, func(table [][]string, label int) (items []int) {
+		for at, cell := range table[0] {
+			if at != label && cell != "" {
+				items = append(items, at)
+			}
+		}
+		return items
+	})
+}
+
+func (r *Reader) openMatrix(
+	data []byte, key func(string) string, rows int, items func(table [][]string, label int) []int,
+) (*Reader, []string, error) {
+	r.line, r.numbers, r.decimal = 1, -1, '.'
 	s, err := r.open(data, func(s start) int {
-		_, matches := labelColumn(records(s), key)
+		_, matches := labelColumn(records(s, rows), key)
 		return matches
 	})
 	if err != nil {
@@ -34,7 +80,7 @@ func NewMatrix(file string, data []byte, key func(string) string) (r *Reader, na
 	if r.cells == nil {
 		return nil, nil, r.errorf("the table is empty; the first line must name the columns, and the first cell of each other line its row")
 	}
-	table := records(s)
+	table := records(s, rows)
 	label, _ := labelColumn(table, key)
 	r.names = slices.Clone(r.cells)
 	if r.names[label] == "" { // the corner of a table needs no name
@@ -43,8 +89,7 @@ func NewMatrix(file string, data []byte, key func(string) string) (r *Reader, na
 	if r.names[0] == "" {
 		r.numbers = 0
 	}
-	items := itemColumns(table, label, key)
-	r.place = append([]int{label}, items...)
+	r.place = append([]int{label}, items(table, label)...)
 	for i, at := range r.place {
 		r.columns = append(r.columns, Column{Name: r.names[at], Number: i > 0})
 	}
@@ -53,8 +98,8 @@ func NewMatrix(file string, data []byte, key func(string) string) (r *Reader, na
 }
 
 // records returns the header and the first rows of a table, up to the first line that is not valid CSV.
-func records(s start) (table [][]string) {
-	for r := (&Reader{csv: parser(s.text, s.separator)}); len(table) <= maxMatrixRows && r.next(); {
+func records(s start, rows int) (table [][]string) {
+	for r := (&Reader{csv: parser(s.text, s.separator)}); len(table) <= rows && r.next(); {
 		table = append(table, slices.Clone(r.cells))
 	}
 	return table

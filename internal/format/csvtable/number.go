@@ -12,7 +12,7 @@ import (
 // and databases write there.
 func Blank(cell string) bool {
 	switch strings.ToLower(cell) {
-	case "", "-", "–", "nan", "na", "n/a", "<na>", "#n/a", "null", "none", "nat":
+	case "", "-", "–", "—", "nan", "na", "n/a", "<na>", "#n/a", "null", "none", "nat":
 		return true
 	}
 	return false
@@ -22,7 +22,7 @@ func Blank(cell string) bool {
 // one. Without decimals only whole numbers are allowed, but 3.0 is one. It returns false for an empty cell, and for
 // one with an error.
 func (r *Reader) Number(column, decimals int, most int64) (int64, bool) {
-	whole, cell := decimals == 0, r.Text(column)
+	whole, cell := decimals == 0, r.bare(r.Text(column))
 	if v, ok := r.short(cell, decimals); ok && v <= most {
 		return v, true
 	}
@@ -52,6 +52,15 @@ func (r *Reader) Number(column, decimals int, most int64) (int64, bool) {
 	v.Add(v, big.NewRat(1, 2))
 	return new(big.Int).Div(v.Num(), v.Denom()).Int64(), true
 }
+
+// IsNumber reports whether the cell of a column has the form of a number.
+func (r *Reader) IsNumber(column int) bool {
+	plain, unambiguous := r.plain(r.Text(column), false)
+	return plain != "" || !unambiguous
+}
+
+// bare returns a cell without the table's unit.
+func (r *Reader) bare(cell string) string { return strings.TrimSpace(strings.TrimSuffix(cell, r.unit)) }
 
 // short reads the usual cells, digits with at most a point among them, without the arithmetic of long numbers.
 func (r *Reader) short(cell string, decimals int) (int64, bool) {
@@ -160,7 +169,7 @@ func (r *Reader) mark(text string, separator rune) byte {
 	rows := &Reader{file: r.file, columns: r.columns, csv: parser(text, separator), place: r.place}
 	for rows.next() && !(sure[0] && sure[1]) {
 		for i, c := range r.columns {
-			body, _, _ := strings.Cut(strings.ToLower(strings.TrimLeft(rows.Text(i), "+-")), "e")
+			body, _, _ := strings.Cut(strings.ToLower(strings.TrimLeft(r.bare(rows.Text(i)), "+-")), "e")
 			if !c.Number || strings.Trim(body, "0123456789"+grouping) != "" {
 				continue
 			}

@@ -28,6 +28,8 @@ import (
 
 const (
 	mostSites = 64
+	// unit may follow the numbers of a matrix.
+	unit = "ms"
 	// mostMS is the longest round trip; least is 0.002 ms, which has a microsecond each way.
 	mostMS = 600_000
 	// within is the round trip inside a site that was not measured.
@@ -40,11 +42,6 @@ const (
 	steepest = 22
 )
 
-// IsTable reports whether a file is a table, by its name.
-func IsTable(name string) bool {
-	return slices.Contains([]string{".csv", ".tsv"}, strings.ToLower(filepath.Ext(name)))
-}
-
 // pair is a path by the places of its ends; the first is not above the second.
 type pair struct{ a, b int }
 
@@ -53,22 +50,48 @@ func between(a, b int) pair { return pair{min(a, b), max(a, b)} }
 // trips are the round trips of paths in microseconds, from one moment on.
 type trips map[pair][]int64
 
-// Topology returns the file of a topology with these round trips. file is named in errors.
-func Topology(file string, data []byte) ([]byte, error) {
-	if csvtable.CountColumns(data, "from", "to", "rtt_ms") >= 2 {
-		return list(file, data)
+// Topology returns the file of a topology with these round trips. file is named in errors. If sites are wanted (see
+// Find), the topology has only those, and the values of other sites are not checked.
+func Topology(file string, data []byte, wanted ...string) (source []byte, err error) {
+	switch columns := listColumns(data); {
+	case columns != nil:
+		source, err = list(file, data, columns, wanted)
+	case len(wanted) > 0:
+		source, err = submatrix(file, data, wanted)
+	default:
+		source, err = matrix(file, data)
 	}
-	return matrix(file, data)
+	if err != nil && len(wanted) == 0 {
+		err = fmt.Errorf("%w (to use only a part of the table, select sites with --sites A,B,C or the key sites)", err)
+	}
+	return source, err
+}
+
+// listColumns returns the columns of a list of pings, or nil for any other table.
+func listColumns(data []byte) []csvtable.Column {
+	from, to, rtt := "from", "to", "rtt_ms"
+	if csvtable.CountColumns(data, from, to, rtt) < 2 {
+		from, to = "source", "destination"
+		header := csvtable.Header(data, from, to)
+		if !slices.Contains(header, from) || !slices.Contains(header, to) {
+			return nil
+		} else if !slices.Contains(header, rtt) && slices.Contains(header, "avg") { // as in the summary of ping
+			rtt = "avg"
+		}
+	}
+	return []csvtable.Column{{Name: from}, {Name: to}, {Name: rtt, Number: true}, {Name: "at_s", Number: true}}
 }
 
 func matrix(file string, data []byte) ([]byte, error) {
-	r, names, err := csvtable.NewMatrix(file, data, siteKey)
+	r, names, err := csvtable.NewMatrix(file, data, siteKey, unit)
 	if err != nil {
 		return nil, err
 	}
 	header := r.Line()
 	s := sites{at: map[string]int{}}
+	var columns []int
 	for i, name := range names[1:] {
+		columns = append(columns, i+1)
 		if _, twice := s.at[siteKey(name)]; twice {
 			return nil, fmt.Errorf("%s:%d: two columns are called %s; rename or remove one", file, header, name)
 		}
@@ -79,40 +102,13 @@ func matrix(file string, data []byte) ([]byte, error) {
 	if len(s.names) < 2 {
 		return nil, fmt.Errorf("%s:%d: the header names %d sites; two or more are needed, each with a column and a row, separated by commas, semicolons or tabs", file, header, len(s.names))
 	}
-	measured, rows := trips{}, map[int]bool{}
-	for r.Next() {
-		from, known := s.at[siteKey(r.Text(0))]
-		switch {
-		case !known:
-			r.Failf(0, "is %q, which matches no column; spell each site the same in its row and in the header", r.Text(0))
-		case rows[from]:
-			r.Failf(0, "is %q, which has a row already", r.Text(0))
-		}
-		rows[from] = true
-		for to := range s.names {
-			us, given := r.Number(to+1, 3, mostMS*1000)
-			if given && us < 2 && (from != to || us > 0) {
-				r.Failf(to+1, "is %s ms from %s; no ping between two sites is that short", r.Text(to+1), r.Text(0))
-			}
-			if !given || us == 0 {
-				continue
-			}
-			path := between(from, to)
-			for _, other := range measured[path] {
-				if us > apart*other || other > apart*us {
-					r.Failf(to+1, "is %s ms from %s, and %s ms in the other direction; both are pings of one path", r.Text(to+1), r.Text(0), milliseconds(other))
-				}
-			}
-			measured[path] = append(measured[path], us)
-		}
-	}
-	if err := r.Err(); err != nil {
+	measured, rows, err := readRows(r, &s, columns)
+	if err != nil {
 		return nil, err
 	}
 	twoWay := 0
-	for path, both := range measured {
+	for _, both := range measured {
 		if len(both) == 2 {
-			measured[path] = []int64{(both[0] + both[1]) / 2}
 			twoWay++
 		}
 	}
@@ -126,9 +122,47 @@ func matrix(file string, data []byte) ([]byte, error) {
 	return write(file, &s, []int64{0}, map[int64]trips{0: measured})
 }
 
-func list(file string, data []byte) ([]byte, error) {
+// readRows returns the round trips of a matrix, and the sites that have a row. columns has each site's column, or 0.
+// The median of the two directions of a path is their mean.
+func readRows(r *csvtable.Reader, s *sites, columns []int) (measured trips, rows map[int]bool, err error) {
+	measured, rows = trips{}, map[int]bool{}
+	for r.Next() {
+		from, known := s.at[siteKey(r.Text(0))]
+		switch {
+		case !known && s.selected:
+			continue
+		case !known:
+			r.Failf(0, "is %q, which matches no column; spell each site the same in its row and in the header", r.Text(0))
+		case rows[from]:
+			r.Failf(0, "is %q, which has a row already", r.Text(0))
+		}
+		rows[from] = true
+		for to, column := range columns {
+			if column == 0 {
+				continue
+			}
+			us, given := r.Number(column, 3, mostMS*1000)
+			if given && us < 2 && (from != to && !s.selected || us > 0) {
+				r.Failf(column, "is %s ms from %s; no ping between two sites is that short", r.Text(column), r.Text(0))
+			}
+			if !given || us == 0 {
+				continue
+			}
+			path := between(from, to)
+			for _, other := range measured[path] {
+				if us > apart*other || other > apart*us {
+					r.Failf(column, "is %s ms from %s, and %s ms in the other direction; both are pings of one path", r.Text(column), r.Text(0), milliseconds(other))
+				}
+			}
+			measured[path] = append(measured[path], us)
+		}
+	}
+	return measured, rows, r.Err()
+}
+
+func list(file string, data []byte, columns []csvtable.Column, wanted []string) ([]byte, error) {
 	const from, to, rtt, at = 0, 1, 2, 3
-	r, err := csvtable.NewReader(file, data, csvtable.Column{Name: "from"}, csvtable.Column{Name: "to"}, csvtable.Column{Name: "rtt_ms", Number: true}, csvtable.Column{Name: "at_s", Number: true})
+	r, err := csvtable.NewReader(file, data, columns...)
 	if err != nil {
 		return nil, err
 	}
@@ -138,9 +172,18 @@ func list(file string, data []byte) ([]byte, error) {
 	if r.Position(to) == 0 {
 		return nil, fmt.Errorf("%s:%d: the column to is missing, which names the site that was pinged", file, r.Line())
 	}
-	s := sites{at: map[string]int{}}
+	s := &sites{at: map[string]int{}}
+	if len(wanted) > 0 {
+		if s, err = selectSites(file, wanted, nil, r, from, to); err != nil {
+			return nil, err
+		}
+		r.Rewind()
+	}
 	moments := map[int64]trips{}
 	for r.Next() {
+		if s.selected && (!s.has(r.Text(from)) || !s.has(r.Text(to))) {
+			continue
+		}
 		var ends [2]int
 		for i, column := range []int{from, to} {
 			if csvtable.Blank(r.Text(column)) {
@@ -184,7 +227,7 @@ func list(file string, data []byte) ([]byte, error) {
 		times = slices.Insert(times, 0, 0)
 	}
 	moments[0] = first
-	return write(file, &s, times, moments)
+	return write(file, s, times, moments)
 }
 
 // write returns the file. Times are in milliseconds; the first is 0.
@@ -208,7 +251,7 @@ places:
 `, name, len(s.names))
 	for at, n := range s.names {
 		fmt.Fprintf(&b, "  - {name: %s, link: access}", n)
-		if n != asciiName(s.given[at]) {
+		if !s.selected && n != asciiName(s.given[at]) {
 			fmt.Fprintf(&b, " # %q", s.given[at])
 		}
 		b.WriteByte('\n')

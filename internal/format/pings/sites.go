@@ -18,6 +18,13 @@ type sites struct {
 	names []string       // as topologies have them
 	at    map[string]int // by siteKey
 	given []string       // as the table has them
+	// selected is set if the table may have other sites, which are skipped.
+	selected bool
+}
+
+func (s *sites) has(name string) bool {
+	_, ok := s.at[siteKey(name)]
+	return ok
 }
 
 // siteKey is the same for all spellings of a name that differ only in letter case, spacing or Unicode normalization.

@@ -50,7 +50,7 @@ func Read(path, direction string) ([]Step, error) {
 func Parse(file string, data []byte, direction string) ([]Step, error) {
 	var steps []Step
 	var err error
-	r, oneColumn := csvtable.NewListReader(file, data, csvtable.Column{Name: "time_ms", Number: true})
+	r, oneColumn := csvtable.NewListReader(file, data, nil, csvtable.Column{Name: "time_ms", Number: true})
 	if rates, _ := findRateColumn(data, direction); oneColumn && rates == "" {
 		steps, err = parseMahimahi(r)
 	} else {

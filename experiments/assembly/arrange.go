@@ -1,0 +1,128 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package assembly
+
+import (
+	"slices"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/format/pings"
+	"github.com/edgebft/edgebft/internal/format/strict"
+	"github.com/edgebft/edgebft/netsim/topology"
+)
+
+// maxListedReplicas is the limit of the list "replicas" in a topology file.
+const maxListedReplicas = 1024
+
+// Arrange applies the keys that Scenario.SiteKey names to the scenario's topology. The result is an ordinary topology
+// file, on which both the simulator and real processes run.
+func Arrange(s *scenario.Scenario) (*scenario.File, error) {
+	source, err := TopologySource(s.Topology, s.TopologyFile, nil)
+	if err != nil {
+		return nil, err
+	}
+	t, err := ParseTopology(source.Path, source.Data)
+	if err != nil {
+		return nil, err
+	}
+	doc, err := strict.Parse(source.Path, source.Data)
+	if err != nil {
+		return nil, err
+	}
+	// Each step rewrites doc. t is its parsed form.
+	for _, step := range []func(*scenario.Scenario, *topology.Topology, *strict.Document) error{
+		selectSites, placeReplicas,
+	} {
+		if err := step(s, t, doc); err != nil {
+			return nil, err
+		}
+	}
+	data, err := yaml.Marshal(doc.Root)
+	return scenario.NewFile(source.Path, "", data), err
+}
+
+// selectSites puts the replicas at the selected sites, and removes all hosts from the other sites of replicas. Places
+// that never had replicas, such as those of devices, keep their hosts.
+func selectSites(s *scenario.Scenario, t *topology.Topology, doc *strict.Document) error {
+	selected, err := findPlaces(s, "sites", s.Sites, t)
+	if err != nil || len(selected) == 0 {
+		return err
+	}
+	for i, place := range selected {
+		if slices.Contains(selected[:i], place) {
+			return s.Document().Errorf("sites", "%v", pings.SelectedTwice(s.Sites[i]))
+		}
+	}
+	dropped := func(place int) bool { return slices.Contains(t.Replicas, place) && !slices.Contains(selected, place) }
+	for i, before := range [][]int{t.Clients, t.Gateways, t.Devices} {
+		key := []string{"clients", "gateways", "devices"}[i]
+		if !doc.Has(key) {
+			continue
+		}
+		places := slices.DeleteFunc(slices.Clone(before), dropped)
+		if len(places) == 0 || slices.Equal(before, t.Replicas) {
+			places = selected
+		}
+		if err := setPlaces(doc, key, t, places); err != nil {
+			return err
+		}
+	}
+	t.Replicas = selected
+	return setPlaces(doc, "replicas", t, selected)
+}
+
+// placeReplicas applies replica_sites and the grouped placement. No other host moves.
+func placeReplicas(s *scenario.Scenario, t *topology.Topology, doc *strict.Document) error {
+	key := "replica_sites"
+	places, err := findPlaces(s, key, s.ReplicaSites, t)
+	if err != nil {
+		return err
+	} else if len(places) == 0 {
+		places = t.Replicas
+	}
+	if s.Placement == scenario.Grouped {
+		key, places = "placement", grouped(places, s.N)
+	}
+	if len(places) > maxListedReplicas {
+		return s.Document().Errorf(key, "at most %d replicas can be placed by site, not %d; leave %s out",
+			maxListedReplicas, len(places), key)
+	}
+	if !doc.Has("gateways") && !slices.Equal(places, t.Replicas) { // they would follow the replicas
+		if err := setPlaces(doc, "gateways", t, t.Replicas); err != nil {
+			return err
+		}
+	}
+	return setPlaces(doc, "replicas", t, places)
+}
+
+// grouped returns the place of each of n replicas. Every place has as many as round-robin gives it.
+func grouped(places []int, n int) []int {
+	each := slices.Repeat(places, n/len(places)+1)[:n]
+	slices.SortFunc(each, func(a, b int) int { return slices.Index(places, a) - slices.Index(places, b) })
+	return each
+}
+
+func findPlaces(s *scenario.Scenario, key string, wanted []string, t *topology.Topology) (places []int, err error) {
+	var names []string
+	for i := range t.Places {
+		names = append(names, t.Places[i].Name)
+	}
+	for _, name := range wanted {
+		place, err := pings.Find(name, names)
+		if err != nil {
+			return nil, s.Document().Errorf(key, "topology %s: %v", s.Topology, err)
+		}
+		places = append(places, place)
+	}
+	return places, nil
+}
+
+func setPlaces(doc *strict.Document, key string, t *topology.Topology, places []int) error {
+	list := &yaml.Node{Kind: yaml.SequenceNode, Style: yaml.FlowStyle}
+	for _, place := range places {
+		list.Content = append(list.Content, &yaml.Node{Kind: yaml.ScalarNode, Value: t.Places[place].Name})
+	}
+	return doc.SetNode(key, list, "")
+}

@@ -1,0 +1,72 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package assembly
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"os"
+	"regexp"
+	"slices"
+	"sync"
+
+	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/format/csvtable"
+	"github.com/edgebft/edgebft/internal/format/pings"
+	"github.com/edgebft/edgebft/netsim/topology"
+)
+
+// convertedTables caches the results of LatencyTable, which every cell of a suite needs.
+var convertedTables sync.Map
+
+// LatencyTable converts some sites of a table of round-trip times, or all if none are given, to a topology file.
+func LatencyTable(path string, data []byte, sites []string) ([]byte, error) {
+	key := fmt.Sprintf("%x %q %q", sha256.Sum256(data), path, sites)
+	if source, ok := convertedTables.Load(key); ok {
+		return slices.Clone(source.([]byte)), nil
+	}
+	source, err := pings.Topology(path, data, sites...)
+	if err == nil {
+		convertedTables.Store(key, slices.Clone(source))
+	}
+	return source, err
+}
+
+var topologyKey = regexp.MustCompile(`(?m)(^|[{,])\s*"?(schema|places|replicas)"?\s*:`)
+
+// ParseTopology is topology.Parse, but lists the accepted formats if the file has none of them.
+func ParseTopology(path string, data []byte) (*topology.Topology, error) {
+	t, err := topology.Parse(path, data)
+	if err != nil && len(data) > 0 && !topologyKey.Match(data) {
+		return nil, fmt.Errorf("%s is not in an accepted format: a topology in YAML (edgebft schema topology), or a "+
+			".csv or .tsv file of round-trip times in ms, as a matrix or with the columns from, to and rtt_ms", path)
+	}
+	return t, err
+}
+
+// TopologySource returns the topology file for the given sites, or for all, of an embedded topology, a topology file
+// or a latency table. file is the content of name, if that was read already.
+func TopologySource(name string, file *scenario.File, sites []string) (*scenario.File, error) {
+	if file == nil {
+		data, err := topology.Source(name)
+		if err != nil {
+			data, err = os.ReadFile(name)
+		}
+		if err != nil {
+			_, err = topology.Load(name) // its error tells a misspelt name from a missing file
+		} else if csvtable.IsTable(name) {
+			data, err = LatencyTable(name, data, sites)
+			sites = nil
+		} else {
+			data, err = topology.EmbedTraces(name, data)
+		}
+		if err != nil {
+			return nil, err
+		}
+		file = scenario.NewFile(name, "", data)
+	}
+	if len(sites) == 0 {
+		return file, nil
+	}
+	return Arrange(&scenario.Scenario{Topology: name, TopologyFile: file, Sites: sites})
+}

@@ -1,0 +1,25 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package lab
+
+import (
+	"github.com/edgebft/edgebft/experiments/assembly"
+	"github.com/edgebft/edgebft/experiments/exit"
+)
+
+// ListTopology prints the topology file of a topology or a latency table. set may hold an assignment to sites.
+func ListTopology(w IO, name string, set ...string) error {
+	s, err := readScenario("", set)
+	if err != nil {
+		return err
+	}
+	source, err := assembly.TopologySource(name, w.catalog().TopologyFiles[name], s.Sites)
+	if err != nil {
+		return exit.Wrap(exit.Usage, err)
+	}
+	t, err := assembly.LoadTopology(name, source)
+	if err != nil {
+		return exit.Wrap(exit.Usage, err)
+	}
+	return detail(w, listed{Name: t.Name, Doc: t.Doc, Source: string(source.Data)})
+}

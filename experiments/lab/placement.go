@@ -1,0 +1,75 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package lab
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/edgebft/edgebft/experiments/assembly"
+	"github.com/edgebft/edgebft/experiments/result"
+	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/experiments/suite"
+)
+
+// maxListed bounds the replicas of a site, and the unused sites, that text output lists.
+const maxListed = 4
+
+func placementRows(p *result.Placement) [][]string {
+	if p == nil {
+		return nil
+	}
+	var replicas, clients []string
+	for _, site := range p.Sites {
+		if len(site.Replicas) > 0 {
+			replicas = append(replicas, site.Name+" "+replicaNumbers(site.Replicas))
+		}
+		if site.Clients > 0 {
+			clients = append(clients, fmt.Sprint(site.Clients, " at ", site.Name))
+		}
+	}
+	rows := [][]string{
+		{"replica placement", p.Order + ": " + strings.Join(replicas, "; ")},
+		{"client placement", strings.Join(clients, ", ")},
+	}
+	if n := len(p.Unused); n > 0 {
+		names := strings.Join(p.Unused[:min(n, maxListed)], ", ")
+		if n > maxListed {
+			names += ", ..."
+		}
+		text := fmt.Sprintf("%d of %d (%s); select sites with --sites", n, n+len(p.Sites), names)
+		rows = append(rows, []string{"unused sites", text})
+	}
+	return rows
+}
+
+// replicaNumbers abbreviates an ascending list.
+func replicaNumbers(ids []int) string {
+	n := len(ids)
+	switch {
+	case n > 1 && ids[n-1]-ids[0] == n-1:
+		return fmt.Sprintf("%d-%d", ids[0], ids[n-1])
+	case n > maxListed:
+		return fmt.Sprintf("%d, %d, ... (%d replicas)", ids[0], ids[1], n)
+	}
+	return strings.ReplaceAll(strings.Trim(fmt.Sprint(ids), "[]"), " ", ", ")
+}
+
+// notePlacements prints each distinct placement of some cells once. It uses the log, because the output of a dry run
+// is read by programs.
+func (w IO) notePlacements(cells ...*suite.Cell) {
+	seen := map[string]bool{}
+	for _, cell := range cells {
+		s := cell.Scenario
+		t, err := assembly.LoadTopology(s.Topology, s.EffectiveTopology())
+		if err != nil || w.Quiet || s.Mode == scenario.Cluster { // Resolve has reported any error
+			continue
+		}
+		for _, row := range placementRows(assembly.Placement(s, t)) {
+			if line := row[0] + ": " + row[1]; !seen[line] {
+				seen[line] = true
+				fmt.Fprintln(w.Err, line)
+			}
+		}
+	}
+}

@@ -1,0 +1,20 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package lab
+
+import (
+	"fmt"
+
+	"github.com/edgebft/edgebft/experiments/suite"
+)
+
+// noteLongRecordings warns once, before any run starts, of each recorded load that takes long to replay.
+func (w IO) noteLongRecordings(cells ...*suite.Cell) {
+	seen := map[string]bool{"": true}
+	for _, cell := range cells {
+		if warning := cell.Scenario.TraceTooLong(); !seen[warning] && !w.Quiet {
+			seen[warning] = true
+			fmt.Fprintln(w.Err, "warning:", warning)
+		}
+	}
+}

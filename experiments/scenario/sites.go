@@ -1,0 +1,71 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package scenario
+
+import (
+	"cmp"
+	"strings"
+
+	"github.com/edgebft/edgebft/internal/format/strict"
+)
+
+// Grouped is the Placement in which consecutive replicas share a site.
+const Grouped = "grouped"
+
+// Sites are names of sites, written as a list or as one text with commas.
+type Sites []string
+
+// DecodeNode implements strict.NodeDecoder.
+func (s *Sites) DecodeNode(v *strict.Value) error {
+	var names []string
+	if v.IsList() {
+		if err := v.Decode(&names); err != nil {
+			return err
+		}
+	} else if text, err := v.Text(); err != nil {
+		return err
+	} else {
+		names = strings.Split(text, ",")
+	}
+	*s = nil
+	for _, name := range names {
+		if name = strings.TrimSpace(name); name == "" {
+			return v.Errorf("the name of a site is empty; remove the extra comma")
+		}
+		*s = append(*s, name)
+	}
+	return nil
+}
+
+// JSONSchema implements strict.Schematic.
+func (*Sites) JSONSchema() map[string]any {
+	return map[string]any{"type": []string{"array", "string"}, "items": map[string]any{"type": "string"}}
+}
+
+// SiteKey returns a key by which the scenario changes the sites of its topology, or "" if there is none.
+func (s *Scenario) SiteKey() string {
+	switch {
+	case len(s.Sites) > 0:
+		return "sites"
+	case len(s.ReplicaSites) > 0:
+		return "replica_sites"
+	case s.Placement == Grouped:
+		return "placement"
+	}
+	return ""
+}
+
+// EffectiveTopology returns the topology file on which a resolved scenario runs, after the changes of SiteKey; nil for
+// an unchanged embedded topology. Results record TopologyFile instead, which does not depend on n.
+func (s *Scenario) EffectiveTopology() *File { return cmp.Or(s.arranged, s.TopologyFile) }
+
+func (s *Scenario) resolveSites(c *Catalog) (err error) {
+	s.arranged = nil
+	switch key := s.SiteKey(); {
+	case key != "" && s.Mode == Cluster:
+		return s.doc.Errorf(key, "in mode cluster the order of the machines places the replicas; leave %s out", key)
+	case key != "" && c.Arrange != nil:
+		s.arranged, err = c.Arrange(s)
+	}
+	return err
+}

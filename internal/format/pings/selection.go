@@ -1,0 +1,87 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package pings
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/edgebft/edgebft/internal/format/csvtable"
+)
+
+// selectSites returns the wanted sites, in that order. They are looked up among the names of a header and the cells of
+// some columns, for which r is read to its end.
+func selectSites(file string, wanted, header []string, r *csvtable.Reader, columns ...int) (*sites, error) {
+	if len(wanted) < 2 || len(wanted) > mostSites {
+		return nil, fmt.Errorf("%s: select 2 to %d sites, not %d; commas separate them", file, mostSites, len(wanted))
+	}
+	var names []string
+	spellings, keys := map[string]bool{}, map[string]bool{}
+	add := func(name string) {
+		if name == "" || spellings[name] {
+			return
+		}
+		name = strings.Clone(name)
+		if spellings[name] = true; !keys[siteKey(name)] {
+			names, keys[siteKey(name)] = append(names, name), true
+		}
+	}
+	for _, name := range header {
+		add(name)
+	}
+	for r.Next() {
+		for _, column := range columns {
+			add(r.Text(column))
+		}
+	}
+	if err := r.Err(); err != nil {
+		return nil, err
+	}
+	s := &sites{at: map[string]int{}, selected: true}
+	for _, name := range wanted {
+		i, err := Find(name, names)
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", file, err)
+		}
+		if s.has(names[i]) || slices.Contains(s.names, placeName(name)) {
+			return nil, fmt.Errorf("%s: %w", file, SelectedTwice(name))
+		}
+		s.at[siteKey(names[i])] = len(s.names)
+		s.names, s.given = append(s.names, placeName(name)), append(s.given, names[i])
+	}
+	return s, nil
+}
+
+// SelectedTwice returns the error for a selection that repeats a site.
+func SelectedTwice(name string) error {
+	return fmt.Errorf("site %q is selected twice; to give it more replicas, repeat it in replica_sites", name)
+}
+
+// submatrix converts the rows and columns of the wanted sites. A site needs only one of the two, and 0 means that a
+// path was not measured.
+func submatrix(file string, data []byte, wanted []string) ([]byte, error) {
+	r, names, err := csvtable.NewLabelled(file, data, siteKey, unit)
+	if err != nil {
+		return nil, err
+	}
+	header := r.Line()
+	s, err := selectSites(file, wanted, names[1:], r, 0)
+	if err != nil {
+		return nil, err
+	}
+	columns := make([]int, len(s.names))
+	for i, name := range names[1:] {
+		if at, ok := s.at[siteKey(name)]; ok && columns[at] != 0 {
+			return nil, fmt.Errorf("%s:%d: two columns are called %s; rename or remove one", file, header, name)
+		} else if ok {
+			columns[at] = i + 1
+		}
+	}
+	r.Rewind()
+	measured, _, err := readRows(r, s, columns)
+	if err != nil {
+		return nil, err
+	}
+	return write(file, s, []int64{0}, map[int64]trips{0: measured})
+}

@@ -1,0 +1,57 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package replay
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/edgebft/edgebft/internal/format/csvtable"
+)
+
+// serialDigits is the length from which a number identifies a device, as an IMEI does, and does not count clients.
+const serialDigits = 8
+
+// clientNames numbers the clients of a trace in the order of their names. It returns nil if the trace has numbers.
+func clientNames(r *csvtable.Reader, column csvtable.Column) map[string]int {
+	if r.Position(client) == 0 {
+		return nil
+	}
+	defer r.Rewind()
+	var names []string
+	numbers, named := map[string]int{}, !column.Number
+	for r.Next() {
+		cell := r.Text(client)
+		if _, seen := numbers[cell]; !seen && !csvtable.Blank(cell) {
+			cell = strings.Clone(cell)
+			names, numbers[cell] = append(names, cell), 0
+			_, err := strconv.ParseUint(cell, 10, 64)
+			named = named || !r.IsNumber(client) || strings.Count(cell, ".") > 1 ||
+				err == nil && len(strings.TrimLeft(cell, "0")) >= serialDigits
+		}
+	}
+	if !named {
+		return nil
+	}
+	slices.Sort(names)
+	for i, name := range names {
+		numbers[name] = i
+	}
+	return numbers
+}
+
+// readClient returns the client of the current row, or Left.
+func readClient(r *csvtable.Reader, names map[string]int) int {
+	if names == nil {
+		if number, ok := r.Number(client, 0, MaxClient-1); ok {
+			return int(number)
+		}
+	} else if number, ok := names[r.Text(client)]; ok {
+		if number >= MaxClient {
+			r.Failf(client, "has %d different names; the limit is %d", len(names), MaxClient)
+		}
+		return number
+	}
+	return Left
+}

@@ -1,0 +1,166 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package replay
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/edgebft/edgebft/internal/format/csvtable"
+)
+
+// dateOrders are the orders of year, month and day, as suffixes of a column's name.
+var dateOrders = []string{"_ymd", "_dmy", "_mdy"}
+
+// parseDate reads a date in one of dateOrders. It may have a weekday, and an English name for its month.
+func parseDate(text, order string) (time.Time, bool) {
+	separates := func(c rune) bool { return strings.ContainsRune("-/.,@_ \u00a0", c) }
+	fields := strings.FieldsFunc(strings.ToLower(strings.TrimSuffix(text, "T")), separates)
+	fields = slices.DeleteFunc(fields, func(field string) bool {
+		_, short := time.Parse("Mon", field)
+		_, long := time.Parse("Monday", field)
+		return field == "at" || short == nil || long == nil
+	})
+	if len(fields) != 3 {
+		return time.Time{}, false
+	}
+	field := func(letter byte) string { return fields[strings.IndexByte(order, letter)-1] }
+	year, month := "2006", "1"
+	if len(field('y')) == 2 {
+		year = "06"
+	}
+	if _, err := strconv.Atoi(field('m')); err != nil {
+		if month = "January"; len(field('m')) == 3 {
+			month = "Jan"
+		}
+	}
+	t, err := time.Parse(year+" "+month+" 2", field('y')+" "+field('m')+" "+field('d'))
+	return t, err == nil && t.Year() >= 1970 && t.Year() < 2200
+}
+
+// possibleOrders returns those of some orders in which a date is valid.
+func possibleOrders(date string, orders []string) []string {
+	return slices.DeleteFunc(slices.Clone(orders), func(order string) bool {
+		_, ok := parseDate(date, order)
+		return !ok
+	})
+}
+
+func isDateTime(cell string) bool {
+	date, clock := splitDateTime(cell)
+	_, _, ok := parseClock(clock)
+	return ok && len(possibleOrders(date, dateOrders)) > 0
+}
+
+// day is a date in a time zone, both as written.
+type day struct{ date, zone string }
+
+// calendar reads the dates of a trace. Their order, and the meaning of their zones, follow only from all rows together.
+type calendar struct {
+	// column has the dates: at, or date. name is its name in the header.
+	column int
+	name   string
+	// orders are those in which all dates so far are valid.
+	orders []string
+	days   []day
+	index  map[day]int32
+	dayOf  []int32 // by event
+}
+
+// newCalendar returns a calendar if the current row has a date and a time, and otherwise nil.
+func newCalendar(r *csvtable.Reader, own []csvtable.Column) *calendar {
+	c := &calendar{column: at, orders: dateOrders, index: map[day]int32{}}
+	if _, _, ok := parseClock(r.Text(at)); ok && len(own) > date {
+		c.column = date
+	}
+	c.name = own[c.column].Name
+	text, clock := c.cells(r)
+	if i := slices.IndexFunc(dateOrders, func(order string) bool { return strings.HasSuffix(c.name, order) }); i >= 0 {
+		c.orders = dateOrders[i : i+1]
+	} else if strings.Count(text, ".") >= 2 { // no locale has the month first in 01.03.2025
+		c.orders = dateOrders[:2]
+	}
+	if c.column == at && !isDateTime(text+clock) {
+		return nil
+	}
+	return c
+}
+
+// cells returns the date of the current row, which ends with a separator, and its time of day.
+func (c *calendar) cells(r *csvtable.Reader) (date, clock string) {
+	if c.column == at {
+		return splitDateTime(r.Text(at))
+	}
+	return r.Text(c.column) + " ", r.Text(at)
+}
+
+// read returns the time of day of the current row; addDates completes it.
+func (c *calendar) read(r *csvtable.Reader) time.Duration {
+	date, clock := c.cells(r)
+	since, zone, ok := parseClock(clock)
+	if !ok {
+		r.Failf(at, "is %q; a date and time as in the first row is needed", r.Text(at))
+	}
+	i, seen := c.index[day{date, zone}]
+	if !seen {
+		i = int32(len(c.days))
+		d := day{strings.Clone(date), strings.Clone(zone)}
+		c.days, c.index[d] = append(c.days, d), i
+		if c.orders = possibleOrders(date, c.orders); len(c.orders) == 0 {
+			r.Failf(c.column, "is %q; a valid date is needed, in the order of the header and the rows above",
+				r.Text(c.column))
+		} else if (zone == "") != (c.days[0].zone == "") {
+			r.Failf(at, "is %q; either all rows or none must state a time zone", r.Text(at))
+		}
+	}
+	c.dayOf = append(c.dayOf, i)
+	return since
+}
+
+// addDates adds to each event the time from the first row's day to its own. All possible orders must agree on it.
+func (c *calendar) addDates(t *Trace) error {
+	used := map[string]bool{}
+	for _, d := range c.days {
+		used[d.zone] = true
+	}
+	starts := make([]time.Duration, len(c.days))
+	for i, d := range c.days {
+		fail := func(format string, args ...any) error {
+			return t.Errorf(&t.Events[slices.Index(c.dayOf, int32(i))], format, args...)
+		}
+		offset, ok := zoneOffset(d.zone, used)
+		if !ok {
+			return fail("the time zone %s is ambiguous or unknown, and other rows have another; "+
+				"replace it by its offset, such as +05:30", d.zone)
+		}
+		for k, order := range c.orders {
+			first, _ := parseDate(c.days[0].date, order)
+			own, _ := parseDate(d.date, order)
+			start := own.Sub(first) - offset
+			if k > 0 && start != starts[i] {
+				return fail("the date %q is ambiguous; state the order of day, month and year in the header: %s",
+					strings.TrimRight(d.date, " ,T"), c.headers())
+			}
+			starts[i] = start
+		}
+	}
+	for i := range t.Events {
+		t.Events[i].At += starts[c.dayOf[i]]
+	}
+	return nil
+}
+
+// headers lists the names of the date column that select one of the possible orders.
+func (c *calendar) headers() string {
+	stem := "timestamp"
+	if c.column == date {
+		stem = "date"
+	}
+	var names []string
+	for _, order := range c.orders {
+		names = append(names, stem+order)
+	}
+	return "name the column " + strings.Join(names, " or ")
+}
