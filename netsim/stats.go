@@ -8,6 +8,7 @@ import (
 	"encoding/binary"
 	"encoding/hex"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/edgebft/edgebft/protocols"
@@ -176,6 +177,7 @@ func (s *Sim) Stats() Stats {
 		Deliveries: s.counts.deliveries, Pending: s.queue.len() + s.windows.count, Stopped: s.status.stopReason,
 		TraceHash: s.TraceHash(), Mode: s.modeName(),
 	}
+	st.Nodes, st.Types = slices.Grow(st.Nodes, len(s.procs)), slices.Grow(st.Types, len(s.types)-1)
 	for _, p := range s.procs {
 		n := p.stats
 		n.ID, n.Host, n.Incarnation = p.node, HostID(p.host.id), p.incarnation

@@ -3,34 +3,15 @@
 package assembly
 
 import (
-	"crypto/sha256"
 	"fmt"
 	"os"
 	"regexp"
-	"slices"
-	"sync"
 
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/internal/format/csvtable"
 	"github.com/edgebft/edgebft/internal/format/pings"
 	"github.com/edgebft/edgebft/netsim/topology"
 )
-
-// convertedTables caches the results of LatencyTable, which every cell of a suite needs.
-var convertedTables sync.Map
-
-// LatencyTable converts some sites of a table of round-trip times, or all if none are given, to a topology file.
-func LatencyTable(path string, data []byte, sites []string) ([]byte, error) {
-	key := fmt.Sprintf("%x %q %q", sha256.Sum256(data), path, sites)
-	if source, ok := convertedTables.Load(key); ok {
-		return slices.Clone(source.([]byte)), nil
-	}
-	source, err := pings.Topology(path, data, sites...)
-	if err == nil {
-		convertedTables.Store(key, slices.Clone(source))
-	}
-	return source, err
-}
 
 var topologyKey = regexp.MustCompile(`(?m)(^|[{,])\s*"?(schema|places|replicas)"?\s*:`)
 
@@ -55,7 +36,7 @@ func TopologySource(name string, file *scenario.File, sites []string) (*scenario
 		if err != nil {
 			_, err = topology.Load(name) // its error tells a misspelt name from a missing file
 		} else if csvtable.IsTable(name) {
-			data, err = LatencyTable(name, data, sites)
+			data, err = pings.CachedTopology(name, data, sites)
 			sites = nil
 		} else {
 			data, err = topology.EmbedTraces(name, data)

@@ -147,7 +147,7 @@ func (sh *shrinker) network() bool {
 		func(s *scenario.Scenario) bool { was := s.Costs; s.Costs = "none"; return was != "none" },
 		func(s *scenario.Scenario) bool {
 			was := s.Topology
-			s.Topology, s.Sites, s.ReplicaSites = "lan", nil, nil
+			s.Topology, s.Sites, s.ReplicaSites, s.Uplink = "lan", nil, nil, nil
 			return was != "lan"
 		},
 		func(s *scenario.Scenario) bool {

@@ -8,9 +8,9 @@ import (
 	"github.com/edgebft/edgebft/experiments/scenario"
 )
 
-// siteNote returns the words after a topology's name in a caption, if the scenario selects sites or places replicas.
+// siteNote returns the words after a topology's name in a caption, if the scenario changes its sites.
 func siteNote(s *scenario.Scenario) string {
-	if s.SiteKey() == "" {
+	if s.SiteKey() == "" && s.Uplink == nil {
 		return ""
 	}
 	note := "replicas round-robin"
@@ -22,6 +22,10 @@ func siteNote(s *scenario.Scenario) string {
 	}
 	if len(s.Sites) > 0 {
 		note = strings.Join(s.Sites, ", ") + "; " + note
+	}
+	if u := s.Uplink; u != nil {
+		note += "; a shared uplink per site, " + strings.TrimPrefix(u.Up, "./") + " up and " +
+			strings.TrimPrefix(u.Down, "./") + " down"
 	}
 	return " (" + note + ")"
 }

@@ -122,6 +122,7 @@ func ClusterInit(w IO, o ClusterOptions) error {
 		for _, key := range slices.Sorted(maps.Keys(derived)) {
 			keep = append(keep, key+"="+derived[key])
 		}
+		s.Document().Delete("uplink")
 		if s, err = s.Clone(keep...); err == nil {
 			err = s.Resolve(c)
 		}

@@ -30,7 +30,7 @@ func CatalogOf(own *catalog.Own) *scenario.Catalog {
 		Apps:     node.Apps(),
 		Profile:  func(path string, data []byte) error { _, err := profile.Parse(path, data); return err },
 	}
-	c.Check, c.LatencyTable, c.Arrange = check, assembly.LatencyTable, assembly.Arrange
+	c.Check, c.AddUplinks, c.Arrange = check, assembly.AddUplinks, assembly.Arrange
 	node.Add(c, own)
 	for _, name := range profile.Names() {
 		if name != scenario.CostsNone { // package scenario has these already

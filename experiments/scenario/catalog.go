@@ -61,9 +61,8 @@ type Catalog struct {
 	// Topology and Profile parse a file that a scenario names; nil lets every
 	// content pass.
 	Topology, Profile func(path string, data []byte) error
-	// LatencyTable converts the given sites of a table of round-trip times, or all, to a topology file. If it is nil,
-	// tables are rejected.
-	LatencyTable func(path string, data []byte, sites []string) ([]byte, error)
+	// AddUplinks returns the topology file of a scenario that has an Uplink. If it is nil, that key is rejected.
+	AddUplinks func(s *Scenario) ([]byte, error)
 	// Arrange returns the EffectiveTopology of a scenario that has a SiteKey. If it is nil, sites are not checked.
 	Arrange func(s *Scenario) (*File, error)
 	// Check applies further checks to a scenario that passed all others, by what the caller knows of running

@@ -73,11 +73,8 @@ func (s *Scenario) readFile(c *Catalog, key, name string, parse func(string, []b
 		}
 		return nil, s.doc.Errorf(key, "cannot read %s: %v", path, err)
 	}
-	if table && c.LatencyTable == nil {
-		return nil, s.doc.Errorf(key,
-			"this program reads no latency tables; convert %s with edgebft list topologies", path)
-	} else if table {
-		if data, err = c.LatencyTable(path, data, s.Sites); err != nil { // the recorded file is the topology
+	if key == "topology" {
+		if data, err = convertTopology(path, data, s.Sites); err != nil { // the recorded file is the topology
 			return nil, s.doc.Errorf(key, "%v", err)
 		}
 	}

@@ -222,11 +222,10 @@ func (s *Scenario) checkHosts(app *App) error {
 }
 
 func (s *Scenario) resolveNetwork(c *Catalog) error {
-	var err error
 	if s.Topology == "" {
 		s.Topology = orElse(c.DefaultTopology, "lan")
 	}
-	if s.TopologyFile, err = s.resolveName(c, "topology", s.Topology, c.Topologies, c.Topology); err != nil {
+	if err := s.resolveTopology(c); err != nil {
 		return err
 	}
 	if err := s.resolveSites(c); err != nil {

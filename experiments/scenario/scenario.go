@@ -64,13 +64,16 @@ type Scenario struct {
 	Workload Workload `key:"workload" doc:"requests of the clients, and their times"`
 
 	Topology  string     `key:"topology" doc:"name of a topology, or a file"`
-	Transport string     `key:"transport" enum:"stream,datagram,tcp" doc:"order and loss of messages: reliable streams, datagrams, or streams with TCP's timing; if left out stream, or tcp where the topology loses packets or has a shared channel"`
+	Transport string     `key:"transport" enum:"stream,datagram,tcp" doc:"order and loss of messages: reliable streams, datagrams, or streams with TCP's timing; if left out stream, or tcp where the topology loses packets or has a shared channel or uplink"`
 	Loss      strict.PPM `key:"loss" max:"1000000" doc:"fraction of messages (datagram) or segments (tcp) lost, in addition to the packets that the topology loses"`
 	Duplicate strict.PPM `key:"duplicate" max:"1000000" doc:"fraction of messages delivered twice (datagram)"`
 	Reorder   strict.PPM `key:"reorder" max:"1000000" doc:"fraction of messages delayed past later ones (datagram)"`
 
 	Sites        Sites `key:"sites" later:"1" doc:"sites of the latency table or topology to use, by name; all if left out"`
 	ReplicaSites Sites `key:"replica_sites" later:"1" doc:"sites of replicas 0, 1, and so on, repeated as often as n needs; if left out those of sites, or of the topology"`
+
+	// Uplink is not hashed, because the TopologyFile that it causes is.
+	Uplink *Uplink `key:"uplink" later:"1" hash:"-" doc:"uplink of each site, shared by its hosts; none if left out"`
 
 	NIC NIC `key:"nic" later:"1" doc:"how network cards treat messages of several packets"`
 

@@ -15,7 +15,6 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.yaml.in/yaml/v3"
 
-	"github.com/edgebft/edgebft/internal/format/pings"
 	"github.com/edgebft/edgebft/protocols"
 )
 
@@ -573,9 +572,7 @@ func TestTopologiesFromPings(t *testing.T) {
 		require.NoError(t, os.WriteFile(path, []byte(table), 0o644))
 		s, err := Parse("s.yaml", []byte("{protocol: pbft, topology: "+path+"}"))
 		require.NoError(t, err)
-		c := testCatalog()
-		c.LatencyTable = func(path string, data []byte, _ []string) ([]byte, error) { return pings.Topology(path, data) }
-		return s, s.Resolve(c)
+		return s, s.Resolve(testCatalog())
 	}
 	s, err := resolve("site,a,b\na,0,12.5\nb,12.5,0\n")
 	require.NoError(t, err)

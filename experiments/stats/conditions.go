@@ -72,7 +72,7 @@ func setups(t *suite.Tuning, by string, groups []*Group) []setup {
 			case by == "" && under(key, systemKeys...):
 				system[key] = value
 			case by != "" && under(key, by), by == "topology" && !axis && under(key, "costs", "transport"):
-			case by == "sites" && key == "topology (content)": // a table is recorded with the selected sites only
+			case under(by, "sites", "uplink") && key == "topology (content)": // the recorded topology includes these keys
 			default:
 				conditions[key] = value
 			}

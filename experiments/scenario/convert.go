@@ -1,0 +1,20 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build !nobaselines
+
+package scenario
+
+import (
+	"github.com/edgebft/edgebft/internal/format/csvtable"
+	"github.com/edgebft/edgebft/internal/format/pings"
+	"github.com/edgebft/edgebft/netsim/topology"
+)
+
+// convertTopology returns a self-contained topology file for the given sites of a latency table, or for a topology that
+// names rate traces.
+func convertTopology(path string, data []byte, sites []string) ([]byte, error) {
+	if csvtable.IsTable(path) {
+		return pings.CachedTopology(path, data, sites)
+	}
+	return topology.EmbedTraces(path, data)
+}
