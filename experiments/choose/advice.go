@@ -45,7 +45,7 @@ type Measured struct {
 	Peak     float64 // ops/s, the highest load that keeps the latency
 	// Unbounded says that no load above Peak was tried.
 	Unbounded bool
-	Pause     float64 // ms without service when the leader crashes; 0 is less than a second
+	Pause     float64 // ms, the longest outage of the run in which the leader crashes
 	Cost      float64 // US dollars for a million transactions
 	Energy    float64 // J per transaction
 	CPU       float64 // ms per transaction, of all replicas
@@ -199,16 +199,13 @@ func measured(n *Need, c Candidate, groups []*stats.Group) (*Measured, error) {
 	for _, x := range []struct {
 		to          *float64
 		run, metric string
-	}{{&m.P50, "", "latency_p50"}, {&m.P99, "", "latency_p99"}, {&m.Cost, "", "cpct_usd"}, {&m.Energy, "", "energy_j_per_req"}, {&m.CPU, "", "cpu_ms_per_req"}, {&m.Pause, "crash", "outage[1]"}} {
+	}{{&m.P50, "", "latency_p50"}, {&m.P99, "", "latency_p99"}, {&m.Cost, "", "cpct_usd"}, {&m.Energy, "", "energy_j_per_req"}, {&m.CPU, "", "cpu_ms_per_req"}, {&m.Pause, "crash", "longest_outage"}} {
 		var err error
 		if *x.to, err = value(x.run, x.metric); err != nil {
 			return nil, err
 		}
 	}
 	crashed := of(groups, "crash", c.Name)
-	if math.IsNaN(m.Pause) && len(crashed) > 0 { // shorter pauses are not visible
-		m.Pause = 0
-	}
 	m.Stuck = len(crashed) == 0 || slices.ContainsFunc(crashed, func(g *stats.Group) bool {
 		return slices.ContainsFunc(g.Records, func(r *store.Record) bool { return r.Result.Safety.Liveness == result.Fail })
 	})
@@ -216,8 +213,9 @@ func measured(n *Need, c Candidate, groups []*stats.Group) (*Measured, error) {
 	if err != nil {
 		return nil, err
 	}
-	for _, peak := range stats.PeakBySeed(slices.Concat(of(groups, "peak", c.Name), of(groups, "", c.Name)), latency, n.Latency.Std().Seconds()*1000) {
-		m.Peak = max(m.Peak, peak)
+	loads := slices.Concat(of(groups, "peak", c.Name), of(groups, "", c.Name))
+	if peak := stats.Capacity(loads, latency, n.Latency.Std().Seconds()*1000); peak.At != nil {
+		m.Peak = peak.Median()
 	}
 	// In a short window the number of arrivals varies around the requested rate.
 	rate := float64(n.Rate) / 1e6
@@ -229,7 +227,11 @@ func measured(n *Need, c Candidate, groups []*stats.Group) (*Measured, error) {
 	if m.Stuck {
 		m.Checks = append(m.Checks, Check{What: "steady service after the leader crashed", Got: math.Inf(1)})
 	}
-	if n.Pause > 0 && !m.Stuck { // in that case there is no pause that ends
+	switch {
+	case n.Pause == 0 || m.Stuck: // a stuck protocol has no pause that ends
+	case math.IsNaN(m.Pause):
+		m.Checks = append(m.Checks, Check{What: "measurement of the pause", Got: m.Pause})
+	default:
 		m.Checks = append(m.Checks, Check{What: "pause when the leader crashes", Unit: " ms", Asked: n.Pause.Std().Seconds() * 1000, Got: max(m.Pause, 1)})
 	}
 	if n.Budget > 0 {

@@ -172,7 +172,7 @@ func (c *chosen) print(w IO, a *choose.Advice, verdict error) error {
 	if a != nil {
 		for _, m := range a.All {
 			c.Measured = append(c.Measured, candidate{m.Name, m.N, known(m.P50), known(m.P99), known(m.Peak), known(m.Pause), known(m.Cost), known(m.Energy), known(m.CPU), m.Margin(), m.Verdict()})
-			pause := "under 1 s"
+			pause := "-"
 			switch {
 			case m.Stuck:
 				pause = "not steady"

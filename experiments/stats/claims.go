@@ -195,6 +195,11 @@ func bySeed(s *suite.Suite, metric string, m suite.Match, groups []*Group) (map[
 		return nil, "", err
 	}
 	v := sel[0].BySeed(x)
+	for _, r := range sel[0].Records {
+		if x.lost(r.Result) == incompleteOutages {
+			return nil, "", fmt.Errorf("%s of %s has no value: %s", spoken(metric), matchText(m), incompleteOutages)
+		}
+	}
 	if len(v) == 0 {
 		return nil, "", fmt.Errorf("%s of %s has no value: it was not measured, or no request was answered", spoken(metric), matchText(m))
 	}

@@ -146,16 +146,21 @@ func (c Card) atLargestSize() string {
 		return ""
 	}
 	text := fmt.Sprintf("Peak %s at the largest size (%s): %s", c.Rate(), sizes(list), ranking(list, "ops/s"))
-	var absent []string
-	for _, s := range c.Scores {
-		if !slices.Contains(names(list), s.Of) {
-			absent = append(absent, s.Of)
-		}
-	}
-	if len(absent) > 0 {
-		text += " There is no usable run of " + enumerate(absent) + " at that size."
+	if absent := c.absentFrom(list, func(s *Score) string { return s.Of }); absent != "" {
+		text += " There is no usable run of " + absent + " at that size."
 	}
 	return text
+}
+
+// absentFrom names the rows that a ranking lacks.
+func (c Card) absentFrom(list []entry, name func(*Score) string) string {
+	var absent []string
+	for i := range c.Scores {
+		if s := &c.Scores[i]; !slices.Contains(names(list), s.Of) {
+			absent = append(absent, name(s))
+		}
+	}
+	return enumerate(absent)
 }
 
 // limits says what limits each row at its peak.
@@ -206,7 +211,7 @@ func (m *measurement) limit() (cause, detail string) {
 			cause = "the CPU of this machine"
 		}
 		return cause + " is busiest", fmt.Sprintf(" (%d %% busy)", min(v.BottleneckPermille/10, 100))
-	case m.at.generatorLimited():
+	case m.at.GeneratorLimited():
 		return "the load generator left clients idle", detail
 	case m.lowerBound:
 		return "the peak may lie beyond the offered load", detail

@@ -10,6 +10,7 @@
 //     figures are byte-stable.
 //   - [Groups] puts repetitions together; [Evaluate] gives the verdicts on the
 //     claims and thresholds of a suite.
+//   - [PeakRule] defines the peaks and capacities of all tables, figures and claims.
 //   - [Sections] and [SideBySide] make the tables of a sweep; [Scorecards] compares protocols under equal conditions,
 //     and [Card.Conclusions] puts that comparison into sentences.
 //

@@ -29,6 +29,7 @@ type Group struct {
 
 // Groups puts repetitions together, in the order of store.Order. Records
 // without a result are left out; so are invalid ones and those with an undecided window, which no figure may use.
+// A run that violated safety always stays for its verdict; see Usable.
 func Groups(records []*store.Record) ([]*Group, error) {
 	sorted := withoutRepeatedProbes(records)
 	store.Order(sorted)
@@ -37,7 +38,7 @@ func Groups(records []*store.Record) ([]*Group, error) {
 	seen := map[string]*Group{}   // by the text of the manifest, which is faster than parsing it
 	copies := map[[2]string]int{} // by run and cell
 	for _, r := range sorted {
-		if r.Result == nil || r.State() == result.Invalid || r.Result.Steady.Undecided {
+		if r.Result == nil || r.State() == result.Invalid || unusable(r) && r.State() != result.Violated {
 			continue
 		}
 		text, err := withoutSeed(r.Manifest)
@@ -108,7 +109,7 @@ func withoutRepeatedProbes(records []*store.Record) []*store.Record {
 // searched reports whether the coordinates are those of a probe of clients: [auto].
 func searched(axes []scenario.Axis) bool {
 	return slices.ContainsFunc(axes, func(a scenario.Axis) bool {
-		return a.Path == "clients" && strings.HasPrefix(a.Value, "auto:")
+		return a.Path == "clients" && isProbe(a)
 	})
 }
 
@@ -167,7 +168,7 @@ func (g *Group) Label() string {
 func (g *Group) Values(m Metric) []float64 {
 	var out []float64
 	for _, r := range g.Records {
-		if v, ok := m.Of(r.Result); ok {
+		if v, ok := m.ofRecord(r); ok {
 			out = append(out, v)
 		}
 	}
@@ -178,7 +179,7 @@ func (g *Group) Values(m Metric) []float64 {
 func (g *Group) BySeed(m Metric) map[int64]float64 {
 	out := map[int64]float64{}
 	for _, r := range g.Records {
-		if v, ok := m.Of(r.Result); ok {
+		if v, ok := m.ofRecord(r); ok {
 			out[r.Manifest.Seed] = v
 		}
 	}
@@ -194,26 +195,6 @@ func (g *Group) Saturated() bool {
 		}
 	}
 	return 2*n > len(g.Records)
-}
-
-// PeakBySeed returns, for every seed, the highest throughput among the groups of
-// a series at which the metric stays at or below the cap (in ms) and the run is
-// not saturated.
-func PeakBySeed(groups []*Group, cap Metric, capMS float64) map[int64]float64 {
-	out := map[int64]float64{}
-	for _, g := range groups {
-		for _, r := range g.Records {
-			v, ok := cap.Of(r.Result)
-			if !ok || v > capMS || r.Result.Steady.Saturated {
-				continue
-			}
-			t := r.Result.ThroughputTPS.Float()
-			if t > out[r.Manifest.Seed] {
-				out[r.Manifest.Seed] = t
-			}
-		}
-	}
-	return out
 }
 
 // Revisions lists the revisions that ran, in ascending order. Figures of more

@@ -156,7 +156,7 @@ var outageMetrics = []struct {
 	Metric
 	of func(*result.Outage) float64
 }{
-	{Metric{Name: "outage", Label: "Length of outage", Unit: "ms", Lower: true}, func(o *result.Outage) float64 { return (o.ToS.Float() - o.FromS.Float()) * 1000 }},
+	{Metric{Name: "outage", Label: "Length of outage", Unit: "ms", Lower: true}, func(o *result.Outage) float64 { return o.Length().Float() }},
 	{Metric{Name: "before_outage", Label: "Throughput before outage", Unit: "ops/s"}, func(o *result.Outage) float64 { return o.BeforeTPS.Float() }},
 	{Metric{Name: "after_outage", Label: "Throughput after outage", Unit: "ops/s"}, func(o *result.Outage) float64 { return o.AfterTPS.Float() }},
 }
@@ -174,7 +174,7 @@ func findOutageMetric(name string) (Metric, bool) {
 			x := m.Metric
 			x.Name, x.Label = name, fmt.Sprintf("%s %d", m.Label, i)
 			x.Of = func(r *result.Result) (float64, bool) {
-				if i > len(r.Outages) {
+				if i > len(r.Outages) || r.OutagesIncomplete() {
 					return 0, false
 				}
 				return there(m.of(&r.Outages[i-1]))
@@ -185,6 +185,8 @@ func findOutageMetric(name string) (Metric, bool) {
 	return Metric{}, false
 }
 
+const incompleteOutages = "a release recorded an incomplete list of outages (use longest_outage, or rerun the cell)"
+
 // lost returns the reason why a run has no value of the metric if that is worse than any value; "" if it is
 // not.
 func (m Metric) lost(r *result.Result) string {
@@ -193,6 +195,8 @@ func (m Metric) lost(r *result.Result) string {
 		return "99 % were never reached"
 	case strings.HasPrefix(m.Name, "block_delay_") && r.Gossip != nil && r.Gossip.Blocks != nil:
 		return "too few blocks arrived by the deadline"
+	case strings.Contains(m.Name, "outage[") && r.OutagesIncomplete():
+		return incompleteOutages
 	case m.Name == "spike_recovery" && r.Spike != nil:
 		return "latency did not return to normal"
 	case r.Committed == 0 && (strings.HasPrefix(m.Name, "latency_") || strings.HasSuffix(m.Name, "_per_req") || strings.HasSuffix(m.Name, "_share") || m.Name == "cpct_usd"):

@@ -34,7 +34,7 @@ func (g *Group) Notes() string {
 	}
 	add(g.censored(50), "p50 is the timeout")
 	add(g.censored(99) && !g.censored(50), "p99 is the timeout")
-	add(g.generatorLimited(), "generator-limited")
+	add(g.GeneratorLimited(), "generator-limited")
 	add(g.noOutcome(), "no outcome")
 	add(g.othersPermille() > busyPermille, "busy machine")
 	add(g.anyRun(func(r *store.Record) bool { return len(r.Result.Warnings) > 0 }), "warning")
@@ -64,7 +64,7 @@ func (g *Group) othersPermille() int {
 // Footnotes explains the notes of a table of groups, and gives each warning of their runs once.
 func Footnotes(groups []*Group) []string {
 	var out []string
-	if slices.ContainsFunc(groups, (*Group).generatorLimited) {
+	if slices.ContainsFunc(groups, (*Group).GeneratorLimited) {
 		out = append(out, "generator-limited: the workload left clients idle, so the row shows a limit of the load generator and not of the protocol.")
 	}
 	if slices.ContainsFunc(groups, (*Group).noOutcome) {

@@ -5,29 +5,28 @@ package stats
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/edgebft/edgebft/experiments/internal/display"
-	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/experiments/scenario"
-	"github.com/edgebft/edgebft/experiments/store"
 	"github.com/edgebft/edgebft/experiments/suite"
 )
 
 // Overview returns the short answer of a suite: one table, and sentences in descending importance. If the first run
 // compares systems, the table has their peaks under each of its conditions; otherwise it lists the configurations.
+// A series that is not in the table is named in a sentence.
 func Overview(c *scenario.Catalog, s *suite.Suite, groups []*Group) (table Section, sentences []string) {
 	if len(groups) == 0 {
 		return Section{}, nil
 	}
 	groups = inSuiteOrder(s, groups)
 	cards := allCards(c, s.Tune, "", groups)
+	inFirstRun := func(c Card) bool { return c.groups[0].Run == groups[0].Run }
 	var headline, others []Card
 	for _, card := range cards {
-		if card.Compares() && card.groups[0].Run == groups[0].Run {
+		if card.Compares() && inFirstRun(card) {
 			headline = append(headline, card)
 		} else {
 			others = append(others, card)
@@ -43,31 +42,12 @@ func Overview(c *scenario.Catalog, s *suite.Suite, groups []*Group) (table Secti
 			sentences = append(sentences, card.faultSentences((*Score).label)...)
 		}
 	}
+	if len(headline) > 0 {
+		sentences = append(sentences, unranked(groups, cards, func(c Card, s *Score) bool {
+			return inFirstRun(c) || c.comparesPeaks() || s.hasFaultRuns() && c.groups[0].Scenario.Gossip == nil
+		})...)
+	}
 	return table, sentences
-}
-
-// Omitted returns a sentence on the records that are in none of their groups, or "" if there are none.
-func Omitted(records []*store.Record, groups []*Group) string {
-	used, counts := map[string]bool{}, map[result.State]int{}
-	for _, g := range groups {
-		for _, r := range g.Records {
-			used[r.Manifest.Cell] = true
-		}
-	}
-	for _, r := range withoutRepeatedProbes(records) {
-		if !used[r.Manifest.Cell] {
-			counts[r.State()]++
-		}
-	}
-	var parts []string
-	total := 0
-	for _, reason := range slices.Sorted(maps.Keys(counts)) {
-		parts, total = append(parts, fmt.Sprintf("%d %s", counts[reason], reason)), total+counts[reason]
-	}
-	if total == 0 {
-		return ""
-	}
-	return fmt.Sprintf("Figures and conclusions leave out %d of %s: %s.", total, counted(len(records), "run"), enumerate(parts))
 }
 
 // inSuiteOrder sorts groups as the suite file lists their runs, workloads, topologies and systems.
@@ -164,13 +144,7 @@ func (g *Group) size() []string {
 // configurationTable has a row for each configuration, at the load with the highest goodput. Gossip is described by the
 // suite's own columns.
 func configurationTable(groups []*Group, columns []string) Section {
-	label := func(g *Group) string {
-		unloaded := *g
-		unloaded.Axes = slices.DeleteFunc(slices.Clone(g.Axes), func(a scenario.Axis) bool {
-			return under(a.Path, "clients", "workload.rate", "n", "f")
-		})
-		return display.Series(unloaded.Label())
-	}
+	label := func(g *Group) string { return g.labelWithout("clients", "workload.rate", "n", "f") }
 	t := Section{Title: "Medians over the seeds", Header: []string{"configuration", "n", "f"}}
 	if groups[0].Scenario.Gossip == nil || len(columns) == 0 {
 		columns = []string{"goodput", "latency_p50", "latency_p99"}
@@ -181,14 +155,15 @@ func configurationTable(groups []*Group, columns []string) Section {
 		}
 	}
 	for _, loads := range partition(groups, func(g *Group) string { return fmt.Sprint(label(g), g.size()) }) {
-		g := peakOf(loads).at
+		peak := peakOf(loads)
+		g := peak.at
 		row := append([]string{label(g)}, g.size()...)
 		if len(loads) > 1 {
 			row[0] += " at " + g.loadText()
 			t.Title = "Medians over the seeds, at the load with the highest goodput"
 		}
 		for _, name := range columns {
-			row = append(row, display.Number(medianOf(name, g)))
+			row = append(row, display.Number(medianOf(name, peak.runs)))
 		}
 		t.Rows = append(t.Rows, row)
 	}

@@ -17,17 +17,27 @@ func comparisons(headline, others []Card) []string {
 		"Latency: " + perCard(headline, Card.latencyLeaders),
 	}
 	out = append(out, qualifications(headline)...)
+	for _, c := range others {
+		if !c.Compares() && c.groups[0].Run == headline[0].groups[0].Run {
+			out = append(out, c.aloneSentence(headline))
+		}
+	}
 	out = append(out, scalingSentences(headline)...)
 	for _, access := range []bool{false, true} { // networks precede gateways
 		for _, c := range others {
-			reached := slices.ContainsFunc(c.Scores, func(s Score) bool { return !s.LowerBound && !s.hasFaultRuns() })
-			_, load := atCommonLoad(c.peaks())
-			if c.Compares() && (reached || load != "") && access == (c.conditions[accessKey] != "") {
+			if c.comparesPeaks() && access == (c.conditions[accessKey] != "") {
 				out = append(out, c.peakSentence(headline))
 			}
 		}
 	}
 	return out
+}
+
+// comparesPeaks reports whether a card has several rows, and either a peak that was reached or a common load.
+func (c Card) comparesPeaks() bool {
+	reached := slices.ContainsFunc(c.Scores, func(s Score) bool { return !s.LowerBound && !s.hasFaultRuns() })
+	_, load := atCommonLoad(c.peaks())
+	return c.Compares() && (reached || load != "")
 }
 
 // scalingSentences describes one card with several sizes, preferably one with searched peaks: its largest size,
@@ -44,10 +54,10 @@ func scalingSentences(cards []Card) (out []string) {
 		if len(cards) == 1 {
 			setting = ""
 		}
-		out = []string{scaling("Largest cluster", setting, largest)}
+		out = []string{c.scaling("Largest cluster", setting, largest)}
 		if len(found) > 1 {
 			if slices.ContainsFunc(found, func(e entry) bool { return e.at.Scenario.N < e.score.MostReplicas }) {
-				out = slices.Insert(out, 0, scaling("Peak with more replicas", setting, found))
+				out = slices.Insert(out, 0, c.scaling("Peak with more replicas", setting, found))
 			}
 			break
 		}
@@ -145,7 +155,7 @@ func sizedPeaks(list []entry) (size, values string) {
 
 // scaling gives the peaks at the largest size, or each row's at its own if only one row has that size. It ranks the
 // rows only if they have n or f in common.
-func scaling(subject, setting string, list []entry) string {
+func (c Card) scaling(subject, setting string, list []entry) string {
 	if largest := ofLargestSize(list); len(largest) > 1 {
 		list = largest
 	}
@@ -156,6 +166,9 @@ func scaling(subject, setting string, list []entry) string {
 		subject += " with " + load
 	} else if !slices.ContainsFunc(list, func(e entry) bool { return e.at.Scenario.N != first.N && e.at.Scenario.F != first.F }) {
 		values += "; " + leaders(list)
+	}
+	if absent := c.absentFrom(list, (*Score).label); absent != "" {
+		values += "; no such run of " + absent
 	}
 	return fmt.Sprintf("%s (%s%s): %s.", subject, setting, size, values)
 }

@@ -25,8 +25,8 @@ const queueingFactor = 5
 
 // measurement is a value over the seeds of a configuration.
 type measurement struct {
-	// at is the configuration that gave the median.
-	at               *Group
+	// at is the configuration that gave the median, and runs has the run of each seed.
+	at, runs         *Group
 	median, min, max float64
 	seeds            int
 	// lowerBound is set for a peak that the loads did not reach.
@@ -34,7 +34,9 @@ type measurement struct {
 }
 
 func measure(at *Group, values []float64) *measurement {
-	return &measurement{at: at, median: median(values), min: slices.Min(values), max: slices.Max(values), seeds: len(values)}
+	return &measurement{
+		at: at, runs: at, median: median(values), min: slices.Min(values), max: slices.Max(values), seeds: len(values),
+	}
 }
 
 // ties reports whether two values differ by less than the noise, or their ranges over the seeds overlap.
@@ -67,25 +69,15 @@ func (g *Group) loadText() string {
 	return g.Scenario.Workload.Rate.String()
 }
 
-// peakOf returns the median over the seeds of each seed's highest goodput. The groups differ in their load.
+// peakOf returns PeakGoodput for rankings. The groups differ in their load.
 func peakOf(groups []*Group) *measurement {
-	goodput := mustMetric("goodput")
-	groups = slices.SortedStableFunc(slices.Values(groups), byLoad)
-	heaviest := groups[len(groups)-1]
-	peaks, source := map[int64]float64{}, map[int64]*Group{}
-	for _, g := range groups {
-		for _, r := range g.Records {
-			v, _ := goodput.Of(r.Result)
-			if seed := r.Manifest.Seed; source[seed] == nil || v > peaks[seed] {
-				peaks[seed], source[seed] = v, g
-			}
-		}
+	peak := PeakGoodput(groups)
+	if peak.At == nil {
+		return measure(groups[0], []float64{math.NaN()})
 	}
-	order := slices.SortedStableFunc(slices.Values(seeds(peaks)), func(a, b int64) int { return cmp.Compare(peaks[a], peaks[b]) })
-	peak := measure(source[order[len(order)/2]], slices.Collect(maps.Values(peaks)))
-	peak.lowerBound = peak.median > 0 && !slices.ContainsFunc(groups, (*Group).Saturated) &&
-		(StillRising(groups, goodput) || heaviest.generatorLimited())
-	return peak
+	m := measure(peak.At, peak.Values())
+	m.runs, m.lowerBound = peak.Runs, m.median > 0 && (peak.Rising || peak.GeneratorLimited)
+	return m
 }
 
 // StillRising reports whether a heavier load than those of the groups might give a higher rate: the heaviest one gave
@@ -144,16 +136,14 @@ func lowestLatency(groups []*Group) *measurement {
 // anyRun reports whether some run of the group has a property.
 func (g *Group) anyRun(has func(*store.Record) bool) bool { return slices.ContainsFunc(g.Records, has) }
 
-func (g *Group) generatorLimited() bool {
+// GeneratorLimited reports whether the workload left clients idle in some run.
+func (g *Group) GeneratorLimited() bool {
 	return g.anyRun(func(r *store.Record) bool { return r.Result.Validity.GeneratorLimited })
 }
 
 // censored reports whether a percentile of the latency is the timeout in some run.
 func (g *Group) censored(percentile int64) bool {
-	return g.anyRun(func(r *store.Record) bool {
-		l := &r.Result.LatencyMS
-		return l.Censored > 0 && percentile*l.Count > 100*(l.Count-l.Censored)
-	})
+	return g.anyRun(func(r *store.Record) bool { return r.Result.LatencyMS.CensoredAt(10 * percentile) })
 }
 
 // mustMetric is FindMetric for a name that is known to exist.

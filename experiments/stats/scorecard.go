@@ -21,6 +21,8 @@ type Card struct {
 	Scores []Score
 	// SameLoads reports whether the latencies were taken at one f and among loads that all rows were run with.
 	SameLoads bool
+	// Unranked has sentences on the series that are on no card. It is set on the first card only.
+	Unranked []string `json:"-"`
 
 	conditions map[string]string
 	groups     []*Group
@@ -56,6 +58,7 @@ type Score struct {
 	marketplace        bool
 	// system identifies the row across cards.
 	system string
+	groups []*Group
 	// crash and degradation are nil without such runs. faultsFrom names their load if they belong to another card.
 	crash       *crashEffect
 	degradation *degradation
@@ -80,8 +83,13 @@ func Scorecards(c *scenario.Catalog, by string, groups []*Group) []Card {
 // scorecards is Scorecards for a suite that may be tuned: a protocol is one row whatever settings its cells got.
 func scorecards(c *scenario.Catalog, t *suite.Tuning, by string, groups []*Group) []Card {
 	cards := allCards(c, t, by, groups)
-	if slices.ContainsFunc(cards, Card.Compares) {
-		cards = slices.DeleteFunc(cards, func(c Card) bool { return !c.Compares() })
+	compares := slices.ContainsFunc(cards, Card.Compares)
+	if by != "" && by != "protocol" && by != suite.Variant {
+		groups = filter(groups, func(g *Group) bool { return g.Value(by) != "" })
+	}
+	notes := unranked(groups, cards, func(c Card, _ *Score) bool { return c.Compares() == compares })
+	if cards = slices.DeleteFunc(cards, func(c Card) bool { return c.Compares() != compares }); len(cards) > 0 {
+		cards[0].Unranked = notes
 	}
 	return cards
 }
@@ -115,7 +123,7 @@ func allCards(c *scenario.Catalog, t *suite.Tuning, by string, groups []*Group) 
 				members = append(members, s.Group)
 			}
 			systems = append(systems, s.system)
-			names, rows = append(names, name), append(rows, Distinct(members))
+			names, rows = append(names, name), append(rows, members)
 		}
 		if len(rows) > 0 {
 			card := newCard(c, names, rows)
@@ -185,7 +193,7 @@ func sameSize(groups []*Group, as *Group) []*Group {
 func newCard(c *scenario.Catalog, names []string, rows [][]*Group) Card {
 	faultFree := make([][]*Group, len(rows))
 	for i, row := range rows {
-		faultFree[i] = filter(row, (*Group).faultFree)
+		faultFree[i] = filter(Distinct(row), (*Group).faultFree)
 	}
 	common, sameF := narrow(faultFree, func(g *Group) int64 { return int64(g.Scenario.F) })
 	smallest := make([][]*Group, len(rows))
@@ -200,8 +208,8 @@ func newCard(c *scenario.Catalog, names []string, rows [][]*Group) Card {
 			Of: names[i], Replicas: peak.at.Scenario.N,
 			Throughput: peak.median, LowerBound: peak.lowerBound, MostlyBackup: peak.at.MostlyBackup(),
 			LatencyMS: none, Scalability: none, Kept: none,
-			CPCT: medianOf("cpct_usd", peak.at), Energy: medianOf("energy_j_per_req", peak.at),
-			peak: peak, latency: lowestLatency(sharedLoads[i]),
+			CPCT: medianOf("cpct_usd", peak.runs), Energy: medianOf("energy_j_per_req", peak.runs),
+			groups: row, peak: peak, latency: lowestLatency(sharedLoads[i]),
 			faultModel: faultModel(c, peak.at), safety: safety(row), marketplace: slices.ContainsFunc(row, (*Group).marketplace),
 		}
 		if s.latency != nil {
@@ -213,7 +221,7 @@ func newCard(c *scenario.Catalog, names []string, rows [][]*Group) Card {
 		if found := filter(faultFree[i], func(g *Group) bool { return searched(g.Axes) && g.Scenario.N > s.Replicas }); len(found) > 0 {
 			s.largestSearched = peakOf(sameSize(found, slices.MaxFunc(found, bySize)))
 		}
-		s.measureFaults(row)
+		s.measureFaults(Distinct(row))
 		card.Scores = append(card.Scores, s)
 	}
 	return card

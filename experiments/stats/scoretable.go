@@ -74,6 +74,7 @@ func ScoreNote(cards []Card) string {
 		if !c.SameLoads {
 			note += " The rows" + strings.TrimSuffix(" of "+c.Title, " of ") + " have no size and load in common."
 		}
+		note = strings.Join(append([]string{note}, c.Unranked...), " ")
 	}
 	return note
 }

@@ -13,28 +13,20 @@ import (
 	"github.com/edgebft/edgebft/experiments/store"
 )
 
-// Shares returns the mean share of each kind of instance over the runs of a group, in the order of the
+// Shares returns the median share of each kind of instance over the runs of a group, in the order of the
 // composition. It returns nil if no run has shares; see result.Result.Shares.
 func (g *Group) Shares() []result.InstanceShare {
-	var sum []result.InstanceShare
-	var runs result.Fixed
+	var shares []result.InstanceShare
 	for _, r := range g.Records {
-		shares := r.Result.Shares()
-		if shares == nil {
-			continue
-		}
-		if runs++; sum == nil {
-			sum = shares
-			continue
-		}
-		for i := range sum {
-			sum[i].Share += r.Result.Share(sum[i].Kind)
+		if shares == nil && !unusable(r) {
+			shares = r.Result.Shares()
 		}
 	}
-	for i := range sum {
-		sum[i].Share /= runs
+	for i, s := range shares {
+		values := g.Values(Metric{Of: fixed(func(r *result.Result) result.Fixed { return r.Share(s.Kind) })})
+		shares[i].Share = result.Fixed(math.Round(1e6 * median(values)))
 	}
-	return sum
+	return shares
 }
 
 // MostlyBackup reports whether the Backup of a composition served more than half of the requests.

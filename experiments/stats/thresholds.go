@@ -4,6 +4,7 @@ package stats
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -29,7 +30,11 @@ func breachesOf(s *suite.Suite, t suite.Threshold, groups []*Group) ([]Breach, e
 			series[seriesKey(g)] = append(series[seriesKey(g)], g)
 		}
 		for k, gs := range series {
-			peaks[k] = PeakBySeed(gs, cap, float64(s.Auto.Cap)/1e6)
+			peak := Capacity(gs, cap, float64(s.Auto.Cap)/1e6)
+			peaks[k] = maps.Clone(peak.BySeed)
+			for _, seed := range peak.partial {
+				peaks[k][seed] = peak.Median()
+			}
 		}
 	}
 	limits := map[*strict.Bound]float64{}
@@ -48,7 +53,7 @@ func breachesOf(s *suite.Suite, t suite.Threshold, groups []*Group) ([]Breach, e
 			if slices.ContainsFunc(out, func(b Breach) bool { return b.Cell == r.Manifest.Cell }) {
 				continue // reported at another position of the cell
 			}
-			v, ok := m.Of(r.Result)
+			v, ok := m.ofRecord(r)
 			why := m.lost(r.Result)
 			if !ok && why == "" {
 				continue

@@ -87,13 +87,9 @@ func Overload(r *result.Result, rule suite.Auto) string {
 	if err != nil {
 		return err.Error()
 	}
-	switch ms, measured := m.Of(r); {
-	case r.Steady.Saturated:
-		return "the backlog grows or requests time out"
-	case !measured:
-		return "no request arrived"
-	case ms > float64(rule.Cap)/1e6:
-		return fmt.Sprintf("%s is %s ms", strings.TrimPrefix(rule.Metric, "latency_"), Number(ms))
+	switch reason := beyondCap(r, m, float64(rule.Cap)/1e6); {
+	case reason != "":
+		return reason
 	case !r.Validity.Valid:
 		return "invalid: " + strings.Join(r.Validity.Reasons, "; ")
 	case r.Steady.Undecided:

@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"math"
 	"path/filepath"
 	"slices"
@@ -115,7 +114,10 @@ func (e *entry) format(s *suite.Suite, groups []*stats.Group) (string, error) {
 		return text, nil
 	}
 	var values []float64
-	for _, ofSeed := range bySeed(groups) {
+	for seed, ofSeed := range bySeed(groups) {
+		if !c.counts(s, stats.Select(groups, e.where), seed) {
+			continue
+		}
 		if v, _, err := e.value(s, ofSeed); err == nil && !math.IsNaN(v) { // a seed may lack a usable run
 			values = append(values, v)
 		}
@@ -124,6 +126,17 @@ func (e *entry) format(s *suite.Suite, groups []*stats.Group) (string, error) {
 		text += " (" + c.number(slices.Min(values)) + " to " + c.number(slices.Max(values)) + ")"
 	}
 	return text, nil
+}
+
+// counts reports whether a seed is part of the column's value. A seed that ran only far from a peak is not.
+func (c *column) counts(s *suite.Suite, groups []*stats.Group, seed int64) bool {
+	ok := true
+	if latency, err := stats.FindMetric(s.Auto.Metric); err == nil && c.Metric == stats.PeakThroughput {
+		_, ok = stats.Capacity(groups, latency, float64(s.Auto.Cap)/1e6).BySeed[seed]
+	} else if c.Load == "peak" {
+		_, ok = stats.PeakGoodput(groups).BySeed[seed]
+	}
+	return ok
 }
 
 // bySeed returns the groups that each seed alone would give.
@@ -182,8 +195,7 @@ func (c *column) value(s *suite.Suite, groups []*stats.Group) (v float64, lowerB
 		if err != nil {
 			return 0, false, err
 		}
-		peaks := stats.PeakBySeed(groups, latency, float64(s.Auto.Cap)/1e6)
-		return stats.Summarise(slices.Collect(maps.Values(peaks))).Median, false, nil
+		return stats.Capacity(groups, latency, float64(s.Auto.Cap)/1e6).Median(), false, nil
 	case c.Load == "peak":
 		cards := stats.Scorecards(nil, "", groups)
 		if len(cards) != 1 || cards[0].Compares() || cards[0].Scores[0].MostReplicas > 0 {
@@ -192,6 +204,7 @@ func (c *column) value(s *suite.Suite, groups []*stats.Group) (v float64, lowerB
 		if score := cards[0].Scores[0]; c.Metric == "goodput" {
 			return score.Throughput, score.LowerBound, nil
 		}
+		return median(c.Metric, stats.PeakGoodput(groups).Runs), false, nil
 	case c.Max:
 		for _, g := range groups {
 			v = max(v, median(c.Metric, g))
@@ -200,20 +213,7 @@ func (c *column) value(s *suite.Suite, groups []*stats.Group) (v float64, lowerB
 	case len(groups) > 1:
 		return 0, false, errAmbiguous
 	}
-	return median(c.Metric, peakRuns(groups)), false, nil
-}
-
-// peakRuns returns the run with the highest goodput of each seed. The searches of two seeds may end at different loads.
-func peakRuns(groups []*stats.Group) *stats.Group {
-	best := map[int64]*store.Record{}
-	for _, g := range groups {
-		for _, r := range g.Records {
-			if old := best[r.Manifest.Seed]; old == nil || r.Result.GoodputTPS > old.Result.GoodputTPS {
-				best[r.Manifest.Seed] = r
-			}
-		}
-	}
-	return &stats.Group{Scenario: groups[0].Scenario, Records: slices.Collect(maps.Values(best))}
+	return median(c.Metric, groups[0]), false, nil
 }
 
 func median(metric string, g *stats.Group) float64 {

@@ -1,0 +1,123 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package stats
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/experiments/store"
+)
+
+// PeakRule defines the peak of a series, and with a latency cap its capacity. See docs/reference/metrics.md.
+type PeakRule struct {
+	Rate Metric
+	// Latency, if set, admits only unsaturated runs in which it is at most CapMS.
+	Latency *Metric
+	CapMS   float64
+}
+
+// Peak is the highest rate among the loads of a series.
+type Peak struct {
+	// BySeed has the highest rate of each seed that counts, and Runs the runs with these rates.
+	BySeed map[int64]float64
+	Runs   *Group
+	// At is the load that gave the median.
+	At *Group
+	// Rising is set if a heavier load might give more, and GeneratorLimited if the generator limited the heaviest one.
+	Rising, GeneratorLimited bool
+
+	// partial lists the seeds that have an admitted run, but none near the peak.
+	partial []int64
+}
+
+// Values returns the peaks of the seeds in ascending order.
+func (p *Peak) Values() []float64 { return slices.Sorted(maps.Values(p.BySeed)) }
+
+// Median returns the peak of the series, or NaN if the rule admitted no run.
+func (p *Peak) Median() float64 { return median(p.Values()) }
+
+// ratedRun is a run that a PeakRule admits.
+type ratedRun struct {
+	group  *Group
+	record *store.Record
+	rate   float64
+}
+
+// Find returns the peak of groups that differ in their load. At and Runs are nil if the rule admits no run.
+//
+// A seed that ran only far from the peak has no information about it. A seed therefore counts only if it had its own
+// search, ran at the load of the best run, or came within the noise of that run.
+func (rule PeakRule) Find(groups []*Group) *Peak {
+	groups = slices.SortedStableFunc(slices.Values(Usable(groups)), byLoad)
+	peak := &Peak{BySeed: map[int64]float64{}}
+	runs, overloaded := rule.bestRuns(groups)
+	if len(runs) == 0 {
+		return peak
+	}
+	top, covered := runs[len(runs)-1], map[int64]bool{}
+	for _, g := range groups {
+		if g.load() == top.group.load() || slices.ContainsFunc(g.Axes, isProbe) {
+			for _, r := range g.Records {
+				covered[r.Manifest.Seed] = true
+			}
+		}
+	}
+	var loads []*Group
+	peak.Runs = &Group{Scenario: top.group.Scenario}
+	for _, r := range runs {
+		seed := r.record.Manifest.Seed
+		if !covered[seed] && (1+noise)*r.rate < top.rate {
+			peak.partial = append(peak.partial, seed)
+			continue
+		}
+		peak.BySeed[seed], peak.Runs.Records, loads = r.rate, append(peak.Runs.Records, r.record), append(loads, r.group)
+	}
+	peak.At = loads[len(loads)/2]
+	if !overloaded {
+		peak.Rising, peak.GeneratorLimited = StillRising(groups, rule.Rate), groups[len(groups)-1].GeneratorLimited()
+	}
+	return peak
+}
+
+// bestRuns returns the best admitted run of each seed in ascending order, and whether a load was too heavy for most of
+// its runs.
+func (rule PeakRule) bestRuns(groups []*Group) (runs []ratedRun, overloaded bool) {
+	best := map[int64]ratedRun{}
+	for _, g := range groups {
+		admitted := 0
+		for _, r := range g.Records {
+			v, ok := rule.Rate.Of(r.Result)
+			if !ok || rule.Latency != nil && beyondCap(r.Result, *rule.Latency, rule.CapMS) != "" {
+				continue
+			}
+			admitted++
+			if old, seen := best[r.Manifest.Seed]; !seen || v > old.rate {
+				best[r.Manifest.Seed] = ratedRun{g, r, v}
+			}
+		}
+		overloaded = overloaded || g.Saturated() || 2*admitted < len(g.Records)
+	}
+	return slices.SortedFunc(maps.Values(best), func(a, b ratedRun) int {
+		return cmp.Or(cmp.Compare(a.rate, b.rate), cmp.Compare(a.record.Manifest.Seed, b.record.Manifest.Seed))
+	}), overloaded
+}
+
+// isProbe reports whether a search chose a coordinate.
+func isProbe(a scenario.Axis) bool { return strings.HasPrefix(a.Value, "auto:") }
+
+// PeakGoodput returns the peak of the goodput at any latency.
+func PeakGoodput(groups []*Group) *Peak { return PeakRule{Rate: mustMetric("goodput")}.Find(groups) }
+
+// Capacity returns the peak of the throughput among the unsaturated runs whose latency is at most capMS.
+func Capacity(groups []*Group, latency Metric, capMS float64) *Peak {
+	return PeakRule{Rate: mustMetric("throughput"), Latency: &latency, CapMS: capMS}.Find(groups)
+}
+
+// PeakBySeed returns the Capacity of each seed that counts.
+func PeakBySeed(groups []*Group, cap Metric, capMS float64) map[int64]float64 {
+	return Capacity(groups, cap, capMS).BySeed
+}

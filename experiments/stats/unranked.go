@@ -1,0 +1,82 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package stats
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/edgebft/edgebft/experiments/internal/display"
+	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/experiments/suite"
+)
+
+// Reasons why a series is in no ranking.
+const (
+	alone      = "no other series has the same conditions"
+	belowPeak  = "the loads reached no peak"
+	onlyFaults = "there is no comparable run without faults"
+)
+
+// unranked returns one sentence for each reason why groups are in none of the shown rows of the cards.
+func unranked(groups []*Group, cards []Card, shown func(Card, *Score) bool) []string {
+	reasons := map[*Group]string{}
+	for _, g := range groups {
+		reasons[g] = onlyFaults
+	}
+	for _, c := range cards {
+		for i := range c.Scores {
+			reason := alone
+			if shown(c, &c.Scores[i]) {
+				reason = ""
+			} else if c.Compares() {
+				reason = belowPeak
+			}
+			for _, g := range c.Scores[i].groups {
+				reasons[g] = reason
+			}
+		}
+	}
+	var out []string
+	for _, reason := range []string{alone, belowPeak, onlyFaults} {
+		if list := filter(groups, func(g *Group) bool { return reasons[g] == reason }); len(list) > 0 {
+			out = append(out, "Only in the result tables, because "+reason+": "+namesByRun(list)+".")
+		}
+	}
+	return out
+}
+
+// namesByRun lists the variants or protocols of some groups, as in "Chain and PBFT (run large)".
+func namesByRun(groups []*Group) string {
+	name := func(g *Group) string {
+		name := cmp.Or(g.Value(suite.Variant), g.protocol())
+		byProtocol := slices.ContainsFunc(g.Axes, func(a scenario.Axis) bool { return a.Path == "protocol" })
+		if byProtocol && name != g.protocol() {
+			name = g.protocol() + " " + name
+		}
+		return display.WithEdge(display.Series(name), g.Scenario.Edge())
+	}
+	var runs []string
+	for _, run := range partition(groups, func(g *Group) string { return g.Run }) {
+		var names []string
+		for _, same := range partition(run, name) {
+			names = append(names, name(same[0]))
+		}
+		text := enumerate(names)
+		if run[0].Run != "" {
+			text += " (run " + run[0].Run + ")"
+		}
+		runs = append(runs, text)
+	}
+	return strings.Join(runs, "; ")
+}
+
+// aloneSentence gives the peak and the latency of a card with one row.
+func (c Card) aloneSentence(headline []Card) string {
+	_, own := splitTitles(append([]Card{c}, headline...))
+	size, value := sizedPeaks(c.peaks())
+	return fmt.Sprintf("%s (%s): %s ops/s, %s ms; not ranked, because %s.",
+		capitalise(own[0]), size, value, display.Number(c.Scores[0].LatencyMS), alone)
+}

@@ -1,0 +1,133 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package stats
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/edgebft/edgebft/experiments/internal/display"
+	"github.com/edgebft/edgebft/experiments/result"
+	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/experiments/store"
+	"github.com/edgebft/edgebft/experiments/suite"
+)
+
+// unusable reports whether a run's measurement is missing, invalid or undecided.
+func unusable(r *store.Record) bool {
+	x := r.Result
+	return x == nil || !x.Validity.Valid && len(x.Validity.Reasons) > 0 || x.Steady.Undecided
+}
+
+// ofRecord is Of for usable runs. An audit is a verdict, and does not depend on the measurement.
+func (m Metric) ofRecord(r *store.Record) (float64, bool) {
+	if unusable(r) && m.Name != "audit" {
+		return 0, false
+	}
+	return m.Of(r.Result)
+}
+
+// Usable returns the groups without the runs that Groups keeps only because they violated safety.
+func Usable(groups []*Group) []*Group {
+	var out []*Group
+	for _, g := range groups {
+		if g.anyRun(unusable) {
+			g = new(*g)
+			g.Records = slices.DeleteFunc(slices.Clone(g.Records), unusable)
+		}
+		if len(g.Records) > 0 {
+			out = append(out, g)
+		}
+	}
+	return out
+}
+
+// labelWithout returns the proper name of a group without some coordinates.
+func (g *Group) labelWithout(paths ...string) string {
+	c := *g
+	c.Axes = slices.DeleteFunc(slices.Clone(g.Axes), func(a scenario.Axis) bool { return under(a.Path, paths...) })
+	return display.Series(c.Label())
+}
+
+// Omitted counts the records that no number depends on, and names the series that have no other runs. It returns "" if
+// all records are used.
+func Omitted(records []*store.Record, groups []*Group) string {
+	series := func(r *store.Record) string {
+		g := Group{Run: r.Manifest.Run, Axes: r.Manifest.Axes, Scenario: &scenario.Scenario{Protocol: "the matrix"}}
+		return g.labelWithout("seed", "clients", "workload.rate")
+	}
+	used, named, counts := map[string]bool{}, map[string]bool{}, map[result.State]int{}
+	for _, g := range Usable(groups) {
+		for _, r := range g.Records {
+			used[r.Manifest.Cell], named[series(r)] = true, true
+		}
+	}
+	var parts, lost []string
+	total := 0
+	for _, r := range withoutRepeatedProbes(records) {
+		if used[r.Manifest.Cell] {
+			continue
+		}
+		total++
+		counts[r.State()]++
+		if name := series(r); !named[name] {
+			named[name], lost = true, append(lost, name)
+		}
+	}
+	if total == 0 {
+		return ""
+	}
+	for _, reason := range slices.Sorted(maps.Keys(counts)) {
+		parts = append(parts, fmt.Sprintf("%d %s", counts[reason], reason))
+	}
+	text := fmt.Sprintf("Figures and conclusions leave out %d of %s: %s.",
+		total, counted(len(records), "run"), enumerate(parts))
+	if len(lost) > 0 {
+		text += " No usable run remains of " + enumerate(lost) + "."
+	}
+	return text
+}
+
+// Absence is a configuration or a search of a suite that has no usable run.
+type Absence struct {
+	// Group has the coordinates, and no records.
+	Group *Group
+	// Reason is the state of one of its runs, or "missing".
+	Reason string
+}
+
+// Absences returns the configurations of a suite's cells that the groups lack. It compares coordinates, because the
+// identifiers of cells change with the model version.
+func Absences(cells []*suite.Cell, records []*store.Record, groups []*Group) []Absence {
+	key := func(run string, axes []scenario.Axis) string {
+		values := map[string]string{}
+		for _, a := range axes {
+			if values[a.Path] = a.Value; isProbe(a) {
+				values[a.Path] = "auto"
+			}
+		}
+		delete(values, "seed")
+		return fmt.Sprint(run, values)
+	}
+	seen, states := map[string]bool{}, map[string]string{}
+	for _, g := range Usable(groups) {
+		seen[key(g.Run, g.Axes)] = true
+	}
+	for _, r := range records {
+		if unusable(r) {
+			states[key(r.Manifest.Run, r.Manifest.Axes)] = r.Manifest.State
+		}
+	}
+	var out []Absence
+	for _, c := range cells {
+		reason := cmp.Or(states[key(c.Run, c.Axes)], string(store.Missing))
+		for _, p := range c.Positions() {
+			if k := key(p.Run, p.Axes); !seen[k] {
+				seen[k], out = true, append(out, Absence{&Group{Run: p.Run, Axes: p.Axes, Scenario: c.Scenario}, reason})
+			}
+		}
+	}
+	return out
+}
