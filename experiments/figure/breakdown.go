@@ -37,13 +37,16 @@ func (b *builder) breakdown() []Panel {
 		}
 		x, below, parts := float64(len(p.Categories)), 0.0, r.LatencyBreakdownMS
 		p.Categories = append(p.Categories, name)
+		top := new(Point)
 		for i, part := range []result.Millis{parts.Network, parts.Batching, parts.Queueing, parts.CPU, parts.Disk} {
 			s, pt := &p.Series[i], At(x, below+part.Float())
 			pt.YLo, pt.N, pt.Label = below, len(g.Records), fmt.Sprintf("%s %s ms", s.Name, stats.Number(part.Float()))
 			if below = pt.Y; part > 0 {
 				s.Points = append(s.Points, pt)
+				top = &s.Points[len(s.Points)-1]
 			}
 		}
+		top.MostlyBackup = g.MostlyBackup()
 	}
 	if len(censored) > 0 {
 		b.notes = append(b.notes, "Left out because requests were not answered: "+strings.Join(censored, ", ")+".")
@@ -52,11 +55,6 @@ func (b *builder) breakdown() []Panel {
 		b.notes = append(b.notes, "No run has a latency breakdown; set explain: latency in the scenarios.")
 	}
 	return []Panel{p}
-}
-
-// withBreakdown returns the groups that have a latency breakdown.
-func withBreakdown(groups []*stats.Group) []*stats.Group {
-	return slices.DeleteFunc(slices.Clone(groups), func(g *stats.Group) bool { return medianRun(g) == nil })
 }
 
 // medianRun returns the run with the median of the mean latencies, among those with a breakdown, or nil. The medians

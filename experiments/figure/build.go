@@ -24,6 +24,8 @@ type Data struct {
 	Groups []*stats.Group
 	// Simulated holds the simulated twins of Groups. Figures include them if Groups ran on calibrated machines.
 	Simulated []*stats.Group
+	// Absent lists the configurations without a usable run, which captions name.
+	Absent []stats.Absence
 	// Warnings are repeated in every caption, for example mixed revisions.
 	Warnings []string
 	// Catalog knows the protocols; without it captions do not say that some withstand more faults than others.
@@ -96,6 +98,10 @@ func Build(d *Data, f suite.Figure) (*Figure, error) {
 		f.Name = f.Kind
 	}
 	b := &builder{d: d, f: f, groups: stats.Select(d.Groups, f.Where)}
+	if f.Kind != "scorecard" && f.Kind != "claims" { // these also show verdicts on safety
+		b.groups = stats.Usable(b.groups)
+	}
+	b.leaveOutAbsent()
 	if b.simulatorError() != "" { // the thin lines are needed for the simulation
 		b.f.Band, b.f.Published = "", nil
 	}
@@ -106,7 +112,7 @@ func Build(d *Data, f suite.Figure) (*Figure, error) {
 		b.selectCases()
 	}
 	if f.Kind == "latency-breakdown" {
-		b.groups = withBreakdown(b.groups)
+		b.groups = b.without(b.groups, notMeasured, func(g *stats.Group) bool { return medianRun(g) == nil })
 	}
 	b.ledger = slices.ContainsFunc(b.groups, hasLedger)
 	out := &Figure{Name: f.Name, Kind: f.Kind, Columns: b.divide()}
@@ -295,6 +301,8 @@ type builder struct {
 	// ledger is set if a workload of the figure has a ledger.
 	ledger  bool
 	omitted []omission
+	// leftOut has the configurations that match the figure and are not drawn, by reason.
+	leftOut map[string][]*stats.Group
 	// protocols of the series that have one, by name.
 	protocols map[string]string
 	// cases are the values of a figure of kind claims.

@@ -31,6 +31,7 @@ func (b *builder) caption(out *Figure) {
 	parts = append(parts, b.facetNotes()...)
 	parts = append(parts, instanceNote(out), rejectedNote(out))
 	parts = append(parts, b.omissions(out)...)
+	parts = append(parts, b.leftOutNotes()...)
 	parts = append(parts, b.faultModels())
 	if len(b.groups) > 0 {
 		parts = append(parts, b.provenance()...)

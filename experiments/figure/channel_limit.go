@@ -12,10 +12,10 @@ import (
 )
 
 const (
-	// limitLabel names the line of result.Channel.LimitTPS. Axes extend to it.
+	// limitLabel names the line of result.Channel.LimitTPS. Axes extend to it if it is near the data.
 	limitLabel = "channel limit"
-	// minLimitShare is the share of the limit below which its line would leave too little room for the curves.
-	minLimitShare = 0.25
+	// minLimitShare is the share of the limit that the data must reach for an axis to extend to the limit.
+	minLimitShare = 0.75
 	// limitTolerance is the ratio up to which limits are drawn as one. They vary with the mean size of the transactions.
 	limitTolerance = 1.1
 )
@@ -38,26 +38,22 @@ func (b *builder) channelLimits() map[int]float64 {
 
 // markLimit adds the channel's limit to a panel whose horizontal axis is the goodput, and the share of each series to
 // the caption.
-func (b *builder) markLimit(p *Panel) {
+func (b *builder) markLimit(p *Panel, names []string, series map[string][]*stats.Group) {
 	limits := b.channelLimits()
 	if len(limits) != 1 {
 		return
 	}
-	limit, best := limits[b.groups[0].Scenario.N], 0.0
+	limit := limits[b.groups[0].Scenario.N]
 	var shares []string
-	for _, s := range p.Series {
-		peak := 0.0
-		for _, pt := range s.Points {
-			peak = max(peak, pt.X/limit)
-		}
-		if !s.Thin && peak > 0 {
-			best, shares = max(best, peak), append(shares, fmt.Sprintf("%s %.0f %%", b.label(s.Name), 100*peak))
+	for _, name := range names {
+		if peak := stats.PeakGoodput(series[name]); peak.Median() > 0 {
+			shares = append(shares, fmt.Sprintf("%s %.0f %%", b.label(name), 100*medianOf("limit_share", peak.Runs)))
 		}
 	}
-	if best >= minLimitShare {
+	if _, highest := p.xSpan(); highest >= minLimitShare*limit {
 		p.Marks = append(p.Marks, Mark{X: limit, Label: limitLabel})
 	}
-	if best > 0 {
+	if len(shares) > 0 {
 		b.notes = append(b.notes, fmt.Sprintf("Highest share of the channel limit of %.0f ops/s: %s.", limit, strings.Join(shares, ", ")))
 	}
 }
@@ -76,8 +72,8 @@ func (b *builder) addLimit(panels []Panel) {
 	}
 }
 
-// guideLimit adds the channel's limit to a panel whose vertical axis is the goodput. The caption gives a limit that has
-// no line.
+// guideLimit adds the channel's limit to a panel whose vertical axis is the goodput. The caption gives a limit that is
+// not drawn in full.
 func (b *builder) guideLimit(p *Panel) {
 	limits, ys := b.channelLimits(), p.yValues()
 	if len(limits) == 0 || len(ys) == 0 {
@@ -94,9 +90,10 @@ func (b *builder) guideLimit(p *Panel) {
 		from, to := p.xSpan()
 		line, drawable = [][2]float64{{from, highest}, {to, highest}}, from < to
 	}
-	if drawable && slices.Max(ys) >= minLimitShare*highest {
+	if drawable && slices.Max(ys) >= minLimitShare*line[len(line)-1][1] {
 		p.Guides = append(p.Guides, Guide{Label: limitLabel, Points: line})
-	} else {
+	}
+	if !drawable || slices.Max(ys) < minLimitShare*highest {
 		b.notes = append(b.notes, "The channel limit is "+strings.Join(values, ", ")+".")
 	}
 }
@@ -110,4 +107,10 @@ func (p *Panel) xSpan() (from, to float64) {
 		}
 	}
 	return from, to
+}
+
+// hasLimit reports whether a panel draws the channel's limit.
+func (p *Panel) hasLimit() bool {
+	return slices.ContainsFunc(p.Marks, func(m Mark) bool { return m.Label == limitLabel }) ||
+		slices.ContainsFunc(p.Guides, func(g Guide) bool { return g.Label == limitLabel })
 }

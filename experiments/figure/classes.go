@@ -30,7 +30,11 @@ func (b *builder) classes() ([]Panel, error) {
 	if len(b.groups) > 1 || len(g.Records) > 1 {
 		b.notes = append(b.notes, fmt.Sprintf("Shown is the first run of %s.", g.Label()))
 	}
+	b.leaveOut(onlyOneRun, b.groups[1:]...)
 	b.groups = b.groups[:1]
+	if g.MostlyBackup() {
+		b.notes = append(b.notes, "The Backup served most requests.")
+	}
 	from, to, unit := 0, int(g.Scenario.Window.Total().Seconds()), 1
 	if to >= 2*3600 {
 		unit = 3600
@@ -49,7 +53,9 @@ func (b *builder) classes() ([]Panel, error) {
 		}
 	}
 	b.notes = append(b.notes, fmt.Sprintf("Bins of %s; the steadiest class is the lowest.", strict.Duration(time.Duration(bin)*time.Second)))
-	return []Panel{stack(rows, from, to, bin, unit)}, nil
+	panels := []Panel{stack(rows, from, to, bin, unit)}
+	b.shadeDisturbances(panels, float64(unit), g)
+	return panels, nil
 }
 
 // stack has the whole bins between two seconds. unit is that of the horizontal axis, in seconds.

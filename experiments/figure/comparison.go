@@ -100,7 +100,11 @@ func (b *builder) bars() ([]Panel, error) {
 			base := cell[categories[0]][name]
 			for i, c := range categories {
 				g := cell[c][name]
-				if g == nil || base == nil {
+				if g == nil {
+					continue
+				}
+				if base == nil {
+					b.leaveOut("the baseline has no usable run", g)
 					continue
 				}
 				if anyCensored(g, m) || anyCensored(base, m) {

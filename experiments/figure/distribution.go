@@ -44,6 +44,8 @@ func (b *builder) distribution(tail bool) ([]Panel, error) {
 		s.describe(series[name][0])
 		if lost > 0 && len(s.Points) == 0 {
 			b.omit(timedOut, &s)
+		} else if len(s.Points) == 0 {
+			b.leaveOut(notMeasured, series[name]...)
 		}
 		p.Series = append(p.Series, s)
 	}

@@ -99,11 +99,12 @@ func (d *contents) background(c draw.Canvas, plt *plot.Plot) {
 
 // foreground draws lines, points and labels.
 func (d *contents) foreground(c draw.Canvas, plt *plot.Plot) {
-	if len(d.p.Categories)+len(d.p.Rows) > 0 {
-		return
-	}
 	tx, ty := plt.Transforms(&c)
 	at := func(x, y float64) vg.Point { return vg.Point{X: tx(x), Y: ty(y)} }
+	if len(d.p.Categories)+len(d.p.Rows) > 0 {
+		d.labelGuides(&c, nil, at)
+		return
+	}
 	for _, s := range d.p.Series {
 		d.line(&c, &s, at)
 	}
@@ -117,26 +118,16 @@ func (d *contents) foreground(c draw.Canvas, plt *plot.Plot) {
 }
 
 func (d *contents) guide(c *draw.Canvas, g Guide, at func(x, y float64) vg.Point) {
+	line := draw.LineStyle{Color: grey, Width: d.style.Line * 0.6, Dashes: []vg.Length{1.5, 1.5}}
+	c.StrokeLines(line, c.ClipLinesXY(g.path(at))...)
+}
+
+func (g Guide) path(at func(x, y float64) vg.Point) []vg.Point {
 	pts := make([]vg.Point, len(g.Points))
 	for i, p := range g.Points {
 		pts[i] = at(p[0], p[1])
 	}
-	line := draw.LineStyle{Color: grey, Width: d.style.Line * 0.6, Dashes: []vg.Length{1.5, 1.5}}
-	clipped := c.ClipLinesXY(pts)
-	c.StrokeLines(line, clipped...)
-	if len(clipped) == 0 || g.Label == "" {
-		return
-	}
-	// The label stands left of the line, where its last fifth begins: at the end it
-	// would lie on the last points of the data.
-	first, last := clipped[0], clipped[len(clipped)-1]
-	a, b := first[0], last[len(last)-1]
-	end := vg.Point{X: a.X + (b.X-a.X)*0.8, Y: a.Y + (b.Y-a.Y)*0.8}
-	sty := d.style.text(0.85)
-	sty.Color = color.RGBA{0x55, 0x55, 0x55, 0xFF}
-	sty.XAlign = text.XRight
-	sty.YAlign = text.YBottom
-	d.say(c, sty, vg.Point{X: end.X - d.style.Font*0.3, Y: min(end.Y, c.Max.Y-sty.Height(g.Label))}, g.Label)
+	return pts
 }
 
 // runs divides the points of a series where its gap says so.
@@ -218,6 +209,7 @@ func scaled(d []vg.Length, by vg.Length) []vg.Length {
 func (d *contents) points(c *draw.Canvas, s *Series, at func(x, y float64) vg.Point, marked bool) {
 	l := d.looks[s.Name]
 	bar := draw.LineStyle{Color: l.colour, Width: d.style.Line * 0.7}
+	stride, seen := (len(s.Points)+maxLineMarks-1)/maxLineMarks, 0
 	for _, p := range s.Points {
 		v := at(p.X, p.Y)
 		if !within(c, v) || p.marked() != marked {
@@ -227,12 +219,13 @@ func (d *contents) points(c *draw.Canvas, s *Series, at func(x, y float64) vg.Po
 			d.whiskers(c, bar, at(p.X, p.YLo), at(p.X, p.YHi), true)
 			d.whiskers(c, bar, at(p.XLo, p.Y), at(p.XHi, p.Y), false)
 		}
-		if s.Markers {
+		if s.Markers || marked && seen%stride == 0 {
 			d.style.drawPoint(c, l, v, &p)
 		}
+		seen++
 	}
 	// A line of one point would not be seen at all.
-	if !s.Markers && len(s.Points) == 1 && !marked {
+	if !s.Markers && len(s.Points) == 1 && !marked && !s.Points[0].marked() {
 		drawMarker(c, l.marker, at(s.Points[0].X, s.Points[0].Y), d.style.Marker, l.colour, d.style.Line*0.8, false)
 	}
 }
@@ -284,11 +277,10 @@ func (d *contents) bars(c *draw.Canvas, at func(x, y float64) vg.Point) {
 				d.hatch(c, l.marker, x0, x1, min(zero, y), max(zero, y))
 			}
 			c.StrokeLines(draw.LineStyle{Color: l.colour, Width: d.style.Line * 0.7}, append(box, box[0]))
-			if d.p.Stacked {
-				continue
-			}
 			mid := (x0 + x1) / 2
-			d.whiskers(c, draw.LineStyle{Color: color.Black, Width: d.style.Line * 0.7}, vg.Point{X: mid, Y: at(0, p.YLo).Y}, vg.Point{X: mid, Y: at(0, p.YHi).Y}, true)
+			if !d.p.Stacked {
+				d.whiskers(c, draw.LineStyle{Color: color.Black, Width: d.style.Line * 0.7}, vg.Point{X: mid, Y: at(0, p.YLo).Y}, vg.Point{X: mid, Y: at(0, p.YHi).Y}, true)
+			}
 			if p.marked() {
 				d.style.drawPoint(c, caveatLook, vg.Point{X: mid, Y: min(max(y, at(0, p.YHi).Y), c.Max.Y) + 2.2*d.style.Marker}, &p)
 			}

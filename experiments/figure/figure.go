@@ -257,7 +257,7 @@ func (f *Figure) clean() *Figure {
 	out.Notes = append([]string(nil), f.Notes...)
 	dropped, clamped, beyond := 0, 0, 0
 	var without []string // series with points that have no value
-	top := 0
+	top, unplaced := 0, newSet()
 	for i, p := range f.Panels {
 		// The panels of a stack share the horizontal axis, and bars stand on a linear zero.
 		if p.Title != f.Panels[top].Title {
@@ -288,6 +288,7 @@ func (f *Figure) clean() *Figure {
 				}
 				if !p.X.Scale.usable(pt.X) || !p.Y.Scale.usable(pt.Y) || len(p.Categories) > 0 && (pt.X < 0 || int(pt.X) >= len(p.Categories)) {
 					dropped++
+					unplaced.add(s.label())
 					continue
 				}
 				for _, b := range []struct {
@@ -344,7 +345,8 @@ func (f *Figure) clean() *Figure {
 		out.Notes = append(out.Notes, "Points are left out where there is no value, because no request was answered or the metric was not measured: "+strings.Join(without, ", ")+".")
 	}
 	if dropped > 0 {
-		out.Notes = append(out.Notes, fmt.Sprintf("%d points could not be shown on their axes (not positive on a logarithmic axis, or not finite)", dropped))
+		out.Notes = append(out.Notes, fmt.Sprintf("%d points could not be shown on their axes (not positive on a "+
+			"logarithmic axis, or not finite): %s.", dropped, strings.Join(unplaced.list, ", ")))
 	}
 	if clamped > 0 {
 		out.Notes = append(out.Notes, fmt.Sprintf("%d error bars reach below a logarithmic axis and are cut", clamped))

@@ -753,6 +753,7 @@ func TestTimelineOfSeveralFaultsMarksOutages(t *testing.T) {
 	require.NoError(t, err)
 	r := records[0].Result
 	r.Faults = append(r.Faults, result.FaultInterval{Label: "crash", FromS: 8e9, ToS: 9e9})
+	r.LongestOutageMS = 1500e6
 	r.Outages = []result.Outage{{FromS: 4e9, ToS: 55e8}, {FromS: 8e9, ToS: 95e8}}
 	d := dataOf(t, text, records)
 	fig, err := Build(d, d.Suite.Figures[0])

@@ -19,6 +19,8 @@ func (b *builder) eachGossip(do func(name string, r *result.Gossip, g *stats.Gro
 		several = several || len(series[name])+len(g.Records) > 2
 		if r := g.Records[0].Result.Gossip; r != nil {
 			do(name, r, g)
+		} else {
+			b.leaveOut(notMeasured, g)
 		}
 	}
 	if several {

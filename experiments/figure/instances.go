@@ -33,6 +33,8 @@ func (b *builder) instances() ([]Panel, error) {
 	if runs := len(b.groups) + len(g.Records) - 1; runs > 1 {
 		b.notes = append(b.notes, fmt.Sprintf("Shown is the first run of %s; others match as well.", g.Label()))
 	}
+	b.leaveOut(onlyOneRun, b.groups[1:]...)
+	b.shadeDisturbances(panels, 1, g)
 	rows, err := r.Load()
 	if err != nil {
 		return nil, err
@@ -53,7 +55,9 @@ func (b *builder) instances() ([]Panel, error) {
 			latency.Points = append(latency.Points, At(at, float64(row.P50)/1e6))
 		}
 	}
-	served.describe(&stats.Group{Scenario: g.Scenario, Records: g.Records[:1]})
+	shown := &stats.Group{Scenario: g.Scenario, Records: g.Records[:1]}
+	served.describe(shown)
+	served.markBackupSeconds(shown)
 	panels[0].Series, panels[1].Series = []Series{served}, []Series{latency}
 	for i, p := range g.Scenario.Workload.Phases {
 		label := fmt.Sprint(p.Clients)
@@ -173,6 +177,9 @@ func (b *builder) switching() ([]Panel, error) {
 				}
 				byLength[name][s.History] = append(byLength[name][s.History], s.TookMS.Float())
 			}
+		}
+		if len(byLength) == 0 {
+			b.leaveOut(notMeasured, g)
 		}
 		for _, name := range slices.Sorted(maps.Keys(byLength)) {
 			i, ok := at[name]

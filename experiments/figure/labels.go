@@ -25,11 +25,15 @@ func (d *contents) say(c *draw.Canvas, sty text.Style, at vg.Point, s string) {
 	d.texts = append(d.texts, inside{float64((at.X - c.Min.X) / size.X), float64((at.Y - c.Min.Y) / size.Y), float64(sty.Font.Size / d.style.Font), s, sty})
 }
 
-// labels names the shades, and the marks where nothing else is drawn.
-func (d *contents) labels(c *draw.Canvas, at func(x, y float64) vg.Point) {
+func (d *contents) labelStyle() text.Style {
 	sty := d.style.text(0.85)
-	sty.Color = color.RGBA{0x55, 0x55, 0x55, 0xFF}
-	sty.YAlign = text.YTop
+	sty.Color, sty.YAlign = color.RGBA{0x55, 0x55, 0x55, 0xFF}, text.YTop
+	return sty
+}
+
+// labels names the shades, and the marks and guides where nothing else is drawn.
+func (d *contents) labels(c *draw.Canvas, at func(x, y float64) vg.Point) {
+	sty := d.labelStyle()
 	if d.first {
 		var end vg.Length
 		for _, s := range d.p.Shades {
@@ -61,6 +65,57 @@ func (d *contents) labels(c *draw.Canvas, at func(x, y float64) vg.Point) {
 		taken = append(taken, box)
 		d.say(c, sty, vg.Point{X: box.Min.X, Y: box.Max.Y}, m.Label)
 	}
+	d.labelGuides(c, taken, at)
+}
+
+// labelGuides puts the label of each guide beside its line: off all guides and labels, and if possible off the data.
+func (d *contents) labelGuides(c *draw.Canvas, taken []vg.Rectangle, at func(x, y float64) vg.Point) {
+	sty := d.labelStyle()
+	margin := vg.Point{X: 2 * d.style.Marker, Y: 2 * d.style.Marker}
+	penalty := func(box vg.Rectangle) int {
+		onGuide := func(g Guide) bool { return len((&draw.Canvas{Rectangle: box}).ClipLinesXY(g.path(at))) > 0 }
+		switch {
+		case !within(c, box.Min) || !within(c, box.Max):
+			return 3
+		case overlaps(box, taken) || slices.ContainsFunc(d.p.Guides, onGuide):
+			return 2
+		case d.crosses(vg.Rectangle{Min: box.Min.Sub(margin), Max: box.Max.Add(margin)}, at):
+			return 1
+		}
+		return 0
+	}
+	for _, g := range d.p.Guides {
+		size := vg.Point{X: sty.Width(g.Label), Y: 0.9 * d.style.Font}
+		boxes := boxesAlong(slices.Concat(c.ClipLinesXY(g.path(at))...), size, 0.2*d.style.Font)
+		if len(boxes) == 0 || g.Label == "" {
+			continue
+		}
+		box := slices.MinFunc(boxes, func(a, b vg.Rectangle) int { return penalty(a) - penalty(b) })
+		taken = append(taken, box)
+		d.say(c, sty, vg.Point{X: box.Min.X, Y: box.Max.Y}, g.Label)
+	}
+}
+
+// boxesAlong returns rectangles with one corner near a path, from its end to its beginning.
+func boxesAlong(path []vg.Point, size vg.Point, gap vg.Length) (boxes []vg.Rectangle) {
+	const steps = 8
+	for i := len(path) - 1; i > 0; i-- {
+		for step := range steps {
+			p := path[i].Add(path[i-1].Sub(path[i]).Scale(vg.Length(step) / steps))
+			for _, y := range []vg.Length{p.Y + gap, p.Y - gap - size.Y} {
+				for _, x := range []vg.Length{p.X - gap - size.X, p.X + gap} {
+					boxes = append(boxes, vg.Rectangle{Min: vg.Point{X: x, Y: y}, Max: size.Add(vg.Point{X: x, Y: y})})
+				}
+			}
+		}
+	}
+	return boxes
+}
+
+func overlaps(box vg.Rectangle, others []vg.Rectangle) bool {
+	return slices.ContainsFunc(others, func(o vg.Rectangle) bool {
+		return box.Min.X < o.Max.X && o.Min.X < box.Max.X && box.Min.Y < o.Max.Y && o.Min.Y < box.Max.Y
+	})
 }
 
 // place finds room for the label of a mark at x: beside its line, at the bottom or else higher up, off the data
@@ -75,9 +130,7 @@ func (d *contents) place(c *draw.Canvas, x, width vg.Length, top bool, taken []v
 	for _, y := range heights {
 		for _, left := range []vg.Length{x + font*0.25, x - width - font*0.25} {
 			box := vg.Rectangle{Min: vg.Point{X: left, Y: y - font*0.9}, Max: vg.Point{X: left + width, Y: y}}
-			if left < c.Min.X || left+width > c.Max.X || slices.ContainsFunc(taken, func(o vg.Rectangle) bool {
-				return box.Min.X < o.Max.X && o.Min.X < box.Max.X && box.Min.Y < o.Max.Y && o.Min.Y < box.Max.Y
-			}) {
+			if left < c.Min.X || left+width > c.Max.X || overlaps(box, taken) {
 				continue
 			}
 			if top || !d.crosses(box, at) {

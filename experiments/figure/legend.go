@@ -124,7 +124,7 @@ func (f *Figure) hasEmptySeries() bool {
 // has reports whether a panel draws a point with a caveat.
 func (p *Panel) has(c *caveat) bool {
 	return slices.ContainsFunc(p.Series, func(s Series) bool {
-		return (s.Markers || len(p.Categories) > 0) && slices.ContainsFunc(s.Points, func(pt Point) bool { return *c.flag(&pt) })
+		return slices.ContainsFunc(s.Points, func(pt Point) bool { return *c.flag(&pt) })
 	})
 }
 

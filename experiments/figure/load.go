@@ -43,7 +43,7 @@ func (b *builder) tputLatency() ([]Panel, error) {
 		return nil, err
 	}
 	b.published(&p)
-	b.markLimit(&p)
+	b.markLimit(&p, names, series)
 	if latency && slices.ContainsFunc(b.groups, func(g *stats.Group) bool { return waiting(g) == 0 }) {
 		b.notes = append(b.notes, "Latency counts from the intended time of a request.")
 	}

@@ -232,16 +232,16 @@ func TestFiguresShowTheChannelLimit(t *testing.T) {
 		})
 	}
 	load := suite.Figure{Kind: "tput-latency", Where: suite.Match{"n": "4"}}
-	r := drawn(t, limited(1200), load)
-	require.Equal(t, []Mark{{X: 300, Label: limitLabel}}, r.Figure.Panels[0].Marks)
+	r := drawn(t, limited(720), load)
+	require.Equal(t, []Mark{{X: 180, Label: limitLabel}}, r.Figure.Panels[0].Marks)
 	require.Contains(t, string(r.Files["svg"]), limitLabel)
-	require.Contains(t, r.Figure.Caption, "RBFT 48 %")
-	r = drawn(t, limited(1200), suite.Figure{Kind: "peak-n"})
-	require.Equal(t, [][2]float64{{4, 300}, {8, 150}}, r.Figure.Panels[0].Guides[0].Points)
+	require.Contains(t, r.Figure.Caption, "RBFT 80 %")
+	r = drawn(t, limited(720), suite.Figure{Kind: "peak-n"})
+	require.Equal(t, [][2]float64{{4, 180}, {8, 90}}, r.Figure.Panels[0].Guides[0].Points)
 	for _, kind := range []string{"metric-clients", "metric-axis", "robustness"} {
 		f := suite.Figure{Kind: kind, X: "clients", Where: load.Where}
-		guides := drawn(t, limited(1200), f).Figure.Panels[0].Guides
-		require.Equal(t, 300.0, guides[len(guides)-1].Points[1][1], kind)
+		guides := drawn(t, limited(720), f).Figure.Panels[0].Guides
+		require.Equal(t, 180.0, guides[len(guides)-1].Points[1][1], kind)
 		require.Contains(t, drawn(t, limited(12000), f).Figure.Caption, "channel limit is 3000 ops/s", kind)
 	}
 	r = drawn(t, limited(12000), load)

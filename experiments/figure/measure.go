@@ -69,32 +69,15 @@ func (b *builder) perSecondLabel() string {
 	return "ops/s"
 }
 
-// latencyRanks are the quantiles of the latency metrics in thousandths. The mean depends on every request, as the
-// maximum does.
-var latencyRanks = map[string]int64{
-	"latency_p50": 500, "latency_p95": 950, "latency_p99": 990, "latency_p999": 999, "latency_max": 1000, "latency_mean": 1000,
-}
-
-// censoredAt reports whether a quantile of count requests falls among the censored ones, which are recorded with the
-// timeout as their latency.
-func censoredAt(permille, count, censored int64) bool {
-	return censored > 0 && permille*count > 1000*(count-censored)
-}
-
-// censored reports whether a metric of a run is a latency that was not measured, because it depends on the timeout.
-func censored(m stats.Metric, r *result.Result) bool {
-	return censoredAt(latencyRanks[m.Name], r.LatencyMS.Count, r.LatencyMS.Censored)
-}
-
 // anyCensored reports whether the metric is censored in some run of a group.
 func anyCensored(g *stats.Group, m stats.Metric) bool {
-	return slices.ContainsFunc(g.Records, func(r *store.Record) bool { return censored(m, r.Result) })
+	return slices.ContainsFunc(g.Records, func(r *store.Record) bool { return m.Censored(r.Result) })
 }
 
-// censoredSecond is censored for a quantile of one second of a run.
+// censoredSecond reports whether a quantile of one second of a run is the timeout.
 func censoredSecond(permille int64, row *result.LoadRow) bool {
 	lost := row.TimedOut + row.Failed
-	return censoredAt(permille, row.Committed+lost, lost)
+	return result.Latency{Count: row.Committed + lost, Censored: lost}.CensoredAt(permille)
 }
 
 // measured summarises a metric over the runs of a group. It returns false if the median or its interval depends on a
@@ -104,7 +87,7 @@ func measured(g *stats.Group, m stats.Metric) (stats.Summary, bool) {
 	var values []float64
 	for _, r := range g.Records {
 		if v, ok := m.Of(r.Result); ok {
-			if censored(m, r.Result) {
+			if m.Censored(r.Result) {
 				v = beyond
 			}
 			values = append(values, v)
@@ -161,20 +144,20 @@ func (b *builder) curves(names []string, series map[string][]*stats.Group, m sta
 	return out, nil
 }
 
+// medianOf returns the median over the runs of a metric that is known to exist.
+func medianOf(metric string, g *stats.Group) float64 {
+	m, err := stats.FindMetric(metric)
+	if err != nil {
+		panic("figure: " + err.Error())
+	}
+	return stats.Summarise(g.Values(m)).Median
+}
+
 // describe records how the requests behind a point were served.
 func (p *Point) describe(g *stats.Group) {
-	limited := 0
-	var answered, rejected int64
-	for _, r := range g.Records {
-		answered, rejected = answered+r.Result.Committed, rejected+r.Result.Rejected
-		if r.Result.Validity.GeneratorLimited {
-			limited++
-		}
-	}
-	p.MostlyBackup, p.GeneratorLimited = g.MostlyBackup(), 2*limited > len(g.Records)
+	p.MostlyBackup, p.GeneratorLimited = g.MostlyBackup(), g.GeneratorLimited()
 	var shares Shares
-	if hasLedger(g) && answered > 0 {
-		share := result.FixedRatio(rejected, answered).Float()
+	if share := medianOf("rejected_share", g); hasLedger(g) && finite(share) {
 		shares.Rejected = &share
 	}
 	for _, s := range g.Shares() {
@@ -190,7 +173,7 @@ func (s *Series) describe(g *stats.Group) {
 	var all Point
 	all.describe(g)
 	for i := range s.Points {
-		s.Points[i].Shares = all.Shares
+		s.Points[i].Shares, s.Points[i].MostlyBackup = all.Shares, all.MostlyBackup
 	}
 }
 

@@ -9,12 +9,15 @@ import "github.com/edgebft/edgebft/experiments/stats"
 func (b *builder) ratio() ([]Panel, error) {
 	p := Panel{X: Axis{Label: "Time (s)", FromZero: true}, Y: Axis{Label: "Master / best backup"}}
 	var limit []Point
+	var shown []*stats.Group
 	names, series := b.seriesOf(func(*stats.Group) string { return "" })
 	for _, name := range names {
 		r := series[name][0].Records[0]
 		if r.Result == nil || len(r.Result.Ratios) == 0 {
+			b.leaveOut(notMeasured, series[name]...)
 			continue
 		}
+		shown = append(shown, series[name][0])
 		s := Series{Name: name, Line: true, Markers: true}
 		bound := make([]Point, 0, len(r.Result.Ratios))
 		for _, x := range r.Result.Ratios {
@@ -30,5 +33,7 @@ func (b *builder) ratio() ([]Panel, error) {
 		p.Series = append(p.Series, Series{Name: "limit", Line: true, Points: limit})
 	}
 	b.notes = append(b.notes, "Requests that one correct node has seen the master order in a period, divided by those of the best backup; the first run of each series.")
-	return []Panel{p}, nil
+	panels := []Panel{p}
+	b.shadeDisturbances(panels, 1, shown...)
+	return panels, nil
 }

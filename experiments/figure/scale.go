@@ -61,8 +61,9 @@ func (p *Panel) yValues() (ys []float64) {
 		}
 	}
 	for _, g := range p.Guides {
-		if g.Label == limitLabel {
-			ys = append(ys, g.Points[0][1])
+		near := func(pt [2]float64) bool { return len(ys) > 0 && slices.Max(ys) >= minLimitShare*pt[1] }
+		if i := slices.IndexFunc(g.Points, near); i >= 0 && g.Label == limitLabel {
+			ys = append(ys, g.Points[i][1])
 		}
 	}
 	if p.Reference != nil && len(ys) > 0 {
@@ -113,7 +114,7 @@ func (l *layout) ranges(s stackRange, i int) (x, y axisRange) {
 	wide := l.cellWidth()/font - 3.5
 	high := ((l.height-l.above())/vg.Length(l.rows())/font - 4) * p.weight() / l.weight(s)
 	x, y = axisFor(p.X, xs, densityFor(float64(wide), 1.8, 6)), axisFor(p.Y, ys, densityFor(float64(high), 1.1, 5))
-	if len(l.stacks) > 1 {
+	if len(l.stacks) > 1 || p.hasLimit() {
 		x.trim(&p.X, xs)
 		y.trim(&p.Y, ys)
 	}

@@ -25,8 +25,10 @@ func (b *builder) scorecard() ([]Panel, error) {
 		"relative to the best, at the smallest size. Scalability is the share of the peak that the largest size keeps, "+
 		"and security the share of goodput or outcomes that the worst attack leaves.")
 	if len(cards) == 0 {
+		b.leaveOut("there is no comparable run without faults", b.groups...)
 		return []Panel{b.scorePanel(stats.Card{})}, nil
 	}
+	b.notes = append(b.notes, cards[0].Unranked...)
 	var panels []Panel
 	for _, card := range cards {
 		p := b.scorePanel(card)

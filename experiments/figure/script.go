@@ -105,8 +105,12 @@ func (s *script) panel(i int) {
 		s.line("ax.axvline(%s, color=\"#808080\", linewidth=0.6 * LINE, linestyle=(0, (3, 3)), zorder=1)", number(m.X))
 	}
 	for _, g := range p.Guides {
-		first, last := g.Points[0], g.Points[len(g.Points)-1]
-		s.line("ax.plot([%s, %s], [%s, %s], color=\"#808080\", linewidth=0.6 * LINE, linestyle=(0, (2, 2)), scalex=False, scaley=False, zorder=1)", number(first[0]), number(last[0]), number(first[1]), number(last[1]))
+		var xs, ys []string
+		for _, pt := range g.Points {
+			xs, ys = append(xs, number(pt[0])), append(ys, number(pt[1]))
+		}
+		s.line(`ax.plot([%s], [%s], color="#808080", linewidth=0.6 * LINE, linestyle=(0, (2, 2)), scalex=False, `+
+			"scaley=False, zorder=1)", strings.Join(xs, ", "), strings.Join(ys, ", "))
 	}
 	names := make([]string, len(p.Series))
 	for j := range p.Series {

@@ -165,7 +165,8 @@ def curve(ax, panel, series, line="main", markers=True, joined=True, steps=False
         label="_" if thin or silent else series,
         zorder=4,
     )
-    for r in rows if markers else []:
+    marked = [r for r in rows if any(r[c] == "true" for c in CAVEATS)]
+    for r in marked[:: 1 if markers else (len(rows) + 7) // 8]:  # at most 8 marks on a plain line
         mark(ax, float(r["x"]), float(r["y"]), look, r)
 
 
@@ -195,8 +196,8 @@ def bars(ax, panel, series, categories, stacked=False):
         )
         if not stacked:
             whiskers(ax, at, p["y"], p["y_lo"], p["y_hi"], "black")
-            for x, r in zip(at, rows):
-                mark(ax, x, 1.05 * float(r["y_hi"]), GREY, r)
+        for x, r in zip(at, rows):
+            mark(ax, x, 1.05 * float(r["y_hi"]), GREY, r)
 
 
 def spans(ax, panel, series, color):

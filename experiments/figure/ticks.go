@@ -112,16 +112,15 @@ func logAxis(lo, hi float64, n int) axisRange {
 }
 
 // valueAxis is a logarithmic axis whose ticks are the values of the data. Labels keep a gap, which is a share of the
-// axis. Values that more points have are labelled first, and among equals the two ends.
+// axis. The highest value always has a label. Values that more points have come next, and among equals the lowest.
 func valueAxis(values []float64, gap float64) axisRange {
 	points := map[float64]int{}
 	for _, v := range values {
-		points[v] += 2
+		points[v]++
 	}
 	sorted := sortedKeys(points)
 	lo, hi := sorted[0], sorted[len(sorted)-1]
-	points[lo]++
-	points[hi]++
+	points[hi] = math.MaxInt32
 	a := logAxis(lo, hi, 8)
 	if pad := math.Pow(hi/lo, min(gap/2, 0.1)); lo < hi { // markers keep off the vertical axis in a narrow panel
 		a.min, a.max = min(a.min, lo/pad), max(a.max, hi*pad)

@@ -12,9 +12,8 @@ import (
 	"github.com/edgebft/edgebft/experiments/stats"
 )
 
-// timeline draws throughput, tail latency, traffic, queues and views over time, with the faults shaded and
-// anarchy hatched: one line for each configuration that went through the same faults, whose runs make its
-// band.
+// timeline draws throughput, tail latency, traffic, queues and views over time, with faults and attacks shaded and
+// anarchy hatched: one line for each configuration that went through the same faults, whose runs make its band.
 func (b *builder) timeline() ([]Panel, error) {
 	time := Axis{Label: "Time (s)", FromZero: true, Tight: true}
 	panels := []Panel{
@@ -30,24 +29,34 @@ func (b *builder) timeline() ([]Panel, error) {
 	names, series := b.seriesOf(func(*stats.Group) string { return "" })
 	if len(names) > mostLines {
 		b.notes = append(b.notes, fmt.Sprintf("Shown are %d of %d configurations that match.", mostLines, len(names)))
+		for _, name := range names[mostLines:] {
+			b.leaveOut("more lines would be illegible", series[name]...)
+		}
 		names = names[:mostLines]
 	}
 	several, banded := len(names) > 1, false
+	var shown []*stats.Group
 	for _, name := range names {
 		g := series[name][0]
+		shown = append(shown, g)
 		values, err := b.bySecond(name, g)
 		if err != nil {
 			return nil, err
+		}
+		if len(values[0]) == 0 {
+			b.leaveOut(notMeasured, g)
 		}
 		for i, v := range values {
 			s := v.line(name, i == len(values)-1, len(g.Records))
 			s.Silent = !several && len(b.facets) == 1
 			s.describe(g)
+			s.markBackupSeconds(g)
 			panels[i].Series = append(panels[i].Series, s)
 		}
 		banded = banded || len(g.Records) > 1
 	}
-	b.events(panels, series[names[0]][0].Records[0].Result)
+	b.shadeDisturbances(panels, 1, shown...)
+	b.events(panels, shown[0].Records[0].Result)
 	if banded {
 		b.notes = append(b.notes, "Bands span the runs, lines are medians.")
 	}
@@ -66,7 +75,7 @@ func (b *builder) shows(panel string) bool {
 func (b *builder) keepSameFaults() {
 	for _, f := range b.facets {
 		all := f.groups
-		f.groups = slices.DeleteFunc(slices.Clone(all), func(g *stats.Group) bool { return when(g) != when(all[0]) })
+		f.groups = b.without(all, "the faults differ", func(g *stats.Group) bool { return when(g) != when(all[0]) })
 		if n := len(all) - len(f.groups); n > 0 {
 			f.notes = append(f.notes, fmt.Sprintf("Shown are the configurations with the faults of %s; %d configurations with other faults match as well.", all[0].Label(), n))
 		}
@@ -161,29 +170,23 @@ func (v seconds) line(name string, steps bool, runs int) Series {
 	return s
 }
 
-// events marks the faults, anarchy and the time until the service recovered. They are those of the first run.
+// events marks anarchy and the time until the service recovered. They are those of the first run.
 func (b *builder) events(panels []Panel, r *result.Result) {
 	const bins = "Bins of one second; back means nine tenths of the throughput before the fault."
 	if r == nil {
 		b.notes = append(b.notes, "Bins of one second.")
 		return
 	}
-	for _, f := range r.Faults {
-		s := Shade{From: f.FromS.Float(), To: f.ToS.Float(), Label: f.Label}
-		if len(r.Anarchy) > 0 {
-			s.Name = "fault"
-		}
-		for i := range panels {
-			panels[i].Shades = append(panels[i].Shades, s)
-		}
-	}
 	lines := panels[0].Series
 	switch {
+	case len(r.Faults) > 1 && len(lines) == 1 && r.OutagesIncomplete():
+		b.notes = append(b.notes, fmt.Sprintf("Bins of one second. The longest outage lasts %.2g s; outages are not "+
+			"marked, because a release recorded an incomplete list.", r.LongestOutageMS.Float()/1000))
 	case len(r.Faults) > 1 && len(lines) == 1:
 		// After several faults throughput need not return to that before the last one, and may never do so:
 		// then the marks say how long no request was answered.
 		for _, o := range r.Outages {
-			panels[0].Marks = append(panels[0].Marks, Mark{X: o.ToS.Float(), Label: fmt.Sprintf("%.2g s out", o.ToS.Float()-o.FromS.Float())})
+			panels[0].Marks = append(panels[0].Marks, Mark{X: o.ToS.Float(), Label: fmt.Sprintf("%.2g s out", o.Length().Float()/1000)})
 		}
 		b.notes = append(b.notes, "Bins of one second; out means that requests waited and none was answered.")
 	case len(r.Faults) != 1:

@@ -369,6 +369,7 @@ func (p *paper) reproduce(ctx context.Context, w IO, o PapersOptions, profile st
 		}), nil)
 		data = figure.NewData(x.suite, groups)
 		data.Catalog, data.SameCode = x.catalog, stale(records, x.env) == 0
+		data.Absent = stats.Absences(x.cells, records, groups)
 	}
 	for _, b := range out.beside {
 		if b.Agreement == stats.Differs || b.Agreement == stats.NotMeasured {

@@ -249,6 +249,7 @@ func render(x *opened, records []*store.Record, groups []*stats.Group, o DrawOpt
 	}
 	data := figure.NewData(drawn, groups, warnings...)
 	data.Catalog, data.SameCode = x.catalog, old == 0
+	data.Absent = stats.Absences(x.cells, records, groups)
 	if _, data.Simulated, err = x.recordedTwin(); err != nil {
 		return nil, err
 	}

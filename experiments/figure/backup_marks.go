@@ -1,0 +1,45 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package figure
+
+import (
+	"math"
+
+	"github.com/edgebft/edgebft/experiments/result"
+	"github.com/edgebft/edgebft/experiments/stats"
+)
+
+// maxLineMarks bounds the marks on a line without markers. script.py has the same bound.
+const maxLineMarks = 8
+
+// markBackupSeconds marks the points of a line over time at which the Backup was in charge for most of the second.
+func (s *Series) markBackupSeconds(g *stats.Group) {
+	for i := range s.Points {
+		var shares []float64
+		for _, r := range g.Records {
+			shares = append(shares, backupTime(r.Result, math.Floor(s.Points[i].X)))
+		}
+		s.Points[i].MostlyBackup = stats.Summarise(shares).Median > 0.5
+	}
+}
+
+// backupTime returns the share of a second in which the Backup was in charge. Where the result lists no switches, it
+// returns the Backup's share of the requests.
+func backupTime(r *result.Result, second float64) (share float64) {
+	n := len(r.Switches)
+	if n == 0 || int64(n) < r.InstanceChanges && second >= r.Switches[n-1].AtS.Float() {
+		return r.Share(result.BackupKind).Float()
+	}
+	from := 0.0
+	add := func(kind string, to float64) {
+		if kind == result.BackupKind {
+			share += max(min(to, second+1)-max(from, second), 0)
+		}
+		from = to
+	}
+	for _, s := range r.Switches {
+		add(s.From, s.AtS.Float())
+	}
+	add(r.Switches[n-1].To, math.Inf(1))
+	return share
+}

@@ -1,0 +1,69 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package figure
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/experiments/stats"
+	"github.com/edgebft/edgebft/internal/format/strict"
+)
+
+// shadeDisturbances shades the faults of the first run and the attacks of all groups, on a time axis whose unit is a
+// number of seconds.
+func (b *builder) shadeDisturbances(panels []Panel, unit float64, groups ...*stats.Group) {
+	if len(groups) == 0 || groups[0].Records[0].Result == nil {
+		return
+	}
+	r := groups[0].Records[0].Result
+	var shades []Shade
+	for _, f := range r.Faults {
+		shades = append(shades, Shade{From: f.FromS.Float(), To: f.ToS.Float(), Label: f.Label})
+	}
+	for _, s := range append(shades, b.attackShades(groups)...) {
+		if s.From, s.To = s.From/unit, s.To/unit; len(r.Anarchy) > 0 {
+			s.Name = "fault"
+		}
+		for i := range panels {
+			panels[i].Shades = append(panels[i].Shades, s)
+		}
+	}
+}
+
+// attackShades returns one shade for each interval with attacks. The caption names the series without an attack.
+func (b *builder) attackShades(groups []*stats.Group) (shades []Shade) {
+	var spared []string
+	for _, g := range groups {
+		if len(g.Scenario.Adversaries) == 0 {
+			spared = append(spared, g.Label())
+		}
+		for _, a := range g.Scenario.Adversaries {
+			s := Shade{From: optionSeconds(a, "after"), To: g.Scenario.Window.Total().Seconds(), Label: "attack " + a.Attack}
+			if until := optionSeconds(a, "until"); until > 0 {
+				s.To = min(s.To, until)
+			}
+			switch i := slices.IndexFunc(shades, func(o Shade) bool { return o.From == s.From && o.To == s.To }); {
+			case s.From >= s.To:
+			case i < 0:
+				shades = append(shades, s)
+			case shades[i].Label != s.Label:
+				shades[i].Label = "attacks"
+			}
+		}
+	}
+	if len(shades) > 0 && len(spared) > 0 {
+		b.notes = append(b.notes, "Not attacked: "+strings.Join(spared, ", ")+".")
+	}
+	return shades
+}
+
+// optionSeconds returns a duration among the options of an attack, or 0 if it has none of that name.
+func optionSeconds(a scenario.Adversary, name string) float64 {
+	var d strict.Duration
+	if d.ParseScalar(a.Options.Set[name]) != nil {
+		return 0
+	}
+	return d.Std().Seconds()
+}

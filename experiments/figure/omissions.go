@@ -1,0 +1,70 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package figure
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/edgebft/edgebft/experiments/stats"
+)
+
+// Reasons for leaving out a configuration.
+const (
+	notMeasured = "the runs have no such measurement"
+	onlyOneRun  = "the figure shows one run"
+)
+
+// leaveOut records that the figure does not draw some configurations that match it.
+func (b *builder) leaveOut(reason string, groups ...*stats.Group) {
+	if b.leftOut == nil {
+		b.leftOut = map[string][]*stats.Group{}
+	}
+	for _, g := range groups {
+		b.leftOut[reason] = append(b.leftOut[reason], g)
+	}
+}
+
+// without returns the groups that lack a property, and leaves out the others.
+func (b *builder) without(groups []*stats.Group, reason string, has func(*stats.Group) bool) []*stats.Group {
+	var kept []*stats.Group
+	for _, g := range groups {
+		if has(g) {
+			b.leaveOut(reason, g)
+		} else {
+			kept = append(kept, g)
+		}
+	}
+	return kept
+}
+
+// leaveOutAbsent records the matching configurations that have no usable run.
+func (b *builder) leaveOutAbsent() {
+	for _, a := range b.d.Absent {
+		if g := a.Group; b.f.Kind != "disclosure" && b.f.Where.Matches(g.Run, g.Axes, g.Scenario) {
+			b.leaveOut("there is no usable run ("+a.Reason+")", g)
+		}
+	}
+}
+
+// leftOutNotes returns one sentence for each reason for which configurations are left out.
+func (b *builder) leftOutNotes() []string {
+	var out []string
+	for _, reason := range sortedKeys(b.leftOut) {
+		names, counts := newSet(), map[string]int{}
+		for _, g := range b.leftOut[reason] {
+			name := b.label(b.seriesName(g, b.f.By))
+			if b.f.By != seriesAxis(b.f) {
+				name = b.label(b.seriesName(g, seriesAxis(b.f))) + " at " + name
+			}
+			names.add(name)
+			counts[name]++
+		}
+		parts := slices.Clone(names.list)
+		for i, name := range parts {
+			parts[i] += " (" + count(counts[name], "configuration") + ")"
+		}
+		out = append(out, "Left out because "+reason+": "+strings.Join(parts, ", ")+".")
+	}
+	return out
+}
