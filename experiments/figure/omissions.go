@@ -20,8 +20,8 @@ func (b *builder) leaveOut(reason string, groups ...*stats.Group) {
 	if b.leftOut == nil {
 		b.leftOut = map[string][]*stats.Group{}
 	}
-	for _, g := range groups {
-		b.leftOut[reason] = append(b.leftOut[reason], g)
+	if len(groups) > 0 {
+		b.leftOut[reason] = append(b.leftOut[reason], groups...)
 	}
 }
 
