@@ -34,6 +34,9 @@ func (x *run) uplinks(r *result.Result, from, to counters) {
 		}
 	}
 	for i, b := range to.uplinks {
+		if b.Up.Packets+b.Down.Packets == 0 { // an unused site
+			continue
+		}
 		a, place := from.uplinks[i], &x.Topology.Places[b.Place]
 		r.Uplinks = append(r.Uplinks, result.Uplink{
 			Site: place.Name, Up: direction(place.Uplink.Up, a.Up, b.Up), Down: direction(place.Uplink.Down, a.Down, b.Down),
