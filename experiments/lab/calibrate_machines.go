@@ -51,6 +51,10 @@ type calibratedMachine struct {
 	SyncMS   float64 `json:"sync_ms"`
 	UpMbps   float64 `json:"up_mbps"`
 	DownMbps float64 `json:"down_mbps"`
+	// Round trips from the controller: the median on an active link, and the median and maximum after silence.
+	RTTMS        float64 `json:"rtt_ms"`
+	IdleRTTMS    float64 `json:"idle_rtt_ms"`
+	MaxIdleRTTMS float64 `json:"max_idle_rtt_ms"`
 }
 
 // CalibrateMachines measures remote machines and their network. It writes a profile and a topology into the directory
@@ -140,6 +144,13 @@ func (o *CalibrateOptions) measureBench(ctx context.Context, w IO, b *remote.Ben
 		c, err = o.measureMachines(ctx, w, machines)
 		return err
 	})
+	if err == nil {
+		for _, warning := range b.Warnings() {
+			if c.Warnings = append(c.Warnings, warning); w.Quiet { // otherwise the machine check has printed it
+				fmt.Fprintln(w.Err, "warning:", warning)
+			}
+		}
+	}
 	return c, cmp.Or(ctx.Err(), err)
 }
 
@@ -201,10 +212,12 @@ func (o *CalibrateOptions) measureMachines(ctx context.Context, w IO, machines [
 	}
 	for i, b := range boards {
 		up, down := measured.Goodput(i)
+		active, idle, maxIdle := measured.RoundTrips(i)
 		c.Machines = append(c.Machines, calibratedMachine{
 			Name: b.Name, CPU: b.Profile.Host.CPU, Cores: b.Profile.Cores,
 			VerifyMS: 1e3 * b.Verify().Seconds(), SyncMS: 1e3 * b.Sync().Seconds(),
 			UpMbps: up / 1e6, DownMbps: down / 1e6,
+			RTTMS: 1e3 * active.Seconds(), IdleRTTMS: 1e3 * idle.Seconds(), MaxIdleRTTMS: 1e3 * maxIdle.Seconds(),
 		})
 	}
 	for _, warning := range c.Warnings {
@@ -222,13 +235,15 @@ func (c *calibration) print(out io.Writer) error {
 	for _, m := range c.Machines {
 		machines = append(machines, []string{
 			m.Name, fmt.Sprint(m.Cores), fmt.Sprintf("%.3f", m.VerifyMS), number(m.SyncMS), number(m.UpMbps),
-			number(m.DownMbps),
+			number(m.DownMbps), number(m.RTTMS), number(m.IdleRTTMS), number(m.MaxIdleRTTMS),
 		})
 	}
 	for _, p := range c.Probes {
 		probes = append(probes, []string{p.Probe + ", " + p.Unit, number(p.Measured), number(p.Simulated)})
 	}
-	header := []string{"machine", "cores", "verify, ms", "sync, ms", "up, Mbit/s", "down, Mbit/s"}
+	header := []string{
+		"machine", "cores", "verify, ms", "sync, ms", "up, Mbit/s", "down, Mbit/s", "RTT, ms", "idle RTT", "idle max",
+	}
 	if err := sweep.WriteTable(out, header, machines); err != nil {
 		return err
 	}

@@ -50,8 +50,9 @@ var _ deploy.Machines = (*Bench)(nil)
 // firstPort is where replicas of experiments listen if it and the next three are free on all machines.
 const firstPort = 7100
 
-// benchKeepalive makes SSH report a dead machine within 12 s, and leaves time for the queues of a saturated link.
-const benchKeepalive = 3
+// benchKeepalive makes SSH report a dead machine within 12 s, and leaves time for the queues of a saturated link and
+// for the silence of quietly.
+const benchKeepalive, benchKeepaliveCount = 4, 2
 
 // OpenBench connects to the machines of a cluster, or to those that the options name if c is nil, and brings the daemon there. need is the
 // greatest number of replicas of a cell; more machines are left alone. Of the options, Wait bounds how long replicas may take to
@@ -81,7 +82,8 @@ func OpenBench(ctx context.Context, c *node.Cluster, need int, o Options) (_ *Be
 	}
 	b.all = b.all[:need]
 	for i, m := range b.all {
-		m.Replica, m.keepalive = i, benchKeepalive // the number in the cells
+		m.Replica = i // the number in the cells
+		m.keepalive, m.keepaliveCount = benchKeepalive, benchKeepaliveCount
 	}
 	b.hands = make([]*hand, need)
 	if b.disconnect, err = connect(b.all); err != nil {
@@ -123,6 +125,9 @@ func OpenBench(ctx context.Context, c *node.Cluster, need int, o Options) (_ *Be
 			break
 		}
 		b.port = next // whether the machines reach each other there is another question
+	}
+	for _, warning := range b.Warnings() {
+		o.Say("warning: %s", warning)
 	}
 	err = b.Guard(ctx, func(ctx context.Context) error {
 		return each(b.all, func(m *machine) error { return b.ready(ctx, m) })

@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/edgebft/edgebft/experiments/node"
+	"github.com/edgebft/edgebft/internal/measure/survey"
 	"github.com/edgebft/edgebft/protocols/auth"
 )
 
@@ -74,6 +75,8 @@ type Found struct {
 
 	noAES          bool // the CPU is known to lack AES instructions
 	noMemoryCgroup bool // the memory controller is known to be disabled
+
+	powerSaving []string // connected Wi-Fi interfaces that are known to save power
 }
 
 // look asks a machine what it is and has.
@@ -112,6 +115,8 @@ func parseFound(out string, begun, ended time.Time) (*Found, error) {
 			f.noAES = value != "" && !slices.Contains(strings.Fields(value), "aes")
 		case "controllers":
 			f.noMemoryCgroup = value != "" && !slices.Contains(strings.Fields(value), "memory")
+		case "power-saving":
+			f.powerSaving = append(f.powerSaving, value)
 		case "cores":
 			f.Cores, _ = strconv.Atoi(value) // nothing is not known
 		case "disk":
@@ -229,6 +234,9 @@ func (f *Found) warnings(mac string) (list []string) {
 	if f.noMemoryCgroup {
 		list = append(list, "the memory cgroup is disabled, so MemoryMax has no effect; on Raspberry Pi OS, append "+
 			"cgroup_enable=memory to the line in /boot/firmware/cmdline.txt and reboot")
+	}
+	if f.powerSaving != nil {
+		list = append(list, survey.PowerSavingWarning(f.powerSaving))
 	}
 	if f.noAES && mac == string(auth.CMAC) {
 		list = append(list, "the CPU has no AES instructions, so aes-cmac can leak keys to other local programs through "+

@@ -50,6 +50,7 @@ func (b *Bench) WithProbes(ctx context.Context, use func([]survey.Machine) error
 		bootID, _, _ := strings.Cut(m.Found.boot, " ") // the rest identifies the network namespace
 		machines[m.Replica] = survey.Machine{
 			Name: m.Destination, Address: m.address, Dir: dir, Kernel: bootID, Do: hostprobe.NewClient(p).Do,
+			Quietly: func(f func() error) error { return m.quietly(b.hands[m.Replica], f) },
 		}
 		return nil
 	})

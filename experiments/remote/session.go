@@ -60,7 +60,7 @@ func (s *shell) newHand(onLost func(error)) (*hand, error) {
 		return nil, err
 	}
 	go h.read(out)
-	go h.sendHeartbeats()
+	go h.sendHeartbeats(s.traffic.RLocker())
 	go func() {
 		defer close(h.done)
 		if h.err = errors.Join(h.cmd.Wait(), stdout.Close()); !h.closing.Load() {
@@ -85,13 +85,15 @@ func (h *hand) read(out io.Reader) {
 	_, _ = io.Copy(io.Discard, out)
 }
 
-func (h *hand) sendHeartbeats() {
+func (h *hand) sendHeartbeats(traffic sync.Locker) {
 	for {
 		select {
 		case <-h.done:
 			return
 		case <-time.After(heartbeatInterval):
+			traffic.Lock()
 			fmt.Fprintln(h.in, "heartbeat") // a failed write ends the session
+			traffic.Unlock()
 		}
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"os/exec"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/edgebft/edgebft/internal/system/proc"
@@ -25,8 +26,11 @@ type shell struct {
 	config      string // file for ssh -F, "" for that of the user
 	control     string // socket of the shared connection
 	sudo        bool   // needed to be root
-	// keepalive is the interval of SSH keepalives in seconds, 15 by default. Three unanswered ones end the connection.
-	keepalive int
+	// keepalive is the interval of SSH keepalives in seconds, 15 by default. The connection ends after
+	// keepaliveCount unanswered ones, 3 by default.
+	keepalive, keepaliveCount int
+	// traffic is held for reading by scripts and heartbeats, and for writing by quietly.
+	traffic sync.RWMutex
 }
 
 // command returns a call of ssh that runs a script with arguments.
@@ -34,6 +38,9 @@ func (s *shell) command(ctx context.Context, script string, args ...string) *exe
 	options := []string{
 		"-T", "-o", "BatchMode=yes", "-o", "ConnectTimeout=10", "-o", fmt.Sprint("ServerAliveInterval=", cmp.Or(s.keepalive, 15)),
 		"-o", "ControlMaster=auto", "-o", "ControlPersist=60", "-o", "ControlPath=" + s.control,
+	}
+	if s.keepaliveCount > 0 {
+		options = append(options, "-o", fmt.Sprint("ServerAliveCountMax=", s.keepaliveCount))
 	}
 	if s.config != "" {
 		options = append(options, "-F", s.config)
@@ -52,6 +59,8 @@ func (s *shell) command(ctx context.Context, script string, args ...string) *exe
 
 // run runs a script with arguments and returns what it prints. Errors have what ssh and the script say.
 func (s *shell) run(ctx context.Context, script string, in io.Reader, args ...string) (string, error) {
+	s.traffic.RLock()
+	defer s.traffic.RUnlock()
 	var out, said bytes.Buffer
 	cmd := s.command(ctx, script, args...)
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = in, &out, &said

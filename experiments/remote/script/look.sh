@@ -20,6 +20,13 @@ say time "$(date +%s)"
 say boot "$(cat /proc/sys/kernel/random/boot_id 2>/dev/null) $(readlink /proc/self/ns/net 2>/dev/null)"
 say ports "$(awk '$4 == "0A" { sub(/.*:/, "", $2); print $2 }' /proc/net/tcp /proc/net/tcp6 2>/dev/null | tr '\n' ' ')"
 say free "$(df -Pk /var/lib /var/lib/private 2>/dev/null | awk 'NR > 1 { print $4 }' | sort -n | sed -n 1p)"
+for device in /sys/class/net/*; do
+	[ -e "$device/phy80211" ] && [ "$(cat "$device/operstate")" != down ] || continue
+	name=${device##*/}
+	case $(PATH=$PATH:/usr/sbin:/sbin && { iw dev "$name" get power_save || iwconfig "$name"; }) in
+	*'Power save: on'* | *'Power Management:on'*) say power-saving "$name" ;;
+	esac
+done 2>/dev/null
 if [ "$root" != false ]; then
 	say cluster "$($root sed -n 's/^cluster: *//p' /var/lib/edgebft/cluster.yaml 2>/dev/null)"
 	say node "$($root sed -n 's/^node: *//p' /var/lib/edgebft/node/node.yaml 2>/dev/null)"

@@ -4,8 +4,6 @@ package hostprobe
 
 import (
 	"context"
-	"fmt"
-	"io"
 	"net"
 	"time"
 )
@@ -43,14 +41,11 @@ func (p *Probe) ping(ctx context.Context, q *Ping) (r Reply, err error) {
 	ping, pong := make([]byte, q.Bytes), make([]byte, PongBytes)
 	for start := time.Now(); len(r.RTTs) < MinPings || time.Since(start) < q.Duration; {
 		time.Sleep(q.Pause)
-		sent := time.Now()
-		if _, err = c.Write(ping); err == nil {
-			_, err = io.ReadFull(c, pong)
-		}
+		rtt, err := roundTrip(c, q.To, ping, pong)
 		if err != nil {
-			return r, fmt.Errorf("no answer from %s: %w", q.To, err)
+			return r, err
 		}
-		r.RTTs = append(r.RTTs, time.Since(sent))
+		r.RTTs = append(r.RTTs, rtt)
 	}
 	return r, nil
 }

@@ -79,7 +79,7 @@ func (x *Model) Warnings(compared []Comparison) (list []string) {
 	if m.longRTT > 0 && m.large.PerSecond == 0 {
 		list = append(list, "too little UDP traffic arrived, so Ethernet framing and a large queue are assumed")
 	}
-	return list
+	return append(list, m.idleWarnings()...)
 }
 
 // Goodput returns the measured rates from and to a board, in bit/s.

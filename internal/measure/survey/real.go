@@ -31,6 +31,8 @@ type Machine struct {
 	Dir     string // on the disk of its replica
 	Kernel  string // equal for machines that share their CPUs
 	Do      func(context.Context, hostprobe.Request) (hostprobe.Reply, error)
+	// Quietly calls f, and sends nothing to the machine during the first MaxIdle of that call.
+	Quietly func(f func() error) error
 }
 
 // ask executes a request that should take the given time.
@@ -49,6 +51,7 @@ func (m *Machine) ask(ctx context.Context, q hostprobe.Request, takes time.Durat
 // realNetwork measures through probes.
 type realNetwork struct {
 	hosts    []Machine
+	own      *hostprobe.Probe // of the controller
 	wireless []bool
 	maxRTT   time.Duration
 }
@@ -66,6 +69,15 @@ func MeasureNetwork(ctx context.Context, boards []Machine, progress func(string)
 	}
 	progress("delays")
 	if err := m.measureDelays(ctx, n); err != nil {
+		return nil, err
+	}
+	if len(boards) == 2 { // the second board has sent no ping, which tells whether it is wireless
+		if _, err := n.ping(ctx, []flow{{1, 0}}, shortPing, pingPause); err != nil {
+			return nil, err
+		}
+	}
+	progress("delays after silence")
+	if m.idle, err = n.measureIdle(ctx); err != nil {
 		return nil, err
 	}
 	if err := m.measureRates(ctx, n, progress); err != nil {
@@ -94,6 +106,7 @@ func connect(ctx context.Context, boards []Machine) (*realNetwork, error) {
 	_, _ = rand.Read(own.Token[:]) // it never fails
 	n := &realNetwork{
 		hosts:    append(slices.Clone(boards), Machine{Name: controllerName, Do: own.Do}),
+		own:      own,
 		wireless: make([]bool, len(boards)+1),
 	}
 	requests := make(map[int]hostprobe.Request)

@@ -52,6 +52,7 @@ type Measurements struct {
 	names    []string           // of the boards
 	wireless []bool             // by host
 	rtt      map[flow]roundTrip // for the flows of pingRounds
+	idle     [][]time.Duration  // by board; see measureIdle
 	pairs    []float64          // from each board to the next, alone
 	ring     float64            // total of the same pairs at once
 	everyone float64            // total of the ring and the controller's sending

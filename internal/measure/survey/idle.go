@@ -1,0 +1,97 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package survey
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/edgebft/edgebft/internal/measure/hostprobe"
+)
+
+const (
+	// minIdle exceeds the 2 s after which the Raspberry Pi's driver lets the radio sleep, plus a delayed TCP ACK.
+	minIdle = 2400 * time.Millisecond
+	// A sleeping radio wakes for beacons, usually every 102.4 ms. idleStep spreads the pings evenly over that interval.
+	idlePings, idleStep = 5, 41 * time.Millisecond
+	// MaxIdle is the silence that Machine.Quietly must provide.
+	MaxIdle = minIdle + idlePings*idleStep
+	// wakeDelay is the extra delay after a silence that indicates a sleeping radio rather than a sleeping CPU.
+	wakeDelay = 20 * time.Millisecond
+
+	powerSavingAdvice = "An idle board can then answer later than XPaxos's delta allows, and than the simulator " +
+		"predicts. Turn it off: sudo iw dev wlan0 set power_save off (to persist, see docs/operations/deployment.md)"
+)
+
+// PowerSavingWarning describes interfaces that have Wi-Fi power saving enabled.
+func PowerSavingWarning(interfaces []string) string {
+	return "Wi-Fi power saving is enabled on " + strings.Join(interfaces, ", ") + ". " + powerSavingAdvice
+}
+
+// measureIdle returns each board's sorted round trips after silence. The controller sends the pings, because a radio
+// wakes at once to send, but receives only after a beacon.
+func (n *realNetwork) measureIdle(ctx context.Context) ([][]time.Duration, error) {
+	ctx, cancel := context.WithTimeout(ctx, idlePings*(MaxIdle+replyTimeout))
+	defer cancel()
+	group, ctx := errgroup.WithContext(ctx)
+	times := make([][]time.Duration, len(n.hosts)-1)
+	for i, board := range n.hosts[:len(times)] {
+		group.Go(func() error {
+			ping, err := hostprobe.DialEcho(ctx, n.own, board.Address)
+			if err == nil {
+				times[i], err = board.pingAfterSilence(ctx, ping)
+			}
+			if err != nil {
+				return fmt.Errorf("measuring the idle round trip to %s: %w", board.Name, err)
+			}
+			return nil
+		})
+	}
+	return times, group.Wait()
+}
+
+func (m *Machine) pingAfterSilence(ctx context.Context, ping func() (time.Duration, error)) ([]time.Duration, error) {
+	times := make([]time.Duration, idlePings)
+	for i := range times {
+		if err := m.Quietly(func() (err error) {
+			select {
+			case <-ctx.Done():
+				return ctx.Err()
+			case <-time.After(minIdle + time.Duration(i)*idleStep):
+				times[i], err = ping()
+				return err
+			}
+		}); err != nil {
+			return nil, err
+		}
+	}
+	slices.Sort(times)
+	return times, nil
+}
+
+// RoundTrips returns the median round trip from the controller to a board whose link is active, and the median and
+// the maximum after silence.
+func (m *Measurements) RoundTrips(board int) (active, idle, maxIdle time.Duration) {
+	return m.rtt[flow{m.controller(), board}].median, m.idle[board][idlePings/2], m.idle[board][idlePings-1]
+}
+
+// idleWarnings names the boards that answer late after silence.
+func (m *Measurements) idleWarnings() []string {
+	var late []string
+	for board := range m.idle {
+		if active, idle, _ := m.RoundTrips(board); idle > m.rtt[flow{m.controller(), board}].p90+wakeDelay {
+			late = append(late, fmt.Sprintf("%s (%.0f ms instead of %.1f)",
+				m.name(board), 1e3*idle.Seconds(), 1e3*active.Seconds()))
+		}
+	}
+	if late == nil {
+		return nil
+	}
+	return []string{"round trips after silence indicate power saving on " + strings.Join(late, ", ") + ". " +
+		powerSavingAdvice}
+}

@@ -1,0 +1,42 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package survey
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestIdlePingsDetectASleepingRadio(t *testing.T) {
+	const rtt, beacon = 6 * time.Millisecond, 102400 * time.Microsecond
+	synctest.Test(t, func(t *testing.T) {
+		for handshake := time.Duration(0); handshake < beacon; handshake += time.Millisecond {
+			m := Measurements{names: []string{"sleeping", "awake"}, rtt: map[flow]roundTrip{}}
+			for i, sleepsAfter := range []time.Duration{2 * time.Second, time.Hour} {
+				var lastPacket time.Time
+				board := Machine{Quietly: func(f func() error) error {
+					<-time.After(handshake)
+					lastPacket = time.Now()
+					return f()
+				}}
+				times, err := board.pingAfterSilence(t.Context(), func() (time.Duration, error) {
+					require.LessOrEqual(t, time.Since(lastPacket), MaxIdle)
+					delay := rtt
+					if time.Since(lastPacket) > sleepsAfter {
+						delay += time.Until(time.Now().Truncate(beacon).Add(beacon))
+					}
+					<-time.After(delay)
+					return delay, nil
+				})
+				require.NoError(t, err)
+				m.idle, m.rtt[flow{m.controller(), i}] = append(m.idle, times), roundTrip{rtt, rtt}
+			}
+			warnings := m.idleWarnings()
+			require.Len(t, warnings, 1, handshake)
+			require.Regexp(t, `power saving on sleeping \(\d+ ms instead of 6.0\)\. `, warnings[0])
+		}
+	})
+}
