@@ -72,6 +72,7 @@ type Sim struct {
 	runUntil int64 // end of the current Run call, exclusive
 	status   runStatus
 	counts   struct{ events, steps, deliveries uint64 }
+	poller   poller
 
 	// trackInFlight is set if faults, a scheduler or TCP can affect individual copies of a message in flight.
 	trackInFlight       bool
@@ -411,6 +412,7 @@ func (s *Sim) loop() {
 		s.now = at
 		s.counts.events++
 		s.dispatch(&e)
+		s.pollIfDue()
 	}
 }
 

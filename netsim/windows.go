@@ -177,6 +177,7 @@ func (s *Sim) loopInWindows() {
 		if a.stopReason != "" && !s.status.stopped {
 			s.status.stopped, s.status.stopAt, s.status.stopReason = true, a.stopAt, a.stopReason
 		}
+		s.pollIfDue()
 	}
 }
 

@@ -21,9 +21,10 @@ func (x *run) confirmBottleneck(ctx context.Context, c *scenario.Catalog, r *res
 		return nil
 	}
 	b := new(result.Bottleneck)
-	for _, d := range x.doublings() {
+	doublings := x.doublings()
+	for i, d := range doublings {
 		rerun := result.Rerun{Resource: d.resource, Change: d.change, MeanLatencyMS: result.None}
-		doubled, err := d.run(ctx, c, *x.s)
+		doubled, err := d.run(ctx, c, *x.s, len(doublings)-1-i)
 		switch {
 		case ctx.Err() != nil:
 			return ctx.Err()
@@ -43,8 +44,11 @@ func (x *run) confirmBottleneck(ctx context.Context, c *scenario.Catalog, r *res
 	return nil
 }
 
-// run simulates a copy of a scenario with the doubling applied, over the same window.
-func (d doubling) run(ctx context.Context, c *scenario.Catalog, s scenario.Scenario) (*result.Result, error) {
+// run simulates a copy of a scenario with the doubling applied, over the same window. following counts the
+// reruns after it.
+func (d doubling) run(
+	ctx context.Context, c *scenario.Catalog, s scenario.Scenario, following int,
+) (*result.Result, error) {
 	if d.scenario != nil {
 		if err := d.scenario(c, &s); err != nil {
 			return nil, err
@@ -52,11 +56,11 @@ func (d doubling) run(ctx context.Context, c *scenario.Catalog, s scenario.Scena
 	}
 	s.Explain, s.Trace, s.Checks.Linearizability = "", scenario.Default().Trace, false
 	x := newRun(&s, Options{})
-	x.upgrade = d.hardware
+	x.upgrade, x.watched.Following = d.hardware, following
 	if err := x.build(c); err != nil {
 		return nil, err
 	}
-	out, err := x.play(ctx)
+	out, err := x.playWatched(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/internal/gossip"
 	"github.com/edgebft/edgebft/experiments/internal/liveness"
 	"github.com/edgebft/edgebft/experiments/internal/loadcheck"
+	"github.com/edgebft/edgebft/experiments/internal/simwatch"
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/internal/measure/clienttap"
@@ -71,6 +72,7 @@ type run struct {
 	timeline []result.ReplicaRow
 	before   []netsim.NodeStats // at the last tick of the timeline
 	types    typeRows
+	watched  simwatch.Run
 	executed []int64 // at the last tick
 	cut      bool    // the timeline has reached its bound
 	trace    *traceFile
@@ -82,6 +84,9 @@ type run struct {
 // Sim runs a resolved scenario in the simulator. An error means that the run itself failed; broken invariants
 // are part of the outcome.
 func Sim(ctx context.Context, c *scenario.Catalog, s *scenario.Scenario, opt Options) (*result.Outcome, error) {
+	if err := ctx.Err(); err != nil {
+		return nil, err
+	}
 	if s.Window.Precision > 0 {
 		return adaptive(ctx, c, s, opt)
 	}
@@ -96,7 +101,7 @@ func Sim(ctx context.Context, c *scenario.Catalog, s *scenario.Scenario, opt Opt
 		opt.Ready()
 	}
 	start := time.Now()
-	out, err := x.play(ctx)
+	out, err := x.playWatched(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -282,6 +287,7 @@ func (x *run) process(i int, p scenario.Process) (assembly.Load, error) {
 			x.recorder.Add(sample)
 			x.requests.add(&sample)
 			x.addCriticalPath(&sample)
+			x.watched.Answered++
 		}
 	}}, nil
 }

@@ -20,6 +20,7 @@ func command(c *common) *cobra.Command {
 		Long: "BFT consensus research framework and simulator for the edge.\n\nExit codes:\n" + exitCodes(), SilenceUsage: true, SilenceErrors: true,
 		Version: lab.Program().String(),
 		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error {
+			cmd.SetContext(c.io().WithProgress(cmd.Context()))
 			return exit.Wrap(exit.Usage, checkPlatform(runtime.GOOS, cmd))
 		},
 	}

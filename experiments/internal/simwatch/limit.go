@@ -1,0 +1,47 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package simwatch
+
+import (
+	"context"
+	"errors"
+	"runtime"
+	"time"
+)
+
+// ErrLimit is the cause with which Limit cancels its context.
+var ErrLimit = errors.New("the CPU limit is exceeded")
+
+// CPUClock measures the CPU time of the calling goroutine, which it locks to its thread until release. The time
+// excludes other goroutines, such as the garbage collector's background workers.
+func CPUClock() (used func() time.Duration, release func()) {
+	runtime.LockOSThread()
+	start := threadTime()
+	return func() time.Duration { return threadTime() - start }, runtime.UnlockOSThread
+}
+
+// Limit returns a context for simulations on the calling goroutine. It is cancelled when they have used more CPU time
+// than limit in total, unless one has found a safety violation, which must not be lost. A limit of 0 is none.
+func Limit(ctx context.Context, limit time.Duration) (_ context.Context, release func()) {
+	if limit == 0 {
+		return ctx, func() {}
+	}
+	ctx, cancel := context.WithCancelCause(ctx)
+	used, unlock := CPUClock()
+	outer, violated := From(ctx), false
+	var due time.Time // reading the CPU clock is a system call, and it cannot run faster than real time
+	ctx = With(ctx, func(r *Run) {
+		outer(r)
+		if violated = violated || r.Violated; violated || r.Done || time.Until(due) > 0 {
+			return
+		}
+		left := limit - used()
+		if due = time.Now().Add(left); left <= 0 {
+			cancel(ErrLimit)
+		}
+	})
+	return ctx, func() {
+		cancel(nil)
+		unlock()
+	}
+}

@@ -1,0 +1,52 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package simwatch follows simulations, to show their progress and to limit their CPU time. The watcher travels in
+// the context, so it sees every simulation of a command, including the attempts of adaptive windows and reruns.
+package simwatch
+
+import (
+	"context"
+	"time"
+)
+
+// Run is the state of one simulation.
+type Run struct {
+	Started time.Time
+	// Now and Total are simulated times. Now exceeds Total while the run waits for its last requests.
+	Now, Total time.Duration
+	// Answered counts the finished requests.
+	Answered int64
+	// Following is the number of similar runs that are certain to follow.
+	Following int
+	// Done is set in the last report, and Violated if the run then has a safety violation.
+	Done, Violated bool
+}
+
+// Func is called on the goroutine of a simulation: before its first event, every few hundred events, and at its end.
+// All calls for one simulation pass the same pointer. To stop the simulation, it cancels the context.
+type Func func(*Run)
+
+type key struct{}
+
+// With returns a context whose simulations report to f instead of the previous watcher.
+func With(ctx context.Context, f Func) context.Context { return context.WithValue(ctx, key{}, f) }
+
+// From returns the watcher of a context. The result is never nil.
+func From(ctx context.Context) Func {
+	if f, ok := ctx.Value(key{}).(Func); ok {
+		return f
+	}
+	return func(*Run) {}
+}
+
+// Left extrapolates the remaining real time, including the following runs. It returns 0 if that is unknown.
+func (r *Run) Left() time.Duration {
+	if r.Now <= 0 || r.Now >= r.Total {
+		return 0
+	}
+	remaining := float64(r.Total)*float64(1+r.Following) - float64(r.Now)
+	return Seconds(time.Since(r.Started).Seconds() * remaining / float64(r.Now))
+}
+
+// Percent returns the simulated share of the window.
+func (r *Run) Percent() int { return int(100 * min(float64(r.Now)/float64(max(r.Total, 1)), 1)) }
