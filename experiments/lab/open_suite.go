@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"time"
 
 	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/experiments/remote"
@@ -37,6 +38,16 @@ type opened struct {
 	// bench is the connection to the machines of mode cluster, while it is open.
 	bench *remote.Bench
 	lock  *os.File // see lockMachines
+	// limitFlag is SweepOptions.CellLimit.
+	limitFlag *time.Duration
+}
+
+// cellLimit returns the CPU time that a cell may use, or 0 if it is unlimited.
+func (x *opened) cellLimit() time.Duration {
+	if x.limitFlag != nil {
+		return *x.limitFlag
+	}
+	return x.suite.CellLimit.Std()
 }
 
 // openSuite reads a suite and opens its store; the directory is made only when the

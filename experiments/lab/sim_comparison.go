@@ -60,6 +60,7 @@ func runTwin(ctx context.Context, w IO, x, twin *opened, o SweepOptions, shard s
 			}
 		}
 	}
+	twin.limitFlag = x.limitFlag
 	o.Jobs, o.NoFigures, o.Machines = 0, true, MachineOptions{}
 	return runSuite(ctx, w, twin, o, shard, rerun)
 }

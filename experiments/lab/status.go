@@ -43,7 +43,7 @@ func (x *opened) due(shard suite.Shard, rerun map[store.Status]bool) (due []*sui
 	}
 	list, err := sweep.Statuses(cells, x.store, x.env)
 	for i, st := range list {
-		if isDue(st, rerun) {
+		if isDue(st, rerun) || st.Record.StoppedBelow(x.cellLimit()) {
 			due, why = append(due, cells[i]), append(why, st)
 		}
 	}

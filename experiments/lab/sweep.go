@@ -60,12 +60,19 @@ type SweepOptions struct {
 	Set []string
 	// Summary prints one screen instead of all tables.
 	Summary bool
+	// CellLimit, if not nil, replaces the cell_limit of the suite; see sweep.Config.CellLimit.
+	CellLimit *time.Duration
+
+	announced bool // an estimate for several suites has been printed
 }
 
-// check validates Jobs and returns the statuses of Rerun.
+// check validates Jobs and CellLimit, and returns the statuses of Rerun.
 func (o *SweepOptions) check() (rerun map[store.Status]bool, err error) {
 	if o.Jobs < 0 {
 		return nil, exit.Errorf(exit.Usage, "--jobs is %d; it must be 0 (one per core) or more", o.Jobs)
+	}
+	if o.CellLimit != nil && *o.CellLimit < 0 {
+		return nil, exit.Errorf(exit.Usage, "--cell-limit is %v; it must be 0 (unlimited) or more", *o.CellLimit)
 	}
 	if o.Rerun != "" {
 		rerun, err = sweep.ParseRerun(o.Rerun)
@@ -125,12 +132,16 @@ func Sweep(ctx context.Context, w IO, o SweepOptions) error {
 	if err != nil {
 		return err
 	}
+	x.limitFlag = o.CellLimit
 	defer func() { _ = x.closeBench() }() // only after another error; runSuite closes it otherwise
 	if err := o.interruptible(ctx, func(ctx context.Context) error {
 		if err := x.selectStore(ctx, w, o); err != nil {
 			return err
 		}
-		return x.fitMachines(ctx, w, o, shard, rerun)
+		if err := x.fitMachines(ctx, w, o, shard, rerun); err != nil {
+			return err
+		}
+		return x.announceCPU(ctx, w, o, shard, rerun)
 	}); err != nil {
 		return err
 	}
@@ -248,6 +259,7 @@ func sweepAll(ctx context.Context, w IO, o SweepOptions) error {
 		all, total = append(all, p), total+p.takes(p.cells)
 	}
 	announce(w, total, o.Results)
+	o.announced = true
 	var codes []int
 	var bad []string
 	noProgress := false
@@ -328,6 +340,7 @@ func runSuite(ctx context.Context, w IO, x *opened, o SweepOptions, shard suite.
 		Shard: shard, Only: x.only, Rerun: rerun, Stop: o.Stop, Stderr: w.Err, Terminal: w.Terminal, Quiet: w.Quiet, Verbose: o.Verbose,
 		Reproduce: func(c *suite.Cell, m *store.Manifest) string { return Reproduce(c.Scenario, m) },
 		Estimate:  func(c *suite.Cell) (float64, int64) { return run.Estimate(c.Scenario) }, Memory: x.env.Host.Usable(),
+		CellLimit: x.cellLimit(),
 	})
 	if err == nil {
 		rep.FaultNote = stats.FaultNote(x.catalog, rep.Groups, nil)

@@ -111,6 +111,8 @@ func fix(in Input, s store.CellStatus, simulated bool) string {
 		return ""
 	case s.Status == store.Missing:
 		return in.Sweep
+	case s.Record.Stopped():
+		return in.Sweep + " --cell-limit 0"
 	case repeats(s, simulated):
 		return ""
 	}

@@ -45,6 +45,8 @@ type Suite struct {
 
 	KnownUnsteady []KnownUnsteady `key:"known_unsteady" doc:"cells that are known to end undecided because they do not become steady"`
 
+	CellLimit strict.Duration `key:"cell_limit" doc:"CPU time after which a simulated cell is stopped and reported as undecided; 0s is unlimited"`
+
 	doc     *strict.Document
 	profile string
 	// paired is set if In applied an entry of Modes.

@@ -9,6 +9,7 @@ import (
 	"runtime/debug"
 
 	"github.com/edgebft/edgebft/experiments/exit"
+	"github.com/edgebft/edgebft/experiments/internal/simwatch"
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/experiments/stats"
@@ -27,13 +28,14 @@ func (s *sweeper) cell(c *suite.Cell) error {
 		return nil
 	}
 	var worst CellReport
-	ran, last := false, ""
+	var last CellReport
+	ran := false
 	found, text, err := search(c, func(probe *suite.Cell) (*store.Record, error) {
 		r, err := s.one(probe)
 		if err != nil {
 			return nil, err
 		}
-		ran, last = ran || r.Ran, r.ID
+		ran, last = ran || r.Ran, r
 		rec, err := s.Store.Read(probe.ID)
 		if err != nil {
 			return nil, err
@@ -51,8 +53,10 @@ func (s *sweeper) cell(c *suite.Cell) error {
 		r.State, r.Reason, r.Code = worst.State, worst.Reason, worst.Code
 		r.Probe, r.Reproduce = worst.ID, worst.Reproduce
 		ran = worst.Ran
+	} else if last.Stopped {
+		r.State, r.Stopped, r.Probe = found, true, last.ID
 	} else if found != result.OK {
-		r.State, r.Code, r.Probe = found, found.Code(), last
+		r.State, r.Code, r.Probe = found, found.Code(), last.ID
 	}
 	s.done(r, ran)
 	return nil
@@ -60,20 +64,16 @@ func (s *sweeper) cell(c *suite.Cell) error {
 
 // one returns the recorded cell, or runs it.
 func (s *sweeper) one(c *suite.Cell) (CellReport, error) {
-	s.mu.Lock()
-	s.touched[c.ID] = true
-	s.mu.Unlock()
 	st, err := s.Store.StatusIn(c.ID, c.Scenario.Hash(), s.Env)
 	if err != nil {
 		return CellReport{}, err
 	}
-	replace := s.Rerun[st.Status] || st.Stale && s.Rerun[store.Stale]
+	replace := s.Rerun[st.Status] || st.Stale && s.Rerun[store.Stale] || st.Record.StoppedBelow(s.CellLimit)
 	if st.Status != store.Missing && !replace {
 		if st.Status == store.Corrupt {
 			return CellReport{ID: c.ID, Label: c.Label(), State: result.Failed, Reason: st.Reason, Code: exit.Incomplete}, nil
 		}
-		state := result.State(st.Record.Manifest.State)
-		return s.judged(c, CellReport{State: state, Reason: st.Record.Manifest.Reason}, st.Record.Manifest, st.Record.Result), nil
+		return s.reportOf(c, st.Record), nil
 	}
 	if s.memory != nil {
 		_, need := s.Estimate(c)
@@ -89,21 +89,22 @@ func (s *sweeper) one(c *suite.Cell) (CellReport, error) {
 	if err != nil {
 		return CellReport{}, err
 	}
-	s.progress.begin(c.Label())
-	defer s.progress.end(c.Label())
-	out, runErr := s.guarded(c)
+	out, runErr := s.limited(c)
 	if s.ctx.Err() != nil && runErr != nil {
 		return CellReport{}, errors.Join(context.Canceled, p.Abort())
 	}
 	r := CellReport{Ran: true}
-	if runErr != nil {
+	switch {
+	case errors.Is(runErr, simwatch.ErrLimit):
+		r.State, r.Reason, r.Stopped = result.UndecidedState, s.limitReason(), true
+	case runErr != nil:
 		r.State, r.Reason = result.Failed, runErr.Error()
 		failed := &result.Outcome{Attachments: []result.Attachment{{Name: "logs/error.log", Data: []byte(longReason(runErr))}}}
 		if out != nil {
 			failed.Machines = out.Machines // a failure also belongs to its machines
 		}
 		out = failed
-	} else {
+	default:
 		stats.Judge(out, *s.Gates)
 		r.State, r.Reason = out.Result.Judge()
 	}
@@ -127,12 +128,20 @@ func (s *sweeper) others(c *suite.Cell, here *store.Manifest) (CellReport, error
 		line += fmt.Sprintf("  the kept record is from a different run: trace %.12s of revision %s, not %.12s of %s\n", there.TraceHash, there.Revision, here.TraceHash, here.Revision)
 	}
 	s.progress.say(line)
-	return s.judged(c, CellReport{State: result.State(there.State), Reason: there.Reason}, there, r.Result), nil
+	return s.reportOf(c, r), nil
+}
+
+// reportOf returns the report of a recorded cell.
+func (s *sweeper) reportOf(c *suite.Cell, r *store.Record) CellReport {
+	return s.judged(c, CellReport{State: r.State(), Reason: r.Manifest.Reason, Stopped: r.Stopped()}, r.Manifest, r.Result)
 }
 
 // judged completes the report of a cell whose state is known. res is nil if the run failed.
 func (s *sweeper) judged(c *suite.Cell, r CellReport, m *store.Manifest, res *result.Result) CellReport {
 	r.ID, r.Label, r.Code = c.ID, c.Label(), r.State.Code()
+	if r.Stopped {
+		r.Code = exit.OK
+	}
 	r.onlyUnsteady = onlyUnsteady(res)
 	if r.State == result.Invalid && res != nil && res.ExitCode() == exit.Liveness {
 		r.Code = exit.Liveness
@@ -159,13 +168,13 @@ func longReason(err error) string {
 	return err.Error() + "\n"
 }
 
-func (s *sweeper) guarded(c *suite.Cell) (out *result.Outcome, err error) {
+func (s *sweeper) guarded(ctx context.Context, c *suite.Cell) (out *result.Outcome, err error) {
 	defer func() {
 		if v := recover(); v != nil {
 			out, err = nil, &panicError{v, debug.Stack()}
 		}
 	}()
-	out, err = s.Run(s.ctx, c)
+	out, err = s.Run(ctx, c)
 	if err == nil && (out == nil || out.Result == nil) {
 		err = errors.New("the run returned no result")
 	}
@@ -182,6 +191,7 @@ func (s *sweeper) done(r CellReport, fresh bool) {
 	if r.State != result.OK {
 		line = fmt.Sprintf("cell %s (%s): %s: %s\n", r.ID, r.Label, r.State, r.Reason)
 		switch {
+		case r.Stopped: // it has no files to look at
 		case r.Probe != "":
 			line += "  files: " + s.Store.CellDir(r.Probe) + "\n"
 		case r.Ran:

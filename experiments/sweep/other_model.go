@@ -28,20 +28,33 @@ func Counterparts(
 	}
 	candidates := indexCandidates(records, catalog)
 	positions := map[string][]scenario.Position{}
-	list, err := statuses(cells, func(c *suite.Cell) (store.CellStatus, error) {
+	var members []member
+	find := func(c *suite.Cell) (store.CellStatus, error) {
 		found := slices.Clone(candidates[c.ID])
 		for _, p := range c.Positions() {
 			found = append(found, candidates[positionKey(p, c.Scenario.Seed, c.Scenario.Window.Measure)]...)
 		}
 		for _, m := range found {
 			if ids == nil || listed[m.Cell] || !ordinary[c] {
-				positions[m.Cell] = append(positions[m.Cell], c.Positions()...)
-				return st.StatusIn(m.Cell, m.ConfigHash, env)
+				status, err := st.StatusIn(m.Cell, m.ConfigHash, env)
+				if status.Record != nil {
+					members = append(members, member{status.Record, c})
+				}
+				return status, err
 			}
 		}
 		return store.CellStatus{ID: c.ID, Status: store.Missing}, nil
-	})
-	return list, positions, err
+	}
+	list := make([]store.CellStatus, 0, len(cells))
+	for i := range cells {
+		one, err := statuses(cells[i:i+1], find)
+		if err != nil {
+			return nil, nil, err
+		}
+		addPositions(positions, members)
+		list, members = append(list, one...), nil
+	}
+	return list, positions, nil
 }
 
 // indexCandidates indexes records, newest first, by their positions and by the id that their scenario has now.

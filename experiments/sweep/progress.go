@@ -8,6 +8,8 @@ import (
 	"io"
 	"os"
 	"os/signal"
+	"slices"
+	"strings"
 	"sync"
 	"syscall"
 	"time"
@@ -35,14 +37,14 @@ type progress struct {
 	bar     *progressbar.ProgressBar
 	started time.Time
 
-	mu                 sync.Mutex
-	done, ran, running int
-	failed, invalid    int
-	searches           map[string]bool // by id, those that have not ended
-	searched           int             // searches among the cells that ran
-	current            string
-	quit               chan struct{}
-	stopped            sync.WaitGroup
+	mu              sync.Mutex
+	done, ran       int
+	failed, invalid int
+	searches        map[string]bool // by id, those that have not ended
+	searched        int             // searches among the cells that ran
+	running         []*runningCell  // oldest first
+	quit            chan struct{}
+	stopped         sync.WaitGroup
 }
 
 func newProgress(name string, total int, w io.Writer, terminal, quiet bool) *progress {
@@ -65,10 +67,10 @@ func newProgress(name string, total int, w io.Writer, terminal, quiet bool) *pro
 }
 
 // expect counts the cells that are recorded already, which take no time, and the searches, which take long.
-func (p *progress) expect(st *store.Store, cells []*suite.Cell) {
+func (p *progress) expect(st *store.Store, cells []*suite.Cell, limit time.Duration) {
 	known, searches := 0, map[string]bool{}
 	for _, c := range cells {
-		if _, err := os.Stat(st.CellDir(c.ID)); err == nil {
+		if r, err := st.Read(c.ID); err == nil && !r.StoppedBelow(limit) {
 			known++
 		} else if c.Auto != nil {
 			searches[c.ID] = true
@@ -107,25 +109,27 @@ func (p *progress) eta() string {
 
 // line is called with the lock held.
 func (p *progress) line() string {
-	s := fmt.Sprintf("%s  %d/%d cells  %d running  %d failed  %d invalid%s", p.name, p.done, p.total, p.running, p.failed, p.invalid, p.eta())
-	if p.current != "" {
-		s += "  [" + p.current + "]"
+	s := fmt.Sprintf("%s  %d/%d cells  %d running  %d failed  %d invalid%s", p.name, p.done, p.total,
+		len(p.running), p.failed, p.invalid, p.eta())
+	if len(p.running) > 0 {
+		s += "  [" + p.running[0].String() + "]"
 	}
 	return s
 }
 
-func (p *progress) begin(label string) {
+func (p *progress) begin(label string) *runningCell {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.running++
-	p.current = label
+	c := &runningCell{label: label}
+	p.running = append(p.running, c)
 	p.describe()
+	return c
 }
 
-func (p *progress) end(string) {
+func (p *progress) end(c *runningCell) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.running--
+	p.running = slices.DeleteFunc(p.running, func(x *runningCell) bool { return x == c })
 }
 
 // barWidth is the number of columns that the bar needs with its percentage, counts and times.
@@ -135,10 +139,16 @@ const barWidth = 54
 // text is cut, and failures come first.
 func (p *progress) describe() {
 	text := p.name
-	if p.failed+p.invalid > 0 {
-		text = fmt.Sprintf("%d failed  %d invalid  %s", p.failed, p.invalid, p.name)
+	var current string
+	if len(p.running) > 0 {
+		if current = p.running[0].String(); p.running[0].status != "" {
+			text = "" // a long cell needs the room
+		}
 	}
-	text += p.eta() + "  " + p.current
+	if p.failed+p.invalid > 0 {
+		text = fmt.Sprintf("%d failed  %d invalid  %s", p.failed, p.invalid, text)
+	}
+	text = strings.TrimSpace(text + p.eta() + "  " + current)
 	room := max(cmp.Or(terminalWidth(p.w), 80)-barWidth, 0)
 	p.bar.Describe(fmt.Sprintf("%-*.*s", room, room, text))
 }
@@ -155,9 +165,9 @@ func (p *progress) cell(r CellReport, line string) {
 		}
 	}
 	delete(p.searches, r.ID)
-	switch r.State {
-	case result.OK:
-	case result.Invalid:
+	switch {
+	case r.State == result.OK, r.Stopped:
+	case r.State == result.Invalid:
 		p.invalid++
 	default:
 		p.failed++
@@ -189,7 +199,6 @@ func (p *progress) finish() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	_ = p.bar.Finish()
-	p.current = ""
 	if !p.quiet {
 		fmt.Fprintln(p.w, p.line())
 	}

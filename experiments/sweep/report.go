@@ -25,6 +25,8 @@ type CellReport struct {
 	Probe string `json:"probe,omitempty"`
 	// Reproduce is the command line that shows a violation again.
 	Reproduce string `json:"reproduce,omitempty"`
+	// Stopped is set if the cell, or a probe of the search, exceeded Config.CellLimit.
+	Stopped bool `json:"stopped,omitempty"`
 
 	onlyUnsteady bool
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/edgebft/edgebft/experiments/internal/simwatch"
 	"github.com/edgebft/edgebft/experiments/internal/steady"
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/experiments/stats"
@@ -15,8 +16,32 @@ import (
 )
 
 // search runs the search of a cell, and returns its state and a description of the knee. record runs or looks up a
-// probe.
+// probe. A probe that was stopped at the CPU limit leaves the search undecided, because it does not show an overload.
 func search(c *suite.Cell, record func(*suite.Cell) (*store.Record, error)) (result.State, string, error) {
+	var stopped string
+	state, text, err := searchKnee(c, func(probe *suite.Cell) (*store.Record, error) {
+		r, err := record(probe)
+		if r.Stopped() {
+			stopped = "the probe with " + probeLoad(c, probe) + " was " + r.Manifest.Reason
+			return nil, simwatch.ErrLimit
+		}
+		return r, err
+	})
+	if stopped != "" {
+		return result.UndecidedState, stopped, nil
+	}
+	return state, text, err
+}
+
+// probeLoad describes the load of a probe of the search c.
+func probeLoad(c, probe *suite.Cell) string {
+	if c.SearchesClients() {
+		return fmt.Sprint(probe.Scenario.Clients, " clients")
+	}
+	return probe.Scenario.Workload.Rate.String()
+}
+
+func searchKnee(c *suite.Cell, record func(*suite.Cell) (*store.Record, error)) (result.State, string, error) {
 	measure := func(probe *suite.Cell, err error) (*store.Record, error) {
 		if err != nil {
 			return nil, err

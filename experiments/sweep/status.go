@@ -15,6 +15,7 @@ import (
 )
 
 // Statuses returns the statuses of cells, in their order. A search counts as recorded when all its probes are.
+// Its Record is nil, unless a probe was stopped at the CPU limit.
 func Statuses(cells []*suite.Cell, st *store.Store, env *store.Environment) ([]store.CellStatus, error) {
 	return statuses(cells, byID(st, env))
 }
@@ -39,20 +40,18 @@ func statuses(cells []*suite.Cell, find lookup) ([]store.CellStatus, error) {
 		}
 		cs := store.CellStatus{ID: c.ID, Status: store.Status(result.OK)}
 		missing := errors.New("missing")
-		_, text, err := search(c, func(probe *suite.Cell) (*store.Record, error) {
+		found, text, err := search(c, func(probe *suite.Cell) (*store.Record, error) {
 			ps, err := find(probe)
 			if err != nil {
 				return nil, err
 			}
 			if ps.Record == nil {
-				load := probe.Scenario.Workload.Rate.String()
-				if c.SearchesClients() {
-					load = fmt.Sprint(probe.Scenario.Clients, " clients")
-				}
-				cs.Status, cs.Reason = ps.Status, "the next probe has "+load
+				cs.Status, cs.Reason = ps.Status, "the next probe has "+probeLoad(c, probe)
 				return nil, missing
 			}
-			if ps.Status != store.Status(result.OK) && !tooHigh(ps.Record) {
+			if ps.Record.Stopped() {
+				cs.Record = ps.Record
+			} else if ps.Status != store.Status(result.OK) && !tooHigh(ps.Record) {
 				cs.Status, cs.Reason = ps.Status, ps.Reason
 			}
 			cs.Stale = cs.Stale || ps.Stale
@@ -62,7 +61,9 @@ func statuses(cells []*suite.Cell, find lookup) ([]store.CellStatus, error) {
 			return nil, err
 		}
 		if err == nil && cs.Status == store.Status(result.OK) {
-			cs.Reason = text
+			if cs.Reason = text; cs.Record.Stopped() {
+				cs.Status = store.Status(found)
+			}
 		}
 		out = append(out, cs)
 	}
@@ -93,6 +94,7 @@ func Positions(cells []*suite.Cell, st *store.Store) (map[string][]scenario.Posi
 			ids[c.ID] = append(ids[c.ID], c.Positions()...)
 			continue
 		}
+		var probes []member
 		_, _, err := search(c, func(probe *suite.Cell) (*store.Record, error) {
 			r, err := st.Status(probe.ID, probe.Scenario.Hash(), store.Revision{})
 			if err != nil {
@@ -101,14 +103,33 @@ func Positions(cells []*suite.Cell, st *store.Store) (map[string][]scenario.Posi
 			if r.Record == nil {
 				return nil, missing
 			}
-			ids[probe.ID] = append(ids[probe.ID], probe.Positions()...)
+			probes = append(probes, member{r.Record, probe})
 			return r.Record, nil
 		})
 		if err != nil && !errors.Is(err, missing) {
 			return nil, err
 		}
+		addPositions(ids, probes)
 	}
 	return ids, nil
+}
+
+// member is a cell or probe with its record.
+type member struct {
+	record *store.Record
+	cell   *suite.Cell
+}
+
+// addPositions adds the members of one cell or search. It omits the measurements of a search that was stopped at the
+// CPU limit, because the best of them would pass for the peak.
+func addPositions(positions map[string][]scenario.Position, members []member) {
+	for _, m := range members {
+		if members[len(members)-1].record.Stopped() && !m.record.Stopped() && m.record.State() != result.Violated {
+			continue
+		}
+		id := m.record.Manifest.Cell
+		positions[id] = append(positions[id], m.cell.Positions()...)
+	}
 }
 
 // Counts returns how many cells have each status, in a fixed order.

@@ -58,7 +58,9 @@ func (r *Report) verdicts() []string {
 	var states, claims, published, failing, known, out []string
 	var example *CellReport
 	for i, c := range r.Cells {
-		states = append(states, string(c.State))
+		if states = append(states, string(c.State)); c.Stopped {
+			states[i] = "stopped at the CPU limit"
+		}
 		failed := c.Code != exit.OK
 		if (failed || c.State != result.OK) && (example == nil || failed && example.Code == exit.OK || c.State == result.Violated) {
 			example = &r.Cells[i]

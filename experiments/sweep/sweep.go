@@ -12,6 +12,7 @@ import (
 	"slices"
 	"sort"
 	"sync"
+	"time"
 
 	"github.com/anacrolix/chansync"
 	"github.com/edgebft/edgebft/experiments/internal/heap"
@@ -53,6 +54,9 @@ type Config struct {
 	// Rerun lists the statuses that are run again: failed, invalid, stale, ...
 	Rerun    map[store.Status]bool
 	FailFast bool
+	// CellLimit bounds the CPU time of each simulated cell or probe; 0 is unlimited. A cell that exceeds it is recorded
+	// as undecided, does not fail the sweep, and is rerun by a sweep with a larger limit.
+	CellLimit time.Duration
 	// Stop is set to interrupt the sweep, for example by NotifyInterrupt.
 	Stop *chansync.SetOnce
 	// Stderr gets progress and failures; nil drops them. Terminal says that it is a terminal. Quiet leaves the
@@ -79,7 +83,6 @@ type sweeper struct {
 
 	mu      sync.Mutex
 	reports map[string]CellReport
-	touched map[string]bool
 	halted  bool
 }
 
@@ -129,7 +132,7 @@ func Sweep(ctx context.Context, cfg Config) (*Report, error) {
 
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	s := &sweeper{Config: cfg, stop: cfg.Stop, ctx: ctx, reports: map[string]CellReport{}, touched: map[string]bool{}}
+	s := &sweeper{Config: cfg, stop: cfg.Stop, ctx: ctx, reports: map[string]CellReport{}}
 	if cfg.Memory > 0 && cfg.Estimate != nil {
 		s.memory = semaphore.NewWeighted(cfg.Memory)
 	}
@@ -146,7 +149,7 @@ func Sweep(ctx context.Context, cfg Config) (*Report, error) {
 	defer heap.Floor()()
 	s.progress = newProgress(cfg.Suite.Name, len(cells), cfg.Stderr, cfg.Terminal, cfg.Quiet)
 	if len(s.Rerun) == 0 {
-		s.progress.expect(s.Store, cells)
+		s.progress.expect(s.Store, cells, s.CellLimit)
 	}
 	err = s.all(s.longestFirst(cells))
 	s.progress.finish()
@@ -176,12 +179,9 @@ func Sweep(ctx context.Context, cfg Config) (*Report, error) {
 		return nil, err
 	}
 	// The store may hold cells of earlier versions of the suite.
-	for id := range positions {
-		s.touched[id] = true
-	}
 	var mine []*store.Record
 	for _, r := range rep.Records {
-		if s.touched[r.Manifest.Cell] {
+		if positions[r.Manifest.Cell] != nil {
 			mine = append(mine, r)
 		}
 	}

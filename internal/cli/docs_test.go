@@ -265,7 +265,7 @@ figures: [{kind: tput-latency}]
 		case "plot", "report", "compare", "replay", "trace", "nines", "list", "schema", "evidence", "version", "--version":
 		case "sweep":
 			if !slices.Contains([]string{"status", "expand", "index", "merge"}, args[1]) {
-				args = append(args, "--dry-run")
+				args = append(args, "--dry-run", "-q") // without the pilots of an estimate
 			}
 		case "reproduce":
 			if !slices.Contains(args, "--check") && !slices.Contains(args, "--list") {

@@ -45,14 +45,19 @@ SUITE is the name of a built-in suite, "all", a suite file, or a results directo
 	f.IntVar(&o.Jobs, "jobs", 0, "number of parallel runs; 0 means one per core")
 	f.StringVar(&o.Shard, "shard", "", "run only shard i of N, written i/N; auto/N reads i from a Slurm array or Kubernetes Indexed Job; auto reads both i and N from a Slurm array")
 	f.StringVar(&o.Rerun, "rerun", "", "rerun recorded cells with these statuses: failed, invalid, undecided, stale (comma-separated)")
+	limit := f.Duration("cell-limit", 0, "stop a simulated cell after this much CPU time and report it as undecided; "+
+		"0 is unlimited (default: the suite's cell_limit)")
 	f.BoolVar(&o.FailFast, "fail-fast", false, "stop at the first cell that fails")
 	f.StringSliceVar(&o.Only, "only", nil, "run only the cells needed for the named claims, figures or published tables (comma-separated)")
 	f.StringArrayVar(&o.Where, "where", nil, "run only the cells that match key=value[,value]; the key is an axis, a scenario field, or \"run\" for the run name (repeatable)")
 	f.BoolVar(&o.NoFigures, "no-figures", false, "skip the figures and the report")
 	f.BoolVarP(&o.Verbose, "verbose", "v", false, "log each finished cell to stderr")
-	f.BoolVar(&o.DryRun, "dry-run", false, "print the pending cells without running them")
+	f.BoolVar(&o.DryRun, "dry-run", false, "print the pending cells and their estimated CPU time without running them")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		o.Suite, o.Set = args[0], overrides()
+		if f.Changed("cell-limit") {
+			o.CellLimit = limit
+		}
 		switch {
 		case f.Changed("details"):
 			o.Summary = !*details

@@ -1,0 +1,141 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package forecast estimates the CPU time of simulated cells on this machine.
+//
+// It simulates the beginning of a few cells (pilots) and extrapolates, so it needs no knowledge of a protocol. Every
+// other cell is scaled from the most similar pilot by [run.Estimate]. No result depends on a forecast.
+package forecast
+
+import (
+	"context"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/edgebft/edgebft/experiments/internal/simwatch"
+	"github.com/edgebft/edgebft/experiments/run"
+	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/experiments/suite"
+)
+
+const (
+	// No further pilot starts once the pilots have used budgetShare of the forecast, or maxBudget.
+	budgetShare, maxBudget = 0.04, 4 * time.Second
+	// The lengths of adaptive windows and searches depend on their results. These are typical costs, in multiples of
+	// the first attempt and of one probe.
+	adaptiveFactor, searchFactor = 3, 12
+	// searchClients is the load of the probe that represents the search of a closed loop.
+	searchClients = 256
+)
+
+// Cell is the forecast for one cell.
+type Cell struct {
+	*suite.Cell
+	// Limit is the CPU time at which a run is stopped; 0 is unlimited.
+	Limit time.Duration
+	// CPU is set by Fill, and Limited if Limit has lowered it.
+	CPU     time.Duration
+	Limited bool
+
+	typical  *scenario.Scenario // its own, or a probe of a search
+	work     float64
+	distance float64 // to the most similar pilot
+}
+
+// Fill forecasts the cells and returns their total. That is 0 if no pilot could run.
+func Fill(ctx context.Context, catalog *scenario.Catalog, cells []Cell) time.Duration {
+	return fill(ctx, cells, func(s *scenario.Scenario) pilot { return runPilot(ctx, catalog, s) })
+}
+
+func fill(ctx context.Context, cells []Cell, measure func(*scenario.Scenario) pilot) (total time.Duration) {
+	for i := range cells {
+		cells[i].prepare()
+	}
+	for spent := time.Duration(0); ctx.Err() == nil && spent < maxBudget; {
+		next := leastCertain(cells)
+		if next == nil || total > 0 && spent.Seconds() > budgetShare*total.Seconds() {
+			break
+		}
+		p := measure(next.typical)
+		if spent += p.spent; p.failed { // the sweep will report the error
+			next.distance, next.CPU = 0, 0
+			continue
+		}
+		var sum float64
+		for i := range cells {
+			cells[i].learn(next, p)
+			sum += cells[i].CPU.Seconds()
+		}
+		total = simwatch.Seconds(sum)
+	}
+	return total
+}
+
+func (c *Cell) prepare() {
+	c.typical, c.distance = c.Scenario, math.MaxFloat32
+	if c.SearchesClients() {
+		if probe, err := c.WithClients(searchClients, c.Scenario.Window); err == nil {
+			c.typical = probe.Scenario
+		}
+	}
+	c.work, _ = run.Estimate(c.typical)
+}
+
+// leastCertain returns the cell whose pilot would improve the forecast most, or nil if all have one.
+func leastCertain(cells []Cell) (next *Cell) {
+	var highest float64
+	for i := range cells {
+		c := &cells[i]
+		size := c.CPU.Seconds()
+		if size == 0 {
+			size = c.work
+		}
+		// The root keeps a few large cells from taking all pilots.
+		if doubt := math.Sqrt(size) * c.distance; doubt > highest {
+			next, highest = c, doubt
+		}
+	}
+	return next
+}
+
+// learn scales the pilot of another cell to c, unless c has a more similar one.
+func (c *Cell) learn(from *Cell, p pilot) {
+	d := distance(c, from)
+	if d >= c.distance {
+		return
+	}
+	seconds := p.setup.Seconds() + p.events.Seconds()*c.work/from.work
+	if c.typical.Window.Precision > 0 {
+		seconds *= adaptiveFactor
+	}
+	if c.Limited = c.Limit > 0 && seconds > c.Limit.Seconds(); c.Limited {
+		seconds = c.Limit.Seconds()
+	}
+	if c.Auto != nil {
+		seconds *= searchFactor
+	}
+	c.distance, c.CPU = d, simwatch.Seconds(seconds)
+}
+
+// distance is 0 for repetitions, and grows with the differences that run.Estimate predicts badly.
+func distance(a, b *Cell) float64 {
+	s, t := a.typical, b.typical
+	d := math.Abs(math.Log(a.work/b.work))/2 + math.Abs(math.Log(float64(s.N)/float64(t.N)))
+	for _, differs := range []bool{
+		s.Protocol != t.Protocol, s.Topology != t.Topology, s.Costs != t.Costs, s.Workload.Kind != t.Workload.Kind,
+		s.Explain != t.Explain, (s.Gateways == nil) != (t.Gateways == nil), (s.Gossip == nil) != (t.Gossip == nil),
+	} {
+		if differs {
+			d += 2
+		}
+	}
+	if a.Run != b.Run {
+		d++
+	}
+	for _, axis := range a.Axes {
+		if axis.Path != "seed" && !slices.Contains(b.Axes, axis) {
+			d += 0.25
+		}
+	}
+	return d
+}

@@ -1,0 +1,48 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package forecast
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/experiments/run"
+	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/experiments/suite"
+)
+
+func TestFillScalesPilotsWithinItsBudget(t *testing.T) {
+	const text = "suite: s\nbase: {f: 1}\nmatrix: {protocol: [pbft, chain, rbft], seed: {count: 2}}"
+	s, err := suite.Parse("s.yaml", []byte(text), "")
+	require.NoError(t, err)
+	expanded, err := s.Expand(run.Catalog())
+	require.NoError(t, err)
+	costs := map[string]time.Duration{"chain": time.Second, "rbft": 9 * time.Second} // pbft fails
+	for name, c := range map[string]struct {
+		spent, limit, total time.Duration
+		pilots              int
+	}{
+		"one pilot for all seeds": {0, 0, 20 * time.Second, 4},
+		"limit":                   {0, 2 * time.Second, 6 * time.Second, 4},
+		"expensive pilots":        {time.Second, 0, 4 * time.Second, 3},
+	} {
+		var cells []Cell
+		for _, cell := range expanded {
+			cells = append(cells, Cell{Cell: cell, Limit: c.limit})
+		}
+		pilots := 0
+		total := fill(t.Context(), cells, func(s *scenario.Scenario) pilot {
+			pilots++
+			return pilot{events: costs[s.Protocol], spent: c.spent, failed: costs[s.Protocol] == 0}
+		})
+		require.InEpsilon(t, c.total, total, 0.001, name)
+		require.Equal(t, c.pilots, pilots, name)
+	}
+}
+
+func TestExtrapolateIgnoresTheInitialBurst(t *testing.T) {
+	const s = time.Second
+	require.Equal(t, 150*s, extrapolate([]sample{{0, 0}, {51 * s, s}, {55 * s, 5 * s}, {60 * s, 10 * s}}, 100*s))
+}

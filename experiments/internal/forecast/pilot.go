@@ -1,0 +1,66 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package forecast
+
+import (
+	"context"
+	"time"
+
+	"github.com/edgebft/edgebft/experiments/internal/simwatch"
+	"github.com/edgebft/edgebft/experiments/run"
+	"github.com/edgebft/edgebft/experiments/scenario"
+)
+
+// A pilot processes events for minPilot of CPU time. It continues up to maxPilot until it has seen pilotShare of the
+// window and an answer, because the start of a run is not typical.
+const minPilot, maxPilot, pilotShare = 40 * time.Millisecond, 300 * time.Millisecond, 0.02
+
+// pilot holds CPU times.
+type pilot struct {
+	setup  time.Duration // before the first event
+	events time.Duration // extrapolated to the first window and its reruns
+	spent  time.Duration
+	failed bool
+}
+
+// sample is the CPU time since the first event at a simulated time.
+type sample struct{ cpu, at time.Duration }
+
+func runPilot(ctx context.Context, catalog *scenario.Catalog, s *scenario.Scenario) (p pilot) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	used, release := simwatch.CPUClock()
+	defer release()
+	defer func() { p.failed, p.spent = recover() != nil || p.events == 0, used() }()
+	var samples []sample
+	_, _ = run.Sim(simwatch.With(ctx, func(r *simwatch.Run) {
+		if samples == nil {
+			p.setup = used()
+		}
+		cpu := max(used()-p.setup, 1) // the clock may be coarse
+		samples = append(samples, sample{cpu, r.Now})
+		typical := r.Answered > 0 && r.Now.Seconds() > pilotShare*r.Total.Seconds()
+		if ctx.Err() != nil || !r.Done && cpu < maxPilot && (cpu < minPilot || !typical) {
+			return
+		}
+		if !r.Done {
+			cpu = extrapolate(samples, r.Total)
+		}
+		p.events = simwatch.Seconds(cpu.Seconds() * float64(1+r.Following))
+		cancel()
+	}), catalog, s, run.Options{})
+	return p
+}
+
+// extrapolate returns the CPU time at the end of a window. The speed in the first quarter of the simulated time is
+// ignored, because all clients start at once.
+func extrapolate(samples []sample, end time.Duration) time.Duration {
+	first, last := samples[0], samples[len(samples)-1]
+	for _, s := range samples {
+		if s.at < last.at/4 {
+			first = s
+		}
+	}
+	speed := float64(last.cpu-first.cpu) / float64(max(last.at-first.at, time.Millisecond))
+	return last.cpu + simwatch.Seconds(speed*max(end-last.at, 0).Seconds())
+}

@@ -1,0 +1,86 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package lab
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/edgebft/edgebft/experiments/internal/forecast"
+	"github.com/edgebft/edgebft/experiments/internal/heap"
+	"github.com/edgebft/edgebft/experiments/internal/simwatch"
+	"github.com/edgebft/edgebft/experiments/internal/tune"
+	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/experiments/store"
+	"github.com/edgebft/edgebft/experiments/suite"
+)
+
+// A forecast names up to maxNamedCells that need at least minNamedCPU.
+const maxNamedCells, minNamedCPU = 3, time.Second
+
+// announceCPU prints the estimated CPU time of the pending cells and tuning runs of a simulated suite.
+func (x *opened) announceCPU(
+	ctx context.Context, w IO, o SweepOptions, shard suite.Shard, rerun map[store.Status]bool,
+) error {
+	real := func(c *suite.Cell) bool { return c.Scenario.Mode != scenario.Sim }
+	if w.Quiet || o.announced || slices.ContainsFunc(x.cells, real) {
+		return nil
+	}
+	tuned, silent := *x, w // tuning replaces the cells
+	silent.Err, o.DryRun = io.Discard, true
+	tuning, err := tuned.tune(ctx, silent, o, rerun)
+	if err != nil {
+		return err
+	}
+	due, _, _, err := tuned.due(shard, rerun)
+	if err != nil {
+		return err
+	}
+	var cells []forecast.Cell
+	for _, c := range due {
+		cells = append(cells, forecast.Cell{Cell: c, Limit: x.cellLimit()})
+	}
+	if tuning != nil && tuning.PendingRuns > 0 {
+		plan, err := tune.NewPlan(x.suite, x.cells, x.catalog)
+		if err != nil {
+			return err
+		}
+		runs, count := plan.Forecast(), tuning.PendingRuns/max(shard.N, 1)
+		for i := range min(count, len(runs)) {
+			cells = append(cells, forecast.Cell{Cell: runs[i*len(runs)/count]})
+		}
+	}
+	defer heap.Floor()()
+	if total := forecast.Fill(ctx, x.catalog, cells); total > 0 && ctx.Err() == nil {
+		printForecast(w.Err, total, cells[:len(due)], len(cells)-len(due))
+	}
+	return nil // the sweep itself reports an interruption
+}
+
+func printForecast(w io.Writer, total time.Duration, cells []forecast.Cell, tuningRuns int) {
+	line := fmt.Sprintf("estimated CPU time: roughly %s for %d cells", simwatch.Rough(total), len(cells))
+	if len(cells) == 1 {
+		line = strings.TrimSuffix(line, "s")
+	}
+	if tuningRuns > 0 {
+		line += fmt.Sprintf(" and %d tuning runs", tuningRuns)
+	}
+	fmt.Fprintln(w, line)
+	adapts := func(c forecast.Cell) bool { return c.Limit == 0 && (c.Auto != nil || c.Scenario.Window.Precision > 0) }
+	slices.SortStableFunc(cells, func(a, b forecast.Cell) int { return cmp.Compare(b.CPU, a.CPU) })
+	for _, c := range cells[:min(len(cells), maxNamedCells)] {
+		if c.Limited {
+			fmt.Fprintf(w, "%9s  %s (may reach the limit)\n", simwatch.Rough(c.CPU), c.Label())
+		} else if c.CPU >= minNamedCPU {
+			fmt.Fprintf(w, "%9s  %s\n", simwatch.Rough(c.CPU), c.Label())
+		}
+	}
+	if slices.ContainsFunc(cells, adapts) {
+		fmt.Fprintln(w, "an adaptive window or a search can take many times longer; --cell-limit bounds each run")
+	}
+}

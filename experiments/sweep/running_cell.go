@@ -1,0 +1,32 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package sweep
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/edgebft/edgebft/experiments/internal/simwatch"
+)
+
+// runningCell is the progress of one cell. The lock of the progress guards status.
+type runningCell struct{ label, status string }
+
+func (c *runningCell) String() string { return c.status + c.label }
+
+// watcher keeps the status of a long cell current. The status describes one attempt of an adaptive window.
+func (p *progress) watcher(c *runningCell) simwatch.Func {
+	updated := time.Now()
+	return func(r *simwatch.Run) {
+		if p.quiet || time.Since(updated) < simwatch.RedrawInterval {
+			return
+		}
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		updated, c.status = time.Now(), fmt.Sprintf("%d%%: ", r.Percent())
+		if left := r.Left(); left > 0 {
+			c.status = fmt.Sprintf("%d%%, %s left: ", r.Percent(), simwatch.Rough(left))
+		}
+		p.describe()
+	}
+}
