@@ -71,7 +71,7 @@ func printForecast(w io.Writer, total time.Duration, cells []forecast.Cell, tuni
 		line += fmt.Sprintf(" and %d tuning runs", tuningRuns)
 	}
 	fmt.Fprintln(w, line)
-	adapts := func(c forecast.Cell) bool { return c.Limit == 0 && (c.Auto != nil || c.Scenario.Window.Precision > 0) }
+	adapts := func(c forecast.Cell) bool { return c.Auto != nil || c.Limit == 0 && c.Scenario.Window.Precision > 0 }
 	slices.SortStableFunc(cells, func(a, b forecast.Cell) int { return cmp.Compare(b.CPU, a.CPU) })
 	for _, c := range cells[:min(len(cells), maxNamedCells)] {
 		if c.Limited {

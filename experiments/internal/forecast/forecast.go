@@ -8,6 +8,7 @@ package forecast
 
 import (
 	"context"
+	"fmt"
 	"math"
 	"slices"
 	"time"
@@ -24,7 +25,7 @@ const (
 	// The lengths of adaptive windows and searches depend on their results. These are typical costs, in multiples of
 	// the first attempt and of one probe.
 	adaptiveFactor, searchFactor = 3, 12
-	// searchClients is the load of the probe that represents the search of a closed loop.
+	// searchClients is the load of the run that represents a search.
 	searchClients = 256
 )
 
@@ -37,19 +38,23 @@ type Cell struct {
 	CPU     time.Duration
 	Limited bool
 
-	typical  *scenario.Scenario // its own, or a probe of a search
+	typical  *scenario.Scenario // see typicalRun
 	work     float64
 	distance float64 // to the most similar pilot
 }
 
 // Fill forecasts the cells and returns their total. That is 0 if no pilot could run.
 func Fill(ctx context.Context, catalog *scenario.Catalog, cells []Cell) time.Duration {
-	return fill(ctx, cells, func(s *scenario.Scenario) pilot { return runPilot(ctx, catalog, s) })
+	return fill(ctx, catalog, cells, func(s *scenario.Scenario) pilot { return runPilot(ctx, catalog, s) })
 }
 
-func fill(ctx context.Context, cells []Cell, measure func(*scenario.Scenario) pilot) (total time.Duration) {
+func fill(
+	ctx context.Context, catalog *scenario.Catalog, cells []Cell, measure func(*scenario.Scenario) pilot,
+) (total time.Duration) {
 	for i := range cells {
-		cells[i].prepare()
+		c := &cells[i]
+		c.typical, c.distance = typicalRun(catalog, c.Cell), math.MaxFloat32
+		c.work, _ = run.Estimate(c.typical)
 	}
 	for spent := time.Duration(0); ctx.Err() == nil && spent < maxBudget; {
 		next := leastCertain(cells)
@@ -71,14 +76,20 @@ func fill(ctx context.Context, cells []Cell, measure func(*scenario.Scenario) pi
 	return total
 }
 
-func (c *Cell) prepare() {
-	c.typical, c.distance = c.Scenario, math.MaxFloat32
-	if c.SearchesClients() {
-		if probe, err := c.WithClients(searchClients, c.Scenario.Window); err == nil {
-			c.typical = probe.Scenario
-		}
+// typicalRun returns the scenario of a cell. A search spends its time near the peak, so a closed loop represents it.
+func typicalRun(catalog *scenario.Catalog, c *suite.Cell) *scenario.Scenario {
+	if c.Auto == nil {
+		return c.Scenario
 	}
-	c.work, _ = run.Estimate(c.typical)
+	doc, clients := c.Scenario.Document().Clone(), min(c.Scenario.Clients, searchClients)
+	doc.Delete("workload.rate")
+	doc.Delete("workload.arrivals")
+	s, err := scenario.FromDocument(doc, "workload.kind=closed", fmt.Sprint("clients=", clients),
+		fmt.Sprint("client_hosts=", min(clients, c.Scenario.ClientHosts)))
+	if err != nil || s.Resolve(catalog) != nil {
+		return c.Scenario
+	}
+	return s
 }
 
 // leastCertain returns the cell whose pilot would improve the forecast most, or nil if all have one.

@@ -33,7 +33,7 @@ func TestFillScalesPilotsWithinItsBudget(t *testing.T) {
 			cells = append(cells, Cell{Cell: cell, Limit: c.limit})
 		}
 		pilots := 0
-		total := fill(t.Context(), cells, func(s *scenario.Scenario) pilot {
+		total := fill(t.Context(), run.Catalog(), cells, func(s *scenario.Scenario) pilot {
 			pilots++
 			return pilot{events: costs[s.Protocol], spent: c.spent, failed: costs[s.Protocol] == 0}
 		})

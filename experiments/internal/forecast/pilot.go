@@ -4,6 +4,7 @@ package forecast
 
 import (
 	"context"
+	"runtime"
 	"time"
 
 	"github.com/edgebft/edgebft/experiments/internal/simwatch"
@@ -27,6 +28,7 @@ type pilot struct {
 type sample struct{ cpu, at time.Duration }
 
 func runPilot(ctx context.Context, catalog *scenario.Catalog, s *scenario.Scenario) (p pilot) {
+	runtime.GC() // page faults on new memory would slow a pilot much more than a whole run
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	used, release := simwatch.CPUClock()
