@@ -15,8 +15,6 @@ const (
 	RedrawInterval = time.Second
 	// In a log, the time between two lines doubles from minLogInterval to maxLogInterval.
 	minLogInterval, maxLogInterval = 5 * time.Second, 5 * time.Minute
-	// minSample is how long a run must have lasted before its speed is extrapolated.
-	minSample = 250 * time.Millisecond
 )
 
 type printer struct {
@@ -54,7 +52,7 @@ func (p *printer) watch(r *Run) {
 		if p.width > 0 {
 			p.redraw("")
 		}
-	case i > 0 || time.Until(p.due) > 0 || time.Since(r.Started) < minSample:
+	case i > 0 || time.Until(p.due) > 0:
 	case p.terminal:
 		p.redraw(p.line(r))
 	default:

@@ -39,9 +39,12 @@ func From(ctx context.Context) Func {
 	return func(*Run) {}
 }
 
+// The start of a run is not typical, so its speed is extrapolated only after minPercent of the window or minElapsed.
+const minPercent, minElapsed = 2, 4 * time.Second
+
 // Left extrapolates the remaining real time, including the following runs. It returns 0 if that is unknown.
 func (r *Run) Left() time.Duration {
-	if r.Now <= 0 || r.Now >= r.Total {
+	if r.Now <= 0 || r.Now >= r.Total || r.Percent() < minPercent && time.Since(r.Started) < minElapsed {
 		return 0
 	}
 	remaining := float64(r.Total)*float64(1+r.Following) - float64(r.Now)
