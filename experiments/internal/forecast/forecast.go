@@ -20,8 +20,11 @@ import (
 )
 
 const (
-	// No further pilot starts once the pilots have used budgetShare of the forecast, or maxBudget.
+	// Once the pilots have used budgetShare of the forecast, only cells that are unlike all pilots get one: a cheap
+	// protocol must not hide an expensive one. No pilot starts after maxBudget.
 	budgetShare, maxBudget = 0.04, 4 * time.Second
+	// unlike is the distance between cells of different protocols.
+	unlike = 2
 	// The lengths of adaptive windows and searches depend on their results. These are typical costs, in multiples of
 	// the first attempt and of one probe.
 	adaptiveFactor, searchFactor = 3, 12
@@ -57,8 +60,8 @@ func fill(
 		c.work, _ = run.Estimate(c.typical)
 	}
 	for spent := time.Duration(0); ctx.Err() == nil && spent < maxBudget; {
-		next := leastCertain(cells)
-		if next == nil || total > 0 && spent.Seconds() > budgetShare*total.Seconds() {
+		next := leastCertain(cells, spent.Seconds() > budgetShare*total.Seconds())
+		if next == nil {
 			break
 		}
 		p := measure(next.typical)
@@ -92,8 +95,8 @@ func typicalRun(catalog *scenario.Catalog, c *suite.Cell) *scenario.Scenario {
 	return s
 }
 
-// leastCertain returns the cell whose pilot would improve the forecast most, or nil if all have one.
-func leastCertain(cells []Cell) (next *Cell) {
+// leastCertain returns the cell whose pilot would improve the forecast most, or nil if none needs one.
+func leastCertain(cells []Cell, onlyUnlike bool) (next *Cell) {
 	var highest float64
 	for i := range cells {
 		c := &cells[i]
@@ -102,7 +105,7 @@ func leastCertain(cells []Cell) (next *Cell) {
 			size = c.work
 		}
 		// The root keeps a few large cells from taking all pilots.
-		if doubt := math.Sqrt(size) * c.distance; doubt > highest {
+		if doubt := math.Sqrt(size) * c.distance; doubt > highest && (!onlyUnlike || c.distance >= unlike) {
 			next, highest = c, doubt
 		}
 	}
@@ -137,7 +140,7 @@ func distance(a, b *Cell) float64 {
 		s.Explain != t.Explain, (s.Gateways == nil) != (t.Gateways == nil), (s.Gossip == nil) != (t.Gossip == nil),
 	} {
 		if differs {
-			d += 2
+			d += unlike
 		}
 	}
 	if a.Run != b.Run {
