@@ -133,7 +133,8 @@ func (s *sweeper) others(c *suite.Cell, here *store.Manifest) (CellReport, error
 
 // reportOf returns the report of a recorded cell.
 func (s *sweeper) reportOf(c *suite.Cell, r *store.Record) CellReport {
-	return s.judged(c, CellReport{State: r.State(), Reason: r.Manifest.Reason, Stopped: r.Stopped()}, r.Manifest, r.Result)
+	report := CellReport{State: r.State(), Reason: r.Manifest.Reason, Stopped: r.Stopped()}
+	return s.judged(c, report, r.Manifest, r.Result)
 }
 
 // judged completes the report of a cell whose state is known. res is nil if the run failed.
