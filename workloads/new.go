@@ -35,9 +35,7 @@ func New(s Spec, env Env) (*Workload, error) {
 			return nil, fmt.Errorf("workload %s: process %d has %d clients; it needs 1 or more", s.App, i, n)
 		}
 	}
-	if s.Arrivals.Kind == arrival.MMPP && s.Arrivals.Background == 0 {
-		s.Arrivals.Background = env.Seed*2 + 1
-	}
+	s.Arrivals = arrival.Seeded(s.Arrivals, env.Seed)
 	allowed := max(env.Outstanding, 1)
 	if s.Gateways.Count > 0 {
 		allowed = 1

@@ -5,6 +5,7 @@ package assembly
 import (
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/netsim/profile"
@@ -29,6 +30,11 @@ func TopologyModel(name string, file *scenario.File) (scenario.TopologyModel, er
 	}
 	m := scenario.TopologyModel{Hash: t.Hash, Lossy: t.Lossy(), Channels: len(t.Channels) > 0}
 	m.PacketLevel = t.PacketLevel()
+	for _, c := range t.Changes {
+		if at := time.Duration(c.At); at > m.LastChange {
+			m.LastChange, m.Changes = at, m.Changes+1
+		}
+	}
 	for _, i := range slices.Concat(t.Replicas, t.Clients, t.Gateways, t.Devices) {
 		m.Profiles = append(m.Profiles, t.Places[i].Profile)
 	}

@@ -135,6 +135,10 @@ func (c *Candidate) clients(rate strict.Rate, late time.Duration) int {
 
 // Suite writes the suite that measures the candidates.
 func Suite(n *Need, candidates []Candidate) ([]byte, error) {
+	return yaml.Marshal(suiteFile(n, candidates))
+}
+
+func suiteFile(n *Need, candidates []Candidate) map[string]any {
 	type m = map[string]any
 	latency, top := n.Latency.Std(), min(headroom*n.Rate, 1_000_000_000_000)
 	triesEdge := slices.ContainsFunc(candidates, func(c Candidate) bool { return c.Options[edge.Name] != "" })
@@ -196,7 +200,7 @@ func Suite(n *Need, candidates []Candidate) ([]byte, error) {
 			"set": m{"window.warmup": "2s", "window.cooldown": "0s"},
 		}
 	}
-	return yaml.Marshal(file)
+	return file
 }
 
 // Cluster writes a scenario for edgebft cluster up.

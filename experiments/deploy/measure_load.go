@@ -195,6 +195,8 @@ type drive struct {
 	gateways relays
 	liars    *node.Liars
 
+	evidence loadcheck.Evidence // each tap belongs to the event loop of its clients until the hosts stop
+
 	portalError atomic.Pointer[error] // the first unexpected response
 
 	instances instances // guarded by mu
@@ -235,8 +237,12 @@ func (d *drive) newClients(inner protocols.Load, first protocols.NodeID, r *reco
 	if l.lies {
 		return l
 	}
+	tap := loadcheck.NewTap(d.s)
+	d.evidence.Taps = append(d.evidence.Taps, tap)
 	l.Load = clienttap.Load(inner, first, clienttap.Listener{
+		Started: func(at protocols.Time, clients int) { tap.Started(at-h.begun, clients) },
 		Invoked: func(at protocols.Time, client protocols.NodeID, id uint64, op []byte) {
+			tap.Invoked(at-h.begun, id)
 			l.open++
 			d.open.Add(1)
 			d.mu.Lock()
@@ -247,6 +253,7 @@ func (d *drive) newClients(inner protocols.Load, first protocols.NodeID, r *reco
 			}
 		},
 		Completed: func(at protocols.Time, client protocols.NodeID, c protocols.Completion) {
+			tap.Completed(at-h.begun, c.ID)
 			l.open--
 			d.open.Add(-1)
 			d.mu.Lock()

@@ -83,6 +83,7 @@ func (d *drive) outcome(ctx context.Context, p *played) (*result.Outcome, error)
 		}
 	}
 	loadcheck.Apply(r, l, d.x.Load, p.from.generators, p.to.generators)
+	loadcheck.SelfCheck(r, l, s, d.evidence)
 	files, err := d.gossip.finish(ctx, r, s.Window.Measure.Std())
 	if err != nil {
 		return nil, err

@@ -158,6 +158,9 @@ func (c *capacities) print(w IO, cases []*capacityCase) error {
 		if p := x.Above; p != nil {
 			fmt.Fprintf(&notes, "%s, at %d/s: %s\n", x.name, p.RateTPS, p.Failure)
 		}
+		for _, warning := range x.Warnings {
+			fmt.Fprintf(&notes, "%s, warning: %s\n", x.name, warning)
+		}
 	}
 	header := []string{"replicas", "requests/s", "devices", "client hosts", "p50 ms", "p99 ms"}
 	if err := sweep.WriteTable(w.Out, header, rows); err != nil {

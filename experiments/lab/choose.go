@@ -45,6 +45,7 @@ type chosen struct {
 	Results  string       `json:"results"`
 	Cluster  string       `json:"cluster,omitempty"`
 	Tuning   *tune.Report `json:"tuning,omitempty"`
+	Warning  string       `json:"warning,omitempty"`
 
 	faults string // see sweep.Report.FaultNote
 }
@@ -90,10 +91,11 @@ func Choose(ctx context.Context, w IO, o ChooseOptions) error {
 	if len(candidates) == 0 {
 		return c.print(w, nil, exit.Errorf(exit.Liveness, "no protocol tolerates %d %s fault(s) on %d nodes (reasons above); add nodes or relax the requirements", need.Survive, need.Faults, need.Nodes))
 	}
-	text, err := choose.Suite(need, candidates)
+	text, note, err := choose.CoveringSuite(catalog, need, candidates)
 	if err != nil {
-		return err
+		return exit.Wrap(exit.Usage, err)
 	}
+	c.Warning = note
 	if o.DryRun {
 		if w.JSON {
 			return w.json(map[string]string{"suite": string(text)})
@@ -205,6 +207,9 @@ func (c *chosen) print(w IO, a *choose.Advice, verdict error) error {
 	}
 	for _, u := range c.Unfit {
 		fmt.Fprintf(w.Out, "%s: %s\n", u.Protocol, u.Why)
+	}
+	if c.Warning != "" {
+		fmt.Fprintln(w.Out, "warning:", c.Warning)
 	}
 	if c.faults != "" {
 		fmt.Fprintln(w.Out, c.faults)

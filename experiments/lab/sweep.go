@@ -18,6 +18,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/experiments/internal/heap"
 	"github.com/edgebft/edgebft/experiments/internal/runner"
+	"github.com/edgebft/edgebft/experiments/internal/steady"
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/experiments/run"
 	"github.com/edgebft/edgebft/experiments/scenario"
@@ -312,6 +313,11 @@ func runSuite(ctx context.Context, w IO, x *opened, o SweepOptions, shard suite.
 	}
 	if err != nil {
 		return nil, err
+	}
+	for _, c := range due {
+		if err := steady.Check(c.Scenario); err != nil {
+			return nil, err
+		}
 	}
 	if x.bench == nil {
 		if err := o.interruptible(ctx, func(ctx context.Context) (err error) {

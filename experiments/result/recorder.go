@@ -289,6 +289,8 @@ type Load struct {
 	// Dropped is the number of intended requests of the window that were never
 	// submitted, Offered all of them.
 	Offered int64
+	// MissesRate is set if the window covers a part of a varying load whose rate is far from the requested mean.
+	MissesRate bool
 	// Halves are the requests committed in the first and the second half of the
 	// window, Backlog those intended but not ended at its start, middle and end.
 	Halves  [2]int64

@@ -29,5 +29,6 @@ func adaptive(ctx context.Context, c *scenario.Catalog, s *scenario.Scenario, op
 	}
 	r := out.Result
 	r.Cell, r.ConfigHash, r.Steady = found.Result.Cell, found.Result.ConfigHash, found.Result.Steady
+	r.Warnings = found.Result.Warnings
 	return out, nil
 }

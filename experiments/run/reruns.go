@@ -8,6 +8,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/edgebft/edgebft/experiments/internal/loadcheck"
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/experiments/scenario"
 )
@@ -17,7 +18,7 @@ const confirmingRatio = result.Fixed(1_250_000)
 
 // confirmBottleneck repeats a finished run with each resource doubled, if the scenario asks for that.
 func (x *run) confirmBottleneck(ctx context.Context, c *scenario.Catalog, r *result.Result) error {
-	if x.s.Explain != scenario.ExplainBottleneck || r.GoodputTPS == 0 {
+	if x.s.Explain != scenario.ExplainBottleneck || r.GoodputTPS == 0 || loadcheck.Failure(r) != "" {
 		return nil
 	}
 	b := new(result.Bottleneck)
@@ -65,6 +66,9 @@ func (d doubling) run(
 		return nil, err
 	}
 	if state, reason := out.Result.Judge(); state == result.Violated {
+		return nil, errors.New(reason)
+	}
+	if reason := loadcheck.Failure(out.Result); reason != "" {
 		return nil, errors.New(reason)
 	}
 	return out.Result, nil

@@ -69,6 +69,7 @@ type run struct {
 	gossip   *gossip.Meter     // nil for a scenario without it
 	history  *observe.History
 	recorder *result.Recorder
+	evidence loadcheck.Evidence
 	timeline []result.ReplicaRow
 	before   []netsim.NodeStats // at the last tick of the timeline
 	types    typeRows
@@ -273,13 +274,23 @@ func (x *run) process(i int, p scenario.Process) (assembly.Load, error) {
 		driver = x.liveness.Watch(driver, first)
 	}
 	if !l.ignored {
+		tap := loadcheck.NewTap(x.s)
+		x.evidence.Taps = append(x.evidence.Taps, tap)
 		driver = clienttap.Load(driver, first, clienttap.Listener{
-			Invoked: x.meter.Invoked,
+			Started: tap.Started,
+			Invoked: func(at protocols.Time, client protocols.NodeID, id uint64, op []byte) {
+				tap.Invoked(at, id)
+				x.meter.Invoked(at, client, id, op)
+			},
 			Completed: func(at protocols.Time, client protocols.NodeID, c protocols.Completion) {
+				tap.Completed(at, c.ID)
 				x.meter.Completed(at, client, c.ID)
 				x.switches.answered(at, c.View, 1) // a device reports no instance; its gateway counts for it
 			},
-			Restarted: x.meter.Restarted,
+			Restarted: func(at protocols.Time, client protocols.NodeID) {
+				tap.Abandon(at)
+				x.meter.Restarted(at, client)
+			},
 		})
 	}
 	return assembly.Load{Load: driver, Outstanding: x.load.Outstanding, Record: func(sample protocols.Sample) {
@@ -342,6 +353,7 @@ func (x *run) play(ctx context.Context) (*result.Outcome, error) {
 	for _, l := range x.loads {
 		l.Close(x.Sim.Now())
 	}
+	x.evidence.Stopped = stopped
 	return x.outcome(from, to)
 }
 

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"sort"
 	"strings"
+	"time"
 
 	"github.com/edgebft/edgebft/internal/format/strict"
 )
@@ -36,6 +37,9 @@ type TopologyModel struct {
 	Channels bool
 	// PacketLevel reports whether a link has properties that only transport tcp simulates.
 	PacketLevel bool
+	// Cycle is the period of the rate traces, or 0. LastChange is the last of the Changes times at which paths change.
+	Cycle, LastChange time.Duration
+	Changes           int
 }
 
 // model identifies the contents of the embedded files that a scenario runs on, which a new version of the
@@ -44,6 +48,14 @@ type model struct {
 	channels bool     // the topology has shared channels
 	topology string   // hash
 	costs    []string // name:hash of each profile that a host has, ascending
+
+	cycle, lastChange time.Duration
+	changes           int
+}
+
+// NetworkVariation returns the Cycle, LastChange and Changes of a resolved scenario's [TopologyModel].
+func (s *Scenario) NetworkVariation() (cycle, lastChange time.Duration, changes int) {
+	return s.model.cycle, s.model.lastChange, s.model.changes
 }
 
 // resolveModels chooses the costs if none are given, and notes the hashes of topology and profiles.
@@ -57,6 +69,7 @@ func (s *Scenario) resolveModels(c *Catalog) error {
 		}
 		s.model.topology = top.Hash
 		s.model.channels = top.Channels
+		s.model.cycle, s.model.lastChange, s.model.changes = top.Cycle, top.LastChange, top.Changes
 		if (top.Lossy || top.Channels || top.PacketLevel) && s.Transport == "stream" && !s.doc.HasKey("transport") {
 			s.Transport = "tcp"
 		}

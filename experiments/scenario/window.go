@@ -123,6 +123,11 @@ func (s *Scenario) Unmeasured() string {
 	if in == len(t.Events) {
 		return ""
 	}
-	return fmt.Sprintf("%d of %d recorded requests are not measured: %d come in the warm-up, %d after the measured window; window: {warmup: 0s, measure: %s} has all",
-		len(t.Events)-in, len(t.Events), before, len(t.Events)-in-before, strict.Duration(t.Length()))
+	advice := fmt.Sprintf("window: {warmup: 0s, measure: %s} has all", strict.Duration(t.Length()))
+	if t.Length() > mostMeasured {
+		advice = fmt.Sprintf("a window lasts at most %s, so raise workload.trace_speed by a factor of %d or more",
+			strict.Duration(mostMeasured), int64(t.Length()/mostMeasured)+1)
+	}
+	return fmt.Sprintf("%d of %d recorded requests are not measured: %d come in the warm-up, %d after the measured "+
+		"window; %s", len(t.Events)-in, len(t.Events), before, len(t.Events)-in-before, advice)
 }

@@ -38,7 +38,9 @@ func Judge(out *result.Outcome, g Gates) {
 	r.Steady.BacklogPerS = result.FixedRatio((l.Backlog[2]-l.Backlog[0])*result.Second, max(window, 1))
 	a, b := l.Halves[0], l.Halves[1]
 	diff := max(a-b, b-a)
-	r.Steady.Steady = diff*10 <= max(a, b) || diff*diff <= 9*(a+b)
+	if r.Steady.Attempts == 0 { // an adaptive window has its own criteria
+		r.Steady.Steady = (diff*10 <= max(a, b) || diff*diff <= 9*(a+b)) && !l.MissesRate
+	}
 	r.Steady.Steady = r.Steady.Steady && !r.Steady.Undecided
 	if r.Load == "open" {
 		growth := l.Backlog[2] - l.Backlog[0]

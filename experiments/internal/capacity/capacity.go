@@ -6,9 +6,11 @@ package capacity
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
+	"github.com/edgebft/edgebft/experiments/internal/cycles"
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/experiments/stats"
@@ -138,6 +140,8 @@ type Found struct {
 	At     *Probe   `json:"at"`
 	Above  *Probe   `json:"above"`
 	Probes []*Probe `json:"probes"`
+	// Warnings name the variation of the load or the network that the windows of the probes missed or averaged.
+	Warnings []string `json:"warnings,omitempty"`
 }
 
 // Run searches with the given runner, and calls onProbe after each run.
@@ -156,6 +160,11 @@ func (x *Search) Run(run func(*scenario.Scenario) (*result.Result, error), onPro
 			found.At, found.CapacityTPS = p, p.RateTPS
 		} else {
 			found.Above = p
+		}
+		for _, warning := range cycles.WarningsOf(r) {
+			if !slices.Contains(found.Warnings, warning) {
+				found.Warnings = append(found.Warnings, warning)
+			}
 		}
 		onProbe(p)
 		return p.Failure == "", nil

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package loadcheck checks that a workload gave the replicas useful work during the measured window. The simulator
-// and real clusters apply the same rules.
+// Package loadcheck checks that a workload gave the replicas useful work during the measured window, and that the
+// measurements are physically possible. The simulator and real clusters apply the same rules.
 package loadcheck
 
 import (

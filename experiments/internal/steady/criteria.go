@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/edgebft/edgebft/experiments/internal/cycles"
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/workloads"
@@ -19,6 +20,8 @@ const (
 	warmupLatencies, windowLatencies = 3, 10
 	// student is the 97.5th percentile of Student's t, in thousandths, for the six slices.
 	student = 2571
+	// studentPairs is the same for three pairs of slices, and normal for a known variance.
+	studentPairs, normal = 3182, 1960
 	// trendPercent bounds the change of an open loop's latency, because its goodput follows the arrivals even while a
 	// queue builds up or drains.
 	trendPercent = 25
@@ -27,20 +30,25 @@ const (
 
 // assess returns why an attempt is not a steady measurement, or "" if it is one. factor says how much longer the next
 // window should be; it is 1 if this one was merely too short for the latency.
-func assess(s *scenario.Scenario, w scenario.Window, out *result.Outcome) (reason string, factor int64) {
+func assess(
+	s *scenario.Scenario, v *cycles.Variation, w scenario.Window, out *result.Outcome,
+) (reason string, factor int64) {
 	r, precision := out.Result, int64(s.Window.Precision)
 	if l := latency(out); w.Warmup.Std() < warmupLatencies*l || w.Measure.Std() < windowLatencies*l {
 		return fmt.Sprintf("the mean latency rose to %v", l.Round(time.Millisecond)), 1
 	}
-	if width := interval(out); width > precision {
+	if v.LastChange(w) > 0 { // a longer window would only dilute the change
+		return "", 1
+	}
+	if width := interval(v, out); width > precision {
 		// The interval narrows with the square root of the length.
 		return fmt.Sprintf("the goodput is only known to within %d %%", (100*width+million-1)/million),
 			min(width*width/(precision*precision)+1, 4)
 	}
 	switch completed := func(o result.WorkloadOutcome) bool { return o.Count > 0 }; {
-	case !r.Steady.Steady || drift(&out.Load.Slices) > precision:
+	case !v.Bursty && (!r.Steady.Steady || drift(&out.Load.Slices) > precision):
 		return "the goodput differs between the halves of the window", 2
-	case s.Workload.Kind == workloads.Open && latencyTrend(&out.Load.Slices):
+	case s.Workload.Kind == workloads.Open && latencyTrend(v, &out.Load.Slices):
 		return "the latency is still rising or falling", 2
 	case len(r.Outcomes) > 0 && !slices.ContainsFunc(r.Outcomes, completed):
 		return "the workload completed no outcome", 2
@@ -71,7 +79,7 @@ func deviation(v, reference int64) int64 {
 
 // interval returns the half-width of the goodput's 95 % confidence interval, in millionths of the goodput. It combines
 // the spread of the slices with the error of counting whole batches at the edges of the window.
-func interval(out *result.Outcome) int64 {
+func interval(v *cycles.Variation, out *result.Outcome) int64 {
 	s := &out.Load.Slices
 	h, n := halves(s), int64(len(s))
 	total := h[0] + h[1]
@@ -79,12 +87,24 @@ func interval(out *result.Outcome) int64 {
 		return million
 	}
 	var squares int64
-	for i := range s {
-		d := deviation(int64(s[i].Accepted)*n, total) * student / 1000
-		squares += d * d
+	switch {
+	case v.Bursty: // no two slices are alike, but the window has the mean rate: only the count and the backlog vary
+		backlog := deviation(out.Result.Committed, max(out.Load.Offered, 1))
+		squares = normal*normal*million/max(out.Load.Offered, 1) + backlog*backlog
+	case v.Cyclic(): // slices half a window apart cover the same phase of the cycle
+		for i := range n / 2 {
+			d := deviation(total+int64(s[i].Accepted-s[i+n/2].Accepted), total) * studentPairs / 1000
+			squares += d * d
+		}
+	default:
+		for i := range s {
+			d := deviation(int64(s[i].Accepted)*n, total) * student / 1000
+			squares += d * d
+		}
+		squares /= n * (n - 1)
 	}
 	edges := deviation((out.Result.Committed-out.Result.Rejected)*million, total)
-	return int64(math.Sqrt(float64(squares/(n*(n-1)) + edges*edges))) // square roots are exact on every architecture
+	return int64(math.Sqrt(float64(squares + edges*edges))) // square roots are exact on every architecture
 }
 
 // drift returns the difference between the goodputs of the halves, in millionths of the higher one.
@@ -106,8 +126,17 @@ func beginsInTransient(s *result.Slices, precision int64) bool {
 }
 
 // latencyTrend reports whether the mean latency rises from each third of the window to the next, or whether the first
-// third still has the backlog of a transient.
-func latencyTrend(s *result.Slices) bool {
+// third still has the backlog of a transient. Under cycles only the halves are comparable, and under bursts no parts.
+func latencyTrend(v *cycles.Variation, s *result.Slices) bool {
+	if v.Cyclic() {
+		var sum, count [2]int64
+		for i := range s {
+			sum[2*i/len(s)] += s[i].LatencyMicros
+			count[2*i/len(s)] += s[i].Arrived
+		}
+		a, b := sum[0]/max(count[0], 1), sum[1]/max(count[1], 1)
+		return !v.Bursty && max(a, b)*100 > min(a, b)*(100+trendPercent)
+	}
 	var mean [3]int64
 	for i := range mean {
 		a, b := s[2*i], s[2*i+1]

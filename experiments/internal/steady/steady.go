@@ -10,6 +10,8 @@ package steady
 import (
 	"time"
 
+	"github.com/edgebft/edgebft/experiments/internal/cycles"
+	"github.com/edgebft/edgebft/experiments/internal/loadcheck"
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/experiments/stats"
@@ -22,11 +24,25 @@ const (
 	maxGrowth   = 16
 	maxAttempts = 8
 	resolution  = 100 * time.Millisecond
+	// equalParts is the number of parts of a window that need whole cycles: the criteria compare its halves.
+	equalParts = 2
 )
 
 // Run measures a resolved scenario with an adaptive window. attempt runs a scenario with a fixed window.
 func Run(c *scenario.Catalog, s *scenario.Scenario, attempt func(*scenario.Scenario) (*result.Outcome, error)) (*result.Outcome, error) {
-	w, growth := firstWindow(s), int64(1)
+	v, growth := cycles.Of(s), int64(1)
+	w, err := v.Cover(firstWindow(s), equalParts)
+	if err != nil {
+		return nil, err
+	}
+	// retry selects the window of the next attempt, unless its cycles cannot be covered.
+	retry := func(next scenario.Window) bool {
+		next, err := v.Cover(next, equalParts)
+		if err == nil {
+			w = next
+		}
+		return err == nil
+	}
 	var saturated, shifted bool
 	for n := 1; ; n++ {
 		fixed, err := s.WithWindow(c, w)
@@ -38,33 +54,53 @@ func Run(c *scenario.Catalog, s *scenario.Scenario, attempt func(*scenario.Scena
 			return nil, err
 		}
 		stats.Judge(out, stats.DefaultGates)
-		r := out.Result
+		r, lastChange := out.Result, v.LastChange(w)
 		switch state, _ := r.Judge(); {
 		case state == result.Violated:
+		case loadcheck.Failure(r) != "":
+			r.Steady.Steady = false
 		case r.Safety.Liveness == result.Fail:
 			r.Steady.Steady, r.Steady.Undecided, r.Steady.Reason = false, true, "requests remained unanswered"
-		case r.Steady.Saturated && saturated: // the load is above the capacity, so there is no steady state
-		case r.Steady.Saturated: // a backlog also grows by chance, or while clients connect
-			w, saturated = lengthen(w, 2), true
-			continue
+		case r.Steady.Saturated:
+			// A backlog also grows by chance, or while clients connect. If it grows again, or over bursts or changes,
+			// the load is above the capacity.
+			if !saturated && !v.Bursty && lastChange == 0 && retry(lengthen(w, 2)) {
+				saturated = true
+				continue
+			}
 		default:
-			reason, factor := assess(s, w, out)
-			if factor > 1 && !shifted && n < maxAttempts && beginsInTransient(&out.Load.Slices, int64(s.Window.Precision)) {
+			reason, factor := assess(s, v, w, out)
+			if factor > 1 && !shifted && n < maxAttempts && !v.Cyclic() &&
+				beginsInTransient(&out.Load.Slices, int64(s.Window.Precision)) {
 				w.Warmup, shifted = w.Warmup+w.Measure/2, true // only once, because noise can look the same
 				continue
 			}
 			if reason != "" && n < maxAttempts && (factor == 1 || 2*growth <= maxGrowth) {
 				factor = min(factor, maxGrowth/growth)
-				w, growth = Cover(lengthen(w, factor), latency(out)), growth*factor
-				continue
+				if growth *= factor; retry(Cover(lengthen(w, factor), latency(out))) {
+					continue
+				}
 			}
 			r.Steady.Steady, r.Steady.Undecided, r.Steady.Reason = reason == "", reason != "", reason
 		}
+		if lastChange > 0 {
+			r.Steady.Steady, r.Warnings = false, append(r.Warnings, cycles.TransientWarning(lastChange))
+		}
 		r.Cell, r.ConfigHash = s.ID(), s.Hash()
 		r.Steady.WarmupS, r.Steady.CooldownS = result.Seconds(w.Warmup), result.Seconds(w.Cooldown)
-		r.Steady.Attempts, r.Steady.Interval = n, result.Fixed(interval(out))
+		r.Steady.Attempts, r.Steady.Interval = n, result.Fixed(interval(v, out))
 		return out, nil
 	}
+}
+
+// Check returns the usage error with which Run would refuse a resolved scenario. Resolving does not include this check,
+// because stored results of such scenarios must still open.
+func Check(s *scenario.Scenario) error {
+	if s.Window.Precision == 0 {
+		return nil
+	}
+	_, err := cycles.Of(s).Cover(firstWindow(s), equalParts)
+	return err
 }
 
 // firstWindow returns the minimum window. In an open loop it has enough arrivals for three standard deviations of a

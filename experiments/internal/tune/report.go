@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/edgebft/edgebft/experiments/internal/cycles"
 	"github.com/edgebft/edgebft/experiments/internal/display"
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/experiments/scenario"
@@ -138,6 +139,7 @@ func (p *Plan) result(sub *subject, out *outcome, runs int) Result {
 		warn("the defaults violate a constraint or cannot keep up with the load")
 	}
 	run := out.fresh.tuned[0].run
+	r.Warnings = append(r.Warnings, cycles.WarningsOf(run)...)
 	if p50 := run.LatencyMS.P50.Float(); run.DurationS.Float()*1000 < minWindowLatencies*p50 {
 		warn("the window is shorter than %d median latencies of %s ms; raise window.measure", minWindowLatencies,
 			stats.Number(p50))

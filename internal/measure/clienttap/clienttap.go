@@ -9,6 +9,8 @@ import "github.com/edgebft/edgebft/protocols"
 // Listener holds functions that are called on the event loop of the clients, before the load or its host gets
 // the same event. Each may be nil.
 type Listener struct {
+	// Started: the load begins.
+	Started func(at protocols.Time, clients int)
 	// Invoked: a client gets an operation.
 	Invoked func(at protocols.Time, client protocols.NodeID, id uint64, op []byte)
 	// Completed: a client has the result of one.
@@ -38,6 +40,9 @@ type tapped struct {
 // Start implements protocols.Load.
 func (t *tapped) Start(env protocols.LoadEnv, clients int) {
 	t.env, t.clients = env, clients
+	if t.listener.Started != nil {
+		t.listener.Started(env.Now(), clients)
+	}
 	t.Load.Start(&tappedEnv{env, t}, clients)
 }
 

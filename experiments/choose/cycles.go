@@ -1,0 +1,67 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package choose
+
+import (
+	"fmt"
+	"time"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/edgebft/edgebft/experiments/internal/cycles"
+	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/format/strict"
+	"github.com/edgebft/edgebft/workloads/arrival"
+)
+
+// maxLoadCycle is the longest cycle of a workload's arrivals that the many runs of a choice can afford to cover.
+const maxLoadCycle = time.Minute
+
+// CoveringSuite is [Suite] with windows that cover the variation of the workload and the topology. Arrivals that vary
+// too slowly for that are replaced by Poisson arrivals, and note then tells the user so.
+func CoveringSuite(c *scenario.Catalog, n *Need, candidates []Candidate) (text []byte, note string, err error) {
+	type m = map[string]any
+	file := suiteFile(n, candidates)
+	base := file["base"].(m)
+	s, err := resolveBase(c, n.Name, base)
+	if err != nil {
+		return nil, "", err
+	}
+	if v := cycles.Of(s); v.Bursty || v.SingleWave || v.Load > maxLoadCycle {
+		note = fmt.Sprintf("%s is measured with Poisson arrivals, without the peaks of its own arrivals (%s); "+
+			"give the peak rate as the expected load", n.Workload, s.Workload.Arrivals)
+		base["workload"].(m)["arrivals"] = arrival.Poisson
+		if s, err = resolveBase(c, n.Name, base); err != nil {
+			return nil, "", err
+		}
+	}
+	windows := []m{base["window"].(m)}
+	for _, run := range file["runs"].([]m) {
+		windows = append(windows, run["set"].(m)["window"].(m))
+	}
+	for _, window := range windows {
+		length, err := strict.ParseDuration(window["measure"].(string))
+		if err != nil {
+			return nil, "", err
+		}
+		covering, err := cycles.Of(s).Cover(scenario.Window{Measure: strict.Duration(length)}, 1)
+		if err != nil {
+			return nil, "", err
+		}
+		window["measure"] = covering.Measure.String()
+	}
+	text, err = yaml.Marshal(file)
+	return text, note, err
+}
+
+func resolveBase(c *scenario.Catalog, name string, base map[string]any) (*scenario.Scenario, error) {
+	text, err := yaml.Marshal(base)
+	if err != nil {
+		return nil, err
+	}
+	s, err := scenario.Parse(name, text)
+	if err != nil {
+		return nil, err
+	}
+	return s, s.Resolve(c)
+}

@@ -1,0 +1,121 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package cycles
+
+import (
+	"math/bits"
+	"time"
+
+	"github.com/edgebft/edgebft/experiments/exit"
+	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/format/strict"
+	"github.com/edgebft/edgebft/workloads/arrival"
+)
+
+const (
+	// maxExtension bounds the time that Cover adds to a run.
+	maxExtension = 4 * time.Hour
+	// minBursts is the minimum number of bursts in a window, and its minimum length in mean cycles.
+	minBursts = 3
+	// maxSkipped bounds the bursts that Cover adds to the warm-up.
+	maxSkipped = 128
+	// coverPercent bounds the share of a window in a partial cycle, and the error of its share of bursts.
+	coverPercent = 2
+)
+
+// Cover lengthens a window to include all changes after its warm-up, and so that each of a number of equal parts has
+// whole cycles. Bursts cannot be divided equally, so only the window as a whole covers theirs. The error is a usage
+// error with a remedy.
+func (v *Variation) Cover(w scenario.Window, parts time.Duration) (scenario.Window, error) {
+	start, length, limit := max(w.Start(), v.arrivals.Start), w.Measure.Std(), w.End()+maxExtension
+	if last := v.lastChange; last > start {
+		// The last state lasts as long as the earlier ones do on average.
+		if length = max(length, last+(last/time.Duration(v.changes)).Round(time.Millisecond)); start+length > limit {
+			return w, exit.Errorf(exit.Usage, "the scenario's conditions change until %s, but a window grows by at most %s; "+
+				"remove the later changes, or raise window.measure to %s",
+				strict.Duration(last), strict.Duration(maxExtension), strict.Duration(length))
+		}
+	}
+	switch {
+	case v.SingleWave:
+		return w, exit.Errorf(exit.Usage, "a single wave of arrivals has no steady state; repeat it with "+
+			"workload.arrivals=%s:every=%s, or set window.precision=0%% for a fixed window",
+			v.arrivals.Kind, strict.Duration(v.arrivals.Over))
+	case v.Bursty && v.lastChange > start: // the bursts decide where the window begins
+		return w, exit.Errorf(exit.Usage, "an adaptive window cannot cover both bursts and conditions that change "+
+			"until %s; raise window.warmup to that time, or set workload.arrivals=poisson", strict.Duration(v.lastChange))
+	case v.Bursty:
+		start, length = v.coverBursts(start, length, limit)
+	case v.Cyclic():
+		step := parts * max(v.Load, v.Network)
+		length = (length + step - 1) / step * step
+		for start+length <= limit && !whole(length/parts, min(v.Load, v.Network), coverPercent) {
+			length += step
+		}
+	}
+	if start+length > limit {
+		return w, v.tooSlow()
+	}
+	w.Warmup, w.Measure = strict.Duration(start), strict.Duration(length)
+	return w, nil
+}
+
+func (v *Variation) tooSlow() error {
+	subject, remedy := "the arrivals "+v.arrivals.Kind, "shorten the cycle in workload.arrivals"
+	switch {
+	case v.Network > v.Load:
+		subject, remedy = "the topology's rate traces", "use shorter traces of equal length"
+	case v.arrivals.Day > 0:
+		remedy = "shorten the day with workload.arrivals=" + v.arrivals.Kind + ":day=10m"
+	case v.Bursty:
+		remedy += ", try another seed"
+	}
+	return exit.Errorf(exit.Usage, "%s have a cycle of %s, and covering whole cycles would lengthen the run by more "+
+		"than %s; %s, or set window.precision=0%% for a fixed window",
+		subject, strict.Duration(max(v.Load, v.Network)), strict.Duration(maxExtension), remedy)
+}
+
+// coverBursts returns the first window that begins in a quiet phase, ends with one, and spends the long-run share of
+// its time in bursts, so that it has the requested mean rate. An arbitrary window would need hundreds of cycles for
+// that, but the bursts follow from the seed. If there is no such window, the result ends after limit.
+func (v *Variation) coverBursts(minStart, minLength, limit time.Duration) (start, length time.Duration) {
+	type quietPhase struct {
+		from, to  time.Duration
+		bursts    int // since the phase
+		burstTime time.Duration
+	}
+	var phases []quietPhase
+	minLength = max(minLength, minBursts*v.Load)
+	quietFrom := minStart
+	for from, to := range arrival.Bursts(v.arrivals) {
+		if from > limit {
+			break
+		}
+		if from >= quietFrom && len(phases) < maxSkipped {
+			phases = append(phases, quietPhase{from: quietFrom, to: from})
+		}
+		for i := range phases {
+			p := &phases[i]
+			ideal := scale(p.burstTime, v.Load, v.arrivals.Burst)
+			start = max(min(max(from-ideal, p.from), p.to).Truncate(time.Millisecond), minStart)
+			length = (from - start).Truncate(time.Millisecond)
+			if p.bursts >= minBursts && length >= minLength && (length-ideal).Abs() <= length/100*coverPercent &&
+				whole(length, v.Network, partialPercent) {
+				return start, length
+			}
+			p.bursts, p.burstTime = p.bursts+1, p.burstTime+to-from
+		}
+		quietFrom = max(to, minStart)
+	}
+	return limit, minLength
+}
+
+// scale returns d*num/den, at most arrival.MaxDuration.
+func scale(d, num, den time.Duration) time.Duration {
+	hi, lo := bits.Mul64(uint64(d), uint64(num))
+	if hi >= uint64(den) {
+		return arrival.MaxDuration
+	}
+	q, _ := bits.Div64(hi, lo, uint64(den))
+	return time.Duration(min(q, uint64(arrival.MaxDuration)))
+}

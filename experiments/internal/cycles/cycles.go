@@ -1,0 +1,88 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package cycles relates a measured window to the variation of a scenario's load and network. It lengthens windows to
+// whole cycles, and warns of fixed windows that miss part of the variation.
+package cycles
+
+import (
+	"time"
+
+	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/workloads/arrival"
+)
+
+// Variation describes how the conditions of a scenario vary over time.
+type Variation struct {
+	// Load and Network are the lengths of their cycles, or 0. The cycles of a Bursty load have random lengths, and Load
+	// is their mean.
+	Load, Network time.Duration
+	Bursty        bool
+	// SingleWave is set if the load ends after one wave.
+	SingleWave bool
+
+	arrivals   arrival.Config
+	changes    int // of the topology and the members, and starts of attacks
+	lastChange time.Duration
+	attackEnds []time.Duration
+}
+
+// slotsPerDay is the number of trading slots in a timetable.
+const slotsPerDay = 96
+
+// Of returns the variation of a resolved scenario.
+func Of(s *scenario.Scenario) *Variation {
+	a := arrival.WithDefaults(arrival.Seeded(s.Workload.Process, uint64(s.Seed)))
+	v := &Variation{arrivals: a}
+	switch a.Kind {
+	case arrival.MMPP:
+		if v.Bursty = a.Ratio > 1; v.Bursty {
+			v.Load = a.Quiet + a.Burst
+		}
+	case arrival.Diurnal, arrival.Workday:
+		v.Load = a.Day
+	case arrival.Timetable:
+		v.Load = a.Day
+		if app := s.Workload.App; (app == "energy" || app == "w9") && len(s.Workload.Mix) == 0 {
+			v.Load /= slotsPerDay // all of its slots are alike
+		}
+	case arrival.Beta, arrival.Uniform:
+		v.Load, v.SingleWave = a.Every, a.Every == 0
+	case arrival.Aligned:
+		v.Load = a.Period
+	}
+	v.Network, v.lastChange, v.changes = s.NetworkVariation()
+	change := func(at time.Duration) {
+		if at > 0 {
+			v.changes, v.lastChange = v.changes+1, max(v.lastChange, at)
+		}
+	}
+	if s.Membership != nil {
+		for _, c := range s.Membership.Changes {
+			change(c.At.Std())
+		}
+	}
+	for _, x := range s.Adversaries {
+		change(time.Duration(x.Options.Values["after"]))
+		v.attackEnds = append(v.attackEnds, time.Duration(x.Options.Values["until"]))
+	}
+	return v
+}
+
+// Cyclic reports whether the load or the network has cycles.
+func (v *Variation) Cyclic() bool { return v.Load > 0 || v.Network > 0 }
+
+// LastChange returns the time of the last change that is not part of a cycle within a window from Cover, or 0. A window
+// with such a change has no steady state.
+func (v *Variation) LastChange(w scenario.Window) (last time.Duration) {
+	for _, at := range append([]time.Duration{v.lastChange}, v.attackEnds...) {
+		if at > w.Start() && at < w.End() {
+			last = max(last, at)
+		}
+	}
+	return last
+}
+
+// whole reports whether length is a multiple of cycle, to within a percentage of the length.
+func whole(length, cycle, percent time.Duration) bool {
+	return cycle == 0 || min(length%cycle, cycle-length%cycle) <= length*percent/100
+}

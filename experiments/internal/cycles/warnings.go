@@ -1,0 +1,94 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package cycles
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/edgebft/edgebft/experiments/result"
+	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/format/strict"
+	"github.com/edgebft/edgebft/workloads/arrival"
+)
+
+const (
+	// partialPercent is the share of a window that may lie in a partial cycle without a warning.
+	partialPercent = 10
+	// ratePercent is the largest difference between the mean rate in a window and the requested rate without a warning.
+	ratePercent = 20
+	// prefix begins every warning of this package.
+	prefix = "the window does not cover "
+)
+
+// Warnings returns the variation that the fixed window of a resolved scenario misses. The texts do not depend on the
+// seed or the rate, so that a sweep prints each once.
+func Warnings(s *scenario.Scenario) (list []string) {
+	warn := func(format string, args ...any) { list = append(list, prefix+fmt.Sprintf(format, args...)) }
+	v, w := Of(s), s.Window
+	length := w.Measure.Std()
+	switch a := &v.arrivals; {
+	case v.Bursty:
+		if length < v.Load || v.MissesRate(w) {
+			warn("enough bursts, which come every %s on average, to offer the requested load; "+
+				"set window.precision=5%%, or workload.arrivals=poisson", strict.Duration(v.Load))
+		}
+	case v.SingleWave:
+		if min(w.End(), a.Start+a.Over)-max(w.Start(), a.Start) < a.Over/100*(100-partialPercent) {
+			warn("the wave of arrivals; set window.warmup=%s and window.measure=%s",
+				strict.Duration(a.Start), strict.Duration(a.Over))
+		}
+	case !whole(length, v.Load, partialPercent):
+		warn("whole cycles of the arrivals %s; set window.measure to a multiple of %s, or change workload.arrivals",
+			a.Kind, strict.Duration(v.Load))
+	}
+	if !whole(length, v.Network, partialPercent) {
+		warn("whole cycles of the topology's rate traces; set window.measure to a multiple of %s",
+			strict.Duration(v.Network))
+	}
+	if last := lastScheduled(s); last > w.End() {
+		warn("a change of the load or the network, or a fault, at %s; raise window.measure", strict.Duration(last))
+	}
+	if t := s.Spec().Trace; t != nil && t.Between(0, w.End()) < len(t.Events) {
+		warn("the end of the recorded load; raise window.measure or workload.trace_speed")
+	}
+	return list
+}
+
+// lastScheduled returns the time of the last change of the topology, step of the load or start of a fault.
+func lastScheduled(s *scenario.Scenario) time.Duration {
+	_, last, _ := s.NetworkVariation()
+	for _, step := range s.Workload.Process.Steps {
+		last = max(last, step.At)
+	}
+	for _, p := range s.Workload.Phases {
+		last = max(last, p.At.Std())
+	}
+	for _, f := range s.Faults {
+		last = max(last, f.At.Std())
+	}
+	return last
+}
+
+// MissesRate reports whether the mean rate of a cyclic load within a window is far from the requested rate.
+func (v *Variation) MissesRate(w scenario.Window) bool {
+	if v.Load == 0 || v.arrivals.Rate == 0 || !v.Bursty && whole(w.Measure.Std(), v.Load, partialPercent) {
+		return false
+	}
+	low, high, ok := arrival.Expected(v.arrivals, w.Start(), w.End())
+	mean, _, _ := arrival.Expected(arrival.Config{Kind: arrival.Poisson, Rate: v.arrivals.Rate}, w.Start(), w.End())
+	return ok && ((high+1)*100 < mean*(100-ratePercent) || (low-1)*100 > mean*(100+ratePercent))
+}
+
+// TransientWarning describes an adaptive window whose conditions change for the last time at lastChange.
+func TransientWarning(lastChange time.Duration) string {
+	return fmt.Sprintf(prefix+"a steady state, but averages over conditions that change until %s; "+
+		"to measure the last state only, raise window.warmup to that time", strict.Duration(lastChange))
+}
+
+// WarningsOf returns those warnings of a result that come from this package, for commands that do not print their runs.
+func WarningsOf(r *result.Result) []string {
+	return slices.DeleteFunc(slices.Clone(r.Warnings), func(text string) bool { return !strings.HasPrefix(text, prefix) })
+}

@@ -1,0 +1,54 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package loadcheck
+
+import (
+	"fmt"
+	"math"
+
+	"github.com/edgebft/edgebft/experiments/result"
+	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/workloads"
+)
+
+// littleTolerance is a relative error. It can be small because the law is exact for every sample path.
+const littleTolerance = 0.001
+
+// checkLittle checks a closed loop against Little's law for a finite window of length T:
+//
+//	users × T − pauses = requests × mean latency + edges
+//
+// Requests and mean latency are the reported values. The taps supply the edges: time in the window that no reported
+// latency includes (earlier requests, waits beyond the timeout), less reported time after the window. They also supply
+// the pauses, because a busy host extends think times; a load without a reason to pause must have none.
+func checkLittle(r *result.Result, s *scenario.Scenario, e Evidence) []string {
+	w := &s.Workload
+	if w.Kind != workloads.Closed {
+		return nil
+	}
+	mayPause := w.Think > 0 || len(w.Phases) > 0 || r.Counters["starved"] > 0
+	var busy, edges float64
+	var sent, answered int64
+	for _, t := range e.Taps {
+		t.finish()
+		if mayPause {
+			busy += t.inFlight
+		} else {
+			busy += float64(float64(t.clients*w.Outstanding) * t.overlap(t.start, t.start+s.Window.Total()))
+		}
+		edges += t.inFlight - t.latencies
+		sent, answered = sent+t.sent, answered+t.answered
+	}
+	differs := func(got, want, rounding float64) bool { return math.Abs(got-want)-rounding > littleTolerance*want }
+	count, window := r.LatencyMS.Count, float64(s.Window.Measure)
+	if implied := float64(count*int64(r.LatencyMS.Mean)) + edges; differs(implied, busy, float64(count)) {
+		return []string{fmt.Sprintf("by Little's law, the request rate and mean latency imply %.4g outstanding requests, "+
+			"but the clients had %.4g", implied/window, busy/window)}
+	}
+	// Short requests hardly contribute to the law if others waited through an outage.
+	if differs(float64(count), float64(sent), 0) || differs(float64(r.Committed), float64(answered), 0) {
+		return []string{fmt.Sprintf("the samples show %d requests and %d answers in the window, but the clients had "+
+			"%d and %d", count, r.Committed, sent, answered)}
+	}
+	return nil
+}

@@ -1,0 +1,48 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package loadcheck
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/edgebft/edgebft/experiments/internal/cycles"
+	"github.com/edgebft/edgebft/experiments/result"
+	"github.com/edgebft/edgebft/experiments/scenario"
+)
+
+// failedPrefix begins the reasons that SelfCheck adds.
+const failedPrefix = "self-check failed: "
+
+// Evidence holds observations of a run that are independent of its samples.
+type Evidence struct {
+	// Taps has one entry for each process of correct clients.
+	Taps []*Tap
+	// Stopped is set if a checker ended the run early.
+	Stopped bool
+}
+
+// SelfCheck marks a result as invalid if its measurements are physically impossible, and warns if its window misses
+// part of a varying load or network. r already has the measurements of l.
+func SelfCheck(r *result.Result, l *result.Load, s *scenario.Scenario, e Evidence) {
+	// Each check returns the contradictions that it found.
+	for _, reason := range slices.Concat(
+		checkLittle(r, s, e),
+		checkOffered(l, s, e),
+	) {
+		r.Validity.Valid = false
+		r.Validity.Reasons = append(r.Validity.Reasons, failedPrefix+reason)
+	}
+	r.Warnings = append(r.Warnings, cycles.Warnings(s)...)
+	l.MissesRate = cycles.Of(s).MissesRate(s.Window)
+}
+
+// Failure returns the first failed self-check of a result, or "".
+func Failure(r *result.Result) string {
+	for _, reason := range r.Validity.Reasons {
+		if strings.HasPrefix(reason, failedPrefix) {
+			return reason
+		}
+	}
+	return ""
+}

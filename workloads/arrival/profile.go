@@ -1,0 +1,67 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package arrival
+
+import (
+	"iter"
+	"math/big"
+	"time"
+)
+
+// Seeded returns the configuration with which a run of that seed generates its load: all client processes of an mmpp
+// burst together.
+func Seeded(c Config, seed uint64) Config {
+	if c.Kind == MMPP && c.Background == 0 {
+		c.Background = seed*2 + 1
+	}
+	return c
+}
+
+// WithDefaults returns the configuration with the defaults of its kind in place of zero values.
+func WithDefaults(c Config) Config {
+	c.fill()
+	return c
+}
+
+// Bursts yields the start and end of each burst of a valid, [Seeded] mmpp, without end.
+func Bursts(c Config) iter.Seq2[time.Duration, time.Duration] {
+	return func(yield func(from, to time.Duration) bool) {
+		p, _ := New(c, 0, 0)
+		states := p.(*modulated).seg.(*chain)
+		for from := time.Duration(0); states.state == 0 || yield(from, states.now); states.next() {
+			from = states.now
+		}
+	}
+}
+
+// Expected returns bounds on the mean number of arrivals in [from, to) of a [Seeded] process, given its bursts. The
+// bounds differ if the interval cuts a wave. ok is false for a configuration that [New] rejects.
+func Expected(c Config, from, to time.Duration) (low, high int64, ok bool) {
+	c.fill()
+	switch p, _ := New(c, 0, 0); p := p.(type) {
+	case *modulated:
+		var work, part big.Int // exact, because a segment may have far less than one arrival
+		for ; p.live && p.now < to; p.until, p.rate, p.live = p.seg.next() {
+			part.SetInt64(int64(max(min(p.until, to)-max(p.now, from), 0)))
+			work.Add(&work, part.Mul(&part, big.NewInt(int64(p.rate))))
+			p.now = p.until
+		}
+		mean := work.Quo(&work, big.NewInt(unit)).Int64()
+		return mean, mean, true
+	case *waves:
+		for start := p.start; start < to; start += p.every {
+			end := start + max(c.Over, c.Jitter, 1)
+			if start >= from && end <= to {
+				low += int64(p.n)
+			}
+			if end > from {
+				high += int64(p.n)
+			}
+			if p.every == 0 {
+				break
+			}
+		}
+		return low, high, true
+	}
+	return 0, 0, false
+}
