@@ -60,10 +60,12 @@ func TestSelfChecksPassOrdinaryRuns(t *testing.T) {
 		if app == "micro" {
 			faults = append(faults, "{kind: crash, nodes: [c0], at: 500ms, for: 700ms}", "{kind: crash, nodes: [c0], at: 0s}")
 		}
-		text := fmt.Sprintf(`{protocol: %s, seed: %d, topology: t1-site, clients: 6, client_hosts: 3, %s faults: [%s],
+		text := fmt.Sprintf(`{protocol: %s, seed: %d, topology: t1-site, clients: 6, client_hosts: 6, %s faults: [%s],
   workload: {app: %s, timeout: %s, %s}, window: {warmup: %s, measure: 2s, cooldown: %s}, checks: {liveness_bound: %s}}`,
 			portalProtocols[seed%len(portalProtocols)], seed, path, pick(faults...), app, pick("40ms", "10s"), load,
 			pick("0s", "700ms"), pick("0s", "100ms"), pick("300ms", "3s"))
-		require.Empty(t, loadcheck.Failure(simulate(t, text, Options{}).Result), text)
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			require.Empty(t, loadcheck.Failure(simulate(t, text, Options{}).Result), text)
+		})
 	}
 }

@@ -23,7 +23,7 @@ import (
 // serviceRate is the capacity of both systems below under smooth arrivals, in requests per second.
 const serviceRate = 237
 
-// requireLowerUnderBursts begins the search at a rate whose quiet phases the system can serve.
+// requireLowerUnderBursts checks that the bursts limit the capacity, and not the quiet phases.
 func requireLowerUnderBursts(t *testing.T, measure func(*scenario.Scenario) (*result.Outcome, error), set ...string) {
 	s, err := scenario.Parse("test", []byte(`{protocol: pbft,
   workload: {kind: open, arrivals: mmpp, rate: 300/s, request_bytes: 200B}}`), set...)

@@ -17,6 +17,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/suite"
 	"github.com/edgebft/edgebft/experiments/sweep"
 	"github.com/edgebft/edgebft/internal/format/strict"
+	"github.com/edgebft/edgebft/workloads/arrival"
 )
 
 // Precision is the width of the search's final bracket, and the precision of each run's window.
@@ -38,7 +39,7 @@ type Search struct {
 	rule    suite.Auto
 }
 
-// New prepares the search for an unresolved scenario, whose rate, if it has one, is the first probe. metric is a
+// New prepares the search for an unresolved scenario, whose rate, if it has one, gives the first probe. metric is a
 // percentile of the latency such as latency_p99.
 func New(c *scenario.Catalog, s *scenario.Scenario, metric string, limit time.Duration) (*Search, error) {
 	doc := s.Document()
@@ -68,8 +69,20 @@ func New(c *scenario.Catalog, s *scenario.Scenario, metric string, limit time.Du
 	if err != nil {
 		return nil, err
 	}
-	rule := suite.Auto{Cap: strict.Duration(limit), Metric: metric, From: base.Workload.Rate, To: maxRate, Precision: Precision}
+	rule := suite.Auto{Cap: strict.Duration(limit), Metric: metric, From: firstProbe(base), To: maxRate, Precision: Precision}
 	return &Search{catalog: c, base: base, rule: rule}, nil
+}
+
+// firstProbe returns the scenario's rate, lowered so that bursts do not exceed it: an overload is slow to simulate over
+// whole cycles.
+func firstProbe(s *scenario.Scenario) strict.Rate {
+	rate := s.Workload.Rate
+	a, err := arrival.Parse(s.Workload.Arrivals, arrival.Rate(rate))
+	if a = arrival.WithDefaults(a); err != nil || a.Kind != arrival.MMPP { // resolving reports the error
+		return rate
+	}
+	peakOverMean := (a.Quiet + a.Burst) / (a.Quiet/time.Duration(a.Ratio) + a.Burst)
+	return max(rate/strict.Rate(peakOverMean)/1e6, 1) * 1e6
 }
 
 // First returns the resolved scenario of the first probe.
