@@ -30,6 +30,7 @@ func TopologyModel(name string, file *scenario.File) (scenario.TopologyModel, er
 	}
 	m := scenario.TopologyModel{Hash: t.Hash, Lossy: t.Lossy(), Channels: len(t.Channels) > 0}
 	m.PacketLevel = t.PacketLevel()
+	m.Cycle = time.Duration(t.Cycle())
 	for _, c := range t.Changes {
 		if at := time.Duration(c.At); at > m.LastChange {
 			m.LastChange, m.Changes = at, m.Changes+1

@@ -37,7 +37,8 @@ type TopologyModel struct {
 	Channels bool
 	// PacketLevel reports whether a link has properties that only transport tcp simulates.
 	PacketLevel bool
-	// Cycle is the period of the rate traces, or 0. LastChange is the last of the Changes times at which paths change.
+	// Cycle is the length of the longest rate trace, or 0. Changes counts the times at which paths change, and
+	// LastChange is the last of them.
 	Cycle, LastChange time.Duration
 	Changes           int
 }

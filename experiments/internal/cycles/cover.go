@@ -64,7 +64,7 @@ func (v *Variation) tooSlow() error {
 	subject, remedy := "the arrivals "+v.arrivals.Kind, "shorten the cycle in workload.arrivals"
 	switch {
 	case v.Network > v.Load:
-		subject, remedy = "the topology's rate traces", "use shorter traces of equal length"
+		subject, remedy = "the topology's rate traces", "use shorter traces"
 	case v.arrivals.Day > 0:
 		remedy = "shorten the day with workload.arrivals=" + v.arrivals.Kind + ":day=10m"
 	case v.Bursty:

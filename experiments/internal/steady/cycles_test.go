@@ -82,6 +82,20 @@ func TestWindowsCoverTopologyChangesOrWarn(t *testing.T) {
 	require.Contains(t, fmt.Sprint(simulateOpen(t, topology, fixedWindow).Warnings), "at 8s")
 }
 
+func TestWindowsCoverRateTracesOrWarn(t *testing.T) {
+	const steps = "1500 2000 1000 500 50" // 2.5 s
+	topology := "topology=" + writeFile(t, "cell.yaml", `{schema: 1, name: cell, doc: clients behind a varying uplink,
+  links: {lan: {up: 1Gbit/s, down: 1Gbit/s}}, uplinks: {lte: {up: trace, up_steps: `+steps+`, down: 10Mbit/s}},
+  places: [{name: rack, link: lan}, {name: field, link: lan, uplink: lte}], replicas: [rack], clients: [field],
+  default: {rtt: {median: 5ms}}, within: {rtt: {median: 1ms}}}`)
+	for arrivals, halves := range map[string]time.Duration{"poisson": 5 * time.Second, "diurnal:day=1s": 10 * time.Second} {
+		r := simulateOpen(t, topology, "workload.arrivals="+arrivals)
+		require.Zero(t, time.Duration(r.DurationS)%halves)
+		require.Empty(t, r.Warnings)
+	}
+	require.Contains(t, fmt.Sprint(simulateOpen(t, topology, fixedWindow).Warnings), "a multiple of 2500ms")
+}
+
 func TestRefusalsNameRemedyThatWorks(t *testing.T) {
 	for arrivals, remedy := range map[string]string{"workday": "workday:day=10m", "beta": "beta:every=10s"} {
 		s, err := resolve(openLoop, "workload.arrivals="+arrivals)
