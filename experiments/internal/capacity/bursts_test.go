@@ -43,7 +43,9 @@ func requireLowerUnderBursts(t *testing.T, measure func(*scenario.Scenario) (*re
 
 func TestBurstsLowerCapacityOfQueue(t *testing.T) {
 	queue := func(s *scenario.Scenario) (*result.Outcome, error) {
-		rec, err := result.NewRecorder(result.RecorderConfig{Start: s.Window.Start(), End: s.Window.End(), Timeout: time.Hour})
+		rec, err := result.NewRecorder(result.RecorderConfig{
+			Start: s.Window.Start(), End: s.Window.End(), Timeout: time.Hour,
+		})
 		require.NoError(t, err)
 		arrivals, err := arrival.New(arrival.Seeded(s.Workload.Process, uint64(s.Seed)), 1, 2)
 		require.NoError(t, err)

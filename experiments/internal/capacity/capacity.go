@@ -69,7 +69,9 @@ func New(c *scenario.Catalog, s *scenario.Scenario, metric string, limit time.Du
 	if err != nil {
 		return nil, err
 	}
-	rule := suite.Auto{Cap: strict.Duration(limit), Metric: metric, From: firstProbe(base), To: maxRate, Precision: Precision}
+	rule := suite.Auto{
+		Cap: strict.Duration(limit), Metric: metric, From: firstProbe(base), To: maxRate, Precision: Precision,
+	}
 	return &Search{catalog: c, base: base, rule: rule}, nil
 }
 

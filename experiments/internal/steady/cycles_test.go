@@ -88,7 +88,9 @@ func TestWindowsCoverRateTracesOrWarn(t *testing.T) {
   links: {lan: {up: 1Gbit/s, down: 1Gbit/s}}, uplinks: {lte: {up: trace, up_steps: `+steps+`, down: 10Mbit/s}},
   places: [{name: rack, link: lan}, {name: field, link: lan, uplink: lte}], replicas: [rack], clients: [field],
   default: {rtt: {median: 5ms}}, within: {rtt: {median: 1ms}}}`)
-	for arrivals, halves := range map[string]time.Duration{"poisson": 5 * time.Second, "diurnal:day=1s": 10 * time.Second} {
+	for arrivals, halves := range map[string]time.Duration{
+		"poisson": 5 * time.Second, "diurnal:day=1s": 10 * time.Second,
+	} {
 		r := simulateOpen(t, topology, "workload.arrivals="+arrivals)
 		require.Zero(t, time.Duration(r.DurationS)%halves)
 		require.Empty(t, r.Warnings)
@@ -117,6 +119,7 @@ func TestAdviceForRecordingIsAccepted(t *testing.T) {
 		return s
 	}
 	require.Contains(t, recording(2500).Unmeasured(), "workload.trace_speed by a factor of 3")
+	require.Empty(t, recording(2500, "workload.trace_speed=3").Unmeasured())
 	require.Len(t, cycles.Warnings(recording(2500)), 1)
 	require.Contains(t, recording(1, "window.measure=1s").Unmeasured(), "measure: 3601s")
 	require.Empty(t, recording(1, "window.measure=3601s").Unmeasured())
