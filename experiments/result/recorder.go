@@ -240,11 +240,15 @@ func (c *classRecorder) add(o protocols.Outcome, latency, intended, finished, se
 	}
 }
 
-// maxSeconds bounds the tables; a run longer than this is not one cell.
+// maxSeconds bounds the rows per class. Later requests count only in the totals.
 const maxSeconds = 1 << 17
 
 func (c *classRecorder) row(second int64) *LoadRow {
-	second = min(max(second, 0), maxSeconds-1)
+	if second >= maxSeconds {
+		c.row(maxSeconds - 1)
+		return new(LoadRow)
+	}
+	second = max(second, 0)
 	for int64(len(c.rows)) <= second {
 		c.rows = append(c.rows, LoadRow{Second: len(c.rows), Class: c.name})
 	}

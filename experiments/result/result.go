@@ -3,6 +3,8 @@
 package result
 
 import (
+	"fmt"
+
 	"github.com/edgebft/edgebft/experiments/cost"
 	"github.com/edgebft/edgebft/experiments/scenario"
 )
@@ -414,6 +416,9 @@ func (r *Result) SetLoad(l *Load) {
 	r.Failed, r.TimedOut, r.Classes = l.Total.Failed, l.Total.TimedOut, l.Classes
 	r.GoodputTPS, r.Outcomes, r.StoryEvents, r.Outages = r.goodput(), l.Outcomes, l.StoryEvents, l.Outages
 	r.LongestOutageMS = l.longestOutage
+	if n := len(l.Rows); n > 0 && l.Rows[n-1].Second == maxSeconds-1 {
+		r.Labels = append(r.Labels, fmt.Sprintf("the load per second is recorded only for the first %d s", maxSeconds))
+	}
 	if r.Load == "open" {
 		r.ArrivalDispersion = l.Dispersion
 	}

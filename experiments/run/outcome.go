@@ -197,6 +197,7 @@ func (x *run) outcome(from, to counters) (*result.Outcome, error) {
 		r.Validity.Bottleneck, r.Validity.BottleneckPermille = resource, int(busy*1000/max(window, 1))
 	}
 	loadcheck.Apply(r, l, x.load, from.generators, to.generators)
+	x.evidence.Overruns = x.Sim.Overruns()
 	loadcheck.SelfCheck(r, l, s, x.evidence)
 	r.SetSpike(s, l)
 	r.Warn(s, l)

@@ -133,7 +133,7 @@ func (p *parser) parseUplinkRate(uplink string, m strict.Fields, direction strin
 		err = fmt.Errorf("is %q; give a rate from 1kbit/s to 40Gbit/s, or the file of a trace", text)
 	case embedded.Present():
 		v = embedded
-		steps, err = ratetrace.Decode(embedded.Text())
+		steps, err = ratetrace.Decode(embedded.LongText(strict.MaxFile))
 	case p.readTrace == nil:
 		err = fmt.Errorf("%q is not a rate such as 12Mbit/s; a trace file needs topology.Load or EmbedTraces", text)
 	default:

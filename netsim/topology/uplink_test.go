@@ -3,6 +3,7 @@
 package topology
 
 import (
+	"fmt"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -56,6 +57,17 @@ func TestEmbeddedTraceNeedsNoFile(t *testing.T) {
 	other, err := Load(writeWithTrace(t, uplinkFile, "1\n3\n8\n"))
 	require.NoError(t, err)
 	require.NotEqual(t, loaded.Hash, other.Hash)
+}
+
+func TestTraceOfMinutesIsEmbedded(t *testing.T) {
+	var trace []byte
+	for i := range 50_000 {
+		trace = fmt.Appendln(trace, 3*(i+1))
+	}
+	top, err := Load(writeWithTrace(t, uplinkFile, string(trace)))
+	require.NoError(t, err)
+	require.EqualValues(t, 150*time.Second, top.Cycle())
+	require.EqualValues(t, 4e6, top.Places[0].Uplink.Up.Mean())
 }
 
 func TestInvalidUplinksAreRefused(t *testing.T) {

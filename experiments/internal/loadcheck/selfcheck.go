@@ -3,12 +3,14 @@
 package loadcheck
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/edgebft/edgebft/experiments/internal/cycles"
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/netsim"
 )
 
 // failedPrefix begins the reasons that SelfCheck adds.
@@ -20,6 +22,8 @@ type Evidence struct {
 	Taps []*Tap
 	// Stopped is set if a checker ended the run early.
 	Stopped bool
+	// Overruns are the simulated links that exceeded their rates.
+	Overruns []netsim.Overrun
 }
 
 // SelfCheck marks a result as invalid if its measurements are physically impossible, and warns if its window misses
@@ -29,12 +33,22 @@ func SelfCheck(r *result.Result, l *result.Load, s *scenario.Scenario, e Evidenc
 	for _, reason := range slices.Concat(
 		checkLittle(r, s, e),
 		checkOffered(l, s, e),
+		checkLinks(e.Overruns),
 	) {
 		r.Validity.Valid = false
 		r.Validity.Reasons = append(r.Validity.Reasons, failedPrefix+reason)
 	}
 	r.Warnings = append(r.Warnings, cycles.Warnings(s)...)
 	l.MissesRate = cycles.Of(s).MissesRate(s.Window)
+}
+
+// checkLinks names the first overrun. A large run can have thousands with one cause.
+func checkLinks(overruns []netsim.Overrun) []string {
+	if len(overruns) == 0 {
+		return nil
+	}
+	o := overruns[0]
+	return []string{fmt.Sprintf("%s carried %d bytes, but its rate allows %d", o.Link, o.Bytes, o.Limit)}
 }
 
 // Failure returns the first failed self-check of a result, or "".

@@ -217,13 +217,16 @@ func (c Cursor) Milli(lo, hi int64) int64 {
 const MaxText = 1000
 
 // Text reads a text of at most MaxText bytes.
-func (c Cursor) Text() string {
+func (c Cursor) Text() string { return c.LongText(MaxText) }
+
+// LongText reads a text of at most limit bytes.
+func (c Cursor) LongText(limit int) string {
 	switch {
 	case !c.usable(yaml.ScalarNode, "a text"):
 	case c.n.ShortTag() == "!!null":
 		c.Failf("is empty; want a text")
-	case len(c.n.Value) > MaxText:
-		c.Failf("has %d bytes; at most %d", len(c.n.Value), MaxText)
+	case len(c.n.Value) > limit:
+		c.Failf("has %d bytes; at most %d", len(c.n.Value), limit)
 	default:
 		return c.n.Value
 	}
