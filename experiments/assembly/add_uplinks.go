@@ -18,6 +18,21 @@ import (
 
 // AddUplinks returns the scenario's topology file with Scenario.Uplink at every place.
 func AddUplinks(s *scenario.Scenario) ([]byte, error) {
+	key := contentKey(s.Topology, s.TopologyFile) + s.Uplink.ID()
+	for _, path := range []string{s.Uplink.Up, s.Uplink.Down} {
+		if !filepath.IsAbs(path) {
+			path, _ = filepath.Abs(filepath.Join(filepath.Dir(traceOrigin(s)), path))
+		}
+		if info, err := os.Stat(path); err == nil {
+			key += fmt.Sprintln(path, info.Size(), info.ModTime())
+		}
+	}
+	return withUplinks.get(key, func() ([]byte, error) { return addUplinks(s) })
+}
+
+var withUplinks memo[[]byte]
+
+func addUplinks(s *scenario.Scenario) ([]byte, error) {
 	fail, kind := s.Document().Errorf, s.Uplink.ID()
 	source, err := TopologySource(s.Topology, s.TopologyFile, nil)
 	if err != nil {

@@ -3,6 +3,7 @@
 package assembly
 
 import (
+	"fmt"
 	"slices"
 
 	"go.yaml.in/yaml/v3"
@@ -19,6 +20,13 @@ const maxListedReplicas = 1024
 // Arrange applies the keys that Scenario.SiteKey names to the scenario's topology. The result is an ordinary topology
 // file, on which both the simulator and real processes run.
 func Arrange(s *scenario.Scenario) (*scenario.File, error) {
+	key := fmt.Sprintf("%s %q %q %s %d", contentKey(s.Topology, s.TopologyFile), s.Sites, s.ReplicaSites, s.Placement, s.N)
+	return arrangements.get(key, func() (*scenario.File, error) { return arrange(s) })
+}
+
+var arrangements memo[*scenario.File]
+
+func arrange(s *scenario.Scenario) (*scenario.File, error) {
 	source, err := TopologySource(s.Topology, s.TopologyFile, nil)
 	if err != nil {
 		return nil, err

@@ -15,9 +15,7 @@ import (
 // CheckChannels rejects a simulated scenario that does not fit the shared channels or uplinks of its topology. fail
 // returns the error for a key of the scenario.
 func CheckChannels(s *scenario.Scenario, fail func(key, format string, args ...any) error) error {
-	shared.Lock()
-	defer shared.Unlock()
-	t, err := shared.topology(s.Topology, s.EffectiveTopology())
+	t, err := readOnlyTopology(s.Topology, s.EffectiveTopology())
 	if err != nil || s.Mode != scenario.Sim {
 		return err
 	}

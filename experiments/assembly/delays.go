@@ -23,7 +23,7 @@ const (
 	requestBytes, batchBytes = 256, 4096
 )
 
-// shared caches the embedded topologies and profiles for Delays, which runs for every cell of a suite.
+// shared caches the embedded profiles for Delays, which runs for every cell of a suite.
 var shared = struct {
 	sync.Mutex
 	*Parts
@@ -37,7 +37,7 @@ var shared = struct {
 func Delays(s *scenario.Scenario) (scenario.Delays, error) {
 	shared.Lock()
 	defer shared.Unlock()
-	t, err := shared.topology(s.Topology, s.EffectiveTopology())
+	t, err := readOnlyTopology(s.Topology, s.EffectiveTopology())
 	if err != nil {
 		return scenario.Delays{}, err
 	}

@@ -12,19 +12,23 @@ import (
 	"github.com/edgebft/edgebft/netsim/topology"
 )
 
-// Hashes of embedded files, kept because every cell of a suite needs them.
+// Every cell of a suite needs these values.
 var (
-	topologyModels sync.Map // name to scenario.TopologyModel
-	profileHashes  sync.Map // name to string
+	parsedTopologies memo[*topology.Topology]
+	profileHashes    sync.Map // name to string
 )
+
+// readOnlyTopology is LoadTopology for callers that do not modify the result.
+func readOnlyTopology(name string, file *scenario.File) (*topology.Topology, error) {
+	return parsedTopologies.get(contentKey(name, file), func() (*topology.Topology, error) {
+		return LoadTopology(name, file)
+	})
+}
 
 // TopologyModel describes a topology for the resolution of a scenario: an embedded one by name, or the content
 // of a file.
 func TopologyModel(name string, file *scenario.File) (scenario.TopologyModel, error) {
-	if m, ok := topologyModels.Load(name); ok && file == nil {
-		return m.(scenario.TopologyModel), nil
-	}
-	t, err := LoadTopology(name, file)
+	t, err := readOnlyTopology(name, file)
 	if err != nil {
 		return scenario.TopologyModel{}, err
 	}
@@ -38,9 +42,6 @@ func TopologyModel(name string, file *scenario.File) (scenario.TopologyModel, er
 	}
 	for _, i := range slices.Concat(t.Replicas, t.Clients, t.Gateways, t.Devices) {
 		m.Profiles = append(m.Profiles, t.Places[i].Profile)
-	}
-	if file == nil {
-		topologyModels.Store(name, m)
 	}
 	return m, nil
 }

@@ -102,3 +102,17 @@ func TestLongestOutageBeginsWithTheOldestWaitingRequest(t *testing.T) {
 		require.EqualValues(t, 100, o.longest)
 	}
 }
+
+func TestSecondsBeyondTheLastRowAreNotAddedToIt(t *testing.T) {
+	rec, err := NewRecorder(RecorderConfig{End: 72 * time.Hour, Timeout: time.Second})
+	require.NoError(t, err)
+	for hour := range 72 {
+		at := protocols.Time(time.Duration(hour) * time.Hour)
+		rec.Add(protocols.Sample{Outcome: protocols.Done, Intended: at, Finished: at + 1})
+	}
+	l, r := rec.Finish(), Result{DurationS: Seconds(72 * time.Hour)}
+	r.SetLoad(l)
+	require.EqualValues(t, 72, r.Committed)
+	require.Zero(t, l.Rows[len(l.Rows)-1].Committed)
+	require.Equal(t, []string{"the load per second is recorded only for the first 131072 s"}, r.Labels)
+}

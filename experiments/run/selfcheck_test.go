@@ -15,6 +15,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/internal/harness/testenv"
+	"github.com/edgebft/edgebft/netsim/topology"
 )
 
 func TestSelfCheckDetectsRecorderWithWrongWindow(t *testing.T) {
@@ -68,4 +69,17 @@ func TestSelfChecksPassOrdinaryRuns(t *testing.T) {
 			require.Empty(t, loadcheck.Failure(simulate(t, text, Options{}).Result), text)
 		})
 	}
+}
+
+func TestSelfCheckDetectsUplinkAboveItsRate(t *testing.T) {
+	s, err := scenario.Parse("test", []byte("{protocol: chain, topology: wan, uplink: {up: 1Mbit/s, down: 1Mbit/s}}"))
+	require.NoError(t, err)
+	require.NoError(t, s.Resolve(Catalog()))
+	x := newRun(s, Options{})
+	require.NoError(t, x.build(Catalog()))
+	x.Topology.Places[0].Uplink.Up = topology.ConstantRate(1000) // the queues keep the earlier rate
+	out, err := x.play(t.Context())
+	require.NoError(t, err)
+	require.Equal(t, exit.Invalid, out.Result.ExitCode())
+	require.Contains(t, loadcheck.Failure(out.Result), "the uplink from")
 }
