@@ -23,7 +23,7 @@ var threeSites = []string{"topology=wan", "sites=ireland,virginia,oregon"}
 func TestUplinkLimitsTheFourProtocols(t *testing.T) {
 	for _, protocol := range []string{"quorum", "chain", "rbft", "xpaxos"} {
 		s := resolvedWith(t, append(threeSites, "protocol="+protocol, "n=4", "clients=48", "workload.request_bytes=2kB",
-			"window={warmup: 10s, measure: 20s}", "uplink={up: 1Mbit/s, down: 4Mbit/s, rtt: {median: 40ms}}")...)
+			"window.warmup=10s", "duration=20s", "uplink={up: 1Mbit/s, down: 4Mbit/s, rtt: {median: 40ms}}")...)
 		out, err := run.Sim(t.Context(), run.Catalog(), s, run.Options{})
 		require.NoError(t, err)
 		r := out.Result

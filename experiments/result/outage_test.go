@@ -103,7 +103,7 @@ func TestLongestOutageBeginsWithTheOldestWaitingRequest(t *testing.T) {
 	}
 }
 
-func TestSecondsBeyondTheLastRowAreNotAddedToIt(t *testing.T) {
+func TestResultSaysThatTheLastRowCountsLaterSeconds(t *testing.T) {
 	rec, err := NewRecorder(RecorderConfig{End: 72 * time.Hour, Timeout: time.Second})
 	require.NoError(t, err)
 	for hour := range 72 {
@@ -113,6 +113,6 @@ func TestSecondsBeyondTheLastRowAreNotAddedToIt(t *testing.T) {
 	l, r := rec.Finish(), Result{DurationS: Seconds(72 * time.Hour)}
 	r.SetLoad(l)
 	require.EqualValues(t, 72, r.Committed)
-	require.Zero(t, l.Rows[len(l.Rows)-1].Committed)
-	require.Equal(t, []string{"the load per second is recorded only for the first 131072 s"}, r.Labels)
+	require.EqualValues(t, 35, l.Rows[len(l.Rows)-1].Committed)
+	require.Equal(t, []string{"second 131071 of the timeline also counts all later requests"}, r.Labels)
 }

@@ -240,15 +240,11 @@ func (c *classRecorder) add(o protocols.Outcome, latency, intended, finished, se
 	}
 }
 
-// maxSeconds bounds the rows per class. Later requests count only in the totals.
+// maxSeconds bounds the rows per class. The last row also counts all later seconds.
 const maxSeconds = 1 << 17
 
 func (c *classRecorder) row(second int64) *LoadRow {
-	if second >= maxSeconds {
-		c.row(maxSeconds - 1)
-		return new(LoadRow)
-	}
-	second = max(second, 0)
+	second = min(max(second, 0), maxSeconds-1)
 	for int64(len(c.rows)) <= second {
 		c.rows = append(c.rows, LoadRow{Second: len(c.rows), Class: c.name})
 	}

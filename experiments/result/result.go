@@ -417,7 +417,7 @@ func (r *Result) SetLoad(l *Load) {
 	r.GoodputTPS, r.Outcomes, r.StoryEvents, r.Outages = r.goodput(), l.Outcomes, l.StoryEvents, l.Outages
 	r.LongestOutageMS = l.longestOutage
 	if n := len(l.Rows); n > 0 && l.Rows[n-1].Second == maxSeconds-1 {
-		r.Labels = append(r.Labels, fmt.Sprintf("the load per second is recorded only for the first %d s", maxSeconds))
+		r.Labels = append(r.Labels, fmt.Sprintf("second %d of the timeline also counts all later requests", maxSeconds-1))
 	}
 	if r.Load == "open" {
 		r.ArrivalDispersion = l.Dispersion
