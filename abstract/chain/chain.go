@@ -25,7 +25,7 @@ func Kind(lowLoad time.Duration) abstract.Kind {
 			o := x.Config().Options
 			return &instance{
 				replica: x, f: x.Config().F, n: x.Config().N, batch: abstract.NewBatch(x, o.Int("chain_batch")), lowLoadPeriod: o.Duration("low_load"),
-				edge: edge.On(o),
+				edge: edge.On(o), pacer: newPacer(x.Config(), o.Int("chain_batch")),
 			}
 		},
 		NewCaller: func(c *abstract.Client) abstract.Caller { return &caller{client: c} },
@@ -45,6 +45,7 @@ type instance struct {
 	n, f          int
 	edge          bool
 	batch         abstract.Batch // the requests for the head's next CHAIN
+	pacer         pacer
 	lowLoadPeriod time.Duration
 	soleClient    soleClientRun
 	// lastRetransmitted holds, per client, the timestamp of the last duplicate that this replica forwarded.
@@ -63,6 +64,7 @@ type soleClientRun struct {
 // Begin implements abstract.Instance.
 func (c *instance) Begin(bool) {
 	c.batch.Reset()
+	c.pacer.awaitsReceipt = false
 	c.soleClient, c.lastRetransmitted = soleClientRun{client: protocols.Nobody}, make(map[protocols.NodeID]uint64)
 }
 
@@ -125,11 +127,17 @@ func (c *instance) Request(e *protocols.Envelope, m *abstract.Req) {
 		}
 		return
 	}
+	if c.pacer.endsWait(m) {
+		c.replica.Later()
+	}
 	c.batch.Add(m)
 }
 
-// Flush appends the head's batch to its history and forwards it.
+// Flush appends the head's batch to its history and forwards it, unless the head waits for a receipt.
 func (c *instance) Flush() {
+	if c.pacer.awaitsReceipt {
+		return
+	}
 	m := &Chain{Instance: c.replica.Number(), Position: c.replica.Length(), History: c.replica.History()}
 	if m.Position == c.replica.Begun() {
 		m.Init = c.replica.Proof()
@@ -138,6 +146,7 @@ func (c *instance) Flush() {
 	if len(requests) == 0 {
 		return
 	}
+	c.pacer.sent(requests)
 	m.Items = make([]Item, len(requests))
 	for i := range requests {
 		requests[i].Auth = requests[i].Auth[protocols.MACSize:]
@@ -147,11 +156,15 @@ func (c *instance) Flush() {
 	c.forward(m, m.Digest(c.replica.Env().Auth()), nil)
 }
 
-// Receive handles CHAIN from the predecessor.
+// Receive handles CHAIN from the predecessor, or a receipt at the head.
 func (c *instance) Receive(e *protocols.Envelope, message protocols.Message, v protocols.Verdicts) {
 	m := unpack(message)
 	self := int(c.replica.Env().Self())
-	if m == nil || self == 0 || int(e.From) != self-1 || len(m.Items) == 0 || !v.All() {
+	if m != nil && len(m.Items) == 0 {
+		c.onReceipt(e.From, m)
+		return
+	}
+	if m == nil || self == 0 || int(e.From) != self-1 || !v.All() {
 		return
 	}
 	digest := m.Digest(c.replica.Env().Auth())
@@ -196,6 +209,9 @@ func (c *instance) Receive(e *protocols.Envelope, message protocols.Message, v p
 	if !c.authenticatesReplies(self) {
 		c.replica.AppendAll(batch, nil)
 		c.forward(&out, digest, rest)
+		if self == int(c.pacer.reporter) {
+			c.sendReceipt()
+		}
 		return
 	}
 	c.replica.AppendAll(batch, func(done []abstract.Done) {

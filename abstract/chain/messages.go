@@ -38,6 +38,8 @@ type Item struct {
 //
 // If Again is set, the message carries one already executed request, and the chain only repeats the reply. Position and
 // History are then those of that reply.
+//
+// A message without items is a receipt for the head, with one MAC; see pacing.go.
 type Chain struct {
 	Instance uint64
 	Position uint64
