@@ -8,6 +8,9 @@ import "github.com/edgebft/edgebft/protocols"
 // else.
 type Kind struct {
 	Name, Doc string
+	// Base names the built-in kind of which this one is a modified copy, or is empty. Workloads, gateways, compositions
+	// and checks then treat it like that kind.
+	Base string
 	// Delays returns the number of one-way message delays of a request in the common case. A client's initial timeout
 	// is this number times the option delta.
 	Delays func(n, f int) int

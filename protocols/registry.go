@@ -143,7 +143,10 @@ type Entry struct {
 	// Instances lists the kinds of a composition by name, in the order in which it cycles through them. It is empty for
 	// other protocols.
 	Instances []string
-	Hosts     Hosts
+	// BaseInstances is Instances with each copy of a built-in kind under the name of its original (abstract.Kind.Base).
+	// Behaviour that depends on the kind uses these names.
+	BaseInstances []string
+	Hosts         Hosts
 	// Lanes names the lanes of a replica for a configuration.
 	Lanes func(c *Config) []string
 	// Outstanding is the maximum number of concurrent operations per client.

@@ -180,6 +180,24 @@ func (s Source) New(parts []Part) (protocols.Entry, error) {
 	return abstract.Compose(Name(parts), "a custom composition", paper, kinds...), nil
 }
 
+// returningToQuorum makes Chain, or a copy of it, abort at low load if the parts include Quorum or a copy of Quorum.
+func (s Source) returningToQuorum(k abstract.Kind, all []Part) abstract.Kind {
+	hasQuorum := false
+	for _, p := range all {
+		hasQuorum = hasQuorum || p.Kind == "quorum"
+		for i := range s.Own {
+			hasQuorum = hasQuorum || p.Kind == s.Own[i].Name && s.Own[i].Base == "quorum"
+		}
+	}
+	k.Options = slices.Clone(k.Options)
+	for i := range k.Options {
+		if o := &k.Options[i]; hasQuorum && o.Name == "low_load" && o.Default == 0 {
+			o.Default = int64(lowLoadPeriod)
+		}
+	}
+	return k
+}
+
 func (s Source) kind(p Part, all []Part) (abstract.Kind, error) {
 	if p.Kind != "backup" && (p.Over != "" || p.Quota != backup.Quota{}) {
 		return abstract.Kind{}, fmt.Errorf("%s takes no parameters; only backup has over, k, growth and cap", p.Kind)
@@ -188,11 +206,7 @@ func (s Source) kind(p Part, all []Part) (abstract.Kind, error) {
 	case "quorum":
 		return quorum.Kind(), nil
 	case "chain":
-		low := time.Duration(0)
-		if slices.ContainsFunc(all, func(p Part) bool { return p.Kind == "quorum" }) {
-			low = lowLoadPeriod
-		}
-		return chain.Kind(low), nil
+		return s.returningToQuorum(chain.Kind(0), all), nil
 	case "zlight":
 		return zlight.Kind(), nil
 	case "backup":
@@ -210,6 +224,9 @@ func (s Source) kind(p Part, all []Part) (abstract.Kind, error) {
 		return backup.Over(*over, p.Quota), nil
 	}
 	if i := slices.IndexFunc(s.Own, func(k abstract.Kind) bool { return k.Name == p.Kind }); i >= 0 {
+		if s.Own[i].Base == "chain" {
+			return s.returningToQuorum(s.Own[i], all), nil
+		}
 		return s.Own[i], nil
 	}
 	return abstract.Kind{}, fmt.Errorf("unknown instance %q%s", p.Kind, protocols.Suggest(p.Kind, s.Kinds()))

@@ -20,7 +20,7 @@ func estimate(s *scenario.Scenario, t *topology.Topology, replicas []int, host *
 	radio radioDelays,
 ) workloads.Estimate {
 	phases := 3
-	if slices.Contains(s.Entry().Instances, "chain") {
+	if slices.Contains(s.Entry().BaseInstances, "chain") {
 		phases = s.N - 1
 	}
 	clients := t.Clients

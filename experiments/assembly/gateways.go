@@ -32,11 +32,11 @@ func (a *Assembly) UseGateways(
 		c.Device = func(protocols.NodeID) protocols.Client { return portalsim.NewDevice(w.Gateways) }
 		newNode = portalsim.NewNodes(&portalsim.Config{
 			Gateways: w.Gateways, Ledger: followers.Ledger(a.Scenario.Entry(), a.Config, founding),
-			Instances: a.Entry.Instances, Collector: w.Collector, OnCommit: committed,
+			Instances: a.Entry.BaseInstances, Collector: w.Collector, OnCommit: committed,
 		})
 	} else {
 		c.Device = func(id protocols.NodeID) protocols.Client { return gateway.NewDevice(w.Gateways, id) }
-		newNode = gateway.NewNodes(w.Gateways, a.Entry.Instances, func(g *gateway.Gateway, id protocols.NodeID) {
+		newNode = gateway.NewNodes(w.Gateways, a.Entry.BaseInstances, func(g *gateway.Gateway, id protocols.NodeID) {
 			g.OnCommit = func(view uint64, transactions int) { committed(id, view, transactions) }
 		})
 	}

@@ -61,7 +61,7 @@ func NewSpace(c *scenario.Catalog, protocol string, names ...string) (*Space, er
 	explores := *c
 	explores.Explores, explores.Attacks = true, slices.Concat(c.Attacks, stealth.Attacks(e))
 	explores.Attacks = append(explores.Attacks, portalsim.HostileAttack())
-	sp := &Space{entry: e, compose: compose, catalog: &explores, key: hash(e.Name), points: c.PointNames(e)}
+	sp := &Space{entry: e, compose: compose, catalog: &explores, key: hash(originalName(e)), points: c.PointNames(e)}
 	if sp.gossip = gossip; gossip {
 		sp.key, sp.points = hash(scenario.WayPAG), nil
 		return sp, sp.choose(names)
@@ -265,7 +265,7 @@ func (sp *Space) unusable(s Strategy) string {
 }
 
 func (sp *Space) combinesFeatures() bool {
-	return sp.compose == nil && slices.Contains(timelyProtocols, sp.Name())
+	return sp.compose == nil && !sp.gossip && statesTimeliness(sp.entry)
 }
 
 func (sp *Space) attack(name string) *protocols.Attack {

@@ -25,6 +25,20 @@ const timelyBound = 30 * time.Second
 // timelyProtocols state the guarantees of checks.timely. Many others rotate their leaders by design.
 var timelyProtocols = []string{"pbft", "quorum", "chain", "aliph", "rbft", "xpaxos"}
 
+// statesTimeliness reports whether a protocol is one of timelyProtocols, or a copy of one.
+func statesTimeliness(e *protocols.Entry) bool {
+	return slices.Contains(timelyProtocols, originalName(e))
+}
+
+// originalName returns the name of the protocol that "new instance --from" has copied, or else the entry's own name. A
+// copy is named after its first instance. If it declares no share of its throughput, it counts as a new protocol.
+func originalName(e *protocols.Entry) string {
+	if len(e.BaseInstances) > 0 && slices.Index(e.Instances, e.Name) == 0 && e.Throughput.AfterGST > 0 {
+		return e.BaseInstances[0]
+	}
+	return e.Name
+}
+
 // monitorsLeader reports whether a protocol replaces a leader that is slow but stays below its timeouts.
 func monitorsLeader(e *protocols.Entry) bool { return e.Name == "rbft" }
 

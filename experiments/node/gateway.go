@@ -124,7 +124,7 @@ func serveGateway(ctx context.Context, n *localNode, c *Cluster, logger *slog.Lo
 		return wrong(err)
 	}
 	index, _ := gateway.Locate(r.id)
-	newNode := gateway.NewNodes(r.config, x.Entry.Instances, func(g *gateway.Gateway, _ protocols.NodeID) {
+	newNode := gateway.NewNodes(r.config, x.Entry.BaseInstances, func(g *gateway.Gateway, _ protocols.NodeID) {
 		g.OnCommit = r.countServed
 	})
 	if err := r.host.AddClients(nettcp.ClientsSpec{

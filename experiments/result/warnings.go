@@ -45,7 +45,7 @@ func (r *Result) Warn(s *scenario.Scenario, l *Load) {
 	if r.ViewChanges > expected {
 		warn("view changes without a fault", durationKeys(e, viewOptions))
 	}
-	if c := r.Contention; r.InstanceChanges > 0 && slices.Contains(e.Instances, "quorum") && s.Gateways == nil &&
+	if c := r.Contention; r.InstanceChanges > 0 && slices.Contains(e.BaseInstances, "quorum") && s.Gateways == nil &&
 		c != nil && c.Overlap.Float() > 1 {
 		warn("instance switches without a fault: Quorum aborts under contention, so it needs one client or gateways.count: 1", nil)
 	} else if r.InstanceChanges > 0 {

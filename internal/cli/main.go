@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
@@ -24,7 +25,7 @@ import (
 // Main runs the program and returns its exit code. own holds the names that it knows besides those of edgebft.
 // The file name under which it was started selects its role: edgebftd is the daemon of a replica, edgebft-echo
 // a server of echoes, any other name the command line.
-func Main(own *catalog.Own) int {
+func Main(own *catalog.Own, instanceSources fs.FS) int {
 	name := filepath.Base(os.Args[0])
 	if err := own.Check(); err != nil {
 		fmt.Fprintf(os.Stderr, "%s: %v\n", name, err)
@@ -43,7 +44,9 @@ func Main(own *catalog.Own) int {
 		}
 		return exit.OK
 	}
-	return execute(newCommon(own), os.Args[1:])
+	c := newCommon(own)
+	c.instanceSources = instanceSources
+	return execute(c, os.Args[1:])
 }
 
 // usageError marks errors that cobra and the flags report.
@@ -71,6 +74,8 @@ type common struct {
 	json, quiet bool
 	own         *catalog.Own
 	out, err    io.Writer
+	// instanceSources has the packages that "new instance --from" copies, at their paths in the repository.
+	instanceSources fs.FS
 }
 
 func newCommon(own *catalog.Own) *common {

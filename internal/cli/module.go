@@ -8,11 +8,13 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
 	"runtime"
 	"runtime/debug"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -35,9 +37,12 @@ const oldestGo = "1.26.0"
 type moduleOptions struct {
 	name, dir string
 	byzantine bool
+	from      string // the built-in instance to copy, if any
 	// edgebft is a version, or the directory of a clone; "" stands for the version of this program.
 	edgebft string
 }
+
+func (o *moduleOptions) importPath() string { return "example.org/" + o.name }
 
 func (o *moduleOptions) addSourceFlag(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&o.edgebft, "edgebft", "",
@@ -50,6 +55,10 @@ type moduleTemplate struct {
 	kind string
 	// files are copied without the suffix .txt, and with the module's name in place of the word "example".
 	files fs.FS
+	// omitted names the files that are not copied.
+	omitted []string
+	// verbatim adds or replaces files, by name.
+	verbatim map[string][]byte
 	// codecs is set if the module generates message codecs.
 	codecs bool
 	// summary completes the sentence "DIR: a module with".
@@ -144,7 +153,7 @@ func moduleFiles(o moduleOptions, t moduleTemplate) (files map[string][]byte, ti
 	if use == "" {
 		use = builtFrom()
 	}
-	head := fmt.Sprintf("module example.org/%s\n\ngo %s\n\n", o.name, oldestGo)
+	head := fmt.Sprintf("module %s\n\ngo %s\n\n", o.importPath(), oldestGo)
 	if t.codecs { // so that "go mod tidy" keeps the generator's dependencies
 		head += "tool " + modulePath + "/cmd/codecgen\n\n"
 	}
@@ -172,10 +181,14 @@ func moduleFiles(o moduleOptions, t moduleTemplate) (files map[string][]byte, ti
 		if err != nil || e.IsDir() {
 			return err
 		}
+		if slices.Contains(t.omitted, name) {
+			return nil
+		}
 		text, err := fs.ReadFile(t.files, name)
 		files[strings.TrimSuffix(name, ".txt")] = placeholder.ReplaceAll(text, []byte(o.name))
 		return err
 	})
+	maps.Copy(files, t.verbatim)
 	return files, tidy, err
 }
 

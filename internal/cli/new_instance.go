@@ -18,8 +18,11 @@ func newInstanceCommand(c *common) *cobra.Command {
 		Use: "instance NAME [DIR]", Short: "generate a Go module with an Abstract instance to start from",
 		Long: `Generates a module with a speculative instance of the Abstract framework, composed with a PBFT Backup into
 the protocol NAME. It has tests, and a suite that adds the protocol to the marketplace benchmark's figure.
-DIR defaults to NAME. See docs/research/instance-tutorial.md.`,
-		Example: "  edgebft new instance mine",
+DIR defaults to NAME. See docs/research/instance-tutorial.md.
+
+With --from, the instance is a copy of the source of Chain, Quorum or ZLight, and has the original's simulated
+results until you edit it. See docs/research/modifying-chain.md.`,
+		Example: "  edgebft new instance mine\n  edgebft new instance mine --from chain",
 		Args:    cobra.RangeArgs(1, 2),
 		RunE: func(_ *cobra.Command, args []string) error {
 			o.name, o.dir = args[0], args[len(args)-1]
@@ -27,6 +30,7 @@ DIR defaults to NAME. See docs/research/instance-tutorial.md.`,
 		},
 	}
 	o.addSourceFlag(cmd)
+	cmd.Flags().StringVar(&o.from, "from", "", "copy a built-in instance: chain, quorum or zlight")
 	return cmd
 }
 
@@ -43,8 +47,14 @@ func newInstance(c *common, o moduleOptions) error {
 		return err
 	}
 	run, flag := "./"+o.name, " --protocol "+o.name
-	return writeModule(c, o, moduleTemplate{
+	t := moduleTemplate{
 		kind: "instance", files: files, codecs: true, summary: "the instance " + o.name + " in instance.go",
 		next: []string{run + " sim" + flag, run + " check" + flag + " --seeds 10000", run + " sweep suite.yaml"},
-	})
+	}
+	if o.from != "" {
+		if err := useCopiedInstance(&t, c.instanceSources, o); err != nil {
+			return err
+		}
+	}
+	return writeModule(c, o, t)
 }

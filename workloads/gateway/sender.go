@@ -9,7 +9,7 @@ import (
 
 // NewNodes returns a constructor for the nodes of gateway processes, each around a client of the protocol. A host must
 // call it for all of a gateway's Options.IDs in order, again after each restart, and run these nodes on one event loop.
-// instances is the protocol's Entry.Instances. onCreate is called with each new Gateway and its first id.
+// instances is the protocol's Entry.BaseInstances. onCreate is called with each new Gateway and its first id.
 func NewNodes(
 	cfg *Config, instances []string, onCreate func(*Gateway, protocols.NodeID),
 ) func(inner protocols.Client, id protocols.NodeID) protocols.Client {

@@ -22,7 +22,7 @@ const (
 // Window is the batching policy of portals and device gateways. It tracks the requests in flight, and decides when the
 // next one leaves and how large it is. The zero value is an empty window.
 type Window struct {
-	// Instances is the protocol's Entry.Instances.
+	// Instances is the protocol's Entry.BaseInstances.
 	Instances []string
 	// LowLatency lets small batches overlap while few transactions are in flight.
 	LowLatency bool

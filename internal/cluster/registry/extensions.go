@@ -108,6 +108,10 @@ func (o *Own) Check() error {
 		if k.Delays == nil || k.NewInstance == nil || k.NewCaller == nil {
 			return fmt.Errorf("instance %q needs Delays, NewInstance and NewCaller", k.Name)
 		}
+		if k.Base != "" && !slices.Contains(composition.Kinds(), k.Base) {
+			return fmt.Errorf("instance %q has the unknown Base %q%s", k.Name, k.Base,
+				protocols.Suggest(k.Base, composition.Kinds()))
+		}
 	}
 	taken, _ = workloads.Names()
 	taken = append(taken, store.PutsName)

@@ -19,7 +19,7 @@ import (
 type Config struct {
 	Gateways *gateway.Config
 	Ledger   *follow.Ledger
-	// Instances is the protocol's Entry.Instances.
+	// Instances is the protocol's Entry.BaseInstances.
 	Instances []string
 	// Collector is workloads.Workload.Collector.
 	Collector func(inner protocols.Client) protocols.Client

@@ -128,8 +128,8 @@ func (c *Conn) replicas() (connected, quorum, members int) {
 	return c.host.ConnectedOf(r.Group()), c.system.Entry.QuorumSize(len(r.Members), int(r.F)), len(r.Members)
 }
 
-// Instances returns the protocol's Entry.Instances.
-func (c *Conn) Instances() []string { return c.system.Entry.Instances }
+// Instances returns the protocol's Entry.BaseInstances.
+func (c *Conn) Instances() []string { return c.system.Entry.BaseInstances }
 
 // Authority returns the authority over devices in the latest known epoch, or the reason why it has none.
 func (c *Conn) Authority() (*device.Authority, error) {

@@ -41,7 +41,7 @@ func (l *Link) addSenders(c *Config, newClient func(protocols.NodeID) protocols.
 	if c.Clock {
 		first, count = grant.Collector(), count+1
 	}
-	b := batcher.New(batcher.Config{Instances: l.system.Entry.Instances, CanBundle: l.canBundle, OnCommit: c.OnCommit})
+	b := batcher.New(batcher.Config{Instances: l.system.Entry.BaseInstances, CanBundle: l.canBundle, OnCommit: c.OnCommit})
 	l.outbox.batcher, l.outbox.lane = b, first
 	l.ticks = tickClient{Client: b.TickClient(), onLatency: l.onLatency, minPeriod: c.MinTickPeriod, ledger: c.Ledger}
 	return l.host.AddClients(nettcp.ClientsSpec{First: first, Count: count, New: func(id protocols.NodeID) protocols.Client {

@@ -1,0 +1,89 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package cli
+
+import (
+	"bytes"
+	"fmt"
+	"go/format"
+	"io/fs"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+	"text/template"
+
+	"github.com/edgebft/edgebft/experiments/catalog"
+	"github.com/edgebft/edgebft/experiments/exit"
+	"github.com/edgebft/edgebft/protocols"
+)
+
+// copyableInstances are the values of --from. Each names a package below abstract/, its kind and its protocol.
+var copyableInstances = []string{"chain", "quorum", "zlight"}
+
+var (
+	// internalPackage matches the import paths that another module cannot use.
+	internalPackage = regexp.MustCompile(regexp.QuoteMeta(modulePath) + `/(internal/[\w/]+)`)
+	// repositoryGenerator matches the call of msgp, which needs this repository's module of tools.
+	repositoryGenerator = regexp.MustCompile(`(?m)^//go:generate go tool .*$`)
+)
+
+// useCopiedInstance replaces the template's own instance with a copy of the built-in instance o.from.
+func useCopiedInstance(t *moduleTemplate, sources fs.FS, o moduleOptions) error {
+	if !slices.Contains(copyableInstances, o.from) {
+		return exit.Errorf(exit.Usage, "--from: %q is not an instance that can be copied%s",
+			o.from, protocols.Suggest(o.from, copyableInstances))
+	}
+	original, err := catalog.Protocols().Lookup(o.from)
+	if err != nil {
+		return err
+	}
+	t.summary = fmt.Sprintf("the instance %s in %s/%[2]s.go", o.name, o.from)
+	t.omitted = []string{"instance.go.txt", "messages.go.txt", "messages_gen.go.txt"}
+	t.verbatim = map[string][]byte{}
+
+	files, err := template.ParseFS(templates, "module/copy/*")
+	if err != nil {
+		return err
+	}
+	values := map[string]any{"Name": o.name, "Module": o.importPath(), "From": o.from, "Share": original.Throughput}
+	for _, file := range files.Templates() {
+		var text bytes.Buffer
+		if err := file.Execute(&text, values); err != nil {
+			return err
+		}
+		t.verbatim[strings.TrimSuffix(file.Name(), ".txt")] = text.Bytes()
+	}
+	return copyPackage(t.verbatim, sources, "abstract/"+o.from, o.importPath())
+}
+
+// copyPackage adds a package to files, with the internal packages that it imports or runs. It omits tests and injected
+// bugs, and changes only import paths and go:generate lines.
+func copyPackage(files map[string][]byte, sources fs.FS, dir, module string) error {
+	entries, err := fs.ReadDir(sources, dir)
+	if err != nil {
+		return err
+	}
+	for _, e := range entries {
+		source := path.Join(dir, e.Name())
+		target := strings.TrimPrefix(source, "abstract/")
+		if e.IsDir() || strings.HasSuffix(source, "_test.go") || e.Name() == "zoo.go" || files[target] != nil {
+			continue
+		}
+		text, err := fs.ReadFile(sources, source)
+		if err != nil {
+			return err
+		}
+		copied := internalPackage.ReplaceAll(text, []byte(module+"/$1"))
+		copied = repositoryGenerator.ReplaceAll(copied, []byte("//go:generate go run "+modulePath+"/cmd/codecgen"))
+		if files[target], err = format.Source(copied); err != nil { // sorts the imports
+			return err
+		}
+		for _, m := range internalPackage.FindAllSubmatch(text, -1) {
+			if err := copyPackage(files, sources, string(m[1]), module); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
