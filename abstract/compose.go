@@ -3,7 +3,6 @@
 package abstract
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -57,7 +56,7 @@ func Compose(name, doc, paper string, kinds ...Kind) protocols.Entry {
 			e.Quorum = func(n, f int) int { return max(protocols.Quorum(n, f), inner.QuorumSize(n, f)) }
 		}
 		e.Instances = append(e.Instances, kinds[i].Name)
-		e.BaseInstances = append(e.BaseInstances, cmp.Or(kinds[i].Base, kinds[i].Name))
+		e.BaseInstances = append(e.BaseInstances, kinds[i].baseName())
 		if slices.IndexFunc(kinds[:i], func(k Kind) bool { return k.Name == kinds[i].Name }) >= 0 {
 			continue
 		}
@@ -96,7 +95,7 @@ func Check(kinds []Kind) error {
 			inner++
 		}
 		for j := range i {
-			if a, b := &kinds[j], &kinds[i]; a.Name != b.Name && cmp.Or(a.Base, a.Name) == cmp.Or(b.Base, b.Name) {
+			if a, b := &kinds[j], &kinds[i]; a.Name != b.Name && a.baseName() == b.baseName() {
 				return fmt.Errorf("%s and %s are versions of one instance, with the same messages and options; "+
 					"compose only one of them", a.Name, b.Name)
 			}

@@ -41,6 +41,13 @@ type Kind struct {
 	Inner *protocols.Entry
 }
 
+func (k *Kind) baseName() string {
+	if k.Base != "" {
+		return k.Base
+	}
+	return k.Name
+}
+
 // InnerPath is the label of the protocol inside an instance.
 const InnerPath = "inner"
 

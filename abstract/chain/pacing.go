@@ -70,7 +70,8 @@ func (p *pacer) endsWait(m *abstract.Req) bool {
 func (c *instance) sendReceipt() {
 	env := c.replica.Env()
 	m := &Chain{Instance: c.replica.Number(), Position: c.replica.Length(), History: c.replica.History()}
-	m.MACs = env.Auth().MACs(TagChain, protocols.Group{0}, m.Digest(env.Auth()))
+	auth := env.Auth()
+	m.MACs = auth.MACs(TagChain, c.replica.Config().Replicas[:1], m.Digest(auth))
 	env.Send(0, m)
 }
 

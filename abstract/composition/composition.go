@@ -168,7 +168,7 @@ func (s Source) Kinds() []string {
 func (s Source) New(parts []Part) (protocols.Entry, error) {
 	var kinds []abstract.Kind
 	for i, p := range parts {
-		k, err := s.kind(p, parts)
+		k, err := s.kind(p)
 		if err != nil {
 			return protocols.Entry{}, &PartError{i, err}
 		}
@@ -177,28 +177,24 @@ func (s Source) New(parts []Part) (protocols.Entry, error) {
 	if err := abstract.Check(kinds); err != nil {
 		return protocols.Entry{}, err
 	}
-	return abstract.Compose(Name(parts), "a custom composition", paper, kinds...), nil
+	e := abstract.Compose(Name(parts), "a custom composition", paper, kinds...)
+	returnToQuorum(&e)
+	return e, nil
 }
 
-// returningToQuorum makes Chain, or a copy of it, abort at low load if the parts include Quorum or a copy of Quorum.
-func (s Source) returningToQuorum(k abstract.Kind, all []Part) abstract.Kind {
-	hasQuorum := false
-	for _, p := range all {
-		hasQuorum = hasQuorum || p.Kind == "quorum"
-		for i := range s.Own {
-			hasQuorum = hasQuorum || p.Kind == s.Own[i].Name && s.Own[i].Base == "quorum"
-		}
+// returnToQuorum makes Chain, or a copy of it, abort at low load if the composition has Quorum or a copy of Quorum.
+func returnToQuorum(e *protocols.Entry) {
+	if !slices.Contains(e.BaseInstances, "quorum") || !slices.Contains(e.BaseInstances, "chain") {
+		return
 	}
-	k.Options = slices.Clone(k.Options)
-	for i := range k.Options {
-		if o := &k.Options[i]; hasQuorum && o.Name == "low_load" && o.Default == 0 {
+	for i := range e.Options {
+		if o := &e.Options[i]; o.Name == "low_load" && o.Default == 0 {
 			o.Default = int64(lowLoadPeriod)
 		}
 	}
-	return k
 }
 
-func (s Source) kind(p Part, all []Part) (abstract.Kind, error) {
+func (s Source) kind(p Part) (abstract.Kind, error) {
 	if p.Kind != "backup" && (p.Over != "" || p.Quota != backup.Quota{}) {
 		return abstract.Kind{}, fmt.Errorf("%s takes no parameters; only backup has over, k, growth and cap", p.Kind)
 	}
@@ -206,7 +202,7 @@ func (s Source) kind(p Part, all []Part) (abstract.Kind, error) {
 	case "quorum":
 		return quorum.Kind(), nil
 	case "chain":
-		return s.returningToQuorum(chain.Kind(0), all), nil
+		return chain.Kind(0), nil
 	case "zlight":
 		return zlight.Kind(), nil
 	case "backup":
@@ -224,9 +220,6 @@ func (s Source) kind(p Part, all []Part) (abstract.Kind, error) {
 		return backup.Over(*over, p.Quota), nil
 	}
 	if i := slices.IndexFunc(s.Own, func(k abstract.Kind) bool { return k.Name == p.Kind }); i >= 0 {
-		if s.Own[i].Base == "chain" {
-			return s.returningToQuorum(s.Own[i], all), nil
-		}
 		return s.Own[i], nil
 	}
 	return abstract.Kind{}, fmt.Errorf("unknown instance %q%s", p.Kind, protocols.Suggest(p.Kind, s.Kinds()))
