@@ -131,3 +131,18 @@ func TestConsecutiveFaultsKeepHoldingMessages(t *testing.T) {
 		}
 	}
 }
+
+func TestFaultOnAnotherLinkOfTheLeaderHoldsNoMessages(t *testing.T) {
+	for peer, want := range map[protocols.NodeID]time.Duration{1: 501 * ms, 2: 101 * ms} {
+		s := newTestSim(t, Config{Leader: func() []protocols.NodeID { return ids(0) }, Faults: []Fault{
+			{Kind: FaultClog, For: 100 * ms, Nodes: ids(Leader), Peers: ids(1)},
+			{Kind: FaultClog, At: protocols.Time(100 * ms), For: 400 * ms, Nodes: ids(Leader), Peers: ids(peer)},
+		}})
+		var a arrivalRecorder
+		s.addStubNode(0, newPeriodicSender(10*ms, 1))
+		s.addStubNode(1, &stubNode{receive: a.receive})
+		s.addStubNode(2, &stubNode{})
+		s.run(time.Second)
+		require.Equal(t, want, time.Duration(a.times[0]), "peer %d", peer)
+	}
+}

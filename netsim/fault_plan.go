@@ -40,8 +40,9 @@ type faultState struct {
 	began            bool
 	ended            bool
 	active           bool
-	namesLeader      bool
 	leaderUnresolved bool // the fault refers to Leader and has not begun
+	// leaderLinks identifies the links of a fault that refers to Leader, as they were declared. Otherwise it is empty.
+	leaderLinks string
 	// maxLogBytes is the log size limit that a FaultDiskFull sets for each process in procs.
 	maxLogBytes []int64
 	// queues holds the queues of a FaultCapacity by sending process; see queueOf.
@@ -64,7 +65,7 @@ func (s *Sim) compileFault(f Fault) (*faultState, error) {
 					return fmt.Errorf("%s: it names the leader; set Config.Leader, which returns the node that leads",
 						f.Kind)
 				}
-				x.namesLeader, x.leaderUnresolved = true, true
+				x.leaderUnresolved, x.leaderLinks = true, fmt.Sprint(f.Nodes, f.Peers, f.OneWay)
 				continue
 			}
 			eps := s.directory.lookup(id)

@@ -97,10 +97,10 @@ func (x *faultState) endTime() int64 {
 }
 
 // follows reports whether an upcoming fault takes over the messages from src to dst that an earlier fault holds. Faults
-// on the leader are assumed to find the same leader.
+// on the same links of the leader are assumed to find the same leader.
 func (x *faultState) follows(earlier *faultState, src, dst *proc) bool {
-	return x.Kind == earlier.Kind && (x.affectsLink(src, dst) || x.namesLeader && earlier.namesLeader) &&
-		slices.Equal(x.Messages, earlier.Messages)
+	sameLinks := x.leaderLinks != "" && x.leaderLinks == earlier.leaderLinks
+	return x.Kind == earlier.Kind && (sameLinks || x.affectsLink(src, dst)) && slices.Equal(x.Messages, earlier.Messages)
 }
 
 // successor returns the fault that continues x on a link without a gap, or nil.
