@@ -85,6 +85,7 @@ func readSide(w IO, path string) (*compareSide, error) {
 	}
 	s.suite = x.suite.Name
 	s.claims, _, err = stats.Evaluate(x.suite, s.groups)
+	stats.ReopenClaims(s.claims, stats.Absences(x.cells, s.records, s.groups))
 	s.groups = stats.Distinct(s.groups)
 	return s, err
 }

@@ -138,6 +138,7 @@ func (x *opened) report(figures []*figure.Rendered) (*report.Input, error) {
 	if err != nil {
 		return nil, err
 	}
+	stats.ReopenClaims(claims, stats.Absences(x.cells, records, groups))
 	beside, err := stats.Compared(x.suite, groups)
 	if err != nil {
 		return nil, err

@@ -96,6 +96,8 @@ type Absence struct {
 	Group *Group
 	// Reason is the state of one of its runs, or "missing".
 	Reason string
+
+	stopped bool // a run exceeded the CPU limit
 }
 
 // Absences returns the configurations of a suite's cells that the groups lack. It compares coordinates, because the
@@ -111,21 +113,24 @@ func Absences(cells []*suite.Cell, records []*store.Record, groups []*Group) []A
 		delete(values, "seed")
 		return fmt.Sprint(run, values)
 	}
-	seen, states := map[string]bool{}, map[string]string{}
+	seen, stopped, states := map[string]bool{}, map[string]bool{}, map[string]string{}
 	for _, g := range Usable(groups) {
 		seen[key(g.Run, g.Axes)] = true
 	}
 	for _, r := range records {
 		if unusable(r) {
-			states[key(r.Manifest.Run, r.Manifest.Axes)] = r.Manifest.State
+			k := key(r.Manifest.Run, r.Manifest.Axes)
+			states[k], stopped[k] = r.Manifest.State, stopped[k] || r.Stopped()
 		}
 	}
 	var out []Absence
 	for _, c := range cells {
-		reason := cmp.Or(states[key(c.Run, c.Axes)], string(store.Missing))
+		own := key(c.Run, c.Axes)
+		reason := cmp.Or(states[own], string(store.Missing))
 		for _, p := range c.Positions() {
 			if k := key(p.Run, p.Axes); !seen[k] {
-				seen[k], out = true, append(out, Absence{&Group{Run: p.Run, Axes: p.Axes, Scenario: c.Scenario}, reason})
+				g := &Group{Run: p.Run, Axes: p.Axes, Scenario: c.Scenario}
+				seen[k], out = true, append(out, Absence{Group: g, Reason: reason, stopped: stopped[own]})
 			}
 		}
 	}

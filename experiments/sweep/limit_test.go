@@ -12,6 +12,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/experiments/internal/simwatch"
 	"github.com/edgebft/edgebft/experiments/result"
+	"github.com/edgebft/edgebft/experiments/stats"
 	"github.com/edgebft/edgebft/experiments/suite"
 )
 
@@ -21,6 +22,10 @@ func TestCellLimitLeavesAGapUntilItIsRaised(t *testing.T) {
 suite: limited
 base: {workload: {kind: open, timeout: 1s}, window: {warmup: 50ms, measure: 300ms}}
 auto: {from: 100/s, to: 200/s}
+claims:
+  - {id: each, text: t, check: {value: throughput, for_each: [protocol], min: 1}}
+  - {id: peak, text: t, check: {value: peak_tput, min: 1}}
+  - {id: finished, text: t, check: {value: peak_tput, where: {protocol: beta}, min: 1}}
 matrix: {protocol: [alpha, beta], workload.rate: [`+rate+`]}`, t.TempDir(), nil)
 		cfg.FailFast = true
 		cfg.Run = func(ctx context.Context, c *suite.Cell) (*result.Outcome, error) {
@@ -43,6 +48,9 @@ matrix: {protocol: [alpha, beta], workload.rate: [`+rate+`]}`, t.TempDir(), nil)
 			require.Equal(t, step.runs, rep.Cells[0].Ran, "%s %v", rate, step)
 			require.Equal(t, step.limit > 0, rep.Cells[0].Stopped)
 			require.Equal(t, result.OK, rep.Cells[1].State)
+			for _, v := range rep.Claims {
+				require.Equal(t, step.limit > 0 && v.Claim.ID != "finished", v.Verdict == stats.Open, v.Sentence)
+			}
 			measured := map[string]bool{}
 			for _, g := range rep.Groups {
 				measured[g.Scenario.Protocol] = true

@@ -194,6 +194,7 @@ func Sweep(ctx context.Context, cfg Config) (*Report, error) {
 	}
 	if !rep.Interrupted && !rep.Halted && cfg.Shard.N <= 1 {
 		if rep.Claims, rep.Breaches, err = stats.Evaluate(cfg.Suite, rep.Groups); err == nil {
+			stats.ReopenClaims(rep.Claims, stats.Absences(cfg.Cells, mine, rep.Groups))
 			rep.Compared, err = stats.Compared(cfg.Suite, rep.Groups)
 		}
 	}

@@ -1,0 +1,36 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package stats
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/edgebft/edgebft/experiments/suite"
+)
+
+// ReopenClaims makes the verdicts undecided that a configuration could change if it had not been stopped at the CPU
+// limit. Stopped cells do not affect the exit code, so the remaining cells would otherwise pass for the whole claim.
+func ReopenClaims(verdicts []ClaimVerdict, absent []Absence) {
+	for i := range verdicts {
+		v := &verdicts[i]
+		if k := slices.IndexFunc(absent, func(a Absence) bool { return a.stopped && v.dependsOn(a.Group) }); k >= 0 {
+			v.Verdict = Open
+			v.Sentence = absent[k].Group.Label() + " was stopped at the CPU limit; in the finished cells: " + v.Sentence
+		}
+	}
+}
+
+// dependsOn reports whether an absent configuration is a load of one of the claim's peaks, or could be its first
+// counterexample.
+func (v *ClaimVerdict) dependsOn(g *Group) bool {
+	c := &v.Claim.Check
+	selects := func(m suite.Match) bool { return m.Matches(g.Run, g.Axes, g.Scenario) }
+	switch {
+	case cmp.Or(c.Over, c.Ratio) == PeakThroughput && selects(c.To):
+		return true
+	case !selects(c.Subject()) || slices.ContainsFunc(c.Except, selects):
+		return false
+	}
+	return v.Verdict == Holds || len(c.ForEach) == 0
+}
