@@ -17,7 +17,7 @@ import (
 // MergeReport is the result of a merge.
 type MergeReport struct {
 	// Added cells are new here, Same are equal (in the simulator: equal but for
-	// wall-clock times).
+	// wall-clock times) or were stopped at the CPU limit in the other store.
 	Added []string `json:"added"`
 	Same  []string `json:"same"`
 	// Conflicts are cells that both stores have, with different outcomes. Neither is touched.
@@ -93,9 +93,8 @@ func Below(root string) ([]string, error) {
 	return names, nil
 }
 
-// Merge adds the cells of another store: the set union by cell id. It never
-// overwrites, and merging again changes nothing. A store without a suite takes over the
-// other's, so that it can be drawn.
+// Merge adds the cells of another store: the set union by cell id. It replaces only cells that were stopped at the CPU
+// limit, and merging again changes nothing. A store without a suite takes over the other's, so that it can be drawn.
 func (s *Store) Merge(from *Store) (*MergeReport, error) {
 	ids, err := from.ids()
 	if err != nil {
@@ -111,6 +110,11 @@ func (s *Store) Merge(from *Store) (*MergeReport, error) {
 			return &rep, err
 		}
 		here, err := s.Read(id)
+		if err == nil && here.Stopped() && !there.Stopped() {
+			if err = s.supersede(here.Dir, id); err == nil {
+				err = fs.ErrNotExist
+			}
+		}
 		if errors.Is(err, fs.ErrNotExist) {
 			if err = s.copyCell(there); err == nil {
 				rep.Added = append(rep.Added, id)
@@ -149,6 +153,8 @@ func differ(a, b *Record) string {
 	switch {
 	case ma.ConfigHash != mb.ConfigHash:
 		return "the configuration hashes differ"
+	case b.Stopped(): // it has no outcome that could conflict
+		return ""
 	case ma.State != mb.State:
 		return fmt.Sprintf("states %s and %s", ma.State, mb.State)
 	case ma.Mode == "sim" && ma.TraceHash != mb.TraceHash:
