@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/edgebft/edgebft/experiments/internal/loadcheck"
 	"github.com/edgebft/edgebft/experiments/internal/simwatch"
 	"github.com/edgebft/edgebft/experiments/internal/steady"
 	"github.com/edgebft/edgebft/experiments/result"
@@ -89,6 +90,9 @@ func searchKnee(c *suite.Cell, record func(*suite.Cell) (*store.Record, error)) 
 // tooHigh reports whether a probe failed only because of its load, which searches expect: the measurement is not valid
 // or not steady, or all answers came after the window.
 func tooHigh(r *store.Record) bool {
+	if r.Result != nil && loadcheck.Failure(r.Result) != "" { // a wrong measurement, at any load
+		return false
+	}
 	state := r.State()
 	return state == result.Invalid || r.Result != nil && r.Result.Safety.Liveness != result.Fail &&
 		(r.Result.Steady.Undecided || state == result.NoProgress && r.Result.Committed == 0 && r.Result.Safety.Liveness == result.Pass)

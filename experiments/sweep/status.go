@@ -5,6 +5,7 @@ package sweep
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"sort"
 	"strings"
 
@@ -85,10 +86,12 @@ func Members(cells []*suite.Cell, st *store.Store) (map[string]bool, error) {
 	return ids, nil
 }
 
-// Positions returns the positions in the suite of the cells that Members selects, by cell id.
+// Positions returns the positions in the suite of the cells that Members selects, by cell id. An interrupted search
+// has none if it is complete for another seed, because its best probe would lower the median of the peaks.
 func Positions(cells []*suite.Cell, st *store.Store) (map[string][]scenario.Position, error) {
 	ids := make(map[string][]scenario.Position, len(cells))
 	missing := errors.New("missing")
+	complete, interrupted := map[string]bool{}, map[*suite.Cell][]member{}
 	for _, c := range cells {
 		if c.Auto == nil {
 			ids[c.ID] = append(ids[c.ID], c.Positions()...)
@@ -106,12 +109,27 @@ func Positions(cells []*suite.Cell, st *store.Store) (map[string][]scenario.Posi
 			probes = append(probes, member{r.Record, probe})
 			return r.Record, nil
 		})
-		if err != nil && !errors.Is(err, missing) {
+		if errors.Is(err, missing) {
+			interrupted[c] = probes
+			continue
+		} else if err != nil {
 			return nil, err
 		}
+		complete[seriesOf(c)] = true
 		addPositions(ids, probes)
 	}
+	for _, c := range cells {
+		addPositions(ids, slices.DeleteFunc(interrupted[c], func(m member) bool {
+			return complete[seriesOf(c)] && m.record.State() != result.Violated
+		}))
+	}
 	return ids, nil
+}
+
+// seriesOf is equal for cells that differ only in their seed.
+func seriesOf(c *suite.Cell) string {
+	isSeed := func(a scenario.Axis) bool { return a.Path == "seed" }
+	return fmt.Sprint(c.Run, slices.DeleteFunc(slices.Clone(c.Axes), isSeed))
 }
 
 // member is a cell or probe with its record.
