@@ -27,6 +27,8 @@ type Estimate struct {
 	MaxStep time.Duration
 	// Outages is set if the cluster may stop answering for a time, for example after an injected fault.
 	Outages bool
+	// RealTime is set for a run on real processes and for its simulation. A longer tick does not shorten such a run.
+	RealTime bool
 }
 
 const (
@@ -104,7 +106,7 @@ const horizonLatencies = 6
 
 // steady sizes a steady mix. Without outages, no value depends on the length of the load or its warm-up.
 func (d *derivation) steady(e Estimate) {
-	if d.step = e.Latency; !e.Outages { // a lost tick would take too long to replace
+	if d.step = e.Latency; !e.Outages && !e.RealTime { // a lost tick would take too long to replace
 		d.step = max(d.step, d.sparseStep())
 	}
 	d.tick(0)

@@ -34,3 +34,12 @@ func TestSparseRecording(t *testing.T) {
 	require.Contains(t, r.Labels, "recording replayed at 10000000 times its speed")
 	require.Contains(t, fmt.Sprint(r.Labels), "include idle time")
 }
+
+// The ID of a cell on real processes has no model version, so a new derived value would orphan its stored result.
+func TestSparseRecordingKeepsTheTickOfRealRuns(t *testing.T) {
+	const text = "{mode: local, protocol: pbft, workload: {app: market, kind: open, options: {start: steady}}}"
+	set := []string{"workload.trace=" + inputFile(t, "log.csv", "t_s\n0\n30\n")}
+	s, err := loadScenario(run.Catalog(), text, set)
+	require.NoError(t, err)
+	require.NotContains(t, s.Derived(), "workload.options.tick")
+}

@@ -189,6 +189,7 @@ func (s *Scenario) workloadOptions(e workloads.Estimate) map[string]int64 {
 	if s.Mode != Sim || s.Placement == "controller" { // the simulation of a real run has the same workload
 		// Ledger time runs while real processes start. They are also slower than the bounds from links and profiles.
 		spec.Until += realStart
+		e.RealTime = true
 		e.MinLatency, e.Interval = max(e.MinLatency, realMinLatency), max(e.Interval, realMinInterval)
 	}
 	e.Outages = len(s.Faults) > 0 || len(s.Adversaries) > 0 || s.Membership != nil
