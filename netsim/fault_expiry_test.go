@@ -189,3 +189,15 @@ func TestSlowCPUEndsWithinABroadcast(t *testing.T) {
 		require.Greater(t, ends[i], protocols.Time(i+1)*protocols.Time(ms), "the others leave while the host is slow")
 	}
 }
+
+// Segments that are in transit when their sender crashes stay behind the messages that a clog already holds.
+func TestCloggedMessagesOfACrashedSenderKeepTheirOrder(t *testing.T) {
+	s := newTestSim(t, Config{Transport: TCP, Topology: flatTopology(1, 15*ms, 0), Faults: []Fault{
+		{Kind: FaultClog, For: 500 * ms}, {Kind: FaultCrash, At: protocols.Time(52 * ms), Nodes: ids(0)},
+	}})
+	var a arrivalRecorder
+	s.addStubNode(0, newPeriodicSender(10*ms, 1))
+	s.addStubNode(1, &stubNode{receive: a.receive})
+	s.run(time.Second)
+	require.Equal(t, []uint64{1, 2, 3, 4, 5}, a.seqs)
+}

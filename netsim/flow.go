@@ -27,6 +27,8 @@ type flow struct {
 	queuedBytes   int64 // total size of the messages that have not entered the stream
 	// arrivedAirtime is the airtime of the arrived segments that is not yet attributed to a message.
 	arrivedAirtime int64
+	// lastDelivery keeps messages in order after a crash of the sender, which resets connectionState.lastArrival.
+	lastDelivery int64
 	// growablePacket is the latest segment while it waits for the sender's radio. Until it is sent, data can be
 	// appended to it.
 	growablePacket *packet
@@ -186,7 +188,7 @@ func (s *Sim) receivePacket(p *packet) {
 			s.types[s.slabs.payloads.get(m.ref).typeIndex].Airtime += airtime
 			f.arrivedAirtime -= airtime
 			f.arrivedBytes -= int64(m.bytes)
-			s.deliverFromFlow(m)
+			s.deliverFromFlow(f, m)
 		}
 		s.setAlarm(&f.ackTimer, f.stream.AckDeadline(), evAck, f.ref)
 	}
@@ -204,7 +206,7 @@ func (s *Sim) receivePacket(p *packet) {
 }
 
 // deliverFromFlow passes a complete message to its process.
-func (s *Sim) deliverFromFlow(m flowMessage) {
+func (s *Sim) deliverFromFlow(f *flow, m flowMessage) {
 	pl, h := s.slabs.payloads.get(m.ref), s.endpoints[m.dst].host
 	at := max(s.now, min(saturatingAdd(s.now, m.faultDelay),
 		saturatingAdd(m.faultEnd, s.path(pl.src, m.dst).medianDelay)))
@@ -212,7 +214,8 @@ func (s *Sim) deliverFromFlow(m flowMessage) {
 		rest, _ := serialisationTime(pl.wireBytes-h.maxPacketBytes, h.rx.rate)
 		at = saturatingAdd(at, int64(rest))
 	}
-	s.scheduleArrival(m.ref, pl, m.dst, s.inOrderArrivalTime(pl, m.dst, at), m.flags, pl.seq)
+	f.lastDelivery = s.inOrderArrivalTime(pl, m.dst, max(at, f.lastDelivery+1))
+	s.scheduleArrival(m.ref, pl, m.dst, f.lastDelivery, m.flags, pl.seq)
 }
 
 // onAckTimer acknowledges the segments of a flow, unless a packet in the reverse direction has already carried the

@@ -144,7 +144,7 @@ type Entry struct {
 	// other protocols.
 	Instances []string
 	// BaseInstances is Instances with each copy of a built-in kind under the name of its original (abstract.Kind.Base).
-	// Behaviour that depends on the kind uses these names.
+	// Behaviour that depends on the kind uses these names. NewRegistry defaults it to Instances.
 	BaseInstances []string
 	Hosts         Hosts
 	// Lanes names the lanes of a replica for a configuration.
@@ -224,6 +224,9 @@ func NewRegistry(entries ...Entry) *Registry {
 		}
 		if e.Outstanding == 0 {
 			e.Outstanding = 1
+		}
+		if e.BaseInstances == nil {
+			e.BaseInstances = e.Instances
 		}
 		if e.Lanes == nil {
 			e.Lanes = func(*Config) []string { return []string{"main"} }

@@ -14,6 +14,14 @@ import (
 	"github.com/edgebft/edgebft/protocols/pbft"
 )
 
+func TestRegistryDefaultsBaseInstances(t *testing.T) {
+	built := Aliph(pbft.Protocol())
+	built.BaseInstances = nil
+	e, err := protocols.NewRegistry(built).Lookup(built.Name)
+	require.NoError(t, err)
+	require.Equal(t, built.Instances, e.BaseInstances)
+}
+
 func TestCopiesComposeLikeTheirOriginals(t *testing.T) {
 	s := Source{Lookup: protocols.NewRegistry(pbft.Protocol()).Lookup, Own: []abstract.Kind{quorum.Kind(), chain.Kind(0)}}
 	for i, k := range s.Own {
