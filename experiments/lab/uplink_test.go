@@ -85,6 +85,7 @@ func TestInvalidUplinksNameTheirKey(t *testing.T) {
 		"uplink={up: 1Mbit/s}":   "uplink.down",
 		"uplink.rtt.p99=1s":      "uplink.rtt",
 		"uplink.loss_ppm=999999": "uplink.loss_ppm",
+		"uplink.rtt=45ms":        "{median: ...}",
 		"topology=lan":           "has one site",
 		"topology=site-2.4ghz":   "topology file instead",
 		"transport=datagram":     "needs transport tcp",

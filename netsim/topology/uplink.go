@@ -129,7 +129,8 @@ func (p *parser) parseUplinkRate(uplink string, m strict.Fields, direction strin
 		return nil
 	case err == nil && rate >= minUplinkRate && rate <= ratetrace.MaxRate:
 		return ConstantRate(int64(rate))
-	case err == nil || strings.HasSuffix(text, "/s") || text == "unlimited" || text == "":
+	case err != nil && strings.HasSuffix(text, "/s"): // a misspelt rate; err shows the right form
+	case err == nil || text == "unlimited" || text == "":
 		err = fmt.Errorf("is %q; give a rate from 1kbit/s to 40Gbit/s, or the file of a trace", text)
 	case embedded.Present():
 		v = embedded

@@ -74,6 +74,7 @@ func TestInvalidUplinksAreRefused(t *testing.T) {
 	for _, c := range []struct{ old, new, want string }{
 		{"cell.up", "cel.up", "t.yaml:6:15: uplinks.lte.1.up: give a rate such as 12Mbit/s, or the file of a trace"},
 		{"5Mbit/s", "5bit/s", "from 1kbit/s to 40Gbit/s"},
+		{"5Mbit/s", "5 Mbit/s", "write 5Mbit/s"},
 		{"5Mbit/s", "unlimited", "from 1kbit/s to 40Gbit/s"},
 		{"down: 5Mbit/s,", "", "down"},
 		{"uplink: lte.1", "uplink: lte1", "lte.1"},

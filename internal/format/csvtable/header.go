@@ -101,6 +101,9 @@ func Header(data []byte, names ...string) (header []string) {
 	return header
 }
 
+// Spelling returns the name of a column as the file has it. The table must have the column.
+func (r *Reader) Spelling(column int) string { return r.names[r.place[column]] }
+
 // name returns a column name in lower case with underscores between its words: "RTT (ms)" is rtt_ms.
 func name(s string) string {
 	return strings.Join(strings.FieldsFunc(strings.ToLower(s), func(c rune) bool { return strings.ContainsRune(" _-\u00a0()[]", c) }), "_")

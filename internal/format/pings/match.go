@@ -69,18 +69,19 @@ func Find(wanted string, names []string) (int, error) {
 	return 0, fmt.Errorf("unknown site %q; %s", wanted, suggest(loose, names))
 }
 
-// suggest returns the names that contain a key or have a part that is closest to it, or else the first names.
+// suggest returns the names that contain a key, begin it or have a part that is closest to it, or else all names.
 func suggest(key string, names []string) string {
 	for edits := range min(len(key)/2, maxEdits) + 1 {
 		near := filter(names, func(name string) bool {
 			isClose := func(part string) bool { return csvtable.WithinEdits([]rune(looseKey(part)), []rune(key), edits) }
-			return strings.Contains(looseKey(name), key) || isClose(name) || slices.ContainsFunc(parts(name), isClose)
+			return strings.Contains(looseKey(name), key) || strings.HasPrefix(key, looseKey(name)) ||
+				isClose(name) || slices.ContainsFunc(parts(name), isClose)
 		})
 		if len(near) > 0 {
 			return "did you mean " + quoted(near) + "?"
 		}
 	}
-	return "the sites are " + quoted(names)
+	return `the sites are "` + strings.Join(names, `", "`) + `"`
 }
 
 func parts(name string) []string {

@@ -62,7 +62,8 @@ func TestFind(t *testing.T) {
 	}
 	for wanted, want := range map[string]string{
 		"EU": "matches several sites", "Pairs": `did you mean "EU (Paris) eu-west-3"?`,
-		"Paulo": `did you mean "SaoPaulo"?`, "Kathmandu": `the sites are "SaoPaulo", `,
+		"Sao Paulo do Brasil": `did you mean "SaoPaulo"?`,
+		"Paulo":               `did you mean "SaoPaulo"?`, "Kathmandu": `the sites are "SaoPaulo", `,
 	} {
 		_, err := Find(wanted, names)
 		require.ErrorContains(t, err, want)

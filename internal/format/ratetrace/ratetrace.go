@@ -163,6 +163,9 @@ func parseTable(file string, data []byte, direction string) (steps []Step, _ err
 	if err != nil {
 		return nil, err
 	}
+	if name := r.Spelling(1); strings.Contains(name, "Bps") {
+		return nil, fmt.Errorf("%s: column %q is in bytes per second; multiply it by 8, and write bps for Bps", file, name)
+	}
 	// millibits is the fraction of a byte that the previous steps left over.
 	last, rate, millis, millibits := int64(-1), int64(0), int64(1000), int64(0)
 	closeStep := func() {

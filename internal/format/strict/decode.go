@@ -183,6 +183,8 @@ func (d *decoder) structure(n *yaml.Node, into reflect.Value, path string) {
 			hint = fmt.Sprintf("; a space is missing after the colon: %s: %s", key, value)
 		} else if kindName(n) == "null" {
 			hint = "; indent the lines that belong to it"
+		} else if fields := fieldsOf(into.Type()); n.Kind == yaml.ScalarNode && len(fields) > 0 {
+			hint = fmt.Sprintf("; for example {%s: ...}", fields[0].key)
 		}
 		d.fail(n, path, "a mapping (key: value) is needed, not %s%s", kindName(n), hint)
 		return
