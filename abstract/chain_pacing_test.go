@@ -13,7 +13,7 @@ import (
 )
 
 // longChain returns a Chain whose clients start at equal intervals within the latency of one request, so that no two
-// requests reach the head together.
+// requests reach the head together. Their first requests form no batches, because the head has not yet timed a pass.
 func longChain(f, clients int, clusterVersion uint32) setup {
 	entry := chainBackup()
 	s := setup{F: f, Entry: entry, Replica: func(c *protocols.Config) []protocols.Node {
@@ -21,14 +21,14 @@ func longChain(f, clients int, clusterVersion uint32) setup {
 		return entry.NewReplica(c)
 	}}
 	for i := range clients {
-		s.Plan = append(s.Plan, clientPlan{Begin: hop * time.Duration(i*(3*f+2)) / time.Duration(clients), Ops: 3})
+		s.Plan = append(s.Plan, clientPlan{Begin: hop * time.Duration(i*(3*f+2)) / time.Duration(clients), Ops: 16})
 	}
 	return s
 }
 
 // onReceipts passes the receipts of a chain of 16 replicas through a function, which returns nil to drop one.
 func onReceipts(change func(chain.Chain) protocols.WireMessage) adversaries {
-	return adversaries{1: hook(func(_ protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
+	return adversaries{15: hook(func(_ protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 		if c, ok := m.(*chain.Chain); ok && len(c.Items) == 0 {
 			return change(*c)
 		}
@@ -67,14 +67,16 @@ func TestChainBytesFollowTheBatchedMessagePattern(t *testing.T) {
 
 func TestChainForwardsWithoutWaiting(t *testing.T) {
 	alone, older := longChain(5, 1, 6), longChain(5, 32, 5)
-	alone.Taps = onReceipts(func(chain.Chain) protocols.WireMessage { return nil })
+	lost, forged := longChain(5, 32, 6), longChain(5, 32, 6)
+	lost.Taps = onReceipts(func(chain.Chain) protocols.WireMessage { return nil })
+	forged.Taps = onReceipts(func(m chain.Chain) protocols.WireMessage { m.MACs = make([]byte, len(m.MACs)); return &m })
 	older.Taps = onReceipts(func(chain.Chain) protocols.WireMessage {
 		t.Error("a receipt was sent before cluster version 6")
 		return nil
 	})
 	for name, s := range map[string]setup{
-		"one client, receipts lost": alone, "older cluster": older, "two clients": longChain(5, 2, 6),
-		"short chain": longChain(4, 32, 6),
+		"one client": alone, "older cluster": older, "two clients": longChain(5, 2, 6),
+		"short chain": longChain(4, 32, 6), "receipts lost": lost, "receipts with invalid MACs": forged,
 	} {
 		w := newTestCluster(t, s)
 		w.finish(t, time.Minute)
@@ -84,17 +86,27 @@ func TestChainForwardsWithoutWaiting(t *testing.T) {
 	}
 }
 
-// The second client's request is held, and no other request follows. Its retransmission ends the wait.
-func TestChainSurvivesBadReceiptsWithoutSwitching(t *testing.T) {
-	for name, change := range map[string]func(chain.Chain) protocols.WireMessage{
-		"lost":        func(chain.Chain) protocols.WireMessage { return nil },
-		"invalid MAC": func(m chain.Chain) protocols.WireMessage { m.MACs = make([]byte, len(m.MACs)); return &m },
-	} {
-		s := longChain(5, 2, 6)
-		s.Plan[0].Ops, s.Plan[1].Ops, s.Taps = 1, 1, onReceipts(change)
-		w := newTestCluster(t, s)
-		w.finish(t, time.Minute)
-		require.Equal(t, map[uint64]int{1: 2}, w.commitsByInstance(), name)
-		require.Greater(t, w.Samples[1].Finished.Sub(w.Samples[1].Sent), time.Duration(2*w.N)*hop, name)
+// The tail delays the receipt for the first batch until the last but one round of requests.
+func TestLateReceiptCausesABoundedWait(t *testing.T) {
+	const rounds, delta = 40, 2 * hop
+	s, receipts := longChain(5, 2, 6), 0
+	var first chain.Chain
+	s.Options = map[string]int64{"delta": int64(delta)}
+	s.Plan = []clientPlan{{Ops: rounds}, {Begin: hop, Ops: rounds}}
+	s.Taps = onReceipts(func(m chain.Chain) protocols.WireMessage {
+		if receipts++; receipts == 1 {
+			first = m
+		} else if receipts == 2*(rounds-2) {
+			return &first
+		}
+		return nil
+	})
+	w := newTestCluster(t, s)
+	w.finish(t, time.Minute)
+	require.Equal(t, map[uint64]int{1: w.Want()}, w.commitsByInstance())
+	var longest time.Duration
+	for _, s := range w.Samples {
+		longest = max(longest, s.Finished.Sub(s.Sent)-17*hop)
 	}
+	require.Equal(t, 16*delta/8-hop, longest.Round(time.Microsecond))
 }

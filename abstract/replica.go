@@ -359,7 +359,10 @@ func (x *Replica) enterInstance(e *protocols.Envelope, m protocols.Message, v pr
 const timerFlush uint32 = 0x4103
 
 // Later schedules a call of Instance.Flush for when this replica has handled and executed everything received so far.
-func (x *Replica) Later() { x.env.SetTimer(1, timerFlush, x.current.number) }
+func (x *Replica) Later() { x.FlushAfter(1) }
+
+// FlushAfter is like Later, but first waits for d.
+func (x *Replica) FlushAfter(d time.Duration) { x.env.SetTimer(d, timerFlush, x.current.number) }
 
 // reportSuspect emits an EventSuspect for an error, such as an invalid proof or snapshot.
 func (x *Replica) reportSuspect(from protocols.NodeID, err error) {

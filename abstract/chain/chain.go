@@ -25,7 +25,7 @@ func Kind(lowLoad time.Duration) abstract.Kind {
 			o := x.Config().Options
 			return &instance{
 				replica: x, f: x.Config().F, n: x.Config().N, batch: abstract.NewBatch(x, o.Int("chain_batch")), lowLoadPeriod: o.Duration("low_load"),
-				edge: edge.On(o), pacer: newPacer(x.Config(), o.Int("chain_batch")),
+				edge: edge.On(o),
 			}
 		},
 		NewCaller: func(c *abstract.Client) abstract.Caller { return &caller{client: c} },
@@ -64,7 +64,7 @@ type soleClientRun struct {
 // Begin implements abstract.Instance.
 func (c *instance) Begin(bool) {
 	c.batch.Reset()
-	c.pacer.awaitsReceipt = false
+	c.pacer = newPacer(c.replica.Config())
 	c.soleClient, c.lastRetransmitted = soleClientRun{client: protocols.Nobody}, make(map[protocols.NodeID]uint64)
 }
 
@@ -127,15 +127,14 @@ func (c *instance) Request(e *protocols.Envelope, m *abstract.Req) {
 		}
 		return
 	}
-	if c.pacer.endsWait(m) {
-		c.replica.Later()
-	}
+	c.hold(m)
 	c.batch.Add(m)
 }
 
-// Flush appends the head's batch to its history and forwards it, unless the head waits for a receipt.
+// Flush appends the head's batch to its history and forwards it, unless the head still holds it.
 func (c *instance) Flush() {
-	if c.pacer.awaitsReceipt {
+	now := c.replica.Env().Now()
+	if now < c.pacer.holdUntil {
 		return
 	}
 	m := &Chain{Instance: c.replica.Number(), Position: c.replica.Length(), History: c.replica.History()}
@@ -146,7 +145,7 @@ func (c *instance) Flush() {
 	if len(requests) == 0 {
 		return
 	}
-	c.pacer.sent(requests)
+	c.pacer.sent(now, requests, c.replica.Length())
 	m.Items = make([]Item, len(requests))
 	for i := range requests {
 		requests[i].Auth = requests[i].Auth[protocols.MACSize:]
@@ -209,9 +208,6 @@ func (c *instance) Receive(e *protocols.Envelope, message protocols.Message, v p
 	if !c.authenticatesReplies(self) {
 		c.replica.AppendAll(batch, nil)
 		c.forward(&out, digest, rest)
-		if self == int(c.pacer.reporter) {
-			c.sendReceipt()
-		}
 		return
 	}
 	c.replica.AppendAll(batch, func(done []abstract.Done) {
@@ -220,6 +216,9 @@ func (c *instance) Receive(e *protocols.Envelope, message protocols.Message, v p
 		}
 		c.forward(&out, digest, rest)
 	})
+	if self == c.n-1 && c.pacer.enabled {
+		c.sendReceipt()
+	}
 }
 
 // authenticatesReplies reports whether a replica is one of the last f+1, which authenticate results for the client.

@@ -18,12 +18,12 @@
 // # Batches
 //
 // The chain authenticator has up to (f+1)(f+2)/2 MACs, whatever the size of the batch. On a long chain, the head
-// therefore holds a small batch until it has a receipt for the previous one from a replica an eighth of the way along
-// (pacing.go). A receipt is a CHAIN without requests, which is an addition to the paper.
+// therefore spaces small batches by an eighth of the time that a batch takes through the chain (pacing.go). It measures
+// that time by receipts from the tail. A receipt is a CHAIN without requests, which is an addition to the paper.
 //
-// Receipts affect only timing. A Byzantine replica that delays them gains nothing over delaying CHAIN itself: the same
-// client timeouts bound both. A lost receipt causes no abort, because the client's retransmission ends the wait. Early
-// receipts and Byzantine clients can only shorten the wait.
+// Receipts affect only timing, and without them the head does not wait. The measured time is capped at n times delta, so
+// a Byzantine replica can cause a wait of less than an eighth of a client's timeout. It could delay CHAIN itself for
+// longer. Early receipts and Byzantine clients can only shorten the wait.
 //
 // # The option edge
 //
@@ -49,7 +49,7 @@
 // # Decisions: liveness and tuning
 //
 //   - A message that does not extend the local history is dropped; the client's timeout ends the stall.
-//   - The head sends a batch when it is full, or when the head has executed the previous ones and awaits no receipt.
+//   - The head sends a batch when it is full, or when the head has executed the previous ones and its wait is over.
 //   - The head aborts for low load when it has served a single client for low_load, with at least two requests. The
 //     other replicas sign that reason if they have observed the same.
 package chain

@@ -3,6 +3,8 @@
 package chain
 
 import (
+	"time"
+
 	"github.com/edgebft/edgebft/abstract"
 	"github.com/edgebft/edgebft/protocols"
 )
@@ -11,8 +13,10 @@ import (
 
 const (
 	// batchesPerPass is roughly the number of small batches that are in the chain at once. A request waits at the head
-	// for at most the inverse of it, as a share of its message delays.
+	// for at most the inverse of it, as a share of a pass through the chain.
 	batchesPerPass = 8
+	// minPacedReplicas is the shortest chain whose head holds batches. Its chain authenticator has 21 MACs.
+	minPacedReplicas = 16
 	// pacingVersion is the first cluster version whose members all send receipts.
 	pacingVersion = 6
 	// maxHeldBytes leaves room for the chain authenticator of 100 replicas in TCP's initial window of ten segments. On
@@ -22,48 +26,53 @@ const (
 
 // pacer determines whether the head holds back its next batch.
 type pacer struct {
-	// reporter is the replica that sends receipts, or 0 if the head never waits for them.
-	reporter protocols.NodeID
+	enabled bool
 	// A batch that reaches maxRequests, or maxBytes of operations and client MACs, is not held.
 	maxRequests, maxBytes int
+	maxPass               time.Duration
 
-	awaitsReceipt bool
-	lastClient    protocols.NodeID          // the first client in the last batch
-	heldClients   map[protocols.NodeID]bool // the clients in the next batch
-	heldBytes     int
+	// pass is the latest time from forwarding a batch to the tail's receipt, or 0. One batch is timed at once: it was
+	// sent at timedAt, and ends at timedPosition, which is 0 if there is none.
+	pass          time.Duration
+	timedAt       protocols.Time
+	timedPosition uint64
+
+	holdUntil               protocols.Time
+	lastClient              protocols.NodeID // the first client in the last batch
+	heldRequests, heldBytes int
 }
 
-func newPacer(c *protocols.Config, maxRequests int) pacer {
-	authenticatorBytes := (c.F + 1) * (c.F + 2) / 2 * protocols.MACSize
-	p := pacer{
+func newPacer(c *protocols.Config) pacer {
+	authenticatorBytes, maxRequests := (c.F+1)*(c.F+2)/2*protocols.MACSize, c.Options.Int("chain_batch")
+	return pacer{
+		enabled:     c.N >= minPacedReplicas && maxRequests > 1 && (c.SingleRelease || c.ClusterVersion >= pacingVersion),
 		maxRequests: maxRequests, maxBytes: min(authenticatorBytes, maxHeldBytes),
-		heldClients: make(map[protocols.NodeID]bool),
+		maxPass: time.Duration(c.N) * c.Options.Duration("delta"),
 	}
-	if maxRequests > 1 && (c.SingleRelease || c.ClusterVersion >= pacingVersion) {
-		// A request takes n+1 message delays, and a receipt from replica k takes k+1.
-		p.reporter = protocols.NodeID(max(0, (c.N+1)/batchesPerPass-1))
-	}
-	return p
 }
 
-// sent records that the head has forwarded a batch.
-func (p *pacer) sent(batch []abstract.Req) {
-	p.awaitsReceipt, p.lastClient, p.heldBytes = p.reporter != 0, batch[0].Request.Client, 0
-	clear(p.heldClients)
+// sent records that the head has forwarded a batch, after which its history has the given length.
+func (p *pacer) sent(now protocols.Time, batch []abstract.Req, length uint64) {
+	p.holdUntil, p.lastClient, p.heldRequests, p.heldBytes = now.Add(p.pass/batchesPerPass), batch[0].Request.Client, 0, 0
+	if p.enabled && p.timedPosition == 0 {
+		p.timedAt, p.timedPosition = now, length
+	}
 }
 
-// endsWait records a request for the next batch, and reports whether the head stops waiting because of it. That is the
-// case if the batch is large enough, or if the receipt is overdue: a client of the last batch has sent its next
-// request, or a waiting client has retransmitted.
-func (p *pacer) endsWait(m *abstract.Req) bool {
-	if !p.awaitsReceipt {
-		return false
+// hold records a request for the next batch, and schedules that batch. The wait ends early if the batch is large
+// enough, or if a client of the last batch has already sent its next request.
+func (c *instance) hold(m *abstract.Req) {
+	p := &c.pacer
+	wait := p.holdUntil.Sub(c.replica.Env().Now())
+	p.heldRequests, p.heldBytes = p.heldRequests+1, p.heldBytes+len(m.Request.Op)+len(m.Auth)
+	switch {
+	case wait <= 0:
+	case m.Request.Client == p.lastClient || p.heldRequests >= p.maxRequests || p.heldBytes >= p.maxBytes:
+		p.holdUntil = 0
+		c.replica.Later()
+	case p.heldRequests == 1:
+		c.replica.FlushAfter(wait)
 	}
-	r := &m.Request
-	overdue := r.Client == p.lastClient || p.heldClients[r.Client]
-	p.heldClients[r.Client], p.heldBytes = true, p.heldBytes+len(r.Op)+len(m.Auth)
-	p.awaitsReceipt = !overdue && len(p.heldClients) < p.maxRequests && p.heldBytes < p.maxBytes
-	return !p.awaitsReceipt
 }
 
 // sendReceipt reports the end of the local history to the head, in a CHAIN without requests.
@@ -75,9 +84,9 @@ func (c *instance) sendReceipt() {
 	env.Send(0, m)
 }
 
-// onReceipt releases the head's next batch if the receipt covers its last one.
+// onReceipt ends the measurement of a pass if the receipt covers the timed batch.
 func (c *instance) onReceipt(from protocols.NodeID, m *Chain) {
-	if !c.pacer.awaitsReceipt || from != c.pacer.reporter || m.Position != c.replica.Length() {
+	if c.pacer.timedPosition == 0 || int(from) != c.n-1 || m.Position < c.pacer.timedPosition {
 		return
 	}
 	env := c.replica.Env()
@@ -85,8 +94,11 @@ func (c *instance) onReceipt(from protocols.NodeID, m *Chain) {
 		Kind: protocols.PartMAC, Signer: from, Path: env.Path(), Type: TagChain, Digest: m.Digest(env.Auth()),
 		Proof: m.MACs, Size: 1,
 	}
-	if env.Auth().VerifyPart(&p, 0, 0) {
-		c.pacer.awaitsReceipt = false
-		c.replica.Later()
+	if !env.Auth().VerifyPart(&p, 0, 0) {
+		return
 	}
+	if m.Position == c.pacer.timedPosition { // otherwise its own receipt was lost
+		c.pacer.pass = min(env.Now().Sub(c.pacer.timedAt), c.pacer.maxPass)
+	}
+	c.pacer.timedPosition = 0
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/run"
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/experiments/suite"
+	"github.com/edgebft/edgebft/internal/harness/testenv"
 	"github.com/edgebft/edgebft/netsim/topology"
 )
 
@@ -114,5 +115,20 @@ func TestUnsupportedTopologyFilesListTheFormats(t *testing.T) {
 		_, err := loadScenario(run.Catalog(), "{protocol: pbft}", []string{"topology=" + path})
 		require.ErrorContains(t, err, ".csv or .tsv")
 		require.ErrorContains(t, List(IO{}, "topologies", path), ".csv or .tsv")
+	}
+}
+
+func TestChainBatchesUnderEveryPlacement(t *testing.T) {
+	testenv.Campaign(t)
+	for _, placement := range []string{"placement=spread", "placement=grouped"} {
+		var bytes []float64
+		for _, batch := range []string{"options.chain_batch=1", "options.chain_batch=64"} {
+			s := resolvedWith(t, append(threeSites, "n=49", "clients=48", "window.warmup=6s", "duration=6s",
+				"workload.think=20ms", placement, batch)...)
+			out, err := run.Sim(t.Context(), run.Catalog(), s, run.Options{})
+			require.NoError(t, err)
+			bytes = append(bytes, out.Result.Cost.BytesPerReq.Float())
+		}
+		require.Less(t, bytes[1], bytes[0]/2, placement)
 	}
 }
