@@ -279,7 +279,8 @@ func TestMergedResultsAreWhole(t *testing.T) {
 // Results can be drawn and replayed when the files that the suite names have changed or
 // are gone, and no figure loses its points.
 func TestResultsOutliveTheirFiles(t *testing.T) {
-	dir, o := inRoom(t, "edge.yaml", strings.Replace(tiny, "{protocol", "{costs: ./pi.yaml, protocol", 1))
+	onPi := strings.NewReplacer("{protocol", "{costs: ./pi.yaml, protocol", "measure: 50ms", "measure: 500ms")
+	dir, o := inRoom(t, "edge.yaml", onPi.Replace(tiny))
 	pi, err := profile.Load("pi4")
 	require.NoError(t, err)
 	costs := filepath.Join(dir, "pi.yaml")

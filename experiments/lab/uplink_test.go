@@ -108,3 +108,13 @@ func TestUplinkOnlyDescribesTheNetworkOfACluster(t *testing.T) {
 	require.NotContains(t, string(text), "uplink")
 	require.Contains(t, string(text), "view_change_timeout")
 }
+
+func TestWindowOfOneTraceCycleIsSteady(t *testing.T) {
+	trace := inputFile(t, "lte.csv", "time_s,rate_mbit\n0,20\n10,0.3\n")
+	s := resolvedWith(t, append(threeSites, "protocol=pbft", "clients=16", "workload.request_bytes=2kB",
+		"window.warmup=1s", "duration=20s", "uplink.down=100Mbit/s", "uplink.up="+trace)...)
+	out, err := run.Sim(t.Context(), run.Catalog(), s, run.Options{})
+	require.NoError(t, err)
+	require.Greater(t, out.Load.Halves[0], 2*out.Load.Halves[1])
+	require.True(t, out.Result.Steady.Steady)
+}

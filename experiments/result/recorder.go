@@ -291,6 +291,8 @@ type Load struct {
 	Offered int64
 	// MissesRate is set if the window covers a part of a varying load whose rate is far from the requested mean.
 	MissesRate bool
+	// UnlikeHalves is set if the window covers whole cycles of its load and network, but its halves do not.
+	UnlikeHalves bool
 	// Halves are the requests committed in the first and the second half of the
 	// window, Backlog those intended but not ended at its start, middle and end.
 	Halves  [2]int64

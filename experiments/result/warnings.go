@@ -27,6 +27,7 @@ var (
 // no counts, so that a sweep can print each of them once.
 func (r *Result) Warn(s *scenario.Scenario, l *Load) {
 	r.warnOfWindow(s)
+	r.warnOfShortWindow(s, l)
 	r.labelBackground(s)
 	if len(s.Faults) > 0 || len(s.Adversaries) > 0 || s.Membership != nil {
 		return
@@ -81,7 +82,7 @@ func (r *Result) Warn(s *scenario.Scenario, l *Load) {
 	}
 }
 
-// warnOfWindow warns if the measured window misses a fault or attack, or covers only the start of a closed loop.
+// warnOfWindow warns if the measured window misses a fault or attack.
 func (r *Result) warnOfWindow(s *scenario.Scenario) {
 	missed := func(f scenario.Fault) bool {
 		return f.On == nil && f.At > 0 && f.At.Std() < s.Window.Start()
@@ -95,9 +96,6 @@ func (r *Result) warnOfWindow(s *scenario.Scenario) {
 		if after >= int64(s.Window.End()) || until > 0 && until <= max(after, int64(s.Window.Start())) {
 			r.Warnings = append(r.Warnings, "attack "+a.Attack+" is not active in the measured window; check its options after and until")
 		}
-	}
-	if w := &s.Workload; w.Kind == "closed" && w.Think == 0 && len(w.Phases) == 0 && r.Committed > 0 && r.Committed < int64(s.Clients) {
-		r.Warnings = append(r.Warnings, "the window is too short for one request of each client; raise window.warmup and window.measure")
 	}
 }
 

@@ -51,8 +51,13 @@ func (c Card) Conclusions() []string {
 	if sentence := c.atLargestSize(); sentence != "" {
 		out = append(out, sentence)
 	}
-	if sentence := limits(peaks); sentence != "" {
+	if sentence := limits("At the peak", peaks); sentence != "" {
 		out = append(out, sentence)
+	}
+	if largest := c.ranked(func(s *Score) *measurement { return s.largest }); len(largest) > 0 {
+		if sentence := limits("At the largest size ("+sizes(largest)+")", largest); sentence != "" {
+			out = append(out, sentence)
+		}
 	}
 	return append(out, c.faultSentences(func(s *Score) string { return s.Of })...)
 }
@@ -164,7 +169,7 @@ func (c Card) absentFrom(list []entry, name func(*Score) string) string {
 }
 
 // limits says what limits each row at its peak.
-func limits(peaks []entry) string {
+func limits(subject string, peaks []entry) string {
 	type limited struct{ cause, row string }
 	var list []limited
 	for _, e := range peaks {
@@ -183,7 +188,7 @@ func limits(peaks []entry) string {
 	if len(parts) == 0 {
 		return ""
 	}
-	return "At the peak: " + strings.Join(parts, "; ") + "."
+	return subject + ": " + strings.Join(parts, "; ") + "."
 }
 
 // limit returns a clause on what limits a peak, and the evidence for it. Only a rerun establishes a bottleneck;

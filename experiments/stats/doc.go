@@ -20,7 +20,8 @@
 //
 // Decisions:
 //   - A run is steady when the two halves of the window differ by at most a tenth,
-//     or by no more than three standard deviations of a Poisson count.
+//     or by no more than three standard deviations of a Poisson count. Halves that cover different phases of a cycle
+//     may differ. A window that is too short for the latency is never steady.
 //   - An open run is saturated when the backlog grows in both halves, by more than
 //     a hundredth of what was offered, ten requests and three standard deviations of a Poisson count, or when more
 //     than a hundredth of the requests failed or timed out.

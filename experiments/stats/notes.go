@@ -28,7 +28,8 @@ func (g *Group) Notes() string {
 	add(g.Saturated(), "saturated")
 	for _, r := range g.Records {
 		add(r.State() != result.OK, string(r.State()))
-		add(!r.Result.Steady.Steady, "not steady")
+		add(g.tooShort(r), "short window")
+		add(!r.Result.Steady.Steady && !g.tooShort(r), "not steady")
 		add(r.Result.Failed+r.Result.TimedOut > 0, "requests lost")
 		add(r.Result.Committed == 0, "nothing answered")
 	}

@@ -18,7 +18,7 @@ import (
 // compares systems, the table has their peaks under each of its conditions; otherwise it lists the configurations.
 // A series that is not in the table is named in a sentence.
 func Overview(c *scenario.Catalog, s *suite.Suite, groups []*Group) (table Section, sentences []string) {
-	if len(groups) == 0 {
+	if groups, _ = WithoutShortWindows(groups); len(groups) == 0 {
 		return Section{}, nil
 	}
 	groups = inSuiteOrder(s, groups)

@@ -82,6 +82,7 @@ func Scorecards(c *scenario.Catalog, by string, groups []*Group) []Card {
 
 // scorecards is Scorecards for a suite that may be tuned: a protocol is one row whatever settings its cells got.
 func scorecards(c *scenario.Catalog, t *suite.Tuning, by string, groups []*Group) []Card {
+	groups, _ = WithoutShortWindows(groups)
 	cards := allCards(c, t, by, groups)
 	compares := slices.ContainsFunc(cards, Card.Compares)
 	if by != "" && by != "protocol" && by != suite.Variant {

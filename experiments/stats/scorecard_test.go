@@ -257,6 +257,9 @@ func TestConclusionsFollowFromTheResults(t *testing.T) {
 			"The loads did not reach the peak of near and rising, so the order may change.",
 		"At the peak: a replica's uplink is busiest for flat (97 % busy); no replica is near saturation for " +
 			"near (busiest: disk 30 %) and backup (busiest: disk 30 %); the peak may lie beyond the offered load for rising (busiest: disk 30 %).",
+		"At the largest size (7 replicas, 5 for near): a replica's uplink is busiest for flat (97 % busy); " +
+			"the peak may lie beyond the offered load for near (busiest: disk 30 %) and rising (busiest: disk 30 %); " +
+			"no replica is near saturation for backup (busiest: disk 30 %).",
 	}, curvesCard(t, func(string, *result.Result) {}).Conclusions())
 
 	changed := curvesCard(t, func(variant string, r *result.Result) {

@@ -110,5 +110,9 @@ func (s *Score) scalabilityText() string {
 	case s.LowerBound:
 		bound = "≤ "
 	}
-	return fmt.Sprintf("%s%.2f (n %d to %d%s)%s", bound, s.Scalability, s.Replicas, s.MostReplicas, load, s.backupAt(s.largest))
+	share := fmt.Sprintf("%.2f", s.Scalability)
+	if s.Scalability < 0.01 {
+		share = fmt.Sprintf("%.2g", s.Scalability)
+	}
+	return fmt.Sprintf("%s%s (n %d to %d%s)%s", bound, share, s.Replicas, s.MostReplicas, load, s.backupAt(s.largest))
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/edgebft/edgebft/experiments/internal/display"
 	"github.com/edgebft/edgebft/experiments/result"
@@ -77,7 +78,7 @@ func Omitted(records []*store.Record, groups []*Group) string {
 		}
 	}
 	if total == 0 {
-		return ""
+		return shortWindowNote(groups)
 	}
 	for _, reason := range slices.Sorted(maps.Keys(counts)) {
 		parts = append(parts, fmt.Sprintf("%d %s", counts[reason], reason))
@@ -87,7 +88,7 @@ func Omitted(records []*store.Record, groups []*Group) string {
 	if len(lost) > 0 {
 		text += " No usable run remains of " + enumerate(lost) + "."
 	}
-	return text
+	return strings.TrimSpace(text + " " + shortWindowNote(groups))
 }
 
 // Absence is a configuration or a search of a suite that has no usable run.

@@ -24,6 +24,9 @@ type Gates struct {
 // DefaultGates are 1 ms or 5 % of the median, 0.1 % and 80 %.
 var DefaultGates = Gates{LagNS: 1e6, LagPermille: 50, DroppedPPM: 1000, CPUPermille: 800}
 
+// settledLatencies is the length, in mean latencies, from which a window whose halves cannot be compared is steady.
+const settledLatencies = 10
+
 // Judge fills in Result.Steady and Result.Validity from the measurements. Reasons that the runner has already
 // entered stay, and judging twice changes nothing.
 func Judge(out *result.Outcome, g Gates) {
@@ -39,7 +42,8 @@ func Judge(out *result.Outcome, g Gates) {
 	a, b := l.Halves[0], l.Halves[1]
 	diff := max(a-b, b-a)
 	if r.Steady.Attempts == 0 { // an adaptive window has its own criteria
-		r.Steady.Steady = (diff*10 <= max(a, b) || diff*diff <= 9*(a+b)) && !l.MissesRate
+		cyclic := l.UnlikeHalves && r.LatencyMS.Count > 0 && window >= settledLatencies*int64(r.LatencyMS.Mean)
+		r.Steady.Steady = (cyclic || diff*10 <= max(a, b) || diff*diff <= 9*(a+b)) && !l.MissesRate && !r.ShortWindow()
 	}
 	r.Steady.Steady = r.Steady.Steady && !r.Steady.Undecided
 	if r.Load == "open" {

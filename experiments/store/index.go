@@ -59,7 +59,7 @@ var indexColumns = []indexColumn{
 	{"view_changes", of(func(r *result.Result) any { return r.ViewChanges })},
 	{"instance_changes", of(func(r *result.Result) any { return r.InstanceChanges })},
 	{"switches", of(func(r *result.Result) any { return len(r.Switches) })},
-	{"steady", of(func(r *result.Result) any { return r.Steady.Steady })},
+	{"steady", of(func(r *result.Result) any { return r.Steady.Steady && !r.ShortWindow() })},
 	{"saturated", of(func(r *result.Result) any { return r.Steady.Saturated })},
 	{"agreement", of(func(r *result.Result) any { return r.Safety.Agreement })},
 	{"integrity", of(func(r *result.Result) any { return r.Safety.Integrity })},

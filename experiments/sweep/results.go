@@ -67,7 +67,7 @@ func WriteResults(w io.Writer, rep *Report) error {
 		}
 	}
 	if rep.omitted != "" {
-		fmt.Fprintln(w, rep.omitted)
+		fmt.Fprintln(w, wrap(rep.omitted, textWidth, "  "))
 	}
 	return nil
 }

@@ -82,6 +82,14 @@ func (v *Variation) LastChange(w scenario.Window) (last time.Duration) {
 	return last
 }
 
+// UnlikeHalves reports whether a window without other changes has whole cycles, but its halves cover different phases.
+func (v *Variation) UnlikeHalves(w scenario.Window) bool {
+	covers := func(d time.Duration) bool {
+		return whole(d, v.Load, partialPercent) && whole(d, v.Network, partialPercent)
+	}
+	return !v.Bursty && v.LastChange(w) == 0 && covers(w.Measure.Std()) && !covers(w.Measure.Std()/2)
+}
+
 // whole reports whether length is a multiple of cycle, to within a percentage of the length.
 func whole(length, cycle, percent time.Duration) bool {
 	return cycle == 0 || min(length%cycle, cycle-length%cycle) <= length*percent/100

@@ -39,7 +39,8 @@ func SelfCheck(r *result.Result, l *result.Load, s *scenario.Scenario, e Evidenc
 		r.Validity.Reasons = append(r.Validity.Reasons, failedPrefix+reason)
 	}
 	r.Warnings = append(r.Warnings, cycles.Warnings(s)...)
-	l.MissesRate = cycles.Of(s).MissesRate(s.Window)
+	v := cycles.Of(s)
+	l.MissesRate, l.UnlikeHalves = v.MissesRate(s.Window), len(s.Faults) == 0 && v.UnlikeHalves(s.Window)
 }
 
 // checkLinks names the first overrun. A large run can have thousands with one cause.

@@ -1,0 +1,72 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package result
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/workloads"
+)
+
+const (
+	// shortWindow begins the warnings that ShortWindow looks for, also in stored results.
+	shortWindow = "the window is too short for "
+	// enoughRounds is the number of answers per client from which the edges of a window hardly affect its throughput.
+	enoughRounds = 10
+	// edgePercent bounds the difference between throughput × latency and the outstanding requests of a closed loop.
+	edgePercent = 25
+	// An even flow has at least minEvenAnswers, and its slices are within evenPercent of the mean.
+	minEvenAnswers, evenPercent = 100, 20
+)
+
+// ShortWindow reports whether the window of a closed loop was too short for its latency. The throughput then depends on
+// where the window lies, and can be wrong by any factor.
+func (r *Result) ShortWindow() bool {
+	if r.Load != string(workloads.Closed) || r.Validity.GeneratorLimited {
+		return false
+	}
+	return r.Committed == 0 && r.Safety.Liveness == Pass ||
+		slices.ContainsFunc(r.Warnings, func(text string) bool { return strings.HasPrefix(text, shortWindow) })
+}
+
+func (r *Result) warnOfShortWindow(s *scenario.Scenario, l *Load) {
+	const remedy = "; raise window.warmup and window.measure"
+	switch w := &s.Workload; {
+	case w.Kind != workloads.Closed || w.Think > 0 || len(w.Phases) > 0 || r.Committed == 0:
+	case r.flowsEvenly(l):
+		if r.Committed < int64(s.Clients) {
+			r.Warnings = append(r.Warnings, "the throughput is even, but the window misses some clients' latency"+remedy)
+		}
+	case r.Committed < int64(s.Clients):
+		r.Warnings = append(r.Warnings, shortWindow+"one request of each client"+remedy)
+	case r.edgesDominate(s):
+		r.Warnings = append(r.Warnings, shortWindow+"throughput and latency to agree by Little's law"+remedy)
+	}
+}
+
+// flowsEvenly reports whether the requests in flight progressed at the measured rate in every slice, as in a long queue.
+// That confirms the throughput, however long the latency is.
+func (r *Result) flowsEvenly(l *Load) bool {
+	mean := FixedRatio(r.Committed-r.Rejected, int64(len(l.Slices)))
+	for _, slice := range l.Slices {
+		if max(slice.Accepted-mean, mean-slice.Accepted) >= mean/100*evenPercent {
+			return false
+		}
+	}
+	return r.Committed >= minEvenAnswers
+}
+
+// edgesDominate reports whether a closed loop misses Little's law for no other reason than the length of its window.
+func (r *Result) edgesDominate(s *scenario.Scenario) bool {
+	users, l := int64(s.Clients*max(s.Workload.Outstanding, 1)), r.LatencyMS
+	if r.Committed >= enoughRounds*users || l.Count == 0 || l.Censored > 0 || r.Validity.GeneratorLimited {
+		return false
+	}
+	if _, _, changes := s.NetworkVariation(); changes+len(s.Faults)+len(s.Adversaries) > 0 || s.Membership != nil {
+		return false
+	}
+	implied := int64(s.Window.Measure) / r.Committed * users
+	return max(int64(l.Mean)-implied, implied-int64(l.Mean)) > implied/100*edgePercent
+}

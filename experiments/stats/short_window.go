@@ -1,0 +1,50 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package stats
+
+import (
+	"slices"
+
+	"github.com/edgebft/edgebft/experiments/result"
+	"github.com/edgebft/edgebft/experiments/store"
+)
+
+// tooShort reports whether a run of the group is no measurement because of its window. Under a fault, few answers are
+// the result itself, and gossip is not measured by the replicas' service.
+func (g *Group) tooShort(r *store.Record) bool {
+	return g.faultFree() && g.Scenario.Membership == nil && g.Scenario.Gossip == nil &&
+		r.State() != result.Violated && r.Result.ShortWindow()
+}
+
+// WithoutShortWindows returns the groups without the runs whose window was too short for their latency, and the groups
+// that had such runs. Tables and claims keep these runs, so that a collapse under overload still fails its claim.
+func WithoutShortWindows(groups []*Group) (kept, affected []*Group) {
+	for _, g := range groups {
+		if g.anyRun(g.tooShort) {
+			affected = append(affected, g)
+			g = new(*g)
+			g.Records = slices.DeleteFunc(slices.Clone(g.Records), g.tooShort)
+		}
+		if len(g.Records) > 0 {
+			kept = append(kept, g)
+		}
+	}
+	return kept, affected
+}
+
+// shortWindowNote names the configurations that WithoutShortWindows affects, or returns "" if there are none.
+func shortWindowNote(groups []*Group) string {
+	_, affected := WithoutShortWindows(groups)
+	var names []string
+	for _, g := range Distinct(affected) {
+		names = append(names, g.labelWithout())
+	}
+	if len(names) == 0 {
+		return ""
+	}
+	if more := len(names) - maxNamed; more > 0 {
+		names = append(names[:maxNamed], counted(more, "other configuration"))
+	}
+	return "Peaks and conclusions leave out runs of " + enumerate(names) +
+		": the window is too short for their latency. Tables and claims keep them."
+}
