@@ -102,6 +102,7 @@ func Build(d *Data, f suite.Figure) (*Figure, error) {
 		b.groups = stats.Usable(b.groups)
 	}
 	b.leaveOutAbsent()
+	b.leaveOutShortWindows()
 	if b.simulatorError() != "" { // the thin lines are needed for the simulation
 		b.f.Band, b.f.Published = "", nil
 	}

@@ -17,7 +17,6 @@ import (
 	"github.com/edgebft/edgebft/experiments/internal/tune"
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/experiments/stats"
-	"github.com/edgebft/edgebft/protocols"
 )
 
 // caption sets the title and the remarks: the setting, the runs, how the requests were served, and caveats.
@@ -29,10 +28,10 @@ func (b *builder) caption(out *Figure) {
 		parts = append(parts, b.labels()...)
 	}
 	parts = append(parts, b.facetNotes()...)
-	parts = append(parts, instanceNote(out), rejectedNote(out))
+	parts = append(parts, b.instanceNote(out), rejectedNote(out))
 	parts = append(parts, b.omissions(out)...)
 	parts = append(parts, b.leftOutNotes()...)
-	parts = append(parts, b.faultModels())
+	parts = append(parts, b.unsteadyNote(), b.faultModels(), b.toleratedFaults())
 	if len(b.groups) > 0 {
 		parts = append(parts, b.provenance()...)
 	}
@@ -72,7 +71,7 @@ func (b *builder) setting() string {
 	for _, g := range b.groups {
 		r := g.Records[0].Result
 		apps.add(r.Workload)
-		topologies.add(filepath.Base(r.Topology) + siteNote(g.Scenario))
+		topologies.add(filepath.Base(r.Topology) + b.siteNote(g.Scenario))
 		ns.add(strconv.Itoa(r.N))
 		fs.add(strconv.Itoa(r.F))
 		clients.add(count(r.Clients, "client"))
@@ -175,13 +174,17 @@ func (b *builder) provenance() []string {
 	for _, g := range b.groups {
 		for _, r := range g.Records {
 			modes.add(r.Manifest.Mode)
-			revisions.add(r.Manifest.Revision.String())
+			if hash, ok := strings.CutPrefix(r.Manifest.Revision.String(), "unknown."); ok {
+				revisions.add("binary with SHA-256 prefix " + hash)
+			} else {
+				revisions.add("revision " + r.Manifest.Revision.String())
+			}
 			if v := r.Manifest.ModelVersion; v > 0 {
 				models.add(fmt.Sprint(v))
 			}
 		}
 	}
-	parts := []string{"Mode " + strings.Join(modes.list, ", ") + ", revision " + strings.Join(revisions.list, ", ") + "."}
+	parts := []string{"Mode " + strings.Join(modes.list, ", ") + ", " + strings.Join(revisions.list, ", ") + "."}
 	if len(models.list) > 0 {
 		parts = append(parts, "Model version "+strings.Join(models.list, ", ")+".")
 	}
@@ -206,6 +209,12 @@ func (b *builder) labels() []string {
 		everyone.add(name)
 		for _, r := range g.Records {
 			for _, label := range r.Result.Labels {
+				if rest, ok := strings.CutPrefix(label, "anarchy is not detected"); ok {
+					if !disturbed(g) { // anarchy needs a faulty replica
+						continue
+					}
+					label = "anarchy (more faults than XFT tolerates) is not detected" + rest
+				}
 				pattern, found := numberInText.ReplaceAllString(label, "\x00"), numberInText.FindAllString(label, -1)
 				if patterns.add(pattern); series[pattern] == nil {
 					numbers[pattern], series[pattern] = make([][]float64, len(found)), newSet()
@@ -246,7 +255,7 @@ func eachShares(f *Figure, visit func(p *Panel, s *Series, shares *Shares)) {
 }
 
 // instanceNote gives, for each series of a composition, the range over its points of each instance's share.
-func instanceNote(f *Figure) string {
+func (b *builder) instanceNote(f *Figure) string {
 	names, kinds, values := newSet(), map[string]*set{}, map[[2]string][]float64{}
 	eachShares(f, func(_ *Panel, s *Series, shares *Shares) {
 		for _, k := range shares.Instances {
@@ -262,7 +271,11 @@ func instanceNote(f *Figure) string {
 		var served []string
 		for _, kind := range kinds[name].list {
 			if v := values[[2]string{name, kind}]; slices.Max(v) > 0 {
-				served = append(served, percentSpan(v)+" by "+strings.Replace(upperFirst(kind), "Zlight", "ZLight", 1))
+				instance := strings.Replace(upperFirst(kind), "Zlight", "ZLight", 1)
+				if b.rename(kind) == name {
+					instance = name
+				}
+				served = append(served, percentSpan(v)+" by "+instance)
 			}
 		}
 		parts = append(parts, name+": "+strings.Join(served, ", "))
@@ -325,36 +338,6 @@ func (b *builder) omissions(f *Figure) []string {
 		out = append(out, "Left out because "+reason+": "+strings.Join(lines[reason], ", ")+".")
 	}
 	return out
-}
-
-// faultModels names the protocols with weaker fault models, which need fewer replicas and messages.
-func (b *builder) faultModels() string {
-	if b.d.Catalog == nil {
-		return ""
-	}
-	names := map[protocols.FaultModel]*set{}
-	for _, g := range b.groups {
-		if e, _, err := b.d.Catalog.Select(g.Scenario.Selection()); err == nil {
-			if names[e.FaultModel] == nil {
-				names[e.FaultModel] = newSet()
-			}
-			names[e.FaultModel].add(b.label(e.Name))
-		}
-	}
-	if len(names) < 2 {
-		return ""
-	}
-	var parts []string
-	if s := names[protocols.Crash]; s != nil {
-		parts = append(parts, "crash faults only for "+strings.Join(s.list, ", "))
-	}
-	if s := names[protocols.CrossFault]; s != nil {
-		parts = append(parts, "cross fault tolerance (XFT) for "+strings.Join(s.list, ", "))
-	}
-	if names[protocols.Byzantine] != nil {
-		parts = append(parts, "Byzantine for the others")
-	}
-	return "Fault models differ: " + strings.Join(parts, "; ") + "."
 }
 
 func plain(v float64) string { return strconv.FormatFloat(v, 'f', -1, 64) }

@@ -31,11 +31,12 @@ func (s Style) text(scale float64) text.Style {
 
 // contents draws everything between the axes of one panel.
 type contents struct {
-	p     *Panel
-	style Style
-	looks looks
-	first bool // the panel that labels the shades
-	texts []inside
+	p      *Panel
+	style  Style
+	looks  looks
+	first  bool // the panel that labels the shades
+	texts  []inside
+	shifts map[*Point]vg.Length // see tieShifts
 }
 
 // within is c.Contains with a tolerance, so that rounding does not hide a point at the end of an axis.
@@ -108,6 +109,7 @@ func (d *contents) foreground(c draw.Canvas, plt *plot.Plot) {
 	for _, s := range d.p.Series {
 		d.line(&c, &s, at)
 	}
+	d.shifts = d.tieShifts(at)
 	// Points with a caveat are drawn last: a line that the Backup served often coincides with that of PBFT.
 	for _, marked := range []bool{false, true} {
 		for _, s := range d.p.Series {
@@ -210,17 +212,17 @@ func (d *contents) points(c *draw.Canvas, s *Series, at func(x, y float64) vg.Po
 	l := d.looks[s.Name]
 	bar := draw.LineStyle{Color: l.colour, Width: d.style.Line * 0.7}
 	stride, seen := (len(s.Points)+maxLineMarks-1)/maxLineMarks, 0
-	for _, p := range s.Points {
-		v := at(p.X, p.Y)
+	for i, p := range s.Points {
+		v, shift := at(p.X, p.Y), vg.Point{X: d.shifts[&s.Points[i]]}
 		if !within(c, v) || p.marked() != marked {
 			continue
 		}
 		if !s.Band && !s.Thin {
-			d.whiskers(c, bar, at(p.X, p.YLo), at(p.X, p.YHi), true)
+			d.whiskers(c, bar, at(p.X, p.YLo).Add(shift), at(p.X, p.YHi).Add(shift), true)
 			d.whiskers(c, bar, at(p.XLo, p.Y), at(p.XHi, p.Y), false)
 		}
 		if s.Markers || marked && seen%stride == 0 {
-			d.style.drawPoint(c, l, v, &p)
+			d.style.drawPoint(c, l, v.Add(shift), &p)
 		}
 		seen++
 	}

@@ -25,6 +25,8 @@ const (
 func (l *layout) axes(s stackRange, i int) *plot.Plot {
 	p, plt := &l.f.Panels[i], plot.New()
 	xr, yr := l.ranges(s, i)
+	l.labelTimes(&p.X, &xr)
+	l.labelTimes(&p.Y, &yr)
 	l.setAxis(&plt.X, p.X.Scale, xr)
 	l.setAxis(&plt.Y, p.Y.Scale, yr)
 	plt.X.Tick.Label.XAlign, plt.X.Tick.Label.YAlign = text.XCenter, text.YTop

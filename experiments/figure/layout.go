@@ -152,12 +152,12 @@ func (l *layout) gridHeight() vg.Length {
 // frame chooses the texts around panel i, which is in stack number at.
 func (l *layout) frame(at, i int) frame {
 	s, p := l.stacks[at], &l.f.Panels[i]
-	fr := frame{xTicks: i == s.last, yTicks: true, yLabel: p.Y.Label}
+	fr := frame{xTicks: i == s.last, yTicks: true, yLabel: l.axisLabel(&p.Y)}
 	if i == s.first {
 		fr.title = display.Title(p.Title)
 	}
 	if below := at + l.columns; i == s.last && (below >= len(l.stacks) || l.f.Panels[l.stacks[below].last].X.Label != p.X.Label) {
-		fr.xLabel = p.X.Label
+		fr.xLabel = l.axisLabel(&p.X)
 	}
 	if at%l.columns == 0 {
 		return fr

@@ -139,35 +139,48 @@ func (e *legendEntry) sample() vg.Length {
 // legendGap is the room between the entries of a row, in sizes of the legend's font.
 const legendGap = 1.1
 
-// arrangeLegend puts the entries above the axes in rows of similar length. The text becomes smaller if the series
-// need more than three rows, or if an entry is wider than the figure.
-func (l *layout) arrangeLegend() {
-	l.listLegend()
-	room := l.style.Width - l.style.Font
-	for l.legendSize = 1; ; l.legendSize -= 0.05 {
-		sty, widest := l.style.text(l.legendSize), vg.Length(0)
+// fitLegend chooses the largest text, down to a minimum size, with which the legend has at most some rows. apart
+// reports whether the caveats can then begin a row of their own.
+func (l *layout) fitLegend(room vg.Length, rows int, minSize float64) (apart, fits bool) {
+	for size := 1.0; size > minSize-0.01; size -= 0.05 {
+		l.legendSize = size
+		sty, widest := l.style.text(size), vg.Length(0)
 		for i := range l.legend {
 			e := &l.legend[i]
 			e.width = sty.Width(e.label) + (e.sample()+0.4)*l.legendFont()
 			widest = max(widest, e.width)
 		}
-		if l.wrapLegend(room); (l.legendRows <= 3 || l.legendSize < 0.82) && widest <= room || l.legendSize < 0.42 {
-			break
+		for _, apart := range []bool{true, false} {
+			if l.wrapLegend(room, apart); (l.legendRows <= rows || size < 0.82) && widest <= room {
+				return apart, true
+			}
 		}
+	}
+	return false, false
+}
+
+// arrangeLegend puts the entries above the axes in rows of similar length. The text becomes a little smaller if that
+// leaves two rows, or else three, and much smaller only if an entry is wider than the figure.
+func (l *layout) arrangeLegend() {
+	l.listLegend()
+	room := l.style.Width - l.style.Font
+	apart, fits := l.fitLegend(room, 2, 0.85)
+	if !fits {
+		apart, _ = l.fitLegend(room, 3, 0.4)
 	}
 	rows := l.legendRows
 	for rows > 1 && room > 0 {
-		if l.wrapLegend(room - l.style.Font); l.legendRows > rows {
+		if l.wrapLegend(room-l.style.Font, apart); l.legendRows > rows {
 			break
 		}
 		room -= l.style.Font
 	}
-	l.wrapLegend(room)
+	l.wrapLegend(room, apart)
 }
 
-// wrapLegend breaks the entries into rows of at most a width. Caveats begin a row of their own, unless all entries
-// fit into one.
-func (l *layout) wrapLegend(room vg.Length) {
+// wrapLegend breaks the entries into rows of at most a width. With apart, caveats begin a row of their own, unless
+// all entries fit into one.
+func (l *layout) wrapLegend(room vg.Length, apart bool) {
 	gap := legendGap * l.legendFont()
 	all, x := -gap, vg.Length(0)
 	for _, e := range l.legend {
@@ -176,7 +189,7 @@ func (l *layout) wrapLegend(room vg.Length) {
 	l.legendRows = 0
 	for i := range l.legend {
 		e := &l.legend[i]
-		if i == 0 || x+e.width > room || all > room && e.caveat != nil && l.legend[i-1].caveat == nil {
+		if i == 0 || x+e.width > room || apart && all > room && e.caveat != nil && l.legend[i-1].caveat == nil {
 			l.legendRows, x = l.legendRows+1, 0
 		}
 		e.row, e.x = l.legendRows-1, x

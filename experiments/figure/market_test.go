@@ -30,7 +30,7 @@ func invented(t *testing.T, text string, edit func(g *stats.Group, r *result.Res
 		r := result.New(c.Scenario)
 		r.Committed, r.Rejected = int64(10*r.Clients), int64(r.Clients)
 		r.ThroughputTPS, r.GoodputTPS = result.FixedRatio(r.Committed, 1), result.FixedRatio(r.Committed-r.Rejected, 1)
-		r.OfferedTPS = r.ThroughputTPS
+		r.OfferedTPS, r.Steady.Steady = r.ThroughputTPS, true
 		ms := result.Millis(r.Seed * 1e6)
 		r.LatencyMS = result.Latency{Mean: ms, P50: ms, P99: 900 * ms, Count: 1000}
 		m := store.NewManifest(c.Scenario, "s", c.Axes, &store.Environment{})

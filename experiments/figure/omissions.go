@@ -51,20 +51,30 @@ func (b *builder) leaveOutAbsent() {
 func (b *builder) leftOutNotes() []string {
 	var out []string
 	for _, reason := range sortedKeys(b.leftOut) {
-		names, counts := newSet(), map[string]int{}
-		for _, g := range b.leftOut[reason] {
-			name := b.label(b.seriesName(g, b.f.By))
-			if b.f.By != seriesAxis(b.f) {
-				name = b.label(b.seriesName(g, seriesAxis(b.f))) + " at " + name
-			}
-			names.add(name)
-			counts[name]++
-		}
-		parts := slices.Clone(names.list)
-		for i, name := range parts {
-			parts[i] += " (" + count(counts[name], "configuration") + ")"
-		}
-		out = append(out, "Left out because "+reason+": "+strings.Join(parts, ", ")+".")
+		out = append(out, "Left out because "+reason+": "+b.configurations(b.leftOut[reason])+".")
 	}
 	return out
+}
+
+// configurations counts groups by series. A figure against n also gives their sizes.
+func (b *builder) configurations(groups []*stats.Group) string {
+	names, sizes := newSet(), map[string][]float64{}
+	for _, g := range groups {
+		name := b.label(b.seriesName(g, b.f.By))
+		if b.f.By != seriesAxis(b.f) {
+			name = b.label(b.seriesName(g, seriesAxis(b.f))) + " at " + name
+		}
+		names.add(name)
+		sizes[name] = append(sizes[name], float64(g.Scenario.N))
+	}
+	var parts []string
+	for _, name := range names.list {
+		n := sizes[name]
+		text := count(len(n), "configuration")
+		if b.f.X == "n" || strings.HasSuffix(b.f.Kind, "-n") {
+			text += ", n = " + span(slices.Min(n), slices.Max(n), plain)
+		}
+		parts = append(parts, name+" ("+text+")")
+	}
+	return strings.Join(parts, ", ")
 }

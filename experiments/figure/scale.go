@@ -144,7 +144,7 @@ func axisFor(a Axis, values []float64, n density) axisRange {
 	lo, hi := slices.Min(values), slices.Max(values)
 	switch a.Scale {
 	case Log:
-		return logAxis(lo, hi, n.labels)
+		return enclosingLogAxis(lo, hi, n.labels)
 	case Log2:
 		return valueAxis(values, n.gap)
 	}

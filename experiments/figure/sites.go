@@ -3,13 +3,16 @@
 package figure
 
 import (
+	"fmt"
+	"slices"
 	"strings"
 
+	"github.com/edgebft/edgebft/experiments/internal/display"
 	"github.com/edgebft/edgebft/experiments/scenario"
 )
 
 // siteNote returns the words after a topology's name in a caption, if the scenario changes its sites.
-func siteNote(s *scenario.Scenario) string {
+func (b *builder) siteNote(s *scenario.Scenario) string {
 	if s.SiteKey() == "" && s.Uplink == nil {
 		return ""
 	}
@@ -24,8 +27,38 @@ func siteNote(s *scenario.Scenario) string {
 		note = strings.Join(s.Sites, ", ") + "; " + note
 	}
 	if u := s.Uplink; u != nil {
-		note += "; a shared uplink per site, " + strings.TrimPrefix(u.Up, "./") + " up and " +
-			strings.TrimPrefix(u.Down, "./") + " down"
+		note += "; a shared uplink per site: " + b.uplinkNote(u)
 	}
 	return " (" + note + ")"
+}
+
+// uplinkNote gives the rates and the round trip of an uplink.
+func (b *builder) uplinkNote(u *scenario.Uplink) string {
+	var up, down []float64
+	for _, g := range b.groups {
+		if own := g.Scenario.Uplink; own != nil && *own == *u {
+			for _, site := range g.Records[0].Result.Uplinks {
+				up, down = append(up, site.Up.CapacityMbit.Float()), append(down, site.Down.CapacityMbit.Float())
+			}
+		}
+	}
+	note := "up " + rateNote(u.Up, up) + ", down " + rateNote(u.Down, down)
+	if u.RTT.Median > 0 {
+		note += fmt.Sprintf(", RTT %s ms", plain(float64(u.RTT.Median)/1e6))
+	}
+	if u.RTT.P99 > 0 {
+		note += fmt.Sprintf(" at the median and %s ms at p99", plain(float64(u.RTT.P99)/1e6))
+	}
+	return note
+}
+
+// rateNote describes a constant rate, or a trace by its mean rates in the measured windows.
+func rateNote(given string, mbit []float64) string {
+	switch {
+	case strings.HasSuffix(given, "/s"):
+		return given
+	case len(mbit) == 0:
+		return "following the trace " + strings.TrimPrefix(given, "./")
+	}
+	return "following a trace with a mean of " + span(slices.Min(mbit), slices.Max(mbit), display.Number) + " Mbit/s"
 }

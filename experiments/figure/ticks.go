@@ -111,6 +111,47 @@ func logAxis(lo, hi float64, n int) axisRange {
 	return a
 }
 
+// enclosingLogAxis returns the shortest logarithmic axis whose labelled ticks enclose the data. It falls back to
+// logAxis if the labels do not fit, or the data would fill less than half of the axis.
+func enclosingLogAxis(lo, hi float64, n int) axisRange {
+	var round []float64
+	for _, t := range linearAxis(lo, hi, false, false, min(4, n)).ticks {
+		round = append(round, t.Value)
+	}
+	candidates := [][]float64{logSteps(lo, hi, 1, 2, 5), logSteps(lo, hi, 1, 3), logSteps(lo, hi, 1)}
+	if len(round) > 0 && round[0] > 0 && hi < 5*lo {
+		candidates = append(candidates, round)
+	}
+	best, shortest := logAxis(lo, hi, n), (hi/lo)*(hi/lo)
+	for _, values := range candidates {
+		if len(values) < 3 || len(values) > n+1 || values[len(values)-1]/values[0] >= shortest {
+			continue
+		}
+		first, last := values[0], values[len(values)-1]
+		best, shortest = logAxis(first, last, n), last/first
+		best.ticks = slices.DeleteFunc(best.ticks, func(t plot.Tick) bool { return t.Label != "" })
+		for _, v := range values {
+			best.ticks = append(best.ticks, plot.Tick{Value: v, Label: tickLabel(v, v)})
+		}
+	}
+	return best
+}
+
+// logSteps returns the multiples of powers of ten from the last one at or below lo to the first one at or above hi.
+func logSteps(lo, hi float64, multiples ...float64) (values []float64) {
+	for e := math.Floor(math.Log10(lo)) - 1; ; e++ {
+		for _, m := range multiples {
+			v := m * math.Pow(10, e)
+			if v <= lo {
+				values = nil
+			}
+			if values = append(values, v); v >= hi {
+				return values
+			}
+		}
+	}
+}
+
 // valueAxis is a logarithmic axis whose ticks are the values of the data. Labels keep a gap, which is a share of the
 // axis. The highest value always has a label. Values that more points have come next, and among equals the lowest.
 func valueAxis(values []float64, gap float64) axisRange {

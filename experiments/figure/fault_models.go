@@ -1,0 +1,69 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package figure
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/edgebft/edgebft/protocols"
+)
+
+// faultModels names the protocols with weaker fault models, which need fewer replicas and messages.
+func (b *builder) faultModels() string {
+	if b.d.Catalog == nil {
+		return ""
+	}
+	names := map[protocols.FaultModel]*set{}
+	for _, g := range b.groups {
+		if e, _, err := b.d.Catalog.Select(g.Scenario.Selection()); err == nil {
+			if names[e.FaultModel] == nil {
+				names[e.FaultModel] = newSet()
+			}
+			names[e.FaultModel].add(b.label(e.Name))
+		}
+	}
+	if len(names) < 2 {
+		return ""
+	}
+	var parts []string
+	if s := names[protocols.Crash]; s != nil {
+		parts = append(parts, "crash faults only for "+strings.Join(s.list, ", "))
+	}
+	if s := names[protocols.CrossFault]; s != nil {
+		parts = append(parts, "cross fault tolerance (XFT) for "+strings.Join(s.list, ", "))
+	}
+	if names[protocols.Byzantine] != nil {
+		parts = append(parts, "Byzantine for the others")
+	}
+	return "Fault models differ: " + strings.Join(parts, "; ") + "."
+}
+
+// toleratedFaults gives each protocol's f at the largest size at which protocols differ in it.
+func (b *builder) toleratedFaults() string {
+	names := map[int]map[int]*set{} // by n and f
+	for _, g := range b.groups {
+		n, f := g.Scenario.N, g.Scenario.F
+		if names[n] == nil {
+			names[n] = map[int]*set{}
+		}
+		if names[n][f] == nil {
+			names[n][f] = newSet()
+		}
+		names[n][f].add(b.label(protocolOf(g.Scenario)))
+	}
+	for _, n := range slices.Backward(sortedKeys(names)) {
+		var parts []string
+		lists := newSet()
+		for _, f := range sortedKeys(names[n]) {
+			list := strings.Join(names[n][f].list, ", ")
+			lists.add(list)
+			parts = append(parts, fmt.Sprintf("f = %d for %s", f, list))
+		}
+		if len(lists.list) > 1 {
+			return fmt.Sprintf("Tolerated faults at n = %d: %s.", n, strings.Join(parts, "; "))
+		}
+	}
+	return ""
+}

@@ -1,0 +1,36 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package figure
+
+import (
+	"slices"
+
+	"github.com/edgebft/edgebft/experiments/stats"
+	"github.com/edgebft/edgebft/experiments/store"
+)
+
+// transientKinds are the kinds of figure that do not assume a steady state.
+var transientKinds = []string{"fault-timeline", "instances", "load-classes", "ratio", "switching", "disclosure"}
+
+// leaveOutShortWindows removes the runs whose window was too short, unless the figure shows transients or claims.
+func (b *builder) leaveOutShortWindows() {
+	if b.f.Kind != "claims" && !slices.Contains(transientKinds, b.f.Kind) {
+		kept, affected := stats.WithoutShortWindows(b.groups)
+		b.groups = kept
+		b.leaveOut("the window is too short for the latency", affected...)
+	}
+}
+
+// unsteadyNote names the configurations with a run that was not steady, although nothing disturbed or saturated it.
+func (b *builder) unsteadyNote() string {
+	unsteady := func(r *store.Record) bool { return !r.Result.Steady.Steady }
+	groups := slices.DeleteFunc(slices.Clone(b.groups), func(g *stats.Group) bool {
+		return disturbed(g) || g.Scenario.Gossip != nil || g.Saturated() || !slices.ContainsFunc(g.Records, unsteady)
+	})
+	if len(groups) == 0 || slices.Contains(transientKinds, b.f.Kind) {
+		return ""
+	}
+	return "Not steady, so a longer window may give other values: " + b.configurations(groups) + "."
+}
+
+func disturbed(g *stats.Group) bool { return len(g.Scenario.Faults)+len(g.Scenario.Adversaries) > 0 }

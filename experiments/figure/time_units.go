@@ -1,0 +1,44 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package figure
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+)
+
+const (
+	milliseconds = "(ms)"
+	// minSecondsMS is the value from which an axis in milliseconds is labelled in seconds. The data keep their unit.
+	minSecondsMS = 5000
+)
+
+// axisLabel returns the drawn label of an axis. Panels share labels, so axes with one label have the same unit.
+func (l *layout) axisLabel(a *Axis) string {
+	long := func(b *Axis, v float64) bool { return b.Label == a.Label && v > minSecondsMS && !b.beyond(v) }
+	for _, p := range l.f.Panels {
+		for _, s := range p.Series {
+			if slices.ContainsFunc(s.Points, func(pt Point) bool { return long(&p.X, pt.X) || long(&p.Y, pt.Y) }) {
+				return strings.Replace(a.Label, milliseconds, "(s)", 1)
+			}
+		}
+	}
+	return a.Label
+}
+
+// labelTimes labels the ticks of an axis in milliseconds in the unit of axisLabel, and without a prefix such as k.
+func (l *layout) labelTimes(a *Axis, r *axisRange) {
+	if !strings.Contains(a.Label, milliseconds) {
+		return
+	}
+	unit := 1.0
+	if l.axisLabel(a) != a.Label {
+		unit = 1000
+	}
+	for i, t := range r.ticks {
+		if t.Label != "" && (unit > 1 || t.Value >= 1000) {
+			r.ticks[i].Label = strconv.FormatFloat(t.Value/unit, 'g', 9, 64)
+		}
+	}
+}
