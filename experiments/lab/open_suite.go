@@ -53,7 +53,7 @@ func (x *opened) cellLimit() time.Duration {
 // openSuite reads a suite and opens its store; the directory is made only when the
 // first cell is written.
 func openSuite(w IO, o SweepOptions) (*opened, error) {
-	if info, err := os.Stat(o.Suite); err == nil && info.IsDir() && !slices.Contains(suite.Names(), o.Suite) {
+	if o.namesResults() {
 		return openAgain(w, o)
 	}
 	x := &opened{catalog: w.catalog(), env: environment(w.catalog())}
@@ -73,9 +73,23 @@ func openSuite(w IO, o SweepOptions) (*opened, error) {
 	return x, x.narrow(o.Only, o.Where)
 }
 
-// openAgain reads the suite of a directory of results, with the files that it was run with, for
-// another directory.
-func openAgain(w IO, o SweepOptions) (*opened, error) {
+// namesResults reports whether the options name a directory of results instead of a suite.
+func (o *SweepOptions) namesResults() bool {
+	info, err := os.Stat(o.Suite)
+	return err == nil && info.IsDir() && !slices.Contains(suite.Names(), o.Suite)
+}
+
+// openToInspect is openSuite for commands that run nothing. A directory of results stands for itself, unless --results
+// names another place than its parent for a repetition.
+func openToInspect(w IO, o SweepOptions) (*opened, error) {
+	if o.namesResults() && (o.Results == "results" || same(o.Results, filepath.Dir(filepath.Clean(o.Suite)))) {
+		return openResults(w, o)
+	}
+	return openSuite(w, o)
+}
+
+// openResults reads the suite of a directory of results, with the files that it was run with.
+func openResults(w IO, o SweepOptions) (*opened, error) {
 	if o.Profile != "" || o.Mode != "" {
 		return nil, exit.Errorf(exit.Usage, "%s holds results of one profile and one mode; omit --profile and --mode", o.Suite)
 	}
@@ -86,6 +100,12 @@ func openAgain(w IO, o SweepOptions) (*opened, error) {
 	if err == nil {
 		err = x.unknown
 	}
+	return x, err
+}
+
+// openAgain is openResults for a repetition in another directory.
+func openAgain(w IO, o SweepOptions) (*opened, error) {
+	x, err := openResults(w, o)
 	if err != nil {
 		return nil, err
 	}

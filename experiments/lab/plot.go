@@ -227,7 +227,7 @@ func render(x *opened, records []*store.Record, groups []*stats.Group, o DrawOpt
 	var warnings []string
 	old := stale(records, x.env)
 	if old > 0 {
-		warnings = append(warnings, fmt.Sprintf("%d of %d results are stale: code that they depend on has changed since (sweep --rerun stale renews them).", old, len(records)))
+		warnings = append(warnings, x.staleWarning(records, old))
 	}
 	if revs := revisions(records); len(revs) > 1 && old > 0 {
 		if !o.Mixed {
@@ -249,7 +249,7 @@ func render(x *opened, records []*store.Record, groups []*stats.Group, o DrawOpt
 	}
 	data := figure.NewData(drawn, groups, warnings...)
 	data.Catalog, data.SameCode = x.catalog, old == 0
-	data.Absent = stats.Absences(x.cells, records, groups)
+	data.Absent = stats.Absences(x.knownCells(records), records, groups)
 	if _, data.Simulated, err = x.recordedTwin(); err != nil {
 		return nil, err
 	}

@@ -102,10 +102,10 @@ func (x *opened) applyRecorded(w IO) error {
 	return err
 }
 
-// SweepStatus prints the status of the cells of a suite: an embedded one, a file, or one that is recorded
-// under that name.
+// SweepStatus prints the status of the cells of a suite: an embedded one, a file, a directory of results, or one that
+// is recorded under that name.
 func SweepStatus(w IO, o SweepOptions) error {
-	x, err := openSuite(w, o)
+	x, err := openToInspect(w, o)
 	if err != nil {
 		named, e := recorded(w, filepath.Join(o.Results, o.Suite))
 		if e != nil || named.unknown != nil || o.Profile != "" || len(o.Set) > 0 || strings.ContainsAny(o.Suite, `/\.`) {
@@ -117,6 +117,10 @@ func SweepStatus(w IO, o SweepOptions) error {
 		return err
 	}
 	list, err := sweep.Statuses(x.cells, x.store, x.env)
+	if x.model != 0 && o.namesResults() {
+		_, _, err = x.groups()
+		list = x.counterparts
+	}
 	if err != nil {
 		return err
 	}
@@ -134,7 +138,7 @@ func SweepStatus(w IO, o SweepOptions) error {
 
 // SweepExpand prints the cells of a suite as data.
 func SweepExpand(w IO, o SweepOptions) error {
-	x, err := openSuite(w, o)
+	x, err := openToInspect(w, o)
 	if err != nil {
 		return err
 	}

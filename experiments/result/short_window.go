@@ -46,7 +46,7 @@ func (r *Result) warnOfShortWindow(s *scenario.Scenario, l *Load) {
 	}
 }
 
-// flowsEvenly reports whether the requests in flight progressed at the measured rate in every slice, as in a long queue.
+// flowsEvenly reports whether requests in flight progressed at the measured rate in every slice, as in a long queue.
 // That confirms the throughput, however long the latency is.
 func (r *Result) flowsEvenly(l *Load) bool {
 	mean := FixedRatio(r.Committed-r.Rejected, int64(len(l.Slices)))

@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/experiments/internal/simwatch"
 	"github.com/edgebft/edgebft/experiments/result"
 )
 
@@ -36,6 +37,10 @@ func TestTimeThatIsLeft(t *testing.T) {
 			require.Contains(t, p.line(), c.left, c.name)
 		}
 	}
+}
+
+func TestStatusAdvancesAfterTheWindow(t *testing.T) {
+	require.Equal(t, "last requests, +12s: ", runStatus(&simwatch.Run{Now: 42 * time.Second, Total: 30 * time.Second}))
 }
 
 func TestETACountsSearchAsManyCells(t *testing.T) {

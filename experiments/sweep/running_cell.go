@@ -23,10 +23,17 @@ func (p *progress) watcher(c *runningCell) simwatch.Func {
 		}
 		p.mu.Lock()
 		defer p.mu.Unlock()
-		updated, c.status = time.Now(), fmt.Sprintf("%d%%: ", r.Percent())
-		if left := r.Left(); left > 0 {
-			c.status = fmt.Sprintf("%d%%, %s left: ", r.Percent(), simwatch.Rough(left))
-		}
+		updated, c.status = time.Now(), runStatus(r)
 		p.describe()
 	}
+}
+
+func runStatus(r *simwatch.Run) string {
+	if r.Now >= r.Total {
+		return fmt.Sprintf("last requests, +%v: ", (r.Now - r.Total).Round(100*time.Millisecond))
+	}
+	if left := r.Left(); left > 0 {
+		return fmt.Sprintf("%d%%, %s left: ", r.Percent(), simwatch.Rough(left))
+	}
+	return fmt.Sprintf("%d%%: ", r.Percent())
 }

@@ -1,0 +1,44 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package lab
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/experiments/store"
+	"github.com/edgebft/edgebft/experiments/suite"
+)
+
+// staleWarning describes the n records that are not current. The code of another program, such as one with a user's
+// protocol, cannot be compared with this one's.
+func (x *opened) staleWarning(records []*store.Record, n int) string {
+	changed := func(r *store.Record) bool {
+		m := r.Manifest
+		otherName := len(m.Command) > 0 && filepath.Base(m.Command[0]) != filepath.Base(os.Args[0])
+		return !x.env.Current(m) && (m.Revision.Commit != "" || !otherName)
+	}
+	if x.unknown != nil || !slices.ContainsFunc(records, changed) {
+		return fmt.Sprintf("%d of %d results were recorded by another binary.", n, len(records))
+	}
+	return fmt.Sprintf("%d of %d results are stale: code that they depend on has changed since "+
+		"(sweep --rerun stale renews them).", n, len(records))
+}
+
+// knownCells returns the cells of the suite or, if this program cannot expand it, the cells of the records.
+func (x *opened) knownCells(records []*store.Record) []*suite.Cell {
+	if x.unknown == nil {
+		return x.cells
+	}
+	var cells []*suite.Cell
+	for _, r := range records {
+		m := r.Manifest
+		if s, err := scenario.Parse(r.Dir, m.Scenario, scenario.AsRecorded); err == nil {
+			cells = append(cells, &suite.Cell{ID: m.Cell, Run: m.Run, Axes: m.Axes, Scenario: s})
+		}
+	}
+	return cells
+}
