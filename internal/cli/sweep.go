@@ -46,7 +46,7 @@ SUITE is the name of a built-in suite, "all", a suite file, or a results directo
 	f.StringVar(&o.Shard, "shard", "", "run only shard i of N, written i/N; auto/N reads i from a Slurm array or Kubernetes Indexed Job; auto reads both i and N from a Slurm array")
 	f.StringVar(&o.Rerun, "rerun", "", "rerun recorded cells with these statuses: failed, invalid, undecided, stale (comma-separated)")
 	limit := f.Duration("cell-limit", 0, "stop a simulated cell after this much CPU time and report it as undecided; "+
-		"0 is unlimited (default: the suite's cell_limit)")
+		"0 is unlimited; replaces the suite's cell_limit")
 	f.BoolVar(&o.FailFast, "fail-fast", false, "stop at the first cell that fails")
 	f.StringSliceVar(&o.Only, "only", nil, "run only the cells needed for the named claims, figures or published tables (comma-separated)")
 	f.StringArrayVar(&o.Where, "where", nil, "run only the cells that match key=value[,value]; the key is an axis, a scenario field, or \"run\" for the run name (repeatable)")
