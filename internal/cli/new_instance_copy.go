@@ -15,7 +15,7 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/catalog"
 	"github.com/edgebft/edgebft/experiments/exit"
-	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/internal/format/strict"
 )
 
 // copyableInstances are the values of --from. Each names a package below abstract/, its kind and its protocol.
@@ -32,7 +32,7 @@ var (
 func useCopiedInstance(t *moduleTemplate, sources fs.FS, o moduleOptions) error {
 	if !slices.Contains(copyableInstances, o.from) {
 		return exit.Errorf(exit.Usage, "--from: %q is not an instance that can be copied%s",
-			o.from, protocols.Suggest(o.from, copyableInstances))
+			o.from, strict.Suggest(o.from, copyableInstances))
 	}
 	original, err := catalog.Protocols().Lookup(o.from)
 	if err != nil {
