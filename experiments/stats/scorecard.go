@@ -58,7 +58,7 @@ type Score struct {
 	marketplace        bool
 	// system identifies the row across cards.
 	system string
-	groups []*Group
+	groups *[]*Group // a pointer keeps Score comparable
 	// crash and degradation are nil without such runs. faultsFrom names their load if they belong to another card.
 	crash       *crashEffect
 	degradation *degradation
@@ -210,7 +210,7 @@ func newCard(c *scenario.Catalog, names []string, rows [][]*Group) Card {
 			Throughput: peak.median, LowerBound: peak.lowerBound, MostlyBackup: peak.at.MostlyBackup(),
 			LatencyMS: none, Scalability: none, Kept: none,
 			CPCT: medianOf("cpct_usd", peak.runs), Energy: medianOf("energy_j_per_req", peak.runs),
-			groups: row, peak: peak, latency: lowestLatency(sharedLoads[i]),
+			groups: &row, peak: peak, latency: lowestLatency(sharedLoads[i]),
 			faultModel: faultModel(c, peak.at), safety: safety(row), marketplace: slices.ContainsFunc(row, (*Group).marketplace),
 		}
 		if s.latency != nil {

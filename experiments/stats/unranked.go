@@ -34,7 +34,7 @@ func unranked(groups []*Group, cards []Card, shown func(Card, *Score) bool) []st
 			} else if c.Compares() {
 				reason = belowPeak
 			}
-			for _, g := range c.Scores[i].groups {
+			for _, g := range *c.Scores[i].groups {
 				reasons[g] = reason
 			}
 		}

@@ -57,7 +57,7 @@ var layers = []layer{
 	{"rbft", protocolRooms, []string{msgp}},
 	{"xpaxos", protocolRooms, []string{msgp}},
 	{"pag", append([]string{"internal/app/undo", "internal/follow"}, protocolRooms...), []string{msgp, "github.com/gtank/ristretto255"}},
-	{"netsim", []string{"internal/format/ratetrace", "protocols", "protocols/auth", "internal/measure/jitter", "internal/format/strict", "internal/system/cgroup", "internal/measure/clienttap", "internal/crypto/bls", "internal/crypto/edverify"}, []string{msgp, "github.com/anishathalye/porcupine", "github.com/klauspost/compress", "go.yaml.in/yaml/v3"}},
+	{"netsim", []string{"protocols", "protocols/auth", "internal/format/ratetrace", "internal/measure/jitter", "internal/format/strict", "internal/system/cgroup", "internal/measure/clienttap", "internal/crypto/bls", "internal/crypto/edverify"}, []string{msgp, "github.com/anishathalye/porcupine", "github.com/klauspost/compress", "go.yaml.in/yaml/v3"}},
 	{"nettcp", []string{"internal/system/netaddr", "internal/consensus/backoff", "internal/app/hoststate", "internal/measure/jitter", "protocols", "protocols/auth", "internal/system/disk", "internal/system/sockets", "internal/crypto/edverify"}, nil},
 	{"workloads", []string{"internal/format/strict", "internal/app/bundle", "internal/app/batcher", "internal/app/wrapper", "internal/format/canonical", "protocols", "internal/app/merkle", "internal/app/undo", "internal/app/view", "internal/format/csvtable"}, []string{msgp, "go.yaml.in/yaml/v3", "filippo.io/edwards25519", "github.com/tidwall/btree"}},
 	{"workloads/market/founding", []string{"workloads/...", "internal/format/strict"}, []string{"go.yaml.in/yaml/v3"}},
