@@ -93,7 +93,7 @@ func uplinkKeys(u *scenario.Uplink) map[string]any {
 	return keys
 }
 
-// traceOrigin returns a file name whose directory holds the traces: that of the scenario, or else the working directory.
+// traceOrigin returns a file name in the directory of the traces: the scenario's or the working directory.
 func traceOrigin(s *scenario.Scenario) string {
 	if doc := s.Document(); doc != nil {
 		for _, name := range []string{s.Uplink.Up, s.Uplink.Down} {

@@ -9,7 +9,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/store"
 )
 
-// tooShort reports whether a run of the group is no measurement because of its window. Under a fault, few answers are
+// tooShort reports whether a run of the group is unusable because of its window. Under a fault, few answers are
 // the result itself, and gossip is not measured by the replicas' service.
 func (g *Group) tooShort(r *store.Record) bool {
 	return g.faultFree() && g.Scenario.Membership == nil && g.Scenario.Gossip == nil &&

@@ -82,7 +82,7 @@ var zones = map[string]struct {
 	"PST": {-480, "PDT"}, "PDT": {-420, ""},
 }
 
-// zoneOffset returns the offset of one of the zones that a trace uses. That of its only zone is irrelevant.
+// zoneOffset returns the offset of one of the zones that a trace uses. With one zone, the offset is irrelevant.
 func zoneOffset(name string, used map[string]bool) (offset time.Duration, ok bool) {
 	z, known := zones[name]
 	return z.minutes * time.Minute, len(used) == 1 || known && (z.partner == "" || len(used) == 2 && used[z.partner])

@@ -77,7 +77,7 @@ func (v *Variation) tooSlow() error {
 
 // coverBursts returns the first window that begins in a quiet phase, ends with one, and spends the long-run share of
 // its time in bursts, so that it has the requested mean rate. An arbitrary window would need hundreds of cycles for
-// that, but the bursts follow from the seed. If there is no such window, the result ends after limit.
+// that, but the bursts follow from the seed. Without such a window, the result ends after limit.
 func (v *Variation) coverBursts(minStart, minLength, limit time.Duration) (start, length time.Duration) {
 	type quietPhase struct {
 		from, to  time.Duration

@@ -10,7 +10,7 @@ func NewLogReader(file string, data []byte, columns ...Column) (*Reader, error) 
 	return newReader(&Reader{file: file, columns: columns, log: true}, data)
 }
 
-// Notes describes the ignored columns of a log whose names contain that of a known column.
+// Notes describes the ignored columns of a log whose names contain a known column name.
 func (r *Reader) Notes() []string { return r.notes }
 
 // betweenBlocks reports whether the current row of a log is an annotation of InfluxDB, or a header with the known
