@@ -23,6 +23,7 @@ import (
 var ownFiles = regexp.MustCompile(`^(internal/cli/module/.*|(` + strings.Join([]string{
 	"deploy/systemd", "experiments/(choose/examples|figure|remote/script|report|suite/suites)", "internal/measure/netref",
 	"netsim/(export/page|profile/data|topology/data|topology/shapes)", "portal/internal/page/(html|static)",
+	"abstract/(chain|quorum|zlight)", "internal/(consensus/edge|format/canonical(/strict)?)",
 }, "|") + `)/[^/]*)$`)
 
 // unusualNotices lists, by module, the notices that noticeName does not match or that are outside linked directories.
