@@ -34,6 +34,9 @@ func printResult(w IO, r *result.Result) error {
 		{"committed", fmt.Sprintf("%d in %s s (%d rejected by the application, %d timed out, %d not submitted)", r.Committed, r.DurationS, r.Rejected, r.TimedOut, r.Failed)},
 		{"throughput", short(r.ThroughputTPS) + " requests/s"},
 	}
+	if shape := r.DescribeShape(); shape != "" {
+		rows = slices.Insert(rows, 2, []string{"site", shape})
+	}
 	if st := r.Steady; st.Attempts > 0 {
 		rows = append(rows, []string{"adaptive window", fmt.Sprintf("%s s after a warm-up of %s s; goodput within %.1f %%",
 			r.DurationS, st.WarmupS, 100*st.Interval.Float())})

@@ -33,6 +33,8 @@ type Result struct {
 	Seed      int64   `json:"seed"`
 	DurationS Seconds `json:"duration_s" doc:"length of the measured window in seconds"`
 
+	Shape *Shape `json:"shape,omitempty" doc:"devices, radios and portals; absent in results of earlier releases"`
+
 	Placement *Placement `json:"placement,omitempty" doc:"sites of the hosts; absent if the topology has one site for replicas"`
 
 	ModelVersion int `json:"model_version,omitempty" doc:"version of the network and hardware model; absent for real processes on unshaped links, and in results of version 1"`

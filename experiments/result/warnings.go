@@ -29,6 +29,7 @@ func (r *Result) Warn(s *scenario.Scenario, l *Load) {
 	r.warnOfWindow(s)
 	r.warnOfShortWindow(s, l)
 	r.labelBackground(s)
+	r.markShape(s)
 	if len(s.Faults) > 0 || len(s.Adversaries) > 0 || s.Membership != nil {
 		return
 	}

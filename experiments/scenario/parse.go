@@ -33,6 +33,18 @@ func Parse(file string, data []byte, overrides ...string) (*Scenario, error) {
 var exclusive = [][2]string{
 	{"duration=", "window.measure"},
 	{"window.measure=", "duration"},
+	{"devices=", "clients"},
+	{"clients=", "devices"},
+	{"radios=", "client_hosts"},
+	{"client_hosts=", "radios"},
+	{"portals=", "gateways.count"},
+	{"portals=0", "gateways"},
+	{"gateways=", "portals"},
+	{"interval=", "workload.rate"},
+	{"interval=", "workload.kind"},
+	{"workload.rate=", "interval"},
+	{"workload.trace=", "interval"},
+	{"workload.kind=closed", "interval"},
 	{"protocol=", "compose"},
 	{"compose=", "protocol"},
 	{"workload.kind=open", "workload.outstanding"},
@@ -69,18 +81,11 @@ func FromDocument(doc *strict.Document, overrides ...string) (*Scenario, error) 
 			return nil, err
 		}
 	}
-	if doc.Has("duration") {
-		if doc.Has("window.measure") {
-			return nil, doc.Errorf("duration", "duration is shorthand for window.measure; give one of the two")
-		}
-		d := doc.At("duration")
-		if d.IsMap() || d.IsList() {
-			return nil, doc.Errorf("duration", "one value is needed, for example 5s")
-		}
-		if err := doc.SetNode("window.measure", d.Node, ""); err != nil {
-			return nil, err
-		}
-		doc.Delete("duration")
+	if err := expandShorthand(doc, "duration", "window.measure", "5s"); err != nil {
+		return nil, err
+	}
+	if err := expandShorthand(doc, "devices", "clients", "1000"); err != nil {
+		return nil, err
 	}
 	if doc.Has(edge.Name) {
 		return nil, doc.Errorf(edge.Name, "unknown key %q; did you mean %q?", edge.Name, EdgeKey)
@@ -94,4 +99,19 @@ func FromDocument(doc *strict.Document, overrides ...string) (*Scenario, error) 
 		s.Protocol = composition.Name(s.parts())
 	}
 	return s, nil
+}
+
+// expandShorthand moves the value of a shorthand to the key that it stands for.
+func expandShorthand(doc *strict.Document, shorthand, key, example string) error {
+	v := doc.At(shorthand)
+	switch {
+	case v == nil:
+		return nil
+	case doc.Has(key):
+		return doc.Errorf(shorthand, "%s is shorthand for %s; give one of the two", shorthand, key)
+	case v.IsMap() || v.IsList():
+		return doc.Errorf(shorthand, "one value is needed, for example %s", example)
+	}
+	doc.Delete(shorthand)
+	return doc.SetNode(key, v.Node, "")
 }

@@ -34,6 +34,9 @@ func (s *Scenario) Resolve(c *Catalog) error {
 		return err
 	}
 	s.resolvePortals()
+	if err := s.resolveInterval(); err != nil {
+		return err
+	}
 	if err := s.resolveFollowers(c); err != nil {
 		return err
 	}
@@ -71,6 +74,9 @@ func (s *Scenario) Resolve(c *Catalog) error {
 		return err
 	}
 	if err := s.resolveNetwork(c); err != nil {
+		return err
+	}
+	if err := s.resolveRadios(); err != nil {
 		return err
 	}
 	if s.ClientHosts == 0 {

@@ -52,6 +52,11 @@ type Scenario struct {
 	ClientHosts int    `key:"client_hosts" min:"1" max:"4096" doc:"number of hosts that the clients are spread over, which on a shared channel is the number of device radios; if left out at most 4, with sites rounded up to a multiple of their number, or 64 in a topology with a channel"`
 	Placement   string `key:"placement" enum:"spread,shared,controller,grouped" doc:"spread: one host per replica, assigned to the sites round-robin; grouped: like spread, but consecutive replicas share a site; shared: all nodes on one host; controller: like spread, but the client hosts are processes on one machine"`
 
+	// Resolve replaces Radios, Portals and Interval with ClientHosts, Gateways and an open Workload.
+	Radios   int             `key:"radios" later:"1" min:"1" max:"4096" doc:"number of radios that the devices share; fewer devices each have their own; replaces client_hosts"`
+	Portals  int             `key:"portals" later:"1" min:"0" max:"64" doc:"number of portals, on the boards of replicas 0, 1, and so on; devices use the first and fail over to the next; with 0 or if left out, they are direct clients"`
+	Interval strict.Duration `key:"interval" later:"1" min:"1000000" max:"3600000000000000" doc:"mean time between two transactions of one device, with Poisson arrivals by default; replaces workload.rate"`
+
 	Gateways *Gateways `key:"gateways" later:"1" doc:"gateways between the clients (devices) and the replicas; {} uses the defaults; none if left out"`
 
 	Gossip *Gossip `key:"gossip" later:"1" doc:"dissemination to members outside the committee; {} uses the defaults; none if left out"`
@@ -315,7 +320,7 @@ func Default() *Scenario {
 }
 
 // Shorthands implements strict.Shorthands.
-func (*Scenario) Shorthands() []string { return []string{"duration"} }
+func (*Scenario) Shorthands() []string { return []string{"duration", "devices"} }
 
 // Document returns the document that the scenario was read from, for error positions; nil if it was built by a
 // program.
@@ -326,6 +331,9 @@ func JSONSchema() map[string]any {
 	schema := strict.JSONSchema(Scenario{}, "edgebft scenario", "One run of edgebft.")
 	schema["properties"].(map[string]any)["duration"] = map[string]any{
 		"type": "string", "description": "shorthand for window.measure",
+	}
+	schema["properties"].(map[string]any)["devices"] = map[string]any{
+		"type": "integer", "description": "number of devices; another name for clients",
 	}
 	return schema
 }

@@ -113,7 +113,7 @@ func (e *expander) expand() ([]*Cell, error) {
 	for _, r := range s.Runs {
 		doc := base.Clone()
 		for _, kv := range r.Set.pairs {
-			if err := doc.SetNode(kv.Key, kv.Value.Node, ""); err != nil {
+			if err := assign(doc, kv.Key, kv.Value); err != nil {
 				return nil, s.doc.Errorf("runs", "run %s: %v", r.Name, err)
 			}
 		}
@@ -128,6 +128,19 @@ func (e *expander) expand() ([]*Cell, error) {
 		return nil, s.doc.Errorf("exclude", "nothing is left to run: every cell is excluded")
 	}
 	return e.cells, nil
+}
+
+// otherName maps the scenario keys that are alternatives to each other.
+var otherName = map[string]string{
+	"devices": clientsPath, clientsPath: "devices", "radios": "client_hosts", "client_hosts": "radios",
+}
+
+// assign sets a scenario key, also if the document has it under its other name.
+func assign(doc *strict.Document, key string, v *strict.Value) error {
+	if other, ok := otherName[key]; ok {
+		doc.Delete(other)
+	}
+	return doc.SetNode(key, v.Node, "")
 }
 
 type expander struct {
@@ -170,18 +183,19 @@ func (e *expander) product(base *strict.Document, axes []axis, run string, coord
 			first := auto.From.String()
 			if a.path == clientsPath {
 				first = strconv.Itoa(nominalClients)
+				doc.Delete("devices")
 			}
 			if err := doc.Set(a.path, first, e.s.doc.File); err != nil {
 				return err
 			}
 		case a.path == Variant:
 			for _, kv := range v.set {
-				if err := doc.SetNode(kv.Key, kv.Value.Node, ""); err != nil {
+				if err := assign(doc, kv.Key, kv.Value); err != nil {
 					return kv.Value.Errorf("%v", err)
 				}
 			}
 		default:
-			if err := doc.SetNode(a.path, v.node.Node, ""); err != nil {
+			if err := assign(doc, a.path, v.node); err != nil {
 				return v.node.Errorf("%v", err)
 			}
 		}

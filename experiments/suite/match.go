@@ -43,7 +43,7 @@ func (m *Match) DecodeNode(v *strict.Value) error {
 		if len(values) == 0 {
 			return p.Value.Errorf("an empty list matches no cell; give at least one value")
 		}
-		(*m)[p.Key] = strings.Join(values, or)
+		(*m)[standardKey(p.Key)] = strings.Join(values, or)
 	}
 	return nil
 }
@@ -87,7 +87,7 @@ func Where(conditions []string, cells []*Cell) (Match, error) {
 		if !ok {
 			return fail("a condition is written key=value, for example protocol=pbft or protocol=pbft,rbft")
 		}
-		if have[key] == nil {
+		if key = standardKey(key); have[key] == nil {
 			return fail("%q is neither an axis nor a field%s", key, strict.Suggest(key, slices.Sorted(maps.Keys(have))))
 		}
 		if _, repeated := m[key]; repeated {

@@ -96,6 +96,7 @@ func parseOverride(assignment string) (*override, error) {
 	case o.key == "duration":
 		o.key = "window.measure"
 	}
+	o.key = standardKey(o.key)
 	o.displaced = scenario.Displaced(o.key + "=" + o.value)
 	doc := strict.New(o.origin)
 	if err := doc.Set("value", o.value, o.origin); err != nil {
@@ -207,7 +208,7 @@ func (o *override) applyToMatrix(run, value *yaml.Node) error {
 		o.applyToSet(set, value)
 	}
 	for path, values := range entries(matrix) {
-		needsAxis = needsAxis || path == o.key || below(o.key, path)
+		needsAxis = needsAxis || standardKey(path) == o.key || below(o.key, path)
 		if path != Variant {
 			for _, v := range values.Content {
 				o.prune(v, path+".")

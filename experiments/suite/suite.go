@@ -97,6 +97,14 @@ const Variant = "variant"
 // The axes that may have the value auto: the loads of an open and of a closed loop.
 const ratePath, clientsPath = "workload.rate", "clients"
 
+// standardKey returns the name under which results record a scenario key that has two names.
+func standardKey(key string) string {
+	if key == "devices" {
+		return clientsPath
+	}
+	return key
+}
+
 // DecodeNode implements strict.NodeDecoder.
 func (m *Matrix) DecodeNode(v *strict.Value) error {
 	pairs, err := v.Pairs()
@@ -105,6 +113,7 @@ func (m *Matrix) DecodeNode(v *strict.Value) error {
 	}
 	m.axes = nil
 	for _, p := range pairs {
+		p.Key = standardKey(p.Key)
 		a := axis{path: p.Key}
 		switch {
 		case p.Key == Variant:

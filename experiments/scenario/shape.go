@@ -1,0 +1,61 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package scenario
+
+import (
+	"cmp"
+	"math/big"
+
+	"github.com/edgebft/edgebft/internal/format/strict"
+)
+
+// addPortals adds the gateways that Portals stands for. The keys of gateways take precedence.
+func (s *Scenario) addPortals() {
+	if s.Portals == 0 {
+		return
+	}
+	g := new(Gateways)
+	if g.SetDefaults(); s.Gateways != nil {
+		*g = *s.Gateways
+	}
+	if !s.doc.HasKey("gateways.mode") {
+		g.Mode = "portal"
+	}
+	if !s.doc.HasKey("gateways.place") {
+		g.Place = "replicas"
+	}
+	s.Gateways = g
+}
+
+// resolveInterval replaces Interval with the open load of the devices.
+func (s *Scenario) resolveInterval() error {
+	w := &s.Workload
+	switch {
+	case s.Interval == 0:
+		return nil
+	case s.Clients == 0:
+		return s.doc.Errorf("interval", "interval needs the number of devices; add for example devices: 1000")
+	case w.Rate != 0 || w.Trace != "":
+		return s.doc.Errorf("interval", "devices and interval give the rate; leave out workload.rate and workload.trace")
+	case w.Kind != "open" && s.doc.HasKey("workload.kind"):
+		return s.doc.Errorf("interval", "interval describes an open load; leave out workload.kind")
+	}
+	const perNanosecond = 1e15 // as a strict.Rate
+	rate := big.NewInt(int64(s.Clients))
+	rate.Mul(rate, big.NewInt(perNanosecond)).Div(rate, big.NewInt(int64(s.Interval)))
+	w.Kind, w.Rate, w.Arrivals = "open", strict.Rate(max(rate.Int64(), 1)), cmp.Or(w.Arrivals, "poisson")
+	s.Interval = 0
+	return nil
+}
+
+// resolveRadios replaces Radios with the client hosts. The number of clients must be resolved.
+func (s *Scenario) resolveRadios() error {
+	if s.Radios == 0 {
+		return nil
+	}
+	if s.ClientHosts != 0 {
+		return s.doc.Errorf("radios", "radios replaces client_hosts; give one of the two")
+	}
+	s.ClientHosts, s.Radios = min(s.Radios, s.Clients), 0
+	return nil
+}
