@@ -8,6 +8,7 @@ import (
 	"math"
 	"math/big"
 	"math/bits"
+	"strings"
 	"time"
 
 	"github.com/HdrHistogram/hdrhistogram-go"
@@ -51,6 +52,7 @@ type Recorder struct {
 	lag        *hdrhistogram.Histogram
 	log        bytes.Buffer
 	writer     *hdrhistogram.HistogramLogWriter
+	encoder    logEncoder
 	second     int64
 	offered    int64
 	stalled    int64
@@ -269,11 +271,14 @@ func (r *Recorder) roll(next int64) {
 }
 
 func (r *Recorder) write(h *hdrhistogram.PackedHistogram, tag string, fromMS, toMS int64) {
-	h.SetTag(tag)
-	h.SetStartTimeMs(fromMS)
-	h.SetEndTimeMs(toMS)
-	// Writing to a bytes.Buffer and encoding a valid histogram do not fail.
-	_ = r.writer.OutputIntervalPackedHistogram(h)
+	if strings.ContainsAny(tag, ", \r\n") { // the format cannot hold such a tag
+		return
+	}
+	if tag != "" {
+		fmt.Fprintf(&r.log, "Tag=%s,", tag)
+	}
+	from, to := float64(fromMS)/1000, float64(toMS)/1000
+	fmt.Fprintf(&r.log, "%f,%f,%f,%s\n", from, to-from, float64(h.Max())/1e6, r.encoder.encode(h))
 }
 
 // Load is the load of one run as its clients saw it.
