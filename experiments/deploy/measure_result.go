@@ -77,7 +77,9 @@ func (d *drive) outcome(ctx context.Context, p *played) (*result.Outcome, error)
 		r.Labels = append(r.Labels, fmt.Sprintf("%d messages of the clients were lost on the way", all.Dropped))
 	}
 	if g := s.Gateways; g != nil {
-		r.Labels = append(r.Labels, "devices behind gateways, "+g.Mode)
+		if g.Mode != "portal" {
+			r.Labels = append(r.Labels, "gateway mode "+g.Mode)
+		}
 		if g.Beside() && d.c.Topology() != nil {
 			r.Labels = append(r.Labels, "a gateway and its replica each have the whole rate of their link")
 		}

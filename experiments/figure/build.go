@@ -91,12 +91,16 @@ func DefaultFigures() []suite.Figure {
 // Build makes the figure that a suite describes. A figure without data is not an
 // error: it says so.
 func Build(d *Data, f suite.Figure) (*Figure, error) {
-	if f.By == "" {
-		f.By = "protocol"
+	if f.Name = f.FigureName(); f.Kind == gridKind {
+		return buildGrid(d, f)
 	}
-	if f.Name == "" {
-		f.Name = f.Kind
-	}
+	out, _, err := build(d, f)
+	return out, err
+}
+
+// build makes a figure of any kind but grid.
+func build(d *Data, f suite.Figure) (*Figure, *builder, error) {
+	f.By, f.Name = orElse(f.By, "protocol"), f.FigureName()
 	b := &builder{d: d, f: f, groups: stats.Select(d.Groups, f.Where)}
 	if f.Kind != "scorecard" && f.Kind != "claims" { // these also show verdicts on safety
 		b.groups = stats.Usable(b.groups)
@@ -108,7 +112,7 @@ func Build(d *Data, f suite.Figure) (*Figure, error) {
 	}
 	if f.Kind == "claims" {
 		if d.Suite == nil || len(d.Suite.ClaimsOf(&f)) == 0 {
-			return nil, fmt.Errorf("figure %s: the suite has none of the claims %v", f.Name, f.Claims)
+			return nil, nil, fmt.Errorf("figure %s: the suite has none of the claims %v", f.Name, f.Claims)
 		}
 		b.selectCases()
 	}
@@ -125,7 +129,7 @@ func Build(d *Data, f suite.Figure) (*Figure, error) {
 		b.groups, b.notes = c.groups, c.notes
 		panels, err := b.panels()
 		if err != nil {
-			return nil, fmt.Errorf("figure %s: %w", f.Name, err)
+			return nil, nil, fmt.Errorf("figure %s: %w", f.Name, err)
 		}
 		b.addLimit(panels)
 		out.Panels = append(out.Panels, b.presentStack(panels, c.title)...)
@@ -137,7 +141,7 @@ func Build(d *Data, f suite.Figure) (*Figure, error) {
 	b.groups = shown
 	b.present(out)
 	b.caption(out)
-	return out, b.addSimulation(out)
+	return out, b, b.addSimulation(out)
 }
 
 // panels returns the panels of one facet, from the top down.
@@ -249,7 +253,7 @@ func render(d *Data, only string, style Style, formats ...string) ([]*Rendered, 
 	}
 	palettes := make([]*Palette, len(list))
 	for i, f := range list {
-		palettes[i] = d.Palette(seriesAxis(f))
+		palettes[i] = d.Palette(d.paletteAxis(f))
 		palettes[i].include(figures[i])
 	}
 	// From here on the palettes are only read.

@@ -21,10 +21,9 @@ import (
 
 // caption sets the title and the remarks: the setting, the runs, how the requests were served, and caveats.
 func (b *builder) caption(out *Figure) {
-	out.Title = strings.TrimSuffix(orElse(b.f.Title, defaultTitle(out)), ".") + "."
 	var parts []string
 	if len(b.groups) > 0 {
-		parts = append(parts, b.setting(), b.tuning(), b.runs())
+		parts = append(parts, b.setting(), b.shapeNote(), b.tuning(), b.runs())
 		parts = append(parts, b.labels()...)
 	}
 	parts = append(parts, b.facetNotes()...)
@@ -35,6 +34,12 @@ func (b *builder) caption(out *Figure) {
 	if len(b.groups) > 0 {
 		parts = append(parts, b.provenance()...)
 	}
+	b.setCaption(out, parts)
+}
+
+// setCaption sets the title and the remarks that are not empty.
+func (b *builder) setCaption(out *Figure, parts []string) {
+	out.Title = strings.TrimSuffix(orElse(b.f.Title, defaultTitle(out)), ".") + "."
 	out.Remarks = slices.DeleteFunc(append(parts, b.d.Warnings...), func(s string) bool { return s == "" })
 	out.Caption = strings.Join(append([]string{out.Title}, out.Remarks...), " ")
 }
@@ -42,6 +47,7 @@ func (b *builder) caption(out *Figure) {
 // kindTitles are the default titles of the kinds whose axis labels do not make a title.
 var kindTitles = map[string]string{
 	"fault-timeline":    "Service over time",
+	gridKind:            "Overview",
 	"instances":         "Instances of the composition over time",
 	"latency-breakdown": "Mean latency along the critical path",
 	"latency-cdf":       "Distribution of latency",
@@ -98,7 +104,7 @@ func (b *builder) setting() string {
 	case len(fs.list) == 1:
 		parts = append(parts, "f = "+fs.list[0])
 	}
-	if len(clients.list) == 1 && len(b.groups[0].Scenario.Workload.Phases) == 0 {
+	if len(clients.list) == 1 && len(b.groups[0].Scenario.Workload.Phases) == 0 && b.shapeNote() == "" {
 		parts = append(parts, clients.list[0])
 	}
 	return strings.Join(parts, "; ") + "."
@@ -208,7 +214,7 @@ func (b *builder) labels() []string {
 		name := b.label(b.seriesName(g, b.f.By))
 		everyone.add(name)
 		for _, r := range g.Records {
-			for _, label := range r.Result.Labels {
+			for _, label := range labelsOf(g, r.Result) {
 				if rest, ok := strings.CutPrefix(label, "anarchy is not detected"); ok {
 					if !disturbed(g) { // anarchy needs a faulty replica
 						continue

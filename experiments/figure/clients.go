@@ -17,6 +17,9 @@ func (b *builder) againstClients() ([]Panel, error) {
 		return nil, err
 	}
 	p := Panel{X: Axis{Label: "Clients", Scale: Log2}, Y: Axis{Label: m.Axis(), FromZero: true}}
+	if slices.ContainsFunc(b.groups, isSite) {
+		p.X.Label = "Devices"
+	}
 	names, series := b.seriesOf(func(g *stats.Group) string { return fmt.Sprint(g.Scenario.Clients) }, "clients", "client_hosts", "variant")
 	for _, name := range names {
 		slices.SortStableFunc(series[name], func(x, y *stats.Group) int { return cmp.Compare(x.Scenario.Clients, y.Scenario.Clients) })

@@ -150,6 +150,9 @@ type Point struct {
 	GeneratorLimited bool `json:",omitempty"`
 	// LowerBound marks a peak whose curve was still rising at the highest load.
 	LowerBound bool `json:",omitempty"`
+	// Undeployable and Unvalidated mark a point with such a result.Shape.
+	Undeployable bool `json:",omitempty"`
+	Unvalidated  bool `json:",omitempty"`
 	// Shares is nil unless the workload has a ledger or the protocol is a composition.
 	Shares *Shares `json:",omitempty"`
 }
@@ -342,7 +345,7 @@ func (f *Figure) clean() *Figure {
 		out.Panels[i] = q
 	}
 	if len(without) > 0 {
-		out.Notes = append(out.Notes, "Points are left out where there is no value, because no request was answered or the metric was not measured: "+strings.Join(without, ", ")+".")
+		out.Notes = append(out.Notes, "Points without a value are left out, because no request was answered or the metric was not measured: "+strings.Join(without, ", ")+".")
 	}
 	if dropped > 0 {
 		out.Notes = append(out.Notes, fmt.Sprintf("%d points could not be shown on their axes (not positive on a "+

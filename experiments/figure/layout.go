@@ -156,6 +156,12 @@ func (l *layout) frame(at, i int) frame {
 	if i == s.first {
 		fr.title = display.Title(p.Title)
 	}
+	if l.f.Kind == gridKind { // each part keeps its labels
+		if i == s.last {
+			fr.xLabel = l.axisLabel(&p.X)
+		}
+		return fr
+	}
 	if below := at + l.columns; i == s.last && (below >= len(l.stacks) || l.f.Panels[l.stacks[below].last].X.Label != p.X.Label) {
 		fr.xLabel = l.axisLabel(&p.X)
 	}

@@ -144,17 +144,29 @@ var caveats = []caveat{
 	{"mostly_backup", "mostly served by the Backup", func(p *Point) *bool { return &p.MostlyBackup }},
 	{"generator_limited", "limited by the load generator", func(p *Point) *bool { return &p.GeneratorLimited }},
 	{"lower_bound", "lower bound (still rising)", func(p *Point) *bool { return &p.LowerBound }},
+	{"undeployable", "not deployable", func(p *Point) *bool { return &p.Undeployable }},
+	{"unvalidated", "more radios than validated", func(p *Point) *bool { return &p.Unvalidated }},
 }
+
+// shapeCaveats is the index of the first caveat of the shape. A CSV file has these last, and only if a point has them.
+const shapeCaveats = 4
 
 // marked reports whether a point has any caveat.
 func (p *Point) marked() bool {
-	return p.Hollow || p.MostlyBackup || p.GeneratorLimited || p.LowerBound
+	return p.Hollow || p.MostlyBackup || p.GeneratorLimited || p.LowerBound || p.Undeployable || p.Unvalidated
 }
 
 // drawPoint draws the marker of a point with its caveats, which can be combined: hollow if saturated, halved if the
-// Backup served it, in a ring if the generator limited it, and with an arrow if it is a lower bound.
+// Backup served it, in a ring if the generator limited it, and with an arrow if it is a lower bound. It is struck
+// through if its shape cannot be deployed, and pale if that is not validated.
 func (s Style) drawPoint(c *draw.Canvas, k look, at vg.Point, p *Point) {
+	if p.Unvalidated {
+		k.colour = lighter(k.colour, 0.45)
+	}
 	r, line := s.Marker, draw.LineStyle{Color: k.colour, Width: s.Line * 0.6}
+	if p.Undeployable {
+		c.StrokeLine2(line, at.X-2*r, at.Y+2*r, at.X+2*r, at.Y-2*r)
+	}
 	if p.GeneratorLimited {
 		var ring vg.Path
 		ring.Move(vg.Point{X: at.X + 2*r, Y: at.Y})

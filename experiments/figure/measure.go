@@ -156,6 +156,8 @@ func medianOf(metric string, g *stats.Group) float64 {
 // describe records how the requests behind a point were served.
 func (p *Point) describe(g *stats.Group) {
 	p.MostlyBackup, p.GeneratorLimited = g.MostlyBackup(), g.GeneratorLimited()
+	shape := g.Shape()
+	p.Undeployable, p.Unvalidated = shape.Undeployable != "", shape.Unvalidated
 	var shares Shares
 	if share := medianOf("rejected_share", g); hasLedger(g) && finite(share) {
 		shares.Rejected = &share
@@ -174,6 +176,7 @@ func (s *Series) describe(g *stats.Group) {
 	all.describe(g)
 	for i := range s.Points {
 		s.Points[i].Shares, s.Points[i].MostlyBackup = all.Shares, all.MostlyBackup
+		s.Points[i].Undeployable, s.Points[i].Unvalidated = all.Undeployable, all.Unvalidated
 	}
 }
 

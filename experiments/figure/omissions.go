@@ -42,7 +42,7 @@ func (b *builder) without(groups []*stats.Group, reason string, has func(*stats.
 func (b *builder) leaveOutAbsent() {
 	for _, a := range b.d.Absent {
 		if g := a.Group; b.f.Kind != "disclosure" && b.f.Where.Matches(g.Run, g.Axes, g.Scenario) {
-			b.leaveOut("there is no usable run ("+a.Reason+")", g)
+			b.leaveOut("the configuration has no usable run ("+a.Reason+")", g)
 		}
 	}
 }

@@ -25,7 +25,7 @@ func (r *Rendered) CSV() ([]byte, error) {
 	var buf bytes.Buffer
 	w := safecsv.NewWriter(&buf)
 	header := []string{"panel", "series", "line", "x", "y", "x_lo", "x_hi", "y_lo", "y_hi", "saturated", "runs", "label", "panel_title"}
-	for _, c := range caveats[1:] {
+	for _, c := range caveats[1:shapeCaveats] {
 		header = append(header, c.column)
 	}
 	header = append(header, "rejected_share")
@@ -37,6 +37,12 @@ func (r *Rendered) CSV() ([]byte, error) {
 	})
 	for _, kind := range kinds.list {
 		header = append(header, kind+"_share")
+	}
+	var last []caveat
+	for _, c := range caveats[shapeCaveats:] {
+		if slices.ContainsFunc(r.Figure.Panels, func(p Panel) bool { return p.has(&c) }) {
+			header, last = append(header, c.column), append(last, c)
+		}
 	}
 	if err := w.Write(header); err != nil {
 		return nil, err
@@ -54,7 +60,7 @@ func (r *Rendered) CSV() ([]byte, error) {
 					x = p.Categories[int(pt.X)]
 				}
 				row := []string{strconv.Itoa(i + 1), s.Name, kind, x, num(pt.Y), num(pt.XLo), num(pt.XHi), num(pt.YLo), num(pt.YHi), strconv.FormatBool(pt.Hollow), strconv.Itoa(pt.N), pt.Label, p.Title}
-				for _, c := range caveats[1:] {
+				for _, c := range caveats[1:shapeCaveats] {
 					row = append(row, strconv.FormatBool(*c.flag(&pt)))
 				}
 				shares := make([]string, 1+len(kinds.list))
@@ -67,6 +73,9 @@ func (r *Rendered) CSV() ([]byte, error) {
 					}
 				}
 				row = append(row, shares...)
+				for _, c := range last {
+					row = append(row, strconv.FormatBool(*c.flag(&pt)))
+				}
 				if err := w.Write(row); err != nil {
 					return nil, err
 				}

@@ -14,18 +14,26 @@ import (
 
 const workloadAxis = "workload.app"
 
-// accessAxis separates direct devices from devices behind gateways. It is not a key of a scenario.
-const accessAxis = "access"
+// accessAxis separates direct devices, portals and device gateways, and radioUseAxis own radios from concentrators.
+// They are not keys of a scenario.
+const accessAxis, radioUseAxis = "access", "radio use"
+
+// shapeKeys lists, for each axis of the shape, the keys with which a figure compares its values within one panel.
+var shapeKeys = map[string][]string{
+	accessAxis: {"portals"}, radioUseAxis: {"radios", "client_hosts"}, "portals": {"portals", "gateways.count"},
+}
 
 // facetValue returns the coordinate of a group on an axis that divides a figure.
 func facetValue(g *stats.Group, axis string) string {
 	switch {
+	case axis == radioUseAxis:
+		return g.RadioUse()
 	case axis != accessAxis:
 		return g.Value(axis)
-	case g.Scenario.Gateways == nil:
-		return "direct"
+	case g.Scenario.Gateways.Options().Portals:
+		return "through portals"
 	}
-	return "through gateways"
+	return g.Entry()
 }
 
 // facet holds the groups of one cell of the grid. A figure that is not divided has one facet without a title.
@@ -35,9 +43,9 @@ type facet struct {
 	notes  []string
 }
 
-// facetAxes returns the axes that divide a figure, the one that changes fastest last: panel_by, and the topology and
-// the workload if one series would otherwise mix several of them. Direct devices and gateways get separate panels too,
-// except in bars and claims, whose values are relative to a baseline.
+// facetAxes returns the axes that divide a figure, the one that changes fastest last: panel_by, and the workload,
+// topology, radios and portals if one series would otherwise mix several of them. Each entry gets its own panel too.
+// Shapes do not divide bars and claims, whose values are relative to a baseline.
 func facetAxes(f suite.Figure, groups []*stats.Group) []string {
 	var axes []string
 	switch {
@@ -46,8 +54,9 @@ func facetAxes(f suite.Figure, groups []*stats.Group) []string {
 	case f.PanelBy != "":
 		axes = []string{f.PanelBy}
 	}
-	for _, axis := range []string{workloadAxis, "topology", accessAxis} {
-		if axis == accessAxis && (f.Kind == "bars" || f.Kind == "claims") {
+	for _, axis := range []string{workloadAxis, "topology", accessAxis, radioUseAxis, "portals"} {
+		keys := shapeKeys[axis]
+		if keys != nil && (f.Kind == "bars" || f.Kind == "claims") || slices.Contains(keys, f.By) || slices.Contains(keys, f.X) {
 			continue
 		}
 		first := map[string]string{}
@@ -119,8 +128,10 @@ func (b *builder) facetTitle(axis, value string) string {
 		return "matrix"
 	case value == "":
 		return "no " + axis
-	case axis == workloadAxis || axis == accessAxis:
+	case axis == workloadAxis || axis == accessAxis || axis == radioUseAxis:
 		return value
+	case axis == "radios" && value == suite.OwnRadios:
+		return "own radios"
 	}
 	return suite.ValueName(axis, value)
 }

@@ -191,7 +191,7 @@ func TestGatewaysAndDirectDevicesShareNoPanel(t *testing.T) {
 	text := strings.Replace(market("clients: [8]"), "rbft: {", "rbft-gateway: {gateways: {count: 1}, ", 1)
 	r := drawn(t, invented(t, text, nil), suite.Figure{Kind: "tput-latency", PanelBy: workloadAxis})
 	for _, row := range table(t, r) {
-		require.Equal(t, row["series"] == "rbft-gateway", row["panel_title"] == "savs, through gateways", row)
+		require.Equal(t, row["series"] == "rbft-gateway", row["panel_title"] == "savs, through device gateways", row)
 	}
 	for _, label := range []string{"XPaxos", "RBFT (gateway)", "SAVS verdicts, direct"} {
 		require.Contains(t, string(r.Files["svg"]), ">"+label+"<")

@@ -20,6 +20,9 @@ func peakPoint(n int, peak *stats.Peak) Point {
 
 // loadName describes the load of a group.
 func loadName(g *stats.Group) string {
+	if waiting(g) > 0 && isSite(g) {
+		return count(g.Scenario.Clients, "device")
+	}
 	if waiting(g) > 0 {
 		return count(g.Scenario.Clients, "client")
 	}

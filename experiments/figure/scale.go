@@ -85,6 +85,9 @@ func (l *layout) shared(own stackRange, of func(stackRange) (*Axis, []float64)) 
 		return slices.Max(values) - slices.Min(values)
 	}
 	for _, s := range l.stacks {
+		if l.unrelated(s, own) {
+			continue
+		}
 		if s.last-s.first != own.last-own.first {
 			return mine
 		}

@@ -25,7 +25,7 @@ func (b *builder) scorecard() ([]Panel, error) {
 		"relative to the best, at the smallest size. Scalability is the share of the peak that the largest size keeps, "+
 		"and security the share of goodput or outcomes that the worst attack leaves.")
 	if len(cards) == 0 {
-		b.leaveOut("there is no comparable run without faults", b.groups...)
+		b.leaveOut("a comparable run without faults is missing", b.groups...)
 		return []Panel{b.scorePanel(stats.Card{})}, nil
 	}
 	b.notes = append(b.notes, cards[0].Unranked...)

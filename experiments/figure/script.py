@@ -63,7 +63,7 @@ def points(panel, series, line="main"):
 
 
 SIZES = {"o": 1, "s": 0.88, "D": 0.95, "*": 1.4}  # markers that look equally large
-CAVEATS = ("saturated", "mostly_backup", "generator_limited", "lower_bound")
+CAVEATS = ("saturated", "mostly_backup", "generator_limited", "lower_bound", "undeployable", "unvalidated")
 GREY = {"color": "#555555", "marker": "o"}
 
 
@@ -73,12 +73,16 @@ def size_of(look):
 
 def layers(look, caveats):
     """The markers that make up a point: hollow if saturated, halved if the Backup served it, in a ring if the generator
-    limited it, and with an arrow if it is a lower bound."""
+    limited it, with an arrow if it is a lower bound, struck through if not deployable, and pale if not validated."""
     color, size, halved = look["color"], size_of(look), "mostly_backup" in caveats
+    if "unvalidated" in caveats:
+        color = tuple(1 - 0.45 * (1 - v) for v in plt.matplotlib.colors.to_rgb(color))
     fill = "white" if "saturated" in caveats else color
     out = []
     if "generator_limited" in caveats:
         out.append(("o", 2 * MARKER, "none"))
+    if "undeployable" in caveats:
+        out.append((((-1, 1), (1, -1)), 2 * MARKER, "none"))
     if "lower_bound" in caveats:
         out.append((((0, 0), (0, 2.5), (-0.5, 2.5), (0, 3.6), (0.5, 2.5), (0, 2.5), (0, 0)), 3.6 * MARKER, color))
     out.append((look["marker"], 1.15 * size, "white" if halved else fill))
@@ -104,7 +108,7 @@ def layers(look, caveats):
 
 def mark(ax, x, y, look, row):
     """Draws a point again if it has caveats."""
-    caveats = [c for c in CAVEATS if row[c] == "true"]
+    caveats = [c for c in CAVEATS if row.get(c) == "true"]
     for layer in layers(look, caveats) if caveats else []:
         ax.plot([x], [y], label="_", zorder=5, **layer)
 
@@ -165,7 +169,7 @@ def curve(ax, panel, series, line="main", markers=True, joined=True, steps=False
         label="_" if thin or silent else series,
         zorder=4,
     )
-    marked = [r for r in rows if any(r[c] == "true" for c in CAVEATS)]
+    marked = [r for r in rows if any(r.get(c) == "true" for c in CAVEATS)]
     for r in marked[:: 1 if markers else (len(rows) + 7) // 8]:  # at most 8 marks on a plain line
         mark(ax, float(r["x"]), float(r["y"]), look, r)
 

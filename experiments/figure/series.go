@@ -35,7 +35,7 @@ func (b *builder) seriesOf(place func(*stats.Group) string, along ...string) (na
 	through, usual := map[*stats.Group]string{}, map[string]*stats.Group{}
 	calm := func(g *stats.Group) bool { return len(g.Scenario.Faults)+len(g.Scenario.Adversaries) == 0 }
 	for _, g := range all {
-		through[g] = circumstances(g.Scenario)
+		through[g] = circumstances(g.Scenario) + g.Entry() + g.RadioUse()
 		name := facetOf[g] + b.seriesName(g, by)
 		if u := usual[name]; u == nil || calm(g) && !calm(u) {
 			usual[name] = g
@@ -121,13 +121,16 @@ func circumstances(s *scenario.Scenario) string {
 		seen.add("attack " + s.Adversaries[i].Attack)
 	}
 	slices.Sort(seen.list)
-	return fmt.Sprint(seen.list, s.Loss, s.Duplicate, s.Reorder, s.Gateways != nil, w.App, w.Kind, w.Trace)
+	return fmt.Sprint(seen.list, s.Loss, s.Duplicate, s.Reorder, w.App, w.Kind, w.Trace)
 }
 
 // isCircumstance reports whether a coordinate of a cell may be the reason for different circumstances.
 func isCircumstance(path string) bool {
 	key, _, _ := strings.Cut(path, "[")
-	return slices.Contains([]string{"run", suite.Variant, "faults", "adversaries", "gateways", "loss", "duplicate", "reorder", "workload.app", "workload.kind", "workload.trace"}, key)
+	return slices.Contains([]string{
+		"run", suite.Variant, "faults", "adversaries", "gateways", "portals", "radios", "client_hosts",
+		"loss", "duplicate", "reorder", "workload.app", "workload.kind", "workload.trace",
+	}, key)
 }
 
 func axesOf(groups []*stats.Group) []string {

@@ -47,5 +47,5 @@ func TestMissingValuesAreNoPoints(t *testing.T) {
 	f := &Figure{Name: "x", Panels: []Panel{{Y: Axis{Label: "Median latency (ms)"}, Series: []Series{{Name: "a", Points: []Point{At(1, 2), At(2, math.NaN())}}, {Name: "b", Points: []Point{At(1, 3)}}}}}}
 	c := f.clean()
 	require.Len(t, c.Panels[0].Series[0].Points, 1)
-	require.Equal(t, []string{"Points are left out where there is no value, because no request was answered or the metric was not measured: a."}, c.Notes)
+	require.Equal(t, []string{"Points without a value are left out, because no request was answered or the metric was not measured: a."}, c.Notes)
 }

@@ -96,7 +96,12 @@ func Artifact(in ArtifactInput) ([]byte, error) {
 	}
 	for i := range figures {
 		f := &figures[i]
-		v.Figures = append(v.Figures, artifactFigure{f.FigureName(), cmp.Or(f.Title, f.Kind), took(of(in.Groups, f.Where))})
+		var matches []suite.Match
+		for _, part := range in.Suite.PartsOf(f) {
+			matches = append(matches, part.Where)
+		}
+		shown := of(stats.Select(in.Groups, f.Where), matches...)
+		v.Figures = append(v.Figures, artifactFigure{f.FigureName(), cmp.Or(f.Title, f.Kind), took(shown)})
 	}
 	if v.Simulated { // measurements on real processes vary
 		if err := v.checksums(in); err != nil {

@@ -3,7 +3,6 @@
 package run
 
 import (
-	"fmt"
 	"slices"
 	"time"
 
@@ -37,8 +36,5 @@ func (x *run) channels(r *result.Result, from, to counters) {
 	}
 	if slices.ContainsFunc(x.Topology.Channels, func(c topology.Channel) bool { return !c.Plain }) {
 		r.Labels = append(r.Labels, "ideal shared Wi-Fi channel")
-	}
-	if slices.ContainsFunc(r.Channels, func(c result.Channel) bool { return c.DeviceRadios > 0 }) && x.s.Clients > x.s.ClientHosts {
-		r.Labels = append(r.Labels, fmt.Sprintf("devices share %d radios (client_hosts)", x.s.ClientHosts))
 	}
 }

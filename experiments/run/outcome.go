@@ -180,8 +180,8 @@ func (x *run) outcome(from, to counters) (*result.Outcome, error) {
 	if s.Workload.Kind == "closed" {
 		r.Labels = append(r.Labels, "closed loop")
 	}
-	if s.Gateways != nil {
-		r.Labels = append(r.Labels, "devices behind gateways, "+s.Gateways.Mode)
+	if s.Gateways != nil && s.Gateways.Mode != "portal" {
+		r.Labels = append(r.Labels, "gateway mode "+s.Gateways.Mode)
 	}
 	x.channels(r, from, to)
 	x.uplinks(r, from, to)

@@ -292,7 +292,7 @@ func checkedValue(s *suite.Suite, c suite.Check, subjects, groups []*Group) (che
 		m = checked{r.Ratio, r.Lo, r.Hi, what + interval(r.Lo, r.Hi, r.HasCI, r.N)}
 	}
 	if math.IsNaN(m.value) || math.IsInf(m.value, 0) {
-		return m, errors.New("there are no data")
+		return m, errors.New("no data")
 	}
 	return m, nil
 }

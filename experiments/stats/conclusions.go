@@ -40,7 +40,8 @@ func (c Card) Conclusions() []string {
 	if unsafe := slices.DeleteFunc(slices.Clone(peaks), func(e entry) bool { return e.score.safety != violated }); len(unsafe) > 0 {
 		out = append(out, "Safety was violated in runs of "+enumerate(names(unsafe))+".")
 	}
-	out = append(out, fmt.Sprintf("Peak %s (%s): %s", c.Rate(), sizes(peaks), ranking(peaks, "ops/s")))
+	out = append(out, fmt.Sprintf("Peak %s (%s): %s", c.Rate(), sizes(peaks), ranking(peaks, "ops/s"))+shapeCaveats(peaks))
+	out = append(out, outcomeSentence(peaks)...)
 	if len(latencies) > 1 {
 		loads := ""
 		if !c.SameLoads {
@@ -152,7 +153,7 @@ func (c Card) atLargestSize() string {
 	}
 	text := fmt.Sprintf("Peak %s at the largest size (%s): %s", c.Rate(), sizes(list), ranking(list, "ops/s"))
 	if absent := c.absentFrom(list, func(s *Score) string { return s.Of }); absent != "" {
-		text += " There is no usable run of " + absent + " at that size."
+		text += " That size has no usable run of " + absent + "."
 	}
 	return text
 }

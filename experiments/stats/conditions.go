@@ -30,8 +30,8 @@ var (
 	}
 )
 
-// accessKey is the condition that keeps devices behind gateways out of a ranking of direct devices.
-const accessKey = "access"
+// accessKey and radiosKey are the conditions that give each shape of a site its own ranking.
+const accessKey, radiosKey = "access", "radios"
 
 // under reports whether a key is one of the paths or lies below one.
 func under(key string, paths ...string) bool {
@@ -69,6 +69,8 @@ func setups(t *suite.Tuning, by string, groups []*Group) []setup {
 			case under(key, variedKeys...), !axis && (own || derived[key] || under(key, measurementKeys...)):
 			case key == scenario.EdgeKey && !g.Scenario.Edge(): // the same as omitting the option
 			case !axis && key != scenario.EdgeKey && g.isTuned(t, key, value):
+			case by == "" && key == "gateways.count" && g.Scenario.Gateways.Options().Portals: // part of accessKey
+			case by == "portals" && under(key, "gateways", "options."+scenario.BlockOption):
 			case by == "" && under(key, systemKeys...):
 				system[key] = value
 			case by != "" && under(key, by), by == "topology" && !axis && under(key, "costs", "transport"):
@@ -77,8 +79,11 @@ func setups(t *suite.Tuning, by string, groups []*Group) []setup {
 				conditions[key] = value
 			}
 		}
-		if by == "" && g.Scenario.Gateways != nil {
-			conditions[accessKey] = "through gateways"
+		if by == "" && (g.Scenario.Gateways != nil || g.RadioUse() != "") {
+			conditions[accessKey] = g.Entry()
+		}
+		if use := g.RadioUse(); use != "" && !under(by, radiosKey, "client_hosts", "topology", "run") {
+			conditions[radiosKey] = use
 		}
 		s := setup{Group: g, system: fmt.Sprint(system), conditions: conditions}
 		if by != "" {
@@ -160,8 +165,10 @@ func conditionTitles(sets []map[string]string) []string {
 		if topology := c["topology"]; topology != "" {
 			names[i] += " on " + topology
 		}
-		if access := c[accessKey]; access != "" {
-			names[i] += ", " + access
+		for _, key := range []string{radiosKey, accessKey} {
+			if c[key] != "" {
+				names[i] += ", " + c[key]
+			}
 		}
 		if kind := c["workload.kind"]; kind != "" {
 			names[i] += ", " + kind + " loop"

@@ -85,12 +85,18 @@ func (s *Score) hasFaultRuns() bool {
 }
 
 // shareFaultRuns gives each row without fault runs those of the same system on a card that differs only in the
-// workload, preferably with the same application. Peaks need a closed loop, whereas faults are compared at one rate.
+// workload and the shape, preferably with the same application and shape. Peaks need a closed loop, whereas faults are
+// compared at one rate, and with a second portal to fail over to.
 func shareFaultRuns(cards []Card) {
+	shareAcross(cards, "workload")
+	shareAcross(cards, "workload", accessKey, radiosKey)
+}
+
+func shareAcross(cards []Card, paths ...string) {
 	for _, sameApp := range []bool{true, false} {
 		for _, to := range cards {
 			for _, from := range cards {
-				if (!sameApp || to.app() == from.app()) && to.differsOnlyIn(from, "workload") {
+				if (!sameApp || to.app() == from.app()) && to.differsOnlyIn(from, paths...) {
 					to.adoptFaultRuns(from)
 				}
 			}
@@ -107,6 +113,11 @@ func (c Card) adoptFaultRuns(from Card) {
 			}
 			s.crash, s.degradation, s.Attacks, s.Survived, s.Kept = o.crash, o.degradation, o.Attacks, o.Survived, o.Kept
 			s.faultsFrom = from.app() + ", " + from.conditions["workload.kind"] + " loop"
+			for _, key := range []string{radiosKey, accessKey} {
+				if from.conditions[key] != c.conditions[key] {
+					s.faultsFrom += ", " + from.conditions[key]
+				}
+			}
 			if o.safety == violated {
 				s.safety = violated
 			}
@@ -215,6 +226,9 @@ func (c Card) faultSentences(name func(*Score) string) []string {
 		setting := display.Title(groups[0].Scenario.Workload.App)
 		if len(partition(groups, (*Group).loadText)) == 1 {
 			setting += ", " + groups[0].loadText()
+		}
+		if entry := c.conditions[accessKey]; entry != "" {
+			setting += ", " + entry
 		}
 		if len(groups) > len(rows) && !strings.HasPrefix(subject, "worst") {
 			setting += ", worst case"

@@ -25,6 +25,8 @@ type Group struct {
 	Records  []*store.Record
 
 	config string // the scenario without its seed, and the model version
+	// concentrators is the number of radios that the devices of the group's load curve share, or 0.
+	concentrators int
 }
 
 // Groups puts repetitions together, in the order of store.Order. Records
@@ -88,6 +90,7 @@ func Groups(records []*store.Record) ([]*Group, error) {
 		seen[text] = g
 		g.Records = append(g.Records, r)
 	}
+	findConcentrators(out)
 	return out, nil
 }
 
@@ -129,7 +132,7 @@ func withoutSeed(m *store.Manifest) (string, error) {
 func Select(groups []*Group, m suite.Match) []*Group {
 	var out []*Group
 	for _, g := range groups {
-		if m.Matches(g.Run, g.Axes, g.Scenario) {
+		if g.matches(m) {
 			out = append(out, g)
 		}
 	}
@@ -147,6 +150,8 @@ func (g *Group) Value(path string) string {
 	switch path {
 	case "run":
 		return g.Run
+	case radiosKey:
+		return g.radios()
 	case "seed":
 		return "" // of all of them
 	case "workload.rate":

@@ -37,6 +37,8 @@ func (g *Group) Notes() string {
 	add(g.censored(99) && !g.censored(50), "p99 is the timeout")
 	add(g.GeneratorLimited(), "generator-limited")
 	add(g.noOutcome(), "no outcome")
+	add(g.Shape().Undeployable != "", "not deployable")
+	add(g.Shape().Unvalidated, "unvalidated radios")
 	add(g.othersPermille() > busyPermille, "busy machine")
 	add(g.anyRun(func(r *store.Record) bool { return len(r.Result.Warnings) > 0 }), "warning")
 	return strings.Join(notes, ", ")
@@ -73,6 +75,16 @@ func Footnotes(groups []*Group) []string {
 	}
 	if slices.ContainsFunc(groups, func(g *Group) bool { return g.censored(99) }) {
 		out = append(out, "is the timeout: unanswered requests count with workload.timeout, so that percentile is a lower bound.")
+	}
+	for _, g := range groups {
+		for _, label := range g.shapeLabels() {
+			if !strings.HasPrefix(label, "not deployable") {
+				label = "unvalidated radios: " + label
+			}
+			if !slices.Contains(out, label+".") {
+				out = append(out, label+".")
+			}
+		}
 	}
 	if busy := busyNote(groups); busy != "" {
 		out = append(out, "busy machine: "+busy)

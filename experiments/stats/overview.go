@@ -35,7 +35,7 @@ func Overview(c *scenario.Catalog, s *suite.Suite, groups []*Group) (table Secti
 	if len(headline) == 0 {
 		table = configurationTable(groups, s.Columns)
 	} else {
-		table, sentences = peakTable(headline), comparisons(headline, others)
+		table, sentences = peakTable(headline), append(outcomeLegend(headline), comparisons(headline, others)...)
 	}
 	for _, card := range cards {
 		if card.groups[0].Scenario.Gossip == nil { // gossip is not measured by the replicas' service
@@ -128,6 +128,9 @@ func peakTable(cards []Card) Section {
 		least, most := row[0].LatencyMS, row[0].LatencyMS
 		for _, c := range row {
 			peaks[c.column] = c.peak.text()
+			if rate := c.outcomeRate(); rate != "" {
+				peaks[c.column] += " (" + rate + ")"
+			}
 			least, most = lower(least, c.LatencyMS), higher(most, c.LatencyMS)
 		}
 		latency := strings.Join(slices.Compact([]string{display.Number(least), display.Number(most)}), " to ")

@@ -12,8 +12,13 @@ import (
 
 // comparisons returns the sentences on the headline cards' leaders and scaling, and on the peaks of other cards.
 func comparisons(headline, others []Card) []string {
+	var peaks []entry
+	for _, c := range headline {
+		peaks = append(peaks, c.peaks()...)
+	}
 	out := []string{
-		"Peak " + headline[0].Rate() + ": " + perCard(headline, func(c Card) string { return leaders(c.peaks()) }),
+		"Peak " + headline[0].Rate() + ": " + perCard(headline, func(c Card) string { return leaders(c.peaks()) }) +
+			shapeCaveats(peaks),
 		"Latency: " + perCard(headline, Card.latencyLeaders),
 	}
 	out = append(out, qualifications(headline)...)
@@ -23,9 +28,9 @@ func comparisons(headline, others []Card) []string {
 		}
 	}
 	out = append(out, scalingSentences(headline)...)
-	for _, access := range []bool{false, true} { // networks precede gateways
+	for _, otherShape := range []bool{true, false} { // shapes precede networks
 		for _, c := range others {
-			if c.comparesPeaks() && access == (c.conditions[accessKey] != "") {
+			if c.comparesPeaks() && otherShape == (len(c.inOtherShape(headline)) > 0) {
 				out = append(out, c.peakSentence(headline))
 			}
 		}
@@ -170,7 +175,7 @@ func (c Card) scaling(subject, setting string, list []entry) string {
 	if absent := c.absentFrom(list, (*Score).label); absent != "" {
 		values += "; no such run of " + absent
 	}
-	return fmt.Sprintf("%s (%s%s): %s.", subject, setting, size, values)
+	return fmt.Sprintf("%s (%s%s): %s.", subject, setting, size, values) + shapeCaveats(list)
 }
 
 // peakSentence gives the peaks of a card, under the conditions that distinguish it from the headline.
@@ -182,9 +187,13 @@ func (c Card) peakSentence(headline []Card) string {
 		own[0] += ", " + size
 	}
 	if load != "" {
-		return fmt.Sprintf("%s, with %s: %s.", capitalise(own[0]), load, values)
+		return fmt.Sprintf("%s, with %s: %s.", capitalise(own[0]), load, values) + shapeCaveats(list)
 	}
-	return fmt.Sprintf("%s: %s; %s.", capitalise(own[0]), values, leaders(c.peaks()))
+	text := fmt.Sprintf("%s: %s; %s.", capitalise(own[0]), values, leaders(list))
+	if slices.ContainsFunc(c.inOtherShape(headline), c.ranksUnlike) {
+		text += " The ranking differs from the table's."
+	}
+	return text + shapeCaveats(list)
 }
 
 // qualifications names the rows that a Backup served, and those with a weaker fault model than other rows.

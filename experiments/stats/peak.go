@@ -61,6 +61,9 @@ func byLoad(a, b *Group) int { return cmp.Compare(a.load(), b.load()) }
 // loadText names the load of a group.
 func (g *Group) loadText() string {
 	if g.Scenario.Workload.Kind == workloads.Closed {
+		if g.RadioUse() != "" || g.Scenario.Gateways != nil {
+			return counted(g.Scenario.Clients, "device")
+		}
 		return counted(g.Scenario.Clients, "client")
 	}
 	if g.Scenario.Workload.Rate == 0 {

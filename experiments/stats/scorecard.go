@@ -72,7 +72,7 @@ func SuiteScorecards(c *scenario.Catalog, s *suite.Suite, groups []*Group) []Car
 }
 
 // Scorecards returns one card for each set of conditions: mode, topology, CPU profile, workload with its loop and
-// sizes, the use of gateways, and every other key but the system, load, cluster size, faults and attacks. Rows are
+// sizes, the shape of the site, and every other key but the system, load, cluster size, faults and attacks. Rows are
 // systems: a protocol with its options and those of its gateways. If by names an axis other than protocol and variant,
 // rows are the values of that axis.
 // Cards with one row are returned only if no card has more. The catalog gives the fault models and may be nil.

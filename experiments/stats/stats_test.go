@@ -241,7 +241,7 @@ thresholds: [{metric: latency_p99, max: 500, below_load: 0.8}]
 	require.NoError(t, err)
 	require.Len(t, breaches, 4, "one for each series and seed")
 	require.Contains(t, breaches[0].Sentence, "no load of f=1 (seed 1) keeps latency_p99")
-	require.Contains(t, breaches[0].Sentence, "at or below 100us without saturation, so there is no peak load")
+	require.Contains(t, breaches[0].Sentence, "at or below 100us without saturation, so the peak load is undefined")
 	require.NotEmpty(t, breaches[0].Cell)
 }
 

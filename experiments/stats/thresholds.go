@@ -64,7 +64,7 @@ func breachesOf(s *suite.Suite, t suite.Threshold, groups []*Group) ([]Breach, e
 					// Nothing to be below of: the system is at its worst, not excused.
 					if key := fmt.Sprintf("%s\x00%d", seriesKey(g), r.Manifest.Seed); !lost[key] {
 						lost[key] = true
-						out = append(out, Breach{t, r.Manifest.Cell, fmt.Sprintf("no load of %s (seed %d) keeps %s at or below %s without saturation, so there is no peak load, and %s below %s of it cannot be checked", seriesLabel(g), r.Manifest.Seed, cap.Name, s.Auto.Cap, m.Name, t.BelowLoad)})
+						out = append(out, Breach{t, r.Manifest.Cell, fmt.Sprintf("no load of %s (seed %d) keeps %s at or below %s without saturation, so the peak load is undefined, and %s below %s of it cannot be checked", seriesLabel(g), r.Manifest.Seed, cap.Name, s.Auto.Cap, m.Name, t.BelowLoad)})
 					}
 					continue
 				}

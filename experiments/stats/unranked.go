@@ -17,7 +17,7 @@ import (
 const (
 	alone      = "no other series has the same conditions"
 	belowPeak  = "the loads reached no peak"
-	onlyFaults = "there is no comparable run without faults"
+	onlyFaults = "a comparable run without faults is missing"
 )
 
 // unranked returns one sentence for each reason why groups are in none of the shown rows of the cards.
@@ -78,5 +78,5 @@ func (c Card) aloneSentence(headline []Card) string {
 	_, own := splitTitles(append([]Card{c}, headline...))
 	size, value := sizedPeaks(c.peaks())
 	return fmt.Sprintf("%s (%s): %s ops/s, %s ms; not ranked, because %s.",
-		capitalise(own[0]), size, value, display.Number(c.Scores[0].LatencyMS), alone)
+		capitalise(own[0]), size, value, display.Number(c.Scores[0].LatencyMS), alone) + shapeCaveats(c.peaks())
 }

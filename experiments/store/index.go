@@ -237,7 +237,7 @@ func IndexCSV(records []*Record) ([]byte, error) {
 	for _, a := range axisColumns(sorted) {
 		columns = append(columns, indexColumn{a.path, a.value})
 	}
-	columns = append(columns, laterColumns(sorted)...)
+	columns = slices.Concat(columns, laterColumns(sorted), shapeColumns(sorted))
 	row := make([]string, len(columns))
 	for i, c := range columns {
 		row[i] = c.name

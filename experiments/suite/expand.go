@@ -324,6 +324,8 @@ var fields = map[string]func(s *scenario.Scenario) string{
 	"n":                      func(s *scenario.Scenario) string { return strconv.Itoa(s.N) },
 	"f":                      func(s *scenario.Scenario) string { return strconv.Itoa(s.F) },
 	"clients":                func(s *scenario.Scenario) string { return strconv.Itoa(s.Clients) },
+	"radios":                 func(s *scenario.Scenario) string { return strconv.Itoa(s.ClientHosts) },
+	"portals":                portals,
 	"topology":               func(s *scenario.Scenario) string { return s.Topology },
 	"costs":                  func(s *scenario.Scenario) string { return s.Costs },
 	"transport":              func(s *scenario.Scenario) string { return s.Transport },
@@ -333,6 +335,16 @@ var fields = map[string]func(s *scenario.Scenario) string{
 	"workload.request_bytes": func(s *scenario.Scenario) string { return s.Workload.RequestBytes.String() },
 	scenario.EdgeKey:         func(s *scenario.Scenario) string { return strconv.FormatBool(s.Edge()) },
 	"fault_class":            faultClass,
+}
+
+// OwnRadios is the value of the field radios that selects devices with one radio each.
+const OwnRadios = "own"
+
+func portals(s *scenario.Scenario) string {
+	if o := s.Gateways.Options(); o.Portals {
+		return strconv.Itoa(o.Count)
+	}
+	return "0"
 }
 
 // Field returns a plain field of a scenario that a Match can name, "" for others.
@@ -364,7 +376,9 @@ func (m Match) Matches(run string, axes []scenario.Axis, s *scenario.Scenario) b
 			}
 		}
 		if f := fields[key]; !ok && f != nil && s != nil {
-			got = f(s)
+			if got = f(s); key == "radios" && s.Clients == s.ClientHosts && accepts(want, OwnRadios) {
+				got = OwnRadios
+			}
 		}
 		if !accepts(want, got) {
 			return false

@@ -16,7 +16,7 @@ import (
 // Figure is one figure of a suite: first its content, then its looks.
 type Figure struct {
 	Name  string `key:"name" doc:"file name; the kind if left out"`
-	Kind  string `key:"kind" enum:"tput-latency,peak-n,latency-n,messages-n,bytes-n,latency-cdf,latency-tail,latency-breakdown,fault-timeline,load-classes,bars,robustness,instances,switching,ratio,metric-clients,metric-axis,gossip-upload,gossip-causes,gossip-reached,gossip-timeline,disclosure,scorecard,claims" doc:"kind of figure"`
+	Kind  string `key:"kind" enum:"tput-latency,peak-n,latency-n,messages-n,bytes-n,latency-cdf,latency-tail,latency-breakdown,fault-timeline,load-classes,bars,robustness,instances,switching,ratio,metric-clients,metric-axis,gossip-upload,gossip-causes,gossip-reached,gossip-timeline,disclosure,scorecard,claims,grid" doc:"kind of figure"`
 	By    string `key:"by" doc:"axis that defines the series; protocol if left out"`
 	X     string `key:"x" doc:"axis of the suite whose values are numbers, for example gossip.nodes (metric-axis)"`
 	Y     string `key:"y" doc:"metric of the vertical axis, where the kind leaves a choice"`
@@ -24,6 +24,8 @@ type Figure struct {
 	Where Match  `key:"where" doc:"only cells that match"`
 	// Claims are ids.
 	Claims []string `key:"claims" doc:"claims with for_each whose values are drawn, over the protocols (claims)"`
+	// Of are names of figures.
+	Of []string `key:"of" later:"1" doc:"figures of the suite that become the panels (grid)"`
 	// PanelBy is an axis, or OnePanel.
 	PanelBy string `key:"panel_by" doc:"axis with one panel for each value; if left out, the workload and the topology where they differ; none draws one panel"`
 	// Cap is the latency cap of peak-n; 0 is no cap.
@@ -135,6 +137,8 @@ func (f *Figure) check() (key, reason string) {
 		return "x", "a figure of kind metric-axis needs x, and no other kind accepts it"
 	case (len(f.Claims) > 0) != (f.Kind == "claims"):
 		return "claims", "a figure of kind claims needs the ids of claims, and no other kind has them"
+	case (len(f.Of) > 0) != (f.Kind == "grid"):
+		return "of", "a figure of kind grid needs the names of other figures, and no other kind accepts them"
 	case f.PanelBy == "" || f.PanelBy == OnePanel:
 	case f.Kind == "disclosure":
 		return "panel_by", "a figure of kind disclosure is calculated without runs, so it has no axis for panels; leave it out"
@@ -181,7 +185,7 @@ func (f *Figure) check() (key, reason string) {
 		case known == nil:
 			return "panels", "a figure of kind " + f.Kind + " has one panel; only fault-timeline and instances have selectable panels"
 		case !slices.Contains(known, p):
-			return "panels", fmt.Sprintf("there is no panel %q%s", p, strict.Suggest(p, known))
+			return "panels", fmt.Sprintf("unknown panel %q%s", p, strict.Suggest(p, known))
 		case slices.Contains(f.Panels[:i], p):
 			return "panels", p + " is given twice"
 		}
@@ -200,6 +204,7 @@ func (s *Suite) checkFigures() (map[string]bool, error) {
 	names := map[string]bool{}
 	for i := range s.Figures {
 		f, at := &s.Figures[i], fmt.Sprintf("figures[%d]", i)
+		f.By, f.PanelBy, f.X = standardKey(f.By), standardKey(f.PanelBy), standardKey(f.X)
 		if key, reason := f.check(); reason != "" {
 			if key != "" {
 				at += "." + key
@@ -216,7 +221,7 @@ func (s *Suite) checkFigures() (map[string]bool, error) {
 		}
 		names[f.Name] = true
 	}
-	return names, nil
+	return names, s.checkGrids()
 }
 
 // ClaimsOf returns the claims that a figure of kind claims draws.
@@ -235,7 +240,7 @@ func (s *Suite) Restyle(name string, more []Figure, overrides []string) (*Suite,
 		}
 	}
 	all := append(slices.Clone(s.Figures), more...)
-	chosen := -1
+	chosen, before := -1, figureNames(doc)
 	for i := range all {
 		if name != "" && all[i].FigureName() != name {
 			continue
@@ -251,13 +256,14 @@ func (s *Suite) Restyle(name string, more []Figure, overrides []string) (*Suite,
 			}
 		}
 	}
+	if name != "" && chosen >= 0 {
+		name = figureNames(doc)[chosen]
+	}
+	pruneGrids(doc, before)
 	out, err := FromDocument(doc, "")
 	if err != nil {
 		return nil, "", err
 	}
 	out.profile = s.profile
-	if name != "" && chosen >= 0 {
-		name = out.Figures[chosen].Name
-	}
 	return out, name, nil
 }

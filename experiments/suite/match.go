@@ -64,6 +64,7 @@ func Where(conditions []string, cells []*Cell) (Match, error) {
 			have[key] = append(have[key], value)
 		}
 	}
+	note("radios", OwnRadios)
 	for _, c := range cells {
 		for key, field := range fields {
 			note(key, field(c.Scenario))

@@ -27,6 +27,7 @@ func (o *override) adaptSelections(doc *strict.Document) {
 	deleteItems(child(doc.Root, "known_unsteady"), o.outdates)
 	deleteItems(child(doc.Root, "exclude"), o.redirect)
 	o.redirect(child(child(doc.Root, "tune"), "where"))
+	figures := figureNames(doc)
 	deleteItems(child(doc.Root, "figures"), func(f *yaml.Node) bool {
 		if o.redirect(child(f, "where")) { // these texts describe the old selection
 			deleteKeys(f, func(key string) bool { return key == "title" || key == "heading" })
@@ -37,6 +38,7 @@ func (o *override) adaptSelections(doc *strict.Document) {
 		return has(f, "claims") && len(claims.Content) == 0 ||
 			o.removes(child(f, "x").Value) || o.removes(child(f, "by").Value) || o.removes(child(f, "panel_by").Value)
 	})
+	pruneGrids(doc, figures)
 	if o.key != "seed" { // published numbers belong to the published conditions
 		doc.Delete("published")
 	}

@@ -36,11 +36,14 @@ func (s *Suite) Needed(names []string) (func(*Cell) bool, error) {
 	}
 	for i := range s.Figures {
 		f := &s.Figures[i]
-		needs := f.Shows
-		if len(f.Claims) > 0 {
-			needs = (&Target{Claims: s.ClaimsOf(f)}).Needs
-		}
-		add(f.FigureName(), needs)
+		add(f.FigureName(), func(c *Cell) bool {
+			return slices.ContainsFunc(s.PartsOf(f), func(part Figure) bool {
+				if len(part.Claims) > 0 {
+					return (&Target{Claims: s.ClaimsOf(&part)}).Needs(c)
+				}
+				return part.Shows(c) && f.Shows(c)
+			})
+		})
 	}
 	for _, name := range names {
 		if !slices.Contains(known, name) {

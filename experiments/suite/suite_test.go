@@ -182,7 +182,7 @@ func TestMistakes(t *testing.T) {
 		{"{suite: x, base: {protocol: alpha}, figures: [{kind: peak-n, y_scale: log, y_min: 0}]}", "", "0 cannot be shown on a logarithmic axis"},
 		{"{suite: x, base: {protocol: alpha}, figures: [{kind: bars, y_scale: log}]}", "", "a figure of kind bars has bars"},
 		{"{suite: x, base: {protocol: alpha}, figures: [{kind: bars, panels: [view]}]}", "", "bars has one panel"},
-		{"{suite: x, base: {protocol: alpha}, figures: [{kind: fault-timeline, panels: [views]}]}", "", `there is no panel "views"; did you mean "view"?`},
+		{"{suite: x, base: {protocol: alpha}, figures: [{kind: fault-timeline, panels: [views]}]}", "", `unknown panel "views"; did you mean "view"?`},
 		{"{suite: x, base: {protocol: alpha}, figures: [{kind: peak-n, colours: {alpha: blu}}]}", "", `"blu" is not a valid colour; did you mean "blue"?`},
 		{"{suite: x, base: {protocol: alpha}, figures: [{kind: peak-n, names: {alpha: A, beta: A}}]}", "", "two series would be called A"},
 		{"{suite: x, base: {protocol: alpha}, figures: [{kind: peak-n, width: 85}]}", "", `length "85" has no unit`},

@@ -103,7 +103,9 @@ func (r *Report) verdicts() []string {
 			warnings = append(warnings, g.Records[0].Result.Warnings...)
 		}
 		for note := range strings.SplitSeq(g.Notes(), ", ") {
-			if slices.Contains([]string{"not steady", "no outcome", "generator-limited", "busy machine"}, note) {
+			if slices.Contains([]string{
+				"not steady", "no outcome", "generator-limited", "busy machine", "not deployable", "unvalidated radios",
+			}, note) {
 				notes = append(notes, note)
 			}
 		}

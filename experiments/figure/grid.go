@@ -1,0 +1,97 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package figure
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/edgebft/edgebft/experiments/stats"
+	"github.com/edgebft/edgebft/experiments/suite"
+)
+
+// gridKind is the kind of figure whose panels are other figures of the suite.
+const gridKind = "grid"
+
+// buildGrid composes a figure from those of its parts that have data.
+func buildGrid(d *Data, f suite.Figure) (*Figure, error) {
+	if d.Suite == nil || len(d.Suite.PartsOf(&f)) == 0 {
+		return nil, fmt.Errorf("figure %s: the suite has none of the figures %v", f.Name, f.Of)
+	}
+	f.By = d.paletteAxis(f)
+	whole, out := &builder{d: d, f: f}, &Figure{Name: f.Name, Kind: f.Kind}
+	whole.present(out)
+	var drawn, empty []string
+	for _, spec := range d.Suite.PartsOf(&f) {
+		spec.Names, spec.Order, spec.Colours = f.Names, f.Order, f.Colours // the parts share one legend
+		part, b, err := build(d.where(f.Where), spec)
+		if err != nil {
+			return nil, err
+		}
+		if part.Empty() {
+			empty = append(empty, part.Name)
+			continue
+		}
+		title := cmp.Or(f.Names[part.Name], part.Heading, part.Name)
+		if slices.ContainsFunc(whole.facets, func(c *facet) bool { return c.title == title }) {
+			title += " (" + part.Name + ")" // panels with one title would be stacked
+		}
+		for _, p := range part.Panels {
+			p.Title = strings.TrimSuffix(title+", "+p.Title, ", ")
+			restyle(&p.X, f.XLabel, f.XScale, f.XMin, f.XMax)
+			restyle(&p.Y, f.YLabel, f.YScale, f.YMin, f.YMax)
+			out.Panels = append(out.Panels, p)
+		}
+		maps.Copy(out.colours, part.colours)
+		out.thinLines, drawn = cmp.Or(out.thinLines, part.thinLines), append(drawn, part.Name)
+		whole.groups = append(whole.groups, b.groups...)
+		whole.facets = append(whole.facets, &facet{title: title, notes: b.gridNotes(part)})
+	}
+	if f.Height == 0 {
+		out.Columns = min(len(out.stacks()), 2)
+	}
+	whole.gridCaption(out, drawn, empty)
+	return out, nil
+}
+
+// where returns the data of the configurations that match.
+func (d *Data) where(m suite.Match) *Data {
+	out := *d
+	out.Groups, out.Simulated = stats.Select(d.Groups, m), stats.Select(d.Simulated, m)
+	out.Absent = slices.DeleteFunc(slices.Clone(d.Absent), func(a stats.Absence) bool {
+		return !m.Matches(a.Group.Run, a.Group.Axes, a.Group.Scenario)
+	})
+	return &out
+}
+
+// paletteAxis is seriesAxis, for a grid that of its first part.
+func (d *Data) paletteAxis(f suite.Figure) string { return seriesAxis(d.Suite.PartsOf(&f)[0]) }
+
+// gridNotes returns the remarks of a part that a grid repeats: shapes, thin lines, and missing or unsteady points.
+func (b *builder) gridNotes(part *Figure) []string {
+	thin := slices.DeleteFunc(slices.Clone(part.Remarks), func(s string) bool { return !strings.Contains(s, "Thin lines: ") })
+	notes := slices.Concat([]string{b.shapeNote()}, thin, b.omissions(part), b.leftOutNotes(), []string{b.unsteadyNote()})
+	return slices.DeleteFunc(notes, func(s string) bool { return s == "" })
+}
+
+// gridCaption sets a short caption that refers to the captions of the parts.
+func (b *builder) gridCaption(out *Figure, drawn, empty []string) {
+	var parts []string
+	if len(b.groups) > 0 {
+		parts = slices.Concat([]string{b.setting(), b.runs()}, b.facetNotes(), b.labels(), []string{b.faultModels()},
+			b.provenance(), []string{"Details are in the captions of " + strings.Join(drawn, ", ") + "."})
+	}
+	if len(empty) > 0 {
+		parts = append(parts, "Left out for lack of data: "+strings.Join(empty, ", ")+".")
+	}
+	b.setCaption(out, parts)
+}
+
+// unrelated reports whether two stacks of a grid show different quantities, so that they share no axis.
+func (l *layout) unrelated(a, b stackRange) bool {
+	p, q := &l.f.Panels[a.first], &l.f.Panels[b.first]
+	return l.f.Kind == gridKind && (p.X != q.X || p.Y != q.Y)
+}

@@ -1,0 +1,64 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package figure
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/edgebft/edgebft/experiments/internal/display"
+	"github.com/edgebft/edgebft/experiments/result"
+	"github.com/edgebft/edgebft/experiments/stats"
+)
+
+// isSite reports whether the clients of a group are devices: they have radios, or enter through portals or gateways.
+func isSite(g *stats.Group) bool { return g.RadioUse() != "" || g.Scenario.Gateways != nil }
+
+// shapeNote describes each shape in the figure, as in "1 to 2,048 devices on up to 64 radios, through 1 portal".
+func (b *builder) shapeNote() string {
+	if !slices.ContainsFunc(b.groups, isSite) {
+		return ""
+	}
+	keys, groups := newSet(), map[string][]*stats.Group{}
+	for _, g := range b.groups {
+		key := g.RadioUse() + g.Entry()
+		keys.add(key)
+		groups[key] = append(groups[key], g)
+	}
+	var parts []string
+	for _, key := range keys.list {
+		parts = append(parts, describeShape(groups[key]))
+	}
+	return strings.Join(parts, "; ") + "."
+}
+
+// describeShape describes groups that have the same entry and use of radios.
+func describeShape(groups []*stats.Group) string {
+	var devices, radios []float64
+	for _, g := range groups {
+		devices, radios = append(devices, float64(g.Scenario.Clients)), append(radios, float64(g.Scenario.ClientHosts))
+	}
+	whole := func(v float64) string { return display.Decimals(v, 0) }
+	text := span(slices.Min(devices), slices.Max(devices), whole) + " devices"
+	switch most := slices.Max(radios); {
+	case slices.Max(devices) == 1:
+		text = "1 device"
+	case groups[0].RadioUse() == "":
+	case slices.Equal(devices, radios):
+		text += " with their own radios"
+	case slices.Min(radios) < most:
+		text += " on up to " + whole(most) + " radios"
+	default:
+		text += " on " + count(int(most), "radio")
+	}
+	return text + ", " + groups[0].Entry()
+}
+
+// labelsOf returns the labels of a run. For a result of an earlier release, it adds the shape's labels and removes
+// those that shapeNote replaces.
+func labelsOf(g *stats.Group, r *result.Result) []string {
+	_, labels := r.ShapeFrom(g.Scenario)
+	return slices.DeleteFunc(slices.Concat(r.Labels, labels), func(label string) bool {
+		return strings.HasPrefix(label, "devices share ") || strings.HasPrefix(label, "devices behind gateways")
+	})
+}

@@ -1,0 +1,129 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package stats
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+
+	"github.com/edgebft/edgebft/experiments/result"
+	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/experiments/suite"
+	"github.com/edgebft/edgebft/workloads"
+)
+
+// maxDefaultRadios bounds the default number of radios, which in an open loop grows with the rate.
+const maxDefaultRadios = 64
+
+// Shape returns the shape of the group's site, also for results of earlier releases.
+func (g *Group) Shape() *result.Shape {
+	shape, _ := g.firstResult().ShapeFrom(g.Scenario)
+	return shape
+}
+
+// firstResult returns an empty result for a configuration without one.
+func (g *Group) firstResult() *result.Result {
+	if len(g.Records) == 0 || g.Records[0].Result == nil {
+		return &result.Result{}
+	}
+	return g.Records[0].Result
+}
+
+// Entry describes how the devices reach the replicas, for example "direct" or "through 1 portal".
+func (g *Group) Entry() string {
+	switch shape := result.ShapeOf(g.Scenario); {
+	case shape.Portals > 0:
+		return "through " + counted(shape.Portals, "portal")
+	case shape.Gateways > 0:
+		return "through device gateways"
+	}
+	return "direct"
+}
+
+// RadioUse describes the load curve that the group belongs to: "own radios" or, for example, "up to 64 concentrators".
+// It returns "" without a Wi-Fi channel.
+func (g *Group) RadioUse() string {
+	switch {
+	case g.concentrators > 0:
+		return "up to " + counted(g.concentrators, "concentrator")
+	case g.firstResult().HasRadios():
+		return "own radios"
+	}
+	return ""
+}
+
+// radios returns the value of the field radios, which on a Wi-Fi channel is the same along a load curve.
+func (g *Group) radios() string {
+	switch {
+	case g.concentrators > 0:
+		return strconv.Itoa(g.concentrators)
+	case g.firstResult().HasRadios():
+		return suite.OwnRadios
+	}
+	return strconv.Itoa(g.Scenario.ClientHosts)
+}
+
+// matches is Match.Matches, except that the field radios selects whole load curves.
+func (g *Group) matches(m suite.Match) bool {
+	if _, named := m[radiosKey]; named {
+		axes := append([]scenario.Axis{{Path: radiosKey, Value: g.radios()}}, g.Axes...)
+		if ok := m.Matches(g.Run, axes, g.Scenario); ok || g.concentrators > 0 || searched(g.Axes) {
+			return ok
+		}
+	}
+	return m.Matches(g.Run, g.Axes, g.Scenario)
+}
+
+// radioAxes returns the coordinates that set the number of radios.
+func (g *Group) radioAxes() []scenario.Axis {
+	return slices.DeleteFunc(slices.Clone(g.Axes), func(a scenario.Axis) bool {
+		return !under(a.Path, radiosKey, "client_hosts")
+	})
+}
+
+// findConcentrators sets the concentrators of groups. A light load has one radio per device in either shape, so its
+// scenario does not identify its curve. It takes the shape of the heavier loads of its series, or else of its run, or
+// else of its site, provided that these have enough radios.
+func findConcentrators(groups []*Group) {
+	groups = filter(groups, func(g *Group) bool { return g.firstResult().HasRadios() })
+	site := func(g *Group) string { return fmt.Sprint(g.Scenario.Topology, g.Entry(), g.radioAxes()) }
+	run := func(g *Group) string { return fmt.Sprint(g.Run, g.radioAxes()) }
+	series := func(g *Group) string { return g.labelWithout("clients", "workload.rate") }
+	shares := func(g *Group) bool { return g.Scenario.Clients > g.Scenario.ClientHosts }
+	for _, g := range filter(groups, shares) {
+		g.concentrators = g.Scenario.ClientHosts
+	}
+	for _, part := range partition(filter(groups, func(g *Group) bool {
+		return shares(g) && g.Scenario.Workload.Kind != workloads.Closed && g.concentrators <= maxDefaultRadios
+	}), run) {
+		// Radios that differ at one load were chosen; otherwise they follow from the load.
+		load := func(g *Group) string { return fmt.Sprint(g.Scenario.Clients, g.load()) }
+		if len(partition(part, load)) == len(partition(part, func(g *Group) string { return load(g) + " " + g.radios() })) {
+			most := maxRadios(part)
+			for _, g := range part {
+				g.concentrators = most
+			}
+		}
+	}
+	needed := map[*Group]int{}
+	for _, scope := range []func(*Group) string{series, run, site} {
+		for _, part := range partition(groups, scope) {
+			most, shared := maxRadios(part), filter(part, shares)
+			for _, g := range part {
+				enough := func(o *Group) bool { return o.concentrators >= max(needed[g], g.Scenario.ClientHosts) }
+				if i := slices.IndexFunc(shared, enough); i >= 0 && g.concentrators == 0 {
+					g.concentrators = shared[i].concentrators
+				}
+				needed[g] = most
+			}
+		}
+	}
+}
+
+func maxRadios(groups []*Group) (most int) {
+	for _, g := range groups {
+		most = max(most, g.Scenario.ClientHosts)
+	}
+	return most
+}

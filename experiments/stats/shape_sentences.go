@@ -1,0 +1,71 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package stats
+
+import "slices"
+
+// shapeLabels returns the labels of a shape that cannot be deployed or exceeds the validated model.
+func (g *Group) shapeLabels() []string {
+	_, labels := g.firstResult().ShapeFrom(g.Scenario)
+	return labels
+}
+
+// shapeCaveats returns a sentence, preceded by a space, for each shape label of some measurements. It names the rows
+// unless all measurements have the label.
+func shapeCaveats(list []entry) (text string) {
+	var labels []string
+	rows := map[string][]string{}
+	for _, e := range list {
+		for _, label := range e.at.shapeLabels() {
+			if rows[label] == nil {
+				labels = append(labels, label)
+			}
+			rows[label] = append(rows[label], e.score.label())
+		}
+	}
+	for _, label := range labels {
+		text += " " + capitalise(label)
+		if some := rows[label]; len(some) < len(list) {
+			slices.Sort(some)
+			text += " (" + enumerate(slices.Compact(some)) + ")"
+		}
+		text += "."
+	}
+	return text
+}
+
+// inOtherShape returns the cards whose conditions differ from those of c in the shape only.
+func (c Card) inOtherShape(cards []Card) []Card {
+	return slices.DeleteFunc(slices.Clone(cards), func(o Card) bool { return !c.differsOnlyIn(o, accessKey, radiosKey) })
+}
+
+// ranksUnlike reports whether the rows that two cards have in common rank differently: a pair is reversed beyond the
+// noise, or a row leads alone on only one card. Peaks that were not reached are ignored.
+func (c Card) ranksUnlike(other Card) bool {
+	var here, there []*measurement
+	for _, a := range c.peaks() {
+		for _, b := range other.peaks() {
+			if a.score.label() == b.score.label() && !a.lowerBound && !b.lowerBound {
+				here, there = append(here, a.measurement), append(there, b.measurement)
+			}
+		}
+	}
+	beats := func(list []*measurement, i, j int) bool {
+		return list[i].median > list[j].median && !list[i].ties(list[j])
+	}
+	for i := range here {
+		leadsHere, leadsThere := true, true
+		for j := range here {
+			if beats(here, i, j) && beats(there, j, i) {
+				return true
+			}
+			if i != j {
+				leadsHere, leadsThere = leadsHere && beats(here, i, j), leadsThere && beats(there, i, j)
+			}
+		}
+		if leadsHere != leadsThere {
+			return true
+		}
+	}
+	return false
+}
