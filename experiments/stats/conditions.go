@@ -70,6 +70,8 @@ func setups(t *suite.Tuning, by string, groups []*Group) []setup {
 			case key == scenario.EdgeKey && !g.Scenario.Edge(): // the same as omitting the option
 			case !axis && key != scenario.EdgeKey && g.isTuned(t, key, value):
 			case by == "" && key == "gateways.count" && g.Scenario.Gateways.Options().Portals: // part of accessKey
+			case key == "gateways.place" && !axis && g.Scenario.Gateways.Options().Portals:
+				conditions[key] = value
 			case by == "portals" && under(key, "gateways", "options."+scenario.BlockOption):
 			case by == "" && under(key, systemKeys...):
 				system[key] = value

@@ -86,10 +86,10 @@ func (s *Score) hasFaultRuns() bool {
 
 // shareFaultRuns gives each row without fault runs those of the same system on a card that differs only in the
 // workload and the shape, preferably with the same application and shape. Peaks need a closed loop, whereas faults are
-// compared at one rate, and with a second portal to fail over to.
+// compared at one rate, and with a portal that survives them.
 func shareFaultRuns(cards []Card) {
 	shareAcross(cards, "workload")
-	shareAcross(cards, "workload", accessKey, radiosKey)
+	shareAcross(cards, "workload", accessKey, radiosKey, "gateways")
 }
 
 func shareAcross(cards []Card, paths ...string) {

@@ -147,15 +147,28 @@ func perCard(cards []Card, verdict func(Card) string) string {
 func sizedPeaks(list []entry) (size, values string) {
 	sizeOf := func(e entry) string { return fmt.Sprintf("n = %d, f = %d", e.at.Scenario.N, e.at.Scenario.F) }
 	size = sizeOf(slices.MaxFunc(partition(list, sizeOf), func(a, b []entry) int { return len(a) - len(b) })[0])
+	return size, peakValues(list, func(e entry) string {
+		if sizeOf(e) == size {
+			return ""
+		}
+		return " (" + sizeOf(e) + ")"
+	})
+}
+
+// peakValues lists the rows with their values, each followed by a note.
+func peakValues(list []entry, note func(entry) string) string {
 	var parts []string
 	for _, e := range list {
-		text := e.score.label() + " " + e.text()
-		if sizeOf(e) != size {
-			text += " (" + sizeOf(e) + ")"
-		}
-		parts = append(parts, text)
+		parts = append(parts, e.score.label()+" "+e.text()+note(e))
 	}
-	return size, strings.Join(parts, ", ")
+	return strings.Join(parts, ", ")
+}
+
+// hasRowOfSize reports whether the card has a row with the name, n and f of an entry.
+func (c Card) hasRowOfSize(e entry) bool {
+	return slices.ContainsFunc(c.Scores, func(s Score) bool {
+		return s.label() == e.score.label() && bySize(s.peak.at, e.at) == 0
+	})
 }
 
 // scaling gives the peaks at the largest size, or each row's at its own if only one row has that size. It ranks the
@@ -183,7 +196,9 @@ func (c Card) peakSentence(headline []Card) string {
 	_, own := splitTitles(append([]Card{c}, headline...))
 	list, load := atCommonLoad(c.peaks())
 	size, values := sizedPeaks(list)
-	if usual, _ := sizedPeaks(headline[0].peaks()); usual != size {
+	if !slices.ContainsFunc(list, func(e entry) bool { return !headline[0].hasRowOfSize(e) }) {
+		values = peakValues(list, func(entry) string { return "" })
+	} else if usual, _ := sizedPeaks(headline[0].peaks()); usual != size {
 		own[0] += ", " + size
 	}
 	if load != "" {

@@ -51,9 +51,9 @@ func TestOverviewRanksOnlyOutsideTheNoise(t *testing.T) {
 		"Peak throughput: alpha leads.",
 		"Latency: alpha and beta tie within noise.",
 		"Largest cluster (n = 7, f = 2): alpha 200, beta 100 (n = 5, f = 2); alpha leads.",
-		"Through device gateways: alpha 105, beta 100 (n = 3, f = 1); alpha and beta tie within noise. " +
+		"Through device gateways: alpha 105, beta 100; alpha and beta tie within noise. " +
 			"The ranking differs from the table's. Not deployable: device gateways exist only in experiments.",
-		"Metro, n = 3, f = 1: beta 100, alpha ≥16.0 (n = 4, f = 1); no ranking, as not all peaks were reached.",
+		"Metro: beta 100, alpha ≥16.0; no ranking, as not all peaks were reached.",
 		"Crash (Microbenchmark, 100/s), longest outage / timeouts: alpha 2.50 s / 7.",
 		"Slow leader (Microbenchmark, 100/s), goodput / outcomes / mean latency against a healthy run: " +
 			"alpha 100 % / 20 % / 12.0×.",
@@ -67,7 +67,7 @@ func TestOverviewNamesCommonLoadBelowPeaks(t *testing.T) {
 		r.GoodputTPS = result.Fixed(r.Clients*r.N) * 1e6
 	}))
 	require.Contains(t, sentences, "Largest cluster with 16 clients (n = 7, f = 2): alpha 112, beta 80.0 (n = 5, f = 2).")
-	require.Contains(t, sentences, "Metro, with 16 clients: alpha 64.0, beta 48.0 (n = 3, f = 1).")
+	require.Contains(t, sentences, "Metro, with 16 clients: alpha 64.0, beta 48.0.")
 }
 
 func TestSecurityComesFromFaultRunsOnTheSameNetwork(t *testing.T) {

@@ -66,11 +66,9 @@ func (g *Group) radios() string {
 
 // matches is Match.Matches, except that the field radios selects whole load curves.
 func (g *Group) matches(m suite.Match) bool {
-	if _, named := m[radiosKey]; named {
+	if _, named := m[radiosKey]; named && g.RadioUse() != "" {
 		axes := append([]scenario.Axis{{Path: radiosKey, Value: g.radios()}}, g.Axes...)
-		if ok := m.Matches(g.Run, axes, g.Scenario); ok || g.concentrators > 0 || searched(g.Axes) {
-			return ok
-		}
+		return m.Matches(g.Run, axes, g.Scenario)
 	}
 	return m.Matches(g.Run, g.Axes, g.Scenario)
 }

@@ -36,7 +36,9 @@ func shapeCaveats(list []entry) (text string) {
 
 // inOtherShape returns the cards whose conditions differ from those of c in the shape only.
 func (c Card) inOtherShape(cards []Card) []Card {
-	return slices.DeleteFunc(slices.Clone(cards), func(o Card) bool { return !c.differsOnlyIn(o, accessKey, radiosKey) })
+	return slices.DeleteFunc(slices.Clone(cards), func(o Card) bool {
+		return !c.differsOnlyIn(o, accessKey, radiosKey, "gateways")
+	})
 }
 
 // ranksUnlike reports whether the rows that two cards have in common rank differently: a pair is reversed beyond the

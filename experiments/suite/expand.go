@@ -450,10 +450,10 @@ func (s *Suite) checkMatches() error {
 		}
 	}
 	for i, f := range s.Figures {
-		if f.By != "" && !slices.Contains(series, f.By) {
+		if f.By != "" && !slices.Contains(series, standardKey(f.By)) {
 			return s.doc.Errorf(fmt.Sprintf("figures[%d].by", i), "%q is neither an axis nor a field that distinguishes series%s", f.By, strict.Suggest(f.By, series))
 		}
-		if f.PanelBy != "" && f.PanelBy != OnePanel && !slices.Contains(series, f.PanelBy) {
+		if f.PanelBy != "" && f.PanelBy != OnePanel && !slices.Contains(series, standardKey(f.PanelBy)) {
 			return s.doc.Errorf(fmt.Sprintf("figures[%d].panel_by", i), "%q is neither an axis nor a field that distinguishes panels%s", f.PanelBy, strict.Suggest(f.PanelBy, series))
 		}
 	}

@@ -58,6 +58,9 @@ func (o *override) removes(path string) bool {
 // redirect restricts a Match to the values that cells still have. If none is left, it makes the Match select the first
 // new value, or any value if that is unknown, and returns true.
 func (o *override) redirect(match *yaml.Node) (changed bool) {
+	for i := 0; i < len(match.Content); i += 2 {
+		match.Content[i].Value = standardKey(match.Content[i].Value)
+	}
 	deleteKeys(match, func(key string) bool {
 		unknown := o.replaces(key) && (key != o.key || len(o.values) == 0)
 		changed = changed || unknown
