@@ -4,6 +4,7 @@ package figure
 
 import (
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/edgebft/edgebft/experiments/result"
@@ -131,4 +132,19 @@ func TestShapesAreNeverMerged(t *testing.T) {
 	require.NoError(t, err)
 	require.Contains(t, string(index), ",1024,1024,portal,1,false,true\n")
 	require.Contains(t, string(index), ",200,100,direct,0,true,false\n")
+}
+
+func TestSummaryRanksAtCommonDevicesBelowPeaks(t *testing.T) {
+	d, records := shapeData(t)
+	for _, r := range records {
+		if r.Result.Clients == 1024 { // still rising, despite a long queue
+			r.Result.GoodputTPS *= 2
+			r.Result.LatencyMS.P50 *= 10
+		}
+	}
+	summary, sentences := stats.Overview(d.Catalog, d.Suite, d.Groups)
+	require.NotContains(t, strings.ToLower(summary.Title), "peak")
+	require.Contains(t, sentences, "Goodput with 1024 devices: Chain leads.")
+	require.Contains(t, strings.Join(sentences, " "),
+		"Own radios, with 1024 devices: XPaxos 2,000, Chain 1,000; XPaxos leads. The ranking differs")
 }

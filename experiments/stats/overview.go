@@ -24,13 +24,20 @@ func Overview(c *scenario.Catalog, s *suite.Suite, groups []*Group) (table Secti
 	groups = inSuiteOrder(s, groups)
 	cards := allCards(c, s.Tune, "", groups)
 	inFirstRun := func(c Card) bool { return c.groups[0].Run == groups[0].Run }
-	var headline, others []Card
-	for _, card := range cards {
-		if card.Compares() && inFirstRun(card) {
-			headline = append(headline, card)
-		} else {
-			others = append(others, card)
+	isOther := func(c Card) bool { return !c.Compares() || !inFirstRun(c) }
+	headline := slices.DeleteFunc(slices.Clone(cards), isOther)
+	if slices.ContainsFunc(headline, Card.missesPeak) {
+		headline = atMostDevices(headline...)
+	}
+	var others []Card
+	for i, card := range cards {
+		if !isOther(card) {
+			continue
 		}
+		if card.Compares() && len(headline) > 0 && (card.missesPeak() || headline[0].fixedLoad != "") {
+			cards[i] = atMostDevices(card)[0]
+		}
+		others = append(others, cards[i])
 	}
 	if len(headline) == 0 {
 		table = configurationTable(groups, s.Columns)
@@ -103,7 +110,7 @@ func peakTable(cards []Card) Section {
 		own[0] = "ops/s"
 	}
 	t := Section{
-		Title:  "Peak " + cards[0].Rate() + " in ops/s, and lowest median latency",
+		Title:  cards[0].rateTitle() + " in ops/s, and lowest median latency",
 		Header: slices.Concat([]string{"protocol", "n", "f"}, own, []string{"latency, ms"}),
 	}
 	if common != "" {

@@ -3,6 +3,7 @@
 package stats
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -17,7 +18,7 @@ func comparisons(headline, others []Card) []string {
 		peaks = append(peaks, c.peaks()...)
 	}
 	out := []string{
-		"Peak " + headline[0].Rate() + ": " + perCard(headline, func(c Card) string { return leaders(c.peaks()) }) +
+		headline[0].rateTitle() + ": " + perCard(headline, func(c Card) string { return leaders(c.peaks()) }) +
 			shapeCaveats(peaks),
 		"Latency: " + perCard(headline, Card.latencyLeaders),
 	}
@@ -42,7 +43,7 @@ func comparisons(headline, others []Card) []string {
 func (c Card) comparesPeaks() bool {
 	reached := slices.ContainsFunc(c.Scores, func(s Score) bool { return !s.LowerBound && !s.hasFaultRuns() })
 	_, load := atCommonLoad(c.peaks())
-	return c.Compares() && (reached || load != "")
+	return c.Compares() && (reached || load != "" || c.fixedLoad != "")
 }
 
 // scalingSentences describes one card with several sizes, preferably one with searched peaks: its largest size,
@@ -180,7 +181,7 @@ func (c Card) scaling(subject, setting string, list []entry) string {
 	list, load := atCommonLoad(list)
 	size, values := sizedPeaks(list)
 	first := list[0].at.Scenario
-	if load != "" {
+	if load = cmp.Or(c.fixedLoad, load); load != "" {
 		subject += " with " + load
 	} else if !slices.ContainsFunc(list, func(e entry) bool { return e.at.Scenario.N != first.N && e.at.Scenario.F != first.F }) {
 		values += "; " + leaders(list)
@@ -203,6 +204,9 @@ func (c Card) peakSentence(headline []Card) string {
 	}
 	if load != "" {
 		return fmt.Sprintf("%s, with %s: %s.", capitalise(own[0]), load, values) + shapeCaveats(list)
+	}
+	if c.fixedLoad != "" {
+		own[0] += ", with " + c.fixedLoad
 	}
 	text := fmt.Sprintf("%s: %s; %s.", capitalise(own[0]), values, leaders(list))
 	if slices.ContainsFunc(c.inOtherShape(headline), c.ranksUnlike) {

@@ -61,7 +61,7 @@ func byLoad(a, b *Group) int { return cmp.Compare(a.load(), b.load()) }
 // loadText names the load of a group.
 func (g *Group) loadText() string {
 	if g.Scenario.Workload.Kind == workloads.Closed {
-		if g.RadioUse() != "" || g.Scenario.Gateways != nil {
+		if g.hasDevices() {
 			return counted(g.Scenario.Clients, "device")
 		}
 		return counted(g.Scenario.Clients, "client")
@@ -106,6 +106,8 @@ func StillRising(groups []*Group, rate Metric) bool {
 	lowest := lowestLatency(groups)
 	queueing := lowest != nil && heaviest.Scenario.Workload.Kind == workloads.Closed && heaviest.Scenario.Workload.Think == 0 &&
 		medianOf("latency_p50", heaviest) >= queueingFactor*lowest.median
+	// A portal's bundles grow with its queue, so queueing does not show a peak there.
+	queueing = queueing && !heaviest.Scenario.Gateways.Options().Portals
 	return !exhausted && !queueing && Summarise(heaviest.Values(rate)).Median > (1+noise)*lighter
 }
 

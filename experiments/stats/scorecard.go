@@ -26,6 +26,8 @@ type Card struct {
 
 	conditions map[string]string
 	groups     []*Group
+	// fixedLoad names the load whose values replace the peaks; see atMostDevices.
+	fixedLoad string
 }
 
 // Score has the results of one protocol or variant in five factors. Missing numbers are NaN.

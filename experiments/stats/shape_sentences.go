@@ -44,6 +44,9 @@ func (c Card) inOtherShape(cards []Card) []Card {
 // ranksUnlike reports whether the rows that two cards have in common rank differently: a pair is reversed beyond the
 // noise, or a row leads alone on only one card. Peaks that were not reached are ignored.
 func (c Card) ranksUnlike(other Card) bool {
+	if c.fixedLoad != other.fixedLoad {
+		return false
+	}
 	var here, there []*measurement
 	for _, a := range c.peaks() {
 		for _, b := range other.peaks() {

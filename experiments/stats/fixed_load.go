@@ -1,0 +1,67 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package stats
+
+import (
+	"slices"
+
+	"github.com/edgebft/edgebft/workloads"
+)
+
+// hasDevices reports whether the clients of a group have radios, or enter through portals or gateways.
+func (g *Group) hasDevices() bool { return g.RadioUse() != "" || g.Scenario.Gateways != nil }
+
+// missesPeak reports whether the loads did not reach the peak of some row.
+func (c Card) missesPeak() bool {
+	return slices.ContainsFunc(c.Scores, func(s Score) bool { return s.LowerBound })
+}
+
+// atMostDevices returns copies of the cards in which the values at the highest common number of devices replace the
+// peaks. It returns the cards unchanged unless all rows are closed loops of devices with a common load and no search.
+func atMostDevices(cards ...Card) []Card {
+	var rows [][]*Group
+	for _, c := range cards {
+		for _, s := range c.Scores {
+			rows = append(rows, sameSize(filter(Usable(*s.groups), (*Group).faultFree), s.peak.at))
+		}
+	}
+	common, ok := narrow(rows, (*Group).load)
+	if !ok || slices.ContainsFunc(slices.Concat(rows...), func(g *Group) bool {
+		return !g.hasDevices() || searched(g.Axes) || g.Scenario.Workload.Kind != workloads.Closed
+	}) {
+		return cards
+	}
+	heaviest := slices.MaxFunc(common[0], byLoad)
+	cards = slices.Clone(cards)
+	for i := range cards {
+		c := &cards[i]
+		c.fixedLoad, c.Scores = heaviest.loadText(), slices.Clone(c.Scores)
+		for j := range c.Scores {
+			c.Scores[j].fixLoad(heaviest.load())
+		}
+	}
+	return cards
+}
+
+// fixLoad replaces the peaks of a row with its values at a load that it has.
+func (s *Score) fixLoad(load int64) {
+	groups := filter(Usable(*s.groups), func(g *Group) bool { return g.faultFree() && g.load() == load })
+	at := func(size *Group) *measurement {
+		m := peakOf(sameSize(groups, size))
+		m.lowerBound = m.at.GeneratorLimited()
+		return m
+	}
+	s.peak, s.largest, s.largestSearched = at(s.peak.at), nil, nil
+	s.LowerBound, s.MostlyBackup = s.peak.lowerBound, s.peak.at.MostlyBackup()
+	if most := slices.MaxFunc(groups, bySize); most.Scenario.N > s.Replicas {
+		s.largest = at(most)
+	}
+}
+
+// rateTitle names the first factor of a card in a summary.
+func (c Card) rateTitle() string {
+	if c.fixedLoad != "" {
+		return capitalise(c.Rate()) + " with " + c.fixedLoad
+	}
+	return "Peak " + c.Rate()
+}
