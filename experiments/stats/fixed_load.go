@@ -43,18 +43,16 @@ func atMostDevices(cards ...Card) []Card {
 	return cards
 }
 
-// fixLoad replaces the peaks of a row with its values at a load that it has.
+// fixLoad replaces the peak of a row with its value at a load that it has. The largest size may have had other loads,
+// so it takes its heaviest one as a lower bound, which atCommonLoad then names.
 func (s *Score) fixLoad(load int64) {
-	groups := filter(Usable(*s.groups), func(g *Group) bool { return g.faultFree() && g.load() == load })
-	at := func(size *Group) *measurement {
-		m := peakOf(sameSize(groups, size))
-		m.lowerBound = m.at.GeneratorLimited()
-		return m
-	}
-	s.peak, s.largest, s.largestSearched = at(s.peak.at), nil, nil
+	groups := filter(Usable(*s.groups), (*Group).faultFree)
+	s.peak = peakOf(filter(sameSize(groups, s.peak.at), func(g *Group) bool { return g.load() == load }))
+	s.peak.lowerBound = s.peak.at.GeneratorLimited()
 	s.LowerBound, s.MostlyBackup = s.peak.lowerBound, s.peak.at.MostlyBackup()
-	if most := slices.MaxFunc(groups, bySize); most.Scenario.N > s.Replicas {
-		s.largest = at(most)
+	if most := slices.MaxFunc(groups, bySize); most.Scenario.N > s.Replicas && s.largestSearched == nil {
+		s.largest = peakOf([]*Group{slices.MaxFunc(sameSize(groups, most), byLoad)})
+		s.largest.lowerBound = true
 	}
 }
 

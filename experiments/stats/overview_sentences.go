@@ -3,7 +3,6 @@
 package stats
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -181,7 +180,7 @@ func (c Card) scaling(subject, setting string, list []entry) string {
 	list, load := atCommonLoad(list)
 	size, values := sizedPeaks(list)
 	first := list[0].at.Scenario
-	if load = cmp.Or(c.fixedLoad, load); load != "" {
+	if load != "" {
 		subject += " with " + load
 	} else if !slices.ContainsFunc(list, func(e entry) bool { return e.at.Scenario.N != first.N && e.at.Scenario.F != first.F }) {
 		values += "; " + leaders(list)
