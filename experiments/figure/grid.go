@@ -35,10 +35,8 @@ func buildGrid(d *Data, f suite.Figure) (*Figure, error) {
 			empty = append(empty, part.Name)
 			continue
 		}
-		title := cmp.Or(f.Names[part.Name], part.Heading, part.Name)
-		if slices.ContainsFunc(whole.facets, func(c *facet) bool { return c.title == title }) {
-			title += " (" + part.Name + ")" // panels with one title would be stacked
-		}
+		letter := string(rune('a' + len(drawn)%26))
+		title := "(" + letter + ") " + cmp.Or(f.Names[part.Name], part.Heading, part.Name)
 		for _, p := range part.Panels {
 			p.Title = strings.TrimSuffix(title+", "+p.Title, ", ")
 			restyle(&p.X, f.XLabel, f.XScale, f.XMin, f.XMax)
@@ -48,7 +46,7 @@ func buildGrid(d *Data, f suite.Figure) (*Figure, error) {
 		maps.Copy(out.colours, part.colours)
 		out.thinLines, drawn = cmp.Or(out.thinLines, part.thinLines), append(drawn, part.Name)
 		whole.groups = append(whole.groups, b.groups...)
-		whole.facets = append(whole.facets, &facet{title: title, notes: b.gridNotes(part)})
+		whole.facets = append(whole.facets, &facet{title: letter, notes: b.gridNotes(part)})
 	}
 	if f.Height == 0 {
 		out.Columns = min(len(out.stacks()), 2)
@@ -70,11 +68,27 @@ func (d *Data) where(m suite.Match) *Data {
 // paletteAxis is seriesAxis, for a grid that of its first part.
 func (d *Data) paletteAxis(f suite.Figure) string { return seriesAxis(d.Suite.PartsOf(&f)[0]) }
 
-// gridNotes returns the remarks of a part that a grid repeats: shapes, thin lines, and missing or unsteady points.
+// gridNotes returns the remarks on a part of a grid: sizes, shapes, thin lines, and missing or unsteady points.
 func (b *builder) gridNotes(part *Figure) []string {
 	thin := slices.DeleteFunc(slices.Clone(part.Remarks), func(s string) bool { return !strings.Contains(s, "Thin lines: ") })
-	notes := slices.Concat([]string{b.shapeNote()}, thin, b.omissions(part), b.leftOutNotes(), []string{b.unsteadyNote()})
+	notes := slices.Concat([]string{b.sizeNote(), b.shapeNote(), b.toleratedFaults()}, thin, b.omissions(part),
+		b.leftOutNotes(), []string{b.unsteadyNote()})
 	return slices.DeleteFunc(notes, func(s string) bool { return s == "" })
+}
+
+// sizeNote gives the size of the clusters, if they all tolerate the same number of faults.
+func (b *builder) sizeNote() string {
+	if len(b.groups) == 0 {
+		return ""
+	}
+	var sizes []float64
+	f := b.groups[0].Scenario.F
+	for _, g := range b.groups {
+		if sizes = append(sizes, float64(g.Scenario.N)); g.Scenario.F != f {
+			return ""
+		}
+	}
+	return fmt.Sprintf("f = %d, n = %s.", f, span(slices.Min(sizes), slices.Max(sizes), plain))
 }
 
 // gridCaption sets a short caption that refers to the captions of the parts.

@@ -69,18 +69,19 @@ func TestGridComposesFigures(t *testing.T) {
 	d, _ := shapeData(t)
 	r, err := RenderOne(d, "overview", styles[0], "svg")
 	require.NoError(t, err)
-	require.Equal(t, map[string]int{"Concentrators": 4, "Own radios": 4, "latency-n": 2}, pointsByPanel(r.Figure))
+	require.Equal(t, map[string]int{"(a) Concentrators": 4, "(b) Own radios": 4, "(c) latency-n": 2}, pointsByPanel(r.Figure))
 	require.Equal(t, looks{"chain": home["chain"].look(), "xpaxos": home["xpaxos"].look()}, r.looks)
 	require.Less(t, r.drawn.plots[2].X.Max, 20.0, "replicas and goodput share no axis")
 	for _, text := range []string{
-		"[Concentrators] 1 to 1,024 devices on up to 64 radios, through 1 portal.",
-		"[Own radios] 1 to 1,024 devices with their own radios, through 1 portal.",
+		"[a; b] f = 1, n = 3 to 4.",
+		"[a] 1 to 1,024 devices on up to 64 radios, through 1 portal.",
+		"[b] 1 to 1,024 devices with their own radios, through 1 portal.",
 		"not validated above 128 radios.", "Left out for lack of data: none.",
 	} {
 		require.Contains(t, r.Caption(), text)
 	}
 	for _, row := range table(t, r) {
-		require.Equal(t, row["panel_title"] == "Own radios" && numberOf(row["x"]) > 128, row["unvalidated"] == "true", row)
+		require.Equal(t, row["panel_title"] == "(b) Own radios" && numberOf(row["x"]) > 128, row["unvalidated"] == "true", row)
 	}
 
 	f := d.Suite.Figures[0]

@@ -52,7 +52,11 @@ func (c Card) Conclusions() []string {
 	if sentence := c.atLargestSize(); sentence != "" {
 		out = append(out, sentence)
 	}
-	if sentence := limits("At the peak", peaks); sentence != "" {
+	subject := "At the peak"
+	if c.missesPeak() && peaks[0].at.hasDevices() {
+		subject = "At the highest measured " + c.Rate()
+	}
+	if sentence := limits(subject, peaks); sentence != "" {
 		out = append(out, sentence)
 	}
 	if largest := c.ranked(func(s *Score) *measurement { return s.largest }); len(largest) > 0 {

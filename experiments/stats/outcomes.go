@@ -43,5 +43,5 @@ func outcomeSentence(peaks []entry) []string {
 		}
 		parts = append(parts, e.score.Of+" "+e.score.outcomeRate())
 	}
-	return []string{capitalise(peaks[0].at.OutcomeName()) + " per second at the peak: " + strings.Join(parts, ", ") + "."}
+	return []string{capitalise(peaks[0].at.OutcomeName()) + " per second in those runs: " + strings.Join(parts, ", ") + "."}
 }

@@ -177,6 +177,10 @@ func (c Card) scaling(subject, setting string, list []entry) string {
 	if largest := ofLargestSize(list); len(largest) > 1 {
 		list = largest
 	}
+	if c.fixedLoad != "" { // a row with only lighter loads is not comparable
+		most := slices.MaxFunc(list, func(a, b entry) int { return byLoad(a.at, b.at) }).at
+		list = slices.DeleteFunc(slices.Clone(list), func(e entry) bool { return e.lowerBound && byLoad(e.at, most) < 0 })
+	}
 	list, load := atCommonLoad(list)
 	size, values := sizedPeaks(list)
 	first := list[0].at.Scenario
