@@ -145,7 +145,7 @@ var caveats = []caveat{
 	{"generator_limited", "limited by the load generator", func(p *Point) *bool { return &p.GeneratorLimited }},
 	{"lower_bound", "lower bound (still rising)", func(p *Point) *bool { return &p.LowerBound }},
 	{"undeployable", "not deployable", func(p *Point) *bool { return &p.Undeployable }},
-	{"unvalidated", "more radios than validated", func(p *Point) *bool { return &p.Unvalidated }},
+	{"unvalidated", "pale: more radios than validated", func(p *Point) *bool { return &p.Unvalidated }},
 }
 
 // shapeCaveats is the index of the first caveat of the shape. A CSV file has these last, and only if a point has them.

@@ -27,15 +27,19 @@ func comparisons(headline, others []Card) []string {
 			out = append(out, c.aloneSentence(headline))
 		}
 	}
-	out = append(out, scalingSentences(headline)...)
-	for _, otherShape := range []bool{true, false} { // shapes precede networks
-		for _, c := range others {
-			if c.comparesPeaks() && otherShape == (len(c.inOtherShape(headline)) > 0) {
-				out = append(out, c.peakSentence(headline))
-			}
+	var shapes, networks, undeployable []string
+	for _, c := range others {
+		switch {
+		case !c.comparesPeaks():
+		case c.Scores[0].peak.at.Shape().Undeployable != "":
+			undeployable = append(undeployable, c.peakSentence(headline))
+		case len(c.inOtherShape(headline)) > 0:
+			shapes = append(shapes, c.peakSentence(headline))
+		default:
+			networks = append(networks, c.peakSentence(headline))
 		}
 	}
-	return out
+	return slices.Concat(out, shapes, scalingSentences(headline), networks, undeployable)
 }
 
 // comparesPeaks reports whether a card has several rows, and either a peak that was reached or a common load.

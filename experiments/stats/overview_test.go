@@ -51,9 +51,9 @@ func TestOverviewRanksOnlyOutsideTheNoise(t *testing.T) {
 		"Peak throughput: alpha leads.",
 		"Latency: alpha and beta tie within noise.",
 		"Largest cluster (n = 7, f = 2): alpha 200, beta 100 (n = 5, f = 2); alpha leads.",
+		"Metro: beta 100, alpha ≥16.0; no ranking, as not all peaks were reached.",
 		"Through device gateways: alpha 105, beta 100; alpha and beta tie within noise. " +
 			"The ranking differs from the table's. Not deployable: device gateways exist only in experiments.",
-		"Metro: beta 100, alpha ≥16.0; no ranking, as not all peaks were reached.",
 		"Crash (Microbenchmark, 100/s), longest outage / timeouts: alpha 2.50 s / 7.",
 		"Slow leader (Microbenchmark, 100/s), goodput / outcomes / mean latency against a healthy run: " +
 			"alpha 100 % / 20 % / 12.0×.",

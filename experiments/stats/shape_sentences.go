@@ -59,16 +59,20 @@ func (c Card) ranksUnlike(other Card) bool {
 		return list[i].median > list[j].median && !list[i].ties(list[j])
 	}
 	for i := range here {
-		leadsHere, leadsThere := true, true
+		leadsHere, leadsThere, shifted := true, true, false
 		for j := range here {
 			if beats(here, i, j) && beats(there, j, i) {
 				return true
+			}
+			if beats(here, i, j) != beats(there, i, j) { // a margin that just crosses the noise is no change
+				change := here[i].median / here[j].median * there[j].median / there[i].median
+				shifted = shifted || max(change, 1/change) > 1+2*noise
 			}
 			if i != j {
 				leadsHere, leadsThere = leadsHere && beats(here, i, j), leadsThere && beats(there, i, j)
 			}
 		}
-		if leadsHere != leadsThere {
+		if leadsHere != leadsThere && shifted {
 			return true
 		}
 	}
