@@ -40,6 +40,8 @@ func (g *Group) crashesInWindow() bool {
 func (g *Group) undisturbed() string {
 	s := *g.Scenario
 	s.Faults, s.Adversaries, s.Checks, s.Trace, s.Window.Cooldown = nil, nil, scenario.Checks{}, scenario.Trace{}, 0
+	// Within a row these differ only in derived values, such as the longer horizon of a run with faults.
+	s.Workload.Options = scenario.Workload{}.Options
 	return textOf(&s)
 }
 

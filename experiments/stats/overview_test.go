@@ -99,3 +99,13 @@ runs:
 	groups := invented(t, text, func(*suite.Cell, *result.Result) {})
 	require.Equal(t, "slow leader", disturbanceName(filter(groups, func(g *Group) bool { return !g.faultFree() })))
 }
+
+func TestAttackIsComparedDespiteDerivedWorkloadOptions(t *testing.T) {
+	groups := comparedGroups(t)
+	for _, g := range filter(groups, func(g *Group) bool { return !g.faultFree() }) {
+		var err error
+		g.Scenario, err = g.Scenario.Clone("workload.options.horizon=6000")
+		require.NoError(t, err)
+	}
+	require.Equal(t, 1, Scorecards(nil, "", groups)[0].Scores[0].Attacks)
+}
