@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/experiments/run"
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/experiments/suite"
@@ -28,7 +29,7 @@ func cells(t *testing.T, name, profile string) []*suite.Cell {
 
 // The embedded suites name what exists: protocols, options, attacks, topologies.
 func TestEmbeddedSuites(t *testing.T) {
-	require.Equal(t, []string{"aliph", "blockchain", "city-day", "contention", "edge", "edge-scale", "faults", "marketplace", "pag", "quickstart", "rbft", "rbft-calm", "resilience", "rivals", "scalability", "stress", "turnover", "xpaxos"}, suite.Names())
+	require.Equal(t, []string{"aliph", "blockchain", "city-day", "contention", "edge", "edge-scale", "faults", "marketplace", "pag", "protocol-claims", "quickstart", "rbft", "rbft-calm", "resilience", "rivals", "scalability", "stress", "turnover", "xpaxos"}, suite.Names())
 	for _, name := range suite.Names() {
 		s, err := suite.Load(name, "")
 		require.NoError(t, err)
@@ -95,5 +96,20 @@ func TestEdgeAppliesToProtocolsThatHaveIt(t *testing.T) {
 			labels = append(labels, cell.Label())
 		}
 		require.Contains(t, fmt.Sprint(labels, err), c.want)
+	}
+}
+
+// Apart from its run of a device gateway, the benchmark has only sites that can be deployed.
+func TestBenchmarkIsDeployableAndCoversFiveSizes(t *testing.T) {
+	sizes := map[string][]int{}
+	for _, c := range cells(t, "marketplace", "") {
+		shape := result.ShapeOf(c.Scenario)
+		require.Equal(t, c.Run != "gateway", shape.Entry == "portal" && shape.Undeployable == "", c.Label())
+		if (suite.Match{"run": "replicas or large"}).Selects(c) {
+			sizes[c.Scenario.Protocol] = append(sizes[c.Scenario.Protocol], c.Scenario.N)
+		}
+	}
+	for _, protocol := range []string{"quorum", "chain", "rbft", "xpaxos"} {
+		require.ElementsMatch(t, []int{4, 7, 10, 16, 31}, sizes[protocol], protocol)
 	}
 }

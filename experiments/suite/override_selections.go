@@ -47,12 +47,12 @@ func (o *override) adaptSelections(doc *strict.Document) {
 // outdates reports whether a known result may have been measured with another value of the overridden key.
 func (o *override) outdates(known *yaml.Node) bool {
 	where := child(known, "where")
-	return !has(where, o.key) || o.redirect(where)
+	return o.redirect(where) || !has(where, o.key)
 }
 
 // removes reports whether cells no longer have a coordinate at a path.
 func (o *override) removes(path string) bool {
-	return path != o.key && o.replaces(path) && fields[path] == nil
+	return standardKey(path) != o.key && o.replaces(path) && fields[path] == nil
 }
 
 // redirect restricts a Match to the values that cells still have. If none is left, it makes the Match select the first

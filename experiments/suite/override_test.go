@@ -97,3 +97,20 @@ func TestRateOverrideLeavesClosedLoopsAlone(t *testing.T) {
 	require.Zero(t, cells[0].Scenario.Workload.Rate)
 	require.Equal(t, "7/s", cells[1].Scenario.Workload.Rate.String())
 }
+
+func TestDevicesAndClientsAreOneKey(t *testing.T) {
+	s, err := Parse("s.yaml", []byte(`{suite: s, base: {protocol: alpha, devices: 9}, matrix: {devices: [2, 4]},
+		runs: [{name: more, set: {clients: 7}}], exclude: [{devices: 4}]}`), "")
+	require.NoError(t, err)
+	for assignment, want := range map[string][]int{"seed=2": {2, 7}, "clients=5": {5}, "devices=[3, 4]": {3}} {
+		changed, err := s.With([]string{assignment})
+		require.NoError(t, err)
+		cells, err := changed.Expand(testrun.Catalog())
+		require.NoError(t, err)
+		var got []int
+		for _, c := range cells {
+			got = append(got, c.Scenario.Clients)
+		}
+		require.Equal(t, want, got, assignment)
+	}
+}

@@ -35,8 +35,8 @@ type recorder struct {
 
 // groups runs the missing cells and returns the results of all given cells. The directory's recorded suite, figures and
 // report stay as they are.
-func (r *recorder) groups(ctx context.Context, name string, cells []*suite.Cell) ([]*stats.Group, error) {
-	catalog := run.Catalog()
+func (r *recorder) groups(ctx context.Context, s *suite.Suite, cells []*suite.Cell) ([]*stats.Group, error) {
+	name, catalog := s.Name, run.Catalog()
 	if r.env == nil {
 		r.env = store.Discover("")
 		r.env.Same = codediff.New(r.env.Revision, catalog).Same
@@ -48,7 +48,8 @@ func (r *recorder) groups(ctx context.Context, name string, cells []*suite.Cell)
 	rep, err := sweep.Sweep(ctx, sweep.Config{
 		Suite: &suite.Suite{Name: name}, Cells: cells, Store: st, Run: runner.New(catalog, deploy.RunOptions{}),
 		Env: r.env, Jobs: r.jobs, Rerun: r.rerun, Stderr: r.log, Memory: r.env.Host.Usable(),
-		Estimate: func(c *suite.Cell) (float64, int64) { return run.Estimate(c.Scenario) },
+		Estimate:  func(c *suite.Cell) (float64, int64) { return run.Estimate(c.Scenario) },
+		CellLimit: s.CellLimit.Std(),
 	})
 	if err = cmp.Or(err, ctx.Err()); err != nil {
 		return nil, err
@@ -78,7 +79,7 @@ func (r *recorder) fill(ctx context.Context, t *table, entries []*entry) error {
 	needed := slices.DeleteFunc(slices.Clone(t.cells), func(c *suite.Cell) bool {
 		return !slices.ContainsFunc(entries, func(e *entry) bool { return slices.Contains(e.cells, c) })
 	})
-	groups, err := r.groups(ctx, t.suite.Name, needed)
+	groups, err := r.groups(ctx, t.suite, needed)
 	if err != nil {
 		return err
 	}

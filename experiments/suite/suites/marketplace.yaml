@@ -1,152 +1,124 @@
 suite: marketplace
-doc: "goodput, latency, node scalability and faults of Quorum, Chain, RBFT and XPaxos, with PBFT as the reference, under the four marketplace workloads on Raspberry Pi 4 that share a 2.4 GHz Wi-Fi channel"
+doc: "goodput, latency, node scalability and faults of Quorum, Chain, RBFT and XPaxos, with PBFT as the reference, for devices that use the marketplace through a portal, on Raspberry Pi 4 that share a 2.4 GHz Wi-Fi channel"
 question: "How do Quorum, Chain, RBFT and XPaxos perform under marketplace workloads on Raspberry Pis?"
 mode: sim
 quick_cpu: 550s
-base:
+base: # f is 1 unless a run sets n
   protocol: pbft
-  n: 4
   topology: site-2.4ghz
-  options: {block: 1024} # every protocol certifies blocks, and all log durably by default
+  radios: 64 # concentrators
+  portals: 1
   workload: {app: savs, kind: closed, options: {start: steady, stories: true}, timeout: 1h} # no latency is cut off
   checks: {liveness_bound: 1h}
-  window: {measure: 3s, precision: 5%} # at least 3 s, and until the run is steady
+  window: {measure: 10s, precision: 5%} # at least 10 s, and until the run is steady
 matrix:
   workload.app: [registrations, auctions, savs, channels]
   variant: {quorum: {protocol: quorum}, chain: {protocol: chain}, rbft: {protocol: rbft}, xpaxos: {protocol: xpaxos}, pbft: {}}
-  clients: [auto]
+  devices: [1, 8, 64, 256, 1024]
 runs:
   - name: replicas
     matrix:
       variant: {quorum: {protocol: quorum}, chain: {protocol: chain}, rbft: {protocol: rbft}, xpaxos: {protocol: xpaxos}, pbft: {}}
-      n: [4, 7, 16]
-      clients: [auto]
+      n: [4, 7, 10, 16, 31]
+      devices: [256]
   - name: light
     matrix:
-      workload.app: [registrations, auctions, savs, channels]
-      # With 31 replicas, Quorum alternates between two rates for tens of seconds, so its windows must be able to grow longer.
-      variant: {quorum: {protocol: quorum, window.measure: 80s}, chain: {protocol: chain}, rbft: {protocol: rbft},
-        xpaxos: {protocol: xpaxos}, pbft: {}}
-      n: [4, 7, 16, 31]
-      clients: [64]
+      variant: {quorum: {protocol: quorum}, chain: {protocol: chain}, rbft: {protocol: rbft}, xpaxos: {protocol: xpaxos}, pbft: {}}
+      n: [4, 7, 10, 16, 31]
+      devices: [1]
+  - name: own-radios
+    set: {radios: 2000} # about the most that an access point can address
+    matrix:
+      variant: {quorum: {protocol: quorum}, chain: {protocol: chain}, rbft: {protocol: rbft}, xpaxos: {protocol: xpaxos}}
+      devices: [1, 8, 64, 128, 1024]
   - name: networks
     matrix:
       topology: [site-2.4ghz, site-5ghz, site-wired]
-      variant: {quorum: {protocol: quorum}, chain: {protocol: chain}, rbft: {protocol: rbft}, xpaxos: {protocol: xpaxos}, pbft: {}}
-      clients: [8, 32, 128, 256]
-  - name: gateway
-    set: {gateways: {count: 1, batch: 1024, delay: 0s}}
-    matrix:
-      workload.app: [registrations, auctions, savs, channels]
-      variant: {quorum-gateway: {protocol: quorum}, chain-gateway: {protocol: chain}, rbft-gateway: {protocol: rbft},
-        xpaxos-gateway: {protocol: xpaxos}, pbft-gateway: {}}
-      clients: [auto]
-  - name: faults
-    set: {clients: 1024, workload.kind: open, workload.arrivals: poisson, workload.rate: 100/s, workload.timeout: 10s,
+      variant: {quorum: {protocol: quorum}, chain: {protocol: chain}, rbft: {protocol: rbft}, xpaxos: {protocol: xpaxos}}
+      devices: [1, 64, 256]
+  - name: faults # the portal has its own board, so that only a replica fails
+    set: {devices: 1000, interval: 10s, gateways.place: own, workload.kind: open, workload.timeout: 10s,
       window: {warmup: 5s, measure: 25s}}
     matrix:
-      workload.app: [registrations, auctions, savs, channels]
       protocol: [quorum, chain, rbft, xpaxos, pbft]
       variant:
         healthy: {explain: latency}
         crash: {faults: [{kind: crash, nodes: [0], at: 10s}]}
         slow-leader: {adversaries: [{nodes: [0], attack: delay, options: {after: 10s}}]}
-  - name: tuned # the gain from tuned options, on private links and a new ledger
-    set: {topology: t1-site, workload.app: registrations, clients: 256, client_hosts: 64, window: {warmup: 2s, measure: 3s},
-      workload.options.stories: false} # as in docs/results/tuning.md
-    matrix: {protocol: [quorum, chain, rbft, xpaxos, pbft]}
   - name: edge
     set: {options.edge: true}
     matrix:
-      workload.app: [registrations, auctions, savs, channels]
       variant: {quorum: {protocol: quorum}, chain: {protocol: chain}, rbft: {protocol: rbft}, xpaxos: {protocol: xpaxos}}
-      clients: [auto]
+      devices: [1, 64, 1024]
+  - name: gateway # a device gateway, which cannot be deployed
+    set: {portals: 0, n: 4, options.block: 1024, gateways: {count: 1, batch: 1024, delay: 0s}}
+    matrix:
+      variant: {quorum-gateway: {protocol: quorum}, chain-gateway: {protocol: chain}, rbft-gateway: {protocol: rbft},
+        xpaxos-gateway: {protocol: xpaxos}}
+      devices: [1, 64]
+  - name: tuned # the gain from tuned options, for direct devices on private links and a new ledger
+    set: {portals: 0, n: 4, options.block: 1024, topology: t1-site, workload.app: registrations, devices: 256,
+      window: {warmup: 2s, measure: 3s}, workload.options.stories: false} # as in docs/results/tuning.md
+    matrix: {protocol: [quorum, chain, rbft, xpaxos, pbft]}
+  - name: large # a request takes half a minute, and a precision of 5 % over three minutes of CPU time
+    set: {window: {warmup: 2m, measure: 15m, precision: 10%}}
+    matrix: {variant: {rbft: {protocol: rbft}}, n: [31], devices: [256]}
 exclude: # for their CPU time
-  - {run: [light, gateway, faults, tuned, edge], workload.app: [registrations, auctions, channels]}
-  - {run: replicas, variant: [quorum, rbft], n: 16}
-  - {run: [replicas, light, networks, gateway], variant: [pbft, pbft-gateway]}
+  - {run: tuned}
+  - {devices: [8, 1024], workload.app: [registrations, auctions, channels]}
+  - {run: [replicas, light], variant: pbft}
+  - {run: replicas, variant: rbft, n: 31}
   - {variant: pbft, workload.app: [registrations, auctions, channels]}
 figures:
+  - {kind: grid, name: overview, of: [concentrators, own-radios, goodput-replicas, latency-replicas], width: 7in, height: 4.6in,
+    names: {concentrators: Devices on 64 concentrators, own-radios: Devices with their own radios,
+      goodput-replicas: Goodput of 256 devices, latency-replicas: Latency of one device}}
+  - {kind: tput-latency, name: concentrators, by: variant, where: {run: "", workload.app: savs, variant: [quorum, chain, rbft, xpaxos]}}
+  - {kind: tput-latency, name: own-radios, by: variant, where: {run: own-radios}}
+  - {kind: peak-n, name: peak-replicas, by: variant, where: {run: [replicas, large]}}
+  - {kind: metric-axis, name: goodput-replicas, x: n, y: goodput, x_scale: log2, y_scale: log, by: variant, where: {run: [replicas, large]}}
+  - {kind: latency-n, name: latency-replicas, by: variant, where: {run: light}}
   - {kind: tput-latency, name: latency-goodput, by: variant, panel_by: workload.app, where: {run: ""}, width: 7in, height: 4.4in}
-  - {kind: peak-n, name: peak-replicas, by: variant, where: {run: replicas}}
-  - {kind: latency-n, name: latency-replicas, by: variant, where: {run: light, workload.app: savs}}
   - {kind: tput-latency, name: networks, by: variant, panel_by: topology, where: {run: networks}, width: 7in}
-  - {kind: tput-latency, name: gateway, by: protocol, where: {run: gateway, workload.app: savs}}
-  - {kind: latency-breakdown, by: protocol, where: {run: faults, variant: healthy, workload.app: savs}}
-  - {kind: fault-timeline, name: crash, by: protocol, where: {run: faults, variant: crash, workload.app: savs}, panels: [throughput, latency], width: 7in}
-  - {kind: fault-timeline, name: slow-leader, by: protocol, where: {run: faults, variant: slow-leader, workload.app: savs}, panels: [throughput, latency], width: 7in}
+  - {kind: tput-latency, name: gateway, by: protocol, where: {run: gateway}}
+  - {kind: latency-breakdown, by: protocol, where: {run: faults, variant: healthy}}
+  - {kind: fault-timeline, name: crash, by: protocol, where: {run: faults, variant: crash}, panels: [throughput, latency], width: 7in}
+  - {kind: fault-timeline, name: slow-leader, by: protocol, where: {run: faults, variant: slow-leader}, panels: [throughput, latency], width: 7in}
   - {kind: tput-latency, name: edge, by: variant, where: {run: ["", edge], workload.app: savs}, width: 7in}
 thresholds:
   - {metric: backup_share, max: 0.05, where: {variant: quorum-gateway}}
   - {metric: rejected_share, max: 0.05}
 profiles:
   full:
-    known_unsteady:
-      - where: {run: light, variant: chain, n: 100}
-        reason: goodput was still undecided after windows of over 20 minutes, with model version 2
+    cell_limit: 3m
+    matrix.devices: [1, 8, 64, 256, 1024, 4096] # a portal queues at most 4,096 transactions
     matrix.seed: {count: 3}
-    runs[0].matrix.n: [4, 7, 16, 31]
+    runs[0].matrix.n: [4, 7, 10, 16, 31, 64, 100]
     runs[0].matrix.seed: {count: 3}
-    runs[1].matrix.n: [4, 7, 16, 31, 64, 100]
+    runs[1].matrix.n: [4, 7, 10, 16, 31, 64, 100]
     runs[1].matrix.seed: {count: 3}
-    runs[2].matrix.clients: [auto]
     runs[2].matrix.seed: {count: 3}
-    runs[3].matrix.seed: {count: 3}
+    runs[3].matrix.devices: [1, 64, 256, 1024]
     runs[4].matrix.seed: {count: 3}
-    runs[6].matrix.seed: {count: 3}
-    runs[7]:
-      name: edge-replicas
-      set: {options.edge: true}
-      matrix:
-        variant: {quorum: {protocol: quorum}, chain: {protocol: chain}, rbft: {protocol: rbft}, xpaxos: {protocol: xpaxos}}
-        n: [4, 16]
-        clients: [auto]
-        seed: {count: 3}
-    runs[8]:
-      name: edge-gateway
-      set: {options.edge: true, gateways: {count: 1, batch: 1024, delay: 0s}}
-      matrix:
-        variant: {quorum-gateway: {protocol: quorum}, chain-gateway: {protocol: chain}, rbft-gateway: {protocol: rbft},
-          xpaxos-gateway: {protocol: xpaxos}}
-        clients: [auto]
-        seed: {count: 3}
-    runs[9]:
-      name: edge-faults
-      set: {options.edge: true, clients: 1024, workload.kind: open, workload.arrivals: poisson, workload.rate: 100/s,
-        workload.timeout: 10s, window: {warmup: 5s, measure: 25s}}
-      matrix:
-        protocol: [quorum, chain, rbft, xpaxos]
-        variant:
-          healthy: {explain: latency}
-          crash: {faults: [{kind: crash, nodes: [0], at: 10s}]}
-          slow-leader: {adversaries: [{nodes: [0], attack: delay, options: {after: 10s}}]}
-        seed: {count: 3}
-    figures[9]: {kind: tput-latency, name: edge-workloads, by: variant, panel_by: workload.app, where: {run: ["", edge]},
-      width: 7in, height: 4.4in}
-    figures[10]: {kind: peak-n, name: edge-replicas, by: variant, where: {run: [replicas, edge-replicas]}, width: 7in}
-    figures[11]: {kind: tput-latency, name: edge-gateway, by: protocol, width: 7in,
-      where: {run: [gateway, edge-gateway], workload.app: savs}}
-    figures[12]: {kind: fault-timeline, name: edge-crash, by: protocol, where: {run: edge-faults, variant: crash},
-      panels: [throughput, latency], width: 7in}
-    figures[13]: {kind: fault-timeline, name: edge-slow-leader, by: protocol, panels: [throughput, latency], width: 7in,
-      where: {run: edge-faults, variant: slow-leader}}
-    exclude:
-      - {run: replicas, variant: rbft, n: [16, 31]}
-      - {run: edge, variant: [quorum, chain, xpaxos], workload.app: [auctions, channels]} # both behave like savs
-      - {variant: rbft, n: [64, 100]}
-      - {variant: pbft, n: [31, 64, 100]}
-      - {workload.app: [registrations, auctions, channels], n: [64, 100]}
+    exclude: # for their CPU time
+      - {workload.app: [registrations, auctions, channels], seed: [2, 3]}
+      - {workload.app: [registrations, auctions, channels], devices: [8, 4096]}
+      - {workload.app: [registrations, auctions, channels], variant: pbft}
+      - {devices: 4096, seed: [2, 3]}
+      - {n: [31, 64, 100], seed: [2, 3]}
+      - {run: [replicas, light], variant: pbft}
+      - {run: replicas, variant: rbft, n: [31, 64, 100]}
     tune:
       set: {checks.linearizability: false}
       settings: # these runs are not tuned
-        - {where: {run: ["", replicas, large, light, networks, gateway, faults, edge, edge-replicas, edge-gateway, edge-faults]}}
+        - {where: {run: ["", replicas, large, light, own-radios, networks, gateway, faults, edge]}}
 modes:
   # All processes share this machine, so the loads are light. They cannot emulate a channel, so the links are private.
   local:
     base: {protocol: pbft, n: 4, client_hosts: 16, options: {block: 1024}, workload: {app: savs, kind: closed, options: {stories: true}},
       window: {measure: 3s, cooldown: 0s}}
     matrix.topology: [t1-site]
-    matrix.clients: [16, 128]
+    matrix.devices: [16, 128]
     runs: []
     exclude: []
     thresholds: [{metric: rejected_share, max: 0.05}]
@@ -162,7 +134,7 @@ modes:
       workload: {app: savs, kind: closed, options: {start: steady, stories: true}, timeout: 1m}
       window: {warmup: 3s, measure: 8s, cooldown: 0s}
     matrix.variant: {quorum: {protocol: quorum}, chain: {protocol: chain}, rbft: {protocol: rbft}, xpaxos: {protocol: xpaxos}}
-    matrix.clients: [4, 16, 64, 256]
+    matrix.devices: [4, 16, 64, 256]
     runs:
       - name: replicas
         matrix:
