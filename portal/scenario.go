@@ -5,6 +5,7 @@ package portal
 import (
 	"context"
 	"net"
+	"net/http"
 	"time"
 
 	"github.com/edgebft/edgebft/internal/cluster"
@@ -24,11 +25,11 @@ func serveScenario(ctx context.Context, s *cluster.ScenarioPortal) error {
 }
 
 // listen returns the listener of the HTTP API.
-func (p *process) listen(ctx context.Context) (net.Listener, error) {
+func (p *process) listen(ctx context.Context, api http.Handler) (net.Listener, error) {
 	if p.scenario.Listen == nil {
 		return netaddr.Listen(ctx, net.ListenConfig{}, p.Listen, p.Logger)
 	}
-	return p.scenario.Listen(p.link.Host(), func(query []byte) []byte {
+	return p.scenario.Listen(p.link.Host(), api, func(query []byte) []byte {
 		answer, _ := p.ledger.Prove(query)
 		return answer
 	})

@@ -229,7 +229,7 @@ func (p *process) start(ctx context.Context) (err error) {
 	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "ok") })
 	mux.HandleFunc("GET /readyz", p.ready)
 	mux.HandleFunc("GET /metrics", p.metrics)
-	ln, err := p.listen(ctx)
+	ln, err := p.listen(ctx, mux)
 	if err != nil {
 		return err
 	}

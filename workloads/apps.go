@@ -151,6 +151,10 @@ func ledgerOptions(defaults mix.Config) []protocols.Option {
 	options := []protocols.Option{
 		{Name: "tick", Kind: protocols.OptionDuration, Default: int64(100 * time.Millisecond), Min: int64(10 * time.Millisecond), Max: int64(time.Hour), Doc: "interval between ledger clock ticks; all deadlines scale with it"},
 		count("users", 0, 0, mix.MaxUsers, "accounts without a role per process; 0 means 64 plus twice the clients"),
+		{
+			Name: "persistent", Kind: protocols.OptionBool,
+			Doc: "as in a test cluster with portals: all client hosts count as one process, and an account can enrol devices",
+		},
 	}
 	for _, p := range mix.Tunable() {
 		low, high := p.Bounds()

@@ -63,6 +63,9 @@ func (s *Spec) Derive(given map[string]int64, clients []int, outstanding int, e 
 		return nil // Check reports it
 	}
 	d.cfg, _ = s.mix(app, clients, max(outstanding, 1), o) // as it does an error about epochs
+	if d.cfg.Persistent {
+		d.shards = 1
+	}
 	d.estimate(e)
 	if d.cfg.Horizon > 0 {
 		d.steady(e)

@@ -281,6 +281,9 @@ func (s *Spec) mix(app *App, clients []int, outstanding int, o protocols.Options
 	}
 	cfg.Devices, cfg.Theta = s.Keys, s.Zipf
 	cfg.Shards = len(clients)
+	if cfg.Persistent = o.Int("persistent") == 1; cfg.Persistent {
+		cfg.Shards = 1
+	}
 	for _, n := range clients {
 		cfg.Clients += n * outstanding
 	}
@@ -359,6 +362,9 @@ func (s *Spec) mix(app *App, clients []int, outstanding int, o protocols.Options
 			cfg.Stories = v == 1
 		}
 	}
+	if cfg.Persistent && cfg.Day != 0 {
+		return cfg, fmt.Errorf("workload %s: processes cannot share a timetable; set persistent to false", s.App)
+	}
 	if cfg.Stories && cfg.FailPermille != ledgers[s.App].FailPermille && cfg.Weights[mix.Uptime] == 0 {
 		return cfg, fmt.Errorf("workload %s: stories have a fixed share of failed epochs; remove fail or stories", s.App)
 	}
@@ -391,7 +397,7 @@ func (w *Workload) ledger(s *Spec, env *Env, o protocols.Options) error {
 	}
 	// The worlds of all processes have one genesis; they differ in the shard that
 	// is played.
-	worlds := make([]*mix.World, len(env.Clients))
+	worlds := make([]*mix.World, cfg.Shards)
 	for i := range worlds {
 		if i == 0 {
 			var err error
@@ -407,7 +413,12 @@ func (w *Workload) ledger(s *Spec, env *Env, o protocols.Options) error {
 		w.NewApplication = market.NewShared(w.NewApplication().(*market.State), env.SharedExecution)
 	}
 	w.Due, w.Outcomes, w.StoryEvents = worlds[0].Due, worlds[0].Outcomes(), worlds[0].StoryEvents()
-	w.Questions = func(process int) []market.Question { return worlds[process].Questions() }
+	w.Questions = func(process int) []market.Question {
+		if process >= len(worlds) { // it shares the first generator
+			return nil
+		}
+		return worlds[process].Questions()
+	}
 	if cfg.Horizon > 0 {
 		w.timeSource, w.Due, w.Questions = worlds[0].SteadyTime, nil, nil
 	}
@@ -417,10 +428,14 @@ func (w *Workload) ledger(s *Spec, env *Env, o protocols.Options) error {
 	for i := range env.N {
 		w.Agents = append(w.Agents, w.Clock(i, seed(i)))
 	}
+	shared := worlds[0].SharedGenerators()
 	return w.addLoads(s, env, uint8(len(w.App.Classes)-1), func(process int) func(protocols.LoadEnv, int) load.Generator {
 		return func(le protocols.LoadEnv, users int) load.Generator {
 			if cfg.Horizon > 0 {
 				return worlds[0].SteadyGenerator(w.firstUser(env, process))
+			}
+			if cfg.Persistent {
+				return shared(le, w.firstUser(env, process))
 			}
 			return worlds[process].NewGenerator(le, users)
 		}

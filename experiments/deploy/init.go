@@ -33,6 +33,8 @@ import (
 type InitOptions struct {
 	// Scenario, resolved.
 	Scenario *scenario.Scenario
+	// Model, if set, is a resolved scenario whose simulated hardware describes the cluster's. See Cluster.Simulation.
+	Model *scenario.Scenario
 	// Host that all replicas listen on; Port of the first, 0 for free ones.
 	Host string
 	Port int
@@ -93,8 +95,9 @@ func Init(dir string, o InitOptions) error {
 	if err := checkLasting(o.Scenario); err != nil && !o.once {
 		return err
 	}
-	if o.gateways() > 0 && !o.once && len(o.Hosts) > 0 {
-		return errRemotePortals
+	if s := o.Scenario; o.gateways() > 0 && len(o.Hosts) > 0 && (!s.Gateways.Beside() || o.gateways() > s.N) {
+		return fmt.Errorf("each portal of a test cluster shares the host of one replica; "+
+			"write gateways.place: replicas, and at most %d portals", s.N)
 	}
 	version, err := cluster.InitialVersion(o.Scenario, o.ClusterVersion)
 	if err != nil {
@@ -261,6 +264,14 @@ func Init(dir string, o InitOptions) error {
 			return err
 		}
 	}
+	if o.Model != nil {
+		if err := writeModel(dir, o.Model); err != nil {
+			return err
+		}
+	}
+	if err := writeInstallerKey(dir, o.Scenario); err != nil {
+		return err
+	}
 	if err := foundRelays(authority, dir, c, relays, o); err != nil {
 		return err
 	}
@@ -283,6 +294,9 @@ func shape(s *scenario.Scenario, apart bool) ([]byte, error) {
 	}
 	if err := node.CheckTopology(t); err != nil {
 		return nil, err
+	}
+	if s.Gateways.Options().Portals { // the number of radios stays; unless they are apart, all are at the first location
+		return data, nil
 	}
 	if places := slices.Compact(slices.Sorted(slices.Values(t.Clients))); len(places) > 1 && len(s.Spread()) > 1 && !apart {
 		return nil, fmt.Errorf("topology %s has clients at %d locations, and client_hosts: %d would spread them, but real clients run in one process at one location; set client_hosts: 1", s.Topology, len(places), len(s.Spread()))
@@ -345,12 +359,14 @@ func placesOf(o InitOptions) ([]place, error) {
 			return nil, fmt.Errorf("invalid host %q: %w", h, err)
 		}
 		out[i] = place{net.JoinHostPort(host, strconv.Itoa(port)), net.JoinHostPort(host, strconv.Itoa(port+1))}
+		used := []string{out[i].node, out[i].metrics}
 		if i < o.gateways() {
 			out[n+i] = place{net.JoinHostPort(host, strconv.Itoa(port+2)), net.JoinHostPort(host, strconv.Itoa(port+3))}
+			used = append(used, out[n+i].node, out[n+i].metrics)
 		}
-		for _, a := range []string{out[i].node, out[i].metrics} {
+		for _, a := range used {
 			if taken[a] {
-				return nil, fmt.Errorf("two replicas would listen at %s; give one of them a port that differs by at least 2: host:port", a)
+				return nil, fmt.Errorf("two replicas would listen at %s; give one of them a port that differs by at least %d: host:port", a, 2+2*min(o.gateways(), 1))
 			}
 			taken[a] = true
 		}

@@ -3,6 +3,8 @@
 package deploy
 
 import (
+	"fmt"
+	"os"
 	"path/filepath"
 
 	"github.com/edgebft/edgebft/experiments/exit"
@@ -10,6 +12,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/nettcp"
 	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/workloads/mix"
 )
 
 // grantApart creates the directories of the client hosts. The client that advances ledger time gets the last host to
@@ -44,8 +47,16 @@ func grantGateways(a *nettcp.Authority, dir string, c *node.Cluster, places []pl
 	return nil
 }
 
-var errRemotePortals = exit.Errorf(exit.Usage, "portals with generated accounts cannot be installed on other hosts; "+
-	"add --genesis FILE to deploy a marketplace, or measure the scenario with edgebft sweep --machines")
+// InstallerFile holds the private key that enrols real devices in a test cluster with portals.
+const InstallerFile = "installer.key"
+
+// writeInstallerKey creates InstallerFile if the workload has that account.
+func writeInstallerKey(dir string, s *scenario.Scenario) error {
+	if s.Spec().Own != nil || s.Workload.Options.Values["persistent"] == 0 {
+		return nil
+	}
+	return os.WriteFile(filepath.Join(dir, InstallerFile), fmt.Appendf(nil, "%x\n", mix.InstallerSeed()), 0o600)
+}
 
 // checkLasting rejects a scenario whose system a persistent cluster would not reproduce. The adversaries of a simulated
 // scenario are conditions of the experiment, like its faults and load.

@@ -30,7 +30,8 @@ type relays []*relay
 // relays prepares to follow the gateways.
 func (c *testbed) relays() (all relays, err error) {
 	for i := range c.Gateways {
-		r := &relay{follower: follower{id: i, elsewhere: c.machines != nil, lies: c.liars.Lies(c.Resolved().GatewayIDs(i)[0])}}
+		remote := c.machines != nil || remoteAddress(c.Gateways[i].Address)
+		r := &relay{follower: follower{id: i, elsewhere: remote, lies: c.liars.Lies(c.Resolved().GatewayIDs(i)[0])}}
 		if r.node, err = node.LoadNode(filepath.Join(c.Path(GatewayName(i)), node.NodeFile)); err != nil {
 			return nil, err
 		}

@@ -72,6 +72,9 @@ func fixed(a, b *scenario.Scenario) error {
 	return nil
 }
 
+var errProductionLedger = exit.Errorf(exit.Usage, "cannot generate load: the accounts of this marketplace belong "+
+	"to users, who hold their private keys; for measurements, create a cluster without --genesis")
+
 // connectTimeout is how long a load waits for a quorum of replicas at the beginning.
 const connectTimeout = 10 * time.Second
 
@@ -85,7 +88,7 @@ func (c *testbed) load(
 	ctx context.Context, catalog *scenario.Catalog, o LoadOptions,
 ) (*scenario.Scenario, *result.Outcome, error) {
 	if c.Genesis() != nil {
-		return nil, nil, exit.Errorf(exit.Usage, "cannot generate load: the accounts of this marketplace belong to users, who hold their private keys; for measurements, create a cluster without --genesis")
+		return nil, nil, errProductionLedger
 	}
 	if err := loadcheck.RequireGenerator(c.Resolved().Spec().Own); err != nil {
 		return nil, nil, err

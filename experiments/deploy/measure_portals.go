@@ -90,24 +90,44 @@ func (r *relay) read(ctx context.Context, op []byte) ([]byte, error) {
 // inquirePortal is inquire without ordered reads, which would contend with the portal's clock ticks and abort Quorum.
 func (d *drive) inquirePortal(ctx context.Context, questions []market.Question) error {
 	portal := d.newestPortal(ctx)
-	for lag, advanced := time.Duration(0), time.Now(); len(questions) > 0; {
-		answer, err := portal.read(ctx, questions[0].Op)
-		if err == nil {
-			err = questions[0].Answer(answer)
-		}
+	answers := make([][]byte, len(questions))
+	reads, reading := errgroup.WithContext(ctx)
+	reads.SetLimit(parallelReads)
+	for i := range questions {
+		reads.Go(func() (err error) {
+			answers[i], err = portal.read(reading, questions[i].Op)
+			return err
+		})
+	}
+	err := reads.Wait()
+	for i := 0; err == nil && i < len(questions); i++ {
+		err = portal.deliver(ctx, questions[i], answers[i])
+	}
+	if err != nil {
+		return fmt.Errorf("cannot query the portal for the state left by earlier loads: %w", err)
+	}
+	return nil
+}
+
+// parallelReads bounds the open queries of a portal's state. A site has thousands of accounts.
+const parallelReads = 16
+
+// deliver passes an answer to its question, and repeats the query while ledger time is behind but catching up.
+func (r *relay) deliver(ctx context.Context, q market.Question, answer []byte) error {
+	for lag, advanced := time.Duration(0), time.Now(); ; {
 		var behind *market.Behind
-		switch {
-		case err == nil:
-			questions = questions[1:]
-			continue
-		case !errors.As(err, &behind) || time.Since(advanced) > silence:
-			return fmt.Errorf("cannot query the portal for the state left by earlier loads: %w", err)
-		case lag == 0 || behind.By < lag:
+		err := q.Answer(answer)
+		if !errors.As(err, &behind) || time.Since(advanced) > silence {
+			return err
+		}
+		if lag == 0 || behind.By < lag {
 			lag, advanced = behind.By, time.Now()
 		}
 		time.Sleep(20 * time.Millisecond)
+		if answer, err = r.read(ctx, q.Op); err != nil {
+			return err
+		}
 	}
-	return nil
 }
 
 // countHTTP adds the traffic between devices and portals to the counters of both.

@@ -80,6 +80,9 @@ func (d *drive) outcome(ctx context.Context, p *played) (*result.Outcome, error)
 		if g.Mode != "portal" {
 			r.Labels = append(r.Labels, "gateway mode "+g.Mode)
 		}
+		if !d.c.apart && len(d.loads) > 1 && d.c.Topology() != nil {
+			r.Labels = append(r.Labels, "all client hosts share the link of the first")
+		}
 		if g.Beside() && d.c.Topology() != nil {
 			r.Labels = append(r.Labels, "a gateway and its replica each have the whole rate of their link")
 		}

@@ -20,6 +20,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/internal/display"
 	"github.com/edgebft/edgebft/experiments/internal/setup"
 	"github.com/edgebft/edgebft/experiments/node"
+	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/experiments/run"
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/experiments/store"
@@ -44,6 +45,8 @@ type ClusterOptions struct {
 	// with key files of its validators, and Portals the number of portals that get client ids.
 	Genesis, Keys string
 	Portals       int
+	// AdoptPortals raises Portals to the number in File.
+	AdoptPortals bool
 	// Log is the least level that daemons log.
 	Log string
 	// Wait bounds how long up and down wait.
@@ -87,7 +90,12 @@ func ClusterInit(w IO, o ClusterOptions) error {
 	if err != nil {
 		return err
 	}
-	if s.SiteKey() != "" && !s.Document().HasKey("client_hosts") { // a cluster's clients are one process at one site
+	if s.Gateways.Options().Portals {
+		set = slices.Concat(set, testSiteDefaults(s))
+		if s, err = loadScenario(c, o.File, set); err != nil {
+			return err
+		}
+	} else if s.SiteKey() != "" && !s.Document().HasKey("client_hosts") { // a cluster's clients are one process at one site
 		set = append(slices.Clone(set), "client_hosts=1")
 		if s, err = loadScenario(c, o.File, set); err != nil {
 			return err
@@ -111,6 +119,10 @@ func ClusterInit(w IO, o ClusterOptions) error {
 			return err
 		}
 	}
+	var model *scenario.Scenario
+	if o.File != "" || s.Gateways != nil {
+		model = s
+	}
 	// A file may describe the links for simulations. Between real machines there are real ones.
 	asked := slices.ContainsFunc(o.Set, func(x string) bool { return strings.HasPrefix(x, "topology=") })
 	if shape, e := run.Shape(s); len(o.Hosts) > 0 && !asked && (shape != nil || e != nil) {
@@ -132,12 +144,13 @@ func ClusterInit(w IO, o ClusterOptions) error {
 	}
 	if err := deploy.Init(o.Dir, deploy.InitOptions{
 		Scenario: s, Host: "127.0.0.1", Port: o.Port, Hosts: o.Hosts, Metrics: true, Fsync: o.Fsync, Log: o.Log,
-		Now: time.Now(), Relays: o.Relays, ClusterVersion: o.ClusterVersion,
+		Model: model, Now: time.Now(), Relays: o.Relays, ClusterVersion: o.ClusterVersion,
 	}); err != nil {
 		return exit.Wrap(exit.Usage, err)
 	}
 	w.updateTargets(o.Dir)
 	w.warnNoFaultTolerance(s, o.ClusterVersion)
+	w.warnOfPublicKeys(s)
 	if w.JSON {
 		return w.json(struct {
 			Cluster string `json:"cluster"`
@@ -146,6 +159,9 @@ func ClusterInit(w IO, o ClusterOptions) error {
 	}
 	fmt.Fprintf(w.Out, "%s: %d replicas of %s with f = %d, application %s, %d clients, fsync %s\n",
 		o.Dir, s.N, display.WithEdge(s.Protocol, s.Edge()), s.F, s.Workload.App, s.Clients, o.Fsync)
+	if s.Gateways != nil {
+		fmt.Fprintln(w.Out, result.ShapeOf(s))
+	}
 	return nil
 }
 

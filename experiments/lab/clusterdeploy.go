@@ -70,7 +70,11 @@ func ClusterDeploy(ctx context.Context, w IO, o DeployOptions) error {
 		}
 		rows = append(rows, []string{cmp.Or(m.Portal, m.Gateway, m.Follower, strconv.Itoa(m.Replica)), m.Destination, m.Found.Processor, strconv.FormatInt(m.Found.Free>>10, 10), m.Found.Ahead.Round(time.Second).String(), strings.TrimSpace(did)})
 	}
-	return sweep.WriteTable(w.Out, []string{"replica", "machine", "architecture", "free MB", "clock offset", "state"}, rows)
+	header := []string{"replica", "machine", "architecture", "free MB", "clock offset", "state"}
+	if err := sweep.WriteTable(w.Out, header, rows); err != nil || o.Look {
+		return err
+	}
+	return printPortals(ctx, w, c)
 }
 
 // deploy updates the replicas first, so that an unreachable portal, HTTP gateway or follower holds up none of them.

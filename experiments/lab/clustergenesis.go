@@ -21,11 +21,11 @@ import (
 // foundedInit makes the files of a cluster for a marketplace that people founded.
 func foundedInit(w IO, o ClusterOptions) error {
 	if o.File != "" {
-		set, err := protocolOf(w.catalog(), o.File, o.Portals)
+		set, err := o.adoptScenario(w.catalog())
 		if err != nil {
 			return err
 		}
-		fmt.Fprintf(w.Err, "using only the protocol and its options from %s; the genesis defines the validators and the ledger\n", o.File)
+		fmt.Fprintf(w.Err, "using only the protocol, its options and the number of portals from %s; the genesis defines the validators and the ledger\n", o.File)
 		o.Set = append(set, o.Set...)
 	}
 	f, err := founding.Read(o.Genesis)
@@ -69,8 +69,10 @@ func foundedInit(w IO, o ClusterOptions) error {
 	return nil
 }
 
-// protocolOf returns the protocol of a scenario file and its options, including derived timeouts, as overrides.
-func protocolOf(catalog *scenario.Catalog, file string, portals int) ([]string, error) {
+// adoptScenario returns the protocol of o.File and its options, including derived timeouts, as overrides. It also
+// applies AdoptPortals.
+func (o *ClusterOptions) adoptScenario(catalog *scenario.Catalog) ([]string, error) {
+	file := o.File
 	s, err := loadScenario(catalog, file, nil)
 	if err != nil {
 		return nil, err
@@ -80,8 +82,10 @@ func protocolOf(catalog *scenario.Catalog, file string, portals int) ([]string, 
 	}
 	if g := s.Gateways.Options(); g.Count > 0 && !g.Portals {
 		return nil, exit.Errorf(exit.Usage, "the gateways of %s cannot be deployed; simulate gateways.mode: portal", file)
-	} else if g.Count > portals {
-		return nil, exit.Errorf(exit.Usage, "%s has %d portals; add --portals %[2]d", file, g.Count)
+	} else if o.AdoptPortals {
+		o.Portals = max(o.Portals, g.Count)
+	} else if g.Count > o.Portals {
+		return nil, exit.Errorf(exit.Usage, "%s has %d portals; omit --portals, or raise it", file, g.Count)
 	}
 	set := []string{"protocol=" + s.Protocol}
 	for name, value := range s.Options.Set {

@@ -5,21 +5,55 @@ package lab
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/edgebft/edgebft/experiments/deploy"
+	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/workloads"
+	"github.com/edgebft/edgebft/workloads/arrival"
 )
 
 // This file administers the portals of a cluster that was created from a scenario with gateways.mode: portal.
 
-func printPortals(w IO, c *deploy.Cluster) error {
-	for i, g := range c.Gateways {
-		state, err := c.GatewayState(i)
-		if err != nil {
-			return err
-		}
-		fmt.Fprintf(w.Out, "portal g%d at %s is %s\n", i, g.Address, state)
+// testSiteDefaults returns the overrides with which such a cluster serves repeated loads and real devices.
+func testSiteDefaults(s *scenario.Scenario) []string {
+	set := []string{fmt.Sprint("client_hosts=", s.ClientHosts)} // its default depends on the topology
+	app, err := s.Application()
+	if err != nil || !app.Ledger || s.Spec().Own != nil || s.Workload.Process.Kind == arrival.Timetable {
+		return set
 	}
-	return nil
+	add := func(option, value string) {
+		declared := slices.ContainsFunc(app.Options, func(o protocols.Option) bool { return o.Name == option })
+		if key := "workload.options." + option; declared && !s.Document().HasKey(key) {
+			set = append(set, key+"="+value)
+		}
+	}
+	add("persistent", "true")
+	add("start", "cold")
+	add("epochs", epochs)
+	if s.Workload.Kind == workloads.Open {
+		add("tick", "1s") // as in a production marketplace
+	}
+	return set
+}
+
+func (w IO) warnOfPublicKeys(s *scenario.Scenario) {
+	if s.Gateways != nil {
+		fmt.Fprintln(w.Err, "warning: this is a test cluster: anyone can derive the keys of its accounts, and its portals "+
+			"have no rate limits; for production, create a cluster with --genesis")
+	}
+}
+
+func printPortals(ctx context.Context, w IO, c *deploy.Cluster) error {
+	portals, err := c.PortalStatus(ctx)
+	for i, p := range portals {
+		fmt.Fprintf(w.Out, "portal g%d at %s is %s\n", i, p.URL, p.State)
+	}
+	if len(portals) > 0 {
+		fmt.Fprintln(w.Out, "for tests only: anyone can derive the account keys of this ledger")
+	}
+	return err
 }
 
 func faultPortal(ctx context.Context, w IO, c *deploy.Cluster, kind string, portal int, daemon string) error {

@@ -56,7 +56,7 @@ func ClusterStatus(ctx context.Context, w IO, o ClusterOptions) error {
 		fmt.Fprintln(w.Out, divergence.Remedy)
 	}
 	printRelays(w.Out, c.RelayStatus(ctx))
-	if err := printPortals(w, c); err != nil {
+	if err := printPortals(ctx, w, c); err != nil {
 		return err
 	}
 	if slices.ContainsFunc(list, func(st deploy.Status) bool { return st.Said.Edge }) {

@@ -48,7 +48,9 @@ func serve(ctx context.Context, path string, flags launch, catalog *scenario.Cat
 	if err != nil {
 		return wrong(err)
 	}
-	if lies := flags.adversaries; lies != "" || len(c.Gateways) > 0 {
+	// The replicas behind portals are ordinary ones, which the edge daemon can run.
+	usesGateways := len(c.Gateways) > 0 && !(cluster.HasScenarioPortals(c) && protocols.NodeID(n.Node).IsReplica())
+	if lies := flags.adversaries; lies != "" || usesGateways {
 		if !cluster.Lab {
 			return wrong(errNoLab)
 		}

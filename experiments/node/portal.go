@@ -28,7 +28,7 @@ var errNoPortal = errors.New("this edgebftd contains no portal; install edgebft 
 	"or in mode cluster pass edgebft with --program")
 
 // servePortal runs the portal of a scenario until ctx is done. It serves HTTPS at its gateway's address, and reports
-// its counters like a gateway.
+// its counters like a gateway. Real devices cannot verify its certificate, so the metrics address serves the API too.
 func servePortal(
 	ctx context.Context, n *localNode, c *Cluster, catalog *scenario.Catalog, logger *slog.Logger, ready func(),
 ) (err error) {
@@ -47,7 +47,7 @@ func servePortal(
 	defer func() { err = errors.Join(err, open.Close()) }()
 	r := &gatewayProcess{id: protocols.NodeID(n.Node), born: time.Now()}
 	r.served = shares.NewGateway(len(c.Resolved().Entry().Instances))
-	listen := func(host *nettcp.Host, query func([]byte) []byte) (net.Listener, error) {
+	listen := func(host *nettcp.Host, api http.Handler, query func([]byte) []byte) (net.Listener, error) {
 		index, _ := gateway.Locate(r.id)
 		ln, err := netaddr.Listen(ctx, net.ListenConfig{}, c.Gateways[index].Address, logger)
 		if err != nil {
@@ -56,6 +56,7 @@ func servePortal(
 		r.host, open = host, append(open, ln)
 		mux := r.routes(ctx)
 		mux.HandleFunc("GET /read/{op}", serveRead(query))
+		mux.Handle("/", api)
 		site, err := n.open("metrics", n.Metrics, mux, logger)
 		if err != nil {
 			return nil, wrong(err)

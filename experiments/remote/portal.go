@@ -21,6 +21,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/experiments/internal/portalfiles"
 	"github.com/edgebft/edgebft/experiments/node"
+	"github.com/edgebft/edgebft/internal/cluster"
 	"github.com/edgebft/edgebft/nettcp"
 )
 
@@ -49,18 +50,20 @@ const (
 
 // portalMachines returns the machines of the portals that are deployed or named in the options, and not revoked.
 func portalMachines(c *node.Cluster, o *Options) (all []*machine, err error) {
+	if cluster.HasScenarioPortals(c) {
+		return scenarioPortalMachines(c, o)
+	}
 	if len(o.Portals) > len(c.Portals) {
 		return nil, exit.Errorf(exit.Usage, "%d hosts for %d portals; a marketplace gets more with edgebft cluster identity add", len(o.Portals), len(c.Portals))
 	}
-	for i, g := range c.Portals {
-		name := deploy.PortalName(i)
-		at := deployedAt(c, name)
+	for i, g := range portalIdentities(c) {
+		at := deployedAt(c, g.Name)
 		if i < len(o.Portals) && o.Portals[i] != "" {
 			if at, err = o.destination(o.Portals[i]), c.CheckIdentity(g.First); err != nil {
 				return nil, err
 			}
 		}
-		if at == "" || c.CheckIdentity(g.First) != nil {
+		if at == "" || g.Revoked {
 			continue
 		}
 		if err := checkDestination(at); err != nil {
@@ -69,11 +72,15 @@ func portalMachines(c *node.Cluster, o *Options) (all []*machine, err error) {
 		if slices.ContainsFunc(all, func(m *machine) bool { return hostOf(m.Destination) == hostOf(at) }) {
 			return nil, exit.Errorf(exit.Usage, "two portals would run at %s; each needs a machine of its own", at)
 		}
-		m := o.machineAt(at)
-		m.Portal, m.portal = name, fmt.Sprint(c.ID, g.First)
-		all = append(all, m)
+		all = append(all, o.portalAt(c, &g, at))
 	}
 	return all, nil
+}
+
+func (o *Options) portalAt(c *node.Cluster, x *node.ClientIdentity, destination string) *machine {
+	m := o.machineAt(destination)
+	m.Portal, m.portal = x.Name, fmt.Sprint(c.ID, x.First)
+	return m
 }
 
 // deployedAt returns the SSH destination of a portal or HTTP gateway, or "" if it is not deployed.
@@ -108,6 +115,9 @@ func DeployPortals(ctx context.Context, c *node.Cluster, o Options) (list []Mach
 	}
 	defer func() { err = errors.Join(err, disconnect()) }()
 	if err := lookAtAll(ctx, all, o.Programs, func(m *machine) []string { return m.portalProblems(c, &o) }); err != nil {
+		if cluster.HasScenarioPortals(c) {
+			return nil, err
+		}
 		return nil, fmt.Errorf("%w\nIf a portal's address has changed, pass it to cluster deploy --portals; if its machine is lost, revoke its identity", err)
 	}
 	for _, m := range all {
@@ -132,7 +142,7 @@ func (m *machine) portalProblems(c *node.Cluster, o *Options) []string {
 	if m.Found.portal == m.portal && !knowsFlags(c.Path(m.Portal), flagsFile, m.Found.portalFlags) {
 		list = append(list, fmt.Sprintf("its flags were not deployed from this directory; copy %s from the machine to %s", portalFlagsFile, filepath.Join(c.Path(m.Portal), flagsFile)))
 	}
-	if err := checkIdentityKey(c, m.Portal, c.Portals); err != nil {
+	if err := checkIdentityKey(c, m.Portal, cluster.PortalGrants(c)); err != nil {
 		list = append(list, err.Error())
 	}
 	var err error
@@ -215,8 +225,8 @@ func (m *machine) installPortal(ctx context.Context, c *node.Cluster, o *Options
 func (m *machine) rememberPortal(dir string) error {
 	if _, err := os.Stat(filepath.Join(dir, flagsFile)); errors.Is(err, fs.ErrNotExist) {
 		flags := "--listen 127.0.0.1:8080 --mqtt 127.0.0.1:1883"
-		if m.Portal != deploy.PortalName(0) {
-			flags += " --no-clock"
+		if deploy.IsScenarioPortal(dir) { // its addresses are in the cluster's files
+			flags = ""
 		}
 		if err := os.WriteFile(filepath.Join(dir, flagsFile), []byte("# Flags of edgebft portal serve. Run cluster deploy after a change.\nFLAGS="+flags+"\n"), 0o644); err != nil {
 			return err
@@ -242,6 +252,9 @@ func (m *machine) firstPortalFiles(ctx context.Context, dir string) (files []fil
 
 // FetchPortalFiles copies the device descriptions and broker keys of deployed portals into the cluster directory.
 func FetchPortalFiles(ctx context.Context, c *node.Cluster, o Options) (err error) {
+	if cluster.HasScenarioPortals(c) { // a backup omits their files
+		return nil
+	}
 	all, err := portalMachines(c, &o)
 	if err != nil {
 		return err

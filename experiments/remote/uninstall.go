@@ -138,7 +138,7 @@ func machinesToClear(c *node.Cluster, hosts []string, followers []followerdir.Fo
 				hosts = append(hosts, f.Host)
 			}
 		}
-		for _, x := range c.Identities() {
+		for _, x := range append(c.Identities(), portalIdentities(c)...) {
 			if at := deployedAt(c, x.Name); at != "" {
 				hosts = append(hosts, at)
 			}
@@ -187,7 +187,7 @@ func (f *Found) services(c *node.Cluster) (had []string, needed bool) {
 
 // portalOf returns the identity of the installed portal if it belongs to the cluster.
 func (f *Found) portalOf(c *node.Cluster) *node.ClientIdentity {
-	for _, x := range c.Identities() {
+	for _, x := range portalIdentities(c) {
 		if f.portal == fmt.Sprint(c.ID, x.First) {
 			return &x
 		}

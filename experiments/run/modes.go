@@ -60,7 +60,7 @@ func checkMode(s *scenario.Scenario, fail func(path, format string, args ...any)
 		return fail("cores", "in mode local replicas have the cores of this machine; leave cores out, or write mode: sim")
 	case s.Gateways != nil && s.Gateways.Count > setup.MaxApart:
 		return fail("gateways.count", "in mode local each gateway is a process, and there are at most %d, not %d; write fewer, or mode: sim", setup.MaxApart, s.Gateways.Count)
-	case setup.NeedApart(s) && !Apart(s):
+	case setup.NeedApart(s) && !Apart(s) && !s.Gateways.Options().Portals: // HTTP connections need no identity
 		return fail("client_hosts", "with gateways or Byzantine clients each client host has its own connections, and each Byzantine client counts as a host; mode local allows at most %d, not %d: use fewer, or write mode: sim", setup.MaxApart, len(s.Spread()))
 	case s.Trace.Record != "none":
 		return fail("trace.record", "real processes record no trace; leave it out, or write mode: sim")

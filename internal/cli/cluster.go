@@ -33,7 +33,7 @@ SSH. DIR defaults to ` + clusterDir + ".",
 		f.IntVar(&o.Port, "port", 0, "port of the first local replica, or of every replica with --hosts; 0 picks free ports, or 7000 with --hosts")
 		f.StringVar(&o.Genesis, "genesis", "", "marketplace genesis file (edgebft portal genesis); its validators run the replicas, and no load is generated")
 		f.StringVar(&o.Keys, "keys", "", "directory of validator key files (*.key) for a marketplace with a genesis; if a key is missing, its owner must copy it to the file \"seed\" in the replica's directory")
-		f.IntVar(&o.Portals, "portals", 1, "with --genesis, allocate client ids for this many portals")
+		f.IntVar(&o.Portals, "portals", 1, "with --genesis, allocate client ids for this many portals; --scenario can raise the default")
 		f.IntVar(&o.Relays, "relays", 0, "number of relays (see cluster follower); their --hosts follow the replicas'")
 		f.StringVar(&o.Log, "log", "info", "log level of the daemons: debug, info, warn or error")
 		clusterVersionFlag(sub, &o.ClusterVersion)
@@ -45,7 +45,7 @@ SSH. DIR defaults to ` + clusterDir + ".",
 	initCmd.Flags().Var(addressList(&o.Hosts), "hosts", "replica hosts, in order, as host or host:port (default: this machine)")
 	initCmd.RunE = func(_ *cobra.Command, args []string) error {
 		dir(args)
-		o.Set = initSet()
+		o.Set, o.AdoptPortals = initSet(), !initCmd.Flags().Changed("portals")
 		return lab.ClusterInit(c.io(), o)
 	}
 	up := &cobra.Command{Use: "up [DIR]", Short: "start the replicas, creating the cluster if necessary", Args: cobra.MaximumNArgs(1)}
@@ -54,7 +54,7 @@ SSH. DIR defaults to ` + clusterDir + ".",
 	up.RunE = func(cmd *cobra.Command, args []string) error {
 		dir(args)
 		o.Wait = *upWait
-		o.Set = upSet()
+		o.Set, o.AdoptPortals = upSet(), !up.Flags().Changed("portals")
 		return lab.ClusterUp(cmd.Context(), c.io(), o)
 	}
 	status := &cobra.Command{Use: "status [DIR]", Short: "show the state, memory use, view and height of each replica", Args: cobra.MaximumNArgs(1), RunE: func(cmd *cobra.Command, args []string) error {
@@ -90,7 +90,7 @@ A path is '0->2', '0<->2', or one process (1, c0, g0) for all of its links. Eith
 		o.Wait = *downWait
 		return lab.ClusterDown(cmd.Context(), c.io(), o)
 	}
-	cmd.AddCommand(initCmd, up, clusterDeployCommand(c), status, clusterWatchCommand(c), fault, clusterCertCommand(c), clusterMemberCommand(c), clusterAdminCommand(c), clusterKeyCommand(c), clusterIdentityCommand(c), clusterDeviceCommand(c), clusterFollowerCommand(c), clusterUpgradeCommand(c), clusterBackupCommand(c), clusterRestoreCommand(c), down, clusterUninstallCommand(c))
+	cmd.AddCommand(initCmd, up, clusterDeployCommand(c), status, clusterPredictCommand(c), clusterWatchCommand(c), fault, clusterCertCommand(c), clusterMemberCommand(c), clusterAdminCommand(c), clusterKeyCommand(c), clusterIdentityCommand(c), clusterDeviceCommand(c), clusterFollowerCommand(c), clusterUpgradeCommand(c), clusterBackupCommand(c), clusterRestoreCommand(c), down, clusterUninstallCommand(c))
 	return cmd
 }
 

@@ -112,9 +112,16 @@ Create the JSON file with: mosquitto_ctrl dynsec init /etc/mosquitto/dynamic-sec
 			_ = c.result(fields{"url": address}, "%s\n", address)
 			notifySystemd()
 		}
-		node.LimitMemory()
 		ctx, stop := signal.NotifyContext(cmd.Context(), os.Interrupt, syscall.SIGTERM)
 		defer stop()
+		if deploy.IsScenarioPortal(o.Dir) {
+			if f.NFlag() > 0 {
+				return usageError{fmt.Errorf("%s is a test cluster's portal, whose settings are fixed; omit the flags", o.Dir)}
+			}
+			file := filepath.Join(o.Dir, node.NodeFile)
+			return served(node.Serve(ctx, file, o.Catalog, o.Logger, new(slog.LevelVar), notifySystemd))
+		}
+		node.LimitMemory()
 		go gcpacer.Run(ctx)
 		return served(portal.Serve(ctx, o))
 	}

@@ -6,6 +6,7 @@ import (
 	"context"
 	"log/slog"
 	"net"
+	"net/http"
 
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/nettcp"
@@ -30,7 +31,7 @@ type ScenarioPortal struct {
 	Logger  *slog.Logger
 	// Listen is called when the portal has caught up, and returns the listener for its HTTP API. query reads the
 	// portal's copy of the ledger.
-	Listen func(host *nettcp.Host, query func([]byte) []byte) (net.Listener, error)
+	Listen func(host *nettcp.Host, api http.Handler, query func([]byte) []byte) (net.Listener, error)
 	// OnCommit is batcher.Config.OnCommit.
 	OnCommit func(view uint64, transactions, size int)
 }

@@ -91,6 +91,8 @@ type Config struct {
 	// IdleDevices are registered in addition, 0..MaxDevices. No session uses them, so they have no private keys, which
 	// makes a large genesis much faster to build.
 	IdleDevices int
+	// Persistent adds the account of InstallerSeed. All processes play the only shard, with World.SharedGenerators.
+	Persistent bool
 	// Users are the accounts without a role, per shard: owners, bidders, payers
 	// and clients of services; 8..MaxUsers. 0 stands for 64 plus twice Clients.
 	Users int

@@ -283,6 +283,9 @@ func (w *World) build() {
 	for s := range c.Shards {
 		next = w.buildShard(s, next)
 	}
+	if c.Persistent {
+		w.buildInstaller(next)
+	}
 	g.Devices = slices.Grow(g.Devices, c.IdleDevices)
 	for i := range c.IdleDevices {
 		d := g.Devices[i%c.Devices]

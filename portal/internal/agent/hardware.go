@@ -121,12 +121,14 @@ func (h *Hardware) register(ctx context.Context, c *client.Client, owner *client
 		return err
 	}
 	p.Caps = model.Caps
-	td, err := describe()
-	if err != nil {
-		return err
-	}
-	if p.TDHash, err = c.PutThing(ctx, td, p.Model); err != nil {
-		return err
+	if describe != nil {
+		td, err := describe()
+		if err != nil {
+			return err
+		}
+		if p.TDHash, err = c.PutThing(ctx, td, p.Model); err != nil {
+			return err
+		}
 	}
 	if h.Certificate != nil {
 		_, err = owner.Send(ctx, &market.DeviceClaim{

@@ -1,0 +1,42 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package deploy
+
+import (
+	"context"
+
+	"github.com/edgebft/edgebft/internal/system/netaddr"
+)
+
+// PortalStatus describes a portal of the cluster's scenario.
+type PortalStatus struct {
+	// URL is the base of the HTTP API for real devices.
+	URL string
+	// State is up, paused or down. A remote portal is down if it does not respond.
+	State string
+	// Began identifies the incarnation of a portal that responds.
+	Began int64
+}
+
+// PortalStatus polls the portals of the cluster's scenario.
+func (c *Cluster) PortalStatus(ctx context.Context) ([]PortalStatus, error) {
+	portals, err := (&testbed{Cluster: c}).relays()
+	if err != nil {
+		return nil, err
+	}
+	for _, p := range portals {
+		p.up = true // selects the longer timeout
+	}
+	portals.count(ctx)
+	list := make([]PortalStatus, len(portals))
+	for i, p := range portals {
+		list[i] = PortalStatus{URL: netaddr.URL("http", p.node.Metrics), State: "up", Began: p.said.Counters.Began}
+		if p.up {
+			continue
+		}
+		if list[i].State, err = c.GatewayState(i); err != nil {
+			return nil, err
+		}
+	}
+	return list, nil
+}

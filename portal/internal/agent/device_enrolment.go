@@ -1,0 +1,28 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package agent
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+
+	"github.com/edgebft/edgebft/portal/client"
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+// Enrol registers the device and opens its account, so that it can append readings over HTTP. The registrar is also the
+// maker and the owner, unless h names others. The device gets a description when it first connects to a broker. Enrol
+// is idempotent.
+func (h *Hardware) Enrol(ctx context.Context, portal string, registrar [32]byte, log *slog.Logger) (market.ID, error) {
+	h.Maker, h.Owner = cmp.Or(h.Maker, &registrar), cmp.Or(h.Owner, &registrar)
+	c := client.New(portal)
+	if err := h.identify(ctx, c); err != nil {
+		return market.ID{}, err
+	}
+	if _, _, err := h.enter(ctx, c, log, nil); err != nil {
+		return market.ID{}, err
+	}
+	_, err := (&Opening{Portal: portal, Registrar: registrar, Key: h.Key}).Open(ctx)
+	return h.ID(), err
+}
