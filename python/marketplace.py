@@ -461,8 +461,8 @@ class Device:
     def _load(self) -> None:
         if self._loaded:
             return
-        account = self._fetch("/v1/accounts?key=" + self.key.hex(), "has no account; run edgebft portal account open")
-        record = self._fetch("/v1/devices/" + self.id.hex(), "is not registered; run edgebft portal device")
+        account = self._fetch("/v1/accounts?key=" + self.key.hex(), "has no account; run edgebft portal register")
+        record = self._fetch("/v1/devices/" + self.id.hex(), "is not registered; run edgebft portal register")
         self._account, self._nonce = int(account["account"]), int(account["nonce"])
         self._sequence, self._time = int(record["readSeq"]), int(record["readTime"])
         self._fee = self.portal.minimum_fee() if self.fee is None else self.fee

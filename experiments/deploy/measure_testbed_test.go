@@ -169,10 +169,15 @@ func TestDaemonsDoNotLieByAccident(t *testing.T) {
 	small := daemon(t, "-tags", "nobaselines")
 	refuses(small, c, "built for edge nodes", node.Adversaries, file, node.WithParent)
 	refuses(small, onceCluster(t, "127.0.0.1", "gateways={}"), "built for edge nodes", node.WithParent)
+
+	site := newCluster(t, "never", portalScenario...)
+	t.Cleanup(func() { require.NoError(t, site.Down(context.Background(), false)) })
+	require.NoError(t, site.Fault(Start, 0, small))
+	require.NoError(t, site.alive(t.Context(), ReplicaName(0)), "the replicas behind portals are ordinary ones")
 }
 
 func TestInitDoesNotDropSimulatedGateways(t *testing.T) {
-	for mode, remedy := range map[string]string{"transparent": "cannot be deployed", "portal": "add --genesis"} {
+	for mode, remedy := range map[string]string{"transparent": "cannot be deployed", "portal": "gateways.place: replicas"} {
 		s := resolved(t, "mode=sim", "workload={app: market}", "gateways.mode="+mode)
 		require.ErrorContains(t, Init(t.TempDir(), InitOptions{Scenario: s, Hosts: []string{"a", "b", "c", "d"}}), remedy)
 	}

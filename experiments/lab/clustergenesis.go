@@ -25,7 +25,8 @@ func foundedInit(w IO, o ClusterOptions) error {
 		if err != nil {
 			return err
 		}
-		fmt.Fprintf(w.Err, "using only the protocol, its options and the number of portals from %s; the genesis defines the validators and the ledger\n", o.File)
+		fmt.Fprintf(w.Err, "using only the protocol, its options and the number of portals from %s; "+
+			"the genesis defines the validators and the ledger\n", o.File)
 		o.Set = append(set, o.Set...)
 	}
 	f, err := founding.Read(o.Genesis)
