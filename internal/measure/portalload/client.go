@@ -59,11 +59,12 @@ func (c *conn) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// Connect opens a connection for later requests, so that its handshake is not measured.
+// Connect opens a connection for later requests, so that its handshake is not measured. It sends one request, because
+// a portal closes a connection without any after seconds, and an idle one only after minutes.
 func (c *Client) Connect() error {
 	x, err := c.dial()
 	if err == nil {
-		c.release(x)
+		_, _, err = x.do(http.MethodGet, "/healthz", nil)
 	}
 	return err
 }

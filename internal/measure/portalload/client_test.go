@@ -89,3 +89,12 @@ func TestClientPinsTheKeyShapesAndReconnects(t *testing.T) {
 	config.Key = new([32]byte)
 	require.ErrorIs(t, NewClient(t.Context(), config).Connect(), errKey)
 }
+
+func TestConnectLeavesAnIdleConnection(t *testing.T) {
+	server := httptest.NewServer(respond(200, "ok"))
+	defer server.Close()
+	client := NewClient(t.Context(), Config{Address: server.Listener.Addr().String()})
+	require.NoError(t, client.Connect())
+	require.EqualValues(t, 1, client.Responses.Load(), "otherwise the server's timeout for the first header applies")
+	require.Len(t, client.idle, 1)
+}
