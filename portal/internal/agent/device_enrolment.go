@@ -17,6 +17,9 @@ import (
 func (h *Hardware) Enrol(ctx context.Context, portal string, registrar [32]byte, log *slog.Logger) (market.ID, error) {
 	h.Maker, h.Owner = cmp.Or(h.Maker, &registrar), cmp.Or(h.Owner, &registrar)
 	c := client.New(portal)
+	if err := c.Get(ctx, "/v1/status", new(status)); err != nil { // later requests would retry a wrong URL silently
+		return market.ID{}, err
+	}
 	if err := h.identify(ctx, c); err != nil {
 		return market.ID{}, err
 	}
