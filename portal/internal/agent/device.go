@@ -175,7 +175,7 @@ func (p *plug) updateDescription(ctx context.Context, now *device) error {
 			return nil
 		}
 	}
-	if missing && sha256.Sum256(td) != now.TDHash {
+	if missing && now.TDHash != [32]byte{} && sha256.Sum256(td) != now.TDHash {
 		p.Logger.Warn("replacing a description that this portal lacks; set --title, --quantity and --unit again")
 	}
 	if old.source == sourceRelayed && l.source == sourceSimulated {
