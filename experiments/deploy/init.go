@@ -366,7 +366,8 @@ func placesOf(o InitOptions) ([]place, error) {
 		}
 		for _, a := range used {
 			if taken[a] {
-				return nil, fmt.Errorf("two replicas would listen at %s; give one of them a port that differs by at least %d: host:port", a, 2+2*min(o.gateways(), 1))
+				return nil, fmt.Errorf("two replicas would listen at %s; give one of them a port "+
+					"that differs by at least %d: host:port", a, 2+2*min(o.gateways(), 1))
 			}
 			taken[a] = true
 		}

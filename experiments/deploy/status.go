@@ -130,7 +130,9 @@ var errAnother = errors.New("a node with another key answers at that address")
 var errUnknown = errors.New("404 Not Found")
 
 // direct ignores proxies in the environment, as the connections of clients to replicas do.
-var direct = &http.Client{Transport: &http.Transport{IdleConnTimeout: 90 * time.Second, MaxIdleConnsPerHost: parallelReads}}
+var direct = &http.Client{
+	Transport: &http.Transport{IdleConnTimeout: 90 * time.Second, MaxIdleConnsPerHost: parallelReads},
+}
 
 // fetch asks a node for at most so many bytes.
 func fetch(ctx context.Context, n *node.Node, path string, most int64) ([]byte, error) {

@@ -74,7 +74,7 @@ func ClusterPredict(ctx context.Context, w IO, o PredictOptions) error {
 	}
 	p := comparePrediction(simulated.Result, measured.Result, faults)
 	p.advise(c, s)
-	if err := p.print(w); err != nil {
+	if err := p.printComparison(w); err != nil {
 		return err
 	}
 	if measured.Result.ExitCode() == exit.Safety {

@@ -115,7 +115,7 @@ func (p *prediction) advise(c *deploy.Cluster, simulated *scenario.Scenario) {
 	}
 }
 
-func (p *prediction) print(w IO) error {
+func (p *prediction) printComparison(w IO) error {
 	if w.JSON {
 		return w.json(p)
 	}

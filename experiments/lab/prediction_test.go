@@ -38,7 +38,7 @@ func TestPredictionVerdicts(t *testing.T) {
 	} {
 		p := comparePrediction(c.predicted, c.measured, c.faults)
 		require.Equal(t, c.code, exit.Code(p.err()), name)
-		require.NoError(t, p.print(IO{Out: io.Discard, JSON: true}), name)
+		require.NoError(t, p.printComparison(IO{Out: io.Discard, JSON: true}), name)
 	}
 }
 

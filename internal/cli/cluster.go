@@ -33,7 +33,8 @@ SSH. DIR defaults to ` + clusterDir + ".",
 		f.IntVar(&o.Port, "port", 0, "port of the first local replica, or of every replica with --hosts; 0 picks free ports, or 7000 with --hosts")
 		f.StringVar(&o.Genesis, "genesis", "", "marketplace genesis file (edgebft portal genesis); its validators run the replicas, and no load is generated")
 		f.StringVar(&o.Keys, "keys", "", "directory of validator key files (*.key) for a marketplace with a genesis; if a key is missing, its owner must copy it to the file \"seed\" in the replica's directory")
-		f.IntVar(&o.Portals, "portals", 1, "with --genesis, allocate client ids for this many portals; --scenario can raise the default")
+		f.IntVar(&o.Portals, "portals", 1,
+			"with --genesis, allocate client ids for this many portals; --scenario can raise the default")
 		f.IntVar(&o.Relays, "relays", 0, "number of relays (see cluster follower); their --hosts follow the replicas'")
 		f.StringVar(&o.Log, "log", "info", "log level of the daemons: debug, info, warn or error")
 		clusterVersionFlag(sub, &o.ClusterVersion)

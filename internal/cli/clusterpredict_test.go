@@ -29,7 +29,8 @@ func TestSiteServesPredictionsAndASensor(t *testing.T) {
 	_, status := o.try("status edge")
 	url := regexp.MustCompile(`http://\S+`).FindString(status)
 	for range 2 {
-		out, err := command("portal", "register", "sensor.key", "--key", "edge/installer.key", "--portal", url).CombinedOutput()
+		register := command("portal", "register", "sensor.key", "--key", "edge/installer.key", "--portal", url)
+		out, err := register.CombinedOutput()
 		require.NoError(t, err, "%s", out)
 
 		predict := command("cluster", "predict", "edge", "--duration", "1s", "--json")

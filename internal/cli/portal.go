@@ -17,7 +17,8 @@ docs/marketplace/setup.md.`,
 		portalClockCommand(c), portalInviteCommand(c), portalEnrolCommand(c), portalParamCommand(c),
 		portalCompareCommand(c))
 	addGroup(cmd, "Account", portalKeyCommand(c), portalAccountCommand(c), portalStakeCommand(c))
-	addGroup(cmd, "Sensor Data", portalDeviceCommand(c), portalRegisterCommand(c), portalMakerCommand(c), portalBuyCommand(c),
+	addGroup(cmd, "Sensor Data", portalDeviceCommand(c), portalRegisterCommand(c),
+		portalMakerCommand(c), portalBuyCommand(c),
 		portalChannelCommand(c))
 	addGroup(cmd, "Verified Service", portalServiceCommand(c), portalProvideCommand(c), portalAuditCommand(c),
 		portalVerifyCommand(c))
