@@ -55,7 +55,7 @@ func TestAnarchyExcuses(t *testing.T) {
 
 // A campaign counts what was excused, and goes on looking for what is not.
 func TestCampaignsOfCrossFaultProtocols(t *testing.T) {
-	testenv.Campaign(t)
+	testenv.Long(t)
 	if testing.Short() {
 		t.Skip("slow, and adds no coverage for the race detector; run without -short")
 	}

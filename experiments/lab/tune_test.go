@@ -182,7 +182,7 @@ func TestEstimateOfFullMarketplaceIncludesTuning(t *testing.T) {
 }
 
 func TestChooseCarriesTunedOptionsIntoCluster(t *testing.T) {
-	testenv.Campaign(t)
+	testenv.Long(t)
 	if testing.Short() {
 		t.Skip("slow, and adds no coverage for the race detector; run without -short")
 	}

@@ -115,7 +115,7 @@ func TestMarketplaceTargets(t *testing.T) {
 }
 
 func TestFloor(t *testing.T) {
-	testenv.Campaign(t)
+	testenv.Long(t)
 	if testing.Short() {
 		t.Skip("slow, and adds no coverage for the race detector; run without -short")
 	}

@@ -75,8 +75,8 @@ figures:
       goodput-replicas: Goodput of 256 devices, latency-replicas: Latency of one device}}
   - {kind: tput-latency, name: concentrators, by: variant, where: {run: "", workload.app: savs, variant: [quorum, chain, rbft, xpaxos]}}
   - {kind: tput-latency, name: own-radios, by: variant, where: {run: own-radios}}
-  - {kind: peak-n, name: peak-replicas, by: variant, where: {run: [replicas, large]}}
-  - {kind: metric-axis, name: goodput-replicas, x: n, y: goodput, x_scale: log2, y_scale: log, by: variant, where: {run: [replicas, large]}}
+  - {kind: peak-n, name: peak-replicas, by: variant, where: {run: [replicas, large, largest]}}
+  - {kind: metric-axis, name: goodput-replicas, x: n, y: goodput, x_scale: log2, y_scale: log, by: variant, where: {run: [replicas, large, largest]}}
   - {kind: latency-n, name: latency-replicas, by: variant, where: {run: light}}
   - {kind: tput-latency, name: latency-goodput, by: variant, panel_by: workload.app, where: {run: ""}, width: 7in, height: 4.4in}
   - {kind: tput-latency, name: networks, by: variant, panel_by: topology, where: {run: networks}, width: 7in}
@@ -91,15 +91,25 @@ thresholds:
 profiles:
   full:
     cell_limit: 3m
+    known_unsteady:
+      - {where: {run: light, variant: quorum, n: 64}, reason: the longest window gives the goodput to within 7 %}
+      - {where: {run: light, variant: xpaxos, n: 100}, reason: the longest window gives the goodput to within 14 %}
     matrix.devices: [1, 8, 64, 256, 1024, 4096] # a portal queues at most 4,096 transactions
     matrix.seed: {count: 3}
-    runs[0].matrix.n: [4, 7, 10, 16, 31, 64, 100]
     runs[0].matrix.seed: {count: 3}
     runs[1].matrix.n: [4, 7, 10, 16, 31, 64, 100]
     runs[1].matrix.seed: {count: 3}
     runs[2].matrix.seed: {count: 3}
     runs[3].matrix.devices: [1, 64, 256, 1024]
     runs[4].matrix.seed: {count: 3}
+    runs[9]:
+      name: largest
+      set: {window.precision: 10%}
+      matrix:
+        variant: {quorum: {protocol: quorum}, chain: {protocol: chain},
+          xpaxos: {protocol: xpaxos, window.warmup: 2m, window.measure: 6m}}
+        n: [64, 100]
+        devices: [256]
     exclude: # for their CPU time
       - {workload.app: [registrations, auctions, channels], seed: [2, 3]}
       - {workload.app: [registrations, auctions, channels], devices: [8, 4096]}
@@ -107,11 +117,11 @@ profiles:
       - {devices: 4096, seed: [2, 3]}
       - {n: [31, 64, 100], seed: [2, 3]}
       - {run: [replicas, light], variant: pbft}
-      - {run: replicas, variant: rbft, n: [31, 64, 100]}
+      - {run: replicas, variant: rbft, n: 31}
     tune:
       set: {checks.linearizability: false}
       settings: # these runs are not tuned
-        - {where: {run: ["", replicas, large, light, own-radios, networks, gateway, faults, edge]}}
+        - {where: {run: ["", replicas, large, largest, light, own-radios, networks, gateway, faults, edge]}}
 modes:
   # All processes share this machine, so the loads are light. They cannot emulate a channel, so the links are private.
   local:
