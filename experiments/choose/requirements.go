@@ -30,6 +30,12 @@ type Need struct {
 	Clients  int         `key:"clients" min:"1" max:"100000" doc:"number of clients; defaults to as many as the load needs"`
 	Rate     strict.Rate `key:"rate" min:"1" max:"1000000000000" doc:"expected total request rate"`
 
+	// Devices replace Clients and Rate. [Load] fills in the defaults of the other three keys, and the resulting Rate.
+	Devices  int             `key:"devices" json:",omitempty" min:"1" max:"1000000" doc:"number of devices, which use the marketplace through portals; replaces clients and rate"`
+	Radios   int             `key:"radios" json:",omitempty" min:"1" max:"2048" doc:"number of radios that the devices share; by default one per device, up to 2000"`
+	Portals  int             `key:"portals" json:",omitempty" min:"1" max:"64" doc:"number of portals, on the boards of the replicas; by default one more than survive"`
+	Interval strict.Duration `key:"interval" json:",omitempty" min:"1000000" max:"3600000000000000" doc:"mean time between two transactions of one device; 10s by default"`
+
 	Faults  string          `key:"faults" enum:"crash,cross-fault,byzantine" doc:"fault model; cross-fault tolerates Byzantine replicas while a majority is correct and synchronous"`
 	Survive int             `key:"survive" min:"1" max:"33" doc:"number of simultaneous faults to tolerate"`
 	Latency strict.Duration `key:"latency" min:"1000000" max:"3600000000000" doc:"maximum 99th percentile latency"`
@@ -38,7 +44,7 @@ type Need struct {
 	Budget strict.Milli    `key:"budget" max:"1000000000000" doc:"maximum cost in US dollars per million transactions; unlimited by default"`
 
 	Rivals bool `key:"rivals" doc:"also evaluate the baseline protocols, which the edge daemon does not include"`
-	Tune   bool `key:"tune" doc:"tune each protocol for the lowest 99th percentile latency at the expected load; true by default"`
+	Tune   bool `key:"tune" doc:"tune each protocol for the lowest 99th percentile latency at the expected load; true by default, unless the description has devices"`
 }
 
 // SetDefaults implements strict.Defaulter.
@@ -92,6 +98,9 @@ func Load(file string, set ...string) (*Need, error) {
 	}
 	if !strict.IsName(n.Name) {
 		return nil, doc.Errorf("name", "%q is not a valid name: use lower-case letters, digits, '.', '_' and '-'", n.Name)
+	}
+	if err := n.resolveDevices(doc); err != nil {
+		return nil, err
 	}
 	return n, nil
 }

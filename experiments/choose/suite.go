@@ -210,6 +210,10 @@ func Cluster(n *Need, c *Candidate) ([]byte, error) {
 		"mode": "local", "protocol": c.Entry.Name, "f": n.Survive, "topology": n.Topology,
 		"workload": m{"app": n.Workload, "kind": "open", "rate": n.Rate.String()},
 	}
+	if n.Devices > 0 {
+		s = n.site()
+		s["protocol"] = c.Entry.Name
+	}
 	if n.Sites != nil {
 		s["sites"] = n.Sites
 	}
