@@ -52,6 +52,9 @@ type Measured struct {
 	// Stuck says that the load was no longer served after the leader had crashed.
 	Stuck  bool
 	Checks []Check
+	// Devices is the highest number that passed, for a description with devices. If it is 0, Failure has the reason.
+	Devices int
+	Failure string
 }
 
 // Margin is the smallest margin of all requirements.
@@ -75,8 +78,14 @@ func (m *Measured) Verdict() string {
 			broken = append(broken, c.broken())
 		}
 	}
+	if m.Failure != "" {
+		return m.Failure
+	}
 	if len(broken) > 0 {
 		return strings.Join(broken, "; ")
+	}
+	if m.Devices > 0 && !m.Unbounded {
+		return "fits, but not with twice the devices"
 	}
 	return fmt.Sprintf("fits, margin %.0f %% (%s)", 100*min(m.Margin(), 99), m.narrowest().What)
 }
@@ -104,6 +113,8 @@ type Advice struct {
 	All []*Measured
 	// Change is the smallest change of the requirements after which one fits, if none does.
 	Change string
+	// Site is nil for a description without devices.
+	Site *SiteAdvice
 }
 
 // Advise judges the results of the suite.
@@ -116,15 +127,20 @@ func Advise(n *Need, candidates []Candidate, groups []*stats.Group) (*Advice, er
 		}
 		a.All = append(a.All, m)
 	}
-	slices.SortStableFunc(a.All, func(x, y *Measured) int { return -cmp.Compare(x.Margin(), y.Margin()) })
+	slices.SortStableFunc(a.All, func(x, y *Measured) int {
+		return cmp.Or(-cmp.Compare(x.Margin(), y.Margin()), -cmp.Compare(x.Checks[0].Margin(), y.Checks[0].Margin()))
+	})
 	if len(a.All) == 0 {
 		return a, nil
 	}
 	if a.All[0].Margin() < 0 {
 		a.Change = a.All[0].change()
-		return a, nil
+	} else {
+		a.pick()
 	}
-	a.pick()
+	if n.Devices > 0 {
+		a.Site = siteAdvice(n, a.All[0], groups)
+	}
 	return a, nil
 }
 
@@ -143,6 +159,8 @@ func (a *Advice) pick() {
 	switch {
 	case len(fit) == 1:
 		a.Why = "the only protocol that fits"
+	case a.Best.Devices > 0 && !a.Best.Unbounded:
+		a.Why = fmt.Sprintf("the lowest latency of the %d protocols that fit; check its margin with edgebft capacity", len(fit))
 	case len(ample) == 0:
 		a.Why = fmt.Sprintf("the largest margin of the %d protocols that fit", len(fit))
 	case len(ample) == 1:
@@ -165,6 +183,9 @@ func (a *Advice) pick() {
 
 // change lists the requirements that would have to change for the protocol to fit.
 func (m *Measured) change() string {
+	if m.Failure != "" {
+		return fmt.Sprintf("with %s, %s; edgebft capacity finds how many devices fit", m.Name, m.Failure)
+	}
 	var out []string
 	for i := range m.Checks {
 		c := &m.Checks[i]
@@ -205,15 +226,35 @@ func measured(n *Need, c Candidate, groups []*stats.Group) (*Measured, error) {
 			return nil, err
 		}
 	}
-	crashed := of(groups, "crash", c.Name)
+	if n.Devices > 0 {
+		m.checkSite(n, groups)
+	} else if err := m.checkRate(n, groups); err != nil {
+		return nil, err
+	}
+	switch {
+	case n.Pause == 0 || m.Stuck: // a stuck protocol has no pause that ends
+	case math.IsNaN(m.Pause):
+		m.Checks = append(m.Checks, Check{What: "measurement of the pause", Got: m.Pause})
+	default:
+		m.Checks = append(m.Checks, Check{What: "pause when the leader crashes", Unit: " ms", Asked: n.Pause.Std().Seconds() * 1000, Got: max(m.Pause, 1)})
+	}
+	if n.Budget > 0 {
+		m.Checks = append(m.Checks, Check{What: "cost of a million transactions", Unit: " USD", Asked: float64(n.Budget) / 1000, Got: m.Cost})
+	}
+	return m, nil
+}
+
+// checkRate checks the latency, the highest load and the service after a crash.
+func (m *Measured) checkRate(n *Need, groups []*stats.Group) error {
+	crashed := of(groups, "crash", m.Name)
 	m.Stuck = len(crashed) == 0 || slices.ContainsFunc(crashed, func(g *stats.Group) bool {
 		return slices.ContainsFunc(g.Records, func(r *store.Record) bool { return r.Result.Safety.Liveness == result.Fail })
 	})
 	latency, err := stats.FindMetric("latency_p99")
 	if err != nil {
-		return nil, err
+		return err
 	}
-	loads := slices.Concat(of(groups, "peak", c.Name), of(groups, "", c.Name))
+	loads := slices.Concat(of(groups, "peak", m.Name), of(groups, "", m.Name))
 	if peak := stats.Capacity(loads, latency, n.Latency.Std().Seconds()*1000); peak.At != nil {
 		m.Peak = peak.Median()
 	}
@@ -227,17 +268,7 @@ func measured(n *Need, c Candidate, groups []*stats.Group) (*Measured, error) {
 	if m.Stuck {
 		m.Checks = append(m.Checks, Check{What: "steady service after the leader crashed", Got: math.Inf(1)})
 	}
-	switch {
-	case n.Pause == 0 || m.Stuck: // a stuck protocol has no pause that ends
-	case math.IsNaN(m.Pause):
-		m.Checks = append(m.Checks, Check{What: "measurement of the pause", Got: m.Pause})
-	default:
-		m.Checks = append(m.Checks, Check{What: "pause when the leader crashes", Unit: " ms", Asked: n.Pause.Std().Seconds() * 1000, Got: max(m.Pause, 1)})
-	}
-	if n.Budget > 0 {
-		m.Checks = append(m.Checks, Check{What: "cost of a million transactions", Unit: " USD", Asked: float64(n.Budget) / 1000, Got: m.Cost})
-	}
-	return m, nil
+	return nil
 }
 
 // of returns the groups of a candidate in one part of the suite.

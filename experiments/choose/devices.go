@@ -4,34 +4,168 @@ package choose
 
 import (
 	"cmp"
-	"time"
+	"fmt"
+	"maps"
+	"math"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
 
+	"go.yaml.in/yaml/v3"
+
+	"github.com/edgebft/edgebft/experiments/internal/capacity"
+	"github.com/edgebft/edgebft/experiments/result"
+	"github.com/edgebft/edgebft/experiments/stats"
 	"github.com/edgebft/edgebft/internal/format/strict"
 )
+
+// growth is the multiple of the devices with which a site is also tried. It gives a margin of plenty.
+const growth = 1 + plenty
 
 // resolveDevices checks the keys of a site, and fills in their defaults.
 func (n *Need) resolveDevices(doc *strict.Document) error {
 	if n.Devices == 0 {
+		for _, key := range []string{"radios", "portals", "interval"} {
+			if doc.HasKey(key) {
+				return doc.Errorf(key, "%s needs the number of devices; add for example devices: 1000", key)
+			}
+		}
 		return nil
 	}
-	n.Interval = cmp.Or(n.Interval, strict.Duration(10*time.Second))
-	n.Radios = min(cmp.Or(n.Radios, 2000), n.Devices)
+	for _, key := range []string{"rate", "clients"} {
+		if doc.HasKey(key) {
+			return doc.Errorf(key, "devices and interval give the load; leave out %s", key)
+		}
+	}
+	n.Interval = cmp.Or(n.Interval, strict.Duration(capacity.DefaultInterval))
+	n.Radios = cmp.Or(n.Radios, capacity.MaxRadios(n.Nodes))
 	n.Portals = cmp.Or(n.Portals, n.Survive+1)
-	n.Rate = strict.Rate(float64(n.Devices) * 1e6 / n.Interval.Std().Seconds())
+	n.Rate = strict.Rate(n.trial().Rate(n.Devices) * 1e6)
 	n.Tune = n.Tune && doc.HasKey("tune")
+	if err := n.trial().Check(n.Devices); err != nil {
+		return doc.Errorf("interval", "%v", err)
+	}
 	return nil
 }
 
-// site returns the scenario keys of a description with devices, without the protocol.
-func (n *Need) site() map[string]any {
-	type m = map[string]any
-	s := m{
-		"f": n.Survive, "topology": n.Topology,
-		"devices": n.Devices, "radios": n.Radios, "portals": n.Portals, "interval": n.Interval.String(),
-		"workload": m{"app": n.Workload, "options": m{"stories": true}},
+func (n *Need) trial() *capacity.Trial {
+	return &capacity.Trial{
+		Rule: capacity.NewRule("p99", n.Latency.Std()), F: n.Survive, Radios: n.Radios, Portals: n.Portals,
+		Interval: n.Interval.Std(), SteadyStart: capacity.HasStories(n.Workload),
+	}
+}
+
+// site returns the scenario of a description with devices.
+func (n *Need) site(c *Candidate) map[string]any {
+	workload := map[string]any{"app": n.Workload}
+	if capacity.HasStories(n.Workload) {
+		workload["options"] = map[string]any{"stories": true}
+	}
+	s := map[string]any{
+		"protocol": c.Entry.Name, "f": n.Survive, "topology": n.Topology, "workload": workload,
+		"devices": n.Devices, "radios": min(n.Radios, n.Devices), "portals": n.Portals, "interval": n.Interval.String(),
+	}
+	if n.Sites != nil {
+		s["sites"] = n.Sites
 	}
 	if n.Costs != "" {
 		s["costs"] = n.Costs
 	}
 	return s
+}
+
+// anchorFiles makes the paths in a scenario absolute, because they would be looked up beside its file.
+func anchorFiles(s map[string]any) {
+	for _, key := range []string{"topology", "costs"} {
+		name, _ := s[key].(string)
+		if info, err := os.Stat(name); err == nil && !info.IsDir() && strings.ContainsAny(name, "./") {
+			if abs, err := filepath.Abs(name); err == nil {
+				s[key] = abs
+			}
+		}
+	}
+}
+
+// siteSuite runs the candidates without faults, in the trial of the devices, and in the trial of more devices.
+func siteSuite(n *Need, candidates []Candidate) map[string]any {
+	type m = map[string]any
+	t, base := n.trial(), n.site(&candidates[0])
+	base["window"] = m{"warmup": "2s", "measure": strict.Duration(3 * t.Period(n.Devices)).String(), "cooldown": "0s"}
+	base["checks"] = m{"linearizability": false, "liveness": false}
+	workload := base["workload"].(m)
+	if workload["timeout"] = strict.Duration(t.Recovery).String(); t.SteadyStart {
+		workload["options"].(m)["start"] = "steady"
+	}
+	matrix := m{"variant": variantsOf(candidates)}
+	trial := func(name string, devices int) m {
+		set := m{}
+		for _, assignment := range t.Keys(devices) {
+			key, text, _ := strings.Cut(assignment, "=")
+			var value any
+			_ = yaml.Unmarshal([]byte(text), &value) // Keys writes valid YAML
+			set[key] = value
+		}
+		set["window"].(m)["measure"] = set["duration"]
+		delete(set, "duration")
+		return m{"name": name, "set": set, "matrix": maps.Clone(matrix)}
+	}
+	return m{
+		"suite": n.Name, "base": base, "matrix": matrix,
+		"doc":  fmt.Sprintf("which protocol serves %d devices on %s, so that %s", n.Devices, n.Topology, t.Describe()),
+		"runs": []m{trial("crash", n.Devices), trial("growth", growth*n.Devices)}, "figures": commonFigures(),
+	}
+}
+
+// checkSite applies the rule of edgebft capacity to the trials of a candidate.
+func (m *Measured) checkSite(n *Need, groups []*stats.Group) {
+	t := n.trial()
+	failure := func(run string) string {
+		if r := resultOf(groups, run, m.Name); r != nil {
+			return t.Failure(r)
+		}
+		return "no valid run with a crash"
+	}
+	latency := Check{What: "99th percentile", Unit: " ms", Asked: n.Latency.Std().Seconds() * 1000, Got: m.P99}
+	if r := resultOf(groups, "crash", m.Name); r != nil && r.Recovery != nil {
+		latency.Got = math.Max(m.P99, max(r.Recovery.BeforeMS.P99, r.Recovery.AfterMS.P99).Float())
+	}
+	if m.Failure = failure("crash"); m.Failure == "" {
+		if m.Devices, m.Unbounded = n.Devices, failure("growth") == ""; m.Unbounded {
+			m.Devices *= growth
+		}
+	}
+	m.Peak = t.Rate(m.Devices)
+	m.Checks = []Check{latency, {What: "devices", Asked: float64(n.Devices), Got: float64(m.Devices), Least: true}}
+}
+
+// SiteAdvice states the conditions of the advice for a description with devices.
+type SiteAdvice struct {
+	Shape *result.Shape `json:"shape"`
+	Rule  string        `json:"rule"`
+	Notes []string      `json:"notes,omitempty"`
+	// Trial holds the overrides with which the scenario of [Cluster] repeats the run with the crash.
+	Trial []string `json:"-"`
+}
+
+func siteAdvice(n *Need, best *Measured, groups []*stats.Group) *SiteAdvice {
+	t := n.trial()
+	a := &SiteAdvice{
+		Shape: &result.Shape{Devices: n.Devices, Radios: min(n.Radios, n.Devices), Entry: "portal", Portals: n.Portals},
+		Rule:  t.Describe(), Notes: t.Notes(max(n.Devices, best.Devices), n.Nodes), Trial: t.Keys(n.Devices),
+	}
+	if r := resultOf(groups, "crash", best.Name); r != nil {
+		a.Shape, a.Notes = r.Shape, slices.Concat(a.Notes, capacity.Caveats(r))
+	}
+	return a
+}
+
+// resultOf returns the result of a candidate in a part of the suite that has one seed, or nil if it is not usable.
+func resultOf(groups []*stats.Group, run, variant string) *result.Result {
+	for _, g := range of(groups, run, variant) {
+		if len(g.Records) > 0 {
+			return g.Records[0].Result
+		}
+	}
+	return nil
 }

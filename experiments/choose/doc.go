@@ -3,7 +3,8 @@
 // Package choose recommends a protocol for a cluster. It builds a suite from a description of the nodes, links, load
 // and requirements. The suite runs every protocol that tolerates the required faults: at the expected load, up to the
 // highest load within the latency limit, and with the leader and f-1 other replicas crashing. [Advise] evaluates the
-// results.
+// results. A description with devices is simulated through portals, and checked by the rule of edgebft capacity; a run
+// with twice as many devices replaces the search for the highest load.
 //
 // A protocol fits if it meets every requirement; its margin is the minimum over all requirements. Margin beyond a
 // factor of two does not count: among the protocols that reach it, the cheapest is recommended, with ties broken by

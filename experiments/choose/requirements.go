@@ -31,7 +31,7 @@ type Need struct {
 	Rate     strict.Rate `key:"rate" min:"1" max:"1000000000000" doc:"expected total request rate"`
 
 	// Devices replace Clients and Rate. [Load] fills in the defaults of the other three keys, and the resulting Rate.
-	Devices  int             `key:"devices" json:",omitempty" min:"1" max:"1000000" doc:"number of devices, which use the marketplace through portals; replaces clients and rate"`
+	Devices  int             `key:"devices" json:",omitempty" min:"1" max:"500000" doc:"number of devices, which use the marketplace through portals; replaces clients and rate"`
 	Radios   int             `key:"radios" json:",omitempty" min:"1" max:"2048" doc:"number of radios that the devices share; by default one per device, up to 2000"`
 	Portals  int             `key:"portals" json:",omitempty" min:"1" max:"64" doc:"number of portals, on the boards of the replicas; by default one more than survive"`
 	Interval strict.Duration `key:"interval" json:",omitempty" min:"1000000" max:"3600000000000000" doc:"mean time between two transactions of one device; 10s by default"`
@@ -68,6 +68,8 @@ func Examples() []string {
 	return names
 }
 
+var otherLoad = map[string][]string{"devices": {"rate", "clients"}, "rate": {"devices", "radios", "portals", "interval"}}
+
 // Load reads a description: the name of an example, a file, or "" for the defaults, with
 // overrides key=value.
 func Load(file string, set ...string) (*Need, error) {
@@ -85,6 +87,12 @@ func Load(file string, set ...string) (*Need, error) {
 	}
 	if err != nil {
 		return nil, err
+	}
+	for _, s := range set { // a load on the command line replaces the other kind of load in the file
+		key, _, _ := strings.Cut(s, "=")
+		for _, other := range otherLoad[key] {
+			doc.Delete(other)
+		}
 	}
 	for _, s := range set {
 		if err := doc.Override(s); err != nil {

@@ -3,6 +3,7 @@
 package choose
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -57,13 +58,15 @@ func CandidatesAt(n *Need, r *protocols.Registry, top *topology.Topology) ([]Can
 		}
 		switch replicas := e.Replicas(n.Survive); {
 		case !e.Complete || e.Hosts&protocols.OnSimulator == 0 || e.Hosts&protocols.OnTCP == 0 || catalog.IsRival(name) && !n.Rivals:
-		case name == "zlight": // the candidate azyzzyva contains this instance
+		case name == "azyzzyva" && n.Devices > 0: // the same composition as zlight
 		case e.FaultModel < n.model() && e.FaultModel == protocols.CrossFault:
 			out = append(out, Unfit{name, "tolerates Byzantine faults only while a majority is correct and synchronous"})
 		case e.FaultModel < n.model():
 			out = append(out, Unfit{name, fmt.Sprintf("tolerates %s faults only", e.FaultModel)})
 		case replicas > n.Nodes:
 			out = append(out, Unfit{name, fmt.Sprintf("needs %d nodes for f = %d, but the cluster has %d", replicas, n.Survive, n.Nodes)})
+		case n.Devices > 0 && !certifies(e):
+			out = append(out, Unfit{name, "does not certify blocks, which portals need"})
 		default:
 			in = append(in, Candidate{Name: name, Entry: e, N: replicas})
 			if len(top.Channels) > 0 && scenario.HasEdge(e) {
@@ -76,6 +79,11 @@ func CandidatesAt(n *Need, r *protocols.Registry, top *topology.Topology) ([]Can
 		}
 	}
 	return in, out, nil
+}
+
+func certifies(e *protocols.Entry) bool {
+	return e.FaultModel != protocols.Crash &&
+		slices.ContainsFunc(e.Options, func(o protocols.Option) bool { return o.Name == scenario.BlockOption })
 }
 
 // askAll is an option of protocols whose clients ask one replica, unless it is on. Where links
@@ -140,24 +148,53 @@ func Suite(n *Need, candidates []Candidate) ([]byte, error) {
 
 func suiteFile(n *Need, candidates []Candidate) map[string]any {
 	type m = map[string]any
-	latency, top := n.Latency.Std(), min(headroom*n.Rate, 1_000_000_000_000)
+	write := rateSuite
+	if n.Devices > 0 {
+		write = siteSuite
+	}
+	file := write(n, candidates)
+	if n.Tune {
+		file["tune"] = m{
+			"objective": "latency_p99", "by": []string{"variant"}, "where": m{"run": ""},
+			"set": m{"window.warmup": "2s", "window.cooldown": "0s"},
+		}
+	}
+	return file
+}
+
+// variantsOf returns the scenario keys of each candidate.
+func variantsOf(candidates []Candidate) map[string]any {
 	triesEdge := slices.ContainsFunc(candidates, func(c Candidate) bool { return c.Options[edge.Name] != "" })
+	all := map[string]any{}
+	for _, c := range candidates {
+		v, options := map[string]any{"protocol": c.Entry.Name}, map[string]string{}
+		if triesEdge && scenario.HasEdge(c.Entry) {
+			options[edge.Name] = "false" // otherwise tuning could turn it on for a published protocol
+		}
+		if maps.Copy(options, c.Options); len(options) > 0 {
+			v["options"] = options
+		}
+		all[c.Name] = v
+	}
+	return all
+}
+
+func commonFigures() []map[string]any {
+	type m = map[string]any
+	return []m{
+		{"kind": "latency-cdf", "by": "variant", "where": m{"run": ""}, "title": "Latency under the expected load"},
+		{"kind": "fault-timeline", "by": "variant", "where": m{"run": "crash"}, "title": "The leader crashes"},
+	}
+}
+
+func rateSuite(n *Need, candidates []Candidate) map[string]any {
+	type m = map[string]any
+	latency, top := n.Latency.Std(), min(headroom*n.Rate, 1_000_000_000_000)
 	// variants returns the variants of the candidates, under a load whose answers may be that late.
 	variants := func(rate strict.Rate, late time.Duration) m {
-		all := m{}
+		all := variantsOf(candidates)
 		for _, c := range candidates {
-			v := m{"protocol": c.Entry.Name, "clients": c.clients(rate, late)}
-			if n.Clients > 0 {
-				v["clients"] = n.Clients
-			}
-			options := map[string]string{}
-			if triesEdge && scenario.HasEdge(c.Entry) {
-				options[edge.Name] = "false" // otherwise tuning could turn it on for a published protocol
-			}
-			if maps.Copy(options, c.Options); len(options) > 0 {
-				v["options"] = options
-			}
-			all[c.Name] = v
+			all[c.Name].(m)["clients"] = cmp.Or(n.Clients, c.clients(rate, late))
 		}
 		return all
 	}
@@ -179,7 +216,7 @@ func suiteFile(n *Need, candidates []Candidate) map[string]any {
 	for i := range crashed {
 		crashed[i] = i
 	}
-	file := m{
+	return m{
 		"suite": n.Name,
 		"doc":   fmt.Sprintf("which protocol fits %d nodes on %s that must survive %d (%s) and answer %s within %s", n.Nodes, n.Topology, n.Survive, n.Faults, n.Rate, n.Latency),
 		"base":  base, "matrix": m{"variant": variants(n.Rate, patience*latency), "seed": m{"count": 3}},
@@ -188,19 +225,10 @@ func suiteFile(n *Need, candidates []Candidate) map[string]any {
 			{"name": "crash", "set": m{"faults": []m{{"kind": "crash", "nodes": crashed, "at": strict.Duration(crashAt).String()}}, "window": m{"warmup": strict.Duration(warmup).String(), "measure": strict.Duration(crashAt - warmup + afterCrash).String(), "cooldown": "1s"}}, "matrix": m{"variant": variants(n.Rate, 30*time.Second)}},
 		},
 		"auto": m{"cap": n.Latency.String(), "metric": "latency_p99", "from": n.Rate.String(), "to": top.String(), "precision": capacity.Precision.String()},
-		"figures": []m{
+		"figures": append([]m{
 			{"kind": "tput-latency", "by": "variant", "where": m{"run": "peak"}, "y": "latency_p50", "band": "latency_p99", "title": "On the way to the highest load that keeps the latency"},
-			{"kind": "latency-cdf", "by": "variant", "where": m{"run": ""}, "title": "Latency under the expected load"},
-			{"kind": "fault-timeline", "by": "variant", "where": m{"run": "crash"}, "title": "The leader crashes"},
-		},
+		}, commonFigures()...),
 	}
-	if n.Tune {
-		file["tune"] = m{
-			"objective": "latency_p99", "by": []string{"variant"}, "where": m{"run": ""},
-			"set": m{"window.warmup": "2s", "window.cooldown": "0s"},
-		}
-	}
-	return file
 }
 
 // Cluster writes a scenario for edgebft cluster up.
@@ -211,9 +239,9 @@ func Cluster(n *Need, c *Candidate) ([]byte, error) {
 		"workload": m{"app": n.Workload, "kind": "open", "rate": n.Rate.String()},
 	}
 	if n.Devices > 0 {
-		s = n.site()
-		s["protocol"] = c.Entry.Name
+		s = n.site(c)
 	}
+	anchorFiles(s)
 	if n.Sites != nil {
 		s["sites"] = n.Sites
 	}

@@ -15,9 +15,12 @@ import (
 	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/experiments/internal/capacity"
 	"github.com/edgebft/edgebft/experiments/internal/display"
+	"github.com/edgebft/edgebft/experiments/internal/forecast"
 	"github.com/edgebft/edgebft/experiments/internal/heap"
+	"github.com/edgebft/edgebft/experiments/internal/simwatch"
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/experiments/suite"
 	"github.com/edgebft/edgebft/experiments/sweep"
 	"github.com/edgebft/edgebft/internal/format/strict"
 )
@@ -28,8 +31,10 @@ type CapacityOptions struct {
 	// Percentile of the latency, p50, p95 or p99, must stay at or below Limit.
 	Percentile string
 	Limit      time.Duration
-	// Interval is the time between two requests of one device.
-	Interval time.Duration
+	// Interval is the time between two requests of one device. The scenario's key interval takes precedence, unless
+	// IntervalGiven is set.
+	Interval      time.Duration
+	IntervalGiven bool
 }
 
 const maxLatencyLimit, maxInterval = 15 * time.Minute, 1000 * time.Hour
@@ -47,8 +52,20 @@ type capacities struct {
 	LimitMS    result.Millis  `json:"limit_ms"`
 	IntervalS  result.Seconds `json:"interval_s"`
 	capacityCase
-	// Degraded is nil if f is 0, or the scenario has faults of its own.
+	// Degraded is nil if f is 0, or the scenario has faults of its own. Every trial of a site has a crash, so there it
+	// repeats the main case.
 	Degraded *capacityCase `json:"degraded"`
+	// Without DevicesSimulated, Devices is only the rate times the interval.
+	DevicesSimulated bool     `json:"devices_simulated"`
+	Notes            []string `json:"notes,omitempty"`
+
+	// The remaining fields describe a site. Fits is nil unless the scenario has a number of devices.
+	Fits    *bool  `json:"fits,omitempty"`
+	Radios  int    `json:"radios,omitempty"`
+	Portals int    `json:"portals,omitempty"`
+	Crashed []int  `json:"crashed,omitempty"`
+	Rule    string `json:"rule,omitempty"`
+	Command string `json:"command,omitempty"`
 }
 
 type capacityCase struct {
@@ -59,7 +76,8 @@ type capacityCase struct {
 	search *capacity.Search
 }
 
-// Capacity prints the highest request rate within a latency limit, with all replicas and with f of them crashed.
+// Capacity prints how many devices a site serves within a latency limit, despite a crash. For a scenario that is not a
+// site, it prints the highest request rate, with all replicas and with f of them crashed.
 func Capacity(ctx context.Context, w IO, o CapacityOptions) error {
 	if o.Limit <= 0 || o.Limit > maxLatencyLimit {
 		return exit.Errorf(exit.Usage, "--%s is %v; it must be above 0 and at most %v", o.Percentile, o.Limit, maxLatencyLimit)
@@ -72,6 +90,43 @@ func Capacity(ctx context.Context, w IO, o CapacityOptions) error {
 	if err != nil {
 		return err
 	}
+	if !o.IntervalGiven {
+		o.Interval = cmp.Or(s.Interval.Std(), o.Interval)
+	}
+	if !o.asksForDevices() && !describesSite(c, s) {
+		return o.rateCapacity(ctx, w, c, s, "no devices were simulated; to size a marketplace site, add --devices")
+	}
+	site, err := capacity.NewSite(c, s, capacity.NewRule(o.Percentile, o.Limit), o.Interval)
+	switch {
+	case err == nil:
+		return o.siteCapacity(ctx, w, c, site)
+	case o.asksForDevices():
+		return exit.Errorf(exit.Usage, "cannot simulate the devices: %v", err)
+	}
+	return o.rateCapacity(ctx, w, c, s, "no devices were simulated: "+err.Error())
+}
+
+func (o *CapacityOptions) header(s *scenario.Scenario) *capacities {
+	return &capacities{
+		Protocol: s.Protocol, Edge: s.Edge(), N: s.N, F: s.F,
+		Workload: s.Workload.App, Topology: s.Topology, Costs: s.Costs,
+		Percentile: o.Percentile, LimitMS: result.Millis(o.Limit), IntervalS: result.Seconds(o.Interval),
+	}
+}
+
+// runner returns a runner for which a safety violation is an error.
+func (o *CapacityOptions) runner(w IO, c *scenario.Catalog) capacity.Runner {
+	return func(ctx context.Context, s *scenario.Scenario) (*result.Result, error) {
+		r, err := o.Sim.run(ctx, w, c, s)
+		if err == nil && r.ExitCode() == exit.Safety {
+			err = verdict(s, r)
+		}
+		return r, err
+	}
+}
+
+// rateCapacity prints the highest request rate of an unresolved scenario.
+func (o *CapacityOptions) rateCapacity(ctx context.Context, w IO, c *scenario.Catalog, s *scenario.Scenario, note string) error {
 	search, err := capacity.New(c, s, "latency_"+o.Percentile, o.Limit)
 	if err == nil {
 		s, err = search.First()
@@ -82,12 +137,8 @@ func Capacity(ctx context.Context, w IO, o CapacityOptions) error {
 	if o.Sim.DryRun {
 		return w.json(s)
 	}
-	out := &capacities{
-		Protocol: s.Protocol, Edge: s.Edge(), N: s.N, F: s.F,
-		Workload: s.Workload.App, Topology: s.Topology, Costs: s.Costs,
-		Percentile: o.Percentile, LimitMS: result.Millis(o.Limit), IntervalS: result.Seconds(o.Interval),
-		capacityCase: capacityCase{name: "healthy", search: search},
-	}
+	out := o.header(s)
+	out.capacityCase, out.Notes = capacityCase{name: "healthy", search: search}, []string{note}
 	cases := []*capacityCase{&out.capacityCase}
 	if len(s.Faults)+len(s.Adversaries) > 0 {
 		out.name = "with the given faults"
@@ -98,6 +149,7 @@ func Capacity(ctx context.Context, w IO, o CapacityOptions) error {
 		}
 		cases = append(cases, out.Degraded)
 	}
+	announceRateSearch(ctx, w, c, s, len(cases))
 	if err := o.search(ctx, w, c, s.Mode, cases); err != nil {
 		return err
 	}
@@ -110,6 +162,20 @@ func Capacity(ctx context.Context, w IO, o CapacityOptions) error {
 	return nil
 }
 
+// announceRateSearch prints the expected duration of a number of searches that begin with a scenario.
+func announceRateSearch(ctx context.Context, w IO, c *scenario.Catalog, s *scenario.Scenario, searches int) {
+	if w.Quiet {
+		return
+	}
+	const runs = 30 // of a search, with the attempts of adaptive windows
+	expected := time.Duration(searches*runs) * s.Window.Total()
+	if s.Mode == scenario.Sim {
+		cpu := forecast.Fill(ctx, c, []forecast.Cell{{Cell: &suite.Cell{Scenario: s, Auto: new(suite.Auto)}}})
+		expected = onCores(time.Duration(searches)*cpu, searches)
+	}
+	fmt.Fprintf(w.Err, "expected duration: roughly %s; adaptive windows can take several times longer\n", simwatch.Rough(expected))
+}
+
 // search fills in the cases. Simulations run in parallel, and real processes in sequence.
 func (o *CapacityOptions) search(ctx context.Context, w IO, c *scenario.Catalog, mode string, cases []*capacityCase) error {
 	defer heap.Floor()()
@@ -117,13 +183,7 @@ func (o *CapacityOptions) search(ctx context.Context, w IO, c *scenario.Catalog,
 	if mode != scenario.Sim {
 		group.SetLimit(1)
 	}
-	probe := func(s *scenario.Scenario) (*result.Result, error) {
-		r, err := o.Sim.run(ctx, w, c, s)
-		if err == nil && r.ExitCode() == exit.Safety {
-			err = verdict(s, r)
-		}
-		return r, err
-	}
+	probe := func(s *scenario.Scenario) (*result.Result, error) { return o.runner(w, c)(ctx, s) }
 	var progress sync.Mutex
 	for _, x := range cases {
 		group.Go(func() (err error) {
@@ -150,9 +210,9 @@ func (c *capacities) print(w IO, cases []*capacityCase) error {
 	var rows [][]string
 	var notes strings.Builder
 	for _, x := range cases {
-		row := []string{x.name, fmt.Sprint(x.CapacityTPS), fmt.Sprint(x.Devices), "-", "-", "-"}
+		row := []string{x.name, fmt.Sprint(x.CapacityTPS), "-", "-", "-"}
 		if p := x.At; p != nil {
-			row = append(row[:3], fmt.Sprint(p.ClientHosts), short(p.LatencyMS.P50), short(p.LatencyMS.P99))
+			row = append(row[:2], fmt.Sprint(p.ClientHosts), short(p.LatencyMS.P50), short(p.LatencyMS.P99))
 		}
 		rows = append(rows, row)
 		if p := x.Above; p != nil {
@@ -162,11 +222,10 @@ func (c *capacities) print(w IO, cases []*capacityCase) error {
 			fmt.Fprintf(&notes, "%s, warning: %s\n", x.name, warning)
 		}
 	}
-	header := []string{"replicas", "requests/s", "devices", "client hosts", "p50 ms", "p99 ms"}
+	header := []string{"replicas", "requests/s", "client hosts", "p50 ms", "p99 ms"}
 	if err := sweep.WriteTable(w.Out, header, rows); err != nil {
 		return err
 	}
-	_, err := fmt.Fprintf(w.Out, "%sEach device sends one request every %s, through one of the client hosts (radios).\n",
-		&notes, strict.Duration(c.IntervalS))
+	_, err := fmt.Fprintf(w.Out, "%snote: %s\n", &notes, c.Notes[0])
 	return err
 }

@@ -9,6 +9,7 @@ import (
 	"math"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/edgebft/edgebft/experiments/choose"
 	"github.com/edgebft/edgebft/experiments/exit"
@@ -47,6 +48,10 @@ type chosen struct {
 	Tuning   *tune.Report `json:"tuning,omitempty"`
 	Warning  string       `json:"warning,omitempty"`
 
+	// Site and Command, which repeats the run with the crash, belong to a description with devices.
+	Site    *choose.SiteAdvice `json:"site,omitempty"`
+	Command string             `json:"command,omitempty"`
+
 	faults string // see sweep.Report.FaultNote
 }
 
@@ -62,6 +67,7 @@ type candidate struct {
 	CPUMS    *float64 `json:"cpu_ms_per_req"`
 	Margin   float64  `json:"margin"`
 	Verdict  string   `json:"verdict"`
+	Devices  int      `json:"devices,omitempty"`
 }
 
 type unfit struct {
@@ -112,6 +118,9 @@ func Choose(ctx context.Context, w IO, o ChooseOptions) error {
 	}
 	c.Results = filepath.Join(o.Sweep.Results, need.Name)
 	x.store = store.At(c.Results)
+	if err := x.announceDuration(ctx, w, o.Sweep); err != nil {
+		return err
+	}
 	if need.Tune && !w.Quiet {
 		fmt.Fprintln(w.Err, "tuning every candidate first; --no-tune gives a quicker answer with default options")
 	}
@@ -132,7 +141,7 @@ func Choose(ctx context.Context, w IO, o ChooseOptions) error {
 	if err != nil {
 		return err
 	}
-	c.Change, c.faults = advice.Change, rep.FaultNote
+	c.Change, c.Site, c.faults = advice.Change, advice.Site, rep.FaultNote
 	if advice.Best == nil {
 		return c.print(w, advice, exit.Errorf(exit.Liveness, "no protocol meets all requirements; %s", advice.Change))
 	}
@@ -148,6 +157,9 @@ func Choose(ctx context.Context, w IO, o ChooseOptions) error {
 	}
 	if err != nil {
 		return err
+	}
+	if c.Site != nil {
+		c.Command = simCommand(c.Cluster, c.Site.Trial)
 	}
 	return c.print(w, advice, nil)
 }
@@ -173,7 +185,7 @@ func (c *chosen) print(w IO, a *choose.Advice, verdict error) error {
 	var rows [][]string
 	if a != nil {
 		for _, m := range a.All {
-			c.Measured = append(c.Measured, candidate{m.Name, m.N, known(m.P50), known(m.P99), known(m.Peak), known(m.Pause), known(m.Cost), known(m.Energy), known(m.CPU), m.Margin(), m.Verdict()})
+			c.Measured = append(c.Measured, candidate{m.Name, m.N, known(m.P50), known(m.P99), known(m.Peak), known(m.Pause), known(m.Cost), known(m.Energy), known(m.CPU), m.Margin(), m.Verdict(), m.Devices})
 			pause := "-"
 			switch {
 			case m.Stuck:
@@ -182,7 +194,9 @@ func (c *chosen) print(w IO, a *choose.Advice, verdict error) error {
 				pause = number(m.Pause/1000) + " s"
 			}
 			peak := number(m.Peak)
-			if m.Unbounded {
+			if c.Site != nil {
+				peak = fmt.Sprint(m.Devices)
+			} else if m.Unbounded {
 				peak = "over " + peak
 			}
 			rows = append(rows, []string{m.Name, fmt.Sprint(m.N), number(m.P50), number(m.P99), peak, pause, number(m.Cost), number(m.Energy), number(m.CPU), m.Verdict()})
@@ -197,8 +211,13 @@ func (c *chosen) print(w IO, a *choose.Advice, verdict error) error {
 	if err := writeTuning(w.Out, c.Tuning); err != nil {
 		return err
 	}
+	load := "peak ops/s"
+	if c.Site != nil {
+		load = "devices passed"
+		fmt.Fprintf(w.Out, "%s; one transaction per device every %s\n", c.Site.Shape, c.Need.Interval)
+	}
 	if len(rows) > 0 {
-		if err := sweep.WriteTable(w.Out, []string{"protocol", "replicas", "p50 ms", "p99 ms", "peak ops/s", "leader crash", "USD/million", "J/op", "CPU ms/op", "verdict"}, rows); err != nil {
+		if err := sweep.WriteTable(w.Out, []string{"protocol", "replicas", "p50 ms", "p99 ms", load, "leader crash", "USD/million", "J/op", "CPU ms/op", "verdict"}, rows); err != nil {
 			return err
 		}
 	}
@@ -213,6 +232,12 @@ func (c *chosen) print(w IO, a *choose.Advice, verdict error) error {
 	}
 	if c.faults != "" {
 		fmt.Fprintln(w.Out, c.faults)
+	}
+	if c.Site != nil {
+		fmt.Fprintln(w.Out, strings.Join(append([]string{"rule: " + c.Site.Rule}, c.Site.Notes...), "\nnote: "))
+	}
+	if c.Command != "" {
+		fmt.Fprintln(w.Out, "repeat:", c.Command)
 	}
 	if c.Protocol != "" {
 		fmt.Fprintf(w.Out, "\n%s: %s; %s\nresults  %s\nreport   %s\nstart    edgebft cluster up --scenario %s\n", c.Protocol, a.Best.Verdict(), c.Why, c.Results, filepath.Join(c.Results, "report.html"), c.Cluster)

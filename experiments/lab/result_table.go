@@ -47,9 +47,10 @@ func printResult(w IO, r *result.Result) error {
 		{"checks", checks(&r.Safety)},
 		{"view changes", fmt.Sprint(r.ViewChanges)},
 	}...)
-	if r.LongestOutageMS > 0 && (r.ViewChanges > 0 || r.InstanceChanges > 0) {
+	if r.LongestOutageMS > 0 && (r.ViewChanges > 0 || r.InstanceChanges > 0 || r.Recovery != nil) {
 		rows = append(rows, []string{"longest outage", short(r.LongestOutageMS) + " ms"})
 	}
+	rows = append(rows, recoveryRows(r.Recovery)...)
 	rows = append(rows, placementRows(r.Placement)...)
 	rows = append(rows, contentionRows(r.Contention)...)
 	rows = append(rows, instances(r)...)
@@ -101,6 +102,23 @@ func printResult(w IO, r *result.Result) error {
 		return err
 	}
 	return writeTraffic(w.Out, r.Traffic)
+}
+
+// recoveryRows describes the latency before and after a crash.
+func recoveryRows(r *result.Recovery) [][]string {
+	if r == nil {
+		return nil
+	}
+	percentiles := func(l result.Latency) string {
+		return fmt.Sprintf("%s, %s, %s ms", short(l.P50), short(l.P95), short(l.P99))
+	}
+	return [][]string{
+		{"p50, p95, p99 before the crash", percentiles(r.BeforeMS)},
+		{
+			fmt.Sprintf("the same from %s s after it", r.AfterS-r.CrashS),
+			fmt.Sprintf("%s, without one failover of %s ms per radio", percentiles(r.AfterMS), r.FailoverMS),
+		},
+	}
 }
 
 // contentionRows describes how the requests of different clients overlapped. It omits shares that were not measured.

@@ -80,6 +80,8 @@ type Result struct {
 	LongestOutageMS Millis `json:"longest_outage_ms,omitempty" doc:"longest interval within the window in which requests waited and none was answered, even if shorter than a second"`
 	// Spike is nil unless the load is piecewise, with its highest step inside the window.
 	Spike *Spike `json:"spike,omitempty" doc:"recovery from the highest step of a piecewise open load"`
+	// Recovery is nil unless simulated devices send an open load through portals, and the window covers one crash.
+	Recovery *Recovery `json:"recovery,omitempty" doc:"latency of devices behind portals before and after a permanent crash"`
 	// Anarchy is there for protocols whose promises depend on it.
 	Anarchy []Anarchy `json:"anarchy,omitempty" doc:"intervals with more faults than an XFT protocol tolerates: a replica was Byzantine or had lost its log, and no majority was correct and synchronous"`
 

@@ -200,6 +200,7 @@ func (x *run) outcome(from, to counters) (*result.Outcome, error) {
 	x.evidence.Overruns = x.Sim.Overruns()
 	loadcheck.SelfCheck(r, l, s, x.evidence)
 	r.SetSpike(s, l)
+	r.Recovery = x.recovery.result()
 	r.Warn(s, l)
 	x.warnOfClientHosts(r, from, to)
 	out := &result.Outcome{Result: r, Load: l, Timeline: x.timeline}

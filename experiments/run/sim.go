@@ -61,6 +61,7 @@ type run struct {
 	progress *progress
 	switches *switches // nil for a protocol that is no composition
 	ratios   *ratios
+	recovery *recovery
 	order    *contention.Order
 	meter    *contention.Meter
 	checker  *observe.Checker
@@ -123,7 +124,7 @@ func Sim(ctx context.Context, c *scenario.Catalog, s *scenario.Scenario, opt Opt
 }
 
 func newRun(s *scenario.Scenario, opt Options) *run {
-	return &run{s: s, opt: opt, executed: make([]int64, s.Machines())}
+	return &run{s: s, opt: opt, executed: make([]int64, s.Machines()), recovery: newRecovery(s)}
 }
 
 func (x *run) build(c *scenario.Catalog) error {
@@ -298,7 +299,10 @@ func (x *run) process(i int, p scenario.Process) (assembly.Load, error) {
 			x.recorder.Add(sample)
 			x.requests.add(&sample)
 			x.addCriticalPath(&sample)
-			x.watched.Answered++
+			x.recovery.add(i, &sample)
+			if x.watched.Answered++; sample.Outcome == protocols.TimedOut {
+				x.watched.TimedOut++
+			}
 		}
 	}}, nil
 }

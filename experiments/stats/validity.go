@@ -68,6 +68,8 @@ func Judge(out *result.Outcome, g Gates) {
 		fail("the generator's host was busy for %d %% of the time; at most %d %% is allowed: use more client hosts", v.GeneratorCPUPermille/10, g.CPUPermille/10)
 	}
 	excused := r.Mode == "sim" && (r.Steady.Saturated || r.Spike != nil) && systemBound(out)
+	// A device that waits for its previous transaction is part of the site, and the latency includes that wait.
+	excused = excused || r.Mode == "sim" && r.Shape != nil && r.Shape.Portals > 0
 	if r.Load == "open" && !excused {
 		lag := int64(v.GeneratorLagP99MS)
 		if lag > g.LagNS {

@@ -14,21 +14,31 @@ import (
 func capacityCommand(c *common) *cobra.Command {
 	var o lab.CapacityOptions
 	cmd := &cobra.Command{
-		Use: "capacity [SCENARIO]", Short: "find the highest request rate within a latency limit",
-		Long: `Searches for the highest rate of Poisson arrivals that keeps a latency percentile within a limit (--p99 1s by
-default), with all replicas and with f of them crashed. SCENARIO and the flags are those of sim; --rate is the first
-rate to try, and --duration the shortest window.`,
-		Example: "  edgebft capacity --protocol chain --workload auctions --topology site-2.4ghz --p99 1s",
+		Use: "capacity [SCENARIO]", Short: "find how many devices a site serves within a latency limit",
+		Long: `Simulates devices that use the marketplace through portals, and crashes the leader's board with the active portal
+in mid-run. A number of devices passes if the latency limit (--p99 1s by default) holds before the crash and from 30 s
+after it, and every transaction is answered within 30 s. The printed number has a margin of 10 %.
+
+A scenario is such a site if it has --devices, --radios or --portals, or a marketplace workload on a shared channel. For
+other scenarios, and with --portals 0, the command finds the highest request rate instead, with all replicas and with f
+of them crashed. SCENARIO and the flags are those of sim; --rate is the first rate to try, and --duration the shortest
+window.`,
+		Example: "  edgebft capacity --protocol chain --topology site-2.4ghz --devices 1000 --interval 10s",
 		Args:    cobra.MaximumNArgs(1),
 	}
-	parse, f := simFlags(cmd, &o.Sim), cmd.Flags()
+	parse := simFlags(cmd, &o.Sim,
+		shorthand{"devices", "devices", "number of devices to check; the workload defaults to market"},
+		shorthand{"radios", "radios", "number of radios that the devices share (default: one per device, up to 2000)"},
+		shorthand{"portals", "portals", "number of portals (default: f+1)"})
+	f := cmd.Flags()
 	percentiles := []string{"p50", "p95", "p99"}
 	for _, p := range percentiles {
 		f.DurationVar(&o.Limit, p, 0, "limit for the "+p[1:]+"th percentile of the latency")
 	}
-	f.DurationVar(&o.Interval, "interval", 10*time.Second, "time between two requests of one device")
+	f.DurationVar(&o.Interval, "interval", 10*time.Second, "mean time between two transactions of one device")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		parse(args)
+		o.IntervalGiven = f.Changed("interval")
 		for _, p := range percentiles {
 			if f.Changed(p) && o.Percentile != "" {
 				return exit.Errorf(exit.Usage, "--%s and --%s are both given; choose one limit", o.Percentile, p)

@@ -23,8 +23,12 @@ protocol that beats every requirement by a factor of two or, failing that, the p
 Writes a scenario for "edgebft cluster up". If no protocol qualifies, the output shows which requirements to relax.
 Each protocol is first tuned for the expected load, and the scenario carries the tuned options.
 
+With --devices, the devices use portals, and each protocol must pass the rule of "edgebft capacity". Twice as many
+devices replace the search for the highest load, and tuning needs --set tune=true.
+
 Built-in examples: ` + strings.Join(choose.Examples(), ", ") + ". For the file format, run \"edgebft schema choose\".",
-		Example: "  edgebft choose farm\n  edgebft choose --nodes 4 --topology 5g --rate 50/s --latency 500ms --faults byzantine",
+		Example: "  edgebft choose factory\n  edgebft choose --topology site-5ghz --devices 3000 --radios 64 --interval 30s\n" +
+			"  edgebft choose --nodes 4 --topology 5g --rate 50/s --latency 500ms --faults byzantine",
 	}
 	f := cmd.Flags()
 	var set []string

@@ -12,11 +12,14 @@ import (
 
 const sitesUsage = "sites of the topology or latency table to use, for example 'Paris,New York,Tokyo'"
 
+// shorthand is a flag that sets a scenario key.
+type shorthand struct{ flag, key, usage string }
+
 // scenarioFlags adds the shorthands for keys of a scenario, and --set. The function
 // returns the overrides in the order of precedence: shorthands, then --set.
-func scenarioFlags(cmd *cobra.Command) func() []string {
+func scenarioFlags(cmd *cobra.Command, extra ...shorthand) func() []string {
 	f := cmd.Flags()
-	keys := []struct{ flag, key, usage string }{
+	keys := []shorthand{
 		{"protocol", "protocol", "protocol name"},
 		{"f", "f", "number of faults to tolerate"},
 		{"n", "n", "number of replicas"},
@@ -30,6 +33,7 @@ func scenarioFlags(cmd *cobra.Command) func() []string {
 		{"duration", "duration", "measurement duration, for example 5s"},
 		{"seed", "seed", "random seed"},
 	}
+	keys = append(keys, extra...)
 	values := make([]*string, len(keys))
 	for i, k := range keys {
 		values[i] = f.String(k.flag, "", k.usage)

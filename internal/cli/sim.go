@@ -17,7 +17,12 @@ func simCommand(c *common) *cobra.Command {
 		Example: "  edgebft sim --protocol pbft --f 1 --clients 4 --workload micro --topology lan --duration 5s --seed 7",
 		Args:    cobra.MaximumNArgs(1),
 	}
-	parse := simFlags(cmd, &o)
+	parse := simFlags(cmd, &o,
+		shorthand{"devices", "devices", "number of devices; another name for --clients"},
+		shorthand{"radios", "radios", "number of radios that the devices share"},
+		shorthand{"portals", "portals", "number of portals, on the boards of the replicas (default: direct clients)"},
+		shorthand{"interval", "interval", "mean time between two transactions of one device; replaces --rate"})
+	cmd.MarkFlagsMutuallyExclusive("rate", "interval")
 	explain := cmd.Flags().Bool("explain", false, "split the mean latency into its causes, and rerun with each resource doubled to find the bottleneck")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if parse(args); *explain {
@@ -29,8 +34,9 @@ func simCommand(c *common) *cobra.Command {
 }
 
 // simFlags defines the flags that describe one run. The returned function completes o once they are parsed.
-func simFlags(cmd *cobra.Command, o *lab.SimOptions) func(args []string) {
-	set := scenarioFlags(cmd)
+func simFlags(cmd *cobra.Command, o *lab.SimOptions, extra ...shorthand) func(args []string) {
+	set := scenarioFlags(cmd, extra...)
+	cmd.MarkFlagsMutuallyExclusive("clients", "devices")
 	mode := cmd.Flags().String("mode", "", "sim (simulator), local (processes on this machine) or cluster (remote hosts)")
 	markShorthand(cmd.Flags(), "mode", "mode")
 	machineFlags(cmd.Flags(), &o.Machines)

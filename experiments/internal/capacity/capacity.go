@@ -1,7 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package capacity finds the highest request rate at which a cluster keeps a latency limit, with the search of
-// workload.rate: [auto] over adaptive windows.
+// Package capacity finds the highest load that a cluster serves within a latency limit.
+//
+// For a [Site], the load is a number of devices behind portals. Each number is simulated in a [Trial] with a crash, and
+// checked against the [Rule] that edgebft capacity, edgebft choose and the published tables share. For any other
+// scenario, a [Search] varies the request rate, like workload.rate: [auto] over adaptive windows.
 package capacity
 
 import (
@@ -61,7 +64,7 @@ func New(c *scenario.Catalog, s *scenario.Scenario, metric string, limit time.Du
 	}
 	if s.Workload.Timeout.Std() <= limit { // a timeout would count as an answer within the limit
 		if doc.HasKey("workload.timeout") {
-			return nil, doc.Errorf("workload.timeout", "%s must be longer than the latency limit of %v", s.Workload.Timeout, limit)
+			return nil, shortTimeout(s, limit)
 		}
 		set = append(set, "workload.timeout="+strict.Duration(timeouts*limit).String())
 	}
@@ -73,6 +76,10 @@ func New(c *scenario.Catalog, s *scenario.Scenario, metric string, limit time.Du
 		Cap: strict.Duration(limit), Metric: metric, From: firstProbe(base), To: maxRate, Precision: Precision,
 	}
 	return &Search{catalog: c, base: base, rule: rule}, nil
+}
+
+func shortTimeout(s *scenario.Scenario, limit time.Duration) error {
+	return s.Document().Errorf("workload.timeout", "%s must be longer than the latency limit of %v", s.Workload.Timeout, limit)
 }
 
 // firstProbe returns the scenario's rate, lowered so that bursts do not exceed it: an overload is slow to simulate over
@@ -92,7 +99,7 @@ func (x *Search) First() (*scenario.Scenario, error) { return x.at(x.rule.From) 
 
 func (x *Search) at(rate strict.Rate, overrides ...string) (*scenario.Scenario, error) {
 	set := []string{"workload.rate=" + rate.String()}
-	if hosts := x.base.ClientHosts; x.base.Clients == 0 && hosts > 0 {
+	if hosts := max(x.base.ClientHosts, x.base.Radios); x.base.Clients == 0 && hosts > 0 {
 		// An arrival needs a free client on its own host, and the default pool ignores the number of hosts.
 		const perHost = 16
 		set = append(set, fmt.Sprint("clients=", max(perHost*hosts, int(min(rate.PerSecond(), 4096)))))
@@ -145,6 +152,14 @@ type Probe struct {
 	ClientHosts int `json:"client_hosts"`
 	// Failure says why the rate is too high, and is empty if it is not.
 	Failure string `json:"failure,omitempty"`
+
+	// The remaining fields describe the trial of a site, whose LatencyMS is from before the crash. A trial that was
+	// stopped early has no measurements.
+	Devices  int              `json:"devices,omitempty"`
+	Seed     int64            `json:"seed,omitempty"`
+	OutageMS result.Millis    `json:"outage_ms,omitempty"`
+	Recovery *result.Recovery `json:"recovery,omitempty"`
+	Caveats  []string         `json:"-"`
 }
 
 // Found is the result of a search.
@@ -157,6 +172,8 @@ type Found struct {
 	Probes []*Probe `json:"probes"`
 	// Warnings name the variation of the load or the network that the windows of the probes missed or averaged.
 	Warnings []string `json:"warnings,omitempty"`
+	// Asked is the trial of the scenario's own number of devices.
+	Asked *Probe `json:"asked,omitempty"`
 }
 
 // Run searches with the given runner, and calls onProbe after each run.

@@ -14,8 +14,8 @@ type Run struct {
 	Started time.Time
 	// Now and Total are simulated times. Now exceeds Total while the run waits for its last requests.
 	Now, Total time.Duration
-	// Answered counts the finished requests.
-	Answered int64
+	// Answered counts the finished requests, including those that timed out.
+	Answered, TimedOut int64
 	// Following is the number of similar runs that are certain to follow.
 	Following int
 	// Done is set in the last report, and Violated if the run then has a safety violation.

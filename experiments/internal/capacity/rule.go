@@ -1,0 +1,97 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package capacity
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"strings"
+	"time"
+
+	"github.com/edgebft/edgebft/experiments/internal/display"
+	"github.com/edgebft/edgebft/experiments/internal/simwatch"
+	"github.com/edgebft/edgebft/experiments/result"
+	"github.com/edgebft/edgebft/internal/format/strict"
+)
+
+// Rule decides whether a site passes its trial.
+type Rule struct {
+	// Percentile of the latency, p50, p95 or p99, must be at most Limit.
+	Percentile string
+	Limit      time.Duration
+	// Recovery is the time after the crash in which the limit does not apply, and the timeout of every transaction.
+	Recovery time.Duration
+}
+
+// NewRule returns a rule with the default recovery time.
+func NewRule(percentile string, limit time.Duration) Rule {
+	return Rule{percentile, limit, min(max(30*time.Second, timeouts*limit), time.Hour)}
+}
+
+// Describe states the rule in one sentence.
+func (x Rule) Describe() string {
+	return fmt.Sprintf("%s is at most %s before the crash and from %s after it, and every transaction is answered "+
+		"within %[3]s", x.Percentile, strict.Duration(x.Limit), strict.Duration(x.Recovery))
+}
+
+// Of returns the percentile that the rule limits.
+func (x Rule) Of(l result.Latency) result.Millis {
+	switch x.Percentile {
+	case "p50":
+		return l.P50
+	case "p95":
+		return l.P95
+	}
+	return l.P99
+}
+
+// queueing is the growth of the median latency from which a backlog is a queue, and not radios that fail over.
+const queueing = 4
+
+// Failure returns why the result of a trial breaks the rule, or "" if it passes.
+func (x Rule) Failure(r *result.Result) string {
+	exceeds := func(l result.Latency, when string) string {
+		return fmt.Sprintf("%s is %s ms %s", x.Percentile, display.Number(x.Of(l).Float()), when)
+	}
+	switch c := r.Recovery; {
+	case c == nil || c.BeforeMS.Count == 0 || c.AfterMS.Count == 0:
+		return "no latency was measured before or after the crash"
+	case x.Of(c.BeforeMS) > result.Millis(x.Limit):
+		return exceeds(c.BeforeMS, "before the crash")
+	case r.TimedOut+r.Failed > 0:
+		return x.unanswered()
+	case x.Of(c.AfterMS) > result.Millis(x.Limit):
+		return exceeds(c.AfterMS, fmt.Sprintf("from %s after the crash", strict.Duration(x.Recovery)))
+	case r.Steady.Saturated && c.AfterMS.P50 > queueing*c.BeforeMS.P50:
+		return "the backlog grows"
+	case !r.Validity.Valid:
+		return "invalid: " + strings.Join(r.Validity.Reasons, "; ")
+	}
+	return ""
+}
+
+func (x Rule) unanswered() string {
+	return fmt.Sprintf("transactions are not answered within %s", strict.Duration(x.Recovery))
+}
+
+// overload is the cause with which a trial is stopped early.
+type overload string
+
+func (o overload) Error() string { return string(o) }
+
+// watch returns a context that stops the trial of a number of devices once it can no longer pass.
+func (t *Trial) watch(ctx context.Context, devices int) (context.Context, context.CancelCauseFunc) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	rate, crash := t.Rate(devices), siteWarmup+t.Period(devices)
+	return simwatch.With(ctx, func(r *simwatch.Run) {
+		const deviations = 6 // of the number of arrivals
+		overdue := max(rate*(r.Now-2*t.Limit).Seconds(), 0)
+		switch {
+		case r.TimedOut > 0:
+			cancel(overload(t.unanswered()))
+		case r.Now > siteWarmup && r.Now < crash && float64(r.Answered) < overdue-deviations*math.Sqrt(overdue):
+			cancel(overload("the backlog grows before the crash"))
+		}
+	}), cancel
+}
