@@ -27,20 +27,6 @@ const maxNamedCells, minNamedCPU = 3, time.Second
 func (x *opened) announceCPU(
 	ctx context.Context, w IO, o SweepOptions, shard suite.Shard, rerun map[store.Status]bool,
 ) error {
-	return x.forecast(ctx, w, o, shard, rerun, printForecast)
-}
-
-// announceDuration is announceCPU as one line, in real time.
-func (x *opened) announceDuration(ctx context.Context, w IO, o SweepOptions) error {
-	return x.forecast(ctx, w, o, suite.Shard{N: 1}, nil, func(w io.Writer, cpu time.Duration, _ []forecast.Cell, _ int) {
-		fmt.Fprintln(w, "expected duration: roughly", simwatch.Rough(onCores(cpu, o.Jobs)))
-	})
-}
-
-func (x *opened) forecast(
-	ctx context.Context, w IO, o SweepOptions, shard suite.Shard, rerun map[store.Status]bool,
-	report func(w io.Writer, total time.Duration, cells []forecast.Cell, tuningRuns int),
-) error {
 	real := func(c *suite.Cell) bool { return c.Scenario.Mode != scenario.Sim }
 	if w.Quiet || o.announced || slices.ContainsFunc(x.cells, real) {
 		return nil
@@ -71,7 +57,7 @@ func (x *opened) forecast(
 	}
 	defer heap.Floor()()
 	if total := forecast.Fill(ctx, x.catalog, cells); total > 0 && ctx.Err() == nil {
-		report(w.Err, total, cells[:len(due)], len(cells)-len(due))
+		printForecast(w.Err, total, cells[:len(due)], len(cells)-len(due))
 	}
 	return nil // the sweep itself reports an interruption
 }
