@@ -36,17 +36,18 @@ func TestCandidates(t *testing.T) {
 		set  []string
 		want []string
 	}{
-		{nil, []string{"aliph", "azyzzyva", "chain", "pbft", "quorum", "rbft"}},
-		{[]string{"faults=cross-fault"}, []string{"aliph", "azyzzyva", "chain", "pbft", "quorum", "rbft", "xpaxos"}},
+		{nil, []string{"aliph", "azyzzyva", "chain", "pbft", "quorum", "rbft", "zlight"}},
+		{[]string{"faults=cross-fault"}, []string{"aliph", "azyzzyva", "chain", "pbft", "quorum", "rbft", "xpaxos", "zlight"}},
 		{[]string{"faults=crash", "nodes=3"}, []string{"etcd-raft", "xpaxos"}},
 		{[]string{"faults=cross-fault", "nodes=3"}, []string{"xpaxos"}},
+		{[]string{"devices=100", "faults=crash"}, []string{"aliph", "chain", "pbft", "quorum", "rbft", "xpaxos", "zlight"}},
 		{[]string{"nodes=3"}, nil},
 		{[]string{"nodes=3", "rivals=true"}, nil},
-		{[]string{"rivals=true"}, []string{"aardvark", "aliph", "azyzzyva", "bullshark", "chain", "hotstuff", "jolteon", "kauri", "pbft", "prime", "quorum", "r-aliph", "rbft", "simplex", "spinning", "tendermint"}},
+		{[]string{"rivals=true"}, []string{"aardvark", "aliph", "azyzzyva", "bullshark", "chain", "hotstuff", "jolteon", "kauri", "pbft", "prime", "quorum", "r-aliph", "rbft", "simplex", "spinning", "tendermint", "zlight"}},
 		{[]string{"survive=2"}, nil},
-		{[]string{"survive=2", "nodes=7"}, []string{"aliph", "azyzzyva", "chain", "pbft", "quorum", "rbft"}},
+		{[]string{"survive=2", "nodes=7"}, []string{"aliph", "azyzzyva", "chain", "pbft", "quorum", "rbft", "zlight"}},
 		// Where links lose packets, clients that ask all replicas are a candidate of their own.
-		{[]string{"topology=wifi-busy"}, []string{"aliph", "azyzzyva", "chain", "pbft", "pbft ask_all", "quorum", "rbft"}},
+		{[]string{"topology=wifi-busy"}, []string{"aliph", "azyzzyva", "chain", "pbft", "pbft ask_all", "quorum", "rbft", "zlight"}},
 	} {
 		in, out, err := Candidates(load(t, "", c.set...), catalog.Protocols())
 		require.NoError(t, err)
@@ -62,7 +63,7 @@ func TestCandidates(t *testing.T) {
 // candidate a scenario that a cluster of real processes takes.
 func TestExamplesMakeSuitesAndClusters(t *testing.T) {
 	c := &scenario.Catalog{Registry: catalog.Protocols()}
-	require.Len(t, Examples(), 3)
+	require.Len(t, Examples(), 4)
 	for _, name := range Examples() {
 		n := load(t, name)
 		in, _, err := Candidates(n, c.Registry)
@@ -74,7 +75,11 @@ func TestExamplesMakeSuitesAndClusters(t *testing.T) {
 		require.NoError(t, err, string(text))
 		cells, err := s.Expand(c)
 		require.NoError(t, err, string(text))
-		require.Len(t, cells, 5*len(in))
+		if n.Devices > 0 {
+			require.Len(t, cells, 3*len(in))
+		} else {
+			require.Len(t, cells, 5*len(in))
+		}
 		for i := range in {
 			text, err := Cluster(n, &in[i])
 			require.NoError(t, err)

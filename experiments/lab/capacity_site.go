@@ -15,12 +15,10 @@ import (
 	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/experiments/internal/capacity"
 	"github.com/edgebft/edgebft/experiments/internal/display"
-	"github.com/edgebft/edgebft/experiments/internal/forecast"
 	"github.com/edgebft/edgebft/experiments/internal/heap"
 	"github.com/edgebft/edgebft/experiments/internal/simwatch"
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/experiments/scenario"
-	"github.com/edgebft/edgebft/experiments/suite"
 	"github.com/edgebft/edgebft/experiments/sweep"
 	"github.com/edgebft/edgebft/internal/format/strict"
 )
@@ -57,7 +55,11 @@ func (o *CapacityOptions) siteCapacity(ctx context.Context, w IO, c *scenario.Ca
 		return w.json(s)
 	}
 	defer heap.Floor()()
-	announceSiteSearch(ctx, w, c, site)
+	if !w.Quiet {
+		devices, cpu := site.TypicalSearch(s.N)
+		fmt.Fprintf(w.Err, "expected duration: roughly %s if the site serves %d devices, and longer if it serves more\n",
+			simwatch.Rough(onCores(cpu, 2)), devices)
+	}
 	out := o.header(s)
 	out.Found, err = site.Search(ctx, o.runner(w, c), func(p *capacity.Probe) {
 		if !w.Quiet {
@@ -88,19 +90,6 @@ func (o *CapacityOptions) siteCapacity(ctx context.Context, w IO, c *scenario.Ca
 		err = exit.Errorf(exit.Liveness, "no number of devices down to %d passes: %s", shown.Devices, shown.Failure)
 	}
 	return err
-}
-
-// announceSiteSearch prints the expected duration of a search, which grows with its result.
-func announceSiteSearch(ctx context.Context, w IO, c *scenario.Catalog, site *capacity.Site) {
-	// A search whose result is growth times its start needs the CPU time of about this many first trials.
-	const growth, trials = 4, 20
-	s, err := site.At(site.Start(), 1)
-	if w.Quiet || err != nil {
-		return
-	}
-	cpu := forecast.Fill(ctx, c, []forecast.Cell{{Cell: &suite.Cell{Scenario: s}}})
-	fmt.Fprintf(w.Err, "expected duration: roughly %s if the site serves %d devices, and longer if it serves more\n",
-		simwatch.Rough(onCores(trials*cpu, 2)), growth*site.Start())
 }
 
 // onCores converts CPU time to real time, for a number of parallel jobs; 0 is one per core.

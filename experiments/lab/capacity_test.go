@@ -39,12 +39,15 @@ func TestCapacityIsJustBelowLinkLimit(t *testing.T) {
 }
 
 func TestCapacityRejectsInvalidInput(t *testing.T) {
-	pbft := func(set string) SimOptions { return SimOptions{Set: []string{"protocol=pbft", set}} }
+	pbft := func(set ...string) SimOptions { return SimOptions{Set: append([]string{"protocol=pbft"}, set...)} }
 	for want, o := range map[string]CapacityOptions{
-		"--p99 is 0s":                   {Interval: time.Second},
-		"--interval is 0s":              {Limit: time.Second},
-		`did you mean "chain"`:          {Limit: time.Second, Interval: time.Second, Sim: pbft("protocol=chian")},
-		"longer than the latency limit": {Limit: time.Second, Interval: time.Second, Sim: pbft("workload.timeout=1s")},
+		"--p99 is 0s":          {Interval: time.Second},
+		"--interval is 0s":     {Limit: time.Second},
+		`did you mean "chain"`: {Limit: time.Second, Interval: time.Second, Sim: pbft("protocol=chian")},
+		"cannot simulate the devices: portals is 0": {Limit: time.Second, Interval: time.Second, Sim: pbft("devices=9", "portals=0")},
+		"portals serve only the marketplace":        {Limit: time.Second, Interval: time.Second, Sim: pbft("devices=9", "workload.app=kv")},
+		"one transaction per minute":                {Limit: time.Second, Interval: time.Hour, Sim: pbft("devices=9")},
+		"longer than the latency limit":             {Limit: time.Second, Interval: time.Second, Sim: pbft("workload.timeout=1s")},
 	} {
 		w, _ := capture()
 		o.Percentile = "p99"

@@ -10,9 +10,12 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/edgebft/edgebft/experiments/choose"
 	"github.com/edgebft/edgebft/experiments/exit"
+	"github.com/edgebft/edgebft/experiments/internal/capacity"
+	"github.com/edgebft/edgebft/experiments/internal/simwatch"
 	"github.com/edgebft/edgebft/experiments/internal/tune"
 	"github.com/edgebft/edgebft/experiments/stats"
 	"github.com/edgebft/edgebft/experiments/store"
@@ -118,7 +121,7 @@ func Choose(ctx context.Context, w IO, o ChooseOptions) error {
 	}
 	c.Results = filepath.Join(o.Sweep.Results, need.Name)
 	x.store = store.At(c.Results)
-	if err := x.announceDuration(ctx, w, o.Sweep); err != nil {
+	if err := x.announceChoice(ctx, w, o.Sweep, need); err != nil {
 		return err
 	}
 	if need.Tune && !w.Quiet {
@@ -162,6 +165,27 @@ func Choose(ctx context.Context, w IO, o ChooseOptions) error {
 		c.Command = simCommand(c.Cluster, c.Site.Trial)
 	}
 	return c.print(w, advice, nil)
+}
+
+// announceChoice prints the expected duration of the cells that have no result yet.
+func (x *opened) announceChoice(ctx context.Context, w IO, o SweepOptions, need *choose.Need) error {
+	if need.Devices == 0 || w.Quiet {
+		return x.announceCPU(ctx, w, o, suite.Shard{N: 1}, nil)
+	}
+	due, _, _, err := x.due(suite.Shard{N: 1}, nil)
+	if err != nil {
+		return err
+	}
+	var cpu time.Duration
+	for _, c := range due {
+		cpu += capacity.CPUTime(c.Scenario.N, float64(c.Scenario.Workload.Rate)/1e6, c.Scenario.Window.Total())
+	}
+	line := "expected duration: roughly " + simwatch.Rough(onCores(cpu, o.Jobs))
+	if need.Tune {
+		line += ", and several times as long for tuning"
+	}
+	fmt.Fprintln(w.Err, line)
+	return nil
 }
 
 // tuned returns a candidate with the options that it was measured with.

@@ -22,6 +22,8 @@
 // such cell or the run no such metric, and "undecided" that no run was usable.
 //
 // A table with the key model keeps the values of that older model version. It is neither regenerated nor tested.
+//
+// A comment that begins with "<!-- sites" marks a table of the results of edgebft capacity; see siteMarker.
 package main
 
 import (
@@ -63,6 +65,9 @@ func execute() (err error) {
 	defer stop()
 	for _, path := range pages {
 		if err := rewrite(ctx, &r, path); err != nil {
+			return err
+		}
+		if err := rewriteSites(ctx, &r, path); err != nil {
 			return err
 		}
 	}

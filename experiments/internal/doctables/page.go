@@ -102,6 +102,10 @@ func rewrite(ctx context.Context, r *recorder, path string) error {
 		}
 		text = text[:t.start] + t.markdown() + text[t.end:]
 	}
+	return r.replacePage(path, old, text)
+}
+
+func (r *recorder) replacePage(path, old, text string) error {
 	if text == old {
 		return nil
 	}

@@ -1,0 +1,144 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/edgebft/edgebft/experiments/internal/capacity"
+	"github.com/edgebft/edgebft/experiments/internal/display"
+	"github.com/edgebft/edgebft/experiments/result"
+	"github.com/edgebft/edgebft/experiments/run"
+	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/experiments/store"
+	"github.com/edgebft/edgebft/internal/format/strict"
+)
+
+// markedSites matches the YAML of a siteMarker, and the table after it if there is one.
+var markedSites = regexp.MustCompile(`(?m)^<!-- sites\n((?s:.*?))-->\n((?:\n?(?:\|.*\n)+)?)`)
+
+// siteMarker describes a table of sites, which have the defaults of edgebft capacity. A row with a number of devices
+// shows that trial, and any other row the capacity.
+type siteMarker struct {
+	Set  []string `key:"set" doc:"scenario keys of all rows, as for --set"`
+	Rows []struct {
+		Title string   `key:"title"`
+		Set   []string `key:"set"`
+	} `key:"rows"`
+}
+
+const siteHeader = "\n| site | devices | radios | p50, ms | p99, ms | outage, s | p99 after, ms | verdict |\n" +
+	"|---|--:|--:|--:|--:|--:|--:|---|\n"
+
+type siteRow struct {
+	title string
+	*capacity.Site
+}
+
+func readSiteRows(path, yaml string) (rows []siteRow, err error) {
+	var m siteMarker
+	doc, err := strict.Parse(path, []byte(yaml))
+	if err == nil {
+		err = doc.Decode(&m)
+	}
+	if err != nil {
+		return nil, err
+	}
+	for _, row := range m.Rows {
+		s, err := scenario.Parse(row.Title, []byte("{}"), slices.Concat(m.Set, row.Set)...)
+		if err != nil {
+			return nil, err
+		}
+		site, err := capacity.NewSite(run.Catalog(), s, capacity.NewRule("p99", time.Second), capacity.DefaultInterval)
+		if err != nil {
+			return nil, err
+		}
+		rows = append(rows, siteRow{row.Title, site})
+	}
+	return rows, nil
+}
+
+func (x siteRow) markdown(p *capacity.Probe) string {
+	fields := []string{x.title, display.Decimals(float64(p.Devices), 0), display.Decimals(float64(p.ClientHosts), 0)}
+	if r := p.Recovery; r == nil {
+		fields = append(fields, "-", "-", "-", "-")
+	} else {
+		for _, v := range []result.Millis{r.BeforeMS.P50, r.BeforeMS.P99, p.OutageMS / 1000, r.AfterMS.P99} {
+			fields = append(fields, display.Number(v.Float()))
+		}
+	}
+	return "| " + strings.Join(fields, " | ") + " | " + cmp.Or(p.Failure, "passes") + " |\n"
+}
+
+func simulateSite(ctx context.Context, s *scenario.Scenario) (*result.Result, error) {
+	out, err := run.Sim(ctx, run.Catalog(), s, run.Options{})
+	if err != nil {
+		return nil, err
+	}
+	if state, reason := out.Result.Judge(); state == result.Violated {
+		return nil, fmt.Errorf("%d devices: %s", s.Clients, reason)
+	}
+	return out.Result, nil
+}
+
+// site returns the trial that a row shows. It records the row in the format of edgebft capacity --json, and measures
+// it again with any value of -rerun.
+func (r *recorder) site(ctx context.Context, x siteRow) (*capacity.Probe, error) {
+	s, err := x.First()
+	if err != nil {
+		return nil, err
+	}
+	found := new(capacity.Found)
+	file := filepath.Join(r.dir, "sites", fmt.Sprintf("%s-%d.json", s.ID(), x.Asked))
+	if data, err := os.ReadFile(file); err == nil && len(r.rerun) == 0 && json.Unmarshal(data, found) == nil {
+		return cmp.Or(found.At, found.Above), nil
+	}
+	fmt.Fprintf(r.log, "%s: measuring %s\n", file, x.title)
+	if x.Asked > 0 {
+		found.At, err = x.Try(ctx, simulateSite, x.Asked, s.Seed)
+	} else {
+		found, err = x.Search(ctx, simulateSite, func(*capacity.Probe) {})
+	}
+	if err != nil {
+		return nil, err
+	}
+	data, err := json.Marshal(found)
+	if err = cmp.Or(err, os.MkdirAll(filepath.Dir(file), 0o755)); err != nil {
+		return nil, err
+	}
+	return cmp.Or(found.At, found.Above), store.Replace(file, data)
+}
+
+// rewriteSites regenerates the tables of sites on a page.
+func rewriteSites(ctx context.Context, r *recorder, path string) error {
+	data, err := os.ReadFile(path)
+	if err != nil {
+		return err
+	}
+	text := string(data)
+	for _, at := range slices.Backward(markedSites.FindAllStringSubmatchIndex(text, -1)) {
+		rows, err := readSiteRows(path, text[at[2]:at[3]])
+		if err != nil {
+			return err
+		}
+		table := siteHeader
+		for _, row := range rows {
+			p, err := r.site(ctx, row)
+			if err != nil {
+				return fmt.Errorf("%s: %s: %w", path, row.title, err)
+			}
+			table += row.markdown(p)
+		}
+		text = text[:at[4]] + table + text[at[5]:]
+	}
+	return r.replacePage(path, string(data), text)
+}

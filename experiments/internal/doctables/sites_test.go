@@ -1,0 +1,40 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"os"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/internal/harness/testenv"
+)
+
+// TestSitesAreCurrent repeats the trial behind the first row of each table.
+func TestSitesAreCurrent(t *testing.T) {
+	testenv.Long(t)
+	t.Chdir("../../..")
+	const page = "docs/results/sites.md"
+	text, err := os.ReadFile(page)
+	require.NoError(t, err)
+	tables := markedSites.FindAllStringSubmatch(string(text), -1)
+	require.NotEmpty(t, tables)
+	for _, table := range tables {
+		rows, err := readSiteRows(page, table[1])
+		require.NoError(t, err)
+		printed := parseMarkdown(table[2])[1:]
+		require.Len(t, printed, len(rows))
+		devices, err := strconv.Atoi(strings.ReplaceAll(printed[0][1], ",", ""))
+		require.NoError(t, err)
+		seed := int64(1)
+		if rows[0].Asked == 0 {
+			seed += 2 // the last confirmation
+		}
+		p, err := rows[0].Try(t.Context(), simulateSite, devices, seed)
+		require.NoError(t, err)
+		require.Contains(t, table[2], rows[0].markdown(p), "run make tables TABLES='-rerun stale %s'", page)
+	}
+}
