@@ -96,6 +96,7 @@ func TestSiteSearchStopsFarAboveAskedDevices(t *testing.T) {
 }
 
 func TestTrialExcludesFailoverOfLateRadios(t *testing.T) {
+	testenv.Campaign(t)
 	site := newSite(t)
 	site.Interval = time.Minute // so most radios notice the crash after the recovery time
 	p, err := site.Try(t.Context(), simulate, 60, 1)
