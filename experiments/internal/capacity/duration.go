@@ -11,13 +11,13 @@ import (
 // CPUTime estimates the cost of simulating a site on a slow server core. Package forecast would extrapolate from the
 // first moments of the run, in which thousands of radios and the portals are still starting.
 func CPUTime(replicas int, rate float64, length time.Duration) time.Duration {
-	const perSecond, perTransaction = 0.02, 0.0004 // seconds, with four replicas
+	const perSecond, perTransaction = 0.035, 0.00035 // seconds, with four replicas
 	return simwatch.Seconds(length.Seconds() * (perSecond + rate*perTransaction) * float64(replicas) / 4)
 }
 
 // TypicalSearch returns the CPU time of a search whose result is the returned number of devices.
 func (x *Site) TypicalSearch(replicas int) (devices int, cpu time.Duration) {
-	const typicalRate, trials = 800, 9
+	const typicalRate, trials = 800, 7
 	devices = max(x.devicesFor(typicalRate), x.Start(), x.Asked)
 	return devices, CPUTime(replicas, x.Rate(devices), trials*(siteWarmup+3*x.Period(devices)+x.Recovery))
 }
