@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/experiments/suite"
 )
 
 const testSuite = `suite: s
@@ -99,7 +101,7 @@ claims:
 
 	lowest := tables[0].rows[0][3]
 	require.Len(t, lowest.cells, 4)
-	groups, err := r.groups(t.Context(), "s", lowest.cells[1:])
+	groups, err := r.groups(t.Context(), &suite.Suite{Name: "s"}, lowest.cells[1:])
 	require.NoError(t, err)
 	_, err = lowest.format(tables[0].suite, groups)
 	require.ErrorIs(t, err, errUndecided, "one configuration has no result")
