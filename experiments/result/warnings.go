@@ -23,13 +23,14 @@ var (
 	resendOptions = []string{"client_timeout"}
 )
 
-// Warn fills in Warnings for a misplaced window, and for a run without faults in which timeouts expired. The texts hold
-// no counts, so that a sweep can print each of them once.
+// Warn fills in Warnings for a misplaced window, deprecated gossip, and a run without faults in which timeouts expired.
+// The texts hold no counts, so that a sweep can print each of them once.
 func (r *Result) Warn(s *scenario.Scenario, l *Load) {
 	r.warnOfWindow(s)
 	r.warnOfShortWindow(s, l)
 	r.labelBackground(s)
 	r.markShape(s)
+	r.warnOfDeprecatedGossip(s.Gossip)
 	if len(s.Faults) > 0 || len(s.Adversaries) > 0 || s.Membership != nil {
 		return
 	}
@@ -80,6 +81,13 @@ func (r *Result) Warn(s *scenario.Scenario, l *Load) {
 		case f.Standings["too-few"] > 0:
 			warn("too few relays were ready for PAG, so relays pulled their blocks", []string{"gossip.nodes"})
 		}
+	}
+}
+
+// warnOfDeprecatedGossip warns of roster: ledger, which a scenario can also get by default.
+func (r *Result) warnOfDeprecatedGossip(g *scenario.Gossip) {
+	if g != nil && g.Blocks() && !g.Tiered() {
+		r.Warnings = append(r.Warnings, "gossip.roster: ledger is deprecated and not deployable; set gossip.roster to signed")
 	}
 }
 

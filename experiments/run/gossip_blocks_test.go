@@ -15,7 +15,6 @@ import (
 
 // Edge nodes follow the marketplace of the committee: every honest one has each block by the deadline
 // and the same state as all others, free riders are excluded by order, whatever one validator does.
-// The full size is in the suite pag.
 func TestGossipOfBlocks(t *testing.T) {
 	const base = `{protocol: pbft, f: 1, duration: 4s, workload: {app: market, kind: open, rate: 100/s}, options: {block: 25},
 		gossip: {content: blocks, nodes: 30, free_riders: 20%}`
@@ -33,6 +32,8 @@ func TestGossipOfBlocks(t *testing.T) {
 			r := simulate(t, base+x.text, Options{}).Result
 			state, why := r.Judge()
 			require.Equal(t, result.OK, state, why)
+			require.Contains(t, r.Warnings,
+				"gossip.roster: ledger is deprecated and not deployable; set gossip.roster to signed")
 			g := r.Gossip
 			require.Equal(t, 24, g.Counted)
 			require.Greater(t, g.Updates, int64(10))

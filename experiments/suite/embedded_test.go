@@ -4,6 +4,7 @@ package suite_test
 
 import (
 	"fmt"
+	"path/filepath"
 	"slices"
 	"testing"
 
@@ -16,6 +17,7 @@ import (
 	"github.com/edgebft/edgebft/internal/harness/testenv"
 )
 
+// cells expands a suite, and checks that no cell uses the deprecated block gossip.
 func cells(t *testing.T, name, profile string) []*suite.Cell {
 	t.Helper()
 	s, err := suite.Load(name, profile)
@@ -24,6 +26,11 @@ func cells(t *testing.T, name, profile string) []*suite.Cell {
 	out, err := s.Expand(run.Catalog())
 	require.NoError(t, err)
 	require.NotEmpty(t, out)
+	for _, c := range out {
+		if g := c.Scenario.Gossip; g != nil && g.Blocks() {
+			require.True(t, g.Tiered(), "%s: %s uses the deprecated roster: ledger", name, c.Label())
+		}
+	}
 	return out
 }
 
@@ -48,6 +55,15 @@ func TestEmbeddedSuites(t *testing.T) {
 	}
 	require.Len(t, sizes, 3)
 	require.GreaterOrEqual(t, len(rates), 2)
+}
+
+func TestSuitesOfTheDocuments(t *testing.T) {
+	paths, err := filepath.Glob("../../docs/results/suites/*.yaml")
+	require.NoError(t, err)
+	require.NotEmpty(t, paths)
+	for _, path := range paths {
+		cells(t, path, "")
+	}
 }
 
 // The suite of faults has every kind of fault, but for those of gossip, which has its own suite, every way to

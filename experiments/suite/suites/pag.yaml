@@ -75,11 +75,9 @@ runs:
         false-ack: {adversaries: [{nodes: [m7], attack: false-ack, options: {after: 12s}}]}
         forge: {adversaries: [{nodes: [m7], attack: forge, options: {after: 12s}}]}
         idle: {adversaries: [{nodes: [m7], attack: idle, options: {after: 12s}}]}
-        false-lift: {adversaries: [{nodes: [m7], attack: false-lift, options: {after: 12s}}]}
-  # Members follow the marketplace of the committee; the first fifth of them forwards nothing.
-  # This run uses the deprecated roster: ledger. The suite edge-scale measures the deployed relays.
+        false-lift: {adversaries: [{nodes: [m7], attack: false-lift, options: {after: 12s}}]}  # Relays and leaves follow the marketplace; the first fifth of the relays forwards nothing. A cluster admits 128 relays.
   - name: blocks
-    set: {workload: {app: market, kind: open, rate: 200/s, options: {stories: true}}, clients: 200, options.block: 50, gossip.content: blocks, gossip.nodes: 200, gossip.round: 250ms, gossip.free_riders: 20%, window.measure: 10s}
+    set: {workload: {app: market, kind: open, rate: 200/s, options: {stories: true}}, clients: 200, options.block: 50, gossip.content: blocks, gossip.roster: signed, gossip.nodes: 128, gossip.leaves: 72, gossip.round: 250ms, gossip.free_riders: 20%, window.measure: 10s}
     matrix:
       variant:
         free riders only: {}
@@ -87,8 +85,7 @@ runs:
         and a dead validator: {faults: [{kind: crash, at: 1s, nodes: [2]}]}
 profiles:
   quick:
-    "runs[8].set": {workload: {app: market, kind: open, rate: 100/s, options: {stories: true}}, clients: 100, options.block: 25, gossip.content: blocks, gossip.nodes: 50, gossip.round: 250ms, gossip.free_riders: 20%, window.measure: 4s}
-    "claims[5].known": [] # 50 members need fewer rounds
+    "runs[8].set": {workload: {app: market, kind: open, rate: 100/s, options: {stories: true}}, clients: 100, options.block: 25, gossip.content: blocks, gossip.roster: signed, gossip.nodes: 50, gossip.round: 250ms, gossip.free_riders: 20%, window.measure: 4s}
     base.gossip.nodes: 200
     base.window.measure: 6s
     "runs[1].matrix": {gossip.nodes: [100, 1000]}
@@ -177,10 +174,6 @@ claims:
   - id: blocks
     text: "every correct member receives every block within 12 rounds of its certificate, even with a Byzantine validator"
     check: {value: delivery_least, where: {run: blocks}, for_each: [variant], min: 1}
-    known:
-      - where: {variant: and a silent validator}
-        value: 0.976
-        reason: 2 of 6,720 deliveries are late; with 200 members, the slowest need nearly all 12 rounds
   - id: crash
     text: "if a tenth of the members crash, the others still receive at least 99 % of the updates"
     check: {value: delivery, where: {run: crash, variant: a tenth crashes}, min: 0.99}
