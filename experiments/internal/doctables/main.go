@@ -19,7 +19,8 @@
 //	-->
 //
 // The types marker and column document the keys. Values are medians over the seeds. A dash means that the suite has no
-// such cell or the run no such metric, and "undecided" that no run was usable.
+// such cell or the run no such metric, and "undecided" that no run was usable. "(short window)" follows a value that
+// depends on a run whose window was too short for its latency.
 //
 // A table with the key model keeps the values of that older model version. It is neither regenerated nor tested.
 //

@@ -87,7 +87,7 @@ func (r *recorder) fill(ctx context.Context, t *table, entries []*entry) error {
 		if len(e.cells) == 0 {
 			continue
 		}
-		if e.text, err = e.format(t.suite, groups); errors.Is(err, errUndecided) {
+		if e.text, err = e.formatMarked(t.suite, groups); errors.Is(err, errUndecided) {
 			e.text = "undecided"
 		} else if err != nil {
 			return fmt.Errorf("column %q at %v: %w", e.column.Title, e.where, err)
@@ -100,6 +100,21 @@ var (
 	errUndecided = errors.New("no usable run")
 	errAmbiguous = errors.New("several configurations match; narrow where, or set load")
 )
+
+// formatMarked marks an entry that depends on a run whose window was too short. A column with load: peak leaves such
+// runs out, as a sweep's summary does.
+func (e *entry) formatMarked(s *suite.Suite, groups []*stats.Group) (string, error) {
+	kept, affected := stats.WithoutShortWindows(groups)
+	without, err := e.format(s, kept)
+	if len(affected) == 0 || e.column.Load == "peak" {
+		return without, err
+	}
+	text, err := e.format(s, groups)
+	if err == nil && text != without {
+		text += " (short window)"
+	}
+	return text, err
+}
 
 func (e *entry) format(s *suite.Suite, groups []*stats.Group) (string, error) {
 	c := e.column

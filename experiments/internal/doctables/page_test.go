@@ -62,6 +62,29 @@ func TestRewriteFillsTablesAndSampleFindsStaleValues(t *testing.T) {
 		`run make tables TABLES='-rerun stale page.md'`}, staleEntries(t, tables))
 }
 
+func TestRewriteMarksShortWindows(t *testing.T) {
+	t.Chdir(t.TempDir())
+	writePage(t, `<!-- table
+suite: s.yaml
+by: [variant]
+no_sizes: true
+columns:
+  - {title: size, metric: replicas, decimals: 0}
+  - {title: ratio, metric: replicas, to: {variant: brief}, decimals: 0}
+  - {title: peak, metric: replicas, load: peak, decimals: 0}
+-->
+`)
+	require.NoError(t, os.WriteFile("s.yaml", []byte(`suite: s
+base: {protocol: pbft, clients: 8, topology: 4g, window: {warmup: 1s, measure: 3s}}
+matrix: {variant: {ample: {}, brief: {window.measure: 50ms}}}
+`), 0o644))
+	require.NoError(t, rewrite(t.Context(), &recorder{dir: "results", log: io.Discard}, "page.md"))
+	text, _, err := readPage("page.md")
+	require.NoError(t, err)
+	require.Contains(t, text, "| ample | 4 | 1 (short window) | 4 |")
+	require.Contains(t, text, "| brief | 4 (short window) | 1 (short window) | undecided |")
+}
+
 func TestTablesOfAnOlderModelNeedALabel(t *testing.T) {
 	t.Chdir(t.TempDir())
 	old := strings.Replace(testPage, "suite:", "model: 2\nsuite:", 1)
