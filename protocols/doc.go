@@ -37,7 +37,8 @@
 //     A total-order protocol normally writes only an orderer and lets
 //     protocols/smr do the rest: client table, batching, execution with undo,
 //     checkpoints, state transfer and replies.
-//  4. Return an [Entry], and give it to edgebft.Main in a program of your own, or add one line to experiments/catalog.
+//  4. Return an [Entry], and give it to edgebft.Main in a program of your own, or add one line to
+//     internal/cluster/registry.
 //
 // Three features are optional. A node that reports the sizes of its data structures ([Bounded]) has their bounds
 // checked in every simulation. A [Point] is a failpoint: it marks a rarely taken code path so that schedule exploration
