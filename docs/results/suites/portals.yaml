@@ -5,7 +5,7 @@ base:
   clients: 1024
   client_hosts: 64
   gateways: {mode: portal, place: replicas}
-  workload: {app: savs, kind: closed, options: {start: steady}, timeout: 1m}
+  workload: {app: savs, kind: closed, options: {start: steady, stories: true}, timeout: 1m}
   checks: {linearizability: false}
   window: {warmup: 3s, measure: 5s}
 matrix:
@@ -18,14 +18,13 @@ runs:
     matrix: {protocol: [rbft], gateways.mode: [portal-unbundled, portal], seed: {count: 3}}
   - name: singly
     set: {gateways.batch: 1}
-    matrix: {protocol: [quorum, chain, rbft, xpaxos], client_hosts: [64, 1024], seed: {count: 3}}
+    matrix: {protocol: [quorum, chain, rbft, xpaxos], client_hosts: [64, 1024]}
   - name: light
     set: {workload.kind: open, window.measure: 15s}
     matrix:
       protocol: [quorum, chain, rbft, xpaxos]
       gateways.mode: [portal-unbundled, portal]
       workload.rate: [10/s, 100/s]
-      seed: {count: 3}
   - name: workloads
     matrix:
       protocol: [quorum, chain, rbft, xpaxos]
