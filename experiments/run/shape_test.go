@@ -10,7 +10,7 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/experiments/scenario"
-	"github.com/edgebft/edgebft/internal/cluster"
+	clusterconfig "github.com/edgebft/edgebft/internal/cluster"
 )
 
 func resolveShape(keys string, overrides ...string) (*scenario.Scenario, error) {
@@ -57,8 +57,8 @@ func TestShapeKeysRejectContradictions(t *testing.T) {
 }
 
 func TestDeployableShapesFollowTheLimitOfClusters(t *testing.T) {
-	require.Empty(t, result.ShapeOf(&scenario.Scenario{ClientHosts: cluster.MaxPortals}).Undeployable)
-	require.NotEmpty(t, result.ShapeOf(&scenario.Scenario{ClientHosts: cluster.MaxPortals + 1}).Undeployable)
+	require.Empty(t, result.ShapeOf(&scenario.Scenario{ClientHosts: clusterconfig.MaxPortals}).Undeployable)
+	require.NotEmpty(t, result.ShapeOf(&scenario.Scenario{ClientHosts: clusterconfig.MaxPortals + 1}).Undeployable)
 }
 
 func TestResultsMarkTheirShape(t *testing.T) {
