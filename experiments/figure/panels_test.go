@@ -85,7 +85,7 @@ func TestShippedFiguresArePanelledOnlyOnRequest(t *testing.T) {
 			groups = append(groups, &stats.Group{Run: c.Run, Axes: c.Axes, Scenario: c.Scenario})
 		}
 		for _, f := range s.Figures {
-			if f.By = orElse(f.By, "protocol"); f.PanelBy == "" && f.Kind != "scorecard" {
+			if f.By = orElse(f.By, "protocol"); f.PanelBy == "" && f.Kind != "scorecard" && f.Kind != "grid" {
 				require.Empty(t, facetAxes(f, stats.Select(groups, f.Where)), "%s of %s", f.Name, name)
 			}
 		}

@@ -106,8 +106,7 @@ profiles:
       name: largest
       set: {window.precision: 10%}
       matrix:
-        variant: {quorum: {protocol: quorum}, chain: {protocol: chain},
-          xpaxos: {protocol: xpaxos, window.warmup: 2m, window.measure: 6m}}
+        variant: {quorum: {protocol: quorum}, chain: {protocol: chain}, xpaxos: {protocol: xpaxos}}
         n: [64, 100]
         devices: [256]
     exclude: # for their CPU time
