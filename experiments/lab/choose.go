@@ -265,6 +265,9 @@ func (c *chosen) print(w IO, a *choose.Advice, verdict error) error {
 	}
 	if c.Protocol != "" {
 		fmt.Fprintf(w.Out, "\n%s: %s; %s\nresults  %s\nreport   %s\nstart    edgebft cluster up --scenario %s\n", c.Protocol, a.Best.Verdict(), c.Why, c.Results, filepath.Join(c.Results, "report.html"), c.Cluster)
+		if c.Command != "" { // only a site with devices has one
+			fmt.Fprintf(w.Out, "deploy   edgebft cluster init DIR --scenario %s --hosts HOST,...\n", c.Cluster)
+		}
 	}
 	return verdict
 }

@@ -98,9 +98,10 @@ func (o *PredictOptions) hardware() (set []string) {
 	return set
 }
 
-// predictWindow returns a window in which the number of Poisson arrivals varies by about 3 % at most, within limits.
+// predictWindow returns a window in which the number of Poisson arrivals varies by about 1.3 % at most, within limits.
+// The simulation and the load draw different arrivals.
 func predictWindow(s *scenario.Scenario) time.Duration {
-	const transactions, minSeconds, maxSeconds = 1000, 30, 600
+	const transactions, minSeconds, maxSeconds = 6000, 30, 600
 	seconds := int64(0)
 	if rate := int64(s.Workload.Rate); rate > 0 {
 		seconds = transactions * int64(arrival.PerSecond) / rate

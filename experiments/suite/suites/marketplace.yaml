@@ -109,6 +109,37 @@ profiles:
         variant: {quorum: {protocol: quorum}, chain: {protocol: chain}, xpaxos: {protocol: xpaxos}}
         n: [64, 100]
         devices: [256]
+    runs[10]:
+      name: edge-replicas
+      set: {options.edge: true, devices: 256}
+      matrix:
+        variant: {quorum: {protocol: quorum}, chain: {protocol: chain}, rbft: {protocol: rbft}, xpaxos: {protocol: xpaxos}}
+        n: [4, 16]
+    runs[11]:
+      name: edge-gateway
+      set: {options.edge: true, portals: 0, n: 4, options.block: 1024, gateways: {count: 1, batch: 1024, delay: 0s}}
+      matrix:
+        variant: {quorum-gateway: {protocol: quorum}, chain-gateway: {protocol: chain}, rbft-gateway: {protocol: rbft},
+          xpaxos-gateway: {protocol: xpaxos}}
+        devices: [1, 64]
+    runs[12]:
+      name: edge-faults
+      set: {options.edge: true, devices: 1000, interval: 10s, gateways.place: own, workload.kind: open,
+        workload.timeout: 10s, window: {warmup: 5s, measure: 25s}}
+      matrix:
+        protocol: [quorum, chain, rbft, xpaxos]
+        variant:
+          healthy: {explain: latency}
+          crash: {faults: [{kind: crash, nodes: [0], at: 10s}]}
+          slow-leader: {adversaries: [{nodes: [0], attack: delay, options: {after: 10s}}]}
+    figures[13]: {kind: tput-latency, name: edge-workloads, by: variant, panel_by: workload.app, where: {run: ["", edge]},
+      width: 7in, height: 4.4in}
+    figures[14]: {kind: peak-n, name: edge-replicas, by: variant, where: {run: [replicas, edge-replicas]}, width: 7in}
+    figures[15]: {kind: tput-latency, name: edge-gateway, by: protocol, where: {run: [gateway, edge-gateway]}, width: 7in}
+    figures[16]: {kind: fault-timeline, name: edge-crash, by: protocol, where: {run: edge-faults, variant: crash},
+      panels: [throughput, latency], width: 7in}
+    figures[17]: {kind: fault-timeline, name: edge-slow-leader, by: protocol, panels: [throughput, latency], width: 7in,
+      where: {run: edge-faults, variant: slow-leader}}
     exclude: # for their CPU time
       - {workload.app: [registrations, auctions, channels], seed: [2, 3]}
       - {workload.app: [registrations, auctions, channels], devices: [8, 4096]}
@@ -120,7 +151,8 @@ profiles:
     tune:
       set: {checks.linearizability: false}
       settings: # these runs are not tuned
-        - {where: {run: ["", replicas, large, largest, light, own-radios, networks, gateway, faults, edge]}}
+        - {where: {run: ["", replicas, large, largest, light, own-radios, networks, gateway, faults, edge,
+            edge-replicas, edge-gateway, edge-faults]}}
 modes:
   # All processes share this machine, so the loads are light. They cannot emulate a channel, so the links are private.
   local:
