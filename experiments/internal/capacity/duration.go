@@ -8,8 +8,8 @@ import (
 	"github.com/edgebft/edgebft/experiments/internal/simwatch"
 )
 
-// CPUTime estimates the cost of simulating a site on a slow server core. Package forecast would extrapolate from the
-// first moments of the run, in which thousands of radios and the portals are still starting.
+// CPUTime estimates the cost of simulating a site on a slow server core. A pilot of package forecast would spend
+// up to seconds on the setup of each site.
 func CPUTime(replicas int, rate float64, length time.Duration) time.Duration {
 	const perSecond, perTransaction = 0.035, 0.00035 // seconds, with four replicas
 	return simwatch.Seconds(length.Seconds() * (perSecond + rate*perTransaction) * float64(replicas) / 4)

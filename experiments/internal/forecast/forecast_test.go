@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/experiments/internal/simwatch"
 	"github.com/edgebft/edgebft/experiments/run"
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/experiments/suite"
@@ -46,4 +47,11 @@ func TestFillScalesPilotsWithinItsBudget(t *testing.T) {
 func TestExtrapolateIgnoresTheInitialBurst(t *testing.T) {
 	const s = time.Second
 	require.Equal(t, 150*s, extrapolate([]sample{{0, 0}, {51 * s, s}, {55 * s, 5 * s}, {60 * s, 10 * s}}, 100*s))
+}
+
+func TestPilotOutlastsTheStartOfLargeSite(t *testing.T) {
+	starting, large := &simwatch.Run{Now: 50 * time.Millisecond, Total: time.Minute}, &pilot{setup: time.Second}
+	require.False(t, new(pilot).continues(starting, maxPilot))
+	require.True(t, large.continues(starting, maxPilot))
+	require.False(t, large.continues(starting, large.setup))
 }

@@ -41,8 +41,7 @@ func runPilot(ctx context.Context, catalog *scenario.Catalog, s *scenario.Scenar
 		}
 		cpu := max(used()-p.setup, 1) // the clock may be coarse
 		samples = append(samples, sample{cpu, r.Now})
-		typical := r.Answered > 0 && r.Now.Seconds() > pilotShare*r.Total.Seconds()
-		if ctx.Err() != nil || !r.Done && cpu < maxPilot && (cpu < minPilot || !typical) {
+		if ctx.Err() != nil || p.continues(r, cpu) {
 			return
 		}
 		if !r.Done {
@@ -52,6 +51,13 @@ func runPilot(ctx context.Context, catalog *scenario.Catalog, s *scenario.Scenar
 		cancel()
 	}), catalog, s, run.Options{})
 	return p
+}
+
+// continues reports whether a pilot needs more events than those that took cpu. After a long setup it may exceed
+// maxPilot, because the first events of a large site also have a one-time cost that grows with its size.
+func (p *pilot) continues(r *simwatch.Run, cpu time.Duration) bool {
+	typical := r.Answered > 0 && r.Now.Seconds() > pilotShare*r.Total.Seconds()
+	return !r.Done && cpu < max(maxPilot, p.setup) && (cpu < minPilot || !typical)
 }
 
 // extrapolate returns the CPU time at the end of a window. The speed in the first quarter of the simulated time is
