@@ -75,6 +75,7 @@ func NewSite(c *scenario.Catalog, s *scenario.Scenario, rule Rule, interval time
 	if err == nil && !first.Gateways.Options().Portals {
 		err = errors.New("the scenario has device gateways instead of portals")
 	}
+	x.OwnBoards = err == nil && !first.Gateways.Beside()
 	return x, err
 }
 

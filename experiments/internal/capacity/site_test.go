@@ -132,3 +132,9 @@ func TestCapacityHoldsInLongRunAndQuarterMoreFails(t *testing.T) {
 		require.Equal(t, want, passes, "%d devices: p99 is %s ms", devices, p99)
 	}
 }
+
+func TestLeaderCrashesIfPortalHasItsOwnBoard(t *testing.T) {
+	site := newSite(t, "radios=4", "portals=1", "gateways.place=own")
+	require.Equal(t, []int{0}, site.Crashed())
+	require.Equal(t, []string{"no portal crashes, because the portals have their own boards"}, site.Notes(4, 4))
+}

@@ -42,6 +42,8 @@ type Trial struct {
 	// Radios is the maximum; fewer devices each have their own.
 	F, Radios, Portals int
 	Interval           time.Duration
+	// OwnBoards is set if the portals do not share the replicas' boards.
+	OwnBoards bool
 	// SteadyStart is set if the workload starts in its steady mix.
 	SteadyStart bool
 	// MinWindow lengthens the periods before the crash and after the recovery.
@@ -78,7 +80,7 @@ func (t *Trial) Period(devices int) time.Duration {
 func (t *Trial) Crashed() []int {
 	var boards []int
 	for i := 0; len(boards) < t.F; i++ {
-		if i != t.Portals-1 {
+		if t.OwnBoards || i != t.Portals-1 {
 			boards = append(boards, i)
 		}
 	}
@@ -111,7 +113,9 @@ func (t *Trial) Notes(devices, replicas int) (notes []string) {
 		notes = append(notes, fmt.Sprintf("above %d devices, devices share radios, because a channel and the workloads "+
 			"support no more; own radios would collide more often", t.Radios))
 	}
-	if t.Portals <= t.F {
+	if t.OwnBoards {
+		notes = append(notes, "no portal crashes, because the portals have their own boards")
+	} else if t.Portals <= t.F {
 		notes = append(notes, fmt.Sprintf("the crash spares board %d, because the site stops without its last portal; "+
 			"%d portals tolerate any crash", t.Portals-1, t.F+1))
 	}
