@@ -140,6 +140,14 @@ func TestJudge(t *testing.T) {
 			o.Result.Mode, o.Result.Spike, o.Result.Validity.GeneratorLagP99MS = "sim", new(result.Spike), 5e6
 			o.Load.MinService, o.Load.MeanService = 1e6, 2e6
 		}, true, false, "use more clients"},
+		{"a device behind a portal waits for its previous transaction", func(o *result.Outcome) {
+			o.Result.Mode, o.Result.Shape = "sim", &result.Shape{Devices: 1000, Portals: 1}
+			o.Result.Validity.GeneratorLagP99MS, o.Load.MeanService = 5e6, 50e6
+		}, true, false, ""},
+		{"too few devices behind a portal", func(o *result.Outcome) {
+			o.Result.Mode, o.Result.Shape = "sim", &result.Shape{Devices: 4, Portals: 1}
+			o.Result.Validity.GeneratorLagP99MS, o.Load.MeanService = 5e6, 50e6
+		}, true, false, "use more clients"},
 		{"the simulated clients are the bottleneck", func(o *result.Outcome) {
 			o.Result.Mode, o.Load.Backlog, o.Result.Validity.GeneratorCPUPermille = "sim", [3]int64{5, 100, 200}, 900
 		}, true, true, "busy"},

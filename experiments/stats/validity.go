@@ -69,7 +69,7 @@ func Judge(out *result.Outcome, g Gates) {
 	}
 	excused := r.Mode == "sim" && (r.Steady.Saturated || r.Spike != nil) && systemBound(out)
 	// A device that waits for its previous transaction is part of the site, and the latency includes that wait.
-	excused = excused || r.Mode == "sim" && r.Shape != nil && r.Shape.Portals > 0
+	excused = excused || r.Mode == "sim" && r.Shape != nil && r.Shape.Portals > 0 && devicesKeepUp(out)
 	if r.Load == "open" && !excused {
 		lag := int64(v.GeneratorLagP99MS)
 		if lag > g.LagNS {
@@ -115,4 +115,11 @@ const queueing = 4
 func systemBound(out *result.Outcome) bool {
 	l := out.Load
 	return out.Result.Validity.BottleneckPermille >= 900 || l.MinService > 0 && l.MeanService >= queueing*l.MinService
+}
+
+// devicesKeepUp reports whether the offered load occupies the devices for less than nine tenths of the window.
+// Otherwise their number limits the goodput.
+func devicesKeepUp(out *result.Outcome) bool {
+	r, l := out.Result, out.Load
+	return float64(l.Offered)*float64(l.MeanService) < 0.9*float64(r.Shape.Devices)*float64(r.DurationS)
 }
