@@ -195,6 +195,9 @@ func (e *expander) product(base *strict.Document, axes []axis, run string, coord
 				}
 			}
 		default:
+			if a.path == portalsPath && v.text == "0" { // the portals' settings would describe device gateways
+				doc.Delete("gateways")
+			}
 			if err := assign(doc, a.path, v.node); err != nil {
 				return v.node.Errorf("%v", err)
 			}

@@ -41,7 +41,7 @@ func (s *Suite) With(assignments []string) (*Suite, error) {
 	if len(s.Cells) > 0 {
 		return nil, s.doc.Errorf("cells", "a list of cells cannot be changed; change the suite that it was expanded from")
 	}
-	overrides, err := parseOverrides(assignments)
+	overrides, err := parseOverrides(s.adaptToShape(assignments))
 	if err != nil {
 		return nil, err
 	}
@@ -60,7 +60,8 @@ func (s *Suite) With(assignments []string) (*Suite, error) {
 	return out, err
 }
 
-// parseOverrides returns the last assignment to each key, sorted so that a section precedes its keys.
+// parseOverrides returns the last assignment to each key, sorted so that a section precedes its keys. Portals come
+// first, because the keys of gateways refine them.
 func parseOverrides(assignments []string) ([]*override, error) {
 	byKey := map[string]*override{}
 	for _, assignment := range assignments {
@@ -80,7 +81,9 @@ func parseOverrides(assignments []string) ([]*override, error) {
 			o.needsOpenLoop = byKey["workload.kind"] == nil
 		}
 	}
-	return slices.SortedFunc(maps.Values(byKey), func(a, b *override) int { return strings.Compare(a.key, b.key) }), nil
+	return slices.SortedFunc(maps.Values(byKey), func(a, b *override) int {
+		return strings.Compare(strings.TrimPrefix(a.key, portalsPath), strings.TrimPrefix(b.key, portalsPath))
+	}), nil
 }
 
 func parseOverride(assignment string) (*override, error) {
@@ -135,7 +138,8 @@ func below(path, parent string) bool {
 
 // replaces reports whether the suite's own value at a path is void.
 func (o *override) replaces(path string) bool {
-	return path == o.key || below(path, o.key) || slices.Contains(o.displaced, path)
+	return path == o.key || below(path, o.key) || slices.Contains(o.displaced, path) ||
+		slices.Contains(o.displaced, "gateways") && below(path, "gateways")
 }
 
 // apply rewrites the base, the matrix and the runs.
@@ -149,6 +153,7 @@ func (o *override) apply(doc *strict.Document) error {
 	value := doc.At(scratch).Node
 	doc.Delete(scratch)
 	runs := append([]*yaml.Node{doc.Root}, child(doc.Root, "runs").Content...)
+	runs = slices.DeleteFunc(runs, o.skips)
 	open := slices.DeleteFunc(slices.Clone(runs), func(run *yaml.Node) bool { return !opensLoop(child(run, "set")) })
 	onlyOpen := o.needsOpenLoop && len(open) > 0 && !opensLoop(child(doc.Root, "base"))
 	if onlyOpen {
