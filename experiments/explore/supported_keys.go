@@ -36,7 +36,7 @@ func honours(s *scenario.Scenario) error {
 		{"workload.app", "exploration supports only the applications kv, micro, market and city, and those that a program adds", fixedLoad && w.App != "kv" && w.App != "micro"},
 		{"workload.kind", "exploration runs the marketplace in a closed loop: write kind: closed, and no rate or arrivals", w.Kind != "closed" && isMarket(w.App)},
 		{"workload.trace", "exploration replays no trace: leave trace out", w.Trace != ""},
-		{"workload.options.start", "exploration starts the marketplace without sessions: leave start out", isMarket(w.App) && w.Options.Set["start"] == "steady"},
+		{"workload.options.start", "exploration starts the marketplace without sessions: write start: cold", isMarket(w.App) && w.Options.Set["start"] == "steady"},
 		{"workload.mix", "exploration uses its own mix for kv: leave mix out", fixedLoad && len(w.Mix) > 0},
 		{"workload.zipf", "exploration draws keys uniformly: leave zipf out", w.Zipf != 0 && fixedLoad},
 		{"workload.phases", "exploration keeps all clients of kv and micro active: leave phases out", fixedLoad && len(w.Phases) > 0},

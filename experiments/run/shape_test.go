@@ -3,6 +3,7 @@
 package run
 
 import (
+	"encoding/json"
 	"strings"
 	"testing"
 
@@ -32,6 +33,9 @@ func TestShapeKeysResolveToTheSameCell(t *testing.T) {
 		{"portals: 4", "", "gateways.mode=portal gateways.place=replicas gateways.count=4"},
 		{"portals: 2, gateways: {place: own}", "", "gateways.mode=portal gateways.count=2"},
 		{"gateways: {mode: portal}", "portals=0", ""},
+		{"portals: 1", "gateways.mode=transparent", "gateways.mode=transparent"},
+		{"portals: 1", "workload={}", "portals=1 workload.app=market"},
+		{"devices: 99, radios: 99, portals: 1", "", "portals=1 clients=99 client_hosts=99 workload.options.start=steady"},
 		{"devices: 30, interval: 4s", "", "clients=30" + open + "7.5/s"},
 		{"devices: 30, interval: 4s", "devices=60", "clients=60" + open + "15/s"},
 		{"devices: 30, interval: 4s", "workload.kind=closed", "clients=30"},
@@ -41,6 +45,25 @@ func TestShapeKeysResolveToTheSameCell(t *testing.T) {
 		want, err := resolveShape("", strings.Fields(tc.same)...)
 		require.NoError(t, err, tc)
 		require.Equal(t, want.Text(), got.Text(), tc)
+	}
+}
+
+func TestShapeKeysSurviveUnresolvedText(t *testing.T) {
+	for _, keys := range []string{
+		"devices: 30, radios: 4, interval: 4s", "portals: 2", "portals: 2, gateways: {batch: 5}",
+		"portals: 2, gateways: {place: own}",
+	} {
+		want, err := scenario.Parse("site.yaml", []byte("{protocol: chain, "+keys+"}"))
+		require.NoError(t, err, keys)
+		text, err := json.Marshal(want.Text())
+		require.NoError(t, err, keys)
+		got, err := scenario.Parse("site.json", text)
+		require.NoError(t, err, keys)
+		require.NoError(t, want.Resolve(Catalog()), keys)
+		require.NoError(t, got.Resolve(Catalog()), keys)
+		require.Equal(t, result.ShapeOf(want), result.ShapeOf(got), keys)
+		require.Equal(t, want.Gateways, got.Gateways, keys)
+		require.Equal(t, want.Workload.Rate, got.Workload.Rate, keys)
 	}
 }
 

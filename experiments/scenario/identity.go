@@ -82,12 +82,7 @@ func (s *Scenario) Text() strict.Ordered {
 		if s.derivesPatience() {
 			omit(out, "gateways", "patience")
 		}
-		if s.Gateways.Options().Portals {
-			_, keys := s.portalDefaults()
-			for _, key := range keys {
-				omit(out, "gateways", key)
-			}
-		}
+		s.omitImplied(out)
 		w := s.Window.text()
 		if s.followsTrace() {
 			w = slices.DeleteFunc(w, func(e strict.Entry) bool { return e.Key == "measure" })

@@ -11,7 +11,7 @@ import (
 
 // addPortals adds the gateways that Portals stands for. The keys of gateways take precedence.
 func (s *Scenario) addPortals() {
-	if s.Portals == 0 {
+	if s.Portals == 0 || s.doc.HasKey("gateways.mode") && !s.Gateways.Options().Portals {
 		return
 	}
 	g := new(Gateways)
@@ -58,4 +58,30 @@ func (s *Scenario) resolveRadios() error {
 	}
 	s.ClientHosts, s.Radios = min(s.Radios, s.Clients), 0
 	return nil
+}
+
+// warmsSlowly reports whether a cold start would derive a warm-up of many minutes, because each of many radios runs its
+// own sessions. Scenarios with client_hosts keep their cell ids, and the simulation of a real run keeps its workload.
+func (s *Scenario) warmsSlowly() bool {
+	return s.doc.HasKey("radios") && s.ClientHosts > defaultRadios && s.Gateways.Options().Portals &&
+		s.Window.Warmup < 0 && s.Placement != "controller"
+}
+
+// omitImplied removes the defaults that Interval and portals replace from the text of an unresolved scenario.
+func (s *Scenario) omitImplied(text strict.Ordered) {
+	if s.Interval > 0 && !s.doc.HasKey("workload.kind") {
+		omit(text, "workload", "kind")
+	}
+	if s.Gateways == nil || s.Portals == 0 && !s.Gateways.Options().Portals {
+		return
+	}
+	_, keys := s.portalDefaults()
+	for _, key := range []string{"mode", "place"} {
+		if s.Portals > 0 && !s.doc.HasKey("gateways."+key) {
+			keys = append(keys, key)
+		}
+	}
+	for _, key := range keys {
+		omit(text, "gateways", key)
+	}
 }

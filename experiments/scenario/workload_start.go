@@ -21,10 +21,10 @@ func (s *Scenario) allowsSteadyStart() error {
 	return nil
 }
 
-// deriveStart selects the steady start for a simulation with an adaptive window, or with a trace, which has no warm-up
-// and whose pauses would outlast deadlines.
+// deriveStart selects the steady start for a simulation with an adaptive window, with many radios, or with a trace,
+// which has no warm-up and whose pauses would outlast deadlines.
 func (s *Scenario) deriveStart() error {
-	if s.app != nil || s.Mode != Sim || s.Workload.trace == nil && s.Window.Precision == 0 ||
+	if s.app != nil || s.Mode != Sim || s.Workload.trace == nil && s.Window.Precision == 0 && !s.warmsSlowly() ||
 		s.allowsSteadyStart() != nil {
 		return nil
 	}
