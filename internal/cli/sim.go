@@ -20,7 +20,7 @@ func simCommand(c *common) *cobra.Command {
 	parse := simFlags(cmd, &o,
 		shorthand{"devices", "devices", "number of devices; another name for --clients"},
 		shorthand{"radios", "radios", "number of radios that the devices share"},
-		shorthand{"portals", "portals", "number of portals, on the boards of the replicas (default: direct clients)"},
+		shorthand{"portals", "portals", "number of portals, on the boards of the replicas; if omitted, direct clients"},
 		shorthand{"interval", "interval", "mean time between two transactions of one device; replaces --rate"})
 	cmd.MarkFlagsMutuallyExclusive("rate", "interval")
 	explain := cmd.Flags().Bool("explain", false, "split the mean latency into its causes, and rerun with each resource doubled to find the bottleneck")
