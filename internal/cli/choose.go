@@ -41,7 +41,7 @@ Built-in examples: ` + strings.Join(choose.Examples(), ", ") + ". For the file f
 		{"devices", "number of devices, which use portals; replaces --rate"},
 		{"radios", "number of radios that the devices share; if omitted, one per device, up to 2000"},
 		{"portals", "number of portals; if omitted, one more than --survive"},
-		{"interval", "mean time between two transactions of one device (default 10s)"},
+		{"interval", "mean time between two transactions of one device; if omitted, 10s"},
 		{"rate", "expected request rate, for example 200/s"},
 		{"faults", "fault model: crash, cross-fault or byzantine"},
 		{"survive", "number of simultaneous faults to tolerate"},

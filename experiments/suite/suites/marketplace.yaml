@@ -2,7 +2,7 @@ suite: marketplace
 doc: "goodput, latency, node scalability and faults of Quorum, Chain, RBFT and XPaxos, with PBFT as the reference, for devices that use the marketplace through a portal, on Raspberry Pi 4 that share a 2.4 GHz Wi-Fi channel"
 question: "How do Quorum, Chain, RBFT and XPaxos perform under marketplace workloads on Raspberry Pis?"
 mode: sim
-quick_cpu: 550s
+quick_cpu: 420s
 base: # f is 1 unless a run sets n
   protocol: pbft
   topology: site-2.4ghz
