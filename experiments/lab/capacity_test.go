@@ -44,6 +44,7 @@ func TestCapacityRejectsInvalidInput(t *testing.T) {
 		"--p99 is 0s":          {Interval: time.Second},
 		"--interval is 0s":     {Limit: time.Second},
 		`did you mean "chain"`: {Limit: time.Second, Interval: time.Second, Sim: pbft("protocol=chian")},
+
 		"cannot simulate the devices: portals is 0": {Limit: time.Second, Interval: time.Second, Sim: pbft("devices=9", "portals=0")},
 		"portals serve only the marketplace":        {Limit: time.Second, Interval: time.Second, Sim: pbft("devices=9", "workload.app=kv")},
 		"one transaction per minute":                {Limit: time.Second, Interval: time.Hour, Sim: pbft("devices=9")},
