@@ -72,9 +72,6 @@ func fixed(a, b *scenario.Scenario) error {
 	return nil
 }
 
-var errProductionLedger = exit.Errorf(exit.Usage, "cannot generate load: the accounts of this marketplace belong "+
-	"to users, who hold their private keys; for measurements, create a cluster without --genesis")
-
 // connectTimeout is how long a load waits for a quorum of replicas at the beginning.
 const connectTimeout = 10 * time.Second
 

@@ -109,9 +109,6 @@ func (d *drive) inquirePortal(ctx context.Context, questions []market.Question) 
 	return nil
 }
 
-// parallelReads bounds the open queries of a portal's state. A site has thousands of accounts.
-const parallelReads = 16
-
 // deliver passes an answer to its question, and repeats the query while ledger time is behind but catching up.
 func (r *relay) deliver(ctx context.Context, q market.Question, answer []byte) error {
 	for lag, advanced := time.Duration(0), time.Now(); ; {

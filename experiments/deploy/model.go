@@ -89,3 +89,6 @@ func mergeModel(doc *strict.Document, path string) error {
 	}
 	return errors.Join(err, model.Decode(scenario.Default())) // rejects misspelt keys
 }
+
+var errProductionLedger = exit.Errorf(exit.Usage, "cannot generate load: the accounts of this marketplace belong "+
+	"to users, who hold their private keys; for measurements, create a cluster without --genesis")

@@ -165,3 +165,6 @@ func fetchAt(ctx context.Context, n *node.Node, address, path string, most int64
 
 // questionTimeout bounds one HTTP request to a process, because a paused process never responds.
 const questionTimeout = 500 * time.Millisecond
+
+// parallelReads bounds the open queries of a portal's state. A site has thousands of accounts.
+const parallelReads = 16

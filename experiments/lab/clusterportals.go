@@ -46,7 +46,7 @@ func (w IO) warnOfPublicKeys(s *scenario.Scenario) {
 }
 
 func printPortals(ctx context.Context, w IO, c *deploy.Cluster) error {
-	portals, err := c.PortalStatus(ctx)
+	portals, err := deploy.PollPortals(ctx, c)
 	for i, p := range portals {
 		fmt.Fprintf(w.Out, "portal g%d at %s is %s\n", i, p.URL, p.State)
 	}

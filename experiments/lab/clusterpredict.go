@@ -115,7 +115,7 @@ func currentFaults(
 	ctx context.Context, c *deploy.Cluster, earlier []deploy.PortalStatus,
 ) (portals []deploy.PortalStatus, faults []string, err error) {
 	replicas, errReplicas := c.Status(ctx)
-	portals, errPortals := c.PortalStatus(ctx)
+	portals, errPortals := deploy.PollPortals(ctx, c)
 	network, errNetwork := c.Network()
 	if err := cmp.Or(errReplicas, errPortals, errNetwork); err != nil {
 		return nil, nil, err

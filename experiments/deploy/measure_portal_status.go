@@ -18,8 +18,8 @@ type PortalStatus struct {
 	Began int64
 }
 
-// PortalStatus polls the portals of the cluster's scenario.
-func (c *Cluster) PortalStatus(ctx context.Context) ([]PortalStatus, error) {
+// PollPortals polls the portals of the cluster's scenario.
+func PollPortals(ctx context.Context, c *Cluster) ([]PortalStatus, error) {
 	portals, err := (&testbed{Cluster: c}).relays()
 	if err != nil {
 		return nil, err
