@@ -65,7 +65,7 @@ func (d *Data) where(m suite.Match) *Data {
 	return &out
 }
 
-// paletteAxis is seriesAxis, for a grid that of its first part.
+// paletteAxis returns the seriesAxis of a figure. A grid uses its first part.
 func (d *Data) paletteAxis(f suite.Figure) string { return seriesAxis(d.Suite.PartsOf(&f)[0]) }
 
 // gridNotes returns the remarks on a part of a grid: sizes, shapes, thin lines, and missing or unsteady points.

@@ -64,7 +64,7 @@ func (c Card) ranksUnlike(other Card) bool {
 			if beats(here, i, j) && beats(there, j, i) {
 				return true
 			}
-			if beats(here, i, j) != beats(there, i, j) { // a margin that just crosses the noise is no change
+			if beats(here, i, j) != beats(there, i, j) { // a margin that barely exceeds the noise does not count
 				change := here[i].median / here[j].median * there[j].median / there[i].median
 				shifted = shifted || max(change, 1/change) > 1+2*noise
 			}
