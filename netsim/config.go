@@ -132,6 +132,8 @@ type Config struct {
 	// RealCrypto uses SHA-256, HMAC and Ed25519 instead of modelled tokens. The
 	// trace is the same.
 	RealCrypto bool
+	// Federated gives nodes with modelled cryptography public keys, so that other simulations can verify their signatures.
+	Federated bool
 	// Ledger is set if the replicated application is the marketplace ledger. Hosts then also pay the costs in
 	// profile.Ledger.
 	Ledger bool

@@ -22,6 +22,9 @@ func JudgeOf(cfg *Config) protocols.Auth {
 
 // keyringOf returns the keys of all nodes.
 func keyringOf(cfg *Config) *auth.Ring {
+	if !cfg.RealCrypto && cfg.Federated {
+		return auth.NewFederated(cfg.Cluster, cfg.Seed)
+	}
 	if !cfg.RealCrypto {
 		return auth.NewModelled(cfg.Cluster, cfg.Seed)
 	}
@@ -32,8 +35,11 @@ func keyringOf(cfg *Config) *auth.Ring {
 	return auth.NewReal(cfg.Cluster, secret[:]).WithSums(new(bls.Scheme))
 }
 
-// Public returns the public keys of a node, if the cryptography is real.
+// Public returns the public keys of a node, if the cryptography is real or Config.Federated is set.
 func (s *Sim) Public(id protocols.NodeID) (auth.Public, bool) { return s.keyring.Public(id) }
+
+// PublicOf is Sim.Public before New.
+func PublicOf(cfg *Config, id protocols.NodeID) (auth.Public, bool) { return keyringOf(cfg).Public(id) }
 
 // KeysOf returns the keys that a node has in simulations with this configuration.
 func KeysOf(cfg *Config, id protocols.NodeID) auth.Keys { return keyringOf(cfg).Keys(id) }

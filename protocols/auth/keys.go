@@ -7,6 +7,7 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 
+	"github.com/edgebft/edgebft/internal/crypto/sigscope"
 	"github.com/edgebft/edgebft/protocols"
 )
 
@@ -31,6 +32,10 @@ type Scope struct {
 	Use  Use
 	Path string
 	Type protocols.Tag
+}
+
+func (s Scope) signedBy(cluster uint64, signer protocols.NodeID) sigscope.Scope {
+	return sigscope.Scope{Use: uint8(s.Use), Cluster: cluster, Type: uint16(s.Type), Signer: int32(signer), Path: s.Path}
 }
 
 // Keys is what one node holds: it makes authenticators in the node's own name
@@ -58,11 +63,12 @@ type Keys interface {
 // hosts that play every node, the simulator above all; whoever has the Ring can
 // speak for anybody, so it hands nodes and adversaries their own [Keys] only.
 type Ring struct {
-	cluster  uint64
-	modelled bool
-	secret   [32]byte
-	app      protocols.AppScheme
-	sums     *realSums // nil: real keys do not add up
+	cluster   uint64
+	modelled  bool
+	federated bool // see NewFederated
+	secret    [32]byte
+	app       protocols.AppScheme
+	sums      *realSums // nil: real keys do not add up
 }
 
 // NewReal returns a ring with real cryptography. Equal secrets give equal keys.
@@ -90,15 +96,22 @@ func (r *Ring) App() protocols.AppScheme { return r.app }
 // Keys returns the keys of one node. Keep the result: it caches what it derives.
 func (r *Ring) Keys(id protocols.NodeID) Keys {
 	if r.modelled {
-		return newModelledKeys(r.cluster, binary.BigEndian.Uint64(r.secret[:]), id, r.app)
+		k := newModelledKeys(r.cluster, binary.BigEndian.Uint64(r.secret[:]), id, r.app)
+		if r.federated {
+			return federatedKeys{k, r}
+		}
+		return k
 	}
 	k := newKeyring(r.cluster, &ringSource{ring: r, self: id}, r.app, HMAC)
 	k.sums = r.sums
 	return &realKeys{k, id}
 }
 
-// Public implements Directory for others, who have no Ring, if the cryptography is real.
+// Public implements Directory for others, who have no Ring, if the cryptography is real or federated.
 func (r *Ring) Public(id protocols.NodeID) (Public, bool) {
+	if r.federated {
+		return Public{Verify: r.app.Public(r.modelledSeed(id))}, true
+	}
 	if r.modelled {
 		return Public{}, false
 	}

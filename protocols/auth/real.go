@@ -337,18 +337,9 @@ func Forget(k Keys, id protocols.NodeID) {
 	}
 }
 
-// bind writes what is signed. Fields of fixed length come first and the
-// path is preceded by its length, so that no two inputs give the same bytes.
+// bind appends the message that a signature covers.
 func (k *keyring) bind(dst []byte, s Scope, signer protocols.NodeID, d protocols.Digest) []byte {
-	dst = append(dst, "edgebft/1s"...)
-	dst = append(dst, byte(s.Use))
-	dst = binary.BigEndian.AppendUint64(dst, k.cluster)
-	dst = binary.BigEndian.AppendUint16(dst, uint16(s.Type))
-	dst = binary.BigEndian.AppendUint32(dst, uint32(signer))
-	dst = binary.BigEndian.AppendUint32(dst, ^uint32(0)) // nobody: it is for all
-	dst = append(dst, d[:]...)
-	dst = binary.BigEndian.AppendUint32(dst, uint32(len(s.Path)))
-	return append(dst, s.Path...)
+	return s.signedBy(k.cluster, signer).Append(dst, d)
 }
 
 // bindMAC writes what a MAC is computed over: three blocks of 16 bytes for a short path,

@@ -36,11 +36,19 @@ func (s *State) transfer(p *Transfer) Code {
 	return OK
 }
 
-func (s *State) paramSet(p *ParamSet) Code {
+// signedByAdmins reports whether all signers of the transaction are administrators.
+func (s *State) signedByAdmins() bool {
 	for i := range s.tx.Signatures {
 		if !s.accounts.get(s.tx.Signatures[i].Signer).Has(Admin) {
-			return ErrRole
+			return false
 		}
+	}
+	return true
+}
+
+func (s *State) paramSet(p *ParamSet) Code {
+	if !s.signedByAdmins() {
+		return ErrRole
 	}
 	if p.EffectiveAt <= s.Position() {
 		return ErrPastHeight

@@ -7,6 +7,7 @@ import (
 	"encoding/binary"
 
 	"github.com/edgebft/edgebft/internal/app/bundle"
+	"github.com/edgebft/edgebft/internal/federation"
 	"github.com/edgebft/edgebft/protocols"
 )
 
@@ -28,6 +29,12 @@ type rule struct {
 // of says which version of the rules brought the type.
 func (r *rule) of(version uint64) *rule {
 	r.since = version
+	return r
+}
+
+// byAdmins makes a rule administrative.
+func (r *rule) byAdmins() *rule {
+	r.admin = true
 	return r
 }
 
@@ -87,8 +94,7 @@ func init() {
 	add(TypeTransfer, newRule("Transfer", (*State).transfer, self).or(ErrUnknownRecipient, ErrFunds))
 	add(TypeClockTick, newRule("ClockTick", (*State).clockTick).or(ErrClockQuorum, ErrClockNotAhead))
 	add(TypeBeaconReveal, newRule("BeaconReveal", (*State).beaconReveal, self).or(ErrRole, ErrBeaconEpoch, ErrBeaconReveal))
-	add(TypeParamSet, newRule("ParamSet", (*State).paramSet).or(ErrRole, ErrPastHeight, ErrLimit))
-	rules[TypeParamSet].admin = true
+	add(TypeParamSet, newRule("ParamSet", (*State).paramSet).or(ErrRole, ErrPastHeight, ErrLimit).byAdmins())
 	add(TypeAccountRekey, newRule("AccountRekey", (*State).accountRekey, self, RoleNewKey).or(ErrRole, ErrUnknownRecipient, ErrKeyInUse).of(2))
 	add(TypeRekeyObject, newRule("RekeyObject", (*State).rekeyObject, self).or(ErrNoRekey).of(2))
 	add(TypeModelPut, newRule("ModelPut", (*State).modelPut, self).or(ErrRole, ErrModel))
@@ -143,6 +149,14 @@ func init() {
 	add(TypeChannelClaim, newRule("ChannelClaim", (*State).channelClaim, self).or(ErrChannelState, ErrWrongParty, ErrPromise))
 	add(TypeChannelStartSettle, newRule("ChannelStartSettle", (*State).channelStartSettle, self).or(ErrChannelState, ErrWrongParty))
 	add(TypeChannelSettle, newRule("ChannelSettle", (*State).channelSettle, self).or(ErrChannelState, ErrTooEarly))
+	add(TypeSiteOpen, newRule("SiteOpen", (*State).siteOpen).byAdmins().
+		or(ErrRole, ErrPeerTerms, ErrPeerExists, ErrFunds).of(federationRules))
+	add(TypeRemoteTransfer, newRule("RemoteTransfer", (*State).remoteTransfer, self).
+		or(ErrZeroAmount, ErrPeerUnknown, ErrPeerFrozen, ErrPeerBacklog, ErrFunds, ErrLimit).of(federationRules))
+	add(TypePeerFreeze, newRule("PeerFreeze", (*State).peerFreeze).byAdmins().
+		or(ErrRole, ErrPeerUnknown, ErrPeerFrozen).of(federationRules))
+	add(TypeUnclaimedPay, newRule("UnclaimedPay", (*State).unclaimedPay).byAdmins().
+		or(ErrRole, ErrUnknownRecipient, ErrFunds).of(federationRules))
 
 	tier2 := func(t Type, r *rule) { add(t, r.of(tier2Rules)) }
 	tier2(TypeFirmwareAnnounce, newRule("FirmwareAnnounce", (*State).firmwareAnnounce, self).or(ErrRole, ErrModel, ErrFirmwareVersion))
@@ -208,6 +222,9 @@ func (s *State) ApplyEach(op []byte, verify protocols.Verify, onResult func(tx, 
 	if c := s.DueCommittee(); c != nil {
 		s.reseat(c)
 	}
+	if len(s.config.former) > 0 && s.broken == nil {
+		federation.FreezeFormerPeers(federated{s})
+	}
 	if transactions, ok := s.unbundle(op); ok {
 		return s.applyBundle(transactions, verify, onResult)
 	}
@@ -237,6 +254,9 @@ func (s *State) applyTransaction(op []byte, verify protocols.Verify) []byte {
 func (s *State) execute(op []byte, verify protocols.Verify) Code {
 	if s.broken != nil {
 		return ErrEncoding
+	}
+	if s.isRelayed(op) {
+		return s.applyRelayed(op, verify)
 	}
 	p, r := s.parse(op, s.Position())
 	if r == nil {
@@ -418,6 +438,9 @@ func (s *State) Checks(dst []protocols.SigCheck, op []byte) []protocols.SigCheck
 			dst = s.Checks(dst, tx)
 		}
 		return dst
+	}
+	if s.isRelayed(op) {
+		return federation.Checks(dst, federated{s}, op)
 	}
 	p, r := s.parse(op, s.Position()+1)
 	if r == nil || s.tx.Version != Version || s.tx.Chain != s.config.chain {

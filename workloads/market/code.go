@@ -112,6 +112,15 @@ const (
 	ErrUnits         Code = 802
 	ErrMaximumTotal  Code = 803
 	ErrCoverState    Code = 901
+
+	ErrPeerUnknown Code = 951
+	ErrPeerFrozen  Code = 952
+	ErrPeerExists  Code = 953
+	ErrPeerBacklog Code = 954
+	ErrPeerTerms   Code = 955
+	ErrZeroAmount  Code = 956
+	ErrRelayStale  Code = 957
+	ErrRelayProof  Code = 958
 )
 
 var codeNames = map[Code]string{
@@ -143,6 +152,10 @@ var codeNames = map[Code]string{
 	ErrPriceBand: "price band or duplicate order", ErrCleared: "cleared", ErrEnergyMeter: "energy meter",
 	ErrTopicKind: "topic kind", ErrUnits: "units", ErrMaximumTotal: "maximum total", ErrCoverState: "cover state",
 	ErrTermsChanged: "terms differ from those signed",
+
+	ErrPeerUnknown: "unknown peer", ErrPeerFrozen: "frozen peer", ErrPeerExists: "peer exists",
+	ErrPeerBacklog: "backlog full", ErrPeerTerms: "terms of the site", ErrZeroAmount: "zero amount",
+	ErrRelayStale: "nothing new to relay", ErrRelayProof: "invalid proof",
 }
 
 // String returns number and name, "303 wrong phase".

@@ -113,5 +113,6 @@
 // position and version is a row under the root, so a forged snapshot cannot shift positions.
 //
 // Version 7 also changes the services that are posted under it: service_queue.go has the choice of providers, and
-// service_hold.go the hold cost, the fines and the unlocking of stake.
+// service_hold.go the hold cost, the fines and the unlocking of stake. federation.go connects it to the rules for
+// payments between ledgers.
 package market

@@ -244,6 +244,14 @@ const (
 	TypeChannelSettle      Type = 0x54
 )
 
+// Transaction codes of federations. They need version 7 of the rules.
+const (
+	TypeSiteOpen       Type = 0x90
+	TypeRemoteTransfer Type = 0x91
+	TypePeerFreeze     Type = 0x92
+	TypeUnclaimedPay   Type = 0x93
+)
+
 // Transaction codes of tier 2. They need version 4 of the rules, and the parameter Tier at 2.
 const (
 	TypeFirmwareAnnounce Type = 0x16

@@ -202,7 +202,7 @@ type Wallet struct {
 }
 
 // Tx builds and signs the account's next transaction, with further signers if it
-// needs any. A ParamSet is signed in the administrator's role, everything else in
+// needs any. An administrative transaction is signed in the administrator's role, any other in
 // the sender's. The nonce advances only if there is no error.
 func (w *Wallet) Tx(p Payload, co ...Signer) ([]byte, error) {
 	e := Envelope{Chain: w.Chain, Sender: w.Account, Nonce: w.Nonce + 1, ValidUntil: w.ValidUntil, Fee: w.Fee}
@@ -210,7 +210,7 @@ func (w *Wallet) Tx(p Payload, co ...Signer) ([]byte, error) {
 		e.ValidUntil = Forever
 	}
 	role := RoleSender
-	if p.Type() == TypeParamSet {
+	if r := rules[p.Type()]; r != nil && r.admin {
 		role = RoleAdmin
 	}
 	op, err := Sign(w.Scheme, e, p, append([]Signer{{role, w.Account, w.Seed}}, co...)...)

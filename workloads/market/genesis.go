@@ -8,10 +8,12 @@ import (
 	"fmt"
 	"math"
 	"slices"
+
+	"github.com/edgebft/edgebft/internal/federation"
 )
 
 // MaxSupply bounds the money there is, so that no sum of amounts overflows.
-const MaxSupply = 1 << 62
+const MaxSupply = federation.MaxSupply
 
 // Genesis describes the state before the first transaction. Accounts, devices and
 // the rest may be placed directly: that is how stories fix ids and panels.

@@ -9,6 +9,8 @@ import (
 	"slices"
 
 	"github.com/tidwall/btree"
+
+	"github.com/edgebft/edgebft/internal/federation"
 )
 
 // index holds what can be found again from the tables but not fast enough. It
@@ -38,12 +40,14 @@ type index struct {
 	traders   map[ID][]uint64     // of a slot, ascending
 	operators map[uint32][]uint64 // of a market, ascending, once for each slot
 	covers    map[ID][]ID         // of a device, those that watch it, ascending
+
+	peers []federation.Pair // ascending
 }
 
 // reset empties the index.
 func (x *index) reset() {
 	x.voters, x.fixed, x.seated, x.queue = nil, nil, nil, newOrderedSet(lessExpiry)
-	x.auditors = nil
+	x.auditors, x.peers = nil, nil
 	x.topics = make(map[ID][]ID)
 	x.grantees = make(map[ID][]uint64)
 	x.operators = make(map[uint32][]uint64)

@@ -27,6 +27,7 @@ import (
 //	sessions    a connector has one session, which costs what its tariff says and at most what was locked
 //	energy      as much is bought as sold, within the limits of all, and rounding leaves less than a unit for each fill
 //	covers      a cover pays its sum once, for a reading in time that was paid
+//	streams     the unacknowledged packets to another ledger form a bounded hash chain
 //	deadlines   everything that ends by itself waits in the queue
 //
 // Check also finds references to nothing, so that a state that passes can be worked with. It
@@ -35,7 +36,7 @@ func Check(s *State) error {
 	if err := checkShape(s); err != nil {
 		return err
 	}
-	c := checker{s: s}
+	c := checker{s: s, supply: s.supply()}
 	c.accounts()
 	c.auctions()
 	c.devices()
@@ -43,6 +44,7 @@ func Check(s *State) error {
 	c.channels()
 	c.grants()
 	c.tier2()
+	c.streams()
 	c.openObjects()
 	if c.err != nil {
 		return c.err
@@ -55,9 +57,9 @@ func Check(s *State) error {
 	return conserved(s)
 }
 
-// conserved checks the money alone: that of the accounts and in the pots is what genesis had.
+// conserved checks the money alone: the accounts and pots hold the supply.
 func conserved(s *State) error {
-	c := checker{s: s}
+	c := checker{s: s, supply: s.supply()}
 	for _, r := range allRows(s.accounts) {
 		a := &r.val
 		c.sum(&c.money, a.Balance)
@@ -69,8 +71,8 @@ func conserved(s *State) error {
 	for p := range allPots {
 		c.sum(&c.money, s.Pot(p))
 	}
-	if c.err == nil && c.money != s.config.supply {
-		c.fail("money: %d units of money, genesis had %d", c.money, s.config.supply)
+	if c.err == nil && c.money != c.supply {
+		c.fail("money: %d units of money, the supply is %d", c.money, c.supply)
 	}
 	return c.err
 }
@@ -109,11 +111,12 @@ func checkShape(s *State) error {
 func (s *State) Audit() error { return Check(s) }
 
 type checker struct {
-	s     *State
-	err   error
-	money uint64
-	pots  [allPots]uint64
-	open  map[uint64]uint32
+	s      *State
+	err    error
+	supply uint64
+	money  uint64
+	pots   [allPots]uint64
+	open   map[uint64]uint32
 }
 
 // fail notes a fault. Rows come in no order: of several faults the one whose text is
@@ -126,13 +129,13 @@ func (c *checker) fail(format string, args ...any) {
 
 // sum adds an amount of money.
 func (c *checker) sum(to *uint64, amount uint64) {
-	if amount > c.s.config.supply {
-		c.fail("pots: an amount of %d, all money is %d", amount, c.s.config.supply)
+	if amount > c.supply {
+		c.fail("pots: an amount of %d, all money is %d", amount, c.supply)
 		return
 	}
 	total, carry := bits.Add64(*to, amount, 0)
 	if carry != 0 {
-		c.fail("pots: amounts add up to more than 2^64, all money is %d", c.s.config.supply)
+		c.fail("pots: amounts add up to more than 2^64, all money is %d", c.supply)
 		return
 	}
 	*to = total

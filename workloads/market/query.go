@@ -446,7 +446,7 @@ func find[K comparable, V any](t *table[K, V], k K, fields func(*V, *codec)) (id
 
 // Totals says where the money is.
 type Totals struct {
-	Supply   uint64
+	Supply   uint64 // excludes a federation's backings and unclaimed money
 	Balances uint64
 	Stakes   uint64 // free and unbonding
 	Pots     [numPots]uint64
@@ -491,7 +491,7 @@ func (t *Totals) fields(c *codec) {
 
 // Totals adds everything up; it looks at every account.
 func (s *State) Totals() Totals {
-	t := Totals{Supply: s.config.supply, Accounts: uint64(len(s.accounts.rows)), Devices: uint64(len(s.devices.rows)), Now: s.Now()}
+	t := Totals{Supply: s.supply(), Accounts: uint64(len(s.accounts.rows)), Devices: uint64(len(s.devices.rows)), Now: s.Now()}
 	for _, r := range allRows(s.accounts) {
 		t.Balances += r.val.Balance
 		t.Stakes += r.val.FreeStake

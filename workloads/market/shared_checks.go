@@ -7,6 +7,7 @@ import (
 	"hash/crc32"
 	"slices"
 
+	"github.com/edgebft/edgebft/internal/federation"
 	"github.com/edgebft/edgebft/protocols"
 )
 
@@ -30,6 +31,9 @@ func (x *sharedExecution) checks(dst []protocols.SigCheck, at *historyNode, op [
 			dst = x.checks(dst, at, tx)
 		}
 		return dst
+	}
+	if federation.IsOperation(op) {
+		return x.checkOut(at).Checks(dst, op)
 	}
 	slot := x.announcementSlot(op)
 	if a := *slot; a != nil && a.signing == at.signing && bytes.Equal(a.op, op) {

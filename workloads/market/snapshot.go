@@ -19,7 +19,7 @@ const snapshotMagic = "BFTMKT/snap/v1"
 
 // Snapshot implements protocols.Application. The format is the magic, the digest
 // of genesis, the number of operations applied, every table of the rules as a count and its rows by ascending key,
-// the tables of the committee and of bundles if they are in use, and the root.
+// the tables of the committee, of bundles and of a federation if they are in use, and the root.
 //
 // A replica's writer receives an immutable view instead of the bytes. Snapshot then takes only as long as Root, and like
 // Root it needs exclusive access to the state.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/edgebft/edgebft/internal/app/merkle"
+	"github.com/edgebft/edgebft/internal/federation"
 	"github.com/edgebft/edgebft/protocols"
 )
 
@@ -105,6 +106,8 @@ type State struct {
 	seats   *table[uint16, Seat]
 	// bundled has one row after the first bundle: the number of transactions that were not the first of their bundle.
 	bundled *table[uint8, uint64]
+	peers   *table[federation.Pair, federation.Peer]
+	packets *table[federation.RowKey, federation.Row]
 
 	committee *Committee // as the host says; no part of the state
 
@@ -228,17 +231,18 @@ func newState(cfg config) *State {
 	s.seats = newTable(s, 0x1B, func(c *codec, k *uint16) { c.u16(k) }, func(c *codec, v *Seat) { v.fields(c) })
 	// Of version 7.
 	s.bundled = newTable(s, 0x1F, func(c *codec, k *uint8) { enum8(c, k, 0, 0) }, u64Key)
+	s.addFederationTables()
 	s.index.attach(s)
 	return s
 }
 
 // tablesOf1 and tablesOf2 are how many tables these versions of the rules have. The last optionalTables are empty at
-// first: the seatTables until there is a Committee, and the other one until the first bundle.
+// first: the seatTables until there is a Committee, the next until the first bundle, and the last two until a SiteOpen.
 const (
 	tablesOf1      = 24
 	tablesOf2      = 25
 	seatTables     = 2
-	optionalTables = seatTables + 1
+	optionalTables = seatTables + 3
 )
 
 // kept are the tables that every snapshot has. Those of a later version are empty under an earlier one, whose snapshots do not
@@ -257,8 +261,10 @@ func (s *State) kept() []anyTable {
 func (s *State) optional() []anyTable {
 	all := s.tables[len(s.tables)-optionalTables:]
 	switch {
-	case s.bundled.get(0) != nil:
+	case len(s.index.peers) > 0:
 		return all
+	case s.bundled.get(0) != nil:
+		return all[:seatTables+1]
 	case s.Seated():
 		return all[:seatTables]
 	}

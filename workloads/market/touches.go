@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"encoding/binary"
 
+	"github.com/edgebft/edgebft/internal/federation"
 	"github.com/edgebft/edgebft/workloads/commute"
 )
 
@@ -31,6 +32,7 @@ const (
 	spaceSession
 	spaceSlot
 	spaceCover
+	spaceStreams // to and from all other ledgers
 )
 
 // access is an object that a type of transaction touches: its id stands in the payload.
@@ -53,6 +55,7 @@ type access struct {
 // So do a DeviceRekey and the device's policies and account, a sale and the device's channels, and a tick and a
 // device's ChannelClaim.
 // So do an auditor's VerdictAbstain and the service's offers, and a tick and a ServicePost.
+// So do a delivered payment and a change of its recipient's key.
 // The kitty counts as a balance.
 var touched = func() (t [256][]access) {
 	now := access{space: spaceNow, mode: commute.Read}
@@ -72,6 +75,7 @@ var touched = func() (t [256][]access) {
 		add(object(space, 16, commute.Exclusive), TypeDeviceRekey)
 	}
 	add(access{space: spaceHandle}, TypeAccountOpen)
+	add(access{space: spaceStreams}, TypeSiteOpen, TypeRemoteTransfer, TypePeerFreeze, TypeUnclaimedPay)
 	add(access{space: spaceNow}, TypeClockTick)
 	add(access{space: spaceBeacon}, TypeBeaconReveal)
 	add(object(spaceParam, 2, commute.Exclusive), TypeParamSet)
@@ -118,6 +122,9 @@ func Touches(dst []commute.Touch, op []byte) []commute.Touch {
 			dst = Touches(dst, tx)
 		}
 		return dst
+	}
+	if federation.IsOperation(op) {
+		return append(dst, commute.Touch{Key: commute.Key(spaceStreams, nil)})
 	}
 	if len(op) <= EnvelopeSize {
 		return dst

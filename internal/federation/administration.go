@@ -1,0 +1,79 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package federation
+
+// Open registers the other ledger that the terms name. At a hub, the caller debits t.Backing.
+func Open(l Ledger, t Terms) error {
+	atHub, peer := t.Hub.Chain == l.Chain(), t.Hub
+	if atHub {
+		peer = t.Site
+	}
+	if atHub == (t.Site.Chain == l.Chain()) || t.Window == 0 || t.Window > MaxWindow {
+		return ErrTerms
+	}
+	k := Pair{l.Chain(), peer.Chain}
+	hub, hasHub := HubOf(l)
+	if l.Peer(k) != nil || len(l.Peers()) > 0 && IsHub(l) != atHub || hasHub && !l.Peer(hub).Frozen {
+		return ErrPeerExists
+	}
+	if !atHub && t.Backing != Supply(l) {
+		return ErrTerms
+	}
+	*l.WritablePeer(k) = Peer{Terms: t, Epoch: peer.Epoch, Validators: peer.Validators}
+	return nil
+}
+
+// Freeze ends all traffic with a peer, for good.
+func Freeze(l Ledger, peer uint32) error {
+	k := Pair{l.Chain(), peer}
+	_, err := activePeer(l, k)
+	if err == nil {
+		freeze(l, k)
+	}
+	return err
+}
+
+// FreezeFormerPeers freezes the peers that a ledger opened before it was restored from a backup.
+func FreezeFormerPeers(l Ledger) {
+	chain := l.Chain()
+	for _, k := range l.Peers() {
+		if k.Local != chain && !l.Peer(k).Frozen {
+			freeze(l, k)
+		}
+	}
+}
+
+// freeze keeps the unacknowledged packets. The peer may still take them, and administrators need them to pay out.
+func freeze(l Ledger, k Pair) {
+	p := l.WritablePeer(k)
+	p.Unclaimed += p.Backing(k)
+	p.Frozen = true
+	for n := p.Acked + 1; n <= p.Out.Count; n++ {
+		handOver(l, RowKey{k, n})
+	}
+}
+
+// Unclaimed returns the unclaimed money of a peer, under all chain ids that this ledger has had.
+func Unclaimed(v View, peer uint32) (total uint64) {
+	for _, k := range v.Peers() {
+		if k.Remote == peer {
+			total += v.Peer(k).Unclaimed
+		}
+	}
+	return total
+}
+
+// Withdraw takes unclaimed money of a peer, which the caller credits. It returns false if there is too little.
+func Withdraw(l Ledger, peer uint32, amount uint64) bool {
+	if amount > Unclaimed(l, peer) {
+		return false
+	}
+	for _, k := range l.Peers() {
+		if k.Remote == peer {
+			p := l.WritablePeer(k)
+			part := min(amount, p.Unclaimed)
+			p.Unclaimed, amount = p.Unclaimed-part, amount-part
+		}
+	}
+	return true
+}

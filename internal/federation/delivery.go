@@ -1,0 +1,147 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package federation
+
+import (
+	"fmt"
+
+	"github.com/edgebft/edgebft/internal/app/merkle"
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/smr"
+)
+
+// MaxPackets bounds the packets of a Delivery.
+const MaxPackets = 512
+
+// Delivery (DELIVER) proves packets and acknowledgements in a certified state of the sending ledger. It proves rows,
+// because a block also contains rejected transactions.
+type Delivery struct {
+	Header
+	// Certificate has the epoch of Header.Validators.
+	Certificate smr.Certificate
+	// Sender is the sending ledger's row about the receiver.
+	Sender      Peer
+	SenderProof merkle.Proof
+	// Packets follow the first After packets of the stream.
+	After   uint64
+	Packets []Packet
+	// LastProof proves the Row of the last packet. It is encoded only if IsPartial.
+	LastProof merkle.Proof
+
+	streams []Stream // set by verify: the receiver's stream after each new packet
+}
+
+// End returns the number of the last packet.
+func (d *Delivery) End() uint64 { return d.After + uint64(len(d.Packets)) }
+
+// IsPartial reports whether the packets end before the stream does. Otherwise its head proves them.
+func (d *Delivery) IsPartial() bool { return len(d.Packets) > 0 && d.End() < d.Sender.Out.Count }
+
+// Encode returns the operation.
+func (d *Delivery) Encode() []byte {
+	c := &d.Certificate
+	b := be.AppendUint64(d.encode(kindDelivery, 1536+PacketSize*len(d.Packets)), c.Applied)
+	b = appendCount(append(append(append(b, c.Block[:]...), c.Root[:]...), c.State[:]...), len(c.Signers))
+	for i, signer := range c.Signers {
+		b = append(append(b, byte(signer)), c.Signatures[i]...)
+	}
+	b = appendProof(d.Sender.Append(b), &d.SenderProof)
+	b = appendCount(be.AppendUint64(b, d.After), len(d.Packets))
+	for i := range d.Packets {
+		b = d.Packets[i].append(b)
+	}
+	if d.IsPartial() {
+		b = appendProof(b, &d.LastProof)
+	}
+	return b
+}
+
+func (r *reader) delivery(h Header) *Delivery {
+	d := &Delivery{Header: h}
+	c := &d.Certificate
+	*c = smr.Certificate{Epoch: h.Validators.Record.Epoch, Applied: r.u64(), Block: r.hash(), Root: r.hash(), State: r.hash()}
+	for range r.count(MaxValidators, 1+protocols.SignatureSize) {
+		c.Signers = append(c.Signers, protocols.NodeID(r.u8()))
+		c.Signatures = append(c.Signatures, r.take(protocols.SignatureSize))
+	}
+	r.require(d.Sender.Decode(r.take(PeerSize)))
+	d.SenderProof, d.After, d.Packets = r.proof(), r.u64(), make([]Packet, r.count(MaxPackets, PacketSize))
+	for i := range d.Packets {
+		d.Packets[i] = r.packet()
+	}
+	r.require(d.After <= d.End() && d.End() <= d.Sender.Out.Count)
+	if d.IsPartial() {
+		d.LastProof = r.proof()
+	}
+	return d
+}
+
+func (d *Delivery) advances(p *Peer) bool {
+	return len(d.Packets) > 0 && d.End() > p.In.Count || d.Sender.In.Count > p.Acked || d.closes(p)
+}
+
+// closes reports whether the sender has frozen the receiver, and has no further packets for it.
+func (d *Delivery) closes(p *Peer) bool { return d.Sender.Frozen && p.In.Count >= d.Sender.Out.Count }
+
+func (d *Delivery) verify(p *Peer, verify protocols.Verify) error {
+	if d.Sender.Terms != p.Terms {
+		return ErrTerms
+	}
+	if err := d.verifyProofs(p, verify); err != nil {
+		return fmt.Errorf("%w: %w", ErrProof, err)
+	}
+	return nil
+}
+
+func (d *Delivery) verifyProofs(p *Peer, verify protocols.Verify) error {
+	if d.After > p.In.Count {
+		return fmt.Errorf("the delivery skips packet %d", p.In.Count+1)
+	}
+	if d.Sender.In.Count > p.Out.Count {
+		return fmt.Errorf("the peer acknowledges %d packets, but only %d were sent", d.Sender.In.Count, p.Out.Count)
+	}
+	if err := d.Validators.VerifyCertificate(&d.Certificate, verify); err != nil {
+		return err
+	}
+	sender, root := d.Receiver.Reverse(), d.Certificate.Root
+	if err := d.SenderProof.Verify(root, Table, sender.Append(nil), d.Sender.Append(nil)); err != nil {
+		return err
+	}
+	if d.End() <= p.In.Count {
+		return nil
+	}
+	in := p.In
+	for in.Count < d.End() {
+		in = in.Extend(sender, &d.Packets[in.Count-d.After])
+		d.streams = append(d.streams, in)
+	}
+	if d.IsPartial() {
+		last := Row{d.Packets[len(d.Packets)-1], in.Head}
+		return d.LastProof.Verify(root, Table, RowKey{sender, in.Count}.Append(nil), last.Append(nil))
+	}
+	if in.Head != d.Sender.Out.Head {
+		return fmt.Errorf("the packets up to %d do not hash to the head of the stream", in.Count)
+	}
+	return nil
+}
+
+func (d *Delivery) apply(l Ledger) (outcomes []Outcome) {
+	k := d.Receiver
+	acknowledge(l, k, d.Sender.In.Count) // first, to make room for returns
+	for i, packet := range d.Packets[len(d.Packets)-len(d.streams):] {
+		if !isLegitimate(l, k, &packet) {
+			freeze(l, k)
+			return outcomes
+		}
+		l.WritablePeer(k).In = d.streams[i]
+		take := takeReturn
+		if packet.Kind == Payment {
+			take = takePayment
+		}
+		outcomes = append(outcomes, take(l, k, packet))
+	}
+	if d.closes(l.Peer(k)) {
+		freeze(l, k)
+	}
+	return outcomes
+}

@@ -1,0 +1,132 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package federation_test
+
+import (
+	"bytes"
+	"math/rand/v2"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/internal/federation"
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+func decodeDelivery(t *testing.T, op []byte) *federation.Delivery {
+	o, err := federation.Decode(op)
+	require.NoError(t, err)
+	return o.(*federation.Delivery)
+}
+
+// sampleOperations returns a hub, and a partial DELIVER, a complete one and an UPDATE that it accepts in this order.
+func sampleOperations(t testing.TB) (*ledger, [][]byte) {
+	hub, a, b := newFederation(t, 8)
+	a.pay(b, 3)
+	ops := [][]byte{a.next(hub, 2), a.next(hub, 3)}
+	a.cluster.Reconfigure()
+	return hub, append(ops, a.next(hub, 1))
+}
+
+func TestAlteredAndTruncatedOperationsAreRejected(t *testing.T) {
+	hub, ops := sampleOperations(t)
+	for _, op := range ops {
+		for i := range op {
+			altered := bytes.Clone(op)
+			altered[i] ^= 1
+			require.NotEqual(t, market.OK, hub.take(altered), "byte %d", i)
+			require.Equal(t, market.ErrEncoding, hub.take(op[:i]))
+		}
+		require.Equal(t, market.ErrEncoding, hub.take(append(bytes.Clone(op), 0)))
+	}
+	for _, op := range ops {
+		require.Equal(t, market.OK, hub.take(op))
+		require.Empty(t, hub.Checks(nil, op))
+		result := hub.Apply(op, func(protocols.SigCheck) bool { panic("a replay must cost no verification") })
+		require.Equal(t, market.ErrRelayStale, market.CodeOf(result))
+	}
+	require.Len(t, hub.receipts, 3)
+}
+
+func TestDeliveriesInAnyOrderYieldAPrefix(t *testing.T) {
+	const payments = 40
+	random := rand.New(rand.NewPCG(1, 2))
+	hub, a, _ := newFederation(t, payments)
+	var ops [][]byte
+	for sent := range payments {
+		a.pay(hub, 1)
+		status, _ := hub.source().Status(a.Chain())
+		for back := range min(sent+1, 4) {
+			status.Received.Packets = uint64(sent - back)
+			ops = append(ops, a.source().Next(hub.Chain(), status.Received, 1+random.IntN(4), false))
+		}
+	}
+	for range 3000 {
+		hub.take(ops[random.IntN(len(ops))])
+	}
+	require.Len(t, hub.receipts, payments)
+	for i, r := range hub.receipts {
+		require.EqualValues(t, i+1, r.Nonce)
+	}
+	require.EqualValues(t, funds+payments, hub.account(user).Balance)
+}
+
+func TestDeliveryIsBoundToBothLedgers(t *testing.T) {
+	hub, a, b := newFederation(t, 8)
+	hub.pay(a, 1)
+	op := hub.next(a, 1)
+	require.Equal(t, market.ErrPeerUnknown, b.take(op))
+	require.Equal(t, market.ErrPeerUnknown, hub.take(op))
+	d := decodeDelivery(t, op)
+	d.Receiver = b.pair(hub)
+	require.Equal(t, market.ErrPeerTerms, b.take(d.Encode()))
+	d.Sender.Terms = b.peer(hub).Terms
+	require.Equal(t, market.ErrRelayProof, b.take(d.Encode()))
+
+	namesake := newLedger(t, a.Chain(), 0, modelled(9))
+	namesake.must(admin, terms(hub, namesake, 8))
+	require.Equal(t, market.ErrPeerTerms, namesake.take(op))
+	namesake.pay(hub, 1)
+	require.Equal(t, market.ErrRelayProof, hub.take(namesake.next(hub, 1)))
+}
+
+func TestRetiredAndTooFewKeysProveNothing(t *testing.T) {
+	hub, a, _ := newFederation(t, 8)
+	a.pay(hub, 1)
+	retired := a.next(hub, 1)
+	a.cluster.Reconfigure()
+	require.Equal(t, market.OK, hub.take(a.next(hub, 1)))
+	require.Equal(t, market.ErrRelayStale, hub.take(retired))
+
+	d := decodeDelivery(t, retired)
+	d.Validators = a.cluster.Validators()
+	require.Equal(t, market.ErrRelayProof, hub.take(d.Encode()))
+
+	d = decodeDelivery(t, a.next(hub, 1))
+	require.Len(t, hub.Checks(nil, d.Encode()), 2)
+	d.Certificate.Signers = d.Certificate.Signers[:1]
+	require.Equal(t, market.ErrRelayProof, hub.take(d.Encode()))
+}
+
+func TestPeerCannotAcknowledgeUnsentPackets(t *testing.T) {
+	hub, a, _ := newFederation(t, 8)
+	hub.pay(a, 1)
+	require.Equal(t, market.ErrRelayProof, hub.take(a.forge(hub, 2)))
+}
+
+func FuzzApply(f *testing.F) {
+	hub, ops := sampleOperations(f)
+	for _, op := range ops {
+		f.Add(op)
+	}
+	version := hub.Version()
+	f.Fuzz(func(t *testing.T, op []byte) {
+		if o, err := federation.Decode(op); err == nil {
+			require.Equal(t, op, o.Encode())
+		}
+		hub.Apply(op, func(protocols.SigCheck) bool { return true })
+		require.NoError(t, market.Check(hub.State))
+		require.NoError(t, hub.Rollback(version))
+	})
+}

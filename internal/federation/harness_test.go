@@ -1,0 +1,191 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package federation_test
+
+import (
+	"bytes"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/internal/app/merkle"
+	"github.com/edgebft/edgebft/internal/federation"
+	"github.com/edgebft/edgebft/internal/federation/fedtest"
+	"github.com/edgebft/edgebft/internal/federation/relay"
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/auth"
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+// Accounts of every test ledger, and the initial balance of the user.
+const (
+	admin, user, validator = 1, 2, 3
+	funds                  = 100_000
+)
+
+// ledger is a marketplace whose validators certify each operation at once.
+type ledger struct {
+	*market.State
+	t        testing.TB
+	genesis  *market.Genesis
+	scheme   protocols.AppScheme
+	cluster  *fedtest.Cluster
+	receipts []federation.Receipt
+}
+
+func newLedger(t testing.TB, chain uint32, adminFunds uint64, ring *auth.Ring) *ledger {
+	l := &ledger{t: t, scheme: ring.App(), cluster: fedtest.NewCluster(ring)}
+	l.genesis = &market.Genesis{
+		Chain: chain, Rules: market.MaxRules(), Replicas: []uint64{validator}, AdminQuorum: 1,
+		Params: []market.GenesisParam{{Key: market.OpenObjects, Value: funds}},
+		Accounts: []market.GenesisAccount{
+			{ID: admin, Key: l.key(admin), Roles: market.Admin, Balance: adminFunds},
+			{ID: user, Key: l.key(user), Balance: funds},
+			{ID: validator, Key: l.key(validator), Roles: market.Replica},
+		},
+	}
+	var err error
+	l.State, err = market.New(l.genesis)
+	require.NoError(t, err)
+	return l
+}
+
+func modelled(cluster uint64) *auth.Ring { return auth.NewFederated(cluster, 1) }
+
+// newFederation returns the hub with chain id 1, and its sites 2 and 3.
+func newFederation(t testing.TB, window uint32) (hub, a, b *ledger) {
+	hub, a, b = newLedger(t, 1, 10*funds, modelled(1)), newLedger(t, 2, 0, modelled(2)), newLedger(t, 3, 0, modelled(3))
+	open(hub, a, window)
+	open(hub, b, window)
+	return hub, a, b
+}
+
+func terms(hub, site *ledger, window uint32) *market.SiteOpen {
+	return &market.SiteOpen{
+		Hub: hub.Chain(), HubEpoch: hub.cluster.Epoch(), HubValidators: hub.cluster.Validators().Digest(),
+		Site: site.Chain(), SiteEpoch: site.cluster.Epoch(), SiteValidators: site.cluster.Validators().Digest(),
+		Backing: federation.Supply(site.Federation()), Window: window,
+	}
+}
+
+func open(hub, site *ledger, window uint32) {
+	hub.must(admin, terms(hub, site, window))
+	site.must(admin, terms(hub, site, window))
+}
+
+func (l *ledger) key(account byte) market.Key      { return l.scheme.Public([32]byte{account}) }
+func (l *ledger) verify(c protocols.SigCheck) bool { return c.Valid(l.scheme) }
+func (l *ledger) source() *relay.Source            { return l.cluster.Source(l.State) }
+
+func (l *ledger) account(id uint64) market.Account {
+	a, _ := l.Account(id)
+	return a
+}
+
+func (l *ledger) pair(peer *ledger) federation.Pair {
+	return federation.Pair{Local: l.Chain(), Remote: peer.Chain()}
+}
+
+func (l *ledger) peer(peer *ledger) federation.Peer { return *l.Federation().Peer(l.pair(peer)) }
+
+func (l *ledger) submit(sender uint64, p market.Payload) market.Code {
+	w := market.Wallet{
+		Scheme: l.scheme, Chain: l.Chain(), Account: sender, Seed: [32]byte{byte(sender)}, Nonce: l.account(sender).Nonce,
+	}
+	op, err := w.Tx(p)
+	require.NoError(l.t, err)
+	return market.CodeOf(l.Apply(op, l.verify))
+}
+
+func (l *ledger) must(sender uint64, p market.Payload) {
+	l.t.Helper()
+	require.Equal(l.t, market.OK, l.submit(sender, p))
+}
+
+// pay sends so many payments of 1 to the user of another ledger.
+func (l *ledger) pay(to *ledger, count int) {
+	l.t.Helper()
+	for range count {
+		l.must(user, &market.RemoteTransfer{Chain: to.Chain(), Key: to.key(user), Amount: 1})
+	}
+}
+
+// take applies a relayed operation. It also checks that Verify predicts the result, that a rejection changes nothing,
+// and that the operation can be rolled back.
+func (l *ledger) take(op []byte) market.Code {
+	l.t.Helper()
+	version, root := l.Version(), l.Root()
+	_, err := federation.Verify(l.Federation(), op, l.verify)
+	code := market.CodeOf(l.Apply(op, l.verify))
+	require.Equal(l.t, code == market.OK, err == nil, "%v, %v", code, err)
+	require.Equal(l.t, code == market.OK, l.Root() != root)
+	require.NoError(l.t, l.Rollback(version))
+	require.Equal(l.t, root, l.Root())
+	l.receipts = append(l.receipts, federation.Receipts(op, l.Apply(op, l.verify)[2:])...)
+	require.NoError(l.t, market.Check(l.State))
+	return code
+}
+
+// next returns the next operation for a peer, with at most limit packets.
+func (l *ledger) next(to *ledger, limit int) []byte {
+	status, _ := to.source().Status(l.Chain())
+	return l.source().Next(to.Chain(), status.Received, limit, true)
+}
+
+// carry relays everything in one direction, and reports whether there was anything.
+func carry(from, to *ledger) (moved bool) {
+	from.t.Helper()
+	for op := from.next(to, federation.MaxPackets); op != nil; op = from.next(to, federation.MaxPackets) {
+		require.Equal(from.t, market.OK, to.take(op))
+		moved = true
+	}
+	return moved
+}
+
+// settle relays until nothing moves, and checks that each site is backed exactly.
+func settle(hub *ledger, sites ...*ledger) {
+	hub.t.Helper()
+	for moved := true; moved; {
+		moved = false
+		for _, site := range sites {
+			up, down := carry(site, hub), carry(hub, site)
+			moved = moved || up || down
+		}
+	}
+	for _, site := range sites {
+		if p := hub.peer(site); !p.Frozen {
+			require.Equal(hub.t, federation.Supply(site.Federation()), p.Backing(hub.pair(site)))
+		}
+		require.Zero(hub.t, site.account(user).Open)
+	}
+}
+
+// restored returns the ledger after a backup and a restore under a new chain id.
+func (l *ledger) restored(chain uint32) *ledger {
+	var backup bytes.Buffer
+	require.NoError(l.t, l.Snapshot(&backup))
+	genesis := *l.genesis
+	genesis.Successors = []uint32{chain}
+	s, err := market.New(&genesis)
+	require.NoError(l.t, err)
+	require.NoError(l.t, s.Restore(&backup))
+	return &ledger{State: s, t: l.t, genesis: &genesis, scheme: l.scheme, cluster: fedtest.NewCluster(modelled(uint64(chain)))}
+}
+
+// forge returns a delivery that the ledger's validators certify although their state has no such packets.
+func (l *ledger) forge(to *ledger, acks uint64, packets ...federation.Packet) []byte {
+	k, known := l.pair(to), to.peer(l)
+	d := &federation.Delivery{
+		Header: federation.Header{Receiver: k.Reverse(), Validators: l.cluster.Validators()},
+		Sender: federation.Peer{Terms: known.Terms, Out: known.In, In: federation.Stream{Count: acks}},
+		After:  known.In.Count, Packets: packets,
+	}
+	for i := range packets {
+		d.Sender.Out = d.Sender.Out.Extend(k, &packets[i])
+	}
+	var tree merkle.Tree
+	tree.Set(federation.Table, k.Append(nil), d.Sender.Append(nil))
+	d.SenderProof, _ = tree.Prove(merkle.Path(federation.Table, k.Append(nil)))
+	d.Certificate = *l.cluster.Certify(l.cluster.Epoch(), 1, tree.Root())
+	return d.Encode()
+}

@@ -1,0 +1,106 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package federation
+
+import (
+	"errors"
+
+	"github.com/edgebft/edgebft/internal/app/merkle"
+)
+
+// MaxSupply bounds the money of a ledger.
+const MaxSupply = 1 << 62
+
+// View reads the state of a ledger. Callers must not change the results, or keep them while the state changes.
+type View interface {
+	Chain() uint32
+	GenesisSupply() uint64
+	// Peers returns the keys of all peers in ascending order, including those opened under former chain ids.
+	Peers() []Pair
+	// Peer and Row return nil if the row does not exist.
+	Peer(Pair) *Peer
+	Row(RowKey) *Row
+	// Prove returns the proof for an encoded key of Table. It needs exclusive access to the state.
+	Prove(key []byte) merkle.Proof
+}
+
+// Ledger is the state that the rules change. A rule that returns an error has changed nothing.
+type Ledger interface {
+	View
+	// WritablePeer returns the row for writing, and creates it if necessary.
+	WritablePeer(Pair) *Peer
+	PutRow(RowKey, Row)
+	DeleteRow(RowKey)
+	// AccountOf returns the account that has a key, or 0.
+	AccountOf(key [32]byte) uint64
+	// Credit adds to a balance. It returns false if the account does not exist.
+	Credit(account, amount uint64) bool
+	// OnHandedOver is called once for each payment that an account of this ledger sent, when the peer has acknowledged
+	// it or is frozen.
+	OnHandedOver(account uint64)
+}
+
+// Errors of the rules. The returned errors may wrap them.
+var (
+	ErrMalformed   = errors.New("malformed relayed operation")
+	ErrUnknownPeer = errors.New("this ledger has not opened that peer")
+	ErrFrozen      = errors.New("the peer is frozen")
+	ErrPeerExists  = errors.New("the chain id was opened before, or this ledger already has a hub or sites")
+	ErrBacklog     = errors.New("too many packets to the peer are unacknowledged")
+	ErrTerms       = errors.New("the terms are invalid, or differ between the hub and the site")
+	ErrStale       = errors.New("the operation advances nothing")
+	ErrProof       = errors.New("invalid proof")
+)
+
+// IsHub reports whether the ledger has ever opened a site.
+func IsHub(v View) bool {
+	peers := v.Peers()
+	return len(peers) > 0 && v.Peer(peers[0]).IsSite(peers[0])
+}
+
+// HubOf returns the key of a site's hub. It is frozen only if all hubs of the site are.
+func HubOf(v View) (hub Pair, ok bool) {
+	if IsHub(v) {
+		return hub, false
+	}
+	for _, k := range v.Peers() {
+		if k.Local == v.Chain() && (!ok || v.Peer(hub).Frozen) {
+			hub, ok = k, true
+		}
+	}
+	return hub, ok
+}
+
+// Supply returns all money of a ledger. A site creates the money that it takes and destroys the money that it sends. A
+// hub only moves money to and from backings.
+func Supply(v View) uint64 {
+	supply := v.GenesisSupply()
+	if !IsHub(v) {
+		for _, k := range v.Peers() {
+			p := v.Peer(k)
+			supply += p.In.Amount - p.Out.Amount
+		}
+	}
+	return supply
+}
+
+// Held returns the part of Supply that is in backings or unclaimed.
+func Held(v View) (total uint64) {
+	for _, k := range v.Peers() {
+		p := v.Peer(k)
+		total += p.Backing(k) + p.Unclaimed
+	}
+	return total
+}
+
+// activePeer returns a peer that exists and is not frozen.
+func activePeer(v View, k Pair) (*Peer, error) {
+	switch p := v.Peer(k); {
+	case p == nil || k.Local != v.Chain():
+		return nil, ErrUnknownPeer
+	case p.Frozen:
+		return nil, ErrFrozen
+	default:
+		return p, nil
+	}
+}

@@ -1,0 +1,103 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package federation
+
+import "crypto/sha256"
+
+// Hash is a SHA-256 digest.
+type Hash = [sha256.Size]byte
+
+// Kind distinguishes a payment from its return, and gives the reason for a return.
+type Kind uint8
+
+// Kinds of packets.
+const (
+	Payment           Kind = iota + 1
+	ReturnUnknownKey       // no account at the destination has the key
+	ReturnUnknownSite      // the hub has not opened the destination
+	ReturnFrozen           // the hub has frozen the destination
+	ReturnBacklog          // the hub's stream to the destination is full
+)
+
+// Packet is a payment or its return. A return differs from its payment only in Kind, and travels from To to From.
+type Packet struct {
+	Kind Kind
+	// From, Account and Nonce identify the transaction that sent the payment.
+	From           uint32
+	Account, Nonce uint64
+	// To and Key name the recipient. Account numbers differ between ledgers.
+	To     uint32
+	Key    [32]byte
+	Amount uint64
+}
+
+// PacketSize is the encoded size of a Packet.
+const PacketSize = 65
+
+// route returns the chain ids of the packet's first and last ledger.
+func (p *Packet) route() (source, destination uint32) {
+	if p.Kind == Payment {
+		return p.From, p.To
+	}
+	return p.To, p.From
+}
+
+func (p *Packet) append(dst []byte) []byte {
+	dst = be.AppendUint32(append(dst, byte(p.Kind)), p.From)
+	dst = be.AppendUint64(be.AppendUint64(dst, p.Account), p.Nonce)
+	return be.AppendUint64(append(be.AppendUint32(dst, p.To), p.Key[:]...), p.Amount)
+}
+
+func (r *reader) packet() Packet {
+	p := Packet{Kind(r.u8()), r.u32(), r.u64(), r.u64(), r.u32(), r.hash(), r.u64()}
+	r.require(p.Kind >= Payment && p.Kind <= ReturnBacklog)
+	return p
+}
+
+// Stream summarises the packets of one direction, which are numbered from 1.
+type Stream struct {
+	Count  uint64
+	Amount uint64 // the total, modulo 2^64
+	Head   Hash
+}
+
+// Extend returns the stream after one more packet from sender.Local to sender.Remote.
+func (s Stream) Extend(sender Pair, p *Packet) Stream {
+	b := append(make([]byte, 0, 128), "BFTMKT/pkt/v1"...)
+	b = RowKey{sender, s.Count + 1}.Append(b)
+	return Stream{s.Count + 1, s.Amount + p.Amount, sha256.Sum256(p.append(append(b, s.Head[:]...)))}
+}
+
+func (s *Stream) append(dst []byte) []byte {
+	return append(be.AppendUint64(be.AppendUint64(dst, s.Count), s.Amount), s.Head[:]...)
+}
+
+func (r *reader) stream() Stream { return Stream{r.u64(), r.u64(), r.hash()} }
+
+// RowKey is the key of an outgoing packet in the state.
+type RowKey struct {
+	Pair
+	Number uint64
+}
+
+// Append appends the key's encoding.
+func (k RowKey) Append(dst []byte) []byte { return be.AppendUint64(k.Pair.Append(dst), k.Number) }
+
+// Row is an unacknowledged packet, with the head of its stream after it.
+type Row struct {
+	Packet
+	Head Hash
+}
+
+// RowSize is the encoded size of a Row.
+const RowSize = PacketSize + len(Hash{})
+
+// Append appends the row's encoding.
+func (v *Row) Append(dst []byte) []byte { return append(v.append(dst), v.Head[:]...) }
+
+// Decode is the inverse of Append, and reports whether b is valid.
+func (v *Row) Decode(b []byte) bool {
+	r := reader{rest: b}
+	*v = Row{r.packet(), r.hash()}
+	return r.done()
+}

@@ -1,0 +1,91 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package federation
+
+// Table is the number of the state's table that holds peers and packets.
+const Table = 0x20
+
+// Pair is the key of a Peer: the chain ids of the ledger that holds the row, and of the peer.
+type Pair struct{ Local, Remote uint32 }
+
+// Reverse returns the key of the peer's row about this ledger.
+func (k Pair) Reverse() Pair { return Pair{k.Remote, k.Local} }
+
+// Append appends the key's encoding.
+func (k Pair) Append(dst []byte) []byte {
+	return be.AppendUint32(be.AppendUint32(dst, k.Local), k.Remote)
+}
+
+// Identity names a ledger and its validators in one epoch.
+type Identity struct {
+	Chain      uint32
+	Epoch      uint64
+	Validators Hash // see Validators.Digest
+}
+
+func (i *Identity) append(dst []byte) []byte {
+	return append(be.AppendUint64(be.AppendUint32(dst, i.Chain), i.Epoch), i.Validators[:]...)
+}
+
+func (r *reader) identity() Identity { return Identity{r.u32(), r.u64(), r.hash()} }
+
+// MaxWindow is the largest and the usual Terms.Window.
+const MaxWindow = 1 << 16
+
+// Terms are what the administrators of a hub and of a site agree on.
+type Terms struct {
+	Hub, Site Identity
+	// Backing is all money of the site when it opens.
+	Backing uint64
+	// Window is the number of unacknowledged packets at which a stream refuses payments.
+	Window uint32
+}
+
+// Peer is a ledger's row about its hub, or about one of its sites.
+type Peer struct {
+	Terms Terms
+	// Epoch and Validators identify the peer's latest known validators.
+	Epoch      uint64
+	Validators Hash
+	// Out has the packets sent to the peer, and In the packets taken from it.
+	Out, In Stream
+	// Acked is the number of packets that the peer has provably taken. Each later packet has a Row.
+	Acked uint64
+	// Unclaimed is money for the administrators to pay out: undeliverable returns, and a frozen site's backing.
+	Unclaimed uint64
+	Frozen    bool
+}
+
+// PeerSize is the encoded size of a Peer.
+const PeerSize = 253
+
+// IsSite reports whether the peer is a site, which makes the ledger that holds the row its hub.
+func (p *Peer) IsSite(k Pair) bool { return p.Terms.Site.Chain == k.Remote }
+
+// Backing returns the money that a hub holds for a site. It is 0 for a frozen site, and in a site's row about its hub.
+func (p *Peer) Backing(k Pair) uint64 {
+	if p.Frozen || !p.IsSite(k) {
+		return 0
+	}
+	return p.Terms.Backing + p.Out.Amount - p.In.Amount
+}
+
+// Backlog returns the number of unacknowledged packets.
+func (p *Peer) Backlog() uint64 { return p.Out.Count - p.Acked }
+
+// Append appends the row's encoding.
+func (p *Peer) Append(dst []byte) []byte {
+	t := &p.Terms
+	dst = be.AppendUint32(be.AppendUint64(t.Site.append(t.Hub.append(dst)), t.Backing), t.Window)
+	dst = append(be.AppendUint64(dst, p.Epoch), p.Validators[:]...)
+	dst = p.In.append(p.Out.append(dst))
+	return appendFlag(be.AppendUint64(be.AppendUint64(dst, p.Acked), p.Unclaimed), p.Frozen)
+}
+
+// Decode is the inverse of Append, and reports whether b is valid.
+func (p *Peer) Decode(b []byte) bool {
+	r := reader{rest: b}
+	terms := Terms{r.identity(), r.identity(), r.u64(), r.u32()}
+	*p = Peer{terms, r.u64(), r.hash(), r.stream(), r.stream(), r.u64(), r.u64(), r.flag()}
+	return r.done()
+}

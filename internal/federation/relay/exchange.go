@@ -1,0 +1,124 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package relay
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+
+	"github.com/edgebft/edgebft/internal/federation"
+	"github.com/edgebft/edgebft/protocols"
+)
+
+// MaxMessage bounds an encoded Request or Response.
+const MaxMessage = protocols.MaxOperation
+
+// Request offers an operation to a portal, and asks for one in the other direction. Anyone may send it.
+type Request struct {
+	Query
+	Op []byte // may be empty
+}
+
+// Query is the fixed part of a Request.
+type Query struct {
+	// Peer is the chain id of the caller's ledger, and Chain the chain id that the portal is expected to have.
+	Peer, Chain uint32
+	// Received, Limit and Acks are the arguments of Source.Next. With Limit 0, the response has only a status.
+	Received Cursor
+	Limit    uint16
+	Acks     bool
+}
+
+// Response answers a Request after its operation has been executed.
+type Response struct {
+	Report
+	Op []byte // may be empty
+}
+
+// Report is the fixed part of a Response. It is not proven.
+type Report struct {
+	Status
+	// Before is Status.Received at the arrival of the request.
+	Before Cursor
+}
+
+// Encode returns the body of the HTTP request.
+func (r *Request) Encode() []byte { return encode(&r.Query, r.Op) }
+
+// Encode returns the body of the HTTP response.
+func (r *Response) Encode() []byte { return encode(&r.Report, r.Op) }
+
+// DecodeRequest returns a request that aliases b.
+func DecodeRequest(b []byte) (r *Request, err error) {
+	r = new(Request)
+	r.Op, err = decode(b, &r.Query)
+	return r, err
+}
+
+// DecodeResponse returns a response that aliases b.
+func DecodeResponse(b []byte) (r *Response, err error) {
+	r = new(Response)
+	r.Op, err = decode(b, &r.Report)
+	return r, err
+}
+
+func encode(fixed any, op []byte) []byte {
+	b, _ := binary.Append(nil, binary.BigEndian, fixed) // fails only for types of variable size
+	return append(b, op...)
+}
+
+func decode(b []byte, fixed any) (op []byte, err error) {
+	n, err := binary.Decode(b, binary.BigEndian, fixed)
+	if err != nil || len(b) > MaxMessage {
+		return nil, fmt.Errorf("%w: %d bytes; expected %d to %d", federation.ErrMalformed, len(b), binary.Size(fixed), MaxMessage)
+	}
+	return b[n:], nil
+}
+
+// Admitted is a request that a portal has checked.
+type Admitted struct {
+	// Op, unless it is nil, is to be submitted and executed before Source.Answer.
+	Op     []byte
+	query  Query
+	before Cursor
+}
+
+// Admit checks a request on the portal's copy, so that only operations that advance the ledger reach the validators.
+func (s *Source) Admit(r *Request, verify protocols.Verify) (*Admitted, error) {
+	if r.Chain != s.Chain() {
+		return nil, fmt.Errorf("%w: the request is for chain %d, but this is chain %d", federation.ErrUnknownPeer, r.Chain, s.Chain())
+	}
+	status, ok := s.Status(r.Peer)
+	if !ok {
+		return nil, fmt.Errorf("%w: chain %d", federation.ErrUnknownPeer, r.Peer)
+	}
+	op, err := s.filter(r.Peer, r.Op, verify)
+	if err != nil {
+		return nil, err
+	}
+	return &Admitted{op, r.Query, status.Received}, nil
+}
+
+// Answer returns the response from the current state.
+func (s *Source) Answer(a *Admitted) *Response {
+	q := &a.query
+	status, _ := s.Status(q.Peer)
+	return &Response{Report{status, a.before}, s.Next(q.Peer, q.Received, int(q.Limit), q.Acks)}
+}
+
+// filter returns op if it would advance the ledger's row about a peer, and nil if it comes too late.
+func (s *Source) filter(peer uint32, op []byte, verify protocols.Verify) ([]byte, error) {
+	if len(op) == 0 {
+		return nil, nil
+	}
+	switch sender, err := federation.Verify(s.View, op, verify); {
+	case errors.Is(err, federation.ErrStale), errors.Is(err, federation.ErrFrozen):
+		return nil, nil
+	case err != nil:
+		return nil, err
+	case sender != peer:
+		return nil, fmt.Errorf("%w: the operation is from chain %d instead of %d", federation.ErrProof, sender, peer)
+	}
+	return op, nil
+}

@@ -1,0 +1,164 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package federation_test
+
+import (
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/internal/federation"
+	"github.com/edgebft/edgebft/internal/federation/relay"
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+// uplink runs relays between a site and its hub in virtual time.
+type uplink struct {
+	hub, site *ledger
+	now       protocols.Time
+	relays    []*route
+}
+
+// route is a relay and the behaviour of its path.
+type route struct {
+	*relay.Relay
+	maxBytes              int // larger exchanges time out
+	exchanges, operations int
+}
+
+var errTimeout = errors.New("timeout")
+
+func newUplink(t *testing.T, relays int) *uplink {
+	u := new(uplink)
+	u.hub, u.site, _ = newFederation(t, federation.MaxWindow)
+	for rank := range relays {
+		u.relays = append(u.relays, &route{Relay: relay.New(rank), maxBytes: relay.MaxMessage})
+	}
+	return u
+}
+
+// run calls eachSecond, unless it is nil, at the start of every second.
+func (u *uplink) run(seconds int, eachSecond func()) {
+	for range seconds {
+		if eachSecond != nil {
+			eachSecond()
+		}
+		for range time.Second / relay.PollInterval {
+			for _, r := range u.relays {
+				if q := r.Poll(u.now, u.site.source()); q != nil {
+					err := u.exchange(r, q.Encode())
+					r.Finish(u.now, u.site.source(), err)
+				}
+			}
+			u.now = u.now.Add(relay.PollInterval)
+		}
+	}
+}
+
+func (u *uplink) exchange(r *route, body []byte) error {
+	t := u.hub.t
+	submit := func(l *ledger, op []byte) {
+		if op != nil {
+			require.Equal(t, market.OK, market.CodeOf(l.Apply(op, l.verify)))
+			r.operations++
+		}
+	}
+	if r.exchanges++; len(body) > r.maxBytes {
+		return errTimeout
+	}
+	q, err := relay.DecodeRequest(body)
+	require.NoError(t, err)
+	admitted, err := u.hub.source().Admit(q, u.hub.verify)
+	require.NoError(t, err)
+	submit(u.hub, admitted.Op)
+	if body = u.hub.source().Answer(admitted).Encode(); len(body) > r.maxBytes {
+		return errTimeout
+	}
+	response, err := relay.DecodeResponse(body)
+	require.NoError(t, err)
+	op, err := r.OnResponse(u.site.source(), response, u.site.verify)
+	submit(u.site, op)
+	return err
+}
+
+// undelivered counts the packets of both directions that their receiver has not taken.
+func (u *uplink) undelivered() int {
+	h, s := u.hub.peer(u.site), u.site.peer(u.hub)
+	return int(h.Out.Count - s.In.Count + s.Out.Count - h.In.Count)
+}
+
+func TestRelayGathersPacketsAndDelaysAcknowledgements(t *testing.T) {
+	u := newUplink(t, 1)
+	r := u.relays[0]
+	u.run(40, nil)
+	require.Equal(t, 10, r.exchanges)
+	require.Zero(t, r.operations)
+
+	u.run(30, func() { u.site.pay(u.hub, 5) })
+	require.Zero(t, u.undelivered())
+	require.Equal(t, 30+3, r.operations)
+	u.run(15, nil)
+	require.Zero(t, u.site.account(user).Open)
+}
+
+func TestRelayClearsABacklog(t *testing.T) {
+	for name, c := range map[string]struct{ maxBytes, seconds int }{
+		"without pauses":   {relay.MaxMessage, 6},
+		"on a thin uplink": {5000, 300},
+	} {
+		u := newUplink(t, 1)
+		u.relays[0].maxBytes = 0
+		u.run(100, func() {
+			u.site.pay(u.hub, 20)
+			u.hub.pay(u.site, 20)
+		})
+		u.site.cluster.Reconfigure()
+		u.hub.cluster.Reconfigure()
+		u.relays[0].maxBytes = c.maxBytes
+		u.run(c.seconds, nil)
+		require.Zero(t, u.undelivered(), name)
+	}
+}
+
+func TestStandbyRelaysOnlyWhileNeeded(t *testing.T) {
+	for name, pay := range map[string]func(u *uplink){
+		"outgoing": func(u *uplink) { u.site.pay(u.hub, 1) },
+		"incoming": func(u *uplink) { u.hub.pay(u.site, 1) },
+	} {
+		u := newUplink(t, 3)
+		first, second, load := u.relays[0], u.relays[1], func() { pay(u) }
+		u.run(100, load)
+		require.Zero(t, second.operations, name)
+
+		first.maxBytes = 0
+		u.run(22, load)
+		require.LessOrEqual(t, u.undelivered(), 1, name)
+
+		first.maxBytes = relay.MaxMessage
+		u.run(20, load)
+		require.False(t, second.Active(), name)
+		require.Zero(t, u.relays[2].operations, name)
+	}
+}
+
+func TestSlowRelayerCannotKeepAStandbyPassive(t *testing.T) {
+	u := newUplink(t, 2)
+	u.relays[0].maxBytes = 0
+	u.run(200, func() {
+		u.site.pay(u.hub, 10)
+		u.hub.take(u.site.next(u.hub, 1))
+		require.LessOrEqual(t, u.undelivered(), 10*21)
+	})
+}
+
+func TestRanksAreDistinct(t *testing.T) {
+	require.Equal(t, 1, relay.Rank(1, 2, 1, 2))
+	ranks := make(map[int]bool)
+	for i := range 6 {
+		ranks[relay.Rank(i/2, 3, i%2, 2)] = true
+	}
+	require.Equal(t, map[int]bool{0: true, 1: true, 2: true, 3: true, 4: true, 5: true}, ranks)
+}

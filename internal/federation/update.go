@@ -1,0 +1,57 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package federation
+
+import (
+	"fmt"
+
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/epoch"
+)
+
+// MaxLinks bounds the links of an Update.
+const MaxLinks = 16
+
+// Update (UPDATE) moves a ledger's knowledge of its peer's validators to a later epoch.
+type Update struct {
+	Header
+	Links []epoch.Link
+}
+
+// Encode returns the operation.
+func (u *Update) Encode() []byte {
+	b := appendCount(u.encode(kindUpdate, 0), len(u.Links))
+	for i := range u.Links {
+		var err error
+		if b, err = u.Links[i].MarshalMsg(b); err != nil {
+			panic("federation: cannot encode a link: " + err.Error()) // it was decoded with the same limits
+		}
+	}
+	return b
+}
+
+func (r *reader) update(h Header) *Update {
+	u := &Update{h, make([]epoch.Link, r.count(MaxLinks, 1))}
+	for i := range u.Links {
+		var err error
+		r.rest, err = u.Links[i].UnmarshalMsg(r.rest)
+		r.require(err == nil && isUsable(&u.Links[i].Record))
+	}
+	return u
+}
+
+func (u *Update) advances(*Peer) bool { return len(u.Links) > 0 }
+
+func (u *Update) verify(_ *Peer, verify protocols.Verify) error {
+	if _, err := u.Validators.Follow(u.Links, verify); err != nil {
+		return fmt.Errorf("%w: %w", ErrProof, err)
+	}
+	return nil
+}
+
+func (u *Update) apply(l Ledger) []Outcome {
+	last := Validators{u.Validators.Cluster, &u.Links[len(u.Links)-1].Record}
+	p := l.WritablePeer(u.Receiver)
+	p.Epoch, p.Validators = last.Record.Epoch, last.Digest()
+	return nil
+}

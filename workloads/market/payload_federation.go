@@ -1,0 +1,75 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package market
+
+// SiteOpen connects a site to its hub. The administrators of both ledgers send the same payload, each to their own
+// ledger, and sign it like a ParamSet. At the hub, the sender pays the backing.
+type SiteOpen struct {
+	// Hub and Site are chain ids. Each comes with an epoch, and the digest of that epoch's validators.
+	Hub            uint32
+	HubEpoch       uint64
+	HubValidators  Hash
+	Site           uint32
+	SiteEpoch      uint64
+	SiteValidators Hash
+	// Backing is all money of the site.
+	Backing uint64
+	// Window is the number of unacknowledged packets at which a ledger refuses further payments, from 1 to 65,536.
+	Window uint32
+}
+
+// Type implements Payload.
+func (*SiteOpen) Type() Type { return TypeSiteOpen }
+
+func (p *SiteOpen) fields(c *codec) {
+	c.u32(&p.Hub)
+	c.u64(&p.HubEpoch)
+	c.hash(&p.HubValidators)
+	c.u32(&p.Site)
+	c.u64(&p.SiteEpoch)
+	c.hash(&p.SiteValidators)
+	c.u64(&p.Backing)
+	c.u32(&p.Window)
+}
+
+// RemoteTransfer sends money to the account that has a key on another ledger of the federation. A payment that cannot
+// be credited is returned.
+type RemoteTransfer struct {
+	Chain  uint32
+	Key    Key
+	Amount uint64
+}
+
+// Type implements Payload.
+func (*RemoteTransfer) Type() Type { return TypeRemoteTransfer }
+
+func (p *RemoteTransfer) fields(c *codec) {
+	c.u32(&p.Chain)
+	c.key(&p.Key)
+	c.u64(&p.Amount)
+}
+
+// PeerFreeze ends all payments between this ledger and its hub or one of its sites, for good. A site's backing becomes
+// unclaimed money. It is signed like a ParamSet.
+type PeerFreeze struct{ Peer uint32 }
+
+// Type implements Payload.
+func (*PeerFreeze) Type() Type { return TypePeerFreeze }
+
+func (p *PeerFreeze) fields(c *codec) { c.u32(&p.Peer) }
+
+// UnclaimedPay pays unclaimed money of a peer to an account of this ledger. It is signed like a ParamSet.
+type UnclaimedPay struct {
+	Peer   uint32
+	To     uint64
+	Amount uint64
+}
+
+// Type implements Payload.
+func (*UnclaimedPay) Type() Type { return TypeUnclaimedPay }
+
+func (p *UnclaimedPay) fields(c *codec) {
+	c.u32(&p.Peer)
+	c.u64(&p.To)
+	c.u64(&p.Amount)
+}
