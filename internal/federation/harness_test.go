@@ -31,6 +31,7 @@ type ledger struct {
 	scheme   protocols.AppScheme
 	cluster  *fedtest.Cluster
 	receipts []federation.Receipt
+	audited  protocols.Application // see newAuditor
 }
 
 func newLedger(t testing.TB, chain uint32, adminFunds uint64, ring *auth.Ring) *ledger {

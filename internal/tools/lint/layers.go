@@ -97,6 +97,7 @@ var layers = []layer{
 	{"internal/format/canonical", none, []string{msgp}},
 	{"internal/crypto/sigscope", none, none},
 	{"internal/federation", []string{"internal/app/merkle", "internal/crypto/sigscope", "protocols", "protocols/auth", "protocols/epoch", "protocols/smr"}, none},
+	{"internal/federation/audit", []string{"internal/federation", "protocols", "workloads/market"}, none},
 	{"internal/crypto/bls", none, []string{"github.com/cloudflare/circl"}},
 	{"internal/crypto/edverify", []string{"protocols"}, []string{"filippo.io/edwards25519", "github.com/cloudflare/circl"}},
 	{"internal/system/httpserver", none, none},

@@ -1,0 +1,194 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package audit
+
+import (
+	"cmp"
+
+	"github.com/edgebft/edgebft/internal/federation"
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+// onTransaction returns false unless tx is one of a federation and has paid its fee.
+func (l *Ledger) onTransaction(tx, result []byte) bool {
+	const typeAt = 5
+	if len(tx) <= typeAt || tx[typeAt] < byte(market.TypeSiteOpen) || tx[typeAt] > byte(market.TypeUnclaimedPay) {
+		return false
+	}
+	x, payload, err := market.DecodeTx(tx)
+	if err != nil || market.CodeOf(result).Refused() {
+		return false
+	}
+	if l.due[x.Sender] -= uint64(x.Fee); market.CodeOf(result) != market.OK {
+		return true
+	}
+	switch t := payload.(type) {
+	case *market.SiteOpen:
+		if t.Hub == l.chain {
+			l.due[x.Sender] -= l.open(t.Site).backing
+		} else {
+			l.open(t.Hub)
+		}
+	case *market.RemoteTransfer:
+		l.onSend(federation.Packet{
+			Kind: federation.Payment, From: l.chain, Account: x.Sender, Nonce: x.Nonce, To: t.Chain, Key: t.Key, Amount: t.Amount,
+		})
+	case *market.PeerFreeze:
+		p := l.touch(t.Peer)
+		p.freeze()
+		p.frozenByAdmins = true
+	case *market.UnclaimedPay:
+		l.onPayout(t)
+	}
+	return true
+}
+
+// touch returns the books of a peer that the current transaction changes.
+func (l *Ledger) touch(chain uint32) *peer {
+	p := l.byChain[chain]
+	if p == nil {
+		l.fail(Payment, "transaction %d succeeded for chain %d, which is not a peer", l.position, chain)
+		return new(peer)
+	}
+	l.touched = append(l.touched, p)
+	return p
+}
+
+func (l *Ledger) open(chain uint32) *peer {
+	p := &peer{chain: chain, terms: l.row(chain).Terms}
+	if p.terms.Hub.Chain == chain {
+		l.hub = p
+	} else {
+		p.backing = p.terms.Backing
+	}
+	l.peers, l.byChain[chain] = append(l.peers, p), p
+	return p
+}
+
+func (p *peer) freeze() { p.frozen, p.backing, p.unclaimed = true, 0, p.unclaimed+p.backing }
+
+func (l *Ledger) onPayout(t *market.UnclaimedPay) {
+	if t.Amount == 0 {
+		return
+	}
+	p := l.touch(t.Peer)
+	if t.Amount > p.unclaimed {
+		l.fail(Money, "paid out %d for chain %d, which has %d unclaimed", t.Amount, t.Peer, p.unclaimed)
+	}
+	p.unclaimed -= t.Amount
+	l.due[t.To] += t.Amount
+}
+
+func (l *Ledger) onSend(packet federation.Packet) {
+	if !l.send(cmp.Or(l.hub, l.byChain[packet.To]), packet) {
+		l.fail(Payment, "%s was accepted for an unknown, frozen or full stream", describe(&packet))
+	}
+	l.due[packet.Account] -= packet.Amount
+	l.opened = append(l.opened, packet)
+}
+
+// send books an outgoing packet, unless the peer is nil or frozen or its stream is full.
+func (l *Ledger) send(to *peer, packet federation.Packet) bool {
+	windows := uint64(2)
+	if packet.Kind == federation.Payment {
+		windows = 1
+	}
+	if to == nil || to.frozen || to.sent.count-to.acked >= windows*uint64(to.terms.Window) {
+		return false
+	}
+	if l.touch(to.chain).sent.add(packet); to == l.hub {
+		l.money -= packet.Amount
+	} else {
+		to.backing += packet.Amount
+	}
+	row := l.state.Federation().Row(federation.RowKey{Pair: l.pair(to.chain), Number: to.sent.count})
+	if row == nil || row.Packet != packet {
+		l.fail(Payment, "packet %d to chain %d is not %s", to.sent.count, to.chain, describe(&packet))
+	}
+	return true
+}
+
+func (l *Ledger) onRelayed(op, result []byte) {
+	o, _ := federation.Decode(op) // nil if malformed
+	d, ok := o.(*federation.Delivery)
+	if !ok || market.CodeOf(result) != market.OK {
+		return
+	}
+	p := l.touch(d.Receiver.Remote)
+	if p.frozen {
+		l.fail(Freeze, "accepted a delivery from chain %d, which is frozen", p.chain)
+	}
+	if p.acked = max(p.acked, d.Sender.In.Count); p.acked > p.sent.count {
+		l.fail(Prefix, "chain %d acknowledged %d of %d packets", p.chain, p.acked, p.sent.count)
+	}
+	for _, r := range federation.Receipts(op, result[2:]) {
+		l.take(p, r)
+	}
+	if l.violation == nil && l.row(p.chain).Frozen {
+		p.freeze()
+	}
+}
+
+func (l *Ledger) take(from *peer, r federation.Receipt) {
+	if from.taken.add(r.Packet); r.Number != from.taken.count {
+		l.fail(Prefix, "took packet %d from chain %d when packet %d was next", r.Number, from.chain, from.taken.count)
+	}
+	route, source := l.routePayment, r.From
+	if r.Kind != federation.Payment {
+		route, source = l.routeReturn, r.To
+	}
+	switch {
+	case from == l.hub:
+		l.money += r.Amount
+	case r.Amount > from.backing:
+		l.fail(Backing, "chain %d has a backing of %d, but handed over %s", from.chain, from.backing, describe(&r.Packet))
+	case source != from.chain:
+		l.fail(Payment, "chain %d handed over %s in the name of another ledger", from.chain, describe(&r.Packet))
+	default:
+		from.backing -= r.Amount
+	}
+	if due := route(from, r.Packet); due != r.Outcome {
+		l.fail(Payment, "%s has outcome %d instead of %d", describe(&r.Packet), r.Outcome, due)
+	}
+	if r.Outcome != federation.Forwarded && r.Outcome != federation.Returned {
+		l.ended = append(l.ended, r)
+	}
+}
+
+// routePayment books what must become of a payment.
+func (l *Ledger) routePayment(from *peer, p federation.Packet) federation.Outcome {
+	recipient, next := l.state.AccountOf(p.Key), l.byChain[p.To]
+	switch {
+	case p.To == l.chain && recipient != 0:
+		l.due[recipient] += p.Amount
+		return federation.Credited
+	case p.To == l.chain:
+		p.Kind = federation.ReturnUnknownKey
+	case l.send(next, p):
+		return federation.Forwarded
+	case next == nil:
+		p.Kind = federation.ReturnUnknownSite
+	case next.frozen:
+		p.Kind = federation.ReturnFrozen
+	default:
+		p.Kind = federation.ReturnBacklog
+	}
+	if l.send(from, p) {
+		return federation.Returned
+	}
+	from.unclaimed += p.Amount
+	return federation.LeftUnclaimed
+}
+
+// routeReturn books what must become of a return.
+func (l *Ledger) routeReturn(from *peer, p federation.Packet) federation.Outcome {
+	if _, exists := l.state.Account(p.Account); exists && p.From == l.chain {
+		l.due[p.Account] += p.Amount
+		return federation.Refunded
+	}
+	if l.send(l.byChain[p.From], p) {
+		return federation.Forwarded
+	}
+	l.touch(cmp.Or(l.byChain[p.From], from).chain).unclaimed += p.Amount
+	return federation.LeftUnclaimed
+}
