@@ -8,9 +8,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/edgebft/edgebft/internal/app/merkle"
 	"github.com/edgebft/edgebft/internal/federation"
 	"github.com/edgebft/edgebft/internal/federation/fedtest"
+	"github.com/edgebft/edgebft/internal/federation/forge"
 	"github.com/edgebft/edgebft/internal/federation/relay"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/auth"
@@ -175,18 +175,8 @@ func (l *ledger) restored(chain uint32) *ledger {
 
 // forge returns a delivery that the ledger's validators certify although their state has no such packets.
 func (l *ledger) forge(to *ledger, acks uint64, packets ...federation.Packet) []byte {
-	k, known := l.pair(to), to.peer(l)
-	d := &federation.Delivery{
-		Header: federation.Header{Receiver: k.Reverse(), Validators: l.cluster.Validators()},
-		Sender: federation.Peer{Terms: known.Terms, Out: known.In, In: federation.Stream{Count: acks}},
-		After:  known.In.Count, Packets: packets,
-	}
-	for i := range packets {
-		d.Sender.Out = d.Sender.Out.Extend(k, &packets[i])
-	}
-	var tree merkle.Tree
-	tree.Set(federation.Table, k.Append(nil), d.Sender.Append(nil))
-	d.SenderProof, _ = tree.Prove(merkle.Path(federation.Table, k.Append(nil)))
-	d.Certificate = *l.cluster.Certify(l.cluster.Epoch(), 1, tree.Root())
+	header := federation.Header{Receiver: to.pair(l), Validators: l.cluster.Validators()}
+	d := forge.Delivery(header, new(to.peer(l)), acks, packets...)
+	d.Certificate = *l.cluster.Certify(l.cluster.Epoch(), 1, d.Certificate.Root)
 	return d.Encode()
 }

@@ -4,10 +4,8 @@
 package fedtest
 
 import (
-	"encoding/binary"
-	"fmt"
-
 	"github.com/edgebft/edgebft/internal/federation"
+	"github.com/edgebft/edgebft/internal/federation/forge"
 	"github.com/edgebft/edgebft/internal/federation/relay"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/auth"
@@ -48,30 +46,13 @@ func (c *Cluster) Validators() federation.Validators { return c.epochs.Validator
 
 // Reconfigure replaces the oldest validator.
 func (c *Cluster) Reconfigure() {
-	link := epoch.Link{Record: *c.record(c.Epoch() + 1)}
-	for _, m := range c.Validators().Record.Members[1:] {
-		a := auth.New(c.ring.Keys(m.ID), epoch.Path, nil)
-		next := link.Record.Digest(a)
-		b := binary.BigEndian.AppendUint64([]byte("edgebft/epoch/handover/v1"), c.Epoch())
-		b = append(append(binary.BigEndian.AppendUint64(b, link.Applied), link.State[:]...), next[:]...)
-		link.Signers = append(link.Signers, m.ID)
-		link.Signatures = append(link.Signatures, a.Sign(epoch.TagHandover, a.Digest(b)))
-	}
+	link := forge.Keys(c.ring.Keys).Link(c.Validators().Record.Members[1:], c.record(c.Epoch()+1))
 	c.epochs.Links = append(c.epochs.Links, link)
 }
 
 // Certify returns a certificate of any epoch for any root.
 func (c *Cluster) Certify(number, applied uint64, root protocols.Digest) *smr.Certificate {
-	certificate, path := &smr.Certificate{Epoch: number, Applied: applied, Root: root}, ""
-	if number > 0 {
-		path = fmt.Sprint("e", number)
-	}
-	for rank := range protocols.NodeID(2) {
-		a := auth.New(c.ring.Keys(protocols.NodeID(number)+rank), path, nil)
-		certificate.Signers = append(certificate.Signers, rank)
-		certificate.Signatures = append(certificate.Signatures, a.Sign(smr.TagCertify, certificate.Digest(a)))
-	}
-	return certificate
+	return forge.Keys(c.ring.Keys).Certify(c.record(number), applied, root)
 }
 
 // State is a *market.State. This package does not import it, so that the marketplace's own tests can use a Cluster.

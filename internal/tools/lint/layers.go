@@ -98,6 +98,7 @@ var layers = []layer{
 	{"internal/crypto/sigscope", none, none},
 	{"internal/federation", []string{"internal/app/merkle", "internal/crypto/sigscope", "protocols", "protocols/auth", "protocols/epoch", "protocols/smr"}, none},
 	{"internal/federation/audit", []string{"internal/federation", "protocols", "workloads/market"}, none},
+	{"internal/federation/bugs", []string{"internal/app/bundle", "internal/federation/...", "protocols", "workloads/market"}, none},
 	{"internal/crypto/bls", none, []string{"github.com/cloudflare/circl"}},
 	{"internal/crypto/edverify", []string{"protocols"}, []string{"filippo.io/edwards25519", "github.com/cloudflare/circl"}},
 	{"internal/system/httpserver", none, none},

@@ -1,0 +1,75 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package forge builds what validators can sign without running a protocol, for tests and simulated adversaries.
+package forge
+
+import (
+	"encoding/binary"
+	"fmt"
+
+	"github.com/edgebft/edgebft/internal/app/merkle"
+	"github.com/edgebft/edgebft/internal/federation"
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/auth"
+	"github.com/edgebft/edgebft/protocols/epoch"
+	"github.com/edgebft/edgebft/protocols/smr"
+)
+
+// Keys returns the private keys of a validator, or nil if the forger does not hold them.
+type Keys func(protocols.NodeID) auth.Keys
+
+// Certify signs a root with up to f+1 members of an epoch.
+func (k Keys) Certify(r *epoch.Record, applied uint64, root protocols.Digest) *smr.Certificate {
+	c, path := &smr.Certificate{Epoch: r.Epoch, Applied: applied, Root: root}, ""
+	if r.Epoch > 0 {
+		path = fmt.Sprint("e", r.Epoch)
+	}
+	for rank := range r.Members {
+		if keys := k(r.Members[rank].ID); keys != nil && len(c.Signers) <= int(r.F) {
+			a := auth.New(keys, path, nil)
+			c.Signers = append(c.Signers, protocols.NodeID(rank))
+			c.Signatures = append(c.Signatures, a.Sign(smr.TagCertify, c.Digest(a)))
+		}
+	}
+	return c
+}
+
+// Link signs the handover to the next epoch with some members of the previous one.
+func (k Keys) Link(signers []epoch.Member, next *epoch.Record) epoch.Link {
+	link := epoch.Link{Record: *next}
+	for i := range signers {
+		if keys := k(signers[i].ID); keys != nil {
+			a := auth.New(keys, epoch.Path, nil)
+			digest := next.Digest(a)
+			b := binary.BigEndian.AppendUint64([]byte("edgebft/epoch/handover/v1"), next.Epoch-1)
+			b = append(append(binary.BigEndian.AppendUint64(b, link.Applied), link.State[:]...), digest[:]...)
+			link.Signers = append(link.Signers, signers[i].ID)
+			link.Signatures = append(link.Signatures, a.Sign(epoch.TagHandover, a.Digest(b)))
+		}
+	}
+	return link
+}
+
+// Delivery returns a delivery that continues a receiver's row with any packets and acknowledgements. Its certificate has
+// only the root of an invented state.
+func Delivery(h federation.Header, at *federation.Peer, acks uint64, packets ...federation.Packet) *federation.Delivery {
+	d := &federation.Delivery{
+		Header: h, Sender: federation.Peer{Terms: at.Terms, Out: at.In, In: federation.Stream{Count: acks}},
+		After: at.In.Count, Packets: packets,
+	}
+	sender := h.Receiver.Reverse()
+	for i := range packets {
+		d.Sender.Out = d.Sender.Out.Extend(sender, &packets[i])
+	}
+	var tree merkle.Tree
+	tree.Set(federation.Table, sender.Append(nil), d.Sender.Append(nil))
+	d.SenderProof, _ = tree.Prove(merkle.Path(federation.Table, sender.Append(nil)))
+	d.Certificate.Root = tree.Root()
+	return d
+}
+
+// Sign certifies the root of a delivery in the epoch of its header, and returns the operation.
+func (k Keys) Sign(d *federation.Delivery) []byte {
+	d.Certificate = *k.Certify(d.Validators.Record, 1, d.Certificate.Root)
+	return d.Encode()
+}

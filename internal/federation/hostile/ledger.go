@@ -1,0 +1,49 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package hostile attacks a simulated federation: as a relayer that submits operations directly to the validators, as
+// a portal of the hub, and as a site whose validators are all Byzantine. The attackers read all ledgers, also during
+// outages, and act between the steps of a simulation.
+package hostile
+
+import (
+	"math/rand/v2"
+
+	"github.com/edgebft/edgebft/internal/federation"
+	"github.com/edgebft/edgebft/internal/federation/forge"
+	"github.com/edgebft/edgebft/internal/federation/relay"
+)
+
+// Ledger is an attacker's access to one ledger.
+type Ledger struct {
+	// View is the state after all final operations.
+	federation.View
+	// Source returns the certified copy of a portal, or nil.
+	Source func() *relay.Source
+	// Keys has the keys of all validators. Each attack states which of them it uses.
+	Keys forge.Keys
+	// Account and Key belong to an accomplice.
+	Account uint64
+	Key     [32]byte
+	// Rejected lists the payments that the ledger has ordered but rejected.
+	Rejected []Rejected
+}
+
+// Rejected is a rejected payment, and the number of its operation.
+type Rejected struct {
+	federation.Packet
+	Applied uint64
+}
+
+// pair returns the key of the ledger's row about a peer.
+func (l *Ledger) pair(peer *Ledger) federation.Pair {
+	return federation.Pair{Local: l.Chain(), Remote: peer.Chain()}
+}
+
+// payment returns a payment between the accomplices at two ledgers.
+func payment(from, to *Ledger, amount uint64) federation.Packet {
+	return federation.Packet{
+		Kind: federation.Payment, From: from.Chain(), Account: from.Account, To: to.Chain(), Key: to.Key, Amount: amount,
+	}
+}
+
+func pick[T any](r *rand.Rand, list []T) T { return list[r.IntN(len(list))] }

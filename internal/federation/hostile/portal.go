@@ -1,0 +1,64 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package hostile
+
+import (
+	"bytes"
+	"math/rand/v2"
+
+	"github.com/edgebft/edgebft/internal/federation/relay"
+)
+
+// Attacks of a Portal.
+const (
+	Withhold    = "withhold"     // answers, but passes no operation on
+	Trickle     = "trickle"      // passes one request's operation in four on, and serves single packets
+	FalseStatus = "false-status" // reports wrong cursors
+	BadResponse = "bad-response" // responds with an earlier or a corrupt operation
+)
+
+// PortalAttacks lists them.
+func PortalAttacks() []string { return []string{Withhold, Trickle, FalseStatus, BadResponse} }
+
+// Portal makes a portal of the hub Byzantine, by changing its exchanges with the sites' correct relays.
+type Portal struct {
+	Rand *rand.Rand
+
+	served [][]byte
+}
+
+// Request attacks a request before the portal handles it, and reports whether that had an effect.
+func (p *Portal) Request(attack string, q *relay.Request) bool {
+	if attack == Trickle {
+		q.Limit = min(q.Limit, 1)
+	}
+	drop := len(q.Op) > 0 && (attack == Withhold || attack == Trickle && p.Rand.IntN(4) > 0)
+	if drop {
+		q.Op = nil
+	}
+	return drop
+}
+
+// Response attacks the portal's response, and reports whether that had an effect.
+func (p *Portal) Response(attack string, m *relay.Response) bool {
+	switch {
+	case attack == FalseStatus:
+		p.falsify(pick(p.Rand, []*relay.Cursor{&m.Received, &m.Received, &m.Offered, &m.Before}))
+	case len(m.Op) > 0 && attack == Withhold:
+		m.Op = nil
+	case len(m.Op) > 0 && attack == BadResponse:
+		p.served = append(p.served, m.Op)
+		if m.Op = bytes.Clone(pick(p.Rand, p.served)); p.Rand.IntN(2) == 0 {
+			m.Op[p.Rand.IntN(len(m.Op))]++
+		}
+	default:
+		return false
+	}
+	return true
+}
+
+func (p *Portal) falsify(c *relay.Cursor) {
+	n := pick(p.Rand, []*uint64{&c.Epoch, &c.Packets, &c.Packets, &c.Acks})
+	*n = pick(p.Rand, []uint64{0, *n - 1, *n + 1, ^uint64(0)})
+	c.Frozen = p.Rand.IntN(4) == 0
+}

@@ -1,0 +1,103 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package hostile
+
+import (
+	"math/rand/v2"
+	"slices"
+
+	"github.com/edgebft/edgebft/internal/federation"
+	"github.com/edgebft/edgebft/internal/federation/forge"
+	"github.com/edgebft/edgebft/protocols/epoch"
+)
+
+// Attacks of a Site. The hub must freeze the site for the last two.
+const (
+	Spend       = "spend"        // pays out a part of the backing, or all of it
+	FalseReturn = "false-return" // returns a payment that it never received
+	Flood       = "flood"        // sends payments that come back, and acknowledges nothing
+	FalseAck    = "false-ack"    // acknowledges packets that it has not taken, or that do not exist
+	FalseEpoch  = "false-epoch"  // proves a reconfiguration that did not happen
+	Impersonate = "impersonate"  // pays or returns in the name of another ledger
+	Overdraw    = "overdraw"     // pays more than the backing
+)
+
+// SiteAttacks lists them.
+func SiteAttacks() []string {
+	return []string{Spend, FalseReturn, Flood, FalseAck, FalseEpoch, Impersonate, Overdraw}
+}
+
+// Site holds the keys of all validators of a site, and certifies invented states to the hub. The site's real ledger
+// keeps running, so the hub is offered two histories.
+type Site struct {
+	Own, Hub *Ledger
+	// Others are all ledgers but Own.
+	Others []*Ledger
+	Rand   *rand.Rand
+
+	invented []federation.Validators
+}
+
+// Attack returns an operation for the hub, or nil if the attack is impossible at present.
+func (s *Site) Attack(name string) []byte {
+	header, row := s.header()
+	if row == nil {
+		return nil
+	}
+	backing, acks := row.Backing(header.Receiver), row.Acked
+	p, count := payment(s.Own, pick(s.Rand, s.Others), 1), 1
+	switch name {
+	case Spend:
+		p.Amount = max(backing>>s.Rand.IntN(8), 1)
+	case FalseReturn:
+		p = s.returned(p)
+	case Flood:
+		p.Key, count = [32]byte{}, 2*min(int(row.Terms.Window), 8)+1
+	case FalseAck:
+		acks, count = row.Out.Count+s.Rand.Uint64N(2), 0
+	case FalseEpoch:
+		return s.reconfigure(header)
+	case Impersonate:
+		if p.From = pick(s.Rand, s.Others).Chain(); s.Rand.IntN(2) == 0 {
+			p = s.returned(p)
+		}
+	case Overdraw:
+		count, p.Amount = 2, pick(s.Rand, []uint64{backing/2 + 1, backing, backing + 1, 1 << 63, ^uint64(0)})
+		if s.Rand.IntN(3) == 0 {
+			p = s.returned(p)
+		}
+	default:
+		return nil
+	}
+	return s.Own.Keys.Sign(forge.Delivery(header, row, acks, slices.Repeat([]federation.Packet{p}, count)...))
+}
+
+// header returns the header that the hub expects, and its row about the site. The row is nil if there is no such header.
+func (s *Site) header() (federation.Header, *federation.Peer) {
+	k := s.Hub.pair(s.Own)
+	source, row := s.Own.Source(), s.Hub.Peer(k)
+	if source != nil && row != nil {
+		for _, v := range append(slices.Clip(s.invented), source.Validators(min(row.Epoch, uint64(len(source.Links))))) {
+			if v.Digest() == row.Validators {
+				return federation.Header{Receiver: k, Validators: v}, row
+			}
+		}
+	}
+	return federation.Header{}, nil
+}
+
+// returned turns a payment into a return with the same route. It names a likely nonce, or a missing account.
+func (s *Site) returned(p federation.Packet) federation.Packet {
+	p.Kind, p.From, p.To, p.Nonce = federation.ReturnUnknownKey, p.To, p.From, s.Rand.Uint64N(4)
+	if s.Rand.IntN(4) == 0 {
+		p.Account = 0
+	}
+	return p
+}
+
+func (s *Site) reconfigure(h federation.Header) []byte {
+	next := *h.Validators.Record
+	next.Epoch++
+	s.invented = append(s.invented, federation.Validators{Cluster: h.Validators.Cluster, Record: &next})
+	return (&federation.Update{Header: h, Links: []epoch.Link{s.Own.Keys.Link(next.Members, &next)}}).Encode()
+}
