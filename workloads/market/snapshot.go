@@ -43,7 +43,7 @@ const snapshotBuffer = 64 << 10
 // stateView is a snapshot that is not encoded yet.
 type stateView struct {
 	head   []byte
-	tables []anyView
+	tables []*tableView
 	root   Hash
 	size   int64
 }

@@ -23,7 +23,7 @@ type table[K comparable, V any] struct {
 	// rows has the slot of each key. Without pointers in it, the garbage collector skips the map.
 	rows   map[K]uint32
 	blocks []*[rowBlock]row[K, V]
-	views  []anyView
+	views  []*tableView
 	bytes  int64 // of the rows in a snapshot, as of the last flush
 	key    func(*codec, *K)
 	val    func(*codec, *V)
@@ -353,7 +353,7 @@ type anyTable interface {
 	revert(step uint64)
 	release(step uint64)
 	flush(tree *merkle.Tree, scratch []byte) []byte
-	view() (v anyView, size int64)
+	view() (v *tableView, size int64)
 	read(r *bufio.Reader, tree *merkle.Tree, buf []byte) error
 	appendChanges(dst []byte) []byte
 	markAll()

@@ -63,7 +63,7 @@ func TestViewCopiesOnlyChangedRows(t *testing.T) {
 	var v view.Snapshot
 	require.NoError(t, s.Snapshot(&v))
 	s.accounts.mut(accountNamed("alice"))
-	stripes, saved := s.accounts.views[0].(*tableView[uint64, Account]).stripes, 0
+	stripes, saved := s.accounts.views[0].stripes, 0
 	for i := range stripes {
 		saved += len(stripes[i].saved)
 	}
