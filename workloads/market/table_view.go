@@ -30,17 +30,17 @@ type tableView struct {
 	stripes []viewStripe
 }
 
-// anyRow is a *row of the view's table.
-type anyRow = any
+// rowRef is a *row of the view's table.
+type rowRef = any
 
 // rowAccess is the part of a view that depends on the table's types. The rest is compiled only once for all tables,
 // which keeps the daemon small.
 type rowAccess struct {
-	current func(slot uint32) anyRow
+	current func(slot uint32) rowRef
 	// copyRow returns dst, or a new row if dst is nil.
-	copyRow func(dst, src anyRow) anyRow
+	copyRow func(dst, src rowRef) rowRef
 	// encode returns false for an unused slot.
-	encode func(c *codec, r anyRow, withValue bool) bool
+	encode func(c *codec, r rowRef, withValue bool) bool
 }
 
 // maxStripes bounds the time to take a view.
@@ -48,15 +48,15 @@ const maxStripes = 4096
 
 type viewStripe struct {
 	sync.Mutex
-	saved map[uint32]anyRow // by slot
+	saved map[uint32]rowRef // by slot
 }
 
 // view opens a view and returns its encoded size. The table must have no dirty rows.
 func (t *tableStore[K, V]) view() (*tableView, int64) {
 	blocks := t.blocks
 	return openView(&t.views, len(blocks), len(t.rows), rowAccess{
-		current: func(slot uint32) anyRow { return &blocks[slot/rowBlock][slot%rowBlock] },
-		copyRow: func(dst, src anyRow) anyRow {
+		current: func(slot uint32) rowRef { return &blocks[slot/rowBlock][slot%rowBlock] },
+		copyRow: func(dst, src rowRef) rowRef {
 			if dst == nil {
 				dst = new(row[K, V])
 			}
@@ -65,7 +65,7 @@ func (t *tableStore[K, V]) view() (*tableView, int64) {
 			to.val = from.val
 			return dst
 		},
-		encode: func(c *codec, slot anyRow, withValue bool) bool {
+		encode: func(c *codec, slot rowRef, withValue bool) bool {
 			r := slot.(*row[K, V])
 			if r.used {
 				if t.key(c, &r.key); withValue {
@@ -92,7 +92,7 @@ func (v *tableView) lock(slot uint32) *viewStripe {
 }
 
 // at returns a slot as it was when the view was taken. The slot's stripe s must be locked.
-func (v *tableView) at(s *viewStripe, slot uint32) anyRow {
+func (v *tableView) at(s *viewStripe, slot uint32) rowRef {
 	if s.saved != nil {
 		if r := s.saved[slot]; r != nil {
 			return r
@@ -112,7 +112,7 @@ func (v *tableView) save(slot uint32) bool {
 	s := v.lock(slot)
 	defer s.Unlock()
 	if s.saved == nil {
-		s.saved = make(map[uint32]anyRow)
+		s.saved = make(map[uint32]rowRef)
 	}
 	if s.saved[slot] == nil {
 		s.saved[slot] = v.copyRow(nil, v.current(slot))
@@ -127,7 +127,7 @@ func (v *tableView) write(w *bufio.Writer) error {
 	if _, err := w.Write(binary.BigEndian.AppendUint64(nil, uint64(v.count))); err != nil || v.count == 0 {
 		return err
 	}
-	c, copies := codec{enc: true}, make([]anyRow, min(v.count, rowBlock))
+	c, copies := codec{enc: true}, make([]rowRef, min(v.count, rowBlock))
 	for slots := range slices.Chunk(v.sortedSlots(), rowBlock) {
 		for i, slot := range slots { // a short loop lets the cache misses overlap
 			s := v.lock(slot)
