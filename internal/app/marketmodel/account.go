@@ -107,13 +107,19 @@ func (l *Ledger) transfer(p *market.Transfer) market.Code {
 	return market.OK
 }
 
-func (l *Ledger) paramSet(p *market.ParamSet) market.Code {
+func (l *Ledger) signedByAdmins() bool {
 	for _, g := range l.tx.Signatures {
 		if !l.accounts[g.Signer].has(market.Admin) {
-			return market.ErrRole
+			return false
 		}
 	}
+	return true
+}
+
+func (l *Ledger) paramSet(p *market.ParamSet) market.Code {
 	switch {
+	case !l.signedByAdmins():
+		return market.ErrRole
 	case p.EffectiveAt <= l.applied:
 		return market.ErrPastHeight
 	case p.Key.Check(p.Value) != nil, p.Key == market.RulesVersion, p.Key == market.Tier && p.Value == 1,

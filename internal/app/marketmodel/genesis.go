@@ -114,51 +114,9 @@ func (l *Ledger) Compare(s *market.State) error {
 	if s.Now() != l.now {
 		return fmt.Errorf("ledger time is %d ms; it should be %d", s.Now(), l.now)
 	}
-	var bids, awards, deposits, budgets, offers, votes uint64
-	for _, a := range ordered(l.auctions) {
-		awards += a.escrow
-		bids += a.deposit
-		for _, who := range a.bidders() {
-			bids += a.bids[who].locked
-		}
-	}
-	for _, c := range ordered(l.channels) {
-		deposits += c.deposit
-	}
-	for _, v := range ordered(l.services) {
-		budgets += v.budget + v.deposit
-		for _, x := range v.seats {
-			votes += x.bond
-		}
-		for _, who := range slices.Sorted(maps.Keys(v.offers)) {
-			offers += v.offers[who].stake
-		}
-		for _, e := range slices.Sorted(maps.Keys(v.verdicts)) {
-			for _, who := range v.verdicts[e].cast() {
-				votes += v.verdicts[e].votes[who].stake
-			}
-		}
-	}
-	sessions, orders, shipments, covers := l.locked()
-	for _, x := range []struct {
-		pot  market.Pot
-		want uint64
-	}{
-		{market.Kitty, l.kitty},
-		{market.Fees, l.fees},
-		{market.PotBids, bids},
-		{market.PotAwards, awards},
-		{market.PotChannels, deposits},
-		{market.PotBudgets, budgets},
-		{market.PotOffers, offers},
-		{market.PotVotes, votes},
-		{market.PotSessions, sessions},
-		{market.PotOrders, orders},
-		{market.PotShipments, shipments},
-		{market.PotCovers, covers},
-	} {
-		if got := s.Pot(x.pot); got != x.want {
-			return fmt.Errorf("%s has %d; it should have %d", x.pot, got, x.want)
+	for _, x := range l.pots() {
+		if got := s.Pot(x.pot); got != x.amount {
+			return fmt.Errorf("%s has %d; it should have %d", x.pot, got, x.amount)
 		}
 	}
 	for _, who := range slices.Sorted(maps.Keys(l.accounts)) {
@@ -207,7 +165,7 @@ func (l *Ledger) Compare(s *market.State) error {
 			return fmt.Errorf("the last readings of device %x are %v; they should be %v", id, got, l.readings[id])
 		}
 	}
-	return cmp.Or(l.compareTerms(s), l.compareTier2(s))
+	return cmp.Or(l.compareTerms(s), l.compareTier2(s), l.comparePeers(s))
 }
 
 // Judge is a marketplace that compares everything it does with the model.
@@ -225,11 +183,16 @@ func NewJudge(g *market.Genesis) (*Judge, error) {
 
 // Apply implements protocols.Application.
 func (j *Judge) Apply(op []byte, verify protocols.Verify) []byte {
+	return j.ApplyEach(op, verify, func(_, _ []byte) {})
+}
+
+// ApplyEach is market.State.ApplyEach, followed by the comparison.
+func (j *Judge) ApplyEach(op []byte, verify protocols.Verify, onResult func(tx, result []byte)) []byte {
 	if c := j.DueCommittee(); c != nil { // the model follows an upgrade of the rules, but not a change of validators
 		j.model.seated = true
 		j.model.rules = max(j.model.rules, uint64(min(c.Rules, market.MaxRules())))
 	}
-	result := j.State.Apply(op, verify)
+	result := j.State.ApplyEach(op, verify, onResult)
 	if j.err != nil {
 		return result
 	}

@@ -2,7 +2,7 @@
 
 // Package marketmodel is an independent reference model of the marketplace, used for differential testing: the same
 // operations must give the same results and balances. It follows the marketplace specification and shares only data
-// formats, not rules, with package market.
+// formats, not rules, with packages market and federation.
 //
 // The model favours readability over speed. It has no rollback, so every rule validates everything before it changes
 // state. Derived values are not stored: escrows, for example, are sums over objects. The exception is the expiry queue,
@@ -20,6 +20,7 @@ import (
 	"math/bits"
 	"slices"
 
+	"github.com/edgebft/edgebft/internal/federation"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/workloads/market"
 )
@@ -65,6 +66,8 @@ type Ledger struct {
 	parcels   map[market.ID]*parcel
 	shipments map[market.ID]*shipment
 	covers    map[market.ID]*cover
+
+	peers []*peer // in the order of opening
 
 	queue  map[expiry]bool
 	beacon beacon
@@ -145,6 +148,7 @@ func (l *Ledger) Apply(op []byte, verify protocols.Verify) (result []byte, known
 		return result, true
 	}
 	l.applied++
+	l.freezeFormerPeers()
 	if len(op) >= len(read) && string(op[:len(read)]) == read {
 		return nil, false
 	}
@@ -161,9 +165,12 @@ func (l *Ledger) Apply(op []byte, verify protocols.Verify) (result []byte, known
 }
 
 func (l *Ledger) run(op []byte) market.Code {
+	if o, err := federation.Decode(op); err == nil && l.rules >= 7 {
+		return l.relayed(o)
+	}
 	tx, p, err := market.DecodeTx(op)
 	if err != nil || l.rules == 1 && newer(p) || !l.fair() && needsVersion5(p) ||
-		l.present(market.Tier) < 2 && tier2(p) {
+		l.present(market.Tier) < 2 && tier2(p) || l.rules < 7 && needsFederationRules(p) {
 		return market.ErrEncoding
 	}
 	if l.rules < 6 && (serviceNeedsVersion6(p) || needsDeviceKeyRules(p)) {
@@ -311,7 +318,7 @@ func (l *Ledger) signed(p market.Payload) bool {
 	switch x := p.(type) {
 	case *market.ClockTick:
 		return len(have) == 0
-	case *market.ParamSet:
+	case *market.ParamSet, *market.SiteOpen, *market.PeerFreeze, *market.UnclaimedPay:
 		for i, s := range have {
 			if s.role != market.RoleAdmin || slices.Contains(have[:i], s) {
 				return false
@@ -483,6 +490,14 @@ func (l *Ledger) execute(p market.Payload) market.Code {
 		return l.coverPay(p)
 	case *market.CoverClose:
 		return l.coverClose(p)
+	case *market.SiteOpen:
+		return l.siteOpen(p)
+	case *market.RemoteTransfer:
+		return l.remoteTransfer(p)
+	case *market.PeerFreeze:
+		return l.peerFreeze(p)
+	case *market.UnclaimedPay:
+		return l.unclaimedPay(p)
 	}
 	panic(fmt.Sprintf("model: %s has no rule", p.Type())) // a new one needs a second opinion
 }
@@ -490,9 +505,9 @@ func (l *Ledger) execute(p market.Payload) market.Code {
 func (l *Ledger) sender() *account { return l.accounts[l.tx.Sender] }
 
 // crowded reports whether an account has as many open objects as it may: live auctions that it
-// asked for, bids in live auctions, services, offers, channels, and what is not settled in tier 2.
+// asked for, bids in live auctions, services, offers, channels, remote payments, and what is not settled in tier 2.
 func (l *Ledger) crowded(who uint64) bool {
-	open := uint64(0)
+	open := l.pendingPayments(who)
 	count := func(yes bool) {
 		if yes {
 			open++

@@ -93,7 +93,7 @@ var layers = []layer{
 	{"internal/format/csvtable", []string{"protocols"}, none},
 	{"internal/measure/netref", []string{"protocols", "netsim/...", "experiments/exit", "internal/format/csvtable", "internal/format/ratetrace"}, []string{"golang.org/x/sync"}},
 	{"internal/format/pings", []string{"internal/format/csvtable", "internal/format/strict"}, []string{"golang.org/x/text"}},
-	{"internal/app/marketmodel", []string{"protocols", "protocols/auth", "workloads/..."}, none},
+	{"internal/app/marketmodel", []string{"internal/crypto/sigscope", "internal/federation/...", "protocols", "protocols/auth", "protocols/epoch", "protocols/smr", "workloads/..."}, none},
 	{"internal/format/canonical", none, []string{msgp}},
 	{"internal/crypto/sigscope", none, none},
 	{"internal/federation", []string{"internal/app/merkle", "internal/crypto/sigscope", "protocols", "protocols/auth", "protocols/epoch", "protocols/smr"}, none},

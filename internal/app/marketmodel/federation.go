@@ -1,0 +1,173 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package marketmodel
+
+import (
+	"slices"
+
+	"github.com/edgebft/edgebft/internal/federation"
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+// peer is the ledger's hub, or one of its sites.
+type peer struct {
+	chain      uint32
+	openedBy   uint32 // this ledger's chain id at the time
+	terms      federation.Terms
+	epoch      uint64
+	validators market.Hash
+
+	sent, taken federation.Stream
+	waiting     []federation.Row // the last packets sent, until they are acknowledged
+
+	backing, unclaimed uint64
+	frozen             bool
+}
+
+func (p *peer) isSite() bool { return p.terms.Hub.Chain == p.openedBy }
+
+func (p *peer) acknowledged() uint64 { return p.sent.Count - uint64(len(p.waiting)) }
+
+func (p *peer) freeze() { p.frozen, p.backing, p.unclaimed = true, 0, p.unclaimed+p.backing }
+
+// refusal returns the reason why a peer, which may be nil, cannot be used.
+func (p *peer) refusal() market.Code {
+	switch {
+	case p == nil:
+		return market.ErrPeerUnknown
+	case p.frozen:
+		return market.ErrPeerFrozen
+	}
+	return market.OK
+}
+
+func needsFederationRules(p market.Payload) bool {
+	switch p.(type) {
+	case *market.SiteOpen, *market.RemoteTransfer, *market.PeerFreeze, *market.UnclaimedPay:
+		return true
+	}
+	return false
+}
+
+// peer returns nil unless the ledger has opened the peer under its current chain id.
+func (l *Ledger) peer(chain uint32) *peer {
+	for _, p := range l.peers {
+		if p.chain == chain && p.openedBy == l.chain {
+			return p
+		}
+	}
+	return nil
+}
+
+// freezeFormerPeers has an effect only after the ledger was restored from a backup.
+func (l *Ledger) freezeFormerPeers() {
+	for _, p := range l.peers {
+		if p.openedBy != l.chain {
+			p.freeze()
+		}
+	}
+}
+
+func (l *Ledger) siteOpen(p *market.SiteOpen) market.Code {
+	terms := federation.Terms{
+		Hub:     federation.Identity{Chain: p.Hub, Epoch: p.HubEpoch, Validators: p.HubValidators},
+		Site:    federation.Identity{Chain: p.Site, Epoch: p.SiteEpoch, Validators: p.SiteValidators},
+		Backing: p.Backing, Window: p.Window,
+	}
+	asHub, other, backing := p.Hub == l.chain, terms.Hub, uint64(0)
+	if asHub {
+		other, backing = terms.Site, p.Backing
+	}
+	// A ledger keeps its role, and a site has one hub at a time.
+	conflicts := func(old *peer) bool { return old.isSite() != asHub || !asHub && !old.frozen }
+	switch {
+	case !l.signedByAdmins():
+		return market.ErrRole
+	case p.Hub == p.Site, !asHub && p.Site != l.chain, p.Window < 1, p.Window > 65_536:
+		return market.ErrPeerTerms
+	case l.peer(other.Chain) != nil, slices.ContainsFunc(l.peers, conflicts):
+		return market.ErrPeerExists
+	case !asHub && p.Backing != l.money():
+		return market.ErrPeerTerms
+	case l.sender().balance < backing:
+		return market.ErrFunds
+	}
+	l.sender().balance -= backing
+	l.peers = append(l.peers, &peer{
+		chain: other.Chain, openedBy: l.chain, terms: terms, epoch: other.Epoch, validators: other.Validators,
+		backing: backing,
+	})
+	return market.OK
+}
+
+func (l *Ledger) remoteTransfer(p *market.RemoteTransfer) market.Code {
+	via := l.peer(p.Chain)
+	for _, hub := range l.peers { // a site sends everything to its newest hub
+		if !hub.isSite() && hub.openedBy == l.chain && p.Chain != l.chain {
+			via = hub
+		}
+	}
+	switch code := via.admits(federation.Payment); {
+	case p.Amount == 0:
+		return market.ErrZeroAmount
+	case code != market.OK:
+		return code
+	case l.sender().balance < p.Amount:
+		return market.ErrFunds
+	case l.crowded(l.tx.Sender):
+		return market.ErrLimit
+	}
+	l.sender().balance -= p.Amount
+	via.send(federation.Packet{
+		Kind: federation.Payment, From: l.chain, Account: l.tx.Sender, Nonce: l.tx.Nonce,
+		To: p.Chain, Key: p.Key, Amount: p.Amount,
+	})
+	return market.OK
+}
+
+// pendingPayments counts an account's payments that an unfrozen peer has yet to acknowledge.
+func (l *Ledger) pendingPayments(who uint64) (n uint64) {
+	for _, p := range l.peers {
+		for i := range p.waiting {
+			if x := &p.waiting[i]; !p.frozen && x.Kind == federation.Payment && x.From == l.chain && x.Account == who {
+				n++
+			}
+		}
+	}
+	return n
+}
+
+func (l *Ledger) peerFreeze(p *market.PeerFreeze) market.Code {
+	if !l.signedByAdmins() {
+		return market.ErrRole
+	}
+	code := l.peer(p.Peer).refusal()
+	if code == market.OK {
+		l.peer(p.Peer).freeze()
+	}
+	return code
+}
+
+func (l *Ledger) unclaimedPay(p *market.UnclaimedPay) market.Code {
+	sources := slices.DeleteFunc(l.sortedPeers(), func(x *peer) bool { return x.chain != p.Peer })
+	available := uint64(0)
+	for _, x := range sources {
+		available += x.unclaimed
+	}
+	switch {
+	case !l.signedByAdmins():
+		return market.ErrRole
+	case l.accounts[p.To] == nil:
+		return market.ErrUnknownRecipient
+	case available < p.Amount:
+		return market.ErrFunds
+	}
+	l.accounts[p.To].balance += p.Amount
+	due := p.Amount
+	for _, x := range sources {
+		paid := min(due, x.unclaimed)
+		x.unclaimed -= paid
+		due -= paid
+	}
+	return market.OK
+}

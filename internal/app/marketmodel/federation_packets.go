@@ -1,0 +1,107 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package marketmodel
+
+import (
+	"github.com/edgebft/edgebft/internal/federation"
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+// extended returns the stream between two ledgers after one more packet.
+func extended(s federation.Stream, from, to uint32, x federation.Packet) federation.Stream {
+	s.Count++
+	s.Amount += x.Amount
+	s.Head = hash("BFTMKT/pkt/v1", from, to, s.Count, s.Head[:], packetBytes(x))
+	return s
+}
+
+func packetBytes(x federation.Packet) []byte {
+	return under("", uint8(x.Kind), x.From, x.Account, x.Nonce, x.To, x.Key[:], x.Amount)
+}
+
+// admits returns OK if a packet can be sent to the peer, which may be nil.
+func (p *peer) admits(kind federation.Kind) market.Code {
+	if code := p.refusal(); code != market.OK {
+		return code
+	}
+	if windows := len(p.waiting) / int(p.terms.Window); windows >= 2 || windows == 1 && kind == federation.Payment {
+		return market.ErrPeerBacklog
+	}
+	return market.OK
+}
+
+func (p *peer) send(x federation.Packet) {
+	p.sent = extended(p.sent, p.openedBy, p.chain, x)
+	p.waiting = append(p.waiting, federation.Row{Packet: x, Head: p.sent.Head})
+	if p.isSite() {
+		p.backing += x.Amount
+	}
+}
+
+// convicts reports whether a proven packet shows that the peer is Byzantine.
+func (l *Ledger) convicts(p *peer, x federation.Packet) bool {
+	first, last := x.From, x.To
+	if x.Kind != federation.Payment {
+		first, last = last, first
+	}
+	switch {
+	case x.Amount == 0, x.From == x.To:
+		return true
+	case p.isSite():
+		return first != p.chain || x.Amount > p.backing
+	}
+	return last != l.chain || after(l.money(), x.Amount) > market.MaxSupply
+}
+
+// returnReasons are the kinds of returns for payments that the hub cannot forward.
+var returnReasons = map[market.Code]federation.Kind{
+	market.ErrPeerUnknown: federation.ReturnUnknownSite,
+	market.ErrPeerFrozen:  federation.ReturnFrozen,
+	market.ErrPeerBacklog: federation.ReturnBacklog,
+}
+
+// take processes the next packet of a peer.
+func (l *Ledger) take(from *peer, x federation.Packet) federation.Outcome {
+	from.taken = extended(from.taken, from.chain, l.chain, x)
+	if from.isSite() {
+		from.backing -= x.Amount
+	}
+	if x.Kind != federation.Payment {
+		return l.takeReturn(from, x)
+	}
+	switch onward := l.peer(x.To).admits(x.Kind); {
+	case x.To == l.chain && l.holder(x.Key) != 0:
+		l.accounts[l.holder(x.Key)].balance += x.Amount
+		return federation.Credited
+	case x.To == l.chain:
+		x.Kind = federation.ReturnUnknownKey
+	case onward == market.OK:
+		l.peer(x.To).send(x)
+		return federation.Forwarded
+	default:
+		x.Kind = returnReasons[onward]
+	}
+	return from.sendReturn(x, federation.Returned)
+}
+
+func (l *Ledger) takeReturn(from *peer, x federation.Packet) federation.Outcome {
+	if a := l.accounts[x.Account]; x.From == l.chain && a != nil {
+		a.balance += x.Amount
+		return federation.Refunded
+	}
+	if origin := l.peer(x.From); origin != nil {
+		return origin.sendReturn(x, federation.Forwarded)
+	}
+	from.unclaimed += x.Amount
+	return federation.LeftUnclaimed
+}
+
+// sendReturn makes a return unclaimed money if it cannot be sent.
+func (p *peer) sendReturn(x federation.Packet, ifSent federation.Outcome) federation.Outcome {
+	if p.admits(x.Kind) != market.OK {
+		p.unclaimed += x.Amount
+		return federation.LeftUnclaimed
+	}
+	p.send(x)
+	return ifSent
+}

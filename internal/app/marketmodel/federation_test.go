@@ -1,0 +1,261 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package marketmodel
+
+import (
+	"bytes"
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/internal/federation"
+	"github.com/edgebft/edgebft/internal/federation/fedtest"
+	"github.com/edgebft/edgebft/internal/harness/testenv"
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/auth"
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+var federations = flag.Int("federations", testenv.Size(12, 100), "seeds in TestModelAgreesOnFederations")
+
+func TestModelAgreesOnFederations(t *testing.T) {
+	seen := make(map[string]int)
+	for seed := range uint64(*federations) {
+		w := newWorld(t, seed, seen)
+		for range 1000 {
+			w.step()
+		}
+	}
+	t.Log(seen)
+	want := []string{"*federation.Update: 0 ok", "*federation.Update: 958 invalid proof", "frozen by a delivery"}
+	for _, typ := range []market.Type{
+		market.TypeSiteOpen, market.TypeRemoteTransfer, market.TypePeerFreeze, market.TypeUnclaimedPay,
+	} {
+		for _, code := range append([]market.Code{market.OK}, typ.Refusals()...) {
+			want = append(want, fmt.Sprintf("%v: %v", typ, code))
+		}
+	}
+	for _, code := range []market.Code{
+		market.ErrPeerUnknown, market.ErrPeerFrozen, market.ErrPeerTerms, market.ErrRelayStale, market.ErrRelayProof,
+	} {
+		want = append(want, fmt.Sprintf("*federation.Delivery: %v", code))
+	}
+	for n := 1; n <= 5; n++ {
+		want = append(want, fmt.Sprint("kind ", n), fmt.Sprint("outcome ", n))
+	}
+	for _, event := range want {
+		require.NotZero(t, seen[event], "never reached %q", event)
+	}
+}
+
+// Accounts of every member. The users follow firstUser.
+const (
+	validatorAccount = 1
+	adminAccount     = 2
+	firstUser        = 3
+	users            = 3
+)
+
+// world is a hub and three sites, each compared with its own model.
+type world struct {
+	*rand.Rand
+	t       *testing.T
+	seed    uint64
+	scheme  protocols.AppScheme
+	members []*member // the hub is first
+	chains  uint32    // the last id in use
+	offline *member
+	past    []relayed
+	seen    map[string]int
+}
+
+// member is a ledger whose validators certify each operation at once.
+type member struct {
+	*Judge
+	genesis *market.Genesis
+	cluster *fedtest.Cluster
+	seeds   map[uint64][32]byte // by account
+}
+
+func newWorld(t *testing.T, seed uint64, seen map[string]int) *world {
+	w := &world{Rand: rand.New(rand.NewPCG(seed, 1)), t: t, seed: seed, scheme: auth.NewFederated(0, 0).App(), seen: seen}
+	w.members = []*member{w.newMember(1_000_000)}
+	for range 3 {
+		site := w.newMember(0)
+		w.members = append(w.members, site)
+		w.open(w.members[0], site)
+	}
+	return w
+}
+
+func (w *world) newChain() (uint32, *fedtest.Cluster) {
+	w.chains++
+	return w.chains, fedtest.NewCluster(auth.NewFederated(uint64(w.chains), 1))
+}
+
+func (w *world) newMember(adminFunds uint64) *member {
+	g := &market.Genesis{
+		Rules: market.MaxRules(), Replicas: []uint64{validatorAccount}, AdminQuorum: 1, Kitty: 50,
+		Params: []market.GenesisParam{{Key: market.OpenObjects, Value: oneOf[uint64](w, 2, 100)}},
+	}
+	m := &member{genesis: g, seeds: make(map[uint64][32]byte)}
+	g.Chain, m.cluster = w.newChain()
+	for id := uint64(1); id < firstUser+users; id++ {
+		m.seeds[id] = [32]byte{byte(id)}
+		a := market.GenesisAccount{ID: id, Key: w.scheme.Public(m.seeds[id]), Balance: 2000, FreeStake: id}
+		if id == adminAccount {
+			a.Roles, a.Balance = market.Admin, a.Balance+adminFunds
+		}
+		g.Accounts = append(g.Accounts, a)
+	}
+	var err error
+	m.Judge, err = NewJudge(g)
+	require.NoError(w.t, err)
+	return m
+}
+
+func oneOf[T any](w *world, values ...T) T { return values[w.IntN(len(values))] }
+
+// mostly returns the usual value nine times out of ten.
+func mostly[T any](w *world, usual T, others ...T) T {
+	if w.IntN(10) > 0 {
+		return usual
+	}
+	return oneOf(w, others...)
+}
+
+func (w *world) user() uint64  { return firstUser + w.Uint64N(users) }
+func (w *world) admin() uint64 { return mostly(w, adminAccount, w.user()) }
+func (w *world) chain() uint32 {
+	return mostly(w, oneOf(w, w.members...).Chain(), w.Uint32N(w.chains+2), 0)
+}
+
+// keySeed draws from the users' first keys, and from as many that they can change to.
+func (w *world) keySeed() [32]byte { return [32]byte{byte(firstUser + w.IntN(2*users))} }
+
+func (w *world) step() {
+	hub, site := w.members[0], oneOf(w, w.members[1:]...)
+	from, to := hub, site
+	if w.IntN(2) == 0 {
+		from, to = site, hub
+	}
+	switch n := w.IntN(1000); {
+	case n < 400:
+		w.submit(oneOf(w, w.members...), w.user(), &market.RemoteTransfer{
+			Chain: w.chain(), Key: w.scheme.Public(w.keySeed()), Amount: mostly(w, 1+w.Uint64N(40), 0, 5000, 1<<64-1),
+		})
+	case n < 860:
+		if site != w.offline {
+			w.relay(from, to)
+		}
+	case n < 890:
+		w.lie(from, to)
+	case n < 910:
+		from.cluster.Reconfigure()
+	case n < 920:
+		w.offline = site
+	case n < 930:
+		w.rekey(from)
+	case n < 950:
+		peer := w.chain()
+		all := federation.Unclaimed(from.Federation(), peer)
+		w.submit(from, w.admin(), &market.UnclaimedPay{
+			Peer: peer, To: mostly(w, w.user(), 99), Amount: oneOf(w, all, all/2, all+1),
+		})
+	case n < 958:
+		w.submit(from, w.admin(), &market.PeerFreeze{Peer: oneOf(w, w.chain(), w.Uint32N(w.chains))})
+	case n < 965:
+		w.open(oneOf(w, w.members...), from)
+	default:
+		w.reconnect(hub, site)
+	}
+}
+
+func (w *world) apply(m *member, op []byte) market.Code {
+	verify := func(c protocols.SigCheck) bool { return c.Valid(w.scheme) }
+	result := m.ApplyEach(op, verify, w.record)
+	m.Release(m.Version())
+	require.NoError(w.t, m.Err(), "seed %d, chain %d", w.seed, m.Chain())
+	require.NoError(w.t, market.Check(m.State), "seed %d, chain %d", w.seed, m.Chain())
+	return market.CodeOf(result)
+}
+
+// record counts the cases that the test reaches.
+func (w *world) record(op, result []byte) {
+	if x, _, err := market.DecodeTx(op); err == nil {
+		w.seen[fmt.Sprintf("%v: %v", x.Type, market.CodeOf(result))]++
+	} else if o, err := federation.Decode(op); err == nil {
+		w.seen[fmt.Sprintf("%T: %v", o, market.CodeOf(result))]++
+	}
+	for _, r := range federation.Receipts(op, result[2:]) {
+		w.seen[fmt.Sprint("kind ", uint8(r.Kind))]++
+		w.seen[fmt.Sprint("outcome ", uint8(r.Outcome))]++
+	}
+}
+
+func (w *world) submit(m *member, sender uint64, p market.Payload, co ...market.Signer) market.Code {
+	a, _ := m.Account(sender)
+	wallet := market.Wallet{
+		Scheme: w.scheme, Chain: m.Chain(), Account: sender, Seed: m.seeds[sender], Nonce: a.Nonce, Fee: w.Uint32N(2),
+	}
+	op, err := wallet.Tx(p, co...)
+	require.NoError(w.t, err)
+	return w.apply(m, op)
+}
+
+func (w *world) rekey(m *member) {
+	user, seed := w.user(), w.keySeed()
+	p := &market.AccountRekey{Account: user, Key: w.scheme.Public(seed), Scheme: market.SchemeEd25519}
+	if w.submit(m, user, p, market.Signer{Role: market.RoleNewKey, Seed: seed}) == market.OK {
+		m.seeds[user] = seed
+	}
+}
+
+// open sends the terms to both ledgers, each time after an attempt with a wrong field or sender.
+func (w *world) open(hub, site *member) {
+	terms := market.SiteOpen{
+		Hub: hub.Chain(), HubEpoch: hub.cluster.Epoch(), HubValidators: hub.cluster.Validators().Digest(),
+		Site: site.Chain(), SiteEpoch: site.cluster.Epoch(), SiteValidators: site.cluster.Validators().Digest(),
+		Backing: federation.Supply(site.Federation()), Window: oneOf[uint32](w, 1, 2, 3, 8, federation.MaxWindow),
+	}
+	for _, m := range []*member{hub, site} {
+		wrong, sender := terms, uint64(adminAccount)
+		oneOf(w,
+			func() { sender = w.user() },
+			func() { wrong.Window = mostly(w, oneOf[uint32](w, 0, federation.MaxWindow+1), 5) },
+			func() { wrong.Backing = mostly(w, 1<<40, wrong.Backing-1) },
+			func() { wrong.Hub = wrong.Site },
+			func() { wrong.Hub, wrong.Site = 1000, 1001 },
+		)()
+		w.submit(m, sender, &wrong)
+		w.submit(m, adminAccount, &terms)
+	}
+}
+
+// reconnect opens a site again once it has lost its hub. One of the two ledgers needs a new chain id for that.
+func (w *world) reconnect(hub, site *member) {
+	if p := site.model.peer(hub.Chain()); p != nil && !p.frozen {
+		return
+	} else if p != nil {
+		w.restore(mostly(w, site, hub))
+	}
+	if old, ok := federation.HubOf(site.Federation()); ok {
+		w.submit(site, adminAccount, &market.PeerFreeze{Peer: old.Remote})
+	}
+	w.open(hub, site)
+}
+
+// restore continues a ledger from its backup.
+func (w *world) restore(m *member) {
+	var backup bytes.Buffer
+	require.NoError(w.t, m.Snapshot(&backup))
+	m.model.chain, m.cluster = w.newChain()
+	m.genesis.Successors = append(m.genesis.Successors, m.model.chain)
+	var err error
+	m.State, err = market.New(m.genesis)
+	require.NoError(w.t, err)
+	require.NoError(w.t, m.Restore(&backup))
+}

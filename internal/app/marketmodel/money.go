@@ -1,0 +1,76 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package marketmodel
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+type potBalance struct {
+	pot    market.Pot
+	amount uint64
+}
+
+// pots sums the money that objects lock.
+func (l *Ledger) pots() []potBalance {
+	var bids, awards, deposits, budgets, offers, votes uint64
+	for _, a := range ordered(l.auctions) {
+		awards += a.escrow
+		bids += a.deposit
+		for _, who := range a.bidders() {
+			bids += a.bids[who].locked
+		}
+	}
+	for _, c := range ordered(l.channels) {
+		deposits += c.deposit
+	}
+	for _, v := range ordered(l.services) {
+		budgets += v.budget + v.deposit
+		for _, x := range v.seats {
+			votes += x.bond
+		}
+		for _, who := range slices.Sorted(maps.Keys(v.offers)) {
+			offers += v.offers[who].stake
+		}
+		for _, e := range slices.Sorted(maps.Keys(v.verdicts)) {
+			for _, who := range v.verdicts[e].cast() {
+				votes += v.verdicts[e].votes[who].stake
+			}
+		}
+	}
+	sessions, orders, shipments, covers := l.locked()
+	return []potBalance{
+		{market.Kitty, l.kitty},
+		{market.Fees, l.fees},
+		{market.PotBids, bids},
+		{market.PotAwards, awards},
+		{market.PotChannels, deposits},
+		{market.PotBudgets, budgets},
+		{market.PotOffers, offers},
+		{market.PotVotes, votes},
+		{market.PotSessions, sessions},
+		{market.PotOrders, orders},
+		{market.PotShipments, shipments},
+		{market.PotCovers, covers},
+	}
+}
+
+// money sums all money of the ledger.
+func (l *Ledger) money() (total uint64) {
+	for _, x := range l.pots() {
+		total += x.amount
+	}
+	for _, a := range l.accounts {
+		total += a.balance + a.stake
+		for _, w := range a.withdrawn {
+			total += w.amount
+		}
+	}
+	for _, p := range l.peers {
+		total += p.backing + p.unclaimed
+	}
+	return total
+}
