@@ -190,6 +190,6 @@ func TestPayloadErrors(t *testing.T) {
 	}
 	require.Equal(t, "Transfer", TypeTransfer.String())
 	require.Equal(t, "Type(0x6f)", Type(0x6F).String())
-	require.Len(t, Types(), 66)
+	require.Len(t, Types(), 70)
 	require.Len(t, typesOf(1), 39)
 }

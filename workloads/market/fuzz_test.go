@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/internal/federation"
 	"github.com/edgebft/edgebft/protocols"
 )
 
@@ -32,7 +33,8 @@ func FuzzDecodeTx(f *testing.F) {
 			return
 		}
 		code := CodeOf(s.Apply(op, func(protocols.SigCheck) bool { return true }))
-		require.Equal(t, err != nil, code == ErrEncoding)
+		_, relayErr := federation.Decode(op)
+		require.Equal(t, err != nil && relayErr != nil, code == ErrEncoding)
 		s.Checks(nil, op)
 		require.NoError(t, Check(s))
 		require.NoError(t, s.Rollback(0))

@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/internal/federation"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/auth"
 )
@@ -149,7 +150,7 @@ func accountNamed(name string) uint64 {
 }
 
 func (k *kit) verify(c protocols.SigCheck) bool {
-	return k.scheme.Verify(c.Key, c.Message, c.Signature)
+	return k.scheme.Verify(c.Key, c.Message, c.Signature) || c.Valid(peerScheme)
 }
 
 // apply applies an operation and checks everything there is to check.
@@ -163,7 +164,7 @@ func (k *kit) apply(op []byte) Code {
 	require.NoError(k.t, Check(k.s))
 	require.NoError(k.t, k.monitor.After(k.s))
 	if code != OK {
-		if !code.Refused() {
+		if !code.Refused() && !federation.IsOperation(op) {
 			before = k.onlyFee(op)
 		}
 		require.Equal(k.t, before, k.s.Root(), "%v left a trace", code)
@@ -220,14 +221,17 @@ func (k *kit) envelope(name string) Envelope {
 	return Envelope{Chain: k.s.Chain(), Sender: id, Nonce: a.Nonce + 1, ValidUntil: Forever}
 }
 
+func senderRole(p Payload) Role {
+	if rules[p.Type()].admin {
+		return RoleAdmin
+	}
+	return RoleSender
+}
+
 // do sends a transaction of the named account and returns its code.
 func (k *kit) do(name string, p Payload, co ...Signer) Code {
 	k.t.Helper()
-	role := RoleSender
-	if p.Type() == TypeParamSet {
-		role = RoleAdmin
-	}
-	op, err := Sign(k.scheme, k.envelope(name), p, append([]Signer{k.signer(name, role)}, co...)...)
+	op, err := Sign(k.scheme, k.envelope(name), p, append([]Signer{k.signer(name, senderRole(p))}, co...)...)
 	require.NoError(k.t, err)
 	return k.apply(op)
 }

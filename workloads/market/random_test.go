@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
+	"github.com/edgebft/edgebft/internal/federation"
 	"github.com/edgebft/edgebft/internal/harness/testenv"
 	"github.com/edgebft/edgebft/protocols"
 )
@@ -55,7 +56,7 @@ func TestRandomTransactions(t *testing.T) {
 					c.last = c.s.Apply(op, c.verify)
 					code := CodeOf(c.last)
 					got = append(got, code)
-					if code != OK && !code.Refused() {
+					if code != OK && !code.Refused() && !federation.IsOperation(op) {
 						require.Contains(t, Type(op[5]).Refusals(), code, "transaction %d, %s", len(log), Type(op[5]))
 						root = c.onlyFee(op)
 					}
@@ -190,7 +191,7 @@ func indices(s *State) map[string]any {
 		"keys": s.index.byKey, "voters": append([]uint64{}, s.index.voters...), "classes": classes, "bidders": s.index.bidders,
 		"events": s.index.events, "occupied": s.index.occupied, "traders": s.index.traders, "covers": s.index.covers,
 		"auditors": append([]uint64{}, s.index.auditors...), "topics": s.index.topics, "grantees": s.index.grantees,
-		"operators": s.index.operators, "offered": s.index.offered,
+		"operators": s.index.operators, "offered": s.index.offered, "peers": append([]federation.Pair{}, s.index.peers...),
 		"offerers": s.index.offerers, "granted": s.index.granted, "sites": s.index.sites, "anchored": s.index.anchored, "params": params, "queue": queue, "fixed": append([]uint32{}, s.index.fixed...),
 	}
 }

@@ -430,17 +430,19 @@ func (c *chance) fresh() []byte {
 		}
 		c.adaptService(sender, p)
 	}
+	if c.s.rules() >= federationRules && c.n(12) == 0 {
+		if op := c.relayed(); op != nil && c.n(3) == 0 {
+			return op
+		}
+		sender, p, co = c.federationStep()
+	}
 	if c.n(25) == 0 {
 		sender = c.acc() // who has no business here
 	}
 	e := Envelope{Chain: kitChain, Sender: sender, ValidUntil: Forever, Fee: uint32(c.n(3))}
 	a, _ := c.s.Account(sender)
 	e.Nonce = a.Nonce + 1
-	role := RoleSender
-	if p.Type() == TypeParamSet {
-		role = RoleAdmin
-	}
-	co = append(co, Signer{role, sender, c.secret(sender)})
+	co = append(co, Signer{senderRole(p), sender, c.secret(sender)})
 	switch c.n(60) { // one thing wrong
 	case 0:
 		e.Nonce += 1 - uint64(c.n(3))

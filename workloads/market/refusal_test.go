@@ -24,11 +24,7 @@ type attempt struct {
 }
 
 func (k *kit) try(name string, p Payload, co ...Signer) attempt {
-	role := RoleSender
-	if p.Type() == TypeParamSet {
-		role = RoleAdmin
-	}
-	return attempt{k, k.envelope(name), p, append([]Signer{k.signer(name, role)}, co...)}
+	return attempt{k, k.envelope(name), p, append([]Signer{k.signer(name, senderRole(p))}, co...)}
 }
 
 func (a attempt) op() []byte {
@@ -54,8 +50,10 @@ func refusalsUnder(version uint8) []refusal {
 		return slices.Concat(refusals, newerRefusals, tier2Refusals)
 	case version < soundRules:
 		return slices.Concat(refusals, newerRefusals, tier2Refusals, version5Refusals)
+	case version < federationRules:
+		return slices.Concat(refusals, newerRefusals, tier2Refusals, version5Refusals, contractRefusals, deviceKeyRefusals)
 	}
-	return slices.Concat(refusals, newerRefusals, tier2Refusals, version5Refusals, contractRefusals, deviceKeyRefusals)
+	return slices.Concat(refusalsUnder(federationRules-1), federationRefusals())
 }
 
 // refusals has, for every type of transaction, one that is good (OK) and one for each

@@ -12,6 +12,8 @@ const (
 	colluders                          // two of five voters vote together against the truth
 	counterparties                     // a stranger is the other party of the deal
 	formerKeys                         // the strangers have the key of an honest owner's device
+	otherLedgers                       // the ledger is a site of a federation
+	smallWindows                       // a few payments fill a stream between ledgers
 	allHazards     = 1<<iota - 1
 )
 

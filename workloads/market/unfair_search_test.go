@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/internal/federation"
 	"github.com/edgebft/edgebft/internal/harness/testenv"
 )
 
@@ -18,6 +19,7 @@ type trial struct {
 	*kit
 	strangers *strangers
 	hazards   hazards
+	seed      uint64
 	stopped   bool // see mayStop
 	// floor is the least wealth that each honest account may end with: its initial wealth, changed by what it signed.
 	floor map[uint64]int64
@@ -25,6 +27,7 @@ type trial struct {
 	gifts    int64
 	initial  int64 // of othersWealth
 	findings []string
+	ended    []federation.Outcome // of honest remote payments
 }
 
 const trialTreasury = 1_000_000
@@ -146,45 +149,56 @@ var trialParties = func() map[uint64]string {
 // account reaches its floor and the treasury loses nothing.
 func runTrial(t testing.TB, rules uint8, h hazards, seed uint64) (x *trial) {
 	story := storyFor(h, seed)
-	gang := newStrangers(seed, story.focus)
-	k := newKit(ruled{t, rules}, withDevice("d1"), withDevice("theirs"), gang.join, func(g *Genesis) {
-		g.Kitty, g.Params, g.Devices[1].Owner = trialTreasury, nil, firstStranger
-		for i := range g.Accounts {
-			g.Accounts[i].Roles |= map[string]uint16{"alice": Meter, "bob": Meter, "carol": MarketOp}[trialParties[g.Accounts[i].ID]]
-		}
-		if story.setup != nil {
-			story.setup(g)
-		}
-	})
-	gang.kit = k
-	x = &trial{kit: k, strangers: gang, hazards: h, floor: make(map[uint64]int64)}
-	for _, a := range kitAccounts {
-		x.floor[a.id] = x.wealth(a.id)
-	}
-	x.initial = x.othersWealth()
+	x = newTrial(ruled{t, rules}, h, newStrangers(seed, story.focus), story.setup)
+	x.seed = seed
 	defer func() {
 		if r := recover(); r != nil && r != (trialAborted{}) {
 			panic(r)
 		}
 	}()
-	x.advance(1000)
 	story.play(x)
+	x.finish()
+	return x
+}
+
+func newTrial(t testing.TB, h hazards, gang *strangers, setup func(*Genesis)) *trial {
+	k := newKit(t, withDevice("d1"), withDevice("theirs"), gang.join, func(g *Genesis) {
+		g.Kitty, g.Params, g.Devices[1].Owner = trialTreasury, nil, firstStranger
+		for i := range g.Accounts {
+			g.Accounts[i].Roles |= map[string]uint16{"alice": Meter, "bob": Meter, "carol": MarketOp}[trialParties[g.Accounts[i].ID]]
+		}
+		if setup != nil {
+			setup(g)
+		}
+	})
+	gang.kit = k
+	x := &trial{kit: k, strangers: gang, hazards: h, floor: make(map[uint64]int64)}
+	for _, a := range kitAccounts {
+		x.floor[a.id] = x.wealth(a.id)
+	}
+	x.initial = x.othersWealth()
+	x.advance(1000)
+	return x
+}
+
+// finish lets everything end, and checks the honest accounts.
+func (x *trial) finish() {
 	for range 4 { // time for the strangers' own schemes
 		x.interfere()
 		x.advance(x.s.Now() + hour)
 	}
-	require.NoError(t, Check(x.s), "seed %d", seed)
+	require.NoError(x.t, Check(x.s), "seed %d", x.seed)
 	x.outwait()
 	for _, a := range kitAccounts {
 		x.check(x.wealth(a.id) >= x.floor[a.id], a.name+" lost money")
 	}
 	x.check(!x.s.devices.get(x.deviceID("d1")).Revoked, "a stranger revoked a device")
-	return x
 }
 
 func TestStrangersCannotCauseUnfairOutcomes(t *testing.T) {
 	t.Parallel()
 	accepted, total, seed := make(map[Type]int), 0, uint64(0)
+	ended := make(map[federation.Outcome]int)
 	for ; total < testenv.Size(10_000, *unfairTransactions); seed++ {
 		x := runTrial(t, maxRules, allHazards, seed)
 		if len(x.findings) > 0 {
@@ -195,8 +209,14 @@ func TestStrangersCannotCauseUnfairOutcomes(t *testing.T) {
 			accepted[p.Type()]++
 			total++
 		}
+		for _, outcome := range x.ended {
+			ended[outcome]++
+		}
 	}
 	t.Logf("%d stories, %d accepted transactions of strangers, of %d types: %v", seed, total, len(accepted), accepted)
+	t.Logf("honest remote payments: %d credited, %d returned, %d refunded by administrators",
+		ended[federation.Credited], ended[federation.Refunded], ended[federation.LeftUnclaimed])
+	require.NotZero(t, min(accepted[TypeRemoteTransfer], ended[federation.Credited], ended[federation.Refunded]))
 	require.GreaterOrEqual(t, len(accepted), 40, "the strangers must reach most rules")
 }
 

@@ -17,7 +17,10 @@ type trialStory struct {
 	setup func(*Genesis) // may be nil
 }
 
-var serviceTypes = regexp.MustCompile("Service|Offer|Verdict|Report|Voter|Stake")
+var (
+	serviceTypes = regexp.MustCompile("Service|Offer|Verdict|Report|Voter|Stake")
+	remoteTypes  = regexp.MustCompile("Remote|Site|Peer|Unclaimed|Account")
+)
 
 var trialStories = []trialStory{
 	{"auction", (*trial).auction, regexp.MustCompile("Auction|Bid|Award|Key"), 0, nil},
@@ -38,6 +41,7 @@ var trialStories = []trialStory{
 	{"shipper", (*trial).dishonestShipper, regexp.MustCompile("Epcis|Shipment"), counterparties, nil},
 	{"insurer", (*trial).dishonestInsurer, regexp.MustCompile("Cover|Reading"), counterparties, nil},
 	{"key", (*trial).copiedKey, regexp.MustCompile("Channel|Reading|Device|Rekey|Transfer"), formerKeys, secondHand},
+	{"remote", (*trial).remotePayments, remoteTypes, otherLedgers, nil},
 }
 
 // storyFor returns the story that a seed selects among those that need no other hazards.

@@ -93,8 +93,8 @@ func (g *strangers) act(t Type) Payload {
 
 func (g *strangers) send(sender uint64, p Payload, co ...Signer) Code {
 	s := g.kit.s
-	e := Envelope{Chain: kitChain, Sender: sender, Nonce: s.accounts.get(sender).Nonce + 1, ValidUntil: Forever}
-	op, err := Sign(modelled, e, p, append(co, strangerSigner(RoleSender, sender))...)
+	e := Envelope{Chain: s.Chain(), Sender: sender, Nonce: s.accounts.get(sender).Nonce + 1, ValidUntil: Forever}
+	op, err := Sign(modelled, e, p, append(co, strangerSigner(senderRole(p), sender))...)
 	if err != nil {
 		return ErrEncoding
 	}
@@ -191,6 +191,8 @@ func (g *strangers) number(field string) uint64 {
 		return one(0, 1)
 	case "EpcRoot", "EpcCount", "DelayMS", "Roles", "Quorum", "Resolution", "Cause":
 		return 0
+	case "Chain", "Peer", "Hub":
+		return kitChain + g.Uint64N(4)
 	case "EventHash":
 		return g.Uint64()
 	case "Price", "Floor", "PriceMax", "PanelFee":
@@ -218,7 +220,7 @@ func (g *strangers) complete(sender uint64, p Payload) []Signer {
 		return []Signer{{RoleDevice, 0, fresh}}
 	case *DeviceClaim:
 		p.DeviceKey = modelled.Public(fresh)
-		message := DeviceCertificateMessage(kitChain, p.Model, p.DeviceKey)
+		message := DeviceCertificateMessage(s.Chain(), p.Model, p.DeviceKey)
 		p.Certificate = Sig(modelled.Sign(strangerSigner(RoleSender, g.member()).Seed, message))
 		return []Signer{{RoleDevice, 0, fresh}}
 	case *OwnershipTransfer:
@@ -232,10 +234,12 @@ func (g *strangers) complete(sender uint64, p Payload) []Signer {
 		if v := s.services.get(p.Service); v == nil || !v.Hire {
 			p.Device = ID{}
 		}
+	case *RemoteTransfer:
+		p.Key = modelled.Public(drawOne(g, fresh, fresh, seedOf("bob"), strangerSigner(RoleSender, g.member()).Seed))
 	case *ChannelOpen:
 		p.Price = 0
 	case *BidCommit:
-		p.Commitment = BidCommitment(kitChain, p.Auction, sender, bid, Hash{})
+		p.Commitment = BidCommitment(s.Chain(), p.Auction, sender, bid, Hash{})
 	case *BidReveal:
 		p.Amount, p.Salt = bid, Hash{}
 	case *AwardPay:
@@ -250,7 +254,10 @@ func (g *strangers) complete(sender uint64, p Payload) []Signer {
 			*p = *promise.Claim()
 			break
 		}
-		p.PayerSig = SignPromise(modelled, strangerSigner(RoleSender, g.member()).Seed, kitChain, p.Channel, p.Cum).Sig
+		p.PayerSig = SignPromise(modelled, strangerSigner(RoleSender, g.member()).Seed, s.Chain(), p.Channel, p.Cum).Sig
+	}
+	if senderRole(p) == RoleAdmin {
+		return []Signer{strangerSigner(RoleAdmin, g.member())}
 	}
 	if may, must := Partner(p); must || may && g.IntN(2) == 0 {
 		return []Signer{strangerSigner(RoleCounterparty, g.member())}
