@@ -393,7 +393,7 @@ func (w *Workload) ledger(s *Spec, env *Env, o protocols.Options) error {
 	}
 	cluster := mix.Cluster{
 		Chain: env.Chain, Successors: env.Successors, N: env.N, F: env.F, Minimum: env.Minimum, Seed: seed,
-		Cofactored: env.Cofactored, Rules: env.Rules, CopyGenesis: env.CopyGenesis,
+		Cofactored: env.Cofactored, Rules: env.Rules, CopyGenesis: env.CopyGenesis, AmendGenesis: env.AmendGenesis,
 	}
 	// The worlds of all processes have one genesis; they differ in the shard that
 	// is played.
@@ -430,14 +430,20 @@ func (w *Workload) ledger(s *Spec, env *Env, o protocols.Options) error {
 	}
 	shared := worlds[0].SharedGenerators()
 	return w.addLoads(s, env, uint8(len(w.App.Classes)-1), func(process int) func(protocols.LoadEnv, int) load.Generator {
-		return func(le protocols.LoadEnv, users int) load.Generator {
-			if cfg.Horizon > 0 {
-				return worlds[0].SteadyGenerator(w.firstUser(env, process))
+		return func(le protocols.LoadEnv, users int) (g load.Generator) {
+			first := w.firstUser(env, process)
+			switch {
+			case cfg.Horizon > 0:
+				g = worlds[0].SteadyGenerator(first)
+			case cfg.Persistent:
+				g = shared(le, first)
+			default:
+				g = worlds[process].NewGenerator(le, users)
 			}
-			if cfg.Persistent {
-				return shared(le, w.firstUser(env, process))
+			if env.WrapGenerator != nil {
+				g = env.WrapGenerator(g, le, first)
 			}
-			return worlds[process].NewGenerator(le, users)
+			return g
 		}
 	})
 }

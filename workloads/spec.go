@@ -112,6 +112,10 @@ type Env struct {
 	// SharedExecution, if set, makes the marketplace's replicas execute each history once, and is the hash of their
 	// modelled roots: see market.NewShared. It is for simulations that do not encode log records.
 	SharedExecution protocols.Hasher
+	// AmendGenesis is mix.Cluster.AmendGenesis for a generated ledger.
+	AmendGenesis func(*market.Genesis)
+	// WrapGenerator, if set, decorates the generator of each client process of a generated ledger.
+	WrapGenerator func(inner load.Generator, env protocols.LoadEnv, firstUser int) load.Generator
 }
 
 // present is the chain id that transactions are signed for.

@@ -72,6 +72,23 @@ func addUplinks(s *scenario.Scenario) ([]byte, error) {
 	return data, nil
 }
 
+// ParseUplink returns the model of an uplink with constant rates, which must not be modified.
+func ParseUplink(u *scenario.Uplink) (*topology.Uplink, error) {
+	const places = `{schema: 1, name: uplink, doc: uplink, links: {l: {up: unlimited, down: unlimited, queue: 65536}},
+  places: [{name: a, link: l}, {name: b, link: l}], replicas: [a], clients: [b],
+  within: {delay: {median: 1ms}}, default: {delay: {median: 1ms}}}`
+	s := &scenario.Scenario{Topology: "uplink", TopologyFile: scenario.NewFile("uplink", "", []byte(places)), Uplink: u}
+	data, err := AddUplinks(s)
+	if err != nil {
+		return nil, err
+	}
+	t, err := readOnlyTopology(s.Topology, scenario.NewFile(s.Topology, "", data))
+	if err != nil {
+		return nil, err
+	}
+	return t.Places[0].Uplink, nil
+}
+
 // uplinkKeys returns the keys that are set, in the form of a topology file.
 func uplinkKeys(u *scenario.Uplink) map[string]any {
 	keys, rtt := map[string]any{"up": u.Up, "down": u.Down, "loss_ppm": u.LossPPM}, map[string]string{}

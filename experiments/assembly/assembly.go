@@ -10,6 +10,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/internal/cluster"
 	"github.com/edgebft/edgebft/internal/cluster/byzantine"
+	"github.com/edgebft/edgebft/internal/measure/portalsim"
 	"github.com/edgebft/edgebft/netsim"
 	"github.com/edgebft/edgebft/netsim/observe"
 	"github.com/edgebft/edgebft/netsim/topology"
@@ -25,6 +26,8 @@ type Options struct {
 	// own, client hosts like those of replicas. The agents beside a replica then
 	// neither fail nor lie with it, except for its source agent.
 	Apart bool
+	// Federated gives the validators public keys, with which other simulations verify their certificates.
+	Federated bool
 }
 
 // Assembly is a simulation in the making.
@@ -49,6 +52,8 @@ type Assembly struct {
 
 	// Gossip is nil without a section of that name.
 	Gossip *Gossip
+	// Federation, if it is set before UseGateways, connects the portals to other ledgers.
+	Federation *portalsim.Federation
 
 	opt    Options
 	parts  *protocolParts
@@ -72,6 +77,9 @@ type twin struct {
 func (p *Parts) Begin(s *scenario.Scenario, o Options) (*Assembly, error) {
 	if !s.Resolved() {
 		return nil, fmt.Errorf("the scenario is not resolved")
+	}
+	if s.Federation != nil {
+		return nil, s.Document().Errorf("federation", "this command runs one ledger; use edgebft sim or edgebft sweep")
 	}
 	a := &Assembly{
 		Scenario: s, opt: o, lies: make(map[protocols.NodeID]protocols.Adversary),
@@ -138,7 +146,7 @@ func (a *Assembly) kernel() netsim.Config {
 	s := a.Scenario
 	k := netsim.Config{
 		Seed: uint64(s.Seed), Cluster: a.opt.Cluster, Table: a.parts.table, Topology: a.Topology,
-		Wire: s.Wire, RealCrypto: s.Crypto == "real", Points: s.Points,
+		Wire: s.Wire, RealCrypto: s.Crypto == "real", Points: s.Points, Federated: a.opt.Federated,
 	}
 	if s.Duplicate > 0 || s.Reorder > 0 {
 		k.Datagram = netsim.Impairments{DuplicatePPM: int64(s.Duplicate), ReorderPPM: int64(s.Reorder), Window: HoldBack}

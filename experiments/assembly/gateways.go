@@ -32,7 +32,7 @@ func (a *Assembly) UseGateways(
 		c.Device = func(protocols.NodeID) protocols.Client { return portalsim.NewDevice(w.Gateways) }
 		newNode = portalsim.NewNodes(&portalsim.Config{
 			Gateways: w.Gateways, Ledger: followers.Ledger(a.Scenario.Entry(), a.Config, founding),
-			Instances: a.Entry.BaseInstances, Collector: w.Collector, OnCommit: committed,
+			Instances: a.Entry.BaseInstances, Collector: w.Collector, OnCommit: committed, Federation: a.Federation,
 		})
 	} else {
 		c.Device = func(id protocols.NodeID) protocols.Client { return gateway.NewDevice(w.Gateways, id) }

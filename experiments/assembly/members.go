@@ -22,6 +22,7 @@ type turnovers struct {
 	next    int
 	open    bool
 	refused []string
+	members []epoch.Member // all that ever join, by id
 
 	founding *epoch.Record
 	links    []epoch.Link // the most that any node knows
@@ -37,7 +38,13 @@ func (a *Assembly) withEpochs() error {
 	if s.Membership != nil {
 		t.list = s.Membership.Changes
 	}
-	founding := epoch.Founding(a.Entry.FaultModel, make([]epoch.Member, s.N), s.F, 1, []protocols.Digest{t.scheme.Public(t.seed)})
+	for id := range protocols.NodeID(s.Machines()) {
+		if t.members = append(t.members, epoch.Member{ID: id}); a.opt.Federated {
+			public, _ := netsim.PublicOf(&a.Kernel, id)
+			t.members[id].Verify = public.Verify
+		}
+	}
+	founding := epoch.Founding(a.Entry.FaultModel, t.members[:s.N], s.F, 1, []protocols.Digest{t.scheme.Public(t.seed)})
 	faults := max(s.F, 1)
 	for _, c := range t.list {
 		faults = max(faults, c.F)
@@ -156,7 +163,7 @@ func (t *turnovers) plan(number uint64) *epoch.Plan {
 		p.F = c.F
 	}
 	for _, id := range NodeIDs(c.Join) {
-		p.Add = append(p.Add, epoch.Member{ID: id})
+		p.Add = append(p.Add, t.members[id])
 	}
 	return p
 }

@@ -34,7 +34,9 @@ func printResult(w IO, r *result.Result) error {
 		{"committed", fmt.Sprintf("%d in %s s (%d rejected by the application, %d timed out, %d not submitted)", r.Committed, r.DurationS, r.Rejected, r.TimedOut, r.Failed)},
 		{"throughput", short(r.ThroughputTPS) + " requests/s"},
 	}
-	if shape := r.DescribeShape(); shape != "" {
+	if shape := r.DescribeShape(); shape != "" && r.Federation != nil {
+		rows = slices.Insert(rows, 2, []string{"all sites", shape})
+	} else if shape != "" {
 		rows = slices.Insert(rows, 2, []string{"site", shape})
 	}
 	if st := r.Steady; st.Attempts > 0 {
@@ -50,6 +52,7 @@ func printResult(w IO, r *result.Result) error {
 	if r.LongestOutageMS > 0 && (r.ViewChanges > 0 || r.InstanceChanges > 0 || r.Recovery != nil) {
 		rows = append(rows, []string{"longest outage", short(r.LongestOutageMS) + " ms"})
 	}
+	rows = append(rows, federationRows(r.Federation)...)
 	rows = append(rows, recoveryRows(r.Recovery)...)
 	rows = append(rows, placementRows(r.Placement)...)
 	rows = append(rows, contentionRows(r.Contention)...)

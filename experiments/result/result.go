@@ -93,6 +93,8 @@ type Result struct {
 
 	Gossip *Gossip `json:"gossip,omitempty" doc:"dissemination of content to members outside the committee"`
 
+	Federation *Federation `json:"federation,omitempty" doc:"sites, uplinks and remote payments of a federation"`
+
 	// Derived is empty if every default was long enough for the topology.
 	Derived map[string]string `json:"derived,omitempty" doc:"options that the scenario left out and that were derived from the topology, by key"`
 	// Warnings do not make a run invalid.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/assembly"
 	"github.com/edgebft/edgebft/experiments/catalog"
+	"github.com/edgebft/edgebft/experiments/internal/fedsim"
 	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/netsim"
@@ -54,6 +55,9 @@ func check(s *scenario.Scenario, fail func(path, format string, args ...any) err
 		return fail(path, "%v", err)
 	}
 	if err := assembly.CheckChannels(s, fail); err != nil {
+		return err
+	}
+	if err := fedsim.CheckUplinks(s.Federation, fail); err != nil {
 		return err
 	}
 	return checkMode(s, fail)

@@ -35,6 +35,13 @@ const (
 // its peak in bytes within about a factor of two. Sweeps order and admit their runs by it; no result depends
 // on it.
 func Estimate(s *scenario.Scenario) (work float64, memory int64) {
+	if s.Federation != nil {
+		for _, l := range s.Ledgers() {
+			w, m := Estimate(l)
+			work, memory = work+w, memory+m-bytesBase
+		}
+		return work, memory + bytesBase
+	}
 	seconds := s.Window.Total().Seconds()
 	rate := float64(s.Workload.Rate) / 1e6
 	if s.Workload.Kind == workloads.Closed {

@@ -29,6 +29,7 @@ type counters struct {
 	cpu             int64
 	cpus            []int64                 // per replica
 	lanes           []int64                 // all lanes of the replicas that are not Byzantine
+	gateways        []int64                 // CPU of each gateway or portal
 	hosts           map[netsim.HostID]int64 // CPU
 	disks           map[netsim.HostID]int64 // time that syncs take
 	sent, received  map[netsim.HostID]int64 // bytes on the link
@@ -90,6 +91,7 @@ func (x *run) count() counters {
 			c.signs += n.Ops[protocols.OpSign]
 			c.verifies += n.Ops[protocols.OpVerify] + n.Ops[protocols.OpAppVerify]
 		case n.ID >= gateway.First && n.ID.IsClient(), enrol.IsAgent(n.ID):
+			c.gateways = append(c.gateways, n.CPU)
 			c.cpu += n.CPU
 		case x.generatesLoad(n.ID):
 			c.clients = append(c.clients, n)
@@ -141,7 +143,7 @@ func (x *run) tick() {
 	x.types.tick(second, st.Types)
 }
 
-func (x *run) outcome(from, to counters) (*result.Outcome, error) {
+func (x *run) measure(from, to counters) *result.Outcome {
 	s := x.s
 	r := result.New(s)
 	r.Placement = assembly.Placement(s, x.Topology)
@@ -171,7 +173,7 @@ func (x *run) outcome(from, to counters) (*result.Outcome, error) {
 		}
 	}
 	sort.SliceStable(r.Faults, func(i, j int) bool { return r.Faults[i].FromS < r.Faults[j].FromS })
-	x.cost(r, from, to)
+	x.usage().Report(r, s)
 	x.gossip.Report(r, from.gossip, to.gossip, s.Window.Measure.Std(), x.Costs.Charged())
 	r.Labels = append(r.Labels, labelsOf(x.Costs)...)
 	if x.cut {
@@ -203,7 +205,12 @@ func (x *run) outcome(from, to counters) (*result.Outcome, error) {
 	r.Recovery = x.recovery.result()
 	r.Warn(s, l)
 	x.warnOfClientHosts(r, from, to)
-	out := &result.Outcome{Result: r, Load: l, Timeline: x.timeline}
+	return &result.Outcome{Result: r, Load: l, Timeline: x.timeline}
+}
+
+// outcome adds the validity gates and the attachments to the measurements.
+func (x *run) outcome() (*result.Outcome, error) {
+	out := x.measure(x.marks[0], x.marks[1])
 	stats.Judge(out, stats.DefaultGates)
 	for _, a := range []attachment{x.trace, x.requests, &x.types, ChainsOf(x.Sim), proofs{x}} {
 		if err := a.attach(out); err != nil {
@@ -288,9 +295,10 @@ func (x *run) lateAnswers(r *result.Result) []protocols.Violation {
 	return []protocols.Violation{v}
 }
 
-// cost fills in the cost of a request in the measured window.
-func (x *run) cost(r *result.Result, from, to counters) {
-	w := usage.Window{
+// usage returns the resources that were used in the measured window.
+func (x *run) usage() *usage.Window {
+	from, to := x.marks[0], x.marks[1]
+	w := &usage.Window{
 		Messages: to.messages - from.messages, Bytes: to.bytes - from.bytes,
 		Signs: to.signs - from.signs, Verifies: to.verifies - from.verifies,
 		OperationBytes: to.asked - from.asked, ClientBytes: new(to.access - from.access),
@@ -309,7 +317,7 @@ func (x *run) cost(r *result.Result, from, to counters) {
 			w.Traffic = append(w.Traffic, x.uplinkTraffic(from, to)...)
 		}
 	}
-	w.Report(r, x.s)
+	return w
 }
 
 func (x *run) safety(r *result.Result, found []protocols.Violation) {

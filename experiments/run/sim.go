@@ -10,6 +10,7 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/assembly"
 	"github.com/edgebft/edgebft/experiments/contention"
+	"github.com/edgebft/edgebft/experiments/internal/fedsim"
 	"github.com/edgebft/edgebft/experiments/internal/gossip"
 	"github.com/edgebft/edgebft/experiments/internal/liveness"
 	"github.com/edgebft/edgebft/experiments/internal/loadcheck"
@@ -32,7 +33,7 @@ type Options struct {
 	SinkFrom, SinkTo time.Duration
 	// Ready, if not nil, is called when all nodes are made and nothing has happened yet.
 	Ready func()
-	// Inspect is called with the simulation when it has ended.
+	// Inspect is called with the simulation when it has ended, unless the run has several ledgers.
 	Inspect func(*netsim.Sim)
 	// Mode and Streams of the kernel; traces are equal.
 	Mode    netsim.Mode
@@ -81,6 +82,13 @@ type run struct {
 	requests *requestFile
 	pathSum  netsim.CriticalPath      // of the answered requests of the window
 	upgrade  func(*assembly.Assembly) // changes the hardware of a rerun; may be nil
+	marks    []counters               // at the start and the end of the window
+
+	// For a ledger of a federation, or for its baseline.
+	ledger      *fedsim.Ledger
+	samples     []protocols.Sample // of the current step
+	amendCrew   func(*assembly.Crew)
+	reconnected protocols.Time // the end of the last outage of an uplink
 }
 
 // Sim runs a resolved scenario in the simulator. An error means that the run itself failed; broken invariants
@@ -88,6 +96,9 @@ type run struct {
 func Sim(ctx context.Context, c *scenario.Catalog, s *scenario.Scenario, opt Options) (*result.Outcome, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
+	}
+	if s.Federation != nil {
+		return simFederation(ctx, c, s, opt)
 	}
 	if s.Window.Precision > 0 {
 		return adaptive(ctx, c, s, opt)
@@ -99,28 +110,40 @@ func Sim(ctx context.Context, c *scenario.Catalog, s *scenario.Scenario, opt Opt
 	if err := x.build(c); err != nil {
 		return nil, fmt.Errorf("run: %w", err)
 	}
-	if opt.Ready != nil {
-		opt.Ready()
+	out, err := x.simulate(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if err := x.confirmBottleneck(ctx, c, out.Result); err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+// simulate plays a run that has been built, with the callbacks of its options.
+func (x *run) simulate(ctx context.Context) (*result.Outcome, error) {
+	if x.opt.Ready != nil {
+		x.opt.Ready()
 	}
 	start := time.Now()
 	out, err := x.playWatched(ctx)
 	if err != nil {
 		return nil, err
 	}
+	out.Result.Sim = x.describeSim(time.Since(start))
+	if x.opt.Inspect != nil {
+		x.opt.Inspect(x.Sim)
+	}
+	return out, nil
+}
+
+func (x *run) describeSim(wall time.Duration) *result.Sim {
 	st := x.Sim.Stats()
-	wall := time.Since(start)
-	out.Result.Sim = &result.Sim{
+	return &result.Sim{
 		VirtualS: result.Seconds(st.Now), WallS: result.Seconds(wall), Events: int64(st.Events),
 		EventsPerS: result.FixedRatio(int64(st.Events)*result.Second, max(int64(wall), 1)), TraceHash: st.TraceHash,
 		Mode: st.Mode, Streams: st.Streams, TopologyHash: x.Topology.Hash, Profiles: profilesOf(x.Costs),
 	}
-	if opt.Inspect != nil {
-		opt.Inspect(x.Sim)
-	}
-	if err := x.confirmBottleneck(ctx, c, out.Result); err != nil {
-		return nil, err
-	}
-	return out, nil
 }
 
 func newRun(s *scenario.Scenario, opt Options) *run {
@@ -136,13 +159,20 @@ func (x *run) build(c *scenario.Catalog) error {
 	if len(s.Points) > 0 {
 		return fmt.Errorf("the scenario enables failpoints (%s), which invalidate measurements; explore it with edgebft check", strings.Join(s.Points, ", "))
 	}
-	if x.Assembly, err = assembly.NewParts(c).Begin(s, assembly.Options{Cluster: cluster}); err != nil {
+	parts, newWorkload := assembly.NewParts(c), workloads.New
+	if x.ledger != nil {
+		newWorkload = x.ledger.NewWorkload
+		x.Assembly, err = x.ledger.Begin(parts, false)
+	} else {
+		x.Assembly, err = parts.Begin(s, assembly.Options{Cluster: cluster})
+	}
+	if err != nil {
 		return err
 	}
 	if x.upgrade != nil {
 		x.upgrade(x.Assembly)
 	}
-	if x.load, err = workloads.New(s.Spec(), workloads.Env{
+	if x.load, err = newWorkload(s.Spec(), workloads.Env{
 		Scheme: netsim.AppSchemeOf(&x.Kernel), Chain: chain, N: s.N, F: s.F, Minimum: x.Entry.FaultModel != protocols.Byzantine,
 		Clients: s.Spread(), Outstanding: x.Entry.Outstanding, Collector: protocols.Group{x.Collector()}, Seed: uint64(s.Seed),
 		CopyGenesis: true, Rules: market.MaxRules(), SharedExecution: x.sharedExecution(),
@@ -153,10 +183,11 @@ func (x *run) build(c *scenario.Catalog) error {
 	if err := x.Equip(x.load.NewApplication, x.load.Agents); err != nil {
 		return err
 	}
-	if x.recorder, err = result.NewRecorder(result.RecorderConfig{
-		Classes: x.load.App.Classes, Outcomes: x.load.Outcomes, StoryEvents: x.load.StoryEvents,
-		Start: s.Window.Start(), End: s.Window.End(), Timeout: s.Workload.Timeout.Std(),
-	}); err != nil {
+	classes := x.load.App.Classes
+	if x.ledger != nil { // the federation records them for all sites, and each has a large histogram
+		classes = nil
+	}
+	if x.recorder, err = x.newRecorder(classes); err != nil {
 		return err
 	}
 	if x.requests, err = newRequestFile(s, x.load.App.Classes); err != nil {
@@ -188,7 +219,17 @@ func (x *run) build(c *scenario.Catalog) error {
 	if x.load.Gateways != nil {
 		x.UseGateways(&crew, x.load, crew.Agent, func(instance uint64, n int) { x.switches.answered(x.Sim.Now(), instance, n) })
 	}
+	if x.amendCrew != nil {
+		x.amendCrew(&crew)
+	}
 	return x.Build(crew)
+}
+
+func (x *run) newRecorder(classes []string) (*result.Recorder, error) {
+	return result.NewRecorder(result.RecorderConfig{
+		Classes: classes, Outcomes: x.load.Outcomes, StoryEvents: x.load.StoryEvents,
+		Start: x.s.Window.Start(), End: x.s.Window.End(), Timeout: x.s.Workload.Timeout.Std(),
+	})
 }
 
 // tracing sets the mode of the kernel and the sinks of the trace.
@@ -297,6 +338,9 @@ func (x *run) process(i int, p scenario.Process) (assembly.Load, error) {
 	return assembly.Load{Load: driver, Outstanding: x.load.Outstanding, Record: func(sample protocols.Sample) {
 		if !l.ignored {
 			x.recorder.Add(sample)
+			if x.ledger != nil {
+				x.samples = append(x.samples, sample)
+			}
 			x.requests.add(&sample)
 			x.addCriticalPath(&sample)
 			x.recovery.add(i, &sample)
@@ -309,56 +353,63 @@ func (x *run) process(i int, p scenario.Process) (assembly.Load, error) {
 
 // play runs the simulation to its end and gathers the outcome.
 func (x *run) play(ctx context.Context) (*result.Outcome, error) {
-	s := x.s
-	total := protocols.Time(s.Window.Total())
-	var from, to counters
-	marks := []struct {
-		at protocols.Time
-		do func()
-	}{
-		{protocols.Time(s.Window.Start()), func() { from = x.count() }},
-		{protocols.Time(s.Window.End()), func() { to = x.count() }},
-	}
-	stopped := false // by an observer, the checker, or an observer of the protocol
-	advance := func(until protocols.Time) error {
-		for x.Sim.Now() < until && !stopped {
-			if err := ctx.Err(); err != nil {
-				return err
-			}
-			next := min(until, (x.Sim.Now()/protocols.Time(time.Second)+1)*protocols.Time(time.Second))
-			if err := x.Sim.Run(next); err != nil {
-				return err
-			}
-			stopped = x.Sim.Now() < next
-			if x.Sim.Now()%protocols.Time(time.Second) == 0 {
-				x.tick()
-			}
-		}
-		return nil
-	}
-	for _, m := range marks {
-		if err := advance(m.at); err != nil {
-			return nil, err
-		}
-		m.do()
-	}
-	if err := advance(total); err != nil {
+	total := protocols.Time(x.s.Window.Total())
+	if err := x.advance(ctx, total); err != nil {
 		return nil, err
 	}
 	end := max(total, x.calm()).Add(x.bound())
-	for step := 10 * time.Millisecond; x.open() > 0 && x.Sim.Now() < end && !stopped; step = min(2*step, time.Second) {
-		if err := advance(min(end, x.Sim.Now().Add(step))); err != nil {
+	for step := 10 * time.Millisecond; x.open() > 0 && x.Sim.Now() < end && !x.evidence.Stopped; {
+		if err := x.advance(ctx, min(end, x.Sim.Now().Add(step))); err != nil {
 			return nil, err
 		}
+		step = min(2*step, time.Second)
 	}
 	if x.Sim.Now()%protocols.Time(time.Second) != 0 {
 		x.tick()
 	}
+	x.closeLoads()
+	return x.outcome()
+}
+
+// advance simulates up to a time, unless an observer stops the run. It reads the counters at the ends of the window.
+func (x *run) advance(ctx context.Context, until protocols.Time) error {
+	for _, mark := range []time.Duration{x.s.Window.Start(), x.s.Window.End()}[len(x.marks):] {
+		if protocols.Time(mark) <= until {
+			if err := x.runUntil(ctx, protocols.Time(mark)); err != nil {
+				return err
+			}
+			x.marks = append(x.marks, x.count())
+		}
+	}
+	return x.runUntil(ctx, until)
+}
+
+func (x *run) runUntil(ctx context.Context, until protocols.Time) error {
+	const second = protocols.Time(time.Second)
+	for x.Sim.Now() < until && !x.evidence.Stopped {
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		next := min(until, (x.Sim.Now()/second+1)*second)
+		if err := x.Sim.Run(next); err != nil {
+			return err
+		}
+		x.evidence.Stopped = x.Sim.Now() < next
+		if x.Sim.Now()%second == 0 && x.ledger == nil { // a federation has no timeline of replicas
+			x.tick()
+		}
+	}
+	return nil
+}
+
+// closeLoads ends the measurement, also of a run that was stopped before the end of its window.
+func (x *run) closeLoads() {
+	for len(x.marks) < 2 {
+		x.marks = append(x.marks, x.count())
+	}
 	for _, l := range x.loads {
 		l.Close(x.Sim.Now())
 	}
-	x.evidence.Stopped = stopped
-	return x.outcome(from, to)
 }
 
 // bound is how long a request may wait once the faults are over.
@@ -381,7 +432,7 @@ func (x *run) waiting() bool {
 
 // calm is when the last fault with an end is over.
 func (x *run) calm() protocols.Time {
-	t := protocols.Time(0)
+	t := x.reconnected
 	for _, f := range x.s.Faults {
 		t = max(t, protocols.Time(f.At+f.For))
 	}

@@ -95,6 +95,9 @@ func (s *Scenario) resolvePortals() {
 		if s.Portals > 0 && !s.doc.HasKey("gateways.count") {
 			g.Count = s.Portals
 		}
+		if s.federated && s.Membership != nil { // a portal must outlast the validators
+			g.Place = "own"
+		}
 		s.Gateways = &g
 		s.defaultBlocks()
 	}

@@ -49,7 +49,7 @@ func (s *Scenario) checkMembership(c *Catalog, e *protocols.Entry) error {
 		return s.doc.Errorf("membership", "real processes are reconfigured by command (edgebft cluster member); leave membership out, or choose mode: sim")
 	case len(s.Membership.Changes) == 0:
 		return s.doc.Errorf("membership.changes", "no changes are listed; write for example {at: 1s, join: [%d], leave: [0]}", s.N)
-	case len(s.Hosts) > 0 || s.Placement == "shared" || s.Gateways.Beside() || s.Gateways != nil && !c.Explores:
+	case len(s.Hosts) > 0 || s.Placement == "shared" || s.Gateways.Beside() || s.Gateways != nil && !c.Explores && !s.federated:
 		return s.doc.Errorf("membership", "reconfiguration requires one machine per replica and no gateways")
 	case s.Gossip != nil && !s.Gossip.Tiered() && (!s.Gossip.Blocks() || !s.Gossip.Evict):
 		return s.doc.Errorf("membership", "gossip supports reconfiguration only with content: blocks and evict: true; a stream does not depend on the replicas")

@@ -95,7 +95,7 @@ func FromDocument(doc *strict.Document, overrides ...string) (*Scenario, error) 
 		return nil, err
 	}
 	s.doc = doc
-	if s.Portals > 0 && !doc.Has("workload.app") { // portals serve only the marketplace
+	if (s.Portals > 0 || s.Federation != nil) && !doc.Has("workload.app") { // portals serve only the marketplace
 		s.Workload.App = "market"
 	}
 	if len(s.Compose) > 0 && s.Protocol == "" {

@@ -22,6 +22,16 @@ func (s *Scenario) Resolve(c *Catalog) error {
 	if s.resolved {
 		return nil
 	}
+	resolve := s.resolveCluster
+	if s.Federation != nil {
+		resolve = s.resolveFederation
+	}
+	err := resolve(c)
+	s.resolved = err == nil
+	return err
+}
+
+func (s *Scenario) resolveCluster(c *Catalog) error {
 	if err := s.resolveProtocol(c); err != nil {
 		return err
 	}
@@ -143,7 +153,6 @@ func (s *Scenario) Resolve(c *Catalog) error {
 			return err
 		}
 	}
-	s.resolved = true
 	return nil
 }
 

@@ -63,6 +63,8 @@ type Scenario struct {
 
 	Membership *Membership `key:"membership" later:"1" doc:"reconfiguration: replicas that join and leave during the run; the first n are the initial members"`
 
+	Federation *Federation `key:"federation" later:"1" doc:"many sites like this one, each with its own ledger, and a hub; {} uses the defaults; simulator only"`
+
 	// Hosts, if given, has the host of each replica.
 	Hosts []int `key:"hosts" later:"1" doc:"host of each replica, numbered from 0 without gaps, for example [0, 0, 1, 1]; left out: by placement"`
 
@@ -122,6 +124,9 @@ type Scenario struct {
 	model    model
 	arranged *File // see EffectiveTopology
 	derived  map[string]string
+
+	federated bool // the scenario is a federation or one of its ledgers
+	ledgers   []*Scenario
 }
 
 // Schedule decides when messages arrive, at the beginning of a run that is explored. Keys that do not belong to its Kind

@@ -29,7 +29,7 @@ type Metric struct {
 // latency cap. It belongs to a set of runs at several rates, not to one run.
 const PeakThroughput = "peak_tput"
 
-var metrics = []Metric{
+var metrics = append([]Metric{
 	{"throughput", "Throughput", "ops/s", false, fixed(func(r *result.Result) result.Fixed { return r.ThroughputTPS })},
 	{"goodput", "Goodput", "ops/s", false, fixed(func(r *result.Result) result.Fixed { return r.GoodputTPS })},
 	{"rejected_share", "Share of requests rejected", "", true, fixed((*result.Result).RejectedShare)},
@@ -47,7 +47,7 @@ var metrics = []Metric{
 	{"latency_p99", "99th percentile latency", "ms", true, latency(func(l result.Latency) result.Millis { return l.P99 })},
 	{"latency_p999", "99.9th percentile latency", "ms", true, latency(func(l result.Latency) result.Millis { return l.P999 })},
 	{"latency_max", "Maximum latency", "ms", true, latency(func(l result.Latency) result.Millis { return l.Max })},
-	{"replicas", "Replicas", "", true, count(func(r *result.Result) int64 { return int64(r.N) })},
+	{"replicas", "Replicas", "", true, count(validators)},
 	{"committed", "Committed requests", "requests", false, count(func(r *result.Result) int64 { return r.Committed })},
 	{"failed", "Failed requests", "requests", true, count(func(r *result.Result) int64 { return r.Failed })},
 	{"rejected", "Refused", "requests", true, count(func(r *result.Result) int64 { return r.Rejected })},
@@ -148,7 +148,7 @@ var metrics = []Metric{
 		}
 		return r.Cost.CPCTUSD.Float() * 1e6, true
 	}},
-}
+}, federationMetrics...)
 
 // outageMetrics are numbers of one of the outages of a run, which their names have in brackets:
 // outage[1] is the length of the first.

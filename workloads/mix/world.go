@@ -29,6 +29,8 @@ type Cluster struct {
 	CopyGenesis bool
 	// Seed returns the seed of a replica's application key.
 	Seed func(replica int) [32]byte
+	// AmendGenesis, if set, may append accounts to the genesis before its state is built.
+	AmendGenesis func(*market.Genesis)
 }
 
 // DerivedSeed is the seed of a replica's application key in clusters without seeds of their own: it is no
@@ -150,6 +152,9 @@ func NewWorld(cfg Config, cluster Cluster, scheme protocols.AppScheme) (*World, 
 		return nil, err
 	}
 	w.build()
+	if cluster.AmendGenesis != nil {
+		cluster.AmendGenesis(w.genesis)
+	}
 	for s := range w.shards {
 		k := &w.shards[s]
 		if k.payees, err = arrival.NewZipfPart(cfg.payees(), cfg.Theta, s, cfg.Shards); err != nil {

@@ -30,6 +30,19 @@ type Window struct {
 	Traffic []cost.Traffic
 }
 
+// Add adds the resources of another ledger.
+func (w *Window) Add(o *Window) {
+	w.Messages, w.Bytes, w.OperationBytes = w.Messages+o.Messages, w.Bytes+o.Bytes, w.OperationBytes+o.OperationBytes
+	w.Signs, w.Verifies, w.MaxReplicaMACs = w.Signs+o.Signs, w.Verifies+o.Verifies, max(w.MaxReplicaMACs, o.MaxReplicaMACs)
+	w.Hosts, w.Traffic = append(w.Hosts, o.Hosts...), append(w.Traffic, o.Traffic...)
+	if w.ClientBytes != nil && o.ClientBytes != nil {
+		*w.ClientBytes += *o.ClientBytes
+	}
+	if w.CPU != nil && o.CPU != nil {
+		*w.CPU, *w.MaxReplicaCPU = *w.CPU+*o.CPU, max(*w.MaxReplicaCPU, *o.MaxReplicaCPU)
+	}
+}
+
 // Report fills in r.Cost. r.Committed and r.Rejected must be set.
 func (w *Window) Report(r *result.Result, s *scenario.Scenario) {
 	c := &r.Cost

@@ -27,12 +27,18 @@ const (
 // NewDevice returns a client that posts its transactions to the first portal that is up. If Batch is 1, each
 // transaction is an HTTP request. Otherwise the devices of a host share a concentrator, which posts a full batch at
 // once, and a partial batch when it has no open request. A device thus waits for one round of earlier requests at most.
-func NewDevice(c *gateway.Config) protocols.Client { return &device{config: c} }
+func NewDevice(c *gateway.Config) protocols.Client { return NewDeviceAt(c, 0) }
+
+// NewDeviceAt is NewDevice with the index of the portal to try first.
+func NewDeviceAt(c *gateway.Config, portal int) protocols.Client {
+	return &device{config: c, first: portal}
+}
 
 type device struct {
 	config *gateway.Config
 	env    protocols.Env
 	host   *host
+	first  int // portal
 
 	id     uint64
 	op     []byte
@@ -66,7 +72,7 @@ type post struct {
 
 func (d *device) Start(env protocols.Env, boot protocols.Boot) {
 	if boot.Shared[hostKey{}] == nil {
-		boot.Shared[hostKey{}] = &host{config: d.config, env: env.Sub(gateway.Path), last: boot.Timestamp()}
+		boot.Shared[hostKey{}] = &host{config: d.config, portal: d.first, env: env.Sub(gateway.Path), last: boot.Timestamp()}
 	}
 	d.env, d.host = env, boot.Shared[hostKey{}].(*host)
 }

@@ -6,6 +6,7 @@
 // A simulated portal runs the code of a deployed one towards the replicas: the batcher, the collector of ledger time
 // and the follower. It verifies the signatures of new transactions, executes certified blocks, and answers a device
 // when a block contains its transaction.
+// With a [Federation], it also runs or serves the relays that carry payments between ledgers.
 //
 // The side of the devices is a model. Its messages have the sizes of HTTP/1.1 exchanges on open TLS connections
 // (http.go). It leaves out:

@@ -24,6 +24,7 @@ type ledger struct {
 	valid    map[string]*protocols.SigCheck // of the pending transactions, by signature
 	onResult func(op, result []byte)
 	onAdopt  func()
+	execute  func(app protocols.Application, op []byte, verify protocols.Verify) []byte
 }
 
 func (l *ledger) Certificate() smr.Certificate     { return l.at }
@@ -43,7 +44,7 @@ func (l *ledger) Apply(
 	for i := range requests {
 		op := requests[i].Op
 		a.Charge(protocols.OpApply, wrapper.PlainSize(op))
-		result := l.app.Apply(op, func(c protocols.SigCheck) bool { return l.isValid(c) || a.VerifyApp(c) })
+		result := l.execute(l.app, op, func(c protocols.SigCheck) bool { return l.isValid(c) || a.VerifyApp(c) })
 		transactions, isBundle := bundle.Decode(op)
 		if each, ok := bundle.Results(result, len(transactions)); isBundle && ok {
 			ops, results = append(ops, transactions...), append(results, each...)

@@ -25,6 +25,8 @@ type Config struct {
 	Collector func(inner protocols.Client) protocols.Client
 	// OnCommit is batcher.Config.OnCommit, with the portal's first id.
 	OnCommit func(portal protocols.NodeID, view uint64, transactions int)
+	// Federation is nil for a ledger without peers.
+	Federation *Federation
 }
 
 // NewNodes returns a constructor for the nodes of portals, each from a client of the protocol. A host must call it for
@@ -49,10 +51,11 @@ func NewNodes(c *Config) func(inner protocols.Client, id protocols.NodeID) proto
 // portal is the node that devices address. Its follower feeds the ledger.
 type portal struct {
 	*follow.Follower
-	config  *Config
-	env     protocols.Env // of gateway.Path
-	batcher *batcher.Batcher
-	ledger  *ledger
+	config   *Config
+	env      protocols.Env // of gateway.Path
+	batcher  *batcher.Batcher
+	ledger   *ledger
+	relaying *relaying // nil without Config.Federation
 
 	requests  map[protocols.NodeID]map[uint64]bool // the open ones, by host and number
 	pending   map[string]*transaction              // by its bytes
@@ -84,6 +87,10 @@ type waiter struct {
 func newPortal(c *Config, id protocols.NodeID, index int) *portal {
 	p, founding := &portal{config: c}, c.Ledger.Founding
 	p.ledger = &ledger{app: c.Ledger.Config(founding).NewApplication(), onResult: p.onResult, onAdopt: p.dropRequests}
+	p.ledger.execute = protocols.Application.Apply
+	if c.Federation != nil {
+		p.relaying = newRelaying(p, index)
+	}
 	p.dropRequests()
 	p.batcher = batcher.New(batcher.Config{
 		Instances: c.Instances, CanBundle: func() bool { return !c.Gateways.Unbundled },
@@ -102,6 +109,9 @@ func newPortal(c *Config, id protocols.NodeID, index int) *portal {
 
 // dropRequests makes the hosts resend. A state transfer may have skipped the blocks with their transactions.
 func (p *portal) dropRequests() {
+	if p.relaying != nil {
+		clear(p.relaying.waits)
+	}
 	p.requests, p.pending = make(map[protocols.NodeID]map[uint64]bool), make(map[string]*transaction)
 	p.verifying, p.ledger.valid = make(map[uint64][]*transaction), make(map[string]*protocols.SigCheck)
 }
@@ -124,6 +134,18 @@ func (p *portal) observe() agents.Observation {
 func (p *portal) Start(env protocols.Env, boot protocols.Boot) {
 	p.env = env.Sub(gateway.Path)
 	p.Follower.Start(env, boot)
+	if p.relaying != nil {
+		p.relaying.start(env)
+	}
+}
+
+// Timeout implements protocols.Node.
+func (p *portal) Timeout(t protocols.Timer) {
+	if p.relaying != nil && t.Path == p.relaying.timers.Path() {
+		p.relaying.timeout(t)
+	} else {
+		p.Follower.Timeout(t)
+	}
 }
 
 // Receive implements protocols.Node.
@@ -136,7 +158,9 @@ func (p *portal) Receive(e *protocols.Envelope, m protocols.Message, v protocols
 	case *protocols.Checked:
 		p.onChecked(m)
 	case *gateway.Submit:
-		if m.Number == statusNumber {
+		if p.relaying != nil && e.From >= FirstDialer {
+			p.relaying.serve(e.From, m.Number, slices.Concat(decode(m.Op)...))
+		} else if m.Number == statusNumber {
 			p.sendStatus(e.From)
 		} else if ops := decode(m.Op); len(ops) > 0 && !p.requests[e.From][m.Number] {
 			p.onPost(&request{host: e.From, number: m.Number, results: make([][]byte, len(ops)), missing: len(ops)}, ops)
@@ -203,6 +227,9 @@ func (p *portal) onChecked(m *protocols.Checked) {
 
 // onResult answers the requests that wait for a transaction. A nil result means that it was not sent.
 func (p *portal) onResult(op, result []byte) {
+	if p.relaying != nil {
+		p.relaying.onResult(op)
+	}
 	tx := p.pending[string(op)]
 	if tx == nil {
 		return

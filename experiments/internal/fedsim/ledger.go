@@ -1,0 +1,127 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package fedsim
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/edgebft/edgebft/experiments/assembly"
+	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/federation"
+	"github.com/edgebft/edgebft/internal/federation/relay"
+	"github.com/edgebft/edgebft/internal/measure/portalsim"
+	"github.com/edgebft/edgebft/netsim"
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/epoch"
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+const (
+	// hubChain is the hub's chain id. Site i has hubChain+i.
+	hubChain = 1
+	// reopenAfter is the time after which the next portal submits the openings that are still missing.
+	reopenAfter = 3 * time.Second
+)
+
+// Ledger is the hub or a site.
+type Ledger struct {
+	Scenario *scenario.Scenario
+	// Chain is the chain id and the cluster id.
+	Chain   uint32
+	Portals []portalsim.Handle
+	// Admin and Spare are funded accounts that the load does not use. Admin's first transactions open the peers.
+	Admin, Spare market.Wallet
+	// OnExecuted, if set, is called during a step for each transaction that any portal executes, with its copy.
+	OnExecuted func(app protocols.Application, tx, result []byte)
+
+	federation *Federation
+	assembly   *assembly.Assembly
+	uplink     *portalsim.Uplink // nil at the hub
+	openings   [][]byte
+	keys       []market.Key // of the added accounts; constant after NewWorkload
+	version    uint64       // the highest that a portal's copy has had
+	events     events
+}
+
+// String returns "hub" or, for example, "site 3".
+func (l *Ledger) String() string {
+	if l.Chain == hubChain {
+		return "hub"
+	}
+	return fmt.Sprint("site ", l.Chain-hubChain)
+}
+
+// Begin replaces Parts.Begin. apart is assembly.Options.Apart.
+func (l *Ledger) Begin(parts *assembly.Parts, apart bool) (*assembly.Assembly, error) {
+	a, err := parts.Begin(l.Scenario, assembly.Options{Cluster: uint64(l.Chain), Apart: apart, Federated: true})
+	if err != nil {
+		return nil, err
+	}
+	members := make([]epoch.Member, l.Scenario.N)
+	for i := range members {
+		public, _ := netsim.PublicOf(&a.Kernel, protocols.NodeID(i))
+		members[i].Verify = public.Verify
+	}
+	founding := epoch.Founding(a.Entry.FaultModel, members, l.Scenario.F, 0, nil)
+	a.Federation = &portalsim.Federation{
+		Founding: federation.Validators{Cluster: uint64(l.Chain), Record: founding},
+		Uplink:   l.uplink, Portals: l.Portals, OnExecuted: l.onExecuted,
+	}
+	l.assembly, a.Kernel.NoRing = a, true
+	if l.Chain == hubChain {
+		err = addSites(a, l.federation.scenario.Federation)
+	}
+	return a, err
+}
+
+func (l *Ledger) onExecuted(now protocols.Time, app protocols.Application, tx, result []byte) {
+	if l.OnExecuted != nil {
+		l.OnExecuted(app, tx, result)
+	}
+	if federation.IsOperation(tx) && market.CodeOf(result) == market.OK {
+		for _, r := range federation.Receipts(tx, result[2:]) {
+			l.events.onReceipt(now, &r)
+		}
+	}
+}
+
+// Source returns the latest certified state between two steps, or nil while restarted portals are catching up with it.
+func (l *Ledger) Source() *relay.Source {
+	for i := range l.Portals {
+		if l.Portals[i].Applied() >= l.version {
+			return l.Portals[i].Source()
+		}
+	}
+	return nil
+}
+
+func (f *Federation) signOpening(site *Ledger) error {
+	hub := f.Ledgers[0]
+	terms := &market.SiteOpen{
+		Hub: hub.Chain, HubValidators: hub.assembly.Federation.Founding.Digest(),
+		Site: site.Chain, SiteValidators: site.assembly.Federation.Founding.Digest(),
+		Backing: federation.Supply(site.Source()), Window: uint32(f.scenario.Federation.Window),
+	}
+	for _, l := range []*Ledger{hub, site} {
+		op, err := l.Admin.Tx(terms)
+		if err != nil {
+			return err
+		}
+		l.openings = append(l.openings, op)
+	}
+	return nil
+}
+
+// open notes the progress of the portals, and submits the openings that the ledger has not executed.
+func (l *Ledger) open(now protocols.Time) {
+	for i := range l.Portals {
+		l.version = max(l.version, l.Portals[i].Applied())
+	}
+	if time.Duration(now)%reopenAfter != 0 {
+		return
+	}
+	if s := l.Source(); s != nil && len(s.Peers()) < len(l.openings) {
+		l.Portals[int(time.Duration(now)/reopenAfter)%len(l.Portals)].Submit(l.openings[len(s.Peers()):]...)
+	}
+}

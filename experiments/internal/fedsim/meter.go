@@ -1,0 +1,152 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package fedsim
+
+import (
+	"math"
+	"time"
+
+	"github.com/HdrHistogram/hdrhistogram-go"
+
+	"github.com/edgebft/edgebft/experiments/result"
+	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/federation"
+	"github.com/edgebft/edgebft/protocols"
+)
+
+// payment identifies a remote payment by its transaction.
+type payment struct {
+	chain          uint32
+	account, nonce uint64
+}
+
+type eventKind uint8
+
+const (
+	submitted eventKind = iota
+	rejected            // by the sender's ledger
+	credited
+	returned // refunded, or left unclaimed
+)
+
+type event struct {
+	at      protocols.Time
+	payment payment
+	kind    eventKind
+}
+
+// events are those of one ledger in one step. Each portal reports the same receipts.
+type events []event
+
+func (e *events) add(at protocols.Time, p payment, kind eventKind) {
+	*e = append(*e, event{at, p, kind})
+}
+
+func (e *events) onReceipt(at protocols.Time, r *federation.Receipt) {
+	switch p := (payment{r.From, r.Account, r.Nonce}); r.Outcome {
+	case federation.Credited:
+		e.add(at, p, credited)
+	case federation.Refunded, federation.LeftUnclaimed:
+		e.add(at, p, returned)
+	}
+}
+
+// maxSettlement exceeds the length of any run.
+const maxSettlement = 10_000 * time.Hour
+
+// meter measures the payments of the load.
+type meter struct {
+	window  scenario.Window
+	pending map[payment]protocols.Time // the time of submission
+
+	// Of the payments that were submitted in the window.
+	counts            [returned + 1]int64
+	times             *hdrhistogram.Histogram
+	sumMicros, latest int64
+
+	creditedInWindow int64
+	lastEnd          protocols.Time
+
+	disconnected, reconnected protocols.Time // the start of the first outage, and the end of the last
+	usualPending, maxPending  int            // maxima before the first outage, and in the whole run
+	recovery                  *result.Seconds
+}
+
+func newMeter(w scenario.Window, outages []outage) *meter {
+	m := &meter{
+		window: w, pending: make(map[payment]protocols.Time), times: hdrhistogram.New(1, int64(maxSettlement), 3),
+		disconnected: math.MaxInt64,
+	}
+	for _, o := range outages {
+		m.disconnected, m.reconnected = min(m.disconnected, protocols.Time(o.from)), max(m.reconnected, protocols.Time(o.to))
+	}
+	return m
+}
+
+func (m *meter) inWindow(t protocols.Time) bool {
+	return time.Duration(t) >= m.window.Start() && time.Duration(t) < m.window.End()
+}
+
+func (m *meter) collect(list *events) {
+	for _, e := range *list {
+		if e.kind == submitted {
+			m.pending[e.payment] = e.at
+		}
+		if since, ok := m.pending[e.payment]; ok {
+			m.count(e, since)
+		}
+	}
+	*list = (*list)[:0]
+}
+
+func (m *meter) count(e event, since protocols.Time) {
+	if e.kind != submitted {
+		delete(m.pending, e.payment)
+		m.lastEnd = max(m.lastEnd, e.at)
+	}
+	if e.kind == credited && m.inWindow(e.at) {
+		m.creditedInWindow++
+	}
+	if m.inWindow(since) {
+		if m.counts[e.kind]++; e.kind == credited {
+			m.record(e.at.Sub(since))
+		}
+	}
+}
+
+func (m *meter) record(d time.Duration) {
+	_ = m.times.RecordValue(int64(d)) // it is below maxSettlement
+	m.sumMicros, m.latest = m.sumMicros+d.Microseconds(), max(m.latest, int64(d))
+}
+
+func (m *meter) endStep(now protocols.Time) {
+	m.maxPending = max(m.maxPending, len(m.pending))
+	if now <= m.disconnected {
+		m.usualPending = m.maxPending
+	} else if m.recovery == nil && now >= m.reconnected && len(m.pending) <= m.usualPending {
+		m.recovery = new(result.Seconds(now - m.reconnected))
+	}
+}
+
+// Payments returns the measurements. Call it once, at the end of the run.
+func (f *Federation) Payments(now protocols.Time) *result.Payments {
+	m := f.meter
+	p := &result.Payments{
+		Sent: m.counts[submitted] - m.counts[rejected], Credited: m.counts[credited], Returned: m.counts[returned],
+		CreditedPerS: result.FixedRatio(m.creditedInWindow*result.Second, int64(m.window.Measure)),
+		MaxPending:   int64(m.maxPending), RecoveryS: m.recovery,
+	}
+	if !f.Settled() {
+		for _, since := range m.pending {
+			if m.inWindow(since) {
+				p.Pending++
+				m.record(now.Sub(since))
+			}
+		}
+	}
+	p.Unobserved = p.Sent - p.Credited - p.Returned - p.Pending
+	if p.SettlementMS = result.Summarise(m.times, m.sumMicros, m.latest, p.Pending); p.SettlementMS.Count > 0 {
+		p.SettlementMS.Mean *= result.Millis(time.Microsecond) // a sum of nanoseconds overflows after long outages
+	}
+	return p
+}

@@ -1,0 +1,43 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package fedsim
+
+import (
+	"sort"
+
+	"github.com/edgebft/edgebft/experiments/assembly"
+	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/measure/portalsim"
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/workloads/gateway"
+)
+
+// LocalDevices returns the Crew.Device of the baseline Federation.OneCluster: each device prefers its site's portal.
+func LocalDevices(cluster *scenario.Scenario, c *gateway.Config) func(protocols.NodeID) protocols.Client {
+	hosts := cluster.ClientProcesses()
+	return func(id protocols.NodeID) protocols.Client {
+		host := sort.Search(len(hosts), func(i int) bool { return hosts[i].First > int(id-protocols.FirstClient) }) - 1
+		return portalsim.NewDeviceAt(c, host%c.Count)
+	}
+}
+
+// CutUplinks gives the built baseline of a scenario the outages that its federation would have.
+func CutUplinks(s *scenario.Scenario, cluster *assembly.Assembly) error {
+	nodes := make(map[int][]protocols.NodeID)
+	add := func(i int, ids ...protocols.NodeID) { // hosts are placed round-robin
+		site := 1 + i%s.Federation.Sites
+		nodes[site] = append(nodes[site], ids...)
+	}
+	for i := range cluster.Scenario.Machines() {
+		if add(i, protocols.NodeID(i)); i < cluster.Scenario.N {
+			add(i, protocols.FirstAgent+protocols.NodeID(i)) // its clock
+		}
+	}
+	for i := range s.Federation.Sites {
+		add(i, cluster.Scenario.GatewayIDs(i)[0])
+	}
+	for i, p := range cluster.Scenario.ClientProcesses() {
+		add(i, protocols.FirstClient+protocols.NodeID(p.First))
+	}
+	return inject(cluster.Sim, outagesOf(s), func(site int) []protocols.NodeID { return nodes[site] })
+}

@@ -1,0 +1,46 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package fedsim
+
+import (
+	"cmp"
+	"fmt"
+	"runtime"
+	"runtime/debug"
+	"sync"
+	"sync/atomic"
+)
+
+// Parallel calls do for each ledger's index, on all cores. It returns the error of the first ledger that has one, and
+// repeats a panic on the caller's goroutine.
+func (f *Federation) Parallel(do func(i int) error) error {
+	errs, panics := make([]error, len(f.Ledgers)), make([]string, len(f.Ledgers))
+	call := func(i int) {
+		defer func() {
+			if p := recover(); p != nil {
+				panics[i] = fmt.Sprintf("%v: %v\n%s", f.Ledgers[i], p, debug.Stack())
+			}
+		}()
+		if err := do(i); err != nil {
+			errs[i] = fmt.Errorf("%v: %w", f.Ledgers[i], err)
+		}
+	}
+	var next atomic.Int32
+	var calls sync.WaitGroup // counts calls instead of workers, so that a short step waits for no thread to wake
+	calls.Add(len(errs))
+	work := func() {
+		for i := int(next.Add(1)) - 1; i < len(errs); i = int(next.Add(1)) - 1 {
+			call(i)
+			calls.Done()
+		}
+	}
+	for range min(runtime.GOMAXPROCS(0), len(errs)) - 1 {
+		go work()
+	}
+	work()
+	calls.Wait()
+	if p := cmp.Or(panics...); p != "" {
+		panic(p)
+	}
+	return cmp.Or(errs...)
+}

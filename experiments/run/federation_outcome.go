@@ -1,0 +1,92 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package run
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/edgebft/edgebft/experiments/internal/fedsim"
+	"github.com/edgebft/edgebft/experiments/result"
+	"github.com/edgebft/edgebft/experiments/stats"
+	"github.com/edgebft/edgebft/protocols"
+)
+
+// outcome merges the results of the ledgers.
+func (f *federationRun) outcome() *result.Outcome {
+	stopped := slices.ContainsFunc(f.runs, func(x *run) bool { return x.evidence.Stopped })
+	parts := make([]*result.Result, len(f.runs))
+	_ = f.Parallel(func(i int) error { // returns no error
+		x := f.runs[i]
+		x.evidence.Stopped = stopped
+		x.closeLoads()
+		parts[i] = x.measure(x.marks[0], x.marks[1]).Result
+		parts[i].Sim = x.describeSim(0)
+		return nil
+	})
+	f.record()
+	r, load := result.New(f.s), f.recorder.Finish()
+	r.SetLoad(load)
+	r.SetSpike(f.s, load)
+	fedsim.Merge(r, f.Ledgers, parts)
+	r.Sim, r.Federation = mergeSims(parts, time.Since(f.watched.Started)), f.describe(r.Committed)
+	usage := f.runs[0].usage()
+	for _, x := range f.runs[1:] {
+		usage.Add(x.usage())
+	}
+	usage.Report(r, f.s)
+	if f.s.Checks.Liveness && !stopped && !f.Settled() {
+		r.Safety.Liveness = result.Fail
+		f.violate(r, "liveness", fmt.Sprintf("remote payments are in transit, and none has ended for %v", f.runs[0].bound()))
+	}
+	out := &result.Outcome{Result: r, Load: load}
+	stats.Judge(out, stats.DefaultGates)
+	return out
+}
+
+func (f *federationRun) violate(r *result.Result, invariant, detail string) {
+	r.Safety.Violations = append(r.Safety.Violations, result.Violation{
+		Invariant: invariant, AtS: result.Seconds(f.now), Node: int(protocols.Nobody), Detail: detail,
+	})
+}
+
+func (f *federationRun) describe(committed int64) *result.Federation {
+	hub, p := f.runs[0], f.Payments(f.now)
+	p.UplinkBytes = result.FixedRatio(hub.uplinkBytes(), p.Sent)
+	from, window := slices.Concat(hub.marks[0].lanes, hub.marks[0].gateways), int64(f.s.Window.Measure)
+	for i, busy := range slices.Concat(hub.marks[1].lanes, hub.marks[1].gateways) {
+		p.HubBusy = max(p.HubBusy, result.FixedRatio(min(busy-from[i], window), window))
+	}
+	d := &result.Federation{
+		Sites: f.s.Federation.Sites, Hub: hub.s.Protocol, Payments: p,
+		UplinkBytesPerReq: result.FixedRatio(hub.uplinkBytes(), committed),
+	}
+	for _, x := range f.runs {
+		d.Validators += x.s.N
+	}
+	return d
+}
+
+// uplinkBytes returns the traffic on all uplinks in the window.
+func (x *run) uplinkBytes() (bytes int64) {
+	for _, t := range x.uplinkTraffic(x.marks[0], x.marks[1]) {
+		bytes += t.Bytes
+	}
+	return bytes
+}
+
+// mergeSims describes the first site's simulation, with the events and the traces of all.
+func mergeSims(parts []*result.Result, wall time.Duration) *result.Sim {
+	sim, hash := *parts[1].Sim, sha256.New()
+	sim.Events = 0
+	for _, p := range parts {
+		sim.Events += p.Sim.Events
+		hash.Write([]byte(p.Sim.TraceHash))
+	}
+	sim.TraceHash = hex.EncodeToString(hash.Sum(nil))[:len(sim.TraceHash)]
+	sim.WallS, sim.EventsPerS = result.Seconds(wall), result.FixedRatio(sim.Events*result.Second, max(int64(wall), 1))
+	return &sim
+}

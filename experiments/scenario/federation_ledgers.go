@@ -1,0 +1,182 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build !nobaselines
+
+package scenario
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/edgebft/edgebft/internal/format/strict"
+)
+
+// resolveFederation resolves the scenario as one site, and derives all ledgers from that.
+func (s *Scenario) resolveFederation(c *Catalog) error {
+	if err := s.checkFederation(); err != nil {
+		return err
+	}
+	if s.Gateways == nil || s.doc != nil {
+		s.Portals = max(s.Portals, 1)
+	}
+	s.federated = true
+	if err := s.resolveCluster(c); err != nil {
+		return err
+	}
+	if err := s.checkSite(); err != nil {
+		return err
+	}
+	f := new(*s.Federation) // it may be shared with a copy of the scenario
+	s.Federation, f.Groups = f, slices.Clone(f.Groups)
+	if f.OneCluster {
+		return s.resolveOneCluster(c)
+	}
+	hub := s.hub(c)
+	if err := s.resolveLedger(c, hub, &f.Hub, "federation.hub"); err != nil {
+		return err
+	}
+	s.ledgers = append([]*Scenario{hub}, slices.Repeat([]*Scenario{s.site()}, f.Sites)...)
+	for i := range f.Groups {
+		site := s.site()
+		if err := s.resolveLedger(c, site, &f.Groups[i], fmt.Sprintf("federation.groups[%d]", i)); err != nil {
+			return err
+		}
+		for _, number := range f.Groups[i].Sites {
+			s.ledgers[number] = site
+		}
+	}
+	seeds := rand.NewPCG(uint64(s.Seed), 0)
+	for i, l := range s.ledgers {
+		s.ledgers[i] = new(*l)
+		s.ledgers[i].Seed = int64(seeds.Uint64() >> 1)
+	}
+	return nil
+}
+
+// site returns the scenario of a site that is in no group. It has no document, so a recorded scenario, in which all
+// keys are written out, gives the same ledgers.
+func (s *Scenario) site() *Scenario {
+	l := *s
+	l.Federation, l.ledgers, l.doc, l.derived, l.resolved = nil, nil, nil, nil, true
+	l.Gateways = new(*s.Gateways)
+	return &l
+}
+
+// hub returns the hub's scenario before its overrides. In a measured run its own load is one transfer a second, which
+// checks its liveness.
+func (s *Scenario) hub(c *Catalog) *Scenario {
+	l := s.site()
+	l.Faults, l.Adversaries, l.Membership = nil, nil, nil
+	if c.Explores {
+		return l
+	}
+	pause := strict.Duration(max(time.Second, s.Workload.Options.Resolved.Duration("tick")))
+	l.Clients, l.ClientHosts, l.Transport, l.Duplicate, l.Reorder = 1, 1, "tcp", 0, 0
+	l.Workload = Workload{
+		App: "market", Kind: "closed", Think: pause, Timeout: s.Workload.Timeout, Keys: 1,
+		Mix: map[string]int{"transfer": 1}, Options: Options{Set: map[string]string{"tick": pause.String()}},
+	}
+	return l
+}
+
+// resolveLedger applies overrides to a ledger. Only the options of its protocol are derived again. They are written
+// back, so that a record has them.
+func (s *Scenario) resolveLedger(c *Catalog, l *Scenario, o *FederatedLedger, path string) error {
+	l.override(o)
+	trial := *l
+	trial.Gateways = new(*l.Gateways)
+	if err := s.resolveAt(c, &trial, path); err != nil {
+		return err
+	}
+	o.Options, l.Options, l.Timing = trial.Options, trial.Options, TimingFixed
+	if err := s.resolveAt(c, l, path); err != nil {
+		return err
+	}
+	topology, costs := l.identity()
+	s.model.costs = append(slices.Clip(s.model.costs), topology, costs)
+	return nil
+}
+
+func (s *Scenario) override(o *FederatedLedger) {
+	options := map[string]string{}
+	if o.Protocol == "" {
+		maps.Copy(options, s.Options.Set)
+	} else {
+		s.Protocol, s.Compose = o.Protocol, nil
+	}
+	maps.Copy(options, o.Options.Set)
+	s.Options = Options{Set: options}
+	if o.Protocol != "" || o.N+o.F > 0 {
+		s.N, s.F, s.Hosts = o.N, cmp.Or(o.F, -1), nil
+	}
+	if o.Topology != "" {
+		s.Topology, s.Sites, s.ReplicaSites, s.arranged = o.Topology, nil, nil, nil
+		if s.Costs == CostsTopology || s.Costs == HostProfile {
+			s.Costs = ""
+		}
+	}
+	s.Gateways.Count = cmp.Or(o.Portals, s.Gateways.Count)
+	s.Faults, s.Adversaries = slices.Concat(o.Faults, s.Faults), slices.Concat(o.Adversaries, s.Adversaries)
+	s.Membership = cmp.Or(o.Membership, s.Membership)
+}
+
+// resolveAt resolves a ledger with the files that the scenario has read, and reports errors under a path.
+func (s *Scenario) resolveAt(c *Catalog, l *Scenario, path string) error {
+	own := *c
+	own.Files = map[string]*File{s.Topology: s.TopologyFile, s.Costs: s.CostsFile, s.Workload.Trace: s.Workload.TraceFile}
+	l.model, l.doc = model{}, strict.New("")
+	err := errors.Join( // these values are final even where they equal a default
+		l.doc.Set("gateways", "{count: 0, delay: 0}", ""), l.doc.Set("workload.zipf", "0", ""), l.resolveCluster(&own))
+	if e, ok := errors.AsType[*strict.Error](err); ok {
+		return s.doc.Errorf(path+"."+strings.Replace(e.Path, "gateways.mode", "protocol", 1), "%s", e.Msg)
+	}
+	l.doc = nil
+	return err
+}
+
+// resolveOneCluster derives the baseline. Each site has a portal, and its devices are wired to that.
+func (s *Scenario) resolveOneCluster(c *Catalog) error {
+	f, l := s.Federation, s.site()
+	o := f.Hub
+	if o.Protocol, o.Portals = cmp.Or(o.Protocol, s.Protocol), f.Sites; o.N+o.F == 0 {
+		o.N = max(f.Sites, s.N)
+	}
+	l.override(&o)
+	l.Topology, l.Sites, l.ReplicaSites, l.arranged, l.Uplink = "federation-sites", nil, nil, nil, &f.Uplink
+	l.Clients, l.ClientHosts, l.Gateways.Place = f.Sites*s.Clients, f.Sites*s.ClientHosts, "own"
+	l.Workload.Rate, l.Workload.Keys = strict.Rate(f.Sites)*s.Workload.Rate, f.Sites*s.Workload.Keys
+	l.Transport, l.Timing = "tcp", ""
+	if s.Costs == CostsTopology {
+		m, _ := c.TopologyModel(s.Topology, s.EffectiveTopology()) // resolveCluster has checked it
+		l.Costs = cmp.Or(m.Profiles[0], HostProfile)
+	}
+	own := *c
+	own.TopologyFiles = map[string]*File{l.Topology: NewFile(l.Topology, "", wiredSites(f.Sites))}
+	s.ledgers = []*Scenario{l}
+	return s.resolveAt(&own, l, "federation.hub")
+}
+
+// wiredSites returns a topology in which each site has the switch of topology lan.
+func wiredSites(count int) []byte {
+	var names, places []string
+	for i := range count {
+		names = append(names, fmt.Sprint("site-", i+1))
+		places = append(places, "{name: "+names[i]+", link: ethernet}")
+	}
+	return fmt.Appendf(nil, `schema: 1
+name: federation-sites
+doc: the sites of a federation
+links: {ethernet: {up: 1Gbit/s, down: 1Gbit/s, queue: 268435456}}
+places: [%s]
+within: {rtt: {median: 300us, p99: 1ms}}
+default: {delay: {median: 10us}}
+replicas: [%s]
+clients: [%[2]s]
+`, strings.Join(places, ", "), strings.Join(names, ", "))
+}

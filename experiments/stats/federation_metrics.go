@@ -1,0 +1,72 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package stats
+
+import (
+	"math"
+
+	"github.com/edgebft/edgebft/experiments/result"
+)
+
+var federationMetrics = []Metric{
+	{"served_share", "Share of requests answered in time", "", false, fixed(func(r *result.Result) result.Fixed {
+		return result.FixedRatio(r.LatencyMS.Count-r.LatencyMS.Censored, r.LatencyMS.Count)
+	})},
+	{"uplink_bytes_per_req", "Bytes on the uplinks", "B/op", true, known(func(r *result.Result) *result.Fixed {
+		if r.Federation == nil {
+			return nil
+		}
+		return &r.Federation.UplinkBytesPerReq
+	})},
+	{
+		"uplink_bytes_per_payment", "Uplink bytes per remote payment", "B/op", true,
+		ofPayments(func(p *result.Payments) float64 { return p.UplinkBytes.Float() }),
+	},
+	{
+		"settlement_p50", "Median settlement time", "ms", true,
+		ofPayments(func(p *result.Payments) float64 { return p.SettlementMS.P50.Float() }),
+	},
+	{
+		"settlement_p99", "99th percentile settlement time", "ms", true,
+		ofPayments(func(p *result.Payments) float64 { return p.SettlementMS.P99.Float() }),
+	},
+	{
+		"payments_credited", "Remote payments credited", "1/s", false,
+		ofPayments(func(p *result.Payments) float64 { return p.CreditedPerS.Float() }),
+	},
+	{
+		"payments_pending", "Remote payments that never ended", "", true,
+		ofPayments(func(p *result.Payments) float64 { return float64(p.Pending) }),
+	},
+	{
+		"payments_backlog", "Most remote payments in transit", "", true,
+		ofPayments(func(p *result.Payments) float64 { return float64(p.MaxPending) }),
+	},
+	{
+		"hub_busy", "Utilization of the hub", "", true,
+		ofPayments(func(p *result.Payments) float64 { return p.HubBusy.Float() }),
+	},
+	{"backlog_recovery", "Recovery time after the outage", "ms", true, ofPayments(func(p *result.Payments) float64 {
+		if p.RecoveryS == nil {
+			return math.NaN()
+		}
+		return p.RecoveryS.Float() * 1000
+	})},
+}
+
+func ofPayments(f func(*result.Payments) float64) func(*result.Result) (float64, bool) {
+	return func(r *result.Result) (float64, bool) {
+		if r.Federation == nil || r.Federation.Payments == nil {
+			return 0, false
+		}
+		return there(f(r.Federation.Payments))
+	}
+}
+
+// validators returns the number of replicas, in a federation those of all ledgers.
+func validators(r *result.Result) int64 {
+	if r.Federation != nil {
+		return int64(r.Federation.Validators)
+	}
+	return int64(r.N)
+}

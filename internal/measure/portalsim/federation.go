@@ -1,0 +1,144 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package portalsim
+
+import (
+	"time"
+
+	"github.com/edgebft/edgebft/internal/app/batcher"
+	"github.com/edgebft/edgebft/internal/federation"
+	"github.com/edgebft/edgebft/internal/federation/relay"
+	"github.com/edgebft/edgebft/protocols"
+)
+
+// Step is the time between two calls of Uplink.Swap. The simulations of a federation share nothing in between.
+const Step = relay.PollInterval
+
+// Federation connects the portals of one simulation to other ledgers.
+type Federation struct {
+	// Founding are the ledger's first validators, with their public keys.
+	Founding federation.Validators
+	// Uplink is nil at the hub.
+	Uplink *Uplink
+	// Portals has one entry for each portal.
+	Portals []Handle
+	// OnExecuted is called after each transaction that any portal executes, with that portal's copy.
+	OnExecuted func(now protocols.Time, app protocols.Application, tx, result []byte)
+}
+
+// Handle gives access to a portal between two steps, across its restarts.
+type Handle struct {
+	ledger *ledger
+	source func() *relay.Source
+	queue  [][]byte
+}
+
+// Source returns the portal's certified state. That of a crashed portal stays unchanged until its restart.
+func (h *Handle) Source() *relay.Source { return h.source() }
+
+// Applied returns the number of operations in that state.
+func (h *Handle) Applied() uint64 { return h.ledger.at.Applied }
+
+// Submit makes the portal send operations to its validators in the next step, without checking them.
+func (h *Handle) Submit(ops ...[]byte) { h.queue = append(h.queue, ops...) }
+
+// federatedApp is a *market.State, or a wrapper with an injected bug.
+type federatedApp interface {
+	Federation() federation.View
+	ApplyEach(op []byte, verify protocols.Verify, onResult func(tx, result []byte)) []byte
+}
+
+// relaying is the part of a portal that serves or runs relays.
+type relaying struct {
+	*Federation
+	portal *portal
+	index  int
+	timers protocols.Env
+	links  []*link             // at a site, by the hub's portal
+	waits  map[string][]func() // by relayed operation
+}
+
+// Timers of relaying.
+const (
+	timerStep uint32 = iota + 1
+	timerPoll
+)
+
+const relayPath = "relay"
+
+func newRelaying(p *portal, index int) *relaying {
+	r := &relaying{Federation: p.config.Federation, portal: p, index: index, waits: make(map[string][]func())}
+	r.Portals[index].ledger, r.Portals[index].source = p.ledger, r.source
+	p.ledger.execute = func(app protocols.Application, op []byte, verify protocols.Verify) []byte {
+		return app.(federatedApp).ApplyEach(op, verify, func(tx, result []byte) {
+			r.OnExecuted(p.env.Now(), app, tx, result)
+		})
+	}
+	return r
+}
+
+func (r *relaying) source() *relay.Source {
+	l := r.portal.ledger
+	return &relay.Source{
+		View: l.app.(federatedApp).Federation(), Certificate: &l.at,
+		Cluster: r.Founding.Cluster, Founding: r.Founding.Record, Links: r.portal.Links(),
+	}
+}
+
+func (r *relaying) start(env protocols.Env) {
+	r.timers = env.Sub(relayPath)
+	r.timers.SetTimer(1, timerStep, 0)
+	if r.Uplink != nil {
+		r.startLinks()
+	}
+}
+
+// untilStep returns the time from t to the start of the next step.
+func untilStep(t protocols.Time) time.Duration { return Step - time.Duration(t)%Step }
+
+func (r *relaying) timeout(t protocols.Timer) {
+	if t.Kind == timerPoll {
+		r.poll()
+		return
+	}
+	r.timers.SetTimer(untilStep(r.timers.Now()), timerStep, 0)
+	if h := &r.Portals[r.index]; len(h.queue) > 0 {
+		for _, op := range h.queue {
+			_ = r.portal.batcher.Add(batcher.Submission{Op: op}) // Submit guarantees nothing
+		}
+		h.queue = nil
+		r.portal.batcher.Flush(r.timers.Now())
+	}
+	if r.Uplink != nil {
+		r.readResponses()
+	}
+}
+
+// submit calls done when the portal's copy has executed op, or at once if op is nil. If the queue is full, the exchange
+// times out.
+func (r *relaying) submit(op []byte, done func()) {
+	if op == nil {
+		done()
+	} else if r.portal.batcher.Add(batcher.Submission{Op: op}) == nil {
+		r.waits[string(op)] = append(r.waits[string(op)], done)
+		r.portal.batcher.Flush(r.timers.Now())
+	}
+}
+
+func (r *relaying) onResult(op []byte) {
+	waits := r.waits[string(op)]
+	delete(r.waits, string(op))
+	for _, done := range waits {
+		done()
+	}
+}
+
+// charge pays for building or checking a relayed operation, apart from its signatures.
+func (r *relaying) charge(op []byte) {
+	if len(op) > 0 {
+		r.timers.Auth().Charge(protocols.OpApply, len(op)/proofCostDivisor)
+	}
+}
+
+// proofCostDivisor relates that cost to the execution of as many bytes of transactions.
+const proofCostDivisor = 4

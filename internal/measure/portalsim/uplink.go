@@ -1,0 +1,101 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package portalsim
+
+import (
+	"slices"
+
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/workloads/gateway"
+)
+
+// FirstDialer, plus the number of a site, is the id of that site's Dialer in the hub's simulation.
+const FirstDialer = protocols.FirstClient + 3<<20
+
+// Message is an encoded relay.Request or relay.Response.
+type Message struct {
+	IsResponse            bool
+	SitePortal, HubPortal int
+	Body                  []byte
+
+	number uint64 // of the exchange; modulo the number of the site's portals, it is SitePortal
+}
+
+// Uplink passes messages between the portals in a site's simulation and the site's Dialer in the hub's. That simulation
+// has the network between them.
+type Uplink struct {
+	hub protocols.Group
+
+	// Used by the site's simulation.
+	exchanges uint64
+	posted    []Message
+	responses [][]Message // by portal
+
+	// Used by the hub's simulation.
+	requests, received []Message
+}
+
+// NewUplink connects a site's portals to those of the hub.
+func NewUplink(sitePortals int, hub protocols.Group) *Uplink {
+	return &Uplink{hub: hub, responses: make([][]Message, sitePortals)}
+}
+
+func (u *Uplink) post(sitePortal, hubPortal int, body []byte) (number uint64) {
+	u.exchanges++
+	number = u.exchanges*uint64(len(u.responses)) + uint64(sitePortal)
+	u.posted = append(u.posted, Message{SitePortal: sitePortal, HubPortal: hubPortal, Body: body, number: number})
+	return number
+}
+
+func (u *Uplink) take(sitePortal int) (responses []Message) {
+	responses, u.responses[sitePortal] = u.responses[sitePortal], nil
+	return responses
+}
+
+// Swap hands over the messages of a step while both simulations are paused. keep may replace a message's body.
+func (u *Uplink) Swap(keep func(*Message) bool) {
+	for _, m := range slices.Concat(u.posted, u.received) {
+		switch {
+		case !keep(&m):
+		case m.IsResponse:
+			u.responses[m.SitePortal] = append(u.responses[m.SitePortal], m)
+		default:
+			u.requests = append(u.requests, m)
+		}
+	}
+	u.posted, u.received = nil, nil
+}
+
+// Dialer returns the HTTP client of the site's portals.
+func (u *Uplink) Dialer(protocols.NodeID) protocols.Client { return &dialer{Uplink: u} }
+
+type dialer struct {
+	*Uplink
+	env protocols.Env
+}
+
+func (*dialer) Invoke(uint64, []byte) {}
+
+func (d *dialer) Start(env protocols.Env, _ protocols.Boot) {
+	d.env = env.Sub(gateway.Path)
+	d.Timeout(protocols.Timer{})
+}
+
+func (d *dialer) Timeout(protocols.Timer) {
+	d.env.SetTimer(untilStep(d.env.Now()), timerStep, 0)
+	for _, m := range d.requests {
+		body := [][]byte{m.Body}
+		d.env.Send(d.hub[m.HubPortal], &gateway.Submit{Number: m.number, Op: encode(body, RequestSize(false, body))})
+	}
+	d.requests = nil
+}
+
+func (d *dialer) Receive(e *protocols.Envelope, m protocols.Message, _ protocols.Verdicts) {
+	answer, ok := m.(*gateway.Answer)
+	if hub := slices.Index(d.hub, e.From); ok && hub >= 0 {
+		d.received = append(d.received, Message{
+			IsResponse: true, SitePortal: int(answer.Number % uint64(len(d.responses))), HubPortal: hub,
+			Body: slices.Concat(decode(answer.Result)...), number: answer.Number,
+		})
+	}
+}
