@@ -15,7 +15,9 @@ import (
 	"github.com/edgebft/edgebft/experiments/internal/simwatch"
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/federation/audit"
 	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/workloads/market"
 )
 
 // federationRun has one run for each ledger, with all its checkers.
@@ -24,6 +26,8 @@ type federationRun struct {
 	s        *scenario.Scenario
 	runs     []*run
 	recorder *result.Recorder // of all sites
+	auditor  *audit.Auditor
+	stopped  bool // by a checker
 	watched  simwatch.Run
 	now      protocols.Time
 }
@@ -72,6 +76,11 @@ func (f *federationRun) build(ctx context.Context, c *scenario.Catalog, opt Opti
 	if f.recorder, err = f.runs[1].newRecorder(f.runs[1].load.App.Classes); err != nil {
 		return err
 	}
+	f.auditor = audit.New()
+	for i, l := range f.Ledgers {
+		books := f.auditor.Add(f.runs[i].load.NewApplication().(*market.State))
+		l.OnExecuted = func(app protocols.Application, tx, result []byte) { books.Record(app.(*market.State), tx, result) }
+	}
 	return f.Connect()
 }
 
@@ -85,7 +94,7 @@ func (f *federationRun) play(ctx context.Context) error {
 	waits, stopped := func(x *run) bool { return x.open() > 0 }, func(x *run) bool { return x.evidence.Stopped }
 	for f.now < total || slices.ContainsFunc(f.runs, waits) || !f.Settled() {
 		// A long backlog may take longer than the bound, as long as payments keep ending.
-		if f.now >= max(calm, f.LastEnd()).Add(f.runs[0].bound()) || slices.ContainsFunc(f.runs, stopped) {
+		if f.now >= max(calm, f.LastEnd()).Add(f.runs[0].bound()) || f.stopped {
 			break
 		}
 		simwatch.From(ctx)(&f.watched)
@@ -95,6 +104,7 @@ func (f *federationRun) play(ctx context.Context) error {
 		}
 		f.Exchange(f.now)
 		f.record()
+		f.stopped = f.auditor.Check() != nil || slices.ContainsFunc(f.runs, stopped)
 	}
 	return nil
 }

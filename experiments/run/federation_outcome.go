@@ -12,16 +12,16 @@ import (
 	"github.com/edgebft/edgebft/experiments/internal/fedsim"
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/experiments/stats"
+	"github.com/edgebft/edgebft/internal/federation/audit"
 	"github.com/edgebft/edgebft/protocols"
 )
 
 // outcome merges the results of the ledgers.
 func (f *federationRun) outcome() *result.Outcome {
-	stopped := slices.ContainsFunc(f.runs, func(x *run) bool { return x.evidence.Stopped })
 	parts := make([]*result.Result, len(f.runs))
 	_ = f.Parallel(func(i int) error { // returns no error
 		x := f.runs[i]
-		x.evidence.Stopped = stopped
+		x.evidence.Stopped = f.stopped
 		x.closeLoads()
 		parts[i] = x.measure(x.marks[0], x.marks[1]).Result
 		parts[i].Sim = x.describeSim(0)
@@ -38,13 +38,25 @@ func (f *federationRun) outcome() *result.Outcome {
 		usage.Add(x.usage())
 	}
 	usage.Report(r, f.s)
-	if f.s.Checks.Liveness && !stopped && !f.Settled() {
-		r.Safety.Liveness = result.Fail
-		f.violate(r, "liveness", fmt.Sprintf("remote payments are in transit, and none has ended for %v", f.runs[0].bound()))
-	}
+	f.checkPayments(r)
 	out := &result.Outcome{Result: r, Load: load}
 	stats.Judge(out, stats.DefaultGates)
 	return out
+}
+
+// checkPayments adds the verdicts on the money of all ledgers together.
+func (f *federationRun) checkPayments(r *result.Result) {
+	if v := f.auditor.Finish(); v != nil {
+		r.Safety.Application = result.Fail
+		f.violate(r, v.Invariant, fmt.Sprintf("%v: %s", f.Ledgers[v.Chain-f.Ledgers[0].Chain], v.Detail))
+	} else if !f.auditor.Complete() {
+		r.Safety.Unchecked = append(r.Safety.Unchecked, audit.Backing)
+		r.Labels = append(r.Labels, "the audit across ledgers ended early, because a ledger's portals skipped blocks")
+	}
+	if f.s.Checks.Liveness && !f.stopped && (!f.Settled() || f.auditor.Complete() && f.auditor.Pending() > 0) {
+		r.Safety.Liveness = result.Fail
+		f.violate(r, "liveness", "remote payments have not ended")
+	}
 }
 
 func (f *federationRun) violate(r *result.Result, invariant, detail string) {
