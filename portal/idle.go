@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/edgebft/edgebft/internal/service/fedapi"
 	"github.com/edgebft/edgebft/portal/internal/ledger"
 	"github.com/edgebft/edgebft/workloads/market"
 )
@@ -37,10 +38,11 @@ func (v *visitors) idle(now time.Time) bool {
 	return v.open == 0 && now.Sub(v.last) > idleAfter
 }
 
-// count tracks the requests to next, except WebSockets. It calls onWake before serving one that ends an idle period.
+// count tracks the requests to next, except WebSockets and the polls of sites. It calls onWake before serving one
+// that ends an idle period.
 func (v *visitors) count(next http.Handler, onWake func(context.Context)) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.Header.Get(BackgroundHeader) == "" && r.Header.Get("Upgrade") != "websocket" {
+		if r.Header.Get(BackgroundHeader) == "" && r.Header.Get("Upgrade") != "websocket" && r.URL.Path != fedapi.ExchangePath {
 			idle := v.idle(time.Now())
 			v.add(1)
 			defer v.add(-1)

@@ -4,6 +4,7 @@ package portal
 
 import (
 	"context"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -22,6 +23,7 @@ import (
 	"github.com/edgebft/edgebft/internal/system/memory"
 	"github.com/edgebft/edgebft/portal/internal/api"
 	"github.com/edgebft/edgebft/portal/internal/broker"
+	"github.com/edgebft/edgebft/portal/internal/exchange"
 	"github.com/edgebft/edgebft/portal/internal/ledger"
 	"github.com/edgebft/edgebft/portal/internal/link"
 	"github.com/edgebft/edgebft/portal/internal/monitor"
@@ -60,6 +62,10 @@ type Options struct {
 	Follow *url.URL
 	// Peers are the base URLs of other portals, from which this portal copies missing device descriptions.
 	Peers []*url.URL
+	// Hubs are the base URLs of the portals of a federation's hub, in order of preference. Once the ledger has joined
+	// that hub, this portal relays payments. HubCA, if set, is a PEM file that replaces the system's CAs for them.
+	Hubs  []*url.URL
+	HubCA string
 	// Reads an address may make in a second (100), Writes an account (20), and Streams of events that an address may have open (4).
 	Reads, Writes float64
 	Streams       int
@@ -147,6 +153,8 @@ type process struct {
 	queue    *order.Queue
 	relay    relay.Relay
 	peers    *thing.Peers
+	uplink   *exchange.Uplink
+	hubRoots *x509.CertPool
 	server   *http.Server
 	control  *node.Control
 	broker   broker.Broker
@@ -156,6 +164,9 @@ type process struct {
 
 // open reads the files.
 func (p *process) open() (err error) {
+	if p.hubRoots, err = readHubCA(p.HubCA); err != nil {
+		return err
+	}
 	if p.directory, err = openDirectory(p.Dir, p.Catalog); err == nil {
 		p.ledger, err = p.recall()
 	}
@@ -187,6 +198,7 @@ func (p *process) start(ctx context.Context) (err error) {
 		p.watchConsensus(ctx)
 	}
 	p.queue = order.NewQueue(p.ledger, p.link, order.Options{Quorum: p.link.Quorum})
+	p.startUplink()
 	f := p.genesisFile()
 	mqtt, live, err := p.startBroker(ctx)
 	if err != nil {
@@ -201,7 +213,7 @@ func (p *process) start(ctx context.Context) (err error) {
 		Epochs: p.link.Epochs, Certified: p.ledger.Certified, Origin: func() time.Time { return time.Unix(0, p.cluster.Origin) },
 		Reads: p.Reads, Writes: p.Writes, Streams: p.Streams, Relay: &p.relay, LastHeard: lastHeard,
 		Vocabulary: f.Vocabulary, Things: filepath.Join(p.Dir, "things"), Broker: mqtt, Live: live, Log: p.Logger,
-		ProvedAge: p.link.ProvedAge, Await: p.link.Await,
+		ProvedAge: p.link.ProvedAge, Await: p.link.Await, Federation: p.uplink, CanFederate: p.canFederate,
 	}
 	if p.Follow != nil {
 		options.Validators, options.Uplink = nil, p.link.Uplink
@@ -361,6 +373,7 @@ func (p *process) metrics(w http.ResponseWriter, _ *http.Request) {
 	if at := p.ledger.Certified(); !at.IsZero() {
 		gauge("certificate_age_seconds", "Time since the last certified block arrived.", time.Since(at).Seconds())
 	}
+	exchange.WriteMetrics(w, new(p.uplink.Federation()))
 }
 
 // close ends what start began, and keeps the copy.
@@ -376,6 +389,9 @@ func (p *process) close() error {
 	}
 	if p.peers != nil {
 		p.peers.Close()
+	}
+	if p.uplink != nil {
+		p.uplink.Close()
 	}
 	if p.queue != nil {
 		p.queue.Close()

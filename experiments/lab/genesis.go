@@ -171,7 +171,12 @@ func GenesisNew(w IO, dir string, validators int) error {
 
 // GenesisNewWithRules is GenesisNew with a version of the ledger rules. Version 0 selects the newest.
 func GenesisNewWithRules(w IO, dir string, validators int, rules uint8) error {
-	f, parties, err := founders.TrialWithRules(validators, rules)
+	return GenesisNewWithBacking(w, dir, validators, rules, 0)
+}
+
+// GenesisNewWithBacking is GenesisNewWithRules with further tokens for the first administrator, as a hub needs them.
+func GenesisNewWithBacking(w IO, dir string, validators int, rules uint8, backing uint64) error {
+	f, parties, err := founders.TrialWithBacking(validators, rules, backing)
 	if err != nil {
 		return exit.Wrap(exit.Usage, err)
 	}

@@ -15,7 +15,7 @@ docs/marketplace/setup.md.`,
 	}
 	addGroup(cmd, "Operator", portalDemoCommand(c), portalGenesisCommand(c), portalServeCommand(c),
 		portalClockCommand(c), portalInviteCommand(c), portalEnrolCommand(c), portalParamCommand(c),
-		portalCompareCommand(c))
+		portalCompareCommand(c), portalFederationCommand(c))
 	addGroup(cmd, "Account", portalKeyCommand(c), portalAccountCommand(c), portalStakeCommand(c))
 	addGroup(cmd, "Sensor Data", portalDeviceCommand(c), portalRegisterCommand(c),
 		portalMakerCommand(c), portalBuyCommand(c),

@@ -20,15 +20,17 @@ the file's SHA-256 ("show").`,
 	}
 	validators := 4
 	var rules rulesFlag
+	var backing uint64
 	create := &cobra.Command{
 		Use: "new DIR", Short: "generate a test genesis with a key file for every party", Args: cobra.ExactArgs(1),
 		Example: "  edgebft portal genesis new shop",
 		RunE: func(_ *cobra.Command, args []string) error {
-			return lab.GenesisNewWithRules(c.io(), args[0], validators, uint8(rules))
+			return lab.GenesisNewWithBacking(c.io(), args[0], validators, uint8(rules), backing)
 		},
 	}
 	create.Flags().IntVar(&validators, "validators", validators, "number of validators")
 	create.Flags().Var(&rules, "rules", "version of the ledger rules (default: the newest)")
+	create.Flags().Uint64Var(&backing, "backing", 0, "further tokens for administrator-0, with which a hub backs its sites")
 	describe := &cobra.Command{
 		Use: "describe [FILE]", Short: "write a marketplace description template", Args: cobra.MaximumNArgs(1),
 		Long: `Writes a marketplace description template with a new chain id. FILE defaults to founders.yaml.`,

@@ -15,6 +15,7 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -65,6 +66,8 @@ Create the JSON file with: mosquitto_ctrl dynsec init /etc/mosquitto/dynamic-sec
 	alias(f, "no-clock", "reserve")
 	follower := f.String("follow", "", "HTTP address of a leaf or relay to use instead of the validators; implies --no-clock")
 	peers := f.StringSlice("peer", nil, "URL of a portal from which to copy missing device descriptions (repeatable)")
+	hubs := f.StringSlice("hub", nil, "URL of a portal of the federation's hub, to relay payments (repeatable, preferred first)")
+	f.StringVar(&o.HubCA, "hub-ca", "", "certificate file (PEM) of the hub's portals or of their private CA")
 	f.Float64Var(&o.Reads, "reads", 100, "maximum reads per second per client address")
 	f.Float64Var(&o.Writes, "writes", 20, "maximum transactions per second per account")
 	f.IntVar(&o.Streams, "streams", 4, "maximum open event streams per client address")
@@ -77,12 +80,14 @@ Create the JSON file with: mosquitto_ctrl dynsec init /etc/mosquitto/dynamic-sec
 				return usageError{err}
 			}
 		}
-		for _, peer := range *peers {
-			u, err := followerURL(peer)
-			if err != nil || u.RawQuery != "" || u.User != nil {
-				return usageError{fmt.Errorf("--peer: %q is not a valid portal URL, such as https://portal.example:8443", peer)}
-			}
-			o.Peers = append(o.Peers, u)
+		if o.Peers, err = portalURLs("--peer", *peers); err != nil {
+			return err
+		}
+		if o.Hubs, err = portalURLs("--hub", *hubs); err != nil {
+			return err
+		}
+		if o.HubCA != "" && !slices.ContainsFunc(o.Hubs, func(u *url.URL) bool { return u.Scheme == "https" }) {
+			return usageError{errors.New("--hub-ca requires a --hub that begins with https://")}
 		}
 		if *mosquitto != "" {
 			if o.MQTT == "" {
@@ -138,6 +143,18 @@ func notifySystemd() {
 	}
 }
 
+// portalURLs parses the base URLs in a flag or argument.
+func portalURLs(name string, addresses []string) (urls []*url.URL, err error) {
+	for _, address := range addresses {
+		u, err := followerURL(address)
+		if err != nil || u.RawQuery != "" || u.User != nil {
+			return nil, usageError{fmt.Errorf("%s: %q is not a valid portal URL, such as https://portal.example:8443", name, address)}
+		}
+		urls = append(urls, u)
+	}
+	return urls, nil
+}
+
 // followerURL parses the value of --follow: a URL, or HOST:PORT.
 func followerURL(address string) (*url.URL, error) {
 	full, bare := address, !strings.Contains(address, "/")
@@ -183,10 +200,16 @@ func served(err error) error {
 	switch {
 	case err == nil, errors.Is(err, context.Canceled):
 		return nil
-	case errors.As(err, new(x509.UnknownAuthorityError)):
-		return fmt.Errorf("%w; set SSL_CERT_FILE to the certificate of the portal or its CA (in a demo: DIR/lan.crt)", err)
-	case errors.Is(err, fs.ErrNotExist), errors.Is(err, portal.ErrInClear), errors.Is(err, portal.ErrStation):
+	case errors.Is(err, fs.ErrNotExist), errors.Is(err, fs.ErrInvalid), errors.Is(err, portal.ErrInClear),
+		errors.Is(err, portal.ErrStation):
 		return exit.Wrap(exit.Usage, err)
+	}
+	return withTLSRemedy(err)
+}
+
+func withTLSRemedy(err error) error {
+	if errors.As(err, new(x509.UnknownAuthorityError)) {
+		return fmt.Errorf("%w; set SSL_CERT_FILE to the certificate of the portal or its CA (in a demo: DIR/lan.crt)", err)
 	}
 	return err
 }

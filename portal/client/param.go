@@ -6,11 +6,12 @@ import (
 	"cmp"
 	"context"
 	"encoding/binary"
-	"errors"
 	"fmt"
+	"reflect"
 	"slices"
 	"time"
 
+	"github.com/edgebft/edgebft/portal/internal/plain"
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
@@ -21,8 +22,13 @@ const approvalTime = 7 * 24 * time.Hour
 // nil for the first administrator, who is the sender and must not send other transactions meanwhile. Client.Post fails
 // with market.ErrCoSignature until a quorum has signed.
 func (a *Account) Approve(ctx context.Context, change market.ParamSet, signed []byte) (op []byte, err error) {
+	return a.CoSign(ctx, &change, signed)
+}
+
+// CoSign is Approve for any transaction that administrators sign, such as a market.SiteOpen.
+func (a *Account) CoSign(ctx context.Context, change market.Payload, signed []byte) (op []byte, err error) {
 	if signed == nil {
-		if signed, err = a.Sign(ctx, &change); err != nil {
+		if signed, err = a.Sign(ctx, change); err != nil {
 			return nil, err
 		}
 	}
@@ -33,10 +39,13 @@ func (a *Account) Approve(ctx context.Context, change market.ParamSet, signed []
 	a.mu.Lock()
 	w, now := a.wallet, a.time
 	a.mu.Unlock()
-	switch theirs, ok := p.(*market.ParamSet); {
-	case !ok || x.Chain != w.Chain:
-		return nil, errors.New("the transaction is not a parameter change for this marketplace")
-	case *theirs != change:
+	switch theirs, isParam := p.(*market.ParamSet); {
+	case x.Type != change.Type() || x.Chain != w.Chain:
+		return nil, fmt.Errorf("the transaction is not a %v for this marketplace", change.Type())
+	case reflect.DeepEqual(p, change):
+	case !isParam:
+		return nil, fmt.Errorf("the existing signatures are for %s", plain.Append(nil, p))
+	default:
 		return nil, fmt.Errorf("the existing signatures are for %s = %d, effective from operation %d", theirs.Key, theirs.Value, theirs.EffectiveAt)
 	}
 	others := slices.DeleteFunc(x.Signatures, func(g market.Signature) bool { return g.Signer == a.Number })

@@ -6,7 +6,9 @@ import (
 	"crypto/rand"
 	"encoding/binary"
 	"fmt"
+	"slices"
 
+	"github.com/edgebft/edgebft/workloads/market"
 	"github.com/edgebft/edgebft/workloads/market/founding"
 )
 
@@ -37,6 +39,14 @@ func Trial(validators int) (*founding.File, []Party, error) {
 
 // TrialWithRules is Trial with a version of the ledger rules. Version 0 selects the newest.
 func TrialWithRules(validators int, rules uint8) (*founding.File, []Party, error) {
+	return TrialWithBacking(validators, rules, 0)
+}
+
+// TrialWithBacking is TrialWithRules with further tokens for administrator-0, with which a hub backs its sites.
+func TrialWithBacking(validators int, rules uint8, backing uint64) (*founding.File, []Party, error) {
+	if backing > market.MaxSupply {
+		return nil, nil, fmt.Errorf("a backing of %d tokens exceeds the largest supply, %d", backing, uint64(market.MaxSupply))
+	}
 	if validators < 3 || validators > 100 {
 		return nil, nil, fmt.Errorf("%d validators; a trial needs at least 4 to tolerate one fault, or 3 with XPaxos, and allows at most 100", validators)
 	}
@@ -45,7 +55,7 @@ func TrialWithRules(validators int, rules uint8) (*founding.File, []Party, error
 		return nil, nil, err
 	}
 	d := &Description{
-		Chain: int64(chain), Rules: int64(rules), F: max((validators-1)/3, 1), AdminQuorum: 2, Accounts: cast,
+		Chain: int64(chain), Rules: int64(rules), F: max((validators-1)/3, 1), AdminQuorum: 2, Accounts: slices.Clone(cast),
 		Params: founding.Params{"panel_size": 9}, // new voters get a third of the seats, and a majority needs three
 		Models: []Model{{ID: founding.ID{1}, Maker: "maker", Class: "plug", Capabilities: []string{"measures_power", "switches"}}},
 		Vocabulary: founding.Vocabulary{
@@ -55,6 +65,7 @@ func TrialWithRules(validators int, rules uint8) (*founding.File, []Party, error
 			Units:        map[string]int64{"watts": 1, "watt_hours": 2},
 		},
 	}
+	d.Accounts[0].Balance = int64(backing)
 	d.gap = max(4-validators, 0) // the documents' account numbers also hold on XPaxos
 	var entries []*Entry
 	var parties []Party

@@ -26,6 +26,7 @@ import (
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
 
 	"github.com/edgebft/edgebft/internal/service/followhost"
+	"github.com/edgebft/edgebft/portal/internal/exchange"
 	"github.com/edgebft/edgebft/portal/internal/ledger"
 	"github.com/edgebft/edgebft/portal/internal/monitor"
 	"github.com/edgebft/edgebft/portal/internal/nickname"
@@ -53,6 +54,9 @@ type Options struct {
 	Epochs func() (*epoch.Record, []epoch.Link)
 	// Uplink is set if the portal takes its blocks from a follower. It requires Origin.
 	Uplink func() monitor.Uplink
+	// Federation, if set, serves /v1/federation. CanFederate, if set, returns why the ledger cannot be a hub or a site.
+	Federation  *exchange.Uplink
+	CanFederate func() error
 	// ProvedAge returns the time since a quorum of validators vouched for the state, if one has.
 	ProvedAge func() (time.Duration, bool)
 	// Await waits until the state meets the demand of a read.
@@ -147,6 +151,9 @@ type server struct {
 	drafts   drafts
 	things   *thing.Store
 	schemas  *thing.Store // of models
+	// The limits of serveExchange.
+	exchanges      *limits[relayer]
+	largeExchanges counts
 	// batchTurns serialize the batches of an address; see submitBatch.
 	batchTurns [256]sync.Mutex
 	// enrolments are newcomers and what registrars say of them.
@@ -206,6 +213,7 @@ func New(l *ledger.Ledger, s order.Sender, o Options) (http.Handler, error) {
 	x.addParcels()
 	x.addCovers()
 	x.addFirmware()
+	x.addFederation()
 	x.addWrites()
 	x.addBatches()
 	x.addEncodings()

@@ -84,7 +84,7 @@ func (s *server) missing(x *market.Tx, p market.Payload) []signer {
 	if _, must := market.Partner(p); must && !has(market.RoleCounterparty, 0) {
 		list = append(list, signer{market.RoleCounterparty, s.partner(x, p)})
 	}
-	if x.Type == market.TypeParamSet {
+	if slices.Contains(x.Type.Roles(), market.RoleAdmin) {
 		quorum := 0
 		s.ledger.View(func(v *ledger.View) { quorum = v.AdminQuorum() })
 		for range quorum - len(x.Signatures) - len(list) {

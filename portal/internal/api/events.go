@@ -31,7 +31,8 @@ var eventTypes = slices.Concat([]string{
 	ledger.ServicePosted, ledger.ServiceEnded, ledger.ProviderSelected, ledger.OfferMade, ledger.OfferWithdrawn,
 	ledger.VerdictGiven, ledger.ChannelOpened, ledger.ChannelSettling, ledger.ChannelClosed,
 	ledger.GatewaySet, ledger.TopicSuspended,
-}, ledger.ChargingEvents, ledger.EnergyEvents, ledger.ParcelEvents, ledger.CoverEvents, ledger.FirmwareEvents)
+}, ledger.ChargingEvents, ledger.EnergyEvents, ledger.ParcelEvents, ledger.CoverEvents, ledger.FirmwareEvents,
+	ledger.FederationEvents)
 
 // happening is an event as people get it. What does not belong to its type is left out.
 type happening struct {
@@ -52,13 +53,15 @@ type happening struct {
 	Side         market.Side    `json:"side,omitempty"`
 	Wh           int64          `json:"wh,omitempty"`
 	Temp         int32          `json:"temp,omitempty" doc:"In tenths of °C."`
-	Number       uint64         `json:"number,omitempty" doc:"The connector, revision, event of a parcel, count of excursions, reading, version or feature."`
+	Number       uint64         `json:"number,omitempty" doc:"The connector, revision, event of a parcel, count of excursions, reading, version, feature, or nonce of a remote payment."`
+	Chain        uint32         `json:"chain,omitempty" doc:"The other ledger of a federation."`
+	Reason       string         `json:"reason,omitempty" doc:"Why a remote payment was returned."`
 }
 
 func happeningOf(e *ledger.Event) happening {
 	x := happening{
 		e.Type, e.Applied, e.Time, e.Account, e.Counterparty, e.Third, e.Device, e.Object, e.Amount, e.Until, e.Epoch, e.Verdict,
-		nil, nil, e.Side, e.Wh, e.Temp, e.Number,
+		nil, nil, e.Side, e.Wh, e.Temp, e.Number, e.Chain, e.Reason,
 	}
 	if slices.Contains(ledger.EnergyEvents, e.Type) {
 		place, slot := market.SlotOf(e.Object)

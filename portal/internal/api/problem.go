@@ -126,11 +126,12 @@ func status(c market.Code) int {
 	case market.ErrSignature, market.ErrUnknownSigner, market.ErrRole, market.ErrCoSignature, market.ErrNotOwner, market.ErrOEMMismatch,
 		market.ErrCustody:
 		return http.StatusForbidden
-	case market.ErrUnknownRecipient, market.ErrModel, market.ErrDeviceUnknown:
+	case market.ErrUnknownRecipient, market.ErrModel, market.ErrDeviceUnknown, market.ErrPeerUnknown:
 		return http.StatusNotFound
 	case market.ErrNonceReplay, market.ErrNonceGap, market.ErrStaleLink, market.ErrBusy, market.ErrAuctionLive, market.ErrPhase,
 		market.ErrAlreadyAwarded, market.ErrChannelState, market.ErrEVSEBusy, market.ErrTariffChanged, market.ErrSessionState, market.ErrSlotExists,
-		market.ErrGate, market.ErrCleared, market.ErrDuplicateEvent, market.ErrCoverState, market.ErrTermsChanged:
+		market.ErrGate, market.ErrCleared, market.ErrDuplicateEvent, market.ErrCoverState, market.ErrTermsChanged,
+		market.ErrPeerFrozen, market.ErrPeerExists, market.ErrPeerBacklog:
 		return http.StatusConflict
 	case market.ErrExpired:
 		return http.StatusGone

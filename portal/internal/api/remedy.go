@@ -104,4 +104,11 @@ var remedies = map[market.Code]string{
 	market.ErrTopicKind:    "There is no such topic, or it is of the wrong kind: only live topics are sold.",
 	market.ErrUnits:        "The purchase is too small: buy at least minUnits. For insurance, pay for at least one minute and at most 31 days ahead.",
 	market.ErrMaximumTotal: "The price is above maxTotal: read the topic's price again, and raise maxTotal if you accept it.",
+
+	market.ErrPeerUnknown: "The chain ID is this ledger's own, or no hub or site leads to it: see GET /v1/federation.",
+	market.ErrPeerFrozen:  "The hub or site is frozen, which is permanent: no payment can reach it.",
+	market.ErrPeerExists:  "A chain ID is opened only once, a site has one hub, and no ledger is both hub and site.",
+	market.ErrPeerBacklog: "Too many payments are waiting for that ledger: retry when the uplink is back.",
+	market.ErrPeerTerms:   "The terms must name this ledger once, the site's supply as backing, and a window of 1 to 65536.",
+	market.ErrZeroAmount:  "A payment to another ledger needs an amount above 0.",
 }

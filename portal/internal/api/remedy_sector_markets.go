@@ -5,6 +5,7 @@ package api
 import (
 	"net/http"
 
+	"github.com/edgebft/edgebft/internal/service/fedapi"
 	"github.com/edgebft/edgebft/portal/internal/ledger"
 	"github.com/edgebft/edgebft/workloads/market"
 )
@@ -22,6 +23,10 @@ const (
 
 // particular are remedies for codes whose meaning depends on the type of the transaction.
 var particular = map[refusal]string{
+	{market.TypeSiteOpen, market.ErrFunds}:     "At the hub, the sender pays the backing: fund that account first.",
+	{market.TypeUnclaimedPay, market.ErrFunds}: "The amount exceeds the peer's unclaimed money: see GET /v1/federation.",
+	{market.TypeRemoteTransfer, market.ErrLimit}: "The account has too many pending payments and other open objects " +
+		"(open_objects in GET /v1/params): wait until some have ended.",
 	{market.TypeOwnershipTransfer, market.ErrNonceReplay}: "The seller's account has sent a transaction since it made " +
 		"this offer: unless the device is already yours, ask the seller for a new link or draft.",
 	{market.TypeOwnershipTransfer, market.ErrExpired}: "The offer has expired: ask the seller for a new link or draft.",
@@ -80,6 +85,10 @@ func explain(v *ledger.View, t market.Type, c market.Code) (int, string) {
 			how = "edgebft cluster upgrade --rules 4, and then " + how
 		}
 		return http.StatusConflict, "The transaction is well formed, but this marketplace has not enabled tier 2 (charging, energy, parcels, insurance, firmware). Its administrators can enable it with " + how + "."
+	}
+	federated := t >= market.TypeSiteOpen && t <= market.TypeUnclaimedPay
+	if c == market.ErrEncoding && federated && v.Param(market.RulesVersion) < fedapi.Rules {
+		return http.StatusConflict, "Federations need newer rules: have the administrators run edgebft cluster upgrade --rules 7."
 	}
 	if text, ok := deviceKeyRemedies[refusal{t, c}]; ok && v.Param(market.RulesVersion) >= deviceKeyRules {
 		return status(c), text

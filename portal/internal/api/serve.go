@@ -8,10 +8,16 @@ import (
 	"net/http"
 	"strings"
 	"time"
+
+	"github.com/edgebft/edgebft/internal/service/fedapi"
 )
 
 // ServeHTTP is what every request passes first.
 func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if s.o.Federation != nil && r.Method == http.MethodPost && r.URL.Path == fedapi.ExchangePath {
+		s.serveExchange(w, r)
+		return
+	}
 	h := w.Header()
 	h.Set("Access-Control-Allow-Origin", "*") // there are no cookies and no logins that another site could abuse
 	h.Set("Access-Control-Expose-Headers", "Location, Retry-After")

@@ -92,6 +92,9 @@ type Event struct {
 	Temp   int32
 	Wh     int64
 	Number uint64
+	// Chain is another ledger of the federation, and Reason is Payment.Reason.
+	Chain  uint32
+	Reason string
 }
 
 // Concerns reports whether an account has a part in an event.

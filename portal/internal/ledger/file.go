@@ -19,8 +19,11 @@ import (
 // fileMagic begins what Save writes: certificate, place of the last event, receipts, incomes and a snapshot of package market, which ends the file.
 const fileMagic = "edgebft/portal/v2\n"
 
+// paymentsMagic replaces fileMagic if remote payments follow the incomes. Earlier releases can read all other files.
+const paymentsMagic = "edgebft/portal/v3\n"
+
 // amounts is how many a day of income has in a file, by what the file begins with. The first form knew nothing of tier 2.
-var amounts = map[string]int{"edgebft/portal/v1\n": 4, fileMagic: sources}
+var amounts = map[string]int{"edgebft/portal/v1\n": 4, fileMagic: sources, paymentsMagic: sources}
 
 // maxCertificate bounds an encoded certificate in bytes.
 const maxCertificate = 1 << 20
@@ -49,7 +52,11 @@ func (l *Ledger) capture(file *view.Snapshot) error {
 	if err != nil {
 		return err
 	}
-	head := append([]byte(fileMagic), binary.BigEndian.AppendUint32(nil, uint32(len(cert)))...)
+	magic, remote := fileMagic, l.view.payments.upTo(l.view.Version())
+	if len(remote) > 0 {
+		magic = paymentsMagic
+	}
+	head := append([]byte(magic), binary.BigEndian.AppendUint32(nil, uint32(len(cert)))...)
 	head = append(head, cert...)
 	last := l.events.last()
 	head = binary.BigEndian.AppendUint64(head, last.Applied)
@@ -63,6 +70,9 @@ func (l *Ledger) capture(file *view.Snapshot) error {
 		b.Write(head) // Flush returns the error
 		writeReceipts(b, oldestFirst)
 		b.Write(earned.append(nil))
+		if magic == paymentsMagic {
+			return errors.Join(writePayments(b, remote), b.Flush())
+		}
 		return b.Flush()
 	}), l.view.Snapshot(file))
 }
@@ -91,7 +101,8 @@ func Load(r io.Reader, g *market.Genesis, scheme protocols.AppScheme) (*Ledger, 
 	b := bufio.NewReader(r)
 	var buf [61]byte
 	_, err = io.ReadFull(b, buf[:len(fileMagic)])
-	parts := amounts[string(buf[:len(fileMagic)])]
+	magic := string(buf[:len(fileMagic)])
+	parts := amounts[magic]
 	if err != nil || parts == 0 {
 		return nil, fmt.Errorf("this is not a saved copy of the ledger: it does not begin with %q", fileMagic)
 	}
@@ -139,6 +150,12 @@ func Load(r io.Reader, g *market.Genesis, scheme protocols.AppScheme) (*Ledger, 
 	if err := l.incomes.read(b, parts); err != nil {
 		return nil, fmt.Errorf("saved copy: incomes: %w", err)
 	}
+	var remote []Payment
+	if magic == paymentsMagic {
+		if remote, err = readPayments(b); err != nil {
+			return nil, fmt.Errorf("saved copy: remote payments: %w", err)
+		}
+	}
 	s := l.view.State
 	if err := s.Restore(b); err != nil {
 		return nil, fmt.Errorf("saved copy: %w", err)
@@ -146,7 +163,7 @@ func Load(r io.Reader, g *market.Genesis, scheme protocols.AppScheme) (*Ledger, 
 	if c := &l.view.Certificate; c.Applied != s.Version() || c.Applied > 0 && c.Root != s.Root() {
 		return nil, fmt.Errorf("saved copy: its certificate is for %d transactions, its state comes after %d", c.Applied, s.Version())
 	}
-	l.begin(s)
+	l.begin(s, remote)
 	l.events.floor = floor
 	return l, nil
 }

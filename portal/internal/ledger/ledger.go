@@ -16,6 +16,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/edgebft/edgebft/internal/federation"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/smr"
 	"github.com/edgebft/edgebft/workloads/market"
@@ -55,6 +56,7 @@ type View struct {
 	Certificate smr.Certificate
 
 	standings map[market.ID]map[uint64][]Standing
+	payments  *payments
 }
 
 // New returns the marketplace at genesis. scheme checks signatures of accounts.
@@ -65,13 +67,14 @@ func New(g *market.Genesis, scheme protocols.AppScheme) (*Ledger, error) {
 	}
 	l := &Ledger{scheme: scheme, genesis: g, changed: make(chan struct{})}
 	l.receipts.byID, l.receipts.waiting = make(map[market.Hash]int), make(map[market.Hash]*waiters)
-	l.begin(s)
+	l.begin(s, nil)
 	return l, nil
 }
 
-// begin goes on from a state.
-func (l *Ledger) begin(s *market.State) {
+// begin continues from a state and the remote payments that are known.
+func (l *Ledger) begin(s *market.State, known []Payment) {
 	l.view.State, l.view.Index, l.view.standings = s, newIndex(), nil
+	l.view.payments = newPayments(&l.view, known)
 	l.publishClock()
 	s.Rows(l.view.watcher(nil))
 	l.view.alarms.until(s.Now(), func(alarm) {}) // what is over was told by somebody else
@@ -173,8 +176,12 @@ func (l *Ledger) addReceipt(op, result []byte, h *history) {
 				h.paid = t.UnitPrice * uint64(p.Units)
 			case *market.FeatureUnlock:
 				h.paid = p.Price
+			default:
+				l.view.onFederationTx(p, h)
 			}
 		}
+	} else if federation.IsOperation(op) && market.CodeOf(result) == market.OK {
+		l.view.onRelayed(op, result[2:], h)
 	}
 }
 
@@ -259,18 +266,20 @@ func (l *Ledger) Nonce(account uint64) (nonce uint64, ok bool) {
 func (l *Ledger) Adopt(c *smr.Certificate, s *market.State) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	confirmed := c.Applied
 	if c.Applied == 0 {
 		l.broken, l.incomes = nil, incomes{}
 		l.receipts.truncate(0)
 		l.trust.applied = 0
 	} else if l.trust.suspended { // unlike a block, a state transfer does not confirm the earlier blocks
 		l.receipts.truncate(l.trust.applied)
+		confirmed = l.trust.applied
 	}
 	if l.broken != nil {
 		return l.broken
 	}
 	s.Release(s.Version())
-	l.begin(s)
+	l.begin(s, l.view.payments.upTo(confirmed))
 	l.view.Certificate = *c
 	l.arrived = time.Now()
 	l.events = feed{floor: Place{Applied: c.Applied, Index: math.MaxInt32}}

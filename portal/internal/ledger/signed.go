@@ -43,6 +43,9 @@ func (l *Ledger) verify(c protocols.SigCheck) bool {
 	return true
 }
 
+// Verify checks a signature and caches it for the execution of its operation. It does not lock the state.
+func (l *Ledger) Verify(c protocols.SigCheck) bool { return l.verify(c) }
+
 // VerifyAhead verifies the unknown signatures of operations in one batch, and caches the valid ones.
 func (l *Ledger) VerifyAhead(ops [][]byte) {
 	scheme, ok := l.scheme.(protocols.BatchScheme)

@@ -90,6 +90,18 @@ func (l *Ledger) ViewTrusted(done <-chan struct{}, f func(*View)) bool {
 	}
 }
 
+// ViewCertified is View with exclusive access, which proofs need. It returns false without calling f unless the state is
+// trusted and has a certificate.
+func (l *Ledger) ViewCertified(f func(*View)) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	ok := !l.trust.suspended && l.broken == nil && len(l.view.Certificate.Signers) > 0
+	if ok {
+		f(&l.view)
+	}
+	return ok
+}
+
 // truncate drops the receipts after a log position.
 func (r *receipts) truncate(applied uint64) {
 	oldestFirst := slices.Concat(r.list[r.next:], r.list[:r.next])

@@ -1,0 +1,109 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/edgebft/edgebft/portal/client"
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+const approvalHelp = `The change is stored in a file until it has enough signatures. Within a week, each further administrator runs the
+same command with that file and their own key. The first signer must not send other transactions in the meantime.`
+
+// approval collects the signatures of a marketplace's administrators in a file.
+type approval struct {
+	*common
+	file   string
+	portal *client.Client
+	admin  *client.Account
+	// check, if set, can refuse the signed transaction before it is stored or sent.
+	check func(*market.Tx) error
+}
+
+// asAdministrator gives a command the flags of an approval, which is ready when the action runs.
+func asAdministrator(cmd *cobra.Command, a *approval, run action) *cobra.Command {
+	var url string
+	portalURL(cmd.Flags(), &url)
+	key := cmd.Flags().String("key", keyFile, "private key file of an administrator's account")
+	cmd.Flags().StringVar(&a.file, "file", cmd.Name()+".tx", "file that collects the signatures")
+	cmd.Long += "\n\n" + approvalHelp
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if err := a.logIn(cmd.Context(), url, *key); err != nil {
+			return withTLSRemedy(err)
+		}
+		return withTLSRemedy(run(cmd.Context(), args))
+	}
+	return cmd
+}
+
+func (a *approval) logIn(ctx context.Context, url, key string) error {
+	seed, err := seedIn(key)
+	if err != nil {
+		return err
+	}
+	a.portal = client.New(url)
+	if a.admin, err = a.portal.Account(ctx, seed); err != nil {
+		return err
+	}
+	var self struct{ Roles []string }
+	err = a.portal.Get(ctx, fmt.Sprint("/v1/accounts/", a.admin.Number), &self)
+	if err == nil && !slices.Contains(self.Roles, "admin") {
+		return usageError{fmt.Errorf("--key: account %d is not an administrator", a.admin.Number)}
+	}
+	return err
+}
+
+// submit adds a signature and sends the transaction. It prints done, or stores the file if signatures are missing.
+func (a *approval) submit(ctx context.Context, change market.Payload, out fields, done string) error {
+	signed, err := os.ReadFile(a.file)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	op, err := a.sign(ctx, change, signed)
+	if err != nil {
+		return err
+	}
+	_, err = a.portal.Post(ctx, op)
+	out["account"], out["accepted"] = fmt.Sprint(a.admin.Number), err == nil
+	if p := new(client.Problem); errors.As(err, &p) && market.Code(p.Code) == market.ErrCoSignature {
+		if err := os.WriteFile(a.file, op, 0o644); err != nil {
+			return err
+		}
+		out["file"] = a.file
+		return a.result(out, "account %d has signed; more signatures are needed: "+
+			"send %s to another administrator, who runs the same command\n", a.admin.Number, a.file)
+	} else if p.Code != 0 && signed != nil {
+		return fmt.Errorf("%w Delete %s to start over", err, a.file)
+	}
+	if err != nil {
+		return err
+	}
+	if err = a.result(out, "%s\n", done); signed != nil {
+		return errors.Join(err, os.Remove(a.file))
+	}
+	return err
+}
+
+func (a *approval) sign(ctx context.Context, change market.Payload, signed []byte) ([]byte, error) {
+	op, err := a.admin.CoSign(ctx, change, signed)
+	if err != nil && signed != nil {
+		return nil, usageError{fmt.Errorf("%s: %w; delete the file to start over", a.file, err)}
+	}
+	if err != nil || a.check == nil {
+		return op, err
+	}
+	x, _, err := market.DecodeTx(op)
+	if err != nil {
+		return nil, err
+	}
+	return op, a.check(x)
+}

@@ -1,0 +1,155 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package cli
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"os"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/edgebft/edgebft/internal/service/fedapi"
+	"github.com/edgebft/edgebft/internal/service/fedclient"
+	"github.com/edgebft/edgebft/portal/client"
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+func fingerprintFlag(cmd *cobra.Command, owner string) *string {
+	needs(cmd, "fingerprint")
+	return cmd.Flags().String("fingerprint", "", "fingerprint that the "+owner+`'s operator reads from "federation status"`)
+}
+
+// submitTerms shows each administrator what they sign.
+func (a *approval) submitTerms(ctx context.Context, t *market.SiteOpen, done string) error {
+	if !a.quiet {
+		fmt.Fprintf(a.err, "terms: hub %d backs site %d with %d tokens\n", t.Hub, t.Site, t.Backing)
+	}
+	return a.submit(ctx, t, fields{"hub": t.Hub, "site": t.Site, "backing": fmt.Sprint(t.Backing)}, done)
+}
+
+func federationJoinCommand(c *common) *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "join HUB", Short: "make this marketplace a site of a hub", Args: cobra.ExactArgs(1),
+		Long: `Verifies the hub's portal at the URL HUB, and signs the terms as an administrator of the site at --portal.
+The hub's administrators then run "open". A site can join a given hub only once.`,
+		Example: "  edgebft portal federation join https://hub.example:8443 --fingerprint $HUB --key administrator-0.key",
+	}
+	a, fingerprint := &approval{common: c}, fingerprintFlag(cmd, "hub")
+	return asAdministrator(cmd, a, func(ctx context.Context, args []string) error {
+		hub, err := portalURLs("HUB", args)
+		if err != nil {
+			return err
+		}
+		t, err := fedclient.JoinTerms(ctx, a.portal, client.New(hub[0].String()), strings.ToLower(*fingerprint))
+		if err != nil {
+			return err
+		}
+		return a.submitTerms(ctx, t, fmt.Sprintf("site %d has joined hub %d; run its portals with --hub %s, and send the "+
+			"output of edgebft portal federation export to the hub's administrators", t.Site, t.Hub, hub[0]))
+	})
+}
+
+func federationExportCommand(c *common) *cobra.Command {
+	return onPortal(&cobra.Command{
+		Use: "export", Short: "print the proof of a site's validators and terms, for the hub", Args: cobra.NoArgs,
+		Long:    `Prints the JSON that "open" needs if the hub cannot reach the site's portal. It contains no secrets.`,
+		Example: "  edgebft portal federation export >site.json",
+	}, func(ctx context.Context, portal *client.Client, _ []string) error {
+		identity, err := fedclient.Identity(ctx, portal)
+		if err != nil {
+			return err
+		}
+		return json.NewEncoder(c.out).Encode(identity)
+	})
+}
+
+func federationOpenCommand(c *common) *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "open SITE", Short: "open a site at this hub, and pay its backing", Args: cobra.ExactArgs(1),
+		Long: `Verifies that a site has joined the hub at --portal, and signs the same terms as an administrator of the hub.
+SITE is the URL of the site's portal, or a file from "export". The first signer pays the backing, which equals all
+tokens of the site.`,
+		Example: "  edgebft portal federation open site.json --fingerprint $SITE --key administrator-0.key",
+	}
+	a, fingerprint := &approval{common: c}, fingerprintFlag(cmd, "site")
+	return asAdministrator(cmd, a, func(ctx context.Context, args []string) error {
+		site, err := siteIdentity(ctx, args[0])
+		if err != nil {
+			return err
+		}
+		t, err := fedclient.OpenTerms(ctx, a.portal, site, strings.ToLower(*fingerprint))
+		if err != nil {
+			return err
+		}
+		a.check = func(x *market.Tx) error { return fedclient.CheckSponsor(ctx, a.portal, x, t.Backing) }
+		return a.submitTerms(ctx, t, fmt.Sprintf("site %d is open", t.Site))
+	})
+}
+
+func siteIdentity(ctx context.Context, source string) (*fedapi.LedgerIdentity, error) {
+	if strings.Contains(source, "://") {
+		return fedclient.Identity(ctx, client.New(source))
+	}
+	data, err := os.ReadFile(source)
+	if err != nil {
+		return nil, usageError{err}
+	}
+	identity := new(fedapi.LedgerIdentity)
+	if err := json.Unmarshal(data, identity); err != nil {
+		return nil, usageError{fmt.Errorf("%s is not the output of edgebft portal federation export: %w", source, err)}
+	}
+	return identity, nil
+}
+
+func federationFreezeCommand(c *common) *cobra.Command {
+	a := &approval{common: c}
+	return asAdministrator(&cobra.Command{
+		Use: "freeze CHAIN", Short: "end all payments with a site or the hub, permanently", Args: cobra.ExactArgs(1),
+		Long: `Freezes a peer that is compromised, lost or leaving. This cannot be undone, and an outage does not require it.
+At the hub, the site's backing becomes unclaimed money. Unacknowledged payments are not refunded automatically.`,
+		Example: "  edgebft portal federation freeze 2971215073 --key administrator-0.key",
+	}, a, func(ctx context.Context, args []string) error {
+		chain, err := chainArgument(args[0])
+		if err != nil {
+			return err
+		}
+		peer, err := fedclient.CheckFreeze(ctx, a.portal, chain)
+		if err != nil {
+			return err
+		}
+		if peer.Backlog > 0 {
+			fmt.Fprintf(c.err, "warning: chain %d has a backlog of %d; see edgebft portal federation backlog\n", chain, peer.Backlog)
+		}
+		return a.submit(ctx, &market.PeerFreeze{Peer: chain}, fields{"peer": chain}, fmt.Sprintf("chain %d is frozen", chain))
+	})
+}
+
+func federationPayoutCommand(c *common) *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "payout TOKENS", Short: "pay a peer's unclaimed money to an account", Args: cobra.ExactArgs(1),
+		Long:    `Pays out a frozen site's backing, or returns that could not be delivered. "status" shows the amounts.`,
+		Example: "  edgebft portal federation payout 250 --chain 2971215073 --to 13 --key administrator-0.key",
+	}
+	chain := cmd.Flags().String("chain", "", "chain id of the peer")
+	recipient := cmd.Flags().String("to", "", "number of the recipient's account on this ledger")
+	needs(cmd, "chain", "to")
+	a := &approval{common: c}
+	return asAdministrator(cmd, a, func(ctx context.Context, args []string) error {
+		amount, errAmount := positiveArgument(args[0], "amount")
+		peer, errChain := chainArgument(*chain)
+		to, errTo := positiveArgument(*recipient, "account number")
+		if err := cmp.Or(errAmount, errChain, errTo); err != nil {
+			return err
+		}
+		payout := &market.UnclaimedPay{Peer: peer, To: to, Amount: amount}
+		if err := fedclient.CheckPayout(ctx, a.portal, payout); err != nil {
+			return err
+		}
+		return a.submit(ctx, payout, fields{"peer": peer, "to": fmt.Sprint(to), "amount": fmt.Sprint(amount)},
+			fmt.Sprintf("paid %d unclaimed tokens of chain %d to account %d", amount, peer, to))
+	})
+}

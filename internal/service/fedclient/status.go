@@ -1,0 +1,110 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package fedclient implements the commands under "edgebft portal federation" on a portal's HTTP API. It checks each
+// change before it is signed, because a rejected transaction costs its fee and a wrong opening cannot be repeated.
+package fedclient
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+
+	"github.com/edgebft/edgebft/experiments/exit"
+	"github.com/edgebft/edgebft/internal/service/fedapi"
+	"github.com/edgebft/edgebft/portal/client"
+)
+
+func refuse(format string, args ...any) error { return exit.Errorf(exit.Usage, format, args...) }
+
+func hasStatus(err error, status int) bool {
+	var p *client.Problem
+	return errors.As(err, &p) && p.Status == status
+}
+
+// get reads a route that every portal with federations has.
+func get[T any](ctx context.Context, c *client.Client, path string) (*T, error) {
+	x := new(T)
+	switch err := c.Get(ctx, path, x); {
+	case hasStatus(err, http.StatusNotFound):
+		return nil, refuse("%s does not support federations; restart that portal with this release", c.URL())
+	case hasStatus(err, http.StatusConflict):
+		return nil, refuse("%s: %w", c.URL(), err)
+	case err != nil:
+		return nil, err
+	}
+	return x, nil
+}
+
+// list reads all pages of a list.
+func list[T any](ctx context.Context, c *client.Client, path string) ([]T, error) {
+	all := []T{}
+	for after := "0"; after != ""; {
+		page, err := get[struct {
+			Items []T
+			Next  string
+		}](ctx, c, path+"?limit=500&after="+url.QueryEscape(after))
+		if err != nil {
+			return nil, err
+		}
+		all, after = append(all, page.Items...), page.Next
+	}
+	return all, nil
+}
+
+// Status returns the ledger's role, peers and uplink.
+func Status(ctx context.Context, c *client.Client) (*fedapi.Federation, error) {
+	return get[fedapi.Federation](ctx, c, "/v1/federation")
+}
+
+// Identity returns the unverified identity of a ledger that is fit for a federation.
+func Identity(ctx context.Context, c *client.Client) (*fedapi.LedgerIdentity, error) {
+	return get[fedapi.LedgerIdentity](ctx, c, "/v1/federation/identity")
+}
+
+// Payments returns the remote payments of an account, oldest first.
+func Payments(ctx context.Context, c *client.Client, number uint64) ([]fedapi.RemotePayment, error) {
+	if _, err := accountOf(ctx, c, number); err != nil {
+		return nil, err
+	}
+	return list[fedapi.RemotePayment](ctx, c, fmt.Sprintf("/v1/accounts/%d/payments", number))
+}
+
+// Backlog returns the packets that a peer has not acknowledged.
+func Backlog(ctx context.Context, c *client.Client, peer uint32) ([]fedapi.Packet, error) {
+	if _, err := rowsOf(ctx, c, peer); err != nil {
+		return nil, err
+	}
+	return list[fedapi.Packet](ctx, c, fmt.Sprint("/v1/federation/backlog/", peer))
+}
+
+// rowsOf returns a peer's row under each chain id that the ledger has had.
+func rowsOf(ctx context.Context, c *client.Client, peer uint32) ([]fedapi.Peer, error) {
+	f, err := Status(ctx, c)
+	if err != nil {
+		return nil, err
+	}
+	rows := slices.DeleteFunc(f.Peers, func(p fedapi.Peer) bool { return p.Chain != peer })
+	if len(rows) == 0 {
+		return nil, refuse("chain %d is not a peer of this ledger; edgebft portal federation status lists them", peer)
+	}
+	return rows, nil
+}
+
+type account struct {
+	Balance uint64 `json:",string"`
+	Open    uint64
+}
+
+func accountOf(ctx context.Context, c *client.Client, number uint64) (a account, err error) {
+	if err = c.Get(ctx, fmt.Sprint("/v1/accounts/", number), &a); hasStatus(err, http.StatusNotFound) {
+		err = refuse("account %d does not exist; check the number", number)
+	}
+	return a, err
+}
+
+func (a account) covers(amount uint64, fee uint32) bool {
+	return a.Balance >= amount && a.Balance-amount >= uint64(fee)
+}

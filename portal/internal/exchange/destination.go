@@ -1,0 +1,92 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package exchange
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/edgebft/edgebft/internal/federation/relay"
+	"github.com/edgebft/edgebft/internal/service/fedapi"
+)
+
+const (
+	// lookupsPerSecond bounds the traffic that a site's users can cause on the uplink.
+	lookupsPerSecond = 5
+	lookupTimeout    = 3 * time.Second
+)
+
+func refused(format string, args ...any) fedapi.Destination {
+	return fedapi.Destination{State: fedapi.DestinationRefused, Detail: fmt.Sprintf(format, args...)}
+}
+
+// Destination reports whether a payment can reach a ledger. A site asks the hub, because it stores no other sites.
+func (u *Uplink) Destination(ctx context.Context, chain uint32) fedapi.Destination {
+	f := u.Federation()
+	next := f.Peer(chain)
+	if f.Role == fedapi.RoleSite {
+		next = f.Hub()
+	}
+	switch {
+	case chain == f.Chain:
+		return refused("chain %d is this ledger; use an ordinary transfer", chain)
+	case f.Role == fedapi.RoleNone:
+		return refused("this ledger is not part of a federation")
+	case next == nil && f.Role == fedapi.RoleSite:
+		return refused("this site's hub is frozen")
+	case next == nil:
+		return refused("%v %d", errNotOpened, chain)
+	case next.Frozen:
+		return refused("the hub has frozen chain %d", chain)
+	case next.Backlog >= uint64(next.Window):
+		return refused("%d payments are waiting for chain %d, which is the limit; retry later", next.Backlog, next.Chain)
+	case f.Role == fedapi.RoleHub:
+		return fedapi.Destination{State: fedapi.DestinationOpen}
+	case chain == next.Chain:
+		return u.lookUp(ctx, next.Chain, f.Chain)
+	}
+	return u.lookUp(ctx, next.Chain, f.Chain, chain)
+}
+
+// lookUp asks all portals of the hub whether the sites are open. One confirmation suffices, so that a hostile portal
+// cannot block payments.
+func (u *Uplink) lookUp(ctx context.Context, hub uint32, sites ...uint32) fedapi.Destination {
+	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
+	defer cancel()
+	result := fedapi.Destination{State: fedapi.DestinationUnchecked, Detail: "the hub cannot be reached"}
+	if len(u.hubs) == 0 {
+		result.Detail = u.Status().Problem
+	} else if u.lookups.Wait(ctx) != nil {
+		result.Detail = "too many destinations are being checked"
+		return result
+	}
+	answers := make(chan fedapi.Destination, len(u.hubs))
+	for _, h := range u.hubs {
+		go func() { answers <- h.lookUp(ctx, hub, sites) }()
+	}
+	for range u.hubs {
+		switch answer := <-answers; answer.State {
+		case fedapi.DestinationOpen:
+			return answer
+		case fedapi.DestinationRefused:
+			result = answer
+		}
+	}
+	return result
+}
+
+func (h *hubPortal) lookUp(ctx context.Context, hub uint32, sites []uint32) fedapi.Destination {
+	for _, site := range sites {
+		switch response, err := h.call(ctx, &relay.Request{Query: relay.Query{Peer: site, Chain: hub}}); {
+		case errors.Is(err, errNotOpened):
+			return refused("%v", err)
+		case err != nil:
+			return fedapi.Destination{State: fedapi.DestinationUnchecked}
+		case response.Received.Frozen:
+			return refused("the hub has frozen chain %d", site)
+		}
+	}
+	return fedapi.Destination{State: fedapi.DestinationOpen}
+}

@@ -1,0 +1,76 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package exchange
+
+import (
+	"bytes"
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/url"
+
+	"github.com/edgebft/edgebft/internal/federation/relay"
+	"github.com/edgebft/edgebft/internal/service/fedapi"
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+var errNotOpened = errors.New("the hub has not opened chain")
+
+// hubPortal is the HTTP client of one portal of the hub, which is trusted only for availability.
+type hubPortal struct {
+	base   *url.URL
+	client http.Client
+}
+
+// newHubPortal uses HTTP/1.1, in which a timeout closes the connection. The next exchange then does not wait for TCP's
+// retransmissions, or use a NAT mapping that has expired.
+func newHubPortal(base *url.URL, roots *x509.CertPool) *hubPortal {
+	return &hubPortal{base, http.Client{
+		Timeout:       relay.Timeout,
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+		Transport: &http.Transport{
+			DialContext:         (&net.Dialer{Timeout: relay.Timeout}).DialContext,
+			TLSClientConfig:     &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12},
+			TLSHandshakeTimeout: relay.Timeout, DisableCompression: true, MaxResponseHeaderBytes: 16 << 10,
+		},
+	}}
+}
+
+func (h *hubPortal) call(ctx context.Context, r *relay.Request) (*relay.Response, error) {
+	target := h.base.JoinPath(fedapi.ExchangePath).String()
+	request, err := http.NewRequestWithContext(ctx, http.MethodPost, target, bytes.NewReader(r.Encode()))
+	if err != nil {
+		return nil, err
+	}
+	// Neither header is sent. The second lets net/http resend the request if the server has closed an idle connection.
+	request.Header = http.Header{"User-Agent": nil, "Idempotency-Key": nil}
+	response, err := h.client.Do(request)
+	if errors.As(err, new(x509.UnknownAuthorityError)) {
+		err = fmt.Errorf("%w; pass the certificate of the hub's CA with --hub-ca", err)
+	}
+	if err != nil {
+		return nil, err
+	}
+	defer response.Body.Close()
+	body, err := io.ReadAll(io.LimitReader(response.Body, relay.MaxMessage+1))
+	if err != nil {
+		return nil, err
+	}
+	if response.StatusCode == http.StatusOK {
+		return relay.DecodeResponse(body)
+	}
+	problem := struct {
+		Code   market.Code
+		Detail string
+	}{Detail: string(body)}
+	if json.Unmarshal(body, &problem) == nil && problem.Code == market.ErrPeerUnknown {
+		return nil, fmt.Errorf("%w %d", errNotOpened, r.Peer)
+	}
+	return nil, fmt.Errorf("%s returned status %d: %.300q", h.base, response.StatusCode, problem.Detail)
+}

@@ -1,0 +1,191 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package exchange runs package relay over HTTP. Every portal answers exchanges with [Local.Serve], and a site's portal
+// starts them with an [Uplink].
+package exchange
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+
+	"github.com/edgebft/edgebft/internal/federation"
+	"github.com/edgebft/edgebft/internal/federation/relay"
+	"github.com/edgebft/edgebft/internal/service/fedapi"
+	"github.com/edgebft/edgebft/portal/internal/ledger"
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/epoch"
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+// Errors besides those of package federation.
+var (
+	ErrUnavailable = errors.New("this portal cannot relay")
+	ErrOtherChain  = errors.New("the portal serves another ledger")
+
+	errUncertified = fmt.Errorf("%w: the current validators have not certified its state", ErrUnavailable)
+)
+
+// Local is the portal's own ledger as one side of exchanges.
+type Local struct {
+	Ledger  *ledger.Ledger
+	Cluster uint64
+	Epochs  func() (*epoch.Record, []epoch.Link)
+	// Submit is order.Cluster.Submit.
+	Submit func(ctx context.Context, op []byte) (result []byte, err error)
+
+	turns sync.Map // for each opened peer, a semaphore that is held while one of its operations is in flight
+}
+
+// epochs returns a source without a state.
+func (l *Local) epochs() *relay.Source {
+	founding, links := l.Epochs()
+	return &relay.Source{Cluster: l.Cluster, Founding: founding, Links: links}
+}
+
+// withSource calls f with exclusive access to a trusted, certified state.
+func (l *Local) withSource(f func(*relay.Source)) error {
+	s := l.epochs()
+	if !l.Ledger.ViewCertified(func(v *ledger.View) {
+		s.View, s.Certificate = v.Federation(), &v.Certificate
+		f(s)
+	}) {
+		return errUncertified
+	}
+	return nil
+}
+
+// peerCopy has the part of a state that verification reads, so that decoding, hashes and signatures need no lock.
+type peerCopy struct {
+	federation.View // nil
+	key             federation.Pair
+	row             *federation.Peer
+}
+
+func (c *peerCopy) Chain() uint32 { return c.key.Local }
+
+func (c *peerCopy) Peer(k federation.Pair) *federation.Peer {
+	if k != c.key {
+		return nil
+	}
+	return c.row
+}
+
+// copyOf returns a source that can verify the operations of one peer, but cannot prove anything.
+func (l *Local) copyOf(peer uint32) (*relay.Source, error) {
+	s, c, certified := l.epochs(), new(peerCopy), false
+	trusted := l.Ledger.IfTrusted(func() {
+		l.Ledger.View(func(v *ledger.View) {
+			c.key, certified = federation.Pair{Local: v.Chain(), Remote: peer}, len(v.Certificate.Signers) > 0
+			if row := v.Federation().Peer(c.key); row != nil {
+				c.row = new(*row)
+			}
+		})
+	})
+	if s.View = c; !trusted || !certified {
+		return s, errUncertified
+	}
+	return s, nil
+}
+
+// verifier returns the check for the signatures of one operation. It does no work after the first forgery.
+func (l *Local) verifier() protocols.Verify {
+	valid := true
+	return func(c protocols.SigCheck) bool {
+		valid = valid && l.Ledger.Verify(c)
+		return valid
+	}
+}
+
+// HasPeer reports whether the ledger has opened a peer.
+func (l *Local) HasPeer(peer uint32) (ok bool) {
+	l.Ledger.View(func(v *ledger.View) { ok = v.Federation().Peer(federation.Pair{Local: v.Chain(), Remote: peer}) != nil })
+	return ok
+}
+
+// Serve answers a request. advanced reports whether its operation was submitted and executed.
+func (l *Local) Serve(ctx context.Context, r *relay.Request) (response *relay.Response, advanced bool, err error) {
+	s, err := l.copyOf(r.Peer)
+	if err != nil {
+		return nil, false, err
+	}
+	if r.Chain != s.Chain() {
+		return nil, false, fmt.Errorf("%w: chain %d instead of %d", ErrOtherChain, s.Chain(), r.Chain)
+	}
+	admitted, err := s.Admit(r, l.verifier())
+	if err == nil && admitted.Op != nil {
+		advanced, err = l.execute(ctx, r.Peer, admitted.Op)
+	}
+	if err == nil {
+		err = l.withSource(func(s *relay.Source) { response = s.Answer(admitted) })
+	}
+	return response, advanced, err
+}
+
+// execute submits a verified operation, unless an earlier one of the same peer makes it stale.
+func (l *Local) execute(ctx context.Context, peer uint32, op []byte) (advanced bool, err error) {
+	ctx, cancel := context.WithTimeout(ctx, relay.Timeout)
+	defer cancel()
+	stored, _ := l.turns.LoadOrStore(peer, make(chan struct{}, 1))
+	turn := stored.(chan struct{})
+	select {
+	case turn <- struct{}{}:
+	case <-ctx.Done():
+		return false, fmt.Errorf("%w: an earlier operation of chain %d is still pending", ErrUnavailable, peer)
+	}
+	if applicable, err := l.isApplicable(peer, op); !applicable {
+		<-turn
+		return false, err
+	}
+	done := make(chan error, 1)
+	go func() { // outlives ctx, or a caller could submit duplicates by disconnecting
+		defer func() { <-turn }()
+		done <- l.submitAndAwait(peer, op)
+	}()
+	select {
+	case err = <-done:
+	case <-ctx.Done():
+		err = context.Cause(ctx)
+	}
+	if err != nil {
+		return false, fmt.Errorf("%w: its validators have not executed the operation: %w", ErrUnavailable, err)
+	}
+	return true, nil
+}
+
+// isApplicable reports whether an operation whose signatures are valid would still advance the ledger.
+func (l *Local) isApplicable(peer uint32, op []byte) (bool, error) {
+	s, err := l.copyOf(peer)
+	if err != nil {
+		return false, err
+	}
+	_, err = federation.Verify(s.View, op, func(protocols.SigCheck) bool { return true })
+	return err == nil, nil
+}
+
+func (l *Local) submitAndAwait(peer uint32, op []byte) error {
+	ctx, cancel := context.WithTimeout(context.Background(), relay.Timeout)
+	defer cancel()
+	result, err := l.Submit(ctx, op)
+	if err != nil {
+		return err
+	}
+	for {
+		changed := l.Ledger.Changed()
+		if applicable, err := l.isApplicable(peer, op); !applicable && err == nil {
+			return nil
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return fmt.Errorf("the reply was %v, but no block confirms it", market.CodeOf(result))
+		}
+	}
+}
+
+// Identity returns the proof of the ledger's validators and hub.
+func (l *Local) Identity() (x fedapi.LedgerIdentity, err error) {
+	unavailable := l.withSource(func(s *relay.Source) { x, err = fedapi.NewIdentity(s) })
+	return x, errors.Join(unavailable, err)
+}

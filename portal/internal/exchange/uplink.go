@@ -1,0 +1,139 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package exchange
+
+import (
+	"context"
+	"crypto/x509"
+	"errors"
+	"log/slog"
+	"net/url"
+	"slices"
+	"sync"
+	"time"
+
+	"golang.org/x/time/rate"
+
+	"github.com/edgebft/edgebft/internal/federation/relay"
+	"github.com/edgebft/edgebft/internal/service/fedapi"
+	"github.com/edgebft/edgebft/protocols"
+)
+
+// UplinkConfig configures an Uplink.
+type UplinkConfig struct {
+	// Hubs are the base URLs of the hub's portals. There may be none.
+	Hubs []*url.URL
+	// Roots, if set, replaces the system's certificate authorities.
+	Roots *x509.CertPool
+	// Portal is the index of this portal among the site's Portals.
+	Portal, Portals int
+	Logger          *slog.Logger
+}
+
+// Uplink relays between a site and the portals of its hub. It is idle until the ledger has joined a hub.
+type Uplink struct {
+	*Local
+	hubs    []*hubPortal
+	lookups *rate.Limiter
+	logger  *slog.Logger
+	origin  time.Time
+	stop    context.CancelFunc
+	running sync.WaitGroup
+
+	mu          sync.Mutex
+	failures    []error // of the last exchange with each of hubs
+	lastSuccess time.Time
+}
+
+var errNoExchange = errors.New("no exchange has ended yet")
+
+// StartUplink returns an uplink that runs until Close.
+func StartUplink(l *Local, c UplinkConfig) *Uplink {
+	ctx, stop := context.WithCancel(context.Background())
+	u := &Uplink{
+		Local: l, lookups: rate.NewLimiter(lookupsPerSecond, lookupsPerSecond), logger: c.Logger, stop: stop,
+		origin: time.Now(), lastSuccess: time.Now(),
+	}
+	for _, base := range c.Hubs {
+		u.hubs, u.failures = append(u.hubs, newHubPortal(base, c.Roots)), append(u.failures, errNoExchange)
+	}
+	for i := range u.hubs {
+		u.running.Go(func() { u.run(ctx, i, relay.New(relay.Rank(c.Portal, c.Portals, i, len(c.Hubs)))) })
+	}
+	return u
+}
+
+// Close stops the relays and waits for them.
+func (u *Uplink) Close() {
+	u.stop()
+	u.running.Wait()
+}
+
+func (u *Uplink) now() protocols.Time { return protocols.Time(time.Since(u.origin)) }
+
+func (u *Uplink) run(ctx context.Context, hub int, r *relay.Relay) {
+	defer u.hubs[hub].client.CloseIdleConnections()
+	for tick := time.Tick(relay.PollInterval); ; {
+		select {
+		case <-tick:
+		case <-ctx.Done():
+			return
+		}
+		var request *relay.Request
+		err := u.withSource(func(s *relay.Source) { request = r.Poll(u.now(), s) })
+		if request != nil {
+			err = u.exchange(ctx, u.hubs[hub], r, request)
+			s, untrusted := u.copyOf(request.Chain)
+			r.Finish(u.now(), s, errors.Join(err, untrusted))
+		}
+		if ctx.Err() == nil && (request != nil || err != nil) {
+			u.record(hub, err)
+		}
+	}
+}
+
+func (u *Uplink) exchange(ctx context.Context, hub *hubPortal, r *relay.Relay, request *relay.Request) error {
+	response, err := hub.call(ctx, request)
+	if err != nil {
+		return err
+	}
+	s, err := u.copyOf(request.Chain)
+	if err != nil {
+		return err
+	}
+	op, err := r.OnResponse(s, response, u.verifier())
+	if op != nil {
+		_, err = u.execute(ctx, request.Chain, op)
+	}
+	return err
+}
+
+// record stores the result of an exchange, and logs a change of state.
+func (u *Uplink) record(hub int, err error) {
+	u.mu.Lock()
+	before := u.failures[hub]
+	if u.failures[hub] = err; err == nil {
+		u.lastSuccess = time.Now()
+	}
+	u.mu.Unlock()
+	switch {
+	case err == nil && before != nil:
+		u.logger.Info("connected to the hub", "portal", u.hubs[hub].base)
+	case err != nil && (before == nil || errors.Is(before, errNoExchange)):
+		u.logger.Warn("cannot exchange payments with the hub; retrying", "portal", u.hubs[hub].base, "error", err)
+	}
+}
+
+// Status reports the uplink as up if the last exchange with any of the hub's portals succeeded.
+func (u *Uplink) Status() fedapi.Uplink {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	s := fedapi.Uplink{State: fedapi.UplinkUp, SilentMS: uint64(time.Since(u.lastSuccess).Milliseconds())}
+	switch {
+	case len(u.hubs) == 0:
+		s.State, s.Problem = fedapi.UplinkUnconfigured, "this portal relays no payments, because it runs without --hub"
+	case !slices.Contains(u.failures, nil):
+		s.State, s.Problem = fedapi.UplinkDown, u.failures[0].Error()
+	}
+	return s
+}

@@ -1,0 +1,112 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package ledger
+
+import (
+	"github.com/edgebft/edgebft/internal/federation"
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+// Types of the events of a federation. Chain is the other ledger, and a payment's Number is its sender's nonce.
+const (
+	PaymentSent       = "paymentSent"
+	PaymentFrozen     = "paymentFrozen"
+	PaymentHandedOver = "paymentHandedOver"
+	PaymentReturned   = "paymentReturned"
+	PaymentReceived   = "paymentReceived"
+	PeerOpened        = "peerOpened"
+	PeerFrozen        = "peerFrozen"
+	UnclaimedPaid     = "unclaimedPaid"
+)
+
+// FederationEvents lists these types. It begins with the event of each PaymentState.
+var FederationEvents = []string{
+	PaymentSent, PaymentFrozen, PaymentHandedOver, PaymentReturned, PaymentReceived, PeerOpened, PeerFrozen, UnclaimedPaid,
+}
+
+// payment records that a payment has a new state.
+func (h *history) payment(p *Payment) {
+	p.Applied = h.applied
+	h.add(Event{
+		Type: FederationEvents[p.State], Account: p.Owner, Amount: p.Amount, Number: p.Nonce, Chain: p.Chain(),
+		Reason: p.Reason(),
+	})
+}
+
+// onFederationTx records a successful transaction if it concerns a federation.
+func (v *View) onFederationTx(payload market.Payload, h *history) {
+	switch p := payload.(type) {
+	case *market.RemoteTransfer:
+		k, isSite := federation.HubOf(v.Federation())
+		if !isSite {
+			k = federation.Pair{Local: v.Chain(), Remote: p.Chain}
+		}
+		h.payment(v.payments.addSent(v, federation.RowKey{Pair: k, Number: v.Federation().Peer(k).Out.Count}))
+	case *market.SiteOpen:
+		peer := p.Hub
+		if peer == v.Chain() {
+			peer = p.Site
+		}
+		h.add(Event{Type: PeerOpened, Chain: peer, Amount: p.Backing})
+	case *market.PeerFreeze:
+		v.onFrozen(federation.Pair{Local: v.Chain(), Remote: p.Peer}, h)
+	case *market.UnclaimedPay:
+		h.add(Event{Type: UnclaimedPaid, Chain: p.Peer, Account: p.To, Amount: p.Amount})
+	}
+}
+
+// onRelayed records a successful UPDATE or DELIVER.
+func (v *View) onRelayed(op, result []byte, h *history) {
+	o, _ := federation.Decode(op)
+	d, ok := o.(*federation.Delivery)
+	if !ok {
+		return
+	}
+	x, k, peer := v.payments, d.Receiver, v.Federation().Peer(d.Receiver)
+	for list := x.unacked[k]; len(list) > 0 && list[0].Row.Number <= peer.Acked; list = list[1:] {
+		x.end(list[0], HandedOver)
+		h.payment(list[0])
+		list[0], x.unacked[k] = nil, list[1:]
+	}
+	for _, r := range federation.Receipts(op, result) {
+		switch r.Outcome {
+		case federation.Credited:
+			v.onReceived(v.State.AccountOf(r.Key), r.Packet, h)
+		case federation.Refunded:
+			v.onRefunded(r.Packet, h)
+		}
+	}
+	if peer.Frozen {
+		v.onFrozen(k, h)
+	}
+}
+
+func (v *View) onReceived(account uint64, packet federation.Packet, h *history) {
+	p := &Payment{Owner: account, Packet: packet, Time: h.time}
+	v.payments.add(p)
+	v.payments.end(p, Received)
+	h.payment(p)
+}
+
+// onRefunded marks a payment as returned only if the return equals it in every field. A Byzantine site can name any
+// nonce, and must not make a sender believe that a payment came back. Its money is credited nevertheless.
+func (v *View) onRefunded(refund federation.Packet, h *history) {
+	sent := refund
+	sent.Kind = federation.Payment
+	p := v.payments.returnable[sent]
+	if p == nil {
+		v.onReceived(refund.Account, refund, h)
+		return
+	}
+	delete(v.payments.returnable, sent)
+	p.State, p.Packet = Returned, refund
+	h.payment(p)
+}
+
+func (v *View) onFrozen(k federation.Pair, h *history) {
+	h.add(Event{Type: PeerFrozen, Chain: k.Remote})
+	for _, p := range v.payments.unacked[k] {
+		p.State = Frozen
+		h.payment(p)
+	}
+}

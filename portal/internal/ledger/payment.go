@@ -1,0 +1,72 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package ledger
+
+import (
+	"encoding/hex"
+
+	"github.com/edgebft/edgebft/internal/federation"
+	"github.com/edgebft/edgebft/internal/service/fedapi"
+)
+
+// PaymentState is how far a payment between ledgers has got, as one of them sees it.
+type PaymentState uint8
+
+// States of a Payment. They are stored in the ledger's file.
+const (
+	Pending    PaymentState = iota // the next ledger has not acknowledged it
+	Frozen                         // that ledger was frozen first
+	HandedOver                     // it is credited unless it is returned; no ledger confirms a credit
+	Returned
+	Received
+)
+
+var paymentStates = [...]string{"pending", "frozen", "handedOver", "returned", "received"}
+
+func (s PaymentState) String() string { return paymentStates[s] }
+
+// Payment is an entry in an account's history of payments to and from other ledgers.
+type Payment struct {
+	// ID orders the payments of one portal.
+	ID    uint64
+	Owner uint64 // the account on this ledger
+	State PaymentState
+	// Packet is the return, if there was one.
+	federation.Packet
+	// Row is the key under which the state stores a payment until it is handed over.
+	Row federation.RowKey
+	// Time is the ledger time of the first state, and Applied the height of the latest.
+	Time, Applied uint64
+}
+
+// Reason returns the cause of a return, or "".
+func (p *Payment) Reason() string {
+	if p.State == Received && p.Kind != federation.Payment {
+		return "unmatchedReturn"
+	}
+	return ReturnReason(p.Kind)
+}
+
+// ReturnReason names a kind of return. It returns "" for a payment.
+func ReturnReason(k federation.Kind) string { return returnReasons[k] }
+
+var returnReasons = map[federation.Kind]string{
+	federation.ReturnUnknownKey: "unknownKey", federation.ReturnUnknownSite: "unknownSite",
+	federation.ReturnFrozen: "frozen", federation.ReturnBacklog: "backlog",
+}
+
+// Chain returns the chain id of the other ledger.
+func (p *Payment) Chain() uint32 {
+	if p.State == Received && p.Kind == federation.Payment {
+		return p.From
+	}
+	return p.To
+}
+
+// Describe returns the payment as the API shows it.
+func (p *Payment) Describe() fedapi.RemotePayment {
+	return fedapi.RemotePayment{
+		State: p.State.String(), Chain: p.Chain(), Key: hex.EncodeToString(p.Key[:]), Sender: p.Account, Nonce: p.Nonce,
+		Amount: p.Amount, Time: p.Time, Reason: p.Reason(),
+	}
+}

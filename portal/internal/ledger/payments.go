@@ -1,0 +1,128 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package ledger
+
+import (
+	"cmp"
+	"encoding/binary"
+	"fmt"
+	"io"
+	"slices"
+
+	"github.com/edgebft/edgebft/internal/federation"
+)
+
+// paymentsKept bounds the payments that are no longer in the state, of about 300 bytes each. The oldest are evicted.
+const paymentsKept = 1 << 15
+
+// payments is the history of remote payments. It always has the pending and frozen ones, which the state bounds.
+type payments struct {
+	lastID     uint64
+	byAccount  map[uint64][]*Payment          // by ID
+	unacked    map[federation.Pair][]*Payment // in the order of each stream
+	ended      []*Payment                     // in the order of eviction
+	returnable map[federation.Packet]*Payment // those in the state HandedOver
+}
+
+// Payments returns the remote payments of an account, by ascending ID.
+func (v *View) Payments(account uint64) []*Payment { return v.payments.byAccount[account] }
+
+// newPayments continues a history, which may be outdated, from a state.
+func newPayments(v *View, known []Payment) *payments {
+	x := &payments{
+		byAccount: map[uint64][]*Payment{}, unacked: map[federation.Pair][]*Payment{},
+		returnable: map[federation.Packet]*Payment{},
+	}
+	f, inState := v.Federation(), map[federation.RowKey]*Payment{}
+	slices.SortFunc(known, func(a, b Payment) int { return cmp.Compare(a.ID, b.ID) })
+	for _, p := range known {
+		x.lastID = p.ID - 1
+		if x.add(&p); p.State <= Frozen && f.Row(p.Row) != nil {
+			inState[p.Row] = &p
+		} else {
+			x.end(&p, max(p.State, HandedOver))
+		}
+	}
+	for _, k := range f.Peers() {
+		peer := f.Peer(k)
+		for n := peer.Acked + 1; n <= peer.Out.Count; n++ {
+			key := federation.RowKey{Pair: k, Number: n}
+			if p := inState[key]; p != nil {
+				x.unacked[k] = append(x.unacked[k], p)
+			} else if row := f.Row(key); row.Kind == federation.Payment && row.From == k.Local {
+				x.addSent(v, key)
+			}
+		}
+		if peer.Frozen || k.Local != f.Chain() { // a restored ledger freezes its peers in its first operation
+			for _, p := range x.unacked[k] {
+				p.State = Frozen
+			}
+		}
+	}
+	return x
+}
+
+func (x *payments) add(p *Payment) {
+	x.lastID++
+	p.ID, x.byAccount[p.Owner] = x.lastID, append(x.byAccount[p.Owner], p)
+}
+
+// addSent adds the pending payment in a row.
+func (x *payments) addSent(v *View, key federation.RowKey) *Payment {
+	packet := v.Federation().Row(key).Packet
+	p := &Payment{Owner: packet.Account, Packet: packet, Row: key, Time: v.Now(), Applied: v.Version()}
+	x.add(p)
+	x.unacked[key.Pair] = append(x.unacked[key.Pair], p)
+	return p
+}
+
+// end sets the state of a payment that has no row, and makes it subject to eviction.
+func (x *payments) end(p *Payment, state PaymentState) {
+	if p.State = state; state == HandedOver {
+		x.returnable[p.Packet] = p
+	}
+	if x.ended = append(x.ended, p); len(x.ended) > paymentsKept {
+		x.evict(x.ended[0])
+		x.ended = x.ended[1:]
+	}
+}
+
+func (x *payments) evict(p *Payment) {
+	delete(x.returnable, p.Packet)
+	list := x.byAccount[p.Owner]
+	copy(list[1:], list[:slices.Index(list, p)]) // p is near the front
+	if list[0], x.byAccount[p.Owner] = nil, list[1:]; len(list) == 1 {
+		delete(x.byAccount, p.Owner)
+	}
+}
+
+// upTo returns copies of the payments that have not changed after a height, in any order.
+func (x *payments) upTo(applied uint64) (copies []Payment) {
+	for _, list := range x.byAccount {
+		for _, p := range list {
+			if p.Applied <= applied {
+				copies = append(copies, *p)
+			}
+		}
+	}
+	return copies
+}
+
+func writePayments(w io.Writer, list []Payment) error {
+	if err := binary.Write(w, binary.BigEndian, uint32(len(list))); err != nil {
+		return err
+	}
+	return binary.Write(w, binary.BigEndian, list)
+}
+
+func readPayments(r io.Reader) (list []Payment, err error) {
+	var count uint32
+	for err = binary.Read(r, binary.BigEndian, &count); err == nil && count > 0; count-- {
+		var p Payment
+		if err = binary.Read(r, binary.BigEndian, &p); p.State > Received {
+			return nil, fmt.Errorf("%d is not a valid state of a payment", p.State)
+		}
+		list = append(list, p)
+	}
+	return list, err
+}
