@@ -19,6 +19,8 @@
 //	internal/broker  the MQTT broker, which enforces access grants
 //	internal/page    the web pages
 //
+// Package internal/exchange relays payments between a federation's sites and its hub.
+//
 // # Persistent state
 //
 // The file ledger in the portal's directory holds the copy and recent receipts. It is written every minute and at

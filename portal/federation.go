@@ -57,7 +57,7 @@ func (p *process) canFederate() error {
 		return errors.New("the validators certify no blocks; run edgebft cluster upgrade")
 	}
 	if length := cluster.OptionsAt(p.cluster, record).Int(scenario.BlockOption); length != 1 {
-		return fmt.Errorf("the cluster's option block is %d, but a federation needs 1", length)
+		return fmt.Errorf("the block length is %d; run edgebft cluster upgrade --set options.block=1", length)
 	}
 	return p.link.CheckAge()
 }

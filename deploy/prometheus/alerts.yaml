@@ -144,6 +144,42 @@ groups:
         annotations:
           summary: "{{ $labels.instance }}: a certificate of the portal expires within 14 days"
 
+      - alert: EdgebftFederation
+        expr: max by (job) (edgebft_portal_hub_up) == 0
+        for: 15m
+        labels: {severity: warning, problem: uplink}
+        annotations:
+          summary: "{{ $labels.job }}: no portal of the site reaches the hub"
+      - alert: EdgebftFederation
+        expr: |
+          max by (job, peer) (edgebft_portal_peer_backlog and edgebft_portal_peer_frozen == 0) > 0
+          unless max by (job, peer) (changes(edgebft_portal_peer_acknowledged_total[5m])) > 0
+        for: 15m
+        labels: {severity: warning, problem: stalled}
+        annotations:
+          summary: "{{ $labels.job }}: chain {{ $labels.peer }} acknowledges no payments"
+      - alert: EdgebftFederation
+        expr: |
+          max by (job, peer) (
+            edgebft_portal_peer_backlog / edgebft_portal_peer_window and edgebft_portal_peer_frozen == 0
+          ) > 0.5
+        labels: {severity: critical, problem: backlog}
+        annotations:
+          summary: "{{ $labels.job }}: the backlog to chain {{ $labels.peer }} exceeds half of its limit"
+      # Freezing is permanent, so this alert ends after an hour.
+      - alert: EdgebftFederation
+        expr: |
+          max by (job, peer) (edgebft_portal_peer_frozen) == 1
+          and min by (job, peer) (min_over_time(edgebft_portal_peer_frozen[1h])) == 0
+        labels: {severity: critical, problem: frozen}
+        annotations:
+          summary: "{{ $labels.job }}: chain {{ $labels.peer }} was frozen"
+      - alert: EdgebftFederation
+        expr: max by (job, peer) (edgebft_portal_peer_unclaimed_tokens) > 0
+        labels: {severity: warning, problem: unclaimed}
+        annotations:
+          summary: "{{ $labels.job }}: chain {{ $labels.peer }} has unclaimed money"
+
       - alert: EdgebftBackupOld
         expr: time() - edgebft_backup_timestamp_seconds > 2 * 86400
         labels: {severity: warning}

@@ -323,3 +323,42 @@ tests:
             exp_annotations: {summary: 'edgebft: the state has 90% of the size that can be transferred or backed up'}
           - exp_labels: {severity: critical, job: followers}
             exp_annotations: {summary: 'followers: the state has 90% of the size that can be transferred or backed up'}
+
+  - name: a site loses its uplink, and its backlog grows
+    interval: 1m
+    input_series:
+      - {series: 'edgebft_portal_hub_up{job="portal",instance="a"}', values: '0x100'}
+      - {series: 'edgebft_portal_hub_up{job="portal",instance="b"}', values: '1x40 0x60'}
+      - {series: 'edgebft_portal_peer_acknowledged_total{job="portal",peer="7"}', values: '0+1x40 40x60'}
+      - {series: 'edgebft_portal_peer_backlog{job="portal",peer="7"}', values: '1x40 1+1x60'}
+      - {series: 'edgebft_portal_peer_window{job="portal",peer="7"}', values: '100x100'}
+      - {series: 'edgebft_portal_peer_frozen{job="portal",peer="7"}', values: '0x100'}
+    alert_rule_test:
+      - {alertname: EdgebftFederation, eval_time: 50m}
+      - alertname: EdgebftFederation
+        eval_time: 99m
+        exp_alerts:
+          - exp_labels: {severity: warning, problem: uplink, job: portal}
+            exp_annotations: {summary: 'portal: no portal of the site reaches the hub'}
+          - exp_labels: {severity: warning, problem: stalled, job: portal, peer: '7'}
+            exp_annotations: {summary: 'portal: chain 7 acknowledges no payments'}
+          - exp_labels: {severity: critical, problem: backlog, job: portal, peer: '7'}
+            exp_annotations: {summary: 'portal: the backlog to chain 7 exceeds half of its limit'}
+
+  - name: a frozen peer alerts until an hour has passed and its money is paid out
+    interval: 5m
+    input_series:
+      - {series: 'edgebft_portal_peer_frozen{job="portal",peer="7"}', values: '0 1x14'}
+      - {series: 'edgebft_portal_peer_unclaimed_tokens{job="portal",peer="7"}', values: '0 9x7 0x7'}
+      - {series: 'edgebft_portal_peer_backlog{job="portal",peer="7"}', values: '99x14'}
+      - {series: 'edgebft_portal_peer_window{job="portal",peer="7"}', values: '100x14'}
+      - {series: 'edgebft_portal_peer_acknowledged_total{job="portal",peer="7"}', values: '0x14'}
+    alert_rule_test:
+      - alertname: EdgebftFederation
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: critical, problem: frozen, job: portal, peer: '7'}
+            exp_annotations: {summary: 'portal: chain 7 was frozen'}
+          - exp_labels: {severity: warning, problem: unclaimed, job: portal, peer: '7'}
+            exp_annotations: {summary: 'portal: chain 7 has unclaimed money'}
+      - {alertname: EdgebftFederation, eval_time: 65m}

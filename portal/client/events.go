@@ -26,6 +26,9 @@ type Event struct {
 	Amount, Until         uint64 `json:",string"`
 	Epoch                 uint32
 	Verdict               string
+	// Chain is the other ledger of a remote payment, and Reason the cause of its return.
+	Chain  uint32
+	Reason string
 }
 
 // Resync is the event type that reports missed events or an outage. The caller must reload its state.

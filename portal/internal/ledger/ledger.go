@@ -279,7 +279,7 @@ func (l *Ledger) Adopt(c *smr.Certificate, s *market.State) error {
 		return l.broken
 	}
 	s.Release(s.Version())
-	l.begin(s, l.view.payments.upTo(confirmed))
+	l.begin(s, l.view.payments.validIn(l.view.Federation(), s.Federation(), confirmed))
 	l.view.Certificate = *c
 	l.arrived = time.Now()
 	l.events = feed{floor: Place{Applied: c.Applied, Index: math.MaxInt32}}

@@ -108,6 +108,18 @@ func (x *payments) upTo(applied uint64) (copies []Payment) {
 	return copies
 }
 
+// validIn is upTo for a transferred state. It omits the payments whose return could be in the skipped blocks, because
+// they would appear to be credited.
+func (x *payments) validIn(old, next federation.View, applied uint64) []Payment {
+	return slices.DeleteFunc(x.upTo(applied), func(p Payment) bool {
+		if p.State > HandedOver || next.Row(p.Row) != nil {
+			return false
+		}
+		peer := next.Peer(p.Row.Pair)
+		return peer == nil || peer.In != old.Peer(p.Row.Pair).In
+	})
+}
+
 func writePayments(w io.Writer, list []Payment) error {
 	if err := binary.Write(w, binary.BigEndian, uint32(len(list))); err != nil {
 		return err

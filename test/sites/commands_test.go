@@ -1,0 +1,121 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build linux
+
+package sites
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/experiments/exit"
+	"github.com/edgebft/edgebft/internal/harness/testenv"
+)
+
+func TestCommandsOpenPayAndFreeze(t *testing.T) {
+	testenv.Campaign(t)
+	hub := newLedger(t, loopback, "quorum", nil).serve()
+	site := newLedger(t, loopback, "xpaxos", hub).serve()
+	refuses := func(l *ledger, message, format string, args ...any) {
+		t.Helper()
+		require.Contains(t, l.as("administrator-1", exit.Usage, format, args...), message)
+	}
+	refuses(site, "does not have the fingerprint", "join %s --fingerprint %s", hub.portal.URL(), site.status().Fingerprint)
+	refuses(site, "both have the chain id", "join %s --fingerprint %s", site.portal.URL(), site.status().Fingerprint)
+	refuses(hub, "only 1000000 left", "join %s --fingerprint %s", site.portal.URL(), site.status().Fingerprint)
+	refuses(hub, "has not joined", "open %s --fingerprint %s", site.portal.URL(), site.status().Fingerprint)
+	open := site.join(hub)
+	require.Contains(t, site.pay(exit.Usage, hub, 1), fmt.Sprint("has not opened chain ", site.chain))
+	refuses(hub, "pays the backing of 1000000", "%s", open)
+	hub.administer("%s", open)
+	refuses(hub, "cannot be opened twice", "%s", open)
+
+	require.Contains(t, site.pay(exit.Usage, hub, 0), "not a valid amount")
+	require.Contains(t, site.pay(exit.Usage, hub, startBalance+1), "has 50000")
+	require.Contains(t, site.as("alice", exit.Usage, "pay 1 --chain 5 --to %x", hub.key("bob")), "has not opened chain 5")
+	require.Zero(t, site.record(alice).Nonce)
+
+	hub.pay(exit.OK, site, 40)
+	hub.killPortal()
+	require.Contains(t, site.pay(exit.OK, hub, 250), "could not check")
+	site.as("alice", exit.OK, "pay 7 --chain %d --to %x", hub.chain, site.key("bob"))
+	site.killPortal()
+	require.Regexp(t, `pending +250 .*\npending +7 `, site.serve().as("alice", exit.OK, "payments"))
+	hub.serve().awaitBalance(bob, startBalance+250)
+	site.awaitBalance(alice, startBalance-250)
+	site.awaitBalance(bob, startBalance+40)
+	require.Regexp(t, `handedOver +250 .*\nreturned +7 .*unknownKey`, site.as("alice", exit.OK, "payments"))
+	requireConserved(hub, site)
+
+	hub.administer("freeze %d", site.chain)
+	require.Contains(t, site.pay(exit.Usage, hub, 1), "frozen")
+	refuses(hub, "has 999790 unclaimed", "payout %d --chain %d --to %d", siteSupply, site.chain, bob)
+	hub.administer("payout %d --chain %d --to %d", site.money(), site.chain, bob)
+	requireConserved(hub)
+}
+
+func TestPortalsRelayThroughFollowers(t *testing.T) {
+	testenv.Long(t)
+	hub := newLedger(t, loopback, "pbft", nil)
+	site := newLedger(t, loopback, "quorum", hub)
+	for _, l := range []*ledger{hub, site} {
+		l.start("portal clock c/portal-1 --timeout 1s")
+		l.reconfigure("follower add c relay-0")
+		l.run(exit.OK, "cluster follower add c leaf-0")
+		leaf := freeAddress(t, loopback)
+		l.start("--join c/followers/leaf-0.leaf --listen %s", leaf)
+		l.serveFlags += " --follow " + leaf
+		l.serve()
+	}
+	hub.open(site)
+	payBothWays(hub, site)
+	hub.reconfigure("member replace c 0")
+	site.reconfigure("member replace c 0")
+	site.killPortal()
+	payBothWays(hub, site.serve())
+}
+
+func TestStandbyTakesOverFromADeadPortalOfTheHub(t *testing.T) {
+	testenv.Long(t)
+	hub := newLedger(t, loopback, "chain", nil).serve()
+	site, preferred := newLedger(t, loopback, "rbft", hub), freeAddress(t, loopback)
+	kill := hub.start("portal serve c/portal-1 --mqtt= --listen %s", preferred)
+	site.serveFlags = "--hub " + preferred + " " + site.serveFlags
+	payBothWays(hub, hub.open(site.serve()))
+	kill()
+	payBothWays(hub, site)
+}
+
+func payBothWays(hub, site *ledger) {
+	atHub, atSite := hub.record(bob).Balance, site.record(bob).Balance
+	site.pay(exit.OK, hub, 250)
+	hub.pay(exit.OK, site, 40)
+	hub.awaitBalance(bob, atHub+250)
+	site.awaitBalance(bob, atSite+40)
+	requireConserved(hub, site)
+}
+
+func TestRestoredLedgersJoinAgain(t *testing.T) {
+	testenv.Long(t)
+	hub := newLedger(t, loopback, "pbft", nil).serve()
+	site := hub.open(newLedger(t, loopback, "chain", hub).serve())
+	payBothWays(hub, site)
+	for _, pair := range [][2]*ledger{{site, hub}, {hub, site}} {
+		restored, other, formerChain, backed := pair[0], pair[1], pair[0].chain, site.chain
+		restored.run(exit.OK, "cluster backup c backup")
+		restored.kill()
+		require.NoError(t, os.Rename(filepath.Join(restored.dir, "c"), filepath.Join(restored.dir, "lost")))
+		restored.run(exit.OK, "cluster restore backup c --cluster lost --keys keys")
+		restored.restart()
+		require.NotEqual(t, formerChain, restored.chain)
+		require.Contains(t, restored.run(exit.OK, "portal federation status --portal %s", restored.portal.URL()), "frozen by a restore")
+		restored.pay(exit.Usage, other, 1)
+		other.administer("freeze %d", formerChain)
+		hub.administer("payout %d --chain %d --to %d", site.money(), backed, hub.account("administrator-0").Number)
+		payBothWays(hub, hub.open(site))
+	}
+}

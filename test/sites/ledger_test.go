@@ -1,0 +1,240 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build linux
+
+package sites
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/experiments/exit"
+	"github.com/edgebft/edgebft/internal/app/founders"
+	"github.com/edgebft/edgebft/internal/harness/testenv"
+	"github.com/edgebft/edgebft/internal/service/fedapi"
+	"github.com/edgebft/edgebft/internal/service/fedclient"
+	"github.com/edgebft/edgebft/internal/system/ports"
+	"github.com/edgebft/edgebft/portal/client"
+	"github.com/edgebft/edgebft/protocols/auth"
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+func TestMain(m *testing.M) { testenv.Main(m) }
+
+// Accounts and money of a trial genesis.
+const (
+	alice, bob   = 12, 13
+	startBalance = 50_000
+	siteSupply   = 1_000_000
+	hubBacking   = 3 * siteSupply
+)
+
+// ledger is a marketplace with one running portal. Its commands run in dir, where the cluster is "c".
+type ledger struct {
+	host
+	t          *testing.T
+	dir        string
+	address    string // of the portal
+	portal     *client.Client
+	serveFlags string
+	killPortal func()
+	chain      uint32
+	validators []int
+}
+
+// newLedger starts the validators of a site of a hub, or of a hub if that is nil.
+func newLedger(t *testing.T, h host, protocol string, hub *ledger) *ledger {
+	if testing.Short() {
+		t.Skip("starts real processes, which the race detector does not see; run without -short")
+	}
+	l := &ledger{host: h, t: t, dir: t.TempDir(), address: freeAddress(t, h), validators: []int{0, 1, 2, 3}}
+	l.portal = client.New("http://" + l.address)
+	backing := hubBacking
+	if hub != nil {
+		backing, l.serveFlags = 0, "--hub "+hub.portal.URL()
+	}
+	if protocol == "xpaxos" {
+		l.validators = l.validators[:3]
+	}
+	l.run(exit.OK, "portal genesis new . --validators %d --backing %d", len(l.validators), backing)
+	t.Cleanup(func() { l.run(exit.OK, "cluster down c") })
+	l.run(exit.OK, "cluster up c --genesis genesis.yaml --keys keys --portals 2 --wait 2m --protocol %s", protocol)
+	return l
+}
+
+func freeAddress(t *testing.T, h host) string {
+	free, err := ports.Free(loopback.ip, 1)
+	require.NoError(t, err)
+	t.Cleanup(func() { require.NoError(t, ports.Release(free...)) })
+	return fmt.Sprintf("%s:%d", h.ip, free[0])
+}
+
+func (l *ledger) command(ctx context.Context, format string, args ...any) *exec.Cmd {
+	line := slices.Concat(l.enter, []string{testenv.Program(l.t, "edgebft")}, strings.Fields(fmt.Sprintf(format, args...)))
+	cmd := exec.CommandContext(ctx, line[0], line[1:]...)
+	cmd.Dir = l.dir
+	return cmd
+}
+
+// run returns the output of a command that must exit with a code.
+func (l *ledger) run(code int, format string, args ...any) string {
+	l.t.Helper()
+	testenv.Program(l.t, "edgebft") // the build does not count towards the timeout
+	ctx, cancel := context.WithTimeout(context.Background(), testenv.Hang)
+	defer cancel()
+	cmd := l.command(ctx, format, args...)
+	out, err := cmd.CombinedOutput()
+	require.Equal(l.t, code, cmd.ProcessState.ExitCode(), "%s: %v: %s", cmd, err, out)
+	return string(out)
+}
+
+// start runs a command until kill is called or the test ends.
+func (l *ledger) start(format string, args ...any) (kill func()) {
+	cmd, log := l.command(context.Background(), format, args...), new(bytes.Buffer)
+	cmd.Stderr, cmd.SysProcAttr = log, &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	require.NoError(l.t, cmd.Start())
+	kill = func() {
+		_ = cmd.Process.Kill()
+		_ = cmd.Wait()
+	}
+	l.t.Cleanup(func() {
+		if kill(); l.t.Failed() {
+			l.t.Logf("%s:\n%s", cmd, log)
+		}
+	})
+	return kill
+}
+
+// serve starts the portal.
+func (l *ledger) serve() *ledger {
+	l.killPortal = l.start("portal serve c --mqtt= --reads 1e6 --listen %s %s", l.address, l.serveFlags)
+	testenv.Eventually(l.t, "the portal has a certified state", func() bool {
+		identity, err := fedclient.Identity(l.t.Context(), l.portal)
+		if err == nil {
+			l.chain = identity.Chain
+		}
+		return err == nil
+	})
+	return l
+}
+
+// kill sends SIGKILL to all processes.
+func (l *ledger) kill() {
+	l.killPortal()
+	for _, v := range l.validators {
+		l.run(exit.OK, "cluster fault kill %d c", v)
+	}
+}
+
+func (l *ledger) restart() {
+	l.run(exit.OK, "cluster up c --wait 2m")
+	l.serve()
+}
+
+// reconfigure runs a cluster command with the approval of two administrators.
+func (l *ledger) reconfigure(command string) {
+	l.run(exit.Usage, "cluster %s", command)
+	for i := range 2 {
+		l.run(exit.OK, "cluster admin approve c/proposal.yaml --key keys/administrator-%d.key", i)
+	}
+	l.run(exit.OK, "cluster %s", command)
+}
+
+// as runs a command under "portal federation" with a party's key.
+func (l *ledger) as(party string, code int, format string, args ...any) string {
+	l.t.Helper()
+	return l.run(code, "portal federation %s --portal %s --key keys/%s.key", fmt.Sprintf(format, args...), l.portal.URL(), party)
+}
+
+// administer runs such a command as two administrators.
+func (l *ledger) administer(format string, args ...any) {
+	l.t.Helper()
+	require.Contains(l.t, l.as("administrator-0", exit.OK, format, args...), "more signatures are needed")
+	require.NotContains(l.t, l.as("administrator-2", exit.OK, format, args...), "more signatures are needed")
+}
+
+// join joins a hub, and returns the command for the hub's administrators.
+func (l *ledger) join(hub *ledger) (open string) {
+	l.administer("join %s --fingerprint %s", hub.portal.URL(), hub.status().Fingerprint)
+	identity := l.run(exit.OK, "portal federation export --portal %s", l.portal.URL())
+	require.NoError(l.t, os.WriteFile(filepath.Join(hub.dir, "site.json"), []byte(identity), 0o600))
+	return "open site.json --fingerprint " + l.status().Fingerprint
+}
+
+func (l *ledger) open(site *ledger) *ledger {
+	l.administer("%s", site.join(l))
+	return site
+}
+
+func (l *ledger) status() *fedapi.Federation {
+	f, err := fedclient.Status(l.t.Context(), l.portal)
+	require.NoError(l.t, err)
+	return f
+}
+
+func (l *ledger) seed(party string) [32]byte {
+	seed, err := founders.ReadSeed(filepath.Join(l.dir, "keys", party+".key"))
+	require.NoError(l.t, err)
+	return seed
+}
+
+func (l *ledger) key(party string) market.Key { return auth.RealApp().Public(l.seed(party)) }
+
+func (l *ledger) account(party string) *client.Account {
+	a, err := l.portal.Account(l.t.Context(), l.seed(party))
+	require.NoError(l.t, err)
+	return a
+}
+
+// pay sends tokens from Alice to the Bob of another ledger.
+func (l *ledger) pay(code int, to *ledger, amount uint64) string {
+	l.t.Helper()
+	return l.as("alice", code, "pay %d --chain %d --to %x", amount, to.chain, to.key("bob"))
+}
+
+func (l *ledger) record(account int) (a struct {
+	Balance, Nonce uint64 `json:",string"`
+},
+) {
+	require.NoError(l.t, l.portal.Get(l.t.Context(), fmt.Sprint("/v1/accounts/", account), &a))
+	return a
+}
+
+func (l *ledger) awaitBalance(account int, want uint64) {
+	l.t.Helper()
+	testenv.Eventually(l.t, fmt.Sprintf("account %d has %d", account, want), func() bool { return l.record(account).Balance == want })
+}
+
+func (l *ledger) awaitUplink(state string) {
+	l.t.Helper()
+	testenv.Eventually(l.t, "the uplink is "+state, func() bool { return l.status().Uplink.State == state })
+}
+
+// money adds up the accounts. The tests lock no money and pay no fees.
+func (l *ledger) money() uint64 {
+	var totals struct {
+		Balances, Stakes uint64 `json:",string"`
+	}
+	require.NoError(l.t, l.portal.Get(l.t.Context(), "/v1/totals", &totals))
+	return totals.Balances + totals.Stakes
+}
+
+// requireConserved checks a federation in which no payment is in flight.
+func requireConserved(hub *ledger, sites ...*ledger) {
+	total := hub.money()
+	for _, site := range sites {
+		require.Equal(hub.t, site.money(), hub.status().Peer(site.chain).Backing)
+		total += site.money()
+	}
+	require.EqualValues(hub.t, siteSupply+hubBacking, total)
+}
