@@ -90,12 +90,16 @@ func (l *ledger) pair(peer *ledger) federation.Pair {
 func (l *ledger) peer(peer *ledger) federation.Peer { return *l.Federation().Peer(l.pair(peer)) }
 
 func (l *ledger) submit(sender uint64, p market.Payload) market.Code {
+	return market.CodeOf(l.Apply(l.sign(sender, p), l.verify))
+}
+
+func (l *ledger) sign(sender uint64, p market.Payload) []byte {
 	w := market.Wallet{
 		Scheme: l.scheme, Chain: l.Chain(), Account: sender, Seed: [32]byte{byte(sender)}, Nonce: l.account(sender).Nonce,
 	}
 	op, err := w.Tx(p)
 	require.NoError(l.t, err)
-	return market.CodeOf(l.Apply(op, l.verify))
+	return op
 }
 
 func (l *ledger) must(sender uint64, p market.Payload) {
