@@ -5,6 +5,7 @@ package figure
 import (
 	"math"
 	"sort"
+	"strconv"
 	"strings"
 
 	"github.com/edgebft/edgebft/experiments/stats"
@@ -18,12 +19,12 @@ func (b *builder) againstN(name string, scale Scale, guides []float64) ([]Panel,
 		return nil, err
 	}
 	p := Panel{X: Axis{Label: "Replicas n", Scale: Log2}, Y: Axis{Label: m.Axis(), Scale: scale}}
-	names, series := b.seriesOf(func(g *stats.Group) string { return g.Value("n") }, "n", "f")
+	names, series := b.seriesOf(func(g *stats.Group) string { return strconv.Itoa(g.Scenario.Validators()) }, "n", "f")
 	for _, gs := range series {
-		sort.SliceStable(gs, func(i, j int) bool { return gs[i].Scenario.N < gs[j].Scenario.N })
+		sort.SliceStable(gs, func(i, j int) bool { return gs[i].Scenario.Validators() < gs[j].Scenario.Validators() })
 	}
 	p.Series, err = b.curves(names, series, m, b.f.Band, func(g *stats.Group) (stats.Summary, string) {
-		return exactly(float64(g.Scenario.N)), ""
+		return exactly(float64(g.Scenario.Validators())), ""
 	})
 	if err != nil {
 		return nil, err

@@ -109,6 +109,9 @@ func Sim(ctx context.Context, w IO, o SimOptions) error {
 		w.noteOwnApplication()
 	}
 	defer heap.Floor()()
+	if s.Federation != nil { // many ledgers keep gigabytes
+		defer heap.Limit(store.Discover("").Host.Usable())()
+	}
 	r, err := o.run(ctx, w, c, s)
 	if err != nil {
 		return err

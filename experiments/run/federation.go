@@ -37,7 +37,7 @@ func simFederation(ctx context.Context, c *scenario.Catalog, s *scenario.Scenari
 	if opt.Sink != nil {
 		return nil, exit.Errorf(exit.Usage, "a federation has no single trace; leave federation out to trace one site")
 	}
-	if s.Federation.OneCluster {
+	if s.Federation.OneCluster != "" {
 		return simOneCluster(ctx, c, s, opt)
 	}
 	f := &federationRun{Federation: fedsim.New(s), s: s, runs: make([]*run, len(s.Ledgers()))}

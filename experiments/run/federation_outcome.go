@@ -72,14 +72,10 @@ func (f *federationRun) describe(committed int64) *result.Federation {
 	for i, busy := range slices.Concat(hub.marks[1].lanes, hub.marks[1].gateways) {
 		p.HubBusy = max(p.HubBusy, result.FixedRatio(min(busy-from[i], window), window))
 	}
-	d := &result.Federation{
-		Sites: f.s.Federation.Sites, Hub: hub.s.Protocol, Payments: p,
+	return &result.Federation{
+		Sites: f.s.Federation.Sites, Validators: f.s.Validators(), Hub: hub.s.Protocol, Payments: p,
 		UplinkBytesPerReq: result.FixedRatio(hub.uplinkBytes(), committed),
 	}
-	for _, x := range f.runs {
-		d.Validators += x.s.N
-	}
-	return d
 }
 
 // uplinkBytes returns the traffic on all uplinks in the window.

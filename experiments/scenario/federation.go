@@ -3,6 +3,7 @@
 package scenario
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -24,7 +25,7 @@ type Federation struct {
 	Hub    FederatedLedger   `key:"hub" doc:"keys in which the hub differs from a site"`
 	Groups []FederatedLedger `key:"groups" doc:"sites that differ from the others"`
 
-	OneCluster bool `key:"one_cluster" doc:"baseline: sites have no ledgers, and the hub's validators, by default one at each site, order all transactions"`
+	OneCluster string `key:"one_cluster" enum:"portals,direct" doc:"baseline: sites have no ledgers, and the hub's validators, by default one at each site, order all transactions; devices use a portal at their site, or are direct clients"`
 }
 
 // UplinkOutage cuts sites off from the hub.
@@ -67,6 +68,14 @@ func (f *Federation) UplinkOf(site int) *Uplink {
 		}
 	}
 	return &f.Uplink
+}
+
+// Validators returns the number of replicas of a resolved scenario, in a federation those of all ledgers.
+func (s *Scenario) Validators() (n int) {
+	for _, l := range s.ledgers {
+		n += l.N
+	}
+	return cmp.Or(n, s.N)
 }
 
 // Ledgers returns a resolved scenario for each ledger of a resolved federation: the hub, and then the sites.

@@ -7,7 +7,6 @@ package scenario
 import (
 	"cmp"
 	"fmt"
-	"strings"
 
 	"github.com/edgebft/edgebft/internal/format/strict"
 	"github.com/edgebft/edgebft/workloads/arrival"
@@ -46,9 +45,9 @@ func (s *Scenario) checkFederation() error {
 		{s.Portals == 0 && s.doc.HasKey("portals"), "portals", "portals relay a federation's payments; write 1 or more"},
 		{len(hub.Sites) > 0, "federation.hub.sites", "only federation.groups have sites; leave this key out"},
 		{hub.Uplink != nil, "federation.hub.uplink", "only sites have uplinks; write federation.uplink"},
-		{f.OneCluster && (f.Sites < 2 || f.Sites > 64), "federation.sites", "one_cluster needs 2 to 64 sites"},
+		{f.OneCluster != "" && (f.Sites < 2 || f.Sites > 64), "federation.sites", "one_cluster needs 2 to 64 sites"},
 		{
-			f.OneCluster && (len(f.Groups)+len(s.Faults)+len(s.Adversaries)+hub.Portals > 0 || s.Membership != nil ||
+			f.OneCluster != "" && (len(f.Groups)+len(s.Faults)+len(s.Adversaries)+hub.Portals > 0 || s.Membership != nil ||
 				hub.Topology != "" || s.Workload.Trace != ""),
 			"federation.one_cluster", "the sites of one cluster are alike; leave out groups, hub.topology, hub.portals " +
 				"and workload.trace, and write faults, adversaries and membership under federation.hub",
@@ -82,8 +81,7 @@ func (s *Scenario) checkSiteNumbers(sites []int, seen map[int]bool, path string)
 
 // checkOverrides refuses files, because the record of a run has only those of the top-level keys.
 func (s *Scenario) checkOverrides(o *FederatedLedger, path string) error {
-	if strings.ContainsAny(o.Topology, `/\`) || strings.HasSuffix(o.Topology, ".yaml") || exists(o.Topology) &&
-		strings.Contains(o.Topology, ".") {
+	if isFileName("topology", o.Topology) {
 		return s.doc.Errorf(path+".topology", "only the top-level topology can be a file; see edgebft list topologies")
 	}
 	if o.Uplink == nil {

@@ -34,7 +34,7 @@ func (s *Scenario) resolveFederation(c *Catalog) error {
 	}
 	f := new(*s.Federation) // it may be shared with a copy of the scenario
 	s.Federation, f.Groups = f, slices.Clone(f.Groups)
-	if f.OneCluster {
+	if f.OneCluster != "" {
 		return s.resolveOneCluster(c)
 	}
 	hub := s.hub(c)
@@ -132,7 +132,8 @@ func (s *Scenario) resolveAt(c *Catalog, l *Scenario, path string) error {
 	own.Files = map[string]*File{s.Topology: s.TopologyFile, s.Costs: s.CostsFile, s.Workload.Trace: s.Workload.TraceFile}
 	l.model, l.doc = model{}, strict.New("")
 	err := errors.Join( // these values are final even where they equal a default
-		l.doc.Set("gateways", "{count: 0, delay: 0}", ""), l.doc.Set("workload.zipf", "0", ""), l.resolveCluster(&own))
+		l.doc.Set("gateways", "{count: 0, delay: 0}", ""), l.doc.Set("workload", "{zipf: 0, timeout: 0}", ""),
+		l.resolveCluster(&own))
 	if e, ok := errors.AsType[*strict.Error](err); ok {
 		return s.doc.Errorf(path+"."+strings.Replace(e.Path, "gateways.mode", "protocol", 1), "%s", e.Msg)
 	}
@@ -140,7 +141,7 @@ func (s *Scenario) resolveAt(c *Catalog, l *Scenario, path string) error {
 	return err
 }
 
-// resolveOneCluster derives the baseline. Each site has a portal, and its devices are wired to that.
+// resolveOneCluster derives the baseline. All hosts of a site are wired, and share its uplink.
 func (s *Scenario) resolveOneCluster(c *Catalog) error {
 	f, l := s.Federation, s.site()
 	o := f.Hub
@@ -152,6 +153,9 @@ func (s *Scenario) resolveOneCluster(c *Catalog) error {
 	l.Clients, l.ClientHosts, l.Gateways.Place = f.Sites*s.Clients, f.Sites*s.ClientHosts, "own"
 	l.Workload.Rate, l.Workload.Keys = strict.Rate(f.Sites)*s.Workload.Rate, f.Sites*s.Workload.Keys
 	l.Transport, l.Timing = "tcp", ""
+	if f.OneCluster == "direct" {
+		l.Gateways = nil
+	}
 	if s.Costs == CostsTopology {
 		m, _ := c.TopologyModel(s.Topology, s.EffectiveTopology()) // resolveCluster has checked it
 		l.Costs = cmp.Or(m.Profiles[0], HostProfile)

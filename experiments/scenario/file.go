@@ -14,10 +14,15 @@ import (
 	"github.com/edgebft/edgebft/internal/format/strict"
 )
 
+// isFileName distinguishes a file from an embedded name in the value of a key.
+func isFileName(key, name string) bool {
+	return strings.ContainsAny(name, `/\`) || strings.HasSuffix(name, ".yaml") || strings.HasSuffix(name, ".yml") ||
+		key == "topology" && csvtable.IsTable(name)
+}
+
 // resolveName checks an embedded name, or reads a file.
 func (s *Scenario) resolveName(c *Catalog, key, name string, known []string, parse func(string, []byte) error) (*File, error) {
-	table := key == "topology" && csvtable.IsTable(name)
-	if !strings.ContainsAny(name, `/\`) && !strings.HasSuffix(name, ".yaml") && !strings.HasSuffix(name, ".yml") && !table {
+	if !isFileName(key, name) {
 		var own *File
 		if key == "topology" {
 			if own = c.Files[name]; own == nil { // files of a recorded scenario come first

@@ -36,7 +36,7 @@ func cells(t *testing.T, name, profile string) []*suite.Cell {
 
 // The embedded suites name what exists: protocols, options, attacks, topologies.
 func TestEmbeddedSuites(t *testing.T) {
-	require.Equal(t, []string{"aliph", "blockchain", "city-day", "contention", "edge", "edge-scale", "faults", "marketplace", "pag", "protocol-claims", "quickstart", "rbft", "rbft-calm", "resilience", "rivals", "scalability", "stress", "turnover", "xpaxos"}, suite.Names())
+	require.Equal(t, []string{"aliph", "blockchain", "city-day", "contention", "edge", "edge-scale", "faults", "federation", "marketplace", "pag", "protocol-claims", "quickstart", "rbft", "rbft-calm", "resilience", "rivals", "scalability", "stress", "turnover", "xpaxos"}, suite.Names())
 	for _, name := range suite.Names() {
 		s, err := suite.Load(name, "")
 		require.NoError(t, err)

@@ -33,7 +33,10 @@ func CutUplinks(s *scenario.Scenario, cluster *assembly.Assembly) error {
 			add(i, protocols.FirstAgent+protocols.NodeID(i)) // its clock
 		}
 	}
-	for i := range s.Federation.Sites {
+	if cluster.Scenario.Gateways == nil {
+		add(0, cluster.Collector())
+	}
+	for i := range cluster.Scenario.Gateways.Options().Count {
 		add(i, cluster.Scenario.GatewayIDs(i)[0])
 	}
 	for i, p := range cluster.Scenario.ClientProcesses() {

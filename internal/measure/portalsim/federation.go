@@ -140,5 +140,6 @@ func (r *relaying) charge(op []byte) {
 	}
 }
 
-// proofCostDivisor relates that cost to the execution of as many bytes of transactions.
-const proofCostDivisor = 4
+// proofCostDivisor relates that cost to the execution of as many bytes of transactions. BenchmarkHub in
+// package federation gives less than a twentieth. The rest covers full deliveries, which execute slower than transactions.
+const proofCostDivisor = 8
