@@ -14,8 +14,8 @@ import (
 
 // UseApplication makes all schedules run an application that the program added, instead of the built-in ones.
 func (sp *Space) UseApplication(name string) error {
-	if sp.gossip || slices.ContainsFunc(sp.chosen, func(s Strategy) bool { return s.throughput || s.Name == portalsStrategy }) {
-		return errors.New("pag and the strategies portals and throughput run only built-in applications")
+	if !sp.isCluster() || slices.ContainsFunc(sp.chosen, func(s Strategy) bool { return s.throughput || s.Name == portalsStrategy }) {
+		return errors.New("pag, federation and the strategies portals and throughput run only built-in applications")
 	}
 	var names []string
 	for _, app := range sp.catalog.Apps {

@@ -79,6 +79,12 @@ func sizeOf(s *scenario.Scenario, out *Outcome) Size {
 	for i := range s.Adversaries {
 		z.Liars += len(s.Adversaries[i].Nodes)
 	}
+	if f := s.Federation; f != nil {
+		z.Faults += len(f.Outages) + len(f.Actions)
+		for _, l := range overridesOf(f) {
+			z.Faults, z.Liars = z.Faults+len(l.Faults), z.Liars+len(l.Adversaries)
+		}
+	}
 	return z
 }
 
@@ -141,7 +147,11 @@ func (h *Hunt) Run(ctx context.Context) (Catch, error) {
 // without is the same schedule for the correct protocol.
 func without(m *zoo.Mistake, s *scenario.Scenario) *scenario.Scenario {
 	c := clone(s)
-	c.Protocol = m.Of.Name
+	if c.Federation != nil {
+		c.Federation.Bug = ""
+	} else {
+		c.Protocol = m.Of.Name
+	}
 	return c
 }
 

@@ -70,7 +70,7 @@ type Summary struct {
 	Unchecked []string `json:"unchecked,omitempty"`
 	// Gaps lists what the campaign could not attack or check.
 	Gaps Gaps `json:"gaps,omitzero"`
-	// Coverage is empty for a protocol whose schedules do not combine features.
+	// Coverage is empty for a protocol whose schedules do not combine features. Federations have only its Paths.
 	Coverage Coverage `json:"coverage,omitzero"`
 	// Events, Requests and Virtual are totals over all runs.
 	Events   uint64        `json:"events"`
@@ -206,6 +206,9 @@ func (c *Campaign) Run(ctx context.Context) (Summary, error) {
 	for _, name := range c.Space.points {
 		r.sum.Points = append(r.sum.Points, PointCounts{PointStats: netsim.PointStats{Name: name}})
 	}
+	if c.Space.federation != "" {
+		r.sum.Coverage.Paths = federationCases()
+	}
 	var workers sync.WaitGroup
 	for range min(jobs, c.Seeds) {
 		workers.Go(func() { r.work(ctx, c.NewRunner()) })
@@ -278,6 +281,9 @@ func (r *tour) finish(sched Schedule, out Outcome, err error) {
 	s := &r.sum
 	s.Ran++
 	r.tally.add(featuresOf(sched.Scenario), out.paths)
+	for name := range out.cases {
+		s.Coverage.Paths[name]++
+	}
 	s.Events += out.Events
 	s.Requests += out.Requests
 	s.Changes += out.Changes
@@ -341,7 +347,7 @@ func (sp *Space) Run(runner Runner, s *scenario.Scenario) (out Outcome, err erro
 	if err := c.Resolve(sp.catalog); err != nil {
 		return Outcome{}, err
 	}
-	if c.Checks.LivenessBound == 0 {
+	if c.Checks.LivenessBound == 0 && c.Federation == nil {
 		c.Checks.LivenessBound = strict.Duration(Bound(sp.entry, c))
 	}
 	defer func() {
@@ -361,6 +367,11 @@ func (sp *Space) Run(runner Runner, s *scenario.Scenario) (out Outcome, err erro
 
 // excuse names the reason why a resolved scenario may make no progress, "" if it has to.
 func (sp *Space) excuse(s *scenario.Scenario) string {
+	for _, l := range s.Ledgers() {
+		if why := sp.excuse(l); why != "" {
+			return why
+		}
+	}
 	faulty := make(map[scenario.Node]bool)
 	for _, a := range s.Adversaries {
 		for _, n := range a.Nodes {

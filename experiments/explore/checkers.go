@@ -34,7 +34,7 @@ func newJudges(x *simulation) *judges {
 		h.Verify = func(c protocols.SigCheck) bool { return c.Valid(x.scheme) }
 	}
 	if x.market != nil {
-		h.NewApplication = x.market.witness
+		h.NewApplication = x.witness
 	}
 	if x.s.Checks.Linearizability && x.s.Workload.App == "kv" && x.s.Gateways == nil { // a batch concerns several keys
 		h.Windows = observe.NewWindows(run.KVModel(), x.s.Checks.Timeout.Std(), x.s.Checks.Timeout.Std())

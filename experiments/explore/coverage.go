@@ -4,6 +4,7 @@ package explore
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -145,10 +146,30 @@ func (t *tally) coverage(e *protocols.Entry) Coverage {
 	return c
 }
 
+// listCases lists the paths of federations in two columns.
+func (c Coverage) listCases() string {
+	if len(c.Paths) == 0 {
+		return ""
+	}
+	var out strings.Builder
+	names := slices.Sorted(maps.Keys(c.Paths))
+	rows := (len(names) + 1) / 2
+	for row := range rows {
+		for i := row; i < len(names); i += rows {
+			fmt.Fprintf(&out, " %6d %s", c.Paths[names[i]], names[i])
+			if i+rows < len(names) {
+				fmt.Fprintf(&out, "%*s", 32-len(names[i]), "")
+			}
+		}
+		out.WriteByte('\n')
+	}
+	return "schedules per case:\n" + out.String() + "A case with 0 was not tested; more seeds may reach it.\n"
+}
+
 // String returns a triangular table of the pairs, and a list of the paths.
 func (c Coverage) String() string {
 	if len(c.Pairs) == 0 {
-		return ""
+		return c.listCases()
 	}
 	var out strings.Builder
 	fmt.Fprintf(&out, "schedules per pair of features (%d distinct combinations):\n%19s", len(c.Combinations), "")

@@ -64,6 +64,9 @@
 // GST, and also beside a Byzantine validator, their lag must be bounded, they must need no state transfer, and relays
 // must gossip in most terms.
 //
+// Federations are explored under the name federation. Each ledger is a simulation with its own protocol, faults and
+// checkers, but its replicas are not required to catch up. Package fedcheck attacks and audits the payments between them.
+//
 // In a schedule with the marketplace the agreed order is replayed on a further copy, which is compared with
 // an independent model of it.
 //

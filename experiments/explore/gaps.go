@@ -26,7 +26,7 @@ type Gaps struct {
 }
 
 func (sp *Space) gaps(sent map[protocols.Tag]uint64) Gaps {
-	if sp.gossip {
+	if !sp.isCluster() {
 		return Gaps{}
 	}
 	byzantine := sp.entry.FaultModel != protocols.Crash

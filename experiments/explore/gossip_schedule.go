@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/federation/bugs"
 	"github.com/edgebft/edgebft/internal/format/strict"
 )
 
@@ -29,6 +30,12 @@ var gossipStrategies = []Strategy{
 
 // Selection returns the argument for NewSpace that explores the protocol of a scenario.
 func Selection(s *scenario.Scenario) string {
+	if f := s.Federation; f != nil {
+		if bugs.Named(f.Bug) != nil {
+			return f.Bug
+		}
+		return bugs.Correct
+	}
 	if s.Gossip != nil && !s.Gossip.Blocks() {
 		return scenario.WayPAG
 	}

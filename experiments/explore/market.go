@@ -53,7 +53,11 @@ func (x *simulation) newWorkload() (*workloads.Workload, error) {
 	spec := s.Spec()
 	spec.Timeout = 0 // a late answer is an answer
 	x.scheme = netsim.AppSchemeOf(&x.Kernel)
-	return workloads.New(spec, workloads.Env{
+	newWorkload := workloads.New
+	if x.federated != nil {
+		newWorkload = x.federated.NewWorkload
+	}
+	return newWorkload(spec, workloads.Env{
 		Scheme: x.scheme, Chain: marketChain, N: s.N, F: s.F, Minimum: x.Entry.FaultModel != protocols.Byzantine,
 		Clients: s.Spread(), Outstanding: x.Entry.Outstanding, Collector: protocols.Group{x.Collector()}, Rules: ledger.MaxRules(),
 		CopyGenesis: spec.Gateways.Portals, // the witness still hashes its own state
@@ -61,10 +65,14 @@ func (x *simulation) newWorkload() (*workloads.Workload, error) {
 }
 
 // witness returns a marketplace that is compared with its model while the agreed order is replayed.
-func (m *market) witness() protocols.Application {
+func (x *simulation) witness() protocols.Application {
+	m := x.market
 	var err error
 	if m.judge, err = marketmodel.NewJudge(m.Genesis); err != nil {
 		panic(err) // workloads.New has checked it
+	}
+	if x.federated != nil {
+		return x.federated.Witness(m.judge, &x.Kernel)
 	}
 	return m.judge
 }

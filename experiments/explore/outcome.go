@@ -83,6 +83,7 @@ type Outcome struct {
 
 	types []netsim.TypeStats
 	paths [pathCount]bool
+	cases map[string]bool // of a federation
 }
 
 // bad reports whether a campaign stops at the outcome.
@@ -162,6 +163,9 @@ func clone(s *scenario.Scenario) *scenario.Scenario {
 	if s.Gossip != nil {
 		g := *s.Gossip
 		c.Gossip = &g
+	}
+	if s.Federation != nil {
+		c.Federation = cloneFederation(s.Federation)
 	}
 	if s.Gateways != nil {
 		c.Gateways = new(*s.Gateways)

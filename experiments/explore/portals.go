@@ -72,11 +72,7 @@ func (sp *Space) drawPortals(s *scenario.Scenario, horizon time.Duration, d draw
 	// A light load reaches only short checkpoint intervals. They also shorten the window that PBFT fills with null
 	// requests after a disk loss.
 	if interval := oneOf(d, "8", "16"); !d.oneIn(8) {
-		for _, o := range sp.entry.Options {
-			if strings.HasSuffix(o.Name, "checkpoint") {
-				s.Options.Set[o.Name] = interval
-			}
-		}
+		sp.setCheckpointInterval(s, interval)
 	}
 	for i := range g.Count {
 		if d.oneIn(3) {
@@ -85,6 +81,14 @@ func (sp *Space) drawPortals(s *scenario.Scenario, horizon time.Duration, d draw
 				Kind: "crash", Nodes: []scenario.Node{portalNode(i)}, At: at,
 				For: oneOf(d, d.during(time.Millisecond, time.Second), strict.Duration(horizon)-at),
 			})
+		}
+	}
+}
+
+func (sp *Space) setCheckpointInterval(s *scenario.Scenario, interval string) {
+	for _, o := range sp.entry.Options {
+		if strings.HasSuffix(o.Name, "checkpoint") {
+			s.Options.Set[o.Name] = interval
 		}
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/edgebft/edgebft/experiments/assembly"
+	"github.com/edgebft/edgebft/experiments/internal/fedcheck"
 	"github.com/edgebft/edgebft/experiments/internal/liveness"
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/netsim"
@@ -44,7 +45,8 @@ type simulation struct {
 	*assembly.Assembly
 	s          *scenario.Scenario
 	harm       bool
-	restarts   *restarts // nil without checks.restarts
+	federated  *fedcheck.Ledger // nil outside a federation
+	restarts   *restarts        // nil without checks.restarts
 	recoveries *recoveries
 	finality   *finality // nil except for XPaxos with checks.timely
 	paths      pathRecorder
@@ -70,6 +72,9 @@ type simulation struct {
 
 // Run implements Runner.
 func (r *Simulator) Run(s *scenario.Scenario) (Outcome, error) {
+	if s.Federation != nil {
+		return r.runFederation(s)
+	}
 	if s.Checks.Throughput {
 		return r.runThroughput(s)
 	}
@@ -84,6 +89,13 @@ func (r *Simulator) Run(s *scenario.Scenario) (Outcome, error) {
 	return out, err
 }
 
+func (x *simulation) begin(parts *assembly.Parts) (*assembly.Assembly, error) {
+	if x.federated != nil {
+		return x.federated.Begin(parts, true)
+	}
+	return parts.Begin(x.s, assembly.Options{Cluster: uint64(x.s.Seed) + 1, Apart: true})
+}
+
 // build makes the simulation of a scenario.
 func (x *simulation) build(r *Simulator) error {
 	s := x.s
@@ -91,7 +103,7 @@ func (x *simulation) build(r *Simulator) error {
 		return err
 	}
 	var err error
-	if x.Assembly, err = r.parts.Begin(s, assembly.Options{Cluster: uint64(s.Seed) + 1, Apart: true}); err != nil {
+	if x.Assembly, err = x.begin(r.parts); err != nil {
 		return err
 	}
 	reordering := *x.Topology // shared with other runs
@@ -226,17 +238,11 @@ func (x *simulation) run() (Outcome, error) {
 	if ended {
 		return out, nil
 	}
-	late, isLate := x.liveness.Violation()
 	switch {
 	case exhausted:
 		out.Verdict, out.Invariant = Undecided, "budget"
 		out.Detail = fmt.Sprintf("%d events and still %d requests unanswered (%s)", out.Events, out.Requests-out.Answered, x.progress)
-	case x.waiting() > 0:
-		out.Verdict, out.Invariant = NoProgress, "liveness"
-		out.Detail = fmt.Sprintf("%d of %d requests unanswered %s after GST (%s)", out.Requests-out.Answered, out.Requests, bound.Round(time.Millisecond), x.progress)
-	case isLate:
-		out.Verdict, out.Invariant, out.At, out.Node = NoProgress, late.Invariant, late.At, late.Node
-		out.Detail = fmt.Sprintf("%s (%s)", late.Detail, x.progress)
+	case x.checkAnswers(&out, bound):
 	case !x.settled():
 		out.Verdict, out.Invariant, out.Node = NoProgress, "convergence", x.progress.behind(x.target)
 		out.Detail = fmt.Sprintf("replica %d did not catch up within %s after GST (%s)", out.Node, bound.Round(time.Millisecond), x.progress)
@@ -255,6 +261,19 @@ func (x *simulation) run() (Outcome, error) {
 		out.Verdict, out.Invariant = Excused, ExcuseAnarchyStalled
 	}
 	return out, nil
+}
+
+// checkAnswers sets the verdict and returns true if a request is unanswered or was answered late.
+func (x *simulation) checkAnswers(out *Outcome, bound time.Duration) bool {
+	switch late, isLate := x.liveness.Violation(); {
+	case x.waiting() > 0:
+		out.Verdict, out.Invariant = NoProgress, "liveness"
+		out.Detail = fmt.Sprintf("%d of %d requests unanswered %s after GST (%s)", out.Requests-out.Answered, out.Requests, bound.Round(time.Millisecond), x.progress)
+	case isLate:
+		out.Verdict, out.Invariant, out.At, out.Node = NoProgress, late.Invariant, late.At, late.Node
+		out.Detail = fmt.Sprintf("%s (%s)", late.Detail, x.progress)
+	}
+	return out.Verdict == NoProgress
 }
 
 // explainStall adds what helps to find the cause of a run without progress.

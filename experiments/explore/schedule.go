@@ -39,6 +39,9 @@ func (sp *Space) Draw(seed int64) Schedule {
 		pick -= sp.chosen[i].weight
 	}
 	st := sp.chosen[i]
+	if sp.federation != "" {
+		return sp.drawFederation(seed, st)
+	}
 	if sp.gossip {
 		return sp.members(seed, st)
 	}

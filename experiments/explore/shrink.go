@@ -37,6 +37,9 @@ func Shrink(sp *Space, runner Runner, f *Finding, budget int) Shrunk {
 	if sh.best.Scenario.Checks.Timely { // its invariants depend on the network and the length of the load
 		passes = []func() bool{sh.faults, sh.features, sh.adversaries, sh.clients, sh.size, sh.members, sh.withinFaults}
 	}
+	if sh.best.Scenario.Federation != nil {
+		passes = []func() bool{sh.federation, sh.ledgers, sh.clients, sh.requests}
+	}
 	for changed := true; changed && !sh.spent(); {
 		changed = false
 		for _, pass := range passes {

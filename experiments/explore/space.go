@@ -3,6 +3,7 @@
 package explore
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"sort"
@@ -12,6 +13,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/internal/consensus/edge"
 	"github.com/edgebft/edgebft/internal/consensus/stealth"
+	"github.com/edgebft/edgebft/internal/federation/bugs"
 	"github.com/edgebft/edgebft/internal/measure/portalsim"
 	"github.com/edgebft/edgebft/netsim/topology"
 	"github.com/edgebft/edgebft/protocols"
@@ -41,12 +43,18 @@ type Space struct {
 	restricted string // names of chosen, if not all that apply
 	key        uint64
 	twinRounds int // see EnumerateTwins
+	// federation is the name of a space of federations, and ledgers has the spaces of their protocols.
+	federation string
+	ledgers    []*Space
 }
 
 // NewSpace returns the space of a protocol of the catalog, or of a composition as
-// scenario.Select reads it, or of the gossip (pag). names restricts it to some strategies; none means all
-// that apply to the protocol.
+// scenario.Select reads it, of the gossip (pag), or of federations (federation). names restricts it to some
+// strategies; none means all that apply to the protocol.
 func NewSpace(c *scenario.Catalog, protocol string, names ...string) (*Space, error) {
+	if _, err := c.Registry.Lookup(protocol); err != nil && (protocol == bugs.Correct || bugs.Named(protocol) != nil) {
+		return newFederationSpace(c, protocol, names)
+	}
 	gossip := protocol == scenario.WayPAG
 	if gossip { // relays run PAG too, but their schedules are those of a cluster
 		protocol, gossip = committee, !slices.Equal(names, []string{followersStrategy})
@@ -96,8 +104,11 @@ func (sp *Space) Name() string {
 	if sp.gossip {
 		return scenario.WayPAG
 	}
-	return sp.entry.Name
+	return cmp.Or(sp.federation, sp.entry.Name)
 }
+
+// isCluster reports whether the schedules are about the protocol of entry.
+func (sp *Space) isCluster() bool { return !sp.gossip && sp.federation == "" }
 
 // WithoutPoints switches all points off: only the faults of a schedule happen. All other draws of a seed stay
 // as they were.
@@ -116,7 +127,7 @@ func (sp *Space) Harm() { sp.harm = true }
 
 // Fix gives an option of the protocol one value in all schedules: name=value.
 func (sp *Space) Fix(option string) error {
-	if name, _, ok := strings.Cut(option, "="); !ok || sp.compose != nil {
+	if name, _, ok := strings.Cut(option, "="); !ok || sp.compose != nil || sp.federation != "" {
 		return fmt.Errorf("option %q cannot be fixed; write name=value, for one protocol and no composition", name)
 	}
 	sp.fixed = append(sp.fixed, option)
@@ -158,6 +169,8 @@ func (sp *Space) choose(names []string) error {
 	strategies := strategies
 	if sp.gossip {
 		strategies = gossipStrategies
+	} else if sp.federation != "" {
+		strategies = federationStrategies
 	}
 	var usable, usual []string
 	for _, s := range strategies {
@@ -203,7 +216,7 @@ func (sp *Space) choose(names []string) error {
 // exclude throughput and devices, whose limits are meant for the default options. Any but edge also exclude the
 // strategies that combine features.
 func (sp *Space) periodic() []Strategy {
-	if sp.gossip || sp.restricted != "" {
+	if !sp.isCluster() || sp.restricted != "" {
 		return nil
 	}
 	var list []Strategy
@@ -265,7 +278,7 @@ func (sp *Space) unusable(s Strategy) string {
 }
 
 func (sp *Space) combinesFeatures() bool {
-	return sp.compose == nil && !sp.gossip && statesTimeliness(sp.entry)
+	return sp.compose == nil && sp.isCluster() && statesTimeliness(sp.entry)
 }
 
 func (sp *Space) attack(name string) *protocols.Attack {

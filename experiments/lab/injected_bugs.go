@@ -19,6 +19,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/experiments/sweep"
 	"github.com/edgebft/edgebft/internal/consensus/zoo"
+	"github.com/edgebft/edgebft/internal/federation/bugs"
 	"github.com/edgebft/edgebft/protocols"
 )
 
@@ -37,7 +38,7 @@ func explored(w IO) *scenario.Catalog {
 
 // checkZoo hunts for the known mistakes, all or those that are named.
 func checkZoo(ctx context.Context, w IO, o CheckOptions) error {
-	mistakes, err := selectMistakes(o.Mistakes)
+	mistakes, err := selectMistakes(o.Mistakes, o.Strategies)
 	if err != nil {
 		return err
 	}
@@ -94,8 +95,22 @@ func checkZoo(ctx context.Context, w IO, o CheckOptions) error {
 	return err
 }
 
-func selectMistakes(names []string) ([]zoo.Mistake, error) {
+// allMistakes returns the injected bugs of protocols and of federations.
+func allMistakes() []zoo.Mistake {
 	all := catalog.Mistakes()
+	for _, b := range bugs.All() {
+		all = append(all, zoo.Mistake{
+			Name: b.Name, Of: protocols.Entry{Name: bugs.Correct}, Wrong: b.Wrong, Breaks: b.Breaks, Source: zoo.Own,
+		})
+	}
+	return all
+}
+
+func selectMistakes(names, strategies []string) ([]zoo.Mistake, error) {
+	if len(names) == 0 && len(strategies) > 0 { // federations have other strategies
+		return catalog.Mistakes(), nil
+	}
+	all := allMistakes()
 	if len(names) == 0 {
 		return all, nil
 	}
@@ -155,7 +170,7 @@ func printZoo(w IO, caught []explore.Catch) error {
 // listMistakes describes the mistakes for edgebft list.
 func listMistakes() []listed {
 	var all []listed
-	for _, m := range catalog.Mistakes() {
+	for _, m := range allMistakes() {
 		all = append(all, listed{Name: m.Name, Doc: m.Wrong, Of: m.Of.Name, Breaks: m.Breaks, Paper: m.Source})
 	}
 	return all

@@ -22,13 +22,16 @@ const Forks = "forks"
 
 // CheckOnly reports whether the scenario has keys that only edgebft check supports.
 func (s *Scenario) CheckOnly() bool {
-	return len(s.Points) > 0 || s.Schedule.Kind == PCTCP || s.Schedule.Kind == Rounds || s.Schedule.Kind == Forks ||
+	return s.Federation.checkOnly() ||
+		len(s.Points) > 0 || s.Schedule.Kind == PCTCP || s.Schedule.Kind == Rounds || s.Schedule.Kind == Forks ||
 		s.Checks.Throughput || s.Checks.Restarts || s.Checks.Timely
 }
 
 // checkExploration validates the checks and faults that serve the search for bugs.
 func (s *Scenario) checkExploration(c *Catalog, e *protocols.Entry) error {
 	switch {
+	case s.Federation.checkOnly() && !c.Explores:
+		return s.doc.Errorf("federation", "actions and bug are for edgebft check --scenario only; leave them out")
 	case s.Checks.Throughput && !c.Explores:
 		return s.doc.Errorf("checks.throughput", "only edgebft check compares a run with a fault-free one; use edgebft check --scenario, or set it to false")
 	case s.Checks.Timely && !c.Explores:

@@ -26,6 +26,9 @@ type Federation struct {
 	Groups []FederatedLedger `key:"groups" doc:"sites that differ from the others"`
 
 	OneCluster string `key:"one_cluster" enum:"portals,direct" doc:"baseline: sites have no ledgers, and the hub's validators, by default one at each site, order all transactions; devices use a portal at their site, or are direct clients"`
+
+	Actions []FederationAction `key:"actions" later:"1" doc:"attacks and further transactions; for edgebft check only"`
+	Bug     string             `key:"bug" later:"1" doc:"bug injected into the rules of all ledgers; for edgebft check only"`
 }
 
 // UplinkOutage cuts sites off from the hub.

@@ -27,7 +27,7 @@ prints the commands that replay and trace it.
 
 With --zoo, the command searches for injected bugs: protocol variants that break one rule, some taken from published
 protocols. This measures how effective the search is. To list the bugs, run "edgebft list mistakes".`,
-		Example: "  edgebft check --protocol pbft --seeds 100000\n  edgebft check --protocol jolteon --twins 3\n  edgebft check --zoo\n  edgebft check --zoo pbft-lowest-view etcd-raft-old-terms",
+		Example: "  edgebft check --protocol pbft --seeds 100000\n  edgebft check --protocol jolteon --twins 3\n  edgebft check --protocol federation\n  edgebft check --zoo\n  edgebft check --zoo pbft-lowest-view etcd-raft-old-terms",
 	}
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if o.Mistakes = args; o.Zoo && !cmd.Flags().Changed("seeds") {
@@ -55,7 +55,7 @@ protocols. This measures how effective the search is. To list the bugs, run "edg
 		return lab.Check(cmd.Context(), c.io(), o)
 	}
 	f := cmd.Flags()
-	f.StringVar(&o.Protocol, "protocol", "pbft", "protocol name, a composition such as '[zlight, {backup: {over: pbft}}]', or pag (gossip and membership)")
+	f.StringVar(&o.Protocol, "protocol", "pbft", "protocol name, a composition such as '[zlight, {backup: {over: pbft}}]', pag (gossip and membership), or federation (payments between ledgers)")
 	f.StringVar(&o.Workload, "workload", "", "run this application of your own program instead of the built-in ones")
 	f.Int64Var(&o.First, "first-seed", 1, "first seed")
 	f.IntVar(&o.Seeds, "seeds", 1000, "number of seeds")

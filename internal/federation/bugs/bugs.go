@@ -15,6 +15,9 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
+// Correct is the name under which the rules without a bug are explored.
+const Correct = "federation"
+
 // Bug is a variant of the rules.
 type Bug struct {
 	// Name, Wrong and Breaks are as in zoo.Mistake.

@@ -15,16 +15,11 @@ import (
 // Ordered reports whether a rejected payment is among the first applied operations of the ledger that it names.
 type Ordered func(p federation.Packet, applied uint64) bool
 
-// State is a marketplace with a bug.
+// State executes operations on a marketplace with a bug.
 type State struct {
-	*market.State
+	State   *market.State
 	Bug     *Bug
 	Ordered Ordered
-}
-
-// Apply implements protocols.Application.
-func (s *State) Apply(op []byte, verify protocols.Verify) []byte {
-	return s.ApplyEach(op, verify, func(_, _ []byte) {})
 }
 
 // ApplyEach replaces market.State.ApplyEach. The correct ledger gets a malformed stand-in for each relayed operation.
@@ -66,7 +61,7 @@ func encodeResult(body []byte, err error) []byte {
 }
 
 func (s *State) applyRelayed(op []byte, verify protocols.Verify) ([]byte, error) {
-	l := s.Federation().(federation.Ledger)
+	l := s.State.Federation().(federation.Ledger)
 	o, _ := federation.Decode(op) // nil if malformed
 	if d, ok := o.(*federation.Delivery); ok {
 		a := &attempt{Delivery: d, ledger: l, row: l.Peer(d.Receiver), verify: verify, ordered: s.Ordered}

@@ -3,8 +3,8 @@
 package fedtest
 
 import (
-	"github.com/edgebft/edgebft/internal/app/merkle"
 	"github.com/edgebft/edgebft/internal/federation"
+	"github.com/edgebft/edgebft/internal/federation/forge"
 )
 
 // Forge returns a delivery that the validators certify although no state has its packets. known is the receiver's row
@@ -12,19 +12,8 @@ import (
 func (c *Cluster) Forge(
 	receiver federation.Pair, known *federation.Peer, acks uint64, packets ...federation.Packet,
 ) *federation.Delivery {
-	k := receiver.Reverse()
-	d := &federation.Delivery{
-		Header: federation.Header{Receiver: receiver, Validators: c.Validators()},
-		Sender: federation.Peer{Terms: known.Terms, Out: known.In, In: federation.Stream{Count: acks}},
-		After:  known.In.Count, Packets: packets,
-	}
-	for i := range packets {
-		d.Sender.Out = d.Sender.Out.Extend(k, &packets[i])
-	}
-	var tree merkle.Tree
-	tree.Set(federation.Table, k.Append(nil), d.Sender.Append(nil))
-	d.SenderProof, _ = tree.Prove(merkle.Path(federation.Table, k.Append(nil)))
-	d.Certificate = *c.Certify(c.Epoch(), 1, tree.Root())
+	d := forge.Delivery(federation.Header{Receiver: receiver, Validators: c.Validators()}, known, acks, packets...)
+	d.Certificate = *c.Certify(c.Epoch(), 1, d.Certificate.Root)
 	return d
 }
 

@@ -1,0 +1,200 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package explore
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/edgebft/edgebft/experiments/internal/fedcheck"
+	"github.com/edgebft/edgebft/experiments/internal/fedsim"
+	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/federation/audit"
+	"github.com/edgebft/edgebft/netsim/observe"
+	"github.com/edgebft/edgebft/protocols"
+)
+
+// federationRun has one simulation for each ledger, with all checkers of a single cluster.
+type federationRun struct {
+	*fedcheck.Check
+	sims []*simulation
+	errs []error // by ledger
+	// After calm, all payments must end within bound.
+	calm, now protocols.Time
+	bound     time.Duration
+}
+
+// runFederation implements Run. A trace shows the ledger of the finding, or else the hub.
+func (r *Simulator) runFederation(s *scenario.Scenario) (Outcome, error) {
+	out, ledger, err := r.traceLedger(s, -1)
+	if err == nil && r.Sink != nil {
+		out, _, err = r.traceLedger(s, ledger)
+	}
+	return out, err
+}
+
+func (r *Simulator) traceLedger(s *scenario.Scenario, traced int) (out Outcome, ledger int, err error) {
+	f, err := r.newFederationRun(s, traced)
+	if err != nil {
+		return out, 0, err
+	}
+	f.play()
+	out, ledger = f.outcome()
+	return out, ledger, nil
+}
+
+func (r *Simulator) newFederationRun(s *scenario.Scenario, traced int) (*federationRun, error) {
+	if err := honours(s); err != nil {
+		return nil, err
+	}
+	check, err := fedcheck.New(s)
+	if err != nil {
+		return nil, err
+	}
+	f := &federationRun{Check: check, errs: make([]error, len(check.Ledgers))}
+	for i, l := range f.Ledgers {
+		x, own := &simulation{s: l.Scenario, harm: r.Harm, progress: newProgress(l.Scenario), federated: l}, *r
+		if i != traced {
+			own.Sink = nil
+		}
+		if err := x.build(&own); err != nil {
+			return nil, fmt.Errorf("%v: %w", l, err)
+		}
+		if x.judges.blind {
+			return nil, fmt.Errorf("%v: the audit cannot replay the requests of Byzantine clients; use federation.actions", l)
+		}
+		f.sims, f.bound = append(f.sims, x), max(f.bound, cmp.Or(x.s.Checks.LivenessBound.Std(), Bound(x.Entry, x.s)))
+		f.calm = max(f.calm, protocols.Time(max(check.CalmAt(), CalmAt(x.s), x.s.Window.Total())))
+	}
+	return f, f.Connect()
+}
+
+func (f *federationRun) play() {
+	waits := func(x *simulation) bool { return x.waiting() > 0 }
+	for f.now <= f.calm || f.now < f.calm.Add(f.bound) && (f.Unsettled() != "" || slices.ContainsFunc(f.sims, waits)) {
+		f.now = f.now.Add(fedsim.Step)
+		for i, x := range f.sims {
+			if f.errs[i] = x.advance(f.now); f.errs[i] != nil || x.stopped {
+				return
+			}
+		}
+		if f.Auditor.Check() != nil {
+			return
+		}
+		f.Exchange(f.now)
+	}
+}
+
+// outcome also returns the ledger at which a finding shows.
+func (f *federationRun) outcome() (Outcome, int) {
+	parts := make([]Outcome, len(f.sims))
+	for i, x := range f.sims {
+		parts[i], _ = x.outcome(f.errs[i])
+		f.noteCases(i, &parts[i])
+	}
+	found, ledger := f.verdict(parts)
+	out := Outcome{
+		Verdict: found.Verdict, Invariant: found.Invariant, At: found.At, Node: found.Node, Stalled: found.Stalled,
+		Virtual: time.Duration(f.now), cases: f.Reached,
+	}
+	if out.Verdict != OK {
+		out.Detail = fmt.Sprintf("%v (chain %d): %s", f.Ledgers[ledger], f.Ledgers[ledger].Chain, found.Detail)
+	}
+	for i := range parts {
+		out.addTotals(&parts[i])
+	}
+	switch {
+	case !out.Anarchy || parts[ledger].Verdict == Violation: // each ledger's own safety needs no other ledger
+	case out.Verdict == Violation:
+		out.Verdict, out.Invariant = Excused, ExcuseAnarchy
+	case out.Verdict > Excused:
+		out.Verdict, out.Invariant = Excused, ExcuseAnarchyStalled
+	}
+	return out, ledger
+}
+
+func (o *Outcome) addTotals(p *Outcome) {
+	o.TraceHash = fmt.Sprintf("%x", sha256.Sum256([]byte(o.TraceHash+p.TraceHash)))[:len(p.TraceHash)]
+	o.Requests, o.Answered, o.Offered = o.Requests+p.Requests, o.Answered+p.Answered, o.Offered+p.Offered
+	o.Changes, o.Recoveries, o.Untriggered = o.Changes+p.Changes, o.Recoveries+p.Recoveries, o.Untriggered+p.Untriggered
+	o.Events, o.Anarchy = o.Events+p.Events, o.Anarchy || p.Anarchy
+}
+
+// verdict returns the first finding, with causes before their effects.
+func (f *federationRun) verdict(parts []Outcome) (Outcome, int) {
+	found := func(v Verdict, invariant, detail string) Outcome {
+		return Outcome{Verdict: v, Invariant: invariant, Detail: detail, At: f.now, Node: protocols.Nobody}
+	}
+	unsafe := slices.IndexFunc(parts, func(p Outcome) bool { return p.Verdict == Violation })
+	if unsafe < 0 {
+		unsafe = slices.IndexFunc(parts, func(p Outcome) bool { return p.Verdict == Excused })
+	}
+	if v := f.Auditor.Finish(); v != nil && (unsafe < 0 || parts[unsafe].Invariant == observe.Application) {
+		return found(Violation, v.Invariant, v.Detail), f.Index(v.Chain)
+	}
+	if unsafe >= 0 {
+		return parts[unsafe], unsafe
+	}
+	if i := slices.IndexFunc(f.sims, func(x *simulation) bool { return x.stopped }); i >= 0 {
+		return found(Undecided, "budget", fmt.Sprintf("stopped after %d events (%s)", parts[i].Events, f.sims[i].progress)), i
+	}
+	for i, x := range f.sims {
+		out := parts[i]
+		if x.judges.finish(&out); x.checkAnswers(&out, f.bound) {
+			x.explainStall(&out)
+		}
+		if out.Verdict != OK {
+			return out, i
+		}
+	}
+	if rest := f.Unsettled(); rest != "" {
+		out := found(NoProgress, audit.Settlement, fmt.Sprintf("%s after GST, %s", f.bound, rest))
+		out.Stalled = f.calm
+		return out, 0
+	}
+	return found(OK, "", ""), 0
+}
+
+// Cases of single ledgers, in addition to fedcheck.Cases.
+const (
+	caseByzantine    = "ledger: Byzantine replica"
+	caseReplicaCrash = "ledger: replica crash"
+	casePortalCrash  = "ledger: portal crash"
+)
+
+var ledgerPaths = []rarePath{pathViewChange, pathSwitch, pathTransfer, pathRecovery}
+
+// federationCases returns a zero for each case that a campaign counts.
+func federationCases() map[string]int {
+	cases := map[string]int{caseByzantine: 0, caseReplicaCrash: 0, casePortalCrash: 0}
+	for _, name := range fedcheck.Cases() {
+		cases[name] = 0
+	}
+	for _, path := range ledgerPaths {
+		cases["ledger: "+pathNames[path]] = 0
+	}
+	for _, name := range federatedProtocols {
+		cases["hub: "+name], cases["site: "+name] = 0, 0
+	}
+	return cases
+}
+
+func (f *federationRun) noteCases(ledger int, out *Outcome) {
+	s := f.sims[ledger].s
+	f.Reach("hub: "+s.Protocol, ledger == 0)
+	f.Reach("site: "+s.Protocol, ledger > 0)
+	f.Reach(caseByzantine, len(s.Byzantine()) > 0)
+	for _, path := range ledgerPaths {
+		f.Reach("ledger: "+pathNames[path], out.paths[path])
+	}
+	for _, fault := range s.Faults {
+		if fault.Kind == "crash" && fault.On == nil && len(fault.Nodes) > 0 {
+			_, isPortal := fault.Nodes[0].Gateway()
+			f.Reach(casePortalCrash, isPortal)
+			f.Reach(caseReplicaCrash, !isPortal)
+		}
+	}
+}

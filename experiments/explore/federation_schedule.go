@@ -1,0 +1,234 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package explore
+
+import (
+	"strconv"
+	"time"
+
+	"github.com/edgebft/edgebft/experiments/internal/fedcheck"
+	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/consensus/edge"
+	"github.com/edgebft/edgebft/internal/federation"
+	"github.com/edgebft/edgebft/internal/federation/bugs"
+	"github.com/edgebft/edgebft/internal/federation/hostile"
+	"github.com/edgebft/edgebft/internal/format/strict"
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/epoch"
+	"github.com/edgebft/edgebft/workloads"
+)
+
+// federatedProtocols are drawn for each ledger. The first speculativeProtocols of them can roll back.
+var federatedProtocols = []string{"quorum", "chain", "xpaxos", "rbft", "pbft"}
+
+const speculativeProtocols = 3
+
+// federationHorizon is the end of the faults and the load.
+const federationHorizon = 8 * time.Second
+
+// Each strategy of federations makes one feature certain or likely. The others are still drawn.
+const (
+	fedCrashes   = "crashes"
+	fedByzantine = "byzantine"
+	fedRollbacks = "rollbacks"
+	fedMembers   = "members"
+	fedRelayers  = "relayers"
+	fedSite      = "byzantine-site"
+)
+
+var federationStrategies = []Strategy{
+	{Name: fedCrashes, weight: 3, Doc: "replicas and portals crash and restart"},
+	{Name: fedByzantine, weight: 2, Doc: "each ledger has a Byzantine replica"},
+	{Name: fedRollbacks, weight: 2, Doc: "speculative protocols, with a replica that executes but cannot send"},
+	{Name: fedMembers, weight: 2, Doc: "validators are replaced during an outage, and their retired keys then sign"},
+	{Name: fedRelayers, weight: 4, Doc: "hostile relayers, and a Byzantine portal at the hub"},
+	{Name: fedSite, weight: 3, Doc: "all validators of one site are Byzantine"},
+}
+
+// newFederationSpace returns the space of the correct rules or of an injected bug. Their schedules are the same.
+func newFederationSpace(c *scenario.Catalog, name string, strategies []string) (*Space, error) {
+	var ledgers []*Space
+	for _, protocol := range federatedProtocols {
+		l, err := NewSpace(c, protocol)
+		if err != nil {
+			return nil, err
+		}
+		ledgers = append(ledgers, l)
+	}
+	last := ledgers[len(ledgers)-1]
+	sp := &Space{entry: last.entry, catalog: last.catalog, key: hash(bugs.Correct), federation: name, ledgers: ledgers}
+	return sp, sp.choose(strategies)
+}
+
+// federationDraw draws one schedule.
+type federationDraw struct {
+	draw
+	*scenario.Federation
+	space    *Space
+	strategy string
+}
+
+// has is true in the named strategy, and otherwise once in n times.
+func (d *federationDraw) has(strategy string, n int) bool {
+	return d.oneIn(n) || d.strategy == strategy
+}
+
+func (d *federationDraw) site() int { return 1 + d.IntN(d.Sites) }
+
+func (sp *Space) drawFederation(seed int64, st Strategy) Schedule {
+	s := sp.newScenario(seed, st)
+	s.Federation, s.Gateways = new(scenario.Federation), new(scenario.Gateways)
+	s.Federation.SetDefaults()
+	s.Gateways.SetDefaults()
+	d := &federationDraw{sp.stream(seed, "federation"), s.Federation, sp, st.Name}
+	if sp.federation != bugs.Correct {
+		d.Bug = sp.federation
+	}
+	s.Topology, s.Transport, s.Costs = oneOf(d.draw, "lan-1ms", "lan-10ms"), "stream", scenario.CostsNone
+	if d.oneIn(8) {
+		s.Transport = "tcp"
+	}
+	s.Checks.Linearizability, s.Window = false, scenario.Window{Measure: strict.Duration(federationHorizon)}
+	s.Clients, s.ClientHosts, s.Gateways.Mode, s.Gateways.Place = 2, 1, "portal", "own"
+	w := &s.Workload
+	w.App, w.Kind, w.Keys, w.Mix = "market", workloads.Closed, 1, map[string]int{"transfer": 1}
+	w.Think, w.Timeout = d.during(2*time.Second, 4*time.Second), strict.Duration(time.Hour)
+	w.Options.Set = map[string]string{"tick": "5s", "users": "8"}
+	d.Sites, d.Remote, d.Window = oneOf(d.draw, 1, 2, 2, 2, 2, 3), 750_000, oneOf(d.draw, 1, 2, 4, 8, 16, federation.MaxWindow)
+
+	d.Hub = d.ledger(nil)
+	for site := 1; site <= d.Sites; site++ {
+		if d.Groups = append(d.Groups, d.ledger([]int{site})); d.oneIn(3) {
+			at := d.during(0, federationHorizon*3/4)
+			d.Outages = append(d.Outages,
+				scenario.UplinkOutage{Sites: []int{site}, At: at, For: d.during(100*time.Millisecond, 3*federationHorizon/2)})
+		}
+	}
+	if d.transactions(); !sp.benign {
+		d.relayers()
+		d.byzantineSite()
+	}
+	return Schedule{Seed: seed, Strategy: st.Name, Scenario: s, restricted: sp.restricted, benign: sp.benign, harm: sp.harm}
+}
+
+// ledger draws the hub or one site, with default timeouts.
+func (d *federationDraw) ledger(sites []int) scenario.FederatedLedger {
+	sp := oneOf(d.draw, d.space.ledgers...)
+	if d.strategy == fedRollbacks {
+		sp = oneOf(d.draw, d.space.ledgers[:speculativeProtocols]...)
+	}
+	s := scenario.Default()
+	s.F, s.N, s.Clients, s.ClientHosts, s.Transport, s.Workload.App = 1, sp.entry.Replicas(1), 2, 1, "stream", "market"
+	s.Options.Set = map[string]string{edge.Name: strconv.FormatBool(d.oneIn(2))}
+	if d.oneIn(2) {
+		sp.setCheckpointInterval(s, oneOf(d.draw, "8", "16"))
+	}
+	if d.strategy == fedMembers && !d.oneIn(3) {
+		s.Membership = d.replaceValidators(sp.entry, sites)
+	} else if d.oneIn(16) {
+		s.Membership = turnovers(s, sp.entry, 1, federationHorizon, d.draw)
+	}
+	portals := oneOf(d.draw, 1, 1, 2)
+	d.faults(sp, s, portals)
+	return scenario.FederatedLedger{
+		Sites: sites, Protocol: sp.entry.Name, Options: s.Options, Portals: portals, Faults: s.Faults,
+		Adversaries: s.Adversaries, Membership: s.Membership,
+	}
+}
+
+// replaceValidators replaces two validators or all, one at a time, while an uplink is down.
+func (d *federationDraw) replaceValidators(e *protocols.Entry, sites []int) *scenario.Membership {
+	n, at := e.Replicas(1), d.during(time.Second, federationHorizon/2)
+	if sites == nil {
+		sites = []int{d.site()}
+	}
+	d.Outages = append(d.Outages, scenario.UplinkOutage{Sites: sites, At: at, For: d.during(time.Second, federationHorizon)})
+	if !d.space.benign {
+		d.act(hostile.RetiredKeys, sites[0]).For = strict.Duration(2 * federationHorizon)
+	}
+	return replacements(e, oneOf(d.draw, 2, n, n), at)
+}
+
+// replacements replaces the first replicas of the smallest cluster. If none may leave it, the successor joins first.
+func replacements(e *protocols.Entry, count int, at strict.Duration) *scenario.Membership {
+	m, n := new(scenario.Membership), e.Replicas(1)
+	for i := range count {
+		change := scenario.Turnover{At: at, Join: nodes([]int{n + i})}
+		if epoch.Stay(e.FaultModel, n, 1, 1) == n {
+			m.Changes, change = append(m.Changes, change), scenario.Turnover{At: at}
+		}
+		change.Leave = nodes([]int{i})
+		m.Changes = append(m.Changes, change)
+	}
+	return m
+}
+
+// faults keeps XPaxos out of anarchy, in which its certificates prove nothing.
+func (d *federationDraw) faults(sp *Space, s *scenario.Scenario, portals int) {
+	f := faultDraw{draw: d.draw, s: s, horizon: federationHorizon, wiped: make(map[int]bool)}
+	crossFault := sp.entry.FaultModel == protocols.CrossFault
+	if d.has(fedByzantine, 10) && !d.space.benign {
+		f.byzantine = sp.adversaries(s, Strategy{byzantine: 2, members: s.Membership != nil}, 1, f.horizon, d.draw)
+		s.Adversaries, s.Clients = s.Adversaries[len(s.Adversaries)-1:], 2 // without a Byzantine client
+	} else if !crossFault && !d.space.benign {
+		f.wipes = 1
+	}
+	if !crossFault || len(f.byzantine) == 0 {
+		if d.has(fedCrashes, 6) {
+			f.draw1([]string{"crash", oneOf(d.draw, "crash", "pause", "partition", "isolate")}, Strategy{triggers: true})
+		}
+		if d.has(fedRollbacks, 16) {
+			f.mute()
+		}
+	}
+	for i := range portals {
+		if d.has(fedCrashes, 4) && d.oneIn(2) {
+			s.Faults = append(s.Faults, scenario.Fault{
+				Kind: "crash", Nodes: []scenario.Node{portalNode(i)}, At: d.during(0, f.horizon-time.Second),
+				For: d.during(time.Millisecond, oneOf(d.draw, time.Second, f.horizon)),
+			})
+		}
+	}
+}
+
+// act adds an action that lasts until the horizon.
+func (d *federationDraw) act(kind string, site int) *scenario.FederationAction {
+	at := d.during(0, federationHorizon*3/4)
+	d.Actions = append(d.Actions,
+		scenario.FederationAction{Kind: kind, Site: site, At: at, For: strict.Duration(federationHorizon) - at})
+	return &d.Actions[len(d.Actions)-1]
+}
+
+func (d *federationDraw) transactions() {
+	for _, kind := range fedcheck.Payments() {
+		if kind == fedcheck.Pay || d.oneIn(2) {
+			d.act(kind, d.IntN(d.Sites+1))
+		}
+	}
+	if site := d.site(); d.oneIn(10) {
+		d.act(oneOf(d.draw, fedcheck.FreezeSite, fedcheck.FreezeHub), site)
+		d.act(fedcheck.PayOut, site)
+	}
+}
+
+func (d *federationDraw) relayers() {
+	for _, kind := range hostile.RelayerAttacks() {
+		if d.has(fedRelayers, 6) && d.oneIn(2) {
+			d.act(kind, d.site())
+		}
+	}
+	if d.has(fedRelayers, 6) && !d.oneIn(3) {
+		if a := d.act(oneOf(d.draw, hostile.PortalAttacks()...), d.site()); d.Hub.Portals > 1 {
+			a.For = strict.Duration(time.Hour)
+		}
+	}
+}
+
+func (d *federationDraw) byzantineSite() {
+	if site, attacks := d.site(), hostile.SiteAttacks(); d.has(fedSite, 16) {
+		for _, i := range d.subset(len(attacks), 4) {
+			d.act(attacks[i], site)
+		}
+		d.act(fedcheck.PayOut, site)
+	}
+}

@@ -1,0 +1,68 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package explore
+
+import (
+	"slices"
+
+	"github.com/edgebft/edgebft/experiments/scenario"
+)
+
+// overridesOf returns the keys of the hub and of each group.
+func overridesOf(f *scenario.Federation) []*scenario.FederatedLedger {
+	list := []*scenario.FederatedLedger{&f.Hub}
+	for i := range f.Groups {
+		list = append(list, &f.Groups[i])
+	}
+	return list
+}
+
+func cloneFederation(original *scenario.Federation) *scenario.Federation {
+	f := new(*original)
+	f.Groups, f.Outages, f.Actions = slices.Clone(f.Groups), slices.Clone(f.Outages), slices.Clone(f.Actions)
+	for _, l := range overridesOf(f) {
+		c := clone(&scenario.Scenario{Options: l.Options, Faults: l.Faults, Adversaries: l.Adversaries})
+		l.Options, l.Faults, l.Adversaries = c.Options, c.Faults, c.Adversaries
+	}
+	return f
+}
+
+// shrinkList removes elements of a list in the scenario.
+func shrinkList[T any](sh *shrinker, of func(*scenario.Federation) *[]T) bool {
+	return sh.ddmin(0, func(s *scenario.Scenario) int { return len(*of(s.Federation)) }, func(s *scenario.Scenario, i, j int) {
+		*of(s.Federation) = slices.Delete(*of(s.Federation), i, j)
+	})
+}
+
+// federation removes actions, outages, the keys in which ledgers differ, and the last site.
+func (sh *shrinker) federation() bool {
+	return slices.Contains([]bool{
+		shrinkList(sh, func(f *scenario.Federation) *[]scenario.FederationAction { return &f.Actions }),
+		shrinkList(sh, func(f *scenario.Federation) *[]scenario.UplinkOutage { return &f.Outages }),
+		shrinkList(sh, func(f *scenario.Federation) *[]scenario.FederatedLedger { return &f.Groups }),
+		sh.try(func(s *scenario.Scenario) bool {
+			was := s.Federation.Hub.Protocol
+			s.Federation.Hub = scenario.FederatedLedger{}
+			return was != ""
+		}),
+		sh.try(func(s *scenario.Scenario) bool { s.Federation.Sites--; return s.Federation.Sites > 0 }),
+	}, true)
+}
+
+// ledgers removes faults, adversaries, reconfigurations and options from the hub and the groups.
+func (sh *shrinker) ledgers() bool {
+	var changed []bool
+	for i := range overridesOf(sh.best.Scenario.Federation) {
+		changed = append(changed,
+			shrinkList(sh, func(f *scenario.Federation) *[]scenario.Fault { return &overridesOf(f)[i].Faults }),
+			shrinkList(sh, func(f *scenario.Federation) *[]scenario.Adversary { return &overridesOf(f)[i].Adversaries }),
+			sh.words(func(s *scenario.Scenario) map[string]string { return overridesOf(s.Federation)[i].Options.Set }),
+			sh.try(func(s *scenario.Scenario) bool {
+				l := overridesOf(s.Federation)[i]
+				was := l.Membership
+				l.Membership = nil
+				return was != nil
+			}))
+	}
+	return slices.Contains(changed, true)
+}

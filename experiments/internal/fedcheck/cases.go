@@ -1,0 +1,96 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package fedcheck
+
+import (
+	"slices"
+
+	"github.com/edgebft/edgebft/internal/federation"
+	"github.com/edgebft/edgebft/internal/federation/hostile"
+	"github.com/edgebft/edgebft/protocols/epoch"
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+// RolledBack is the case in which a replica has rolled back a speculative DELIVER that took packets.
+const RolledBack = "DELIVER: rolled back"
+
+const (
+	partial     = "DELIVER: partial"
+	overlapping = "DELIVER: overlapping"
+	freezing    = "DELIVER: froze the peer"
+	update      = "UPDATE: accepted"
+	allReplaced = "UPDATE: all validators replaced"
+	credited    = "payment: credited"
+	unclaimed   = "payment: unclaimed"
+	windowFull  = "payment: refused, stream full"
+	standby     = "relay: standby took over"
+)
+
+// refunds has a case for each kind of return, from federation.ReturnUnknownKey on.
+var refunds = []string{
+	"payment: refunded, unknown key", "payment: refunded, unknown site", "payment: refunded, frozen site",
+	"payment: refunded, stream full",
+}
+
+// actionCase is reached when a ledger has executed an operation of an action, or an exchange has been changed.
+func actionCase(kind string) string { return "action: " + kind }
+
+// Cases lists the cases that this package adds to Check.Reached.
+func Cases() []string {
+	cases := []string{RolledBack, partial, overlapping, freezing, update, allReplaced, credited, unclaimed, windowFull, standby}
+	for _, kind := range actionKinds() {
+		cases = append(cases, actionCase(kind))
+	}
+	return append(cases, refunds...)
+}
+
+// Reach adds a case to Reached if it has occurred.
+func (c *Check) Reach(name string, reached bool) {
+	if reached {
+		c.Reached[name] = true
+	}
+}
+
+// onFinal notes the cases of a transaction in the agreed order, and shows rejected payments to the attackers.
+func (l *Ledger) onFinal(tx, result []byte) {
+	c, code := l.check, market.CodeOf(result)
+	if kind, ok := c.submitted[string(tx)]; ok {
+		c.Reach(actionCase(kind), code != market.ErrNonceReplay)
+	}
+	if code != market.OK {
+		c.Reach(windowFull, code == market.ErrPeerBacklog)
+		l.onRejected(tx)
+		return
+	}
+	switch o, _ := federation.Decode(tx); o := o.(type) {
+	case *federation.Delivery:
+		l.onDelivery(o, federation.Receipts(tx, result[2:]))
+	case *federation.Update:
+		stays := func(m epoch.Member) bool { return o.Validators.Record.Member(m.ID) != nil }
+		c.Reach(update, true)
+		c.Reach(allReplaced, !slices.ContainsFunc(o.Links[len(o.Links)-1].Record.Members, stays))
+	}
+}
+
+func (l *Ledger) onRejected(tx []byte) {
+	x, payload, _ := market.DecodeTx(tx) // nil if malformed
+	if t, ok := payload.(*market.RemoteTransfer); ok {
+		l.exposed.Rejected = append(l.exposed.Rejected, hostile.Rejected{Applied: l.final.Version(), Packet: federation.Packet{
+			Kind: federation.Payment, From: l.Chain, Account: x.Sender, Nonce: x.Nonce, To: t.Chain, Key: t.Key, Amount: t.Amount,
+		}})
+	}
+}
+
+func (l *Ledger) onDelivery(d *federation.Delivery, receipts []federation.Receipt) {
+	c := l.check
+	c.Reach(partial, d.IsPartial())
+	c.Reach(overlapping, len(receipts) > 0 && receipts[0].Number > d.After+1)
+	c.Reach(freezing, l.exposed.Peer(d.Receiver).Frozen)
+	for _, r := range receipts {
+		c.Reach(credited, r.Outcome == federation.Credited)
+		c.Reach(unclaimed, r.Outcome == federation.LeftUnclaimed)
+		if r.Outcome == federation.Refunded {
+			c.Reach(refunds[r.Kind-federation.ReturnUnknownKey], true)
+		}
+	}
+}

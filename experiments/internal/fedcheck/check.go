@@ -1,0 +1,131 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package fedcheck adds to a simulated federation what schedule exploration needs: the audit of its money, the attacks
+// and transactions of federation.actions, an injected bug, and a record of the cases that a run has reached.
+//
+// It is used like package fedsim, except that the ledgers must not run in parallel.
+package fedcheck
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/edgebft/edgebft/experiments/internal/fedsim"
+	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/federation"
+	"github.com/edgebft/edgebft/internal/federation/audit"
+	"github.com/edgebft/edgebft/internal/federation/bugs"
+	"github.com/edgebft/edgebft/internal/federation/hostile"
+	"github.com/edgebft/edgebft/protocols"
+)
+
+// Check is one run of a federation.
+type Check struct {
+	// Ledgers has the hub, and then the sites.
+	Ledgers []*Ledger
+	Auditor *audit.Auditor
+	// Reached has the cases that have occurred.
+	Reached map[string]bool
+
+	federation *fedsim.Federation
+	scenario   *scenario.Scenario
+	bug        *bugs.Bug
+	actors     []*actor
+	submitted  map[string]string // the kind of action, by operation
+	now        time.Duration
+}
+
+// New returns the run of a resolved scenario.
+func New(s *scenario.Scenario) (*Check, error) {
+	c := &Check{
+		Auditor: audit.New(), Reached: make(map[string]bool), federation: fedsim.New(s), scenario: s,
+		bug: bugs.Named(s.Federation.Bug), submitted: make(map[string]string),
+	}
+	if err := c.validate(); err != nil {
+		return nil, err
+	}
+	for _, l := range c.federation.Ledgers {
+		c.Ledgers = append(c.Ledgers, &Ledger{Ledger: l, check: c})
+	}
+	for _, a := range s.Federation.Actions {
+		a.For = cmp.Or(a.For, s.Window.Measure)
+		c.actors = append(c.actors, c.newActor(a))
+	}
+	c.federation.Tamper = c.tamper
+	return c, nil
+}
+
+func (c *Check) validate() error {
+	f, fail := c.scenario.Federation, c.scenario.Document().Errorf
+	if f.OneCluster != "" {
+		return fail("federation.one_cluster", "this baseline has no payments to check; run it with edgebft sim")
+	}
+	if f.Bug != "" && c.bug == nil {
+		return fail("federation.bug", "unknown injected bug %q; see edgebft list mistakes", f.Bug)
+	}
+	for i, a := range f.Actions {
+		path, first := fmt.Sprintf("federation.actions[%d]", i), 1
+		if !slices.Contains(actionKinds(), a.Kind) {
+			return fail(path+".kind", "unknown action %q%s", a.Kind, protocols.Suggest(a.Kind, actionKinds()))
+		}
+		if slices.Contains(Payments(), a.Kind) {
+			first = 0
+		}
+		if a.Site < first || a.Site > f.Sites {
+			return fail(path+".site", "site is %d; %s needs a site from %d to %d", a.Site, a.Kind, first, f.Sites)
+		}
+	}
+	return nil
+}
+
+// Connect is fedsim.Federation.Connect.
+func (c *Check) Connect() error { return c.federation.Connect() }
+
+// CalmAt returns the end of all outages and actions. A Byzantine portal need not stop if the hub has another.
+func (c *Check) CalmAt() time.Duration {
+	end := time.Duration(fedsim.Reconnected(c.scenario))
+	for _, a := range c.actors {
+		if a.portal == nil || len(c.Ledgers[0].Portals) == 1 {
+			end = max(end, (a.At + a.For).Std())
+		}
+	}
+	return end
+}
+
+// Exchange is fedsim.Federation.Exchange, followed by the actions that are due.
+func (c *Check) Exchange(now protocols.Time) {
+	c.now = time.Duration(now)
+	c.federation.Exchange(now)
+	for _, a := range c.actors {
+		a.step()
+	}
+}
+
+// Unsettled describes what the federation has yet to do, or returns "".
+func (c *Check) Unsettled() string {
+	hub := c.Ledgers[0]
+	for _, site := range c.Ledgers[1:] {
+		if hub.rowAbout(site) == nil || site.rowAbout(hub) == nil {
+			return site.String() + " is not open"
+		}
+	}
+	if payments, packets := c.Auditor.Pending(), c.Auditor.Unacknowledged(); payments+packets > 0 {
+		return fmt.Sprintf("%d payments have not ended and %d packets are unacknowledged", payments, packets)
+	}
+	return ""
+}
+
+// Index returns the place of a chain in Ledgers, or -1.
+func (c *Check) Index(chain uint32) int {
+	return slices.IndexFunc(c.Ledgers, func(l *Ledger) bool { return l.Chain == chain })
+}
+
+// ordered implements bugs.Ordered.
+func (c *Check) ordered(p federation.Packet, applied uint64) bool {
+	i := c.Index(p.From)
+	return i >= 0 && slices.ContainsFunc(c.Ledgers[i].exposed.Rejected, func(r hostile.Rejected) bool {
+		return r.Packet == p && r.Applied <= applied
+	})
+}
