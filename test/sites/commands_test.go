@@ -44,11 +44,11 @@ func TestCommandsOpenPayAndFreeze(t *testing.T) {
 	require.Contains(t, site.pay(exit.OK, hub, 250), "could not check")
 	site.as("alice", exit.OK, "pay 7 --chain %d --to %x", hub.chain, site.key("bob"))
 	site.killPortal()
-	require.Regexp(t, `pending +250 .*\npending +7 `, site.serve().as("alice", exit.OK, "payments"))
+	require.Regexp(t, `(?s)pending +250 .*\npending +7 `, site.serve().as("alice", exit.OK, "payments"))
 	hub.serve().awaitBalance(bob, startBalance+250)
 	site.awaitBalance(alice, startBalance-250)
 	site.awaitBalance(bob, startBalance+40)
-	require.Regexp(t, `handedOver +250 .*\nreturned +7 .*unknownKey`, site.as("alice", exit.OK, "payments"))
+	require.Regexp(t, `(?s)handedOver +250 .*\nreturned +7 .*unknownKey`, site.as("alice", exit.OK, "payments"))
 	requireConserved(hub, site)
 
 	hub.administer("freeze %d", site.chain)

@@ -141,13 +141,18 @@ func (l *ledger) restart() {
 	l.serve()
 }
 
-// reconfigure runs a cluster command with the approval of two administrators.
+// reconfigure runs a cluster command, and has two administrators approve each of its steps.
 func (l *ledger) reconfigure(command string) {
-	l.run(exit.Usage, "cluster %s", command)
-	for i := range 2 {
-		l.run(exit.OK, "cluster admin approve c/proposal.yaml --key keys/administrator-%d.key", i)
+	for {
+		out, err := l.command(l.t.Context(), "cluster %s", command).CombinedOutput()
+		if err == nil {
+			return
+		}
+		require.Contains(l.t, string(out), "0 of 2 required administrator approvals")
+		for i := range 2 {
+			l.run(exit.OK, "cluster admin approve c/proposal.yaml --key keys/administrator-%d.key", i)
+		}
 	}
-	l.run(exit.OK, "cluster %s", command)
 }
 
 // as runs a command under "portal federation" with a party's key.
@@ -166,8 +171,9 @@ func (l *ledger) administer(format string, args ...any) {
 // join joins a hub, and returns the command for the hub's administrators.
 func (l *ledger) join(hub *ledger) (open string) {
 	l.administer("join %s --fingerprint %s", hub.portal.URL(), hub.status().Fingerprint)
-	identity := l.run(exit.OK, "portal federation export --portal %s", l.portal.URL())
-	require.NoError(l.t, os.WriteFile(filepath.Join(hub.dir, "site.json"), []byte(identity), 0o600))
+	identity, err := l.command(l.t.Context(), "portal federation export --portal %s", l.portal.URL()).Output()
+	require.NoError(l.t, err)
+	require.NoError(l.t, os.WriteFile(filepath.Join(hub.dir, "site.json"), identity, 0o600))
 	return "open site.json --fingerprint " + l.status().Fingerprint
 }
 
@@ -202,10 +208,11 @@ func (l *ledger) pay(code int, to *ledger, amount uint64) string {
 	return l.as("alice", code, "pay %d --chain %d --to %x", amount, to.chain, to.key("bob"))
 }
 
-func (l *ledger) record(account int) (a struct {
+type accountRecord struct {
 	Balance, Nonce uint64 `json:",string"`
-},
-) {
+}
+
+func (l *ledger) record(account int) (a accountRecord) {
 	require.NoError(l.t, l.portal.Get(l.t.Context(), fmt.Sprint("/v1/accounts/", account), &a))
 	return a
 }
