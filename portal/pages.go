@@ -39,7 +39,7 @@ func (p *process) pages(chosenName func(uint64) string) (http.Handler, error) {
 		Unproven: p.unproven(), Clients: clients, LastHeard: lastHeard, Means: means, Certificates: p.certificates,
 		Vocabulary: f.Vocabulary, Accounts: names, Description: things.Get, Log: p.Logger, Relay: &p.relay,
 		Consensus: p.monitor.Snapshot, SetValidator: p.SetValidator, AccountName: p.AccountName,
-		ChosenName: chosenName, SampleDevice: p.SampleDevice,
+		ChosenName: chosenName, SampleDevice: p.SampleDevice, HubUplink: p.uplink.Status, UplinkCut: p.UplinkCut,
 		Validators: func() (up, need, all int) { return p.link.Up(), p.link.Quorum(), p.link.N() },
 		Origin:     func() time.Time { return time.Unix(0, p.cluster.Origin) },
 	}

@@ -13,6 +13,7 @@ import (
 	"net/url"
 	"path/filepath"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/edgebft/edgebft/experiments/node"
@@ -85,6 +86,8 @@ type Options struct {
 	SampleDevice func() (certificate []byte, key [32]byte)
 	// SetValidator, if set, lets every visitor of the operator's page stop and restart validators. Use it only in demos.
 	SetValidator func(ctx context.Context, validator int, running bool) error
+	// UplinkCut, if set, is a switch on a site's page that every visitor can flip. The demo's proxy to the hub obeys it.
+	UplinkCut *atomic.Bool
 }
 
 // stopping is how long requests may take to end, and then the connections to the validators.

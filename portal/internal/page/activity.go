@@ -4,6 +4,7 @@ package page
 
 import (
 	"encoding/hex"
+	"fmt"
 	"strings"
 
 	"github.com/edgebft/edgebft/portal/internal/ledger"
@@ -97,6 +98,15 @@ var sentences = map[string]string{
 	ledger.FirmwareAnnounced: "WHO announced firmware NUMBER for a model",
 	ledger.FirmwareInstalled: "reported running firmware NUMBER",
 	ledger.FeatureSet:        "feature NUMBER is SWITCHED",
+
+	ledger.PaymentSent:       "WHO sent SUM to CHAIN",
+	ledger.PaymentHandedOver: "SUM from WHO to CHAIN reached the next ledger",
+	ledger.PaymentFrozen:     "SUM from WHO to CHAIN had no acknowledgement before the freeze",
+	ledger.PaymentReturned:   "WHO got SUM back from CHAIN: REASON",
+	ledger.PaymentReceived:   "WHO received SUM from CHAIN",
+	ledger.PeerOpened:        "the administrators opened payments with CHAIN, backed by SUM",
+	ledger.PeerFrozen:        "CHAIN was frozen",
+	ledger.UnclaimedPaid:     "the administrators paid WHO SUM of the unclaimed money of CHAIN",
 }
 
 func (s *server) sentence(e *ledger.Event) string {
@@ -109,6 +119,7 @@ func (s *server) sentence(e *ledger.Event) string {
 		"END", s.at(e.Until).String(), "NUMBER", grouped(e.Number), "SWITCHED", switched,
 		"ENERGY", signed(e.Wh)+"\u00a0Wh", "FLOW", flow(e.Wh), "SIDE", plain.Name(e.Side), "TRADED", traded(e.Side), "SLOT", s.slotName(e.Object, e.Time),
 		"PARCEL", "parcel "+short(e.Object), "DEGREES", celsius(int(e.Temp)),
+		"CHAIN", fmt.Sprint("chain ", e.Chain), "REASON", returnReasons[e.Reason],
 	).Replace(sentenceFor(e))
 }
 

@@ -26,6 +26,7 @@ import (
 	"github.com/edgebft/edgebft/internal/harness/browser"
 	"github.com/edgebft/edgebft/internal/harness/testenv"
 	"github.com/edgebft/edgebft/portal/internal/api"
+	"github.com/edgebft/edgebft/portal/internal/exchange"
 	"github.com/edgebft/edgebft/portal/internal/ledger"
 	"github.com/edgebft/edgebft/portal/internal/portaltest"
 	"github.com/edgebft/edgebft/protocols"
@@ -50,11 +51,14 @@ func (f *fair) portal() *http.ServeMux {
 		f.Ledger.View(func(v *ledger.View) { now = v.Now() })
 		return now
 	}
+	epochs := func() (*epoch.Record, []epoch.Link) { return first, nil }
+	uplink := exchange.StartUplink(&exchange.Local{Ledger: f.Ledger, Epochs: epochs}, exchange.UplinkConfig{})
+	f.Cleanup(uplink.Close)
 	programs, err := api.New(f.Ledger, f.Cluster, api.Options{
 		Log: slog.New(slog.DiscardHandler), Reads: 1e6, Writes: 1e6, Things: f.things, Origin: func() time.Time { return origin },
 		Founded: founded, Genesis: sha256.Sum256(founded), Cluster: f.Keys.Cluster(), Names: f.names,
-		Epochs: func() (*epoch.Record, []epoch.Link) { return first, nil },
-		Now:    func() time.Time { return origin.Add(time.Duration(now()) * time.Millisecond) },
+		Epochs: epochs, Federation: uplink,
+		Now: func() time.Time { return origin.Add(time.Duration(now()) * time.Millisecond) },
 		Live: &api.Live{Scheme: f.scheme, Now: now, Frame: f.latestFrame, Follow: func(market.ID) (<-chan string, func()) {
 			readings := make(chan string, 1)
 			readings <- "21.5"

@@ -5,9 +5,7 @@ package page
 import (
 	"encoding/json"
 	"fmt"
-	"net"
 	"net/http"
-	"net/url"
 	"slices"
 	"strconv"
 	"time"
@@ -57,9 +55,8 @@ func (s *server) addConsensus() {
 		s.mux.HandleFunc("GET /operator/history", s.consensusHistory)
 	}
 	if s.o.SetValidator != nil {
-		guard := http.NewCrossOriginProtection()
-		s.mux.Handle("POST /operator/validators/{id}/stop", guard.Handler(s.setValidator(false)))
-		s.mux.Handle("POST /operator/validators/{id}/restart", guard.Handler(s.setValidator(true)))
+		s.mux.Handle("POST /operator/validators/{id}/stop", demoControl(s.setValidator(false)))
+		s.mux.Handle("POST /operator/validators/{id}/restart", demoControl(s.setValidator(true)))
 	}
 }
 
@@ -72,11 +69,6 @@ func (s *server) consensusHistory(w http.ResponseWriter, _ *http.Request) {
 
 func (s *server) setValidator(running bool) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		// With DNS rebinding, another site would pass the origin check under its own name.
-		if host := (&url.URL{Host: r.Host}).Hostname(); host != "localhost" && net.ParseIP(host) == nil {
-			http.Error(w, "to control validators, open this page by IP address or as localhost", http.StatusForbidden)
-			return
-		}
 		id, err := strconv.Atoi(r.PathValue("id"))
 		if err != nil {
 			http.Error(w, fmt.Sprintf("%q is not a valid validator number", r.PathValue("id")), http.StatusBadRequest)

@@ -81,6 +81,9 @@ func (s *server) accountSummary(w http.ResponseWriter, r *http.Request) {
 		}
 		if a, ok := v.Account(account); ok {
 			summary = map[string]string{"name": s.person(account).Name, "balance": strconv.FormatUint(a.Balance, 10)}
+			if isFederated(v) {
+				summary["payments"] = "/federation?account=" + strconv.FormatUint(account, 10)
+			}
 		}
 	})
 	writeJSON(w, summary)

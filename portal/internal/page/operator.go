@@ -104,6 +104,9 @@ func (s *server) operator(w http.ResponseWriter, r *http.Request) {
 	x.Findings = append(x.Findings,
 		finding{"Transactions", grouped(applied), ordered, true}, age, clock,
 		finding{"Devices", grouped(uint64(devices)), "", true})
+	if f := s.hubUplink(); f != nil {
+		x.Findings = append(x.Findings, *f)
+	}
 	if s.o.Clients != nil {
 		x.Findings = append(x.Findings, finding{"Broker clients", grouped(uint64(s.o.Clients())), "Devices and readers that are connected now.", true})
 	}

@@ -24,6 +24,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/edgebft/edgebft/internal/service/fedapi"
 	"github.com/edgebft/edgebft/portal/internal/feed"
 	"github.com/edgebft/edgebft/portal/internal/ledger"
 	"github.com/edgebft/edgebft/portal/internal/monitor"
@@ -54,6 +55,10 @@ type Options struct {
 	Consensus func() monitor.Snapshot
 	// SetValidator stops or restarts a validator; nil outside the demo.
 	SetValidator func(ctx context.Context, id int, running bool) error
+	// HubUplink, if set, returns the state of a site's connection to its hub.
+	HubUplink func() fedapi.Uplink
+	// UplinkCut is the switch that cuts that connection; nil outside the demo.
+	UplinkCut *atomic.Bool
 	// Unproven names the protocol if it makes no certificates; empty if it does.
 	Unproven string
 	// Clients is how many the broker has; nil if there is none here.
@@ -116,7 +121,9 @@ func New(l *ledger.Ledger, o Options) (http.Handler, error) {
 		o.Origin = func() time.Time { return time.Unix(0, 0) }
 	}
 	s := &server{o: o, ledger: l, mux: http.NewServeMux(), pages: make(map[string]*template.Template)}
-	names := []string{"search", "device", "owner", "operator", "channels", "services", "service", "wallet", "missing"}
+	names := []string{
+		"search", "device", "owner", "operator", "channels", "services", "service", "wallet", "federation", "missing",
+	}
 	for _, f := range families {
 		names = append(names, f.name)
 		s.mux.HandleFunc("GET /"+f.name, s.trade(f))
@@ -141,6 +148,7 @@ func New(l *ledger.Ledger, o Options) (http.Handler, error) {
 	s.mux.HandleFunc("GET /owner/sample", s.sampleDevice)
 	s.mux.HandleFunc("GET /operator", s.operator)
 	s.addConsensus()
+	s.addFederation()
 	s.mux.HandleFunc("GET /wallet", func(w http.ResponseWriter, r *http.Request) {
 		s.show(w, r, http.StatusOK, "wallet", "My account", "", nil)
 	})
@@ -187,13 +195,14 @@ type frame struct {
 	Time                 moment // of the ledger
 	Freshness            *freshness
 	Stall                *stall
+	Federated            bool
 	Body                 any
 }
 
 // show writes a page.
 func (s *server) show(w http.ResponseWriter, r *http.Request, status int, name, title, every string, body any) {
 	f := frame{Title: title, Here: name, Address: r.URL.RequestURI(), Every: every, Unproven: s.o.Unproven, Body: body}
-	s.ledger.View(func(v *ledger.View) { f.Applied, f.Time = v.Position(), s.at(v.Now()) })
+	s.ledger.View(func(v *ledger.View) { f.Applied, f.Time, f.Federated = v.Position(), s.at(v.Now()), isFederated(v) })
 	f.Freshness, f.Stall = s.freshness(), s.stall()
 	var b bytes.Buffer
 	if err := s.pages[name].ExecuteTemplate(&b, "frame.html", &f); err != nil {

@@ -116,7 +116,8 @@ func TestWorkedExamples(t *testing.T) {
 }
 
 func TestEveryEventHasASentence(t *testing.T) {
-	for _, kind := range slices.Concat(ledger.ChargingEvents, ledger.EnergyEvents, ledger.ParcelEvents, ledger.CoverEvents, ledger.FirmwareEvents) {
+	for _, kind := range slices.Concat(ledger.ChargingEvents, ledger.EnergyEvents, ledger.ParcelEvents, ledger.CoverEvents,
+		ledger.FirmwareEvents, ledger.FederationEvents) {
 		require.NotEmpty(t, sentences[kind], kind)
 	}
 }

@@ -18,6 +18,7 @@ async function showAccount() {
   name.textContent = account?.name.replace(/ \(account \d+\)$/, '') ?? 'My account';
   balance.textContent = account ? tokens(account.balance) : '';
   document.documentElement.classList.toggle('signed-in', !!account);
+  document.getElementById('header-sites')?.setAttribute('href', account?.payments ?? '/federation');
 }
 
 // While the portal is unreachable, the header keeps the last balance.

@@ -94,6 +94,7 @@ const payloads = {
   coverOpen: x => [0x80, number(x.insured, 8), unhex(x.device), number(x.unit, 2), number(x.threshold, 8), number(x.sum, 8), number(x.minutePrice, 8)],
   coverPay: x => [0x81, unhex(x.cover), number(x.minutes, 4)],
   coverClose: x => [0x82, unhex(x.cover)],
+  remoteTransfer: x => [0x91, number(x.chain, 4), unhex(x.key), number(x.amount, 8)],
 };
 
 // A Problem is a refusal, in the words of the portal.

@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// What people do on the pages of charging, energy, parcels and cover. A form names the type of its transaction, and has the fields in its data and inputs.
+// What people do on the pages of charging, energy, parcels, cover and sites.
+// A form names the type of its transaction, and has the fields in its data and inputs.
 
 import { nameOf, own, tokens } from './find.js';
 import { hex } from './keys.js';
+import { remoteTransfer } from './remote.js';
 import { get, Problem, send } from './send.js';
 import { hour } from './terms.js';
 
@@ -26,6 +28,7 @@ async function requireMeter(account) {
 
 // acts complete the fields of a form, send them, and return what there is to say.
 const acts = {
+  remoteTransfer,
   async sessionReserve(x, go, status) {
     await go({ expires: BigInt(status.time) + BigInt(x.held) });
     const fee = x.noShow === '0' ? '' : `, less a fee of ${tokens(x.noShow)}`;

@@ -1,0 +1,91 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package page
+
+import (
+	"fmt"
+	"net/http"
+	"net/url"
+
+	"github.com/edgebft/edgebft/internal/service/fedapi"
+	"github.com/edgebft/edgebft/portal/internal/exchange"
+	"github.com/edgebft/edgebft/portal/internal/ledger"
+)
+
+// federationPage shows a ledger's peers, and one account's payments to and from other ledgers.
+type federationPage struct {
+	*scope
+	*fedapi.Federation
+	Key      string // of the account
+	Payments sheet[fedapi.RemotePayment]
+	// HubUplink is called by the template, after the ledger has been unlocked.
+	HubUplink func() *finding
+	// CanCut is set in the demo.
+	CanCut, IsCut bool
+}
+
+// returnReasons explain the reasons of ledger.Payment.
+var returnReasons = map[string]string{
+	"unknownKey":      "no account there has this key",
+	"unknownSite":     "the hub has no such site",
+	"frozen":          "the hub has frozen that site",
+	"backlog":         "too many payments are waiting for that site",
+	"unmatchedReturn": "a return that matches no payment known to this portal",
+}
+
+// Explain returns the text for a payment's reason.
+func (*federationPage) Explain(reason string) string { return returnReasons[reason] }
+
+func (s *server) addFederation() {
+	s.mux.Handle("GET /federation", s.trade(family{"federation", "Sites", ledger.FederationEvents, (*server).federation}))
+	if s.o.UplinkCut != nil {
+		s.mux.Handle("POST /federation/uplink/cut", demoControl(s.cutUplink(true)))
+		s.mux.Handle("POST /federation/uplink/restore", demoControl(s.cutUplink(false)))
+	}
+}
+
+func isFederated(v *ledger.View) bool { return len(v.Federation().Peers()) > 0 }
+
+func (s *server) federation(v *ledger.View, in *scope) (body any, missing string) {
+	if !isFederated(v) {
+		return nil, "This marketplace is not part of a federation."
+	}
+	x := &federationPage{scope: in, Federation: new(exchange.Describe(v.Federation())), HubUplink: s.hubUplink}
+	if cut := s.o.UplinkCut; cut != nil {
+		x.CanCut, x.IsCut = true, cut.Load()
+	}
+	if a, ok := v.Account(in.Account); ok {
+		x.Key = fmt.Sprintf("%x", a.Key[:])
+		rank := func(p *ledger.Payment) uint64 { return urgency(p.State == ledger.Pending, p.ID) }
+		x.Payments = leaf(in, "payments", ranked(v.Payments(in.Account), rank), nil, (*ledger.Payment).Describe)
+	}
+	return x, ""
+}
+
+// hubUplink returns nil unless the ledger is a site.
+func (s *server) hubUplink() *finding {
+	const name = "Uplink to the hub"
+	var f fedapi.Federation
+	s.ledger.View(func(v *ledger.View) { f = exchange.Describe(v.Federation()) })
+	if f.Role != fedapi.RoleSite || s.o.HubUplink == nil {
+		return nil
+	}
+	switch u := s.o.HubUplink(); {
+	case f.Hub() == nil:
+		return &finding{name, "frozen", "Payments to and from other ledgers have ended. Local trading continues.", false}
+	case u.State == fedapi.UplinkUp:
+		return &finding{name, "up", "This portal relays payments in both directions.", true}
+	case u.State == fedapi.UplinkDown:
+		return &finding{name, "down", fmt.Sprintf("No exchange for %s. Payments to and from other ledgers wait, and local "+
+			"trading continues. Last error: %s.", span(milliseconds(u.SilentMS)), u.Problem), false}
+	}
+	return &finding{name, "not configured", "This portal runs without --hub, so another must relay the payments.", false}
+}
+
+func (s *server) cutUplink(cut bool) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		s.o.UplinkCut.Store(cut)
+		back := url.URL{Path: "/federation", RawQuery: r.URL.RawQuery}
+		http.Redirect(w, r, back.String(), http.StatusSeeOther)
+	}
+}

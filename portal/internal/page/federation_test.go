@@ -1,0 +1,141 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package page
+
+import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"sync/atomic"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/internal/federation"
+	"github.com/edgebft/edgebft/internal/federation/fedtest"
+	"github.com/edgebft/edgebft/internal/harness/testenv"
+	"github.com/edgebft/edgebft/internal/service/fedapi"
+	"github.com/edgebft/edgebft/portal/internal/ledger"
+	"github.com/edgebft/edgebft/protocols/auth"
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+const hubChain, otherSite = 1_234_567_890, 4_000_000_000
+
+// openSite returns a site whose uplink is down while its switch is set. The buyer has a returned, a handed-over and a
+// received payment.
+func openSite(t *testing.T) (*fair, *atomic.Bool) {
+	f, cut, hub := open(t), new(atomic.Bool), fedtest.NewCluster(auth.NewReal(hubChain, nil))
+	o := f.Handler.(*server).o
+	o.UplinkCut, o.HubUplink = cut, func() fedapi.Uplink {
+		if cut.Load() {
+			return fedapi.Uplink{State: fedapi.UplinkDown, SilentMS: 40 * second, Problem: "connection refused"}
+		}
+		return fedapi.Uplink{State: fedapi.UplinkUp}
+	}
+	var err error
+	f.Handler, err = New(f.Ledger, o)
+	require.NoError(t, err)
+	f.do(1, &market.SiteOpen{Hub: hubChain, HubValidators: hub.Validators().Digest(), Site: 7, Backing: 108_000, Window: 8})
+	f.do(buyer, &market.RemoteTransfer{Chain: otherSite, Key: market.Key{0xAB}, Amount: 10})
+	f.do(buyer, &market.RemoteTransfer{Chain: otherSite, Key: market.Key{0xCD}, Amount: 20})
+	var delivery *federation.Delivery
+	f.Ledger.View(func(v *ledger.View) {
+		k, returned := federation.Pair{Local: 7, Remote: hubChain}, v.Payments(buyer)[0].Packet
+		returned.Kind = federation.ReturnUnknownKey
+		delivery = hub.Forge(k, v.Federation().Peer(k), 2, returned, federation.Packet{
+			Kind: federation.Payment, From: otherSite, Account: 12, To: 7, Key: f.scheme.Public(seedOf(buyer)), Amount: 30,
+		})
+	})
+	f.send(delivery.Encode())
+	return f, cut
+}
+
+// openHub returns a hub with the open site 8 and the frozen site 9.
+func openHub(t *testing.T) *fair {
+	f := open(t)
+	f.do(1, &market.SiteOpen{Hub: 7, Site: 8, Backing: 5000, Window: 8})
+	f.do(1, &market.SiteOpen{Hub: 7, Site: 9, Backing: 3000, Window: 8})
+	f.do(1, &market.PeerFreeze{Peer: 9})
+	return f
+}
+
+func TestNothingShowsOutsideAFederation(t *testing.T) {
+	f := open(t)
+	f.Handler.(*server).o.HubUplink = func() fedapi.Uplink { return fedapi.Uplink{State: fedapi.UplinkUnconfigured} }
+	require.Contains(t, f.get(http.StatusNotFound, "/federation"), "not part of a federation")
+	require.NotRegexp(t, "federation|hub", f.get(http.StatusOK, "/operator"))
+}
+
+func TestSiteShowsPaymentsAndUplink(t *testing.T) {
+	f, cut := openSite(t)
+	f.do(buyer, &market.RemoteTransfer{Chain: hubChain, Amount: 40})
+	require.Regexp(t, `(?s)hub: up.*>pending<.*from account 12 on chain 4000000000.*>received<.*cd000000.*>handed over<`+
+		`.*ab000000.*>returned</span> no account there`, f.get(http.StatusOK, "/federation?account=4"))
+	require.Contains(t, f.get(http.StatusOK, "/federation?account=3"), "No payments yet")
+	f.get(http.StatusNotFound, "/federation?account=x")
+	cut.Store(true)
+	for _, path := range []string{"/federation", "/operator"} {
+		require.Contains(t, f.get(http.StatusOK, path), "Uplink to the hub: down")
+	}
+	f.do(1, &market.PeerFreeze{Peer: hubChain})
+	text := f.get(http.StatusOK, "/federation?account=4")
+	require.Regexp(t, `(?s)hub: frozen.*never acknowledged`, text)
+	require.NotContains(t, text, "remoteTransfer")
+}
+
+func TestHubShowsItsSites(t *testing.T) {
+	text := openHub(t).get(http.StatusOK, "/federation")
+	require.Regexp(t, `(?s)Chain 8.*>open<.*"Backing">5,000.*Chain 9.*>frozen<.*"Backing">0.*"Unclaimed">3,000`, text)
+	require.NotContains(t, text, "uplink")
+}
+
+func TestOnlyTheDemosOwnPageCutsTheUplink(t *testing.T) {
+	post := func(f *fair, host, site string) int {
+		w, r := httptest.NewRecorder(), httptest.NewRequest(http.MethodPost, "http://"+host+"/federation/uplink/cut", nil)
+		r.Header.Set("Sec-Fetch-Site", site)
+		f.ServeHTTP(w, r)
+		return w.Code
+	}
+	f, cut := openSite(t)
+	require.Equal(t, http.StatusMethodNotAllowed, post(open(t), "localhost", "same-origin"))
+	require.Equal(t, http.StatusForbidden, post(f, "localhost", "cross-site"))
+	require.Equal(t, http.StatusForbidden, post(f, "other.example", "same-origin"))
+	require.False(t, cut.Load())
+	require.Equal(t, http.StatusSeeOther, post(f, "localhost", "same-origin"))
+	require.True(t, cut.Load())
+}
+
+func TestRemotePaymentInBrowser(t *testing.T) {
+	testenv.Needs(t, "Chromium")
+	site, cut := openSite(t)
+	cut.Store(true)
+	for name, c := range map[string]struct {
+		*fair
+		refused, accepted uint32
+		refusal, message  string
+	}{
+		"site": {site, 7, otherSite, "is this ledger", "stays pending until it reaches the hub"},
+		"hub":  {openHub(t), 9, 8, "has frozen chain 9", "You have sent 1,000 tokens to chain 8."},
+	} {
+		before, _ := c.account(buyer)
+		tab := c.tab(c.portal(), buyer)
+		path := tab.Look("/wallet", 390, `return '/federation' + await until(() => document.getElementById('header-sites').search)`)
+		tab.Go(path)
+		pay := func(chain uint32, amount, want string) {
+			tab.Fill("[name=chain]", chain)
+			tab.Fill("[name=key]", fmt.Sprintf("%X", [32]byte{0xEF}))
+			tab.Fill("[name=amount]", amount)
+			tab.Click("form.act button")
+			tab.Wait("#told", want)
+		}
+		pay(c.refused, "1", c.refusal)
+		pay(c.accepted, "99999", "this costs 99,999 tokens")
+		pay(c.accepted, "1e3", c.message)
+		require.Contains(t, tab.Wait("tr", fmt.Sprint("to key ef000000 on chain ", c.accepted)), "pending")
+		after, _ := c.account(buyer)
+		require.Equal(t, []uint64{before.Nonce + 1, before.Balance - 1000}, []uint64{after.Nonce, after.Balance})
+		require.Equal(t, "true", tab.Eval(`return document.documentElement.scrollWidth <= innerWidth`))
+		tab.Screenshot("federation-" + name)
+	}
+}
