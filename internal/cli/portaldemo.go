@@ -18,14 +18,9 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"golang.org/x/sync/errgroup"
 
-	"github.com/edgebft/edgebft/experiments/deploy"
-	"github.com/edgebft/edgebft/experiments/lab"
-	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/internal/app/founders"
 	"github.com/edgebft/edgebft/internal/system/disk"
-	"github.com/edgebft/edgebft/internal/system/netaddr"
 	"github.com/edgebft/edgebft/portal"
 )
 
@@ -53,6 +48,7 @@ type demoFlags struct {
 	listen, protocol string
 	lan              bool
 	rules            rulesFlag
+	sites            sitesFlag
 }
 
 func portalDemoCommand(c *common) *cobra.Command {
@@ -64,14 +60,19 @@ devices, and prints the URL of the web page. Devices sell readings by the hour a
 compete for a verified service, and a battery pays a meter through a payment channel. Simulated users also charge
 cars, trade energy, ship parcels and buy insurance. See docs/marketplace/demo.md.
 
+With --sites, several such marketplaces pay each other through a hub, and a payment waits through a cut uplink.
+Each has its own subdirectory of DIR.
+
 Press Ctrl-C to stop; rerun the command to resume. DIR defaults to ` + demoDir + `. All private keys are in DIR/keys.`,
-		Example: "  edgebft portal demo --listen 127.0.0.1:8080\n  edgebft portal demo chain-demo --protocol chain",
+		Example: "  edgebft portal demo --listen 127.0.0.1:8080\n  edgebft portal demo chain-demo --protocol chain\n" +
+			"  edgebft portal demo sites-demo --sites 2",
 	}
 	f := cmd.Flags()
 	f.StringVar(&flags.listen, "listen", "127.0.0.1:8080", "listen address of the web page and HTTP API; :8080 with --lan")
 	f.StringVar(&flags.protocol, "protocol", "", "protocol of a new demo, such as quorum, chain, rbft or xpaxos (default pbft)")
 	markShorthand(f, "protocol", "protocol")
 	f.Var(&flags.rules, "rules", "version of the ledger rules; irreversibly raises an existing demo (default: the newest for a new demo)")
+	f.Var(&flags.sites, "sites", "run a federation with 2 to 8 sites and a hub, on consecutive ports from --listen")
 	f.BoolVar(&flags.lan, "lan", false, "serve page and broker to the local network over TLS, with a self-signed certificate")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if flags.lan && !f.Changed("listen") {
@@ -84,109 +85,65 @@ Press Ctrl-C to stop; rerun the command to resume. DIR defaults to ` + demoDir +
 	return cmd
 }
 
-func demo(ctx context.Context, c *common, dir string, flags demoFlags) (err error) {
-	quiet := c.io()
-	quiet.Out, quiet.JSON = io.Discard, false
-	keys, catalog := filepath.Join(dir, "keys"), node.CatalogOf(c.own)
+func demo(ctx context.Context, c *common, dir string, flags demoFlags) error {
 	host, _, err := net.SplitHostPort(flags.listen)
 	if err != nil && flags.listen != "" {
 		return usageError{fmt.Errorf("--listen: %q is not a valid address, such as 127.0.0.1:8080", flags.listen)}
 	}
-	lan, brokerHost := demoLAN{}, "127.0.0.1"
+	var lan demoLAN
 	if flags.lan {
 		if lan.hosts, err = lanHosts(host); err != nil {
 			return usageError{fmt.Errorf("--lan: %w", err)}
 		}
-		brokerHost = lan.hosts[0].String()
 	}
-	o, size, err := demoPlan(catalog, dir, flags.protocol)
-	if err == nil && size > 0 {
-		err = lab.GenesisNewWithRules(quiet, dir, size, uint8(flags.rules))
-	}
+	ledgers, err := planDemoLedgers(c, &lan, dir, flags)
 	if err != nil {
 		return err
 	}
-	// A second demo would replace the first one's certificate, and stop its validators when it exits.
-	lock, err := os.Open(dir)
+	if err := os.MkdirAll(dir, 0o755); err != nil {
+		return usageError{err}
+	}
+	lock, err := lockDemo(dir)
 	if err != nil {
 		return err
 	}
 	defer lock.Close()
-	if errors.Is(disk.TryLock(lock), disk.ErrLocked) {
-		return fmt.Errorf("the demo in %s is already running; stop it, or use another directory and --listen address", dir)
-	}
 	if flags.lan {
 		if err := errors.Join(lan.certify(dir, time.Now()), lan.trust()); err != nil {
 			return err
 		}
 	}
 	http.DefaultTransport = demoTransport{http.DefaultTransport}
-	validators, names := &demoValidators{dir: o.Dir, catalog: catalog}, new(demoNames)
-	if err := lab.ClusterUp(ctx, quiet, o); err != nil {
-		return err
+	if len(ledgers) > 1 {
+		return runDemoFederation(ctx, c, dir, ledgers)
 	}
-	defer func() {
-		err = errors.Join(err, lab.ClusterDown(context.WithoutCancel(ctx), quiet, o))
-	}()
-	if err := demoRaiseRules(ctx, quiet, catalog, dir, int(flags.rules)); err != nil {
-		return err
-	}
-	// Devices come back when the portal does, so nothing here has to end before the rest.
-	all, ctx := errgroup.WithContext(ctx)
-	logger := slog.New(slog.NewTextHandler(c.err, &slog.HandlerOptions{Level: slog.LevelWarn}))
-	samples := &demoSamples{keys: keys, log: logger}
-	all.Go(func() error {
-		return portal.Serve(ctx, portal.Options{
-			Dir: filepath.Join(o.Dir, deploy.PortalName(0)), Catalog: catalog, Listen: flags.listen, Logger: logger,
-			MQTT: demoBrokerAddress(dir, brokerHost), Certificate: lan.certificate, Key: lan.key,
-			SetValidator: validators.set, AccountName: names.of, IdleTick: demoIdleTick, SampleDevice: samples.next,
-			SaveEvery: 5 * time.Minute,    // after a crash, the validators supply the blocks since then
-			Reads:     1000, Streams: 100, // everybody has the same address here
-			Ready: func(address string) {
-				url := demoAnnounce(c, &lan, address, keys)
-				all.Go(demoPart(ctx, logger, "account names", func(ctx context.Context) error {
-					return names.follow(ctx, keys, url)
-				}))
-				all.Go(func() error { return demoRegistrar(ctx, c, dir, keys, url, logger) })
-				all.Go(func() error { return demoMarkets(ctx, c, dir, keys, url, logger) })
-				all.Go(demoPart(ctx, logger, "slower ticks while idle", func(ctx context.Context) error {
-					return demoPermitIdleTicks(ctx, keys, url)
-				}))
-				all.Go(demoPart(ctx, logger, "saving the broker's port", func(ctx context.Context) error {
-					return demoSaveBrokerPort(ctx, dir, url)
-				}))
-				all.Go(demoPart(ctx, logger, "sample devices", func(ctx context.Context) error {
-					return samples.run(ctx, url)
-				}))
-				for i := range demoDevices {
-					all.Go(demoPart(ctx, logger, demoDevices[i].title, func(ctx context.Context) error {
-						return demoDevice(ctx, i, keys, url, logger)
-					}))
-				}
-			},
-		})
-	})
-	return all.Wait()
+	return ledgers[0].run(ctx, func() { demoAnnounce(c, ledgers[0], fields{}) })
 }
 
-// demoAnnounce prints how to reach the portal that listens at an address, and returns its URL.
-func demoAnnounce(c *common, lan *demoLAN, address, keys string) string {
-	urls, result := []string{netaddr.URL("http", address)}, fields{"keys": keys}
-	if lan.leaf != nil {
-		urls = lan.urls(address)
-		result["urls"], result["certificate"], result["fingerprint"] = urls, lan.certificate, lan.fingerprint()
-	} else if host, port, _ := net.SplitHostPort(address); net.ParseIP(host).IsUnspecified() {
-		urls[0] = "http://127.0.0.1:" + port
+// lockDemo excludes a second demo, which would replace the first one's certificate and stop its validators on exit.
+func lockDemo(dir string) (io.Closer, error) {
+	lock, err := os.Open(dir)
+	if err == nil && errors.Is(disk.TryLock(lock), disk.ErrLocked) {
+		lock.Close()
+		err = fmt.Errorf("the demo in %s is already running; stop it, or use another directory and --listen address", dir)
 	}
-	result["url"] = urls[0]
-	_ = c.result(result, "%s\n", urls[0])
+	return lock, err
+}
+
+// demoAnnounce prints how to reach a ledger's portal. The JSON output also has the fields of result.
+func demoAnnounce(c *common, l *demoLedger, result fields) {
+	lan := l.lan
+	if lan.leaf != nil {
+		result["urls"], result["certificate"], result["fingerprint"] = l.urls, lan.certificate, lan.fingerprint()
+	}
+	result["url"], result["keys"] = l.url(), l.keys()
+	_ = c.result(result, "%s\n", l.url())
 	if !c.quiet {
-		fmt.Fprintf(c.err, "The marketplace is open; its users' keys are in %s. Press Ctrl-C to stop.\n", keys)
+		fmt.Fprintf(c.err, "The marketplace is open; its users' keys are in %s. Press Ctrl-C to stop.\n", l.keys())
 		if lan.leaf != nil {
-			lan.explain(c.err, urls)
+			lan.explain(c.err, l.urls)
 		}
 	}
-	return urls[0]
 }
 
 // demoPart logs the failure of one part and lets the rest continue, since users may have sold or revoked anything.

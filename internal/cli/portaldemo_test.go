@@ -115,6 +115,22 @@ func TestDemo(t *testing.T) {
 	}
 }
 
+func TestDemoStopsItsValidatorsIfInterruptedAtStartup(t *testing.T) {
+	dir := t.TempDir()
+	cluster := filepath.Join(dir, "cluster")
+	cmd := exec.CommandContext(t.Context(), binary(t), "portal", "demo", dir, "--listen", "127.0.0.1:0")
+	require.NoError(t, cmd.Start())
+	t.Cleanup(func() { _ = exec.Command(cmd.Path, "cluster", "down", cluster).Run() })
+	running := func() bool {
+		pids, _ := filepath.Glob(filepath.Join(cluster, "replica-*", "pid"))
+		return len(pids) > 0
+	}
+	testenv.Eventually(t, "a validator starts", running)
+	require.NoError(t, cmd.Process.Signal(syscall.SIGINT))
+	require.NoError(t, cmd.Wait())
+	require.False(t, running())
+}
+
 // sellDemoDevices sells two plugs, one to an account whose key the demo lacks, and sells and revokes a third.
 func sellDemoDevices(t *testing.T, url, keys string) {
 	c := client.New(url)

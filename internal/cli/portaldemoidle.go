@@ -47,17 +47,18 @@ func demoPermitIdleTicks(ctx context.Context, keys, url string) error {
 		change := market.ParamSet{
 			Key: market.IdleTickMS, Value: uint64(demoIdleTick.Milliseconds()), EffectiveAt: ledger.Position + lead,
 		}
-		err := demoSetParam(ctx, c, keys, change)
+		// The sender is the last administrator, whose nonce users are least likely to need.
+		err := demoAdminister(ctx, c, keys, "administrator-2", &change)
 		if p := new(client.Problem); !errors.As(err, &p) || market.Code(p.Code) != market.ErrPastHeight {
 			return err
 		}
 	}
 }
 
-// demoSetParam changes a parameter. The sender is the last administrator, whose nonce users are least likely to need.
-func demoSetParam(ctx context.Context, c *client.Client, keys string, change market.ParamSet) error {
+// demoAdminister sends a transaction of an administrator, which administrator-1 also signs.
+func demoAdminister(ctx context.Context, c *client.Client, keys, sender string, change market.Payload) error {
 	var op []byte
-	for _, name := range []string{"administrator-2", "administrator-1"} {
+	for _, name := range []string{sender, "administrator-1"} {
 		seed, err := seedIn(filepath.Join(keys, name+founders.KeySuffix))
 		if err != nil {
 			return err
@@ -66,7 +67,7 @@ func demoSetParam(ctx context.Context, c *client.Client, keys string, change mar
 		if err != nil {
 			return err
 		}
-		if op, err = admin.Approve(ctx, change, op); err != nil {
+		if op, err = admin.CoSign(ctx, change, op); err != nil {
 			return err
 		}
 	}

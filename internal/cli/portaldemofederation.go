@@ -1,0 +1,161 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package cli
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"net/http"
+	"net/http/httputil"
+	"net/url"
+	"path/filepath"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/edgebft/edgebft/internal/service/fedclient"
+	"github.com/edgebft/edgebft/internal/system/disk"
+	"github.com/edgebft/edgebft/portal/client"
+)
+
+// demoFederation is a hub and its sites. Their portals relay as in a deployment, through proxies that can be cut.
+type demoFederation struct {
+	c     *common
+	all   *errgroup.Group
+	hub   *demoLedger
+	sites []*demoLedger
+}
+
+// runDemoFederation runs the ledgers of planDemoLedgers until ctx ends or one of them fails.
+func runDemoFederation(ctx context.Context, c *common, dir string, ledgers []*demoLedger) error {
+	sites := len(ledgers) - 1
+	if err := disk.Replace(filepath.Join(dir, demoSitesFile), fmt.Append(nil, sites)); err != nil {
+		return err
+	}
+	all, ctx := errgroup.WithContext(ctx)
+	f := &demoFederation{c: c, all: all, hub: ledgers[sites], sites: ledgers[:sites]}
+	all.Go(func() error {
+		if err := f.start(ctx); ctx.Err() == nil {
+			return err
+		}
+		return nil
+	})
+	return all.Wait()
+}
+
+// start starts the ledgers in sequence, because each new cluster chooses ports that are free at that moment.
+func (f *demoFederation) start(ctx context.Context) error {
+	if err := f.startLedger(ctx, f.hub); err != nil {
+		return err
+	}
+	for _, site := range f.sites {
+		if err := f.startSite(ctx, site); err != nil {
+			return fmt.Errorf("%s: %w", site.dir, err)
+		}
+	}
+	f.announce()
+	return demoPart(ctx, f.sites[0].portal.Logger, "the payment through a cut uplink", f.showOutage)()
+}
+
+// startLedger returns when the ledger's portal is ready.
+func (f *demoFederation) startLedger(ctx context.Context, l *demoLedger) error {
+	ready := make(chan struct{})
+	f.all.Go(func() error { return l.run(ctx, func() { close(ready) }) })
+	select {
+	case <-ready:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// startSite serves the uplink only after the hub has opened the site, so that the first exchange succeeds.
+func (f *demoFederation) startSite(ctx context.Context, site *demoLedger) error {
+	uplink, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		return err
+	}
+	context.AfterFunc(ctx, func() { uplink.Close() })
+	site.portal.UplinkCut, site.portal.Hubs = new(atomic.Bool), []*url.URL{{Scheme: "http", Host: uplink.Addr().String()}}
+	if err := f.startLedger(ctx, site); err != nil {
+		return err
+	}
+	if err := f.open(ctx, site); err != nil {
+		return err
+	}
+	f.all.Go(demoPart(ctx, site.portal.Logger, "its uplink", func(context.Context) error {
+		return f.serveUplink(uplink, site.portal.UplinkCut)
+	}))
+	return nil
+}
+
+// serveUplink is a proxy to the hub, which drops all connections while it is cut.
+func (f *demoFederation) serveUplink(uplink net.Listener, cut *atomic.Bool) error {
+	hub, err := url.Parse(f.hub.url())
+	if err != nil {
+		return err
+	}
+	proxy := httputil.NewSingleHostReverseProxy(hub)
+	proxy.ErrorHandler = func(http.ResponseWriter, *http.Request, error) { panic(http.ErrAbortHandler) }
+	server := &http.Server{ReadHeaderTimeout: 10 * time.Second}
+	server.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if cut.Load() {
+			panic(http.ErrAbortHandler)
+		}
+		proxy.ServeHTTP(w, r)
+	})
+	defer server.Close()
+	return server.Serve(uplink)
+}
+
+// open takes the steps of "portal federation join" and "open" that earlier runs have not taken.
+func (f *demoFederation) open(ctx context.Context, l *demoLedger) error {
+	const sponsor = "administrator-0"
+	sitePortal, hubPortal := client.New(l.url()), client.New(f.hub.url())
+	hub, err := fedclient.Status(ctx, hubPortal)
+	if err != nil {
+		return err
+	}
+	site, err := fedclient.Status(ctx, sitePortal)
+	if err != nil || hub.Peer(site.Chain) != nil {
+		return err
+	}
+	if site.Peer(hub.Chain) == nil {
+		terms, err := fedclient.JoinTerms(ctx, sitePortal, hubPortal, hub.Fingerprint)
+		if err != nil {
+			return err
+		}
+		if err := demoAdminister(ctx, sitePortal, l.keys(), sponsor, terms); err != nil {
+			return err
+		}
+	}
+	identity, err := fedclient.Identity(ctx, sitePortal)
+	if err != nil {
+		return err
+	}
+	terms, err := fedclient.OpenTerms(ctx, hubPortal, identity, site.Fingerprint)
+	if err != nil {
+		return err
+	}
+	return demoAdminister(ctx, hubPortal, f.hub.keys(), sponsor, terms)
+}
+
+func (f *demoFederation) announce() {
+	describe := func(l *demoLedger) fields {
+		f.narrate("%-6s  %s/federation  keys in %s", filepath.Base(l.dir), l.url(), l.keys())
+		return fields{"url": l.url(), "keys": l.keys()}
+	}
+	var sites []fields
+	for _, site := range f.sites {
+		sites = append(sites, describe(site))
+	}
+	demoAnnounce(f.c, f.sites[0], fields{"sites": sites, "hub": describe(f.hub)})
+}
+
+func (f *demoFederation) narrate(format string, args ...any) {
+	if !f.c.quiet {
+		fmt.Fprintf(f.c.err, format+"\n", args...)
+	}
+}

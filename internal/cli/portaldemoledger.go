@@ -1,0 +1,120 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package cli
+
+import (
+	"context"
+	"errors"
+	"io"
+	"log/slog"
+	"net"
+	"path/filepath"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/edgebft/edgebft/experiments/deploy"
+	"github.com/edgebft/edgebft/experiments/lab"
+	"github.com/edgebft/edgebft/experiments/node"
+	"github.com/edgebft/edgebft/internal/system/netaddr"
+	"github.com/edgebft/edgebft/portal"
+)
+
+// demoLedger is one marketplace of a demo, with its validators, portal and participants.
+type demoLedger struct {
+	c       *common
+	lan     *demoLAN
+	dir     string
+	rules   rulesFlag
+	cluster lab.ClusterOptions
+	portal  portal.Options
+	// newValidators is 0 if the genesis exists.
+	newValidators int
+	// backing is a hub's money for its sites. A hub has no participants.
+	backing uint64
+	urls    []string // set once the portal is ready
+}
+
+// planDemoLedger writes no file.
+func planDemoLedger(c *common, lan *demoLAN, dir string, flags demoFlags) (l *demoLedger, err error) {
+	l = &demoLedger{c: c, lan: lan, dir: dir, rules: flags.rules}
+	catalog := node.CatalogOf(c.own)
+	l.cluster, l.newValidators, err = demoPlan(catalog, dir, flags.protocol)
+	validators := &demoValidators{dir: l.cluster.Dir, catalog: catalog}
+	l.portal = portal.Options{
+		Dir: filepath.Join(l.cluster.Dir, deploy.PortalName(0)), Catalog: catalog, Listen: flags.listen,
+		Logger:       slog.New(slog.NewTextHandler(c.err, &slog.HandlerOptions{Level: slog.LevelWarn})),
+		SetValidator: validators.set, IdleTick: demoIdleTick,
+		SaveEvery: 5 * time.Minute,    // after a crash, the validators supply the blocks since then
+		Reads:     1000, Streams: 100, // all clients have the same address here
+	}
+	return l, err
+}
+
+func (l *demoLedger) keys() string { return filepath.Join(l.dir, "keys") }
+func (l *demoLedger) url() string  { return l.urls[0] }
+
+// run creates or resumes the marketplace, and stops its validators when ctx ends.
+func (l *demoLedger) run(ctx context.Context, onReady func()) (err error) {
+	quiet := l.c.io()
+	quiet.Out, quiet.JSON = io.Discard, false
+	if l.newValidators > 0 {
+		if err := lab.GenesisNewWithBacking(quiet, l.dir, l.newValidators, uint8(l.rules), l.backing); err != nil {
+			return err
+		}
+	}
+	stop := func() error { return lab.ClusterDown(context.WithoutCancel(ctx), quiet, l.cluster) }
+	if err := lab.ClusterUp(ctx, quiet, l.cluster); err != nil {
+		_ = stop() // some validators may have started; an error would only repeat err
+		return err
+	}
+	defer func() { err = errors.Join(err, stop()) }()
+	if err := demoRaiseRules(ctx, quiet, l.portal.Catalog, l.dir, int(l.rules)); err != nil {
+		return err
+	}
+	return l.serve(ctx, onReady)
+}
+
+func (l *demoLedger) serve(ctx context.Context, onReady func()) error {
+	// Devices come back when the portal does, so nothing here has to end before the rest.
+	all, ctx := errgroup.WithContext(ctx)
+	o, keys, brokerHost := l.portal, l.keys(), "127.0.0.1"
+	if l.lan.leaf != nil {
+		o.Certificate, o.Key, brokerHost = l.lan.certificate, l.lan.key, l.lan.hosts[0].String()
+	}
+	names, samples := new(demoNames), &demoSamples{keys: keys, log: o.Logger}
+	if l.backing == 0 {
+		o.MQTT, o.AccountName, o.SampleDevice = demoBrokerAddress(l.dir, brokerHost), names.of, samples.next
+	}
+	start := func(name string, run func(context.Context) error) { all.Go(demoPart(ctx, o.Logger, name, run)) }
+	o.Ready = func(address string) {
+		l.urls = l.urlsOf(address)
+		url := l.url()
+		onReady()
+		start("slower ticks while idle", func(ctx context.Context) error { return demoPermitIdleTicks(ctx, keys, url) })
+		if l.backing > 0 {
+			return
+		}
+		start("account names", func(ctx context.Context) error { return names.follow(ctx, keys, url) })
+		all.Go(func() error { return demoRegistrar(ctx, l.c, l.dir, keys, url, o.Logger) })
+		all.Go(func() error { return demoMarkets(ctx, l.c, l.dir, keys, url, o.Logger) })
+		start("saving the broker's port", func(ctx context.Context) error { return demoSaveBrokerPort(ctx, l.dir, url) })
+		start("sample devices", func(ctx context.Context) error { return samples.run(ctx, url) })
+		for i := range demoDevices {
+			start(demoDevices[i].title, func(ctx context.Context) error { return demoDevice(ctx, i, keys, url, o.Logger) })
+		}
+	}
+	all.Go(func() error { return portal.Serve(ctx, o) })
+	return all.Wait()
+}
+
+// urlsOf returns the page's URLs for a listener's address.
+func (l *demoLedger) urlsOf(address string) []string {
+	if l.lan.leaf != nil {
+		return l.lan.urls(address)
+	}
+	if host, port, _ := net.SplitHostPort(address); net.ParseIP(host).IsUnspecified() {
+		return []string{"http://127.0.0.1:" + port}
+	}
+	return []string{netaddr.URL("http", address)}
+}

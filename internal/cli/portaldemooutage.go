@@ -1,0 +1,103 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/edgebft/edgebft/internal/app/founders"
+	"github.com/edgebft/edgebft/internal/service/fedapi"
+	"github.com/edgebft/edgebft/internal/service/fedclient"
+	"github.com/edgebft/edgebft/portal/client"
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+// demoUser is a founder's account on one ledger.
+type demoUser struct {
+	*client.Account
+	portal *client.Client
+	chain  uint32
+	key    market.Key
+}
+
+func (l *demoLedger) user(ctx context.Context, name string) (*demoUser, error) {
+	seed, err := seedIn(filepath.Join(l.keys(), name+founders.KeySuffix))
+	if err != nil {
+		return nil, err
+	}
+	c := client.New(l.url())
+	status, err := fedclient.Status(ctx, c)
+	if err != nil {
+		return nil, err
+	}
+	account, err := c.Account(ctx, seed)
+	return &demoUser{account, c, status.Chain, market.Key(founders.Seed(seed).Public())}, err
+}
+
+// page returns the URL of the user's payments.
+func (u *demoUser) page() string {
+	return fmt.Sprintf("%s/federation?account=%d", u.portal.URL(), u.Number)
+}
+
+// showOutage sends a payment from the first site to the second while the first site's uplink is cut.
+func (f *demoFederation) showOutage(ctx context.Context) error {
+	alice, errAlice := f.sites[0].user(ctx, "alice")
+	bob, errBob := f.sites[1].user(ctx, "bob")
+	if err := errors.Join(errAlice, errBob); err != nil {
+		return err
+	}
+	earlier, err := fedclient.Payments(ctx, alice.portal, alice.Number)
+	if err != nil {
+		return err
+	}
+	if err := f.payWhileCut(ctx, alice, bob); err != nil {
+		return err
+	}
+	f.narrate("The uplink of site 1 is restored.")
+	isNew := func(p fedapi.RemotePayment) bool { // an interrupted run may have left a payment pending
+		return p.State == "received" && p.Chain == alice.chain && p.Sender == alice.Number &&
+			!slices.ContainsFunc(earlier, func(e fedapi.RemotePayment) bool { return e.Key == p.Key && e.Nonce >= p.Nonce })
+	}
+	if demoAwait(ctx, func() bool {
+		payments, _ := fedclient.Payments(ctx, bob.portal, bob.Number) // an error is retried
+		return slices.ContainsFunc(payments, isNew)
+	}) {
+		f.narrate("Bob has received the payment: %s", bob.page())
+	}
+	return nil
+}
+
+// payWhileCut restores the uplink after a minute, unless a visitor does so first.
+func (f *demoFederation) payWhileCut(ctx context.Context, alice, bob *demoUser) error {
+	const amount = 100
+	cut := f.sites[0].portal.UplinkCut
+	cut.Store(true)
+	defer cut.Store(false)
+	if _, err := alice.Send(ctx, &market.RemoteTransfer{Chain: bob.chain, Key: bob.key, Amount: amount}); err != nil {
+		return err
+	}
+	f.narrate("The uplink of site 1 is cut for a minute. Alice's payment of %d tokens to bob at site 2 is pending: %s",
+		amount, alice.page())
+	f.narrate("Both sites keep trading: %s/operator and %s/operator", alice.portal.URL(), bob.portal.URL())
+	outage, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
+	demoAwait(outage, func() bool { return !cut.Load() })
+	return ctx.Err()
+}
+
+// demoAwait polls a condition. It returns false if ctx ends first.
+func demoAwait(ctx context.Context, holds func() bool) bool {
+	for !holds() {
+		select {
+		case <-time.After(500 * time.Millisecond):
+		case <-ctx.Done():
+			return false
+		}
+	}
+	return true
+}

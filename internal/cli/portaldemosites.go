@@ -1,0 +1,101 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"net"
+	"os"
+	"path/filepath"
+	"strconv"
+
+	"github.com/edgebft/edgebft/internal/service/fedapi"
+	"github.com/edgebft/edgebft/workloads/market/founding"
+)
+
+const (
+	// demoSitesFile stores the number of sites, for which the hub's genesis has the backing.
+	demoSitesFile = "sites"
+	// demoSupply is the money of founders.Trial.
+	demoSupply = 1_000_000
+)
+
+// sitesFlag is the number of a demo's sites, or 0 if the flag is omitted.
+type sitesFlag int
+
+func (s *sitesFlag) Type() string   { return "int" }
+func (s *sitesFlag) String() string { return strconv.Itoa(int(*s)) }
+
+func (s *sitesFlag) Set(text string) error {
+	n, err := strconv.Atoi(text)
+	if err != nil || n < 2 || n > 8 {
+		return errors.New("a demo can have 2 to 8 sites")
+	}
+	*s = sitesFlag(n)
+	return nil
+}
+
+// resume adopts the number of sites of an existing demo, and rejects any other.
+func (s *sitesFlag) resume(dir string) error {
+	requested, path := *s, filepath.Join(dir, demoSitesFile)
+	if _, err := os.Stat(filepath.Join(dir, founding.Name)); err == nil {
+		*s = 0
+	} else if text, err := os.ReadFile(path); err == nil {
+		if err := s.Set(string(text)); err != nil {
+			return fmt.Errorf("%s: %w", path, err)
+		}
+	}
+	if requested != 0 && requested != *s {
+		return fmt.Errorf("the demo in %s has %d sites; omit --sites to resume it, or use another directory: "+
+			"edgebft portal demo %s-%[4]d --sites %[4]d", dir, *s, filepath.Clean(dir), requested)
+	}
+	return nil
+}
+
+// planDemoLedgers checks the flags before any file is written. It returns one ledger, or the sites and then their hub.
+func planDemoLedgers(c *common, lan *demoLAN, dir string, flags demoFlags) ([]*demoLedger, error) {
+	if err := flags.sites.resume(dir); err != nil {
+		return nil, usageError{err}
+	}
+	sites := int(flags.sites)
+	if sites == 0 {
+		l, err := planDemoLedger(c, lan, dir, flags)
+		return []*demoLedger{l}, err
+	}
+	if flags.rules != 0 && flags.rules < fedapi.Rules {
+		return nil, usageError{fmt.Errorf("--rules %d: a federation needs version %d", flags.rules, fedapi.Rules)}
+	}
+	addresses, err := consecutivePorts(flags.listen, sites+1)
+	if err != nil {
+		return nil, usageError{fmt.Errorf("--listen: %w", err)}
+	}
+	var ledgers []*demoLedger
+	for i, address := range addresses {
+		name, backing := fmt.Sprint("site-", i+1), uint64(0)
+		if i == sites {
+			name, backing = "hub", uint64(sites)*demoSupply
+		}
+		l, err := planDemoLedger(c, lan, filepath.Join(dir, name), flags)
+		if err != nil {
+			return nil, err
+		}
+		l.backing, l.portal.Listen, l.portal.Logger = backing, address, l.portal.Logger.With("ledger", name)
+		ledgers = append(ledgers, l)
+	}
+	return ledgers, nil
+}
+
+// consecutivePorts returns n addresses. If the first has port 0, all do.
+func consecutivePorts(first string, n int) (addresses []string, err error) {
+	host, text, _ := net.SplitHostPort(first)
+	port, err := strconv.Atoi(text)
+	if last := math.MaxUint16 - n + 1; err != nil || port < 0 || port > last {
+		return nil, fmt.Errorf("%q does not begin %d consecutive ports; use a port up to %d", first, n, last)
+	}
+	for i := range n {
+		addresses = append(addresses, net.JoinHostPort(host, strconv.Itoa(port+i*min(port, 1))))
+	}
+	return addresses, nil
+}
