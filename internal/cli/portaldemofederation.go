@@ -11,12 +11,12 @@ import (
 	"net/url"
 	"path/filepath"
 	"sync/atomic"
-	"time"
 
 	"golang.org/x/sync/errgroup"
 
 	"github.com/edgebft/edgebft/internal/service/fedclient"
 	"github.com/edgebft/edgebft/internal/system/disk"
+	"github.com/edgebft/edgebft/internal/system/httpserver"
 	"github.com/edgebft/edgebft/portal/client"
 )
 
@@ -99,13 +99,12 @@ func (f *demoFederation) serveUplink(uplink net.Listener, cut *atomic.Bool) erro
 	}
 	proxy := httputil.NewSingleHostReverseProxy(hub)
 	proxy.ErrorHandler = func(http.ResponseWriter, *http.Request, error) { panic(http.ErrAbortHandler) }
-	server := &http.Server{ReadHeaderTimeout: 10 * time.Second}
-	server.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	server := httpserver.New(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if cut.Load() {
 			panic(http.ErrAbortHandler)
 		}
 		proxy.ServeHTTP(w, r)
-	})
+	}))
 	defer server.Close()
 	return server.Serve(uplink)
 }

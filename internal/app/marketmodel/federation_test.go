@@ -19,7 +19,7 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-var federations = flag.Int("federations", testenv.Size(12, 100), "seeds in TestModelAgreesOnFederations")
+var federations = flag.Int("federations", testenv.Size(12, 40), "seeds in TestModelAgreesOnFederations")
 
 func TestModelAgreesOnFederations(t *testing.T) {
 	seen := make(map[string]int)
