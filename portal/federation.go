@@ -52,7 +52,8 @@ func (p *process) canFederate() error {
 	case p.cluster.Genesis() == nil:
 		return errors.New("anyone can derive the keys of a test cluster; create a marketplace with --genesis")
 	case rules < fedapi.Rules:
-		return fmt.Errorf("the ledger has rules version %d; raise it with edgebft cluster upgrade --rules %d", rules, fedapi.Rules)
+		return fmt.Errorf("the ledger has rules version %d; raise it with edgebft cluster upgrade --rules %d",
+			rules, fedapi.Rules)
 	case !p.cluster.CertifiesBlocks(record):
 		return errors.New("the validators certify no blocks; run edgebft cluster upgrade")
 	}

@@ -16,8 +16,9 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-const approvalHelp = `The change is stored in a file until it has enough signatures. Within a week, each further administrator runs the
-same command with that file and their own key. The first signer must not send other transactions in the meantime.`
+const approvalHelp = `The change is stored in a file until it has enough signatures. Within a week, each further
+administrator runs the same command with that file and their own key. The first signer must not send other
+transactions in the meantime.`
 
 // approval collects the signatures of a marketplace's administrators in a file.
 type approval struct {

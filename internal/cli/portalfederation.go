@@ -113,11 +113,12 @@ func federationPaymentsCommand(c *common) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return c.result(fields{"payments": list}, "%s", tabulate("state\ttokens\tchain\tsender\tnonce\trecipient\treason", list,
-			func(p fedapi.RemotePayment) string {
-				return fmt.Sprintf("%s\t%d\t%d\t%d\t%d\t%.16s...\t%s",
-					p.State, p.Amount, p.Chain, p.Sender, p.Nonce, p.Key, cmp.Or(p.Reason, "-"))
-			}))
+		return c.result(fields{"payments": list}, "%s",
+			tabulate("state\ttokens\tchain\tsender\tnonce\trecipient\treason", list,
+				func(p fedapi.RemotePayment) string {
+					return fmt.Sprintf("%s\t%d\t%d\t%d\t%d\t%.16s...\t%s",
+						p.State, p.Amount, p.Chain, p.Sender, p.Nonce, p.Key, cmp.Or(p.Reason, "-"))
+				}))
 	})
 }
 
@@ -169,7 +170,8 @@ func peerRow(p fedapi.Peer) string {
 
 func federationBacklogCommand(c *common) *cobra.Command {
 	return onPortal(&cobra.Command{
-		Use: "backlog CHAIN", Short: "list the payments and returns that a peer has not acknowledged", Args: cobra.ExactArgs(1),
+		Use: "backlog CHAIN", Short: "list the payments and returns that a peer has not acknowledged",
+		Args: cobra.ExactArgs(1),
 		Long: `Lists the backlog to a peer. The peer has taken the entries up to the number "received" in its own status.`,
 	}, func(ctx context.Context, portal *client.Client, args []string) error {
 		peer, err := chainArgument(args[0])

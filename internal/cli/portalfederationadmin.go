@@ -20,7 +20,8 @@ import (
 
 func fingerprintFlag(cmd *cobra.Command, owner string) *string {
 	needs(cmd, "fingerprint")
-	return cmd.Flags().String("fingerprint", "", "fingerprint that the "+owner+`'s operator reads from "federation status"`)
+	return cmd.Flags().String("fingerprint", "",
+		"fingerprint that the "+owner+`'s operator reads from "federation status"`)
 }
 
 // submitTerms shows each administrator what they sign.
@@ -57,7 +58,7 @@ func federationExportCommand(c *common) *cobra.Command {
 	return onPortal(&cobra.Command{
 		Use: "export", Short: "print the proof of a site's validators and terms, for the hub", Args: cobra.NoArgs,
 		Long:    `Prints the JSON that "open" needs if the hub cannot reach the site's portal. It contains no secrets.`,
-		Example: "  edgebft portal federation export >site.json",
+		Example: "  edgebft portal federation export > site.json",
 	}, func(ctx context.Context, portal *client.Client, _ []string) error {
 		identity, err := fedclient.Identity(ctx, portal)
 		if err != nil {
@@ -122,7 +123,8 @@ At the hub, the site's backing becomes unclaimed money. Unacknowledged payments 
 			return err
 		}
 		if peer.Backlog > 0 {
-			fmt.Fprintf(c.err, "warning: chain %d has a backlog of %d; see edgebft portal federation backlog\n", chain, peer.Backlog)
+			fmt.Fprintf(c.err, "warning: chain %d has a backlog of %d; see edgebft portal federation backlog\n",
+				chain, peer.Backlog)
 		}
 		return a.submit(ctx, &market.PeerFreeze{Peer: chain}, fields{"peer": chain}, fmt.Sprintf("chain %d is frozen", chain))
 	})

@@ -112,7 +112,8 @@ func TestRestoredLedgersJoinAgain(t *testing.T) {
 		restored.run(exit.OK, "cluster restore backup c --cluster lost --keys keys")
 		restored.restart()
 		require.NotEqual(t, formerChain, restored.chain)
-		require.Contains(t, restored.run(exit.OK, "portal federation status --portal %s", restored.portal.URL()), "frozen by a restore")
+		require.Contains(t, restored.run(exit.OK, "portal federation status --portal %s", restored.portal.URL()),
+			"frozen by a restore")
 		restored.pay(exit.Usage, other, 1)
 		other.administer("freeze %d", formerChain)
 		hub.administer("payout %d --chain %d --to %d", site.money(), backed, hub.account("administrator-0").Number)

@@ -69,7 +69,9 @@ func (x *load) send(ctx context.Context, sender *client.Account, from int, chain
 func awaitTraffic(t *testing.T, all []*ledger) {
 	for _, l := range all {
 		for _, before := range l.status().Peers {
-			testenv.Eventually(t, "payments arrive", func() bool { return l.status().Peer(before.Chain).Received > before.Received })
+			testenv.Eventually(t, "payments arrive", func() bool {
+				return l.status().Peer(before.Chain).Received > before.Received
+			})
 		}
 	}
 }

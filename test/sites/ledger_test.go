@@ -158,7 +158,8 @@ func (l *ledger) reconfigure(command string) {
 // as runs a command under "portal federation" with a party's key.
 func (l *ledger) as(party string, code int, format string, args ...any) string {
 	l.t.Helper()
-	return l.run(code, "portal federation %s --portal %s --key keys/%s.key", fmt.Sprintf(format, args...), l.portal.URL(), party)
+	return l.run(code, "portal federation %s --portal %s --key keys/%s.key",
+		fmt.Sprintf(format, args...), l.portal.URL(), party)
 }
 
 // administer runs such a command as two administrators.
@@ -219,7 +220,9 @@ func (l *ledger) record(account int) (a accountRecord) {
 
 func (l *ledger) awaitBalance(account int, want uint64) {
 	l.t.Helper()
-	testenv.Eventually(l.t, fmt.Sprintf("account %d has %d", account, want), func() bool { return l.record(account).Balance == want })
+	testenv.Eventually(l.t, fmt.Sprintf("account %d has %d", account, want), func() bool {
+		return l.record(account).Balance == want
+	})
 }
 
 func (l *ledger) awaitUplink(state string) {

@@ -69,7 +69,8 @@ func TestSettlementTime(t *testing.T) {
 	require.NoError(t, json.Unmarshal([]byte(hub.run(exit.OK, "sim simulated.yaml --json --quiet")), &result))
 	measured, predicted := times[len(times)/2].Seconds()*1000, result.Federation.Payments.Settlement.P50
 	require.Positive(t, predicted)
-	t.Logf("median settlement: real %.0f ms, simulated %.0f ms, error %+.1f %%", measured, predicted, 100*(predicted/measured-1))
+	t.Logf("median settlement: real %.0f ms, simulated %.0f ms, error %+.1f %%",
+		measured, predicted, 100*(predicted/measured-1))
 }
 
 // measure sends a Poisson stream of one payment per second, and fills times. A payment's amount is its number.

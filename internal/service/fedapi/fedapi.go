@@ -102,7 +102,7 @@ type RemotePayment struct {
 
 // Packet is an unacknowledged payment or return.
 type Packet struct {
-	Number uint64 `json:"number,string" doc:"The peer has taken the packet if its count of received ones is at least this."`
+	Number uint64 `json:"number,string" doc:"Position in the stream; compare with received at the peer."`
 	From   uint32 `json:"from" doc:"The ledger of the payment's sender."`
 	Sender uint64 `json:"sender,string"`
 	To     uint32 `json:"to"`

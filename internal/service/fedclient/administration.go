@@ -57,7 +57,9 @@ func (l ledger) checkHub(site uint32, backing uint64) error {
 
 // JoinTerms returns the transaction with which a site joins a hub. The site signs first: its ledger rejects a backing
 // other than its supply, so its certified state then proves that supply to the hub.
-func JoinTerms(ctx context.Context, sitePortal, hubPortal *client.Client, hubFingerprint string) (*market.SiteOpen, error) {
+func JoinTerms(
+	ctx context.Context, sitePortal, hubPortal *client.Client, hubFingerprint string,
+) (*market.SiteOpen, error) {
 	site, err := inspect(ctx, sitePortal, nil)
 	if err != nil {
 		return nil, err
@@ -79,13 +81,16 @@ func JoinTerms(ctx context.Context, sitePortal, hubPortal *client.Client, hubFin
 }
 
 // OpenTerms returns the transaction with which a hub opens a site, on the terms that the site has provably signed.
-func OpenTerms(ctx context.Context, hubPortal *client.Client, x *fedapi.LedgerIdentity, fingerprint string) (*market.SiteOpen, error) {
+func OpenTerms(
+	ctx context.Context, hubPortal *client.Client, x *fedapi.LedgerIdentity, fingerprint string,
+) (*market.SiteOpen, error) {
 	site, err := x.Verify(fingerprint)
 	if err != nil {
 		return nil, refuse("%w", err)
 	}
 	if site.Hub == nil || site.Hub.Frozen {
-		return nil, refuse("chain %d has not joined a hub; its administrators run edgebft portal federation join first", x.Chain)
+		return nil,
+			refuse("chain %d has not joined a hub; its administrators run edgebft portal federation join first", x.Chain)
 	}
 	hub, err := inspect(ctx, hubPortal, nil)
 	switch t := site.Hub.Terms; {

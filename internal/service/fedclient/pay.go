@@ -61,7 +61,8 @@ func checkSender(ctx context.Context, c *client.Client, sender *client.Account, 
 	case err != nil:
 		return err
 	case !a.covers(amount, sender.Fee()):
-		return refuse("cannot pay %d tokens and %d in fees: account %d has %d", amount, sender.Fee(), sender.Number, a.Balance)
+		return refuse("cannot pay %d tokens and %d in fees: account %d has %d",
+			amount, sender.Fee(), sender.Number, a.Balance)
 	case a.Open >= rules.Params.MaxOpen:
 		return refuse("account %d has %d pending payments and other open objects, which is the limit (open_objects); "+
 			"wait until some have ended", sender.Number, a.Open)

@@ -109,7 +109,10 @@ func (m *member) execute(account uint64, p market.Payload) {
 
 // pay sends money from the owner to the buyer of the other ledger.
 func (m *member) pay(amount uint64) federation.Packet {
-	p := &market.RemoteTransfer{Chain: hubChain + siteChain - m.genesis.Chain, Key: m.scheme.Public(seedOf(buyer)), Amount: amount}
+	p := &market.RemoteTransfer{
+		Chain: hubChain + siteChain - m.genesis.Chain, Key: m.scheme.Public(seedOf(buyer)),
+		Amount: amount,
+	}
 	m.execute(owner, p)
 	return federation.Packet{
 		Kind: federation.Payment, From: m.genesis.Chain, Account: owner, Nonce: m.wallet(owner).Nonce,
@@ -163,7 +166,10 @@ func TestExchangeSubmitsOnlyValidOperations(t *testing.T) {
 func TestExchangeSubmitsConcurrentDuplicatesOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		hub, site := newFederation(t)
-		request := &relay.Request{Query: relay.Query{Peer: siteChain, Chain: hubChain}, Op: site.forge(hub, 0, site.pay(5)).Encode()}
+		request := &relay.Request{
+			Query: relay.Query{Peer: siteChain, Chain: hubChain},
+			Op:    site.forge(hub, 0, site.pay(5)).Encode(),
+		}
 		var submitted atomic.Int32
 		submit, release := hub.local.Submit, make(chan struct{})
 		hub.local.Submit = func(ctx context.Context, op []byte) ([]byte, error) {
@@ -230,7 +236,8 @@ func TestUplinkRelaysOverTLSWithAPrivateCA(t *testing.T) {
 	require.Contains(t, metrics.String(), "edgebft_portal_hub_up 1\n")
 	page, err := os.ReadFile("../../../docs/reference/metrics.md")
 	require.NoError(t, err)
-	table := regexp.MustCompile(`# HELP (\w+) (.*)\n# TYPE \w+ (\w+)\n.*`).ReplaceAllString(metrics.String(), "| `$1` | $3 | $2 |")
+	table := regexp.MustCompile(`# HELP (\w+) (.*)\n# TYPE \w+ (\w+)\n.*`).ReplaceAllString(metrics.String(),
+		"| `$1` | $3 | $2 |")
 	require.Contains(t, string(page), table)
 }
 
@@ -278,7 +285,8 @@ func TestPaymentsSurviveARestartAndAStateTransfer(t *testing.T) {
 	hub.Ledger = reload()
 	hub.order(site.forge(hub, 2, refund).Encode())
 	hub.execute(registrar, &market.PeerFreeze{Peer: siteChain})
-	require.Equal(t, []string{"returned 1 unknownKey", "handedOver 2", "frozen 3", "frozen 4"}, paymentsOf(hub.Ledger, owner))
+	require.Equal(t, []string{"returned 1 unknownKey", "handedOver 2", "frozen 3", "frozen 4"},
+		paymentsOf(hub.Ledger, owner))
 
 	late := hub.Late(t, hub.genesis)
 	require.Equal(t, []string{"frozen 3", "frozen 4"}, paymentsOf(late, owner))
@@ -311,9 +319,11 @@ func TestIdentityRejectsWrongRecordsAndTerms(t *testing.T) {
 	unchanged := func(*fedapi.LedgerIdentity) {}
 	require.NoError(t, verify(unchanged))
 	for message, edit := range map[string]func(*fedapi.LedgerIdentity){
-		"fingerprint":     func(x *fedapi.LedgerIdentity) { x.Chain++ },
-		"malformed":       func(x *fedapi.LedgerIdentity) { x.Founding = x.Founding[2:] },
-		"certified state": func(x *fedapi.LedgerIdentity) { x.Hub.Row = strings.Replace(x.Hub.Row, "00002a30", "00000001", 1) },
+		"fingerprint": func(x *fedapi.LedgerIdentity) { x.Chain++ },
+		"malformed":   func(x *fedapi.LedgerIdentity) { x.Founding = x.Founding[2:] },
+		"certified state": func(x *fedapi.LedgerIdentity) {
+			x.Hub.Row = strings.Replace(x.Hub.Row, "00002a30", "00000001", 1)
+		},
 	} {
 		require.ErrorContains(t, verify(edit), message)
 	}

@@ -32,14 +32,16 @@ type backlogQuery struct {
 }
 
 func (s *server) addFederation() {
-	get(s, "payments", "/v1/accounts/{account}/payments", "List an account's payments to and from other ledgers", s.payments)
+	get(s, "payments", "/v1/accounts/{account}/payments", "List an account's payments to and from other ledgers",
+		s.payments)
 	if s.o.Federation == nil {
 		return
 	}
 	s.addExchange()
 	get(s, "federation", "/v1/federation", "Get the ledger's hub or sites, and the state of the uplink",
 		func(*struct{}) (fedapi.Federation, error) { return s.o.Federation.Federation(), nil })
-	get(s, "identity", "/v1/federation/identity", "Get the proof of the ledger's validators and of a site's terms", s.identity)
+	get(s, "identity", "/v1/federation/identity", "Get the proof of the ledger's validators and of a site's terms",
+		s.identity)
 	get(s, "backlog", "/v1/federation/backlog/{chain}", "List the packets that a peer has not acknowledged", s.backlog)
 	huma.Register(s.api, huma.Operation{
 		OperationID: "destination", Method: http.MethodGet, Path: "/v1/federation/destinations/{chain}",
@@ -81,7 +83,8 @@ func (s *server) payments(in *paymentsQuery) (x page[fedapi.RemotePayment], err 
 		return p.Describe(), true
 	}
 	s.ledger.View(func(v *ledger.View) {
-		items, last, more := walk(v.Payments(in.Account.Value), &ledger.Payment{ID: in.After.Value}, true, in.Limit, byID, row)
+		items, last, more := walk(v.Payments(in.Account.Value), &ledger.Payment{ID: in.After.Value}, true, in.Limit, byID,
+			row)
 		if x.Items, x.Applied = items, v.Version(); more {
 			x.Next = decimal(last.ID)
 		}

@@ -100,7 +100,9 @@ func (l *Local) verifier() protocols.Verify {
 
 // HasPeer reports whether the ledger has opened a peer.
 func (l *Local) HasPeer(peer uint32) (ok bool) {
-	l.Ledger.View(func(v *ledger.View) { ok = v.Federation().Peer(federation.Pair{Local: v.Chain(), Remote: peer}) != nil })
+	l.Ledger.View(func(v *ledger.View) {
+		ok = v.Federation().Peer(federation.Pair{Local: v.Chain(), Remote: peer}) != nil
+	})
 	return ok
 }
 

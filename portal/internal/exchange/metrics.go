@@ -14,13 +14,27 @@ var peerMetrics = []struct {
 	name, kind, help string
 	value            func(*fedapi.Peer) uint64
 }{
-	{"backlog", "gauge", "payments and returns that the peer has not acknowledged", func(p *fedapi.Peer) uint64 { return p.Backlog }},
-	{"window", "gauge", "backlog at which payments are refused", func(p *fedapi.Peer) uint64 { return uint64(p.Window) }},
-	{"acknowledged_total", "counter", "payments and returns that the peer has acknowledged", func(p *fedapi.Peer) uint64 { return p.Sent - p.Backlog }},
-	{"received_total", "counter", "payments and returns from the peer", func(p *fedapi.Peer) uint64 { return p.Received }},
-	{"frozen", "gauge", "1 if the peer is frozen", func(p *fedapi.Peer) uint64 { return oneIf(p.Frozen) }},
-	{"backing_tokens", "gauge", "money that a hub holds for the site", func(p *fedapi.Peer) uint64 { return p.Backing }},
-	{"unclaimed_tokens", "gauge", "money for the administrators to pay out", func(p *fedapi.Peer) uint64 { return p.Unclaimed }},
+	{"backlog", "gauge", "payments and returns that the peer has not acknowledged", func(p *fedapi.Peer) uint64 {
+		return p.Backlog
+	}},
+	{"window", "gauge", "backlog at which payments are refused", func(p *fedapi.Peer) uint64 {
+		return uint64(p.Window)
+	}},
+	{"acknowledged_total", "counter", "payments and returns that the peer has acknowledged", func(p *fedapi.Peer) uint64 {
+		return p.Sent - p.Backlog
+	}},
+	{"received_total", "counter", "payments and returns from the peer", func(p *fedapi.Peer) uint64 {
+		return p.Received
+	}},
+	{"frozen", "gauge", "1 if the peer is frozen", func(p *fedapi.Peer) uint64 {
+		return oneIf(p.Frozen)
+	}},
+	{"backing_tokens", "gauge", "money that a hub holds for the site", func(p *fedapi.Peer) uint64 {
+		return p.Backing
+	}},
+	{"unclaimed_tokens", "gauge", "money for the administrators to pay out", func(p *fedapi.Peer) uint64 {
+		return p.Unclaimed
+	}},
 }
 
 func oneIf(condition bool) uint64 {
@@ -44,7 +58,8 @@ func WriteMetrics(w io.Writer, f *fedapi.Federation) {
 		}
 	}
 	if f.Uplink != nil {
-		fmt.Fprintf(w, head, "hub_up", "gauge", "1 if the last exchange with one of the hub's portals succeeded; only at a site")
+		fmt.Fprintf(w, head, "hub_up", "gauge",
+			"1 if the last exchange with one of the hub's portals succeeded; only at a site")
 		fmt.Fprintln(w, "edgebft_portal_hub_up", oneIf(f.Uplink.State == fedapi.UplinkUp))
 	}
 }
