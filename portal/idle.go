@@ -42,7 +42,8 @@ func (v *visitors) idle(now time.Time) bool {
 // that ends an idle period.
 func (v *visitors) count(next http.Handler, onWake func(context.Context)) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.Header.Get(BackgroundHeader) == "" && r.Header.Get("Upgrade") != "websocket" && r.URL.Path != fedapi.ExchangePath {
+		background := r.Header.Get(BackgroundHeader) != "" || r.URL.Path == fedapi.ExchangePath
+		if !background && r.Header.Get("Upgrade") != "websocket" {
 			idle := v.idle(time.Now())
 			v.add(1)
 			defer v.add(-1)

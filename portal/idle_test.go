@@ -5,11 +5,13 @@ package portal
 import (
 	"context"
 	"net/http"
+	"net/url"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/internal/service/fedapi"
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
@@ -21,13 +23,17 @@ func TestServicePhasesNeedTicks(t *testing.T) {
 }
 
 func TestOnlyVisitorsEndIdleness(t *testing.T) {
-	for header, visit := range map[string]bool{"Accept": true, BackgroundHeader: false, "Upgrade": false} {
+	for x, visit := range map[struct{ path, header string }]bool{
+		{"/", "Accept"}: true, {"/", BackgroundHeader}: false, {"/", "Upgrade"}: false,
+		{fedapi.ExchangePath, "Accept"}: false,
+	} {
+		r := &http.Request{URL: &url.URL{Path: x.path}, Header: http.Header{x.header: {"websocket"}}}
 		v, woken, now := new(visitors), false, time.Now()
 		v.count(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
-			require.Equal(t, visit, woken, header)
+			require.Equal(t, visit, woken, x)
 			require.Equal(t, !visit, v.idle(now.Add(time.Hour)), "an open stream is a visit")
-		}), func(context.Context) { woken = true }).ServeHTTP(nil, &http.Request{Header: http.Header{header: {"websocket"}}})
-		require.Equal(t, !visit, v.idle(now), header)
-		require.True(t, v.idle(now.Add(time.Hour)), header)
+		}), func(context.Context) { woken = true }).ServeHTTP(nil, r)
+		require.Equal(t, !visit, v.idle(now), x)
+		require.True(t, v.idle(now.Add(time.Hour)), x)
 	}
 }
