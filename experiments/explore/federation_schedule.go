@@ -94,7 +94,8 @@ func (sp *Space) drawFederation(seed int64, st Strategy) Schedule {
 	w.App, w.Kind, w.Keys, w.Mix = "market", workloads.Closed, 1, map[string]int{"transfer": 1}
 	w.Think, w.Timeout = d.during(2*time.Second, 4*time.Second), strict.Duration(time.Hour)
 	w.Options.Set = map[string]string{"tick": "5s", "users": "8"}
-	d.Sites, d.Remote, d.Window = oneOf(d.draw, 1, 2, 2, 2, 2, 3), 750_000, oneOf(d.draw, 1, 2, 4, 8, 16, federation.MaxWindow)
+	d.Sites, d.Remote = oneOf(d.draw, 1, 2, 2, 2, 2, 3), 750_000
+	d.Window = oneOf(d.draw, 1, 2, 4, 8, 16, federation.MaxWindow)
 
 	d.Hub = d.ledger(nil)
 	for site := 1; site <= d.Sites; site++ {
@@ -108,7 +109,9 @@ func (sp *Space) drawFederation(seed int64, st Strategy) Schedule {
 		d.relayers()
 		d.byzantineSite()
 	}
-	return Schedule{Seed: seed, Strategy: st.Name, Scenario: s, restricted: sp.restricted, benign: sp.benign, harm: sp.harm}
+	return Schedule{
+		Seed: seed, Strategy: st.Name, Scenario: s, restricted: sp.restricted, benign: sp.benign, harm: sp.harm,
+	}
 }
 
 // ledger draws the hub or one site, with default timeouts.
@@ -142,7 +145,8 @@ func (d *federationDraw) replaceValidators(e *protocols.Entry, sites []int) *sce
 	if sites == nil {
 		sites = []int{d.site()}
 	}
-	d.Outages = append(d.Outages, scenario.UplinkOutage{Sites: sites, At: at, For: d.during(time.Second, federationHorizon)})
+	d.Outages = append(d.Outages,
+		scenario.UplinkOutage{Sites: sites, At: at, For: d.during(time.Second, federationHorizon)})
 	if !d.space.benign {
 		d.act(hostile.RetiredKeys, sites[0]).For = strict.Duration(2 * federationHorizon)
 	}

@@ -29,7 +29,8 @@ func cloneFederation(original *scenario.Federation) *scenario.Federation {
 
 // shrinkList removes elements of a list in the scenario.
 func shrinkList[T any](sh *shrinker, of func(*scenario.Federation) *[]T) bool {
-	return sh.ddmin(0, func(s *scenario.Scenario) int { return len(*of(s.Federation)) }, func(s *scenario.Scenario, i, j int) {
+	length := func(s *scenario.Scenario) int { return len(*of(s.Federation)) }
+	return sh.ddmin(0, length, func(s *scenario.Scenario, i, j int) {
 		*of(s.Federation) = slices.Delete(*of(s.Federation), i, j)
 	})
 }

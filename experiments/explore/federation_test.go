@@ -31,9 +31,9 @@ func federationSpace(t testing.TB, strategies ...string) *Space {
 // quietFederation returns a hub and a site with further keys of the federation, and with hardly any local load.
 func quietFederation(t *testing.T, protocol, keys string) *scenario.Scenario {
 	s, err := scenario.Parse("test.yaml", fmt.Appendf(nil, `{protocol: %s, clients: 1, topology: lan-1ms, costs: none,
-transport: stream, window: {warmup: 0s, measure: 20s}, checks: {liveness_bound: 90s}, gateways: {mode: portal, place: own},
+transport: stream, window: {warmup: 0s, measure: 20s}, checks: {liveness_bound: 90s},
 workload: {kind: closed, think: 20s, keys: 1, mix: {transfer: 1}, options: {tick: 10s, users: 8}},
-federation: {sites: 1, remote: 0%%, %s}}`, protocol, keys))
+gateways: {mode: portal, place: own}, federation: {sites: 1, remote: 0%%, %s}}`, protocol, keys))
 	require.NoError(t, err)
 	return s
 }
@@ -113,7 +113,7 @@ actions: [{kind: pay, site: 0, for: 4s}, {kind: pay, site: 1, for: 4s}, {kind: r
 	}
 }
 
-// instants records when any node of a ledger invokes, orders, executes or certifies anything.
+// instants records when any node of a ledger emits an event, rounded up to half a millisecond.
 type instants []time.Duration
 
 func (list *instants) Observe(at protocols.Time, _ protocols.NodeID, _ *protocols.Event) {
@@ -147,7 +147,6 @@ func crashAtSteps(t *testing.T, stride int) {
 			}
 		}
 	}
-	t.Logf("%d crash points", schedules)
 }
 
 func TestFederationSurvivesCrashesAtSomeSteps(t *testing.T) { crashAtSteps(t, testenv.Size(101, 13)) }
@@ -195,7 +194,7 @@ func TestFederationRejectsBadSchedules(t *testing.T) {
 
 func BenchmarkFederationSchedule(b *testing.B) {
 	sp := federationSpace(b)
-	c := Campaign{Space: sp, NewRunner: func() Runner { return NewSimulator(sp.catalog) }, Seeds: b.N, Jobs: 1, KeepGoing: true}
+	c := Campaign{Space: sp, NewRunner: func() Runner { return NewSimulator(sp.catalog) }, Seeds: b.N, Jobs: 1}
 	_, err := c.Run(b.Context())
 	require.NoError(b, err)
 }

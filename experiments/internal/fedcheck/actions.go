@@ -88,7 +88,9 @@ func (a *actor) others() (list []*hostile.Ledger) {
 }
 
 func (a *actor) relayer(from, to *Ledger) *hostile.Relayer {
-	return &hostile.Relayer{From: &from.exposed, To: &to.exposed, Hub: &a.hub.exposed, Others: a.others()[1:], Rand: a.random}
+	return &hostile.Relayer{
+		From: &from.exposed, To: &to.exposed, Hub: &a.hub.exposed, Others: a.others()[1:], Rand: a.random,
+	}
 }
 
 func (a *actor) isActive() bool { return a.At.Std() <= a.check.now && a.check.now < (a.At+a.For).Std() }
@@ -123,7 +125,8 @@ func (a *actor) sign(l *Ledger, w market.Wallet, count int, p market.Payload) {
 func (a *actor) pay() {
 	others := a.others()
 	to := others[a.random.IntN(len(others))]
-	p, count := &market.RemoteTransfer{Chain: to.Chain(), Key: to.Key, Amount: 1 + a.random.Uint64N(1000)}, 1+a.random.IntN(4)
+	p := &market.RemoteTransfer{Chain: to.Chain(), Key: to.Key, Amount: 1 + a.random.Uint64N(1000)}
+	count := 1 + a.random.IntN(4)
 	switch a.Kind {
 	case PayUnknownKey:
 		p.Key[0]++
@@ -146,7 +149,8 @@ func (a *actor) administer() {
 	case a.Kind == FreezeHub && !atSite.Frozen:
 		a.sign(a.site, a.site.Admin, 1, &market.PeerFreeze{Peer: a.hub.Chain})
 	case a.Kind == PayOut && unclaimed > 1:
-		a.sign(a.hub, a.hub.Admin, 1, &market.UnclaimedPay{Peer: a.site.Chain, To: a.hub.Admin.Account, Amount: unclaimed / 2})
+		a.sign(a.hub, a.hub.Admin, 1,
+			&market.UnclaimedPay{Peer: a.site.Chain, To: a.hub.Admin.Account, Amount: unclaimed / 2})
 	}
 }
 

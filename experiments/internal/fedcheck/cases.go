@@ -37,7 +37,9 @@ func actionCase(kind string) string { return "action: " + kind }
 
 // Cases lists the cases that this package adds to Check.Reached.
 func Cases() []string {
-	cases := []string{RolledBack, partial, overlapping, freezing, update, allReplaced, credited, unclaimed, windowFull, standby}
+	cases := []string{
+		RolledBack, partial, overlapping, freezing, update, allReplaced, credited, unclaimed, windowFull, standby,
+	}
 	for _, kind := range actionKinds() {
 		cases = append(cases, actionCase(kind))
 	}
@@ -75,9 +77,11 @@ func (l *Ledger) onFinal(tx, result []byte) {
 func (l *Ledger) onRejected(tx []byte) {
 	x, payload, _ := market.DecodeTx(tx) // nil if malformed
 	if t, ok := payload.(*market.RemoteTransfer); ok {
-		l.exposed.Rejected = append(l.exposed.Rejected, hostile.Rejected{Applied: l.final.Version(), Packet: federation.Packet{
-			Kind: federation.Payment, From: l.Chain, Account: x.Sender, Nonce: x.Nonce, To: t.Chain, Key: t.Key, Amount: t.Amount,
-		}})
+		p := federation.Packet{
+			Kind: federation.Payment, From: l.Chain, Account: x.Sender, Nonce: x.Nonce,
+			To: t.Chain, Key: t.Key, Amount: t.Amount,
+		}
+		l.exposed.Rejected = append(l.exposed.Rejected, hostile.Rejected{Packet: p, Applied: l.final.Version()})
 	}
 }
 

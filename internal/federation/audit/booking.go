@@ -31,7 +31,8 @@ func (l *Ledger) onTransaction(tx, result []byte) bool {
 		}
 	case *market.RemoteTransfer:
 		l.onSend(federation.Packet{
-			Kind: federation.Payment, From: l.chain, Account: x.Sender, Nonce: x.Nonce, To: t.Chain, Key: t.Key, Amount: t.Amount,
+			Kind: federation.Payment, From: l.chain, Account: x.Sender, Nonce: x.Nonce,
+			To: t.Chain, Key: t.Key, Amount: t.Amount,
 		})
 	case *market.PeerFreeze:
 		p := l.touch(t.Peer)

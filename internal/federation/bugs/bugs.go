@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package bugs injects bugs into the rules for DELIVER, to measure whether schedule exploration finds them. Like package
-// zoo, it wraps the correct code, which has no switches.
+// Package bugs injects bugs into the rules for DELIVER, to measure whether schedule exploration finds them. Like
+// package zoo, it wraps the correct code, which has no switches.
 //
 // The rules have redundant defences, and removing a single check would change nothing. Each bug therefore removes the
 // whole protection that it names.

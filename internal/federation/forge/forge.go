@@ -50,9 +50,11 @@ func (k Keys) Link(signers []epoch.Member, next *epoch.Record) epoch.Link {
 	return link
 }
 
-// Delivery returns a delivery that continues a receiver's row with any packets and acknowledgements. Its certificate has
-// only the root of an invented state.
-func Delivery(h federation.Header, at *federation.Peer, acks uint64, packets ...federation.Packet) *federation.Delivery {
+// Delivery returns a delivery that continues a receiver's row with any packets and acknowledgements. Its certificate
+// has only the root of an invented state.
+func Delivery(
+	h federation.Header, at *federation.Peer, acks uint64, packets ...federation.Packet,
+) *federation.Delivery {
 	d := &federation.Delivery{
 		Header: h, Sender: federation.Peer{Terms: at.Terms, Out: at.In, In: federation.Stream{Count: acks}},
 		After: at.In.Count, Packets: packets,

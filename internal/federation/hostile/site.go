@@ -72,7 +72,7 @@ func (s *Site) Attack(name string) []byte {
 	return s.Own.Keys.Sign(forge.Delivery(header, row, acks, slices.Repeat([]federation.Packet{p}, count)...))
 }
 
-// header returns the header that the hub expects, and its row about the site. The row is nil if there is no such header.
+// header returns the header that the hub expects, and its row about the site. The row is nil without such a header.
 func (s *Site) header() (federation.Header, *federation.Peer) {
 	k := s.Hub.pair(s.Own)
 	source, row := s.Own.Source(), s.Hub.Peer(k)
