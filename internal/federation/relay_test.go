@@ -162,3 +162,19 @@ func TestRanksAreDistinct(t *testing.T) {
 	}
 	require.Equal(t, map[int]bool{0: true, 1: true, 2: true, 3: true, 4: true, 5: true}, ranks)
 }
+
+func TestFalseProgressDoesNotSpeedUpUploads(t *testing.T) {
+	const seconds = 20
+	_, site, other := newFederation(t, federation.MaxWindow)
+	site.pay(other, 2*federation.MaxPackets)
+	r, source := relay.New(0), site.source()
+	var response relay.Response
+	for now := protocols.Time(0); now < protocols.Time(seconds*time.Second); now = now.Add(relay.PollInterval) {
+		if r.Poll(now, source) != nil {
+			response.Received.Packets++
+			_, err := r.OnResponse(source, &response, site.verify)
+			r.Finish(now, source, err)
+		}
+	}
+	require.LessOrEqual(t, int(response.Received.Packets), seconds+2)
+}

@@ -60,6 +60,7 @@ type Relay struct {
 	hurry     bool // the next exchange is due at once
 	busyUntil protocols.Time
 	acksAt    protocols.Time // when bare acknowledgements are due
+	uploaded  Cursor         // the furthest epoch and packet of any answered request
 
 	connected bool // the last exchange succeeded, so site and hub are set
 	site, hub Status
@@ -135,7 +136,7 @@ func (r *Relay) OnResponse(s *Source, m *Response, verify protocols.Verify) (op 
 		r.hurry = r.active
 	case !r.connected:
 		r.hurry = !m.Received.covers(site.Offered) || !site.Received.covers(m.Offered)
-	case hasMore(op) || hasMore(q.Op) && m.Received != r.hub.Received:
+	case r.continuesUpload(q.Op) || hasMore(op):
 		r.hurry = true
 	case r.rank > 0 && (m.Before != r.hub.Received || site.Received != r.site.Received):
 		r.active = false
@@ -147,6 +148,21 @@ func (r *Relay) OnResponse(s *Source, m *Response, verify protocols.Verify) (op 
 	}
 	r.hub = m.Status
 	return op, nil
+}
+
+// continuesUpload records an uploaded operation, and reports whether the next may follow at once. It may not if this one
+// repeated anything, so a portal that reports false progress cannot fill the uplink.
+func (r *Relay) continuesUpload(op []byte) bool {
+	before := r.uploaded
+	switch o, _ := federation.Decode(op); o := o.(type) {
+	case *federation.Update:
+		r.uploaded.Epoch = max(before.Epoch, o.Validators.Record.Epoch+uint64(len(o.Links)))
+		return o.Validators.Record.Epoch >= before.Epoch
+	case *federation.Delivery:
+		r.uploaded.Packets = max(before.Packets, o.End())
+		return o.After >= before.Packets && o.IsPartial()
+	}
+	return false
 }
 
 // hasMore reports whether op is an UPDATE or a partial DELIVER.
