@@ -19,12 +19,12 @@ func (b *builder) againstN(name string, scale Scale, guides []float64) ([]Panel,
 		return nil, err
 	}
 	p := Panel{X: Axis{Label: "Replicas n", Scale: Log2}, Y: Axis{Label: m.Axis(), Scale: scale}}
-	names, series := b.seriesOf(func(g *stats.Group) string { return strconv.Itoa(g.Scenario.Validators()) }, "n", "f")
+	names, series := b.seriesOf(func(g *stats.Group) string { return strconv.Itoa(validators(g)) }, "n", "f")
 	for _, gs := range series {
-		sort.SliceStable(gs, func(i, j int) bool { return gs[i].Scenario.Validators() < gs[j].Scenario.Validators() })
+		sort.SliceStable(gs, func(i, j int) bool { return validators(gs[i]) < validators(gs[j]) })
 	}
 	p.Series, err = b.curves(names, series, m, b.f.Band, func(g *stats.Group) (stats.Summary, string) {
-		return exactly(float64(g.Scenario.Validators())), ""
+		return exactly(float64(validators(g))), ""
 	})
 	if err != nil {
 		return nil, err
@@ -125,4 +125,12 @@ func (b *builder) bars() ([]Panel, error) {
 		p.Series = append(p.Series, s)
 	}
 	return []Panel{p}, nil
+}
+
+// validators returns n, or the validators of all ledgers of a federation.
+func validators(g *stats.Group) int {
+	if g.Scenario.Federation != nil {
+		return g.Records[0].Result.Federation.Validators
+	}
+	return g.Scenario.N
 }

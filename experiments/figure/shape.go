@@ -51,6 +51,9 @@ func describeShape(groups []*stats.Group) string {
 	default:
 		text += " on " + count(int(most), "radio")
 	}
+	if groups[0].Scenario.Federation != nil {
+		return text + " at each site"
+	}
 	return text + ", " + groups[0].Entry()
 }
 

@@ -86,7 +86,7 @@ func Capacity(ctx context.Context, w IO, o CapacityOptions) error {
 		return exit.Errorf(exit.Usage, "--interval is %v; it must be between 1ms and %v", o.Interval, maxInterval)
 	}
 	c := w.catalog()
-	s, err := readScenario(o.Sim.File, o.Sim.Set)
+	s, err := oneLedger(readScenario(o.Sim.File, o.Sim.Set))
 	if err != nil {
 		return err
 	}

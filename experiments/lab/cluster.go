@@ -86,7 +86,7 @@ func ClusterInit(w IO, o ClusterOptions) error {
 	if o.File == "" {
 		set = append(slices.Clone(clusterScenario), set...)
 	}
-	s, err := loadScenario(c, o.File, set)
+	s, err := oneLedger(loadScenario(c, o.File, set))
 	if err != nil {
 		return err
 	}

@@ -74,7 +74,7 @@ func foundedInit(w IO, o ClusterOptions) error {
 // applies AdoptPortals.
 func (o *ClusterOptions) adoptScenario(catalog *scenario.Catalog) ([]string, error) {
 	file := o.File
-	s, err := loadScenario(catalog, file, nil)
+	s, err := oneLedger(loadScenario(catalog, file, nil))
 	if err != nil {
 		return nil, err
 	}

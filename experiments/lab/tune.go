@@ -133,7 +133,7 @@ func (o *TuneOptions) openScenario(w IO) (*opened, error) {
 	}
 	x := &opened{catalog: w.catalog(), env: environment(w.catalog())}
 	for _, one := range perProtocol(set) {
-		s, err := loadScenario(x.catalog, o.Sweep.Suite, one)
+		s, err := oneLedger(loadScenario(x.catalog, o.Sweep.Suite, one))
 		if err == nil && o.Sweep.Suite == "" && !s.Document().Has("client_hosts") {
 			s, err = loadScenario(x.catalog, "", append(one, fmt.Sprint("client_hosts=", min(s.Clients, defaultTuneHosts))))
 		}

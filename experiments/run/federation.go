@@ -41,6 +41,7 @@ func simFederation(ctx context.Context, c *scenario.Catalog, s *scenario.Scenari
 		return simOneCluster(ctx, c, s, opt)
 	}
 	f := &federationRun{Federation: fedsim.New(s), s: s, runs: make([]*run, len(s.Ledgers()))}
+	f.OneThread = simwatch.IsOneThread(ctx)
 	if err := f.build(ctx, c, opt); err != nil {
 		return nil, err
 	}

@@ -72,8 +72,12 @@ func (f *federationRun) describe(committed int64) *result.Federation {
 	for i, busy := range slices.Concat(hub.marks[1].lanes, hub.marks[1].gateways) {
 		p.HubBusy = max(p.HubBusy, result.FixedRatio(min(busy-from[i], window), window))
 	}
+	validators := 0
+	for _, x := range f.runs {
+		validators += x.s.N
+	}
 	return &result.Federation{
-		Sites: f.s.Federation.Sites, Validators: f.s.Validators(), Hub: hub.s.Protocol, Payments: p,
+		Sites: f.s.Federation.Sites, Validators: validators, Hub: hub.s.Protocol, Payments: p,
 		UplinkBytesPerReq: result.FixedRatio(hub.uplinkBytes(), committed),
 	}
 }

@@ -3,7 +3,6 @@
 package scenario
 
 import (
-	"cmp"
 	"slices"
 	"time"
 
@@ -71,14 +70,6 @@ func (f *Federation) UplinkOf(site int) *Uplink {
 		}
 	}
 	return &f.Uplink
-}
-
-// Validators returns the number of replicas of a resolved scenario, in a federation those of all ledgers.
-func (s *Scenario) Validators() (n int) {
-	for _, l := range s.ledgers {
-		n += l.N
-	}
-	return cmp.Or(n, s.N)
 }
 
 // Ledgers returns a resolved scenario for each ledger of a resolved federation: the hub, and then the sites.

@@ -18,7 +18,7 @@ import (
 // separates results until it is given a role.
 var (
 	// systemKeys describe the system under test.
-	systemKeys = []string{"protocol", "compose", "options", "gateways"}
+	systemKeys = []string{"protocol", "compose", "options", "gateways", "federation.hub.options"}
 	// variedKeys are varied within a comparison: load, size, faults and attacks.
 	variedKeys = []string{
 		"clients", "client_hosts", "workload.rate", "workload.outstanding", "workload.think", "workload.pauses",

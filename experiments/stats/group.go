@@ -61,6 +61,9 @@ func Groups(records []*store.Record) ([]*Group, error) {
 		if err != nil {
 			return nil, err
 		}
+		if s.Federation != nil { // with one_cluster, the size of a site is not that of the cluster
+			s.N, s.F = r.Result.N, r.Result.F
+		}
 		same := *s
 		same.Seed = 0
 		if s.Window.Precision > 0 && searched(r.Manifest.Axes) { // the search of each seed chose the minimum window

@@ -25,6 +25,8 @@ type Federation struct {
 	Ledgers []*Ledger
 	// Tamper, if set, may replace the body of a relay's message, or drop the message by returning false.
 	Tamper func(site int, m *portalsim.Message) bool
+	// OneThread makes Parallel use only the calling goroutine.
+	OneThread bool
 
 	scenario *scenario.Scenario
 	outages  []outage

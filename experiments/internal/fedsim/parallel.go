@@ -34,7 +34,7 @@ func (f *Federation) Parallel(do func(i int) error) error {
 			calls.Done()
 		}
 	}
-	for range min(runtime.GOMAXPROCS(0), len(errs)) - 1 {
+	for n := min(runtime.GOMAXPROCS(0), len(errs)); n > 1 && !f.OneThread; n-- {
 		go work()
 	}
 	work()

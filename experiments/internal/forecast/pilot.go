@@ -29,7 +29,7 @@ type sample struct{ cpu, at time.Duration }
 
 func runPilot(ctx context.Context, catalog *scenario.Catalog, s *scenario.Scenario) (p pilot) {
 	runtime.GC() // page faults on new memory would slow a pilot much more than a whole run
-	ctx, cancel := context.WithCancel(ctx)
+	ctx, cancel := context.WithCancel(simwatch.WithOneThread(ctx))
 	defer cancel()
 	used, release := simwatch.CPUClock()
 	defer release()

@@ -20,13 +20,23 @@ func CPUClock() (used func() time.Duration, release func()) {
 	return func() time.Duration { return threadTime() - start }, runtime.UnlockOSThread
 }
 
+type oneThreadKey struct{}
+
+// WithOneThread keeps the simulations of a context on the calling goroutine, so that a CPUClock measures all their work.
+func WithOneThread(ctx context.Context) context.Context {
+	return context.WithValue(ctx, oneThreadKey{}, true)
+}
+
+// IsOneThread reports whether a context comes from WithOneThread.
+func IsOneThread(ctx context.Context) bool { return ctx.Value(oneThreadKey{}) != nil }
+
 // Limit returns a context for simulations on the calling goroutine. It is cancelled when they have used more CPU time
 // than limit in total, unless one has found a safety violation, which must not be lost. A limit of 0 is none.
 func Limit(ctx context.Context, limit time.Duration) (_ context.Context, release func()) {
 	if limit == 0 {
 		return ctx, func() {}
 	}
-	ctx, cancel := context.WithCancelCause(ctx)
+	ctx, cancel := context.WithCancelCause(WithOneThread(ctx))
 	used, unlock := CPUClock()
 	outer, violated := From(ctx), false
 	var due time.Time // reading the CPU clock is a system call, and it cannot run faster than real time

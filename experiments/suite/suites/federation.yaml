@@ -2,7 +2,7 @@ suite: federation
 doc: "A ledger at each site and payments through a hub, compared with one cluster across the same sites on 4G uplinks"
 question: "What does a ledger for each site gain, and when is one cluster the better choice?"
 mode: sim
-quick_cpu: 30s
+quick_cpu: 1m
 # A site has four wired Raspberry Pi 4, and 100 devices that offer 10 transactions/s. The load of a site is fixed, so a
 # federation's goodput grows with its sites by construction.
 base:

@@ -5,8 +5,19 @@ package lab
 import (
 	"fmt"
 
+	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/experiments/result"
+	"github.com/edgebft/edgebft/experiments/scenario"
 )
+
+// oneLedger passes on a loaded scenario, unless it is a federation.
+func oneLedger(s *scenario.Scenario, err error) (*scenario.Scenario, error) {
+	if err == nil && s.Federation != nil {
+		return nil, exit.Wrap(exit.Usage, s.Document().Errorf("federation",
+			"this command handles one ledger; leave the key out for a single site, or use edgebft sim or edgebft sweep"))
+	}
+	return s, err
+}
 
 // federationRows describes the sites of a federation and the payments between them.
 func federationRows(f *result.Federation) (rows [][]string) {
