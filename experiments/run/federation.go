@@ -98,7 +98,9 @@ func (f *federationRun) play(ctx context.Context) error {
 		if f.now >= max(calm, f.LastEnd()).Add(f.runs[0].bound()) || f.stopped {
 			break
 		}
-		simwatch.From(ctx)(&f.watched)
+		if f.now >= protocols.Time(time.Second) { // forecasts must count the start of the ledgers as setup
+			simwatch.From(ctx)(&f.watched)
+		}
 		f.now = f.now.Add(fedsim.Step)
 		if err := f.Parallel(func(i int) error { return f.runs[i].advance(ctx, f.now) }); err != nil {
 			return cmp.Or(ctx.Err(), err)

@@ -73,9 +73,9 @@ runs:
       client_hosts: 1
       gateways: {delay: 500ms, batch: 1024}
       workload: {kind: open, keys: 4, mix: {transfer: 1}, options: {tick: 1s, users: 8}}
-      federation: {sites: 64, remote: 100%, hub: {topology: site-wired}, outages: [{at: 6s, for: 20s}]}
+      federation: {sites: 64, remote: 100%, hub: {topology: site-wired}, outages: [{at: 6s, for: 25s}]}
       checks.linearizability: false
-      window: {warmup: 6s, measure: 45s, cooldown: 0s}
+      window: {warmup: 6s, measure: 50s, cooldown: 0s}
     matrix:
       variant:
         1280 payments/s: {workload.rate: 20/s}
@@ -153,7 +153,7 @@ figures:
     y: payments_credited
     y_label: Credited (1/s)
   - name: recovery
-    title: "Time to clear the backlog when all sites reconnect together after 20 s"
+    title: "Time to clear the backlog when all sites reconnect together after 25 s"
     kind: metric-axis
     where: {run: recovery}
     x: variant

@@ -76,7 +76,7 @@ func (r *relaying) finish(l *link, number uint64, err error) {
 // serve answers a relay's request at the hub. An empty body stands for an HTTP error.
 func (r *relaying) serve(from protocols.NodeID, number uint64, body []byte) {
 	respond := func(body []byte, size int) {
-		r.portal.env.Send(from, &gateway.Answer{Number: number, Result: encode([][]byte{body}, responseHeader+size)})
+		r.portal.env.Send(from, &gateway.Answer{Number: number, Result: encode([][]byte{body}, relayResponseHeader+size)})
 	}
 	var admitted *relay.Admitted
 	request, err := relay.DecodeRequest(body)

@@ -12,6 +12,9 @@ import (
 // FirstDialer, plus the number of a site, is the id of that site's Dialer in the hub's simulation.
 const FirstDialer = protocols.FirstClient + 3<<20
 
+// The sizes of the HTTP headers of a real relay's exchange, in bytes.
+const relayRequestHeader, relayResponseHeader = 86, 117
+
 // Message is an encoded relay.Request or relay.Response.
 type Message struct {
 	IsResponse            bool
@@ -85,7 +88,7 @@ func (d *dialer) Timeout(protocols.Timer) {
 	d.env.SetTimer(untilStep(d.env.Now()), timerStep, 0)
 	for _, m := range d.requests {
 		body := [][]byte{m.Body}
-		d.env.Send(d.hub[m.HubPortal], &gateway.Submit{Number: m.number, Op: encode(body, RequestSize(false, body))})
+		d.env.Send(d.hub[m.HubPortal], &gateway.Submit{Number: m.number, Op: encode(body, relayRequestHeader+len(m.Body))})
 	}
 	d.requests = nil
 }
