@@ -80,6 +80,10 @@ runs:
       variant:
         1280 payments/s: {workload.rate: 20/s}
         3840 payments/s: {workload.rate: 60/s}
+  # The last cell of small-cluster again, as the only point of that series in the figure goodput.
+  - name: small-cluster-64
+    set: {protocol: pbft, federation.hub: {f: 1, options: {edge: true}}, checks: {liveness: false, liveness_bound: 5s}}
+    matrix: {variant: {four: {federation.one_cluster: direct}}, federation.sites: [64]}
 profiles:
   quick:
     base.federation.sites: 4
@@ -95,13 +99,25 @@ profiles:
     runs[0].matrix: {variant: {federation: {}}, federation.sites: [64, 256]}
 columns: [replicas, served_share, settlement_p50, settlement_p99, payments_credited, uplink_bytes_per_req, hub_busy, backlog_recovery]
 figures:
-  - {name: overview, kind: grid, of: [goodput, downtime], title: "A federation and one PBFT cluster across the same sites"}
+  - name: overview
+    title: "A federation and one PBFT cluster across the same sites"
+    kind: grid
+    of: [goodput, downtime]
+    names:
+      goodput: 10 transactions/s offered per site
+      downtime: 16 sites with failing uplinks
+      federation: Federation
+      each: "One cluster, a validator per site"
+      four: One cluster of four
+    colours: {federation: vermilion}
+    width: 7in
+    height: 2.6in
   - name: goodput
     title: "Goodput with 10 transactions/s offered at each site, so that of a federation grows by construction"
     kind: latency-n
     by: variant
-    where: {run: ["", large, one-cluster]}
-    names: {federation: Federation, each: "One cluster, a validator per site"}
+    where: {run: ["", large, one-cluster, small-cluster-64]}
+    names: {federation: Federation, each: "One cluster, a validator per site", four: "One cluster of four"}
     x_label: Validators
     y: goodput
   - name: downtime
@@ -114,6 +130,7 @@ figures:
     x_label: Uplink downtime (%)
     y: served_share
     y_label: Share served
+    y_max: 1.05
   - name: settlement
     title: "Time until a remote payment is credited"
     kind: latency-n
@@ -123,6 +140,7 @@ figures:
     x_label: Validators
     y: settlement_p50
     band: settlement_p99
+    y_label: Settlement time (ms)
     y_scale: linear
     y_min: 0
   - name: uplink-bytes
@@ -151,6 +169,7 @@ figures:
     x_label: Remote payments offered (1/s)
     x_scale: linear
     y: payments_credited
+    y_max: 15000
     y_label: Credited (1/s)
   - name: recovery
     title: "Time to clear the backlog when all sites reconnect together after 25 s"
