@@ -12,7 +12,7 @@
 //	DELIVER   Delivery  proves packets and acknowledgements under a root that the peer's validators certified
 //	FREEZE    Freeze    ends all traffic with a peer, and makes its backing unclaimed money
 //
-// UPDATE and DELIVER have no sender, because their proofs authorise them. A relayer can therefore only delay money.
+// UPDATE and DELIVER have no sender, because their proofs authorise them. A relayer cannot forge or redirect money.
 //
 // # Invariants
 //

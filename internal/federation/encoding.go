@@ -35,6 +35,7 @@ func (r *reader) take(n int) (b []byte) {
 }
 
 func (r *reader) u8() uint8   { return r.take(1)[0] }
+func (r *reader) u16() uint16 { return be.Uint16(r.take(2)) }
 func (r *reader) u32() uint32 { return be.Uint32(r.take(4)) }
 func (r *reader) u64() uint64 { return be.Uint64(r.take(8)) }
 func (r *reader) hash() Hash  { return Hash(r.take(len(Hash{}))) }
@@ -47,7 +48,7 @@ func (r *reader) flag() bool {
 
 // count reads the length of a list whose elements have a size in bytes.
 func (r *reader) count(limit, size int) int {
-	n := int(be.Uint16(r.take(2)))
+	n := int(r.u16())
 	if r.require(n <= limit && n*size <= len(r.rest)); r.malformed {
 		return 0
 	}

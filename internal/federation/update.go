@@ -22,10 +22,7 @@ type Update struct {
 func (u *Update) Encode() []byte {
 	b := appendCount(u.encode(kindUpdate, 0), len(u.Links))
 	for i := range u.Links {
-		var err error
-		if b, err = u.Links[i].MarshalMsg(b); err != nil {
-			panic("federation: cannot encode a link: " + err.Error()) // it was decoded with the same limits
-		}
+		b = appendLink(b, &u.Links[i])
 	}
 	return b
 }
@@ -33,9 +30,7 @@ func (u *Update) Encode() []byte {
 func (r *reader) update(h Header) *Update {
 	u := &Update{h, make([]epoch.Link, r.count(MaxLinks, 1))}
 	for i := range u.Links {
-		var err error
-		r.rest, err = u.Links[i].UnmarshalMsg(r.rest)
-		r.require(err == nil && isUsable(&u.Links[i].Record))
+		u.Links[i] = r.link()
 	}
 	return u
 }

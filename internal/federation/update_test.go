@@ -1,0 +1,62 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package federation_test
+
+import (
+	"bytes"
+	"runtime"
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/internal/federation"
+	"github.com/edgebft/edgebft/protocols/epoch"
+)
+
+// updateWith returns an UPDATE in which other bytes replace the encoded settings of the record.
+func updateWith(t *testing.T, settings string) []byte {
+	record := epoch.Record{Members: make([]epoch.Member, 1), Settings: []epoch.Setting{{Name: "name", Value: 1}}}
+	u := federation.Update{Links: []epoch.Link{{Record: record}}}
+	u.Validators.Record = &record
+	before, after, found := bytes.Cut(u.Encode(), []byte("\x91\x92\xa4name\x01"))
+	require.True(t, found)
+	return slices.Concat(before, []byte(settings), after)
+}
+
+func TestUpdateRejectsLengthsBeyondInt32(t *testing.T) {
+	_, err := federation.Decode(updateWith(t, "\x91\x92\xdb\xff\xff\xff\xffname\x01"))
+	require.ErrorIs(t, err, federation.ErrMalformed)
+}
+
+func TestUpdateAllocatesNothingForMissingElements(t *testing.T) {
+	op := updateWith(t, "\x90\xdc\x40\x00") // no settings, and 16,384 members
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	_, err := federation.Decode(op)
+	runtime.ReadMemStats(&after)
+	require.ErrorIs(t, err, federation.ErrMalformed)
+	require.Less(t, after.TotalAlloc-before.TotalAlloc, uint64(256<<10), "for %d bytes", len(op))
+}
+
+func TestUpdateHasOneEncoding(t *testing.T) {
+	for _, settings := range []string{"\x91\x92\xd9\x04name\x01", "\x91\x92\xa4name\xd0\x01"} {
+		_, err := federation.Decode(updateWith(t, settings))
+		require.ErrorIs(t, err, federation.ErrMalformed)
+	}
+}
+
+func TestUpdateDecodesValuesOfEverySize(t *testing.T) {
+	for bits := range 63 {
+		link := epoch.Link{Applied: 1 << bits, Signatures: [][]byte{make([]byte, 1<<(bits%10))}}
+		link.Record.Members = make([]epoch.Member, 1+bits)
+		link.Record.Settings = []epoch.Setting{
+			{Name: string(make([]byte, 1<<(bits%17))), Value: 1 << bits}, {Value: -1 << bits},
+		}
+		u := federation.Update{Links: []epoch.Link{link, link}}
+		u.Validators.Record = &link.Record
+		decoded, err := federation.Decode(u.Encode())
+		require.NoError(t, err)
+		require.Equal(t, u.Encode(), decoded.Encode())
+	}
+}
