@@ -48,6 +48,10 @@ func (a *Account) CoSign(ctx context.Context, change market.Payload, signed []by
 	default:
 		return nil, fmt.Errorf("the existing signatures are for %s = %d, effective from operation %d", theirs.Key, theirs.Value, theirs.EffectiveAt)
 	}
+	if x.Sender == a.Number && !hasSigned(&w, x) {
+		return nil, fmt.Errorf("the transaction names your account %d as the sender, which pays the fee and any backing, "+
+			"but you did not sign it first", a.Number)
+	}
 	others := slices.DeleteFunc(x.Signatures, func(g market.Signature) bool { return g.Signer == a.Number })
 	if len(others) == 0 {
 		x.ValidUntil = now + uint64(approvalTime.Milliseconds())
@@ -62,4 +66,11 @@ func (a *Account) CoSign(ctx context.Context, change market.Payload, signed []by
 		op = append(binary.BigEndian.AppendUint64(append(op, byte(g.Role)), g.Signer), g.Sig[:]...)
 	}
 	return op, nil
+}
+
+// hasSigned reports whether a transaction has a valid signature by the wallet's key.
+func hasSigned(w *market.Wallet, x *market.Tx) bool {
+	return slices.ContainsFunc(x.Signatures, func(g market.Signature) bool {
+		return g.Signer == w.Account && w.Scheme.Verify(w.Scheme.Public(w.Seed), x.Message(), g.Sig[:])
+	})
 }
