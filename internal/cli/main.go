@@ -61,7 +61,7 @@ func execute(c *common, args []string) int {
 	if err == nil {
 		return exit.OK
 	}
-	fmt.Fprintln(c.err, "edgebft:", asTyped(cmd.Flags(), err.Error()))
+	fmt.Fprintln(c.err, "edgebft:", asTyped(cmd.Flags(), warn.WithoutControls(err.Error())))
 	var usage usageError
 	if errors.As(err, &usage) || strings.HasPrefix(err.Error(), "unknown command") {
 		return exit.Usage

@@ -35,6 +35,6 @@ func Printf(ctx context.Context, format string, args ...any) {
 	defer s.mu.Unlock()
 	if time.Since(s.printed[format]) >= time.Minute {
 		s.printed[format] = time.Now()
-		fmt.Fprintln(s.out, "warning:", fmt.Sprintf(format, args...))
+		fmt.Fprintln(s.out, "warning:", WithoutControls(fmt.Sprintf(format, args...)))
 	}
 }

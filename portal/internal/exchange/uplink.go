@@ -6,9 +6,11 @@ import (
 	"context"
 	"crypto/x509"
 	"errors"
+	"fmt"
 	"log/slog"
 	"net/url"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -16,6 +18,7 @@ import (
 
 	"github.com/edgebft/edgebft/internal/federation/relay"
 	"github.com/edgebft/edgebft/internal/service/fedapi"
+	"github.com/edgebft/edgebft/internal/system/warn"
 	"github.com/edgebft/edgebft/protocols"
 )
 
@@ -133,7 +136,8 @@ func (u *Uplink) Status() fedapi.Uplink {
 	case len(u.hubs) == 0:
 		s.State, s.Problem = fedapi.UplinkUnconfigured, "this portal relays no payments, because it runs without --hub"
 	case !slices.Contains(u.failures, nil):
-		s.State, s.Problem = fedapi.UplinkDown, u.failures[0].Error()
+		words := strings.Fields(warn.WithoutControls(u.failures[0].Error())) // errors of TLS quote the hub's certificate
+		s.State, s.Problem = fedapi.UplinkDown, fmt.Sprintf("%.500s", strings.Join(words, " "))
 	}
 	return s
 }
