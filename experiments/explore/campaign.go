@@ -343,8 +343,8 @@ func (r *tour) finish(sched Schedule, out Outcome, err error) {
 // Run resolves a copy of a drawn scenario and runs it. A panic of a node is a violation: correct code does not
 // panic, whatever messages it gets.
 func (sp *Space) Run(runner Runner, s *scenario.Scenario) (out Outcome, err error) {
-	c := clone(s)
-	if err := c.Resolve(sp.catalog); err != nil {
+	c, err := sp.resolve(s)
+	if err != nil {
 		return Outcome{}, err
 	}
 	if c.Checks.LivenessBound == 0 && c.Federation == nil {
@@ -363,6 +363,19 @@ func (sp *Space) Run(runner Runner, s *scenario.Scenario) (out Outcome, err erro
 		}
 	}
 	return out, err
+}
+
+// resolve returns a resolved copy. It gives a federation's clients a default think time, because the checkers read
+// the whole state of a ledger too often to keep up with a saturating load.
+func (sp *Space) resolve(s *scenario.Scenario) (*scenario.Scenario, error) {
+	c := clone(s)
+	err := c.Resolve(sp.catalog)
+	if err == nil && c.Federation != nil && c.Workload.Kind == "closed" && c.Workload.Think == 0 {
+		c = clone(s)
+		c.Workload.Think = strict.Duration(2 * time.Second)
+		err = c.Resolve(sp.catalog)
+	}
+	return c, err
 }
 
 // excuse names the reason why a resolved scenario may make no progress, "" if it has to.

@@ -219,6 +219,7 @@ func TestStrategiesAreChecked(t *testing.T) {
 	for _, tt := range []struct{ protocol, strategy, want string }{
 		{"bft", "swarn", `unknown strategy "swarn"; did you mean "swarm"?`},
 		{"cft", "byzzfuzz", "strategy byzzfuzz does not apply to cft: it does not tolerate Byzantine replicas"},
+		{"federaton", "crashes", `did you mean "federation"?`},
 		{"nft", "swarm", `unknown protocol "nft"`},
 	} {
 		_, err := NewSpace(testCatalog(), tt.protocol, tt.strategy)

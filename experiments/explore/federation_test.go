@@ -198,3 +198,25 @@ func BenchmarkFederationSchedule(b *testing.B) {
 	_, err := c.Run(b.Context())
 	require.NoError(b, err)
 }
+
+func TestFederationClientsThinkByDefault(t *testing.T) {
+	sp := federationSpace(t)
+	for keys, want := range map[string]time.Duration{
+		"federation: {}":                         2 * time.Second,
+		"federation: {}, workload: {think: 1ms}": time.Millisecond,
+		"workload: {app: market}":                0,
+	} {
+		s, err := scenario.Parse("test.yaml", fmt.Appendf(nil, "{protocol: pbft, %s}", keys))
+		require.NoError(t, err)
+		_, err = sp.Run(fake(func(s *scenario.Scenario) (Outcome, error) {
+			require.Equal(t, want, s.Workload.Think.Std(), keys)
+			return Outcome{}, nil
+		}), s)
+		require.NoError(t, err)
+	}
+}
+
+func TestFederationHasNoTwinsSchedules(t *testing.T) {
+	_, _, err := federationSpace(t).EnumerateTwins(2)
+	require.ErrorContains(t, err, "federation has no Twins schedules")
+}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"sort"
+	"strconv"
 	"strings"
 	"time"
 
@@ -61,6 +62,10 @@ func NewSpace(c *scenario.Catalog, protocol string, names ...string) (*Space, er
 	}
 	e, compose, err := c.Select(protocol)
 	if err != nil {
+		hint := protocols.Suggest(protocol, append(c.Registry.Names(), bugs.Correct))
+		if strings.Contains(hint, strconv.Quote(bugs.Correct)) {
+			err = fmt.Errorf("unknown protocol %q%s", protocol, hint)
+		}
 		return nil, err
 	}
 	if e.Hosts != 0 && e.Hosts&protocols.OnSimulator == 0 {

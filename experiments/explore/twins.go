@@ -24,6 +24,9 @@ func (sp *Space) EnumerateTwins(rounds int) (count int, description string, err 
 	if rounds < 1 || rounds > maxTwinRounds {
 		return 0, "", fmt.Errorf("cannot enumerate %d rounds; choose 1 to %d", rounds, maxTwinRounds)
 	}
+	if !sp.isCluster() {
+		return 0, "", fmt.Errorf("%s has no Twins schedules; select an ordering protocol", sp.Name())
+	}
 	sp.chosen, sp.total, sp.points = nil, 0, nil
 	if err := sp.choose([]string{scenario.Rounds}); err != nil {
 		return 0, "", err
