@@ -28,6 +28,9 @@ func TestSiteServesPredictionsAndASensor(t *testing.T) {
 	}
 	_, status := o.try("status edge")
 	url := regexp.MustCompile(`http://\S+`).FindString(status)
+	refusal, _ := command("portal", "register", "sensor.key", "--key", "edge/installer.key", "--portal", url,
+		"--model", "P100").CombinedOutput()
+	require.Contains(t, string(refusal), `this maker has no model "P100"`)
 	for range 2 {
 		register := command("portal", "register", "sensor.key", "--key", "edge/installer.key", "--portal", url)
 		out, err := register.CombinedOutput()

@@ -31,6 +31,9 @@ unless you name others. Rerun the command after an interruption.`,
 		if _, err := founders.DurableSeed(args[0]); err != nil {
 			return err
 		}
+		if f := cmd.Flags(); f.Changed("model") && !f.Changed("maker") { // the name of a model depends on its maker
+			_ = f.Set("maker", f.Lookup("key").Value.String()) // a string flag accepts any value
+		}
 		h, err := hardware(ctx, args[0])
 		if err != nil {
 			return err
