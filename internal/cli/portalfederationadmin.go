@@ -6,11 +6,14 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"os"
 	"strings"
 
 	"github.com/spf13/cobra"
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
 
 	"github.com/edgebft/edgebft/internal/service/fedapi"
 	"github.com/edgebft/edgebft/internal/service/fedclient"
@@ -19,7 +22,6 @@ import (
 )
 
 func fingerprintFlag(cmd *cobra.Command, owner string) *string {
-	needs(cmd, "fingerprint")
 	return cmd.Flags().String("fingerprint", "",
 		"fingerprint that the "+owner+`'s operator reads from "federation status"`)
 }
@@ -40,6 +42,7 @@ The hub's administrators then run "open". A site can join a given hub only once.
 		Example: "  edgebft portal federation join https://hub.example:8443 --fingerprint $HUB --key administrator-0.key",
 	}
 	a, fingerprint := &approval{common: c}, fingerprintFlag(cmd, "hub")
+	needs(cmd, "fingerprint")
 	return asAdministrator(cmd, a, func(ctx context.Context, args []string) error {
 		hub, err := portalURLs("HUB", args)
 		if err != nil {
@@ -64,6 +67,10 @@ func federationExportCommand(c *common) *cobra.Command {
 		if err != nil {
 			return err
 		}
+		if identity.Hub == nil {
+			return usageError{errors.New("this ledger has not joined a hub; check --portal, and that enough " +
+				"administrators have run edgebft portal federation join")}
+		}
 		return json.NewEncoder(c.out).Encode(identity)
 	})
 }
@@ -74,10 +81,16 @@ func federationOpenCommand(c *common) *cobra.Command {
 		Long: `Verifies that a site has joined the hub at --portal, and signs the same terms as an administrator of the hub.
 SITE is the URL of the site's portal, or a file from "export". The first signer pays the backing, which equals all
 tokens of the site.`,
-		Example: "  edgebft portal federation open site.json --fingerprint $SITE --key administrator-0.key",
+		Example: "  edgebft portal federation open site.json --fingerprint $SITE --backing 1000000 --key administrator-0.key",
 	}
 	a, fingerprint := &approval{common: c}, fingerprintFlag(cmd, "site")
+	backing := cmd.Flags().String("backing", "", "tokens that you agree to pay; must equal the site's supply")
+	needs(cmd, "fingerprint", "backing")
 	return asAdministrator(cmd, a, func(ctx context.Context, args []string) error {
+		agreed, err := positiveArgument(*backing, "backing")
+		if err != nil {
+			return err
+		}
 		site, err := siteIdentity(ctx, args[0])
 		if err != nil {
 			return err
@@ -85,6 +98,10 @@ tokens of the site.`,
 		t, err := fedclient.OpenTerms(ctx, a.portal, site, strings.ToLower(*fingerprint))
 		if err != nil {
 			return err
+		}
+		if t.Backing != agreed {
+			return usageError{fmt.Errorf("--backing is %d, but site %d needs %d tokens; agree on the amount with its operator",
+				agreed, t.Site, t.Backing)}
 		}
 		a.check = func(x *market.Tx) error { return fedclient.CheckSponsor(ctx, a.portal, x, t.Backing) }
 		return a.submitTerms(ctx, t, fmt.Sprintf("site %d is open", t.Site))
@@ -96,6 +113,9 @@ func siteIdentity(ctx context.Context, source string) (*fedapi.LedgerIdentity, e
 		return fedclient.Identity(ctx, client.New(source))
 	}
 	data, err := os.ReadFile(source)
+	if err == nil { // Windows PowerShell redirects output as UTF-16
+		data, _, err = transform.Bytes(unicode.BOMOverride(transform.Nop), data)
+	}
 	if err != nil {
 		return nil, usageError{err}
 	}

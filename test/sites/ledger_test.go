@@ -175,7 +175,7 @@ func (l *ledger) join(hub *ledger) (open string) {
 	identity, err := l.command(l.t.Context(), "portal federation export --portal %s", l.portal.URL()).Output()
 	require.NoError(l.t, err)
 	require.NoError(l.t, os.WriteFile(filepath.Join(hub.dir, "site.json"), identity, 0o600))
-	return "open site.json --fingerprint " + l.status().Fingerprint
+	return fmt.Sprintf("open site.json --fingerprint %s --backing %d", l.status().Fingerprint, l.status().Supply)
 }
 
 func (l *ledger) open(site *ledger) *ledger {

@@ -46,8 +46,11 @@ func (l ledger) checkHub(site uint32, backing uint64) error {
 		return refuse("the hub and the site both have the chain id %d; check the addresses of the portals", site)
 	case l.Role == fedapi.RoleSite:
 		return refuse("chain %d is a site, so it cannot be a hub", l.Chain)
+	case l.Peer(site) != nil && !l.Peer(site).Frozen:
+		return refuse("chain %d is already open at this hub, and cannot be opened twice; "+
+			"a further site needs a genesis with its own chain id", site)
 	case l.Peer(site) != nil:
-		return refuse("the hub has already opened chain %d, and a chain id cannot be opened twice; "+
+		return refuse("the hub has frozen chain %d, and a chain id cannot be opened twice; "+
 			"restoring a backup gives a ledger a new id", site)
 	case backing > free:
 		return refuse("the site has %d tokens, but the hub has only %d left to back them", backing, free)

@@ -29,7 +29,7 @@ func get[T any](ctx context.Context, c *client.Client, path string) (*T, error) 
 	x := new(T)
 	switch err := c.Get(ctx, path, x); {
 	case hasStatus(err, http.StatusNotFound):
-		return nil, refuse("%s does not support federations; restart that portal with this release", c.URL())
+		return nil, refuse("%s has no route %s; check the URL, or restart that portal with this release", c.URL(), path)
 	case hasStatus(err, http.StatusConflict):
 		return nil, refuse("%s: %w", c.URL(), err)
 	case err != nil:
