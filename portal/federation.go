@@ -42,6 +42,9 @@ func (p *process) startUplink() {
 
 // canFederate returns the reason why the ledger cannot become a hub or a site now.
 func (p *process) canFederate() error {
+	if p.cluster.Genesis() == nil {
+		return errors.New("anyone can derive the keys of a test cluster; create a marketplace with --genesis")
+	}
 	var rules uint64
 	p.ledger.View(func(v *ledger.View) { rules = v.Param(market.RulesVersion) })
 	record, links := p.link.Epochs()
@@ -49,8 +52,6 @@ func (p *process) canFederate() error {
 		record = &links[len(links)-1].Record
 	}
 	switch {
-	case p.cluster.Genesis() == nil:
-		return errors.New("anyone can derive the keys of a test cluster; create a marketplace with --genesis")
 	case rules < fedapi.Rules:
 		return fmt.Errorf("the ledger has rules version %d; raise it with edgebft cluster upgrade --rules %d",
 			rules, fedapi.Rules)

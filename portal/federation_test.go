@@ -1,0 +1,37 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package portal
+
+import (
+	"net/http"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/experiments/node"
+	"github.com/edgebft/edgebft/internal/cluster"
+	"github.com/edgebft/edgebft/internal/harness/testenv"
+)
+
+func TestScenarioClusterCannotFederate(t *testing.T) {
+	p := &process{directory: directory{cluster: new(node.Cluster)}} // without a genesis file
+	require.ErrorContains(t, p.canFederate(), "--genesis")
+}
+
+func TestIdentityRequiresTheCurrentBlockLengthToBeOne(t *testing.T) {
+	testenv.Campaign(t)
+	long(t)
+	w := newWorld(t, nil)
+	g := w.portal(0)
+	setOption := func(option string) {
+		plan, _, err := w.Step(nil, nil, -1)
+		require.NoError(t, err)
+		plan.Settings, err = cluster.OptionSettings(w.Cluster.Cluster, []string{option})
+		require.NoError(t, err)
+		w.change(plan)
+	}
+	setOption("options.block=3")
+	g.eventually("/v1/federation/identity", http.StatusConflict, "the block length is 3")
+	setOption("options.block=1")
+	g.eventually("/v1/federation/identity", http.StatusOK, "founding")
+}
