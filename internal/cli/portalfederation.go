@@ -45,7 +45,9 @@ func chainArgument(text string) (uint32, error) {
 func onPortal(cmd *cobra.Command, run func(context.Context, *client.Client, []string) error) *cobra.Command {
 	var url string
 	portalURL(cmd.Flags(), &url)
-	return untilInterrupted(cmd, func(ctx context.Context, args []string) error { return run(ctx, client.New(url), args) })
+	return untilInterrupted(cmd, mustFinish(func(ctx context.Context, args []string) error {
+		return run(ctx, client.New(url), args)
+	}))
 }
 
 // tabulate aligns rows whose cells are separated by tabs.
@@ -71,7 +73,7 @@ is no such account. While an uplink is down, the payment waits and cannot be can
 	chain := cmd.Flags().String("chain", "", `chain id of the recipient's ledger, which "federation status" prints there`)
 	recipient := cmd.Flags().String("to", "", `public key of the recipient, which "account show" prints there`)
 	needs(cmd, "chain", "to")
-	return asUser(cmd, &u, func(ctx context.Context, args []string) error {
+	return asUser(cmd, &u, mustFinish(func(ctx context.Context, args []string) error {
 		amount, errAmount := positiveArgument(args[0], "amount")
 		to, errChain := chainArgument(*chain)
 		key, errKey := hex.DecodeString(*recipient)
@@ -88,7 +90,7 @@ is no such account. While an uplink is down, the payment waits and cannot be can
 		}
 		return c.result(sent, "sent %d tokens to chain %d; the fee was %d; "+
 			"edgebft portal federation payments shows the progress\n", amount, to, sent.Fee)
-	})
+	}))
 }
 
 func federationPaymentsCommand(c *common) *cobra.Command {

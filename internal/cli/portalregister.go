@@ -24,7 +24,7 @@ unless you name others. Rerun the command after an interruption.`,
 	hardware := hardwareFlags(cmd.Flags())
 	cmd.Flags().Lookup("title").Hidden = true
 	var registrar portal.User
-	return asUser(cmd, &registrar, func(ctx context.Context, args []string) error {
+	return asUser(cmd, &registrar, mustFinish(func(ctx context.Context, args []string) error {
 		if cmd.Flags().Changed("title") {
 			return usageError{fmt.Errorf("--title is part of a description; set it with: edgebft portal device %s", args[0])}
 		}
@@ -43,5 +43,5 @@ unless you name others. Rerun the command after an interruption.`,
 			return err
 		}
 		return c.result(fields{"device": fmt.Sprintf("%x", id)}, "%x\n", id)
-	})
+	}))
 }

@@ -4,6 +4,7 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"os/signal"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/portal"
 	"github.com/edgebft/edgebft/workloads/market"
 )
@@ -38,6 +40,17 @@ func asUser(cmd *cobra.Command, u *portal.User, run action) *cobra.Command {
 		}
 		return run(ctx, args)
 	})
+}
+
+// mustFinish makes an interruption a failure. Otherwise it is the normal end of an action.
+func mustFinish(run action) action {
+	return func(ctx context.Context, args []string) error {
+		err := run(ctx, args)
+		if errors.Is(err, context.Canceled) {
+			return exit.Errorf(exit.Interrupted, "interrupted; rerun the command")
+		}
+		return err
+	}
 }
 
 // onID is the action of a command whose argument is an id.
