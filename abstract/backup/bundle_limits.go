@@ -6,6 +6,7 @@ import (
 	"github.com/tinylib/msgp/msgp"
 
 	"github.com/edgebft/edgebft/internal/app/wrapper"
+	"github.com/edgebft/edgebft/internal/format/canonical"
 )
 
 // These limits on the bytes of bundles complement the limits that count requests. The first two must be equal at all
@@ -31,7 +32,7 @@ func (o *orderLog) BundleIn(op []byte) []byte {
 	_, rest, _ := msgp.ReadArrayHeaderBytes(op)
 	_, rest, _ = msgp.ReadUint64Bytes(rest)
 	_, rest, _ = msgp.ReadUint64Bytes(rest)
-	if inner, _, _ := msgp.ReadBytesZC(rest); wrapper.BundleSize(inner) == 0 {
+	if inner, _, _ := canonical.ReadBytesZC(rest); wrapper.BundleSize(inner) == 0 {
 		return nil
 	}
 	m, _ := decode(op)

@@ -17,7 +17,7 @@ func appendLink(dst []byte, l *epoch.Link) []byte {
 }
 
 // link accepts only the output of appendLink. It checks the declared lengths first, because the generated decoder
-// allocates arrays in advance, and panics on a string whose length overflows an int.
+// allocates arrays in advance.
 func (r *reader) link() (l epoch.Link) {
 	encoded := r.rest
 	for values := 1; values > 0 && !r.malformed; values-- {

@@ -60,3 +60,11 @@ func TestUpdateDecodesValuesOfEverySize(t *testing.T) {
 		require.Equal(t, u.Encode(), decoded.Encode())
 	}
 }
+
+// Clients and followers also send records, which replicas decode without the checks of an UPDATE.
+func TestRecordWithALengthBeyondInt32(t *testing.T) {
+	valid, err := (&epoch.Record{Settings: []epoch.Setting{{Name: "name"}}}).MarshalMsg(nil)
+	require.NoError(t, err)
+	_, err = new(epoch.Record).UnmarshalMsg(bytes.Replace(valid, []byte("\xa4name"), []byte("\xdb\xff\xff\xff\xff"), 1))
+	require.Error(t, err)
+}

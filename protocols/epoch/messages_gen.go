@@ -734,7 +734,7 @@ func (z *Member) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		}
 		z.ID = protocols.NodeID(zb0002)
 	}
-	z.Address, bts, err = msgp.ReadStringBytes(bts)
+	z.Address, bts, err = canonical.ReadStringBytes(bts)
 	if err != nil {
 		err = msgp.WrapError(err, "Address")
 		return
@@ -960,7 +960,7 @@ func (z *Record) UnmarshalMsg(bts []byte) (o []byte, err error) {
 			err = msgp.ArrayError{Wanted: 2, Got: zb0003}
 			return
 		}
-		z.Settings[za0002].Name, bts, err = msgp.ReadStringBytes(bts)
+		z.Settings[za0002].Name, bts, err = canonical.ReadStringBytes(bts)
 		if err != nil {
 			err = msgp.WrapError(err, "Settings", za0002, "Name")
 			return
@@ -1069,7 +1069,7 @@ func (z *Setting) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		err = msgp.ArrayError{Wanted: 2, Got: zb0001}
 		return
 	}
-	z.Name, bts, err = msgp.ReadStringBytes(bts)
+	z.Name, bts, err = canonical.ReadStringBytes(bts)
 	if err != nil {
 		err = msgp.WrapError(err, "Name")
 		return

@@ -62,7 +62,7 @@ func strict(data []byte, source *ast.File) ([]byte, error) {
 		for _, read := range left.FindAll(rewritten, -1) {
 			if !alike.Match(read) {
 				lax[string(name)] = true
-				return f
+				return bytes.ReplaceAll(f, []byte("msgp.ReadStringBytes"), []byte("canonical.ReadStringBytes"))
 			}
 		}
 		types = append(types, string(name))

@@ -1,0 +1,33 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package canonical
+
+import (
+	"encoding/binary"
+
+	"github.com/tinylib/msgp/msgp"
+)
+
+// The readers in this file accept the same forms as msgp's. On a 32-bit machine, those panic for lengths from 2 GiB.
+
+// ReadStringBytes reads a string.
+func ReadStringBytes(b []byte) (string, []byte, error) {
+	const str32 = 0xdb
+	if exceedsInput(b, str32) {
+		return "", b, msgp.ErrShortBytes
+	}
+	return msgp.ReadStringBytes(b)
+}
+
+// ReadBytesZC reads a string of bytes, which aliases b.
+func ReadBytesZC(b []byte) (value, rest []byte, err error) {
+	if exceedsInput(b, bin32) {
+		return nil, b, msgp.ErrShortBytes
+	}
+	return msgp.ReadBytesZC(b)
+}
+
+// exceedsInput reports whether b begins with the leading byte of a type, and a 32-bit length that b cannot hold.
+func exceedsInput(b []byte, lead byte) bool {
+	return len(b) >= 5 && b[0] == lead && uint64(binary.BigEndian.Uint32(b[1:])) > uint64(len(b))
+}
