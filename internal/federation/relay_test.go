@@ -178,3 +178,16 @@ func TestFalseProgressDoesNotSpeedUpUploads(t *testing.T) {
 	}
 	require.LessOrEqual(t, int(response.Received.Packets), seconds+2)
 }
+
+func TestPortalDropsThePacketsThatWereTaken(t *testing.T) {
+	hub, site, _ := newFederation(t, 8)
+	site.pay(hub, 5)
+	for limit := 1; limit <= 5; limit++ {
+		op := site.source().Next(hub.Chain(), relay.Cursor{}, limit, false)
+		query := relay.Query{Peer: site.Chain(), Chain: hub.Chain()}
+		admitted, err := hub.source().Admit(&relay.Request{Query: query, Op: op}, hub.verify)
+		require.NoError(t, err)
+		require.Len(t, decodeDelivery(t, admitted.Op).Packets, 1)
+		require.Equal(t, market.OK, hub.take(admitted.Op))
+	}
+}

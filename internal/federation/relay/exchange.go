@@ -107,7 +107,7 @@ func (s *Source) Answer(a *Admitted) *Response {
 	return &Response{Report{status, a.before}, s.Next(q.Peer, q.Received, int(q.Limit), q.Acks)}
 }
 
-// filter returns op if it would advance the ledger's row about a peer, and nil if it comes too late.
+// filter returns the part of op that advances the ledger's row about a peer, or nil if op comes too late.
 func (s *Source) filter(peer uint32, op []byte, verify protocols.Verify) ([]byte, error) {
 	if len(op) == 0 {
 		return nil, nil
@@ -120,5 +120,18 @@ func (s *Source) filter(peer uint32, op []byte, verify protocols.Verify) ([]byte
 	case sender != peer:
 		return nil, fmt.Errorf("%w: the operation is from chain %d instead of %d", federation.ErrProof, sender, peer)
 	}
-	return op, nil
+	return trim(op, s.Peer(s.pair(peer)).In.Count), nil
+}
+
+// trim removes the packets that the ledger has taken from a valid operation. The rules skip them unverified, so a
+// relayer could pad deliveries with them.
+func trim(op []byte, taken uint64) []byte {
+	o, _ := federation.Decode(op)
+	d, ok := o.(*federation.Delivery)
+	if !ok || d.After == taken {
+		return op
+	}
+	skip := min(taken, d.End()) - d.After
+	d.After, d.Packets = d.After+skip, d.Packets[skip:]
+	return d.Encode()
 }

@@ -223,7 +223,9 @@ func TestUplinkRelaysOverTLSWithAPrivateCA(t *testing.T) {
 	roots.AddCert(server.Certificate())
 	site.pay(5)
 	hub.pay(7)
-	distrusting, u := site.dial(t, x509.NewCertPool(), address), site.dial(t, roots, address)
+	distrusting := site.dial(t, x509.NewCertPool(), address)
+	require.Equal(t, fedapi.DestinationRefused, distrusting.Destination(t.Context(), 99).State, "the hub may decline the site")
+	u := site.dial(t, roots, address)
 	testenv.Eventually(t, "one uplink relays and the other fails", func() bool {
 		return len(paymentsOf(site.Ledger, buyer)) > 0 && strings.Contains(distrusting.Status().Problem, "--hub-ca")
 	})

@@ -44,10 +44,22 @@ func (u *Uplink) Destination(ctx context.Context, chain uint32) fedapi.Destinati
 		return refused("%d payments are waiting for chain %d, which is the limit; retry later", next.Backlog, next.Chain)
 	case f.Role == fedapi.RoleHub:
 		return fedapi.Destination{State: fedapi.DestinationOpen}
-	case chain == next.Chain:
-		return u.lookUp(ctx, next.Chain, f.Chain)
 	}
-	return u.lookUp(ctx, next.Chain, f.Chain, chain)
+	sites := []uint32{f.Chain}
+	if chain != next.Chain {
+		sites = append(sites, chain)
+	}
+	d := u.lookUp(ctx, next.Chain, sites...)
+	if d.State == fedapi.DestinationUnchecked && !u.isOpenAt(next) {
+		return refused("%s, and it is unknown whether the hub has opened this site; if it never does, "+
+			"the payment would be lost", d.Detail)
+	}
+	return d
+}
+
+// isOpenAt reports whether a hub has sent or acknowledged a packet, or answered an exchange of this portal.
+func (u *Uplink) isOpenAt(hub *fedapi.Peer) bool {
+	return hub.Received > 0 || hub.Sent > hub.Backlog || u.answeredBy.Load() == hub.Chain
 }
 
 // lookUp asks all portals of the hub whether the sites are open. One confirmation suffices, so that a hostile portal

@@ -136,7 +136,7 @@ func (l *Local) execute(ctx context.Context, peer uint32, op []byte) (advanced b
 	case <-ctx.Done():
 		return false, fmt.Errorf("%w: an earlier operation of chain %d is still pending", ErrUnavailable, peer)
 	}
-	if applicable, err := l.isApplicable(peer, op); !applicable {
+	if op, err = l.remainder(peer, op); op == nil {
 		<-turn
 		return false, err
 	}
@@ -156,14 +156,17 @@ func (l *Local) execute(ctx context.Context, peer uint32, op []byte) (advanced b
 	return true, nil
 }
 
-// isApplicable reports whether an operation whose signatures are valid would still advance the ledger.
-func (l *Local) isApplicable(peer uint32, op []byte) (bool, error) {
+// remainder returns the part of an operation with valid signatures that would still advance the ledger, or nil.
+func (l *Local) remainder(peer uint32, op []byte) ([]byte, error) {
 	s, err := l.copyOf(peer)
 	if err != nil {
-		return false, err
+		return nil, err
 	}
-	_, err = federation.Verify(s.View, op, func(protocols.SigCheck) bool { return true })
-	return err == nil, nil
+	request := &relay.Request{Query: relay.Query{Peer: peer, Chain: s.Chain()}, Op: op}
+	if admitted, err := s.Admit(request, func(protocols.SigCheck) bool { return true }); err == nil {
+		return admitted.Op, nil
+	}
+	return nil, nil
 }
 
 func (l *Local) submitAndAwait(peer uint32, op []byte) error {
@@ -175,7 +178,7 @@ func (l *Local) submitAndAwait(peer uint32, op []byte) error {
 	}
 	for {
 		changed := l.Ledger.Changed()
-		if applicable, err := l.isApplicable(peer, op); !applicable && err == nil {
+		if rest, err := l.remainder(peer, op); rest == nil && err == nil {
 			return nil
 		}
 		select {
