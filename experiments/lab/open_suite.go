@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/edgebft/edgebft/experiments/exit"
@@ -70,7 +71,23 @@ func openSuite(w IO, o SweepOptions) (*opened, error) {
 		fmt.Fprintf(w.Err, "protocols without the option edge run unchanged; --where %s skips them\n", set)
 	}
 	x.store = store.At(filepath.Join(o.Results, x.suite.Name))
-	return x, x.narrow(o.Only, o.Where)
+	if err = x.narrow(o.Only, o.Where); err != nil && o.selectsSearchedLoad() {
+		o.Set = append(slices.Clip(o.Set), searchLoads)
+		if searched, again := openSuite(w, o); again == nil {
+			fmt.Fprintf(w.Err, "no fixed load matches --where, so the loads are searched, as with --set %s\n", searchLoads)
+			return searched, nil
+		}
+	}
+	return x, err
+}
+
+const searchLoads = "clients=auto"
+
+// selectsSearchedLoad reports whether the options may come from a script for a release whose benchmark searched its
+// loads. There, --where clients= matched auto and every power of two.
+func (o *SweepOptions) selectsSearchedLoad() bool {
+	isLoad := func(s string) bool { return strings.HasPrefix(s, "clients=") }
+	return o.Suite == "marketplace" && slices.ContainsFunc(o.Where, isLoad) && !slices.ContainsFunc(o.Set, isLoad)
 }
 
 // namesResults reports whether the options name a directory of results instead of a suite.
