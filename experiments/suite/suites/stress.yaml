@@ -343,14 +343,14 @@ claims:
     check: {value: timed_out, where: {run: [failover, failover-busy, failover-limit]}, for_each: [protocol], max: 0}
     known:
       - where: {protocol: pbft, variant: channel-f2}
-        value: 107
-        reason: the outage of 7.8 s and its backlog outlast the request timeout of 10 s
-      - where: {protocol: quorum, variant: channel-f1}
-        value: 8
+        value: 31
+        reason: the outage of 7.7 s and its backlog outlast the request timeout of 10 s
+      - where: {protocol: pbft, variant: channel-f1}
+        value: 2
         reason: the outage of 4.4 s and its backlog outlast the request timeout of 10 s
       - where: {protocol: quorum, variant: channel-f2}
-        value: 1706
-        reason: the outage of 8.5 s and its backlog outlast the request timeout of 10 s
+        value: 427
+        reason: the outage of 7.6 s and its backlog outlast the request timeout of 10 s
   - id: failover-outage
     text: with f=1, service resumes within twice the time that PBFT needs after a leader crash
     check:
@@ -389,8 +389,11 @@ claims:
         value: 0.787
         reason: it pauses to switch to its Backup, whereas PBFT keeps its primary and continues
       - where: {protocol: aliph, topology: site-2.4ghz, f: 2}
-        value: 0.719
-        reason: it pauses to switch to its Backup, whereas PBFT keeps its primary and continues
+        value: 0.526
+        reason: the crash interrupts its initial switch to Chain, and it pauses again to switch to its Backup
+      - where: {protocol: quorum, topology: site-2.4ghz, f: 2}
+        value: 0.844
+        reason: the initial switch to the Backup outlasts the warm-up of 2 s
   - id: degraded
     text: while f replicas stay down, a composition keeps 85 % of the goodput of PBFT
     check: {ratio: goodput, of: {run: degraded, protocol: [quorum, chain, aliph]}, to: {run: degraded, protocol: pbft}, for_each: [topology, f], min: 0.85}
@@ -399,7 +402,7 @@ claims:
     check: {ratio: goodput, of: {run: contention, protocol: quorum}, to: {run: contention, protocol: pbft}, for_each: [topology, f], min: 0.85}
     known:
       - where: {topology: site-2.4ghz, f: 2}
-        value: 0.627
+        value: 0.411
         reason: the initial switch to the Backup outlasts the warm-up of 2 s
   - id: failback
     text: 30 s after the crashed replicas have restarted, Chain serves all requests again
