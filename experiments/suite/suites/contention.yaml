@@ -45,7 +45,7 @@ runs:
     matrix:
       topology: [jitter-3ms, jitter-15ms]
       f: [1, 2]
-      seed: {count: 6}
+      seed: {count: 12}
   - name: rungs
     set:
       compose: [quorum, {backup: {over: pbft, k: 16, growth: 1}}]
