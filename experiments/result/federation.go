@@ -28,5 +28,5 @@ type Payments struct {
 	HubBusy      Fixed   `json:"hub_busy" doc:"utilisation of the busiest thread of the hub's validators and portals, from 0 to 1"`
 
 	MaxPending int64    `json:"max_pending" doc:"most payments in transit at any time of the run"`
-	RecoveryS  *Seconds `json:"recovery_s,omitempty" doc:"from the end of the last outage until at most as many payments were in transit as at some time before the first"`
+	RecoveryS  *Seconds `json:"recovery_s,omitempty" doc:"from the end of the last outage until at most as many payments were in transit as in the 2 s before the first"`
 }

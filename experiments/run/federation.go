@@ -33,7 +33,9 @@ type federationRun struct {
 }
 
 // simFederation is Sim for a scenario with a federation.
-func simFederation(ctx context.Context, c *scenario.Catalog, s *scenario.Scenario, opt Options) (*result.Outcome, error) {
+func simFederation(
+	ctx context.Context, c *scenario.Catalog, s *scenario.Scenario, opt Options,
+) (*result.Outcome, error) {
 	if opt.Sink != nil {
 		return nil, exit.Errorf(exit.Usage, "a federation has no single trace; leave federation out to trace one site")
 	}
@@ -129,7 +131,9 @@ func (f *federationRun) record() {
 }
 
 // simOneCluster runs the baseline of a federation.
-func simOneCluster(ctx context.Context, c *scenario.Catalog, s *scenario.Scenario, opt Options) (*result.Outcome, error) {
+func simOneCluster(
+	ctx context.Context, c *scenario.Catalog, s *scenario.Scenario, opt Options,
+) (*result.Outcome, error) {
 	x := newRun(s.Ledgers()[0], opt)
 	x.amendCrew = func(crew *assembly.Crew) { crew.Device = fedsim.LocalDevices(x.s, x.load.Gateways) }
 	x.reconnected = fedsim.Reconnected(s)

@@ -66,7 +66,7 @@ func (f *federationRun) violate(r *result.Result, invariant, detail string) {
 }
 
 func (f *federationRun) describe(committed int64) *result.Federation {
-	hub, p := f.runs[0], f.Payments(f.now)
+	hub, p := f.runs[0], f.Payments(f.now, !f.auditor.Complete())
 	p.UplinkBytes = result.FixedRatio(hub.uplinkBytes(), p.Sent)
 	from, window := slices.Concat(hub.marks[0].lanes, hub.marks[0].gateways), int64(f.s.Window.Measure)
 	for i, busy := range slices.Concat(hub.marks[1].lanes, hub.marks[1].gateways) {

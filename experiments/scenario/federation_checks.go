@@ -106,7 +106,7 @@ func (s *Scenario) checkSite() error {
 	list := []refusal{
 		{err != nil || !app.Ledger, "workload.app", "a federation needs a marketplace workload, for example market"},
 		{!s.Gateways.Options().Portals, "gateways.mode", "portals relay a federation's payments; write mode: portal"},
-		{s.Workload.Process.Kind == arrival.Timetable, "workload.arrivals", "a timetable has no remote payments; use poisson"},
+		{s.Workload.Process.Kind == arrival.Timetable, "workload.arrivals", "a timetable has no remote payments"},
 		{s.N > 256, "n", "a ledger of a federation has at most 256 validators"},
 		{
 			f.Downtime > 0 && int64(total/f.Period.Std())*int64(f.Sites) > maxOutages, "federation.period",

@@ -135,7 +135,10 @@ func (s *Scenario) resolveAt(c *Catalog, l *Scenario, path string) error {
 		l.doc.Set("gateways", "{count: 0, delay: 0}", ""), l.doc.Set("workload", "{zipf: 0, timeout: 0}", ""),
 		l.resolveCluster(&own))
 	if e, ok := errors.AsType[*strict.Error](err); ok {
-		return s.doc.Errorf(path+"."+strings.Replace(e.Path, "gateways.mode", "protocol", 1), "%s", e.Msg)
+		if e.Path == "mode" || e.Path == "gateways.mode" { // the protocol does not support them
+			e.Path = "protocol"
+		}
+		return s.doc.Errorf(path+"."+e.Path, "%s", e.Msg)
 	}
 	l.doc = nil
 	return err

@@ -9,8 +9,8 @@ import (
 )
 
 var federationMetrics = []Metric{
-	{"served_share", "Share of requests answered in time", "", false, fixed(func(r *result.Result) result.Fixed {
-		return result.FixedRatio(r.LatencyMS.Count-r.LatencyMS.Censored, r.LatencyMS.Count)
+	{"served_share", "Share of requests accepted in time", "", false, fixed(func(r *result.Result) result.Fixed {
+		return result.FixedRatio(max(r.LatencyMS.Count-r.LatencyMS.Censored-r.Rejected, 0), r.LatencyMS.Count)
 	})},
 	{"uplink_bytes_per_req", "Bytes on the uplinks", "B/op", true, known(func(r *result.Result) *result.Fixed {
 		if r.Federation == nil {

@@ -6,8 +6,8 @@
 //  2. Call [Federation.Connect].
 //  3. Advance all simulations by one [Step], in any order or with [Parallel]. Call [Federation.Exchange], and repeat.
 //
-// Simulations share nothing during a step, so results do not depend on goroutine scheduling. The uplinks are part of the
-// hub's simulation. A response waits for the next step, which delays a payment by half a step on average.
+// Simulations share nothing during a step, so results do not depend on goroutine scheduling. The uplinks are part of
+// the hub's simulation. A response waits for the next step, which delays a payment by half a step on average.
 package fedsim
 
 import (

@@ -116,6 +116,18 @@ func TestStuckPaymentsFailLiveness(t *testing.T) {
 	require.Zero(t, r.TimedOut)
 }
 
+func TestPaymentsThatSiteNeverExecutesArePending(t *testing.T) {
+	p := simulate(t, small, "checks.liveness_bound=5s", "faults=[{kind: crash, nodes: [1, 2], at: 0s}]").Federation.Payments
+	require.Positive(t, p.Pending)
+	require.Zero(t, p.Unobserved)
+}
+
+func TestRecoveryIgnoresEarlierPeak(t *testing.T) {
+	_, p := settle(t, "duration=50s", "federation.hub.faults=[{kind: pause, nodes: [g0], at: 2s, for: 15s}]",
+		"federation.outages=[{at: 35s, for: 5s}]")
+	require.Greater(t, time.Duration(*p.RecoveryS), 4*time.Second) // the relays wait for their timeout
+}
+
 func checkOutage(t *testing.T, length time.Duration, load ...string) {
 	load = append(load, "topology=site-wired", "federation.remote=10%")
 	connected, _ := settle(t, append(load, fmt.Sprint("duration=", min(length, time.Hour)))...)

@@ -54,6 +54,9 @@ func (e *events) onReceipt(at protocols.Time, r *federation.Receipt) {
 // maxSettlement exceeds the length of any run.
 const maxSettlement = 10_000 * time.Hour
 
+// usualWindow covers two exchanges of a busy relay. An earlier peak, as at the start, is not a usual backlog.
+const usualWindow = 2 * time.Second
+
 // meter measures the payments of the load.
 type meter struct {
 	window  scenario.Window
@@ -68,7 +71,7 @@ type meter struct {
 	lastEnd          protocols.Time
 
 	disconnected, reconnected protocols.Time // the start of the first outage, and the end of the last
-	usualPending, maxPending  int            // maxima before the first outage, and in the whole run
+	usualPending, maxPending  int            // maxima in usualWindow before the first outage, and overall
 	recovery                  *result.Seconds
 }
 
@@ -122,21 +125,24 @@ func (m *meter) record(d time.Duration) {
 func (m *meter) endStep(now protocols.Time) {
 	m.maxPending = max(m.maxPending, len(m.pending))
 	if now <= m.disconnected {
-		m.usualPending = m.maxPending
+		if m.disconnected.Sub(now) < usualWindow {
+			m.usualPending = max(m.usualPending, len(m.pending))
+		}
 	} else if m.recovery == nil && now >= m.reconnected && len(m.pending) <= m.usualPending {
 		m.recovery = new(result.Seconds(now - m.reconnected))
 	}
 }
 
-// Payments returns the measurements. Call it once, at the end of the run.
-func (f *Federation) Payments(now protocols.Time) *result.Payments {
+// Payments returns the measurements. Call it once, at the end of the run. skipped reports whether the portals of a
+// ledger have skipped blocks, in which payments may have ended.
+func (f *Federation) Payments(now protocols.Time, skipped bool) *result.Payments {
 	m := f.meter
 	p := &result.Payments{
 		Sent: m.counts[submitted] - m.counts[rejected], Credited: m.counts[credited], Returned: m.counts[returned],
 		CreditedPerS: result.FixedRatio(m.creditedInWindow*result.Second, int64(m.window.Measure)),
 		MaxPending:   int64(m.maxPending), RecoveryS: m.recovery,
 	}
-	if !f.Settled() {
+	if !skipped || !f.Settled() {
 		for _, since := range m.pending {
 			if m.inWindow(since) {
 				p.Pending++

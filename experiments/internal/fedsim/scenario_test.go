@@ -48,6 +48,7 @@ func TestBadKeysAreRefused(t *testing.T) {
 		"federation.groups=[{f: 2}]":       "a group needs sites",
 		"federation.outages=[{at: 1h}]":    "is not before the end of the load",
 		"workload={app: kv}":               "marketplace",
+		"federation.hub.protocol=raft":     "federation.hub.protocol: ",
 		"mode=local":                       "needs mode: sim",
 		"mode=cluster":                     "needs mode: sim",
 		"portals=0":                        "portals relay",

@@ -82,7 +82,9 @@ func (f *Federation) addDialers() error {
 		place := len(hub.Topology.Places) - len(sites) + i
 		host, err := hub.Sim.AddHost(netsim.HostSpec{Name: hub.Topology.Places[place].Name, Place: place})
 		if err == nil {
-			err = hub.Sim.AddClients(netsim.ClientsSpec{Host: host, First: dialerOf(i + 1)[0], Count: 1, New: site.uplink.Dialer})
+			err = hub.Sim.AddClients(netsim.ClientsSpec{
+				Host: host, First: dialerOf(i + 1)[0], Count: 1, New: site.uplink.Dialer,
+			})
 		}
 		if err != nil {
 			return err

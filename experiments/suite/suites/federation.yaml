@@ -105,7 +105,7 @@ figures:
     of: [goodput, downtime]
     names:
       goodput: 10 transactions/s offered per site
-      downtime: 16 sites with failing uplinks
+      downtime: Failing uplinks
       federation: Federation
       each: "One cluster, a validator per site"
       four: One cluster of four
@@ -119,9 +119,12 @@ figures:
     where: {run: ["", large, one-cluster, small-cluster-64]}
     names: {federation: Federation, each: "One cluster, a validator per site", four: "One cluster of four"}
     x_label: Validators
+    x_scale: log
+    x_min: 3
+    x_max: 1500
     y: goodput
   - name: downtime
-    title: "Transactions answered within 5 s while the uplinks of 16 sites fail independently"
+    title: "Transactions answered within 5 s while the uplinks fail independently"
     kind: metric-axis
     by: variant
     where: {run: [downtime, cluster-downtime]}

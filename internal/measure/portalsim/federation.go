@@ -141,5 +141,5 @@ func (r *relaying) charge(op []byte) {
 }
 
 // proofCostDivisor relates that cost to the execution of as many bytes of transactions. BenchmarkHub in
-// package federation gives less than a twentieth. The rest covers full deliveries, which execute slower than transactions.
+// package federation gives less than a twentieth. The rest covers full deliveries, which execute more slowly.
 const proofCostDivisor = 8
