@@ -128,7 +128,7 @@ func (a *Auditor) Counts() Counts { return a.counts }
 
 // Pending returns the number of payments between correct, unfrozen ledgers that had not ended at the last Check.
 func (a *Auditor) Pending() (payments int) {
-	for route, n := range a.routes { //lint:allow determinism a sum has no order
+	for route, n := range a.routes {
 		if !a.isFrozen(route[0]) && !a.isFrozen(route[1]) {
 			payments += n
 		}
