@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/edgebft/edgebft/internal/federation/relay"
@@ -57,9 +58,10 @@ func (u *Uplink) Destination(ctx context.Context, chain uint32) fedapi.Destinati
 	return d
 }
 
-// isOpenAt reports whether a hub has sent or acknowledged a packet, or answered an exchange of this portal.
+// isOpenAt reports whether a hub has sent or acknowledged a packet, or answered a request of this portal.
 func (u *Uplink) isOpenAt(hub *fedapi.Peer) bool {
-	return hub.Received > 0 || hub.Sent > hub.Backlog || u.answeredBy.Load() == hub.Chain
+	return hub.Received > 0 || hub.Sent > hub.Backlog ||
+		slices.ContainsFunc(u.hubs, func(h *hubPortal) bool { return h.openAt.Load() == hub.Chain })
 }
 
 // lookUp asks all portals of the hub whether the sites are open. One confirmation suffices, so that a hostile portal

@@ -14,6 +14,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"sync/atomic"
 
 	"github.com/edgebft/edgebft/internal/federation/relay"
 	"github.com/edgebft/edgebft/internal/service/fedapi"
@@ -26,12 +27,14 @@ var errNotOpened = errors.New("the hub has not opened chain")
 type hubPortal struct {
 	base   *url.URL
 	client http.Client
+	// openAt is the chain id of the last hub for which the portal confirmed this site. Lookups ask for this site first.
+	openAt atomic.Uint32
 }
 
 // newHubPortal uses HTTP/1.1, in which a timeout closes the connection. The next exchange then does not wait for TCP's
 // retransmissions, or use a NAT mapping that has expired.
 func newHubPortal(base *url.URL, roots *x509.CertPool) *hubPortal {
-	return &hubPortal{base, http.Client{
+	return &hubPortal{base: base, client: http.Client{
 		Timeout:       relay.Timeout,
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 		Transport: &http.Transport{
@@ -63,6 +66,7 @@ func (h *hubPortal) call(ctx context.Context, r *relay.Request) (*relay.Response
 		return nil, err
 	}
 	if response.StatusCode == http.StatusOK {
+		h.openAt.Store(r.Chain)
 		return relay.DecodeResponse(body)
 	}
 	problem := struct {

@@ -12,7 +12,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"golang.org/x/time/rate"
@@ -43,8 +42,6 @@ type Uplink struct {
 	origin  time.Time
 	stop    context.CancelFunc
 	running sync.WaitGroup
-
-	answeredBy atomic.Uint32 // the chain id of the last hub that responded
 
 	mu          sync.Mutex
 	failures    []error // of the last exchange with each of hubs
@@ -103,7 +100,6 @@ func (u *Uplink) exchange(ctx context.Context, hub *hubPortal, r *relay.Relay, r
 	if err != nil {
 		return err
 	}
-	u.answeredBy.Store(request.Chain)
 	s, err := u.copyOf(request.Chain)
 	if err != nil {
 		return err
