@@ -3,7 +3,7 @@
 package result
 
 // Federation describes a run with many sites. In the rest of its Result, Protocol, N, F and Clients describe one site,
-// the load is that of all sites, and costs and checks also include the hub.
+// the load covers all sites, and costs and checks also include the hub.
 type Federation struct {
 	Sites      int    `json:"sites"`
 	Validators int    `json:"validators" doc:"validators of all ledgers"`

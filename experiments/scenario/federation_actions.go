@@ -9,7 +9,7 @@ type FederationAction struct {
 	Kind string          `key:"kind" doc:"name of the attack or transaction, for example replay or pay-unknown-key"`
 	Site int             `key:"site" min:"0" max:"1024" doc:"site that acts or whose streams are attacked; 0 pays from the hub"`
 	At   strict.Duration `key:"at" max:"3600000000000000" doc:"start, relative to the start of the run"`
-	For  strict.Duration `key:"for" max:"3600000000000000" doc:"duration; that of the load if left out"`
+	For  strict.Duration `key:"for" max:"3600000000000000" doc:"duration; the load's duration if left out"`
 }
 
 // checkOnly reports whether a federation, which may be nil, has keys that only edgebft check accepts.

@@ -61,7 +61,7 @@ func Groups(records []*store.Record) ([]*Group, error) {
 		if err != nil {
 			return nil, err
 		}
-		if s.Federation != nil { // with one_cluster, the size of a site is not that of the cluster
+		if s.Federation != nil { // with one_cluster, a site's size differs from the cluster's size
 			s.N, s.F = r.Result.N, r.Result.F
 		}
 		same := *s

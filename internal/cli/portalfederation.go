@@ -66,8 +66,8 @@ func federationPayCommand(c *common) *cobra.Command {
 	var u portal.User
 	cmd := &cobra.Command{
 		Use: "pay TOKENS", Short: "send tokens to an account on another ledger", Args: cobra.ExactArgs(1),
-		Long: `Pays TOKENS to the account that has the public key --to on the ledger --chain. The tokens come back if there
-is no such account. While an uplink is down, the payment waits and cannot be cancelled.`,
+		Long: `Pays TOKENS to the account that has the public key --to on the ledger --chain. The tokens come back if no
+account has that key. While an uplink is down, the payment waits and cannot be cancelled.`,
 		Example: "  edgebft portal federation pay 250 --chain 2971215073 --to $BOB --key alice.key",
 	}
 	chain := cmd.Flags().String("chain", "", `chain id of the recipient's ledger, which "federation status" prints there`)

@@ -9,7 +9,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/result"
 )
 
-// Merge adds the checks, counters and notes of each ledger's result to that of the federation.
+// Merge adds the checks, counters and notes of each ledger's result to the federation's result.
 func Merge(r *result.Result, ledgers []*Ledger, parts []*result.Result) {
 	for _, v := range verdicts(&r.Safety) {
 		*v = result.Pass

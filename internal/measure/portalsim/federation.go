@@ -33,7 +33,7 @@ type Handle struct {
 	queue  [][]byte
 }
 
-// Source returns the portal's certified state. That of a crashed portal stays unchanged until its restart.
+// Source returns the portal's certified state. A crashed portal's state stays unchanged until its restart.
 func (h *Handle) Source() *relay.Source { return h.source() }
 
 // Applied returns the number of operations in that state.
