@@ -24,5 +24,6 @@ docs/marketplace/setup.md.`,
 		portalVerifyCommand(c))
 	addGroup(cmd, "Charging, Energy, Shipment and Insurance", portalChargerCommand(c), portalChargeCommand(c),
 		portalSlotsCommand(c), portalMeterCommand(c), portalParcelCommand(c), portalCoverCommand(c))
+	addGroup(cmd, "Firmware and Feature", portalFirmwareCommand(c), portalFeatureCommand(c))
 	return cmd
 }

@@ -25,6 +25,8 @@ func TestInterruptedCommandsDoNotSucceed(t *testing.T) {
 		federationPayCommand(c):    {"1", "--chain", "5", "--to", strings.Repeat("0", 64), "--key", key},
 		federationExportCommand(c): nil,
 		portalRegisterCommand(c):   {key, "--key", key},
+		portalFeatureCheck(c):      {key, "7"},
+		portalFirmwareFetch(c):     {key, key + ".bin", "--from", "releases"},
 	} {
 		ctx, interrupt := context.WithCancel(t.Context())
 		server := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {

@@ -45,6 +45,9 @@ var recordRoutes = []recordRoute{
 	route[market.Service]("service", "services/<service:id>", market.QueryService),
 	route[market.Offer]("offer", "services/<service:id>/offers/<provider:n>", market.QueryOffer),
 	route[market.Judgement]("verdict", "services/<service:id>/verdicts/<epoch:n>", market.QueryVerdict),
+	route[market.Firmware]("firmware", "models/<model:id>/firmware", market.QueryAnnounced),
+	route[market.Firmware]("firmware", "devices/<device:id>/firmware", market.QueryInstalled),
+	route[market.Feature]("feature", "devices/<device:id>/features/<feature:n>", market.QueryFeature),
 }
 
 // getProved returns the verified response to a GET request, or nil if the path has no proof.
@@ -112,7 +115,11 @@ func (r *recordRoute) keyIn(path string) (key []any, fields string) {
 		default:
 			key = append(key, number)
 		}
-		fields += fmt.Sprintf("%q:%s,", name, plain.Append(nil, key[i]))
+		field := key[i]
+		if name == "feature" { // 64 bits in the query, but 16 in the API
+			field = uint16(number)
+		}
+		fields += fmt.Sprintf("%q:%s,", name, plain.Append(nil, field))
 	}
 	return key, fields
 }

@@ -111,7 +111,9 @@ var sentences = map[string]string{
 
 func (s *server) sentence(e *ledger.Event) string {
 	switched := "off"
-	if e.Until > e.Time {
+	if e.Until == market.Forever {
+		switched = "on permanently"
+	} else if e.Until > e.Time {
 		switched = "on until " + s.at(e.Until).String()
 	}
 	return strings.NewReplacer(

@@ -12,6 +12,9 @@ type feature struct {
 	Number uint64
 }
 
+// Endless reports whether an expiry time is never reached.
+func (feature) Endless(expiry uint64) bool { return expiry == market.Forever }
+
 // software is what the page of a device says of its firmware and features. Versions are 0 where there is none.
 type software struct {
 	Announced, Installed market.Firmware

@@ -1,0 +1,199 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/edgebft/edgebft/experiments/exit"
+	"github.com/edgebft/edgebft/internal/format/strict"
+	"github.com/edgebft/edgebft/internal/service/software"
+	"github.com/edgebft/edgebft/portal"
+	"github.com/edgebft/edgebft/portal/client"
+)
+
+func portalFirmwareCommand(c *common) *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "firmware", Short: "publish firmware, and fetch and verify it on devices",
+		Long: "Distributes firmware images whose hashes are in the ledger. See docs/marketplace/firmware.md.",
+	}
+	cmd.AddCommand(portalFirmwarePublish(c), portalFirmwareFetch(c), portalFirmwareConfirm(c), portalFirmwareShow(c))
+	return cmd
+}
+
+// registeredDevice accepts a device's ID, public key or key file.
+func registeredDevice(ctx context.Context, url, text string) (*software.Device, error) {
+	if id, err := portal.ParseID(text); err == nil {
+		return software.DeviceByID(ctx, client.New(url), id)
+	}
+	key, err := publicKeyIn(text)
+	if errors.Is(err, fs.ErrNotExist) {
+		err = fmt.Errorf("%q is neither a device ID of 32 hexadecimal digits nor a key file", text)
+	}
+	if err != nil {
+		return nil, usageError{err}
+	}
+	return software.DeviceByKey(ctx, client.New(url), key)
+}
+
+// onRegisteredDevice makes a command run an action on the device in its first argument.
+func onRegisteredDevice(cmd *cobra.Command, run func(context.Context, *software.Device, []string) error,
+) *cobra.Command {
+	var url string
+	portalURL(cmd.Flags(), &url)
+	return untilInterrupted(cmd, mustFinish(func(ctx context.Context, args []string) error {
+		d, err := registeredDevice(ctx, url, args[0])
+		if err != nil {
+			return err
+		}
+		return run(ctx, d, args)
+	}))
+}
+
+// checkImageName keeps a mistyped command from publishing or replacing a private key or a device node.
+func checkImageName(file string) error {
+	const maxKeyFileBytes = 4096
+	info, err := os.Stat(file)
+	switch {
+	case errors.Is(err, fs.ErrNotExist) && file != "":
+	case err != nil:
+		return err
+	case !info.Mode().IsRegular():
+		return usageError{fmt.Errorf("%s is not a regular file: name the image's file", file)}
+	case info.Size() <= maxKeyFileBytes:
+		text, _ := os.ReadFile(file) // seedIn would reject a key that others can read
+		if new(strict.Key).ParseScalar(strings.TrimSpace(string(text))) == nil {
+			return usageError{fmt.Errorf("%s is a private key: name the image's file", file)}
+		}
+	}
+	return nil
+}
+
+func portalFirmwarePublish(c *common) *cobra.Command {
+	var m portal.Maker
+	var p software.Publication
+	cmd := &cobra.Command{
+		Use: "publish IMAGE DIR", Short: "release an image for a model, as its maker", Args: cobra.ExactArgs(2),
+		Long: `Copies IMAGE into the directory DIR, and records its version, size and hash in the ledger. Serve DIR with
+any web server. The release replaces all earlier releases for the model. Rerunning the command is safe.`,
+		Example: "  edgebft portal firmware publish p100.bin releases --model P100 --version 2 --key maker.key",
+	}
+	model := cmd.Flags().String("model", "", "name or ID of the model")
+	cmd.Flags().Uint32Var(&p.Version, "version", 0, "number of the release, above all earlier numbers")
+	needs(cmd, "model", "version")
+	return asUser(cmd, &m.User, mustFinish(func(ctx context.Context, args []string) (err error) {
+		p.File, p.Dir = args[0], args[1]
+		if err := checkImageName(p.File); err != nil {
+			return err
+		}
+		if *model == "" { // the default would come from a list that has no proof
+			return usageError{errors.New("--model is empty: give the name or ID of the model")}
+		}
+		if p.Model, err = m.Model(ctx, *model); err != nil {
+			return err
+		}
+		r, err := p.Publish(ctx, client.New(m.Portal), m.Key)
+		if err != nil {
+			return err
+		}
+		file := filepath.Join(p.Dir, r.Name())
+		return c.result(fields{"latest": r, "file": file}, "version %d is published as %s\n", r.Version, file)
+	}))
+}
+
+func portalFirmwareFetch(c *common) *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "fetch DEVICE FILE", Short: "download and verify an update and print its version", Args: cobra.ExactArgs(2),
+		Long: `Downloads the latest release for the model of DEVICE, an ID or a key file. FILE is written only if the
+image's size and hash match the ledger. Exits with code 0 if FILE is ready to install, and with code 4 if the device
+needs no update.`,
+		Example: "  edgebft portal firmware fetch plug.key update.bin --from https://maker.example/releases",
+	}
+	source := cmd.Flags().String("from", "", "URL or path of the maker's directory of releases, or of a mirror")
+	installed := cmd.Flags().Uint32("installed", 0, "version that the device runs; if omitted, the last confirmed one")
+	needs(cmd, "from")
+	return onRegisteredDevice(cmd, func(ctx context.Context, d *software.Device, args []string) error {
+		if err := checkImageName(args[1]); err != nil {
+			return err
+		}
+		if !cmd.Flags().Changed("installed") {
+			confirmed, err := d.Installed(ctx)
+			if err != nil {
+				return err
+			}
+			*installed = confirmed.Version
+		}
+		r, err := d.Fetch(ctx, *source, args[1], *installed)
+		out := fields{"latest": r, "update": r.Version > *installed}
+		switch {
+		case err != nil:
+			return err
+		case r.Version == 0:
+			return c.negativeResult(out, "no update: model %x has no release", d.Model)
+		case r.Version <= *installed:
+			return c.negativeResult(out, "no update: version %d is installed, and the latest is %d", *installed, r.Version)
+		}
+		return c.result(out, "%d\n", r.Version)
+	})
+}
+
+// negativeResult prints v with --json, and returns the exit code by which scripts distinguish "no" from a failure.
+func (c *common) negativeResult(v any, format string, args ...any) error {
+	return cmp.Or(c.result(v, ""), exit.Errorf(exit.Liveness, format, args...))
+}
+
+func portalFirmwareConfirm(c *common) *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "confirm KEY FILE", Short: "record that a device runs the latest release", Args: cobra.ExactArgs(2),
+		Long: `Records in the ledger that a device has installed the image in FILE. KEY is the device's private key file.
+The device needs an account, which "portal register" opens. Rerunning the command is safe.`,
+		Example: "  edgebft portal firmware confirm plug.key update.bin",
+	}
+	return onRegisteredDevice(cmd, func(ctx context.Context, d *software.Device, args []string) error {
+		key, err := seedIn(args[0])
+		if err != nil {
+			return fmt.Errorf("confirming needs the device's private key file: %w", err)
+		}
+		r, err := d.Confirm(ctx, key, args[1])
+		if err != nil {
+			return err
+		}
+		return c.result(fields{"installed": r}, "version %d is confirmed\n", r.Version)
+	})
+}
+
+func portalFirmwareShow(c *common) *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "show DEVICE", Short: "print a device's installed and latest release", Args: cobra.ExactArgs(1),
+		Long:    "Prints the release that DEVICE, an ID or a key file, last confirmed, and the latest for its model.",
+		Example: "  edgebft portal firmware show plug.key",
+	}
+	return onRegisteredDevice(cmd, func(ctx context.Context, d *software.Device, _ []string) error {
+		installed, err := d.Installed(ctx)
+		if err != nil {
+			return err
+		}
+		latest, err := d.Latest(ctx)
+		if err != nil {
+			return err
+		}
+		return c.result(fields{"model": d.Model, "installed": installed, "latest": latest},
+			"model      %x\ninstalled  %s\nlatest     %s\n", d.Model, firmwareText(installed), firmwareText(latest))
+	})
+}
+
+func firmwareText(r software.Release) string {
+	if r.Version == 0 {
+		return "none recorded"
+	}
+	return fmt.Sprintf("version %d, %d bytes, SHA-256 %x", r.Version, r.Size, r.Hash)
+}

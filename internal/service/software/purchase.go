@@ -1,0 +1,120 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package software
+
+import (
+	"context"
+
+	"github.com/edgebft/edgebft/portal/client"
+	"github.com/edgebft/edgebft/protocols/auth"
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+// party returns the account of the device's maker or owner for a sale.
+func (d *Device) party(ctx context.Context, key [32]byte, role string, number uint64) (*client.Account, error) {
+	if d.Revoked {
+		return nil, refuse("device %x is revoked, so its features cannot be sold", d.ID)
+	}
+	a, err := d.portal.Account(ctx, key)
+	if err == nil && a.Number != number {
+		err = refuse("the %s of device %x is account %d, not %d: use the %[1]s's key", role, d.ID, number, a.Number)
+	}
+	return a, err
+}
+
+// Buy accepts the offer and returns the price paid, which is 0 if the period was already granted.
+func (o *Offer) Buy(ctx context.Context, portal *client.Client, ownerKey [32]byte, maxPrice uint64) (uint64, error) {
+	d, err := DeviceByID(ctx, portal, market.ID(o.Device))
+	if err != nil {
+		return 0, err
+	}
+	// The nonce is read before the feature. An earlier attempt is then either visible in the feature, or has the same
+	// nonce as this attempt, so the owner never pays twice.
+	next, err := o.nextTransaction(ctx, d, ownerKey)
+	if err != nil {
+		return 0, err
+	}
+	f, err := d.Feature(ctx, o.Feature)
+	if err != nil || f.Now < o.Until && o.Until <= f.Granted {
+		return 0, err
+	}
+	if reason := o.lapsed(next, f); reason != "" {
+		return 0, refuse("%s: ask the maker for a new offer", reason)
+	}
+	op, err := o.complete(ctx, d, ownerKey, next.Nonce)
+	if err != nil {
+		return 0, err
+	}
+	if o.Price > maxPrice {
+		return 0, refuse("the offer unlocks feature %d of device %x %s and costs %d tokens: to accept, set --max %[4]d",
+			o.Feature, o.Device, period(f.Now, o.Until), o.Price)
+	}
+	if err := o.checkFunds(ctx, d); err != nil {
+		return 0, err
+	}
+	if _, err := portal.Post(ctx, op); err != nil {
+		return 0, err
+	}
+	return o.Price, nil
+}
+
+// nextTransaction returns a draft with the owner's next nonce and the current fee, which is within the fee limit.
+func (o *Offer) nextTransaction(ctx context.Context, d *Device, ownerKey [32]byte) (*market.Tx, error) {
+	owner, err := d.party(ctx, ownerKey, "owner", d.Owner)
+	if err != nil {
+		return nil, err
+	}
+	draft, err := owner.Sign(ctx, o.payload())
+	if err != nil {
+		return nil, err
+	}
+	x, _, err := market.DecodeTx(draft)
+	return x, err
+}
+
+// lapsed returns why the offer cannot be the owner's next transaction, or "".
+func (o *Offer) lapsed(next *market.Tx, f Feature) string {
+	switch {
+	case o.Chain != next.Chain:
+		return "the offer is for another marketplace"
+	case o.Owner != next.Sender:
+		return "the offer is for another owner"
+	case f.Now >= min(o.ValidUntil, o.Until):
+		return "the offer has expired"
+	case o.Extends != f.Granted:
+		return "the feature was extended after the offer was made"
+	case o.Fee != next.Fee:
+		return "the offer's transaction fee differs from the current fee"
+	case next.Nonce-o.FirstNonce >= uint64(len(o.Signatures)):
+		return "your account has sent too many transactions since the offer was made"
+	}
+	return ""
+}
+
+// complete returns the transaction with both signatures.
+func (o *Offer) complete(ctx context.Context, d *Device, ownerKey [32]byte, nonce uint64) ([]byte, error) {
+	maker, err := d.account(ctx, d.Maker)
+	if err != nil {
+		return nil, err
+	}
+	placeholder := market.Signer{Role: market.RoleCounterparty, Account: d.Maker}
+	op, err := o.transaction(nonce, market.Signer{Role: market.RoleSender, Account: o.Owner, Seed: ownerKey}, placeholder)
+	if err != nil {
+		return nil, err
+	}
+	copy(lastSignature(op), o.Signatures[nonce-o.FirstNonce])
+	x, _, err := market.DecodeTx(op)
+	if err == nil && !auth.RealApp().Verify(maker.Key, x.Message(), lastSignature(op)) {
+		err = refuse("the offer is altered or not signed by the maker's current key: ask the maker for a new offer")
+	}
+	return op, err
+}
+
+// checkFunds saves the fee of a transaction that would fail.
+func (o *Offer) checkFunds(ctx context.Context, d *Device) error {
+	owner, err := d.account(ctx, o.Owner)
+	if err == nil && (owner.Balance < o.Price || owner.Balance-o.Price < uint64(o.Fee)) {
+		err = refuse("account %d has %d tokens, but needs %d and a fee of %d", o.Owner, owner.Balance, o.Price, o.Fee)
+	}
+	return err
+}
