@@ -20,6 +20,7 @@ docs/marketplace/setup.md.`,
 	addGroup(cmd, "Sensor Data", portalDeviceCommand(c), portalRegisterCommand(c),
 		portalMakerCommand(c), portalBuyCommand(c),
 		portalChannelCommand(c))
+	addGroup(cmd, "Paid Call", portalCallCommand(c), portalSpendingCommand(c))
 	addGroup(cmd, "Verified Service", portalServiceCommand(c), portalProvideCommand(c), portalAuditCommand(c),
 		portalVerifyCommand(c))
 	addGroup(cmd, "Charging, Energy, Shipment and Insurance", portalChargerCommand(c), portalChargeCommand(c),

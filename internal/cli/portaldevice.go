@@ -51,15 +51,20 @@ const sourceUsage = "source MQTT topic: mqtt://HOST:1883/TOPIC; append #FIELD.FI
 func portalDeviceCommand(c *common) *cobra.Command {
 	var d portal.Device
 	cmd := &cobra.Command{
-		Use: "device KEY", Short: "sell the readings of a smart plug, simulated or real", Args: cobra.ExactArgs(1),
+		Use: "device KEY", Short: "sell a device's readings, or calls of its HTTP service", Args: cobra.ExactArgs(1),
 		Long: `Publishes a device's readings: every reading to buyers with access, and one-minute averages to the
 public. Runs until interrupted and resumes after a restart.
 
 KEY is the device's private key file. With --certificate and --owner, a new device is registered. With --owner, the
 readings are offered at the given prices and auction winners receive their access keys. Prices, terms, gateway,
-position, attributes, title, quantity and unit keep their values unless their flags are given.`,
+position, attributes, title, quantity and unit keep their values unless their flags are given.
+
+With --upstream and --route, the device sells calls of an HTTP service, and publishes readings only with --from or a
+price for them. With --listen, payers connect directly, and payments continue while the portal is down. These flags
+apply to one run. See docs/marketplace/paid-calls.md.`,
 		Example: `  edgebft portal device plug.key --certificate plug.cert --owner shop/keys/alice.key --hour-price 500 --min-price 500 --term 1h
-  edgebft portal device plug.key --owner alice.key --from 'mqtt://192.168.1.5:1883/tele/kitchen/SENSOR#ENERGY.Power'`,
+  edgebft portal device plug.key --owner alice.key --from 'mqtt://192.168.1.5:1883/tele/kitchen/SENSOR#ENERGY.Power'
+  edgebft portal device station.key --owner alice.key --listen :8443 --upstream http://127.0.0.1:8000 --route /forecast=2`,
 	}
 	f := cmd.Flags()
 	portalURL(f, &d.Portal)
@@ -71,6 +76,11 @@ position, attributes, title, quantity and unit keep their values unless their fl
 	f.Uint64Var(&d.ReadingPrice, "reading-price", 0,
 		"price of a single reading through a payment channel, for this run; the device needs its own account")
 	f.StringVar(&d.Promises, "promises", "", promisesUsage)
+	f.StringVar(&d.Upstream, "upstream", "", "URL of an HTTP service to sell per call; the device needs its own account")
+	routes := f.StringArray("route", nil,
+		"price of a path and everything below it, as '[METHOD ]PATH=PRICE'; PRICE is a number, free or owner")
+	f.StringVar(&d.Listen, "listen", "", "address for direct connections from payers, such as :8443")
+	f.StringVar(&d.Advertise, "advertise", "", "HOST:PORT that payers dial, if it differs from this machine's address")
 	f.StringVar(&d.From, "from", "", sourceUsage)
 	f.DurationVar(&d.Term, "term", 0, "duration of access that an auction sells; 0 keeps the current term")
 	f.DurationVar(&d.Window, "min-bidding", 0, "minimum bidding time in auctions; 0 keeps the current time")
@@ -80,6 +90,10 @@ position, attributes, title, quantity and unit keep their values unless their fl
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if d.Quantity != "" && d.Unit == "" {
 			return usageError{fmt.Errorf("--unit is missing: the unit of %s", d.Quantity)}
+		}
+		d.Routes = strings.Join(*routes, ",")
+		if err := d.Check(); err != nil {
+			return usageError{err}
 		}
 		if f.Changed("gateway") {
 			d.Gateway = gateway

@@ -22,10 +22,14 @@ type ReadingOffer struct {
 	Owner uint64 `json:",string"`
 }
 
-// ReadingOffer returns the offer of a device that is connected to this portal.
+// ReadingOffer returns the offer of a device that is connected to this portal, or accepts direct connections.
 func (c *Client) ReadingOffer(ctx context.Context, device market.ID) (o ReadingOffer, err error) {
 	err = c.Get(ctx, fmt.Sprintf("/v1/devices/%x/offer", device), &o)
-	if err == nil && c.portals.proved.Load() != nil {
+	if hasStatus(err, http.StatusNotFound) {
+		if o.Price = c.directPrice(ctx, device); o.Price > 0 {
+			err = c.correctOffer(ctx, device, &o)
+		}
+	} else if err == nil && c.portals.proved.Load() != nil {
 		err = c.correctOffer(ctx, device, &o)
 	}
 	return o, err
@@ -75,7 +79,7 @@ type ChannelRecord struct {
 
 // Channel is the payer's end of a payment channel. It needs no storage: promises are cumulative, and the device returns
 // the largest one with the payer's own signature. Several Channel values, in any processes, may pay through the same
-// channel; a single value is not safe for concurrent use.
+// channel; a single value is not safe for concurrent use. It connects to the device directly if it can.
 type Channel struct {
 	ID market.ID
 	ChannelRecord
@@ -88,6 +92,7 @@ type Channel struct {
 	account *Account
 	chain   uint32
 	last    Sale
+	direct  directPath
 }
 
 // Sale is a purchased reading and the channel's totals after it.
@@ -265,9 +270,8 @@ func (c *Channel) promise(ctx context.Context, route string, cum uint64) (Sale, 
 		Sale
 		Signature string
 	}
-	path := fmt.Sprintf("/v1/channels/%x/%s", c.ID, route)
 	body := fmt.Appendf(nil, `{"cum":"%d","signature":"%x"}`, cum, p.Sig)
-	if _, err := c.account.client.send(ctx, http.MethodPost, path, "application/json", body, &reply); err != nil {
+	if err := c.post(ctx, route, body, &reply); err != nil {
 		return Sale{}, err
 	}
 	sig, err := hex.DecodeString(reply.Signature)

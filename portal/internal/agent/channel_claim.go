@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/edgebft/edgebft/portal/client"
+	"github.com/edgebft/edgebft/portal/internal/direct"
+	"github.com/edgebft/edgebft/portal/internal/lastseen"
 	"github.com/edgebft/edgebft/portal/internal/relay"
 	"github.com/edgebft/edgebft/workloads/market"
 )
@@ -34,7 +36,7 @@ type claimants struct {
 
 func claimantsOf(ctx context.Context, c *client.Client, device [32]byte, owner *[32]byte) (x claimants, err error) {
 	if x.account, err = c.Account(ctx, device); err != nil {
-		return x, fmt.Errorf("selling single readings needs an account with the device's key (portal account open): %w", err)
+		return x, fmt.Errorf("selling single readings or calls needs an account with the device's key (portal account open): %w", err)
 	}
 	if owner != nil {
 		x.owner, err = c.Account(ctx, *owner)
@@ -95,8 +97,18 @@ func (s *seller) claimIfDue(ctx context.Context, id market.ID, c *sellerChannel,
 	if err != nil { // an unknown channel keeps its promise: the portal may be stale, or serve another ledger
 		return err
 	}
+	if r.State != "open" {
+		markClosed(s.Promises, id, s.log)
+	}
 	fee := s.account.Fee()
 	s.mu.Lock()
+	if c.call != nil || s.channels[id] != c { // the next pass claims what the call adds
+		defer s.mu.Unlock()
+		if c.closing = c.closing || r.State != "open"; c.closing && c.call != nil {
+			c.call.interrupt()
+		}
+		return nil
+	}
 	if r.State == "closed" || c.Cum == 0 && c.closing && (r.State != "open" || !c.claimable(fee)) {
 		defer s.mu.Unlock()
 		if r.Paid < c.Cum {
@@ -107,10 +119,10 @@ func (s *seller) claimIfDue(ctx context.Context, id market.ID, c *sellerChannel,
 		delete(s.channels, id)
 		return s.file.remove(id)
 	}
-	idle := now.Sub(time.UnixMilli(int64(c.Time)))
+	idle := min(now.Sub(time.UnixMilli(int64(c.Time))), now.Sub(c.called))
 	// The delay lets the payer fetch a lost last reading or raise the deposit.
-	spent := r.Deposit-c.Cum < s.ReadingPrice && idle > claimInterval+maxReadingAge
-	due := c.claimable(fee) && (c.closing || r.State == "settling" || c.Count > 0 && (spent || idle > maxChannelIdle))
+	spent := r.Deposit-c.Cum < s.minPrice() && idle > claimInterval+maxReadingAge
+	due := c.claimable(fee) && (c.closing || r.State == "settling" || c.Cum > 0 && (spent || idle > maxChannelIdle))
 	c.closing = c.closing || due
 	p := c.Promise
 	s.mu.Unlock()
@@ -120,12 +132,30 @@ func (s *seller) claimIfDue(ctx context.Context, id market.ID, c *sellerChannel,
 	return s.claim(ctx, p)
 }
 
+// minPrice is the deposit below which a channel is spent.
+func (s *seller) minPrice() uint64 {
+	if s.Upstream != "" {
+		return 1
+	}
+	return s.ReadingPrice
+}
+
+// markClosed only logs a failure, because a missed claim would cost more.
+func markClosed(promises string, channel market.ID, log *slog.Logger) {
+	if err := lastseen.MarkClosed(callsDir(promises), direct.ID(channel)); err != nil {
+		log.Error("cannot mark a channel as closed", "error", err)
+	}
+}
+
 // claimable reports whether the channel has a promise that covers the fee, so that payers cannot drain the account.
 func (c *sellerChannel) claimable(fee uint32) bool {
 	return c.Sig != market.Sig{} && c.Cum >= uint64(fee)
 }
 
 func (s *seller) closeOnRequest(ctx context.Context, p market.Promise) relay.Reply {
+	if !s.connected.Load() {
+		return refusePromise(http.StatusServiceUnavailable, "the device cannot reach its portal")
+	}
 	select {
 	case s.closeTurn <- struct{}{}:
 		defer func() { <-s.closeTurn }()
@@ -138,7 +168,7 @@ func (s *seller) closeOnRequest(ctx context.Context, p market.Promise) relay.Rep
 	before := *c
 	c.closing = true
 	s.mu.Unlock()
-	if before.closing || !before.claimable(fee) {
+	if before.closing || before.call != nil || !before.claimable(fee) {
 		return refusePromise(http.StatusConflict, "the claim is pending or not worth its fee; send ChannelStartSettle")
 	}
 	ctx, cancel := context.WithTimeout(ctx, claimInterval)
@@ -150,6 +180,7 @@ func (s *seller) closeOnRequest(ctx context.Context, p market.Promise) relay.Rep
 }
 
 func (s *seller) claim(ctx context.Context, p market.Promise) error {
+	markClosed(s.Promises, p.Channel, s.log)
 	claimed, err := s.redeem(ctx, s.client, p)
 	if claimed {
 		s.log.Info("claimed", "channel", fmt.Sprintf("%x", p.Channel), "tokens", p.Cum)
@@ -196,7 +227,22 @@ func (x *ChannelClaims) Run(ctx context.Context) (failures error) {
 	return failures
 }
 
+// stopSales makes a running device refuse a channel, and returns the largest promise until then.
+func (x *ChannelClaims) stopSales(p market.Promise) market.Promise {
+	markClosed(x.Promises, p.Channel, orSilent(x.Logger))
+	_, stored, _ := readPromises(x.Promises, orSilent(nil)) // Run has reported problems
+	for _, s := range stored {
+		if s.Channel == p.Channel && s.Cum > p.Cum {
+			p = s.Promise
+		}
+	}
+	return p
+}
+
 func (x *ChannelClaims) claim(ctx context.Context, c *client.Client, sender *client.Account, p market.Promise) error {
+	if r, err := channelOf(ctx, c, p.Channel); err == nil && (r.Payee == sender.Number || r.Owner == sender.Number) {
+		p = x.stopSales(p)
+	}
 	claimed, err := claimants{account: sender}.redeem(ctx, c, p)
 	if !claimed || x.OnClosed == nil {
 		return err

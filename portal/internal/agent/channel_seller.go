@@ -11,11 +11,17 @@ import (
 	"net/http"
 	"os"
 	"sync"
+	"sync/atomic"
 	"time"
 
+	"github.com/anacrolix/chansync"
 	"golang.org/x/sync/errgroup"
+	"golang.org/x/time/rate"
 
 	"github.com/edgebft/edgebft/portal/client"
+	"github.com/edgebft/edgebft/portal/internal/direct"
+	"github.com/edgebft/edgebft/portal/internal/lastseen"
+	"github.com/edgebft/edgebft/portal/internal/paywall"
 	"github.com/edgebft/edgebft/portal/internal/relay"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/auth"
@@ -27,18 +33,24 @@ const (
 	readingWait         = 5 * time.Second // of a promise for a new reading
 	maxReadingAge       = time.Minute
 	maxWaitingPromises  = 8 // per channel
+	tunnelsPerSecond    = 20
 )
 
-// seller sells a device's readings for promises, and claims them.
+// seller sells a device's readings and calls for promises, and claims them.
 type seller struct {
 	*Device
 	client *client.Client
 	claimants
-	id          market.ID
-	scheme      protocols.AppScheme
-	chain       uint32
-	log         *slog.Logger
-	maxSettleMS uint64
+	id         market.ID
+	scheme     protocols.AppScheme
+	chain      uint32
+	log        *slog.Logger
+	view       *lastseen.View
+	tunnels    *paywall.Tunnels
+	tunnelRate *rate.Limiter
+	// connected is set once claimants, id and chain are valid.
+	connected atomic.Bool
+	relayed   chansync.SetOnce // by the first login at the relay
 	// closeTurn is held during a claim that a payer requested, so that a due claim waits for at most one of them.
 	closeTurn chan struct{}
 
@@ -53,102 +65,138 @@ type seller struct {
 
 type sellerChannel struct {
 	soldReading
-	sequence  uint64 // of the last reading sold since the start
-	waiting   int
-	closing   bool
-	confirmed confirmedTerms
+	sequence uint64 // of the last reading sold since the start
+	waiting  int
+	closing  bool
+	call     *heldCall
+	called   time.Time // of the last paid call since the start
 }
 
-// startSeller adds the sale of single readings to a running device, and returns the function that takes its readings.
-// Without a price, the device still claims the promises of earlier runs.
-func (d *Device) startSeller(ctx context.Context, group *errgroup.Group) (func(float64), error) {
-	if _, err := os.Stat(d.Promises); d.ReadingPrice == 0 && errors.Is(err, fs.ErrNotExist) {
-		return func(float64) {}, nil
-	}
-	s, err := newSeller(ctx, d)
-	if err != nil {
-		return nil, err
-	}
-	group.Go(func() error { return s.run(ctx) })
-	return s.measure, nil
+// needsSeller is also true without a price, if the promises of earlier runs remain to be claimed.
+func (d *Device) needsSeller() bool {
+	_, err := os.Stat(d.Promises)
+	return d.ReadingPrice > 0 || d.tradesDirectly() || !errors.Is(err, fs.ErrNotExist)
 }
 
-func newSeller(ctx context.Context, d *Device) (*seller, error) {
+// openSeller opens the device's files. The caller closes s.file.
+func openSeller(d *Device) (s *seller, err error) {
 	if d.Promises == "" {
-		return nil, errors.New("selling single readings needs a file for the promises")
+		return nil, errors.New("selling single readings or calls needs a file for the promises")
 	}
-	s := &seller{
+	s = &seller{
 		Device: d, client: client.New(d.Portal), scheme: auth.RealApp(), log: orSilent(d.Logger),
 		channels: make(map[market.ID]*sellerChannel), changed: make(chan struct{}), closeTurn: make(chan struct{}, 1),
+		tunnels: paywall.NewTunnels(), tunnelRate: rate.NewLimiter(tunnelsPerSecond, tunnelsPerSecond),
 	}
+	s.view = lastseen.New(s.client, s.scheme.Public(d.Key), callsDir(d.Promises), s.log)
+	if _, err := os.Stat(d.Promises); errors.Is(err, fs.ErrNotExist) { // connect creates it
+		return s, nil
+	}
+	return s, s.openFile()
+}
+
+func (s *seller) openFile() (err error) {
+	var stored []soldReading
+	s.file, stored, err = openPromises(s.Promises, s.log)
+	for _, x := range stored {
+		s.channels[x.Channel] = &sellerChannel{soldReading: x}
+	}
+	return err
+}
+
+// connect reads the records of a registered device.
+func (s *seller) connect(ctx context.Context) error {
 	now, err := s.client.Status(ctx)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	s.chain = now.Chain
-	if s.maxSettleMS, err = maxSettleMS(ctx, s.client); err != nil {
-		return nil, err
+	if s.id, err = deviceWithKey(ctx, s.client, s.Key); err != nil {
+		return err
 	}
-	if s.id, err = deviceWithKey(ctx, s.client, d.Key); err != nil {
-		return nil, err
-	}
-	if s.claimants, err = claimantsOf(ctx, s.client, d.Key, d.Owner); err != nil {
-		return nil, err
+	if s.claimants, err = claimantsOf(ctx, s.client, s.Key, s.Owner); err != nil {
+		return err
 	}
 	sender, _, err := s.senderFor(ctx, s.client, client.ChannelRecord{})
 	if err != nil {
-		return nil, err
+		return err
 	}
 	var funds struct {
 		Balance uint64 `json:",string"`
 	}
 	if err := ask(ctx, s.client, fmt.Sprintf("/v1/accounts/%d", sender.Number), &funds); err != nil {
-		return nil, err
+		return err
 	}
-	if fee := s.account.Fee(); d.ReadingPrice > 0 && funds.Balance < uint64(fee) {
-		return nil, fmt.Errorf("account %d cannot pay the fee of a claim, %d; transfer tokens to it",
+	if fee := s.account.Fee(); (s.ReadingPrice > 0 || s.Upstream != "") && funds.Balance < uint64(fee) {
+		return fmt.Errorf("account %d cannot pay the fee of a claim, %d; transfer tokens to it",
 			sender.Number, fee)
 	}
-	var stored []soldReading
-	if s.file, stored, err = openPromises(d.Promises, s.log); err != nil {
-		return nil, err
+	if s.file == nil {
+		err = s.openFile()
 	}
-	for _, x := range stored {
-		s.channels[x.Channel] = &sellerChannel{soldReading: x}
+	if err == nil && s.tradesDirectly() {
+		err = os.MkdirAll(callsDir(s.Promises), 0o700)
 	}
-	return s, nil
+	if err == nil {
+		err = s.view.Start(ctx, direct.ID(s.id))
+	}
+	s.connected.Store(err == nil)
+	return err
 }
 
-// run continues after every error, because the stored promises must still be claimed.
-func (s *seller) run(ctx context.Context) error {
+// repeat runs a step until ctx ends. It continues after every error, because the stored promises must still be claimed.
+func (s *seller) repeat(ctx context.Context, pause time.Duration, failure string, step func() error) {
+	for last := ""; ctx.Err() == nil; _ = rest(ctx, pause) {
+		err := step()
+		if err != nil && ctx.Err() == nil && err.Error() != last {
+			s.log.Warn(failure+"; retrying", "error", err)
+		}
+		last = fmt.Sprint(err)
+	}
+}
+
+// start starts the tasks that need no portal.
+func (s *seller) start(ctx context.Context, group *errgroup.Group, e endpoint) {
+	group.Go(func() error {
+		s.repeat(ctx, promiseSyncInterval, "cannot sync the promise file", s.file.file.Sync)
+		return nil
+	})
+	if s.tradesDirectly() {
+		group.Go(func() error { return s.serveDirect(ctx, e) })
+		group.Go(func() error {
+			s.repeat(ctx, lastseen.RefreshInterval, "cannot read the ledger", func() error { return s.view.Refresh(ctx) })
+			return nil
+		})
+	}
+}
+
+// run claims promises and serves the portal's relay, after connect.
+func (s *seller) run(ctx context.Context) {
 	var tasks sync.WaitGroup
-	repeat := func(pause time.Duration, failure string, step func() error) {
+	defer tasks.Wait()
+	if s.ReadingPrice > 0 || s.Upstream != "" {
 		tasks.Go(func() {
-			for last := ""; ctx.Err() == nil; _ = rest(ctx, pause) {
-				err := step()
-				if err != nil && ctx.Err() == nil && err.Error() != last {
-					s.log.Warn(failure+"; retrying", "error", err)
-				}
-				last = fmt.Sprint(err)
-			}
+			s.repeat(ctx, time.Second, "cannot sell through the portal", func() error { return s.serveRelay(ctx) })
 		})
 	}
-	repeat(promiseSyncInterval, "cannot sync the promise file", s.file.file.Sync)
-	repeat(claimInterval, "cannot claim a channel", func() error { return s.claimDue(ctx, time.Now()) })
-	if s.ReadingPrice > 0 {
-		o := relay.Offer{Device: s.id, Price: s.ReadingPrice}
-		repeat(time.Second, "cannot offer single readings at the portal", func() error {
-			if _, err := s.client.Status(ctx); err != nil { // fails over
-				return err
-			}
-			url := s.client.URL()
-			ctx, stop := s.client.Watch(ctx, url)
-			defer stop()
-			return relay.Sell(ctx, url, s.Key, o, s.handle)
-		})
+	s.repeat(ctx, claimInterval, "cannot claim a channel", func() error { return s.claimDue(ctx, time.Now()) })
+}
+
+func (s *seller) serveRelay(ctx context.Context) error {
+	if _, err := s.client.Status(ctx); err != nil { // fails over
+		return err
 	}
-	tasks.Wait()
-	return s.file.close()
+	url := s.client.URL()
+	ctx, stop := s.client.Watch(ctx, url)
+	defer stop()
+	o := relay.Offer{Device: s.id, Price: s.ReadingPrice, Calls: s.Upstream != ""}
+	return relay.Sell(ctx, url, s.Key, o, func() { s.relayed.Set() }, func(ctx context.Context, q *relay.Request) relay.Reply {
+		if q.Tunnel == "" {
+			return s.handle(ctx, q)
+		}
+		s.acceptTunnel(ctx, url, q.Tunnel)
+		return relay.Reply{}
+	})
 }
 
 // measure puts a new reading on sale.
@@ -165,29 +213,32 @@ func refusePromise(status int, format string, args ...any) relay.Reply {
 	return relay.Reply{Refusal: relay.Refuse(status, format, args...)}
 }
 
+var unsignedReply = refusePromise(http.StatusForbidden,
+	"the promise is not signed with the key that opened the channel; close the channel and open a new one")
+
 func (s *seller) handle(ctx context.Context, q *relay.Request) relay.Reply {
 	p, err := market.DecodePromise(q.Promise)
 	switch {
 	case err != nil || len(q.PayerKey) != len(market.Key{}),
 		!s.scheme.Verify(market.Key(q.PayerKey), market.PromiseMessage(s.chain, p.Channel, p.Cum), p.Sig[:]):
-		return refusePromise(http.StatusForbidden,
-			"the promise is not signed with the key that opened the channel; close the channel and open a new one")
+		return unsignedReply
 	case p.Cum > q.Deposit:
 		return refusePromise(http.StatusUnprocessableEntity, "the promise of %d exceeds the deposit, %d", p.Cum, q.Deposit)
-	case q.Close:
-	case q.SettleMS < uint64(relay.MinSettle.Milliseconds()):
-		return refusePromise(http.StatusUnprocessableEntity,
-			"the settlement period is %d ms; open a channel with at least %d", q.SettleMS, relay.MinSettle.Milliseconds())
-	case q.SettleMS > s.maxSettleMS:
-		return refusePromise(http.StatusUnprocessableEntity,
-			"the settlement period is %d ms; open a channel with at most %d", q.SettleMS, s.maxSettleMS)
 	}
+	if refusal := s.confirmTerms(ctx, p, q); refusal != nil {
+		return relay.Reply{Refusal: refusal}
+	}
+	return s.accept(ctx, p, q.Close)
+}
+
+// accept serves a promise whose signature and channel were checked.
+func (s *seller) accept(ctx context.Context, p market.Promise, closing bool) relay.Reply {
 	defer s.evictUnused(p.Channel)
-	if err := s.confirmTerms(ctx, p, q); err != nil {
-		return refusePromise(http.StatusServiceUnavailable, "the device cannot confirm the channel: %.500s", err.Error())
-	}
-	if q.Close {
+	switch {
+	case closing:
 		return s.closeOnRequest(ctx, p)
+	case s.ReadingPrice == 0:
+		return refusePromise(http.StatusNotFound, `the device sells calls, not readings; use "portal call"`)
 	}
 	return s.sell(ctx, p)
 }
@@ -196,22 +247,25 @@ func (s *seller) handle(ctx context.Context, q *relay.Request) relay.Reply {
 func (s *seller) evictUnused(id market.ID) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if c := s.channels[id]; c != nil && c.Cum == 0 && c.waiting == 0 && !c.closing {
+	if c := s.channels[id]; c != nil && c.Cum == 0 && c.waiting == 0 && c.call == nil && !c.closing {
 		delete(s.channels, id)
 	}
 }
 
 // channel returns the state of a verified promise's channel. The caller holds mu.
 func (s *seller) channel(p market.Promise) *sellerChannel {
-	c := s.channels[p.Channel]
-	if c == nil {
-		c = new(sellerChannel)
-		s.channels[p.Channel] = c
-	}
+	c := s.channelWithID(p.Channel)
 	if c.Cum == 0 && p.Cum == 0 { // claiming it refunds an unused channel
 		c.Promise = p
 	}
 	return c
+}
+
+func (s *seller) channelWithID(id market.ID) *sellerChannel {
+	if s.channels[id] == nil {
+		s.channels[id] = new(sellerChannel)
+	}
+	return s.channels[id]
 }
 
 func (c *sellerChannel) reply(sold bool) relay.Reply {
@@ -229,6 +283,8 @@ func (s *seller) sell(ctx context.Context, p market.Promise) relay.Reply {
 			return c.reply(false)
 		case c.closing:
 			return refusePromise(http.StatusConflict, "the device is closing the channel; open a new one")
+		case c.call != nil:
+			return refusePromise(http.StatusServiceUnavailable, "a call is using the channel; nothing was charged")
 		case p.Cum-c.Cum < s.ReadingPrice:
 			return refusePromise(http.StatusPaymentRequired,
 				"a reading costs %d, but the promise adds only %d", s.ReadingPrice, p.Cum-c.Cum)

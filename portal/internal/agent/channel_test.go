@@ -82,12 +82,26 @@ func (f *channelFixture) send(p market.Payload, co ...market.Signer) {
 	require.NoError(f.t, err)
 }
 
+func newSeller(ctx context.Context, d *Device) (*seller, error) {
+	s, err := openSeller(d)
+	if err != nil {
+		return nil, err
+	}
+	if err := s.connect(ctx); err != nil {
+		return nil, errors.Join(err, s.file.close())
+	}
+	return s, nil
+}
+
 func (f *channelFixture) start() {
 	ctx, cancel := context.WithCancel(f.t.Context())
 	s, err := newSeller(ctx, &f.device)
 	require.NoError(f.t, err)
 	done := make(chan error)
-	go func() { done <- s.run(ctx) }()
+	go func() {
+		s.run(ctx)
+		done <- s.file.close()
+	}()
 	f.seller, f.stop = s, sync.OnceFunc(func() {
 		cancel()
 		require.NoError(f.t, <-done)
@@ -212,7 +226,7 @@ func TestSellerRefusesInvalidPromises(t *testing.T) {
 		require.Equal(t, relay.Reply{Refusal: r.Refusal}, r)
 		require.ErrorContains(t, r.Refusal, c.want)
 	}
-	err := relay.Sell(t.Context(), f.device.Portal, [32]byte{3}, relay.Offer{Device: f.id(), Price: 1}, nil)
+	err := relay.Sell(t.Context(), f.device.Portal, [32]byte{3}, relay.Offer{Device: f.id(), Price: 1}, nil, nil)
 	require.ErrorContains(t, err, "the device's signature")
 	f.buy(channel, 6)
 }

@@ -3,13 +3,13 @@
 package agent
 
 import (
-	"bytes"
 	"cmp"
 	"context"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"log/slog"
+	"net/http"
+	"net/url"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -51,6 +51,12 @@ type Device struct {
 	// Promises is the file that stores the payments until the device claims them.
 	ReadingPrice uint64
 	Promises     string
+	// Upstream, if set, is the URL of an HTTP service that the device sells per call; it also needs an account and
+	// Promises. Routes has the prices, as in "/forecast=2,GET /status=free,/valve=owner". Such a device publishes
+	// readings only if it has a source or a price for them.
+	Upstream, Routes string
+	// Listen, if set, is the address for direct connections from payers. Advertise replaces it in the description.
+	Listen, Advertise string
 
 	// From is an MQTT topic to take the readings from: see source. Without one they are simulated, one every Pause (500 ms).
 	From  string
@@ -73,12 +79,13 @@ const hour = 3_600_000
 type plug struct {
 	*Device
 	station
-	owner     *client.Account // nil without the secret
-	onReading func(float64)
+	owner    *client.Account // nil without the secret
+	seller   *seller         // nil unless the device uses channels
+	endpoint endpoint
 }
 
 // Run registers the device if need be, and publishes its readings until ctx ends.
-func (d *Device) Run(ctx context.Context) error {
+func (d *Device) Run(ctx context.Context) (err error) {
 	if d.Pause == 0 {
 		d.Pause = 500 * time.Millisecond
 	}
@@ -89,20 +96,85 @@ func (d *Device) Run(ctx context.Context) error {
 		d.Logger = slog.New(slog.DiscardHandler)
 	}
 	p := &plug{Device: d, station: station{client: client.New(d.Portal), log: d.Logger, key: d.Key}}
-	if err := p.settle(ctx); err != nil {
+	if p.endpoint, err = d.openEndpoint(ctx); err != nil {
 		return err
 	}
-	both, ctx := errgroup.WithContext(ctx)
-	readings, err := (&source{from: d.From, pause: d.Pause, seed: d.Key, signal: d.Signal, log: d.Logger}).open(ctx)
+	if p.endpoint.listener != nil {
+		defer p.endpoint.listener.Close()
+	}
+	if d.needsSeller() {
+		if p.seller, err = openSeller(d); err != nil {
+			return err
+		}
+		defer func() { err = cmp.Or(err, p.seller.file.close()) }()
+	}
+	group, ctx := errgroup.WithContext(ctx)
+	group.Go(func() error { return p.run(ctx, group) })
+	return group.Wait()
+}
+
+func (d *Device) publishes() bool {
+	return d.Upstream == "" || d.From != "" || d.Signal != nil || d.Hour != 0 || d.Least != 0 || d.ReadingPrice != 0
+}
+
+func (p *plug) run(ctx context.Context, group *errgroup.Group) error {
+	s := p.seller
+	resumed := p.tradesDirectly() && s.file != nil && s.view.Load()
+	if resumed {
+		s.start(ctx, group, p.endpoint)
+	}
+	for err := p.join(ctx); err != nil; err = p.join(ctx) {
+		if !resumed || !isOutage(err) || rest(ctx, time.Second) != nil {
+			return cmp.Or(context.Cause(ctx), err)
+		}
+	}
+	if s != nil {
+		if !resumed {
+			s.start(ctx, group, p.endpoint)
+		}
+		group.Go(func() error {
+			s.run(ctx)
+			return nil
+		})
+	}
+	if p.tradesDirectly() {
+		p.Logger.Info("accepting payers", "address", cmp.Or(p.endpoint.listing.Address, "through the portal"))
+	}
+	if !p.publishes() {
+		if p.Listen == "" {
+			select {
+			case <-s.relayed.Done():
+			case <-ctx.Done():
+				return nil
+			}
+		}
+		if p.Ready != nil {
+			p.Ready(p.device)
+		}
+		return nil
+	}
+	readings, err := (&source{from: p.From, pause: p.Pause, seed: p.Key, signal: p.Signal, log: p.Logger}).open(ctx)
 	if err != nil {
 		return err
 	}
-	if p.onReading, err = d.startSeller(ctx, both); err != nil {
-		return errors.Join(err, both.Wait()) // Wait stops the source
+	group.Go(func() error { return p.deliverKeys(ctx) })
+	return p.publish(ctx, readings)
+}
+
+// join registers the device and connects its seller.
+func (p *plug) join(ctx context.Context) error {
+	if err := p.settle(ctx); err != nil || p.seller == nil {
+		return err
 	}
-	both.Go(func() error { return p.deliverKeys(ctx) })
-	both.Go(func() error { return p.publish(ctx, readings) })
-	return both.Wait()
+	return p.seller.connect(ctx)
+}
+
+// isOutage reports whether a request to a portal may succeed later.
+func isOutage(err error) bool {
+	if p, ok := errors.AsType[*client.Problem](err); ok {
+		return p.Status >= http.StatusTooManyRequests
+	}
+	return errors.As(err, new(*url.Error))
 }
 
 // settle makes the ledger say of the device what its owner wants.
@@ -116,11 +188,12 @@ func (p *plug) settle(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if s.Broker.Address == "" {
+	if s.Broker.Address == "" && p.publishes() {
 		return errors.New("this portal has no broker, which devices need: edgebft portal serve --mqtt")
 	}
 	p.where = place{s.Broker.Address, s.Broker.Key}
-	initial := func() ([]byte, error) { return describe(p.chain, p.device, p.relabel(label{}), p.where) }
+	p.endpoint.listing.Address = p.advertised()
+	initial := func() ([]byte, error) { return p.description(nil) }
 	h := Hardware{
 		Key: p.Key, Maker: p.Maker, Owner: p.Owner, Model: p.Model, Lat: p.Lat, Lon: p.Lon,
 		Certificate: p.Certificate, Attributes: p.Attributes,
@@ -137,60 +210,13 @@ func (p *plug) settle(ctx context.Context) error {
 		return err
 	}
 	if p.owner == nil {
+		p.checkListing(ctx, &now)
 		return nil
 	}
 	if err := p.updateDescription(ctx, &now); err != nil {
 		return err
 	}
 	return p.offer(ctx)
-}
-
-// relabel applies the settings to a label.
-func (d *Device) relabel(old label) label {
-	l := label{cmp.Or(d.Title, old.title), cmp.Or(d.Quantity, old.quantity), cmp.Or(d.Unit, old.unit), sourceRelayed}
-	if d.From == "" {
-		l.source = sourceSimulated
-	}
-	return l
-}
-
-// updateDescription keeps a generated description current. It replaces a hand-written one only if the broker changed.
-func (p *plug) updateDescription(ctx context.Context, now *device) error {
-	stored, err := p.client.Thing(ctx, market.Hash(now.TDHash))
-	missing := absent(err)
-	if err != nil && !missing {
-		return err
-	}
-	old := labelIn(stored)
-	l := p.relabel(old)
-	td, err := describe(p.chain, p.device, l, p.where)
-	if err != nil || bytes.Equal(td, stored) {
-		return err
-	}
-	if at, err := placeIn(stored, p.device); err == nil && at == p.where {
-		if generated, _ := describe(p.chain, p.device, old, at); !bytes.Equal(generated, stored) {
-			if old.source = l.source; l != old {
-				p.Logger.Warn("ignoring --title, --quantity and --unit: the device has a hand-written description")
-			}
-			return nil
-		}
-	}
-	if missing && now.TDHash != [32]byte{} && sha256.Sum256(td) != now.TDHash {
-		p.Logger.Warn("replacing a description that this portal lacks; set --title, --quantity and --unit again")
-	}
-	if old.source == sourceRelayed && l.source == sourceSimulated {
-		p.Logger.Warn("this device had a real source, but publishes simulated readings because --from is missing")
-	}
-	h, err := p.client.PutThing(ctx, td, p.Model)
-	if err != nil || h == market.Hash(now.TDHash) { // the portal had forgotten it
-		return err
-	}
-	_, err = p.owner.Send(ctx, &market.DeviceDescribe{Device: p.device, TDHash: h, Lat: now.Lat, Lon: now.Lon, Caps: now.Caps, Attrs: now.Attrs})
-	if refused(err, market.ErrBusy) {
-		p.Logger.Warn("the description cannot change during an auction; restart afterwards", "broker", p.where.address)
-		return nil
-	}
-	return err
 }
 
 // publish sends readings until ctx ends.
@@ -204,7 +230,9 @@ func (p *plug) publish(ctx context.Context, readings <-chan float64) error {
 		p.Ready(p.device)
 	}
 	p.station.publish(ctx, c, readings, p.From == "", func(v float64) bool {
-		p.onReading(v)
+		if p.seller != nil {
+			p.seller.measure(v)
+		}
 		return true
 	})
 	return nil

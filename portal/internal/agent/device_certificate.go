@@ -11,6 +11,7 @@ import (
 	"fmt"
 
 	"github.com/edgebft/edgebft/portal/client"
+	"github.com/edgebft/edgebft/portal/internal/direct"
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
@@ -36,8 +37,9 @@ func (d *DeviceCertificate) UnmarshalJSON(b []byte) error {
 	}
 	err := json.Unmarshal(b, &x)
 	d.chain = x.Chain
-	return cmp.Or(err, fromHex(d.model[:], []byte(x.Model)), fromHex(d.key[:], []byte(x.DeviceKey)),
-		fromHex(d.signature[:], []byte(x.Signature)))
+	return cmp.Or(err, direct.FromHex(d.model[:], []byte(x.Model)),
+		direct.FromHex(d.key[:], []byte(x.DeviceKey)),
+		direct.FromHex(d.signature[:], []byte(x.Signature)))
 }
 
 func (d *DeviceCertificate) message() []byte {

@@ -114,5 +114,8 @@ func (f *promiseFile) remove(channel market.ID) error {
 }
 
 func (f *promiseFile) close() error {
+	if f == nil {
+		return nil
+	}
 	return errors.Join(f.file.Sync(), f.file.Close(), f.lock.Close())
 }

@@ -5,15 +5,14 @@ package agent
 import (
 	"cmp"
 	"context"
-	"encoding/hex"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"net/http"
 	"strconv"
 	"time"
 
 	"github.com/edgebft/edgebft/portal/client"
+	"github.com/edgebft/edgebft/portal/internal/direct"
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
@@ -24,19 +23,10 @@ type (
 )
 
 // UnmarshalText implements encoding.TextUnmarshaler.
-func (x *id) UnmarshalText(b []byte) error { return fromHex(x[:], b) }
+func (x *id) UnmarshalText(b []byte) error { return direct.FromHex(x[:], b) }
 
 // UnmarshalText implements encoding.TextUnmarshaler.
-func (x *hash) UnmarshalText(b []byte) error { return fromHex(x[:], b) }
-
-func fromHex(into, text []byte) error {
-	b, err := hex.DecodeString(string(text))
-	if err != nil || len(b) != len(into) {
-		return fmt.Errorf("%q is not %d hexadecimal digits", text, 2*len(into))
-	}
-	copy(into, b)
-	return nil
-}
+func (x *hash) UnmarshalText(b []byte) error { return direct.FromHex(x[:], b) }
 
 // ParseID reads the id of a device, model or auction.
 func ParseID(text string) (market.ID, error) {

@@ -149,6 +149,7 @@ type server struct {
 	streams  counts
 	outcomes outcomes
 	drafts   drafts
+	tunnels  counts
 	things   *thing.Store
 	schemas  *thing.Store // of models
 	// The limits of serveExchange.
@@ -223,6 +224,7 @@ func New(l *ledger.Ledger, s order.Sender, o Options) (http.Handler, error) {
 	x.addThings()
 	x.addLive()
 	x.addPromises()
+	x.addTunnels()
 	completeDocument(x.api.OpenAPI())
 	document, err := json.Marshal(x.api.OpenAPI())
 	if err != nil {

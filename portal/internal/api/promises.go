@@ -85,19 +85,23 @@ func (s *server) deviceAccount(id market.ID) (key market.Key, account uint64, p 
 	return key, account, p
 }
 
-func (s *server) connectSeller(w http.ResponseWriter, r *http.Request) {
-	id, err := hex.DecodeString(r.PathValue("device"))
-	if err != nil || len(id) != len(market.ID{}) {
-		writeProblem(w, &problem{Status: http.StatusBadRequest, Detail: "a device ID has 32 hexadecimal digits"})
-		return
+func (s *server) deviceInPath(r *http.Request) (id market.ID, key market.Key, account uint64, p *problem) {
+	b, err := hex.DecodeString(r.PathValue("device"))
+	if err != nil || len(b) != len(id) {
+		return id, key, 0, &problem{Status: http.StatusBadRequest, Detail: "a device ID has 32 hexadecimal digits"}
 	}
-	switch key, account, p := s.deviceAccount(market.ID(id)); {
+	key, account, p = s.deviceAccount(market.ID(b))
+	return market.ID(b), key, account, p
+}
+
+func (s *server) connectSeller(w http.ResponseWriter, r *http.Request) {
+	switch id, key, account, p := s.deviceInPath(r); {
 	case p != nil:
 		writeProblem(w, p)
 	case account == 0:
 		writeProblem(w, &problem{Status: http.StatusForbidden, Detail: "the device needs an account with its own key"})
 	default:
-		s.o.Relay.Serve(w, r, market.ID(id), key, account)
+		s.o.Relay.Serve(w, r, id, key, account)
 	}
 }
 
@@ -127,7 +131,7 @@ func (s *server) readingOffer(device market.ID) (x readingOffer, err error) {
 		return x, p
 	}
 	seller := s.seller(account)
-	if seller == nil {
+	if seller == nil || seller.Price == 0 {
 		return x, &problem{Status: http.StatusNotFound, Detail: fmt.Sprintf(
 			"device %x sells no single readings at this portal now; it must run with --reading-price", device)}
 	}

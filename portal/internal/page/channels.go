@@ -66,7 +66,7 @@ func (s *server) channels(w http.ResponseWriter, r *http.Request) {
 		}
 		offers = slices.DeleteFunc(offers, func(o relay.Offer) bool {
 			d, _ := v.Device(o.Device)
-			return d.Revoked
+			return d.Revoked || o.Price == 0
 		})
 		x.Offers = leaf(x.scope, "offers", offers, nil, func(o relay.Offer) readingOffer {
 			return readingOffer{o, s.named(v, o.Device).Title}

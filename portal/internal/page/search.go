@@ -321,7 +321,7 @@ func (f *wish) Filtered() bool {
 func (s *server) goodOf(v *ledger.View, id market.ID, d market.Device) good {
 	g := good{device: s.deviceOf(v, id, &d), Preview: s.previewOf(id, &d)}
 	if s.o.Relay != nil && !d.Revoked {
-		if seller := s.o.Relay.Seller(v.State.AccountOf(d.Key)); seller != nil {
+		if seller := s.o.Relay.Seller(v.State.AccountOf(d.Key)); seller != nil && seller.Price > 0 {
 			g.ReadingPrice = seller.Price
 		}
 	}

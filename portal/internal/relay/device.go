@@ -15,7 +15,8 @@ import (
 )
 
 // Sell makes an offer at a portal and handles requests concurrently, until the connection breaks or ctx ends.
-func Sell(ctx context.Context, portal string, seed [32]byte, o Offer, handle func(context.Context, *Request) Reply,
+func Sell(ctx context.Context, portal string, seed [32]byte, o Offer, onLogin func(),
+	handle func(context.Context, *Request) Reply,
 ) error {
 	var handlers errgroup.Group
 	handlers.SetLimit(maxPending)
@@ -24,15 +25,16 @@ func Sell(ctx context.Context, portal string, seed [32]byte, o Offer, handle fun
 		cancel()
 		_ = handlers.Wait()
 	}()
-	c, err := dial(ctx, fmt.Sprintf("%s/v1/devices/%x/seller", strings.TrimSuffix(portal, "/"), o.Device))
+	ws, err := dial(ctx, fmt.Sprintf("%s/v1/devices/%x/seller", strings.TrimSuffix(portal, "/"), o.Device))
 	if err != nil {
 		return err
 	}
+	c := newConn(ctx, ws)
 	var challenge string
 	if err := c.ReadJSON(&challenge); err != nil {
 		return err
 	}
-	c.send(login{o.Price, ed25519.Sign(ed25519.NewKeyFromSeed(seed[:]), loginMessage(challenge, o.Price))})
+	c.send(login{o.Price, ed25519.Sign(ed25519.NewKeyFromSeed(seed[:]), loginMessage(challenge, o.Price)), o.Calls})
 	var result Reply
 	if err := c.ReadJSON(&result); err != nil {
 		return err
@@ -41,6 +43,7 @@ func Sell(ctx context.Context, portal string, seed [32]byte, o Offer, handle fun
 		return result.Refusal
 	}
 	c.keepAlive(ctx)
+	onLogin()
 	for {
 		var q Request
 		if err := c.ReadJSON(&q); err != nil {
@@ -55,11 +58,11 @@ func Sell(ctx context.Context, portal string, seed [32]byte, o Offer, handle fun
 	}
 }
 
-func dial(ctx context.Context, url string) (*conn, error) {
+func dial(ctx context.Context, url string) (*websocket.Conn, error) {
 	d := websocket.Dialer{Proxy: http.ProxyFromEnvironment, HandshakeTimeout: timeout}
 	ws, response, err := d.DialContext(ctx, "ws"+strings.TrimPrefix(url, "http"), nil)
 	if err == nil {
-		return newConn(ctx, ws), nil
+		return ws, nil
 	}
 	if r := new(Refusal); response != nil && json.NewDecoder(response.Body).Decode(r) == nil {
 		return nil, r

@@ -4,7 +4,7 @@
 //
 // A device keeps one outgoing WebSocket connection to its portal, so it needs no open port and browsers can reach it.
 // The portal (Relay) adds the channel's ledger record to each promise. The device (Sell) verifies and stores it. The
-// portal stores nothing that either party needs after a restart.
+// portal stores nothing that either party needs after a restart. For paid calls, it forwards an encrypted tunnel.
 package relay
 
 import (
@@ -24,6 +24,8 @@ const MinSettle = time.Hour
 type Offer struct {
 	Device       market.ID
 	Payee, Price uint64
+	// Calls reports that the device accepts tunnels. Price is then 0 unless it also sells readings.
+	Calls bool
 }
 
 // Request is a promise for an open channel, with the channel's terms from the ledger.
@@ -33,6 +35,8 @@ type Request struct {
 	Deposit, SettleMS uint64
 	// Close asks the device to claim now. The promise only authenticates the payer.
 	Close bool `json:",omitempty"`
+	// Tunnel replaces the other fields with a token for AcceptTunnel.
+	Tunnel string `json:",omitempty"`
 }
 
 // Reply holds the channel's largest promise and the reading that it bought, or a refusal.
@@ -63,6 +67,7 @@ func Refuse(status int, format string, args ...any) *Refusal {
 type login struct {
 	Price     uint64
 	Signature []byte
+	Calls     bool `json:",omitempty"`
 }
 
 func loginMessage(challenge string, price uint64) []byte {

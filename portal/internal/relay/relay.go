@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/gorilla/websocket"
@@ -22,14 +23,17 @@ type Relay struct {
 	mu      sync.Mutex
 	sellers map[uint64]*Seller // by payee
 	traffic map[market.ID]*Traffic
+	tokens  sync.Map // the device's end of each tunnel that it has not joined yet
 }
 
 // Seller is a connected device.
 type Seller struct {
 	Offer
-	key  market.Key
-	conn *conn
-	done <-chan struct{}
+	key       market.Key
+	conn      *conn
+	done      <-chan struct{}
+	confirmed chan struct{} // closed once the login has its reply, which must precede all requests
+	tunnels   atomic.Int32
 
 	mu      sync.Mutex
 	lastID  uint64
@@ -48,20 +52,22 @@ func (r *Relay) Serve(w http.ResponseWriter, request *http.Request, device marke
 	c, challenge := newConn(ctx, ws), rand.Text()
 	c.send(challenge)
 	var l login
-	if c.ReadJSON(&l) != nil || l.Price == 0 || !ed25519.Verify(key[:], loginMessage(challenge, l.Price), l.Signature) {
+	if c.ReadJSON(&l) != nil || l.Price == 0 && !l.Calls ||
+		!ed25519.Verify(key[:], loginMessage(challenge, l.Price), l.Signature) {
 		c.send(Reply{Refusal: Refuse(http.StatusForbidden, "an offer needs a price and the device's signature")})
 		return
 	}
-	c.send(Reply{})
 	c.keepAlive(ctx)
 	s := &Seller{
-		Offer: Offer{device, payee, l.Price}, key: key, conn: c, done: ctx.Done(),
-		pending: make(map[uint64]chan *Reply),
+		Offer: Offer{device, payee, l.Price, l.Calls}, key: key, conn: c, done: ctx.Done(),
+		pending: make(map[uint64]chan *Reply), confirmed: make(chan struct{}),
 	}
 	if old := r.add(s); old != nil {
 		_ = old.conn.Close()
 	}
 	defer r.remove(s)
+	c.send(Reply{})
+	close(s.confirmed)
 	for {
 		var reply Reply
 		if c.ReadJSON(&reply) != nil {
@@ -129,6 +135,7 @@ func (s *Seller) Call(ctx context.Context, q *Request) *Reply {
 	if full {
 		return &Reply{Refusal: Refuse(http.StatusTooManyRequests, "the device is busy; resend the same promise")}
 	}
+	<-s.confirmed
 	s.conn.send(q)
 	select {
 	case reply := <-waiter:

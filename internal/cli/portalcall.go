@@ -1,0 +1,195 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package cli
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/spf13/cobra"
+
+	"github.com/edgebft/edgebft/experiments/exit"
+	"github.com/edgebft/edgebft/portal/payer"
+)
+
+// maxJSONBody bounds the body that --json holds in memory.
+const maxJSONBody = 16 << 20
+
+type callOptions struct {
+	portal, key, method, data, output string
+	headers                           []string
+	include                           bool
+}
+
+func portalCallCommand(c *common) *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "call DEVICE/PATH", Short: "buy an HTTP call from a device, like curl", Args: cobra.ExactArgs(1),
+		Long: `Calls a device that runs "portal device --upstream", pays through a channel, and prints the response.
+Opens and refills the channel by itself, within the limits of "portal spending limit". DEVICE/.edgebft/terms lists
+the prices.
+
+Exits with code 1 for a status of 400 or more, which costs nothing, and with 4 at a spending limit. To repeat an
+interrupted call without paying twice, give both attempts the same header "Idempotency-Key".
+See docs/marketplace/paid-calls.md.`,
+		Example: `  edgebft portal call 00112233445566778899aabbccddeeff/forecast --key shop/keys/bob.key
+  edgebft portal call 00112233445566778899aabbccddeeff/label -d @cow.jpg -H 'Content-Type: image/jpeg'`,
+	}
+	var o callOptions
+	f := cmd.Flags()
+	portalURL(f, &o.portal)
+	f.StringVar(&o.key, "key", keyFile, "private key file of your account")
+	f.StringVarP(&o.method, "request", "X", "", "HTTP method, instead of GET or, with --data, POST")
+	f.StringArrayVarP(&o.headers, "header", "H", nil, "request header as 'NAME: VALUE'")
+	f.StringVarP(&o.data, "data", "d", "", "request body; @FILE reads a file unchanged, and @- the standard input")
+	f.StringVarP(&o.output, "output", "o", "", "file for the body of a successful response")
+	f.BoolVarP(&o.include, "include", "i", false, "also print the status and the response headers")
+	return untilInterrupted(cmd, func(ctx context.Context, args []string) error {
+		request, err := o.request(ctx, cmd, args[0])
+		if err != nil {
+			return usageError{err}
+		}
+		switch err := o.call(c, request); {
+		case err != nil && ctx.Err() != nil:
+			return exit.Errorf(exit.Interrupted, "interrupted: %v", err)
+		case errors.Is(err, payer.ErrLimit):
+			return exit.Wrap(exit.Liveness, err)
+		default:
+			return err
+		}
+	})
+}
+
+func (o *callOptions) request(ctx context.Context, cmd *cobra.Command, target string) (*http.Request, error) {
+	var body io.Reader
+	switch file, isFile := strings.CutPrefix(o.data, "@"); {
+	case o.data == "@-":
+		body = cmd.InOrStdin()
+	case isFile:
+		f, err := os.Open(file) // the transport closes it
+		if err != nil {
+			return nil, err
+		}
+		body = f
+	case cmd.Flags().Changed("data"):
+		body = strings.NewReader(o.data)
+	}
+	if o.method == "" && body != nil {
+		o.method = http.MethodPost
+	}
+	if first, _, _ := strings.Cut(target, "/"); !strings.HasSuffix(first, ":") {
+		target = "edgebft://" + target
+	}
+	r, err := http.NewRequestWithContext(ctx, strings.ToUpper(o.method), strings.ReplaceAll(target, " ", "%20"), body)
+	if err != nil {
+		return nil, err
+	}
+	for _, header := range o.headers {
+		name, value, ok := strings.Cut(header, ":")
+		if !ok {
+			return nil, fmt.Errorf("--header %q lacks a colon; expected 'NAME: VALUE'", header)
+		}
+		r.Header.Add(name, strings.TrimSpace(value))
+	}
+	if body != nil && r.Header["Content-Type"] == nil {
+		r.Header.Set("Content-Type", "application/x-www-form-urlencoded") // as curl does
+	}
+	return r, nil
+}
+
+func (o *callOptions) call(c *common, request *http.Request) (err error) {
+	t, err := payer.Open(o.portal, o.key)
+	if err != nil {
+		return err
+	}
+	defer t.CloseIdleConnections()
+	if err := checkWritable(o.output); err != nil { // before paying
+		return usageError{err}
+	}
+	response, err := t.RoundTrip(request)
+	if err != nil {
+		return err
+	}
+	defer response.Body.Close()
+	h := response.Header
+	if h.Get(payer.RefusalHeader) != "" {
+		var problem struct{ Detail string }
+		_ = json.NewDecoder(response.Body).Decode(&problem) // the status suffices
+		quoted := fmt.Sprintf("%.500q", problem.Detail)
+		return fmt.Errorf("status %d: %s", response.StatusCode, strings.ReplaceAll(quoted[1:len(quoted)-1], `\"`, `"`))
+	}
+	if err := o.print(c, response); err != nil {
+		return fmt.Errorf(`the response is incomplete; "portal spending list" shows whether it was charged: %w`, err)
+	}
+	if response.StatusCode >= http.StatusBadRequest {
+		return fmt.Errorf("the service responded with status %d; nothing was charged", response.StatusCode)
+	}
+	if to := h.Get("Location"); response.StatusCode >= http.StatusMultipleChoices && to != "" {
+		channelNote(c, "Status %d redirects to %q.", response.StatusCode, to)
+	}
+	return nil
+}
+
+// checkWritable leaves an existing file unchanged, and no new file behind.
+func checkWritable(path string) error {
+	if path == "" {
+		return nil
+	}
+	_, missing := os.Lstat(path)
+	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE, 0o666)
+	if err == nil {
+		if err = f.Close(); missing != nil {
+			err = os.Remove(path)
+		}
+	}
+	return err
+}
+
+func (o *callOptions) print(c *common, response *http.Response) error {
+	h := response.Header
+	result := fields{
+		"status": response.StatusCode, "headers": h, "price": h.Get(payer.PriceHeader),
+		"maker": h.Get(payer.MakerHeader), "owner": h.Get(payer.OwnerHeader), "via": h.Get(payer.ViaHeader),
+	}
+	if !c.json {
+		channelNote(c, "Price %s, via %s. The device's owner is account %s, and its maker is account %s.",
+			result["price"], result["via"], result["owner"], result["maker"])
+	}
+	if o.include && !c.json {
+		fmt.Fprintf(c.out, "%s %d %s\r\n", response.Proto, response.StatusCode, http.StatusText(response.StatusCode))
+		_ = h.Write(c.out)
+		fmt.Fprint(c.out, "\r\n")
+	}
+	switch {
+	case o.output != "" && response.StatusCode < http.StatusMultipleChoices:
+		f, err := os.Create(o.output)
+		if err != nil {
+			return err
+		}
+		_, err = io.Copy(f, response.Body)
+		if err = errors.Join(err, f.Close()); err != nil {
+			return err
+		}
+	case c.json:
+		switch body, err := io.ReadAll(io.LimitReader(response.Body, maxJSONBody+1)); {
+		case err != nil:
+			return err
+		case len(body) > maxJSONBody:
+			return fmt.Errorf("--json holds at most %d bytes; add --output", maxJSONBody)
+		case utf8.Valid(body):
+			result["body"] = string(body)
+		default:
+			result["bodyBase64"] = body
+		}
+	default:
+		_, err := io.Copy(c.out, response.Body)
+		return err
+	}
+	return c.result(result, "")
+}

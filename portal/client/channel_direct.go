@@ -1,0 +1,88 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package client
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"time"
+
+	"github.com/edgebft/edgebft/portal/internal/direct"
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+const (
+	// directInterval is the time between two lookups of a device, and the pause after a failed direct connection.
+	directInterval = time.Minute
+	lookupTimeout  = 3 * time.Second
+	directTimeout  = 15 * time.Second
+)
+
+// directPath is a channel's direct connection to its device.
+type directPath struct {
+	link           *direct.Link // nil if the device has no address
+	peer           direct.Peer
+	lookup, failed time.Time
+}
+
+// findDevice keeps the last result while the portals are down.
+func (c *Channel) findDevice(ctx context.Context) {
+	d, api := &c.direct, c.account.client
+	if time.Since(d.lookup) < directInterval {
+		return
+	}
+	d.lookup = time.Now()
+	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
+	defer cancel()
+	if d.peer.Device == (direct.ID{}) {
+		var payee direct.Peer
+		if api.Get(ctx, fmt.Sprintf("/v1/accounts/%d", c.Payee), &payee) != nil ||
+			api.Get(ctx, fmt.Sprintf("/v1/device-keys/%x", payee.Key), &payee) != nil {
+			return
+		}
+		d.peer.Device = payee.Device
+	}
+	if p, err := direct.Find(ctx, api, d.peer); err == nil && p != d.peer {
+		if d.peer, d.link = p, nil; p.Address != "" && !p.Revoked {
+			d.link = direct.NewLink(&c.account.wallet.Seed, p, nil)
+		}
+	}
+}
+
+// post sends a promise to the device, directly if possible. Sending it both ways does not pay twice.
+func (c *Channel) post(ctx context.Context, route string, body []byte, into any) error {
+	c.findDevice(ctx)
+	d, path := &c.direct, fmt.Sprintf("%x/%s", c.ID, route)
+	if d.link != nil && time.Since(d.failed) > directInterval {
+		request, cancel := context.WithTimeout(ctx, directTimeout)
+		defer cancel()
+		err := d.link.Ask(request, direct.ChannelsPath+path, body, into)
+		if p, ok := errors.AsType[direct.Problem](err); ok && p.Code != direct.UnknownChannel.Code {
+			return &Problem{Title: http.StatusText(p.Status), Status: p.Status, Detail: p.Detail}
+		}
+		if err == nil {
+			return nil
+		}
+		d.failed = time.Now()
+	}
+	_, err := c.account.client.send(ctx, http.MethodPost, "/v1/channels/"+path, "application/json", body, into)
+	if err != nil {
+		d.failed = time.Time{}
+	}
+	return err
+}
+
+// directPrice asks a device for its price per reading, and returns 0 if that fails.
+func (c *Client) directPrice(ctx context.Context, device market.ID) uint64 {
+	ctx, cancel := context.WithTimeout(ctx, directTimeout)
+	defer cancel()
+	var terms direct.Terms
+	if p, err := direct.Find(ctx, c, direct.Peer{Device: direct.ID(device)}); err == nil && !p.Revoked {
+		link := direct.NewLink(nil, p, nil)
+		defer link.CloseIdleConnections()
+		_ = link.Ask(ctx, direct.TermsPath, nil, &terms)
+	}
+	return terms.ReadingPrice
+}

@@ -1,0 +1,105 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package agent
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/sha256"
+
+	"github.com/edgebft/edgebft/portal/internal/direct"
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+// relabel applies the settings to a label.
+func (d *Device) relabel(old label) label {
+	l := label{cmp.Or(d.Title, old.title), cmp.Or(d.Quantity, old.quantity), cmp.Or(d.Unit, old.unit), sourceRelayed}
+	if d.From == "" {
+		l.source = sourceSimulated
+	}
+	return l
+}
+
+// description returns what the device's description should be, given the stored one or nil.
+func (p *plug) description(stored []byte) ([]byte, error) {
+	base, err := direct.Listing{}.ApplyTo(stored)
+	if err != nil {
+		return nil, err
+	}
+	update := p.serviceDescription
+	if p.publishes() {
+		update = p.sensorDescription
+	}
+	td, err := update(base)
+	if err != nil {
+		return nil, err
+	}
+	if bytes.Equal(td, base) {
+		td = stored
+	}
+	return p.endpoint.listing.ApplyTo(td)
+}
+
+// serviceDescription keeps any description that it did not generate.
+func (p *plug) serviceDescription(stored []byte) ([]byte, error) {
+	title := labelIn(stored).title
+	if generated, _ := describeSilent(p.chain, p.device, title); stored != nil && !bytes.Equal(generated, stored) {
+		return stored, nil
+	}
+	return describeSilent(p.chain, p.device, cmp.Or(p.Title, title, "HTTP service"))
+}
+
+// sensorDescription keeps a generated description current. It replaces a hand-written one only if the broker changed.
+func (p *plug) sensorDescription(stored []byte) ([]byte, error) {
+	old := labelIn(stored)
+	l := p.relabel(old)
+	if at, err := placeIn(stored, p.device); err == nil && at == p.where {
+		if generated, _ := describe(p.chain, p.device, old, at); !bytes.Equal(generated, stored) {
+			if old.source = l.source; l != old {
+				p.Logger.Warn("ignoring --title, --quantity and --unit: the device has a hand-written description")
+			}
+			return stored, nil
+		}
+	}
+	if old.source == sourceRelayed && l.source == sourceSimulated {
+		p.Logger.Warn("this device had a real source, but publishes simulated readings because --from is missing")
+	}
+	return describe(p.chain, p.device, l, p.where)
+}
+
+// checkListing warns if a device without its owner's key runs with another address or other routes than it lists.
+func (p *plug) checkListing(ctx context.Context, now *device) {
+	if !p.tradesDirectly() {
+		return
+	}
+	stored, _ := p.client.Thing(ctx, market.Hash(now.TDHash))
+	if !direct.ListingIn(stored).Equal(p.endpoint.listing) {
+		p.Logger.Warn("the description lacks this address or these routes; run once with --owner to publish them")
+	}
+}
+
+func (p *plug) updateDescription(ctx context.Context, now *device) error {
+	stored, err := p.client.Thing(ctx, market.Hash(now.TDHash))
+	missing := absent(err)
+	if err != nil && !missing {
+		return err
+	}
+	td, err := p.description(stored)
+	if err != nil || bytes.Equal(td, stored) {
+		return err
+	}
+	if missing && now.TDHash != [32]byte{} && sha256.Sum256(td) != now.TDHash {
+		p.Logger.Warn("replacing a description that this portal lacks; set --title, --quantity and --unit again")
+	}
+	h, err := p.client.PutThing(ctx, td, p.Model)
+	if err != nil || h == market.Hash(now.TDHash) { // the portal had forgotten it
+		return err
+	}
+	_, err = p.owner.Send(ctx, &market.DeviceDescribe{Device: p.device, TDHash: h, Lat: now.Lat, Lon: now.Lon, Caps: now.Caps, Attrs: now.Attrs})
+	if refused(err, market.ErrBusy) {
+		p.Logger.Warn("the description cannot change during an auction; restart afterwards", "broker", p.where.address)
+		return nil
+	}
+	return err
+}

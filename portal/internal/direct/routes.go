@@ -1,0 +1,132 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package direct
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/edgebft/edgebft/internal/system/httpserver"
+)
+
+const (
+	maxRoutes    = 64
+	maxRoutePath = 200
+)
+
+// Route sets the price of a path and of everything below it.
+type Route struct {
+	// Method is empty for all methods. GET includes HEAD.
+	Method string `json:"method,omitempty"`
+	Path   string `json:"path"`
+	Price  uint64 `json:"price,string"`
+	// Owner restricts the route to the device's owner, who pays nothing.
+	Owner bool `json:"owner,omitempty"`
+}
+
+// Routes is a price list.
+type Routes []Route
+
+// ParseRoutes reads a comma-separated list of "[METHOD ]PATH=PRICE", where PRICE is a number, "free" or "owner".
+func ParseRoutes(list string) (routes Routes, err error) {
+	for text := range strings.SplitSeq(list, ",") {
+		r, err := parseRoute(strings.TrimSpace(text))
+		if err != nil {
+			return nil, fmt.Errorf("route %q: %w", text, err)
+		}
+		if slices.ContainsFunc(routes, func(x Route) bool { return x.Method == r.Method && fold(x.Path) == fold(r.Path) }) {
+			return nil, fmt.Errorf("route %q: the path already has a price", text)
+		}
+		if routes = append(routes, r); len(routes) > maxRoutes {
+			return nil, fmt.Errorf("a device has at most %d routes; a route also covers the paths below it", maxRoutes)
+		}
+	}
+	return routes, nil
+}
+
+func parseRoute(text string) (r Route, err error) {
+	target, price, _ := strings.Cut(text, "=")
+	if method, path, ok := strings.Cut(target, " "); ok && !strings.HasPrefix(method, "/") {
+		if r.Method, target = strings.ToUpper(method), path; !slices.Contains(methods, r.Method) {
+			return r, fmt.Errorf("the method must be one of %s", strings.Join(methods, ", "))
+		}
+	}
+	if strings.ContainsAny(target, "*?#{") {
+		return r, errors.New("a route has no wildcard or query; it covers its path and everything below it")
+	}
+	if r.Path, err = url.PathUnescape(strings.TrimSpace(target)); err != nil {
+		return r, err
+	}
+	if !plainPath(r.Path) || len(r.Path) > maxRoutePath || strings.HasPrefix(r.Path+"/", ReservedPath) {
+		return r, fmt.Errorf("expected a path such as /forecast, of at most %d bytes and outside %s",
+			maxRoutePath, ReservedPath)
+	}
+	r.Path, price = "/"+strings.Trim(r.Path, "/"), strings.TrimSpace(price)
+	if r.Owner = price == "owner"; !r.Owner && price != "free" {
+		if r.Price, err = strconv.ParseUint(price, 10, 62); err != nil {
+			return r, errors.New(`expected PATH=PRICE, where PRICE is a whole number of tokens, "free" or "owner"`)
+		}
+	}
+	return r, nil
+}
+
+var methods = []string{
+	http.MethodGet, http.MethodHead, http.MethodPost, http.MethodPut, http.MethodPatch, http.MethodDelete,
+	http.MethodOptions,
+}
+
+// ambiguous matches what some servers resolve to another path: dot segments, empty segments, backslashes, path
+// parameters, and a second layer of percent-encoding.
+var ambiguous = regexp.MustCompile(`/[. ]+(/|$)|//|[\\;?#]|%[[:xdigit:]]{2}`)
+
+func plainPath(path string) bool {
+	return strings.HasPrefix(path, "/") && utf8.ValidString(path) && !strings.ContainsFunc(path, unicode.IsControl) &&
+		!ambiguous.MatchString(path)
+}
+
+// fold maps the paths that a case-insensitive server or file system treats as equal to one spelling.
+func fold(path string) string {
+	segments := strings.Split(strings.ToLower(strings.ToUpper(path)), "/")
+	for i, s := range segments {
+		segments[i] = strings.TrimRight(s, ". ")
+	}
+	return strings.Join(segments, "/")
+}
+
+func covers(route, path string) bool {
+	rest, ok := strings.CutPrefix(path, route)
+	return ok && (route == "/" || rest == "" || rest[0] == '/')
+}
+
+// Match returns the route of a request, or a Problem. The longest path decides. Another method or spelling of that
+// path never falls back to a shorter route, because the upstream may ignore the difference.
+func (routes Routes) Match(method string, u *url.URL) (match Route, err error) {
+	if !plainPath(u.Path) || strings.Contains(strings.ToLower(u.RawPath), "%2f") {
+		return match, httpserver.BadRequest.With("the path %.200q could leave its route or the upstream; "+
+			"remove dot segments, doubled or encoded slashes, backslashes and semicolons", u.EscapedPath())
+	}
+	longest, folded := "", fold(u.Path)
+	for _, r := range routes {
+		if len(r.Path) > len(longest) && covers(fold(r.Path), folded) {
+			longest = r.Path
+		}
+	}
+	for _, r := range routes {
+		applies := r.Method == method || r.Method == "" || r.Method == http.MethodGet && method == http.MethodHead
+		if r.Path == longest && applies && len(r.Method) >= len(match.Method) {
+			match = r
+		}
+	}
+	if match.Path == "" || !covers(longest, u.Path) || !slices.Contains(methods, method) {
+		return Route{}, NoRoute.With("the device does not offer %.20s %.200q; %s lists its routes", method, u.Path, TermsPath)
+	}
+	return match, nil
+}

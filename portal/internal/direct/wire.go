@@ -1,0 +1,151 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package direct is the protocol between a payer and a device: HTTP/1.1 over TLS 1.3, in which each side presents a
+// self-signed certificate with its key from the ledger. The connection is either TCP to the address in the device's
+// description, or a tunnel through a portal, which then sees only ciphertext.
+//
+// A payer calls Find and NewLink. A device serves ServerTLS. docs/reference/paid-calls.md specifies the messages.
+package direct
+
+import (
+	"bytes"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"time"
+	"unicode"
+
+	"github.com/edgebft/edgebft/internal/system/httpserver"
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+// Limits that both sides apply.
+const (
+	// MaxBody is the size of the largest request body.
+	MaxBody = 8 << 20
+	// MaxStored is the size of the largest response body that a retry can fetch again.
+	MaxStored = 64 << 10
+	// UpstreamTimeout is the time in which the upstream must begin its response.
+	UpstreamTimeout = time.Minute
+)
+
+// Paths that the device serves itself.
+const (
+	ReservedPath = "/.edgebft/"
+	TermsPath    = ReservedPath + "terms"
+	ChannelsPath = ReservedPath + "channels/"
+)
+
+// Headers. The device removes all that begin with HeaderPrefix from the messages that it forwards.
+const (
+	HeaderPrefix = "Edgebft-"
+	// PromiseHeader has the wire form of a market.Promise in hexadecimal.
+	PromiseHeader = HeaderPrefix + "Promise"
+	// PriceHeader is the price that a request offers. In a response, it is the amount charged if the body is complete.
+	PriceHeader = HeaderPrefix + "Price"
+	// KeyHeader identifies a call among the calls of an account.
+	KeyHeader = "Idempotency-Key"
+	// RetryHeader is the time in ms since the first attempt that may have reached the device.
+	RetryHeader = HeaderPrefix + "Retry-Ms"
+	// ReplayHeader marks the stored response of an earlier attempt.
+	ReplayHeader = HeaderPrefix + "Replay"
+	// RefusalHeader has the code of a Problem, and distinguishes it from the upstream's errors.
+	RefusalHeader = HeaderPrefix + "Refusal"
+	// AccountHeader and DeviceHeader identify the caller to the upstream.
+	AccountHeader = HeaderPrefix + "Account"
+	DeviceHeader  = HeaderPrefix + "Device"
+)
+
+// Problem is a response of the device itself. It charges nothing.
+type Problem = httpserver.Problem
+
+// Problems in addition to httpserver's.
+var (
+	PaymentRequired = Problem{Status: http.StatusPaymentRequired, Code: "payment_required"}
+	OtherKey        = Problem{Status: http.StatusForbidden, Code: "other_key"}
+	UnknownChannel  = Problem{Status: http.StatusNotFound, Code: "unknown_channel"}
+	NoRoute         = Problem{Status: http.StatusNotFound, Code: "no_route"}
+	ChannelClosed   = Problem{Status: http.StatusConflict, Code: "channel_closed"}
+	ResponseLost    = Problem{Status: http.StatusGone, Code: "response_lost"}
+	KeyReused       = Problem{Status: http.StatusUnprocessableEntity, Code: "key_reused"}
+	BadPeriod       = Problem{Status: http.StatusUnprocessableEntity, Code: "bad_period"}
+	LedgerTooOld    = Problem{Status: http.StatusServiceUnavailable, Code: "ledger_too_old"}
+	UpstreamDown    = Problem{Status: http.StatusBadGateway, Code: "upstream_down"}
+)
+
+// Is reports whether an error is a Problem of a kind.
+func Is(err error, kind Problem) bool {
+	p, ok := errors.AsType[Problem](err)
+	return ok && p.Code == kind.Code
+}
+
+// Terms is a device's price list.
+type Terms struct {
+	Device       ID     `json:"device"`
+	Routes       Routes `json:"routes"`
+	ReadingPrice uint64 `json:"readingPrice,string,omitempty"`
+}
+
+// Refusal is the body of a response with RefusalHeader. Price and Terms accompany PaymentRequired.
+type Refusal struct {
+	Problem
+	Price uint64 `json:"price,string,omitempty"`
+	Terms *Terms `json:"terms,omitempty"`
+}
+
+// Respond writes the refusal as the response.
+func (r Refusal) Respond(w http.ResponseWriter) {
+	w.Header().Set(RefusalHeader, r.Code)
+	w.Header().Set("Content-Type", "application/problem+json")
+	w.WriteHeader(r.Status)
+	_ = json.NewEncoder(w).Encode(r) // fails only if the caller has disconnected
+}
+
+// Balance is the state of a channel at the device, after the call in progress has ended.
+type Balance struct {
+	// Promise is the largest promise that the device has charged, as in PromiseHeader, or empty.
+	Promise string `json:"promise"`
+	// Closed reports that the channel will accept no further promise.
+	Closed bool `json:"closed"`
+}
+
+// FormatPromise returns the value of PromiseHeader.
+func FormatPromise(p market.Promise) string { return hex.EncodeToString(p.Append(nil)) }
+
+// ParsePromise reverses FormatPromise.
+func ParsePromise(text string) (market.Promise, error) {
+	b, err := hex.DecodeString(text)
+	if err != nil {
+		return market.Promise{}, err
+	}
+	return market.DecodePromise(b)
+}
+
+// Printable shortens a peer's text and removes its control characters.
+func Printable(text string) string {
+	return strings.Map(func(r rune) rune {
+		if unicode.IsPrint(r) {
+			return r
+		}
+		return -1
+	}, fmt.Sprintf("%.500s", text))
+}
+
+// SetBodyOnce sets a request's body such that http.Transport does not resend the request after a broken connection,
+// which it otherwise does for safe methods and for requests with an idempotency key.
+func SetBodyOnce(r *http.Request, body []byte) {
+	r.Body, r.GetBody, r.ContentLength = nil, nil, int64(len(body))
+	if len(body) > 0 || r.Method == http.MethodGet || r.Method == http.MethodHead || r.Method == http.MethodOptions {
+		r.Body = io.NopCloser(bytes.NewReader(body))
+	}
+	for _, name := range []string{KeyHeader, "X-" + KeyHeader} {
+		if values, ok := r.Header[name]; ok { // the transport looks only for the canonical spelling
+			r.Header[strings.ToLower(name)] = values
+			delete(r.Header, name)
+		}
+	}
+}

@@ -1,0 +1,205 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package lastseen
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"time"
+
+	"github.com/edgebft/edgebft/internal/system/httpserver"
+	"github.com/edgebft/edgebft/portal/client"
+	"github.com/edgebft/edgebft/portal/internal/direct"
+	"github.com/edgebft/edgebft/portal/internal/relay"
+)
+
+// Self has the device's own records.
+type Self struct {
+	Chain          uint32
+	Device         direct.ID
+	Key, OwnerKey  direct.Key
+	Account, Owner uint64
+	Revoked        bool
+	// MaxSettleMS bounds the settlement period, for which a payer can delay a claim with the device's key.
+	MaxSettleMS uint64
+}
+
+// Caller is the holder of a key. Device is zero unless the key is also a device's.
+type Caller struct {
+	Account uint64
+	Device  direct.ID
+	Revoked bool
+}
+
+// Channel is a channel that names the device as its payee.
+type Channel struct {
+	Chain                    uint32
+	Open                     bool
+	PayerKey                 direct.Key
+	Owner, Deposit, SettleMS uint64
+}
+
+type account struct {
+	Account uint64 `json:",string"`
+	Key     direct.Key
+	Keys    struct{ First direct.Key }
+}
+
+// get leaves into unchanged if the ledger lacks the record.
+func (v *View) get(ctx context.Context, into any, format string, args ...any) error {
+	err := v.client.Get(ctx, fmt.Sprintf(format, args...), into)
+	if p := (*client.Problem)(nil); errors.As(err, &p) && p.Status == http.StatusNotFound {
+		return nil
+	}
+	return err
+}
+
+// readStatus returns the chain, and a time at which the portal's state was current. A portal that has lost its
+// connection to the validators still responds, with an old state.
+func (v *View) readStatus(ctx context.Context) (chain uint32, seen time.Time, err error) {
+	var s struct {
+		Chain                             uint32
+		Behind, CertificateAge, ProvedAge uint64 `json:",string"`
+	}
+	asked := time.Now()
+	err = v.client.Get(ctx, "/v1/status", &s)
+	return s.Chain, asked.Add(-milliseconds(max(s.Behind, s.CertificateAge, s.ProvedAge))), err
+}
+
+func milliseconds(ms uint64) time.Duration { return time.Duration(min(ms, 1<<40)) * time.Millisecond }
+
+func (v *View) readSelf(ctx context.Context, id direct.ID) (Self, time.Time, error) {
+	chain, seen, err := v.readStatus(ctx)
+	if err != nil {
+		return Self{}, seen, err
+	}
+	var d direct.Peer
+	if err := v.client.Get(ctx, fmt.Sprintf("/v1/devices/%x", id), &d); err != nil {
+		return Self{}, seen, err
+	}
+	var own, owner account
+	var rules struct {
+		Params struct {
+			Recommended uint64 `json:"channel_settle_ms,string"`
+			Shortest    uint64 `json:"s_min_ms,string"`
+		}
+	}
+	err = errors.Join(v.get(ctx, &own, "/v1/accounts?key=%x", d.Key), v.get(ctx, &owner, "/v1/accounts/%d", d.Owner),
+		v.get(ctx, &rules, "/v1/params"))
+	const week = 7 * 24 * 3_600_000
+	maxSettle := max(week, rules.Params.Recommended, rules.Params.Shortest)
+	return Self{chain, id, d.Key, owner.Key, own.Account, d.Owner, d.Revoked, maxSettle}, seen, err
+}
+
+func (v *View) readCaller(ctx context.Context, key direct.Key) (Caller, time.Time, error) {
+	var a account
+	if err := v.get(ctx, &a, "/v1/accounts?key=%x", key); err != nil || a.Key != key {
+		return Caller{}, time.Time{}, err
+	}
+	var d direct.Peer
+	err := v.get(ctx, &d, "/v1/device-keys/%x", key)
+	return Caller{a.Account, d.Device, d.Revoked}, time.Time{}, err
+}
+
+func (v *View) readChannel(ctx context.Context, id direct.ID) (Channel, time.Time, error) {
+	chain, seen, err := v.readStatus(ctx) // first, so that the record is at least as new
+	if err != nil {
+		return Channel{}, seen, err
+	}
+	var r struct {
+		client.ChannelRecord
+		PayerKey direct.Key
+	}
+	self, _ := v.Self(ctx)
+	if err := v.get(ctx, &r, "/v1/channels/%x", id); err != nil || r.Payee == 0 || r.Payee != self.Account {
+		return Channel{}, seen, err
+	}
+	var payer account
+	err = v.get(ctx, &payer, "/v1/accounts/%d", r.Payer)
+	key := cmp.Or(r.PayerKey, payer.Keys.First, payer.Key)
+	return Channel{chain, r.State == "open", key, r.Owner, r.Deposit, r.SettleMS}, seen, err
+}
+
+// Self returns the device's records, together with a Problem if the device must not trade.
+func (v *View) Self(ctx context.Context) (Self, error) {
+	r, err := v.self.get(ctx, v.device(), nil)
+	switch {
+	case err != nil:
+	case r.Value.Revoked:
+		err = httpserver.Forbidden.With("the device was revoked")
+	case r.Value.Key != v.key:
+		err = httpserver.Forbidden.With("the device's key was replaced; its owner must restart it with the new key")
+	}
+	return r.Value, err
+}
+
+// Caller returns the holder of a key, or a Problem.
+func (v *View) Caller(ctx context.Context, key direct.Key) (Caller, error) {
+	r, err := v.callers.get(ctx, key, nil)
+	switch {
+	case err != nil:
+	case r.Value.Account == 0:
+		err = httpserver.Forbidden.With("no account has the key %x; use the new key if this key was replaced", key)
+	case r.Value.Revoked:
+		err = httpserver.Forbidden.With("the key belongs to device %x, which was revoked", r.Value.Device)
+	}
+	return r.Value, err
+}
+
+// Channel returns a channel that a key opened, together with a Problem unless the device may accept a promise of cum.
+// The channel is zero if it is unknown or another key's.
+func (v *View) Channel(ctx context.Context, id direct.ID, payer direct.Key, cum uint64) (Channel, error) {
+	r, err := v.channels.get(ctx, id, func(r record[Channel]) bool {
+		return cum <= r.Value.Deposit && checkAge(r.Seen, r.Value.SettleMS) == nil
+	})
+	self, _ := v.Self(ctx)
+	switch c := r.Value; {
+	case err != nil:
+		return Channel{}, err
+	case c == Channel{}:
+		return c, direct.UnknownChannel.With("the device's portal shows no channel %x that pays this device", id)
+	case c.PayerKey != payer:
+		return Channel{}, direct.OtherKey.With("another key opened the channel; open a new channel")
+	case !c.Open || v.marked(id):
+		return c, direct.ChannelClosed.With("the channel is settling or closed; open a new one")
+	case cmp.Or(c.Owner, self.Owner) != self.Owner:
+		return c, direct.ChannelClosed.With("the channel pays a former owner of the device; open a new one")
+	case cum > c.Deposit:
+		return c, direct.PaymentRequired.With("the promise of %d exceeds the deposit that the device has seen, %d",
+			cum, c.Deposit)
+	default:
+		return c, cmp.Or(self.checkPeriod(c.SettleMS), checkAge(r.Seen, c.SettleMS))
+	}
+}
+
+// CheckPeriod returns a Problem unless the device may accept promises with a settlement period, on a channel that the
+// portal has just reported as open.
+func (v *View) CheckPeriod(ctx context.Context, settleMS uint64) error {
+	r, err := v.self.get(ctx, v.device(), func(r record[Self]) bool { return checkAge(r.Seen, settleMS) == nil })
+	return cmp.Or(err, r.Value.checkPeriod(settleMS), checkAge(r.Seen, settleMS))
+}
+
+func (s Self) checkPeriod(settleMS uint64) error {
+	const format = "the settlement period is %d ms; open a channel with at %s %d"
+	switch shortest := uint64(relay.MinSettle.Milliseconds()); {
+	case settleMS < shortest:
+		return direct.BadPeriod.With(format, settleMS, "least", shortest)
+	case settleMS > s.MaxSettleMS:
+		return direct.BadPeriod.With(format, settleMS, "most", s.MaxSettleMS)
+	}
+	return nil
+}
+
+// age uses both clocks, because the monotonic clock stops in suspend and the wall clock can be set back.
+func age(t time.Time) time.Duration { return max(time.Since(t), time.Since(t.Round(0))) }
+
+func checkAge(seen time.Time, settleMS uint64) error {
+	if limit := milliseconds(settleMS / 2); age(seen) >= limit {
+		return direct.LedgerTooOld.With("the device has not seen the ledger since it booted or for %v, half the "+
+			"settlement period, and might be unable to claim; retry when it is online", limit)
+	}
+	return nil
+}

@@ -1,0 +1,221 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package paywall
+
+import (
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"io"
+	"maps"
+	"net/http"
+	"strconv"
+	"time"
+
+	"github.com/edgebft/edgebft/internal/system/httpserver"
+	"github.com/edgebft/edgebft/portal/internal/direct"
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+const (
+	bodyTimeout = time.Minute
+	// smallBody needs no share of a budget, so that slow uploads cannot delay commands.
+	smallBody = 16 << 10
+	// maxTransit is the assumed limit of the time between sending a retry and its arrival, including connection setup.
+	maxTransit = 15 * time.Second
+)
+
+// call is one attempt of a caller.
+type call struct {
+	*Server
+	w       http.ResponseWriter
+	r       *http.Request
+	arrived time.Time
+
+	caller      identity
+	route       direct.Route
+	body        []byte
+	releaseBody func()
+	journal     *journal // nil without an account or an idempotency key
+	entry       entry
+	promise     market.Promise
+}
+
+// serve returns an error only if it has not begun a response.
+func (c *call) serve() (err error) {
+	if err := c.authorize(); err != nil {
+		return err
+	}
+	defer c.freeBody()
+	if err := c.readBody(); err != nil {
+		return err
+	}
+	key := c.r.Header.Get(direct.KeyHeader)
+	if key == "" || c.caller.Account == 0 {
+		return c.sell()
+	}
+	if c.journal, err = c.journals.acquire(c.caller.Account); err != nil {
+		return err
+	}
+	defer c.journals.release(c.journal)
+	c.entry = entry{Key: digestOf(key, nil), Request: digestOf(c.r.Method+" "+c.r.URL.RequestURI(), c.body)}
+	unlock, err := c.journal.lock(c.r.Context(), c.entry.Key)
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	earlier, completeSince := c.journal.find(c.entry.Key)
+	if earlier.Sequence != 0 {
+		return c.replay(earlier)
+	}
+	if ms, err := strconv.ParseUint(c.r.Header.Get(direct.RetryHeader), 10, 32); err == nil &&
+		c.arrived.Sub(completeSince) <= time.Duration(ms)*time.Millisecond+maxTransit {
+		return errUnknown
+	}
+	return c.sell()
+}
+
+func digestOf(line string, body []byte) digest {
+	h := sha256.New()
+	fmt.Fprintln(h, line)
+	h.Write(body)
+	return digest(h.Sum(nil))
+}
+
+func (c *call) authorize() (err error) {
+	if c.route, err = c.Terms.Routes.Match(c.r.Method, c.r.URL); err != nil {
+		return err
+	}
+	c.caller, err = c.identify(c.r)
+	switch retry := c.r.Header.Get(direct.RetryHeader) != ""; {
+	case c.route.Price == 0 && !c.route.Owner && direct.Is(err, httpserver.Unavailable):
+		if c.caller = (identity{}); retry { // an anonymous call has no journal
+			return errUnknown
+		}
+	case err != nil:
+		return err
+	case c.route.Owner && !c.caller.owner:
+		return httpserver.Forbidden.With("%s is only for the device's owner", c.route.Path)
+	case c.route.Price > 0 && c.caller.Account == 0:
+		return c.unpaid()
+	}
+	return nil
+}
+
+func (c *call) unpaid() error {
+	return direct.PaymentRequired.With(`a call of %s costs %d; pay with "edgebft portal call"`, c.route.Path, c.route.Price)
+}
+
+// readBody reads the whole body first. Otherwise a caller could have a call executed, and then make it fail.
+func (c *call) readBody() (err error) {
+	size, budget := c.r.ContentLength, c.bodies
+	if size == 0 {
+		return nil
+	}
+	if size < 0 {
+		size = direct.MaxBody
+	}
+	if !c.route.Owner && c.r.Header.Get(direct.PromiseHeader) == "" || c.caller.Account == 0 {
+		budget = c.freeBodies
+	}
+	if size > smallBody && size <= direct.MaxBody {
+		ctx, cancel := context.WithTimeout(c.r.Context(), httpserver.ReadTimeout)
+		defer cancel()
+		if budget.Acquire(ctx, size) != nil {
+			return httpserver.Unavailable.With("the device is busy with other uploads; retry later")
+		}
+		c.releaseBody = func() { budget.Release(size) }
+	}
+	_ = http.NewResponseController(c.w).SetReadDeadline(time.Now().Add(bodyTimeout))
+	encoded := *c.r // the upstream decodes it
+	encoded.Header = nil
+	c.body, err = httpserver.ReadBody(c.w, &encoded, "request", direct.MaxBody)
+	return err
+}
+
+func (c *call) freeBody() {
+	if c.releaseBody != nil {
+		c.releaseBody()
+	}
+	c.body, c.releaseBody = nil, nil
+}
+
+// discardBody lets a caller finish its upload, so that it reads the refusal.
+func (c *call) discardBody() {
+	if c.r.ContentLength <= direct.MaxBody && c.r.Header.Get("Expect") == "" {
+		_, _ = io.CopyN(io.Discard, c.r.Body, direct.MaxBody)
+	}
+}
+
+var errUnknown = httpserver.OutcomeUnknown.With(
+	"the call was interrupted, and the upstream may or may not have executed it; nothing was charged")
+
+func (c *call) replay(earlier entry) error {
+	switch {
+	case earlier.Request != c.entry.Request:
+		return direct.KeyReused.With("the %s belongs to a different request; use a new key", direct.KeyHeader)
+	case earlier.Status == 0:
+		return errUnknown
+	}
+	header, body, ok := c.journal.response(earlier, c.route.Price > 0)
+	if !ok {
+		return direct.ResponseLost.With("the call was already executed with status %d, and is not charged again; "+
+			"the device stores only your last response, of up to %d bytes", earlier.Status, direct.MaxStored)
+	}
+	maps.Copy(c.w.Header(), header)
+	c.w.Header().Set(direct.ReplayHeader, "true")
+	extendWriteDeadline(c.w)
+	c.w.WriteHeader(int(earlier.Status))
+	_, _ = c.w.Write(body) // the caller can retry
+	return nil
+}
+
+func (c *call) sell() error {
+	abandoned, abandon := context.WithCancel(c.r.Context())
+	defer abandon()
+	if c.route.Price > 0 {
+		release, err := c.admit(abandon)
+		if err != nil {
+			return err
+		}
+		defer release()
+	}
+	return c.execute(abandoned)
+}
+
+func (c *call) admit(interrupt func()) (release func(), err error) {
+	text := c.r.Header.Get(direct.PromiseHeader)
+	if text == "" || c.r.Header.Get(direct.PriceHeader) != strconv.FormatUint(c.route.Price, 10) {
+		return nil, c.unpaid()
+	}
+	if c.promise, err = direct.ParsePromise(text); err != nil {
+		return nil, httpserver.BadRequest.With("%s: %v", direct.PromiseHeader, err)
+	}
+	// The first check keeps strangers from holding the channel. The second covers the time spent waiting for it.
+	p, ctx := &c.promise, c.r.Context()
+	channel, err := c.View.Channel(ctx, direct.ID(p.Channel), c.caller.key, p.Cum)
+	if err != nil {
+		return nil, err
+	}
+	if !c.scheme.Verify(channel.PayerKey, market.PromiseMessage(channel.Chain, p.Channel, p.Cum), p.Sig[:]) {
+		return nil, httpserver.Forbidden.With("the promise is not signed with the key that opened the channel")
+	}
+	held, release, err := c.Promises.Hold(ctx, p.Channel, interrupt)
+	if err != nil {
+		return nil, err
+	}
+	switch total := held.Largest.Cum; {
+	case held.Closing:
+		err = direct.ChannelClosed.With("the device is closing the channel; open a new one")
+	case p.Cum <= total:
+		err = direct.PaymentRequired.With("the promise of %d is stale: the channel has already paid %d", p.Cum, total)
+	case p.Cum-total < c.route.Price:
+		err = direct.PaymentRequired.With("the call costs %d, but the promise adds only %d", c.route.Price, p.Cum-total)
+	default:
+		_, err = c.View.Channel(ctx, direct.ID(p.Channel), c.caller.key, p.Cum)
+	}
+	if err != nil {
+		release()
+	}
+	return release, err
+}

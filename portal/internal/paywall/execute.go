@@ -1,0 +1,161 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package paywall
+
+import (
+	"context"
+	"errors"
+	"io"
+	"maps"
+	"net"
+	"net/http"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/edgebft/edgebft/portal/internal/direct"
+)
+
+const (
+	// writeTimeout is the time in which a caller must take each part of a response.
+	writeTimeout = 30 * time.Second
+	// retryGrace is how long a response is read after its caller has left, to store it for a retry.
+	retryGrace = time.Second
+)
+
+// errAbandoned ends a call whose caller has disconnected or closed the channel. A response that has begun is charged.
+var errAbandoned = errors.New("the caller abandoned the call")
+
+// A buffer holds the beginning of a response for the journal, and the part in transit.
+type buffer [direct.MaxStored + 32<<10]byte
+
+var buffers = sync.Pool{New: func() any { return new(buffer) }}
+
+func extendWriteDeadline(w http.ResponseWriter) {
+	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(writeTimeout))
+}
+
+// priceOf exempts errors, and the redirects that ask for the same request elsewhere.
+func (c *call) priceOf(status int) uint64 {
+	if status >= http.StatusTemporaryRedirect || status == http.StatusMovedPermanently {
+		return 0
+	}
+	return c.route.Price
+}
+
+func (c *call) record() error {
+	if c.journal == nil {
+		return nil
+	}
+	return c.journal.put(&c.entry)
+}
+
+// execute calls the upstream. abandoned takes effect only once the response has begun; otherwise a caller could have
+// an action executed, and leave before it is charged.
+func (c *call) execute(abandoned context.Context) error {
+	if err := c.record(); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithCancelCause(c.ctx)
+	defer cancel(nil)
+	timeout := time.AfterFunc(direct.UpstreamTimeout, func() { cancel(context.DeadlineExceeded) })
+	defer timeout.Stop()
+	response, err := c.Upstream.forward(ctx, c.r, c.body, c.caller)
+	c.freeBody()
+	if err != nil {
+		return c.fail(err)
+	}
+	defer response.Body.Close()
+	b := buffers.Get().(*buffer)
+	defer buffers.Put(b)
+	if response.ContentLength >= 0 && response.ContentLength <= direct.MaxStored || response.Body == http.NoBody {
+		return c.respond(response, b)
+	}
+	timeout.Stop()
+	defer context.AfterFunc(abandoned, func() { time.AfterFunc(retryGrace, func() { cancel(errAbandoned) }) })()
+	if !c.stream(ctx, response, b) {
+		panic(http.ErrAbortHandler) // breaks the connection, so that the response does not look complete
+	}
+	return nil
+}
+
+func (c *call) fail(err error) error {
+	c.upstreamWarnings.Do(func() { c.Logger.Warn("the upstream failed", "error", err) })
+	if op := (*net.OpError)(nil); errors.As(err, &op) && op.Op == "dial" {
+		c.entry.Key = digest{} // a retry may execute it
+		return errors.Join(direct.UpstreamDown.With("the device cannot reach its upstream; nothing was charged"), c.record())
+	}
+	return errUnknown
+}
+
+func (c *call) writeHeader(response *http.Response) {
+	maps.Copy(c.w.Header(), response.Header)
+	c.w.Header().Set(direct.PriceHeader, strconv.FormatUint(c.priceOf(response.StatusCode), 10))
+	extendWriteDeadline(c.w)
+	c.w.WriteHeader(response.StatusCode)
+}
+
+// respond forwards a short response as a whole.
+func (c *call) respond(response *http.Response, b *buffer) error {
+	body := b[:0]
+	if response.Body != http.NoBody {
+		body = b[:response.ContentLength]
+	}
+	if _, err := io.ReadFull(response.Body, body); err != nil {
+		return c.fail(err)
+	}
+	if !c.finish(response, body, true) {
+		return errUnknown
+	}
+	c.writeHeader(response)
+	_, _ = c.w.Write(body) // the caller can retry
+	return nil
+}
+
+// stream forwards a response as it arrives, and reports whether it was complete.
+func (c *call) stream(ctx context.Context, response *http.Response, b *buffer) bool {
+	c.writeHeader(response)
+	out := http.NewResponseController(c.w)
+	for size, gone := int64(0), out.Flush() != nil; ; {
+		part := b[min(size, direct.MaxStored):]
+		n, err := response.Body.Read(part)
+		size += int64(n)
+		switch {
+		case errors.Is(err, io.EOF) || size == response.ContentLength:
+			if !c.finish(response, b[:min(size, direct.MaxStored)], size <= direct.MaxStored) {
+				return false
+			}
+			extendWriteDeadline(c.w)
+			_, _ = c.w.Write(part[:n])
+			return true
+		case errors.Is(context.Cause(ctx), errAbandoned), err == nil && gone && size > direct.MaxStored:
+			c.finish(response, nil, false)
+			return false
+		case err != nil:
+			_ = c.fail(err)
+			return false
+		}
+		extendWriteDeadline(c.w)
+		_, err = c.w.Write(part[:n])
+		gone = err != nil || out.Flush() != nil
+	}
+}
+
+// finish records the outcome and charges the call. It reports whether both succeeded.
+func (c *call) finish(response *http.Response, body []byte, whole bool) bool {
+	var err error
+	if c.journal != nil && whole {
+		err = c.journal.putResponse(c.entry, c.route.Price > 0, response.Header, body)
+	}
+	if c.entry.Status = uint16(response.StatusCode); err == nil {
+		err = c.record()
+	}
+	if err == nil && c.priceOf(response.StatusCode) > 0 {
+		err = c.Promises.Charge(c.promise)
+	}
+	if err != nil {
+		c.entry.Status = 0 // a retry must not get the response for free
+		c.Logger.Error("cannot record a call", "error", errors.Join(err, c.record()))
+	}
+	return err == nil
+}

@@ -1,0 +1,205 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package paywall sells the responses of an HTTP service for promises. A device calls New and Server.Serve.
+//
+// A call passes these steps, whose order determines what a crash can cost:
+//
+//  1. authorize checks the caller and the route.
+//  2. replay answers a call that the journal already has.
+//  3. admit verifies the promise, and holds its channel until the call ends. Promises are cumulative, so a failed call
+//     could not be left out of the total if a later call overtook it.
+//  4. execute records the call, and then sends it to the upstream. After a crash, its outcome is unknown.
+//  5. finish records the outcome, and then stores the promise. A crash in between costs the owner this call.
+//  6. The last byte of the response leaves, so a complete response was always charged.
+package paywall
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"log/slog"
+	"net/http"
+	"strconv"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/semaphore"
+	"golang.org/x/time/rate"
+
+	"github.com/edgebft/edgebft/internal/system/httpserver"
+	"github.com/edgebft/edgebft/portal/internal/direct"
+	"github.com/edgebft/edgebft/portal/internal/lastseen"
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/auth"
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+// Promises stores the largest promise of each channel.
+type Promises interface {
+	// Hold waits for exclusive use of a channel, until release is called. interrupt is called if a claim is waiting.
+	Hold(ctx context.Context, channel market.ID, interrupt func()) (h Held, release func(), err error)
+	// Charge stores a promise of a held channel.
+	Charge(market.Promise) error
+}
+
+// Held is the state of a channel.
+type Held struct {
+	Largest market.Promise
+	Closing bool
+}
+
+// Config configures a Server.
+type Config struct {
+	// Upstream may be nil if Terms has no routes.
+	Upstream *Upstream
+	Terms    direct.Terms
+	// Dir stores the journals.
+	Dir      string
+	View     *lastseen.View
+	Promises Promises
+	Logger   *slog.Logger
+}
+
+// Server is a device's HTTP handler.
+type Server struct {
+	Config
+	ctx              context.Context // of calls to the upstream, which continue if the caller disconnects
+	scheme           protocols.AppScheme
+	reserved         http.ServeMux
+	journals         journals
+	running          sync.RWMutex // read-locked by each handler, and locked after the shutdown
+	upstreamWarnings rate.Sometimes
+	// The budgets for request bodies are separate, so that free calls cannot block the others.
+	bodies, freeBodies *semaphore.Weighted
+}
+
+// New returns a server whose calls are abandoned, without a charge, when ctx ends.
+func New(ctx context.Context, c Config) *Server {
+	s := &Server{
+		Config: c, ctx: ctx, scheme: auth.RealApp(), upstreamWarnings: rate.Sometimes{Interval: time.Minute},
+		journals: journals{dir: c.Dir, started: time.Now(), open: make(map[uint64]*journal)},
+		bodies:   semaphore.NewWeighted(4 * direct.MaxBody), freeBodies: semaphore.NewWeighted(2 * direct.MaxBody),
+	}
+	s.handle("GET "+direct.TermsPath, func(*http.Request) (any, error) { return s.Terms, nil })
+	s.HandleChannel(http.MethodGet, "", s.balance)
+	return s
+}
+
+func (s *Server) closeIdle() {
+	s.journals.mu.Lock()
+	defer s.journals.mu.Unlock()
+	if s.journals.closeIdle(0); s.Upstream != nil {
+		s.Upstream.transport.CloseIdleConnections()
+	}
+}
+
+// ServeHTTP implements http.Handler.
+func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if !s.running.TryRLock() {
+		panic(http.ErrAbortHandler)
+	}
+	defer s.running.RUnlock()
+	extendWriteDeadline(w)
+	if _, pattern := s.reserved.Handler(r); pattern != "" {
+		s.reserved.ServeHTTP(w, r)
+		return
+	}
+	c := &call{Server: s, w: w, r: r, arrived: time.Now()}
+	if err := c.serve(); err != nil {
+		c.discardBody()
+		s.refuse(w, err, c.route.Price)
+	}
+}
+
+func (s *Server) refuse(w http.ResponseWriter, err error, price uint64) {
+	var r direct.Refusal
+	if !errors.As(err, &r.Problem) {
+		if !errors.Is(err, context.Canceled) {
+			s.Logger.Error("cannot serve a call", "error", err)
+		}
+		r.Problem = httpserver.Unavailable.With("the device cannot record the call; nothing was charged")
+	}
+	if r.Code == direct.PaymentRequired.Code {
+		r.Price, r.Terms = price, &s.Terms
+	}
+	extendWriteDeadline(w)
+	r.Respond(w)
+}
+
+func (s *Server) handle(pattern string, handler func(*http.Request) (any, error)) {
+	s.reserved.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
+		reply, err := handler(r)
+		if err != nil {
+			s.refuse(w, err, 0)
+			return
+		}
+		extendWriteDeadline(w)
+		w.Header().Set("Content-Type", "application/json")
+		_ = json.NewEncoder(w).Encode(reply) // fails only if the caller has disconnected
+	})
+}
+
+// ChannelHandler serves a caller whose key belongs to an account. Its result is encoded as JSON.
+type ChannelHandler func(r *http.Request, channel direct.ID, caller direct.Key) (any, error)
+
+// HandleChannel adds a route below a channel's reserved path.
+func (s *Server) HandleChannel(method, suffix string, handler ChannelHandler) {
+	s.handle(method+" "+direct.ChannelsPath+"{channel}"+suffix, func(r *http.Request) (any, error) {
+		var id direct.ID
+		if err := id.UnmarshalText([]byte(r.PathValue("channel"))); err != nil {
+			return nil, httpserver.BadRequest.With("channel: %v", err)
+		}
+		who, err := s.identify(r)
+		if err != nil {
+			return nil, err
+		}
+		if who.Account == 0 {
+			return nil, errAnonymous
+		}
+		return handler(r, id, who.key)
+	})
+}
+
+var errAnonymous = httpserver.Forbidden.With("this request needs a TLS client certificate with an account's key")
+
+// identity is zero for a caller without a certificate.
+type identity struct {
+	lastseen.Caller
+	key   direct.Key
+	owner bool
+}
+
+func (s *Server) identify(r *http.Request) (identity, error) {
+	self, err := s.View.Self(r.Context())
+	key, ok := direct.PeerKey(r.TLS)
+	if err != nil || !ok {
+		return identity{}, err
+	}
+	if key == self.OwnerKey {
+		return identity{lastseen.Caller{Account: self.Owner}, key, true}, nil
+	}
+	caller, err := s.View.Caller(r.Context(), key)
+	return identity{caller, key, false}, err
+}
+
+// balance also makes the device read a new channel or deposit while the ledger is reachable.
+func (s *Server) balance(r *http.Request, id direct.ID, caller direct.Key) (any, error) {
+	deposit, _ := strconv.ParseUint(r.URL.Query().Get("deposit"), 10, 64)
+	channel, refusal := s.View.Channel(r.Context(), id, caller, deposit)
+	if direct.Is(refusal, direct.OtherKey) { // the payer has replaced its key
+		return direct.Balance{Closed: true}, nil
+	}
+	if channel == (lastseen.Channel{}) {
+		return nil, refusal
+	}
+	held, release, err := s.Promises.Hold(r.Context(), market.ID(id), func() {})
+	if err != nil {
+		return nil, err
+	}
+	release()
+	b := direct.Balance{Closed: held.Closing || direct.Is(refusal, direct.ChannelClosed)}
+	if held.Largest.Cum > 0 {
+		b.Promise = direct.FormatPromise(held.Largest)
+	}
+	return b, nil
+}

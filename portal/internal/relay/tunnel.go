@@ -1,0 +1,111 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package relay
+
+import (
+	"context"
+	"crypto/rand"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/gorilla/websocket"
+
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+// A tunnel carries a byte stream between a payer and a device in binary WebSocket messages. The payer connects to the
+// portal, the portal sends the device a token, and the device opens a second connection with it.
+const (
+	maxTunnels  = 256 // per device
+	maxIdleTime = 5 * time.Minute
+	chunkSize   = 20 << 10 // holds a TLS record
+)
+
+// Tunnel connects a payer's request to a device until either disconnects. It responds unless it returns a refusal.
+func (r *Relay) Tunnel(w http.ResponseWriter, request *http.Request, s *Seller) *Refusal {
+	if !websocket.IsWebSocketUpgrade(request) {
+		return Refuse(http.StatusBadRequest, "a tunnel is a WebSocket; a reverse proxy must pass the Upgrade header")
+	}
+	defer s.tunnels.Add(-1)
+	if s.tunnels.Add(1) > maxTunnels {
+		return Refuse(http.StatusTooManyRequests, "the device already has %d tunnels; retry later", maxTunnels)
+	}
+	payerEnd, deviceEnd := net.Pipe()
+	defer payerEnd.Close()
+	token := rand.Text()
+	r.tokens.Store(token, deviceEnd)
+	s.Call(request.Context(), &Request{Tunnel: token})
+	if _, unused := r.tokens.LoadAndDelete(token); unused {
+		return Refuse(http.StatusServiceUnavailable, "the device did not accept the tunnel; retry later")
+	}
+	serveEnd(w, request, payerEnd)
+	return nil
+}
+
+// Join serves the device's end of a tunnel. It responds unless it returns a refusal.
+func (r *Relay) Join(w http.ResponseWriter, request *http.Request, token string) *Refusal {
+	end, ok := r.tokens.LoadAndDelete(token)
+	if !ok {
+		return Refuse(http.StatusNotFound, "no payer is waiting for this tunnel")
+	}
+	serveEnd(w, request, end.(net.Conn))
+	return nil
+}
+
+func serveEnd(w http.ResponseWriter, request *http.Request, end net.Conn) {
+	defer end.Close()
+	if ws, err := new(websocket.Upgrader).Upgrade(w, request, nil); err == nil { // otherwise Upgrade has responded
+		defer context.AfterFunc(request.Context(), func() { _ = ws.Close() })()
+		pump(ws, end)
+	}
+}
+
+// DialTunnel returns a payer's connection to a device through a portal. ctx bounds only this call.
+func DialTunnel(ctx context.Context, portal string, device market.ID) (net.Conn, error) {
+	return dialEnd(ctx, portal, fmt.Sprintf("/v1/devices/%x/tunnel", device))
+}
+
+// AcceptTunnel returns a device's connection to the payer that a Request announced. ctx bounds only this call.
+func AcceptTunnel(ctx context.Context, portal, token string) (net.Conn, error) {
+	return dialEnd(ctx, portal, "/v1/tunnels/"+token)
+}
+
+func dialEnd(ctx context.Context, portal, path string) (net.Conn, error) {
+	ws, err := dial(ctx, strings.TrimSuffix(portal, "/")+path)
+	if err != nil {
+		return nil, err
+	}
+	near, far := net.Pipe() // unlike a WebSocket, a pipe survives the expired deadlines that net/http relies on
+	go pump(ws, far)
+	return near, nil
+}
+
+// pump copies in both directions, and closes both connections when either ends or they are idle.
+func pump(ws *websocket.Conn, pipe net.Conn) {
+	stop := func() { _, _ = ws.Close(), pipe.Close() }
+	idle := time.AfterFunc(maxIdleTime, stop)
+	defer idle.Stop()
+	defer stop()
+	go func() {
+		defer pipe.Close() // ends the loop below after its current write
+		for buffer := make([]byte, chunkSize); ; idle.Reset(maxIdleTime) {
+			_, message, err := ws.NextReader()
+			if err == nil {
+				_, err = io.CopyBuffer(pipe, message, buffer)
+			}
+			if err != nil {
+				return
+			}
+		}
+	}()
+	for buffer := make([]byte, chunkSize); ; idle.Reset(maxIdleTime) {
+		n, err := pipe.Read(buffer)
+		if err != nil || ws.WriteMessage(websocket.BinaryMessage, buffer[:n]) != nil {
+			return
+		}
+	}
+}

@@ -1,0 +1,84 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package spending
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+)
+
+// Limits bound a payer's spending, in tokens.
+type Limits struct {
+	// PerCall and PerDay are initially 10 and 1,000. With 0, only free calls succeed. Days follow UTC, and include fees.
+	PerCall uint64 `json:"perCall,string"`
+	PerDay  uint64 `json:"perDay,string"`
+	// Deposit is the amount to keep in each channel. With 0, it is PerDay, but at most half the account's balance.
+	Deposit uint64 `json:"deposit,string"`
+}
+
+// ErrLimit reports that a call would exceed the limits.
+var ErrLimit = errors.New("spending limit reached")
+
+// Allowance is the limits and their use.
+type Allowance struct {
+	Limits
+	Day      string `json:"day"`
+	Promised uint64 `json:"promised,string"`
+}
+
+// Budget is the allowance in a directory. It is safe for concurrent use.
+type Budget struct {
+	Dir    Dir
+	mu     sync.Mutex
+	record Record[Allowance]
+}
+
+func dayOf(t time.Time) string { return t.UTC().Format(time.DateOnly) }
+
+// Update returns today's allowance, after storing any change unless that fails.
+func (b *Budget) Update(ctx context.Context, change func(*Allowance) error) (Allowance, error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if err := b.record.Lock(ctx, b.Dir, "budget.json"); err != nil {
+		return Allowance{}, err
+	}
+	defer b.record.Unlock()
+	a := b.record.Value
+	if a.Day == "" {
+		a.Limits = Limits{PerCall: 10, PerDay: 1000}
+	}
+	now := time.Now()
+	// A clock that is set back across midnight does not renew the allowance.
+	if a.Day != dayOf(now) && a.Day != dayOf(now.Add(24*time.Hour)) {
+		a.Day, a.Promised = dayOf(now), 0
+	}
+	if change == nil {
+		return a, nil
+	}
+	if err := change(&a); err != nil {
+		return a, err
+	}
+	save := b.record.Save
+	if a.Limits != b.record.Value.Limits {
+		save = b.record.Sync
+	}
+	b.record.Value = a
+	return a, save()
+}
+
+// Take adds an amount to today's use, for a call that can cost up to price.
+func (a *Allowance) Take(price, amount uint64) error {
+	const remedy = `the owner can raise it with "edgebft portal spending limit"`
+	if price > a.PerCall {
+		return fmt.Errorf("%w: the call would cost %d, and the limit per call is %d; %s", ErrLimit, price, a.PerCall, remedy)
+	}
+	if a.Promised > a.PerDay || amount > a.PerDay-a.Promised {
+		return fmt.Errorf("%w: the call needs %d, and %d of the daily limit of %d are used; %s",
+			ErrLimit, amount, a.Promised, a.PerDay, remedy)
+	}
+	a.Promised += amount
+	return nil
+}

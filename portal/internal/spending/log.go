@@ -1,0 +1,125 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package spending
+
+import (
+	"bufio"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/edgebft/edgebft/portal/internal/direct"
+)
+
+// Payment is a charge of a device, or a transaction fee.
+type Payment struct {
+	Time    time.Time `json:"time"`
+	Device  string    `json:"device"`
+	Channel string    `json:"channel"`
+	// Route is the path of the price list's entry, and Call is the method and the path without its query. Route is "fee"
+	// for a fee, and "other" if another program paid through the channel.
+	Route  string `json:"route"`
+	Call   string `json:"call"`
+	Amount uint64 `json:"amount,string"`
+	// Total is the channel's total after the payment, or 0 for a fee.
+	Total uint64 `json:"total,string"`
+	// Unconfirmed reports that the call is running or was interrupted. The next call to the device determines whether it
+	// was charged.
+	Unconfirmed bool `json:"unconfirmed,omitempty"`
+}
+
+// Seller is a payer's state for one device. It stays locked during a paid call.
+type Seller struct {
+	// Channel is zero if the payer has none.
+	Channel direct.ID `json:"channel"`
+	Chain   uint32    `json:"chain"`
+	Opened  int64     `json:"opened"` // Unix time
+	// Opening is the transaction that opens Channel, until its outcome is known.
+	Opening []byte `json:"opening,omitempty"`
+	Deposit uint64 `json:"deposit,string"`
+	// Funded is the unspent deposit after the last transaction.
+	Funded uint64 `json:"funded,string"`
+	// Failed is the Unix time of the last refill that failed.
+	Failed int64 `json:"failed"`
+	// Total is what the device has charged, and Signed is the largest promise.
+	Total  uint64 `json:"total,string"`
+	Signed uint64 `json:"signed,string"`
+	// Pending is the call whose charge is unknown.
+	Pending *Payment `json:"pending,omitempty"`
+}
+
+// File names begin with the device's ID or the day.
+const (
+	SellerSuffix = ".channel.json"
+	logSuffix    = ".jsonl"
+)
+
+// Append logs a payment. A crash may log it twice, which Payments detects by its Total.
+func (d Dir) Append(p Payment) error {
+	line, err := json.Marshal(p)
+	if err != nil {
+		return err
+	}
+	f, err := d.open(dayOf(p.Time)+logSuffix, os.O_WRONLY|os.O_APPEND)
+	if err != nil {
+		return err
+	}
+	_, err = f.Write(append([]byte{'\n'}, line...)) // the newline also ends a torn line
+	return errors.Join(err, f.Close())
+}
+
+// Payments calls each with the payments from the day of since, and then with the unconfirmed calls.
+func (d Dir) Payments(since time.Time, each func(Payment)) error {
+	entries, err := os.ReadDir(string(d))
+	if errors.Is(err, os.ErrNotExist) {
+		return nil
+	}
+	totals := make(map[string]uint64)
+	once := func(p Payment) {
+		if dayOf(p.Time) >= dayOf(since) && (p.Total == 0 || p.Total != totals[p.Channel]) {
+			each(p)
+		}
+		if p.Total != 0 {
+			totals[p.Channel] = p.Total
+		}
+	}
+	for _, e := range entries {
+		if strings.HasSuffix(e.Name(), logSuffix) && e.Name() >= dayOf(since) {
+			err = errors.Join(err, readLog(filepath.Join(string(d), e.Name()), once))
+		}
+	}
+	for _, e := range entries {
+		if !strings.HasSuffix(e.Name(), SellerSuffix) {
+			continue
+		}
+		var r Record[Seller]
+		content, failure := os.ReadFile(filepath.Join(string(d), e.Name()))
+		if err = errors.Join(err, failure); json.Unmarshal(content, &r) == nil && r.Value.Pending != nil {
+			r.Value.Pending.Unconfirmed = true
+			once(*r.Value.Pending)
+		}
+	}
+	return err
+}
+
+func readLog(path string, each func(Payment)) error {
+	f, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	lines := bufio.NewScanner(f)
+	for lines.Buffer(nil, 64<<20); lines.Scan(); {
+		if p := (Payment{}); json.Unmarshal(lines.Bytes(), &p) == nil { // skips empty and torn lines
+			each(p)
+		}
+	}
+	if err := lines.Err(); err != nil {
+		return fmt.Errorf("%s: %w", path, err)
+	}
+	return nil
+}

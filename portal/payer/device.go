@@ -1,0 +1,121 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package payer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"sync/atomic"
+	"time"
+
+	"github.com/edgebft/edgebft/portal/client"
+	"github.com/edgebft/edgebft/portal/internal/direct"
+	"github.com/edgebft/edgebft/portal/internal/spending"
+)
+
+const (
+	// recheckInterval is the time between two reads of a device's record, and the pause after the ledger failed.
+	recheckInterval = time.Minute
+	// ledgerTimeout bounds the steps on the ledger that a call needs. The others take optionalTimeout per portal.
+	ledgerTimeout   = 20 * time.Second
+	optionalTimeout = 3 * time.Second
+)
+
+// device is a transport's state for one device.
+type device struct {
+	*Transport
+	id      direct.ID
+	name    string
+	link    atomic.Pointer[direct.Link]
+	terms   atomic.Pointer[direct.Terms]
+	checked atomic.Pointer[time.Time]
+	channel channel
+}
+
+func newDevice(t *Transport, id direct.ID) *device {
+	d := &device{Transport: t, id: id, name: fmt.Sprintf("%x", id)}
+	d.channel = channel{device: d, turn: make(chan struct{}, 1)}
+	return d
+}
+
+// knownPeer is the last record of a device that the payer has seen.
+type knownPeer struct {
+	direct.Peer
+	// Failed is the Unix time at which the ledger was last unreachable.
+	Failed int64 `json:"failed"`
+}
+
+func recently(unix int64) bool { return time.Since(time.Unix(unix, 0)).Abs() < recheckInterval }
+
+func (t *Transport) onLedger(ctx context.Context, needed bool) (context.Context, context.CancelFunc) {
+	timeout := ledgerTimeout
+	if !needed {
+		timeout = min(timeout, time.Duration(len(t.portals))*optionalTimeout)
+	}
+	return context.WithTimeoutCause(ctx, timeout, fmt.Errorf("the ledger did not respond within %v", timeout))
+}
+
+func isAbsent(err error) bool {
+	p, ok := errors.AsType[*client.Problem](err)
+	return ok && p.Status == http.StatusNotFound
+}
+
+// connect returns the link for the device's current record, or for the last one seen.
+func (d *device) connect(ctx context.Context, recheck bool) (*direct.Link, error) {
+	if checked := d.checked.Load(); recheck || checked == nil || time.Since(*checked) > recheckInterval {
+		if err := d.find(ctx, recheck); err != nil {
+			return nil, err
+		}
+	}
+	link := d.link.Load()
+	if link.Revoked {
+		return nil, fmt.Errorf("device %s was revoked", d.name)
+	}
+	return link, nil
+}
+
+func (d *device) find(ctx context.Context, evenAfterFailure bool) error {
+	var r spending.Record[knownPeer]
+	if err := r.Lock(ctx, d.dir, d.name+".device.json"); err != nil {
+		return err
+	}
+	defer r.Unlock()
+	if known := r.Value.Device == d.id; !known || evenAfterFailure || !recently(r.Value.Failed) {
+		read, cancel := d.onLedger(ctx, !known)
+		defer cancel()
+		old := r.Value
+		r.Value.Device = d.id
+		switch p, err := direct.Find(read, d.client, r.Value.Peer); {
+		case isAbsent(err):
+			return fmt.Errorf("device %s does not exist; check the ID and the portal", d.name)
+		case err == nil:
+			r.Value = knownPeer{Peer: p}
+		case !known:
+			return fmt.Errorf("the first call to a device needs a portal: %w", err)
+		default:
+			r.Value.Failed = time.Now().Unix()
+		}
+		if r.Value != old {
+			if err := r.Save(); err != nil {
+				return err
+			}
+		}
+	}
+	if old := d.link.Load(); old == nil || old.Peer != r.Value.Peer {
+		if d.link.Store(direct.NewLink(&d.seed, r.Value.Peer, d.portals)); old != nil {
+			old.CloseIdleConnections()
+		}
+	}
+	d.checked.Store(new(time.Now()))
+	return nil
+}
+
+// routeOf returns the route by the last terms that the device sent, or the zero value.
+func (d *device) routeOf(r *http.Request) (route direct.Route) {
+	if terms := d.terms.Load(); terms != nil {
+		route, _ = terms.Routes.Match(r.Method, r.URL) // the device gives the reason
+	}
+	return route
+}

@@ -1,0 +1,257 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package payer
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/edgebft/edgebft/portal/client"
+	"github.com/edgebft/edgebft/portal/internal/direct"
+	"github.com/edgebft/edgebft/portal/internal/relay"
+	"github.com/edgebft/edgebft/portal/internal/spending"
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+const (
+	// maxChannelAge is the age at which a channel is replaced instead of refilled, so that the owner gets paid.
+	maxChannelAge = 24 * time.Hour
+	// maxSettling bounds the deposits that a device can lock by refusing one channel after another.
+	maxSettling = 8
+)
+
+// funding is the ledger's part of a call.
+type funding struct {
+	*channel
+	account   *client.Account
+	allowance spending.Allowance
+	price     uint64
+}
+
+// fund refills or replaces the channel once half of its deposit is spent, so that an outage finds the other half.
+// While the deposit covers the price, a failure only postpones that.
+func (c *channel) fund(ctx context.Context, a spending.Allowance, price uint64, usable bool) error {
+	s := &c.Value
+	needed := !usable || c.unspent() < price
+	if !needed && (c.unspent() >= cmp.Or(a.Deposit, s.Funded)/2 || recently(s.Failed)) {
+		return nil
+	}
+	ledger, cancel := c.device.onLedger(ctx, needed)
+	defer cancel()
+	f := funding{channel: c, allowance: a, price: price}
+	err := f.run(ledger, usable)
+	switch {
+	case err != nil && !needed && !c.exists(): // the replacement was interrupted
+		return c.fund(ctx, a, price, false)
+	case err != nil && needed:
+		return fmt.Errorf("cannot open or refill the channel: %w", err)
+	case err != nil || c.unspent() < a.Deposit/2:
+		s.Failed = time.Now().Unix()
+	}
+	return c.Save()
+}
+
+func (f *funding) run(ctx context.Context, usable bool) (err error) {
+	if f.account, err = f.device.client.Account(ctx, f.device.seed); err != nil {
+		return err
+	}
+	if err := f.finishOpening(ctx); err != nil {
+		return err
+	}
+	if f.exists() {
+		if err := f.renew(ctx, usable); err != nil {
+			return err
+		}
+	}
+	if !f.exists() {
+		if err := f.open(ctx); err != nil {
+			return err
+		}
+	}
+	return f.announce(ctx)
+}
+
+// announce waits until the device has seen the channel, which it cannot look up during an outage.
+func (f *funding) announce(ctx context.Context) error {
+	for {
+		if usable, err := f.confirm(ctx); usable || err != nil {
+			return err
+		}
+		if pause(ctx) != nil {
+			return errors.New("the device does not accept the new channel; its portal may be behind")
+		}
+	}
+}
+
+// renew refills the channel or closes it.
+func (f *funding) renew(ctx context.Context, usable bool) error {
+	s := &f.Value
+	record, err := f.account.Channel(ctx, market.ID(s.Channel))
+	if isAbsent(err) { // closed long ago
+		return f.drop(0)
+	}
+	if err != nil {
+		return err
+	}
+	// A channel without a promise is kept while the device has not said that it is closed: it may not have seen it yet.
+	young := time.Since(time.Unix(s.Opened, 0)) < maxChannelAge
+	if record.State == "open" && young && (usable || s.Signed == 0 && !f.refused) {
+		s.Deposit = record.Deposit
+		return f.refill(ctx)
+	}
+	if record.State == "open" {
+		if err := f.close(ctx, record, usable); err != nil {
+			return err
+		}
+	}
+	if record.State == "closed" && record.Paid <= s.Total { // the refused promise is void
+		f.risked = 0
+	}
+	return f.drop(max(record.Paid, record.Claimed))
+}
+
+func (f *funding) close(ctx context.Context, record *client.Channel, usable bool) error {
+	if usable { // the device stops accepting it even if the claim fails
+		if _, err := f.amount(ctx, 0); err != nil {
+			return err
+		}
+		var status struct {
+			Behind int64 `json:",string"`
+		}
+		if err := f.device.client.Get(ctx, "/v1/status", &status); err != nil || status.Behind > maxLagMS {
+			return cmp.Or(err, errors.New("the ledger is down"))
+		}
+	}
+	f.confirmed = time.Time{}
+	if err := record.Close(ctx); err != nil || record.State == "closed" || record.Claimed > 0 {
+		return err
+	}
+	return f.logFee() // of starting the settlement period
+}
+
+// maxLagMS is the lag of ledger time above which a usable channel is not replaced.
+const maxLagMS = 30_000
+
+func (f *funding) drop(paid uint64) error {
+	if err := f.charged(paid); err != nil {
+		return err
+	}
+	f.Value = spending.Seller{}
+	return f.Save()
+}
+
+// amount returns how much to add to an unspent deposit.
+func (f *funding) amount(ctx context.Context, unspent uint64) (uint64, error) {
+	var own struct {
+		Balance uint64 `json:",string"`
+	}
+	if err := f.device.client.Get(ctx, fmt.Sprintf("/v1/accounts/%d", f.account.Number), &own); err != nil {
+		return 0, err
+	}
+	fee, a := uint64(f.account.Fee()), f.allowance
+	funds := unspent + own.Balance - min(own.Balance, fee)
+	if funds < f.price {
+		return 0, fmt.Errorf("account %d has %d tokens, but the call costs %d and the fee is %d; transfer tokens to it",
+			f.account.Number, own.Balance, f.price, fee)
+	}
+	target := max(f.price, min(funds, cmp.Or(a.Deposit, min(a.PerDay, funds/2))))
+	return target - min(target, unspent), a.Take(0, fee)
+}
+
+func (f *funding) logFee() error {
+	if fee := uint64(f.account.Fee()); fee > 0 {
+		f.allowance.Promised += fee
+		return f.log(Payment{Route: "fee", Amount: fee}, fee)
+	}
+	return nil
+}
+
+func (f *funding) refill(ctx context.Context) error {
+	s := &f.Value
+	amount, err := f.amount(ctx, f.unspent())
+	if err == nil && amount > 0 {
+		if _, err = f.account.Send(ctx, &market.ChannelDeposit{Channel: market.ID(s.Channel), Amount: amount}); err == nil {
+			s.Deposit += amount
+			err = f.logFee()
+		}
+	}
+	if err != nil {
+		return err
+	}
+	s.Funded = f.unspent()
+	return f.Save()
+}
+
+// open stores the transaction before it sends it, so that a crash leaves no deposit in an unknown channel.
+func (f *funding) open(ctx context.Context) error {
+	p, err := f.opening(ctx)
+	for err == nil && !f.exists() { // another program may use the nonce first
+		var op []byte
+		var tx *market.Tx
+		if op, err = f.account.Sign(ctx, p); err == nil {
+			tx, _, err = market.DecodeTx(op)
+		}
+		if err == nil {
+			id := market.ChannelID(tx.Chain, tx.Sender, p.Payee, tx.Nonce)
+			f.Value = spending.Seller{Channel: direct.ID(id), Chain: tx.Chain, Opened: time.Now().Unix(), Opening: op}
+			if err = f.Sync(); err == nil {
+				err = f.finishOpening(ctx)
+			}
+		}
+	}
+	return err
+}
+
+func (f *funding) opening(ctx context.Context) (*market.ChannelOpen, error) {
+	var payee struct {
+		Account uint64 `json:",string"`
+	}
+	var rules struct {
+		Params struct {
+			Recommended uint64 `json:"channel_settle_ms,string"`
+			Shortest    uint64 `json:"s_min_ms,string"`
+		}
+	}
+	api := f.device.client
+	deposit, errFunds := f.amount(ctx, 0)
+	channels, err := f.account.Channels(ctx)
+	if err := cmp.Or(errFunds, err, api.Get(ctx, "/v1/params", &rules),
+		api.Get(ctx, fmt.Sprintf("/v1/accounts?key=%x", f.device.link.Load().Key), &payee)); err != nil {
+		return nil, err
+	}
+	other := func(c *client.Channel) bool { return c.Payee != payee.Account || c.State != "settling" }
+	if n := len(slices.DeleteFunc(channels, other)); n >= maxSettling {
+		return nil, fmt.Errorf("%d channels to this device are still settling; wait for their refunds", n)
+	}
+	period := max(rules.Params.Recommended, rules.Params.Shortest, uint64(relay.MinSettle.Milliseconds()))
+	return &market.ChannelOpen{Payee: payee.Account, Deposit: deposit, SettleMS: period}, nil
+}
+
+// finishOpening determines the outcome of the stored transaction, if any.
+func (f *funding) finishOpening(ctx context.Context) error {
+	s := &f.Value
+	if s.Opening == nil {
+		return nil
+	}
+	_, failure := f.device.client.Post(ctx, s.Opening)
+	refusal, refused := errors.AsType[*client.Problem](failure)
+	if failure != nil && !refused {
+		return failure
+	}
+	record, err := f.account.Channel(ctx, market.ID(s.Channel))
+	if refused && isAbsent(err) {
+		if code := market.Code(refusal.Code); code == market.ErrNonceReplay || code == market.ErrExpired {
+			failure = nil
+		}
+		return cmp.Or(f.drop(0), failure)
+	}
+	if err != nil {
+		return err
+	}
+	s.Opening, s.Deposit, s.Funded, f.refused = nil, record.Deposit, record.Deposit, false
+	return cmp.Or(f.Save(), f.logFee())
+}

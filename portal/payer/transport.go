@@ -1,0 +1,156 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package payer buys HTTP calls from devices through payment channels.
+//
+//	t, err := payer.Open("http://127.0.0.1:8080", "controller.key")
+//	response, err := (&http.Client{Transport: t}).Get("edgebft://" + device + "/forecast")
+//
+// The transport finds the device in the ledger, connects to it directly or through a portal, opens and refills a
+// channel, and stays within the owner's Limits. Once the channel is open, calls need neither portal nor ledger.
+//
+// Paid calls to one device run in sequence, so close each response's body before the next call. See
+// docs/marketplace/paid-calls.md.
+package payer
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"io/fs"
+	"net/http"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/edgebft/edgebft/internal/app/founders"
+	"github.com/edgebft/edgebft/portal/client"
+	"github.com/edgebft/edgebft/portal/internal/direct"
+	"github.com/edgebft/edgebft/portal/internal/spending"
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/auth"
+)
+
+type (
+	// Limits bound the spending per call and per day, and set the deposit of channels.
+	Limits = spending.Limits
+	// Payment is an entry of the list of payments.
+	Payment = spending.Payment
+)
+
+// ErrLimit reports that a call would exceed the Limits.
+var ErrLimit = spending.ErrLimit
+
+// Headers of a response.
+const (
+	// PriceHeader is the amount that the call costs if its body is complete.
+	PriceHeader = direct.PriceHeader
+	// RefusalHeader is set if the device itself, and not its upstream, responded. The body then has the reason.
+	RefusalHeader = direct.RefusalHeader
+	// MakerHeader and OwnerHeader have the accounts that the ledger records for the device.
+	MakerHeader = direct.HeaderPrefix + "Maker"
+	OwnerHeader = direct.HeaderPrefix + "Owner"
+	// ViaHeader is the device's address, or the URL of the portal that relays the connection.
+	ViaHeader = direct.HeaderPrefix + "Via"
+)
+
+// Transport is an http.RoundTripper for URLs of the form edgebft://DEVICE/PATH. It is safe for concurrent use, and
+// several processes may share its directory.
+type Transport struct {
+	portals []string
+	client  *client.Client
+	seed    [32]byte
+	scheme  protocols.AppScheme
+	dir     spending.Dir
+	budget  spending.Budget
+
+	mu      sync.Mutex
+	devices map[direct.ID]*device
+}
+
+// Open returns the transport for a key file NAME.key, with the directory NAME.spending. portals is as in client.New.
+func Open(portals, keyFile string) (*Transport, error) {
+	seed, err := founders.ReadSeed(keyFile)
+	if err != nil {
+		return nil, err
+	}
+	return New(portals, seed, strings.TrimSuffix(keyFile, founders.KeySuffix)+".spending"), nil
+}
+
+// New returns the transport for an account's private key. dir stores its limits, channels and payments.
+func New(portals string, seed [32]byte, dir string) *Transport {
+	return &Transport{
+		portals: strings.Fields(strings.ReplaceAll(portals, ",", " ")), client: client.New(portals), seed: seed,
+		scheme: auth.RealApp(), dir: spending.Dir(dir), budget: spending.Budget{Dir: spending.Dir(dir)},
+		devices: make(map[direct.ID]*device),
+	}
+}
+
+// Limits returns the limits, and the amount that counts towards today's.
+func (t *Transport) Limits(ctx context.Context) (l Limits, used uint64, err error) {
+	a, err := t.budget.Update(ctx, nil)
+	return a.Limits, a.Promised, err
+}
+
+// SetLimits stores the limits. They apply at once to all programs that use the directory.
+func (t *Transport) SetLimits(ctx context.Context, l Limits) error {
+	_, err := t.budget.Update(ctx, func(a *spending.Allowance) error {
+		a.Limits = l
+		return nil
+	})
+	return err
+}
+
+// Payments calls each with the payments from the UTC day of since.
+func (t *Transport) Payments(since time.Time, each func(Payment)) error {
+	return t.dir.Payments(since, each)
+}
+
+// CloseIdleConnections closes the connections without a call. The channels stay open.
+func (t *Transport) CloseIdleConnections() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, d := range t.devices {
+		if link := d.link.Load(); link != nil {
+			link.CloseIdleConnections()
+		}
+	}
+}
+
+// RoundTrip makes a call. If the connection breaks, it retries for 30 seconds; the device executes and charges the
+// call at most once. To extend that guarantee to your own retries, set the header Idempotency-Key.
+func (t *Transport) RoundTrip(r *http.Request) (*http.Response, error) {
+	body, err := readBody(r)
+	if err != nil {
+		return nil, err
+	}
+	var id direct.ID
+	if r.URL.Scheme != "edgebft" || id.UnmarshalText([]byte(r.URL.Host)) != nil {
+		return nil, fmt.Errorf("%w: expected edgebft://DEVICE/PATH with a device ID of 32 hexadecimal digits, not %.100q",
+			fs.ErrInvalid, r.URL.Redacted())
+	}
+	c, err := newCall(t.device(id), r, body)
+	if err != nil {
+		return nil, err
+	}
+	return c.run(r.Context())
+}
+
+func readBody(r *http.Request) (body []byte, err error) {
+	if r.Body == nil {
+		return nil, nil
+	}
+	defer r.Body.Close()
+	if body, err = io.ReadAll(io.LimitReader(r.Body, direct.MaxBody+1)); len(body) > direct.MaxBody {
+		err = fmt.Errorf("%w: the body exceeds the limit of %d bytes", fs.ErrInvalid, direct.MaxBody)
+	}
+	return body, err
+}
+
+func (t *Transport) device(id direct.ID) *device {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.devices[id] == nil {
+		t.devices[id] = newDevice(t, id)
+	}
+	return t.devices[id]
+}
