@@ -3,6 +3,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -109,7 +110,7 @@ func (o *callOptions) call(c *common, request *http.Request) (err error) {
 		return err
 	}
 	defer t.CloseIdleConnections()
-	if err := checkWritable(o.output); err != nil { // before paying
+	if err := o.checkOutput(); err != nil { // before paying
 		return usageError{err}
 	}
 	response, err := t.RoundTrip(request)
@@ -119,16 +120,18 @@ func (o *callOptions) call(c *common, request *http.Request) (err error) {
 	defer response.Body.Close()
 	h := response.Header
 	if h.Get(payer.RefusalHeader) != "" {
-		var problem struct{ Detail string }
+		problem := struct{ Detail string }{h.Get(payer.RefusalHeader)}
 		_ = json.NewDecoder(response.Body).Decode(&problem) // the status suffices
 		quoted := fmt.Sprintf("%.500q", problem.Detail)
-		return fmt.Errorf("status %d: %s", response.StatusCode, strings.ReplaceAll(quoted[1:len(quoted)-1], `\"`, `"`))
+		detail := strings.ReplaceAll(quoted[1:len(quoted)-1], `\"`, `"`)
+		return fmt.Errorf("status %d: %s%s", response.StatusCode, detail, chargeNote(h))
 	}
 	if err := o.print(c, response); err != nil {
 		return fmt.Errorf(`the response is incomplete; "portal spending list" shows whether it was charged: %w`, err)
 	}
 	if response.StatusCode >= http.StatusBadRequest {
-		return fmt.Errorf("the service responded with status %d; nothing was charged", response.StatusCode)
+		return fmt.Errorf("the service responded with status %d%s",
+			response.StatusCode, cmp.Or(chargeNote(h), "; nothing was charged"))
 	}
 	if to := h.Get("Location"); response.StatusCode >= http.StatusMultipleChoices && to != "" {
 		channelNote(c, "Status %d redirects to %q.", response.StatusCode, to)
@@ -136,11 +139,29 @@ func (o *callOptions) call(c *common, request *http.Request) (err error) {
 	return nil
 }
 
-// checkWritable leaves an existing file unchanged, and no new file behind.
-func checkWritable(path string) error {
-	if path == "" {
+// chargeNote reports a charge for a failed call: its response was lost, or the device is dishonest.
+func chargeNote(h http.Header) string {
+	if price := h.Get(payer.PriceHeader); price != "0" {
+		return "; the device charged " + price
+	}
+	return ""
+}
+
+func (o *callOptions) writesFile() bool { return o.output != "" && o.output != "-" }
+
+func (o *callOptions) checkOutput() error {
+	output, err := os.Stat(o.output)
+	if !o.writesFile() || err == nil && output.Mode()&os.ModeNamedPipe != 0 { // closing a pipe would end its reader
 		return nil
 	}
+	if key, _ := os.Stat(o.key); os.SameFile(key, output) {
+		return fmt.Errorf("--output: %s is your private key; name another file", o.output)
+	}
+	return checkWritable(o.output)
+}
+
+// checkWritable leaves an existing file unchanged, and no new file behind.
+func checkWritable(path string) error {
 	_, missing := os.Lstat(path)
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE, 0o666)
 	if err == nil {
@@ -167,7 +188,7 @@ func (o *callOptions) print(c *common, response *http.Response) error {
 		fmt.Fprint(c.out, "\r\n")
 	}
 	switch {
-	case o.output != "" && response.StatusCode < http.StatusMultipleChoices:
+	case o.writesFile() && response.StatusCode < http.StatusMultipleChoices:
 		f, err := os.Create(o.output)
 		if err != nil {
 			return err

@@ -78,7 +78,7 @@ func spendingListCommand(c *common) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "list", Short: "list the payments by day, device and route", Args: cobra.NoArgs,
 		Long: `Prints the totals by UTC day, device and route. With --json, prints a line per payment, with its time and
-path. A call is unconfirmed while it runs or after an interruption, until the next call to that device.`,
+path. A call is unconfirmed while it runs or after an interruption, until the next paid call to that device.`,
 		Example: "  edgebft portal spending list --key controller.key --days 7",
 	}
 	days := cmd.Flags().Uint16("days", 30, "days to list, including today")

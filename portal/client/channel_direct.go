@@ -67,6 +67,11 @@ func (c *Channel) post(ctx context.Context, route string, body []byte, into any)
 		}
 		d.failed = time.Now()
 	}
+	if d.link != nil { // a hanging portal must not prevent the next direct attempt
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, directTimeout)
+		defer cancel()
+	}
 	_, err := c.account.client.send(ctx, http.MethodPost, "/v1/channels/"+path, "application/json", body, into)
 	if err != nil {
 		d.failed = time.Time{}

@@ -40,6 +40,8 @@ type call struct {
 	sent time.Time
 	// locked reports that the call has the channel.
 	locked bool
+	// risked is channel.risked, which another call may overwrite once the channel is unlocked.
+	risked uint64
 }
 
 func newCall(d *device, r *http.Request, body []byte) (*call, error) {
@@ -59,6 +61,9 @@ func newCall(d *device, r *http.Request, body []byte) (*call, error) {
 	}
 	if out.Header.Get(direct.KeyHeader) == "" {
 		out.Header.Set(direct.KeyHeader, rand.Text())
+	}
+	if r.Response != nil {
+		return c, c.follow(r.Response)
 	}
 	return c, nil
 }
@@ -85,10 +90,10 @@ func (c *call) run(ctx context.Context) (response *http.Response, err error) {
 		return nil, err
 	}
 	var price uint64
-	if c.locked {
+	if c.request.Header.Get(direct.PromiseHeader) != "" {
 		price = c.settle(ctx, response)
 	}
-	response.Request = c.original
+	response.Request = c.answered(response)
 	response.Header.Set(PriceHeader, strconv.FormatUint(price, 10))
 	response.Header.Set(MakerHeader, strconv.FormatUint(c.via.Maker, 10))
 	response.Header.Set(OwnerHeader, strconv.FormatUint(c.via.Owner, 10))
@@ -114,13 +119,27 @@ func (c *call) negotiate(ctx context.Context) (*http.Response, error) {
 			return response, nil
 		}
 		response.Body.Close()
-		if refusal := (direct.Refusal{}); json.Unmarshal(body, &refusal) == nil && refusal.Terms != nil {
-			c.terms.Store(refusal.Terms)
+		if err := c.updateTerms(ctx, body); err != nil {
+			return nil, err
 		}
 		if unable != nil && c.routeOf(c.request) == route {
 			return nil, unable
 		}
 	}
+}
+
+// updateTerms stores the terms of a refusal, or fetches them if the method allows no response body.
+func (c *call) updateTerms(ctx context.Context, body []byte) (err error) {
+	var refusal direct.Refusal
+	if c.request.Method == http.MethodHead {
+		err = c.via.Ask(ctx, direct.TermsPath, nil, &refusal.Terms)
+	} else if json.Unmarshal(body, &refusal) != nil {
+		return nil
+	}
+	if err == nil && refusal.Terms != nil {
+		c.terms.Store(refusal.Terms)
+	}
+	return err
 }
 
 // offer sets the payment headers.
@@ -133,13 +152,13 @@ func (c *call) offer(ctx context.Context, route direct.Route) error {
 		if err := c.channel.lock(ctx); err != nil {
 			return err
 		}
-		c.locked = true
+		c.locked, c.channel.risked = true, c.risked
 	}
 	p, err := c.channel.promise(ctx, Payment{
 		Route: fmt.Sprintf("%.200s", route.Path), Amount: route.Price,
 		Call: fmt.Sprintf("%s %.200s", c.request.Method, c.request.URL.EscapedPath()),
 	})
-	if err == nil {
+	if c.risked = c.channel.risked; err == nil {
 		c.request.Header.Set(direct.PromiseHeader, direct.FormatPromise(p))
 		c.request.Header.Set(direct.PriceHeader, strconv.FormatUint(route.Price, 10))
 	}
@@ -205,7 +224,6 @@ func (c *call) settle(ctx context.Context, response *http.Response) uint64 {
 	pending, total := ch.Value.Pending, ch.Value.Total
 	_, whole := response.Body.(wholeBody)
 	switch price := response.Header.Get(direct.PriceHeader); {
-	case pending == nil:
 	case price == "":
 		ch.tryConfirm(ctx)
 	case price == "0":

@@ -34,7 +34,6 @@ func (c *channel) lock(ctx context.Context) error {
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
-	c.risked = 0
 	err := c.Lock(ctx, c.device.dir, c.device.name+spending.SellerSuffix)
 	if err != nil {
 		<-c.turn
@@ -63,7 +62,8 @@ func (c *channel) promise(ctx context.Context, p Payment) (market.Promise, error
 	rise := c.rise(p.Amount)
 	if _, err := d.budget.Update(ctx, func(a *spending.Allowance) error {
 		if rise > a.PerCall-min(a.PerCall, c.risked) && c.risked > 0 {
-			return fmt.Errorf("%w: the device refused a promise that it can still claim; repeat the call", ErrLimit)
+			return fmt.Errorf("%w: the device can already claim %d for a refused or redirected attempt, and the limit per "+
+				"call is %d; repeat the call or raise the limit", ErrLimit, c.risked, a.PerCall)
 		}
 		return a.Take(p.Amount, rise)
 	}); err != nil {

@@ -64,7 +64,7 @@ func isAbsent(err error) bool {
 
 // connect returns the link for the device's current record, or for the last one seen.
 func (d *device) connect(ctx context.Context, recheck bool) (*direct.Link, error) {
-	if checked := d.checked.Load(); recheck || checked == nil || time.Since(*checked) > recheckInterval {
+	if recheck || d.checkDue() {
 		if err := d.find(ctx, recheck); err != nil {
 			return nil, err
 		}
@@ -76,13 +76,21 @@ func (d *device) connect(ctx context.Context, recheck bool) (*direct.Link, error
 	return link, nil
 }
 
-func (d *device) find(ctx context.Context, evenAfterFailure bool) error {
+func (d *device) checkDue() bool {
+	checked := d.checked.Load()
+	return checked == nil || time.Since(*checked) > recheckInterval
+}
+
+func (d *device) find(ctx context.Context, force bool) error {
 	var r spending.Record[knownPeer]
 	if err := r.Lock(ctx, d.dir, d.name+".device.json"); err != nil {
 		return err
 	}
 	defer r.Unlock()
-	if known := r.Value.Device == d.id; !known || evenAfterFailure || !recently(r.Value.Failed) {
+	if !force && !d.checkDue() { // a concurrent call has read the record
+		return nil
+	}
+	if known := r.Value.Device == d.id; !known || force || !recently(r.Value.Failed) {
 		read, cancel := d.onLedger(ctx, !known)
 		defer cancel()
 		old := r.Value

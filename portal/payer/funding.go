@@ -59,7 +59,7 @@ func (f *funding) run(ctx context.Context, usable bool) (err error) {
 	if f.account, err = f.device.client.Account(ctx, f.device.seed); err != nil {
 		return err
 	}
-	if err := f.finishOpening(ctx); err != nil {
+	if err := f.finishOpening(ctx, true); err != nil {
 		return err
 	}
 	if f.exists() {
@@ -91,13 +91,19 @@ func (f *funding) announce(ctx context.Context) error {
 func (f *funding) renew(ctx context.Context, usable bool) error {
 	s := &f.Value
 	record, err := f.account.Channel(ctx, market.ID(s.Channel))
-	if isAbsent(err) { // closed long ago
+	if isAbsent(err) && !usable { // closed long ago
 		return f.drop(0)
 	}
 	if err != nil {
 		return err
 	}
-	// A channel without a promise is kept while the device has not said that it is closed: it may not have seen it yet.
+	if record.Deposit > s.Deposit { // an interrupted refill was executed
+		s.Deposit = record.Deposit
+		if err := cmp.Or(f.Save(), f.logFee()); err != nil {
+			return err
+		}
+	}
+	// A channel without a promise is kept unless the device reports it as closed: its portal may be behind.
 	young := time.Since(time.Unix(s.Opened, 0)) < maxChannelAge
 	if record.State == "open" && young && (usable || s.Signed == 0 && !f.refused) {
 		s.Deposit = record.Deposit
@@ -108,13 +114,16 @@ func (f *funding) renew(ctx context.Context, usable bool) error {
 			return err
 		}
 	}
-	if record.State == "closed" && record.Paid <= s.Total { // the refused promise is void
-		f.risked = 0
+	if record.State == "closed" && record.Paid < s.Signed { // the unclaimed part of the promises is void
+		f.risked -= min(f.risked, s.Signed-record.Paid)
 	}
 	return f.drop(max(record.Paid, record.Claimed))
 }
 
 func (f *funding) close(ctx context.Context, record *client.Channel, usable bool) error {
+	if err := f.checkFees(2); err != nil { // of settling and of opening
+		return err
+	}
 	if usable { // the device stops accepting it even if the claim fails
 		if _, err := f.amount(ctx, 0); err != nil {
 			return err
@@ -159,7 +168,13 @@ func (f *funding) amount(ctx context.Context, unspent uint64) (uint64, error) {
 			f.account.Number, own.Balance, f.price, fee)
 	}
 	target := max(f.price, min(funds, cmp.Or(a.Deposit, min(a.PerDay, funds/2))))
-	return target - min(target, unspent), a.Take(0, fee)
+	return target - min(target, unspent), f.checkFees(1)
+}
+
+// checkFees returns an error unless the daily limit covers a number of transactions and the call that needs them.
+func (f *funding) checkFees(transactions uint64) error {
+	a := f.allowance
+	return a.Take(0, transactions*uint64(f.account.Fee())+f.rise(f.price))
 }
 
 func (f *funding) logFee() error {
@@ -199,7 +214,7 @@ func (f *funding) open(ctx context.Context) error {
 			id := market.ChannelID(tx.Chain, tx.Sender, p.Payee, tx.Nonce)
 			f.Value = spending.Seller{Channel: direct.ID(id), Chain: tx.Chain, Opened: time.Now().Unix(), Opening: op}
 			if err = f.Sync(); err == nil {
-				err = f.finishOpening(ctx)
+				err = f.finishOpening(ctx, false)
 			}
 		}
 	}
@@ -231,8 +246,9 @@ func (f *funding) opening(ctx context.Context) (*market.ChannelOpen, error) {
 	return &market.ChannelOpen{Payee: payee.Account, Deposit: deposit, SettleMS: period}, nil
 }
 
-// finishOpening determines the outcome of the stored transaction, if any.
-func (f *funding) finishOpening(ctx context.Context) error {
+// finishOpening determines the outcome of the stored transaction, if any. A resumed transaction may be refused because
+// it was executed long ago. If a new one is refused, a channel with its ID belongs to another program with this key.
+func (f *funding) finishOpening(ctx context.Context, resumed bool) error {
 	s := &f.Value
 	if s.Opening == nil {
 		return nil
@@ -243,7 +259,7 @@ func (f *funding) finishOpening(ctx context.Context) error {
 		return failure
 	}
 	record, err := f.account.Channel(ctx, market.ID(s.Channel))
-	if refused && isAbsent(err) {
+	if refused && (!resumed || isAbsent(err)) {
 		if code := market.Code(refusal.Code); code == market.ErrNonceReplay || code == market.ErrExpired {
 			failure = nil
 		}

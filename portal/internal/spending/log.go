@@ -27,8 +27,8 @@ type Payment struct {
 	Amount uint64 `json:"amount,string"`
 	// Total is the channel's total after the payment, or 0 for a fee.
 	Total uint64 `json:"total,string"`
-	// Unconfirmed reports that the call is running or was interrupted. The next call to the device determines whether it
-	// was charged.
+	// Unconfirmed reports that the call is running or was interrupted. The next paid call to the device determines
+	// whether it was charged.
 	Unconfirmed bool `json:"unconfirmed,omitempty"`
 }
 
