@@ -410,12 +410,15 @@ class Account:
 
     def channels(self) -> list["Channel"]:
         """Returns the channels in which the account has a deposit."""
+        return [Channel(self, bytes.fromhex(c["channel"])) for c in self._channel_records()]
+
+    def _channel_records(self) -> list[dict[str, Any]]:
         found, after = [], ""
         while True:
             page = self.portal.ask(f"/v1/accounts/{self.number}/channels?limit=500{after}")
             for c in page["items"]:
                 if int(c["payer"]) == self.number and c["state"] != "closed":
-                    found.append(Channel(self, bytes.fromhex(c["channel"])))
+                    found.append(c)
             if not page.get("next"):
                 return found
             after = "&after=" + page["next"]

@@ -1,0 +1,121 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The steps of TestPayerInPython. Arguments: step, portal, key file and device. The price is 2, and the fee is 1."""
+import sys
+import tracemalloc
+from concurrent.futures import ThreadPoolExecutor
+from unittest import TestCase
+from unittest.mock import patch
+
+import payer
+
+step, portal, key_file, device = sys.argv[1:]
+bob = payer.Payer(portal, key_file)
+raises = TestCase().assertRaisesRegex
+
+
+def buy(path="/echo", body=b"sunny", **options):
+    response = bob.call(device, path, body, **options)
+    assert (response.status, response.body.read(), response.price) == (200, body, 2), response
+    return response
+
+
+def edit(name, **fields):
+    with bob._files.lock(name) as record:
+        old = dict(record)
+        record.save(**fields)
+    return old
+
+
+def refusals():
+    buy("/é x?a=b c", b"", method="HEAD")
+    for path, status in ("/free", 200), ("/missing", 404):
+        response = bob.call(device, path)
+        assert (response.status, response.price) == (status, 0), response
+    for path, kind, reason in [
+        ("/valve", payer.Refused, "owner"), ("/free/../echo", payer.Refused, "could leave"),
+        ("/../echo", payer.Refused, "could leave"), ("/expensive", payer.LimitReached, "per call is 10"),
+        ("echo", ValueError, "valid request"), ("/100%", ValueError, "valid request"),
+    ]:
+        raises(kind, reason, bob.call, device, path)
+    raises(ValueError, "valid header", buy, headers={"A": "b\r\nC: d"})
+    raises(ValueError, "exceeds", buy, body=bytes(payer.MAX_BODY + 1))
+    raises(ValueError, "device ID", bob.call, "../budget", "/")
+    raises(payer.PaymentError, "has the device", bob.call, bytes(16), "/")
+    buy()
+    with patch.object(payer._Channel, "promise", side_effect=AssertionError):
+        assert b"routes" in bob.call(device, "/.edgebft/terms").body.read()
+    old = edit("budget.json", perDay=1)
+    raises(payer.LimitReached, "daily limit", buy)
+    edit("budget.json", **old)
+
+    state = bob._device(device)
+    state.confirm_after = 0
+    with patch.object(state, "ask", return_value={"promise": "01" * 88, "closed": False}):
+        raises(payer.PaymentError, "never promised", buy)
+    state.peer = state.peer | {"key": "01" * 32}
+    raises(payer.Unreachable, "not the device's key.*through.*not the device's key", state.dial)
+    buy()  # rereads the key
+
+
+def lose_responses(count):
+    load, lost = payer._Reply.load, iter(range(count))
+
+    def load_and_fail(reply, *limit):
+        load(reply, *limit)
+        if "Edgebft-Price" in reply.headers and next(lost, None) is not None:
+            raise ConnectionResetError
+
+    return patch.object(payer._Reply, "load", load_and_fail)
+
+
+def retries():
+    with lose_responses(1):
+        assert buy().headers["Edgebft-Replay"]
+    with lose_responses(1), patch.object(payer, "RETRY_TIME", 0), raises(payer.OutcomeUnknown, "repeat") as caught:
+        buy()
+    again = bob.call(device, "/echo", b"sunny", headers={"idempotency-key": caught.exception.key})
+    assert (again.body.read(), again.price) == (b"sunny", 0), again
+    with lose_responses(1), patch.object(payer, "RETRY_TIME", 0):
+        raises(payer.OutcomeUnknown, "repeat", buy)  # Go confirms this call
+
+
+def streams():
+    print(buy(body=bytes(range(256)) * 1000).via)
+    tracemalloc.start()
+    with bob.stream(device, "/large") as response:
+        assert sum(map(len, iter(lambda: response.body.read(65536), b""))) == 4 << 20 and response.price == 2
+    assert tracemalloc.get_traced_memory()[1] < 1 << 20
+    tracemalloc.stop()
+    with bob.stream(device, "/large") as response:  # abandoned, and charged
+        raises(payer.PaymentError, "in sequence", buy)
+    raises(ConnectionError, "incomplete", response.body.read)
+    with bob.stream(device, "/truncated") as response:
+        raises(ConnectionError, "incomplete|closed", response.body.read)
+
+
+def tunnel():
+    old = edit(device + ".device.json", address="without a port")
+    streams()
+    edit(device + ".device.json", **old)
+
+
+def threads():
+    with ThreadPoolExecutor(3) as pool:
+        list(pool.map(buy, ["/echo"] * 15))
+
+
+def replacement():
+    name = device + ".channel.json"
+    old = edit(name, opened=1, deposit=0)
+    buy()
+    assert edit(name)["channel"] != old["channel"]
+    buy()
+    [channel] = payer.Portal(portal).account(bob._seed).channels()
+    channel.close()
+    with patch.object(payer._Funding, "finish_opening", side_effect=KeyboardInterrupt):
+        raises(KeyboardInterrupt, "", buy)  # Go sends the stored transaction
+    assert edit(name)["opening"]
+
+
+globals()[step]()
+bob.close()
