@@ -36,7 +36,8 @@ type claimants struct {
 
 func claimantsOf(ctx context.Context, c *client.Client, device [32]byte, owner *[32]byte) (x claimants, err error) {
 	if x.account, err = c.Account(ctx, device); err != nil {
-		return x, fmt.Errorf("selling single readings or calls needs an account with the device's key (portal account open): %w", err)
+		return x, fmt.Errorf(
+			"selling single readings or calls needs an account with the device's key (portal account open): %w", err)
 	}
 	if owner != nil {
 		x.owner, err = c.Account(ctx, *owner)
@@ -116,6 +117,7 @@ func (s *seller) claimIfDue(ctx context.Context, id market.ID, c *sellerChannel,
 				"channel", fmt.Sprintf("%x", id), "promised", c.Cum, "paid", r.Paid)
 		}
 		c.closing = true
+		s.view.Evict(direct.ID(id))
 		delete(s.channels, id)
 		return s.file.remove(id)
 	}

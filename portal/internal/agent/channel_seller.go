@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
-	"net/http"
 	"os"
 	"sync"
 	"sync/atomic"
@@ -30,9 +29,6 @@ import (
 
 const (
 	promiseSyncInterval = 10 * time.Second
-	readingWait         = 5 * time.Second // of a promise for a new reading
-	maxReadingAge       = time.Minute
-	maxWaitingPromises  = 8 // per channel
 	tunnelsPerSecond    = 20
 )
 
@@ -190,57 +186,14 @@ func (s *seller) serveRelay(ctx context.Context) error {
 	ctx, stop := s.client.Watch(ctx, url)
 	defer stop()
 	o := relay.Offer{Device: s.id, Price: s.ReadingPrice, Calls: s.Upstream != ""}
-	return relay.Sell(ctx, url, s.Key, o, func() { s.relayed.Set() }, func(ctx context.Context, q *relay.Request) relay.Reply {
+	onLogin := func() { s.relayed.Set() }
+	return relay.Sell(ctx, url, s.Key, o, onLogin, func(ctx context.Context, q *relay.Request) relay.Reply {
 		if q.Tunnel == "" {
 			return s.handle(ctx, q)
 		}
 		s.acceptTunnel(ctx, url, q.Tunnel)
 		return relay.Reply{}
 	})
-}
-
-// measure puts a new reading on sale.
-func (s *seller) measure(value float64) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.value, s.measured = value, time.Now()
-	s.sequence++
-	close(s.changed)
-	s.changed = make(chan struct{})
-}
-
-func refusePromise(status int, format string, args ...any) relay.Reply {
-	return relay.Reply{Refusal: relay.Refuse(status, format, args...)}
-}
-
-var unsignedReply = refusePromise(http.StatusForbidden,
-	"the promise is not signed with the key that opened the channel; close the channel and open a new one")
-
-func (s *seller) handle(ctx context.Context, q *relay.Request) relay.Reply {
-	p, err := market.DecodePromise(q.Promise)
-	switch {
-	case err != nil || len(q.PayerKey) != len(market.Key{}),
-		!s.scheme.Verify(market.Key(q.PayerKey), market.PromiseMessage(s.chain, p.Channel, p.Cum), p.Sig[:]):
-		return unsignedReply
-	case p.Cum > q.Deposit:
-		return refusePromise(http.StatusUnprocessableEntity, "the promise of %d exceeds the deposit, %d", p.Cum, q.Deposit)
-	}
-	if refusal := s.confirmTerms(ctx, p, q); refusal != nil {
-		return relay.Reply{Refusal: refusal}
-	}
-	return s.accept(ctx, p, q.Close)
-}
-
-// accept serves a promise whose signature and channel were checked.
-func (s *seller) accept(ctx context.Context, p market.Promise, closing bool) relay.Reply {
-	defer s.evictUnused(p.Channel)
-	switch {
-	case closing:
-		return s.closeOnRequest(ctx, p)
-	case s.ReadingPrice == 0:
-		return refusePromise(http.StatusNotFound, `the device sells calls, not readings; use "portal call"`)
-	}
-	return s.sell(ctx, p)
 }
 
 // evictUnused drops a channel that has bought nothing. Such channels are free, and would delay the claims of others.
@@ -266,54 +219,4 @@ func (s *seller) channelWithID(id market.ID) *sellerChannel {
 		s.channels[id] = new(sellerChannel)
 	}
 	return s.channels[id]
-}
-
-func (c *sellerChannel) reply(sold bool) relay.Reply {
-	return relay.Reply{Sold: sold, Promise: c.Append(nil), Count: c.Count, Time: c.Time, Value: c.Value}
-}
-
-// sell exchanges a verified promise for a reading that the channel has not bought yet. It stores the promise before it
-// releases the reading, and discards the promise if no reading arrives.
-func (s *seller) sell(ctx context.Context, p market.Promise) relay.Reply {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for c := s.channel(p); ; {
-		switch {
-		case p.Cum <= c.Cum:
-			return c.reply(false)
-		case c.closing:
-			return refusePromise(http.StatusConflict, "the device is closing the channel; open a new one")
-		case c.call != nil:
-			return refusePromise(http.StatusServiceUnavailable, "a call is using the channel; nothing was charged")
-		case p.Cum-c.Cum < s.ReadingPrice:
-			return refusePromise(http.StatusPaymentRequired,
-				"a reading costs %d, but the promise adds only %d", s.ReadingPrice, p.Cum-c.Cum)
-		case c.sequence < s.sequence && time.Since(s.measured) < maxReadingAge:
-			sale := soldReading{p, c.Count + 1, uint64(s.measured.UnixMilli()), s.value}
-			if err := s.file.put(&sale); err != nil {
-				s.log.Error("cannot store a promise", "error", err)
-				return refusePromise(http.StatusServiceUnavailable, "the device cannot store promises; retry later")
-			}
-			c.soldReading, c.sequence = sale, s.sequence
-			return c.reply(true)
-		case c.waiting >= maxWaitingPromises || !s.awaitReading(ctx, c):
-			return refusePromise(http.StatusServiceUnavailable, "the device has no new reading yet; nothing was charged")
-		}
-	}
-}
-
-// awaitReading releases mu while it waits.
-func (s *seller) awaitReading(ctx context.Context, c *sellerChannel) (arrived bool) {
-	changed := s.changed
-	c.waiting++
-	s.mu.Unlock()
-	select {
-	case <-changed:
-		arrived = true
-	case <-time.After(readingWait):
-	case <-ctx.Done():
-	}
-	s.mu.Lock()
-	c.waiting--
-	return arrived
 }

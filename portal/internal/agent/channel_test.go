@@ -40,6 +40,14 @@ type channelFixture struct {
 }
 
 func newChannelFixture(t testing.TB, rules ...func(*market.Genesis)) *channelFixture {
+	now := time.Now() // The clock stands still, so the rate limit allows 100 unpaid requests in all.
+	f := newChannelPortal(t, api.Options{Now: func() time.Time { return now }}, rules...)
+	f.start()
+	return f
+}
+
+// newChannelPortal registers the device without starting it.
+func newChannelPortal(t testing.TB, o api.Options, rules ...func(*market.Genesis)) *channelFixture {
 	scheme := auth.RealApp()
 	g := &market.Genesis{Chain: 7, Rules: market.MaxRules(), F: 1, Replicas: []uint64{3, 4, 5, 6}, AdminQuorum: 1}
 	for id := byte(1); id <= 6; id++ {
@@ -49,9 +57,9 @@ func newChannelFixture(t testing.TB, rules ...func(*market.Genesis)) *channelFix
 	for _, change := range rules {
 		change(g)
 	}
-	f, cluster, now := &channelFixture{t: t}, portaltest.New(t, g, scheme), time.Now()
-	// The clock stands still, so the rate limit allows 100 unpaid requests in all.
-	h, err := api.New(cluster.Ledger, cluster, api.Options{Relay: &f.relay, Now: func() time.Time { return now }})
+	f, cluster := &channelFixture{t: t}, portaltest.New(t, g, scheme)
+	o.Relay = &f.relay
+	h, err := api.New(cluster.Ledger, cluster, o)
 	require.NoError(t, err)
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Method != http.MethodPost || f.tamper.Load() == nil {
@@ -71,7 +79,6 @@ func newChannelFixture(t testing.TB, rules ...func(*market.Genesis)) *channelFix
 	f.send(&market.DeviceRegister{DeviceKey: scheme.Public(f.device.Key), Model: market.ID{1}},
 		market.Signer{Role: market.RoleOwner, Account: 3, Seed: [32]byte{3}},
 		market.Signer{Role: market.RoleDevice, Seed: f.device.Key})
-	f.start()
 	return f
 }
 

@@ -115,7 +115,7 @@ func (routes Routes) Match(method string, u *url.URL) (match Route, err error) {
 	}
 	longest, folded := "", fold(u.Path)
 	for _, r := range routes {
-		if len(r.Path) > len(longest) && covers(fold(r.Path), folded) {
+		if p := fold(r.Path); covers(p, folded) && len(p) > len(fold(longest)) {
 			longest = r.Path
 		}
 	}
@@ -125,7 +125,8 @@ func (routes Routes) Match(method string, u *url.URL) (match Route, err error) {
 			match = r
 		}
 	}
-	if match.Path == "" || !covers(longest, u.Path) || !slices.Contains(methods, method) {
+	if match.Path == "" || !covers(longest, u.Path) || !slices.Contains(methods, method) ||
+		strings.HasPrefix(u.Path, ReservedPath) {
 		return Route{}, NoRoute.With("the device does not offer %.20s %.200q; %s lists its routes", method, u.Path, TermsPath)
 	}
 	return match, nil

@@ -25,6 +25,8 @@ type Self struct {
 	Revoked        bool
 	// MaxSettleMS bounds the settlement period, for which a payer can delay a claim with the device's key.
 	MaxSettleMS uint64
+	// OwnerCaller is the holder of OwnerKey, which can therefore make its first call during an outage.
+	OwnerCaller Caller
 }
 
 // Caller is the holder of a key. Device is zero unless the key is also a device's.
@@ -57,24 +59,33 @@ func (v *View) get(ctx context.Context, into any, format string, args ...any) er
 	return err
 }
 
+var errUnconfirmed = errors.New("the portal has not reached the validators since it started")
+
 // readStatus returns the chain, and a time at which the portal's state was current. A portal that has lost its
-// connection to the validators still responds, with an old state.
+// connection to the validators still responds, with an old state. After its restart, only its wall clock dates that
+// state, so seen is zero.
 func (v *View) readStatus(ctx context.Context) (chain uint32, seen time.Time, err error) {
 	var s struct {
-		Chain                             uint32
-		Behind, CertificateAge, ProvedAge uint64 `json:",string"`
+		Chain                     uint32
+		Behind                    uint64  `json:",string"`
+		CertificateAge, ProvedAge *uint64 `json:",string"`
+		Validators, Follower      *struct{}
 	}
 	asked := time.Now()
 	err = v.client.Get(ctx, "/v1/status", &s)
-	return s.Chain, asked.Add(-milliseconds(max(s.Behind, s.CertificateAge, s.ProvedAge))), err
+	if cmp.Or(s.Validators, s.Follower) != nil && cmp.Or(s.CertificateAge, s.ProvedAge) == nil {
+		return s.Chain, time.Time{}, err
+	}
+	ms := max(s.Behind, *cmp.Or(s.CertificateAge, &s.Behind), *cmp.Or(s.ProvedAge, &s.Behind))
+	return s.Chain, asked.Add(-milliseconds(ms)), err
 }
 
 func milliseconds(ms uint64) time.Duration { return time.Duration(min(ms, 1<<40)) * time.Millisecond }
 
 func (v *View) readSelf(ctx context.Context, id direct.ID) (Self, time.Time, error) {
 	chain, seen, err := v.readStatus(ctx)
-	if err != nil {
-		return Self{}, seen, err
+	if _, known := v.self.use(id); err != nil || known && seen.IsZero() {
+		return Self{}, seen, cmp.Or(err, errUnconfirmed)
 	}
 	var d direct.Peer
 	if err := v.client.Get(ctx, fmt.Sprintf("/v1/devices/%x", id), &d); err != nil {
@@ -91,7 +102,9 @@ func (v *View) readSelf(ctx context.Context, id direct.ID) (Self, time.Time, err
 		v.get(ctx, &rules, "/v1/params"))
 	const week = 7 * 24 * 3_600_000
 	maxSettle := max(week, rules.Params.Recommended, rules.Params.Shortest)
-	return Self{chain, id, d.Key, owner.Key, own.Account, d.Owner, d.Revoked, maxSettle}, seen, err
+	caller, failure := v.holder(ctx, d.Owner, owner.Key)
+	return Self{chain, id, d.Key, owner.Key, own.Account, d.Owner, d.Revoked, maxSettle, caller}, seen,
+		cmp.Or(err, failure)
 }
 
 func (v *View) readCaller(ctx context.Context, key direct.Key) (Caller, time.Time, error) {
@@ -99,15 +112,20 @@ func (v *View) readCaller(ctx context.Context, key direct.Key) (Caller, time.Tim
 	if err := v.get(ctx, &a, "/v1/accounts?key=%x", key); err != nil || a.Key != key {
 		return Caller{}, time.Time{}, err
 	}
+	c, err := v.holder(ctx, a.Account, key)
+	return c, time.Time{}, err
+}
+
+func (v *View) holder(ctx context.Context, account uint64, key direct.Key) (Caller, error) {
 	var d direct.Peer
 	err := v.get(ctx, &d, "/v1/device-keys/%x", key)
-	return Caller{a.Account, d.Device, d.Revoked}, time.Time{}, err
+	return Caller{account, d.Device, d.Revoked}, err
 }
 
 func (v *View) readChannel(ctx context.Context, id direct.ID) (Channel, time.Time, error) {
 	chain, seen, err := v.readStatus(ctx) // first, so that the record is at least as new
-	if err != nil {
-		return Channel{}, seen, err
+	if err != nil || seen.IsZero() {
+		return Channel{}, seen, cmp.Or(err, errUnconfirmed)
 	}
 	var r struct {
 		client.ChannelRecord

@@ -20,7 +20,6 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/edgebft/edgebft/internal/system/httpserver"
-	"github.com/edgebft/edgebft/portal/client"
 	"github.com/edgebft/edgebft/portal/internal/direct"
 )
 
@@ -39,9 +38,14 @@ const (
 	maxUnused  = 7 * 24 * time.Hour
 )
 
+// Ledger reads the portal's API. *client.Client implements it.
+type Ledger interface {
+	Get(ctx context.Context, path string, into any) error
+}
+
 // View is safe for concurrent use.
 type View struct {
-	client *client.Client
+	client Ledger
 	key    direct.Key
 	dir    string
 	log    *slog.Logger
@@ -59,7 +63,8 @@ type record[V comparable] struct {
 	Value V
 	// Seen is a time at which Value was current.
 	Seen, Used time.Time
-	checked    time.Time // when the last read began
+	checked    time.Time     // when the read began
+	recheck    chan struct{} // closed when the recheck in progress ends
 }
 
 type table[K, V comparable] struct {
@@ -75,7 +80,7 @@ func newTable[K, V comparable](v *View, read func(context.Context, K) (V, time.T
 }
 
 // New returns an empty view for the device with a public key. If dir exists, the view is stored there.
-func New(c *client.Client, key direct.Key, dir string, log *slog.Logger) *View {
+func New(c Ledger, key direct.Key, dir string, log *slog.Logger) *View {
 	v := &View{client: c, key: key, dir: dir, log: log}
 	v.self, v.callers, v.channels = newTable(v, v.readSelf), newTable(v, v.readCaller), newTable(v, v.readChannel)
 	return v
@@ -86,53 +91,75 @@ func (v *View) Start(ctx context.Context, device direct.ID) error {
 	v.mu.Lock()
 	v.id = device
 	v.mu.Unlock()
-	_, err := v.self.update(ctx, device, time.Minute)
-	return err
+	if err := v.self.update(ctx, device, time.Minute); !errors.Is(err, errUnconfirmed) {
+		return err
+	}
+	return nil
 }
 
 // get returns a record. It reads the ledger if the record is missing or insufficient, or if a recheck is due.
 func (t *table[K, V]) get(ctx context.Context, key K, sufficient func(record[V]) bool) (record[V], error) {
-	var kept record[V]
-	t.view.mu.Lock()
-	r, now, due := t.records[key], time.Now(), false
-	if r != nil {
-		if due = now.Sub(r.checked) > recheckAge && now.Sub(t.view.failed) > 2*RefreshInterval; due {
-			r.checked = now // concurrent calls do not wait
-		}
-		r.Used = now
-		kept = *r
+	t.recheck(ctx, key)
+	r, known := t.use(key)
+	if known && (sufficient == nil || sufficient(r)) {
+		return r, nil
 	}
-	t.view.mu.Unlock()
-	timeout := recheckTimeout
-	if r == nil || sufficient != nil && !sufficient(kept) {
-		wait, cancel := context.WithTimeout(ctx, recheckTimeout)
-		defer cancel()
-		if timeout = readTimeout; t.limiter.Wait(wait) != nil {
-			return kept, httpserver.Unavailable.With("the device is busy with new callers; retry later")
-		}
-	} else if !due {
-		return kept, nil
+	wait, cancel := context.WithTimeout(ctx, recheckTimeout)
+	defer cancel()
+	if t.limiter.Wait(wait) != nil {
+		return r, httpserver.Unavailable.With("the device is busy with new callers; retry later")
 	}
-	switch current, err := t.update(context.WithoutCancel(ctx), key, timeout); {
-	case err == nil:
-		return current, nil
-	case r != nil:
-		return kept, nil
+	err := t.update(context.WithoutCancel(ctx), key, readTimeout)
+	if r, known = t.use(key); known || err == nil {
+		return r, nil
 	}
-	return kept, httpserver.Unavailable.With(
+	return r, httpserver.Unavailable.With(
 		"the device cannot reach the ledger, and has not seen this key or channel before; retry later")
 }
 
+func (t *table[K, V]) use(key K) (_ record[V], known bool) {
+	t.view.mu.Lock()
+	defer t.view.mu.Unlock()
+	r := t.records[key]
+	if r == nil {
+		return record[V]{}, false
+	}
+	r.Used = time.Now()
+	return *r, true
+}
+
+// recheck rereads a record if that is due. Concurrent calls wait for the same read, or a revoked key could overtake it.
+func (t *table[K, V]) recheck(ctx context.Context, key K) {
+	t.view.mu.Lock()
+	r := t.records[key]
+	if r == nil || age(r.checked) <= recheckAge || time.Since(t.view.failed) <= 2*RefreshInterval {
+		t.view.mu.Unlock()
+		return
+	}
+	if running := r.recheck; running != nil {
+		t.view.mu.Unlock()
+		<-running
+		return
+	}
+	r.recheck = make(chan struct{})
+	t.view.mu.Unlock()
+	_ = t.update(context.WithoutCancel(ctx), key, recheckTimeout) // the old record remains
+	t.view.mu.Lock()
+	defer t.view.mu.Unlock()
+	close(r.recheck)
+	r.recheck = nil
+}
+
 // update reads a record and stores it.
-func (t *table[K, V]) update(ctx context.Context, key K, timeout time.Duration) (r record[V], err error) {
+func (t *table[K, V]) update(ctx context.Context, key K, timeout time.Duration) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	r.checked = time.Now()
+	r := record[V]{checked: time.Now()}
 	r.Value, r.Seen, err = t.read(ctx, key)
 	if t.store(key, r, err) {
 		t.view.save()
 	}
-	return r, err
+	return err
 }
 
 func (t *table[K, V]) store(key K, r record[V], failure error) (changed bool) {
@@ -148,8 +175,8 @@ func (t *table[K, V]) store(key K, r record[V], failure error) (changed bool) {
 		if old.checked.After(r.checked) { // overtaken by a later read
 			return false
 		}
-		changed, r.Used = old.Value != r.Value, old.Used
-		*old = r
+		changed = old.Value != r.Value
+		old.Value, old.Seen, old.checked = r.Value, r.Seen, r.checked
 		return changed
 	case r.Value == zero:
 		return false
@@ -165,7 +192,7 @@ func (t *table[K, V]) store(key K, r record[V], failure error) (changed bool) {
 
 // Refresh rereads all records, so that an outage finds them current.
 func (v *View) Refresh(ctx context.Context) error {
-	if _, err := v.self.update(ctx, v.device(), readTimeout); err != nil {
+	if err := v.self.update(ctx, v.device(), readTimeout); err != nil {
 		return err
 	}
 	defer v.save()
@@ -182,11 +209,20 @@ func (t *table[K, V]) refresh(ctx context.Context) error {
 		if err := t.limiter.Wait(ctx); err != nil {
 			return err
 		}
-		if _, err := t.update(ctx, key, readTimeout); err != nil {
+		if err := t.update(ctx, key, readTimeout); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// Evict drops a closed channel. It must precede pruning the channel's total, or old promises could pay again.
+func (v *View) Evict(channel direct.ID) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if r := v.channels.records[channel]; r != nil { // Refresh deletes it, so a read in progress cannot restore it
+		r.Value, r.checked = Channel{}, time.Now()
+	}
 }
 
 func (v *View) device() direct.ID {

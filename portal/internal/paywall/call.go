@@ -50,6 +50,15 @@ func (c *call) serve() (err error) {
 	if err := c.readBody(); err != nil {
 		return err
 	}
+	if c.r.ContentLength != 0 && c.caller.Account != 0 { // a slow upload must not outlast a revocation or a sale
+		if err := c.authorize(); err != nil {
+			return err
+		}
+	}
+	return c.serveOnce()
+}
+
+func (c *call) serveOnce() (err error) {
 	key := c.r.Header.Get(direct.KeyHeader)
 	if key == "" || c.caller.Account == 0 {
 		return c.sell()
@@ -68,6 +77,9 @@ func (c *call) serve() (err error) {
 	if earlier.Sequence != 0 {
 		return c.replay(earlier)
 	}
+	if t := c.unrecorded.Load(); t != nil && c.public() && t.After(completeSince) {
+		completeSince = *t
+	}
 	if ms, err := strconv.ParseUint(c.r.Header.Get(direct.RetryHeader), 10, 32); err == nil &&
 		c.arrived.Sub(completeSince) <= time.Duration(ms)*time.Millisecond+maxTransit {
 		return errUnknown
@@ -82,16 +94,19 @@ func digestOf(line string, body []byte) digest {
 	return digest(h.Sum(nil))
 }
 
+func (c *call) public() bool { return c.route.Price == 0 && !c.route.Owner }
+
 func (c *call) authorize() (err error) {
 	if c.route, err = c.Terms.Routes.Match(c.r.Method, c.r.URL); err != nil {
 		return err
 	}
 	c.caller, err = c.identify(c.r)
 	switch retry := c.r.Header.Get(direct.RetryHeader) != ""; {
-	case c.route.Price == 0 && !c.route.Owner && direct.Is(err, httpserver.Unavailable):
+	case c.public() && direct.Is(err, httpserver.Unavailable):
 		if c.caller = (identity{}); retry { // an anonymous call has no journal
 			return errUnknown
 		}
+		c.unrecorded.Store(new(time.Now()))
 	case err != nil:
 		return err
 	case c.route.Owner && !c.caller.owner:
@@ -115,10 +130,10 @@ func (c *call) readBody() (err error) {
 	if size < 0 {
 		size = direct.MaxBody
 	}
-	if !c.route.Owner && c.r.Header.Get(direct.PromiseHeader) == "" || c.caller.Account == 0 {
-		budget = c.freeBodies
-	}
 	if size > smallBody && size <= direct.MaxBody {
+		if c.public() || c.route.Price > 0 && c.verifyPromise() != nil {
+			budget = c.freeBodies
+		}
 		ctx, cancel := context.WithTimeout(c.r.Context(), httpserver.ReadTimeout)
 		defer cancel()
 		if budget.Acquire(ctx, size) != nil {
@@ -183,23 +198,31 @@ func (c *call) sell() error {
 	return c.execute(abandoned)
 }
 
-func (c *call) admit(interrupt func()) (release func(), err error) {
+func (c *call) verifyPromise() (err error) {
 	text := c.r.Header.Get(direct.PromiseHeader)
 	if text == "" || c.r.Header.Get(direct.PriceHeader) != strconv.FormatUint(c.route.Price, 10) {
-		return nil, c.unpaid()
+		return c.unpaid()
 	}
 	if c.promise, err = direct.ParsePromise(text); err != nil {
-		return nil, httpserver.BadRequest.With("%s: %v", direct.PromiseHeader, err)
+		return httpserver.BadRequest.With("%s: %v", direct.PromiseHeader, err)
 	}
-	// The first check keeps strangers from holding the channel. The second covers the time spent waiting for it.
 	p, ctx := &c.promise, c.r.Context()
 	channel, err := c.View.Channel(ctx, direct.ID(p.Channel), c.caller.key, p.Cum)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	if !c.scheme.Verify(channel.PayerKey, market.PromiseMessage(channel.Chain, p.Channel, p.Cum), p.Sig[:]) {
-		return nil, httpserver.Forbidden.With("the promise is not signed with the key that opened the channel")
+		return httpserver.Forbidden.With("the promise is not signed with the key that opened the channel")
 	}
+	return nil
+}
+
+// admit checks the channel twice: first so that strangers cannot hold it, and again after waiting for it.
+func (c *call) admit(interrupt func()) (release func(), err error) {
+	if err := c.verifyPromise(); err != nil {
+		return nil, err
+	}
+	p, ctx := &c.promise, c.r.Context()
 	held, release, err := c.Promises.Hold(ctx, p.Channel, interrupt)
 	if err != nil {
 		return nil, err
@@ -212,7 +235,9 @@ func (c *call) admit(interrupt func()) (release func(), err error) {
 	case p.Cum-total < c.route.Price:
 		err = direct.PaymentRequired.With("the call costs %d, but the promise adds only %d", c.route.Price, p.Cum-total)
 	default:
-		_, err = c.View.Channel(ctx, direct.ID(p.Channel), c.caller.key, p.Cum)
+		if _, err = c.identify(c.r); err == nil {
+			_, err = c.View.Channel(ctx, direct.ID(p.Channel), c.caller.key, p.Cum)
+		}
 	}
 	if err != nil {
 		release()

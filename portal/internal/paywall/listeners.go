@@ -7,6 +7,9 @@ import (
 	"crypto/tls"
 	"log/slog"
 	"net"
+	"net/http"
+	"net/netip"
+	"sync"
 
 	"github.com/anacrolix/chansync"
 	"golang.org/x/net/netutil"
@@ -16,14 +19,43 @@ import (
 	"github.com/edgebft/edgebft/portal/internal/direct"
 )
 
-// maxConnections is the limit of each listener. Further connections wait.
-const maxConnections = 512
+const (
+	// maxConnections is the limit of each listener. Further connections wait.
+	maxConnections = 512
+	// maxPerAddress keeps one host from taking them all. The portal limits the tunnels.
+	maxPerAddress = maxConnections / 4
+)
+
+// limitAddresses returns an http.Server.ConnState that closes the connections above maxPerAddress.
+func limitAddresses() func(net.Conn, http.ConnState) {
+	var mu sync.Mutex
+	open := make(map[netip.Addr]int)
+	return func(c net.Conn, state http.ConnState) {
+		remote, ok := c.RemoteAddr().(*net.TCPAddr)
+		if !ok {
+			return
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		switch host := remote.AddrPort().Addr(); state {
+		case http.StateNew:
+			if open[host]++; open[host] > maxPerAddress {
+				_ = c.Close()
+			}
+		case http.StateClosed:
+			if open[host]--; open[host] == 0 {
+				delete(open, host)
+			}
+		}
+	}
+}
 
 // Serve serves the listeners with the device's private key until the server's context ends, and closes them.
 func (s *Server) Serve(seed [32]byte, listeners ...net.Listener) error {
 	defer s.closeIdle()
 	server, config := httpserver.New(s), direct.ServerTLS(seed)
 	server.ErrorLog = slog.NewLogLogger(s.Logger.Handler(), slog.LevelDebug) // anyone can cause handshake errors
+	server.ConnState = limitAddresses()
 	group, ctx := errgroup.WithContext(s.ctx)
 	for _, l := range listeners {
 		group.Go(func() error { return server.Serve(tls.NewListener(netutil.LimitListener(l, maxConnections), config)) })

@@ -21,6 +21,7 @@ import (
 	"net/http"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/semaphore"
@@ -69,6 +70,8 @@ type Server struct {
 	journals         journals
 	running          sync.RWMutex // read-locked by each handler, and locked after the shutdown
 	upstreamWarnings rate.Sometimes
+	// unrecorded is the time of the last free call that has no journal entry, because the ledger was unreachable.
+	unrecorded atomic.Pointer[time.Time]
 	// The budgets for request bodies are separate, so that free calls cannot block the others.
 	bodies, freeBodies *semaphore.Weighted
 }
@@ -175,8 +178,8 @@ func (s *Server) identify(r *http.Request) (identity, error) {
 	if err != nil || !ok {
 		return identity{}, err
 	}
-	if key == self.OwnerKey {
-		return identity{lastseen.Caller{Account: self.Owner}, key, true}, nil
+	if key == self.OwnerKey && !self.OwnerCaller.Revoked {
+		return identity{self.OwnerCaller, key, true}, nil
 	}
 	caller, err := s.View.Caller(r.Context(), key)
 	return identity{caller, key, false}, err

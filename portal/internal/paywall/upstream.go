@@ -78,7 +78,8 @@ func (u *Upstream) forward(ctx context.Context, in *http.Request, body []byte, c
 var (
 	privateNames = []string{
 		"idempotency-key", "connection", "expect", "keep-alive", "te", "trailer", "transfer-encoding", "upgrade",
-		"forwarded", "x-real-ip", "x-method-override", "x-rewrite-url",
+		"forwarded", "x-real-ip", "x-method-override", "x-rewrite-url", "script-name", "x-script-name", "path-info",
+		"remote-user",
 	}
 	privatePrefixes = []string{"edgebft-", "proxy", "x-forwarded-", "x-http-method", "x-original-"}
 )

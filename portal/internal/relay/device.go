@@ -39,6 +39,9 @@ func Sell(ctx context.Context, portal string, seed [32]byte, o Offer, onLogin fu
 	if err := c.ReadJSON(&result); err != nil {
 		return err
 	}
+	if result.Refusal != nil && o.Price == 0 {
+		return fmt.Errorf("%w; if the portal is too old to relay calls, upgrade it or use --listen", result.Refusal)
+	}
 	if result.Refusal != nil {
 		return result.Refusal
 	}

@@ -1,0 +1,175 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package lastseen
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/portal/internal/direct"
+	"github.com/edgebft/edgebft/portal/internal/lastseen/ledgertest"
+)
+
+const tooOld = "half the settlement period"
+
+type fixture struct {
+	*testing.T
+	*ledgertest.Ledger
+	view *View
+}
+
+func run(t *testing.T, name string, test func(*fixture)) {
+	t.Run(name, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
+			f := &fixture{T: t, Ledger: ledgertest.New()}
+			f.view = New(f.Ledger, ledgertest.Key(ledgertest.Device), t.TempDir(), slog.New(slog.DiscardHandler))
+			require.NoError(t, f.view.Start(t.Context(), ledgertest.DeviceID))
+			require.NoError(t, f.pay())
+			test(f)
+		})
+	})
+}
+
+func (f *fixture) pay() error {
+	key := ledgertest.Key(ledgertest.Payer)
+	_, self := f.view.Self(f.Context())
+	_, caller := f.view.Caller(f.Context(), key)
+	_, channel := f.view.Channel(f.Context(), ledgertest.ChannelID, key, 1)
+	return cmp.Or(self, caller, channel)
+}
+
+func (f *fixture) restart(edit func(*file)) bool {
+	name, stored := filepath.Join(f.view.dir, fileName), new(file)
+	data, err := os.ReadFile(name)
+	require.NoError(f, errors.Join(err, json.Unmarshal(data, stored)))
+	edit(stored)
+	data, err = json.Marshal(stored)
+	require.NoError(f, errors.Join(err, os.WriteFile(name, data, 0o600)))
+	f.view = New(f.Ledger, f.view.key, f.view.dir, f.view.log)
+	return f.view.Load()
+}
+
+func TestViewAcceptsPromisesForHalfThePeriod(t *testing.T) {
+	for name, outage := range map[string]func(f *fixture, ms string){
+		"portal down": func(f *fixture, _ string) { f.Down.Store(true) },
+		"no ticks":    func(f *fixture, ms string) { f.Set("/v1/status", "behind", ms) },
+		"no blocks":   func(f *fixture, ms string) { f.Set("/v1/status", "certificateAge", ms) },
+		"no proof":    func(f *fixture, ms string) { f.Set("/v1/status", "provedAge", ms) },
+		"portal restarted with an old state and clock": func(f *fixture, _ string) {
+			f.Set("/v1/status", "certificateAge", nil)
+			require.NoError(f, f.view.Start(f.Context(), ledgertest.DeviceID))
+		},
+	} {
+		run(t, name, func(f *fixture) {
+			start := time.Now()
+			at := func(d time.Duration) (direct, relayed error) {
+				time.Sleep(time.Until(start.Add(d)))
+				outage(f, fmt.Sprint(d.Milliseconds()))
+				return f.pay(), f.view.CheckPeriod(f.Context(), 3_600_000)
+			}
+			require.NoError(f, errors.Join(at(30*time.Minute-10*time.Second)))
+			paid, relayed := at(30 * time.Minute)
+			require.ErrorContains(f, paid, tooOld)
+			require.ErrorContains(f, relayed, tooOld)
+			f.view.client = ledgertest.New()
+			require.NoError(f, f.pay())
+		})
+	}
+}
+
+func TestViewAfterARestartWithoutAPortal(t *testing.T) {
+	if readBootClock().ID == "" {
+		t.Skip("needs the boot clock of Linux")
+	}
+	for name, c := range map[string]struct {
+		edit    func(*file)
+		accepts bool
+	}{
+		"soon":           {func(s *file) { s.Boot.Seconds -= 600 }, true},
+		"late":           {func(s *file) { s.Boot.Seconds -= 1200 }, false},
+		"reboot":         {func(s *file) { s.Boot.ID = "other" }, false},
+		"clock ran back": {func(s *file) { s.Boot.Seconds += 1e6 }, false},
+	} {
+		run(t, name, func(f *fixture) {
+			f.Down.Store(true)
+			time.Sleep(10 * time.Minute)
+			for _, edit := range []func(*file){c.edit, func(*file) {}} {
+				f.view.save()
+				require.True(f, f.restart(edit))
+				if err := f.pay(); c.accepts {
+					require.NoError(f, err)
+				} else {
+					require.ErrorContains(f, err, tooOld)
+				}
+			}
+			require.False(f, f.restart(func(s *file) { s.Self.Key[0]++ }))
+		})
+	}
+}
+
+func TestViewKeepsRefusals(t *testing.T) {
+	run(t, "claim", func(f *fixture) {
+		require.NoError(f, MarkClosed(f.view.dir, ledgertest.ChannelID))
+		require.NoError(f, f.view.Refresh(f.Context()))
+		require.True(f, f.restart(func(*file) {}))
+		require.ErrorContains(f, f.pay(), "settling or closed")
+	})
+	run(t, "eviction", func(f *fixture) {
+		f.Down.Store(true)
+		f.view.Evict(ledgertest.ChannelID)
+		require.ErrorContains(f, f.pay(), "no channel")
+	})
+	run(t, "revocation of an idle caller", func(f *fixture) {
+		f.Set(ledgertest.DeviceKeyPath(ledgertest.Payer), "revoked", true)
+		require.NoError(f, f.view.Refresh(f.Context()))
+		f.Down.Store(true)
+		require.True(f, f.restart(func(*file) {}))
+		require.ErrorContains(f, f.pay(), "revoked")
+	})
+	run(t, "concurrent calls", func(f *fixture) {
+		f.Set(ledgertest.DevicePath, "revoked", true)
+		time.Sleep(5*time.Second + 1)
+		results := make(chan error, 3)
+		for range 3 {
+			go func() { results <- f.pay() }()
+		}
+		for _, err := range []error{<-results, <-results, <-results} {
+			require.ErrorContains(f, err, "revoked")
+		}
+	})
+}
+
+func TestViewLimitsReads(t *testing.T) {
+	run(t, "strangers", func(f *fixture) {
+		f.Reads.Store(0)
+		var calls sync.WaitGroup
+		for i := range byte(200) {
+			calls.Go(func() { _, _ = f.view.Caller(f.Context(), direct.Key{i, 1}) })
+		}
+		synctest.Wait()
+		require.NoError(f, f.pay())
+		calls.Wait()
+		require.LessOrEqual(f, f.Reads.Load(), int64(4*readRate))
+		require.Len(f, f.view.callers.records, 1)
+	})
+	run(t, "outage", func(f *fixture) {
+		f.Down.Store(true)
+		f.Reads.Store(0)
+		for range 10 {
+			time.Sleep(10 * time.Second)
+			require.NoError(f, f.pay())
+		}
+		require.EqualValues(f, 1, f.Reads.Load())
+	})
+}

@@ -1,0 +1,76 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package relay
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"path"
+	"sync/atomic"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/internal/harness/testenv"
+	"github.com/edgebft/edgebft/protocols/auth"
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+func TestTunnelDeliversEverythingBeforeItCloses(t *testing.T) {
+	var r Relay
+	ctx, seed := t.Context(), [32]byte{2}
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, request *http.Request) {
+		var refusal *Refusal
+		switch last := path.Base(request.URL.Path); last {
+		case "seller":
+			r.Serve(w, request, market.ID{}, auth.RealApp().Public(seed), 2)
+		case "tunnel":
+			refusal = r.Tunnel(w, request, r.Seller(2))
+		default:
+			refusal = r.Join(w, request, last)
+		}
+		if refusal != nil {
+			w.WriteHeader(refusal.Status)
+			_ = json.NewEncoder(w).Encode(refusal)
+		}
+	}))
+	defer server.Close()
+	data, online, tokens := bytes.Repeat([]byte("sunny"), 1<<20), make(chan struct{}), make(chan string, 1)
+	var accepted atomic.Bool
+	go func() {
+		_ = Sell(ctx, server.URL, seed, Offer{Calls: true}, func() { close(online) }, func(_ context.Context, q *Request) Reply {
+			if tokens <- q.Tunnel; accepted.Swap(true) {
+				return Reply{}
+			}
+			if c, err := AcceptTunnel(ctx, server.URL, q.Tunnel); err == nil {
+				go func() {
+					defer c.Close()
+					_, _ = c.Write(data)
+				}()
+			}
+			return Reply{}
+		})
+	}()
+	<-online
+	c, err := DialTunnel(ctx, server.URL, market.ID{})
+	require.NoError(t, err)
+	got, err := io.ReadAll(c)
+	require.NoError(t, err)
+	require.True(t, bytes.Equal(data, got))
+
+	used := <-tokens
+	_, err = DialTunnel(ctx, server.URL, market.ID{})
+	require.ErrorContains(t, err, "did not accept")
+	for _, token := range []string{used, <-tokens} {
+		_, err = AcceptTunnel(ctx, server.URL, token)
+		require.ErrorContains(t, err, "no payer is waiting")
+	}
+	testenv.Eventually(t, "the end of both tunnels", func() bool { return r.Seller(2).tunnels.Load() == 0 })
+	r.Seller(2).tunnels.Store(maxTunnels)
+	_, err = DialTunnel(ctx, server.URL, market.ID{})
+	require.ErrorContains(t, err, "already has")
+}
