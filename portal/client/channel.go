@@ -214,8 +214,11 @@ func (c *Channel) Pay(ctx context.Context) (Sale, error) {
 			return Sale{}, err
 		}
 		signed[cum] = true
+		before := c.last
 		s, err := c.promise(ctx, "promises", cum)
 		switch p := problem(err); {
+		case err == nil && s.Cum > 0 && signed[s.Cum] && (s.Count == 0 || s.Count == before.Count && s.Time == before.Time):
+			return Sale{}, errors.New("the device used the promise for a call on the same channel; buy the reading again")
 		case err == nil && s.Cum > 0 && signed[s.Cum]:
 			return s, nil
 		case err == nil: // resumed, or overtaken by another process

@@ -142,6 +142,8 @@ func TestReadingsAndCallsShareAChannel(t *testing.T) {
 	s.buy(c, 3)
 	s.expect(http.StatusPaymentRequired, c, 3)
 	s.expect(http.StatusOK, c, 6)
+	_, err := c.Pay(t.Context())
+	require.ErrorContains(t, err, "used the promise for a call", "the last reading is not a new one")
 	s.buy(c, 9)
 	require.Empty(t, s.relay.Traffic(), "the portal saw no reading")
 	stopListening()

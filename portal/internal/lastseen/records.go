@@ -59,24 +59,26 @@ func (v *View) get(ctx context.Context, into any, format string, args ...any) er
 	return err
 }
 
-var errUnconfirmed = errors.New("the portal has not reached the validators since it started")
+var errUnconfirmed = errors.New("the portal is cut off from the validators, and has no proof of its state's age")
 
 // readStatus returns the chain, and a time at which the portal's state was current. A portal that has lost its
-// connection to the validators still responds, with an old state. After its restart, only its wall clock dates that
-// state, so seen is zero.
+// connection to the validators still responds, with an old state. After a restart it has no proof, and only its wall
+// clock dates that state, so seen is zero.
 func (v *View) readStatus(ctx context.Context) (chain uint32, seen time.Time, err error) {
 	var s struct {
-		Chain                     uint32
-		Behind                    uint64  `json:",string"`
-		CertificateAge, ProvedAge *uint64 `json:",string"`
-		Validators, Follower      *struct{}
+		Chain                  uint32
+		Behind, CertificateAge uint64  `json:",string"`
+		ProvedAge              *uint64 `json:",string"`
+		Validators             *struct{ Up, All int }
+		Follower               *struct{ Uplink string }
 	}
 	asked := time.Now()
 	err = v.client.Get(ctx, "/v1/status", &s)
-	if cmp.Or(s.Validators, s.Follower) != nil && cmp.Or(s.CertificateAge, s.ProvedAge) == nil {
+	cutOff := s.Validators != nil && 2*s.Validators.Up <= s.Validators.All || s.Follower != nil && s.Follower.Uplink != "up"
+	if cutOff && s.ProvedAge == nil {
 		return s.Chain, time.Time{}, err
 	}
-	ms := max(s.Behind, *cmp.Or(s.CertificateAge, &s.Behind), *cmp.Or(s.ProvedAge, &s.Behind))
+	ms := max(s.Behind, s.CertificateAge, *cmp.Or(s.ProvedAge, &s.Behind))
 	return s.Chain, asked.Add(-milliseconds(ms)), err
 }
 

@@ -66,8 +66,11 @@ func TestViewAcceptsPromisesForHalfThePeriod(t *testing.T) {
 		"no ticks":    func(f *fixture, ms string) { f.Set("/v1/status", "behind", ms) },
 		"no blocks":   func(f *fixture, ms string) { f.Set("/v1/status", "certificateAge", ms) },
 		"no proof":    func(f *fixture, ms string) { f.Set("/v1/status", "provedAge", ms) },
+		"follower restarted": func(f *fixture, _ string) {
+			f.Set("/v1/status", "follower", map[string]string{"uplink": "down"})
+		},
 		"portal restarted with an old state and clock": func(f *fixture, _ string) {
-			f.Set("/v1/status", "certificateAge", nil)
+			f.Set("/v1/status", "validators", map[string]int{"up": 1, "all": 4})
 			require.NoError(f, f.view.Start(f.Context(), ledgertest.DeviceID))
 		},
 	} {

@@ -89,7 +89,7 @@ func (f *fixture) start(c Config) {
 	})
 	f.Cleanup(f.stop)
 	for n, config := range callers() {
-		f.links[byte(n)] = &http.Transport{DialContext: pipes.dial, TLSClientConfig: config}
+		f.links[byte(n)] = &http.Transport{DialContext: pipes.dial, TLSClientConfig: config, DisableCompression: true}
 	}
 }
 

@@ -58,7 +58,7 @@ type Ledger struct {
 // New returns a current ledger.
 func New() *Ledger {
 	l := &Ledger{records: map[string]map[string]any{
-		"/v1/status": {"chain": Chain, "validators": struct{}{}, "behind": "0", "certificateAge": "0"},
+		"/v1/status": {"chain": Chain, "validators": map[string]int{"up": 3, "all": 4}},
 		DevicePath:   {"key": Key(Device), "owner": "3"},
 		ChannelPath: {
 			"state": "open", "payer": "1", "payee": "2", "owner": "3", "deposit": "10000", "settleMs": "3600000",
