@@ -29,7 +29,12 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-func TestMain(m *testing.M) { testenv.Main(m) }
+func TestMain(m *testing.M) {
+	if job := os.Getenv(payerVariable); job != "" {
+		panic(payUntilKilled(job))
+	}
+	testenv.Main(m)
+}
 
 // Accounts and money of a trial genesis.
 const (

@@ -1,0 +1,89 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package payer
+
+import (
+	"fmt"
+	"net/http"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/internal/harness/testenv"
+	"github.com/edgebft/edgebft/portal/internal/direct"
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+func TestSoldDeviceGetsAChannelThatPaysItsNewOwner(t *testing.T) {
+	f := newFixture(t)
+	f.buy(1)
+	var record struct{ Head direct.Key }
+	require.NoError(t, f.api.Get(t.Context(), fmt.Sprintf("/v1/devices/%x", f.id), &record))
+	f.send(owner, &market.OwnershipTransfer{Device: f.id, PrevLink: market.Hash(record.Head), To: nextOwner},
+		market.Signer{Role: market.RoleCounterparty, Account: nextOwner, Seed: [32]byte{nextOwner}})
+	f.device.Owner = &[32]byte{nextOwner}
+	f.start()
+	f.call("/ten", "200 for 10, maker 1, owner 5")
+	paid := map[uint64]uint64{}
+	for _, c := range f.channels() {
+		require.NoError(t, c.Close(t.Context()))
+		paid[c.Owner] += c.Paid + c.Claimed
+	}
+	require.Equal(t, map[uint64]uint64{owner: 2, nextOwner: 10}, paid)
+}
+
+func TestRunningPayerFollowsAReplacedDeviceKey(t *testing.T) {
+	f := newFixture(t)
+	f.buy(1)
+	f.device.Key = [32]byte{99}
+	f.send(owner, &market.DeviceRekey{Device: f.id, Key: keyOf(99)},
+		market.Signer{Role: market.RoleDevice, Seed: f.device.Key})
+	require.Contains(t, outcome(f.newPayer(f.dir), f.request("/forecast")), direct.ErrWrongKey.Error())
+	f.startDevice()
+	f.buy(1)
+	f.requireSpent(4)
+}
+
+func TestReplacedPayerKeyContinuesInItsDirectory(t *testing.T) {
+	f := newFixture(t)
+	f.buy(1)
+	f.send(buyer, &market.AccountRekey{Account: buyer, Key: keyOf(99), Scheme: market.SchemeEd25519},
+		market.Signer{Role: market.RoleNewKey, Seed: [32]byte{99}})
+	f.start()
+	f.call("/forecast", "403 for 0")
+	f.seed = [32]byte{99}
+	f.restartPayer()
+	f.buy(1)
+	f.start()
+	testenv.Eventually(t, "the device claims the old key's channel", func() bool { return f.earned(owner) == 2 })
+	f.requireSpent(4)
+}
+
+func TestRevokedDeviceStaysRefusedDuringAnOutage(t *testing.T) {
+	f := newFixture(t)
+	f.buy(1)
+	f.send(maker, &market.DeviceRevoke{Device: f.id})
+	for range 2 {
+		f.restartPayer()
+		f.call("/forecast", "was revoked")
+		f.onRequest.Store(new(portalDown))
+	}
+	require.Contains(t, outcome(f.newPayer(t.TempDir()), f.request("/forecast")), "needs a portal")
+	require.EqualValues(t, 1, f.executed.Load())
+}
+
+func TestWrongKeyAtTheAddressFallsBackToTheTunnel(t *testing.T) {
+	f := newFixture(t)
+	f.buy(1)
+	first := f.channel().ID
+	f.replaceDevice(99, func(http.ResponseWriter, *http.Request) { t.Error("the wrong peer got a request") })
+	f.call("/forecast", direct.ErrWrongKey.Error())
+	f.device.Listen, f.device.Owner = "", nil // the description keeps the address
+	f.startDevice()
+	f.call("/forecast", bought+" maker 1, owner 3, via "+f.portal)
+	require.Equal(t, first, f.channel().ID)
+	f.device.Listen, f.device.Owner = f.freeAddress(), &[32]byte{owner}
+	f.start()
+	f.call("/forecast", "via "+f.device.Listen)
+	f.requireSpent(6)
+}

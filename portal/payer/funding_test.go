@@ -1,0 +1,176 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package payer
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/internal/harness/testenv"
+	"github.com/edgebft/edgebft/portal/internal/agent"
+	"github.com/edgebft/edgebft/portal/internal/order"
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+func TestChannelIsRefilledAndReplacedAfterADay(t *testing.T) {
+	for _, rules := range []uint8{1, 5, 6, market.MaxRules()} {
+		t.Run(fmt.Sprint("rules ", rules), func(t *testing.T) {
+			f := newFixture(t, withFee, func(g *market.Genesis) { g.Rules = rules })
+			f.limit(1000, 8)
+			f.buy(4)
+			first := f.channel()
+			require.EqualValues(t, 14, first.Deposit)
+			f.backdate()
+			f.buy(3)
+			require.NotEqual(t, first.ID, f.channel().ID)
+			f.requireSpent(7*2 + 3)
+		})
+	}
+}
+
+func TestFeeIsPaidOnlyIfTheLimitAlsoCoversTheCall(t *testing.T) {
+	f := newFixture(t, withFee)
+	f.limit(2, 8)
+	f.call("/forecast", "daily limit")
+	require.Zero(t, f.earned(buyer))
+	f.limit(9, 8)
+	f.buy(4) // the last call skips the refill
+	f.requireSpent(9)
+}
+
+func TestSmallBalanceIsSpentCompletely(t *testing.T) {
+	f := newFixture(t, func(g *market.Genesis) { g.Accounts[buyer-1].Balance = 12 })
+	f.buy(1)
+	require.EqualValues(t, 6, f.channel().Deposit)
+	f.buy(5)
+	f.call("/forecast", "transfer tokens to it")
+	f.send(owner, &market.Transfer{To: buyer, Amount: 2})
+	f.buy(1)
+}
+
+func TestClaimedChannelIsReplaced(t *testing.T) {
+	f := newFixture(t)
+	claims := agent.ChannelClaims{User: agent.User{Portal: f.api.URL(), Key: [32]byte{owner}}, Promises: f.device.Promises}
+	f.buy(1)
+	require.NoError(t, claims.Run(t.Context()))
+	f.call("/ten", "200 for 10") // the refused promise is void, and leaves the whole limit
+	claims.Key = f.device.Key    // its claim leaves the channel settling
+	require.NoError(t, claims.Run(t.Context()))
+	f.restartPayer()
+	f.call("/ten", "200 for 10")
+	claims.Key = [32]byte{owner}
+	require.NoError(t, claims.Run(t.Context()))
+	f.requireSpent(22)
+}
+
+// interrupt makes a call, and cancels it once its transaction has reached the portal.
+func (f *fixture) interrupt() {
+	ctx, cancel := context.WithCancel(f.Context())
+	sent, done := f.cluster.Sent(), make(chan string)
+	go func() { done <- outcome(f.payer, f.request("/forecast").WithContext(ctx)) }()
+	testenv.Eventually(f, "the payer sends a transaction", func() bool { return f.cluster.Sent() > sent })
+	cancel()
+	require.Contains(f, <-done, "context canceled")
+	f.restartPayer()
+}
+
+func TestInterruptedTransactionsAreCountedOnce(t *testing.T) {
+	f := newFixture(t, withFee)
+	f.limit(1000, 2)
+	for range 2 { // the opening, and a refill
+		f.cluster.Fail(order.ErrPending)
+		f.interrupt()
+		require.NoError(t, f.cluster.Release())
+		f.buy(1)
+	}
+	require.EqualValues(t, 4, f.channel().Deposit)
+	f.requireSpent(2*2 + 2)
+}
+
+func TestLostOpeningIsReplacedIfItsNonceWasUsed(t *testing.T) {
+	f := newFixture(t)
+	f.cluster.Fail(order.ErrPending)
+	f.interrupt()
+	op, err := f.account(buyer).Sign(t.Context(), &market.Transfer{To: owner, Amount: 1})
+	require.NoError(t, err)
+	_, err = f.cluster.Order(op)
+	require.NoError(t, err)
+	f.cluster.Fail(nil)
+	f.send(owner, &market.Transfer{To: buyer, Amount: 1})
+	f.buy(1)
+	require.Len(t, f.channels(), 1)
+	f.requireSpent(2)
+}
+
+func TestTwoDirectoriesWithOneKeyOpenSeparateChannels(t *testing.T) {
+	f := newFixture(t)
+	f.limit(1000, 100)
+	other := f.newPayer(t.TempDir())
+	f.onRequest.Store(new(func(r *http.Request) {
+		if r.Method == http.MethodPost { // the other opening takes the nonce, and with it the channel ID
+			f.onRequest.Store(nil)
+			assert.Contains(t, outcome(other, f.request("/forecast")), bought)
+		}
+	}))
+	f.buy(1)
+	require.Len(t, f.channels(), 2)
+	_, total := f.payments()
+	require.Equal(t, 2, total)
+}
+
+func TestOutageLeavesTheRestOfTheDeposit(t *testing.T) {
+	for name, begin := range map[string]func(*fixture){
+		"portal down": func(f *fixture) { f.onRequest.Store(new(portalDown)) },
+		"portal lacks the channel": func(f *fixture) {
+			f.onRequest.Store(new(func(r *http.Request) {
+				if strings.HasPrefix(r.URL.Path, "/v1/channels/") {
+					r.URL.Path = "/v1/channels/" + strings.Repeat("1", 32)
+				}
+			}))
+		},
+		"portal hangs": func(f *fixture) {
+			testenv.Campaign(f)
+			var waits atomic.Int64
+			f.onRequest.Store(new(func(r *http.Request) {
+				assert.LessOrEqual(f, waits.Add(1), int64(2), "one lookup and one refill")
+				<-r.Context().Done()
+			}))
+		},
+		"validators down": func(f *fixture) {
+			testenv.Campaign(f)
+			f.cluster.Fail(order.ErrPending)
+		},
+		"validators down at the replacement": func(f *fixture) {
+			f.cluster.Fail(order.ErrPending)
+			f.lag.Store(int64(time.Minute))
+			f.backdate()
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newFixture(t)
+			f.limit(1000, 14)
+			f.buy(1)
+			begin(f)
+			for range 3 {
+				f.restartPayer()
+				f.buy(2)
+			}
+			f.onRequest.Store(new(portalDown))
+			f.call("/forecast", "cannot open or refill the channel")
+			f.onRequest.Store(nil)
+			f.lag.Store(0)
+			require.NoError(t, f.cluster.Release())
+			f.buy(1)
+			require.Len(t, f.channels(), 1)
+			f.requireSpent(16)
+		})
+	}
+}
