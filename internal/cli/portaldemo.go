@@ -57,8 +57,9 @@ func portalDemoCommand(c *common) *cobra.Command {
 		Use: "demo [DIR]", Short: "run a local marketplace with simulated devices and users", Args: cobra.MaximumNArgs(1),
 		Long: `Creates a demo marketplace, starts its validators, a portal with its MQTT broker and several simulated
 devices, and prints the URL of the web page. Devices sell readings by the hour and at auction, camera providers
-compete for a verified service, and a battery pays a meter through a payment channel. Simulated users also charge
-cars, trade energy, ship parcels and buy insurance. See docs/marketplace/demo.md.
+compete for a verified service, a battery pays a meter through a payment channel, and a farm controller buys
+forecasts from a weather station. Simulated users also charge cars, trade energy, ship parcels and buy insurance.
+See docs/marketplace/demo.md.
 
 With --sites, several such marketplaces pay each other through a hub, and a payment waits through a cut uplink.
 Each has its own subdirectory of DIR.

@@ -14,6 +14,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -34,6 +35,7 @@ func TestDemo(t *testing.T) {
 		cmd.Stderr = log
 		out, err := cmd.StdoutPipe()
 		require.NoError(t, err)
+		started := time.Now()
 		require.NoError(t, cmd.Start())
 		t.Cleanup(func() { _ = cmd.Process.Kill() })
 		lines := bufio.NewScanner(out)
@@ -62,16 +64,19 @@ func TestDemo(t *testing.T) {
 			}
 		}
 		require.NoError(t, events.Body.Close())
+		checkDemoForecasts(t, url, filepath.Join(dir, "shop", "keys"), started)
 		var devices struct {
 			Items []struct {
 				CheckedIn bool
 				Hops      int
+				Device    string
 			}
 		}
 		get("/v1/devices", &devices)
-		require.Len(t, devices.Items, len(demoDevices)+len(demoSensors)+2, "with the charging station and the grid meter")
+		require.Len(t, devices.Items, len(demoDevices)+len(demoSensors)+3, "with charger, grid meter and weather station")
+		weather := fmt.Sprintf("%x", demoWeatherStation(t, filepath.Join(dir, "shop", "keys")).ID())
 		for _, d := range devices.Items {
-			require.True(t, d.CheckedIn || d.Hops > 1, "only a sale checks a device out")
+			require.True(t, d.CheckedIn || d.Hops > 1 || d.Device == weather, "only a sale checks a sensor out")
 		}
 		said, err := exec.Command(edgebft, "portal", "compare", url, url).CombinedOutput()
 		require.NoError(t, err, "%s", said)

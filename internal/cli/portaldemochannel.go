@@ -51,13 +51,9 @@ func (t *demoTown) channels(ctx context.Context) error {
 	if !now.sold {
 		d.Hour, d.Least, d.Term = 3600, 3000, time.Hour
 	}
-	sponsors := []*client.Account{meter}
-	if h.Owner != nil {
-		owner, err := client.New(t.url).Account(ctx, *h.Owner)
-		if err != nil {
-			return err
-		}
-		sponsors = append(sponsors, owner)
+	sponsors, err := t.sponsors(ctx, meter, h.Owner)
+	if err != nil {
+		return err
 	}
 	both, ctx := errgroup.WithContext(ctx)
 	both.Go(func() error { return d.Run(ctx) })
@@ -95,22 +91,33 @@ func (t *demoTown) machineAccount(ctx context.Context, name string, tokens uint6
 	return client.New(t.url).Account(ctx, o.Key)
 }
 
-// refill returns earnings to the battery until it can pay a deposit, so the same tokens circulate indefinitely. The
-// meter's account has them before rules version 6, and its owner from then on.
-func (t *demoTown) refill(ctx context.Context, battery, sponsor *client.Account) error {
+// sponsors returns the accounts with a device's earnings: its own before rules version 6, and then its owner's.
+func (t *demoTown) sponsors(ctx context.Context, device *client.Account, owner *[32]byte) ([]*client.Account, error) {
+	if owner == nil {
+		return []*client.Account{device}, nil
+	}
+	account, err := client.New(t.url).Account(ctx, *owner)
+	if err != nil {
+		return nil, err
+	}
+	return []*client.Account{device, account}, nil
+}
+
+// refill returns earnings to a buyer until it can pay a deposit, so the same tokens circulate indefinitely.
+func (t *demoTown) refill(ctx context.Context, buyer, sponsor *client.Account) error {
 	var funds [2]struct {
 		Balance uint64 `json:",string"`
 	}
-	for i, a := range []*client.Account{battery, sponsor} {
+	for i, a := range []*client.Account{buyer, sponsor} {
 		if err := client.New(t.url).Get(ctx, fmt.Sprintf("/v1/accounts/%d", a.Number), &funds[i]); err != nil {
 			return err
 		}
 	}
-	locked, err := battery.Channels(ctx)
+	locked, err := buyer.Channels(ctx)
 	missing := demoDeposit + demoFeeReserve - int64(funds[0].Balance)
 	resumed := slices.ContainsFunc(locked, func(c *client.Channel) bool { return c.State == "open" })
 	if amount := min(missing, int64(funds[1].Balance)-demoFeeReserve); err == nil && amount > 0 && !resumed {
-		_, err = sponsor.Send(ctx, &market.Transfer{To: battery.Number, Amount: uint64(amount)})
+		_, err = sponsor.Send(ctx, &market.Transfer{To: buyer.Number, Amount: uint64(amount)})
 	}
 	return err
 }

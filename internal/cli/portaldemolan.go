@@ -123,6 +123,14 @@ func (l *demoLAN) trust() error {
 	return errors.Join(os.Setenv("SSL_CERT_FILE", l.certificate), os.Setenv("NO_PROXY", "*"))
 }
 
+// host returns the address on which the broker and devices listen.
+func (l *demoLAN) host() string {
+	if l.leaf == nil {
+		return "127.0.0.1"
+	}
+	return l.hosts[0].String()
+}
+
 // urls returns the page's URLs for a listener's address.
 func (l *demoLAN) urls(address string) (urls []string) {
 	_, port, _ := net.SplitHostPort(address)

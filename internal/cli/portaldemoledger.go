@@ -78,13 +78,13 @@ func (l *demoLedger) run(ctx context.Context, onReady func()) (err error) {
 func (l *demoLedger) serve(ctx context.Context, onReady func()) error {
 	// Devices come back when the portal does, so nothing here has to end before the rest.
 	all, ctx := errgroup.WithContext(ctx)
-	o, keys, brokerHost := l.portal, l.keys(), "127.0.0.1"
+	o, keys := l.portal, l.keys()
 	if l.lan.leaf != nil {
-		o.Certificate, o.Key, brokerHost = l.lan.certificate, l.lan.key, l.lan.hosts[0].String()
+		o.Certificate, o.Key = l.lan.certificate, l.lan.key
 	}
 	names, samples := new(demoNames), &demoSamples{keys: keys, log: o.Logger}
 	if l.backing == 0 {
-		o.MQTT, o.AccountName, o.SampleDevice = demoBrokerAddress(l.dir, brokerHost), names.of, samples.next
+		o.MQTT, o.AccountName, o.SampleDevice = demoBrokerAddress(l.dir, l.lan.host()), names.of, samples.next
 	}
 	start := func(name string, run func(context.Context) error) { all.Go(demoPart(ctx, o.Logger, name, run)) }
 	o.Ready = func(address string) {
@@ -97,7 +97,7 @@ func (l *demoLedger) serve(ctx context.Context, onReady func()) error {
 		}
 		start("account names", func(ctx context.Context) error { return names.follow(ctx, keys, url) })
 		all.Go(func() error { return demoRegistrar(ctx, l.c, l.dir, keys, url, o.Logger) })
-		all.Go(func() error { return demoMarkets(ctx, l.c, l.dir, keys, url, o.Logger) })
+		all.Go(func() error { return demoMarkets(ctx, l.c, l.lan, l.dir, keys, url, o.Logger) })
 		start("saving the broker's port", func(ctx context.Context) error { return demoSaveBrokerPort(ctx, l.dir, url) })
 		start("sample devices", func(ctx context.Context) error { return samples.run(ctx, url) })
 		for i := range demoDevices {

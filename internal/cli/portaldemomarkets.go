@@ -38,6 +38,8 @@ const (
 // demoTown has the people of a demo who charge, trade energy, send parcels and buy cover. The registrar opens their accounts, so those of
 // the founders stay as they are for whoever tries things out.
 type demoTown struct {
+	c              *common
+	lan            *demoLAN
 	dir, keys, url string
 	log            *slog.Logger
 	people         map[string]portal.User
@@ -45,8 +47,8 @@ type demoTown struct {
 }
 
 // demoMarkets runs them until ctx ends, if the ledger has these markets.
-func demoMarkets(ctx context.Context, c *common, dir, keys, url string, log *slog.Logger) error {
-	t := &demoTown{dir, keys, url, log, make(map[string]portal.User), make(map[string]uint64)}
+func demoMarkets(ctx context.Context, c *common, lan *demoLAN, dir, keys, url string, log *slog.Logger) error {
+	t := &demoTown{c, lan, dir, keys, url, log, make(map[string]portal.User), make(map[string]uint64)}
 	err := portal.Tier2(ctx, url)
 	if errors.Is(err, portal.ErrTier) {
 		if !c.quiet {

@@ -31,7 +31,7 @@ type demoParty struct {
 // demoFirstOrg is the first of the parties' organisations. Each has its own, because voters must be independent.
 const demoFirstOrg = 1001
 
-// services runs the cameras and thermometers, the providers and the verifiers.
+// services runs the cameras and thermometers, the weather station, the providers and the verifiers.
 func (t *demoTown) services(ctx context.Context) error {
 	maker, city := &demoParty{name: "optics", role: market.OEM, tokens: 100}, &demoParty{name: "city", tokens: 50_000}
 	providers := []*demoParty{
@@ -64,6 +64,7 @@ func (t *demoTown) services(ctx context.Context) error {
 	}
 	var all errgroup.Group
 	start := func(name string, run func(context.Context) error) { all.Go(demoPart(ctx, t.log, name, run)) }
+	start("the weather station", func(ctx context.Context) error { return t.weather(ctx, maker.Key) })
 	story := &demoCameraStory{client: city, auditor: auditor.Key, log: t.log}
 	if hires {
 		start("the city's camera service", story.run)

@@ -3,7 +3,9 @@
 package golden
 
 import (
+	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -11,6 +13,7 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/deploy"
 	"github.com/edgebft/edgebft/experiments/run"
+	"github.com/edgebft/edgebft/internal/app/founders"
 	"github.com/edgebft/edgebft/internal/harness/testenv"
 	"github.com/edgebft/edgebft/portal/client"
 )
@@ -46,6 +49,12 @@ func TestDemo(t *testing.T) {
 		require.Equal(t, want.Status, status)
 		var devices struct{ Items []portalDevice }
 		p.get("/v1/devices", &devices)
+		// The demo adds its weather station to the ledger of a release that lacks it.
+		if seed, err := founders.ReadSeed(filepath.Join(dir, "keys", "weather-station.key")); err == nil {
+			devices.Items = slices.DeleteFunc(devices.Items, func(d portalDevice) bool {
+				return d.Key == fmt.Sprintf("%x", [32]byte(seed.Public())) && !slices.Contains(want.Devices, d)
+			})
+		}
 		require.Equal(t, want.Devices, devices.Items)
 		whole(t, c)
 	})

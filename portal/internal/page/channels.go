@@ -21,6 +21,7 @@ const recentChannels = 6
 type channelsView struct {
 	*scope
 	Offers   sheet[readingOffer]
+	Calls    sheet[callOffer]
 	Channels sheet[*channelCard]
 }
 
@@ -34,6 +35,8 @@ type channelCard struct {
 	ID     market.ID
 	Status string
 	Seller *named // nil unless the payee is a device
+	// Direct reports that the seller also accepts promises that no portal sees.
+	Direct bool
 	// Promises are the latest that passed through this portal, newest first.
 	Promises []relay.Payment
 	// Steps are the channel's changes in the ledger.
@@ -66,8 +69,13 @@ func (s *server) channels(w http.ResponseWriter, r *http.Request) {
 		}
 		offers = slices.DeleteFunc(offers, func(o relay.Offer) bool {
 			d, _ := v.Device(o.Device)
-			return d.Revoked || o.Price == 0
+			return d.Revoked
 		})
+		calls := slices.DeleteFunc(slices.Clone(offers), func(o relay.Offer) bool { return !o.Calls })
+		x.Calls = leaf(x.scope, "calls", calls, nil, func(o relay.Offer) callOffer {
+			return s.callOffer(v, r, o.Device, routesInSummary)
+		})
+		offers = slices.DeleteFunc(offers, func(o relay.Offer) bool { return o.Price == 0 })
 		x.Offers = leaf(x.scope, "offers", offers, nil, func(o relay.Offer) readingOffer {
 			return readingOffer{o, s.named(v, o.Device).Title}
 		})
@@ -107,6 +115,9 @@ func (s *server) channelCard(v *ledger.View, id market.ID, t relay.Traffic, even
 	payee, _ := v.Account(c.Payee)
 	if device, ok := v.DeviceOf(payee.Key); ok {
 		c.Seller = new(s.named(v, device))
+		d, _ := v.Device(device)
+		l := s.listingOf(d.TDHash)
+		c.Direct = l.Address != "" || len(l.Routes) > 0
 	}
 	applied := make(map[string]uint64)
 	for _, e := range slices.Backward(events) {

@@ -52,6 +52,7 @@ type single struct {
 	Owners     []hop // the present one first
 	News       []news
 	Software   *software
+	Calls      callOffer
 	// Station says that it has a tariff, and Insurable that the ledger takes covers.
 	Station, Insurable bool
 	// Hireable is set if a buyer can demand the uptime of its readings.
@@ -62,7 +63,11 @@ func (s *server) device(w http.ResponseWriter, r *http.Request) {
 	id, found := idOf(r.PathValue("device"))
 	var x single
 	if found {
-		s.ledger.View(func(v *ledger.View) { found = s.single(v, &scope{Path: r.URL.Path, query: r.URL.Query()}, id, &x) })
+		s.ledger.View(func(v *ledger.View) {
+			if found = s.single(v, &scope{Path: r.URL.Path, query: r.URL.Query()}, id, &x); found {
+				x.Calls = s.callOffer(v, r, id, maxListedRoutes)
+			}
+		})
 	}
 	if !found {
 		s.missing(w, r, "There is no such device. If it is new, it may still be pending: try again in a moment.")

@@ -104,6 +104,7 @@ type server struct {
 	mux      *http.ServeMux
 	pages    map[string]*template.Template
 	titles   titles
+	listings listings
 	sensors  sensors
 	subjects serviceSubjects
 	names    atomic.Pointer[deviceAccounts]

@@ -158,6 +158,9 @@ type device struct {
 	Owner                          person
 	Least, Rate                    uint64 // the same in numbers, for forms; Rate is 0 unless the price is for an hour
 	lat, lon                       int32
+	// CallPrices is empty unless the device sells calls. CallsOnly is set if it neither describes nor sells readings.
+	CallPrices string
+	CallsOnly  bool
 }
 
 func (s *server) deviceOf(v *ledger.View, id market.ID, d *market.Device) device {
@@ -180,6 +183,12 @@ func (s *server) deviceOf(v *ledger.View, id market.ID, d *market.Device) device
 		if milliseconds(t.UnitMS) == time.Hour {
 			x.Rate = t.UnitPrice
 		}
+	}
+	if !d.Revoked {
+		x.CallPrices = callPrices(s.listingOf(d.TDHash).Routes)
+	}
+	if x.CallsOnly = x.CallPrices != "" && !x.Sale && x.Hour == "" && s.sensorOf(d.TDHash).Broker == ""; x.CallsOnly {
+		x.Heard, x.Silent = "", false
 	}
 	return x
 }

@@ -18,7 +18,9 @@ async function sellerOf(payee) {
   const { device } = await get('/v1/device-keys/' + key).catch(() => ({ device: '' }));
   const thing = device ? await thingOf(device).catch(() => null) : null;
   const unit = Object.values(thing?.properties ?? {}).find(p => p.unit)?.unit ?? '';
-  return { device, unit, title: thing?.title ?? 'Account ' + payee };
+  const callsOnly = Boolean(thing?.['edge:direct']?.routes?.length) &&
+    await get(`/v1/devices/${device}/offer`).then(() => false, e => e.status === 404);
+  return { device, unit, callsOnly, title: thing?.title ?? 'Account ' + payee };
 }
 
 class Card {
@@ -62,7 +64,9 @@ class Card {
   }
 
   async show() {
-    if (this.payer.record.state === 'open') await this.payer.resume().catch(e => { this.problem = e.message; });
+    if (this.payer.record.state === 'open' && !this.seller.callsOnly) {
+      await this.payer.resume().catch(e => { this.problem = e.message; });
+    }
     find('my-channels').append(this.element);
     find('my-channels').hidden = false;
     this.render();
@@ -107,6 +111,9 @@ class Card {
       Object.assign(texts, { left: rest(record.paid), 'left-label': 'refunded', note });
     } else if (record.state === 'settling') {
       texts.note = `The channel awaits the final claim. You get the rest back by ${moment(this.status, record.until)}.`;
+    } else if (this.seller.callsOnly) {
+      texts.note = `The deposit of ${tokens(record.deposit)} pays for calls, which this portal does not see. ` +
+        'To list them, run “edgebft portal spending list”.';
     }
     for (const [name, text] of Object.entries(texts)) this.field(name).textContent = text;
     this.field('state').className = 'badge ' + ({ open: 'ok', settling: 'warn' }[record.state] ?? '');
@@ -118,6 +125,9 @@ class Card {
     if (last) this.button('accept').textContent = `Accept ${tokens(last.price)} per reading`;
     this.button('stop').hidden = !this.buying;
     this.button('csv').disabled = !this.readings.size;
+    if (this.seller.callsOnly) {
+      for (const e of this.element.querySelectorAll('.stats, button:not([name=close])')) e.hidden = true;
+    }
   }
 
   save() {

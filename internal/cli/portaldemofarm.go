@@ -1,0 +1,125 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"net/http"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/edgebft/edgebft/portal/client"
+	"github.com/edgebft/edgebft/portal/payer"
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+const (
+	demoForecastInterval    = time.Minute
+	demoForecastsPerChannel = 10
+	demoSpendingRetention   = 7 * 24 * time.Hour
+)
+
+// demoFarmLimits leave room for fees and restarts.
+var demoFarmLimits = payer.Limits{
+	PerCall: 5, PerDay: 2 * demoForecastPrice * uint64(24*time.Hour/demoForecastInterval), Deposit: 100,
+}
+
+// demoFarm is a farm controller that buys the weather station's forecasts.
+type demoFarm struct {
+	*demoTown
+	device  market.ID
+	station *client.Account
+	owner   *[32]byte // nil if the demo lacks the key of the station's owner
+
+	account   *client.Account
+	transport *payer.Transport
+}
+
+func (f *demoFarm) spendingDir() string { return filepath.Join(f.keys, "farm-controller.spending") }
+
+// open sets the limits only at the first start, because users may change them.
+func (f *demoFarm) open(ctx context.Context) error {
+	key, err := demoKey(f.keys, "farm-controller")
+	if err != nil {
+		return err
+	}
+	if f.account, err = f.machineAccount(ctx, "farm-controller", demoDeposit+demoFeeReserve); err != nil {
+		return err
+	}
+	f.transport = payer.New(f.url, key, f.spendingDir())
+	if _, err := os.Stat(f.spendingDir()); errors.Is(err, fs.ErrNotExist) {
+		return f.transport.SetLimits(context.WithoutCancel(ctx), demoFarmLimits)
+	}
+	return nil
+}
+
+func (f *demoFarm) run(ctx context.Context) error {
+	if err := f.open(ctx); err != nil {
+		return err
+	}
+	defer f.transport.CloseIdleConnections()
+	for calls, failing := 1, false; ; calls++ {
+		err := f.buy(ctx)
+		if calls%demoForecastsPerChannel == 0 {
+			err = errors.Join(err, f.recycle(ctx), f.pruneSpending(time.Now()))
+		}
+		if err != nil && !failing && ctx.Err() == nil {
+			f.log.Warn("the farm controller was interrupted; retrying every minute", "reason", err)
+		}
+		failing = err != nil
+		select {
+		case <-time.After(demoForecastInterval):
+		case <-ctx.Done():
+			return nil
+		}
+	}
+}
+
+func (f *demoFarm) buy(ctx context.Context) error {
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, fmt.Sprintf("edgebft://%x/forecast", f.device), nil)
+	if err != nil {
+		return err
+	}
+	response, err := f.transport.RoundTrip(request)
+	if err != nil {
+		return err
+	}
+	defer response.Body.Close()
+	body, err := io.ReadAll(response.Body)
+	if response.StatusCode != http.StatusOK {
+		return fmt.Errorf("status %d: %s", response.StatusCode, body)
+	}
+	return err
+}
+
+// recycle closes the channel, so that the page shows a claim, and returns the earnings to the controller.
+func (f *demoFarm) recycle(ctx context.Context) error {
+	channels, err := f.account.Channels(ctx)
+	for _, ch := range channels {
+		if ch.State == "open" {
+			err = errors.Join(err, ch.Close(ctx))
+		}
+	}
+	sponsors, failure := f.sponsors(ctx, f.station, f.owner)
+	for _, sponsor := range sponsors {
+		err = errors.Join(err, f.refill(ctx, f.account, sponsor))
+	}
+	return errors.Join(err, failure)
+}
+
+// pruneSpending deletes the old daily lists of payments.
+func (f *demoFarm) pruneSpending(now time.Time) error {
+	files, err := os.ReadDir(f.spendingDir())
+	for _, file := range files {
+		day, other := time.Parse(time.DateOnly+".jsonl", file.Name())
+		if other == nil && now.Sub(day) > demoSpendingRetention {
+			err = errors.Join(err, os.Remove(filepath.Join(f.spendingDir(), file.Name())))
+		}
+	}
+	return err
+}

@@ -1,0 +1,104 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package cli
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"math"
+	"net"
+	"net/http"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/edgebft/edgebft/internal/app/founders"
+	"github.com/edgebft/edgebft/internal/system/httpserver"
+	"github.com/edgebft/edgebft/portal"
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+const demoForecastPrice = 2
+
+// weather runs a weather station that sells forecasts per call, and the farm controller that buys them.
+func (t *demoTown) weather(ctx context.Context, maker [32]byte) error {
+	station, err := t.machineAccount(ctx, "weather-station", demoFeeReserve)
+	if err != nil {
+		return err
+	}
+	if _, err := t.machineAccount(ctx, "forecaster", demoFeeReserve); err != nil {
+		return err
+	}
+	h, err := demoHardware(t.keys, "weather-station", "forecaster")
+	if err != nil {
+		return err
+	}
+	if _, err := demoFollowSale(ctx, t.url, t.keys, &h); err != nil {
+		return err
+	}
+	upstream, err := net.Listen("tcp", "127.0.0.1:0") // also with --lan, where it would bypass the payment
+	if err != nil {
+		return err
+	}
+	server := httpserver.New(demoWeatherService())
+	defer server.Close()
+	go func() { _ = server.Serve(upstream) }() // the device reports a failed upstream
+	both, ctx := errgroup.WithContext(ctx)
+	d := portal.Device{
+		Portal: t.url, Key: h.Key, Maker: &maker, Owner: h.Owner, Model: demoThermometer.Model, Title: "Weather station",
+		Lat: 52518, Lon: 13411, Promises: filepath.Join(t.keys, "weather-station.promises"), Logger: t.log,
+		Listen: net.JoinHostPort(t.lan.host(), "0"), Upstream: "http://" + upstream.Addr().String(),
+		Routes: fmt.Sprintf("GET /forecast=%d,GET /status=free", demoForecastPrice),
+	}
+	d.Ready = func(id market.ID) {
+		if !t.c.quiet {
+			fmt.Fprintf(t.c.err, "Buy a forecast from the weather station:\n  %s\n", t.forecastCommand(id))
+		}
+		farm := &demoFarm{demoTown: t, device: id, station: station, owner: h.Owner}
+		both.Go(demoPart(ctx, t.log, "the farm controller", farm.run))
+	}
+	both.Go(func() error { return d.Run(ctx) })
+	return both.Wait()
+}
+
+// demoWeatherService is an ordinary web service, without any code for payments.
+func demoWeatherService() http.Handler {
+	mux := http.NewServeMux()
+	mux.HandleFunc("GET /status", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "ok") })
+	mux.HandleFunc("GET /forecast", func(w http.ResponseWriter, _ *http.Request) {
+		at := time.Now().UTC().Add(time.Hour).Truncate(time.Minute)
+		hours := float64(at.Unix()) / 3600
+		w.Header().Set("Content-Type", "application/json")
+		_ = json.NewEncoder(w).Encode(fields{
+			"time": at, "simulated": true, "celsius": math.Round(120-50*math.Cos((hours-3)*math.Pi/12)) / 10,
+			"rainPercent": math.Round(45 + 40*math.Sin(hours)),
+		})
+	})
+	return mux
+}
+
+// forecastCommand returns a shell command that works in any directory.
+func (t *demoTown) forecastCommand(device market.ID) string {
+	key := filepath.Join(t.keys, "bob"+founders.KeySuffix)
+	if absolute, err := filepath.Abs(key); err == nil {
+		key = absolute
+	}
+	command := fmt.Sprintf("edgebft portal call %x/forecast --portal %s --key %s", device, shellWord(t.url), shellWord(key))
+	if t.lan.leaf != nil {
+		return "SSL_CERT_FILE=" + shellWord(t.lan.certificate) + " " + command
+	}
+	return command
+}
+
+var plainShellWord = regexp.MustCompile(`^[\w./:-]+$`)
+
+func shellWord(text string) string {
+	if plainShellWord.MatchString(text) {
+		return text
+	}
+	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
+}

@@ -1,0 +1,77 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package cli
+
+import (
+	"crypto/x509"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/internal/harness/testenv"
+	"github.com/edgebft/edgebft/portal"
+	"github.com/edgebft/edgebft/portal/client"
+	"github.com/edgebft/edgebft/portal/payer"
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+func demoWeatherStation(t *testing.T, keys string) *portal.Hardware {
+	h, err := demoHardware(keys, "weather-station", "forecaster")
+	require.NoError(t, err)
+	return &h
+}
+
+// checkDemoForecasts checks a running demo: the controller buys, the printed command works, and tokens circulate.
+func checkDemoForecasts(t *testing.T, url, keys string, started time.Time) {
+	ctx, f := t.Context(), &demoFarm{demoTown: &demoTown{lan: new(demoLAN), keys: keys, url: url}}
+	testenv.Eventually(t, "the farm controller buys a forecast", func() (bought bool) {
+		require.NoError(t, payer.New(url, [32]byte{}, f.spendingDir()).Payments(started, func(p payer.Payment) {
+			bought = bought || p.Route == "/forecast" && !p.Unconfirmed && p.Time.After(started)
+		}))
+		return bought
+	})
+	h := demoWeatherStation(t, keys)
+	out, err := exec.Command("sh", "-c", `edgebft() { "$0" "$@"; }; `+f.forecastCommand(h.ID()), binary(t)).CombinedOutput()
+	require.NoError(t, err, "%s", out)
+	require.Contains(t, string(out), "Price 2, via 127.0.0.1:")
+	require.Contains(t, string(out), "rainPercent")
+
+	f.device, f.owner = h.ID(), h.Owner
+	f.station, err = client.New(url).Account(ctx, h.Key)
+	require.NoError(t, err)
+	require.NoError(t, f.open(ctx))
+	defer f.transport.CloseIdleConnections()
+	require.NoError(t, f.recycle(ctx))
+	var funds struct {
+		Balance int `json:",string"`
+	}
+	require.NoError(t, client.New(url).Get(ctx, fmt.Sprint("/v1/accounts/", f.account.Number), &funds))
+	require.Equal(t, demoDeposit+demoFeeReserve, funds.Balance)
+	require.NoError(t, f.buy(ctx), "on a new channel, which the next run resumes")
+}
+
+func TestDemoForecastCommandQuotesPaths(t *testing.T) {
+	lan := &demoLAN{leaf: new(x509.Certificate), certificate: "/my demo/lan.crt"}
+	town := demoTown{lan: lan, keys: "/bob's $demo", url: "https://[::1]:8080"}
+	require.Equal(t, `SSL_CERT_FILE='/my demo/lan.crt' edgebft portal call 00000000000000000000000000000000/forecast `+
+		`--portal 'https://[::1]:8080' --key '/bob'\''s $demo/bob.key'`, town.forecastCommand(market.ID{}))
+}
+
+func TestDemoFarmPrunesOnlyOldPayments(t *testing.T) {
+	f := demoFarm{demoTown: &demoTown{keys: t.TempDir()}}
+	require.NoError(t, os.Mkdir(f.spendingDir(), 0o700))
+	kept := map[string]bool{"2026-03-01.jsonl": false, "2026-03-09.jsonl": true, "00ff.channel.json": true}
+	for name := range kept {
+		require.NoError(t, os.WriteFile(filepath.Join(f.spendingDir(), name), nil, 0o600))
+	}
+	require.NoError(t, f.pruneSpending(time.Date(2026, 3, 14, 0, 0, 0, 0, time.UTC)))
+	for name, want := range kept {
+		_, err := os.Stat(filepath.Join(f.spendingDir(), name))
+		require.Equal(t, want, err == nil, name)
+	}
+}

@@ -1,0 +1,142 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package page
+
+import (
+	"cmp"
+	"encoding/hex"
+	"net/http"
+	"net/url"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/edgebft/edgebft/portal/internal/direct"
+	"github.com/edgebft/edgebft/portal/internal/ledger"
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+const (
+	maxListings = 1024 // in the cache
+	// A description may be hand-written, so the page applies a device's limits again.
+	maxListedRoutes = 64
+	maxListedPath   = 200
+	// routesInSummary is the number of a device's routes in a list of devices.
+	routesInSummary = 3
+)
+
+// listings caches the validated listings of descriptions.
+type listings struct {
+	mu     sync.Mutex
+	byHash map[market.Hash]direct.Listing
+}
+
+func (s *server) listingOf(hash market.Hash) direct.Listing {
+	c := &s.listings
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if l, ok := c.byHash[hash]; ok || s.o.Description == nil {
+		return l
+	}
+	description, err := s.o.Description(hash)
+	if err != nil { // it may be uploaded later
+		return direct.Listing{}
+	}
+	if c.byHash == nil || len(c.byHash) >= maxListings {
+		c.byHash = make(map[market.Hash]direct.Listing)
+	}
+	l := direct.ListingIn(description)
+	routes := slices.Clone(l.Routes[:min(len(l.Routes), maxListedRoutes)])
+	c.byHash[hash] = direct.Listing{Address: oneLine(l.Address), Routes: slices.DeleteFunc(routes, invalidRoute)}
+	return c.byHash[hash]
+}
+
+// invalidRoute reports whether a device would refuse the route's own method or path.
+func invalidRoute(r direct.Route) bool {
+	_, err := direct.Routes{r}.Match(cmp.Or(r.Method, http.MethodGet), &url.URL{Path: r.Path})
+	return err != nil || len(r.Path) > maxListedPath
+}
+
+// callPrices summarises the prices of the routes that anyone can call. It is empty without routes.
+func callPrices(routes direct.Routes) string {
+	var prices []uint64
+	summary := ""
+	for _, r := range routes {
+		switch {
+		case r.Owner:
+			summary = cmp.Or(summary, "owner only")
+		case r.Price == 0:
+			summary = "free"
+		default:
+			prices = append(prices, r.Price)
+		}
+	}
+	if len(prices) == 0 {
+		return summary
+	}
+	if summary = tokens(slices.Min(prices)) + " a call"; slices.Min(prices) < slices.Max(prices) {
+		return "from " + summary
+	}
+	return summary
+}
+
+// callOffer is a device's price list.
+type callOffer struct {
+	Device         market.ID
+	Title, Address string
+	Connected      bool // to this portal
+	Routes         []callRoute
+	Omitted        int
+}
+
+type callRoute struct {
+	Method, Path, Price string
+	Command             []string
+}
+
+func (s *server) callOffer(v *ledger.View, r *http.Request, id market.ID, maxRoutes int) callOffer {
+	d, _ := v.Device(id)
+	l := s.listingOf(d.TDHash)
+	o := callOffer{Device: id, Title: s.title(&d), Address: l.Address, Omitted: max(0, len(l.Routes)-maxRoutes)}
+	if s.o.Relay != nil {
+		seller := s.o.Relay.Seller(v.State.AccountOf(d.Key))
+		o.Connected = seller != nil && seller.Calls
+	}
+	for _, route := range l.Routes[:len(l.Routes)-o.Omitted] {
+		o.Routes = append(o.Routes,
+			callRoute{route.Method, escapePath(route.Path), callPrices(direct.Routes{route}), callCommand(r, id, route)})
+	}
+	return o
+}
+
+// callCommand returns the shell command for a valid route, in parts between which a line may break.
+func callCommand(r *http.Request, device market.ID, route direct.Route) []string {
+	command := []string{"edgebft portal call", hex.EncodeToString(device[:]) + escapePath(route.Path)}
+	if route.Method != "" && route.Method != http.MethodGet {
+		command = append(command, "-X "+route.Method)
+	}
+	return append(command, "--portal "+portalArgument(r), "--key YOUR.key")
+}
+
+// escapePath percent-encodes all but ASCII letters, digits and "/-_.~", so that a shell needs no quotes.
+func escapePath(path string) string {
+	return strings.ReplaceAll(strings.ReplaceAll(url.QueryEscape(path), "%2F", "/"), "+", "%20")
+}
+
+var plainHost = regexp.MustCompile(`^[\w.:\[\]-]{1,260}$`)
+
+// portalArgument returns the URL at which the visitor reached the portal, as a shell word.
+func portalArgument(r *http.Request) string {
+	origin := "http://" + r.Host
+	if r.TLS != nil || r.Header.Get("X-Forwarded-Proto") == "https" {
+		origin = "https://" + r.Host
+	}
+	switch {
+	case !plainHost.MatchString(r.Host):
+		return "URL"
+	case strings.Contains(r.Host, "["):
+		return "'" + origin + "'"
+	}
+	return origin
+}
