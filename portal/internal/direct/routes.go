@@ -94,7 +94,11 @@ func plainPath(path string) bool {
 
 // fold maps the paths that a case-insensitive server or file system treats as equal to one spelling.
 func fold(path string) string {
-	segments := strings.Split(strings.ToLower(strings.ToUpper(path)), "/")
+	path = strings.Map(func(r rune) rune { return unicode.ToLower(unicode.ToUpper(r)) }, path)
+	if !strings.ContainsAny(path, ". ") { // each call folds all routes, so the common case does not allocate
+		return path
+	}
+	segments := strings.Split(path, "/")
 	for i, s := range segments {
 		segments[i] = strings.TrimRight(s, ". ")
 	}

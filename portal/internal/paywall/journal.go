@@ -146,8 +146,10 @@ func (j *journal) lock(ctx context.Context, key digest) (unlock func(), err erro
 func (j *journal) find(key digest) (e entry, completeSince time.Time) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	if i := slices.IndexFunc(j.entries[:], func(e entry) bool { return e.Key == key }); i >= 0 {
-		e = j.entries[i]
+	for i := range j.entries {
+		if j.entries[i].Key == key {
+			return j.entries[i], j.completeSince
+		}
 	}
 	return e, j.completeSince
 }
