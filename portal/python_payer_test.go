@@ -163,7 +163,7 @@ func TestPayerInPython(t *testing.T) {
 	items := s.gate.get(channels)["items"].([]any)
 	require.Len(t, items, 1, "all calls used one channel")
 	step("replacement", s.gate.url)
-	require.EqualValues(t, 2*41, s.gate.number(fmt.Sprint("/v1/channels/", items[0].(map[string]any)["channel"]), "paid"))
+	require.EqualValues(t, 2*42, s.gate.number(fmt.Sprint("/v1/channels/", items[0].(map[string]any)["channel"]), "paid"))
 	s.buyInGo()
 
 	s.gate.Kill()

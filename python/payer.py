@@ -377,21 +377,26 @@ class _Funding:
             s.save(deposit=int(record["deposit"]))
             self.log_fee()
         if record.get("state") == "open":
-            if young and (usable or not s["signed"] and not self.channel.refused):  # the device may be behind
+            unseen = not s["signed"] and not self.channel.refused  # the device's portal may be behind
+            if (usable or unseen) and (young or not self.can_replace()):
                 s["deposit"] = int(record["deposit"])
                 return self.refill()
-            record = self.close(usable)
+            record = self.close()
         paid = max(int(record.get("paid", 0)), int(record.get("claimed", 0)))
         if record.get("state") == "closed" and paid < s["signed"]:  # the unclaimed part of the promises is void
             self.channel.risked -= min(self.channel.risked, s["signed"] - paid)
         self.drop(paid)
 
-    def close(self, usable: bool) -> dict[str, Any]:
-        self.check_fees(2)  # of settling and of opening
-        if usable:  # the device stops accepting the channel even if its claim fails
+    def can_replace(self) -> bool:
+        """After a request to close, the device refuses the old channel even if its claim fails."""
+        with suppress(*FAILED):
             self.amount(0)
-            if int(self.ledger.ask("/v1/status").get("behind", 0)) > MAX_LAG_MS:
-                raise PaymentError("the ledger is down")
+            self.check_fees(2)
+            return int(self.ledger.ask("/v1/status").get("behind", 0)) <= MAX_LAG_MS
+        return False
+
+    def close(self) -> dict[str, Any]:
+        self.check_fees(2)  # of settling and of opening
         self.channel.device.confirm_after = 0
         request = json.dumps({"cum": "0", "signature": self.channel.sign(0)[24:].hex()}).encode()
         with suppress(*FAILED):  # the ledger has the outcome
@@ -525,7 +530,7 @@ class _Device:
         """Returns the device's current record, or the last record seen."""
         if recheck or time.monotonic() >= self.recheck_after:
             with self.payer._files.lock(self.name + ".device.json") as stored:
-                known = stored["device"] == self.name
+                known = bool(stored["key"])
                 try:
                     if recheck or not known or not _recently(stored["failed"]):
                         self.update(stored, self.payer._ledger.begin(needed=not known))

@@ -106,10 +106,11 @@ def threads():
 
 def replacement():
     name = device + ".channel.json"
-    old = edit(name, opened=1, deposit=0)
-    buy()
-    assert edit(name)["channel"] != old["channel"]
-    buy()
+    for max_lag, replaced in (-1, False), (payer.MAX_LAG_MS, True):
+        old = edit(name, opened=1, deposit=0)
+        with patch.object(payer, "MAX_LAG_MS", max_lag):
+            buy()
+        assert (edit(name)["channel"] != old["channel"]) == replaced
     [channel] = payer.Portal(portal).account(bob._seed).channels()
     channel.close()
     with patch.object(payer._Funding, "finish_opening", side_effect=KeyboardInterrupt):
