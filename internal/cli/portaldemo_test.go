@@ -73,7 +73,7 @@ func TestDemo(t *testing.T) {
 			}
 		}
 		get("/v1/devices", &devices)
-		require.Len(t, devices.Items, len(demoDevices)+len(demoSensors)+3, "with charger, grid meter and weather station")
+		require.Len(t, devices.Items, len(demoDevices)+len(demoSensors)+3, "with charger, meter and weather station")
 		weather := fmt.Sprintf("%x", demoWeatherStation(t, filepath.Join(dir, "shop", "keys")).ID())
 		for _, d := range devices.Items {
 			require.True(t, d.CheckedIn || d.Hops > 1 || d.Device == weather, "only a sale checks a sensor out")

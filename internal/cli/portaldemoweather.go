@@ -87,7 +87,8 @@ func (t *demoTown) forecastCommand(device market.ID) string {
 	if absolute, err := filepath.Abs(key); err == nil {
 		key = absolute
 	}
-	command := fmt.Sprintf("edgebft portal call %x/forecast --portal %s --key %s", device, shellWord(t.url), shellWord(key))
+	command := fmt.Sprintf("edgebft portal call %x/forecast --portal %s --key %s",
+		device, shellWord(t.url), shellWord(key))
 	if t.lan.leaf != nil {
 		return "SSL_CERT_FILE=" + shellWord(t.lan.certificate) + " " + command
 	}

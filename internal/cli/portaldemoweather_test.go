@@ -36,7 +36,8 @@ func checkDemoForecasts(t *testing.T, url, keys string, started time.Time) {
 		return bought
 	})
 	h := demoWeatherStation(t, keys)
-	out, err := exec.Command("sh", "-c", `edgebft() { "$0" "$@"; }; `+f.forecastCommand(h.ID()), binary(t)).CombinedOutput()
+	script := `edgebft() { "$0" "$@"; }; ` + f.forecastCommand(h.ID())
+	out, err := exec.Command("sh", "-c", script, binary(t)).CombinedOutput()
 	require.NoError(t, err, "%s", out)
 	require.Contains(t, string(out), "Price 2, via 127.0.0.1:")
 	require.Contains(t, string(out), "rainPercent")

@@ -37,7 +37,8 @@ func openCalls(t *testing.T, l direct.Listing) (*fair, market.ID) {
 	require.NoError(t, err)
 	f.do(owner, &market.DeviceDescribe{Device: id, TDHash: hash})
 	key, offer := f.scheme.Public(seed), relay.Offer{Device: id, Calls: true}
-	f.do(1, &market.AccountOpen{Key: key, Scheme: market.SchemeEd25519}, market.Signer{Role: market.RoleNewKey, Seed: seed})
+	f.do(1, &market.AccountOpen{Key: key, Scheme: market.SchemeEd25519},
+		market.Signer{Role: market.RoleNewKey, Seed: seed})
 	f.Ledger.View(func(v *ledger.View) { offer.Payee = v.State.AccountOf(key) })
 	f.do(buyer, &market.ChannelOpen{Payee: offer.Payee, Deposit: 100, SettleMS: 48 * hour})
 
@@ -60,7 +61,8 @@ func TestPagesOfferPaidCalls(t *testing.T) {
 		"/":         {"from 2 tokens a call", "without readings"},
 		"/channels": {command, "Show 1 more", "No device sells single readings", "direct payments are private"},
 		fmt.Sprintf("/devices/%x", id): {
-			command, "GET /status free", "POST /valve owner only", "/valve -X POST", "/map 7 tokens", "station.example:8443",
+			command, "GET /status free", "POST /valve owner only", "/valve -X POST", "/map 7 tokens",
+			"station.example:8443",
 		},
 	}
 	for path, parts := range pages {
