@@ -90,13 +90,13 @@ func (d *device) find(ctx context.Context, force bool) error {
 	if !force && !d.checkDue() { // a concurrent call has read the record
 		return nil
 	}
-	if known := r.Value.Device == d.id; !known || force || !recently(r.Value.Failed) {
+	if known := r.Value.Key != (direct.Key{}); !known || force || !recently(r.Value.Failed) {
 		read, cancel := d.onLedger(ctx, !known)
 		defer cancel()
 		old := r.Value
 		r.Value.Device = d.id
 		switch p, err := direct.Find(read, d.client, r.Value.Peer); {
-		case isAbsent(err):
+		case isAbsent(err) && !known:
 			return fmt.Errorf("device %s does not exist; check the ID and the portal", d.name)
 		case err == nil:
 			r.Value = knownPeer{Peer: p}

@@ -3,7 +3,9 @@
 package payer
 
 import (
+	"context"
 	"fmt"
+	"io"
 	"net/http"
 	"testing"
 
@@ -86,4 +88,30 @@ func TestWrongKeyAtTheAddressFallsBackToTheTunnel(t *testing.T) {
 	f.start()
 	f.call("/forecast", "via "+f.device.Listen)
 	f.requireSpent(6)
+}
+
+func TestReadingsReturnToTheDeviceIfThePortalHangs(t *testing.T) {
+	testenv.Long(t)
+	f := newFixture(t)
+	f.buy(1)
+	f.replaceDevice(station, func(w http.ResponseWriter, _ *http.Request) {
+		if f.executed.Add(1) == 2 {
+			panic(http.ErrAbortHandler)
+		}
+		fmt.Fprint(w, `{"price":"3"}`)
+	})
+	f.onRequest.Store(new(func(r *http.Request) {
+		if r.Method == http.MethodPost {
+			_, _ = io.Copy(io.Discard, r.Body)
+			<-r.Context().Done()
+		}
+	}))
+	f.api = f.payer.client
+	ctx, cancel := context.WithTimeout(t.Context(), testenv.Hang)
+	defer cancel()
+	channel := f.channel()
+	_, err := channel.Last(ctx)
+	require.ErrorIs(t, err, context.DeadlineExceeded)
+	_, err = channel.Last(ctx)
+	require.NoError(t, err)
 }

@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"slices"
 	"time"
 
@@ -22,6 +23,8 @@ const (
 	maxChannelAge = 24 * time.Hour
 	// maxSettling bounds the deposits that a device can lock by refusing one channel after another.
 	maxSettling = 8
+	// maxLagMS is the lag of ledger time above which a usable channel is not replaced.
+	maxLagMS = 30_000
 )
 
 // funding is the ledger's part of a call.
@@ -105,12 +108,12 @@ func (f *funding) renew(ctx context.Context, usable bool) error {
 	}
 	// A channel without a promise is kept unless the device reports it as closed: its portal may be behind.
 	young := time.Since(time.Unix(s.Opened, 0)) < maxChannelAge
-	if record.State == "open" && young && (usable || s.Signed == 0 && !f.refused) {
+	if record.State == "open" && (usable || s.Signed == 0 && !f.refused) && (young || !f.canReplace(ctx)) {
 		s.Deposit = record.Deposit
 		return f.refill(ctx)
 	}
 	if record.State == "open" {
-		if err := f.close(ctx, record, usable); err != nil {
+		if err := f.close(ctx, record); err != nil {
 			return err
 		}
 	}
@@ -120,20 +123,19 @@ func (f *funding) renew(ctx context.Context, usable bool) error {
 	return f.drop(max(record.Paid, record.Claimed))
 }
 
-func (f *funding) close(ctx context.Context, record *client.Channel, usable bool) error {
+// canReplace reports whether a new channel can be opened. After a request to close, the device refuses the old channel
+// even if its claim fails.
+func (f *funding) canReplace(ctx context.Context) bool {
+	var status struct {
+		Behind int64 `json:",string"`
+	}
+	_, err := f.amount(ctx, 0)
+	return cmp.Or(err, f.checkFees(2), f.device.client.Get(ctx, "/v1/status", &status)) == nil && status.Behind <= maxLagMS
+}
+
+func (f *funding) close(ctx context.Context, record *client.Channel) error {
 	if err := f.checkFees(2); err != nil { // of settling and of opening
 		return err
-	}
-	if usable { // the device stops accepting it even if the claim fails
-		if _, err := f.amount(ctx, 0); err != nil {
-			return err
-		}
-		var status struct {
-			Behind int64 `json:",string"`
-		}
-		if err := f.device.client.Get(ctx, "/v1/status", &status); err != nil || status.Behind > maxLagMS {
-			return cmp.Or(err, errors.New("the ledger is down"))
-		}
 	}
 	f.confirmed = time.Time{}
 	if err := record.Close(ctx); err != nil || record.State == "closed" || record.Claimed > 0 {
@@ -141,9 +143,6 @@ func (f *funding) close(ctx context.Context, record *client.Channel, usable bool
 	}
 	return f.logFee() // of starting the settlement period
 }
-
-// maxLagMS is the lag of ledger time above which a usable channel is not replaced.
-const maxLagMS = 30_000
 
 func (f *funding) drop(paid uint64) error {
 	if err := f.charged(paid); err != nil {
@@ -255,7 +254,7 @@ func (f *funding) finishOpening(ctx context.Context, resumed bool) error {
 	}
 	_, failure := f.device.client.Post(ctx, s.Opening)
 	refusal, refused := errors.AsType[*client.Problem](failure)
-	if failure != nil && !refused {
+	if failure != nil && (!refused || refusal.Status >= http.StatusInternalServerError) { // it may still be executed
 		return failure
 	}
 	record, err := f.account.Channel(ctx, market.ID(s.Channel))

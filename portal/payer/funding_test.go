@@ -6,6 +6,9 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"path"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -34,6 +37,37 @@ func TestChannelIsRefilledAndReplacedAfterADay(t *testing.T) {
 			f.requireSpent(7*2 + 3)
 		})
 	}
+}
+
+func TestOldChannelIsRefilledWhileLedgerTimeLags(t *testing.T) {
+	f := newFixture(t)
+	f.limit(1000, 2)
+	f.buy(1)
+	f.backdate()
+	f.lag.Store(int64(time.Minute))
+	f.buy(1)
+	require.EqualValues(t, 4, f.channel().Deposit)
+}
+
+func TestOpeningSurvivesAGatewayTimeout(t *testing.T) {
+	f := newFixture(t)
+	f.limit(1000, 100)
+	proxy := httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) {
+		r.Out.URL.Scheme, r.Out.URL.Host, _ = strings.Cut(f.api.URL(), "://")
+	}}
+	var failed atomic.Bool
+	f.portal = f.serve(func(w http.ResponseWriter, r *http.Request) {
+		if r.Method != http.MethodPost || failed.Swap(true) {
+			proxy.ServeHTTP(w, r)
+			return
+		}
+		proxy.ServeHTTP(httptest.NewRecorder(), r)
+		http.Error(w, `{"detail":"timeout"}`, http.StatusGatewayTimeout)
+	})
+	f.restartPayer()
+	f.call("/forecast", "timeout")
+	f.buy(1)
+	require.Len(t, f.channels(), 1)
 }
 
 func TestFeeIsPaidOnlyIfTheLimitAlsoCoversTheCall(t *testing.T) {
@@ -129,10 +163,10 @@ func TestTwoDirectoriesWithOneKeyOpenSeparateChannels(t *testing.T) {
 func TestOutageLeavesTheRestOfTheDeposit(t *testing.T) {
 	for name, begin := range map[string]func(*fixture){
 		"portal down": func(f *fixture) { f.onRequest.Store(new(portalDown)) },
-		"portal lacks the channel": func(f *fixture) {
+		"portal lacks the records": func(f *fixture) {
 			f.onRequest.Store(new(func(r *http.Request) {
-				if strings.HasPrefix(r.URL.Path, "/v1/channels/") {
-					r.URL.Path = "/v1/channels/" + strings.Repeat("1", 32)
+				if kind, _ := path.Split(r.URL.Path); kind == "/v1/channels/" || kind == "/v1/devices/" {
+					r.URL.Path = kind + strings.Repeat("1", 32)
 				}
 			}))
 		},
@@ -149,6 +183,7 @@ func TestOutageLeavesTheRestOfTheDeposit(t *testing.T) {
 			f.cluster.Fail(order.ErrPending)
 		},
 		"validators down at the replacement": func(f *fixture) {
+			testenv.Campaign(f)
 			f.cluster.Fail(order.ErrPending)
 			f.lag.Store(int64(time.Minute))
 			f.backdate()
