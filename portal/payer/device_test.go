@@ -17,6 +17,7 @@ import (
 )
 
 func TestSoldDeviceGetsAChannelThatPaysItsNewOwner(t *testing.T) {
+	testenv.Campaign(t)
 	f := newFixture(t)
 	f.buy(1)
 	var record struct{ Head direct.Key }
@@ -35,6 +36,7 @@ func TestSoldDeviceGetsAChannelThatPaysItsNewOwner(t *testing.T) {
 }
 
 func TestRunningPayerFollowsAReplacedDeviceKey(t *testing.T) {
+	testenv.Campaign(t)
 	f := newFixture(t)
 	f.buy(1)
 	f.device.Key = [32]byte{99}
@@ -47,6 +49,7 @@ func TestRunningPayerFollowsAReplacedDeviceKey(t *testing.T) {
 }
 
 func TestReplacedPayerKeyContinuesInItsDirectory(t *testing.T) {
+	testenv.Campaign(t)
 	f := newFixture(t)
 	f.buy(1)
 	f.send(buyer, &market.AccountRekey{Account: buyer, Key: keyOf(99), Scheme: market.SchemeEd25519},

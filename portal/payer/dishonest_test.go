@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/internal/harness/testenv"
 	"github.com/edgebft/edgebft/portal/internal/direct"
 	"github.com/edgebft/edgebft/workloads/market"
 )
@@ -143,6 +144,7 @@ func TestFalseTotalIsRejected(t *testing.T) {
 }
 
 func TestDeviceCannotLockUnlimitedDeposits(t *testing.T) {
+	testenv.Campaign(t)
 	f := newFixture(t)
 	f.mock(1, (*mockDevice).reportClosed)
 	for range maxSettling / maxOffers {

@@ -24,6 +24,7 @@ import (
 )
 
 func TestChannelIsRefilledAndReplacedAfterADay(t *testing.T) {
+	testenv.Campaign(t)
 	for _, rules := range []uint8{1, 5, 6, market.MaxRules()} {
 		t.Run(fmt.Sprint("rules ", rules), func(t *testing.T) {
 			f := newFixture(t, withFee, func(g *market.Genesis) { g.Rules = rules })
@@ -81,6 +82,7 @@ func TestFeeIsPaidOnlyIfTheLimitAlsoCoversTheCall(t *testing.T) {
 }
 
 func TestSmallBalanceIsSpentCompletely(t *testing.T) {
+	testenv.Campaign(t)
 	f := newFixture(t, func(g *market.Genesis) { g.Accounts[buyer-1].Balance = 12 })
 	f.buy(1)
 	require.EqualValues(t, 6, f.channel().Deposit)
@@ -130,6 +132,7 @@ func TestInterruptedTransactionsAreCountedOnce(t *testing.T) {
 }
 
 func TestLostOpeningIsReplacedIfItsNonceWasUsed(t *testing.T) {
+	testenv.Campaign(t)
 	f := newFixture(t)
 	f.cluster.Fail(order.ErrPending)
 	f.interrupt()
@@ -161,6 +164,7 @@ func TestTwoDirectoriesWithOneKeyOpenSeparateChannels(t *testing.T) {
 }
 
 func TestOutageLeavesTheRestOfTheDeposit(t *testing.T) {
+	testenv.Campaign(t)
 	for name, begin := range map[string]func(*fixture){
 		"portal down": func(f *fixture) { f.onRequest.Store(new(portalDown)) },
 		"portal lacks the records": func(f *fixture) {
@@ -171,7 +175,6 @@ func TestOutageLeavesTheRestOfTheDeposit(t *testing.T) {
 			}))
 		},
 		"portal hangs": func(f *fixture) {
-			testenv.Campaign(f)
 			var waits atomic.Int64
 			f.onRequest.Store(new(func(r *http.Request) {
 				assert.LessOrEqual(f, waits.Add(1), int64(2), "one lookup and one refill")
@@ -179,11 +182,9 @@ func TestOutageLeavesTheRestOfTheDeposit(t *testing.T) {
 			}))
 		},
 		"validators down": func(f *fixture) {
-			testenv.Campaign(f)
 			f.cluster.Fail(order.ErrPending)
 		},
 		"validators down at the replacement": func(f *fixture) {
-			testenv.Campaign(f)
 			f.cluster.Fail(order.ErrPending)
 			f.lag.Store(int64(time.Minute))
 			f.backdate()

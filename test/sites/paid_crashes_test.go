@@ -65,7 +65,7 @@ func (s *shop) startPayer(statuses *[]int) (kill func()) {
 	}
 }
 
-// awaitRandomPoint returns up to a millisecond after the start of one of the next calls. A timer would be too coarse.
+// awaitRandomPoint returns up to 3 ms after the start of one of the next calls. A timer would be too coarse.
 func (s *shop) awaitRandomPoint(random *rand.Rand) {
 	for range 1 + random.IntN(6) {
 		select {
@@ -74,9 +74,7 @@ func (s *shop) awaitRandomPoint(random *rand.Rand) {
 			s.t.Fatal("the payer makes no further call")
 		}
 	}
-	for end := time.Now().Add(time.Duration(random.IntN(1e6))); time.Now().Before(end); {
-		continue
-	}
+	_ = syscall.Nanosleep(new(syscall.NsecToTimespec(random.Int64N(3e6))), nil) // any delay is valid
 }
 
 // crash kills the payer, the device or both in each round, and returns the statuses of all calls.
