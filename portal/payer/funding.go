@@ -31,7 +31,7 @@ const (
 type funding struct {
 	*channel
 	account   *client.Account
-	allowance spending.Allowance
+	allowance spending.Allowance // includes the call
 	price     uint64
 }
 
@@ -173,7 +173,7 @@ func (f *funding) amount(ctx context.Context, unspent uint64) (uint64, error) {
 // checkFees returns an error unless the daily limit covers a number of transactions and the call that needs them.
 func (f *funding) checkFees(transactions uint64) error {
 	a := f.allowance
-	return a.Take(0, transactions*uint64(f.account.Fee())+f.rise(f.price))
+	return a.Take(0, transactions*uint64(f.account.Fee()))
 }
 
 func (f *funding) logFee() error {

@@ -76,8 +76,10 @@ func TestFeeIsPaidOnlyIfTheLimitAlsoCoversTheCall(t *testing.T) {
 	f.limit(2, 8)
 	f.call("/forecast", "daily limit")
 	require.Zero(t, f.earned(buyer))
+	f.limit(3, 8)
+	f.buy(1)
 	f.limit(9, 8)
-	f.buy(4) // the last call skips the refill
+	f.buy(3) // the last call skips the refill
 	f.requireSpent(9)
 }
 
