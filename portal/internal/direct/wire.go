@@ -141,6 +141,7 @@ func SetBodyOnce(r *http.Request, body []byte) {
 	r.Body, r.GetBody, r.ContentLength = nil, nil, int64(len(body))
 	if len(body) > 0 || r.Method == http.MethodGet || r.Method == http.MethodHead || r.Method == http.MethodOptions {
 		r.Body = io.NopCloser(bytes.NewReader(body))
+		r.TransferEncoding = []string{"identity"} // or the transport probes an empty body, and may send it in chunks
 	}
 	for _, name := range []string{KeyHeader, "X-" + KeyHeader} {
 		if values, ok := r.Header[name]; ok { // the transport looks only for the canonical spelling

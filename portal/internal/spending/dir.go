@@ -16,6 +16,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"syscall"
 
 	"github.com/edgebft/edgebft/internal/system/disk"
 )
@@ -31,6 +32,7 @@ const (
 
 func (d Dir) open(name string, flags int) (*os.File, error) {
 	path := filepath.Join(string(d), name)
+	flags |= syscall.O_NONBLOCK // has no effect on a file, but saves os.OpenFile four system calls
 	f, err := os.OpenFile(path, flags|os.O_CREATE, 0o600)
 	if errors.Is(err, os.ErrNotExist) {
 		if err = os.MkdirAll(string(d), 0o700); err == nil {
