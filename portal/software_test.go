@@ -278,3 +278,40 @@ func TestSoftwareIgnoresAFalseOrStalePortal(t *testing.T) {
 		require.Equal(s, plain, proved)
 	})
 }
+
+func TestSoftwareAfterAKeyReplacementAndARevocation(t *testing.T) {
+	inSoftwareShop(t, func(s *softwareShop) {
+		ctx, id, newKey := s.Context(), market.ID(s.device.ID), [32]byte{99}
+		public := auth.RealApp().Public
+		change := func(sender [32]byte, p market.Payload, co ...market.Signer) {
+			a, err := s.portal.Account(ctx, sender)
+			require.NoError(s, err)
+			_, err = a.Send(ctx, p, co...)
+			require.NoError(s, err)
+			s.device, err = software.DeviceByKey(ctx, s.portal, public(newKey))
+			require.NoError(s, err)
+			require.True(s, s.feature().Unlocked())
+		}
+		update := func(version uint32, image string) {
+			require.NoError(s, s.publish(1, version, image))
+			require.Equal(s, image, s.fetch(s.dir, version-1))
+			_, err := s.device.Confirm(ctx, newKey, s.file)
+			require.NoError(s, err)
+		}
+		require.NoError(s, s.buy(s.offer(1, time.Hour), 1))
+		change(shopOwner, &market.DeviceRekey{Device: id, Key: public(newKey)},
+			market.Signer{Role: market.RoleDevice, Seed: newKey})
+		_, err := software.DeviceByKey(ctx, s.portal, public(shopDevice))
+		require.ErrorContains(s, err, "use the new key file")
+		update(1, "one")
+
+		offer := s.offer(1, time.Hour)
+		change(shopMaker, &market.DeviceRevoke{Device: id})
+		update(2, "two")
+		sent := s.cluster.Sent()
+		require.ErrorContains(s, s.buy(offer, 1), "is revoked")
+		_, err = s.device.Offer(ctx, shopMaker, software.Terms{Feature: 7, Price: 1})
+		require.ErrorContains(s, err, "is revoked")
+		require.Equal(s, sent, s.cluster.Sent())
+	})
+}

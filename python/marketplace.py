@@ -524,8 +524,10 @@ class Channel:
         while True:
             try:
                 cum = self._next()
-                sale = self._promise(cum)
+                before, sale = self._last, self._promise(cum)
                 if sale.cum == cum:  # otherwise another process is ahead
+                    if not sale.count or before and (sale.count, sale.time) == (before.count, before.time):
+                        raise ValueError("the device used the promise for a call on the same channel; buy again")
                     return sale
                 continue
             except Refused as e:

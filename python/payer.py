@@ -392,7 +392,11 @@ class _Funding:
         with suppress(*FAILED):
             self.amount(0)
             self.check_fees(2)
-            return int(self.ledger.ask("/v1/status").get("behind", 0)) <= MAX_LAG_MS
+            status = self.ledger.ask("/v1/status")
+            validators, follower = status.get("validators"), status.get("follower")
+            if validators and 2 * int(validators["up"]) <= int(validators["all"]):
+                return False
+            return (not follower or follower["uplink"] == "up") and int(status.get("behind", 0)) <= MAX_LAG_MS
         return False
 
     def close(self) -> dict[str, Any]:
@@ -546,13 +550,18 @@ class _Device:
 
     def update(self, stored: "_Record", ledger: _Ledger) -> None:
         record = ledger.ask("/v1/devices/" + self.name)
+        stored["failed"], height = 0, int(record["applied"])
+        if height < stored["applied"]:  # from a lagging portal, take only a revocation
+            return stored.save(revoked=bool(stored["revoked"] or record.get("revoked")))
+        old = dict(stored)
         if (digest := record["tdHash"]) != stored["tdHash"]:
             with suppress(*FAILED, AttributeError), ledger.open("/v1/things/" + digest) as response:
                 if sha(description := response.read(MAX_BODY)).hex() == digest:
                     address = json.loads(description).get("edge:direct", {}).get("address", "")
                     stored.update(tdHash=digest, address=_printable(address)[:260])
-        stored.save(device=self.name, key=record["key"], oem=int(record["oem"]), owner=int(record["owner"]),
-                    revoked=bool(record.get("revoked")), failed=0)
+        stored.update(device=self.name, key=record["key"], oem=int(record["oem"]), owner=int(record["owner"]),
+                      revoked=bool(record.get("revoked")))
+        stored.save(applied=stored["applied"] if stored == old else height)
 
     def update_routes(self, refusal: bytes) -> None:
         """Stores the terms of a refusal, or fetches them, because a response to HEAD has no body."""
@@ -791,7 +800,8 @@ class _Tunnel:
 class _Record(dict[str, Any]):
     """A JSON object in a locked file, which is overwritten in place and padded with spaces. Missing fields are 0."""
 
-    QUOTED = {"perCall", "perDay", "promised", "deposit", "funded", "total", "signed", "oem", "owner"}  # integers
+    # The integers that are strings in JSON.
+    QUOTED = {"perCall", "perDay", "promised", "deposit", "funded", "total", "signed", "oem", "owner", "applied"}
 
     def __init__(self, file: io.FileIO) -> None:
         self.file, self.content = file, file.read(MAX_RECORD)

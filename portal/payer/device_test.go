@@ -118,3 +118,22 @@ func TestReadingsReturnToTheDeviceIfThePortalHangs(t *testing.T) {
 	_, err = channel.Last(ctx)
 	require.NoError(t, err)
 }
+
+func TestLaggingPortalDoesNotChangeTheStoredDevice(t *testing.T) {
+	f := newFixture(t)
+	f.buy(1)
+	link := f.payer.device(direct.ID(f.id)).link.Load()
+	again, err := f.payer.device(direct.ID(f.id)).connect(t.Context(), true)
+	require.NoError(t, err)
+	require.Same(t, link, again, "a new height alone keeps the connections")
+
+	path := fmt.Sprintf("/v1/devices/%x", f.id)
+	old := map[string]any{"applied": "1", "revoked": false, "key": direct.Key(keyOf(99))}
+	f.override(path, old)
+	f.buy(1)
+	f.send(maker, &market.DeviceRevoke{Device: f.id})
+	for _, fields := range []map[string]any{nil, old} {
+		f.override(path, fields)
+		f.call("/forecast", "was revoked")
+	}
+}

@@ -4,8 +4,10 @@ package payer
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"net/http/httptest"
 	"path/filepath"
@@ -43,6 +45,7 @@ const (
 type fixture struct {
 	*testing.T
 	cluster  *portaltest.Cluster
+	handler  http.Handler
 	api      *client.Client
 	device   agent.Device
 	id       market.ID
@@ -104,13 +107,27 @@ func (f *fixture) startPortal() {
 		Origin: func() time.Time { return time.Now().Add(-time.Duration(f.lag.Load())) },
 	})
 	require.NoError(f, err)
-	f.api = client.New(f.serve(h.ServeHTTP))
+	f.handler, f.api = h, client.New(f.serve(h.ServeHTTP))
 	f.portal = f.serve(func(w http.ResponseWriter, r *http.Request) {
 		if hook := f.onRequest.Load(); hook != nil {
 			(*hook)(r)
 		}
 		h.ServeHTTP(w, r)
 	})
+}
+
+// override restarts the payer at a portal that changes some fields of one path's response.
+func (f *fixture) override(path string, fields map[string]any) {
+	f.portal = f.serve(func(w http.ResponseWriter, r *http.Request) {
+		var record map[string]any
+		if r.URL.Path != path || f.api.Get(r.Context(), path, &record) != nil {
+			f.handler.ServeHTTP(w, r)
+			return
+		}
+		maps.Copy(record, fields)
+		_ = json.NewEncoder(w).Encode(record)
+	})
+	f.restartPayer()
 }
 
 func portalDown(*http.Request) { panic(http.ErrAbortHandler) }

@@ -127,10 +127,12 @@ func (f *funding) renew(ctx context.Context, usable bool) error {
 // even if its claim fails.
 func (f *funding) canReplace(ctx context.Context) bool {
 	var status struct {
+		direct.Uplink
 		Behind int64 `json:",string"`
 	}
 	_, err := f.amount(ctx, 0)
-	return cmp.Or(err, f.checkFees(2), f.device.client.Get(ctx, "/v1/status", &status)) == nil && status.Behind <= maxLagMS
+	err = cmp.Or(err, f.checkFees(2), f.device.client.Get(ctx, "/v1/status", &status))
+	return err == nil && !status.CutOff() && status.Behind <= maxLagMS
 }
 
 func (f *funding) close(ctx context.Context, record *client.Channel) error {

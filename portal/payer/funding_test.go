@@ -40,7 +40,7 @@ func TestChannelIsRefilledAndReplacedAfterADay(t *testing.T) {
 	}
 }
 
-func TestOldChannelIsRefilledWhileLedgerTimeLags(t *testing.T) {
+func TestOldChannelIsRefilledIfTheLedgerMayHaveStopped(t *testing.T) {
 	f := newFixture(t)
 	f.limit(1000, 2)
 	f.buy(1)
@@ -48,6 +48,10 @@ func TestOldChannelIsRefilledWhileLedgerTimeLags(t *testing.T) {
 	f.lag.Store(int64(time.Minute))
 	f.buy(1)
 	require.EqualValues(t, 4, f.channel().Deposit)
+	f.lag.Store(0) // the validators have only just stopped
+	f.override("/v1/status", map[string]any{"validators": map[string]int{"up": 2, "all": 4}})
+	f.buy(1)
+	require.EqualValues(t, 6, f.channel().Deposit)
 }
 
 func TestOpeningSurvivesAGatewayTimeout(t *testing.T) {

@@ -54,7 +54,15 @@ def refusals():
         raises(payer.PaymentError, "never promised", buy)
     state.peer = state.peer | {"key": "01" * 32}
     raises(payer.Unreachable, "not the device's key.*through.*not the device's key", state.dial)
+    [channel] = payer.Portal(portal).account(bob._seed).channels()
+    channel.last()
     buy()  # rereads the key
+    raises(ValueError, "for a call", channel.pay)
+
+    old = edit(device + ".device.json", revoked=True, applied=1 << 60)  # the portal now lags
+    assert old["applied"]
+    raises(payer.PaymentError, "was revoked", state.find, True)
+    edit(device + ".device.json", **old)
 
 
 def lose_responses(count):

@@ -45,7 +45,7 @@ func (s *shopper) save(ctx context.Context, object market.ID, b Bought) error {
 	o := mqttOptions(broker).SetUsername(b.User).SetPassword(b.Password).SetConnectRetry(true).SetConnectRetryInterval(time.Second)
 	log := s.Logger.With("device", fmt.Sprintf("%x", b.Device), "broker", b.Broker)
 	const remedy = "; if the access was bought with another password, use the device's own portal (--portal)"
-	o.SetConnectionNotificationHandler(logConnectFailures(log, "no connection to the broker, retrying"+remedy))
+	o.SetConnectionNotificationHandler(logConnectFailures(ctx, log, "no connection to the broker, retrying"+remedy))
 	o.SetOnConnectHandler(func(c paho.Client) {
 		t := c.Subscribe(b.Topic, 0, func(_ paho.Client, m paho.Message) {
 			if err := s.table.add(b.Device, string(m.Payload())); err != nil {

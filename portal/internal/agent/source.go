@@ -49,7 +49,7 @@ func (s *source) open(ctx context.Context) (<-chan float64, error) {
 		o.SetUsername(u.Username()).SetPassword(password)
 	}
 	log := s.log.With("source", broker.Host)
-	o.SetConnectionNotificationHandler(logConnectFailures(log,
+	o.SetConnectionNotificationHandler(logConnectFailures(ctx, log,
 		"no connection to the source; retrying (check the address and login in --from)"))
 	o.SetConnectionLostHandler(func(_ paho.Client, err error) {
 		log.Warn("lost the connection to the source; retrying", "error", err)

@@ -139,7 +139,7 @@ func (s *station) connect(ctx context.Context, edit ...func(*paho.ClientOptions)
 			end := s.now(ctx) + passFor
 			return s.user, feed.NewBoundPass(auth.RealApp(), s.key, s.chain, s.device, s.where.key, bound, end).Password()
 		}).
-		SetConnectionNotificationHandler(logConnectFailures(log, "no connection to the broker; retrying")).
+		SetConnectionNotificationHandler(logConnectFailures(ctx, log, "no connection to the broker; retrying")).
 		SetOnConnectHandler(func(paho.Client) {
 			s.log.Info("connected to the broker", "device", fmt.Sprintf("%x", s.device), "broker", address)
 		})

@@ -3,6 +3,7 @@
 package agent
 
 import (
+	"context"
 	"errors"
 	"log/slog"
 	"sync/atomic"
@@ -11,14 +12,14 @@ import (
 )
 
 // logConnectFailures logs why connection attempts fail, including refused logins. It omits repetitions.
-func logConnectFailures(log *slog.Logger, message string) paho.ConnectionNotificationHandler {
+func logConnectFailures(ctx context.Context, log *slog.Logger, message string) paho.ConnectionNotificationHandler {
 	var last atomic.Value
 	return func(_ paho.Client, n paho.ConnectionNotification) {
 		switch n := n.(type) {
 		case paho.ConnectionNotificationConnected:
 			last.Store("")
 		case paho.ConnectionNotificationFailed:
-			if reason := n.Reason.Error(); last.Swap(reason) != reason {
+			if reason := n.Reason.Error(); ctx.Err() == nil && last.Swap(reason) != reason {
 				log.Warn(message, "error", reason)
 			}
 		}

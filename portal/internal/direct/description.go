@@ -67,18 +67,28 @@ type Peer struct {
 	// TDHash identifies the description that Address is from.
 	TDHash  Key    `json:"tdHash"`
 	Address string `json:"address"`
+	// Applied is the ledger height at which this version of the record was first seen.
+	Applied uint64 `json:"applied,string"`
 }
 
 // Find updates a peer of which at least Device is set. It keeps the address if the portal lacks the description.
+// From a lagging portal it takes only a revocation.
 func Find(ctx context.Context, l Ledger, old Peer) (p Peer, err error) {
 	if err := l.Get(ctx, fmt.Sprintf("/v1/devices/%x", old.Device), &p); err != nil {
 		return old, err
 	}
-	hash := p.TDHash
+	if p.Applied < old.Applied {
+		old.Revoked = old.Revoked || p.Revoked
+		return old, nil
+	}
+	hash, height := p.TDHash, p.Applied
 	if p.Device, p.TDHash, p.Address = old.Device, old.TDHash, old.Address; hash != old.TDHash {
 		if description, err := l.Thing(ctx, market.Hash(hash)); err == nil {
 			p.TDHash, p.Address = hash, Printable(ListingIn(description).Address)
 		}
+	}
+	if p.Applied = old.Applied; p != old { // an unchanged peer keeps its connections
+		p.Applied = height
 	}
 	return p, nil
 }

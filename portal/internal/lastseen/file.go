@@ -27,6 +27,7 @@ const (
 type file struct {
 	Version  int
 	Boot     bootClock
+	Newest   position
 	Self     Self
 	Callers  map[direct.Key]Caller
 	Channels map[direct.ID]agedChannel
@@ -71,9 +72,10 @@ func (v *View) save() {
 }
 
 func (v *View) snapshot() file {
-	f := file{fileVersion, readBootClock(), Self{}, map[direct.Key]Caller{}, map[direct.ID]agedChannel{}}
+	f := file{fileVersion, readBootClock(), position{}, Self{}, map[direct.Key]Caller{}, map[direct.ID]agedChannel{}}
 	v.mu.Lock()
 	defer v.mu.Unlock()
+	f.Newest = v.newest
 	if r := v.self.records[v.id]; r != nil {
 		f.Self = r.Value
 	}
@@ -98,6 +100,7 @@ func (v *View) Load() bool {
 	defer v.mu.Unlock()
 	now, boot := time.Now(), readBootClock()
 	elapsed := time.Duration((boot.Seconds - f.Boot.Seconds) * float64(time.Second))
+	v.newest = f.Newest
 	v.id, v.self.records[f.Self.Device] = f.Self.Device, &record[Self]{Value: f.Self}
 	for key, c := range f.Callers {
 		v.callers.records[key] = &record[Caller]{Value: c, Used: now}

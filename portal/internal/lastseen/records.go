@@ -59,27 +59,48 @@ func (v *View) get(ctx context.Context, into any, format string, args ...any) er
 	return err
 }
 
-var errUnconfirmed = errors.New("the portal is cut off from the validators, and has no proof of its state's age")
+var (
+	errUnconfirmed = errors.New("the portal is cut off from the validators, and has no proof of its state's age")
+	errBehind      = errors.New("the portal is behind the last ledger state that the device saw")
+)
+
+// position is a ledger height, and a time by which the ledger had reached it.
+type position struct {
+	Applied uint64
+	Reached time.Time
+}
 
 // readStatus returns the chain, and a time at which the portal's state was current. A portal that has lost its
 // connection to the validators still responds, with an old state. After a restart it has no proof, and only its wall
 // clock dates that state, so seen is zero.
+//
+// A state below the last height seen is an error, because it could undo a revocation. It is accepted only if it was
+// current after that height, as in a ledger that was restored from a backup.
 func (v *View) readStatus(ctx context.Context) (chain uint32, seen time.Time, err error) {
 	var s struct {
-		Chain                  uint32
-		Behind, CertificateAge uint64  `json:",string"`
-		ProvedAge              *uint64 `json:",string"`
-		Validators             *struct{ Up, All int }
-		Follower               *struct{ Uplink string }
+		direct.Uplink
+		Chain                           uint32
+		Applied, Behind, CertificateAge uint64  `json:",string"`
+		ProvedAge                       *uint64 `json:",string"`
 	}
-	asked := time.Now()
-	err = v.client.Get(ctx, "/v1/status", &s)
-	cutOff := s.Validators != nil && 2*s.Validators.Up <= s.Validators.All || s.Follower != nil && s.Follower.Uplink != "up"
-	if cutOff && s.ProvedAge == nil {
-		return s.Chain, time.Time{}, err
+	v.mu.Lock()
+	asked, last := time.Now(), v.newest
+	v.mu.Unlock()
+	if err := v.client.Get(ctx, "/v1/status", &s); err != nil {
+		return 0, seen, err
 	}
-	ms := max(s.Behind, s.CertificateAge, *cmp.Or(s.ProvedAge, &s.Behind))
-	return s.Chain, asked.Add(-milliseconds(ms)), err
+	if !s.CutOff() || s.ProvedAge != nil {
+		seen = asked.Add(-milliseconds(max(s.Behind, s.CertificateAge, *cmp.Or(s.ProvedAge, &s.Behind))))
+	}
+	if s.Applied < last.Applied && !seen.After(last.Reached) {
+		return 0, seen, errBehind
+	}
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if s.Applied > v.newest.Applied || s.Applied < last.Applied {
+		v.newest = position{s.Applied, time.Now()}
+	}
+	return s.Chain, seen, nil
 }
 
 func milliseconds(ms uint64) time.Duration { return time.Duration(min(ms, 1<<40)) * time.Millisecond }
@@ -109,12 +130,14 @@ func (v *View) readSelf(ctx context.Context, id direct.ID) (Self, time.Time, err
 		cmp.Or(err, failure)
 }
 
-func (v *View) readCaller(ctx context.Context, key direct.Key) (Caller, time.Time, error) {
+func (v *View) readCaller(ctx context.Context, key direct.Key) (c Caller, _ time.Time, err error) {
 	var a account
-	if err := v.get(ctx, &a, "/v1/accounts?key=%x", key); err != nil || a.Key != key {
-		return Caller{}, time.Time{}, err
+	if err = v.get(ctx, &a, "/v1/accounts?key=%x", key); err == nil && a.Key == key {
+		c, err = v.holder(ctx, a.Account, key)
 	}
-	c, err := v.holder(ctx, a.Account, key)
+	if err == nil && c != v.callers.value(key) { // only a change needs the portal's height
+		_, _, err = v.readStatus(ctx)
+	}
 	return c, time.Time{}, err
 }
 

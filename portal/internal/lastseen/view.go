@@ -53,6 +53,7 @@ type View struct {
 
 	mu       sync.Mutex
 	failed   time.Time // of the last read, if it failed
+	newest   position
 	self     table[direct.ID, Self]
 	callers  table[direct.Key, Caller]
 	channels table[direct.ID, Channel]
@@ -91,7 +92,7 @@ func (v *View) Start(ctx context.Context, device direct.ID) error {
 	v.mu.Lock()
 	v.id = device
 	v.mu.Unlock()
-	if err := v.self.update(ctx, device, time.Minute); !errors.Is(err, errUnconfirmed) {
+	if err := v.self.update(ctx, device, time.Minute); !errors.Is(err, errUnconfirmed) && !errors.Is(err, errBehind) {
 		return err
 	}
 	return nil
@@ -126,6 +127,16 @@ func (t *table[K, V]) use(key K) (_ record[V], known bool) {
 	}
 	r.Used = time.Now()
 	return *r, true
+}
+
+// value returns a stored value or the zero value, without counting as a use.
+func (t *table[K, V]) value(key K) (v V) {
+	t.view.mu.Lock()
+	defer t.view.mu.Unlock()
+	if r := t.records[key]; r != nil {
+		v = r.Value
+	}
+	return v
 }
 
 // recheck rereads a record if that is due. Concurrent calls wait for the same read, or a revoked key could overtake it.

@@ -176,3 +176,29 @@ func TestViewLimitsReads(t *testing.T) {
 		require.EqualValues(f, 1, f.Reads.Load())
 	})
 }
+
+func TestViewIgnoresALaggingPortal(t *testing.T) {
+	for want, change := range map[string]func(*fixture){
+		"device was revoked": func(f *fixture) { f.Set(ledgertest.DevicePath, "revoked", true) },
+		"which was revoked":  func(f *fixture) { f.Set(ledgertest.DeviceKeyPath(ledgertest.Payer), "revoked", true) },
+		"no account":         func(f *fixture) { f.Set(ledgertest.AccountPath(ledgertest.Payer), "key", direct.Key{1}) },
+		"settling or closed": func(f *fixture) { f.Set(ledgertest.ChannelPath, "state", "settling") },
+	} {
+		run(t, want, func(f *fixture) {
+			change(f)
+			f.Set("/v1/status", "applied", "9")
+			require.NoError(f, f.view.Refresh(f.Context()))
+			f.Ledger = ledgertest.New()
+			f.Set("/v1/status", "behind", "60000")
+			require.True(f, f.restart(func(*file) {}))
+			require.NoError(f, f.view.Start(f.Context(), ledgertest.DeviceID))
+			_ = f.view.callers.update(f.Context(), ledgertest.Key(ledgertest.Payer), readTimeout)
+			_ = f.view.channels.refresh(f.Context())
+			require.ErrorContains(f, f.pay(), want)
+
+			f.Set("/v1/status", "behind", "0") // a restored ledger
+			require.NoError(f, f.view.Refresh(f.Context()))
+			require.NoError(f, f.pay())
+		})
+	}
+}

@@ -60,7 +60,11 @@ export class Payer {
         throw new Problem('The deposit is spent. Close this channel and open a new one.');
       }
       try {
-        if (BigInt((await this.#promise(cum)).cum) === cum) return this.last;
+        const before = this.last;
+        const sale = await this.#promise(cum);
+        if (BigInt(sale.cum) !== cum) continue;
+        if (BigInt(sale.count) > 0n && (sale.count !== before.count || sale.time !== before.time)) return sale;
+        throw new Problem('The device used the promise for a call on the same channel. Buy the reading again.');
       } catch (e) {
         if (e.status !== 402 || BigInt((await this.resume()).price) === price) throw e;
       }
