@@ -540,7 +540,7 @@ class _Device:
                         self.update(stored, self.payer._ledger.begin(needed=not known))
                 except FAILED as e:
                     if not known:
-                        raise PaymentError(f"the first call needs a portal that has the device: {e}") from e
+                        raise PaymentError(f"cannot look up device {self.name}: {e}") from e
                     stored.save(failed=int(time.time()))
                 self.peer = {name: stored[name] for name in ("key", "oem", "owner", "revoked", "address")}
             self.recheck_after = time.monotonic() + RECHECK_INTERVAL
@@ -549,7 +549,8 @@ class _Device:
         return self.peer
 
     def update(self, stored: "_Record", ledger: _Ledger) -> None:
-        record = ledger.ask("/v1/devices/" + self.name)
+        if not (record := ledger.lookup("/v1/devices/" + self.name)):
+            raise PaymentError("it does not exist; check the ID and the portal")
         stored["failed"], height = 0, int(record["applied"])
         if height < stored["applied"]:  # from a lagging portal, take only a revocation
             return stored.save(revoked=bool(stored["revoked"] or record.get("revoked")))
@@ -713,7 +714,8 @@ class _Connection:
             self.drive(self.tls.do_handshake)
             certificate = x509.load_der_x509_certificate(self.tls.getpeercert(True) or b"")
             if not isinstance(certificate.public_key(), Ed25519PublicKey) or public(certificate).hex() != peer["key"]:
-                raise ConnectionError("the peer's key is not the device's key in the ledger")
+                raise ConnectionError("the peer's key is not the device's key in the ledger "
+                                      "(the address is outdated, or the device still uses a replaced key)")
             self.flush()  # only now does the peer get the payer's certificate
         except BaseException:
             pipe.close()
@@ -871,7 +873,7 @@ class _Directory:
 
 
 def _check_limits(budget: _Record, price: int, amount: int) -> None:
-    remedy = 'the owner can raise it with "edgebft portal spending limit"'
+    remedy = 'raise it on this machine with "edgebft portal spending limit"'
     per_call, per_day, used = budget["perCall"], budget["perDay"], budget["promised"]
     if price > per_call:
         raise LimitReached(f"the call would cost {price}, and the limit per call is {per_call}; {remedy}")

@@ -52,6 +52,8 @@ func TestExitCodesAndMessages(t *testing.T) {
 		{[]string{"sim", filepath.Join(dir, "absent.yaml")}, exit.Usage, "no such file"},
 		{[]string{"sweep", "quickstrt"}, exit.Usage, `did you mean "quickstart"?`},
 		{[]string{"sweep"}, exit.Usage, "accepts 1 arg"},
+		{[]string{"portal", "call", "a", "/b"}, exit.Usage, "usage: edgebft portal call DEVICE/PATH"},
+		{[]string{"portal", "call", "a/b"}, exit.Usage, "cannot read the private key file"},
 		{[]string{"list", "protocls"}, exit.Usage, `did you mean "protocols"?`},
 		{[]string{"schema", "resutl"}, exit.Usage, `did you mean "result"?`},
 		{[]string{"plot", dir}, exit.Usage, "not a result directory"},

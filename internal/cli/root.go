@@ -99,7 +99,9 @@ func wrapArgs(cmd *cobra.Command) {
 	cmd.Args = func(cmd *cobra.Command, args []string) error {
 		err := cmd.ValidateFlagGroups()
 		if err == nil && check != nil {
-			err = check(cmd, args)
+			if err = check(cmd, args); err != nil && strings.Contains(err.Error(), " arg(s)") { // a wrong count
+				err = fmt.Errorf("%w; usage: %s", err, cmd.UseLine())
+			}
 		}
 		if err != nil {
 			return usageError{err}

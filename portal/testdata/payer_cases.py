@@ -40,7 +40,7 @@ def refusals():
     raises(ValueError, "valid header", buy, headers={"A": "b\r\nC: d"})
     raises(ValueError, "exceeds", buy, body=bytes(payer.MAX_BODY + 1))
     raises(ValueError, "device ID", bob.call, "../budget", "/")
-    raises(payer.PaymentError, "has the device", bob.call, bytes(16), "/")
+    raises(payer.PaymentError, "check the ID", bob.call, bytes(16), "/")
     buy()
     with patch.object(payer._Channel, "promise", side_effect=AssertionError):
         assert b"routes" in bob.call(device, "/.edgebft/terms").body.read()

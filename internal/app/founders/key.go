@@ -57,7 +57,7 @@ func (s Seed) Write(path string) error {
 func ReadSeed(path string) (Seed, error) {
 	info, err := os.Stat(path)
 	if err != nil {
-		return Seed{}, err
+		return Seed{}, fmt.Errorf("cannot read the private key file: %w", err)
 	}
 	if mode := info.Mode().Perm(); mode&0o077 != 0 {
 		return Seed{}, fmt.Errorf("%s can be read by others (mode %04o); run: chmod 600 %s", path, mode, path)

@@ -44,7 +44,8 @@ func (d *Device) Check() error {
 func (d *Device) parseEndpoint() (e endpoint, err error) {
 	switch {
 	case (d.Upstream == "") != (d.Routes == ""):
-		return e, errors.New("--upstream and --route need each other, as in --upstream http://127.0.0.1:8000 --route /=2")
+		return e, errors.New("--upstream and --route need each other, " +
+			"as in --upstream http://127.0.0.1:8000 --route /forecast=2")
 	case d.Listen != "" && d.Upstream == "" && d.ReadingPrice == 0:
 		return e, errors.New("--listen needs something to sell: add --upstream or --reading-price")
 	case d.Advertise != "" && d.Listen == "":

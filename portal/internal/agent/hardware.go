@@ -156,7 +156,8 @@ func onlyModel(ctx context.Context, c *client.Client, maker uint64) (market.ID, 
 		return market.ID{}, fmt.Errorf("account %d has no models: add one with portal maker model", maker)
 	}
 	if err == nil && len(models) > 1 {
-		return market.ID{}, fmt.Errorf("account %d has %d models: specify the model of this device", maker, len(models))
+		return market.ID{}, fmt.Errorf("account %d has %d models: name this device's model with --model",
+			maker, len(models))
 	}
 	return append(models, market.ID{})[0], err
 }

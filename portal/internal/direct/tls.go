@@ -35,7 +35,8 @@ func ServerTLS(seed [32]byte) *tls.Config {
 }
 
 // ErrWrongKey reports that a peer does not have the device's key.
-var ErrWrongKey = errors.New("the peer's key is not the device's key in the ledger")
+var ErrWrongKey = errors.New("the peer's key is not the device's key in the ledger " +
+	"(the address is outdated, or the device still uses a replaced key)")
 
 // ClientTLS returns the configuration of a caller of the device with a public key. A nil seed calls anonymously.
 func ClientTLS(seed *[32]byte, device Key) *tls.Config {

@@ -185,7 +185,8 @@ func (v *View) Caller(ctx context.Context, key direct.Key) (Caller, error) {
 	switch {
 	case err != nil:
 	case r.Value.Account == 0:
-		err = httpserver.Forbidden.With("no account has the key %x; use the new key if this key was replaced", key)
+		err = httpserver.Forbidden.With("no account has the key %x; ask a registrar to open one "+
+			"(portal account open), or use the new key if this key was replaced", key)
 	case r.Value.Revoked:
 		err = httpserver.Forbidden.With("the key belongs to device %x, which was revoked", r.Value.Device)
 	}

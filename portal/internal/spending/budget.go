@@ -71,7 +71,7 @@ func (b *Budget) Update(ctx context.Context, change func(*Allowance) error) (All
 
 // Take adds an amount to today's use, for a call that can cost up to price.
 func (a *Allowance) Take(price, amount uint64) error {
-	const remedy = `the owner can raise it with "edgebft portal spending limit"`
+	const remedy = `raise it on this machine with "edgebft portal spending limit"`
 	if price > a.PerCall {
 		return fmt.Errorf("%w: the call would cost %d, and the limit per call is %d; %s", ErrLimit, price, a.PerCall, remedy)
 	}
