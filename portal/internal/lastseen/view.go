@@ -207,6 +207,9 @@ func (v *View) Refresh(ctx context.Context) error {
 		return err
 	}
 	defer v.save()
+	if _, err := v.Self(ctx); err != nil {
+		v.log.Warn("refusing all payers", "reason", err)
+	}
 	return errors.Join(v.channels.refresh(ctx), v.callers.refresh(ctx), v.pruneMarks())
 }
 
