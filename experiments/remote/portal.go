@@ -94,10 +94,15 @@ func (o *Options) destination(host string) string {
 	if o.User == "" || checkDestination(host) != nil || strings.Contains(host, "@") {
 		return host
 	}
+	if address, ok := strings.CutPrefix(host, "ssh://"); ok {
+		return "ssh://" + o.User + "@" + address
+	}
 	return o.User + "@" + host
 }
 
-func hostOf(destination string) string { return destination[strings.LastIndex(destination, "@")+1:] }
+func hostOf(destination string) string {
+	return strings.TrimPrefix(destination[strings.LastIndex(destination, "@")+1:], "ssh://")
+}
 
 func (o *Options) machineAt(destination string) *machine {
 	return &machine{shell: shell{destination: destination, config: o.SSHConfig}, Machine: Machine{Replica: -1, Destination: destination}}

@@ -3,49 +3,31 @@
 package cli
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 
-	"github.com/edgebft/edgebft/internal/system/netaddr"
+	"github.com/edgebft/edgebft/internal/format/hostlist"
 )
 
 // hostsFlag is a repeatable flag whose value is a list of hosts.
 type hostsFlag struct {
 	list  *[]string
-	noun  string
-	parse func(entry string) (string, error)
+	parse func(value string) ([]string, error)
 }
 
 // addressList returns a flag for the addresses of nodes, as host or host:port.
-func addressList(list *[]string) *hostsFlag {
-	return &hostsFlag{list, "host", func(entry string) (string, error) {
-		_, _, err := netaddr.ParseHost(entry, 1) // the command chooses the default port
-		return entry, err
-	}}
-}
+func addressList(list *[]string) *hostsFlag { return &hostsFlag{list, hostlist.Addresses} }
 
 // destinationList returns a flag for SSH destinations.
-func destinationList(list *[]string) *hostsFlag {
-	return &hostsFlag{list, "SSH destination", netaddr.ParseDestination}
-}
+func destinationList(list *[]string) *hostsFlag { return &hostsFlag{list, hostlist.Destinations} }
 
 func (*hostsFlag) Type() string     { return "stringSlice" }
 func (h *hostsFlag) String() string { return strings.Join(*h.list, ",") }
 
 func (h *hostsFlag) Set(text string) error {
-	entries, err := netaddr.SplitList(text)
-	if err != nil {
-		return err
-	}
-	for _, entry := range entries {
-		host, err := h.parse(entry)
-		if err != nil {
-			return fmt.Errorf("%q is not a valid %s: %w", entry, h.noun, err)
-		}
-		*h.list = append(*h.list, host)
-	}
-	return nil
+	hosts, err := h.parse(text)
+	*h.list = append(*h.list, hosts...)
+	return err
 }
 
 // joinHostLists rejoins a list that the shell has split, as in --hosts a, b, c. The argument after a,b,c, is not joined,

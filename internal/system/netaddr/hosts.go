@@ -12,20 +12,6 @@ import (
 	"unicode"
 )
 
-// SplitList splits a list at commas, semicolons and white space, and removes quotes around entries. It accepts a final
-// separator, but no other empty entry, which is usually an unset shell variable.
-func SplitList(text string) (list []string, err error) {
-	parts := strings.Split(strings.ReplaceAll(text, ";", ","), ",")
-	for i, part := range parts {
-		entries := strings.Fields(strings.ReplaceAll(part, `"`, ""))
-		if len(entries) == 0 && i < len(parts)-1 {
-			return nil, fmt.Errorf("entry %d is empty; add the host or remove the separator", len(list)+1)
-		}
-		list = append(list, entries...)
-	}
-	return list, nil
-}
-
 // ParseHost parses the address of a node, as host or host:port. The node also uses the next port.
 func ParseHost(text string, defaultPort int) (host string, port int, err error) {
 	host, digits, err := net.SplitHostPort(text)

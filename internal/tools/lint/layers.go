@@ -83,7 +83,7 @@ var layers = []layer{
 	{"cmd/edgebft", []string{""}, none}, // the root
 	{"cmd/codecgen", none, []string{msgp}},
 	{"cmd/edgebftd", []string{"experiments/node"}, none},
-	{"internal/cli", []string{"internal/system/httpserver", "internal/service/fedapi", "internal/service/fedclient", "internal/service/software", "internal/format/strict", "internal/service/deviceadmin", "internal/system/platform", "internal/system/netaddr", "internal/system/disk", "internal/system/gcpacer", "internal/cluster/registry", "abstract/composition", "internal/measure/netref", "internal/system/warn", "internal/service/httpgateway", "internal/app/statemachine", "experiments/...", "portal", "portal/client", "portal/payer", "internal/app/founders", "workloads/market", "workloads/market/founding"}, []string{"github.com/spf13/cobra", "github.com/spf13/pflag", "github.com/anacrolix/chansync", "golang.org/x/sync", "golang.org/x/term", "golang.org/x/text"}},
+	{"internal/cli", []string{"internal/format/hostlist", "internal/system/httpserver", "internal/service/fedapi", "internal/service/fedclient", "internal/service/software", "internal/format/strict", "internal/service/deviceadmin", "internal/system/platform", "internal/system/netaddr", "internal/system/disk", "internal/system/gcpacer", "internal/cluster/registry", "abstract/composition", "internal/measure/netref", "internal/system/warn", "internal/service/httpgateway", "internal/app/statemachine", "experiments/...", "portal", "portal/client", "portal/payer", "internal/app/founders", "workloads/market", "workloads/market/founding"}, []string{"github.com/spf13/cobra", "github.com/spf13/pflag", "github.com/anacrolix/chansync", "golang.org/x/sync", "golang.org/x/term", "golang.org/x/text"}},
 	{"test", []string{"..."}, nil},
 	{"internal/format/strict", []string{"protocols"}, []string{"go.yaml.in/yaml/v3"}},
 	{"internal/app/founders", []string{"protocols", "protocols/auth", "nettcp", "workloads/...", "internal/format/strict"}, []string{"go.yaml.in/yaml/v3"}},
@@ -105,6 +105,7 @@ var layers = []layer{
 	{"internal/crypto/bls", none, []string{"github.com/cloudflare/circl"}},
 	{"internal/crypto/edverify", []string{"protocols"}, []string{"filippo.io/edwards25519", "github.com/cloudflare/circl"}},
 	{"internal/system/httpserver", none, none},
+	{"internal/format/hostlist", []string{"internal/system/netaddr"}, []string{"golang.org/x/text"}},
 	{"internal/format/safecsv", none, none},
 	{"internal/system/warn", none, none},
 	{"internal/system/netaddr", none, none},

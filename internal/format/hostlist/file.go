@@ -1,0 +1,64 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package hostlist
+
+import (
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
+)
+
+const maxFileBytes = 4 << 20
+
+var (
+	groupSuffix  = regexp.MustCompile(`^(..+):([A-Za-z_][\w-]*)$`)
+	explicitPath = regexp.MustCompile(`^(@|(\.{0,2}|~|[A-Za-z]:)[/\\])`)
+	// likelyPath has only extensions that are not top-level domains.
+	likelyPath = regexp.MustCompile(`(?i)[/\\]|\.(txt|ini|cfg|csv|json|ya?ml)$`)
+)
+
+// fileOf reports whether a value names a file, as FILE or FILE:GROUP. A plain word is a host even if such a file exists.
+func fileOf(value string) (path, group string, ok bool) {
+	path = strings.TrimPrefix(value, "@")
+	if m := groupSuffix.FindStringSubmatch(path); m != nil && !exists(path) {
+		path, group = m[1], m[2]
+	}
+	if explicitPath.MatchString(value) || likelyPath.MatchString(path) && exists(path) {
+		return path, group, true
+	}
+	return "", "", false
+}
+
+// ShadowsFile reports whether a host also is the name of a file, which the user may have meant.
+func ShadowsFile(host string) bool { return exists(host) }
+
+func exists(path string) bool {
+	info, err := os.Stat(path)
+	return err == nil && !info.IsDir()
+}
+
+func readFile(path string) (string, error) {
+	if home, err := os.UserHomeDir(); err == nil && strings.HasPrefix(path, "~/") { // shells do not expand @~
+		path = filepath.Join(home, path[2:])
+	}
+	f, err := os.Open(path)
+	if err != nil {
+		return "", err
+	}
+	defer f.Close()
+	data, err := io.ReadAll(io.LimitReader(transform.NewReader(f, unicode.BOMOverride(transform.Nop)), maxFileBytes+1))
+	text := strings.TrimRight(string(data), "\x00")
+	switch {
+	case len(data) > maxFileBytes:
+		return "", fmt.Errorf("%s exceeds the %d MiB of a host list; check the file name", path, maxFileBytes>>20)
+	case strings.Contains(text, "\x00"):
+		return "", fmt.Errorf("%s is neither UTF-8 nor UTF-16 with a byte order mark; save it as UTF-8 text", path)
+	}
+	return text, err
+}

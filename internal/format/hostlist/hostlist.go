@@ -1,0 +1,161 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package hostlist parses the value of a flag that names hosts: a list with ranges and comments, an Ansible inventory
+// in INI format, or the name of a file with either.
+package hostlist
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/edgebft/edgebft/internal/system/netaddr"
+)
+
+// maxHosts bounds a list after the expansion of its ranges.
+const maxHosts = 1 << 16
+
+var errTooMany = fmt.Errorf("the list has more than %d hosts; shorten its ranges", maxHosts)
+
+// host is one entry of a list. Only an inventory sets the SSH user and port.
+type host struct {
+	name, user, port string
+	line             line
+}
+
+// line is a non-empty line without its comment. Its number is 0 in a flag value of one line.
+type line struct {
+	text   string
+	number int
+}
+
+func (l line) wrap(err error) error {
+	if l.number == 0 {
+		return err
+	}
+	return fmt.Errorf("line %d: %w", l.number, err)
+}
+
+// Addresses returns the addresses of nodes, as host or host:port. It omits the SSH users and ports of an inventory.
+func Addresses(value string) ([]string, error) {
+	return parse(value, "host", func(h host) (string, error) {
+		_, _, err := netaddr.ParseHost(h.name, 1) // the command chooses the default port
+		return h.name, err
+	})
+}
+
+// Destinations returns SSH destinations. A host with an SSH port becomes an ssh:// URL.
+func Destinations(value string) ([]string, error) {
+	return parse(value, "SSH destination", func(h host) (string, error) {
+		name, err := netaddr.ParseDestination(h.name)
+		at := strings.LastIndex(name, "@") + 1
+		user, name := name[:at], name[at:]
+		if user == "" && h.user != "" {
+			user = h.user + "@"
+		}
+		if h.port != "" {
+			return "ssh://" + user + net.JoinHostPort(name, h.port), err
+		}
+		return user + name, err
+	})
+}
+
+func parse(value, noun string, format func(host) (string, error)) ([]string, error) {
+	hosts, err := hostsOf(value)
+	if err != nil {
+		return nil, err
+	}
+	if len(hosts) == 0 {
+		return nil, errors.New("the host list is empty; name at least one host, or omit the flag")
+	}
+	list := make([]string, len(hosts))
+	for i, h := range hosts {
+		if list[i], err = format(h); err != nil {
+			return nil, h.line.wrap(fmt.Errorf("%q is not a valid %s: %w", h.name, noun, err))
+		}
+	}
+	return list, nil
+}
+
+var structured = regexp.MustCompile(`^(---|- |\{|\[$|\["|[\w-]+:(\s|$))`)
+
+func hostsOf(value string) (_ []host, err error) {
+	path, group, isFile := fileOf(value)
+	if isFile {
+		if value, err = readFile(path); err != nil {
+			return nil, err
+		}
+	}
+	lines := splitLines(value, isFile)
+	switch {
+	case len(lines) > 0 && lines[0].number > 0 && structured.MatchString(lines[0].text):
+		return nil, lines[0].wrap(errors.New("YAML and JSON are not supported; write one host per line, or an INI inventory"))
+	case group != "" || slices.ContainsFunc(lines, marksInventory):
+		return inventoryHosts(lines, group)
+	}
+	return listedHosts(lines, isFile && len(lines) > 1)
+}
+
+func splitLines(text string, numbered bool) (lines []line) {
+	text = strings.NewReplacer("\r\n", "\n", "\r", "\n", "\ufeff", "", "\u200b", "", "\x1a", "").Replace(text)
+	numbered = numbered || strings.Contains(text, "\n")
+	for i, text := range strings.Split(text, "\n") {
+		text, _, _ = strings.Cut(text, "#")
+		switch text = strings.TrimSpace(text); {
+		case text == "":
+		case !numbered:
+			lines = append(lines, line{text: text})
+		case text[0] != ';':
+			lines = append(lines, line{text, i + 1})
+		}
+	}
+	return lines
+}
+
+// listedHosts parses a plain list. onePerLine keeps the columns of a table, such as /etc/hosts, from becoming hosts.
+func listedHosts(lines []line, onePerLine bool) (hosts []host, err error) {
+	for i, l := range lines {
+		if i > 0 && !strings.HasSuffix(lines[i-1].text, ",") { // a separator may follow the line break
+			l.text = strings.TrimPrefix(l.text, ",")
+		}
+		entries, err := splitEntries(l.text)
+		if err != nil {
+			return nil, l.wrap(err)
+		}
+		if onePerLine && len(entries) > 1 {
+			return nil, l.wrap(fmt.Errorf("%q follows %q; write one host per line, and begin a comment with #",
+				entries[1], entries[0]))
+		}
+		for _, entry := range entries {
+			names, err := expand(entry, maxHosts-len(hosts))
+			if err != nil {
+				return nil, l.wrap(err)
+			}
+			for _, name := range names {
+				hosts = append(hosts, host{name: name, line: l})
+			}
+		}
+	}
+	return hosts, nil
+}
+
+var entryOrSeparator = regexp.MustCompile(`(\[[^\[\]]*\]|[^,;\s\pZ])+|[,;]`)
+
+// splitEntries splits at commas, semicolons and white space outside brackets, and removes quotes. It accepts a final
+// separator, but no other empty entry, which is usually an unset shell variable.
+func splitEntries(text string) (entries []string, err error) {
+	afterEntry := false
+	for _, token := range entryOrSeparator.FindAllString(strings.ReplaceAll(text, `"`, ""), -1) {
+		isEntry := token != "," && token != ";"
+		if isEntry {
+			entries = append(entries, strings.Trim(token, "'"))
+		} else if !afterEntry {
+			return nil, fmt.Errorf("entry %d is empty; add the host or remove the separator", len(entries)+1)
+		}
+		afterEntry = isEntry
+	}
+	return entries, nil
+}

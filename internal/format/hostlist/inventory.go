@@ -1,0 +1,170 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package hostlist
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// maxGroups bounds the work of resolving nested groups.
+const maxGroups = 256
+
+var (
+	sectionHeader = regexp.MustCompile(`^\[\s*([A-Za-z_][\w.-]*)(?::(\w+))?\s*\]\s*(;.*)?$`)
+	quotedWord    = regexp.MustCompile(`("[^"]*"|'[^']*'|\{\{.*?\}\}|[^\s\pZ])+`)
+	hostWithPort  = regexp.MustCompile(`^((?:\[[^\]]*\]|[^:])+):(\d+)$`)
+)
+
+func marksInventory(l line) bool {
+	return l.number > 0 && sectionHeader.MatchString(l.text) || strings.Contains(l.text, "=")
+}
+
+// inventory is an Ansible inventory in INI format.
+type inventory struct {
+	groups   map[string]*group
+	hostVars map[string]variables
+	entries  int
+}
+
+type group struct {
+	hosts    []host
+	children []line
+	vars     variables
+}
+
+// inventoryHosts returns each host of a group once, in the order of the file. The default group is "all".
+func inventoryHosts(lines []line, selected string) ([]host, error) {
+	v := inventory{groups: map[string]*group{"all": {vars: variables{}}}, hostVars: map[string]variables{}}
+	if err := v.read(lines); err != nil {
+		return nil, err
+	}
+	order, err := v.precedence()
+	if err != nil {
+		return nil, err
+	}
+	if selected = cmp.Or(selected, "all"); v.groups[selected] == nil {
+		return nil, fmt.Errorf("the inventory has no group %q; it has: %s", selected, strings.Join(order, ", "))
+	}
+	for _, name := range slices.Backward(order) {
+		if vars := v.groups[name].vars; len(vars) > 0 {
+			for _, h := range v.members(name) {
+				v.hostVars[h.name].inherit(vars)
+			}
+		}
+	}
+	hosts := v.members(selected)
+	for i, h := range hosts {
+		if err := v.hostVars[h.name].apply(&hosts[i]); err != nil {
+			return nil, err
+		}
+	}
+	return hosts, nil
+}
+
+func (v *inventory) read(lines []line) (err error) {
+	g, kind := v.groups["all"], ""
+	for _, l := range lines {
+		switch m := sectionHeader.FindStringSubmatch(l.text); {
+		case m != nil:
+			kind = m[2]
+			g, err = v.section(m[1], kind)
+		case kind == "vars":
+			err = g.vars.set(l.text, l)
+		case kind == "children":
+			g.children = append(g.children, l)
+		default:
+			err = v.addHosts(g, l)
+		}
+		if err != nil {
+			return l.wrap(err)
+		}
+	}
+	return nil
+}
+
+func (v *inventory) section(name, kind string) (*group, error) {
+	if !slices.Contains([]string{"", "hosts", "vars", "children"}, kind) {
+		return nil, fmt.Errorf("%q is not a valid section type; write vars or children", kind)
+	}
+	if v.groups[name] == nil {
+		v.groups[name] = &group{vars: variables{}}
+	}
+	if len(v.groups) > maxGroups {
+		return nil, fmt.Errorf("the inventory has more than %d groups; copy the hosts to a file of their own", maxGroups)
+	}
+	return v.groups[name], nil
+}
+
+func (v *inventory) addHosts(g *group, l line) error {
+	words, vars := quotedWord.FindAllString(l.text, -1), variables{}
+	if strings.Contains(words[0], "=") {
+		return errors.New("a variable without a host belongs in a section such as [all:vars]")
+	}
+	if m := hostWithPort.FindStringSubmatch(words[0]); m != nil {
+		words[0], vars["port"] = m[1], line{m[2], l.number}
+	}
+	for _, word := range words[1:] {
+		if err := vars.set(word, l); err != nil {
+			return err
+		}
+	}
+	names, err := expand(strings.Trim(words[0], `"'`), maxHosts-v.entries)
+	v.entries += len(names)
+	for _, name := range names {
+		own := maps.Clone(vars)
+		own.inherit(v.hostVars[name])
+		g.hosts, v.hostVars[name] = append(g.hosts, host{name: name, line: l}), own
+	}
+	return err
+}
+
+// precedence returns the groups in the order in which Ansible applies their variables: by depth, then by name.
+func (v *inventory) precedence() ([]string, error) {
+	names, depth := slices.Sorted(maps.Keys(v.groups)), map[string]int{"all": -1}
+	for changed := true; changed; {
+		changed = false
+		for _, parent := range names {
+			for _, child := range v.groups[parent].children {
+				switch {
+				case v.groups[child.text] == nil:
+					return nil, child.wrap(fmt.Errorf("the group %q is not defined; add its section", child.text))
+				case depth[parent] > len(names) || child.text == "all":
+					return nil, child.wrap(fmt.Errorf("the groups above %q form a cycle; remove it", child.text))
+				case depth[child.text] <= depth[parent]:
+					depth[child.text], changed = depth[parent]+1, true
+				}
+			}
+		}
+	}
+	slices.SortStableFunc(names, func(a, b string) int { return depth[a] - depth[b] })
+	return names, nil
+}
+
+// members returns the hosts of a group and its descendants.
+func (v *inventory) members(name string) (hosts []host) {
+	names := []string{name}
+	if name == "all" {
+		names = slices.Collect(maps.Keys(v.groups))
+	}
+	for i := 0; i < len(names); i++ {
+		g := v.groups[names[i]]
+		hosts = append(hosts, g.hosts...)
+		for _, child := range g.children {
+			if !slices.Contains(names, child.text) {
+				names = append(names, child.text)
+			}
+		}
+	}
+	slices.SortStableFunc(hosts, func(a, b host) int { return a.line.number - b.line.number })
+	count := map[string]int{}
+	return slices.DeleteFunc(hosts, func(h host) bool {
+		count[h.name]++
+		return count[h.name] > 1
+	})
+}

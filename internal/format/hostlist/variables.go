@@ -1,0 +1,64 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package hostlist
+
+import (
+	"cmp"
+	"fmt"
+	"regexp"
+	"strconv"
+	"strings"
+)
+
+// variables holds the connection variables of a host or group: the values of "host", "user", "port" and "connection",
+// and under "unsupported" the name of another one. Only the variables of the selected hosts are checked.
+type variables map[string]line
+
+var (
+	supportedVariable = regexp.MustCompile(`^ansible_(?:ssh_)?(host|user|port|connection)$`)
+	// taskVariable matches the variables of Ansible that do not affect the connection.
+	taskVariable = regexp.MustCompile(`^ansible_(become|sudo|shell_|remote_tmp|.*(interpreter|pipelining)$)`)
+	literal      = regexp.MustCompile(`^[^-\s{}][^\s{}]*$`)
+)
+
+func (v variables) set(assignment string, at line) error {
+	key, value, ok := strings.Cut(assignment, "=")
+	key = strings.TrimSpace(key)
+	switch m := supportedVariable.FindStringSubmatch(key); {
+	case !ok:
+		return fmt.Errorf("%q is not a valid variable; write KEY=VALUE, and one host per line", key)
+	case m != nil:
+		v[m[1]] = line{strings.Trim(strings.TrimSpace(value), `"'`), at.number}
+	case strings.HasPrefix(key, "ansible_") && !taskVariable.MatchString(key):
+		v["unsupported"] = line{key, at.number}
+	}
+	return nil
+}
+
+func (v variables) inherit(from variables) {
+	for key, value := range from {
+		v[key] = cmp.Or(v[key], value)
+	}
+}
+
+func (v variables) apply(h *host) error {
+	if l, ok := v["unsupported"]; ok {
+		return l.wrap(fmt.Errorf("%s is not supported, only ansible_host, ansible_user and ansible_port; "+
+			"move keys and other SSH options to ~/.ssh/config", l.text))
+	}
+	if l, ok := v["connection"]; ok && l.text != "ssh" {
+		return l.wrap(fmt.Errorf("ansible_connection=%s is not supported; select SSH hosts with @FILE:GROUP", l.text))
+	}
+	for _, key := range []string{"host", "user"} {
+		if l, ok := v[key]; ok && !literal.MatchString(l.text) {
+			return l.wrap(fmt.Errorf("%q is not a valid ansible_%s; write one word without a template", l.text, key))
+		}
+	}
+	if l, ok := v["port"]; ok {
+		if n, err := strconv.ParseUint(l.text, 10, 16); err != nil || n == 0 {
+			return l.wrap(fmt.Errorf("the SSH port %q is not a number from 1 to 65535", l.text))
+		}
+	}
+	h.name, h.user, h.port = cmp.Or(v["host"].text, h.name), v["user"].text, v["port"].text
+	return nil
+}
