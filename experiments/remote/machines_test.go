@@ -19,7 +19,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/edgebft/edgebft/experiments/node"
-	"github.com/edgebft/edgebft/internal/harness/testenv"
+	"github.com/edgebft/edgebft/internal/harness/netns"
 )
 
 // TestMain lets this program be the daemon on the machines of the tests.
@@ -71,34 +71,7 @@ func (m *testMachine) in(t testing.TB, command string) string {
 	return strings.TrimSpace(string(out))
 }
 
-// apart runs a test in a process of its own with a network of its own, and reports whether this is that process.
-func apart(t *testing.T) bool {
-	const variable = "EDGEBFT_TEST_APART"
-	if os.Getenv(variable) != "" {
-		return true
-	}
-	testenv.Needs(t, "sshd and network namespaces")
-	if os.Geteuid() != 0 {
-		t.Skip("namespaces for machines need root")
-	}
-	for _, tool := range []string{"/usr/sbin/sshd", "ssh", "ssh-keygen", "ip", "unshare", "nsenter"} {
-		if _, err := exec.LookPath(tool); err != nil {
-			t.Skipf("machines need %s: install openssh-server, openssh-client, iproute2 and util-linux", tool)
-		}
-	}
-	try := "mount -t tmpfs tmpfs /run; ip link add lan type bridge; ip link add p0 type veth peer name eth0"
-	if out, err := exec.Command("unshare", "-m", "-n", "sh", "-ec", try).CombinedOutput(); err != nil {
-		t.Skipf("machines need namespaces with networks of their own, which are not to be had here: %v: %s", err, out)
-	}
-	self, err := os.Executable()
-	require.NoError(t, err)
-	cmd := exec.Command("unshare", "-n", self, "-test.run=^"+t.Name()+"$", "-test.v", fmt.Sprint("-test.short=", testing.Short()))
-	cmd.Env = append(os.Environ(), variable+"=1")
-	cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	require.NoError(t, cmd.Run())
-	return false
-}
+var apart = netns.Isolate
 
 // startMachines makes machines that reach this process, each other and nobody else, and returns a file for ssh -F that
 // knows them.

@@ -139,6 +139,7 @@ var layers = []layer{
 	{"internal/measure/clienttap", []string{"protocols"}, none},
 	{"internal/harness/browser", []string{"internal/harness/testenv"}, []string{"github.com/stretchr/testify"}},
 	{"internal/harness/python", []string{"internal/harness/testenv"}, []string{"github.com/stretchr/testify"}},
+	{"internal/harness/netns", []string{"internal/harness/testenv"}, []string{"github.com/stretchr/testify"}},
 	{"internal/system/disk", none, []string{"golang.org/x/sys"}},
 	{"internal/system/platform", none, []string{"golang.org/x/sys"}},
 	{"internal/system/proc", []string{"internal/system/disk"}, []string{"golang.org/x/sys"}},

@@ -1,0 +1,55 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package boards
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+)
+
+// fault is a problem of one board. Root runs both scripts there, and the remedy is a regular expression.
+type fault struct {
+	board                 int
+	cause, repair, remedy string
+}
+
+func firewall(board int, rule, remedy string) fault {
+	return fault{
+		board, "nft 'table inet fault { chain input { type filter hook input priority 0; " + rule + "; }; }'",
+		"nft delete table inet fault", remedy,
+	}
+}
+
+var (
+	unreachable  = firewall(3, "reject with icmpx host-unreachable", `(?is)pi4.*check the address`)
+	silent       = firewall(3, "drop", `(?is)pi4.*check the address`)
+	unnamed      = firewall(1, "drop", `(?is)pi2\.local.*check the`)
+	closedPorts  = firewall(3, "tcp dport 7000-7999 drop", `firewall`)
+	sudoPassword = fault{0, "mv /etc/sudoers.d/nopasswd /root", "mv /root/nopasswd /etc/sudoers.d", `pi1.*NOPASSWD`}
+	noDirectory  = fault{
+		2, "for d in /home /dev/shm; do mount --bind -o noexec $d $d; done", "umount -l /home /dev/shm", `pi3.*TMPDIR`,
+	}
+	noKey         = fault{1, "mv /home/pi/.ssh /root", "mv /root/.ssh /home/pi", `ssh-copy-id pi@pi2\.local`}
+	editedOptions = fault{
+		0, "cd /home/pi/edge; cp scenario.yaml /root; echo 'options: {edge: true}' >>scenario.yaml",
+		"cp /root/scenario.yaml /home/pi/edge", `cluster upgrade.*options\.edge`,
+	}
+)
+
+// refuses checks that a command fails, names the remedies of all faults, and leaves nothing behind.
+func (s *site) refuses(t *testing.T, name, command string, faults ...fault) {
+	t.Run(name, func(t *testing.T) {
+		for _, f := range faults {
+			s.boards[f.board].root(t, f.cause)
+			defer s.boards[f.board].root(t, f.repair)
+		}
+		s.leavesNothing(t, func() {
+			out, code := s.try(t, command)
+			assert.Contains(t, []int{1, 2}, code, "exit code")
+			for _, f := range faults {
+				assert.Regexp(t, f.remedy, out)
+			}
+		})
+	})
+}
