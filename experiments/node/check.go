@@ -4,6 +4,7 @@ package node
 
 import (
 	"bufio"
+	"cmp"
 	"fmt"
 	"io"
 	"net"
@@ -15,6 +16,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/internal/follow/enrol"
 	"github.com/edgebft/edgebft/internal/format/strict"
+	"github.com/edgebft/edgebft/internal/system/httpserver"
 	"github.com/edgebft/edgebft/protocols"
 )
 
@@ -48,7 +50,11 @@ func Ready(path string) error { return Check(path, CanServe) }
 
 // Check asks the running replica of a file a question: Alive, CanServe or CaughtUp. It returns nil
 // for yes.
-func Check(path, question string) error {
+func Check(path, question string) error { return checkNode(path, question, false) }
+
+// checkNode is Check. With sameMachine it first tries the loopback interface, because a machine behind NAT may not
+// reach its own public address.
+func checkNode(path, question string, sameMachine bool) error {
 	n, err := loadLocalNode(path)
 	if err != nil {
 		return exit.Wrap(exit.Usage, err)
@@ -63,10 +69,7 @@ func Check(path, question string) error {
 	if n.Metrics == "" {
 		return exit.Wrap(exit.Usage, n.doc.Errorf("", "the %s has no metrics address; set metrics: 127.0.0.1:PORT", role))
 	}
-	status, by, said, err := ask(n.Metrics, questions[question])
-	if err != nil && n.MetricsListen != "" { // behind NAT, a machine may not reach its own public address
-		status, by, said, err = ask(n.MetricsListen, questions[question])
-	}
+	status, by, said, err := n.askMetrics(questions[question], sameMachine)
 	if err != nil {
 		return err
 	}
@@ -77,6 +80,20 @@ func Check(path, question string) error {
 		return fmt.Errorf("the %s at %s is not %s: %s", role, n.Metrics, strings.ReplaceAll(question, "-", " "), said)
 	}
 	return nil
+}
+
+// askMetrics calls ask with the addresses at which the node may answer.
+func (n *localNode) askMetrics(path string, sameMachine bool) (status int, by, said string, err error) {
+	if _, port, _ := net.SplitHostPort(n.Metrics); sameMachine && !httpserver.IsLoopback(n.Metrics) {
+		status, by, said, err = ask(cmp.Or(n.MetricsListen, "127.0.0.1:"+port), path)
+		if err == nil && by != "" && !n.Another(by) {
+			return status, by, said, nil
+		}
+	}
+	if status, by, said, err = ask(n.Metrics, path); err != nil && n.MetricsListen != "" {
+		return ask(n.MetricsListen, path)
+	}
+	return status, by, said, err
 }
 
 // maxAnswer bounds an answer, in bytes.

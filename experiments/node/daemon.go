@@ -21,6 +21,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/version"
 	"github.com/edgebft/edgebft/internal/cluster"
 	"github.com/edgebft/edgebft/internal/measure/hostprobe"
+	"github.com/edgebft/edgebft/internal/system/mdns"
 	"github.com/edgebft/edgebft/internal/system/platform"
 )
 
@@ -42,6 +43,7 @@ func DaemonOf(own *catalog.Own, args []string) int {
 	if os.Args[0] == floor.ServerName {
 		return serveStdio(floor.Serve)
 	}
+	mdns.Install()
 	fs := flag.NewFlagSet(DaemonName, flag.ContinueOnError)
 	config := fs.String("config", "", "path of the node file (node.yaml)")
 	text := fs.Bool("log-text", false, "write logs as plain text instead of JSON")
@@ -124,7 +126,7 @@ func DaemonOf(own *catalog.Own, args []string) int {
 		return exit.OK
 	}
 	if check != "" {
-		if err := Check(*config, string(check)); err != nil {
+		if err := checkNode(*config, string(check), true); err != nil {
 			fmt.Fprintln(os.Stderr, "edgebftd:", err)
 			return exit.Code(err)
 		}

@@ -9,7 +9,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net"
 	"os"
 	"slices"
 	"sync"
@@ -255,7 +254,7 @@ func (f *follower) buildRelay(ctx context.Context, open *closers) error {
 	if err != nil {
 		return err
 	}
-	f.node.avoidLoopback(ctx, c, net.DefaultResolver.LookupNetIP, f.logger)
+	f.node.chooseListen(ctx, c, c.Followers(c.Record()).Relay(slot).Address, thisMachine(), f.logger)
 	listener, err := f.node.listener(ctx, f.logger)
 	if err != nil {
 		return err

@@ -120,10 +120,16 @@ func serveGateway(ctx context.Context, n *localNode, c *Cluster, logger *slog.Lo
 	r.served = shares.NewGateway(len(x.Entry.Instances))
 	cfg := nettcp.Config{Directory: x.Directory, Identity: identity, Table: x.Table, Logger: logger, Observer: r.observe}
 	c.Judge(&cfg, n.config)
+	index, _ := gateway.Locate(r.id)
+	n.chooseListen(ctx, c, c.Gateways[index].Address, thisMachine(), logger)
+	if cfg.Listener, err = n.listener(ctx, logger); err != nil {
+		return wrong(err)
+	} else if cfg.Listener != nil {
+		open = append(open, cfg.Listener)
+	}
 	if r.host, err = nettcp.New(cfg); err != nil {
 		return wrong(err)
 	}
-	index, _ := gateway.Locate(r.id)
 	newNode := gateway.NewNodes(r.config, x.Entry.BaseInstances, func(g *gateway.Gateway, _ protocols.NodeID) {
 		g.OnCommit = r.countServed
 	})
@@ -142,7 +148,7 @@ func serveGateway(ctx context.Context, n *localNode, c *Cluster, logger *slog.Lo
 		return err
 	}
 	if n.Metrics != "" {
-		site, err := n.open("metrics", n.Metrics, r.routes(ctx), logger)
+		site, err := n.openMetrics(r.routes(ctx), logger)
 		if err != nil {
 			return errors.Join(wrong(err), finish(ctx, r.host))
 		}

@@ -131,7 +131,7 @@ func (t *tally) serve(n *localNode, state *health, h *nettcp.Host, logger *slog.
 	}
 	mux.HandleFunc("GET /gossip", t.answer)
 	serveCertificates(mux, h)
-	return n.open("metrics", n.Metrics, mux, logger)
+	return n.openMetrics(mux, logger)
 }
 
 func (t *tally) answer(w http.ResponseWriter, r *http.Request) {

@@ -42,6 +42,9 @@ func (n *localNode) open(key, address string, mux *http.ServeMux, logger *slog.L
 	} else if err != nil {
 		return nil, n.doc.Errorf(key, "%w", err)
 	}
+	if n.forwarded != nil {
+		ln = &forwardedListener{Listener: ln, advertised: n.forwarded, has: hasAddress}
+	}
 	srv := httpserver.New(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set(FingerprintHeader, cluster.Fingerprint(n.config))
 		mux.ServeHTTP(w, r)

@@ -5,15 +5,16 @@ package node
 import (
 	"cmp"
 	"context"
+	"io"
 	"log/slog"
 	"net"
+	"net/http"
 	"net/netip"
 	"slices"
 	"time"
 
-	"github.com/edgebft/edgebft/internal/follow/enrol"
+	"github.com/edgebft/edgebft/internal/system/mdns"
 	"github.com/edgebft/edgebft/internal/system/netaddr"
-	"github.com/edgebft/edgebft/protocols"
 )
 
 // listener opens the address at which a node listens if that is not the one in the file of the
@@ -29,34 +30,82 @@ func (n *localNode) listener(ctx context.Context, logger *slog.Logger) (net.List
 	return ln, nil
 }
 
-// lookupTimeout bounds all name lookups of avoidLoopback.
+// lookupTimeout bounds all name lookups of chooseListen.
 const lookupTimeout = 5 * time.Second
 
-type lookupFunc func(ctx context.Context, network, host string) ([]netip.Addr, error)
+// machineView is how this machine sees names and addresses.
+type machineView struct {
+	lookup    func(ctx context.Context, network, host string) ([]netip.Addr, error)
+	has       func(netip.Addr) bool
+	multicast func(host string) bool
+}
 
-// avoidLoopback makes a node listen on all interfaces if its host name resolves to a loopback address while other
-// members are remote. Debian maps a machine's own name to 127.0.1.1. Explicit listen addresses are not changed.
-func (n *localNode) avoidLoopback(ctx context.Context, c *Cluster, lookup lookupFunc, logger *slog.Logger) {
-	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
-	defer cancel()
-	address := func(id int) string {
-		if slot, ok := enrol.Slot(protocols.NodeID(id)); ok {
-			return c.Followers(c.Record()).Relay(slot).Address
-		}
-		return c.Replicas[id].Address
+func thisMachine() machineView {
+	return machineView{lookup: net.DefaultResolver.LookupNetIP, has: hasAddress, multicast: mdns.Answered}
+}
+
+// resolve returns the IP addresses of host:port.
+func (v machineView) resolve(ctx context.Context, address string) (list []netip.Addr, err error) {
+	host, _, _ := net.SplitHostPort(address)
+	if ip, err := netip.ParseAddr(host); err == nil {
+		return []netip.Addr{ip.Unmap()}, nil // a lookup would drop the zone
 	}
-	remote := func(id int) bool {
-		host, _, _ := net.SplitHostPort(address(id))
-		addresses, _ := lookup(ctx, "ip", host) // a name that does not resolve is not on the loopback interface
-		return !slices.ContainsFunc(addresses, netip.Addr.IsLoopback)
+	found, err := v.lookup(ctx, "ip", host)
+	for _, ip := range found {
+		list = append(list, ip.Unmap())
 	}
-	host, port, _ := net.SplitHostPort(address(int(n.Node)))
-	if host == "localhost" || net.ParseIP(host) != nil || remote(int(n.Node)) || !slices.ContainsFunc(c.Present(), remote) {
+	return list, err
+}
+
+// chooseListen makes a node listen on all interfaces if a listener on address, which its peers dial, would miss them.
+// Explicit listen addresses, and metrics on another host than that address, are not changed.
+func (n *localNode) chooseListen(ctx context.Context, c *Cluster, address string, v machineView, logger *slog.Logger) {
+	host, port, _ := net.SplitHostPort(address)
+	metricsHost, metricsPort, _ := net.SplitHostPort(n.Metrics)
+	withMetrics := metricsHost == host && n.MetricsListen == ""
+	if host == "localhost" || n.Listen != "" && !withMetrics {
 		return
 	}
-	n.Listen = cmp.Or(n.Listen, ":"+port)
-	if metricsHost, port, _ := net.SplitHostPort(n.Metrics); metricsHost == host {
-		n.MetricsListen = cmp.Or(n.MetricsListen, ":"+port)
+	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
+	defer cancel()
+	remote := func(id int) bool {
+		peer, _ := v.resolve(ctx, c.Replicas[id].Address) // a name that does not resolve is not on the loopback interface
+		return !slices.ContainsFunc(peer, netip.Addr.IsLoopback)
 	}
-	logger.Info("the node's host name resolves to a loopback address", "host", host, "listen", n.Listen, "metrics_listen", n.MetricsListen)
+	reason, level := "", slog.LevelInfo
+	switch own, err := v.resolve(ctx, address); {
+	case err != nil:
+		return // the listener reports it
+	case slices.ContainsFunc(own, netip.Addr.IsLoopback): // Debian maps a machine's own name to 127.0.1.1
+		if net.ParseIP(host) != nil || !slices.ContainsFunc(c.Present(), remote) {
+			return
+		}
+		reason = "the node's host name resolves to a loopback address"
+	case !slices.ContainsFunc(preferIPv4(own), v.has):
+		reason, level = "this machine does not have the node's address, so NAT is assumed", slog.LevelWarn
+		if withMetrics {
+			n.forwarded = preferIPv4(own)
+		}
+	case v.multicast(host):
+		reason = "the node's mDNS name resolves to another address on each link"
+	default:
+		return
+	}
+	if n.Listen = cmp.Or(n.Listen, ":"+port); withMetrics {
+		n.MetricsListen = ":" + metricsPort
+	}
+	logger.Log(ctx, level, reason, "host", host, "listen", n.Listen, "metrics_listen", n.MetricsListen)
+}
+
+// preferIPv4 returns the addresses from which net.Listen chooses.
+func preferIPv4(list []netip.Addr) []netip.Addr {
+	if slices.ContainsFunc(list, netip.Addr.Is4) {
+		return slices.DeleteFunc(slices.Clone(list), netip.Addr.Is6)
+	}
+	return list
+}
+
+// openMetrics starts the server of the metrics address.
+func (n *localNode) openMetrics(mux *http.ServeMux, logger *slog.Logger) (io.Closer, error) {
+	return n.open("metrics", cmp.Or(n.MetricsListen, n.Metrics), mux, logger)
 }

@@ -5,6 +5,9 @@ package node
 import (
 	"context"
 	"log/slog"
+	"net"
+	"net/http"
+	"net/http/httptest"
 	"net/netip"
 	"testing"
 
@@ -14,7 +17,7 @@ import (
 	"github.com/edgebft/edgebft/protocols/epoch"
 )
 
-func TestAvoidLoopback(t *testing.T) {
+func TestChooseListen(t *testing.T) {
 	for _, c := range []struct {
 		name, own, peer string // what the two names resolve to
 		listen, metrics string
@@ -24,15 +27,62 @@ func TestAvoidLoopback(t *testing.T) {
 		{"the peer does not resolve yet", "::1", "", "", "pi1:7001", [2]string{":7000", ":7001"}},
 		{"explicit addresses", "127.0.1.1", "192.0.2.2", "192.0.2.1:7000", "127.0.0.1:7001", [2]string{"192.0.2.1:7000", ""}},
 		{"a real address", "192.0.2.1", "192.0.2.2", "", "pi1:7001", [2]string{}},
+		{"NAT", "198.51.100.1", "192.0.2.2", "", "pi1:7001", [2]string{":7000", ":7001"}},
+		{"NAT with private metrics", "198.51.100.1", "192.0.2.2", "", "127.0.0.1:7001", [2]string{":7000", ""}},
+		{"NAT with explicit addresses", "198.51.100.1", "", "10.0.0.1:7000", "10.0.0.1:7001", [2]string{"10.0.0.1:7000", ""}},
+		{"mDNS", "192.0.2.1", "192.0.2.2", "", "pi1:7001", [2]string{":7000", ":7001"}},
+		{"the own name does not resolve yet", "", "192.0.2.2", "", "pi1:7001", [2]string{}},
 		{"all on this machine", "127.0.1.1", "127.0.1.2", "", "pi1:7001", [2]string{}},
 	} {
 		files := &Cluster{Replicas: []Replica{{Address: "pi1:7000"}, {Address: "pi2:7000"}}}
 		cluster.AdoptEpochs(files, []epoch.Link{{Record: epoch.Record{Members: []epoch.Member{{ID: 0}, {ID: 1}}}}})
 		n := &localNode{config: &Node{Listen: c.listen, Metrics: c.metrics}}
-		n.avoidLoopback(t.Context(), files, func(_ context.Context, _, host string) ([]netip.Addr, error) {
+		view := machineView{
+			has: netip.MustParsePrefix("192.0.2.1/32").Contains, multicast: func(string) bool { return c.name == "mDNS" },
+		}
+		view.lookup = func(_ context.Context, _, host string) ([]netip.Addr, error) {
 			address, err := netip.ParseAddr(map[string]string{"pi1": c.own, "pi2": c.peer}[host])
 			return []netip.Addr{address}, err
-		}, slog.New(slog.DiscardHandler))
+		}
+		n.chooseListen(t.Context(), files, "pi1:7000", view, slog.New(slog.DiscardHandler))
+		require.Equal(t, c.name == "NAT", n.forwarded != nil, c.name)
 		require.Equal(t, c.want, [2]string{n.Listen, n.MetricsListen}, c.name)
 	}
+}
+
+func TestForwardedListenerKeepsPrivateAddressesPrivate(t *testing.T) {
+	for _, c := range []struct {
+		advertised, local string
+		appeared, want    bool
+	}{
+		{"192.0.2.1", "10.0.0.1", false, true},
+		{"192.0.2.1", "198.51.100.1", false, true},
+		{"10.8.0.1", "10.0.0.1", false, true},
+		{"10.8.0.1", "192.0.2.1", false, false},
+		{"100.64.0.1", "2001:db8::1", false, false},
+		{"10.8.0.1", "10.0.0.1", true, false},
+		{"10.8.0.1", "10.8.0.1", true, true},
+		{"10.8.0.1", "127.0.0.1", true, true},
+	} {
+		l := forwardedListener{advertised: []netip.Addr{netip.MustParseAddr(c.advertised)}}
+		l.has = func(netip.Addr) bool { return c.appeared }
+		require.Equal(t, c.want, l.serves(netip.MustParseAddr(c.local)), c)
+	}
+}
+
+func TestLocalCheckNeedsNoRouteToTheMetricsAddress(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/node" {
+			w.Header().Set(FingerprintHeader, "node")
+		}
+	}))
+	defer server.Close()
+	_, port, _ := net.SplitHostPort(server.Listener.Addr().String())
+	n := &localNode{config: &Node{Metrics: "not..resolvable:" + port}}
+	_, _, _, err := n.askMetrics("/node", true)
+	require.NoError(t, err)
+	_, _, _, err = n.askMetrics("/other-program", true)
+	require.Error(t, err)
+	_, _, _, err = n.askMetrics("/node", false)
+	require.Error(t, err)
 }

@@ -3,6 +3,8 @@
 package node
 
 import (
+	"net/netip"
+
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/internal/cluster"
 	"github.com/edgebft/edgebft/internal/format/strict"
@@ -18,6 +20,7 @@ type localNode struct {
 	doc         *strict.Document // for errors that name a key and its line
 	launch      launch
 	adversaries *scenario.Scenario // from the flag Adversaries; nil without the flag
+	forwarded   []netip.Addr       // the metrics address, if the machine lacks it
 }
 
 func loadLocalNode(path string) (*localNode, error) {

@@ -3,7 +3,6 @@
 package node
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -184,7 +183,7 @@ func serveReplica(ctx context.Context, n *localNode, c *Cluster, logger *slog.Lo
 			m.replayTarget.Store(index)
 		}
 	}
-	n.avoidLoopback(ctx, c, net.DefaultResolver.LookupNetIP, logger)
+	n.chooseListen(ctx, c, c.Replicas[id].Address, thisMachine(), logger)
 	if cfg.Listener, err = n.listener(ctx, logger); err != nil {
 		return wrong(err)
 	}
@@ -268,7 +267,7 @@ func (n *localNode) serve(x *System, m *metrics, state *health, h *nettcp.Host, 
 		mux.HandleFunc("GET /epochs", epochsHandler(x))
 		serveCertificates(mux, h)
 		m.source.register(mux)
-		site, err := n.open("metrics", cmp.Or(n.MetricsListen, n.Metrics), mux, logger)
+		site, err := n.openMetrics(mux, logger)
 		if err != nil {
 			return err
 		}

@@ -4,6 +4,7 @@ package node
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/hex"
 	"errors"
@@ -49,7 +50,9 @@ func servePortal(
 	r.served = shares.NewGateway(len(c.Resolved().Entry().Instances))
 	listen := func(host *nettcp.Host, api http.Handler, query func([]byte) []byte) (net.Listener, error) {
 		index, _ := gateway.Locate(r.id)
-		ln, err := netaddr.Listen(ctx, net.ListenConfig{}, c.Gateways[index].Address, logger)
+		address := c.Gateways[index].Address
+		n.chooseListen(ctx, c, address, thisMachine(), logger)
+		ln, err := netaddr.Listen(ctx, net.ListenConfig{}, cmp.Or(n.Listen, address), logger)
 		if err != nil {
 			return nil, err
 		}
@@ -57,7 +60,7 @@ func servePortal(
 		mux := r.routes(ctx)
 		mux.HandleFunc("GET /read/{op}", serveRead(query))
 		mux.Handle("/", api)
-		site, err := n.open("metrics", n.Metrics, mux, logger)
+		site, err := n.openMetrics(mux, logger)
 		if err != nil {
 			return nil, wrong(err)
 		}

@@ -19,6 +19,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/floor"
 	"github.com/edgebft/edgebft/experiments/lab"
 	"github.com/edgebft/edgebft/experiments/node"
+	"github.com/edgebft/edgebft/internal/system/mdns"
 	"github.com/edgebft/edgebft/internal/system/warn"
 )
 
@@ -44,6 +45,7 @@ func Main(own *catalog.Own, instanceSources fs.FS) int {
 		}
 		return exit.OK
 	}
+	mdns.Install()
 	c := newCommon(own)
 	c.instanceSources = instanceSources
 	return execute(c, os.Args[1:])

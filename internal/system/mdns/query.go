@@ -1,0 +1,119 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package mdns
+
+import (
+	"context"
+	"math/rand/v2"
+	"net"
+	"net/netip"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"golang.org/x/net/dns/dnsmessage"
+)
+
+const (
+	attempts       = 3 // Wi-Fi does not retransmit multicast frames
+	attemptTimeout = 500 * time.Millisecond
+	// gatherTime is how long other links may answer after the first. A machine's own name has an address on each link.
+	gatherTime   = 50 * time.Millisecond
+	maxPacket    = 9000 // RFC 6762, section 17
+	maxAddresses = 32   // fit into one DNS response
+)
+
+// queryLinks asks on all links, and returns the addresses in the order of the interfaces.
+func queryLinks(name dnsmessage.Name) []netip.Addr {
+	return queryFrom(sources(), netip.MustParseAddrPort("224.0.0.251:5353"), name)
+}
+
+// sources returns the IPv4 addresses of the interfaces that support multicast. Linux sends a multicast packet through
+// the interface of its source address, even without a route.
+func sources() (list []net.IP) {
+	const wanted, unwanted = net.FlagUp | net.FlagMulticast, net.FlagLoopback | net.FlagPointToPoint
+	interfaces, _ := net.Interfaces() // on error, only the name server is asked
+	for _, link := range interfaces {
+		if link.Flags&(wanted|unwanted) != wanted {
+			continue
+		}
+		addresses, _ := link.Addrs() // the interface may have just been removed
+		for _, a := range addresses {
+			if subnet, ok := a.(*net.IPNet); ok && subnet.IP.To4() != nil {
+				list = append(list, subnet.IP)
+			}
+		}
+	}
+	return list
+}
+
+func queryFrom(sources []net.IP, group netip.AddrPort, name dnsmessage.Name) []netip.Addr {
+	ctx, cancel := context.WithCancel(context.Background())
+	defer cancel()
+	found := make([][]netip.Addr, len(sources))
+	var queries sync.WaitGroup
+	for i, source := range sources {
+		queries.Go(func() {
+			socket, err := net.ListenUDP("udp4", &net.UDPAddr{IP: source})
+			if err != nil {
+				return
+			}
+			context.AfterFunc(ctx, func() { _ = socket.Close() })
+			if found[i] = ask(socket, group, name); found[i] != nil {
+				time.AfterFunc(gatherTime, cancel)
+			}
+		})
+	}
+	queries.Wait()
+	all := slices.Concat(found...)
+	return all[:min(len(all), maxAddresses)]
+}
+
+// ask returns the addresses in the first response, or nil.
+func ask(socket *net.UDPConn, group netip.AddrPort, name dnsmessage.Name) []netip.Addr {
+	query := dnsmessage.Message{
+		Header:    dnsmessage.Header{ID: uint16(rand.Uint32())},
+		Questions: []dnsmessage.Question{{Name: name, Type: dnsmessage.TypeA, Class: dnsmessage.ClassINET}},
+	}
+	packet, err := query.Pack()
+	if err != nil {
+		return nil
+	}
+	response := make([]byte, maxPacket)
+	for range attempts {
+		_ = socket.SetDeadline(time.Now().Add(attemptTimeout)) // on a closed socket, the write fails too
+		if _, err := socket.WriteToUDPAddrPort(packet, group); err != nil {
+			return nil
+		}
+		for {
+			n, from, err := socket.ReadFromUDPAddrPort(response)
+			if err != nil {
+				break
+			}
+			if addresses := addressesIn(response[:n], &query); addresses != nil && from.Port() == group.Port() {
+				return addresses
+			}
+		}
+	}
+	return nil
+}
+
+// addressesIn returns the addresses with which a packet answers the query. A responder cannot direct a name to the
+// loopback interface, or make a listener use all interfaces.
+func addressesIn(packet []byte, query *dnsmessage.Message) (list []netip.Addr) {
+	var m dnsmessage.Message
+	if m.Unpack(packet) != nil || !m.Response || m.ID != query.ID || m.RCode != dnsmessage.RCodeSuccess {
+		return nil
+	}
+	for _, answer := range m.Answers {
+		record, ok := answer.Body.(*dnsmessage.AResource)
+		if !ok || !strings.EqualFold(answer.Header.Name.String(), query.Questions[0].Name.String()) {
+			continue
+		}
+		if a := netip.AddrFrom4(record.A); a.IsGlobalUnicast() || a.IsLinkLocalUnicast() {
+			list = append(list, a)
+		}
+	}
+	return list
+}

@@ -1,0 +1,103 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package mdns
+
+import (
+	"context"
+	"net"
+	"net/netip"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"golang.org/x/net/dns/dnsmessage"
+)
+
+var (
+	board     = dnsmessage.MustNewName("board-under-test.local.")
+	multicast = []netip.Addr{netip.MustParseAddr("192.0.2.1")}
+	unicast   = []netip.Addr{netip.MustParseAddr("192.0.2.2")}
+	loopback  = net.IPv4(127, 0, 0, 1)
+)
+
+// serve starts a name server that ignores the first queries, and then answers with the addresses.
+func serve(t *testing.T, ignore int, addresses []netip.Addr) string {
+	socket, err := net.ListenUDP("udp4", &net.UDPAddr{IP: loopback})
+	require.NoError(t, err)
+	t.Cleanup(func() { _ = socket.Close() })
+	go func() {
+		for packet := make([]byte, maxPacket); ; ignore-- {
+			n, from, err := socket.ReadFrom(packet)
+			var query dnsmessage.Message
+			if err != nil || query.Unpack(packet[:n]) != nil {
+				return
+			}
+			if response, err := respond(&query, addresses); err == nil && ignore <= 0 {
+				_, _ = socket.WriteTo(response, from)
+			}
+		}
+	}()
+	return socket.LocalAddr().String()
+}
+
+func TestResolverCombinesUnicastAndMulticast(t *testing.T) {
+	answers := func(dnsmessage.Name) []netip.Addr { return multicast }
+	fails := func(dnsmessage.Name) []netip.Addr { return nil }
+	hangs := func(dnsmessage.Name) []netip.Addr { <-t.Context().Done(); return nil }
+	for _, c := range []struct {
+		name, host, server string
+		query              func(dnsmessage.Name) []netip.Addr
+		want               []netip.Addr
+	}{
+		{"unknown to the server", board.String(), serve(t, 0, nil), answers, multicast},
+		{"silent server", board.String(), serve(t, 1000, nil), answers, multicast},
+		{"the server cannot be dialled", board.String(), "", answers, multicast},
+		{"unicast does not wait", board.String(), serve(t, 0, unicast), hangs, unicast},
+		{"unicast after multicast", board.String(), serve(t, 0, unicast), fails, unicast},
+		{"unknown everywhere", board.String(), serve(t, 0, nil), fails, nil},
+		{"Kubernetes", "a.svc.cluster.local.", serve(t, 0, unicast), hangs, unicast},
+		{"unknown to Kubernetes", "a.svc.cluster.local.", serve(t, 0, nil), answers, nil},
+		{"another domain", "a.example.", "", answers, nil},
+	} {
+		names := &cache{query: c.query}
+		resolver := net.Resolver{PreferGo: true, Dial: func(ctx context.Context, _, _ string) (net.Conn, error) {
+			return names.dial(ctx, "udp", c.server)
+		}}
+		got, err := resolver.LookupNetIP(t.Context(), "ip", c.host)
+		require.Equal(t, c.want == nil, err != nil, "%s: %v", c.name, err)
+		require.Equal(t, c.want, got, c.name)
+		require.Equal(t, got != nil && got[0] == multicast[0], names.answered(c.host), c.name)
+	}
+	require.Nil(t, net.DefaultResolver.Dial, "only Install changes the default resolver")
+}
+
+func TestCacheExpires(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var queries atomic.Int32
+		c := &cache{query: func(dnsmessage.Name) []netip.Addr { queries.Add(1); return multicast }}
+		<-c.start(board).done
+		<-c.start(board).done
+		<-time.After(cacheTime)
+		<-c.start(board).done
+		require.EqualValues(t, 2, queries.Load())
+	})
+}
+
+func TestQueryRepeatsAndFiltersAddresses(t *testing.T) {
+	responder := serve(t, 1, []netip.Addr{netip.IPv4Unspecified(), netip.MustParseAddr("127.0.0.1"), multicast[0]})
+	require.Equal(t, multicast, queryFrom([]net.IP{loopback}, netip.MustParseAddrPort(responder), board))
+}
+
+func TestResponsesToOtherQueriesAreIgnored(t *testing.T) {
+	query := dnsmessage.Message{Questions: []dnsmessage.Question{{Name: board, Type: dnsmessage.TypeA}}}
+	packet, err := respond(&query, multicast)
+	require.NoError(t, err)
+	require.Equal(t, multicast, addressesIn(packet, &query))
+	require.Nil(t, addressesIn(packet[:len(packet)-1], &query))
+	query.ID++
+	require.Nil(t, addressesIn(packet, &query))
+	query.ID, query.Questions[0].Name = 0, dnsmessage.MustNewName("other.local.")
+	require.Nil(t, addressesIn(packet, &query))
+}
