@@ -66,9 +66,7 @@ func OpenBench(ctx context.Context, c *node.Cluster, need int, o Options) (_ *Be
 		b.all, err = machines(c, &o)
 	case len(o.Machines) >= need:
 		o.Machines = o.Machines[:need]
-		if b.all, err = named(&o); err == nil {
-			err = resolve(ctx, b.all)
-		}
+		b.all, err = named(&o)
 	case len(o.Machines) > 0:
 		err = tooFew(len(o.Machines), need)
 	default:
@@ -160,21 +158,10 @@ func named(o *Options) (list []*machine, err error) {
 			return nil, exit.Wrap(exit.Usage, err)
 		}
 		m := &machine{shell: shell{destination: name, config: o.SSHConfig}, Machine: Machine{Replica: i, Destination: name}}
+		m.address = unknownAddress()
 		list = append(list, m)
 	}
 	return list, nil
-}
-
-// resolve sets the addresses of named machines.
-func resolve(ctx context.Context, all []*machine) error {
-	for _, m := range all {
-		host, err := m.host(ctx)
-		if err != nil {
-			return exit.Errorf(exit.Usage, "machine %s: %w", m.Destination, err)
-		}
-		m.address = net.JoinHostPort(host, strconv.Itoa(firstPort))
-	}
-	return nil
 }
 
 // ready connects a machine, for the first time or after the connection was lost, and brings the program there.

@@ -26,7 +26,7 @@ func lookAtAll(ctx context.Context, all []*machine, programs []string, problems 
 		group.Go(func() {
 			var others []string
 			for _, x := range all {
-				if x != m && x.address != "" {
+				if x != m && x.address != "" && x.address[0] != ':' {
 					others = append(others, x.address)
 				}
 			}
@@ -47,6 +47,7 @@ func lookAtAll(ctx context.Context, all []*machine, programs []string, problems 
 		})
 	}
 	group.Wait()
+	findAddresses(ctx, all)
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}

@@ -77,6 +77,8 @@ type Found struct {
 	noMemoryCgroup bool // the memory controller is known to be disabled
 
 	powerSaving []string // connected Wi-Fi interfaces that are known to save power
+
+	network addressFacts
 }
 
 // look asks a machine what it is and has.
@@ -117,6 +119,10 @@ func parseFound(out string, begun, ended time.Time) (*Found, error) {
 			f.noMemoryCgroup = value != "" && !slices.Contains(strings.Fields(value), "memory")
 		case "power-saving":
 			f.powerSaving = append(f.powerSaving, value)
+		case "connection":
+			f.network.parseConnection(value)
+		case "interfaces":
+			f.network.parseInterfaces(value)
 		case "cores":
 			f.Cores, _ = strconv.Atoi(value) // nothing is not known
 		case "disk":

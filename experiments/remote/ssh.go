@@ -9,10 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
-	"net/netip"
 	"os/exec"
-	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -73,41 +70,6 @@ func (s *shell) run(ctx context.Context, script string, in io.Reader, args ...st
 		err = ctx.Err()
 	}
 	return out.String(), err
-}
-
-// host returns the address that ssh connects to for a destination.
-func (s *shell) host(ctx context.Context) (string, error) {
-	name, err := s.hostName(ctx)
-	if err != nil {
-		return "", err
-	}
-	if ip, err := netip.ParseAddr(name); err == nil {
-		return ip.Unmap().String(), nil // a lookup would drop the zone
-	}
-	list, err := net.DefaultResolver.LookupNetIP(ctx, "ip", name)
-	if err != nil {
-		return "", err
-	}
-	slices.SortStableFunc(list, func(a, b netip.Addr) int { return a.Unmap().BitLen() - b.Unmap().BitLen() }) // IPv4 first
-	return list[0].Unmap().String(), nil
-}
-
-// hostName returns the host of a destination after ssh has applied its configuration. It does not connect.
-func (s *shell) hostName(ctx context.Context) (string, error) {
-	args := []string{"-G"}
-	if s.config != "" {
-		args = append(args, "-F", s.config)
-	}
-	out, err := exec.CommandContext(ctx, "ssh", append(args, "--", s.destination)...).Output()
-	if err != nil {
-		return "", err
-	}
-	for line := range strings.Lines(string(out)) {
-		if name, ok := strings.CutPrefix(strings.TrimSpace(line), "hostname "); ok {
-			return name, nil
-		}
-	}
-	return "", fmt.Errorf("ssh -G %s returned no host name", s.destination)
 }
 
 // close ends the shared connection.

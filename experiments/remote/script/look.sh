@@ -20,6 +20,9 @@ say time "$(date +%s)"
 say boot "$(cat /proc/sys/kernel/random/boot_id 2>/dev/null) $(readlink /proc/self/ns/net 2>/dev/null)"
 say ports "$(awk '$4 == "0A" { sub(/.*:/, "", $2); print $2 }' /proc/net/tcp /proc/net/tcp6 2>/dev/null | tr '\n' ' ')"
 say free "$(df -Pk /var/lib /var/lib/private 2>/dev/null | awk 'NR > 1 { print $4 }' | sort -n | sed -n 1p)"
+say connection "${SSH_CONNECTION:-}"
+say interfaces "$(awk '/32 host LOCAL/ && !seen[last]++ { printf "%s ", last } { last = $2 }' /proc/net/fib_trie 2>/dev/null)"
+say interfaces "$(sed 's/ .*//; s/..../&:/g; s/:$//' /proc/net/if_inet6 2>/dev/null | tr '\n' ' ')"
 for device in /sys/class/net/*; do
 	[ -e "$device/phy80211" ] && [ "$(cat "$device/operstate")" != down ] || continue
 	name=${device##*/}
