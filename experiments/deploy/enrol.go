@@ -5,6 +5,7 @@ package deploy
 import (
 	"cmp"
 	"context"
+	"errors"
 	"net"
 	"os"
 	"path/filepath"
@@ -19,6 +20,11 @@ import (
 // Enrol makes the directories of replicas that are to join. Those that were made before, and have not joined yet, come first. An address may be a
 // host on which the replica listens at the usual port, or "" for free ports of this machine.
 func (c *Cluster) Enrol(hosts []string, now time.Time) (ids []int, err error) {
+	return c.EnrolReplacing(hosts, nil, now)
+}
+
+// EnrolReplacing is Enrol for replicas that may take the addresses of lost members, which are about to be removed.
+func (c *Cluster) EnrolReplacing(hosts []string, lost []int, now time.Time) (ids []int, err error) {
 	if err := c.MayTakeKeys(); err != nil && len(hosts) > 0 {
 		return nil, err
 	}
@@ -31,6 +37,12 @@ func (c *Cluster) Enrol(hosts []string, now time.Time) (ids []int, err error) {
 		}
 		ids = append(ids, id)
 	}
+	first := len(c.Replicas)
+	defer func() {
+		if err != nil && len(c.Replicas) > first {
+			err = errors.Join(err, c.Discard(first))
+		}
+	}()
 	joined := append([]node.Replica(nil), c.Replicas[c.Founders():]...)
 	for _, host := range hosts[len(ids):] {
 		id := len(c.Replicas)
@@ -42,8 +54,11 @@ func (c *Cluster) Enrol(hosts []string, now time.Time) (ids []int, err error) {
 		if err != nil {
 			return nil, exit.Wrap(exit.Usage, err)
 		}
-		if i := slices.IndexFunc(c.Replicas, func(r node.Replica) bool { return r.Address == at.node }); i >= 0 && !c.Gone(i) {
-			return nil, exit.Errorf(exit.Usage, "%s is the address of replica %d; give the new replica another port: host:port", at.node, i)
+		for _, i := range c.present() {
+			if c.Replicas[i].Address == at.node && !slices.Contains(lost, i) {
+				return nil, exit.Errorf(exit.Usage, "%s is the address of replica %d; only the replacement of a member that "+
+					"is down can take its address. Name another host with --hosts, or another port: host:port", at.node, i)
+			}
 		}
 		who, err := newParty(int64(id), 1)
 		if err != nil {
@@ -128,6 +143,19 @@ func (c *Cluster) Withdraw(from int) error {
 		}
 	}
 	return c.SaveJoined(slices.Clone(c.Replicas[c.Founders():from]))
+}
+
+// Discard is Withdraw for replicas that were never installed. It also deletes their files and the unfinished command.
+func (c *Cluster) Discard(from int) error {
+	end := len(c.Replicas)
+	err := cmp.Or(c.IntendTurnover(nil, nil, nil), c.Withdraw(from))
+	for id := from; id < end && err == nil; id++ {
+		err = os.RemoveAll(c.Path(ReplicaName(id)))
+	}
+	if err == nil && from == c.Founders() {
+		err = os.RemoveAll(c.Path(node.JoinedFile))
+	}
+	return err
 }
 
 // placeOf returns where one more replica listens.

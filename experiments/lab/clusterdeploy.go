@@ -80,17 +80,8 @@ func ClusterDeploy(ctx context.Context, w IO, o DeployOptions) error {
 // deploy updates the replicas first, so that an unreachable portal, HTTP gateway or follower holds up none of them.
 func (w IO) deploy(ctx context.Context, c *deploy.Cluster, o remote.Options) ([]remote.Machine, error) {
 	o = w.ssh(o)
-	if look := o; len(o.Portals) > 0 && !o.Look {
-		look.Look = true
-		if _, err := remote.DeployPortals(ctx, c.Cluster, look); err != nil {
-			return nil, err
-		}
-	}
-	if look := o; len(o.Gateways) > 0 && !o.Look {
-		look.Look = true
-		if _, err := remote.DeployGateways(ctx, c.Cluster, look); err != nil {
-			return nil, err
-		}
+	if list, err := remote.CheckServices(ctx, c.Cluster, o); err != nil {
+		return list, err
 	}
 	replicas, err := remote.Deploy(ctx, c.Cluster, o)
 	if err != nil {

@@ -139,6 +139,7 @@ func MemberChange(ctx context.Context, w IO, o MemberOptions) error {
 	if err != nil {
 		return err
 	}
+	o.inheritAddresses(c, seats)
 	if len(seats) > 0 {
 		if _, err := epoch.Of(c.Resolved().Entry(), c.Founding(), epoch.Options{Joins: true}); err != nil {
 			return exit.Wrap(exit.Usage, err)
@@ -165,7 +166,8 @@ func MemberChange(ctx context.Context, w IO, o MemberOptions) error {
 		}
 	}
 	if slices.Contains(hosts, "") && slices.ContainsFunc(c.Present(), c.Elsewhere) {
-		return exit.Errorf(exit.Usage, "the members run on remote hosts; pass the new members' hosts with --hosts")
+		return exit.Errorf(exit.Usage, "the members run on remote hosts; pass the new members' hosts with --hosts, "+
+			"or replace a member on its own host with --user")
 	}
 	members, _ := c.Size()
 	if err := c.Room(members + len(join) + len(hosts) - len(leave)); err != nil {
@@ -178,23 +180,26 @@ func MemberChange(ctx context.Context, w IO, o MemberOptions) error {
 	if err != nil {
 		return err
 	}
-	if err := guard.checkChange(len(join)+len(hosts), leave); err != nil {
+	if err := cmp.Or(guard.checkSuccessors(), guard.checkChange(len(join)+len(hosts), leave)); err != nil {
 		return err
 	}
 	if o.DryRun {
 		return guard.describe(w, len(join)+len(hosts), leave)
 	}
-	known := len(c.Replicas)
+	known := slices.Clone(c.Replicas)
 	if !resumed {
 		if err := c.IntendTurnover(nil, nil, nil); err != nil { // Enrol may give its replicas to other machines
 			return err
 		}
-		if join, err = c.Enrol(hosts, time.Now()); err != nil {
+		if join, err = c.EnrolReplacing(hosts, guard.vacated(leave), time.Now()); err != nil {
 			return err
 		}
 		if err := c.IntendTurnover(asked, o.Remove, join); err != nil {
 			return err
 		}
+	}
+	if err := w.installNew(ctx, c, join, known, &o); err != nil {
+		return err
 	}
 	absent, err := w.startNew(ctx, c, catalog, join, &o)
 	if err != nil {
@@ -202,7 +207,7 @@ func MemberChange(ctx context.Context, w IO, o MemberOptions) error {
 	}
 	n, away := members+len(join)-len(leave), len(absent)
 	quorum := max(protocols.Quorum(n, c.Most(n)), c.Resolved().Entry().QuorumSize(n, c.Most(n)))
-	if away > 0 && len(c.Replicas) > known && n-away < quorum {
+	if away > 0 && len(c.Replicas) > len(known) && n-away < quorum {
 		fmt.Fprintf(w.text(), "%d of the next %d members are not deployed yet. Deploy them, then rerun this command: edgebft cluster deploy %s\n", away, n, o.Dir)
 		return w.summary(map[string]any{"cluster": o.Dir, "joining": join, "undeployed": away})
 	}
@@ -238,6 +243,9 @@ func MemberChange(ctx context.Context, w IO, o MemberOptions) error {
 	}
 	if len(o.SSH.Machines) == 0 { // these name only the new members
 		w.shareMembership(ctx, c, o.SSH)
+	}
+	if err := w.reinstallServices(ctx, c, &o); err != nil {
+		return err
 	}
 	return printMembers(w, c)
 }
@@ -312,7 +320,7 @@ func (o *MemberOptions) pair(accounts []int64) []seat {
 	return slices.CompactFunc(list, func(a, b seat) bool { return a.replaces == b.replaces })
 }
 
-// startNew starts the new replicas, the remote ones only if SSH options are given. It returns those that do not answer
+// startNew starts the new local replicas. It returns the new replicas that do not answer
 // at their address with their key.
 func (w IO) startNew(ctx context.Context, c *deploy.Cluster, catalog *scenario.Catalog, join []int, o *MemberOptions) ([]deploy.Status, error) {
 	wait, cancel := context.WithTimeout(ctx, o.Wait)
@@ -331,17 +339,6 @@ func (w IO) startNew(ctx context.Context, c *deploy.Cluster, catalog *scenario.C
 	}
 	if !slices.ContainsFunc(join, c.Elsewhere) {
 		return nil, nil
-	}
-	if ssh := w.ssh(o.SSH); usesSSH(&ssh) {
-		ssh.Wait = o.Wait
-		for id := range c.Replicas {
-			if !slices.Contains(join, id) || !c.Elsewhere(id) {
-				ssh.Without = append(ssh.Without, id)
-			}
-		}
-		if _, err := remote.Deploy(ctx, c.Cluster, ssh); err != nil {
-			return nil, err
-		}
 	}
 	list, err := c.Status(ctx)
 	return slices.DeleteFunc(list, func(st deploy.Status) bool { return st.State == "up" || !slices.Contains(join, st.Replica) }), err

@@ -56,7 +56,7 @@ func DeployFollowers(ctx context.Context, c *node.Cluster, o Options, names ...s
 		return nil, err
 	}
 	followers = slices.DeleteFunc(followers, func(f followerdir.Follower) bool {
-		return f.Host == "" || !f.Valid() || len(names) > 0 && !slices.Contains(names, f.Name)
+		return f.Host == "" || !f.Valid() || len(names) > 0 && !slices.Contains(names, f.Name) || o.skips(f.Host)
 	})
 	o.inTurn()
 	list, errs := make([]Machine, len(followers)), make([]error, len(followers))
@@ -100,7 +100,10 @@ func deployFollower(ctx context.Context, c *node.Cluster, f *followerdir.Followe
 	if err != nil {
 		return m.Machine, err
 	}
-	err = lookAtAll(ctx, all, o.Programs, func(m *machine) []string { return m.followerProblems(c, f, o) })
+	err = lookAtAll(ctx, all, o.Programs, func(m *machine) []string {
+		list := m.followerProblems(c, f, o)
+		return append(list, programProblems(ctx, c, m.program)...)
+	})
 	if len(m.Problems) > 0 {
 		err = errors.New(strings.Join(m.Problems, "; "))
 	} else if err == nil && !o.Look {
@@ -133,6 +136,10 @@ func (m *machine) followerProblems(c *node.Cluster, f *followerdir.Follower, o *
 		seed, err := deploy.ReadSecret(filepath.Join(c.Path(f.Name), node.SeedFile))
 		if err != nil || !ed25519.PublicKey(f.Relay.TLS[:]).Equal(nettcp.TLSKey(seed).Public()) {
 			list = append(list, "this directory lacks the relay's current key; use the copy that enrolled the relay")
+		}
+		list = append(list, nodeFileProblems(c, f.Name, int64(f.ID))...)
+		if err := checkExpiry(c, c.Path(f.Name+"/"+node.TLSFile)); err != nil {
+			list = append(list, err.Error())
 		}
 	}
 	return list

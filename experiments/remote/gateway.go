@@ -45,6 +45,7 @@ const (
 // DeployGateways installs or updates HTTP gateways as systemd services, one at a time.
 func DeployGateways(ctx context.Context, c *node.Cluster, o Options) (list []Machine, err error) {
 	all, err := gatewayMachines(c, &o)
+	all = slices.DeleteFunc(all, func(m *machine) bool { return o.skips(m.Destination) })
 	if len(all) == 0 {
 		return nil, err
 	}
@@ -53,8 +54,14 @@ func DeployGateways(ctx context.Context, c *node.Cluster, o Options) (list []Mac
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, disconnect()) }()
-	if err := lookAtAll(ctx, all, o.Programs, func(m *machine) []string { return m.gatewayProblems(c, &o) }); err != nil {
-		return nil, fmt.Errorf("%w\nIf a gateway's address has changed, pass it to cluster deploy --gateways; "+
+	problems := func(m *machine) []string {
+		return append(m.gatewayProblems(c, &o), gatewayService.problems(ctx, m, c.Path(m.Gateway), &o)...)
+	}
+	if err := lookAtAll(ctx, all, o.Programs, problems); err != nil {
+		if allReached(all) {
+			return results(all), err
+		}
+		return results(all), fmt.Errorf("%w\nIf a gateway's address has changed, pass it to cluster deploy --gateways; "+
 			"if its machine is lost, revoke its identity", err)
 	}
 	for _, m := range all {
@@ -143,6 +150,10 @@ func (m *machine) gatewayProblems(c *node.Cluster, o *Options) []string {
 
 func (m *machine) installGateway(ctx context.Context, c *node.Cluster, o *Options) error {
 	own := c.Path(m.Gateway)
+	if m.Found.gateway == "" && deployedAt(c, m.Gateway) != "" {
+		o.Say("warning: %s: the machine has lost the gateway's idempotency keys; a retry of an earlier unsigned "+
+			"request executes again", m.label())
+	}
 	keyStore, flagsPath := filepath.Join(own, cluster.KeyStoreFile), filepath.Join(own, localGatewayFlags)
 	if _, err := os.Stat(keyStore); err == nil {
 		lock, err := disk.Lock(keyStore)
@@ -191,9 +202,8 @@ func (m *machine) gatewayFiles(c *node.Cluster, flags []byte, first bool) []file
 			files = append(files, file{path: gatewayStateDir + "/" + name, from: c.Path(name)})
 		}
 	}
-	names := []string{
-		node.NodeFile, node.TLSFile, node.SeedFile, cluster.PredecessorFile, "https.crt", "https.key", "token",
-	}
+	files = append(files, gatewayService.files(c.Path(m.Gateway))...)
+	names := []string{node.NodeFile, node.TLSFile, node.SeedFile, cluster.PredecessorFile}
 	if first {
 		names = append(names, "lives", cluster.KeyStoreFile)
 	}

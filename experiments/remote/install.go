@@ -19,12 +19,10 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/edgebft/edgebft/deploy/systemd"
 	"github.com/edgebft/edgebft/experiments/deploy"
 	"github.com/edgebft/edgebft/experiments/node"
-	"github.com/edgebft/edgebft/nettcp"
 )
 
 var (
@@ -100,7 +98,7 @@ func (m *machine) files(c *node.Cluster) ([]file, error) {
 		{path: nodeDir + "/" + node.NodeFile, from: own + node.NodeFile},
 		{path: nodeDir + "/" + node.TLSFile, from: own + node.TLSFile},
 		{path: unitFile, data: systemd.Unit},
-		{path: programFile, mode: "755", from: m.program},
+		{path: programFile, mode: "755", from: m.program, large: m.program != ""},
 	}
 	if _, err := os.Lstat(own + node.SeedFile); err == nil {
 		list = slices.Insert(list, 2, file{path: secretFile, mode: "600", from: own + node.SeedFile})
@@ -186,20 +184,11 @@ func (m *machine) install(ctx context.Context, c *node.Cluster, o *Options) erro
 	if err != nil {
 		return err
 	}
-	secret := slices.IndexFunc(files, func(f file) bool { return f.path == secretFile })
-	if there[secretFile] != "" && secret >= 0 {
-		return fmt.Errorf("the machine's private key (%s) differs from %s; deployment does not change keys, so restore the correct file", secretFile, files[secret].from)
-	}
-	if i := slices.IndexFunc(files, func(f file) bool { return f.path == nodeDir+"/"+node.TLSFile }); i >= 0 {
-		if x, err := node.ReadCertificates(files[i].from); err == nil && x[0].NotAfter.Before(time.Now()) {
-			return fmt.Errorf("%s has expired and was not installed; run: edgebft cluster cert renew %s", files[i].from, c.Dir)
-		}
+	if err := m.checkCredentials(c, files, there, o); err != nil {
+		return err
 	}
 	if err := m.put(ctx, files, o); err != nil {
 		return err
-	}
-	if there[secretFile] == "" && secret < 0 {
-		return fmt.Errorf("the private key of replica %d is missing and has no local copy; restore it to %s on the replica's machine", m.Replica, secretFile)
 	}
 	return m.first(ctx, c)
 }
@@ -261,20 +250,4 @@ func writeArchive(to io.Writer, files []file) error {
 		}
 	}
 	return w.Close()
-}
-
-// first tells a replica that never ran that it did not: without that it would be one that lost its disk. The file that says
-// so goes there once, because a replica that gets it again would forget what it promised.
-func (m *machine) first(ctx context.Context, c *node.Cluster) error {
-	storage := nettcp.Storage{Dir: c.Path(deploy.ReplicaName(m.Replica) + "/" + node.DataDir)}
-	name, content, err := storage.Fresh()
-	if name == "" || err != nil {
-		return err
-	}
-	if !m.Found.Data {
-		if _, err := m.run(ctx, firstScript, nil, name, content); err != nil {
-			return err
-		}
-	}
-	return os.RemoveAll(storage.Dir)
 }

@@ -111,6 +111,7 @@ func (o *Options) machineAt(destination string) *machine {
 // DeployPortals installs or updates the portals of a marketplace as systemd services, one at a time.
 func DeployPortals(ctx context.Context, c *node.Cluster, o Options) (list []Machine, err error) {
 	all, err := portalMachines(c, &o)
+	all = slices.DeleteFunc(all, func(m *machine) bool { return o.skips(m.Destination) })
 	if len(all) == 0 {
 		return nil, err
 	}
@@ -119,11 +120,14 @@ func DeployPortals(ctx context.Context, c *node.Cluster, o Options) (list []Mach
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, disconnect()) }()
-	if err := lookAtAll(ctx, all, o.Programs, func(m *machine) []string { return m.portalProblems(c, &o) }); err != nil {
-		if cluster.HasScenarioPortals(c) {
-			return nil, err
+	problems := func(m *machine) []string {
+		return append(m.portalProblems(c, &o), portalService.problems(ctx, m, c.Path(m.Portal), &o)...)
+	}
+	if err := lookAtAll(ctx, all, o.Programs, problems); err != nil {
+		if cluster.HasScenarioPortals(c) || allReached(all) {
+			return results(all), err
 		}
-		return nil, fmt.Errorf("%w\nIf a portal's address has changed, pass it to cluster deploy --portals; if its machine is lost, revoke its identity", err)
+		return results(all), fmt.Errorf("%w\nIf a portal's address has changed, pass it to cluster deploy --portals; if its machine is lost, revoke its identity", err)
 	}
 	for _, m := range all {
 		if m.Found.Due, m.Found.Active = false, false; !o.Look { // these describe a replica on the same machine
@@ -180,7 +184,7 @@ func checkIdentityKey(c *node.Cluster, name string, grants []node.Grant) error {
 	if !slices.ContainsFunc(grants, func(g node.Grant) bool { return g.TLS == key }) {
 		return errors.New("this directory has an old key of the identity; use the current copy, or revoke the identity and add it again")
 	}
-	return nil
+	return checkExpiry(c, filepath.Join(c.Path(name), node.TLSFile))
 }
 
 // portalPrograms replaces each daemon by the full binary that may be next to it: edgebftd-arm64 by edgebft-arm64.
@@ -196,6 +200,10 @@ func portalPrograms(programs []string) (list []string) {
 
 func (m *machine) installPortal(ctx context.Context, c *node.Cluster, o *Options) error {
 	own := c.Path(m.Portal)
+	if m.Found.portal == "" && deployedAt(c, m.Portal) != "" {
+		o.Say("warning: %s: the machine has lost the portal; its broker key and device descriptions are restored "+
+			"only if cluster backup has fetched them", m.label())
+	}
 	if err := m.rememberPortal(own); err != nil {
 		return err
 	}
@@ -213,7 +221,7 @@ func (m *machine) installPortal(ctx context.Context, c *node.Cluster, o *Options
 	files = append(files, file{path: portalFlagsFile, data: flags}, file{path: portalUnitFile, data: systemd.PortalUnit}, file{path: portalProgram, mode: "755", from: m.program})
 	first, err := m.firstPortalFiles(ctx, own)
 	if err == nil {
-		err = m.update(ctx, append(files, first...), o)
+		err = m.update(ctx, slices.Concat(files, portalService.files(own), first), o)
 	}
 	if err == nil {
 		err = os.WriteFile(filepath.Join(own, flagsFile+deployedSuffix), flags, 0o644)

@@ -23,14 +23,14 @@ func portalIdentities(c *node.Cluster) (list []node.ClientIdentity) {
 	return list
 }
 
-// scenarioPortalMachines puts portal i on the machine of replica i, unless that replica is excluded or has left.
+// scenarioPortalMachines puts portal i on the machine of replica i, or of its successor at the same address.
 func scenarioPortalMachines(c *node.Cluster, o *Options) (all []*machine, err error) {
 	if len(o.Portals) > 0 {
 		return nil, exit.Errorf(exit.Usage, "the portals of a test cluster run on the first replicas' hosts; omit --portals")
 	}
 	replicas, err := machines(c, o)
 	for i, x := range portalIdentities(c) {
-		if k := slices.IndexFunc(replicas, func(m *machine) bool { return m.Replica == i }); k >= 0 {
+		if k := slices.IndexFunc(replicas, func(m *machine) bool { return m.address == c.Replicas[i].Address }); k >= 0 {
 			all = append(all, o.portalAt(c, &x, replicas[k].Destination))
 		}
 	}

@@ -141,8 +141,11 @@ rejoin. Naming a replica that is still waiting to join cancels its addition.`,
 	replace := &cobra.Command{
 		Use: "replace [DIR] REPLICA...", Short: "replace members with new replicas", Args: cobra.MinimumNArgs(1),
 		Long: `Replaces members with new replicas that have new keys. A member that is running leaves only after its
-successor has caught up.`,
-		Example: "  edgebft cluster member replace edge 2",
+successor has caught up.
+
+With --user and no other host, the command reinstalls a machine that has a new disk: the replica at the same address
+and port, and the machine's portal, gateway and follower. It refuses a machine that still has the member's key or data.`,
+		Example: "  edgebft cluster member replace edge 2\n  edgebft cluster member replace edge 2 --user pi",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := memberArgs(&o, args); err != nil {
 				return err

@@ -13,6 +13,7 @@ import (
 
 // sshFlags adds the flags that say how ssh reaches the machines of a cluster.
 func sshFlags(f *pflag.FlagSet, o *remote.Options) {
+	o.CheckFlags = checkServiceFlags
 	f.Var(destinationList(&o.Machines), "machines", "SSH destinations of the replicas, in order (default: the cluster's hosts)")
 	f.StringVar(&o.User, "user", "", "SSH user on the cluster's hosts")
 	f.StringVar(&o.SSHConfig, "ssh-config", "", "configuration file for ssh -F (default: ~/.ssh/config)")

@@ -74,7 +74,7 @@ Create the JSON file with: mosquitto_ctrl dynsec init /etc/mosquitto/dynamic-sec
 	level := f.String("log", "info", "log level: debug, info, warn or error")
 	cmd.MarkFlagsRequiredTogether("tls-certificate", "tls-key")
 	cmd.MarkFlagsRequiredTogether("mosquitto", "mosquitto-password")
-	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
+	cmd.PreRunE = func(*cobra.Command, []string) (err error) {
 		if f.Changed("follow") {
 			if o.Follow, err = followerURL(*follower); err != nil {
 				return usageError{err}
@@ -96,6 +96,11 @@ Create the JSON file with: mosquitto_ctrl dynsec init /etc/mosquitto/dynamic-sec
 			if o.Mosquitto, err = mosquittoAt(*mosquitto); err != nil {
 				return usageError{fmt.Errorf("--mosquitto: %w", err)}
 			}
+		}
+		return nil
+	}
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if o.Mosquitto != nil {
 			secret, err := os.ReadFile(*password)
 			if err != nil {
 				return usageError{fmt.Errorf("--mosquitto-password: %w", err)}

@@ -1,0 +1,142 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package remote
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"sync"
+
+	"github.com/edgebft/edgebft/experiments/deploy"
+	"github.com/edgebft/edgebft/experiments/exit"
+	"github.com/edgebft/edgebft/experiments/node"
+	"github.com/edgebft/edgebft/protocols"
+)
+
+// Machine is what became of the machine of one replica.
+type Machine struct {
+	Replica int `json:"replica"`
+	// Portal, Gateway or Follower is the name of a process that is not a replica; Replica is then -1.
+	Portal      string   `json:"portal,omitempty"`
+	Gateway     string   `json:"gateway,omitempty"`
+	Follower    string   `json:"follower,omitempty"`
+	Destination string   `json:"machine"`
+	Found       *Found   `json:"found,omitempty"`
+	Problems    []string `json:"problems,omitempty"`
+	// Changed are the files that were new there.
+	Changed []string `json:"changed,omitempty"`
+	// Started says that the replica was started, or started again.
+	Started bool `json:"started"`
+	// Offline is true for a leaf that was skipped because SSH could not reach it.
+	Offline bool `json:"offline,omitempty"`
+}
+
+type machine struct {
+	shell
+	Machine
+	address  string
+	program  string
+	portal   string // what Found.portal is once the portal is installed
+	optional bool   // the machine has only a leaf, and is skipped if it is offline
+	joins    bool   // the replica has not joined yet
+	ready    bool   // the replica passed the check CanServe
+	hasRun   bool   // the replica's data records a start
+}
+
+// label names the machine in messages.
+func (m *machine) label() string {
+	switch {
+	case m.Portal != "" || m.Gateway != "" || m.Follower != "":
+		return cmp.Or(m.Portal, m.Gateway, m.Follower) + ", " + m.Destination
+	case m.Replica < 0:
+		return m.Destination
+	}
+	return fmt.Sprintf("replica %d, %s", m.Replica, m.Destination)
+}
+
+// each calls f for all machines at once, and returns what went wrong, with the names of the machines.
+func each(all []*machine, f func(m *machine) error) error {
+	errs := make([]error, len(all))
+	var group sync.WaitGroup
+	for i, m := range all {
+		group.Go(func() { errs[i] = m.named(f(m)) })
+	}
+	group.Wait()
+	return errors.Join(errs...)
+}
+
+func (m *machine) named(err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("%s: %w", m.label(), err)
+}
+
+// goOn is what somebody reads whose call did not come to its end.
+func goOn(ctx context.Context, err error) error {
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
+	return exit.Errorf(exit.Infrastructure, "%w\nCompleted steps are kept; rerun the command to resume", err)
+}
+
+// machines lists where the replicas shall run, without those that have left.
+func machines(c *node.Cluster, o *Options) ([]*machine, error) {
+	for _, id := range o.Without {
+		if id < 0 || id >= len(c.Replicas) {
+			return nil, exit.Errorf(exit.Usage, "cannot exclude replica %d, which does not exist; see edgebft cluster member list", id)
+		}
+	}
+	var ids []int
+	for i := range c.Replicas {
+		if here := (&deploy.Cluster{Cluster: c}); !here.Gone(i) && !superseded(c, i) && !slices.Contains(o.Without, i) {
+			ids = append(ids, i)
+		}
+	}
+	if len(o.Machines) > 0 && len(o.Machines) != len(ids) {
+		return nil, exit.Errorf(exit.Usage, "%d machines for %d replicas; name one for each, in order", len(o.Machines), len(ids))
+	}
+	seen := make(map[string]int)
+	var out []*machine
+	for k, i := range ids {
+		r := c.Replicas[i]
+		host, _, err := net.SplitHostPort(r.Address)
+		if err != nil {
+			return nil, exit.Wrap(exit.Usage, err)
+		}
+		at := o.destination(host)
+		if len(o.Machines) > 0 {
+			at = o.destination(o.Machines[k])
+		} else if ip := net.ParseIP(host); host == "localhost" || ip != nil && ip.IsLoopback() {
+			return nil, exit.Errorf(exit.Usage, "replica %d has the address %s, which is this machine; create the cluster with: edgebft cluster init --hosts …", i, r.Address)
+		}
+		if err := checkDestination(at); err != nil {
+			return nil, exit.Wrap(exit.Usage, err)
+		}
+		if other, twice := seen[at]; twice {
+			return nil, exit.Errorf(exit.Usage, "replicas %d and %d would run at %s; each needs a machine of its own", other, i, at)
+		}
+		seen[at] = i
+		out = append(out, &machine{
+			shell: shell{destination: at, config: o.SSHConfig}, Machine: Machine{Replica: i, Destination: at}, address: r.Address,
+			joins: protocols.NodeID(i) >= c.Record().Next,
+		})
+	}
+	return out, nil
+}
+
+// results returns the public part of each machine.
+func results(all []*machine) (list []Machine) {
+	for _, m := range all {
+		list = append(list, m.Machine)
+	}
+	return list
+}
+
+func allReached(all []*machine) bool {
+	return !slices.ContainsFunc(all, func(m *machine) bool { return m.Found == nil })
+}

@@ -1,0 +1,63 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package remote
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+
+	"github.com/edgebft/edgebft/experiments/deploy"
+	"github.com/edgebft/edgebft/experiments/node"
+)
+
+// replaceCommand returns the command that replaces the machine's replica at the same address.
+func (m *machine) replaceCommand(c *node.Cluster, o *Options) string {
+	command := fmt.Sprintf("edgebft cluster member replace %s %d", c.Dir, m.Replica)
+	if o.SSHConfig != "" {
+		command += " --ssh-config " + o.SSHConfig
+	}
+	if o.User != "" && len(o.Machines) == 0 {
+		return command + " --user " + o.User
+	}
+	return command + " --machines " + m.Destination
+}
+
+// superseded reports whether an unfinished replacement has given a member's address to a newer replica.
+func superseded(c *node.Cluster, id int) bool {
+	for next := max(id+1, c.Founders()); next < len(c.Replicas); next++ {
+		if c.Replicas[next].Address == c.Replicas[id].Address && !(&deploy.Cluster{Cluster: c}).Gone(next) {
+			return true
+		}
+	}
+	return false
+}
+
+// ReinstallServices deploys the portals, HTTP gateways and followers that share a machine with one of the replicas
+// that the options select.
+func ReinstallServices(ctx context.Context, c *node.Cluster, o Options) error {
+	replicas, err := machines(c, &o)
+	if err != nil {
+		return err
+	}
+	hostName := func(destination string) string {
+		name, _ := o.machineAt(destination).hostName(ctx) // expands an alias of the SSH configuration
+		return cmp.Or(name, hostOf(destination))
+	}
+	var hosts []string
+	for _, m := range replicas {
+		host, _, _ := net.SplitHostPort(m.address)
+		hosts = append(hosts, host, hostName(m.Destination))
+	}
+	o.selects = func(destination string) bool { return slices.Contains(hosts, hostName(destination)) }
+	_, followerErr := DeployFollowers(ctx, c, o) // a portal may follow one
+	_, portalErr := DeployPortals(ctx, c, o)
+	_, gatewayErr := DeployGateways(ctx, c, o)
+	return errors.Join(followerErr, portalErr, gatewayErr)
+}
+
+// skips reports whether a deployment leaves out the services at a destination.
+func (o *Options) skips(destination string) bool { return o.selects != nil && !o.selects(destination) }

@@ -1,0 +1,61 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package remote
+
+import (
+	"bytes"
+	"context"
+	"debug/buildinfo"
+	"fmt"
+	"os"
+	"os/exec"
+	"path"
+	"path/filepath"
+	"strings"
+
+	"github.com/edgebft/edgebft/experiments/node"
+)
+
+// programProblems reports a binary that is not a daemon, or that rejects the cluster's files, as an older release may.
+// The second check needs a binary that also runs on this machine.
+func programProblems(ctx context.Context, c *node.Cluster, program string) []string {
+	if program == "" {
+		return nil
+	}
+	module := path.Dir(path.Clean(stockCommands))
+	if info, err := buildinfo.ReadFile(program); err != nil || !strings.Contains(info.String(), module) {
+		return []string{fmt.Sprintf("%s is not a build of %s; pass one with --program", program, node.DaemonName)}
+	}
+	if err := tryLoading(ctx, c, program); err != nil {
+		return []string{err.Error()}
+	}
+	return nil
+}
+
+// tryLoading runs a daemon without a key. The daemon reads the cluster's files, and exits before it opens any socket or
+// data. Its exit code is NoRestart only if it rejects those files.
+func tryLoading(ctx context.Context, c *node.Cluster, program string) error {
+	clusterFile, err := filepath.Abs(c.Path(node.ClusterFile))
+	if err != nil {
+		return err
+	}
+	if program, err = filepath.Abs(program); err != nil {
+		return err
+	}
+	dir, err := os.MkdirTemp("", "edgebft-check")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(dir)
+	config := filepath.Join(dir, node.NodeFile)
+	if err := os.WriteFile(config, fmt.Appendf(nil, "node: 0\ncluster: %q\n", clusterFile), 0o600); err != nil {
+		return err
+	}
+	cmd := exec.CommandContext(ctx, program, "--config", config, node.EndEarly)
+	cmd.Args[0] = node.DaemonName
+	if out, _ := cmd.CombinedOutput(); cmd.ProcessState.ExitCode() == node.NoRestart {
+		return fmt.Errorf("%s rejects the cluster's files (%s); pass a binary that supports them with --program",
+			program, bytes.TrimSpace(out))
+	}
+	return nil
+}

@@ -1,0 +1,203 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package remote
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/edgebft/edgebft/experiments/deploy"
+	"github.com/edgebft/edgebft/experiments/node"
+	"github.com/edgebft/edgebft/internal/cluster"
+)
+
+// Files in a replica's data directory: its incarnation counter, and the record of the data's cluster and genesis.
+const (
+	incarnationFile = nodeDir + "/" + node.DataDir + "/lives"
+	dataOwnerFile   = nodeDir + "/" + node.DataDir + "/identity"
+)
+
+// replicaCheck validates the new files against the replicas' machines. It changes nothing.
+type replicaCheck struct {
+	*rollout
+	genesis func() (string, error) // of the new files, in hexadecimal
+}
+
+func newReplicaCheck(r *rollout) *replicaCheck {
+	return &replicaCheck{r, sync.OnceValues(func() (string, error) {
+		x, err := node.NewSystem(r.c, r.c.Resolved())
+		if err != nil {
+			return "", err
+		}
+		digest := cluster.StorageGenesis(x)
+		return fmt.Sprintf("%x", digest[:]), nil
+	})}
+}
+
+func (k *replicaCheck) problems(ctx context.Context, m *machine) []string {
+	c, f := k.c, m.Found
+	for _, warning := range f.warnings(c.MAC) {
+		k.o.Say("warning: %s: %s", m.label(), warning)
+	}
+	id, replica := strconv.FormatInt(c.ID, 10), strconv.Itoa(m.Replica)
+	if f.OS != "Linux" || f.rootProblem() != nil || f.orphaned || f.Cluster != "" && f.Cluster != id {
+		return f.problems(id, replica)
+	}
+	_, there, err := m.missing(ctx, []file{{path: secretFile + node.NextSuffix}, {path: incarnationFile}})
+	if err != nil {
+		return []string{err.Error()}
+	}
+	m.hasRun = there[incarnationFile] != ""
+	vacant := len(there) == 0 && !f.Data // any files are from an incomplete installation
+	list := f.serviceProblems()
+	switch old, err := strconv.Atoi(f.Node); {
+	case k.o.Installed && !f.Data && !m.joins:
+		return append(list, "the replica is not installed on this machine; check the address")
+	case vacant || f.Cluster == "" || f.Node == replica:
+	case m.joins && err == nil && slices.Contains(c.Present(), old):
+		return append(list, fmt.Sprintf("the machine still has the key or data of replica %d; to restart that replica, "+
+			"run edgebft cluster deploy %s. To discard them, first run edgebft cluster uninstall %[2]s --force --hosts %s",
+			old, c.Dir, m.Destination))
+	default:
+		return f.problems(id, replica)
+	}
+	if stale := append(f.keyProblem(c.Replicas[m.Replica].TLS, m.joins), f.staleProblem(c)...); len(stale) > 0 {
+		return append(list, stale...)
+	}
+	m.ready = f.CaughtUp || f.alive && m.ask(ctx, node.CanServe, 0) == nil
+	return append(list, k.fileProblems(ctx, m)...)
+}
+
+func (k *replicaCheck) fileProblems(ctx context.Context, m *machine) []string {
+	c, f := k.c, m.Found
+	m.program, _ = programFor(f.Processor, k.o.Programs) // lookAtAll reports the error
+	list := nodeFileProblems(c, deploy.ReplicaName(m.Replica), int64(m.Replica))
+	if list == nil {
+		list = programProblems(ctx, c, m.program)
+	}
+	if generates, _ := generatesKeys(c, k.o); generates && !f.Data { // the error is that node file's problem
+		return list
+	}
+	files, err := m.files(c)
+	if err != nil {
+		return append(list, err.Error())
+	}
+	files, there, err := m.missing(ctx, files)
+	if err != nil {
+		return append(list, err.Error())
+	}
+	if err := m.checkCredentials(c, files, there, k.o); err != nil {
+		list = append(list, err.Error())
+	} else if there[secretFile] == "" && !f.Data && !m.joins && !markedFresh(c, m.Replica) {
+		k.o.Say("warning: %s: the machine is blank. The replica gets its key from %s, and counts as a fault until it has "+
+			"recovered from its peers. To revoke that key instead, run: %s", m.label(), c.Dir, m.replaceCommand(c, k.o))
+	}
+	if f.Active && !f.Due && !slices.ContainsFunc(files, func(f file) bool { return needsStart(f.path) }) {
+		return list
+	}
+	if m.ready && k.lacksSpare() {
+		list = append(list, errNoSpareReplica.Error())
+	}
+	return slices.Concat(list, k.genesisProblems(ctx, m), k.settingProblems(ctx, m))
+}
+
+// nodeFileProblems checks the node file in a subdirectory of the cluster.
+func nodeFileProblems(c *node.Cluster, name string, id int64) []string {
+	path := c.Path(name + "/" + node.NodeFile)
+	if n, err := node.LoadNode(path); err != nil {
+		return []string{err.Error()}
+	} else if n.Node != id {
+		return []string{fmt.Sprintf("%s describes node %d; set node: %d", path, n.Node, id)}
+	}
+	return nil
+}
+
+// checkCredentials returns an error unless the replica will have its key and a valid certificate. The arguments are
+// the results of missing.
+func (m *machine) checkCredentials(c *node.Cluster, files []file, there map[string]string, o *Options) error {
+	switch secret := slices.IndexFunc(files, func(f file) bool { return f.path == secretFile }); {
+	case there[secretFile] != "" && secret >= 0:
+		return fmt.Errorf("the machine's private key (%s) differs from %s; deployment does not change keys, so restore "+
+			"the correct file", secretFile, files[secret].from)
+	case there[secretFile] == "" && secret < 0 && m.Found.Data:
+		return fmt.Errorf("the private key of replica %d is missing and has no local copy; restore it to %s on the "+
+			"machine, or uninstall this host and run: %s", m.Replica, secretFile, m.replaceCommand(c, o))
+	case there[secretFile] == "" && secret < 0:
+		return fmt.Errorf("the machine is blank: the private key of replica %d is missing and has no local copy. "+
+			"If the machine has a new disk, run: %s", m.Replica, m.replaceCommand(c, o))
+	}
+	if i := slices.IndexFunc(files, func(f file) bool { return f.path == nodeDir+"/"+node.TLSFile }); i >= 0 {
+		return checkExpiry(c, files[i].from)
+	}
+	return nil
+}
+
+func checkExpiry(c *node.Cluster, certificate string) error {
+	x, err := node.ReadCertificates(certificate)
+	if err == nil && x[0].NotAfter.Before(time.Now()) {
+		return fmt.Errorf("%s has expired and was not installed; run: edgebft cluster cert renew %s", certificate, c.Dir)
+	}
+	return err
+}
+
+// readFile returns the text of a file on the machine, or "" if the file does not exist.
+func (m *machine) readFile(ctx context.Context, path string) (string, error) {
+	return m.run(ctx, `[ ! -f "$1" ] || cat "$1"`, nil, path)
+}
+
+// genesisProblems reports files with which the replica would reject its stored data.
+func (k *replicaCheck) genesisProblems(ctx context.Context, m *machine) []string {
+	if !m.hasRun {
+		return nil
+	}
+	owner, err := m.readFile(ctx, dataOwnerFile)
+	if err != nil {
+		return []string{err.Error()}
+	}
+	_, stored, _ := strings.Cut(owner, "\ngenesis ")
+	if stored, _, _ = strings.Cut(stored, "\n"); strings.Trim(stored, "0") == "" {
+		return nil
+	}
+	if genesis, err := k.genesis(); err != nil {
+		return []string{err.Error()}
+	} else if genesis == stored {
+		return nil
+	}
+	return []string{fmt.Sprintf("the replica would reject its data, because options.edge, the workload, the genesis or a "+
+		"fixed key of %s was edited; revert the edit in %s (the machine's copies are in %s). To change options.edge, use "+
+		"edgebft cluster upgrade --set", node.ClusterFile, k.c.Dir, stateDir)}
+}
+
+// settingProblems reports edits after which a restarted replica could not work with the running ones.
+func (k *replicaCheck) settingProblems(ctx context.Context, m *machine) (list []string) {
+	if !m.ready || m.Found.Due { // the installed files may be the faulty ones
+		return nil
+	}
+	c, s := k.c, k.c.Resolved()
+	for name, settings := range map[string]map[string]any{
+		node.ClusterFile: {"mac": c.MAC, "signatures": c.Signatures, "origin": c.Origin},
+		c.Scenario:       {"protocol": s.Protocol, "n": s.N, "f": s.F},
+	} {
+		var installed map[string]yaml.Node
+		text, err := m.readFile(ctx, stateDir+"/"+name)
+		if err != nil {
+			return []string{err.Error()}
+		}
+		_ = yaml.Unmarshal([]byte(text), &installed) // a corrupt file is simply replaced
+		for key, value := range settings {
+			if old := installed[key].Value; old != "" && old != fmt.Sprint(value) {
+				list = append(list, fmt.Sprintf("%s is %v in %s, but %s on the running replica; revert that edit",
+					key, value, c.Path(name), old))
+			}
+		}
+	}
+	slices.Sort(list)
+	return list
+}

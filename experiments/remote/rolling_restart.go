@@ -1,0 +1,182 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package remote
+
+import (
+	"cmp"
+	"context"
+	_ "embed"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/edgebft/edgebft/experiments/node"
+)
+
+var (
+	//go:embed script/start.sh
+	startScript string
+	//go:embed script/wait.sh
+	waitScript string
+)
+
+// settleTimeout is how long a replica that has just started, or is changing views, may take to report its health.
+const settleTimeout = 20 * time.Second
+
+var errNoSpareReplica = errors.New("cannot restart the replica without losing the quorum; " +
+	"replace the lost replicas first (edgebft cluster member replace)")
+
+// rollout is the deployment of a cluster's replicas.
+type rollout struct {
+	c   *node.Cluster
+	all []*machine
+	o   *Options
+}
+
+// run updates the machines. While a quorum may be serving it takes one at a time, beginning with the least healthy.
+func (r *rollout) run(ctx context.Context) error {
+	if !r.mayBeServing(ctx) {
+		return r.startTogether(ctx)
+	}
+	order := slices.Clone(r.all)
+	slices.SortStableFunc(order, func(a, b *machine) int { return cmp.Compare(a.healthRank(), b.healthRank()) })
+	for _, m := range order {
+		if err := r.update(ctx, m); err != nil {
+			return m.named(err)
+		}
+	}
+	return nil
+}
+
+func (r *rollout) quorum() int {
+	n, f := r.c.Size()
+	return node.Quorum(r.c.Resolved().Entry(), n, f)
+}
+
+// members returns the machines whose replicas have joined and meet a condition.
+func (r *rollout) members(meets func(m *machine) bool) []*machine {
+	return slices.DeleteFunc(slices.Clone(r.all), func(m *machine) bool { return m.joins || !meets(m) })
+}
+
+// excluded returns the number of members whose health is unknown, because the deployment skips them.
+func (r *rollout) excluded() int {
+	n, _ := r.c.Size()
+	return n - len(r.members(func(*machine) bool { return true }))
+}
+
+// lacksSpare reports whether the quorum would depend on excluded members during a restart.
+func (r *rollout) lacksSpare() bool {
+	n, _ := r.c.Size()
+	return r.excluded() > 0 && n-r.excluded() <= r.quorum()
+}
+
+// mayBeServing reports whether a quorum is ready, or becomes so shortly. Excluded members may be part of it.
+func (r *rollout) mayBeServing(ctx context.Context) bool {
+	need := max(r.quorum()-r.excluded(), 1)
+	ready := func(m *machine) bool { return m.ready }
+	running := r.members(func(m *machine) bool { return m.ready || m.Found.Active })
+	if len(r.members(ready)) < need && len(running) >= need {
+		r.o.Say("waiting for a quorum before any restart")
+		_ = each(running, func(m *machine) error { // never fails
+			m.ready = m.ready || m.ask(ctx, node.CanServe, min(r.o.Wait, settleTimeout)) == nil
+			return nil
+		})
+	}
+	return len(r.members(ready)) >= need
+}
+
+// startTogether updates a cluster without a quorum, in which no replica can catch up before the others run.
+func (r *rollout) startTogether(ctx context.Context) error {
+	if err := each(r.all, func(m *machine) error {
+		if err := m.install(ctx, r.c, r.o); err != nil {
+			return err
+		}
+		return m.start(ctx, r.o)
+	}); err != nil {
+		return err
+	}
+	question := node.CaughtUp
+	if !slices.ContainsFunc(r.all, func(m *machine) bool { return m.Found.Data }) {
+		question = node.CanServe // no replica can be behind
+	}
+	return each(r.all, func(m *machine) error { return m.wait(ctx, question, r.o) })
+}
+
+// update brings one machine of a serving cluster up to date.
+func (r *rollout) update(ctx context.Context, m *machine) error {
+	if err := m.install(ctx, r.c, r.o); err != nil {
+		return err
+	}
+	if m.Found.Active && m.Found.Due && (m.ready || m.Found.alive) {
+		if err := r.awaitOthers(ctx, m); err != nil {
+			return err
+		}
+	}
+	if err := m.start(ctx, r.o); err != nil || !m.Started && m.Found.CaughtUp {
+		return err
+	}
+	return m.wait(ctx, node.CaughtUp, r.o)
+}
+
+// awaitOthers waits until the cluster can serve without a replica.
+func (r *rollout) awaitOthers(ctx context.Context, m *machine) error {
+	if m.ready && r.lacksSpare() {
+		return errNoSpareReplica
+	}
+	for _, x := range r.members(func(x *machine) bool { return x != m && (m.ready || x.ready) }) {
+		if err := x.ask(ctx, node.CaughtUp, r.o.Wait); err != nil {
+			return fmt.Errorf("cannot restart the replica while replica %d has not caught up: %w", x.Replica, err)
+		}
+	}
+	return nil
+}
+
+func (m *machine) healthRank() int {
+	switch {
+	case !m.Found.Active:
+		return 0
+	case !m.ready:
+		return 1
+	case !m.Found.CaughtUp:
+		return 2
+	}
+	return 3
+}
+
+// ask repeats a health check until it passes. It checks once if the timeout is below a second.
+func (m *machine) ask(ctx context.Context, question string, timeout time.Duration) error {
+	_, err := m.run(ctx, waitScript, nil, question, strconv.Itoa(int(timeout/time.Second)))
+	return err
+}
+
+// start starts the replica if it does not run, and again if there is something new for it.
+func (m *machine) start(ctx context.Context, o *Options) error {
+	if m.Found.Active && !m.Found.Due {
+		if slices.ContainsFunc(m.Changed, func(file string) bool { return filepath.Ext(file) == ".crt" }) {
+			_, _ = m.run(ctx, "systemctl reload edgebft", nil) // otherwise the replica reads them within a minute
+		}
+		return nil
+	}
+	m.Started = true
+	o.Say("replica %d, %s: starting", m.Replica, m.Destination)
+	_, err := m.run(ctx, startScript, nil)
+	return err
+}
+
+// wait waits until the replica answers a question with yes.
+func (m *machine) wait(ctx context.Context, question string, o *Options) error {
+	if m.joins {
+		question = node.Alive // the members let it in when it is ready
+	}
+	o.Say("replica %d, %s: waiting until it is %s", m.Replica, m.Destination, question)
+	return m.ask(ctx, question, o.Wait)
+}
+
+// needsStart reports whether a process must restart to use a file. It reloads certificates and addresses by itself, and
+// learns of new members from the others.
+func needsStart(file string) bool {
+	return !slices.Contains([]string{node.TLSFile, node.TLSFile + node.NextSuffix, node.CAFile, node.JoinedFile, node.EpochsFile, node.AddressesFile}, filepath.Base(file))
+}

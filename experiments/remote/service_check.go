@@ -1,0 +1,159 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package remote
+
+import (
+	"context"
+	"crypto/tls"
+	_ "embed"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/edgebft/edgebft/experiments/internal/followerdir"
+	"github.com/edgebft/edgebft/experiments/node"
+)
+
+//go:embed script/readable.sh
+var readableScript string
+
+// CheckServices checks the portals, HTTP gateways and relays before Deploy changes any replica. Its error also lists
+// the problems of the replicas. A machine that cannot be reached is an error only if the options name it, because a
+// lost portal must not hold up the replicas' certificates.
+func CheckServices(ctx context.Context, c *node.Cluster, o Options) ([]Machine, error) {
+	o.Look, o.Say = true, func(string, ...any) {}
+	var relays []string
+	for _, f := range followerdir.Relays(c) {
+		relays = append(relays, f.Name)
+	}
+	portals, portalErr := portalMachines(c, &o)
+	gateways, gatewayErr := gatewayMachines(c, &o)
+	if len(portals)+len(gateways)+len(relays) == 0 && portalErr == nil && gatewayErr == nil {
+		return nil, nil
+	}
+	var lists [4][]Machine
+	var replicaErr, relayErr error
+	var group sync.WaitGroup
+	group.Go(func() { lists[0], replicaErr = Deploy(ctx, c, o) })
+	group.Go(func() { lists[1], portalErr = DeployPortals(ctx, c, o) })
+	group.Go(func() { lists[2], gatewayErr = DeployGateways(ctx, c, o) })
+	if len(relays) > 0 {
+		lists[3], relayErr = DeployFollowers(ctx, c, o, relays...)
+	}
+	group.Wait()
+	all := slices.Concat(lists[:]...)
+	named := len(o.Portals) > 0 && portalErr != nil || len(o.Gateways) > 0 && gatewayErr != nil
+	unfit := func(m Machine) bool { return m.Found != nil && len(m.Problems) > 0 }
+	if replicaErr == nil && !named && !slices.ContainsFunc(all, unfit) {
+		return all, nil
+	}
+	return all, errors.Join(replicaErr, portalErr, gatewayErr, relayErr)
+}
+
+// service describes a unit whose flags the operator edits.
+type service struct {
+	command, flagsFile string
+	stateDir, workDir  string
+	// optionalFiles are copied from the identity's directory to the machine's node directory, if they exist.
+	optionalFiles []string
+}
+
+var (
+	portalService  = service{"portal", flagsFile, portalStateDir, "/", []string{"https.crt", "https.key"}}
+	gatewayService = service{
+		"gateway", localGatewayFlags, gatewayStateDir, gatewayNodeDir, []string{"https.crt", "https.key", "token"},
+	}
+)
+
+// files returns the optional files that exist in an identity's directory.
+func (s *service) files(dir string) (files []file) {
+	for _, name := range s.optionalFiles {
+		if _, err := os.Lstat(filepath.Join(dir, name)); !errors.Is(err, fs.ErrNotExist) {
+			files = append(files, file{path: s.stateDir + "/node/" + name, mode: "600", from: filepath.Join(dir, name)})
+		}
+	}
+	return files
+}
+
+// problems checks the flags in an identity's directory, and the files that they name.
+func (s *service) problems(ctx context.Context, m *machine, dir string, o *Options) (list []string) {
+	source := filepath.Join(dir, s.flagsFile)
+	text, err := os.ReadFile(source)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return []string{err.Error()}
+	}
+	args := splitFlags(string(text))
+	if o.CheckFlags != nil {
+		if err := o.CheckFlags(s.command, args); err != nil {
+			list = append(list, fmt.Sprintf("%v; correct FLAGS in %s", err, source))
+		}
+	}
+	copied, local := s.files(dir), make(map[string]string)
+	for _, flag := range []string{"--tls-certificate", "--tls-key", "--token-file", "--hub-ca", "--mosquitto-password"} {
+		name := flagValue(args, flag)
+		// systemd provides credentials only while the unit runs.
+		if name == "" || strings.HasPrefix(name, "/run/credentials/") || m.Found.rootProblem() != nil {
+			continue
+		} else if !path.IsAbs(name) {
+			name = path.Join(s.workDir, name)
+		}
+		if i := slices.IndexFunc(copied, func(f file) bool { return f.path == name }); i >= 0 {
+			local[flag] = copied[i].from
+		} else if why, err := m.run(ctx, readableScript, nil, s.stateDir, name); err != nil {
+			list = append(list, err.Error())
+		} else if why = strings.TrimSpace(why); why != "" {
+			list = append(list, fmt.Sprintf("%s %s %s on the machine; %s, or correct FLAGS in %s",
+				flag, name, why, s.fileRemedy(dir, name), source))
+		}
+	}
+	if certificate, key := local["--tls-certificate"], local["--tls-key"]; certificate != "" && key != "" {
+		if _, err := tls.LoadX509KeyPair(certificate, key); err != nil {
+			list = append(list, fmt.Sprintf("%v; replace %s and %s with a matching pair", err, certificate, key))
+		}
+	}
+	return list
+}
+
+func (s *service) fileRemedy(dir, name string) string {
+	if path.Dir(name) == s.stateDir+"/node" && slices.Contains(s.optionalFiles, path.Base(name)) {
+		return "put the file in " + dir
+	}
+	return "put the file there with the owner of " + s.stateDir
+}
+
+var (
+	flagsAssignment = regexp.MustCompile(`(?m)^[ \t]*FLAGS[ \t]*=[ \t]*(?:"((?:[^"\\]|\\.)*)"|'([^']*)')?(.*)`)
+	flagsWord       = regexp.MustCompile(`(?:"[^"]*"|'[^']*'|\S)+`)
+	quotedText      = regexp.MustCompile(`"([^"]*)"|'([^']*)'`)
+)
+
+// splitFlags returns the arguments to which systemd expands $FLAGS of an environment file.
+func splitFlags(env string) (args []string) {
+	value := ""
+	for _, match := range flagsAssignment.FindAllStringSubmatch(strings.ReplaceAll(env, "\\\n", ""), -1) {
+		value = strings.ReplaceAll(strings.Join(match[1:], ""), `\"`, `"`)
+	}
+	for _, word := range flagsWord.FindAllString(value, -1) {
+		args = append(args, quotedText.ReplaceAllString(word, "$1$2"))
+	}
+	return args
+}
+
+// flagValue returns the last value of a flag, or "".
+func flagValue(args []string, flag string) (value string) {
+	for i, arg := range args {
+		if rest, ok := strings.CutPrefix(arg, flag+"="); ok {
+			value = rest
+		} else if arg == flag && i+1 < len(args) {
+			value = args[i+1]
+		}
+	}
+	return value
+}
