@@ -115,7 +115,7 @@ func (f *addressFacts) choose(others []*addressFacts) netip.Addr {
 		return f.target
 	case f.target.IsValid() && !f.target.IsLoopback() && !shared && !f.bypass: // NAT, or an address with a zone
 		return f.target
-	case f.unique(f.server, others):
+	case dialable(f.server) && !slices.ContainsFunc(others, func(o *addressFacts) bool { return o.server == f.server }):
 		return f.server
 	}
 	if a := cmp.Or(f.seenBy(others), f.nearest(others)); a.IsValid() {
