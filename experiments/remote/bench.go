@@ -16,7 +16,6 @@ import (
 	"os"
 	"path"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -34,7 +33,6 @@ var unpackScript string
 type Bench struct {
 	all        []*machine
 	hands      []*hand
-	port       int
 	used       int // machines that have a replica of the present cluster
 	o          Options
 	disconnect func() error
@@ -57,9 +55,23 @@ const benchKeepalive, benchKeepaliveCount = 4, 2
 // OpenBench connects to the machines of a cluster, or to those that the options name if c is nil, and brings the daemon there. need is the
 // greatest number of replicas of a cell; more machines are left alone. Of the options, Wait bounds how long replicas may take to
 // start.
-func OpenBench(ctx context.Context, c *node.Cluster, need int, o Options) (_ *Bench, err error) {
+func OpenBench(ctx context.Context, c *node.Cluster, need int, o Options) (*Bench, error) {
+	b, err := checkedBench(ctx, c, need, o)
+	if err != nil {
+		return nil, err
+	}
+	if err := b.Guard(ctx, func(ctx context.Context) error {
+		return each(b.all, func(m *machine) error { return b.ready(ctx, m) })
+	}); err != nil {
+		return nil, errors.Join(err, b.Close())
+	}
+	return b, nil
+}
+
+// checkedBench connects to the machines and checks them.
+func checkedBench(ctx context.Context, c *node.Cluster, need int, o Options) (_ *Bench, err error) {
 	o.inTurn()
-	b := &Bench{o: o, port: firstPort}
+	b := &Bench{o: o}
 	b.lost, b.lose = context.WithCancelCause(context.Background())
 	switch {
 	case c != nil:
@@ -92,45 +104,7 @@ func OpenBench(ctx context.Context, c *node.Cluster, need int, o Options) (_ *Be
 			err = errors.Join(err, b.Close())
 		}
 	}()
-	o.Say("checking %d machines", need)
-	for {
-		taken := make(map[int]bool)
-		for _, m := range b.all {
-			host, _, err := net.SplitHostPort(m.address)
-			if err != nil {
-				return nil, err
-			}
-			m.address = net.JoinHostPort(host, strconv.Itoa(b.port))
-		}
-		if err := lookAtAll(ctx, b.all, o.Programs, func(m *machine) []string { return m.Found.unfit() }); err != nil {
-			if i := slices.IndexFunc(b.all, func(m *machine) bool { return m.Found == nil && m.Problems != nil }); i >= 0 &&
-				ctx.Err() == nil {
-				err = fmt.Errorf("%w\n%s", err, cmp.Or(b.all[i].loginRemedy(), "Check the address and that the machine is on"))
-			}
-			return nil, err
-		}
-		for _, m := range b.all {
-			m.sudo = false
-			for _, p := range m.Found.ports {
-				taken[p] = true
-			}
-		}
-		next := b.port
-		for taken[next] || taken[next+1] || taken[next+2] || taken[next+3] {
-			next += 2
-		}
-		if next == b.port {
-			break
-		}
-		b.port = next // whether the machines reach each other there is another question
-	}
-	for _, warning := range b.Warnings() {
-		o.Say("warning: %s", warning)
-	}
-	err = b.Guard(ctx, func(ctx context.Context) error {
-		return each(b.all, func(m *machine) error { return b.ready(ctx, m) })
-	})
-	if err != nil {
+	if err := b.check(ctx); err != nil {
 		return nil, err
 	}
 	return b, nil
@@ -169,7 +143,7 @@ func (b *Bench) ready(ctx context.Context, m *machine) error {
 	if h := b.hands[m.Replica]; h != nil && !h.gone() {
 		return nil
 	}
-	h, err := m.newHand(func(err error) { b.lose(m.named(err)) })
+	h, err := m.newHand(m.Found.scratch.path, func(err error) { b.lose(m.named(err)) })
 	if err != nil {
 		return err
 	}
@@ -218,8 +192,8 @@ func (b *Bench) About() (what string, logs int64) {
 			kinds = append(kinds, kind)
 		}
 		if i == 0 {
-			logs = m.Found.disk
-		} else if logs != m.Found.disk {
+			logs = m.Found.scratch.fileSystem
+		} else if logs != m.Found.scratch.fileSystem {
 			logs = 0
 		}
 	}

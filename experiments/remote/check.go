@@ -6,108 +6,156 @@ import (
 	"context"
 	"fmt"
 	"os"
-	"path/filepath"
-	"strconv"
+	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/edgebft/edgebft/experiments/exit"
 )
 
-// lookAtAll looks at all machines at once and returns everything that is wrong, in one error. problems judges what was found.
-func lookAtAll(ctx context.Context, all []*machine, programs []string, problems func(m *machine) []string) error {
-	for _, program := range programs {
+// check examines machines before a command copies or stops anything.
+type check struct {
+	all      []*machine
+	programs []string
+	// look inspects one machine, and problems evaluates its Found. Both are called concurrently for all machines.
+	look     func(*machine, context.Context) (*Found, error)
+	problems func(*machine) []string
+	// routes returns the connections that the command needs on the machines that have answered.
+	routes func(answered []*machine) []route
+	// remedy, if set, returns the next step for a machine that ssh cannot reach.
+	remedy func(*machine) string
+}
+
+// serviceCheck returns the check of machines that run services.
+func serviceCheck(all []*machine, programs []string, problems func(*machine) []string) *check {
+	return &check{all: all, programs: programs, look: (*machine).look, problems: problems, routes: peerRoutes}
+}
+
+// lookAtAll runs a serviceCheck.
+func lookAtAll(ctx context.Context, all []*machine, programs []string, problems func(*machine) []string) error {
+	return serviceCheck(all, programs, problems).run(ctx)
+}
+
+// run sets Found and Problems of all machines, and returns all problems in one error.
+func (c *check) run(ctx context.Context) error {
+	for _, program := range c.programs {
 		if _, err := os.Stat(program); err != nil {
 			return exit.Errorf(exit.Usage, "--program: %w", err)
 		}
 	}
-	var group sync.WaitGroup
-	for _, m := range all {
-		group.Go(func() {
-			var others []string
-			for _, x := range all {
-				if x != m && x.address != "" && x.address[0] != ':' {
-					others = append(others, x.address)
-				}
-			}
-			f, err := m.look(ctx, others)
-			if err != nil {
-				if m.Offline = m.optional && offline.MatchString(err.Error()); !m.Offline {
-					m.Problems = []string{"ssh: " + strings.TrimPrefix(err.Error(), "ssh: ")}
-				}
-				return
-			}
-			m.Found, m.sudo = f, f.root != "yes"
-			m.Problems = problems(m)
-			if f.OS == "Linux" && m.Replica >= 0 {
-				if m.program, err = programFor(f.Processor, programs); err != nil {
-					m.Problems = append(m.Problems, err.Error())
-				}
-			}
-		})
+	done := make(chan *machine, len(c.all))
+	for _, m := range c.all {
+		go func() {
+			c.examine(ctx, m)
+			done <- m
+		}()
 	}
-	group.Wait()
-	findAddresses(ctx, all)
+	early := collect(done, len(c.all), time.After(loginTimeout-routeTimeout))
+	if len(early) == len(c.all) || c.awaitLate(ctx, early, done) {
+		c.testRoutesAmong(ctx, c.all)
+	}
+	c.findDuplicates()
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
-	for i, m := range all {
-		for _, x := range all[:i] {
+	return c.report()
+}
+
+// awaitLate waits for the remaining machines. It tests the routes among the early ones meanwhile, so that the timeouts
+// do not add up. If all late machines answer, it discards that partial test and returns true.
+func (c *check) awaitLate(ctx context.Context, early []*machine, done <-chan *machine) bool {
+	addresses, problems := make([]string, len(early)), make([][]string, len(early))
+	for i, m := range early {
+		addresses[i], problems[i] = m.address, m.Problems
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	var partial sync.WaitGroup
+	partial.Go(func() { c.testRoutesAmong(ctx, early) })
+	late := collect(done, len(c.all)-len(early), nil)
+	if slices.ContainsFunc(late, func(m *machine) bool { return m.Found == nil && !m.Offline }) {
+		partial.Wait()
+		return false
+	}
+	cancel()
+	partial.Wait()
+	for i, m := range early {
+		m.address, m.Problems = addresses[i], problems[i]
+	}
+	return true
+}
+
+// collect receives n machines, or fewer if the timeout expires.
+func collect(done <-chan *machine, n int, timeout <-chan time.Time) (list []*machine) {
+	for len(list) < n {
+		select {
+		case m := <-done:
+			list = append(list, m)
+		case <-timeout:
+			return list
+		}
+	}
+	return list
+}
+
+func (c *check) testRoutesAmong(ctx context.Context, examined []*machine) {
+	answered := slices.DeleteFunc(slices.Clone(c.all), func(m *machine) bool {
+		return !slices.Contains(examined, m) || m.Found == nil
+	})
+	findAddresses(ctx, answered)
+	addressed := slices.DeleteFunc(answered, func(m *machine) bool { return strings.HasPrefix(m.address, ":") })
+	testRoutes(ctx, c.routes(addressed))
+}
+
+// examine finds the problems that involve only one machine.
+func (c *check) examine(ctx context.Context, m *machine) {
+	var f *Found
+	err := m.promptly(ctx, func(ctx context.Context) (err error) {
+		f, err = c.look(m, ctx)
+		return err
+	})
+	if err != nil {
+		if m.Offline = m.optional && offline.MatchString(err.Error()); !m.Offline {
+			m.Problems = []string{c.loginProblem(m, err)}
+		}
+		return
+	}
+	m.Found, m.sudo = f, f.root == "sudo -n"
+	m.Problems = c.problems(m)
+	if f.OS == "Linux" && m.Replica >= 0 {
+		if m.program, err = programFor(f.Processor, c.programs); err != nil {
+			m.Problems = append(m.Problems, err.Error())
+		}
+	}
+	m.Problems = append(m.Problems, m.installDirProblems(ctx)...)
+}
+
+func (c *check) findDuplicates() {
+	for i, m := range c.all {
+		for _, x := range c.all[:i] {
 			if m.Replica >= 0 && m.Found != nil && x.Found != nil && m.Found.boot == x.Found.boot {
-				m.Problems = append(m.Problems, fmt.Sprintf("the machine also hosts replica %d", x.Replica))
+				m.Problems = append(m.Problems,
+					fmt.Sprintf("the machine also hosts replica %d; give each replica its own machine", x.Replica))
 			}
 		}
 	}
-	var text []string
-	for _, reached := range []bool{false, true} { // an unreachable machine is often the cause of the others' problems
-		for _, m := range all {
+}
+
+// report returns an error with one line for each problem, beginning with the machines that did not answer.
+func (c *check) report() error {
+	var text strings.Builder
+	for _, answered := range []bool{false, true} {
+		for _, m := range c.all {
 			for _, p := range m.Problems {
-				if (m.Found != nil) == reached {
-					text = append(text, m.label()+": "+p)
+				if (m.Found != nil) == answered {
+					fmt.Fprintf(&text, "\n  %s: %s", m.label(), p)
 				}
 			}
 		}
 	}
-	if len(text) > 0 {
-		return exit.Errorf(exit.Infrastructure, "nothing was changed, because these checks failed:\n  %s", strings.Join(text, "\n  "))
+	if text.Len() == 0 {
+		return nil
 	}
-	return nil
-}
-
-// connect gives the machines a place for the sockets of their shared connections, and returns what ends those.
-func connect(all []*machine) (func() error, error) {
-	dir, err := os.MkdirTemp("/tmp", "ebft") // the path of a socket is short
-	for i, m := range all {
-		m.control = filepath.Join(dir, strconv.Itoa(i))
-	}
-	return func() error {
-		for _, m := range all {
-			m.close()
-		}
-		return os.RemoveAll(dir)
-	}, err
-}
-
-// loginRemedy returns the next step after a refused login, or "" after any other failure.
-func (m *machine) loginRemedy() string {
-	switch problem := strings.Join(m.Problems, "\n"); {
-	case strings.Contains(problem, "Host key verification failed"):
-		return "Log in once to verify and accept the host key: ssh " + m.Destination
-	case strings.Contains(problem, "Permission denied"):
-		return "Check --user, and install your SSH key: ssh-copy-id " + m.Destination
-	}
-	return ""
-}
-
-// sshRemedy returns the next step for a machine that ssh could not log in to.
-func (m *machine) sshRemedy(dir string) string {
-	switch remedy := m.loginRemedy(); {
-	case remedy != "":
-		return remedy
-	case m.Follower != "":
-		return "Check the address. To add a follower whose machine is off, omit --user and run edgebft cluster deploy later"
-	case m.joins:
-		return fmt.Sprintf("If the address is wrong, cancel the new replica: edgebft cluster member remove %s %d", dir, m.Replica)
-	}
-	return fmt.Sprintf("Check the address; edgebft cluster member move corrects it. If the machine is lost, skip it: --exclude %d", m.Replica)
+	return exit.Errorf(exit.Infrastructure, "nothing was changed, because these checks failed:%s", text.String())
 }

@@ -5,7 +5,6 @@ package remote
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"sync"
 	"time"
@@ -37,6 +36,8 @@ type Options struct {
 	Gateways map[string]string
 	// Installed requires that every machine already has its replica's data.
 	Installed bool
+	// Ports is the number of consecutive ports of each machine to which OpenBench tests a connection; 0 means 1.
+	Ports int
 	// Say tells what is being done.
 	Say func(format string, args ...any)
 	// CheckFlags, if set, validates the flags of the service "portal" or "gateway" before they are deployed.
@@ -78,10 +79,7 @@ func Deploy(ctx context.Context, c *node.Cluster, o Options) (list []Machine, er
 	r := &rollout{c, all, &o}
 	check := newReplicaCheck(r)
 	problems := func(m *machine) []string { return check.problems(ctx, m) }
-	if err := lookAtAll(ctx, all, o.Programs, problems); err != nil || o.Look {
-		if i := slices.IndexFunc(all, func(m *machine) bool { return m.Found == nil }); err != nil && i >= 0 {
-			err = fmt.Errorf("%w\n%s", err, all[i].sshRemedy(c.Dir))
-		}
+	if err := serviceCheck(all, o.Programs, problems).inCluster().run(ctx); err != nil || o.Look {
 		return nil, err
 	}
 	if err := dropStaleMarkers(c, all); err != nil {

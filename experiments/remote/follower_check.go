@@ -52,12 +52,9 @@ func checkFollowerGroup(ctx context.Context, c *node.Cluster, o *Options, hosts 
 	if err != nil {
 		return err
 	}
-	err = lookAtAll(ctx, all, o.Programs, func(m *machine) []string {
+	err = serviceCheck(all, o.Programs, func(m *machine) []string {
 		return append(m.followerHostProblems(c, o), m.addressProblem(ctx, hosts[slices.Index(all, m)].Address)...)
-	})
-	if i := slices.IndexFunc(all, func(m *machine) bool { return m.Found == nil && m.Problems != nil }); i >= 0 {
-		err = fmt.Errorf("%w\n%s", err, all[i].sshRemedy(c.Dir))
-	}
+	}).inCluster().run(ctx)
 	return errors.Join(err, disconnect())
 }
 
@@ -66,17 +63,18 @@ func (m *machine) addressProblem(ctx context.Context, address string) []string {
 	if host, _, err := net.SplitHostPort(address); err != nil || host == hostOf(m.Destination) {
 		return nil
 	}
-	found, err := m.look(ctx, []string{address})
+	failures, err := m.dial(ctx, []string{address})
 	if err != nil {
 		return []string{"ssh: " + err.Error()}
-	} else if len(found.Unreachable) == 0 {
+	} else if len(failures) == 0 {
 		return nil
 	}
 	return []string{fmt.Sprintf("the machine cannot reach the relay's address (%s); check --address, or add --force if "+
-		"the address is forwarded to it", strings.Join(found.Unreachable, ", "))}
+		"the address is forwarded to it", strings.Join(failures, ", "))}
 }
 
 // offline matches the errors of ssh for a machine that is off or has lost its link, as opposed to a refused login or
 // a failed script.
 var offline = regexp.MustCompile(`connect to host \S+ port|Could not resolve hostname|exchange_identification|` +
-	`during banner exchange|Timeout, server|closed by remote host|client_loop: |open failed: connect failed`)
+	`during banner exchange|Timeout, server|closed by remote host|client_loop: |open failed: connect failed|` +
+	errNoAnswer.Error())

@@ -281,7 +281,7 @@ func FetchPortalFiles(ctx context.Context, c *node.Cluster, o Options) (err erro
 	}
 	defer func() { err = errors.Join(err, disconnect()) }()
 	return each(all, func(m *machine) error {
-		found, err := m.look(ctx, nil)
+		found, err := m.look(ctx)
 		if err != nil {
 			return err
 		}

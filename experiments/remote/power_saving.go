@@ -8,6 +8,9 @@ import "github.com/edgebft/edgebft/internal/measure/survey"
 func (b *Bench) Warnings() []string {
 	var interfaces []string
 	for _, m := range b.all {
+		if m.Found == nil {
+			continue
+		}
 		for _, name := range m.Found.powerSaving {
 			interfaces = append(interfaces, m.Destination+" ("+name+")")
 		}

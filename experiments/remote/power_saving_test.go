@@ -31,7 +31,7 @@ func TestMachineCheckWarnsOfPowerSaving(t *testing.T) {
 	t.Setenv("PATH", dir+":"+os.Getenv("PATH"))
 	all, err := named(&Options{Machines: []string{"pi1"}})
 	require.NoError(t, err)
-	all[0].Found, err = all[0].look(t.Context(), nil)
+	all[0].Found, err = all[0].look(t.Context())
 	require.NoError(t, err)
 	require.Contains(t, all[0].Found.warnings(""), survey.PowerSavingWarning([]string{"wlan0"}))
 	require.Equal(t, []string{survey.PowerSavingWarning([]string{"pi1 (wlan0)"})}, (&Bench{all: all}).Warnings())

@@ -10,7 +10,6 @@ import (
 	"encoding/hex"
 	"encoding/pem"
 	"fmt"
-	"net"
 	"os"
 	"slices"
 	"strconv"
@@ -22,8 +21,14 @@ import (
 	"github.com/edgebft/edgebft/protocols/auth"
 )
 
-//go:embed script/look.sh
-var lookScript string
+var (
+	//go:embed script/look.sh
+	lookScript string
+	//go:embed script/root.sh
+	rootScript string
+	//go:embed script/installed.sh
+	installedScript string
+)
 
 // Bounds of what a machine may be like.
 const (
@@ -56,9 +61,13 @@ type Found struct {
 	// Unreachable are other replicas that it cannot reach, and why.
 	Unreachable []string `json:"unreachable,omitempty"`
 
-	disk  int64  // kind of the file system of experiments, by its number
+	directories []directory // in the order in which they were tested
+	scratch     directory   // the parent directory of experiments
+	missing     []string    // standard tools that the machine lacks
+	dialer      string      // the tool that tests its outgoing connections
+
 	ports []int  // at which somebody listens
-	root  string // yes, or how to become root, or false
+	root  string // yes, or how to become root, or false; empty for experiments
 	boot  string // no two machines have the same
 	keys  string // the public keys of its current and next private key; empty if its binary cannot print them
 	// orphaned is true if systemd's directory with the replica's files exists, but the link to it does not.
@@ -81,18 +90,15 @@ type Found struct {
 	network addressFacts
 }
 
-// look asks a machine what it is and has.
-func (m *machine) look(ctx context.Context, others []string) (*Found, error) {
-	var args []string
-	for _, a := range others {
-		host, port, err := net.SplitHostPort(a)
-		if err != nil {
-			return nil, err
-		}
-		args = append(args, host, port)
-	}
+// look inspects a machine and its installed services.
+func (m *machine) look(ctx context.Context) (*Found, error) {
+	return m.inspect(ctx, rootScript, directoryScript+installedScript)
+}
+
+// inspect runs lookScript and then another script with arguments.
+func (m *machine) inspect(ctx context.Context, script string, args ...string) (*Found, error) {
 	begun := time.Now()
-	out, err := m.run(ctx, lookScript, nil, args...)
+	out, err := m.run(ctx, lookScript+script, nil, args...)
 	if err != nil {
 		return nil, err
 	}
@@ -125,8 +131,12 @@ func parseFound(out string, begun, ended time.Time) (*Found, error) {
 			f.network.parseInterfaces(value)
 		case "cores":
 			f.Cores, _ = strconv.Atoi(value) // nothing is not known
-		case "disk":
-			f.disk, _ = strconv.ParseInt(value, 16, 64)
+		case "directory":
+			f.directories = append(f.directories, parseDirectory(value))
+		case "missing":
+			f.missing = append(f.missing, value)
+		case "dialer":
+			f.dialer = value
 		case "root":
 			f.root = value
 		case "systemd":
@@ -188,25 +198,20 @@ func parseFound(out string, begun, ended time.Time) (*Found, error) {
 			f.CaughtUp = true
 		case "behind":
 			f.Behind = value
-		case "unreachable":
-			f.Unreachable = append(f.Unreachable, value)
 		}
 	}
-	if f.OS == "" || f.root == "" {
+	if f.OS == "" {
 		return nil, fmt.Errorf("unexpected output from the remote shell: %.200q", out)
 	}
 	return f, lines.Err()
 }
 
-// unfit says what keeps a machine from running replicas of any cluster.
-func (f *Found) unfit() (list []string) {
+// unfit lists what keeps a machine from running replicas of any cluster. tool is needed besides the common ones.
+func (f *Found) unfit(tool string) (list []string) {
 	add := func(format string, args ...any) { list = append(list, fmt.Sprintf(format, args...)) }
 	if f.OS != "Linux" {
-		add("the machine runs %s; deployment requires Linux", f.OS)
+		add("the machine runs %s; use a machine with Linux", f.OS)
 		return list
-	}
-	if f.Free < leastFree {
-		add("%d MB are free in /var/lib; a replica needs at least %d MB", f.Free>>10, leastFree>>10)
 	}
 	if f.Ahead > mostDrift || f.Ahead < -mostDrift {
 		how := "ahead"
@@ -215,8 +220,10 @@ func (f *Found) unfit() (list []string) {
 		}
 		add("the machine's clock is %v %s; set it or enable NTP", f.Ahead.Abs().Round(time.Second), how)
 	}
-	for _, u := range f.Unreachable {
-		add("the machine cannot reach %s", u)
+	for _, name := range []string{"awk", "df", "mktemp", "sed", "stat", "tar", tool} {
+		if slices.Contains(f.missing, name) {
+			add("the machine lacks the command %s; install it or BusyBox", name)
+		}
 	}
 	return list
 }
@@ -241,6 +248,9 @@ func (f *Found) warnings(mac string) (list []string) {
 		list = append(list, "the memory cgroup is disabled, so MemoryMax has no effect; on Raspberry Pi OS, append "+
 			"cgroup_enable=memory to the line in /boot/firmware/cmdline.txt and reboot")
 	}
+	if f.dialer == noDialer {
+		list = append(list, noDialerWarning)
+	}
 	if f.powerSaving != nil {
 		list = append(list, survey.PowerSavingWarning(f.powerSaving))
 	}
@@ -253,20 +263,24 @@ func (f *Found) warnings(mac string) (list []string) {
 
 // serviceProblems lists what keeps the machine from running any service.
 func (f *Found) serviceProblems() []string {
-	list := f.unfit()
+	list := f.unfit("sha256sum")
 	if f.OS != "Linux" {
 		return list
 	}
+	if f.Free < leastFree {
+		list = append(list, fmt.Sprintf("%d MB are free in /var/lib; free at least %d MB", f.Free>>10, leastFree>>10))
+	}
 	list = append(list, f.rootProblem()...)
 	if f.Systemd == "" {
-		list = append(list, "the machine has no systemd, which is required to supervise the replica")
+		list = append(list, "the machine has no systemd, which supervises the service; use a system that has it")
 	}
 	return list
 }
 
 func (f *Found) rootProblem() (list []string) {
 	if f.root == "false" {
-		list = append(list, "the remote user is not root and sudo asks for a password; use root or a user with passwordless sudo")
+		list = append(list, "sudo asks for a password or is not allowed; on Raspberry Pi OS, run "+
+			"\"sudo raspi-config nonint do_sudo_pass 1\"; elsewhere, give the user a NOPASSWD rule with visudo")
 	}
 	return list
 }

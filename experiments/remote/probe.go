@@ -16,13 +16,11 @@ import (
 	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/internal/measure/hostprobe"
 	"github.com/edgebft/edgebft/internal/measure/survey"
+	"github.com/edgebft/edgebft/internal/system/remotesh"
 )
 
 // probeExitTimeout is how long a probe may take to exit after its input is closed.
 const probeExitTimeout = 3 * time.Second
-
-// probeMarker separates the output of login scripts from the output of the probe.
-const probeMarker = "edgebft-probe"
 
 // WithProbes runs the daemon as a measurement probe on every machine while use runs. Probes take the port of the
 // replicas, so no cluster may be up.
@@ -70,7 +68,7 @@ type probe struct {
 
 func (s *shell) startProbe(program string) (*probe, error) {
 	var stderr bytes.Buffer
-	cmd := s.command(context.Background(), `echo; echo "$2"; exec "$1" --probe`, program, probeMarker)
+	cmd := s.command(context.Background(), `exec "$1" --probe`, program)
 	cmd.Stderr, cmd.WaitDelay = &stderr, time.Second // the shared connection can keep the pipe open
 	in, err := cmd.StdinPipe()
 	if err != nil {
@@ -83,18 +81,16 @@ func (s *shell) startProbe(program string) (*probe, error) {
 	stop := func() string {
 		defer time.AfterFunc(probeExitTimeout, func() { _ = cmd.Process.Kill() }).Stop()
 		_ = in.Close()
-		if err := cmd.Wait(); err != nil && stderr.Len() == 0 {
+		if err := cmd.Wait(); err != nil && errorText(&stderr) == "" {
 			return err.Error()
 		}
-		return stderr.String()
+		return errorText(&stderr)
 	}
 	if err := cmd.Start(); err != nil {
 		return nil, err
 	}
 	output := bufio.NewReader(out)
-	for line := ""; line != probeMarker+"\n" && err == nil; { // the next read reports an error
-		line, err = output.ReadString('\n')
-	}
+	remotesh.SkipLogin(output) // the next read reports an error
 	return &probe{in, output, sync.OnceValue(stop)}, nil
 }
 

@@ -60,7 +60,7 @@ func ShareMembership(ctx context.Context, c *node.Cluster, o Options) (err error
 	defer func() { err = errors.Join(err, disconnect()) }()
 	o.inTurn()
 	return each(all, func(m *machine) (err error) {
-		if m.Found, err = m.look(ctx, nil); err != nil {
+		if m.Found, err = m.look(ctx); err != nil {
 			return err
 		}
 		if m.sudo = m.Found.root != "yes"; m.Found.Cluster != fmt.Sprint(c.ID) {

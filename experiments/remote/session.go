@@ -17,6 +17,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/edgebft/edgebft/internal/system/remotesh"
 )
 
 //go:embed script/run.sh
@@ -43,10 +45,11 @@ type hand struct {
 	err     error         // why it exited; nil after an orderly close
 }
 
-// newHand starts the script. onLost is called if the session ends before close, and before do reports that.
-func (s *shell) newHand(onLost func(error)) (*hand, error) {
+// newHand starts the script in a new directory below parent. onLost is called if the session ends before close,
+// and before do reports that.
+func (s *shell) newHand(parent string, onLost func(error)) (*hand, error) {
 	h := &hand{
-		cmd:     s.command(context.Background(), runScript, strconv.Itoa(heartbeatSeconds)),
+		cmd:     s.command(context.Background(), runScript, strconv.Itoa(heartbeatSeconds), parent),
 		replies: make(chan string, 1), done: make(chan struct{}),
 	}
 	var stderr bytes.Buffer
@@ -64,7 +67,7 @@ func (s *shell) newHand(onLost func(error)) (*hand, error) {
 	go func() {
 		defer close(h.done)
 		if h.err = errors.Join(h.cmd.Wait(), stdout.Close()); !h.closing.Load() {
-			h.err = errors.New(cmp.Or(strings.TrimSpace(stderr.String()), "the SSH connection was lost"))
+			h.err = errors.New(cmp.Or(errorText(&stderr), "the SSH connection was lost"))
 			onLost(h.err)
 		}
 	}()
@@ -72,8 +75,10 @@ func (s *shell) newHand(onLost func(error)) (*hand, error) {
 	return h, err
 }
 
-// read passes on the script's replies. It drops other lines, which login scripts may print.
-func (h *hand) read(out io.Reader) {
+// read passes on the script's replies.
+func (h *hand) read(output io.Reader) {
+	out := bufio.NewReader(output)
+	remotesh.SkipLogin(out)
 	for lines := bufio.NewScanner(out); lines.Scan(); {
 		if line := lines.Text(); line == "ok" || strings.HasPrefix(line, "no ") || strings.Contains(line, "/edgebft-run.") {
 			select {

@@ -16,7 +16,7 @@ import (
 
 func TestSessionCleansUpWithoutHeartbeats(t *testing.T) {
 	dir := t.TempDir()
-	cmd := exec.CommandContext(t.Context(), "sh", "-c", strings.ReplaceAll(runScript, "/var/tmp", dir), "sh", "1")
+	cmd := exec.CommandContext(t.Context(), "sh", "-c", runScript, "sh", "1", dir)
 	_, err := cmd.StdinPipe() // it stays open, as after the controller has lost its link
 	require.NoError(t, err)
 	out, err := cmd.Output()
@@ -27,10 +27,10 @@ func TestSessionCleansUpWithoutHeartbeats(t *testing.T) {
 
 func TestSessionReportsAnExitedDaemonAndAFullDisk(t *testing.T) {
 	dir := t.TempDir()
-	mockSSH(t, `echo welcome; exec sh -c "$(printf %s "$3" | sed 's#/var/tmp#`+dir+`#g')"`)
+	mockSSH(t, `printf "no mail\nok\nwelcome"; exec sh -c "$3"`)
 	t.Setenv("PATH", dir+":"+os.Getenv("PATH"))
 	lost := make(chan error, 1)
-	h, err := (&shell{destination: "board"}).newHand(func(err error) { lost <- err })
+	h, err := (&shell{destination: "board"}).newHand(dir, func(err error) { lost <- err })
 	require.NoError(t, err)
 	require.NoError(t, os.Mkdir(filepath.Join(h.dir, "cell"), 0o700))
 	require.NoError(t, h.do("start")) // there is no daemon

@@ -10,11 +10,14 @@ import (
 	"fmt"
 	"io"
 	"os/exec"
+	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/edgebft/edgebft/internal/system/proc"
+	"github.com/edgebft/edgebft/internal/system/remotesh"
 )
 
 // shell runs scripts on a machine, over one connection that they share.
@@ -28,61 +31,72 @@ type shell struct {
 	keepalive, keepaliveCount int
 	// traffic is held for reading by scripts and heartbeats, and for writing by quietly.
 	traffic sync.RWMutex
+	// loggedIn is set once a script has started.
+	loggedIn atomic.Bool
+}
+
+// batchOptions override the settings that are meant for interactive logins. Older clients lack some of them.
+var batchOptions = []string{
+	"IgnoreUnknown=*", "BatchMode=yes", "RemoteCommand=none", "ClearAllForwardings=yes", "ForwardX11=no",
+	"PermitLocalCommand=no", "SessionType=default", "StdinNull=no", "ForkAfterAuthentication=no", "LogLevel=INFO",
+	"VisualHostKey=no", "ConnectTimeout=10", "ControlMaster=auto", "ControlPersist=60",
+}
+
+// ssh returns a call of ssh for the machine. Cancelling it also ends a ProxyCommand or the login to a jump host.
+func (s *shell) ssh(ctx context.Context, options []string, command ...string) *exec.Cmd {
+	if s.config != "" {
+		options = append(options, "-F", s.config)
+	}
+	cmd := exec.CommandContext(ctx, "ssh", slices.Concat(options, []string{"--", s.destination}, command)...)
+	proc.Detach(cmd) // Ctrl-C reaches only this process, which then cleans up
+	cmd.Cancel = func() error { return proc.KillDetached(cmd) }
+	return cmd
 }
 
 // command returns a call of ssh that runs a script with arguments.
 func (s *shell) command(ctx context.Context, script string, args ...string) *exec.Cmd {
 	options := []string{
-		"-T", "-o", "BatchMode=yes", "-o", "ConnectTimeout=10", "-o", fmt.Sprint("ServerAliveInterval=", cmp.Or(s.keepalive, 15)),
-		"-o", "ControlMaster=auto", "-o", "ControlPersist=60", "-o", "ControlPath=" + s.control,
+		"-T", "-o", fmt.Sprint("ServerAliveInterval=", cmp.Or(s.keepalive, 15)),
+		"-o", "ControlPath=" + cmp.Or(s.control, "none"),
+	}
+	for _, option := range batchOptions {
+		options = append(options, "-o", option)
 	}
 	if s.keepaliveCount > 0 {
 		options = append(options, "-o", fmt.Sprint("ServerAliveCountMax=", s.keepaliveCount))
 	}
-	if s.config != "" {
-		options = append(options, "-F", s.config)
-	}
-	command := "sh -c " + quote(script) + " sh"
-	for _, a := range args {
-		command += " " + quote(a)
-	}
-	if s.sudo {
-		command = "sudo -n " + command
-	}
-	cmd := exec.CommandContext(ctx, "ssh", append(options, "--", s.destination, command)...)
-	proc.Detach(cmd) // Ctrl-C reaches this process only, which knows what to leave behind
-	return cmd
+	return s.ssh(ctx, options, remotesh.Command(script, s.sudo, args...))
 }
 
-// run runs a script with arguments and returns what it prints. Errors have what ssh and the script say.
+// run runs a script with arguments and returns its output. An error contains the error output of ssh or the script.
 func (s *shell) run(ctx context.Context, script string, in io.Reader, args ...string) (string, error) {
 	s.traffic.RLock()
 	defer s.traffic.RUnlock()
-	var out, said bytes.Buffer
+	var stderr bytes.Buffer
+	stdout := remotesh.Buffer{Started: &s.loggedIn}
 	cmd := s.command(ctx, script, args...)
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = in, &out, &said
-	cmd.WaitDelay = 5 * time.Second // after an interruption, the shared connection keeps the pipes open
-	err := cmd.Run()
-	if text := strings.TrimSpace(said.String()); err != nil && text != "" {
+	cmd.Stdin, cmd.Stdout, cmd.Stderr, cmd.WaitDelay = in, &stdout, &stderr, 5*time.Second
+	// After a cancellation, the shared connection keeps the pipes open, so Run returns only after WaitDelay.
+	done, kill := make(chan error, 2), cmd.Cancel
+	cmd.Cancel = func() error {
+		defer func() { done <- ctx.Err() }()
+		return kill()
+	}
+	go func() { done <- cmd.Run() }()
+	err := <-done
+	if ctx.Err() != nil {
+		return "", ctx.Err()
+	}
+	if text := errorText(&stderr); err != nil && text != "" {
 		err = errors.New(text)
 	}
-	if ctx.Err() != nil {
-		err = ctx.Err()
-	}
-	return out.String(), err
+	return stdout.String(), err
 }
 
-// close ends the shared connection.
-func (s *shell) close() {
-	args := []string{"-O", "exit", "-o", "ControlPath=" + s.control}
-	if s.config != "" {
-		args = append(args, "-F", s.config)
-	}
-	_ = exec.Command("ssh", append(args, "--", s.destination)...).Run() // without one there is nothing to end
+// errorText returns an error output without banners and the messages of login scripts.
+func errorText(stderr *bytes.Buffer) string {
+	return strings.TrimSpace(remotesh.Output(stderr.String()))
 }
-
-// quote makes one word of a text for the shell of the other side, whichever that is.
-func quote(text string) string { return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'" }
 
 // checkDestination refuses what ssh would take for an option.
 func checkDestination(d string) error {

@@ -7,5 +7,5 @@ cd /var/lib/edgebft/node
 rm -rf data.new
 mkdir -m 700 data.new
 printf %s "$2" >"data.new/$1"
-chown -R --reference=. data.new
+chown -R "$(stat -c %u:%g .)" data.new
 mv data.new data

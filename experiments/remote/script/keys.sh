@@ -4,4 +4,4 @@
 set -eu
 cd /var/lib/edgebft/node
 /usr/local/bin/edgebftd "--keys${1:+=next}" --config node.yaml
-chown --reference=. "seed$1"
+chown "$(stat -c %u:%g .)" "seed$1"

@@ -2,4 +2,9 @@
 # Prints a tar archive of the portal's device descriptions, display names and broker key.
 set -eu
 cd /var/lib/edgebft-portal/node
-find . -name broker.key -o -name '*.td.json' -o -name '*.name' | cut -c3- | tar -cf - -T -
+files=$(find . -name broker.key -o -name '*.td.json' -o -name '*.name' | cut -c3-)
+if [ -n "$files" ]; then
+	printf '%s\n' "$files" | tar -cf - -T -
+else
+	head -c 1024 /dev/zero # BusyBox refuses to write an empty archive
+fi

@@ -5,7 +5,7 @@ cd /var/lib/edgebft-portal
 [ -f restart-due ] || ! systemctl is-active --quiet edgebft-portal || exit 0
 if [ -f restored.tar ]; then
 	tar -xmf restored.tar -C node
-	chown -R --reference=. node
+	chown -R "$(stat -c %u:%g .)" node
 	rm restored.tar
 fi
 touch node/installed

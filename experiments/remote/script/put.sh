@@ -6,7 +6,8 @@ set -eu
 # This is systemd's layout. systemd would move a plain directory there, but cannot do so across file systems.
 if [ ! -e "$1" ]; then
 	ln -sfn "private/${1##*/}" "$1"
-	install -d -m 700 /var/lib/private "/var/lib/private/${1##*/}"
+	mkdir -p "/var/lib/private/${1##*/}"
+	chmod 700 /var/lib/private "/var/lib/private/${1##*/}"
 fi
 arrived=$1/arriving
 shift
@@ -26,10 +27,10 @@ while [ $# -gt 0 ]; do
 	dir=$(dirname "$1")
 	if [ ! -d "$dir" ]; then
 		mkdir -p "$dir"
-		chown --reference="$(dirname "$dir")" "$dir"
+		chown "$(stat -c %u:%g "$dir/..")" "$dir"
 	fi
 	(umask 077 && cat "$arrived/$n" >"$1.new")
-	chown --reference="$dir" "$1.new"
+	chown "$(stat -c %u:%g "$dir/.")" "$1.new"
 	chmod "$2" "$1.new"
 	sync "$1.new" 2>/dev/null || sync
 	mv -f "$1.new" "$1"

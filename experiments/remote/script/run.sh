@@ -2,17 +2,20 @@
 # Runs one replica of an experiment at a time, and its gateway if it has one, in a temporary directory. The processes and
 # the directory are removed when the input ends, when the disk is full, or after $1 seconds without a heartbeat.
 # Prints the directory. Answers each line of input except heartbeats with "ok", or with "no" and the reason.
+# $2 is the parent of the directory.
 set -u
 umask 077
-for old in /var/tmp/edgebft-run.*; do # of scripts that were killed
+parent=$2 prefix=$2/edgebft-run
+[ "$parent" = /var/tmp ] || prefix=$prefix.$(uname -n) # machines may share a home directory
+for old in "$prefix".*; do # of scripts that were killed
 	[ -d "/proc/${old##*.}" ] || rm -rf "$old"
 done 2>/dev/null
-dir=/var/tmp/edgebft-run.$$
+dir=$prefix.$$
 pids= watchdog=
 exec 4>&2
 need() { # MB
-	free=$(df -Pk /var/tmp | awk 'NR == 2 { print int($4 / 1024) }')
-	[ "${free:-$1}" -ge "$1" ] || { echo "the disk is full: $free MB are free in /var/tmp, and $1 MB are needed" >&4; exit 1; }
+	free=$(df -Pk "$parent" | awk 'NR == 2 { print int($4 / 1024) }')
+	[ "${free:-$1}" -ge "$1" ] || { echo "the disk is full: $free MB are free in $parent, and $1 MB are needed" >&4; exit 1; }
 }
 runs() { case $(cat "/proc/$1/stat" 2>/dev/null) in '' | *') Z '*) return 1 ;; esac; }
 check() {
@@ -28,6 +31,7 @@ end() { # the data is discarded or the crash intended, so there is no orderly sh
 } 2>/dev/null
 trap 'end; [ -z "$watchdog" ] || kill "$watchdog" 2>/dev/null; rm -rf "$dir"' EXIT
 trap 'exit 1' HUP INT TERM PIPE
+mkdir -p "$parent"
 need 256
 mkdir "$dir" && mkfifo "$dir/tie" || exit 1
 # sshd takes hours to notice that its client has vanished.

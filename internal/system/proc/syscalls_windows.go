@@ -39,3 +39,6 @@ func CPUTime() time.Duration {
 	ticks := func(t windows.Filetime) int64 { return int64(t.HighDateTime)<<32 | int64(t.LowDateTime) }
 	return time.Duration(ticks(system)+ticks(user)) * 100 * time.Nanosecond
 }
+
+// KillDetached kills a started command for which Detach was called. Its children keep running.
+func KillDetached(cmd *exec.Cmd) error { return cmd.Process.Kill() }

@@ -1,0 +1,74 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package remote
+
+import (
+	"cmp"
+	"context"
+	"net"
+	"slices"
+	"strconv"
+
+	"github.com/edgebft/edgebft/experiments/node"
+)
+
+// benchPorts is the number of ports that experiments reserve: for a replica, a gateway and the metrics of each.
+const benchPorts = 4
+
+// CheckBench runs the check of OpenBench, and leaves nothing on the machines.
+func CheckBench(ctx context.Context, c *node.Cluster, need int, o Options) error {
+	b, err := checkedBench(ctx, c, need, o)
+	if err != nil {
+		return err
+	}
+	return b.Close()
+}
+
+// check examines the machines, and selects their directories and ports.
+func (b *Bench) check(ctx context.Context) error {
+	b.o.Say("checking %d machines", len(b.all))
+	c := check{
+		all: b.all, programs: b.o.Programs, look: (*machine).lookForBench, routes: b.routes,
+		problems: func(m *machine) []string { return append(m.Found.unfit("gzip"), m.Found.chooseScratch()...) },
+	}
+	err := c.run(ctx)
+	for _, warning := range b.Warnings() {
+		b.o.Say("warning: %s", warning)
+	}
+	for _, m := range b.all {
+		if m.Found == nil {
+			continue
+		}
+		if warning := m.Found.scratchWarning(); warning != "" {
+			b.o.Say("warning: %s: %s", m.Destination, warning)
+		}
+		if m.Found.dialer == noDialer {
+			b.o.Say("warning: %s: %s", m.Destination, noDialerWarning)
+		}
+	}
+	return err
+}
+
+// lookForBench inspects a machine without sudo.
+func (m *machine) lookForBench(ctx context.Context) (*Found, error) {
+	return m.inspect(ctx, directoryScript+scratchScript, strconv.Itoa(leastFree))
+}
+
+// routes moves the machines' addresses to ports that are free on all of them, and returns the routes to those.
+func (b *Bench) routes(all []*machine) (list []route) {
+	port := firstPort
+	taken := func(m *machine) bool {
+		return slices.ContainsFunc(m.Found.ports, func(p int) bool { return p >= port && p < port+benchPorts })
+	}
+	for slices.ContainsFunc(all, taken) {
+		port += 2
+	}
+	for _, m := range all {
+		host, _, _ := net.SplitHostPort(m.address)
+		m.address = net.JoinHostPort(host, strconv.Itoa(port))
+		for i := range cmp.Or(b.o.Ports, 1) {
+			list = append(list, route{to: m, address: net.JoinHostPort(host, strconv.Itoa(port+i))})
+		}
+	}
+	return append(list, peerRoutes(all)...)
+}

@@ -1,0 +1,140 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package remote
+
+import (
+	"cmp"
+	"context"
+	_ "embed"
+	"fmt"
+	"os"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/edgebft/edgebft/internal/system/disk"
+)
+
+var (
+	//go:embed script/directory.sh
+	directoryScript string
+	//go:embed script/scratch.sh
+	scratchScript string
+)
+
+// directory is the result of testing a directory on a machine.
+type directory struct {
+	path                 string
+	writable, executable bool
+	free                 int64 // kB
+	fileSystem           int64 // magic number of statfs
+}
+
+// parseDirectory parses a line of directoryScript.
+func parseDirectory(line string) (d directory) {
+	if fields := strings.SplitN(line, " ", 4); len(fields) == 4 {
+		d.writable, d.executable, d.path = fields[0] != "read-only", fields[0] == "ok", fields[3]
+		d.free, _ = strconv.ParseInt(fields[1], 10, 64)
+		d.fileSystem, _ = strconv.ParseInt(fields[2], 16, 64)
+	}
+	return d
+}
+
+// fault returns why the directory cannot take need kB of data or programs, or "".
+func (d directory) fault(need int64, programs bool) string {
+	switch {
+	case d.free < need:
+		return fmt.Sprintf("%s has %d MB free, but %d MB are needed", d.path, d.free>>10, (need+1023)>>10)
+	case !d.writable:
+		return d.path + " is not writable"
+	case programs && !d.executable:
+		return d.path + " does not allow programs (mount option noexec)"
+	}
+	return ""
+}
+
+// rank orders directories by their suitability for measurements: local disks, RAM disks, network file systems.
+func (d directory) rank() int {
+	switch disk.FileSystemName(d.fileSystem) {
+	case "tmpfs", "ramfs":
+		return 1
+	case "nfs", "fuse":
+		return 2
+	}
+	return 0
+}
+
+// chooseScratch selects the directory of experiments, or returns a problem.
+func (f *Found) chooseScratch() []string {
+	var faults []string
+	byRank := func(a, b directory) int { return cmp.Compare(a.rank(), b.rank()) }
+	for _, d := range slices.SortedStableFunc(slices.Values(f.directories), byRank) {
+		fault := d.fault(leastFree, true)
+		if fault == "" {
+			f.scratch = d
+			return nil
+		}
+		faults = append(faults, fault)
+	}
+	return []string{"no directory is usable: " + strings.Join(faults, "; ") +
+		". Free or remount one of them, or set TMPDIR in the remote account"}
+}
+
+// scratchWarning explains why experiments do not use the default directory, or returns "".
+func (f *Found) scratchWarning() string {
+	if f.scratch.path == "" || f.scratch == f.directories[0] {
+		return ""
+	}
+	return fmt.Sprintf("using %s (%s), because %s", f.scratch.path,
+		cmp.Or(disk.FileSystemName(f.scratch.fileSystem), "unknown file system"), f.directories[0].fault(leastFree, true))
+}
+
+// installDirProblems checks the directories that the machine's service is installed into.
+func (m *machine) installDirProblems(ctx context.Context) (list []string) {
+	info, err := os.Stat(m.program)
+	if err != nil {
+		return nil // nothing will be installed
+	}
+	program := m.installedProgram()
+	for _, d := range m.Found.directories {
+		var fault string
+		isState := strings.HasPrefix(d.path, path.Dir(stateDir))
+		switch {
+		case m.Found.root == "": // an experiment
+		case isState || d.path == path.Dir(unitFile):
+			fault = d.fault(0, false)
+		case strings.HasPrefix(program, d.path+"/"):
+			fault = d.fault(info.Size()>>10, true)
+		}
+		if fault != "" && (isState || !m.hasProgram(ctx)) { // a system may be made read-only after the installation
+			list = append(list, fault+"; free space there, or remount its file system with the options rw,exec")
+		}
+	}
+	return list
+}
+
+// installedProgram returns the path of the service's binary on the machine.
+func (m *machine) installedProgram() string {
+	switch {
+	case m.Portal != "":
+		return portalProgram
+	case m.Gateway != "":
+		return gatewayProgram
+	case m.Follower != "":
+		return followerProgram
+	}
+	return programFile
+}
+
+// hasProgram reports whether the current binary is already installed.
+func (m *machine) hasProgram(ctx context.Context) bool {
+	files, err := load([]file{{path: m.installedProgram(), from: m.program, large: true}})
+	if err == nil {
+		err = m.promptly(ctx, func(ctx context.Context) (err error) {
+			files, _, err = m.missing(ctx, files)
+			return err
+		})
+	}
+	return err == nil && len(files) == 0
+}

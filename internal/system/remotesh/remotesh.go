@@ -1,0 +1,86 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package remotesh passes POSIX shell scripts through an unknown login shell, and separates their output from the
+// output of login scripts.
+package remotesh
+
+import (
+	"bufio"
+	"fmt"
+	"strings"
+	"sync/atomic"
+)
+
+// marker precedes a script's standard output and error output.
+const marker = "edgebft-output"
+
+// prologue replaces the settings of the account that change the behaviour of standard tools.
+const prologue = "export LC_ALL=C; unset LANGUAGE CDPATH GZIP TAR_OPTIONS; umask 022\n" +
+	"echo " + marker + "; echo " + marker + " >&2\n"
+
+// Command returns one line that runs a script with arguments in sh, as root if sudo is set. The line has the same
+// meaning in Bourne shells, C shells and fish. The script's standard input stays free for data.
+func Command(script string, sudo bool, args ...string) string {
+	var text, command strings.Builder
+	text.WriteString(prologue + "set --")
+	for _, arg := range args {
+		text.WriteString(" \\\n'" + strings.ReplaceAll(arg, "'", `'\''`) + "'")
+	}
+	text.WriteString("\n" + script)
+	if command.WriteString("exec "); sudo {
+		command.WriteString("sudo -n ")
+	}
+	command.WriteString(`sh -c 'eval "$(printf %b "$@")"' sh`)
+	for line := range strings.Lines(text.String()) { // csh limits the length of a word
+		command.WriteString(" '" + escape(line) + "'")
+	}
+	return command.String()
+}
+
+// escape encodes for printf's %b all bytes that some shell interprets between single quotes.
+func escape(text string) string {
+	var out strings.Builder
+	for _, b := range []byte(text) {
+		if b < ' ' || b > '~' || b == '\'' || b == '\\' || b == '!' {
+			fmt.Fprintf(&out, `\0%03o`, b)
+		} else {
+			out.WriteByte(b)
+		}
+	}
+	return out.String()
+}
+
+// Output returns the part of an output that the script wrote, or all of it if the script did not start.
+func Output(text string) string {
+	if _, after, started := strings.Cut(text, marker+"\n"); started {
+		return after
+	}
+	return text
+}
+
+// Buffer collects the output of a command.
+type Buffer struct {
+	// Started is set when the script starts.
+	Started *atomic.Bool
+	text    strings.Builder
+}
+
+// Write implements io.Writer.
+func (b *Buffer) Write(p []byte) (int, error) {
+	if b.text.Write(p); !b.Started.Load() && strings.Contains(b.text.String(), marker) {
+		b.Started.Store(true)
+	}
+	return len(p), nil
+}
+
+// String returns the script's Output.
+func (b *Buffer) String() string { return Output(b.text.String()) }
+
+// SkipLogin reads up to the script's first byte, or to the first error.
+func SkipLogin(r *bufio.Reader) {
+	for {
+		if line, err := r.ReadString('\n'); err != nil || strings.HasSuffix(line, marker+"\n") {
+			return
+		}
+	}
+}
