@@ -77,4 +77,4 @@ func (m *machine) addressProblem(ctx context.Context, address string) []string {
 // a failed script.
 var offline = regexp.MustCompile(`connect to host \S+ port|Could not resolve hostname|exchange_identification|` +
 	`during banner exchange|Timeout, server|closed by remote host|client_loop: |open failed: connect failed|` +
-	errNoAnswer.Error())
+	regexp.QuoteMeta(errNoAnswer.Error()))

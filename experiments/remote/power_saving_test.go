@@ -34,6 +34,7 @@ func TestMachineCheckWarnsOfPowerSaving(t *testing.T) {
 	all[0].Found, err = all[0].look(t.Context())
 	require.NoError(t, err)
 	require.Contains(t, all[0].Found.warnings(""), survey.PowerSavingWarning([]string{"wlan0"}))
+	require.Regexp(t, "raspi-config", all[0].Found.rootProblem())
 	require.Equal(t, []string{survey.PowerSavingWarning([]string{"pi1 (wlan0)"})}, (&Bench{all: all}).Warnings())
 }
 
