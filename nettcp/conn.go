@@ -33,7 +33,7 @@ func (h *Host) rawDial(ctx context.Context, to *Member) (net.Conn, error) {
 	d := net.Dialer{KeepAliveConfig: keepAlive, Control: func(_, _ string, socket syscall.RawConn) error {
 		return limitRetransmission(socket, max(h.limits.Write, keepAlive.Idle+time.Duration(keepAlive.Count)*keepAlive.Interval))
 	}}
-	return d.DialContext(ctx, "tcp", to.Address)
+	return netaddr.Dial(ctx, &d, to.Address)
 }
 
 var keepAlive = net.KeepAliveConfig{Enable: true, Idle: 10 * time.Second, Interval: 5 * time.Second, Count: 3}

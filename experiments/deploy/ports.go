@@ -66,6 +66,20 @@ func (c *Cluster) vacant(names ...string) error {
 	}
 }
 
+// checkOwnAddress refuses to start a second copy of a remote process here. The daemon would assume NAT, and run.
+func (c *Cluster) checkOwnAddress(name string) error {
+	n, err := node.LoadNode(filepath.Join(c.Path(name), node.NodeFile))
+	if err != nil {
+		return err
+	}
+	host, _, _ := net.SplitHostPort(c.listens(n)[0])
+	ln, err := net.Listen("tcp", net.JoinHostPort(host, "0"))
+	if err != nil {
+		return fmt.Errorf("%s belongs to another machine (%w); start it with edgebft cluster deploy", name, err)
+	}
+	return ln.Close()
+}
+
 // listens returns the addresses at which a process listens.
 func (c *Cluster) listens(n *node.Node) []string {
 	all := []string{n.Listen, n.Metrics, n.Pprof}

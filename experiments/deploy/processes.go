@@ -446,6 +446,11 @@ func (c *Cluster) Fault(kind string, replica int, daemon string) error {
 	if err := c.checkReplicaID(replica); err != nil {
 		return err
 	}
+	if kind == Start && c.elsewhere(replica) {
+		if err := c.checkOwnAddress(ReplicaName(replica)); err != nil {
+			return err
+		}
+	}
 	return c.fault(kind, ReplicaName(replica), daemon)
 }
 

@@ -78,3 +78,8 @@ func TestDeploymentSkipsOnlyOfflineLeaves(t *testing.T) {
 	_, err = remote.DeployFollowers(t.Context(), c.Cluster, remote.Options{})
 	require.ErrorContains(t, err, "Permission denied")
 }
+
+func TestFaultStartRefusesRemoteReplica(t *testing.T) {
+	c := unreachableCluster(t, deploy.InitOptions{Hosts: []string{"192.0.2.1", "192.0.2.2", "192.0.2.3", "192.0.2.4"}})
+	require.ErrorContains(t, c.Fault(deploy.Start, 2, "unused"), "replica-2 belongs to another machine")
+}

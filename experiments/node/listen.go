@@ -27,6 +27,9 @@ func (n *localNode) listener(ctx context.Context, logger *slog.Logger) (net.List
 	if err != nil {
 		return nil, n.doc.Errorf("listen", "%w", err)
 	}
+	if n.claim != "" {
+		ln = netaddr.Claim(ln, n.claim)
+	}
 	return ln, nil
 }
 
@@ -83,6 +86,9 @@ func (n *localNode) chooseListen(ctx context.Context, c *Cluster, address string
 		reason = "the node's host name resolves to a loopback address"
 	case !slices.ContainsFunc(preferIPv4(own), v.has):
 		reason, level = "this machine does not have the node's address, so NAT is assumed", slog.LevelWarn
+		if n.Listen == "" {
+			n.claim = address
+		}
 		if withMetrics {
 			n.forwarded = preferIPv4(own)
 		}

@@ -46,6 +46,7 @@ func TestChooseListen(t *testing.T) {
 		}
 		n.chooseListen(t.Context(), files, "pi1:7000", view, slog.New(slog.DiscardHandler))
 		require.Equal(t, c.name == "NAT", n.forwarded != nil, c.name)
+		require.Equal(t, c.own == "198.51.100.1" && c.listen == "", n.claim == "pi1:7000", c.name)
 		require.Equal(t, c.want, [2]string{n.Listen, n.MetricsListen}, c.name)
 	}
 }

@@ -21,6 +21,7 @@ type localNode struct {
 	launch      launch
 	adversaries *scenario.Scenario // from the flag Adversaries; nil without the flag
 	forwarded   []netip.Addr       // the metrics address, if the machine lacks it
+	claim       string             // the address that peers dial, if NAT forwards it to the same port
 }
 
 func loadLocalNode(path string) (*localNode, error) {
