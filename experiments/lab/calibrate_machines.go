@@ -109,7 +109,7 @@ func CalibrateMachines(ctx context.Context, w IO, o CalibrateOptions, machines M
 
 func (o *CalibrateOptions) checkForMachines() error {
 	if o.Dir != "" {
-		return errors.New("--dir applies only to this host; remote machines are measured in /var/tmp, " +
+		return errors.New("--dir applies only to this host; remote machines are measured " +
 			"where experiments keep their data")
 	}
 	for _, name := range []string{profileFile, topologyFile} {

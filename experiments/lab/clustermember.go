@@ -184,6 +184,9 @@ func MemberChange(ctx context.Context, w IO, o MemberOptions) error {
 		return err
 	}
 	if o.DryRun {
+		if err := w.previewNewHosts(ctx, c, o.SSH, hosts); err != nil {
+			return err
+		}
 		return guard.describe(w, len(join)+len(hosts), leave)
 	}
 	known := slices.Clone(c.Replicas)

@@ -20,6 +20,8 @@ type MachineOptions struct {
 	// Cluster is the directory of a cluster whose machines these are; "" takes Machines.
 	Cluster string
 	remote.Options
+
+	opened *node.Cluster // opening waits for unreachable replicas, so it is done once
 }
 
 // named reports whether there are any.
@@ -39,7 +41,7 @@ func (w IO) bench(ctx context.Context, o *MachineOptions, cells, due []*suite.Ce
 	if err != nil {
 		return nil, err
 	}
-	return remote.OpenBench(ctx, c, need, w.ssh(o.Options))
+	return remote.OpenBench(ctx, c, need, w.sshForCells(o.Options, due))
 }
 
 // machinesNeeded returns the largest number of replicas among the cells of mode cluster.
@@ -54,14 +56,15 @@ func machinesNeeded(cells []*suite.Cell) (need int) {
 
 // cluster opens the cluster that the options name, or returns nil if they name none.
 func (o *MachineOptions) cluster(ctx context.Context, w IO) (*node.Cluster, error) {
-	if o.Cluster == "" {
-		return nil, nil
+	if o.Cluster == "" || o.opened != nil {
+		return o.opened, nil
 	}
 	opened, _, err := openToRead(ctx, w, o.Cluster)
 	if err != nil {
 		return nil, err
 	}
-	return opened.Cluster, nil
+	o.opened = opened.Cluster
+	return o.opened, nil
 }
 
 // ssh completes the options of package remote.

@@ -103,6 +103,9 @@ func Sim(ctx context.Context, w IO, o SimOptions) error {
 	w.noteLongRecordings(&suite.Cell{Scenario: s})
 	if o.DryRun {
 		w.notePlacements(&suite.Cell{Scenario: s})
+		if err := w.previewBench(ctx, &o.Machines, &suite.Cell{Scenario: s}); err != nil {
+			return err
+		}
 		return w.json(s)
 	}
 	if !s.Document().HasKey("workload.app") {

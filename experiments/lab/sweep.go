@@ -136,6 +136,7 @@ func Sweep(ctx context.Context, w IO, o SweepOptions) error {
 	x.limitFlag = o.CellLimit
 	defer func() { _ = x.closeBench() }() // only after another error; runSuite closes it otherwise
 	if err := o.interruptible(ctx, func(ctx context.Context) error {
+		_, _ = o.Machines.cluster(ctx, w) // for all later steps, which report an error
 		if err := x.selectStore(ctx, w, o); err != nil {
 			return err
 		}
@@ -156,6 +157,11 @@ func Sweep(ctx context.Context, w IO, o SweepOptions) error {
 		w.notePlacements(x.cells...)
 		if twin != nil {
 			fmt.Fprintf(w.Err, "the same cells are also simulated, into %s, unless they are recorded\n", twin.store.Dir)
+		}
+		if due, _, _, err := x.due(shard, rerun); err != nil {
+			return err
+		} else if err := w.previewBench(ctx, &o.Machines, due...); err != nil {
+			return err
 		}
 		return dryRun(w, x, shard, rerun)
 	}

@@ -105,7 +105,8 @@ func (x *opened) fitMachines(ctx context.Context, w IO, o SweepOptions, shard su
 	if !pending || o.DryRun {
 		return nil
 	}
-	if x.bench, err = remote.OpenBench(ctx, cluster, machinesNeeded(x.cells), w.ssh(o.Machines.Options)); err != nil {
+	ssh := w.sshForCells(o.Machines.Options, x.cells)
+	if x.bench, err = remote.OpenBench(ctx, cluster, machinesNeeded(x.cells), ssh); err != nil {
 		return err
 	}
 	if err := x.bench.Guard(ctx, func(ctx context.Context) error { return x.calibrate(ctx, w, dir) }); err != nil {

@@ -105,13 +105,25 @@ func (c *check) testRoutesAmong(ctx context.Context, examined []*machine) {
 	})
 	findAddresses(ctx, answered)
 	addressed := slices.DeleteFunc(answered, func(m *machine) bool { return strings.HasPrefix(m.address, ":") })
+	var group sync.WaitGroup
+	isolated := make([][]string, len(addressed))
+	for i, m := range addressed {
+		group.Go(func() { isolated[i] = m.isolationProblem(ctx) })
+	}
 	testRoutes(ctx, c.routes(addressed))
+	group.Wait()
+	for i, m := range addressed {
+		m.Problems = append(m.Problems, isolated[i]...)
+	}
 }
 
 // examine finds the problems that involve only one machine.
 func (c *check) examine(ctx context.Context, m *machine) {
 	var f *Found
 	err := m.promptly(ctx, func(ctx context.Context) (err error) {
+		if m.wasSilent() {
+			return errNoAnswer
+		}
 		f, err = c.look(m, ctx)
 		return err
 	})

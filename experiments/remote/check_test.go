@@ -129,3 +129,14 @@ c.local 1 1 nc: bad address 'c.local'
 d.local 1 1 d.local: connect: No route to host
 e 1 1 nc: bad address 'e'`))
 }
+
+func TestServiceMustReachOneMember(t *testing.T) {
+	mockSSH(t, `echo "a 1 124 "; echo "b 1 124 "`)
+	m := &machine{Machine: Machine{Found: new(Found)}, members: []string{"a:1", "b:1", "c:1"}}
+	c := serviceCheck([]*machine{m}, nil, nil)
+	c.testRoutesAmong(t.Context(), c.all)
+	require.NoError(t, c.report())
+	m.members = m.members[:2]
+	c.testRoutesAmong(t.Context(), c.all)
+	require.ErrorContains(t, c.report(), "cannot reach any member: a:1 no answer, b:1 no answer")
+}

@@ -124,6 +124,7 @@ func (f *Found) gatewayOf(c *node.Cluster) *node.ClientIdentity {
 }
 
 func (m *machine) gatewayProblems(c *node.Cluster, o *Options) []string {
+	m.members = memberAddresses(c, "")
 	list, own := m.Found.serviceProblems(), c.Path(m.Gateway)
 	installed := m.Found.gateway == gatewayIdentity(c, m.Gateway)
 	if m.Found.gateway != "" && !installed {

@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 )
 
@@ -37,6 +38,26 @@ func (s *shell) promptly(ctx context.Context, f func(context.Context) error) err
 		return context.Cause(ctx)
 	}
 	return err
+}
+
+// silent maps destinations to the time at which tryLogin gave up. A resumed sweep identifies its machines just before
+// it checks them, and must not wait twice.
+var silent sync.Map
+
+// tryLogin calls f like promptly, and leaves a timeout for the next check to report.
+func (s *shell) tryLogin(ctx context.Context, f func(context.Context)) {
+	if err := s.promptly(ctx, func(ctx context.Context) error {
+		f(ctx)
+		return ctx.Err()
+	}); errors.Is(err, errNoAnswer) {
+		silent.Store(s.destination, time.Now())
+	}
+}
+
+// wasSilent reports, once, that tryLogin has just timed out.
+func (s *shell) wasSilent() bool {
+	at, ok := silent.LoadAndDelete(s.destination)
+	return ok && time.Since(at.(time.Time)) < loginTimeout
 }
 
 func sleep(ctx context.Context, d time.Duration) {

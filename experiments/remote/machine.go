@@ -40,11 +40,12 @@ type machine struct {
 	Machine
 	address  string
 	program  string
-	portal   string // what Found.portal is once the portal is installed
-	optional bool   // the machine has only a leaf, and is skipped if it is offline
-	joins    bool   // the replica has not joined yet
-	ready    bool   // the replica passed the check CanServe
-	hasRun   bool   // the replica's data records a start
+	members  []string // addresses, of which the machine must reach at least one
+	portal   string   // what Found.portal is once the portal is installed
+	optional bool     // the machine has only a leaf, and is skipped if it is offline
+	joins    bool     // the replica has not joined yet
+	ready    bool     // the replica passed the check CanServe
+	hasRun   bool     // the replica's data records a start
 }
 
 // label names the machine in messages.

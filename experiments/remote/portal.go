@@ -141,6 +141,7 @@ func DeployPortals(ctx context.Context, c *node.Cluster, o Options) (list []Mach
 }
 
 func (m *machine) portalProblems(c *node.Cluster, o *Options) []string {
+	m.members = memberAddresses(c, "")
 	list := m.Found.serviceProblems()
 	if m.Found.portal != "" && m.Found.portal != m.portal {
 		list = append(list, "the machine has another portal; use another machine, or edgebft cluster uninstall")

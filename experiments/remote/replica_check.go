@@ -43,6 +43,9 @@ func newReplicaCheck(r *rollout) *replicaCheck {
 
 func (k *replicaCheck) problems(ctx context.Context, m *machine) []string {
 	c, f := k.c, m.Found
+	if m.joins {
+		m.members = memberAddresses(c, m.address)
+	}
 	for _, warning := range f.warnings(c.MAC) {
 		k.o.Say("warning: %s: %s", m.label(), warning)
 	}

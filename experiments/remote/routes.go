@@ -14,6 +14,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"github.com/edgebft/edgebft/experiments/node"
 )
 
 //go:embed script/dial.sh
@@ -90,13 +92,32 @@ func (m *machine) routeProblems(ctx context.Context, addresses []string) []strin
 	} else if m.Found.Unreachable == nil {
 		return nil
 	}
-	return []string{"the machine cannot reach " + strings.Join(m.Found.Unreachable, ", ") +
-		"; check the addresses, the firewalls, and that the access point does not isolate its clients"}
+	return []string{"the machine cannot reach " + strings.Join(m.Found.Unreachable, ", ") + routeRemedy}
+}
+
+const routeRemedy = "; check the addresses, the firewalls, and that the access point does not isolate its clients"
+
+// memberAddresses returns the addresses of the members, except one.
+func memberAddresses(c *node.Cluster, except string) (list []string) {
+	for _, id := range c.Present() {
+		if address := c.Replicas[id].Address; address != except {
+			list = append(list, address)
+		}
+	}
+	return list
+}
+
+// isolationProblem reports a machine that reaches none of m.members. Some members may be down.
+func (m *machine) isolationProblem(ctx context.Context) []string {
+	if failures, _ := m.dial(ctx, m.members); len(failures) > 0 && len(failures) == len(m.members) {
+		return []string{"the machine cannot reach any member: " + strings.Join(failures, ", ") + routeRemedy}
+	}
+	return nil
 }
 
 // dial returns the addresses that the machine cannot reach, each with the reason.
 func (m *machine) dial(ctx context.Context, addresses []string) (failures []string, err error) {
-	if m.Found.dialer == noDialer {
+	if m.Found.dialer == noDialer || len(addresses) == 0 {
 		return nil, nil
 	}
 	args := []string{m.Found.dialer, strconv.Itoa(int(routeTimeout.Seconds()))}

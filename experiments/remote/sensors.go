@@ -129,7 +129,11 @@ func Identify(ctx context.Context, c *node.Cluster, n int, o Options) (found []r
 		if err != nil {
 			return nil, err
 		}
-		sampleAll(ctx, all, list)
+		var group sync.WaitGroup
+		for i, m := range all {
+			group.Go(func() { m.tryLogin(ctx, func(ctx context.Context) { list[i].sample(ctx, m) }) })
+		}
+		group.Wait()
 		if err := errors.Join(disconnect(), ctx.Err()); err != nil {
 			return nil, err
 		}

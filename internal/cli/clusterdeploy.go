@@ -21,7 +21,7 @@ the replica's files. All hosts are checked first, and nothing changes if a check
 in sequence, waiting for each replica to catch up. The remote user must be root or have passwordless sudo.
 
 The command is idempotent: rerun it after a change or an error. Replicas restart only when necessary.`,
-		Example: "  edgebft cluster init edge --protocol pbft --f 1 --hosts 192.168.1.11,192.168.1.12,192.168.1.13,192.168.1.14\n  edgebft cluster deploy edge --user root",
+		Example: "  edgebft cluster init edge --protocol pbft --f 1 --hosts 192.168.1.11,192.168.1.12,192.168.1.13,192.168.1.14\n  edgebft cluster deploy edge --user pi",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) > 0 {
 				o.Dir = args[0]
@@ -50,7 +50,7 @@ func clusterUninstallCommand(c *common) *cobra.Command {
 		Long: `Stops the replica, portal, gateway and follower on each host, and deletes their units, binaries, keys and data.
 Without --force, it accepts only hosts on which all of these were removed or revoked. DIR is kept, and receives
 the portal's device descriptions and broker key.`,
-		Example: "  edgebft cluster uninstall edge --hosts 192.168.1.13 --user root",
+		Example: "  edgebft cluster uninstall edge --hosts 192.168.1.13 --user pi",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if cmd.Flags().Changed("hosts") && len(o.Hosts) == 0 { // an unset shell variable
 				return exit.Errorf(exit.Usage, "--hosts is empty; omit it to uninstall the whole cluster")

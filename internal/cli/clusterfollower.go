@@ -46,7 +46,7 @@ With --user, the machines are checked before anything changes, also with --dry-r
 host can be corrected by repeating the command, until the follower is installed.
 
 The command is idempotent. An existing follower keeps its key; to replace the key, remove the follower first.`,
-		Example: `  edgebft cluster follower add edge relay-0 relay-1 --address 192.168.1.21,192.168.1.22 --user root
+		Example: `  edgebft cluster follower add edge relay-0 relay-1 --address 192.168.1.21,192.168.1.22 --user pi
   edgebft cluster follower add edge leaf-depot --count 20`,
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -197,7 +197,7 @@ func memberMoveCommand(c *common) *cobra.Command {
 		Use: "move [DIR] [REPLICA...] --hosts HOST,...", Short: "change the addresses of members",
 		Long: `Records new addresses for the given replicas, or for all members in ascending order. The replicas keep
 their keys and data. The command also works while all of them are stopped.`,
-		Example: "  edgebft cluster member move edge 2 --hosts 192.168.1.33 --user root",
+		Example: "  edgebft cluster member move edge 2 --hosts 192.168.1.33 --user pi",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := memberArgs(&o, args); err != nil {
 				return err

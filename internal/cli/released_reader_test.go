@@ -128,7 +128,7 @@ func (r *reader) do(line string) *shellJob {
 
 var (
 	// overSSH matches the flags that install something on another machine. A leaf's host serves only that purpose.
-	overSSH    = regexp.MustCompile(`(leaf-\w+) --hosts \S+ --user root| --user root`)
+	overSSH    = regexp.MustCompile(`(leaf-\w+) --hosts \S+ --user \w+| --user \w+`)
 	remoteHost = regexp.MustCompile(`192\.168\.\d+\.\d+`)
 	listenFlag = regexp.MustCompile(` --listen \S+`)
 )
