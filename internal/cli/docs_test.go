@@ -15,7 +15,6 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
-	"go.yaml.in/yaml/v3"
 
 	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/experiments/suite"
@@ -181,8 +180,13 @@ func TestExamplesInTheDocumentationParse(t *testing.T) {
 // tryExamples runs shortened commands that need no running cluster, and returns their first words.
 func tryExamples(t *testing.T, calls []string) map[string]bool {
 	edgebft, dir := binary(t), t.TempDir()
+	// Dry runs check the machines that they name. This ssh keeps them from contacting the hosts of the examples.
+	const ssh = "#!/bin/sh\n[ \"$1\" = -G ] && echo hostname \"$3\"\n"
+	bin := t.TempDir()
+	require.NoError(t, os.WriteFile(filepath.Join(bin, "ssh"), []byte(ssh), 0o755))
 	run := func(call string, args []string) string {
 		cmd := exec.Command(edgebft, args...)
+		cmd.Env = append(os.Environ(), "PATH="+bin+string(os.PathListSeparator)+os.Getenv("PATH"))
 		cmd.Dir = dir
 		out, err := cmd.CombinedOutput()
 		assert.NoError(t, err, "%s (%v): %s", call, args, out)
