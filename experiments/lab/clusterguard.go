@@ -31,6 +31,10 @@ func newToleranceGuard(ctx context.Context, c *deploy.Cluster, o *MemberOptions)
 	if err != nil {
 		return nil, err
 	}
+	return guardFromStatus(ctx, c, o, list)
+}
+
+func guardFromStatus(ctx context.Context, c *deploy.Cluster, o *MemberOptions, list []deploy.Status) (*toleranceGuard, error) {
 	if err := checkOwnProcesses(ctx, c, list); err != nil && !o.Force {
 		return nil, err
 	}

@@ -119,6 +119,7 @@ func printMembers(w IO, c *deploy.Cluster) error {
 
 // MemberChange adds members, removes some, or replaces them. What an earlier attempt has done already is not done again.
 func MemberChange(ctx context.Context, w IO, o MemberOptions) error {
+	status := prefetchStatus(ctx, w, o.Dir)
 	c, catalog, unlock, err := toChange(ctx, w, o.Dir)
 	if err != nil {
 		return err
@@ -176,7 +177,11 @@ func MemberChange(ctx context.Context, w IO, o MemberOptions) error {
 	if err := c.MayTakeKeys(); err != nil && len(hosts) > 0 {
 		return err
 	}
-	guard, err := newToleranceGuard(ctx, c, &o)
+	list, err := status(c)
+	if err != nil {
+		return err
+	}
+	guard, err := guardFromStatus(ctx, c, &o, list)
 	if err != nil {
 		return err
 	}

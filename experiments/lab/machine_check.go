@@ -7,7 +7,9 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
+	"path/filepath"
 	"slices"
+	"sync"
 	"syscall"
 
 	"github.com/edgebft/edgebft/experiments/deploy"
@@ -61,4 +63,43 @@ func (w IO) previewNewHosts(ctx context.Context, c *deploy.Cluster, o remote.Opt
 	return w.previewCheck(ctx, func(ctx context.Context) error {
 		return remote.CheckNewHosts(ctx, c.Cluster, w.ssh(o), hosts)
 	})
+}
+
+// removeUnusedStore returns a function that removes the results directory and its parents, if they do not exist now and
+// are empty then. A sweep whose machines are refused thus leaves nothing.
+func (x *opened) removeUnusedStore() func() {
+	var missing []string
+	for dir := x.store.Dir; dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
+		if _, err := os.Lstat(dir); err != nil {
+			missing = append(missing, dir)
+		}
+	}
+	return func() {
+		if missing == nil {
+			return
+		}
+		if x.lock != nil {
+			_ = os.Remove(filepath.Join(x.store.Dir, machinesLockFile))
+		}
+		for _, dir := range slices.Insert(missing, 0, x.store.CellDir("")) {
+			_ = os.Remove(dir) // fails unless it is empty
+		}
+	}
+}
+
+// prefetchStatus queries the replicas while the caller updates the directory, so that a lost member delays the command
+// only once. The query is repeated if the update changes the membership.
+func prefetchStatus(ctx context.Context, w IO, dir string) func(*deploy.Cluster) ([]deploy.Status, error) {
+	old, err := deploy.Open(dir, w.catalog())
+	var list []deploy.Status
+	var query sync.WaitGroup
+	if err == nil {
+		query.Go(func() { list, err = old.Status(ctx) })
+	}
+	return func(c *deploy.Cluster) ([]deploy.Status, error) {
+		if query.Wait(); err != nil || c.Record().Epoch != old.Record().Epoch || !slices.Equal(c.Replicas, old.Replicas) {
+			return c.Status(ctx)
+		}
+		return list, nil
+	}
 }

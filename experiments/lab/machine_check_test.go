@@ -36,3 +36,16 @@ func TestDryRunsWarnOfMachinesAndKeepTheirOutput(t *testing.T) {
 	require.NoError(t, w.previewNewHosts(t.Context(), c, remote.Options{User: "pi"}, []string{"new:7000"}))
 	require.Contains(t, messages.String(), "replica 3, pi@new: ssh")
 }
+
+func TestRefusedSweepLeavesNoResultsDirectory(t *testing.T) {
+	unreachableCluster(t, deploy.InitOptions{Host: "127.0.0.1"})
+	t.Chdir(t.TempDir())
+	require.NoError(t, os.WriteFile("s.yaml", []byte("suite: s\nbase: {protocol: pbft, mode: cluster}\n"), 0o644))
+	w, _ := capture()
+	for _, name := range []string{"s.yaml", "marketplace"} {
+		o := SweepOptions{Suite: name, Results: "results"}
+		o.Machines.Machines = []string{"a", "b", "c", "d"}
+		require.ErrorContains(t, Sweep(t.Context(), w, o), "No route to host")
+		require.NoDirExists(t, "results")
+	}
+}

@@ -135,10 +135,15 @@ func Sweep(ctx context.Context, w IO, o SweepOptions) error {
 	}
 	x.limitFlag = o.CellLimit
 	defer func() { _ = x.closeBench() }() // only after another error; runSuite closes it otherwise
+	tidy := func() {}
+	defer func() { tidy() }()
 	if err := o.interruptible(ctx, func(ctx context.Context) error {
 		_, _ = o.Machines.cluster(ctx, w) // for all later steps, which report an error
 		if err := x.selectStore(ctx, w, o); err != nil {
 			return err
+		}
+		if o.Machines.named() && !o.DryRun && shard.N <= 1 {
+			tidy = x.removeUnusedStore()
 		}
 		if err := x.fitMachines(ctx, w, o, shard, rerun); err != nil {
 			return err

@@ -26,8 +26,9 @@ import (
 
 // A results directory keeps the calibration of its machines, so that a resumed sweep has the same cells.
 const (
-	calibrationDir = "calibration"
-	machinesFile   = "machines.json"
+	calibrationDir   = "calibration"
+	machinesFile     = "machines.json"
+	machinesLockFile = ".machines.lock"
 )
 
 // Allowances in the expected duration of a sweep: for copying the daemon and calibrating, and for starting, checking
@@ -120,7 +121,7 @@ func (x *opened) lockMachines() (err error) {
 	if err := os.MkdirAll(x.store.Dir, 0o755); err != nil {
 		return err
 	}
-	if x.lock, err = disk.Lock(filepath.Join(x.store.Dir, ".machines.lock")); errors.Is(err, disk.ErrLocked) {
+	if x.lock, err = disk.Lock(filepath.Join(x.store.Dir, machinesLockFile)); errors.Is(err, disk.ErrLocked) {
 		return fmt.Errorf("another sweep is measuring the machines of %s; wait until it has ended", x.store.Dir)
 	}
 	return nil // some file systems have no locks
