@@ -20,6 +20,7 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/internal/harness/netns"
+	"github.com/edgebft/edgebft/internal/harness/testenv"
 )
 
 // TestMain lets this program be the daemon on the machines of the tests.
@@ -33,7 +34,7 @@ func TestMain(m *testing.M) {
 		cancel()
 		return
 	}
-	os.Exit(m.Run())
+	testenv.Main(m)
 }
 
 // systemctl stands in for systemd, which runs once per system. It does not restart failed units.
@@ -51,7 +52,7 @@ reload) kill -HUP "$(cat $pid)" ;;
 restart)
 	echo "$(date +%s)" >>/run/restarts
 	stop
-	setsid $(sed -n 's/^ExecStart=//p' /etc/systemd/system/$unit.service) </dev/null >>/run/$unit.log 2>&1 &
+	setsid $(sed -n 's/ $FLAGS//; s/^ExecStart=//p' /etc/systemd/system/$unit.service) </dev/null >>/run/$unit.log 2>&1 &
 	echo $! >$pid
 	;;
 *) echo "systemctl $*: not here" >&2; exit 1 ;;
@@ -121,7 +122,7 @@ chmod 755 /usr/local/bin/systemctl`)
 		m.in(t, "ip addr add "+m.address+"/24 dev eth0; ip link set eth0 up")
 		server := filepath.Join(dir, m.name)
 		require.NoError(t, os.WriteFile(server, []byte("HostKey "+host+"\nAuthorizedKeysFile "+key+".pub\nStrictModes no\nUsePAM no\nPermitRootLogin yes\nSetEnv PATH=/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin\n"), 0o600))
-		fmt.Fprintf(&text, "Host %s\n  HostName %s\n  HostKeyAlias %s\n  ProxyCommand nsenter -t %s -m -n /usr/sbin/sshd -i -f %s\n", m.name, m.address, m.name, m.pid, server)
+		fmt.Fprintf(&text, "Host %s %s\n  HostName %[2]s\n  HostKeyAlias %s\n  ProxyCommand nsenter -t %s -m -n /usr/sbin/sshd -i -f %s\n", m.name, m.address, m.name, m.pid, server)
 		fmt.Fprintf(&hosts, "%s %s", m.name, known)
 		list = append(list, m)
 	}

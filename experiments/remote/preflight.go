@@ -237,7 +237,8 @@ func (f *Found) problems(cluster, node string) []string {
 		list = append(list, fmt.Sprintf("the machine already has replica %s of cluster %s and cannot host replica %s of cluster %s; use another machine, or %s", f.Node, f.Cluster, node, cluster, cleanup))
 	}
 	if f.orphaned {
-		list = append(list, "the machine still has the files of an earlier replica; "+cleanup)
+		list = append(list, "the machine still has the files of an earlier replica. To keep using them, as after "+
+			"a new system disk, run there: sudo ln -s private/edgebft /var/lib/edgebft; "+cleanup)
 	}
 	return list
 }

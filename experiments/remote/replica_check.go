@@ -129,6 +129,9 @@ func (m *machine) checkCredentials(c *node.Cluster, files []file, there map[stri
 	case there[secretFile] != "" && secret >= 0:
 		return fmt.Errorf("the machine's private key (%s) differs from %s; deployment does not change keys, so restore "+
 			"the correct file", secretFile, files[secret].from)
+	case there[secretFile] == "" && secret < 0 && markedFresh(c, m.Replica):
+		return fmt.Errorf("the private key of replica %d is missing; copy it with mode 600 to %s, or to %s on the machine",
+			m.Replica, c.Path(deploy.ReplicaName(m.Replica)+"/"+node.SeedFile), secretFile)
 	case there[secretFile] == "" && secret < 0 && m.Found.Data:
 		return fmt.Errorf("the private key of replica %d is missing and has no local copy; restore it to %s on the "+
 			"machine, or uninstall this host and run: %s", m.Replica, secretFile, m.replaceCommand(c, o))

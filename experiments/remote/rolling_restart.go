@@ -81,7 +81,7 @@ func (r *rollout) mayBeServing(ctx context.Context) bool {
 	if len(r.members(ready)) < need && len(running) >= need {
 		r.o.Say("waiting for a quorum before any restart")
 		_ = each(running, func(m *machine) error { // never fails
-			m.ready = m.ready || m.ask(ctx, node.CanServe, min(r.o.Wait, settleTimeout)) == nil
+			m.ready = m.ready || m.ask(ctx, node.CanServe, settleTimeout) == nil
 			return nil
 		})
 	}
