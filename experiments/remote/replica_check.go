@@ -92,6 +92,9 @@ func (k *replicaCheck) fileProblems(ctx context.Context, m *machine) []string {
 	if err != nil {
 		return append(list, err.Error())
 	}
+	if !k.lacksSpare() { // no other check depends on the binary, which is slow to hash
+		files = slices.DeleteFunc(files, func(f file) bool { return f.path == programFile })
+	}
 	files, there, err := m.missing(ctx, files)
 	if err != nil {
 		return append(list, err.Error())
