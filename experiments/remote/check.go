@@ -63,7 +63,7 @@ func (c *check) run(ctx context.Context) error {
 }
 
 // awaitLate waits for the remaining machines. It tests the routes among the early ones meanwhile, so that the timeouts
-// do not add up. If all late machines answer, it discards that partial test and returns true.
+// do not add up. If a late machine answers, it discards that partial test and returns true.
 func (c *check) awaitLate(ctx context.Context, early []*machine, done <-chan *machine) bool {
 	addresses, problems := make([]string, len(early)), make([][]string, len(early))
 	for i, m := range early {
@@ -74,7 +74,7 @@ func (c *check) awaitLate(ctx context.Context, early []*machine, done <-chan *ma
 	var partial sync.WaitGroup
 	partial.Go(func() { c.testRoutesAmong(ctx, early) })
 	late := collect(done, len(c.all)-len(early), nil)
-	if slices.ContainsFunc(late, func(m *machine) bool { return m.Found == nil && !m.Offline }) {
+	if !slices.ContainsFunc(late, func(m *machine) bool { return m.Found != nil }) {
 		partial.Wait()
 		return false
 	}
