@@ -13,8 +13,9 @@
 #
 # If the suite asks for tuning, the running tasks first divide the tuning runs among themselves.
 #
-# Options of sbatch override the limits below; pass --mem=0 if the nodes declare no memory. A task that ran out of time
-# keeps its finished cells and resumes when it is rerun.
+# Options of sbatch override the limits below. Pass --mem-per-cpu=0 if the nodes declare no memory; sbatch rejects its
+# other memory options together with that directive. A task that ran out of time keeps its finished cells and resumes
+# when it is rerun.
 #
 #SBATCH --job-name=edgebft
 #SBATCH --array=0-7

@@ -287,3 +287,10 @@ func TestSlurmArray(t *testing.T) {
 	require.Equal(t, 3, strings.Count(tasks, "JobState=COMPLETED"), tasks)
 	run("scancel", job)
 }
+
+// The memory options of sbatch are mutually exclusive.
+func TestSlurmScriptNamesOneMemoryOption(t *testing.T) {
+	script, err := os.ReadFile("../../deploy/slurm/sweep.sh")
+	require.NoError(t, err)
+	require.Equal(t, strings.Count(string(script), "--mem"), strings.Count(string(script), "--mem-per-cpu="))
+}

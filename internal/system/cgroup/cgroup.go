@@ -21,6 +21,8 @@ import (
 type Group struct {
 	dirs []string // from its own up to the root that is visible
 	v1   bool
+	// memoryDirs is like dirs for the memory controller, which has its own hierarchy in version 1.
+	memoryDirs []string
 }
 
 // Own returns the group of this process.
@@ -36,33 +38,41 @@ func find(root string) Group {
 	if err != nil {
 		return Group{}
 	}
-	var unified, cpu string // paths within the hierarchies
-	for line := range strings.Lines(string(groups)) {
+	var g Group
+	g.dirs, g.v1 = hierarchy(root, string(groups), string(mounts), "cpu")
+	g.memoryDirs, _ = hierarchy(root, string(groups), string(mounts), "memory")
+	return g
+}
+
+// hierarchy returns the directories of a controller, and whether they belong to version 1.
+func hierarchy(root, groups, mounts, controller string) (dirs []string, v1 bool) {
+	var unified, own string // paths within the hierarchies
+	for line := range strings.Lines(groups) {
 		f := strings.SplitN(strings.TrimSpace(line), ":", 3)
 		switch {
 		case len(f) < 3:
 		case f[1] == "":
 			unified = f[2]
-		case slices.Contains(strings.Split(f[1], ","), "cpu"):
-			cpu = f[2]
+		case slices.Contains(strings.Split(f[1], ","), controller):
+			own = f[2]
 		}
 	}
-	for line := range strings.Lines(string(mounts)) {
+	for line := range strings.Lines(mounts) {
 		// Number, parent, device, root, where, options and more, a dash, type, source, options.
 		left, right, _ := strings.Cut(strings.TrimSpace(line), " - ")
 		l, r := strings.Fields(left), strings.Fields(right)
 		if len(l) < 5 || len(r) < 3 {
 			continue
 		}
-		// A machine may have both hierarchies; the processor belongs to one.
+		// A machine may have both hierarchies; a controller belongs to one.
 		switch {
-		case r[0] == "cgroup" && cpu != "" && slices.Contains(strings.Split(r[2], ","), "cpu"):
-			return Group{above(root, l[4], l[3], cpu), true}
-		case r[0] == "cgroup2" && cpu == "" && unified != "":
-			return Group{above(root, l[4], l[3], unified), false}
+		case r[0] == "cgroup" && own != "" && slices.Contains(strings.Split(r[2], ","), controller):
+			return above(root, l[4], l[3], own), true
+		case r[0] == "cgroup2" && own == "" && unified != "":
+			return above(root, l[4], l[3], unified), false
 		}
 	}
-	return Group{}
+	return nil, false
 }
 
 // above returns the folders from a group up to where the hierarchy is mounted. A container may
@@ -74,7 +84,7 @@ func above(root, mounted, top, path string) (dirs []string) {
 	}
 	for at := filepath.Clean("/" + inside); ; at = filepath.Dir(at) {
 		dirs = append(dirs, filepath.Join(root, mounted, at))
-		if at == "/" {
+		if at == filepath.Dir(at) {
 			return dirs
 		}
 	}
@@ -158,12 +168,14 @@ func (g Group) Throttling() (t Throttling) {
 	return t
 }
 
-// Memory returns the lowest memory limit of the group and its ancestors in bytes, or 0 if there is none. It supports
-// only version 2 of control groups.
+// Memory returns the lowest memory limit of the group and its ancestors in bytes, or 0 if there is none.
 func (g Group) Memory() (limit int64) {
-	for _, d := range g.dirs {
-		if n, err := strconv.ParseInt(word(d, "memory.max"), 10, 64); err == nil && (limit == 0 || n < limit) {
-			limit = n
+	const unlimited = 1 << 62 // version 1 reports the largest multiple of the page size
+	for _, d := range g.memoryDirs {
+		for _, name := range []string{"memory.max", "memory.limit_in_bytes"} {
+			if n, err := strconv.ParseInt(word(d, name), 10, 64); err == nil && n < unlimited && (limit == 0 || n < limit) {
+				limit = n
+			}
 		}
 	}
 	return limit

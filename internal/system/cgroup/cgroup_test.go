@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"testing/fstest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -90,7 +91,23 @@ func TestMemoryIsTheLowestLimit(t *testing.T) {
 	}{{"max\n", 0}, {"4096\n", 4096}, {"1024\n", 1024}, {"2048\n", 1024}} {
 		dir := t.TempDir()
 		require.NoError(t, os.WriteFile(filepath.Join(dir, "memory.max"), []byte(c.text), 0o600))
-		g.dirs = append(g.dirs, dir)
+		g.memoryDirs = append(g.memoryDirs, dir)
 		require.Equal(t, c.want, g.Memory())
+	}
+}
+
+func TestMemoryFollowsItsOwnHierarchy(t *testing.T) {
+	for groups, want := range map[string]int64{
+		"4:memory:/job/step\n3:cpu,cpuacct:/\n": 2048, "4:memory:/\n0::/job\n": 0, "0::/job\n": 1024,
+	} {
+		root := t.TempDir()
+		require.NoError(t, os.CopyFS(root, fstest.MapFS{
+			"proc/self/cgroup":                               {Data: []byte(groups)},
+			"proc/self/mountinfo":                            {Data: []byte(mountV2 + mountV1)},
+			"sys/fs/cgroup/job/memory.max":                   {Data: []byte("1024\n")},
+			"sys/fs/cgroup/memory/memory.limit_in_bytes":     {Data: []byte("9223372036854771712\n")},
+			"sys/fs/cgroup/memory/job/memory.limit_in_bytes": {Data: []byte("2048\n")},
+		}))
+		require.Equal(t, want, find(root).Memory(), groups)
 	}
 }
