@@ -27,8 +27,8 @@ const (
 // Bits of the Raspberry Pi firmware's get_throttled: undervoltage, capped frequency, throttling and the soft
 // temperature limit.
 const (
-	throttledNow       = 0xf
-	throttledSinceBoot = 0xf << 16
+	throttledNow    = 0xf
+	throttledSticky = 0xf << 16
 )
 
 // sensors accumulates the samples of one machine during one run.
@@ -71,10 +71,10 @@ func (s *sensors) add(out string) {
 		var throttled bool
 		switch key {
 		case "firmware":
-			throttled = n&throttledNow != 0 || known && (n&^before)&throttledSinceBoot != 0
-		case "events":
+			throttled = n&throttledNow != 0 || known && (n&^before)&throttledSticky != 0
+		case "events", "undervoltage":
 			throttled = known && n > before
-		case "cooling":
+		case "cooling", "alarm":
 			throttled = n > 0
 		default:
 			continue

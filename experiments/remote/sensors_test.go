@@ -21,8 +21,13 @@ func TestObserveMarksThrottledRuns(t *testing.T) {
 		firmware = "sys/devices/platform/soc/soc:firmware/get_throttled"
 		events   = "sys/devices/system/cpu/cpu0/thermal_throttle/core_throttle_count"
 		cooling  = "sys/class/thermal/cooling_device0/"
+		voltage  = "sys/class/hwmon/hwmon1/"
+		dip      = "[   12.500000] hwmon hwmon1: Undervoltage detected!"
 		zone     = "sys/class/thermal/thermal_zone0/temp"
 	)
+	bin := t.TempDir()
+	t.Setenv("PATH", bin+":"+os.Getenv("PATH"))
+	require.NoError(t, os.WriteFile(filepath.Join(bin, "dmesg"), []byte("#!/bin/sh\ncat \"$BOARD/log\" || :\n"), 0o755))
 	b := &Bench{all: []*machine{{shell: shell{destination: "pi@board"}, Machine: Machine{Found: new(Found)}}}}
 	for _, tc := range []struct {
 		file, before, after string
@@ -31,6 +36,10 @@ func TestObserveMarksThrottledRuns(t *testing.T) {
 		{firmware, "e0000", "e0000", false},
 		{firmware, "0", "e0000", true},
 		{firmware, "50005", "50000", true},
+		{voltage + "in0_lcrit_alarm", "0", "1", true},
+		{"log", "", dip, true},
+		{"log", dip, dip, false},
+		{"log", dip, "[   80.100000] Under-voltage detected! (0x00050005)", true},
 		{events, "7", "7", false},
 		{events, "7", "8", true},
 		{cooling + "cur_state", "0", "1", true},
@@ -43,6 +52,7 @@ func TestObserveMarksThrottledRuns(t *testing.T) {
 		}
 		write("proc/device-tree/model", "Pi 4\x00")
 		write(cooling+"type", "cpufreq-cpu0")
+		write(voltage+"name", "rpi_volt")
 		write(zone, "50000")
 		write(tc.file, tc.before)
 		out, err := b.Observe(t.Context(), 1, func() (*result.Outcome, error) {
