@@ -14,6 +14,7 @@ import (
 	"strings"
 
 	"github.com/edgebft/edgebft/experiments/internal/display"
+	"github.com/edgebft/edgebft/experiments/internal/doubt"
 	"github.com/edgebft/edgebft/experiments/internal/tune"
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/experiments/stats"
@@ -214,7 +215,7 @@ func (b *builder) labels() []string {
 		name := b.label(b.seriesName(g, b.f.By))
 		everyone.add(name)
 		for _, r := range g.Records {
-			for _, label := range labelsOf(g, r.Result) {
+			for _, label := range slices.Concat(labelsOf(g, r.Result), doubt.Among(r.Result.Warnings)) {
 				if rest, ok := strings.CutPrefix(label, "anarchy is not detected"); ok {
 					if !disturbed(g) { // anarchy needs a faulty replica
 						continue

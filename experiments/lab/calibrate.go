@@ -13,6 +13,7 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/deploy"
 	"github.com/edgebft/edgebft/experiments/exit"
+	"github.com/edgebft/edgebft/experiments/internal/doubt"
 	"github.com/edgebft/edgebft/experiments/machine"
 	"github.com/edgebft/edgebft/internal/system/disk"
 	"github.com/edgebft/edgebft/netsim/profile"
@@ -87,15 +88,19 @@ func Calibrate(w IO, o CalibrateOptions) error {
 			return err
 		}
 	}
+	var doubts []string
+	if disk.InMemory(opt.Dir) {
+		doubts = append(doubts, ramDiskDoubt)
+	}
 	var p *profile.Profile
 	if o.Real {
 		p, err = calibrateReal(w, opt)
 	} else {
-		p, err = profile.Measure(opt)
+		p, err = doubt.Measure(profile.Measure, opt)
 	}
 	if err == nil {
 		// The result must be loadable. Measure does not check that, to keep the parser out of the daemon.
-		_, err = profile.Parse(p.Name, p.Encode())
+		p, err = profile.Parse(p.Name, doubt.Mark(p.Encode(), doubts...))
 	}
 	if err != nil {
 		err = exit.Wrap(exit.Invalid, err)

@@ -17,6 +17,7 @@ import (
 	"syscall"
 
 	"github.com/edgebft/edgebft/experiments/exit"
+	"github.com/edgebft/edgebft/experiments/internal/doubt"
 	"github.com/edgebft/edgebft/experiments/remote"
 	"github.com/edgebft/edgebft/experiments/sweep"
 	"github.com/edgebft/edgebft/internal/measure/survey"
@@ -89,7 +90,10 @@ func CalibrateMachines(ctx context.Context, w IO, o CalibrateOptions, machines M
 	defer func() { err = errors.Join(err, b.Close()) }()
 	var c *calibration
 	if err := b.Guard(ctx, func(ctx context.Context) (err error) {
-		c, err = o.measureBench(ctx, w, b)
+		_, err = observeCalibration(ctx, w, b, o.Out, func() (err error) {
+			c, err = o.measureBench(ctx, w, b)
+			return err
+		})
 		return err
 	}); err != nil {
 		return err
@@ -223,10 +227,14 @@ func (o *CalibrateOptions) measureMachines(ctx context.Context, w IO, machines [
 	for _, warning := range c.Warnings {
 		fmt.Fprintln(w.Err, "warning:", warning)
 	}
-	if err := disk.ReplacePublic(c.Profile, costs.Encode()); err != nil {
+	doubts := survey.Doubts(boards, compared)
+	if len(diskWarnings) > 0 {
+		doubts = append(doubts, ramDiskDoubt)
+	}
+	if err := disk.ReplacePublic(c.Profile, doubt.Mark(costs.Encode(), doubts...)); err != nil {
 		return nil, err
 	}
-	return c, disk.ReplacePublic(c.Topology, model.Encode(name))
+	return c, disk.ReplacePublic(c.Topology, doubt.Mark(model.Encode(name), doubts...))
 }
 
 func (c *calibration) print(out io.Writer) error {

@@ -15,6 +15,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/choose"
 	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/experiments/internal/capacity"
+	"github.com/edgebft/edgebft/experiments/internal/doubt"
 	"github.com/edgebft/edgebft/experiments/internal/simwatch"
 	"github.com/edgebft/edgebft/experiments/internal/tune"
 	"github.com/edgebft/edgebft/experiments/stats"
@@ -118,6 +119,9 @@ func Choose(ctx context.Context, w IO, o ChooseOptions) error {
 	}
 	if x.cells, err = x.suite.Expand(catalog); err != nil {
 		return exit.Wrap(exit.Usage, err)
+	}
+	for _, warning := range doubt.Warnings(x.cells[0].Scenario) {
+		c.Warning = strings.TrimPrefix(c.Warning+"; "+warning, "; ")
 	}
 	c.Results = filepath.Join(o.Sweep.Results, need.Name)
 	x.store = store.At(c.Results)

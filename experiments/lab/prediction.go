@@ -10,6 +10,7 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/deploy"
 	"github.com/edgebft/edgebft/experiments/exit"
+	"github.com/edgebft/edgebft/experiments/internal/doubt"
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/experiments/stats"
@@ -74,6 +75,7 @@ func comparePrediction(predicted, measured *result.Result, faults []string) *pre
 	if p.Disturbances = faults; len(faults) > 0 {
 		p.Verdict = predictionDisturbed
 	}
+	p.Notes = doubt.Among(predicted.Warnings)
 	p.noteEvents("simulation", predicted)
 	p.noteEvents("measurement", measured)
 	return p

@@ -152,6 +152,7 @@ func Sweep(ctx context.Context, w IO, o SweepOptions) error {
 	}); err != nil {
 		return err
 	}
+	w.noteDoubts(x.cells)
 	tuning, err := x.tune(ctx, w, o, rerun)
 	if err != nil {
 		return err

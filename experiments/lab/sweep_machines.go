@@ -82,6 +82,9 @@ func (x *opened) fitMachines(ctx context.Context, w IO, o SweepOptions, shard su
 		}
 		return exit.Wrap(exit.Usage, err)
 	}
+	if recorded != nil && o.Machines.named() && x.recalibrates(w, shard, rerun) {
+		recorded = nil
+	}
 	pending := recorded == nil && all[0].Scenario.TopologyFile == nil
 	if err := fit(recorded != nil); err != nil {
 		return err
@@ -114,6 +117,16 @@ func (x *opened) fitMachines(ctx context.Context, w IO, o SweepOptions, shard su
 		return err
 	}
 	return fit(true)
+}
+
+// recalibrates reports whether --rerun all replaces the recorded calibration. That changes the identity of every cell,
+// so a part of a sweep keeps the calibration.
+func (x *opened) recalibrates(w IO, shard suite.Shard, rerun map[store.Status]bool) bool {
+	all, partial := rerun[store.Status(result.OK)], shard.N > 1 || x.only != nil
+	if all && partial {
+		fmt.Fprintln(w.Err, "keeping the calibration, which the other cells use; to repeat it, omit --only, --where and --shard")
+	}
+	return all && !partial
 }
 
 // lockMachines keeps a second sweep into the same directory from disturbing the measurements, until closeBench.
@@ -156,13 +169,11 @@ func cannotCalibrate(cells []*suite.Cell, shard suite.Shard) string {
 
 // calibrate measures the machines into dir. It writes machinesFile last, which marks the calibration as complete.
 func (x *opened) calibrate(ctx context.Context, w IO, dir string) error {
-	out, err := x.bench.Observe(ctx, math.MaxInt, func() (*result.Outcome, error) {
-		return nil, calibrateBench(ctx, w, x.bench, dir)
-	})
+	machines, err := observeCalibration(ctx, w, x.bench, dir, func() error { return calibrateBench(ctx, w, x.bench, dir) })
 	if err != nil {
 		return err
 	}
-	data, err := json.MarshalIndent(out.Machines, "", "  ")
+	data, err := json.MarshalIndent(machines, "", "  ")
 	if err != nil {
 		return err
 	}

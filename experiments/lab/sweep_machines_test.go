@@ -80,6 +80,18 @@ func TestCalibrationSetsTimeoutsAndBelongsToItsMachines(t *testing.T) {
 	require.Equal(t, x.cells[0].Scenario.Options.Set, x.twin(w).cells[0].Scenario.Options.Set)
 	require.Equal(t, x.cells[0].Scenario.Workload.Options.Set, x.twin(w).cells[0].Scenario.Workload.Options.Set)
 
+	var stderr strings.Builder
+	o := SweepOptions{Suite: "marketplace", Results: "results", DryRun: true, Rerun: "all"}
+	o.Machines.Machines = strings.Fields("a b c d")
+	rerun, err := o.check()
+	require.NoError(t, err)
+	again, err := openSuite(w, o)
+	require.NoError(t, err)
+	again.store = x.store
+	require.NoError(t, again.fitMachines(t.Context(), IO{Err: &stderr}, o, suite.Shard{}, rerun))
+	require.Contains(t, stderr.String(), "min: calibration")
+	require.False(t, again.recalibrates(w, suite.Shard{N: 2}, rerun))
+
 	second := &opened{store: x.store}
 	require.NoError(t, x.lockMachines())
 	require.ErrorContains(t, second.lockMachines(), "another sweep")

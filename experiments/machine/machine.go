@@ -27,6 +27,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/deploy"
 	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/experiments/floor"
+	"github.com/edgebft/edgebft/experiments/internal/doubt"
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/experiments/run"
 	"github.com/edgebft/edgebft/experiments/scenario"
@@ -71,7 +72,7 @@ type cost struct {
 
 // Measure measures this machine. The replicas of the reference runs get their files in o.Dir.
 func Measure(ctx context.Context, c *scenario.Catalog, o profile.Options, runs deploy.RunOptions) (*profile.Profile, error) {
-	p, err := floor.Calibrate(o)
+	p, err := doubt.Measure(floor.Calibrate, o)
 	if err != nil {
 		return p, err
 	}

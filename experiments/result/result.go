@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/edgebft/edgebft/experiments/cost"
+	"github.com/edgebft/edgebft/experiments/internal/doubt"
 	"github.com/edgebft/edgebft/experiments/scenario"
 )
 
@@ -406,6 +407,7 @@ func New(s *scenario.Scenario) *Result {
 		r.Labels = append(r.Labels, "network-only model")
 	}
 	r.Labels = append(r.Labels, s.TraceNotes()...)
+	r.Warnings = doubt.Warnings(s)
 	if warning := s.TraceTooShort(); warning != "" {
 		r.Warnings = append(r.Warnings, warning)
 	}

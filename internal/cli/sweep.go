@@ -44,7 +44,8 @@ SUITE is the name of a built-in suite, "all", a suite file, or a results directo
 	machineFlags(f, &o.Machines)
 	f.IntVar(&o.Jobs, "jobs", 0, "number of parallel runs; 0 means one per core")
 	f.StringVar(&o.Shard, "shard", "", "run only shard i of N, written i/N; auto/N reads i from a Slurm array or Kubernetes Indexed Job; auto reads both i and N from a Slurm array")
-	f.StringVar(&o.Rerun, "rerun", "", "rerun recorded cells with these statuses: failed, invalid, undecided, stale (comma-separated)")
+	f.StringVar(&o.Rerun, "rerun", "", "rerun recorded cells with these statuses: failed, invalid, undecided, stale (comma-separated); "+
+		"all also repeats the calibration of --machines")
 	limit := f.Duration("cell-limit", 0, "stop a simulated cell after this much CPU time and report it as undecided; "+
 		"0 is unlimited; replaces the suite's cell_limit")
 	f.BoolVar(&o.FailFast, "fail-fast", false, "stop at the first cell that fails")

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/edgebft/edgebft/experiments/internal/doubt"
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/internal/format/strict"
@@ -88,7 +89,9 @@ func TransientWarning(lastChange time.Duration) string {
 		"to measure the last state only, raise window.warmup to that time", strict.Duration(lastChange))
 }
 
-// WarningsOf returns those warnings of a result that come from this package, for commands that do not print their runs.
+// WarningsOf returns the warnings of a result that commands print even if they do not print their runs: those of this
+// package, and doubtful calibrations.
 func WarningsOf(r *result.Result) []string {
-	return slices.DeleteFunc(slices.Clone(r.Warnings), func(text string) bool { return !strings.HasPrefix(text, prefix) })
+	own := slices.DeleteFunc(slices.Clone(r.Warnings), func(text string) bool { return !strings.HasPrefix(text, prefix) })
+	return append(own, doubt.Among(r.Warnings)...)
 }

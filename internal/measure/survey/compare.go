@@ -5,7 +5,6 @@ package survey
 import (
 	"context"
 	"fmt"
-	"math"
 	"slices"
 )
 
@@ -64,14 +63,8 @@ func (x *Model) Compare(ctx context.Context) ([]Comparison, error) {
 // Warnings lists the reasons to distrust the model, given the result of Compare.
 func (x *Model) Warnings(compared []Comparison) (list []string) {
 	m := x.measured
-	for _, c := range compared {
-		if c.Unit == "ms" && math.Abs(c.Simulated-c.Measured) < delayToleranceMS {
-			continue
-		}
-		if e := c.Simulated/c.Measured - 1; math.Abs(e) > tolerance {
-			list = append(list, fmt.Sprintf("the simulator is off by %+.0f %% for %q; if the network or the machines "+
-				"were busy, calibrate again", 100*e, c.Probe))
-		}
+	for _, c := range missedProbes(compared) {
+		list = append(list, c.describeError()+"; if the network or the machines were busy, calibrate again")
 	}
 	if n := m.wirelessBoards(); n > 0 && (n < m.boards() || x.Sharing != WiFi) {
 		list = append(list, fmt.Sprintf("%d of %d boards use Wi-Fi, but all are simulated with %s", n, m.boards(), x))

@@ -1,0 +1,76 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package doubt marks unreliable calibrations. The mark is part of the key doc of a profile or topology, so it stays
+// with copies of the file, and earlier releases can read the file.
+package doubt
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/netsim/profile"
+)
+
+const (
+	mark   = "doubtful calibration: "
+	remedy = "; repeat edgebft calibrate, or the sweep that calibrated with --rerun all"
+)
+
+// Mark adds reasons to a file that a calibration has encoded.
+func Mark(file []byte, reasons ...string) []byte {
+	for line := range bytes.Lines(file) {
+		quoted, ok := bytes.CutPrefix(bytes.TrimSpace(line), []byte("doc: "))
+		if doc, err := strconv.Unquote(string(quoted)); ok && err == nil {
+			return bytes.Replace(file, line, fmt.Appendf(nil, "doc: %q\n", markDoc(doc, reasons...)), 1)
+		}
+	}
+	return file
+}
+
+func markDoc(doc string, reasons ...string) string {
+	for _, reason := range reasons {
+		if !strings.Contains(doc, mark) {
+			reason = mark + reason
+		}
+		doc += "; " + reason
+	}
+	return doc
+}
+
+// Measure calls measure, and marks a profile that only o.Force makes acceptable.
+func Measure(measure func(profile.Options) (*profile.Profile, error), o profile.Options) (*profile.Profile, error) {
+	forced := o.Force
+	o.Force = false
+	p, err := measure(o)
+	if _, noisy := errors.AsType[*profile.SpreadError](err); !noisy || !forced {
+		return p, err
+	}
+	reason := fmt.Sprintf("CPU times varied by more than %d %%", profile.MaxSpreadPermille/10)
+	return profile.Parse(p.Name, Mark(p.Encode(), reason))
+}
+
+// Warnings returns a warning for each doubtful calibration that a resolved scenario uses.
+func Warnings(s *scenario.Scenario) (list []string) {
+	for _, f := range []*scenario.File{s.TopologyFile, s.CostsFile} {
+		var keys struct{ Doc string }
+		if f == nil || !bytes.Contains(f.Data, []byte("doubtful")) || yaml.Unmarshal(f.Data, &keys) != nil {
+			continue
+		}
+		if _, reasons, ok := strings.Cut(keys.Doc, mark); ok {
+			list = append(list, mark+reasons+remedy)
+		}
+	}
+	return slices.Compact(list)
+}
+
+// Among returns those warnings of a result that come from this package.
+func Among(warnings []string) []string {
+	return slices.DeleteFunc(slices.Clone(warnings), func(text string) bool { return !strings.HasPrefix(text, mark) })
+}
