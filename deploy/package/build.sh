@@ -47,6 +47,8 @@ for target in $TARGETS; do
 	done
 	git ls-files -z LICENSE ':(glob)*.md' docs deploy python ':!*.go' ':!deploy/package' |
 		xargs -0 cp --parents -t "$work/$name"
+	mkdir "$work/$name/src" # for the modules of "edgebft new"
+	git ls-files -z ':!*_test.go' ':!*/testdata/*' ':!docs' ':!.*' | xargs -0 cp --parents -t "$work/$name/src"
 	find "$work/$name" -exec touch -d "@$SOURCE_DATE_EPOCH" {} +
 	if [ "$os" = windows ]; then
 		(cd "$work" && find "$name" -type f | LC_ALL=C sort | TZ=UTC zip -qX -@ "dist/$name.zip")

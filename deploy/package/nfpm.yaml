@@ -22,3 +22,4 @@ contents:
   - {src: deploy, dst: /usr/share/doc/edgebft/deploy, type: tree}
   - {src: python, dst: /usr/share/doc/edgebft/python, type: tree}
   - {src: licenses, dst: /usr/share/doc/edgebft/licenses, type: tree}
+  - {src: src, dst: /usr/src/edgebft, type: tree}

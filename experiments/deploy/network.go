@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -44,7 +43,7 @@ const reloadTimeout = 5 * time.Second
 // ChangeNetwork lets f change the network of the cluster, writes it down, and returns when
 // every process that runs goes by it. A paused one will when it goes on.
 func (c *Cluster) ChangeNetwork(ctx context.Context, f func(n *node.Network) error) (n *node.Network, err error) {
-	lock, err := os.Open(c.Path(node.ClusterFile))
+	lock, err := c.openLock()
 	if err != nil {
 		return nil, err
 	}

@@ -26,7 +26,7 @@ import (
 
 // Reserve keeps other commands from changing the cluster until release is called, or this process ends.
 func (c *Cluster) Reserve() (release func(), err error) {
-	f, err := os.Open(c.Path(node.ClusterFile))
+	f, err := c.openLock()
 	if err != nil {
 		return nil, err
 	}

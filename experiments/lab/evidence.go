@@ -12,6 +12,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/internal/follow/enrol"
+	"github.com/edgebft/edgebft/internal/system/hidden"
 	"github.com/edgebft/edgebft/protocols"
 )
 
@@ -40,7 +41,7 @@ func Evidence(w IO, paths []string, group string) error {
 			files = append(files, p)
 			continue
 		}
-		in, err := filepath.Glob(filepath.Join(escaped(p), "*"+evidence.Extension))
+		in, err := hidden.Glob(filepath.Join(escaped(p), "*"+evidence.Extension))
 		if err != nil {
 			return err
 		}

@@ -18,6 +18,7 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/internal/system/disk"
+	"github.com/edgebft/edgebft/internal/system/hidden"
 )
 
 // Pending is a cell that is being written.
@@ -234,7 +235,7 @@ func seal(dir string) error {
 		if err != nil {
 			return err
 		}
-		if rel != SumsFile {
+		if rel != SumsFile && !hidden.IsMetadata(rel) {
 			names = append(names, filepath.ToSlash(rel))
 		}
 		return nil

@@ -11,11 +11,11 @@ import (
 	"path/filepath"
 	"runtime"
 	"sort"
-	"strings"
 	"sync"
 	"time"
 
 	"github.com/edgebft/edgebft/internal/system/disk"
+	"github.com/edgebft/edgebft/internal/system/hidden"
 )
 
 // Names of files in a cell.
@@ -109,7 +109,7 @@ func (s *Store) ids() ([]string, error) {
 	}
 	var ids []string
 	for _, e := range entries {
-		if strings.HasPrefix(e.Name(), tmpPrefix) {
+		if hidden.Is(e.Name()) { // includes unfinished cells
 			continue
 		}
 		if !e.IsDir() || !isID(e.Name()) {

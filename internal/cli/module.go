@@ -15,12 +15,14 @@ import (
 	"runtime"
 	"runtime/debug"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/edgebft/edgebft/experiments/catalog"
 	"github.com/edgebft/edgebft/experiments/exit"
+	"github.com/edgebft/edgebft/internal/system/hidden"
 )
 
 // templates has a directory for each kind of module. The crash-tolerant protocol is the Example of package netsim.
@@ -115,7 +117,7 @@ func writeModule(c *common, o moduleOptions, t moduleTemplate) error {
 	if err := os.Mkdir(o.dir, 0o755); err != nil && !errors.Is(err, fs.ErrExist) {
 		return exit.Wrap(exit.Usage, err)
 	}
-	if entries, err := os.ReadDir(o.dir); err != nil || len(entries) > 0 {
+	if entries, err := hidden.ReadDir(o.dir); err != nil || len(entries) > 0 {
 		return exit.Errorf(exit.Usage, "%s is not an empty directory; choose another: edgebft new %s %s DIR", o.dir, t.kind, o.name)
 	}
 	for name, text := range files {
@@ -170,6 +172,9 @@ func moduleFiles(o moduleOptions, t moduleTemplate) (files map[string][]byte, ti
 		mod, sum, err := clone(use)
 		if err != nil {
 			return nil, false, exit.Errorf(exit.Usage, "%v; pass an edgebft version or the directory of a clone: edgebft new %s %s --edgebft DIR", err, t.kind, o.name)
+		}
+		if strings.ContainsAny(use, " \"'`()[]{},") {
+			use = strconv.Quote(use)
 		}
 		text := fmt.Sprintf("%sreplace %s => %s\n\nrequire (\n\t%s v0.0.0\n", head, modulePath, use, modulePath)
 		for _, m := range required.FindAllStringSubmatch(string(mod), -1) {
@@ -235,6 +240,18 @@ func builtFrom() string {
 	}
 	if isClone(".") {
 		return "."
+	}
+	program, _ := os.Executable()
+	return packagedSource(program)
+}
+
+// packagedSource returns the source directory of the archive or Debian package that contains a program, or "".
+func packagedSource(program string) string {
+	program, err := filepath.EvalSymlinks(program)
+	for _, relative := range []string{"../src", "../../src/edgebft"} {
+		if dir := filepath.Join(filepath.Dir(program), relative); err == nil && isClone(dir) {
+			return dir
+		}
 	}
 	return ""
 }

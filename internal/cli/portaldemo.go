@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"log/slog"
 	"net"
@@ -104,11 +103,11 @@ func demo(ctx context.Context, c *common, dir string, flags demoFlags) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return usageError{err}
 	}
-	lock, err := lockDemo(dir)
+	unlock, err := lockDemo(dir)
 	if err != nil {
 		return err
 	}
-	defer lock.Close()
+	defer unlock()
 	if flags.lan {
 		if err := errors.Join(lan.certify(dir, time.Now()), lan.trust()); err != nil {
 			return err
@@ -121,14 +120,22 @@ func demo(ctx context.Context, c *common, dir string, flags demoFlags) error {
 	return ledgers[0].run(ctx, func() { demoAnnounce(c, ledgers[0], fields{}) })
 }
 
+const demoLockFile = ".lock"
+
 // lockDemo excludes a second demo, which would replace the first one's certificate and stop its validators on exit.
-func lockDemo(dir string) (io.Closer, error) {
-	lock, err := os.Open(dir)
-	if err == nil && errors.Is(disk.TryLock(lock), disk.ErrLocked) {
-		lock.Close()
-		err = fmt.Errorf("the demo in %s is already running; stop it, or use another directory and --listen address", dir)
+// Earlier releases lock only the directory, which has no effect across NFS clients.
+func lockDemo(dir string) (unlock func(), _ error) {
+	directory, err := os.Open(dir)
+	if err != nil {
+		return nil, err
 	}
-	return lock, err
+	file, err := disk.Lock(filepath.Join(dir, demoLockFile)) // nil on a file system without locks
+	unlock = func() { _, _ = file.Close(), directory.Close() }
+	if errors.Is(errors.Join(err, disk.TryLock(directory)), disk.ErrLocked) {
+		unlock()
+		return nil, fmt.Errorf("the demo in %s is already running; stop it, or use another directory and --listen address", dir)
+	}
+	return unlock, nil
 }
 
 // demoAnnounce prints how to reach a ledger's portal. The JSON output also has the fields of result.

@@ -3,6 +3,7 @@
 package cli
 
 import (
+	"cmp"
 	"fmt"
 	"runtime"
 	"strings"
@@ -21,7 +22,7 @@ func command(c *common) *cobra.Command {
 		Version: lab.Program().String(),
 		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error {
 			cmd.SetContext(c.io().WithProgress(cmd.Context()))
-			return exit.Wrap(exit.Usage, checkPlatform(runtime.GOOS, cmd))
+			return exit.Wrap(exit.Usage, cmp.Or(checkListFlags(cmd.Flags(), c.err), checkPlatform(runtime.GOOS, cmd)))
 		},
 	}
 	root.SetVersionTemplate("edgebft {{.Version}}\n")

@@ -14,6 +14,7 @@ import (
 	"strings"
 
 	"github.com/edgebft/edgebft/internal/format/strict"
+	"github.com/edgebft/edgebft/internal/system/hidden"
 	"github.com/edgebft/edgebft/nettcp"
 	"github.com/edgebft/edgebft/workloads/market/founding"
 )
@@ -78,7 +79,7 @@ const KeySuffix = ".key"
 
 // ReadSeeds reads all files of seeds in a directory.
 func ReadSeeds(dir string) (list [][32]byte, err error) {
-	paths, err := filepath.Glob(filepath.Join(dir, "*"+KeySuffix))
+	paths, err := hidden.Glob(filepath.Join(dir, "*"+KeySuffix))
 	if err != nil {
 		return nil, err
 	}

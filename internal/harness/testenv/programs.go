@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"runtime/debug"
 	"slices"
 	"sync"
@@ -48,6 +49,9 @@ func Program(t testing.TB, name string, flags ...string) string {
 		return path
 	}
 	path := filepath.Join(programs.dir, key)
+	if runtime.GOOS == "windows" {
+		path += ".exe"
+	}
 	args := slices.Concat([]string{"build", "-ldflags=-w", "-o", path}, flags, []string{"github.com/edgebft/edgebft/cmd/" + name})
 	build := exec.Command("go", args...)
 	if race() { // only the race detector needs cgo, and a build with it would share no compiled package with others

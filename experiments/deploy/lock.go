@@ -1,0 +1,18 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package deploy
+
+import (
+	"os"
+
+	"github.com/edgebft/edgebft/experiments/node"
+)
+
+// openLock opens the file that commands of all releases lock. NFS grants an exclusive lock only on a file that is open
+// for writing. Local file systems also lock a write-protected file.
+func (c *Cluster) openLock() (*os.File, error) {
+	if f, err := os.OpenFile(c.Path(node.ClusterFile), os.O_RDWR, 0); err == nil {
+		return f, nil
+	}
+	return os.Open(c.Path(node.ClusterFile))
+}

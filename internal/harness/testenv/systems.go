@@ -1,0 +1,28 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package testenv
+
+import (
+	"fmt"
+	"os"
+	"runtime"
+	"testing"
+)
+
+const needsUnix = "needs %s: run it on Linux or macOS, or in WSL 2"
+
+// Unix skips a test on Windows. The argument what completes "needs", for example "signals".
+func Unix(t testing.TB, what string) {
+	t.Helper()
+	if runtime.GOOS == "windows" {
+		t.Skipf(needsUnix, what)
+	}
+}
+
+// UnixPackage is like Unix for all tests of a package. TestMain calls it.
+func UnixPackage(what string) {
+	if runtime.GOOS == "windows" {
+		fmt.Printf("SKIP: this package "+needsUnix+"\n", what)
+		os.Exit(0)
+	}
+}
