@@ -14,6 +14,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/catalog"
 	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/experiments/lab"
+	"github.com/edgebft/edgebft/internal/harness/testenv"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/workloads"
 )
@@ -88,6 +89,7 @@ func TestCheckReportsApplicationErrors(t *testing.T) {
 }
 
 func TestApplicationWithoutGenerator(t *testing.T) {
+	testenv.Unix(t, "real replicas")
 	w, dir, set := stateMachines(), t.TempDir(), []string{"protocol=rbft", "workload.app=no-load"}
 	require.NoError(t, lab.ClusterInit(w, lab.ClusterOptions{Dir: dir, Set: set, Fsync: "always", Log: "info"}))
 	for _, err := range []error{

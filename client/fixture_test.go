@@ -32,6 +32,7 @@ var mainProtocols = []string{"chain", "quorum", "rbft", "xpaxos"}
 
 // The test binary is also the command line and the daemon of a program with its own application and protocol.
 func TestMain(m *testing.M) {
+	testenv.UnixPackage("real replicas")
 	if name := filepath.Base(os.Args[0]); name == programName || name == node.DaemonName {
 		app := edgebft.NewApplication("counter", func() edgebft.StateMachine { return new(counter) }, nil)
 		edgebft.Program{Protocols: []protocols.Entry{outsideProtocol()}, Applications: []workloads.App{app, pairs, tally}}.Main()

@@ -5,10 +5,10 @@ package netsim
 import (
 	"fmt"
 	"runtime"
-	"syscall"
 	"testing"
 	"time"
 
+	"github.com/edgebft/edgebft/internal/system/proc"
 	"github.com/edgebft/edgebft/netsim/profile"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/stretchr/testify/require"
@@ -49,7 +49,7 @@ func BenchmarkQueue(b *testing.B) {
 				}
 				b.ReportAllocs()
 				b.ResetTimer()
-				from := cpuTime()
+				from := proc.CPUTime()
 				for range b.N {
 					e := q.pop()
 					u = mix64(u + 1)
@@ -57,7 +57,7 @@ func BenchmarkQueue(b *testing.B) {
 					e.key = u
 					q.push(e)
 				}
-				b.ReportMetric(float64((cpuTime()-from).Nanoseconds())/float64(b.N), "cpu-ns/event")
+				b.ReportMetric(float64((proc.CPUTime()-from).Nanoseconds())/float64(b.N), "cpu-ns/event")
 			})
 		}
 	}
@@ -107,9 +107,9 @@ func BenchmarkPBFTPattern(b *testing.B) {
 				require.NoError(b, err)
 				s.load.maxOps = uint64(max(2, 200_000/(c.n*c.n)))
 				b.StartTimer()
-				from := cpuTime()
+				from := proc.CPUTime()
 				require.NoError(b, s.Run(protocols.Time(1000*time.Second)))
-				cpu += cpuTime() - from
+				cpu += proc.CPUTime() - from
 				b.StopTimer()
 				runtime.ReadMemStats(&after)
 				st := s.Stats()
@@ -124,21 +124,12 @@ func BenchmarkPBFTPattern(b *testing.B) {
 	}
 }
 
-// cpuTime returns the CPU time of this process. Wall-clock time is unreliable on a shared machine.
-func cpuTime() time.Duration {
-	var u syscall.Rusage
-	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {
-		return 0
-	}
-	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
-}
-
 // BenchmarkSmallRun builds a four-replica cluster and runs a few requests with a fault, like one of the thousands of
 // runs of an exploration.
 func BenchmarkSmallRun(b *testing.B) {
 	b.ReportAllocs()
 	table := testTable()
-	from := cpuTime()
+	from := proc.CPUTime()
 	for i := range b.N {
 		s, err := newPBFTSim(Config{Seed: uint64(i), Table: table, Topology: jitteredTopology(1, 100*us, 50*us, 0), Faults: []Fault{{Kind: FaultPause, At: protocols.Time(ms), For: ms, Nodes: ids(2)}}},
 			4, 1, nil)
@@ -147,5 +138,5 @@ func BenchmarkSmallRun(b *testing.B) {
 		require.NoError(b, s.Run(protocols.Time(20*ms)))
 		require.Len(b, s.samples, 10)
 	}
-	b.ReportMetric(float64(b.N)/(cpuTime()-from).Seconds(), "runs/cpu-s")
+	b.ReportMetric(float64(b.N)/(proc.CPUTime()-from).Seconds(), "runs/cpu-s")
 }

@@ -6,13 +6,13 @@ import (
 	"runtime/debug"
 	"sort"
 	"sync"
-	"syscall"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/edgebft/edgebft/internal/harness/testenv"
+	"github.com/edgebft/edgebft/internal/system/proc"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/auth"
 )
@@ -190,11 +190,11 @@ func (m *meter) switchTo(on bool) {
 
 func (m *meter) run(b *testing.B) {
 	time.Sleep(time.Second)
-	before, begun := cpuTime(b), time.Now()
+	before, begun := proc.CPUTime(), time.Now()
 	m.switchTo(true)
 	time.Sleep(3 * time.Second)
 	m.switchTo(false)
-	took, spent := time.Since(begun), cpuTime(b)-before
+	took, spent := time.Since(begun), proc.CPUTime()-before
 	n := len(m.lat)
 	require.NotZero(b, n)
 	sort.Slice(m.lat, func(i, j int) bool { return m.lat[i] < m.lat[j] })
@@ -202,11 +202,4 @@ func (m *meter) run(b *testing.B) {
 	b.ReportMetric(spent.Seconds()*1e6/float64(n), "cpu-us/op")
 	b.ReportMetric(float64(m.lat[n/2])/1e6, "p50-ms")
 	b.ReportMetric(float64(m.lat[n*99/100])/1e6, "p99-ms")
-}
-
-// cpuTime is what this process has used.
-func cpuTime(b *testing.B) time.Duration {
-	var u syscall.Rusage
-	require.NoError(b, syscall.Getrusage(syscall.RUSAGE_SELF, &u))
-	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }

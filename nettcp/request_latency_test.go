@@ -3,12 +3,12 @@
 package nettcp
 
 import (
-	"syscall"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/internal/system/proc"
 	"github.com/edgebft/edgebft/nettcp/wal"
 	"github.com/edgebft/edgebft/protocols"
 )
@@ -87,11 +87,7 @@ func BenchmarkRequestTimes(b *testing.B) {
 	h := &Host{born: time.Now(), requests: new(requestTimes)}
 	const batch = 16 // of requests that come, and are executed, together
 	var done []executed
-	spent := func() int64 {
-		var u syscall.Rusage
-		require.NoError(b, syscall.Getrusage(syscall.RUSAGE_SELF, &u))
-		return u.Utime.Nano() + u.Stime.Nano()
-	}
+	spent := func() int64 { return int64(proc.CPUTime()) }
 	began, n := spent(), 0
 	for ; b.Loop(); n++ {
 		k := protocols.RequestKey{Client: protocols.FirstClient + protocols.NodeID(n&1023), Timestamp: uint64(n >> 10)}

@@ -45,6 +45,7 @@ const portalMosquitto = "EDGEBFT_TEST_MOSQUITTO"
 const portalFollow = "EDGEBFT_TEST_FOLLOW"
 
 func TestMain(m *testing.M) {
+	testenv.UnixPackage("real replicas")
 	dir := os.Getenv(portalDir)
 	if dir == "" {
 		testenv.Main(m)

@@ -28,7 +28,10 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-func TestMain(m *testing.M) { testenv.Main(m) }
+func TestMain(m *testing.M) {
+	testenv.UnixPackage("real replicas")
+	testenv.Main(m)
+}
 
 func daemon(t testing.TB, flags ...string) string { return testenv.Program(t, "edgebftd", flags...) }
 

@@ -16,10 +16,12 @@ import (
 	"github.com/edgebft/edgebft/experiments/remote"
 	"github.com/edgebft/edgebft/experiments/run"
 	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/harness/testenv"
 )
 
 // unreachableCluster creates the files of a cluster with a relay, and an ssh that only prints $SSH_ERROR.
 func unreachableCluster(t *testing.T, o deploy.InitOptions) *deploy.Cluster {
+	testenv.Unix(t, "sh")
 	bin, dir := t.TempDir(), t.TempDir()
 	require.NoError(t, os.WriteFile(filepath.Join(bin, "ssh"), []byte("#!/bin/sh\necho $SSH_ERROR >&2; exit 255"), 0o755))
 	t.Setenv("PATH", bin)

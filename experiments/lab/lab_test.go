@@ -195,6 +195,7 @@ func TestCalibrationBeginsWithItsInput(t *testing.T) {
 }
 
 func TestReproduceLinesSurviveAShell(t *testing.T) {
+	testenv.Unix(t, "sh")
 	s, err := loadScenario(run.Catalog(), "", []string{"protocol=pbft", "name=it's; rm -rf x"})
 	require.NoError(t, err)
 	line, _, _ := strings.Cut(Reproduce(s, nil), "   #")

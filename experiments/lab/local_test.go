@@ -96,6 +96,7 @@ func TestSweepOnRealProcesses(t *testing.T) {
 
 // A scenario of mode local runs on real processes, in one command.
 func TestSimOfModeLocal(t *testing.T) {
+	testenv.Unix(t, "real replicas")
 	without(t)
 	t.Chdir(t.TempDir())
 	w, out := capture()
@@ -114,6 +115,7 @@ func TestSimOfModeLocal(t *testing.T) {
 
 // An interrupted run says so, and leaves nothing.
 func TestSimOfModeLocalInterrupted(t *testing.T) {
+	testenv.Unix(t, "real replicas")
 	without(t)
 	t.Chdir(t.TempDir())
 	ctx, cancel := context.WithCancel(context.Background())

@@ -56,6 +56,7 @@ func TestEmbeddedSuitesAcceptOverrides(t *testing.T) {
 }
 
 func TestChangedSuiteHasItsOwnResults(t *testing.T) {
+	testenv.Unix(t, "symbolic links")
 	_, o := inRoom(t, "tiny.yaml", tiny)
 	o.Set, o.Summary, o.NoFigures = []string{"n=7"}, true, true
 	w, out := capture()

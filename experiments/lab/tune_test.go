@@ -37,6 +37,7 @@ figures: [{kind: tput-latency}]
 }
 
 func TestSweepAppliesAndReportsTunedSettings(t *testing.T) {
+	testenv.Unix(t, "symbolic links")
 	o := tunedSuite(t)
 	dry := o
 	dry.DryRun = true

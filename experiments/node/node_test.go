@@ -20,6 +20,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/harness/testenv"
 )
 
 // newCluster makes the files of a cluster and reads them again.
@@ -252,4 +253,9 @@ func documented(t *testing.T, section, text string) {
 	_, present, _ := strings.Cut(string(page), "<!-- "+section+" -->\n")
 	present, _, _ = strings.Cut(present, "<!-- end -->")
 	require.Equal(t, table, present, "docs/reference/metrics.md has another table between its marks; this one is right:\n%s", table)
+}
+
+func TestMain(m *testing.M) {
+	testenv.UnixPackage("real replicas")
+	m.Run()
 }

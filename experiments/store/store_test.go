@@ -287,6 +287,7 @@ func TestMergeIsUnionCommutativeAndIdempotent(t *testing.T) {
 }
 
 func TestSuiteFileAndLatest(t *testing.T) {
+	testenv.Unix(t, "symbolic links")
 	st := open(t)
 	x, err := st.ReadSuite()
 	require.NoError(t, err)
@@ -518,4 +519,24 @@ func TestIndexAddsColumnsAfterTheAxes(t *testing.T) {
 	} {
 		require.Contains(t, string(table), end)
 	}
+}
+
+func TestHiddenFilesAreIgnored(t *testing.T) {
+	st, s := open(t), cell(t, "protocol: alpha")
+	p, err := st.Begin(NewManifest(s, "suite", nil, env))
+	require.NoError(t, err)
+	unfinished, err := st.Leftovers()
+	require.NoError(t, err)
+	for _, name := range []string{".DS_Store", "._" + s.ID(), ".nfs0001", "Thumbs.db", "desktop.ini"} {
+		for _, dir := range []string{st.Dir, st.CellDir(""), unfinished[0].Dir} {
+			require.NoError(t, os.WriteFile(filepath.Join(dir, name), nil, 0o644))
+		}
+	}
+	require.NoError(t, p.Commit(nil, result.Failed, "", false))
+	require.NoError(t, os.Remove(filepath.Join(st.CellDir(s.ID()), ".nfs0001")))
+	merged := open(t)
+	_, err = merged.Merge(st)
+	require.NoError(t, err)
+	_, err = merged.Read(s.ID())
+	require.NoError(t, err)
 }

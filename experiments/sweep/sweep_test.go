@@ -166,7 +166,7 @@ func deadly(at, later int32) Run {
 				for range later {
 					runtime.Gosched()
 				}
-				if err := syscall.Kill(os.Getpid(), syscall.SIGKILL); err != nil {
+				if err := signalSelf(syscall.SIGKILL); err != nil {
 					panic(err)
 				}
 			}()
@@ -217,6 +217,7 @@ func smallDisk(cfg Config) error {
 // Kill -9 ten times in the middle of a suite, each time at another point, and run it again:
 // index and summaries are the same bytes as without the interruptions.
 func TestKilledSweepsResumeToTheSameIndex(t *testing.T) {
+	testenv.Unix(t, "signals")
 	if testing.Short() {
 		t.Skip("slow, and adds no coverage for the race detector; run without -short")
 	}
@@ -721,9 +722,10 @@ func TestTableKeepsHeaders(t *testing.T) {
 }
 
 func TestInterruptSetsStop(t *testing.T) {
+	testenv.Unix(t, "signals")
 	stop := new(chansync.SetOnce)
 	release := NotifyInterrupt(stop)
-	require.NoError(t, syscall.Kill(os.Getpid(), syscall.SIGTERM))
+	require.NoError(t, signalSelf(syscall.SIGTERM))
 	<-stop.Done()
 	release()
 	NotifyInterrupt(new(chansync.SetOnce))()
@@ -744,4 +746,12 @@ func TestBrokenLivenessPrecedesALateGenerator(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, exit.Liveness, rep.ExitCode(), cells)
 	}
+}
+
+func signalSelf(s os.Signal) error {
+	self, err := os.FindProcess(os.Getpid())
+	if err != nil {
+		return err
+	}
+	return self.Signal(s)
 }

@@ -10,9 +10,12 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/internal/harness/testenv"
 )
 
 func TestErrorOfAPortalCannotControlTheTerminal(t *testing.T) {
+	testenv.Unix(t, "the cluster and portal commands")
 	portal := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.WriteHeader(http.StatusConflict)
 		fmt.Fprint(w, `{"detail": "a\u001b[2J\r\u009bb"}`)

@@ -29,6 +29,7 @@ func binary(t *testing.T) string { return testenv.Program(t, "edgebft") }
 // Bad input ends with the exit code that the documentation names, says what was wrong and what is
 // allowed, and leaves nothing behind.
 func TestExitCodesAndMessages(t *testing.T) {
+	testenv.Unix(t, "the cluster and portal commands")
 	edgebft := binary(t)
 	dir := t.TempDir()
 	write := func(name, text string) string {
@@ -218,6 +219,7 @@ func TestExitCodesOfRuns(t *testing.T) {
 // An interrupted sweep says so by 130 and keeps what it has: it is told to stop when its
 // short cell, which does not pass, is reported, while a long one runs.
 func TestInterruptedSweep(t *testing.T) {
+	testenv.Unix(t, "signals")
 	edgebft, dir := binary(t), t.TempDir()
 	suite := filepath.Join(dir, "long.yaml")
 	require.NoError(t, os.WriteFile(suite, []byte(`suite: long

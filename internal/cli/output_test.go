@@ -21,6 +21,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/internal/harness/testenv"
 )
 
 // jsonPaths follows the code that a command can run with --json, through packages cli and lab. It resolves functions by
@@ -178,6 +180,7 @@ func TestEveryCommandHandlesJSON(t *testing.T) {
 }
 
 func TestLocalCommandsPrintJSON(t *testing.T) {
+	testenv.Unix(t, "the cluster and portal commands")
 	t.Chdir(t.TempDir())
 	for _, line := range []string{
 		"version", "list protocols", "schema suite", "choose --dry-run", "sweep expand quickstart", "portal key new",

@@ -16,10 +16,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/edgebft/edgebft/experiments/exit"
+	"github.com/edgebft/edgebft/internal/harness/testenv"
 )
 
 // People who share no key found a marketplace together, and a cluster for it has no secret of theirs.
 func TestFoundingTogether(t *testing.T) {
+	testenv.Unix(t, "the cluster and portal commands")
 	edgebft, dir := binary(t), t.TempDir()
 	run := func(code int, args ...string) string {
 		t.Helper()
@@ -101,6 +103,7 @@ func TestAddressOfAMosquitto(t *testing.T) {
 
 // A registrar's program finds the invitations that were used wherever it is started, and those that an earlier version remembered, too.
 func TestGuestsAreFoundFromEverywhere(t *testing.T) {
+	testenv.Unix(t, "symbolic links")
 	for _, earlier := range []bool{false, true} {
 		dir, err := filepath.EvalSymlinks(t.TempDir())
 		require.NoError(t, err)
@@ -131,6 +134,7 @@ func TestGuestsAreFoundFromEverywhere(t *testing.T) {
 
 // The command remembers them there, unless it is told another place. Here it ends at a portal that is none.
 func TestWhereGuestsAreRemembered(t *testing.T) {
+	testenv.Unix(t, "the cluster and portal commands")
 	edgebft, dir := binary(t), t.TempDir()
 	none := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { http.Error(w, "{}", http.StatusNotFound) }))
 	defer none.Close()

@@ -26,6 +26,7 @@ import (
 
 // One command opens a marketplace with devices, ends when it is interrupted, and goes on where it was.
 func TestDemo(t *testing.T) {
+	testenv.Unix(t, "real replicas")
 	edgebft, dir := binary(t), t.TempDir()
 	applied := ""
 	for run := range 2 {
@@ -121,6 +122,7 @@ func TestDemo(t *testing.T) {
 }
 
 func TestDemoStopsItsValidatorsIfInterruptedAtStartup(t *testing.T) {
+	testenv.Unix(t, "real replicas")
 	dir := t.TempDir()
 	cluster := filepath.Join(dir, "cluster")
 	cmd := exec.CommandContext(t.Context(), binary(t), "portal", "demo", dir, "--listen", "127.0.0.1:0")

@@ -152,6 +152,7 @@ func TestThePageOfMarkets(t *testing.T) {
 
 // What is wrong with a command or its files is said before any portal is asked.
 func TestMarketsRefuseBadInput(t *testing.T) {
+	testenv.Unix(t, "the cluster and portal commands")
 	t.Chdir(t.TempDir())
 	for name, text := range map[string]string{"edgebft.key": strings.Repeat("ab", 32), "short": "\ufeffsecret\r\n", "events.xml": "<epcis/>"} {
 		require.NoError(t, os.WriteFile(name, []byte(text), 0o600))

@@ -12,6 +12,7 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/internal/app/founders"
+	"github.com/edgebft/edgebft/internal/harness/testenv"
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
@@ -45,6 +46,7 @@ func writeEntries(t *testing.T, dir string) (files []string) {
 }
 
 func TestRulesFlagSelectsTheGenesisVersion(t *testing.T) {
+	testenv.Unix(t, "the cluster and portal commands")
 	t.Chdir(t.TempDir())
 	for rules := uint8(1); rules <= market.MaxRules(); rules++ {
 		out := inProcess(t, exit.OK, "portal genesis new v%d --rules %[1]d", rules)
@@ -62,6 +64,7 @@ func TestRulesFlagSelectsTheGenesisVersion(t *testing.T) {
 }
 
 func TestFoundersFileSelectsTheGenesisVersion(t *testing.T) {
+	testenv.Unix(t, "the cluster and portal commands")
 	t.Chdir(t.TempDir())
 	inProcess(t, exit.OK, "portal genesis describe")
 	entries := strings.Join(writeEntries(t, "."), " ")

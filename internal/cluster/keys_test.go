@@ -10,10 +10,13 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/internal/harness/testenv"
 )
 
 // Concurrent calls create a single seed, and return only its public keys.
 func TestKeys(t *testing.T) {
+	testenv.Unix(t, "Unix file permissions")
 	dir := t.TempDir()
 	file, seed := filepath.Join(dir, NodeFile), filepath.Join(dir, SeedFile)
 	require.NoError(t, os.WriteFile(file, []byte("schema: 1\nnode: 2\n"), 0o644))

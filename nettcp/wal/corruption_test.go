@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
-	"math"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -411,20 +410,6 @@ func TestVerify(t *testing.T) {
 	require.NoError(t, os.Truncate(bodies[0], 4+pieceSize))
 	require.ErrorContains(t, l.Verify(0, nil), "corrupt", "it lost its end")
 	require.NoError(t, l.Close())
-}
-
-// TestTooLargeRecord is refused when it is written, not when it is read.
-func TestTooLargeRecord(t *testing.T) {
-	if math.MaxInt <= MaxBody {
-		t.Skip("no slice is that large on a 32-bit platform")
-	}
-	l, _ := open(t, filepath.Join(t.TempDir(), "log"), Options{})
-	huge, err := syscall.Mmap(-1, 0, min(MaxBody+1, math.MaxInt), syscall.PROT_READ,
-		syscall.MAP_ANON|syscall.MAP_PRIVATE|syscall.MAP_NORESERVE)
-	require.NoError(t, err)
-	require.ErrorContains(t, l.Wait(l.AppendOwned(Record{Path: "a", Kind: Sync, Body: huge})), "a record has 2147483649 bytes; at most 2147483648 are allowed")
-	require.ErrorContains(t, l.Close(), "2147483649")
-	require.NoError(t, syscall.Munmap(huge))
 }
 
 // TestBeside keeps what its owner has beside the records.

@@ -13,12 +13,12 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/edgebft/edgebft/internal/harness/testenv"
+	"github.com/edgebft/edgebft/internal/system/proc"
 )
 
 var (
@@ -194,16 +194,16 @@ func (c *cluster) killAll() {
 // startLoad starts or resumes the marketplace load. A second load would begin with thousands of queries.
 func (c *cluster) startLoad(flags ...string) {
 	if cmd := c.processes["load"]; cmd != nil {
-		require.NoError(c.t, cmd.Process.Signal(syscall.SIGCONT))
+		require.NoError(c.t, cmd.Process.Signal(proc.SIGCONT))
 		return
 	}
 	cmd := c.command(append([]string{"load", "--duration", "10m"}, flags...)...)
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // the kernel ends a paused group whose parent has exited
+	proc.Detach(cmd) // the kernel ends a paused group whose parent has exited
 	c.spawn("load", cmd)
 }
 
 func (c *cluster) pauseLoad() {
-	require.NoError(c.t, c.processes["load"].Process.Signal(syscall.SIGSTOP))
+	require.NoError(c.t, c.processes["load"].Process.Signal(proc.SIGSTOP))
 }
 
 // orderBlocks orders at least n blocks. The cluster must have relays.

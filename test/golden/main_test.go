@@ -50,6 +50,7 @@ func readJSON(t *testing.T, path string, into any) {
 
 // unpack writes the files of an archive into a directory of their own.
 func unpack(t *testing.T, archive string) string {
+	testenv.Unix(t, "symbolic links and Unix file permissions")
 	dir := t.TempDir()
 	f, err := os.Open(archive)
 	require.NoError(t, err)

@@ -5,18 +5,20 @@ package market
 import (
 	"bytes"
 	"encoding/binary"
+	"fmt"
 	"io"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"runtime"
 	"slices"
-	"syscall"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/internal/system/proc"
 	"github.com/edgebft/edgebft/protocols"
 )
 
@@ -71,7 +73,7 @@ func BenchmarkVerified(b *testing.B) {
 func run(b *testing.B, s *State, ops [][]byte, rootEvery int, verify protocols.Verify) {
 	b.ReportAllocs()
 	runtime.GC()
-	before := cpuTime(b)
+	before := proc.CPUTime()
 	var batches []time.Duration
 	b.ResetTimer()
 	began := time.Now()
@@ -91,18 +93,11 @@ func run(b *testing.B, s *State, ops [][]byte, rootEvery int, verify protocols.V
 			began = now
 		}
 	}
-	b.ReportMetric(float64(len(ops))/(cpuTime(b)-before).Seconds(), "tx/s/core")
+	b.ReportMetric(float64(len(ops))/(proc.CPUTime()-before).Seconds(), "tx/s/core")
 	if rootEvery == 256 && len(batches) > 0 {
 		slices.Sort(batches)
 		b.ReportMetric(256/batches[len(batches)/10].Seconds(), "tx/s/undisturbed")
 	}
-}
-
-// cpuTime is what this process has used.
-func cpuTime(b *testing.B) time.Duration {
-	var u syscall.Rusage
-	require.NoError(b, syscall.Getrusage(syscall.RUSAGE_SELF, &u))
-	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
 func transfers(b *testing.B, accounts int) [][]byte {
@@ -269,24 +264,28 @@ func BenchmarkMillionDevices(b *testing.B) {
 	b.ReportMetric(used(), "MB")
 	for range b.N {
 		root := s.Root()
-		begin := cpuTime(b)
+		begin := proc.CPUTime()
 		require.NoError(b, s.Snapshot(file))
-		b.ReportMetric((cpuTime(b) - begin).Seconds(), "s/write")
+		b.ReportMetric((proc.CPUTime() - begin).Seconds(), "s/write")
 		size, err := file.Seek(0, io.SeekEnd)
 		require.NoError(b, err)
 		b.ReportMetric(float64(size)/1e6, "MB/file")
 		_, err = file.Seek(0, io.SeekStart)
 		require.NoError(b, err)
-		begin = cpuTime(b)
+		begin = proc.CPUTime()
 		require.NoError(b, s.Restore(file))
-		b.ReportMetric((cpuTime(b) - begin).Seconds(), "s/read")
+		b.ReportMetric((proc.CPUTime() - begin).Seconds(), "s/read")
 		require.Equal(b, root, s.Root())
 	}
 	b.ReportMetric(used(), "MB/restored")
 	runtime.KeepAlive(s)
-	var u syscall.Rusage
-	require.NoError(b, syscall.Getrusage(syscall.RUSAGE_SELF, &u))
-	b.ReportMetric(float64(u.Maxrss)/1e3, "MB/peak")
+	status, _ := os.ReadFile("/proc/self/status") // only on Linux
+	if _, peak, ok := strings.Cut(string(status), "VmHWM:"); ok {
+		var kB float64
+		_, err := fmt.Sscan(peak, &kB)
+		require.NoError(b, err)
+		b.ReportMetric(kB/1e3, "MB/peak")
+	}
 }
 
 func BenchmarkDecode(b *testing.B) {

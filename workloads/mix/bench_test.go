@@ -5,12 +5,12 @@ package mix
 import (
 	"fmt"
 	"runtime"
-	"syscall"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/internal/system/proc"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/workloads/load"
 )
@@ -42,9 +42,9 @@ func BenchmarkCity(b *testing.B) {
 				app := world.Application()
 				runtime.GC()
 				b.StartTimer()
-				used -= cpuTime(b)
+				used -= proc.CPUTime()
 				execute(app, ops, every)
-				used += cpuTime(b)
+				used += proc.CPUTime()
 				require.Equal(b, root, app.Root())
 			}
 			b.ReportMetric(0, "ns/op")
@@ -64,11 +64,4 @@ func execute(app protocols.Application, ops [][]byte, every int) {
 			app.Root()
 		}
 	}
-}
-
-// cpuTime is what this process has used.
-func cpuTime(b *testing.B) time.Duration {
-	var u syscall.Rusage
-	require.NoError(b, syscall.Getrusage(syscall.RUSAGE_SELF, &u))
-	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }

@@ -10,10 +10,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/internal/harness/testenv"
 	"github.com/edgebft/edgebft/workloads/market/founding"
 )
 
 func TestKeyFiles(t *testing.T) {
+	testenv.Unix(t, "Unix file permissions")
 	path := filepath.Join(t.TempDir(), "a"+KeySuffix)
 	seed, err := NewSeed()
 	require.NoError(t, err)
@@ -153,4 +155,11 @@ func TestTrialHasTheSameAccountNumbersOnXPaxos(t *testing.T) {
 		}
 		require.Subset(t, numbers, map[string]int64{"administrator-0": 5, "alice": 12, "bob": 13})
 	}
+}
+
+func TestReadSeedsIgnoresAppleDoubleFiles(t *testing.T) {
+	dir := t.TempDir()
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "._admin.key"), []byte{0, 5, 22, 7}, 0o600))
+	_, err := ReadSeeds(dir)
+	require.ErrorContains(t, err, "no *.key files")
 }

@@ -14,12 +14,14 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/internal/harness/testenv"
 	"github.com/edgebft/edgebft/portal/client"
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
 // A salt is on the disk before anybody can see the bid.
 func TestBidsAreKept(t *testing.T) {
+	testenv.Unix(t, "Unix file permissions")
 	path := filepath.Join(t.TempDir(), "bids")
 	b, err := openBids(path)
 	require.NoError(t, err)

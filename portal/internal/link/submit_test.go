@@ -14,12 +14,14 @@ import (
 	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/internal/app/founders"
 	"github.com/edgebft/edgebft/internal/cluster"
+	"github.com/edgebft/edgebft/internal/harness/testenv"
 	"github.com/edgebft/edgebft/nettcp"
 	"github.com/edgebft/edgebft/protocols"
 )
 
 // Ticks under their own client id would count as contention, so a Backup would not return to Quorum.
 func TestCollectorHasNoProtocolClient(t *testing.T) {
+	testenv.Unix(t, "Unix file permissions")
 	file, parties, err := founders.Trial(4)
 	require.NoError(t, err)
 	o := deploy.InitOptions{Host: "127.0.0.1", Fsync: "always", Log: "info", Now: time.Now(), Genesis: file, Portals: 1}

@@ -5,7 +5,6 @@ package native
 import (
 	"fmt"
 	"io"
-	"syscall"
 	"testing"
 	"time"
 
@@ -13,6 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/internal/system/proc"
 	"github.com/edgebft/edgebft/protocols"
 )
 
@@ -40,17 +40,9 @@ func BenchmarkRaft(b *testing.B) {
 	}
 }
 
-// processor is the CPU time that this process has used, which says more than the rate where
-// others share the machine.
-func processor(b *testing.B) time.Duration {
-	var u syscall.Rusage
-	require.NoError(b, syscall.Getrusage(syscall.RUSAGE_SELF, &u))
-	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
-}
-
 func report(b *testing.B, start time.Time, used time.Duration) {
 	b.ReportMetric(float64(b.N)/time.Since(start).Seconds(), "op/s")
-	b.ReportMetric(float64((processor(b)-used).Nanoseconds())/1e3/float64(b.N), "cpu-us/op")
+	b.ReportMetric(float64((proc.CPUTime()-used).Nanoseconds())/1e3/float64(b.N), "cpu-us/op")
 }
 
 // nothing is a state machine that does nothing.
@@ -102,7 +94,7 @@ func library3(b *testing.B, window int) {
 	}
 	require.NoError(b, leader.Barrier(0).Error())
 	b.ResetTimer()
-	start, used := time.Now(), processor(b)
+	start, used := time.Now(), proc.CPUTime()
 	futures := make(chan raft.ApplyFuture, window)
 	done := make(chan error, 1)
 	go func() {
@@ -142,7 +134,7 @@ func adapter3(b *testing.B, storage string, window int, batch int64) {
 	c.mu.Unlock()
 	host := c.replicas[at].host
 	b.ResetTimer()
-	start, used := time.Now(), processor(b)
+	start, used := time.Now(), proc.CPUTime()
 	for i := range b.N {
 		executed <- struct{}{} // room in the window
 		// As if another replica had passed it on: one request of each of window clients.

@@ -1,0 +1,65 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package cli
+
+import (
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"testing/fstest"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/experiments/exit"
+	"github.com/edgebft/edgebft/internal/system/disk"
+)
+
+func TestEmptyListsAreRefused(t *testing.T) {
+	t.Chdir(t.TempDir())
+	for _, args := range []string{
+		"sweep none --machines=", "sweep none --cluster=", "sweep none --only=", "cluster init edge --hosts=",
+		"cluster uninstall edge --hosts=", "check --strategy=", "compare a b --metric=", "trace --nodes=",
+	} {
+		var stderr strings.Builder
+		require.Equal(t, exit.Usage, execute(&common{out: io.Discard, err: &stderr}, strings.Fields(args)), args)
+		require.Contains(t, stderr.String(), "is empty", args)
+	}
+}
+
+func TestHostNamedLikeAFileGetsAWarning(t *testing.T) {
+	t.Chdir(t.TempDir())
+	require.NoError(t, os.WriteFile("hosts", nil, 0o644))
+	var stderr strings.Builder
+	execute(&common{out: io.Discard, err: &stderr}, strings.Fields("sweep none --machines hosts"))
+	require.Contains(t, stderr.String(), "write ./hosts")
+}
+
+func TestDemoLocksAFile(t *testing.T) {
+	dir := t.TempDir()
+	otherHost, err := disk.Lock(filepath.Join(dir, demoLockFile))
+	require.NoError(t, err)
+	_, err = lockDemo(dir)
+	require.ErrorContains(t, err, "already running")
+	require.NoError(t, otherHost.Close())
+	unlock, err := lockDemo(dir)
+	require.NoError(t, err)
+	unlock()
+}
+
+func TestNewModuleUsesThePackagedSource(t *testing.T) {
+	for program, source := range map[string]string{"bin/edgebft": "src", "usr/lib/edgebft/edgebft": "usr/src/edgebft"} {
+		root := filepath.Join(t.TempDir(), "My Tools")
+		require.NoError(t, os.CopyFS(root, fstest.MapFS{
+			program: {}, source + "/go.sum": {}, source + "/go.mod": {Data: []byte("module " + modulePath + "\n")},
+			"mine/.DS_Store": {},
+		}))
+		o := moduleOptions{name: "mine", dir: filepath.Join(root, "mine")}
+		o.edgebft = packagedSource(filepath.Join(root, program))
+		require.NoError(t, newModule(&common{out: io.Discard}, o))
+		mod, err := os.ReadFile(filepath.Join(o.dir, "go.mod"))
+		require.NoError(t, err)
+		require.Regexp(t, `=> ".*My Tools.*src.*"\n`, string(mod))
+	}
+}
