@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/edgebft/edgebft/internal/system/proc"
+	osproc "github.com/edgebft/edgebft/internal/system/proc"
 	"github.com/edgebft/edgebft/netsim/profile"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/stretchr/testify/require"
@@ -49,7 +49,7 @@ func BenchmarkQueue(b *testing.B) {
 				}
 				b.ReportAllocs()
 				b.ResetTimer()
-				from := proc.CPUTime()
+				from := osproc.CPUTime()
 				for range b.N {
 					e := q.pop()
 					u = mix64(u + 1)
@@ -57,7 +57,7 @@ func BenchmarkQueue(b *testing.B) {
 					e.key = u
 					q.push(e)
 				}
-				b.ReportMetric(float64((proc.CPUTime()-from).Nanoseconds())/float64(b.N), "cpu-ns/event")
+				b.ReportMetric(float64((osproc.CPUTime()-from).Nanoseconds())/float64(b.N), "cpu-ns/event")
 			})
 		}
 	}
@@ -107,9 +107,9 @@ func BenchmarkPBFTPattern(b *testing.B) {
 				require.NoError(b, err)
 				s.load.maxOps = uint64(max(2, 200_000/(c.n*c.n)))
 				b.StartTimer()
-				from := proc.CPUTime()
+				from := osproc.CPUTime()
 				require.NoError(b, s.Run(protocols.Time(1000*time.Second)))
-				cpu += proc.CPUTime() - from
+				cpu += osproc.CPUTime() - from
 				b.StopTimer()
 				runtime.ReadMemStats(&after)
 				st := s.Stats()
@@ -129,7 +129,7 @@ func BenchmarkPBFTPattern(b *testing.B) {
 func BenchmarkSmallRun(b *testing.B) {
 	b.ReportAllocs()
 	table := testTable()
-	from := proc.CPUTime()
+	from := osproc.CPUTime()
 	for i := range b.N {
 		s, err := newPBFTSim(Config{Seed: uint64(i), Table: table, Topology: jitteredTopology(1, 100*us, 50*us, 0), Faults: []Fault{{Kind: FaultPause, At: protocols.Time(ms), For: ms, Nodes: ids(2)}}},
 			4, 1, nil)
@@ -138,5 +138,5 @@ func BenchmarkSmallRun(b *testing.B) {
 		require.NoError(b, s.Run(protocols.Time(20*ms)))
 		require.Len(b, s.samples, 10)
 	}
-	b.ReportMetric(float64(b.N)/(proc.CPUTime()-from).Seconds(), "runs/cpu-s")
+	b.ReportMetric(float64(b.N)/(osproc.CPUTime()-from).Seconds(), "runs/cpu-s")
 }
