@@ -6,6 +6,7 @@ package remote
 
 import (
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -39,6 +40,11 @@ func TestPortalMovesWithItsFiles(t *testing.T) {
 		return
 	}
 	machines, config := startMachines(t, 2)
+	if _, err := exec.LookPath("busybox"); err == nil {
+		for _, m := range machines {
+			m.restrictToBusyBox(t, config)
+		}
+	}
 	c := newMarketplace(t).Cluster
 	self, err := os.Executable()
 	require.NoError(t, err)
