@@ -50,7 +50,7 @@ func (s *site) measure(t *testing.T) {
 	s.leavesNothing(t, func() { s.run(t, calibrate+" --force") }, "boards")
 	s.run(t, "test -s boards/profile.yaml; test -s boards/topology.yaml")
 	s.leavesNothing(t, func() { s.run(t, sweep+" --topology boards/topology.yaml --costs boards/profile.yaml") }, "results")
-	s.run(t, "test -s results/marketplace-cluster*/report.html")
+	s.run(t, "test -s results/marketplace*-cluster/report.html")
 }
 
 func (s *site) deploy(t *testing.T) {
@@ -58,6 +58,7 @@ func (s *site) deploy(t *testing.T) {
 	deploy := manual(t, "deployment", "edgebft cluster deploy")
 	s.refuses(t, "sudo password", deploy, sudoPassword)
 	s.refuses(t, "several problems", deploy, sudoPassword, noKey, silent)
+	s.refuses(t, "mDNS name beyond a router", deploy, otherSubnet)
 	s.run(t, deploy)
 	s.run(t, manual(t, "deployment", "edgebft cluster status"))
 	s.run(t, manual(t, "clients", "edgebft cluster identity add"))

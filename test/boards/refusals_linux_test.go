@@ -31,6 +31,7 @@ var (
 		2, "for d in /home /dev/shm; do mount --bind -o noexec $d $d; done", "umount -l /home /dev/shm", `pi3.*TMPDIR`,
 	}
 	noKey         = fault{1, "mv /home/pi/.ssh /root", "mv /root/.ssh /home/pi", `ssh-copy-id pi@pi2\.local`}
+	otherSubnet   = fault{3, "sed -i.old /pi2/d /etc/hosts", "mv /etc/hosts.old /etc/hosts", `pi4.*pi2\.local.*/etc/hosts`}
 	editedOptions = fault{
 		0, "cd /home/pi/edge; cp scenario.yaml /root; echo 'options: {edge: true}' >>scenario.yaml",
 		"cp /root/scenario.yaml /home/pi/edge", `cluster upgrade.*options\.edge`,

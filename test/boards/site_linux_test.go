@@ -26,7 +26,7 @@ const nat = `table ip router {
 	chain private { type filter hook prerouting priority -300; iifname lan ip daddr 10.0.0.0/24 drop; }
 }`
 
-// names stands in for DNS. The name pi2.local exists only in mDNS, and pi3 only in sshConfig.
+// names stands in for DNS. On the LAN, pi2.local exists only in mDNS, and pi3 only in sshConfig.
 const names = `echo 192.168.1.11 pi1 | grep -vwf /etc/hostname >>/etc/hosts || true
 echo 203.0.113.14 pi4 | grep -vwf /etc/hostname >>/etc/hosts || true`
 
@@ -81,6 +81,7 @@ func newSite(t *testing.T) *site {
 		{
 			name: "pi4", destination: "pi4", shell: "/usr/local/bin/ash", locale: "C",
 			bridge: "cloud", address: "10.0.0.14", router: "10.0.0.1",
+			setup: "echo 192.168.1.12 pi2.local >>/etc/hosts", // mDNS does not cross routers
 		},
 	}}
 	s.controller = s.boards[0]
