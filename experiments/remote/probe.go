@@ -8,6 +8,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"os"
 	"path"
 	"strings"
 	"sync"
@@ -48,6 +49,7 @@ func (b *Bench) WithProbes(ctx context.Context, use func([]survey.Machine) error
 		bootID, _, _ := strings.Cut(m.Found.boot, " ") // the rest identifies the network namespace
 		machines[m.Replica] = survey.Machine{
 			Name: m.Destination, Address: m.address, Dir: dir, Kernel: bootID, Do: hostprobe.NewClient(p).Do,
+			Local:   m.Found.boot == ownBoot(),
 			Quietly: func(f func() error) error { return m.quietly(b.hands[m.Replica], f) },
 		}
 		return nil
@@ -56,6 +58,13 @@ func (b *Bench) WithProbes(ctx context.Context, use func([]survey.Machine) error
 		return err
 	}
 	return use(machines)
+}
+
+// ownBoot returns the Found.boot of this machine. On systems other than Linux, it matches no machine.
+func ownBoot() string {
+	id, _ := os.ReadFile("/proc/sys/kernel/random/boot_id")
+	network, _ := os.Readlink("/proc/self/ns/net")
+	return strings.TrimSpace(string(id)) + " " + network
 }
 
 // probe is the input and output of a remote probe.

@@ -92,10 +92,17 @@ func (m *machine) routeProblems(ctx context.Context, addresses []string) []strin
 	} else if m.Found.Unreachable == nil {
 		return nil
 	}
-	return []string{"the machine cannot reach " + strings.Join(m.Found.Unreachable, ", ") + routeRemedy}
+	return []string{"the machine cannot reach " + withRouteRemedy(m.Found.Unreachable)}
 }
 
-const routeRemedy = "; check the addresses, the firewalls, and that the access point does not isolate its clients"
+func withRouteRemedy(failures []string) string {
+	text := strings.Join(failures, ", ") +
+		"; check the addresses, the firewalls, and that the access point does not isolate its clients"
+	if strings.Contains(text, ".local:") {
+		text += ". mDNS does not cross routers; in another subnet, add the name to /etc/hosts"
+	}
+	return text
+}
 
 // memberAddresses returns the addresses of the members, except one.
 func memberAddresses(c *node.Cluster, except string) (list []string) {
@@ -110,7 +117,7 @@ func memberAddresses(c *node.Cluster, except string) (list []string) {
 // isolationProblem reports a machine that reaches none of m.members. Some members may be down.
 func (m *machine) isolationProblem(ctx context.Context) []string {
 	if failures, _ := m.dial(ctx, m.members); len(failures) > 0 && len(failures) == len(m.members) {
-		return []string{"the machine cannot reach any member: " + strings.Join(failures, ", ") + routeRemedy}
+		return []string{"the machine cannot reach any member: " + withRouteRemedy(failures)}
 	}
 	return nil
 }

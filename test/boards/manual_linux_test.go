@@ -12,7 +12,7 @@ import (
 // ourHosts replaces the manual's example hosts with the site's.
 var ourHosts = strings.NewReplacer(
 	"pi1,pi2,pi3,pi4", "pi1,pi2.local,pi3,pi4",
-	"192.168.1.11,192.168.1.12,192.168.1.13,192.168.1.14", "pi1,pi2.local,192.168.1.13,pi4",
+	"192.168.1.11,192.168.1.12,192.168.1.13,192.168.1.14", "pi1,pi2.local,192.168.1.13,203.0.113.14",
 )
 
 // manual returns the first command with a prefix on a page of the operator's manual.

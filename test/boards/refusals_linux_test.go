@@ -22,8 +22,8 @@ func firewall(board int, rule, remedy string) fault {
 }
 
 var (
-	unreachable  = firewall(3, "reject with icmpx host-unreachable", `(?is)pi4.*check the address`)
-	silent       = firewall(3, "drop", `(?is)pi4.*check the address`)
+	unreachable  = firewall(3, "reject with icmpx host-unreachable", `replica 3.*Check the address`)
+	silent       = firewall(3, "drop", `replica 3.*Check the address`)
 	unnamed      = firewall(1, "drop", `(?is)pi2\.local.*check the`)
 	closedPorts  = firewall(3, "tcp dport 7000-7999 drop", `firewall`)
 	sudoPassword = fault{0, "mv /etc/sudoers.d/nopasswd /root", "mv /root/nopasswd /etc/sudoers.d", `pi1.*NOPASSWD`}
@@ -31,10 +31,10 @@ var (
 		2, "for d in /home /dev/shm; do mount --bind -o noexec $d $d; done", "umount -l /home /dev/shm", `pi3.*TMPDIR`,
 	}
 	noKey         = fault{1, "mv /home/pi/.ssh /root", "mv /root/.ssh /home/pi", `ssh-copy-id pi@pi2\.local`}
-	otherSubnet   = fault{3, "sed -i.old /pi2/d /etc/hosts", "mv /etc/hosts.old /etc/hosts", `pi4.*pi2\.local.*/etc/hosts`}
+	otherSubnet   = fault{3, "sed -i.old /pi2/d /etc/hosts", "mv /etc/hosts.old /etc/hosts", `replica 3.*pi2\.local.*/etc/hosts`}
 	editedOptions = fault{
 		0, "cd /home/pi/edge; cp scenario.yaml /root; echo 'options: {edge: true}' >>scenario.yaml",
-		"cp /root/scenario.yaml /home/pi/edge", `cluster upgrade.*options\.edge`,
+		"cp /root/scenario.yaml /home/pi/edge", `revert the edit.*cluster upgrade --set`,
 	}
 )
 

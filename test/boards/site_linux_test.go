@@ -34,6 +34,8 @@ const sshConfig = `Host pi3 192.168.1.13
 	HostName 192.168.1.13
 	RemoteCommand tmux new-session -A -s main
 	RequestTTY force
+Host pi4 203.0.113.14
+	HostKeyAlias pi4
 `
 
 // site is four boards. The first is also the controller, and like every board resolves its own name to 127.0.1.1.

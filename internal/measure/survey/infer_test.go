@@ -110,6 +110,13 @@ func TestFramingFollowsFromPacketRates(t *testing.T) {
 	}
 }
 
+func TestControllerOnABoardTransfersNothingOverLoopback(t *testing.T) {
+	m := Measurements{names: make([]string, 3), local: []int{1}}
+	out, in := m.fan(m.controller())
+	require.ElementsMatch(t, []flow{{3, 0}, {3, 2}, {0, 3}, {2, 3}}, append(out, in...))
+	require.Equal(t, m.ringFlows(), m.everyoneFlows())
+}
+
 func TestPingRoundsCoverEveryPairOnce(t *testing.T) {
 	for _, n := range []int{MinBoards, 3, 4, 7, MaxBoards} {
 		m, seen := Measurements{names: make([]string, n)}, map[flow]bool{}

@@ -30,6 +30,7 @@ type Machine struct {
 	Address string // at which its probe will listen
 	Dir     string // on the disk of its replica
 	Kernel  string // equal for machines that share their CPUs
+	Local   bool   // the controller runs on this machine
 	Do      func(context.Context, hostprobe.Request) (hostprobe.Reply, error)
 	// Quietly calls f, and sends nothing to the machine during the first MaxIdle of that call.
 	Quietly func(f func() error) error
@@ -64,8 +65,11 @@ func MeasureNetwork(ctx context.Context, boards []Machine, progress func(string)
 		return nil, err
 	}
 	m := &Measurements{wireless: n.wireless}
-	for _, b := range boards {
+	for i, b := range boards {
 		m.names = append(m.names, b.Name)
+		if b.Local {
+			m.local = append(m.local, i)
+		}
 	}
 	progress("delays")
 	if err := m.measureDelays(ctx, n); err != nil {

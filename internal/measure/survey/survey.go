@@ -50,6 +50,7 @@ type network interface {
 // Measurements describes a network. Rates are TCP goodput in bit/s.
 type Measurements struct {
 	names    []string           // of the boards
+	local    []int              // the board on which the controller runs, if any
 	wireless []bool             // by host
 	rtt      map[flow]roundTrip // for the flows of pingRounds
 	idle     [][]time.Duration  // by board; see measureIdle
@@ -94,7 +95,8 @@ func (m *Measurements) ringFlows() (flows []flow) {
 // fan returns the flows from a host to several boards, and their reverses. A single peer could be the slower end.
 func (m *Measurements) fan(host int) (out, in []flow) {
 	for i := range min(m.boards(), maxPeers) {
-		if peer := (host + 1 + i) % m.boards(); peer != host {
+		peer := (host + 1 + i) % m.boards()
+		if loopback := peer == host || host == m.controller() && slices.Contains(m.local, peer); !loopback {
 			out, in = append(out, flow{host, peer}), append(in, flow{peer, host})
 		}
 	}
@@ -102,6 +104,9 @@ func (m *Measurements) fan(host int) (out, in []flow) {
 }
 
 func (m *Measurements) everyoneFlows() []flow {
+	if m.local != nil { // the ring already fills the controller's link
+		return m.ringFlows()
+	}
 	out, _ := m.fan(m.controller())
 	return slices.Concat(m.ringFlows(), out)
 }
