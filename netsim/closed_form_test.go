@@ -185,7 +185,7 @@ func TestNICAccumulatesFractionalNanoseconds(t *testing.T) {
 		require.EqualValues(t, want, n.busyUntil, "rate %d", rate)
 	}
 	q, r := serialisationTime(1<<40, 1e9) // the intermediate product exceeds 64 bits
-	require.EqualValues(t, 8<<40, q)
+	require.EqualValues(t, int64(8<<40), q)
 	require.Zero(t, r)
 }
 

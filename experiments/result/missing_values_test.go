@@ -28,7 +28,7 @@ func TestNoneIsNoNumber(t *testing.T) {
 	}
 	var m Millis
 	require.NoError(t, json.Unmarshal([]byte("null"), &m))
-	require.EqualValues(t, None, m)
+	require.EqualValues(t, int64(None), m)
 }
 
 // nobody is the result of a run that answered no request in the window.
@@ -44,8 +44,8 @@ func nobody(t *testing.T) (*Result, *Load) {
 
 func TestARunThatAnswersNobodyHasNoLatencyAndNoCost(t *testing.T) {
 	r, l := nobody(t)
-	require.EqualValues(t, None, r.LatencyMS.P50)
-	require.EqualValues(t, None, r.Validity.GeneratorLagP99MS)
+	require.EqualValues(t, int64(None), r.LatencyMS.P50)
+	require.EqualValues(t, int64(None), r.Validity.GeneratorLagP99MS)
 	b, err := r.Encode()
 	require.NoError(t, err)
 	for _, key := range []string{"mean", "p50", "p95", "p99", "p999", "max", "msgs_per_req", "bytes_per_req", "mac_ops_bottleneck_per_req", "sign_per_req", "verify_per_req", "cpu_ms_per_req", "generator_lag_p99_ms"} {
@@ -83,6 +83,6 @@ func TestAnOutageFromTheStartHasNothingBefore(t *testing.T) {
 	rec.Add(sample(0, time.Second, 1500*time.Millisecond, protocols.Done))
 	out := rec.Finish().Outages
 	require.Len(t, out, 1)
-	require.EqualValues(t, None, out[0].BeforeTPS)
-	require.EqualValues(t, None, out[0].AfterTPS)
+	require.EqualValues(t, int64(None), out[0].BeforeTPS)
+	require.EqualValues(t, int64(None), out[0].AfterTPS)
 }

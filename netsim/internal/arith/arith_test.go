@@ -12,8 +12,8 @@ import (
 )
 
 func TestMulDiv(t *testing.T) {
-	require.EqualValues(t, math.MaxInt64, MulDiv(math.MaxUint64, 1, 1))
-	require.EqualValues(t, math.MaxInt64, MulDiv(math.MaxUint64, math.MaxUint64, 1))
+	require.EqualValues(t, int64(math.MaxInt64), MulDiv(math.MaxUint64, 1, 1))
+	require.EqualValues(t, int64(math.MaxInt64), MulDiv(math.MaxUint64, math.MaxUint64, 1))
 	rapid.Check(t, func(t *rapid.T) {
 		a, b, d := rapid.Uint64().Draw(t, "a"), rapid.Uint64().Draw(t, "b"), rapid.Uint64Range(1, math.MaxUint64).Draw(t, "d")
 		want := new(big.Int).Mul(new(big.Int).SetUint64(a), new(big.Int).SetUint64(b))

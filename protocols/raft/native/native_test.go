@@ -394,7 +394,7 @@ func TestServerThatDoesNotKnowIt(t *testing.T) {
 	const life = 4_000_000_000 // the next one, so that others can let it in before it asks
 	require.NoError(t, os.RemoveAll(c.disk(first).Dir))
 	require.NoError(t, os.MkdirAll(c.disk(first).Dir, 0o700))
-	require.NoError(t, os.WriteFile(filepath.Join(c.disk(first).Dir, "lost"), []byte(strconv.Itoa(life)), 0o600))
+	require.NoError(t, os.WriteFile(filepath.Join(c.disk(first).Dir, "lost"), []byte(strconv.FormatInt(life, 10)), 0o600))
 	require.NoError(t, c.replicas[leader].lib.replace(join{protocols.NodeID(first), life}))
 	c.end(c.hosts[second].Kill)
 	c.end(c.hosts[leader].Kill)
