@@ -153,10 +153,7 @@ func TestNewDiskTakesOneCommand(t *testing.T) {
 }
 
 func TestDeployProtectsAServingCluster(t *testing.T) {
-	testenv.Campaign(t)
-	if testing.Short() {
-		t.Skip("slow: runs the commands as real processes")
-	}
+	testenv.Long(t)
 	if !apart(t) {
 		return
 	}
