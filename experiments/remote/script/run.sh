@@ -36,9 +36,11 @@ need 256
 mkdir "$dir" && mkfifo "$dir/tie" || exit 1
 # sshd takes hours to notice that its client has vanished.
 {
+	trap 'kill -KILL $!; wait; exit' TERM
 	silence=0
 	while [ "$silence" -lt "$1" ]; do
-		sleep 1
+		sleep 1 &
+		wait
 		runs $$ || exit
 		if [ -e "$dir/heartbeat" ]; then rm "$dir/heartbeat" && silence=0; else silence=$((silence + 1)); fi
 	done
