@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/edgebft/edgebft/internal/harness/netns"
@@ -73,13 +74,13 @@ func (s *site) replaceDisk(t *testing.T) {
 	b.powerOff()
 	s.bootBlank(t, b)
 	before := s.lifecycle(t)
-	s.refuses(t, "new host key", deploy, fault{remedy: "ssh-keygen.* -R .?" + b.address})
+	s.refuses(t, "new host key", deploy, fault{remedy: "ssh-keygen -R.*" + b.address})
 	s.run(t, "ssh-keygen -R "+b.address)
 	s.acceptHostKey(t, b)
 	s.refuses(t, "blank member", deploy, fault{remedy: replace})
 	s.run(t, replace)
 	for _, event := range s.lifecycle(t)[len(before):] {
-		require.Equal(t, b.name+" up", event, "the other three replicas are the only quorum")
+		assert.Equal(t, b.name+" up", event, "no replica may stop\n%s", b.root(t, "journalctl -u edgebft -o cat"))
 	}
 	require.NotEmpty(t, b.root(t, "ss -Hltn sport = 7000"), "the replacement uses the same port")
 }
