@@ -151,7 +151,7 @@ func DaemonOf(own *catalog.Own, args []string) int {
 	}
 	logger := slog.New(handler)
 	slog.SetDefault(logger) // for the program's own applications
-	d := &daemon{own, logger, level, *early, launch{adversaries: *lies, clockOffset: *offset}}
+	d := &daemon{own, logger, level, *early, launch{adversaries: *lies, clockOffset: *offset, experiment: *early && *parent}}
 	if len(leaves) > 0 {
 		err = join.run(ctx, leaves, d)
 	} else {
@@ -168,6 +168,7 @@ func DaemonOf(own *catalog.Own, args []string) int {
 
 // launch holds the settings of a node that come from the command line.
 type launch struct {
+	experiment  bool // an experiment supervises the process
 	adversaries string
 	clockOffset time.Duration
 	name        string         // of a leaf

@@ -42,8 +42,8 @@ func (n *localNode) open(key, address string, mux *http.ServeMux, logger *slog.L
 	} else if err != nil {
 		return nil, n.doc.Errorf(key, "%w", err)
 	}
-	if n.forwarded != nil {
-		ln = &forwardedListener{Listener: ln, advertised: n.forwarded, has: hasAddress}
+	if n.scope != nil {
+		ln = &scopedListener{ln, n.scope}
 	}
 	srv := httpserver.New(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set(FingerprintHeader, cluster.Fingerprint(n.config))

@@ -90,10 +90,16 @@ func (n *localNode) chooseListen(ctx context.Context, c *Cluster, address string
 			n.claim = address
 		}
 		if withMetrics {
-			n.forwarded = preferIPv4(own)
+			n.scope = &metricsScope{advertised: preferIPv4(own), has: v.has, anyPrivate: n.launch.experiment}
+			if !n.scope.anyPrivate && !n.scope.public() {
+				reason += "; to serve metrics through NAT at this private address, set metrics_listen"
+			}
 		}
 	case v.multicast(host):
 		reason = "the node's mDNS name resolves to another address on each link"
+		if withMetrics {
+			n.scope = &metricsScope{advertised: preferIPv4(own), anyPrivate: true}
+		}
 	default:
 		return
 	}

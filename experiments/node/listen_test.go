@@ -45,30 +45,33 @@ func TestChooseListen(t *testing.T) {
 			return []netip.Addr{address}, err
 		}
 		n.chooseListen(t.Context(), files, "pi1:7000", view, slog.New(slog.DiscardHandler))
-		require.Equal(t, c.name == "NAT", n.forwarded != nil, c.name)
+		require.Equal(t, c.name == "NAT" || c.name == "mDNS", n.scope != nil, c.name)
 		require.Equal(t, c.own == "198.51.100.1" && c.listen == "", n.claim == "pi1:7000", c.name)
 		require.Equal(t, c.want, [2]string{n.Listen, n.MetricsListen}, c.name)
 	}
 }
 
-func TestForwardedListenerKeepsPrivateAddressesPrivate(t *testing.T) {
+func TestMetricsScopeKeepsPrivateAddressesPrivate(t *testing.T) {
 	for _, c := range []struct {
 		advertised, local string
 		appeared, want    bool
 	}{
 		{"192.0.2.1", "10.0.0.1", false, true},
 		{"192.0.2.1", "198.51.100.1", false, true},
-		{"10.8.0.1", "10.0.0.1", false, true},
+		{"10.8.0.1", "10.0.0.1", false, false},
 		{"10.8.0.1", "192.0.2.1", false, false},
 		{"100.64.0.1", "2001:db8::1", false, false},
 		{"10.8.0.1", "10.0.0.1", true, false},
 		{"10.8.0.1", "10.8.0.1", true, true},
 		{"10.8.0.1", "127.0.0.1", true, true},
 	} {
-		l := forwardedListener{advertised: []netip.Addr{netip.MustParseAddr(c.advertised)}}
+		l := metricsScope{advertised: []netip.Addr{netip.MustParseAddr(c.advertised)}}
 		l.has = func(netip.Addr) bool { return c.appeared }
 		require.Equal(t, c.want, l.serves(netip.MustParseAddr(c.local)), c)
 	}
+	links := metricsScope{advertised: []netip.Addr{netip.MustParseAddr("10.8.0.1")}, anyPrivate: true}
+	require.True(t, links.serves(netip.MustParseAddr("10.0.0.1")))
+	require.False(t, links.serves(netip.MustParseAddr("2001:db8::1")))
 }
 
 func TestLocalCheckNeedsNoRouteToTheMetricsAddress(t *testing.T) {

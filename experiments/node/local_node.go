@@ -3,8 +3,6 @@
 package node
 
 import (
-	"net/netip"
-
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/internal/cluster"
 	"github.com/edgebft/edgebft/internal/format/strict"
@@ -20,7 +18,7 @@ type localNode struct {
 	doc         *strict.Document // for errors that name a key and its line
 	launch      launch
 	adversaries *scenario.Scenario // from the flag Adversaries; nil without the flag
-	forwarded   []netip.Addr       // the metrics address, if the machine lacks it
+	scope       *metricsScope      // nil unless a listener on all interfaces needs a limit
 	claim       string             // the address that peers dial, if NAT forwards it to the same port
 }
 
