@@ -19,12 +19,20 @@ import (
 func TestEmptyListsAreRefused(t *testing.T) {
 	t.Chdir(t.TempDir())
 	for _, args := range []string{
-		"sweep none --machines=", "sweep none --cluster=", "sweep none --only=", "cluster init edge --hosts=",
-		"cluster uninstall edge --hosts=", "check --strategy=", "compare a b --metric=", "trace --nodes=",
+		"sweep none --machines=", "sweep none --cluster=", "cluster init edge --hosts=",
+		"cluster uninstall edge --hosts=",
 	} {
 		var stderr strings.Builder
 		require.Equal(t, exit.Usage, execute(&common{out: io.Discard, err: &stderr}, strings.Fields(args)), args)
 		require.Contains(t, stderr.String(), "is empty", args)
+	}
+}
+
+func TestEmptyFiltersAreAccepted(t *testing.T) {
+	for _, args := range []string{
+		"sweep none --only=", "check --strategy=", "compare a b --metric=", "trace --nodes= --messages= --events=",
+	} {
+		require.NoError(t, checkListFlags(parseLine(t, "edgebft "+args).Flags(), io.Discard), args)
 	}
 }
 

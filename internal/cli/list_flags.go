@@ -5,15 +5,11 @@ package cli
 import (
 	"fmt"
 	"io"
-	"slices"
 
 	"github.com/spf13/pflag"
 
 	"github.com/edgebft/edgebft/internal/format/hostlist"
 )
-
-// selectingFlags are the list flags without which a command uses everything or a default.
-var selectingFlags = []string{"only", "strategy", "metric", "nodes", "messages", "events"}
 
 // checkListFlags rejects an empty value, usually an unset shell variable, where it would select another mode. It warns
 // of a host that was probably meant as a file.
@@ -21,7 +17,7 @@ func checkListFlags(flags *pflag.FlagSet, stderr io.Writer) (err error) {
 	flags.Visit(func(f *pflag.Flag) {
 		value := f.Value.String()
 		namesMachines := f.Name == "cluster" && flags.Lookup("machines") != nil
-		if value == "[]" && slices.Contains(selectingFlags, f.Name) || value == "" && namesMachines {
+		if value == "" && namesMachines {
 			err = fmt.Errorf("--%s is empty; pass a value, or omit the flag", f.Name)
 		}
 		if _, ok := f.Value.(*hostsFlag); ok && hostlist.ShadowsFile(value) {

@@ -56,6 +56,10 @@ func Destinations(value string) ([]string, error) {
 		if user == "" && h.user != "" {
 			user = h.user + "@"
 		}
+		// ssh passes both to the shell of a ProxyCommand, and remedies print them as commands.
+		if h.line.number > 0 && strings.ContainsAny(user+name, "`$;|&<>()'\"") {
+			return "", errors.New("its user or host has a shell character; define an alias in ~/.ssh/config")
+		}
 		if h.port != "" {
 			return "ssh://" + user + net.JoinHostPort(name, h.port), err
 		}

@@ -97,3 +97,10 @@ func TestErrorsNameLineAndCause(t *testing.T) {
 		require.NotContains(t, err.Error(), "secret")
 	}
 }
+
+func TestFilesCannotPassShellCharactersToSSH(t *testing.T) {
+	for _, text := range []string{"pi1 ansible_user=$(id)\n", "pi1 ansible_host=a;b\n", "`id`@pi1\n"} {
+		_, err := Destinations(text)
+		require.ErrorContains(t, err, "shell character", text)
+	}
+}
