@@ -96,8 +96,7 @@ func (m *machine) findTarget(ctx context.Context) error {
 		}
 		f.target = slices.MinFunc(list, func(a, b netip.Addr) int { return a.Unmap().BitLen() - b.Unmap().BitLen() }).Unmap()
 	}
-	proxied := settings["proxyjump"] != "" || settings["proxycommand"] != ""
-	detour := settings["port"] != f.serverPort || proxied && !f.literal
+	detour := settings["port"] != f.serverPort || proxied(settings) && !f.literal
 	if detour && dialable(f.target) && dialable(f.server) && !f.has(f.target) {
 		conn, err := new(net.Dialer).DialContext(ctx, "tcp", netip.AddrPortFrom(f.server, firstPort).String())
 		f.bypass = errors.Is(err, syscall.ECONNREFUSED) || err == nil && conn.Close() == nil

@@ -25,6 +25,8 @@ type check struct {
 	routes func(answered []*machine) []route
 	// remedy, if set, returns the next step for a machine that ssh cannot reach.
 	remedy func(*machine) string
+	// overdue is set if the command has already waited for an unreachable machine, which leaves no time for the routes.
+	overdue bool
 }
 
 // serviceCheck returns the check of machines that run services.
@@ -46,14 +48,20 @@ func (c *check) run(ctx context.Context) error {
 	}
 	done := make(chan *machine, len(c.all))
 	for _, m := range c.all {
+		failure := m.recentFailure()
+		c.overdue = c.overdue || failure != nil
 		go func() {
-			c.examine(ctx, m)
+			c.examine(ctx, m, failure)
 			done <- m
 		}()
 	}
-	early := collect(done, len(c.all), time.After(loginTimeout-routeTimeout))
-	if len(early) == len(c.all) || c.awaitLate(ctx, early, done) {
-		c.testRoutesAmong(ctx, c.all)
+	if c.overdue {
+		collect(done, len(c.all), nil)
+	} else {
+		early := collect(done, len(c.all), time.After(shortGreetingTimeout-routeTimeout))
+		if len(early) == len(c.all) || c.awaitLate(ctx, early, done) {
+			c.testRoutesAmong(ctx, c.all)
+		}
 	}
 	c.findDuplicates()
 	if ctx.Err() != nil {
@@ -117,16 +125,15 @@ func (c *check) testRoutesAmong(ctx context.Context, examined []*machine) {
 	}
 }
 
-// examine finds the problems that involve only one machine.
-func (c *check) examine(ctx context.Context, m *machine) {
+// examine finds the problems that involve only one machine. err is its recentFailure.
+func (c *check) examine(ctx context.Context, m *machine, err error) {
 	var f *Found
-	err := m.promptly(ctx, func(ctx context.Context) (err error) {
-		if m.wasSilent() {
-			return errNoAnswer
-		}
-		f, err = c.look(m, ctx)
-		return err
-	})
+	if err == nil {
+		err = m.promptly(ctx, func(ctx context.Context) (err error) {
+			f, err = c.look(m, ctx)
+			return err
+		})
+	}
 	if err != nil {
 		if m.Offline = m.optional && offline.MatchString(err.Error()); !m.Offline {
 			m.Problems = []string{c.loginProblem(m, err)}
@@ -168,6 +175,9 @@ func (c *check) report() error {
 	}
 	if text.Len() == 0 {
 		return nil
+	}
+	if c.overdue {
+		text.WriteString("\nThe connections between the machines were not tested")
 	}
 	return exit.Errorf(exit.Infrastructure, "nothing was changed, because these checks failed:%s", text.String())
 }

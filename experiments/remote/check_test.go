@@ -76,7 +76,7 @@ func TestCheckReportsAllProblemsAndLeavesNothing(t *testing.T) {
 	// The packets of m0 to m1 are lost, the controller has no route to m1, the login to m2 hangs, and m3 refuses it.
 	machines[0].in(t, "ip neigh add 10.77.0.12 lladdr 02:00:00:00:00:01 dev eth0")
 	require.NoError(t, exec.Command("ip", "route", "add", "unreachable", "10.77.0.12").Run())
-	prependToFile(t, config, "Host m2\nConnectTimeout 1\n"+
+	prependToFile(t, config, "Host m2\n"+
 		fmt.Sprintf("ProxyCommand sh -c 'sleep 100; : %s'\nHost m3\nUser absent\n", sockets))
 
 	_, err = OpenBench(t.Context(), nil, 4, o)

@@ -102,7 +102,7 @@ func deployFollower(ctx context.Context, c *node.Cluster, f *followerdir.Followe
 	}
 	err = lookAtAll(ctx, all, o.Programs, func(m *machine) []string {
 		list := m.followerProblems(c, f, o)
-		return append(list, programProblems(ctx, c, m.program)...)
+		return append(list, m.programProblems(ctx, c, o)...)
 	})
 	if len(m.Problems) > 0 {
 		err = errors.New(strings.Join(m.Problems, "; "))

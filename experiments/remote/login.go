@@ -14,66 +14,80 @@ import (
 )
 
 const (
-	// loginTimeout keeps a refusal within ten seconds, including the three in which a command queries the cluster.
-	loginTimeout = 6 * time.Second
-	// inspectTimeout applies after the login, so that a slow or busy machine is not refused.
-	inspectTimeout = time.Minute
+	// greetingTimeout is how long ssh waits for a server's first line. It does not limit the authentication.
+	greetingTimeout = 10 * time.Second
+	// shortGreetingTimeout replaces it in a check. It keeps a refusal within ten seconds, including the three in which a
+	// command queries the cluster.
+	shortGreetingTimeout = 6 * time.Second
+	// inspectTimeout bounds a login and its script. By default, sshd allows two minutes for the login.
+	inspectTimeout = 3 * time.Minute
 )
 
 var errNoAnswer = errors.New("the machine did not answer in time (ConnectTimeout in your SSH configuration extends it)")
 
-// promptly calls f with a context that ends after loginTimeout or inspectTimeout, or after a longer ConnectTimeout of
-// the user.
+// promptly calls f, whose scripts fail early if the SSH server is silent. A slow login or machine has inspectTimeout.
 func (s *shell) promptly(ctx context.Context, f func(context.Context) error) error {
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	defer time.AfterFunc(loginTimeout, func() {
-		if sleep(ctx, s.connectTimeout(ctx)-loginTimeout); s.loggedIn.Load() {
-			sleep(ctx, inspectTimeout)
-		}
-		cancel(errNoAnswer)
-	}).Stop()
-	err := f(ctx)
-	if err != nil && ctx.Err() != nil {
-		return context.Cause(ctx)
+	if !s.loggedIn.Load() {
+		settings, _ := s.settings(ctx) // the login reports a faulty configuration
+		s.firstTimeout.Store(int64(firstTimeout(settings)))
 	}
-	return err
-}
-
-// silent maps destinations to the time at which tryLogin gave up. A resumed sweep identifies its machines just before
-// it checks them, and must not wait twice.
-var silent sync.Map
-
-// tryLogin calls f like promptly, and leaves a timeout for the next check to report.
-func (s *shell) tryLogin(ctx context.Context, f func(context.Context)) {
-	if err := s.promptly(ctx, func(ctx context.Context) error {
-		f(ctx)
-		return ctx.Err()
-	}); errors.Is(err, errNoAnswer) {
-		silent.Store(s.destination, time.Now())
-	}
-}
-
-// wasSilent reports, once, that tryLogin has just timed out.
-func (s *shell) wasSilent() bool {
-	at, ok := silent.LoadAndDelete(s.destination)
-	return ok && time.Since(at.(time.Time)) < loginTimeout
-}
-
-func sleep(ctx context.Context, d time.Duration) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
-}
-
-// connectTimeout returns the ConnectTimeout of the user's configuration, or 0.
-func (s *shell) connectTimeout(ctx context.Context) time.Duration {
-	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	ctx, cancel := context.WithTimeoutCause(ctx, s.connectTimeout()+inspectTimeout, errNoAnswer)
 	defer cancel()
-	settings, _ := s.settings(ctx)
-	seconds, _ := strconv.Atoi(settings["connecttimeout"])
-	return time.Duration(seconds) * time.Second
+	switch err := f(ctx); {
+	case err != nil && ctx.Err() != nil:
+		return context.Cause(ctx)
+	case err != nil && offline.MatchString(err.Error()) && strings.Contains(err.Error(), "timed out"):
+		return fmt.Errorf("%w: %s", errNoAnswer, strings.TrimPrefix(err.Error(), "ssh: "))
+	default:
+		return err
+	}
+}
+
+// firstTimeout returns the ConnectTimeout of a check's login. With a proxy, it includes the login to the jump host.
+func firstTimeout(settings map[string]string) time.Duration {
+	least := shortGreetingTimeout
+	if proxied(settings) {
+		least = greetingTimeout
+	}
+	seconds, _ := strconv.Atoi(settings["connecttimeout"]) // "none" by default
+	return max(least, time.Duration(seconds)*time.Second)
+}
+
+// connectTimeout returns the ConnectTimeout of the next login.
+func (s *shell) connectTimeout() time.Duration {
+	first := time.Duration(s.firstTimeout.Load())
+	if first == 0 || s.loggedIn.Load() {
+		return max(first, greetingTimeout)
+	}
+	return first
+}
+
+// failedLogins maps destinations to a failedLogin. A resumed sweep identifies its machines just before it checks them,
+// and must not wait twice.
+var failedLogins sync.Map
+
+type failedLogin struct {
+	at  time.Time
+	err error
+}
+
+// tryLogin calls f like promptly. If a machine is unreachable, and a second attempt would take too long, it leaves the
+// error for the next check to report.
+func (s *shell) tryLogin(ctx context.Context, f func(context.Context) error) {
+	begun := time.Now()
+	err := s.promptly(ctx, f)
+	if err != nil && offline.MatchString(err.Error()) && time.Since(begun) > shortGreetingTimeout-routeTimeout {
+		failedLogins.Store(s.destination, failedLogin{time.Now(), err})
+	}
+}
+
+// recentFailure returns, once, the error with which tryLogin has just failed.
+func (s *shell) recentFailure() error {
+	value, _ := failedLogins.LoadAndDelete(s.destination)
+	if failed, ok := value.(failedLogin); ok && time.Since(failed.at) < greetingTimeout {
+		return failed.err
+	}
+	return nil
 }
 
 // loginProblem describes a failed login and its remedy in one line. OpenSSH does not translate its messages.

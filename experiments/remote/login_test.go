@@ -5,9 +5,13 @@
 package remote
 
 import (
+	"context"
+	"errors"
 	"os"
 	"path/filepath"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -38,4 +42,35 @@ func TestOpenBenchNamesRefusedLogins(t *testing.T) {
 	o.Machines[0] = ""
 	_, err = OpenBench(t.Context(), nil, 2, o)
 	require.ErrorContains(t, err, "not a valid SSH destination")
+}
+
+func TestOnlyTheFirstDirectGreetingHasTheShortTimeout(t *testing.T) {
+	require.Equal(t, greetingTimeout, firstTimeout(map[string]string{"proxyjump": "gate"}))
+	require.Equal(t, time.Minute, firstTimeout(map[string]string{"connecttimeout": "60"}))
+	mockSSH(t, `exec sh -c "$3"`)
+	s := &shell{destination: "board"}
+	synctest.Test(t, func(t *testing.T) {
+		require.NoError(t, s.promptly(t.Context(), func(ctx context.Context) error {
+			require.Contains(t, s.command(ctx, "true").Args, "ConnectTimeout=6")
+			<-time.After(2 * time.Minute) // a slow login, in virtual time
+			_, err := s.run(ctx, "true", nil)
+			return err
+		}))
+	})
+	require.Contains(t, s.command(t.Context(), "true").Args, "ConnectTimeout=10")
+}
+
+func TestResumedSweepWaitsOnceForAnUnreachableMachine(t *testing.T) {
+	mockSSH(t, "echo second login >&2; exit 255")
+	o := Options{Machines: []string{"board"}, Say: t.Logf}
+	for _, message := range []string{"Could not resolve hostname", "connect to host board port 22: Connection timed out"} {
+		synctest.Test(t, func(t *testing.T) {
+			o.machineAt("board").tryLogin(t.Context(), func(context.Context) error {
+				<-time.After(5 * time.Second)
+				return errors.New(message)
+			})
+			require.Regexp(t, message+".*\n.*not tested", CheckBench(t.Context(), nil, 1, o))
+			require.ErrorContains(t, CheckBench(t.Context(), nil, 1, o), "second login")
+		})
+	}
 }

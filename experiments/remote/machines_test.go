@@ -128,7 +128,6 @@ chmod 755 /usr/local/bin/systemctl`)
 	}
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "known"), []byte(hosts.String()), 0o600))
 	fmt.Fprintf(&text, "Host *\n  User root\n  IdentityFile %s\n  IdentitiesOnly yes\n  UserKnownHostsFile %s\n", key, filepath.Join(dir, "known"))
-	text.WriteString("  ConnectTimeout 60\n") // for a busy test machine
 	config = filepath.Join(dir, "config")
 	require.NoError(t, os.WriteFile(config, []byte(text.String()), 0o600))
 	return list, config

@@ -12,24 +12,50 @@ import (
 	"path"
 	"path/filepath"
 	"strings"
+	"time"
 
+	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/experiments/node"
 )
 
+// versionTimeout bounds the trial run of an unknown binary.
+const versionTimeout = 3 * time.Second
+
 // programProblems reports a binary that is not a daemon, or that rejects the cluster's files, as an older release may.
-// The second check needs a binary that also runs on this machine.
-func programProblems(ctx context.Context, c *node.Cluster, program string) []string {
+// Both checks need a binary that also runs on this machine.
+func (m *machine) programProblems(ctx context.Context, c *node.Cluster, o *Options) []string {
+	program := m.program
 	if program == "" {
 		return nil
 	}
 	module := path.Dir(path.Clean(stockCommands))
 	if info, err := buildinfo.ReadFile(program); err != nil || !strings.Contains(info.String(), module) {
-		return []string{fmt.Sprintf("%s is not a build of %s; pass one with --program", program, node.DaemonName)}
+		if isOtherProgram(ctx, program) {
+			return []string{fmt.Sprintf("%s is not a build of %s; pass one with --program", program, node.DaemonName)}
+		}
+		o.Say("warning: %s: %s lacks the build information of %s; assuming a wrapper or a packed binary",
+			m.label(), program, node.DaemonName)
+		return nil
 	}
 	if err := tryLoading(ctx, c, program); err != nil {
 		return []string{err.Error()}
 	}
 	return nil
+}
+
+// isOtherProgram reports whether a binary rejects --version as a usage error, or answers with another name. Other
+// failures prove nothing, because a wrapper may work only on its machine.
+func isOtherProgram(ctx context.Context, program string) bool {
+	program, err := filepath.Abs(program)
+	if err != nil {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, versionTimeout)
+	defer cancel()
+	cmd := exec.CommandContext(ctx, program, "--version")
+	cmd.Args[0], cmd.WaitDelay = node.DaemonName, time.Second
+	out, err := cmd.Output()
+	return cmd.ProcessState.ExitCode() == exit.Usage || err == nil && !bytes.Contains(out, []byte("edgebft"))
 }
 
 // tryLoading runs a daemon without a key. The daemon reads the cluster's files, and exits before it opens any socket or

@@ -83,7 +83,7 @@ func (k *replicaCheck) fileProblems(ctx context.Context, m *machine) []string {
 	m.program, _ = programFor(f.Processor, k.o.Programs) // lookAtAll reports the error
 	list := nodeFileProblems(c, deploy.ReplicaName(m.Replica), int64(m.Replica))
 	if list == nil {
-		list = programProblems(ctx, c, m.program)
+		list = m.programProblems(ctx, c, k.o)
 	}
 	if generates, _ := generatesKeys(c, k.o); generates && !f.Data { // the error is that node file's problem
 		return list

@@ -42,9 +42,15 @@ type sensors struct {
 func (s *sensors) sample(ctx context.Context, m *machine) {
 	ctx, cancel := context.WithTimeout(ctx, sensorTimeout)
 	defer cancel()
-	if out, err := m.run(ctx, sensorsScript, nil); err == nil {
+	_ = s.read(ctx, m)
+}
+
+func (s *sensors) read(ctx context.Context, m *machine) error {
+	out, err := m.run(ctx, sensorsScript, nil)
+	if err == nil {
 		s.add(out)
 	}
+	return err
 }
 
 // add merges one output of sensorsScript.
@@ -131,7 +137,7 @@ func Identify(ctx context.Context, c *node.Cluster, n int, o Options) (found []r
 		}
 		var group sync.WaitGroup
 		for i, m := range all {
-			group.Go(func() { m.tryLogin(ctx, func(ctx context.Context) { list[i].sample(ctx, m) }) })
+			group.Go(func() { m.tryLogin(ctx, func(ctx context.Context) error { return list[i].read(ctx, m) }) })
 		}
 		group.Wait()
 		if err := errors.Join(disconnect(), ctx.Err()); err != nil {

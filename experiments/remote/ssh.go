@@ -33,13 +33,18 @@ type shell struct {
 	traffic sync.RWMutex
 	// loggedIn is set once a script has started.
 	loggedIn atomic.Bool
+	// firstTimeout is the time.Duration that promptly has chosen for the first login, or 0.
+	firstTimeout atomic.Int64
 }
+
+// sshFailed is the exit code of ssh for its own errors.
+const sshFailed = 255
 
 // batchOptions override the settings that are meant for interactive logins. Older clients lack some of them.
 var batchOptions = []string{
 	"IgnoreUnknown=*", "BatchMode=yes", "RemoteCommand=none", "ClearAllForwardings=yes", "ForwardX11=no",
 	"PermitLocalCommand=no", "SessionType=default", "StdinNull=no", "ForkAfterAuthentication=no", "LogLevel=INFO",
-	"VisualHostKey=no", "ConnectTimeout=10", "ControlMaster=auto", "ControlPersist=60",
+	"VisualHostKey=no", "ControlMaster=auto", "ControlPersist=60",
 }
 
 // ssh returns a call of ssh for the machine. Cancelling it also ends a ProxyCommand or the login to a jump host.
@@ -58,6 +63,7 @@ func (s *shell) command(ctx context.Context, script string, args ...string) *exe
 	options := []string{
 		"-T", "-o", fmt.Sprint("ServerAliveInterval=", cmp.Or(s.keepalive, 15)),
 		"-o", "ControlPath=" + cmp.Or(s.control, "none"),
+		"-o", fmt.Sprint("ConnectTimeout=", int(s.connectTimeout().Seconds())),
 	}
 	for _, option := range batchOptions {
 		options = append(options, "-o", option)
@@ -86,6 +92,9 @@ func (s *shell) run(ctx context.Context, script string, in io.Reader, args ...st
 	err := <-done
 	if ctx.Err() != nil {
 		return "", ctx.Err()
+	}
+	if cmd.ProcessState.ExitCode() == sshFailed && !s.loggedIn.Load() {
+		_ = kill() // ssh leaves its proxy running after a timeout
 	}
 	if text := errorText(&stderr); err != nil && text != "" {
 		err = errors.New(text)

@@ -30,6 +30,10 @@ func (s *shell) settings(ctx context.Context) (map[string]string, error) {
 	return settings, nil
 }
 
+func proxied(settings map[string]string) bool {
+	return settings["proxyjump"] != "" || settings["proxycommand"] != ""
+}
+
 // hostName returns the host that ssh connects to.
 func (s *shell) hostName(ctx context.Context) (string, error) {
 	settings, err := s.settings(ctx)

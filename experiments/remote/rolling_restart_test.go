@@ -1,0 +1,65 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build linux
+
+package remote
+
+import (
+	"fmt"
+	"os"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/experiments/deploy"
+	"github.com/edgebft/edgebft/experiments/node"
+	"github.com/edgebft/edgebft/experiments/run"
+)
+
+// mockRollout returns four replicas that tolerate one fault. All scripts fail on the machine named "failing".
+func mockRollout(t *testing.T) *rollout {
+	mockSSH(t, `[ "$2" != failing ]`)
+	var hosts []*testMachine
+	for i := range 4 {
+		hosts = append(hosts, &testMachine{name: fmt.Sprint("m", i), address: fmt.Sprint("127.0.0.", i+2)})
+	}
+	dir, o, _ := inventory(t, hosts, "", "f=1")
+	c, err := deploy.Open(dir, run.Catalog())
+	require.NoError(t, err)
+	all, err := machines(c.Cluster, &o)
+	require.NoError(t, err)
+	for _, m := range all {
+		m.Found = new(Found)
+	}
+	return &rollout{c.Cluster, all, &o}
+}
+
+func TestRestartNeedsASpareReplicaWhileAQuorumServes(t *testing.T) {
+	r, ctx := mockRollout(t), t.Context()
+	r.all[0].ready, r.all[1].ready = true, true
+	require.False(t, r.mayBeServing(ctx))
+	without := &rollout{r.c, r.all[:3], r.o}
+	require.True(t, without.mayBeServing(ctx), "the excluded member may complete the quorum")
+	require.ErrorIs(t, without.awaitOthers(ctx, r.all[0]), errNoSpareReplica)
+
+	r.all[2].Found.Active = true
+	require.True(t, r.mayBeServing(ctx), "the third replica becomes ready")
+	require.NoError(t, r.awaitOthers(ctx, r.all[0]))
+	r.all[3].destination = "failing"
+	require.ErrorContains(t, r.awaitOthers(ctx, r.all[0]), "replica 3 has not caught up")
+	require.NoError(t, r.awaitOthers(ctx, r.all[3]))
+}
+
+func TestBlankMemberNeverStartsAsFresh(t *testing.T) {
+	r := mockRollout(t)
+	require.NoError(t, dropStaleMarkers(r.c, r.all))
+	require.True(t, markedFresh(r.c, 2))
+	r.all[0].hasRun = true
+	require.NoError(t, dropStaleMarkers(r.c, r.all))
+	require.False(t, markedFresh(r.c, 2))
+
+	require.NoError(t, os.Remove(r.c.Path("replica-2/"+node.SeedFile)))
+	files, err := r.all[2].files(r.c)
+	require.NoError(t, err)
+	require.Regexp(t, `is blank.*member replace \S+ 2 --machines m2`, r.all[2].checkCredentials(r.c, files, nil, r.o))
+}
