@@ -16,7 +16,7 @@ import (
 )
 
 func TestObserveMarksThrottledRuns(t *testing.T) {
-	mockSSH(t, `exec sh -c "$3 $BOARD"`)
+	mockSSH(t, `exec sh -c "$(printf %s "$3" | sed 's/set --/& "$BOARD"/')"`)
 	const (
 		firmware = "sys/devices/platform/soc/soc:firmware/get_throttled"
 		events   = "sys/devices/system/cpu/cpu0/thermal_throttle/core_throttle_count"
