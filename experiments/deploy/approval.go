@@ -85,7 +85,7 @@ func (c *Cluster) approvalsOf(p *Proposal) ([]epoch.Approval, error) {
 		if err := p.Write(path); err != nil {
 			return nil, err
 		}
-		return nil, exit.Errorf(exit.Usage, "%s. Have the administrators sign it in turn, then rerun this command. To sign: edgebft cluster admin approve %s --key SECRET", lacks, path)
+		return nil, exit.Errorf(exit.Usage, "%s. Have the administrators sign it in turn, then rerun this command. To sign: edgebft cluster admin approve %s --key KEY_FILE", lacks, path)
 	}
 	return p.approvals(p.Present), nil
 }

@@ -99,8 +99,8 @@ func (c *check) loginProblem(m *machine, err error) string {
 		remedy = "Install the OpenSSH client"
 	case strings.Contains(text, "IDENTIFICATION HAS CHANGED") && strings.Contains(text, "verification failed"):
 		text = "the host key has changed"
-		remedy = "If the machine was reinstalled, remove the old key with ssh-keygen -R, as this command explains, " +
-			"and log in once: ssh " + m.Destination
+		remedy = "If the machine was reinstalled, remove the old key with the ssh-keygen -R command that \"ssh " +
+			m.Destination + "\" prints, and log in once"
 	case strings.Contains(text, "Host key verification failed"):
 		remedy = "Log in once to verify and accept the host key: ssh " + m.Destination
 	case offline.MatchString(text) && c.remedy != nil:
@@ -123,8 +123,8 @@ func (c *check) inCluster() *check {
 		case m.joins:
 			return "Check the address and that the machine is on"
 		}
-		return fmt.Sprintf("Check the address; edgebft cluster member move corrects it. "+
-			"If the machine is lost, skip it: --exclude %d", m.Replica)
+		return fmt.Sprintf("Check the address and that the machine is on; edgebft cluster member move corrects an "+
+			"address. If the machine is lost, skip it: --exclude %d", m.Replica)
 	}
 	return c
 }

@@ -212,6 +212,10 @@ func (m *machine) installPortal(ctx context.Context, c *node.Cluster, o *Options
 	if err != nil {
 		return err
 	}
+	if note := listenNote(string(flags)); note != "" && !cluster.HasScenarioPortals(c) {
+		o.Say("%s: %s; to serve other machines, set --listen :PORT in %s and deploy again",
+			m.label(), note, filepath.Join(own, flagsFile))
+	}
 	var files []file
 	for _, name := range c.Files() {
 		files = append(files, file{path: portalStateDir + "/" + name, from: c.Path(name), large: name == c.Restored.File})

@@ -95,11 +95,17 @@ func (m *machine) routeProblems(ctx context.Context, addresses []string) []strin
 	return []string{"the machine cannot reach " + withRouteRemedy(m.Found.Unreachable)}
 }
 
+const unknownHost = "unknown host"
+
 func withRouteRemedy(failures []string) string {
 	text := strings.Join(failures, ", ") +
 		"; check the addresses, the firewalls, and that the access point does not isolate its clients"
 	if strings.Contains(text, ".local:") {
 		text += ". mDNS does not cross routers; in another subnet, add the name to /etc/hosts"
+	}
+	if strings.Contains(text, unknownHost) {
+		text += ". Every machine must resolve the name, so an SSH alias is not enough; " +
+			"edgebft cluster member move changes a member's address"
 	}
 	return text
 }
@@ -161,7 +167,7 @@ func dialFailures(out string) (list []string) {
 		case strings.HasSuffix(strings.TrimSuffix(host, "."), ".local"):
 			continue // the daemon resolves mDNS names even if the machine's C library does not
 		default:
-			reason = "unknown host"
+			reason = unknownHost
 		}
 		list = append(list, net.JoinHostPort(host, port)+" "+reason)
 	}

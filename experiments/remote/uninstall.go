@@ -61,7 +61,7 @@ func Uninstall(ctx context.Context, c *node.Cluster, o UninstallOptions) (list [
 	}
 	defer func() { err = errors.Join(err, disconnect()) }()
 	if err := lookAtAll(ctx, all, nil, func(m *machine) []string { return m.Found.rootProblem() }); err != nil {
-		return nil, fmt.Errorf("%w\nTo skip a machine, name the other hosts", err)
+		return nil, fmt.Errorf("%w\nTo skip a machine, name the other hosts with --hosts", err)
 	}
 	all = slices.DeleteFunc(slices.Clone(all), func(m *machine) bool {
 		if m.Offline {

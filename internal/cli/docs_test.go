@@ -264,7 +264,7 @@ figures: [{kind: tput-latency}]
 				args = append(args[:i+1], "pbft-hasty") // found at once
 			}
 		case "sim":
-			if long := []string{"gossip", "gateways", "faults=", "--mode local", "--n 128 ", "--n 1000 ", "--topology lte-m ", "worst-attack"}; slices.ContainsFunc(long, func(s string) bool { return strings.Contains(call, s) }) {
+			if long := []string{"gossip", "gateways", "faults=", "--mode local", "--machines", "--n 128 ", "--n 1000 ", "--topology lte-m ", "worst-attack"}; slices.ContainsFunc(long, func(s string) bool { return strings.Contains(call, s) }) {
 				args = append(args, "--dry-run")
 			}
 		case "plot", "report", "compare", "replay", "trace", "nines", "list", "schema", "evidence", "version", "--version":

@@ -36,6 +36,19 @@ func TestEmptyFiltersAreAccepted(t *testing.T) {
 	}
 }
 
+func TestUserDoesNotConsumeAFlag(t *testing.T) {
+	for _, command := range []string{"cluster deploy edge", "cluster member replace edge 2", "sweep marketplace"} {
+		flags := parseLine(t, "edgebft "+command+" --user --dry-run").Flags()
+		require.ErrorContains(t, checkListFlags(flags, io.Discard), "--user has no value before --dry-run")
+	}
+}
+
+func TestEmptyGenesisGetsAWarning(t *testing.T) {
+	var stderr strings.Builder
+	require.NoError(t, checkListFlags(parseLine(t, "edgebft cluster init edge --genesis=").Flags(), &stderr))
+	require.Contains(t, stderr.String(), "--genesis is empty")
+}
+
 func TestHostNamedLikeAFileGetsAWarning(t *testing.T) {
 	t.Chdir(t.TempDir())
 	require.NoError(t, os.WriteFile("hosts", nil, 0o644))

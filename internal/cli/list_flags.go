@@ -5,20 +5,27 @@ package cli
 import (
 	"fmt"
 	"io"
+	"strings"
 
 	"github.com/spf13/pflag"
 
 	"github.com/edgebft/edgebft/internal/format/hostlist"
 )
 
-// checkListFlags rejects an empty value, usually an unset shell variable, where it would select another mode. It warns
-// of a host that was probably meant as a file.
+// checkListFlags rejects an empty value, usually an unset shell variable, where it would select another mode, and a
+// flag that took the place of an SSH user. It warns of an empty genesis, and of a host probably meant as a file.
 func checkListFlags(flags *pflag.FlagSet, stderr io.Writer) (err error) {
 	flags.Visit(func(f *pflag.Flag) {
 		value := f.Value.String()
 		namesMachines := f.Name == "cluster" && flags.Lookup("machines") != nil
 		if value == "" && namesMachines {
 			err = fmt.Errorf("--%s is empty; pass a value, or omit the flag", f.Name)
+		}
+		if f.Name == "user" && flags.Lookup("ssh-config") != nil && strings.HasPrefix(value, "-") {
+			err = fmt.Errorf("--user has no value before %s; pass the SSH user, or omit the flag", value)
+		}
+		if f.Name == "genesis" && value == "" {
+			fmt.Fprintln(stderr, "warning: --genesis is empty; without a genesis file, anyone can derive the account keys")
 		}
 		if _, ok := f.Value.(*hostsFlag); ok && hostlist.ShadowsFile(value) {
 			fmt.Fprintf(stderr, "warning: --%s %s names a host; to read the file, write ./%[2]s\n", f.Name, value)

@@ -78,6 +78,9 @@ func parse(value, noun string, format func(host) (string, error)) ([]string, err
 	list := make([]string, len(hosts))
 	for i, h := range hosts {
 		if list[i], err = format(h); err != nil {
+			if m := groupSuffix.FindStringSubmatch(value); m != nil && h.name == value && exists(m[1]) {
+				err = fmt.Errorf("to read the inventory, write ./%s", value)
+			}
 			return nil, h.line.wrap(fmt.Errorf("%q is not a valid %s: %w", h.name, noun, err))
 		}
 	}

@@ -104,3 +104,10 @@ func TestFilesCannotPassShellCharactersToSSH(t *testing.T) {
 		require.ErrorContains(t, err, "shell character", text)
 	}
 }
+
+func TestInventoryGroupWithoutPathNamesTheRemedy(t *testing.T) {
+	t.Chdir(t.TempDir())
+	require.NoError(t, os.WriteFile("inventory", []byte("[boards]\npi1\n"), 0o600))
+	_, err := Destinations("inventory:boards")
+	require.ErrorContains(t, err, "write ./inventory:boards")
+}
