@@ -43,6 +43,13 @@ func TestUserDoesNotConsumeAFlag(t *testing.T) {
 	}
 }
 
+func TestNoFlagConsumesDryRun(t *testing.T) {
+	for _, command := range []string{"sweep marketplace --out", "sweep marketplace --only", "cluster deploy edge --program"} {
+		flags := parseLine(t, "edgebft "+command+" --dry-run").Flags()
+		require.ErrorContains(t, checkListFlags(flags, io.Discard), "has no value before --dry-run", command)
+	}
+}
+
 func TestEmptyGenesisGetsAWarning(t *testing.T) {
 	var stderr strings.Builder
 	require.NoError(t, checkListFlags(parseLine(t, "edgebft cluster init edge --genesis=").Flags(), &stderr))

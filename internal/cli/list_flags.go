@@ -13,13 +13,16 @@ import (
 )
 
 // checkListFlags rejects an empty value, usually an unset shell variable, where it would select another mode, and a
-// flag that took the place of an SSH user. It warns of an empty genesis, and of a host probably meant as a file.
+// flag that took the place of a value. It warns of an empty genesis, and of a host probably meant as a file.
 func checkListFlags(flags *pflag.FlagSet, stderr io.Writer) (err error) {
 	flags.Visit(func(f *pflag.Flag) {
 		value := f.Value.String()
 		namesMachines := f.Name == "cluster" && flags.Lookup("machines") != nil
 		if value == "" && namesMachines {
 			err = fmt.Errorf("--%s is empty; pass a value, or omit the flag", f.Name)
+		}
+		if strings.Trim(value, "[]") == "--dry-run" && flags.Lookup("dry-run") != nil {
+			err = fmt.Errorf("--%s has no value before --dry-run; pass a value, or omit the flag", f.Name)
 		}
 		if f.Name == "user" && flags.Lookup("ssh-config") != nil && strings.HasPrefix(value, "-") {
 			err = fmt.Errorf("--user has no value before %s; pass the SSH user, or omit the flag", value)
