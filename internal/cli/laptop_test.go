@@ -44,7 +44,7 @@ func TestUserDoesNotConsumeAFlag(t *testing.T) {
 }
 
 func TestNoFlagConsumesDryRun(t *testing.T) {
-	for _, command := range []string{"sweep marketplace --out", "sweep marketplace --only", "cluster deploy edge --program"} {
+	for _, command := range []string{"sweep stress --results", "sweep stress --only", "cluster deploy edge --program"} {
 		flags := parseLine(t, "edgebft "+command+" --dry-run").Flags()
 		require.ErrorContains(t, checkListFlags(flags, io.Discard), "has no value before --dry-run", command)
 	}

@@ -141,7 +141,7 @@ func (r *reader) localize(line string) string {
 	} else if strings.HasPrefix(line, "edgebft ") {
 		flags := parseLine(r.T, line).Flags()
 		for _, name := range []string{"listen", "mqtt"} {
-			if flags.Lookup(name) != nil {
+			if flags.Lookup(name) != nil && !strings.Contains(line, " portal device ") { // it has no default port
 				line += " --" + name + " 127.0.0.1:0"
 			}
 		}

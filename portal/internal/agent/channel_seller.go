@@ -85,7 +85,7 @@ func openSeller(d *Device) (s *seller, err error) {
 		tunnels: paywall.NewTunnels(), tunnelRate: rate.NewLimiter(tunnelsPerSecond, tunnelsPerSecond),
 	}
 	s.view = lastseen.New(s.client, s.scheme.Public(d.Key), callsDir(d.Promises), s.log)
-	if _, err := os.Stat(d.Promises); errors.Is(err, fs.ErrNotExist) { // connect creates it
+	if _, err := os.Stat(d.Promises); !d.tradesDirectly() || errors.Is(err, fs.ErrNotExist) { // connect opens it
 		return s, nil
 	}
 	return s, s.openFile()
