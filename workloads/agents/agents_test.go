@@ -22,7 +22,7 @@ func clockMessage(k, ts uint64) []byte {
 
 func seedOf(i int) [32]byte { return [32]byte{byte(i + 1)} }
 
-// bank is a ledger that knows nothing but time.
+// bank is a fake ledger whose only state is its time.
 type bank struct {
 	t        require.TestingT
 	f        int
@@ -94,19 +94,19 @@ func (b *bank) apply(at protocols.Time, op []byte) Verdict {
 	return Applied
 }
 
-// client is a protocol client that takes a while.
+// client is a fake protocol client with a fixed latency.
 type client struct {
 	env  protocols.Env
 	bank *bank
 	net  *net
 	open int
-	// last is the result of the operation that is open.
+	// last is the result of the operation in flight.
 	last []byte
 }
 
 func (c *client) Start(env protocols.Env, _ protocols.Boot) { c.env = env.Sub("inner") }
 func (c *client) Receive(*protocols.Envelope, protocols.Message, protocols.Verdicts) {
-	panic("nothing is for me")
+	panic("the inner client expects no messages")
 }
 
 func (c *client) Invoke(id uint64, op []byte) {
@@ -137,7 +137,7 @@ type cluster struct {
 	bank   *bank
 	clocks []*host
 	coll   *host
-	// signed[i] is what clock i said for each tick, over all of its lives.
+	// signed[i] is the reading that clock i signed for each tick, across all its incarnations.
 	signed     []map[uint64]uint64
 	signatures int
 }
@@ -204,7 +204,7 @@ func (c *cluster) startAll() {
 	c.coll.start(protocols.Fresh)
 }
 
-func none(int) time.Duration { return 0 }
+func noSkew(int) time.Duration { return 0 }
 
 func TestTicksComeOncePerPeriod(t *testing.T) {
 	withBothClocks(t, func(t *testing.T, newCluster clusterConstructor) {
@@ -227,7 +227,7 @@ func TestTicksComeOncePerPeriod(t *testing.T) {
 
 func TestTimeSurvivesLossAndCrashedClocks(t *testing.T) {
 	withBothClocks(t, func(t *testing.T, newCluster clusterConstructor) {
-		c := newCluster(t, 2, 2, 100*time.Millisecond, none)
+		c := newCluster(t, 2, 2, 100*time.Millisecond, noSkew)
 		c.loss = 30
 		c.startAll()
 		c.clocks[0].crash()
@@ -243,25 +243,25 @@ func TestTimeSurvivesLossAndCrashedClocks(t *testing.T) {
 
 func TestTooFewClocksStopTime(t *testing.T) {
 	withBothClocks(t, func(t *testing.T, newCluster clusterConstructor) {
-		c := newCluster(t, 3, 1, 100*time.Millisecond, none)
+		c := newCluster(t, 3, 1, 100*time.Millisecond, noSkew)
 		c.startAll()
 		c.play(time.Second)
 		c.clocks[0].crash()
 		c.clocks[1].crash()
-		c.play(time.Second + 50*time.Millisecond) // what is under way ends
+		c.play(time.Second + 50*time.Millisecond) // let the tick in flight complete
 		at := c.bank.tick
 		c.play(5 * time.Second)
 		require.LessOrEqual(t, c.bank.tick, at+1)
 		c.clocks[1].start(protocols.Recovered)
 		c.play(6 * time.Second)
-		require.Greater(t, c.bank.tick, at+5, "and one that recovers starts it again")
+		require.Greater(t, c.bank.tick, at+5, "time resumes when a clock recovers")
 	})
 }
 
-func TestCollectorRestartsFromNothing(t *testing.T) {
+func TestCollectorResumesAfterRestartOrDiskLoss(t *testing.T) {
 	withBothClocks(t, func(t *testing.T, newCluster clusterConstructor) {
 		for _, kind := range []protocols.BootKind{protocols.Recovered, protocols.Wiped} {
-			c := newCluster(t, 4, 1, 100*time.Millisecond, none)
+			c := newCluster(t, 4, 1, 100*time.Millisecond, noSkew)
 			c.startAll()
 			for s := 1; s <= 5; s++ {
 				c.play(time.Duration(s)*4*time.Second + 3*time.Millisecond)
@@ -270,14 +270,14 @@ func TestCollectorRestartsFromNothing(t *testing.T) {
 				c.coll.start(kind)
 			}
 			c.play(24 * time.Second)
-			require.Greater(t, c.bank.tick, uint64(200), "more ticks than the clocks remember")
+			require.Greater(t, c.bank.tick, uint64(200), "more ticks than the clocks retain")
 			require.Zero(t, c.bank.verdicts[NotAhead])
 			require.Zero(t, c.bank.verdicts[Early])
 		}
 	})
 }
 
-func TestSlowClocksAnswerWhenTheyMay(t *testing.T) {
+func TestSlowClocksWaitUntilTheyPassLedgerTime(t *testing.T) {
 	withBothClocks(t, func(t *testing.T, newCluster clusterConstructor) {
 		// Half of the clocks are a second ahead: no reading may waste a tick.
 		c := newCluster(t, 5, 1, 100*time.Millisecond, func(i int) time.Duration { return time.Duration(i%2) * time.Second })
@@ -290,7 +290,7 @@ func TestSlowClocksAnswerWhenTheyMay(t *testing.T) {
 
 func TestTwoCollectorsShareTheClock(t *testing.T) {
 	withBothClocks(t, func(t *testing.T, newCluster clusterConstructor) {
-		c := newCluster(t, 6, 1, 100*time.Millisecond, none)
+		c := newCluster(t, 6, 1, 100*time.Millisecond, noSkew)
 		c.startAll()
 		second := c.hosts[collectorID+1]
 		c.play(3 * time.Second)
@@ -305,7 +305,7 @@ func TestTwoCollectorsShareTheClock(t *testing.T) {
 }
 
 func TestForeignOperationsPassThrough(t *testing.T) {
-	c := newCluster(t, 7, 1, 20*time.Millisecond, none)
+	c := newCluster(t, 7, 1, 20*time.Millisecond, noSkew)
 	var done []uint64
 	c.coll.complete = func(r protocols.Completion) {
 		require.Equal(t, "foreign", string(r.Result))
@@ -321,8 +321,8 @@ func TestForeignOperationsPassThrough(t *testing.T) {
 	require.Greater(t, c.bank.tick, uint64(20))
 }
 
-func TestStrangersGetNoAnswer(t *testing.T) {
-	c := newCluster(t, 8, 1, time.Second, none)
+func TestClockIgnoresUnknownCollectors(t *testing.T) {
+	c := newCluster(t, 8, 1, time.Second, noSkew)
 	c.startAll()
 	c.play(100 * time.Millisecond)
 	before := c.sent[TagClockReport]
@@ -336,7 +336,7 @@ func TestStrangersGetNoAnswer(t *testing.T) {
 }
 
 func TestForgedReportsDoNotCount(t *testing.T) {
-	c := newCluster(t, 9, 1, 100*time.Millisecond, none)
+	c := newCluster(t, 9, 1, 100*time.Millisecond, noSkew)
 	c.startAll()
 	c.clocks[0].crash()
 	c.clocks[1].crash()
@@ -351,14 +351,14 @@ func TestForgedReportsDoNotCount(t *testing.T) {
 	require.Zero(t, c.bank.tick)
 }
 
-func TestAWipedClockStaysSilentForWhatItMayHaveSigned(t *testing.T) {
-	c := newClusterWithoutViews(t, 10, 1, 100*time.Millisecond, none)
+func TestWipedClockSkipsTicksItMayHaveSigned(t *testing.T) {
+	c := newClusterWithoutViews(t, 10, 1, 100*time.Millisecond, noSkew)
 	c.startAll()
 	c.play(950 * time.Millisecond)
 	c.clocks[2].crash()
 	c.clocks[2].start(protocols.Wiped)
 	c.clocks[2].crash()
-	c.clocks[2].start(protocols.Recovered) // it forgets neither that it forgot
+	c.clocks[2].start(protocols.Recovered) // the wiped flag survives a restart
 	c.play(3 * time.Second)
 	missing := 0
 	for k := uint64(1); k < c.bank.tick; k++ {
@@ -369,9 +369,8 @@ func TestAWipedClockStaysSilentForWhatItMayHaveSigned(t *testing.T) {
 	require.InDelta(t, 2, missing, 1)
 }
 
-// Random schedules of loss, crashes with and without disk, skew and collector
-// restarts: no clock without a view contradicts itself, time only grows,
-// and it goes on once the network is calm.
+// Under random schedules of message loss, crashes with and without disk loss, skew and collector restarts, a clock
+// without a view never equivocates, and time is monotonic and resumes after GST.
 func TestRandomSchedules(t *testing.T) {
 	withBothClocks(t, func(t *testing.T, newCluster clusterConstructor) {
 		for seed := range testenv.Size[uint64](10, 60) {
@@ -459,23 +458,24 @@ func FuzzDecode(f *testing.F) {
 	})
 }
 
-// After a power cut clocks and collector begin anew, where the ledger has had a hundred thousand ticks. Time goes on within seconds.
-func TestTimeGoesOnAfterEverybodyStartedAnew(t *testing.T) {
+// After a power cut, the clocks and the collector restart without state while the ledger is at tick 100,000. Time
+// resumes within seconds.
+func TestTimeResumesAfterAllAgentsLoseTheirState(t *testing.T) {
 	withBothClocks(t, func(t *testing.T, newCluster clusterConstructor) {
-		c := newCluster(t, 1, 1, time.Second, none)
+		c := newCluster(t, 1, 1, time.Second, noSkew)
 		c.bank.tick = 100_000
 		c.startAll()
 		c.play(10 * time.Second)
 		require.Greater(t, c.bank.tick, uint64(100_004))
-		require.LessOrEqual(t, c.bank.verdicts[Passed], behind)
+		require.LessOrEqual(t, c.bank.verdicts[Passed], maxPassedTicks)
 	})
 }
 
-// So it does where the ledger cannot be asked how far it is.
-func TestTheLastTickIsSearchedFor(t *testing.T) {
+// Time also resumes if the ledger has no Ask operation.
+func TestCollectorFindsLastTickByProbing(t *testing.T) {
 	withBothClocks(t, func(t *testing.T, newCluster clusterConstructor) {
 		for _, last := range []uint64{3, 4, 5, 6, 7, 12, 13, 100_000} {
-			c := newCluster(t, 1, 1, time.Second, none)
+			c := newCluster(t, 1, 1, time.Second, noSkew)
 			asking := c.coll.build
 			c.coll.build = func() protocols.Node {
 				k := asking().(*Collector)

@@ -8,13 +8,12 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Memory is how many of its last reports a clock without a view can repeat.
+// Memory is the number of recent reports that a clock without a view retains and can resend.
 const Memory = 16
 
 // ClockConfig configures the clock of one replica.
 type ClockConfig struct {
-	// Seed is the seed of the replica's application key, Scheme what it signs
-	// with.
+	// Seed is the seed of the replica's application key, and Scheme is its signature scheme.
 	Seed   [32]byte
 	Scheme protocols.AppScheme
 	Ledger Ledger
@@ -36,18 +35,18 @@ type Clock struct {
 	cfg   ClockConfig
 	env   protocols.Env
 	wiped bool
-	// floor: ticks up to it are not signed any more.
+	// floor is the highest tick that the clock no longer signs.
 	floor  uint64
-	signed []ClockReport // the last ones, ascending by tick
-	// waits holds at most one request per collector whose time has not come.
-	waits []wait
+	signed []ClockReport // the most recent reports, in ascending order of tick
+	// waits holds, for each collector, at most one request that cannot be answered yet.
+	waits []pendingRequest
 
 	// With a view, the latest reading and the time of its signature replace wiped, floor and signed.
 	reading ClockReport
 	readAt  protocols.Time
 }
 
-type wait struct {
+type pendingRequest struct {
 	request ClockRequest
 	timer   protocols.TimerID
 	polls   int
@@ -57,7 +56,7 @@ var _ protocols.Node = (*Clock)(nil)
 
 // NewClock returns the clock of one replica.
 func NewClock(cfg ClockConfig) *Clock {
-	return &Clock{cfg: cfg, waits: make([]wait, len(cfg.Collectors))}
+	return &Clock{cfg: cfg, waits: make([]pendingRequest, len(cfg.Collectors))}
 }
 
 // Start implements protocols.Node.
@@ -114,7 +113,7 @@ func (c *Clock) Timeout(t protocols.Timer) {
 func (c *Clock) answer(collector int, r ClockRequest) {
 	w := &c.waits[collector]
 	c.env.CancelTimer(w.timer)
-	*w = wait{}
+	*w = pendingRequest{}
 	to := c.cfg.Collectors[collector]
 	if n := len(c.signed); n > 0 && r.Tick <= c.signed[n-1].Tick {
 		for i := range c.signed[:n-1] {
@@ -138,7 +137,7 @@ func (c *Clock) answer(collector int, r ClockRequest) {
 			return
 		}
 		past := int64(r.After+1)*int64(time.Millisecond) - clock
-		*w = wait{request: r, timer: c.env.SetTimer(time.Duration(max(past, 1)), 0, uint64(collector))}
+		*w = pendingRequest{request: r, timer: c.env.SetTimer(time.Duration(max(past, 1)), 0, uint64(collector))}
 		return
 	}
 	c.sign(r.Tick, uint64(now))

@@ -5,7 +5,7 @@ package agents
 import "time"
 
 const (
-	// readingReuse is for how long a clock repeats a reading. It bounds the signatures that requests can cause.
+	// readingReuse is how long a clock reuses a reading. It bounds the number of signatures that requests can cause.
 	readingReuse = 50 * time.Millisecond
 	// A request that is ahead of the ledger or the wall clock is reconsidered every viewPoll, at most maxViewPolls times.
 	// By then, its collector has repeated it.
@@ -23,7 +23,7 @@ func (c *Clock) onRequest(collector int, r ClockRequest, p *Position) {
 	}
 	w := &c.waits[collector]
 	c.env.CancelTimer(w.timer)
-	*w = wait{request: r}
+	*w = pendingRequest{request: r}
 	c.reportNextTick(collector, p)
 }
 

@@ -16,7 +16,7 @@ func (h *host) request(tick uint64) {
 }
 
 func TestFloodCausesFewSignaturesAndNoWrites(t *testing.T) {
-	c := newCluster(t, 1, 1, time.Second, none)
+	c := newCluster(t, 1, 1, time.Second, noSkew)
 	c.startAll()
 	c.coll.crash()
 	for i := range uint64(1000) {
@@ -30,7 +30,7 @@ func TestFloodCausesFewSignaturesAndNoWrites(t *testing.T) {
 }
 
 func TestUpgradeOfAQuorumHealsPoisonedClocks(t *testing.T) {
-	c := newClusterWithoutViews(t, 1, 1, time.Second, none)
+	c := newClusterWithoutViews(t, 1, 1, time.Second, noSkew)
 	c.startAll()
 	c.play(2500 * time.Millisecond)
 	for _, h := range c.clocks {
@@ -48,7 +48,7 @@ func TestUpgradeOfAQuorumHealsPoisonedClocks(t *testing.T) {
 }
 
 func TestTimeRunsDuringARollingUpgrade(t *testing.T) {
-	c := newClusterWithoutViews(t, 1, 1, time.Second, none)
+	c := newClusterWithoutViews(t, 1, 1, time.Second, noSkew)
 	c.startAll()
 	for i, h := range c.clocks {
 		h.crash()
@@ -74,7 +74,7 @@ func TestCollectorRecoversFromWrongViews(t *testing.T) {
 		"restored ledger":        func(b *bank) { b.tick = 2; b.publish() },
 	} {
 		for _, canAsk := range []bool{true, false} {
-			c := newCluster(t, 1, 1, time.Second, none)
+			c := newCluster(t, 1, 1, time.Second, noSkew)
 			if c.startAll(); !canAsk {
 				c.coll.node.(*Collector).cfg.Ledger.Ask = nil
 			}
@@ -87,7 +87,7 @@ func TestCollectorRecoversFromWrongViews(t *testing.T) {
 }
 
 func TestStatusShowsWhyTimeStandsStill(t *testing.T) {
-	c := newCluster(t, 1, 1, time.Second, none)
+	c := newCluster(t, 1, 1, time.Second, noSkew)
 	c.startAll()
 	c.play(1500 * time.Millisecond)
 	c.coll.crash()

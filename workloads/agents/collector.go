@@ -23,15 +23,14 @@ type CollectorConfig struct {
 	// Quorum is how many readings a tick needs: 2f+1, or f+1 where the ledger
 	// takes the minimum (n = 2f+1).
 	Quorum int
-	// Weak is f+1: so many clocks include a correct one.
+	// Weak is f+1, the number of clocks that must include a correct one.
 	Weak int
-	// Median is the index, in the ascending readings of a quorum, of the one that
-	// becomes ledger time: f for the lower median, 0 for the minimum.
+	// Median is the index of the reading that becomes ledger time, among a quorum's readings in ascending order: f for
+	// the lower median, 0 for the minimum.
 	Median int
 	// Period is the time between ticks, 1 ms to 1 h.
 	Period time.Duration
-	// Retry is how long to wait for a quorum before asking again; 0 stands for
-	// the period, but at most 1 s.
+	// Retry is how long to wait for a quorum before repeating the request. 0 means Period, capped at 1 s.
 	Retry time.Duration
 	// MaxSpread, if set, is how far the readings of a quorum may differ. Beyond it, the collector waits for the other
 	// clocks until its next retry, and submits the latest readings. Where the ledger takes the minimum, one clock could
@@ -39,15 +38,16 @@ type CollectorConfig struct {
 	MaxSpread time.Duration
 	// Genesis is the ledger time at genesis in ms.
 	Genesis uint64
-	// Present, if not nil, returns the clocks that count now, or nil for those above. It returns the same pointer until they change.
+	// Present, if set, returns the clocks of the current epoch, or nil to use the fields above. It returns the same
+	// pointer until the clocks change.
 	Present func() *Clocks
 	// Source, if set, returns a ledger time in ms that the readings must reach. It passes the time of a
 	// ClockConfig.Source on to clocks in other processes.
 	Source func() uint64
 }
 
-// Clocks are those of the replicas of one epoch. The fields take the place of those of CollectorConfig; the agent at index i belongs to
-// Replicas[i], which ascend.
+// Clocks describes the clocks of one epoch's replicas. Its fields override the CollectorConfig fields of the same
+// names. Replicas is in ascending order, and Agents[i] belongs to Replicas[i].
 type Clocks struct {
 	Replicas             []int
 	Agents               protocols.Group
@@ -75,42 +75,41 @@ func (c CollectorConfig) Check() error {
 	return nil
 }
 
-// Collector makes ledger time advance. It wraps the protocol's client, whose
-// node it is: operations invoked from outside pass through it, one at a time and
-// after the tick that may be under way. It implements protocols.Client.
+// Collector advances ledger time. It wraps the protocol's client and runs as that client's node. External operations
+// pass through it one at a time, after any tick in flight. It implements protocols.Client.
 type Collector struct {
-	cfg   CollectorConfig
-	since *Clocks // that cfg has, nil at first
-	inner protocols.Client
-	outer protocols.Env // the node's
-	env   protocols.Env // of the path of the agents
+	cfg    CollectorConfig
+	clocks *Clocks // the clocks last copied into cfg; initially nil
+	inner  protocols.Client
+	outer  protocols.Env // the node's environment
+	env    protocols.Env // the sub-environment for Path
 
-	tick    uint64 // being collected or under way
-	now     uint64 // ledger time as far as known
+	tick    uint64 // the tick that is being collected or is in flight
+	now     uint64 // the last known ledger time
 	reports []*Report
-	// heard is the last report that each clock was heard to have signed.
-	heard   []ClockReport
-	asking  bool
-	stuck   bool    // the readings of this tick did not advance time
-	doubted bool    // the readings of this tick exceeded MaxSpread
-	passed  int     // ticks in a row that were applied before
-	reading bool    // the ledger is asked how far it is
-	search  *search // for the same, where it cannot be asked
-	began   protocols.Time
-	synced  bool // the tick before was sent by this collector, and applied
-	timer   protocols.TimerID
-	applied uint64
-	reserve reserve
-	standby standby
-	pauses  pauseBudget
+	// lastReports holds the latest valid report from each clock.
+	lastReports    []ClockReport
+	collecting     bool
+	stuck          bool    // the readings of this tick did not advance time
+	spreadExceeded bool    // the readings of this tick exceeded MaxSpread
+	passed         int     // consecutive ticks that had already been applied
+	querying       bool    // a query for the ledger's last tick is in progress
+	search         *search // replaces that query if Ledger.Ask is nil
+	began          protocols.Time
+	synced         bool // the previous tick was sent by this collector, and applied
+	timer          protocols.TimerID
+	applied        uint64
+	reserve        reserve
+	standby        standby
+	pauses         pauseBudget
 
 	answered   []int // the clocks that have sent any report since this tick began
 	unanswered atomic.Bool
 
-	busy  bool // the inner client has an operation
-	ours  uint64
-	ready []byte // a tick that waits for the inner client
-	queue []invocation
+	busy   bool // the inner client has an operation
+	ownOps uint64
+	ready  []byte // a tick that waits for the inner client
+	queue  []invocation
 }
 
 type invocation struct {
@@ -122,7 +121,7 @@ type invocation struct {
 const (
 	timerTick uint32 = iota + 1
 	timerRetry
-	timerListen
+	timerPoll
 )
 
 // ownID marks the ids of the collector's own operations.
@@ -141,14 +140,14 @@ func NewCollector(cfg CollectorConfig, inner protocols.Client) *Collector {
 	}
 	return &Collector{
 		cfg: cfg, inner: inner, tick: 1, now: cfg.Genesis,
-		reports: make([]*Report, len(cfg.Agents)), heard: make([]ClockReport, len(cfg.Agents)),
+		reports: make([]*Report, len(cfg.Agents)), lastReports: make([]ClockReport, len(cfg.Agents)),
 	}
 }
 
 // Applied counts the ticks of this collector that were applied.
 func (c *Collector) Applied() uint64 { return c.applied }
 
-// LedgerTime returns the last ledger time in ms that the collector knows.
+// LedgerTime returns the last known ledger time in ms.
 func (c *Collector) LedgerTime() uint64 { return c.now }
 
 // Unanswered reports whether the collector is repeating a request because fewer than a quorum of clocks have answered.
@@ -163,9 +162,9 @@ func (c *Collector) Start(env protocols.Env, boot protocols.Boot) {
 			c.tick, c.now = p.Tick, p.Now
 		}
 	}
-	c.inner.Start(&tap{env, c}, boot)
-	if c.reserve.patience > 0 {
-		c.rest()
+	c.inner.Start(&innerEnv{env, c}, boot)
+	if c.reserve.timeout > 0 {
+		c.deactivate()
 		return
 	}
 	c.standby.since = env.Now()
@@ -180,7 +179,7 @@ func (c *Collector) Receive(e *protocols.Envelope, m protocols.Message, v protoc
 	}
 	if r, ok := m.(*ClockReport); ok {
 		if i := c.cfg.Agents.Index(e.From); i >= 0 {
-			c.report(i, r)
+			c.onReport(i, r)
 		}
 	}
 }
@@ -201,13 +200,13 @@ func (c *Collector) Timeout(t protocols.Timer) {
 			c.collect()
 		}
 	case timerRetry:
-		if c.doubted && !c.stuck {
+		if c.spreadExceeded && !c.stuck {
 			c.submit()
 		} else {
-			c.ask()
+			c.requestMissing()
 		}
-	case timerListen:
-		c.listen()
+	case timerPoll:
+		c.pollClocks()
 	}
 }
 
@@ -217,25 +216,25 @@ func (c *Collector) Invoke(id uint64, op []byte) {
 	c.pump()
 }
 
-// follow turns to the clocks of the present replicas, and reports whether they are others.
-func (c *Collector) follow() bool {
+// refreshClocks switches to the clocks of the current replicas, and reports whether they have changed.
+func (c *Collector) refreshClocks() bool {
 	if c.cfg.Present == nil {
 		return false
 	}
 	k := c.cfg.Present()
-	if k == nil || k == c.since {
+	if k == nil || k == c.clocks {
 		return false
 	}
-	c.since, c.reserve.paused = k, nil
+	c.clocks, c.reserve.paused = k, nil
 	c.cfg.Agents, c.cfg.Keys, c.cfg.Quorum, c.cfg.Weak, c.cfg.Median = k.Agents, k.Keys, k.Quorum, k.Weak, k.Median
-	c.reports, c.heard = make([]*Report, len(k.Agents)), make([]ClockReport, len(k.Agents))
+	c.reports, c.lastReports = make([]*Report, len(k.Agents)), make([]ClockReport, len(k.Agents))
 	return true
 }
 
 // collect begins a tick.
 func (c *Collector) collect() {
-	c.follow()
-	c.asking, c.stuck, c.doubted, c.began = true, false, false, c.env.Now()
+	c.refreshClocks()
+	c.collecting, c.stuck, c.spreadExceeded, c.began = true, false, false, c.env.Now()
 	clear(c.reports)
 	c.answered = c.answered[:0]
 	c.env.Multicast(c.cfg.Agents, c.request())
@@ -250,14 +249,14 @@ func (c *Collector) request() *ClockRequest {
 	return r
 }
 
-// ask requests the readings that are missing.
-func (c *Collector) ask() {
-	if c.follow() {
+// requestMissing requests the readings that are still missing.
+func (c *Collector) requestMissing() {
+	if c.refreshClocks() {
 		c.collect()
 		return
 	}
 	timeout := max(splitTimeout, c.cfg.Retry)
-	if c.stuck { // the missing readings come first
+	if c.stuck { // allow the missing readings time to arrive
 		timeout *= 2
 	}
 	overdue := c.env.Now().Sub(c.began) >= timeout
@@ -282,29 +281,29 @@ func (c *Collector) arm(d time.Duration, kind uint32) {
 	c.timer = c.env.SetTimer(max(d, 1), kind, 0)
 }
 
-func (c *Collector) report(i int, r *ClockReport) {
+func (c *Collector) onReport(i int, r *ClockReport) {
 	if !slices.Contains(c.answered, i) {
 		if c.answered = append(c.answered, i); len(c.answered) >= c.cfg.Quorum {
 			c.unanswered.Store(false)
 		}
 	}
 	if r.Tick == 0 {
-		c.overhearPauses(i, r.Time)
+		c.onPauseReport(i, r.Time)
 		return
 	}
-	if c.reserve.resting {
-		c.overhear(i, r)
+	if c.reserve.idle {
+		c.onIdleReport(i, r)
 		return
 	}
 	known := c.reports[i] != nil
 	if r.Tick != c.tick {
-		known = r.Tick < c.tick || r.Tick <= c.heard[i].Tick
+		known = r.Tick < c.tick || r.Tick <= c.lastReports[i].Tick
 	}
-	if !c.asking || known || !c.signed(i, r) {
+	if !c.collecting || known || !c.verifyReport(i, r) {
 		return
 	}
-	if r.Tick > c.heard[i].Tick {
-		c.heard[i] = *r
+	if r.Tick > c.lastReports[i].Tick {
+		c.lastReports[i] = *r
 	}
 	if r.Tick > c.tick {
 		if synced := c.synced; c.catchUp() && !c.yields(synced) {
@@ -313,11 +312,11 @@ func (c *Collector) report(i int, r *ClockReport) {
 		return
 	}
 	c.reports[i] = &Report{Replica: i, Time: r.Time, Signature: [64]byte(r.Signature)}
-	if c.since != nil {
-		c.reports[i].Replica = c.since.Replicas[i]
+	if c.clocks != nil {
+		c.reports[i].Replica = c.clocks.Replicas[i]
 	}
 	if c.disagree() {
-		if c.doubted = true; !c.stuck && slices.Contains(c.reports, nil) {
+		if c.spreadExceeded = true; !c.stuck && slices.Contains(c.reports, nil) {
 			return
 		}
 	}
@@ -329,35 +328,34 @@ func (c *Collector) disagree() bool {
 	if c.cfg.MaxSpread <= 0 {
 		return false
 	}
-	reports, low, high := c.chosen(), uint64(math.MaxUint64), uint64(0)
+	reports, low, high := c.selectQuorum(), uint64(math.MaxUint64), uint64(0)
 	for _, r := range reports {
 		low, high = min(low, r.Time), max(high, r.Time)
 	}
 	return len(reports) == c.cfg.Quorum && high-low > uint64(c.cfg.MaxSpread.Milliseconds())
 }
 
-// signed checks that a report is of the clock at an index.
-func (c *Collector) signed(i int, r *ClockReport) bool {
+// verifyReport reports whether r is signed by the clock at index i.
+func (c *Collector) verifyReport(i int, r *ClockReport) bool {
 	return len(r.Signature) == 64 && c.env.Auth().VerifyApp(protocols.SigCheck{
 		Key: c.cfg.Keys[i], Message: c.cfg.Ledger.Message(r.Tick, r.Time), Signature: r.Signature,
 	})
 }
 
-// reached is the last tick that a correct clock was heard to have signed.
-func (c *Collector) reached() uint64 {
-	ticks := make([]uint64, len(c.heard))
-	for i := range c.heard {
-		ticks[i] = c.heard[i].Tick
+// confirmedTick returns the highest tick that f+1 clocks, and thus at least one correct clock, have reached.
+func (c *Collector) confirmedTick() uint64 {
+	ticks := make([]uint64, len(c.lastReports))
+	for i := range c.lastReports {
+		ticks[i] = c.lastReports[i].Tick
 	}
 	slices.Sort(ticks)
 	return ticks[len(ticks)-c.cfg.Weak]
 }
 
-// catchUp joins a correct clock that is ahead. The readings there lie past the
-// ledger time that they were asked for, so the lowest of them stands in for it.
-// It reports whether there is such a clock.
+// catchUp skips to the tick of a correct clock that is ahead, and reports whether it found such a clock. Readings
+// exceed the ledger time in their request, so ledger time is estimated from the lowest of the f+1 latest readings.
 func (c *Collector) catchUp() bool {
-	t, heard := c.reached(), c.heard
+	t, heard := c.confirmedTick(), c.lastReports
 	if t <= c.tick {
 		return false
 	}
@@ -373,33 +371,33 @@ func (c *Collector) catchUp() bool {
 	return true
 }
 
-// yields reports whether a standby that the clocks have overtaken leaves the next tick to others, and then sets the timer.
-// wasActive is true if the last tick that it knew was its own.
+// yields reports whether a standby that has fallen behind the clocks leaves the next tick to other collectors. If so,
+// it sets the timer. wasActive is true if this collector sent the last known tick.
 func (c *Collector) yields(wasActive bool) bool {
 	switch {
 	case c.distrustsOthers():
 		return false
 	case c.standby.observe != nil:
-		c.asking, c.standby.waiting, c.standby.since = false, true, c.env.Now()
+		c.collecting, c.standby.waiting, c.standby.since = false, true, c.env.Now()
 		c.arm(c.cfg.Period/pollsPerPeriod, timerTick)
-	case c.reserve.patience > 0 && wasActive:
-		c.rest()
+	case c.reserve.timeout > 0 && wasActive:
+		c.deactivate()
 	default:
 		return false
 	}
 	return true
 }
 
-// chosen returns a quorum of the readings in ascending order of replica, or fewer:
-// the first replicas' normally, the latest readings if others did not move time.
-func (c *Collector) chosen() []Report {
+// selectQuorum returns up to a quorum of readings, in ascending order of replica. It normally takes the lowest-numbered
+// replicas. It takes the latest readings instead if an earlier selection did not advance time or exceeded MaxSpread.
+func (c *Collector) selectQuorum() []Report {
 	var reports []Report
 	for _, r := range c.reports {
 		if r != nil {
 			reports = append(reports, *r)
 		}
 	}
-	if c.stuck || c.doubted {
+	if c.stuck || c.spreadExceeded {
 		sort.SliceStable(reports, func(i, j int) bool { return reports[i].Time > reports[j].Time })
 	}
 	reports = reports[:min(len(reports), c.cfg.Quorum)]
@@ -409,7 +407,7 @@ func (c *Collector) chosen() []Report {
 
 // submit builds the tick once a quorum has answered.
 func (c *Collector) submit() {
-	reports := c.chosen()
+	reports := c.selectQuorum()
 	if len(reports) < c.cfg.Quorum {
 		return
 	}
@@ -418,7 +416,7 @@ func (c *Collector) submit() {
 		c.env.Emit(protocols.Event{Kind: protocols.EventProtocol, Seq: c.tick, Note: "clock tick: " + err.Error()})
 		return
 	}
-	c.asking = false
+	c.collecting = false
 	c.env.CancelTimer(c.timer)
 	c.timer = 0
 	c.ready = op
@@ -432,8 +430,8 @@ func (c *Collector) pump() {
 	case c.ready != nil:
 		op := c.ready
 		c.busy, c.ready = true, nil
-		c.ours++
-		c.inner.Invoke(ownID|c.ours, op)
+		c.ownOps++
+		c.inner.Invoke(ownID|c.ownOps, op)
 	case len(c.queue) > 0:
 		inv := c.queue[0]
 		c.queue = append(c.queue[:0], c.queue[1:]...)
@@ -442,28 +440,29 @@ func (c *Collector) pump() {
 	}
 }
 
-// complete takes the inner client's results.
+// complete handles a result of the inner client.
 func (c *Collector) complete(r protocols.Completion) {
 	c.busy = false
-	if r.ID != ownID|c.ours {
+	if r.ID != ownID|c.ownOps {
 		c.outer.Complete(r)
 	} else {
 		switch {
-		case c.reading:
-			c.learn(r.Result)
+		case c.querying:
+			c.onQueryResult(r.Result)
 		case c.search != nil:
-			c.probed(c.cfg.Ledger.Verdict(r.Result))
+			c.onProbeVerdict(c.cfg.Ledger.Verdict(r.Result))
 		default:
-			c.decided(c.cfg.Ledger.Verdict(r.Result))
+			c.onTickVerdict(c.cfg.Ledger.Verdict(r.Result))
 		}
 	}
 	c.pump()
 }
 
-// behind is from how many ticks in a row on that were applied before the ledger is asked how far it is.
-const behind = 3
+// maxPassedTicks is the number of consecutive Passed verdicts after which the collector looks up the ledger's last
+// tick.
+const maxPassedTicks = 3
 
-func (c *Collector) decided(v Verdict) {
+func (c *Collector) onTickVerdict(v Verdict) {
 	if c.passed++; v != Passed {
 		c.passed = 0
 	}
@@ -480,13 +479,13 @@ func (c *Collector) decided(v Verdict) {
 		}
 	case Passed:
 		if c.overtaken() {
-			c.rest()
+			c.deactivate()
 			return
 		}
 		c.synced, c.standby.waiting, c.standby.since = false, true, c.env.Now()
 		c.now = max(c.now, c.median()) // another collector got it applied with similar readings
 		c.tick++
-		if c.passed >= behind {
+		if c.passed >= maxPassedTicks {
 			c.locate()
 			return
 		}
@@ -498,34 +497,36 @@ func (c *Collector) decided(v Verdict) {
 		c.synced = false
 		c.tick = max(c.tick-1, 1)
 	case NotAhead, Short:
-		// Readings that are still missing may help. Otherwise, ask starts over.
+		// Readings that are still missing may help. Otherwise, requestMissing starts over.
 		c.stuck = true
-		c.asking, c.began = true, c.env.Now()
+		c.collecting, c.began = true, c.env.Now()
 		c.arm(c.cfg.Retry, timerRetry)
 		return
 	}
 	c.arm(c.cfg.Period-c.env.Now().Sub(c.began), timerTick)
 }
 
-// median is the ledger time that the submitted readings stand for.
+// median returns the ledger time that results from the submitted readings.
 func (c *Collector) median() uint64 {
-	reports := c.chosen()
+	reports := c.selectQuorum()
 	sort.Slice(reports, func(i, j int) bool { return reports[i].Time < reports[j].Time })
 	return reports[c.cfg.Median].Time
 }
 
-// tap is the Env of the inner client: the results pass through the collector.
-type tap struct {
+// innerEnv is the inner client's Env. It routes results through the collector.
+type innerEnv struct {
 	protocols.Env
 	c *Collector
 }
 
-func (t *tap) Complete(r protocols.Completion) { t.c.complete(r) }
+func (t *innerEnv) Complete(r protocols.Completion) { t.c.complete(r) }
 
-func (t *tap) Sub(label string) protocols.Env { return &tap{t.Env.Sub(label), t.c} }
+func (t *innerEnv) Sub(label string) protocols.Env { return &innerEnv{t.Env.Sub(label), t.c} }
 
 // Admit implements protocols.PeerEnv.
-func (t *tap) Admit(peers []protocols.Peer) { protocols.Admit(t.Env, peers) }
+func (t *innerEnv) Admit(peers []protocols.Peer) { protocols.Admit(t.Env, peers) }
 
 // QueueDelay implements protocols.QueueEnv.
-func (t *tap) QueueDelay(to protocols.NodeID) time.Duration { return protocols.QueueDelay(t.Env, to) }
+func (t *innerEnv) QueueDelay(to protocols.NodeID) time.Duration {
+	return protocols.QueueDelay(t.Env, to)
+}

@@ -16,11 +16,11 @@ type Verdict uint8
 const (
 	// Applied: time advanced.
 	Applied Verdict = iota
-	// NotAhead: the readings do not lie ahead of ledger time.
+	// NotAhead: the readings are not ahead of ledger time.
 	NotAhead
 	// Short: there were too few valid readings.
 	Short
-	// Passed: this tick was applied before.
+	// Passed: this tick had already been applied.
 	Passed
 	// Early: an earlier tick is missing.
 	Early
@@ -33,10 +33,11 @@ type Ledger struct {
 	// Tick builds the operation that carries the reports, which are given in
 	// ascending order of replica.
 	Tick func(tick uint64, reports []Report) ([]byte, error)
-	// Verdict interprets its result.
+	// Verdict interprets the result of a tick operation.
 	Verdict func(result []byte) Verdict
-	// Ask is an operation that reads how far ledger time is, and Answer interprets its result: the last tick and the time.
-	// Without them a collector that begins behind the ledger, and finds clocks that have started anew too, searches for its last tick with ticks that have no reports.
+	// Ask is an operation that reads the ledger's last tick and time, and Answer decodes its result. Both are optional.
+	// Without them, a collector that starts behind the ledger, and whose clocks have also lost their state, finds the
+	// last tick by probing with ticks that have no reports.
 	Ask    []byte
 	Answer func(result []byte) (tick, now uint64, ok bool)
 }

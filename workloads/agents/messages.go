@@ -29,8 +29,7 @@ type ClockRequest struct {
 	Tick uint64
 	// After is the ledger time in ms that the reading has to exceed.
 	After uint64
-	// Synced says that the collector itself saw the tick before this one
-	// applied.
+	// Synced is true if the collector itself saw the previous tick applied.
 	Synced bool
 }
 
@@ -47,17 +46,16 @@ type ClockReport struct {
 
 // ClockRecord (CLOCK-RECORD) is logged by a clock before it reports.
 type ClockRecord struct {
-	// Wiped says that the clock lost its signatures, and has had no request since.
+	// Wiped is true if the clock has lost its signatures, and has received no request since.
 	Wiped bool
-	// Floor is the highest tick that is not signed any more, unless it is in
-	// Reports; 0 if there is none.
+	// Floor is the highest tick that the clock no longer signs, or 0. Entries of Reports can still be resent.
 	Floor   uint64
 	Reports []ClockReport
 }
 
 // ClockProgress (CLOCK-PROGRESS) is logged by a collector when a tick was applied.
 type ClockProgress struct {
-	// Tick is the next one, Now the ledger time in ms.
+	// Tick is the next tick, and Now is the ledger time in ms.
 	Tick, Now uint64
 }
 
@@ -73,8 +71,7 @@ func (*ClockReport) Tag() protocols.Tag { return TagClockReport }
 // Tag implements protocols.Message.
 func (*ClockRecord) Tag() protocols.Tag { return TagClockRecord }
 
-// Messages returns the table entries of the agents, to be gathered with those of
-// the protocol.
+// Messages returns the agents' message table entries, to be combined with the protocol's entries.
 func Messages() []protocols.MessageType {
 	return []protocols.MessageType{
 		{

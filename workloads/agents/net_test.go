@@ -26,23 +26,23 @@ type net struct {
 }
 
 type event struct {
-	at     protocols.Time
-	serial uint64
-	life   int
-	to     protocols.NodeID
-	run    func(protocols.Node)
+	at          protocols.Time
+	serial      uint64
+	incarnation int
+	to          protocols.NodeID
+	run         func(protocols.Node)
 }
 
 type host struct {
-	net      *net
-	id       protocols.NodeID
-	node     protocols.Node
-	build    func() protocols.Node
-	life     int // -1 while down; odd numbers never
-	up       bool
-	offset   time.Duration
-	records  []protocols.Record
-	complete func(protocols.Completion)
+	net         *net
+	id          protocols.NodeID
+	node        protocols.Node
+	build       func() protocols.Node
+	incarnation int // incremented at each start
+	up          bool
+	offset      time.Duration
+	records     []protocols.Record
+	complete    func(protocols.Completion)
 }
 
 // fastT hides the method Helper, which would take most of the time of a search.
@@ -62,17 +62,17 @@ func (h *host) start(kind protocols.BootKind) {
 	if kind == protocols.Wiped {
 		h.records = nil
 	}
-	h.life++
+	h.incarnation++
 	h.up = true
 	h.node = h.build()
-	h.node.Start(&env{h: h, life: h.life}, protocols.Boot{Kind: kind, Incarnation: uint32(h.life - 1), Records: slices.Clone(h.records)})
+	h.node.Start(&env{h: h, incarnation: h.incarnation}, protocols.Boot{Kind: kind, Incarnation: uint32(h.incarnation - 1), Records: slices.Clone(h.records)})
 }
 
 func (h *host) crash() { h.up = false }
 
-func (n *net) at(d time.Duration, to protocols.NodeID, life int, run func(protocols.Node)) {
+func (n *net) at(d time.Duration, to protocols.NodeID, incarnation int, run func(protocols.Node)) {
 	n.serial++
-	n.queue = append(n.queue, event{n.now.Add(d), n.serial, life, to, run})
+	n.queue = append(n.queue, event{n.now.Add(d), n.serial, incarnation, to, run})
 }
 
 // play runs until end.
@@ -93,7 +93,7 @@ func (n *net) play(end time.Duration) {
 		n.now = e.at
 		if e.to == protocols.Nobody {
 			e.run(nil)
-		} else if h := n.hosts[e.to]; h.up && (e.life == 0 || e.life == h.life) {
+		} else if h := n.hosts[e.to]; h.up && (e.incarnation == 0 || e.incarnation == h.incarnation) {
 			e.run(h.node)
 		}
 	}
@@ -103,9 +103,9 @@ var messageTable = protocols.NewMessageTable(Messages())
 
 // env implements protocols.Env.
 type env struct {
-	h    *host
-	life int
-	path string
+	h           *host
+	incarnation int
+	path        string
 }
 
 func (e *env) Self() protocols.NodeID { return e.h.id }
@@ -146,7 +146,7 @@ func (e *env) SetTimer(d time.Duration, kind uint32, arg uint64) protocols.Timer
 	require.Positive(n.t, d)
 	id := protocols.TimerID(n.serial + 1)
 	path := e.path
-	n.at(d, e.h.id, e.life, func(node protocols.Node) {
+	n.at(d, e.h.id, e.incarnation, func(node protocols.Node) {
 		node.Timeout(protocols.Timer{ID: id, Path: path, Kind: kind, Arg: arg})
 	})
 	return id

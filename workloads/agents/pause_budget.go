@@ -8,7 +8,7 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// pauseShare is the inverse of the share of time for which the ticks of other collectors may pause the ledger.
+// The ticks of other collectors may pause the ledger for 1/pauseShare of the time.
 const pauseShare = 32
 
 // pauseBudget is a leaky bucket of the ledger's pauses. A faulty portal can send each tick just before a standby would
@@ -20,8 +20,9 @@ type pauseBudget struct {
 	exceededEnd protocols.Time
 }
 
-// observe takes the total of the ledger's pauses. timeout is the standby's: a stale tick and a fresh one can be twice
-// that far apart. A longer pause is an outage. It fills the bucket, but does not exceed it alone.
+// observe records the total of the ledger's pauses. timeout is the standby's takeover timeout: a stale tick and a fresh
+// one can be twice that far apart. A longer pause is an outage, which fills the bucket but does not overflow it by
+// itself.
 func (b *pauseBudget) observe(now protocols.Time, paused uint64, timeout time.Duration) {
 	if b.known && paused > b.paused {
 		added := time.Duration(min(paused-b.paused, uint64(2*timeout.Milliseconds()))) * time.Millisecond

@@ -32,7 +32,7 @@ type standby struct {
 	resuming  bool           // no tick has been seen or sent since then
 	busyTicks int            // consecutive ticks of other portals between which this portal submitted operations
 
-	reading uint64         // of the last tick, in ms
+	reading uint64         // the reading of the last tick, in ms
 	readAt  protocols.Time // when it was taken; see dateReading
 }
 
@@ -67,7 +67,7 @@ func (c *Collector) Standby(portal int, observe func() Observation) {
 	c.standby = standby{observe: observe, waiting: portal > 0, started: portal > 0}
 }
 
-// leavesTickToOthers reports whether a due tick is postponed, and then sets the timer.
+// leavesTickToOthers reports whether a due tick is postponed. If so, it sets the timer.
 func (c *Collector) leavesTickToOthers() bool {
 	s := &c.standby
 	if s.observe == nil {

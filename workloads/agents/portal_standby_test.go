@@ -13,7 +13,7 @@ import (
 
 func TestClockFollowsThePortalInUse(t *testing.T) {
 	withBothClocks(t, func(t *testing.T, newCluster clusterConstructor) {
-		c := newCluster(t, 1, 1, time.Second, none)
+		c := newCluster(t, 1, 1, time.Second, noSkew)
 		portals, busy := []*host{c.coll, c.hosts[collectorID+1]}, 0
 		for i, h := range portals {
 			build, submitted := h.build, uint64(0)
@@ -33,10 +33,10 @@ func TestClockFollowsThePortalInUse(t *testing.T) {
 			t.Helper()
 			c.play(end + after)
 			own := portals[portal].node.(*Collector)
-			sent, ticks, repeats := own.ours, c.bank.tick, c.bank.verdicts[Passed]
+			sent, ticks, repeats := own.ownOps, c.bank.tick, c.bank.verdicts[Passed]
 			end += after + 20*time.Second
 			c.play(end)
-			require.InDelta(t, 20, own.ours-sent, 1)
+			require.InDelta(t, 20, own.ownOps-sent, 1)
 			require.InDelta(t, 20, c.bank.tick-ticks, 1)
 			require.Equal(t, repeats, c.bank.verdicts[Passed])
 		}
@@ -59,7 +59,7 @@ func TestClockFollowsThePortalInUse(t *testing.T) {
 // The last tick in its ledger is the portal's own. A gap of two periods would pause ledger time.
 func TestRestartedPortalTicksInTime(t *testing.T) {
 	withBothClocks(t, func(t *testing.T, newCluster clusterConstructor) {
-		c := newCluster(t, 1, 1, time.Second, none)
+		c := newCluster(t, 1, 1, time.Second, noSkew)
 		build := c.coll.build
 		c.coll.build = func() protocols.Node {
 			n := build().(*Collector)
@@ -79,7 +79,7 @@ func TestRestartedPortalTicksInTime(t *testing.T) {
 // The active portal's tick may be on its way, and a second tick would abort Quorum.
 func TestStartingStandbyWaitsForTheActivePortal(t *testing.T) {
 	withBothClocks(t, func(t *testing.T, newCluster clusterConstructor) {
-		c := newCluster(t, 1, 1, time.Second, none)
+		c := newCluster(t, 1, 1, time.Second, noSkew)
 		build := c.coll.build
 		c.coll.build = func() protocols.Node {
 			n := build().(*Collector)

@@ -4,30 +4,31 @@ package agents
 
 import "time"
 
-// splitTimeout is for how long a quorum of clocks may answer without agreeing on a tick. The collector then locates the
-// ledger. That operation also makes lagging replicas catch up, and speculative ones reconcile their histories.
+// splitTimeout is how long a quorum of clocks may answer without agreeing on a tick. The collector then looks up the
+// ledger's last tick. That operation also makes lagging replicas catch up, and speculative ones reconcile their
+// histories.
 const splitTimeout = time.Second
 
-// search finds the last tick of a ledger that cannot be asked for it, in steps that double and then halve. A tick
-// without reports changes nothing, and its verdict says whether its number is passed, the next one, or early.
+// search is an exponential search for the last tick of a ledger that has no Ask operation. It probes with ticks without
+// reports. Such a tick changes nothing, and its verdict shows whether its number is already applied, next, or too high.
 type search struct {
-	passed, early uint64 // the nearest ticks of which that is known, or 0
+	passed, early uint64 // the highest Passed tick and the lowest Early tick so far, or 0
 	tried, step   uint64
 }
 
 // locate finds the ledger's next tick by ordered operations. The caller must call pump.
 func (c *Collector) locate() {
-	c.asking = false
+	c.collecting = false
 	if c.cfg.Ledger.Ask != nil {
-		c.reading, c.ready = true, c.cfg.Ledger.Ask
+		c.querying, c.ready = true, c.cfg.Ledger.Ask
 		return
 	}
 	c.search = &search{step: 1}
 	c.probe(c.tick)
 }
 
-// learn takes the result of Ledger.Ask.
-func (c *Collector) learn(result []byte) {
+// onQueryResult handles the result of Ledger.Ask.
+func (c *Collector) onQueryResult(result []byte) {
 	if tick, now, ok := c.cfg.Ledger.Answer(result); ok {
 		c.tick, c.now = tick+1, now
 	}
@@ -36,12 +37,12 @@ func (c *Collector) learn(result []byte) {
 
 // resumeAt continues with the tick that the ledger expects, even if clocks have reported later ones.
 func (c *Collector) resumeAt(tick uint64) {
-	c.tick, c.reading, c.search, c.passed, c.reserve.newest = tick, false, nil, 0, 0
-	clear(c.heard)
+	c.tick, c.querying, c.search, c.passed, c.reserve.newest = tick, false, nil, 0, 0
+	clear(c.lastReports)
 	c.arm(0, timerTick)
 }
 
-// probe tries a number, unless the search is complete.
+// probe tries a tick number, unless the search is complete.
 func (c *Collector) probe(tick uint64) {
 	op, err := c.cfg.Ledger.Tick(tick, nil)
 	if err != nil || tick <= c.search.passed {
@@ -51,8 +52,8 @@ func (c *Collector) probe(tick uint64) {
 	c.search.tried, c.ready = tick, op
 }
 
-// probed takes the verdict on a number.
-func (c *Collector) probed(v Verdict) {
+// onProbeVerdict narrows the search with the verdict on the last probe.
+func (c *Collector) onProbeVerdict(v Verdict) {
 	s := c.search
 	switch v {
 	case Passed:

@@ -9,79 +9,82 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// reserve lets a collector rest while another one makes ledger time advance. It asks the clocks for what they signed last, which
-// costs the ledger nothing: they sign a new tick only after the one before was applied.
+// reserve keeps a collector idle while another collector advances ledger time. The idle collector polls the clocks for
+// their latest reports, which puts no load on the ledger. The reports show progress, because a clock signs a new tick
+// only after the previous tick was applied.
 type reserve struct {
-	patience time.Duration // 0 for a collector that always works
-	tell     func(works bool)
-	resting  bool
-	newest   uint64         // tick that f+1 clocks were heard to have signed
-	news     protocols.Time // when that last grew
-	sure     bool           // the clocks were asked once more after the patience ended
-	passed   int            // ticks in a row that others had applied
-	paused   []uint64       // the total of the ledger's pauses, by clock
+	timeout    time.Duration // 0 for a collector that is always active
+	onChange   func(works bool)
+	idle       bool
+	newest     uint64         // the highest tick that f+1 clocks have reached
+	advancedAt protocols.Time // when newest last increased
+	rechecked  bool           // the clocks were polled once more after the timeout
+	passed     int            // consecutive ticks that other collectors had already applied
+	paused     []uint64       // the total of the ledger's pauses, by clock
 }
 
-// Reserve makes a collector rest until time has not advanced for so long, at least three periods, and rest again when it finds another one
-// at work. place is its place among those in reserve, from 0: they take over in this order, three periods one after the other. tell, if not nil,
-// is told whenever the collector begins to work or to rest. Reserve is called before Start.
+// Reserve keeps the collector idle until ledger time has not advanced for the timeout patience, which is raised to at
+// least three periods. The collector becomes idle again when it detects another active collector. place is its rank
+// among the reserve collectors, from 0: they take over in this order, three periods apart. tell, if set, is called
+// whenever the collector becomes active or idle. Call Reserve before Start.
 func (c *Collector) Reserve(patience time.Duration, place int, tell func(works bool)) {
-	c.reserve = reserve{patience: max(patience, 3*c.cfg.Period) + time.Duration(3*place)*c.cfg.Period, tell: tell}
+	c.reserve = reserve{timeout: max(patience, 3*c.cfg.Period) + time.Duration(3*place)*c.cfg.Period, onChange: tell}
 }
 
-func (r *reserve) say(works bool) {
-	r.resting = !works
-	if r.tell != nil {
-		r.tell(works)
+func (r *reserve) setActive(active bool) {
+	r.idle = !active
+	if r.onChange != nil {
+		r.onChange(active)
 	}
 }
 
-// rest ends the collector's turn.
-func (c *Collector) rest() {
+// deactivate makes the collector idle.
+func (c *Collector) deactivate() {
 	r := &c.reserve
-	r.news, r.passed = c.env.Now(), 0
-	r.say(false)
-	c.asking, c.synced = false, false
-	c.listen()
+	r.advancedAt, r.passed = c.env.Now(), 0
+	r.setActive(false)
+	c.collecting, c.synced = false, false
+	c.pollClocks()
 }
 
-// listen asks the clocks how far they are, or takes over if they stand still.
-func (c *Collector) listen() {
-	c.follow()
+// pollClocks requests the clocks' latest reports, or takes over if the ticks have stalled.
+func (c *Collector) pollClocks() {
+	c.refreshClocks()
 	r := &c.reserve
-	left := r.patience - c.env.Now().Sub(r.news)
-	again := min(r.patience/4, left)
+	left := r.timeout - c.env.Now().Sub(r.advancedAt)
+	nextPoll := min(r.timeout/4, left)
 	switch {
 	case left > 0 && !c.distrustsOthers():
-		r.sure = false
-	case !r.sure: // somebody may have taken over since they were asked
-		r.sure, again = true, c.cfg.Period
+		r.rechecked = false
+	case !r.rechecked: // another collector may have taken over since the last poll
+		r.rechecked, nextPoll = true, c.cfg.Period
 	default:
-		r.sure = false
-		r.say(true)
+		r.rechecked = false
+		r.setActive(true)
 		c.catchUp()
 		c.collect()
 		return
 	}
 	c.env.Multicast(c.cfg.Agents, &ClockRequest{}) // no tick has this number
-	c.arm(again, timerListen)
+	c.arm(nextPoll, timerPoll)
 }
 
-// overhear notes what a clock signed for somebody else.
-func (c *Collector) overhear(i int, m *ClockReport) {
-	if m.Tick <= c.heard[i].Tick || !c.signed(i, m) {
+// onIdleReport records a report that arrives while the collector is idle, to track the progress of other collectors.
+func (c *Collector) onIdleReport(i int, m *ClockReport) {
+	if m.Tick <= c.lastReports[i].Tick || !c.verifyReport(i, m) {
 		return
 	}
-	c.heard[i] = *m
-	if t := c.reached(); t > c.reserve.newest {
-		c.reserve.newest, c.reserve.news = t, c.env.Now()
+	c.lastReports[i] = *m
+	if t := c.confirmedTick(); t > c.reserve.newest {
+		c.reserve.newest, c.reserve.advancedAt = t, c.env.Now()
 	}
 }
 
-// overhearPauses takes the total of the ledger's pauses from a clock, and uses one that a correct clock has reached.
-func (c *Collector) overhearPauses(i int, ms uint64) {
+// onPauseReport records one clock's total of the ledger's pauses. The pause budget uses the highest total that f+1
+// clocks, and thus a correct clock, have reached.
+func (c *Collector) onPauseReport(i int, ms uint64) {
 	r := &c.reserve
-	if !r.resting {
+	if !r.idle {
 		return
 	}
 	if r.paused == nil {
@@ -89,13 +92,13 @@ func (c *Collector) overhearPauses(i int, ms uint64) {
 	}
 	r.paused[i] = ms + 1 // 0 is a clock that has not answered
 	if total := slices.Sorted(slices.Values(r.paused))[len(r.paused)-c.cfg.Weak]; total > 0 {
-		c.pauses.observe(c.env.Now(), total-1, r.patience+r.patience/4+c.cfg.Period)
+		c.pauses.observe(c.env.Now(), total-1, r.timeout+r.timeout/4+c.cfg.Period)
 	}
 }
 
-// overtaken says whether others make time advance: a tick that was passed may be the one that somebody left behind, but not two, nor the
-// one after a tick of this collector's own.
+// overtaken counts a Passed verdict, and reports whether another collector is advancing time. A single Passed tick may
+// be a leftover of the previous collector. Two in a row cannot be, nor can one that follows this collector's own tick.
 func (c *Collector) overtaken() bool {
 	c.reserve.passed++
-	return c.reserve.patience > 0 && !c.distrustsOthers() && (c.synced || c.reserve.passed > 1)
+	return c.reserve.timeout > 0 && !c.distrustsOthers() && (c.synced || c.reserve.passed > 1)
 }

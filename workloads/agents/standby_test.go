@@ -13,12 +13,12 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Collectors in reserve: whoever is started when time stands still takes over, one of them, and the others rest.
+// When time stalls, exactly one running reserve collector takes over, and the others stay idle.
 func TestCollectorsInReserve(t *testing.T) {
 	withBothClocks(t, func(t *testing.T, newCluster clusterConstructor) {
 		for seed := range testenv.Size[uint64](3, 20) {
 			t.Run(fmt.Sprint(seed), func(t *testing.T) {
-				c := newCluster(t, seed, 1, 100*time.Millisecond, none)
+				c := newCluster(t, seed, 1, 100*time.Millisecond, noSkew)
 				all := []*host{c.coll, c.hosts[collectorID+1]}
 				works := make([]bool, len(all))
 				for i, h := range all {
@@ -43,11 +43,11 @@ func TestCollectorsInReserve(t *testing.T) {
 				for range 5 {
 					require.True(t, works[one])
 					require.False(t, works[1-one])
-					at, sent := c.bank.tick, all[1-one].node.(*Collector).ours
+					at, sent := c.bank.tick, all[1-one].node.(*Collector).ownOps
 					end += 10 * time.Second
 					c.play(end)
 					require.InDelta(t, 100, c.bank.tick-at, 2)
-					require.Equal(t, sent, all[1-one].node.(*Collector).ours, "it sends nothing into the order")
+					require.Equal(t, sent, all[1-one].node.(*Collector).ownOps, "the idle collector submits no operations")
 
 					at = c.bank.tick
 					all[one].crash()
@@ -55,7 +55,7 @@ func TestCollectorsInReserve(t *testing.T) {
 					end += 3 * time.Second
 					c.play(end)
 					require.Greater(t, c.bank.tick, at+10, "the other one has taken over")
-					all[one].start(protocols.Fresh) // it comes back, and rests
+					all[one].start(protocols.Fresh) // it restarts and stays idle
 					one = 1 - one
 				}
 				require.Zero(t, c.bank.verdicts[NotAhead])
@@ -65,10 +65,11 @@ func TestCollectorsInReserve(t *testing.T) {
 	})
 }
 
-// One that always works, as a portal has it, leaves nothing to do for those in reserve, and does no harm when it comes back.
-func TestReserveOfAPortal(t *testing.T) {
+// An always-active collector, such as a portal's, keeps the reserve collectors idle, and its return after a crash is
+// harmless.
+func TestReserveCollectorTakesOverFromPortal(t *testing.T) {
 	withBothClocks(t, func(t *testing.T, newCluster clusterConstructor) {
-		c := newCluster(t, 1, 1, 100*time.Millisecond, none)
+		c := newCluster(t, 1, 1, 100*time.Millisecond, noSkew)
 		second := c.hosts[collectorID+1]
 		build, works := second.build, false
 		second.build = func() protocols.Node {

@@ -41,7 +41,7 @@ func (v *View) Load() *Position {
 
 // ClockStatus is the state of ledger time at one validator.
 type ClockStatus struct {
-	// OverdueMS is for how long the next tick has been due by the validator's clock.
+	// OverdueMS is how long the next tick has been overdue by the validator's clock.
 	OverdueMS uint64 `json:"overdue_ms"`
 	// Requested is true if a collector has requested a reading in the last five seconds.
 	Requested bool `json:"requested"`
@@ -49,7 +49,7 @@ type ClockStatus struct {
 	Signed bool `json:"signed"`
 }
 
-// Status returns the state at a time of the wall clock, or nil if there is no position.
+// Status returns the state at wall-clock time now, or nil if no position has been stored.
 func (v *View) Status(now protocols.Time) *ClockStatus {
 	p := v.Load()
 	if p == nil {

@@ -11,7 +11,7 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// auction is a sealed auction of a device from its opening to the key.
+// auction is a sealed-bid auction of a device, from its opening to the delivery of the access key.
 type auction struct {
 	id          market.ID
 	device      int
@@ -62,7 +62,7 @@ func (g *Generator) newAuction() *auction {
 		d = g.c.popular.Key(g.r.Uint64())
 	}
 	if extra := len(g.devices) - old; extra > 0 && g.uniform(len(g.devices)) < extra {
-		d = old + g.uniform(extra) // those registered in the run take their share
+		d = old + g.uniform(extra) // devices registered during the run get a proportional share
 	}
 	now := g.clock()
 	for i := 0; g.devices[d].busy || g.devices[d].free > now || g.account(g.c.users, g.devices[d].owner).busy; i++ {
@@ -256,7 +256,7 @@ func (s *auction) placeBids(g *Generator, now int64) {
 	}
 }
 
-// scheduleReveal opens a bid in the first part of the window.
+// scheduleReveal schedules a bid's reveal in the first part of the reveal window.
 func (s *auction) scheduleReveal(g *Generator, i int) {
 	if s.bids[i].hidden {
 		s.revealDone(g)
@@ -301,7 +301,7 @@ func (s *auction) revealDone(g *Generator) {
 	}
 }
 
-// closed goes on after an explicit close.
+// closed continues after an explicit close.
 func (s *auction) closed(g *Generator, now int64) {
 	switch {
 	case len(s.candidates) == 0:
@@ -313,8 +313,8 @@ func (s *auction) closed(g *Generator, now int64) {
 	}
 }
 
-// pay lets the next candidate of a bond auction pay, or fail to. from is when the
-// candidate's time begins at the latest.
+// pay makes the next candidate of a bond auction pay or default. from is the latest time at which the candidate's
+// payment window opens.
 func (s *auction) pay(g *Generator, from int64) {
 	if s.defaults && len(s.candidates) > 1 && !g.cfg.Explicit {
 		turn, runnerUp := s.revealUntil+s.payMS, s.candidates[1]
@@ -345,7 +345,7 @@ func (s *auction) giveUp(g *Generator, now int64) {
 	s.end(g, now+3*s.payMS+1000*g.tick)
 }
 
-// end frees the device at a time.
+// end makes the device available from time at.
 func (s *auction) end(g *Generator, at int64) {
 	g.devices[s.device].busy, g.devices[s.device].free = false, at
 }

@@ -15,10 +15,11 @@ import (
 	"github.com/edgebft/edgebft/workloads/load"
 )
 
-// BenchmarkCity executes the full mix, cover and firmware included, on a ledger of 10,000 devices: the 250,000
-// transactions and ticks of 20 s of a load, made before and with signatures that count as verified. It asks
-// for the root after every 256, as often as PBFT certifies a block (1,024), and as often as it takes a checkpoint under load (8,192),
-// or never (0). It counts transactions by second of a core, garbage collection included.
+// BenchmarkCity executes the full mix, including insurance and firmware, on a ledger of 10,000 devices. It replays the
+// 250,000 transactions and ticks of a 20 s load, which are generated in advance, and skips signature verification. It
+// computes the root every 256 operations, every 1,024 (as often as PBFT certifies a block), every 8,192 (as often as
+// PBFT takes a checkpoint under load), or never (0). It reports transactions per CPU second, including garbage
+// collection.
 func BenchmarkCity(b *testing.B) {
 	cfg := tableConfig("whole city")
 	cfg.Devices, cfg.Clients, cfg.Tick, cfg.Services, cfg.Epochs, cfg.Params = 10_000, 64, 100*time.Millisecond, 400, 11, retain(5000)
@@ -32,7 +33,7 @@ func BenchmarkCity(b *testing.B) {
 	s.play(cfg.Clients, 20*time.Second)
 	require.Less(b, g.Stats().Rejected*1000, g.Stats().Sent)
 	world, root := s.world, s.state.Root()
-	*s = stage{} // the collector is not to look at a second ledger
+	*s = stage{} // so that the garbage collector does not scan a second ledger
 
 	for _, every := range []int{256, 1024, 8192, 0} {
 		b.Run(fmt.Sprint("root every ", every), func(b *testing.B) {
@@ -53,7 +54,7 @@ func BenchmarkCity(b *testing.B) {
 	}
 }
 
-// execute applies operations, and asks for the root after every so many; with 0 never.
+// execute applies ops, and computes the root at intervals of every operations, or never if every is 0.
 func execute(app protocols.Application, ops [][]byte, every int) {
 	for i, op := range ops {
 		app.Apply(op, func(protocols.SigCheck) bool { return true })

@@ -10,21 +10,20 @@ type channel struct {
 	payer, payee *account
 	deposit, cum uint64
 	settle       uint64 // ms
-	way          uint8
+	ending       uint8
 	lifetime     int64
-	// With stories, payeeAccount is that of a device, and payee, who claims, is the device's owner. If the deposit is
-	// used up, the device claims itself. The ledger pays either claim to the owner at once.
+	// With stories, payeeAccount is a device's account, and payee is the device's owner, which sends the claim. If the
+	// deposit is used up, the device sends the claim itself. The ledger pays either claim to the owner at once.
 	payeeAccount uint64
 }
 
-// How a channel ends. Of 48 channels 44 are just claimed, two get a second deposit
-// first, one is claimed while its payer settles and one is settled: the mix of the
-// workload table.
+// How a channel ends. As in the workload table, 44 of 48 channels are simply claimed, two get a second deposit first,
+// one is claimed while its payer settles, and one is settled.
 const (
-	wayClaim uint8 = iota
-	wayDeposit
-	wayClaimSettling
-	waySettle
+	endByClaim uint8 = iota
+	endAfterDeposit
+	endByClaimWhileSettling
+	endBySettle
 )
 
 const (
@@ -35,14 +34,13 @@ const (
 	stepSettle
 )
 
-// promiseEvery is how many payments a channel makes per tick off the ledger: two
-// per second of a one-second tick.
-const promiseEvery = 2
+// promisesPerTick is the number of off-ledger payments per channel and tick: two per second with a one-second tick.
+const promisesPerTick = 2
 
 const promisePrice = 7
 
 func (s *channel) payments(g *Generator) uint64 {
-	return uint64(max(1, s.lifetime*promiseEvery/g.tick))
+	return uint64(max(1, s.lifetime*promisesPerTick/g.tick))
 }
 
 func (g *Generator) startChannel() bool {
@@ -61,11 +59,11 @@ func (g *Generator) startChannel() bool {
 	}
 	switch g.channels % 48 {
 	case 12, 36:
-		s.way = wayDeposit
+		s.ending = endAfterDeposit
 	case 24:
-		s.way = wayClaimSettling
+		s.ending = endByClaimWhileSettling
 	case 47:
-		s.way = waySettle
+		s.ending = endBySettle
 	}
 	if g.cfg.Stories {
 		s.payeeAccount = g.c.account(g.c.sensors, to)
@@ -85,7 +83,7 @@ func (s *channel) payload(g *Generator, step uint8, _ int) (market.Payload, []ma
 	case stepDeposit:
 		return &market.ChannelDeposit{Channel: s.id, Amount: 1_000}, nil
 	case stepClaim:
-		if s.way == wayClaim {
+		if s.ending == endByClaim {
 			g.claims.pending--
 		}
 		return g.promise(s).Claim(), nil
@@ -131,10 +129,10 @@ func (s *channel) result(g *Generator, j *job, code market.Code, result []byte) 
 		s.cum = s.payments(g) * promisePrice
 		g.stats.Promises += s.payments(g)
 		end := now + s.lifetime
-		switch s.way {
-		case wayClaim:
+		switch s.ending {
+		case endByClaim:
 			g.after(g.claims.spread(g, Channel, end), s, s.payee, stepClaim, 0)
-		case wayDeposit:
+		case endAfterDeposit:
 			g.after(now+s.lifetime/2, s, s.payer, stepDeposit, 0)
 		default:
 			g.after(end, s, s.payer, stepStartSettle, 0)
@@ -146,7 +144,7 @@ func (s *channel) result(g *Generator, j *job, code market.Code, result []byte) 
 		g.after(now+s.lifetime/2, s, s.payee, stepClaim, 0)
 	case stepStartSettle:
 		switch {
-		case s.way == wayClaimSettling:
+		case s.ending == endByClaimWhileSettling:
 			g.after(0, s, s.payee, stepClaim, 0)
 		case g.cfg.Explicit:
 			g.after(now+int64(s.settle)+g.lag(), s, s.payer, stepSettle, 0)

@@ -8,26 +8,26 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// Of chargingRound sessions three change a tariff, two are reservations that nobody comes to, and the others
-// charge: the mix of the workload table.
+// As in the workload table, three of every chargingRound sessions change a tariff, two are no-show reservations, and
+// the others charge a car.
 const chargingRound = 36
 
 const (
 	kwhPrice = 400
 	maxCost  = 100_000
-	// longestCharge bounds the time of charging in a timetable, in ms.
+	// longestCharge is the maximum charging time under a timetable, in ms.
 	longestCharge = 3_600_000
-	// operatorBacklog is how many transactions may wait for an operator whose stations get new sessions.
+	// operatorBacklog is the number of queued transactions at which an operator's stations get no new sessions.
 	operatorBacklog = 4
 )
 
 // station is a device that charges cars. It has all the 256 connectors that the ledger allows, so that a
 // popular one stays popular when time is compressed.
 type station struct {
-	taken     [4]uint64 // connectors
-	changes   uint32    // of the tariff, which had revision 1 in genesis
-	reserving uint16    // reservations under way: the tariff must not change
-	pricing   bool      // a new tariff is under way
+	taken     [4]uint64 // bitmap of the occupied connectors
+	changes   uint32    // tariff changes since genesis, where the revision is 1
+	reserving uint16    // reservations in flight, during which the tariff must not change
+	pricing   bool      // a tariff change is in flight
 }
 
 func (x *station) has(connector uint8) bool { return x.taken[connector/64]>>(connector%64)&1 != 0 }
@@ -46,7 +46,7 @@ type charge struct {
 	absent           bool // the driver does not come
 	driver, operator *account
 	expires          int64
-	began, lasts     int64
+	began, duration  int64
 }
 
 const (
@@ -57,7 +57,7 @@ const (
 	stepExpire
 )
 
-// startCharging takes a popular station, or if that is not to be had one of the next few.
+// startCharging starts a session at a popular station or, if that station is unavailable, at one of the next few.
 func (g *Generator) startCharging() bool {
 	driver := g.free(g.c.users, g.uniform(g.c.users.n))
 	if driver < 0 || len(g.stations) == 0 {
@@ -65,9 +65,10 @@ func (g *Generator) startCharging() bool {
 	}
 	turn := *g.stats.sessions(Charging) % chargingRound
 	s := &charge{driver: g.account(g.c.users, driver), absent: turn%18 == 7}
-	// The sessions that an earlier load has left behind are not known. It had the same draws, but other nonces.
+	// An earlier load may have left unknown sessions open. It made the same random draws but had other nonces, so adding
+	// the nonce varies the connector.
 	s.connector = uint8(uint64(g.uniform(256)) + s.driver.w.Nonce)
-	tariff, first := turn%12 == 5, g.c.mild.Key(g.r.Uint64())
+	tariff, first := turn%12 == 5, g.c.stationZipf.Key(g.r.Uint64())
 	for i := range 64 {
 		s.station, s.connector = (first+i)%len(g.stations), s.connector+1
 		s.operator = g.account(g.c.users, g.c.devices[s.station].owner)
@@ -105,14 +106,14 @@ func (s *charge) payload(g *Generator, step uint8, _ int) (market.Payload, []mar
 			s.expire(g)
 			return nil, nil
 		}
-		s.began, s.lasts = now, g.pause()
+		s.began, s.duration = now, g.pause()
 		if slot := min(g.cfg.slotMS(), int64(15*time.Minute/time.Millisecond)); slot > 0 { // half an hour on average
-			s.lasts = slot + int64(g.uniform(int(2*slot)))
+			s.duration = slot + int64(g.uniform(int(2*slot)))
 		}
 		return &market.SessionStart{Session: s.id, Time: uint64(now)}, nil
 	case stepStop:
 		return &market.SessionStop{
-			Session: s.id, MeterWh: uint64(2_000 + g.uniform(38_000)), Time: uint64(s.began + s.lasts), RecordHash: salt(s.operator.w.Seed, s.id, 0),
+			Session: s.id, MeterWh: uint64(2_000 + g.uniform(38_000)), Time: uint64(s.began + s.duration), RecordHash: salt(s.operator.w.Seed, s.id, 0),
 		}, []market.Signer{s.driver.w.Signer(market.RoleCounterparty)}
 	}
 	if !g.cfg.Explicit { // the ledger's queue has ended it
@@ -147,7 +148,7 @@ func (s *charge) result(g *Generator, j *job, code market.Code, result []byte) {
 		}
 	case stepStart:
 		if ok {
-			g.after(s.began+s.lasts, s, s.operator, stepStop, 0)
+			g.after(s.began+s.duration, s, s.operator, stepStop, 0)
 		} else {
 			s.expire(g)
 		}

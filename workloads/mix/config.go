@@ -48,7 +48,7 @@ var familyNames = [allFamilies]string{
 	"charging", "supply-chain", "energy", "cover", "firmware",
 }
 
-// Weights are by Family.
+// Weights is indexed by Family.
 type Weights [numFamilies]int
 
 func (f Family) String() string { return familyNames[f] }
@@ -59,39 +59,37 @@ func Families() []string { return familyNames[:numFamilies:numFamilies] }
 // AllFamilies returns the names of the families of both tiers in the order of their values.
 func AllFamilies() []string { return familyNames[:] }
 
-// Config describes a mix. The zero value of a field stands for the default given,
-// unless 0 is allowed.
+// Config describes a mix. A zero field takes its documented default, unless 0 is a valid value.
 type Config struct {
 	// Weights are the shares of ordered transactions per family, relative to each
 	// other. At least one must be positive.
 	Weights Weights
-	// Tier2 goes on with the weights, from Charging on; see Weight. If one is positive, the ledger has
-	// version 4 of the rules, otherwise version 1.
+	// Tier2 holds the weights of Charging and the later families; see Weight. If any is positive, the ledger uses version
+	// 4 of the rules, otherwise version 1.
 	Tier2 [allFamilies - numFamilies]int
-	// Classes names the classes of the operations, each a type of transaction or a family, and last "unsent",
-	// which takes all others. The default is Classes(), or with tier 2 all families.
+	// Classes names the operation classes. Each is a transaction type or a family, except the last, "unsent", which
+	// collects all other operations. The default is Classes(), or all families with tier 2.
 	Classes []string
-	// Day, if not 0, has the sessions of each family begin by an arrival process of their own over a day of
-	// this length, so that all together make Rate. The generator is a load.Planner then.
+	// Day, if not 0, selects a timetable: each family starts its sessions by its own arrival process over a day of this
+	// length, and their transactions add up to Rate. The generator is then a load.Planner.
 	Day time.Duration
-	// Seed is for what the timetables of all shards have in common.
+	// Seed seeds the randomness that the timetables of all shards share.
 	Seed uint64
 	// Tick is the period of ledger time, 10 ms to 1 h, default 250 ms.
 	Tick time.Duration
-	// TickDelay is the least time that a generator allows a tick to reach the ledger, 0 to 1 h. The latency that it
-	// measures does not show the rare delays of lossy links, which stop ledger time.
+	// TickDelay is the minimum time that a generator allows for a tick to reach the ledger, 0 to 1 h. The measured
+	// latency does not show the rare delays of lossy links, which stop ledger time.
 	TickDelay time.Duration
 	// Origin is the wall clock at ledger time 0; clocks that report to the ledger
 	// subtract it.
 	Origin protocols.Time
-	// Devices that are registered and checked in from the start, of all shards
-	// together, 1..MaxDevices, default 1,000. Device d belongs to shard d%Shards, and
-	// d is its rank in popularity. Registrations of the run add to them.
+	// Devices is the number of devices that are registered and checked in at genesis, across all shards: 1..MaxDevices,
+	// default 1,000. Device d belongs to shard d%Shards and has popularity rank d. Registrations during the run add more.
 	Devices int
 	// IdleDevices are registered in addition, 0..MaxDevices. No session uses them, so they have no private keys, which
 	// makes a large genesis much faster to build.
 	IdleDevices int
-	// Persistent adds the account of InstallerSeed. All processes play the only shard, with World.SharedGenerators.
+	// Persistent adds the account of InstallerSeed. All processes share a single shard through World.SharedGenerators.
 	Persistent bool
 	// Users are the accounts without a role, per shard: owners, bidders, payers
 	// and clients of services; 8..MaxUsers. 0 stands for 64 plus twice Clients.
@@ -99,14 +97,14 @@ type Config struct {
 	// Makers are the OEM accounts per shard, Voters the accounts that sit on panels; each 0..MaxUsers. There are at
 	// least a sixteenth and an eighth of Users. More voters come with more providers and auditors.
 	Makers, Voters int
-	// Clients is the number of clients of all shards together; the cast grows with it.
+	// Clients is the number of clients across all shards. The population grows with it.
 	Clients int
-	// Rate is the rate of transactions of all shards together, if that is known (an open loop); 0 if not. The
-	// generators begin with it, and adapt.
+	// Rate is the transaction rate across all shards if it is known (in an open loop), and otherwise 0. Generators use it
+	// as their initial estimate, and then adapt.
 	Rate arrival.Rate
-	// Theta is the Zipf exponent of devices and payees; BidderTheta that of bidders. All signers of a session
-	// belong to its shard, so a shard draws from its own ranks, which keep their weights; the payee of a
-	// transfer need not sign and is drawn from all users of all shards.
+	// Theta is the Zipf exponent for devices and payees, and BidderTheta for bidders. All signers of a session belong to
+	// its shard, so a shard draws from its own ranks, which keep their weights. The payee of a transfer need not sign,
+	// and is drawn from the users of all shards.
 	Theta, BidderTheta arrival.Milli
 	// StationTheta, if not 0, takes the place of Theta for charging stations and pallets.
 	StationTheta arrival.Milli
@@ -114,8 +112,8 @@ type Config struct {
 	Alpha arrival.Milli
 	// Bidders per auction, 1..16, default 5.
 	Bidders int
-	// Hot is how many English auctions there are at a time, per shard, 1..64, default 10; Crowd
-	// how many bid in each, 1..1024, default 48.
+	// Hot is the number of concurrent English auctions per shard, 1..64, default 10. Crowd is the number of bidders in
+	// each, 1..1024, default 48.
 	Hot, Crowd int
 	// BondPermille of the auctions are in bond mode; half of the others are
 	// second-price.
@@ -123,11 +121,10 @@ type Config struct {
 	// DefaultPermille of the bond auctions' candidates do not pay; UnrevealedPermille
 	// of the bids are not revealed; FailPermille of the verdicts are FAIL.
 	DefaultPermille, UnrevealedPermille, FailPermille int
-	// Services under vote from genesis on, per shard, 0..MaxServices. Each runs
-	// Epochs epochs (1..MaxEpochs, default 32) of EpochTicks ticks (10..10,000,
-	// default 10; at most 2^32 ms) with a panel of Panel voters (1..64, default 5).
-	// They began one after the other, evenly over an epoch, the first of them one
-	// epoch before the load begins; see Lead.
+	// Services is the number of genesis services per shard that are verified by vote, 0..MaxServices. Each runs Epochs
+	// epochs (1..MaxEpochs, default 32) of EpochTicks ticks (10..10,000, default 10; at most 2^32 ms) with a panel of
+	// Panel voters (1..64, default 5). Their start times are staggered evenly over one epoch, beginning one epoch before
+	// the load; see Lead.
 	Services, Epochs, EpochTicks, Panel int
 	// CommitTenths and RevealTenths are the windows of a vote in tenths of an epoch, each 1..MaxTenths, default 7 and
 	// 2. They may be longer than an epoch.
@@ -140,10 +137,10 @@ type Config struct {
 	// Explicit closes auctions, settles channels, clears slots and ends reservations by transactions instead of
 	// the ledger's queue. It excludes services, which need the queue.
 	Explicit bool
-	// Params of the marketplace in genesis, among Tunable.
+	// Params sets marketplace parameters at genesis. Only those in Tunable are allowed.
 	Params []market.GenesisParam
-	// Shard of Shards: processes that share a ledger play different parts of the
-	// cast. Shards is 1..ShardLimit, default 1.
+	// Shard is this process's index among the Shards processes that share a ledger. Each simulates a different part of
+	// the population. Shards is 1..ShardLimit, default 1.
 	Shard, Shards int
 	// Horizon, if not 0, selects a steady mix: see the package comment. It is the number of transactions that may be
 	// sent while one request or one clock tick is under way, MinHorizon..MaxHorizon. It replaces Tick, TickDelay,
@@ -200,7 +197,7 @@ func (c *Config) fill() {
 	}
 }
 
-// Weight returns the place of a family's weight.
+// Weight returns a pointer to a family's weight.
 func (c *Config) Weight(f Family) *int {
 	if f < numFamilies {
 		return &c.Weights[f]
@@ -212,15 +209,16 @@ func (c *Config) has(f Family) bool { return *c.Weight(f) > 0 }
 
 func (c *Config) tier2() bool { return c.Tier2 != [len(c.Tier2)]int{} }
 
-// whole is the sum of all weights.
-func (c *Config) whole() (sum uint64) {
+// totalWeight returns the sum of all weights.
+func (c *Config) totalWeight() (sum uint64) {
 	for f := range allFamilies {
 		sum += uint64(*c.Weight(f))
 	}
 	return sum
 }
 
-// term is what auctions ask for. Later rules refuse more than an owner allows, and take 0 for just that.
+// term returns the access term that auctions request. Later rules reject a term above the owner's maximum, and
+// interpret 0 as that maximum.
 func (c *Config) term() uint64 {
 	if c.tier2() {
 		return 0
@@ -228,7 +226,7 @@ func (c *Config) term() uint64 {
 	return c.param(market.GrantTerm)
 }
 
-// retention is for how many ms the ledger keeps what has ended, as far as it matters to a load.
+// retention returns how long the ledger retains finished records, in ms, capped far beyond the length of any load.
 func (c *Config) retention() int64 { return int64(min(c.param(market.TRetain), 1<<50)) }
 
 // tunable are the parameters of the marketplace that may have any value. The others are set by other means
@@ -323,7 +321,7 @@ func (c Config) Check() error {
 			return err
 		}
 	} else if n := int64(c.Services) * int64(c.Epochs) * int64(c.Shards); c.Weights[Service] > 0 && n > maxPanels {
-		return fmt.Errorf("mix: %d services of each of %d processes run %d epochs, which is %d panels; at most %d are allowed: fewer services or longer epochs", c.Services, c.Shards, c.Epochs, n, maxPanels)
+		return fmt.Errorf("mix: %d services of each of %d processes run %d epochs, which is %d panels; at most %d are allowed: use fewer services or longer epochs", c.Services, c.Shards, c.Epochs, n, maxPanels)
 	}
 	for _, p := range c.Params {
 		if !slices.Contains(tunable, p.Key) {
@@ -342,7 +340,7 @@ func (c Config) Check() error {
 	if least := c.meterMS(); c.has(Energy) && c.retention() < least {
 		return fmt.Errorf("mix: the ledger prunes orders after t_retain_ms = %d, before meters have reported on them; give %d or more", c.retention(), least)
 	}
-	if c.Explicit && c.judged() {
+	if c.Explicit && c.hasServices() {
 		return fmt.Errorf("mix: explicit closing excludes services; set the weight of service to 0")
 	}
 	if c.NoSampling && c.Services == 0 && c.Weights[Service] > 0 {
@@ -351,20 +349,19 @@ func (c Config) Check() error {
 	return nil
 }
 
-// judged reports whether there are services from the start whose epochs are judged.
-func (c *Config) judged() bool { return c.Weights[Service] > 0 || c.Weights[Uptime] > 0 }
+// hasServices reports whether the mix has services whose epochs need verdicts.
+func (c *Config) hasServices() bool { return c.Weights[Service] > 0 || c.Weights[Uptime] > 0 }
 
 // finalTenths is when the ledger gives up on a verdict, in tenths of an epoch after its end.
 func (c *Config) finalTenths() int { return c.CommitTenths + c.RevealTenths + 1 }
 
-// Lead is the ledger time at which the load begins, if there are services under
-// vote: the first epoch of the first of them is over by then, and there is something
-// to judge from the start. Without them it is 0. The wall clock at the start of the
-// load is Origin plus Lead. If commit windows are longer than an epoch, the load begins when the first of them
-// ends, so that it finds windows that end at any distance.
+// Lead returns the ledger time at which the load begins, or 0 if no service is verified by vote. By then the first
+// service has finished its first epoch, so verdicts are due from the start. The wall clock at the start of the load is
+// Origin plus Lead. If commit windows are longer than an epoch, the load begins when the first window ends, so that it
+// finds open windows of every remaining length.
 func (c Config) Lead() time.Duration {
 	c.fill()
-	if !c.judged() || c.Services == 0 || c.steady() {
+	if !c.hasServices() || c.Services == 0 || c.steady() {
 		return 0
 	}
 	if c.CommitTenths > 10 {
@@ -378,9 +375,8 @@ func (c Config) epoch() time.Duration {
 	return c.Tick * time.Duration(c.EpochTicks)
 }
 
-// ResolveEpochs fills in Epochs, if it is 0, so that there are services to vote on as
-// long as the load lasts; a load without an end (0) has the default. Epochs that end
-// before the load does are an error if nothing would be left to do.
+// ResolveEpochs sets Epochs, if it is 0, so that the services last as long as the load. An unbounded load (0) keeps the
+// default. It returns an error if the epochs end before the load does and the mix would have nothing left to send.
 func (c *Config) ResolveEpochs(load time.Duration) error {
 	if c.Lead() == 0 || load <= 0 {
 		return nil
@@ -390,19 +386,18 @@ func (c *Config) ResolveEpochs(load time.Duration) error {
 	if c.Epochs == 0 {
 		c.Epochs = need
 	}
-	if !c.has(Uptime) && (c.SampleSurplus || c.whole() > uint64(c.Weights[Service])) {
+	if !c.has(Uptime) && (c.SampleSurplus || c.totalWeight() > uint64(c.Weights[Service])) {
 		c.Epochs = min(c.Epochs, MaxEpochs)
 		return nil
 	}
 	if c.Epochs < need || c.Epochs > MaxEpochs {
-		return fmt.Errorf("%d epochs of %v for a load of %v; it takes %d and at most %d are allowed: leave epochs out, or give longer epochs (epoch_ticks, tick)", c.Epochs, epoch, load, need, MaxEpochs)
+		return fmt.Errorf("%d epochs of %v for a load of %v; the load needs %d and at most %d are allowed: leave epochs out, or give longer epochs (epoch_ticks, tick)", c.Epochs, epoch, load, need, MaxEpochs)
 	}
 	return nil
 }
 
-// opsPerVote and opsPerSampling are the transactions of the two kinds of sessions of
-// services: commits, reveals and the call for the verdict; post, offers, anchors and
-// reports.
+// opsPerVote and opsPerSampling count the transactions of the two kinds of service session, in thousandths. A vote has
+// commits, reveals and the finalization. A sampled service has the post, offers, anchors and reports.
 func (c *Config) opsPerVote() uint64 { return uint64(2000*c.Panel + 1000) }
 
 const opsPerSampling = 3000 + 2000*sampledEpochs
@@ -425,7 +420,7 @@ func (c *Config) opsPerSession(f Family) uint64 {
 			n += 1000
 		}
 		return uint64(n)
-	case Service: // as long as none has been opened
+	case Service: // the initial estimate, before any session has been opened
 		switch {
 		case c.NoSampling && c.hires:
 			votes := uint64(c.votesPerHiring())

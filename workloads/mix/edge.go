@@ -11,13 +11,13 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// Sessions of gateways and meters: readings by the hundred or one by one.
+// Gateways and meters submit readings in batches of a hundred, or individually.
 const (
 	siteDevices = 100
 	slotMS      = 900_000
 )
 
-// anchor is the Merkle root of what the devices of a site have read in a slot.
+// anchor submits the Merkle root of a site's readings in one slot.
 type anchor struct {
 	site int
 	slot uint64
@@ -52,7 +52,7 @@ type reading struct {
 func (g *Generator) startReading() bool {
 	gateway := g.free(g.c.gateways, g.uniform(g.c.gateways.n))
 	d := g.idleSeries()
-	if g.w.fair() && gateway >= 0 && d >= 0 { // the nearest device of that gateway
+	if g.w.hasRulesV5() && gateway >= 0 && d >= 0 { // the nearest device of that gateway
 		if d += gateway - d%g.c.gateways.n; d >= len(g.series) {
 			d = gateway % len(g.series)
 		}
@@ -68,7 +68,7 @@ func (g *Generator) startReading() bool {
 	return true
 }
 
-// idleSeries draws a device whose readings no session has; -1 if it finds none.
+// idleSeries draws a device whose readings no session is using. It returns -1 if it finds none.
 func (g *Generator) idleSeries() int {
 	n := len(g.series)
 	from := g.uniform(n)
@@ -110,7 +110,7 @@ const (
 
 var topicName = market.Hash(sha256.Sum256([]byte("live")))
 
-// access is an hour of the live data of a popular device.
+// access buys one hour of a popular device's live data.
 type access struct{ topic market.ID }
 
 func (g *Generator) startAccess() bool {
@@ -146,18 +146,18 @@ type uptime struct {
 	up    uint64
 }
 
-// startUptime takes the next epoch that is over and was not reported. As for votes, they end
-// one after the other.
+// startUptime reports on the next finished epoch that has no report yet. As with votes, the services' epochs end in
+// sequence.
 func (g *Generator) startUptime() bool {
 	n, ms, now := len(g.c.watched), int64(g.w.epochMS()), g.clock()
 	for n > 0 && g.reports/n < g.cfg.Epochs {
 		service, epoch := g.reports%n, g.reports/n
-		due := g.w.began(g.cfg.Shard, service) + int64(epoch+1)*ms
+		due := g.w.serviceStart(g.cfg.Shard, service) + int64(epoch+1)*ms
 		if now < g.reached(due) {
 			return false
 		}
 		g.reports++
-		if now > due+ms/2 { // it may be closed before the report is there
+		if now > due+ms/2 { // the epoch may be closed before the report arrives
 			continue
 		}
 		if p := g.w.past; p != nil && uint32(epoch) < p.judged[service] {
@@ -192,13 +192,13 @@ type english struct {
 	id     market.ID
 	device int
 	owner  *account
-	ticks  int64 // that it lasts
+	ticks  int64 // duration in ticks
 	until  int64 // the hard end
 	high   uint64
-	bids   int // that are not decided yet
+	bids   int // bids without a result yet
 }
 
-// An English auction lasts so many ticks, and may be extended by so many.
+// The duration of an English auction and its maximum extension, in ticks.
 const (
 	englishTicks    = 60
 	englishOvertime = 10
@@ -212,15 +212,15 @@ const (
 
 func (g *Generator) startEnglish() bool {
 	now := g.clock()
-	// The first ones seem to have begun before the load, one after the other, so that there is
-	// always one that comes to its end.
+	// The first auctions are shortened as if they had started at staggered times before the load, so that some auction is
+	// always nearing its end.
 	pace := g.englishPace()
-	most := g.cfg.Hot
+	concurrent := g.cfg.Hot
 	if pace > 0 {
-		most = min(most, int(1000*englishTicks*g.tick/pace)+1)
+		concurrent = min(concurrent, int(1000*englishTicks*g.tick/pace)+1)
 	}
-	early := int(g.stats.Sessions[English]) < most
-	if g.hot >= g.cfg.Hot || len(g.c.devices) == 0 || !early && now*1000 < g.opens {
+	early := int(g.stats.Sessions[English]) < concurrent
+	if g.hot >= g.cfg.Hot || len(g.c.devices) == 0 || !early && now*1000 < g.nextEnglishAt {
 		return false
 	}
 	for d := range min(len(g.c.devices), 2*g.cfg.Hot) {
@@ -230,10 +230,10 @@ func (g *Generator) startEnglish() bool {
 		}
 		x.busy = true
 		g.hot++
-		g.opens = max(g.opens, (now-4*g.tick)*1000) + pace
+		g.nextEnglishAt = max(g.nextEnglishAt, (now-4*g.tick)*1000) + pace
 		s := &english{device: d, owner: g.account(g.c.users, x.owner), high: floorPrice, ticks: englishTicks}
 		if early {
-			s.ticks = max(4, englishTicks*int64(g.stats.Sessions[English]+1)/int64(most))
+			s.ticks = max(4, englishTicks*int64(g.stats.Sessions[English]+1)/int64(concurrent))
 		}
 		g.after(0, s, s.owner, stepEnglishOpen, 0)
 		return true
@@ -241,9 +241,9 @@ func (g *Generator) startEnglish() bool {
 	return false
 }
 
-// englishPace is the time in microseconds between two auctions of the shard whose transactions make up the
-// rate of an open load; 0 if the load is closed, and Hot is the only bound. The smoothed time between a user's
-// transactions does not help here, because an auction has its bids long after it was opened.
+// englishPace returns the interval between the shard's auctions, in microseconds, that yields the rate of an open loop.
+// It returns 0 for a closed loop, where Hot is the only bound. The smoothed time between a user's transactions does not
+// help here, because an auction's bids come long after its opening.
 func (g *Generator) englishPace() int64 {
 	if g.cfg.Rate == 0 {
 		return 0
@@ -322,11 +322,11 @@ func (s *english) snipe(g *Generator, now int64) {
 	}
 }
 
-// batchSizes are the quantiles 1/32, 3/32, ... 31/32 and so on of how many devices a request is
-// for: log-normal with the median 100 and a deviation of 0.8, at most 256.
+// batchSizes are the quantiles 1/32, 3/32, ..., 31/32 of the number of devices per request. The distribution is
+// log-normal with median 100 and deviation 0.8, capped at 256.
 var batchSizes = [...]int{23, 35, 44, 53, 62, 72, 83, 94, 107, 121, 139, 161, 188, 226, 256, 256}
 
-// batch asks many devices for an auction at once.
+// batch requests auctions on many devices in one transaction.
 type batch struct {
 	devices []int
 	until   int64
@@ -378,10 +378,10 @@ func (s *batch) result(g *Generator, _ *job, _ market.Code, _ []byte) {
 	}
 }
 
-// crash is the payer of a channel whose payee is gone, and who wants the deposit back.
+// crash is a session in which a payer reclaims the deposit of a channel whose payee has disappeared.
 type crash struct{ id market.ID }
 
-// crashDeposit is what is in a channel, crashSettle how long its payee may claim it.
+// crashDeposit is each channel's deposit, and crashSettle is how long its payee may still claim, in ms.
 const (
 	crashDeposit = 10_000
 	crashSettle  = 172_800_000

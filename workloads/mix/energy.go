@@ -4,11 +4,11 @@ package mix
 
 import "github.com/edgebft/edgebft/workloads/market"
 
-// traders are the households of a neighbourhood. Each has one order in a slot, and one report of its meter:
-// the mix of the workload table.
+// traders is the number of households in a neighbourhood. As in the workload table, each sends one order and one meter
+// report per slot.
 const traders = 24
 
-// The prices of a kWh that orders lie between.
+// The minimum and maximum price of an order, per kWh.
 const (
 	floorKwh = 80
 	capKwh   = 320
@@ -16,11 +16,11 @@ const (
 
 // slot is one slot of a neighbourhood's market, from its opening to the reports of the meters.
 type slot struct {
-	hood   int
-	number uint64
-	gate   int64
-	asked  int            // households that have their order, sent or not
-	wh     [traders]int32 // that they want to feed in; less than 0 to draw
+	neighbourhood int
+	number        uint64
+	gate          int64
+	scheduled     int            // households whose order has been scheduled or sent
+	wh            [traders]int32 // energy that each household offers to feed in; negative to draw
 }
 
 const (
@@ -30,71 +30,71 @@ const (
 	stepMeter
 )
 
-// meterMS is how long after a gate meters report, at most and if nothing is in their way.
+// meterMS returns the maximum time from gate closure to a meter's report, excluding queueing.
 func (c *Config) meterMS() int64 { return 4*c.Tick.Milliseconds() + c.slotMS()/15 }
 
-// startEnergy opens a slot in a timetable. Otherwise it has the next household of an open slot order, and
-// opens slots ahead of the demand, so that there is something to send whenever a client asks, and no
-// order is made for a gate that has closed.
+// startEnergy opens a slot if the mix has a timetable. Otherwise it schedules the next household's order in an open
+// slot. It opens slots ahead of demand, so that a client always has a transaction to send and no order targets a closed
+// gate.
 func (g *Generator) startEnergy() bool {
 	if g.cfg.Day != 0 {
 		return g.openSlot()
 	}
-	// Slots take a latency to open. Meanwhile each user that is not idle wants a transaction.
+	// Opening a slot takes one latency, during which each active user needs a transaction.
 	lat := abs(g.lat) + 1
-	if want := traders + int(2*int64(len(g.open))*lat/(lat+abs(g.idle))); g.stock < want && g.openSlot() {
+	if want := traders + int(2*int64(len(g.open))*lat/(lat+abs(g.idle))); g.orderCapacity < want && g.openSlot() {
 		return true
 	}
 	for len(g.slotsOpen) > 0 {
 		s := g.slotsOpen[0]
-		if s.asked < traders && s.takes(g) {
-			g.after(0, s, s.household(g, s.asked), stepOrder, s.asked)
-			s.asked++
-			g.stock--
+		if s.scheduled < traders && s.acceptsOrders(g) {
+			g.after(0, s, s.household(g, s.scheduled), stepOrder, s.scheduled)
+			s.scheduled++
+			g.orderCapacity--
 			return true
 		}
-		g.stock -= traders - s.asked
+		g.orderCapacity -= traders - s.scheduled
 		g.slotsOpen[0], g.slotsOpen = nil, g.slotsOpen[1:]
 	}
 	return false
 }
 
-// openSlot takes the neighbourhoods in turn.
+// openSlot opens a slot in the next neighbourhood, in round-robin order.
 func (g *Generator) openSlot() bool {
-	hood := g.free(g.c.operators, g.hoods%g.c.operators.n)
+	hood := g.free(g.c.operators, g.nextNeighbourhood%g.c.operators.n)
 	if hood < 0 {
 		return false
 	}
-	g.hoods = hood + 1
+	g.nextNeighbourhood = hood + 1
 	if g.cfg.Day == 0 {
-		g.stock += traders
+		g.orderCapacity += traders
 	}
-	g.after(0, &slot{hood: hood}, g.account(g.c.operators, hood), stepSlotOpen, 0)
+	g.after(0, &slot{neighbourhood: hood}, g.account(g.c.operators, hood), stepSlotOpen, 0)
 	return true
 }
 
 func (s *slot) household(g *Generator, i int) *account {
-	return g.account(g.c.households, s.hood*traders+i)
+	return g.account(g.c.households, s.neighbourhood*traders+i)
 }
 
-// takes reports whether an order that is sent now comes before the gate.
-func (s *slot) takes(g *Generator) bool { return g.clock()+2*g.latency() < s.gate }
+// acceptsOrders reports whether an order sent now arrives before the gate closes.
+func (s *slot) acceptsOrders(g *Generator) bool { return g.clock()+2*g.latency() < s.gate }
 
 func (s *slot) payload(g *Generator, step uint8, arg int) (market.Payload, []market.Signer) {
-	operator := &g.account(g.c.operators, s.hood).w
+	operator := &g.account(g.c.operators, s.neighbourhood).w
 	place := uint32(operator.Account)
 	switch step {
 	case stepSlotOpen:
-		// The nonce makes the number new, also after an earlier load. The gate leaves the time in which the
-		// load has twice the transactions of a slot for this family.
+		// The nonce makes the slot number unique, even after an earlier load. The gate stays open long enough for the load
+		// to send two slots' worth of this family's transactions.
 		s.number = operator.Nonce
-		s.gate = g.clock() + g.window() + 2*g.spacing(2000*traders*g.cfg.whole()/uint64(*g.cfg.Weight(Energy)))/1000
+		s.gate = g.clock() + g.window() + 2*g.spacing(2000*traders*g.cfg.totalWeight()/uint64(*g.cfg.Weight(Energy)))/1000
 		if length := g.cfg.slotMS(); length > 0 {
-			s.gate = g.dawn + ((s.gate-g.dawn)/length+1)*length
+			s.gate = g.midnightMS + ((s.gate-g.midnightMS)/length+1)*length
 		}
 		return &market.SlotOpen{Market: place, Slot: s.number, Gate: uint64(s.gate), Floor: floorKwh, Cap: capKwh}, nil
 	case stepOrder:
-		if !s.takes(g) {
+		if !s.acceptsOrders(g) {
 			g.stats.GivenUp++
 			return nil, nil
 		}
@@ -106,7 +106,7 @@ func (s *slot) payload(g *Generator, step uint8, arg int) (market.Payload, []mar
 	case stepClear:
 		return &market.SlotClear{Market: place, Slot: s.number}, nil
 	}
-	if g.clock()+2*g.latency() >= s.gate+g.cfg.retention() { // the orders are forgotten
+	if g.clock()+2*g.latency() >= s.gate+g.cfg.retention() { // the ledger will have pruned the orders
 		g.stats.GivenUp++
 		return nil, nil
 	}
@@ -115,13 +115,13 @@ func (s *slot) payload(g *Generator, step uint8, arg int) (market.Payload, []mar
 
 func (s *slot) result(g *Generator, j *job, code market.Code, _ []byte) {
 	switch {
-	case code == market.ErrCleared: // the ledger's queue was first
-	case code != market.OK && j.step >= stepClear: // ledger time is not there yet
+	case code == market.ErrCleared: // the ledger's queue cleared the slot first
+	case code != market.OK && j.step >= stepClear: // ledger time has not reached the gate yet
 		g.retry(j)
 	case code != market.OK:
 		g.stats.GivenUp++
 		if j.step == stepSlotOpen && g.cfg.Day == 0 {
-			g.stock -= traders
+			g.orderCapacity -= traders
 		}
 	case j.step == stepSlotOpen:
 		s.opened(g)
@@ -134,11 +134,11 @@ func (s *slot) result(g *Generator, j *job, code market.Code, _ []byte) {
 	}
 }
 
-// opened lets the households order. In a timetable half of them do so in the last thirtieth of the slot, which
-// is 30 s of a quarter of an hour.
+// opened lets the households place their orders. Under a timetable, half of them order in the last thirtieth of the
+// slot, which is 30 s of a 15-minute slot.
 func (s *slot) opened(g *Generator) {
 	if g.cfg.Explicit {
-		g.after(s.gate+g.lag(), s, g.account(g.c.operators, s.hood), stepClear, 0)
+		g.after(s.gate+g.lag(), s, g.account(g.c.operators, s.neighbourhood), stepClear, 0)
 	}
 	if g.cfg.Day == 0 {
 		g.slotsOpen = append(g.slotsOpen, s)

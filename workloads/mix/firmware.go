@@ -4,7 +4,7 @@ package mix
 
 import "github.com/edgebft/edgebft/workloads/market"
 
-// rolloutDevices of each model have accounts, and say that they run new firmware.
+// rolloutDevices is the number of devices per model that have accounts and acknowledge new firmware.
 const rolloutDevices = 8
 
 // rollout is a new version of a model's firmware: its maker announces it, devices install it, and the owner of
@@ -23,7 +23,7 @@ const (
 )
 
 func (g *Generator) startRollout() bool {
-	n := min(g.c.oems.n, g.c.gadgets.n)
+	n := min(g.c.oems.n, g.c.deviceAccounts.n)
 	from := g.uniform(n)
 	for i := range min(n, 32) {
 		if m := (from + i) % n; !g.rolling[m] {
@@ -38,7 +38,7 @@ func (g *Generator) startRollout() bool {
 func (s *rollout) payload(g *Generator, step uint8, device int) (market.Payload, []market.Signer) {
 	maker, model := &g.account(g.c.oems, s.model).w, modelID(g.cfg.Shard, s.model)
 	switch step {
-	case stepAnnounce: // the nonce rises, also after an earlier load
+	case stepAnnounce: // the nonce keeps versions increasing, even after an earlier load
 		s.version, s.image = uint32(maker.Nonce+1), salt(maker.Seed, model, maker.Nonce)
 		return &market.FirmwareAnnounce{Model: model, Version: s.version, ImageHash: s.image, Size: 1 << 20}, nil
 	case stepAck:
@@ -54,9 +54,9 @@ func (s *rollout) result(g *Generator, j *job, code market.Code, _ []byte) {
 	}
 	switch {
 	case j.step == stepAnnounce && code == market.OK:
-		for d := s.model; d < g.c.gadgets.n; d += g.c.oems.n {
+		for d := s.model; d < g.c.deviceAccounts.n; d += g.c.oems.n {
 			s.pending++
-			g.after(g.clock()+g.pause(), s, g.account(g.c.gadgets, d), stepAck, d)
+			g.after(g.clock()+g.pause(), s, g.account(g.c.deviceAccounts, d), stepAck, d)
 		}
 	case j.step == stepAck:
 		if s.pending--; s.pending == 0 {

@@ -12,8 +12,7 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// Classes names the classes of the operations: one per type of transaction that
-// the mixes of tier 1 send, then those that were never sent.
+// Classes names the operation classes: one per transaction type that tier 1 mixes send, then one for unsent operations.
 func Classes() []string {
 	names := make([]string, 0, len(classTypes)+1)
 	for _, t := range classTypes {
@@ -72,19 +71,19 @@ type Stats struct {
 	Codes map[market.Code]uint64
 	// Sessions opened, by family.
 	Sessions [numFamilies]uint64
-	// Tier2 goes on with them, from Charging on.
+	// Tier2 counts the sessions of Charging and the later families.
 	Tier2 [allFamilies - numFamilies]uint64
-	// Retried transactions and sessions that were GivenUp.
+	// Retried counts retried transactions, and GivenUp abandoned sessions.
 	Retried, GivenUp uint64
 	// Expired counts the transactions that were not sent because their deadline had passed.
 	Expired uint64
 	// Surplus counts the services that were sampled because there was no epoch to vote on.
 	Surplus uint64
-	// Promises are the payments that never reached the ledger.
+	// Promises counts off-ledger payments.
 	Promises uint64
-	// Reads are the checks of access that brokers make meanwhile, which no ledger orders.
+	// Reads counts the brokers' access checks, which are not ordered.
 	Reads uint64
-	// Delivered counts auctions that ended with a key, Judged verdicts.
+	// Delivered counts auctions that ended with a key delivery, and Judged counts verdicts.
 	Delivered, Judged uint64
 }
 
@@ -95,10 +94,9 @@ func (s *Stats) sessions(f Family) *uint64 {
 	return &s.Tier2[f-numFamilies]
 }
 
-// session is a running sequence of transactions. A step is one of them; arg tells
-// apart steps of one kind.
+// session is a running sequence of transactions, each of which is a step. arg distinguishes steps of the same kind.
 type session interface {
-	// payload returns the transaction of a step, just before it is sent; nil if there is none to send (any more).
+	// payload returns the transaction of a step just before it is sent, or nil to skip the step.
 	payload(g *Generator, step uint8, arg int) (market.Payload, []market.Signer)
 	// result handles the result of a transaction.
 	result(g *Generator, j *job, code market.Code, result []byte)
@@ -111,11 +109,11 @@ type job struct {
 	step   uint8
 	tries  uint8
 	family Family
-	since  protocols.Time // when it was put where it is
+	since  protocols.Time // when the job entered its current queue
 	arg    int
 	// due and deadline bound when the job is sent, in ms of wall clock; 0 is no bound.
 	due, deadline int64
-	key           int64 // its place in a heap
+	key           int64 // sort key in a jobHeap
 	seq           uint64
 	r             *rand.PCG // the stream of the session
 }
@@ -127,20 +125,20 @@ const expired = ^market.Code(0)
 type account struct {
 	w    market.Wallet
 	busy bool
-	// waiting jobs, the first to be sent when the account is free.
+	// waiting queues the jobs to send when the account becomes free, oldest first.
 	waiting []*job
-	// rested is when pickUser may pick the account again, in ms of wall clock.
-	rested int64
+	// eligibleAt is when pickUser may pick the account again, in ms of wall clock.
+	eligibleAt int64
 }
 
-// Generator plays one shard of a world. It implements load.Generator.
+// Generator generates the transactions of one shard of a world. It implements load.Generator.
 type Generator struct {
 	w   *World
-	c   *cast
+	c   *population
 	cfg *Config
 	env protocols.LoadEnv
-	// r is the stream of the session that is played at the moment: its random choices depend on its family and
-	// number only, not on other sessions. choice draws the families.
+	// r is the random stream of the current session. It depends only on the session's family and number, not on other
+	// sessions. choice is the stream that selects families.
 	r, choice    *rand.PCG
 	seed1, seed2 uint64
 	family       Family // of that session
@@ -153,34 +151,34 @@ type Generator struct {
 	confirmed    uint16   // events of the result that is being handled
 	eventsOfUser []uint16 // events of each user's last result
 
-	accounts []account
-	devices  []device
-	ready    []*job
-	readyAt  int     // ready[:readyAt] is done
-	urgent   jobHeap // ready jobs that have a deadline, by deadline
-	timed    jobHeap // jobs that are not due yet, by due time
-	seq      uint64
-	open     []*job        // by user
-	types    []market.Type // of each user's last transaction
-	sent     []protocols.Time
-	freed    []protocols.Time // when a user got its last result; 0 once it came back
-	votes    int              // opened so far, or left out
-	channels int              // opened so far
-	devs     int              // registered so far
-	earlier  uint64           // at least as many as earlier loads registered
-	reports  int              // of uptime, sent so far or left out
-	hot      int              // English auctions under way
-	slots    []uint64         // the last one of each gateway
-	series   []series         // of each device
-	settling []bool           // channels
-	tick     int64            // ms
-	// Smoothed latency, and smoothed time from a user's result to its next request, in microseconds. They
-	// begin with a guess, kept negative.
-	lat, idle int64
-	late      int64 // how much later than due transactions were sent of late, in ms
-	opens     int64 // when the next English auction may open, in microseconds of wall clock
-	service   int64 // transactions of a session of services, in thousandths, on average
-	stats     Stats
+	accounts       []account
+	devices        []device
+	ready          []*job
+	readyAt        int     // ready[:readyAt] is done
+	urgent         jobHeap // ready jobs that have a deadline, by deadline
+	timed          jobHeap // jobs that are not due yet, by due time
+	seq            uint64
+	open           []*job        // by user
+	types          []market.Type // of each user's last transaction
+	sent           []protocols.Time
+	freed          []protocols.Time // when each user got its last result; 0 after its next request
+	votes          int              // opened or skipped so far
+	channels       int              // opened so far
+	devs           int              // registered so far
+	earlierDevices uint64           // upper bound on the devices that earlier loads registered
+	reports        int              // uptime reports sent or skipped so far
+	hot            int              // English auctions under way
+	slots          []uint64         // the last slot of each gateway
+	series         []series         // of each device
+	settling       []bool           // by channel: settlement has started
+	tick           int64            // ms
+	// Smoothed latency, and smoothed time from a user's result to its next request, in microseconds. Their initial
+	// estimates are stored negated.
+	lat, idle     int64
+	late          int64 // how late recent transactions were sent, in ms
+	nextEnglishAt int64 // when the next English auction may open, in microseconds of wall clock
+	serviceOps    int64 // mean transactions per service session, in thousandths
+	stats         Stats
 
 	measured             latencyStats
 	auctions, panels     calendar
@@ -190,12 +188,12 @@ type Generator struct {
 	unsentBids           int // of the auctions that were opened
 	nextUser, nextDevice int // where the search resumes when the popular ones are taken
 
-	stations  []station
-	pallets   []pallet
-	slotsOpen []*slot // that take orders, the oldest first
-	stock     int     // orders that they and those being opened have room for
-	hoods     int     // the neighbourhood whose turn it is
-	rolling   []bool  // by model: new firmware is on its way
+	stations          []station
+	pallets           []pallet
+	slotsOpen         []*slot // slots that accept orders, oldest first
+	orderCapacity     int     // orders that fit into the open slots and those being opened
+	nextNeighbourhood int     // the neighbourhood whose turn it is
+	rolling           []bool  // by model: a firmware rollout is in progress
 	timetable
 }
 
@@ -233,7 +231,7 @@ func (w *World) NewGenerator(env protocols.LoadEnv, users int) *Generator {
 			}})
 		}
 	}
-	g.service = int64(w.cfg.opsPerSession(Service))
+	g.serviceOps = int64(w.cfg.opsPerSession(Service))
 	if w.cfg.Stories {
 		g.sinceHiring = g.cfg.votesPerHiring() - g.turn(0, g.cfg.votesPerHiring())
 	}
@@ -280,13 +278,13 @@ func (g *Generator) Counters(add func(name string, value uint64)) {
 
 func (g *Generator) account(gr group, i int) *account { return &g.accounts[gr.first+i] }
 
-// choiceStream stands in for a family where families are drawn.
+// choiceStream is a pseudo-family that identifies the stream for selecting families.
 const choiceStream Family = 0xff
 
 // stream returns the random stream of a session.
 func (g *Generator) stream(f Family, session uint64) *rand.PCG {
 	const golden = 0x9e3779b97f4a7c15 // spreads the numbers over all bits
-	// The choice of families has the number after the first five of them.
+	// The stream for selecting families is numbered after the first five families, and shifts the others by one.
 	if f == choiceStream {
 		f = Transfer + 1
 	} else if f > Transfer {
@@ -300,7 +298,7 @@ func (g *Generator) uniform(n int) int {
 	return int(g.r.Uint64() >> 32 * uint64(n) >> 32)
 }
 
-// chance is true in so many cases of a thousand.
+// chance returns true with probability permille/1000.
 func (g *Generator) chance(permille int) bool { return g.uniform(1000) < permille }
 
 // clock is the wall clock in ms from the ledger's origin, which ledger time
@@ -309,26 +307,25 @@ func (g *Generator) clock() int64 {
 	return int64(g.env.Clock()-g.cfg.Origin) / int64(time.Millisecond)
 }
 
-// smooth follows a duration; the first one replaces the guess.
+// smooth adds a sample to a moving average. The first sample replaces the initial estimate.
 func smooth(v *int64, d time.Duration) {
 	us := d.Microseconds()
 	if *v < 0 {
 		*v = us
 	}
-	if us < *v/4 { // the end of an outage: there are few results to learn from
+	if us < *v/4 { // an outage has ended: adapt faster, because samples are scarce
 		*v -= (*v - us) / 4
 	} else {
 		*v += (us - *v) / 16
 	}
 }
 
-// latency is the present latency of a transaction, in ms, rounded up.
+// latency returns the current transaction latency in ms, rounded up.
 func (g *Generator) latency() int64 { return abs(g.lat)/1000 + 1 }
 
 func abs(v int64) int64 { return max(v, -v) }
 
-// lag is how far ledger time may be behind the wall clock: a tick, and the way of
-// the tick through the protocol.
+// lag returns how far ledger time may be behind the wall clock: one tick period plus the tick's commit latency.
 func (g *Generator) lag() int64 {
 	if g.cfg.steady() {
 		return g.cfg.horizonMS()
@@ -344,7 +341,7 @@ func (g *Generator) window() int64 {
 	return 4*g.tick + 6*g.latency() + 4*g.late + 2*g.spacing(g.cfg.opsPerSession(Auction))/1000
 }
 
-// spacing is how many microseconds the users need for so many transactions (in thousandths), less a tenth.
+// spacing returns the time in microseconds that the users need to send ops/1000 transactions, less a tenth.
 func (g *Generator) spacing(ops uint64) int64 {
 	if g.planned() { // steps are sent when they are due, and wait for no arrival
 		return 0
@@ -400,8 +397,7 @@ func (g *Generator) makeReady(j *job) {
 	g.urgent.push(j)
 }
 
-// retry sends a step again a tick later, a few times; it reports false when that
-// was enough.
+// retry reschedules a step for one tick later. It returns false if the step has used up its retries.
 func (g *Generator) retry(j *job) bool {
 	if j.tries >= 3 {
 		g.stats.GivenUp++
@@ -469,7 +465,7 @@ func (g *Generator) Next(user int, now protocols.Time) (uint8, []byte, bool) {
 // maxStarts bounds the sessions that one call of Next opens if their first steps have to wait.
 const maxStarts = 32
 
-// release lets an account go on with the next job that waits for it.
+// release frees an account and makes its next waiting job ready.
 func (g *Generator) release(a *account) {
 	a.busy = false
 	if n := len(a.waiting); n > 0 {
@@ -527,7 +523,7 @@ func (g *Generator) Result(user int, now protocols.Time, _, result []byte) proto
 	return protocols.Done
 }
 
-// start opens a session; it reports false if no family can at present.
+// start opens a session. It returns false if no family can open one now.
 func (g *Generator) start() bool {
 	var weight [allFamilies]uint64
 	for {
@@ -537,7 +533,7 @@ func (g *Generator) start() bool {
 			if weight[f] != tried && g.cfg.has(f) {
 				ops := g.cfg.opsPerSession(f)
 				if f == Service {
-					ops = uint64(g.service)
+					ops = uint64(g.serviceOps)
 				} else if f == Auction && g.cfg.Stories {
 					ops = ops * auctionsInRound / sessionsInRound
 				}
@@ -566,8 +562,9 @@ func (g *Generator) start() bool {
 	}
 }
 
-// startSpare opens a session when no family can. Auctions and services wait for the latency to be known, which
-// payments measure; a load that exceeds the supply of epochs to vote on may have services sampled.
+// startSpare opens a fallback session when no family can open one. While auctions and services wait for a latency
+// estimate, it sends payments to measure the latency. If the load runs out of epochs to vote on, it may start a sampled
+// service.
 func (g *Generator) startSpare() bool {
 	switch {
 	case !g.canPlan():
@@ -596,7 +593,7 @@ func (g *Generator) begin(f Family) bool {
 	return true
 }
 
-// pause is a time of one to eight ticks, in ms.
+// pause returns a random delay of one to eight ticks, in ms.
 func (g *Generator) pause() int64 { return g.tick + int64(g.uniform(int(7*g.tick))) }
 
 func (g *Generator) startFamily(f Family) bool {

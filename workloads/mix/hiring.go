@@ -19,12 +19,13 @@ func (c *Config) votesPerHiring() int {
 // district contains the cameras of all providers.
 var district = market.BBox{MinLat: 48_100, MaxLat: 48_200, MinLon: 11_500, MaxLon: 11_600}
 
-// hiring is the whole life of a service under version 6 of the rules. A client posts its requirements, two providers
-// offer their cameras, and voters enrol. The client gives notice during the first epoch, which the voters then judge.
+// hiring is the full lifecycle of a service under version 6 of the rules. A client posts its requirements, two
+// providers offer their cameras, and voters enrol. The client gives notice during the first epoch, on which the voters
+// then vote.
 type hiring struct {
 	id              market.ID
 	client          *account
-	provider, voter int // the first of each
+	provider, voter int // indexes of the first provider and the first voter
 	epochMS         int64
 	// The ledger's time at the post lies between earliest and latest.
 	earliest, latest int64
@@ -137,27 +138,27 @@ func (g *Generator) hiredVote(id market.ID, epoch int, epochMS, earliest, latest
 
 func (g *Generator) voter(i int) *account { return g.account(g.c.voters, i%g.c.voters.n) }
 
-// sound reports whether the ledger has the service rules of version 6.
-func (w *World) sound() bool { return w.cluster.Rules >= 6 }
+// hasRulesV6 reports whether the ledger has the service rules of version 6.
+func (w *World) hasRulesV6() bool { return w.cluster.Rules >= 6 }
 
-// requireCamera adds the requirements of version 6 to a post, if the ledger knows them.
+// requireCamera adds the requirements of version 6 to a post, if the ledger supports them.
 func (w *World) requireCamera(p *market.ServicePost) *market.ServicePost {
-	if w.sound() {
+	if w.hasRulesV6() {
 		p.Hire, p.Resolution, p.District = true, 720, district
 	}
 	return p
 }
 
-// cause returns what a verifier reports as the cause of its verdict.
+// cause returns the cause that a verifier reports with its verdict.
 func (w *World) cause(verdict market.Verdict) market.Cause {
-	if w.sound() && verdict == market.Fail {
+	if w.hasRulesV6() && verdict == market.Fail {
 		return market.CauseLate
 	}
 	return market.NoCause
 }
 
 // buildCameras gives each provider a device. Cameras sign nothing, so they need no private keys.
-func (w *World) buildCameras(k *cast, shard int) {
+func (w *World) buildCameras(k *population, shard int) {
 	for i := range k.providers.n {
 		key := seedOf(w.genesis.Chain, "camera", shard, i)
 		k.cameras = append(k.cameras, market.DeviceID(key))
@@ -168,7 +169,7 @@ func (w *World) buildCameras(k *cast, shard int) {
 }
 
 // camera returns a provider's device, or zero before version 6 of the rules.
-func (k *cast) camera(provider int) market.ID {
+func (k *population) camera(provider int) market.ID {
 	if k.cameras == nil {
 		return market.ID{}
 	}

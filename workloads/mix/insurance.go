@@ -4,8 +4,9 @@ package mix
 
 import "github.com/edgebft/edgebft/workloads/market"
 
-// cover is offered for a device, paid by its owner, and then closed, or once in ten times paid out for a reading.
-type cover struct {
+// policy is an insurance policy on a device. An insurer offers it, and the device's owner pays for it. It is then
+// closed or, in one case out of ten, paid out because of a reading.
+type policy struct {
 	id      market.ID
 	device  int
 	insurer *account
@@ -18,7 +19,7 @@ const (
 	stepDamage
 )
 
-// Readings in damageUnit are those that covers pay for.
+// damageUnit is the unit of the readings that trigger a payout.
 const damageUnit = 2
 
 func (g *Generator) startCover() bool {
@@ -28,18 +29,18 @@ func (g *Generator) startCover() bool {
 		return false
 	}
 	g.series[d].busy = true
-	s := &cover{device: d, insurer: g.account(g.c.users, insurer)}
+	s := &policy{device: d, insurer: g.account(g.c.users, insurer)}
 	g.after(0, s, s.insurer, stepCoverOpen, 0)
 	return true
 }
 
-func (s *cover) payload(g *Generator, step uint8, _ int) (market.Payload, []market.Signer) {
+func (s *policy) payload(g *Generator, step uint8, _ int) (market.Payload, []market.Signer) {
 	d := &g.c.devices[s.device]
 	switch step {
 	case stepCoverOpen:
 		return &market.CoverOpen{
 			Insured: g.c.account(g.c.users, d.owner), Device: d.id, Unit: damageUnit, Threshold: 1, Sum: 1_000, MinutePrice: 10,
-			Gateway: g.w.ifFair(g.c.gatewayOf(s.device)),
+			Gateway: g.w.ifRulesV5(g.c.gatewayOf(s.device)),
 		}, nil
 	case stepCoverPay:
 		return &market.CoverPay{Cover: s.id, Minutes: uint32(1 + 4*g.window()/60_000)}, nil
@@ -51,7 +52,7 @@ func (s *cover) payload(g *Generator, step uint8, _ int) (market.Payload, []mark
 	return &market.ReadingAppend{Device: d.id, Seq: x.seq + 1, Time: x.time, Value: 1, Unit: damageUnit}, nil
 }
 
-func (s *cover) result(g *Generator, j *job, code market.Code, result []byte) {
+func (s *policy) result(g *Generator, j *job, code market.Code, result []byte) {
 	x := &g.series[s.device]
 	switch {
 	case code != market.OK || j.step == stepCoverOpen && len(result) < 18:

@@ -54,7 +54,7 @@ func TestMarketDrivesAllFamilies(t *testing.T) {
 	for _, name := range Classes() {
 		switch name {
 		case "unsent", "AuctionClose", "ChannelSettle", // the queue closes
-			"ReadingAppend", "AccessBuy", "BidOpen", "AuctionBatchOpen", "UptimeReport": // of families that weigh nothing here
+			"ReadingAppend", "AccessBuy", "BidOpen", "AuctionBatchOpen", "UptimeReport": // their families have weight 0
 			require.Zero(t, count[name], name)
 		default:
 			require.Positive(t, done[name], name)
@@ -135,7 +135,7 @@ func TestMeanWireBytes(t *testing.T) {
 			s.load = l
 			lasts := 20 * time.Second
 			switch id {
-			case "w2", "w2d", "w4u", "w5x", "w8": // one transaction is like another
+			case "w2", "w2d", "w4u", "w5x", "w8": // all transactions are alike
 				lasts = 4 * time.Second
 			}
 			s.play(16, lasts)
@@ -177,15 +177,14 @@ func TestWeightsAreShares(t *testing.T) {
 	}
 }
 
-func TestEqualRunsAreEqual(t *testing.T) {
+func TestRunsAreDeterministic(t *testing.T) {
 	a, _ := closed(t, marketConfig(), 8, 3*time.Second)
 	b, _ := closed(t, marketConfig(), 8, 3*time.Second)
 	require.Equal(t, a.samples, b.samples)
 	require.Equal(t, a.state.Root(), b.state.Root())
 }
 
-// Under overload the windows grow with the latency, so that sessions still end
-// well.
+// Under overload the windows grow with the latency, so that sessions still succeed.
 func TestOverload(t *testing.T) {
 	testenv.Campaign(t)
 	s := newStage(t, marketConfig(), modelled())
@@ -218,8 +217,8 @@ func TestOpenLoop(t *testing.T) {
 	require.NoError(t, market.Check(s.state))
 }
 
-// Processes that share a ledger play different parts of the cast.
-func TestShardsDoNotMeet(t *testing.T) {
+// Processes that share a ledger simulate different parts of the population.
+func TestShardsUseDisjointAccounts(t *testing.T) {
 	cfg := marketConfig()
 	cfg.Shards = 2
 	var seen [2]map[uint64]bool
@@ -254,7 +253,7 @@ func TestShardsDoNotMeet(t *testing.T) {
 	require.Equal(t, a.Application().Root(), b.Application().Root(), "one genesis for all")
 }
 
-// A transaction that was refused, or whose fate surprises, leaves the nonce right.
+// The nonce stays correct after a rejected transaction, and is repaired after an unexpected replay or gap.
 func TestNoncesAreRepaired(t *testing.T) {
 	s := newStage(t, marketConfig(), modelled())
 	g := s.world.NewGenerator(s, 4)
@@ -394,16 +393,16 @@ func TestServicesLastAsLongAsTheLoad(t *testing.T) {
 	}
 
 	cfg.Epochs = 4
-	require.ErrorContains(t, cfg.ResolveEpochs(load), "4 epochs of 5s for a load of 24s; it takes 5 and at most 4096 are allowed: leave epochs out")
+	require.ErrorContains(t, cfg.ResolveEpochs(load), "4 epochs of 5s for a load of 24s; the load needs 5 and at most 4096 are allowed: leave epochs out")
 	cfg.Epochs = 0
-	require.ErrorContains(t, cfg.ResolveEpochs(24*time.Hour), "it takes 17280 and at most 4096 are allowed")
+	require.ErrorContains(t, cfg.ResolveEpochs(24*time.Hour), "the load needs 17280 and at most 4096 are allowed")
 	cfg = tableConfig("w3")
 	require.NoError(t, cfg.ResolveEpochs(24*time.Hour), "no services")
 	require.Zero(t, cfg.Lead())
 }
 
 // In an open loop of few requests no more votes are opened than can be finished.
-func TestVotesOfAnOpenLoopEndWell(t *testing.T) {
+func TestVotesCompleteInAnOpenLoop(t *testing.T) {
 	for _, perSecond := range []arrival.Rate{50, 200} {
 		cfg := tableConfig("w4")
 		cfg.Tick, cfg.Rate = 100*time.Millisecond, perSecond*arrival.PerSecond
@@ -420,9 +419,9 @@ func TestVotesOfAnOpenLoopEndWell(t *testing.T) {
 	}
 }
 
-// What a session draws does not depend on how long others take: the same seed gives
-// the same transfers on a slow system.
-func TestSessionsHaveTheirOwnDraws(t *testing.T) {
+// A session's random draws do not depend on how long other sessions take: the same seed gives the same transfers on a
+// slow system.
+func TestSessionDrawsAreIndependentOfLatency(t *testing.T) {
 	amounts := func(latency time.Duration) (out []uint64) {
 		s := newStage(t, marketConfig(), modelled())
 		s.latency = func() time.Duration { return latency }
@@ -486,7 +485,7 @@ func TestShardsDivideTheKeys(t *testing.T) {
 
 func q32(v uint64) float64 { return float64(v) / (1 << 32) }
 
-// Requests for many devices open an auction on each of them, and nobody bids.
+// A batch request opens an auction on each of its devices. These auctions get no bids.
 func TestBatches(t *testing.T) {
 	cfg := Config{Weights: Weights{Batch: 1}, Clients: 16, Devices: 8000, Tick: 50 * time.Millisecond}
 	s := newStage(t, cfg, modelled())

@@ -13,9 +13,8 @@ import (
 	"github.com/edgebft/edgebft/workloads/load"
 )
 
-// The sessions of all families have the results and leave the balances that the model of the
-// marketplace says.
-func TestSessionsKeepToTheModel(t *testing.T) {
+// The results and balances of all families' sessions match the reference model of the marketplace.
+func TestSessionsMatchTheModel(t *testing.T) {
 	configs := map[string]Config{"all": marketConfig()}
 	for _, id := range []string{"w3b", "w4u", "w5x", "w6", "w7", "w8", "w9", "whole city"} { // which "all" does not have
 		configs[id] = tableConfig(id)

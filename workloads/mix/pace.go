@@ -51,8 +51,8 @@ func (g *Generator) gap() int64 {
 	return (g.measured.mean + abs(g.idle)) / int64(len(g.open))
 }
 
-// allowance is the time in ms in which so many ready transactions reach the ledger, bad luck apart. Each may wait
-// for a client and for an earlier transaction of its account.
+// allowance returns the time in ms within which the given number of ready transactions very likely reach the ledger.
+// Each may wait for a client and for an earlier transaction of its account.
 func (g *Generator) allowance(transactions int) int64 {
 	if g.cfg.steady() {
 		return g.cfg.horizonMS()
@@ -60,12 +60,12 @@ func (g *Generator) allowance(transactions int) int64 {
 	return (g.measured.mean+4*g.measured.deviation+int64(transactions*3/2+3)*g.gap())/1000 + 20
 }
 
-// reached returns the wall clock at which ledger time has passed t, bad luck apart.
+// reached returns the wall-clock time by which ledger time has very likely passed t.
 func (g *Generator) reached(t int64) int64 {
 	if g.cfg.steady() {
 		return t + g.cfg.horizonMS()
 	}
-	// One tick follows the answer to the last, and is a request itself.
+	// A tick is sent only after the reply to the previous tick, and has the latency of any other request.
 	period := max(1000*g.tick, g.measured.mean)
 	delay := max(g.cfg.TickDelay.Microseconds(), g.measured.mean+2*g.measured.deviation)
 	return t + (period+delay)/1000 + 10
@@ -85,15 +85,15 @@ func (c *calendar) next(g *Generator, f Family, earliest int64) int64 {
 	return max(c.slot(g, f, earliest)/1000, earliest)
 }
 
-// book is next for a session that starts.
+// book is like next, but reserves the slot for a session that is starting.
 func (c *calendar) book(g *Generator, f Family, earliest int64) int64 {
 	c.last = c.slot(g, f, earliest)
 	c.pending++
 	return max(c.last/1000, earliest)
 }
 
-// spread is book for a step that has no deadline. Only a closed loop needs it: arrivals do not come in rounds, and
-// their bursts should not hold the step back.
+// spread is like book, for a step that has no deadline. Only a closed loop needs it: open-loop arrivals do not come in
+// rounds, and their bursts should not delay the step.
 func (c *calendar) spread(g *Generator, f Family, earliest int64) int64 {
 	if due := c.book(g, f, earliest); g.cfg.Rate == 0 {
 		return due
@@ -121,7 +121,7 @@ func (c *calendar) slot(g *Generator, f Family, earliest int64) int64 {
 func (g *Generator) pickUser(draw func() int, excluded func(user int) bool) int {
 	now, users := g.clock(), g.c.users
 	u := draw()
-	for tries := 0; excluded(u) || tries < 32 && g.account(users, u).rested > now; tries++ {
+	for tries := 0; excluded(u) || tries < 32 && g.account(users, u).eligibleAt > now; tries++ {
 		if tries < 2 {
 			u = draw()
 		} else {
@@ -129,6 +129,6 @@ func (g *Generator) pickUser(draw func() int, excluded func(user int) bool) int 
 			u = g.nextUser
 		}
 	}
-	g.account(users, u).rested = now + 2*g.measured.mean/1000
+	g.account(users, u).eligibleAt = now + 2*g.measured.mean/1000
 	return u
 }

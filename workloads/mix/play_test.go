@@ -16,8 +16,7 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// stage is a host with one marketplace that orders and applies operations after a
-// while, and ticks.
+// stage is a test host with one marketplace. It orders and applies operations after a delay, and issues clock ticks.
 type stage struct {
 	t       require.TestingT
 	world   *World
@@ -30,7 +29,7 @@ type stage struct {
 	queue   []pending
 	serial  int
 	tick    uint64
-	period  time.Duration // of ticks, if not that of the world
+	period  time.Duration // overrides the world's tick period
 	nextAt  protocols.Time
 	samples []protocols.Sample
 	bytes   map[uint8]int // by class
@@ -42,7 +41,7 @@ type stage struct {
 }
 
 type pending struct {
-	apply, done protocols.Time // when it is ordered, when the client knows
+	apply, done protocols.Time // when it is ordered, and when the client gets the result
 	serial      int
 	client      int
 	id          uint64
@@ -84,7 +83,7 @@ func newStageOn(t require.TestingT, cfg Config, c Cluster, scheme protocols.AppS
 	}
 }
 
-// generator returns a load.Config whose generator is g once started.
+// config returns a load.Config that stores its generator in *g when the load starts.
 func (s *stage) config(g **Generator) load.Config {
 	return load.Config{Unsent: uint8(len(s.world.cfg.Classes) - 1), Generator: func(env protocols.LoadEnv, users int) load.Generator {
 		*g = s.world.NewGenerator(env, users)

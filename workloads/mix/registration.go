@@ -31,8 +31,8 @@ type route uint8
 const (
 	byMaker       route = iota // the maker registers it for the owner
 	byCertificate              // the owner registers it with the maker's certificate
-	// bySale has the maker register it for itself and sell it. A later sale would have to name a link that depends on
-	// ledger time, which a generator cannot read.
+	// With bySale, the maker registers the device for itself and then sells it. A later sale would have to name a link
+	// that depends on ledger time, which a generator cannot read.
 	bySale
 )
 
@@ -45,8 +45,8 @@ func (g *Generator) startRegistration() bool {
 		return false
 	}
 	kind := "new"
-	if g.earlier > 0 { // earlier loads had devices of these numbers
-		kind += " after " + strconv.FormatUint(g.earlier, 10)
+	if g.earlierDevices > 0 { // earlier loads have already used these device numbers
+		kind += " after " + strconv.FormatUint(g.earlierDevices, 10)
 	}
 	s := &registration{owner: g.uniform(g.c.users.n), seed: seedOf(g.w.cluster.Chain, kind, g.cfg.Shard, g.devs), model: modelID(g.cfg.Shard, oem)}
 	s.maker = g.account(g.c.oems, oem)

@@ -9,9 +9,9 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// past is the state of a shard of the ledger after earlier loads. The zero value is genesis.
-type past struct {
-	nonces   []uint64 // by account of the cast
+// resumeState is a shard's ledger state after earlier loads. The zero value is genesis.
+type resumeState struct {
+	nonces   []uint64 // by account of the population
 	series   []series // by device
 	live     []bool   // by device: it has an auction
 	settled  []bool   // by channel
@@ -20,11 +20,11 @@ type past struct {
 	pallets  []pallet
 }
 
-// Due returns a query that tells whether the ledger has caught up with a clock; none if nothing becomes due by
-// itself. Ledger time stands still without a load. After that the ends of all missed epochs wait in its queue,
-// of which a tick handles a part, and until then it refuses votes and reports on the present ones. The queue
-// is handled in the order of time, so one service shows how far it is. Without services, tier 2 waits for
-// the first tick.
+// Due returns a query that checks whether the ledger has caught up with clock, or nil if the mix has no time-driven
+// state. Ledger time stops between loads. When it resumes, the ends of all missed epochs wait in the ledger's queue,
+// and each tick processes only some of them. Until they are done, the ledger rejects votes and reports on current
+// epochs. The queue is processed in time order, so a single service shows its progress. Without services, tier 2 waits
+// for the first tick.
 func (w *World) Due(clock func() protocols.Time) []market.Question {
 	var id market.ID
 	switch k := &w.shards[0]; {
@@ -59,7 +59,7 @@ func (w *World) behind(clock protocols.Time, ms uint64) error {
 // mix.
 func (w *World) Questions() []market.Question {
 	k := &w.shards[w.cfg.Shard]
-	w.past = &past{nonces: make([]uint64, k.accounts())}
+	w.past = &resumeState{nonces: make([]uint64, k.accounts())}
 	p := w.past
 	var list []market.Question
 	for i := range p.nonces {
@@ -108,12 +108,12 @@ func (w *World) Questions() []market.Question {
 	if w.cfg.has(Supply) {
 		p.pallets = make([]pallet, len(k.devices))
 		for i, d := range k.devices {
-			list = append(list, perhaps(market.Ask(market.QueryParcel, func(v *market.Parcel) error {
+			list = append(list, allowMissing(market.Ask(market.QueryParcel, func(v *market.Parcel) error {
 				p.pallets[i].custodian, p.pallets[i].receiver = v.Custodian, v.Receiver
 				return nil
-			}, d.id)), perhaps(market.Ask(market.QueryShipment, func(v *market.Shipment) error {
-				if p.pallets[i].forgotten = int64(v.Due); v.State == market.ShipmentLocked {
-					p.pallets[i].forgotten += w.cfg.retention() + w.cfg.Tick.Milliseconds()
+			}, d.id)), allowMissing(market.Ask(market.QueryShipment, func(v *market.Shipment) error {
+				if p.pallets[i].prunedAt = int64(v.Due); v.State == market.ShipmentLocked {
+					p.pallets[i].prunedAt += w.cfg.retention() + w.cfg.Tick.Milliseconds()
 				}
 				return nil
 			}, d.id)))
@@ -122,8 +122,8 @@ func (w *World) Questions() []market.Question {
 	return list
 }
 
-// perhaps asks for a record that need not be there.
-func perhaps(q market.Question) market.Question {
+// allowMissing wraps a query so that a missing record is not an error.
+func allowMissing(q market.Question) market.Question {
 	return market.Question{Op: q.Op, Answer: func(result []byte) error {
 		if a, err := market.DecodeAnswer(result); err == nil && !a.Found {
 			return nil
@@ -132,14 +132,14 @@ func perhaps(q market.Question) market.Question {
 	}}
 }
 
-// lingering reports whether unfinished auctions of a load disturb the next one for long. Others are over at
-// the first ticks, or are so few that it does not matter.
+// lingering reports whether a load's unfinished auctions interfere with the next load for long. In other mixes they end
+// within the first ticks, or are too few to matter.
 func (c *Config) lingering() bool {
 	return c.Weights[English] > 0 || c.Weights[Auction] > 0 && c.Explicit
 }
 
-// accounts is how many the shard has.
-func (k *cast) accounts() (n int) {
+// accounts returns the number of accounts in the shard.
+func (k *population) accounts() (n int) {
 	for _, g := range k.groups() {
 		n += g.n
 	}
@@ -147,7 +147,7 @@ func (k *cast) accounts() (n int) {
 }
 
 // resume lets a new generator continue from the state of an earlier load.
-func (g *Generator) resume(p *past) {
+func (g *Generator) resume(p *resumeState) {
 	for i := range g.accounts {
 		g.accounts[i].w.Nonce = p.nonces[i]
 	}
@@ -158,17 +158,17 @@ func (g *Generator) resume(p *past) {
 	copy(g.settling, p.settled)
 	copy(g.stations, p.stations)
 	copy(g.pallets, p.pallets)
-	// Numbers that the generator chooses, and not the ledger, begin above all that the accounts can have used:
-	// an account that used a number has a larger nonce now. No load uses slotsOfLoad slots of a site.
+	// Numbers that the generator chooses itself must start above any that earlier loads used. They are derived from
+	// nonces, because using a number has raised the account's nonce. A load uses fewer than slotsOfLoad slots per site.
 	const slotsOfLoad = 1 << 20
 	for i := range g.slots {
 		g.slots[i] = g.account(g.c.gateways, i).w.Nonce * slotsOfLoad
 	}
 	for i := range g.c.oems.n {
-		g.earlier += g.account(g.c.oems, i).w.Nonce
+		g.earlierDevices += g.account(g.c.oems, i).w.Nonce
 	}
 	for i := 0; g.cfg.Stories && i < g.c.users.n; i++ { // owners register devices too
-		g.earlier += g.account(g.c.users, i).w.Nonce
+		g.earlierDevices += g.account(g.c.users, i).w.Nonce
 	}
 }
 

@@ -14,9 +14,9 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// again ends the process of the clients, and starts another after a while: it knows what it asks
-// the ledger for. What was under way is executed, and nobody hears of it.
-func (s *stage) again(cfg Config, after time.Duration) {
+// restartClients stops the client process and starts a new one after a delay. The new process gets its state only from
+// ledger queries. Operations in flight are executed, but their results are lost.
+func (s *stage) restartClients(cfg Config, after time.Duration) {
 	slices.SortStableFunc(s.queue, func(a, b pending) int { return int(a.apply - b.apply) })
 	for _, p := range s.queue {
 		if !p.applied {
@@ -28,7 +28,7 @@ func (s *stage) again(cfg Config, after time.Duration) {
 	var err error
 	s.world, err = NewWorld(cfg, cluster(), s.scheme)
 	require.NoError(s.t, err)
-	for late := true; late; { // the collector is there before the load
+	for late := true; late; { // the collector starts before the load
 		s.now = s.now.Add(s.world.cfg.Tick)
 		s.clockTick()
 		require.Equal(s.t, market.OK, market.CodeOf(s.state.Apply(s.queue[0].op, s.verify)))
@@ -47,9 +47,9 @@ func (s *stage) again(cfg Config, after time.Duration) {
 	}
 }
 
-// TestLoadsGoOn loads a ledger with each workload three times, at once and much later. The ledger
-// accepts what the later loads send, as long as there is something left to do.
-func TestLoadsGoOn(t *testing.T) {
+// Each workload loads one ledger three times: from genesis, immediately afterwards, and much later. The ledger accepts
+// the transactions of the later loads, as long as work remains.
+func TestLoadsResumeOnAUsedLedger(t *testing.T) {
 	for _, id := range testenv.Sample([]string{"market", "w1", "w2", "w2d", "w3", "w3b", "w4u", "w5", "w5x", "w6", "w7", "w8", "w9", "whole city"}, 2) {
 		t.Run(id, func(t *testing.T) {
 			cfg := tableConfig(id)
@@ -63,7 +63,7 @@ func TestLoadsGoOn(t *testing.T) {
 			s, g := closed(t, cfg, 16, lasts)
 			first := g.Stats()
 			for i, after := range []time.Duration{time.Millisecond, 10 * time.Minute} {
-				s.again(cfg, after)
+				s.restartClients(cfg, after)
 				l, err := load.NewClosed(load.ClosedConfig{Config: s.config(&g)})
 				require.NoError(t, err)
 				s.load = l
@@ -92,7 +92,7 @@ func TestLoadWaitsForTheLedger(t *testing.T) {
 	cfg := marketConfig()
 	cfg.Tick, cfg.Epochs = 100*time.Millisecond, 2000
 	s, _ := closed(t, cfg, 16, 2*time.Second)
-	s.again(cfg, 1000*time.Second)
+	s.restartClients(cfg, 1000*time.Second)
 	require.Greater(t, s.waited, 10)
 	var g *Generator
 	l, err := load.NewClosed(load.ClosedConfig{Config: s.config(&g)})

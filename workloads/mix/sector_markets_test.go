@@ -31,14 +31,14 @@ func (s *stage) watch(see func(p market.Payload, bytes int)) {
 	}
 }
 
-// size is that of a snapshot of the ledger.
+// size returns the size of the ledger's snapshot in bytes.
 func (s *stage) size() int {
 	var b bytes.Buffer
 	require.NoError(s.t, s.state.Snapshot(&b))
 	return b.Len()
 }
 
-// open loads a stage with arrivals, or if the configuration has a day by its timetable.
+// open runs an open loop with the given arrivals, or with the timetable if Config.Day is set.
 func (s *stage) open(arrivals string, clients int, lasts time.Duration) *Generator {
 	var g *Generator
 	var err error
@@ -55,8 +55,8 @@ func (s *stage) open(arrivals string, clients int, lasts time.Duration) *Generat
 	return g
 }
 
-// The workloads of tier 2 have the mixes and the mean sizes of the workload table. Transactions that close
-// are there where they are asked for; otherwise the ledger refuses nothing, and its state stays flat.
+// Tier 2 workloads match the workload table in mix and mean size. Closing transactions appear if Explicit is set.
+// Otherwise the ledger rejects nothing, and the size of its state stays flat.
 func TestTier2Mixes(t *testing.T) {
 	charging := map[market.Type]float64{market.TypeSessionReserve: 33, market.TypeSessionStart: 31, market.TypeSessionStop: 31, market.TypeTariffPut: 3}
 	energy := map[market.Type]float64{market.TypeEnergyOrder: 48, market.TypeMeterDeliver: 48, market.TypeSlotOpen: 2}
@@ -111,14 +111,14 @@ func TestTier2Mixes(t *testing.T) {
 				return
 			}
 			require.Zero(t, g.Stats().Rejected)
-			if c.id != "city" { // where devices register and are granted access for good
+			if c.id != "city" { // in city, registrations and access grants are permanent
 				require.Less(t, s.size(), before*5/4)
 			}
 		})
 	}
 }
 
-// Whatever the arrivals and the latency, there is something to send, and the ledger takes it.
+// For any arrival process and latency, the generator has transactions to send and the ledger accepts them.
 func TestTier2InAnOpenLoop(t *testing.T) {
 	for _, id := range []string{"w6", "w7", "w9"} {
 		for name, c := range map[string]struct {
@@ -182,7 +182,7 @@ func TestTimetable(t *testing.T) {
 		all[x.Class]++
 	}
 	for f := range allFamilies {
-		want := float64(*cfg.Weight(f)) / float64(cfg.whole()) * 80 * cfg.Day.Seconds()
+		want := float64(*cfg.Weight(f)) / float64(cfg.totalWeight()) * 80 * cfg.Day.Seconds()
 		require.InDelta(t, want, all[f], want*0.3, "%v", f)
 	}
 	require.Greater(t, byHour[Access][18], 2*byHour[Access][6])
@@ -190,7 +190,7 @@ func TestTimetable(t *testing.T) {
 	require.Greater(t, byHour[Charging][17], 4*byHour[Charging][13])
 }
 
-// With too few clients a timetable goes on, and what waits counts from when it was due.
+// A timetable continues even with too few clients, and the latency of a queued transaction counts from its due time.
 func TestTimetableDoesNotWaitForClients(t *testing.T) {
 	cfg := tableConfig("w7")
 	cfg.Day, cfg.Rate = 24*time.Minute, 400*arrival.PerSecond
@@ -203,7 +203,7 @@ func TestTimetableDoesNotWaitForClients(t *testing.T) {
 	waiting := l.Stats().Waiting
 	require.Greater(t, waiting, 100)
 	l.Close(s.now)
-	require.Len(t, s.samples, answered+waiting+1, "what waits and what is under way has timed out")
+	require.Len(t, s.samples, answered+waiting+1, "queued and in-flight transactions have timed out")
 }
 
 func TestTier2IsChecked(t *testing.T) {

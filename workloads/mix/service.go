@@ -8,7 +8,7 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// vote is the judgement of one epoch of a service by a panel.
+// vote is a panel's vote on one epoch of a service.
 type vote struct {
 	id    market.ID
 	epoch uint32
@@ -19,7 +19,7 @@ type vote struct {
 	revealed                             int
 	commitFrom                           int64 // wall clock
 	hired                                bool  // part of a hiring, and not in the calendar of panels
-	sealed                               bool  // some voter has committed and failed to reveal
+	revealMissing                        bool  // some voter has committed and failed to reveal
 	// failing is set if this is the failed epoch of a replacement. against counts the accepted reveals of a Fail.
 	failing *replacement
 	against int
@@ -33,19 +33,18 @@ type seat struct {
 
 const (
 	stepVote uint8 = iota
-	stepOpenVote
+	stepRevealVote
 	stepFinalize
 )
 
-// startService votes on the epoch of a service or has one sampled, each as often as
-// the other while there are epochs to vote on.
+// startService starts a vote or a sampled service, with equal probability while epochs to vote on remain.
 func (g *Generator) startService() bool {
 	if !g.canPlan() {
 		return false
 	}
 	if g.cfg.hires && g.sinceHiring >= g.cfg.votesPerHiring() && g.startHiring() {
 		g.sinceHiring = 0
-		g.service += (int64(g.cfg.opsPerHiring()) - g.service) / 16
+		g.serviceOps += (int64(g.cfg.opsPerHiring()) - g.serviceOps) / 16
 		return true
 	}
 	vote := g.chance(500) && g.startVote()
@@ -58,7 +57,7 @@ func (g *Generator) startService() bool {
 	if vote {
 		ops = int64(g.cfg.opsPerVote())
 	}
-	g.service += (ops - g.service) / 16
+	g.serviceOps += (ops - g.serviceOps) / 16
 	return true
 }
 
@@ -69,7 +68,7 @@ func (g *Generator) startVote() bool {
 	n, now, allowance := len(g.c.services), g.clock(), g.allowance(g.cfg.Panel)
 	for ; n > 0 && g.votes/n < g.cfg.Epochs; g.votes++ {
 		service, epoch := g.votes%n, g.votes/n
-		due := g.w.began(g.cfg.Shard, service) + int64(epoch+1)*int64(g.w.epochMS())
+		due := g.w.serviceStart(g.cfg.Shard, service) + int64(epoch+1)*int64(g.w.epochMS())
 		if now < due+g.lag() {
 			return false // ledger time may be behind
 		}
@@ -102,8 +101,8 @@ func (g *Generator) openVote(s vote, firstVoter int) {
 	for j := range g.cfg.Panel {
 		acc := g.voter(firstVoter + j)
 		v := verdict
-		// Several mistakes leave a panel of five without a verdict, and the call for one is refused. Only mixes of
-		// tier 1 with a cold start and no stories have that.
+		// Several wrong votes leave a panel of five without a verdict, and its finalization is rejected. This happens only
+		// in tier 1 mixes with a cold start and no stories.
 		if g.chance(20) && (j == 4 || !g.cfg.tier2() && !g.cfg.steady() && !g.cfg.Stories) {
 			v = market.Pass + market.Fail - v // an honest mistake
 		}
@@ -145,17 +144,17 @@ func (s *vote) result(g *Generator, j *job, code market.Code, _ []byte) {
 		}
 	case j.step == stepFinalize:
 		g.stats.GivenUp++
-	case code == market.ErrWindow && g.clock()+g.tick < j.deadline && g.retry(j): // ledger time is not there yet
+	case code == market.ErrWindow && g.clock()+g.tick < j.deadline && g.retry(j): // the window is not open yet
 	case j.step == stepVote && code == market.OK:
-		g.between(s.revealFrom, s.revealUntil, s, j.acc, stepOpenVote, j.arg)
+		g.between(s.revealFrom, s.revealUntil, s, j.acc, stepRevealVote, j.arg)
 	default:
 		if code == market.OK {
 			s.revealed++
 			if s.seats[j.arg].verdict == market.Fail {
 				s.against++
 			}
-		} else if j.step == stepOpenVote {
-			s.sealed = true
+		} else if j.step == stepRevealVote {
+			s.revealMissing = true
 		}
 		if s.pending--; s.pending == 0 {
 			s.finish(g)
@@ -163,17 +162,17 @@ func (s *vote) result(g *Generator, j *job, code market.Code, _ []byte) {
 	}
 }
 
-// finish calls for the verdict. Without a majority of the panel it leaves the epoch to the ledger's queue.
+// finish schedules the finalization. Without a majority of the panel, it leaves the epoch to the ledger's queue.
 func (s *vote) finish(g *Generator) {
 	if !s.hired {
 		g.panels.pending--
 	}
-	if 2*s.revealed <= len(s.seats) || s.hired && s.sealed {
+	if 2*s.revealed <= len(s.seats) || s.hired && s.revealMissing {
 		g.stats.GivenUp++
 		return
 	}
 	caller := g.account(g.c.users, g.uniform(g.c.users.n))
-	if s.sealed { // the ledger waits for the missing reveals until their window ends
+	if s.revealMissing { // the ledger waits for the missing reveals until their window ends
 		g.between(g.reached(s.revealUntil), s.revealUntil+g.w.tenths(1), s, caller, stepFinalize, 0)
 		return
 	}
@@ -191,7 +190,7 @@ type sampled struct {
 	auditor    *account
 	epochMS    int64
 	offerUntil int64 // wall clock
-	edge       int64 // by then the first epoch has begun, wall clock
+	edge       int64 // wall-clock time by which the first epoch has begun
 	failed     bool
 }
 
@@ -234,7 +233,7 @@ func (s *sampled) payload(g *Generator, step uint8, arg int) (market.Payload, []
 			SpecHash: sha256.Sum256([]byte("2K, 200 ms")), QMin: 5000, DelayMS: 200, UptimeBps: 9900, PriceMax: servicePrice,
 			EpochMS: uint32(min(s.epochMS, 1<<31)), Epochs: sampledEpochs, Mechanism: market.Sampling, SampleK: sampleK, MinStake: minStake,
 			HystBps: uint16(g.cfg.param(market.DefaultHystBps)), PanelFee: panelFee, Budget: sampledEpochs * (servicePrice + panelFee),
-			Auditor: g.w.ifFair(s.auditor.w.Account),
+			Auditor: g.w.ifRulesV5(s.auditor.w.Account),
 		}), nil
 	case stepOffer:
 		// The first provider is so much cheaper that it is chosen whatever the
@@ -293,7 +292,7 @@ func (s *sampled) result(g *Generator, j *job, code market.Code, result []byte) 
 		if s.pending--; s.pending > 0 {
 			return
 		}
-		if s.accepted == 0 || now >= s.offerUntil { // too late for the first edge
+		if s.accepted == 0 || now >= s.offerUntil { // too late for the first epoch
 			g.stats.GivenUp++
 			return
 		}
@@ -306,8 +305,7 @@ func (s *sampled) result(g *Generator, j *job, code market.Code, result []byte) 
 		case code == market.OK:
 			g.stats.Judged++
 			g.confirm(epochSampled)
-			// A provider that failed may be replaced at once; the data of the present epoch then belongs to no
-			// provider.
+			// A provider that failed may be replaced at once. The current epoch's data then belongs to no provider.
 			if j.arg+1 < sampledEpochs && !s.failed {
 				s.begin(g, j.arg+1)
 			}
@@ -318,7 +316,7 @@ func (s *sampled) result(g *Generator, j *job, code market.Code, result []byte) 
 	}
 }
 
-// begin plays an epoch: the active provider anchors its data, the auditor reports.
+// begin starts an epoch, in which the active provider anchors its data and the auditor then reports.
 func (s *sampled) begin(g *Generator, epoch int) {
 	s.failed = g.drawFailure()
 	active := 0

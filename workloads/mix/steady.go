@@ -94,7 +94,7 @@ func (s *script) replayPrelude(apply func(now uint64, op []byte) ([]byte, error)
 	return nil
 }
 
-// next returns the next transaction. There is none if all accounts are busy.
+// next returns the next transaction. ok is false if all accounts are busy.
 func (s *script) next(user int) (class uint8, op []byte, ok bool) {
 	for range maxStarts {
 		if class, op, ok = s.g.Next(user, s.Clock()); ok {

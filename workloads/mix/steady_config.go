@@ -101,14 +101,14 @@ func (c *Config) interval(f Family) int64 {
 			ops += c.opsPerHiring() / uint64(c.votesPerHiring())
 		}
 	}
-	ms := int64(ops * transactionMS / 1000 * c.whole() / uint64(*c.Weight(f)))
+	ms := int64(ops * transactionMS / 1000 * c.totalWeight() / uint64(*c.Weight(f)))
 	return ms - ms%steadyEpochTicks // so that any number of intervals makes an epoch of whole ticks
 }
 
 // sources returns the kinds of session of a steady mix.
 func (c *Config) sources() (list []source) {
 	horizon, step := c.horizonMS(), c.stepMS()
-	// A source has one in every so many of its family's sessions.
+	// add adds a source whose share of its family's sessions is 1/every.
 	add := func(every int64, src source) {
 		if c.has(src.family) {
 			src.interval = every * c.interval(src.family)

@@ -138,7 +138,7 @@ func TestStoryEventsEqualTheLedgersChanges(t *testing.T) {
 	}
 }
 
-func TestStoryEventsOmitWhatTheLedgerDidNotDo(t *testing.T) {
+func TestStoryEventsNeverExceedTheLedgersChanges(t *testing.T) {
 	for _, name := range []string{"auctions", "savs"} {
 		r := rand.New(rand.NewPCG(3, 4))
 		reported, onLedger, stats := playToTheEnd(t, storyRounds[name].cfg, func() time.Duration {
@@ -188,7 +188,7 @@ func TestSteadyStoriesKeepTheirShares(t *testing.T) {
 func TestStoriesResumeOnAUsedLedger(t *testing.T) {
 	cfg := storyRounds["registrations"].cfg
 	s, g := closed(t, cfg, 4, 50*time.Millisecond)
-	s.again(cfg, time.Millisecond)
+	s.restartClients(cfg, time.Millisecond)
 	var err error
 	s.load, err = load.NewClosed(load.ClosedConfig{Config: s.config(&g)})
 	require.NoError(t, err)

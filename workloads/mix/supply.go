@@ -4,41 +4,41 @@ package mix
 
 import "github.com/edgebft/edgebft/workloads/market"
 
-// Of supplyRound sessions one is a paid shipment, which has an escrow and three events, and the others are
-// one event each: the mix of the workload table. Shipping and receiving of the paid one fire its triggers.
+// As in the workload table, one of every supplyRound sessions is a paid shipment with an escrow and three events. The
+// others have one event each. The paid shipment's shipping and receiving events fire the escrow's triggers.
 const supplyRound = 97
 
-// maxTemp is what a paid shipment may have at most, in tenths of °C.
+// maxTemp is the temperature limit of a paid shipment, in tenths of °C.
 const maxTemp = 80
 
-// pallet is a parcel that goes from site to site for ever, so that the ledger does not grow. Sites are users.
-// It has the id of the device with its number.
+// pallet is a parcel that circulates between sites indefinitely, so that the ledger does not grow. Sites are users.
+// Pallet i has the ID of device i.
 type pallet struct {
-	custodian, receiver uint64 // accounts; none before it is commissioned, and while it rests
-	forgotten           int64  // ledger time from which on it has no escrow
+	custodian, receiver uint64 // accounts; both are 0 before commissioning, and receiver is 0 unless in transit
+	prunedAt            int64  // ledger time by which its escrow has been pruned
 	busy                bool
 }
 
-// shipment is the next event of a pallet, or with an escrow its way to the next site.
+// shipment is a pallet's next event or, with an escrow, its whole trip to the next site.
 type shipment struct {
 	pallet int
 	paid   bool
 	to     uint64 // the next site
 }
 
-// The other steps are those of market.BizStep.
+// The other steps are market.BizStep values.
 const stepEscrow uint8 = 0
 
 // site returns the user with this account.
 func (g *Generator) site(account uint64) *account { return &g.accounts[account-g.c.first] }
 
-// startSupply takes a popular pallet, or if that is not to be had one of the next few.
+// startSupply starts a session on a popular pallet or, if that pallet is unavailable, on one of the next few.
 func (g *Generator) startSupply() bool {
 	if len(g.pallets) == 0 {
 		return false
 	}
 	users, past := g.c.users, g.clock()-g.lag()
-	paid, first := *g.stats.sessions(Supply)%supplyRound == supplyRound-1, g.c.mild.Key(g.r.Uint64())
+	paid, first := *g.stats.sessions(Supply)%supplyRound == supplyRound-1, g.c.stationZipf.Key(g.r.Uint64())
 	site := g.uniform(users.n)
 	for i := range 256 {
 		s := shipment{pallet: (first + i) % len(g.pallets), paid: paid && i < 192, to: g.c.account(users, (site+i)%users.n)}
@@ -48,7 +48,7 @@ func (g *Generator) startSupply() bool {
 		case x.busy || s.to == x.custodian:
 			continue
 		case s.paid:
-			if x.custodian == 0 || x.receiver != 0 || x.forgotten > max(past, 0) {
+			if x.custodian == 0 || x.receiver != 0 || x.prunedAt > max(past, 0) {
 				continue
 			}
 			step, sender = market.BizStep(stepEscrow), s.to
@@ -72,10 +72,10 @@ func (s *shipment) payload(g *Generator, step uint8, _ int) (market.Payload, []m
 	id, x, now := g.c.devices[s.pallet].id, &g.pallets[s.pallet], g.clock()
 	if step == stepEscrow {
 		deadline := now + 100*g.window()
-		x.forgotten = deadline + g.cfg.retention() + g.lag()
+		x.prunedAt = deadline + g.cfg.retention() + g.lag()
 		return &market.ShipmentEscrow{
 			Parcel: id, Consignee: s.to, Amount: 5_000, Deadline: uint64(deadline), MaxTemp: maxTemp, PenaltyBps: 2_000,
-			Payee: g.w.ifFair(x.custodian),
+			Payee: g.w.ifRulesV5(x.custodian),
 		}, nil
 	}
 	p := &market.EpcisAnchor{
@@ -94,7 +94,7 @@ func (s *shipment) payload(g *Generator, step uint8, _ int) (market.Payload, []m
 		sender = x.receiver
 	}
 	w := &g.site(sender).w
-	p.EventHash = salt(w.Seed, id, w.Nonce) // new, also after an earlier load
+	p.EventHash = salt(w.Seed, id, w.Nonce) // unique, even after an earlier load
 	return p, nil
 }
 
@@ -118,7 +118,7 @@ func (s *shipment) result(g *Generator, j *job, code market.Code, _ []byte) {
 	case !s.paid:
 		x.busy = false
 	case step == market.Receiving:
-		x.busy, x.forgotten = false, g.clock()+g.cfg.retention()
+		x.busy, x.prunedAt = false, g.clock()+g.cfg.retention()
 	case step == market.SensorReporting:
 		g.after(0, s, g.site(x.receiver), uint8(market.Receiving), 0)
 	default:

@@ -10,7 +10,8 @@ import (
 )
 
 const (
-	// slotsOfDay are its quarters of an hour. One has minSlotTicks or more, for orders and reports to fit in.
+	// slotsOfDay is the number of 15-minute slots in a day. A slot lasts at least minSlotTicks, so that orders and
+	// reports fit into it.
 	slotsOfDay   = 96
 	minSlotTicks = 10
 	// maxReady is how many transactions may wait for a client while a timetable still opens sessions.
@@ -19,30 +20,30 @@ const (
 	never = protocols.Time(1<<63 - 1)
 )
 
-// slotMS is the length of a slot of the timetable, 0 if there is none.
+// slotMS returns the length of a timetable slot, or 0 without a timetable.
 func (c *Config) slotMS() int64 { return c.Day.Milliseconds() / slotsOfDay }
 
 // timetable has the times at which the sessions of each family begin. The day begins with the load.
 type timetable struct {
-	lines    []line
-	midnight protocols.Time
-	dawn     int64 // the same in ms of wall clock
-	// now is the time of what is being handled, intended when the transaction was due that was sent last.
+	schedules  []familySchedule
+	midnight   protocols.Time
+	midnightMS int64 // midnight in ms of wall clock
+	// now is the time of the event being handled. intended is the due time of the last transaction sent.
 	now, intended protocols.Time
 }
 
-// line is the part of one family.
-type line struct {
+// familySchedule is one family's part of the timetable.
+type familySchedule struct {
 	family  Family
 	process arrival.Process
 	next    protocols.Time
 }
 
-// shape returns the process by which the sessions of a family begin, in all shards together.
-func (c *Config) shape(f Family) arrival.Config {
+// arrivalConfig returns the arrival process of a family's sessions, across all shards.
+func (c *Config) arrivalConfig(f Family) arrival.Config {
 	// Both divisions lose less than a session in a million seconds.
 	share := uint64(*c.Weight(f))
-	rate := uint64(c.Rate)/c.whole()*share + uint64(c.Rate)%c.whole()*share/c.whole()
+	rate := uint64(c.Rate)/c.totalWeight()*share + uint64(c.Rate)%c.totalWeight()*share/c.totalWeight()
 	a := arrival.Config{Kind: arrival.Poisson, Rate: arrival.Rate(rate * 1000 / c.opsPerSession(f))}
 	slot := time.Duration(c.slotMS()) * time.Millisecond
 	switch f {
@@ -63,22 +64,22 @@ func (c *Config) shape(f Family) arrival.Config {
 }
 
 func (g *Generator) makeTimetable() {
-	g.midnight, g.dawn = g.env.Now(), g.clock()
+	g.midnight, g.midnightMS = g.env.Now(), g.clock()
 	for f := range allFamilies {
-		a := g.cfg.shape(f)
+		a := g.cfg.arrivalConfig(f)
 		if a.Check() != nil { // less than one session in a wave
 			a = arrival.Config{Kind: arrival.Poisson, Rate: a.Rate}
 		}
 		s1, s2 := g.env.Stream("arrivals of " + f.String())
-		// It fails where no session falls to this shard.
+		// New fails if this shard's share contains no sessions.
 		if p, err := arrival.New(a.Share(g.cfg.Shard, g.cfg.Shards), s1, s2); err == nil {
-			g.lines = append(g.lines, line{family: f, process: p})
-			g.lines[len(g.lines)-1].advance(g.midnight)
+			g.schedules = append(g.schedules, familySchedule{family: f, process: p})
+			g.schedules[len(g.schedules)-1].advance(g.midnight)
 		}
 	}
 }
 
-func (l *line) advance(midnight protocols.Time) {
+func (l *familySchedule) advance(midnight protocols.Time) {
 	l.next = never
 	if at, ok := l.process.Next(); ok && at < never.Sub(midnight) {
 		l.next = midnight.Add(at)
@@ -89,8 +90,8 @@ func (l *line) advance(midnight protocols.Time) {
 // cannot open when it is due.
 func (g *Generator) Plan(now protocols.Time) (next protocols.Time, missed int) {
 	next = never
-	for i := range g.lines {
-		l := &g.lines[i]
+	for i := range g.schedules {
+		l := &g.schedules[i]
 		for ; l.next <= now; l.advance(g.midnight) {
 			if g.now = l.next; len(g.ready)-g.readyAt >= maxReady || !g.begin(l.family) {
 				missed++

@@ -15,7 +15,7 @@ import (
 
 // Cluster describes the replicas to the world.
 type Cluster struct {
-	// Chain is the ledger's chain id, Successors those that it got since: see market.Genesis.
+	// Chain is the ledger's original chain ID, and Successors are its later IDs; see market.Genesis.
 	Chain      uint32
 	Successors []uint32
 	// N replicas of which F may fail. Minimum is the ledger's 2f+1 mode.
@@ -33,13 +33,13 @@ type Cluster struct {
 	AmendGenesis func(*market.Genesis)
 }
 
-// DerivedSeed is the seed of a replica's application key in clusters without seeds of their own: it is no
-// secret.
+// DerivedSeed derives the seeds of the replicas' application keys, for clusters without seeds of their own. These seeds
+// are not secret.
 func DerivedSeed(chain uint32) func(replica int) [32]byte {
 	return func(replica int) [32]byte { return seedOf(chain, "replica", 0, replica) }
 }
 
-// seedOf derives the key of one of the cast.
+// seedOf derives the private key of a member of the population.
 func seedOf(chain uint32, kind string, shard, i int) [32]byte {
 	b := binary.BigEndian.AppendUint32([]byte("edgebft/mix/"+kind+"/"), chain)
 	b = binary.BigEndian.AppendUint32(b, uint32(shard))
@@ -50,63 +50,63 @@ func seedOf(chain uint32, kind string, shard, i int) [32]byte {
 type device struct {
 	id    market.ID
 	owner int // index of the user
-	// free is when its last auction is over for certain, in ms of wall clock.
+	// free is the time by which its last auction has certainly ended, in ms of wall clock.
 	free int64
 	busy bool
 }
 
-// cast has the accounts of one shard. They are numbered consecutively, group by group.
-type cast struct {
+// population holds the accounts of one shard. They are numbered consecutively, group by group.
+type population struct {
 	first                                    uint64
 	users, oems, providers, voters, auditors group
 	devices                                  []device
 	popular                                  *arrival.Zipf // of devices; nil if there are none
-	mild                                     *arrival.Zipf // of devices as stations, and of as many pallets
+	stationZipf                              *arrival.Zipf // popularity of charging stations and pallets
 	payees                                   *arrival.Zipf // of the users
 	cameras                                  []market.ID   // by provider
 	services                                 []market.ID
-	// Parts for single families: gateways with the sites firstSite and following, services whose uptime is
-	// watched, and channels that are open from the start.
+	// Used by individual families: gateways, whose sites are numbered from firstSite, services whose uptime is audited,
+	// and channels that are open at genesis.
 	gateways  group
 	firstSite uint32
 	watched   []market.ID
 	channels  []pair
-	// Of tier 2: homes that trade energy, their market operators, and the accounts of the first devices.
-	households, operators, gadgets group
+	// Used by tier 2: households that trade energy, their market operators, and the accounts of the first devices.
+	households, operators, deviceAccounts group
 	// sensors are the accounts of the devices that channels pay, with stories. User i owns sensor i.
 	sensors group
 }
 
 // groups returns all groups in the order of their accounts.
-func (k *cast) groups() []group {
+func (k *population) groups() []group {
 	return []group{
-		k.users, k.oems, k.providers, k.auditors, k.voters, k.gateways, k.households, k.operators, k.gadgets, k.sensors,
+		k.users, k.oems, k.providers, k.auditors, k.voters, k.gateways, k.households, k.operators, k.deviceAccounts, k.sensors,
 	}
 }
 
-// pair are the users of a channel.
+// pair identifies the two users of a channel.
 type pair struct{ payer, payee int }
 
-// group is a range of accounts of the cast.
+// group is a range of accounts in a population.
 type group struct {
 	kind  string
-	first int // offset from cast.first
+	first int // offset from population.first
 	n     int
 }
 
-// World is the cast of all shards.
+// World is the population of all shards.
 type World struct {
 	cfg      Config
 	cluster  Cluster
 	scheme   protocols.AppScheme
-	shards   []cast
+	shards   []population
 	genesis  *market.Genesis
 	template *market.Template // nil without Cluster.CopyGenesis
 	bidder   *arrival.Zipf    // of the shard's users
 	payee    *arrival.Zipf    // of all users
 	sniper   arrival.Sniper
-	past     *past   // of the shard; nil is genesis
-	script   *script // nil unless the mix is steady
+	past     *resumeState // of the shard; nil is genesis
+	script   *script      // nil unless the mix is steady
 }
 
 // Amounts, in base units. All accounts are rich: no session fails for lack of money.
@@ -123,7 +123,7 @@ const (
 	voterScore   = 30
 )
 
-// NewWorld builds the cast and checks that the marketplace accepts it as genesis.
+// NewWorld builds the population and checks that the marketplace accepts it as genesis.
 func NewWorld(cfg Config, cluster Cluster, scheme protocols.AppScheme) (*World, error) {
 	if err := cfg.Check(); err != nil {
 		return nil, err
@@ -166,8 +166,8 @@ func NewWorld(cfg Config, cluster Cluster, scheme protocols.AppScheme) (*World, 
 		if k.popular, err = arrival.NewZipfPart(cfg.Devices, cfg.Theta, s, cfg.Shards); err != nil {
 			return nil, err
 		}
-		if k.mild = k.popular; cfg.tier2() && cfg.StationTheta != 0 {
-			if k.mild, err = arrival.NewZipfPart(cfg.Devices, cfg.StationTheta, s, cfg.Shards); err != nil {
+		if k.stationZipf = k.popular; cfg.tier2() && cfg.StationTheta != 0 {
+			if k.stationZipf, err = arrival.NewZipfPart(cfg.Devices, cfg.StationTheta, s, cfg.Shards); err != nil {
 				return nil, err
 			}
 		}
@@ -236,7 +236,7 @@ func (w *World) build() {
 	}
 	tick := uint64(c.Tick.Milliseconds())
 	queue := uint64(max(256, 4*c.Services*c.Shards))
-	if c.tier2() { // nearly every session of tier 2 leaves something to forget
+	if c.tier2() { // nearly every tier 2 session leaves a record to prune
 		queue = 1 << 16
 	}
 	if c.Explicit {
@@ -277,7 +277,7 @@ func (w *World) build() {
 			market.GenesisParam{Key: market.SessionMS, Value: longestCharge + 16*tick},
 			market.GenesisParam{Key: market.EVDispute, Value: 0})
 	}
-	if g.Rules = max(g.Rules, w.cluster.Rules); w.fair() { // deadlines follow the measured latency, however long
+	if g.Rules = max(g.Rules, w.cluster.Rules); w.hasRulesV5() { // deadlines follow the measured latency, however long
 		g.Params = append(g.Params, market.GenesisParam{Key: market.AuctionMS, Value: 1 << 40}, market.GenesisParam{Key: market.EscrowMS, Value: 1 << 40})
 	}
 	if uint64(g.Rules) >= market.MaxTickMS.Since() { // generators plan by the wall clock, and cannot read ledger time
@@ -299,19 +299,19 @@ func (w *World) build() {
 	}
 }
 
-// fair reports whether transactions name their auditors, gateways and payees, as version 5 of the rules requires.
-func (w *World) fair() bool { return w.cluster.Rules >= 5 }
+// hasRulesV5 reports whether transactions name their auditors, gateways and payees, as version 5 of the rules requires.
+func (w *World) hasRulesV5() bool { return w.cluster.Rules >= 5 }
 
-// ifFair returns the value of a field that version 5 of the rules has added, or 0 under earlier rules.
-func (w *World) ifFair(v uint64) uint64 {
-	if !w.fair() {
+// ifRulesV5 returns v for a field that version 5 of the rules added, or 0 under earlier rules.
+func (w *World) ifRulesV5(v uint64) uint64 {
+	if !w.hasRulesV5() {
 		return 0
 	}
 	return v
 }
 
 // gatewayOf returns the account of a device's gateway, or 0 if the workload has no gateways.
-func (k *cast) gatewayOf(device int) uint64 {
+func (k *population) gatewayOf(device int) uint64 {
 	if k.gateways.n == 0 {
 		return 0
 	}
@@ -327,9 +327,9 @@ const (
 
 func (w *World) buildShard(shard int, next uint64) uint64 {
 	c, g := &w.cfg, w.genesis
-	k := cast{first: next}
+	k := population{first: next}
 	size := 0
-	some := max(8, c.Users/16)
+	baseSize := max(8, c.Users/16)
 	add := func(kind string, n int, change func(i int, a *market.GenesisAccount)) group {
 		gr := group{kind: kind, first: size, n: n}
 		for i := range n {
@@ -345,23 +345,23 @@ func (w *World) buildShard(shard int, next uint64) uint64 {
 	}
 	org := func() uint32 { return uint32(orgFirst + len(g.Accounts)) }
 	k.users = add("user", c.Users, func(int, *market.GenesisAccount) {})
-	k.oems = add("oem", max(some, c.Makers), func(_ int, a *market.GenesisAccount) { a.Roles, a.Org = market.OEM, orgOEMs })
-	if c.judged() {
-		k.providers = add("provider", max(4*some, c.Services, c.Voters/2), func(_ int, a *market.GenesisAccount) {
+	k.oems = add("oem", max(baseSize, c.Makers), func(_ int, a *market.GenesisAccount) { a.Roles, a.Org = market.OEM, orgOEMs })
+	if c.hasServices() {
+		k.providers = add("provider", max(4*baseSize, c.Services, c.Voters/2), func(_ int, a *market.GenesisAccount) {
 			a.Roles, a.Org, a.FreeStake = market.Provider, org(), 1_000_000_000
 		})
-		k.auditors = add("auditor", max(2*some, c.Voters/4), func(_ int, a *market.GenesisAccount) { a.Roles, a.Org = market.Auditor, org() })
-		k.voters = add("voter", max(2*some, c.Panel, c.Voters), func(_ int, a *market.GenesisAccount) {
+		k.auditors = add("auditor", max(2*baseSize, c.Voters/4), func(_ int, a *market.GenesisAccount) { a.Roles, a.Org = market.Auditor, org() })
+		k.voters = add("voter", max(2*baseSize, c.Panel, c.Voters), func(_ int, a *market.GenesisAccount) {
 			a.Roles, a.Org, a.FreeStake, a.Score = market.Voter, org(), 1_000_000, voterScore
 		})
 	}
 	devices := (c.Devices - shard + c.Shards - 1) / c.Shards
 	if c.has(Anchor) || c.has(Reading) || c.has(Cover) {
-		n := 2 * some
+		n := 2 * baseSize
 		switch {
 		case c.tier2(): // enough to keep all clients busy
 			n = max(n, c.Users/2, devices/siteDevices)
-		case c.has(Anchor): // a site for each
+		case c.has(Anchor): // one site per device
 			n = max(n, devices)
 		}
 		k.firstSite = org()
@@ -373,7 +373,7 @@ func (w *World) buildShard(shard int, next uint64) uint64 {
 		k.operators = add("operator", n, func(_ int, a *market.GenesisAccount) { a.Roles = market.MarketOp })
 	}
 	if c.has(Firmware) { // these have the keys of the devices
-		k.gadgets = add("device", min(devices, rolloutDevices*k.oems.n), func(int, *market.GenesisAccount) {})
+		k.deviceAccounts = add("device", min(devices, rolloutDevices*k.oems.n), func(int, *market.GenesisAccount) {})
 	}
 	for i := range k.oems.n {
 		g.Models = append(g.Models, market.GenesisModel{ID: modelID(shard, i), Model: market.Model{OEM: k.account(k.oems, i), Class: uint16(i % 16)}})
@@ -384,7 +384,7 @@ func (w *World) buildShard(shard int, next uint64) uint64 {
 		k.devices = append(k.devices, device{id: market.DeviceID(key), owner: owner})
 		g.Devices = append(g.Devices, market.GenesisDevice{
 			Key: key, Model: modelID(shard, i%k.oems.n), Owner: k.account(k.users, owner), CheckedIn: true, MinPrice: floorPrice,
-			Gateway: w.ifFair(k.gatewayOf(i)),
+			Gateway: w.ifRulesV5(k.gatewayOf(i)),
 		})
 	}
 	if c.Stories && c.has(Channel) {
@@ -395,7 +395,7 @@ func (w *World) buildShard(shard int, next uint64) uint64 {
 		})
 	}
 	if c.Weights[Service] > 0 {
-		if w.sound() {
+		if w.hasRulesV6() {
 			w.buildCameras(&k, shard)
 		}
 		for i := range c.Services {
@@ -431,7 +431,7 @@ func (w *World) buildShard(shard int, next uint64) uint64 {
 	return next + uint64(size)
 }
 
-func (w *World) buildService(k *cast, shard, i int) {
+func (w *World) buildService(k *population, shard, i int) {
 	c, g := &w.cfg, w.genesis
 	seed := seedOf(g.Chain, "service", shard, i)
 	id := market.ID(seed[:16])
@@ -441,7 +441,7 @@ func (w *World) buildService(k *cast, shard, i int) {
 		Post: *w.requireCamera(&market.ServicePost{
 			PriceMax: servicePrice, EpochMS: w.epochMS(), Epochs: uint32(c.Epochs), Mechanism: market.Voting, Trust: 100, PanelFee: panelFee,
 		}),
-		Start: uint64(w.began(shard, i)), Device: k.camera(i),
+		Start: uint64(w.serviceStart(shard, i)), Device: k.camera(i),
 	})
 	if c.steady() {
 		g.StandingPanels = append(g.StandingPanels, market.GenesisPanel{Service: id, Voters: w.panel(k, i, 0)})
@@ -459,7 +459,7 @@ func (w *World) buildService(k *cast, shard, i int) {
 }
 
 // panel returns the accounts that vote on an epoch of a service.
-func (w *World) panel(k *cast, service, epoch int) []uint64 {
+func (w *World) panel(k *population, service, epoch int) []uint64 {
 	voters := make([]uint64, w.cfg.Panel)
 	for j := range voters {
 		voters[j] = k.account(k.voters, w.seat(k, service, epoch, j))
@@ -467,8 +467,8 @@ func (w *World) panel(k *cast, service, epoch int) []uint64 {
 	return voters
 }
 
-// buildWatched places a service whose uptime an auditor reports.
-func (w *World) buildWatched(k *cast, shard, i int) {
+// buildWatched adds a genesis service whose uptime an auditor reports.
+func (w *World) buildWatched(k *population, shard, i int) {
 	c, g := &w.cfg, w.genesis
 	seed := seedOf(g.Chain, "watched", shard, i)
 	k.watched = append(k.watched, market.ID(seed[:16]))
@@ -476,24 +476,23 @@ func (w *World) buildWatched(k *cast, shard, i int) {
 		ID: k.watched[i], Client: k.account(k.users, i%k.users.n), Provider: k.account(k.providers, i), Price: servicePrice, Stake: 100 * minStake, Q: 9000,
 		Post: market.ServicePost{
 			PriceMax: servicePrice, EpochMS: w.epochMS(), Epochs: uint32(c.Epochs), Mechanism: market.Uptime, UptimeBps: 9900, PanelFee: panelFee,
-			Auditor: w.ifFair(k.account(k.auditors, i%k.auditors.n)),
+			Auditor: w.ifRulesV5(k.account(k.auditors, i%k.auditors.n)),
 		},
-		Start: uint64(w.began(shard, i)),
+		Start: uint64(w.serviceStart(shard, i)),
 	})
 }
 
-// seat returns the voter who has seat j of a service's panel in an epoch: the
-// seats go round, except in a steady mix.
-func (w *World) seat(k *cast, service, epoch, j int) int {
+// seat returns the voter in seat j of a service's panel in an epoch. Seats rotate, except in a steady mix.
+func (w *World) seat(k *population, service, epoch, j int) int {
 	if w.cfg.steady() {
 		epoch = 0
 	}
 	return ((service+epoch*7)*w.cfg.Panel + j) % k.voters.n
 }
 
-// began returns when a service began, in ms of ledger time. The services follow each
-// other evenly, so that their epochs do not all end at once.
-func (w *World) began(shard, service int) int64 {
+// serviceStart returns a service's start time, in ms of ledger time. Start times are staggered evenly, so that the
+// services' epochs do not all end at once.
+func (w *World) serviceStart(shard, service int) int64 {
 	c := &w.cfg
 	return c.hiringLeadMS() + int64(w.epochMS())*int64(service*c.Shards+shard)/int64(c.Services*c.Shards)
 }
@@ -503,7 +502,7 @@ func (w *World) epochMS() uint32 {
 	return uint32(w.cfg.Tick.Milliseconds()) * uint32(w.cfg.EpochTicks)
 }
 
-// tenths returns so many tenths of an epoch in ms, rounded as by the ledger.
+// tenths returns n tenths of an epoch in ms, with the ledger's rounding.
 func (w *World) tenths(n int) int64 { return int64(w.epochMS()) * int64(n) / 10 }
 
 func modelID(shard, i int) (id market.ID) {
@@ -512,4 +511,4 @@ func modelID(shard, i int) (id market.ID) {
 	return id
 }
 
-func (k *cast) account(g group, i int) uint64 { return k.first + uint64(g.first+i) }
+func (k *population) account(g group, i int) uint64 { return k.first + uint64(g.first+i) }

@@ -11,8 +11,8 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// Check says what would make the ledger unusable. The role of an administrator can
-// never be given later, so it must be right here.
+// Check returns an error if the file would make the ledger unusable. The administrator role cannot be assigned after
+// genesis, so it must be correct here.
 func (f *File) Check() error {
 	for _, check := range []func() error{f.checkValidators, f.checkAccounts, f.checkRoles, f.checkParams, f.checkModels} {
 		if err := check(); err != nil {
@@ -32,17 +32,17 @@ func (f *File) checkValidators() error {
 	if n := len(f.Validators); n < 2*f.F+1 {
 		return f.errorf("validators", "%d validators tolerate %d faulty ones; f = %d needs %d, or %d with XPaxos", n, max((n-1)/3, 0), f.F, 3*f.F+1, 2*f.F+1)
 	} else if n > market.MaxReports {
-		return f.errorf("validators", "%d validators; at most %d are possible", n, market.MaxReports)
+		return f.errorf("validators", "%d validators exceed the maximum of %d", n, market.MaxReports)
 	}
 	return nil
 }
 
-// checkAccounts finds numbers and keys that are there twice, and too much money.
+// checkAccounts rejects duplicate account numbers and keys, and a token supply above the maximum.
 func (f *File) checkAccounts() error {
 	numbers, keys := map[int64]string{}, map[Key]string{}
-	see := func(path string, account int64, owned ...Key) error {
+	claim := func(path string, account int64, owned ...Key) error {
 		if account == 0 {
-			return f.errorf(path, "the number of the account is missing; write account: 12")
+			return f.errorf(path, "the account number is missing; write, for example, account: 12")
 		}
 		if other, twice := numbers[account]; twice {
 			return f.errorf(path+".account", "account %d is already defined at %s; account numbers must be unique", account, other)
@@ -61,27 +61,26 @@ func (f *File) checkAccounts() error {
 	}
 	for i := range f.Validators {
 		v := &f.Validators[i]
-		if err := see(fmt.Sprintf("validators[%d]", i), v.Account, v.Key, v.TLS, v.Verify, v.Agree); err != nil {
+		if err := claim(fmt.Sprintf("validators[%d]", i), v.Account, v.Key, v.TLS, v.Verify, v.Agree); err != nil {
 			return err
 		}
 	}
 	var supply uint64
 	for i := range f.Accounts {
 		a, path := &f.Accounts[i], fmt.Sprintf("accounts[%d]", i)
-		if err := see(path, a.Account, a.Key); err != nil {
+		if err := claim(path, a.Account, a.Key); err != nil {
 			return err
 		}
 		if supply += uint64(a.Balance) + uint64(a.Stake); supply > market.MaxSupply {
-			return f.errorf(path, "with account %d there are %d tokens; at most %d (2^62) are possible", a.Account, supply, uint64(market.MaxSupply))
+			return f.errorf(path, "account %d raises the supply to %d tokens; at most %d (2^62) are allowed", a.Account, supply, uint64(market.MaxSupply))
 		}
 	}
 	return nil
 }
 
-// checkRoles sees to it that people can be let in, devices registered, services audited and
-// parameters changed.
+// checkRoles ensures that accounts can be opened, devices registered, services audited and parameters changed.
 func (f *File) checkRoles() error {
-	with := func(r Role) (list []*Account) {
+	withRole := func(r Role) (list []*Account) {
 		for i := range f.Accounts {
 			if slices.Contains(f.Accounts[i].Roles, r) {
 				list = append(list, &f.Accounts[i])
@@ -91,7 +90,7 @@ func (f *File) checkRoles() error {
 	}
 	for i := range f.Accounts {
 		if a := &f.Accounts[i]; slices.Contains(a.Roles, Registrar) && slices.Contains(a.Roles, Administrator) {
-			return f.errorf(fmt.Sprintf("accounts[%d].roles", i), "account %d is registrar and administrator; give the roles to two people, so that nobody can both open accounts and change the rules", a.Account)
+			return f.errorf(fmt.Sprintf("accounts[%d].roles", i), "account %d is registrar and administrator; give the roles to two people, so that no single person can both open accounts and change the rules", a.Account)
 		}
 	}
 	for _, need := range []struct {
@@ -102,19 +101,19 @@ func (f *File) checkRoles() error {
 		{Maker, "only this role can register devices"},
 		{Auditor, "only this role can report the uptime of services"},
 	} {
-		if len(with(need.role)) == 0 {
+		if len(withRole(need.role)) == 0 {
 			return f.errorf("accounts", "no account has the role %s; assign it: %s", need.role, need.why)
 		}
 	}
-	if n := len(with(Administrator)); n < f.AdminQuorum {
-		return f.errorf("admin_quorum", "%d administrators must sign a change of parameters, and there are %d; the role cannot be given later", f.AdminQuorum, n)
+	if n := len(withRole(Administrator)); n < f.AdminQuorum {
+		return f.errorf("admin_quorum", "%d administrators must sign a parameter change, but the file has %d; the role cannot be given later", f.AdminQuorum, n)
 	}
-	if !slices.ContainsFunc(with(Auditor), func(auditor *Account) bool {
+	if !slices.ContainsFunc(withRole(Auditor), func(auditor *Account) bool {
 		return !slices.ContainsFunc(f.Accounts, func(a Account) bool {
 			return a.Organisation == auditor.Organisation && (len(a.Roles) == 0 || slices.Contains(a.Roles, Provider))
 		})
 	}) {
-		return f.errorf("accounts", "every auditor has the organisation of a client or of a provider, whom it may not audit; give one an organisation of its own")
+		return f.errorf("accounts", "every auditor shares an organisation with a client or provider, and may not audit it; give one auditor an organisation of its own")
 	}
 	if !slices.ContainsFunc(f.Accounts, func(a Account) bool { return a.Balance > 0 }) {
 		return f.errorf("accounts", "no account has a balance, and tokens cannot be minted later; fund an account that can pay new users")
@@ -129,7 +128,7 @@ func (f *File) checkParams() error {
 			err = p.Check(uint64(f.Params[name]))
 		}
 		if f.Params[name] < 0 {
-			err = errors.New("it is negative; write 0 or more")
+			err = errors.New("the value is negative; write 0 or more")
 		}
 		if err != nil {
 			return f.errorf("params."+name, "%w", err)
@@ -142,7 +141,7 @@ func (f *File) checkModels() error {
 	for _, list := range []struct {
 		name  string
 		names map[string]int64
-		most  int64
+		limit int64
 	}{
 		{"classes", f.Vocabulary.Classes, 1<<16 - 1},
 		{"capabilities", f.Vocabulary.Capabilities, 31},
@@ -153,8 +152,8 @@ func (f *File) checkModels() error {
 		seen := map[int64]string{}
 		for _, name := range sortedKeys(list.names) {
 			n, path := list.names[name], "vocabulary."+list.name+"."+name
-			if n < 0 || n > list.most {
-				return f.errorf(path, "%d is out of range: must be 0 to %d", n, list.most)
+			if n < 0 || n > list.limit {
+				return f.errorf(path, "%d is out of range: must be 0 to %d", n, list.limit)
 			}
 			if other, twice := seen[n]; twice {
 				return f.errorf(path, "%d is already assigned to %s", n, other)

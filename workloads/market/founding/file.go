@@ -17,7 +17,7 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// Name is how the file is usually called.
+// Name is the conventional name of the genesis file.
 const Name = "genesis.yaml"
 
 // Key is 32 bytes, written as 64 hexadecimal digits.
@@ -28,10 +28,10 @@ type File struct {
 	Schema int `key:"schema" min:"1" max:"1" doc:"version of this file format"`
 	// Chain is bound into every signature of the ledger.
 	Chain int64 `key:"chain" min:"1" max:"4294967295" doc:"random chain ID, included in all signatures"`
-	// Rules of a new file are the latest ones.
+	// Rules defaults to the latest version when a new file is encoded.
 	Rules int64 `key:"rules" min:"1" doc:"version of the ledger rules"`
 	F     int   `key:"f" min:"0" max:"5461" doc:"number of faulty validators to tolerate; fewer than 3f+1 validators must run XPaxos"`
-	// Root is the state that all this describes.
+	// Root is the root of the state that the file describes.
 	Root        Key         `key:"root" doc:"initial state root"`
 	Validators  []Validator `key:"validators" doc:"validators, in replica order"`
 	AdminQuorum int         `key:"admin_quorum" min:"1" max:"64" doc:"number of administrators that must sign a parameter change"`
@@ -40,7 +40,7 @@ type File struct {
 	Models      []Model     `key:"models" doc:"initial device models"`
 	Vocabulary  Vocabulary  `key:"vocabulary" doc:"names for the ledger's numeric codes"`
 
-	data []byte // as it was read or written
+	data []byte // the file's content, as read or encoded
 	doc  *strict.Document
 }
 
@@ -55,7 +55,7 @@ type Validator struct {
 	Agree  Key `key:"agree" doc:"X25519 key that its MAC keys are derived from"`
 }
 
-// Account is an account that exists from the beginning.
+// Account is an account that exists at genesis.
 type Account struct {
 	Account      int64  `key:"account" min:"1" max:"9223372036854775807" doc:"account number"`
 	Name         string `key:"name" doc:"display name; not stored in the ledger"`
@@ -78,13 +78,13 @@ type Model struct {
 	Schema       Key      `key:"schema" doc:"SHA-256 of the schema of its Thing Descriptions; zero for none"`
 }
 
-// Vocabulary names numbers that the ledger has.
+// Vocabulary assigns names to the ledger's numeric codes.
 type Vocabulary struct {
 	Classes      map[string]int64 `key:"classes" doc:"classes of devices: 0 to 65535"`
 	Capabilities map[string]int64 `key:"capabilities" doc:"capabilities of devices: bits 0 to 31"`
 	Attributes   map[string]int64 `key:"attributes" doc:"attributes of devices: 0 to 65535"`
 	Units        map[string]int64 `key:"units" doc:"units of readings: 0 to 65535"`
-	// Organisations are who stands behind accounts.
+	// Organisations names the organisations that own accounts.
 	Organisations map[string]int64 `key:"organisations" doc:"organisations that own accounts: 0 to 4294967295"`
 }
 
@@ -106,7 +106,7 @@ func (id *ID) ParseScalar(s string) error {
 	return nil
 }
 
-// String returns the written form.
+// String returns the ID in hexadecimal.
 func (id ID) String() string { return hex.EncodeToString(id[:]) }
 
 // EncodeText implements strict.TextEncoder.
@@ -117,7 +117,7 @@ func (ID) JSONSchema() map[string]any {
 	return map[string]any{"type": "string", "pattern": "^[0-9A-Fa-f]{32}$", "description": "16 bytes in hexadecimal"}
 }
 
-// ClockSeed derives the seed of a validator's ledger key from that of its process.
+// ClockSeed derives the seed of a validator's ledger key from the seed of its process.
 func ClockSeed(seed [32]byte) [32]byte {
 	h := hmac.New(sha256.New, seed[:])
 	h.Write([]byte("edgebft ledger clock"))
@@ -170,7 +170,7 @@ func (f *File) Hash() [32]byte { return sha256.Sum256(f.data) }
 // Data is the file as it was read or encoded.
 func (f *File) Data() []byte { return f.data }
 
-// Encode checks what the file describes, fills in its root, and returns its text.
+// Encode validates the file, fills in its state root, and returns it as YAML.
 func (f *File) Encode() ([]byte, error) {
 	f.Schema = 1
 	if f.Rules == 0 {
@@ -197,7 +197,7 @@ func (f *File) StateRoot() (Key, error) {
 	return Key(s.Root()), nil
 }
 
-// errorf is an error about the value at a path, if the file was read.
+// errorf returns an error about the value at path, with its position if the file was parsed.
 func (f *File) errorf(path, format string, args ...any) error {
 	return f.doc.Errorf(path, format, args...)
 }
@@ -241,7 +241,7 @@ func (f *File) Genesis() *market.Genesis {
 	return g
 }
 
-// Supply is how many tokens there are.
+// Supply returns the total number of tokens.
 func (f *File) Supply() (sum int64) {
 	for i := range f.Accounts {
 		sum += f.Accounts[i].Balance + f.Accounts[i].Stake

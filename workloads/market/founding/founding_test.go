@@ -37,7 +37,7 @@ func small() *File {
 	return f
 }
 
-func TestWhatIsWrittenIsRead(t *testing.T) {
+func TestFileRoundTrip(t *testing.T) {
 	f := small()
 	text, err := f.Encode()
 	require.NoError(t, err)
@@ -60,7 +60,7 @@ func TestWhatIsWrittenIsRead(t *testing.T) {
 	require.Equal(t, market.Model{OEM: 8, Class: 3, Caps: 5}, back.Genesis().Models[0].Model)
 }
 
-// What would make a ledger unusable is found before it begins, with its place and a way out.
+// A file that would make the ledger unusable is rejected before genesis, with the error's location and a remedy.
 func TestBadFiles(t *testing.T) {
 	account := func(f *File, name string) *Account {
 		for i := range f.Accounts {
@@ -91,14 +91,14 @@ func TestBadFiles(t *testing.T) {
 		"an auditor of its customers":  {func(f *File) { account(f, "watch").Organisation = 10 }, "organisation of its own"},
 		"an auditor of its own":        {func(f *File) { account(f, "watch").Organisation = 8 }, "organisation of its own"},
 		"too few administrators":       {func(f *File) { f.AdminQuorum = 3 }, "the role cannot be given later"},
-		"everything in one hand":       {func(f *File) { account(f, "desk").Roles = []Role{Registrar, Administrator} }, "is registrar and administrator"},
-		"nobody has money":             {func(f *File) { account(f, "desk").Balance, account(f, "plugs").Balance = 0, 0 }, "no account has a balance"},
+		"registrar and administrator":  {func(f *File) { account(f, "desk").Roles = []Role{Registrar, Administrator} }, "is registrar and administrator"},
+		"no balance":                   {func(f *File) { account(f, "desk").Balance, account(f, "plugs").Balance = 0, 0 }, "no account has a balance"},
 		"an unknown parameter":         {func(f *File) { f.Params = Params{"key_msec": 1} }, `did you mean "key_ms"`},
 		"a parameter out of bounds":    {func(f *File) { f.Params = Params{"panel_size": 1000} }, "params.panel_size"},
 		"a negative parameter":         {func(f *File) { f.Params = Params{"key_ms": -1} }, "negative"},
 		"an unknown class":             {func(f *File) { f.Models[0].Class = "lamp" }, `the class "lamp" is not in the vocabulary`},
 		"an unknown capability":        {func(f *File) { f.Models[0].Capabilities = []string{"sings"} }, `"sings" is not in the vocabulary`},
-		"a model of nobody":            {func(f *File) { f.Models[0].Maker = 10 }, "lacks the role maker"},
+		"a model without a maker":      {func(f *File) { f.Models[0].Maker = 10 }, "lacks the role maker"},
 		"two names for one class":      {func(f *File) { f.Vocabulary.Classes["socket"] = 3 }, "3 is already assigned to plug"},
 		"a capability beyond the last": {func(f *File) { f.Vocabulary.Capabilities["sings"] = 32 }, "must be 0 to 31"},
 	} {
@@ -111,7 +111,7 @@ func TestBadFiles(t *testing.T) {
 	}
 }
 
-// A file that was read and is wrong says in which line.
+// Errors in a parsed file include the line number.
 func TestErrorsNameTheLine(t *testing.T) {
 	text, err := small().Encode()
 	require.NoError(t, err)

@@ -9,10 +9,10 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// Role is the name of what the owner of an account may do.
+// Role names a set of permissions of an account.
 type Role string
 
-// Roles that the checks of a file speak of.
+// Roles that File.Check refers to.
 const (
 	Registrar     Role = "registrar"
 	Maker         Role = "maker"
@@ -21,7 +21,7 @@ const (
 	Administrator Role = "administrator"
 )
 
-// roles are all that can stand in a file. That of validators follows from their list.
+// roles lists the roles that a file can assign. The validator role is implied by the list of validators.
 var roles = []struct {
 	name Role
 	bit  uint16
@@ -55,7 +55,7 @@ func (r *Role) ParseScalar(s string) error {
 	return fmt.Errorf("no role %q%s", s, strict.Suggest(s, names))
 }
 
-// bit is the role as the ledger has it.
+// bit returns the role's bit in the ledger's role mask.
 func (r Role) bit() uint16 {
 	for i := range roles {
 		if roles[i].name == r {

@@ -5,10 +5,10 @@
 // A [Ledger] is a marketplace that retains its recent operations. A follower's queries are ordered like any other
 // operation, so their replies are as trustworthy as any other result:
 //
-//	After(version)     the operations after a version, and the resulting root
-//	Piece(at, offset)  a snapshot chunk, for followers that are behind the retained operations
+//   - [After] requests the operations after a version, and the resulting root.
+//   - [Piece] requests a snapshot chunk, for followers that are behind the retained operations.
 //
-// Queries belong to the history of the protocol and not to that of the marketplace: they do not count in its version,
+// Queries are part of the protocol's history, but not the marketplace's: they do not advance the marketplace's version,
 // and a follower does not execute them.
 //
 // A snapshot is taken when a follower requests the first chunk and no existing snapshot connects to the journal. It is
@@ -29,30 +29,31 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// magic begins a question, and the journal's part of a snapshot.
+// magic is the prefix of a query, and of the journal's part of a snapshot.
 const magic = "BFTMKT/log/v1"
 
 const (
-	// Kept is how many operations are remembered, and keptBytes how long they are together: an answer holds them all.
+	// Kept is the maximum number of retained operations, and keptBytes their maximum total size. All of them fit into one
+	// reply.
 	Kept      = 4096
 	keptBytes = protocols.MaxOperation * 3 / 4
-	// pieceBytes of a copy are in an answer.
+	// pieceBytes is the maximum size of a snapshot chunk in a reply.
 	pieceBytes = protocols.MaxOperation / 2
-	// Patience is after how many operations a copy is dropped that nobody asks for any more.
+	// Patience is the number of operations without a chunk request after which a snapshot is dropped.
 	Patience = Kept
 )
 
 // Ledger is a marketplace with a journal.
 type Ledger struct {
 	*market.State
-	log  undo.Around[step]
-	ops  []record
-	base uint64 // version of the marketplace before ops[0]
-	low  uint64 // before the first operation that answers have; the ones below it are there to be taken back
-	size int    // of those that answers have, in bytes
-	all  int    // of all ops, in bytes
-	sum  protocols.Digest
-	copy *copied // nil: none
+	log          undo.Around[undoRecord]
+	ops          []record
+	base         uint64 // version of the marketplace before ops[0]
+	low          uint64 // version before the first visible operation; earlier ones are kept for rollback
+	visibleBytes int    // size of the operations that queries can return
+	totalBytes   int    // size of all ops
+	sum          protocols.Digest
+	copy         *stateCopy // the snapshot served to followers, or nil
 }
 
 // record is an operation; before is the digest of all earlier ones.
@@ -61,18 +62,18 @@ type record struct {
 	before protocols.Digest
 }
 
-// copied is the state at a version. It is never changed.
-type copied struct {
-	at, used  uint64 // version of the marketplace, and of the Ledger when somebody asked last
+// stateCopy is an immutable snapshot of the marketplace at one version.
+type stateCopy struct {
+	at, used  uint64 // the marketplace's version, and the Ledger's version at the last chunk request
 	root, sum protocols.Digest
 	data      []byte
 }
 
-// step takes an operation back.
-type step struct {
-	low  uint64
-	size int
-	copy *copied
+// undoRecord holds the journal state needed to roll back one operation.
+type undoRecord struct {
+	low          uint64
+	visibleBytes int
+	copy         *stateCopy
 }
 
 // New returns a marketplace at genesis with an empty journal.
@@ -80,26 +81,27 @@ func New(s *market.State) *Ledger { return &Ledger{State: s} }
 
 // Apply implements protocols.Application.
 func (l *Ledger) Apply(op []byte, verify protocols.Verify) []byte {
-	version, back := l.State.Version(), step{l.low, l.size, l.copy}
+	version, back := l.State.Version(), undoRecord{l.low, l.visibleBytes, l.copy}
 	defer func() { l.log.Apply(version, back) }()
 	if l.copy != nil && l.log.Version()-l.copy.used > Patience {
 		l.copy = nil
 	}
-	if q, ours := bytes.CutPrefix(op, []byte(magic)); ours {
+	if q, isQuery := bytes.CutPrefix(op, []byte(magic)); isQuery {
 		return l.answer(q)
 	}
 	entry := entryOf(l.DueCommittee(), op)
 	l.ops = append(l.ops, record{entry, l.sum})
-	l.sum = next(l.sum, entry)
-	l.all += len(entry)
-	for l.size += len(entry); l.size > keptBytes || version+1-l.low > Kept; l.low++ {
-		l.size -= len(l.ops[l.low-l.base].op)
+	l.sum = chainDigest(l.sum, entry)
+	l.totalBytes += len(entry)
+	for l.visibleBytes += len(entry); l.visibleBytes > keptBytes || version+1-l.low > Kept; l.low++ {
+		l.visibleBytes -= len(l.ops[l.low-l.base].op)
 	}
 	return l.State.Apply(op, verify)
 }
 
-// entryOf returns what the journal keeps of an operation. A committee that takes its seats with it stands before it, behind the magic: no
-// operation of the marketplace begins like that, since it would be a question.
+// entryOf returns the journal entry for an operation. If a committee takes effect with the operation, the entry is
+// magic, the committee, and then the operation. This is unambiguous, because an operation that begins with magic is a
+// query and never reaches the marketplace.
 func entryOf(c *market.Committee, op []byte) []byte {
 	if c == nil {
 		return bytes.Clone(op)
@@ -107,29 +109,30 @@ func entryOf(c *market.Committee, op []byte) []byte {
 	return append(c.Append([]byte(magic)), op...)
 }
 
-// Split returns the operation in one of Answer.Operations, and the committee that the marketplace has to be told of before it, or nil.
+// Split decodes an entry of Answer.Operations. It returns the committee to set on the marketplace before applying the
+// operation, or nil, and the operation itself.
 func Split(entry []byte) (c *market.Committee, op []byte, err error) {
-	if rest, seats := bytes.CutPrefix(entry, []byte(magic)); seats {
+	if rest, hasCommittee := bytes.CutPrefix(entry, []byte(magic)); hasCommittee {
 		return market.CutCommittee(rest)
 	}
 	return nil, entry, nil
 }
 
-func next(sum protocols.Digest, op []byte) protocols.Digest {
+func chainDigest(sum protocols.Digest, op []byte) protocols.Digest {
 	return sha256.Sum256(append(sum[:], op...))
 }
 
-// Version implements protocols.Application. It counts questions, too.
+// Version implements protocols.Application. It also counts queries.
 func (l *Ledger) Version() uint64 { return l.log.Version() }
 
 // Rollback implements protocols.Application.
 func (l *Ledger) Rollback(v uint64) error {
-	if err := l.log.Rollback(v, l.State, func(s step) { l.low, l.size, l.copy = s.low, s.size, s.copy }); err != nil {
+	if err := l.log.Rollback(v, l.State, func(s undoRecord) { l.low, l.visibleBytes, l.copy = s.low, s.visibleBytes, s.copy }); err != nil {
 		return fmt.Errorf("journal: %w", err)
 	}
 	if n := l.State.Version() - l.base; n < uint64(len(l.ops)) {
 		l.sum = l.ops[n].before
-		l.all -= length(l.ops[n:])
+		l.totalBytes -= length(l.ops[n:])
 		clear(l.ops[n:])
 		l.ops = l.ops[:n]
 	}
@@ -147,8 +150,8 @@ func (l *Ledger) Release(v uint64) {
 		low = s.low
 	}
 	l.log.Release(v, l.State)
-	if n := int(low - l.base); n >= Kept || n > 0 && (n == len(l.ops) || l.all-l.size > keptBytes) {
-		l.all -= length(l.ops[:n])
+	if n := int(low - l.base); n >= Kept || n > 0 && (n == len(l.ops) || l.totalBytes-l.visibleBytes > keptBytes) {
+		l.totalBytes -= length(l.ops[:n])
 		rest := copy(l.ops, l.ops[n:])
 		clear(l.ops[rest:])
 		l.ops, l.base = l.ops[:rest], low
@@ -162,10 +165,10 @@ func length(ops []record) (n int) {
 	return n
 }
 
-// visible are the operations that answers have.
+// visible returns the operations that queries can return.
 func (l *Ledger) visible() []record { return l.ops[l.low-l.base:] }
 
-// Root implements protocols.Application: it covers the journal, too. Answers have that of the marketplace.
+// Root implements protocols.Application. It also covers the journal, whereas replies carry the marketplace's root.
 func (l *Ledger) Root() protocols.Digest {
 	b := binary.BigEndian.AppendUint64([]byte(magic), l.Version())
 	b = binary.BigEndian.AppendUint64(b, l.low)
@@ -174,8 +177,8 @@ func (l *Ledger) Root() protocols.Digest {
 		b = binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(b, c.at), c.used)
 		b = append(append(b, c.root[:]...), c.sum[:]...)
 	}
-	inside := l.State.Root()
-	return sha256.Sum256(append(b, inside[:]...))
+	marketRoot := l.State.Root()
+	return sha256.Sum256(append(b, marketRoot[:]...))
 }
 
 // Snapshot implements protocols.Application.
@@ -226,16 +229,16 @@ func (l *Ledger) Restore(r io.Reader) error {
 	for range min(in.u32(), Kept+1) {
 		op := in.take(int64(min(in.u32(), keptBytes+1)))
 		n.ops = append(n.ops, record{op, n.sum})
-		n.sum, n.size, n.all = next(n.sum, op), n.size+len(op), n.all+len(op)
+		n.sum, n.visibleBytes, n.totalBytes = chainDigest(n.sum, op), n.visibleBytes+len(op), n.totalBytes+len(op)
 	}
 	if flag := in.take(1); !in.bad && flag[0] == 1 {
-		c := &copied{at: in.u64(), used: in.u64()}
+		c := &stateCopy{at: in.u64(), used: in.u64()}
 		copy(c.root[:], in.take(int64(len(c.root))))
 		c.data = in.take(int64(min(in.u64(), 1<<40)))
 		c.sum = sha256.Sum256(c.data)
 		n.copy = c
 	}
-	if in.bad || len(n.ops) > Kept || n.size > keptBytes {
+	if in.bad || len(n.ops) > Kept || n.visibleBytes > keptBytes {
 		return errMalformed
 	}
 	if err := l.State.Restore(r); err != nil {
@@ -256,7 +259,7 @@ type input struct {
 }
 
 func (in *input) take(n int64) []byte {
-	var b bytes.Buffer // grows with the input, whatever the length says
+	var b bytes.Buffer // grows with the actual input, regardless of the declared length
 	if !in.bad {
 		_, err := io.CopyN(&b, in.r, n)
 		in.bad = err != nil

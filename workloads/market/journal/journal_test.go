@@ -36,10 +36,11 @@ func ask(t require.TestingT, l *Ledger, q []byte) Answer {
 	return a
 }
 
-// long is an operation of which the journal keeps four. The marketplace refuses it.
+// long returns an operation so large that the journal retains only four. The marketplace rejects it.
 func long(b byte) []byte { return bytes.Repeat([]byte{b}, keptBytes*2/9) }
 
-// Whatever is taken back, released, written and read, the journal is where the operations lead, and so are its answers.
+// After any sequence of rollbacks, releases, snapshots and restores, the journal's state and replies match a direct
+// execution of the remaining operations.
 func TestLedgerIsAnApplication(t *testing.T) {
 	w := market.Wallet{Scheme: scheme, Chain: 7, Account: 10, Seed: payer}
 	ops := [][]byte{After(0), After(3), After(9), Piece(0, 0), Piece(0, pieceBytes), []byte(magic), []byte("nonsense"), long(1), long(2), nil}
@@ -79,15 +80,15 @@ func TestLedgerIsAnApplication(t *testing.T) {
 		}
 		require.Equal(t, uint64(len(done)), l.Version())
 		require.Equal(t, direct.Root(), l.Root())
-		require.LessOrEqual(t, l.size, keptBytes)
+		require.LessOrEqual(t, l.visibleBytes, keptBytes)
 	})
 }
 
-// A damaged journal in a snapshot leads to another root, or is refused.
-func TestDamagedSnapshot(t *testing.T) {
+// A snapshot with a corrupt journal is rejected, or yields a different root.
+func TestCorruptSnapshot(t *testing.T) {
 	l := New(state(t))
 	l.Apply([]byte("one"), verify)
-	l.copy = l.take()
+	l.copy = l.copyState()
 	var b bytes.Buffer
 	require.NoError(t, l.Snapshot(&b))
 	whole := New(state(t))
@@ -102,7 +103,7 @@ func TestDamagedSnapshot(t *testing.T) {
 	}
 }
 
-// follower does what a portal does.
+// follower replays the journal as a portal does.
 type follower struct {
 	t *testing.T
 	l *Ledger
@@ -133,7 +134,7 @@ func TestFollow(t *testing.T) {
 	f.run(a.Operations)
 	require.Equal(t, f.s.Root(), a.Root)
 	require.Equal(t, uint64(3), a.Version)
-	require.Empty(t, ask(t, l, After(3)).Operations, "questions are no news")
+	require.Empty(t, ask(t, l, After(3)).Operations, "queries are not journalled")
 	require.True(t, ask(t, l, After(4)).Gone, "from the future")
 
 	pay(Kept)
@@ -141,12 +142,12 @@ func TestFollow(t *testing.T) {
 	pay(1)
 	require.True(t, ask(t, l, After(3)).Gone)
 
-	// It takes the state, while the marketplace goes on.
+	// The follower fetches a snapshot while the marketplace continues.
 	first := ask(t, l, Piece(0, 0))
 	require.False(t, first.Gone)
 	data := bytes.Clone(first.Data)
 	require.Len(t, data, int(first.Size))
-	require.Equal(t, first.Version, ask(t, l, Piece(0, 0)).Version, "there is one for all who come")
+	require.Equal(t, first.Version, ask(t, l, Piece(0, 0)).Version, "all followers share one snapshot")
 	pay(5)
 	f.s = state(t)
 	require.NoError(t, f.s.Restore(bytes.NewReader(data)))
@@ -157,10 +158,11 @@ func TestFollow(t *testing.T) {
 	require.Equal(t, a.Root, f.s.Root())
 }
 
-// A copy in pieces is one state, whatever happens meanwhile, and goes when nobody wants it any more.
+// A snapshot's chunks stay consistent while other operations execute. The snapshot is dropped once requests for it
+// stop.
 func TestCopy(t *testing.T) {
 	l := New(state(t))
-	l.copy = &copied{at: 0, data: bytes.Repeat([]byte("0123456789"), pieceBytes/4)}
+	l.copy = &stateCopy{at: 0, data: bytes.Repeat([]byte("0123456789"), pieceBytes/4)}
 	var data []byte
 	for at := uint64(0); uint64(len(data)) < 10*(pieceBytes/4); {
 		l.Apply([]byte("meanwhile"), verify)
@@ -170,7 +172,7 @@ func TestCopy(t *testing.T) {
 	}
 	require.Equal(t, bytes.Repeat([]byte("0123456789"), pieceBytes/4), data)
 
-	l.copy = &copied{used: l.Version(), data: make([]byte, 2*pieceBytes)}
+	l.copy = &stateCopy{used: l.Version(), data: make([]byte, 2*pieceBytes)}
 	for range Patience {
 		l.Apply(nil, verify)
 	}
@@ -180,14 +182,14 @@ func TestCopy(t *testing.T) {
 	require.Nil(t, l.copy)
 }
 
-// Large operations are not kept for long either.
+// Memory use stays bounded with large operations.
 func TestMemory(t *testing.T) {
 	l := New(state(t))
 	for range 100 {
 		l.Apply(long(1), verify)
 		l.Release(l.Version())
-		require.LessOrEqual(t, l.all, 3*keptBytes)
-		require.Equal(t, length(l.ops), l.all)
+		require.LessOrEqual(t, l.totalBytes, 3*keptBytes)
+		require.Equal(t, length(l.ops), l.totalBytes)
 	}
 }
 
@@ -202,7 +204,7 @@ func FuzzDecode(f *testing.F) {
 	})
 }
 
-// A follower learns from the journal with which operation the validators changed. No operation can pass for that.
+// The journal shows a follower at which operation the validators changed. An operation cannot forge such an entry.
 func TestCommitteeInTheJournal(t *testing.T) {
 	l, own := New(state(t)), state(t)
 	c := &market.Committee{Epoch: 3, Rules: 2, Seats: []market.Seat{{Replica: 4, Key: market.Key{4}, Account: 11}}}

@@ -12,39 +12,41 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Kinds of questions and answers.
+// Kinds of queries and replies.
 const (
 	kindAfter byte = iota + 1
 	kindPiece
 	kindGone
 )
 
-// After is the operation that asks for those behind a version of the marketplace.
-func After(version uint64) []byte { return question(kindAfter, version, 0) }
+// After returns a query for the operations that follow a version of the marketplace.
+func After(version uint64) []byte { return encodeQuery(kindAfter, version, 0) }
 
-// Piece is the operation that asks for a part of the copy of the state at a version, from an offset. With version 0 it asks for
-// the beginning of whichever copy there is.
-func Piece(at, offset uint64) []byte { return question(kindPiece, at, offset) }
+// Piece returns a query for the chunk at offset of the snapshot taken at version at. Piece(0, 0) requests the first
+// chunk of the current snapshot, whatever its version.
+func Piece(at, offset uint64) []byte { return encodeQuery(kindPiece, at, offset) }
 
-func question(kind byte, a, b uint64) []byte {
+func encodeQuery(kind byte, a, b uint64) []byte {
 	q := binary.BigEndian.AppendUint64(append([]byte(magic), kind), a)
 	return binary.BigEndian.AppendUint64(q, b)
 }
 
-// Answer is the result of a question.
+// Answer is the decoded result of a query.
 type Answer struct {
-	// Gone says that the operations, or the copy, are not there any more. Version is that of the marketplace then.
+	// Gone is true if the operations or the snapshot are no longer available. Version is then the marketplace's current
+	// version.
 	Gone bool
-	// Version and Root are those of the marketplace after Operations, or of the copy.
+	// Version and Root describe the marketplace after Operations, or the snapshot.
 	Version    uint64
 	Root       protocols.Digest
 	Operations [][]byte
-	// Size is how long the copy is, and Data the part of it.
+	// Size is the snapshot's total size in bytes, and Data is the requested chunk.
 	Size uint64
 	Data []byte
 }
 
-// Share is which part of the journal the operations take up: from 1 on some may be gone by the next question.
+// Share returns the fraction of the journal's capacity that the operations occupy. At 1 or more, operations may be
+// evicted before the next query.
 func (a *Answer) Share() float64 {
 	n := 0
 	for _, op := range a.Operations {
@@ -53,7 +55,7 @@ func (a *Answer) Share() float64 {
 	return max(float64(len(a.Operations))/Kept, float64(n)/keptBytes)
 }
 
-// answer is deterministic, and so part of the history: all correct replicas give the same one.
+// answer executes a query. It is deterministic and part of the history: all correct replicas return the same reply.
 func (l *Ledger) answer(q []byte) []byte {
 	if len(q) != 17 {
 		return nil
@@ -74,7 +76,7 @@ func (l *Ledger) answer(q []byte) []byte {
 	case kindPiece:
 		c := l.copy
 		if a == 0 && b == 0 && (c == nil || c.at < l.low) {
-			if c = l.take(); c == nil {
+			if c = l.copyState(); c == nil {
 				break
 			}
 		}
@@ -82,29 +84,30 @@ func (l *Ledger) answer(q []byte) []byte {
 			break
 		}
 		part := c.data[b:min(b+pieceBytes, uint64(len(c.data)))]
-		again := *c
-		again.used = l.log.Version()
-		l.copy = &again
+		touched := *c
+		touched.used = l.log.Version()
+		l.copy = &touched
 		out := append(binary.BigEndian.AppendUint64([]byte{kindPiece}, c.at), c.root[:]...)
 		return append(binary.BigEndian.AppendUint64(out, uint64(len(c.data))), part...)
 	}
 	return binary.BigEndian.AppendUint64([]byte{kindGone}, now)
 }
 
-// take copies the state. Execution has to wait, because the reply has the first chunk and the root covers all chunks.
-func (l *Ledger) take() *copied {
+// copyState takes a snapshot. It blocks execution, because the reply contains the first chunk and the root covers all
+// chunks.
+func (l *Ledger) copyState() *stateCopy {
 	var v view.Snapshot
 	if err := l.State.Snapshot(&v); err != nil {
-		return nil // the state is of no use since a failed Restore, and so is this replica
+		return nil // a failed Restore has left the state, and thus this replica, unusable
 	}
 	b := bytes.NewBuffer(make([]byte, 0, v.Size()))
 	_ = v.Encode(b) // writing to a buffer cannot fail
-	return &copied{at: l.State.Version(), root: l.State.Root(), sum: sha256.Sum256(b.Bytes()), data: b.Bytes()}
+	return &stateCopy{at: l.State.Version(), root: l.State.Root(), sum: sha256.Sum256(b.Bytes()), data: b.Bytes()}
 }
 
 var errAnswer = errors.New("journal: the result is not a journal reply: the marketplace keeps no journal")
 
-// Decode reads the result of a question.
+// Decode decodes the result of a query.
 func Decode(result []byte) (a Answer, err error) {
 	if len(result) < 9 {
 		return a, errAnswer

@@ -11,27 +11,27 @@ import (
 
 const day = 86_400_000
 
-// record demands of a record that is read in the order what a look at it says.
+// record returns a checker for an ordered read. It requires that the record exists and passes check.
 func record[R any, PR interface {
 	*R
 	market.Record
-}](look func(PR) error) func([]byte) error {
+}](check func(PR) error) func([]byte) error {
 	return func(answer []byte) error {
 		a, err := market.DecodeAnswer(answer)
 		if err != nil {
 			return err
 		}
 		if !a.Found {
-			return errors.New("there is no such record")
+			return errors.New("record not found")
 		}
 		r := PR(new(R))
-		return errors.Join(market.DecodeRecord(a.Body, r), look(r))
+		return errors.Join(market.DecodeRecord(a.Body, r), check(r))
 	}
 }
 
-// keys are those of devices and of people: the winner of an auction reads the key that the seller
-// sealed, loses its own, and pays with the next one what it promised before.
-func keys(b *book) {
+// keys covers access keys and account keys. An auction's winner reads the access key that the seller sealed, then loses
+// and replaces its account key. A payment promise that it signed before the replacement is still paid.
+func keys(b *builder) {
 	b.genesis.Rules = 2
 	registrar := b.account("registrar", 0, roles(market.Registrar))
 	own, buyer := b.account("own", 0), b.account("buyer", 10_000)
@@ -53,21 +53,21 @@ func keys(b *book) {
 	channel := market.ChannelID(chain, buyer.Account, own.Account, buyer.Nonce)
 	promise := market.SignPromise(b.scheme, buyer.Seed, chain, channel, 300)
 
-	// The buyer's key is lost, and somebody who has none asks for the owner's account, too.
+	// The buyer's key is lost. Meanwhile, a thief requests a new key for the owner's account.
 	rekey := func(comment string, w *market.Wallet, name string) *market.Signer {
 		key := market.Signer{Role: market.RoleNewKey, Seed: seed(name)}
 		b.do(comment, registrar, &market.AccountRekey{Account: w.Account, Key: b.scheme.Public(key.Seed), Scheme: market.SchemeEd25519}, market.OK, key)
 		return &key
 	}
-	next := rekey("the registrar believes the buyer", buyer, "second key")
-	thief := rekey("and a thief", own, "thief")
+	next := rekey("the registrar starts a key replacement for the buyer", buyer, "second key")
+	thief := rekey("the registrar starts a key replacement for a thief", own, "thief")
 	b.now = 3 * day
 	b.do("the owner objects", own, &market.RekeyObject{Key: b.scheme.Public(thief.Seed)}, market.OK)
 	b.now = 7*day + 200
 	old := *buyer
 	b.do("the lost key", &old, &market.Transfer{To: own.Account, Amount: 1}, market.ErrSignature)
 	buyer.Seed = next.Seed
-	b.do("the new one", buyer, &market.Transfer{To: own.Account, Amount: 1}, market.OK)
+	b.do("the new key", buyer, &market.Transfer{To: own.Account, Amount: 1}, market.OK)
 	b.do("the owner redeems the promise", own, promise.Claim(), market.OK)
 	b.read("and has a receipt", market.NewQuery(market.QueryAccount, own.Account), record(func(a *market.Account) error {
 		return want("code of the last transaction", a.Last.Code, market.OK)
@@ -75,16 +75,15 @@ func keys(b *book) {
 	b.balances(own, 4301, buyer, 5699)
 }
 
-// owner is what the owner of a device has to say: where it is, for how long it may be had, what an hour
-// costs, and whether it is to be had at all.
-func owner(b *book) {
+// owner covers the settings that a device's owner controls: location, maximum term, hourly price and availability.
+func owner(b *builder) {
 	b.genesis.Rules = 2
 	own, stranger := b.account("own", 0), b.account("stranger", 10_000)
 	dev := b.device("device", own)
 	moved := market.DeviceFilter{Class: 1, Box: &market.BBox{MinLat: 45000, MaxLat: 46000, MinLon: 5000, MaxLon: 6000}}
-	b.read("not here", market.NewQuery(market.QueryDevices, &moved), devices())
+	b.read("the device is outside the area", market.NewQuery(market.QueryDevices, &moved), devices())
 	b.do("the device has moved", own, &market.DeviceDescribe{Device: dev, TDHash: hashOf("description"), Lat: 45188, Lon: 5724}, market.OK)
-	b.read("but here", market.NewQuery(market.QueryDevices, &moved), devices(dev))
+	b.read("the device is inside the area", market.NewQuery(market.QueryDevices, &moved), devices(dev))
 	b.do("30 days at most, 10 an hour", own, &market.DeviceCheckIn{Device: dev, MinPrice: 1000, HourPrice: 10, Term: 30 * day}, market.OK)
 
 	open := &market.AuctionOpen{Device: dev, Kind: market.SecondPrice, Mode: market.Full, Reserve: 1000, CommitUntil: day, RevealUntil: 2 * day}
@@ -98,13 +97,13 @@ func owner(b *book) {
 	try("that ends in a year", market.ErrLateEnd, func(p *market.AuctionOpen) { p.Term, p.RevealUntil = day, 365*day })
 	try("for a day", market.OK, func(p *market.AuctionOpen) { p.Term = day })
 	first := market.AuctionID(chain, dev, stranger.Account, stranger.Nonce)
-	b.do("nobody has bid, and the owner wants the device back", own, &market.DeviceCheckOut{Device: dev}, market.OK)
+	b.do("the owner reclaims the device before any bid", own, &market.DeviceCheckOut{Device: dev}, market.OK)
 	b.after(phase(first, market.PhaseCancelled))
 	b.balances(own, 0, stranger, 10_000)
 }
 
-// bargain is about the price of a service that has to be fast, and about who may judge it.
-func bargain(b *book) {
+// bargain covers price changes of a service with a latency bound, and which accounts may audit it.
+func bargain(b *builder) {
 	b.genesis.Rules = 2
 	client := b.account("client", 4000, org(1))
 	p1 := b.account("p1", 0, roles(market.Provider), org(2), func(a *market.GenesisAccount) { a.FreeStake = 1000 })
@@ -130,14 +129,14 @@ func bargain(b *book) {
 	b.now = 3000
 	report(auditor, 1, 200, market.OK) // at 600
 	b.now = 4000
-	report(auditor, 2, 201, market.OK) // too late: a fifth of the stake is gone
+	report(auditor, 2, 201, market.OK) // too slow: a fifth of the stake is slashed
 	offer(600, 499, market.OK)
 	offer(600, 399, market.ErrStake)
 	b.now = 5000
 	report(auditor, 3, 1, market.OK)
-	const bonus = 10 // a tenth of KITTY
+	const bonus = 10 // a tenth of the treasury
 	b.balances(client, 4000-500-600-600, p1, 500+600+600+bonus)
-	b.kitty += 100 - bonus
+	b.treasury += 100 - bonus
 	b.finally(func(s *market.State) error {
 		o, _ := s.Offer(service, p1.Account)
 		return want("stake", o.Stake, 499)

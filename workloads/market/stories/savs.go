@@ -12,7 +12,7 @@ import (
 )
 
 // voting is AC7: verdict FAIL, slash, reputation.
-func (b *book) voting() {
+func (b *builder) voting() {
 	client := b.account("client", 3900, org(1)) // and 1,100 in the budget
 	provider := b.account("provider", 1000, roles(market.Provider), org(2), func(a *market.GenesisAccount) { a.Rep = 9000 })
 	service := id16(0x77)
@@ -50,7 +50,7 @@ func (b *book) voting() {
 	b.do("finalize again", client, &market.VerdictFinalize{Service: service}, market.ErrNotDue)
 
 	b.balances(client, 4900, provider, 1000)
-	b.kitty += 202
+	b.treasury += 202
 	b.finally(func(s *market.State) error {
 		j, _ := s.Judgement(service, 0)
 		o, _ := s.Offer(service, provider.Account)
@@ -66,7 +66,7 @@ func (b *book) voting() {
 	})
 }
 
-// Sampling story's figures.
+// Parameters of the sampling story.
 const (
 	sampleEpochs = 1000
 	sampleUnits  = 120
@@ -93,7 +93,7 @@ func sampledFails(service market.ID, epoch uint32, bad map[uint32]bool) (fails u
 }
 
 // sampling is AC8: an auditor reports on 1,000 epochs.
-func sampling(b *book) {
+func sampling(b *builder) {
 	client := b.account("client", 0, org(1))
 	provider := b.account("provider", 0, roles(market.Provider), org(2))
 	auditor := b.account("auditor", 0, roles(market.Auditor), org(3))
@@ -102,7 +102,7 @@ func sampling(b *book) {
 		ID: service, Client: client.Account, Provider: provider.Account, Price: 10, Q: 9000,
 		Post: market.ServicePost{PriceMax: 12, PanelFee: 1, EpochMS: 1000, Epochs: sampleEpochs, Mechanism: market.Sampling, SampleK: sampleSize},
 	})
-	// Beside it a service without a bad unit.
+	// A second service has no bad units.
 	honest := b.account("honest client", 0, org(1))
 	good := b.account("honest provider", 0, roles(market.Provider), org(4))
 	clean := id16(0x12)
@@ -142,7 +142,7 @@ func sampling(b *book) {
 }
 
 // attestation is AC9: verdicts of a simulated TEE.
-func attestation(b *book) {
+func attestation(b *builder) {
 	client := b.account("client", 0, org(1))
 	provider := b.account("provider", 0, roles(market.Provider), org(2))
 	reporter := b.account("reporter", 0, org(3))
@@ -183,7 +183,7 @@ func attestation(b *book) {
 	paid(2000)
 	b.now = 500
 	b.do("broker revoked", reporter, report(4, 3, m1, broker.Seed), market.ErrAttestation)
-	b.now = 700 // everything nobody attested is settled as None
+	b.now = 700 // epochs without an attested verdict are settled as None
 	b.balances(client, 4*1005, provider, 2000, reporter, 10)
 	b.after(func(s *market.State) error {
 		v, _ := s.Service(service)
@@ -192,7 +192,7 @@ func attestation(b *book) {
 }
 
 // uptime is AC10: 99 % uptime, measured by a third party.
-func uptime(b *book) {
+func uptime(b *builder) {
 	client := b.account("client", 0, org(1))
 	provider := b.account("provider", 0, roles(market.Provider), org(2))
 	auditor := b.account("auditor", 0, roles(market.Auditor), org(3))
@@ -226,9 +226,9 @@ func uptime(b *book) {
 	})
 }
 
-// providers compete for a service: one fails and is replaced at once, the next one loses it to a
-// better price, and nobody has to do anything about it.
-func providers(b *book) {
+// providers covers competition for a service. The first provider fails and is replaced at once, and the second loses
+// the service to a lower price. The ledger makes both changes automatically.
+func providers(b *builder) {
 	client := b.account("client", 5000, org(1))
 	auditor := b.account("auditor", 0, roles(market.Auditor), org(9))
 	p := make([]*market.Wallet, 3)
@@ -267,9 +267,9 @@ func providers(b *book) {
 	serves(2)
 	b.now = 5000
 	report(3, 0)
-	// KITTY has the 200 that p1 lost, and gives a tenth of what it has for every success.
+	// The treasury receives the 200 slashed from p1, and pays a tenth of its balance for each passed epoch.
 	b.balances(client, 3500, p[0], 0, p[1], 600+20+600+18, p[2], 300+16)
-	b.kitty += 200 - 20 - 18 - 16
+	b.treasury += 200 - 20 - 18 - 16
 	b.finally(func(s *market.State) error {
 		v, _ := s.Service(service)
 		o, _ := s.Offer(service, p[0].Account)

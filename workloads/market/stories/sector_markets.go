@@ -16,15 +16,15 @@ const (
 
 // station is a charging station of a story, with its own account.
 type station struct {
-	*book
+	*builder
 	id        market.ID
 	cpo, evse *market.Wallet
 	revision  uint32
 }
 
-func (b *book) station(name string) *station {
+func (b *builder) station(name string) *station {
 	b.genesis.Rules = 4
-	s := &station{book: b, cpo: b.account(name+"-cpo", 0, roles(market.CPO)), evse: b.account(name, 0, roles(market.DeviceRole))}
+	s := &station{builder: b, cpo: b.account(name+"-cpo", 0, roles(market.CPO)), evse: b.account(name, 0, roles(market.DeviceRole))}
 	s.id = b.device(name, s.cpo)
 	return s
 }
@@ -35,14 +35,14 @@ func (s *station) tariff(p market.TariffPut) {
 	s.revision++
 }
 
-func (s *station) reserve(driver *market.Wallet, most uint64, result market.Code) market.ID {
-	s.do(fmt.Sprintf("a driver reserves for %d at most", most), driver, &market.SessionReserve{Station: s.id, Connector: 1, Revision: s.revision, MaxCost: most, Expires: s.now + 15*minute}, result)
+func (s *station) reserve(driver *market.Wallet, maxCost uint64, result market.Code) market.ID {
+	s.do(fmt.Sprintf("a driver reserves for %d at most", maxCost), driver, &market.SessionReserve{Station: s.id, Connector: 1, Revision: s.revision, MaxCost: maxCost, Expires: s.now + 15*minute}, result)
 	return market.SessionID(chain, driver.Account, driver.Nonce)
 }
 
-// charge is a whole session that takes no time, and whose end the driver signs.
-func (s *station) charge(driver *market.Wallet, most, wh, cost, overrun uint64) {
-	id := s.reserve(driver, most, market.OK)
+// charge adds a complete charging session of zero duration, whose stop the driver co-signs.
+func (s *station) charge(driver *market.Wallet, maxCost, wh, cost, overrun uint64) {
+	id := s.reserve(driver, maxCost, market.OK)
 	s.do("charging begins", s.evse, &market.SessionStart{Session: id}, market.OK)
 	s.do(fmt.Sprintf("and ends after %d Wh", wh), s.evse, &market.SessionStop{Session: id, MeterWh: wh}, market.OK, driver.Signer(market.RoleCounterparty))
 	s.read("the bill", market.NewQuery(market.QuerySession, id), record(func(v *market.Session) error {
@@ -50,8 +50,8 @@ func (s *station) charge(driver *market.Wallet, most, wh, cost, overrun uint64) 
 	}))
 }
 
-// tariffs round up at every step, and nobody pays more than was locked.
-func tariffs(b *book) {
+// tariffs is AC11: costs round up at every step, and a driver never pays more than the locked amount.
+func tariffs(b *builder) {
 	s := b.station("station")
 	d1, d2, d3, d4, d5 := b.account("d1", 5000), b.account("d2", 5000), b.account("d3", 5000), b.account("d4", 5000), b.account("d5", 5000)
 	s.tariff(market.TariffPut{KwhPrice: 25, StepWh: 1})
@@ -70,30 +70,31 @@ func tariffs(b *book) {
 	b.balances(d1, 3972, d2, 4000, d3, 3962, d4, 4843, d5, 5000, s.cpo, 1028+1000+1038+32+125)
 }
 
-// charging has a price for time, too. The station is offline at the end and reports late, without the driver.
-func charging(b *book) {
+// charging uses a tariff that also bills time. The station is offline when the session ends, and reports late without
+// the driver's signature.
+func charging(b *builder) {
 	s, driver := b.station("charger"), b.account("driver", 5000)
 	s.tariff(market.TariffPut{KwhPrice: 25, StepWh: 1, HourPrice: 60})
 	id := s.reserve(driver, 2000, market.OK)
 	b.do("charging begins", s.evse, &market.SessionStart{Session: id, MeterWh: 1_000_000, Time: 7 * hour}, market.OK)
 	b.now = 20 * hour
 	stop := &market.SessionStop{Session: id, MeterWh: 1_041_120, Time: 9*hour + 30*minute, RecordHash: hashOf("record")}
-	b.do("the station is back, and says when it ended", s.evse, stop, market.OK)
+	b.do("the station reconnects and reports the end time", s.evse, stop, market.OK)
 	b.after(func(l *market.State) error { return errors.Join(balance(l, driver, 3000), balance(l, s.cpo, 0)) })
 	b.now += day
-	b.do("the driver has let the day for a dispute pass", driver, stop, market.ErrSessionState)
+	b.do("the driver disputes after the one-day window", driver, stop, market.ErrSessionState)
 	b.balances(driver, 3822, s.cpo, 1178)
 }
 
 // pallet is a purchase order of a story and its goods.
 type pallet struct {
-	*book
+	*builder
 	id             market.ID
 	buyer, shipper *market.Wallet
 }
 
-// pallet is paid with 10,000, has to stay at 8 °C, and is on its way.
-func (b *book) pallet(name string) *pallet {
+// pallet adds a shipped pallet with an escrow of 10,000 and a temperature limit of 8 °C.
+func (b *builder) pallet(name string) *pallet {
 	b.genesis.Rules = 4
 	p := &pallet{b, market.DeviceID(seed(name)), b.account(name+"-buyer", 20_000), b.account(name+"-shipper", 0)}
 	b.do("the buyer locks the price", p.buyer, &market.ShipmentEscrow{Parcel: p.id, Consignee: p.buyer.Account, Amount: 10_000, Deadline: 2 * day, MaxTemp: 80, PenaltyBps: 1500}, market.OK)
@@ -112,7 +113,7 @@ func (p *pallet) measure(tenths uint16, result market.Code) {
 }
 
 // coldChain has three pallets: one gets too warm twice, one stays at the limit, one never arrives.
-func coldChain(b *book) {
+func coldChain(b *builder) {
 	warm, cool, lost := b.pallet("warm"), b.pallet("cool"), b.pallet("lost")
 	b.now = hour
 	warm.measure(91, market.OK)
@@ -129,8 +130,8 @@ func coldChain(b *book) {
 	b.balances(warm.shipper, 8500, warm.buyer, 11_500, cool.shipper, 10_000, cool.buyer, 10_000, lost.shipper, 0, lost.buyer, 20_000)
 }
 
-// energy is a quarter of an hour in a neighbourhood of three who buy and two who sell.
-func energy(b *book) {
+// energy is one 15-minute slot in a neighbourhood with three buyers and two sellers.
+func energy(b *builder) {
 	b.genesis.Rules = 4
 	const street, slot = 1, 1
 	operator := b.account("operator", 0, roles(market.MarketOp))
@@ -155,15 +156,15 @@ func energy(b *book) {
 	b.after(func(s *market.State) error { return balance(s, E, 24) })
 	b.now = 30 * minute
 	delivered := &market.MeterDeliver{Market: street, Slot: slot, Wh: 1000}
-	b.do("a household is no meter", E, delivered, market.ErrEnergyMeter)
+	b.do("a household cannot report as a meter", E, delivered, market.ErrEnergyMeter)
 	b.do("1,000 of 1,100 Wh", meter, delivered, market.OK)
-	b.do("once", meter, delivered, market.ErrEnergyMeter)
+	b.do("duplicate report", meter, delivered, market.ErrEnergyMeter)
 	b.balances(A, 973, B, 982, C, 1000, D, 19, E, 20)
-	b.kitty += 6
+	b.treasury += 6
 }
 
-// cover is 30 minutes for two devices, one of which goes over the limit in the twelfth.
-func cover(b *book) {
+// insurance insures two devices for 30 minutes. One of them reaches the payout threshold in minute 12.
+func insurance(b *builder) {
 	b.genesis.Rules = 4
 	policy := func(name string, value int64, insurerEnds, insuredEnds int, closing market.Code) {
 		insurer, insured, sensor := b.account(name+"-insurer", 10_000), b.account(name+"-insured", 100), b.account(name, 0, roles(market.DeviceRole))
@@ -172,14 +173,14 @@ func cover(b *book) {
 			b.do(comment, sensor, &market.ReadingAppend{Device: device, Seq: seq, Time: b.now, Value: value, Unit: 1}, market.OK)
 		}
 		b.now = 0
-		b.do("5,000 from 100 on", insurer, &market.CoverOpen{Insured: insured.Account, Device: device, Unit: 1, Threshold: 100, Sum: 5000, MinutePrice: 2}, market.OK)
+		b.do("a payout of 5,000 at a threshold of 100", insurer, &market.CoverOpen{Insured: insured.Account, Device: device, Unit: 1, Threshold: 100, Sum: 5000, MinutePrice: 2}, market.OK)
 		id := market.CoverID(chain, insurer.Account, insurer.Nonce)
 		reading("over the limit before anything is paid", 1, 100)
 		b.do("30 minutes", insured, &market.CoverPay{Cover: id, Minutes: 30}, market.OK)
 		b.now = 11*minute + 1
 		reading("in minute 12", 2, value)
 		b.now = 20 * minute
-		b.do("the insurer has had enough", insurer, &market.CoverClose{Cover: id}, closing)
+		b.do("the insurer closes the policy", insurer, &market.CoverClose{Cover: id}, closing)
 		b.now = 30 * minute
 		reading("over the limit after the last minute", 3, 100)
 		b.balances(insurer, insurerEnds, insured, insuredEnds)
@@ -188,8 +189,9 @@ func cover(b *book) {
 	policy("dry", 99, 10_060, 40, market.OK)
 }
 
-// firmware is announced and installed, and a feature is sold. The ledger takes tier 2 only from the position that its administrator sets.
-func firmware(b *book) {
+// firmware announces and installs firmware, and sells a feature. The ledger accepts tier 2 transactions only from the
+// log position that its administrator sets.
+func firmware(b *builder) {
 	b.genesis.Rules = 4
 	b.param(market.Tier, 1)
 	admin, own := b.account("admin", 0, roles(market.Admin)), b.account("own", 1000)
@@ -208,10 +210,10 @@ func firmware(b *book) {
 	b.do("the right one", car, &market.FirmwareAck{Device: device, Version: 2, ImageHash: hashOf("image")}, market.OK)
 
 	sale := &market.FeatureUnlock{Device: device, Feature: 7, Until: 30 * day, Price: 300}
-	b.do("the maker cannot take the price", oem, sale, market.ErrCoSignature)
+	b.do("the maker cannot charge without the owner's signature", oem, sale, market.ErrCoSignature)
 	b.do("both agree", own, sale, market.OK, oem.Signer(market.RoleCounterparty))
-	b.do("the maker cannot take the time back", oem, &market.FeatureUnlock{Device: device, Feature: 7}, market.OK)
-	b.do("nor the owner grant more", own, &market.FeatureUnlock{Device: device, Feature: 7, Until: 90 * day}, market.OK)
+	b.do("the maker cannot shorten the term", oem, &market.FeatureUnlock{Device: device, Feature: 7}, market.OK)
+	b.do("the owner cannot extend the granted term", own, &market.FeatureUnlock{Device: device, Feature: 7, Until: 90 * day}, market.OK)
 	b.read("the feature", market.NewQuery(market.QueryFeature, device, uint64(7)), record(func(v *market.Feature) error {
 		return want("feature", *v, market.Feature{Until: 90 * day, Granted: 30 * day})
 	}))

@@ -18,7 +18,7 @@ type Story struct {
 	Name    string
 	Genesis *market.Genesis
 	Steps   []Step
-	// Check says what is wrong with the state at the end, if anything.
+	// Check returns an error if the final state is wrong.
 	Check func(*market.State) error
 }
 
@@ -27,14 +27,14 @@ type Step struct {
 	Tx      []byte
 	Want    market.Code
 	Comment string
-	// Answer, if not nil, judges the result: the step is a read.
+	// Answer, if set, marks the step as a read and checks its result.
 	Answer func(result []byte) error
-	// After, if not nil, looks at the state right after the transaction. Only who
-	// applies the steps one by one can call it.
+	// After, if set, checks the state right after the transaction. Only a caller that applies the steps one by one can
+	// use it.
 	After func(*market.State) error
 }
 
-// Judge says what is wrong with the result of the step, if anything.
+// Judge returns an error if result is not the step's expected result.
 func (s *Step) Judge(result []byte) error {
 	if s.Answer != nil {
 		return s.Answer(result)
@@ -73,19 +73,19 @@ func All(scheme protocols.AppScheme) ([]Story, error) {
 	var out []Story
 	for _, write := range []struct {
 		name string
-		fn   func(*book)
+		fn   func(*builder)
 	}{
 		{"AC1", registration},
-		{"AC2", (*book).firstPrice},
+		{"AC2", (*builder).firstPrice},
 		{"AC3", secondPrice},
 		{"AC4", keyWithheld},
 		{"AC5", tokensPerHour},
-		{"AC6", (*book).channel},
-		{"AC7", (*book).voting},
+		{"AC6", (*builder).channel},
+		{"AC7", (*builder).voting},
 		{"AC8", sampling},
 		{"AC9", attestation},
 		{"AC10", uptime},
-		{"bond", (*book).bond},
+		{"bond", (*builder).bond},
 		{"batch", batch},
 		{"providers", providers},
 		{"AC13", equivalence},
@@ -96,7 +96,7 @@ func All(scheme protocols.AppScheme) ([]Story, error) {
 		{"AC12", coldChain},
 		{"charging", charging},
 		{"energy", energy},
-		{"cover", cover},
+		{"cover", insurance},
 		{"firmware", firmware},
 	} {
 		st, err := compose(scheme, write.name, write.fn)
@@ -124,22 +124,21 @@ func Named(scheme protocols.AppScheme, name string) (Story, error) {
 	return Story{}, fmt.Errorf("no story %q%s; known are %s", name, protocols.Suggest(name, names), strings.Join(names, ", "))
 }
 
-// book is a story being written. Parts set now and add transactions; the ticks are
-// put in when everything is there and sorted by time, so that several parts can
-// share a book.
-type book struct {
-	scheme  protocols.AppScheme
-	genesis market.Genesis
-	now     uint64
-	lines   []line
-	checks  []func(*market.State) error
-	kitty   uint64 // expected at the end, summed over the parts
-	fees    uint64
-	next    uint64 // account handle
-	err     error
+// builder assembles a story. Each part of the story sets now and adds transactions. Ticks are inserted at the end,
+// after sorting by time, so that several parts can share a builder.
+type builder struct {
+	scheme   protocols.AppScheme
+	genesis  market.Genesis
+	now      uint64
+	steps    []timedStep
+	checks   []func(*market.State) error
+	treasury uint64 // expected at the end, summed over the parts
+	fees     uint64
+	next     uint64 // account handle
+	err      error
 }
 
-type line struct {
+type timedStep struct {
 	at   uint64
 	step Step
 }
@@ -150,7 +149,7 @@ const (
 	faults   = 1
 )
 
-// seed derives a secret from a name.
+// seed derives a private key from a name.
 func seed(name string) [32]byte { return sha256.Sum256([]byte("story/" + name)) }
 
 func id16(b byte) (id market.ID) {
@@ -162,8 +161,8 @@ func id16(b byte) (id market.ID) {
 
 func hashOf(name string) market.Hash { return sha256.Sum256([]byte(name)) }
 
-func compose(scheme protocols.AppScheme, name string, write func(*book)) (Story, error) {
-	b := &book{scheme: scheme, next: 1001}
+func compose(scheme protocols.AppScheme, name string, write func(*builder)) (Story, error) {
+	b := &builder{scheme: scheme, next: 1001}
 	b.genesis = market.Genesis{Chain: chain, F: faults, AdminQuorum: 1, FirstAccount: 100_000}
 	for r := range uint64(replicas) {
 		b.genesis.Replicas = append(b.genesis.Replicas, r+1)
@@ -175,16 +174,16 @@ func compose(scheme protocols.AppScheme, name string, write func(*book)) (Story,
 	if b.err != nil {
 		return Story{}, fmt.Errorf("story %s: %w", name, b.err)
 	}
-	return b.bind(name)
+	return b.build(name)
 }
 
 func replicaSeed(r uint64) [32]byte { return seed(fmt.Sprintf("replica-%d", r)) }
 
-// bind sorts the lines by time and puts in the ticks.
-func (b *book) bind(name string) (Story, error) {
+// build sorts the steps by time and inserts the ticks.
+func (b *builder) build(name string) (Story, error) {
 	genesis := b.genesis
 	checks := append(slices.Clone(b.checks), func(s *market.State) error {
-		return errors.Join(want("KITTY", s.Pot(market.Kitty), b.kitty), want("FEES", s.Pot(market.Fees), b.fees))
+		return errors.Join(want("KITTY", s.Pot(market.Kitty), b.treasury), want("FEES", s.Pot(market.Fees), b.fees))
 	})
 	st := Story{Name: name, Genesis: &genesis, Check: func(s *market.State) error {
 		for _, check := range checks {
@@ -194,7 +193,7 @@ func (b *book) bind(name string) (Story, error) {
 		}
 		return nil
 	}}
-	slices.SortStableFunc(b.lines, func(x, y line) int {
+	slices.SortStableFunc(b.steps, func(x, y timedStep) int {
 		switch {
 		case x.at < y.at:
 			return -1
@@ -204,7 +203,7 @@ func (b *book) bind(name string) (Story, error) {
 		return 0
 	})
 	now, tick := uint64(0), uint64(0)
-	for _, l := range b.lines {
+	for _, l := range b.steps {
 		if l.at > now {
 			now = l.at
 			tick++
@@ -218,7 +217,7 @@ func (b *book) bind(name string) (Story, error) {
 			}
 			st.Steps = append(st.Steps, Step{Tx: op, Comment: fmt.Sprintf("tick to %d", now)})
 		}
-		if l.step.Tx == nil { // a look at the state after the last transaction
+		if l.step.Tx == nil { // a state check, which is attached to the previous transaction
 			last := &st.Steps[len(st.Steps)-1]
 			last.After = both(last.After, l.step.After)
 			continue
@@ -235,12 +234,12 @@ func both(a, b func(*market.State) error) func(*market.State) error {
 	return func(s *market.State) error { return errors.Join(a(s), b(s)) }
 }
 
-func (b *book) param(p market.Param, v uint64) {
+func (b *builder) param(p market.Param, v uint64) {
 	b.genesis.Params = append(b.genesis.Params, market.GenesisParam{Key: p, Value: v})
 }
 
-// account places an account with the next handle.
-func (b *book) account(name string, balance uint64, edit ...func(*market.GenesisAccount)) *market.Wallet {
+// account adds a genesis account with the next handle.
+func (b *builder) account(name string, balance uint64, edit ...func(*market.GenesisAccount)) *market.Wallet {
 	w := &market.Wallet{Scheme: b.scheme, Chain: chain, Account: b.next, Seed: seed(name)}
 	b.next++
 	a := market.GenesisAccount{ID: w.Account, Key: b.scheme.Public(w.Seed), Balance: balance}
@@ -257,8 +256,8 @@ func roles(r uint16) func(*market.GenesisAccount) {
 
 func org(o uint32) func(*market.GenesisAccount) { return func(a *market.GenesisAccount) { a.Org = o } }
 
-// do adds a transaction at the present time and returns its wire form.
-func (b *book) do(comment string, w *market.Wallet, p market.Payload, want market.Code, co ...market.Signer) []byte {
+// do adds a transaction at the current time and returns its wire form.
+func (b *builder) do(comment string, w *market.Wallet, p market.Payload, want market.Code, co ...market.Signer) []byte {
 	op, err := w.Tx(p, co...)
 	if err != nil {
 		b.err = errors.Join(b.err, err)
@@ -271,23 +270,23 @@ func (b *book) do(comment string, w *market.Wallet, p market.Payload, want marke
 	return op
 }
 
-func (b *book) raw(comment string, op []byte, want market.Code) {
-	b.lines = append(b.lines, line{b.now, Step{Tx: op, Want: want, Comment: comment}})
+func (b *builder) raw(comment string, op []byte, want market.Code) {
+	b.steps = append(b.steps, timedStep{b.now, Step{Tx: op, Want: want, Comment: comment}})
 }
 
-// read adds a query that is answered in the order.
-func (b *book) read(comment string, query []byte, answer func([]byte) error) {
-	b.lines = append(b.lines, line{b.now, Step{Tx: market.NewRead(query), Comment: comment, Answer: answer}})
+// read adds an ordered read.
+func (b *builder) read(comment string, query []byte, answer func([]byte) error) {
+	b.steps = append(b.steps, timedStep{b.now, Step{Tx: market.NewRead(query), Comment: comment, Answer: answer}})
 }
 
-// after looks at the state at this point of the story.
-func (b *book) after(look func(*market.State) error) {
-	b.lines = append(b.lines, line{b.now, Step{After: look}})
+// after adds a state check at this point of the story.
+func (b *builder) after(check func(*market.State) error) {
+	b.steps = append(b.steps, timedStep{b.now, Step{After: check}})
 }
 
-func (b *book) finally(look func(*market.State) error) { b.checks = append(b.checks, look) }
+func (b *builder) finally(check func(*market.State) error) { b.checks = append(b.checks, check) }
 
-// want compares two amounts.
+// want returns an error if got differs from expected.
 func want[T comparable](what string, got, expected T) error {
 	if got != expected {
 		return fmt.Errorf("%s is %v, want %v", what, got, expected)
@@ -295,7 +294,7 @@ func want[T comparable](what string, got, expected T) error {
 	return nil
 }
 
-// balance demands what is in a wallet.
+// balance checks a wallet's balance.
 func balance(s *market.State, w *market.Wallet, expected uint64) error {
 	a, ok := s.Account(w.Account)
 	if !ok {
@@ -304,8 +303,8 @@ func balance(s *market.State, w *market.Wallet, expected uint64) error {
 	return want(fmt.Sprintf("balance of %d", w.Account), a.Balance, expected)
 }
 
-// balances demands what is in several wallets at the end.
-func (b *book) balances(pairs ...any) {
+// balances adds a check of the final balances. Its arguments are pairs of a wallet and an amount.
+func (b *builder) balances(pairs ...any) {
 	b.finally(func(s *market.State) error {
 		for i := 0; i+1 < len(pairs); i += 2 {
 			if err := balance(s, pairs[i].(*market.Wallet), uint64(pairs[i+1].(int))); err != nil {

@@ -17,9 +17,8 @@ func verifier(s protocols.AppScheme) protocols.Verify {
 	return func(c protocols.SigCheck) bool { return s.Verify(c.Key, c.Message, c.Signature) }
 }
 
-// TestStories runs every story on the state machine alone, with modelled and with
-// real signatures, and compares roots along the way of a second replica that was
-// restored from a snapshot in the middle.
+// TestStories runs every story on the state machine alone, with modelled and with real signatures. A second replica,
+// which is restored from a snapshot halfway through, must reach the same root.
 func TestStories(t *testing.T) {
 	for _, scheme := range []struct {
 		name string
@@ -55,9 +54,8 @@ func TestStories(t *testing.T) {
 	}
 }
 
-// TestChecksForetell wants every signature that Apply asks for in a story's good
-// transactions to be among those that Checks named just before.
-func TestChecksForetell(t *testing.T) {
+// Every signature that Apply verifies in a story must be among those that Checks returned just before.
+func TestChecksListEveryVerifiedSignature(t *testing.T) {
 	app := auth.ModelledApp(3)
 	all, err := All(app)
 	require.NoError(t, err)

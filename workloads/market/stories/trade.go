@@ -13,7 +13,7 @@ import (
 )
 
 // registration is AC1: registration, opt-in, filters.
-func registration(b *book) {
+func registration(b *builder) {
 	oem1 := b.account("oem-1", 0, roles(market.OEM))
 	oem2 := b.account("oem-2", 0, roles(market.OEM))
 	model := id16(0x4D)
@@ -58,7 +58,7 @@ func registration(b *book) {
 	})
 }
 
-// devices demands the exact answer to a device query.
+// devices returns a checker that requires a device query to return exactly the expected IDs.
 func devices(expected ...market.ID) func([]byte) error {
 	slices.SortFunc(expected, func(a, b market.ID) int { return bytes.Compare(a[:], b[:]) })
 	return func(answer []byte) error {
@@ -74,8 +74,8 @@ func devices(expected ...market.ID) func([]byte) error {
 	}
 }
 
-// device places a checked-in device and returns its id.
-func (b *book) device(name string, owner *market.Wallet) market.ID {
+// device adds a checked-in device to the genesis and returns its ID.
+func (b *builder) device(name string, owner *market.Wallet) market.ID {
 	oem := b.account(name+"-oem", 0, roles(market.OEM))
 	model := market.DeviceID(seed(name + "-model"))
 	b.genesis.Models = append(b.genesis.Models, market.GenesisModel{ID: model, Model: market.Model{OEM: oem.Account, Class: 1}})
@@ -87,7 +87,7 @@ func (b *book) device(name string, owner *market.Wallet) market.ID {
 const month = 2_592_000_000
 
 // open opens an auction and returns its id.
-func (b *book) open(owner *market.Wallet, p *market.AuctionOpen) market.ID {
+func (b *builder) open(owner *market.Wallet, p *market.AuctionOpen) market.ID {
 	p.Term = month
 	b.do("auction opens", owner, p, market.OK)
 	return market.AuctionID(chain, p.Device, owner.Account, owner.Nonce)
@@ -95,22 +95,22 @@ func (b *book) open(owner *market.Wallet, p *market.AuctionOpen) market.ID {
 
 func salt(w *market.Wallet) market.Hash { return hashOf(fmt.Sprintf("salt-%d", w.Account)) }
 
-func (b *book) commit(a market.ID, w *market.Wallet, amount, lock uint64, want market.Code) {
+func (b *builder) commit(a market.ID, w *market.Wallet, amount, lock uint64, want market.Code) {
 	b.do(fmt.Sprintf("%d commits", w.Account), w,
 		&market.BidCommit{Auction: a, Commitment: market.BidCommitment(chain, a, w.Account, amount, salt(w)), Lock: lock}, want)
 }
 
-func (b *book) reveal(a market.ID, w *market.Wallet, amount uint64, want market.Code) {
+func (b *builder) reveal(a market.ID, w *market.Wallet, amount uint64, want market.Code) {
 	b.do(fmt.Sprintf("%d reveals %d", w.Account, amount), w, &market.BidReveal{Auction: a, Amount: amount, Salt: salt(w)}, want)
 }
 
-// phase demands an auction's phase.
+// phase returns a check that auction a is in phase p.
 func phase(a market.ID, p market.Phase) func(*market.State) error {
 	return func(s *market.State) error { return want("phase", s.PhaseOf(a), p) }
 }
 
 // firstPrice is AC2: first-price sealed auction, full mode.
-func (b *book) firstPrice() {
+func (b *builder) firstPrice() {
 	own := b.account("ac2-own", 0)
 	c1, c2 := b.account("ac2-c1", 10_000), b.account("ac2-c2", 10_000)
 	c3, c4 := b.account("ac2-c3", 10_000), b.account("ac2-c4", 10_000)
@@ -139,7 +139,7 @@ func (b *book) firstPrice() {
 	b.now = 210
 	b.do("key", own, &market.KeyDeliver{Auction: a, SealedKey: make([]byte, 80), KeyHash: hashOf("key")}, market.OK)
 	b.balances(own, 5500, c1, 10_000, c2, 4500, c3, 10_000, c4, 9700)
-	b.kitty += 300
+	b.treasury += 300
 	b.finally(func(s *market.State) error {
 		g, _ := s.Grant(dev, c2.Account)
 		return errors.Join(want("grant start", g.Start, 210), want("grant end", g.End, 2_592_000_210), phase(a, market.PhaseDelivered)(s))
@@ -147,7 +147,7 @@ func (b *book) firstPrice() {
 }
 
 // secondPrice is AC3: second price, 2 % fee, epoch payout.
-func secondPrice(b *book) {
+func secondPrice(b *builder) {
 	b.param(market.MarketFeeBps, 200)
 	own := b.account("own", 0)
 	c1, c2, c3 := b.account("c1", 10_000), b.account("c2", 10_000), b.account("c3", 10_000)
@@ -182,7 +182,7 @@ func secondPrice(b *book) {
 }
 
 // keyWithheld is AC4.
-func keyWithheld(b *book) {
+func keyWithheld(b *builder) {
 	b.param(market.KeyMS, 1000)
 	own, c1 := b.account("own", 0), b.account("c1", 10_000)
 	dev := b.device("device", own)
@@ -204,7 +204,7 @@ func keyWithheld(b *book) {
 }
 
 // tokensPerHour is AC5: 500 tokens per hour.
-func tokensPerHour(b *book) {
+func tokensPerHour(b *builder) {
 	jane, john := b.account("jane", 0), b.account("john", 1200)
 	dev := b.device("device", jane)
 	const hour = 3_600_000
@@ -245,15 +245,14 @@ const Payments = 7200
 // Owed is ⌊500·i/7200⌋.
 func Owed(i int) uint64 { return uint64(500 * i / Payments) }
 
-// channelParties returns seed of the payer and id of the channel of AC6 when its
-// accounts have the given handles.
+// channelParties returns the payer's seed and the channel ID of AC6 for the given account handles.
 func channelParties(payer, payee uint64) ([32]byte, market.ID) {
 	return seed("john"), market.ChannelID(chain, payer, payee, 1)
 }
 
 // channel is AC6: 7,200 payments, two ledger transactions. The payments themselves
 // are off the ledger; see Stream.
-func (b *book) channel() {
+func (b *builder) channel() {
 	john, jane := b.account("john", 1000), b.account("jane", 0)
 	secret, id := channelParties(john.Account, jane.Account)
 	b.now = 10
@@ -284,7 +283,7 @@ func Stream(scheme protocols.AppScheme) (market.Promise, error) {
 }
 
 // bond is a bond-mode auction whose first candidate does not pay.
-func (b *book) bond() {
+func (b *builder) bond() {
 	own := b.account("bond-own", 0)
 	c1, c2, c3 := b.account("bond-c1", 5000), b.account("bond-c2", 5000), b.account("bond-c3", 5000)
 	dev := b.device("bond-device", own)
@@ -314,13 +313,13 @@ func (b *book) bond() {
 	b.now = 900
 	b.do("key", own, &market.KeyDeliver{Auction: a, SealedKey: make([]byte, 80), KeyHash: hashOf("key")}, market.OK)
 	b.balances(own, 3250, c1, 4499, c2, 2000, c3, 5000)
-	b.kitty += 251
+	b.treasury += 251
 	b.finally(phase(a, market.PhaseDelivered))
 }
 
-// batch is a request for three devices, one of which is too dear, that opens English auctions
-// with late bids.
-func batch(b *book) {
+// batch requests three devices, one of which is too expensive. The request opens English auctions, and late bids extend
+// one of them.
+func batch(b *builder) {
 	own := b.account("own", 0)
 	c1, c2 := b.account("c1", 10_000), b.account("c2", 10_000)
 	wanted := make([]market.ID, 3)
@@ -377,7 +376,7 @@ func batch(b *book) {
 
 // equivalence is AC13's log: AC2, AC6, AC7 and a bond-mode auction, interleaved by
 // time, each with accounts of its own.
-func equivalence(b *book) {
+func equivalence(b *builder) {
 	b.firstPrice()
 	b.channel()
 	b.voting()

@@ -37,7 +37,7 @@ func TestVersion1IsUnchanged(t *testing.T) {
 	}
 	for _, st := range all {
 		want, ok := known[st.Name]
-		if !ok { // written since
+		if !ok { // a story that was added later
 			continue
 		}
 		delete(known, st.Name)
