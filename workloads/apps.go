@@ -27,13 +27,12 @@ type App struct {
 	Weights []string
 	// Options lists the options that the application accepts.
 	Options []protocols.Option
-	// Classes are the names of the classes of operations, by their index in
-	// samples.
+	// Classes names the operation classes, indexed by a sample's class.
 	Classes []string
-	// Touches tells which of its operations commute.
+	// Touches returns the keys that an operation accesses, which determine whether two operations commute.
 	Touches commute.Func
-	// Replays describes the traces that the application can play; the zero value is none. The marketplace
-	// workloads take only the times from a trace.
+	// Replays describes the traces that the application can replay; the zero value means none. The marketplace workloads
+	// take only the times from a trace.
 	Replays Replays
 	// Ledger is true if the application has its own ledger time and needs the clock agents.
 	Ledger bool
@@ -50,8 +49,8 @@ type App struct {
 	NewGenerator   func(s *Spec, env *Env, o protocols.Options, le protocols.LoadEnv, first, users int) load.Generator
 	// MaxRules is the newest version of a custom application's behaviour, at most 255; 0 means 1. See [Versioned].
 	MaxRules int
-	// warmTicks of ledger time pass until sessions of all kinds end as often as they
-	// begin.
+	// warmTicks is the number of ledger ticks until steady state, in which sessions of every kind end at the rate at
+	// which they begin.
 	warmTicks int
 }
 
@@ -92,12 +91,13 @@ func (a *App) Warmup(o protocols.Options) time.Duration {
 			delay = o.Duration(name)
 		}
 	}
-	// A session waits for ledger time twice at most. The ticks cover a delay of up to two of them.
+	// A session waits for ledger time at most twice. The warm-up ticks already cover a delay of up to two ticks.
 	tick := o.Duration("tick")
 	return time.Duration(ticks)*tick + 2*max(delay-2*tick, 0)
 }
 
-// coldWarmTicks allows for the defaults and replacements of stories, which take longer than other sessions.
+// coldWarmTicks returns the warm-up ticks of a cold start. With stories, it allows for payment defaults and provider
+// replacements, which take longer than other sessions.
 func (a *App) coldWarmTicks(stories bool) int {
 	if w := ledgers[a.Name].Weights; stories && w[mix.Auction]+w[mix.Service] > 0 {
 		return 40
@@ -105,8 +105,7 @@ func (a *App) coldWarmTicks(stories bool) int {
 	return a.warmTicks
 }
 
-// Messages returns the types of the application's agents, for the message table of
-// the cluster.
+// Messages returns the message types of the application's agents, for the cluster's message table.
 func (a *App) Messages() []protocols.MessageType {
 	if a.Ledger {
 		return agents.Messages()
@@ -131,7 +130,7 @@ func (a *App) Table(e *protocols.Entry, gateways bool) *protocols.MessageTable {
 	return protocols.NewMessageTable(types, more)
 }
 
-// kvDefault is the mix of kv: half reads.
+// kvDefault is the default mix of the kv workload: half of the operations are reads.
 var kvDefault = map[string]int{"get": 50, "put": 40, "cas": 10}
 
 const (
@@ -141,7 +140,7 @@ const (
 	steadyWarmTicks = 4
 )
 
-// paramPrefix begins the names of options that are parameters of the marketplace.
+// paramPrefix is the name prefix of options that set marketplace parameters.
 const paramPrefix = "param."
 
 func ledgerOptions(defaults mix.Config) []protocols.Option {
@@ -263,7 +262,7 @@ var ledgers = map[string]mix.Config{
 	"w4u": {Weights: mix.Weights{mix.Uptime: 1}, Services: 200, EpochTicks: 20, FailPermille: 50},
 	"w5x": {Weights: mix.Weights{mix.Crash: 1}},
 	"w8":  {Weights: mix.Weights{mix.Access: 1}},
-	// The parts of the city that are of tier 1, by their weights in it.
+	// The tier 1 families of the city workload, with the same weights.
 	"w10": {
 		Weights:  mix.Weights{mix.Anchor: 40, mix.Channel: 20, mix.Service: 15, mix.Access: 5, mix.Auction: 5, mix.Register: 1},
 		Services: 200, EpochTicks: 20, NoSampling: true, BondPermille: 1000, FailPermille: 50,
@@ -288,13 +287,13 @@ var (
 	channels      = mix.Config{Weights: mix.Weights{mix.Channel: 1}, Explicit: true}
 )
 
-// The workloads of tier 2. Their weights are those of charging, supply chain, energy, insurance and firmware.
+// The tier 2 workloads. The Tier2 weights are, in order: charging, supply chain, energy, insurance and firmware.
 var (
 	charging = mix.Config{
 		Tier2: [...]int{1, 0, 0, 0, 0}, Params: retain(time.Minute),
 		Classes: []string{"SessionReserve", "SessionStart", "SessionStop", "SessionExpire", "TariffPut", "unsent"},
 	}
-	// A pallet can have a new escrow only when the one before is forgotten.
+	// A pallet can have a new escrow only after its previous escrow has been pruned.
 	supplyChain = mix.Config{Tier2: [...]int{0, 1, 0, 0, 0}, Params: retain(2 * time.Second), Classes: []string{"EpcisAnchor", "ShipmentEscrow", "unsent"}}
 	energy      = mix.Config{
 		Tier2: [...]int{0, 0, 1, 0, 0}, Params: retain(time.Minute),
@@ -302,15 +301,16 @@ var (
 	}
 )
 
-// retain has the ledger forget what has ended after a time, so that its state stays flat under a load whose time is compressed.
+// retain returns parameters that make the ledger prune finished objects after d, so that its state does not grow under
+// a time-compressed load.
 func retain(d time.Duration) []market.GenesisParam {
 	return []market.GenesisParam{{Key: market.TRetain, Value: uint64(d.Milliseconds())}}
 }
 
-// storms follow each other, so that a load of any length has arrivals.
+// storms is an arrival process of back-to-back storms, so that a load of any length has arrivals.
 const storms = arrival.Beta + ":every=10s"
 
-// energyDay has slots of 15 s, as w2 has them.
+// energyDay compresses the day so that a slot lasts 15 s, as in workload w2.
 const energyDay = arrival.Timetable + ":day=24m"
 
 var apps = makeApps()
@@ -386,8 +386,7 @@ func makeApps() []App {
 // Apps returns the applications in the order in which they are listed.
 func Apps() []App { return append([]App(nil), apps...) }
 
-// Names returns the names of the applications, each with its line of
-// documentation.
+// Names returns the names of the applications and their one-line descriptions.
 func Names() (names, docs []string) {
 	for _, a := range apps {
 		names, docs = append(names, a.Name), append(docs, a.Doc)
@@ -395,7 +394,7 @@ func Names() (names, docs []string) {
 	return names, docs
 }
 
-// Lookup returns the application with this name; the error names the nearest one.
+// Lookup returns the application with this name. For an unknown name, the error suggests the closest match.
 func Lookup(name string) (*App, error) {
 	for i := range apps {
 		if apps[i].Name == name {

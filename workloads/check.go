@@ -30,7 +30,7 @@ func (e *Error) Error() string { return e.Err.Error() }
 // Unwrap returns the cause.
 func (e *Error) Unwrap() error { return e.Err }
 
-func wrong(key, format string, args ...any) error {
+func fieldError(key, format string, args ...any) error {
 	return &Error{Key: key, Err: fmt.Errorf(format, args...)}
 }
 
@@ -44,40 +44,40 @@ func (s *Spec) Check() error {
 		return err
 	}
 	if _, err := protocols.ResolveOptions(a.Options, s.Options); err != nil {
-		return wrong("options", "workload %s: %w", s.App, err)
+		return fieldError("options", "workload %s: %w", s.App, err)
 	}
 	for _, size := range []struct {
 		key   string
 		bytes int
 	}{{"request_bytes", s.RequestBytes}, {"reply_bytes", s.ReplyBytes}} {
 		if s.App != "micro" && size.bytes != 0 {
-			return wrong(size.key, "workload %s: operation sizes are not configurable; remove request_bytes and reply_bytes, which apply only to micro", s.App)
+			return fieldError(size.key, "workload %s: operation sizes are not configurable; remove request_bytes and reply_bytes, which apply only to micro", s.App)
 		}
 	}
-	most := map[string]int{"kv": kv.MaxKeys}[s.App]
+	maxKeys := map[string]int{"kv": kv.MaxKeys}[s.App]
 	if a.Ledger {
-		most = mix.MaxDevices
+		maxKeys = mix.MaxDevices
 	} else if s.App == "w11" {
-		most = ladder.MaxKeys
+		maxKeys = ladder.MaxKeys
 	}
-	if most > 0 && (s.Keys < 1 || s.Keys > most) {
-		return wrong("keys", "workload %s: %d keys; allowed is 1 to %d", s.App, s.Keys, most)
+	if maxKeys > 0 && (s.Keys < 1 || s.Keys > maxKeys) {
+		return fieldError("keys", "workload %s: %d keys; allowed is 1 to %d", s.App, s.Keys, maxKeys)
 	}
 	if s.Zipf > arrival.MaxTheta {
-		return wrong("zipf", "workload %s: zipf exponent %v; allowed is 0 to %v", s.App, s.Zipf, arrival.MaxTheta)
+		return fieldError("zipf", "workload %s: zipf exponent %v; allowed is 0 to %v", s.App, s.Zipf, arrival.MaxTheta)
 	}
 	if s.RequestBytes < 0 || s.RequestBytes > protocols.MaxOperation {
-		return wrong("request_bytes", "workload micro: request of %d bytes; allowed is 0 to %d", s.RequestBytes, protocols.MaxOperation)
+		return fieldError("request_bytes", "workload micro: request of %d bytes; allowed is 0 to %d", s.RequestBytes, protocols.MaxOperation)
 	}
 	if err := (micro.Config{ReplyBytes: s.ReplyBytes}).Check(); err != nil {
-		return wrong("reply_bytes", "workload micro: %w", err)
+		return fieldError("reply_bytes", "workload micro: %w", err)
 	}
 	if err := s.checkGateways(a); err != nil {
-		return wrong("gateways", "%w", err)
+		return fieldError("gateways", "%w", err)
 	}
 	if s.Arrivals.Kind == arrival.Timetable {
 		if s.Own != nil || ledgers[s.App].Classes == nil {
-			return wrong("arrivals", "workload %s has no timetable; only charging, supply-chain, energy and city have one", s.App)
+			return fieldError("arrivals", "workload %s has no timetable; only charging, supply-chain, energy and city have one", s.App)
 		}
 		if s.Queue != 0 {
 			return fmt.Errorf("a timetable bounds its own backlog; remove queue")
@@ -91,19 +91,19 @@ func (s *Spec) Check() error {
 	return s.checkKind()
 }
 
-// checkGateways refuses settings that gateways do not support.
+// checkGateways rejects settings that gateways do not support.
 func (s *Spec) checkGateways(a *App) error {
 	g := &s.Gateways
 	if err := g.Check(); err != nil || g.Count == 0 {
 		return err
 	}
-	switch most := protocols.MaxOperation / g.Batch; {
+	switch maxResult := protocols.MaxOperation / g.Batch; {
 	case g.Portals && (!a.Ledger || s.Own != nil):
 		return fmt.Errorf("portals serve only the marketplace, not %s; write app: market, or mode: transparent", s.App)
 	case g.Anchored && s.App != "micro":
 		return fmt.Errorf("anchored readings are not executed, which %s needs; write mode: transparent, or app: micro", s.App)
-	case s.ReplyBytes > most-gateway.Overhead:
-		return fmt.Errorf("the results of %d transactions come in one reply of %d bytes at most, so that each has up to %d, not %d; lower batch or reply_bytes", g.Batch, protocols.MaxOperation, most-gateway.Overhead, s.ReplyBytes)
+	case s.ReplyBytes > maxResult-gateway.Overhead:
+		return fmt.Errorf("the results of %d transactions share one reply of at most %d bytes, so each is limited to %d bytes, got %d; lower batch or reply_bytes", g.Batch, protocols.MaxOperation, maxResult-gateway.Overhead, s.ReplyBytes)
 	case s.RequestBytes > gateway.MaxBytes-gateway.Overhead:
 		return fmt.Errorf("a device request is limited to %d bytes, got %d", gateway.MaxBytes-gateway.Overhead, s.RequestBytes)
 	case s.Outstanding > 1:
@@ -119,11 +119,11 @@ func (s *Spec) checkKind() error {
 			return fmt.Errorf("an open workload has no think time, no ramp and no phases; leave them out or make it closed")
 		}
 		if s.Trace != nil && s.Arrivals.Kind != "" {
-			return wrong("arrivals", "a trace defines the request times; remove arrivals and rate")
+			return fieldError("arrivals", "a trace defines the request times; remove arrivals and rate")
 		}
 	case Closed:
 		if s.Trace != nil {
-			return wrong("trace", "a trace is replayed in an open loop; set kind: open, or omit kind")
+			return fieldError("trace", "a trace is replayed in an open loop; set kind: open, or omit kind")
 		}
 		if s.Arrivals.Kind != "" || s.Queue != 0 {
 			return fmt.Errorf("a closed workload has no arrivals and no queue; leave them out or make it open")
@@ -136,17 +136,17 @@ func (s *Spec) checkKind() error {
 		v   time.Duration
 	}{{"timeout", s.Timeout}, {"think", s.Think}} {
 		if d.v < 0 || d.v > load.MaxTimeout {
-			return wrong(d.key, "%s is %v; allowed is 0s to %v", d.key, d.v, load.MaxTimeout)
+			return fieldError(d.key, "%s is %v; allowed is 0s to %v", d.key, d.v, load.MaxTimeout)
 		}
 	}
 	if s.Kind == Open && s.Trace == nil {
 		if err := s.Arrivals.Check(); err != nil {
-			return wrong("arrivals", "%w", err)
+			return fieldError("arrivals", "%w", err)
 		}
 	}
 	for i, p := range s.Phases {
 		if p.From < 0 || i > 0 && p.From <= s.Phases[i-1].From {
-			return wrong("phases", "phase %d begins at %v; phases must be in ascending order, and times count from the start of the load", i, p.From)
+			return fieldError("phases", "phase %d begins at %v; phases must be in ascending order, and times count from the start of the load", i, p.From)
 		}
 	}
 	if s.Trace != nil {
@@ -165,7 +165,7 @@ func (s *Spec) CheckFor(clients []int, outstanding int) error {
 	if s.Kind == Open && s.Trace == nil {
 		for i := range clients {
 			if err := s.Arrivals.Share(i, len(clients)).Check(); err != nil {
-				return wrong("client_hosts", "the arrivals cannot be divided among %d client processes: %w; use fewer", len(clients), err)
+				return fieldError("client_hosts", "the arrivals cannot be divided among %d client processes: %w; use fewer", len(clients), err)
 			}
 		}
 	}
@@ -176,13 +176,13 @@ func (s *Spec) CheckFor(clients []int, outstanding int) error {
 	if s.Trace != nil {
 		for i := range s.Trace.Events {
 			if e := &s.Trace.Events[i]; e.Client >= total {
-				return wrong("trace", "%w", s.Trace.Errorf(e, "client %d; there are %d, numbered from 0: raise clients", e.Client, total))
+				return fieldError("trace", "%w", s.Trace.Errorf(e, "client %d is out of range for %d clients, numbered from 0; raise clients", e.Client, total))
 			}
 		}
 	}
 	for i, p := range s.Phases {
 		if p.Clients < 0 || p.Clients > total {
-			return wrong("phases", "phase %d has %d active clients; there are %d", i, p.Clients, total)
+			return fieldError("phases", "phase %d has %d active clients, but the workload has only %d", i, p.Clients, total)
 		}
 	}
 	app, err := s.application()
@@ -199,12 +199,12 @@ func (s *Spec) CheckFor(clients []int, outstanding int) error {
 		}
 		c := s.ladder(clients, max(outstanding, 1), o)
 		if err := c.Check(); err != nil {
-			return wrong("options", "workload w11: %w", err)
+			return fieldError("options", "workload w11: %w", err)
 		}
 		return nil
 	}
 	if len(clients) > mix.ShardLimit {
-		return wrong("client_hosts", "workload %s: %d client processes; allowed is 1 to %d", s.App, len(clients), mix.ShardLimit)
+		return fieldError("client_hosts", "workload %s: %d client processes; allowed is 1 to %d", s.App, len(clients), mix.ShardLimit)
 	}
 	o, err := protocols.ResolveOptions(app.Options, s.Options)
 	if err != nil {
@@ -215,10 +215,10 @@ func (s *Spec) CheckFor(clients []int, outstanding int) error {
 	}
 	cfg, err := s.mix(app, clients, max(outstanding, 1), o)
 	if err != nil {
-		return wrong("options", "%w", err)
+		return fieldError("options", "%w", err)
 	}
 	if err := cfg.Check(); err != nil {
-		return wrong("options", "workload %s: %w", s.App, err)
+		return fieldError("options", "workload %s: %w", s.App, err)
 	}
 	return nil
 }
@@ -236,15 +236,15 @@ func (s *Spec) checkMix(a *App) error {
 			known = known || w == name
 		}
 		if !known {
-			return wrong("mix."+name, "workload %s: unknown mix entry %q%s", a.Name, name, protocols.Suggest(name, a.Weights))
+			return fieldError("mix."+name, "workload %s: unknown mix entry %q%s", a.Name, name, protocols.Suggest(name, a.Weights))
 		}
 		if w := s.Mix[name]; w < 0 || w > 1_000_000 {
-			return wrong("mix."+name, "workload %s: weight of %s is %d; allowed is 0 to 1000000", a.Name, name, w)
+			return fieldError("mix."+name, "workload %s: weight of %s is %d; allowed is 0 to 1000000", a.Name, name, w)
 		}
 		sum += s.Mix[name]
 	}
 	if len(names) > 0 && sum == 0 {
-		return wrong("mix", "workload %s: all weights are 0; give one of %s", a.Name, strings.Join(a.Weights, ", "))
+		return fieldError("mix", "workload %s: all weights are 0; give one of %s", a.Name, strings.Join(a.Weights, ", "))
 	}
 	return nil
 }

@@ -10,12 +10,12 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// clocks sets the collector that makes ledger time advance, and returns what makes the clock beside a
-// replica from the seed that it signs with. keys are the public keys of all clocks.
-func (w *Workload) clocks(env *Env, origin protocols.Time, tick time.Duration, keys [][32]byte, rules uint8) (func(replica int, seed [32]byte) Agent, error) {
-	ledger := ledgerRules(env.present())
+// setUpClocks sets w.Collector, which advances ledger time. It returns a function that creates a replica's clock agent
+// from its signing seed. keys holds the public keys of all clocks.
+func (w *Workload) setUpClocks(env *Env, origin protocols.Time, tick time.Duration, keys [][32]byte, rules uint8) (func(replica int, seed [32]byte) Agent, error) {
+	ledger := ledgerAdapter(env.currentChain())
 	if rules >= 2 {
-		asks(&ledger)
+		enableClockQuery(&ledger)
 	}
 	group := make(protocols.Group, env.N)
 	for i := range group {
@@ -35,7 +35,7 @@ func (w *Workload) clocks(env *Env, origin protocols.Time, tick time.Duration, k
 	w.Collector = func(inner protocols.Client) protocols.Client {
 		own := cfg
 		if env.Committee != nil {
-			own.Present = presentClocks(env.Committee, env.Minimum)
+			own.Present = currentClocks(env.Committee, env.Minimum)
 		}
 		return agents.NewCollector(own, inner)
 	}
@@ -49,7 +49,7 @@ func (w *Workload) clocks(env *Env, origin protocols.Time, tick time.Duration, k
 	}, nil
 }
 
-// clockQuorums returns Quorum, Weak and Median of a collector for replicas of which f may fail.
+// clockQuorums returns a collector's Quorum, Weak and Median for a cluster that tolerates f faults.
 func clockQuorums(f int, minimum bool) (quorum, weak, median int) {
 	if minimum {
 		return f + 1, f + 1, 0
@@ -57,8 +57,9 @@ func clockQuorums(f int, minimum bool) (quorum, weak, median int) {
 	return 2*f + 1, f + 1, f
 }
 
-// presentClocks returns the clocks of the present committee, for one collector.
-func presentClocks(committee func() *market.Committee, minimum bool) func() *agents.Clocks {
+// currentClocks returns a function that returns the clocks of the current committee. That function caches its result,
+// and serves a single collector.
+func currentClocks(committee func() *market.Committee, minimum bool) func() *agents.Clocks {
 	var known *market.Committee
 	var clocks *agents.Clocks
 	return func() *agents.Clocks {
@@ -76,8 +77,8 @@ func presentClocks(committee func() *market.Committee, minimum bool) func() *age
 	}
 }
 
-// asks lets collectors read the ledger's clock, which the ledger answers from version 2 of its rules on.
-func asks(l *agents.Ledger) {
+// enableClockQuery lets collectors query the ledger's clock. This requires ledger rules version 2 or later.
+func enableClockQuery(l *agents.Ledger) {
 	l.Ask = market.NewRead([]byte{byte(market.QueryClock)})
 	l.Answer = func(result []byte) (tick, now uint64, ok bool) {
 		a, err := market.DecodeAnswer(result)
@@ -89,8 +90,8 @@ func asks(l *agents.Ledger) {
 	}
 }
 
-// ledgerRules tells the agents about the marketplace's clock.
-func ledgerRules(chain uint32) agents.Ledger {
+// ledgerAdapter adapts the marketplace's clock messages, tick transactions and result codes for the agents.
+func ledgerAdapter(chain uint32) agents.Ledger {
 	return agents.Ledger{
 		Message: func(tick, now uint64) []byte { return market.ClockMessage(chain, tick, now) },
 		Tick: func(tick uint64, reports []agents.Report) ([]byte, error) {

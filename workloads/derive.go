@@ -18,12 +18,12 @@ type Estimate struct {
 	// Latency is the typical latency of the slowest clients in an idle cluster, MinLatency a lower bound for the
 	// fastest clients.
 	Latency, MinLatency time.Duration
-	// Stall is the longest that a rare delay or loss holds up a request.
+	// Stall is the maximum time by which a rare delay or packet loss holds up a request.
 	Stall time.Duration
 	// Interval is a lower bound on the time per transaction in a saturated cluster.
 	Interval time.Duration
-	// MaxStep is set if the load has a warm-up of its own instead of the default one. It bounds the time that a step of
-	// a session is expected to take, and with it the tick.
+	// MaxStep is set if the load overrides the default warm-up. It bounds the expected duration of a session step, and
+	// therefore the tick.
 	MaxStep time.Duration
 	// Outages is set if the cluster may stop answering for a time, for example after an injected fault.
 	Outages bool
@@ -32,16 +32,18 @@ type Estimate struct {
 }
 
 const (
-	// minInterval bounds the rate that a genesis provides for, 100,000 transactions a second.
+	// minInterval caps the rate that a genesis is sized for at 100,000 transactions per second.
 	minInterval = 10 * time.Microsecond
-	// Derived votes have epochs of voteEpochTicks. The windows are so long that the generator can choose the length
-	// of a vote by the latency that it measures, and that no reveal is too late.
+	// Derived votes have epochs of voteEpochTicks. The commit and reveal windows are long enough that the generator can
+	// fit the length of a vote to the measured latency, and that no reveal is late.
 	voteEpochTicks, voteCommitTenths, voteRevealTenths = 10, 100, 300
 	// The epochs last spareTicks longer than the load, because a vote takes a commit window that ends in the future.
 	spareTicks = 20
-	// maxDerivedPanels bounds the size of a genesis. A load that needs more has services sampled.
+	// maxDerivedPanels bounds the size of a genesis. A load that needs more panels uses services verified by sampling
+	// instead.
 	maxDerivedPanels = 1 << 18
-	// defaultExpiryBatch is the least that the queue of a mix without explicit closing handles per tick.
+	// defaultExpiryBatch is the minimum number of expiry queue entries processed per tick in a mix without explicit
+	// closing.
 	defaultExpiryBatch = 256
 )
 
@@ -62,7 +64,7 @@ func (s *Spec) Derive(given map[string]int64, clients []int, outstanding int, e 
 	if err != nil {
 		return nil // Check reports it
 	}
-	d.cfg, _ = s.mix(app, clients, max(outstanding, 1), o) // as it does an error about epochs
+	d.cfg, _ = s.mix(app, clients, max(outstanding, 1), o) // Check also reports an error about epochs.
 	if d.cfg.Persistent {
 		d.shards = 1
 	}
@@ -83,11 +85,11 @@ type derivation struct {
 	given, values map[string]int64
 	cfg           mix.Config
 	shards        int64
-	// rate is an upper bound on the transactions per second, inFlight on those under way at once.
+	// rate is an upper bound on the transactions per second, and inFlight on the concurrent transactions.
 	rate, inFlight int64
 	// step is the expected time from one transaction of a session to the next.
 	step time.Duration
-	// warmTicks pass before Until begins to count.
+	// warmTicks is the number of warm-up ticks, which Until does not include.
 	warmTicks int
 }
 
@@ -113,7 +115,7 @@ func (d *derivation) steady(e Estimate) {
 		d.step = max(d.step, d.sparseStep())
 	}
 	d.tick(0)
-	inFlight := d.inFlight // by Little's law also the transactions per mean latency
+	inFlight := d.inFlight // by Little's law, also the number of transactions per mean latency
 	lag := d.cfg.Tick + e.Stall
 	switch {
 	case d.Kind == Open && e.Outages:
@@ -121,9 +123,9 @@ func (d *derivation) steady(e Estimate) {
 		// that have not timed out. That queue overtakes the requests and the tick that await a retransmission.
 		lag += min(cmp.Or(d.Timeout, d.Until), d.Until)
 	case d.Kind == Open:
-		inFlight = min(inFlight, per(d.rate, max(time.Second, 4*e.Latency)))
+		inFlight = min(inFlight, countIn(d.rate, max(time.Second, 4*e.Latency)))
 	}
-	d.raise("horizon", max(horizonLatencies*inFlight, per(d.rate, lag)), mix.MinHorizon)
+	d.raise("horizon", max(horizonLatencies*inFlight, countIn(d.rate, lag)), mix.MinHorizon)
 }
 
 func (d *derivation) isGiven(name string) bool {
@@ -135,14 +137,14 @@ func (d *derivation) declares(name string) bool {
 	return slices.ContainsFunc(d.app.Options, func(o protocols.Option) bool { return o.Name == name })
 }
 
-// raise sets an option if the value is above what the mix has without it.
-func (d *derivation) raise(name string, value, without int64) {
-	if value > without {
+// raise sets an option if value exceeds baseline, which is the amount that the mix has without the option.
+func (d *derivation) raise(name string, value, baseline int64) {
+	if value > baseline {
 		d.values[name] = value
 	}
 }
 
-// share returns the part of n transactions that falls to a family, rounded up.
+// share returns a family's share of n transactions, rounded up.
 func (d *derivation) share(f mix.Family, n int64) int64 {
 	var whole int64
 	for i := range mix.AllFamilies() {
@@ -153,8 +155,8 @@ func (d *derivation) share(f mix.Family, n int64) int64 {
 
 func ceilDiv(a, b int64) int64 { return (a + b - 1) / b }
 
-// per returns how many events at a rate per second fall into a duration, rounded up.
-func per(rate int64, d time.Duration) int64 { return ceilDiv(rate*d.Milliseconds(), 1000) }
+// countIn returns the number of events in d at the given rate per second, rounded up.
+func countIn(rate int64, d time.Duration) int64 { return ceilDiv(rate*d.Milliseconds(), 1000) }
 
 func (d *derivation) estimate(e Estimate) {
 	users, interval := int64(d.cfg.Clients), max(e.Interval, minInterval)
@@ -163,7 +165,7 @@ func (d *derivation) estimate(e Estimate) {
 	if d.Kind == Closed {
 		// Clients that think between requests leave the cluster idle; the others queue.
 		d.step = e.Latency + max(time.Duration(users)*interval-d.Think, 0)
-		// With few clients per process the transactions of a session follow each other.
+		// With few clients per process, the transactions of a session are sent sequentially.
 		d.step += (e.Latency + d.Think) * time.Duration(d.shards) / time.Duration(users)
 		return
 	}
@@ -196,19 +198,21 @@ func (d *derivation) tick(stall time.Duration) {
 // accounts returns how many accounts of a shard a family needs for its transactions in flight.
 func (d *derivation) accounts(f mix.Family) int64 { return ceilDiv(d.share(f, d.inFlight), d.shards) }
 
-// minRole is the least number of accounts that a mix has in a role.
-const minRole = 8
+// minRoleAccounts is the minimum number of accounts per role in a mix.
+const minRoleAccounts = 8
 
-func (d *derivation) registrations() { d.raise("makers", d.accounts(mix.Register)*5/4, minRole) }
+func (d *derivation) registrations() {
+	d.raise("makers", d.accounts(mix.Register)*5/4, minRoleAccounts)
+}
 
 func (d *derivation) auctions() {
 	if d.cfg.Weights[mix.Auction] == 0 {
 		return
 	}
-	// An auction lasts some 20 latencies and 6 ticks, and has 13 transactions.
-	perTick := per(d.share(mix.Auction, d.rate), d.cfg.Tick)
+	// An auction lasts about 20 latencies plus 6 ticks, and has 13 transactions.
+	perTick := countIn(d.share(mix.Auction, d.rate), d.cfg.Tick)
 	devices := 2*d.share(mix.Auction, d.inFlight) + perTick/2
-	if d.cfg.Stories { // batches and defaults take longer
+	if d.cfg.Stories { // batch requests and payment defaults take longer
 		devices += devices / 2
 	}
 	d.raise("spare_devices", min(devices, mix.MaxDevices)-int64(d.Keys), 0)
@@ -225,7 +229,7 @@ func (d *derivation) votes() {
 	if d.cfg.Weights[mix.Service] == 0 {
 		return
 	}
-	d.raise("voters", 2*d.accounts(mix.Service), 2*minRole)
+	d.raise("voters", 2*d.accounts(mix.Service), 2*minRoleAccounts)
 	if d.isGiven("epoch_ticks") || d.cfg.Weights[mix.Uptime] > 0 { // uptime is reported within one epoch
 		return
 	}
@@ -236,7 +240,7 @@ func (d *derivation) votes() {
 	if v := d.given["epochs"]; v > 0 {
 		epochs = v
 	}
-	services := ceilDiv(per(d.share(mix.Service, d.rate), epoch), int64(2*d.cfg.Panel+1)*d.shards)
+	services := ceilDiv(countIn(d.share(mix.Service, d.rate), epoch), int64(2*d.cfg.Panel+1)*d.shards)
 	d.values["epochs"] = epochs
 	// With at least one service per tick no vote waits long for a commit window to end.
 	d.values["services"] = min(max(services, voteEpochTicks), mix.MaxServices, max(maxDerivedPanels/(epochs*d.shards), 1))
@@ -252,6 +256,6 @@ func (d *derivation) uptime() {
 			d.values["epoch_ticks"], d.cfg.EpochTicks = int64(ticks), ticks // reports are sent in the first half
 		}
 		epoch := time.Duration(d.cfg.EpochTicks) * d.cfg.Tick
-		d.raise("services", min(ceilDiv(per(d.share(mix.Uptime, d.rate), epoch), d.shards), mix.MaxServices), int64(d.cfg.Services))
+		d.raise("services", min(ceilDiv(countIn(d.share(mix.Uptime, d.rate), epoch), d.shards), mix.MaxServices), int64(d.cfg.Services))
 	}
 }

@@ -49,6 +49,6 @@ func NewFounded(s Spec, g *market.Genesis, env Env) (*Workload, error) {
 		}
 		return state
 	}
-	w.Clock, err = w.clocks(&env, env.Origin, time.Duration(tick)*time.Millisecond, keys, g.Rules)
+	w.Clock, err = w.setUpClocks(&env, env.Origin, time.Duration(tick)*time.Millisecond, keys, g.Rules)
 	return w, err
 }

@@ -15,8 +15,8 @@ import (
 	"github.com/edgebft/edgebft/workloads"
 )
 
-// A cluster computes its genesis from its stored scenario at every start, so the genesis of a description must never
-// change. The roots are those of the released revision acca9340.
+// A cluster computes its genesis from its stored scenario at every start, so the genesis for a given Spec must never
+// change. The expected roots come from the released revision acca9340.
 func TestGenesisOfReleasedWorkloads(t *testing.T) {
 	for _, c := range []struct {
 		app     string

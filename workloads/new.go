@@ -59,7 +59,7 @@ func New(s Spec, env Env) (*Workload, error) {
 	}
 	switch {
 	case s.Own != nil:
-		err = w.own(&s, &env, options)
+		err = w.custom(&s, &env, options)
 	case app.Ledger:
 		err = w.ledger(&s, &env, options)
 	case s.App == "kv":
@@ -78,7 +78,7 @@ func New(s Spec, env Env) (*Workload, error) {
 	return w, nil
 }
 
-// gateways puts them between the clients and the application.
+// gateways inserts the gateways between the clients and the application.
 func (w *Workload) gateways(s *Spec, env *Env) error {
 	devices := 0
 	for _, n := range env.Clients {
@@ -86,10 +86,11 @@ func (w *Workload) gateways(s *Spec, env *Env) error {
 	}
 	var err error
 	if w.Gateways, err = gateway.New(gateway.Config{
-		Options: s.Gateways, Devices: devices, Chain: uint64(env.present()), Scheme: env.Scheme, Signed: w.App.Ledger,
-		// Through a single gateway, so that the protocol has one client. With several it does not depend on any of them.
+		Options: s.Gateways, Devices: devices, Chain: uint64(env.currentChain()), Scheme: env.Scheme, Signed: w.App.Ledger,
+		// With a single gateway, the collector sends through it, so that the protocol has only one client. With several
+		// gateways, the collector bypasses them and so depends on none.
 		Collector: w.Collector != nil && s.Gateways.Count == 1 && env.Collector[0] == protocols.FirstClient+protocols.NodeID(devices),
-	}); err != nil || s.Gateways.Portals { // the marketplace executes their bundles itself
+	}); err != nil || s.Gateways.Portals { // the marketplace executes the portals' bundles itself
 		return err
 	}
 	if collector, id := w.Collector, protocols.FirstClient+protocols.NodeID(devices); w.Gateways.Collector {
@@ -100,8 +101,7 @@ func (w *Workload) gateways(s *Spec, env *Env) error {
 	return nil
 }
 
-// addLoads makes one load per process. generators returns the generator of a
-// process.
+// addLoads creates one load per client process. generator returns the constructor of a process's generator.
 func (w *Workload) addLoads(s *Spec, env *Env, unsent uint8, generator func(process int) func(protocols.LoadEnv, int) load.Generator) error {
 	for i, part := range s.splitTrace(env.Clients, w.App.Replays == Replays{}) {
 		if s.Trace != nil && w.App.Replays != (Replays{}) {
@@ -145,33 +145,32 @@ func (s *Spec) newLoad(
 	return load.NewClosed(load.ClosedConfig{Config: c, Think: s.Think, Exponential: s.ThinkExponential, Ramp: s.Ramp, Phases: s.phases(outstanding, process, clients)})
 }
 
-// phases returns the phases of one process. The active clients are dealt out to the processes in turn, so that
-// they are on different machines as soon as there are two.
+// phases returns the phases of one process. Active clients are assigned to the processes round-robin, so that even two
+// active clients run on different machines.
 func (s *Spec) phases(outstanding, process int, clients []int) []load.Phase {
 	var out []load.Phase
 	for _, p := range s.Phases {
-		out = append(out, load.Phase{From: p.From, Users: deal(p.Clients, clients)[process] * outstanding})
+		out = append(out, load.Phase{From: p.From, Users: distribute(p.Clients, clients)[process] * outstanding})
 	}
 	return out
 }
 
-// deal gives each process in turn one of n clients until it has all of its own.
-func deal(n int, clients []int) []int {
-	dealt := make([]int, len(clients))
+// distribute assigns n active clients to the processes round-robin. Process i gets at most clients[i].
+func distribute(n int, clients []int) []int {
+	assigned := make([]int, len(clients))
 	for before := -1; n > 0 && n != before; {
 		before = n
 		for i := range clients {
-			if n > 0 && dealt[i] < clients[i] {
-				dealt[i]++
+			if n > 0 && assigned[i] < clients[i] {
+				assigned[i]++
 				n--
 			}
 		}
 	}
-	return dealt
+	return assigned
 }
 
-// firstUser is the number of the first user of a process: users count through all
-// processes.
+// firstUser returns the number of a process's first user. Users are numbered consecutively across all processes.
 func (w *Workload) firstUser(env *Env, process int) int {
 	n := 0
 	for _, clients := range env.Clients[:process] {
@@ -180,8 +179,8 @@ func (w *Workload) firstUser(env *Env, process int) int {
 	return n
 }
 
-// own makes an application that does not come with this package.
-func (w *Workload) own(s *Spec, env *Env, o protocols.Options) error {
+// custom sets up an application that is defined outside this package.
+func (w *Workload) custom(s *Spec, env *Env, o protocols.Options) error {
 	w.NewApplication = func() protocols.Application {
 		app := w.App.NewApplication(s, env, o)
 		if versioned, ok := app.(Versioned); ok {
@@ -206,7 +205,7 @@ func (w *Workload) micro(s *Spec, env *Env) error {
 			s1, s2 := le.Stream("micro")
 			g, err := micro.NewGenerator(s.RequestBytes, first, users, s1, s2)
 			if err != nil {
-				panic("workloads: checked description: " + err.Error())
+				panic("workloads: error despite a validated spec: " + err.Error())
 			}
 			return g
 		}
@@ -231,14 +230,14 @@ func (w *Workload) kv(s *Spec, env *Env) error {
 			s1, s2 := le.Stream("kv")
 			g, err := kv.NewGenerator(m, keys, first, users, zipf.Key, s1, s2)
 			if err != nil {
-				panic("workloads: checked description: " + err.Error())
+				panic("workloads: error despite a validated spec: " + err.Error())
 			}
 			return g
 		}
 	})
 }
 
-// ladder returns the configuration of the contention ladder, but for its cluster.
+// ladder returns the configuration of the contention ladder, without the fields that describe the cluster.
 func (s *Spec) ladder(clients []int, outstanding int, o protocols.Options) ladder.Config {
 	c := ladder.Config{Rung: ladder.Rung(o.Int("rung")), Bids: o.Int("operation") == 1, Turn: o.Duration("turn"), Keys: s.Keys, Theta: s.Zipf}
 	for _, n := range clients {
@@ -270,10 +269,10 @@ func (w *Workload) ladder(s *Spec, env *Env, o protocols.Options) error {
 	})
 }
 
-// mix returns the configuration of a ledger's mix, but for its origin.
+// mix returns the configuration of a marketplace mix, without its origin.
 func (s *Spec) mix(app *App, clients []int, outstanding int, o protocols.Options) (mix.Config, error) {
 	cfg := ledgers[s.App]
-	cfg.Params = nil // they are the defaults of the options
+	cfg.Params = nil // these parameters are already the defaults of the options
 	for f, name := range mix.AllFamilies() {
 		if len(s.Mix) > 0 {
 			*cfg.Weight(mix.Family(f)) = s.Mix[name]
@@ -379,7 +378,7 @@ func (w *Workload) ledger(s *Spec, env *Env, o protocols.Options) error {
 	if err != nil {
 		return err
 	}
-	// With services under vote the load begins when their first epochs are over.
+	// If panels vote on services, the load begins after the services' first epochs have ended.
 	cfg.Origin, cfg.Seed = env.Origin.Add(-cfg.Lead()), env.Seed
 	if env.Scheme == nil {
 		return fmt.Errorf("workload %s: a signature scheme is required", s.App)
@@ -395,8 +394,7 @@ func (w *Workload) ledger(s *Spec, env *Env, o protocols.Options) error {
 		Chain: env.Chain, Successors: env.Successors, N: env.N, F: env.F, Minimum: env.Minimum, Seed: seed,
 		Cofactored: env.Cofactored, Rules: env.Rules, CopyGenesis: env.CopyGenesis, AmendGenesis: env.AmendGenesis,
 	}
-	// The worlds of all processes have one genesis; they differ in the shard that
-	// is played.
+	// The worlds of all processes share one genesis; each generates the load of a different shard.
 	worlds := make([]*mix.World, cfg.Shards)
 	for i := range worlds {
 		if i == 0 {
@@ -414,7 +412,7 @@ func (w *Workload) ledger(s *Spec, env *Env, o protocols.Options) error {
 	}
 	w.Due, w.Outcomes, w.StoryEvents = worlds[0].Due, worlds[0].Outcomes(), worlds[0].StoryEvents()
 	w.Questions = func(process int) []market.Question {
-		if process >= len(worlds) { // it shares the first generator
+		if process >= len(worlds) { // this process shares the first generator
 			return nil
 		}
 		return worlds[process].Questions()
@@ -422,7 +420,7 @@ func (w *Workload) ledger(s *Spec, env *Env, o protocols.Options) error {
 	if cfg.Horizon > 0 {
 		w.timeSource, w.Due, w.Questions = worlds[0].SteadyTime, nil, nil
 	}
-	if w.Clock, err = w.clocks(env, cfg.Origin, cfg.Tick, worlds[0].ReplicaKeys(), 1); err != nil {
+	if w.Clock, err = w.setUpClocks(env, cfg.Origin, cfg.Tick, worlds[0].ReplicaKeys(), 1); err != nil {
 		return err
 	}
 	for i := range env.N {

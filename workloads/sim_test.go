@@ -19,11 +19,11 @@ import (
 	"github.com/edgebft/edgebft/workloads/replay"
 )
 
-// roots gathers what replicas executed.
+// roots is an observer that compares the digests of the operations that the replicas execute.
 type roots struct {
-	digests map[uint64]protocols.Digest
-	bad     int
-	high    uint64
+	digests    map[uint64]protocols.Digest
+	mismatches int
+	maxIndex   uint64
 }
 
 func (r *roots) Observe(_ protocols.Time, node protocols.NodeID, ev *protocols.Event) {
@@ -31,10 +31,10 @@ func (r *roots) Observe(_ protocols.Time, node protocols.NodeID, ev *protocols.E
 		return
 	}
 	if d, ok := r.digests[ev.Index]; ok && d != ev.Digest {
-		r.bad++
+		r.mismatches++
 	}
 	r.digests[ev.Index] = ev.Digest
-	r.high = max(r.high, ev.Index)
+	r.maxIndex = max(r.maxIndex, ev.Index)
 }
 
 func (r *roots) Finish(protocols.Time) []protocols.Violation { return nil }
@@ -144,7 +144,7 @@ func TestMarketOverPBFT(t *testing.T) {
 	t.Log(done, rejected, classes)
 	require.InEpsilon(t, 2400, done, 0.05)
 	require.Less(t, rejected*100, done)
-	require.Zero(t, a.roots.bad)
+	require.Zero(t, a.roots.mismatches)
 	for _, name := range a.w.App.Classes {
 		switch name {
 		case "AuctionClose", "ChannelSettle", "unsent", "ReadingAppend", "AccessBuy", "BidOpen", "AuctionBatchOpen", "UptimeReport":
@@ -159,15 +159,14 @@ func TestMarketOverPBFT(t *testing.T) {
 		}
 	}
 	require.NoError(t, market.Check(best))
-	require.InDelta(t, 6900, best.Now(), 250, "ledger time follows the wall clock; it began one epoch of the services before")
+	require.InDelta(t, 6900, best.Now(), 250, "ledger time follows the wall clock; it began one service epoch earlier")
 	b := simulate(t, s, 6*time.Second, 7)
 	require.Equal(t, a.trace, b.trace)
 	require.Equal(t, a.samples, b.samples)
 	require.NotEqual(t, a.trace, simulate(t, s, time.Second, 8).trace)
 }
 
-// Ledger time survives the crash of a replica with its clock, and the
-// collector's being held up.
+// Ledger time continues to advance after a replica crashes with its clock, and after the collector is paused.
 func TestLedgerTimeSurvivesCrashes(t *testing.T) {
 	s := workloads.Spec{App: "w3", Kind: workloads.Closed, Think: 50 * time.Millisecond, Keys: 100, Zipf: 990, Options: map[string]int64{"tick": 50e6}}
 	a := simulate(t, s, 8*time.Second, 3,
@@ -176,7 +175,7 @@ func TestLedgerTimeSurvivesCrashes(t *testing.T) {
 	)
 	done, rejected, classes := count(a)
 	t.Log(done, rejected, classes)
-	require.Zero(t, a.roots.bad)
+	require.Zero(t, a.roots.mismatches)
 	var last protocols.Time
 	for _, x := range a.samples {
 		if x.Outcome == protocols.Done && a.w.App.Classes[x.Class] == "KeyDeliver" {
@@ -196,11 +195,11 @@ func TestPlainApplicationsOverPBFT(t *testing.T) {
 		done, rejected, _ := count(a)
 		require.Greater(t, done, 500, fmt.Sprint(app, done))
 		require.Zero(t, rejected)
-		require.Zero(t, a.roots.bad)
+		require.Zero(t, a.roots.mismatches)
 	}
 }
 
-// A trace gives the operations that it names, in all processes.
+// Replay submits the operations that the trace specifies, in all processes.
 func TestTracedOperations(t *testing.T) {
 	text := "t_ms,client,class,key\n0,0,put,3\n1,1,get,3\n2,4,CAS,2\n"
 	x, err := replay.Parse("t.csv", []byte(text))

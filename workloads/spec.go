@@ -20,18 +20,16 @@ const (
 	Closed = "closed"
 )
 
-// Spec describes a workload. Fields that its application or kind does not use
-// must be zero, except Keys and Zipf, which have a meaning for every application
-// that has keys at all.
+// Spec describes a workload. Fields that its application or kind does not use must be zero, except Keys and Zipf, which
+// apply to every application that has keys.
 type Spec struct {
-	// App is the name of the application, Kind open or closed.
+	// App is the name of the application. Kind is Open or Closed.
 	App, Kind string
 	// Own, if set, is a custom application.
 	Own *App
 	// Arrivals is the open-loop arrival process, for all clients combined.
 	Arrivals arrival.Config
-	// Queue bounds the arrivals that wait for a client in one process (open); 0 is
-	// load.DefaultQueue.
+	// Queue bounds the number of arrivals that wait for a client in one process (open loop); 0 means load.DefaultQueue.
 	Queue int
 	// Outstanding is the number of outstanding operations per client. 0 means 1 in a closed loop and Env.Outstanding in
 	// an open loop.
@@ -43,25 +41,25 @@ type Spec struct {
 	Ramp             time.Duration
 	// Phases vary the number of active clients over time (closed loop). If empty, all clients are always active.
 	Phases []Phase
-	// Timeout of an operation; 0 is none.
+	// Timeout is the timeout of an operation; 0 disables it.
 	Timeout time.Duration
-	// Until is the end of the load, counted from its start; 0 is never.
+	// Until is the end of the load, counted from its start; 0 means that it never ends.
 	Until time.Duration
 	// RequestBytes and ReplyBytes are the payload sizes of the micro workload.
 	RequestBytes, ReplyBytes int
 	// Mix holds weights by name; App.Weights lists the names. An empty Mix selects the application's default. Otherwise
 	// omitted names have weight 0.
 	Mix map[string]int
-	// Zipf is the exponent of the popularity of keys (kv) or of devices and payees
-	// (market), Keys the number of keys or devices, of all processes together.
+	// Zipf is the popularity exponent of keys (kv) or of devices and payees (market). Keys is the total number of keys or
+	// devices across all processes.
 	Zipf arrival.Milli
 	Keys int
-	// Options of the application, in base units; options that are left out have their defaults.
+	// Options holds the application's options in base units. Omitted options have their default values.
 	Options map[string]int64
 	// Gateways configures gateways between clients and replicas. The clients then act as devices.
 	Gateways gateway.Options
-	// Trace, if not nil, has the requests of an open load with their times, instead of Arrivals and the
-	// application's own generator. A marketplace workload keeps its generator.
+	// Trace, if not nil, supplies the requests of an open loop and their times. It replaces Arrivals and the
+	// application's generator, except that a marketplace workload keeps its generator.
 	Trace *replay.Trace
 }
 
@@ -74,13 +72,12 @@ type Phase struct {
 
 // Env describes the cluster to a workload.
 type Env struct {
-	// Scheme signs for the accounts of a ledger; the hosts' AppScheme.
+	// Scheme is the signature scheme of ledger accounts, which is the hosts' AppScheme.
 	Scheme protocols.AppScheme
 	// Chain is the ledger's original chain ID, and Successors are its later IDs: see market.Genesis.
 	Chain      uint32
 	Successors []uint32
-	// N replicas of which F may fail. Minimum selects the ledger's 2f+1 mode, for
-	// protocols with n = 2f+1.
+	// N is the number of replicas, of which F may fail. Minimum selects the ledger's mode for protocols with n = 2f+1.
 	N, F    int
 	Minimum bool
 	// Cofactored is market.Genesis.Cofactored for a generated ledger.
@@ -91,23 +88,21 @@ type Env struct {
 	Clients []int
 	// Outstanding is the protocol's limit of outstanding operations per client; 0 means 1.
 	Outstanding int
-	// Origin is the wall clock when the load begins: 0 in the simulator, the time of
-	// deployment elsewhere. Ledger time counts from it, or from one epoch before it if
-	// there are services under vote. All hosts must agree on it.
+	// Origin is the wall-clock time at which the load begins: 0 in the simulator, otherwise the time of deployment.
+	// Ledger time counts from Origin, or from one epoch earlier if panels vote on services. All hosts must agree on it.
 	Origin protocols.Time
-	// Seed of the run: random choices that the loads of all processes have in common are drawn from it.
+	// Seed is the run's seed. It determines the random choices that the loads of all processes share.
 	Seed uint64
-	// ReplicaSeed returns the seed of a replica's application key; nil derives
-	// well-known ones.
+	// ReplicaSeed returns the seed of a replica's application key. If it is nil, well-known seeds are derived.
 	ReplicaSeed func(replica int) [32]byte
-	// Collector is the id of the client that advances ledger time. The ids of standbys, whose requests clocks
-	// answer as well, may follow.
+	// Collector holds the ID of the client that advances ledger time, optionally followed by the IDs of standby
+	// collectors. Clocks answer the standbys too.
 	Collector protocols.Group
 	// Committee, if not nil, returns the ledger's current validators, or nil for the genesis validators. Collectors
 	// query the clocks of these validators.
 	Committee func() *market.Committee
-	// CopyGenesis makes NewApplication copy one first state of the ledger instead of building each from its
-	// description. That is faster where one goroutine runs all replicas, and only allowed there: see market.Template.
+	// CopyGenesis makes NewApplication copy a single initial ledger state instead of rebuilding it from the genesis each
+	// time. This is faster, but allowed only if one goroutine runs all replicas; see market.Template.
 	CopyGenesis bool
 	// SharedExecution, if set, makes the marketplace's replicas execute each history once, and is the hash of their
 	// modelled roots: see market.NewShared. It is for simulations that do not encode log records.
@@ -118,12 +113,12 @@ type Env struct {
 	WrapGenerator func(inner load.Generator, env protocols.LoadEnv, firstUser int) load.Generator
 }
 
-// present is the chain id that transactions are signed for.
-func (e *Env) present() uint32 { return market.PresentChain(e.Chain, e.Successors) }
+// currentChain returns the chain ID that transactions are signed for.
+func (e *Env) currentChain() uint32 { return market.PresentChain(e.Chain, e.Successors) }
 
 // Agent is an auxiliary node on a replica's host.
 type Agent struct {
-	// ID of the agent, on the host of the replica Beside.
+	// ID identifies the agent, and Beside the replica on whose host it runs.
 	ID, Beside protocols.NodeID
 	// New returns a fresh node; it is called again at every restart.
 	New func() protocols.Node
@@ -146,7 +141,7 @@ type Workload struct {
 	App *App
 	// NewApplication returns the application at genesis.
 	NewApplication func() protocols.Application
-	// Genesis of the ledger; nil for other applications.
+	// Genesis is the ledger's genesis; nil for other applications.
 	Genesis *market.Genesis
 	// Outcomes names the kinds of useful work that the loads complete, in the order of protocols.Sample.Work.
 	Outcomes []string
@@ -164,8 +159,8 @@ type Workload struct {
 	// Collector wraps the protocol's client of Env.Collector; nil if there are no
 	// agents. That client gets no load.
 	Collector func(inner protocols.Client) protocols.Client
-	// Due returns a query that tells whether a ledger has caught up with a clock, which a load has to wait
-	// for; nil if the application keeps no time.
+	// Due returns a query that checks whether the ledger has caught up with a clock. A load must wait until it has. Due
+	// is nil if the application has no ledger time.
 	Due func(clock func() protocols.Time) []market.Question
 	// Questions returns the queries with which a process's load resumes on a previously used ledger. Send them through
 	// any client before starting the load. It is nil if the load can start from any state.

@@ -55,7 +55,7 @@ func TestEveryApplicationAssembles(t *testing.T) {
 	}
 }
 
-// Only a mix in which something of tier 2 weighs has the later rules: all others keep their genesis.
+// Only a mix with a positive tier 2 weight uses the newer rules. The genesis of all other mixes is unchanged.
 func TestRulesOfGenesis(t *testing.T) {
 	for app, want := range map[string]uint8{"market": 0, "w10": 0, "city": 4, "w6": 4, "w7": 4, "w9": 4} {
 		w, err := New(Spec{App: app, Kind: Closed, Keys: 10}, env())
@@ -64,7 +64,7 @@ func TestRulesOfGenesis(t *testing.T) {
 	}
 }
 
-func TestBadDescriptionsAreRefused(t *testing.T) {
+func TestNewRejectsInvalidSpecs(t *testing.T) {
 	poisson := arrival.Config{Kind: arrival.Poisson, Rate: arrival.PerSecond}
 	for want, s := range map[string]Spec{
 		`unknown workload "mikro"; did you mean "micro"?`: {App: "mikro", Kind: Closed},
@@ -104,7 +104,7 @@ func TestBadDescriptionsAreRefused(t *testing.T) {
 	}
 }
 
-// Parameters of the marketplace are options, by their names.
+// Marketplace parameters can be set by name as options.
 func TestParametersAreOptions(t *testing.T) {
 	for option, p := range map[string]market.Param{"param.slash_bps": market.SlashBps, "param.cascade": market.Cascade, "param.market_fee_bps": market.MarketFeeBps} {
 		w, err := New(Spec{App: "market", Kind: Closed, Keys: 10, Options: map[string]int64{option: 7}}, env())
@@ -125,17 +125,17 @@ func TestParametersAreOptions(t *testing.T) {
 	require.ErrorContains(t, err, "slash_bps")
 }
 
-// Users count through all processes, so that what they write is unique.
-func TestUsersCountThroughAllProcesses(t *testing.T) {
+// Users are numbered across all processes, so that the values they write are unique.
+func TestUsersAreNumberedAcrossProcesses(t *testing.T) {
 	e := env()
 	w := &Workload{Outstanding: 2}
 	require.Equal(t, 0, w.firstUser(&e, 0))
 	require.Equal(t, 6, w.firstUser(&e, 1))
 }
 
-func TestActiveClientsAreDealtOut(t *testing.T) {
+func TestActiveClientsAreDistributedRoundRobin(t *testing.T) {
 	for n, want := range map[int][]int{0: {0, 0, 0}, 1: {1, 0, 0}, 4: {2, 1, 1}, 6: {3, 1, 2}, 7: {4, 1, 2}, 9: {4, 1, 2}} {
-		require.Equal(t, want, deal(n, []int{4, 1, 2}), "%d", n)
+		require.Equal(t, want, distribute(n, []int{4, 1, 2}), "%d", n)
 	}
 }
 
@@ -146,19 +146,19 @@ func TestTraces(t *testing.T) {
 		return x
 	}
 	for want, s := range map[string]Spec{
-		"t.csv:2: micro has no class":                          {App: "micro", Trace: parse("t_ms,class\n1,get\n")},
-		"t.csv:2: size 1048576; behind a gateway":              {App: "micro", Trace: parse("t_ms,size\n1,1048576\n"), Gateways: gateway.Options{Count: 1, Batch: 1, Patience: 1}},
-		"t.csv:2: micro has no keys":                           {App: "micro", Trace: parse("t_ms,key\n1,1\n")},
-		"t.csv:3: key 5; there are 5: raise keys":              {App: "kv", Keys: 5, Trace: parse("t_ms,key\n1,4\n2,5\n")},
-		"t.csv:2: operation sizes of w11 are not configurable": {App: "w11", Keys: 5, Trace: parse("t_ms,size\n1,4\n")},
-		"its requests depend on earlier replies":               {App: "w3", Keys: 5, Trace: parse("t_ms,key\n1,1\n")},
-		"a trace defines the request times; remove arrivals":   {App: "micro", Trace: parse("t_ms\n1\n"), Arrivals: arrival.Config{Kind: arrival.Poisson, Rate: arrival.PerSecond}},
+		"t.csv:2: micro has no class":                           {App: "micro", Trace: parse("t_ms,class\n1,get\n")},
+		"t.csv:2: size 1048576; behind a gateway":               {App: "micro", Trace: parse("t_ms,size\n1,1048576\n"), Gateways: gateway.Options{Count: 1, Batch: 1, Patience: 1}},
+		"t.csv:2: micro has no keys":                            {App: "micro", Trace: parse("t_ms,key\n1,1\n")},
+		"t.csv:3: key 5 is out of range for 5 keys; raise keys": {App: "kv", Keys: 5, Trace: parse("t_ms,key\n1,4\n2,5\n")},
+		"t.csv:2: operation sizes of w11 are not configurable":  {App: "w11", Keys: 5, Trace: parse("t_ms,size\n1,4\n")},
+		"its requests depend on earlier replies":                {App: "w3", Keys: 5, Trace: parse("t_ms,key\n1,1\n")},
+		"a trace defines the request times; remove arrivals":    {App: "micro", Trace: parse("t_ms\n1\n"), Arrivals: arrival.Config{Kind: arrival.Poisson, Rate: arrival.PerSecond}},
 	} {
 		s.Kind = Open
 		require.ErrorContains(t, s.Check(), want)
 	}
 	s := Spec{App: "kv", Kind: Open, Keys: 5, Trace: parse("t_ms,client\n1,4\n2,\n3,5\n")}
-	require.ErrorContains(t, s.CheckFor([]int{3, 2}, 1), "t.csv:4: client 5; there are 5, numbered from 0")
+	require.ErrorContains(t, s.CheckFor([]int{3, 2}, 1), "t.csv:4: client 5 is out of range for 5 clients, numbered from 0")
 	s.Trace = parse("t_ms,client\n1,4\n2,\n3,\n4,\n5,\n6,0\n")
 	const ms = time.Millisecond
 	require.Equal(t, recordedTimes{ms, 3 * ms, 5 * ms}, s.splitTrace([]int{3, 2}, true)[1].times)

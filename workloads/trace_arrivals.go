@@ -12,11 +12,11 @@ import (
 	"github.com/edgebft/edgebft/workloads/replay"
 )
 
-// checkTimesOnly refuses a trace that prescribes more than the times and clients of a marketplace workload.
+// checkTimesOnly rejects a trace for a marketplace workload if it specifies more than times and clients.
 func (s *Spec) checkTimesOnly(a *App) error {
 	for i := range s.Trace.Events {
 		if e := &s.Trace.Events[i]; e.Class != "" || e.Key != replay.Left || e.Size != replay.Left {
-			return wrong("trace", "%w", s.Trace.Errorf(e, "%s takes only times from a trace, because its requests depend on "+
+			return fieldError("trace", "%w", s.Trace.Errorf(e, "%s takes only times from a trace, because its requests depend on "+
 				"earlier replies; remove or rename the columns class, key and size", a.Name))
 		}
 	}
@@ -41,8 +41,8 @@ type tracePart struct {
 	arrivals []load.Arrival
 }
 
-// splitTrace divides the trace, if any, among the client processes in one pass. Requests without a client go to the
-// clients in turn, or with timesOnly to the processes.
+// splitTrace divides the trace, if any, among the client processes in one pass. Requests without a client are assigned
+// round-robin to the clients, or to the processes if timesOnly is set.
 func (s *Spec) splitTrace(clients []int, timesOnly bool) []tracePart {
 	parts := make([]tracePart, len(clients))
 	if s.Trace == nil {
@@ -74,9 +74,9 @@ func (s *Spec) splitTrace(clients []int, timesOnly bool) []tracePart {
 	return parts
 }
 
-// sparseStep returns the mean time between the requests of a trace, in whole seconds, as the tick of a steady mix.
-// Its ledger time advances with the requests, so more frequent ticks change no outcome. The tick stays so short that
-// the busiest second, if it lasted, would fill at most half of the smallest horizon.
+// sparseStep returns the mean time between the requests of a trace, in whole seconds, as the tick of a steady mix. In
+// such a mix ledger time advances with the requests, so more frequent ticks change no outcome. The tick is capped so
+// that, at the rate of the busiest second, one tick fills at most half of the smallest horizon.
 func (d *derivation) sparseStep() time.Duration {
 	if d.Trace == nil || len(d.Trace.Events) == 0 {
 		return 0

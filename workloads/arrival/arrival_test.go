@@ -21,9 +21,8 @@ func build(t testing.TB, text string, rate Rate) Process {
 	return p
 }
 
-// until counts the arrivals before end and returns the dispersion index of the
-// counts per bin.
-func until(p Process, end, bin time.Duration) (n int, dispersion float64) {
+// countUntil counts the arrivals before end and returns the dispersion index of the counts per bin.
+func countUntil(p Process, end, bin time.Duration) (n int, dispersion float64) {
 	counts := make([]float64, end/bin)
 	for {
 		at, ok := p.Next()
@@ -41,13 +40,13 @@ func until(p Process, end, bin time.Duration) (n int, dispersion float64) {
 }
 
 func TestPoisson(t *testing.T) {
-	n, d := until(build(t, Poisson, 1000*PerSecond), 500*time.Second, 100*time.Millisecond)
+	n, d := countUntil(build(t, Poisson, 1000*PerSecond), 500*time.Second, 100*time.Millisecond)
 	require.InEpsilon(t, 500_000, n, 0.01)
 	require.InDelta(t, 1, d, 0.06)
 }
 
 func TestConstantDoesNotDrift(t *testing.T) {
-	p := build(t, Constant, 3*PerSecond) // a third of a second is no whole nanosecond
+	p := build(t, Constant, 3*PerSecond) // a third of a second is not a whole number of nanoseconds
 	for i := 1; i <= 3000; i++ {
 		at, ok := p.Next()
 		require.True(t, ok)
@@ -55,7 +54,7 @@ func TestConstantDoesNotDrift(t *testing.T) {
 	}
 }
 
-// A wave that follows a beta distribution (3, 4) is highest after two fifths of its time.
+// A Beta(3,4) wave peaks at two fifths of its duration.
 func TestStormPeak(t *testing.T) {
 	const n, bins = 1_000_000, 50
 	p := build(t, "beta:devices=1000000,over=10s", 0)
@@ -78,7 +77,7 @@ func TestStormPeak(t *testing.T) {
 		}
 	}
 	require.InDelta(t, 0.4, (float64(peak)+0.5)/bins, 0.04)
-	// The two bins around 0.4 T, as arrivals per second against 2.0736 N/T.
+	// Compare the arrival rate in the two bins around 0.4 T with the expected 2.0736 N/T.
 	rate := float64(count[19]+count[20]) / (2 * 10.0 / bins)
 	require.InEpsilon(t, 2.0736*n/10, rate, 0.05)
 }
@@ -88,15 +87,15 @@ func TestMMPPMean(t *testing.T) {
 	mean := PerSecond.times(310, 120)
 	c, err := Parse(MMPP, mean)
 	require.NoError(t, err)
-	c.fill()
+	c.setDefaults()
 	require.InEpsilon(t, float64(PerSecond), float64(c.quietRate()), 1e-5)
 	const cycles = 10_000
-	n, d := until(build(t, MMPP, mean), cycles*120*time.Second, 10*time.Second)
+	n, d := countUntil(build(t, MMPP, mean), cycles*120*time.Second, 10*time.Second)
 	require.InEpsilon(t, 2.5833*cycles*120, n, 0.03)
 	require.Greater(t, d, 5.0, "index of dispersion")
 }
 
-func TestMMPPStatesKeepStillWhenTheRateChanges(t *testing.T) {
+func TestMMPPStatesAreIndependentOfRate(t *testing.T) {
 	times := func(rate Rate) []time.Duration {
 		ch := newChain(rand.NewPCG(1, 2), rate, 20*rate, time.Second, time.Second)
 		var out []time.Duration
@@ -126,7 +125,8 @@ func TestDiurnal(t *testing.T) {
 	require.InEpsilon(t, 4_000, count[26], 0.08, "06:30, the opposite")
 }
 
-// Seven tenths come around 08:45 and the rest around 17:30, every day; 68 % of each within 50 minutes.
+// Every day, 70 % of the arrivals are around 08:45 and the rest around 17:30. 68 % of each group are within 50 minutes
+// of its peak.
 func TestWorkday(t *testing.T) {
 	p := build(t, Workday, PerSecond)
 	var all, morning, evening float64
@@ -215,7 +215,7 @@ func TestSharesAddUp(t *testing.T) {
 	}
 }
 
-// All parts of a process with equal gaps give the arrivals of the whole.
+// Together, the parts of a process with constant gaps yield exactly the arrivals of the whole process.
 func TestEqualGapsAreShared(t *testing.T) {
 	for _, text := range []string{"constant", "piecewise:0s=3/s,2s=0/s,4s=7/s,gaps=constant"} {
 		rate := 7 * PerSecond
@@ -242,9 +242,8 @@ func TestEqualGapsAreShared(t *testing.T) {
 	}
 }
 
-// The bursts of all parts over one background coincide: together they are as
-// dispersed as the whole.
-func TestBurstsOfOneBackground(t *testing.T) {
+// The bursts of parts that share a Background coincide, so their sum is as dispersed as the whole process.
+func TestSharedBackgroundAlignsBursts(t *testing.T) {
 	const n, end, bin = 4, 4000 * time.Second, 10 * time.Second
 	dispersion := func(background uint64) float64 {
 		c, err := Parse(MMPP, 40*PerSecond)
@@ -270,7 +269,7 @@ func TestBurstsOfOneBackground(t *testing.T) {
 	require.Greater(t, together, 2*alone)
 }
 
-// What is written is what is played, also where it is 0.
+// An explicit zero is either used or rejected, but never replaced by a default.
 func TestExplicitZeros(t *testing.T) {
 	for text, want := range map[string]string{
 		"diurnal:amplitude=0": "write poisson",
@@ -303,7 +302,7 @@ func TestExplicitZeros(t *testing.T) {
 	}
 }
 
-// The shares of the most popular key, the first ten and the first hundredth follow from the sum of k^-theta.
+// The shares of the top key, the top ten keys and the top 1 % of keys follow from the sum of k^-theta.
 func TestZipfShares(t *testing.T) {
 	for _, c := range []struct {
 		n                 int
@@ -388,7 +387,7 @@ func TestZipfParts(t *testing.T) {
 	}
 }
 
-func TestZipfMapsMonotonously(t *testing.T) {
+func TestZipfKeyIsMonotonic(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		n := rapid.IntRange(1, 3000).Draw(t, "n")
 		z, err := NewZipf(n, Milli(rapid.IntRange(0, 2000).Draw(t, "theta")))
@@ -401,7 +400,7 @@ func TestZipfMapsMonotonously(t *testing.T) {
 		require.LessOrEqual(t, i, j)
 		require.GreaterOrEqual(t, i, 0)
 		require.Less(t, j, n)
-		if z.cum != nil { // the guide finds what a plain search finds
+		if z.cum != nil { // the guide table agrees with a plain search
 			v := below(a, z.cum[n-1])
 			require.Greater(t, z.cum[i], v)
 			require.True(t, i == 0 || z.cum[i-1] <= v)
@@ -409,7 +408,7 @@ func TestZipfMapsMonotonously(t *testing.T) {
 	})
 }
 
-// The share of bids that come in the last minutes and seconds of an auction.
+// The shares of bids in the last minutes and seconds of an auction follow the power law.
 func TestSnipingShares(t *testing.T) {
 	const week, minute = 7 * 24 * time.Hour, time.Minute
 	for _, c := range []struct {

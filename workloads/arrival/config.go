@@ -25,7 +25,7 @@ const (
 	Uniform   = "uniform"
 	Aligned   = "aligned"
 	Workday   = "workday"
-	// Timetable leaves the times to a workload that has a process for each of its parts. New refuses it.
+	// Timetable delegates the times to a workload that has an arrival process for each of its parts. New rejects it.
 	Timetable = "timetable"
 )
 
@@ -37,7 +37,7 @@ const (
 )
 
 // Config describes an arrival process. Fields that the kind does not use must be
-// zero; the zero value of a field that it uses stands for the default given.
+// zero; the zero value of a field that it uses selects the documented default.
 //
 // The text form is the kind, optionally followed by a colon and its options,
 // separated by commas: "poisson", "mmpp:ratio=20,quiet=110s,burst=10s",
@@ -45,41 +45,40 @@ const (
 // is not part of it, except for piecewise.
 type Config struct {
 	Kind string
-	// Rate is the mean rate of poisson, constant, mmpp, diurnal, workday and timetable. For beta,
-	// uniform and aligned it stands in for Devices: rate times Over (or times
-	// Period) of them.
+	// Rate is the mean rate of poisson, constant, mmpp, diurnal, workday and timetable. For beta, uniform and aligned it
+	// determines the default of Devices: Rate times Over (or Every, if set), or Rate times Period.
 	Rate Rate
-	// Ratio of the burst to the quiet rate of an mmpp, 1..1000, default 20; Quiet
-	// and Burst are the mean sojourns, default 110 s and 10 s.
+	// Ratio is an mmpp's burst rate divided by its quiet rate, 1..1000, default 20. Quiet and Burst are the mean
+	// durations of the two states, default 110 s and 10 s.
 	Ratio        int
 	Quiet, Burst time.Duration
-	// Amplitude of a diurnal rate, at most 1, default 0.6; Peak is the time of
-	// day of its maximum, default 18 h 30 min (midnight is 24h); Day its period, default 24 h, to
-	// be shortened when time is compressed (Peak then scales by default). Workday and timetable have a Day, too.
+	// Amplitude is the relative amplitude of a diurnal rate, at most 1, default 0.6. Peak is the time of day of its
+	// maximum, default 18 h 30 min (midnight is 24h). Day is its period, default 24 h; shorten it to compress time, which
+	// also scales the default Peak. Day also applies to workday and timetable.
 	Amplitude Milli
 	Peak, Day time.Duration
-	// Steps of a piecewise rate, ascending from 0.
+	// Steps defines a piecewise rate. Their times ascend from 0.
 	Steps []Step
-	// Gaps of a piecewise rate: poisson (default) or constant.
+	// Gaps is the distribution of inter-arrival times for piecewise: poisson (default) or constant.
 	Gaps string
-	// Devices that beta, uniform and aligned draw a time for, 1..MaxDevices.
+	// Devices is the number of arrivals per wave of beta, uniform and aligned, 1..MaxDevices.
 	Devices int
 	// Over is the width of a beta or uniform wave, default 10 s.
 	Over time.Duration
-	// Every repeats the wave; 0 means that there is one. At least Over.
+	// Every is the interval at which the wave repeats, at least Over; 0 means a single wave.
 	Every time.Duration
-	// Period of the clock edges of aligned, default 900 s, and Jitter after the
-	// edge, at most the period, default 60 s or the period if that is shorter.
-	// NoJitter makes all devices fire at the edge.
+	// Period is the interval between the clock edges of aligned, default 900 s. Jitter is the maximum delay after an
+	// edge, at most Period; its default is the shorter of 60 s and Period. NoJitter makes all devices fire at the edge.
 	Period, Jitter time.Duration
 	NoJitter       bool
-	// Start of the first wave or edge.
+	// Start is the time of the first wave or edge.
 	Start time.Duration
-	// Background, if not 0, seeds the states of an mmpp instead of the seeds of New: the devices of all
-	// processes with one background burst together.
+	// Background, if not 0, seeds the state chain of an mmpp instead of the seeds passed to New. All processes with the
+	// same Background burst together.
 	Background uint64
 
-	// part of parts is what Share left of a process of equal gaps; parts 0 is all.
+	// Share sets part and parts for a process with constant gaps, which then yields one of every parts arrivals, at
+	// offset part. If parts is 0, it yields all arrivals.
 	part, parts int
 }
 
@@ -140,9 +139,9 @@ func Parse(text string, rate Rate) (Config, error) {
 			return Config{}, fmt.Errorf("arrivals %q: %w", text, err)
 		}
 	}
-	if seen["peak"] && c.Peak == 0 { // midnight, which is the end of the day too
+	if seen["peak"] && c.Peak == 0 { // midnight is stored as the end of the day
 		full := c
-		full.fill()
+		full.setDefaults()
 		c.Peak = full.Day
 	}
 	return c, c.Check()
@@ -178,7 +177,7 @@ func (c *Config) set(key, value string, allowed []string) (err error) {
 		case key == "jitter":
 			c.NoJitter = true
 		case key != "peak" && key != "every" && key != "start":
-			err = fmt.Errorf("it is %s; it must be longer, or be left out", value)
+			err = fmt.Errorf("it is %s; it must be positive or omitted", value)
 		}
 	}
 	if err != nil {
@@ -203,8 +202,8 @@ func parseDuration(s string) (time.Duration, error) {
 	return d, nil
 }
 
-// fill puts the defaults in.
-func (c *Config) fill() {
+// setDefaults replaces zero values with the defaults for the kind.
+func (c *Config) setDefaults() {
 	switch c.Kind {
 	case MMPP:
 		setDefault(&c.Ratio, 20)
@@ -237,7 +236,7 @@ func setDefault[T comparable](v *T, def T) {
 	}
 }
 
-// Check returns an error if the configuration is wrong.
+// Check returns an error if the configuration is invalid.
 func (c Config) Check() error {
 	if _, ok := optionsOf[c.Kind]; !ok {
 		return fmt.Errorf("unknown arrival process %q%s", c.Kind, protocols.Suggest(c.Kind, kinds))
@@ -245,9 +244,9 @@ func (c Config) Check() error {
 	if f := c.unused(); f != "" {
 		return fmt.Errorf("arrivals %s: %s is not used by this process; it must be left out", c.Kind, f)
 	}
-	c.fill()
-	bad := func(name string, got, least, most any) error {
-		return fmt.Errorf("arrivals %s: %s is %v; allowed is %v to %v", c.Kind, name, got, least, most)
+	c.setDefaults()
+	bad := func(name string, got, low, high any) error {
+		return fmt.Errorf("arrivals %s: %s is %v; allowed is %v to %v", c.Kind, name, got, low, high)
 	}
 	if c.Rate > MaxRate {
 		return bad("rate", c.Rate, Rate(0), MaxRate)
@@ -330,7 +329,7 @@ func (c *Config) checkSteps() error {
 	if c.Steps[0].At != 0 {
 		return fmt.Errorf("arrivals piecewise: the first step is at %v; it must be at 0s", c.Steps[0].At)
 	}
-	some := false
+	anyPositive := false
 	for i, s := range c.Steps {
 		if i > 0 && s.At <= c.Steps[i-1].At || s.At > MaxDuration {
 			return fmt.Errorf("arrivals piecewise: step at %v; steps must ascend and stay below %v", s.At, MaxDuration)
@@ -338,15 +337,15 @@ func (c *Config) checkSteps() error {
 		if s.Rate > MaxRate {
 			return fmt.Errorf("arrivals piecewise: rate %v; allowed is 0/s to %v", s.Rate, MaxRate)
 		}
-		some = some || s.Rate > 0
+		anyPositive = anyPositive || s.Rate > 0
 	}
-	if !some {
-		return fmt.Errorf("arrivals piecewise: every rate is 0; give one that is not")
+	if !anyPositive {
+		return fmt.Errorf("arrivals piecewise: every rate is 0; at least one must be positive")
 	}
 	return nil
 }
 
-// unused names a field that is set but has no meaning for the kind.
+// unused returns the name of a field that is set but does not apply to the kind, or "".
 func (c *Config) unused() string {
 	set := map[string]bool{
 		"ratio": c.Ratio != 0, "quiet": c.Quiet != 0, "burst": c.Burst != 0, "amplitude": c.Amplitude != 0,
@@ -367,14 +366,13 @@ func (c *Config) unused() string {
 	return ""
 }
 
-// maxParts bounds the parts that equal gaps can be shared among exactly: so many
-// units of work fit in 64 bits.
+// maxParts is the maximum number of parts into which a process with constant gaps can be split exactly. This many units
+// of work still fit in 64 bits.
 const maxParts = 16_384
 
-// Share returns part i of n of the process: n processes that each play their part
-// have the same mean together. Their storms and edges coincide, and so do the bursts
-// of mmpp if they have one Background. Of equal gaps part i gets every n-th arrival,
-// so that all of them together are equally far apart (up to 16,384 parts).
+// Share returns part i of n of the process. Together, the n parts have the original mean rate. Their storms and edges
+// coincide, and so do mmpp bursts if the parts share a Background. With constant gaps, part i gets every n-th arrival,
+// so that the combined arrivals stay evenly spaced (for up to 16,384 parts).
 func (c Config) Share(i, n int) Config {
 	if i < 0 || n <= 1 || i >= n {
 		return c
@@ -390,7 +388,7 @@ func (c Config) Share(i, n int) Config {
 		}
 		return part
 	}
-	c.fill()
+	c.setDefaults()
 	switch c.Kind {
 	case Beta, Uniform, Aligned:
 		all := c.Devices
@@ -418,13 +416,12 @@ func (c *Config) quietRate() Rate {
 	return c.Rate.times(q+b, q+uint64(c.Ratio)*b)
 }
 
-// New returns the process. The two seeds name its random streams; see
-// protocols.LoadEnv.Stream.
+// New returns the process. The two seeds select its random streams; see protocols.LoadEnv.Stream.
 func New(c Config, seed1, seed2 uint64) (Process, error) {
 	if err := c.Check(); err != nil {
 		return nil, err
 	}
-	c.fill()
+	c.setDefaults()
 	r := rand.NewPCG(seed1, seed2)
 	switch c.Kind {
 	case Poisson:
@@ -433,7 +430,7 @@ func New(c Config, seed1, seed2 uint64) (Process, error) {
 		return newModulated(&steady{rate: c.Rate}, c.constantGap()), nil
 	case MMPP:
 		quiet := c.quietRate()
-		const mmpp = 0x6d6d7070 // the states have a stream of their own: they keep still when the rate changes
+		const mmpp = 0x6d6d7070 // the states use a separate stream, so that changing the rate does not move the bursts
 		states := rand.NewPCG(seed1, seed2^mmpp)
 		if c.Background != 0 {
 			states = rand.NewPCG(c.Background, mmpp)

@@ -104,7 +104,7 @@ func FuzzParse(f *testing.F) {
 		if err != nil {
 			return
 		}
-		if c.fill(); c.Devices > 1000 || c.Kind == Timetable { // which is no process
+		if c.setDefaults(); c.Devices > 1000 || c.Kind == Timetable { // New rejects a timetable
 			return
 		}
 		p, err := New(c, 1, 2)

@@ -13,7 +13,7 @@
 //     chain (Config.Background) is the same process at the sum of their rates;
 //   - diurnal: a Poisson process whose rate follows a cosine over the day, in
 //     96 steps;
-//   - workday: the same with two bell curves, as cars come to chargers: seven tenths
+//   - workday: the same with two Gaussian peaks, modelling cars that arrive at chargers: 70 %
 //     around 08:45, the rest around 17:30;
 //   - piecewise: a rate that changes at given times;
 //   - beta: a synchronised storm, N arrivals at Beta(3,4) times (3GPP TR 37.868

@@ -63,8 +63,7 @@ func log2(x uint64) uint64 {
 	return l
 }
 
-// The draws need a logarithm each, so they interpolate in a table; the error is
-// below 1.1e-8 in absolute terms.
+// Each random draw needs a logarithm, so draws interpolate in a table. The absolute error is below 1.1e-8.
 const tableBits = 12
 
 var logTable = makeLogTable()

@@ -34,8 +34,8 @@ func TestExp2(t *testing.T) {
 	})
 }
 
-// The table is what the draws use: its error is the one the package promises.
-func TestTableErrorIsBelowThePromise(t *testing.T) {
+// Random draws use the table, so its error must be within the documented bound.
+func TestLogTableErrorIsWithinBound(t *testing.T) {
 	r := rand.NewPCG(1, 2)
 	worst := 0.0
 	for range 200_000 {

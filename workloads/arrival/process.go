@@ -18,14 +18,13 @@ type Process interface {
 // forever is later than any run.
 const forever = time.Duration(1<<63 - 1)
 
-// segments yields stretches of constant rate: each lasts until the given time.
+// segments yields intervals of constant rate, each with its end time.
 type segments interface {
 	next() (until time.Duration, rate Rate, ok bool)
 }
 
-// modulated is a process with unit-rate gaps in operational time (the integral
-// of the rate). What a rounded-up gap overshoots is credited to the next, so that
-// no rate drifts.
+// modulated is a process with unit-rate gaps in operational time (the integral of the rate, called work here). The
+// excess from rounding a gap up is credited to the next gap, so that the rate does not drift.
 type modulated struct {
 	gap        func() uint64 // work until the next arrival
 	seg        segments
@@ -70,12 +69,13 @@ func (m *modulated) Next() (time.Duration, bool) {
 	}
 }
 
-// exponential gives gaps with mean one unit of work.
+// exponential returns a source of exponentially distributed gaps whose mean is one unit of work.
 func exponential(r *rand.PCG) func() uint64 {
 	return func() uint64 { return scaleLog(negLog2(r.Uint64()), unit) }
 }
 
-// constantGap gives equal gaps, of one unit of work, or those of one part.
+// constantGap returns a source of constant gaps of one unit of work. After Share, it yields the gaps between this
+// part's arrivals.
 func (c *Config) constantGap() func() uint64 {
 	gap := uint64(max(c.parts, 1)) * unit
 	next := uint64(c.part+1) * unit
@@ -98,7 +98,7 @@ func scaleLog(e, mean uint64) uint64 {
 	return max(1, min(hi<<(64-logBits)|lo>>logBits, 1<<62))
 }
 
-// steady is one rate forever.
+// steady is a single, endless segment.
 type steady struct {
 	rate Rate
 	done bool
@@ -112,13 +112,13 @@ func (s *steady) next() (time.Duration, Rate, bool) {
 	return forever, s.rate, true
 }
 
-// Step is a rate from a time on.
+// Step sets the rate from time At onwards.
 type Step struct {
 	At   time.Duration
 	Rate Rate
 }
 
-// steps follows a list; the last rate lasts forever.
+// steps yields the segments of a piecewise rate. The last rate lasts forever.
 type steps struct {
 	list []Step
 	i    int
@@ -147,7 +147,7 @@ type chain struct {
 
 func newChain(r *rand.PCG, quiet, burst Rate, quietMean, burstMean time.Duration) *chain {
 	c := &chain{r: r, rate: [2]Rate{quiet, burst}, mean: [2]time.Duration{quietMean, burstMean}, state: 1}
-	// next flips before it draws: this makes the first state stationary.
+	// Draw the first state from the stationary distribution. It is stored inverted, because next flips it first.
 	if below(r.Uint64(), uint64(quietMean+burstMean)) >= uint64(quietMean) {
 		c.state = 0
 	}
@@ -214,8 +214,8 @@ func (d *diurnal) next() (time.Duration, Rate, bool) {
 	return at + d.day/daySteps, d.rate.times(uint64(scale), 1000<<30), true
 }
 
-// workday follows the cars that come to chargers at places of work: two bell curves with a deviation of
-// 50 minutes, seven tenths of all around 08:45 and the rest around 17:30.
+// workday models the arrival of cars at workplace chargers as two Gaussian peaks with a standard deviation of 50
+// minutes: 70 % around 08:45 and the rest around 17:30.
 type workday struct {
 	rates [daySteps]Rate
 	step  time.Duration
@@ -279,13 +279,12 @@ func (w *waves) Next() (time.Duration, bool) {
 	return w.buf[w.i-1], true
 }
 
-// uniformDraw gives times in [0, over).
+// uniformDraw returns a source of uniform times in [0, over).
 func uniformDraw(r *rand.PCG, over time.Duration) func() time.Duration {
 	return func() time.Duration { return time.Duration(below(r.Uint64(), uint64(over))) }
 }
 
-// betaDraw gives Beta(3,4) times over [0, over): the third smallest of six
-// uniform variables.
+// betaDraw returns a source of Beta(3,4) times in [0, over). Each is the third smallest of six uniform variables.
 func betaDraw(r *rand.PCG, over time.Duration) func() time.Duration {
 	return func() time.Duration {
 		var u [6]uint64

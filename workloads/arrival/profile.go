@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// Seeded returns the configuration with which a run of that seed generates its load: all client processes of an mmpp
-// burst together.
+// Seeded returns the configuration that a run with this seed uses. For an mmpp, it makes all client processes burst
+// together.
 func Seeded(c Config, seed uint64) Config {
 	if c.Kind == MMPP && c.Background == 0 {
 		c.Background = seed*2 + 1
@@ -19,11 +19,11 @@ func Seeded(c Config, seed uint64) Config {
 
 // WithDefaults returns the configuration with the defaults of its kind in place of zero values.
 func WithDefaults(c Config) Config {
-	c.fill()
+	c.setDefaults()
 	return c
 }
 
-// Bursts yields the start and end of each burst of a valid, [Seeded] mmpp, without end.
+// Bursts yields the start and end of each burst of a valid, [Seeded] mmpp. The sequence is infinite.
 func Bursts(c Config) iter.Seq2[time.Duration, time.Duration] {
 	return func(yield func(from, to time.Duration) bool) {
 		p, _ := New(c, 0, 0)
@@ -37,7 +37,7 @@ func Bursts(c Config) iter.Seq2[time.Duration, time.Duration] {
 // Expected returns bounds on the mean number of arrivals in [from, to) of a [Seeded] process, given its bursts. The
 // bounds differ if the interval cuts a wave. ok is false for a configuration that [New] rejects.
 func Expected(c Config, from, to time.Duration) (low, high int64, ok bool) {
-	c.fill()
+	c.setDefaults()
 	switch p, _ := New(c, 0, 0); p := p.(type) {
 	case *modulated:
 		var work, part big.Int // exact, because a segment may have far less than one arrival

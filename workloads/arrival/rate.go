@@ -62,8 +62,8 @@ func ParseRate(s string) (Rate, error) {
 	return Rate(v), nil
 }
 
-// parseDecimal reads a non-negative decimal number and returns it times mul,
-// exactly or not at all, except that digits beyond mul's resolution are errors.
+// parseDecimal parses a non-negative decimal number and returns its exact product with mul. It never rounds: non-zero
+// digits beyond mul's resolution are an error.
 func parseDecimal(s string, mul uint64) (uint64, error) {
 	whole, frac, dot := strings.Cut(s, ".")
 	if whole == "" || dot && frac == "" {
@@ -125,7 +125,7 @@ func (r Rate) times(num, den uint64) Rate {
 	return min(Rate(q), MaxRate)
 }
 
-// over returns how many operations the rate gives in d, rounded to the nearest.
+// over returns the number of operations in d at this rate, rounded to the nearest integer.
 func (r Rate) over(d time.Duration) uint64 {
 	hi, lo := bits.Mul64(uint64(r), uint64(d))
 	lo, carry := bits.Add64(lo, unit/2, 0)

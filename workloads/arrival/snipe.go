@@ -8,9 +8,8 @@ import (
 	"time"
 )
 
-// Sniper draws how long before the close of its auction a bid is sent: within the
-// last t of an auction of length L lies the share (t/L)^alpha of all bids. Small
-// alpha means late bids (the power law of Roth and Ockenfels).
+// Sniper draws how long before the close of an auction a bid is sent. In an auction of length L, a fraction (t/L)^alpha
+// of all bids is sent within t of the close. A small alpha means late bids (the power law of Roth and Ockenfels).
 type Sniper struct{ alpha Milli }
 
 // NewSniper returns the power law with this exponent, 0.05 to 1 (uniform).

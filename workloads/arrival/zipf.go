@@ -14,7 +14,7 @@ const (
 	MaxTheta = Milli(2000)
 )
 
-// zipfBits is the weight of the hottest key; MaxKeys of them still fit.
+// zipfBits is the base-2 logarithm of the hottest key's weight. The sum of MaxKeys such weights fits in 64 bits.
 const zipfBits = 43
 
 // Zipf draws keys 0..n-1, key i with probability proportional to 1/(i+1)^theta.
@@ -89,7 +89,7 @@ func (z *Zipf) Key(x uint64) int {
 	v := below(x, z.cum[len(z.cum)-1])
 	i := int(z.guide[x>>z.shift])
 	for n := 0; z.cum[i] <= v; i++ {
-		if n++; n == 16 { // a crowded range: finish by bisection
+		if n++; n == 16 { // many keys in this range: finish with a binary search
 			rest := z.cum[i:]
 			return i + sort.Search(len(rest), func(j int) bool { return rest[j] > v })
 		}

@@ -7,36 +7,35 @@ package commute
 
 import "math/bits"
 
-// Mode is the way in which an operation touches a key.
+// Mode is the access mode of an operation on a key.
 type Mode uint8
 
-// Modes. Any two operations conflict on a key, except both in mode Read, or both in mode
-// Add.
+// Access modes. Two operations conflict on a key unless both use Read or both use Add.
 const (
-	// Exclusive: what it does there depends on the order, whatever the others do.
+	// Exclusive means that the effect depends on the order, regardless of the other operations' modes.
 	Exclusive Mode = iota
-	// Read: it depends on what is there, and leaves it as it is.
+	// Read means that the operation depends on the value but does not change it.
 	Read
-	// Add: it adds something of its own, and does not depend on what others add.
+	// Add means that the operation adds to the value, independently of other additions.
 	Add
-	// Modes counts them.
+	// Modes is the number of modes.
 	Modes
 )
 
-// Touch is one key that an operation touches. An operation has each key once.
+// Touch is an operation's access to one key. An operation lists each key at most once.
 type Touch struct {
 	Key  uint64
 	Mode Mode
 }
 
-// Func appends what an operation touches; one that cannot be decoded touches nothing.
+// Func appends an operation's key accesses to dst. A malformed operation accesses no keys.
 type Func func(dst []Touch, op []byte) []Touch
 
 // Nothing is the Func of operations without effect.
 func Nothing(dst []Touch, _ []byte) []Touch { return dst }
 
-// Key is the key of an object: space tells apart objects of different kinds with one id.
-// Two objects have one key with a probability of 2^-64.
+// Key returns the key of an object. space distinguishes objects of different kinds that have the same ID. Two objects
+// collide with a probability of 2^-64.
 func Key(space uint8, id []byte) uint64 {
 	h := uint64(space)<<56 ^ uint64(len(id)) ^ 0x9e3779b97f4a7c15
 	for len(id) > 0 {

@@ -22,21 +22,20 @@ const (
 	MaxWait  = time.Hour
 )
 
-// Options are the settings of a user; the zero value is no gateways.
+// Options holds the user-configurable settings. The zero value disables gateways.
 type Options struct {
-	// Count of gateways, 0..MaxCount.
+	// Count is the number of gateways, 0..MaxCount.
 	Count int
-	// Anchored gateways write a Merkle root of readings to the ledger, others the
-	// transactions themselves.
+	// Anchored makes gateways write a Merkle root of readings to the ledger instead of the transactions themselves.
 	Anchored bool
-	// Batch is how many transactions go into one request at most, 1..MaxBatch. Delay is how
-	// long the first of them waits for others, 0..MaxWait.
+	// Batch is the maximum number of transactions per request, 1..MaxBatch. Delay is how long the first transaction waits
+	// for the batch to fill, 0..MaxWait.
 	Batch int
 	Delay time.Duration
-	// Patience is how long a device waits for a gateway before it asks another one, above 0
-	// and up to MaxWait. It doubles with every silent gateway, up to 16 times that.
+	// Patience is the timeout after which a device fails over to another gateway; it must be positive and at most
+	// MaxWait. It doubles with each unresponsive gateway, up to 16 times its initial value.
 	Patience time.Duration
-	// CheckPPM is the number of answers in a million that a device has confirmed by another gateway.
+	// CheckPPM is the share of replies, in parts per million, that a device cross-checks with another gateway.
 	CheckPPM int
 	// Edge is the protocol's option "edge": gateways pack their requests, and keep several in flight.
 	Edge bool
@@ -79,19 +78,19 @@ func (o *Options) Check() error {
 	return nil
 }
 
-// Config is common to devices, gateways and ledger.
+// Config is the configuration shared by the devices, the gateways and the ledger.
 type Config struct {
 	Options
-	// Devices are the clients from protocols.FirstClient on.
+	// Devices is the number of devices. Their client IDs start at protocols.FirstClient.
 	Devices int
-	// Chain is bound into signatures, which Scheme makes and checks.
+	// Chain is the chain ID that signatures cover. Scheme creates and verifies the signatures.
 	Chain  uint64
 	Scheme protocols.AppScheme
-	// Signed says that operations carry signatures of their own, by which the application distinguishes them.
-	// Then devices do not sign them again.
+	// Signed is true if operations carry their own signatures, by which the application identifies them. Devices then do
+	// not sign them again.
 	Signed bool
-	// Collector says that the client after the last device, which advances ledger time, also sends its operations
-	// through the gateways.
+	// Collector is true if the client that advances ledger time also sends its operations through the gateways. Its ID
+	// follows the last device's.
 	Collector bool
 
 	gateways protocols.Group
@@ -99,29 +98,30 @@ type Config struct {
 	stats    *Stats
 }
 
-// Stats are sums over all devices and gateways of a run.
+// Stats holds totals over all devices and gateways of a run.
 type Stats struct {
-	// Requests of gateways to the ledger, their Bytes, and the Transactions or readings in them.
+	// Requests counts the gateways' requests to the ledger, Bytes their size, and Transactions the transactions or
+	// readings in them.
 	Requests, Bytes, Transactions uint64
-	// Silent counts how often a device gave up waiting for a gateway, Checks the answers that it had
-	// confirmed, and Liars how often a device found out that a gateway lied.
+	// Silent counts how often a device timed out waiting for a gateway, Checks the cross-checked replies, and Liars how
+	// often a device detected a false reply.
 	Silent, Checks, Liars uint64
 }
 
-// Add adds other counters.
+// Add adds the counters of o to s.
 func (s *Stats) Add(o Stats) {
 	s.Requests, s.Bytes, s.Transactions = s.Requests+o.Requests, s.Bytes+o.Bytes, s.Transactions+o.Transactions
 	s.Silent, s.Checks, s.Liars = s.Silent+o.Silent, s.Checks+o.Checks, s.Liars+o.Liars
 }
 
-// Report enters them among the counters of a result.
+// Report stores the statistics in a result's counter map.
 func (s Stats) Report(all map[string]uint64) {
 	all["gateway_requests"], all["gateway_transactions"] = s.Requests, s.Transactions
 	all["gateway_silent"], all["gateway_checks"], all["gateway_lies"] = s.Silent, s.Checks, s.Liars
 }
 
-// New completes a configuration. The devices and gateways that share one run on one goroutine, and so does whoever
-// calls Stats; ledgers may run on any.
+// New validates and initializes a configuration. All devices and gateways that share it, and callers of Stats, must run
+// on one goroutine. Ledgers may run on any goroutine.
 func New(c Config) (*Config, error) {
 	if err := c.Check(); err != nil {
 		return nil, err
@@ -136,7 +136,7 @@ func New(c Config) (*Config, error) {
 	return &c, nil
 }
 
-// senders is the number of clients that ask gateways.
+// senders returns the number of clients that send through gateways.
 func (c *Config) senders() int {
 	if c.Collector {
 		return c.Devices + 1
@@ -144,7 +144,7 @@ func (c *Config) senders() int {
 	return c.Devices
 }
 
-// Fork returns the same configuration with counters of its own, for the nodes of another goroutine.
+// Fork returns a copy of the configuration with separate counters, for the nodes of another goroutine.
 func (c *Config) Fork() *Config {
 	x := *c
 	x.stats = new(Stats)
@@ -157,60 +157,60 @@ func (c *Config) AddStats(s Stats) { c.stats.Add(s) }
 // Stats returns the counters so far.
 func (c *Config) Stats() Stats { return *c.stats }
 
-// Gateways returns their ids.
+// Gateways returns the gateways' IDs.
 func (c *Config) Gateways() protocols.Group { return c.gateways }
 
-// seed returns the seed of the key that a device or gateway signs entries with. It is public: experiments play
-// all of them.
-func (c *Config) seed(k kind, who uint32) [32]byte {
+// seed returns the seed of the key with which a device or gateway signs entries. The seed is not secret, because an
+// experiment runs all devices and gateways itself.
+func (c *Config) seed(k kind, signer uint32) [32]byte {
 	b := append([]byte(magic), byte(k))
 	b = binary.BigEndian.AppendUint64(b, c.Chain)
-	return sha256.Sum256(binary.BigEndian.AppendUint32(b, who))
+	return sha256.Sum256(binary.BigEndian.AppendUint32(b, signer))
 }
 
-// key returns the public key.
-func (c *Config) key(k kind, who uint32) [32]byte {
-	at := uint64(k)<<32 | uint64(who)
+// key returns the public key of a device or gateway.
+func (c *Config) key(k kind, signer uint32) [32]byte {
+	at := uint64(k)<<32 | uint64(signer)
 	if key, ok := c.keys.Load(at); ok {
 		return key.([32]byte)
 	}
-	key := c.Scheme.Public(c.seed(k, who))
+	key := c.Scheme.Public(c.seed(k, signer))
 	c.keys.Store(at, key)
 	return key
 }
 
-// sign signs an entry and charges for it.
+// sign signs an entry and charges the cost of signing.
 func (c *Config) sign(a protocols.Auth, e *entry) {
 	a.Charge(protocols.OpSign, 0)
-	sig := c.Scheme.Sign(c.seed(e.kind, e.who), e.signed(c.Chain))
+	sig := c.Scheme.Sign(c.seed(e.kind, e.owner), e.signedBytes(c.Chain))
 	e.signature = sig[:]
 }
 
-// authentic returns the check of an entry's signature. due is false if it needs none, ok is false if it cannot
-// be right.
-func (c *Config) authentic(e *entry) (check protocols.SigCheck, due, ok bool) {
+// signatureCheck returns the signature check for an entry. needed is false if the entry requires no check, and ok is
+// false if the entry is invalid regardless of the check.
+func (c *Config) signatureCheck(e *entry) (check protocols.SigCheck, needed, ok bool) {
 	if e.number == 0 {
 		return check, false, false
 	}
 	switch e.kind {
 	case transaction:
-		if e.who >= uint32(c.senders()) {
+		if e.owner >= uint32(c.senders()) {
 			return check, false, false
 		}
 		if c.Signed {
 			return check, false, len(e.signature) == 0
 		}
 	case anchor:
-		if e.who >= uint32(c.Count) || len(e.body) != anchorSize {
+		if e.owner >= uint32(c.Count) || len(e.body) != anchorSize {
 			return check, false, false
 		}
 	case lookup:
-		return check, false, e.who < uint32(c.Count) && len(e.body) == 0 && len(e.signature) == 0
+		return check, false, e.owner < uint32(c.Count) && len(e.body) == 0 && len(e.signature) == 0
 	default:
 		return check, false, false
 	}
 	if len(e.signature) == 0 {
 		return check, false, false
 	}
-	return protocols.SigCheck{Key: c.key(e.kind, e.who), Message: e.signed(c.Chain), Signature: e.signature}, true, true
+	return protocols.SigCheck{Key: c.key(e.kind, e.owner), Message: e.signedBytes(c.Chain), Signature: e.signature}, true, true
 }

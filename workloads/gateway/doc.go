@@ -18,7 +18,7 @@
 // A single gateway is the protocol's only client: the collector of ledger time sends its ticks through it like a device
 // (Config.Collector). Quorum depends on this, because a second client aborts it. The gateway cannot forge a tick, whose
 // readings the replicas' clocks have signed; it can withhold ticks, as it can withhold every other transaction. With
-// several gateways the collector asks the replicas itself.
+// several gateways the collector sends directly to the replicas.
 //
 // # The option edge
 //
@@ -48,8 +48,8 @@
 //
 // # Limits
 //
-//   - If devices do not sign the numbers of their transactions (Config.Signed), anybody can use a number in
-//     their name. The application then has to refuse transactions that it executed before, as the
+//   - If devices do not sign the numbers of their transactions (Config.Signed), a number can be forged in
+//     their name. The application then has to reject transactions that it executed before, as the
 //     marketplace does by its nonces. A Byzantine gateway can at worst make a device lose a result.
 //   - The ledger retains the last [Kept] anchors of each gateway.
 //   - Applying a request is charged like one operation of its unpacked size; signatures and hashes are

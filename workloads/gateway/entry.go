@@ -9,24 +9,24 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// magic begins the operations of gateways. All others go to the application as they are.
+// magic is the prefix of gateway operations. All other operations are passed to the application unchanged.
 const magic = wrapper.GatewayDomain
 
-// kind of an entry of an operation.
+// kind is the type of an entry.
 type kind uint8
 
 const (
-	transaction kind = iota + 1 // who: a device; body: its operation
-	anchor                      // who: the index of a gateway; body: count and root
-	lookup                      // who: the index of a gateway; body: empty
+	transaction kind = iota + 1 // owner: a device; body: its operation
+	anchor                      // owner: the index of a gateway; body: count and root
+	lookup                      // owner: the index of a gateway; body: empty
 )
 
-// entry is one item in the operation of a gateway:
+// entry is one item in a gateway's operation. Its encoding is:
 //
-//	kind u8, who u32, number u64, length u32, body, signed u8, signature 64 if signed is 1
+//	kind u8, owner u32, number u64, length u32, body, signed u8, signature 64 if signed is 1
 type entry struct {
 	kind      kind
-	who       uint32
+	owner     uint32
 	number    uint64
 	body      []byte
 	signature []byte // 64 bytes or none
@@ -35,19 +35,20 @@ type entry struct {
 // anchorSize is the size of the body of an anchor.
 const anchorSize = 4 + protocols.DigestSize
 
-// anchorBody says how many readings are below a root.
+// anchorBody encodes the number of readings and their Merkle root.
 func anchorBody(count uint32, root protocols.Digest) []byte {
 	return append(binary.BigEndian.AppendUint32(nil, count), root[:]...)
 }
 
-// Overhead is the size of a transaction in a request beside its operation, in bytes. Results have less.
+// Overhead is the number of bytes that a transaction occupies in a request in addition to its operation. The overhead
+// of a result is smaller.
 const Overhead = 1 + 4 + 8 + 4 + 1 + protocols.SignatureSize
 
 const resultOverhead = 1 + 4
 
 func (e *entry) append(dst []byte) []byte {
 	dst = append(dst, byte(e.kind))
-	dst = binary.BigEndian.AppendUint32(dst, e.who)
+	dst = binary.BigEndian.AppendUint32(dst, e.owner)
 	dst = binary.BigEndian.AppendUint64(dst, e.number)
 	dst = binary.BigEndian.AppendUint32(dst, uint32(len(e.body)))
 	dst = append(dst, e.body...)
@@ -57,13 +58,13 @@ func (e *entry) append(dst []byte) []byte {
 	return append(append(dst, 1), e.signature...)
 }
 
-// next cuts the first entry off; ok is false if there is none.
-func next(op []byte) (e entry, rest []byte, ok bool) {
+// nextEntry decodes the first entry and returns the remaining bytes. ok is false if the entry is missing or malformed.
+func nextEntry(op []byte) (e entry, rest []byte, ok bool) {
 	const head = 1 + 4 + 8 + 4
 	if len(op) < head {
 		return e, nil, false
 	}
-	e.kind, e.who, e.number = kind(op[0]), binary.BigEndian.Uint32(op[1:]), binary.BigEndian.Uint64(op[5:])
+	e.kind, e.owner, e.number = kind(op[0]), binary.BigEndian.Uint32(op[1:]), binary.BigEndian.Uint64(op[5:])
 	n := binary.BigEndian.Uint32(op[13:])
 	op = op[head:]
 	if uint64(len(op)) < uint64(n)+1 || op[n] > 1 {
@@ -81,11 +82,11 @@ func next(op []byte) (e entry, rest []byte, ok bool) {
 	return e, op, true
 }
 
-// entries returns those of an operation that begins with magic, or false if it is malformed.
+// entries decodes the entries of an operation that begins with magic. It returns false if the operation is malformed.
 func entries(op []byte) ([]entry, bool) {
 	var list []entry
 	for op = op[len(magic):]; len(op) > 0; {
-		e, rest, ok := next(op)
+		e, rest, ok := nextEntry(op)
 		if !ok {
 			return nil, false
 		}
@@ -94,20 +95,20 @@ func entries(op []byte) ([]entry, bool) {
 	return list, true
 }
 
-// signed returns the bytes that the signature of an entry covers.
-func (e *entry) signed(chain uint64) []byte {
+// signedBytes returns the bytes that the entry's signature covers.
+func (e *entry) signedBytes(chain uint64) []byte {
 	b := make([]byte, 0, len(magic)+8+13+len(e.body))
 	b = binary.BigEndian.AppendUint64(append(b, magic...), chain)
-	b = binary.BigEndian.AppendUint32(append(b, byte(e.kind)), e.who)
+	b = binary.BigEndian.AppendUint32(append(b, byte(e.kind)), e.owner)
 	return append(binary.BigEndian.AppendUint64(b, e.number), e.body...)
 }
 
 // Status of a result.
 const (
 	statusOK uint8 = iota
-	// statusRefused: a bad signature, or not a device or gateway of the cluster.
+	// statusRefused means that the signature is invalid, or that the device or gateway is not in the cluster.
 	statusRefused
-	// statusOld: the device has sent a later transaction, or the anchor is not known any more.
+	// statusOld means that the device has sent a later transaction, or that the anchor is no longer retained.
 	statusOld
 )
 
@@ -116,7 +117,7 @@ func appendResult(dst []byte, status uint8, result []byte) []byte {
 	return append(dst, result...)
 }
 
-// nextResult cuts the first result off.
+// nextResult decodes the first result and returns the remaining bytes.
 func nextResult(b []byte) (status uint8, result, rest []byte, ok bool) {
 	if len(b) < resultOverhead {
 		return 0, nil, nil, false

@@ -7,12 +7,12 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// MaxBytes bounds the transactions of one request together, their overhead included.
+// MaxBytes bounds the total size of the transactions in one request, including their overhead.
 const MaxBytes = protocols.MaxOperation - len(magic)
 
-// Gateway gathers the transactions of devices and sends them through the protocol's client that it wraps: one
-// request at a time, and meanwhile the next one fills up. With further clients (see NewNodes), it has one request in
-// flight for each. It implements protocols.Client, but Invoke is never called.
+// Gateway batches the transactions of devices and sends them through the protocol client that it wraps. One request is
+// in flight while the next batch fills. With additional clients (see NewNodes), it has one request in flight per
+// client. It implements protocols.Client, but Invoke is never called.
 type Gateway struct {
 	// OnCommit, if set, is called for each committed request with the view or instance that committed it and the
 	// number of the devices' transactions or readings in it.
@@ -20,40 +20,40 @@ type Gateway struct {
 
 	cfg     *Config
 	senders []*sender     // the first has the id that devices address
-	env     protocols.Env // of Path
+	env     protocols.Env // the sub-environment for Path
 	index   uint32
 
-	queue  []question // oldest first; at most one per device
-	bytes  int        // of the queue
+	queue  []deviceRequest // oldest first; at most one per device
+	bytes  int             // the total size of the queue
 	window batcher.Window
-	state  []asked // by device
+	state  []deviceState // by device
 	timer  protocols.TimerID
-	last   uint64 // request
-	slot   uint64 // of the last anchor
+	lastID uint64 // the ID of the last request to the ledger
+	slot   uint64 // the slot of the last anchor
 }
 
-// question of a device.
-type question struct {
+// deviceRequest is a Submit or Lookup received from a device.
+type deviceRequest struct {
 	device uint32
 	number uint64
 	at     protocols.Time
 	entry  entry
 }
 
-func (q *question) size() int { return Overhead + len(q.entry.body) }
+func (q *deviceRequest) size() int { return Overhead + len(q.entry.body) }
 
-// asked holds the numbers of a device's questions that wait and that are under way; 0 is none.
-type asked struct{ waits, flies uint64 }
+// deviceState holds the numbers of a device's queued request and in-flight request; 0 means none.
+type deviceState struct{ queued, inFlight uint64 }
 
 var (
 	_ protocols.Client  = (*Gateway)(nil)
 	_ protocols.Bounded = (*Gateway)(nil)
 )
 
-// NewGateway returns the gateway with this id around the protocol's client.
+// NewGateway returns a gateway with this ID that wraps the protocol client inner.
 func NewGateway(cfg *Config, id protocols.NodeID, inner protocols.Client) *Gateway {
 	index, _ := Locate(id)
-	g := &Gateway{cfg: cfg, index: uint32(index), state: make([]asked, cfg.senders())}
+	g := &Gateway{cfg: cfg, index: uint32(index), state: make([]deviceState, cfg.senders())}
 	g.addSender(inner)
 	return g
 }
@@ -61,14 +61,14 @@ func NewGateway(cfg *Config, id protocols.NodeID, inner protocols.Client) *Gatew
 // Bounds implements protocols.Bounded.
 func (g *Gateway) Bounds(dst []protocols.Bound) []protocols.Bound {
 	return append(g.senders[0].Client.(protocols.Bounded).Bounds(dst),
-		protocols.Bound{Quantity: "questions of devices that wait", Value: uint64(len(g.queue)), Max: uint64(g.cfg.senders())},
+		protocols.Bound{Quantity: "queued device requests", Value: uint64(len(g.queue)), Max: uint64(g.cfg.senders())},
 		protocols.Bound{
-			Quantity: "questions of devices under way", Value: uint64(g.window.InFlight()),
+			Quantity: "device requests in flight", Value: uint64(g.window.InFlight()),
 			Max: uint64(len(g.senders) * g.cfg.Batch),
 		})
 }
 
-// Start implements protocols.Node. The slots of an earlier life are not used again.
+// Start implements protocols.Node. Anchor slots of earlier incarnations are not reused.
 func (g *Gateway) Start(env protocols.Env, boot protocols.Boot) {
 	g.env, g.slot = env.Sub(Path), boot.Timestamp()
 	g.senders[0].Start(env, boot)
@@ -101,21 +101,21 @@ func (g *Gateway) Receive(e *protocols.Envelope, m protocols.Message, v protocol
 	device := uint32(e.From - protocols.FirstClient)
 	switch m := m.(type) {
 	case *Submit:
-		g.ask(question{device: device, number: m.Number, entry: entry{kind: transaction, who: device, number: m.Number, body: m.Op, signature: m.Signature}})
+		g.enqueue(deviceRequest{device: device, number: m.Number, entry: entry{kind: transaction, owner: device, number: m.Number, body: m.Op, signature: m.Signature}})
 	case *Lookup:
-		g.ask(question{device: device, number: m.Number, entry: entry{kind: lookup, who: m.Gateway, number: m.Slot}})
+		g.enqueue(deviceRequest{device: device, number: m.Number, entry: entry{kind: lookup, owner: m.Gateway, number: m.Slot}})
 	}
 }
 
-// ask queues a question. A device with a new question has given up its waiting one.
-func (g *Gateway) ask(q question) {
+// enqueue queues a device request. It replaces any queued request of the same device, which the device has abandoned.
+func (g *Gateway) enqueue(q deviceRequest) {
 	s := &g.state[q.device]
-	if q.number == 0 || q.number == s.waits || q.number == s.flies || q.size() > MaxBytes {
+	if q.number == 0 || q.number == s.queued || q.number == s.inFlight || q.size() > MaxBytes {
 		return
 	}
 	q.at = g.env.Now()
 	g.bytes += q.size()
-	if s.waits == 0 {
+	if s.queued == 0 {
 		g.queue = append(g.queue, q)
 	} else {
 		for i := range g.queue {
@@ -125,7 +125,7 @@ func (g *Gateway) ask(q question) {
 			}
 		}
 	}
-	s.waits = q.number
+	s.queued = q.number
 	g.pump()
 }
 
@@ -145,11 +145,11 @@ func (g *Gateway) pump() {
 	}
 }
 
-// send sends a request of at most limit questions if the queue fills a batch, or its first transaction waited long
-// enough, or no device is left to wait for. Lookups do not wait for others. It reports whether it sent a request.
+// send sends a batch of at most limit device requests if the queue fills a batch, the batch delay has expired, or every
+// device has a pending request. Lookups are sent without delay. It reports whether it sent a batch.
 func (g *Gateway) send(s *sender, limit int) bool {
 	wait := g.queue[0].at.Add(g.cfg.Delay).Sub(g.env.Now())
-	due := wait <= 0 || len(g.queue) >= g.cfg.Batch || g.bytes >= MaxBytes || g.allWait()
+	due := wait <= 0 || len(g.queue) >= g.cfg.Batch || g.bytes >= MaxBytes || g.allDevicesPending()
 	if due {
 		g.env.CancelTimer(g.timer)
 		g.timer = 0
@@ -160,12 +160,12 @@ func (g *Gateway) send(s *sender, limit int) bool {
 	for _, q := range g.queue {
 		room = room && len(s.batch) < limit && size+q.size() <= MaxBytes
 		// Requests in flight may be ordered either way, so a device is in at most one of them.
-		if !room || !due && q.entry.kind != lookup || g.state[q.device].flies != 0 {
+		if !room || !due && q.entry.kind != lookup || g.state[q.device].inFlight != 0 {
 			rest = append(rest, q)
 			continue
 		}
 		size += q.size()
-		g.state[q.device] = asked{flies: q.number}
+		g.state[q.device] = deviceState{inFlight: q.number}
 		s.batch = append(s.batch, q)
 	}
 	clear(g.queue[len(rest):])
@@ -173,20 +173,20 @@ func (g *Gateway) send(s *sender, limit int) bool {
 	if g.bytes -= size; len(s.batch) == 0 {
 		return false
 	}
-	g.last++
+	g.lastID++
 	g.cfg.stats.Requests++
 	op := g.request(s)
 	g.cfg.stats.Bytes += uint64(len(op))
 	s.sentAt = g.env.Now()
 	g.window.Sent(s.sentAt, len(s.batch))
-	s.Invoke(g.last, op)
+	s.Invoke(g.lastID, op)
 	return true
 }
 
-// allWait reports whether every device has a question in the queue or in flight.
-func (g *Gateway) allWait() bool {
+// allDevicesPending reports whether every device has a request in the queue or in flight.
+func (g *Gateway) allDevicesPending() bool {
 	devices := len(g.queue) + g.window.InFlight()
-	if g.cfg.Collector && g.state[g.cfg.Devices] != (asked{}) {
+	if g.cfg.Collector && g.state[g.cfg.Devices] != (deviceState{}) {
 		devices--
 	}
 	return devices >= g.cfg.Devices
@@ -205,7 +205,7 @@ func (g *Gateway) request(s *sender) []byte {
 		if s.tree = nil; len(leaves) > 0 {
 			g.slot++
 			s.tree, s.slot = newTree(g.env.Auth(), leaves), g.slot
-			e := entry{kind: anchor, who: g.index, number: s.slot, body: anchorBody(uint32(len(leaves)), s.tree.root())}
+			e := entry{kind: anchor, owner: g.index, number: s.slot, body: anchorBody(uint32(len(leaves)), s.tree.root())}
 			g.cfg.sign(g.env.Auth(), &e)
 			op = e.append(op)
 		}
@@ -213,7 +213,7 @@ func (g *Gateway) request(s *sender) []byte {
 	s.transactions = 0
 	for i := range s.batch {
 		e := &s.batch[i].entry
-		if e.kind == transaction && int(e.who) < g.cfg.Devices {
+		if e.kind == transaction && int(e.owner) < g.cfg.Devices {
 			g.cfg.stats.Transactions++
 			s.transactions++
 		}
@@ -235,14 +235,14 @@ func (g *Gateway) completed(s *sender, c protocols.Completion) {
 	g.answer(s, c.Result)
 	g.window.Committed(g.env.Now(), s.sentAt, len(s.batch), c.View)
 	for i := range s.batch {
-		g.state[s.batch[i].device].flies = 0
+		g.state[s.batch[i].device].inFlight = 0
 	}
 	clear(s.batch)
 	s.batch = s.batch[:0]
 	g.pump()
 }
 
-// answer passes the results of the ledger to the devices. Devices without a result are not answered, and ask again.
+// answer forwards the ledger's results to the devices. Devices without a result get no reply and retry.
 func (g *Gateway) answer(s *sender, result []byte) {
 	anchored := s.tree != nil
 	if anchored {
@@ -251,18 +251,18 @@ func (g *Gateway) answer(s *sender, result []byte) {
 		status, _, result, ok = nextResult(result)
 		anchored = ok && status == statusOK
 	}
-	place := 0
+	leafIndex := 0
 	for i := range s.batch {
 		q := &s.batch[i]
 		to := protocols.FirstClient + protocols.NodeID(q.device)
 		if q.entry.kind == transaction && g.cfg.Anchored {
 			if anchored {
 				g.env.Send(to, &Inclusion{
-					Number: q.number, Slot: s.slot, Index: uint32(place), Count: uint32(len(s.tree[0])),
-					Path: s.tree.path(place),
+					Number: q.number, Slot: s.slot, Index: uint32(leafIndex), Count: uint32(len(s.tree[0])),
+					Path: s.tree.path(leafIndex),
 				})
 			}
-			place++
+			leafIndex++
 			continue
 		}
 		status, part, rest, ok := nextResult(result)

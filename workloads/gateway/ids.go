@@ -10,15 +10,15 @@ import (
 // windowSize is the number of requests that a gateway may have in flight with Options.Edge.
 const windowSize = batcher.WindowSize
 
-// First is the id of the first gateway without Options.Edge. Gateways are clients of the protocol, with ids above
-// those of all other clients.
+// First is the ID of the first gateway without Options.Edge. Gateways are protocol clients, with higher IDs than all
+// other clients.
 const First = protocols.FirstClient + 1<<20
 
-// firstEdge begins the ids of gateways with Options.Edge. The range is separate so that an id alone identifies its
+// firstEdge is the first ID of gateways with Options.Edge. The range is separate so that an ID alone identifies its
 // gateway.
 const firstEdge = First + MaxCount
 
-// Portals have a third range. The numbers of portals and of their ids are those of a real cluster.
+// Portals use a third ID range. The maximum number of portals and the IDs per portal match a real cluster.
 const (
 	firstPortal           = firstEdge + MaxCount*windowSize
 	maxPortals, portalIDs = 64, 64

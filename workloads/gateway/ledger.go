@@ -15,37 +15,37 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Kept is how many anchors of each gateway the ledger remembers.
+// Kept is the number of anchors that the ledger retains per gateway.
 const Kept = 256
 
-// Ledger is an application that takes the requests of gateways apart for the one inside. It executes every
-// transaction of a device once, through however many gateways it comes, and remembers the anchors of readings.
-// Operations that come from no gateway are passed on.
+// Ledger wraps an application and unpacks gateway requests for it. It executes each device transaction once, even if
+// several gateways submit it, and stores the anchors of readings. Operations that do not come from a gateway are passed
+// through.
 type Ledger struct {
 	protocols.Application
 	cfg      *Config
-	sessions []session // by device
-	anchors  []record  // Kept places for each gateway
-	log      undo.Around[step]
+	sessions []session      // by device
+	anchors  []anchorRecord // Kept entries per gateway
+	log      undo.Around[undoRecord]
 }
 
 // session is the last transaction of a device.
 type session struct {
 	number uint64
-	sum    protocols.Digest // of the operation, if the number is not signed
+	sum    protocols.Digest // the operation's hash, if the number is not signed
 	result []byte
 }
 
-// record is an anchor.
-type record struct {
-	slot uint64 // from 1
+// anchorRecord is a stored anchor.
+type anchorRecord struct {
+	slot uint64 // starts at 1
 	body [anchorSize]byte
 }
 
-// step takes an operation back.
-type step struct {
+// undoRecord holds the old values needed to roll back one operation.
+type undoRecord struct {
 	sessions []changed[session]
-	anchors  []changed[record]
+	anchors  []changed[anchorRecord]
 }
 
 type changed[T any] struct {
@@ -53,16 +53,16 @@ type changed[T any] struct {
 	old T
 }
 
-// NewLedger returns the ledger around an application at genesis.
+// NewLedger wraps an application, which must be at genesis.
 func NewLedger(cfg *Config, inside protocols.Application) protocols.Application {
-	l := &Ledger{Application: inside, cfg: cfg, sessions: make([]session, cfg.senders()), anchors: make([]record, cfg.Count*Kept)}
+	l := &Ledger{Application: inside, cfg: cfg, sessions: make([]session, cfg.senders()), anchors: make([]anchorRecord, cfg.Count*Kept)}
 	if a, ok := inside.(protocols.Auditor); ok {
 		return &audited{l, a}
 	}
 	return l
 }
 
-// audited is a Ledger around an application that has invariants of its own, as stores and state machines do.
+// audited is a Ledger whose inner application checks its own invariants, as stores and state machines do.
 type audited struct {
 	*Ledger
 	protocols.Auditor
@@ -83,7 +83,7 @@ func (l *Ledger) Checks(dst []protocols.SigCheck, op []byte) []protocols.SigChec
 	dst = slices.Grow(dst, len(list))
 	for i := range list {
 		e := &list[i]
-		if c, due, ok := l.cfg.authentic(e); due && ok {
+		if c, needed, ok := l.cfg.signatureCheck(e); needed && ok {
 			dst = append(dst, c)
 		}
 		if e.kind == transaction {
@@ -93,12 +93,12 @@ func (l *Ledger) Checks(dst []protocols.SigCheck, op []byte) []protocols.SigChec
 	return dst
 }
 
-// Apply implements protocols.Application. The result has one part for each entry of a
-// gateway's request; a malformed one has an empty result.
+// Apply implements protocols.Application. The result has one part per entry of a gateway's request. A malformed request
+// has an empty result.
 func (l *Ledger) Apply(op []byte, verify protocols.Verify) []byte {
-	var back step
+	var changes undoRecord
 	inside := l.Application.Version()
-	defer func() { l.log.Apply(inside, back) }()
+	defer func() { l.log.Apply(inside, changes) }()
 	if !bytes.HasPrefix(op, []byte(magic)) {
 		return l.Application.Apply(op, verify)
 	}
@@ -108,43 +108,43 @@ func (l *Ledger) Apply(op []byte, verify protocols.Verify) []byte {
 	}
 	out := make([]byte, 0, 64*len(list))
 	for i := range list {
-		status, result := l.entry(&list[i], verify, &back)
+		status, result := l.entry(&list[i], verify, &changes)
 		out = appendResult(out, status, result)
 	}
 	return out
 }
 
-func (l *Ledger) entry(e *entry, verify protocols.Verify, back *step) (status uint8, result []byte) {
-	if check, due, ok := l.cfg.authentic(e); !ok || due && !verify(check) {
+func (l *Ledger) entry(e *entry, verify protocols.Verify, changes *undoRecord) (status uint8, result []byte) {
+	if check, needed, ok := l.cfg.signatureCheck(e); !ok || needed && !verify(check) {
 		return statusRefused, nil
 	}
 	switch e.kind {
 	case transaction:
-		return l.transaction(e, verify, back)
+		return l.transaction(e, verify, changes)
 	case anchor:
-		at := l.place(e)
+		at := l.anchorIndex(e)
 		if e.number <= l.anchors[at].slot {
 			return statusOld, nil
 		}
-		back.anchors = append(back.anchors, changed[record]{at, l.anchors[at]})
-		l.anchors[at] = record{e.number, [anchorSize]byte(e.body)}
+		changes.anchors = append(changes.anchors, changed[anchorRecord]{at, l.anchors[at]})
+		l.anchors[at] = anchorRecord{e.number, [anchorSize]byte(e.body)}
 		return statusOK, nil
 	default:
-		if r := &l.anchors[l.place(e)]; r.slot == e.number && e.number > 0 {
+		if r := &l.anchors[l.anchorIndex(e)]; r.slot == e.number && e.number > 0 {
 			return statusOK, r.body[:]
 		}
 		return statusOld, nil
 	}
 }
 
-// place of an anchor.
-func (l *Ledger) place(e *entry) int { return int(e.who)*Kept + int(e.number%Kept) }
+// anchorIndex returns the index in l.anchors of the anchor that e refers to.
+func (l *Ledger) anchorIndex(e *entry) int { return int(e.owner)*Kept + int(e.number%Kept) }
 
-// transaction executes a transaction of a device, or repeats its result. If devices sign, the number tells
-// which transactions are old. Otherwise anybody could use any number: a session only helps to repeat results,
-// and the application has to refuse repeated transactions itself.
-func (l *Ledger) transaction(e *entry, verify protocols.Verify, back *step) (status uint8, result []byte) {
-	s, sum := &l.sessions[e.who], protocols.Digest{}
+// transaction executes a device's transaction, or returns its cached result. If devices sign their request numbers, the
+// number identifies stale transactions. Otherwise numbers can be forged: a session then only caches the result, and the
+// application must reject replayed transactions itself.
+func (l *Ledger) transaction(e *entry, verify protocols.Verify, changes *undoRecord) (status uint8, result []byte) {
+	s, sum := &l.sessions[e.owner], protocols.Digest{}
 	if l.cfg.Signed {
 		sum = sha256.Sum256(e.body)
 	}
@@ -154,7 +154,7 @@ func (l *Ledger) transaction(e *entry, verify protocols.Verify, back *step) (sta
 	case e.number <= s.number && !l.cfg.Signed:
 		return statusOld, nil
 	}
-	back.sessions = append(back.sessions, changed[session]{int(e.who), *s})
+	changes.sessions = append(changes.sessions, changed[session]{int(e.owner), *s})
 	*s = session{e.number, sum, l.Application.Apply(e.body, verify)}
 	return statusOK, s.result
 }
@@ -164,7 +164,7 @@ func (l *Ledger) Version() uint64 { return l.log.Version() }
 
 // Rollback implements protocols.Application.
 func (l *Ledger) Rollback(v uint64) error {
-	if err := l.log.Rollback(v, l.Application, func(s step) {
+	if err := l.log.Rollback(v, l.Application, func(s undoRecord) {
 		for i := len(s.sessions) - 1; i >= 0; i-- {
 			l.sessions[s.sessions[i].at] = s.sessions[i].old
 		}
@@ -180,7 +180,7 @@ func (l *Ledger) Rollback(v uint64) error {
 // Release implements protocols.Application.
 func (l *Ledger) Release(v uint64) { l.log.Release(v, l.Application) }
 
-// state writes the sessions and anchors that the ledger itself remembers.
+// state encodes the wrapper's own state: its version, sessions and anchors.
 func (l *Ledger) state() []byte {
 	b := binary.BigEndian.AppendUint64([]byte(magic), l.Version())
 	used := func(n int, is func(i int) bool, add func(i int)) {
@@ -222,14 +222,14 @@ func (l *Ledger) Root() protocols.Digest {
 
 // Restore implements protocols.Application.
 func (l *Ledger) Restore(r io.Reader) error {
-	in := input{r: r}
+	in := snapshotReader{r: r}
 	if got := string(in.take(len(magic))); in.err == nil && got != magic {
 		return fmt.Errorf("gateway: snapshot begins with %q; want %q", got, strings.TrimSuffix(magic, "\x00"))
 	}
 	version := in.u64()
 	clear(l.sessions)
 	clear(l.anchors)
-	in.places(len(l.sessions), "devices", func(i int) {
+	in.readSparse(len(l.sessions), "devices", func(i int) {
 		s := &l.sessions[i]
 		s.number = in.u64()
 		copy(s.sum[:], in.take(len(s.sum)))
@@ -239,7 +239,7 @@ func (l *Ledger) Restore(r io.Reader) error {
 			in.fail("a result of %d bytes; allowed is 0 to %d", n, protocols.MaxOperation)
 		}
 	})
-	in.places(len(l.anchors), "anchors", func(i int) {
+	in.readSparse(len(l.anchors), "anchors", func(i int) {
 		l.anchors[i].slot = in.u64()
 		copy(l.anchors[i].body[:], in.take(anchorSize))
 	})
@@ -250,46 +250,46 @@ func (l *Ledger) Restore(r io.Reader) error {
 	return l.Application.Restore(r)
 }
 
-// input reads a snapshot. After an error it reads zeros.
-type input struct {
+// snapshotReader decodes a snapshot. After an error, all reads return zero values.
+type snapshotReader struct {
 	r   io.Reader
 	err error
 }
 
-func (in *input) fail(format string, args ...any) {
+func (in *snapshotReader) fail(format string, args ...any) {
 	if in.err == nil {
 		in.err = fmt.Errorf(format, args...)
 	}
 }
 
-func (in *input) take(n int) []byte {
+func (in *snapshotReader) take(n int) []byte {
 	if in.err != nil {
 		return nil
 	}
-	var b bytes.Buffer // grows with the input, whatever the length says
+	var b bytes.Buffer // grows with the actual input, not with the declared length
 	if _, err := io.CopyN(&b, in.r, int64(n)); err != nil {
 		in.fail("truncated: %w", err)
 	}
 	return b.Bytes()
 }
 
-func (in *input) u32() uint32 {
+func (in *snapshotReader) u32() uint32 {
 	if b := in.take(4); in.err == nil {
 		return binary.BigEndian.Uint32(b)
 	}
 	return 0
 }
 
-func (in *input) u64() uint64 {
+func (in *snapshotReader) u64() uint64 {
 	hi := in.u32()
 	return uint64(hi)<<32 | uint64(in.u32())
 }
 
-// places reads items that stand at ascending places below n.
-func (in *input) places(n int, what string, read func(i int)) {
+// readSparse reads a sparse array, whose indexes must ascend and be below n. It calls read for each item.
+func (in *snapshotReader) readSparse(n int, what string, read func(i int)) {
 	count, last := in.u32(), -1
 	if uint64(count) > uint64(n) {
-		in.fail("%d %s; there are %d", count, what, n)
+		in.fail("%d %s; the limit is %d", count, what, n)
 	}
 	for range count {
 		i := int(in.u32())

@@ -34,7 +34,7 @@ func (s scheme) Verify(key [32]byte, m, sig []byte) bool {
 
 func verify(c protocols.SigCheck) bool { return scheme{}.Verify(c.Key, c.Message, c.Signature) }
 
-// hasher is what devices and gateways hash and charge with.
+// hasher is a fake Auth for devices and gateways. It hashes with SHA-256 and charges nothing.
 type hasher struct{ protocols.Auth }
 
 func (hasher) Digest(b []byte) protocols.Digest { return sha256.Sum256(b) }
@@ -50,7 +50,7 @@ func config(t require.TestingT, change func(*Config)) *Config {
 	return cfg
 }
 
-// request is one of a gateway.
+// request encodes a gateway request.
 func request(list ...entry) []byte {
 	op := []byte(magic)
 	for i := range list {
@@ -59,9 +59,9 @@ func request(list ...entry) []byte {
 	return op
 }
 
-// sent is a transaction as a device signs it.
-func sent(cfg *Config, device uint32, number uint64, op string) entry {
-	e := entry{kind: transaction, who: device, number: number, body: []byte(op)}
+// signedEntry returns a transaction signed by a device.
+func signedEntry(cfg *Config, device uint32, number uint64, op string) entry {
+	e := entry{kind: transaction, owner: device, number: number, body: []byte(op)}
 	cfg.sign(hasher{}, &e)
 	return e
 }
@@ -92,7 +92,7 @@ func (r recorder) Apply(op []byte, v protocols.Verify) []byte {
 
 func TestTransactionsAreExecutedOnce(t *testing.T) {
 	cfg := config(t, nil)
-	forged := sent(cfg, 1, 2, "b")
+	forged := signedEntry(cfg, 1, 2, "b")
 	forged.body = []byte("c")
 	l := NewLedger(cfg, newRecorder())
 	for _, x := range []struct {
@@ -100,14 +100,14 @@ func TestTransactionsAreExecutedOnce(t *testing.T) {
 		op   []byte
 		want []outcome
 	}{
-		{"two devices", request(sent(cfg, 0, 5, "a"), sent(cfg, 1, 1, "b")), []outcome{{statusOK, "a is 1"}, {statusOK, "b is 2"}}},
-		{"through another gateway", request(sent(cfg, 1, 1, "b"), sent(cfg, 0, 5, "a")), []outcome{{statusOK, "b is 2"}, {statusOK, "a is 1"}}},
-		{"an earlier number", request(sent(cfg, 0, 4, "z")), []outcome{{statusOld, ""}}},
-		{"twice in one request", request(sent(cfg, 0, 6, "c"), sent(cfg, 0, 6, "c")), []outcome{{statusOK, "c is 3"}, {statusOK, "c is 3"}}},
+		{"two devices", request(signedEntry(cfg, 0, 5, "a"), signedEntry(cfg, 1, 1, "b")), []outcome{{statusOK, "a is 1"}, {statusOK, "b is 2"}}},
+		{"through another gateway", request(signedEntry(cfg, 1, 1, "b"), signedEntry(cfg, 0, 5, "a")), []outcome{{statusOK, "b is 2"}, {statusOK, "a is 1"}}},
+		{"an earlier number", request(signedEntry(cfg, 0, 4, "z")), []outcome{{statusOld, ""}}},
+		{"twice in one request", request(signedEntry(cfg, 0, 6, "c"), signedEntry(cfg, 0, 6, "c")), []outcome{{statusOK, "c is 3"}, {statusOK, "c is 3"}}},
 		{"changed by the gateway", request(forged), []outcome{{statusRefused, ""}}},
-		{"no device of the cluster", request(sent(cfg, 9, 1, "x")), []outcome{{statusRefused, ""}}},
-		{"not signed", request(entry{kind: transaction, who: 2, number: 1, body: []byte("u")}), []outcome{{statusRefused, ""}}},
-		{"malformed", append(request(sent(cfg, 3, 1, "m")), 1), nil},
+		{"unknown device", request(signedEntry(cfg, 9, 1, "x")), []outcome{{statusRefused, ""}}},
+		{"not signed", request(entry{kind: transaction, owner: 2, number: 1, body: []byte("u")}), []outcome{{statusRefused, ""}}},
+		{"malformed", append(request(signedEntry(cfg, 3, 1, "m")), 1), nil},
 	} {
 		require.Equal(t, x.want, results(t, l.Apply(x.op, verify)), x.name)
 	}
@@ -115,12 +115,12 @@ func TestTransactionsAreExecutedOnce(t *testing.T) {
 	require.Equal(t, uint64(9), l.Version())
 }
 
-// Where the application knows operations by their own signatures, a number that a gateway made
-// up does not keep a device from going on.
-func TestNumbersThatNobodySigned(t *testing.T) {
+// If the application identifies operations by their own signatures, a request number forged by a gateway does not block
+// the device's later transactions.
+func TestForgedNumberDoesNotBlockDevice(t *testing.T) {
 	cfg := config(t, func(c *Config) { c.Signed = true })
 	plain := func(number uint64, op string) entry {
-		return entry{kind: transaction, who: 0, number: number, body: []byte(op)}
+		return entry{kind: transaction, owner: 0, number: number, body: []byte(op)}
 	}
 	l := NewLedger(cfg, newRecorder())
 	require.Equal(t, []outcome{{statusOK, "a is 1"}, {statusOK, "lie is 2"}, {statusOK, "b is 3"}, {statusOK, "b is 3"}},
@@ -130,24 +130,23 @@ func TestNumbersThatNobodySigned(t *testing.T) {
 func TestAnchors(t *testing.T) {
 	cfg := config(t, func(c *Config) { c.Anchored = true })
 	add := func(gateway uint32, slot uint64) entry {
-		e := entry{kind: anchor, who: gateway, number: slot, body: anchorBody(3, protocols.Digest{byte(slot)})}
+		e := entry{kind: anchor, owner: gateway, number: slot, body: anchorBody(3, protocols.Digest{byte(slot)})}
 		cfg.sign(hasher{}, &e)
 		return e
 	}
-	ask := func(gateway uint32, slot uint64) entry { return entry{kind: lookup, who: gateway, number: slot} }
+	ask := func(gateway uint32, slot uint64) entry { return entry{kind: lookup, owner: gateway, number: slot} }
 	other := add(1, 7)
-	other.who = 2
+	other.owner = 2
 	l := NewLedger(cfg, newRecorder())
 	root := string(anchorBody(3, protocols.Digest{7}))
 	require.Equal(t, []outcome{{statusOK, ""}, {statusOK, root}, {statusOld, ""}, {statusOld, ""}, {statusOld, ""}, {statusRefused, ""}},
 		results(t, l.Apply(request(add(1, 7), ask(1, 7), ask(0, 7), ask(1, 8), add(1, 7), other), verify)))
 	l.Apply(request(add(1, 7+Kept)), verify)
-	require.Equal(t, []outcome{{statusOld, ""}}, results(t, l.Apply(request(ask(1, 7)), verify)), "its place was taken")
+	require.Equal(t, []outcome{{statusOld, ""}}, results(t, l.Apply(request(ask(1, 7)), verify)), "the anchor was overwritten")
 }
 
-// Versions, rollbacks, releases and snapshots are those of the state, against a model that
-// remembers all roots.
-func TestStates(t *testing.T) {
+// Versions, rollbacks, releases and snapshots are checked against a model that stores every root.
+func TestLedgerMatchesModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		cfg := config(t, func(c *Config) { c.Anchored = rapid.Bool().Draw(t, "anchored") })
 		fresh := func() protocols.Application { return NewLedger(cfg, kv.New(8)) }
@@ -159,9 +158,9 @@ func TestStates(t *testing.T) {
 				for range rapid.IntRange(0, 5).Draw(t, "entries") {
 					who := uint32(rapid.IntRange(0, 2).Draw(t, "who"))
 					numbers[who] += uint64(rapid.IntRange(0, 1).Draw(t, "new"))
-					e := sent(cfg, who, numbers[who]+1, rapid.StringN(0, 3, 9).Draw(t, "op"))
+					e := signedEntry(cfg, who, numbers[who]+1, rapid.StringN(0, 3, 9).Draw(t, "op"))
 					if rapid.Bool().Draw(t, "anchor") {
-						e = entry{kind: anchor, who: who, number: numbers[who] + 1, body: anchorBody(1, protocols.Digest{byte(who)})}
+						e = entry{kind: anchor, owner: who, number: numbers[who] + 1, body: anchorBody(1, protocols.Digest{byte(who)})}
 						cfg.sign(hasher{}, &e)
 					}
 					list = append(list, e)
@@ -205,7 +204,7 @@ func TestStates(t *testing.T) {
 
 func FuzzRequests(f *testing.F) {
 	cfg := config(f, nil)
-	f.Add(request(sent(cfg, 0, 1, "a"), entry{kind: lookup, who: 1, number: 2})[len(magic):])
+	f.Add(request(signedEntry(cfg, 0, 1, "a"), entry{kind: lookup, owner: 1, number: 2})[len(magic):])
 	f.Add([]byte{})
 	f.Fuzz(func(t *testing.T, b []byte) {
 		op := append([]byte(magic), b...)
@@ -213,7 +212,7 @@ func FuzzRequests(f *testing.F) {
 		l.Checks(nil, op)
 		list, ok := entries(op)
 		if ok {
-			require.Equal(t, op, request(list...), "one encoding")
+			require.Equal(t, op, request(list...), "the encoding is canonical")
 		}
 		require.Len(t, results(t, l.Apply(op, verify)), len(list))
 		require.Equal(t, uint64(1), l.Version())
@@ -229,14 +228,14 @@ func TestPathsLeadToTheRoot(t *testing.T) {
 		tree := newTree(hasher{}, leaves)
 		for i := range n {
 			path := tree.path(i)
-			root, ok := climb(hasher{}, leaves[i], uint32(i), uint32(n), path)
+			root, ok := rootFromPath(hasher{}, leaves[i], uint32(i), uint32(n), path)
 			require.True(t, ok)
 			require.Equal(t, tree.root(), root, "leaf %d of %d", i, n)
-			other, _ := climb(hasher{}, leaf(hasher{}, uint32(i), 2, nil), uint32(i), uint32(n), path)
+			other, _ := rootFromPath(hasher{}, leaf(hasher{}, uint32(i), 2, nil), uint32(i), uint32(n), path)
 			require.NotEqual(t, root, other)
-			_, ok = climb(hasher{}, leaves[i], uint32(i), uint32(n), append(path, make([]byte, 32)...))
+			_, ok = rootFromPath(hasher{}, leaves[i], uint32(i), uint32(n), append(path, make([]byte, 32)...))
 			require.False(t, ok)
-			_, ok = climb(hasher{}, leaves[i], uint32(n), uint32(n), path)
+			_, ok = rootFromPath(hasher{}, leaves[i], uint32(n), uint32(n), path)
 			require.False(t, ok)
 		}
 	}

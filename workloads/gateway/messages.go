@@ -31,19 +31,17 @@ const Path = "edge"
 
 // Submit (DEVICE-SUBMIT) is a transaction or a reading of a device.
 type Submit struct {
-	// Number rises with every question of the device. The same number is the same transaction, whichever
-	// gateway gets it.
+	// Number increases with every request of the device. It identifies the transaction across all gateways.
 	Number uint64
 	Op     []byte `msg:",zerocopy"`
-	// Signature of the device over number and operation; empty where the ledger does not
-	// want one.
+	// Signature is the device's signature over number and operation. It is empty if the ledger does not require it.
 	Signature []byte `msg:",zerocopy,limit=64"`
 }
 
-// Lookup (DEVICE-LOOKUP) asks for the root that the ledger has of a gateway's anchor.
+// Lookup (DEVICE-LOOKUP) requests the root that the ledger stores for a gateway's anchor.
 type Lookup struct {
 	Number uint64
-	// Gateway is the index of the gateway that anchored, Slot the number of its anchor.
+	// Gateway is the index of the gateway that wrote the anchor, and Slot is the anchor's number.
 	Gateway uint32
 	Slot    uint64
 }
@@ -55,14 +53,13 @@ type Answer struct {
 	Result []byte `msg:",zerocopy"`
 }
 
-// Inclusion (DEVICE-INCLUSION) leads from a reading to the root that was anchored with it:
-// the proof that the device keeps.
+// Inclusion (DEVICE-INCLUSION) is the Merkle proof from a reading to its anchored root. The device keeps it.
 type Inclusion struct {
 	Number uint64
 	// Slot is the number of the gateway's anchor.
 	Slot uint64
-	// The reading is number Index of Count; Path has the hashes beside its way up, 32 bytes
-	// each.
+	// Index is the reading's position among the Count leaves. Path holds the sibling hashes from the leaf to the root, 32
+	// bytes each.
 	Index, Count uint32
 	Path         []byte `msg:",zerocopy,limit=1024"`
 }
@@ -79,12 +76,11 @@ func (*Answer) Tag() protocols.Tag { return TagAnswer }
 // Tag implements protocols.Message.
 func (*Inclusion) Tag() protocols.Tag { return TagInclusion }
 
-// Messages returns the table entries of devices and gateways, to be gathered with those of the
-// protocol.
+// Messages returns the message types of devices and gateways, to be combined with the protocol's message types.
 func Messages() []protocols.MessageType {
-	kind := func(tag protocols.Tag, name string, make func() protocols.WireMessage, number func(protocols.WireMessage) uint64, lies ...protocols.Mutation) protocols.MessageType {
+	kind := func(tag protocols.Tag, name string, make func() protocols.WireMessage, number func(protocols.WireMessage) uint64, mutations ...protocols.Mutation) protocols.MessageType {
 		return protocols.MessageType{
-			Tag: tag, Name: name, Class: protocols.ClassClient, Seal: protocols.SealMAC, New: make, Mutations: lies,
+			Tag: tag, Name: name, Class: protocols.ClassClient, Seal: protocols.SealMAC, New: make, Mutations: mutations,
 			Round: func(m protocols.WireMessage) protocols.Round { return protocols.Round{Seq: number(m)} },
 		}
 	}
@@ -101,7 +97,7 @@ func Messages() []protocols.MessageType {
 			protocols.Mutation{Name: "path", Apply: func(m protocols.WireMessage, r *rand.Rand) protocols.WireMessage {
 				c := *m.(*Inclusion)
 				c.Path = slices.Clone(c.Path)
-				if len(c.Path) == 0 { // the only reading: no proof is shorter
+				if len(c.Path) == 0 { // a single reading has no path to corrupt
 					c.Slot ^= 1
 					return &c
 				}

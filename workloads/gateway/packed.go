@@ -33,7 +33,7 @@ func pack(op []byte) []byte {
 			out = e.append(append(out, 0))
 			continue
 		}
-		out = binary.AppendUvarint(out, uint64(e.who)+1)
+		out = binary.AppendUvarint(out, uint64(e.owner)+1)
 		out = binary.AppendVarint(out, int64(e.number-lastNumber))
 		out, lastNumber = packer.Append(out, e.body), e.number
 	}
@@ -55,10 +55,10 @@ func (c *Config) decode(op []byte) ([]entry, bool) {
 	for u.Take(4); len(u.Rest) > 0; {
 		var e entry
 		if device := u.Uvarint(); device == 0 {
-			e, u.Rest, ok = next(u.Rest)
+			e, u.Rest, ok = nextEntry(u.Rest)
 		} else {
 			number += u.Difference()
-			e = entry{kind: transaction, who: uint32(device - 1), number: number, body: u.Transaction()}
+			e = entry{kind: transaction, owner: uint32(device - 1), number: number, body: u.Transaction()}
 		}
 		if list = append(list, e); !ok || u.Malformed || len(list) > MaxBatch {
 			return nil, false

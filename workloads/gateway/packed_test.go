@@ -19,7 +19,7 @@ func marketEntry(device uint32, number, sender uint64, payload []byte) entry {
 	account := binary.BigEndian.AppendUint64(nil, sender)
 	body := slices.Concat([]byte{1, 0, 0, 0, 7, 0x42}, account, account, account,
 		[]byte{0, 0, 0, 9, 0, byte(len(payload))}, payload, []byte{1, 0}, account, bytes.Repeat([]byte{5}, 64))
-	return entry{kind: transaction, who: device, number: number, body: body}
+	return entry{kind: transaction, owner: device, number: number, body: body}
 }
 
 func TestPackingIsLossless(t *testing.T) {
@@ -28,7 +28,7 @@ func TestPackingIsLossless(t *testing.T) {
 		corrupt := func(b []byte, from int) {
 			b[rapid.IntRange(from, len(b)-1).Draw(t, "offset")] ^= rapid.Byte().Draw(t, "bits")
 		}
-		list := []entry{sent(cfg, 1, 1, "other layout"), {kind: lookup, number: 3}}
+		list := []entry{signedEntry(cfg, 1, 1, "other layout"), {kind: lookup, number: 3}}
 		for range rapid.IntRange(0, 20).Draw(t, "count") {
 			payload := bytes.Repeat([]byte{rapid.ByteMax(3).Draw(t, "object")}, rapid.IntRange(14, 40).Draw(t, "size"))
 			e := marketEntry(rapid.Uint32().Draw(t, "device"), rapid.Uint64().Draw(t, "number"),

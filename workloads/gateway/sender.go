@@ -29,10 +29,10 @@ func NewNodes(
 type sender struct {
 	protocols.Client
 
-	batch        []question // empty while the client is idle
-	transactions int        // of devices in the batch
-	tree         tree       // of the readings in the batch
-	slot         uint64     // of their anchor
+	batch        []deviceRequest // empty while the client is idle
+	transactions int             // the number of device transactions in the batch
+	tree         tree            // the Merkle tree over the batch's readings
+	slot         uint64          // the slot of the batch's anchor
 	sentAt       protocols.Time
 }
 

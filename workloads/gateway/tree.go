@@ -8,7 +8,7 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// leaf is the hash of a reading with its device and number.
+// leaf returns the hash of a reading together with its device and number.
 func leaf(h protocols.Hasher, device uint32, number uint64, reading []byte) protocols.Digest {
 	b := make([]byte, 0, 13+len(reading))
 	b = binary.BigEndian.AppendUint32(append(b, 0), device)
@@ -44,21 +44,21 @@ func newTree(h protocols.Hasher, leaves []protocols.Digest) tree {
 
 func (t tree) root() protocols.Digest { return t[len(t)-1][0] }
 
-// path returns the hashes beside the way from a leaf to the root.
+// path returns the sibling hashes from leaf i to the root.
 func (t tree) path(i int) []byte {
 	var out []byte
 	for _, level := range t[:len(t)-1] {
-		if beside := i ^ 1; beside < len(level) {
-			out = append(out, level[beside][:]...)
+		if sibling := i ^ 1; sibling < len(level) {
+			out = append(out, level[sibling][:]...)
 		}
 		i /= 2
 	}
 	return out
 }
 
-// climb returns the root that a path leads to from leaf i of count; false if the path does not have the length
-// for such a tree.
-func climb(h protocols.Hasher, d protocols.Digest, i, count uint32, path []byte) (protocols.Digest, bool) {
+// rootFromPath computes the root from the digest and path of leaf i in a tree of count leaves. It returns false if i or
+// the length of the path does not fit such a tree.
+func rootFromPath(h protocols.Hasher, d protocols.Digest, i, count uint32, path []byte) (protocols.Digest, bool) {
 	if i >= count {
 		return d, false
 	}
@@ -69,12 +69,12 @@ func climb(h protocols.Hasher, d protocols.Digest, i, count uint32, path []byte)
 		if len(path) < protocols.DigestSize {
 			return d, false
 		}
-		beside := protocols.Digest(path[:protocols.DigestSize])
+		sibling := protocols.Digest(path[:protocols.DigestSize])
 		path = path[protocols.DigestSize:]
 		if i%2 == 0 {
-			d = inner(h, d, beside)
+			d = inner(h, d, sibling)
 		} else {
-			d = inner(h, beside, d)
+			d = inner(h, sibling, d)
 		}
 	}
 	return d, len(path) == 0

@@ -95,5 +95,5 @@ func TestDeviceIsInOneRequestAtATime(t *testing.T) {
 	f.commit(1, 0)
 	require.Equal(t, batchSizes{1}, f.inFlight())
 	f.commit(0, 0)
-	require.Equal(t, asked{flies: 3}, f.state[0])
+	require.Equal(t, deviceState{inFlight: 3}, f.state[0])
 }

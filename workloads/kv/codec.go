@@ -7,7 +7,7 @@ import (
 	"fmt"
 )
 
-// Kind of operation.
+// Kind is the type of an operation.
 type Kind uint8
 
 // Kinds.
@@ -19,18 +19,18 @@ const (
 
 func (k Kind) String() string { return [...]string{"?", "get", "put", "cas"}[k&3] }
 
-// Status of a result.
+// Status is the status code of a result.
 type Status uint8
 
 // Statuses.
 const (
 	// OK: the operation took effect.
 	OK Status = iota
-	// Mismatch: a compare-and-swap found another value than it expected.
+	// Mismatch: a compare-and-swap did not find the expected value.
 	Mismatch
 	// Malformed: the operation could not be decoded.
 	Malformed
-	// NoKey: there is no such register.
+	// NoKey: the register does not exist.
 	NoKey
 )
 
@@ -38,14 +38,13 @@ const (
 type Input struct {
 	Kind Kind
 	Key  uint32
-	// Expected is what a compare-and-swap compares with, Value what it or a put
-	// writes.
+	// Expected is the value that a compare-and-swap expects. Value is the value that a put or compare-and-swap writes.
 	Expected, Value uint64
 }
 
 // Output is a decoded result.
 type Output struct {
-	// Unknown says that the client saw no result.
+	// Unknown is true if the client received no result.
 	Unknown bool
 	Status  Status
 	// Previous is the value before the operation.
@@ -91,7 +90,7 @@ func (o Output) encode() []byte {
 	return binary.BigEndian.AppendUint64([]byte{byte(o.Status)}, o.Previous)
 }
 
-// DecodeOutput decodes a result; nil is the result of an operation that got none.
+// DecodeOutput decodes a result. nil means that the operation got no result, and sets Unknown.
 func DecodeOutput(result []byte) (Output, error) {
 	if result == nil {
 		return Output{Unknown: true}, nil
@@ -112,8 +111,8 @@ func Decode(op, result []byte) (Input, Output, error) {
 	return in, out, err
 }
 
-// Step is the sequential specification of one register: whether out is a legal
-// result of in at this value, and the value afterwards.
+// Step is the sequential specification of one register. It reports whether out is a legal result of in when the
+// register holds value, and returns the new value.
 func Step(value uint64, in Input, out Output) (legal bool, after uint64) {
 	want := Output{Previous: value}
 	after = value

@@ -22,5 +22,5 @@
 // (compare-and-swap). A result is status u8, previous value u64. A malformed operation counts as applied and changes
 // nothing.
 //
-// The root hashes pages of 64 registers, dirty ones only.
+// The root is a hash over pages of 64 registers. Only dirty pages are rehashed.
 package kv

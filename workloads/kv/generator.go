@@ -15,26 +15,24 @@ type Mix struct{ Get, Put, CAS int }
 // Classes names the classes of the generator's operations by their index.
 func Classes() []string { return []string{"get", "put", "cas"} }
 
-// Generator makes operations on keys that pick draws. Every value that it writes
-// is new, whatever process writes, which lets a history say more. It implements
-// load.Generator.
+// Generator creates operations on keys drawn by pick. Every written value is unique across all processes, which makes
+// histories more informative. It implements load.Generator.
 type Generator struct {
 	mix    Mix
 	first  uint64
 	pick   func(x uint64) int
 	r      *rand.PCG
 	counts []uint64
-	// seen[k] is the last value of key k that some client saw: what the next
-	// compare-and-swap expects.
+	// seen[k] is the last value of key k that any client observed. The next compare-and-swap expects it.
 	seen []uint64
 }
 
-// MaxClients bounds the clients of all generators of a run.
+// MaxClients bounds the total number of clients across all generators of a run.
 const MaxClients = 1<<24 - 1
 
-// NewGenerator returns a generator for keys registers. Its clients are first to
-// first+clients-1 of all clients of the run, which are at most MaxClients: no two
-// generators of a run may share a client. pick maps a uniform 64-bit value to a key.
+// NewGenerator returns a generator for a store with the given number of keys. It serves clients first to
+// first+clients-1. A run has at most MaxClients clients, and no two generators may share a client. pick maps a uniform
+// 64-bit value to a key.
 func NewGenerator(mix Mix, keys, first, clients int, pick func(x uint64) int, seed1, seed2 uint64) (*Generator, error) {
 	if keys < 1 || keys > MaxKeys {
 		return nil, fmt.Errorf("kv: %d keys; allowed is 1 to %d", keys, MaxKeys)
@@ -63,7 +61,7 @@ func (g *Generator) Next(client int, _ protocols.Time) (uint8, []byte, bool) {
 	return class, g.Make(client, class, key, -1), true
 }
 
-// Make returns an operation of a class on a key; a negative one stands for one that is drawn.
+// Make returns an operation of the given class on key. If key is negative, a random key is drawn.
 func (g *Generator) Make(client int, class uint8, key, _ int) []byte {
 	if key < 0 {
 		key = g.pick(g.r.Uint64())
@@ -79,10 +77,10 @@ func (g *Generator) Make(client int, class uint8, key, _ int) []byte {
 	return in.Append(nil)
 }
 
-// Forget implements load.Forgetter: what the users know of keys is a guess anyway.
+// Forget implements load.Forgetter. A lost result is harmless, because the values in seen are only guesses.
 func (*Generator) Forget(int) {}
 
-// Result implements load.Generator. A mismatch is an answer, not a refusal.
+// Result implements load.Generator. A compare-and-swap mismatch counts as Done, not as Rejected.
 func (g *Generator) Result(_ int, _ protocols.Time, op, result []byte) protocols.Outcome {
 	in, out, err := Decode(op, result)
 	if err != nil || out.Unknown || out.Status > Mismatch {

@@ -28,7 +28,7 @@ type App struct {
 	dirty []bool
 }
 
-// write is what an operation overwrote, if it changed anything.
+// write is an undo record. It holds the value that an operation overwrote, if any.
 type write struct {
 	key     uint32
 	changed bool
@@ -37,8 +37,7 @@ type write struct {
 
 var _ protocols.Application = (*App)(nil)
 
-// New returns a store of keys registers, 1..MaxKeys, at genesis. It panics if
-// keys is out of bounds.
+// New returns a store at genesis with the given number of registers. It panics unless keys is in 1..MaxKeys.
 func New(keys int) *App {
 	if keys < 1 || keys > MaxKeys {
 		panic(fmt.Sprintf("kv: %d keys; allowed is 1 to %d", keys, MaxKeys))

@@ -52,7 +52,7 @@ func FuzzApply(f *testing.F) {
 	})
 }
 
-// The application against its own specification and a model of its past.
+// The application is checked against Step and against a model that stores every past state.
 func TestApplicationFollowsSpecification(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		const keys = 130
@@ -127,7 +127,7 @@ func TestRestoreRefusesGarbage(t *testing.T) {
 	require.Panics(t, func() { New(0) })
 }
 
-func TestQueryRefusesWhatIsNoRead(t *testing.T) {
+func TestQueryRejectsInvalidReads(t *testing.T) {
 	a := New(2)
 	for op, want := range map[string]Status{"": Malformed, string(Input{Kind: Put}.Append(nil)): Malformed, string(Input{Kind: Get, Key: 2}.Append(nil)): NoKey} {
 		out, err := DecodeOutput(a.Query([]byte(op)))
@@ -155,9 +155,8 @@ func model() porcupine.Model {
 	}
 }
 
-// Histories of the generator over the application pass porcupine; the same with
-// one stale result do not.
-func TestPorcupineJudgesHistories(t *testing.T) {
+// porcupine accepts a history produced by the generator and the application, and rejects it once one result is stale.
+func TestPorcupineChecksHistories(t *testing.T) {
 	const keys, clients = 4, 3
 	g, err := NewGenerator(Mix{5, 3, 2}, keys, 0, clients, func(x uint64) int { return int(x >> 62) }, 1, 2)
 	require.NoError(t, err)
@@ -202,7 +201,7 @@ func TestPorcupineJudgesHistories(t *testing.T) {
 	require.Equal(t, porcupine.Illegal, porcupine.CheckOperationsTimeout(model(), h, 5*time.Second))
 }
 
-// Every value is new, also among processes.
+// Every written value is unique, even across processes.
 func TestValuesAreUnique(t *testing.T) {
 	seen := map[uint64]bool{}
 	for process := range 3 {

@@ -5,7 +5,7 @@
 //
 //   - a Transfer to a payee. Credits commute, so that only their order can differ;
 //   - a BidOpen in an English auction, above every bid made before. Two of them in one auction
-//     do not commute: the later one may be refused.
+//     do not commute: the later bid may be rejected.
 //
 // The rungs differ in which user uses which key, and when: see [Rung]. Ledger time does not advance, so that there are
 // no other transactions.
@@ -30,9 +30,9 @@ type Rung uint8
 const (
 	// Token lets one user at a time send requests: time is divided into turns.
 	Token Rung = iota
-	// Disjoint lets all users send at once, each to a key of its own.
+	// Disjoint lets all users send concurrently, each to its own key.
 	Disjoint
-	// Skewed lets all users send to any key, by their popularity.
+	// Skewed lets all users send to keys drawn from a Zipf distribution.
 	Skewed
 	// Single lets all users send to one key.
 	Single
@@ -46,16 +46,16 @@ type Config struct {
 	Rung Rung
 	// Bids makes users bid; otherwise they pay.
 	Bids bool
-	// Keys are payees or auctions, 1..MaxKeys, of which Disjoint needs one for each user.
+	// Keys is the number of payees or auctions, 1..MaxKeys. Disjoint needs one key per user.
 	Keys int
 	// Theta is the Zipf exponent of Skewed.
 	Theta arrival.Milli
-	// Users of all processes together, 1..MaxUsers.
+	// Users is the total number of users across all processes, 1..MaxUsers.
 	Users int
-	// Turn of a user on the rung Token, at least 1 ms. It ends a turn early when another
-	// answer might come too late.
+	// Turn is the length of a user's turn on the Token rung, at least 1 ms. A user stops sending early if the next reply
+	// might arrive after its turn.
 	Turn time.Duration
-	// Chain, N, F and Minimum are the ledger's, Origin is the wall clock when the load begins.
+	// Chain, N, F and Minimum configure the ledger. Origin is the wall-clock time at which the load begins.
 	Chain   uint32
 	N, F    int
 	Minimum bool
@@ -68,7 +68,7 @@ const (
 	MaxUsers = 1 << 20
 )
 
-// Check returns an error if the configuration is wrong.
+// Check returns an error if the configuration is invalid.
 func (c *Config) Check() error {
 	switch {
 	case c.Keys < 1 || c.Keys > MaxKeys:
@@ -76,7 +76,7 @@ func (c *Config) Check() error {
 	case c.Users < 1 || c.Users > MaxUsers:
 		return fmt.Errorf("%d users; allowed is 1 to %d", c.Users, MaxUsers)
 	case c.Rung == Disjoint && c.Keys < c.Users:
-		return fmt.Errorf("%d keys for %d users, who have one each on rung k1; give more keys", c.Keys, c.Users)
+		return fmt.Errorf("%d keys for %d users; rung k1 needs one key per user, so raise keys", c.Keys, c.Users)
 	case c.Turn < time.Millisecond:
 		return fmt.Errorf("turns of %v; allowed is 1ms or more", c.Turn)
 	}
@@ -85,11 +85,11 @@ func (c *Config) Check() error {
 
 // World is the ladder at genesis.
 type World struct {
-	cfg     Config
-	genesis *market.Genesis
-	popular *arrival.Zipf
-	keys    []market.ID // auctions
-	nonces  []uint64    // by user, where the ledger stands; nil is genesis
+	cfg        Config
+	genesis    *market.Genesis
+	popularity *arrival.Zipf
+	keys       []market.ID // auctions
+	nonces     []uint64    // per user: the nonce read from the ledger; nil at genesis
 }
 
 func seedOf(chain uint32, kind string, i int) [32]byte {
@@ -97,20 +97,20 @@ func seedOf(chain uint32, kind string, i int) [32]byte {
 	return sha256.Sum256(binary.BigEndian.AppendUint64(b, uint64(i)))
 }
 
-// rich is the balance of every account: enough for bids that grow by the microsecond.
-const rich = 1 << 41
+// initialBalance is the balance of every user. It suffices for bids that grow by one every microsecond.
+const initialBalance = 1 << 41
 
 // forever is a ledger time that is never reached.
 const forever = 1 << 62
 
-// New builds the ladder. scheme makes the keys of its accounts.
+// New builds the ladder. scheme derives the keys of its accounts.
 func New(c Config, scheme protocols.AppScheme) (*World, error) {
 	if err := c.Check(); err != nil {
 		return nil, err
 	}
 	w := &World{cfg: c}
 	var err error
-	if w.popular, err = arrival.NewZipf(c.Keys, c.Theta); err != nil {
+	if w.popularity, err = arrival.NewZipf(c.Keys, c.Theta); err != nil {
 		return nil, err
 	}
 	g := &market.Genesis{Chain: c.Chain, F: c.F, Minimum: c.Minimum, Params: []market.GenesisParam{
@@ -126,7 +126,7 @@ func New(c Config, scheme protocols.AppScheme) (*World, error) {
 		add("replica", i, market.GenesisAccount{})
 	}
 	for i := range c.Users {
-		add("user", i, market.GenesisAccount{Balance: rich})
+		add("user", i, market.GenesisAccount{Balance: initialBalance})
 	}
 	for i := range c.Keys {
 		add("payee", i, market.GenesisAccount{})
@@ -151,7 +151,7 @@ func (w *World) check() error {
 	return err
 }
 
-// Succeed gives the ledger the chain ids that it got since its first one: see market.Genesis.
+// Succeed sets the ledger's successor chain IDs; see market.Genesis.
 func (w *World) Succeed(chains []uint32) error {
 	w.genesis.Successors = chains
 	return w.check()
@@ -166,8 +166,8 @@ func (w *World) Application() protocols.Application {
 	return s
 }
 
-// Questions returns the queries for a ledger that was loaded before, for the users of one process from first
-// on: generators that are made afterwards continue with their nonces.
+// Questions returns queries that read the nonces of one process's users, numbered from first, from a previously used
+// ledger. Generators created after the replies continue from these nonces.
 func (w *World) Questions(first, users int) []market.Question {
 	if w.nonces == nil {
 		w.nonces = make([]uint64, w.cfg.Users)
@@ -183,10 +183,10 @@ func (w *World) Questions(first, users int) []market.Question {
 	return list
 }
 
-// account returns that of a user.
+// account returns a user's account ID.
 func (w *World) account(user int) uint64 { return uint64(w.cfg.N + 1 + user) }
 
-// Classes are the names of the classes of operations.
+// Classes returns the names of the operation classes.
 func Classes() []string {
 	return []string{market.TypeTransfer.String(), market.TypeBidOpen.String(), "unsent"}
 }
@@ -198,20 +198,20 @@ const (
 	Unsent
 )
 
-// Generator plays the users of one process. It implements load.Generator.
+// Generator creates the transactions of one process's users. It implements load.Generator.
 type Generator struct {
 	w       *World
 	env     protocols.LoadEnv
 	first   int
 	wallets []market.Wallet
-	began   []protocols.Time
+	sentAt  []protocols.Time
 	r       *rand.PCG
-	guard   time.Duration // twice the latency of late: a turn ends so long before its time
+	guard   time.Duration // twice the recent latency; a user stops sending this long before its turn ends
 }
 
-// NewGenerator returns the generator of the users from first on.
+// NewGenerator returns a generator for the given number of users, numbered from first.
 func (w *World) NewGenerator(env protocols.LoadEnv, first, users int) *Generator {
-	g := &Generator{w: w, env: env, first: first, wallets: make([]market.Wallet, users), began: make([]protocols.Time, users), guard: w.cfg.Turn / 2}
+	g := &Generator{w: w, env: env, first: first, wallets: make([]market.Wallet, users), sentAt: make([]protocols.Time, users), guard: w.cfg.Turn / 2}
 	g.r = rand.NewPCG(env.Stream("ladder"))
 	for i := range g.wallets {
 		g.wallets[i] = market.Wallet{
@@ -238,21 +238,21 @@ func (g *Generator) Next(user int, now protocols.Time) (uint8, []byte, bool) {
 	case Disjoint:
 		key = g.first + user
 	case Skewed:
-		key = g.w.popular.Key(g.r.Uint64())
+		key = g.w.popularity.Key(g.r.Uint64())
 	}
 	class := classTransfer
 	if c.Bids {
 		class = classBid
 	}
-	g.began[user] = now
+	g.sentAt[user] = now
 	return class, g.Make(user, class, key, -1), true
 }
 
-// Make returns a transaction of a class for a key; a negative one stands for one that is drawn.
+// Make returns a transaction of the given class for key. If key is negative, a random key is drawn.
 func (g *Generator) Make(user int, class uint8, key, _ int) []byte {
 	c := &g.w.cfg
 	if key < 0 {
-		key = g.w.popular.Key(g.r.Uint64())
+		key = g.w.popularity.Key(g.r.Uint64())
 	}
 	var p market.Payload = &market.Transfer{To: uint64(c.N + c.Users + 1 + key), Amount: 1}
 	if class == classBid {
@@ -268,7 +268,7 @@ func (g *Generator) Make(user int, class uint8, key, _ int) []byte {
 
 // Result implements load.Generator.
 func (g *Generator) Result(user int, now protocols.Time, _, result []byte) protocols.Outcome {
-	took := now.Sub(g.began[user])
+	took := now.Sub(g.sentAt[user])
 	g.guard = max(2*took, g.guard-g.guard/8)
 	code := market.CodeOf(result)
 	g.wallets[user].Answered(code)
@@ -278,6 +278,6 @@ func (g *Generator) Result(user int, now protocols.Time, _, result []byte) proto
 	return protocols.Done
 }
 
-// Forget implements load.Forgetter: if the transaction was not executed, the next one finds a
-// gap before its nonce, and the one after that goes on.
+// Forget implements load.Forgetter. If the lost transaction was not executed, the next transaction fails with a nonce
+// gap, after which the user continues normally.
 func (*Generator) Forget(int) {}

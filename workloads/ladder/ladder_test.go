@@ -13,7 +13,7 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// host is the environment of a generator at a time.
+// host is a fake LoadEnv with a settable time.
 type host struct {
 	protocols.LoadEnv
 	now protocols.Time
@@ -28,7 +28,7 @@ func config() Config {
 	return Config{Rung: Skewed, Keys: 20, Theta: 990, Users: 8, Turn: 100 * time.Millisecond, Chain: 7, N: 4, F: 1}
 }
 
-// keys plays every user for a while and returns what each touches.
+// keys runs all users for a while and returns the keys that each user accessed.
 func keys(t *testing.T, c Config) [][]string {
 	h := &host{now: 1}
 	w, err := New(c, h.Scheme())
@@ -94,7 +94,7 @@ func TestRungs(t *testing.T) {
 	}
 }
 
-// On the lowest rung a turn ends before an answer could come too late.
+// On the Token rung, a user stops sending before a reply could arrive after its turn.
 func TestTurns(t *testing.T) {
 	c := config()
 	c.Rung = Token
@@ -102,7 +102,7 @@ func TestTurns(t *testing.T) {
 	w, err := New(c, h.Scheme())
 	require.NoError(t, err)
 	g := w.NewGenerator(h, 0, 8)
-	may := func(at time.Duration) (users []int) {
+	sendersAt := func(at time.Duration) (users []int) {
 		h.now = protocols.Time(at)
 		for u := range 8 {
 			if _, _, ok := g.Next(u, h.now); ok {
@@ -111,18 +111,18 @@ func TestTurns(t *testing.T) {
 		}
 		return users
 	}
-	require.Equal(t, []int{0}, may(0))
-	require.Empty(t, may(60*time.Millisecond), "nobody knows yet how long answers take")
-	g.began[0] = 0
+	require.Equal(t, []int{0}, sendersAt(0))
+	require.Empty(t, sendersAt(60*time.Millisecond), "the latency has not been measured yet")
+	g.sentAt[0] = 0
 	h.now = protocols.Time(2 * time.Millisecond)
 	for range 40 {
 		g.Result(0, h.now, nil, []byte{0, 0})
 	}
-	require.Equal(t, []int{0}, may(90*time.Millisecond))
-	require.Empty(t, may(98*time.Millisecond))
-	require.Equal(t, []int{1}, may(100*time.Millisecond))
-	require.Equal(t, []int{7}, may(700*time.Millisecond))
-	require.Equal(t, []int{0}, may(800*time.Millisecond))
+	require.Equal(t, []int{0}, sendersAt(90*time.Millisecond))
+	require.Empty(t, sendersAt(98*time.Millisecond))
+	require.Equal(t, []int{1}, sendersAt(100*time.Millisecond))
+	require.Equal(t, []int{7}, sendersAt(700*time.Millisecond))
+	require.Equal(t, []int{0}, sendersAt(800*time.Millisecond))
 }
 
 func TestConfigurationIsChecked(t *testing.T) {
@@ -139,8 +139,8 @@ func TestConfigurationIsChecked(t *testing.T) {
 	}
 }
 
-// TestLoadsGoOn has two processes load the ledger twice; the later loads ask it for their nonces.
-func TestLoadsGoOn(t *testing.T) {
+// Two processes run a load on the same ledger twice. The second loads first query their nonces.
+func TestLoadResumesOnUsedLedger(t *testing.T) {
 	c, h := config(), &host{now: 1}
 	verify := func(x protocols.SigCheck) bool { return h.Scheme().Verify(x.Key, x.Message, x.Signature) }
 	var app protocols.Application

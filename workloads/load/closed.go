@@ -14,43 +14,43 @@ import (
 // ClosedConfig configures a closed loop.
 type ClosedConfig struct {
 	Config
-	// Think is the pause between a result and the next operation of the same
-	// user, 0..MaxTimeout; with Exponential it is the mean of one, and each user begins with a
-	// pause, so that requests come at random from the start.
+	// Think is the pause between a result and the same user's next operation, 0..MaxTimeout. With Exponential, it is the
+	// mean of an exponentially distributed pause, and each user begins with a pause, so that request times are random
+	// from the start.
 	Think       time.Duration
 	Exponential bool
 	// Ramp spreads the first operations of the users evenly over this time.
 	Ramp time.Duration
-	// Phases, in ascending order, say how many of the users are active from when on; before
-	// the first none is. Without phases all are.
+	// Phases, in ascending order of time, set the number of active users. No user is active before the first phase.
+	// Without phases, all users are active.
 	Phases []Phase
-	// Purpose names the random stream of the think times; "" stands for "think".
+	// Purpose names the random stream of the think times; "" means "think".
 	Purpose string
 }
 
-// Phase is a part of a load with a number of active users: the first ones.
+// Phase is a period of a load in which the users numbered below Users are active.
 type Phase struct {
 	// From is counted from the start of the load.
 	From  time.Duration
 	Users int
 }
 
-// Closed is a closed loop: each client keeps Config.Outstanding operations open.
+// Closed is a closed loop: each client keeps Config.Outstanding operations in flight.
 type Closed struct {
 	pool
-	cfg     ClosedConfig
-	rand    *rand.PCG
-	think   heap
-	starved ring[int] // users for whom the generator had no operation
-	retry   protocols.Time
-	counted protocols.Time // Stats.Idle is up to date until then
-	begun   protocols.Time
-	left    int // operations until the load ends, if it goes on by Further; otherwise 0
+	cfg       ClosedConfig
+	rand      *rand.PCG
+	think     heap
+	starved   ring[int] // users for whom the generator had no operation
+	retry     protocols.Time
+	counted   protocols.Time // the time of the last update of Stats.Idle
+	startedAt protocols.Time
+	remaining int // operations left to submit after Further; otherwise 0
 }
 
 var _ Load = (*Closed)(nil)
 
-// NewClosed returns a closed loop, or an error if its configuration is wrong.
+// NewClosed returns a closed loop, or an error if its configuration is invalid.
 func NewClosed(cfg ClosedConfig) (*Closed, error) {
 	if err := cfg.check(); err != nil {
 		return nil, err
@@ -77,7 +77,7 @@ func (l *Closed) Start(env protocols.LoadEnv, clients int) {
 	l.start(env, clients)
 	l.rand = rand.NewPCG(env.Stream(l.cfg.Purpose))
 	now := env.Now()
-	l.begun = now
+	l.startedAt = now
 	for u := range l.slots {
 		at := now.Add(l.cfg.Ramp / time.Duration(len(l.slots)) * time.Duration(u))
 		if l.cfg.Exponential && l.cfg.Think > 0 {
@@ -90,7 +90,7 @@ func (l *Closed) Start(env protocols.LoadEnv, clients int) {
 
 // Wake implements protocols.Load.
 func (l *Closed) Wake(now protocols.Time) {
-	l.pending = never
+	l.nextWake = never
 	l.countIdle(now)
 	l.expire(now)
 	if l.retry <= now {
@@ -102,7 +102,8 @@ func (l *Closed) Wake(now protocols.Time) {
 	l.schedule(now)
 }
 
-// Restarted implements protocols.Restarter. After a lost operation a user pauses as after a result.
+// Restarted implements protocols.Restarter. A user whose operation was lost waits for the think time, as it does after
+// a result.
 func (l *Closed) Restarted() error {
 	now := l.env.Now()
 	if err := l.restarted(func(user int) { l.think.push(event{now.Add(l.cfg.Think), user}) }); err != nil {
@@ -117,7 +118,7 @@ func (l *Closed) next(user int) {
 	if now >= l.end {
 		return
 	}
-	if at := l.active(user, now); at > now {
+	if at := l.nextActiveTime(user, now); at > now {
 		if at != never {
 			l.think.push(event{at, user})
 		}
@@ -127,17 +128,17 @@ func (l *Closed) next(user int) {
 		l.starved.push(user)
 		return
 	}
-	if l.left > 0 {
-		if l.left--; l.left == 0 {
+	if l.remaining > 0 {
+		if l.remaining--; l.remaining == 0 {
 			l.end = now
 		}
 	}
 }
 
-// Further has the load go on after Config.Until for so many operations more. One user of each client
-// asks for them, the next as soon as it has an answer. The load must be idle.
+// Further extends the load beyond Config.Until by the given number of operations. One user per client submits them back
+// to back. The load must be idle.
 func (l *Closed) Further(now protocols.Time, operations int) {
-	l.left, l.end = operations, never
+	l.remaining, l.end = operations, never
 	l.cfg.Think, l.cfg.Exponential, l.cfg.Phases = time.Nanosecond, false, nil
 	l.think, l.starved = l.think[:0], ring[int]{}
 	for user := 0; user < len(l.slots); user += l.pool.cfg.Outstanding {
@@ -146,27 +147,27 @@ func (l *Closed) Further(now protocols.Time, operations int) {
 	l.schedule(now)
 }
 
-// Idle reports whether nothing is open and nothing will be asked for any more.
+// Idle reports whether the load has ended and has no outstanding operations.
 func (l *Closed) Idle(now protocols.Time) bool {
 	return l.env != nil && l.stats.Open == 0 && now >= l.end
 }
 
-// active returns when a user may go on: now, at the beginning of a later phase, or never.
-func (l *Closed) active(user int, now protocols.Time) protocols.Time {
+// nextActiveTime returns when a user may next submit: now, at the start of a later phase, or never.
+func (l *Closed) nextActiveTime(user int, now protocols.Time) protocols.Time {
 	if len(l.cfg.Phases) == 0 {
 		return now
 	}
-	may := false
+	activeNow := false
 	for _, p := range l.cfg.Phases {
-		if from := l.begun.Add(p.From); from <= now {
-			may = user < p.Users
-		} else if may {
+		if from := l.startedAt.Add(p.From); from <= now {
+			activeNow = user < p.Users
+		} else if activeNow {
 			return now
 		} else if user < p.Users {
 			return from
 		}
 	}
-	if may {
+	if activeNow {
 		return now
 	}
 	return never
@@ -178,7 +179,7 @@ func (l *Closed) countIdle(now protocols.Time) {
 	l.counted = now
 }
 
-// retryStarved asks the generator again for every user without an operation, the first of them first.
+// retryStarved calls the generator again for every starved user, in FIFO order.
 func (l *Closed) retryStarved() {
 	l.retry = never
 	for range l.starved.len() {
@@ -223,8 +224,7 @@ func (l *Closed) Completed(client int, c protocols.Completion) {
 	l.schedule(now)
 }
 
-// event is the end of a user's think time. Events are totally ordered: a user has
-// one at most.
+// event is the end of a user's think time. Events are totally ordered, because each user has at most one.
 type event struct {
 	at   protocols.Time
 	user int

@@ -6,9 +6,9 @@
 //     thinks, then submits the next. It finds the saturation of a system and hides its queueing.
 //   - [Open]: operations arrive on their own (package arrival) and are given to a
 //     pool of clients. While all of them are busy, arrivals wait in a bounded
-//     queue. Latency counts from the intended time, so waiting shows
-//     (no coordinated omission); a full queue is a Dropped sample.
-//   - [Planned]: an open loop whose times come from a [Planner], which knows when its sessions begin and
+//     queue. Latency counts from the intended time, so it includes queueing
+//     (no coordinated omission); an arrival at a full queue gives a Dropped sample.
+//   - [Planned]: an open loop whose times come from a [Planner], which decides when its sessions begin and
 //     when each of their steps is due.
 //
 // The operations come from a [Generator], which sees every result and may hold operations that exist only after an
@@ -22,10 +22,10 @@
 // timeout is abandoned in the same way and never submitted. Such arrivals, and dropped ones, never got a class from the
 // generator: they carry the class Config.Unsent.
 //
-// A load ends at [Config.Until]: no operation is intended from then on, but waiting ones are still submitted. The
+// A load ends at [Config.Until]: no operation is scheduled from then on, but queued ones are still submitted. The
 // caller that stops a run calls Close, so that unfinished operations are counted and censored instead of being omitted.
 //
-// When the generator has no operation for a client, it is asked again whenever an operation completes, and every
+// When the generator has no operation for a client, it is polled again whenever an operation completes, and every
 // [Retry] at the latest.
 //
 // The recorder, not this package, handles warm-up and the measurement window. Everything here is deterministic: it

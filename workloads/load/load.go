@@ -10,27 +10,22 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Generator makes the operations of all clients of one process. It obeys the
-// determinism rules of a protocols.Node.
+// Generator creates the operations of all clients of one process. It obeys the determinism rules of a protocols.Node.
 //
-// A user is what has one operation open at a time: a client if Config.Outstanding
-// is 1, otherwise one of the Outstanding users that share a client. User u
-// belongs to client u/Outstanding.
+// A user is a sequential source of requests, with at most one outstanding operation. Each client has Config.Outstanding
+// users; user u belongs to client u/Outstanding.
 type Generator interface {
-	// Next returns the operation that this user shall submit now and its class.
-	// ok is false if there is nothing for it at present. The operation must not
-	// be changed afterwards.
+	// Next returns the user's next operation and its class. ok is false if no operation is currently available for the
+	// user. The operation must not be modified afterwards.
 	Next(user int, now protocols.Time) (class uint8, op []byte, ok bool)
-	// Result gets the result of the operation that Next last gave to the user, and how it ended: Done or
-	// Rejected.
+	// Result receives the result of the user's last operation and returns its outcome: Done or Rejected.
 	Result(user int, now protocols.Time, op, result []byte) protocols.Outcome
 }
 
-// Forgetter is a Generator that can continue without some results, which were lost when the process of the
-// clients crashed.
+// Forgetter is a Generator that can continue after results were lost in a crash of the client process.
 type Forgetter interface {
 	Generator
-	// Forget is called when the operation that Next last gave to the user will have no result.
+	// Forget is called when the user's last operation will never get a result.
 	Forget(user int)
 }
 
@@ -46,9 +41,9 @@ type StoryReporter interface {
 	StoryEvents(user int) uint16
 }
 
-// Counter is what a Generator may implement to have its own counters in the result.
+// Counter is an optional interface through which a Generator adds its own counters to the result.
 type Counter interface {
-	// Counters calls add for every counter, in a fixed order. All of them add up.
+	// Counters calls add for every counter, in a fixed order. All counters are summed across processes.
 	Counters(add func(name string, value uint64))
 }
 
@@ -56,15 +51,15 @@ type Counter interface {
 type Config struct {
 	// Generator builds the generator when the load starts.
 	Generator func(env protocols.LoadEnv, users int) Generator
-	// Outstanding is how many operations a client may have open, at most the
-	// protocol's Entry.Outstanding; 0 stands for 1.
+	// Outstanding is the maximum number of outstanding operations per client, at most the protocol's Entry.Outstanding; 0
+	// means 1.
 	Outstanding int
-	// Timeout of an operation; 0 is none.
+	// Timeout is the timeout of an operation; 0 disables it.
 	Timeout time.Duration
-	// Until is when the load ends, counted from its start; 0 is never. No operation is intended for that time
-	// or later. Earlier ones go on: an open loop still submits the arrivals that wait.
+	// Until is the end of the load, counted from its start; 0 means that it never ends. No operation is scheduled for
+	// that time or later. Earlier operations continue: an open loop still submits its queued arrivals.
 	Until time.Duration
-	// Unsent is the class of samples of operations that were never submitted.
+	// Unsent is the sample class for operations that were never submitted.
 	Unsent uint8
 }
 
@@ -73,16 +68,15 @@ type Load interface {
 	protocols.Restarter
 	// Stats returns the counters so far.
 	Stats() Stats
-	// Counters calls add for every counter of the load and of its generator, in a
-	// fixed order. Counts of several processes add up, except of those for which
-	// peak is true: there the highest stands.
+	// Counters calls add for every counter of the load and its generator, in a fixed order. Values from several processes
+	// are summed, unless peak is true, in which case the maximum is taken.
 	Counters(add func(name string, value uint64, peak bool))
-	// Close records operations that have neither ended nor timed out yet as timed out now: the run is over,
-	// and they are censored. The load is not used afterwards.
+	// Close ends the run. It records all operations that have neither completed nor timed out as timed out now (censored
+	// samples). The load must not be used afterwards.
 	Close(now protocols.Time)
 }
 
-// Retry is the interval at which a generator without an operation is asked again.
+// Retry is the interval at which a generator is polled while it has no operation.
 const Retry = 10 * time.Millisecond
 
 // MaxOutstanding bounds Config.Outstanding.
@@ -100,7 +94,7 @@ func (c *Config) check() error {
 	}
 	c.Outstanding = max(c.Outstanding, 1)
 	if c.Until < 0 {
-		return fmt.Errorf("load: it ends after %v; allowed is a time above 0s, or 0s for never", c.Until)
+		return fmt.Errorf("load: the duration is %v; it must be positive, or 0s for no limit", c.Until)
 	}
 	return checkDuration("timeout", c.Timeout)
 }
@@ -114,17 +108,17 @@ func checkDuration(name string, d time.Duration) error {
 
 // Stats are the counters of a load.
 type Stats struct {
-	// Submitted operations; Completed counts those with a result, late ones
-	// included.
+	// Submitted counts the submitted operations, and Completed the results, including late results.
 	Submitted, Completed uint64
-	// Bytes of the submitted operations.
+	// Bytes is the total size of the submitted operations.
 	Bytes uint64
-	// TimedOut operations, unsent ones included, and Dropped arrivals.
+	// TimedOut counts the operations that timed out, sent or not. Dropped counts the arrivals that found the queue full.
 	TimedOut, Dropped uint64
-	// Open operations and Waiting arrivals at present, and the most that waited.
+	// Open is the current number of outstanding operations. Waiting is the current number of queued arrivals, and
+	// MostWaiting its maximum.
 	Open, Waiting, MostWaiting int
-	// Starved counts how often the generator had no operation, Held the arrivals of an open loop that could
-	// not be submitted at once for that reason: there was a client, but no operation.
+	// Starved counts how often the generator had no operation. Held counts the open-loop arrivals that were delayed for
+	// that reason although a client was idle.
 	Starved, Held uint64
 	// Idle is how long the users of a closed loop have waited for an operation from the generator, in total.
 	Idle time.Duration
@@ -132,7 +126,7 @@ type Stats struct {
 	ResultBytes uint64
 }
 
-// slot is one user.
+// slot is the state of one user.
 type slot struct {
 	busy, late     bool
 	stalled        bool
@@ -153,36 +147,36 @@ type pool struct {
 	cfg       Config
 	env       protocols.LoadEnv
 	gen       Generator
-	planner   Planner // gen, if it says when its operations are due
+	planner   Planner // gen, if it schedules its own operations
 	slots     []slot
 	deadlines ring[deadline]
 	lastID    uint64
-	end       protocols.Time // end of the load: no operation is intended from then on
-	// pending is the wake-up that was asked for, never if there is none.
-	pending protocols.Time
-	stats   Stats
+	end       protocols.Time // the end of the load; no operation is scheduled at or after it
+	// nextWake is the time of the requested wake-up, or never.
+	nextWake protocols.Time
+	stats    Stats
 }
 
 func (p *pool) start(env protocols.LoadEnv, clients int) {
 	p.env = env
 	p.slots = make([]slot, clients*p.cfg.Outstanding)
 	p.gen = p.cfg.Generator(env, len(p.slots))
-	p.pending = never
+	p.nextWake = never
 	p.end = never
 	if p.cfg.Until > 0 {
 		p.end = env.Now().Add(p.cfg.Until)
 	}
 }
 
-// wakeAt asks for a wake-up unless an earlier one is due anyway.
+// wakeAt requests a wake-up unless an earlier wake-up is already pending.
 func (p *pool) wakeAt(at protocols.Time) {
-	if at = max(at, p.env.Now()); at < p.pending {
-		p.pending = at
+	if at = max(at, p.env.Now()); at < p.nextWake {
+		p.nextWake = at
 		p.env.WakeAt(at)
 	}
 }
 
-// submit gets an operation from the generator and invokes it. It reports whether there was one.
+// submit gets an operation from the generator and invokes it. It returns false if the generator had none.
 func (p *pool) submit(user int, intended protocols.Time) bool {
 	now := p.env.Now()
 	class, op, ok := p.gen.Next(user, now)
@@ -205,8 +199,7 @@ func (p *pool) submit(user int, intended protocols.Time) bool {
 	return true
 }
 
-// completed frees the user that waited for c and returns it, or -1 for a
-// completion that belongs to nothing open.
+// completed frees and returns the user that waited for c. It returns -1 if c matches no outstanding operation.
 func (p *pool) completed(client int, c protocols.Completion) int {
 	user := p.find(client, c.ID)
 	if user < 0 {
@@ -232,13 +225,13 @@ func (p *pool) completed(client int, c protocols.Completion) int {
 	return user
 }
 
-// restarted gives up the open operations and calls each, in order, with the users that are free after that.
-func (p *pool) restarted(each func(user int)) error {
+// restarted abandons the outstanding operations and calls onFree, in order, for each user that this frees.
+func (p *pool) restarted(onFree func(user int)) error {
 	g, ok := p.gen.(Forgetter)
 	if !ok {
-		return errors.New("load: its operations depend on the results of earlier ones, which a crash of the clients loses")
+		return errors.New("load: its operations depend on the results of earlier ones, which are lost when the clients crash")
 	}
-	p.pending = never
+	p.nextWake = never
 	now := p.env.Now()
 	p.expire(now)
 	for u := range p.slots {
@@ -257,7 +250,7 @@ func (p *pool) restarted(each func(user int)) error {
 		}
 		*s = slot{}
 		p.stats.Open--
-		each(u)
+		onFree(u)
 	}
 	return nil
 }
@@ -275,7 +268,7 @@ func (p *pool) find(client int, id uint64) int {
 	return -1
 }
 
-// expire records the time-outs up to now.
+// expire records the timeouts up to now.
 func (p *pool) expire(now protocols.Time) {
 	for p.deadlines.len() > 0 {
 		d := p.deadlines.front()
@@ -305,7 +298,7 @@ func (p *pool) Close(now protocols.Time) {
 	}
 }
 
-// nextDeadline returns when expire has something to do, or later.
+// nextDeadline returns the first queued deadline, or never. Its operation may have completed already.
 func (p *pool) nextDeadline() protocols.Time {
 	if p.deadlines.len() == 0 {
 		return never

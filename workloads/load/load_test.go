@@ -58,7 +58,7 @@ func (w *world) Invoke(client int, id uint64, op []byte) {
 	}
 }
 
-// run starts the load with this many clients and plays until end.
+// run starts the load with this many clients and simulates it until end.
 func run(t require.TestingT, l protocols.Load, clients int, end time.Duration, delay func(int, uint64) time.Duration) *world {
 	w := &world{t: t, load: l, wake: never, delay: delay, open: map[int][]uint64{}, now: 1000}
 	last := w.now.Add(end)
@@ -70,7 +70,7 @@ func run(t require.TestingT, l protocols.Load, clients int, end time.Duration, d
 	return w
 }
 
-// play goes on until last.
+// play continues the simulation until last.
 func (w *world) play(last protocols.Time) {
 	t, l := w.t, w.load
 	for {
@@ -99,7 +99,7 @@ func (w *world) play(last protocols.Time) {
 	}
 }
 
-// script is a generator that hands out numbers and may run dry.
+// script is a generator whose operations are consecutive numbers. It can temporarily run out of operations.
 type script struct {
 	count   uint64
 	dryFrom uint64
@@ -147,7 +147,7 @@ func TestClosedLoop(t *testing.T) {
 	l, err := NewClosed(ClosedConfig{Config: Config{Generator: g.build}, Think: 5 * ms})
 	require.NoError(t, err)
 	w := run(t, l, 3, time.Second, fixed(15*ms))
-	// One operation per client and 20 ms; the last one of each is open at the end.
+	// Each client completes one operation per 20 ms, and has one outstanding at the end.
 	require.Equal(t, Stats{Submitted: 153, Completed: 150, Bytes: 153 * 8, Open: 3, ResultBytes: 150}, l.Stats())
 	require.Equal(t, [4]int{120, 30, 0, 0}, outcomes(w))
 	for _, s := range w.samples {
@@ -202,10 +202,10 @@ func TestTimeoutIsCensoredAndTheClientStaysBusy(t *testing.T) {
 	for _, s := range w.samples {
 		require.Equal(t, 100*ms, s.Finished.Sub(s.Intended))
 	}
-	require.Equal(t, 4, g.results, "but the generator learns of it")
+	require.Equal(t, 4, g.results, "the generator receives late results")
 }
 
-func TestStarvedClientsAreAskedAgain(t *testing.T) {
+func TestStarvedClientsAreRetried(t *testing.T) {
 	g := &script{dryFrom: 2, dryTo: protocols.Time(1000).Add(55 * ms)}
 	l, err := NewClosed(ClosedConfig{Config: Config{Generator: g.build}})
 	require.NoError(t, err)
@@ -223,7 +223,7 @@ func TestStarvedClientsAreAskedAgain(t *testing.T) {
 	require.Len(t, w.invoked, 3)
 	require.Equal(t, protocols.Time(1000).Add(40*ms), w.invoked[2].at)
 	require.Equal(t, 2, o.Stats().Waiting)
-	require.Equal(t, uint64(1), o.Stats().Held, "the third; of those after it, all clients were busy")
+	require.Equal(t, uint64(1), o.Stats().Held, "only the third arrival is held; later arrivals found all clients busy")
 }
 
 func TestOpenLoopCountsFromTheIntendedTime(t *testing.T) {
@@ -249,14 +249,14 @@ func TestOpenLoopCountsFromTheIntendedTime(t *testing.T) {
 		sent = s.Sent
 		worst = max(worst, s.Finished.Sub(s.Intended))
 	}
-	require.Greater(t, worst, 75*ms, "waiting shows in the latency")
+	require.Greater(t, worst, 75*ms, "latency includes queueing")
 }
 
-func TestOpenLoopGivesUpWaitingArrivals(t *testing.T) {
+func TestOpenLoopExpiresQueuedArrivals(t *testing.T) {
 	o, err := NewOpen(OpenConfig{Config: Config{Generator: (&script{}).build, Timeout: 50 * ms, Unsent: 7}, Arrivals: constant(100)})
 	require.NoError(t, err)
 	w := run(t, o, 1, 145*ms, fixed(-1))
-	require.Len(t, w.invoked, 1, "the client never comes back")
+	require.Len(t, w.invoked, 1, "the client stays busy")
 	require.Equal(t, [4]int{0, 0, 9, 0}, outcomes(w))
 	for i, s := range w.samples {
 		require.Equal(t, 50*ms, s.Finished.Sub(s.Intended))
@@ -283,7 +283,7 @@ func TestNothingIsIntendedAfterTheEnd(t *testing.T) {
 	o, err := NewOpen(OpenConfig{Config: Config{Generator: (&script{}).build, Until: 200 * ms}, Arrivals: constant(100)})
 	require.NoError(t, err)
 	w := run(t, o, 1, time.Second, fixed(20*ms))
-	require.Len(t, w.samples, 19, "what waited at the end was served")
+	require.Len(t, w.samples, 19, "arrivals queued at the end were served")
 	for _, s := range w.samples {
 		require.Less(t, s.Intended, protocols.Time(1000).Add(200*ms))
 	}
@@ -311,10 +311,10 @@ func TestNothingIsIntendedAfterTheEnd(t *testing.T) {
 	}
 
 	_, err = NewOpen(OpenConfig{Config: Config{Generator: (&script{}).build, Until: -1}, Arrivals: constant(100)})
-	require.ErrorContains(t, err, "it ends after -1ns; allowed is a time above 0s")
+	require.ErrorContains(t, err, "the duration is -1ns; it must be positive")
 }
 
-func TestCloseCensorsWhatHasNoEnd(t *testing.T) {
+func TestCloseCensorsUnfinishedOperations(t *testing.T) {
 	o, err := NewOpen(OpenConfig{Config: Config{Generator: (&script{}).build, Timeout: 80 * ms, Unsent: 9}, Arrivals: constant(100)})
 	require.NoError(t, err)
 	w := run(t, o, 2, 115*ms, fixed(-1))
@@ -334,8 +334,8 @@ func TestCloseCensorsWhatHasNoEnd(t *testing.T) {
 	require.Equal(t, [4]int{0, 0, 2, 0}, outcomes(w))
 }
 
-// Whatever the delays, every arrival gives one sample, is still open or waits; when
-// the load is closed, each has one.
+// For any delays, every arrival has exactly one sample, is outstanding or is queued. After Close, every arrival has a
+// sample.
 func TestEveryArrivalIsAccountedFor(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		timeout := time.Duration(rapid.IntRange(0, 80).Draw(t, "timeout")) * ms
@@ -353,7 +353,7 @@ func TestEveryArrivalIsAccountedFor(t *testing.T) {
 		w := run(t, o, clients, time.Second, delay)
 		s := o.Stats()
 		n := outcomes(w)
-		late := 0 // timed out, still open
+		late := 0 // timed out, but still outstanding
 		for i := range o.slots {
 			require.Equal(t, o.slots[i].busy, len(w.open[i]) == 1)
 			if o.slots[i].late {
@@ -374,7 +374,7 @@ func TestEveryArrivalIsAccountedFor(t *testing.T) {
 	})
 }
 
-func TestEqualRunsAreEqual(t *testing.T) {
+func TestOpenLoopIsDeterministic(t *testing.T) {
 	play := func() *world {
 		o, err := NewOpen(OpenConfig{
 			Config:   Config{Generator: (&script{}).build, Timeout: 30 * ms},
@@ -440,7 +440,7 @@ func BenchmarkClosed(b *testing.B) {
 	}
 }
 
-// Users ask for something in their phases only, and go on with the next one.
+// Users submit only during phases in which they are active, and resume in the next such phase.
 func TestClosedLoopPhases(t *testing.T) {
 	l, err := NewClosed(ClosedConfig{
 		Config: Config{Generator: (&script{}).build, Until: 60 * ms},
@@ -448,20 +448,20 @@ func TestClosedLoopPhases(t *testing.T) {
 	})
 	require.NoError(t, err)
 	w := run(t, l, 4, 60*ms, fixed(ms))
-	var asked [6][4]int // by ten milliseconds and client
+	var asked [6][4]int // per 10 ms interval and client
 	for _, inv := range w.invoked {
 		asked[inv.at.Sub(1000)/(10*ms)][inv.client]++
 	}
 	require.Equal(t, [6][4]int{{}, {10}, {10, 10, 10}, {}, {10, 10}, {10}}, asked)
-	require.Equal(t, protocols.Time(never), w.wake, "nobody is woken for nothing")
+	require.Equal(t, protocols.Time(never), w.wake, "no unnecessary wake-up is pending")
 
 	_, err = NewClosed(ClosedConfig{Config: Config{Generator: (&script{}).build}, Phases: []Phase{{ms, 1}, {ms, 2}}})
 	require.ErrorContains(t, err, "phases must ascend in time")
 }
 
-// Arrivals that wait because nobody is answered are marked: neither the clients are too few nor is this
-// process late. Those that wait for another reason are not.
-func TestOutagesAreToldApart(t *testing.T) {
+// Arrivals that queue because the cluster stops replying are marked as stalled. Arrivals that queue for another reason,
+// such as too few clients or a late process, are not.
+func TestOutageIsDistinguishedFromSmallPool(t *testing.T) {
 	const rate, end = 1000, 2 * time.Second
 	outage := func(from, to, usual time.Duration) func(*world) func(int, uint64) time.Duration {
 		return func(w *world) func(int, uint64) time.Duration {
@@ -479,7 +479,7 @@ func TestOutagesAreToldApart(t *testing.T) {
 		clients int
 		delay   func(*world) func(int, uint64) time.Duration
 		blamed  bool // some arrival was late without an outage
-		stalled int  // at least so many, or none
+		stalled int  // lower bound on the stalled samples; 0 skips the check
 	}{
 		{"no outage", 8, outage(end, end, 2*ms), false, 0},
 		{"an outage", 8, outage(time.Second, 1200*ms, 2*ms), false, 150},
@@ -504,7 +504,7 @@ func TestOutagesAreToldApart(t *testing.T) {
 					blamed++
 				}
 			}
-			// Those that wait while nobody knows yet that it is an outage are few.
+			// Only a few arrivals are delayed before the outage is detected.
 			require.Equal(t, tc.blamed, blamed > 10, blamed)
 			if tc.stalled > 0 {
 				require.Greater(t, stalled, tc.stalled)
@@ -513,27 +513,27 @@ func TestOutagesAreToldApart(t *testing.T) {
 	}
 }
 
-// A process that did not run for a while finds many answers, and arrivals that are overdue: it is late
-// itself, however long nobody was answered.
-func TestAProcessThatSleptIsLate(t *testing.T) {
-	o := outage{usual: 2 * ms}
-	o.waits(0)
-	o.answer(protocols.Time(500*ms), protocols.Time(1*ms), 0, 0)
+// After a pause, a process finds many replies and overdue arrivals. The delay is attributed to the process and not to
+// an outage, however long the gap between replies.
+func TestProcessPauseIsNotAnOutage(t *testing.T) {
+	o := outage{latency: 2 * ms}
+	o.onQueued(0)
+	o.onReply(protocols.Time(500*ms), protocols.Time(1*ms), 0, 0)
 	require.False(t, o.stalls(protocols.Time(501*ms)))
-	o = outage{usual: 2 * ms}
-	o.waits(0)
-	o.answer(protocols.Time(500*ms), protocols.Time(501*ms), 0, 0)
+	o = outage{latency: 2 * ms}
+	o.onQueued(0)
+	o.onReply(protocols.Time(500*ms), protocols.Time(501*ms), 0, 0)
 	require.True(t, o.stalls(protocols.Time(501*ms)))
-	o.passed(1, 1)
+	o.onQueueEmpty(1, 1)
 	require.False(t, o.stalls(protocols.Time(502*ms)))
 }
 
-// A closed loop that is over goes on for some operations more if it is asked to: one user of each client,
-// one after the other. It says when there is nothing left to wait for.
-func TestClosedGoesFurther(t *testing.T) {
+// Further extends a finished closed loop by some operations, which one user per client submits sequentially. Idle
+// reports when they have completed.
+func TestFurtherExtendsClosedLoop(t *testing.T) {
 	l, err := NewClosed(ClosedConfig{Config: Config{Generator: new(script).build, Outstanding: 2, Until: 10 * time.Millisecond}, Think: 4 * time.Millisecond})
 	require.NoError(t, err)
-	require.False(t, l.Idle(never-1), "it has not begun")
+	require.False(t, l.Idle(never-1), "the load has not started")
 	w := run(t, l, 2, 9*time.Millisecond, func(int, uint64) time.Duration { return 3 * time.Millisecond })
 	require.False(t, l.Idle(w.now), "answers are missing, or the load is not over")
 	w.play(w.now.Add(20 * time.Millisecond))
@@ -543,7 +543,7 @@ func TestClosedGoesFurther(t *testing.T) {
 	l.Further(w.now, 5)
 	require.False(t, l.Idle(w.now))
 	w.play(w.now.Add(4 * time.Millisecond))
-	require.Len(t, w.invoked, before+4, "each client has one answer and asks again")
+	require.Len(t, w.invoked, before+4, "each client has received one reply and submitted again")
 	w.play(w.now.Add(time.Second))
 	require.Len(t, w.invoked, before+5)
 	require.True(t, l.Idle(w.now))

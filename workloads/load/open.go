@@ -10,7 +10,7 @@ import (
 	"github.com/edgebft/edgebft/workloads/arrival"
 )
 
-// DefaultQueue and MaxQueue bound the arrivals that wait for a client.
+// DefaultQueue and MaxQueue are the default and maximum capacity of the arrival queue.
 const (
 	DefaultQueue = 1 << 16
 	MaxQueue     = 1 << 22
@@ -19,15 +19,14 @@ const (
 // OpenConfig configures an open loop.
 type OpenConfig struct {
 	Config
-	// Arrivals says when operations arrive, counted from the start of the load.
+	// Arrivals is the arrival process. Its times count from the start of the load.
 	Arrivals arrival.Config
 	// Process, if set, replaces Arrivals.
 	Process arrival.Process
-	// Queue bounds the arrivals that wait for a client, 1..MaxQueue; 0 stands for
-	// DefaultQueue. One more is dropped.
+	// Queue bounds the number of arrivals that wait for a client, 1..MaxQueue; 0 means DefaultQueue. Further arrivals are
+	// dropped.
 	Queue int
-	// Purpose names the random stream of the arrivals; "" stands for "arrivals".
-	// Several open loops beside each other need different ones.
+	// Purpose names the random stream of the arrivals; "" means "arrivals". Concurrent open loops need different names.
 	Purpose string
 }
 
@@ -38,7 +37,7 @@ type Open struct {
 	cfg     OpenConfig
 	process arrival.Process
 	base    protocols.Time
-	next    protocols.Time // the next arrival, never if there is none
+	next    protocols.Time // the time of the next arrival, or never
 	idle    ring[int]
 	waiting ring[protocols.Time]
 	outage  outage
@@ -46,7 +45,7 @@ type Open struct {
 
 var _ Load = (*Open)(nil)
 
-// NewOpen returns an open loop, or what is wrong with its configuration.
+// NewOpen returns an open loop, or an error if its configuration is invalid.
 func NewOpen(cfg OpenConfig) (*Open, error) {
 	if err := cfg.check(); err != nil {
 		return nil, err
@@ -100,13 +99,12 @@ func (o *Open) advance() {
 
 // Wake implements protocols.Load.
 func (o *Open) Wake(now protocols.Time) {
-	o.pending = never
+	o.nextWake = never
 	for {
-		// What happened first comes first: a time-out before the arrival that
-		// might have taken its place in the queue.
+		// Process events in time order: an earlier timeout may free a place in the queue for this arrival.
 		due := min(o.next, now)
 		o.expire(due)
-		o.giveUp(due)
+		o.expireQueued(due)
 		o.serve()
 		if o.next > now {
 			break
@@ -119,15 +117,15 @@ func (o *Open) Wake(now protocols.Time) {
 
 func (o *Open) arrive(intended protocols.Time) {
 	if o.waiting.len() == 0 {
-		o.outage.passed(o.idle.len(), len(o.slots))
-		if o.idle.len() > 0 && o.give(intended) {
+		o.outage.onQueueEmpty(o.idle.len(), len(o.slots))
+		if o.idle.len() > 0 && o.dispatch(intended) {
 			return
 		}
 	}
 	if o.idle.len() > 0 {
 		o.stats.Held++
 	} else {
-		o.outage.waits(o.env.Now())
+		o.outage.onQueued(o.env.Now())
 	}
 	if o.waiting.len() >= o.cfg.Queue {
 		o.stats.Dropped++
@@ -138,8 +136,8 @@ func (o *Open) arrive(intended protocols.Time) {
 	o.stats.MostWaiting = max(o.stats.MostWaiting, o.waiting.len())
 }
 
-// give hands an arrival to the idle user whose turn it is.
-func (o *Open) give(intended protocols.Time) bool {
+// dispatch submits an arrival through the next idle user. It returns false if the generator had no operation.
+func (o *Open) dispatch(intended protocols.Time) bool {
 	user := o.idle.front()
 	if !o.submit(user, intended) {
 		return false
@@ -149,15 +147,15 @@ func (o *Open) give(intended protocols.Time) bool {
 	return true
 }
 
-// serve hands waiting arrivals to idle users.
+// serve dispatches queued arrivals to idle users.
 func (o *Open) serve() {
-	for o.waiting.len() > 0 && o.idle.len() > 0 && o.give(o.waiting.front()) {
+	for o.waiting.len() > 0 && o.idle.len() > 0 && o.dispatch(o.waiting.front()) {
 		o.waiting.pop()
 	}
 }
 
-// giveUp takes back arrivals that waited longer than the time-out.
-func (o *Open) giveUp(now protocols.Time) {
+// expireQueued removes the queued arrivals whose timeout has expired, and records them as timed out.
+func (o *Open) expireQueued(now protocols.Time) {
 	for o.cfg.Timeout > 0 && o.waiting.len() > 0 {
 		intended := o.waiting.front()
 		end := intended.Add(o.cfg.Timeout)
@@ -176,7 +174,7 @@ func (o *Open) schedule(now protocols.Time) {
 		if o.cfg.Timeout > 0 {
 			at = min(at, o.waiting.front().Add(o.cfg.Timeout))
 		}
-		if o.idle.len() > 0 { // the generator had nothing
+		if o.idle.len() > 0 { // the generator had no operation
 			at = min(at, now.Add(Retry))
 		}
 	}
@@ -187,9 +185,9 @@ func (o *Open) schedule(now protocols.Time) {
 func (o *Open) Completed(client int, c protocols.Completion) {
 	now := o.env.Now()
 	o.expire(now)
-	o.giveUp(now)
+	o.expireQueued(now)
 	if user := o.find(client, c.ID); user >= 0 {
-		o.outage.answer(now, o.next, o.slots[user].sent, c.Retransmissions)
+		o.outage.onReply(now, o.next, o.slots[user].sent, c.Retransmissions)
 	}
 	user := o.completed(client, c)
 	if user < 0 {
@@ -202,8 +200,8 @@ func (o *Open) Completed(client int, c protocols.Completion) {
 	}
 }
 
-// Restarted implements protocols.Restarter. What arrived meanwhile is handed out
-// late, and counts from when it arrived.
+// Restarted implements protocols.Restarter. Arrivals during the downtime are submitted late, and their latency counts
+// from the arrival time.
 func (o *Open) Restarted() error {
 	if err := o.restarted(o.idle.push); err != nil {
 		return err
@@ -215,7 +213,7 @@ func (o *Open) Restarted() error {
 // Close implements Load.
 func (o *Open) Close(now protocols.Time) {
 	o.pool.Close(now)
-	o.giveUp(now)
+	o.expireQueued(now)
 	for o.waiting.len() > 0 {
 		o.stats.TimedOut++
 		o.env.Record(protocols.Sample{Class: o.cfg.Unsent, Intended: o.waiting.pop(), Sent: now, Finished: now, Outcome: protocols.TimedOut, Stalled: o.outage.stalls(now)})

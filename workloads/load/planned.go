@@ -4,20 +4,20 @@ package load
 
 import "github.com/edgebft/edgebft/protocols"
 
-// Planner is a Generator that knows when its operations are due. It bounds how many of them wait.
+// Planner is a Generator that schedules its own operations and bounds their backlog.
 type Planner interface {
 	Generator
-	// Plan makes ready what is due by now. It returns when more will be, and how many operations it had to
-	// leave out since the call before.
+	// Plan queues the operations that are due by now. It returns the next due time and the number of operations skipped
+	// since the previous call.
 	Plan(now protocols.Time) (next protocols.Time, missed int)
-	// Ready returns how many operations wait for Next, and since when the first of them does.
+	// Ready returns the number of operations queued for Next, and the time since which the first has waited.
 	Ready() (n int, since protocols.Time)
-	// Intended returns when the operation was due that Next gave last.
+	// Intended returns the due time of the operation that Next returned last.
 	Intended() protocols.Time
 }
 
-// Planned is an open loop over a pool of clients that sends what a Planner has when it is due. Latency counts
-// from then. Operations that the planner left out count as Stats.Held.
+// Planned is an open loop over a pool of clients that submits a Planner's operations at their due times. Latency counts
+// from the due time. Operations that the planner skipped count as Stats.Held.
 type Planned struct {
 	pool
 	idle   ring[int]
@@ -27,7 +27,8 @@ type Planned struct {
 
 var _ Load = (*Planned)(nil)
 
-// NewPlanned returns a planned load, or what is wrong with its configuration. Config.Generator must make a Planner.
+// NewPlanned returns a planned load, or an error if its configuration is invalid. Config.Generator must return a
+// Planner.
 func NewPlanned(cfg Config) (*Planned, error) {
 	if err := cfg.check(); err != nil {
 		return nil, err
@@ -47,7 +48,7 @@ func (p *Planned) Start(env protocols.LoadEnv, clients int) {
 
 // Wake implements protocols.Load.
 func (p *Planned) Wake(now protocols.Time) {
-	p.pending = never
+	p.nextWake = never
 	p.serve(now)
 }
 
@@ -60,10 +61,10 @@ func (p *Planned) serve(now protocols.Time) {
 		}
 	}
 	if n := p.waiting(); n > 0 {
-		p.outage.waits(now)
+		p.outage.onQueued(now)
 		p.stats.MostWaiting = max(p.stats.MostWaiting, n)
 	} else {
-		p.outage.passed(p.idle.len(), len(p.slots))
+		p.outage.onQueueEmpty(p.idle.len(), len(p.slots))
 	}
 	p.wakeAt(min(p.next, p.nextDeadline()))
 }
@@ -76,7 +77,8 @@ func (p *Planned) plan(now protocols.Time) {
 	}
 }
 
-// waiting is how many operations wait for a client. None is intended for the end of the load or later.
+// waiting returns the number of operations that wait for a client. It returns 0 if they are all due at or after the end
+// of the load.
 func (p *Planned) waiting() int {
 	if p.planner == nil {
 		return 0
@@ -92,7 +94,7 @@ func (p *Planned) Completed(client int, c protocols.Completion) {
 	now := p.env.Now()
 	p.expire(now)
 	if user := p.find(client, c.ID); user >= 0 {
-		p.outage.answer(now, p.next, p.slots[user].sent, c.Retransmissions)
+		p.outage.onReply(now, p.next, p.slots[user].sent, c.Retransmissions)
 		p.idle.push(p.completed(client, c))
 		p.serve(now)
 	}
@@ -107,7 +109,8 @@ func (p *Planned) Restarted() error {
 	return nil
 }
 
-// Close implements Load. What still waits counts from when the first of it was due.
+// Close implements Load. The latency of all operations that are still queued counts from the earliest due time among
+// them.
 func (p *Planned) Close(now protocols.Time) {
 	p.pool.Close(now)
 	for range p.waiting() {

@@ -16,24 +16,24 @@ type Arrival struct {
 	Client int
 }
 
-// Player is a Generator that makes the operations of a recorded load.
+// Player is a Generator that creates the operations of a recorded load.
 type Player interface {
 	Generator
-	// Play says that Next is asked for the operation of an arrival, by its number.
+	// Play selects, by index, the arrival whose operation the following call to Next returns.
 	Play(arrival int)
 }
 
 // ReplayConfig configures a recorded load. Its generator must be a Player.
 type ReplayConfig struct {
 	Config
-	// Arrivals in the order of time.
+	// Arrivals must be sorted by time.
 	Arrivals []Arrival
 	// Queue bounds the arrivals that wait for their clients, as in an open load.
 	Queue int
 }
 
-// Replay plays a recorded load: requests come when they came, whatever happens, and each to its
-// client. While that one is busy they wait; latency counts from the recorded time.
+// Replay replays a recorded load as an open loop: each request arrives at its recorded time for its recorded client.
+// Requests queue while their client is busy, and latency counts from the recorded time.
 type Replay struct {
 	pool
 	cfg     ReplayConfig
@@ -41,15 +41,15 @@ type Replay struct {
 	base    protocols.Time
 	next    int
 	waiting []ring[int] // by client
-	aging   ring[int]   // arrivals that waited, oldest first
-	gone    map[int]bool
-	count   int // arrivals that wait
+	aging   ring[int]   // arrivals that were queued, oldest first
+	expired map[int]bool
+	count   int // the number of queued arrivals
 	outage  outage
 }
 
 var _ Load = (*Replay)(nil)
 
-// NewReplay returns a recorded load, or what is wrong with its configuration.
+// NewReplay returns a recorded load, or an error if its configuration is invalid.
 func NewReplay(cfg ReplayConfig) (*Replay, error) {
 	if err := cfg.check(); err != nil {
 		return nil, err
@@ -63,7 +63,7 @@ func NewReplay(cfg ReplayConfig) (*Replay, error) {
 	if cfg.Queue == 0 {
 		cfg.Queue = DefaultQueue
 	}
-	return &Replay{pool: pool{cfg: cfg.Config}, cfg: cfg, gone: make(map[int]bool)}, nil
+	return &Replay{pool: pool{cfg: cfg.Config}, cfg: cfg, expired: make(map[int]bool)}, nil
 }
 
 // Start implements protocols.Load.
@@ -79,21 +79,21 @@ func (l *Replay) intended(i int) protocols.Time { return l.base.Add(l.cfg.Arriva
 
 // Wake implements protocols.Load.
 func (l *Replay) Wake(now protocols.Time) {
-	l.pending = never
+	l.nextWake = never
 	for l.next < len(l.cfg.Arrivals) && l.intended(l.next) <= now {
 		at := l.intended(l.next)
 		if at >= l.end {
 			l.next = len(l.cfg.Arrivals)
 			break
 		}
-		// A time-out before it makes room.
+		// An earlier timeout may free a place in the queue for this arrival.
 		l.expire(at)
-		l.giveUp(at)
+		l.expireQueued(at)
 		l.arrive(l.next)
 		l.next++
 	}
 	l.expire(now)
-	l.giveUp(now)
+	l.expireQueued(now)
 	l.schedule()
 }
 
@@ -112,7 +112,7 @@ func (l *Replay) arrive(i int) {
 	l.waiting[client].push(i)
 	l.aging.push(i)
 	l.count++
-	l.outage.waits(l.env.Now())
+	l.outage.onQueued(l.env.Now())
 	l.stats.MostWaiting = max(l.stats.MostWaiting, l.count)
 }
 
@@ -121,12 +121,12 @@ func (l *Replay) play(i int) {
 	l.submit(l.cfg.Arrivals[i].Client, l.intended(i))
 }
 
-// serve gives a client that is free the next of its requests.
+// serve submits a client's next queued request if the client is idle.
 func (l *Replay) serve(client int) {
 	for w := &l.waiting[client]; w.len() > 0 && !l.slots[client].busy; {
 		i := w.pop()
-		if l.gone[i] {
-			delete(l.gone, i)
+		if l.expired[i] {
+			delete(l.expired, i)
 			continue
 		}
 		l.count--
@@ -134,16 +134,16 @@ func (l *Replay) serve(client int) {
 		l.slots[client].stalled = l.env.Now() < l.outage.until
 	}
 	if l.count == 0 {
-		l.outage.passed(len(l.slots)-l.stats.Open, len(l.slots))
+		l.outage.onQueueEmpty(len(l.slots)-l.stats.Open, len(l.slots))
 	}
 }
 
-// giveUp takes back arrivals that waited longer than the time-out.
-func (l *Replay) giveUp(now protocols.Time) {
+// expireQueued marks the queued arrivals whose timeout has expired, and records them as timed out.
+func (l *Replay) expireQueued(now protocols.Time) {
 	for l.aging.len() > 0 {
 		i := l.aging.front()
 		w := &l.waiting[l.cfg.Arrivals[i].Client]
-		if w.len() == 0 || w.front() > i { // it was submitted
+		if w.len() == 0 || w.front() > i { // already submitted
 			l.aging.pop()
 			continue
 		}
@@ -152,18 +152,18 @@ func (l *Replay) giveUp(now protocols.Time) {
 			return
 		}
 		l.aging.pop()
-		l.gone[i] = true
+		l.expired[i] = true
 		l.count--
-		l.unsent(i, end)
+		l.recordUnsent(i, end)
 	}
 }
 
-func (l *Replay) unsent(i int, end protocols.Time) {
+func (l *Replay) recordUnsent(i int, end protocols.Time) {
 	l.stats.TimedOut++
 	l.env.Record(protocols.Sample{Class: l.cfg.Unsent, Intended: l.intended(i), Sent: end, Finished: end, Outcome: protocols.TimedOut, Stalled: l.outage.stalls(end)})
 }
 
-// due returns when the next request comes.
+// due returns the time of the next arrival, or never.
 func (l *Replay) due() protocols.Time {
 	if l.next < len(l.cfg.Arrivals) {
 		return l.intended(l.next)
@@ -183,9 +183,9 @@ func (l *Replay) schedule() {
 func (l *Replay) Completed(client int, c protocols.Completion) {
 	now := l.env.Now()
 	l.expire(now)
-	l.giveUp(now)
+	l.expireQueued(now)
 	if user := l.find(client, c.ID); user >= 0 {
-		l.outage.answer(now, l.due(), l.slots[user].sent, c.Retransmissions)
+		l.outage.onReply(now, l.due(), l.slots[user].sent, c.Retransmissions)
 	}
 	if user := l.completed(client, c); user >= 0 {
 		l.serve(user)
@@ -208,11 +208,11 @@ func (l *Replay) Restarted() error {
 // Close implements Load.
 func (l *Replay) Close(now protocols.Time) {
 	l.pool.Close(now)
-	l.giveUp(now)
+	l.expireQueued(now)
 	for client := range l.waiting {
 		for w := &l.waiting[client]; w.len() > 0; {
-			if i := w.pop(); !l.gone[i] {
-				l.unsent(i, now)
+			if i := w.pop(); !l.expired[i] {
+				l.recordUnsent(i, now)
 			}
 		}
 	}

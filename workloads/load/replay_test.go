@@ -12,22 +12,22 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// cue is a script whose operations are the numbers of the arrivals.
-type cue struct {
+// indexPlayer is a Player whose operations hold the index of their arrival.
+type indexPlayer struct {
 	script
 	now int
 }
 
-func (c *cue) Play(arrival int) { c.now = arrival }
+func (c *indexPlayer) Play(arrival int) { c.now = arrival }
 
-func (c *cue) Next(int, protocols.Time) (uint8, []byte, bool) {
+func (c *indexPlayer) Next(int, protocols.Time) (uint8, []byte, bool) {
 	return 0, []byte{byte(c.now), 0, 0, 0, 0, 0, 0, 1}, true
 }
 
-func (c *cue) Forget(int) {}
+func (c *indexPlayer) Forget(int) {}
 
 func replayed(t require.TestingT, c ReplayConfig) *Replay {
-	c.Generator = func(protocols.LoadEnv, int) Generator { return new(cue) }
+	c.Generator = func(protocols.LoadEnv, int) Generator { return new(indexPlayer) }
 	l, err := NewReplay(c)
 	require.NoError(t, err)
 	return l
@@ -45,7 +45,7 @@ func TestReplayFollowsTheTrace(t *testing.T) {
 	}
 	at := func(d time.Duration) protocols.Time { return protocols.Time(d) }
 	require.Equal(t, []invocation{{0, 1, "\x00"}, {at(5 * ms), 0, "\x02"}, {at(60 * ms), 1, "\x01"}, {at(300 * ms), 0, "\x04"}}, got)
-	require.Equal(t, [4]int{2, 1, 2, 0}, outcomes(w), "the second answer is late, the third request was given up; nothing comes after the end")
+	require.Equal(t, [4]int{2, 1, 2, 0}, outcomes(w), "the second reply is late, the third request expires in the queue, and nothing is sent after the end")
 	require.Equal(t, 100*ms, w.samples[2].Finished.Sub(w.samples[2].Intended))
 }
 

@@ -11,35 +11,35 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// careless is a script that does not mind lost results.
-type careless struct {
+// forgetter is a script that tolerates lost results.
+type forgetter struct {
 	script
 	forgotten []int
 }
 
-func (c *careless) Forget(user int) { c.forgotten = append(c.forgotten, user) }
+func (c *forgetter) Forget(user int) { c.forgotten = append(c.forgotten, user) }
 
-func (c *careless) build(protocols.LoadEnv, int) Generator { return c }
+func (c *forgetter) build(protocols.LoadEnv, int) Generator { return c }
 
-// After a crash of the clients what was open counts as timed out, once, and every
-// user goes on. An operation that had timed out before is not counted again.
+// After a crash of the client process, each outstanding operation counts as timed out once, and every user resumes. An
+// operation that had already timed out is not counted again.
 func TestRestart(t *testing.T) {
 	for name, c := range map[string]struct {
-		load func(g *careless) (protocols.Restarter, error)
+		load func(g *forgetter) (protocols.Restarter, error)
 	}{
-		"closed": {func(g *careless) (protocols.Restarter, error) {
+		"closed": {func(g *forgetter) (protocols.Restarter, error) {
 			return NewClosed(ClosedConfig{Config: Config{Generator: g.build, Timeout: 50 * ms}, Think: 5 * ms})
 		}},
-		"open": {func(g *careless) (protocols.Restarter, error) {
+		"open": {func(g *forgetter) (protocols.Restarter, error) {
 			return NewOpen(OpenConfig{Config: Config{Generator: g.build, Timeout: 50 * ms}, Arrivals: constant(100)})
 		}},
 	} {
 		for _, outage := range []time.Duration{10 * ms, 100 * ms} {
 			t.Run(name+" "+outage.String(), func(t *testing.T) {
-				g := &careless{}
+				g := &forgetter{}
 				l, err := c.load(g)
 				require.NoError(t, err)
-				// Nothing is answered in the first life, which ends after 30 ms.
+				// The first incarnation gets no replies and ends after 30 ms.
 				w := run(t, l, 3, 30*ms, fixed(-1))
 				w.open, w.pending, w.wake = map[int][]uint64{}, nil, never
 				w.now = w.now.Add(outage)
@@ -55,7 +55,7 @@ func TestRestart(t *testing.T) {
 				require.GreaterOrEqual(t, timedOut, 3)
 				before := len(w.invoked)
 				w.play(protocols.Time(time.Second))
-				require.Greater(t, len(w.invoked)-before, 80, "every user goes on")
+				require.Greater(t, len(w.invoked)-before, 80, "every user resumes")
 				st := l.(interface{ Stats() Stats }).Stats()
 				require.Equal(t, st.Submitted, st.Completed+uint64(st.Open)+3)
 				require.EqualValues(t, st.TimedOut, outcomes(w)[protocols.TimedOut])

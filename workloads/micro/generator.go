@@ -11,9 +11,8 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Generator makes operations of a fixed size. Each differs from all others of the
-// run as far as its size allows: it begins with a counter and the client, 12 bytes.
-// It implements load.Generator.
+// Generator creates operations of a fixed size. Each operation begins with a counter and the client number (12 bytes),
+// so it is unique within the run if its size allows. Generator implements load.Generator.
 type Generator struct {
 	first  uint32
 	size   int
@@ -21,8 +20,8 @@ type Generator struct {
 	fill   []byte
 }
 
-// NewGenerator returns a generator of operations of size bytes, which are
-// 0..protocols.MaxOperation, for the clients first to first+clients-1 of the run.
+// NewGenerator returns a generator for clients first to first+clients-1 of the run. size is the operation size in
+// bytes, 0..protocols.MaxOperation.
 func NewGenerator(size, first, clients int, seed1, seed2 uint64) (*Generator, error) {
 	if size < 0 || size > protocols.MaxOperation {
 		return nil, fmt.Errorf("request of %d bytes; allowed is 0 to %d", size, protocols.MaxOperation)
@@ -45,7 +44,7 @@ func (g *Generator) Next(client int, _ protocols.Time) (uint8, []byte, bool) {
 	return 0, g.Make(client, 0, -1, g.size), true
 }
 
-// Make returns an operation of size bytes; a negative size stands for that of the generator.
+// Make returns an operation of size bytes. A negative size selects the generator's configured size.
 func (g *Generator) Make(client int, _ uint8, _, size int) []byte {
 	g.counts[client]++
 	if size < 0 {
@@ -61,14 +60,14 @@ func (g *Generator) Make(client int, _ uint8, _, size int) []byte {
 	var id [12]byte
 	binary.BigEndian.PutUint64(id[:], g.counts[client])
 	binary.BigEndian.PutUint32(id[8:], g.first+uint32(client))
-	copy(op, id[max(0, 8-size):]) // a short operation keeps the digits that change
+	copy(op, id[max(0, 8-size):]) // a short operation keeps the counter's low-order bytes
 	return op
 }
 
 // Forget implements load.Forgetter: no operation depends on another.
 func (*Generator) Forget(int) {}
 
-// Result implements load.Generator: every result is welcome.
+// Result implements load.Generator. Every result counts as Done.
 func (*Generator) Result(int, protocols.Time, []byte, []byte) protocols.Outcome {
 	return protocols.Done
 }

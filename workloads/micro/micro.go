@@ -13,13 +13,13 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Config describes the application. All replicas must have the same.
+// Config configures the application. It must be identical on all replicas.
 type Config struct {
 	// ReplyBytes is the size of every result, 0..protocols.MaxOperation.
 	ReplyBytes int
 }
 
-// Check reports what is wrong with the configuration.
+// Check returns an error if the configuration is invalid.
 func (c Config) Check() error {
 	if c.ReplyBytes < 0 || c.ReplyBytes > protocols.MaxOperation {
 		return fmt.Errorf("reply of %d bytes; allowed is 0 to %d", c.ReplyBytes, protocols.MaxOperation)
@@ -33,7 +33,7 @@ type state struct{ a, b uint64 }
 type App struct {
 	cfg   Config
 	state state
-	log   undo.Log[state] // the states before
+	log   undo.Log[state] // the state before each operation
 }
 
 var _ protocols.Application = (*App)(nil)
@@ -100,8 +100,7 @@ func (s *state) absorb(op []byte) {
 	s.a, s.b = fold(a^k3, b|1)+b, fold(b^k0, a|1)^a
 }
 
-// Query implements protocols.Application: whatever is asked, it answers with the
-// counter and the running hash.
+// Query implements protocols.Application. It ignores the query and returns the counter and the running hash.
 func (a *App) Query([]byte) []byte { return a.encode(nil) }
 
 // Version implements protocols.Application.

@@ -20,7 +20,7 @@ func TestResultsHaveTheConfiguredSize(t *testing.T) {
 	}
 }
 
-func TestHistoriesShow(t *testing.T) {
+func TestDifferentHistoriesHaveDifferentRoots(t *testing.T) {
 	roots := map[protocols.Digest]string{}
 	for _, ops := range [][]string{
 		{},
@@ -50,7 +50,7 @@ func TestHistoriesShow(t *testing.T) {
 	}
 }
 
-// Against a model that remembers every state: undo, release and snapshots.
+// Rollbacks, releases and snapshots are checked against a model that stores every root.
 func TestUndo(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		a := New(Config{ReplyBytes: 16})
@@ -130,7 +130,7 @@ func TestGenerator(t *testing.T) {
 		case size >= 12:
 			require.Len(t, seen, 400, "all differ")
 		case size > 0:
-			require.Len(t, seen, 100, "those of one client differ")
+			require.Len(t, seen, 100, "the operations of one client differ")
 		}
 	}
 }

@@ -10,10 +10,12 @@ import (
 	"github.com/edgebft/edgebft/internal/format/csvtable"
 )
 
-// serialDigits is the length from which a number identifies a device, as an IMEI does, and does not count clients.
+// serialDigits is the minimum length at which a number is treated as a serial number, such as an IMEI, instead of a
+// client index.
 const serialDigits = 8
 
-// clientNames numbers the clients of a trace in the order of their names. It returns nil if the trace has numbers.
+// clientNames numbers the clients of a trace in the sort order of their names. It returns nil if the trace already uses
+// client indexes.
 func clientNames(r *csvtable.Reader, column csvtable.Column) map[string]int {
 	if r.Position(client) == 0 {
 		return nil

@@ -10,10 +10,10 @@ import (
 
 const digits = "0123456789"
 
-// numericZone stands for the abbreviation of a time that states its offset from UTC.
+// numericZone is the zone abbreviation used for a time with a numeric UTC offset.
 const numericZone = "UTC"
 
-// splitDateTime cuts a cell before its time of day. Either part may be empty.
+// splitDateTime splits a cell into its date and its time of day. Either part may be empty.
 func splitDateTime(cell string) (date, clock string) {
 	before, _, found := strings.Cut(cell, ":")
 	if !found {
@@ -36,7 +36,7 @@ func parseClock(text string) (since time.Duration, zone string, ok bool) {
 	}
 	layout := time.TimeOnly
 	if half := strings.ToUpper(zone[:min(len(zone), 2)]); half == "AM" || half == "PM" {
-		if len(zone) != len("AMT") { // which is a zone
+		if len(zone) != len("AMT") { // AMT is a time zone
 			layout, text, zone = "3:04:05PM", text+half, zone[2:]
 		}
 	}
@@ -44,7 +44,7 @@ func parseClock(text string) (since time.Duration, zone string, ok bool) {
 		if prefix := zone[:sign]; prefix != "" && prefix != "UTC" && prefix != "GMT" {
 			return 0, "", false
 		}
-		name := strings.TrimLeft(zone[sign+1:], digits+":") // it repeats the offset: +0200 CEST
+		name := strings.TrimLeft(zone[sign+1:], digits+":") // a name may follow the offset: +0200 CEST
 		if name != "" && !isZoneName(name) && name[0] != '(' && name[0] != '[' {
 			return 0, "", false
 		}
@@ -67,8 +67,8 @@ func isZoneName(s string) bool {
 	return len(s) >= 3 && len(s) <= 5 && !strings.ContainsFunc(s, func(c rune) bool { return c < 'A' || c > 'Z' })
 }
 
-// zones has the offsets from UTC of common abbreviations, in minutes. An abbreviation with several meanings has a
-// partner, its name in the other season, and is known only in a trace that has just these two.
+// zones maps common abbreviations to their UTC offsets in minutes. An ambiguous abbreviation has a partner, which is
+// its standard-time or daylight-saving counterpart. It is resolved only if the trace uses exactly these two zones.
 var zones = map[string]struct {
 	minutes time.Duration
 	partner string

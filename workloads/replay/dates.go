@@ -40,7 +40,7 @@ func parseDate(text, order string) (time.Time, bool) {
 	return t, err == nil && t.Year() >= 1970 && t.Year() < 2200
 }
 
-// possibleOrders returns those of some orders in which a date is valid.
+// possibleOrders returns the subset of orders in which date is valid.
 func possibleOrders(date string, orders []string) []string {
 	return slices.DeleteFunc(slices.Clone(orders), func(order string) bool {
 		_, ok := parseDate(date, order)
@@ -57,12 +57,13 @@ func isDateTime(cell string) bool {
 // day is a date in a time zone, both as written.
 type day struct{ date, zone string }
 
-// calendar reads the dates of a trace. Their order, and the meaning of their zones, follow only from all rows together.
+// calendar parses the dates of a trace. The order of day, month and year, and the meaning of zone abbreviations, can be
+// determined only after all rows have been read.
 type calendar struct {
-	// column has the dates: at, or date. name is its name in the header.
+	// column is the column that holds the dates: at or date. name is its name in the header.
 	column int
 	name   string
-	// orders are those in which all dates so far are valid.
+	// orders lists the date orders in which all dates so far are valid.
 	orders []string
 	days   []day
 	index  map[day]int32
@@ -119,7 +120,8 @@ func (c *calendar) read(r *csvtable.Reader) time.Duration {
 	return since
 }
 
-// addDates adds to each event the time from the first row's day to its own. All possible orders must agree on it.
+// addDates adds to each event the time from the first row's day to the event's day. It fails unless all possible date
+// orders give the same result.
 func (c *calendar) addDates(t *Trace) error {
 	used := map[string]bool{}
 	for _, d := range c.days {

@@ -10,7 +10,8 @@ import (
 	"github.com/edgebft/edgebft/internal/format/csvtable"
 )
 
-// timeStems are the names of columns of timestamps. Each list applies only if a table has none of those before it.
+// timeStems lists the names of timestamp columns by priority. A list applies only if the table has no column from an
+// earlier list.
 var timeStems = [][]string{
 	{
 		"timestamp", "@timestamp", "time", "datetime", "date_time", "ts", "t", "arrival", "arrival_time", "created_at",
@@ -26,7 +27,7 @@ var timeStems = [][]string{
 // clientAliases name columns of client identifiers, which are names even if they consist of digits.
 var clientAliases = []string{"client_id", "clientid", "client_name"}
 
-// withSuffixes returns the stems alone, and with each unit and each order of a date.
+// withSuffixes returns each stem alone, with "_utc", and with each unit and date order suffix.
 func withSuffixes(stems ...string) (names []string) {
 	for _, stem := range stems {
 		for _, suffix := range slices.Concat([]string{"", "_utc"}, units, dateOrders) {
@@ -36,24 +37,23 @@ func withSuffixes(stems ...string) (names []string) {
 	return names
 }
 
-// among returns the names that a header has.
-func among(header, names []string) []string {
+// inHeader returns the names that occur in header.
+func inHeader(header, names []string) []string {
 	return slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !slices.Contains(header, name) })
 }
 
-// open returns a reader, and its columns under the names that they have in this file. The column date is among them
-// only if the file has it.
+// open returns a reader and its columns, named as in this file. The date column is included only if the file has it.
 func open(file string, data []byte) (*csvtable.Reader, []csvtable.Column, error) {
 	own := slices.Clone(columns[:])
 	names := []string{own[at].Name}
 	header := csvtable.Header(data, names...)
 	for _, stems := range timeStems {
-		if len(among(header, names)) == 0 {
+		if len(inHeader(header, names)) == 0 {
 			names = withSuffixes(stems...)
 			header = csvtable.Header(data, names...)
 		}
 	}
-	found := among(header, names)
+	found := inHeader(header, names)
 	if len(found) == 0 {
 		own[at].Name = "timestamp"
 		if r, ok := csvtable.NewListReader(file, data, isDateTime, own...); ok {
@@ -69,10 +69,10 @@ func open(file string, data []byte) (*csvtable.Reader, []csvtable.Column, error)
 			file, strings.Join(found, " and "))
 	}
 	own[at].Name = found[0]
-	if aliases := among(header, clientAliases); len(aliases) > 0 && !slices.Contains(header, own[client].Name) {
+	if aliases := inHeader(header, clientAliases); len(aliases) > 0 && !slices.Contains(header, own[client].Name) {
 		own[client] = csvtable.Column{Name: aliases[0]}
 	}
-	if dates := among(header, withSuffixes("date")); len(dates) == 1 && dates[0] != own[at].Name {
+	if dates := inHeader(header, withSuffixes("date")); len(dates) == 1 && dates[0] != own[at].Name {
 		own = append(own, csvtable.Column{Name: dates[0]})
 	}
 	if own[at].Name == columns[at].Name {

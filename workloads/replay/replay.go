@@ -14,7 +14,7 @@
 //
 // A column of timestamps may replace t_ms: dates with times, Unix times, or numbers whose unit ends the column's name
 // (time_s). They are sorted, and the load starts with the earliest. A file with no other column needs no header.
-// Dates may be in a column of their own. If the rows leave their order open, the column's name must state it (date_dmy,
+// Dates may be in a separate column. If their field order is ambiguous, the column's name must state it (date_dmy,
 // timestamp_mdy). Clients may have names instead of numbers, also in a column client_id.
 //
 // CSV files saved by spreadsheets and data frame libraries are accepted; package csvtable defines the rules.
@@ -37,7 +37,7 @@ const (
 	MaxClient = 1_000_000
 )
 
-// Left stands for a number that an event leaves out.
+// Left marks a numeric field that the trace leaves unset.
 const Left = -1
 
 // Event is a request of a trace.
@@ -54,7 +54,7 @@ type Event struct {
 type Trace struct {
 	File   string
 	Events []Event
-	// Notes name the ignored columns that may have been meant as known ones.
+	// Notes lists the ignored columns that may have been intended as known columns.
 	Notes []string
 }
 
@@ -65,12 +65,12 @@ const (
 	class
 	key
 	size
-	date // of a log with separate dates and times
+	date // only in a log with separate date and time columns
 )
 
 var columns = [...]csvtable.Column{at: {Name: "t_ms", Number: true}, client: {Name: "client", Number: true}, class: {Name: "class"}, key: {Name: "key", Number: true}, size: {Name: "size", Number: true}}
 
-// Parse reads a trace. file appears in errors, with the line.
+// Parse reads a trace. Errors include the file name and the line number.
 func Parse(file string, data []byte) (*Trace, error) {
 	r, own, err := open(file, data)
 	if err != nil {
@@ -91,9 +91,9 @@ func Parse(file string, data []byte) (*Trace, error) {
 		for _, x := range []struct {
 			column int
 			v      *int
-			most   int64
+			limit  int64
 		}{{key, &e.Key, 1 << 30}, {size, &e.Size, protocols.MaxOperation}} {
-			if v, ok := r.Number(x.column, 0, x.most); ok {
+			if v, ok := r.Number(x.column, 0, x.limit); ok {
 				*x.v = int(v)
 			}
 		}
@@ -102,7 +102,7 @@ func Parse(file string, data []byte) (*Trace, error) {
 		}
 		switch n := len(t.Events); {
 		case format.offsets && n > 0 && e.At < t.Events[n-1].At:
-			r.Failf(at, "is %s, before that of the line above; sort the trace by time", r.Text(at))
+			r.Failf(at, "is %s, earlier than the previous row; sort the trace by time", r.Text(at))
 		case n == MaxEvents:
 			r.Failf(at, "exceeds the line limit: a trace has at most %d requests", MaxEvents)
 		}
@@ -112,7 +112,7 @@ func Parse(file string, data []byte) (*Trace, error) {
 	case r.Err() != nil:
 		return nil, r.Err()
 	case len(t.Events) == 0:
-		return nil, fmt.Errorf("%s:%d: there are no requests", file, r.Line())
+		return nil, fmt.Errorf("%s:%d: the trace has no requests", file, r.Line())
 	case format.calendar != nil:
 		if err := format.calendar.addDates(t); err != nil {
 			return nil, err
@@ -135,22 +135,21 @@ func (t *Trace) Compress(speedMilli int64) {
 	}
 }
 
-// Clients is how many clients the trace names: one more than the highest number, 0 if it names
-// none.
+// Clients returns the highest client number in the trace plus one, or 0 if the trace names no clients.
 func (t *Trace) Clients() int {
-	most := Left
+	highest := Left
 	for i := range t.Events {
-		most = max(most, t.Events[i].Client)
+		highest = max(highest, t.Events[i].Client)
 	}
-	return most + 1
+	return highest + 1
 }
 
-// Length is how long the trace takes, in whole seconds: its last request comes before.
+// Length returns the duration of the trace: the first whole second after its last request.
 func (t *Trace) Length() time.Duration {
 	return t.Events[len(t.Events)-1].At.Truncate(time.Second) + time.Second
 }
 
-// Between is how many requests come from a time on and before another.
+// Between returns the number of requests in [from, to).
 func (t *Trace) Between(from, to time.Duration) int {
 	first := func(at time.Duration) int {
 		return sort.Search(len(t.Events), func(i int) bool { return t.Events[i].At >= at })
@@ -170,7 +169,7 @@ func (t *Trace) Peak(period time.Duration) (peak int) {
 	return peak
 }
 
-// Errorf is what is wrong with an event, with its line.
+// Errorf returns an error about an event, prefixed with its file and line.
 func (t *Trace) Errorf(e *Event, format string, args ...any) error {
 	return fmt.Errorf("%s:%d: %s", t.File, e.Line, fmt.Sprintf(format, args...))
 }

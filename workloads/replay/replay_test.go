@@ -20,8 +20,8 @@ func TestParse(t *testing.T) {
 	require.Equal(t, 8, x.Clients())
 	require.EqualError(t, x.Errorf(&x.Events[1], "no %d", 1), "a.csv:4: no 1")
 	for text, want := range map[string]string{
-		"t_ms\n":                    "a.csv:1: there are no requests",
-		"t_ms\n5\n4\n":              "a.csv:3: t_ms (column 1) is 4, before that of the line above",
+		"t_ms\n":                    "a.csv:1: the trace has no requests",
+		"t_ms\n5\n4\n":              "a.csv:3: t_ms (column 1) is 4, earlier than the previous row",
 		"t_ms\n-5\n":                `a.csv:2: t_ms (column 1) is "-5"; allowed is 0 to`,
 		"t_ms\n99999999999999999\n": `is "99999999999999999"; allowed`,
 		"t_ms,key\n1,2\n,3\n":       "a.csv:3: t_ms (column 1) is empty; every request needs its time",
@@ -32,7 +32,7 @@ func TestParse(t *testing.T) {
 	}
 }
 
-// Files of data frames and spreadsheets are those that people have.
+// Users typically have files saved by data frame libraries and spreadsheets.
 func TestParseOrdinaryFiles(t *testing.T) {
 	want := []Event{
 		{At: 0, Client: 0, Class: "put", Key: 17, Size: Left, Line: 2},

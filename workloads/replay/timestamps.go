@@ -13,14 +13,14 @@ import (
 	"github.com/edgebft/edgebft/internal/format/csvtable"
 )
 
-// units lists the suffixes of a time column's name, each a thousandth of the one before.
+// units lists the unit suffixes of a time column's name. Each unit is a thousandth of the previous unit.
 var units = []string{"_s", "_ms", "_us", "_ns"}
 
-// timeFormat is the form of a trace's times. The first row decides it.
+// timeFormat is the format of a trace's times, as detected from the first row.
 type timeFormat struct {
 	offsets  bool      // t_ms: from the start of the load, ascending
-	calendar *calendar // nil for numbers
-	unit     int       // of numbers, as an index into units
+	calendar *calendar // nil for numeric times
+	unit     int       // the unit of numeric times, as an index into units
 }
 
 func detectFormat(r *csvtable.Reader, own []csvtable.Column) (f timeFormat) {
@@ -76,7 +76,7 @@ func (t *Trace) rebase() error {
 	slices.SortStableFunc(t.Events, func(a, b Event) int { return cmp.Compare(a.At, b.At) })
 	first, last := t.Events[0], &t.Events[len(t.Events)-1]
 	if last.At-first.At > MaxTime {
-		return t.Errorf(last, "the time is more than ten years after that in line %d; correct one of them", first.Line)
+		return t.Errorf(last, "the time is more than ten years after the time in line %d; correct one of them", first.Line)
 	}
 	for i := range t.Events {
 		t.Events[i].At -= first.At

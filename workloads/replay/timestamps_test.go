@@ -37,7 +37,7 @@ func TestParseRefusesAmbiguousTimestamps(t *testing.T) {
 		"time\n03/01/2025 14:05:09\n03/02/2025 14:05:09\n": `a.csv:3: the date "03/02/2025" is ambiguous`,
 		"2025-03-01 14:05:09\n2025-03-01 14:05:10Z\n":      "all rows or none must state a time zone",
 		"2025-03-01 14:05:09\n1740837910\n":                "as in the first row",
-		"1740837909250\n1740837910\n":                      "a.csv:1: the time is more than ten years after that in line 2",
+		"1740837909250\n1740837910\n":                      "a.csv:1: the time is more than ten years after the time in line 2",
 		"1740837909,5\n":                                   "a table whose header has t_ms or timestamp",
 		"created_at,received_at\n1,2\n":                    "rename all but one",
 	} {
