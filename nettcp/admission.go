@@ -16,15 +16,14 @@ import (
 	"github.com/edgebft/edgebft/protocols/auth"
 )
 
-// spareParts bounds the room for parts that a connection keeps.
-const spareParts = 1 << 10
+// maxSpareParts is the largest capacity of a part buffer that a connection keeps for reuse.
+const maxSpareParts = 1 << 10
 
-// admit decodes a frame, checks it, and puts it into the batch of its lane. An error
-// ends the connection.
+// admit decodes a frame, authenticates it, and adds it to the batch for its lane. An error closes the connection.
 func (c *conn) admit(b []byte, size int) error {
 	h := c.h
-	if binary.BigEndian.Uint16(b) == tagWord {
-		return c.onWord(b[2:])
+	if binary.BigEndian.Uint16(b) == tagControl {
+		return c.onControlFrame(b[2:])
 	}
 	f, err := protocols.DecodeFrame(h.cfg.Table, b)
 	if err != nil {
@@ -45,14 +44,14 @@ func (c *conn) admit(b []byte, size int) error {
 		}
 		sum := auth.SealSum(to.keys, c.charge, f.Type.Seal, covered)
 		if !auth.CheckSeal(to.keys, c.charge, f.Type, f.Path, f.From, sum, f.Seal) {
-			c.forged(to, f.From)
+			c.dropForged(to, f.From)
 			return nil
 		}
 	}
-	return c.admitted(&f, to, size)
+	return c.addToBatch(&f, to, size)
 }
 
-// receiver counts a message and returns whom it is for.
+// receiver validates a frame's class and destination, counts the frame, and returns the destination node.
 func (c *conn) receiver(f *protocols.Frame, size int) (to destination, err error) {
 	if f.Type.Class != c.class {
 		return to, violated("a %s arrived in traffic class %s; it belongs to %s", f.Type.Name, c.class, f.Type.Class)
@@ -70,15 +69,15 @@ func (c *conn) receiver(f *protocols.Frame, size int) (to destination, err error
 	return to, nil
 }
 
-// forged drops a message whose seal is bad.
-func (c *conn) forged(to destination, from protocols.NodeID) {
+// dropForged drops a message with an invalid seal and notifies the destination node.
+func (c *conn) dropForged(to destination, from protocols.NodeID) {
 	c.h.count.badSeal.Add(1)
 	c.h.cfg.Control.add(-1)
 	c.h.notices.add(noticeKey{to.lane, to.sub, from, protocols.BadSeal}, 1)
 }
 
-// admitted puts a message whose seal is good into the batch of its lane, with a verdict on its parts.
-func (c *conn) admitted(f *protocols.Frame, to destination, size int) error {
+// addToBatch verifies the MAC parts of a message with a valid seal, and adds the message to the batch for its lane.
+func (c *conn) addToBatch(f *protocols.Frame, to destination, size int) error {
 	h := c.h
 	c.env = protocols.Envelope{From: f.From, To: f.To, Path: f.Path, Type: f.Type, Size: size}
 	it := item{kind: itemMessage, sub: to.sub, from: f.From, size: int32(size), path: f.Path, mt: f.Type, msg: f.Message, credit: &c.credit}
@@ -89,7 +88,7 @@ func (c *conn) admitted(f *protocols.Frame, to destination, size int) error {
 		if f.Type.Parts != nil {
 			c.parts = f.Type.Parts(c.parts[:0], c.auth, &c.env, f.Message)
 		}
-		it.v = h.macs(c.parts, c.auth, to.replica)
+		it.v = h.verifyMACs(c.parts, c.auth, to.replica)
 	}
 	l := to.lane
 	if f.Type.Lane != nil && to.replica {
@@ -99,47 +98,49 @@ func (c *conn) admitted(f *protocols.Frame, to destination, size int) error {
 		}
 		l = h.replica.lanes[i]
 	}
-	i := slices.IndexFunc(c.batch, func(b batched) bool { return b.lane == l })
+	i := slices.IndexFunc(c.batch, func(b laneBatch) bool { return b.lane == l })
 	if i < 0 {
 		i = len(c.batch)
-		c.batch = append(c.batch, batched{lane: l})
+		c.batch = append(c.batch, laneBatch{lane: l})
 	}
 	c.batch[i].items = append(c.batch[i].items, it)
 	good := it.v.All()
-	c.claim(f, int32(i), int32(len(c.batch[i].items)-1), good)
+	c.collectSignatures(f, int32(i), int32(len(c.batch[i].items)-1), good)
 	if good && to.replica {
-		c.bring(f.Message)
+		c.recordArrivals(f.Message)
 	}
 	return nil
 }
 
-// claim notes the signatures of a message for judge, and those that its handler will probably check.
-func (c *conn) claim(f *protocols.Frame, batch, item int32, good bool) {
+// collectSignatures queues a message's signatures for verifySignatures. It also queues prechecks: signatures that the
+// message's handler is likely to verify.
+func (c *conn) collectSignatures(f *protocols.Frame, batch, item int32, good bool) {
 	for i := range c.parts {
 		if c.parts[i].Kind == protocols.PartSignature {
-			c.signatures, c.claims = append(c.signatures, c.parts[i]), append(c.claims, claim{batch, item, int32(i)})
+			c.signatures, c.signatureRefs = append(c.signatures, c.parts[i]), append(c.signatureRefs, signatureRef{batch, item, int32(i)})
 		}
 	}
-	if clear(c.parts); cap(c.parts) > spareParts { // what they point to must not wait for the next
+	// Clearing lets the referenced data be collected before the next message.
+	if clear(c.parts); cap(c.parts) > maxSpareParts {
 		c.parts = nil
 	}
 	c.parts = c.parts[:0]
-	if f.Type.Likely != nil && good && c.auth.Together() && (c.lied.IsZero() || time.Since(c.lied) > distrust) {
+	if f.Type.Likely != nil && good && c.auth.Together() && (c.precheckFailedAt.IsZero() || time.Since(c.precheckFailedAt) > precheckPause) {
 		before := len(c.signatures)
 		c.signatures = f.Type.Likely(c.signatures, c.auth, &c.env, f.Message)
 		for range len(c.signatures) - before {
-			c.claims = append(c.claims, claim{batch, item, -1})
+			c.signatureRefs = append(c.signatureRefs, signatureRef{batch, item, -1})
 		}
 	}
 }
 
-// distrust is for how long nothing is checked in advance after a signature that was bad: a handler may have a cheaper way
-// to ignore who sends such.
-const distrust = time.Minute
+// precheckPause is how long a connection skips prechecks after one has failed. The handler may have a cheaper way to
+// ignore a peer that sends invalid signatures.
+const precheckPause = time.Minute
 
-// judge checks the signatures of all that was gathered, since many cost less than each of them.
-// It returns false if the host stops and has not checked them.
-func (c *conn) judge() bool {
+// verifySignatures verifies all collected signatures together, which is cheaper than verifying them individually. It
+// returns false if the host stopped before they were verified.
+func (c *conn) verifySignatures() bool {
 	if len(c.signatures) == 0 {
 		return true
 	}
@@ -148,25 +149,25 @@ func (c *conn) judge() bool {
 		return false
 	}
 	for _, i := range bad {
-		if at := c.claims[i]; at.part < 0 {
-			c.lied = time.Now()
+		if at := c.signatureRefs[i]; at.part < 0 {
+			c.precheckFailedAt = time.Now()
 		} else {
 			it := &c.batch[at.batch].items[at.item]
 			it.v = it.v.Fail(int(at.part))
 		}
 	}
-	c.claims = c.claims[:0]
-	if clear(c.signatures); cap(c.signatures) > spareParts {
-		c.signatures, c.claims = nil, nil
+	c.signatureRefs = c.signatureRefs[:0]
+	if clear(c.signatures); cap(c.signatures) > maxSpareParts {
+		c.signatures, c.signatureRefs = nil, nil
 	}
 	c.signatures = c.signatures[:0]
 	return true
 }
 
-// deliver hands the batches to their lanes, once these have handled enough of what came
-// before. An error says that the connection ended.
+// deliver waits for flow-control credit and then passes the batches to their lanes. An error means that the connection
+// is closing.
 func (c *conn) deliver() error {
-	if !c.judge() {
+	if !c.verifySignatures() {
 		return errStopping
 	}
 	frames, bytes := 0, 0
@@ -180,7 +181,7 @@ func (c *conn) deliver() error {
 	}
 	c.h.count.framesIn[c.class].Add(c.inFrames)
 	c.h.count.bytesIn[c.class].Add(c.inBytes)
-	c.inFrames, c.inBytes, c.came = 0, 0, 0
+	c.inFrames, c.inBytes, c.arrivedAt = 0, 0, 0
 	for i := range c.batch {
 		if b := &c.batch[i]; len(b.items) > 0 {
 			b.lane.pushAll(queueOf[c.class], b.items)
@@ -191,8 +192,8 @@ func (c *conn) deliver() error {
 	return nil
 }
 
-// gap tells the nodes of this process that messages of a peer were lost.
-func (c *conn) gap(n uint64) {
+// reportGap notifies the nodes of this process that n messages from the peer were lost.
+func (c *conn) reportGap(n uint64) {
 	from := c.peer.member.First
 	if c.h.isGuest(c.peer.member) {
 		if to := c.h.destination(c.h.self.First); to.keys != nil {
@@ -218,7 +219,7 @@ type destination struct {
 	lane    *lane
 	sub     int32
 	replica bool
-	keys    auth.Keys // nil: there is no such node
+	keys    auth.Keys // nil if the node is not in this process
 }
 
 func (h *Host) destination(to protocols.NodeID) destination {
@@ -238,8 +239,8 @@ func (h *Host) destination(to protocols.NodeID) destination {
 	return destination{}
 }
 
-// macs checks the MACs among the parts of a message with the keys of a node of this process.
-func (h *Host) macs(parts []protocols.Part, a *auth.Auth, replica bool) (v protocols.Verdicts) {
+// verifyMACs verifies the MAC parts of a message with the keys of the receiving node.
+func (h *Host) verifyMACs(parts []protocols.Part, a *auth.Auth, replica bool) (v protocols.Verdicts) {
 	index := -1
 	if replica {
 		index = int(h.self.First)
@@ -255,7 +256,8 @@ func (h *Host) macs(parts []protocols.Part, a *auth.Auth, replica bool) (v proto
 	return v
 }
 
-// badSignatures checks signatures, by several workers if there are many, and returns which are bad. See spread for checked.
+// badSignatures verifies signatures, in parallel if there are many, and returns the indices of the invalid ones. See
+// checkInParallel for checked.
 func (h *Host) badSignatures(parts []protocols.Part, a *auth.Auth) (bad []int, checked bool) {
 	pieces := min(len(parts), runtime.GOMAXPROCS(0))
 	if a.Together() {
@@ -265,7 +267,7 @@ func (h *Host) badSignatures(parts []protocols.Part, a *auth.Auth) (bad []int, c
 		return a.VerifySignatures(parts), true
 	}
 	found := make([][]int, pieces)
-	_, checked = h.spread(pieces, func(i int) bool {
+	_, checked = h.checkInParallel(pieces, func(i int) bool {
 		from, to := i*len(parts)/pieces, (i+1)*len(parts)/pieces
 		for _, k := range a.VerifySignatures(parts[from:to]) {
 			found[i] = append(found[i], from+k)
@@ -275,10 +277,10 @@ func (h *Host) badSignatures(parts []protocols.Part, a *auth.Auth) (bad []int, c
 	return slices.Concat(found...), checked
 }
 
-// spread makes n checks on the workers of the host, of which there are as many as cores,
-// and returns which failed, in ascending order. checked is false if the host stops and has not made all: then nobody
-// may act on the answer.
-func (h *Host) spread(n int, check func(i int) bool) (bad []int, checked bool) {
+// checkInParallel runs n checks on the host's worker pool, which has one worker per core. It returns the indices of the
+// failed checks in ascending order. checked is false if the host stopped before all checks ran; the caller must then
+// ignore the result.
+func (h *Host) checkInParallel(n int, check func(i int) bool) (bad []int, checked bool) {
 	workers := min(n, runtime.GOMAXPROCS(0))
 	var mu sync.Mutex
 	var group sync.WaitGroup
@@ -306,11 +308,11 @@ func (h *Host) spread(n int, check func(i int) bool) (bad []int, checked bool) {
 	return bad, !stops.Load()
 }
 
-// noticePeriod is the least time between two notices to a node about one peer and kind.
+// noticePeriod is the minimum interval between two notices to a node with the same peer and kind.
 const noticePeriod = time.Second
 
-// maxNotices bounds what is remembered about peers that there are notices on. Beyond it,
-// further peers are passed over in silence; they are still counted.
+// maxNotices bounds the number of entries in notices.all. Events that would need a further entry cause no notice, but
+// are still counted in the statistics.
 const maxNotices = 1 << 14
 
 type noticeKey struct {
@@ -326,7 +328,7 @@ type noticeState struct {
 	pending bool
 }
 
-// notices tells nodes about peers, at most once per second each.
+// notices delivers protocols.Notice messages to nodes, at most one per noticePeriod and noticeKey.
 type notices struct {
 	h   *Host
 	mu  sync.Mutex
@@ -356,7 +358,7 @@ func (n *notices) add(k noticeKey, count uint64) {
 	}
 	wait := time.Until(st.next)
 	if wait <= 0 {
-		n.tell(k, st)
+		n.deliver(k, st)
 		return
 	}
 	st.pending = true
@@ -364,37 +366,37 @@ func (n *notices) add(k noticeKey, count uint64) {
 		n.mu.Lock()
 		defer n.mu.Unlock()
 		st.pending = false
-		n.tell(k, st)
+		n.deliver(k, st)
 	})
 }
 
-func (n *notices) tell(k noticeKey, st *noticeState) {
+func (n *notices) deliver(k noticeKey, st *noticeState) {
 	m := &protocols.Notice{Kind: k.kind, Peer: k.peer, Count: st.count}
 	st.count, st.next = 0, time.Now().Add(noticePeriod)
 	k.lane.push(queueLocal, item{kind: itemLocal, sub: k.sub, fromLane: -1, msg: m})
 }
 
-// sparse is a log line that many could cause: at most one per second is written, with how
-// many it stands for.
-type sparse struct {
-	mu   sync.Mutex
-	last time.Time
-	held int
+// throttledLog limits a warning that many peers can trigger to one line per second. Each line reports how many were
+// suppressed before it.
+type throttledLog struct {
+	mu         sync.Mutex
+	last       time.Time
+	suppressed int
 }
 
-func (s *sparse) log(h *Host, msg string, args ...any) {
+func (s *throttledLog) log(h *Host, msg string, args ...any) {
 	s.mu.Lock()
 	now := time.Now()
 	if now.Sub(s.last) < time.Second {
-		s.held++
+		s.suppressed++
 		s.mu.Unlock()
 		return
 	}
-	held := s.held
-	s.last, s.held = now, 0
+	suppressed := s.suppressed
+	s.last, s.suppressed = now, 0
 	s.mu.Unlock()
-	if held > 0 {
-		args = append(args, slog.Int("and_before", held))
+	if suppressed > 0 {
+		args = append(args, slog.Int("and_before", suppressed))
 	}
 	h.logger.Warn(msg, args...)
 }

@@ -18,7 +18,7 @@ type AgentSpec struct {
 	Adversary protocols.Adversary
 }
 
-// agent runs on a lane of its own. It has no disk: every start is its first.
+// agent runs on its own lane. It has no disk, so it always boots fresh.
 type agent struct {
 	spec AgentSpec
 	lane *lane
@@ -48,8 +48,8 @@ func (h *Host) AddAgent(spec AgentSpec) error {
 	a.lane.node, a.lane.group = spec.New(), []*lane{a.lane}
 	a.env = newEnv(a.lane, 0, spec.ID, keys(spec.ID), "")
 	a.lane.outer = a.env
-	if lie := spec.Adversary; lie != nil {
-		a.lane.outer, a.lane.node = lie.Env(0, a.env), lie.Node(0, a.lane.node)
+	if adversary := spec.Adversary; adversary != nil {
+		a.lane.outer, a.lane.node = adversary.Env(0, a.env), adversary.Node(0, a.lane.node)
 	}
 	h.agents = append(h.agents, a)
 	h.lanes = append(h.lanes, a.lane)
@@ -57,7 +57,7 @@ func (h *Host) AddAgent(spec AgentSpec) error {
 }
 
 func (a *agent) start() {
-	boot := lifeAt(a.lane.h.clock())
+	boot := incarnationAt(a.lane.h.clock())
 	a.lane.push(queueLocal, item{kind: itemCall, call: func() { a.lane.node.Start(a.lane.outer, boot) }})
 	a.lane.h.goRun(a.lane.run)
 }

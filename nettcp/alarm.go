@@ -7,24 +7,22 @@ import (
 	"time"
 )
 
-// alarm lets one goroutine sleep until a time, or until others poke it. A poke is not
-// lost if it comes before the sleep. The timers of the runtime may be a millisecond late
-// when a process has nothing else to do, which would be the whole of a short delay;
-// where the system has better ones, they are used.
+// alarm lets one goroutine sleep until a timeout or until another goroutine calls poke. A poke that precedes the sleep
+// is not lost. Go's timers can be a millisecond late in an idle process, which is as long as a short delay, so alarm
+// uses a high-resolution timer where the system provides one.
 type alarm struct {
 	wake chan struct{}
 
-	mu    sync.Mutex
-	poked bool
-	fine  *fine // nil: none yet, or none here
-	none  bool  // there is none to be had, or no more
-	inUse bool  // a goroutine sleeps by it
+	mu          sync.Mutex
+	poked       bool
+	precise     *preciseTimer // nil until first needed, or if unavailable
+	unavailable bool          // no high-resolution timer could be created, or the alarm is closed
+	inUse       bool          // a goroutine is waiting on the precise timer
 }
 
 func (a *alarm) init() { a.wake = make(chan struct{}, 1) }
 
-// sleep returns after d, or when poked; with a negative d only when poked. It may also
-// return early for no reason.
+// sleep returns after d or when poked. A negative d means no timeout. Spurious early returns are possible.
 func (a *alarm) sleep(d time.Duration) {
 	a.mu.Lock()
 	if a.poked {
@@ -32,11 +30,11 @@ func (a *alarm) sleep(d time.Duration) {
 		a.mu.Unlock()
 		return
 	}
-	if d >= 0 && a.fine == nil && !a.none {
-		a.fine = newFine()
-		a.none = a.fine == nil
+	if d >= 0 && a.precise == nil && !a.unavailable {
+		a.precise = newPreciseTimer()
+		a.unavailable = a.precise == nil
 	}
-	f := a.fine
+	f := a.precise
 	if d < 0 || f == nil {
 		a.mu.Unlock()
 		var due <-chan time.Time
@@ -62,7 +60,7 @@ func (a *alarm) sleep(d time.Duration) {
 	a.mu.Unlock()
 }
 
-// poke ends the sleep, or the next one before it begins.
+// poke interrupts the current sleep, or makes the next sleep return immediately.
 func (a *alarm) poke() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -71,8 +69,8 @@ func (a *alarm) poke() {
 	}
 	a.poked = true
 	if a.inUse {
-		if a.fine != nil {
-			a.fine.set(1)
+		if a.precise != nil {
+			a.precise.set(1)
 		}
 		return
 	}
@@ -82,14 +80,14 @@ func (a *alarm) poke() {
 	}
 }
 
-// close ends the sleep and gives back the timer of the system.
+// close interrupts the sleep and releases the kernel timer.
 func (a *alarm) close() {
 	a.poke()
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if a.fine != nil {
-		a.fine.close()
-		a.fine = nil
+	if a.precise != nil {
+		a.precise.close()
+		a.precise = nil
 	}
-	a.none = true
+	a.unavailable = true
 }

@@ -6,10 +6,10 @@ package nettcp
 
 import "time"
 
-// fine is not to be had here.
-type fine struct{}
+// preciseTimer is available only on Linux.
+type preciseTimer struct{}
 
-func newFine() *fine            { return nil }
-func (*fine) set(time.Duration) {}
-func (*fine) wait() bool        { return false }
-func (*fine) close()            {}
+func newPreciseTimer() *preciseTimer    { return nil }
+func (*preciseTimer) set(time.Duration) {}
+func (*preciseTimer) wait() bool        { return false }
+func (*preciseTimer) close()            {}

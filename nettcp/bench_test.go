@@ -17,20 +17,20 @@ import (
 	"github.com/edgebft/edgebft/protocols/auth"
 )
 
-// loads of the benchmarks.
+// loads lists the benchmark configurations.
 var loads = []struct {
 	name    string
 	clients int
 	log     bool
 }{{"128", 128, false}, {"1024", 1024, false}, {"128/log", 128, true}, {"1024/log", 1024, true}}
 
-// tuned are the options of the benchmarks: a batch ends with the turn of the primary's lane
-// in which it began, so that it holds the requests that arrived together.
+// tuned holds the protocol options of the benchmarks. The primary closes a batch at the end of the lane's turn, so a
+// batch holds the requests that arrived together.
 var tuned = map[string]int64{"batch_delay": 1}
 
-// BenchmarkPBFT runs a cluster of four and one process of clients in this process, over TLS
-// on loopback, in a closed loop of 128-byte requests, and reports operations per second and
-// latencies after the first second. Memory is collected as rarely as by the daemon.
+// BenchmarkPBFT runs four replicas and one client host in this process, over TLS on loopback, with a closed loop of
+// 128-byte requests. It reports throughput and latency after a one-second warm-up. The garbage collector is tuned as in
+// the daemon.
 func BenchmarkPBFT(b *testing.B) {
 	defer debug.SetGCPercent(debug.SetGCPercent(400))
 	for _, x := range loads {
@@ -54,9 +54,9 @@ func BenchmarkPBFT(b *testing.B) {
 	}
 }
 
-// BenchmarkPBFTInProcess is the same with requests that are submitted in the process of the
-// primary, as libraries measure themselves: a request is made, with its authenticator, by a
-// goroutine beside the primary, and answered when the primary has executed it.
+// BenchmarkPBFTInProcess is like BenchmarkPBFT but submits requests inside the primary's process, as consensus
+// libraries do in their benchmarks. A goroutine creates and authenticates each request, which completes when the
+// primary has executed it.
 func BenchmarkPBFTInProcess(b *testing.B) {
 	defer debug.SetGCPercent(debug.SetGCPercent(400))
 	for _, x := range loads {
@@ -87,7 +87,7 @@ func BenchmarkPBFTInProcess(b *testing.B) {
 	}
 }
 
-// submitter keeps one request of each client open at a replica.
+// submitter keeps one request per client outstanding at a replica.
 type submitter struct {
 	host   *Host
 	first  protocols.NodeID
@@ -117,7 +117,7 @@ func newSubmitter(c *cluster, clients int) *submitter {
 	return s
 }
 
-// observe sees what the replica does, in its lane.
+// observe handles the replica's events. It runs on the replica's lane.
 func (s *submitter) observe(_ protocols.Time, _ protocols.NodeID, ev *protocols.Event) {
 	if ev.Kind != protocols.EventExecuted {
 		return
@@ -130,7 +130,7 @@ func (s *submitter) observe(_ protocols.Time, _ protocols.NodeID, ev *protocols.
 	s.ready.Signal()
 }
 
-// run submits requests until the end.
+// run submits requests until end is called.
 func (s *submitter) run() {
 	op := make([]byte, 128)
 	group := protocols.Replicas(len(s.host.others()))
@@ -167,7 +167,7 @@ func (s *submitter) end() {
 	s.ready.Signal()
 }
 
-// meter measures what comes in between its first and its fourth second.
+// meter records latencies for three seconds, after a one-second warm-up.
 type meter struct {
 	mu  sync.Mutex
 	on  bool

@@ -9,34 +9,35 @@ import (
 	"github.com/edgebft/edgebft/protocols/auth"
 )
 
-// A bundle carries what one node says at once to several clients of one process: the answers to a batch, above all. It has one head
-// and one MAC, which covers all messages, their receivers and their types. Nothing is lost by that: a process holds the keys of all its
-// clients, so a MAC for each of them proves no more than one for any. The MAC is made for the client that the first message is for.
+// A bundle carries the messages that one node sends at the same time to several clients of one process, typically the
+// replies to a batch. It has one header and one MAC, which covers all messages, their receivers and their types. This
+// does not weaken security: a process holds the keys of all its clients, so one MAC per client would prove no more. The
+// MAC uses the key of the first message's receiver.
 //
-// Behind the kind of the word come the sender i32, the path with its length u8, the MAC, and then each message: receiver i32, tag u16,
-// size of the body u32, body.
+// After the control frame's kind, the encoding has the sender (i32), the path length (u8), the path and the MAC. Each
+// message follows as receiver (i32), tag (u16), body size (u32) and body.
 
-// bundleType stands for the type in the MAC; no message has its tag.
-var bundleType = protocols.MessageType{Tag: tagWord, Name: "bundle", Seal: protocols.SealMAC}
+// bundleType is the message type that is bound into a bundle's MAC. No real message uses its tag.
+var bundleType = protocols.MessageType{Tag: tagControl, Name: "bundle", Seal: protocols.SealMAC}
 
 const (
 	bundleHead = 4 + 1          // without the path
-	entryHead  = 4 + 2 + 4      // of each message
-	maxBundle  = 2 * writeChunk // bytes of messages; a longer one alone goes as a frame
+	entryHead  = 4 + 2 + 4      // per message
+	maxBundle  = 2 * writeChunk // total bytes of messages; a larger message is sent in its own frame
 )
 
-// bundled reports whether messages of a type may be in bundles.
-func bundled(mt *protocols.MessageType) bool {
+// canBundle reports whether messages of a type may be bundled.
+func canBundle(mt *protocols.MessageType) bool {
 	return mt.Class == protocols.ClassClient && mt.Seal == protocols.SealMAC && mt.Sealed == nil
 }
 
-// alike returns how many of the first copies go in one bundle, at least 1.
-func alike(list []frame) int {
+// bundleLen returns how many frames at the start of list can share a bundle, at least 1.
+func bundleLen(list []frame) int {
 	first, bytes := list[0].pl, 0
 	for i := range list {
 		pl := list[i].pl
 		bytes += entryHead + len(pl.body)
-		if !bundled(pl.mt) || pl.bad != nil || pl.from != first.from || pl.path != first.path || pl.mt.Since != first.mt.Since ||
+		if !canBundle(pl.mt) || pl.bad != nil || pl.from != first.from || pl.path != first.path || pl.mt.Since != first.mt.Since ||
 			list[i].to.IsReplica() || bytes > maxBundle {
 			return max(i, 1)
 		}
@@ -44,13 +45,13 @@ func alike(list []frame) int {
 	return len(list)
 }
 
-// appendBundle appends a bundle of two copies or more, as alike found them.
+// appendBundle appends a bundle of two or more frames, which bundleLen has selected.
 func appendBundle(dst []byte, list []frame, charge auth.Charge) []byte {
 	first, size := list[0].pl, 0
 	for i := range list {
 		size += entryHead + len(list[i].pl.body)
 	}
-	dst = appendWord(dst, wordBundle, bundleHead+len(first.path)+protocols.MACSize+size)
+	dst = appendControl(dst, controlBundle, bundleHead+len(first.path)+protocols.MACSize+size)
 	dst = binary.BigEndian.AppendUint32(dst, uint32(first.from))
 	dst = append(dst, byte(len(first.path)))
 	dst = append(dst, first.path...)
@@ -68,7 +69,7 @@ func appendBundle(dst []byte, list []frame, charge auth.Charge) []byte {
 	return dst
 }
 
-// bundle is one that arrived.
+// bundle is a received bundle.
 type bundle struct {
 	from    protocols.NodeID
 	path    string
@@ -76,8 +77,8 @@ type bundle struct {
 	entries []byte
 }
 
-// enclosed is one message of it.
-type enclosed struct {
+// bundleEntry is one message of a bundle.
+type bundleEntry struct {
 	to   protocols.NodeID
 	tag  protocols.Tag
 	body []byte
@@ -94,8 +95,8 @@ func parseBundle(b []byte) (x bundle, ok bool) {
 	return x, true
 }
 
-// next takes one message off a bundle that has some left.
-func (x *bundle) next() (e enclosed, ok bool) {
+// next removes and returns the first message of a non-empty bundle. ok is false if the message is truncated.
+func (x *bundle) next() (e bundleEntry, ok bool) {
 	b := x.entries
 	if len(b) < entryHead || uint64(len(b)-entryHead) < uint64(binary.BigEndian.Uint32(b[6:])) {
 		return e, false
@@ -106,7 +107,7 @@ func (x *bundle) next() (e enclosed, ok bool) {
 	return e, true
 }
 
-// unbundle admits the messages of a bundle. An error ends the connection.
+// unbundle admits the messages of a bundle. An error closes the connection.
 func (c *conn) unbundle(b []byte) error {
 	x, ok := parseBundle(b)
 	if !ok {
@@ -128,7 +129,7 @@ func (c *conn) unbundle(b []byte) error {
 			return violated("truncated message in a bundle")
 		}
 		mt := c.h.cfg.Table.Lookup(e.tag)
-		if mt == nil || mt.Record || !bundled(mt) {
+		if mt == nil || mt.Record || !canBundle(mt) {
 			return violated("a bundle contains a message with tag %#04x, which cannot be bundled", uint16(e.tag))
 		}
 		f := protocols.Frame{From: x.from, To: e.to, Path: x.path, Type: mt, Body: e.body}
@@ -138,13 +139,13 @@ func (c *conn) unbundle(b []byte) error {
 			return err
 		}
 		if !good {
-			c.forged(to, x.from)
+			c.dropForged(to, x.from)
 			continue
 		}
 		if f.Message, err = protocols.DecodeMessage(mt, e.body); err != nil {
 			return violation{err}
 		}
-		if err := c.admitted(&f, to, size); err != nil {
+		if err := c.addToBatch(&f, to, size); err != nil {
 			return err
 		}
 	}

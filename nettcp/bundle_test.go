@@ -11,8 +11,8 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Answers to the clients of one process go there in one bundle, and each client gets its own. Where any bit of it differs, none of
-// them gets anything.
+// Replies to the clients of one process travel in one bundle, and each client receives its own reply. If any bit of the
+// bundle is flipped, no reply is delivered.
 func TestBundles(t *testing.T) {
 	c := newCluster(t, 4, nil, 3)
 	c.startAll()
@@ -27,9 +27,9 @@ func TestBundles(t *testing.T) {
 		list = append(list, frame{e.payload(m, nil), m.Client})
 	}
 	charge := replica.count.charge()
-	require.Equal(t, 3, alike(list))
+	require.Equal(t, 3, bundleLen(list))
 	b := appendBundle(nil, list, charge)
-	require.Equal(t, len(b), message(b))
+	require.Equal(t, len(b), firstFrameSize(b))
 
 	admit := func(b []byte) ([]item, error) {
 		in := &conn{h: clients.host, peer: clients.host.others()[1], class: protocols.ClassClient, charge: clients.host.count.charge()}
@@ -51,7 +51,7 @@ func TestBundles(t *testing.T) {
 		require.Len(t, m.Result, 10*i)
 	}
 
-	for i := 4 + 2 + 1; i < len(b); i++ { // length, tag and kind are those of the frame
+	for i := 4 + 2 + 1; i < len(b); i++ { // skip the frame's length, tag and kind
 		for bit := range 8 {
 			wrong := slices.Clone(b)
 			wrong[i] ^= 1 << bit
@@ -64,27 +64,27 @@ func TestBundles(t *testing.T) {
 		require.Empty(t, items, "%d bytes", n)
 	}
 
-	// What has another sender, is meant to fail, or is large, goes alone.
+	// A message that is deliberately corrupted or too large is not bundled.
 	list[1].pl.bad = func(protocols.NodeID) bool { return true }
-	require.Equal(t, 1, alike(list))
-	require.Equal(t, 1, alike(list[1:]))
+	require.Equal(t, 1, bundleLen(list))
+	require.Equal(t, 1, bundleLen(list[1:]))
 	list[1].pl.bad = nil
 	list[1].pl.body = make([]byte, maxBundle)
-	require.Equal(t, 1, alike(list))
-	require.Equal(t, 1, alike(list[1:]))
+	require.Equal(t, 1, bundleLen(list))
+	require.Equal(t, 1, bundleLen(list[1:]))
 }
 
-// Replicas send bundles only to those who said that they understand them.
+// Replicas send bundles only to peers that announced support for them.
 func TestNoBundlesForOlderReleases(t *testing.T) {
 	for _, former := range []bool{false, true} {
 		c := newCluster(t, 4, nil, 32)
-		c.ofClients = func(cfg *Config) { cfg.former = former }
+		c.configureClients = func(cfg *Config) { cfg.legacyHello = former }
 		c.startAll()
 		c.drive(0, 50, 16).wait(t)
 		for _, h := range c.hosts {
 			k := h.route(protocols.FirstClient, protocols.ClassClient)
 			k.mu.Lock()
-			require.Equal(t, !former, k.conn.knowsBundles)
+			require.Equal(t, !former, k.conn.supportsBundles)
 			k.mu.Unlock()
 		}
 	}

@@ -17,7 +17,7 @@ func (h *Host) Reach(to protocols.NodeID) (connected func() bool, err error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	switch {
-	case h.phase < connects:
+	case h.phase < phaseConnecting:
 		return nil, fmt.Errorf("nettcp: Reach must be called after Start")
 	case !h.self.First.IsClient() || h.self.Address != "":
 		return nil, fmt.Errorf("nettcp: the process of %s listens for connections; only clients without an address can call Reach", h.self)
@@ -53,7 +53,7 @@ func (h *Host) removeClient(p *peer, why error) {
 	if h.clients[p.member.First] != p {
 		return
 	}
-	p.standing.Store(forgotten)
+	p.membership.Store(peerRemoved)
 	for _, k := range p.links {
 		if k != nil {
 			k.end()
@@ -64,7 +64,8 @@ func (h *Host) removeClient(p *peer, why error) {
 	h.ranges = slices.DeleteFunc(slices.Clone(h.ranges), func(q *peer) bool { return q == p })
 }
 
-// carries reports whether there is a link to a process in a traffic class. Clients use only one among themselves.
+// carries reports whether the host has a link to process m in traffic class c. Two client processes use only
+// ClassClient.
 func (h *Host) carries(m *Member, c protocols.Class) bool {
 	return h.uses(c) && (c == protocols.ClassClient || m.First.IsReplica() || h.self.First.IsReplica())
 }

@@ -36,18 +36,18 @@ type ClientsSpec struct {
 	Adversary protocols.Adversary
 }
 
-// clientPool is a lane of many clients.
+// clientPool runs many clients on one lane.
 type clientPool struct {
-	h     *Host
-	lane  *lane
-	spec  ClientsSpec
-	nodes []protocols.Node
-	raw   []protocols.Client
-	envs  []*env
-	outer []protocols.Env
-	turns protocols.Turns
-	wake  protocols.TimerID
-	times *metronome // nil where wake has to do
+	h         *Host
+	lane      *lane
+	spec      ClientsSpec
+	nodes     []protocols.Node
+	raw       []protocols.Client
+	envs      []*env
+	outer     []protocols.Env
+	turns     protocols.Turns
+	wake      protocols.TimerID
+	loadTimer *loadTimer // if nil, the lane timer wake is used instead
 }
 
 // AddClients adds a pool of clients with its own event loop. It must be called before Start.
@@ -105,7 +105,7 @@ func (h *Host) AddClients(spec ClientsSpec) error {
 }
 
 func (p *clientPool) start(boot protocols.Boot) {
-	p.times, boot.Shared = p.onTime(), make(map[any]any)
+	p.loadTimer, boot.Shared = p.newLoadTimer(), make(map[any]any)
 	p.lane.push(queueLocal, item{kind: itemCall, call: func() {
 		for i, n := range p.nodes {
 			n.Start(p.outer[i], boot)
@@ -130,7 +130,7 @@ func (h *Host) StartLoads(began func(at protocols.Time)) {
 	}
 }
 
-// complete notes a completion; the load hears of it when the handler is done.
+// complete records a completion. The load is notified after the current handler returns.
 func (p *clientPool) complete(sub int32, c protocols.Completion) {
 	if err := p.turns.Complete(int(sub), c); err != nil {
 		p.lane.fail("clients from %d: %v", p.spec.First, err)
@@ -151,8 +151,7 @@ func (p *clientPool) completed(client int, c protocols.Completion) {
 
 func (p *clientPool) invoke(client int, id uint64, op []byte) { p.client(client).Invoke(id, op) }
 
-// client returns the client to invoke: the decorated one if the decoration is a Client,
-// too.
+// client returns the client to invoke: the adversary's wrapper if it implements Client, otherwise the unwrapped client.
 func (p *clientPool) client(i int) protocols.Client {
 	if x, ok := p.nodes[i].(protocols.Client); ok {
 		return x
@@ -168,8 +167,8 @@ func (p *clientPool) Clock() protocols.Time { return p.h.wall() }
 
 // WakeAt implements protocols.LoadEnv.
 func (p *clientPool) WakeAt(t protocols.Time) {
-	if p.times != nil {
-		p.times.wakeAt(t)
+	if p.loadTimer != nil {
+		p.loadTimer.wakeAt(t)
 		return
 	}
 	p.lane.cancelTimer(p.wake)

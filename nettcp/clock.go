@@ -8,9 +8,8 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// clock is the wall clock of the process. Nothing of the host depends on it but whether a
-// certificate is good, and where the timestamps of clients begin whose lives are not counted (see lifeAt):
-// time-outs, timers and deadlines go by the monotonic one.
+// clock returns the wall-clock time. The host uses it only to validate certificates and to choose the first timestamp
+// of clients without a stored incarnation (see incarnationAt). Timeouts, timers and deadlines use the monotonic clock.
 func (h *Host) clock() time.Time {
 	if f := h.cfg.Clock; f != nil {
 		return f()
@@ -18,31 +17,30 @@ func (h *Host) clock() time.Time {
 	return time.Now()
 }
 
-// wall is the clock as nodes read it.
+// wall returns the wall-clock time in the form that nodes use.
 func (h *Host) wall() protocols.Time { return protocols.Time(h.clock().UnixNano()) }
 
-// elapsed is the monotonic time since the host was made, even where a Controller decides about the time
-// of its nodes.
-func (h *Host) elapsed() protocols.Time { return protocols.Time(time.Since(h.born)) }
+// elapsed returns the real monotonic time since the host was created, even if a Controller sets the time of its nodes.
+func (h *Host) elapsed() protocols.Time { return protocols.Time(time.Since(h.createdAt)) }
 
-// clockJump is by how much the wall clock may differ from the monotonic one after a second:
-// more than any rate at which a clock is corrected, less than what people do to it.
+// clockJump is the smallest change in wallOffset within one second that counts as a jump. It is larger than any gradual
+// clock correction and smaller than a manual adjustment.
 const clockJump = 500 * time.Millisecond
 
 // watchClock counts and logs the jumps of the wall clock until the host stops.
 func (h *Host) watchClock() {
 	t := time.NewTicker(time.Second)
 	defer t.Stop()
-	last, _ := h.ahead()
+	last, _ := h.wallOffset()
 	for {
 		select {
 		case <-t.C:
 		case <-h.stop.Done():
 			return
 		}
-		now, ok := h.ahead()
+		now, ok := h.wallOffset()
 		if !ok {
-			continue // the next reading will tell
+			continue // the next reading will reveal any jump
 		}
 		if by := now - last; by.Abs() >= clockJump {
 			h.count.clockJumps.Add(1)
@@ -52,9 +50,9 @@ func (h *Host) watchClock() {
 	}
 }
 
-// ahead is by how much the wall clock is ahead of the monotonic one, false if the two could
-// not be read together.
-func (h *Host) ahead() (time.Duration, bool) {
+// wallOffset returns how far the wall clock is ahead of the monotonic clock. It returns false if too much time passed
+// between reading the two.
+func (h *Host) wallOffset() (time.Duration, bool) {
 	before := h.elapsed()
 	d := h.wall().Sub(before)
 	return d, h.elapsed().Sub(before) < clockJump/4

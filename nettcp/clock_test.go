@@ -14,12 +14,13 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// TestClockJumps sets the wall clock of one replica forward and back by an hour and more, under
-// load, while another one is started again and has to be let in by it.
+// TestClockJumps moves one replica's wall clock forward and back by an hour or more under load. After each jump, that
+// replica must accept connections from a restarted peer.
 func TestClockJumps(t *testing.T) {
-	c := newCluster(t, 4, map[string]int64{"view_change_timeout": int64(20 * time.Second)}, 8) // a busy machine is no reason
+	// a busy machine must not cause a view change
+	c := newCluster(t, 4, map[string]int64{"view_change_timeout": int64(20 * time.Second)}, 8)
 	c.storage = t.TempDir()
-	log := c.logged()
+	log := c.captureLog()
 	var off atomic.Int64
 	x := &heights{at: make(map[protocols.NodeID]uint64), views: make(map[protocols.NodeID]uint64)}
 	for i := range 4 {
@@ -37,7 +38,7 @@ func TestClockJumps(t *testing.T) {
 		}
 	}
 	d := c.drive(0, 1<<30, 64)
-	goOn := func(what string) {
+	awaitProgress := func(what string) {
 		before := x.all()
 		testenv.Eventually(t, what, func() bool {
 			for i, at := range x.all() {
@@ -48,21 +49,21 @@ func TestClockJumps(t *testing.T) {
 			return true
 		})
 	}
-	goOn("the load is under way")
+	awaitProgress("the load is under way")
 	h := c.hosts[2]
 	env := h.replica.lanes[0].outer
 	for i, jump := range []time.Duration{time.Hour, -2 * time.Hour} {
 		off.Add(int64(jump))
-		require.InDelta(t, time.Duration(off.Load()), env.Clock().Sub(protocols.Time(time.Now().UnixNano())), float64(time.Minute), "nodes read that clock")
-		testenv.Eventually(t, "it is noticed", func() bool { return h.Stats().ClockJumps == uint64(i+1) })
-		goOn("all go on")
+		require.InDelta(t, time.Duration(off.Load()), env.Clock().Sub(protocols.Time(time.Now().UnixNano())), float64(time.Minute), "nodes must read the configured clock")
+		testenv.Eventually(t, "the jump is detected", func() bool { return h.Stats().ClockJumps == uint64(i+1) })
+		awaitProgress("all replicas make progress")
 		c.stop(c.hosts[3])
 		c.start(3, x.observe)
-		goOn("all go on, the restarted one among them")
-		testenv.Eventually(t, "it is let in", func() bool { return c.hosts[3].Connected() == 3 })
+		awaitProgress("all replicas make progress after the restart")
+		testenv.Eventually(t, "the restarted replica is connected", func() bool { return c.hosts[3].Connected() == 3 })
 	}
 	c.stop(d.host)
-	require.Zero(t, h.Stats().Refused, "certificates are good for longer than that")
+	require.Zero(t, h.Stats().Refused, "the certificates stay valid despite the jumps")
 	require.Equal(t, 2, strings.Count(log.String(), "the wall clock jumped"))
 	for i, h := range c.hosts {
 		s := h.Stats()

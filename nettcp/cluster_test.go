@@ -39,29 +39,29 @@ type cluster struct {
 	hosts     []*Host
 	app       func() protocols.Application
 	keepers   protocols.Group // may copy the state
-	// ofClients, if not nil, changes what processes of clients are made of.
-	ofClients func(*Config)
+	// configureClients, if set, modifies the configuration of client hosts.
+	configureClients func(*Config)
 }
 
-// good is how long certificates are good for: longer than clocks jump in tests.
-const good = 24 * time.Hour
+// certValidity is the validity period of certificates. It exceeds the clock jumps in tests.
+const certValidity = 24 * time.Hour
 
 func seed(id protocols.NodeID) (s [32]byte) {
 	copy(s[:], fmt.Sprintf("seed of node %d", id))
 	return s
 }
 
-// newCluster makes keys and addresses of n replicas and of processes of clients with so
-// many clients each.
+// newCluster creates keys and addresses for n replicas, and keys for client processes. Each element of processes is the
+// number of clients in one process.
 func newCluster(t testing.TB, n int, set map[string]int64, processes ...int) *cluster {
 	return newClusterOf(t, &entry, n, protocols.MaxByzantine(n), set, processes...)
 }
 
-// newClusterOf is newCluster for another protocol than PBFT.
+// newClusterOf is like newCluster for any protocol.
 func newClusterOf(t testing.TB, e *protocols.Entry, n, f int, set map[string]int64, processes ...int) *cluster {
 	c := &cluster{t: t, entry: e, n: n, f: f, logger: slog.New(slog.NewTextHandler(io.Discard, nil))}
 	var err error
-	c.authority, err = NewAuthority("test", time.Now(), good)
+	c.authority, err = NewAuthority("test", time.Now(), certValidity)
 	require.NoError(t, err)
 	c.options, err = protocols.ResolveOptions(e.Options, set)
 	require.NoError(t, err)
@@ -84,7 +84,7 @@ func newClusterOf(t testing.TB, e *protocols.Entry, n, f int, set map[string]int
 	return c
 }
 
-// address returns one that is free, also between two lives of who listens there.
+// address returns a free address that stays available while its listener restarts.
 func (c *cluster) address() string {
 	free, err := ports.Free("127.0.0.1", 1)
 	require.NoError(c.t, err)
@@ -92,7 +92,7 @@ func (c *cluster) address() string {
 }
 
 func (c *cluster) identity(id protocols.NodeID) *Identity {
-	x, err := c.authority.Issue(id, seed(id), time.Now(), good)
+	x, err := c.authority.Issue(id, seed(id), time.Now(), certValidity)
 	require.NoError(c.t, err)
 	return x
 }
@@ -110,8 +110,8 @@ func (c *cluster) hostConfig(id protocols.NodeID) Config {
 		cfg.Storage = &Storage{Dir: filepath.Join(c.storage, fmt.Sprint(id)), Genesis: protocols.Digest{1}}
 		cfg.Confirm = protocols.Quorum(c.n, c.f) - 1
 	}
-	if c.ofClients != nil && !id.IsReplica() {
-		c.ofClients(&cfg)
+	if c.configureClients != nil && !id.IsReplica() {
+		c.configureClients(&cfg)
 	}
 	return cfg
 }
@@ -150,7 +150,7 @@ func (c *cluster) stop(h *Host) {
 	require.NoError(c.t, h.Stop(ctx))
 }
 
-// stopFailed stops a host whose disk has failed, which says so once more.
+// stopFailed stops a host whose disk has failed, and requires Stop to return an error.
 func (c *cluster) stopFailed(h *Host) {
 	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
 	defer cancel()
@@ -158,7 +158,7 @@ func (c *cluster) stopFailed(h *Host) {
 	require.NoError(c.t, ctx.Err())
 }
 
-// driver is the process of clients of a test.
+// driver is a test's client process.
 type driver struct {
 	host *Host
 	mu   sync.Mutex
@@ -166,7 +166,7 @@ type driver struct {
 	all  chan struct{}
 }
 
-// drive starts the clients of a process, each of which invokes so many operations.
+// drive starts the clients of a process. Each client invokes perClient operations.
 func (c *cluster) drive(process, perClient, bytes int, change ...func(*ClientsSpec)) *driver {
 	m := &c.dir.Clients[process]
 	d := &driver{all: make(chan struct{})}
@@ -178,7 +178,7 @@ func (c *cluster) drive(process, perClient, bytes int, change ...func(*ClientsSp
 		a, b := env.Stream("operations")
 		g, err := micro.NewGenerator(bytes, 0, users, a, b)
 		require.NoError(c.t, err)
-		return &limited{Generator: g, most: perClient, of: make([]int, users)}
+		return &limited{Generator: g, limit: perClient, issued: make([]int, users)}
 	}}})
 	require.NoError(c.t, err)
 	spec := ClientsSpec{
@@ -201,7 +201,7 @@ func (c *cluster) drive(process, perClient, bytes int, change ...func(*ClientsSp
 	return d
 }
 
-// wait waits until every operation has ended.
+// wait waits until every operation has completed.
 func (d *driver) wait(t testing.TB) {
 	for before, done := 0, false; !done; {
 		select {
@@ -211,7 +211,7 @@ func (d *driver) wait(t testing.TB) {
 			d.mu.Lock()
 			ended := len(d.got)
 			d.mu.Unlock()
-			require.Greater(t, ended, before, "no operation ends any more")
+			require.Greater(t, ended, before, "operations have stopped completing")
 			before = ended
 		}
 	}
@@ -220,20 +220,20 @@ func (d *driver) wait(t testing.TB) {
 	}
 }
 
-// limited ends each user after a number of operations.
+// limited stops each user after a fixed number of operations.
 type limited struct {
 	load.Generator
-	most int
-	of   []int
+	limit  int
+	issued []int
 }
 
 func (l *limited) Next(user int, now protocols.Time) (uint8, []byte, bool) {
-	if l.of[user] == l.most {
+	if l.issued[user] == l.limit {
 		return 0, nil, false
 	}
 	class, op, ok := l.Generator.Next(user, now)
 	if ok {
-		l.of[user]++
+		l.issued[user]++
 	}
 	return class, op, ok
 }

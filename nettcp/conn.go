@@ -38,20 +38,20 @@ func (h *Host) rawDial(ctx context.Context, to *Member) (net.Conn, error) {
 
 var keepAlive = net.KeepAliveConfig{Enable: true, Idle: 10 * time.Second, Interval: 5 * time.Second, Count: 3}
 
-// introduce proves the identity of this process and sends its greeting.
-func (h *Host) introduce(ctx context.Context, raw net.Conn, p *peer, class protocols.Class, follows bool) (*conn, error) {
-	t, x, err := h.greet(ctx, raw, p, byte(class), follows)
+// openConn performs the handshake on a dialled connection and wraps it in a conn.
+func (h *Host) openConn(ctx context.Context, raw net.Conn, p *peer, class protocols.Class, replaces bool) (*conn, error) {
+	t, x, err := h.dialHandshake(ctx, raw, p, byte(class), replaces)
 	if err != nil {
 		return nil, err
 	}
 	c, err := h.newConn(t, p, class)
 	if err == nil {
-		c.knowsLast, c.knowsBundles, c.version = x.knowsLast, x.knowsBundles, h.speaks.common(x.versions)
+		c.supportsFinal, c.supportsBundles, c.version = x.supportsFinal, x.supportsBundles, h.versions.common(x.versions)
 	}
 	return c, err
 }
 
-// listen opens the address of the process.
+// listen starts accepting connections at the address of the process.
 func (h *Host) listen() error {
 	ln := h.cfg.Listener
 	if ln == nil {
@@ -73,7 +73,7 @@ func (h *Host) accept(ln net.Listener) {
 			if h.stop.IsSet() || errors.Is(err, net.ErrClosed) {
 				return
 			}
-			// Out of file descriptors, most likely: other connections have to end first.
+			// The process is probably out of file descriptors, so wait for other connections to close.
 			h.logger.Warn("cannot accept a connection", "error", err)
 			select {
 			case <-time.After(50 * time.Millisecond):
@@ -82,29 +82,29 @@ func (h *Host) accept(ln net.Listener) {
 			}
 			continue
 		}
-		if other := h.strangers.add(raw); other != nil {
+		if other := h.pendingConns.add(raw); other != nil {
 			h.refuse(other, "too many pending handshakes")
 		}
 		if !h.conns.add(raw) {
-			h.strangers.remove(raw)
+			h.pendingConns.remove(raw)
 			return
 		}
 		h.goRun(func() { h.serve(raw) })
 	}
 }
 
-// refuse ends a connection that is not let in.
+// refuse counts, logs and closes a rejected connection.
 func (h *Host) refuse(raw net.Conn, why string) {
 	h.count.refused.Add(1)
 	h.refusals.log(h, "a connection was refused", "from", raw.RemoteAddr().String(), "reason", why)
-	_ = raw.Close() // nobody is there to be told
+	_ = raw.Close() // the connection is discarded either way
 }
 
-// serve lets a connection in and reads it.
+// serve performs the handshake on an accepted connection and reads from it until it closes.
 func (h *Host) serve(raw net.Conn) {
 	defer h.conns.remove(raw)
-	c, p, why := h.letIn(raw)
-	h.strangers.remove(raw)
+	c, p, why := h.acceptHandshake(raw)
+	h.pendingConns.remove(raw)
 	if why != "" {
 		h.refuse(raw, why)
 		return
@@ -113,40 +113,40 @@ func (h *Host) serve(raw net.Conn) {
 		_ = raw.Close() // after an exchange of epochs
 		return
 	}
-	if !h.await(p, c.class) {
+	if !h.holdUntilConfirmed(p, c.class) {
 		if c.class == classStream {
-			_ = c.net.Close() // it never was one
+			_ = c.net.Close() // c is only a placeholder, not an initialized conn
 		} else {
 			c.close(errReplaced)
 			h.conns.remove(c)
 		}
-		h.leave(p, nil)
+		h.unregisterConn(p, nil)
 		return
 	}
 	if c.class == classStream {
 		h.takeStream(c.net, p)
-		h.leave(p, nil)
+		h.unregisterConn(p, nil)
 		return
 	}
-	if !h.turn(p, c) {
+	if !h.awaitPredecessor(p, c) {
 		c.close(errReplaced)
 		h.conns.remove(c)
-		h.leave(p, c)
+		h.unregisterConn(p, c)
 		return
 	}
-	old := time.AfterFunc(spread(h.limits.Stay), func() { c.close(errAged) })
+	old := time.AfterFunc(jittered(h.limits.Stay), func() { c.close(errAged) })
 	defer old.Stop()
 	k := p.links[c.class]
 	k.attach(c)           // closes c if the peer was revoked during the handshake
-	k.detach(c, c.read()) // it has logged why it ended
+	k.detach(c, c.read()) // read logs why the connection closed
 	c.release()
-	h.leave(p, c)
+	h.unregisterConn(p, c)
 }
 
-// enter counts a connection of a life of a peer. Of two processes with one identity the
-// one that began later counts; an earlier one is refused while that is connected.
-func (h *Host) enter(m *Member, x *hello) (*peer, string) {
-	if h.wayTo(m).cut() {
+// registerConn counts an inbound connection and returns its peer, or the reason for refusing it. If two processes share
+// an identity, the one that started later wins; the earlier process is refused while the later one is connected.
+func (h *Host) registerConn(m *Member, x *hello) (*peer, string) {
+	if h.pathTo(m).cut() {
 		return nil, errCut.Error()
 	}
 	h.mu.Lock()
@@ -173,7 +173,7 @@ func (h *Host) enter(m *Member, x *hello) (*peer, string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.open > 0 && p.nonce != x.nonce {
-		if x.life < p.life && !h.isGuest(m) { // a guest needs no clock
+		if x.startTime < p.startTime && !h.isGuest(m) { // a guest needs no clock
 			return nil, fmt.Sprintf("a newer process with the identity of %s is connected; every process needs its own identity", m)
 		}
 		h.logger.Warn("a newer process replaced a connected process with the same identity", "peer", m.String())
@@ -183,14 +183,13 @@ func (h *Host) enter(m *Member, x *hello) (*peer, string) {
 			}
 		}
 	}
-	p.nonce, p.life = x.nonce, x.life
+	p.nonce, p.startTime = x.nonce, x.startTime
 	p.open++
 	return p, ""
 }
 
-// leave counts a connection that ended; the last of a process of clients takes its queues
-// with it.
-func (h *Host) leave(p *peer, _ *conn) {
+// unregisterConn undoes registerConn. When the last connection of a client process closes, its queues are dropped.
+func (h *Host) unregisterConn(p *peer, _ *conn) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	p.mu.Lock()
@@ -201,7 +200,7 @@ func (h *Host) leave(p *peer, _ *conn) {
 	}
 }
 
-// conn is a connection that both sides have agreed on.
+// conn is a connection that has completed the handshake.
 type conn struct {
 	h     *Host
 	peer  *peer
@@ -214,47 +213,47 @@ type conn struct {
 	wrote  atomic.Bool   // something was written, or is about to be
 	credit credit
 
-	// accepted says that the peer opened the connection, knowsLast that it understands the last word, and follows that the connection
-	// takes the place of an open one.
-	accepted, knowsLast, follows bool
-	knowsBundles                 bool // the peer does
-	// version is the newest one that both ends speak.
+	// accepted is true if the peer opened the connection, supportsFinal if the peer understands controlFinal, and
+	// replaces if this connection replaces an open one.
+	accepted, supportsFinal, replaces bool
+	supportsBundles                   bool // the peer understands controlBundle
+	// version is the newest wire protocol version that both ends support.
 	version uint16
-	// leaving says that the writer of the link has to write the last word, and left that it did; next is what it goes on with. They are
-	// guarded by the link.
-	leaving, left bool
-	next          *conn
-	said          chan struct{} // closed when left is set
-	over          chan struct{} // closed when a successor may begin
-	free          sync.Once     // closes over
+	// finalDue asks the link's writer to send controlFinal and then switch to next. finalSent records that it has sent
+	// the frame. All three are guarded by link.mu.
+	finalDue, finalSent bool
+	next                *conn
+	finalWritten        chan struct{} // closed when finalSent is set
+	released            chan struct{} // closed when a successor may take over
+	releaseOnce         sync.Once     // closes released
 
-	// Of the writer: the mark and the height that the peer was told last.
-	marked, height uint64
+	// Writer state: the watermark's record number and the height that were last sent to the peer.
+	sentRecord, height uint64
 
-	// Of the reader: what it gathers for lanes, and room for the message it admits.
-	batch             []batched
-	inFrames, inBytes uint64 // not counted yet
+	// Reader state: the batches being collected for lanes, and scratch space for the message being admitted.
+	batch             []laneBatch
+	inFrames, inBytes uint64 // not yet added to the host's counters
 	env               protocols.Envelope
 	parts             []protocols.Part
 	sealed            []byte
-	auth              *auth.Auth // for the checks of parts at authFor
+	auth              *auth.Auth // verifies parts with the keys of node authFor
 	authFor           protocols.NodeID
-	signatures        []protocols.Part // of the messages in batch, not checked yet
-	claims            []claim          // where each of them is
-	lied              time.Time        // when a signature that was checked in advance was bad
+	signatures        []protocols.Part // unverified signatures of the messages in batch
+	signatureRefs     []signatureRef   // the location of each signature
+	precheckFailedAt  time.Time        // when a prechecked signature was last invalid
 	charge            auth.Charge
-	came              uint32 // when the first request in batch did; 0 if none has
-	brought           []protocols.RequestKey
+	arrivedAt         uint32 // arrival time of the first request in batch; 0 if none
+	requestKeys       []protocols.RequestKey
 
 	heartbeat uint64 // Host.heartbeats when the writer last sent the height
 }
 
-// claim is where a signature is: part of an item of a batch, or one that a handler will probably ask about if its message is
-// good, with part -1.
-type claim struct{ batch, item, part int32 }
+// signatureRef locates a signature by its indices in conn.batch. part is -1 for a precheck, which is a signature that
+// the handler will probably verify if the message is valid.
+type signatureRef struct{ batch, item, part int32 }
 
-// batched gathers what goes to one lane.
-type batched struct {
+// laneBatch collects the messages for one lane.
+type laneBatch struct {
 	lane  *lane
 	items []item
 }
@@ -262,7 +261,7 @@ type batched struct {
 func (h *Host) connOver(t net.Conn, p *peer, class protocols.Class) *conn {
 	c := &conn{
 		h: h, charge: h.count.charge(), peer: p, class: class, net: t,
-		gone: make(chan struct{}), said: make(chan struct{}), over: make(chan struct{}),
+		gone: make(chan struct{}), finalWritten: make(chan struct{}), released: make(chan struct{}),
 	}
 	c.credit.init(p.limits.creditFrames, p.limits.creditBytes)
 	return c
@@ -287,7 +286,7 @@ func (c *conn) Close() error {
 	return nil
 }
 
-// close ends the connection, once; why goes to the log.
+// close closes the connection and logs the reason. Further calls do nothing.
 func (c *conn) close(why error) {
 	if c.closed.Swap(true) {
 		return
@@ -297,9 +296,9 @@ func (c *conn) close(why error) {
 		c.h.count.disconnects.Add(1)
 	}
 	c.credit.end()
-	_ = c.net.Close() // whatever it says, the connection is gone
+	_ = c.net.Close() // the connection is unusable even if Close fails
 	switch {
-	case errors.Is(why, errStopping), errors.Is(why, errReplaced), errors.Is(why, errCut), errors.Is(why, errLast),
+	case errors.Is(why, errStopping), errors.Is(why, errReplaced), errors.Is(why, errCut), errors.Is(why, errFinalFrame),
 		errors.Is(why, errAged), errors.Is(why, errIdle), errors.Is(why, io.EOF):
 		c.h.logger.Debug("connection closed", "peer", c.peer.member.String(), "class", c.class.String(), "reason", why)
 	default:
@@ -307,12 +306,12 @@ func (c *conn) close(why error) {
 	}
 }
 
-// drop ends the connection of a link.
+// drop closes the link's connection and any successor.
 func (k *link) drop(why error) {
 	k.mu.Lock()
 	c, next := k.conn, (*conn)(nil)
 	k.conn = nil
-	k.given(c)
+	k.countAbandoned(c)
 	if c != nil {
 		next = c.next
 	}
@@ -324,7 +323,7 @@ func (k *link) drop(why error) {
 	}
 }
 
-// send writes bytes; the peer must take some of them all the time.
+// send writes b. It fails if the peer stops reading for Limits.Write.
 func (c *conn) send(b []byte) error {
 	const piece = 256 << 10
 	for len(b) > 0 {
@@ -344,22 +343,22 @@ func (c *conn) send(b []byte) error {
 	return nil
 }
 
-// violation is why a connection is ended by what it carried.
+// violation is a protocol violation by the peer, which closes the connection.
 type violation struct{ err error }
 
 func (v violation) Error() string { return v.err.Error() }
 
 func violated(format string, args ...any) error { return violation{fmt.Errorf(format, args...)} }
 
-// readBuffer is what a connection reads into, in bytes; it grows for larger frames as
-// their bytes arrive, and shrinks again.
+// readBuffer is the initial size of a connection's read buffer, in bytes. The buffer grows as the bytes of a larger
+// frame arrive, and shrinks afterwards.
 const readBuffer = 64 << 10
 
-// read reads frames until the connection ends, and returns why.
+// read reads frames until the connection closes, and returns the reason.
 func (c *conn) read() error {
-	err := c.frames()
-	if c.accepted && errors.Is(err, errLast) {
-		err = c.part()
+	err := c.readFrames()
+	if c.accepted && errors.Is(err, errFinalFrame) {
+		err = c.answerFinal()
 	}
 	var v violation
 	if errors.As(err, &v) {
@@ -370,12 +369,12 @@ func (c *conn) read() error {
 	return err
 }
 
-func (c *conn) frames() error {
+func (c *conn) readFrames() error {
 	limits := c.peer.limits
 	buf := make([]byte, limits.buffer)
 	start, end := 0, 0
-	// Of the frame that has begun: when it did, and for what size its end was limited, -1
-	// where it has not.
+	// For a partly received frame, began is the arrival time of its first bytes, and limited is the frame size for which
+	// the read deadline was set, or -1 if no deadline is set.
 	var began time.Time
 	limited := -1
 	for {
@@ -413,10 +412,10 @@ func (c *conn) frames() error {
 			end = copy(buf, buf[start:end])
 			start = 0
 		}
-		if end == len(buf) { // a large frame, of which that much has arrived
+		if end == len(buf) { // a large frame has filled the buffer
 			buf = append(buf, make([]byte, min(len(buf), whole-len(buf)+4))...)
 		}
-		if end > start && limited != whole { // the size comes later than the first byte
+		if end > start && limited != whole { // the size may arrive after the first byte
 			if limited < 0 {
 				began = time.Now()
 			}
@@ -442,10 +441,10 @@ func (c *conn) frames() error {
 	}
 }
 
-// credit bounds what one connection has waiting in lanes.
+// credit limits the frames and bytes from one connection that may be queued in lanes.
 type credit struct {
 	mu            sync.Mutex
-	room          sync.Cond
+	available     sync.Cond
 	frames, bytes int
 	ended         bool
 	waits         bool
@@ -453,12 +452,12 @@ type credit struct {
 }
 
 func (k *credit) init(frames, bytes int) {
-	k.room.L = &k.mu
+	k.available.L = &k.mu
 	k.frames, k.bytes, k.half = frames, bytes, frames/2
 }
 
-// take waits until there is credit and takes it for some frames, of which the last may
-// exceed it; false says that the connection ended.
+// take waits until some credit is available and deducts the given amounts, which may overdraw it. It returns false if
+// the connection has closed.
 func (k *credit) take(frames, bytes int) bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -467,7 +466,7 @@ func (k *credit) take(frames, bytes int) bool {
 			return false
 		}
 		k.waits = true
-		k.room.Wait()
+		k.available.Wait()
 	}
 	k.frames -= frames
 	k.bytes -= bytes
@@ -485,11 +484,11 @@ func (k *credit) give(frames, bytes int) {
 	}
 	k.mu.Unlock()
 	if wake {
-		k.room.Signal()
+		k.available.Signal()
 	}
 }
 
-// debt is credit that a lane has to give back, gathered as long as it is of one connection.
+// debt accumulates the credit that a lane must return for consecutive items from the same connection.
 type debt struct {
 	to            *credit
 	frames, bytes int
@@ -518,22 +517,22 @@ func (k *credit) end() {
 	k.mu.Lock()
 	k.ended = true
 	k.mu.Unlock()
-	k.room.Signal()
+	k.available.Signal()
 }
 
-// connSet holds what Stop has to close.
+// connSet holds the connections and listeners that Stop must close.
 type connSet struct {
 	mu   sync.Mutex
 	all  map[io.Closer]struct{}
 	done bool
 }
 
-// add returns false, and closes x, if everything was closed.
+// add registers x. After closeAll, it closes x instead and returns false.
 func (s *connSet) add(x io.Closer) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.done {
-		_ = x.Close() // late
+		_ = x.Close() // the host is stopping
 		return false
 	}
 	if s.all == nil {
@@ -555,6 +554,6 @@ func (s *connSet) closeAll() {
 	s.all, s.done = nil, true
 	s.mu.Unlock()
 	for x := range all {
-		_ = x.Close() // it is the end
+		_ = x.Close() // errors do not matter during shutdown
 	}
 }

@@ -9,27 +9,27 @@ import (
 	"time"
 )
 
-// A handshake proves a peer once, and a connection could then last for years, whatever became of the peer's key and certificate.
-// So each connection ends in time. The side that opened it opens another one first, and nothing is lost in between:
+// A handshake authenticates a peer only once, so a connection could outlive the peer's key and certificate by years.
+// Connections are therefore rotated. The dialling side first opens a replacement, and both sides switch without losing
+// messages:
+//   - The dialling side writes a final frame (controlFinal) to the old connection, and all later data to the new one.
+//   - When the accepting side reads that frame, it has received all data. It writes its own final frame to the old
+//     connection and switches to the new one.
+//   - When the dialling side reads that frame, it too has received all data, and closes the old connection.
 //
-//   - it writes its last word to the old connection, and everything after that to the new one;
-//   - the other side, which has read that, has everything; it writes its own last word to the old connection, and takes the new one
-//     into use;
-//   - the first side has read that, has everything, and closes the old connection.
-//
-// Each side reads the new connection when it has read the old one to the end, so order is kept. If the old connection breaks
-// meanwhile, what was lost is announced, as always. Releases that do not know the last word find their connection closed,
-// and open another one.
+// Each side drains the old connection before it reads the new one, which preserves order. If the old connection breaks
+// during the switch, the loss is reported as a gap, as usual. With a release that lacks controlFinal, the connection is
+// simply closed and reopened.
 
 var (
-	// errLast says that the peer wrote its last word to a connection.
-	errLast = errors.New("the peer switched to a newer connection")
-	errAged = errors.New("the connection reached its maximum age")
+	// errFinalFrame means that the peer sent controlFinal on the connection.
+	errFinalFrame = errors.New("the peer switched to a newer connection")
+	errAged       = errors.New("the connection reached its maximum age")
 )
 
-// succeed opens the successor of a connection that this side opened, when its time has come.
-func (h *Host) succeed(c *conn) {
-	t := time.NewTimer(spread(h.limits.Life))
+// rotate waits until an outbound connection is due for rotation, and opens its successor.
+func (h *Host) rotate(c *conn) {
+	t := time.NewTimer(jittered(h.limits.Life))
 	defer t.Stop()
 	for failed := false; ; failed = true {
 		select {
@@ -37,65 +37,65 @@ func (h *Host) succeed(c *conn) {
 		case <-c.gone:
 			return
 		}
-		if !c.knowsLast {
+		if !c.supportsFinal {
 			c.close(errAged)
 			return
 		}
 		next, err := h.connect(c.peer, c.class, true)
 		if err == nil {
-			if !c.peer.links[c.class].leave(c, next) {
+			if !c.peer.links[c.class].requestFinal(c, next) {
 				next.close(errReplaced)
 				h.conns.remove(next)
 			}
 			return
 		}
-		// Perhaps the peer refuses this process from now on; then it ends the old connection, too.
+		// The peer may have stopped accepting this process. In that case it will also close the old connection.
 		if !failed {
 			h.logger.Info("cannot open a replacement connection yet", "peer", c.peer.member.String(), "class", c.class.String(), "error", err)
 		}
-		t.Reset(dialMost)
+		t.Reset(maxDialPause)
 	}
 }
 
-// spread returns a random moment of the second half of a time, so that not all connections of a cluster end at once.
-func spread(d time.Duration) time.Duration { return d/2 + rand.N(d/2+1) }
+// jittered returns a random duration between d/2 and d, so that the connections of a cluster do not all close at once.
+func jittered(d time.Duration) time.Duration { return d/2 + rand.N(d/2+1) }
 
-// leave has the writer end a connection with the last word, and go on with next. Without one the peer opens it. false says that the
-// link has given up the connection.
-func (k *link) leave(c, next *conn) bool {
+// requestFinal asks the writer to send the final frame on c and switch to next. next is nil if the peer opens the
+// successor. requestFinal returns false if the link no longer uses c.
+func (k *link) requestFinal(c, next *conn) bool {
 	k.mu.Lock()
 	ok := k.conn == c && !k.ended
 	if ok {
-		c.leaving, c.next = true, next
+		c.finalDue, c.next = true, next
 	}
 	k.mu.Unlock()
 	k.signal()
 	return ok
 }
 
-// left is called when the last word was written.
-func (k *link) left(c *conn) {
+// onFinalSent switches the link to c's successor after the final frame has been written.
+func (k *link) onFinalSent(c *conn) {
 	k.mu.Lock()
-	c.left = true
+	c.finalSent = true
 	if k.conn == c {
 		k.conn = c.next
 	}
 	k.mu.Unlock()
-	close(c.said)
+	close(c.finalWritten)
 }
 
-// part answers the last word of the side that opened the connection, and waits until that closes it.
-func (c *conn) part() error {
-	if !c.peer.links[c.class].leave(c, nil) {
+// answerFinal replies to the dialling side's final frame, and waits for that side to close the connection.
+func (c *conn) answerFinal() error {
+	if !c.peer.links[c.class].requestFinal(c, nil) {
 		return errReplaced
 	}
 	select {
-	case <-c.said:
+	case <-c.finalWritten:
 	case <-c.gone:
 		return errReplaced
 	}
 	c.release()
-	// What is on its way to a slow peer may take longer than one write.
+	// Data in flight to a slow peer may take longer than one write timeout.
 	if err := c.net.SetReadDeadline(time.Now().Add(max(c.h.limits.Write, time.Minute))); err != nil {
 		return err
 	}
@@ -103,18 +103,19 @@ func (c *conn) part() error {
 	case n > 0:
 		return violated("data after the final control frame")
 	case errors.Is(err, io.EOF):
-		return errLast
+		return errFinalFrame
 	default:
 		return err
 	}
 }
 
-// release lets the successor of the connection begin.
-func (c *conn) release() { c.free.Do(func() { close(c.over) }) }
+// release allows the connection's successor to take over.
+func (c *conn) release() { c.releaseOnce.Do(func() { close(c.released) }) }
 
-// turn lets a connection wait until the one before it was read to the end. false says that it has to end.
-func (h *Host) turn(p *peer, c *conn) bool {
-	if !c.follows {
+// awaitPredecessor blocks a replacement connection until its predecessor is drained. It returns false if c must be
+// closed.
+func (h *Host) awaitPredecessor(p *peer, c *conn) bool {
+	if !c.replaces {
 		return true
 	}
 	k := p.links[c.class]
@@ -124,10 +125,10 @@ func (h *Host) turn(p *peer, c *conn) bool {
 	if before == nil {
 		return true
 	}
-	if !h.hold(p, c.class, before.over) {
+	if !h.hold(p, c.class, before.released) {
 		return false
 	}
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	return k.conn == nil || k.conn == before // otherwise the peer has gone on with another one
+	return k.conn == nil || k.conn == before // otherwise the peer has switched to yet another connection
 }

@@ -13,15 +13,15 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Connections that live for a moment follow each other under load. Every request is answered, and no message is lost, whether links are
-// shaped or not.
-func TestConnectionsFollowEachOther(t *testing.T) {
+// Short-lived connections are rotated under load. Every request is answered and no message is lost, with or without
+// shaping.
+func TestConnectionRotationLosesNoMessages(t *testing.T) {
 	for _, tc := range []struct {
 		name  string
 		shape *Path
 		each  int // requests of each client
 	}{
-		{"as they are", nil, testenv.Size(100, 400)},
+		{"unshaped", nil, testenv.Size(100, 400)},
 		{"delayed", &Path{Delay: 3 * time.Millisecond}, testenv.Size(20, 80)},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
@@ -31,7 +31,7 @@ func TestConnectionsFollowEachOther(t *testing.T) {
 				life = time.Second
 			}
 			short := func(cfg *Config) { cfg.Limits.Life = life }
-			c.ofClients = short
+			c.configureClients = short
 			for i := range c.n {
 				h := c.start(i, short)
 				if tc.shape != nil {
@@ -48,7 +48,7 @@ func TestConnectionsFollowEachOther(t *testing.T) {
 			d.wait(t)
 			all := append([]*Host{d.host}, c.hosts...)
 			for _, h := range all {
-				testenv.Eventually(t, "connections end", func() bool { return h.Stats().Disconnects >= 20 })
+				testenv.Eventually(t, "connections are rotated", func() bool { return h.Stats().Disconnects >= 20 })
 			}
 			for _, h := range all {
 				s := h.Stats()
@@ -60,39 +60,40 @@ func TestConnectionsFollowEachOther(t *testing.T) {
 	}
 }
 
-// A connection that its opener never replaces is ended by the other side, and the next one serves.
-func TestConnectionsEndInAnyCase(t *testing.T) {
+// If the dialling side never rotates a connection, the accepting side closes it, and service continues on a new
+// connection.
+func TestInboundConnectionsCloseAtMaxAge(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 4, nil, 4, 4)
 	for i := range c.n {
-		c.start(i, func(cfg *Config) { cfg.Limits.Stay = 2 * dialMost }) // shorter connections count as failed dials and back off
+		c.start(i, func(cfg *Config) { cfg.Limits.Stay = 2 * maxDialPause }) // shorter connections count as failed dials and back off
 	}
 	d := c.drive(0, 200, 16)
-	testenv.Eventually(t, "connections end", func() bool { return d.host.Stats().Disconnects >= 12 })
+	testenv.Eventually(t, "connections are closed", func() bool { return d.host.Stats().Disconnects >= 12 })
 	d.wait(t)
-	c.works(1)
+	c.requireServed(1)
 }
 
-// Releases that do not know the last word say nothing of it. Connections to them are closed and opened again; what that loses the
-// protocol survives.
+// Releases without controlFinal omit the hello's flag byte. Connections to them are closed and reopened, and the
+// protocol tolerates the resulting message loss.
 func TestConnectionsToOlderReleases(t *testing.T) {
-	x := hello{versions: Versions{1, 1}, schemas: []uint64{1}, knowsLast: true, follows: true}
+	x := hello{versions: Versions{1, 1}, schemas: []uint64{1}, supportsFinal: true, replaces: true}
 	b := x.append(nil)[6:]
 	got, err := parseHello(b)
 	require.NoError(t, err)
-	require.True(t, got.knowsLast && got.follows)
+	require.True(t, got.supportsFinal && got.replaces)
 	got, err = parseHello(b[:len(b)-1])
 	require.NoError(t, err)
-	require.False(t, got.knowsLast || got.follows)
+	require.False(t, got.supportsFinal || got.replaces)
 
 	c := newCluster(t, 4, nil, 4, 4)
 	short := func(cfg *Config) { cfg.Limits.Life = time.Second }
-	c.ofClients = short
+	c.configureClients = short
 	for i := range c.n {
-		c.start(i, short, func(cfg *Config) { cfg.former = i%2 == 0 })
+		c.start(i, short, func(cfg *Config) { cfg.legacyHello = i%2 == 0 })
 	}
 	d := c.drive(0, 200, 16)
-	testenv.Eventually(t, "connections end", func() bool { return d.host.Stats().Disconnects >= 12 })
+	testenv.Eventually(t, "connections are closed", func() bool { return d.host.Stats().Disconnects >= 12 })
 	d.wait(t)
-	c.works(1)
+	c.requireServed(1)
 }

@@ -20,8 +20,8 @@ import (
 type Controller struct {
 	mu    sync.Mutex
 	moved sync.Cond
-	// busy counts what is under way: copies between lane and lane, and what lies in inboxes
-	// or waits for the disk. Nothing is counted off before what came of it is counted.
+	// busy counts the work in progress: messages in transit between lanes, items in inboxes, and outputs that wait for
+	// the disk. A unit of work is subtracted only after the work that it causes has been added.
 	busy  int
 	now   protocols.Time
 	held  []*Delivery
@@ -108,8 +108,8 @@ func (c *Controller) Pass(ctx context.Context, until protocols.Time) error {
 	}
 }
 
-// next returns the lane whose timer is due first: of several the one of the first node. All
-// lanes sleep, so their timers do not change.
+// next returns the lane with the earliest timer, breaking ties by node id and lane index. All lanes are idle, so their
+// timers do not change.
 func (c *Controller) next() (first *lane, at protocols.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -124,7 +124,7 @@ func (c *Controller) next() (first *lane, at protocols.Time) {
 	return first, at
 }
 
-// join adds a lane. Like add, it does nothing where there is no controller.
+// join registers a lane. Like add, it does nothing on a nil Controller.
 func (c *Controller) join(l *lane) {
 	if c == nil {
 		return
@@ -134,7 +134,7 @@ func (c *Controller) join(l *lane) {
 	c.lanes = append(c.lanes, l)
 }
 
-// add counts what is under way.
+// add adjusts the count of work in progress by n.
 func (c *Controller) add(n int) {
 	if c != nil {
 		c.count(n)
@@ -149,7 +149,7 @@ func (c *Controller) count(n int) {
 	}
 }
 
-// hold keeps what arrived for a lane.
+// hold stores the messages received for a lane until the test takes them.
 func (c *Controller) hold(l *lane, queue int, its []item) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -19,7 +19,7 @@ import (
 	"github.com/edgebft/edgebft/workloads/micro"
 )
 
-// TestCopiesOfLargeStates shows that a backup of a large state is in memory as a whole neither at a replica nor at the client.
+// TestCopiesOfLargeStates checks that neither a replica nor the client holds the whole state in memory during a backup.
 func TestCopiesOfLargeStates(t *testing.T) {
 	testenv.Campaign(t)
 	const size = 64 << 20
@@ -28,8 +28,8 @@ func TestCopiesOfLargeStates(t *testing.T) {
 	require.Less(t, most, int64(size))
 }
 
-// BenchmarkCopyOfLargeState says how long a backup of a large state takes under load, how much memory is in use meanwhile, and how many
-// requests a second are executed before and during it.
+// BenchmarkCopyOfLargeState measures the duration and memory use of a backup of a large state under load, and the
+// throughput before and during the backup.
 func BenchmarkCopyOfLargeState(b *testing.B) {
 	for _, size := range []int{64 << 20, 1 << 30} {
 		b.Run(fmt.Sprintf("state=%dMiB", size>>20), func(b *testing.B) {
@@ -57,7 +57,8 @@ func (s onDisk) Size() int64 {
 
 func (s onDisk) Release() { _ = s.Close() }
 
-// copyLarge copies a state of so many bytes under a load of so many requests for each client, which it measures for a while before.
+// copyLarge backs up a state of size bytes while each client sends the given number of requests. It first measures the
+// baseline throughput for the duration measure.
 func copyLarge(t testing.TB, size, requests int, measure time.Duration) (most int64, took time.Duration, before, during float64) {
 	largestate.AwaitRest()
 	var used atomic.Int64

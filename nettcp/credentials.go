@@ -12,8 +12,8 @@ import (
 	"time"
 )
 
-// credentials are what a process proves itself with, and whose certificates it accepts. They are replaced as a whole and never
-// changed, because a handshake may be using them.
+// credentials holds the process's certificate and the CAs that it trusts. The value is replaced rather than modified,
+// because a handshake may be using it.
 type credentials struct {
 	own         *x509.Certificate
 	chain       tls.Certificate
@@ -39,15 +39,16 @@ func (c *credentials) extends(old *credentials) bool {
 	return c.own.Equal(old.own) && len(c.authorities) > n && slices.EqualFunc(c.authorities[:n], old.authorities, (*x509.Certificate).Equal)
 }
 
-// judged is the time at which certificates are checked. Keys are pinned in the directory, so the beginning of a certificate
-// protects nothing, and a machine that starts with an old date must not refuse all others for it.
-func (h *Host) judged() time.Time {
+// validationTime returns the time against which certificates are validated. A machine that boots with an old date must
+// not reject all its peers. Moving the time forward is safe: keys are pinned in the directory, so a certificate's
+// NotBefore adds no protection.
+func (h *Host) validationTime() time.Time {
 	now := h.clock()
 	if now.Before(h.cfg.Since) {
 		now = h.cfg.Since
 	}
 	now = now.Add(-h.cfg.Back)
-	if c := h.credentials.Load(); c != nil && now.Before(c.own.NotBefore) { // nothing was valid before the cluster began
+	if c := h.credentials.Load(); c != nil && now.Before(c.own.NotBefore) { // no certificate predates the cluster
 		now = c.own.NotBefore
 	}
 	return now
@@ -67,7 +68,7 @@ func (h *Host) Renew(own *x509.Certificate, authorities []*x509.Certificate) err
 	if err != nil {
 		return fmt.Errorf("nettcp: %w", err)
 	}
-	if _, err := own.Verify(x509.VerifyOptions{Roots: c.pool, DNSName: serverName, CurrentTime: h.judged()}); err != nil && !c.extends(h.credentials.Load()) {
+	if _, err := own.Verify(x509.VerifyOptions{Roots: c.pool, DNSName: serverName, CurrentTime: h.validationTime()}); err != nil && !c.extends(h.credentials.Load()) {
 		return fmt.Errorf("nettcp: peers would reject the certificate: %w", err)
 	}
 	h.credentials.Store(c)
@@ -80,24 +81,25 @@ func (h *Host) Certificates() (own *x509.Certificate, authorities []*x509.Certif
 	return c.own, c.authorities
 }
 
-// tlsConfig is the configuration of both sides of one connection. verified is told whom the handshake proved.
+// tlsConfig returns the TLS configuration for either side of one connection. verified is called with the authenticated
+// member.
 func (h *Host) tlsConfig(verified func(*Member)) *tls.Config {
 	c := h.credentials.Load()
 	return &tls.Config{
 		MinVersion:   tls.VersionTLS13,
-		Time:         h.judged,
+		Time:         h.validationTime,
 		Certificates: []tls.Certificate{c.chain},
 		RootCAs:      c.pool, ClientCAs: c.pool, ServerName: serverName, ClientAuth: tls.RequireAndVerifyClientCert,
 		// A leaf has no clock to check dates with. It only dials, and VerifyConnection pins the relay's key.
 		InsecureSkipVerify: h.isLeaf(),
-		// Tickets would let a peer in on the strength of an earlier handshake.
+		// Session tickets would admit a peer based on an earlier handshake.
 		SessionTicketsDisabled: true,
 		VerifyConnection: func(s tls.ConnectionState) error {
 			if s.NegotiatedProtocol == epochsProtocol {
 				return nil
 			}
 			key, _ := s.PeerCertificates[0].PublicKey.(ed25519.PublicKey)
-			m := h.holder(key)
+			m := h.memberByKey(key)
 			if m == nil {
 				m = h.guestOf(s.PeerCertificates[0])
 			}

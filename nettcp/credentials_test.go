@@ -12,12 +12,13 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Machines with a wrong date, and clusters whose certificates have all ended, are helped by what is known of the time.
-func TestCertificatesAreJudgedAsOf(t *testing.T) {
+// Config.Since keeps a machine with a wrong date working, and Config.Back a cluster whose certificates have all
+// expired.
+func TestCertificateValidationTime(t *testing.T) {
 	const day = 24 * time.Hour
 	for _, tc := range []struct {
 		name   string
-		issued time.Duration // before now; all certificates are good for a day
+		issued time.Duration // age of the certificates, which are valid for a day
 		change func(*Config)
 	}{
 		{"a clock that begins in 1970", 0, func(cfg *Config) {
@@ -32,15 +33,15 @@ func TestCertificatesAreJudgedAsOf(t *testing.T) {
 			c.authority, err = NewAuthority("test", now, day)
 			require.NoError(t, err)
 			c.dir.Authority = c.authority.Certificate
-			c.ofClients = func(cfg *Config) {
+			c.configureClients = func(cfg *Config) {
 				cfg.Identity, err = c.authority.Issue(cfg.Identity.First, seed(cfg.Identity.First), now, day)
 				require.NoError(t, err)
 				tc.change(cfg)
 			}
 			for i := range c.n {
-				c.start(i, c.ofClients)
+				c.start(i, c.configureClients)
 			}
-			c.works(0)
+			c.requireServed(0)
 		})
 	}
 }
@@ -49,7 +50,7 @@ func TestRenew(t *testing.T) {
 	c := newCluster(t, 4, nil, 2)
 	h, err := New(c.hostConfig(0))
 	require.NoError(t, err)
-	next, err := NewAuthority("next", time.Now(), good)
+	next, err := NewAuthority("next", time.Now(), certValidity)
 	require.NoError(t, err)
 	certificate := func(a *Authority, of protocols.NodeID, now time.Time) *x509.Certificate {
 		id, err := a.Issue(of, seed(of), now, time.Hour)
@@ -69,7 +70,7 @@ func TestRenew(t *testing.T) {
 		{"no authority", certificate(c.authority, 0, now), nil, "no CA certificate"},
 		{"another key", certificate(c.authority, 1, now), old, "does not match the key of replica 0"},
 		{"unknown authority", certificate(next, 0, now), old, "unknown authority"},
-		{"ended", certificate(c.authority, 0, now.Add(-2*time.Hour)), old, "expired"},
+		{"expired", certificate(c.authority, 0, now.Add(-2*time.Hour)), old, "expired"},
 		{"renewed", certificate(c.authority, 0, now), both, ""},
 		{"next authority", certificate(next, 0, now), both, ""},
 		{"old one retired", certificate(next, 0, now), both[1:], ""},

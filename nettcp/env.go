@@ -45,8 +45,8 @@ func (e *env) Now() protocols.Time    { return e.l.time }
 func (e *env) Clock() protocols.Time  { return e.l.h.wall() }
 func (e *env) Auth() protocols.Auth   { return e.auth }
 
-// Rand is a strong generator seeded by the system, good for secrets: nobody can tell what it gives
-// from what it gave, and no two lives, nodes or paths share a stream.
+// Rand returns a cryptographically secure generator seeded by the system, which is suitable for secrets. No two
+// incarnations, nodes or paths share a stream.
 func (e *env) Rand() *rand.Rand {
 	if e.rand == nil {
 		var seed [32]byte
@@ -77,7 +77,7 @@ func (e *env) MulticastBad(to protocols.Group, m protocols.WireMessage, bad func
 	}
 }
 
-// payload encodes a message. The caller has to release it once.
+// payload encodes a message. The caller must call done on the result once.
 func (e *env) payload(m protocols.WireMessage, bad func(protocols.NodeID) bool) *payload {
 	mt := e.l.h.cfg.Table.Lookup(m.Tag())
 	if mt == nil || mt.Record {
@@ -98,8 +98,8 @@ func (e *env) payload(m protocols.WireMessage, bad func(protocols.NodeID) bool) 
 	return pl
 }
 
-// sendSelf delivers a message to a lane of this node, by way of its inbox. What it says
-// leaves this lane as anything else does.
+// sendSelf delivers a message to the inbox of one of this node's lanes. Like any other output, the message waits until
+// this lane's earlier records are durable.
 func (e *env) sendSelf(m protocols.WireMessage) {
 	mt := e.l.h.cfg.Table.Lookup(m.Tag())
 	if mt == nil || mt.Record {
@@ -170,8 +170,8 @@ func (e *env) record(m protocols.WireMessage, kind wal.Kind) {
 	} else {
 		lsn = e.l.h.log.AppendOwned(r)
 	}
-	if h := e.l.h; h.logged.Load() == 0 {
-		h.logged.CompareAndSwap(0, lsn)
+	if h := e.l.h; h.firstLSN.Load() == 0 {
+		h.firstLSN.CompareAndSwap(0, lsn)
 	}
 	if kind != wal.Lazy {
 		e.l.needed = lsn
@@ -199,7 +199,7 @@ func (e *env) Emit(ev protocols.Event) {
 		}
 	}
 	if f := e.l.h.cfg.Observer; f != nil {
-		seen := ev // only what is seen moves to the heap
+		seen := ev // copy, so that events escape to the heap only if an observer is set
 		seen.Path = e.path
 		f(e.l.time, e.self, &seen)
 	}

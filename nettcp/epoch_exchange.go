@@ -64,11 +64,11 @@ func (h *Host) allowProof(t *tls.Conn, own, other uint64) bool {
 
 // offerEpochs runs until the host stops or the replica leaves the cluster.
 func (h *Host) offerEpochs(p *peer) {
-	for pause := minExchangePause; p.standing.Load() == belongs; {
+	for pause := minExchangePause; p.membership.Load() == peerActive; {
 		if !h.sleep(pause) {
 			return
 		}
-		if !p.connected() && !p.way.cut() && h.dialEpochs(h.member(p.member.First)) {
+		if !p.connected() && !p.shaping.cut() && h.dialEpochs(h.member(p.member.First)) {
 			pause = min(2*pause, maxExchangePause)
 		} else {
 			pause = minExchangePause

@@ -23,55 +23,55 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// lines is a log that tests read.
-type lines struct {
+// logBuffer captures log output for tests.
+type logBuffer struct {
 	mu  sync.Mutex
 	buf bytes.Buffer
 }
 
-func (l *lines) Write(b []byte) (int, error) {
+func (l *logBuffer) Write(b []byte) (int, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.buf.Write(b)
 }
 
-func (l *lines) String() string {
+func (l *logBuffer) String() string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.buf.String()
 }
 
-// stranger speaks to a replica by hand.
-type stranger struct {
+// manualPeer is a connection to a replica on which the test writes the wire protocol directly.
+type manualPeer struct {
 	t   testing.TB
 	raw net.Conn
 	tls *tls.Conn
 }
 
-// meet opens a connection to a replica and shakes hands with an identity.
-func (c *cluster) meet(replica int, id *Identity) (*stranger, error) {
+// dialManually connects to a replica and performs the TLS handshake with the given identity.
+func (c *cluster) dialManually(replica int, id *Identity) (*manualPeer, error) {
 	raw, err := net.Dial("tcp", c.dir.Replicas[replica].Address)
 	require.NoError(c.t, err)
-	c.t.Cleanup(func() { _ = raw.Close() }) // mostly closed before
+	c.t.Cleanup(func() { _ = raw.Close() }) // usually already closed
 	pool := x509.NewCertPool()
 	pool.AddCert(c.dir.Authority)
 	cfg := &tls.Config{MinVersion: tls.VersionTLS13, RootCAs: pool, ServerName: serverName}
 	if id != nil {
-		// Whatever the replica says it would accept.
+		// Present the certificate regardless of which CAs the replica asks for.
 		cfg.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &id.Certificate, nil }
 	}
-	s := &stranger{t: c.t, raw: raw, tls: tls.Client(raw, cfg)}
+	s := &manualPeer{t: c.t, raw: raw, tls: tls.Client(raw, cfg)}
 	return s, s.tls.Handshake()
 }
 
-// hello says who it is and returns what it was told.
-func (s *stranger) hello(x hello) string {
+// hello sends x and returns the reason for a refusal, or "".
+func (s *manualPeer) hello(x hello) string {
 	_, err := s.tls.Write(x.append(nil))
 	require.NoError(s.t, err)
 	return s.answer()
 }
 
-func (s *stranger) answer() string {
+func (s *manualPeer) answer() string {
 	x, _, err := readHello(s.tls)
 	if err != nil {
 		return "closed: " + err.Error()
@@ -79,28 +79,28 @@ func (s *stranger) answer() string {
 	return x.refusal
 }
 
-// ended waits until the other side has closed the connection.
-func (s *stranger) ended() {
+// awaitClose waits until the replica has closed the connection.
+func (s *manualPeer) awaitClose() {
 	_, err := io.Copy(io.Discard, s.tls)
-	_ = err // closed, one way or the other
+	_ = err // an error also means that it is closed
 }
 
 func (c *cluster) helloOf(id protocols.NodeID, life int64) hello {
 	m := c.dir.Member(id)
-	return hello{versions: Speaks, class: byte(protocols.ClassClient), cluster: 7, schemas: slices.Clone(c.hosts[0].schemas), first: m.First, count: uint32(m.Count), life: life, nonce: uint64(life)}
+	return hello{versions: Speaks, class: byte(protocols.ClassClient), cluster: 7, schemas: slices.Clone(c.hosts[0].schemas), first: m.First, count: uint32(m.Count), startTime: life, nonce: uint64(life)}
 }
 
-// works requires that honest clients are served.
-func (c *cluster) works(process int) { c.drive(process, 10, 16).wait(c.t) }
+// requireServed requires that the correct clients of a process are served.
+func (c *cluster) requireServed(process int) { c.drive(process, 10, 16).wait(c.t) }
 
-// logged gives the cluster a log to read.
-func (c *cluster) logged() *lines {
-	l := new(lines)
+// captureLog redirects the cluster's log to the returned buffer.
+func (c *cluster) captureLog() *logBuffer {
+	l := new(logBuffer)
 	c.logger = slog.New(slog.NewTextHandler(l, nil))
 	return l
 }
 
-func TestStrangersAreRefused(t *testing.T) {
+func TestInvalidCertificatesAreRefused(t *testing.T) {
 	other, err := NewAuthority("another cluster", time.Now(), time.Hour)
 	require.NoError(t, err)
 	for _, tc := range []struct {
@@ -127,15 +127,15 @@ func TestStrangersAreRefused(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			c := newCluster(t, 4, nil, 1, 1)
-			log := c.logged()
+			log := c.captureLog()
 			c.startAll()
-			s, err := c.meet(0, tc.id(c))
-			if err == nil { // in TLS 1.3 the client hears of it when it reads
-				s.ended()
+			s, err := c.dialManually(0, tc.id(c))
+			if err == nil { // in TLS 1.3, the client sees the rejection only when it reads
+				s.awaitClose()
 			}
 			testenv.Eventually(t, tc.log, func() bool { return strings.Contains(log.String(), tc.log) })
 			testenv.Eventually(t, "refused", func() bool { return c.hosts[0].Stats().Refused == 1 })
-			c.works(1)
+			c.requireServed(1)
 		})
 	}
 }
@@ -152,25 +152,24 @@ func TestHellosThatAreRefused(t *testing.T) {
 		{"another protocol", func(x *hello) { x.schemas[len(x.schemas)-1]++ }, "it runs another protocol"},
 		{"a later release", func(x *hello) { x.versions = Versions{4, 6} }, "it supports versions 4 to 6, this process supports versions 1 to 3: upgrade to an intermediate release first"},
 		{"no such class", func(x *hello) { x.class = 17 }, "traffic class 17"},
-		{"a class that nothing travels in", func(x *hello) { x.class = byte(protocols.ClassGossip) }, "does not use"},
+		{"an unused class", func(x *hello) { x.class = byte(protocols.ClassGossip) }, "does not use"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			c := newCluster(t, 4, nil, 1, 1)
 			c.startAll()
-			s, err := c.meet(0, c.identity(protocols.FirstClient))
+			s, err := c.dialManually(0, c.identity(protocols.FirstClient))
 			require.NoError(t, err)
 			x := c.helloOf(protocols.FirstClient, 1)
 			tc.change(&x)
 			require.Contains(t, s.hello(x), tc.answer)
-			s.ended()
+			s.awaitClose()
 			testenv.Eventually(t, "refused", func() bool { return c.hosts[0].Stats().Refused == 1 })
-			c.works(1)
+			c.requireServed(1)
 		})
 	}
 }
 
-// TestBadFrames sends what no correct peer sends. Each ends its connection, with a reason
-// in the log, and nobody else notices.
+// TestBadFrames sends invalid frames. Each closes its connection and logs a reason, without affecting other clients.
 func TestBadFrames(t *testing.T) {
 	u32 := func(n uint32) []byte { return binary.BigEndian.AppendUint32(nil, n) }
 	frame := func(t *testing.T, from, to protocols.NodeID, m protocols.WireMessage) []byte {
@@ -198,43 +197,43 @@ func TestBadFrames(t *testing.T) {
 		{"another class", func(t *testing.T) []byte {
 			return frame(t, protocols.FirstClient, 0, entry.Messages().Types()[orderType(t)].New())
 		}, "it belongs to order"},
-		{"bad gap", func(*testing.T) []byte { return append(u32(5), 0, 0, wordGap, 2, 3) }, "a control frame of kind 1 has 2 bytes, not 8"},
-		{"unknown word", func(*testing.T) []byte { return append(u32(11), 0, 0, 99, 1, 2, 3, 4, 5, 6, 7, 8) }, "control frame of unknown kind 99"},
+		{"bad gap", func(*testing.T) []byte { return append(u32(5), 0, 0, controlGap, 2, 3) }, "a control frame of kind 1 has 2 bytes, not 8"},
+		{"unknown control frame", func(*testing.T) []byte { return append(u32(11), 0, 0, 99, 1, 2, 3, 4, 5, 6, 7, 8) }, "control frame of unknown kind 99"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			c := newCluster(t, 4, nil, 1, 1)
-			log := c.logged()
+			log := c.captureLog()
 			c.startAll()
-			s, err := c.meet(0, c.identity(protocols.FirstClient))
+			s, err := c.dialManually(0, c.identity(protocols.FirstClient))
 			require.NoError(t, err)
 			require.Empty(t, s.hello(c.helloOf(protocols.FirstClient, 1)))
 			_, err = s.tls.Write(tc.send(t))
 			require.NoError(t, err)
-			s.ended()
+			s.awaitClose()
 			testenv.Eventually(t, tc.log, func() bool { return strings.Contains(log.String(), tc.log) })
 			require.EqualValues(t, 1, c.hosts[0].Stats().BadFrame)
-			c.works(1)
+			c.requireServed(1)
 		})
 	}
 }
 
-// orderType is a message type of the class of votes.
+// orderType returns the index of a message type in ClassOrder.
 func orderType(t *testing.T) int {
 	for i, mt := range entry.Messages().Types() {
 		if mt.Class == protocols.ClassOrder && !mt.Record {
 			return i
 		}
 	}
-	t.Fatal("none")
+	t.Fatal("the table has no message of ClassOrder")
 	return 0
 }
 
-// TestReplayedRequest lets a client send another's request: what that one signed stays
-// his, and a request with a proof that is not the client's goes nowhere.
+// TestReplayedRequest sends requests in another client's name with invalid MACs. They must have no effect on that
+// client.
 func TestReplayedRequest(t *testing.T) {
 	c := newCluster(t, 4, nil, 1, 1)
 	c.startAll()
-	s, err := c.meet(0, c.identity(protocols.FirstClient))
+	s, err := c.dialManually(0, c.identity(protocols.FirstClient))
 	require.NoError(t, err)
 	require.Empty(t, s.hello(c.helloOf(protocols.FirstClient, 1)))
 	mt := entry.Messages().Lookup(protocols.TagRequest)
@@ -247,76 +246,76 @@ func TestReplayedRequest(t *testing.T) {
 		require.NoError(t, err)
 	}
 	testenv.Eventually(t, "arrived", func() bool { return c.hosts[0].Stats().FramesIn[protocols.ClassClient] >= 50 })
-	c.works(1)
+	c.requireServed(1)
 }
 
-// TestSlowFrames holds a frame back, and a hello.
+// TestSlowFrames checks the timeouts for an incomplete frame and a missing hello.
 func TestSlowFrames(t *testing.T) {
 	short := func(cfg *Config) {
 		cfg.Limits = Limits{Frame: 50 * time.Millisecond, Handshake: 500 * time.Millisecond}
 	}
 	c := newCluster(t, 4, nil, 1, 1)
-	log := c.logged()
+	log := c.captureLog()
 	for i := range 4 {
 		c.start(i, short)
 	}
-	s, err := c.meet(0, c.identity(protocols.FirstClient))
+	s, err := c.dialManually(0, c.identity(protocols.FirstClient))
 	require.NoError(t, err)
 	require.Empty(t, s.hello(c.helloOf(protocols.FirstClient, 1)))
 	_, err = s.tls.Write([]byte{0, 0, 1, 0, 1, 2, 3})
 	require.NoError(t, err)
-	s.ended()
-	testenv.Eventually(t, "ended", func() bool {
+	s.awaitClose()
+	testenv.Eventually(t, "the frame times out", func() bool {
 		return strings.Contains(log.String(), "timed out reading a frame: 7 bytes of 260")
 	})
 	require.EqualValues(t, 1, c.hosts[0].Stats().BadFrame)
 
-	s, err = c.meet(0, c.identity(protocols.FirstClient))
+	s, err = c.dialManually(0, c.identity(protocols.FirstClient))
 	require.NoError(t, err)
-	s.ended()
+	s.awaitClose()
 	testenv.Eventually(t, "refused", func() bool { return c.hosts[0].Stats().Refused == 1 })
 
 	raw, err := net.Dial("tcp", c.dir.Replicas[0].Address)
 	require.NoError(t, err)
-	_, _ = io.Copy(io.Discard, raw) // no TLS at all: closed in time
+	_, _ = io.Copy(io.Discard, raw) // a connection without a TLS handshake also times out
 	require.NoError(t, raw.Close())
-	c.works(1)
+	c.requireServed(1)
 }
 
-// TestTooManyStrangers fills the places of those who do not say who they are.
-func TestTooManyStrangers(t *testing.T) {
+// TestPendingHandshakesAreLimited exceeds Limits.Pending with connections that never authenticate.
+func TestPendingHandshakesAreLimited(t *testing.T) {
 	c := newCluster(t, 4, nil, 1)
-	log := c.logged()
+	log := c.captureLog()
 	for i := range 4 {
 		c.start(i, func(cfg *Config) { cfg.Limits = Limits{Pending: 8, Handshake: 200 * time.Millisecond} })
 	}
 	testenv.Eventually(t, "all replicas are connected", func() bool { return c.hosts[0].Stats().Connects >= 3*3 })
 	testenv.Eventually(t, "some are refused, and the log says why", func() bool {
-		for range 40 { // again and again: where accepting takes long, the first ones have left
+		for range 40 { // repeated, because the first connections may time out if accepting is slow
 			raw, err := net.Dial("tcp", c.dir.Replicas[0].Address)
 			require.NoError(t, err)
 			t.Cleanup(func() { _ = raw.Close() })
 		}
 		return c.hosts[0].Stats().Refused >= 30 && strings.Contains(log.String(), "too many pending handshakes")
 	})
-	c.works(0)
+	c.requireServed(0)
 }
 
-// TestPeerThatStopsReading shows that a process of clients that takes no replies loses its
-// connection and costs others nothing.
+// TestPeerThatStopsReading checks that a client process that reads no replies is disconnected without affecting other
+// clients.
 func TestPeerThatStopsReading(t *testing.T) {
 	c := newCluster(t, 4, nil, 1, 1)
-	log := c.logged()
+	log := c.captureLog()
 	for i := range 4 {
 		c.start(i, func(cfg *Config) { cfg.Limits = Limits{Write: 100 * time.Millisecond, Queue: 1 << 20} })
 	}
-	s, err := c.meet(0, c.identity(protocols.FirstClient))
+	s, err := c.dialManually(0, c.identity(protocols.FirstClient))
 	require.NoError(t, err)
 	require.Empty(t, s.hello(c.helloOf(protocols.FirstClient, 1)))
 	h := c.hosts[0]
 	reply := &protocols.Reply{Client: protocols.FirstClient, Result: make([]byte, 200<<10)}
 	e := newEnv(h.replica.lanes[0], 0, 0, h.keys, "")
-	testenv.Eventually(t, "the connection is ended", func() bool {
+	testenv.Eventually(t, "the connection is closed", func() bool {
 		pl := e.payload(reply, nil)
 		if k := h.route(protocols.FirstClient, protocols.ClassClient); k != nil {
 			k.add(pl, protocols.FirstClient)
@@ -325,41 +324,40 @@ func TestPeerThatStopsReading(t *testing.T) {
 		return strings.Contains(log.String(), "the peer has read nothing for 100ms")
 	})
 	require.NoError(t, s.raw.Close())
-	c.works(1)
+	c.requireServed(1)
 }
 
-// TestTwoProcessesWithOneIdentity shows that the later one counts and the earlier one is
-// told why it is refused.
+// TestTwoProcessesWithOneIdentity checks that the newer process wins, and that the older process receives the reason
+// for its refusal.
 func TestTwoProcessesWithOneIdentity(t *testing.T) {
 	c := newCluster(t, 4, nil, 1, 1)
-	log := c.logged()
+	log := c.captureLog()
 	c.startAll()
 	id := c.identity(protocols.FirstClient)
-	first, err := c.meet(0, id)
+	first, err := c.dialManually(0, id)
 	require.NoError(t, err)
 	require.Empty(t, first.hello(c.helloOf(protocols.FirstClient, 10)))
-	second, err := c.meet(0, id)
+	second, err := c.dialManually(0, id)
 	require.NoError(t, err)
 	require.Empty(t, second.hello(c.helloOf(protocols.FirstClient, 20)))
-	first.ended()
+	first.awaitClose()
 	require.Contains(t, log.String(), "a newer process replaced")
-	again, err := c.meet(0, id)
+	again, err := c.dialManually(0, id)
 	require.NoError(t, err)
 	require.Contains(t, again.hello(c.helloOf(protocols.FirstClient, 10)), "a newer process with the identity of clients 1048576 to 1048576 is connected")
 	require.NoError(t, second.raw.Close())
-	testenv.Eventually(t, "the later one is gone", func() bool { return c.hosts[0].route(protocols.FirstClient, protocols.ClassClient) == nil })
-	again, err = c.meet(0, id)
+	testenv.Eventually(t, "the newer process is disconnected", func() bool { return c.hosts[0].route(protocols.FirstClient, protocols.ClassClient) == nil })
+	again, err = c.dialManually(0, id)
 	require.NoError(t, err)
-	require.Empty(t, again.hello(c.helloOf(protocols.FirstClient, 10)), "a clock that was set back keeps nobody out")
-	c.works(1)
+	require.Empty(t, again.hello(c.helloOf(protocols.FirstClient, 10)), "a clock that was set back must not lock out the client")
+	c.requireServed(1)
 }
 
-// TestFloodOfOneProcess lets one process of clients send requests without end, while
-// another is served.
+// TestFloodOfOneProcess checks that a client process is served while another floods the replica with requests.
 func TestFloodOfOneProcess(t *testing.T) {
 	c := newCluster(t, 4, nil, 1, 4)
 	c.startAll()
-	s, err := c.meet(0, c.identity(protocols.FirstClient))
+	s, err := c.dialManually(0, c.identity(protocols.FirstClient))
 	require.NoError(t, err)
 	require.Empty(t, s.hello(c.helloOf(protocols.FirstClient, 1)))
 	mt := entry.Messages().Lookup(protocols.TagRequest)
@@ -384,7 +382,7 @@ func TestFloodOfOneProcess(t *testing.T) {
 }
 
 func FuzzReadHello(f *testing.F) {
-	x := hello{versions: Versions{3, 4}, class: 1, cluster: 7, schemas: []uint64{8, 9}, first: protocols.FirstClient, count: 9, life: 10, nonce: 11, refusal: "no"}
+	x := hello{versions: Versions{3, 4}, class: 1, cluster: 7, schemas: []uint64{8, 9}, first: protocols.FirstClient, count: 9, startTime: 10, nonce: 11, refusal: "no"}
 	f.Add(x.append(nil))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		x, former, err := readHello(bytes.NewReader(b))

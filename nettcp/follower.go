@@ -34,7 +34,7 @@ type Follower struct {
 
 const (
 	leafIdleTimeout = 10 * time.Second
-	// leafDialPause replaces dialFirst, because hundreds of leaves may retry at one relay.
+	// leafDialPause replaces minDialPause, because hundreds of leaves may retry at one relay.
 	leafDialPause = 500 * time.Millisecond
 )
 
@@ -49,7 +49,7 @@ func (h *Host) isRelay(m *Member) bool {
 
 // completeMesh dials the relays with lower ids. The caller holds h.mu.
 func (h *Host) completeMesh() {
-	if h.isLeaf() || h.phase < connects || h.stop.IsSet() {
+	if h.isLeaf() || h.phase < phaseConnecting || h.stop.IsSet() {
 		return
 	}
 	clients := h.granted.Load().Clients
@@ -104,7 +104,7 @@ func (h *Host) sleep(d time.Duration) bool {
 // seekEpochs asks one relay and one replica at a time for later epochs while a leaf is connected to no relay: the
 // relays that it knows may have been replaced.
 func (h *Host) seekEpochs() {
-	for pause, turn := minExchangePause, rand.N(1<<16); h.sleep(spread(pause)); turn++ {
+	for pause, turn := minExchangePause, rand.N(1<<16); h.sleep(jittered(pause)); turn++ {
 		h.mu.RLock()
 		connected := slices.ContainsFunc(h.ranges, (*peer).connected)
 		h.mu.RUnlock()
@@ -119,7 +119,7 @@ func (h *Host) seekEpochs() {
 			}
 		}
 		for _, p := range h.others() {
-			if p != nil && p.standing.Load() == belongs {
+			if p != nil && p.membership.Load() == peerActive {
 				replicas = append(replicas, h.member(p.member.First))
 			}
 		}

@@ -62,7 +62,7 @@ func (b mailbox) expect(t *testing.T, from protocols.NodeID) {
 type endpoint struct {
 	*Host
 	mailbox
-	lines sync.Map // of its log
+	lines sync.Map // the set of logged lines
 }
 
 func (e *endpoint) Write(line []byte) (int, error) {
@@ -178,7 +178,7 @@ func TestLeafClosesIdleConnections(t *testing.T) {
 
 func TestRelayRefusesInvalidGuests(t *testing.T) {
 	c := newRelayCluster(t)
-	foreign, err := NewAuthority("test", time.Now(), good)
+	foreign, err := NewAuthority("test", time.Now(), certValidity)
 	require.NoError(t, err)
 	for _, tc := range []struct {
 		ca     *Authority
@@ -187,13 +187,13 @@ func TestRelayRefusesInvalidGuests(t *testing.T) {
 		reason string
 	}{
 		{foreign, leaf0, 0, "unknown authority"},
-		{c.authority, leaf0, 2 * good, "expired"},
+		{c.authority, leaf0, 2 * certValidity, "expired"},
 		{c.authority, leaf0 + 1, 0, "it claims to be node"},
 		{c.authority, relay1, 0, "is not in the directory"},
 		{c.authority, 7, 0, "is not in the directory"},
 	} {
 		relay := c.follower(relay0)
-		identity, err := tc.ca.Issue(tc.named, seed(leaf0), time.Now().Add(-tc.age), good)
+		identity, err := tc.ca.Issue(tc.named, seed(leaf0), time.Now().Add(-tc.age), certValidity)
 		require.NoError(t, err)
 		leaf := c.follower(leaf0, func(cfg *Config) { cfg.Identity.Certificate = identity.Certificate })
 		leaf.send(relay0, new(protocols.Reply))

@@ -55,7 +55,7 @@ func (h *Host) guestOf(c *x509.Certificate) *Member {
 	return &Member{First: id, Count: 1, TLS: [32]byte(key)}
 }
 
-// checkGuestLimit returns an error if there is no room for another guest. The caller holds h.mu.
+// checkGuestLimit returns an error if the maximum number of guests is connected. The caller holds h.mu.
 func (h *Host) checkGuestLimit() error {
 	guests := 0
 	for _, p := range h.ranges {
@@ -69,10 +69,11 @@ func (h *Host) checkGuestLimit() error {
 	return nil
 }
 
-// wayTo returns the emulated path to a process. Guests share one, so that they leave nothing behind.
-func (h *Host) wayTo(m *Member) *way {
+// pathTo returns the emulated path to a process. All guests share one path, so that no state remains after a guest
+// disconnects.
+func (h *Host) pathTo(m *Member) *shapedPath {
 	if h.isGuest(m) {
-		return h.shaper.way(protocols.Nobody)
+		return h.shaper.pathTo(protocols.Nobody)
 	}
-	return h.shaper.way(m.First)
+	return h.shaper.pathTo(m.First)
 }

@@ -26,7 +26,7 @@ type Versions struct{ Oldest, Newest uint16 }
 // Speaks is the range of versions that this release supports.
 var Speaks = Versions{1, 3}
 
-// maxVersions bounds a range.
+// maxVersions is the maximum number of versions in a range.
 const maxVersions = 16
 
 func (v Versions) String() string {
@@ -36,7 +36,7 @@ func (v Versions) String() string {
 	return fmt.Sprintf("versions %d to %d", v.Oldest, v.Newest)
 }
 
-// common returns the newest version of both, 0 if there is none.
+// common returns the newest version in both ranges, or 0 if they do not overlap.
 func (v Versions) common(w Versions) uint16 {
 	if n := min(v.Newest, w.Newest); n >= max(v.Oldest, w.Oldest) {
 		return n
@@ -44,45 +44,45 @@ func (v Versions) common(w Versions) uint16 {
 	return 0
 }
 
-// Greetings. After TLS the side that dials says hello, and gets an answer: magic, size u16, then as
-// many bytes. What a later release adds stands at the end, and is passed over by this one.
+// After the TLS handshake, the dialling side sends a hello and receives one in reply. A hello consists of the magic,
+// the body size (u16) and the body. Later releases may append fields to the body, which this release ignores.
 const (
 	helloMagic = "EBF3"
-	// formerMagic began the greeting of releases before there were versions: helloMagic's place,
-	// and then formerSize bytes in all. They expect an answer of a status byte and a short text.
-	formerMagic = "EBF2"
-	formerSize  = 45
+	// legacyMagic replaces helloMagic in releases without version negotiation. Their hello has legacySize bytes in total,
+	// and they expect a status byte and a short text in reply.
+	legacyMagic = "EBF2"
+	legacySize  = 45
 	maxHello    = 4096
 )
 
-// hello is what both sides say of themselves.
+// hello is the handshake message in which each side describes itself.
 type hello struct {
 	versions Versions
-	// epoch is the number of the epoch of members, and member the number of the speaker, which it keeps
-	// for ever. So far there is one epoch, in which that is the first node of the process.
+	// epoch is the membership epoch, and member is the sender's permanent number. Currently the epoch is always 0, and
+	// member is the id of the process's first node.
 	epoch, member uint64
 	cluster       uint64
 	genesis       protocols.Digest
 	class         byte
 	first         protocols.NodeID
 	count         uint32
-	life          int64
+	startTime     int64
 	nonce         uint64
-	// remembers is what the speaker remembers of the log of the other side.
-	remembers mark
+	// peerMark is the sender's stored watermark for the receiver's log.
+	peerMark watermark
 	// schemas are hashes of the message types, one for each version.
 	schemas []uint64
-	// refusal is why the answer is no, "" if it is yes.
+	// refusal is the reason for refusing the connection, or "" if it is accepted.
 	refusal string
-	// knowsLast says that the speaker understands the last word (wordLast), follows that the connection takes the place of an open one.
-	// knowsBundles says that it understands bundles (wordBundle).
-	knowsLast, follows, knowsBundles bool
+	// supportsFinal and supportsBundles are true if the sender understands controlFinal and controlBundle. replaces is
+	// true if the connection replaces an open one.
+	supportsFinal, replaces, supportsBundles bool
 }
 
-// Bits of the byte after the refusal; a release that does not send it has none.
+// Bits of the flag byte that follows the refusal. If a release omits the byte, all flags are false.
 const (
-	flagLast = 1 << iota
-	flagFollows
+	flagFinal = 1 << iota
+	flagReplaces
 	flagBundles
 )
 
@@ -96,9 +96,9 @@ func (x *hello) append(dst []byte) []byte {
 	b = append(b, x.class)
 	b = binary.BigEndian.AppendUint32(b, uint32(x.first))
 	b = binary.BigEndian.AppendUint32(b, x.count)
-	b = binary.BigEndian.AppendUint64(b, uint64(x.life))
+	b = binary.BigEndian.AppendUint64(b, uint64(x.startTime))
 	b = binary.BigEndian.AppendUint64(b, x.nonce)
-	b = x.remembers.append(b)
+	b = x.peerMark.append(b)
 	b = append(b, byte(len(x.schemas)))
 	for _, s := range x.schemas {
 		b = binary.BigEndian.AppendUint64(b, s)
@@ -107,13 +107,13 @@ func (x *hello) append(dst []byte) []byte {
 	b = binary.BigEndian.AppendUint16(b, uint16(len(refusal)))
 	b = append(b, refusal...)
 	flags := byte(0)
-	if x.knowsLast {
-		flags |= flagLast
+	if x.supportsFinal {
+		flags |= flagFinal
 	}
-	if x.follows {
-		flags |= flagFollows
+	if x.replaces {
+		flags |= flagReplaces
 	}
-	if x.knowsBundles {
+	if x.supportsBundles {
 		flags |= flagBundles
 	}
 	b = append(b, flags)
@@ -138,9 +138,9 @@ func parseHello(b []byte) (x hello, err error) {
 	x.genesis = protocols.Digest(b)
 	b = b[protocols.DigestSize:]
 	x.class, x.first, x.count = b[0], protocols.NodeID(u32(b[1:])), u32(b[5:])
-	x.life, x.nonce = int64(u64(b[9:])), u64(b[17:])
+	x.startTime, x.nonce = int64(u64(b[9:])), u64(b[17:])
 	b = b[25:]
-	x.remembers = parseMark(b)
+	x.peerMark = parseMark(b)
 	n := int(b[markSize])
 	b = b[markSize+1:]
 	if x.versions.Oldest > x.versions.Newest || n != int(x.versions.Newest)-int(x.versions.Oldest)+1 || n > maxVersions || len(b) < 8*n+2 {
@@ -155,13 +155,13 @@ func parseHello(b []byte) (x hello, err error) {
 	}
 	x.refusal = string(b[2 : 2+n])
 	if b = b[2+n:]; len(b) > 0 {
-		x.knowsLast, x.follows, x.knowsBundles = b[0]&flagLast != 0, b[0]&flagFollows != 0, b[0]&flagBundles != 0
+		x.supportsFinal, x.replaces, x.supportsBundles = b[0]&flagFinal != 0, b[0]&flagReplaces != 0, b[0]&flagBundles != 0
 	}
 	return x, nil
 }
 
-// schemaOf is a hash of all message types of a version, which both ends of a connection must share. The encoding
-// of an empty message says how many fields it has, and of what kind.
+// schemaOf returns a hash of all message types of a version, which must match at both ends of a connection. It hashes
+// the encoding of each empty message to capture the number and types of its fields.
 func schemaOf(t *protocols.MessageTable, version uint16) uint64 {
 	f := fnv.New64a()
 	for _, mt := range t.Types() {
@@ -174,34 +174,34 @@ func schemaOf(t *protocols.MessageTable, version uint16) uint64 {
 	return f.Sum64()
 }
 
-// hello returns what this process says to a member.
+// hello returns this process's hello for a peer.
 func (h *Host) hello(to *peer, class byte) hello {
 	x := hello{
-		versions: h.speaks, member: uint64(h.self.First), cluster: h.cfg.Directory.Cluster, class: class,
-		first: h.self.First, count: uint32(h.self.Count), life: h.born.UnixNano(), nonce: h.nonce, schemas: h.schemas,
-		knowsLast: !h.cfg.former, knowsBundles: !h.cfg.former,
+		versions: h.versions, member: uint64(h.self.First), cluster: h.cfg.Directory.Cluster, class: class,
+		first: h.self.First, count: uint32(h.self.Count), startTime: h.createdAt.UnixNano(), nonce: h.nonce, schemas: h.schemas,
+		supportsFinal: !h.cfg.legacyHello, supportsBundles: !h.cfg.legacyHello,
 	}
 	if st := h.cfg.Storage; st != nil {
 		x.genesis = st.Genesis
 	}
 	if to != nil {
-		x.remembers = h.marks.of(to.member.First)
+		x.peerMark = h.marks.of(to.member.First)
 	}
 	return x
 }
 
-// check says why a hello of a proven member is refused, or "".
-func (h *Host) check(x *hello, m *Member) string {
+// checkHello returns the reason for refusing an authenticated member's hello, or "" if the hello is acceptable.
+func (h *Host) checkHello(x *hello, m *Member) string {
 	if x.cluster != h.cfg.Directory.Cluster {
 		return fmt.Sprintf("it belongs to cluster %d, this is cluster %d", x.cluster, h.cfg.Directory.Cluster)
 	}
-	version := h.speaks.common(x.versions)
+	version := h.versions.common(x.versions)
 	switch {
 	case version == 0:
-		return fmt.Sprintf("it supports %v, this process supports %v: upgrade to an intermediate release first", x.versions, h.speaks)
+		return fmt.Sprintf("it supports %v, this process supports %v: upgrade to an intermediate release first", x.versions, h.versions)
 	case x.first != m.First || int64(x.count) != int64(m.Count):
 		return fmt.Sprintf("it claims to be node %d and %d more, but its key belongs to %s", x.first, int64(x.count)-1, m)
-	case x.schemas[version-x.versions.Oldest] != h.schemas[version-h.speaks.Oldest]:
+	case x.schemas[version-x.versions.Oldest] != h.schemas[version-h.versions.Oldest]:
 		return "its message types or its signature verification rule differ: it runs another protocol or has a different cluster file"
 	}
 	if own := h.hello(nil, 0).genesis; x.genesis != own && x.genesis != (protocols.Digest{}) && own != (protocols.Digest{}) {
@@ -213,7 +213,7 @@ func (h *Host) check(x *hello, m *Member) string {
 	return ""
 }
 
-// checkClass says why a connection for a class is refused, or "".
+// checkClass returns the reason for refusing a connection in a traffic class, or "" if the class is allowed.
 func (h *Host) checkClass(class byte, m *Member) string {
 	switch {
 	case class == classStream:
@@ -226,20 +226,20 @@ func (h *Host) checkClass(class byte, m *Member) string {
 	return ""
 }
 
-// upgradeAdvice says how to upgrade between releases that cannot speak to each other.
+// upgradeAdvice explains how to upgrade between incompatible releases.
 const upgradeAdvice = "stop all replicas and clients of the cluster, then start them on the same release"
 
-// readHello reads what the other side says. former says that it is of a release without versions,
-// which waits for an answer in its own form.
-func readHello(r io.Reader) (x hello, former bool, err error) {
+// readHello reads the peer's hello. legacy is true if the peer runs a release without version negotiation, which
+// expects a reply in the old format.
+func readHello(r io.Reader) (x hello, legacy bool, err error) {
 	var head [6]byte
 	if _, err := io.ReadFull(r, head[:4]); err != nil {
 		return x, false, err
 	}
 	switch string(head[:4]) {
 	case helloMagic:
-	case formerMagic:
-		if _, err := io.CopyN(io.Discard, r, formerSize-4); err != nil {
+	case legacyMagic:
+		if _, err := io.CopyN(io.Discard, r, legacySize-4); err != nil {
 			return x, false, err
 		}
 		return x, true, nil
@@ -263,9 +263,9 @@ func readHello(r io.Reader) (x hello, former bool, err error) {
 
 var errRefused = errors.New("refuses this process")
 
-// greet proves the identity of this process to a peer, and asks for a traffic class or a stream. follows says that the connection
-// takes the place of an open one. It returns what the peer answered.
-func (h *Host) greet(ctx context.Context, raw net.Conn, p *peer, class byte, follows bool) (net.Conn, *hello, error) {
+// dialHandshake performs the dialling side of the handshake and requests a traffic class or a stream. replaces is true
+// if the connection replaces an open one. It returns the TLS connection and the peer's hello.
+func (h *Host) dialHandshake(ctx context.Context, raw net.Conn, p *peer, class byte, replaces bool) (net.Conn, *hello, error) {
 	var proven *Member
 	t := tls.Client(sockets.Direct(raw), h.tlsConfig(func(m *Member) { proven = m }))
 	fail := func(err error) (net.Conn, *hello, error) {
@@ -275,7 +275,7 @@ func (h *Host) greet(ctx context.Context, raw net.Conn, p *peer, class byte, fol
 		return fail(err)
 	}
 	if proven.First != p.member.First || h.isGuest(proven) {
-		p.standing.CompareAndSwap(hasLeft, forgotten) // its successor has its address
+		p.membership.CompareAndSwap(peerDeparted, peerRemoved) // its replacement has taken over the address
 		return fail(fmt.Errorf("%s answers at the address of %s", proven, p.member))
 	}
 	deadline, _ := ctx.Deadline()
@@ -283,34 +283,34 @@ func (h *Host) greet(ctx context.Context, raw net.Conn, p *peer, class byte, fol
 		return fail(err)
 	}
 	own := h.hello(p, class)
-	own.follows = follows
+	own.replaces = replaces
 	if _, err := t.Write(own.append(nil)); err != nil {
 		return fail(err)
 	}
-	x, former, err := readHello(t)
+	x, legacy, err := readHello(t)
 	switch {
-	case errors.Is(err, io.EOF) || former:
+	case errors.Is(err, io.EOF) || legacy:
 		return fail(fmt.Errorf("%s closed the connection during the handshake: it is shutting down, or it runs a release without version negotiation; in that case, %s", p.member, upgradeAdvice))
 	case err != nil:
 		return fail(err)
 	case x.refusal != "":
 		return fail(fmt.Errorf("%s %w: %s", p.member, errRefused, x.refusal))
 	}
-	if why := h.check(&x, p.member); why != "" {
+	if why := h.checkHello(&x, p.member); why != "" {
 		return fail(fmt.Errorf("this process refuses %s: %s", p.member, why))
 	}
 	if err := t.SetDeadline(time.Time{}); err != nil {
 		return fail(err)
 	}
-	if err := h.hear(p.member, x.remembers); err != nil {
+	if err := h.onMarkReport(p.member, x.peerMark); err != nil {
 		return fail(err)
 	}
 	return t, &x, nil
 }
 
-// letIn takes the greeting of a connection. It returns why the connection is refused, or "". It returns no
-// connection after an exchange of epochs.
-func (h *Host) letIn(raw net.Conn) (*conn, *peer, string) {
+// acceptHandshake performs the accepting side of the handshake. It returns the reason for refusing the connection, or
+// "". The conn is nil if the connection was used only for an epoch exchange.
+func (h *Host) acceptHandshake(raw net.Conn) (*conn, *peer, string) {
 	ctx, cancel := context.WithTimeout(h.ctx, h.limits.Handshake)
 	defer cancel()
 	var m *Member
@@ -330,34 +330,34 @@ func (h *Host) letIn(raw net.Conn) (*conn, *peer, string) {
 	if err := t.SetDeadline(deadline); err != nil {
 		return nil, nil, err.Error()
 	}
-	x, former, err := readHello(t)
+	x, legacy, err := readHello(t)
 	if err != nil {
 		return nil, nil, fmt.Sprintf("%s sent an invalid handshake: %v", m, err)
 	}
-	if former {
+	if legacy {
 		why := "this replica runs a later release: " + upgradeAdvice
 		_, _ = t.Write(append([]byte{1, byte(len(why))}, why...)) // it is refused in any case
 		return nil, nil, fmt.Sprintf("%s runs a release without version negotiation: %s", m, upgradeAdvice)
 	}
-	why := h.check(&x, m)
+	why := h.checkHello(&x, m)
 	if why == "" {
 		why = h.checkClass(x.class, m)
 	}
 	var p *peer
 	if why == "" {
-		p, why = h.enter(m, &x)
+		p, why = h.registerConn(m, &x)
 	}
 	answer := h.hello(p, x.class)
 	answer.refusal = why
 	if _, err := t.Write(answer.append(nil)); err != nil && why == "" {
 		why = err.Error()
-		h.leave(p, nil)
+		h.unregisterConn(p, nil)
 	}
 	if why != "" {
 		return nil, nil, why
 	}
-	if err := errors.Join(t.SetDeadline(time.Time{}), h.hear(m, x.remembers)); err != nil {
-		h.leave(p, nil)
+	if err := errors.Join(t.SetDeadline(time.Time{}), h.onMarkReport(m, x.peerMark)); err != nil {
+		h.unregisterConn(p, nil)
 		return nil, nil, err.Error()
 	}
 	if x.class == classStream {
@@ -365,10 +365,10 @@ func (h *Host) letIn(raw net.Conn) (*conn, *peer, string) {
 	}
 	c, err := h.newConn(t, p, protocols.Class(x.class))
 	if err != nil {
-		h.leave(p, nil)
+		h.unregisterConn(p, nil)
 		return nil, nil, err.Error()
 	}
-	c.nonce, c.accepted, c.knowsLast, c.follows, c.knowsBundles = x.nonce, true, x.knowsLast, x.follows, x.knowsBundles
-	c.version = h.speaks.common(x.versions)
+	c.nonce, c.accepted, c.supportsFinal, c.replaces, c.supportsBundles = x.nonce, true, x.supportsFinal, x.replaces, x.supportsBundles
+	c.version = h.versions.common(x.versions)
 	return c, p, ""
 }

@@ -36,7 +36,7 @@ func (h *Host) Heights() []uint64 {
 func (h *Host) Responsive() int {
 	n := 0
 	for _, p := range h.others() {
-		if p != nil && p.standing.Load() == belongs && p.connected() && !p.silent(h.elapsed()) {
+		if p != nil && p.membership.Load() == peerActive && p.connected() && !p.silent(h.elapsed()) {
 			n++
 		}
 	}
@@ -63,11 +63,11 @@ func (h *Host) reportHeight() {
 		case <-poll.C:
 			if height := h.cfg.Height(); height != reported {
 				reported = height
-				h.speak()
+				h.broadcastStatus()
 			}
 		case <-beat.C:
 			h.heartbeats.Add(1)
-			h.speak()
+			h.broadcastStatus()
 		case <-h.stop.Done():
 			return
 		}

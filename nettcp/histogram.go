@@ -20,14 +20,14 @@ var DurationBounds = [numBounds]time.Duration{
 
 const numBounds = 31
 
-// durations counts how long something took. It is written by several goroutines without a lock.
-type durations struct {
-	classes [numBounds + 1]atomic.Uint64
+// histogram is a lock-free histogram of durations. It is safe for concurrent use.
+type histogram struct {
+	buckets [numBounds + 1]atomic.Uint64
 	sum     atomic.Int64
 }
 
-// classOf returns the class of a duration.
-func classOf(t time.Duration) int {
+// bucketOf returns the index of the bucket for a duration.
+func bucketOf(t time.Duration) int {
 	low, high := 0, numBounds
 	for low < high {
 		if middle := (low + high) / 2; t > DurationBounds[middle] {
@@ -39,8 +39,8 @@ func classOf(t time.Duration) int {
 	return low
 }
 
-func (d *durations) add(t time.Duration) {
-	d.classes[classOf(t)].Add(1)
+func (d *histogram) add(t time.Duration) {
+	d.buckets[bucketOf(t)].Add(1)
 	d.sum.Add(int64(t))
 }
 
@@ -50,9 +50,9 @@ type Durations struct {
 	Sum     time.Duration
 }
 
-func (d *durations) read() (out Durations) {
-	for i := range d.classes {
-		out.Classes[i] = d.classes[i].Load()
+func (d *histogram) read() (out Durations) {
+	for i := range d.buckets {
+		out.Classes[i] = d.buckets[i].Load()
 	}
 	out.Sum = time.Duration(d.sum.Load())
 	return out

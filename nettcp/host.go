@@ -127,8 +127,8 @@ type Config struct {
 	// error means that a restart would not help.
 	Failed func(error)
 
-	// former has the host greet like a release that does not know the last word, for tests.
-	former bool
+	// legacyHello, for tests, makes the hello imitate a release without controlFinal and controlBundle.
+	legacyHello bool
 }
 
 // Host runs the nodes of one process. Add a replica, agents or clients, then call Start.
@@ -136,20 +136,20 @@ type Host struct {
 	cfg    Config
 	self   *Member
 	log    *wal.Log
-	opened *opened
+	opened *openStorage
 	logger *slog.Logger
 	limits Limits
 	count  counters
-	disk   measured
-	// requests is nil where there is no replica.
-	requests *requestTimes
-	born     time.Time
-	nonce    uint64
-	speaks   Versions
-	schemas  []uint64    // one for each version
-	keys     auth.Keys   // of a replica
-	rings    []auth.Keys // one of each ring, which remembers the keys of others
-	lives    *os.File    // locked while clients run
+	disk   measuredDisk
+	// requests is nil on a host without a replica.
+	requests        *requestTimes
+	createdAt       time.Time
+	nonce           uint64
+	versions        Versions
+	schemas         []uint64    // one for each version
+	keys            auth.Keys   // the replica's keys
+	rings           []auth.Keys // one handle per key ring; each ring caches peer keys
+	incarnationLock *os.File    // locked while clients run
 
 	credentials atomic.Pointer[credentials]
 
@@ -158,33 +158,33 @@ type Host struct {
 	agents  []*agent
 	lanes   []*lane
 
-	durable atomic.Uint64
-	settled atomic.Bool
-	logged  atomic.Uint64 // the first record of this life, 0 before there is one
+	durable  atomic.Uint64
+	settled  atomic.Bool
+	firstLSN atomic.Uint64 // the first record of this incarnation; 0 until one is logged
 
-	marks     marks
-	place     atomic.Pointer[place]     // of the log of a native replica; nil where that of the host counts
-	early     map[protocols.NodeID]mark // heard before the replica had started; guarded by speech
-	heard     heard
-	begun     chan struct{} // closed when the replica has started with its past
-	starting  atomic.Int32  // lanes that have not
-	confirmed latch
-	speech    sync.Mutex          // guards the step to confirmed against proofs
-	refuted   bool                // others remember more than the log holds; guarded by speech
-	failed    atomic.Bool         // it cannot go on
-	released  atomic.Bool         // opened was closed, or is about to be
-	pool      *semaphore.Weighted // workers of admission
-	checks    appChecks
-	known     auth.Known // signatures that are good
+	marks          watermarks
+	nativePosition atomic.Pointer[logPosition]    // a native replica's log position; nil if the host's log is used
+	earlyMarks     map[protocols.NodeID]watermark // received before the replica started; guarded by confirmMu
+	markReports    markReports
+	replicaStarted chan struct{} // closed when the replica has replayed its log and started
+	starting       atomic.Int32  // number of lanes that are still starting
+	confirmed      latch
+	confirmMu      sync.Mutex          // serializes setting confirmed with checking watermarks
+	lossProven     bool                // a peer's watermark is beyond the log; guarded by confirmMu
+	failed         atomic.Bool         // the host cannot continue
+	released       atomic.Bool         // opened was closed, or is about to be
+	pool           *semaphore.Weighted // limits the verification workers
+	checks         appChecks
+	known          auth.Known // cache of valid signatures
 
-	peers   atomic.Pointer[[]*peer]   // replicas, self is nil; changed under mu
-	latest  atomic.Pointer[latest]    // changed under mu
-	granted atomic.Pointer[Directory] // Config.Directory with the clients of SetClients
-	phase   int                       // guarded by mu
+	peers   atomic.Pointer[[]*peer]       // replicas, self is nil; changed under mu
+	latest  atomic.Pointer[memberUpdates] // changed under mu
+	granted atomic.Pointer[Directory]     // Config.Directory with the clients of SetClients
+	phase   int                           // guarded by mu
 	mu      sync.RWMutex
-	clients map[protocols.NodeID]*peer // connected processes of clients, by first id
-	ranges  []*peer                    // the same
-	left    []*peer                    // replicas that left and are still dialled, in that order
+	clients map[protocols.NodeID]*peer // connected client processes, by first id
+	ranges  []*peer                    // the values of clients
+	left    []*peer                    // departed replicas that are still dialled, oldest first
 
 	local [protocols.NumClasses]*link // see localLink; guarded by mu
 
@@ -195,13 +195,13 @@ type Host struct {
 	started bool
 	notices notices
 	shaper  shaper
-	streams *streams // of native protocols; guarded by mu
+	streams *streams // used by native protocols; guarded by mu
 	conns   connSet
 
-	strangers strangers
-	exchanges epochExchanges
+	pendingConns pendingConns
+	exchanges    epochExchanges
 
-	refusals sparse
+	refusals throttledLog
 
 	heartbeats atomic.Uint64 // number of heartbeat intervals since the start
 }
@@ -227,11 +227,11 @@ func New(cfg Config) (*Host, error) {
 	if h.admitsGuests() && cfg.Limits.Pending == 0 {
 		h.limits.Pending = defaultMaxGuests / 2 // the leaves of a failed relay arrive together
 	}
-	proof, err := newCredentials(cfg.Identity.Certificate, cfg.Directory.authorities())
+	creds, err := newCredentials(cfg.Identity.Certificate, cfg.Directory.authorities())
 	if err != nil {
 		return nil, fmt.Errorf("nettcp: %w", err)
 	}
-	h.credentials.Store(proof)
+	h.credentials.Store(creds)
 	h.granted.Store(cfg.Directory)
 	if h.logger == nil {
 		h.logger = slog.Default()
@@ -239,7 +239,7 @@ func New(cfg Config) (*Host, error) {
 	h.logger = h.logger.With("process", h.self.String())
 	h.count.byType = newTypeCounts(cfg.Table, h.logger)
 	h.pool = semaphore.NewWeighted(int64(runtime.GOMAXPROCS(0)))
-	h.strangers = strangers{all: make(map[net.Conn]struct{}), most: h.limits.Pending}
+	h.pendingConns = pendingConns{all: make(map[net.Conn]struct{}), limit: h.limits.Pending}
 	h.ctx, h.cancel = context.WithCancel(context.Background())
 	h.notices.h = h
 	var b [8]byte
@@ -247,23 +247,23 @@ func New(cfg Config) (*Host, error) {
 		return nil, err
 	}
 	h.nonce = binary.BigEndian.Uint64(b[:])
-	if h.speaks = cfg.Speaks; h.speaks == (Versions{}) {
-		h.speaks = Speaks
+	if h.versions = cfg.Speaks; h.versions == (Versions{}) {
+		h.versions = Speaks
 	}
-	for i := range int(h.speaks.Newest) - int(h.speaks.Oldest) + 1 {
-		schema := schemaOf(cfg.Table, h.speaks.Oldest+uint16(i))
+	for i := range int(h.versions.Newest) - int(h.versions.Oldest) + 1 {
+		schema := schemaOf(cfg.Table, h.versions.Oldest+uint16(i))
 		if cfg.Directory.algorithms().Signatures == auth.Batch {
-			schema = ^schema // the rule of the signatures in them is another one
+			schema = ^schema // peers with a different signature verification rule must not match
 		}
 		h.schemas = append(h.schemas, schema)
 	}
 	h.marks.init(cfg.Directory.Cluster, cfg.Identity.Seed)
-	h.begun = make(chan struct{})
-	h.born = time.Now()
+	h.replicaStarted = make(chan struct{})
+	h.createdAt = time.Now()
 	h.shaper.init(cfg.Directory, h.self)
 	for i := range cfg.Directory.Replicas {
 		if m := &cfg.Directory.Replicas[i]; m != h.self {
-			h.meet(m)
+			h.addReplicaPeer(m)
 		}
 	}
 	return h, nil
@@ -274,7 +274,7 @@ func (h *Host) now() protocols.Time {
 	if c := h.cfg.Control; c != nil {
 		return c.Now()
 	}
-	return protocols.Time(time.Since(h.born))
+	return protocols.Time(time.Since(h.createdAt))
 }
 
 // ReplicaSpec describes the replica of a host.
@@ -310,9 +310,9 @@ func (h *Host) AddReplica(spec ReplicaSpec) error {
 	return nil
 }
 
-// keysOf returns what gives the keys of the nodes of this process.
+// keysOf creates a key ring and returns a function that yields the keys of each node in this process.
 func (h *Host) keysOf() (func(protocols.NodeID) auth.Keys, error) {
-	keys, err := h.cfg.Directory.algorithms().Process(h.cfg.Directory.Cluster, h.cfg.Identity.Seed, keyBook{h})
+	keys, err := h.cfg.Directory.algorithms().Process(h.cfg.Directory.Cluster, h.cfg.Identity.Seed, keyDirectory{h})
 	if err != nil {
 		return nil, err
 	}
@@ -336,7 +336,7 @@ func (h *Host) Start() (err error) {
 		}
 	}()
 	h.mu.Lock()
-	h.phase = writes
+	h.phase = phaseWriting
 	for _, p := range h.others() {
 		if p != nil {
 			p.run(h)
@@ -349,28 +349,28 @@ func (h *Host) Start() (err error) {
 	if st := h.cfg.Storage; st != nil {
 		need = h.cfg.Confirm
 		opt := st.Log
-		opt.Durable, opt.Failed, opt.Beside = h.onDurable, h.onFailed, h.marks.beside
+		opt.Durable, opt.Failed, opt.Beside = h.onDurable, h.onFailed, h.marks.encodeIfDirty
 		if h.disk.Disk = opt.Disk; h.disk.Disk == nil {
 			h.disk.Disk = disk.Real{}
 		}
 		opt.Disk = &h.disk
-		if h.opened, err = st.open(h.born.Unix(), h.owner(), opt); err != nil {
+		if h.opened, err = st.open(h.createdAt.Unix(), h.owner(), opt); err != nil {
 			return fmt.Errorf("nettcp: storage: %w", err)
 		}
 		if h.opened.rec.Damaged != nil {
 			h.damaged("log")
 		}
-		h.marks.life, h.marks.birth = uint64(h.opened.boot.Incarnation), h.opened.rec.Birth
-		h.marks.recall(h.opened.rec.Beside)
+		h.marks.incarnation, h.marks.generation = uint64(h.opened.boot.Incarnation), h.opened.rec.Birth
+		h.marks.restore(h.opened.rec.Beside)
 		h.log, boot, records = h.opened.log, h.opened.boot, h.opened.rec.Records
 		h.settled.Store(boot.Kind != protocols.Wiped)
 		h.durable.Store(h.log.Durable())
 		h.logger.Info("storage opened", "boot", boot.Kind.String(), "incarnation", boot.Incarnation, "log", h.opened.rec.String())
-		h.opened.rec.Records = nil // all that the log held
+		h.opened.rec.Records = nil // do not retain the whole log in memory
 	}
-	h.heard.init(need)
+	h.markReports.init(need)
 	if h.replica == nil {
-		close(h.begun)
+		close(h.replicaStarted)
 	} else if err := h.startReplica(boot, records); err != nil {
 		return err
 	}
@@ -380,7 +380,7 @@ func (h *Host) Start() (err error) {
 		}
 	}
 	if len(h.pools) > 0 {
-		life, err := h.beginLife()
+		life, err := h.beginIncarnation()
 		if err != nil {
 			return fmt.Errorf("nettcp: %w", err)
 		}
@@ -391,11 +391,11 @@ func (h *Host) Start() (err error) {
 	for _, a := range h.agents {
 		a.start()
 	}
-	h.mu.Lock() // a replica that reads its log may meet others at the same time
-	h.phase = connects
+	h.mu.Lock() // a replica that is replaying its log may add peers concurrently
+	h.phase = phaseConnecting
 	for _, p := range h.others() {
 		if p != nil {
-			h.reach(p)
+			h.keepConnected(p)
 		}
 	}
 	h.completeMesh()
@@ -419,7 +419,7 @@ func (h *Host) Start() (err error) {
 	return nil
 }
 
-// uses reports whether some message travels in a class.
+// uses reports whether any message type belongs to traffic class c.
 func (h *Host) uses(c protocols.Class) bool {
 	for _, mt := range h.cfg.Table.Types() {
 		if mt.Class == c && !mt.Record {
@@ -429,8 +429,8 @@ func (h *Host) uses(c protocols.Class) bool {
 	return false
 }
 
-// dials reports whether this side opens the connections to a replica: clients do, and of
-// two replicas the one with the larger id.
+// dials reports whether this side opens the connections to replica m. Clients always dial; between two replicas, the
+// higher id dials.
 func (h *Host) dials(m *Member) bool { return !h.self.First.IsReplica() || h.self.First > m.First }
 
 func (h *Host) goRun(f func()) {
@@ -464,18 +464,18 @@ func (h *Host) ConnectedOf(replicas protocols.Group) int {
 	return n
 }
 
-// noteEvery is how many seconds what is remembered of others may wait where nothing else is logged: beside
-// the log of a native replica.
-const noteEvery = 60
+// noteEverySeconds is the interval at which the host of a native replica persists its peers' watermarks. Such a replica
+// has its own log, so the host logs no other records that could carry them.
+const noteEverySeconds = 60
 
-// flushLazily sees to it that lazy records do not wait for ever.
+// flushLazily flushes the log every second, so that lazy records eventually become durable.
 func (h *Host) flushLazily() {
 	t := time.NewTicker(time.Second)
 	defer t.Stop()
 	for second := 1; ; second++ {
 		select {
 		case <-t.C:
-			if second%noteEvery == 0 && h.place.Load() != nil {
+			if second%noteEverySeconds == 0 && h.nativePosition.Load() != nil {
 				h.log.Note()
 			}
 			h.log.Flush()
@@ -485,7 +485,7 @@ func (h *Host) flushLazily() {
 	}
 }
 
-// owner names the owner of the data of this process.
+// owner returns the owner that this process's stored data must have.
 func (h *Host) owner() owner {
 	return owner{cluster: h.cfg.Directory.Cluster, member: uint64(h.self.First), genesis: h.cfg.Storage.Genesis}
 }
@@ -496,8 +496,8 @@ func (h *Host) damaged(kind string) {
 	}
 }
 
-// Damage under a log that runs for a year would be found when it is needed. So all of it is read once
-// in scrubEvery, with scrubPause between two files.
+// Corruption in a long-running log would otherwise be found only when the log is needed. The host therefore verifies
+// the whole log once per scrubEvery, pausing for scrubPause between files.
 const (
 	scrubEvery = 7 * 24 * time.Hour
 	scrubPause = 100 * time.Millisecond
@@ -563,9 +563,9 @@ func (h *Host) startReplica(boot protocols.Boot, records []wal.Record) error {
 	for i, l := range h.replica.lanes {
 		l.push(queueLocal, item{kind: itemCall, call: func() {
 			l.node.Start(l.outer, boots[i])
-			boots[i] = protocols.Boot{} // a state in it may be large
+			boots[i] = protocols.Boot{} // release the records, which may hold a large state
 			if !l.unfit.Load() && h.starting.Add(-1) == 0 {
-				close(h.begun)
+				close(h.replicaStarted)
 			}
 		}})
 	}
@@ -575,7 +575,7 @@ func (h *Host) startReplica(boot protocols.Boot, records []wal.Record) error {
 	return nil
 }
 
-// decodeRecord decodes a record of the own log, whose checksum was good. A large one is not copied.
+// decodeRecord decodes a record from the local log, whose checksum has been verified. Large records are not copied.
 func decodeRecord(mt *protocols.MessageType, body []byte) (protocols.WireMessage, error) {
 	if len(body) <= maxLargeSpare {
 		return protocols.DecodeMessage(mt, body)
@@ -588,14 +588,14 @@ func decodeRecord(mt *protocols.MessageType, body []byte) (protocols.WireMessage
 	return m, err
 }
 
-// onDurable lets go what waited for the disk.
+// onDurable releases the outputs that were waiting for records up to lsn.
 func (h *Host) onDurable(lsn uint64) {
-	if h.marks.own.Load() != nil && h.place.Load() == nil { // before anything that depends on it can leave
-		h.marks.say(lsn)
+	if h.marks.own.Load() != nil && h.nativePosition.Load() == nil { // publish before any dependent message can be sent
+		h.marks.publish(lsn)
 	}
 	h.durable.Store(lsn)
-	if first := h.logged.Load(); !h.settled.Load() && first > 0 && first <= lsn {
-		if err := h.cfg.Storage.settled(); err != nil {
+	if first := h.firstLSN.Load(); !h.settled.Load() && first > 0 && first <= lsn {
+		if err := h.cfg.Storage.clearLost(); err != nil {
 			h.onFailed(err)
 			return
 		}
@@ -617,7 +617,7 @@ func (h *Host) onFailed(err error) {
 	switch {
 	case errors.As(err, new(*Unfit)):
 		text = "the stored data does not match this replica's configuration"
-	case errors.Is(err, errLost):
+	case errors.Is(err, errRecordsLost):
 		text = "this replica restarts as a node that lost its disk"
 	}
 	h.logger.Error(text, "error", err)
@@ -648,12 +648,12 @@ func (h *Host) Stop(ctx context.Context) error {
 	}
 	h.count.byType.flush(h.logger)
 	var err error
-	if f := h.lives; f != nil {
-		h.lives = nil
+	if f := h.incarnationLock; f != nil {
+		h.incarnationLock = nil
 		err = f.Close()
 	}
 	if o := h.opened; o != nil && !h.released.Swap(true) {
-		if h.place.Load() != nil {
+		if h.nativePosition.Load() != nil {
 			o.log.Note()
 		}
 		err = errors.Join(err, o.close())

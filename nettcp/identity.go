@@ -23,8 +23,7 @@ import (
 	"github.com/edgebft/edgebft/protocols/auth"
 )
 
-// serverName is what certificates are issued for: nodes are known by their keys, not by
-// names of machines.
+// serverName is the DNS name in every node certificate. Nodes are identified by their keys, not by host names.
 const serverName = "edgebft"
 
 // Member is a process of a cluster: a replica, or the clients of a range of ids.
@@ -125,7 +124,7 @@ func (d *Directory) Range(id protocols.NodeID) (first protocols.NodeID, count in
 	return id, 1
 }
 
-// owner returns the process that has a key, or nil.
+// owner returns the process with the given TLS key, or nil.
 func (d *Directory) owner(key ed25519.PublicKey) *Member {
 	for _, list := range [][]Member{d.Replicas, d.Clients} {
 		for i := range list {
@@ -186,7 +185,7 @@ type Identity struct {
 	Dir string
 }
 
-// check says what is wrong with an identity.
+// check returns an error if the identity does not match member m.
 func (id *Identity) check(m *Member) error {
 	if [32]byte(TLSKey(id.Seed).Public().(ed25519.PublicKey)) != m.TLS {
 		return fmt.Errorf("the seed does not belong to %s: its key differs from the key in the directory", m)
@@ -285,7 +284,7 @@ func CertificatePEM(c *x509.Certificate) []byte {
 func (a *Authority) KeyPEM() []byte {
 	der, err := x509.MarshalPKCS8PrivateKey(a.key)
 	if err != nil {
-		panic(err) // an Ed25519 key always has this form
+		panic(err) // an Ed25519 key can always be encoded
 	}
 	return pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der})
 }
@@ -293,7 +292,7 @@ func (a *Authority) KeyPEM() []byte {
 func serial() *big.Int {
 	n, err := rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 120))
 	if err != nil {
-		panic(err) // the system has no randomness: nothing here can go on
+		panic(err) // cannot continue without the system's random source
 	}
 	return n
 }

@@ -20,36 +20,34 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// A request is known by its client and timestamp. Replicas take two with the same of both for one,
-// and answer the second with the result of the first; one below those that they remember counts
-// as executed long ago, and is not answered at all. So the timestamps of each life of a client
-// must lie above those of all lives before.
+// A request is identified by its client and timestamp. Replicas treat a second request with the same pair as a
+// duplicate and reply with the first result. They treat a timestamp older than all stored ones as already executed, and
+// do not reply at all. Each incarnation of a client must therefore use higher timestamps than all earlier incarnations.
 
-// The clock tells lives apart by the quarter of a second since 2024 (Incarnation) and the
-// microsecond in it (Offset). Within a microsecond nobody sends sameMicrosecond requests, and
-// processes that begin in the same one draw where they do.
+// An incarnation derived from the clock consists of the number of quarter seconds since 2024 (Incarnation) and the
+// microsecond within that quarter second (Offset). Each microsecond spans offsetsPerMicrosecond timestamps, more than a
+// client can use in that time. Processes that start in the same microsecond pick a random position in that span.
 const (
-	lifeUnit        = 250 * time.Millisecond
-	sameMicrosecond = 1 << 12
-	// latestLife is the last one that a clock can name, in 2057. Above it some are left to be
-	// counted, after a clock that was wrong by decades.
-	latestLife = math.MaxUint32 - 1<<24
+	incarnationUnit       = 250 * time.Millisecond
+	offsetsPerMicrosecond = 1 << 12
+	// maxClockIncarnation is the highest incarnation derived from the clock, reached in 2057. It leaves numbers for the
+	// stored counter to use after a clock was wrong by decades.
+	maxClockIncarnation = math.MaxUint32 - 1<<24
 )
 
-// lifeAt is a life of clients that begins at a time.
-func lifeAt(at time.Time) protocols.Boot {
-	since := max(at.Sub(time.Date(2024, 1, 1, 0, 0, 0, 0, time.UTC)), 0) // machines without a battery begin in 1970
+// incarnationAt returns the incarnation of clients that start at the given time.
+func incarnationAt(at time.Time) protocols.Boot {
+	since := max(at.Sub(time.Date(2024, 1, 1, 0, 0, 0, 0, time.UTC)), 0) // machines without a clock battery boot in 1970
 	return protocols.Boot{
-		Kind: protocols.Fresh, Incarnation: uint32(min(since/lifeUnit, latestLife)),
-		Offset: uint32(since%lifeUnit/time.Microsecond)*sameMicrosecond + rand.Uint32N(sameMicrosecond),
+		Kind: protocols.Fresh, Incarnation: uint32(min(since/incarnationUnit, maxClockIncarnation)),
+		Offset: uint32(since%incarnationUnit/time.Microsecond)*offsetsPerMicrosecond + rand.Uint32N(offsetsPerMicrosecond),
 	}
 }
 
-// countLife begins a life of the clients whose directory this is, above all that were counted
-// there, whatever the clock says. Until the file that it returns is closed no other process can
-// begin one.
-func countLife(dir string, now time.Time) (boot protocols.Boot, lock *os.File, err error) {
-	boot = lifeAt(now)
+// nextIncarnation starts and stores a new incarnation of the clients in dir. It is higher than all earlier incarnations
+// stored there, regardless of the clock. No other process can start an incarnation until the returned lock is closed.
+func nextIncarnation(dir string, now time.Time) (boot protocols.Boot, lock *os.File, err error) {
+	boot = incarnationAt(now)
 	if lock, err = disk.Lock(filepath.Join(dir, lockFile)); errors.Is(err, disk.ErrLocked) {
 		return boot, nil, fmt.Errorf("the clients of %s are in use by another process (%w); wait until it has exited, or give this process its own identity", dir, err)
 	} else if err != nil {
@@ -61,7 +59,7 @@ func countLife(dir string, now time.Time) (boot protocols.Boot, lock *os.File, e
 			lock = nil
 		}
 	}()
-	path := filepath.Join(dir, livesFile)
+	path := filepath.Join(dir, incarnationFile)
 	data, err := os.ReadFile(path)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
@@ -79,30 +77,30 @@ func countLife(dir string, now time.Time) (boot protocols.Boot, lock *os.File, e
 
 // Lived reports whether dir records an earlier incarnation of a client process.
 func Lived(dir string) bool {
-	_, err := os.Stat(filepath.Join(dir, livesFile))
+	_, err := os.Stat(filepath.Join(dir, incarnationFile))
 	return err == nil
 }
 
 // LiveAfter makes the next incarnation of the clients in dir greater than last, regardless of the clock. A restored
 // cluster needs this, because its state contains these clients' requests from the original cluster.
 func LiveAfter(dir string, last uint32) error {
-	data, _ := os.ReadFile(filepath.Join(dir, livesFile)) // a missing or invalid file is replaced
+	data, _ := os.ReadFile(filepath.Join(dir, incarnationFile)) // a missing or invalid file is replaced
 	if counted, err := strconv.ParseUint(strings.TrimSpace(string(data)), 10, 32); err == nil {
 		last = max(last, uint32(counted))
 	}
-	return wal.ReplaceFile(filepath.Join(dir, livesFile), strconv.FormatUint(uint64(min(last, math.MaxUint32-1)), 10)+"\n")
+	return wal.ReplaceFile(filepath.Join(dir, incarnationFile), strconv.FormatUint(uint64(min(last, math.MaxUint32-1)), 10)+"\n")
 }
 
-// beginLife begins the life of the clients of this process.
-func (h *Host) beginLife() (boot protocols.Boot, err error) {
-	if h.cfg.Control != nil { // its steps are compared with those of other hosts, and it has no other life
+// beginIncarnation starts a new incarnation of this process's clients.
+func (h *Host) beginIncarnation() (boot protocols.Boot, err error) {
+	if h.cfg.Control != nil { // the run is compared with other hosts, and has only one incarnation
 		return protocols.Boot{Kind: protocols.Fresh}, nil
 	}
 	dir := h.cfg.Identity.Dir
 	if dir == "" {
-		return lifeAt(h.clock()), nil
+		return incarnationAt(h.clock()), nil
 	}
-	boot, h.lives, err = countLife(dir, h.clock())
+	boot, h.incarnationLock, err = nextIncarnation(dir, h.clock())
 	if errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EROFS) {
 		h.logger.Warn("cannot store the incarnation number of these clients; only the clock distinguishes their requests from earlier ones", "error", err)
 		return boot, nil

@@ -14,66 +14,65 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// TestLivesGoByNoClock begins lives of one client while the clock stands, goes back, and is wrong
-// by decades.
-func TestLivesGoByNoClock(t *testing.T) {
+// Timestamps increase with each incarnation even if the clock stops, is set back, or is wrong by decades.
+func TestStoredIncarnationsIncreaseDespiteTheClock(t *testing.T) {
 	dir := t.TempDir()
 	now := time.Date(2026, 5, 1, 12, 0, 0, 0, time.UTC)
-	last := lifeAt(now).Timestamp()
+	last := incarnationAt(now).Timestamp()
 	for _, at := range []time.Time{
 		now.Add(time.Microsecond), now.Add(time.Microsecond), now.Add(-time.Hour), time.Unix(0, 0), now.Add(time.Hour),
 		time.Date(2300, 1, 1, 0, 0, 0, 0, time.UTC), now.Add(2 * time.Hour),
 	} {
-		boot, lock, err := countLife(dir, at)
+		boot, lock, err := nextIncarnation(dir, at)
 		require.NoError(t, err)
 		require.Greater(t, boot.Timestamp(), last, "at %v", at)
-		last = boot.Timestamp() + 1<<31 // so many requests leave room for the next life
+		last = boot.Timestamp() + 1<<31 // even after this many requests, the next incarnation starts higher
 		require.NoError(t, lock.Close())
 	}
 }
 
-// TestLivesByTheClock has nothing but the clock: a microsecond later is above all that was sent.
-func TestLivesByTheClock(t *testing.T) {
-	for _, at := range []time.Duration{0, time.Millisecond, lifeUnit - time.Microsecond, lifeUnit} {
+// Without a stored counter, an incarnation that starts one microsecond later has higher timestamps.
+func TestIncarnationsFromTheClock(t *testing.T) {
+	for _, at := range []time.Duration{0, time.Millisecond, incarnationUnit - time.Microsecond, incarnationUnit} {
 		now := time.Date(2026, 5, 1, 12, 0, 0, int(at), time.UTC)
-		require.Greater(t, lifeAt(now.Add(time.Microsecond)).Timestamp(), lifeAt(now).Timestamp())
-		require.Less(t, lifeAt(now).Offset, uint32(1<<30))
+		require.Greater(t, incarnationAt(now.Add(time.Microsecond)).Timestamp(), incarnationAt(now).Timestamp())
+		require.Less(t, incarnationAt(now).Offset, uint32(1<<30))
 	}
-	require.Zero(t, lifeAt(time.Unix(0, 0)).Incarnation, "no clock at all comes before every other")
+	require.Zero(t, incarnationAt(time.Unix(0, 0)).Incarnation, "an unset clock yields the lowest incarnation")
 }
 
-// TestLivesAreOneAtATime refuses a second process with the identity of a running one.
-func TestLivesAreOneAtATime(t *testing.T) {
+// A second process with the identity of a running process is refused.
+func TestIncarnationLockIsExclusive(t *testing.T) {
 	dir := t.TempDir()
-	_, lock, err := countLife(dir, time.Now())
+	_, lock, err := nextIncarnation(dir, time.Now())
 	require.NoError(t, err)
-	_, _, err = countLife(dir, time.Now())
+	_, _, err = nextIncarnation(dir, time.Now())
 	require.ErrorContains(t, err, "in use by another process")
 	require.NoError(t, lock.Close())
-	_, lock, err = countLife(dir, time.Now())
+	_, lock, err = nextIncarnation(dir, time.Now())
 	require.NoError(t, err)
 	require.NoError(t, lock.Close())
 }
 
-// TestLivesThatCannotBeRead begins none: it might repeat one.
-func TestLivesThatCannotBeRead(t *testing.T) {
+// An invalid counter prevents the start, because an incarnation might otherwise be reused.
+func TestInvalidIncarnationFileIsRejected(t *testing.T) {
 	dir := t.TempDir()
 	for _, text := range []string{"", "many", "-1", "4294967295"} {
-		require.NoError(t, os.WriteFile(filepath.Join(dir, livesFile), []byte(text), 0o600))
-		_, _, err := countLife(dir, time.Now())
+		require.NoError(t, os.WriteFile(filepath.Join(dir, incarnationFile), []byte(text), 0o600))
+		_, _, err := nextIncarnation(dir, time.Now())
 		require.ErrorContains(t, err, "not a valid incarnation number")
 	}
 }
 
-// TestClientsBeginAgain runs the clients of one identity twice while their clock stands still: all
-// that the second process asks for is executed and answered.
-func TestClientsBeginAgain(t *testing.T) {
+// Two processes use one client identity in sequence while the clock is stopped. All requests of the second process must
+// be executed and answered.
+func TestRestartedClientsUseNewTimestamps(t *testing.T) {
 	c := newCluster(t, 4, nil, 2)
 	c.startAll()
 	dir, now := t.TempDir(), time.Now()
 	var mu sync.Mutex
 	seen := make(map[protocols.RequestKey]bool)
-	c.ofClients = func(cfg *Config) {
+	c.configureClients = func(cfg *Config) {
 		cfg.Identity.Dir, cfg.Clock = dir, func() time.Time { return now }
 		cfg.Observer = func(_ protocols.Time, id protocols.NodeID, ev *protocols.Event) {
 			if ev.Kind != protocols.EventInvoked {

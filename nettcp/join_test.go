@@ -15,8 +15,9 @@ import (
 	"github.com/edgebft/edgebft/workloads/micro"
 )
 
-// BenchmarkNewcomer says what it costs under full load that a replica without a state joins: how long it takes until that replica executes what is ordered, and which
-// share of its throughput the cluster has in the ten seconds around that. All replicas share the processors of one machine, the new one included, which has most to do.
+// BenchmarkNewcomer measures the cost of adding a replica without state under full load: the time until that replica
+// has caught up, and the fraction of its throughput that the cluster retains over at least ten seconds. All replicas
+// share one machine's processors, including the new replica, which has the most work.
 func BenchmarkNewcomer(b *testing.B) {
 	for _, size := range []int{64 << 20, 256 << 20, 1 << 30} {
 		b.Run(fmt.Sprintf("state=%dMiB", size>>20), func(b *testing.B) {
@@ -29,11 +30,12 @@ func BenchmarkNewcomer(b *testing.B) {
 	}
 }
 
-// newcomer returns how many seconds a replica without a state needs, and the share of throughput meanwhile, but for at least ten seconds.
+// newcomer returns the seconds that a replica without state needs to catch up, and the relative throughput during that
+// time. Throughput is measured for at least ten seconds.
 func newcomer(t testing.TB, size, clients int) (seconds, share float64) {
 	const (
-		steady = 500  // requests in order, after which it has arrived
-		near   = 1000 // requests that it may be behind: at first it gets what waited for it since the others began
+		steady = 500  // consecutive executed requests after which it has caught up
+		near   = 1000 // allowed lag in requests; at first it receives old messages that were queued for it
 		window = 10 * time.Second
 	)
 	c := newCluster(t, 4, nil, clients)

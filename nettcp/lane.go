@@ -14,7 +14,7 @@ import (
 	"github.com/edgebft/edgebft/protocols/auth"
 )
 
-// Queues of an inbox, in the order in which they are emptied.
+// The queues of an inbox, in descending priority.
 const (
 	queueLocal = iota
 	queueOrder
@@ -29,22 +29,21 @@ var queueOf = [protocols.NumClasses]int{
 	protocols.ClassBulk: queueBulk, protocols.ClassGossip: queueGossip,
 }
 
-// turn is how many items of one queue are handled before the queues above it are looked
-// at again.
-const turn = 64
+// itemsPerTurn is the maximum number of items handled from one queue before higher-priority queues are checked again.
+const itemsPerTurn = 64
 
 type itemKind uint8
 
 const (
 	itemMessage itemKind = iota // from another node, or from this one to itself
-	itemLocal                   // a post, or a word of the host
-	itemCall                    // something that the host wants done in the lane
+	itemLocal                   // a post, or a notification from the host
+	itemCall                    // a function that the host runs on the lane
 )
 
-// item is one thing to handle.
+// item is an entry in a lane's inbox.
 type item struct {
 	kind itemKind
-	// sub is the node of the lane it is for: 0, or the index of a client.
+	// sub selects the destination among the lane's nodes: 0, or the index of a client.
 	sub      int32
 	from     protocols.NodeID
 	fromLane int32
@@ -68,10 +67,10 @@ type lane struct {
 	ended  bool
 	wake   chan struct{}
 
-	// Of the loop.
-	self   protocols.NodeID // of node
-	node   protocols.Node   // of a replica or an agent; clients are in the pool
-	group  []*lane          // of the node
+	// State owned by the event loop.
+	self   protocols.NodeID // the id of node
+	node   protocols.Node   // the replica or agent; clients are in pool
+	group  []*lane          // all lanes of the node
 	outer  protocols.Env
 	pool   *clientPool
 	time   protocols.Time
@@ -81,17 +80,17 @@ type lane struct {
 	env    protocols.Envelope
 	charge auth.Charge
 	needed uint64 // last record that outputs wait for
-	kicked uint64 // last of these that the disk was asked for
+	kicked uint64 // the value of needed when a sync was last requested
 	dirty  []*link
-	record []byte      // room for the encoding of one
-	unfit  atomic.Bool // its node cannot go on, and perhaps has not looked at all that it stored
-	done   []executed  // in this turn
-	// pending requests of its node, and whether the node counts them: see countPending.
+	record []byte      // scratch buffer for encoding a record
+	unfit  atomic.Bool // the node cannot continue, and may not have read all its stored data
+	done   []executed  // requests executed in this turn
+	// pending is the node's number of pending requests, and counts is true if the node reports it; see countPending.
 	pending atomic.Int64
 	counts  atomic.Bool
-	taken   [numQueues]taken
+	taken   [numQueues]takenItems
 
-	control *Controller // nil where no test holds the host
+	control *Controller // nil unless a test controls the host
 
 	// Outputs that wait for the disk, in order.
 	heldMu sync.Mutex
@@ -146,15 +145,14 @@ func (l *lane) end() {
 	}
 }
 
-// taken is what the loop has taken from a queue, as a whole and in exchange for the memory
-// of what it took before, and where it is in that.
-type taken struct {
+// takenItems holds the items that the loop has taken from one queue, and the index of the next item to handle. The loop
+// takes a whole queue by swapping it with the previous, drained slice.
+type takenItems struct {
 	items []item
 	next  int
 }
 
-// take moves those queues to the loop of which it has nothing left, and returns false when
-// there is nothing to handle.
+// take refills each drained takenItems from its queue. It returns false if no items are waiting.
 func (l *lane) take() bool {
 	any := false
 	for q := range l.queues {
@@ -169,7 +167,7 @@ func (l *lane) take() bool {
 
 // run handles items and timers until the lane is ended.
 func (l *lane) run() {
-	alarm := newBell(l.pool != nil)
+	alarm := newLaneTimer(l.pool != nil)
 	defer alarm.close()
 	for {
 		l.mu.Lock()
@@ -191,7 +189,7 @@ func (l *lane) run() {
 			var due <-chan time.Time
 			if l.control == nil && len(l.timers) > 0 {
 				alarm.set(l.time, l.timers[0].at)
-				due = alarm.ring
+				due = alarm.fired
 			}
 			select {
 			case <-l.wake:
@@ -200,7 +198,7 @@ func (l *lane) run() {
 				woken := !l.asleep
 				l.asleep = false
 				l.mu.Unlock()
-				if woken { // somebody is about to write to the channel, or has
+				if woken { // another goroutine has sent on wake, or is about to
 					<-l.wake
 				}
 			}
@@ -211,7 +209,7 @@ func (l *lane) run() {
 		var owed debt
 		for q := range l.taken {
 			t := &l.taken[q]
-			n := min(len(t.items)-t.next, turn)
+			n := min(len(t.items)-t.next, itemsPerTurn)
 			handled += n
 			for range n {
 				it := &t.items[t.next]
@@ -229,12 +227,12 @@ func (l *lane) run() {
 		}
 		l.flush()
 		if more {
-			runtime.Gosched() // what waits for the writers is work for others
+			runtime.Gosched() // let the link writers run; their queued messages are work for other nodes
 		}
 		l.control.add(-handled)
 		if l.h.log != nil && l.h.log.Full() {
-			// The disk is behind: what this lane logged must be durable first. An error
-			// means that it never will be, and then nothing of it leaves.
+			// The disk is lagging, so wait until this lane's records are durable. After an error they never will be, and the
+			// outputs that depend on them are never sent.
 			_ = l.h.log.Wait(l.needed)
 		}
 	}
@@ -257,8 +255,7 @@ func (l *lane) handle(it *item) {
 	}
 }
 
-// fire handles the timers that are due now; those that are due by the time it is done have
-// their turn after the next messages.
+// fire handles the timers that are due now. Timers that become due in the meantime fire after the next messages.
 func (l *lane) fire() {
 	for due := l.time; len(l.timers) > 0 && l.timers[0].at <= due; {
 		t := heap.Pop(&l.timers).(*timer)
@@ -280,7 +277,7 @@ func (l *lane) fire() {
 	}
 }
 
-// timer of one lane.
+// timer is a pending timer of a lane.
 type timer struct {
 	id    protocols.TimerID
 	at    protocols.Time
@@ -294,7 +291,7 @@ type timer struct {
 func (l *lane) setTimer(d time.Duration, t *timer) protocols.TimerID {
 	l.lastID++
 	t.id, t.at = l.lastID, l.time.Add(max(d, 1))
-	if t.at < l.time { // beyond the end of time
+	if t.at < l.time { // overflow
 		t.at = 1<<63 - 1
 	}
 	heap.Push(&l.timers, t)
@@ -338,20 +335,20 @@ func (h *timerHeap) Pop() any {
 	return t
 }
 
-// output is something that leaves the lane: copies of a message, or a post.
+// output is a message to other nodes, or a post to a lane.
 type output struct {
 	lsn  uint64
 	pl   *payload
-	to   protocols.NodeID // of one copy
-	many protocols.Group  // of several, without the sender
-	lane *lane            // of a post
+	to   protocols.NodeID // the receiver of a unicast
+	many protocols.Group  // the receivers of a multicast; the sender is skipped
+	lane *lane            // the target of a post
 	post item
 }
 
-// out lets an output go, or holds it until what the lane logged is durable.
+// out dispatches an output, or holds it until the lane's earlier records are durable.
 func (l *lane) out(o output) {
 	if l.h.log == nil {
-		l.leave(&o, true)
+		l.dispatch(&o, true)
 		return
 	}
 	o.lsn = l.needed
@@ -362,16 +359,16 @@ func (l *lane) out(o output) {
 		l.held = append(l.held, o)
 		return
 	}
-	l.leave(&o, true)
+	l.dispatch(&o, true)
 }
 
-// release lets those outputs go that waited for records up to lsn.
+// release dispatches the outputs that were waiting for records up to lsn.
 func (l *lane) release(lsn uint64) {
 	l.heldMu.Lock()
 	defer l.heldMu.Unlock()
 	at := l.heldAt
 	for at < len(l.held) && l.held[at].lsn <= lsn {
-		l.leave(&l.held[at], false)
+		l.dispatch(&l.held[at], false)
 		l.control.add(-1)
 		l.held[at] = output{}
 		at++
@@ -386,26 +383,26 @@ func (l *lane) release(lsn uint64) {
 	}
 }
 
-// leave hands an output over. Links are woken by flush if the loop itself lets it go, at
-// once otherwise.
-func (l *lane) leave(o *output, own bool) {
+// dispatch passes an output to its lane or links. If it is called on the event loop (onLoop), waking the links' writers
+// is left to flush; otherwise they are woken immediately.
+func (l *lane) dispatch(o *output, onLoop bool) {
 	if o.lane != nil {
 		o.lane.push(queueLocal, o.post)
 		return
 	}
 	defer o.pl.done()
 	if o.many == nil {
-		l.copyTo(o.pl, o.to, own)
+		l.copyTo(o.pl, o.to, onLoop)
 		return
 	}
 	for _, id := range o.many {
 		if id != o.pl.from {
-			l.copyTo(o.pl, id, own)
+			l.copyTo(o.pl, id, onLoop)
 		}
 	}
 }
 
-func (l *lane) copyTo(pl *payload, to protocols.NodeID, own bool) {
+func (l *lane) copyTo(pl *payload, to protocols.NodeID, onLoop bool) {
 	l.h.count.byType.add(pl.mt)
 	k := l.h.linkTo(to, pl.mt.Class)
 	if k == nil {
@@ -414,15 +411,15 @@ func (l *lane) copyTo(pl *payload, to protocols.NodeID, own bool) {
 	}
 	l.control.add(1)
 	switch full := k.add(pl, to); {
-	case !own || full:
+	case !onLoop || full:
 		k.signal()
 	default:
-		l.mark(k)
+		l.markDirty(k)
 	}
 }
 
-// mark notes a link that flush has to wake.
-func (l *lane) mark(k *link) {
+// markDirty records that flush must wake the link's writer.
+func (l *lane) markDirty(k *link) {
 	for _, d := range l.dirty {
 		if d == k {
 			return
@@ -431,7 +428,7 @@ func (l *lane) mark(k *link) {
 	l.dirty = append(l.dirty, k)
 }
 
-// flush ends a turn: it wakes the writers of the links that got something, and the disk.
+// flush ends a turn: it wakes the writers of the links with new messages, and requests a log sync if one is needed.
 func (l *lane) flush() {
 	for i, k := range l.dirty {
 		k.signal()

@@ -8,55 +8,55 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// bell wakes a lane at a time. The timers of the runtime may be a millisecond late in a process that has nothing else to
-// do: nothing for the time-outs of replicas, but as long as a request takes for clients that send at given times.
-type bell struct {
-	ring   <-chan time.Time
+// laneTimer wakes a lane at a deadline. Go's timers can be a millisecond late in an idle process. That is negligible
+// for replica timeouts, but equals a whole request latency for clients that send on a schedule.
+type laneTimer struct {
+	fired  <-chan time.Time
 	coarse *time.Timer
 
-	// Where the system has better timers:
-	fine *fine
-	at   protocols.Time // that it is set to, 0 if it rang
+	// Used if a high-resolution timer is available.
+	precise *preciseTimer
+	at      protocols.Time // the deadline that precise was last set to
 }
 
-// newBell makes a bell; exact asks for a timer of the system.
-func newBell(exact bool) *bell {
-	b := new(bell)
+// newLaneTimer creates a timer. If exact is true, it uses a high-resolution timer where available.
+func newLaneTimer(exact bool) *laneTimer {
+	b := new(laneTimer)
 	if exact {
-		b.fine = newFine()
+		b.precise = newPreciseTimer()
 	}
-	if b.fine == nil {
+	if b.precise == nil {
 		b.coarse = time.NewTimer(time.Hour)
-		b.ring = b.coarse.C
+		b.fired = b.coarse.C
 		return b
 	}
-	ring, f := make(chan time.Time, 1), b.fine
-	b.ring = ring
+	fired, f := make(chan time.Time, 1), b.precise
+	b.fired = fired
 	go func() {
 		for f.wait() {
 			select {
-			case ring <- time.Time{}:
-			default: // the lane has not heard the last one yet
+			case fired <- time.Time{}:
+			default: // the lane has not consumed the previous expiry yet
 			}
 		}
 	}()
 	return b
 }
 
-// set lets the bell ring at a time at the latest. It may also ring earlier, for what it was set to before.
-func (b *bell) set(now, at protocols.Time) {
+// set makes the timer fire no later than at. It may fire sooner because of a previous deadline.
+func (b *laneTimer) set(now, at protocols.Time) {
 	switch {
-	case b.fine == nil:
+	case b.precise == nil:
 		b.coarse.Reset(at.Sub(now))
 	case b.at <= now || at < b.at:
 		b.at = at
-		b.fine.set(max(at.Sub(now), 1))
+		b.precise.set(max(at.Sub(now), 1))
 	}
 }
 
-func (b *bell) close() {
-	if b.fine != nil {
-		b.fine.close()
+func (b *laneTimer) close() {
+	if b.precise != nil {
+		b.precise.close()
 		return
 	}
 	b.coarse.Stop()

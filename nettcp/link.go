@@ -17,13 +17,13 @@ import (
 	"github.com/edgebft/edgebft/protocols/auth"
 )
 
-// payload is a message that was sent: one for all its copies.
+// payload is an encoded outgoing message, shared by the copies for all its receivers.
 type payload struct {
 	mt   *protocols.MessageType
 	path string
 	from protocols.NodeID
 	body []byte
-	part []byte // what the seal covers if that is not the body
+	part []byte // the bytes that the seal covers, if they differ from the body
 	keys auth.Keys
 	bad  func(protocols.NodeID) bool
 
@@ -31,24 +31,24 @@ type payload struct {
 	sum  auth.Sum
 	sig  []byte
 
-	// refs counts the users that still need it: the lane that sends it, and every copy in the queue of
-	// a link. A copy that is dropped without done leaves the payload to the garbage collector.
+	// refs counts the references: one for the sending lane, and one for each copy in a link's queue. If a copy is dropped
+	// without a call to done, the payload is left to the garbage collector.
 	refs atomic.Int32
 }
 
-// payloads that nobody needs any more, and large ones, which are few: their room is not for
-// small messages, of which thousands may wait.
+// Pools of reusable payloads. The few large buffers have their own pool, so that they are not used for small messages,
+// thousands of which may be queued.
 var payloads, largePayloads = newPayloads(), newPayloads()
 
 func newPayloads() *sync.Pool { return &sync.Pool{New: func() any { return new(payload) }} }
 
-// Bounds of the encodings that spare payloads keep room for, in bytes.
+// Maximum buffer capacities in the two payload pools, in bytes.
 const (
 	maxSpare      = 1 << 10
 	maxLargeSpare = 1 << 20
 )
 
-// newPayload returns a payload with room for an encoding.
+// newPayload returns a payload whose body has capacity for size bytes.
 func newPayload(size int) *payload {
 	pool := payloads
 	if size > maxSpare {
@@ -60,7 +60,7 @@ func newPayload(size int) *payload {
 	return pl
 }
 
-// done says that one user does not need it any more.
+// done releases one reference. The last call returns the payload to its pool.
 func (pl *payload) done() {
 	if pl.refs.Add(-1) > 0 {
 		return
@@ -78,8 +78,8 @@ func (pl *payload) done() {
 
 func (pl *payload) size() int { return protocols.FrameSize(pl.path, len(pl.body), pl.mt.Seal) }
 
-// append appends the frame of one copy. Writers of different links do so at the same
-// time; the sum and a signature are made by the first of them.
+// append appends the frame for one receiver. Writers of different links call it concurrently; the first call computes
+// the digest and any signature.
 func (pl *payload) append(dst []byte, to protocols.NodeID, charge auth.Charge) []byte {
 	start := len(dst)
 	dst = binary.BigEndian.AppendUint32(dst, uint32(pl.size()-4))
@@ -113,8 +113,8 @@ func (pl *payload) append(dst []byte, to protocols.NodeID, charge auth.Charge) [
 	return dst
 }
 
-// flushBatch is how many messages to one peer share a flush at most, as in the simulator:
-// at that many the writer is woken though the lane goes on.
+// flushBatch is the maximum number of messages to one peer that share a flush, as in the simulator. At that count, the
+// writer is woken even though the lane is still busy.
 const flushBatch = 16
 
 // frame is one copy in the queue of a link.
@@ -123,36 +123,35 @@ type frame struct {
 	to protocols.NodeID
 }
 
-// link carries what goes to one process in one traffic class.
+// link queues and sends the messages for one process in one traffic class.
 type link struct {
 	h     *Host
 	peer  *peer
 	class protocols.Class
 
-	mu     sync.Mutex
-	queue  []frame
-	bytes  int
-	count  int    // since the last wake
-	lost   uint64 // copies that the peer has to be told of
-	conn   *conn
-	asleep bool
-	ended  bool
-	cut    bool // by a fault
-	word   bool // the host has something to say
-	wake   chan struct{}
-	writes writeLog
+	mu        sync.Mutex
+	queue     []frame
+	bytes     int
+	count     int    // messages queued since the last wake-up
+	lost      uint64 // lost messages not yet reported to the peer
+	conn      *conn
+	asleep    bool
+	ended     bool
+	cut       bool // an injected partition blocks the link
+	statusDue bool // broadcastStatus has requested a write
+	wake      chan struct{}
+	writes    writeLog
 
-	charge auth.Charge // of the writer
+	charge auth.Charge // used by the writer
 
-	told time.Time // when a loss was logged last
+	lossLoggedAt time.Time // time of the last log line about a loss
 }
 
 func newLink(h *Host, p *peer, class protocols.Class) *link {
 	return &link{h: h, peer: p, class: class, charge: h.count.charge(), wake: make(chan struct{}, 1)}
 }
 
-// add puts a copy into the queue, which then needs the payload too, and reports whether
-// the writer should be woken now.
+// add queues a copy, which holds a reference to the payload, and reports whether the writer should be woken now.
 func (k *link) add(pl *payload, to protocols.NodeID) bool {
 	n := pl.size()
 	k.mu.Lock()
@@ -180,7 +179,7 @@ func (k *link) add(pl *payload, to protocols.NodeID) bool {
 func (k *link) signal() {
 	k.mu.Lock()
 	k.count = 0
-	asleep := k.asleep && k.conn != nil && (len(k.queue) > 0 || k.lost > 0 || k.word || k.conn.leaving) || k.asleep && k.ended
+	asleep := k.asleep && k.conn != nil && (len(k.queue) > 0 || k.lost > 0 || k.statusDue || k.conn.finalDue) || k.asleep && k.ended
 	if asleep {
 		k.asleep = false
 	}
@@ -190,7 +189,7 @@ func (k *link) signal() {
 	}
 }
 
-// attach gives the link a connection that is ready. An older one is closed.
+// attach makes an established connection the link's current connection, and closes the previous one.
 func (k *link) attach(c *conn) {
 	k.mu.Lock()
 	if k.cut || k.ended {
@@ -200,7 +199,7 @@ func (k *link) attach(c *conn) {
 	}
 	old := k.conn
 	k.conn = c
-	k.given(old)
+	k.countAbandoned(old)
 	k.mu.Unlock()
 	if old != nil {
 		old.close(errReplaced)
@@ -208,9 +207,9 @@ func (k *link) attach(c *conn) {
 	k.signal()
 }
 
-// given counts a loss for a connection that the link gives up: of what was written to it
-// nobody knows how much arrived.
-func (k *link) given(old *conn) {
+// countAbandoned counts a loss if the link abandons a connection that it has written to, because some of that data may
+// not have arrived.
+func (k *link) countAbandoned(old *conn) {
 	if old != nil && old.wrote.Load() {
 		k.lost++
 	}
@@ -218,16 +217,17 @@ func (k *link) given(old *conn) {
 
 var errReplaced = errors.New("the peer opened a newer connection")
 
-// detach takes away a connection that has ended, and returns its successor, or nil.
+// detach removes a closed connection from the link and returns its successor, or nil.
 func (k *link) detach(c *conn, why error) *conn {
 	k.mu.Lock()
 	next, had := c.next, k.conn == c
 	if had {
 		k.conn = next
 	}
-	// After the last words of both sides nothing is under way. The writer may not have come back from its own yet.
-	if whole := c.leaving && errors.Is(why, errLast); !whole && (had || c.left) {
-		k.given(c)
+	// Once both sides have sent their final frames, no data is in flight. Test finalDue, because the writer may not have
+	// set finalSent yet.
+	if whole := c.finalDue && errors.Is(why, errFinalFrame); !whole && (had || c.finalSent) {
+		k.countAbandoned(c)
 	}
 	k.mu.Unlock()
 	k.signal()
@@ -251,17 +251,17 @@ func (k *link) end() {
 	k.signal()
 }
 
-// writeChunk is about how much is written at once, in bytes.
+// writeChunk is the approximate size of one write, in bytes.
 const writeChunk = 64 << 10
 
-// write is the writer of the link.
+// write runs the link's writer loop.
 func (k *link) write() {
 	var taken []frame
 	var buf []byte
 	for {
 		k.mu.Lock()
 		k.writes.writing = false
-		for !k.ended && (k.conn == nil || len(k.queue) == 0 && k.lost == 0 && !k.word && !k.conn.leaving) {
+		for !k.ended && (k.conn == nil || len(k.queue) == 0 && k.lost == 0 && !k.statusDue && !k.conn.finalDue) {
 			k.asleep = true
 			k.mu.Unlock()
 			select {
@@ -276,29 +276,29 @@ func (k *link) write() {
 			return
 		}
 		c, lost := k.conn, k.lost
-		last := c.leaving
+		last := c.finalDue
 		taken, k.queue = k.queue, taken[:0]
 		k.writes.begin(k.bytes)
-		k.bytes, k.count, k.lost, k.word = 0, 0, 0, false
+		k.bytes, k.count, k.lost, k.statusDue = 0, 0, 0, false
 		k.mu.Unlock()
 
 		buf = buf[:0]
 		if lost > 0 {
 			buf = appendGap(buf, lost)
-			k.tell(lost)
+			k.logLoss(lost)
 		}
-		buf = k.appendWords(buf, c)
+		buf = k.appendStatus(buf, c)
 		var err error
 		c.wrote.Store(true)
 		frames, bytes := uint64(0), uint64(0)
-		// On a path that is shaped each message has a delay of its own.
-		bundles := c.knowsBundles && k.peer.way.path.Load() == nil
+		// Do not bundle on a shaped path, where each message has its own delay.
+		bundles := c.supportsBundles && k.peer.shaping.path.Load() == nil
 		for rest := taken; len(rest) > 0; {
 			n := 1
 			if bundles {
-				n = alike(rest)
+				n = bundleLen(rest)
 			}
-			if err == nil && rest[0].pl.mt.Since <= c.version { // an older peer would take it for garbage
+			if err == nil && rest[0].pl.mt.Since <= c.version { // an older peer would reject the type as malformed
 				if n > 1 {
 					buf = appendBundle(buf, rest[:n], k.charge)
 				} else {
@@ -318,7 +318,7 @@ func (k *link) write() {
 			rest = rest[n:]
 		}
 		if last {
-			buf = appendWord(buf, wordLast, 0)
+			buf = appendControl(buf, controlFinal, 0)
 		}
 		if err == nil && len(buf) > 0 {
 			bytes += uint64(len(buf))
@@ -332,52 +332,52 @@ func (k *link) write() {
 			buf = nil
 		}
 		if err != nil {
-			// How much of it arrived is not known; the peer is told that some did not.
+			// It is unknown how much arrived, so report all these messages to the peer as lost.
 			k.mu.Lock()
-			k.lost += uint64(len(taken)) // detach adds one for what was written before
+			k.lost += uint64(len(taken)) // detach adds one for earlier writes
 			k.mu.Unlock()
 			k.h.count.dropped.Add(uint64(len(taken)))
 			c.close(err)
 			k.detach(c, err)
 		} else if last {
-			k.left(c)
+			k.onFinalSent(c)
 		}
 	}
 }
 
-// tell logs a loss, at most once per second and link.
-func (k *link) tell(lost uint64) {
-	if now := time.Now(); now.Sub(k.told) >= time.Second {
-		k.told = now
+// logLoss logs a loss, at most once per second and link.
+func (k *link) logLoss(lost uint64) {
+	if now := time.Now(); now.Sub(k.lossLoggedAt) >= time.Second {
+		k.lossLoggedAt = now
 		k.h.logger.Warn("messages to a peer were dropped", "peer", k.peer.member.String(), "class", k.class.String(), "messages", lost)
 	}
 }
 
 // peer is another process.
 type peer struct {
-	member *Member
-	way    *way
-	links  [protocols.NumClasses]*link
-	limits peerLimits
+	member  *Member
+	shaping *shapedPath
+	links   [protocols.NumClasses]*link
+	limits  peerLimits
 
-	local   bool // it is this process
+	local   bool // the peer is this process
 	dialled bool // it is a client process that this side dials; guarded by Host.mu
 
-	mu    sync.Mutex
-	nonce uint64 // of the life that is connected
-	life  int64
-	open  int // connections that it opened
+	mu        sync.Mutex
+	nonce     uint64 // identifies the connected incarnation
+	startTime int64
+	open      int // number of open inbound connections
 	waiting
 
-	standing atomic.Int32 // belongs, hasLeft or forgotten
+	membership atomic.Int32 // peerActive, peerDeparted or peerRemoved
 
-	height   atomic.Uint64 // how many requests it has executed, as it says
+	height   atomic.Uint64 // number of executed requests that it last reported
 	lastRead atomic.Int64  // Host.elapsed when bytes last arrived from it
-	trips    durations     // of the network, there and back
+	trips    histogram     // network round-trip times
 }
 
 func newPeer(h *Host, m *Member) *peer {
-	p := &peer{member: m, way: h.wayTo(m), limits: h.limitsOf(m)}
+	p := &peer{member: m, shaping: h.pathTo(m), limits: h.limitsOf(m)}
 	for c := range p.links {
 		if h.carries(m, protocols.Class(c)) {
 			p.links[c] = newLink(h, p, protocols.Class(c))
@@ -450,16 +450,16 @@ func (h *Host) linkTo(to protocols.NodeID, class protocols.Class) *link {
 	return nil
 }
 
-// Waits between attempts to connect.
+// Bounds of the backoff between connection attempts.
 const (
-	dialFirst = 20 * time.Millisecond
-	dialMost  = 2 * time.Second
-	dialLeft  = 30 * time.Second // the most for a replica that has left
+	minDialPause         = 20 * time.Millisecond
+	maxDialPause         = 2 * time.Second
+	maxDepartedDialPause = 30 * time.Second // for a replica that has left the cluster
 )
 
-// dial keeps a connection to a peer open, for one class, until the host stops or forgets the peer.
+// dial keeps a connection to a peer open in one traffic class, until the host stops or removes the peer.
 func (h *Host) dial(p *peer, class protocols.Class) {
-	first, unreachable := dialFirst, "no connection to a replica"
+	first, unreachable := minDialPause, "no connection to a replica"
 	if h.isLeaf() {
 		first = leafDialPause
 	}
@@ -467,10 +467,10 @@ func (h *Host) dial(p *peer, class protocols.Class) {
 		unreachable = "no connection to a relay"
 	}
 	wait, failed, refused := first, 0, false
-	for h.ctx.Err() == nil && p.standing.Load() != forgotten {
+	for h.ctx.Err() == nil && p.membership.Load() != peerRemoved {
 		changed := h.shaper.changed()
 		c, err := h.connect(p, class, false)
-		if err == nil && !h.certain() {
+		if err == nil && !h.awaitConfirmed() {
 			return
 		}
 		if err == nil {
@@ -479,36 +479,37 @@ func (h *Host) dial(p *peer, class protocols.Class) {
 			p.links[class].attach(c)
 			for c != nil {
 				current := c
-				h.goRun(func() { h.succeed(current) })
-				// If there is no successor in time, perhaps because this side does not trust the peer any more, it ends all the same.
-				old := time.AfterFunc(spread(h.limits.Stay), func() { current.close(errAged) })
-				err = c.read() // until it ends
+				h.goRun(func() { h.rotate(current) })
+				// Close the connection even if no successor is opened in time, for example because this side no longer trusts
+				// the peer.
+				old := time.AfterFunc(jittered(h.limits.Stay), func() { current.close(errAged) })
+				err = c.read() // blocks until the connection closes
 				old.Stop()
 				c = p.links[class].detach(c, err)
 			}
-			if time.Since(began) > dialMost {
+			if time.Since(began) > maxDialPause {
 				wait = first
 			}
-		} else if k := p.links[class]; h.isRelay(p.member) { // or each of many failed relays would fill a queue
+		} else if k := p.links[class]; h.isRelay(p.member) { // otherwise every failed relay would hold a full queue
 			k.mu.Lock()
 			k.discard()
 			k.mu.Unlock()
 		}
-		if h.ctx.Err() != nil || p.standing.Load() == forgotten {
+		if h.ctx.Err() != nil || p.membership.Load() == peerRemoved {
 			return
 		}
-		most := dialMost
-		if failed++; p.standing.Load() != belongs {
-			most = dialLeft
+		maxPause := maxDialPause
+		if failed++; p.membership.Load() != peerActive {
+			maxPause = maxDepartedDialPause
 		} else if failed == 1 || failed%32 == 0 || !refused && errors.Is(err, errRefused) {
 			refused = errors.Is(err, errRefused) // the first refusal is always logged
 			h.logger.Info(unreachable, "peer", p.member.String(), "class", class.String(), "attempts", failed, "error", err)
 		}
-		// Half to all of the wait, so that peers do not all come back at once.
+		// Wait between half and all of the backoff, so that peers do not all reconnect at once.
 		t := time.NewTimer(wait/2 + rand.N(wait/2))
 		select {
 		case <-t.C:
-		case <-changed: // perhaps a fault is over
+		case <-changed: // a partition may have healed
 			t.Stop()
 			wait = first
 			continue
@@ -516,13 +517,13 @@ func (h *Host) dial(p *peer, class protocols.Class) {
 			t.Stop()
 			return
 		}
-		wait = min(wait*2, most)
+		wait = min(wait*2, maxPause)
 	}
 }
 
-// connect opens one connection and sends the greeting. follows says that it takes the place of an open one.
-func (h *Host) connect(p *peer, class protocols.Class, follows bool) (*conn, error) {
-	if p.way.cut() {
+// connect opens one connection and performs the handshake. replaces is true if it replaces an open connection.
+func (h *Host) connect(p *peer, class protocols.Class, replaces bool) (*conn, error) {
+	if p.shaping.cut() {
 		return nil, errCut
 	}
 	ctx, cancel := context.WithTimeout(h.ctx, h.limits.Handshake)
@@ -531,5 +532,5 @@ func (h *Host) connect(p *peer, class protocols.Class, follows bool) (*conn, err
 	if err != nil {
 		return nil, err
 	}
-	return h.introduce(ctx, raw, p, class, follows)
+	return h.openConn(ctx, raw, p, class, replaces)
 }

@@ -8,25 +8,25 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// metronome wakes the load of a pool of clients on time. The runtime rounds the sleep of an idle
-// process up to a whole millisecond, which is more than a request takes: an open load that
-// waited by it would send late and call that latency.
-type metronome struct {
+// loadTimer wakes the load of a client pool at precise times. The Go runtime rounds an idle process's sleep up to a
+// whole millisecond, which is longer than a request takes. With Go's timers, an open-loop load would send late and
+// count the delay as latency.
+type loadTimer struct {
 	p     *clientPool
-	timer *fine
-	due   protocols.Time // 0: no wake-up was asked for; of the loop
+	timer *preciseTimer
+	due   protocols.Time // 0 if no wake-up is scheduled; owned by the event loop
 
 	mu    sync.Mutex
 	ended bool // the timer is closed
 }
 
-// onTime returns nil where the system has no fine timer, and where a test decides when timers
-// run out.
-func (p *clientPool) onTime() *metronome {
+// newLoadTimer returns nil if the pool has no load, a Controller schedules the timers, or the system has no
+// high-resolution timer.
+func (p *clientPool) newLoadTimer() *loadTimer {
 	if p.spec.Load == nil || p.lane.control != nil {
 		return nil
 	}
-	m := &metronome{p: p, timer: newFine()}
+	m := &loadTimer{p: p, timer: newPreciseTimer()}
 	if m.timer == nil {
 		return nil
 	}
@@ -41,14 +41,14 @@ func (p *clientPool) onTime() *metronome {
 	h.goRun(func() {
 		for !h.stop.IsSet() {
 			m.timer.wait()
-			p.lane.push(queueLocal, item{kind: itemCall, call: m.ring})
+			p.lane.push(queueLocal, item{kind: itemCall, call: m.onExpiry})
 		}
 	})
 	return m
 }
 
-// wakeAt lets the load be woken at a time, and no more at the one that was set before.
-func (m *metronome) wakeAt(t protocols.Time) {
+// wakeAt schedules the load's wake-up for time t, replacing any previous wake-up.
+func (m *loadTimer) wakeAt(t protocols.Time) {
 	m.due = max(t, 1)
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -57,8 +57,9 @@ func (m *metronome) wakeAt(t protocols.Time) {
 	}
 }
 
-// ring runs in the loop when the timer has run out, at the present or an earlier setting.
-func (m *metronome) ring() {
+// onExpiry runs on the event loop when the timer expires. The expiry may belong to a deadline that has since been
+// replaced.
+func (m *loadTimer) onExpiry() {
 	switch now := m.p.lane.time; {
 	case m.due == 0:
 	case now < m.due:

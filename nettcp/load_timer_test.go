@@ -12,9 +12,8 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// beats asks to be woken at times a fraction of a millisecond apart, and to be woken no
-// more for one that it takes back.
-type beats struct {
+// tickingLoad schedules wake-ups a fraction of a millisecond apart. Each replaces a wake-up that must then not fire.
+type tickingLoad struct {
 	env   protocols.LoadEnv
 	due   protocols.Time
 	early int
@@ -22,18 +21,18 @@ type beats struct {
 	done  chan struct{}
 }
 
-func (m *beats) Start(env protocols.LoadEnv, _ int) {
+func (m *tickingLoad) Start(env protocols.LoadEnv, _ int) {
 	m.env = env
 	m.next()
 }
 
-func (m *beats) next() {
+func (m *tickingLoad) next() {
 	m.due = m.env.Now().Add(200 * time.Microsecond)
 	m.env.WakeAt(m.env.Now().Add(time.Hour))
 	m.env.WakeAt(m.due)
 }
 
-func (m *beats) Wake(now protocols.Time) {
+func (m *tickingLoad) Wake(now protocols.Time) {
 	if now < m.due {
 		m.early++
 	}
@@ -44,19 +43,18 @@ func (m *beats) Wake(now protocols.Time) {
 	close(m.done)
 }
 
-func (m *beats) Completed(int, protocols.Completion) {}
+func (m *tickingLoad) Completed(int, protocols.Completion) {}
 
-// A load is woken by a timer that is finer than those of the runtime, where the system has one:
-// once for each time, and not before.
+// A load is woken by a high-resolution timer where available, once per deadline and never early.
 func TestLoadsAreWokenOnTime(t *testing.T) {
 	c := newCluster(t, 4, nil, 1)
 	c.startAll()
-	m := &beats{left: 50, done: make(chan struct{})}
+	m := &tickingLoad{left: 50, done: make(chan struct{})}
 	h := c.drive(0, 1, 1, func(s *ClientsSpec) { s.Load = m }).host
 	<-m.done
 	require.Zero(t, m.early)
 	h.Do(protocols.FirstClient, func(env protocols.LoadEnv) { env.WakeAt(env.Now().Add(time.Hour)) })
 	c.stop(h)
-	h.pools[0].WakeAt(1) // the loop may still be at it when the host stops
-	require.Equal(t, runtime.GOOS == "linux", h.pools[0].times != nil)
+	h.pools[0].WakeAt(1) // the event loop may still call WakeAt while the host stops
+	require.Equal(t, runtime.GOOS == "linux", h.pools[0].loadTimer != nil)
 }

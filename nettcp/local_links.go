@@ -16,7 +16,7 @@ func (h *Host) localLink(class protocols.Class) *link {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.local[class] == nil && !h.stop.IsSet() {
-		p := &peer{member: h.self, way: new(way), limits: h.limitsOf(h.self), local: true}
+		p := &peer{member: h.self, shaping: new(shapedPath), limits: h.limitsOf(h.self), local: true}
 		k := newLink(h, p, class)
 		p.links[class], h.local[class] = k, k
 		p.run(h)
@@ -26,10 +26,10 @@ func (h *Host) localLink(class protocols.Class) *link {
 }
 
 func (k *link) readLocal() {
-	for k.h.certain() {
+	for k.h.awaitConfirmed() {
 		out, in := net.Pipe()
 		c := k.h.connOver(pipeLoop{out, in}, k.peer, k.class)
-		c.version = k.h.speaks.Newest
+		c.version = k.h.versions.Newest
 		if !k.h.conns.add(c) {
 			return
 		}

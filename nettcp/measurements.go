@@ -59,7 +59,7 @@ func (h *Host) Readings() Readings {
 	return r
 }
 
-// countPending asks the node of the lane, from which it is called, how many requests wait.
+// countPending samples the number of pending requests at the lane's node. It must run on the lane.
 func (l *lane) countPending() {
 	if q, ok := l.node.(protocols.Queued); ok {
 		l.counts.Store(true)
@@ -95,15 +95,15 @@ func (h *Host) measureTrips() {
 	}
 }
 
-// measured is a disk that measures what is written to it.
-type measured struct {
+// measuredDisk wraps a disk to count the bytes written and to time syncs.
+type measuredDisk struct {
 	disk.Disk
-	syncs   durations
+	syncs   histogram
 	written atomic.Uint64
 }
 
 // Create implements disk.Disk.
-func (d *measured) Create(path string, size int64) (disk.File, error) {
+func (d *measuredDisk) Create(path string, size int64) (disk.File, error) {
 	f, err := d.Disk.Create(path, size)
 	if err != nil {
 		return nil, err
@@ -113,7 +113,7 @@ func (d *measured) Create(path string, size int64) (disk.File, error) {
 
 type measuredFile struct {
 	disk.File
-	disk *measured
+	disk *measuredDisk
 }
 
 // WriteAt implements disk.File.

@@ -12,12 +12,14 @@ import (
 	"github.com/edgebft/edgebft/protocols/auth"
 )
 
-// Replicas can come while a host runs, and get other addresses and keys (protocols.PeerEnv). What the directory says of them does not count
-// any more then. A replica that has left the cluster stays known: it may ask who is there now. Clients stop dialling it. Replicas go on with the
-// last few, seldom: one that was switched off when it was removed has no other way to hear of that.
+// While a host runs, replicas can join and can change their addresses and keys (protocols.PeerEnv). These updates
+// override the directory. A replica that has left the cluster can still connect, to ask for the current membership.
+// Clients stop dialling it. Replicas keep dialling the last few departed replicas at a low rate, because a replica that
+// was powered off during its removal has no other way to learn of it.
 
-// latest are the replicas of which the host has learnt more than the directory says, by number; nil where the directory holds.
-type latest []*Member
+// memberUpdates holds the entries that override the directory, indexed by replica id. A nil entry means that the
+// directory applies.
+type memberUpdates []*Member
 
 // member returns the process that a node belongs to, or nil.
 func (h *Host) member(id protocols.NodeID) *Member {
@@ -30,8 +32,8 @@ func (h *Host) member(id protocols.NodeID) *Member {
 	return h.granted.Load().Member(id)
 }
 
-// holder returns the process that has a key, or nil.
-func (h *Host) holder(key ed25519.PublicKey) *Member {
+// memberByKey returns the process that currently has the given TLS key, or nil.
+func (h *Host) memberByKey(key ed25519.PublicKey) *Member {
 	if list := h.latest.Load(); list != nil {
 		for _, m := range *list {
 			if m != nil && string(m.TLS[:]) == string(key) {
@@ -45,11 +47,11 @@ func (h *Host) holder(key ed25519.PublicKey) *Member {
 	return nil
 }
 
-// keyBook is the directory as the keys of this process see it.
-type keyBook struct{ h *Host }
+// keyDirectory gives this process's key rings a view of the directory that includes all updates.
+type keyDirectory struct{ h *Host }
 
 // Public implements auth.Directory.
-func (b keyBook) Public(id protocols.NodeID) (auth.Public, bool) {
+func (b keyDirectory) Public(id protocols.NodeID) (auth.Public, bool) {
 	if m := b.h.member(id); m != nil {
 		return m.Public, true
 	}
@@ -57,14 +59,14 @@ func (b keyBook) Public(id protocols.NodeID) (auth.Public, bool) {
 }
 
 // Range implements auth.Directory.
-func (b keyBook) Range(id protocols.NodeID) (first protocols.NodeID, count int) {
+func (b keyDirectory) Range(id protocols.NodeID) (first protocols.NodeID, count int) {
 	if m := b.h.member(id); m != nil && id < protocols.FirstAgent {
 		return m.First, m.Count
 	}
 	return id, 1
 }
 
-// others returns the other replicas by number; nil where there is none, and for this process.
+// others returns the other replicas, indexed by id. The entries for unused ids and for this process are nil.
 func (h *Host) others() []*peer {
 	if list := h.peers.Load(); list != nil {
 		return *list
@@ -83,13 +85,13 @@ func (h *Host) other(id protocols.NodeID) *peer {
 // Admit implements protocols.PeerEnv.
 func (e *env) Admit(peers []protocols.Peer) { e.l.h.admitPeers(peers) }
 
-// admitPeers takes up what others say of replicas. Whoever is new is connected.
+// admitPeers applies membership updates and connects to new replicas.
 func (h *Host) admitPeers(peers []protocols.Peer) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for _, p := range peers {
 		if p.Left {
-			h.dismiss(h.other(p.ID))
+			h.markDeparted(h.other(p.ID))
 			continue
 		}
 		m := &Member{First: p.ID, Count: 1, Address: p.Address, TLS: p.TLS, Public: auth.Public{Verify: p.Verify, Agree: p.Agree}}
@@ -97,9 +99,9 @@ func (h *Host) admitPeers(peers []protocols.Peer) {
 		if !p.ID.IsReplica() || p.ID >= protocols.MaxReplicas || p.ID == h.self.First || old != nil && *old == *m {
 			continue
 		}
-		h.learn(m)
+		h.updateMember(m)
 		if h.other(p.ID) == nil {
-			h.meet(m)
+			h.addReplicaPeer(m)
 		}
 		if old != nil && old.Public != m.Public {
 			for _, k := range h.rings {
@@ -160,30 +162,30 @@ func (h *Host) checkGrant(m *Member) error {
 	return nil
 }
 
-// lastLeft is how many of those that left a replica goes on dialling.
-const lastLeft = 4
+// maxDeparted is the number of departed replicas that a replica keeps dialling.
+const maxDeparted = 4
 
-// What has become of a replica, in peer.standing.
+// Values of peer.membership.
 const (
-	belongs   = iota
-	hasLeft   // it is dialled seldom
-	forgotten // it is dialled no more
+	peerActive   = iota
+	peerDeparted // has left the cluster, and is dialled rarely
+	peerRemoved  // is no longer dialled
 )
 
-// dismiss notes that a replica has left. p may be nil.
-func (h *Host) dismiss(p *peer) {
-	if p == nil || !p.standing.CompareAndSwap(belongs, hasLeft) {
+// markDeparted records that a replica has left the cluster. p may be nil.
+func (h *Host) markDeparted(p *peer) {
+	if p == nil || !p.membership.CompareAndSwap(peerActive, peerDeparted) {
 		return
 	}
-	if h.left = append(h.left, p); len(h.left) > lastLeft || !h.self.First.IsReplica() {
-		h.left[0].standing.Store(forgotten)
+	if h.left = append(h.left, p); len(h.left) > maxDeparted || !h.self.First.IsReplica() {
+		h.left[0].membership.Store(peerRemoved)
 		h.left = slices.Delete(h.left, 0, 1)
 	}
 }
 
-// learn notes what is known of a replica.
-func (h *Host) learn(m *Member) {
-	var list latest
+// updateMember stores a replica's current address and keys.
+func (h *Host) updateMember(m *Member) {
+	var list memberUpdates
 	if old := h.latest.Load(); old != nil {
 		list = slices.Clone(*old)
 	}
@@ -194,8 +196,8 @@ func (h *Host) learn(m *Member) {
 	h.latest.Store(&list)
 }
 
-// meet makes another replica a peer, and connects to it if this process runs already.
-func (h *Host) meet(m *Member) {
+// addReplicaPeer creates the peer for another replica, and connects to it if the host is already running.
+func (h *Host) addReplicaPeer(m *Member) {
 	list := slices.Clone(h.others())
 	for len(list) <= int(m.First) {
 		list = append(list, nil)
@@ -203,22 +205,22 @@ func (h *Host) meet(m *Member) {
 	p := newPeer(h, m)
 	list[m.First] = p
 	h.peers.Store(&list)
-	if h.phase >= writes {
+	if h.phase >= phaseWriting {
 		p.run(h)
 	}
-	if h.phase >= connects {
-		h.reach(p)
+	if h.phase >= phaseConnecting {
+		h.keepConnected(p)
 	}
 }
 
-// Phases of a host, for its peers.
+// Startup phases of a host, which determine how a new peer is set up.
 const (
-	writes   = iota + 1 // they have writers
-	connects            // they are being connected
+	phaseWriting    = iota + 1 // the link writers are running
+	phaseConnecting            // peers are also being dialled
 )
 
-// reach keeps connections to a replica open if this side has to.
-func (h *Host) reach(p *peer) {
+// keepConnected starts offering epoch exchanges to a replica, and keeps connections to it open if this side dials.
+func (h *Host) keepConnected(p *peer) {
 	if h.isLeaf() {
 		return
 	}

@@ -17,18 +17,17 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// classStream takes the place of the traffic class in the hello of a stream: a connection of
-// a native protocol, which carries what that likes.
+// classStream replaces the traffic class in the hello of a stream. A stream is a connection that carries a native
+// protocol's own wire format.
 const classStream = 0xff
 
-// nativeDir is the folder of a native protocol inside that of the storage.
+// nativeDir is the subdirectory of Storage.Dir that a native protocol uses.
 const nativeDir = "native"
 
-// waitingStreams is how many streams may wait to be accepted; more are refused.
-const waitingStreams = 64
+// streamBacklog is the number of streams that may wait to be accepted. Further streams are refused.
+const streamBacklog = 64
 
-// streams are the streams of a host. They exist from the moment when a node of it asks for
-// them.
+// streams tracks a host's native streams. It is created when a node first calls Native.
 type streams struct {
 	accepted chan *nativeStream
 	mu       sync.Mutex
@@ -36,10 +35,10 @@ type streams struct {
 	stops    []func()
 }
 
-// place says how far the log of a native replica reaches: when it was found, and now.
-type place struct {
-	birth, found uint64
-	now          atomic.Uint64
+// logPosition holds the end of a native replica's log, both at startup (found) and currently (now).
+type logPosition struct {
+	generation, found uint64
+	now               atomic.Uint64
 }
 
 // native is a protocols.NativeHost.
@@ -57,7 +56,7 @@ func (e *env) Native() protocols.NativeHost {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.streams == nil {
-		h.streams = &streams{accepted: make(chan *nativeStream, waitingStreams), open: make(map[*nativeStream]*peer)}
+		h.streams = &streams{accepted: make(chan *nativeStream, streamBacklog), open: make(map[*nativeStream]*peer)}
 	}
 	return &native{h, e.l}
 }
@@ -69,13 +68,13 @@ func (h *Host) nativeStreams() *streams {
 	return h.streams
 }
 
-// nativeStream is one stream. Cutting the path to its peer ends it.
+// nativeStream is one stream. It is closed if the path to its peer is partitioned.
 type nativeStream struct {
 	*stream
-	h    *Host
-	once sync.Once
-	kept atomic.Bool // in conns, which closes what comes too late with its lock held
-	gone chan struct{}
+	h          *Host
+	once       sync.Once
+	registered atomic.Bool // in Host.conns; needed because a failing conns.add calls Close with its lock held
+	gone       chan struct{}
 }
 
 // Close implements net.Conn.
@@ -85,7 +84,7 @@ func (s *nativeStream) Close() (err error) {
 		x.mu.Lock()
 		delete(x.open, s)
 		x.mu.Unlock()
-		if s.kept.Load() {
+		if s.registered.Load() {
 			s.h.conns.remove(s)
 		}
 		err = s.stream.Close()
@@ -94,43 +93,43 @@ func (s *nativeStream) Close() (err error) {
 	return err
 }
 
-// newNative makes a stream of a connection that both sides have agreed on.
+// newNative wraps a connection that has completed the handshake in a stream.
 func (h *Host) newNative(t net.Conn, p *peer) (*nativeStream, error) {
 	s := &nativeStream{stream: h.newStream(t, p), h: h, gone: make(chan struct{})}
-	s.fail = func(error) { _ = s.Close() } // whoever uses it finds out
+	s.fail = func(error) { _ = s.Close() } // the next read or write reports the failure
 	if !h.conns.add(s) {
 		return nil, errStopping
 	}
-	s.kept.Store(true)
+	s.registered.Store(true)
 	x := h.nativeStreams()
 	x.mu.Lock()
 	x.open[s] = p
 	x.mu.Unlock()
-	if p.way.cut() { // meanwhile
+	if p.shaping.cut() { // partitioned during the handshake
 		return nil, errors.Join(errCut, s.Close())
 	}
 	h.count.connects.Add(1)
 	return s, nil
 }
 
-// takeStream hands a stream that a peer opened to the replica, and waits for its end.
+// takeStream passes an inbound stream to the replica and waits until it is closed.
 func (h *Host) takeStream(t net.Conn, p *peer) {
 	s, err := h.newNative(t, p)
 	if err != nil {
 		return
 	}
-	old := time.AfterFunc(spread(h.limits.Stay), func() { _ = s.Close() }) // the protocol opens another one
+	old := time.AfterFunc(jittered(h.limits.Stay), func() { _ = s.Close() }) // the protocol opens another one
 	defer old.Stop()
 	select {
 	case h.nativeStreams().accepted <- s:
 	default:
-		_ = s.Close() // the replica is behind; its peer tries again
+		_ = s.Close() // the backlog is full; the peer will retry
 	}
 	<-s.gone
 }
 
-// severStreams ends the streams whose path is cut.
-func (h *Host) severStreams() {
+// closeCutStreams closes the streams whose path is partitioned.
+func (h *Host) closeCutStreams() {
 	x := h.nativeStreams()
 	if x == nil {
 		return
@@ -138,17 +137,17 @@ func (h *Host) severStreams() {
 	var cut []*nativeStream
 	x.mu.Lock()
 	for s, p := range x.open {
-		if p.way.cut() {
+		if p.shaping.cut() {
 			cut = append(cut, s)
 		}
 	}
 	x.mu.Unlock()
 	for _, s := range cut {
-		_ = s.Close() // that is what a cut is
+		_ = s.Close() // a partition breaks the stream either way
 	}
 }
 
-// stopNative has the replica stop what it runs.
+// stopNative runs the callbacks that the replica registered with OnStop.
 func (h *Host) stopNative() {
 	x := h.nativeStreams()
 	if x == nil {
@@ -170,18 +169,19 @@ func (n *native) Damaged() { n.h.damaged("log") }
 
 // Found implements protocols.NativeLog.
 func (n *native) Found(birth, at uint64) {
-	p := &place{birth: max(birth, n.h.opened.rec.Birth), found: at} // the host began its log anew if all was lost
+	// after a total loss, the host's log has started a new generation
+	p := &logPosition{generation: max(birth, n.h.opened.rec.Birth), found: at}
 	p.now.Store(at)
-	n.h.marks.birth = p.birth // nothing was said yet
-	n.h.place.Store(p)
+	n.h.marks.generation = p.generation // no watermark has been published yet
+	n.h.nativePosition.Store(p)
 }
 
 // Reached implements protocols.NativeLog.
 func (n *native) Reached(at uint64) {
-	n.h.place.Load().now.Store(at)
-	if n.h.marks.own.Load() != nil { // otherwise nothing may leave yet
-		n.h.marks.say(at)
-		n.h.speak()
+	n.h.nativePosition.Load().now.Store(at)
+	if n.h.marks.own.Load() != nil { // otherwise the log is not confirmed, and nothing may be sent yet
+		n.h.marks.publish(at)
+		n.h.broadcastStatus()
 	}
 }
 
@@ -197,10 +197,10 @@ func (n *native) Dial(to protocols.NodeID, timeout time.Duration) (io.ReadWriteC
 		return nil, fmt.Errorf("nettcp: cannot open a stream to node %d; the target must be another replica in 0 to %d", to, len(h.others())-1)
 	}
 	p := h.other(to)
-	if p.way.cut() {
+	if p.shaping.cut() {
 		return nil, errCut
 	}
-	if !h.certain() {
+	if !h.awaitConfirmed() {
 		return nil, errStopping
 	}
 	ctx, cancel := context.WithTimeout(h.ctx, min(timeout, h.limits.Handshake))
@@ -209,7 +209,7 @@ func (n *native) Dial(to protocols.NodeID, timeout time.Duration) (io.ReadWriteC
 	if err != nil {
 		return nil, err
 	}
-	t, _, err := h.greet(ctx, raw, p, classStream, false)
+	t, _, err := h.dialHandshake(ctx, raw, p, classStream, false)
 	if err != nil {
 		return nil, err
 	}
@@ -249,7 +249,7 @@ func (n *native) OnStop(f func()) {
 
 // Fail implements protocols.NativeHost.
 func (n *native) Fail(err error) {
-	n.l.unfit.Store(true) // what others remember is not compared with a log that it could not open
+	n.l.unfit.Store(true) // do not compare peers' watermarks with a log that could not be opened
 	n.h.logger.Error("the replica cannot continue", "error", err)
 	if n.h.cfg.Failed != nil {
 		n.h.cfg.Failed(err)

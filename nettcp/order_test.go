@@ -14,20 +14,20 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// record is a message type of the table that is logged.
+// record returns an empty message of one of the table's log record types.
 func record(t *testing.T) protocols.WireMessage {
 	for _, mt := range entry.Messages().Types() {
 		if mt.Record {
 			return mt.New()
 		}
 	}
-	t.Fatal("none")
+	t.Fatal("the table has no record type")
 	return nil
 }
 
-// TestNothingLeavesBeforeTheDisk logs and sends in one step, on a disk whose word is not
-// passed on: copies, posts and messages to oneself stay in the lane, in order, until it is.
-func TestNothingLeavesBeforeTheDisk(t *testing.T) {
+// TestOutputsWaitForDurability logs and sends in one step, and withholds the log's durability callback. Messages, posts
+// and messages to the node itself must stay in the lane, in order, until the callback runs.
+func TestOutputsWaitForDurability(t *testing.T) {
 	c := newCluster(t, 4, nil)
 	h, err := New(c.hostConfig(0))
 	require.NoError(t, err)
@@ -46,7 +46,7 @@ func TestNothingLeavesBeforeTheDisk(t *testing.T) {
 	require.Equal(t, 1, queued(1), "nothing was logged yet")
 	e.LogLazily(record(t))
 	e.Send(1, m)
-	require.Equal(t, 2, queued(1), "nobody's promise depends on a lazy record")
+	require.Equal(t, 2, queued(1), "messages do not wait for a lazy record")
 	e.Log(record(t))
 	first := l.needed
 	e.Send(1, m)
@@ -61,9 +61,9 @@ func TestNothingLeavesBeforeTheDisk(t *testing.T) {
 	h.onDurable(first)
 	require.Equal(t, []int{3, 0, 0}, []int{queued(1), queued(2), queued(3)})
 	e.LogLazily(record(t))
-	e.Send(2, m) // behind what waits, though it depends on nothing new
+	e.Send(2, m) // queued after the held outputs, although it depends on no new record
 	require.Equal(t, 0, queued(2))
-	h.durable.Store(l.needed) // the disk has said so, and what waits is about to leave
+	h.durable.Store(l.needed) // the records are durable, but the held outputs are not yet released
 	e.Send(3, m)
 	require.Equal(t, 0, queued(3))
 	h.onDurable(l.needed)
@@ -72,12 +72,12 @@ func TestNothingLeavesBeforeTheDisk(t *testing.T) {
 	require.NoError(t, h.log.Close())
 }
 
-// TestBrokenConnectionsAreAnnounced breaks a connection while nobody writes to it: what
-// was written before may not have arrived, and the receiver is told before anything else.
-func TestBrokenConnectionsAreAnnounced(t *testing.T) {
+// TestBrokenConnectionIsReportedAsGap breaks an idle connection. Earlier writes may not have arrived, so the receiver
+// is notified of a gap before any further message.
+func TestBrokenConnectionIsReportedAsGap(t *testing.T) {
 	c := newCluster(t, 4, nil, 1)
 	c.startAll()
-	c.works(0)
+	c.requireServed(0)
 	var before uint64
 	for _, h := range c.hosts {
 		before += h.Stats().Gaps
@@ -97,7 +97,7 @@ func TestBrokenConnectionsAreAnnounced(t *testing.T) {
 		return wrote == 2
 	})
 	require.NoError(t, broken.net.Close())
-	testenv.Eventually(t, "both ends are told", func() bool {
+	testenv.Eventually(t, "both ends are notified of the gap", func() bool {
 		var gaps uint64
 		for _, h := range c.hosts {
 			gaps += h.Stats().Gaps
@@ -106,14 +106,14 @@ func TestBrokenConnectionsAreAnnounced(t *testing.T) {
 	})
 }
 
-// TestLargeFramesHaveTimeToArrive sends the length of a large frame in two pieces: its
-// time follows from its size all the same.
+// TestLargeFramesHaveTimeToArrive splits the length prefix of a large frame across two writes. The frame's timeout must
+// still scale with its size.
 func TestLargeFramesHaveTimeToArrive(t *testing.T) {
 	c := newCluster(t, 4, nil, 1, 1)
 	for i := range 4 {
 		c.start(i, func(cfg *Config) { cfg.Limits = Limits{Frame: 20 * time.Millisecond} })
 	}
-	s, err := c.meet(0, c.identity(protocols.FirstClient))
+	s, err := c.dialManually(0, c.identity(protocols.FirstClient))
 	require.NoError(t, err)
 	require.Empty(t, s.hello(c.helloOf(protocols.FirstClient, 1)))
 	mt := entry.Messages().Lookup(protocols.TagRequest)
@@ -124,9 +124,9 @@ func TestLargeFramesHaveTimeToArrive(t *testing.T) {
 		_, err = s.tls.Write(piece)
 		require.NoError(t, err)
 		if len(piece) > 2 {
-			<-time.After(50 * time.Millisecond) // longer than a frame may take without its size
+			<-time.After(50 * time.Millisecond) // longer than the base frame timeout
 		}
 	}
-	testenv.Eventually(t, "it arrived", func() bool { return c.hosts[0].Stats().FramesIn[protocols.ClassClient] == 1 })
+	testenv.Eventually(t, "the frame arrives", func() bool { return c.hosts[0].Stats().FramesIn[protocols.ClassClient] == 1 })
 	require.Zero(t, c.hosts[0].Stats().BadFrame)
 }

@@ -16,10 +16,10 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// ownerFile names the owner of the data in a directory. The log does, too.
+// ownerFile identifies the owner of a data directory. The log also records the owner.
 const ownerFile = "identity"
 
-// ownerVersion counts the formats of directories of data: 1 named no owner.
+// ownerVersion is the format version of the data directory. Version 1 recorded no owner.
 const ownerVersion = 2
 
 // Unfit is the error for stored data that was not written by this replica with its current configuration. Retrying does
@@ -29,21 +29,22 @@ type Unfit struct{ Reason string }
 // Error implements error.
 func (e *Unfit) Error() string { return e.Reason }
 
-// owner is the owner of data: a member of a cluster, even after its keys and address have changed, and the
-// state that the service began with.
+// owner identifies the owner of stored data: a cluster, a member of it, and the application's initial state. It stays
+// the same when the member's keys or address change.
 type owner struct {
 	cluster uint64
 	member  uint64
 	genesis protocols.Digest
 }
 
-// check returns an Unfit error if data in a directory belong to another owner. nil is nobody.
+// check returns an Unfit error if the owner stored in dir differs from o. If in is nil, no owner is stored and the
+// check passes.
 func (o owner) check(in *owner, dir string) error {
 	if in == nil {
 		return nil
 	}
-	wrong := func(what, way string, has, is any) error {
-		return &Unfit{fmt.Sprintf("%s belongs to %s %v, and this is %s %v; nothing was changed. %s", dir, what, has, what, is, way)}
+	wrong := func(what, remedy string, has, is any) error {
+		return &Unfit{fmt.Sprintf("%s belongs to %s %v, and this is %s %v; nothing was changed. %s", dir, what, has, what, is, remedy)}
 	}
 	switch {
 	case in.cluster != o.cluster:
@@ -61,14 +62,14 @@ func (o owner) check(in *owner, dir string) error {
 	return nil
 }
 
-// String returns the file of an owner.
+// String returns the contents of ownerFile.
 func (o owner) String() string {
 	text := fmt.Sprintf("format %d\ncluster %d\nmember %d\ngenesis %x\n", ownerVersion, o.cluster, o.member, o.genesis[:])
 	return fmt.Sprintf("%schecksum %08x\n", text, crc32.ChecksumIEEE([]byte(text)))
 }
 
-// readOwner reads the file of an owner. It returns nil if there is none, or a damaged one, for which
-// the log speaks.
+// readOwner reads an ownerFile. It returns nil if the file is missing or corrupt; the owner recorded in the log then
+// applies.
 func readOwner(path string) (*owner, error) {
 	data, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) || disk.Unreadable(err) {
@@ -85,7 +86,7 @@ func readOwner(path string) (*owner, error) {
 	var o owner
 	var genesis []byte
 	if _, err := fmt.Sscanf(text, "format %d\n", &version); err != nil || version > ownerVersion {
-		return nil, laterData(path, version)
+		return nil, newerFormatError(path, version)
 	}
 	if _, err := fmt.Sscanf(text, "format %d\ncluster %d\nmember %d\ngenesis %x\n", &version, &o.cluster, &o.member, &genesis); err != nil || len(genesis) != len(o.genesis) {
 		return nil, &Unfit{fmt.Sprintf("%s does not name the owner of the data: %q", path, text)}
@@ -94,11 +95,11 @@ func readOwner(path string) (*owner, error) {
 	return &o, nil
 }
 
-func laterData(path string, version int) error {
+func newerFormatError(path string, version int) error {
 	return &Unfit{fmt.Sprintf("%s: the data has format %d, but this release supports formats up to %d; start the release that wrote it, or a later one", path, version, ownerVersion)}
 }
 
-// append appends the owner as the log has it: version u8, cluster u64, member u64, genesis.
+// append appends the owner in the log's encoding: version (u8), cluster (u64), member (u64) and genesis.
 func (o owner) append(dst []byte) []byte {
 	dst = append(dst, ownerVersion)
 	dst = binary.BigEndian.AppendUint64(dst, o.cluster)
@@ -108,7 +109,7 @@ func (o owner) append(dst []byte) []byte {
 
 func parseOwner(b []byte) (*owner, error) {
 	if len(b) > 0 && b[0] > ownerVersion {
-		return nil, laterData("the log", int(b[0]))
+		return nil, newerFormatError("the log", int(b[0]))
 	}
 	if len(b) != 1+8+8+protocols.DigestSize {
 		return nil, &Unfit{fmt.Sprintf("the log does not name its owner: %x", b)}

@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestPBFT runs the protocol as it is on real sockets.
+// TestPBFT runs unmodified PBFT on real sockets.
 func TestPBFT(t *testing.T) {
 	c := newCluster(t, 4, nil, 16, 3)
 	c.startAll()

@@ -9,20 +9,20 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// strangers are connections without a greeting yet. When there are too many a random one is ended, so that
-// a client that opens many and sends nothing does not keep the others out for long.
-type strangers struct {
-	mu   sync.Mutex
-	all  map[net.Conn]struct{}
-	most int
+// pendingConns holds the connections with an incomplete handshake. At the limit, a random connection is evicted, so a
+// client that opens many idle connections cannot lock out other clients for long.
+type pendingConns struct {
+	mu    sync.Mutex
+	all   map[net.Conn]struct{}
+	limit int
 }
 
-// add returns the connection that had to go, or nil.
-func (s *strangers) add(c net.Conn) (other net.Conn) {
+// add registers c and returns the evicted connection, or nil.
+func (s *pendingConns) add(c net.Conn) (other net.Conn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if len(s.all) >= s.most {
-		for other = range s.all { // maps begin anywhere
+	if len(s.all) >= s.limit {
+		for other = range s.all { // map iteration starts at a random entry
 			break
 		}
 		delete(s.all, other)
@@ -31,23 +31,24 @@ func (s *strangers) add(c net.Conn) (other net.Conn) {
 	return other
 }
 
-func (s *strangers) remove(c net.Conn) {
+func (s *pendingConns) remove(c net.Conn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.all, c)
 }
 
-// waiting holds, by traffic class and last for streams, what ends the connection of a peer that waits until this
-// process may speak.
+// waiting holds the channels that cancel a peer's connections blocked in Host.hold. It has one entry per traffic class,
+// and a last entry for streams.
 type waiting [protocols.NumClasses + 1]chan struct{}
 
-// await lets a connection wait until the process may speak. Of each peer and class only the latest one
-// waits, so that their number is bounded. false says that the connection has to end.
-func (h *Host) await(p *peer, class protocols.Class) bool {
+// holdUntilConfirmed blocks a connection until the host's log is confirmed. It returns false if the connection must be
+// closed.
+func (h *Host) holdUntilConfirmed(p *peer, class protocols.Class) bool {
 	return h.confirmed.IsSet() || h.hold(p, class, h.confirmed.Done())
 }
 
-// hold lets a connection wait for something. false says that it has to end.
+// hold blocks a connection until the given channel is closed. Only the newest connection per peer and class waits,
+// which bounds their number. hold returns false if the connection must be closed.
 func (h *Host) hold(p *peer, class protocols.Class, until <-chan struct{}) bool {
 	i := min(class, protocols.NumClasses)
 	gone := make(chan struct{})

@@ -20,7 +20,7 @@ func (h *Host) Probe(answered, written func()) {
 			if written == nil {
 				return
 			}
-			// A lane gets its own post back when what it logged before is durable.
+			// A lane's post to itself is delivered once its earlier records are durable.
 			l.out(output{lane: l, post: item{kind: itemCall, call: func() {
 				if logs.Add(-1) == 0 {
 					written()

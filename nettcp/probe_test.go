@@ -19,7 +19,7 @@ func (idle) Start(protocols.Env, protocols.Boot)                                
 func (idle) Receive(*protocols.Envelope, protocols.Message, protocols.Verdicts) {}
 func (idle) Timeout(protocols.Timer)                                            {}
 
-// TestProbe holds up one lane of two, and then the disk.
+// TestProbe delays one of two lanes, and then the disk.
 func TestProbe(t *testing.T) {
 	c := newCluster(t, 4, nil, 1)
 	c.storage = t.TempDir()
@@ -36,7 +36,7 @@ func TestProbe(t *testing.T) {
 	release := make(chan struct{})
 	h.lanes[1].push(queueLocal, item{kind: itemCall, call: func() {
 		<-release
-		// A record for which nobody wakes the disk: it comes to it by itself, later.
+		// No sync is requested for this record, so it becomes durable only with the periodic flush.
 		l := h.lanes[1]
 		l.needed = h.log.Append(wal.Record{Lane: 1, Kind: wal.Lazy, Body: []byte("x")})
 		l.kicked = l.needed
@@ -46,11 +46,11 @@ func TestProbe(t *testing.T) {
 	h.Probe(func() { early <- !released.Load() }, func() { late <- h.durable.Load() < lsn.Load() })
 	other := make(chan struct{})
 	h.lanes[0].push(queueLocal, item{kind: itemCall, call: func() { close(other) }})
-	<-other // has answered by now
+	<-other // lane 0 has now processed the probe
 	released.Store(true)
 	close(release)
-	require.False(t, <-early, "before all lanes had answered")
-	require.False(t, <-late, "before what they had logged was durable")
+	require.False(t, <-early, "answered was called before all lanes had processed the probe")
+	require.False(t, <-late, "written was called before the records were durable")
 	require.NotZero(t, lsn.Load())
 
 	h.Probe(func() { early <- false }, nil)

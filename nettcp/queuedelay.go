@@ -8,11 +8,11 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// queueGrain is the least delay that QueueDelay reports: a healthy link holds messages that long, too.
-const queueGrain = time.Millisecond
+// minQueueDelay is the smallest delay that QueueDelay reports. Shorter delays also occur on a healthy link.
+const minQueueDelay = time.Millisecond
 
-// writeLog records since when the bytes of a link have waited, in its queue, its writer and the socket. It is guarded by
-// the link.
+// writeLog records how long a link's bytes have been waiting in its queue, its writer and the socket. It is guarded by
+// link.mu.
 type writeLog struct {
 	queued  protocols.Time // when the first frame in the queue was added
 	writing bool
@@ -20,13 +20,13 @@ type writeLog struct {
 	count   uint
 }
 
-// written is what the writer took from the queue at once.
+// written describes one batch that the writer took from the queue.
 type written struct {
 	since protocols.Time
 	bytes int
 }
 
-// begin notes that the writer takes the queue, which has so many bytes.
+// begin records that the writer has taken the whole queue, which held the given number of bytes.
 func (w *writeLog) begin(bytes int) {
 	if w.writing = bytes > 0; w.writing {
 		w.recent[w.count%uint(len(w.recent))] = written{w.queued, bytes}
@@ -34,7 +34,8 @@ func (w *writeLog) begin(bytes int) {
 	}
 }
 
-// oldest returns since when the oldest byte waits that has not left, given how many are in the socket.
+// oldest returns the time at which the oldest untransmitted batch was queued, given the number of unsent bytes in the
+// socket.
 func (w *writeLog) oldest(unsent int) (since protocols.Time, ok bool) {
 	for back := uint(1); back <= min(w.count, uint(len(w.recent))); back++ {
 		x := w.recent[(w.count-back)%uint(len(w.recent))]
@@ -46,7 +47,7 @@ func (w *writeLog) oldest(unsent int) (since protocols.Time, ok bool) {
 	return since, ok
 }
 
-// queueDelay returns the age of the oldest message of a link that has not left.
+// queueDelay returns the age of the link's oldest untransmitted message.
 func (k *link) queueDelay(now protocols.Time) time.Duration {
 	k.mu.Lock()
 	c := k.conn
@@ -61,7 +62,7 @@ func (k *link) queueDelay(now protocols.Time) time.Duration {
 	if !ok && len(k.queue) > 0 {
 		since, ok = k.writes.queued, true
 	}
-	if !ok || now.Sub(since) < queueGrain {
+	if !ok || now.Sub(since) < minQueueDelay {
 		return 0
 	}
 	return now.Sub(since)

@@ -32,7 +32,7 @@ func TestWriteLogFindsTheOldestUnsentWrite(t *testing.T) {
 }
 
 func TestQueueDelayShowsASlowUplink(t *testing.T) {
-	c, _ := parted(t, 1)
+	c, _ := newPartitionCluster(t, 1)
 	testenv.Eventually(t, "connected", func() bool { return c.hosts[0].Connected() == 3 })
 	delay := func() time.Duration {
 		return c.hosts[0].route(1, protocols.ClassOrder).queueDelay(c.hosts[0].elapsed())
@@ -45,7 +45,7 @@ func TestQueueDelayShowsASlowUplink(t *testing.T) {
 	testenv.Eventually(t, "the queue is empty", func() bool { return delay() == 0 })
 }
 
-// The replicas speak the first version only and do not know the later message types. The clients probe at once.
+// The replicas support only version 1 and lack the later message types. The clients send probes immediately.
 func TestNewMessageTypesAreNotSentToOlderPeers(t *testing.T) {
 	c := newCluster(t, 4, map[string]int64{"client_timeout": int64(time.Millisecond), "idle_delay": int64(20 * time.Millisecond)}, 2)
 	var old []protocols.MessageType

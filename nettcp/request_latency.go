@@ -12,57 +12,57 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// requestTimes measures how long requests take at a replica: from when a message first brought one, until what the
-// replica says about its execution may leave. The protocol knows nothing of it.
+// requestTimes measures request latency at a replica: from the arrival of the first message that contains a request
+// until the outputs of its execution may be sent. The measurement is invisible to the protocol.
 //
-// A request that came has a place in a table without locks, which follows from its key. If another one has the place,
-// the request is not measured: which ones are left out does not depend on how long they take. A place is given up
-// after forgetRequest, since some requests are never executed.
+// Each arriving request is hashed to a slot in a lock-free table. If the slot is occupied, the request is not measured;
+// this choice is independent of the request's own latency. A slot can be reused after slotExpiry, because some requests
+// are never executed.
 type requestTimes struct {
-	places [1 << requestBits]atomic.Uint64 // 0 is free
-	took   durations
+	slots [1 << requestBits]atomic.Uint64 // 0 is free
+	took  histogram
 
-	mu   sync.Mutex
-	late []executed
+	mu           sync.Mutex
+	awaitingSync []executed
 }
 
 const (
-	requestBits   = 11 // 16 KiB, which stay in the cache; under heavy load some requests find no room
-	forgetRequest = time.Minute
+	requestBits = 11 // 16 KiB, small enough for the CPU cache; under heavy load some requests get no slot
+	slotExpiry  = time.Minute
 )
 
 // executed is a request that waits for a record to be durable.
 type executed struct {
-	came uint32 // see micros
-	lsn  uint64
+	arrivedAt uint32 // see micros
+	lsn       uint64
 }
 
-// placeOf returns the place of a request and the mark that it leaves there, whose lower half is 0.
-func placeOf(k protocols.RequestKey) (place int, mark uint64) {
+// slotOf returns a request's slot and the fingerprint (mark) to store there. The low 32 bits of the mark are 0.
+func slotOf(k protocols.RequestKey) (slot int, mark uint64) {
 	h := (k.Timestamp ^ bits.RotateLeft64(uint64(k.Client), 40)) * 0x9e3779b97f4a7c15
 	return int(h >> (64 - requestBits)), (h<<requestBits | 1<<32) &^ (1<<32 - 1)
 }
 
-// micros is the lower half of a mark: a time in µs, which begins again after 71 minutes.
+// micros returns the time in µs for the low 32 bits of a slot. It wraps around after 71 minutes.
 func micros(t protocols.Time) uint32 { return uint32(uint64(t) / 1000) }
 
-// came notes a request that a message brought.
-func (r *requestTimes) came(k protocols.RequestKey, now uint32) {
-	i, mark := placeOf(k)
-	if old := r.places[i].Load(); old != 0 && (old&^(1<<32-1) == mark || time.Duration(now-uint32(old))*time.Microsecond < forgetRequest) {
+// recordArrival stores a request's arrival time, unless its slot is occupied.
+func (r *requestTimes) recordArrival(k protocols.RequestKey, now uint32) {
+	i, mark := slotOf(k)
+	if old := r.slots[i].Load(); old != 0 && (old&^(1<<32-1) == mark || time.Duration(now-uint32(old))*time.Microsecond < slotExpiry) {
 		return
 	}
-	r.places[i].Store(mark | uint64(now))
+	r.slots[i].Store(mark | uint64(now))
 }
 
-// take returns when a request came, and frees its place.
+// take returns a request's arrival time and frees its slot.
 func (r *requestTimes) take(k protocols.RequestKey) (at uint32, known bool) {
-	i, mark := placeOf(k)
-	x := r.places[i].Load()
+	i, mark := slotOf(k)
+	x := r.slots[i].Load()
 	if x&^(1<<32-1) != mark {
 		return 0, false
 	}
-	r.places[i].Store(0)
+	r.slots[i].Store(0)
 	return uint32(x), true
 }
 
@@ -70,10 +70,10 @@ func (r *requestTimes) take(k protocols.RequestKey) (at uint32, known bool) {
 func (r *requestTimes) answered(h *Host, list []executed) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.late = append(r.late, list...)
+	r.awaitingSync = append(r.awaitingSync, list...)
 	durable := uint64(math.MaxUint64)
 	if h.log != nil {
-		durable = h.durable.Load() // released looks again when it has moved
+		durable = h.durable.Load() // released rechecks when this advances
 	}
 	r.count(h, durable)
 }
@@ -82,38 +82,39 @@ func (r *requestTimes) answered(h *Host, list []executed) {
 func (r *requestTimes) released(h *Host, lsn uint64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if len(r.late) > 0 {
+	if len(r.awaitingSync) > 0 {
 		r.count(h, lsn)
 	}
 }
 
-// count is called with the lock.
+// count adds the waiting requests with records up to lsn to the histogram. The caller holds r.mu.
 func (r *requestTimes) count(h *Host, lsn uint64) {
-	now, keep, sum := micros(h.now()), r.late[:0], time.Duration(0)
-	for _, x := range r.late {
+	now, keep, sum := micros(h.now()), r.awaitingSync[:0], time.Duration(0)
+	for _, x := range r.awaitingSync {
 		if x.lsn > lsn {
 			keep = append(keep, x)
 			continue
 		}
-		took := time.Duration(now-x.came) * time.Microsecond
-		r.took.classes[classOf(took)].Add(1)
+		took := time.Duration(now-x.arrivedAt) * time.Microsecond
+		r.took.buckets[bucketOf(took)].Add(1)
 		sum += took
 	}
 	r.took.sum.Add(int64(sum))
-	r.late = keep
+	r.awaitingSync = keep
 }
 
-// bring notes the requests that a message for the replica brings. Those of one batch of frames came together.
-func (c *conn) bring(m protocols.Message) {
+// recordArrivals records the arrival of the requests in a message for the replica. All frames of one batch share an
+// arrival time.
+func (c *conn) recordArrivals(m protocols.Message) {
 	x, ok := m.(protocols.Bringer)
 	if !ok || c.h.requests == nil {
 		return
 	}
-	if c.came == 0 {
-		c.came = micros(c.h.now())
+	if c.arrivedAt == 0 {
+		c.arrivedAt = micros(c.h.now())
 	}
-	c.brought = x.Brings(c.brought[:0])
-	for _, k := range c.brought {
-		c.h.requests.came(k, c.came)
+	c.requestKeys = x.Brings(c.requestKeys[:0])
+	for _, k := range c.requestKeys {
+		c.h.requests.recordArrival(k, c.arrivedAt)
 	}
 }

@@ -14,7 +14,7 @@ import (
 )
 
 func TestDurations(t *testing.T) {
-	var d durations
+	var d histogram
 	for _, tc := range []struct {
 		took  time.Duration
 		class int
@@ -30,7 +30,7 @@ func TestDurations(t *testing.T) {
 	}
 }
 
-func count(d *durations) (n uint64) {
+func count(d *histogram) (n uint64) {
 	r := d.read()
 	for _, c := range r.Classes {
 		n += c
@@ -38,12 +38,12 @@ func count(d *durations) (n uint64) {
 	return n
 }
 
-// The first message that brings a request counts, and one that is never executed gives up its place.
+// The first arrival of a request counts, and the slot of a request that is never executed expires.
 func TestRequestTimes(t *testing.T) {
 	r := new(requestTimes)
 	k := protocols.RequestKey{Client: protocols.FirstClient, Timestamp: 7}
-	r.came(k, 1000)
-	r.came(k, 2000)
+	r.recordArrival(k, 1000)
+	r.recordArrival(k, 2000)
 	at, ok := r.take(k)
 	require.True(t, ok)
 	require.Equal(t, uint32(1000), at)
@@ -52,25 +52,25 @@ func TestRequestTimes(t *testing.T) {
 
 	rival := k
 	place := func(k protocols.RequestKey) int {
-		i, _ := placeOf(k)
+		i, _ := slotOf(k)
 		return i
 	}
 	for rival.Timestamp++; place(rival) != place(k); rival.Timestamp++ {
 	}
-	r.came(k, 1000)
-	r.came(rival, 1001)
+	r.recordArrival(k, 1000)
+	r.recordArrival(rival, 1001)
 	_, ok = r.take(rival)
-	require.False(t, ok, "the place was taken")
-	r.came(rival, 1000+uint32(forgetRequest.Microseconds()))
+	require.False(t, ok, "the slot was occupied")
+	r.recordArrival(rival, 1000+uint32(slotExpiry.Microseconds()))
 	_, ok = r.take(rival)
 	require.True(t, ok)
 	_, ok = r.take(k)
-	require.False(t, ok, "forgotten")
+	require.False(t, ok, "the expired entry was evicted")
 }
 
 // A request counts when the records that its answer depends on are durable.
 func TestRequestTimesWaitForTheDisk(t *testing.T) {
-	h := &Host{born: time.Now(), log: new(wal.Log), requests: new(requestTimes)}
+	h := &Host{createdAt: time.Now(), log: new(wal.Log), requests: new(requestTimes)}
 	h.durable.Store(5)
 	h.requests.answered(h, []executed{{lsn: 5}, {lsn: 6}, {lsn: 7}})
 	require.EqualValues(t, 1, count(&h.requests.took))
@@ -78,22 +78,22 @@ func TestRequestTimesWaitForTheDisk(t *testing.T) {
 	require.EqualValues(t, 2, count(&h.requests.took))
 	h.requests.released(h, 9)
 	require.EqualValues(t, 3, count(&h.requests.took))
-	require.Empty(t, h.requests.late)
+	require.Empty(t, h.requests.awaitingSync)
 }
 
-// What the measurement costs a request: that it came, was executed, and how long that took. The time of the processor
-// counts, whatever else the machine does.
+// BenchmarkRequestTimes measures the overhead per request of recording its arrival, execution and latency. It reports
+// CPU time, which is independent of other load on the machine.
 func BenchmarkRequestTimes(b *testing.B) {
-	h := &Host{born: time.Now(), requests: new(requestTimes)}
-	const batch = 16 // of requests that come, and are executed, together
+	h := &Host{createdAt: time.Now(), requests: new(requestTimes)}
+	const batch = 16 // requests that arrive and are executed together
 	var done []executed
 	spent := func() int64 { return int64(proc.CPUTime()) }
 	began, n := spent(), 0
 	for ; b.Loop(); n++ {
 		k := protocols.RequestKey{Client: protocols.FirstClient + protocols.NodeID(n&1023), Timestamp: uint64(n >> 10)}
-		h.requests.came(k, uint32(n))
+		h.requests.recordArrival(k, uint32(n))
 		at, _ := h.requests.take(k)
-		if done = append(done, executed{came: at}); len(done) == batch {
+		if done = append(done, executed{arrivedAt: at}); len(done) == batch {
 			h.requests.answered(h, done)
 			done = done[:0]
 		}

@@ -60,7 +60,7 @@ type Jitter interface {
 // MaxDelay is the maximum for each delay of a Path.
 const MaxDelay = 10 * time.Minute
 
-// check says what is wrong with a path.
+// check validates the path.
 func (p *Path) check() error {
 	switch {
 	case p.Delay < 0 || p.Delay > MaxDelay:
@@ -73,7 +73,7 @@ func (p *Path) check() error {
 	return nil
 }
 
-// plain reports whether the path is the machine's own.
+// plain reports whether the path needs no shaping.
 func (p *Path) plain() bool {
 	return p.Delay == 0 && p.Jitter == nil && p.Uniform == 0 && p.Rate == 0 && !p.Stall && !p.Cut
 }
@@ -96,83 +96,83 @@ func (p *Path) draw(seed uint64, at protocols.Time) time.Duration {
 	return d
 }
 
-// wire is something that carries one byte after another, at a rate in bit/s.
-type wire struct {
-	rate atomic.Int64
-	mu   sync.Mutex
-	busy protocols.Time
+// rateLimiter models a link that transmits bytes in sequence, at a rate in bit/s.
+type rateLimiter struct {
+	rate      atomic.Int64
+	mu        sync.Mutex
+	busyUntil protocols.Time
 }
 
-// pass returns when the last of n bytes that are ready at a time has passed.
-func (w *wire) pass(n int, at protocols.Time) protocols.Time {
+// reserve books transmission time for n bytes that are ready at the given time, and returns when the last byte is sent.
+func (w *rateLimiter) reserve(n int, at protocols.Time) protocols.Time {
 	rate := w.rate.Load()
 	if rate == 0 {
 		return at
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.busy = max(w.busy, at) + protocols.Time(int64(n)*8*1e9/rate)
-	return w.busy
+	w.busyUntil = max(w.busyUntil, at) + protocols.Time(int64(n)*8*1e9/rate)
+	return w.busyUntil
 }
 
-// set changes the rate, and reports whether it was another one. What has reserved its time has
-// to pass again then: see hurry.
-func (w *wire) set(rate int64) bool {
+// set sets the rate and reports whether it changed. A change cancels all reservations, which must then be made again;
+// see stream.reschedule.
+func (w *rateLimiter) set(rate int64) bool {
 	if w.rate.Swap(rate) == rate {
 		return false
 	}
 	w.mu.Lock()
-	w.busy = 0
+	w.busyUntil = 0
 	w.mu.Unlock()
 	return true
 }
 
-// way is the path to one process, for as long as the host lives.
-type way struct {
-	path atomic.Pointer[Path] // nil: nothing is to be done
-	wire wire
-	seed uint64 // of its jitter
+// shapedPath holds the shaping state of the path to one process, for the lifetime of the host.
+type shapedPath struct {
+	path    atomic.Pointer[Path] // nil if the path is not shaped
+	limiter rateLimiter
+	seed    uint64 // seeds the jitter
 }
 
-func newWay() *way { return &way{seed: rand.Uint64()} }
+func newShapedPath() *shapedPath { return &shapedPath{seed: rand.Uint64()} }
 
-// cut reports whether connections are forbidden.
-func (w *way) cut() bool {
+// cut reports whether the path is partitioned.
+func (w *shapedPath) cut() bool {
 	p := w.path.Load()
 	return p != nil && p.Cut
 }
 
-// shaper holds the shape of a host.
+// shaper holds a host's traffic shaping state.
 type shaper struct {
-	ways     map[protocols.NodeID]*way // by first id; guarded by mu
-	up, down wire
-	one      sync.Mutex // held by a change, which others wait for
+	paths    map[protocols.NodeID]*shapedPath // by first id; guarded by mu
+	up, down rateLimiter
+	changeMu sync.Mutex // serializes calls of Host.Shape
 
-	mu      sync.Mutex
-	streams map[*stream]struct{}
-	news    chan struct{} // closed at the next change
+	mu         sync.Mutex
+	streams    map[*stream]struct{}
+	nextChange chan struct{} // closed at the next change
 }
 
 func (s *shaper) init(d *Directory, self *Member) {
-	s.ways, s.streams, s.news = make(map[protocols.NodeID]*way), make(map[*stream]struct{}), make(chan struct{})
-	s.ways[protocols.Nobody] = newWay() // to guests
+	s.paths, s.streams, s.nextChange = make(map[protocols.NodeID]*shapedPath), make(map[*stream]struct{}), make(chan struct{})
+	s.paths[protocols.Nobody] = newShapedPath() // to guests
 	for _, list := range [][]Member{d.Replicas, d.Clients} {
 		for i := range list {
 			if m := &list[i]; m != self {
-				s.ways[m.First] = newWay()
+				s.paths[m.First] = newShapedPath()
 			}
 		}
 	}
 }
 
-// way returns the path to a process, which has the shape of others that nobody spoke of if it is new.
-func (s *shaper) way(first protocols.NodeID) *way {
+// pathTo returns the path to a process. It creates an unshaped path if none exists.
+func (s *shaper) pathTo(first protocols.NodeID) *shapedPath {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	w := s.ways[first]
+	w := s.paths[first]
 	if w == nil {
-		w = newWay()
-		s.ways[first] = w
+		w = newShapedPath()
+		s.paths[first] = w
 	}
 	return w
 }
@@ -181,10 +181,10 @@ func (s *shaper) way(first protocols.NodeID) *way {
 func (s *shaper) changed() <-chan struct{} {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.news
+	return s.nextChange
 }
 
-// errCut is why a connection ends, or cannot begin, when its path is cut.
+// errCut is the error for a connection that is closed or refused because its path is partitioned.
 var errCut = errors.New("the path is blocked by an injected partition")
 
 // Shape replaces the process's traffic shaping and may be called at any time. Data in flight arrives no later than if
@@ -217,20 +217,20 @@ func (h *Host) Shape(s Shape) error {
 			return fmt.Errorf("nettcp: the path from %s to %s has %w", h.self, m, err)
 		}
 		paths[m.First] = p
-		h.shaper.way(m.First) // a client that SetClients added may have none yet
+		h.shaper.pathTo(m.First) // a client that SetClients added may have none yet
 	}
-	h.shaper.one.Lock()
-	defer h.shaper.one.Unlock()
+	h.shaper.changeMu.Lock()
+	defer h.shaper.changeMu.Unlock()
 	uplink := h.shaper.up.set(s.Up)
 	h.shaper.down.set(s.Down)
-	rates, hurries := make(map[*way]bool), make(map[*way]bool)
+	rateChanged, reschedule := make(map[*shapedPath]bool), make(map[*shapedPath]bool)
 	h.shaper.mu.Lock()
-	ways := maps.Clone(h.shaper.ways)
+	shapedPaths := maps.Clone(h.shaper.paths)
 	h.shaper.mu.Unlock()
-	for first, w := range ways {
+	for first, w := range shapedPaths {
 		p, old := paths[first], w.path.Load()
-		rates[w] = w.wire.set(p.Rate) || uplink
-		hurries[w] = rates[w] || old != nil && (p.Delay < old.Delay || p.Uniform < old.Uniform)
+		rateChanged[w] = w.limiter.set(p.Rate) || uplink
+		reschedule[w] = rateChanged[w] || old != nil && (p.Delay < old.Delay || p.Uniform < old.Uniform)
 		if p.plain() && s.Up == 0 {
 			w.path.Store(nil)
 		} else {
@@ -238,23 +238,23 @@ func (h *Host) Shape(s Shape) error {
 		}
 	}
 	h.shaper.mu.Lock()
-	close(h.shaper.news)
-	h.shaper.news = make(chan struct{})
+	close(h.shaper.nextChange)
+	h.shaper.nextChange = make(chan struct{})
 	for x := range h.shaper.streams {
-		if hurries[x.way] {
-			x.hurry(h.elapsed(), rates[x.way])
+		if reschedule[x.shaping] {
+			x.reschedule(h.elapsed(), rateChanged[x.shaping])
 		}
 		x.alarm.poke()
-		x.slow.poke()
+		x.readAlarm.poke()
 	}
 	h.shaper.mu.Unlock()
-	h.sever()
-	h.severStreams()
+	h.applyPartitions()
+	h.closeCutStreams()
 	return nil
 }
 
-// sever lets the links know which of them are cut.
-func (h *Host) sever() {
+// applyPartitions updates every link with the partition state of its path.
+func (h *Host) applyPartitions() {
 	h.mu.RLock()
 	all := slices.Concat(h.others(), h.ranges)
 	h.mu.RUnlock()
@@ -262,17 +262,17 @@ func (h *Host) sever() {
 		if p == nil {
 			continue
 		}
-		cut := p.way.cut()
+		cut := p.shaping.cut()
 		for _, k := range p.links {
 			if k != nil {
-				k.sever(cut)
+				k.setCut(cut)
 			}
 		}
 	}
 }
 
-// sever cuts a link, or mends it. What waits for a cut link is lost.
-func (k *link) sever(cut bool) {
+// setCut partitions or heals a link. A partition drops the queued messages.
+func (k *link) setCut(cut bool) {
 	k.mu.Lock()
 	k.cut = cut
 	if cut {
@@ -284,70 +284,66 @@ func (k *link) sever(cut bool) {
 	}
 }
 
-// stream is a connection whose bytes take their time. Its Write is called by one goroutine
-// at a time, the writer of its link.
+// stream is a connection with traffic shaping. Only one goroutine at a time, the link's writer, calls Write.
 //
-// As long as nothing is shaped, Write and Read are those of the connection below, after
-// the look at a pointer. Otherwise Write copies what it is given, notes when it is due, and
-// a goroutine of the stream writes it then, in order. Write returns when the bytes have
-// left at the rates given, nearly, so that what cannot leave waits in the queue of the
-// link, where messages still gather into larger writes.
+// Without shaping, Write and Read call the underlying connection after a cheap atomic check. With shaping, Write copies
+// the data and computes its due time, and writeLoop writes it at that time, in order. Write blocks until the rate
+// limiters have almost finished with the data. Excess data therefore stays in the link's queue, where messages can
+// still be combined into larger writes.
 type stream struct {
 	net.Conn
-	h    *Host
-	way  *way
-	fail func(error) // ends the connection
-	// framed says that the bytes are frames, each of which is a message; otherwise each write
-	// is one.
+	h       *Host
+	shaping *shapedPath
+	fail    func(error) // closes the connection
+	// framed is true if the data consists of frames, each of which is one message. Otherwise each write is one message.
 	framed bool
 	alarm  alarm
 	done   chan struct{} // closed by Close
 
-	active  atomic.Bool // Write must look twice: something may be on its way
-	mu      sync.Mutex
-	room    sync.Cond
-	started bool
-	closed  bool
-	parcels []parcel
-	out     []byte         // of carry
-	bytes   int            // of parcels, and of the one being written
-	last    protocols.Time // when the last one is due
-	rest    int            // bytes that the message which has begun still has
-	delay   time.Duration  // of that message
+	active   atomic.Bool // data may be in flight, so Write must take the slow path
+	mu       sync.Mutex
+	hasSpace sync.Cond
+	started  bool
+	closed   bool
+	chunks   []chunk
+	out      []byte         // scratch buffer of writeLoop
+	bytes    int            // total size of chunks, plus the data being written
+	last     protocols.Time // due time of the last chunk
+	rest     int            // remaining bytes of a partly scheduled message
+	delay    time.Duration  // the delay of that message
 
-	slow alarm // of Read
+	readAlarm alarm // enforces the download rate
 }
 
-// parcel is something on its way.
-type parcel struct {
-	left, due protocols.Time // the wires, and when it arrives
-	data      []byte
+// chunk is a piece of data in flight.
+type chunk struct {
+	departure, due protocols.Time // when it leaves the rate limiters, and when it arrives
+	data           []byte
 }
 
-// ahead is how far Write may run ahead of what has left, so that no wire is idle while
-// its caller wakes up.
-const ahead = 5 * time.Millisecond
+// maxWriteAhead is how long before its data departs Write may return, so that the emulated link is not idle while the
+// caller wakes up.
+const maxWriteAhead = 5 * time.Millisecond
 
-// quantum is about how long a wire carries bytes that arrive together, and segment the
-// least number of bytes that do.
+// Rate-limited data is split into chunks that take about one quantum to transmit. The chunk size is at least segment
+// bytes.
 const (
 	quantum = time.Millisecond
 	segment = 1448
 )
 
 func (h *Host) newStream(c net.Conn, p *peer) *stream {
-	s := &stream{Conn: c, h: h, way: p.way, done: make(chan struct{})}
-	s.room.L = &s.mu
+	s := &stream{Conn: c, h: h, shaping: p.shaping, done: make(chan struct{})}
+	s.hasSpace.L = &s.mu
 	s.alarm.init()
-	s.slow.init()
+	s.readAlarm.init()
 	h.shaper.mu.Lock()
 	h.shaper.streams[s] = struct{}{}
 	h.shaper.mu.Unlock()
 	return s
 }
 
-// SetWriteDeadline implements net.Conn: bytes on their way get a deadline when they are
-// written.
+// SetWriteDeadline implements net.Conn. Shaped data instead gets its deadline when writeLoop writes it.
 func (s *stream) SetWriteDeadline(t time.Time) error {
 	if s.active.Load() {
 		return nil
@@ -357,20 +353,20 @@ func (s *stream) SetWriteDeadline(t time.Time) error {
 
 // Write implements net.Conn.
 func (s *stream) Write(b []byte) (int, error) {
-	if s.way.path.Load() == nil && !s.active.Load() {
+	if s.shaping.path.Load() == nil && !s.active.Load() {
 		return s.Conn.Write(b)
 	}
 	changed := s.h.shaper.changed()
 	s.mu.Lock()
 	for !s.closed && s.bytes > 0 && s.bytes+len(b) > s.h.limits.Flight {
-		s.room.Wait()
+		s.hasSpace.Wait()
 	}
 	if s.closed {
 		s.mu.Unlock()
 		return 0, net.ErrClosed
 	}
-	path := s.way.path.Load()
-	if path == nil && s.bytes == 0 { // it was shaped; nothing is left of that
+	path := s.shaping.path.Load()
+	if path == nil && s.bytes == 0 { // shaping has ended and all shaped data is written
 		s.active.Store(false)
 		s.rest = 0
 		s.mu.Unlock()
@@ -384,11 +380,11 @@ func (s *stream) Write(b []byte) (int, error) {
 	left := s.schedule(append([]byte(nil), b...), path, now)
 	if !s.started {
 		s.started = true
-		s.h.goRun(s.carry)
+		s.h.goRun(s.writeLoop)
 	}
 	s.mu.Unlock()
 	s.alarm.poke()
-	if wait := left.Sub(now) - ahead; wait > 0 {
+	if wait := left.Sub(now) - maxWriteAhead; wait > 0 {
 		t := time.NewTimer(wait)
 		defer t.Stop()
 		select {
@@ -400,82 +396,82 @@ func (s *stream) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// schedule puts bytes on their way and returns when the last of them has left. A message arrives no earlier than
-// those before it.
+// schedule queues b as chunks and returns the departure time of the last byte. A message never arrives before an
+// earlier message.
 func (s *stream) schedule(b []byte, path *Path, now protocols.Time) protocols.Time {
 	s.bytes += len(b)
 	if path == nil {
 		s.rest = 0
 		s.last = max(s.last, now)
-		s.parcels = append(s.parcels, parcel{now, s.last, b})
+		s.chunks = append(s.chunks, chunk{now, s.last, b})
 		return now
 	}
 	piece, left := len(b), now
-	for _, w := range []*wire{&s.h.shaper.up, &s.way.wire} {
+	for _, w := range []*rateLimiter{&s.h.shaper.up, &s.shaping.limiter} {
 		if rate := w.rate.Load(); rate > 0 {
 			piece = min(piece, max(int(rate/8/int64(time.Second/quantum)), segment))
 		}
 	}
 	for len(b) > 0 {
 		if s.rest == 0 {
-			s.rest, s.delay = len(b), path.draw(s.way.seed, left)
+			s.rest, s.delay = len(b), path.draw(s.shaping.seed, left)
 			if s.framed && (path.Jitter != nil || path.Uniform > 0) {
-				s.rest = message(b)
+				s.rest = firstFrameSize(b)
 			}
 		}
 		n := min(piece, len(b), s.rest)
-		left = s.way.wire.pass(n, s.h.shaper.up.pass(n, now))
+		left = s.shaping.limiter.reserve(n, s.h.shaper.up.reserve(n, now))
 		s.last = max(s.last, left.Add(s.delay))
-		s.parcels = append(s.parcels, parcel{left, s.last, b[:n:n]})
+		s.chunks = append(s.chunks, chunk{left, s.last, b[:n:n]})
 		b = b[n:]
 		s.rest -= n
 	}
 	return left
 }
 
-// hurry lets what is on its way arrive no later than it would if it left now. rates says that it
-// has to pass the wires again, whose rates are others.
-func (s *stream) hurry(now protocols.Time, rates bool) {
+// reschedule makes the data in flight arrive no later than if it were sent now. If rateChanged is true, data that has
+// not departed reserves its transmission time again.
+func (s *stream) reschedule(now protocols.Time, rateChanged bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	path := s.way.path.Load()
-	if path == nil || len(s.parcels) == 0 {
-		return // carry waits for nothing
+	path := s.shaping.path.Load()
+	if path == nil || len(s.chunks) == 0 {
+		return // writeLoop is not waiting for a due time
 	}
 	last := protocols.Time(0)
-	for i := range s.parcels {
-		p := &s.parcels[i]
-		if rates && p.left > now {
-			p.left = min(p.left, s.way.wire.pass(len(p.data), s.h.shaper.up.pass(len(p.data), now)))
+	for i := range s.chunks {
+		p := &s.chunks[i]
+		if rateChanged && p.departure > now {
+			p.departure = min(p.departure, s.shaping.limiter.reserve(len(p.data), s.h.shaper.up.reserve(len(p.data), now)))
 		}
-		left := max(p.left, now)
-		last = max(last, min(p.due, left.Add(path.draw(s.way.seed, left))))
+		left := max(p.departure, now)
+		last = max(last, min(p.due, left.Add(path.draw(s.shaping.seed, left))))
 		p.due = last
 	}
 	s.last = last
 }
 
-// message returns how many bytes the frame has that bytes begin with.
-func message(b []byte) int {
+// firstFrameSize returns the size of the frame at the start of b.
+func firstFrameSize(b []byte) int {
 	if len(b) < 4 {
 		return len(b)
 	}
 	n := binary.BigEndian.Uint32(b)
 	if n > protocols.MaxFrame-4 {
-		return len(b) // it cannot be the beginning of one
+		return len(b) // b cannot be the start of a frame
 	}
 	return 4 + int(n)
 }
 
-// carry writes what is due until the stream is closed.
-func (s *stream) carry() {
+// writeLoop writes chunks as they become due, until the stream is closed.
+func (s *stream) writeLoop() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for {
-		path := s.way.path.Load()
+		path := s.shaping.path.Load()
 		wait := time.Duration(-1)
-		if len(s.parcels) > 0 && (path == nil || !path.Stall) {
-			if wait = s.parcels[0].due.Sub(s.h.elapsed()); path == nil || wait < 0 {
+		if len(s.chunks) > 0 && (path == nil || !path.Stall) {
+			if wait = s.chunks[0].due.Sub(s.h.elapsed()); path == nil || wait < 0 {
 				wait = 0
 			}
 		}
@@ -495,39 +491,38 @@ func (s *stream) carry() {
 			_, err = s.Conn.Write(data)
 		}
 		if err != nil {
-			s.fail(s.h.late(err))
+			s.fail(s.h.explainWriteError(err))
 		}
 		s.mu.Lock()
 		s.bytes -= len(data)
-		s.room.Signal()
+		s.hasSpace.Signal()
 	}
 }
 
-// take takes what is due off the queue, of which something is: one parcel, or several small ones
-// as one piece.
+// take dequeues the first chunk, which must be due, and merges further due chunks into it up to writeChunk bytes.
 func (s *stream) take(path *Path) []byte {
-	now, n, size := s.h.elapsed(), 1, len(s.parcels[0].data)
-	for n < len(s.parcels) && (path == nil || s.parcels[n].due <= now) && size+len(s.parcels[n].data) <= writeChunk {
-		size += len(s.parcels[n].data)
+	now, n, size := s.h.elapsed(), 1, len(s.chunks[0].data)
+	for n < len(s.chunks) && (path == nil || s.chunks[n].due <= now) && size+len(s.chunks[n].data) <= writeChunk {
+		size += len(s.chunks[n].data)
 		n++
 	}
-	data := s.parcels[0].data
+	data := s.chunks[0].data
 	if n > 1 {
 		s.out = s.out[:0]
-		for _, x := range s.parcels[:n] {
+		for _, x := range s.chunks[:n] {
 			s.out = append(s.out, x.data...)
 		}
 		data = s.out
 	}
-	clear(s.parcels[:n])
-	if s.parcels = s.parcels[n:]; len(s.parcels) == 0 {
-		s.parcels = nil
+	clear(s.chunks[:n])
+	if s.chunks = s.chunks[n:]; len(s.chunks) == 0 {
+		s.chunks = nil
 	}
 	return data
 }
 
-// late explains a write error.
-func (h *Host) late(err error) error {
+// explainWriteError replaces a write timeout with a descriptive error.
+func (h *Host) explainWriteError(err error) error {
 	var ne net.Error
 	if errors.As(err, &ne) && ne.Timeout() {
 		return fmt.Errorf("the peer has read nothing for %v", h.limits.Write)
@@ -535,31 +530,31 @@ func (h *Host) late(err error) error {
 	return err
 }
 
-// least is what Read does not wait for; it adds up.
-const least = 50 * time.Microsecond
+// minReadWait is the threshold below which Read does not sleep. Shorter waits accumulate in the rate limiter.
+const minReadWait = 50 * time.Microsecond
 
 // Read implements net.Conn.
 func (s *stream) Read(b []byte) (int, error) {
 	n, err := s.Conn.Read(b)
 	if rate := s.h.shaper.down.rate.Load(); n > 0 && rate > 0 {
-		end := s.h.shaper.down.pass(n, s.h.elapsed())
-		for wait := end.Sub(s.h.elapsed()); wait > least && s.h.shaper.down.rate.Load() > 0; wait = end.Sub(s.h.elapsed()) {
-			if now := s.h.shaper.down.rate.Load(); now != rate { // it passes again
-				rate, end = now, min(end, s.h.shaper.down.pass(n, s.h.elapsed()))
+		end := s.h.shaper.down.reserve(n, s.h.elapsed())
+		for wait := end.Sub(s.h.elapsed()); wait > minReadWait && s.h.shaper.down.rate.Load() > 0; wait = end.Sub(s.h.elapsed()) {
+			if now := s.h.shaper.down.rate.Load(); now != rate { // reserve again at the new rate
+				rate, end = now, min(end, s.h.shaper.down.reserve(n, s.h.elapsed()))
 				continue
 			}
 			select {
 			case <-s.done:
 				return n, err
 			default:
-				s.slow.sleep(wait)
+				s.readAlarm.sleep(wait)
 			}
 		}
 	}
 	return n, err
 }
 
-// Close implements net.Conn. What is on its way is lost.
+// Close implements net.Conn. Data in flight is lost.
 func (s *stream) Close() error {
 	s.mu.Lock()
 	if s.closed {
@@ -568,13 +563,13 @@ func (s *stream) Close() error {
 	}
 	s.closed = true
 	close(s.done)
-	s.parcels = nil
-	s.room.Broadcast()
+	s.chunks = nil
+	s.hasSpace.Broadcast()
 	s.mu.Unlock()
 	s.h.shaper.mu.Lock()
 	delete(s.h.shaper.streams, s)
 	s.h.shaper.mu.Unlock()
 	s.alarm.close()
-	s.slow.close()
+	s.readAlarm.close()
 	return s.Conn.Close()
 }

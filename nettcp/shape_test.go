@@ -24,8 +24,7 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// shaped returns a host, and a stream of it to the process of each node named, with the
-// other ends of the connections.
+// shaped returns a host, one stream from it for each given node, and the remote ends of those streams.
 func shaped(t require.TestingT, cleanup func(func()), dir *cluster, to ...protocols.NodeID) (*Host, []*stream, []net.Conn) {
 	cfg := dir.hostConfig(0)
 	cfg.Limits.Flight = 256 << 10
@@ -42,10 +41,10 @@ func shaped(t require.TestingT, cleanup func(func()), dir *cluster, to ...protoc
 		require.NoError(t, err)
 		b, err := ln.Accept()
 		require.NoError(t, err)
-		s := h.newStream(a, &peer{way: h.shaper.ways[id]})
-		s.fail = func(error) { _ = s.Close() } // an end that is closed already
+		s := h.newStream(a, &peer{shaping: h.shaper.paths[id]})
+		s.fail = func(error) { _ = s.Close() } // the remote end is already closed
 		cleanup(func() {
-			_ = s.Close() // closed, perhaps
+			_ = s.Close() // may already be closed
 			require.NoError(t, b.Close())
 		})
 		streams, ends = append(streams, s), append(ends, b)
@@ -53,25 +52,25 @@ func shaped(t require.TestingT, cleanup func(func()), dir *cluster, to ...protoc
 	return h, streams, ends
 }
 
-// late is a jitter of one value.
-type late time.Duration
+// constantJitter always returns the same delay.
+type constantJitter time.Duration
 
-func (l late) Sample(uint64) int64 { return int64(l) }
+func (l constantJitter) Sample(uint64) int64 { return int64(l) }
 
-// TestShapesTakeTime holds that nothing arrives before its time.
-func TestShapesTakeTime(t *testing.T) {
+// TestShapingDelaysDelivery checks that no data arrives before its due time.
+func TestShapingDelaysDelivery(t *testing.T) {
 	path := func(p Path) Shape { return Shape{Paths: map[protocols.NodeID]Path{1: p}} }
 	for _, tc := range []struct {
-		name  string
-		shape Shape
-		bytes int // of each write
-		least time.Duration
+		name    string
+		shape   Shape
+		bytes   int // of each write
+		minTime time.Duration
 		// writes per stream, and streams to replicas 1, 2, ...
 		writes, streams int
 	}{
 		{"delay", path(Path{Delay: 15 * time.Millisecond}), 10, 15 * time.Millisecond, 1, 1},
 		{"writes do not wait for each other", path(Path{Delay: 15 * time.Millisecond}), 10, 15 * time.Millisecond, 50, 1},
-		{"tail", path(Path{Delay: time.Millisecond, Jitter: late(15 * time.Millisecond)}), 10, 16 * time.Millisecond, 1, 1},
+		{"tail", path(Path{Delay: time.Millisecond, Jitter: constantJitter(15 * time.Millisecond)}), 10, 16 * time.Millisecond, 1, 1},
 		{"rate", path(Path{Rate: 8_000_000}), 10_000, 20 * time.Millisecond, 2, 1},
 		{"rate and delay", path(Path{Rate: 8_000_000, Delay: 10 * time.Millisecond}), 10_000, 20 * time.Millisecond, 1, 1},
 		{"access link, up", Shape{Up: 8_000_000}, 10_000, 30 * time.Millisecond, 1, 3},
@@ -101,14 +100,13 @@ func TestShapesTakeTime(t *testing.T) {
 				})
 			}
 			group.Wait()
-			require.GreaterOrEqual(t, time.Since(begun), tc.least)
+			require.GreaterOrEqual(t, time.Since(begun), tc.minTime)
 		})
 	}
 }
 
-// TestSlowPathsEnd holds that what waits on a slow path arrives when the path is fast again, and not
-// minutes later.
-func TestSlowPathsEnd(t *testing.T) {
+// Data delayed on a slow path must arrive as soon as the path is fast again, not minutes later.
+func TestFasterPathSpeedsUpDataInFlight(t *testing.T) {
 	const n = 60_000 // bytes, 100 minutes at 80 bit/s
 	path := func(p Path) Shape { return Shape{Paths: map[protocols.NodeID]Path{1: p}} }
 	for _, tc := range []struct {
@@ -134,30 +132,30 @@ func TestSlowPathsEnd(t *testing.T) {
 				_, err := io.ReadFull(to, make([]byte, n))
 				arrived <- err
 			}()
-			go func() { _, _ = from.Write(make([]byte, n)) }() // what went wrong the reader misses
-			testenv.Eventually(t, "it is on its way", func() bool {
+			go func() { _, _ = from.Write(make([]byte, n)) }() // a failure shows as missing data at the reader
+			testenv.Eventually(t, "the data is in flight", func() bool {
 				streams[0].mu.Lock()
 				defer streams[0].mu.Unlock()
 				h.shaper.down.mu.Lock()
 				defer h.shaper.down.mu.Unlock()
-				return streams[0].bytes > 0 || h.shaper.down.busy > 0
+				return streams[0].bytes > 0 || h.shaper.down.busyUntil > 0
 			})
 			require.NoError(t, h.Shape(tc.fast))
-			testenv.Eventually(t, "it arrives", func() bool { return len(arrived) == 1 })
+			testenv.Eventually(t, "the data arrives", func() bool { return len(arrived) == 1 })
 			require.NoError(t, <-arrived)
 		})
 	}
 }
 
-// TestRatesSpreadLargeWrites holds that the first bytes of a large write arrive long before the
-// last, and that writes of different connections take turns on the access link.
+// TestRatesSpreadLargeWrites checks that the first bytes of a large write arrive long before the last, and that writes
+// of different connections take turns on the access link.
 func TestRatesSpreadLargeWrites(t *testing.T) {
 	c := newCluster(t, 4, nil)
 	h, streams, _ := shaped(t, t.Cleanup, c, 1, 2)
 	require.NoError(t, h.Shape(Shape{Up: 80_000_000})) // 10,000 bytes take a millisecond
 	path := &Path{Delay: time.Second, Rate: 160_000_000}
 	for _, s := range streams {
-		s.way.wire.set(path.Rate)
+		s.shaping.limiter.set(path.Rate)
 		s.schedule(make([]byte, 25_000), path, 0)
 	}
 	const ms, half = protocols.Time(time.Millisecond), protocols.Time(time.Millisecond / 2)
@@ -166,23 +164,22 @@ func TestRatesSpreadLargeWrites(t *testing.T) {
 	require.Equal(t, []protocols.Time{at + 3*ms + 2*half, at + 4*ms + 2*half, at + 5*ms + half/2}, due(streams[1]))
 }
 
-// draws is a jitter of given values, in milliseconds.
-type draws []int
+// scriptedJitter returns the given delays in sequence. The values are in milliseconds.
+type scriptedJitter []int
 
-func (d *draws) Sample(uint64) int64 {
+func (d *scriptedJitter) Sample(uint64) int64 {
 	ms := (*d)[0]
 	*d = (*d)[1:]
 	return int64(ms) * int64(time.Millisecond)
 }
 
-// TestMessagesHaveDelaysOfTheirOwn writes several messages at once, and a large one in two
-// pieces.
-func TestMessagesHaveDelaysOfTheirOwn(t *testing.T) {
+// TestJitterIsDrawnPerMessage writes several messages at once, and a large message in two pieces.
+func TestJitterIsDrawnPerMessage(t *testing.T) {
 	c := newCluster(t, 4, nil)
 	_, streams, _ := shaped(t, t.Cleanup, c, 1)
 	s := streams[0]
 	s.framed = true
-	path := &Path{Delay: 10 * time.Millisecond, Jitter: &draws{2, 3, 4, 0, 6}, IndependentJitter: true}
+	path := &Path{Delay: 10 * time.Millisecond, Jitter: &scriptedJitter{2, 3, 4, 0, 6}, IndependentJitter: true}
 	message := func(n int) []byte {
 		return append(binary.BigEndian.AppendUint32(nil, uint32(n-4)), make([]byte, n-4)...)
 	}
@@ -190,14 +187,14 @@ func TestMessagesHaveDelaysOfTheirOwn(t *testing.T) {
 	const ms = protocols.Time(time.Millisecond)
 	require.Equal(t, []protocols.Time{12 * ms, 13 * ms, 14 * ms}, due(s))
 	large := message(1000)
-	s.schedule(large[:600], path, 0) // no earlier than what went before
+	s.schedule(large[:600], path, 0) // must not overtake earlier messages
 	s.schedule(append(large[600:], message(10)...), path, 0)
 	require.Equal(t, []protocols.Time{14 * ms, 14 * ms, 16 * ms}, due(s)[3:])
 	require.Equal(t, 10+20+30+1000+10, s.bytes)
 	s.framed = false
-	path.Jitter = &draws{7}
+	path.Jitter = &scriptedJitter{7}
 	s.schedule(slices.Concat(message(10), message(20)), path, 0)
-	require.Equal(t, []protocols.Time{17 * ms}, due(s)[6:], "what has no frames has one draw per write")
+	require.Equal(t, []protocols.Time{17 * ms}, due(s)[6:], "unframed data gets one delay per write")
 }
 
 func TestShapedDelayKeepsItsQuantilesAtEveryRate(t *testing.T) {
@@ -206,12 +203,12 @@ func TestShapedDelayKeepsItsQuantilesAtEveryRate(t *testing.T) {
 	declared := top.Paths[0][0]
 	path := &Path{Delay: time.Duration(declared.Floor), Jitter: declared.Jitter}
 	for _, period := range []time.Duration{time.Second, 20 * time.Millisecond, 2 * time.Millisecond} {
-		s := &stream{h: new(Host), way: &way{seed: 1}}
+		s := &stream{h: new(Host), shaping: &shapedPath{seed: 1}}
 		delays := make([]time.Duration, 1_000_000)
 		for i := range delays {
 			now := protocols.Time(i) * protocols.Time(period)
 			s.schedule([]byte{0}, path, now)
-			delays[i], s.parcels = s.parcels[0].due.Sub(now), s.parcels[:0]
+			delays[i], s.chunks = s.chunks[0].due.Sub(now), s.chunks[:0]
 		}
 		slices.Sort(delays)
 		require.InEpsilon(t, declared.Quantile(500_000), delays[500_000], 0.1, "median, period %v", period)
@@ -219,15 +216,15 @@ func TestShapedDelayKeepsItsQuantilesAtEveryRate(t *testing.T) {
 	}
 }
 
-// due returns when what is on its way arrives.
+// due returns the arrival times of the chunks in flight.
 func due(s *stream) (out []protocols.Time) {
-	for _, x := range s.parcels {
+	for _, x := range s.chunks {
 		out = append(out, x.due)
 	}
 	return out
 }
 
-// TestShapedBytesKeepTheirOrder changes shapes while bytes are on their way.
+// TestShapedBytesKeepTheirOrder changes the shaping while data is in flight.
 func TestShapedBytesKeepTheirOrder(t *testing.T) {
 	c := newCluster(t, 4, nil)
 	rapid.Check(t, func(rt *rapid.T) {
@@ -270,7 +267,7 @@ func TestShapedBytesKeepTheirOrder(t *testing.T) {
 		require.NoError(rt, err)
 		group.Wait()
 		require.True(rt, bytes.Equal(sent, got))
-		testenv.Eventually(t, "what is not shaped any more costs nothing", func() bool {
+		testenv.Eventually(t, "Write returns to the fast path after shaping ends", func() bool {
 			_, err = streams[0].Write([]byte("last"))
 			require.NoError(rt, err)
 			return !streams[0].active.Load()
@@ -278,14 +275,14 @@ func TestShapedBytesKeepTheirOrder(t *testing.T) {
 	})
 }
 
-// TestStalledPaths holds that a stall keeps everything, within its bound.
+// TestStalledPaths checks that a stalled path loses no data and buffers at most Limits.Flight bytes.
 func TestStalledPaths(t *testing.T) {
 	c := newCluster(t, 4, nil)
 	h, streams, ends := shaped(t, t.Cleanup, c, 1)
 	s, end := streams[0], ends[0]
 	stall := Shape{Paths: map[protocols.NodeID]Path{1: {Stall: true}}}
 	require.NoError(t, h.Shape(stall))
-	const each, count = 64 << 10, 10 // 640 KiB; 256 KiB may be on their way
+	const each, count = 64 << 10, 10 // 640 KiB; 256 KiB may be in flight
 	var group sync.WaitGroup
 	group.Go(func() {
 		for range count {
@@ -323,8 +320,7 @@ func TestStalledPaths(t *testing.T) {
 	require.ErrorIs(t, <-done, net.ErrClosed)
 }
 
-// TestShapedPeerThatStopsReading ends the connection with the reason that one without a
-// shape has.
+// TestShapedPeerThatStopsReading checks that a shaped connection fails with the same error as an unshaped connection.
 func TestShapedPeerThatStopsReading(t *testing.T) {
 	c := newCluster(t, 4, nil)
 	h, streams, _ := shaped(t, t.Cleanup, c, 1)
@@ -332,7 +328,7 @@ func TestShapedPeerThatStopsReading(t *testing.T) {
 	why := make(chan error, 1)
 	streams[0].fail = func(err error) {
 		why <- err
-		_ = streams[0].Close() // nothing is left to be done
+		_ = streams[0].Close() // the stream has already failed
 	}
 	require.NoError(t, h.Shape(Shape{Paths: map[protocols.NodeID]Path{1: {Delay: time.Millisecond}}}))
 	var err error
@@ -362,10 +358,10 @@ func TestBadShapes(t *testing.T) {
 		require.ErrorContains(t, h.Shape(tc.shape), tc.want)
 	}
 	require.NoError(t, h.Shape(one(protocols.FirstClient+3, Path{Cut: true})), "any node of a process names it")
-	require.True(t, h.shaper.way(protocols.FirstClient).cut())
+	require.True(t, h.shaper.pathTo(protocols.FirstClient).cut())
 }
 
-// heights are what the replicas of a cluster have executed.
+// heights tracks each replica's last executed index and view.
 type heights struct {
 	mu    sync.Mutex
 	at    map[protocols.NodeID]uint64
@@ -404,8 +400,8 @@ func (x *heights) view(id protocols.NodeID) uint64 {
 	return x.views[id]
 }
 
-// parted is a cluster whose network can be divided.
-func parted(t *testing.T, processes ...int) (*cluster, *heights) {
+// newPartitionCluster starts a cluster with short timeouts for partition tests.
+func newPartitionCluster(t *testing.T, processes ...int) (*cluster, *heights) {
 	c := newCluster(t, 4, map[string]int64{"view_change_timeout": int64(200 * time.Millisecond), "client_timeout": int64(100 * time.Millisecond)}, processes...)
 	x := &heights{at: make(map[protocols.NodeID]uint64), views: make(map[protocols.NodeID]uint64)}
 	for i := range 4 {
@@ -414,8 +410,8 @@ func parted(t *testing.T, processes ...int) (*cluster, *heights) {
 	return c, x
 }
 
-// part divides the replicas and other hosts: those in different groups have no connection.
-func (c *cluster) part(others []*Host, groups ...[]protocols.NodeID) {
+// partition splits the replicas and the other hosts into groups that cannot reach each other.
+func (c *cluster) partition(others []*Host, groups ...[]protocols.NodeID) {
 	for _, h := range append(slices.Clone(c.hosts), others...) {
 		s := Shape{Paths: make(map[protocols.NodeID]Path)}
 		for _, g := range groups {
@@ -423,7 +419,7 @@ func (c *cluster) part(others []*Host, groups ...[]protocols.NodeID) {
 				continue
 			}
 			if !slices.ContainsFunc(groups, func(g []protocols.NodeID) bool { return slices.ContainsFunc(g, h.self.Has) }) {
-				continue // in no group: it reaches all
+				continue // a host in no group reaches all hosts
 			}
 			for _, id := range g {
 				s.Paths[id] = Path{Cut: true}
@@ -440,16 +436,16 @@ func (d *driver) ended() int {
 	return len(d.got)
 }
 
-// TestPartitions divides a cluster under load, in ways that leave a majority, none, and the
-// clients on one side. Whoever has a majority goes on, after a view change if the primary
-// is on the other side; after the end everybody does, and every operation is done.
+// TestPartitions partitions a cluster under load: with a majority, without one, and with the clients on one side. A
+// majority makes progress, after a view change if the primary is cut off. Once the partition heals, all replicas make
+// progress and every operation succeeds.
 func TestPartitions(t *testing.T) {
 	client := protocols.FirstClient
 	for _, tc := range []struct {
 		name   string
 		groups [][]protocols.NodeID
-		moves  []protocols.NodeID // replicas that execute meanwhile; the others do not
-		view   bool               // they do in a later view
+		moves  []protocols.NodeID // the only replicas that execute during the partition
+		view   bool               // they need a view change first
 	}{
 		{"primary alone", [][]protocols.NodeID{{0}, {1, 2, 3}}, []protocols.NodeID{1, 2, 3}, true},
 		{"backup alone", [][]protocols.NodeID{{3}, {0, 1, 2}}, []protocols.NodeID{0, 1, 2}, false},
@@ -458,27 +454,27 @@ func TestPartitions(t *testing.T) {
 		{"clients with the minority", [][]protocols.NodeID{{0, client}, {1, 2, 3}}, nil, false},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			c, x := parted(t, 8)
+			c, x := newPartitionCluster(t, 8)
 			d := c.drive(0, 1<<30, 64)
 			testenv.Eventually(t, "the load is under way", func() bool { return d.ended() > 100 && x.of(3) > 0 })
-			c.part([]*Host{d.host}, tc.groups...)
-			// What had arrived before the cut is done with when the others have gone on, or
-			// when all clients have asked again.
-			goOn := func() {
+			c.partition([]*Host{d.host}, tc.groups...)
+			// Messages from before the partition have been processed once the majority has made progress, or all clients have
+			// retried.
+			awaitProgress := func() {
 				if len(tc.moves) == 0 {
 					timers := d.host.Stats().Timers
-					testenv.Eventually(t, "the clients ask again", func() bool { return d.host.Stats().Timers >= timers+8 })
+					testenv.Eventually(t, "the clients retry", func() bool { return d.host.Stats().Timers >= timers+8 })
 					return
 				}
 				before := x.of(tc.moves[0])
-				testenv.Eventually(t, "the majority goes on", func() bool { return x.of(tc.moves[0]) > before+20 })
+				testenv.Eventually(t, "the majority makes progress", func() bool { return x.of(tc.moves[0]) > before+20 })
 			}
-			goOn()
+			awaitProgress()
 			if tc.view {
-				// Hosts are cut off one after the other, so some of it is of the old view.
+				// Hosts are partitioned in sequence, so some of the progress was made in the old view.
 				testenv.Eventually(t, "a later view", func() bool { return x.view(tc.moves[0]) > 0 })
 			}
-			// Who does not go on may still end, in a later view, what was proposed before the cut.
+			// A stalled replica may still execute, in a later view, requests that were proposed before the partition.
 			stay := func(before, after [4]uint64) bool {
 				for i := range after {
 					if !slices.Contains(tc.moves, protocols.NodeID(i)) && before[i] != after[i] {
@@ -491,20 +487,20 @@ func TestPartitions(t *testing.T) {
 			for rounds := 0; !stay(before, after); rounds++ {
 				require.Less(t, rounds, 5, "%v: %v and then %v", tc.groups, before, after)
 				before = x.all()
-				goOn()
+				awaitProgress()
 				after = x.all()
 			}
 			for _, id := range tc.moves {
-				testenv.Eventually(t, "all of the majority go on", func() bool { return x.of(id) > before[id] })
+				testenv.Eventually(t, "every replica of the majority makes progress", func() bool { return x.of(id) > before[id] })
 			}
-			c.part([]*Host{d.host})
+			c.partition([]*Host{d.host})
 			ended := d.ended()
-			testenv.Eventually(t, "everybody goes on", func() bool { return d.ended() > ended+100 })
+			testenv.Eventually(t, "operations complete after the partition heals", func() bool { return d.ended() > ended+100 })
 			c.stop(d.host)
 			for _, s := range d.got {
 				require.Equal(t, protocols.Done, s.Outcome)
 			}
-			testenv.Eventually(t, "all come together", func() bool {
+			testenv.Eventually(t, "all replicas reach the same height", func() bool {
 				at := x.all()
 				return at[0] == at[1] && at[1] == at[2] && at[2] == at[3]
 			})
@@ -512,13 +508,13 @@ func TestPartitions(t *testing.T) {
 	}
 }
 
-// TestCutsAreAnnounced holds that what is sent into a cut is counted and told, and that no
-// connection begins across it, whoever dials.
-func TestCutsAreAnnounced(t *testing.T) {
-	c, _ := parted(t, 4)
+// Messages sent across a partition are counted as dropped and reported as a gap. No connection can cross the partition,
+// regardless of which side dials.
+func TestPartitionLossIsReportedAsGap(t *testing.T) {
+	c, _ := newPartitionCluster(t, 4)
 	d := c.drive(0, 100, 64)
 	testenv.Eventually(t, "the load is under way", func() bool { return d.ended() > 50 })
-	// One side is enough: only replica 0 knows, and replicas 1 to 3 dial it.
+	// One side is enough: the partition is set only on replica 0, which replicas 1 to 3 dial.
 	before := c.hosts[0].Stats()
 	require.NoError(t, c.hosts[0].Shape(Shape{Paths: map[protocols.NodeID]Path{3: {Cut: true}}}))
 	testenv.Eventually(t, "refused", func() bool { return c.hosts[0].Stats().Refused > before.Refused })
@@ -526,16 +522,16 @@ func TestCutsAreAnnounced(t *testing.T) {
 	require.Equal(t, 2, c.hosts[0].Connected())
 	gaps := c.hosts[3].Stats().Gaps
 	require.NoError(t, c.hosts[0].Shape(Shape{}))
-	testenv.Eventually(t, "told", func() bool { return c.hosts[3].Stats().Gaps > gaps })
+	testenv.Eventually(t, "the gap is reported", func() bool { return c.hosts[3].Stats().Gaps > gaps })
 	d.wait(t)
 	testenv.Eventually(t, "connected again", func() bool { return c.hosts[0].Connected() == 3 })
 	k := c.hosts[0].others()[3].links[protocols.ClassOrder]
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	require.True(t, k.conn.net.(*stream).framed, "so each message has a delay of its own")
+	require.True(t, k.conn.net.(*stream).framed, "the stream must be framed, so that each message has its own delay")
 }
 
-// BenchmarkShapedDelay reports by how much what is shaped comes later than it should.
+// BenchmarkShapedDelay reports by how much the actual delay exceeds the configured delay.
 func BenchmarkShapedDelay(b *testing.B) {
 	for _, delay := range []time.Duration{time.Millisecond, 50 * time.Millisecond} {
 		b.Run(fmt.Sprint(delay), func(b *testing.B) {

@@ -16,7 +16,7 @@ func (h *Host) ShapeConn(c net.Conn, to protocols.NodeID) net.Conn {
 	if m := h.member(to); m != nil {
 		first = m.First
 	}
-	s := h.newStream(c, &peer{way: h.shaper.way(first)})
+	s := h.newStream(c, &peer{shaping: h.shaper.pathTo(first)})
 	s.fail = func(error) { _ = s.Close() } // the next read or write reports it
 	return shapedConn{s}
 }
@@ -24,7 +24,7 @@ func (h *Host) ShapeConn(c net.Conn, to protocols.NodeID) net.Conn {
 type shapedConn struct{ *stream }
 
 func (c shapedConn) Write(b []byte) (int, error) {
-	if c.way.cut() {
+	if c.shaping.cut() {
 		return 0, errCut
 	}
 	return c.stream.Write(b)

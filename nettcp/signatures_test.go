@@ -11,8 +11,8 @@ import (
 	"github.com/edgebft/edgebft/protocols/auth"
 )
 
-// Signatures of many messages are checked at once, and a bad one condemns its own part of its own message. One that was only
-// checked in advance condemns nothing, but the sender gets no more of that. A host that stops gives no verdicts.
+// The signatures of many messages are verified together, and an invalid signature fails only its own part of its own
+// message. A failed precheck fails no part, but pauses prechecks for the sender. A stopping host returns no verdicts.
 func TestVerdictsOfManyMessages(t *testing.T) {
 	for _, rule := range []auth.Signatures{auth.Single, auth.Batch} {
 		cl := newCluster(t, 4, nil)
@@ -24,7 +24,7 @@ func TestVerdictsOfManyMessages(t *testing.T) {
 		c := &conn{h: h, auth: auth.New(h.keys, "", nil)}
 		want := make([][]bool, 2)
 		for b := range want {
-			c.batch = append(c.batch, batched{lane: h.replica.lanes[0]})
+			c.batch = append(c.batch, laneBatch{lane: h.replica.lanes[0]})
 			for i := range 40 {
 				c.batch[b].items = append(c.batch[b].items, item{})
 				for part := range int32(2) {
@@ -35,14 +35,14 @@ func TestVerdictsOfManyMessages(t *testing.T) {
 						p.Digest[4] = 1
 					}
 					want[b] = append(want[b], !bad)
-					c.signatures, c.claims = append(c.signatures, p), append(c.claims, claim{int32(b), int32(i), part})
+					c.signatures, c.signatureRefs = append(c.signatures, p), append(c.signatureRefs, signatureRef{int32(b), int32(i), part})
 				}
 			}
 		}
 		p := protocols.Part{Kind: protocols.PartSignature, Signer: 1, Type: 9, Proof: make([]byte, protocols.SignatureSize)}
-		c.signatures, c.claims = append(c.signatures, p), append(c.claims, claim{0, 0, -1})
-		require.True(t, c.judge())
-		require.False(t, c.lied.IsZero())
+		c.signatures, c.signatureRefs = append(c.signatures, p), append(c.signatureRefs, signatureRef{0, 0, -1})
+		require.True(t, c.verifySignatures())
+		require.False(t, c.precheckFailedAt.IsZero())
 		for b := range want {
 			var got []bool
 			for _, it := range c.batch[b].items {
@@ -52,14 +52,14 @@ func TestVerdictsOfManyMessages(t *testing.T) {
 		}
 		cl.stop(h)
 		for range 100 {
-			c.signatures, c.claims = append(c.signatures, p), append(c.claims, claim{0, 0, 0})
+			c.signatures, c.signatureRefs = append(c.signatures, p), append(c.signatureRefs, signatureRef{0, 0, 0})
 		}
-		require.False(t, c.judge())
+		require.False(t, c.verifySignatures())
 	}
 }
 
 func TestUnknownPartsDoNotPass(t *testing.T) {
 	h := newCluster(t, 4, nil).start(0)
-	v := h.macs([]protocols.Part{{Kind: protocols.PartUnknown}}, auth.New(h.keys, "", nil), true)
+	v := h.verifyMACs([]protocols.Part{{Kind: protocols.PartUnknown}}, auth.New(h.keys, "", nil), true)
 	require.Equal(t, protocols.Unchecked(), v)
 }

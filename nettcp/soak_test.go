@@ -22,13 +22,14 @@ import (
 	"github.com/edgebft/edgebft/protocols/epoch"
 )
 
-// TestAMonth has a cluster under load for thirty days, each of which lasts as long as the cluster needs for some requests. Certificates are good for
-// a week and are renewed, by another authority from the middle on; connections are replaced all the time; clocks drift, and one board begins with the year 1970
-// whenever it starts; boards restart, lose their disks, and are replaced until no founder is left. Every request is answered, and neither memory nor disks fill up.
-func TestAMonth(t *testing.T) {
+// TestSoakForASimulatedMonth runs a cluster under load for thirty simulated days, each lasting a few hundred requests.
+// Certificates are valid for a week and are renewed, by a new CA in the second half. Connections rotate constantly.
+// Clocks drift, and one board always boots in 1970. Boards restart, lose their disks, and are replaced until no
+// original member is left. Every request must be answered, and memory and disk usage must stay bounded.
+func TestSoakForASimulatedMonth(t *testing.T) {
 	testenv.Campaign(t)
 	if testing.Short() {
-		t.Skip("long, and other tests do each of these things")
+		t.Skip("slow, and other tests cover each fault separately")
 	}
 	const (
 		day     = 24 * time.Hour
@@ -38,7 +39,7 @@ func TestAMonth(t *testing.T) {
 	)
 	c := newCluster(t, 4, map[string]int64{"checkpoint": 16, "snapshot_every": 256}, 4, 1)
 	c.storage = t.TempDir()
-	members := c.changing()
+	members := c.enableReconfiguration()
 	start := time.Now()
 	var today atomic.Int64
 	date := func() time.Time { return time.Now().Add(time.Duration(today.Load()) * day) }
@@ -64,9 +65,9 @@ func TestAMonth(t *testing.T) {
 			cfg.Storage.Log.Segment, cfg.Storage.Log.Garbage = 64<<10, 256<<10
 		}
 		switch began := time.Now(); id % 4 {
-		case 1: // it has no battery
+		case 1: // no clock battery
 			cfg.Clock = func() time.Time { return time.Unix(0, 0).Add(time.Since(began)) }
-		case 2: // ten seconds a day
+		case 2: // gains ten seconds a day
 			cfg.Clock = func() time.Time { return date().Add(time.Duration(today.Load()) * 10 * time.Second) }
 		default:
 			cfg.Clock = date
@@ -75,11 +76,11 @@ func TestAMonth(t *testing.T) {
 			x.observe(cfg)
 		}
 	}
-	c.ofClients = config
+	c.configureClients = config
 	for i := range c.n {
 		require.NoError(t, c.hostConfig(protocols.NodeID(i)).Storage.Prepare())
 	}
-	begin := func(i int) { // cluster.start would keep every life of a host until the end of the test
+	begin := func(i int) { // cluster.start would retain every stopped host until the test ends
 		cfg := c.hostConfig(protocols.NodeID(i))
 		config(&cfg)
 		h, err := New(cfg)
@@ -122,7 +123,7 @@ func TestAMonth(t *testing.T) {
 			next, err := NewAuthorityBetween("second", start.Add(-time.Hour), start.Add(5*days*day))
 			require.NoError(t, err)
 			trusted = append(slices.Clone(trusted), next.Certificate)
-			renew() // all know it before anybody uses it
+			renew() // all hosts trust the new CA before any host uses it
 			authority = next
 			renew()
 		case n == days/2+3:
@@ -155,7 +156,7 @@ func TestAMonth(t *testing.T) {
 		runtime.ReadMemStats(&m)
 		size := 0
 		require.NoError(t, filepath.WalkDir(c.storage, func(_ string, f fs.DirEntry, err error) error {
-			if i, e := f.Info(); err == nil && e == nil { // files go while this looks
+			if i, e := f.Info(); err == nil && e == nil { // files may be deleted during the walk
 				size += int(i.Size())
 			}
 			return nil
@@ -164,15 +165,15 @@ func TestAMonth(t *testing.T) {
 	}
 	var dialled []protocols.NodeID
 	for _, p := range c.hosts[0].others() {
-		if p != nil && p.standing.Load() != forgotten {
+		if p != nil && p.membership.Load() != peerRemoved {
 			dialled = append(dialled, p.member.First)
 		}
 	}
-	require.Equal(t, []protocols.NodeID{4, 5, 6, 7, 9, 10, 11}, dialled, "replica 8 minds the members, and the last four that left")
+	require.Equal(t, []protocols.NodeID{4, 5, 6, 7, 9, 10, 11}, dialled, "replica 8 tracks the members and the last four departed replicas")
 	require.Zero(t, failed.Load(), "of %d requests", answered.Load())
 	t.Logf("%d requests; MB in memory: %d, on disks: %d", answered.Load(), scaled(memory), scaled(disk))
 	for _, series := range [][]int{memory, disk} {
-		require.Less(t, slices.Max(series[2*days/3:]), 2*slices.Max(series[:days/3]), "it grows: %v", series)
+		require.Less(t, slices.Max(series[2*days/3:]), 2*slices.Max(series[:days/3]), "usage keeps growing: %v", series)
 	}
 }
 
@@ -183,7 +184,7 @@ func scaled(bytes []int) (mega []int) {
 	return mega
 }
 
-// among returns how far some replicas are.
+// among returns the heights of the given replicas.
 func (x *heights) among(hosts []*Host) (list []uint64) {
 	for _, h := range hosts {
 		list = append(list, x.of(h.cfg.Identity.First))
@@ -191,17 +192,17 @@ func (x *heights) among(hosts []*Host) (list []uint64) {
 	return list
 }
 
-// turnover changes the members of a cluster, by its second process of clients.
-type turnover struct {
+// reconfigurer changes a cluster's membership through its second client process.
+type reconfigurer struct {
 	*cluster
-	secret [32]byte // of the administrator
+	secret [32]byte // the administrator's private key
 	links  atomic.Pointer[[]epoch.Link]
 	answer chan []byte
 }
 
-// changing lets the members of a cluster change that has not started yet.
-func (c *cluster) changing() *turnover {
-	x := &turnover{cluster: c, secret: [32]byte{1}, answer: make(chan []byte, 1)}
+// enableReconfiguration makes the cluster reconfigurable. Call it before starting the cluster.
+func (c *cluster) enableReconfiguration() *reconfigurer {
+	x := &reconfigurer{cluster: c, secret: [32]byte{1}, answer: make(chan []byte, 1)}
 	x.links.Store(new([]epoch.Link))
 	var founders []epoch.Member
 	for i := range c.n {
@@ -217,20 +218,20 @@ func (c *cluster) changing() *turnover {
 	return x
 }
 
-func (x *turnover) member(id protocols.NodeID) epoch.Member {
+func (x *reconfigurer) member(id protocols.NodeID) epoch.Member {
 	m := &x.dir.Replicas[id]
 	return epoch.Member{ID: id, Address: m.Address, TLS: m.TLS, Verify: m.Public.Verify, Agree: m.Public.Agree}
 }
 
-// replace has the oldest member leave, and the last replica of the directory join.
-func (x *turnover) replace(oldest protocols.NodeID) {
+// replace removes the oldest member and adds the directory's last replica.
+func (x *reconfigurer) replace(oldest protocols.NodeID) {
 	plan := &epoch.Plan{F: -1, Lead: protocols.Nobody, Remove: []protocols.NodeID{oldest}}
 	for id := oldest + 1; int(id) < len(x.dir.Replicas); id++ {
 		plan.Add = append(plan.Add, x.member(id))
 	}
 	self := x.dir.Clients[1].First
 	cfg := x.hostConfig(self)
-	cfg.Identity.Dir = x.storage // each life has timestamps of its own
+	cfg.Identity.Dir = x.storage // gives each incarnation its own timestamps
 	h, err := New(cfg)
 	require.NoError(x.t, err)
 	o := epoch.Operate(x.entry.NewClient(x.config(self)))

@@ -11,8 +11,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// recently is how long ago the last acknowledgement may be, in ms: what the kernel says of an idle connection is old.
-const recently = 1000
+// maxAckAgeMillis is the maximum age of the last acknowledgement for a valid sample. The kernel's round-trip estimate
+// for an idle connection is stale.
+const maxAckAgeMillis = 1000
 
 // roundTrip returns the smoothed round trip of a connection, if something was acknowledged in the last second.
 func roundTrip(c net.Conn) (time.Duration, bool) {
@@ -20,7 +21,7 @@ func roundTrip(c net.Conn) (time.Duration, bool) {
 	if info == nil {
 		return 0, false
 	}
-	return time.Duration(info.Rtt) * time.Microsecond, info.Last_ack_recv <= recently && info.Rtt > 0
+	return time.Duration(info.Rtt) * time.Microsecond, info.Last_ack_recv <= maxAckAgeMillis && info.Rtt > 0
 }
 
 // unsentBytes returns how many bytes of a connection the kernel has not transmitted yet.

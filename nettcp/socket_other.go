@@ -10,10 +10,10 @@ import (
 	"time"
 )
 
-// roundTrip is known on Linux only.
+// roundTrip is implemented only on Linux.
 func roundTrip(net.Conn) (time.Duration, bool) { return 0, false }
 
-// unsentBytes is known on Linux only.
+// unsentBytes is implemented only on Linux.
 func unsentBytes(net.Conn) int { return 0 }
 
 // limitRetransmission keeps the system's default.

@@ -23,15 +23,15 @@ import (
 	"github.com/edgebft/edgebft/xpaxos"
 )
 
-// TestLargeStates shows that four replicas together never have as much in memory as one state.
+// TestLargeStates checks that four replicas together use less memory than the size of one state.
 func TestLargeStates(t *testing.T) {
 	testenv.Campaign(t)
 	const size = 80 << 20
 	require.Less(t, largeStates(t, size), int64(size))
 }
 
-// BenchmarkLargeStates says how much memory four replicas need beside their application, in MB: what is in
-// use at most, and what the heap ever had. Neither grows with the state.
+// BenchmarkLargeStates measures the memory that four replicas need in addition to their application, in MB: the peak in
+// use and the peak heap size. Neither grows with the state.
 func BenchmarkLargeStates(b *testing.B) {
 	for _, size := range []int{64 << 20, 256 << 20, 1 << 30} {
 		b.Run(fmt.Sprintf("state=%dMiB", size>>20), func(b *testing.B) {
@@ -47,12 +47,12 @@ func BenchmarkLargeStates(b *testing.B) {
 	}
 }
 
-// TestLargeStatesEverywhere shows the same of protocols with replicas of their own, under load: replicas go on
-// from the state in their log, and from that of others.
-func TestLargeStatesEverywhere(t *testing.T) {
+// TestLargeStatesInOtherProtocols checks the same bound, under load, for protocols with their own replica
+// implementations. Replicas recover both from their logs and by state transfer.
+func TestLargeStatesInOtherProtocols(t *testing.T) {
 	testenv.Long(t)
 	if testing.Short() {
-		t.Skip("hashing large states takes long under the race detector, and smaller ones take the same way in other tests")
+		t.Skip("hashing large states is slow under the race detector; other tests cover this code with smaller states")
 	}
 	const size = 48 << 20
 	aliph, azyzzyva, xft := composition.Aliph(pbft.Protocol()), composition.AZyzzyva(pbft.Protocol()), xpaxos.Protocol()
@@ -106,9 +106,8 @@ func TestLargeStatesEverywhere(t *testing.T) {
 	}
 }
 
-// largeStates has a cluster whose states are large write them, go on from them after a restart, and send
-// them to a replica that lost its disk and to one whose state is damaged. It returns how many bytes were
-// in use at most.
+// largeStates makes a cluster write large snapshots, recover from them after a restart, and transfer them to a replica
+// that lost its disk and to a replica with a corrupt snapshot. It returns the peak memory use in bytes.
 func largeStates(t testing.TB, size int) int64 {
 	largestate.AwaitRest()
 	var most atomic.Int64
@@ -118,7 +117,7 @@ func largeStates(t testing.TB, size int) int64 {
 		return largestate.App{Application: micro.New(micro.Config{ReplyBytes: 8}), Size: size, Most: &most}
 	}
 	c.startAll()
-	c.drive(0, 100, 88_000).wait(t) // more than replicas keep of batches: whoever has nothing needs the state
+	c.drive(0, 100, 88_000).wait(t) // exceeds the retained batches, so an empty replica needs a state transfer
 
 	state := func(i int) string {
 		list, err := filepath.Glob(filepath.Join(c.hostConfig(protocols.NodeID(i)).Storage.Dir, logDir, "journal", "*.body"))
@@ -132,7 +131,7 @@ func largeStates(t testing.TB, size int) int64 {
 	for i, tc := range []struct {
 		name     string
 		harm     func(i int)
-		fetches  bool // its state comes from others
+		fetches  bool // the replica needs a state transfer
 		reported int32
 	}{
 		{"restart", func(i int) { state(i) }, false, 0},
@@ -160,7 +159,7 @@ func largeStates(t testing.TB, size int) int64 {
 			}
 		})
 		require.GreaterOrEqual(t, <-back, uint64(64), tc.name)
-		if tc.fetches { // of four members one may lack its disk
+		if tc.fetches { // only one of four members may be without its data at a time
 			<-whole
 		}
 		require.Equal(t, tc.reported, reported.Load(), tc.name)

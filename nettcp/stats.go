@@ -9,7 +9,7 @@ import (
 	"github.com/edgebft/edgebft/protocols/auth"
 )
 
-// counters of a host. All only grow.
+// counters holds a host's monotonically increasing counters.
 type counters struct {
 	framesIn, framesOut, bytesIn, bytesOut [protocols.NumClasses]atomic.Uint64
 	badSeal, badFrame, refused, dropped    atomic.Uint64
@@ -17,15 +17,14 @@ type counters struct {
 	clockJumps                             atomic.Uint64
 	steps, timers                          atomic.Uint64
 	shards                                 [countShards]shard
-	shared                                 atomic.Uint32 // shards given away
+	assigned                               atomic.Uint32 // number of shard assignments, for round-robin selection
 	byType                                 typeCounts
 }
 
-// countShards is in how many places operations are counted.
+// countShards is the number of shards of the operation counters.
 const countShards = 16
 
-// shard is where some of the goroutines count their operations, so that not all of them write to one
-// line of the cache.
+// shard counts the operations of a subset of the goroutines, so that they do not all contend for one cache line.
 type shard struct {
 	ops [protocols.NumOps]atomic.Uint64
 	_   [128]byte
@@ -33,8 +32,8 @@ type shard struct {
 
 func (s *shard) charge(op protocols.Op, _ int) { s.ops[op].Add(1) }
 
-// charge returns the auth.Charge of a goroutine.
-func (c *counters) charge() auth.Charge { return c.shards[c.shared.Add(1)%countShards].charge }
+// charge assigns a shard to a goroutine and returns its auth.Charge.
+func (c *counters) charge() auth.Charge { return c.shards[c.assigned.Add(1)%countShards].charge }
 
 // Stats is a snapshot of a host's counters.
 type Stats struct {

@@ -28,17 +28,16 @@ type Storage struct {
 	Genesis protocols.Digest
 }
 
-// Files of a directory of storage.
+// Files in the data directory.
 const (
-	// freshFile says that the node never ran; it is written when the cluster is made. Peers that remember
-	// the node refute it.
-	freshFile = "never-started"
-	livesFile = "lives"
-	lockFile  = "lock"
-	logDir    = "log"
-	// lostFile says that the disk was lost and nothing was durable since: a node that is
-	// killed then is still one that lost its disk. It may hold the least number of the life
-	// that comes next.
+	// freshFile marks a node that has never run. It is written when the cluster is created. A peer's watermark for the
+	// node overrides it.
+	freshFile       = "never-started"
+	incarnationFile = "lives"
+	lockFile        = "lock"
+	logDir          = "log"
+	// lostFile marks a node that lost its disk and has made no record durable since. If the node is killed in that state,
+	// it boots as wiped again. The file may contain the minimum number of the next incarnation.
 	lostFile = "lost"
 )
 
@@ -48,7 +47,7 @@ func (s *Storage) Prepare() error {
 	if err := os.MkdirAll(s.Dir, 0o700); err != nil {
 		return err
 	}
-	for _, name := range []string{livesFile, logDir} {
+	for _, name := range []string{incarnationFile, logDir} {
 		if s.has(name) {
 			return fmt.Errorf("%s contains the log of a node that has already run; remove it only if that node's votes may safely be lost", s.Dir)
 		}
@@ -59,7 +58,7 @@ func (s *Storage) Prepare() error {
 // Fresh returns the name and content of the marker file that Prepare wrote. It returns empty strings if there is no
 // marker or the node has already run.
 func (s *Storage) Fresh() (name, content string, err error) {
-	if !s.has(freshFile) || s.has(livesFile) || s.has(logDir) {
+	if !s.has(freshFile) || s.has(incarnationFile) || s.has(logDir) {
 		return "", "", nil
 	}
 	data, err := os.ReadFile(filepath.Join(s.Dir, freshFile))
@@ -80,32 +79,32 @@ func (s *Storage) CopyTo(dir string) error {
 	return nil
 }
 
-// opened is storage in use.
-type opened struct {
+// openStorage is a locked data directory with its open log.
+type openStorage struct {
 	lock *os.File
 	log  *wal.Log
 	boot protocols.Boot // without records
 	rec  *wal.Recovery
-	// unowned: a release that named no owner wrote it, and it is not certain yet that its
-	// genesis is that of the cluster.
+	// unowned is true if the data comes from a release that recorded no owner, so its genesis is not yet known to match
+	// the cluster's.
 	unowned bool
 }
 
-// open takes the directory, reads the log and begins a life. now is the wall clock in
-// seconds, for lives that nobody counted. Data of another owner are an Unfit error, before
-// anything is written.
-func (s *Storage) open(now int64, who owner, opt wal.Options) (o *opened, err error) {
+// open locks the directory, reads the log and starts a new incarnation. now is the wall-clock time in seconds, from
+// which the incarnation is derived if the counter was lost. If the data has another owner, open returns an Unfit error
+// before it writes anything.
+func (s *Storage) open(now int64, self owner, opt wal.Options) (o *openStorage, err error) {
 	known, err := readOwner(filepath.Join(s.Dir, ownerFile))
 	if err != nil {
 		return nil, err
 	}
-	if err := who.check(known, s.Dir); err != nil {
+	if err := self.check(known, s.Dir); err != nil {
 		return nil, err
 	}
 	if err := os.MkdirAll(s.Dir, 0o700); err != nil {
 		return nil, err
 	}
-	o = new(opened)
+	o = new(openStorage)
 	if o.lock, err = disk.Lock(filepath.Join(s.Dir, lockFile)); errors.Is(err, disk.ErrLocked) {
 		return nil, fmt.Errorf("%s is in use by another process (%w); every node needs its own directory", s.Dir, err)
 	} else if err != nil {
@@ -116,23 +115,23 @@ func (s *Storage) open(now int64, who owner, opt wal.Options) (o *opened, err er
 			err = errors.Join(err, o.close())
 		}
 	}()
-	lives, counted, err := readLives(filepath.Join(s.Dir, livesFile))
+	previous, counted, err := readIncarnation(filepath.Join(s.Dir, incarnationFile))
 	if err != nil {
 		return o, err
 	}
-	least, lost, err := readLives(filepath.Join(s.Dir, lostFile))
+	minNext, lost, err := readIncarnation(filepath.Join(s.Dir, lostFile))
 	if err != nil {
 		return o, err
 	}
 	lost = lost || s.has(lostFile)
 	fresh := !counted && !lost && s.has(freshFile)
-	// The life that begins if this one has lost its past.
-	anew := max(uint32(now), lives+1, least)
-	opt.Owner = who.append(nil)
+	// The incarnation to use if the node has lost its data.
+	afterLoss := max(uint32(now), previous+1, minNext)
+	opt.Owner = self.append(nil)
 	if !fresh {
-		opt.Birth = uint64(anew)
-		if opt.Life = uint64(lives) + 1; !counted {
-			opt.Life = uint64(anew)
+		opt.Birth = uint64(afterLoss)
+		if opt.Life = uint64(previous) + 1; !counted {
+			opt.Life = uint64(afterLoss)
 		}
 	}
 	if lost {
@@ -151,7 +150,7 @@ func (s *Storage) open(now int64, who owner, opt wal.Options) (o *opened, err er
 		if err != nil {
 			return err
 		}
-		return who.check(in, s.Dir)
+		return self.check(in, s.Dir)
 	}
 	if o.log, o.rec, err = wal.Open(filepath.Join(s.Dir, logDir), opt); err != nil {
 		if errors.As(err, new(*wal.LaterError)) {
@@ -163,22 +162,21 @@ func (s *Storage) open(now int64, who owner, opt wal.Options) (o *opened, err er
 	case fresh:
 		o.boot.Kind = protocols.Fresh
 	case o.rec.Damaged == nil && o.rec.Last > 0:
-		// Every life begins with a record of the log itself, so it is the log of before,
-		// even if the node logged nothing.
-		// The log has counted its lives, too, should the file be an older one.
+		// The log writes its own record at the start of every incarnation, so a surviving log is non-empty even if the node
+		// logged nothing. Use the log's incarnation count, because incarnationFile may be stale.
 		o.boot.Kind, o.boot.Incarnation = protocols.Recovered, uint32(o.rec.Life)
 	default:
-		o.boot.Kind, o.boot.Incarnation = protocols.Wiped, anew
-		if err := s.lose(anew); err != nil {
+		o.boot.Kind, o.boot.Incarnation = protocols.Wiped, afterLoss
+		if err := s.markLost(afterLoss); err != nil {
 			return o, err
 		}
 	}
-	// From here on it has run.
-	if err := disk.Replace(filepath.Join(s.Dir, livesFile), formatLives(o.boot.Incarnation)); err != nil {
+	// From here on, the node counts as having run.
+	if err := disk.Replace(filepath.Join(s.Dir, incarnationFile), formatIncarnation(o.boot.Incarnation)); err != nil {
 		return o, err
 	}
 	if known == nil && !o.unowned {
-		if err := s.own(who); err != nil {
+		if err := s.writeOwner(self); err != nil {
 			return o, err
 		}
 	}
@@ -188,15 +186,14 @@ func (s *Storage) open(now int64, who owner, opt wal.Options) (o *opened, err er
 	return o, nil
 }
 
-// own names the owner of the data.
-func (s *Storage) own(who owner) error {
-	return disk.Replace(filepath.Join(s.Dir, ownerFile), []byte(who.String()))
+// writeOwner writes ownerFile.
+func (s *Storage) writeOwner(self owner) error {
+	return disk.Replace(filepath.Join(s.Dir, ownerFile), []byte(self.String()))
 }
 
-// lose notes that the node has lost its disk. least is the least number that its next life may
-// have.
-func (s *Storage) lose(least uint32) error {
-	return disk.Replace(filepath.Join(s.Dir, lostFile), formatLives(least))
+// markLost records that the node has lost its disk. minNext is the minimum number of its next incarnation.
+func (s *Storage) markLost(minNext uint32) error {
+	return disk.Replace(filepath.Join(s.Dir, lostFile), formatIncarnation(minNext))
 }
 
 func (s *Storage) has(name string) bool {
@@ -204,8 +201,8 @@ func (s *Storage) has(name string) bool {
 	return err == nil
 }
 
-// settled notes that something was made durable in this life.
-func (s *Storage) settled() error {
+// clearLost removes lostFile. It is called once this incarnation has made a record durable.
+func (s *Storage) clearLost() error {
 	err := os.Remove(filepath.Join(s.Dir, lostFile))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
@@ -213,7 +210,7 @@ func (s *Storage) settled() error {
 	return errors.Join(err, disk.Real{}.SyncDir(s.Dir))
 }
 
-func (o *opened) close() error {
+func (o *openStorage) close() error {
 	var err error
 	if o.log != nil {
 		err = o.log.Close()
@@ -221,14 +218,14 @@ func (o *opened) close() error {
 	return errors.Join(err, o.lock.Close())
 }
 
-// formatLives writes a number of lives, with a checksum: a damaged one must not be counted from.
-func formatLives(n uint32) []byte {
+// formatIncarnation encodes an incarnation number with a checksum, so that counting never resumes from a corrupt value.
+func formatIncarnation(n uint32) []byte {
 	text := strconv.FormatUint(uint64(n), 10)
 	return fmt.Appendf(nil, "%s %08x\n", text, crc32.ChecksumIEEE([]byte(text)))
 }
 
-// readLives reads a number of lives. ok is false if there is none, or a damaged one.
-func readLives(path string) (n uint32, ok bool, err error) {
+// readIncarnation reads an incarnation number. ok is false if the file is missing or corrupt.
+func readIncarnation(path string) (n uint32, ok bool, err error) {
 	data, err := os.ReadFile(path)
 	if err != nil {
 		if errors.Is(err, fs.ErrNotExist) || disk.Unreadable(err) {

@@ -19,7 +19,7 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// TestBootKinds goes through what a node can find of its past.
+// TestBootKinds checks the boot kind and incarnation for each state of the data directory.
 func TestBootKinds(t *testing.T) {
 	const now = 1_800_000_000
 	s := Storage{Dir: filepath.Join(t.TempDir(), "node"), Log: wal.Options{Segment: 64 << 10}}
@@ -28,7 +28,7 @@ func TestBootKinds(t *testing.T) {
 		require.NoError(t, err)
 		if log {
 			require.NoError(t, o.log.Wait(o.log.Append(wal.Record{Kind: wal.Sync, Body: []byte("x")})))
-			require.NoError(t, s.settled())
+			require.NoError(t, s.clearLost())
 		}
 		require.NoError(t, o.close())
 		return o.boot
@@ -41,14 +41,14 @@ func TestBootKinds(t *testing.T) {
 
 	require.NoError(t, os.RemoveAll(filepath.Join(s.Dir, logDir)))
 	require.Equal(t, protocols.Boot{Kind: protocols.Wiped, Incarnation: now}, boot(false), "the log is gone")
-	require.Equal(t, protocols.Boot{Kind: protocols.Wiped, Incarnation: now + 1}, boot(true), "and nothing was durable since")
+	require.Equal(t, protocols.Boot{Kind: protocols.Wiped, Incarnation: now + 1}, boot(true), "no record has become durable since the loss")
 	require.Equal(t, protocols.Boot{Kind: protocols.Recovered, Incarnation: now + 2}, boot(false))
 
-	require.NoError(t, os.Remove(filepath.Join(s.Dir, livesFile)))
-	require.Equal(t, protocols.Boot{Kind: protocols.Recovered, Incarnation: now + 3}, boot(false), "the log has counted, too")
+	require.NoError(t, os.Remove(filepath.Join(s.Dir, incarnationFile)))
+	require.Equal(t, protocols.Boot{Kind: protocols.Recovered, Incarnation: now + 3}, boot(false), "the log also counts incarnations")
 
 	require.NoError(t, os.RemoveAll(s.Dir))
-	require.Equal(t, protocols.Boot{Kind: protocols.Wiped, Incarnation: now}, boot(false), "an empty disk that nobody prepared was lost")
+	require.Equal(t, protocols.Boot{Kind: protocols.Wiped, Incarnation: now}, boot(false), "an empty, unprepared directory counts as a lost disk")
 }
 
 func TestOneProcessPerDirectory(t *testing.T) {
@@ -65,7 +65,7 @@ func TestOneProcessPerDirectory(t *testing.T) {
 func TestLostDisk(t *testing.T) {
 	c := newCluster(t, 4, nil, 8)
 	c.storage = t.TempDir()
-	log := c.logged()
+	log := c.captureLog()
 	c.startAll()
 	d := c.drive(0, 500, 64)
 	c.stop(c.hosts[2])
@@ -75,7 +75,7 @@ func TestLostDisk(t *testing.T) {
 	require.Contains(t, log.String(), "boot=wiped")
 }
 
-// unfit is a replica that cannot go on with its log.
+// unfit is a replica that cannot recover from its log.
 type unfit struct {
 	protocols.Node
 	calls *atomic.Int32
@@ -90,7 +90,7 @@ func (u unfit) Start(env protocols.Env, _ protocols.Boot) {
 // Timeout implements protocols.Node.
 func (u unfit) Timeout(protocols.Timer) { u.calls.Add(1) }
 
-// TestUnfitLog ends a replica that says its log is of another program, before it does anything.
+// TestUnfitLog checks that a replica that reports an incompatible log is stopped before it handles any event.
 func TestUnfitLog(t *testing.T) {
 	c := newCluster(t, 4, nil)
 	c.storage = t.TempDir()
@@ -108,11 +108,11 @@ func TestUnfitLog(t *testing.T) {
 	require.ErrorContains(t, err, "this replica cannot start: the state at slot 4 cannot be restored", "it has no log yet")
 	c.stop(h)
 	require.Zero(t, calls.Load())
-	require.False(t, h.confirmed.IsSet(), "it never spoke")
+	require.False(t, h.confirmed.IsSet(), "the replica must never be allowed to send")
 }
 
-// TestDataOfOthers are refused before anything is written.
-func TestDataOfOthers(t *testing.T) {
+// Another owner's data is rejected before anything is written.
+func TestDataOfAnotherOwnerIsRejected(t *testing.T) {
 	s := Storage{Dir: t.TempDir()}
 	require.NoError(t, s.Prepare())
 	mine := owner{cluster: 7, member: 2, genesis: protocols.Digest{1}}
@@ -132,7 +132,7 @@ func TestDataOfOthers(t *testing.T) {
 		return out
 	}
 	for _, lose := range []bool{false, true} {
-		if lose { // then the log says whose it is
+		if lose { // with a corrupt ownerFile, the log identifies the owner
 			require.NoError(t, os.WriteFile(filepath.Join(s.Dir, ownerFile), []byte("format 2\nclu"), 0o600))
 		}
 		before := files()
@@ -153,15 +153,15 @@ func TestDataOfOthers(t *testing.T) {
 	require.NoError(t, o.close())
 	in, err := readOwner(filepath.Join(s.Dir, ownerFile))
 	require.NoError(t, err)
-	require.Equal(t, mine, *in, "the damaged file is written again")
+	require.Equal(t, mine, *in, "the corrupt file is rewritten")
 }
 
-// TestDamagedCountOfLives shows that a number is not counted from that nobody wrote.
-func TestDamagedCountOfLives(t *testing.T) {
-	path := filepath.Join(t.TempDir(), livesFile)
-	for text, want := range map[string]bool{"12\n": true, string(formatLives(12)): true, "13" + string(formatLives(12))[2:]: false, "1x\n": false} {
+// Counting must not resume from a corrupt incarnation number.
+func TestCorruptIncarnationIsIgnored(t *testing.T) {
+	path := filepath.Join(t.TempDir(), incarnationFile)
+	for text, want := range map[string]bool{"12\n": true, string(formatIncarnation(12)): true, "13" + string(formatIncarnation(12))[2:]: false, "1x\n": false} {
 		require.NoError(t, os.WriteFile(path, []byte(text), 0o600))
-		n, ok, err := readLives(path)
+		n, ok, err := readIncarnation(path)
 		require.NoError(t, err)
 		require.Equal(t, want, ok, text)
 		if ok {
@@ -170,13 +170,13 @@ func TestDamagedCountOfLives(t *testing.T) {
 	}
 }
 
-// TestFailingDisks has the disk of one replica after the other fail under load, when it writes, syncs or
-// makes room. The replica ends, and what it had said is there when it comes back with a good disk.
+// TestFailingDisks fails each replica's disk in turn under load, during a write, a sync or a file creation. The replica
+// stops. When it restarts with a working disk, it still has every record that its messages depended on.
 func TestFailingDisks(t *testing.T) {
 	testenv.Campaign(t)
 	c := newCluster(t, 4, map[string]int64{"checkpoint": 8, "snapshot_every": 50}, 4)
 	c.storage = t.TempDir()
-	log := c.logged()
+	log := c.captureLog()
 	c.startAll()
 	d := c.drive(0, 3000, 512)
 	for round, fault := range []struct {
@@ -191,7 +191,7 @@ func TestFailingDisks(t *testing.T) {
 			cfg.Storage.Log.Disk, cfg.Storage.Log.Segment = bad, 32<<10
 			cfg.Failed = func(err error) { failed <- err }
 		})
-		testenv.Eventually(t, "it takes part", func() bool { return c.hosts[i].confirmed.IsSet() })
+		testenv.Eventually(t, "the log is confirmed", func() bool { return c.hosts[i].confirmed.IsSet() })
 		bad.Fail(func(op string) error {
 			if op == fault.op {
 				return fault.why
@@ -213,10 +213,10 @@ func TestFailingDisks(t *testing.T) {
 		c.start(i)
 	}
 	d.wait(t)
-	require.NotContains(t, log.String(), "boot=wiped", "a disk that cannot be written has lost nothing")
+	require.NotContains(t, log.String(), "boot=wiped", "a write failure must not count as a lost disk")
 }
 
-// TestLaterLogIsUnfit meets a log of a release to come: no other try helps.
+// TestLaterLogIsUnfit checks that a log from a future release causes an Unfit error, because retrying cannot help.
 func TestLaterLogIsUnfit(t *testing.T) {
 	s := Storage{Dir: t.TempDir()}
 	o, err := s.open(1, owner{}, s.Log)

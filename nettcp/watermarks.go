@@ -16,63 +16,62 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Nothing in a log shows that its end was lost, nor in a directory that it is an old copy, nor at a
-// node that it ran before. Its peers can tell: the messages of a replica carry a mark that says how far
-// its log reaches. The peers keep the last mark in their own logs, before anything that depends on those
-// messages. When the replica comes back, each peer shows it the mark. Until it has seen enough of them
-// (Config.Confirm) no message of it leaves the process. A mark carries a MAC of the replica that made it, so
-// that a peer cannot invent one.
+// A replica cannot detect locally that its log lost its tail, that its directory is an old copy, or that it has run
+// before despite a directory that now looks new. Its peers can, because its messages carry a watermark with its log
+// position. Each peer stores the latest watermark in its own log, ahead of any record that depends on those messages,
+// and reports it when the replica reconnects. The replica sends no messages until Config.Confirm peers have reported. A
+// watermark includes a MAC from the replica that created it, so a peer cannot forge one.
 
-// mark says how far the log of a replica reaches.
-type mark struct {
-	life   uint64 // of the process that said so
-	birth  uint64 // of the log: see wal.Recovery
-	record uint64 // the last durable one
-	proof  [markProof]byte
+// watermark is an authenticated position in a replica's log.
+type watermark struct {
+	incarnation uint64 // the incarnation that created the watermark
+	generation  uint64 // the log's generation; see wal.Recovery.Birth
+	record      uint64 // the last durable record
+	proof       [markProof]byte
 }
 
 const (
-	markProof = 8 // a wrong one costs a replica its log: 2^64 tries
+	markProof = 8 // MAC size in bytes; a forgery would make a replica discard its log, but takes 2^64 attempts
 	markSize  = 3*8 + markProof
 )
 
-func (m *mark) append(dst []byte) []byte {
-	dst = binary.BigEndian.AppendUint64(dst, m.life)
-	dst = binary.BigEndian.AppendUint64(dst, m.birth)
+func (m *watermark) append(dst []byte) []byte {
+	dst = binary.BigEndian.AppendUint64(dst, m.incarnation)
+	dst = binary.BigEndian.AppendUint64(dst, m.generation)
 	dst = binary.BigEndian.AppendUint64(dst, m.record)
 	return append(dst, m.proof[:]...)
 }
 
-func parseMark(b []byte) mark {
-	return mark{binary.BigEndian.Uint64(b), binary.BigEndian.Uint64(b[8:]), binary.BigEndian.Uint64(b[16:]), [markProof]byte(b[24:])}
+func parseMark(b []byte) watermark {
+	return watermark{binary.BigEndian.Uint64(b), binary.BigEndian.Uint64(b[8:]), binary.BigEndian.Uint64(b[16:]), [markProof]byte(b[24:])}
 }
 
 // newer reports whether m was made after n.
-func (m *mark) newer(n *mark) bool {
-	return m.life > n.life || m.life == n.life && (m.birth > n.birth || m.birth == n.birth && m.record > n.record)
+func (m *watermark) newer(n *watermark) bool {
+	return m.incarnation > n.incarnation || m.incarnation == n.incarnation && (m.generation > n.generation || m.generation == n.generation && m.record > n.record)
 }
 
-// marks are the own mark and those of the other replicas.
-type marks struct {
-	own   atomic.Pointer[mark] // nil until something may leave, and for clients
-	life  uint64               // of this process
-	birth uint64               // of its log
-	mu    sync.Mutex
-	mac   hash.Hash
-	peers []mark // by replica; zero is none
-	news  bool   // since they were written down last
+// watermarks holds this replica's watermark and the latest watermarks of the other replicas.
+type watermarks struct {
+	own         atomic.Pointer[watermark] // nil until the log is confirmed, and on clients
+	incarnation uint64                    // this process's incarnation
+	generation  uint64                    // the local log's generation
+	mu          sync.Mutex
+	mac         hash.Hash
+	peers       []watermark // indexed by replica; the zero value means none
+	dirty       bool        // peers has changed since it was last logged
 }
 
-func (x *marks) init(cluster uint64, seed [32]byte) {
+func (x *watermarks) init(cluster uint64, seed [32]byte) {
 	key := hmac.New(sha256.New, seed[:])
 	key.Write([]byte("edgebft marks"))
 	key.Write(binary.BigEndian.AppendUint64(nil, cluster))
 	x.mac = hmac.New(sha256.New, key.Sum(nil))
 }
 
-// say makes the mark that goes with what leaves from now on.
-func (x *marks) say(record uint64) {
-	m := &mark{life: x.life, birth: x.birth, record: record}
+// publish advances the watermark that accompanies outgoing messages.
+func (x *watermarks) publish(record uint64) {
+	m := &watermark{incarnation: x.incarnation, generation: x.generation, record: record}
 	m.proof = x.prove(m)
 	for old := x.own.Load(); old == nil || old.record < record; old = x.own.Load() {
 		if x.own.CompareAndSwap(old, m) {
@@ -81,8 +80,8 @@ func (x *marks) say(record uint64) {
 	}
 }
 
-// prove returns the proof of an own mark.
-func (x *marks) prove(m *mark) (proof [markProof]byte) {
+// prove returns this replica's MAC for a watermark.
+func (x *watermarks) prove(m *watermark) (proof [markProof]byte) {
 	var room [markSize + sha256.Size]byte
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -92,42 +91,42 @@ func (x *marks) prove(m *mark) (proof [markProof]byte) {
 	return proof
 }
 
-// of returns what is remembered of a replica.
-func (x *marks) of(id protocols.NodeID) mark {
+// of returns the stored watermark of a replica, or the zero value.
+func (x *watermarks) of(id protocols.NodeID) watermark {
 	if !id.IsReplica() {
-		return mark{}
+		return watermark{}
 	}
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if int(id) >= len(x.peers) {
-		return mark{}
+		return watermark{}
 	}
 	return x.peers[id]
 }
 
-// remember keeps a mark of a replica if it is a newer one.
-func (x *marks) remember(id protocols.NodeID, m mark) {
+// update stores a replica's watermark if it is newer than the stored one.
+func (x *watermarks) update(id protocols.NodeID, m watermark) {
 	if !id.IsReplica() {
 		return
 	}
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	for len(x.peers) <= int(id) {
-		x.peers = append(x.peers, mark{})
+		x.peers = append(x.peers, watermark{})
 	}
 	if m.newer(&x.peers[id]) {
-		x.peers[id], x.news = m, true
+		x.peers[id], x.dirty = m, true
 	}
 }
 
-// beside returns all marks for the own log, nil if none is new.
-func (x *marks) beside() []byte {
+// encodeIfDirty encodes all peers' watermarks for the local log. It returns nil if none has changed.
+func (x *watermarks) encodeIfDirty() []byte {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	if !x.news {
+	if !x.dirty {
 		return nil
 	}
-	x.news = false
+	x.dirty = false
 	b := make([]byte, 0, len(x.peers)*markSize)
 	for i := range x.peers {
 		b = x.peers[i].append(b)
@@ -135,62 +134,64 @@ func (x *marks) beside() []byte {
 	return b
 }
 
-// recall reads what beside wrote.
-func (x *marks) recall(b []byte) {
+// restore loads the output of encodeIfDirty.
+func (x *watermarks) restore(b []byte) {
 	for x.peers = nil; len(b) >= markSize; b = b[markSize:] {
 		x.peers = append(x.peers, parseMark(b))
 	}
 }
 
-// errLost ends a replica that has to start again as one without its disk.
-var errLost = errors.New("this replica's log lacks records that its earlier messages depended on")
+// errRecordsLost stops a replica, which must then restart as a node that lost its disk.
+var errRecordsLost = errors.New("this replica's log lacks records that its earlier messages depended on")
 
-// hear looks at what a member remembers of this replica. An error says that its log lacks something:
-// then it has to begin again, without it.
-func (h *Host) hear(from *Member, m mark) error {
+// onMarkReport handles the watermark that a peer has stored for this replica. An error means that the local log lacks
+// records, and the replica must restart without it.
+func (h *Host) onMarkReport(from *Member, m watermark) error {
 	if h.opened == nil || !from.First.IsReplica() {
 		return nil
 	}
-	if proof := h.marks.prove(&m); m != (mark{}) && bytes.Equal(proof[:], m.proof[:]) {
-		if err := h.judge(from.First, m); err != nil {
+	if proof := h.marks.prove(&m); m != (watermark{}) && bytes.Equal(proof[:], m.proof[:]) {
+		if err := h.checkMark(from.First, m); err != nil {
 			return err
 		}
 	}
-	h.heard.add(from.First)
+	h.markReports.add(from.First)
 	return nil
 }
 
-// judge compares an own mark with the log.
-func (h *Host) judge(from protocols.NodeID, m mark) error {
-	rec, life := h.opened.rec, uint64(h.opened.boot.Incarnation)
-	h.speech.Lock()
+// checkMark compares an authentic watermark of this replica with the log. If records are missing, it records the loss
+// and fails the host.
+func (h *Host) checkMark(from protocols.NodeID, m watermark) error {
+	rec, incarnation := h.opened.rec, uint64(h.opened.boot.Incarnation)
+	h.confirmMu.Lock()
 	select {
-	case <-h.begun:
-	default: // only the replica knows how far a log of its own reaches
-		if h.early == nil {
-			h.early = make(map[protocols.NodeID]mark)
+	case <-h.replicaStarted:
+	default: // defer the check: a native replica reports its log position only when it starts
+		if h.earlyMarks == nil {
+			h.earlyMarks = make(map[protocols.NodeID]watermark)
 		}
-		h.early[from] = m
-		h.speech.Unlock()
+		h.earlyMarks[from] = m
+		h.confirmMu.Unlock()
 		return nil
 	}
-	birth, whole, now := rec.Birth, rec.Whole, h.log.Durable
-	if p := h.place.Load(); p != nil {
-		birth, whole, now = p.birth, p.found, p.now.Load
+	generation, logEnd, now := rec.Birth, rec.Whole, h.log.Durable
+	if p := h.nativePosition.Load(); p != nil {
+		generation, logEnd, now = p.generation, p.found, p.now.Load
 	}
-	if m.life == life && h.confirmed.IsSet() { // perhaps of this life, which has said no more than that
-		whole = now()
+	// This incarnation may have sent the watermark, but only up to its current log position.
+	if m.incarnation == incarnation && h.confirmed.IsSet() {
+		logEnd = now()
 	}
-	refuted := m.life > life || m.birth > birth || m.birth == birth && m.record > whole
-	first := refuted && !h.refuted
-	h.refuted = h.refuted || refuted
-	h.speech.Unlock()
+	refuted := m.incarnation > incarnation || m.generation > generation || m.generation == generation && m.record > logEnd
+	first := refuted && !h.lossProven
+	h.lossProven = h.lossProven || refuted
+	h.confirmMu.Unlock()
 	if refuted && !first {
-		return errLost
+		return errRecordsLost
 	}
 	if refuted {
-		err := fmt.Errorf("%w: replica %d has a watermark for record %d of incarnation %d, but the log ends at %d", errLost, from, m.record, m.life, whole)
-		if e := h.cfg.Storage.lose(uint32(max(m.life, m.birth, life)) + 1); e != nil {
+		err := fmt.Errorf("%w: replica %d has a watermark for record %d of incarnation %d, but the log ends at %d", errRecordsLost, from, m.record, m.incarnation, logEnd)
+		if e := h.cfg.Storage.markLost(uint32(max(m.incarnation, m.generation, incarnation)) + 1); e != nil {
 			err = errors.Join(err, e)
 		}
 		h.onFailed(err)
@@ -199,36 +200,37 @@ func (h *Host) judge(from protocols.NodeID, m mark) error {
 	return nil
 }
 
-// judgeEarly judges what came before the replica had started, and reports whether all is well.
-func (h *Host) judgeEarly() bool {
-	h.speech.Lock()
-	early := h.early
-	h.early = nil
-	h.speech.Unlock()
+// checkEarlyMarks checks the watermarks received before the replica started, and reports whether the log covers them
+// all.
+func (h *Host) checkEarlyMarks() bool {
+	h.confirmMu.Lock()
+	early := h.earlyMarks
+	h.earlyMarks = nil
+	h.confirmMu.Unlock()
 	for from, m := range early {
-		if h.judge(from, m) != nil {
+		if h.checkMark(from, m) != nil {
 			return false
 		}
 	}
 	return true
 }
 
-// heard counts the replicas that have said what they remember.
-type heard struct {
+// markReports counts the peers that have reported their watermark for this replica.
+type markReports struct {
 	mu     sync.Mutex
 	from   map[protocols.NodeID]bool
 	need   int
 	enough chan struct{}
 }
 
-func (x *heard) init(need int) {
+func (x *markReports) init(need int) {
 	x.from, x.need, x.enough = make(map[protocols.NodeID]bool), need, make(chan struct{})
 	if need <= 0 {
 		close(x.enough)
 	}
 }
 
-func (x *heard) add(id protocols.NodeID) {
+func (x *markReports) add(id protocols.NodeID) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if x.from[id] {
@@ -239,23 +241,23 @@ func (x *heard) add(id protocols.NodeID) {
 	}
 }
 
-// confirm lets the process speak when its past is certain: its nodes have started with it, and
-// enough others remember no more.
+// confirm allows the process to send messages once its log is confirmed: the replica has started from the log, and
+// enough peers have reported watermarks that the log covers.
 func (h *Host) confirm() {
-	for _, wait := range []<-chan struct{}{h.begun, h.heard.enough} {
+	for _, wait := range []<-chan struct{}{h.replicaStarted, h.markReports.enough} {
 		select {
 		case <-wait:
 		case <-h.stop.Done():
 			return
 		}
-		if !h.judgeEarly() {
+		if !h.checkEarlyMarks() {
 			return
 		}
 	}
 	if o := h.opened; o != nil {
 		err := o.log.Confirm()
 		if err == nil && o.unowned {
-			err = h.cfg.Storage.own(h.owner())
+			err = h.cfg.Storage.writeOwner(h.owner())
 		}
 		if err == nil && o.log.Former() != "" {
 			err = o.log.RemoveFormer()
@@ -265,20 +267,20 @@ func (h *Host) confirm() {
 			return
 		}
 		reached := o.log.Durable()
-		if p := h.place.Load(); p != nil {
+		if p := h.nativePosition.Load(); p != nil {
 			reached = p.now.Load()
 		}
-		h.marks.say(reached)
+		h.marks.publish(reached)
 	}
-	h.speech.Lock()
-	defer h.speech.Unlock()
-	if !h.refuted {
+	h.confirmMu.Lock()
+	defer h.confirmMu.Unlock()
+	if !h.lossProven {
 		h.confirmed.Set()
 	}
 }
 
-// certain waits until the process may speak; false says that it stops.
-func (h *Host) certain() bool {
+// awaitConfirmed waits until the process may send messages. It returns false if the host stops first.
+func (h *Host) awaitConfirmed() bool {
 	select {
 	case <-h.confirmed.Done():
 		return true

@@ -15,10 +15,10 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// TestOthersRememberThePast lets a replica come back with less than it had, in ways that its own files
-// cannot show. The others tell it, and it begins again as one that lost its disk.
-func TestOthersRememberThePast(t *testing.T) {
-	for name, forget := range map[string]func(t *testing.T, s *Storage, copied string){
+// TestWatermarksDetectLostRecords restarts a replica after data losses that it cannot detect locally. Its peers'
+// watermarks reveal the loss, and it restarts as a node that lost its disk.
+func TestWatermarksDetectLostRecords(t *testing.T) {
+	for name, rollBack := range map[string]func(t *testing.T, s *Storage, copied string){
 		"an older copy of its directory": func(t *testing.T, s *Storage, copied string) {
 			require.NoError(t, os.RemoveAll(s.Dir))
 			require.NoError(t, os.CopyFS(s.Dir, os.DirFS(copied)))
@@ -31,7 +31,7 @@ func TestOthersRememberThePast(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			c := newCluster(t, 4, nil, 4, 4, 4)
 			c.storage = t.TempDir()
-			log := c.logged()
+			log := c.captureLog()
 			c.startAll()
 			c.drive(0, 50, 16).wait(t)
 			c.stop(c.hosts[2])
@@ -40,14 +40,14 @@ func TestOthersRememberThePast(t *testing.T) {
 			require.NoError(t, os.CopyFS(copied, os.DirFS(s.Dir)))
 			c.start(2)
 			c.drive(1, 50, 16).wait(t)
-			testenv.Eventually(t, "others know of the log", func() bool {
+			testenv.Eventually(t, "a peer has stored a watermark", func() bool {
 				return c.hosts[0].marks.of(2).record > 0 && c.hosts[2].confirmed.IsSet()
 			})
-			// All stop, so that what they remember has to be on their disks.
+			// Stop all replicas, so that the watermarks must come from their disks.
 			for _, h := range c.hosts {
 				c.stop(h)
 			}
-			forget(t, s, copied)
+			rollBack(t, s, copied)
 			failed := make(chan error, 8)
 			for i := range c.hosts {
 				c.start(i, func(cfg *Config) {
@@ -56,24 +56,24 @@ func TestOthersRememberThePast(t *testing.T) {
 					}
 				})
 			}
-			require.ErrorIs(t, <-failed, errLost)
-			require.False(t, c.hosts[2].confirmed.IsSet(), "nothing has left it")
+			require.ErrorIs(t, <-failed, errRecordsLost)
+			require.False(t, c.hosts[2].confirmed.IsSet(), "the replica must not be allowed to send")
 			c.stop(c.hosts[2])
 			require.NotContains(t, log.String(), "boot=wiped")
 			c.start(2)
 			require.Contains(t, log.String(), "boot=wiped")
 			c.drive(2, 50, 16).wait(t)
-			testenv.Eventually(t, "it takes part", func() bool { return c.hosts[2].confirmed.IsSet() })
+			testenv.Eventually(t, "the log is confirmed", func() bool { return c.hosts[2].confirmed.IsSet() })
 		})
 	}
 }
 
-// TestMarksAreProven shows that nobody can talk a replica out of its past.
-func TestMarksAreProven(t *testing.T) {
-	var own, other marks
+// A peer must not be able to forge a watermark, which would make a replica discard its log.
+func TestWatermarksAreAuthenticated(t *testing.T) {
+	var own, other watermarks
 	own.init(7, seed(1))
 	other.init(7, seed(2))
-	m := mark{life: 1, birth: 2, record: 3}
+	m := watermark{incarnation: 1, generation: 2, record: 3}
 	m.proof = own.prove(&m)
 	require.Equal(t, m.proof, own.prove(&m))
 	require.NotEqual(t, m.proof, other.prove(&m))
@@ -81,18 +81,18 @@ func TestMarksAreProven(t *testing.T) {
 	again.record++
 	require.NotEqual(t, m.proof, own.prove(&again))
 
-	own.remember(2, m)
-	own.remember(2, mark{life: 1, birth: 2, record: 2})
+	own.update(2, m)
+	own.update(2, watermark{incarnation: 1, generation: 2, record: 2})
 	require.Equal(t, m, own.of(2))
-	written := own.beside()
-	require.Nil(t, own.beside(), "nothing is new")
-	var back marks
+	written := own.encodeIfDirty()
+	require.Nil(t, own.encodeIfDirty(), "nothing is new")
+	var back watermarks
 	back.init(7, seed(1))
-	back.recall(written)
+	back.restore(written)
 	require.Equal(t, m, back.of(2))
 }
 
-// TestMixedReleases has replicas of neighbouring releases in one cluster, and restarts them one by one.
+// TestMixedReleases performs a rolling upgrade, during which replicas of adjacent releases share a cluster.
 func TestMixedReleases(t *testing.T) {
 	later := func(cfg *Config) { cfg.Speaks = Versions{Speaks.Oldest, Speaks.Newest + 1} }
 	c := newCluster(t, 4, nil, 8)
@@ -110,19 +110,19 @@ func TestMixedReleases(t *testing.T) {
 	d.wait(t)
 }
 
-// greet says hello to a replica as another one that remembers something of it.
-func (c *cluster) greet(t *testing.T, to int, from protocols.NodeID, m mark) *stranger {
-	s, err := c.meet(to, c.identity(from))
+// reportMark connects to replica to as replica from, and sends a hello with watermark m.
+func (c *cluster) reportMark(t *testing.T, to int, from protocols.NodeID, m watermark) *manualPeer {
+	s, err := c.dialManually(to, c.identity(from))
 	require.NoError(t, err)
 	x := c.helloOf(from, 1)
-	x.class, x.genesis, x.remembers = byte(protocols.ClassOrder), protocols.Digest{1}, m
+	x.class, x.genesis, x.peerMark = byte(protocols.ClassOrder), protocols.Digest{1}, m
 	require.Empty(t, s.hello(x))
 	return s
 }
 
-// TestProofWhileConfirming shows a replica that its log lacks something while it writes down that enough
-// others remember no more. It says nothing then.
-func TestProofWhileConfirming(t *testing.T) {
+// A watermark proves a loss while the replica is syncing the confirmation of its log. The replica must not start
+// sending.
+func TestLossProvenDuringConfirmation(t *testing.T) {
 	c := newCluster(t, 4, nil, 1)
 	c.storage = t.TempDir()
 	require.NoError(t, c.hostConfig(0).Storage.Prepare())
@@ -132,7 +132,7 @@ func TestProofWhileConfirming(t *testing.T) {
 	h := c.start(0, func(cfg *Config) {
 		cfg.Storage.Log.Disk, cfg.Confirm, cfg.Failed = d, 1, func(err error) { failed <- err }
 	})
-	<-h.begun
+	<-h.replicaStarted
 	held, release := make(chan struct{}), make(chan struct{})
 	var once sync.Once
 	d.Fail(func(op string) error {
@@ -144,44 +144,44 @@ func TestProofWhileConfirming(t *testing.T) {
 		}
 		return nil
 	})
-	c.greet(t, 0, 3, mark{})
+	c.reportMark(t, 0, 3, watermark{})
 	h.log.Flush()
 	<-held
-	m := mark{record: 1000}
+	m := watermark{record: 1000}
 	m.proof = h.marks.prove(&m)
-	c.greet(t, 0, 2, m)
-	require.ErrorIs(t, <-failed, errLost)
+	c.reportMark(t, 0, 2, m)
+	require.ErrorIs(t, <-failed, errRecordsLost)
 	close(release)
 	c.stop(h)
 	require.False(t, h.confirmed.IsSet())
 }
 
-// TestProofThatComesLate is of a life with the number of the present one, as after an older copy of the
-// directory was put back.
-func TestProofThatComesLate(t *testing.T) {
+// A watermark that proves a loss arrives after confirmation and has the current incarnation number. This can happen
+// after an older copy of the directory was restored.
+func TestLossProvenAfterConfirmation(t *testing.T) {
 	c := newCluster(t, 4, nil, 1)
 	c.storage = t.TempDir()
 	require.NoError(t, c.hostConfig(0).Storage.Prepare())
 	failed := make(chan error, 1)
 	h := c.start(0, func(cfg *Config) { cfg.Confirm, cfg.Failed = 1, func(err error) { failed <- err } })
-	c.greet(t, 0, 3, mark{})
-	testenv.Eventually(t, "it speaks", h.confirmed.IsSet)
-	m := mark{birth: h.marks.birth, life: h.marks.life, record: 1 << 30}
+	c.reportMark(t, 0, 3, watermark{})
+	testenv.Eventually(t, "the log is confirmed", h.confirmed.IsSet)
+	m := watermark{generation: h.marks.generation, incarnation: h.marks.incarnation, record: 1 << 30}
 	m.proof = h.marks.prove(&m)
-	c.greet(t, 0, 2, m)
-	require.ErrorIs(t, <-failed, errLost)
+	c.reportMark(t, 0, 2, m)
+	require.ErrorIs(t, <-failed, errRecordsLost)
 }
 
-// TestWaitingConnections come and go from one member while the replica has not heard enough of the others.
+// TestWaitingConnections opens and closes many connections from one member while the replica's log is unconfirmed.
 func TestWaitingConnections(t *testing.T) {
 	c := newCluster(t, 4, nil, 1)
 	c.storage = t.TempDir()
 	require.NoError(t, c.hostConfig(0).Storage.Prepare())
 	h := c.start(0)
 	for range 100 {
-		require.NoError(t, c.greet(t, 0, 3, mark{}).raw.Close())
+		require.NoError(t, c.reportMark(t, 0, 3, watermark{}).raw.Close())
 	}
-	testenv.Eventually(t, "one of them waits", func() bool {
+	testenv.Eventually(t, "at most one connection waits", func() bool {
 		p := h.others()[3]
 		p.mu.Lock()
 		defer p.mu.Unlock()
@@ -190,7 +190,7 @@ func TestWaitingConnections(t *testing.T) {
 	require.False(t, h.confirmed.IsSet())
 }
 
-// broken is a native replica that cannot open what it stored.
+// broken is a native replica that cannot open its stored data.
 type broken struct{ protocols.Node }
 
 // Start implements protocols.Node.
@@ -198,8 +198,8 @@ func (broken) Start(env protocols.Env, _ protocols.Boot) {
 	protocols.NativeOf(env).Fail(errors.New("too many open files"))
 }
 
-// TestNativeReplicaThatFails does not know how far its log reaches. That others remember how far it did is no
-// proof then that something was lost, and the next start finds everything.
+// A native replica that fails to start has no known log position. A peer's watermark then proves no loss, and the data
+// must remain for the next start.
 func TestNativeReplicaThatFails(t *testing.T) {
 	c := newCluster(t, 4, nil, 1)
 	c.storage = t.TempDir()
@@ -213,11 +213,11 @@ func TestNativeReplicaThatFails(t *testing.T) {
 	require.NoError(t, h.Start())
 	c.hosts[0] = h
 	require.ErrorContains(t, <-failed, "too many open files")
-	m := mark{birth: h.marks.birth, record: 1000} // of the log of the replica, not of that of the host
+	m := watermark{generation: h.marks.generation, record: 1000} // refers to the native log, not the host's log
 	m.proof = h.marks.prove(&m)
-	c.greet(t, 0, 3, m)
+	c.reportMark(t, 0, 3, m)
 	select {
-	case <-h.heard.enough:
+	case <-h.markReports.enough:
 	case err := <-failed:
 		require.NoError(t, err)
 	}
