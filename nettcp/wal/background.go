@@ -19,7 +19,7 @@ func (s *State) WriteInBackground(size int64, encode func(io.Writer) error) {
 
 // ReadInBackground implements protocols.BackgroundState.
 func (s *State) ReadInBackground(decode func(io.ReaderAt)) {
-	s.end()
+	s.finishWriting()
 	s.start(0, func() error {
 		if decode(backgroundAccess{s}); s.err != nil {
 			return s.err
@@ -80,8 +80,8 @@ func (w backgroundAccess) Write(b []byte) (written int, err error) {
 	for s := w.s; len(b) > 0 && err == nil; {
 		w.checkCancelled()
 		var n int
-		n, err = s.write(b[:min(int64(len(b)), pieceSize-s.size%pieceSize)])
-		if b, written = b[n:], written+n; err == nil && s.size%pieceSize == 0 {
+		n, err = s.write(b[:min(int64(len(b)), chunkSize-s.size%chunkSize)])
+		if b, written = b[n:], written+n; err == nil && s.size%chunkSize == 0 {
 			if err = s.file.Sync(); err != nil {
 				err = s.fail(err)
 			}

@@ -15,7 +15,7 @@ import (
 )
 
 func TestRecordsBecomeDurableWhileAStateIsWritten(t *testing.T) {
-	dir, want := filepath.Join(t.TempDir(), "log"), bytesFrom(1, 3*pieceSize+7)
+	dir, want := filepath.Join(t.TempDir(), "log"), bytesFrom(1, 3*chunkSize+7)
 	l, _ := open(t, dir, Options{Policy: Drill})
 	s, resume := l.NewState(), make(chan struct{})
 	s.WriteInBackground(1000, func(w io.Writer) error {
@@ -38,7 +38,7 @@ func TestRecordsBecomeDurableWhileAStateIsWritten(t *testing.T) {
 
 	l, rec := open(t, dir, Options{})
 	require.Equal(t, []string{"a:summary"}, bodies(rec))
-	same(t, want, rec.Records[0].State, rand.New(rand.NewPCG(1, 1)))
+	requireContents(t, want, rec.Records[0].State, rand.New(rand.NewPCG(1, 1)))
 	rec.Records[0].State.Release()
 	require.NoError(t, l.Close())
 }
@@ -89,7 +89,7 @@ func TestInterruptedStateLosesNoRecord(t *testing.T) {
 }
 
 func TestCompactionTakesOverAStateThatWasReadInTheBackground(t *testing.T) {
-	dir, want := filepath.Join(t.TempDir(), "log"), bytesFrom(2, pieceSize+9)
+	dir, want := filepath.Join(t.TempDir(), "log"), bytesFrom(2, chunkSize+9)
 	l, _ := open(t, dir, Options{Policy: Drill})
 	s, rng := l.NewState(), rand.New(rand.NewPCG(1, 1))
 	fill(t, s, want, rng)
@@ -110,7 +110,7 @@ func TestCompactionTakesOverAStateThatWasReadInTheBackground(t *testing.T) {
 	require.Equal(t, []string{"a:summary"}, bodies(rec))
 	s = rec.Records[0].State
 	defer s.Release()
-	same(t, want, s, rng)
+	requireContents(t, want, s, rng)
 	require.NoError(t, logWith(nil, Compact, "later"))
 	require.ErrorContains(t, logWith(s, Compact, "too late"), "has been removed")
 	require.Error(t, l.Close())

@@ -35,32 +35,32 @@ func (l *Log) remove(gone []segment, bodies []uint64) {
 	})
 }
 
-// clean writes the live records of those owners again that keep too much garbage on the disk. They
-// join the group that is about to be written, so they become durable together or not at all.
-func (l *Log) clean() {
-	total, alive := l.total(), l.account.alive
+// rewriteOldRecords rewrites the live records of owners that pin old segments, if the log has too many dead bytes. The
+// copies join the next group, so they become durable atomically.
+func (l *Log) rewriteOldRecords() {
+	total, alive := l.total(), l.live.alive
 	if total-alive <= l.opt.Garbage+4*alive || l.closing || len(l.segments) < 2 {
 		return
 	}
-	edge := l.segments[len(l.segments)/2].first // those that hold the older half
-	for _, k := range l.account.sorted() {
-		o := l.account.owners[k]
+	edge := l.segments[len(l.segments)/2].first // the end of the older half of the segments
+	for _, k := range l.live.sorted() {
+		o := l.live.owners[k]
 		if len(o.refs) == 0 || o.refs[0].index >= edge || o.refs[len(o.refs)-1].index > l.durable {
 			continue
 		}
 		list, err := l.load(o.refs)
-		if err != nil { // it will be found at the next start; nothing is lost by keeping it
+		if err != nil { // the next Open reports it; keeping the old records loses nothing
 			continue
 		}
 		l.append(&Record{Lane: k.lane, Path: k.path, Kind: rewritten})
 		for i := range list {
 			r := &list[i].Record
-			if r.Kind&^aside == Compact {
-				r.Kind = Sync | r.Kind&aside // what it replaced is void already
+			if r.Kind&^fileFlags == Compact {
+				r.Kind = Sync | r.Kind&fileFlags // the records that it superseded are already dead
 			}
 			l.append(r)
 		}
-		l.account.dead = slices.DeleteFunc(l.account.dead, func(n uint64) bool {
+		l.live.dead = slices.DeleteFunc(l.live.dead, func(n uint64) bool {
 			return slices.ContainsFunc(o.refs, func(x ref) bool { return x.body == n })
 		})
 	}
@@ -101,7 +101,7 @@ func (l *Log) load(refs []ref) ([]indexed, error) {
 			}
 		}
 		if found != len(wanted) {
-			return nil, damaged("segment %d lacks %d live records", s.number, len(wanted)-found)
+			return nil, corruptionf("segment %d lacks %d live records", s.number, len(wanted)-found)
 		}
 	}
 	return out, nil
@@ -114,7 +114,7 @@ func (l *Log) Verify(pause time.Duration, stop <-chan struct{}) error {
 	l.mu.Lock()
 	list := slices.Clone(l.segments[:max(len(l.segments)-1, 0)]) // the last one is being written
 	var bodies []ref
-	for _, o := range l.account.owners {
+	for _, o := range l.live.owners {
 		for _, x := range o.refs {
 			if x.body != 0 && x.index <= l.durable {
 				bodies = append(bodies, x)
@@ -122,7 +122,7 @@ func (l *Log) Verify(pause time.Duration, stop <-chan struct{}) error {
 		}
 	}
 	l.mu.Unlock()
-	gone := func(number uint64) bool { // meanwhile: nobody needs it any more
+	gone := func(number uint64) bool { // compacted since the list was copied
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		return !slices.ContainsFunc(l.segments, func(s segment) bool { return s.number == number })
@@ -137,7 +137,7 @@ func (l *Log) Verify(pause time.Duration, stop <-chan struct{}) error {
 	}
 	for _, s := range list {
 		data, err := readFile(fileName(l.dir, s.number, segmentSuffix))
-		if err != nil && !errors.As(err, new(damage)) {
+		if err != nil && !errors.As(err, new(corruptionError)) {
 			continue
 		}
 		if err == nil {
@@ -151,16 +151,16 @@ func (l *Log) Verify(pause time.Duration, stop <-chan struct{}) error {
 			}
 		}
 		if err != nil && !gone(s.number) {
-			return damaged("segment %d: %w", s.number, err)
+			return corruptionf("segment %d: %w", s.number, err)
 		}
 		if !wait() {
 			return nil
 		}
 	}
 	for _, x := range bodies {
-		if err := checkBody(fileName(l.dir, x.body, bodySuffix), x.whole); errors.As(err, new(damage)) {
+		if err := checkBody(fileName(l.dir, x.body, bodySuffix), x.bodySize); errors.As(err, new(corruptionError)) {
 			l.mu.Lock()
-			needed := l.account.refers(x.body)
+			needed := l.live.refers(x.body)
 			l.mu.Unlock()
 			if needed {
 				return err

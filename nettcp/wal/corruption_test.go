@@ -21,8 +21,7 @@ import (
 	"github.com/edgebft/edgebft/internal/system/disk"
 )
 
-// filled makes a log of several segments whose records are all alive, one group each, and returns
-// its directory.
+// filled creates a log of several segments with one live record per group, and returns its directory.
 func filled(t *testing.T, records int) string {
 	dir := filepath.Join(t.TempDir(), "log")
 	l, _ := open(t, dir, Options{Segment: 32 << 10})
@@ -33,8 +32,8 @@ func filled(t *testing.T, records int) string {
 	return dir
 }
 
-// TestDamageIsSetAside damages the log in the ways that disks and people have.
-func TestDamageIsSetAside(t *testing.T) {
+// The cases model disk faults and operator mistakes.
+func TestCorruptLogIsMovedAside(t *testing.T) {
 	write := func(t *testing.T, file string, change func([]byte)) {
 		data, err := os.ReadFile(file)
 		require.NoError(t, err)
@@ -52,7 +51,7 @@ func TestDamageIsSetAside(t *testing.T) {
 			write(t, files[1], func(b []byte) { b[9] ^= 4 })
 		},
 		"the first segment is gone":    func(t *testing.T, files []string) { require.NoError(t, os.Remove(files[0])) },
-		"one in the middle is gone":    func(t *testing.T, files []string) { require.NoError(t, os.Remove(files[1])) },
+		"a middle segment is gone":     func(t *testing.T, files []string) { require.NoError(t, os.Remove(files[1])) },
 		"the last segment is gone":     func(t *testing.T, files []string) { require.NoError(t, os.Remove(files[len(files)-1])) },
 		"the end of a segment is zero": func(t *testing.T, files []string) { write(t, files[1], func(b []byte) { clear(b[20<<10:]) }) },
 		"one segment is a copy of another": func(t *testing.T, files []string) {
@@ -83,9 +82,9 @@ func TestDamageIsSetAside(t *testing.T) {
 	}
 }
 
-// TestAnyDamage changes one place of the log after another. What comes back is a report, all of it, or
-// all but the last group, whose loss nobody can tell from a write that was cut short.
-func TestAnyDamage(t *testing.T) {
+// After corruption at a random offset, recovery reports it, returns all records, or loses only the last group, which
+// cannot be distinguished from a torn write.
+func TestRandomCorruptionIsDetected(t *testing.T) {
 	dir := filled(t, 200)
 	files := segmentFiles(t, dir)
 	rec, err := reader(dir).recover()
@@ -115,13 +114,13 @@ func TestAnyDamage(t *testing.T) {
 			rec, err := reader(dir).recover()
 			switch {
 			case err != nil:
-				require.ErrorAs(t, err, new(damage))
+				require.ErrorAs(t, err, new(corruptionError))
 				reports++
 			case len(rec.Records) < len(whole):
-				require.True(t, slices.Equal(whole[:len(whole)-1], bodies(rec)), "damage at %d of %s leaves %d records", at, file, len(rec.Records))
+				require.True(t, slices.Equal(whole[:len(whole)-1], bodies(rec)), "corruption at %d of %s leaves %d records", at, file, len(rec.Records))
 				shorter++
 			default:
-				require.True(t, slices.Equal(whole, bodies(rec)), "damage at %d of %s", at, file)
+				require.True(t, slices.Equal(whole, bodies(rec)), "corruption at %d of %s", at, file)
 			}
 		}
 		require.NoError(t, os.WriteFile(file, data, 0o600))
@@ -130,14 +129,14 @@ func TestAnyDamage(t *testing.T) {
 	require.NotZero(t, shorter)
 }
 
-// reader reads a log and changes nothing.
+// reader returns a Log for calling recover, which changes nothing on disk.
 func reader(dir string) *Log {
-	return &Log{root: dir, dir: filepath.Join(dir, journalDir), account: newAccount()}
+	return &Log{root: dir, dir: filepath.Join(dir, journalDir), live: newLiveIndex()}
 }
 
-// TestLostEndIsProvenByOthers takes the end of a log away, as a disk does that lied about a sync. The
-// log cannot know; who remembers a later record does, until it is said that nobody does.
-func TestLostEndIsProvenByOthers(t *testing.T) {
+// A log cannot detect that it lost its tail, for example to a disk that ignores syncs; only a peer's watermark can.
+// Recovery.Whole must therefore keep the old end until Confirm.
+func TestKnownEndIsKeptUntilConfirm(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "log")
 	l, rec := open(t, dir, Options{Birth: 3, Owner: []byte("me")})
 	require.Equal(t, uint64(3), rec.Birth)
@@ -146,7 +145,7 @@ func TestLostEndIsProvenByOthers(t *testing.T) {
 	last := l.Append(record("a", Sync, "1"))
 	require.NoError(t, l.Wait(last))
 	require.NoError(t, l.Close())
-	for range 2 { // lives that nobody confirms
+	for range 2 { // incarnations without Confirm
 		l, rec = open(t, dir, Options{Birth: 9, Owner: []byte("me")})
 		require.Equal(t, last, rec.Whole)
 		require.Equal(t, uint64(3), rec.Birth)
@@ -163,11 +162,11 @@ func TestLostEndIsProvenByOthers(t *testing.T) {
 	require.NoError(t, l.Close())
 }
 
-// TestRefusedLogIsUntouched shows that a check comes before the first byte that is written.
+// Options.Check runs before Open writes anything.
 func TestRefusedLogIsUntouched(t *testing.T) {
 	for name, make := range map[string]func(t *testing.T) string{
-		"present": func(t *testing.T) string { return filled(t, 10) },
-		"former":  func(t *testing.T) string { return former(t) },
+		"current": func(t *testing.T) string { return filled(t, 10) },
+		"legacy":  func(t *testing.T) string { return legacyLog(t) },
 		"damaged": func(t *testing.T) string {
 			dir := filled(t, 200)
 			require.NoError(t, os.Remove(segmentFiles(t, dir)[1]))
@@ -199,8 +198,7 @@ func filesBelow(t *testing.T, dir string) map[string]string {
 	return out
 }
 
-// TestLaterFormatIsNoDamage meets a log of a release to come.
-func TestLaterFormatIsNoDamage(t *testing.T) {
+func TestLaterFormatIsNotCorruption(t *testing.T) {
 	dir := filled(t, 1)
 	file := segmentFiles(t, dir)[0]
 	data, err := os.ReadFile(file)
@@ -213,8 +211,7 @@ func TestLaterFormatIsNoDamage(t *testing.T) {
 	require.DirExists(t, filepath.Join(dir, journalDir))
 }
 
-// TestFullDiskLosesNothing has no room for the next segment, neither while the log runs nor when it
-// is opened.
+// The disk has no space for the next segment, first while the log is running and then during Open.
 func TestFullDiskLosesNothing(t *testing.T) {
 	d := &disk.Faulty{Disk: disk.Real{}}
 	dir := filepath.Join(t.TempDir(), "log")
@@ -247,7 +244,7 @@ func TestFullDiskLosesNothing(t *testing.T) {
 	require.NoError(t, l.Close())
 }
 
-// TestLargeBodies lie in files, which go when nobody needs them.
+// Large bodies are stored in separate files, which are removed once no live record refers to them.
 func TestLargeBodies(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "log")
 	l, _ := open(t, dir, Options{})
@@ -279,15 +276,14 @@ func TestLargeBodies(t *testing.T) {
 	require.NoError(t, l.Close())
 }
 
-// TestRestartsKeepTheNextSegment has so much alive that a life begins in the middle of a segment, when the
-// next one is being made already.
+// The live records fill more than half a segment, so the next segment is already being created during Open.
 func TestRestartsKeepTheNextSegment(t *testing.T) {
 	dir := filled(t, 200)
 	opt := Options{Segment: 32 << 10}
-	for life := range 40 {
+	for incarnation := range 40 {
 		l, rec := open(t, dir, opt)
-		require.NoError(t, rec.Damaged, "life %d", life)
-		require.Len(t, rec.Records, 200+20*life)
+		require.NoError(t, rec.Damaged, "incarnation %d", incarnation)
+		require.Len(t, rec.Records, 200+20*incarnation)
 		for range 20 {
 			require.NoError(t, l.Wait(l.Append(record("a", Sync, "acknowledged"))))
 		}
@@ -295,9 +291,8 @@ func TestRestartsKeepTheNextSegment(t *testing.T) {
 	}
 }
 
-// TestRecordsCannotPassForGroups tears a write whose record holds what looks like a complete group, made by
-// somebody who does not know the salt.
-func TestRecordsCannotPassForGroups(t *testing.T) {
+// A torn write contains a record whose body looks like a complete group, forged without the segment's salt.
+func TestRecordBodyCannotForgeAGroup(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "log")
 	l, _ := open(t, dir, Options{})
 	require.NoError(t, l.Wait(l.Append(record("a", Sync, "kept"))))
@@ -323,8 +318,8 @@ func TestRecordsCannotPassForGroups(t *testing.T) {
 	require.NoError(t, l.Close())
 }
 
-// TestFewDamagedLogsAreKept keeps the first, which shows what happened, and the latest.
-func TestFewDamagedLogsAreKept(t *testing.T) {
+// The first corrupt log is kept, because it shows the original failure, and so are the latest two.
+func TestRetainedCorruptLogsAreBounded(t *testing.T) {
 	dir := filled(t, 10)
 	for range 24 {
 		l, _ := open(t, dir, Options{Lost: errors.New("lost")})
@@ -335,8 +330,8 @@ func TestFewDamagedLogsAreKept(t *testing.T) {
 	require.ElementsMatch(t, []string{"1", "23", "24"}, []string{kept[0][len(kept[0])-1:], kept[1][len(kept[1])-2:], kept[2][len(kept[2])-2:]})
 }
 
-// TestOnlyGroupDamaged damages what a restart has written: the whole log is one group then.
-func TestOnlyGroupDamaged(t *testing.T) {
+// After a restart, the whole log is a single group.
+func TestCorruptionOfTheOnlyGroupIsDetected(t *testing.T) {
 	dir := filled(t, 30)
 	l, _ := open(t, dir, Options{})
 	require.NoError(t, l.Close())
@@ -347,7 +342,7 @@ func TestOnlyGroupDamaged(t *testing.T) {
 	require.NoError(t, l.Close())
 }
 
-// overwrite changes a bit of a file.
+// overwrite flips one bit of a file.
 func overwrite(file string, at int) error {
 	data, err := os.ReadFile(file)
 	if err != nil {
@@ -357,7 +352,7 @@ func overwrite(file string, at int) error {
 	return os.WriteFile(file, data, 0o600)
 }
 
-// badDirectory cannot sync a directory, once.
+// badDirectory is a disk on which one SyncDir fails.
 type badDirectory struct {
 	disk.Disk
 	on, failed atomic.Bool
@@ -371,7 +366,7 @@ func (d *badDirectory) SyncDir(path string) error {
 	return d.Disk.SyncDir(path)
 }
 
-// TestFailedSyncIsNotRepeated has the sync fail that makes the name of a segment durable.
+// The failing sync is the directory sync that makes a new segment's name durable.
 func TestFailedSyncIsNotRepeated(t *testing.T) {
 	d := &badDirectory{Disk: disk.Real{}}
 	l, _ := open(t, filepath.Join(t.TempDir(), "log"), Options{Segment: 16 << 10, Disk: d})
@@ -384,7 +379,7 @@ func TestFailedSyncIsNotRepeated(t *testing.T) {
 	require.ErrorIs(t, l.Close(), syscall.EIO)
 }
 
-// TestVerify finds damage under a log that runs.
+// Verify detects corruption while the log is open.
 func TestVerify(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "log")
 	l, _ := open(t, dir, Options{Segment: 32 << 10})
@@ -407,21 +402,20 @@ func TestVerify(t *testing.T) {
 		require.NoError(t, os.WriteFile(file, data, 0o600))
 	}
 	require.NoError(t, l.Verify(0, nil))
-	require.NoError(t, os.Truncate(bodies[0], 4+pieceSize))
-	require.ErrorContains(t, l.Verify(0, nil), "corrupt", "it lost its end")
+	require.NoError(t, os.Truncate(bodies[0], 4+chunkSize))
+	require.ErrorContains(t, l.Verify(0, nil), "corrupt", "the body file is truncated")
 	require.NoError(t, l.Close())
 }
 
-// TestBeside keeps what its owner has beside the records.
-func TestBeside(t *testing.T) {
+func TestMetadataSurvivesRestarts(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "log")
-	var say []byte
-	opt := Options{Beside: func() []byte { return say }}
+	var metadata []byte
+	opt := Options{Beside: func() []byte { return metadata }}
 	l, _ := open(t, dir, opt)
 	for i := range 3 {
-		say = []byte{byte(i)}
+		metadata = []byte{byte(i)}
 		require.NoError(t, l.Wait(l.Append(record("a", Sync, "x"))))
-		say = nil
+		metadata = nil
 		require.NoError(t, l.Wait(l.Append(record("a", Sync, "x"))))
 	}
 	require.NoError(t, l.Close())
@@ -444,8 +438,8 @@ func FuzzSegment(f *testing.F) {
 			return
 		}
 		for _, r := range aliveRecords(all) {
-			if r.Kind&apart != 0 {
-				_, _ = readReference(r.Body) // whatever it holds
+			if r.Kind&externalBody != 0 {
+				_, _ = readReference(r.Body) // it must not panic
 			}
 		}
 	})

@@ -12,9 +12,8 @@ import (
 	"github.com/edgebft/edgebft/internal/system/disk"
 )
 
-// TestAbandonedLog kills a log between a write and its sync. With Drill the write is lost,
-// with Always it is there as far as the operating system goes on; nothing is reported in
-// either case, and what was reported before is there.
+// The log is abandoned between a write and its sync. With Drill the write is lost; with Always it survives as long as
+// the operating system runs. In both cases it is not reported as durable, and all reported records survive.
 func TestAbandonedLog(t *testing.T) {
 	for _, tc := range []struct {
 		policy Policy
@@ -26,27 +25,27 @@ func TestAbandonedLog(t *testing.T) {
 		t.Run(string(tc.policy), func(t *testing.T) {
 			dir := filepath.Join(t.TempDir(), "log")
 			d := &disk.Faulty{Disk: disk.Real{}}
-			about, goOn := make(chan struct{}), make(chan struct{})
+			blocked, resume := make(chan struct{}), make(chan struct{})
 			var mu sync.Mutex
-			told := uint64(0)
+			reported := uint64(0)
 			l, _ := open(t, dir, Options{
 				Policy:  tc.policy,
-				Durable: func(lsn uint64) { mu.Lock(); told = lsn; mu.Unlock() },
-				Failed:  func(err error) { t.Error("the death of a process is no failure of its disk:", err) },
+				Durable: func(lsn uint64) { mu.Lock(); reported = lsn; mu.Unlock() },
+				Failed:  func(err error) { t.Error("a process crash must not be reported as a disk failure:", err) },
 				Disk:    d,
 			})
 			kept := l.Append(record("a", Sync, "kept"))
 			require.NoError(t, l.Wait(kept))
-			stop := "sync" // what was written is in the hands of the operating system
+			stop := "sync" // the operating system already has the write
 			if tc.policy == Drill {
-				stop = "write" // the disk that forgets writes when it syncs
+				stop = "write" // the Drill disk defers its writes until the sync
 			}
 			var once sync.Once
 			d.Fail(func(op string) (err error) {
 				if op == stop {
 					once.Do(func() {
-						about <- struct{}{}
-						<-goOn
+						blocked <- struct{}{}
+						<-resume
 						if tc.policy == Drill {
 							err = disk.ErrDead
 						}
@@ -56,16 +55,16 @@ func TestAbandonedLog(t *testing.T) {
 			})
 			l.Append(record("a", Sync, "written"))
 			l.Kick()
-			<-about
+			<-blocked
 			waits := l.Append(record("a", Sync, "waits"))
 			ended := make(chan error)
 			go func() { ended <- l.Abandon() }()
 			require.ErrorIs(t, l.Wait(waits), errAbandoned)
-			close(goOn)
+			close(resume)
 			require.NoError(t, <-ended)
 			require.NoError(t, l.Close())
 			mu.Lock()
-			require.Equal(t, kept, told)
+			require.Equal(t, kept, reported)
 			mu.Unlock()
 			l, rec := open(t, dir, Options{})
 			require.NoError(t, rec.Damaged)

@@ -12,7 +12,7 @@ import (
 func TestLengthBeyondInt32IsCorruption(t *testing.T) {
 	b := make([]byte, 2*groupHeader)
 	binary.BigEndian.PutUint32(b, 1<<31)
-	_, _, err := next(b)
+	_, _, err := readRecord(b)
 	require.ErrorIs(t, err, errRecord)
 
 	var s salt

@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestTooLargeRecord is refused when it is written, not when it is read.
+// An oversized record is rejected when it is written, not when it is read.
 func TestTooLargeRecord(t *testing.T) {
 	if math.MaxInt <= MaxBody {
 		t.Skip("no slice is that large on a 32-bit platform")

@@ -17,9 +17,9 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// former unpacks a log that revision 2e97fa6 wrote: 300 records of 2 owners, each in a group of its
-// own, in 4 segments. Records 50, 150 and 250 (path a) are summaries.
-func former(t *testing.T) string {
+// legacyLog unpacks a log that revision 2e97fa6 wrote: 300 records of 2 owners, one per group, in 4 segments. Records
+// 50, 150 and 250 (path a) are Compact records.
+func legacyLog(t *testing.T) string {
 	f, err := os.Open("testdata/format-1.tar.gz")
 	require.NoError(t, err)
 	defer f.Close()
@@ -43,7 +43,7 @@ func former(t *testing.T) string {
 	}
 }
 
-func formerWant() (want []string) {
+func legacyBodies() (want []string) {
 	for i := range 300 {
 		path := []string{"a", "b/c"}[i%2]
 		if path == "b/c" || i >= 250 {
@@ -53,52 +53,52 @@ func formerWant() (want []string) {
 	return want
 }
 
-func TestFormerLogOpensWhole(t *testing.T) {
-	dir := former(t)
+func TestLegacyLogIsConverted(t *testing.T) {
+	dir := legacyLog(t)
 	l, rec := open(t, dir, Options{})
 	require.NoError(t, rec.Damaged)
 	require.True(t, rec.Rebuilt)
-	require.Equal(t, formerWant(), bodies(rec))
+	require.Equal(t, legacyBodies(), bodies(rec))
 	require.Equal(t, uint64(301), rec.Last)
 	require.Equal(t, rec.Last, rec.Whole)
 	require.Equal(t, filepath.Join(dir, "1"), l.Former())
-	// Until it is removed the former log counts: an earlier release may go on with it.
+	// The legacy log is authoritative until it is removed, because an earlier release may continue to use it.
 	require.NoFileExists(t, filepath.Join(dir, currentFile))
 	require.NoError(t, l.Wait(l.Append(record("b/c", Sync, "said to nobody"))))
 	require.NoError(t, l.Close())
 	l, rec = open(t, dir, Options{})
-	require.Equal(t, formerWant(), bodies(rec))
+	require.Equal(t, legacyBodies(), bodies(rec))
 	require.NoError(t, l.RemoveFormer())
 	require.NoDirExists(t, filepath.Join(dir, "1"))
 	text, err := os.ReadFile(filepath.Join(dir, currentFile))
 	require.NoError(t, err)
-	require.Equal(t, currentText, string(text), "releases that know no journal refuse this")
+	require.Equal(t, currentText, string(text), "releases of format 1 reject this text")
 	require.NoError(t, l.Wait(l.Append(record("b/c", Sync, "new"))))
 	require.NoError(t, l.Close())
 	l, rec = open(t, dir, Options{})
-	require.Equal(t, append(formerWant(), "b/c:new"), bodies(rec))
+	require.Equal(t, append(legacyBodies(), "b/c:new"), bodies(rec))
 	require.False(t, rec.Rebuilt)
 	require.Empty(t, l.Former())
 	require.NoError(t, l.Close())
 }
 
-// TestFormerLogInterrupted dies at any point of the conversion: the next start does it again.
-func TestFormerLogInterrupted(t *testing.T) {
-	dir := former(t)
+// If a crash interrupts the conversion, the next Open repeats it.
+func TestInterruptedConversionIsRepeated(t *testing.T) {
+	dir := legacyLog(t)
 	require.NoError(t, os.MkdirAll(filepath.Join(dir, journalDir+".new"), 0o700))
 	require.NoError(t, os.WriteFile(filepath.Join(dir, journalDir+".new", "0000000000000001.log"), []byte("half"), 0o600))
 	l, rec := open(t, dir, Options{})
-	require.Equal(t, formerWant(), bodies(rec))
+	require.Equal(t, legacyBodies(), bodies(rec))
 	require.NoError(t, l.Close())
 }
 
-// TestFormerDamage changes places of a log of format 1: what comes back is a report, all of it, or
-// all but the last.
-func TestFormerDamage(t *testing.T) {
-	dir := former(t)
+// After corruption at a random offset in a log of format 1, recovery reports it, returns all records, or loses only the
+// tail.
+func TestLegacyLogCorruptionIsDetected(t *testing.T) {
+	dir := legacyLog(t)
 	files, err := filepath.Glob(filepath.Join(dir, "1", "*.wal"))
 	require.NoError(t, err)
-	want := formerWant()
+	want := legacyBodies()
 	random := rand.New(rand.NewPCG(2, 1))
 	reports := 0
 	for _, file := range files {
@@ -117,14 +117,14 @@ func TestFormerDamage(t *testing.T) {
 			rec, err := reader(dir).recover()
 			switch {
 			case err != nil:
-				require.ErrorAs(t, err, new(damage), "damage at %d of %s", at, file)
+				require.ErrorAs(t, err, new(corruptionError), "corruption at %d of %s", at, file)
 				reports++
 			case len(rec.Records) < len(want):
 				require.Equal(t, files[len(files)-1], file)
 				got := bodies(rec) // a sector may hold two groups
-				require.True(t, len(got) >= len(want)-2 && slices.Equal(want[:len(got)], got), "damage at %d of %s leaves %d records", at, file, len(got))
+				require.True(t, len(got) >= len(want)-2 && slices.Equal(want[:len(got)], got), "corruption at %d of %s leaves %d records", at, file, len(got))
 			default:
-				require.True(t, slices.Equal(want, bodies(rec)), "damage at %d of %s", at, file)
+				require.True(t, slices.Equal(want, bodies(rec)), "corruption at %d of %s", at, file)
 			}
 		}
 		require.NoError(t, os.WriteFile(file, data, 0o600))
@@ -135,6 +135,6 @@ func TestFormerDamage(t *testing.T) {
 func FuzzFormerSegment(f *testing.F) {
 	f.Add([]byte{})
 	f.Fuzz(func(_ *testing.T, b []byte) {
-		_, _, _ = readFormerSegment(b, formerSegment{first: 1}) // it must not panic
+		_, _, _ = readLegacySegment(b, legacySegment{first: 1}) // it must not panic
 	})
 }

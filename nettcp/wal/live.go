@@ -8,44 +8,44 @@ import (
 	"slices"
 )
 
-// owner of records: a lane and a path.
+// owner identifies the writer of a record by lane and path.
 type owner struct {
 	lane uint8
 	path string
 }
 
-// Owners of what the log notes for itself. No instance has such a path.
+// Paths of the log's internal records. No protocol instance has such a path.
 const (
-	aboutPath  = "\x00about"  // a beginning
-	besidePath = "\x00beside" // what Options.Beside gave
+	identityPath = "\x00about"  // a logIdentity
+	metadataPath = "\x00beside" // the result of Options.Beside
 )
 
-// ref is a live record.
+// ref describes a live record.
 type ref struct {
-	index uint64
-	size  int
-	body  uint64 // name of the file that holds its body, 0 if none does
-	whole uint64 // size of that body
+	index    uint64
+	size     int
+	body     uint64 // number of the file that holds its body, or 0
+	bodySize uint64 // in bytes
 }
 
-// live are the live records of an owner, ascending.
+// live holds the live records of one owner in ascending order.
 type live struct {
 	refs  []ref
 	bytes int64
 }
 
-// account knows which records are alive.
-type account struct {
+// liveIndex tracks which records are live.
+type liveIndex struct {
 	owners map[owner]*live
 	alive  int64 // bytes
-	// dead are the files of bodies that no live record refers to any more.
+	// dead lists the body files to which no live record refers any more.
 	dead []uint64
 }
 
-func newAccount() account { return account{owners: make(map[owner]*live)} }
+func newLiveIndex() liveIndex { return liveIndex{owners: make(map[owner]*live)} }
 
-// note takes account of a record.
-func (a *account) note(r *Record, index uint64) {
+// add indexes a record and drops the records that it supersedes.
+func (a *liveIndex) add(r *Record, index uint64) {
 	if r.Kind == opened {
 		for _, o := range a.owners {
 			a.drop(o)
@@ -58,13 +58,13 @@ func (a *account) note(r *Record, index uint64) {
 		o = new(live)
 		a.owners[k] = o
 	}
-	if k := r.Kind &^ aside; k == Compact || k == rewritten {
+	if k := r.Kind &^ fileFlags; k == Compact || k == rewritten {
 		a.drop(o)
 	}
 	x := ref{index: index, size: r.size()}
-	if r.Kind&aside != 0 {
-		if b, err := r.reference(); err == nil { // the reader reports it
-			x.body, x.whole = b.name, b.size
+	if r.Kind&fileFlags != 0 {
+		if b, err := r.reference(); err == nil { // an error is reported when the body is read
+			x.body, x.bodySize = b.name, b.size
 		}
 	}
 	o.refs = append(o.refs, x)
@@ -72,7 +72,7 @@ func (a *account) note(r *Record, index uint64) {
 	a.alive += int64(x.size)
 }
 
-func (a *account) drop(o *live) {
+func (a *liveIndex) drop(o *live) {
 	for _, x := range o.refs {
 		if x.body != 0 {
 			a.dead = append(a.dead, x.body)
@@ -82,8 +82,8 @@ func (a *account) drop(o *live) {
 	o.refs, o.bytes = o.refs[:0], 0
 }
 
-// refers reports whether a live record has its body in a file.
-func (a *account) refers(body uint64) bool {
+// refers reports whether a live record refers to a body file.
+func (a *liveIndex) refers(body uint64) bool {
 	for _, o := range a.owners {
 		if slices.ContainsFunc(o.refs, func(x ref) bool { return x.body == body }) {
 			return true
@@ -92,18 +92,18 @@ func (a *account) refers(body uint64) bool {
 	return false
 }
 
-// least is the index of the first live record.
-func (a *account) least(none uint64) uint64 {
+// minIndex returns the index of the first live record, or limit if that is lower.
+func (a *liveIndex) minIndex(limit uint64) uint64 {
 	for _, o := range a.owners {
 		if len(o.refs) > 0 {
-			none = min(none, o.refs[0].index)
+			limit = min(limit, o.refs[0].index)
 		}
 	}
-	return none
+	return limit
 }
 
 // sorted returns the owners by lane and path.
-func (a *account) sorted() []owner {
+func (a *liveIndex) sorted() []owner {
 	keys := make([]owner, 0, len(a.owners))
 	for k := range a.owners {
 		keys = append(keys, k)
@@ -114,20 +114,20 @@ func (a *account) sorted() []owner {
 	return keys
 }
 
-// indexed is a record with its number.
+// indexed is a record with its log index.
 type indexed struct {
 	Record
 	index uint64
 }
 
-// records reads the records of groups, as they stand there.
+// records decodes the records of groups, without loading external bodies.
 func records(groups []group) ([]indexed, error) {
 	var out []indexed
 	for i := range groups {
 		g := &groups[i]
 		rest, index := g.records, g.first
 		for ; len(rest) > 0; index++ {
-			r, after, err := next(rest)
+			r, after, err := readRecord(rest)
 			if err != nil {
 				return nil, fmt.Errorf("record %d: %w", index, err)
 			}
@@ -135,17 +135,17 @@ func records(groups []group) ([]indexed, error) {
 			rest = after
 		}
 		if index != g.first+uint64(g.count) {
-			return nil, damaged("the group of record %d has %d records, not %d", g.first, index-g.first, g.count)
+			return nil, corruptionf("the group of record %d has %d records, not %d", g.first, index-g.first, g.count)
 		}
 	}
 	return out, nil
 }
 
-// aliveRecords returns those of all records of a log that are alive.
+// aliveRecords takes all records of a log and returns the live ones.
 func aliveRecords(all []indexed) []indexed {
-	a := newAccount()
+	a := newLiveIndex()
 	for i := range all {
-		a.note(&all[i].Record, all[i].index)
+		a.add(&all[i].Record, all[i].index)
 	}
 	alive := make(map[uint64]bool)
 	for _, o := range a.owners {

@@ -13,14 +13,14 @@ import (
 	"github.com/edgebft/edgebft/internal/system/disk"
 )
 
-// Files of the directory of a log.
+// Files in the directory of a log.
 const (
 	// journalDir holds segments and bodies.
 	journalDir = "journal"
-	// currentFile named the files that count before there was a journal. Releases of that time
-	// read it first, and refuse what they find now.
+	// currentFile named the authoritative directory in format 1. Releases of that format read it first, and refuse to
+	// start if it holds currentText.
 	currentFile = "current"
-	// The text takes the place of the number when the journal counts: see recover.
+	// currentText replaces the directory number once the journal is authoritative: see recover.
 	currentText = "a later release wrote this log: start that one, and leave this file as it is\n"
 )
 
@@ -64,19 +64,21 @@ func (r *Recovery) String() string {
 	return text
 }
 
-// damage is an error that says that bytes are not those that were written.
-type damage struct{ error }
+// corruptionError reports that stored data is missing or differs from the data that was written.
+type corruptionError struct{ error }
 
-func damaged(format string, args ...any) error { return damage{fmt.Errorf(format, args...)} }
+func corruptionf(format string, args ...any) error {
+	return corruptionError{fmt.Errorf(format, args...)}
+}
 
-// open reads the log and begins a life of it.
+// open recovers the log and begins a new incarnation.
 func (l *Log) open() (*Recovery, error) {
 	if err := os.MkdirAll(l.root, 0o700); err != nil {
 		return nil, err
 	}
 	l.dir = filepath.Join(l.root, journalDir)
 	rec, err := l.recover()
-	var bad damage
+	var bad corruptionError
 	if err != nil && !errors.As(err, &bad) {
 		return nil, err
 	}
@@ -106,32 +108,31 @@ func (l *Log) open() (*Recovery, error) {
 	return rec, nil
 }
 
-// recover reads the journal, or the log of an earlier format as long as that counts, and changes
-// nothing.
+// recover reads the journal, or the legacy log if one exists. It changes nothing on disk.
 func (l *Log) recover() (*Recovery, error) {
-	if err := l.findFormer(); err != nil {
+	if err := l.findLegacy(); err != nil {
 		return nil, err
 	}
-	if l.former != "" {
-		return l.readFormer()
+	if l.legacyDir != "" {
+		return l.readLegacy()
 	}
 	if _, err := os.Stat(l.dir); err != nil {
 		if !errors.Is(err, fs.ErrNotExist) {
 			return nil, err
 		}
 		if _, err := os.Stat(filepath.Join(l.root, currentFile)); err == nil {
-			return nil, damaged("%s is missing", l.dir)
+			return nil, corruptionf("%s is missing", l.dir)
 		}
 		return new(Recovery), nil
 	}
-	list, err := numbers(l.dir, segmentSuffix)
+	list, err := fileNumbers(l.dir, segmentSuffix)
 	if err != nil {
 		return nil, err
 	}
 	if len(list) > 0 {
 		l.lastSegment = list[len(list)-1]
 	}
-	needed, err := l.needed(list)
+	needed, err := l.readNeededSegments(list)
 	if err != nil {
 		return nil, err
 	}
@@ -146,7 +147,7 @@ func (l *Log) recover() (*Recovery, error) {
 	return l.resume(all)
 }
 
-// resume finds out what of all records counts.
+// resume builds the Recovery from the live records among all.
 func (l *Log) resume(all []indexed) (*Recovery, error) {
 	rec := new(Recovery)
 	if len(all) == 0 {
@@ -157,27 +158,27 @@ func (l *Log) resume(all []indexed) (*Recovery, error) {
 	for _, x := range aliveRecords(all) {
 		r := x.Record
 		switch r.Path {
-		case aboutPath:
-			b, err := readBeginning(r.Body)
+		case identityPath:
+			b, err := readLogIdentity(r.Body)
 			if err != nil {
-				return nil, damage{err}
+				return nil, corruptionError{err}
 			}
-			rec.Birth, rec.Life, rec.Owner = b.birth, b.life+1, b.owner
-			if b.whole != confirmed {
-				rec.Whole = b.whole
+			rec.Birth, rec.Life, rec.Owner = b.generation, b.incarnation+1, b.owner
+			if b.knownEnd != confirmed {
+				rec.Whole = b.knownEnd
 			}
 			continue
-		case besidePath:
+		case metadataPath:
 			rec.Beside = r.Body
 			continue
 		}
 		l.alive = append(l.alive, r)
 		var err error
 		switch {
-		case r.Kind&apart != 0:
+		case r.Kind&externalBody != 0:
 			r.Body, err = readBody(l.dir, &r)
-			r.Kind &^= apart
-		case r.Kind&attached != 0:
+			r.Kind &^= externalBody
+		case r.Kind&attachedState != 0:
 			err = l.openState(&r)
 		}
 		if err != nil {
@@ -188,10 +189,10 @@ func (l *Log) resume(all []indexed) (*Recovery, error) {
 	return rec, nil
 }
 
-// needed returns the segments that hold live records, checked: they are a chain without a gap.
-func (l *Log) needed(list []uint64) ([]segmentContent, error) {
+// readNeededSegments returns the segments that hold live records, and verifies that they form an unbroken chain.
+func (l *Log) readNeededSegments(list []uint64) ([]segmentContent, error) {
 	var out []segmentContent
-	var trailing segmentContent // the first one without groups
+	var trailing segmentContent // the first of the empty segments at the end
 	front := uint64(0)
 	for i := len(list) - 1; i >= 0 && (len(out) == 0 || list[i] >= front); i-- {
 		data, err := readFile(fileName(l.dir, list[i], segmentSuffix))
@@ -204,7 +205,7 @@ func (l *Log) needed(list []uint64) ([]segmentContent, error) {
 		}
 		if len(out) == 0 && len(s.groups) == 0 {
 			trailing = s
-			continue // it was being made, or its first group was being written
+			continue // a crash interrupted its creation or its first group
 		}
 		if len(out) == 0 {
 			front = s.groups[len(s.groups)-1].front
@@ -212,104 +213,104 @@ func (l *Log) needed(list []uint64) ([]segmentContent, error) {
 		out = append(out, s)
 	}
 	slices.Reverse(out)
-	if len(out) == 0 { // it got its name when it had one
-		return nil, damaged("no group of records is left in %s", l.dir)
+	if len(out) == 0 { // the journal is renamed into place only after its first group
+		return nil, corruptionf("no group of records is left in %s", l.dir)
 	}
 	if out[0].number != front {
-		return nil, damaged("segment %d is missing", front)
+		return nil, corruptionf("segment %d is missing", front)
 	}
 	var last *group
 	for i, s := range out {
 		switch {
 		case i > 0 && s.number != out[i-1].number+1:
-			return nil, damaged("segment %d is missing", out[i-1].number+1)
+			return nil, corruptionf("segment %d is missing", out[i-1].number+1)
 		case s.header != nil:
-			return nil, damaged("segment %d: %w", s.number, s.header)
+			return nil, corruptionf("segment %d: %w", s.number, s.header)
 		case s.hole != nil:
-			return nil, damaged("segment %d: %w", s.number, s.hole)
+			return nil, corruptionf("segment %d: %w", s.number, s.hole)
 		}
 		for j := range s.groups {
 			g := &s.groups[j]
 			if last != nil && (g.previous != last.sum || g.first != last.first+uint64(last.count)) {
-				return nil, damaged("segment %d: record %d does not follow the previous group", s.number, g.first)
+				return nil, corruptionf("segment %d: record %d does not follow the previous group", s.number, g.first)
 			}
 			last = g
 		}
 	}
 	end := out[len(out)-1].number
 	if last.flags&nextExists != 0 && !slices.Contains(list, end+1) {
-		return nil, damaged("segment %d is missing", end+1)
+		return nil, corruptionf("segment %d is missing", end+1)
 	}
 	if last.flags&nextExists != 0 && trailing.header != nil {
-		return nil, damaged("segment %d: %w", trailing.number, trailing.header)
+		return nil, corruptionf("segment %d: %w", trailing.number, trailing.header)
 	}
 	l.sum = last.sum
 	return out, nil
 }
 
-// readFile reads a file whose absence, or whose sectors that cannot be read, are damage.
+// readFile reads a file, and reports a missing file or an unreadable sector as corruption.
 func readFile(path string) ([]byte, error) {
 	data, err := os.ReadFile(path)
-	return data, lost(err)
+	return data, classifyReadError(err)
 }
 
-// lost makes damage of an error that says that a file, or a part of it, is gone.
-func lost(err error) error {
+// classifyReadError returns a corruptionError if err means that a file or part of it is lost, and otherwise err.
+func classifyReadError(err error) error {
 	if errors.Is(err, fs.ErrNotExist) || disk.Unreadable(err) {
-		return damage{err}
+		return corruptionError{err}
 	}
 	return err
 }
 
-// setAside moves the damaged log to a name of its own.
+// setAside moves the corrupt log to a unique name, which it returns.
 func (l *Log) setAside() (string, error) {
 	from := l.dir
-	if l.former != "" {
-		from = l.former
+	if l.legacyDir != "" {
+		from = l.legacyDir
 	}
 	to, err := disk.SetAside(from)
 	if err == nil {
-		l.former = ""
+		l.legacyDir = ""
 	}
 	return to, err
 }
 
-// begin writes what is alive into a new segment, behind a record that voids everything before it.
-// So each life stands on bytes that were synced in it: after a sync that failed, or that no crash
-// let come to its end, older bytes may exist in memory only.
+// begin writes the live records into a new segment, after a record that invalidates all earlier ones. Each incarnation
+// thus relies only on bytes that it synced itself: after a failed or interrupted sync, older bytes may exist only in
+// the page cache.
 func (l *Log) begin(rec *Recovery) error {
-	fresh := l.former != ""
+	fresh := l.legacyDir != ""
 	if _, err := os.Stat(l.dir); errors.Is(err, fs.ErrNotExist) {
 		fresh = true
 	}
 	if fresh {
-		// Under another name until it is whole.
+		// Use a temporary name until the journal is complete.
 		l.dir += ".new"
 		if err := errors.Join(os.RemoveAll(l.dir), os.Mkdir(l.dir, 0o700)); err != nil {
 			return err
 		}
 		l.lastSegment, l.sum = 0, 0
 	}
-	l.birth, l.next, l.durable = rec.Birth, rec.Last+1, rec.Last
+	l.generation, l.next, l.durable = rec.Birth, rec.Last+1, rec.Last
 	l.append(&Record{Kind: opened})
 	rec.Life = max(rec.Life, l.opt.Life)
-	l.life = rec.Life
-	b := beginning{birth: rec.Birth, whole: rec.Whole, life: rec.Life, owner: rec.Owner}
+	l.incarnation = rec.Life
+	b := logIdentity{generation: rec.Birth, knownEnd: rec.Whole, incarnation: rec.Life, owner: rec.Owner}
 	if rec.Last == 0 {
 		b.owner = l.opt.Owner
 	}
-	l.append(&Record{Path: aboutPath, Kind: Sync, Body: b.append(nil)})
+	l.append(&Record{Path: identityPath, Kind: Sync, Body: b.append(nil)})
 	if len(rec.Beside) > 0 {
-		l.append(&Record{Path: besidePath, Kind: Sync, Body: rec.Beside})
+		l.append(&Record{Path: metadataPath, Kind: Sync, Body: rec.Beside})
 	}
 	for _, r := range l.alive {
-		if r.Kind&^aside == Compact {
-			r.Kind = Sync | r.Kind&aside // what it replaced is void already
+		if r.Kind&^fileFlags == Compact {
+			r.Kind = Sync | r.Kind&fileFlags // the records that it superseded are already dead
 		}
-		if len(r.Body) < apartFrom || r.Kind&attached != 0 {
+		if len(r.Body) < minExternalSize || r.Kind&attachedState != 0 {
 			l.append(&r)
 		} else {
-			l.appendApart(&r)
+			l.appendExternal(&r)
 		}
 	}
 	l.alive = nil
@@ -325,8 +326,8 @@ func (l *Log) begin(rec *Recovery) error {
 	if err != nil {
 		return errors.Join(err, l.w.close())
 	}
-	l.w.look(true) // the next segment may be under way
-	l.wrote(g)
+	l.w.collectNext(true) // the next segment may be in preparation
+	l.markDurable(g)
 	l.forced = l.durable
 	if fresh {
 		to := filepath.Join(l.root, journalDir)
@@ -335,16 +336,16 @@ func (l *Log) begin(rec *Recovery) error {
 		}
 		l.dir, l.w.dir = to, to
 	}
-	if l.former == "" {
-		if err := l.settle(); err != nil {
+	if l.legacyDir == "" {
+		if err := l.activateJournal(); err != nil {
 			return err
 		}
 	}
 	return l.sweep()
 }
 
-// settle has the journal count from now on.
-func (l *Log) settle() error {
+// activateJournal marks the journal as authoritative in currentFile.
+func (l *Log) activateJournal() error {
 	path := filepath.Join(l.root, currentFile)
 	if text, err := os.ReadFile(path); err == nil && string(text) == currentText {
 		return nil
@@ -354,7 +355,7 @@ func (l *Log) settle() error {
 
 // sweep removes files that nothing refers to.
 func (l *Log) sweep() error {
-	list, err := numbers(l.dir, segmentSuffix)
+	list, err := fileNumbers(l.dir, segmentSuffix)
 	if err != nil {
 		return err
 	}
@@ -363,13 +364,13 @@ func (l *Log) sweep() error {
 			err = errors.Join(err, os.Remove(fileName(l.dir, n, segmentSuffix)))
 		}
 	}
-	bodies, e := numbers(l.dir, bodySuffix)
+	bodies, e := fileNumbers(l.dir, bodySuffix)
 	for _, n := range bodies {
-		if !l.account.refers(n) {
+		if !l.live.refers(n) {
 			e = errors.Join(e, os.Remove(fileName(l.dir, n, bodySuffix)))
 		}
 	}
-	states, f := numbers(l.dir, stateSuffix)
+	states, f := fileNumbers(l.dir, stateSuffix)
 	for _, n := range states {
 		f = errors.Join(f, os.Remove(fileName(l.dir, n, stateSuffix)))
 	}

@@ -21,20 +21,19 @@ const (
 	Lazy
 	// Compact is like Sync, and also supersedes all earlier records of the same owner.
 	Compact
-	// rewritten marks the first of the live records of an owner that were written again:
-	// everything of the owner before it is dead.
+	// rewritten precedes the rewritten copies of an owner's live records. All earlier records of that owner are dead.
 	rewritten
-	// opened begins a life: every earlier record of the log is dead.
+	// opened begins an incarnation. All earlier records of the log are dead.
 	opened
 	numKinds
 )
 
-// apart is set in the kind of a record whose body lies in a file of its own, attached in that of one
-// with a state; aside is either.
+// Flags in a record's kind. externalBody marks a body that is stored in a separate file, and attachedState a record
+// with a State. fileFlags is the mask of both.
 const (
-	apart    = 0x80
-	attached = 0x40
-	aside    = apart | attached
+	externalBody  = 0x80
+	attachedState = 0x40
+	fileFlags     = externalBody | attachedState
 )
 
 // Record is a log entry.
@@ -54,13 +53,13 @@ type Record struct {
 // MaxBody bounds a record, in bytes.
 const MaxBody = 1 << 31
 
-// recordHeader is what a record takes besides path and body: size of the body u32, kind u8,
-// lane u8, tag u16, size of the path u8.
+// recordHeader is the size of a record without its path and body: body size u32, kind u8, lane u8, tag u16, path size
+// u8.
 const recordHeader = 4 + 1 + 1 + 2 + 1
 
 func (r *Record) size() int { return recordHeader + len(r.Path) + len(r.Body) }
 
-// append appends the record as it stands in a group.
+// append appends the record's encoding to dst.
 func (r *Record) append(dst []byte) []byte {
 	dst = binary.BigEndian.AppendUint32(dst, uint32(len(r.Body)))
 	dst = append(dst, byte(r.Kind), r.Lane)
@@ -72,8 +71,8 @@ func (r *Record) append(dst []byte) []byte {
 
 var errRecord = errors.New("a record does not end within its group")
 
-// next reads the first record of b, which its body aliases, and returns what follows.
-func next(b []byte) (r Record, rest []byte, err error) {
+// readRecord decodes the first record of b and returns the remaining bytes. The record's body aliases b.
+func readRecord(b []byte) (r Record, rest []byte, err error) {
 	if len(b) < recordHeader {
 		return r, nil, errRecord
 	}
@@ -82,7 +81,7 @@ func next(b []byte) (r Record, rest []byte, err error) {
 		return r, nil, errRecord
 	}
 	r.Kind, r.Lane, r.Tag = Kind(b[4]), b[5], protocols.Tag(binary.BigEndian.Uint16(b[6:]))
-	if k := r.Kind &^ aside; k == 0 || k >= numKinds {
+	if k := r.Kind &^ fileFlags; k == 0 || k >= numKinds {
 		return r, nil, &LaterError{fmt.Sprintf("the log has a record of kind %d, but this release supports kinds up to %d", k, numKinds-1)}
 	}
 	b = b[recordHeader:]
@@ -90,30 +89,30 @@ func next(b []byte) (r Record, rest []byte, err error) {
 	return r, b[path+size:], nil
 }
 
-// beginning is what a life of the log says of itself.
-type beginning struct {
-	// birth tells this log from those that the node lost.
-	birth uint64
-	// whole is the last record of the earlier lives, or confirmed. Until then a peer that
-	// remembers a later record proves that the log lost its end.
-	whole uint64
-	life  uint64 // number of the life that wrote it
-	owner []byte
+// logIdentity is the internal record with which each incarnation describes the log.
+type logIdentity struct {
+	// generation distinguishes this log from the logs that the node lost.
+	generation uint64
+	// knownEnd is the index of the last record of earlier incarnations, or confirmed. Until it is confirmed, a peer with
+	// a higher watermark proves that the log lost its tail.
+	knownEnd    uint64
+	incarnation uint64 // the incarnation that wrote this record
+	owner       []byte
 }
 
-// confirmed in place of a number: no peer remembers more of the log than it holds.
+// confirmed is the value of knownEnd once no peer has a watermark beyond the end of the log.
 const confirmed = 1<<64 - 1
 
-func (x *beginning) append(dst []byte) []byte {
-	dst = binary.BigEndian.AppendUint64(dst, x.birth)
-	dst = binary.BigEndian.AppendUint64(dst, x.whole)
-	dst = binary.BigEndian.AppendUint64(dst, x.life)
+func (x *logIdentity) append(dst []byte) []byte {
+	dst = binary.BigEndian.AppendUint64(dst, x.generation)
+	dst = binary.BigEndian.AppendUint64(dst, x.knownEnd)
+	dst = binary.BigEndian.AppendUint64(dst, x.incarnation)
 	return append(dst, x.owner...)
 }
 
-func readBeginning(b []byte) (beginning, error) {
+func readLogIdentity(b []byte) (logIdentity, error) {
 	if len(b) < 24 {
-		return beginning{}, errRecord
+		return logIdentity{}, errRecord
 	}
-	return beginning{binary.BigEndian.Uint64(b), binary.BigEndian.Uint64(b[8:]), binary.BigEndian.Uint64(b[16:]), b[24:]}, nil
+	return logIdentity{binary.BigEndian.Uint64(b), binary.BigEndian.Uint64(b[8:]), binary.BigEndian.Uint64(b[16:]), b[24:]}, nil
 }

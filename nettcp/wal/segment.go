@@ -16,18 +16,18 @@ import (
 	"strings"
 )
 
-// A segment is a file: a header, then groups, then zeros. A group is what was written at once and
-// synced at once; it is there as a whole or not at all.
+// A segment is a file with a header, then groups, then zeros. A group holds the records of one write and one sync, and
+// is recovered completely or not at all.
 //
-//	segment  magic "EBFLOG", version u16, number u64, salt u64, checksum u32, up to 32 bytes
+//	segment  magic "EBFLOG", version u16, number u64, salt u64, checksum u32, padded to 32 bytes
 //	group    half of the salt u32, size u32, first record u64, records u32, flags u32, front u64,
-//	         checksum of the group before u32, checksum u32, then as many bytes of records as size says,
+//	         checksum of the previous group u32, checksum u32, then size bytes of records,
 //	         then zeros up to a multiple of 8 bytes
 //
-// The checksum of a group, CRC-32C, covers the salt and all of the group but itself. Nobody but the writer
-// knows the salt, so that no record can hold what looks like a group. With the one of the group before
-// it, the groups are a chain: a group that was lost, or comes from another time, breaks it. front is
-// the number of the first segment that was still needed; what is missing from there on is damage.
+// A group's checksum is a CRC-32C of the salt and the rest of the group. Only the writer has the salt, so a record's
+// body cannot forge a group. The previous checksum links the groups into a chain, which a missing or stale group
+// breaks. front is the number of the first segment that was still needed; a missing segment from there on is
+// corruption.
 const (
 	segmentMagic   = "EBFLOG"
 	segmentVersion = 2
@@ -35,13 +35,13 @@ const (
 	groupHeader    = 40
 	groupAlign     = 8
 
-	// nextExists: the segment after this one was made, and is needed from now on.
+	// nextExists is a group flag: the next segment has been created, and recovery must find it.
 	nextExists = 1
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// segmentSuffix ends the names of segments, bodySuffix those of bodies that lie apart.
+// File name suffixes of segments and external bodies.
 const (
 	segmentSuffix = ".log"
 	bodySuffix    = ".body"
@@ -51,8 +51,8 @@ func fileName(dir string, number uint64, suffix string) string {
 	return filepath.Join(dir, fmt.Sprintf("%016x%s", number, suffix))
 }
 
-// numbers returns the numbers of the files in a directory that have a suffix, ascending.
-func numbers(dir, suffix string) ([]uint64, error) {
+// fileNumbers returns the numbers of a directory's files with this suffix, in ascending order.
+func fileNumbers(dir, suffix string) ([]uint64, error) {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
 		return nil, err
@@ -68,7 +68,7 @@ func numbers(dir, suffix string) ([]uint64, error) {
 	return list, nil
 }
 
-// salt is what the groups of a segment have in common.
+// salt is a random value per segment that seeds the checksums of its groups.
 type salt uint64
 
 func newSalt() salt {
@@ -77,10 +77,10 @@ func newSalt() salt {
 	return salt(binary.BigEndian.Uint64(b[:]) | 1<<32)
 }
 
-// magic begins every group. It is not 0.
+// magic returns the first word of every group. It is never 0.
 func (s salt) magic() uint32 { return uint32(s >> 32) }
 
-// sum is the checksum of a group, whose header ends with it.
+// sum computes a group's checksum, skipping the checksum field at the end of its header.
 func (s salt) sum(header, records []byte) uint32 {
 	return crc32.Update(crc32.Update(uint32(s), castagnoli, header[:groupHeader-4]), castagnoli, records)
 }
@@ -95,7 +95,7 @@ func appendSegmentHeader(dst []byte, number uint64, s salt) []byte {
 	return append(dst, 0, 0, 0, 0)
 }
 
-// checkSegmentHeader says what is wrong with the header of a segment.
+// checkSegmentHeader returns an error unless b begins with a valid header for this segment number.
 func checkSegmentHeader(b []byte, number uint64) error {
 	switch {
 	case len(b) < segmentHeader || string(b[:6]) != segmentMagic || binary.BigEndian.Uint32(b[24:]) != crc32.Checksum(b[:24], castagnoli):
@@ -130,8 +130,7 @@ type group struct {
 // padded rounds the size of a group up.
 func padded(n int) int { return (n + groupAlign - 1) &^ (groupAlign - 1) }
 
-// seal fills the header of a group, for which b has room before its records, and returns the
-// bytes that are written.
+// seal fills in the group header, for which b has space before the records, and returns the padded bytes to write.
 func (g *group) seal(b []byte, s salt) []byte {
 	binary.BigEndian.PutUint32(b, s.magic())
 	binary.BigEndian.PutUint32(b[4:], uint32(len(b)-groupHeader))
@@ -148,7 +147,7 @@ func (g *group) seal(b []byte, s salt) []byte {
 	return b
 }
 
-// readGroup reads the group at the beginning of b. size is how far it reaches.
+// readGroup decodes the group at the start of b. size includes its header and padding.
 func readGroup(b []byte, s salt) (g group, size int, ok bool) {
 	if len(b) < groupHeader || binary.BigEndian.Uint32(b) != s.magic() {
 		return g, 0, false
@@ -165,22 +164,22 @@ func readGroup(b []byte, s salt) (g group, size int, ok bool) {
 	return g, padded(groupHeader + n), s.sum(b, g.records) == g.sum
 }
 
-// segmentContent is what a segment holds.
+// segmentContent is a decoded segment.
 type segmentContent struct {
 	number uint64
 	groups []group
-	// header is what is wrong with the header of the segment, nil if nothing.
+	// header is the result of checkSegmentHeader.
 	header error
-	// hole says that something lay before a group that is still there.
+	// hole is set if invalid bytes precede a valid group.
 	hole error
 }
 
-// readSegment finds the groups of a segment. What lies behind the last of them is a write that
-// was cut short, or damage to what was written last: nothing here can tell.
+// readSegment finds the valid groups of a segment. It ignores data after the last of them, because a torn write cannot
+// be distinguished from corruption of the last write.
 func readSegment(data []byte, number uint64) segmentContent {
 	c := segmentContent{number: number, header: checkSegmentHeader(data, number)}
 	if c.header != nil {
-		return c // without its salt nothing is to be found
+		return c // groups cannot be found without the salt
 	}
 	s := salt(binary.BigEndian.Uint64(data[16:]))
 	last := segmentHeader // where the last group ended

@@ -16,7 +16,7 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// stateSuffix ends the names of states that no record refers to yet.
+// stateSuffix is the file name suffix of a state to which no record refers yet.
 const stateSuffix = ".state"
 
 // State is a large snapshot stored in its own file of chunks, like a large record body. It is written sequentially,
@@ -24,18 +24,18 @@ const stateSuffix = ".state"
 // concurrent use.
 type State struct {
 	log     *Log
-	path    string // until the log has it
+	path    string // temporary name, until persist renames the file
 	file    disk.File
 	size    int64
-	sum     uint32 // of all checksums
-	written bool   // no more is to come
+	sum     uint32 // checksum of the chunk checksums
+	written bool   // complete: further writes are rejected
 	logged  bool
 	name    uint64       // of the file, once it is logged
-	users   atomic.Int32 // its owner, a background write, and the log until the record is durable
+	users   atomic.Int32 // reference count: the owner, background work, and the log until the record is durable
 
-	room []byte // the piece that is being written or was read last, behind its checksum
-	at   int64  // the number of that piece
-	err  error
+	buf   []byte // a checksum, then the chunk that is being written or was read last
+	chunk int64  // index of the chunk in buf
+	err   error
 
 	working      chan struct{} // closed when the latest background work has finished; nil before the first
 	expectedSize int64         // estimate of the size after that work
@@ -46,7 +46,7 @@ var _ protocols.BackgroundState = (*State)(nil)
 
 // NewState creates an empty state. A disk error while writing it fails the log, as it would for a record.
 func (l *Log) NewState() *State {
-	s := &State{log: l, path: fileName(l.dir, l.states.Add(1), stateSuffix), room: make([]byte, 4+pieceSize)}
+	s := &State{log: l, path: fileName(l.dir, l.states.Add(1), stateSuffix), buf: make([]byte, 4+chunkSize)}
 	s.users.Store(1)
 	var err error
 	if s.file, err = l.w.disk.Create(s.path, 0); err != nil {
@@ -56,10 +56,10 @@ func (l *Log) NewState() *State {
 	return s
 }
 
-// fail has the log fail because a state cannot be written.
+// fail fails the state and its log after a write error.
 func (s *State) fail(err error) error {
 	s.err = fmt.Errorf("wal: %s: a state cannot be written: %w", s.log.root, err)
-	s.log.breakOff(s.err)
+	s.log.abort(s.err)
 	return s.err
 }
 
@@ -83,37 +83,37 @@ func (s *State) write(b []byte) (int, error) {
 	}
 	total := len(b)
 	for len(b) > 0 && s.err == nil {
-		n := copy(s.room[4+s.size%pieceSize:], b)
+		n := copy(s.buf[4+s.size%chunkSize:], b)
 		b, s.size = b[n:], s.size+int64(n)
-		if s.size%pieceSize == 0 {
-			s.put(pieceSize)
+		if s.size%chunkSize == 0 {
+			s.writeChunk(chunkSize)
 		}
 	}
 	return total - len(b), s.err
 }
 
-// put writes the last piece, which has n bytes.
-func (s *State) put(n int64) {
-	binary.BigEndian.PutUint32(s.room, crc32.Checksum(s.room[4:4+n], castagnoli))
-	s.sum = crc32.Update(s.sum, castagnoli, s.room[:4])
-	s.at = (s.size - 1) / pieceSize
-	if _, err := s.file.WriteAt(s.room[:4+n], s.at*(4+pieceSize)); err != nil {
+// writeChunk writes the buffered chunk, which has n bytes.
+func (s *State) writeChunk(n int64) {
+	binary.BigEndian.PutUint32(s.buf, crc32.Checksum(s.buf[4:4+n], castagnoli))
+	s.sum = crc32.Update(s.sum, castagnoli, s.buf[:4])
+	s.chunk = (s.size - 1) / chunkSize
+	if _, err := s.file.WriteAt(s.buf[:4+n], s.chunk*(4+chunkSize)); err != nil {
 		_ = s.fail(err)
 	}
 }
 
-// end writes what is left.
-func (s *State) end() {
+// finishWriting writes the last partial chunk and marks the state as complete.
+func (s *State) finishWriting() {
 	s.wait()
-	if !s.written && s.err == nil && s.size%pieceSize > 0 {
-		s.put(s.size % pieceSize)
+	if !s.written && s.err == nil && s.size%chunkSize > 0 {
+		s.writeChunk(s.size % chunkSize)
 	}
 	s.written = true
 }
 
 // ReadAt implements io.ReaderAt and verifies the checksums of the data that it returns.
 func (s *State) ReadAt(b []byte, at int64) (int, error) {
-	s.end()
+	s.finishWriting()
 	return s.readAt(b, at)
 }
 
@@ -123,35 +123,35 @@ func (s *State) readAt(b []byte, at int64) (int, error) {
 		if at >= s.size {
 			return done, io.EOF
 		}
-		if err := s.load(at / pieceSize); err != nil {
+		if err := s.load(at / chunkSize); err != nil {
 			return done, err
 		}
-		n := copy(b[done:], s.room[4+at%pieceSize:4+s.length(s.at)])
+		n := copy(b[done:], s.buf[4+at%chunkSize:4+s.length(s.chunk)])
 		done, at = done+n, at+int64(n)
 	}
 	return done, s.err
 }
 
-// length is that of a piece, without its checksum.
-func (s *State) length(piece int64) int64 { return min(pieceSize, s.size-piece*pieceSize) }
+// length returns the size of a chunk without its checksum.
+func (s *State) length(chunk int64) int64 { return min(chunkSize, s.size-chunk*chunkSize) }
 
-// load reads a piece.
-func (s *State) load(piece int64) error {
-	if piece == s.at {
+// load reads a chunk into buf and verifies its checksum.
+func (s *State) load(chunk int64) error {
+	if chunk == s.chunk {
 		return nil
 	}
-	s.at = -1
-	if s.room == nil {
-		s.room = make([]byte, 4+pieceSize)
+	s.chunk = -1
+	if s.buf == nil {
+		s.buf = make([]byte, 4+chunkSize)
 	}
-	b := s.room[:4+s.length(piece)]
-	if _, err := s.file.ReadAt(b, piece*(4+pieceSize)); err != nil {
+	b := s.buf[:4+s.length(chunk)]
+	if _, err := s.file.ReadAt(b, chunk*(4+chunkSize)); err != nil {
 		return fmt.Errorf("wal: %s: a state cannot be read: %w", s.log.root, err)
 	}
 	if crc32.Checksum(b[4:], castagnoli) != binary.BigEndian.Uint32(b) {
-		return damaged("wal: %s: chunk %d of a state is corrupt", s.log.root, piece)
+		return corruptionf("wal: %s: chunk %d of a state is corrupt", s.log.root, chunk)
 	}
-	s.at = piece
+	s.chunk = chunk
 	return nil
 }
 
@@ -174,22 +174,22 @@ func (l *Log) appendState(r *Record) uint64 {
 	if !s.logged {
 		s.logged, s.name = true, l.next
 		s.users.Add(1)
-		l.apart = append(l.apart, &body{name: s.name, state: s})
-	} else if !l.account.refers(s.name) {
+		l.bodies = append(l.bodies, &body{name: s.name, state: s})
+	} else if !l.live.refers(s.name) {
 		l.err = fmt.Errorf("wal: %s: a record refers to a state that has been removed with an earlier record", l.root)
 		l.idle.Broadcast()
 		l.wake.Signal()
 	}
-	r.Kind |= attached
+	r.Kind |= attachedState
 	r.Body = reference{name: s.name, size: uint64(s.size), sum: s.sum}.append(slices.Clip(r.Body))
 	index := l.append(r)
 	// The record may have taken the state over from a record that it replaces.
-	l.account.dead = slices.DeleteFunc(l.account.dead, func(name uint64) bool { return name == s.name })
+	l.live.dead = slices.DeleteFunc(l.live.dead, func(name uint64) bool { return name == s.name })
 	return index
 }
 
-// keep makes a state durable under the name that its record has for it.
-func (s *State) keep(path string) error {
+// persist syncs the state and renames it to the path to which its record refers.
+func (s *State) persist(path string) error {
 	defer s.Release()
 	if err := s.file.Sync(); err != nil {
 		return err
@@ -197,26 +197,26 @@ func (s *State) keep(path string) error {
 	return os.Rename(s.path, path)
 }
 
-// openState opens the state that a record of the log refers to, after all of it was checked.
+// openState opens the state to which a record refers, and verifies all its checksums.
 func (l *Log) openState(r *Record) error {
 	x, err := r.reference()
 	if err != nil {
-		return damage{err}
+		return corruptionError{err}
 	}
 	path := fileName(l.dir, x.name, bodySuffix)
 	f, err := os.Open(path)
 	if err != nil {
-		return lost(err)
+		return classifyReadError(err)
 	}
-	size, sum, err := checkPieces(f)
+	size, sum, err := checkChunks(f)
 	if err == nil && (size != x.size || sum != x.sum) {
-		err = damaged("it has %d bytes and checksum %08x, not %d and %08x", size, sum, x.size, x.sum)
+		err = corruptionf("it has %d bytes and checksum %08x, not %d and %08x", size, sum, x.size, x.sum)
 	}
 	if err != nil {
 		return errors.Join(fmt.Errorf("%s: %w", path, err), f.Close())
 	}
-	r.State = &State{log: l, file: f, size: int64(size), sum: sum, written: true, logged: true, name: x.name, at: -1}
+	r.State = &State{log: l, file: f, size: int64(size), sum: sum, written: true, logged: true, name: x.name, chunk: -1}
 	r.State.users.Store(1)
-	r.Kind, r.Body = r.Kind&^attached, r.Body[:len(r.Body)-referenceSize]
+	r.Kind, r.Body = r.Kind&^attachedState, r.Body[:len(r.Body)-referenceSize]
 	return nil
 }

@@ -17,7 +17,7 @@ import (
 	"github.com/edgebft/edgebft/internal/system/disk"
 )
 
-// bytesFrom returns bytes that a seed decides.
+// bytesFrom returns pseudorandom bytes determined by a seed.
 func bytesFrom(seed uint64, size int) []byte {
 	b := make([]byte, size)
 	src := rand.NewChaCha8([32]byte{byte(seed)})
@@ -25,10 +25,10 @@ func bytesFrom(seed uint64, size int) []byte {
 	return b
 }
 
-// fill writes b to a state, in pieces of any size.
+// fill writes b to a state in writes of random sizes.
 func fill(t *testing.T, s *State, b []byte, rng *rand.Rand) {
 	for len(b) > 0 {
-		n := min(len(b), 1+rng.IntN(pieceSize*3/2))
+		n := min(len(b), 1+rng.IntN(chunkSize*3/2))
 		got, err := s.Write(b[:n])
 		require.NoError(t, err)
 		require.Equal(t, n, got)
@@ -36,18 +36,18 @@ func fill(t *testing.T, s *State, b []byte, rng *rand.Rand) {
 	}
 }
 
-// same reads a state as a whole and here and there.
-func same(t *testing.T, want []byte, s *State, rng *rand.Rand) {
+// requireContents checks a state's contents, both sequentially and at random offsets.
+func requireContents(t *testing.T, want []byte, s *State, rng *rand.Rand) {
 	require.Equal(t, int64(len(want)), s.Size())
 	got, err := io.ReadAll(io.NewSectionReader(s, 0, s.Size()))
 	require.NoError(t, err)
 	require.True(t, bytes.Equal(want, got))
 	for range 20 {
-		at, room := rng.IntN(len(want)+1), make([]byte, rng.IntN(2*pieceSize))
-		n, err := s.ReadAt(room, int64(at))
-		require.Equal(t, min(len(room), len(want)-at), n)
-		require.True(t, bytes.Equal(want[at:at+n], room[:n]))
-		if n < len(room) {
+		at, buf := rng.IntN(len(want)+1), make([]byte, rng.IntN(2*chunkSize))
+		n, err := s.ReadAt(buf, int64(at))
+		require.Equal(t, min(len(buf), len(want)-at), n)
+		require.True(t, bytes.Equal(want[at:at+n], buf[:n]))
+		if n < len(buf) {
 			require.ErrorIs(t, err, io.EOF)
 		} else {
 			require.NoError(t, err)
@@ -61,28 +61,28 @@ func filesOf(t *testing.T, dir, suffix string) []string {
 	return list
 }
 
-// TestStates has a state of every length go through the log and two restarts, and be replaced.
+// States of various sizes are logged, survive two restarts, and are then superseded.
 func TestStates(t *testing.T) {
 	for _, policy := range []Policy{Always, Never, Drill} {
-		for i, size := range []int{0, 1, pieceSize - 1, pieceSize, pieceSize + 1, 3*pieceSize + 12345} {
+		for i, size := range []int{0, 1, chunkSize - 1, chunkSize, chunkSize + 1, 3*chunkSize + 12345} {
 			t.Run(fmt.Sprintf("%s/%d", policy, size), func(t *testing.T) {
 				dir, rng := filepath.Join(t.TempDir(), "log"), rand.New(rand.NewPCG(1, uint64(size)))
 				want := bytesFrom(uint64(i), size)
 				l, _ := open(t, dir, Options{Policy: policy})
 				s := l.NewState()
 				fill(t, s, want, rng)
-				same(t, want, s, rng)
+				requireContents(t, want, s, rng)
 				_, err := s.Write([]byte("more"))
 				require.ErrorContains(t, err, "already complete")
 				r := record("a", Compact, "about it")
 				r.State = s
 				last := l.Append(r)
-				if i%2 == 0 { // its owner may leave it before the log has it
+				if i%2 == 0 { // the owner may release it before it is durable
 					s.Release()
 				}
 				require.NoError(t, l.Wait(last))
 				if i%2 != 0 {
-					same(t, want, s, rng)
+					requireContents(t, want, s, rng)
 					s.Release()
 				}
 				require.NoError(t, l.Close())
@@ -91,10 +91,10 @@ func TestStates(t *testing.T) {
 					l, rec = open(t, dir, Options{Policy: policy})
 					require.NoError(t, rec.Damaged)
 					require.Equal(t, []string{"a:about it"}, bodies(rec))
-					same(t, want, rec.Records[0].State, rng)
+					requireContents(t, want, rec.Records[0].State, rng)
 					if rec.Life == 2 {
 						require.NoError(t, l.Wait(l.Append(record("a", Compact, "another"))))
-						same(t, want, rec.Records[0].State, rng) // for whoever still has it
+						requireContents(t, want, rec.Records[0].State, rng) // it stays readable until it is released
 					}
 					rec.Records[0].State.Release()
 					require.NoError(t, l.Close())
@@ -106,13 +106,13 @@ func TestStates(t *testing.T) {
 	}
 }
 
-// TestStatesThatNobodyLogged are gone when they are released, or with the next start.
-func TestStatesThatNobodyLogged(t *testing.T) {
+// A state that was never logged is removed by Release or by the next Open.
+func TestUnloggedStatesAreRemoved(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "log")
 	l, _ := open(t, dir, Options{})
 	a, b := l.NewState(), l.NewState()
 	for _, s := range []*State{a, b} {
-		_, err := s.Write(bytesFrom(1, pieceSize))
+		_, err := s.Write(bytesFrom(1, chunkSize))
 		require.NoError(t, err)
 	}
 	require.Len(t, filesOf(t, dir, stateSuffix), 2)
@@ -124,11 +124,11 @@ func TestStatesThatNobodyLogged(t *testing.T) {
 	require.NoError(t, l.Close())
 }
 
-// TestStateOutlivesCleaning has others fill the log many times while the owner of a state stands still.
-func TestStateOutlivesCleaning(t *testing.T) {
+// Another owner fills the log many times while the state's owner is idle.
+func TestStateSurvivesRewritingOfItsRecord(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "log")
 	l, _ := open(t, dir, Options{Garbage: 1 << 20, Policy: Never})
-	want, rng := bytesFrom(1, 2*pieceSize), rand.New(rand.NewPCG(1, 1))
+	want, rng := bytesFrom(1, 2*chunkSize), rand.New(rand.NewPCG(1, 1))
 	r := record("still", Compact, "s")
 	r.State = l.NewState()
 	fill(t, r.State, want, rng)
@@ -140,23 +140,23 @@ func TestStateOutlivesCleaning(t *testing.T) {
 			require.NoError(t, l.Wait(l.Append(record("busy", Sync, "b"))))
 		}
 	}
-	require.NotContains(t, segmentFiles(t, dir), first, "its record was written again")
+	require.NotContains(t, segmentFiles(t, dir), first, "the state's record was rewritten")
 	require.NoError(t, l.Close())
 	l, rec := open(t, dir, Options{})
 	require.NoError(t, rec.Damaged)
 	require.Equal(t, "still", rec.Records[0].Path)
-	same(t, want, rec.Records[0].State, rng)
+	requireContents(t, want, rec.Records[0].State, rng)
 	require.NoError(t, l.Close())
 }
 
-// TestDamagedState has the log set aside, whatever is wrong with the file.
-func TestDamagedState(t *testing.T) {
+// Any corruption of a state's file makes Open move the log aside.
+func TestOpenDetectsACorruptState(t *testing.T) {
 	for name, damage := range map[string]func(t *testing.T, file string, b []byte){
 		"a bit": func(t *testing.T, file string, b []byte) {
-			b[pieceSize+99] ^= 1
+			b[chunkSize+99] ^= 1
 			require.NoError(t, os.WriteFile(file, b, 0o600))
 		},
-		"a lost piece": func(t *testing.T, file string, b []byte) { require.NoError(t, os.Truncate(file, 4+pieceSize)) },
+		"a lost chunk": func(t *testing.T, file string, b []byte) { require.NoError(t, os.Truncate(file, 4+chunkSize)) },
 		"a lost byte":  func(t *testing.T, file string, b []byte) { require.NoError(t, os.Truncate(file, int64(len(b)-1))) },
 		"no file":      func(t *testing.T, file string, _ []byte) { require.NoError(t, os.Remove(file)) },
 	} {
@@ -165,7 +165,7 @@ func TestDamagedState(t *testing.T) {
 			l, _ := open(t, dir, Options{})
 			r := record("a", Compact, "")
 			r.State = l.NewState()
-			fill(t, r.State, bytesFrom(1, 3*pieceSize), rand.New(rand.NewPCG(1, 1)))
+			fill(t, r.State, bytesFrom(1, 3*chunkSize), rand.New(rand.NewPCG(1, 1)))
 			require.NoError(t, l.Wait(l.Append(r)))
 			require.NoError(t, l.Verify(0, nil))
 			files := filesOf(t, dir, bodySuffix)
@@ -183,12 +183,11 @@ func TestDamagedState(t *testing.T) {
 	}
 }
 
-// TestDamageUnderAState is found by whoever reads it.
-func TestDamageUnderAState(t *testing.T) {
+func TestReadAtDetectsACorruptChunk(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "log")
 	l, _ := open(t, dir, Options{})
 	s := l.NewState()
-	fill(t, s, bytesFrom(1, 3*pieceSize), rand.New(rand.NewPCG(1, 1)))
+	fill(t, s, bytesFrom(1, 3*chunkSize), rand.New(rand.NewPCG(1, 1)))
 	f, err := os.OpenFile(filesOf(t, dir, stateSuffix)[0], os.O_WRONLY, 0)
 	require.NoError(t, err)
 	_, err = f.WriteAt([]byte("x"), 100)
@@ -196,14 +195,14 @@ func TestDamageUnderAState(t *testing.T) {
 	require.NoError(t, f.Close())
 	_, err = s.ReadAt(make([]byte, 10), 0)
 	require.ErrorContains(t, err, "chunk 0 of a state is corrupt")
-	_, err = s.ReadAt(make([]byte, 10), pieceSize)
+	_, err = s.ReadAt(make([]byte, 10), chunkSize)
 	require.NoError(t, err)
 	s.Release()
 	require.NoError(t, l.Close())
 }
 
-// TestNoRoomForAState ends the log as it does when a record cannot be written, and spoils nothing.
-func TestNoRoomForAState(t *testing.T) {
+// A full disk fails the log, as it does for a record, and corrupts nothing.
+func TestFullDiskDuringAStateFailsTheLog(t *testing.T) {
 	for _, at := range []string{"create", "write", "sync"} {
 		t.Run(at, func(t *testing.T) {
 			dir := filepath.Join(t.TempDir(), "log")
@@ -218,7 +217,7 @@ func TestNoRoomForAState(t *testing.T) {
 			})
 			r := record("a", Compact, "lost")
 			r.State = l.NewState()
-			_, _ = r.State.Write(bytesFrom(1, 2*pieceSize))
+			_, _ = r.State.Write(bytesFrom(1, 2*chunkSize))
 			require.ErrorIs(t, l.Wait(l.Append(r)), syscall.ENOSPC)
 			r.State.Release()
 			require.ErrorIs(t, <-failed, syscall.ENOSPC)

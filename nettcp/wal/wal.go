@@ -64,50 +64,50 @@ type Options struct {
 
 // Log is an open log. Its methods may be called from any goroutine.
 type Log struct {
-	root string // the directory that it was opened in
-	dir  string // of segments and bodies
+	root string // the directory passed to Open
+	dir  string // the directory of segments and bodies
 	opt  Options
 
-	// Of the one who opens it, then of the goroutine that writes.
-	w           writer
-	lastSegment uint64
-	sum         uint32   // of the last group
-	alive       []Record // as they stand on the disk
-	birth, life uint64
-	former      string // directory of a log of an earlier format, "" if there is none
+	// Owned by the caller of Open, and afterwards by the writer goroutine.
+	w                       writer
+	lastSegment             uint64
+	sum                     uint32   // checksum of the last group
+	alive                   []Record // recovered live records, in their stored form
+	generation, incarnation uint64
+	legacyDir               string // directory of a log of format 1, or ""
 
-	mu        sync.Mutex
-	wake      sync.Cond
-	buf       []byte  // the next group: room for its header, then records
-	count     int     // of records in it
-	apart     []*body // of records in it
-	apartSize int     // of these, in bytes
-	spare     []byte  // room that was that of the last group
-	asked     uint64  // last record that is not lazy
-	forced    uint64  // last record that is to be synced now
-	next      uint64
-	durable   uint64
-	closing   bool
-	abandoned bool
-	forgets   *disk.Forgetful // with Drill
-	err       error
-	idle      sync.Cond // durable or err changed
+	mu          sync.Mutex
+	wake        sync.Cond
+	buf         []byte  // the next group: space for its header, then records
+	count       int     // number of records in buf
+	bodies      []*body // external bodies and states of those records
+	bodyBytes   int     // total size of the external bodies
+	spare       []byte  // the previous group's buffer, for reuse
+	lastNonLazy uint64  // index of the last record that is not lazy
+	forced      uint64  // records up to this index must be synced now
+	next        uint64
+	durable     uint64
+	closing     bool
+	abandoned   bool
+	drillDisk   *disk.Forgetful // set if the policy is Drill
+	err         error
+	idle        sync.Cond // durable or err changed
 
-	account  account
-	segments []segment // that are on the disk, ascending
+	live     liveIndex
+	segments []segment // in ascending order
 	syncs    uint64
 
-	states atomic.Uint64 // begun in this life
+	states atomic.Uint64 // number of states created in this incarnation
 	done   chan struct{}
 
 	background sync.WaitGroup // see inBackground
 	stopping   atomic.Bool
 }
 
-// segment is one on the disk.
+// segment describes a segment file.
 type segment struct {
 	number, first uint64
-	bytes         int64 // of groups
+	bytes         int64 // total size of its groups
 }
 
 // Open opens and reads the log in a directory, which it creates if necessary. A corrupt log is moved aside and reported
@@ -132,15 +132,15 @@ func Open(dir string, opt Options) (*Log, *Recovery, error) {
 	if opt.Disk == nil {
 		opt.Disk = disk.Real{}
 	}
-	l := &Log{root: dir, opt: opt, account: newAccount(), done: make(chan struct{})}
+	l := &Log{root: dir, opt: opt, live: newLiveIndex(), done: make(chan struct{})}
 	l.wake.L, l.idle.L = &l.mu, &l.mu
 	l.w = writer{disk: opt.Disk, size: int64(opt.Segment)}
 	switch opt.Policy {
 	case Never:
 		l.w.disk = disk.Unsynced{Disk: opt.Disk}
 	case Drill:
-		l.forgets = &disk.Forgetful{Disk: opt.Disk}
-		l.w.disk = l.forgets
+		l.drillDisk = &disk.Forgetful{Disk: opt.Disk}
+		l.w.disk = l.drillDisk
 	}
 	rec, err := l.open()
 	if err != nil {
@@ -150,8 +150,8 @@ func Open(dir string, opt Options) (*Log, *Recovery, error) {
 	return l, rec, nil
 }
 
-// groupRoom is the room that is kept for the next group, in bytes.
-const groupRoom = 1 << 20
+// maxSpareBytes is the capacity of the largest buffer that is reused for the next group.
+const maxSpareBytes = 1 << 20
 
 // Append adds a record and returns its index. It copies the body and never blocks. The record becomes durable after
 // Kick, Wait or Flush, or when enough data is pending. After a disk failure, the returned index never becomes durable.
@@ -162,10 +162,10 @@ func (l *Log) AppendOwned(r Record) uint64 { return l.add(r, true) }
 
 func (l *Log) add(r Record, owned bool) uint64 {
 	if r.State != nil {
-		r.State.end()
+		r.State.finishWriting()
 	}
 	if n := int64(len(r.Body)); n > MaxBody {
-		l.breakOff(fmt.Errorf("wal: %s: a record has %d bytes; at most %d are allowed", l.root, n, int64(MaxBody)))
+		l.abort(fmt.Errorf("wal: %s: a record has %d bytes; at most %d are allowed", l.root, n, int64(MaxBody)))
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -175,17 +175,17 @@ func (l *Log) add(r Record, owned bool) uint64 {
 	if r.State != nil {
 		return l.appendState(&r)
 	}
-	if len(r.Body) < apartFrom {
+	if len(r.Body) < minExternalSize {
 		return l.append(&r)
 	}
 	if !owned {
 		r.Body = slices.Clone(r.Body)
 	}
-	return l.appendApart(&r)
+	return l.appendExternal(&r)
 }
 
-// breakOff ends the log after an error: nothing becomes durable any more, and Options.Failed is told why.
-func (l *Log) breakOff(err error) {
+// abort fails the log: no further record becomes durable, and Options.Failed is called with err.
+func (l *Log) abort(err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.err == nil {
@@ -207,20 +207,20 @@ func (l *Log) append(r *Record) uint64 {
 	}
 	l.buf = r.append(l.buf)
 	l.count++
-	l.account.note(r, index)
-	if r.Kind&^aside != Lazy {
-		l.asked = index
+	l.live.add(r, index)
+	if r.Kind&^fileFlags != Lazy {
+		l.lastNonLazy = index
 	}
-	if l.waiting() > l.opt.Pending/2 {
+	if l.pendingBytes() > l.opt.Pending/2 {
 		l.force(index)
 	}
 	return index
 }
 
-// waiting is how many bytes wait for the disk.
-func (l *Log) waiting() int { return len(l.buf) + l.apartSize }
+// pendingBytes returns the number of bytes that wait to be written.
+func (l *Log) pendingBytes() int { return len(l.buf) + l.bodyBytes }
 
-// force has records up to index made durable now.
+// force wakes the writer goroutine to make the records up to index durable.
 func (l *Log) force(index uint64) {
 	if index > l.forced {
 		l.forced = index
@@ -233,7 +233,7 @@ func (l *Log) force(index uint64) {
 func (l *Log) Kick() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.force(l.asked)
+	l.force(l.lastNonLazy)
 }
 
 // Flush starts making all appended records durable and does not wait. Hosts call it periodically, so that lazy records
@@ -248,7 +248,7 @@ func (l *Log) Flush() {
 func (l *Log) Note() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.enclose()
+	l.appendMetadata()
 	l.force(l.next - 1)
 }
 
@@ -256,7 +256,7 @@ func (l *Log) Note() {
 func (l *Log) Full() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.waiting() > l.opt.Pending
+	return l.pendingBytes() > l.opt.Pending
 }
 
 // Durable returns the number of the last durable record.
@@ -278,7 +278,7 @@ func (l *Log) Syncs() uint64 {
 func (l *Log) Size() (total, alive int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.total(), l.account.alive
+	return l.total(), l.live.alive
 }
 
 func (l *Log) total() int64 {
@@ -293,8 +293,8 @@ func (l *Log) total() int64 {
 // a truncated log cannot be distinguished from a complete one; see Recovery.Whole.
 func (l *Log) Confirm() error {
 	l.mu.Lock()
-	b := beginning{birth: l.birth, whole: confirmed, life: l.life, owner: l.opt.Owner}
-	index := l.append(&Record{Path: aboutPath, Kind: Compact, Body: b.append(nil)})
+	b := logIdentity{generation: l.generation, knownEnd: confirmed, incarnation: l.incarnation, owner: l.opt.Owner}
+	index := l.append(&Record{Path: identityPath, Kind: Compact, Body: b.append(nil)})
 	l.mu.Unlock()
 	return l.Wait(index)
 }
@@ -318,7 +318,7 @@ func (l *Log) Wait(lsn uint64) error {
 // ErrClosed is returned for a record that cannot become durable because the log is closed.
 var ErrClosed = errors.New("wal: the log is closed")
 
-// errAbandoned is why nothing becomes durable in a log that was abandoned.
+// errAbandoned is returned for a record that cannot become durable because the log was abandoned.
 var errAbandoned = errors.New("wal: the log was abandoned")
 
 // Close makes all appended records durable and closes the log.
@@ -351,10 +351,10 @@ func (l *Log) Abandon() error {
 	first := !l.closing
 	if first {
 		l.closing, l.abandoned = true, true
-		if l.forgets != nil {
-			l.forgets.Dead.Store(true)
+		if l.drillDisk != nil {
+			l.drillDisk.Dead.Store(true)
 		}
-		l.buf, l.count, l.apart, l.apartSize = nil, 0, nil, 0
+		l.buf, l.count, l.bodies, l.bodyBytes = nil, 0, nil, 0
 		if l.err == nil {
 			l.err = errAbandoned
 		}
@@ -373,19 +373,19 @@ func (l *Log) Abandon() error {
 // batch is a group that is being written.
 type batch struct {
 	group
-	buf   []byte
-	apart []*body
-	dead  []uint64 // bodies that nobody needs once it is durable
+	buf    []byte
+	bodies []*body
+	dead   []uint64 // body files to remove once the group is durable
 }
 
-// take takes what waits as a group. What the group compacts is dead as soon as it is durable, so
-// its front may say so.
+// take removes the pending records and returns them as a group. The records that the group supersedes are dead as soon
+// as it is durable, so its front may already exclude them.
 func (l *Log) take() *batch {
-	b := &batch{buf: l.buf, apart: l.apart, dead: l.account.dead}
+	b := &batch{buf: l.buf, bodies: l.bodies, dead: l.live.dead}
 	b.first, b.count = l.next-uint64(l.count), uint32(l.count)
-	l.buf, l.count, l.apart, l.apartSize, l.account.dead = nil, 0, nil, 0, nil
-	b.front = l.w.place(len(b.buf))
-	if least := l.account.least(b.first); least < b.first {
+	l.buf, l.count, l.bodies, l.bodyBytes, l.live.dead = nil, 0, nil, 0, nil
+	b.front = l.w.segmentFor(len(b.buf))
+	if least := l.live.minIndex(b.first); least < b.first {
 		for _, s := range l.segments {
 			if s.first <= least {
 				b.front = s.number
@@ -404,8 +404,8 @@ func (l *Log) run() {
 			l.wake.Wait()
 		}
 		if l.count > 0 && l.err == nil {
-			l.clean()
-			l.enclose()
+			l.rewriteOldRecords()
+			l.appendMetadata()
 		}
 		if l.count == 0 || l.err != nil {
 			err, ended := l.err, l.abandoned
@@ -434,7 +434,7 @@ func (l *Log) run() {
 			l.fail(l.err)
 			return
 		}
-		gone := l.wrote(b)
+		gone := l.markDurable(b)
 		l.idle.Broadcast()
 		last := l.durable
 		l.mu.Unlock()
@@ -451,21 +451,21 @@ func (l *Log) fail(err error) {
 	}
 }
 
-// enclose adds what Options.Beside has.
-func (l *Log) enclose() {
+// appendMetadata appends the result of Options.Beside, if it has changed.
+func (l *Log) appendMetadata() {
 	if l.opt.Beside == nil {
 		return
 	}
 	if data := l.opt.Beside(); data != nil {
-		l.append(&Record{Path: besidePath, Kind: Compact, Body: data})
+		l.append(&Record{Path: metadataPath, Kind: Compact, Body: data})
 	}
 }
 
-// wrote takes account of a group that is durable, and returns the segments that nobody needs.
-func (l *Log) wrote(b *batch) (gone []segment) {
+// markDurable accounts for a group that has become durable, and returns the segments that are no longer needed.
+func (l *Log) markDurable(b *batch) (gone []segment) {
 	l.durable = b.first + uint64(b.count) - 1
 	l.syncs++
-	if cap(b.buf) <= groupRoom && l.spare == nil {
+	if cap(b.buf) <= maxSpareBytes && l.spare == nil {
 		l.spare = b.buf[:0]
 	}
 	if last := len(l.segments) - 1; last < 0 || l.segments[last].number != l.w.number {

@@ -54,8 +54,8 @@ func TestRecordsComeBackInOrder(t *testing.T) {
 	require.NoError(t, l.Close())
 }
 
-// TestSummaryKillsItsOwnersRecords shows that lanes and paths are owners of their own.
-func TestSummaryKillsItsOwnersRecords(t *testing.T) {
+// Each combination of lane and path is a separate owner.
+func TestCompactSupersedesOnlyItsOwnersRecords(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "log")
 	l, _ := open(t, dir, Options{})
 	l.Append(record("a", Sync, "1"))
@@ -70,15 +70,14 @@ func TestSummaryKillsItsOwnersRecords(t *testing.T) {
 	require.NoError(t, l.Close())
 }
 
-// TestLogStaysSmall writes far more than the log may hold, with one owner that stands
-// still from the beginning.
+// The test writes far more than the log may hold, while one owner is idle from the start.
 func TestLogStaysSmall(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "log")
 	l, _ := open(t, dir, Options{Garbage: 1 << 20, Policy: Never})
 	l.Append(record("still", Compact, "s0"))
 	l.Append(record("still", Sync, "s1"))
 	body := string(make([]byte, 2000))
-	most := int64(0)
+	maxSize := int64(0)
 	var last uint64
 	for i := range 20_000 {
 		last = l.Append(record("busy", Sync, body))
@@ -87,10 +86,10 @@ func TestLogStaysSmall(t *testing.T) {
 			require.NoError(t, l.Wait(last))
 		}
 		total, _ := l.Size()
-		most = max(most, total)
+		maxSize = max(maxSize, total)
 	}
 	require.NoError(t, l.Wait(last))
-	require.Less(t, most, int64(8<<20), "40 MB were written; 1 MB of garbage, 4 MB per truncation and a group are allowed")
+	require.Less(t, maxSize, int64(8<<20), "40 MB were written; 1 MB of garbage, 4 MB per truncation and a group are allowed")
 	require.NoError(t, l.Close())
 	files := int64(0)
 	for _, e := range segmentFiles(t, dir) {
@@ -142,16 +141,16 @@ func TestTornTailIsDropped(t *testing.T) {
 	require.NoError(t, l.Close())
 }
 
-// TestFailedDiskMakesNothingDurable shows that what the disk refused is never reported, and that a
-// sync that failed is not tried again: it might succeed without having written anything.
+// A record whose write or sync failed is never reported as durable. A failed sync is not retried, because the retry
+// might succeed without writing anything.
 func TestFailedDiskMakesNothingDurable(t *testing.T) {
 	for op, why := range map[string]error{"write": syscall.ENOSPC, "sync": syscall.EIO} {
 		t.Run(op, func(t *testing.T) {
 			d := &disk.Faulty{Disk: disk.Real{}}
 			var failed []error
-			told := uint64(0)
+			reported := uint64(0)
 			opt := Options{
-				Durable: func(lsn uint64) { told = lsn },
+				Durable: func(lsn uint64) { reported = lsn },
 				Failed:  func(err error) { failed = append(failed, err) },
 				Disk:    d,
 			}
@@ -170,13 +169,13 @@ func TestFailedDiskMakesNothingDurable(t *testing.T) {
 			require.ErrorIs(t, l.Wait(l.Append(record("a", Sync, "3"))), why)
 			require.ErrorIs(t, l.Close(), why)
 			require.Len(t, failed, 1)
-			require.Equal(t, kept, told)
+			require.Equal(t, kept, reported)
 			require.Equal(t, kept, l.Durable())
 		})
 	}
 }
 
-// TestGroupCommit shows that what gathers while the disk is busy shares a sync.
+// Records that accumulate while the disk is busy share one sync.
 func TestGroupCommit(t *testing.T) {
 	l, _ := open(t, filepath.Join(t.TempDir(), "log"), Options{})
 	const n = 4000
@@ -190,7 +189,7 @@ func TestGroupCommit(t *testing.T) {
 	require.ErrorIs(t, l.Wait(last+1), ErrClosed)
 }
 
-func TestBadOptionsAndPlaces(t *testing.T) {
+func TestOpenRejectsInvalidPolicyAndDirectory(t *testing.T) {
 	_, _, err := Open(t.TempDir(), Options{Policy: "often"})
 	require.ErrorContains(t, err, `policy "often"; use "always", "never" or "drill"`)
 	file := filepath.Join(t.TempDir(), "file")
@@ -223,7 +222,7 @@ func TestAgainstModel(t *testing.T) {
 			default:
 				size := rapid.IntRange(0, 3000).Draw(rt, "size")
 				if size == 3000 {
-					size = apartFrom
+					size = minExternalSize
 				}
 				r := record(rapid.SampledFrom([]string{"a", "b", "c/d"}).Draw(rt, "path"), rapid.SampledFrom([]Kind{Sync, Sync, Lazy, Compact}).Draw(rt, "kind"), fmt.Sprint(i)+string(make([]byte, size)))
 				l.Append(r)
@@ -244,8 +243,8 @@ func TestAgainstModel(t *testing.T) {
 	})
 }
 
-// content is what must come back of records: per owner, in order. Records of different
-// owners may change places when they are written again.
+// content returns the bodies per owner, in order, which recovery must preserve. Rewriting may reorder the records of
+// different owners.
 func content(list []Record) map[string][]string {
 	out := make(map[string][]string)
 	for _, r := range list {

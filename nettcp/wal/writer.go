@@ -15,34 +15,34 @@ type writer struct {
 	disk disk.Disk
 	size int64 // of a segment, allocated in advance; one large group may exceed it
 
-	number  uint64 // of the present segment
+	number  uint64 // of the current segment
 	file    disk.File
 	at      int64
 	salt    salt
-	sum     uint32 // of the last group
-	front   uint64 // that it named
-	flagged bool   // a group of this segment says that the next one exists
+	sum     uint32 // checksum of the last group
+	front   uint64 // front of the last group
+	flagged bool   // a group of this segment has the flag nextExists
 
-	coming chan made // set while the next segment is being made
-	next   made      // that segment, when it was made
+	preparing chan preparedSegment // set while the next segment is being created
+	next      preparedSegment      // the next segment, once it has been created
 }
 
-// made is a new segment, or none.
-type made struct {
+// preparedSegment is the result of createSegment. file is nil if no segment was created.
+type preparedSegment struct {
 	file disk.File
 	salt salt
-	// broken is the write or sync that failed, after which the content of the disk is unknown.
+	// broken is the error of a failed write or sync, after which the disk's contents are unknown.
 	broken error
 }
 
-// make makes a segment: when it returns, its name and header are durable.
-func (w *writer) make(number uint64) (m made, err error) {
+// createSegment creates a segment and makes its name and header durable.
+func (w *writer) createSegment(number uint64) (m preparedSegment, err error) {
 	name := fileName(w.dir, number, segmentSuffix)
 	f, err := w.disk.Create(name, w.size)
 	if err != nil {
 		return m, fmt.Errorf("cannot create a new segment: %w", err)
 	}
-	m = made{file: f, salt: newSalt()}
+	m = preparedSegment{file: f, salt: newSalt()}
 	_, err = f.WriteAt(appendSegmentHeader(nil, number, m.salt), 0)
 	if err == nil {
 		err = f.Sync()
@@ -52,58 +52,57 @@ func (w *writer) make(number uint64) (m made, err error) {
 	}
 	if err != nil {
 		err = fmt.Errorf("cannot create a new segment: %w", errors.Join(err, f.Close()))
-		return made{broken: err}, err
+		return preparedSegment{broken: err}, err
 	}
 	return m, nil
 }
 
-// start begins with a new segment, whose first group follows one with a checksum.
+// start creates the writer's first segment. sum is the checksum of the previous group in the chain.
 func (w *writer) start(number uint64, sum uint32) error {
 	w.number, w.at, w.sum = number, segmentHeader, sum
-	m, err := w.make(number)
+	m, err := w.createSegment(number)
 	w.file, w.salt = m.file, m.salt
 	return err
 }
 
-// fits reports whether a group goes into the present segment: behind it there has to be room for
-// the word that the next one exists.
+// fits reports whether a group fits into the current segment, leaving space for an empty group with nextExists.
 func (w *writer) fits(size int) bool {
 	return w.at == segmentHeader || w.at+int64(padded(size)+groupHeader) <= w.size
 }
 
-// place returns the number of the segment that takes a group of a size.
-func (w *writer) place(size int) uint64 {
+// segmentFor returns the number of the segment to which a group of this size will be written.
+func (w *writer) segmentFor(size int) uint64 {
 	if w.fits(size) {
 		return w.number
 	}
 	return w.number + 1
 }
 
-// write makes a group durable. b begins with room for its header.
+// write makes a group durable. b begins with space for its header.
 func (w *writer) write(g *group, b []byte) error {
 	if !w.fits(len(b)) {
-		if err := w.turn(g); err != nil {
+		if err := w.rotate(g); err != nil {
 			return err
 		}
 	}
-	if w.look(false); w.next.broken != nil {
+	if w.collectNext(false); w.next.broken != nil {
 		return w.next.broken
 	}
 	if err := w.put(g, b); err != nil {
 		return err
 	}
-	if w.coming == nil && w.next.file == nil && w.at > w.size/2 {
-		number, coming := w.number+1, make(chan made, 1)
-		w.coming = coming
+	if w.preparing == nil && w.next.file == nil && w.at > w.size/2 {
+		number, coming := w.number+1, make(chan preparedSegment, 1)
+		w.preparing = coming
 		go func() {
-			m, _ := w.make(number) // what matters of the error is in it
+			m, _ := w.createSegment(number) // m.broken holds a fatal error; rotate retries after others
 			coming <- m
 		}()
 	}
 	return nil
 }
 
-// put writes a group behind the last one.
+// put appends a group to the current segment and syncs it.
 func (w *writer) put(g *group, b []byte) error {
 	g.previous, g.flags = w.sum, 0
 	if w.next.file != nil {
@@ -121,34 +120,34 @@ func (w *writer) put(g *group, b []byte) error {
 	return nil
 }
 
-// look takes over the next segment if it was made; with wait it waits for that. If there was no room
-// for it, turn tries again.
-func (w *writer) look(wait bool) {
-	if w.coming == nil {
+// collectNext takes the next segment from the goroutine that creates it, and blocks only if wait is set. If the disk
+// had no space for the segment, rotate retries.
+func (w *writer) collectNext(wait bool) {
+	if w.preparing == nil {
 		return
 	}
 	if wait {
-		w.next, w.coming = <-w.coming, nil
+		w.next, w.preparing = <-w.preparing, nil
 		return
 	}
 	select {
-	case w.next = <-w.coming:
-		w.coming = nil
+	case w.next = <-w.preparing:
+		w.preparing = nil
 	default:
 	}
 }
 
-// turn goes on to the next segment. g is the group that will be the first there.
-func (w *writer) turn(g *group) (err error) {
-	if w.look(true); w.next.broken != nil {
+// rotate switches to the next segment, whose first group will be g.
+func (w *writer) rotate(g *group) (err error) {
+	if w.collectNext(true); w.next.broken != nil {
 		return w.next.broken
 	}
 	if w.next.file == nil {
-		if w.next, err = w.make(w.number + 1); err != nil {
+		if w.next, err = w.createSegment(w.number + 1); err != nil {
 			return err
 		}
 	}
-	if !w.flagged { // or nobody would miss the next one
+	if !w.flagged { // otherwise recovery could not detect the loss of the next segment
 		if err := w.put(&group{first: g.first, front: w.front}, make([]byte, groupHeader)); err != nil {
 			return err
 		}
@@ -156,13 +155,13 @@ func (w *writer) turn(g *group) (err error) {
 	if err := w.file.Close(); err != nil {
 		return err
 	}
-	w.file, w.salt, w.next = w.next.file, w.next.salt, made{}
+	w.file, w.salt, w.next = w.next.file, w.next.salt, preparedSegment{}
 	w.number, w.at, w.flagged = w.number+1, segmentHeader, false
 	return nil
 }
 
 func (w *writer) close() error {
-	w.look(true)
+	w.collectNext(true)
 	var err error
 	if w.next.file != nil {
 		err = w.next.file.Close()

@@ -10,27 +10,28 @@ import (
 
 var _ protocols.Aggregator = (*Auth)(nil)
 
-// sumKeys are Keys whose signatures add up.
-type sumKeys interface {
-	// adds reports whether they do; the other methods are not called otherwise.
-	adds() bool
+// aggregateKeys are Keys that may support aggregate signatures.
+type aggregateKeys interface {
+	// aggregates reports whether they are supported. If not, the other methods are never called.
+	aggregates() bool
 	share(s Scope, d protocols.Digest) []byte
 	add(shares [][]byte) []byte
-	// checkSum is given one or more replicas, each once.
-	checkSum(s Scope, signers protocols.Group, d protocols.Digest, sum []byte) bool
+	// verifyAggregate is called with at least one signer. The signers are distinct replicas.
+	verifyAggregate(s Scope, signers protocols.Group, d protocols.Digest, sum []byte) bool
 }
 
-// Surcharge is told what the operation that was just charged costs on top, in percent of its price. It counts nothing.
+// Surcharge receives the additional cost of the operation that was just charged, in percent of its base cost. It does
+// not affect operation counts.
 type Surcharge func(op protocols.Op, percent int)
 
-// Prices of BLS12-381 above those of Ed25519, in percent. A share and the check of a sum take twelve times as long, and adding one
-// signer takes a fiftieth of a check.
+// Additional costs of BLS12-381 compared with Ed25519, in percent. Signing a share and verifying an aggregate take
+// twelve times as long, and each signer adds a fiftieth of an Ed25519 verification.
 const (
 	pairingPercent = 1100
 	signerPercent  = 2
 )
 
-// Surcharging has the Auth tell s what sums cost more than plain signatures, and returns it.
+// Surcharging makes the Auth report the additional cost of aggregate signatures to s, and returns the Auth.
 func (a *Auth) Surcharging(s Surcharge) *Auth {
 	a.surcharge = s
 	return a
@@ -45,38 +46,39 @@ func (a *Auth) chargeMore(op protocols.Op, percent int) {
 
 // Aggregates implements protocols.Aggregator.
 func (a *Auth) Aggregates() bool {
-	k, ok := a.keys.(sumKeys)
-	return ok && k.adds()
+	k, ok := a.keys.(aggregateKeys)
+	return ok && k.aggregates()
 }
 
-// Share implements protocols.Aggregator. It is nil without keys for it.
+// Share implements protocols.Aggregator. It returns nil if the keys do not support aggregation.
 func (a *Auth) Share(t protocols.Tag, d protocols.Digest) []byte {
 	if !a.Aggregates() {
 		return nil
 	}
 	a.chargeMore(protocols.OpSign, pairingPercent)
-	return a.keys.(sumKeys).share(Scope{Use: PartUse, Path: a.path, Type: t}, d)
+	return a.keys.(aggregateKeys).share(Scope{Use: PartUse, Path: a.path, Type: t}, d)
 }
 
-// Sum implements protocols.Aggregator. It is nil for no shares. The additions are paid for with the check.
+// Sum implements protocols.Aggregator. It returns nil if shares is empty. Its cost is charged by VerifySum.
 func (a *Auth) Sum(shares [][]byte) []byte {
 	if !a.Aggregates() || len(shares) == 0 {
 		return nil
 	}
-	return a.keys.(sumKeys).add(shares)
+	return a.keys.(aggregateKeys).add(shares)
 }
 
-// VerifySum implements protocols.Aggregator. A malformed sum costs what any other does: real and modelled keys need not agree on which
-// spoilt bytes are malformed, and must give one trace.
+// VerifySum implements protocols.Aggregator. A malformed aggregate is charged like any other, because real and modelled
+// keys must produce the same trace, but may disagree on which corrupt bytes are malformed.
 func (a *Auth) VerifySum(t protocols.Tag, signers protocols.Group, d protocols.Digest, sum []byte) bool {
 	if !a.Aggregates() || !distinctReplicas(signers) {
 		return false
 	}
 	a.chargeMore(protocols.OpVerify, pairingPercent+signerPercent*len(signers))
-	return a.keys.(sumKeys).checkSum(Scope{Use: PartUse, Path: a.path, Type: t}, signers, d, sum)
+	return a.keys.(aggregateKeys).verifyAggregate(Scope{Use: PartUse, Path: a.path, Type: t}, signers, d, sum)
 }
 
-// distinctReplicas keeps one signer, whose share anybody can double, from counting as two.
+// distinctReplicas reports whether g is a non-empty set of replicas. Any node can add a share to itself, so a repeated
+// signer must not count twice.
 func distinctReplicas(g protocols.Group) bool {
 	if !slices.IsSorted(g) {
 		g = slices.Sorted(slices.Values(g))

@@ -8,8 +8,9 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// A modelled share is a token of two words, and a sum is that of the words. The other 32 bytes follow from them, so that spoilt bytes
-// are malformed, as on the curve, and two spoilt shares never make up for each other.
+// summand encodes a modelled share or aggregate. A share is a token of two words, and an aggregate is the word-wise
+// sum. The other 32 bytes are a checksum, so that corrupt bytes are malformed, as on the real curve, and two corrupt
+// shares never cancel out.
 func summand(x, y uint64) (out [protocols.AggregateSize]byte) {
 	binary.LittleEndian.PutUint64(out[0:], x)
 	binary.LittleEndian.PutUint64(out[8:], y)
@@ -18,7 +19,7 @@ func summand(x, y uint64) (out [protocols.AggregateSize]byte) {
 	return out
 }
 
-func (*modelledKeys) adds() bool { return true }
+func (*modelledKeys) aggregates() bool { return true }
 
 func (k *modelledKeys) share(s Scope, d protocols.Digest) []byte {
 	out := summand(k.token('b', s, k.self, protocols.Nobody, &d))
@@ -41,7 +42,7 @@ func (*modelledKeys) add(shares [][]byte) []byte {
 	return out[:]
 }
 
-func (k *modelledKeys) checkSum(s Scope, signers protocols.Group, d protocols.Digest, sum []byte) bool {
+func (k *modelledKeys) verifyAggregate(s Scope, signers protocols.Group, d protocols.Digest, sum []byte) bool {
 	var sumX, sumY uint64
 	for _, id := range signers {
 		x, y := k.token('b', s, id, protocols.Nobody, &d)

@@ -10,22 +10,22 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// SumScheme is a real scheme of signatures that add up, each of protocols.AggregateSize bytes. It is an interface so that
-// programs without use for it do not link it. It must be safe for concurrent use.
+// SumScheme is a real aggregate signature scheme with signatures of protocols.AggregateSize bytes. It is an interface
+// so that programs that do not need it do not link it. It must be safe for concurrent use.
 type SumScheme interface {
-	// Public returns the public key of a seed, with a proof that its holder knows the secret.
+	// Public returns the public key of a seed, with a proof of possession of the private key.
 	Public(seed [32]byte) []byte
 	Sign(seed [32]byte, message []byte) []byte
-	// Add returns the sum of signatures or sums; nil if one is malformed.
+	// Add aggregates signatures or aggregates. It returns nil if any is malformed.
 	Add(signatures [][]byte) []byte
-	// Verify reports whether the proofs of all keys are good, and sum is that of their signatures.
+	// Verify reports whether all proofs of possession are valid and sum aggregates the keys' signatures on message.
 	Verify(publics [][]byte, message, sum []byte) bool
 }
 
 // WithSums gives the real keys of the ring a scheme for protocols.Aggregator, and returns the ring. Call it before Keys. Modelled keys need none.
 func (r *Ring) WithSums(s SumScheme) *Ring {
 	var mu sync.Mutex
-	publics := make(map[protocols.NodeID][]byte) // derived when they are first needed, once for all nodes
+	publics := make(map[protocols.NodeID][]byte) // derived on first use, and shared by all nodes
 	r.sums = &realSums{SumScheme: s, seed: r.seed, public: func(id protocols.NodeID) []byte {
 		mu.Lock()
 		defer mu.Unlock()
@@ -37,19 +37,19 @@ func (r *Ring) WithSums(s SumScheme) *Ring {
 	return r
 }
 
-// SumKey returns the public key in a scheme that belongs to a node's seed.
+// SumKey returns a node's public key for aggregate signatures, derived from its seed.
 func SumKey(s SumScheme, seed [32]byte) []byte { return s.Public(sumSeed(seed)) }
 
 func sumSeed(seed [32]byte) [32]byte { return derive(seed[:], "edgebft sums", 0, 0, 0) }
 
-// Sums is what a process needs, beside its seed, for protocols.Aggregator.
+// Sums holds the scheme and public keys that a process needs, in addition to its seed, for protocols.Aggregator.
 type Sums struct {
 	Scheme SumScheme
-	// Keys has the SumKey of each replica, by its number. A sum with any other signer is bad.
+	// Keys holds the SumKey of each replica, indexed by ID. An aggregate with any other signer is invalid.
 	Keys [][]byte
 }
 
-// Give lets the keys of a process, which has this seed, make and check sums. Call it before they are used.
+// Give enables aggregate signatures for the keys of the process with this seed. Call it before the keys are used.
 func (s *Sums) Give(k Keys, seed [32]byte) {
 	if r, ok := k.(*realKeys); ok {
 		r.sums = &realSums{SumScheme: s.Scheme, seed: func(protocols.NodeID) [32]byte { return seed }, public: s.key}
@@ -70,16 +70,17 @@ type realSums struct {
 	public func(replica protocols.NodeID) []byte
 }
 
-func (k *realKeys) adds() bool { return k.sums != nil }
+func (k *realKeys) aggregates() bool { return k.sums != nil }
 
-// All signers sign the same bytes, or their shares would not add up. Its key binds a share to the signer.
+// share omits the signer from the message, because only signatures on the same bytes can be aggregated. The key binds a
+// share to its signer.
 func (k *realKeys) share(s Scope, d protocols.Digest) []byte {
 	return k.sums.Sign(sumSeed(k.sums.seed(k.self)), k.bind(nil, s, protocols.Nobody, d))
 }
 
 func (k *realKeys) add(shares [][]byte) []byte { return k.sums.Add(shares) }
 
-func (k *realKeys) checkSum(s Scope, signers protocols.Group, d protocols.Digest, sum []byte) bool {
+func (k *realKeys) verifyAggregate(s Scope, signers protocols.Group, d protocols.Digest, sum []byte) bool {
 	publics := make([][]byte, len(signers))
 	for i, id := range signers {
 		publics[i] = k.sums.public(id)

@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestSums(t *testing.T) {
+func TestAggregateSignatures(t *testing.T) {
 	for name, ringOf := range map[string]func(cluster uint64) *auth.Ring{
 		"modelled": func(cluster uint64) *auth.Ring { return auth.NewModelled(cluster, 1) },
 		"real":     func(cluster uint64) *auth.Ring { return auth.NewReal(cluster, nil).WithSums(new(bls.Scheme)) },
@@ -27,7 +27,7 @@ func TestSums(t *testing.T) {
 			sum := a.Sum([][]byte{s0, s1, s2})
 			require.Len(t, s0, protocols.AggregateSize)
 			require.Len(t, sum, protocols.AggregateSize)
-			require.Equal(t, sum, a.Sum([][]byte{s2, a.Sum([][]byte{s1, s0})}), "sums add up, in any order")
+			require.Equal(t, sum, a.Sum([][]byte{s2, a.Sum([][]byte{s1, s0})}), "aggregates can be combined in any order")
 			require.True(t, a.VerifySum(tag, all, d, sum))
 			require.True(t, a.VerifySum(tag, protocols.Group{2, 0, 1}, d, sum))
 			require.True(t, a.VerifySum(tag, protocols.Group{1}, d, s1))
@@ -35,7 +35,7 @@ func TestSums(t *testing.T) {
 			for _, signers := range []protocols.Group{nil, {0, 1}, {0, 1, 3}, {0, 1, 2, 3}, {0, 1, 2, protocols.Nobody}} {
 				require.False(t, a.VerifySum(tag, signers, d, sum), "signers %v", signers)
 			}
-			require.False(t, a.VerifySum(tag, protocols.Group{0, 1, 0}, d, a.Sum([][]byte{s0, s1, s0})), "one signer as two")
+			require.False(t, a.VerifySum(tag, protocols.Group{0, 1, 0}, d, a.Sum([][]byte{s0, s1, s0})), "duplicate signer")
 			require.False(t, a.VerifySum(tag, protocols.Group{protocols.FirstClient}, d, share(protocols.FirstClient)), "a client")
 			require.False(t, a.VerifySum(tag+1, all, d, sum), "another type")
 			require.False(t, a.VerifySum(tag, all, protocols.Digest{2}, sum), "another digest")
@@ -53,7 +53,7 @@ func TestSums(t *testing.T) {
 	}
 }
 
-func TestSumsCountOnceAndCostMore(t *testing.T) {
+func TestAggregatesCountOnceAndCostMore(t *testing.T) {
 	var count, percent [protocols.NumOps]int
 	a := auth.New(auth.NewModelled(1, 1).Keys(0), "", func(op protocols.Op, _ int) { count[op]++ }).
 		Surcharging(func(op protocols.Op, more int) { percent[op] += more })
@@ -62,7 +62,7 @@ func TestSumsCountOnceAndCostMore(t *testing.T) {
 	require.Equal(t, [protocols.NumOps]int{protocols.OpSign: 1100, protocols.OpVerify: 1106}, percent)
 }
 
-func TestNoSumsWithoutScheme(t *testing.T) {
+func TestAggregationNeedsAScheme(t *testing.T) {
 	a := auth.New(auth.NewReal(1, nil).Keys(0), "", nil)
 	require.False(t, a.Aggregates())
 	require.Nil(t, a.Share(7, protocols.Digest{}))

@@ -17,8 +17,7 @@ import (
 // safe for concurrent use.
 func RealApp() protocols.AppScheme { return &realApp{keys: make(map[[32]byte]ed25519.PrivateKey)} }
 
-// maxAppKeys bounds the expanded private keys that a realApp remembers (64 bytes
-// each); at the bound it starts again.
+// maxAppKeys bounds a realApp's cache of expanded private keys (64 bytes each). A full cache is cleared.
 const maxAppKeys = 1 << 16
 
 type realApp struct {
@@ -33,7 +32,7 @@ func (a *realApp) key(seed [32]byte) ed25519.PrivateKey {
 	if k != nil {
 		return k
 	}
-	k = ed25519.NewKeyFromSeed(seed[:]) // as slow as signing, hence outside the lock and kept
+	k = ed25519.NewKeyFromSeed(seed[:]) // as slow as signing, hence cached and computed outside the lock
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if len(a.keys) >= maxAppKeys {
@@ -55,8 +54,8 @@ func (a *realApp) Verify(key [32]byte, message, signature []byte) bool {
 
 func (a *realApp) VerifyAll(checks []protocols.SigCheck) []int { return edverify.VerifyAll(checks) }
 
-// ModelledApp returns a stand-in of the same sizes. Signatures verify under the
-// scheme of the same seed only.
+// ModelledApp returns a modelled scheme with the key and signature sizes of Ed25519. Its signatures verify only under a
+// scheme with the same seed.
 func ModelledApp(seed uint64) protocols.AppScheme {
 	return modelledApp{secret: finish(seed ^ mix3)}
 }

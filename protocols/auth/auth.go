@@ -13,7 +13,7 @@ type Auth struct {
 	keys   Keys
 	path   string
 	charge Charge
-	known  *Known // nil: every signature is checked
+	known  *Known // signature cache; may be nil
 
 	surcharge Surcharge // may be nil
 }
@@ -96,26 +96,27 @@ type foreignKeys interface {
 	checkWith(s Scope, p *protocols.Part) bool
 }
 
-// hasKey reports whether a part names the key that counts. Known remembers no verdict on such a part.
+// hasKey reports whether a part carries its own verification key. Such parts are not cached in Known.
 func hasKey(p *protocols.Part) bool { return p.Key != [32]byte{} }
 
-// batchKeys are Keys that can check many signatures for less than each of them.
+// batchKeys are Keys that support batch verification.
 type batchKeys interface {
-	// together reports whether they do.
-	together() bool
+	// batchEnabled reports whether the rule Batch applies.
+	batchEnabled() bool
 	// checkOutside is CheckSignature by the rule Single.
 	checkOutside(s Scope, signer protocols.NodeID, d protocols.Digest, sig []byte) bool
 	checkSignatures(parts []protocols.Part) (bad []int)
 }
 
-// Together reports whether VerifySignatures costs less than a check of each signature.
+// Together reports whether VerifySignatures is cheaper than verifying each signature separately.
 func (a *Auth) Together() bool {
 	k, ok := a.keys.(batchKeys)
-	return ok && k.together()
+	return ok && k.batchEnabled()
 }
 
-// SwitchToBatch has all nodes of this process go by the rule Batch from now on. Every signature that was good stays good. Replicas must not
-// differ in the rule while they vote together, so package epoch switches between two epochs. Modelled keys have one rule only.
+// SwitchToBatch switches all nodes of this process to the rule Batch. Every valid signature remains valid. Replicas
+// that vote together must use the same rule, so package epoch switches at an epoch boundary. Modelled keys have only
+// one rule.
 func (a *Auth) SwitchToBatch() {
 	if k, ok := a.keys.(*realKeys); ok {
 		k.batch.Store(true)
@@ -125,14 +126,14 @@ func (a *Auth) SwitchToBatch() {
 // UsesSingle reports whether the rule Single applies, so that SwitchToBatch would accept more signatures.
 func (a *Auth) UsesSingle() bool {
 	k, ok := a.keys.(*realKeys)
-	return ok && !k.together()
+	return ok && !k.batchEnabled()
 }
 
-// VerifySignatures checks parts that are signatures, whatever messages they come from, and returns which are bad, in
-// ascending order. The verdicts are those of VerifyPart.
+// VerifySignatures verifies signature parts, which may come from different messages, and returns the indexes of the
+// invalid ones in ascending order. The results are the same as with VerifyPart.
 func (a *Auth) VerifySignatures(parts []protocols.Part) (bad []int) {
-	for from := 0; from < len(parts); from += mostTogether {
-		for i, good := range a.verify(parts[from:min(from+mostTogether, len(parts))]) {
+	for from := 0; from < len(parts); from += maxBatchSize {
+		for i, good := range a.verify(parts[from:min(from+maxBatchSize, len(parts))]) {
 			if !good {
 				bad = append(bad, from+i)
 			}
@@ -141,12 +142,12 @@ func (a *Auth) VerifySignatures(parts []protocols.Part) (bad []int) {
 	return bad
 }
 
-// mostTogether bounds the buffers for the verification of many signatures.
-const mostTogether = 256
+// maxBatchSize limits the signatures per batch, and thereby the buffers.
+const maxBatchSize = 256
 
 func (a *Auth) verify(parts []protocols.Part) (good []bool) {
 	good = make([]bool, len(parts))
-	open, places := make([]protocols.Part, 0, len(parts)), make([]int, 0, len(parts))
+	pending, indexes := make([]protocols.Part, 0, len(parts)), make([]int, 0, len(parts))
 	for i := range parts {
 		switch p := &parts[i]; {
 		case len(parts) < edverify.MinBatch || !a.Together() || p.Outside:
@@ -156,18 +157,18 @@ func (a *Auth) verify(parts []protocols.Part) (good []bool) {
 			good[i] = true
 		default:
 			a.charge.charge(protocols.OpVerify, 0)
-			open, places, good[i] = append(open, *p), append(places, i), true
+			pending, indexes, good[i] = append(pending, *p), append(indexes, i), true
 		}
 	}
-	if len(open) == 0 {
+	if len(pending) == 0 {
 		return good
 	}
-	for _, i := range a.keys.(batchKeys).checkSignatures(open) {
-		good[places[i]] = false
+	for _, i := range a.keys.(batchKeys).checkSignatures(pending) {
+		good[indexes[i]] = false
 	}
-	for i, at := range places {
-		if good[at] && !hasKey(&open[i]) {
-			a.known.add(&open[i])
+	for i, at := range indexes {
+		if good[at] && !hasKey(&pending[i]) {
+			a.known.add(&pending[i])
 		}
 	}
 	return good

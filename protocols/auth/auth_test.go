@@ -25,7 +25,7 @@ func otherCluster(r *Ring) *Ring {
 	return &o
 }
 
-// Every single thing that an authenticator is bound to must matter.
+// Changing any value to which an authenticator is bound must invalidate it.
 func TestBinding(t *testing.T) {
 	for name, ring := range rings() {
 		t.Run(name, func(t *testing.T) {
@@ -114,9 +114,9 @@ func seals(t *testing.T, ring *Ring, kind protocols.Seal, size int) {
 	}
 }
 
-// What a short encoding looks like in a MAC may be the digest of another message, which an
-// attacker can search for; the one must not pass as the other.
-func TestShortIsNoDigest(t *testing.T) {
+// An attacker can search for a message whose digest equals a padded short encoding. A MAC of one must not verify for
+// the other.
+func TestShortEncodingDoesNotVerifyAsADigest(t *testing.T) {
 	for name, ring := range rings() {
 		t.Run(name, func(t *testing.T) {
 			from, to := ring.Keys(0), ring.Keys(1)
@@ -131,7 +131,7 @@ func TestShortIsNoDigest(t *testing.T) {
 }
 
 // A seal over a digest must not serve as a part over the same digest.
-func TestSealIsNoPart(t *testing.T) {
+func TestSealDoesNotVerifyAsAPart(t *testing.T) {
 	for name, ring := range rings() {
 		t.Run(name, func(t *testing.T) {
 			from, to := ring.Keys(0), ring.Keys(1)
@@ -156,12 +156,12 @@ func TestAuthenticators(t *testing.T) {
 			d := a.Digest([]byte("request"))
 			proof := a.MACs(0xF002, group, d)
 			require.Len(t, proof, 4*protocols.MACSize)
-			require.Equal(t, uint64(3), ops.Count[protocols.OpMAC], "the own entry is not counted")
+			require.Equal(t, uint64(3), ops.Count[protocols.OpMAC], "the signer's own entry is not counted")
 			for i := range group {
 				b := New(ring.Keys(protocols.NodeID(i)), "somewhere", ops.Add)
 				p := protocols.Part{Kind: protocols.PartMAC, Signer: 1, Path: "x", Type: 0xF002, Digest: d, Proof: proof}
 				require.True(t, b.VerifyPart(&p, i, 4), "entry %d", i)
-				require.False(t, b.VerifyPart(&p, (i+1)%4, 4), "somebody else's entry")
+				require.False(t, b.VerifyPart(&p, (i+1)%4, 4), "another receiver's entry")
 				before := ops
 				require.False(t, b.VerifyPart(&p, 4, 4))
 				require.False(t, b.VerifyPart(&p, -1, 4))
@@ -223,7 +223,7 @@ func TestRealAndModelledAgree(t *testing.T) {
 	})
 }
 
-func TestRealIsTheStandard(t *testing.T) {
+func TestRealKeysMatchTheStandardLibrary(t *testing.T) {
 	ring := NewReal(9, []byte("k"))
 	require.Equal(t, protocols.Digest(sha256.Sum256([]byte("x"))), ring.Keys(0).Digest([]byte("x")))
 	key := derive(ring.secret[:], "edgebft mac", 9, 0, 1)
@@ -245,21 +245,20 @@ func TestRealIsTheStandard(t *testing.T) {
 
 type directory map[protocols.NodeID]Public
 
-// asked counts how often somebody's keys were looked up.
-type asked struct {
+// countingDirectory counts the lookups of each node's keys.
+type countingDirectory struct {
 	directory
 	times map[protocols.NodeID]int
 }
 
-func (d asked) Public(id protocols.NodeID) (Public, bool) {
+func (d countingDirectory) Public(id protocols.NodeID) (Public, bool) {
 	d.times[id]++
 	return d.directory.Public(id)
 }
 
-// Strangers, and those who name many peers that exist, do not push the keys of the
-// peers in use out of the cache, which stays within its bound.
+// Neither unknown nodes nor senders that name many existing peers evict the keys in use, and the cache stays bounded.
 func TestKeyCache(t *testing.T) {
-	dir := asked{directory{}, map[protocols.NodeID]int{}}
+	dir := countingDirectory{directory{}, map[protocols.NodeID]int{}}
 	var friend Public
 	for id := range protocols.NodeID(2) {
 		p, err := PublicOf([32]byte{byte(id) + 1})
@@ -270,9 +269,9 @@ func TestKeyCache(t *testing.T) {
 	require.NoError(t, err)
 	k := keys.(*realKeys)
 	check := func(id protocols.NodeID) { k.CheckMAC(Scope{}, id, protocols.Digest{}, nil) }
-	// Replica 1 takes the place among the recent ones that regular would have.
+	// Replica 1 occupies the slot of regular in the recent cache.
 	regular := protocols.FirstClient + 2*maxPeers
-	for recentAt(regular) != 1 {
+	for recentSlot(regular) != 1 {
 		regular++
 	}
 	use := func() { check(1); check(regular) }
@@ -283,7 +282,7 @@ func TestKeyCache(t *testing.T) {
 	for id := range protocols.NodeID(100) {
 		check(protocols.FirstClient + id)
 	}
-	require.Len(t, k.peers, 2, "strangers are not cached")
+	require.Len(t, k.peers, 2, "unknown nodes are not cached")
 	for id := range protocols.NodeID(maxPeers + maxPeers/2) {
 		dir.directory[protocols.FirstClient+id] = friend
 		check(protocols.FirstClient + id)
@@ -340,11 +339,11 @@ func keysFromSeeds(t *testing.T, alg MAC) {
 			}
 		}
 	}
-	require.Zero(t, keys[0].MAC(s, 77, d), "nobody knows node 77")
-	require.False(t, keys[0].CheckMAC(s, 77, d, make([]byte, 16)), "the zero MAC of strangers verifies nowhere")
+	require.Zero(t, keys[0].MAC(s, 77, d), "node 77 is not in the directory")
+	require.False(t, keys[0].CheckMAC(s, 77, d, make([]byte, 16)), "the zero MAC of an unknown node is invalid")
 	require.False(t, keys[0].CheckSignature(s, 77, d, make([]byte, 64)))
 
-	dir[2] = Public{} // a low-order point agrees with nobody
+	dir[2] = Public{} // key agreement with a low-order point fails
 	mac := keys[0].MAC(s, 2, d)
 	require.Zero(t, mac)
 	require.False(t, keys[0].CheckMAC(s, 2, d, mac[:]))
@@ -373,9 +372,8 @@ func TestAppSchemes(t *testing.T) {
 	require.Equal(t, [32]byte(k[32:]), RealApp().Public(seed))
 }
 
-// Small-order public keys and signatures with a non-canonical S are judged
-// exactly as crypto/ed25519 judges them.
-func TestAppJudgesLikeTheStandard(t *testing.T) {
+// Small-order public keys and signatures with a non-canonical S get the same results as in crypto/ed25519.
+func TestAppVerificationMatchesTheStandardLibrary(t *testing.T) {
 	app := RealApp()
 	identity := [32]byte{1}
 	sig := make([]byte, 64)

@@ -4,9 +4,8 @@ package auth
 
 import "github.com/edgebft/edgebft/protocols"
 
-// Charge is told of every operation: size is in bytes for hashing, applying and
-// snapshots, otherwise 0. A nil Charge is allowed where one is asked for and
-// means that operations are not counted.
+// Charge is called for every operation. size is in bytes for hashing, applying and snapshots, and otherwise 0. A nil
+// Charge is valid and counts nothing.
 type Charge func(op protocols.Op, size int)
 
 func (c Charge) charge(op protocols.Op, size int) {

@@ -11,23 +11,20 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Use is what an authenticator was made for. Authenticators of one use never
-// verify as those of another.
+// Use is the purpose of an authenticator. An authenticator never verifies for another use.
 type Use uint8
 
 // Uses.
 const (
 	// SealUse: the seal of a whole message, over the digest of its encoding.
 	SealUse Use = iota + 1
-	// PartUse: something inside a message (protocols.Part).
+	// PartUse: an authenticator inside a message (protocols.Part).
 	PartUse
-	// shortUse: the seal of a message whose encoding is so short that it is authenticated
-	// itself, see Sum.
+	// shortUse: the seal of a message that is short enough to be authenticated without hashing; see Sum.
 	shortUse
 )
 
-// Scope is what an authenticator is bound to besides cluster, signer, receiver
-// and digest.
+// Scope is the context to which an authenticator is bound, in addition to cluster, signer, receiver and digest.
 type Scope struct {
 	Use  Use
 	Path string
@@ -38,16 +35,14 @@ func (s Scope) signedBy(cluster uint64, signer protocols.NodeID) sigscope.Scope 
 	return sigscope.Scope{Use: uint8(s.Use), Cluster: cluster, Type: uint16(s.Type), Signer: int32(signer), Path: s.Path}
 }
 
-// Keys is what one node holds: it makes authenticators in the node's own name
-// and checks those of others. Methods are pure and safe for concurrent use; they
-// charge nothing. Checks of malformed or unknown input return false.
+// Keys holds the keys of one node. It creates that node's authenticators and verifies other nodes' authenticators.
+// Methods are pure and safe for concurrent use, and charge nothing. Checks of malformed or unknown input return false.
 type Keys interface {
 	// Self is the node whose keys these are.
 	Self() protocols.NodeID
 	// Digest hashes data.
 	Digest(data []byte) protocols.Digest
-	// MAC authenticates d to one receiver. It is all zero for a receiver with
-	// whom no key is shared, which no check accepts.
+	// MAC authenticates d to one receiver. Without a shared key it returns zeros, which never verify.
 	MAC(s Scope, to protocols.NodeID, d protocols.Digest) [protocols.MACSize]byte
 	// CheckMAC checks a MAC made by from for this node.
 	CheckMAC(s Scope, from protocols.NodeID, d protocols.Digest, mac []byte) bool
@@ -59,16 +54,15 @@ type Keys interface {
 	App() protocols.AppScheme
 }
 
-// Ring derives the keys of all nodes of a cluster from one secret. It is for
-// hosts that play every node, the simulator above all; whoever has the Ring can
-// speak for anybody, so it hands nodes and adversaries their own [Keys] only.
+// Ring derives the keys of all nodes of a cluster from one secret. It is for hosts that run every node, mainly the
+// simulator. The Ring can impersonate any node, so the host gives nodes and adversaries only their own [Keys].
 type Ring struct {
 	cluster   uint64
 	modelled  bool
 	federated bool // see NewFederated
 	secret    [32]byte
 	app       protocols.AppScheme
-	sums      *realSums // nil: real keys do not add up
+	sums      *realSums // nil if real keys do not support aggregation
 }
 
 // NewReal returns a ring with real cryptography. Equal secrets give equal keys.
@@ -93,7 +87,7 @@ func (r *Ring) Cluster() uint64 { return r.cluster }
 // App is the scheme of application signatures.
 func (r *Ring) App() protocols.AppScheme { return r.app }
 
-// Keys returns the keys of one node. Keep the result: it caches what it derives.
+// Keys returns the keys of one node. Reuse the result, because it caches derived keys.
 func (r *Ring) Keys(id protocols.NodeID) Keys {
 	if r.modelled {
 		k := newModelledKeys(r.cluster, binary.BigEndian.Uint64(r.secret[:]), id, r.app)
@@ -107,7 +101,7 @@ func (r *Ring) Keys(id protocols.NodeID) Keys {
 	return &realKeys{k, id}
 }
 
-// Public implements Directory for others, who have no Ring, if the cryptography is real or federated.
+// Public implements Directory, for verifiers that have no Ring. Only real and federated rings have public keys.
 func (r *Ring) Public(id protocols.NodeID) (Public, bool) {
 	if r.federated {
 		return Public{Verify: r.app.Public(r.modelledSeed(id))}, true
@@ -127,15 +121,15 @@ func (r *Ring) seed(id protocols.NodeID) [32]byte {
 	return derive(r.secret[:], "edgebft node seed", r.cluster, id, protocols.Nobody)
 }
 
-// derive is the one key derivation of this package: HMAC-SHA-256 under secret of
-// a label and of what the key is for.
+// derive is this package's key derivation function: HMAC-SHA-256, keyed with secret, of the cluster, two node IDs and a
+// label.
 func derive(secret []byte, label string, cluster uint64, a, b protocols.NodeID) [32]byte {
 	h := hmac.New(sha256.New, secret)
 	var buf [16]byte
 	binary.BigEndian.PutUint64(buf[0:], cluster)
 	binary.BigEndian.PutUint32(buf[8:], uint32(a))
 	binary.BigEndian.PutUint32(buf[12:], uint32(b))
-	h.Write(buf[:]) // fixed length first, so that no label runs into it
+	h.Write(buf[:]) // the fixed-length fields come first, so the encoding is unambiguous
 	h.Write([]byte(label))
 	return [32]byte(h.Sum(nil))
 }

@@ -22,7 +22,7 @@ type macer interface {
 	sum(b []byte) [protocols.MACSize]byte
 }
 
-// newMACer returns an algorithm under a key.
+// newMACer returns a macer for an algorithm and a key.
 func newMACer(alg MAC, key [32]byte) macer {
 	if alg == CMAC {
 		return newCMAC([16]byte(key[:16]))
@@ -45,8 +45,7 @@ func (m *hmacSum) sum(b []byte) (out [protocols.MACSize]byte) {
 	return out
 }
 
-// cmac is AES-CMAC: CBC-MAC whose last block is masked by one of two subkeys, the one for
-// whole blocks or the one for padded ones.
+// cmac is AES-CMAC: CBC-MAC whose last block is masked with a subkey that depends on whether that block is padded.
 type cmac struct {
 	block         cipher.Block
 	whole, padded [aes.BlockSize]byte
@@ -55,7 +54,7 @@ type cmac struct {
 func newCMAC(key [16]byte) *cmac {
 	block, err := aes.NewCipher(key[:])
 	if err != nil {
-		panic(err) // 16 bytes are a key
+		panic(err) // 16 bytes is a valid key size
 	}
 	m := &cmac{block: block}
 	block.Encrypt(m.whole[:], m.whole[:])

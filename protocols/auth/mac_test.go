@@ -11,7 +11,7 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// TestCMACVectors are the examples of RFC 4493.
+// The test vectors are from RFC 4493.
 func TestCMACVectors(t *testing.T) {
 	key, err := hex.DecodeString("2b7e151628aed2a6abf7158809cf4f3c")
 	require.NoError(t, err)

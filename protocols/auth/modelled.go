@@ -60,8 +60,8 @@ func fastDigest(data []byte) (out protocols.Digest) {
 	return out
 }
 
-// absorb takes in 32 bytes. Each word reaches two of the four lanes; the rotated
-// old state is kept beside the product, because a product alone forgets.
+// absorb mixes 32 bytes into the state. Each word affects two of the four lanes. The rotated old state is combined with
+// the product, because a product alone loses information.
 func absorb(a, b, c, d, w0, w1, w2, w3 uint64) (uint64, uint64, uint64, uint64) {
 	return bits.RotateLeft64(a, 23) ^ fold(a^w0, w1^mix3),
 		bits.RotateLeft64(b, 23) ^ fold(b^w1, w2^mix0),

@@ -18,20 +18,18 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Public is what others know of a node: an Ed25519 and an X25519 public key.
+// Public holds a node's Ed25519 and X25519 public keys.
 type Public struct {
 	Verify [32]byte
 	Agree  [32]byte
 }
 
-// Directory knows the public keys of nodes. It must be safe for concurrent use
-// and give the same answer for the life of the Keys built on it. The nodes of one
-// process, such as the clients of a granted range, share one entry, since they share a
-// seed: their ids are bound into every authenticator.
+// Directory provides the public keys of nodes. It must be safe for concurrent use, and its results must not change
+// during the lifetime of the Keys built on it. The nodes of one process, such as the clients of a granted range, share
+// a seed and therefore one entry; their IDs are bound into every authenticator.
 type Directory interface {
 	Public(id protocols.NodeID) (Public, bool)
-	// Range returns the ids next to id that share its entry: the first, and how many
-	// they are, id included; (id, 1) is always right.
+	// Range returns the range of IDs, including id, that share its entry. Returning (id, 1) is always correct.
 	Range(id protocols.NodeID) (first protocols.NodeID, count int)
 }
 
@@ -47,21 +45,21 @@ func PublicOf(seed [32]byte) (Public, error) {
 	return p, nil
 }
 
-// MAC is an algorithm for MACs. All nodes of a cluster use one.
+// MAC names a MAC algorithm. All nodes of a cluster must use the same algorithm.
 type MAC string
 
 // Algorithms.
 const (
 	// HMAC is HMAC-SHA-256, truncated to protocols.MACSize.
 	HMAC MAC = "hmac-sha256"
-	// CMAC is AES-128-CMAC (RFC 4493): several times faster where the processor has
-	// instructions for AES. Where it has none, Go's AES reads tables at places that depend on
-	// the key, which another program on the same processor may observe through the cache.
+	// CMAC is AES-128-CMAC (RFC 4493). It is several times faster on processors with AES instructions. Without them, Go's
+	// AES uses key-dependent table lookups, which another program on the same processor may observe through a cache side
+	// channel.
 	CMAC MAC = "aes-cmac"
 )
 
-// NewKeys returns the real keys of a node that knows its own seed and everybody
-// else's public keys. Pairwise MAC keys come from X25519 agreement.
+// NewKeys returns the real keys of a node, given its seed and a directory of the other nodes' public keys. Pairwise MAC
+// keys come from X25519 agreement.
 func NewKeys(cluster uint64, self protocols.NodeID, seed [32]byte, dir Directory, alg MAC) (Keys, error) {
 	f, err := NewProcess(cluster, seed, dir, alg)
 	if err != nil {
@@ -70,14 +68,13 @@ func NewKeys(cluster uint64, self protocols.NodeID, seed [32]byte, dir Directory
 	return f(self), nil
 }
 
-// NewProcess is NewKeys for the nodes of one process, which share a seed: it returns a
-// function that gives the keys of each. What they remember of others they share, so that
-// a process with a thousand clients holds one MAC key per replica.
+// NewProcess is NewKeys for the nodes of one process, which share a seed. The returned function gives each node's keys.
+// The nodes share one cache of peer keys, so a process with a thousand clients holds one MAC key per replica.
 func NewProcess(cluster uint64, seed [32]byte, dir Directory, alg MAC) (func(self protocols.NodeID) Keys, error) {
 	return Algorithms{alg, Single}.Process(cluster, seed, dir)
 }
 
-// Algorithms are those of a cluster.
+// Algorithms selects a cluster's MAC algorithm and signature verification rule.
 type Algorithms struct {
 	MAC        MAC
 	Signatures Signatures
@@ -101,8 +98,8 @@ func (g Algorithms) Process(cluster uint64, seed [32]byte, dir Directory) (func(
 	return func(self protocols.NodeID) Keys { return &realKeys{r, self} }, nil
 }
 
-// SigningSeed returns the Ed25519 seed of the key that PublicOf calls Verify. Whatever a node signs with it in a protocol begins with
-// "edgebft/1s", so messages with another beginning may be signed with it, too.
+// SigningSeed returns the Ed25519 seed of the key Public.Verify. Every protocol message signed with this key begins
+// with "edgebft/1s", so the key may also sign messages with another prefix.
 func SigningSeed(seed [32]byte) [32]byte { return derive(seed[:], "edgebft ed25519", 0, 0, 0) }
 
 func signingKey(seed [32]byte) ed25519.PrivateKey {
@@ -119,7 +116,7 @@ func agreementKey(seed [32]byte) (*ecdh.PrivateKey, error) {
 	return k, nil
 }
 
-// keySource is where a keyring gets keys from; what it returns is cached.
+// keySource supplies keys to a keyring, which caches them.
 type keySource interface {
 	signing() ed25519.PrivateKey
 	// span returns the ids that share the keys of a peer; see Directory.Range.
@@ -146,16 +143,16 @@ func (s *ringSource) verification(peer protocols.NodeID) (ed25519.PublicKey, boo
 	return signingKey(s.ring.seed(peer)).Public().(ed25519.PublicKey), true
 }
 
-// directorySource knows one private key and a directory of public ones.
+// directorySource holds the private keys of one process and a directory of public keys.
 type directorySource struct {
 	cluster uint64
 	sign    ed25519.PrivateKey
 	agree   *ecdh.PrivateKey
-	public  [32]byte // of agree
+	public  [32]byte // the public key of agree
 	dir     Directory
 
 	mu     sync.Mutex
-	shared map[[32]byte][32]byte // agreement by public key; bounded by the directory
+	shared map[[32]byte][32]byte // shared secrets by public key; bounded by the directory
 }
 
 func (s *directorySource) signing() ed25519.PrivateKey { return s.sign }
@@ -164,8 +161,8 @@ func (s *directorySource) span(peer protocols.NodeID) (protocols.NodeID, int) {
 	return s.dir.Range(peer)
 }
 
-// mac returns the key of two processes; between nodes of this one it is a key that nobody
-// else can know. Which nodes of theirs speak is part of what is authenticated.
+// mac returns the MAC key shared with the peer's process. Nodes within this process use a key that no other process can
+// derive. The sender's and receiver's IDs are part of the authenticated data.
 func (s *directorySource) mac(peer protocols.NodeID) ([32]byte, bool) {
 	p, ok := s.dir.Public(peer)
 	if !ok {
@@ -197,22 +194,21 @@ func (s *directorySource) verification(peer protocols.NodeID) (ed25519.PublicKey
 	return ed25519.PublicKey(p.Verify[:]), ok
 }
 
-// maxPeers bounds the cached keys of one process (about 700 bytes each), one for each
-// other. Only those with whom a key is shared are cached. The cache has two halves: a peer that is used moves
-// to the younger one, and when that is full it becomes the older one, whose rest is
-// forgotten. So a sender that merely names many peers cannot force the keys in use to be
-// derived anew at every message.
+// maxPeers bounds the key cache of a process, which has one entry of about 700 bytes per peer process. Only peers with
+// a shared key are cached. The cache has two generations: using a peer moves it to the young generation, and when that
+// is full, it replaces the old generation. A sender that merely names many peers therefore cannot force the keys in use
+// to be derived again for every message.
 const maxPeers = 1 << 14
 
-// peer is what is cached about the nodes of one other process, or about one.
+// peer holds the cached keys of one node, or of all nodes of another process.
 type peer struct {
 	first protocols.NodeID
 	count uint32
 	mac   macer // nil when no key is shared
 
-	mu     sync.Mutex
-	looked bool // whether verify was looked up
-	verify ed25519.PublicKey
+	mu           sync.Mutex
+	verifyLoaded bool // whether verify was looked up
+	verify       ed25519.PublicKey
 }
 
 func (p *peer) has(id protocols.NodeID) bool { return uint32(id-p.first) < p.count }
@@ -223,21 +219,21 @@ type realKeys struct {
 	self protocols.NodeID
 }
 
-// keyring is what the nodes of one process share.
+// keyring holds the keys and caches that the nodes of one process share.
 type keyring struct {
 	cluster uint64
 	src     keySource
 	app     protocols.AppScheme
 	alg     MAC
-	batch   atomic.Bool // signatures are judged by the rule Batch; it never goes back
+	batch   atomic.Bool // the rule Batch applies; never reset
 	sign    func() ed25519.PrivateKey
-	sums    *realSums // nil: signatures do not add up
+	sums    *realSums // nil if aggregation is not supported
 
-	// recent holds the replicas of a small cluster, and other peers, without a lock. Every peer in
-	// it was looked up in the maps below before.
+	// recent is a lock-free cache in front of the maps below. It has space for the replicas of a small cluster and some
+	// other peers.
 	recent [recentPeers]atomic.Pointer[peer]
 
-	forgotten atomic.Uint64 // calls of Forget; a lookup that overlaps one is not cached
+	invalidations atomic.Uint64 // calls of Forget; a lookup that overlaps one is not cached
 
 	mu           sync.RWMutex
 	peers, older map[protocols.NodeID]*peer // by first id; at most maxPeers/2 each
@@ -246,9 +242,8 @@ type keyring struct {
 // recentPeers is a power of two.
 const recentPeers = 32
 
-// recentAt is the place of a peer among the recent ones. Clients have theirs by the
-// thousand, since their ids come in ranges.
-func recentAt(id protocols.NodeID) int {
+// recentSlot returns a peer's index in keyring.recent. Client IDs come in ranges, so 1024 consecutive IDs share a slot.
+func recentSlot(id protocols.NodeID) int {
 	if id.IsReplica() {
 		return int(id) % recentPeers
 	}
@@ -268,22 +263,22 @@ func (k *realKeys) App() protocols.AppScheme            { return k.app }
 func (k *realKeys) Digest(data []byte) protocols.Digest { return sha256.Sum256(data) }
 
 func (k *keyring) peer(id protocols.NodeID) *peer {
-	slot := &k.recent[recentAt(id)]
+	slot := &k.recent[recentSlot(id)]
 	if p := slot.Load(); p != nil && p.has(id) {
 		return p
 	}
-	before := k.forgotten.Load()
-	p := k.known(id)
+	before := k.invalidations.Load()
+	p := k.loadPeer(id)
 	if p.mac != nil && (id.IsReplica() || slot.Load() == nil) {
-		if slot.Store(p); k.forgotten.Load() != before {
+		if slot.Store(p); k.invalidations.Load() != before {
 			slot.Store(nil)
 		}
 	}
 	return p
 }
 
-func (k *keyring) known(id protocols.NodeID) *peer {
-	before := k.forgotten.Load()
+func (k *keyring) loadPeer(id protocols.NodeID) *peer {
+	before := k.invalidations.Load()
 	first, count := k.src.span(id)
 	k.mu.RLock()
 	p := k.peers[first]
@@ -308,7 +303,7 @@ func (k *keyring) known(id protocols.NodeID) *peer {
 	if other := k.peers[first]; other != nil {
 		return other
 	}
-	if k.forgotten.Load() != before {
+	if k.invalidations.Load() != before {
 		return p
 	}
 	if len(k.peers) == maxPeers/2 {
@@ -318,7 +313,7 @@ func (k *keyring) known(id protocols.NodeID) *peer {
 	return p
 }
 
-// Forget has keys look up those of another node again, which has others now.
+// Forget evicts a node's cached keys. Call it after that node's keys have changed.
 func Forget(k Keys, id protocols.NodeID) {
 	r, ok := k.(*realKeys)
 	if !ok {
@@ -329,7 +324,7 @@ func Forget(k Keys, id protocols.NodeID) {
 	defer r.mu.Unlock()
 	delete(r.peers, first)
 	delete(r.older, first)
-	r.forgotten.Add(1)
+	r.invalidations.Add(1)
 	for i := range r.recent { // a large range of clients fills several slots
 		if p := r.recent[i].Load(); p != nil && p.has(first) {
 			r.recent[i].Store(nil)
@@ -342,11 +337,10 @@ func (k *keyring) bind(dst []byte, s Scope, signer protocols.NodeID, d protocols
 	return s.signedBy(k.cluster, signer).Append(dst, d)
 }
 
-// bindMAC writes what a MAC is computed over: three blocks of 16 bytes for a short path,
-// which is what most messages have, since every block costs as much as the next. A MAC key
-// is that of one cluster and of two processes or nodes (see keySource), so the ids of both
-// nodes are in it. The first bytes of the path, preceded by their number, fill the first
-// block and the others follow the digest: no two inputs give the same bytes.
+// bindMAC appends the input of a MAC. The cost grows with the number of 16-byte blocks, so a short path, which most
+// messages have, fits into three. A MAC key belongs to one cluster and two processes or nodes (see keySource), so the
+// input includes both node IDs. The first bytes of the path, preceded by their count, fill the first block, and the
+// rest follows the digest. The encoding is injective.
 func bindMAC(dst []byte, s Scope, signer, receiver protocols.NodeID, d *protocols.Digest) []byte {
 	const first = 16 - 12 // bytes of the path
 	dst = append(dst, byte(s.Use), byte(s.Type>>8), byte(s.Type))
@@ -359,7 +353,7 @@ func bindMAC(dst []byte, s Scope, signer, receiver protocols.NodeID, d *protocol
 	return append(dst, s.Path[n:]...)
 }
 
-// compute returns the MAC from signer to receiver, of whom one is this node.
+// compute returns the MAC from signer to receiver. One of them is this node, and p is the other.
 func (k *keyring) compute(p *peer, s Scope, signer, receiver protocols.NodeID, d *protocols.Digest) (out [protocols.MACSize]byte, ok bool) {
 	if p.mac == nil {
 		return out, false
@@ -410,7 +404,7 @@ func (k *realKeys) checkWith(s Scope, p *protocols.Part) bool {
 // claim describes the signature of a part, and writes the signed message to buffer. The claim of an unknown signer has
 // no signature, and is therefore invalid.
 func (k *realKeys) claim(buffer []byte, s Scope, p *protocols.Part) edverify.Claim {
-	c := edverify.Claim{Key: p.Key, Message: k.bind(buffer, s, p.Signer, p.Digest), Signature: p.Proof, Cofactored: k.together() && !p.Outside}
+	c := edverify.Claim{Key: p.Key, Message: k.bind(buffer, s, p.Signer, p.Digest), Signature: p.Proof, Cofactored: k.batchEnabled() && !p.Outside}
 	if !hasKey(p) && copy(c.Key[:], k.verification(p.Signer)) != len(c.Key) {
 		c.Signature = nil
 	}
@@ -422,8 +416,8 @@ func (k *realKeys) verification(signer protocols.NodeID) ed25519.PublicKey {
 	p := k.peer(signer)
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if !p.looked {
-		p.looked = true
+	if !p.verifyLoaded {
+		p.verifyLoaded = true
 		if key, ok := k.src.verification(signer); ok {
 			p.verify = key
 		}
@@ -431,8 +425,8 @@ func (k *realKeys) verification(signer protocols.NodeID) ed25519.PublicKey {
 	return p.verify
 }
 
-// together implements batchKeys.
-func (k *realKeys) together() bool { return k.batch.Load() }
+// batchEnabled implements batchKeys.
+func (k *realKeys) batchEnabled() bool { return k.batch.Load() }
 
 // checkSignatures implements batchKeys.
 func (k *realKeys) checkSignatures(parts []protocols.Part) (bad []int) {

@@ -4,23 +4,20 @@ package auth
 
 import "github.com/edgebft/edgebft/protocols"
 
-// Sum stands for the canonical encoding of a message in its seals: its digest, or, in a MAC,
-// the encoding itself, filled up with zeros and ended by its length, where that fits into as
-// many bytes. Hashing what is no longer than its digest would only cost time. The two never
-// stand for each other: their uses differ.
+// Sum is the value that a message's seals cover, normally the digest of its canonical encoding. For a MAC, an encoding
+// shorter than a digest is used directly, padded with zeros and followed by its length, which saves the hashing. The
+// two forms cannot be confused, because each has its own Use.
 type Sum struct {
 	value protocols.Digest
 	use   Use
 }
 
-// Hashed reports whether the seals of a message whose encoding has so many bytes need its
-// digest.
+// Hashed reports whether sealing an encoding of size bytes requires its digest.
 func Hashed(seal protocols.Seal, size int) bool {
 	return seal == protocols.SealSignature || seal == protocols.SealMAC && size >= protocols.DigestSize
 }
 
-// SealSum returns what the seals of a message cover, and charges for hashing it if that is
-// needed. One serves all copies of a multicast.
+// SealSum returns the Sum of a message, and charges for hashing if needed. All copies of a multicast share one Sum.
 func SealSum(k Keys, c Charge, seal protocols.Seal, body []byte) (s Sum) {
 	switch {
 	case Hashed(seal, len(body)):

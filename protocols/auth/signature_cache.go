@@ -11,16 +11,16 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Known remembers the signatures that were found good last, for all nodes of a process. Many messages bring one that
-// is known: the vote for a batch answers each of its clients, and a request comes from its client and from other
-// replicas. A check costs a hundred times as much as looking it up. Nothing but a good signature of this very digest gets
-// in. A replica gets another key with an epoch, and what it signs is bound to that.
+// Known caches recently verified signatures for all nodes of a process. Signatures often repeat: the vote for a batch
+// is in the reply to each of its clients, and a request arrives from its client and from other replicas. Verification
+// costs a hundred times as much as a lookup. Only valid signatures are cached, with their exact digest. A replica's key
+// changes only with the epoch, to which its signatures are bound.
 type Known struct {
 	mu    sync.Mutex
-	slots []signed // each signature has one place, which the last one takes
+	slots []cachedSignature // direct-mapped: a new signature evicts the previous one in its slot
 }
 
-type signed struct {
+type cachedSignature struct {
 	signer protocols.NodeID
 	tag    protocols.Tag
 	path   string
@@ -28,40 +28,40 @@ type signed struct {
 	proof  [protocols.SignatureSize]byte
 }
 
-// knownSlots is more than are on their way through a process, in 120 bytes each.
+// knownSlots exceeds the number of signatures in flight in a process. A slot takes 120 bytes.
 const knownSlots = 1 << 13
 
-// at returns what a part says, and its place.
-func (k *Known) at(p *protocols.Part) (signed, int) {
-	s := signed{p.Signer, p.Type, p.Path, p.Digest, [protocols.SignatureSize]byte(p.Proof)}
+// entryFor returns the cache entry for a part, and the index of its slot.
+func (k *Known) entryFor(p *protocols.Part) (cachedSignature, int) {
+	s := cachedSignature{p.Signer, p.Type, p.Path, p.Digest, [protocols.SignatureSize]byte(p.Proof)}
 	return s, int(binary.LittleEndian.Uint64(s.proof[:]) % knownSlots)
 }
 
-// has reports whether a signature is known; nil knows none.
+// has reports whether a signature is cached. A nil cache is empty.
 func (k *Known) has(p *protocols.Part) bool {
 	if k == nil {
 		return false
 	}
-	s, i := k.at(p)
+	s, i := k.entryFor(p)
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	return k.slots != nil && s.tag != 0 && k.slots[i] == s // no type has tag 0, but an empty place does
+	return k.slots != nil && s.tag != 0 && k.slots[i] == s // only an empty slot has tag 0
 }
 
 func (k *Known) add(p *protocols.Part) {
 	if k == nil {
 		return
 	}
-	s, i := k.at(p)
+	s, i := k.entryFor(p)
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if k.slots == nil {
-		k.slots = make([]signed, knownSlots)
+		k.slots = make([]cachedSignature, knownSlots)
 	}
 	k.slots[i] = s
 }
 
-// Remember has the Auth look signatures up, and returns it.
+// Remember makes the Auth use k as its signature cache, and returns the Auth.
 func (a *Auth) Remember(k *Known) *Auth {
 	a.known = k
 	return a

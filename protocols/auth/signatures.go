@@ -4,17 +4,17 @@ package auth
 
 import "fmt"
 
-// Signatures says which signatures under protocol messages are good. Everybody makes them alike (RFC 8032); the
-// rules differ only for bytes that somebody crafted. All nodes of a cluster use one rule: a request that some replicas take
-// and others refuse would make a correct primary look like a liar.
+// Signatures is the verification rule for signatures on protocol messages. Signing is the same under both rules (RFC
+// 8032); they differ only for crafted signatures. All nodes of a cluster must use the same rule, because a request that
+// some replicas accept and others reject would make a correct primary appear Byzantine.
 type Signatures string
 
 // Rules for signatures.
 const (
 	// Single is the rule of crypto/ed25519, which checks one signature at a time.
 	Single Signatures = "single"
-	// Batch is the rule of ZIP-215: [8][S]B = [8]R + [8][k]A, with any encoding of the points R and A, and S below the order. It
-	// gives one verdict whether a signature is checked alone or with others, and together they cost a third or less.
+	// Batch is the rule of ZIP-215: [8][S]B = [8]R + [8][k]A, with any encoding of the points R and A, and S below the
+	// group order. Single and batch verification give the same result, and batching reduces the cost to a third or less.
 	Batch Signatures = "batch"
 )
 

@@ -12,15 +12,15 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// What people outside check, too, goes by the rule that they have.
-func TestOutsidersHaveTheirRule(t *testing.T) {
+// Signatures that external parties also verify (Part.Outside) always follow the rule Single.
+func TestOutsidePartsUseTheSingleRule(t *testing.T) {
 	ring := NewReal(3, []byte("ring"))
 	keys, err := Algorithms{CMAC, Batch}.Process(3, [32]byte{1}, ring)
 	require.NoError(t, err)
 	mine := keys(5).(*realKeys)
 	p := protocols.Part{Kind: protocols.PartSignature, Signer: 1, Type: 7, Digest: protocols.Digest{1}}
 	p.Proof = edtest.Craft(signingKey(ring.seed(1)), mine.bind(nil, Scope{Use: PartUse, Type: 7}, 1, p.Digest))
-	for range 2 { // the second time it might be known
+	for range 2 { // the second time, it might be cached
 		a := New(mine, "", nil).Remember(new(Known))
 		inside, outside := p, p
 		inside.Outside, outside.Outside = false, true
@@ -30,7 +30,7 @@ func TestOutsidersHaveTheirRule(t *testing.T) {
 		require.Empty(t, New(mine, "", nil).VerifySignatures([]protocols.Part{inside, inside, inside, inside}))
 	}
 
-	// A process that began with the rule Single switches as a whole, and for keys that it has used before.
+	// SwitchToBatch applies to all nodes of a process, including keys that were used under the rule Single.
 	older, err := Algorithms{CMAC, Single}.Process(3, [32]byte{1}, ring)
 	require.NoError(t, err)
 	a := New(older(5), "", nil)
@@ -41,7 +41,7 @@ func TestOutsidersHaveTheirRule(t *testing.T) {
 	require.False(t, a.VerifyPart(&p, 0, 0))
 }
 
-// Many signatures get the verdicts that each of them gets, by both rules, and what was good once costs nothing more.
+// Under both rules, batch and single verification agree, and a cached signature is not charged again.
 func TestVerifySignatures(t *testing.T) {
 	ring := NewReal(3, []byte("ring"))
 	for _, rule := range []Signatures{Single, Batch} {
@@ -79,8 +79,7 @@ func TestVerifySignatures(t *testing.T) {
 	require.EqualError(t, err, `unknown signature verification rule "any"; use "single" or "batch"`)
 }
 
-// An empty place of the table is no signature.
-func TestNothingIsKnownAtFirst(t *testing.T) {
+func TestEmptyCacheSlotMatchesNoSignature(t *testing.T) {
 	k, zeros := new(Known), make([]byte, protocols.SignatureSize)
 	other := protocols.Part{Type: 1, Proof: append([]byte{1}, zeros[1:]...)}
 	k.add(&other)

@@ -15,8 +15,8 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// history makes the links of a cluster in which each change replaces the member that has been there longest.
-func (c *court) history(t testing.TB, changes int) []Link {
+// history returns the links of a cluster in which each change replaces the oldest member.
+func (c *fixture) history(t testing.TB, changes int) []Link {
 	var list []Link
 	public := func(m *Member) {
 		keys, ok := c.ring.Public(m.ID)
@@ -45,19 +45,19 @@ func (c *court) history(t testing.TB, changes int) []Link {
 	return list
 }
 
-// stranger checks signatures by a rule, and knows the keys of no member.
-func stranger(t testing.TB, rule auth.Signatures) protocols.Auth {
+// outsiderAuth returns an Auth that verifies signatures by a rule, and has none of the members' keys.
+func outsiderAuth(t testing.TB, rule auth.Signatures) protocols.Auth {
 	keys, err := auth.Algorithms{MAC: auth.CMAC, Signatures: rule}.Process(1, [32]byte{1}, auth.NewReal(1, []byte("others")))
 	require.NoError(t, err)
 	return auth.New(keys(protocols.FirstClient), Path, nil).Remember(new(auth.Known))
 }
 
-// A chain is good up to its first bad link, wherever that stands in a batch of signatures.
+// A chain is valid up to its first invalid link, at any position in a batch of signatures.
 func TestLongChains(t *testing.T) {
-	c := newCourt(4, 1)
+	c := newFixture(4, 1)
 	links := c.history(t, maxLinks+6)
 	for _, rule := range []auth.Signatures{auth.Single, auth.Batch} {
-		a := stranger(t, rule)
+		a := outsiderAuth(t, rule)
 		last, err := Prove(c.founding, links, a)
 		require.NoError(t, err)
 		require.EqualValues(t, len(links), last.Epoch)
@@ -74,7 +74,7 @@ func TestLongChains(t *testing.T) {
 				require.Equal(t, at, good, "%s, %s", rule, name)
 			}
 		}
-		// What was good under one key is not under another.
+		// A signature that was verified with one key must not be accepted for another key.
 		other := *c.founding
 		other.Members = slices.Clone(other.Members)
 		other.Members[0].Verify = other.Members[3].Verify
@@ -85,13 +85,13 @@ func TestLongChains(t *testing.T) {
 
 // A client that missed a thousand changes of four members gets less than 1 MB.
 func BenchmarkThousandChanges(b *testing.B) {
-	c := newCourt(4, 1)
+	c := newFixture(4, 1)
 	links := c.history(b, 1000)
 	data, err := Save(links)
 	require.NoError(b, err)
 	for _, rule := range []auth.Signatures{auth.Single, auth.Batch} {
 		b.Run(fmt.Sprint(rule), func(b *testing.B) {
-			a := stranger(b, rule)
+			a := outsiderAuth(b, rule)
 			for b.Loop() {
 				_, err := Prove(c.founding, links, a)
 				require.NoError(b, err)
@@ -102,7 +102,7 @@ func BenchmarkThousandChanges(b *testing.B) {
 }
 
 func TestTrailSkipsKnownLinks(t *testing.T) {
-	c := newCourt(4, 1)
+	c := newFixture(4, 1)
 	links, trail := c.history(t, 2), NewTrail(c.founding)
 	for _, n := range []int{1, 1, 2} {
 		_, err := trail.Learn(&Links{Links: links[:n]}, c.auth(0))
@@ -123,7 +123,7 @@ func (a *batchCounter) VerifySignatures(parts []protocols.Part) []int {
 }
 
 func TestProveVerifiesTheFirstLinkAloneAndTheOthersTogether(t *testing.T) {
-	c := newCourt(4, 1)
+	c := newFixture(4, 1)
 	a := &batchCounter{Auth: c.auth(0)}
 	_, err := Prove(c.founding, c.history(t, 4), a)
 	require.NoError(t, err)
@@ -131,7 +131,7 @@ func TestProveVerifiesTheFirstLinkAloneAndTheOthersTogether(t *testing.T) {
 }
 
 func TestCertificateOfAnEarlierEpochNeedsAWeakQuorumOfCurrentKeys(t *testing.T) {
-	c := newCourt(4, 1)
+	c := newFixture(4, 1)
 	trail := &Trail{founding: c.founding, links: []Link{c.firstLink(t)}}
 	require.NoError(t, trail.Current(&smr.Certificate{Signers: protocols.Group{1, 2}}))
 	require.Error(t, trail.Current(&smr.Certificate{Signers: protocols.Group{0, 1}}), "member 0 has left")

@@ -14,7 +14,7 @@ import (
 )
 
 func TestClientResendsAnOpenRequestInTheNextEpoch(t *testing.T) {
-	c, inner, starts := newCourt(4, 1), puppets(), 0
+	c, inner, starts := newFixture(4, 1), stubProtocol(), 0
 	inner.NewClient = func(cfg *protocols.Config) protocols.Client {
 		starts++
 		return smr.NewClient(cfg, smr.ClientOptions{AskAll: true, Timeout: time.Second, MaxTimeout: time.Second})
@@ -35,7 +35,7 @@ func TestClientResendsAnOpenRequestInTheNextEpoch(t *testing.T) {
 }
 
 func TestClientsShareTheFirstCopyOfAChain(t *testing.T) {
-	var p proven
+	var p linkCache
 	first := make([]Link, 2)
 	p.add(first)
 	p.add(make([]Link, 2))

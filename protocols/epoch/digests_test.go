@@ -17,7 +17,7 @@ func TestDigestsBindTheirInputs(t *testing.T) {
 }
 
 func TestReadyDigestBindsEveryBitOfTheVersion(t *testing.T) {
-	h := newCourt(4, 1).auth(0)
+	h := newFixture(4, 1).auth(0)
 	for bit := range 32 {
 		require.NotEqual(t, new(Ready).digest(h), (&Ready{Newest: 1 << bit}).digest(h), "bit %d", bit)
 	}

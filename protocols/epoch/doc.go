@@ -6,10 +6,10 @@
 //
 // A [Record] holds the configuration of one epoch. An ordered request, a [Change], ends the epoch and starts the next:
 //
-//	DRAFT, HAIL, READY   Operator.propose, Replica.onDraft, onHail, sayReady: the next members check connectivity
-//	REQUEST              Operator.order, Record.judge: the change is ordered, then validated deterministically
-//	HANDOVER             Replica.handOver, onHandover, join: members sign the final state; a quorum forms a Link
-//	LINKS, ASK           Replica.follow, bring, Client.learn: links form a chain, verifiable from the first record
+//	DRAFT, HAIL, READY   Operator.propose, Replica.onDraft, onHail, maybeSendReady: the next members test connectivity
+//	REQUEST              Operator.order, Record.validateChange: the change is ordered, then deterministically validated
+//	HANDOVER             Replica.handOver, onHandover, maybeFormLink: a quorum signs the final state, forming a Link
+//	LINKS, ASK           Replica.follow, sendLinks, Client.learn: links form a verifiable chain from the first record
 //	FETCH-STATE, STATE   Replica.begin, smr.Missing: new members vote while they fetch the initial or a later state
 //
 // Requests ordered after the change are not executed in the old epoch, even if they were decided. Their clients are
@@ -18,7 +18,7 @@
 // # The wrapped protocol's view
 //
 // Member IDs are permanent and never reused, whereas a protocol expects replicas 0 to n-1. Each node therefore runs a
-// separate replica per epoch, under its own path (e1, e2, ...), and a wrapping Env (type place) translates ranks into
+// separate replica per epoch, under its own path (e1, e2, ...), and a wrapping Env (rankEnv) translates ranks into
 // member IDs. Authenticators are bound to the path, so votes from one epoch are invalid in another. The first epoch has
 // the path "", like a cluster without epochs.
 //

@@ -4,52 +4,53 @@ package epoch
 
 import "github.com/edgebft/edgebft/protocols"
 
-// drafted is a record that administrators approve, and that may follow the present one. It is forgotten with the process: whoever wants the
-// change asks again.
-type drafted struct {
-	record *Record
-	sum    protocols.Digest
-	heard  []bool // members by rank that hear this one, too
-	asks   protocols.NodeID
-	ready  *Ready
-	said   bool // since it was asked last
+// draftState holds a proposed next record that the administrators have approved. It is kept only in memory: after a
+// restart, the operator's next DRAFT restores it.
+type draftState struct {
+	record    *Record
+	sum       protocols.Digest
+	connected []bool // by rank: the member's HAIL has arrived
+	operator  protocols.NodeID
+	ready     *Ready
+	readySent bool // since the last DRAFT
 	// prepared is true once the state has been written for the next epoch, as far as that is possible in advance.
 	prepared  bool
 	idleTicks int // since the last DRAFT
 }
 
-// onDraft handles DRAFT: this node will be a member, or goes on to be one. It answers when it hears enough of the others.
+// onDraft handles DRAFT, which names this node as a member of the next epoch. The node replies with READY once it is
+// connected to enough other members.
 func (x *Replica) onDraft(from protocols.NodeID, m *Draft) {
-	auth := x.own.Auth()
+	auth := x.ownEnv.Auth()
 	sum := m.Record.Digest(auth)
 	switch {
-	case from.IsReplica(): // members do not ask for changes, and could bring back one that was given up
+	case from.IsReplica(): // only operators propose changes; a replica could replay an abandoned draft
 		return
 	case m.Record.Epoch > x.record.Epoch+1:
-		x.ask(from)
+		x.requestLinks(from)
 		return
 	case m.Record.Epoch <= x.record.Epoch:
-		x.bring(from, m.Record.Epoch-min(m.Record.Epoch, 1))
+		x.sendLinks(from, m.Record.Epoch-min(m.Record.Epoch, 1))
 		return
 	}
 	if x.draft == nil || x.draft.sum != sum {
-		if m.Record.checkProposal(x.record, x.sum, x.entry.Replicas) != nil || m.Record.approved(sum, x.record, m.Approvals, auth) != nil || m.Record.rank(x.env.Self()) < 0 || !x.fits(&m.Record) {
+		if m.Record.checkProposal(x.record, x.sum, x.entry.Replicas) != nil || m.Record.checkApprovals(sum, x.record, m.Approvals, auth) != nil || m.Record.rank(x.env.Self()) < 0 || !x.supportsSettings(&m.Record) {
 			return
 		}
-		x.draft = &drafted{record: &m.Record, sum: sum, heard: make([]bool, len(m.Record.Members))}
+		x.draft = &draftState{record: &m.Record, sum: sum, connected: make([]bool, len(m.Record.Members))}
 		protocols.Admit(x.env, newPeers(&m.Record, x.record))
 	}
-	x.draft.asks, x.draft.said, x.draft.idleTicks = from, false, 0
+	x.draft.operator, x.draft.readySent, x.draft.idleTicks = from, false, 0
 	x.draft.prepared = x.prepareState(x.draft.record) || x.draft.prepared
-	x.own.Multicast(x.draft.record.Group(), &Hail{Record: sum})
-	x.sayReady()
+	x.ownEnv.Multicast(x.draft.record.Group(), &Hail{Record: sum})
+	x.maybeSendReady()
 }
 
 // prepareState writes a large state in the background before the epoch ends, and reports whether READY may be sent.
 // The operator polls by repeating DRAFT.
 func (x *Replica) prepareState(next *Record) bool {
 	exec := x.Executor()
-	rule, hasRule := x.own.Auth().(interface{ UsesSingle() bool })
+	rule, hasRule := x.ownEnv.Auth().(interface{ UsesSingle() bool })
 	switch {
 	case exec == nil, next.Version > x.newest(): // the operator must learn of an unsupported version immediately
 		return true
@@ -69,8 +70,8 @@ func (x *Replica) expirePreparedState() {
 	}
 }
 
-// fits reports whether this program can run the protocol with the settings of a record.
-func (x *Replica) fits(r *Record) bool {
+// supportsSettings reports whether this program can run the protocol with the settings of a record.
+func (x *Replica) supportsSettings(r *Record) bool {
 	if _, err := protocols.ResolveOptions(x.entry.Options, r.options()); err != nil {
 		return false
 	}
@@ -86,29 +87,29 @@ func (x *Replica) onHail(from protocols.NodeID, m *Hail) {
 	if d == nil || d.sum != m.Record {
 		return
 	}
-	if at := d.record.rank(from); at >= 0 && !d.heard[at] {
-		d.heard[at] = true
-		x.own.Send(from, &Hail{Record: d.sum}) // the first one may have come before the other side knew the draft
-		x.sayReady()
+	if at := d.record.rank(from); at >= 0 && !d.connected[at] {
+		d.connected[at] = true
+		x.ownEnv.Send(from, &Hail{Record: d.sum}) // the first HAIL may have reached the peer before the draft
+		x.maybeSendReady()
 	}
 }
 
-// sayReady answers whoever asked if this node is ready.
-func (x *Replica) sayReady() {
-	d, hears := x.draft, 1
-	for _, h := range d.heard {
+// maybeSendReady sends READY to the operator if this node is ready.
+func (x *Replica) maybeSendReady() {
+	d, connected := x.draft, 1
+	for _, h := range d.connected {
 		if h {
-			hears++
+			connected++
 		}
 	}
-	if d.said || !d.prepared || hears < x.liveQuorum(d.record) || x.lost || x.record.rank(x.env.Self()) >= 0 && x.inner == nil {
+	if d.readySent || !d.prepared || connected < x.liveQuorum(d.record) || x.diskLost || x.record.rank(x.env.Self()) >= 0 && x.inner == nil {
 		return
 	}
 	if d.ready == nil {
-		auth := x.own.Auth()
+		auth := x.ownEnv.Auth()
 		d.ready = &Ready{Record: d.sum, Member: x.env.Self(), Newest: x.newest()}
 		d.ready.Signature = auth.Sign(TagReady, d.ready.digest(auth))
 	}
-	d.said = true
-	x.own.Send(d.asks, d.ready)
+	d.readySent = true
+	x.ownEnv.Send(d.operator, d.ready)
 }

@@ -18,10 +18,10 @@ func (x *hosted) deliverDraft(change *Change) {
 }
 
 func TestOutdatedDraftIsAnsweredWithTheMissingLinks(t *testing.T) {
-	c := newCourt(4, 1)
+	c := newFixture(4, 1)
 	links := c.history(t, 2)
 	for epoch, want := range [][]Link{links, links, links[1:]} {
-		x := hostReplica(t, c, puppets(), 3, protocols.Fresh)
+		x := hostReplica(t, c, stubProtocol(), 3, protocols.Fresh)
 		x.deliver(2, &Links{Links: links})
 		x.host.Sends = nil
 		x.deliver(operatorID, &Draft{Record: Record{Epoch: uint64(epoch)}})
@@ -29,12 +29,12 @@ func TestOutdatedDraftIsAnsweredWithTheMissingLinks(t *testing.T) {
 	}
 }
 
-type executingPuppet struct {
-	puppet
+type executingStub struct {
+	stubReplica
 	exec *smr.Executor
 }
 
-func (p *executingPuppet) Executor() *smr.Executor { return p.exec }
+func (p *executingStub) Executor() *smr.Executor { return p.exec }
 
 type snapshotCounter struct {
 	protocols.Application
@@ -62,7 +62,7 @@ type ruleAuth struct {
 func (a ruleAuth) UsesSingle() bool { return a.single }
 
 func TestDraftPreparesAStateOnlyIfTheNextEpochCanReplayIt(t *testing.T) {
-	c := newCourt(4, 1)
+	c := newFixture(4, 1)
 	for _, tc := range []struct {
 		version          uint32
 		single, prepares bool
@@ -72,9 +72,9 @@ func TestDraftPreparesAStateOnlyIfTheNextEpochCanReplayIt(t *testing.T) {
 		{Seated - 1, true, true},
 		{Seated, true, false},
 	} {
-		x, app, plan := hostReplica(t, c, puppets(), 1, protocols.Fresh), new(snapshotCounter), update()
+		x, app, plan := hostReplica(t, c, stubProtocol(), 1, protocols.Fresh), new(snapshotCounter), update()
 		exec := smr.NewExecutor(x.env, func() protocols.Application { return app }, 1, true, 0)
-		x.inner, x.own, plan.Version = &executingPuppet{exec: exec}, ruleEnv{x.own, tc.single}, tc.version
+		x.inner, x.ownEnv, plan.Version = &executingStub{exec: exec}, ruleEnv{x.ownEnv, tc.single}, tc.version
 		x.deliverDraft(c.change(t, c.founding, plan))
 		require.Len(t, scripted.Sent[*Hail](x.host), 1, "%+v", tc)
 		require.Equal(t, tc.prepares, app.count > 0, "%+v", tc)
@@ -82,12 +82,12 @@ func TestDraftPreparesAStateOnlyIfTheNextEpochCanReplayIt(t *testing.T) {
 }
 
 func TestDraftMustFitTheLanesOfTheNode(t *testing.T) {
-	c, inner, plan := newCourt(4, 1), puppets(), update()
+	c, inner, plan := newFixture(4, 1), stubProtocol(), update()
 	inner.Options = []protocols.Option{{Name: "lanes", Kind: protocols.OptionInt, Default: 2, Max: 8}}
 	inner.Lanes = func(c *protocols.Config) []string { return make([]string, c.Options.Int("lanes")) }
 	for _, lanes := range []int64{1, 2, 3} {
 		x := hostReplica(t, c, inner, 1, protocols.Fresh)
-		require.Nil(t, x.host.Posts[0].Message.(*opened).lane, "a puppet leaves the second lane idle")
+		require.Nil(t, x.host.Posts[0].Message.(*opened).lane, "the stub leaves the second lane idle")
 		plan.Settings = []Setting{{"lanes", lanes}}
 		x.deliverDraft(c.change(t, c.founding, plan))
 		require.Equal(t, lanes <= 2, len(scripted.Sent[*Hail](x.host)) > 0, "%d lanes", lanes)

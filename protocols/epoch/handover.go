@@ -9,29 +9,29 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// handOver tells the others how the epoch ended here.
+// handOver signs this replica's final state of the epoch and sends HANDOVER to the old and new members.
 func (x *Replica) handOver() {
-	auth := x.own.Auth()
+	auth := x.ownEnv.Auth()
 	x.next = decodeRecord(x.end.Next)
 	m := &Handover{Epoch: x.record.Epoch, Applied: x.end.Applied, State: x.end.Digest, Next: x.next.Digest(auth)}
 	m.Signature = auth.Sign(TagHandover, m.digest(auth))
-	if x.said = m; x.vouches(x.rank(), m) { // not if this node has started with the key of the next epoch
+	if x.ownHandover = m; x.verifyHandover(x.rank(), m) { // false if the node started with its next epoch's key
 		x.votes[x.rank()] = m
 	}
 	x.env.Emit(protocols.Event{Kind: protocols.EventProtocol, Seq: x.record.Epoch, Index: m.Applied, Note: NoteEnded})
-	// A quorum that says so ends the epoch for all, and then nobody decides the last request once more for whoever forgot that it was decided. So what led here
-	// is durable first.
-	x.own.Log(new(Over))
-	x.own.Multicast(x.both(), m)
-	x.hurry()
-	x.join()
+	// A quorum of HANDOVERs ends the epoch everywhere, and a replica that lost the last decision in a crash could then
+	// not obtain it again. So the records that led to the end must be durable before HANDOVER is sent.
+	x.ownEnv.Log(new(Over))
+	x.ownEnv.Multicast(x.oldAndNewMembers(), m)
+	x.resetTick()
+	x.maybeFormLink()
 }
 
-// NoteEnded is the Note of the event that a replica executed the last request of an epoch, whose number is Seq.
+// NoteEnded is the Note of the event that a replica emits after executing the last request of epoch Seq.
 const NoteEnded = "the epoch has ended"
 
-// both lists the members of this epoch and of the next one.
-func (x *Replica) both() protocols.Group {
+// oldAndNewMembers returns the union of the members of this epoch and the next.
+func (x *Replica) oldAndNewMembers() protocols.Group {
 	g := x.record.Group()
 	for _, id := range x.next.Group() {
 		if g.Index(id) < 0 {
@@ -45,26 +45,26 @@ func (x *Replica) both() protocols.Group {
 func (x *Replica) onHandover(from protocols.NodeID, m *Handover) {
 	switch at := x.record.rank(from); {
 	case m.Epoch != x.record.Epoch:
-		x.meet(from, m.Epoch)
-	case at < 0 || x.votes[at] != nil && x.votes[at].same(m) || !x.vouches(at, m):
+		x.syncEpoch(from, m.Epoch)
+	case at < 0 || x.votes[at] != nil && x.votes[at].same(m) || !x.verifyHandover(at, m):
 	default:
 		x.votes[at] = m
-		x.join()
+		x.maybeFormLink()
 	}
 }
 
-// vouches reports whether the member of a rank has signed a HANDOVER.
-func (x *Replica) vouches(rank int, m *Handover) bool {
-	auth := x.own.Auth()
+// verifyHandover reports whether a HANDOVER has a valid signature of the member with this rank.
+func (x *Replica) verifyHandover(rank int, m *Handover) bool {
+	auth := x.ownEnv.Auth()
 	return auth.VerifyPart(handoverPart(&x.record.Members[rank], m.digest(auth), m.Signature), 0, 0)
 }
 
-// join makes the link to the next epoch of enough equal votes.
-func (x *Replica) join() {
-	if x.said == nil {
+// maybeFormLink builds and follows the link to the next epoch once a quorum of votes matches this replica's HANDOVER.
+func (x *Replica) maybeFormLink() {
+	if x.ownHandover == nil {
 		return
 	}
-	own, l := x.said, Link{Record: *x.next, Applied: x.said.Applied, State: x.said.State}
+	own, l := x.ownHandover, Link{Record: *x.next, Applied: x.ownHandover.Applied, State: x.ownHandover.State}
 	var ranks []int
 	otherStates := 0
 	for i, v := range x.votes {
@@ -91,99 +91,99 @@ func (x *Replica) join() {
 func (x *Replica) reportDivergence() {
 	if !x.diverged {
 		x.diverged = true
-		x.own.Emit(protocols.Event{Kind: protocols.EventProtocol, Index: x.end.Applied, Note: protocols.NoteWrongState})
+		x.ownEnv.Emit(protocols.Event{Kind: protocols.EventProtocol, Index: x.end.Applied, Note: protocols.NoteWrongState})
 	}
 }
 
-// same reports whether two members say the same of one epoch.
+// same reports whether two HANDOVERs of one epoch match.
 func (m *Handover) same(n *Handover) bool {
 	return m.Applied == n.Applied && m.State == n.State && m.Next == n.Next
 }
 
 // onLinks handles LINKS.
 func (x *Replica) onLinks(from protocols.NodeID, m *Links) {
-	if x.replays > 0 && x.end == nil && x.inner != nil {
-		return // the others count on the state that this member has signed
+	if x.replayTicksLeft > 0 && x.end == nil && x.inner != nil {
+		return // replay first: the others rely on the state that this member has signed
 	}
-	news := x.record.after(m.Links)
-	if _, err := x.record.prove(news, x.own.Auth()); err != nil {
+	newLinks := x.record.after(m.Links)
+	if _, err := x.record.prove(newLinks, x.ownEnv.Auth()); err != nil {
 		x.env.Emit(protocols.Event{Kind: protocols.EventSuspect, Peer: from, Note: err.Error()})
 		return
 	}
-	if len(news) > 0 {
-		x.follow(news)
+	if len(newLinks) > 0 {
+		x.follow(newLinks)
 		if len(m.Links) == maxLinks { // there may be more
-			x.ask(from)
+			x.requestLinks(from)
 		}
 	}
 }
 
-// follow goes into the epoch behind some links, which are good.
-func (x *Replica) follow(news []Link) {
-	old, end, late := x.record, x.end, x.late
-	if end != nil && end.Digest != news[0].State { // the next epoch fetches the certified state
+// follow enters the epoch to which the links lead. The caller has verified them.
+func (x *Replica) follow(newLinks []Link) {
+	old, end, late := x.record, x.end, x.lateClients
+	if end != nil && end.Digest != newLinks[0].State { // the next epoch fetches the certified state
 		x.reportDivergence()
 	}
 	if x.inner != nil {
 		x.inner.Close()
-		x.inner, x.former, x.at = nil, x.at, nil
+		x.inner, x.previousEnv, x.innerEnv = nil, x.innerEnv, nil
 	}
-	for _, l := range news {
+	for _, l := range newLinks {
 		x.add(l)
 	}
 	x.announce()
 	last := &x.links[len(x.links)-1]
-	x.late = nil
-	goesOn := x.rank() >= 0 && len(news) == 1 && end != nil && end.Record != nil && end.Digest == last.State
-	if end != nil && !goesOn {
+	x.lateClients = nil
+	keepsState := x.rank() >= 0 && len(newLinks) == 1 && end != nil && end.Record != nil && end.Digest == last.State
+	if end != nil && !keepsState {
 		if s, ok := end.Record.(protocols.StateHolder); ok && s.Held() != nil {
 			s.Held().Release()
 		}
 	}
 	switch {
 	case x.rank() < 0:
-		x.own.Emit(protocols.Event{Kind: protocols.EventProtocol, Seq: x.record.Epoch, Note: protocols.NoteNoMember})
-		x.leaveLog()
-		x.open(nil, x.boot)
-	case goesOn:
+		x.ownEnv.Emit(protocols.Event{Kind: protocols.EventProtocol, Seq: x.record.Epoch, Note: protocols.NoteNoMember})
+		x.retirePreviousLog()
+		x.openLanes(nil, x.boot)
+	case keepsState:
 		x.begin(end)
 	default:
 		x.begin(nil)
 	}
-	if len(news) == 1 { // whoever signed the end may leave at once, and the others need not have heard all of them
-		x.own.Multicast(x.record.Group().Without(x.env.Self()), &Links{Links: x.from(old.Epoch)})
+	if len(newLinks) == 1 { // the signers may leave immediately, and some members may have missed their votes
+		x.ownEnv.Multicast(x.record.Group().Without(x.env.Self()), &Links{Links: x.linksFrom(old.Epoch)})
 	}
 	for _, c := range late {
-		x.own.Send(c, &Links{Links: x.from(old.Epoch)})
+		x.ownEnv.Send(c, &Links{Links: x.linksFrom(old.Epoch)})
 	}
 }
 
-// from returns the links from an epoch on, as many as fit.
-func (x *Replica) from(epoch uint64) []Link {
+// linksFrom returns the links from an epoch on, at most maxLinks.
+func (x *Replica) linksFrom(epoch uint64) []Link {
 	list := x.links[min(epoch, uint64(len(x.links))):]
 	return list[:min(len(list), maxLinks)]
 }
 
-// begin begins the present epoch, with a state if this node has the one that it begins with.
+// begin starts the current epoch. end holds its initial state, or is nil if this node has to fetch the state.
 func (x *Replica) begin(end *smr.End) {
-	at := x.place()
+	at := x.newInnerEnv()
 	boot := protocols.Boot{Kind: protocols.Fresh, Incarnation: x.boot.Incarnation, Offset: x.boot.Offset}
-	if x.lost {
+	if x.diskLost {
 		boot.Kind = protocols.Wiped
 	}
-	if x.goesOn = end != nil; x.goesOn {
+	if x.keepsState = end != nil; x.keepsState {
 		boot.Records = []protocols.Record{{Path: at.Path(), Message: end.Record}}
 		at.Compact(end.Record)
 	}
-	x.leaveLog()
+	x.retirePreviousLog()
 	x.start(at, boot, end == nil, end)
 }
 
-// leaveLog logs the links, behind which nothing of the epoch before counts.
-func (x *Replica) leaveLog() {
-	x.note()
-	if x.former != nil {
-		x.former.forget()
-		x.former = nil
+// retirePreviousLog logs the links, which makes the previous epoch's log records obsolete, and prunes those records.
+func (x *Replica) retirePreviousLog() {
+	x.logLinks()
+	if x.previousEnv != nil {
+		x.previousEnv.pruneLog()
+		x.previousEnv = nil
 	}
 }

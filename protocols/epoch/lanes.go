@@ -4,39 +4,39 @@ package epoch
 
 import "github.com/edgebft/edgebft/protocols"
 
-// sideLane is a lane of a node other than the first one, which is the Replica and decides in which epoch the node is. In each epoch it runs
-// the same lane of the protocol's replica, if that has so many.
+// sideLane is any lane of a node except the first. The first lane is the Replica, which determines the node's epoch. In
+// each epoch, a sideLane runs the corresponding lane of the inner replica, if that lane exists.
 //
-// Memory: besides that lane, maxLate nodes in other epochs, and what others post between the moments at which they and this lane hear of an epoch.
+// Memory: the inner lane, at most maxLate strays, and the posts of lanes that entered an epoch before this lane did.
 type sideLane struct {
-	env     protocols.Env
-	records []protocols.Record // of earlier lives, until the first lane has named the epoch
-	named   bool
-	epoch   uint64
-	inner   protocols.Node // nil if the lane has no work in this epoch
-	at      *place
-	early   []post
-	// Nodes in other epochs, of which the first lane has yet to hear. It gets one report at a time.
-	strays  []stray
-	reports bool
+	env        protocols.Env
+	records    []protocols.Record // from earlier incarnations; kept until the epoch is known
+	epochKnown bool
+	epoch      uint64
+	inner      protocols.Node // nil if the lane has no work in this epoch
+	innerEnv   *rankEnv
+	early      []post
+	// Nodes in other epochs that have yet to be reported to the first lane. At most one report is outstanding.
+	strays        []stray
+	reportPending bool
 }
 
-// What lanes of this package tell each other.
+// Messages between the lanes of a node.
 type (
-	// opened, from the first lane to each other one: the node is in this epoch, and the log says so. lane is nil where there is nothing to run.
+	// opened notifies a side lane that the node has entered and logged an epoch. lane is nil if it has nothing to run.
 	opened struct {
 		epoch uint64
 		group protocols.Group
 		lane  protocols.Node
 		boot  protocols.Boot // without records
 	}
-	// astray, to the first lane: these nodes have sent messages of other epochs.
-	astray struct {
+	// strayReport notifies the first lane of nodes that have sent messages of other epochs.
+	strayReport struct {
 		lane  int
 		nodes []stray
 	}
-	// heeded is its answer.
-	heeded struct{}
+	// strayAck acknowledges a strayReport.
+	strayAck struct{}
 )
 
 // stray is a node and the epoch of its message.
@@ -46,11 +46,11 @@ type stray struct {
 }
 
 // Tag implements protocols.Message.
-func (*opened) Tag() protocols.Tag { return 0 }
-func (*astray) Tag() protocols.Tag { return 0 }
-func (*heeded) Tag() protocols.Tag { return 0 }
+func (*opened) Tag() protocols.Tag      { return 0 }
+func (*strayReport) Tag() protocols.Tag { return 0 }
+func (*strayAck) Tag() protocols.Tag    { return 0 }
 
-// post is a message of another lane.
+// post is a message from another lane.
 type post struct {
 	envelope protocols.Envelope
 	message  protocols.Message
@@ -61,16 +61,17 @@ var (
 	_ protocols.Queued  = (*sideLane)(nil)
 )
 
-// open tells the other lanes of the present epoch. nodes are the lanes of its replica, none if there is none. The posts leave when the
-// log has the epoch, so no lane forgets an epoch that the first one could come back to.
-func (x *Replica) open(nodes []protocols.Node, boot protocols.Boot) {
+// openLanes notifies the side lanes of the current epoch. nodes are the inner replica's lanes, or nil if no replica
+// runs. The posts are delivered only once the epoch is durable, so no lane prunes an epoch to which the first lane
+// could return after a crash.
+func (x *Replica) openLanes(nodes []protocols.Node, boot protocols.Boot) {
 	boot.Records = nil
 	for lane := 1; lane < x.lanes; lane++ {
 		m := &opened{epoch: x.record.Epoch, group: x.record.Group(), boot: boot}
 		if lane < len(nodes) {
 			m.lane = nodes[lane]
 		}
-		x.own.Post(lane, m)
+		x.ownEnv.Post(lane, m)
 	}
 }
 
@@ -79,24 +80,24 @@ func (x *sideLane) Start(env protocols.Env, boot protocols.Boot) {
 	x.env, x.records = env, boot.Records
 }
 
-// onOpened leaves the epoch before, and takes up what the log has of this one.
+// onOpened prunes earlier epochs from the log, and starts the inner lane with the new epoch's log records.
 func (x *sideLane) onOpened(m *opened) {
-	if x.at != nil {
-		x.at.forget()
+	if x.innerEnv != nil {
+		x.innerEnv.pruneLog()
 	}
 	records := x.records
-	forgetBefore(x.env, records, m.epoch)
-	x.records, x.named, x.epoch, x.inner, x.at = nil, true, m.epoch, m.lane, nil
+	pruneLogBefore(x.env, records, m.epoch)
+	x.records, x.epochKnown, x.epoch, x.inner, x.innerEnv = nil, true, m.epoch, m.lane, nil
 	if x.inner != nil {
-		x.at = newPlace(within(x.env, m.epoch), newTenure(m.group, nil))
+		x.innerEnv = newRankEnv(epochEnv(x.env, m.epoch), newEpochScope(m.group, nil))
 		boot := m.boot
 		for _, r := range records {
-			if belongs(r, m.epoch) {
+			if loggedInEpoch(r, m.epoch) {
 				boot.Records = append(boot.Records, r)
-				x.at.holds(inside(m.epoch, r.Path))
+				x.innerEnv.markLogged(innerPath(m.epoch, r.Path))
 			}
 		}
-		x.inner.Start(x.at, boot)
+		x.inner.Start(x.innerEnv, boot)
 	}
 	early := x.early
 	x.early = nil
@@ -111,32 +112,32 @@ func (x *sideLane) Receive(e *protocols.Envelope, m protocols.Message, v protoco
 	case *opened:
 		x.onOpened(m)
 		return
-	case *heeded:
-		x.reports = false
+	case *strayAck:
+		x.reportPending = false
 		x.report()
 		return
 	}
 	switch n := OfPath(e.Path); {
-	case e.Local && (!x.named || n > x.epoch):
+	case e.Local && (!x.epochKnown || n > x.epoch):
 		x.early = append(x.early, post{*e, m})
-	case !x.named: // lost, as if it had come before the start
+	case !x.epochKnown: // dropped, as if it had arrived before Start
 	case n != x.epoch:
-		if !e.Local && len(x.strays) < maxLate { // others find out when they send again
+		if !e.Local && len(x.strays) < maxLate { // further nodes are reported when they retransmit
 			x.strays = append(x.strays, stray{e.From, n})
 			x.report()
 		}
 	case x.inner != nil && v.Checked():
-		if by, ok := x.at.envelope(e); ok || e.Local {
+		if by, ok := x.innerEnv.envelope(e); ok || e.Local {
 			x.inner.Receive(by, m, v)
 		}
 	}
 }
 
-// report tells the first lane of the nodes in other epochs, unless that is busy with the last report.
+// report sends the strays to the first lane, unless the previous report is unacknowledged.
 func (x *sideLane) report() {
-	if !x.reports && len(x.strays) > 0 {
-		x.env.Sub(Path).Post(0, &astray{x.env.Lane(), x.strays})
-		x.reports, x.strays = true, nil
+	if !x.reportPending && len(x.strays) > 0 {
+		x.env.Sub(Path).Post(0, &strayReport{x.env.Lane(), x.strays})
+		x.reportPending, x.strays = true, nil
 	}
 }
 
@@ -167,8 +168,8 @@ func backlogOf(n protocols.Node) int {
 	return 0
 }
 
-// laneNames names the lanes of a node. Hosts fix them at the start, so there are as many as the largest epoch can need; those without work
-// cost an idle goroutine each.
+// laneNames returns the names of a node's lanes. Hosts fix the lanes at startup, so there are as many as the largest
+// epoch can need. An unused lane costs one idle goroutine.
 func (x *system) laneNames(c *protocols.Config) []string {
 	if x.entry.Lanes == nil {
 		return []string{"main"}

@@ -11,29 +11,30 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// company holds what the clients of each process have checked.
-type company struct{ processes sync.Map }
+// linkCaches holds one linkCache per process, keyed by the process's first client.
+type linkCaches struct{ processes sync.Map }
 
-func (x *company) of(beside func(protocols.NodeID) protocols.NodeID, client protocols.NodeID) *proven {
+func (x *linkCaches) of(beside func(protocols.NodeID) protocols.NodeID, client protocols.NodeID) *linkCache {
 	first := protocols.FirstClient
 	if beside != nil {
 		first = beside(client)
 	}
-	p, _ := x.processes.LoadOrStore(first, new(proven))
-	return p.(*proven)
+	p, _ := x.processes.LoadOrStore(first, new(linkCache))
+	return p.(*linkCache)
 }
 
-// proven is a chain of links from the founding record on. It only grows, and what is in it never changes: thousands of clients have one copy.
-type proven struct{ links atomic.Pointer[[]Link] }
+// linkCache is a chain of verified links from the founding record on. It is append-only, so thousands of clients can
+// share one copy.
+type linkCache struct{ links atomic.Pointer[[]Link] }
 
-func (p *proven) all() []Link {
+func (p *linkCache) all() []Link {
 	if list := p.links.Load(); list != nil {
 		return *list
 	}
 	return nil
 }
 
-func (p *proven) add(links []Link) {
+func (p *linkCache) add(links []Link) {
 	for {
 		old := p.links.Load()
 		if old != nil && len(*old) >= len(links) || len(links) == 0 {

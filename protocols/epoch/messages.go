@@ -37,49 +37,50 @@ const (
 	TagOver     protocols.Tag = 0x0912
 )
 
-// Member is a replica of an epoch. Its number is its own for ever: nobody else gets it after it has left.
+// Member is a replica of an epoch. Its ID is permanent, and is not reused after it has left.
 type Member struct {
 	ID protocols.NodeID
-	// Address where it listens, and its public keys. In the simulator they are empty.
+	// The member's listen address and public keys. They are empty in the simulator.
 	Address            string
 	TLS, Verify, Agree protocols.Digest
 }
 
-// Setting is an option of the protocol that differs from what the cluster began with, or something for the application: see AppSetting and MemberSetting.
+// Setting overrides a protocol option of the first epoch, or holds a value for the application: see AppSetting and
+// MemberSetting.
 type Setting struct {
 	Name  string
 	Value int64
 }
 
-// Record is what all replicas of an epoch share.
+// Record is the configuration of one epoch.
 type Record struct {
-	// Epoch counts from 0, and Former is the digest of the record before.
+	// Epoch counts from 0. Former is the digest of the previous record.
 	Epoch  uint64
 	Former protocols.Digest
-	// F is how many of the members may be faulty, and Model what a fault is: a protocols.FaultModel.
+	// F is the number of faulty members tolerated. Model is a protocols.FaultModel.
 	F     uint32
 	Model uint8
-	// Version of the language that they speak.
+	// Version is the cluster version.
 	Version uint32
 	// Settings in ascending order of their names.
 	Settings []Setting
-	// Members by rank: the protocol knows them as replicas 0 to n-1, of which number 0 leads first.
+	// Members in rank order. The wrapped protocol sees them as replicas 0 to n-1; replica 0 is the initial leader.
 	Members []Member
-	// Next is the least number that a new member may have.
+	// Next is the lowest ID that a new member may have.
 	Next protocols.NodeID
-	// Need of the Administrators have to approve a change.
+	// Need is the number of Administrators that must approve a change.
 	Need           uint32
 	Administrators []protocols.Digest
 }
 
-// Approval is the signature of an administrator under a record.
+// Approval is an administrator's signature on a record.
 type Approval struct {
 	Administrator uint32
 	Signature     []byte `msg:",zerocopy,limit=64"`
 }
 
-// Ready (READY) is the word of a member of a record that is drafted: it runs, speaks the versions up to Newest, and hears enough of the others to
-// make progress with them.
+// Ready (READY) is a signed statement by a member of a drafted record: it is running, supports cluster versions up to
+// Newest, and is connected to enough other members to make progress.
 type Ready struct {
 	Record    protocols.Digest
 	Member    protocols.NodeID
@@ -94,7 +95,7 @@ type Change struct {
 	Ready     []Ready
 }
 
-// Link proves how an epoch ended: most of its members signed the state at its end together with the next record.
+// Link proves how an epoch ended: a quorum of its members signed the final state together with the next record.
 type Link struct {
 	Record     Record
 	Applied    uint64
@@ -109,31 +110,31 @@ type Draft struct {
 	Approvals []Approval
 }
 
-// Hail (HAIL) tells another member of a draft that this one hears of it.
+// Hail (HAIL) tests connectivity: it notifies another member of a draft that the sender has received that draft.
 type Hail struct{ Record protocols.Digest }
 
-// Handover (HANDOVER) is the signed word of a member that the epoch ended with this state after so many requests.
+// Handover (HANDOVER) is a member's signed statement that the epoch ended in State after Applied requests.
 type Handover struct {
 	Epoch, Applied uint64
 	State, Next    protocols.Digest
 	Signature      []byte `msg:",zerocopy,limit=64"`
 }
 
-// Links (LINKS) brings somebody up to date, or a part of the way.
+// Links (LINKS) carries some or all of the links that the receiver lacks.
 type Links struct{ Links []Link }
 
 // Ask (ASK) asks for the links from an epoch on.
 type Ask struct{ Epoch uint64 }
 
-// Chain is the log record of the links that a node knows. Lost says that its log was lost, and that it may have said things since
-// that it does not know any more.
+// Chain is the log record of a node's verified links. Lost means that the node lost its log, and may therefore have
+// sent votes of which it has no record.
 type Chain struct {
 	Links []Link
 	Lost  bool
 }
 
-// Over takes the place of everything that an instance logged whose epoch is over. In the log of the Replica itself it says that an epoch has ended
-// here: the log leads to that end again.
+// Over is a log record that supersedes all records of an instance whose epoch has ended. At the Replica's own path, it
+// marks that this node has ended the epoch, so replaying the log reaches that end again.
 type Over struct{}
 
 // Tag implements protocols.Message.

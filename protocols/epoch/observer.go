@@ -10,29 +10,30 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// observers returns the observers of the protocol for a run, with new ones for each epoch: they know replicas by rank, and how many there
-// are.
+// observers wraps the protocol's observers for a run. Each epoch gets its own, because observers identify replicas by
+// rank and depend on their number.
 func (x *system) observers(c *protocols.Config, correct func(protocols.NodeID) bool) []protocols.Observer {
 	return []protocols.Observer{&observer{system: x, cfg: c, correct: correct}}
 }
 
 type observer struct {
 	*system
-	cfg     *protocols.Config
-	correct func(protocols.NodeID) bool
-	lies    func(protocols.NodeID) bool
-	epochs  []*watched
-	// asked has the last request of each client: whoever has not got an answer when an epoch ends asks again in the next one.
-	asked map[protocols.NodeID]protocols.Event
-	anew  map[protocols.NodeID]bool // replicas that have started again, and said nothing yet
+	cfg       *protocols.Config
+	correct   func(protocols.NodeID) bool
+	byzantine func(protocols.NodeID) bool
+	epochs    []*epochObservers
+	// lastRequest holds each client's latest request, which it resends in the next epoch if it has no reply by then.
+	lastRequest map[protocols.NodeID]protocols.Event
+	restarted   map[protocols.NodeID]bool // replicas that have emitted no event since their restart
 }
 
-// watched is an epoch with its observers.
-type watched struct {
+// epochObservers holds the observers of one epoch.
+type epochObservers struct {
 	group protocols.Group
 	all   []protocols.Observer
-	// again has the replicas that have started again since they said something in this epoch. One that lost its disk comes back through the earlier ones.
-	again, heard map[protocols.NodeID]bool
+	// emitted holds the replicas that have emitted an event in this epoch, and restarted those that have restarted since.
+	// A replica that lost its disk passes through earlier epochs again.
+	restarted, emitted map[protocols.NodeID]bool
 }
 
 var (
@@ -41,10 +42,10 @@ var (
 )
 
 // Liars implements protocols.LiarObserver.
-func (o *observer) Liars(lies func(protocols.NodeID) bool) { o.lies = lies }
+func (o *observer) Liars(byzantine func(protocols.NodeID) bool) { o.byzantine = byzantine }
 
-// of returns the observers of an epoch, nil if nobody has begun it.
-func (o *observer) of(epoch uint64) *watched {
+// of returns the observers of an epoch, or nil if no node has entered it.
+func (o *observer) of(epoch uint64) *epochObservers {
 	r := o.rosters.of(epoch)
 	if r == nil {
 		return nil
@@ -61,23 +62,23 @@ func (o *observer) of(epoch uint64) *watched {
 	}
 	c := *o.cfg
 	c.N, c.F, c.Replicas = len(g), r.f, protocols.Replicas(len(g))
-	w := &watched{group: g, all: o.entry.Observers(&c, by(o.correct))}
-	w.again, w.heard = make(map[protocols.NodeID]bool), make(map[protocols.NodeID]bool)
+	w := &epochObservers{group: g, all: o.entry.Observers(&c, by(o.correct))}
+	w.restarted, w.emitted = make(map[protocols.NodeID]bool), make(map[protocols.NodeID]bool)
 	for _, a := range w.all {
-		if l, ok := a.(protocols.LiarObserver); ok && o.lies != nil {
-			l.Liars(by(o.lies))
+		if l, ok := a.(protocols.LiarObserver); ok && o.byzantine != nil {
+			l.Liars(by(o.byzantine))
 		}
 	}
 	o.epochs[epoch] = w
-	for _, client := range slices.Sorted(maps.Keys(o.asked)) {
-		ev := o.asked[client]
-		w.earlier(0, client, &ev)
+	for _, client := range slices.Sorted(maps.Keys(o.lastRequest)) {
+		ev := o.lastRequest[client]
+		w.observeEarlierRequest(0, client, &ev)
 	}
 	return w
 }
 
-// earlier shows that a client has asked in an earlier epoch.
-func (w *watched) earlier(at protocols.Time, client protocols.NodeID, ev *protocols.Event) {
+// observeEarlierRequest shows the observers a request that a client invoked in an earlier epoch.
+func (w *epochObservers) observeEarlierRequest(at protocols.Time, client protocols.NodeID, ev *protocols.Event) {
 	own := *ev
 	own.Note = protocols.NoteEarlier
 	for _, a := range w.all {
@@ -85,8 +86,8 @@ func (w *watched) earlier(at protocols.Time, client protocols.NodeID, ev *protoc
 	}
 }
 
-// inside returns a path as the protocol has it in its epoch.
-func inside(epoch uint64, path string) string {
+// innerPath returns a path without its epoch prefix, as the wrapped protocol sees it.
+func innerPath(epoch uint64, path string) string {
 	return strings.TrimPrefix(strings.TrimPrefix(path, label(epoch)), "/")
 }
 
@@ -105,10 +106,10 @@ func (o *observer) Observe(at protocols.Time, node protocols.NodeID, ev *protoco
 		return
 	}
 	own := *ev
-	own.Path, own.Peer = inside(n, ev.Path), rankOf(w.group, ev.Peer)
-	if w.heard[node] = true; o.anew[node] || w.again[node] {
-		delete(o.anew, node)
-		delete(w.again, node)
+	own.Path, own.Peer = innerPath(n, ev.Path), rankOf(w.group, ev.Peer)
+	if w.emitted[node] = true; o.restarted[node] || w.restarted[node] {
+		delete(o.restarted, node)
+		delete(w.restarted, node)
 		for _, a := range w.all {
 			if r, ok := a.(interface{ Restarted(protocols.NodeID) }); ok {
 				r.Restarted(rank)
@@ -119,13 +120,13 @@ func (o *observer) Observe(at protocols.Time, node protocols.NodeID, ev *protoco
 		a.Observe(at, rank, &own)
 	}
 	if ev.Kind == protocols.EventInvoked {
-		if o.asked == nil {
-			o.asked = make(map[protocols.NodeID]protocols.Event)
+		if o.lastRequest == nil {
+			o.lastRequest = make(map[protocols.NodeID]protocols.Event)
 		}
-		o.asked[node] = own
-		for _, later := range o.epochs[n+1:] { // the client does not know yet that its epoch is over
+		o.lastRequest[node] = own
+		for _, later := range o.epochs[n+1:] { // the client is still in an ended epoch
 			if later != nil {
-				later.earlier(at, node, &own)
+				later.observeEarlierRequest(at, node, &own)
 			}
 		}
 	}
@@ -147,7 +148,7 @@ func (o *observer) Sent(at protocols.Time, node protocols.NodeID, path string, m
 	}
 	for _, a := range w.all {
 		if s, ok := a.(protocols.SendObserver); ok {
-			s.Sent(at, rank, inside(n, path), mt, m)
+			s.Sent(at, rank, innerPath(n, path), mt, m)
 		}
 	}
 }
@@ -168,20 +169,21 @@ func (o *observer) Finish(at protocols.Time) (found []protocols.Violation) {
 	return found
 }
 
-// Restarted implements the interface of the simulator: a replica begins a new life. It follows its log in the epoch that it is in, which its next event tells.
+// Restarted is called by the simulator when a replica begins a new incarnation. The replica's next event reveals the
+// epoch in which it replays its log.
 func (o *observer) Restarted(node protocols.NodeID) {
-	if o.anew == nil {
-		o.anew = make(map[protocols.NodeID]bool)
+	if o.restarted == nil {
+		o.restarted = make(map[protocols.NodeID]bool)
 	}
-	o.anew[node] = true
+	o.restarted[node] = true
 	for _, w := range o.epochs {
-		if w != nil && w.heard[node] {
-			w.again[node] = true
+		if w != nil && w.emitted[node] {
+			w.restarted[node] = true
 		}
 	}
 }
 
-// Stopped implements the interface of the simulator.
+// Stopped is called by the simulator, and returns the first non-empty result of the inner observers.
 func (o *observer) Stopped() string {
 	for _, w := range o.epochs {
 		if w == nil {

@@ -11,30 +11,31 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Plan says what is to change, as its operator thinks of it. What it leaves out stays.
+// Plan describes a reconfiguration relative to the current record. Anything that it omits is unchanged.
 type Plan struct {
-	// Add are new members, or old ones with other keys or addresses; Remove leave.
+	// Add lists new members, and existing members with new keys or addresses. Remove lists the members that leave.
 	Add    []Member
 	Remove []protocols.NodeID
-	// F is the number of faults to withstand; -1 leaves it as it is.
+	// F is the number of faults to tolerate; -1 leaves it unchanged.
 	F int
-	// Lead is the member that leads first, Nobody for the one that did before if it stays.
+	// Lead is the initial leader. Nobody selects the previous epoch's initial leader, if it remains a member.
 	Lead protocols.NodeID
-	// Version to raise to, 0 for the present one.
+	// Version is the new cluster version; 0 leaves it unchanged.
 	Version uint32
 	// Settings that change. From cluster version 6, the option "block" can take any positive value. Under a speculative
 	// protocol that began without blocks, it can also change from 0 and back to it.
 	Settings []Setting
 	// Unset names the settings that are removed before Settings are applied.
 	Unset []string
-	// Administrators, if there are any, take the place of the present ones, and Need of them have to approve later changes.
+	// Administrators, if not empty, replace the current administrators. Need of them must approve later changes.
 	Administrators []protocols.Digest
 	Need           int
 	// Force lets the next quorum depend on members whose keys or addresses change. A wrong one then stops the cluster.
 	Force bool
 }
 
-// Draft returns the record that makes a plan true, or says why the members would refuse it. least is the smallest cluster for a number of faults.
+// Draft returns the record that results from the plan, and an error if the members would reject it. least returns the
+// minimum cluster size for f faults.
 func (p *Plan) Draft(old *Record, h protocols.Hasher, least func(f int) int) (*Record, error) {
 	former := old.Digest(h)
 	r, err := p.Apply(old, former)
@@ -44,7 +45,7 @@ func (p *Plan) Draft(old *Record, h protocols.Hasher, least func(f int) int) (*R
 	return r, r.checkProposal(old, former, least)
 }
 
-// Apply returns the record that makes a plan true.
+// Apply returns the record that results from the plan. former is the digest of old.
 func (p *Plan) Apply(old *Record, former protocols.Digest) (*Record, error) {
 	r := &Record{Epoch: old.Epoch + 1, Former: former, F: old.F, Model: old.Model, Version: max(old.Version, p.Version), Next: old.Next, Need: old.Need, Administrators: old.Administrators}
 	if len(p.Administrators) > 0 {
@@ -74,7 +75,7 @@ func (p *Plan) Apply(old *Record, former protocols.Digest) (*Record, error) {
 	if len(r.Members) == 0 {
 		return nil, errors.New("cannot remove all members")
 	}
-	// One order whatever the order of the plan: by number, beginning with who leads.
+	// The order is independent of the order in the plan: sorted by ID, then rotated so that the leader is first.
 	lead := p.Lead
 	if lead == protocols.Nobody {
 		lead = old.Members[0].ID
@@ -101,43 +102,43 @@ func (p *Plan) Apply(old *Record, former protocols.Digest) (*Record, error) {
 	return r, nil
 }
 
-// Operator is a client that changes the members: it asks the members of the new record whether they are ready, and has the change
-// ordered then. Its operations are the numbers of plans.
+// Operator is a client that reconfigures the cluster. It collects READY from the members of the new record, and then
+// submits the change for ordering. Its operations are plan numbers.
 type Operator struct {
 	*Client
-	// Plan returns the plan with a number; nil if it does not fit the present members any more.
+	// Plan returns the plan with this number, or nil if it no longer applies to the current members.
 	Plan func(number uint64) *Plan
-	// Approve returns the signatures of administrators under a message.
+	// Approve returns the administrators' signatures on a message.
 	Approve func(message []byte) []Approval
-	// Ordered, if not nil, is shown each operation that the cluster is to execute.
+	// Ordered, if set, is called with each operation that is submitted to the cluster.
 	Ordered func(op []byte)
-	// Told, if not nil, hears how many members are ready, and how many there will be.
+	// Told, if set, is called with the number of ready members and the total number in the new record.
 	Told func(ready, all int)
-	// Patience is how long it waits for members who are not ready, beyond those who have to be.
+	// Patience is how long to wait for READY from the members that the quorum does not need.
 	Patience time.Duration
 	// ChooseLeader lets the operator name another initial leader if the planned one is not ready. Approve must then be
 	// able to sign any record.
 	ChooseLeader bool
 
-	number uint64
-	lead   protocols.NodeID // chosen for this plan, or Nobody
-	busy   bool
-	asked  protocols.Time
-	timer  protocols.TimerID // of the next DRAFT
-	draft  *Draft
-	sum    protocols.Digest
-	ready  []Ready
-	sent   bool   // the change is being ordered
-	change []byte // as an operation
-	answer []byte // of the cluster, once the change took effect; the operator only lacks the proof
+	number     uint64
+	lead       protocols.NodeID // chosen for this plan, or Nobody
+	busy       bool
+	proposedAt protocols.Time
+	timer      protocols.TimerID // of the next DRAFT
+	draft      *Draft
+	sum        protocols.Digest
+	ready      []Ready
+	sent       bool   // the change is being ordered
+	change     []byte // encoded as an operation
+	answer     []byte // the cluster's reply to a successful change, held until the link arrives
 
 	untested protocols.Group // see Record.untested
 }
 
-// Operate makes an operator of a client of an entry that Of returned.
+// Operate wraps a client in an Operator. The client must come from an entry that Of returned.
 func Operate(c protocols.Client) *Operator {
 	o := &Operator{Client: c.(*Client), Patience: time.Second}
-	o.heard = o.onReady
+	o.onOperatorMessage = o.onReady
 	return o
 }
 
@@ -145,29 +146,29 @@ const timerDraft uint32 = 0x0902
 
 // Start implements protocols.Node.
 func (o *Operator) Start(env protocols.Env, boot protocols.Boot) {
-	o.Client.Start(&finisher{Env: env, o: o}, boot)
+	o.Client.Start(&operatorEnv{Env: env, o: o}, boot)
 }
 
-// finisher is the Env of an Operator's client, whose result is that of a plan.
-type finisher struct {
+// operatorEnv is the Env of an Operator's client. It redirects the client's completions to the Operator.
+type operatorEnv struct {
 	protocols.Env
 	o *Operator
 }
 
-func (f *finisher) Sub(label string) protocols.Env { return &finisher{f.Env.Sub(label), f.o} }
+func (f *operatorEnv) Sub(label string) protocols.Env { return &operatorEnv{f.Env.Sub(label), f.o} }
 
 // QueueDelay implements protocols.QueueEnv.
-func (f *finisher) QueueDelay(to protocols.NodeID) time.Duration {
+func (f *operatorEnv) QueueDelay(to protocols.NodeID) time.Duration {
 	return protocols.QueueDelay(f.Env, to)
 }
 
 // Admit implements protocols.PeerEnv.
-func (f *finisher) Admit(peers []protocols.Peer) { protocols.Admit(f.Env, peers) }
+func (f *operatorEnv) Admit(peers []protocols.Peer) { protocols.Admit(f.Env, peers) }
 
 // NewState implements protocols.StateEnv.
-func (f *finisher) NewState() protocols.State { return protocols.NewState(f.Env) }
+func (f *operatorEnv) NewState() protocols.State { return protocols.NewState(f.Env) }
 
-func (f *finisher) Complete(c protocols.Completion) { f.o.answered(c) }
+func (f *operatorEnv) Complete(c protocols.Completion) { f.o.onResult(c) }
 
 // Invoke implements protocols.Client. op is ignored: id is the number of the plan.
 func (o *Operator) Invoke(id uint64, _ []byte) {
@@ -186,7 +187,7 @@ func (o *Operator) propose() {
 		led := *plan
 		led.Lead, plan = o.lead, &led
 	}
-	auth := o.own.Auth()
+	auth := o.ownEnv.Auth()
 	r, err := plan.Draft(o.record, auth, o.entry.Replicas)
 	if err == nil {
 		err = o.checkBlockLength(o.cfg.Options, o.record, r)
@@ -198,16 +199,16 @@ func (o *Operator) propose() {
 		o.finish(refusal(err))
 		return
 	}
-	o.sum, o.ready, o.sent, o.asked = r.Digest(auth), nil, false, o.env.Now()
+	o.sum, o.ready, o.sent, o.proposedAt = r.Digest(auth), nil, false, o.env.Now()
 	o.draft = &Draft{Record: *r, Approvals: o.Approve(ApprovalMessage(o.sum))}
 	protocols.Admit(o.env, newPeers(r, o.record))
-	o.ask()
+	o.sendDraft()
 }
 
-func (o *Operator) ask() {
-	o.own.Multicast(o.draft.Record.Group(), o.draft)
-	o.own.CancelTimer(o.timer)
-	o.timer = o.own.SetTimer(tick, timerDraft, o.draft.Record.Epoch)
+func (o *Operator) sendDraft() {
+	o.ownEnv.Multicast(o.draft.Record.Group(), o.draft)
+	o.ownEnv.CancelTimer(o.timer)
+	o.timer = o.ownEnv.SetTimer(tick, timerDraft, o.draft.Record.Epoch)
 }
 
 // onReady handles READY.
@@ -216,7 +217,7 @@ func (o *Operator) onReady(_ protocols.NodeID, m protocols.Message) {
 	if !ok || !o.busy || o.sent || v.Record != o.sum || slices.ContainsFunc(o.ready, func(r Ready) bool { return r.Member == v.Member }) {
 		return
 	}
-	auth := o.own.Auth()
+	auth := o.ownEnv.Auth()
 	if who := o.draft.Record.signer(o.record, v.Member); o.draft.Record.Member(v.Member) == nil || !auth.VerifyPart(part(who, TagReady, v.digest(auth), v.Signature), 0, 0) {
 		return
 	}
@@ -231,7 +232,7 @@ func (o *Operator) onReady(_ protocols.NodeID, m protocols.Message) {
 	o.order()
 }
 
-// order has the change ordered once all are ready, or enough and the others had their time.
+// order submits the change once all members are ready, or a quorum is ready and Patience has elapsed.
 func (o *Operator) order() {
 	r, tested := &o.draft.Record, 0
 	for _, v := range o.ready {
@@ -239,17 +240,17 @@ func (o *Operator) order() {
 			tested++
 		}
 	}
-	if tested < o.liveQuorum(r) || len(o.ready) < len(r.Members) && o.env.Now().Sub(o.asked) < o.Patience {
+	if tested < o.liveQuorum(r) || len(o.ready) < len(r.Members) && o.env.Now().Sub(o.proposedAt) < o.Patience {
 		return
 	}
 	if o.ChooseLeader && o.lead == protocols.Nobody {
 		first := slices.IndexFunc(r.Members, func(m Member) bool {
 			return slices.ContainsFunc(o.ready, func(v Ready) bool { return v.Member == m.ID })
 		})
-		if asked := o.asked; first > 0 {
+		if asked := o.proposedAt; first > 0 {
 			o.lead = r.Members[first].ID
 			o.propose()
-			o.asked = asked // the absent members have had their time
+			o.proposedAt = asked // do not wait for the absent members again
 			return
 		}
 	}
@@ -267,7 +268,7 @@ func (o *Operator) Receive(e *protocols.Envelope, m protocols.Message, v protoco
 	before := o.record.Epoch
 	o.Client.Receive(e, m, v)
 	if _, asks := m.(*Ask); asks && o.busy && !o.sent && o.record.Epoch == before {
-		o.own.Send(e.From, o.draft) // it was behind, and has the links now
+		o.ownEnv.Send(e.From, o.draft) // the member was behind, and has just been sent the links
 	}
 	switch {
 	case !o.busy || o.record.Epoch == before:
@@ -275,14 +276,14 @@ func (o *Operator) Receive(e *protocols.Envelope, m protocols.Message, v protoco
 		if o.record.Epoch >= o.draft.Record.Epoch {
 			o.finish(o.answer)
 		}
-	case !o.sent: // somebody else was faster, or this operator slept
+	case !o.sent: // a concurrent change won, or this operator had missed an epoch
 		o.propose()
 	}
 }
 
 // Timeout implements protocols.Node.
 func (o *Operator) Timeout(t protocols.Timer) {
-	if t.Path != Path || t.Kind != timerDraft { // of its client
+	if t.Path != Path || t.Kind != timerDraft { // a timer of the embedded client
 		o.Client.Timeout(t)
 		return
 	}
@@ -293,18 +294,18 @@ func (o *Operator) Timeout(t protocols.Timer) {
 	case !o.sent:
 		o.order()
 		if !o.sent {
-			o.ask()
+			o.sendDraft()
 		}
 	}
 }
 
-// answered takes the answer of the cluster. If the change took effect, the operator gets the link first.
-func (o *Operator) answered(c protocols.Completion) {
+// onResult handles the cluster's reply. If the change took effect, the operator fetches the link before it completes.
+func (o *Operator) onResult(c protocols.Completion) {
 	if !o.busy || !o.sent {
 		return
 	}
 	if Verdict(c.Result) != nil {
-		if _, _, why := o.record.judge(o.Client.sum, o.change, o.own.Auth(), o.entry.Replicas); why != nil {
+		if _, _, why := o.record.validateChange(o.Client.sum, o.change, o.ownEnv.Auth(), o.entry.Replicas); why != nil {
 			c.Result = refusal(why)
 		}
 		o.finish(c.Result)
@@ -319,11 +320,11 @@ func (o *Operator) answered(c protocols.Completion) {
 }
 
 func (o *Operator) askForLink() {
-	o.own.Multicast(o.draft.Record.Group(), &Ask{Epoch: o.record.Epoch})
-	o.own.SetTimer(tick, timerDraft, o.draft.Record.Epoch)
+	o.ownEnv.Multicast(o.draft.Record.Group(), &Ask{Epoch: o.record.Epoch})
+	o.ownEnv.SetTimer(tick, timerDraft, o.draft.Record.Epoch)
 }
 
 func (o *Operator) finish(answer []byte) {
 	o.busy, o.sent, o.answer = false, false, nil
-	o.env.(*finisher).Env.Complete(protocols.Completion{ID: o.number, Result: answer})
+	o.env.(*operatorEnv).Env.Complete(protocols.Completion{ID: o.number, Result: answer})
 }

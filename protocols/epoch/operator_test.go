@@ -13,11 +13,11 @@ import (
 )
 
 // startOperator returns an operator that has proposed a plan.
-func startOperator(t *testing.T, c *court, plan Plan) (*Operator, *scripted.Host) {
-	return startOperatorOf(t, puppets(), c, plan)
+func startOperator(t *testing.T, c *fixture, plan Plan) (*Operator, *scripted.Host) {
+	return startOperatorOf(t, stubProtocol(), c, plan)
 }
 
-func startOperatorOf(t *testing.T, inner protocols.Entry, c *court, plan Plan) (*Operator, *scripted.Host) {
+func startOperatorOf(t *testing.T, inner protocols.Entry, c *fixture, plan Plan) (*Operator, *scripted.Host) {
 	e, err := Of(&inner, c.founding, Options{})
 	require.NoError(t, err)
 	cfg := new(protocols.Config)
@@ -32,7 +32,7 @@ func startOperatorOf(t *testing.T, inner protocols.Entry, c *court, plan Plan) (
 }
 
 func TestClientLimitsRepeatedAsks(t *testing.T) {
-	c := newCourt(4, 1)
+	c := newFixture(4, 1)
 	o, h := startOperator(t, c, Plan{F: -1})
 	h.Deliver(o, 1, Path, &Links{Links: []Link{c.firstLink(t)}})
 	h.Sends = nil
@@ -43,7 +43,7 @@ func TestClientLimitsRepeatedAsks(t *testing.T) {
 }
 
 func TestOperatorWaitsForAQuorumOfValidReadies(t *testing.T) {
-	c := newCourt(4, 1)
+	c := newFixture(4, 1)
 	next := c.firstLink(t).Record
 	ready := func(r *Record, signer, member protocols.NodeID) *Ready {
 		v := c.ready(r, signer)
@@ -78,7 +78,7 @@ func TestQuorumDoesNotDependOnUntestedKeysOrAddresses(t *testing.T) {
 	for _, tc := range []struct {
 		name                    string
 		edit                    func(*Member)
-		members, edited, ready  int // the first so many
+		members, edited, ready  int // counts, starting from member 0
 		force, founded, ordered bool
 		refusal                 string
 	}{
@@ -93,7 +93,7 @@ func TestQuorumDoesNotDependOnUntestedKeysOrAddresses(t *testing.T) {
 		{name: "only member", edit: move, members: 1, edited: 1, ready: 1, ordered: true},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			c, plan := newCourt(tc.members, tc.members/4), update()
+			c, plan := newFixture(tc.members, tc.members/4), update()
 			c.history(t, 0)
 			for _, m := range c.founding.Members[:tc.edited] {
 				tc.edit(&m)
@@ -119,7 +119,7 @@ func TestQuorumDoesNotDependOnUntestedKeysOrAddresses(t *testing.T) {
 
 // Four of six members can sign a link, but a protocol with a quorum of n-f would stall with them.
 func TestChangeWaitsForTheQuorumOfTheProtocol(t *testing.T) {
-	c, inner := newCourt(6, 1), puppets()
+	c, inner := newFixture(6, 1), stubProtocol()
 	inner.Quorum = func(n, f int) int { return n - f }
 	for running := 4; running <= 5; running++ {
 		change := c.change(t, c.founding, update(), protocols.Replicas(running)...)
@@ -142,17 +142,17 @@ func TestChangeWaitsForTheQuorumOfTheProtocol(t *testing.T) {
 }
 
 func TestClientDropsUncheckedRepliesAndOtherEpochs(t *testing.T) {
-	o, _ := startOperator(t, newCourt(4, 1), update())
-	inner := o.inner.(*puppetClient)
+	o, _ := startOperator(t, newFixture(4, 1), update())
+	inner := o.inner.(*stubClient)
 	o.Receive(&protocols.Envelope{Path: label(1)}, new(protocols.Reply), protocols.Verdicts{})
 	o.Receive(new(protocols.Envelope), new(protocols.Reply), protocols.Unchecked())
-	require.Empty(t, inner.heard)
+	require.Empty(t, inner.received)
 	o.Receive(new(protocols.Envelope), new(protocols.Reply), protocols.Verdicts{})
-	require.Len(t, inner.heard, 1)
+	require.Len(t, inner.received, 1)
 }
 
 func TestSharedLinksAndRostersOnlyGrow(t *testing.T) {
-	var p proven
+	var p linkCache
 	p.add([]Link{})
 	require.Nil(t, p.all())
 	p.add(make([]Link, 2))
@@ -177,7 +177,7 @@ func TestOperatorAndMembersRefuseAnotherBlockLength(t *testing.T) {
 		{0, 8, true, false},
 		{1, 0, true, false},
 	} {
-		c, inner, plan := newCourt(4, 1), puppets(), update()
+		c, inner, plan := newFixture(4, 1), stubProtocol(), update()
 		inner.Options = []protocols.Option{{Name: "block", Kind: protocols.OptionInt, Default: tc.from, Max: 8}}
 		if tc.speculative {
 			inner.Finality = protocols.Speculative
@@ -231,7 +231,7 @@ func TestOperatorRefusesOnlyAnUpgradeThatAMemberLacks(t *testing.T) {
 		from, to, supported uint32
 		refused             bool
 	}{{2, 3, 3, false}, {2, 3, 2, true}, {3, 3, 2, false}} {
-		c, plan := newCourt(4, 1), update()
+		c, plan := newFixture(4, 1), update()
 		c.founding.Version, plan.Version = tc.from, tc.to
 		o, h := startOperator(t, c, plan)
 		v := &Ready{Record: o.sum, Member: 2, Newest: tc.supported}
@@ -242,7 +242,7 @@ func TestOperatorRefusesOnlyAnUpgradeThatAMemberLacks(t *testing.T) {
 }
 
 func TestOperatorCompletesWithTheReplyAndTheLinkInEitherOrder(t *testing.T) {
-	c := newCourt(4, 1)
+	c := newFixture(4, 1)
 	link := c.firstLink(t)
 	for first := range 2 {
 		o, h := startOperator(t, c, replace(0, 4))
@@ -252,7 +252,7 @@ func TestOperatorCompletesWithTheReplyAndTheLinkInEitherOrder(t *testing.T) {
 		}
 		require.True(t, o.sent, "the operator does not wait once all members are ready")
 		steps := []func(){
-			func() { o.env.Complete(protocols.Completion{Result: []byte(begins)}) },
+			func() { o.env.Complete(protocols.Completion{Result: []byte(acceptedPrefix)}) },
 			func() { h.Deliver(o, 1, Path, &Links{Links: []Link{link}}) },
 		}
 		steps[first]()

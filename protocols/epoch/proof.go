@@ -12,9 +12,10 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// Prove returns the record that links lead to from the founding one, or says which of them is not good.
+// Prove verifies a chain of links from the founding record and returns the last record. An error identifies the first
+// invalid link.
 func Prove(founding *Record, links []Link, auth protocols.Auth) (*Record, error) {
-	founding.judgeBy(auth) // it may be a later record
+	founding.applySignatureRule(auth) // it may be a later record
 	if _, err := founding.prove(links, auth); err != nil {
 		return nil, err
 	}
@@ -24,7 +25,7 @@ func Prove(founding *Record, links []Link, auth protocols.Auth) (*Record, error)
 	return &links[len(links)-1].Record, nil
 }
 
-// after returns those of some links that may lead further than the epoch of a record.
+// after drops the leading links that do not go beyond the record's epoch.
 func (r *Record) after(links []Link) []Link {
 	for len(links) > 0 && links[0].Record.Epoch <= r.Epoch {
 		links = links[1:]
@@ -32,8 +33,9 @@ func (r *Record) after(links []Link) []Link {
 	return links
 }
 
-// prove returns how many links follow each other from a record on, and why the next one does not. The signatures of maxLinks are checked
-// together. The first link goes alone: who has nothing true to tell causes little work.
+// prove returns how many links form a valid chain from the record on, and the error of the next link. It verifies the
+// signatures of up to maxLinks links in one batch. The first link is verified alone, so that a forged chain causes
+// little work.
 func (r *Record) prove(links []Link, auth protocols.Auth) (good int, err error) {
 	var parts []protocols.Part
 	var of []int // the link of each part
@@ -46,27 +48,28 @@ func (r *Record) prove(links []Link, auth protocols.Auth) (good int, err error) 
 			for len(of) < len(parts) {
 				of = append(of, good)
 			}
-			if next := &links[good].Record; r.Version < next.Version { // the rule for signatures may be another one behind it
+			if next := &links[good].Record; r.Version < next.Version { // the signature rule may change after this link
 				end = good + 1
 			}
 			r = &links[good].Record
 		}
-		if i := firstBad(parts, auth); i >= 0 {
+		if i := firstInvalid(parts, auth); i >= 0 {
 			return of[i], badSignature(parts[i].Signer, links[of[i]].Record.Epoch-1)
 		}
-		r.judgeBy(auth)
+		r.applySignatureRule(auth)
 	}
 	return good, err
 }
 
-// judgeBy has a node go by the rule for signatures that holds in the epoch of a record, which has begun.
-func (r *Record) judgeBy(auth protocols.Auth) {
+// applySignatureRule switches the node to the signature verification rule of the record's epoch, which must have begun.
+func (r *Record) applySignatureRule(auth protocols.Auth) {
 	if a, ok := auth.(interface{ SwitchToBatch() }); ok && r.Version >= Seated {
 		a.SwitchToBatch()
 	}
 }
 
-// signatures appends what has to be good for a link to end the epoch of a record, or says why it cannot.
+// signatures appends the signatures that must be valid for the link to end the epoch of old. It returns an error if the
+// link is malformed.
 func (l *Link) signatures(dst []protocols.Part, old *Record, h protocols.Hasher) ([]protocols.Part, error) {
 	if l.Record.Epoch != old.Epoch+1 {
 		return dst, fmt.Errorf("epoch: a link to epoch %d cannot follow epoch %d", l.Record.Epoch, old.Epoch)
@@ -90,16 +93,16 @@ func badSignature(member protocols.NodeID, epoch uint64) error {
 	return fmt.Errorf("epoch: invalid signature of member %d on the end of epoch %d", member, epoch)
 }
 
-// handoverPart is the signature of a member under the end of an epoch. The cluster's own rule for signatures judges it, in HANDOVER and in
-// links alike, so that a long chain can be checked in batches.
+// handoverPart describes a member's signature on the end of an epoch. It is verified by the cluster's signature rule,
+// both in HANDOVER and in links, so that a long chain can be verified in batches.
 func handoverPart(m *Member, d protocols.Digest, signature []byte) *protocols.Part {
 	p := part(m, TagHandover, d, signature)
 	p.Outside = false
 	return p
 }
 
-// firstBad returns the first signature that is not good, -1 if all are.
-func firstBad(parts []protocols.Part, auth protocols.Auth) int {
+// firstInvalid returns the index of the first invalid signature, or -1.
+func firstInvalid(parts []protocols.Part, auth protocols.Auth) int {
 	if a, ok := auth.(interface {
 		VerifySignatures(parts []protocols.Part) (bad []int)
 	}); ok {
@@ -111,8 +114,7 @@ func firstBad(parts []protocols.Part, auth protocols.Auth) int {
 	return slices.IndexFunc(parts, func(p protocols.Part) bool { return !auth.VerifyPart(&p, 0, 0) })
 }
 
-// Certified returns the verify function of smr.VerifyCertificate for certificates of the members of an epoch, by the keys in its record.
-// Signers are ranks.
+// Certified returns the verify function for smr.VerifyCertificate that uses the keys in this record. Signers are ranks.
 func (r *Record) Certified(auth protocols.Auth) func(signer protocols.NodeID, d protocols.Digest, signature []byte) bool {
 	return func(signer protocols.NodeID, d protocols.Digest, signature []byte) bool {
 		if signer < 0 || int(signer) >= len(r.Members) {
@@ -124,15 +126,15 @@ func (r *Record) Certified(auth protocols.Auth) func(signer protocols.NodeID, d 
 	}
 }
 
-// savedMagic begins links that were saved.
+// savedMagic is the prefix of a file of saved links.
 const savedMagic = "edgebft epochs 1\n"
 
-// Save returns links as bytes for a file. They are public.
+// Save encodes links for storage in a file. They contain no secrets.
 func Save(links []Link) ([]byte, error) {
 	return (&Links{Links: links}).MarshalMsg([]byte(savedMagic))
 }
 
-// Saved reads what Save wrote. Whoever uses the links checks them.
+// Saved decodes the output of Save. The caller must verify the links before using them.
 func Saved(b []byte) ([]Link, error) {
 	b, ok := bytes.CutPrefix(b, []byte(savedMagic))
 	if !ok {

@@ -11,10 +11,10 @@ import (
 // maxEpoch is the number of links that Chain and Links can decode. A replica in a later epoch could not read its log.
 const maxEpoch = 16384
 
-// checkProposal is follows with further rules for operators and for members that sign READY. Earlier releases lack these
-// rules, so they must not be applied to ordered changes or to links.
+// checkProposal is checkFollows with further rules for operators and for members that sign READY. Earlier releases lack
+// these rules, so they must not be applied to ordered changes or to links.
 func (r *Record) checkProposal(old *Record, former protocols.Digest, minMembers func(f int) int) error {
-	if err := r.follows(old, former, minMembers); err != nil {
+	if err := r.checkFollows(old, former, minMembers); err != nil {
 		return err
 	}
 	if r.Epoch > maxEpoch {

@@ -9,34 +9,35 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// tenure is what all Envs of an instance share: who its replicas are, and what the node wants to hear of it.
-type tenure struct {
-	group protocols.Group // members by rank
-	same  bool            // ranks are numbers
-	known []translated    // groups of ranks that the instance uses again and again
-	seen  func(ev *protocols.Event) bool
-	over  bool            // nothing that it does counts any more
-	event protocols.Event // that is being shown: one for each would be garbage
+// epochScope is shared by all Envs of one epoch's instance. It holds the members and the node's event filter.
+type epochScope struct {
+	group       protocols.Group // members by rank
+	ranksAreIDs bool            // no translation is needed
+	known       []translated    // cache of the groups that the instance uses
+	filter      func(ev *protocols.Event) bool
+	ended       bool            // the instance's events are ignored from now on
+	event       protocols.Event // the argument of filter, reused to avoid an allocation per event
 }
 
-// translated is a group of ranks and the members there.
+// translated is a group of ranks with the corresponding member IDs.
 type translated struct{ ranks, members protocols.Group }
 
-// maxTranslated bounds the groups that are remembered.
+// maxTranslated bounds the cache of translated groups.
 const maxTranslated = 16
 
-// newTenure returns that of an epoch. seen is shown each event; where it returns false the event goes no further.
-func newTenure(g protocols.Group, seen func(ev *protocols.Event) bool) *tenure {
-	t := &tenure{group: g, same: true, seen: seen}
+// newEpochScope returns the scope of an epoch. filter, if set, is called for each event and returns false to drop it.
+func newEpochScope(g protocols.Group, filter func(ev *protocols.Event) bool) *epochScope {
+	t := &epochScope{group: g, ranksAreIDs: true, filter: filter}
 	for i, id := range g {
-		t.same = t.same && id == protocols.NodeID(i)
+		t.ranksAreIDs = t.ranksAreIDs && id == protocols.NodeID(i)
 	}
 	return t
 }
 
-// members translates a group. Groups do not change, so the place of their first element names them.
-func (t *tenure) members(ranks protocols.Group) protocols.Group {
-	if t.same || len(ranks) == 0 {
+// members translates ranks into member IDs. Groups are immutable, so the cache identifies a group by its length and the
+// address of its first element.
+func (t *epochScope) members(ranks protocols.Group) protocols.Group {
+	if t.ranksAreIDs || len(ranks) == 0 {
 		return ranks
 	}
 	for _, k := range t.known {
@@ -54,115 +55,115 @@ func (t *tenure) members(ranks protocols.Group) protocols.Group {
 	return out
 }
 
-// place is the Env of an instance, which knows replicas by rank.
-type place struct {
+// rankEnv is the Env of one epoch's instance. It translates between the instance's ranks and member IDs.
+type rankEnv struct {
 	protocols.Env
-	tenure *tenure
+	scope  *epochScope
 	self   protocols.NodeID
-	auth   vault
+	auth   rankAuth
 	subs   []sub
 	logged bool
 }
 
 type sub struct {
 	label string
-	*place
+	*rankEnv
 }
 
 var (
-	_ protocols.PointEnv = (*place)(nil)
-	_ protocols.StateEnv = (*place)(nil)
+	_ protocols.PointEnv = (*rankEnv)(nil)
+	_ protocols.StateEnv = (*rankEnv)(nil)
 )
 
-func newPlace(env protocols.Env, t *tenure) *place {
-	return &place{Env: env, tenure: t, self: rankOf(t.group, env.Self()), auth: vault{env.Auth(), t}}
+func newRankEnv(env protocols.Env, t *epochScope) *rankEnv {
+	return &rankEnv{Env: env, scope: t, self: rankOf(t.group, env.Self()), auth: rankAuth{env.Auth(), t}}
 }
 
-func (p *place) Self() protocols.NodeID    { return p.self }
-func (p *place) Auth() protocols.Auth      { return &p.auth }
-func (p *place) Points() *protocols.Points { return protocols.PointsOf(p.Env) }
-func (p *place) NewState() protocols.State { return protocols.NewState(p.Env) }
+func (p *rankEnv) Self() protocols.NodeID    { return p.self }
+func (p *rankEnv) Auth() protocols.Auth      { return &p.auth }
+func (p *rankEnv) Points() *protocols.Points { return protocols.PointsOf(p.Env) }
+func (p *rankEnv) NewState() protocols.State { return protocols.NewState(p.Env) }
 
 // QueueDelay implements protocols.QueueEnv.
-func (p *place) QueueDelay(to protocols.NodeID) time.Duration {
-	if id := memberAt(p.tenure.group, to); id != protocols.Nobody {
+func (p *rankEnv) QueueDelay(to protocols.NodeID) time.Duration {
+	if id := memberAt(p.scope.group, to); id != protocols.Nobody {
 		return protocols.QueueDelay(p.Env, id)
 	}
 	return 0
 }
 
-func (p *place) Send(to protocols.NodeID, m protocols.WireMessage) {
-	if id := memberAt(p.tenure.group, to); id != protocols.Nobody {
+func (p *rankEnv) Send(to protocols.NodeID, m protocols.WireMessage) {
+	if id := memberAt(p.scope.group, to); id != protocols.Nobody {
 		p.Env.Send(id, m)
 	}
 }
 
-func (p *place) Multicast(to protocols.Group, m protocols.WireMessage) {
-	p.Env.Multicast(p.tenure.members(to), m)
+func (p *rankEnv) Multicast(to protocols.Group, m protocols.WireMessage) {
+	p.Env.Multicast(p.scope.members(to), m)
 }
 
-func (p *place) Emit(ev protocols.Event) {
+func (p *rankEnv) Emit(ev protocols.Event) {
 	switch ev.Kind {
 	case protocols.EventViewChange, protocols.EventNewView, protocols.EventSuspect, protocols.EventTransfer, protocols.EventProtocol:
-		ev.Peer = memberAt(p.tenure.group, ev.Peer)
+		ev.Peer = memberAt(p.scope.group, ev.Peer)
 	}
-	if t := p.tenure; t.seen != nil {
-		if t.event = ev; !t.seen(&t.event) {
+	if t := p.scope; t.filter != nil {
+		if t.event = ev; !t.filter(&t.event) {
 			return
 		}
 	}
 	p.Env.Emit(ev)
 }
 
-func (p *place) Log(m protocols.WireMessage) {
+func (p *rankEnv) Log(m protocols.WireMessage) {
 	p.logged = true
 	p.Env.Log(m)
 }
 
-func (p *place) LogLazily(m protocols.WireMessage) {
+func (p *rankEnv) LogLazily(m protocols.WireMessage) {
 	p.logged = true
 	p.Env.LogLazily(m)
 }
 
-func (p *place) Compact(m protocols.WireMessage) {
+func (p *rankEnv) Compact(m protocols.WireMessage) {
 	p.logged = true
 	p.Env.Compact(m)
 }
 
-func (p *place) Sub(label string) protocols.Env {
+func (p *rankEnv) Sub(label string) protocols.Env {
 	for _, s := range p.subs {
 		if s.label == label {
-			return s.place
+			return s.rankEnv
 		}
 	}
-	s := newPlace(p.Env.Sub(label), p.tenure)
+	s := newRankEnv(p.Env.Sub(label), p.scope)
 	p.subs = append(p.subs, sub{label, s})
 	return s
 }
 
-// holds notes that the log has records at a path below this one, from an earlier life.
-func (p *place) holds(path string) {
+// markLogged notes that an earlier incarnation logged records at a path relative to this Env.
+func (p *rankEnv) markLogged(path string) {
 	for label := range strings.SplitSeq(path, "/") {
 		if label != "" {
-			p = p.Sub(label).(*place)
+			p = p.Sub(label).(*rankEnv)
 		}
 	}
 	p.logged = true
 }
 
-// forget removes from the log what the instance wrote there.
-func (p *place) forget() {
+// pruneLog removes the instance's records from the log.
+func (p *rankEnv) pruneLog() {
 	if p.logged {
 		p.Env.Compact(new(Over))
 		p.logged = false
 	}
 	for _, s := range p.subs {
-		s.forget()
+		s.pruneLog()
 	}
 }
 
-// forgetBefore removes from the log of a lane what an earlier life could not remove any more: records of epochs before this one.
-func forgetBefore(lane protocols.Env, records []protocols.Record, epoch uint64) {
+// pruneLogBefore removes the records of earlier epochs that a previous incarnation left in a lane's log.
+func pruneLogBefore(lane protocols.Env, records []protocols.Record, epoch uint64) {
 	held := make(map[string]bool)
 	var paths []string
 	for _, r := range records {
@@ -189,14 +190,14 @@ func forgetBefore(lane protocols.Env, records []protocols.Record, epoch uint64) 
 	}
 }
 
-// belongs reports whether the replica of an epoch has logged a record.
-func belongs(r protocols.Record, epoch uint64) bool {
+// loggedInEpoch reports whether the inner replica of an epoch logged r.
+func loggedInEpoch(r protocols.Record, epoch uint64) bool {
 	_, over := r.Message.(*Over)
 	return !over && r.Path != Path && OfPath(r.Path) == epoch
 }
 
-// within returns the Env of a lane at the path of an epoch.
-func within(lane protocols.Env, epoch uint64) protocols.Env {
+// epochEnv returns the Env of a lane at the path of an epoch.
+func epochEnv(lane protocols.Env, epoch uint64) protocols.Env {
 	if l := label(epoch); l != "" {
 		return lane.Sub(l)
 	}
@@ -204,10 +205,10 @@ func within(lane protocols.Env, epoch uint64) protocols.Env {
 }
 
 // envelope returns the envelope of a message as the instance sees it; ok is false if the sender does not belong to its epoch.
-func (p *place) envelope(e *protocols.Envelope) (by *protocols.Envelope, ok bool) {
+func (p *rankEnv) envelope(e *protocols.Envelope) (by *protocols.Envelope, ok bool) {
 	from := e.From
-	if !p.tenure.same || from.IsReplica() && int(from) >= len(p.tenure.group) {
-		from = rankOf(p.tenure.group, from)
+	if !p.scope.ranksAreIDs || from.IsReplica() && int(from) >= len(p.scope.group) {
+		from = rankOf(p.scope.group, from)
 	}
 	if from == e.From && p.self == e.To {
 		return e, from != protocols.Nobody
@@ -217,51 +218,51 @@ func (p *place) envelope(e *protocols.Envelope) (by *protocols.Envelope, ok bool
 	return &own, from != protocols.Nobody
 }
 
-// vault is the Auth of an instance.
-type vault struct {
+// rankAuth is the Auth of one epoch's instance. It translates ranks into member IDs.
+type rankAuth struct {
 	protocols.Auth
-	tenure *tenure
+	scope *epochScope
 }
 
-func (a *vault) MACs(t protocols.Tag, to protocols.Group, d protocols.Digest) []byte {
-	return a.Auth.MACs(t, a.tenure.members(to), d)
+func (a *rankAuth) MACs(t protocols.Tag, to protocols.Group, d protocols.Digest) []byte {
+	return a.Auth.MACs(t, a.scope.members(to), d)
 }
 
-func (a *vault) VerifyPart(p *protocols.Part, index, size int) bool {
-	if a.tenure.same {
+func (a *rankAuth) VerifyPart(p *protocols.Part, index, size int) bool {
+	if a.scope.ranksAreIDs {
 		return a.Auth.VerifyPart(p, index, size)
 	}
 	q := *p
-	q.Signer = memberAt(a.tenure.group, p.Signer)
+	q.Signer = memberAt(a.scope.group, p.Signer)
 	return a.Auth.VerifyPart(&q, index, size)
 }
 
-var _ protocols.Aggregator = (*vault)(nil)
+var _ protocols.Aggregator = (*rankAuth)(nil)
 
-func (a *vault) Aggregates() bool {
+func (a *rankAuth) Aggregates() bool {
 	sums, ok := a.Auth.(protocols.Aggregator)
 	return ok && sums.Aggregates()
 }
 
-func (a *vault) Share(t protocols.Tag, d protocols.Digest) []byte {
+func (a *rankAuth) Share(t protocols.Tag, d protocols.Digest) []byte {
 	if sums, ok := a.Auth.(protocols.Aggregator); ok {
 		return sums.Share(t, d)
 	}
 	return nil
 }
 
-func (a *vault) Sum(shares [][]byte) []byte {
+func (a *rankAuth) Sum(shares [][]byte) []byte {
 	if sums, ok := a.Auth.(protocols.Aggregator); ok {
 		return sums.Sum(shares)
 	}
 	return nil
 }
 
-func (a *vault) VerifySum(t protocols.Tag, signers protocols.Group, d protocols.Digest, sum []byte) bool {
-	// Signers differ from sum to sum, so they are not remembered. A rank that nobody has becomes Nobody, who signs nothing.
+func (a *rankAuth) VerifySum(t protocols.Tag, signers protocols.Group, d protocols.Digest, sum []byte) bool {
+	// Signers differ between aggregates, so they are not cached. An unused rank becomes Nobody, which fails verification.
 	members := make(protocols.Group, len(signers))
 	for i, r := range signers {
-		members[i] = memberAt(a.tenure.group, r)
+		members[i] = memberAt(a.scope.group, r)
 	}
 	sums, ok := a.Auth.(protocols.Aggregator)
 	return ok && sums.VerifySum(t, members, d, sum)

@@ -11,24 +11,24 @@ import (
 	"github.com/edgebft/edgebft/protocols/auth"
 )
 
-func TestSumsNameSignersByRank(t *testing.T) {
+func TestAggregatesNameSignersByRank(t *testing.T) {
 	ring, d := auth.NewModelled(1, 1), protocols.Digest{1}
-	epoch := newTenure(protocols.Group{0, 2, 5, 6}, nil)
-	of := func(id protocols.NodeID) *vault { return &vault{auth.New(ring.Keys(id), "", nil), epoch} }
+	epoch := newEpochScope(protocols.Group{0, 2, 5, 6}, nil)
+	of := func(id protocols.NodeID) *rankAuth { return &rankAuth{auth.New(ring.Keys(id), "", nil), epoch} }
 	a := of(0)
 	require.True(t, a.Aggregates())
 	sum := a.Sum([][]byte{of(2).Share(7, d), of(5).Share(7, d)})
 	require.True(t, a.VerifySum(7, protocols.Group{1, 2}, d, sum))
 	require.False(t, a.VerifySum(7, protocols.Group{2, 5}, d, sum))
-	require.False(t, a.VerifySum(7, protocols.Group{4}, d, of(4).Share(7, d)), "no member")
+	require.False(t, a.VerifySum(7, protocols.Group{4}, d, of(4).Share(7, d)), "not a member")
 
-	plain := &vault{struct{ protocols.Auth }{a}, epoch}
+	plain := &rankAuth{struct{ protocols.Auth }{a}, epoch}
 	require.False(t, plain.Aggregates())
 	require.False(t, plain.VerifySum(7, protocols.Group{1, 2}, d, sum))
 }
 
 func TestCacheOfTranslatedGroupsIsBounded(t *testing.T) {
-	x := newTenure(protocols.Group{0, 2, 5, 6}, nil)
+	x := newEpochScope(protocols.Group{0, 2, 5, 6}, nil)
 	for range 2 * maxTranslated {
 		require.Equal(t, protocols.Group{2, 6}, x.members(protocols.Group{1, 3}))
 	}
@@ -36,7 +36,7 @@ func TestCacheOfTranslatedGroupsIsBounded(t *testing.T) {
 }
 
 func TestEnvelopeOfANonMemberIsRejected(t *testing.T) {
-	p := &place{tenure: newTenure(protocols.Replicas(4), nil)}
+	p := &rankEnv{scope: newEpochScope(protocols.Replicas(4), nil)}
 	for from := range protocols.NodeID(6) {
 		_, ok := p.envelope(&protocols.Envelope{From: from})
 		require.Equal(t, from < 4, ok, "from %d", from)

@@ -7,26 +7,29 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// Attend has a client look for later epochs also while it has no request open. It is called before Start, and does nothing to a client
-// whose members are fixed.
+// Attend makes a client poll for later epochs even while it has no pending request. Call it before Start. It has no
+// effect on the client of a cluster with fixed membership.
 func Attend(c protocols.Client) protocols.Client {
 	if x, ok := c.(*Client); ok {
-		x.attends = true
+		x.pollsEpochs = true
 	}
 	return c
 }
 
-// attend asks one of the members for later links. If all of them have left, somebody may have saved these.
-func (c *Client) attend() {
-	c.takeSaved()
-	c.own.Send(c.record.Members[c.own.Rand().IntN(len(c.record.Members))].ID, &Ask{Epoch: c.record.Epoch})
-	c.own.SetTimer(silence, timerAttend, 0)
+// pollEpoch asks a random member for later links. It also loads the saved links, because all known members may have
+// left.
+func (c *Client) pollEpoch() {
+	c.loadSavedLinks()
+	c.ownEnv.Send(c.record.Members[c.ownEnv.Rand().IntN(len(c.record.Members))].ID, &Ask{Epoch: c.record.Epoch})
+	c.ownEnv.SetTimer(pollInterval, timerAttend, 0)
 }
 
-// NewReader makes the reader of certified blocks for an epoch. It goes on where the one before has stopped; verify is its smr.Reader.Verify.
+// NewReader creates the reader of certified blocks for an epoch, which resumes where the previous reader stopped.
+// verify is its smr.Reader.Verify.
 type NewReader func(cfg *protocols.Config, verify func(*smr.Certificate) error) protocols.Client
 
-// Read turns a client into one that runs a reader in each epoch, and invokes nothing. cfg is that of the client. Where the members are fixed there is one reader.
+// Read makes a client run a reader in each epoch instead of invoking operations. cfg is the client's configuration.
+// With fixed membership, Read returns a single reader.
 func Read(c protocols.Client, cfg *protocols.Config, newReader NewReader) protocols.Client {
 	x, ok := c.(*Client)
 	if !ok {
@@ -36,9 +39,9 @@ func Read(c protocols.Client, cfg *protocols.Config, newReader NewReader) protoc
 	return Attend(x)
 }
 
-// certified says why a certificate is not good.
-func (c *Client) certified(cert *smr.Certificate) error {
-	return c.trail().Certified(cert, c.own.Auth())
+// verifyCertificate verifies a certificate against the client's chain of epochs.
+func (c *Client) verifyCertificate(cert *smr.Certificate) error {
+	return c.trail().Certified(cert, c.ownEnv.Auth())
 }
 
 func (c *Client) trail() *Trail { return &Trail{c.founding, c.links} }

@@ -12,37 +12,37 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// Members vouch for what was executed up to the end of their epoch, and for nothing behind it.
+// Members can certify requests only up to the end of their epoch.
 func TestCertificatesOfEpochs(t *testing.T) {
-	c := newCourt(4, 1)
+	c := newFixture(4, 1)
 	one := c.change(t, c.founding, replace(0, 4)).Record
 	link := c.end(c.founding, &one, 0, 1, 2)
-	x := &Client{system: &system{founding: c.founding}, own: bench{court: c}, links: []Link{link}, record: &one}
+	x := &Client{system: &system{founding: c.founding}, ownEnv: stubEnv{fixture: c}, links: []Link{link}, record: &one}
 	for _, tc := range []struct {
-		name            string
-		says, signedFor uint64 // epochs
-		applied         uint64
-		signers         []protocols.NodeID // by number
-		refuse          string
+		name               string
+		claimed, signedFor uint64 // epochs
+		applied            uint64
+		signers            []protocols.NodeID // member IDs
+		refuse             string
 	}{
 		{name: "an earlier epoch", applied: link.Applied, signers: []protocols.NodeID{0, 1}},
-		{name: "behind its end", applied: link.Applied + 1, signers: []protocols.NodeID{0, 1}, refuse: "epoch 0 ended after 9"},
-		{name: "the present epoch", says: 1, signedFor: 1, applied: link.Applied + 1, signers: []protocols.NodeID{1, 4}},
-		{name: "a block of the epoch before", says: 1, signedFor: 1, applied: link.Applied, signers: []protocols.NodeID{1, 4}},
-		{name: "signed for another epoch", says: 1, applied: link.Applied + 1, signers: []protocols.NodeID{1, 2}, refuse: "does not verify"},
-		{name: "too few", says: 1, signedFor: 1, applied: link.Applied + 1, signers: []protocols.NodeID{4}, refuse: "at least f+1"},
-		{name: "a later epoch", says: 2, signedFor: 2, applied: link.Applied + 1, signers: []protocols.NodeID{1, 4}, refuse: "has not ended"},
+		{name: "after its end", applied: link.Applied + 1, signers: []protocols.NodeID{0, 1}, refuse: "epoch 0 ended after 9"},
+		{name: "the current epoch", claimed: 1, signedFor: 1, applied: link.Applied + 1, signers: []protocols.NodeID{1, 4}},
+		{name: "a block of the previous epoch", claimed: 1, signedFor: 1, applied: link.Applied, signers: []protocols.NodeID{1, 4}},
+		{name: "signed for another epoch", claimed: 1, applied: link.Applied + 1, signers: []protocols.NodeID{1, 2}, refuse: "does not verify"},
+		{name: "too few", claimed: 1, signedFor: 1, applied: link.Applied + 1, signers: []protocols.NodeID{4}, refuse: "at least f+1"},
+		{name: "a later epoch", claimed: 2, signedFor: 2, applied: link.Applied + 1, signers: []protocols.NodeID{1, 4}, refuse: "has not ended"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			cert, r := &smr.Certificate{Epoch: tc.says, Applied: tc.applied}, &one
-			if tc.says == 0 {
+			cert, r := &smr.Certificate{Epoch: tc.claimed, Applied: tc.applied}, &one
+			if tc.claimed == 0 {
 				r = c.founding
 			}
 			for _, id := range tc.signers {
 				a := auth.New(c.ring.Keys(id), label(tc.signedFor), nil)
 				cert.Signers, cert.Signatures = append(cert.Signers, protocols.NodeID(r.rank(id))), append(cert.Signatures, a.Sign(smr.TagCertify, cert.Digest(a)))
 			}
-			if err := x.certified(cert); tc.refuse == "" {
+			if err := x.verifyCertificate(cert); tc.refuse == "" {
 				require.NoError(t, err)
 			} else {
 				require.ErrorContains(t, err, tc.refuse)
@@ -51,9 +51,9 @@ func TestCertificatesOfEpochs(t *testing.T) {
 	}
 }
 
-// A trail takes links from anybody, as far as they are good, and knows which epoch executed a request.
+// A trail accepts the valid prefix of untrusted links, and maps a request to the epoch that executed it.
 func TestTrail(t *testing.T) {
-	c := newCourt(4, 1)
+	c := newFixture(4, 1)
 	one := c.change(t, c.founding, replace(0, 4)).Record
 	links := []Link{c.end(c.founding, &one, 0, 1, 2)}
 	two := c.change(t, &one, replace(1, 5)).Record
@@ -73,9 +73,9 @@ func TestTrail(t *testing.T) {
 	require.EqualValues(t, 1, trail.At(trail.Begun()+1).Epoch)
 }
 
-// What the application knows about a member leaves with it, and is no option of the protocol.
+// Application settings are not protocol options, and a member's settings are removed with the member.
 func TestSettingsOfTheApplication(t *testing.T) {
-	c := newCourt(4, 1)
+	c := newFixture(4, 1)
 	p := replace(0, 4)
 	p.Version, p.Settings = Seated, []Setting{{MemberSetting(4, "account"), 12}, {AppSetting("rules"), 3}, {"batch", 8}}
 	one := c.change(t, c.founding, p).Record
@@ -85,29 +85,29 @@ func TestSettingsOfTheApplication(t *testing.T) {
 	two := c.change(t, &one, replace(4, 5)).Record
 	require.Equal(t, []Setting{{"app.rules", 3}, {"batch", 8}}, two.Settings)
 	one.Version = 1
-	require.Len(t, one.options(), 3, "version 1 knows options only, and refuses these")
+	require.Len(t, one.options(), 3, "version 1 treats all settings as protocol options, and so rejects these")
 }
 
-// switching notes after how many signatures the rule for them is switched.
-type switching struct {
+// ruleSwitchRecorder records how many signatures were verified before SwitchToBatch.
+type ruleSwitchRecorder struct {
 	protocols.Auth
 	checked, after int
 }
 
-func (s *switching) VerifyPart(p *protocols.Part, index, size int) bool {
+func (s *ruleSwitchRecorder) VerifyPart(p *protocols.Part, index, size int) bool {
 	s.checked++
 	return s.Auth.VerifyPart(p, index, size)
 }
 
-func (s *switching) SwitchToBatch() {
+func (s *ruleSwitchRecorder) SwitchToBatch() {
 	if s.after == 0 {
 		s.after = s.checked
 	}
 }
 
-// The end of an epoch is judged by the rule for signatures that its members had, however many links come at once.
-func TestTheRuleSwitchesBehindItsLink(t *testing.T) {
-	c := newCourt(4, 1)
+// The end of an epoch is verified by that epoch's signature rule, however many links arrive together.
+func TestSignatureRuleSwitchesAfterItsLink(t *testing.T) {
+	c := newFixture(4, 1)
 	var links []Link
 	for r := c.founding; len(links) < 5; r = &links[len(links)-1].Record {
 		p := Plan{F: -1, Lead: protocols.Nobody}
@@ -116,13 +116,13 @@ func TestTheRuleSwitchesBehindItsLink(t *testing.T) {
 		}
 		links = append(links, c.end(r, &c.change(t, r, p).Record, 0, 1, 2))
 	}
-	a := &switching{Auth: c.auth(9)}
+	a := &ruleSwitchRecorder{Auth: c.auth(9)}
 	_, err := Prove(c.founding, links, a)
 	require.NoError(t, err)
 	require.Equal(t, 3*3, a.after)
 
 	links[2].Signatures[0] = links[1].Signatures[0]
-	a = &switching{Auth: c.auth(9)}
+	a = &ruleSwitchRecorder{Auth: c.auth(9)}
 	_, err = Prove(c.founding, links, a)
 	require.Error(t, err)
 	require.Zero(t, a.after, "a forged link switches nothing")

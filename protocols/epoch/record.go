@@ -13,7 +13,7 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// What signatures and digests of this package begin with.
+// Domain separators of this package's signatures and digests.
 const (
 	recordDomain   = "edgebft/epoch/record/v1"
 	approvalDomain = "edgebft/epoch/approval/v1"
@@ -21,15 +21,16 @@ const (
 	handoverDomain = "edgebft/epoch/handover/v1"
 )
 
-// changeMagic begins the operation of a change. No application has operations that begin like this.
+// changeMagic is the prefix of an encoded Change. No application operation has this prefix.
 const changeMagic = "\x00edgebft/epoch/1"
 
 // Cluster versions. Founding returns a record of version 1, which the creator of a cluster may raise.
 const (
-	// Seated is the version from which on the application is told who the members are (Options.Prepare), records have settings
-	// for it, and signatures are judged by the rule auth.Batch.
+	// Seated is the first version in which the application is given the membership (Options.Prepare), records have
+	// application settings, and signatures are verified by the rule auth.Batch.
 	Seated = 2
-	// Extended adds nothing to this package. Members that speak it know more settings of their application: the marketplace's tier 2.
+	// Extended changes nothing in this package. Members that support it accept more application settings: the
+	// marketplace's tier 2.
 	Extended = 3
 	// Cofactored allows key rotation under cross faults. Members that support it know version 5 of the marketplace's
 	// rules, and certificates in speculative protocols. It also ends Options.LegacyBatchDigest.
@@ -54,8 +55,8 @@ func MaxVersion() uint32 { return maxVersion }
 // MaxAdministrators bounds the administrators of a record.
 const MaxAdministrators = 64
 
-// Founding returns the record of the first epoch. It names the members by their keys only: a replica may have got another address
-// since the cluster was made. The fault model is that of the protocol.
+// Founding returns the record of the first epoch. It identifies the members only by their keys, because addresses may
+// have changed since the cluster was created. model is the protocol's fault model.
 func Founding(model protocols.FaultModel, members []Member, f int, need int, administrators []protocols.Digest) *Record {
 	r := &Record{F: uint32(f), Model: uint8(model), Version: 1, Need: uint32(need), Administrators: administrators, Next: protocols.NodeID(len(members))}
 	for i, m := range members {
@@ -64,16 +65,16 @@ func Founding(model protocols.FaultModel, members []Member, f int, need int, adm
 	return r
 }
 
-// Digest names a record.
+// Digest returns the hash that identifies the record.
 func (r *Record) Digest(h protocols.Hasher) protocols.Digest {
 	b, err := r.MarshalMsg([]byte(recordDomain))
 	if err != nil {
-		panic("epoch: cannot encode a record: " + err.Error()) // its types always do
+		panic("epoch: cannot encode a record: " + err.Error()) // all its types can be encoded
 	}
 	return h.Digest(b)
 }
 
-// Group returns the numbers of the members by rank.
+// Group returns the member IDs in rank order.
 func (r *Record) Group() protocols.Group {
 	g := make(protocols.Group, len(r.Members))
 	for i := range r.Members {
@@ -82,7 +83,7 @@ func (r *Record) Group() protocols.Group {
 	return g
 }
 
-// Member returns the member with a number, or nil.
+// Member returns the member with this ID, or nil.
 func (r *Record) Member(id protocols.NodeID) *Member {
 	if i := r.rank(id); i >= 0 {
 		return &r.Members[i]
@@ -99,27 +100,28 @@ func (r *Record) rank(id protocols.NodeID) int {
 func (r *Record) quorum() int { return quorum(protocols.FaultModel(r.Model), len(r.Members), int(r.F)) }
 
 func quorum(model protocols.FaultModel, n, f int) int {
-	if model != protocols.Byzantine { // a majority is correct, or nobody lies
+	if model != protocols.Byzantine { // a majority is correct, or no replica is Byzantine
 		return n/2 + 1
 	}
 	return protocols.Quorum(n, f)
 }
 
-// Stay is how many members have to stay with their keys in an epoch in which next may fail: see the function of that name.
+// Stay returns how many members must remain, with their keys, if the following epoch tolerates next faults. See the
+// function [Stay].
 func (r *Record) Stay(next int) int {
 	return Stay(protocols.FaultModel(r.Model), len(r.Members), int(r.F), next)
 }
 
-// follows says why a record cannot come after another one, whose digest is former. least is the smallest cluster for a number of
-// faults.
-func (r *Record) follows(old *Record, former protocols.Digest, least func(f int) int) error {
+// checkFollows returns an error if r cannot succeed old, whose digest is former. minSize returns the minimum cluster
+// size for f faults.
+func (r *Record) checkFollows(old *Record, former protocols.Digest, minSize func(f int) int) error {
 	n := len(r.Members)
 	switch {
 	case r.Former != former:
 		return fmt.Errorf("it changes another record than that of epoch %d: somebody else has changed the members since; look at them, and try again", old.Epoch)
 	case r.Epoch != old.Epoch+1:
 		return fmt.Errorf("it begins epoch %d after epoch %d", r.Epoch, old.Epoch)
-	case r.F > protocols.MaxReplicas || n < least(int(r.F)):
+	case r.F > protocols.MaxReplicas || n < minSize(int(r.F)):
 		return fmt.Errorf("%d members are too few for f = %d", n, r.F)
 	case n > protocols.MaxReplicas:
 		return fmt.Errorf("%d members; at most %d are allowed", n, protocols.MaxReplicas)
@@ -146,7 +148,8 @@ func (r *Record) follows(old *Record, former protocols.Digest, least func(f int)
 		}
 		before := old.Member(m.ID)
 		switch {
-		case before != nil && (before.Verify == m.Verify || r.Model == uint8(protocols.Crash)): // nobody uses an old key for lies
+		// crash faults exclude misuse of an old key
+		case before != nil && (before.Verify == m.Verify || r.Model == uint8(protocols.Crash)):
 			stay++
 		case before != nil && mayRotate && before.Address == m.Address:
 			stay, mayRotate = stay+1, false
@@ -160,8 +163,8 @@ func (r *Record) follows(old *Record, former protocols.Digest, least func(f int)
 	if r.Next != next || int(next-old.Next) != fresh {
 		return fmt.Errorf("new members have numbers from %d on, without gaps", old.Next)
 	}
-	if least := old.Stay(int(r.F)); stay < least {
-		return fmt.Errorf("%d members stay with their keys, and %d have to: replace them one after the other", stay, least)
+	if need := old.Stay(int(r.F)); stay < need {
+		return fmt.Errorf("%d members stay with their keys, and %d have to: replace them one after the other", stay, need)
 	}
 	for i := 1; i < len(r.Settings); i++ {
 		if r.Settings[i-1].Name >= r.Settings[i].Name {
@@ -171,13 +174,14 @@ func (r *Record) follows(old *Record, former protocols.Digest, least func(f int)
 	return nil
 }
 
-// Stay is how many of n members, of which f may fail, have to stay with their keys in an epoch in which next may. A quorum signs how the old one ended.
-// Whoever stays out of it, and whoever fails then, at least one member that goes on has the state: the others could be switched off at once.
+// Stay returns how many of n members must remain, with their keys, when the fault threshold changes from f to next. A
+// quorum signs the end of the old epoch. Whichever members are outside that quorum, and whichever fail afterwards, at
+// least one remaining member has the state. Removed members can therefore be shut down immediately.
 func Stay(model protocols.FaultModel, n, f, next int) int {
 	return n - quorum(model, n, f) + protocols.WeakQuorum(max(f, next))
 }
 
-// compare orders names; equal ones are out of order.
+// compare orders names, and treats equal names as out of order.
 func compare(a, b string) int {
 	if a < b {
 		return -1
@@ -185,13 +189,13 @@ func compare(a, b string) int {
 	return 1
 }
 
-// ApprovalMessage is what an administrator signs for the record with a digest.
+// ApprovalMessage returns the message that an administrator signs to approve the record with this digest.
 func ApprovalMessage(record protocols.Digest) []byte {
 	return append([]byte(approvalDomain), record[:]...)
 }
 
-// approved says why a record is not approved by enough administrators of the one before.
-func (r *Record) approved(sum protocols.Digest, old *Record, list []Approval, auth protocols.Auth) error {
+// checkApprovals returns an error unless enough administrators of old have approved r.
+func (r *Record) checkApprovals(sum protocols.Digest, old *Record, list []Approval, auth protocols.Auth) error {
 	good := make([]bool, len(old.Administrators))
 	count := uint32(0)
 	for _, a := range list {
@@ -208,18 +212,18 @@ func (r *Record) approved(sum protocols.Digest, old *Record, list []Approval, au
 	return nil
 }
 
-// digest is what the member signs.
+// digest returns the digest that the member signs.
 func (m *Ready) digest(h protocols.Hasher) protocols.Digest {
 	b := append([]byte(readyDomain), m.Record[:]...)
 	return h.Digest(append(b, byte(m.Newest>>24), byte(m.Newest>>16), byte(m.Newest>>8), byte(m.Newest)))
 }
 
-// part is the signature of a member, for a check. The key in the record counts, whatever the host knows.
+// part describes a member's signature for verification with the key in the record, regardless of the host's keys.
 func part(m *Member, t protocols.Tag, d protocols.Digest, signature []byte) *protocols.Part {
 	return &protocols.Part{Kind: protocols.PartSignature, Signer: m.ID, Path: Path, Type: t, Digest: d, Proof: signature, Outside: true, Key: m.Verify}
 }
 
-// signer returns a member with the key that it has before the record holds.
+// signer returns a member with the key that it uses before r takes effect.
 func (r *Record) signer(old *Record, id protocols.NodeID) *Member {
 	if m := old.Member(id); m != nil {
 		return m
@@ -227,8 +231,8 @@ func (r *Record) signer(old *Record, id protocols.NodeID) *Member {
 	return r.Member(id)
 }
 
-// isReady says why too few members are ready for a record.
-func (r *Record) isReady(sum protocols.Digest, old *Record, list []Ready, auth protocols.Auth) error {
+// checkReady returns an error unless a quorum of r's members has signed READY and supports r's version.
+func (r *Record) checkReady(sum protocols.Digest, old *Record, list []Ready, auth protocols.Auth) error {
 	good, newest := make([]bool, len(r.Members)), 0
 	for i := range list {
 		v := &list[i]
@@ -247,7 +251,7 @@ func (r *Record) isReady(sum protocols.Digest, old *Record, list []Ready, auth p
 	return nil
 }
 
-// encode returns the record as a part of the state; the first one is not.
+// encode returns the record as it is stored in the state. It returns nil for the founding record, which is not stored.
 func (r *Record) encode() []byte {
 	if r.Epoch == 0 {
 		return nil
@@ -277,7 +281,7 @@ func (c *Change) Op() []byte {
 	return b
 }
 
-// parseChange reads an operation; ok is false for all that are no changes. A change that does not decode is an error.
+// parseChange decodes an operation. ok is false if the operation is not a change; a malformed change is an error.
 func parseChange(op []byte) (c *Change, ok bool, err error) {
 	if !bytes.HasPrefix(op, []byte(changeMagic)) {
 		return nil, false, nil
@@ -289,48 +293,49 @@ func parseChange(op []byte) (c *Change, ok bool, err error) {
 	return c, true, nil
 }
 
-// Answers to a change begin with one of these. Replicas say no more than that they refuse one: their answers are a part of the state, in which releases
-// must not differ. The operator finds out why, and writes it behind that.
+// Prefixes of the reply to a change. Replicas give no reason for a rejection, because replies are part of the state,
+// which must not differ between releases. The operator determines the reason and appends it.
 const (
-	begins  = "edgebft: epoch "
-	refused = "edgebft: refused"
+	acceptedPrefix = "edgebft: epoch "
+	refusedPrefix  = "edgebft: refused"
 )
 
-func refusal(why error) []byte { return []byte(refused + ": " + why.Error()) }
+func refusal(why error) []byte { return []byte(refusedPrefix + ": " + why.Error()) }
 
-// Verdict reads the answer to a change: nil if it took effect.
+// Verdict interprets the reply to a change, and returns nil if the change took effect.
 func Verdict(answer []byte) error {
-	if bytes.HasPrefix(answer, []byte(begins)) {
+	if bytes.HasPrefix(answer, []byte(acceptedPrefix)) {
 		return nil
 	}
-	if why, ok := bytes.CutPrefix(answer, []byte(refused)); ok {
+	if why, ok := bytes.CutPrefix(answer, []byte(refusedPrefix)); ok {
 		return errors.New(cmp.Or(strings.TrimPrefix(string(why), ": "), "the members rejected the change"))
 	}
 	return errors.New("the cluster does not support reconfiguration: its replicas run an earlier release or another protocol")
 }
 
-// judge answers a change in the epoch of a record. It depends on nothing else, so all replicas answer alike.
-func (r *Record) judge(sum protocols.Digest, op []byte, auth protocols.Auth, least func(f int) int) (answer []byte, next *Record, why error) {
+// validateChange returns the reply to a change in r's epoch, and the next record if the change is valid. It is
+// deterministic, so all replicas give the same reply.
+func (r *Record) validateChange(sum protocols.Digest, op []byte, auth protocols.Auth, minSize func(f int) int) (answer []byte, next *Record, why error) {
 	c, ok, err := parseChange(op)
 	if !ok {
 		return nil, nil, nil
 	}
 	if err == nil {
 		to := c.Record.Digest(auth)
-		if err = c.Record.follows(r, sum, least); err == nil {
-			err = c.Record.approved(to, r, c.Approvals, auth)
+		if err = c.Record.checkFollows(r, sum, minSize); err == nil {
+			err = c.Record.checkApprovals(to, r, c.Approvals, auth)
 		}
 		if err == nil {
-			err = c.Record.isReady(to, r, c.Ready, auth)
+			err = c.Record.checkReady(to, r, c.Ready, auth)
 		}
 	}
 	if err != nil {
-		return []byte(refused), nil, err
+		return []byte(refusedPrefix), nil, err
 	}
-	return fmt.Appendf(nil, "%s%d begins with %d members", begins, c.Record.Epoch, len(c.Record.Members)), &c.Record, nil
+	return fmt.Appendf(nil, "%s%d begins with %d members", acceptedPrefix, c.Record.Epoch, len(c.Record.Members)), &c.Record, nil
 }
 
-// digest is what a member of the old epoch signs.
+// digest returns the digest that a member of the old epoch signs.
 func (m *Handover) digest(h protocols.Hasher) protocols.Digest {
 	b := []byte(handoverDomain)
 	for _, v := range []uint64{m.Epoch, m.Applied} {

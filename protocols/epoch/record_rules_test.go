@@ -21,15 +21,15 @@ func requireRefusal(t *testing.T, err error, text, name string) {
 	}
 }
 
-// keyedCourt returns four members whose record has their signing keys and addresses.
-func keyedCourt(t *testing.T) *court {
-	c := newCourt(4, 1)
+// keyedFixture returns four members whose record has their signing keys and addresses.
+func keyedFixture(t *testing.T) *fixture {
+	c := newFixture(4, 1)
 	c.history(t, 0)
 	return c
 }
 
 func TestRecordMustFollowItsPredecessor(t *testing.T) {
-	c := newCourt(4, 1)
+	c := newFixture(4, 1)
 	old := c.firstLink(t).Record
 	for _, tc := range []struct {
 		name    string
@@ -52,13 +52,13 @@ func TestRecordMustFollowItsPredecessor(t *testing.T) {
 		r := c.change(t, &old, update()).Record
 		tc.spoil(&r)
 		on32Bits := func(f int) int { return int(3*int32(f) + 1) }
-		requireRefusal(t, r.follows(&old, r.Former, on32Bits), tc.refusal, tc.name)
+		requireRefusal(t, r.checkFollows(&old, r.Former, on32Bits), tc.refusal, tc.name)
 	}
 }
 
 // Member 2 gets a new key, and signs READY with its current one.
 func TestChangeRequiresValidSignatures(t *testing.T) {
-	c := keyedCourt(t)
+	c := keyedFixture(t)
 	for _, tc := range []struct {
 		name    string
 		spoil   func(*Change)
@@ -73,13 +73,13 @@ func TestChangeRequiresValidSignatures(t *testing.T) {
 	} {
 		x := c.change(t, c.founding, update(Member{ID: 2, Verify: protocols.Digest{1}}), 0, 1, 2)
 		tc.spoil(x)
-		_, _, err := c.founding.judge(x.Record.Former, x.Op(), c.auth(0), minMembers)
+		_, _, err := c.founding.validateChange(x.Record.Former, x.Op(), c.auth(0), minMembers)
 		requireRefusal(t, err, tc.refusal, tc.name)
 	}
 }
 
 func TestDraftRejectsInvalidPlans(t *testing.T) {
-	c := keyedCourt(t)
+	c := keyedFixture(t)
 	taken, key := c.founding.Members[3].Verify, protocols.Digest{1}
 	for _, tc := range []struct {
 		name    string
@@ -101,9 +101,9 @@ func TestDraftRejectsInvalidPlans(t *testing.T) {
 
 // Earlier releases accepted a shared key, so such a change must still execute and verify, and not block later ones.
 func TestOrderedChangeWithASharedKeyStaysValid(t *testing.T) {
-	c := keyedCourt(t)
+	c := keyedFixture(t)
 	x := c.change(t, c.founding, update(Member{ID: 4, Verify: c.founding.Members[3].Verify}), 0, 1, 2, 3)
-	_, next, err := c.founding.judge(x.Record.Former, x.Op(), c.auth(0), minMembers)
+	_, next, err := c.founding.validateChange(x.Record.Former, x.Op(), c.auth(0), minMembers)
 	require.NoError(t, err)
 	_, err = Prove(c.founding, []Link{c.end(c.founding, next, 0, 1, 2)}, c.auth(0))
 	require.NoError(t, err)
@@ -113,7 +113,7 @@ func TestOrderedChangeWithASharedKeyStaysValid(t *testing.T) {
 }
 
 func TestNoEpochIsProposedThatCannotBeStored(t *testing.T) {
-	c, plan := newCourt(4, 1), update()
+	c, plan := newFixture(4, 1), update()
 	for extra, refusal := range []string{"", "epoch 16385 exceeds the limit of 16384"} {
 		links := make([]Link, 16384+extra)
 		encoded, _ := (&Chain{Links: links}).MarshalMsg(nil)
@@ -125,7 +125,7 @@ func TestNoEpochIsProposedThatCannotBeStored(t *testing.T) {
 		_, err = plan.Draft(&old, c.auth(0), minMembers)
 		requireRefusal(t, err, refusal, "operator")
 
-		x, change := hostReplica(t, c, puppets(), 1, protocols.Fresh), c.change(t, &old, plan)
+		x, change := hostReplica(t, c, stubProtocol(), 1, protocols.Fresh), c.change(t, &old, plan)
 		x.enter(&old, change.Record.Former)
 		x.deliver(operatorID, &Draft{Record: change.Record, Approvals: change.Approvals})
 		require.Len(t, scripted.Sent[*Hail](x.host), 1-extra)
@@ -133,52 +133,52 @@ func TestNoEpochIsProposedThatCannotBeStored(t *testing.T) {
 }
 
 func TestRecordSizeLimitsAreInclusive(t *testing.T) {
-	c := newCourt(4, 1)
+	c := newFixture(4, 1)
 	for extra, refusal := range []string{"", "65 administrators"} {
 		r := c.change(t, c.founding, update()).Record
 		r.Administrators = nil
 		for i := range MaxAdministrators + extra {
 			r.Administrators = append(r.Administrators, protocols.Digest{byte(i)})
 		}
-		requireRefusal(t, r.follows(c.founding, r.Former, minMembers), refusal, "administrators")
+		requireRefusal(t, r.checkFollows(c.founding, r.Former, minMembers), refusal, "administrators")
 	}
 	// Validating this many distinct members is slow, so the record within the limit fails at its first duplicate.
 	for extra, refusal := range []string{"twice", "16385 members"} {
 		r := c.change(t, c.founding, update()).Record
 		r.Members = make([]Member, protocols.MaxReplicas+extra)
-		requireRefusal(t, r.follows(c.founding, r.Former, minMembers), refusal, "members")
+		requireRefusal(t, r.checkFollows(c.founding, r.Former, minMembers), refusal, "members")
 	}
 }
 
 func TestKeyRotationUnderCrossFaultsNeedsVersion4(t *testing.T) {
-	c := newCourt(3, 1)
+	c := newFixture(3, 1)
 	c.founding.Model = uint8(protocols.CrossFault)
 	for i, refusal := range []string{"2 members stay", ""} {
 		c.founding.Version = Extended + uint32(i)
 		r := c.change(t, c.founding, update(Member{ID: 2, Verify: protocols.Digest{1}})).Record
-		requireRefusal(t, r.follows(c.founding, r.Former, func(f int) int { return 2*f + 1 }), refusal, "rotation")
+		requireRefusal(t, r.checkFollows(c.founding, r.Former, func(f int) int { return 2*f + 1 }), refusal, "rotation")
 	}
 }
 
 func TestChangeNeedsTheConfiguredApprovalsAndAtLeastOne(t *testing.T) {
-	c := newCourt(4, 1)
+	c := newFixture(4, 1)
 	for _, tc := range []struct {
 		need, approvals uint32
 		valid           bool
 	}{{0, 0, false}, {0, 1, true}, {1, 1, true}, {2, 1, false}} {
 		c.founding.Need = tc.need
 		x, a := c.change(t, c.founding, update()), c.auth(0)
-		err := x.Record.approved(x.Record.Digest(a), c.founding, x.Approvals[:tc.approvals], a)
+		err := x.Record.checkApprovals(x.Record.Digest(a), c.founding, x.Approvals[:tc.approvals], a)
 		require.Equal(t, tc.valid, err == nil, "%+v", tc)
 	}
 }
 
 func TestChangeMayRaiseTheVersionToTheHighestSupported(t *testing.T) {
-	c, plan := newCourt(4, 1), update()
+	c, plan := newFixture(4, 1), update()
 	for extra, refusal := range []string{"", "0 of 4 members are ready"} {
 		plan.Version = maxVersion + uint32(extra)
 		x := c.change(t, c.founding, plan, 0, 1, 2)
-		_, _, err := c.founding.judge(x.Record.Former, x.Op(), c.auth(0), minMembers)
+		_, _, err := c.founding.validateChange(x.Record.Former, x.Op(), c.auth(0), minMembers)
 		requireRefusal(t, err, refusal, "upgrade")
 	}
 }

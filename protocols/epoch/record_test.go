@@ -12,27 +12,27 @@ import (
 	"github.com/edgebft/edgebft/protocols/auth"
 )
 
-// court has the keys of everybody, for tests of what replicas judge.
-type court struct {
+// fixture holds a founding record and the keys of all nodes.
+type fixture struct {
 	ring     *auth.Ring
 	app      protocols.AppScheme
 	founding *Record
 }
 
-var secret = [32]byte{7}
+var adminSeed = [32]byte{7}
 
-func newCourt(n, f int) *court {
-	c := &court{ring: auth.NewReal(1, []byte("court")), app: auth.RealApp()}
-	c.founding = Founding(protocols.Byzantine, make([]Member, n), f, 1, []protocols.Digest{c.app.Public(secret)})
+func newFixture(n, f int) *fixture {
+	c := &fixture{ring: auth.NewReal(1, []byte("court")), app: auth.RealApp()}
+	c.founding = Founding(protocols.Byzantine, make([]Member, n), f, 1, []protocols.Digest{c.app.Public(adminSeed)})
 	return c
 }
 
-func (c *court) auth(id protocols.NodeID) protocols.Auth {
+func (c *fixture) auth(id protocols.NodeID) protocols.Auth {
 	return auth.New(c.ring.Keys(id), Path, nil)
 }
 
-// change makes the change of a plan, approved, with the word of some members that they are ready.
-func (c *court) change(t *testing.T, old *Record, p Plan, ready ...protocols.NodeID) *Change {
+// change returns the approved change for a plan, with READY from the given members.
+func (c *fixture) change(t *testing.T, old *Record, p Plan, ready ...protocols.NodeID) *Change {
 	h := c.auth(0)
 	r, err := p.Apply(old, old.Digest(h))
 	require.NoError(t, err)
@@ -44,12 +44,12 @@ func (c *court) change(t *testing.T, old *Record, p Plan, ready ...protocols.Nod
 	return out
 }
 
-func (c *court) approve(x *Change) {
-	signature := c.app.Sign(secret, ApprovalMessage(x.Record.Digest(c.auth(0))))
+func (c *fixture) approve(x *Change) {
+	signature := c.app.Sign(adminSeed, ApprovalMessage(x.Record.Digest(c.auth(0))))
 	x.Approvals = []Approval{{Signature: signature[:]}}
 }
 
-func (c *court) ready(r *Record, id protocols.NodeID) Ready {
+func (c *fixture) ready(r *Record, id protocols.NodeID) Ready {
 	a := c.auth(id)
 	v := Ready{Record: r.Digest(a), Member: id, Newest: maxVersion}
 	v.Signature = a.Sign(TagReady, v.digest(a))
@@ -60,10 +60,10 @@ func replace(leave, join protocols.NodeID) Plan {
 	return Plan{F: -1, Lead: protocols.Nobody, Remove: []protocols.NodeID{leave}, Add: []Member{{ID: join}}}
 }
 
-// A change takes effect if it is approved, if it changes the present record, and if enough of its members are ready. Otherwise its answer says
-// why it does not.
-func TestJudge(t *testing.T) {
-	c := newCourt(4, 1)
+// A change takes effect if it is approved, replaces the current record, and enough of its members are ready. Otherwise
+// validateChange returns the reason.
+func TestValidateChange(t *testing.T) {
+	c := newFixture(4, 1)
 	sum := c.founding.Digest(c.auth(0))
 	for _, tc := range []struct {
 		name   string
@@ -72,15 +72,15 @@ func TestJudge(t *testing.T) {
 		spoil  func(x *Change)
 		refuse string
 	}{
-		{name: "one is replaced", plan: replace(0, 4), ready: []protocols.NodeID{1, 2, 3}},
+		{name: "one member is replaced", plan: replace(0, 4), ready: []protocols.NodeID{1, 2, 3}},
 		{name: "another record", plan: replace(0, 4), ready: []protocols.NodeID{1, 2, 3}, spoil: func(x *Change) { x.Record.Former[0] ^= 1; c.approve(x) }, refuse: "somebody else has changed the members since"},
-		{name: "nobody approves", plan: replace(0, 4), ready: []protocols.NodeID{1, 2, 3}, spoil: func(x *Change) { x.Approvals = nil }, refuse: "0 administrators approve it, and 1 have to"},
+		{name: "no approvals", plan: replace(0, 4), ready: []protocols.NodeID{1, 2, 3}, spoil: func(x *Change) { x.Approvals = nil }, refuse: "0 administrators approve it, and 1 have to"},
 		{name: "approved for another record", plan: replace(0, 4), ready: []protocols.NodeID{1, 2, 3}, spoil: func(x *Change) { x.Record.Members[0].Address = "elsewhere" }, refuse: "the signature of administrator 0 is not good"},
 		{name: "too few are ready", plan: replace(0, 4), ready: []protocols.NodeID{1, 2}, refuse: "2 of 4 members are ready for it, and 3 have to be"},
-		{name: "one says so twice", plan: replace(0, 4), ready: []protocols.NodeID{1, 2, 2}, refuse: "the word of member 2"},
+		{name: "duplicate READY", plan: replace(0, 4), ready: []protocols.NodeID{1, 2, 2}, refuse: "the word of member 2"},
 		{name: "ready for another version", plan: Plan{F: -1, Lead: protocols.Nobody, Version: maxVersion + 1}, ready: []protocols.NodeID{0, 1, 2, 3}, refuse: "0 of 4 members are ready"},
 		{name: "too many leave at once", plan: Plan{F: -1, Lead: protocols.Nobody, Remove: []protocols.NodeID{0, 1}, Add: []Member{{ID: 4}, {ID: 5}}}, ready: []protocols.NodeID{2, 3, 4}, refuse: "2 members stay with their keys, and 3 have to"},
-		{name: "a number that was given", plan: replace(0, 4), ready: []protocols.NodeID{1, 2, 3}, spoil: func(x *Change) { x.Record.Next = 9; c.approve(x) }, refuse: "new members have numbers from 4 on"},
+		{name: "wrong next ID", plan: replace(0, 4), ready: []protocols.NodeID{1, 2, 3}, spoil: func(x *Change) { x.Record.Next = 9; c.approve(x) }, refuse: "new members have numbers from 4 on"},
 		{name: "too few for f", plan: Plan{F: 2, Lead: protocols.Nobody, Add: []Member{{ID: 4}}}, ready: []protocols.NodeID{0, 1, 2, 3, 4}, refuse: "5 members are too few for f = 2"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
@@ -91,30 +91,30 @@ func TestJudge(t *testing.T) {
 					x.Ready[i] = c.ready(&x.Record, x.Ready[i].Member)
 				}
 			}
-			for judge := range protocols.NodeID(4) { // all alike
-				answer, next, why := c.founding.judge(sum, x.Op(), c.auth(judge), func(f int) int { return 3*f + 1 })
+			for replica := range protocols.NodeID(4) { // all replicas must agree
+				answer, next, why := c.founding.validateChange(sum, x.Op(), c.auth(replica), func(f int) int { return 3*f + 1 })
 				if tc.refuse == "" {
 					require.NoError(t, Verdict(answer))
 					require.Equal(t, x.Record, *next)
 					continue
 				}
 				require.ErrorContains(t, why, tc.refuse)
-				require.Equal(t, "edgebft: refused", string(answer), "a part of the state for ever")
+				require.Equal(t, "edgebft: refused", string(answer), "the reply is part of the state and must never change")
 				require.Nil(t, next)
 			}
 		})
 	}
-	answer, next, _ := c.founding.judge(sum, []byte("an operation of the application"), c.auth(0), nil)
+	answer, next, _ := c.founding.validateChange(sum, []byte("an operation of the application"), c.auth(0), nil)
 	require.Nil(t, answer)
 	require.Nil(t, next)
-	answer, _, why := c.founding.judge(sum, []byte(changeMagic+"rubbish"), c.auth(0), nil)
+	answer, _, why := c.founding.validateChange(sum, []byte(changeMagic+"rubbish"), c.auth(0), nil)
 	require.Error(t, Verdict(answer))
 	require.ErrorContains(t, why, "does not decode")
 }
 
-// The record does not depend on the order in which a plan lists what is to change, and who leads first can be chosen.
-func TestPlansHaveOneResult(t *testing.T) {
-	c := newCourt(7, 2)
+// The record does not depend on the order of a plan's lists, and the plan can choose the initial leader.
+func TestPlanResultIsIndependentOfListOrder(t *testing.T) {
+	c := newFixture(7, 2)
 	sum := c.founding.Digest(c.auth(0))
 	p := Plan{F: -1, Lead: 5, Remove: []protocols.NodeID{1, 3}, Add: []Member{{ID: 7}, {ID: 8}}, Settings: []Setting{{"b", 1}, {"a", 2}}}
 	q := p
@@ -127,8 +127,8 @@ func TestPlansHaveOneResult(t *testing.T) {
 	require.Equal(t, protocols.Group{5, 6, 7, 8, 0, 2, 4}, a.Group())
 }
 
-// end makes the link to the next epoch.
-func (c *court) end(old, next *Record, signers ...protocols.NodeID) Link {
+// end returns the link from old to next with the given signers.
+func (c *fixture) end(old, next *Record, signers ...protocols.NodeID) Link {
 	l := Link{Record: *next, Applied: 9, State: protocols.Digest{1}}
 	for _, id := range signers {
 		a := c.auth(id)
@@ -138,9 +138,9 @@ func (c *court) end(old, next *Record, signers ...protocols.NodeID) Link {
 	return l
 }
 
-// An epoch ends by the word of a quorum of its own members, whatever those of other epochs say.
+// A link needs a quorum of the ending epoch's members. Members of other epochs do not count.
 func TestLinks(t *testing.T) {
-	c := newCourt(4, 1)
+	c := newFixture(4, 1)
 	h := c.auth(9)
 	one := c.change(t, c.founding, replace(0, 4)).Record
 	two := c.change(t, &one, replace(1, 5)).Record
@@ -153,11 +153,11 @@ func TestLinks(t *testing.T) {
 	later := c.end(&one, &two, 1, 2, 4)
 	require.NoError(t, follows(&one, later))
 	for name, l := range map[string]Link{
-		"too few":            c.end(c.founding, &one, 0, 1),
-		"one twice":          c.end(c.founding, &one, 0, 1, 1),
-		"not in order":       c.end(c.founding, &one, 2, 1, 0),
-		"no member yet":      c.end(c.founding, &one, 1, 2, 4),
-		"an epoch is missed": later,
+		"too few":          c.end(c.founding, &one, 0, 1),
+		"duplicate signer": c.end(c.founding, &one, 0, 1, 1),
+		"not in order":     c.end(c.founding, &one, 2, 1, 0),
+		"not yet a member": c.end(c.founding, &one, 1, 2, 4),
+		"skipped epoch":    later,
 	} {
 		require.Error(t, follows(c.founding, l), name)
 	}
@@ -179,7 +179,7 @@ func TestLinks(t *testing.T) {
 	}
 }
 
-// Enough stay that one of those who signed the end, and are correct, goes on.
+// At least one correct member that signed the end must remain.
 func TestStay(t *testing.T) {
 	for _, tc := range []struct {
 		model protocols.FaultModel
@@ -192,30 +192,30 @@ func TestStay(t *testing.T) {
 		for f := 1; f < 5; f++ {
 			for n := tc.least(f); n < tc.least(f)+4; n++ {
 				quorum, stay := quorum(tc.model, n, f), Stay(tc.model, n, f, f)
-				require.Greater(t, quorum+stay-n, f, "of the signers among those who stay, f may fail")
-				require.LessOrEqual(t, quorum+stay-1-n, f, "one less would be too few")
+				require.Greater(t, quorum+stay-n, f, "more than f signers must remain")
+				require.LessOrEqual(t, quorum+stay-1-n, f, "the bound is tight")
 				require.GreaterOrEqual(t, n-stay, tc.once(f))
-				require.Equal(t, stay+1, Stay(tc.model, n, f, f+1), "one more may fail, and has the state")
+				require.Equal(t, stay+1, Stay(tc.model, n, f, f+1), "raising f needs one more member with the state")
 			}
 		}
 	}
 }
 
 func FuzzChange(f *testing.F) {
-	c := newCourt(4, 1)
+	c := newFixture(4, 1)
 	sum := c.founding.Digest(c.auth(0))
 	r, _ := (&Plan{F: -1, Lead: protocols.Nobody}).Apply(c.founding, sum)
 	f.Add((&Change{Record: *r}).Op())
 	f.Fuzz(func(t *testing.T, op []byte) {
-		answer, next, _ := c.founding.judge(sum, slices.Concat([]byte(changeMagic), op), c.auth(0), func(f int) int { return 3*f + 1 })
+		answer, next, _ := c.founding.validateChange(sum, slices.Concat([]byte(changeMagic), op), c.auth(0), func(f int) int { return 3*f + 1 })
 		require.NotNil(t, answer)
-		require.Nil(t, next, "nobody approved it")
+		require.Nil(t, next, "the change has no approvals")
 	})
 }
 
-// Administrators are replaced like members. One key cannot stand for two of them.
+// Administrators are replaced like members. Two administrators cannot share a key.
 func TestAdministrators(t *testing.T) {
-	c := newCourt(4, 1)
+	c := newFixture(4, 1)
 	a, b := protocols.Digest{1}, protocols.Digest{2}
 	for _, tc := range []struct {
 		keys    []protocols.Digest

@@ -12,73 +12,73 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// Replica is a node of a cluster whose members change: a member of the present epoch, one that was, or one that may become one. In each
-// epoch it runs a replica of the protocol, if it is a member.
+// Replica is a current, former or prospective member of a reconfigurable cluster. In each epoch in which it is a
+// member, it runs a replica of the wrapped protocol (the inner replica).
 //
-// Memory: besides that replica a link for every epoch that began, a vote and a draft of the present one, and maxLate clients.
+// Memory: the inner replica, one link per epoch, the current epoch's votes and draft, and at most maxLate clients.
 type Replica struct {
 	*system
-	cfg   protocols.Config
-	env   protocols.Env
-	own   protocols.Env // of the messages of this package
-	boot  protocols.Boot
-	lanes int // of the node, of which this is the first
+	cfg    protocols.Config
+	env    protocols.Env
+	ownEnv protocols.Env // for this package's messages
+	boot   protocols.Boot
+	lanes  int // number of the node's lanes; the Replica is the first
 
-	links  []Link
-	record *Record // of the present epoch
-	sum    protocols.Digest
-	goesOn bool // the present epoch begins here with the own state, which is news to nobody
-	lost   bool // this node may have promised something that it does not know any more
+	links      []Link
+	record     *Record // of the current epoch
+	sum        protocols.Digest
+	keepsState bool // the epoch starts from the local state, so its EventTransfer is suppressed
+	diskLost   bool // this node may have sent votes of which it has no record
 
-	// The replica of the present epoch, nil if there is none, and its Env.
-	inner  instance
-	at     *place
-	former *place // of the epoch before, while the log still has its records
+	// The inner replica of the current epoch, or nil, and its Env.
+	inner       instance
+	innerEnv    *rankEnv
+	previousEnv *rankEnv // set while the log still has the previous epoch's records
 
-	// How the present epoch ended here.
-	end  *smr.End
-	next *Record
-	said *Handover
-	// replays counts the ticks that the replica may take to come to an end again that an earlier life has signed.
-	replays int
-	// endSigned is true if an earlier incarnation signed the end. Unlike replays, it does not expire.
+	// The end of the current epoch, once this node has reached it.
+	end         *smr.End
+	next        *Record
+	ownHandover *Handover
+	// replayTicksLeft is the time that remains for log replay to reach an end that an earlier incarnation signed.
+	replayTicksLeft int
+	// endSigned is true if an earlier incarnation signed the end. Unlike replayTicksLeft, it does not expire.
 	endSigned bool
 	// diverged is true once reportDivergence has been called in this epoch.
 	diverged bool
-	// votes of the members for the end, by rank.
-	votes []*Handover
-	late  []protocols.NodeID // clients whose requests the next epoch will answer
+	// votes holds the members' HANDOVERs, by rank.
+	votes       []*Handover
+	lateClients []protocols.NodeID // clients whose requests the next epoch will answer
 
-	draft   *drafted
-	stale   bool // the log says lost, and that is over
-	learns  bool // the replica of the protocol has said that it may not vote yet
-	quiet   int  // ticks so far
-	told    map[protocols.NodeID]telling
-	budget  *budget.Budget // for the links that others ask for
-	wait    time.Duration
-	waiting protocols.TimerID
+	draft         *draftState
+	lostFlagStale bool // the node has recovered, but the log still has Chain.Lost
+	learner       bool // the inner replica has reported that it may not vote yet
+	ticks         int  // since Start
+	lastContact   map[protocols.NodeID]contact
+	budget        *budget.Budget // for the links that others ask for
+	tickInterval  time.Duration
+	tickTimer     protocols.TimerID
 }
 
 // Kinds of timer.
 const timerTick uint32 = 0x0901
 
 const (
-	// tick is how long a replica waits at first before it says again, or asks again, what brings it into the next epoch; the wait
-	// doubles up to slowTick.
+	// tick is the initial retransmission interval of HANDOVER and ASK. The interval doubles up to slowTick.
 	tick     = 100 * time.Millisecond
 	slowTick = 2 * time.Second
-	// quietTicks is after how many ticks a replica looks for links that somebody saved.
-	quietTicks = 8
-	// replayTicks is about a minute: for so long a replica prefers the state that its log leads to, over links that leave it without one.
+	// savedLinksTicks is the interval at which a replica loads the saved links.
+	savedLinksTicks = 8
+	// replayTicks is about a minute. For this long, a replica waits for log replay to restore its state, and ignores
+	// links that would leave it without a state.
 	replayTicks = 32
 	// draftTicks is about a minute: a draft that is not repeated for so long loses its prepared state.
 	draftTicks = 32
-	// maxLate bounds the clients that are told of the next epoch. Others find out when they ask again.
+	// maxLate bounds the clients that are notified of the next epoch. The others are notified when they retransmit.
 	maxLate = 4096
 	// maxLinks bounds the links in a message.
 	maxLinks = 64
-	// maxTold bounds the nodes of which is remembered when they were told last.
-	maxTold = 4096
+	// maxContacts bounds the size of Replica.lastContact.
+	maxContacts = 4096
 )
 
 var (
@@ -88,129 +88,130 @@ var (
 
 // Start implements protocols.Node.
 func (x *Replica) Start(env protocols.Env, boot protocols.Boot) {
-	x.env, x.own, x.boot = env, env.Sub(Path), boot
-	x.told, x.budget = make(map[protocols.NodeID]telling), budget.New(x.own, 1, tick)
+	x.env, x.ownEnv, x.boot = env, env.Sub(Path), boot
+	x.lastContact, x.budget = make(map[protocols.NodeID]contact), budget.New(x.ownEnv, 1, tick)
 	x.enter(x.founding, x.founding.Digest(env.Auth()))
-	x.lost = boot.Kind == protocols.Wiped
-	for _, r := range boot.For(x.own.Path()).Records {
+	x.diskLost = boot.Kind == protocols.Wiped
+	for _, r := range boot.For(x.ownEnv.Path()).Records {
 		if c, ok := r.Message.(*Chain); ok {
-			x.lost = x.lost || c.Lost
+			x.diskLost = x.diskLost || c.Lost
 			for i := len(x.links); i < len(c.Links); i++ {
 				x.add(c.Links[i])
 			}
 		} else if _, ended := r.Message.(*Over); ended {
-			x.replays, x.endSigned = replayTicks, true
+			x.replayTicksLeft, x.endSigned = replayTicks, true
 		}
 	}
 	x.announce()
 	if boot.Kind == protocols.Wiped {
-		x.note() // also a later life has to know it when the others bring it into another epoch
+		x.logLinks() // a later incarnation also needs diskLost when it enters another epoch
 	}
-	forgetBefore(env, x.boot.Records, x.record.Epoch)
+	pruneLogBefore(env, x.boot.Records, x.record.Epoch)
 	x.resume()
 	x.boot.Records = nil
-	x.takeSaved()
-	x.wait = tick
+	x.loadSavedLinks()
+	x.tickInterval = tick
 	x.arm()
-	x.settle()
+	x.runDeferred()
 }
 
-// enter makes a record that of the present epoch.
+// enter makes r the current record and resets the per-epoch state.
 func (x *Replica) enter(r *Record, sum protocols.Digest) {
 	x.record, x.sum = r, sum
-	r.judgeBy(x.own.Auth())
+	r.applySignatureRule(x.ownEnv.Auth())
 	x.rosters.enter(r)
 	x.votes, x.diverged = make([]*Handover, len(r.Members)), false
-	x.end, x.next, x.said, x.draft, x.replays, x.endSigned = nil, nil, nil, nil, 0, false
+	x.end, x.next, x.ownHandover, x.draft, x.replayTicksLeft, x.endSigned = nil, nil, nil, nil, 0, false
 }
 
-// announce has the host know the present members.
+// announce passes the current members to the host.
 func (x *Replica) announce() {
-	protocols.Admit(x.env, present(x.record))
-	x.enters(x.record, x.links)
+	protocols.Admit(x.env, currentPeers(x.record))
+	x.notifyEntered(x.record, x.links)
 }
 
-// add appends a link that is good.
+// add appends a verified link and enters its epoch.
 func (x *Replica) add(l Link) {
 	x.links = append(x.links, l)
 	r := &x.links[len(x.links)-1].Record
-	x.enter(r, r.Digest(x.own.Auth()))
+	x.enter(r, r.Digest(x.ownEnv.Auth()))
 }
 
-// rank of this node in the present epoch, -1 if it is no member.
+// rank returns this node's rank in the current epoch, or -1 if it is not a member.
 func (x *Replica) rank() int { return x.record.rank(x.env.Self()) }
 
-// resume goes on with what the log has of the present epoch.
+// resume restarts the current epoch from the log.
 func (x *Replica) resume() {
 	if x.rank() < 0 {
-		x.own.Emit(protocols.Event{Kind: protocols.EventProtocol, Seq: x.record.Epoch, Note: protocols.NoteNoMember})
-		x.open(nil, x.boot)
+		x.ownEnv.Emit(protocols.Event{Kind: protocols.EventProtocol, Seq: x.record.Epoch, Note: protocols.NoteNoMember})
+		x.openLanes(nil, x.boot)
 		return
 	}
-	at := x.place()
+	at := x.newInnerEnv()
 	boot := x.boot
 	known, state, own := false, x.record.Epoch == 0, false
 	for _, r := range boot.Records {
-		if belongs(r, x.record.Epoch) {
-			// What others sent says nothing of votes: the log may have ended right behind it.
-			known, state = known || !x.lost || r.Path != at.Path() || !smr.Given(r.Message), state || r.Path == at.Path() && smr.HoldsState(r.Message)
+		if loggedInEpoch(r, x.record.Epoch) {
+			// A record received from peers does not show that votes were recovered: the log may end right after it.
+			known, state = known || !x.diskLost || r.Path != at.Path() || !smr.Given(r.Message), state || r.Path == at.Path() && smr.HoldsState(r.Message)
 			own = own || r.Path != at.Path() || !smr.Given(r.Message)
-			at.holds(inside(x.record.Epoch, r.Path))
+			at.markLogged(innerPath(x.record.Epoch, r.Path))
 		}
 	}
-	if !known && x.lost {
+	if !known && x.diskLost {
 		boot.Kind = protocols.Wiped
 	}
 	x.start(at, boot, !state, nil)
-	if x.end == nil && (!own || x.learns) { // the protocol keeps no log, so nothing leads to an end that an earlier life has signed
-		x.replays = 0
+	if x.end == nil && (!own || x.learner) { // the protocol keeps no log, so replay cannot reach a signed end
+		x.replayTicksLeft = 0
 	}
-	if known && !x.learns && x.lanes == 1 { // it had recovered, and the log ended before that was noted
+	if known && !x.learner && x.lanes == 1 { // it had recovered, but crashed before logging that
 		x.recovered()
 	}
 }
 
-// place makes the Env for the replica of the present epoch.
-func (x *Replica) place() *place {
-	return newPlace(within(x.env, x.record.Epoch), newTenure(x.record.Group(), x.observe))
+// newInnerEnv returns a new Env for the inner replica of the current epoch.
+func (x *Replica) newInnerEnv() *rankEnv {
+	return newRankEnv(epochEnv(x.env, x.record.Epoch), newEpochScope(x.record.Group(), x.observe))
 }
 
-// start starts the replica of the present epoch. A blank one has no state: it takes part at once, and gets the one that the epoch begins with, or a
-// later one, from the other members. end is set if the replica continues from this incarnation's previous one.
-func (x *Replica) start(at *place, boot protocols.Boot, blank bool, end *smr.End) {
+// start starts the inner replica of the current epoch. A blank replica has no state: it participates immediately, and
+// fetches the epoch's initial state, or a later state, from the other members. end is set if the replica continues from
+// this incarnation's previous inner replica.
+func (x *Replica) start(at *rankEnv, boot protocols.Boot, blank bool, end *smr.End) {
 	if x.record.Version > x.newest() {
 		x.env.Emit(protocols.Event{Kind: protocols.EventUnfit, Seq: x.record.Epoch, Note: fmt.Sprintf("the cluster speaks version %d since epoch %d, and this program speaks version %d at most: install the release that the others run", x.record.Version, x.record.Epoch, x.newest())})
-		x.open(nil, boot)
+		x.openLanes(nil, boot)
 		return
 	}
 	if x.opt.Supports != nil {
 		if err := x.opt.Supports(x.record); err != nil {
 			x.env.Emit(protocols.Event{Kind: protocols.EventUnfit, Seq: x.record.Epoch, Note: err.Error()})
-			x.open(nil, boot)
+			x.openLanes(nil, boot)
 			return
 		}
 	}
 	nodes := x.entry.NewReplica(x.config(&x.cfg, x.record, protocols.NodeID(x.rank())))
 	if len(nodes) > x.lanes {
 		x.env.Emit(protocols.Event{Kind: protocols.EventUnfit, Seq: x.record.Epoch, Note: fmt.Sprintf("a replica has %d lanes since epoch %d, and this node has %d: start it with the options of the other members", len(nodes), x.record.Epoch, x.lanes)})
-		x.open(nil, boot)
+		x.openLanes(nil, boot)
 		return
 	}
 	inner, err := firstLane(nodes) // Of has checked the default options only
 	if err != nil {
 		x.env.Emit(protocols.Event{Kind: protocols.EventUnfit, Seq: x.record.Epoch, Note: err.Error()})
-		x.open(nil, boot)
+		x.openLanes(nil, boot)
 		return
 	}
-	x.inner, x.at = inner, at
+	x.inner, x.innerEnv = inner, at
 	changes := &smr.Changes{
 		Epoch: x.record.Epoch, Own: x.record.encode(), Applied: (&Trail{links: x.links}).Begun(),
 		Version:   x.record.Version,
-		Judge:     x.judgeIn(x.record, x.sum),
+		Judge:     x.changeValidator(x.record, x.sum),
 		Previous:  x.previousEpoch(end),
 		Ended:     func(e smr.End) { x.end = &e },
 		EndSigned: x.endSigned,
-		Late:      x.owe,
+		Late:      x.addLateClient,
 		Recovered: x.recovered,
 	}
 	changes.HasFollowers = x.opt.Readers != nil && len(x.opt.Readers(x.record)) > 0
@@ -233,18 +234,18 @@ func (x *Replica) start(at *place, boot protocols.Boot, blank bool, end *smr.End
 		}
 	}
 	inner.Follow(changes)
-	x.own.Emit(protocols.Event{Kind: protocols.EventProtocol, Seq: x.record.Epoch, Note: protocols.NoteMember})
-	if boot.Kind == protocols.Fresh { // which no replica says of itself
-		x.own.Emit(protocols.Event{Kind: protocols.EventNewView, Peer: x.record.Members[0].ID})
+	x.ownEnv.Emit(protocols.Event{Kind: protocols.EventProtocol, Seq: x.record.Epoch, Note: protocols.NoteMember})
+	if boot.Kind == protocols.Fresh { // a fresh replica emits no event for its first view
+		x.ownEnv.Emit(protocols.Event{Kind: protocols.EventNewView, Peer: x.record.Members[0].ID})
 	}
-	x.open(nodes, boot)
+	x.openLanes(nodes, boot)
 	inner.Start(at, boot)
 }
 
-// judgeIn returns smr.Changes.Judge for the epoch of a record with this digest.
-func (x *Replica) judgeIn(record *Record, sum protocols.Digest) func(op []byte) (answer, next []byte) {
+// changeValidator returns smr.Changes.Judge for the epoch of a record with this digest.
+func (x *Replica) changeValidator(record *Record, sum protocols.Digest) func(op []byte) (answer, next []byte) {
 	return func(op []byte) (answer, next []byte) {
-		answer, r, _ := record.judge(sum, op, x.own.Auth(), x.entry.Replicas)
+		answer, r, _ := record.validateChange(sum, op, x.ownEnv.Auth(), x.entry.Replicas)
 		if r != nil {
 			next = r.encode()
 		}
@@ -262,7 +263,7 @@ func (x *Replica) previousEpoch(end *smr.End) *smr.PreviousEpoch {
 	}
 	return &smr.PreviousEpoch{
 		NewApplication: x.config(&x.cfg, previous, protocols.Nobody).NewApplication,
-		Judge:          x.judgeIn(previous, current.Former),
+		Judge:          x.changeValidator(previous, current.Former),
 		End:            end,
 		Continue: func(app protocols.Application) {
 			if x.opt.Prepare != nil {
@@ -272,46 +273,46 @@ func (x *Replica) previousEpoch(end *smr.End) *smr.PreviousEpoch {
 	}
 }
 
-// observe sees the events of the instance.
+// observe is the event filter of the inner replica.
 func (x *Replica) observe(ev *protocols.Event) bool {
 	switch ev.Kind {
 	case protocols.EventTransfer:
-		if x.goesOn {
-			x.goesOn = false
+		if x.keepsState {
+			x.keepsState = false
 			return false
 		}
 	}
-	x.learns = x.learns || ev.Kind == protocols.EventViewChange && ev.Note == protocols.NoteLearns
+	x.learner = x.learner || ev.Kind == protocols.EventViewChange && ev.Note == protocols.NoteLearns
 	if ev.Kind == protocols.EventProtocol && ev.Note == protocols.NoteRecovered {
 		x.recovered()
 	}
 	return true
 }
 
-// recovered notes that the replica has nothing to learn. Nobody can make progress in an epoch that ended before a disk was lost, so
-// this one began before or is the first after that.
+// recovered notes that the inner replica has recovered from a disk loss. An epoch that ended before the loss can make
+// no progress, so the node cannot have voted in an epoch after this one.
 func (x *Replica) recovered() {
-	if x.lost {
-		x.lost, x.stale = false, true
+	if x.diskLost {
+		x.diskLost, x.lostFlagStale = false, true
 	}
 }
 
-// owe notes a client that waits for the next epoch.
-func (x *Replica) owe(client protocols.NodeID) {
-	if len(x.late) < maxLate && !slices.Contains(x.late, client) {
-		x.late = append(x.late, client)
+// addLateClient notes a client that waits for the next epoch.
+func (x *Replica) addLateClient(client protocols.NodeID) {
+	if len(x.lateClients) < maxLate && !slices.Contains(x.lateClients, client) {
+		x.lateClients = append(x.lateClients, client)
 	}
 }
 
 // Receive implements protocols.Node.
 func (x *Replica) Receive(e *protocols.Envelope, m protocols.Message, v protocols.Verdicts) {
-	defer x.settle()
+	defer x.runDeferred()
 	if n, ok := m.(*protocols.Notice); ok && e.Local {
 		if x.inner != nil {
 			own := *n
-			if own.Peer = rankOf(x.at.tenure.group, n.Peer); own.Peer != protocols.Nobody {
+			if own.Peer = rankOf(x.innerEnv.scope.group, n.Peer); own.Peer != protocols.Nobody {
 				by := *e
-				by.Path = x.at.Path()
+				by.Path = x.innerEnv.Path()
 				x.inner.Receive(&by, &own, v)
 			}
 		}
@@ -327,10 +328,10 @@ func (x *Replica) Receive(e *protocols.Envelope, m protocols.Message, v protocol
 	switch n := OfPath(e.Path); {
 	case n != x.record.Epoch:
 		if !e.Local {
-			x.meet(e.From, n)
+			x.syncEpoch(e.From, n)
 		}
 	case x.inner != nil && v.Checked():
-		if by, ok := x.at.envelope(e); ok || e.Local {
+		if by, ok := x.innerEnv.envelope(e); ok || e.Local {
 			x.inner.Receive(by, m, v)
 		}
 	}
@@ -354,57 +355,57 @@ func (x *Replica) receive(from protocols.NodeID, m protocols.Message) {
 		x.onLinks(from, m)
 	case *Ask:
 		if x.isKnown(from) {
-			x.bring(from, m.Epoch)
+			x.sendLinks(from, m.Epoch)
 		} else {
-			x.meet(from, m.Epoch)
+			x.syncEpoch(from, m.Epoch)
 		}
 	case *Draft:
 		x.onDraft(from, m)
 	case *Hail:
 		x.onHail(from, m)
-	case *astray:
+	case *strayReport:
 		for _, s := range m.nodes {
 			if x.isKnown(s.node) {
-				x.meet(s.node, s.epoch)
+				x.syncEpoch(s.node, s.epoch)
 			}
 		}
-		x.own.Post(m.lane, new(heeded))
+		x.ownEnv.Post(m.lane, new(strayAck))
 	}
 }
 
 // Timeout implements protocols.Node.
 func (x *Replica) Timeout(t protocols.Timer) {
-	defer x.settle()
+	defer x.runDeferred()
 	switch {
 	case t.Path == Path:
 		if t.Kind == timerTick {
-			x.waiting = 0
+			x.tickTimer = 0
 			x.onTick()
 		}
-	case OfPath(t.Path) != x.record.Epoch: // of a replica that is gone
+	case OfPath(t.Path) != x.record.Epoch: // a timer of a closed inner replica
 	case x.inner != nil:
 		x.inner.Timeout(t)
 	}
 }
 
-// settle does what the replica of the epoch has brought about, once it has returned.
-func (x *Replica) settle() {
-	if x.end != nil && x.said == nil && x.replays > 0 { // the links that had to wait for this end
-		x.takeSaved()
+// runDeferred does the work that the inner replica's callbacks have triggered, after its handler has returned.
+func (x *Replica) runDeferred() {
+	if x.end != nil && x.ownHandover == nil && x.replayTicksLeft > 0 { // links were ignored until replay reached this end
+		x.loadSavedLinks()
 	}
-	if x.stale && x.said == nil && !x.endSigned { // otherwise the summary would take the word of the end with it
-		x.stale = false
-		x.own.Compact(&Chain{Links: x.links, Lost: x.lost})
+	if x.lostFlagStale && x.ownHandover == nil && !x.endSigned { // otherwise compaction would drop the Over record
+		x.lostFlagStale = false
+		x.ownEnv.Compact(&Chain{Links: x.links, Lost: x.diskLost})
 	}
-	if x.end != nil && x.said == nil {
+	if x.end != nil && x.ownHandover == nil {
 		x.handOver()
 	}
 }
 
-// note logs the links.
-func (x *Replica) note() {
-	if len(x.links) > 0 || x.lost {
-		x.own.Compact(&Chain{Links: x.links, Lost: x.lost})
+// logLinks logs the links and diskLost.
+func (x *Replica) logLinks() {
+	if len(x.links) > 0 || x.diskLost {
+		x.ownEnv.Compact(&Chain{Links: x.links, Lost: x.diskLost})
 	}
 }
 
@@ -422,5 +423,5 @@ func (x *Replica) Executor() *smr.Executor {
 	return nil
 }
 
-// Links returns the links that this replica knows.
+// Links returns the links that lead to this replica's current epoch.
 func (x *Replica) Links() []Link { return x.links }

@@ -16,19 +16,19 @@ import (
 
 const operatorID = protocols.FirstClient
 
-// puppetClient is a client that only records what it receives.
-type puppetClient struct{ puppet }
+// stubClient is a client that only records its input.
+type stubClient struct{ stubReplica }
 
-func (*puppetClient) Invoke(uint64, []byte) {}
+func (*stubClient) Invoke(uint64, []byte) {}
 
 func minMembers(f int) int { return 3*f + 1 }
 
-// puppets returns a protocol whose replicas and clients do nothing.
-func puppets() protocols.Entry {
+// stubProtocol returns a protocol whose replicas and clients do nothing.
+func stubProtocol() protocols.Entry {
 	return protocols.Entry{
 		Outstanding: 1, Replicas: minMembers, Messages: pbft.Protocol().Messages,
-		NewReplica: func(*protocols.Config) []protocols.Node { return []protocols.Node{new(puppet)} },
-		NewClient:  func(*protocols.Config) protocols.Client { return new(puppetClient) },
+		NewReplica: func(*protocols.Config) []protocols.Node { return []protocols.Node{new(stubReplica)} },
+		NewClient:  func(*protocols.Config) protocols.Client { return new(stubClient) },
 	}
 }
 
@@ -38,7 +38,7 @@ type hosted struct {
 	host *scripted.Host
 }
 
-func hostReplica(t *testing.T, c *court, inner protocols.Entry, id protocols.NodeID, kind protocols.BootKind) *hosted {
+func hostReplica(t *testing.T, c *fixture, inner protocols.Entry, id protocols.NodeID, kind protocols.BootKind) *hosted {
 	e, err := Of(&inner, c.founding, Options{})
 	require.NoError(t, err)
 	cfg := &protocols.Config{Self: id, NewApplication: func() protocols.Application { return checkingApp{} }}
@@ -54,7 +54,7 @@ func (x *hosted) restart() {
 	x.Start(x.host.Env(""), x.host.Crash())
 }
 
-func (x *hosted) puppet() *puppet { return x.inner.(*puppet) }
+func (x *hosted) stub() *stubReplica { return x.inner.(*stubReplica) }
 
 func (x *hosted) deliver(from protocols.NodeID, m protocols.WireMessage) {
 	x.host.Deliver(x, from, Path, m)
@@ -62,20 +62,20 @@ func (x *hosted) deliver(from protocols.NodeID, m protocols.WireMessage) {
 
 // finish ends the replica's epoch with the state and the record of a link.
 func (x *hosted) finish(l Link) {
-	x.puppet().changes.Ended(smr.End{Applied: l.Applied, Digest: l.State, Record: &smr.StateRecord{Digest: l.State}, Next: l.Record.encode()})
-	x.settle()
+	x.stub().changes.Ended(smr.End{Applied: l.Applied, Digest: l.State, Record: &smr.StateRecord{Digest: l.State}, Next: l.Record.encode()})
+	x.runDeferred()
 }
 
 // update returns a plan that adds members or changes their keys and addresses.
 func update(members ...Member) Plan { return Plan{F: -1, Lead: protocols.Nobody, Add: members} }
 
 // firstLink returns a link that replaces member 0 by member 4.
-func (c *court) firstLink(t *testing.T) Link {
+func (c *fixture) firstLink(t *testing.T) Link {
 	return c.end(c.founding, &c.change(t, c.founding, replace(0, 4)).Record, 0, 1, 2)
 }
 
 func TestReadyRequiresAValidDraftAndAQuorumOfHails(t *testing.T) {
-	c := newCourt(4, 1)
+	c := newFixture(4, 1)
 	key, unknown := protocols.Digest{1}, update()
 	unknown.Settings = []Setting{{"unknown", 1}}
 	for _, tc := range []struct {
@@ -113,7 +113,7 @@ func TestReadyRequiresAValidDraftAndAQuorumOfHails(t *testing.T) {
 			if tc.hails == nil {
 				tc.hails = protocols.Group{2, 3}
 			}
-			x := hostReplica(t, c, puppets(), 1, boot)
+			x := hostReplica(t, c, stubProtocol(), 1, boot)
 			x.deliver(from, &Draft{Record: change.Record, Approvals: change.Approvals})
 			for _, id := range tc.hails {
 				x.deliver(id, hail)
@@ -124,8 +124,8 @@ func TestReadyRequiresAValidDraftAndAQuorumOfHails(t *testing.T) {
 }
 
 func TestDraftOfAnotherEpochTriggersCatchUp(t *testing.T) {
-	c := newCourt(4, 1)
-	x, links := hostReplica(t, c, puppets(), 1, protocols.Fresh), &Links{Links: []Link{c.firstLink(t)}}
+	c := newFixture(4, 1)
+	x, links := hostReplica(t, c, stubProtocol(), 1, protocols.Fresh), &Links{Links: []Link{c.firstLink(t)}}
 	x.deliver(operatorID, &Draft{Record: Record{Epoch: 2}})
 	require.Equal(t, []*Ask{{}}, scripted.Sent[*Ask](x.host))
 	x.deliver(operatorID, links)
@@ -135,7 +135,7 @@ func TestDraftOfAnotherEpochTriggersCatchUp(t *testing.T) {
 }
 
 func TestLinkRequiresAQuorumOfMatchingHandovers(t *testing.T) {
-	c := newCourt(4, 1)
+	c := newFixture(4, 1)
 	link := c.firstLink(t)
 	valid := func(*Handover) {}
 	vote := func(signer protocols.NodeID, spoil func(*Handover)) *Handover {
@@ -160,7 +160,7 @@ func TestLinkRequiresAQuorumOfMatchingHandovers(t *testing.T) {
 		{"other state", 3, vote(3, func(m *Handover) { m.State[0]++ }), 0},
 		{"other record", 3, vote(3, func(m *Handover) { m.Next[0]++ }), 0},
 	} {
-		x, second := hostReplica(t, c, puppets(), 1, protocols.Fresh), vote(2, valid)
+		x, second := hostReplica(t, c, stubProtocol(), 1, protocols.Fresh), vote(2, valid)
 		x.finish(link)
 		x.deliver(2, second)
 		x.deliver(tc.from, tc.third)
@@ -175,7 +175,7 @@ func TestLinkRequiresAQuorumOfMatchingHandovers(t *testing.T) {
 }
 
 func TestReplicaFollowsOnlyValidLinks(t *testing.T) {
-	c := newCourt(4, 1)
+	c := newFixture(4, 1)
 	for _, tc := range []struct {
 		name  string
 		spoil func(*Link)
@@ -186,7 +186,7 @@ func TestReplicaFollowsOnlyValidLinks(t *testing.T) {
 		{"missing signature", func(l *Link) { l.Signatures = l.Signatures[:2] }, 0},
 		{"skipped epoch", func(l *Link) { l.Record.Epoch++; *l = c.end(c.founding, &l.Record, 0, 1, 2) }, 0},
 	} {
-		x, link := hostReplica(t, c, puppets(), 1, protocols.Fresh), c.firstLink(t)
+		x, link := hostReplica(t, c, stubProtocol(), 1, protocols.Fresh), c.firstLink(t)
 		tc.spoil(&link)
 		x.deliver(2, &Links{Links: []Link{link}})
 		require.Len(t, x.Links(), tc.links, tc.name)
@@ -194,7 +194,7 @@ func TestReplicaFollowsOnlyValidLinks(t *testing.T) {
 }
 
 func TestUnknownReplicaCanOnlyExchangeLinks(t *testing.T) {
-	x := hostReplica(t, newCourt(4, 1), puppets(), 1, protocols.Fresh)
+	x := hostReplica(t, newFixture(4, 1), stubProtocol(), 1, protocols.Fresh)
 	x.deliver(9, &Handover{Epoch: 1})
 	require.Empty(t, x.host.Sends)
 	x.deliver(9, &Ask{Epoch: 1})
@@ -203,17 +203,17 @@ func TestUnknownReplicaCanOnlyExchangeLinks(t *testing.T) {
 
 // The first epoch has the state, and the cost per message, of a cluster without epochs.
 func TestFirstEpochIsTransparent(t *testing.T) {
-	x := hostReplica(t, newCourt(4, 1), puppets(), 1, protocols.Fresh)
-	require.Empty(t, x.puppet().changes.Own)
+	x := hostReplica(t, newFixture(4, 1), stubProtocol(), 1, protocols.Fresh)
+	require.Empty(t, x.stub().changes.Own)
 	e := &protocols.Envelope{From: 2, To: 1}
-	translated, _ := x.at.envelope(e)
+	translated, _ := x.innerEnv.envelope(e)
 	require.Same(t, e, translated)
 }
 
 func TestSignaturesNameSignersByRank(t *testing.T) {
-	c, d := newCourt(4, 1), protocols.Digest{1}
+	c, d := newFixture(4, 1), protocols.Digest{1}
 	for _, group := range []protocols.Group{{0, 1, 2, 3}, {1, 2, 3, 4}} {
-		a, signature := &vault{c.auth(1), newTenure(group, nil)}, c.auth(group[2]).Sign(TagReady, d)
+		a, signature := &rankAuth{c.auth(1), newEpochScope(group, nil)}, c.auth(group[2]).Sign(TagReady, d)
 		for rank := range protocols.NodeID(5) {
 			require.Equal(t, rank == 2, a.VerifyPart(part(&Member{ID: rank}, TagReady, d, signature), 0, 0), "rank %d of %v", rank, group)
 		}
@@ -222,38 +222,38 @@ func TestSignaturesNameSignersByRank(t *testing.T) {
 }
 
 func TestOfRejectsUnsupportedProtocols(t *testing.T) {
-	noLanes, noHooks, noResume := puppets(), puppets(), puppets()
+	noLanes, noHooks, noResume := stubProtocol(), stubProtocol(), stubProtocol()
 	noLanes.NewReplica = func(*protocols.Config) []protocols.Node { return nil }
 	noHooks.NewReplica = func(*protocols.Config) []protocols.Node { return []protocols.Node{new(sideLane)} }
 	noResume.Outstanding = 2
 	for _, e := range []*protocols.Entry{&noLanes, &noHooks, &noResume} {
-		_, err := Of(e, newCourt(4, 1).founding, Options{})
+		_, err := Of(e, newFixture(4, 1).founding, Options{})
 		require.ErrorContains(t, err, "not implemented")
 	}
 }
 
 func TestOnlyOldClustersBelowVersion4UseTheLegacyBatchDigest(t *testing.T) {
-	c := newCourt(4, 1)
+	c := newFixture(4, 1)
 	for _, old := range []bool{false, true} {
 		for _, version := range []uint32{Extended, Cofactored} {
-			x := hostReplica(t, c, puppets(), 1, protocols.Fresh)
+			x := hostReplica(t, c, stubProtocol(), 1, protocols.Fresh)
 			x.opt.LegacyBatchDigest = old
 			x.restart()
-			require.Equal(t, old, x.puppet().changes.LegacyBatchDigest)
+			require.Equal(t, old, x.stub().changes.LegacyBatchDigest)
 			next := c.change(t, c.founding, Plan{F: -1, Lead: protocols.Nobody, Version: version}).Record
 			link := c.end(c.founding, &next, 0, 1, 2)
 			x.finish(link)
 			x.deliver(2, &Links{Links: []Link{link}})
-			require.EqualValues(t, 1, x.puppet().changes.Epoch)
-			require.Equal(t, old && version == Extended, x.puppet().changes.LegacyBatchDigest)
+			require.EqualValues(t, 1, x.stub().changes.Epoch)
+			require.Equal(t, old && version == Extended, x.stub().changes.LegacyBatchDigest)
 		}
 	}
 }
 
 func TestReplicaReportsThatItEndedTheEpochInAnotherState(t *testing.T) {
 	for _, differs := range []bool{false, true} {
-		c := newCourt(4, 1)
-		x, own := hostReplica(t, c, puppets(), 1, protocols.Fresh), c.firstLink(t)
+		c := newFixture(4, 1)
+		x, own := hostReplica(t, c, stubProtocol(), 1, protocols.Fresh), c.firstLink(t)
 		if differs {
 			own.State[0]++
 		}
@@ -266,8 +266,8 @@ func TestReplicaReportsThatItEndedTheEpochInAnotherState(t *testing.T) {
 }
 
 func TestReplicaReportsOnceThatAWeakQuorumEndedInOtherStates(t *testing.T) {
-	c := newCourt(4, 1)
-	x, link := hostReplica(t, c, puppets(), 3, protocols.Fresh), c.firstLink(t)
+	c := newFixture(4, 1)
+	x, link := hostReplica(t, c, stubProtocol(), 3, protocols.Fresh), c.firstLink(t)
 	x.finish(link)
 	for peer, reports := range []int{0, 1, 1} {
 		a := c.auth(protocols.NodeID(peer))
@@ -283,25 +283,25 @@ func TestReplicaReportsOnceThatAWeakQuorumEndedInOtherStates(t *testing.T) {
 
 func TestLegacySnapshotsEndAtVersion5(t *testing.T) {
 	for _, version := range []uint32{Cofactored, adaptive} {
-		c := newCourt(4, 1)
+		c := newFixture(4, 1)
 		c.founding.Version = version
-		x := hostReplica(t, c, puppets(), 1, protocols.Fresh)
+		x := hostReplica(t, c, stubProtocol(), 1, protocols.Fresh)
 		x.opt.LegacySnapshots = true
 		x.restart()
-		require.Equal(t, version == Cofactored, x.puppet().changes.LegacySnapshots)
+		require.Equal(t, version == Cofactored, x.stub().changes.LegacySnapshots)
 	}
 }
 
 func TestReplicaBoundsTheClientsThatAwaitTheNextEpoch(t *testing.T) {
-	x := hostReplica(t, newCourt(4, 1), puppets(), 1, protocols.Fresh)
+	x := hostReplica(t, newFixture(4, 1), stubProtocol(), 1, protocols.Fresh)
 	for i := range protocols.NodeID(maxLate + 1) {
-		x.puppet().changes.Late(protocols.FirstClient + i)
+		x.stub().changes.Late(protocols.FirstClient + i)
 	}
-	require.Len(t, x.late, maxLate)
+	require.Len(t, x.lateClients, maxLate)
 }
 
 func TestNextUnusedReplicaIDIsUnknown(t *testing.T) {
-	x := hostReplica(t, newCourt(4, 1), puppets(), 1, protocols.Fresh)
+	x := hostReplica(t, newFixture(4, 1), stubProtocol(), 1, protocols.Fresh)
 	x.host.Deliver(x, 4, label(1), new(smr.FetchState))
 	x.deliver(4, new(Ask))
 	require.Empty(t, x.host.Sends)

@@ -51,7 +51,7 @@ func exchange(nodes []*hosted) {
 
 // Replaying the log waits for signature checks, so a restarted replica answers STATUS before it reaches the end again.
 func TestRestartedSignerGivesNoRecoveryHorizon(t *testing.T) {
-	c := newCourt(4, 1)
+	c := newFixture(4, 1)
 	var nodes []*hosted
 	for id := range protocols.NodeID(4) {
 		nodes = append(nodes, hostReplica(t, c, tendermint.Protocol(), id, protocols.Fresh))
@@ -74,7 +74,7 @@ func TestRestartedSignerGivesNoRecoveryHorizon(t *testing.T) {
 		n.host.Deliver(n, operatorID, "", r)
 	}
 	exchange(nodes)
-	require.NotNil(t, x.said)
+	require.NotNil(t, x.ownHandover)
 	require.False(t, givesHorizon(), "after the end")
 
 	x.restart()
@@ -89,10 +89,10 @@ func TestRestartedSignerGivesNoRecoveryHorizon(t *testing.T) {
 }
 
 func TestSignedEndSurvivesASlowReplay(t *testing.T) {
-	c := newCourt(4, 1)
+	c := newFixture(4, 1)
 	link := c.firstLink(t)
-	x := hostReplica(t, c, puppets(), 1, protocols.Wiped)
-	x.at.Log(new(protocols.Request))
+	x := hostReplica(t, c, stubProtocol(), 1, protocols.Wiped)
+	x.innerEnv.Log(new(protocols.Request))
 	x.finish(link)
 	for range 2 {
 		x.restart()
@@ -103,13 +103,13 @@ func TestSignedEndSurvivesASlowReplay(t *testing.T) {
 }
 
 func TestNewEpochAndItsStateAreDurable(t *testing.T) {
-	c := newCourt(4, 1)
+	c := newFixture(4, 1)
 	link := c.firstLink(t)
-	x := hostReplica(t, c, puppets(), 1, protocols.Fresh)
+	x := hostReplica(t, c, stubProtocol(), 1, protocols.Fresh)
 	vote := protocols.Record{Path: smr.OrdererPath, Message: new(Ask)}
-	x.at.Sub(vote.Path).Log(vote.Message)
+	x.innerEnv.Sub(vote.Path).Log(vote.Message)
 	x.restart()
-	require.Contains(t, x.puppet().boot.Records, vote)
+	require.Contains(t, x.stub().boot.Records, vote)
 
 	x.finish(link)
 	x.deliver(2, &Links{Links: []Link{link}})
@@ -119,15 +119,15 @@ func TestNewEpochAndItsStateAreDurable(t *testing.T) {
 	x.restart()
 	require.NotContains(t, x.host.Records, vote, "a restart completes interrupted pruning")
 	require.Len(t, x.Links(), 1)
-	require.Nil(t, x.puppet().changes.Missing)
+	require.Nil(t, x.stub().changes.Missing)
 }
 
 func TestDiskLossIsRememberedUntilRecovery(t *testing.T) {
-	x := hostReplica(t, newCourt(4, 1), puppets(), 1, protocols.Wiped)
+	x := hostReplica(t, newFixture(4, 1), stubProtocol(), 1, protocols.Wiped)
 	x.restart()
-	require.Equal(t, protocols.Wiped, x.puppet().boot.Kind)
-	x.puppet().changes.Recovered()
+	require.Equal(t, protocols.Wiped, x.stub().boot.Kind)
+	x.stub().changes.Recovered()
 	x.host.Advance(x, tick)
 	x.restart()
-	require.Equal(t, protocols.Recovered, x.puppet().boot.Kind)
+	require.Equal(t, protocols.Recovered, x.stub().boot.Kind)
 }

@@ -14,7 +14,7 @@ import (
 )
 
 func TestIdleReplicaAsksForLinksWithBoundedBackoff(t *testing.T) {
-	x := hostReplica(t, newCourt(4, 1), puppets(), 1, protocols.Fresh)
+	x := hostReplica(t, newFixture(4, 1), stubProtocol(), 1, protocols.Fresh)
 	for i, wait := range []time.Duration{tick, 2 * tick, 4 * tick, 8 * tick, 16 * tick, slowTick, slowTick} {
 		x.host.Advance(x, wait)
 		require.Len(t, scripted.Sent[*Ask](x.host), i+1)
@@ -22,7 +22,7 @@ func TestIdleReplicaAsksForLinksWithBoundedBackoff(t *testing.T) {
 }
 
 func TestRestartedSignerDefersLinksUntilTheLastReplayTick(t *testing.T) {
-	c := newCourt(4, 1)
+	c := newFixture(4, 1)
 	links := &Links{Links: []Link{c.firstLink(t)}}
 	x := restarted(t, c, protocols.Record{Path: smr.OrdererPath, Message: new(protocols.Request)},
 		protocols.Record{Path: Path, Message: new(Over)})
@@ -36,17 +36,17 @@ func TestRestartedSignerDefersLinksUntilTheLastReplayTick(t *testing.T) {
 }
 
 func TestRateLimitOfLinksExemptsOnlyLaterEpochs(t *testing.T) {
-	x := hostReplica(t, newCourt(4, 1), puppets(), 1, protocols.Fresh)
+	x := hostReplica(t, newFixture(4, 1), stubProtocol(), 1, protocols.Fresh)
 	for i, step := range []struct {
 		wait    time.Duration
 		epoch   uint64
 		allowed bool
 	}{{0, 2, true}, {0, 2, false}, {0, 1, false}, {0, 3, true}, {tick, 1, true}, {0, 3, false}} {
 		x.host.Now = x.host.Now.Add(step.wait)
-		require.Equal(t, step.allowed, x.mayTell(2, step.epoch), "step %d", i)
+		require.Equal(t, step.allowed, x.allowContact(2, step.epoch), "step %d", i)
 	}
-	for i := range protocols.NodeID(maxTold) {
-		x.mayTell(protocols.FirstClient+i, 1)
+	for i := range protocols.NodeID(maxContacts) {
+		x.allowContact(protocols.FirstClient+i, 1)
 	}
-	require.LessOrEqual(t, len(x.told), maxTold)
+	require.LessOrEqual(t, len(x.lastContact), maxContacts)
 }

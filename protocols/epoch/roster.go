@@ -13,10 +13,10 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// Path of the messages of this package, beside those of the protocol.
+// Path is the instance path of this package's messages, which separates them from the wrapped protocol's messages.
 const Path = "members"
 
-// label names the instance of an epoch: its path. The first one has the path of the cluster, as without epochs.
+// label returns the path of an epoch's instance. The first epoch has the root path, like a cluster without epochs.
 func label(epoch uint64) string {
 	if epoch == 0 {
 		return ""
@@ -37,11 +37,11 @@ func OfPath(path string) uint64 {
 	return n
 }
 
-// rosters say who the replicas of each epoch are, for all nodes of a process, or of a simulation. There is one record for an
-// epoch, so it does not matter who enters it first.
+// rosters holds the membership of each epoch for all nodes of a process or simulation. An epoch has a unique record, so
+// it does not matter which node adds it first.
 type rosters struct{ all atomic.Pointer[[]*roster] }
 
-// roster is an epoch in the eyes of the protocol.
+// roster is an epoch's membership as the wrapped protocol sees it.
 type roster struct {
 	group protocols.Group // members by rank
 	f     int
@@ -68,7 +68,7 @@ func (x *rosters) enter(r *Record) {
 	}
 }
 
-// of returns the replicas of an epoch, nil if nobody here knows them.
+// of returns the roster of an epoch, or nil if no local node has entered it.
 func (x *rosters) of(epoch uint64) *roster {
 	if list := x.all.Load(); list != nil && epoch < uint64(len(*list)) {
 		return (*list)[epoch]
@@ -76,7 +76,7 @@ func (x *rosters) of(epoch uint64) *roster {
 	return nil
 }
 
-// rankOf returns the rank of a replica in a group, Nobody if it has none. Others keep their numbers.
+// rankOf returns the rank of a replica in a group, or Nobody if it is not in the group. Other nodes keep their IDs.
 func rankOf(g protocols.Group, id protocols.NodeID) protocols.NodeID {
 	if !id.IsReplica() {
 		return id
@@ -95,8 +95,8 @@ func memberAt(g protocols.Group, rank protocols.NodeID) protocols.NodeID {
 	return protocols.Nobody
 }
 
-// table returns the message types of a protocol, with those of this package, for replicas whose ranks are not their numbers: the
-// protocol names replicas by rank in its messages.
+// table returns the message types of the wrapped protocol and of this package. The protocol's messages name replicas by
+// rank, so their signers are translated into member IDs.
 func (x *rosters) table(inner *protocols.MessageTable) *protocols.MessageTable {
 	var list []protocols.MessageType
 	for _, mt := range inner.Types() {
@@ -114,8 +114,8 @@ func (x *rosters) table(inner *protocols.MessageTable) *protocols.MessageTable {
 
 type partsOf = func(dst []protocols.Part, h protocols.Hasher, e *protocols.Envelope, m protocols.WireMessage) []protocols.Part
 
-// parts translates the signers of parts. A message of an epoch that nobody here knows has the parts unknown: the node may
-// be in that epoch by the time that the message has waited in its inbox.
+// parts wraps a function so that it translates signers into member IDs. For an epoch that no local node has entered,
+// the wrapper returns unknown, because the node may enter that epoch while the message waits in its inbox.
 func (x *rosters) parts(inner partsOf, unknown ...protocols.Part) partsOf {
 	if inner == nil {
 		return nil

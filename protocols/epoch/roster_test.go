@@ -11,10 +11,10 @@ import (
 	"github.com/edgebft/edgebft/protocols/pbft"
 )
 
-// A message can pass admission before its epoch is known, and reach the replica afterwards. Nobody has checked the
-// client's MAC then, so no verdict may say that it is good.
-func TestPartsOfAnEpochToCome(t *testing.T) {
-	c := newCourt(4, 1)
+// A message can pass admission before its epoch is known, and reach the replica afterwards. The client's MAC has not
+// been verified then, so no verdict may report it as valid.
+func TestPartsOfAFutureEpochAreUnchecked(t *testing.T) {
+	c := newFixture(4, 1)
 	known := new(rosters)
 	known.enter(c.founding)
 	mt := known.table(pbft.Protocol().Messages()).Lookup(protocols.TagRequest)

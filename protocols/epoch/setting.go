@@ -12,16 +12,17 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// What the names of settings begin with that are no options of the protocol. Records have them from version Seated on.
+// Name prefixes of the settings that are not protocol options. Records have such settings from version Seated on.
 const (
 	appPrefix    = "app."
 	memberPrefix = "member."
 )
 
-// AppSetting is the name in a record of a setting for the application.
+// AppSetting returns the name under which a record stores an application setting.
 func AppSetting(name string) string { return appPrefix + name }
 
-// MemberSetting is the name in a record of something that the application knows about a member. The setting leaves with the member.
+// MemberSetting returns the name under which a record stores an application setting for one member. The setting is
+// removed with the member.
 func MemberSetting(id protocols.NodeID, name string) string {
 	return memberPrefix + strconv.Itoa(int(id)) + "." + name
 }

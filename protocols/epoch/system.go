@@ -13,21 +13,21 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// system is what the nodes of a cluster, or of a process, share.
+// system is the state shared by the nodes of a simulated cluster or of a process.
 type system struct {
-	entry    *protocols.Entry // of the protocol
+	entry    *protocols.Entry // the wrapped protocol
 	founding *Record
 	rosters  *rosters
-	company  *company
+	caches   *linkCaches
 	opt      Options
 }
 
-// Options tell the nodes what their host knows.
+// Options holds the host's settings and callbacks.
 type Options struct {
-	// Known returns links that somebody saved, nil is none. Nodes check them like those that others send. Clients ask again when nobody answers
-	// for long: while they slept, all replicas that they knew may have left.
+	// Known, if set, returns saved links. Nodes verify them like links from peers. A client calls it again when a request
+	// stalls, because all replicas of its epoch may have left while it was idle.
 	Known func() []Link
-	// Newest is the newest version that the nodes speak; 0 is that of the release.
+	// Newest is the highest cluster version that the nodes support; 0 selects MaxVersion.
 	Newest uint32
 	// LegacyBatchDigest is true for a cluster that a release up to acca9340 created. RBFT then keeps that release's batch
 	// digest in epochs below version Cofactored.
@@ -35,31 +35,31 @@ type Options struct {
 	// LegacySnapshots is true for a cluster that a release up to 306e23b5 created. Its logs stay readable by that release
 	// below cluster version 5, so that an upgrade can be rolled back.
 	LegacySnapshots bool
-	// MaxFaults is the largest f of any epoch, 0 if that is not known. Where replicas have more lanes for more faults, it spares lanes that
-	// would never have work.
+	// MaxFaults is the largest f of any epoch, or 0 if unknown. If the number of lanes grows with f, it avoids lanes that
+	// would never be used.
 	MaxFaults int
 	// Joins is true if members are going to join. Of then rejects a protocol whose replicas cannot start without a state.
 	Joins bool
-	// Entered is told of every epoch that a node of this process knows of, by the node's lane.
+	// Entered, if set, is called on a node's lane when that node enters an epoch.
 	Entered func(r *Record, links []Link)
 	// Supports, if set, returns an error if this program cannot execute the epoch of a record. The replica then stops.
 	Supports func(r *Record) error
-	// Prepare is shown every application that a node makes, with the record of the epoch in which it will execute.
-	// It is called again if that application continues in the next epoch.
+	// Prepare, if set, is called with each application that a node creates and the record of the epoch in which it will
+	// execute. It is called again if that application continues in the next epoch.
 	Prepare func(app protocols.Application, r *Record)
-	// Application, if set, returns the constructor of the application for the epoch of a record, or nil for that of the
-	// configuration. If two epochs differ in it, Migrate converts the state: see smr.Changes.Migrate.
+	// Application, if set, returns the application's constructor for the epoch of a record, or nil for the configured
+	// constructor. If the application changes between epochs, Migrate converts the state: see smr.Changes.Migrate.
 	Application func(r *Record) func() protocols.Application
 	Migrate     func(app protocols.Application, next *Record) protocols.Application
-	// Beside returns the first client of the process that a client belongs to: what one client of a process has checked, the others need not check
-	// again. All of them belong to one if it is nil.
+	// Beside returns the first client of the process that a client belongs to. The clients of a process share their
+	// verified links. If Beside is nil, all clients belong to one process.
 	Beside func(client protocols.NodeID) protocols.NodeID
 	// Readers, if set, returns the nodes that may fetch certified blocks in the epoch of a record, in addition to
 	// protocols.Config.Readers. It must be the same function on all replicas.
 	Readers func(r *Record) protocols.Group
 }
 
-func (x *system) known() []Link {
+func (x *system) savedLinks() []Link {
 	if x.opt.Known == nil {
 		return nil
 	}
@@ -71,23 +71,23 @@ func (x *system) liveQuorum(r *Record) int {
 	return max(r.quorum(), x.entry.QuorumSize(len(r.Members), int(r.F)))
 }
 
-// newest is the newest version that the nodes of this process speak.
+// newest returns the highest cluster version that the nodes of this process support.
 func (x *system) newest() uint32 { return cmp.Or(x.opt.Newest, maxVersion) }
 
-// enters tells who wants to know of an epoch.
-func (x *system) enters(r *Record, links []Link) {
+// notifyEntered calls Options.Entered, if it is set.
+func (x *system) notifyEntered(r *Record, links []Link) {
 	if x.opt.Entered != nil {
 		x.opt.Entered(r, links)
 	}
 }
 
-// Of returns a protocol whose members can change, in place of one whose members are those of the founding record for ever. A run has one of its own.
-// Replicas above those of the founding record wait until they are let in.
+// Of wraps a protocol with fixed membership and returns a reconfigurable protocol. Call it once per run. Replicas that
+// are not in the founding record wait until a change adds them.
 func Of(e *protocols.Entry, founding *Record, opt Options) (*protocols.Entry, error) {
 	if e.NewReplica == nil {
 		return nil, fmt.Errorf("%s: reconfiguration is not supported, because an external library runs the replicas", e.Name)
 	}
-	x := &system{entry: e, founding: founding, rosters: new(rosters), company: new(company), opt: opt}
+	x := &system{entry: e, founding: founding, rosters: new(rosters), caches: new(linkCaches), opt: opt}
 	x.rosters.enter(founding)
 	probe := protocols.Config{N: len(founding.Members), F: int(founding.F), Replicas: protocols.Replicas(len(founding.Members)), NewApplication: func() protocols.Application { return nil }}
 	probe.Options, _ = protocols.ResolveOptions(e.Options, nil) // defaults are valid
@@ -143,12 +143,12 @@ func firstLane(lanes []protocols.Node) (instance, error) {
 	return first, nil
 }
 
-// instance is the replica of one epoch, or the first of its lanes, which executes.
+// instance is the inner replica of one epoch or, if it has several lanes, the first lane, which executes requests.
 type instance interface {
 	protocols.Node
 	// Follow is called before Start.
 	Follow(c *smr.Changes)
-	// Close lets go of states. Nothing reaches the replica any more.
+	// Close releases the replica's snapshots. The replica receives no further input.
 	Close()
 }
 
@@ -178,7 +178,7 @@ func (x *system) config(c *protocols.Config, r *Record, self protocols.NodeID) *
 	return &own
 }
 
-// peersOf returns the members of a record whose addresses it has.
+// peersOf returns the members of a record that have an address.
 func peersOf(r *Record) (list []protocols.Peer) {
 	for i := range r.Members {
 		if m := &r.Members[i]; m.Address != "" {
@@ -188,8 +188,8 @@ func peersOf(r *Record) (list []protocols.Peer) {
 	return list
 }
 
-// present returns what a host has to know in the epoch of a record: the members, and who has left.
-func present(r *Record) []protocols.Peer {
+// currentPeers returns the host's peers in the epoch of a record: the members, and the former members marked as Left.
+func currentPeers(r *Record) []protocols.Peer {
 	list := peersOf(r)
 	for id := protocols.NodeID(0); len(list) > 0 && id < r.Next; id++ {
 		if r.rank(id) < 0 {
@@ -199,12 +199,13 @@ func present(r *Record) []protocols.Peer {
 	return list
 }
 
-// newPeers returns those members of a record that an earlier one lacks. Keys that change do so when the record holds.
+// newPeers returns the members of r that are not in old. New keys of existing members apply only when r takes effect.
 func newPeers(r, old *Record) []protocols.Peer {
 	return slices.DeleteFunc(peersOf(r), func(p protocols.Peer) bool { return old.rank(p.ID) >= 0 })
 }
 
-// messageTypes returns the types of this package. Signatures in them are checked by the handlers, which know whose keys count.
+// messageTypes returns this package's message types. The handlers verify their signatures, because the applicable keys
+// depend on the record.
 func messageTypes() []protocols.MessageType {
 	plain := func(tag protocols.Tag, name string, class protocols.Class, mk func() protocols.WireMessage, round func(m protocols.WireMessage) uint64) protocols.MessageType {
 		mt := protocols.MessageType{Tag: tag, Name: name, Class: class, Seal: protocols.SealMAC, New: mk}
@@ -225,7 +226,7 @@ func messageTypes() []protocols.MessageType {
 		t.Digest(h.State)
 		t.Digest(h.Next)
 	}
-	lie := func(name string, f func(h *Handover, r *rand.Rand)) protocols.Mutation {
+	mutation := func(name string, f func(h *Handover, r *rand.Rand)) protocols.Mutation {
 		return protocols.Mutation{Name: name, Apply: func(m protocols.WireMessage, r *rand.Rand) protocols.WireMessage {
 			h := *m.(*Handover)
 			f(&h, r)
@@ -233,11 +234,12 @@ func messageTypes() []protocols.MessageType {
 		}}
 	}
 	handover.Mutations = []protocols.Mutation{
-		lie("applied+1", func(h *Handover, _ *rand.Rand) { h.Applied++ }),
-		lie("state", func(h *Handover, r *rand.Rand) { h.State[r.IntN(len(h.State))] ^= 1 }),
-		lie("next", func(h *Handover, r *rand.Rand) { h.Next[r.IntN(len(h.Next))] ^= 1 }),
+		mutation("applied+1", func(h *Handover, _ *rand.Rand) { h.Applied++ }),
+		mutation("state", func(h *Handover, r *rand.Rand) { h.State[r.IntN(len(h.State))] ^= 1 }),
+		mutation("next", func(h *Handover, r *rand.Rand) { h.Next[r.IntN(len(h.Next))] ^= 1 }),
 	}
-	// Links prove themselves, and a replica whose key was replaced has no other way to hear of that.
+	// LINKS needs no seal because it is self-certifying. A replica whose key was replaced has no other way to learn of
+	// it.
 	links := plain(TagLinks, "LINKS", protocols.ClassClient, func() protocols.WireMessage { return new(Links) }, nil)
 	links.Seal = protocols.SealNone
 	return []protocols.MessageType{

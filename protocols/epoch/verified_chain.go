@@ -12,17 +12,18 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// Trail is the chain of epochs as far as a node has checked it. It is for nodes that follow a cluster without being its clients, and
-// get links from anybody. It holds one link for each change.
+// Trail is the chain of epochs that a node has verified. It is for nodes that follow a cluster without being its
+// clients, and receive links from untrusted peers. It holds one link per change.
 type Trail struct {
 	founding *Record
 	links    []Link
 }
 
-// ErrLater says that a certificate is of an epoch that the node does not know. It may be good: whoever showed it has the links.
+// ErrLater reports a certificate from an epoch that the node has not reached. The certificate may be valid; its sender
+// has the missing links.
 var ErrLater = errors.New("certificate: issued in a later epoch")
 
-// NewTrail returns a trail that has reached the founding record.
+// NewTrail returns a trail that holds only the founding record.
 func NewTrail(founding *Record) *Trail { return &Trail{founding: founding} }
 
 // Record returns the record of the last epoch that is known.
@@ -43,13 +44,14 @@ func (t *Trail) Begun() uint64 {
 	return t.links[len(t.links)-1].Applied
 }
 
-// At returns the record of the epoch that executed a request, which counts from 1. The answer is right for requests that a good
-// certificate covers.
+// At returns the record of the epoch that executed a request; requests count from 1. The result is correct for requests
+// that a valid certificate covers.
 func (t *Trail) At(request uint64) *Record {
 	return t.of(uint64(sort.Search(len(t.links), func(i int) bool { return t.links[i].Applied >= request })))
 }
 
-// Learn goes through links as far as they are good, and says why the next one is not. more says that the sender may have further ones.
+// Learn appends the valid prefix of the links, and returns the error of the first invalid link. more reports that the
+// sender may have further links.
 func (t *Trail) Learn(m *Links, auth protocols.Auth) (more bool, err error) {
 	last := t.Record()
 	links := last.after(m.Links)
@@ -58,10 +60,10 @@ func (t *Trail) Learn(m *Links, auth protocols.Auth) (more bool, err error) {
 	return err == nil && good > 0 && len(m.Links) == maxLinks, err
 }
 
-// Ask returns the question for later links.
+// Ask returns a request for later links.
 func (t *Trail) Ask() *Ask { return &Ask{Epoch: uint64(len(t.links))} }
 
-// Answer returns the links that an asker lacks, nil if there are none.
+// Answer returns the links that the sender of m lacks, or nil.
 func (t *Trail) Answer(m *Ask) *Links {
 	if m.Epoch >= uint64(len(t.links)) {
 		return nil
@@ -70,7 +72,8 @@ func (t *Trail) Answer(m *Ask) *Links {
 	return &Links{Links: slices.Clip(list[:min(len(list), maxLinks)])}
 }
 
-// Certified says why a certificate is not good. The members of an epoch vouch for nothing behind its end: by then their keys may be anybody's.
+// Certified returns an error if a certificate is invalid. An epoch's members cannot certify requests after its end,
+// because their keys may be compromised by then.
 func (t *Trail) Certified(c *smr.Certificate, auth protocols.Auth) error {
 	switch e, last := c.Epoch, uint64(len(t.links)); {
 	case e > last:
@@ -106,5 +109,5 @@ func (t *Trail) Current(c *smr.Certificate) error {
 // Within returns the Env in which a node talks to the replicas of the last known epoch, by their ranks.
 func (t *Trail) Within(env protocols.Env) protocols.Env {
 	r := t.Record()
-	return newPlace(within(env, r.Epoch), newTenure(r.Group(), nil))
+	return newRankEnv(epochEnv(env, r.Epoch), newEpochScope(r.Group(), nil))
 }

@@ -29,7 +29,7 @@ type Job[T any] struct {
 	size, taken, finished int
 }
 
-// Batch is the next work of one worker.
+// Batch holds the signatures that one worker verifies together.
 type Batch[T any] struct {
 	Checks []protocols.SigCheck
 	parts  []part[T]
@@ -50,7 +50,7 @@ func (q *Queue[T]) Add(caller T, checks []protocols.SigCheck) {
 // Empty reports whether all work has been taken.
 func (q *Queue[T]) Empty() bool { return len(q.jobs) == 0 }
 
-// Take removes the share of one of so many free workers.
+// Take removes and returns one worker's share of the waiting signatures. free is the number of idle workers.
 func (q *Queue[T]) Take(free int) Batch[T] {
 	waiting := len(q.checks)
 	if waiting > 0 && q.checks[0].Cofactored {
@@ -68,7 +68,7 @@ func (q *Queue[T]) Take(free int) Batch[T] {
 			q.jobs = q.jobs[1:]
 		}
 	}
-	if q.Empty() { // the checks refer to messages
+	if q.Empty() { // release the messages to which the checks refer
 		*q = Queue[T]{}
 	}
 	return b
