@@ -35,8 +35,7 @@ func (s *State) topicPut(p *TopicPut) Code {
 	return OK
 }
 
-// accessBuy pays the owner of the moment. Buying again extends from the end of
-// what the consumer has.
+// accessBuy pays the device's current owner. A repeated purchase extends the consumer's grant from its end.
 func (s *State) accessBuy(p *AccessBuy) Code {
 	t := s.topics.get(p.Topic)
 	if t == nil || t.Kind != Live {
@@ -59,13 +58,13 @@ func (s *State) accessBuy(p *AccessBuy) Code {
 	if s.accounts.get(s.tx.Sender).Balance < total {
 		return ErrFunds
 	}
-	keeps := s.rules() >= 2
-	if keeps && len(p.Cred) != SealedSize && len(p.Cred) != 0 {
+	storesCredential := s.rules() >= 2
+	if storesCredential && len(p.Cred) != SealedSize && len(p.Cred) != 0 {
 		return ErrSealed
 	}
 	now := s.Now()
 	g := Grant{Start: now, End: now, Ref: p.Topic, Purchase: true}
-	if keeps {
+	if storesCredential {
 		g.Sealed = string(p.Cred)
 	}
 	k := partyKey{p.Topic, s.tx.Sender}
@@ -73,7 +72,7 @@ func (s *State) accessBuy(p *AccessBuy) Code {
 		if old.End > now {
 			g.Start, g.End = old.Start, old.End
 		}
-		if g.Sealed == "" { // who buys again need not make a new one
+		if g.Sealed == "" { // a repeat buyer may reuse its credential
 			g.Sealed = old.Sealed
 		}
 	}
@@ -88,9 +87,9 @@ func (s *State) accessBuy(p *AccessBuy) Code {
 	return OK
 }
 
-// AccessCheck reports whether a consumer may read a topic at a time. Everybody, account 0
-// included, may read a public one. A live one takes a grant: of the topic, which is bought, or
-// of the whole device, which is won in an auction.
+// AccessCheck reports whether a consumer may read a topic at a time. Every account, including account 0, may read a
+// public topic. A live topic requires either a purchased grant for the topic or an auctioned grant for the whole
+// device.
 func (s *State) AccessCheck(topic ID, consumer, now uint64) bool {
 	t := s.topics.get(topic)
 	if t == nil {

@@ -87,8 +87,8 @@ func (s *State) stakeWithdraw(p *StakeWithdraw) Code {
 	return OK
 }
 
-// accountID is an account's handle in the place of an id of the expiry queue. No
-// service id looks like it: those are hashes, and genesis refuses others that do.
+// accountID encodes an account handle as an id for the expiry queue. It cannot collide with a service id: service ids
+// are hashes, and genesis rejects explicit ids of this form.
 func accountID(acc uint64) ID {
 	var id ID
 	for i := range 8 {
@@ -107,7 +107,7 @@ func accountOfID(id ID) (acc uint64, ok bool) {
 	return acc, true
 }
 
-// unbond returns stake whose time is over to the balance.
+// unbond moves stake whose unbonding period has ended to the balance.
 func (s *State) unbond(acc uint64) {
 	now := s.Now()
 	a := s.accounts.mut(acc)

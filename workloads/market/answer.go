@@ -4,8 +4,8 @@ package market
 
 import "fmt"
 
-// NewQuery builds a query: a kind and its arguments, which are ids, hashes,
-// numbers of the widths that the kind wants, or a *DeviceFilter.
+// NewQuery builds a query from a kind and its arguments: ids, hashes, integers of the widths that the kind requires, or
+// a *DeviceFilter.
 func NewQuery(kind QueryKind, args ...any) []byte {
 	c := codec{enc: true}
 	c.b = append(c.b, byte(kind))
@@ -37,7 +37,7 @@ type Answer struct {
 	Body    []byte
 }
 
-// DecodeAnswer reads the head of an answer. It fails if the query was malformed.
+// DecodeAnswer decodes the header of an answer. It fails if the query was malformed.
 func DecodeAnswer(b []byte) (Answer, error) {
 	c := codec{b: b}
 	var h reply
@@ -51,7 +51,7 @@ func DecodeAnswer(b []byte) (Answer, error) {
 	return Answer{Found: h.status == queryFound, Applied: h.applied, Body: b[c.off:]}, nil
 }
 
-// Record is a row of the state as reads give it.
+// Record is a row of the state, as returned by a query.
 type Record interface{ fields(c *codec) }
 
 // DecodeRecord reads the body of an answer into a record of the kind asked for:
@@ -61,7 +61,7 @@ func DecodeRecord(body []byte, into Record) error {
 	c := codec{b: body}
 	into.fields(&c)
 	if !c.done() {
-		return fmt.Errorf("%T: %d bytes are not its encoding", into, len(body))
+		return fmt.Errorf("%T: %d bytes are not a valid encoding", into, len(body))
 	}
 	return nil
 }
@@ -105,7 +105,7 @@ var tableOf = [...]byte{
 	QueryTariff: 0x11, QuerySession: 0x12, QuerySlot: 0x13, QueryOrder: 0x14, QueryCover: 0x1E,
 }
 
-// table is where the record of a kind of read stands, 0 if the kind reads something else.
+// table returns the table that this kind of query reads, or 0 if the query does not read a single record.
 func (k QueryKind) table() byte {
 	if int(k) >= len(tableOf) {
 		return 0
@@ -113,8 +113,8 @@ func (k QueryKind) table() byte {
 	return tableOf[k]
 }
 
-// key is the record's key in its table. Arguments are the key in its canonical encoding, save for the
-// clock, of which there is one.
+// key returns the record's key in its table. The query's arguments are the canonical encoding of the key, except for
+// the clock, which is a single row.
 func (k QueryKind) key(args []byte) []byte {
 	if k == QueryClock {
 		return []byte{0}
@@ -122,8 +122,8 @@ func (k QueryKind) key(args []byte) []byte {
 	return args
 }
 
-// DecodeProven reads an answer with a proof; query is what was asked. The caller
-// verifies it against a root that it trusts.
+// DecodeProven decodes the answer to a query that requested a proof. The caller must verify the result against a
+// trusted root.
 func DecodeProven(query, answer []byte) (Proven, error) {
 	a, err := DecodeAnswer(answer)
 	if err != nil {
@@ -143,7 +143,7 @@ func DecodeProven(query, answer []byte) (Proven, error) {
 	return p, nil
 }
 
-// Leaf is where the record stands in the state tree, and its bytes there; value is nil if it is absent.
+// Leaf returns the record's table, key and value in the state tree. value is nil if the record is absent.
 func (p *Proven) Leaf() (table byte, key, value []byte) {
 	if p.Found {
 		value = p.Body
@@ -152,7 +152,7 @@ func (p *Proven) Leaf() (table byte, key, value []byte) {
 	return kind.table(), kind.key(p.query[1:]), value
 }
 
-// LeafOf returns where the state tree has the record that a query for one record asks for: its table and its key.
+// LeafOf returns the table and key, in the state tree, of the record that a single-record query reads.
 func LeafOf(query []byte) (table byte, key []byte) {
 	kind := QueryKind(query[0]) &^ QueryProof
 	return kind.table(), kind.key(query[1:])

@@ -11,23 +11,22 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// rule is one row of the transaction tables: how a type is decoded, who signs it
-// besides the envelope's rules, and what it does.
+// rule defines a transaction type: its decoder, its required signatures and its handler.
 type rule struct {
 	name    string
-	since   uint64 // version of the rules that brought it
+	since   uint64 // version of the rules that introduced the type
 	payload func() Payload
-	// roles that must have signed, ascending, each once. An administrative rule
-	// instead wants m signatures in RoleAdmin, the sender's among them.
+	// roles lists the roles that must each sign once, in ascending order. An administrative rule instead requires m
+	// signatures in RoleAdmin, including the sender's.
 	roles []Role
 	admin bool
 	apply func(*State, Payload) Code
-	// codes with which apply refuses, in the order of its checks.
+	// codes lists the error codes that apply can return, in the order of its checks.
 	codes []Code
 }
 
-// of says which version of the rules brought the type.
-func (r *rule) of(version uint64) *rule {
+// sinceRules sets the version of the rules that introduced the type.
+func (r *rule) sinceRules(version uint64) *rule {
 	r.since = version
 	return r
 }
@@ -38,8 +37,8 @@ func (r *rule) byAdmins() *rule {
 	return r
 }
 
-// or names the codes with which a rule refuses.
-func (r *rule) or(codes ...Code) *rule {
+// rejects sets the error codes that the rule can return.
+func (r *rule) rejects(codes ...Code) *rule {
 	r.codes = codes
 	return r
 }
@@ -56,7 +55,8 @@ type countersigned interface{ counterparty() uint64 }
 
 func (p *OwnershipTransfer) counterparty() uint64 { return p.To }
 
-// partnered is a payload that an account beside the sender may or must sign, in RoleCounterparty. Its rule says which account.
+// partnered is a payload that an account other than the sender may or must sign, in RoleCounterparty. The handler
+// checks that it is the right account.
 type partnered interface{ partner() (may, must bool) }
 
 // withPartner are the roles of a transaction that its partner has signed.
@@ -80,106 +80,105 @@ func newRule[P any, PP interface {
 	}
 }
 
-// tier2Rules is the version of the rules that brought tier 2.
+// tier2Rules is the version of the rules that introduced tier 2.
 const tier2Rules = 4
 
-// rules is the one table that everything about a transaction type follows from.
-// It is filled by init, because what it refers to refers back to it.
+// rules defines all transaction types. It is filled by init to avoid an initialisation cycle.
 var rules [256]*rule
 
 func init() {
 	self := RoleSender
 	add := func(t Type, r *rule) { rules[t] = r }
-	add(TypeAccountOpen, newRule("AccountOpen", (*State).accountOpen, self, RoleNewKey).or(ErrRole, ErrKeyInUse, ErrLimit))
-	add(TypeTransfer, newRule("Transfer", (*State).transfer, self).or(ErrUnknownRecipient, ErrFunds))
-	add(TypeClockTick, newRule("ClockTick", (*State).clockTick).or(ErrClockQuorum, ErrClockNotAhead))
-	add(TypeBeaconReveal, newRule("BeaconReveal", (*State).beaconReveal, self).or(ErrRole, ErrBeaconEpoch, ErrBeaconReveal))
-	add(TypeParamSet, newRule("ParamSet", (*State).paramSet).or(ErrRole, ErrPastHeight, ErrLimit).byAdmins())
-	add(TypeAccountRekey, newRule("AccountRekey", (*State).accountRekey, self, RoleNewKey).or(ErrRole, ErrUnknownRecipient, ErrKeyInUse).of(2))
-	add(TypeRekeyObject, newRule("RekeyObject", (*State).rekeyObject, self).or(ErrNoRekey).of(2))
-	add(TypeModelPut, newRule("ModelPut", (*State).modelPut, self).or(ErrRole, ErrModel))
+	add(TypeAccountOpen, newRule("AccountOpen", (*State).accountOpen, self, RoleNewKey).rejects(ErrRole, ErrKeyInUse, ErrLimit))
+	add(TypeTransfer, newRule("Transfer", (*State).transfer, self).rejects(ErrUnknownRecipient, ErrFunds))
+	add(TypeClockTick, newRule("ClockTick", (*State).clockTick).rejects(ErrClockQuorum, ErrClockNotAhead))
+	add(TypeBeaconReveal, newRule("BeaconReveal", (*State).beaconReveal, self).rejects(ErrRole, ErrBeaconEpoch, ErrBeaconReveal))
+	add(TypeParamSet, newRule("ParamSet", (*State).paramSet).rejects(ErrRole, ErrPastHeight, ErrLimit).byAdmins())
+	add(TypeAccountRekey, newRule("AccountRekey", (*State).accountRekey, self, RoleNewKey).rejects(ErrRole, ErrUnknownRecipient, ErrKeyInUse).sinceRules(2))
+	add(TypeRekeyObject, newRule("RekeyObject", (*State).rekeyObject, self).rejects(ErrNoRekey).sinceRules(2))
+	add(TypeModelPut, newRule("ModelPut", (*State).modelPut, self).rejects(ErrRole, ErrModel))
 	add(TypeDeviceRegister, newRule("DeviceRegister", (*State).deviceRegister, self, RoleOwner, RoleDevice).
-		or(ErrRole, ErrModel, ErrOEMMismatch, ErrDeviceExists))
-	add(TypeDeviceCheckIn, newRule("DeviceCheckIn", (*State).deviceCheckIn, self).or(ErrDeviceUnknown, ErrNotOwner, ErrRevoked))
-	add(TypeDeviceCheckOut, newRule("DeviceCheckOut", (*State).deviceCheckOut, self).or(ErrDeviceUnknown, ErrNotOwner, ErrBusy))
+		rejects(ErrRole, ErrModel, ErrOEMMismatch, ErrDeviceExists))
+	add(TypeDeviceCheckIn, newRule("DeviceCheckIn", (*State).deviceCheckIn, self).rejects(ErrDeviceUnknown, ErrNotOwner, ErrRevoked))
+	add(TypeDeviceCheckOut, newRule("DeviceCheckOut", (*State).deviceCheckOut, self).rejects(ErrDeviceUnknown, ErrNotOwner, ErrBusy))
 	add(TypeOwnershipTransfer, newRule("OwnershipTransfer", (*State).ownershipTransfer, self, RoleCounterparty).
-		or(ErrDeviceUnknown, ErrStaleLink, ErrNotOwner, ErrRevoked, ErrBusy, ErrFunds, ErrTermsChanged))
-	add(TypeDeviceRevoke, newRule("DeviceRevoke", (*State).deviceRevoke, self).or(ErrDeviceUnknown, ErrRole, ErrBusy))
-	add(TypeDeviceDescribe, newRule("DeviceDescribe", (*State).deviceDescribe, self).or(ErrDeviceUnknown, ErrNotOwner, ErrRevoked, ErrBusy).of(2))
-	add(TypeGatewaySet, newRule("GatewaySet", (*State).gatewaySet, self).or(ErrDeviceUnknown, ErrNotOwner, ErrRole).of(fairRules))
+		rejects(ErrDeviceUnknown, ErrStaleLink, ErrNotOwner, ErrRevoked, ErrBusy, ErrFunds, ErrTermsChanged))
+	add(TypeDeviceRevoke, newRule("DeviceRevoke", (*State).deviceRevoke, self).rejects(ErrDeviceUnknown, ErrRole, ErrBusy))
+	add(TypeDeviceDescribe, newRule("DeviceDescribe", (*State).deviceDescribe, self).rejects(ErrDeviceUnknown, ErrNotOwner, ErrRevoked, ErrBusy).sinceRules(2))
+	add(TypeGatewaySet, newRule("GatewaySet", (*State).gatewaySet, self).rejects(ErrDeviceUnknown, ErrNotOwner, ErrRole).sinceRules(fairRules))
 	add(TypeDeviceClaim, newRule("DeviceClaim", (*State).deviceClaim, self, RoleDevice).
-		or(ErrModel, ErrOEMMismatch, ErrDeviceExists).of(fairRules))
+		rejects(ErrModel, ErrOEMMismatch, ErrDeviceExists).sinceRules(fairRules))
 	add(TypeDeviceRekey, newRule("DeviceRekey", (*State).deviceRekey, self, RoleDevice).
-		or(ErrDeviceUnknown, ErrNotOwner, ErrRevoked, ErrKeyInUse).of(soundRules))
-	add(TypeAnchorReadings, newRule("AnchorReadings", (*State).anchorReadings, self).or(ErrRole, ErrSlotReplay))
-	add(TypeReadingAppend, newRule("ReadingAppend", (*State).readingAppend, self).or(ErrDeviceUnknown, ErrRole, ErrRevoked, ErrSequence, ErrTimestamp))
+		rejects(ErrDeviceUnknown, ErrNotOwner, ErrRevoked, ErrKeyInUse).sinceRules(soundRules))
+	add(TypeAnchorReadings, newRule("AnchorReadings", (*State).anchorReadings, self).rejects(ErrRole, ErrSlotReplay))
+	add(TypeReadingAppend, newRule("ReadingAppend", (*State).readingAppend, self).rejects(ErrDeviceUnknown, ErrRole, ErrRevoked, ErrSequence, ErrTimestamp))
 	add(TypeAuctionOpen, newRule("AuctionOpen", (*State).auctionOpen, self).
-		or(ErrDeviceUnknown, ErrRevoked, ErrNotCheckedIn, ErrAuctionLive, ErrPhase, ErrWindowShort, ErrLateEnd, ErrTerm, ErrReserve, ErrEscrow, ErrFunds, ErrLimit))
-	add(TypeAuctionBatchOpen, newRule("AuctionBatchOpen", (*State).auctionBatchOpen, self).or(ErrLimit, ErrPhase, ErrWindowShort, ErrLateEnd))
-	add(TypeBidCommit, newRule("BidCommit", (*State).bidCommit, self).or(ErrPhase, ErrSelfBid, ErrDuplicateBid, ErrEscrow, ErrFunds, ErrLimit))
-	add(TypeBidReveal, newRule("BidReveal", (*State).bidReveal, self).or(ErrPhase, ErrCommitment, ErrEscrow, ErrReserve))
-	add(TypeBidOpen, newRule("BidOpen", (*State).bidOpen, self).or(ErrPhase, ErrSelfBid, ErrReserve, ErrFunds, ErrLimit))
-	add(TypeAuctionClose, newRule("AuctionClose", (*State).auctionClose, self).or(ErrPhase))
-	add(TypeAwardPay, newRule("AwardPay", (*State).awardPay, self).or(ErrAlreadyAwarded, ErrPhase, ErrNotWinner, ErrPayLate, ErrEscrow, ErrFunds))
-	add(TypeKeyDeliver, newRule("KeyDeliver", (*State).keyDeliver, self).or(ErrPhase, ErrNotOwner, ErrKeyLate, ErrSealed))
-	add(TypeAwardCancel, newRule("AwardCancel", (*State).awardCancel, self).or(ErrPhase))
-	add(TypeTopicPut, newRule("TopicPut", (*State).topicPut, self).or(ErrDeviceUnknown, ErrNotOwner, ErrTopicKind, ErrUnits, ErrLimit))
-	add(TypeAccessBuy, newRule("AccessBuy", (*State).accessBuy, self).or(ErrTopicKind, ErrRevoked, ErrTermsChanged, ErrUnits, ErrMaximumTotal, ErrFunds, ErrSealed, ErrOverflow))
-	add(TypeServicePost, newRule("ServicePost", (*State).servicePost, self).or(ErrBudget, ErrFunds, ErrLimit, ErrRole))
-	add(TypeProviderOffer, newRule("ProviderOffer", (*State).providerOffer, self).or(ErrRole, ErrWindow, ErrPrice,
+		rejects(ErrDeviceUnknown, ErrRevoked, ErrNotCheckedIn, ErrAuctionLive, ErrPhase, ErrWindowShort, ErrLateEnd, ErrTerm, ErrReserve, ErrEscrow, ErrFunds, ErrLimit))
+	add(TypeAuctionBatchOpen, newRule("AuctionBatchOpen", (*State).auctionBatchOpen, self).rejects(ErrLimit, ErrPhase, ErrWindowShort, ErrLateEnd))
+	add(TypeBidCommit, newRule("BidCommit", (*State).bidCommit, self).rejects(ErrPhase, ErrSelfBid, ErrDuplicateBid, ErrEscrow, ErrFunds, ErrLimit))
+	add(TypeBidReveal, newRule("BidReveal", (*State).bidReveal, self).rejects(ErrPhase, ErrCommitment, ErrEscrow, ErrReserve))
+	add(TypeBidOpen, newRule("BidOpen", (*State).bidOpen, self).rejects(ErrPhase, ErrSelfBid, ErrReserve, ErrFunds, ErrLimit))
+	add(TypeAuctionClose, newRule("AuctionClose", (*State).auctionClose, self).rejects(ErrPhase))
+	add(TypeAwardPay, newRule("AwardPay", (*State).awardPay, self).rejects(ErrAlreadyAwarded, ErrPhase, ErrNotWinner, ErrPayLate, ErrEscrow, ErrFunds))
+	add(TypeKeyDeliver, newRule("KeyDeliver", (*State).keyDeliver, self).rejects(ErrPhase, ErrNotOwner, ErrKeyLate, ErrSealed))
+	add(TypeAwardCancel, newRule("AwardCancel", (*State).awardCancel, self).rejects(ErrPhase))
+	add(TypeTopicPut, newRule("TopicPut", (*State).topicPut, self).rejects(ErrDeviceUnknown, ErrNotOwner, ErrTopicKind, ErrUnits, ErrLimit))
+	add(TypeAccessBuy, newRule("AccessBuy", (*State).accessBuy, self).rejects(ErrTopicKind, ErrRevoked, ErrTermsChanged, ErrUnits, ErrMaximumTotal, ErrFunds, ErrSealed, ErrOverflow))
+	add(TypeServicePost, newRule("ServicePost", (*State).servicePost, self).rejects(ErrBudget, ErrFunds, ErrLimit, ErrRole))
+	add(TypeProviderOffer, newRule("ProviderOffer", (*State).providerOffer, self).rejects(ErrRole, ErrWindow, ErrPrice,
 		ErrQoS, ErrDeviceUnknown, ErrNotOwner, ErrRevoked, ErrDistrict, ErrTermsChanged, ErrStake, ErrLimit))
 	add(TypeServiceNotice, newRule("ServiceNotice", (*State).serviceNotice, self).
-		or(ErrWindow, ErrWrongParty).of(soundRules))
+		rejects(ErrWindow, ErrWrongParty).sinceRules(soundRules))
 	add(TypeVoterEnrol, newRule("VoterEnrol", (*State).voterEnrol, self).
-		or(ErrRole, ErrWindow, ErrSeatTaken, ErrVoterStake, ErrLimit).of(soundRules))
-	add(TypeVoterLeave, newRule("VoterLeave", (*State).voterLeave, self).or(ErrNotInPanel).of(soundRules))
+		rejects(ErrRole, ErrWindow, ErrSeatTaken, ErrVoterStake, ErrLimit).sinceRules(soundRules))
+	add(TypeVoterLeave, newRule("VoterLeave", (*State).voterLeave, self).rejects(ErrNotInPanel).sinceRules(soundRules))
 	add(TypeVerdictAbstain, newRule("VerdictAbstain", (*State).verdictAbstain, self).
-		or(ErrWindow, ErrNotInPanel).of(soundRules))
-	add(TypeVerdictCommit, newRule("VerdictCommit", (*State).verdictCommit, self).or(ErrWindow, ErrNotInPanel, ErrVoterStake))
-	add(TypeVerdictReveal, newRule("VerdictReveal", (*State).verdictReveal, self).or(ErrWindow, ErrNotInPanel, ErrSeal))
-	add(TypeSampleReport, newRule("SampleReport", (*State).sampleReport, self).or(ErrRole, ErrSampleSize, ErrNotDue, ErrQoS))
+		rejects(ErrWindow, ErrNotInPanel).sinceRules(soundRules))
+	add(TypeVerdictCommit, newRule("VerdictCommit", (*State).verdictCommit, self).rejects(ErrWindow, ErrNotInPanel, ErrVoterStake))
+	add(TypeVerdictReveal, newRule("VerdictReveal", (*State).verdictReveal, self).rejects(ErrWindow, ErrNotInPanel, ErrSeal))
+	add(TypeSampleReport, newRule("SampleReport", (*State).sampleReport, self).rejects(ErrRole, ErrSampleSize, ErrNotDue, ErrQoS))
 	add(TypeAttestedVerdict, newRule("AttestedVerdict", (*State).attestedVerdict, self).
-		or(ErrRole, ErrAttestation, ErrMeasurement, ErrCounterReplay, ErrNotDue, ErrQoS))
-	add(TypeVerdictFinalize, newRule("VerdictFinalize", (*State).verdictFinalize, self).or(ErrNotDue, ErrWindow))
-	add(TypeUptimeReport, newRule("UptimeReport", (*State).uptimeReport, self).or(ErrRole, ErrReportGap, ErrQoS))
-	add(TypeStakeDeposit, newRule("StakeDeposit", (*State).stakeDeposit, self).or(ErrFunds))
-	add(TypeStakeWithdraw, newRule("StakeWithdraw", (*State).stakeWithdraw, self).or(ErrStakeLocked, ErrLimit))
-	add(TypeChannelOpen, newRule("ChannelOpen", (*State).channelOpen, self).or(ErrChannelParams, ErrFunds, ErrLimit))
-	add(TypeChannelDeposit, newRule("ChannelDeposit", (*State).channelDeposit, self).or(ErrChannelState, ErrWrongParty, ErrFunds))
-	add(TypeChannelClaim, newRule("ChannelClaim", (*State).channelClaim, self).or(ErrChannelState, ErrWrongParty, ErrPromise))
-	add(TypeChannelStartSettle, newRule("ChannelStartSettle", (*State).channelStartSettle, self).or(ErrChannelState, ErrWrongParty))
-	add(TypeChannelSettle, newRule("ChannelSettle", (*State).channelSettle, self).or(ErrChannelState, ErrTooEarly))
+		rejects(ErrRole, ErrAttestation, ErrMeasurement, ErrCounterReplay, ErrNotDue, ErrQoS))
+	add(TypeVerdictFinalize, newRule("VerdictFinalize", (*State).verdictFinalize, self).rejects(ErrNotDue, ErrWindow))
+	add(TypeUptimeReport, newRule("UptimeReport", (*State).uptimeReport, self).rejects(ErrRole, ErrReportGap, ErrQoS))
+	add(TypeStakeDeposit, newRule("StakeDeposit", (*State).stakeDeposit, self).rejects(ErrFunds))
+	add(TypeStakeWithdraw, newRule("StakeWithdraw", (*State).stakeWithdraw, self).rejects(ErrStakeLocked, ErrLimit))
+	add(TypeChannelOpen, newRule("ChannelOpen", (*State).channelOpen, self).rejects(ErrChannelParams, ErrFunds, ErrLimit))
+	add(TypeChannelDeposit, newRule("ChannelDeposit", (*State).channelDeposit, self).rejects(ErrChannelState, ErrWrongParty, ErrFunds))
+	add(TypeChannelClaim, newRule("ChannelClaim", (*State).channelClaim, self).rejects(ErrChannelState, ErrWrongParty, ErrPromise))
+	add(TypeChannelStartSettle, newRule("ChannelStartSettle", (*State).channelStartSettle, self).rejects(ErrChannelState, ErrWrongParty))
+	add(TypeChannelSettle, newRule("ChannelSettle", (*State).channelSettle, self).rejects(ErrChannelState, ErrTooEarly))
 	add(TypeSiteOpen, newRule("SiteOpen", (*State).siteOpen).byAdmins().
-		or(ErrRole, ErrPeerTerms, ErrPeerExists, ErrFunds).of(federationRules))
+		rejects(ErrRole, ErrPeerTerms, ErrPeerExists, ErrFunds).sinceRules(federationRules))
 	add(TypeRemoteTransfer, newRule("RemoteTransfer", (*State).remoteTransfer, self).
-		or(ErrZeroAmount, ErrPeerUnknown, ErrPeerFrozen, ErrPeerBacklog, ErrFunds, ErrLimit).of(federationRules))
+		rejects(ErrZeroAmount, ErrPeerUnknown, ErrPeerFrozen, ErrPeerBacklog, ErrFunds, ErrLimit).sinceRules(federationRules))
 	add(TypePeerFreeze, newRule("PeerFreeze", (*State).peerFreeze).byAdmins().
-		or(ErrRole, ErrPeerUnknown, ErrPeerFrozen).of(federationRules))
+		rejects(ErrRole, ErrPeerUnknown, ErrPeerFrozen).sinceRules(federationRules))
 	add(TypeUnclaimedPay, newRule("UnclaimedPay", (*State).unclaimedPay).byAdmins().
-		or(ErrRole, ErrUnknownRecipient, ErrFunds).of(federationRules))
+		rejects(ErrRole, ErrUnknownRecipient, ErrFunds).sinceRules(federationRules))
 
-	tier2 := func(t Type, r *rule) { add(t, r.of(tier2Rules)) }
-	tier2(TypeFirmwareAnnounce, newRule("FirmwareAnnounce", (*State).firmwareAnnounce, self).or(ErrRole, ErrModel, ErrFirmwareVersion))
-	tier2(TypeFirmwareAck, newRule("FirmwareAck", (*State).firmwareAck, self).or(ErrDeviceUnknown, ErrRole, ErrFirmwareHash))
-	tier2(TypeFeatureUnlock, newRule("FeatureUnlock", (*State).featureUnlock, self).or(ErrDeviceUnknown, ErrNotOwner, ErrRevoked, ErrFunds))
-	tier2(TypeEpcisAnchor, newRule("EpcisAnchor", (*State).epcisAnchor, self).or(ErrDuplicateEvent, ErrCustody, ErrUnknownRecipient, ErrFunds, ErrTermsChanged))
-	tier2(TypeShipmentEscrow, newRule("ShipmentEscrow", (*State).shipmentEscrow, self).or(ErrPurchaseOrder, ErrUnknownRecipient, ErrTermsChanged, ErrFunds, ErrLimit))
-	tier2(TypeTariffPut, newRule("TariffPut", (*State).tariffPut, self).or(ErrDeviceUnknown, ErrNotOwner))
-	tier2(TypeSessionReserve, newRule("SessionReserve", (*State).sessionReserve, self).or(ErrNotCheckedIn, ErrEVSEBusy, ErrTariffChanged, ErrTimestamp, ErrEscrow, ErrFunds, ErrLimit))
-	tier2(TypeSessionStart, newRule("SessionStart", (*State).sessionStart, self).or(ErrSessionState, ErrRole))
-	tier2(TypeSessionStop, newRule("SessionStop", (*State).sessionStop, self).or(ErrSessionState, ErrRole, ErrMeter))
-	tier2(TypeSessionExpire, newRule("SessionExpire", (*State).sessionExpire, self).or(ErrSessionState))
-	tier2(TypeSlotOpen, newRule("SlotOpen", (*State).slotOpen, self).or(ErrRole, ErrSlotExists, ErrGate, ErrPriceBand, ErrLimit))
-	tier2(TypeEnergyOrder, newRule("EnergyOrder", (*State).energyOrder, self).or(ErrGate, ErrPriceBand, ErrFunds, ErrLimit))
-	tier2(TypeSlotClear, newRule("SlotClear", (*State).slotClear, self).or(ErrCleared, ErrGate))
-	tier2(TypeMeterDeliver, newRule("MeterDeliver", (*State).meterDeliver, self).or(ErrEnergyMeter))
-	tier2(TypeCoverOpen, newRule("CoverOpen", (*State).coverOpen, self).or(ErrDeviceUnknown, ErrRevoked, ErrUnknownRecipient, ErrTermsChanged, ErrFunds, ErrLimit))
-	tier2(TypeCoverPay, newRule("CoverPay", (*State).coverPay, self).or(ErrCoverState, ErrWrongParty, ErrRevoked, ErrTermsChanged, ErrUnits, ErrFunds, ErrLimit))
-	tier2(TypeCoverClose, newRule("CoverClose", (*State).coverClose, self).or(ErrCoverState, ErrWrongParty))
+	tier2 := func(t Type, r *rule) { add(t, r.sinceRules(tier2Rules)) }
+	tier2(TypeFirmwareAnnounce, newRule("FirmwareAnnounce", (*State).firmwareAnnounce, self).rejects(ErrRole, ErrModel, ErrFirmwareVersion))
+	tier2(TypeFirmwareAck, newRule("FirmwareAck", (*State).firmwareAck, self).rejects(ErrDeviceUnknown, ErrRole, ErrFirmwareHash))
+	tier2(TypeFeatureUnlock, newRule("FeatureUnlock", (*State).featureUnlock, self).rejects(ErrDeviceUnknown, ErrNotOwner, ErrRevoked, ErrFunds))
+	tier2(TypeEpcisAnchor, newRule("EpcisAnchor", (*State).epcisAnchor, self).rejects(ErrDuplicateEvent, ErrCustody, ErrUnknownRecipient, ErrFunds, ErrTermsChanged))
+	tier2(TypeShipmentEscrow, newRule("ShipmentEscrow", (*State).shipmentEscrow, self).rejects(ErrPurchaseOrder, ErrUnknownRecipient, ErrTermsChanged, ErrFunds, ErrLimit))
+	tier2(TypeTariffPut, newRule("TariffPut", (*State).tariffPut, self).rejects(ErrDeviceUnknown, ErrNotOwner))
+	tier2(TypeSessionReserve, newRule("SessionReserve", (*State).sessionReserve, self).rejects(ErrNotCheckedIn, ErrEVSEBusy, ErrTariffChanged, ErrTimestamp, ErrEscrow, ErrFunds, ErrLimit))
+	tier2(TypeSessionStart, newRule("SessionStart", (*State).sessionStart, self).rejects(ErrSessionState, ErrRole))
+	tier2(TypeSessionStop, newRule("SessionStop", (*State).sessionStop, self).rejects(ErrSessionState, ErrRole, ErrMeter))
+	tier2(TypeSessionExpire, newRule("SessionExpire", (*State).sessionExpire, self).rejects(ErrSessionState))
+	tier2(TypeSlotOpen, newRule("SlotOpen", (*State).slotOpen, self).rejects(ErrRole, ErrSlotExists, ErrGate, ErrPriceBand, ErrLimit))
+	tier2(TypeEnergyOrder, newRule("EnergyOrder", (*State).energyOrder, self).rejects(ErrGate, ErrPriceBand, ErrFunds, ErrLimit))
+	tier2(TypeSlotClear, newRule("SlotClear", (*State).slotClear, self).rejects(ErrCleared, ErrGate))
+	tier2(TypeMeterDeliver, newRule("MeterDeliver", (*State).meterDeliver, self).rejects(ErrEnergyMeter))
+	tier2(TypeCoverOpen, newRule("CoverOpen", (*State).coverOpen, self).rejects(ErrDeviceUnknown, ErrRevoked, ErrUnknownRecipient, ErrTermsChanged, ErrFunds, ErrLimit))
+	tier2(TypeCoverPay, newRule("CoverPay", (*State).coverPay, self).rejects(ErrCoverState, ErrWrongParty, ErrRevoked, ErrTermsChanged, ErrUnits, ErrFunds, ErrLimit))
+	tier2(TypeCoverClose, newRule("CoverClose", (*State).coverClose, self).rejects(ErrCoverState, ErrWrongParty))
 }
 
-// parse decodes op, for a position in the order, into the scratch transaction. The payload returned is scratch
-// as well.
+// parse decodes op into the scratch transaction, for execution at the given position. The returned payload is scratch
+// space too.
 func (s *State) parse(op []byte, position uint64) (Payload, *rule) {
 	if len(op) > MaxTx || !s.tx.decode(op) {
 		return nil, nil
@@ -193,9 +192,9 @@ func (s *State) parse(op []byte, position uint64) (Payload, *rule) {
 		p = r.payload()
 		s.scratch[s.tx.Type] = p
 	}
-	c := &s.in // one of its own would escape through the interface
+	c := &s.in // a local codec would escape to the heap through the interface
 	*c = codec{
-		b: s.tx.Payload, first: version < 2, legacy: version < fairRules, before6: version < soundRules,
+		b: s.tx.Payload, before2: version < 2, before5: version < fairRules, before6: version < soundRules,
 		before7: version < queueRules,
 	}
 	p.fields(c)
@@ -205,10 +204,10 @@ func (s *State) parse(op []byte, position uint64) (Payload, *rule) {
 	return p, r
 }
 
-// Apply implements protocols.Application. The result is the u16 result code,
-// followed, for some types, by what came of it: the account handle, the id of the
-// auction, topic, service, channel, session or cover, the list of codes of a batch. An operation made by
-// NewRead results in the answer to its query. A bundle results in OK and the results of its transactions.
+// Apply implements protocols.Application. The result is the u16 result code. Some types append their output: the
+// account handle, the id of the auction, topic, service, channel, session or insurance policy, or the codes of a batch.
+// An operation built by NewRead returns the answer to its query. A bundle returns OK and the results of its
+// transactions.
 func (s *State) Apply(op []byte, verify protocols.Verify) []byte {
 	return s.ApplyEach(op, verify, func(_, _ []byte) {})
 }
@@ -232,7 +231,7 @@ func (s *State) ApplyEach(op []byte, verify protocols.Verify, onResult func(tx, 
 	case isRead:
 		result = s.read(query)
 	case bundle.Is(op) && s.AcceptsBundles():
-		result = plain[ErrEncoding]
+		result = codeOnlyResults[ErrEncoding]
 	default:
 		result = s.applyTransaction(op, verify)
 	}
@@ -241,10 +240,10 @@ func (s *State) ApplyEach(op []byte, verify protocols.Verify, onResult func(tx, 
 }
 
 func (s *State) applyTransaction(op []byte, verify protocols.Verify) []byte {
-	s.body, s.made = s.body[:0], ID{}
+	s.body, s.createdID = s.body[:0], ID{}
 	code := s.execute(op, verify)
 	if code != OK || len(s.body) == 0 {
-		return plain[code]
+		return codeOnlyResults[code]
 	}
 	out := make([]byte, 2, 2+len(s.body))
 	binary.BigEndian.PutUint16(out, uint16(code))
@@ -272,10 +271,9 @@ func (s *State) execute(op []byte, verify protocols.Verify) Code {
 		a.Balance -= fee
 		s.pay(Fees, fee)
 	}
-	// The body has a step of its own: a rule that fails in the middle leaves
-	// nothing behind.
+	// The body has its own journal step, so that the changes of a handler that fails midway can be rolled back.
 	s.step++
-	// Rules that check inner signatures do so through this.
+	// Handlers use s.verify for signatures inside the payload.
 	s.verify = verify
 	code := r.apply(s, p)
 	s.verify = nil
@@ -283,15 +281,15 @@ func (s *State) execute(op []byte, verify protocols.Verify) Code {
 		for _, t := range s.tables {
 			t.revert(s.step - 1)
 		}
-		s.made = ID{}
+		s.createdID = ID{}
 	}
 	if s.tx.Sender != 0 && s.rules() >= 2 {
-		s.accounts.mut(s.tx.Sender).Last = &Receipt{Tx: s.tx.ID(), Code: code, Made: s.made}
+		s.accounts.mut(s.tx.Sender).Last = &Receipt{Tx: s.tx.ID(), Code: code, Made: s.createdID}
 	}
 	return code
 }
 
-// admit makes the checks of the envelope, in their order.
+// admit validates the envelope and returns the code of the first check that fails.
 func (s *State) admit(p Payload, r *rule, verify protocols.Verify) Code {
 	x := &s.tx
 	if x.Version != Version {
@@ -319,7 +317,7 @@ func (s *State) admit(p Payload, r *rule, verify protocols.Verify) Code {
 			return ErrUnknownSigner
 		}
 	}
-	if !s.complete(p, r) {
+	if !s.hasRequiredSigners(p, r) {
 		return ErrCoSignature
 	}
 	if len(x.Signatures) > 0 {
@@ -356,10 +354,9 @@ func (s *State) admit(p Payload, r *rule, verify protocols.Verify) Code {
 	return OK
 }
 
-// complete reports whether exactly the signatures are there that the rule asks
-// for, and of administrators not more than there are. Whether signers exist is
-// another question.
-func (s *State) complete(p Payload, r *rule) bool {
+// hasRequiredSigners reports whether the transaction has exactly the signatures that the rule requires. Administrators'
+// signatures must not outnumber the administrators. It does not check that the signers exist.
+func (s *State) hasRequiredSigners(p Payload, r *rule) bool {
 	x := &s.tx
 	if r.admin {
 		own := false
@@ -446,9 +443,9 @@ func (s *State) Checks(dst []protocols.SigCheck, op []byte) []protocols.SigCheck
 	if r == nil || s.tx.Version != Version || s.tx.Chain != s.config.chain {
 		return dst
 	}
-	// Signatures that nobody asked for are refused unseen, so they are not worth a check
-	// either: otherwise 255 of them would ride on one cheap transaction.
-	if !s.complete(p, r) {
+	// Apply rejects unexpected signatures without verifying them, so they are skipped here too. Otherwise one cheap
+	// transaction could cause 255 verifications.
+	if !s.hasRequiredSigners(p, r) {
 		return dst
 	}
 	first := len(dst)
@@ -472,7 +469,7 @@ func (s *State) Checks(dst []protocols.SigCheck, op []byte) []protocols.SigCheck
 	return dst
 }
 
-// check asks for one signature inside a payload.
+// check verifies one signature inside a payload.
 func (s *State) check(key Key, message []byte, sig Sig) bool {
 	return s.verify(protocols.SigCheck{Key: key, Message: message, Signature: sig[:], Cofactored: s.cofactored()})
 }
@@ -488,9 +485,9 @@ func (s *State) CoalescesBlocks() bool { return s.rules() >= batchRules }
 
 // answer appends a handle to the result, answerID an id, answerCode one of several codes.
 func (s *State) answer(acc uint64) {
-	s.body, s.made = binary.BigEndian.AppendUint64(s.body, acc), accountID(acc)
+	s.body, s.createdID = binary.BigEndian.AppendUint64(s.body, acc), accountID(acc)
 }
 
-func (s *State) answerID(id ID) { s.body, s.made = append(s.body, id[:]...), id }
+func (s *State) answerID(id ID) { s.body, s.createdID = append(s.body, id[:]...), id }
 
 func (s *State) answerCode(c Code) { s.body = binary.BigEndian.AppendUint16(s.body, uint16(c)) }

@@ -7,7 +7,7 @@ import (
 	"math/bits"
 )
 
-// addSat is a+b, or the greatest value: a deadline that never comes.
+// addSat returns a+b, saturating at MaxUint64, which as a deadline never expires.
 func addSat(a, b uint64) uint64 {
 	if s, over := bits.Add64(a, b, 0); over == 0 {
 		return s
@@ -18,7 +18,7 @@ func addSat(a, b uint64) uint64 {
 // bps is ⌊v·rate/10⁴⌋ with a 128-bit intermediate; rate is at most 10⁴.
 func bps(v, rate uint64) uint64 { return mulDiv(v, rate, 10_000) }
 
-// mulDiv is ⌊a·b/d⌋, or the greatest value if that is too large. d is not zero.
+// mulDiv returns ⌊a·b/d⌋, saturating at MaxUint64. d must not be zero.
 func mulDiv(a, b, d uint64) uint64 {
 	hi, lo := bits.Mul64(a, b)
 	if hi >= d {
@@ -28,11 +28,11 @@ func mulDiv(a, b, d uint64) uint64 {
 	return q
 }
 
-// mulDivUp is ⌈a·b/d⌉, or the greatest value if that is too large. d is not zero.
+// mulDivUp returns ⌈a·b/d⌉, saturating at MaxUint64. d must not be zero.
 func mulDivUp(a, b, d uint64) uint64 {
 	hi, lo := bits.Mul64(a, b)
 	lo, carry := bits.Add64(lo, d-1, 0)
-	if hi += carry; hi >= d { // below 2^64-1 before, as a high half of a product
+	if hi += carry; hi >= d { // cannot wrap: the high half of a product is below 2^64-1
 		return math.MaxUint64
 	}
 	q, _ := bits.Div64(hi, lo, d)
@@ -52,7 +52,7 @@ func atLeastProduct(a, b, c, d uint64) bool {
 	return ah > ch || ah == ch && al >= cl
 }
 
-// mulSat is a·b, or the greatest value.
+// mulSat returns a·b, saturating at MaxUint64.
 func mulSat(a, b uint64) uint64 {
 	if p, ok := mulFits(a, b); ok {
 		return p

@@ -55,7 +55,7 @@ func (s *State) bidReveal(p *BidReveal) Code {
 	if p.Amount < a.Reserve {
 		return ErrReserve
 	}
-	if _, ok := s.everChain(func(chain uint32) bool {
+	if _, ok := s.findChainID(func(chain uint32) bool {
 		return BidCommitment(chain, p.Auction, s.tx.Sender, p.Amount, p.Salt) == b.Commitment
 	}); !ok {
 		return ErrCommitment
@@ -66,8 +66,8 @@ func (s *State) bidReveal(p *BidReveal) Code {
 	return OK
 }
 
-// bidOpen bids in an English auction: the high bid is always locked, the one it
-// outbids is refunded, and a late one extends the end up to the hard end.
+// bidOpen places a bid in an English auction. The highest bid is locked and the previous one is refunded. A late bid
+// extends the auction, at most until RevealUntil.
 func (s *State) bidOpen(p *BidOpen) Code {
 	now := s.Now()
 	bidder := s.tx.Sender
@@ -78,16 +78,16 @@ func (s *State) bidOpen(p *BidOpen) Code {
 	if a.Owner == bidder {
 		return ErrSelfBid
 	}
-	least := a.Reserve
+	minBid := a.Reserve
 	if a.Winner != 0 {
-		least = max(least, addSat(a.Price, max(1, bps(a.Price, s.paramAt(EnglishIncrementBps, a.Opened)))))
+		minBid = max(minBid, addSat(a.Price, max(1, bps(a.Price, s.paramAt(EnglishIncrementBps, a.Opened)))))
 	}
-	if p.Amount < least {
+	if p.Amount < minBid {
 		return ErrReserve
 	}
 	funds := s.accounts.get(bidder).Balance
 	if a.Winner == bidder {
-		funds += a.Price // the own high bid comes back
+		funds += a.Price // the bidder's own highest bid will be refunded
 	}
 	if funds < p.Amount {
 		return ErrFunds
@@ -121,7 +121,7 @@ func (s *State) bidOpen(p *BidOpen) Code {
 	return OK
 }
 
-// refund returns the whole lock of a bid and says what became of it.
+// refund returns all locked funds of a bid and sets the bid's state.
 func (s *State) refund(auction ID, bidder uint64, state BidState) {
 	b := s.bids.mut(partyKey{auction, bidder})
 	s.draw(PotBids, b.Lock)
@@ -130,7 +130,7 @@ func (s *State) refund(auction ID, bidder uint64, state BidState) {
 	b.State = state
 }
 
-// penalise takes the non-reveal penalty out of a lock and returns the rest.
+// penalise deducts the penalty for an unrevealed bid from its locked funds and refunds the rest.
 func (s *State) penalise(auction ID, bidder, opened uint64) {
 	b := s.bids.mut(partyKey{auction, bidder})
 	fine := bps(b.Lock, s.paramAt(NoRevealBps, opened))
@@ -141,7 +141,7 @@ func (s *State) penalise(auction ID, bidder, opened uint64) {
 	b.State = BidUnrevealed
 }
 
-// auctionClose may also run an overdue default that the queue has not got to.
+// auctionClose also handles a missed payment deadline that the expiry queue has not processed yet.
 func (s *State) auctionClose(p *AuctionClose) Code {
 	a := s.auctions.get(p.Auction)
 	if a == nil {
@@ -165,8 +165,8 @@ func (a *Auction) end() uint64 {
 	return a.RevealUntil
 }
 
-// closeAuction ends the bidding: it penalises who did not reveal and awards, or in
-// bond mode asks the first candidate to pay. It reports false if it is not time.
+// closeAuction ends the bidding and penalises bidders who did not reveal. It then awards the auction or, in bond mode,
+// opens the first candidate's payment window. It returns false if the auction is not due to close.
 func (s *State) closeAuction(id ID) bool {
 	a := s.auctions.get(id)
 	if a == nil || a.Phase != PhaseCommit || s.Now() < a.end() {
@@ -204,8 +204,8 @@ func (s *State) closeAuction(id ID) bool {
 	return true
 }
 
-// rank returns the best and the second-best bid that was revealed and is still in
-// the running: the higher amount, then the smaller tie hash.
+// rank returns the two best bidders among the revealed bids that still compete. The higher amount wins, then the
+// smaller tie hash.
 func (s *State) rank(id ID) (first, second uint64) {
 	var best, next uint64
 	for _, bidder := range s.index.bidders[id] {
@@ -232,8 +232,8 @@ func (s *State) ranksBefore(id ID, amount, bidder, otherAmount, other uint64) bo
 	return bytes.Compare(x[:], y[:]) < 0
 }
 
-// award puts the price, which the caller has taken from the winner, into award
-// escrow, and refunds everybody who is still locked.
+// award puts the price, which the caller has taken from the winner, into the award escrow, and refunds all remaining
+// bids.
 func (s *State) award(id ID, a *Auction, winner, price uint64) {
 	a.Phase = PhaseAwarded
 	a.Winner, a.Price, a.Escrow = winner, price, price
@@ -243,7 +243,7 @@ func (s *State) award(id ID, a *Auction, winner, price uint64) {
 	s.refundRest(id)
 }
 
-// refundRest returns what is locked in bids that did not win.
+// refundRest refunds the bids that did not win.
 func (s *State) refundRest(id ID) {
 	for _, bidder := range s.index.bidders[id] {
 		switch s.bids.get(partyKey{id, bidder}).State {
@@ -253,8 +253,8 @@ func (s *State) refundRest(id ID) {
 	}
 }
 
-// nextCandidate gives the best bid that has not defaulted its time to pay, or ends
-// the auction if there is none or enough had their chance.
+// nextCandidate opens the payment window for the best bidder that has not defaulted. The auction fails if no bidder is
+// left or the Cascade limit on candidates is reached.
 func (s *State) nextCandidate(id ID, a *Auction) {
 	first, _ := s.rank(id)
 	if first == 0 || uint64(a.Position) >= s.paramAt(Cascade, a.Opened) {
@@ -329,8 +329,8 @@ func (s *State) keyDeliver(p *KeyDeliver) Code {
 	if now >= a.Deadline {
 		return ErrKeyLate
 	}
-	keeps := s.rules() >= 2
-	if keeps && len(p.SealedKey) != SealedSize {
+	storesKey := s.rules() >= 2
+	if storesKey && len(p.SealedKey) != SealedSize {
 		return ErrSealed
 	}
 	a = s.auctions.mut(p.Auction)
@@ -341,7 +341,7 @@ func (s *State) keyDeliver(p *KeyDeliver) Code {
 	s.credit(a.Owner, a.Price-fee)
 	s.pay(Fees, fee)
 	g := Grant{Start: now, End: addSat(now, a.Term), Ref: p.Auction, KeyHash: p.KeyHash}
-	if keeps {
+	if storesKey {
 		g.Sealed = string(p.SealedKey)
 	}
 	if s.tx.Sender != a.Owner && s.sound() { // a device's key must not choose the winner's password
@@ -367,8 +367,7 @@ func (s *State) awardCancel(p *AwardCancel) Code {
 	return OK
 }
 
-// cancelAward refunds a winner whose key did not come. It reports false if it is
-// not time.
+// cancelAward refunds a winner whose key was not delivered. It returns false if no delivery is overdue.
 func (s *State) cancelAward(id ID) bool {
 	a := s.auctions.get(id)
 	if a == nil || a.Phase != PhaseAwarded || s.Now() < a.Deadline {
@@ -388,8 +387,7 @@ func (s *State) refundAward(a *Auction) {
 	a.Escrow = 0
 }
 
-// abandonAuction undoes a live auction of a revoked device: everybody gets
-// everything back.
+// abandonAuction cancels the live auction of a revoked or checked-out device and refunds all bidders in full.
 func (s *State) abandonAuction(id ID) {
 	a := s.auctions.mut(id)
 	switch a.Phase {
@@ -405,7 +403,7 @@ func (s *State) abandonAuction(id ID) {
 	s.endAuction(id, a, PhaseCancelled)
 }
 
-// endAuction frees the device and the accounts' open counts.
+// endAuction releases the device and decrements the participants' counts of open objects.
 func (s *State) endAuction(id ID, a *Auction, phase Phase) {
 	a.Phase = phase
 	a.Candidate = 0

@@ -11,7 +11,7 @@ func (s *State) auctionOpen(p *AuctionOpen) Code {
 	if code := s.mayAuction(p.Device); code != OK {
 		return code
 	}
-	if code := s.windows(p.Mode, p.CommitUntil, p.RevealUntil, p.PayMS); code != OK {
+	if code := s.checkWindows(p.Mode, p.CommitUntil, p.RevealUntil, p.PayMS); code != OK {
 		return code
 	}
 	terms, code := s.auctionTerms(*p, false)
@@ -29,18 +29,18 @@ func (s *State) auctionTerms(p AuctionOpen, atFloor bool) (AuctionOpen, Code) {
 	if bound && (s.until(p.CommitUntil) < cmp.Or(d.WindowMS, s.param(WMin)) || p.Mode == Bond && uint64(p.PayMS) < s.param(WMin)) {
 		return p, ErrWindowShort
 	}
-	term, least, code := s.price(d, p.Term)
+	term, minPrice, code := s.price(d, p.Term)
 	if code != OK {
 		return p, code
 	}
 	if bound {
-		term, least, _ = s.price(d, 0)
+		term, minPrice, _ = s.price(d, 0)
 	}
-	if p.Reserve < least {
+	if p.Reserve < minPrice {
 		return p, ErrReserve
 	}
 	if p.Term = term; bound || atFloor {
-		p.Reserve = least
+		p.Reserve = minPrice
 	}
 	switch {
 	case !s.bondSuffices(p.Mode, p.Bond, p.Reserve), bound && p.Mode == Bond && p.Bond > p.Reserve:
@@ -53,7 +53,7 @@ func (s *State) auctionTerms(p AuctionOpen, atFloor bool) (AuctionOpen, Code) {
 	return p, OK
 }
 
-// auctionDeposit is what a requester locks for occupying another account's device.
+// auctionDeposit returns the amount that a requester locks for occupying another account's device.
 func (s *State) auctionDeposit(requester uint64, p *AuctionOpen) uint64 {
 	if s.devices.get(p.Device).Owner == requester {
 		return 0
@@ -78,7 +78,7 @@ func (s *State) settleDeposit(id ID, a *Auction) {
 	a.Deposit = 0
 }
 
-// mayAuction judges the device: known, not revoked, checked in, no auction live.
+// mayAuction checks that the device exists, is not revoked, is checked in and has no live auction.
 func (s *State) mayAuction(device ID) Code {
 	d := s.devices.get(device)
 	switch {
@@ -94,13 +94,13 @@ func (s *State) mayAuction(device ID) Code {
 	return OK
 }
 
-// hour is the time that Device.HourPrice is for, in ms.
+// hour is the unit of time of Device.HourPrice, in ms.
 const hour = 3_600_000
 
-// price returns for how long a device is auctioned and what that costs at least. The owner's
-// term bounds it, or if that is 0 the parameter; who asks for no term gets all of it. Version 1 of the
-// rules took any term for the same price.
-func (s *State) price(d *Device, asked uint64) (term, least uint64, code Code) {
+// price returns the term of access to auction and its minimum price. The maximum term is the owner's term, or GrantTerm
+// if the owner's is 0. A requested term of 0 selects the maximum. Version 1 of the rules accepts any term at the same
+// price.
+func (s *State) price(d *Device, asked uint64) (term, minPrice uint64, code Code) {
 	if s.rules() < 2 {
 		return asked, d.MinPrice, OK
 	}
@@ -117,16 +117,16 @@ func (s *State) price(d *Device, asked uint64) (term, least uint64, code Code) {
 	return asked, max(d.MinPrice, mulDivUp(d.HourPrice, asked, hour)), OK
 }
 
-// bondSuffices wants a bond that is at least what a bidder in full mode loses who does not reveal. For a
-// smaller one, people could keep a device busy by bids that come to nothing.
+// bondSuffices reports whether the bond is at least the penalty for an unrevealed bid in full mode. A smaller bond
+// would let bidders block a device with bids that they never pay.
 func (s *State) bondSuffices(mode AuctionMode, bond, reserve uint64) bool {
 	return mode == Full || s.rules() < 2 || bond >= bps(reserve, s.param(NoRevealBps))
 }
 
-// windows judges now < commit < reveal and the bound that keeps a censoring
-// leader from making honest bidders pay. Since version 2 of the rules there is a latest end, too: that
-// of the bidding, in bond mode with the time of all candidates to pay.
-func (s *State) windows(mode AuctionMode, commitUntil, revealUntil uint64, payMS uint32) Code {
+// checkWindows checks that now < commit < reveal, and that the reveal window is too long for a censoring leader to get
+// honest bidders penalised. Since version 2 of the rules it also bounds the end of the auction, which in bond mode
+// includes the payment windows of all candidates.
+func (s *State) checkWindows(mode AuctionMode, commitUntil, revealUntil uint64, payMS uint32) Code {
 	if s.Now() >= commitUntil || commitUntil >= revealUntil {
 		return ErrPhase
 	}
@@ -167,7 +167,7 @@ func (s *State) startAuctionFor(requester uint64, p *AuctionOpen) ID {
 	return id
 }
 
-// auctionBatchOpen judges every device alone and answers one code per device.
+// auctionBatchOpen checks each device separately and appends one code per device to the result.
 func (s *State) auctionBatchOpen(p *AuctionBatchOpen) Code {
 	if p.Mode == Bond && p.Kind != FirstPrice || uint64(len(p.Devices)) > s.param(BatchMax) {
 		return ErrLimit
@@ -177,7 +177,7 @@ func (s *State) auctionBatchOpen(p *AuctionBatchOpen) Code {
 			return ErrLimit
 		}
 	}
-	if code := s.windows(p.Mode, p.CommitUntil, p.RevealUntil, p.PayMS); code != OK {
+	if code := s.checkWindows(p.Mode, p.CommitUntil, p.RevealUntil, p.PayMS); code != OK {
 		return code
 	}
 	for _, device := range p.Devices {

@@ -2,8 +2,8 @@
 
 package market
 
-// Watcher is told of rows: before is nil for a new one, and now for one that is gone. Rows must neither be
-// changed nor kept beyond the call. A nil function is told nothing.
+// Watcher holds one callback per table. before is nil for a new row, and now is nil for a deleted row. A callback must
+// not modify or retain the rows. Nil callbacks are skipped.
 type Watcher struct {
 	Account   func(id uint64, before, now *Account)
 	Model     func(id ID, before, now *Model)
@@ -30,40 +30,40 @@ type Watcher struct {
 	Cover       func(id ID, before, now *Cover)
 }
 
-// Changes tells w of the rows that operations after a version changed, table by table, in the order
-// of their first change. Most of what a ClockTick does has no transaction of its own: this is how somebody who follows the
-// ledger hears of it. The version must not be released yet.
+// Changes calls w for the rows that changed after version since, table by table, in the order of their first change. It
+// lets an observer see the effects of a ClockTick, most of which have no transaction of their own. The version must not
+// have been released.
 func (s *State) Changes(since uint64, w *Watcher) { s.changesAfter(lastStep(since), w) }
 
 // LastChanges is Changes for the last transaction alone. Call it from the callback of ApplyEach.
 func (s *State) LastChanges(w *Watcher) { s.changesAfter(s.step-s.step%stepsPerTransaction-1, w) }
 
 func (s *State) changesAfter(step uint64, w *Watcher) {
-	tell(s.accounts, step, w.Account)
-	tell(s.models, step, w.Model)
-	tell(s.devices, step, w.Device)
-	tell(s.auctions, step, w.Auction)
-	tell(s.bids, step, parties(w.Bid))
-	tell(s.grants, step, parties(w.Grant))
-	tell(s.topics, step, w.Topic)
-	tell(s.services, step, w.Service)
-	tell(s.offers, step, parties(w.Offer))
-	tell(s.verdicts, step, epochs(w.Judgement))
-	tell(s.channels, step, w.Channel)
-	tell(s.announced, step, w.Announced)
-	tell(s.installed, step, w.Installed)
-	tell(s.features, step, parties(w.Feature))
-	tell(s.parcels, step, w.Parcel)
-	tell(s.events, step, parties(w.ParcelEvent))
-	tell(s.shipments, step, w.Shipment)
-	tell(s.tariffs, step, w.Tariff)
-	tell(s.sessions, step, w.Session)
-	tell(s.slots, step, w.Slot)
-	tell(s.orders, step, parties(w.Order))
-	tell(s.covers, step, w.Cover)
+	reportChanges(s.accounts, step, w.Account)
+	reportChanges(s.models, step, w.Model)
+	reportChanges(s.devices, step, w.Device)
+	reportChanges(s.auctions, step, w.Auction)
+	reportChanges(s.bids, step, parties(w.Bid))
+	reportChanges(s.grants, step, parties(w.Grant))
+	reportChanges(s.topics, step, w.Topic)
+	reportChanges(s.services, step, w.Service)
+	reportChanges(s.offers, step, parties(w.Offer))
+	reportChanges(s.verdicts, step, epochs(w.Judgement))
+	reportChanges(s.channels, step, w.Channel)
+	reportChanges(s.announced, step, w.Announced)
+	reportChanges(s.installed, step, w.Installed)
+	reportChanges(s.features, step, parties(w.Feature))
+	reportChanges(s.parcels, step, w.Parcel)
+	reportChanges(s.events, step, parties(w.ParcelEvent))
+	reportChanges(s.shipments, step, w.Shipment)
+	reportChanges(s.tariffs, step, w.Tariff)
+	reportChanges(s.sessions, step, w.Session)
+	reportChanges(s.slots, step, w.Slot)
+	reportChanges(s.orders, step, parties(w.Order))
+	reportChanges(s.covers, step, w.Cover)
 }
 
-// Rows tells w of all rows as new ones, table by table, by ascending key.
+// Rows calls w for every row as if it were new, table by table, by ascending key.
 func (s *State) Rows(w *Watcher) {
 	eachRow(s.accounts, w.Account)
 	eachRow(s.models, w.Model)
@@ -103,8 +103,8 @@ func epochs[V any](f func(ID, uint32, *V, *V)) func(epochKey, *V, *V) {
 	return func(k epochKey, before, now *V) { f(k.service, k.epoch, before, now) }
 }
 
-// tell calls f for every row with an entry above step in the journal. The first such entry has the row as it was before.
-func tell[K comparable, V any](t *table[K, V], step uint64, f func(K, *V, *V)) {
+// reportChanges calls f for every row with a journal entry after step. The first such entry holds the old value.
+func reportChanges[K comparable, V any](t *table[K, V], step uint64, f func(K, *V, *V)) {
 	from := len(t.undo)
 	for from > t.head && t.undo[from-1].step > step {
 		from--

@@ -62,8 +62,8 @@ func (p *ChannelClaim) innerChecks(s *State, dst []protocols.SigCheck) []protoco
 	})
 }
 
-// channelClaim pays the payee once and returns the rest, whether the payer has
-// begun to settle or not, even after the settle period as long as nobody settled.
+// channelClaim pays the payee once and refunds the rest of the deposit. A claim is valid until the channel is closed,
+// even if the payer has started the settlement period or that period has ended.
 //
 // A device's claim of less than the deposit only starts the settlement period, in which a larger claim replaces it.
 // Otherwise a copy of the device's key could void the owner's earnings with an old promise.
@@ -100,7 +100,7 @@ func (s *State) channelClaim(p *ChannelClaim) Code {
 
 // promised reports whether the payer signed the promise.
 func (s *State) promised(v *Channel, p *ChannelClaim) bool {
-	_, ok := s.everChain(func(chain uint32) bool {
+	_, ok := s.findChainID(func(chain uint32) bool {
 		return s.check(s.promiseKey(v), PromiseMessage(chain, p.Channel, p.Cum), p.PayerSig)
 	})
 	return ok
@@ -137,7 +137,7 @@ func (s *State) channelSettle(p *ChannelSettle) Code {
 	return OK
 }
 
-// settleChannel is the queue's ChannelSettle.
+// settleChannel performs a ChannelSettle for the expiry queue.
 func (s *State) settleChannel(id ID) {
 	if v := s.channels.get(id); v != nil && v.State == ChannelSettling && s.Now() >= v.Until {
 		s.closeChannel(id, 0)
@@ -204,8 +204,8 @@ func (p *Promise) Claim() *ChannelClaim {
 	return &ChannelClaim{Channel: p.Channel, Cum: p.Cum, PayerSig: p.Sig}
 }
 
-// Receiver is the payee's end of a channel: it takes promises off the ledger and
-// keeps only the largest. The zero Best means nothing was received.
+// Receiver is the payee's end of a channel. It accepts off-ledger promises and keeps only the largest. Best is zero
+// until the first promise.
 type Receiver struct {
 	Chain     uint32
 	Channel   ID
@@ -213,7 +213,7 @@ type Receiver struct {
 	Deposit   uint64
 	Settle    uint64 // ms
 	MinSettle uint64 // the payee's own minimum, ms
-	// Price is the least that each promise must add; 0 takes any schedule.
+	// Price is the minimum that each promise must add; 0 accepts any payment schedule.
 	Price uint64
 	Best  Promise
 }
@@ -227,8 +227,7 @@ var (
 	ErrSettleShort      = errors.New("settle period of the channel is below the payee's minimum")
 )
 
-// Accept takes a promise or says why not. owed is what the agreed schedule
-// demands in total by now.
+// Accept validates a promise and stores it in Best. owed is the total that is due by now under the agreed schedule.
 func (r *Receiver) Accept(p Promise, owed uint64, scheme protocols.AppScheme) error {
 	switch {
 	case p.Channel != r.Channel:

@@ -4,7 +4,7 @@ package market
 
 const hourMS = 3_600_000
 
-// Price is what the tariff asks for so much energy in so many ms. Every part is rounded up.
+// Price returns the cost of charging wh watt-hours in ms milliseconds. Each component is rounded up.
 func (v *Tariff) Price(wh, ms uint64) uint64 {
 	step := uint64(max(v.StepWh, 1))
 	billed := mulSat(mulDivUp(wh, 1, step), step)
@@ -62,22 +62,23 @@ func (s *State) noShowFee(t *Tariff, expires uint64) uint64 {
 	return max(mulDivUp(s.until(expires), t.HourPrice, hourMS), s.holdCost(s.until(expires), s.Position()))
 }
 
-// occupies reports whether a session has its connector.
+// occupies reports whether the session holds its connector.
 func (v *Session) occupies() bool { return v.State <= SessionActive }
 
-// speaksFor reports whether the sender is the station of a session, or its operator. A station that was revoked says nothing.
-func (s *State) speaksFor(v *Session) bool {
+// sentByStation reports whether the sender is the session's operator or, unless it is revoked, its station.
+func (s *State) sentByStation(v *Session) bool {
 	d := s.devices.get(v.Station)
 	return s.tx.Sender == v.Operator || !d.Revoked && s.accounts.get(s.tx.Sender).Key == d.Key
 }
 
-// sessionStart keeps the lock for the longest session and the dispute window after it, in which a station that was offline may still report.
+// sessionStart keeps the funds locked for the maximum session length plus the dispute window, in which a station that
+// was offline may still report.
 func (s *State) sessionStart(p *SessionStart) Code {
 	v := s.sessions.get(p.Session)
 	switch {
 	case v == nil || v.State != SessionReserved || s.Now() >= v.Due:
 		return ErrSessionState
-	case !s.speaksFor(v):
+	case !s.sentByStation(v):
 		return ErrRole
 	}
 	v = s.sessions.mut(p.Session)
@@ -95,7 +96,7 @@ func (s *State) sessionStop(p *SessionStop) Code {
 	confirms := stopped && s.tx.Sender == v.Driver && p.MeterWh == v.StopWh && p.Time == v.StopTime && p.RecordHash == v.RecordHash
 	agreed := confirms || other == v.Driver
 	switch {
-	case !confirms && !s.speaksFor(v), other != 0 && other != v.Driver:
+	case !confirms && !s.sentByStation(v), other != 0 && other != v.Driver:
 		return ErrRole
 	case stopped && !agreed:
 		return ErrSessionState
@@ -123,7 +124,7 @@ func (s *State) sessionExpire(p *SessionExpire) Code {
 	return OK
 }
 
-// endSession pays what was reported at the stop, or the fee for an unused reservation, and returns the rest.
+// endSession pays the cost reported by SessionStop, or the fee for an unused reservation, and refunds the rest.
 func (s *State) endSession(id ID) {
 	next := *s.sessions.get(id)
 	if next.State == SessionStopped {
@@ -139,7 +140,7 @@ func (s *State) endSession(id ID) {
 	s.postpone(&v.Due, addSat(s.Now(), s.param(TRetain)), ExpireSession, id)
 }
 
-// sessionDue is the queue's turn.
+// sessionDue handles a session's entry in the expiry queue: it ends the session, or prunes it if it has ended.
 func (s *State) sessionDue(id ID) {
 	switch v := s.sessions.get(id); {
 	case v == nil:

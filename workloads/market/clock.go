@@ -11,7 +11,7 @@ import (
 
 func (p *ClockTick) innerChecks(s *State, dst []protocols.SigCheck) []protocols.SigCheck {
 	if s.tx.Nonce <= s.clock.get(0).Tick {
-		return dst // somebody else's was first, as for most who assemble ticks
+		return dst // a duplicate tick, which is common when several replicas assemble ticks
 	}
 	for i := range p.Reports {
 		r := &p.Reports[i]
@@ -64,12 +64,12 @@ func (s *State) schedule(deadline uint64, kind ExpiryKind, id ID) {
 	s.expiry.put(expiryKey{deadline, kind, id}, struct{}{})
 }
 
-// unschedule takes an action out that is no longer to happen.
+// unschedule removes an action from the expiry queue.
 func (s *State) unschedule(deadline uint64, kind ExpiryKind, id ID) {
 	s.expiry.del(expiryKey{deadline, kind, id})
 }
 
-// postpone moves the one entry that an object of tier 2 has in the queue; due is where the object keeps its time.
+// postpone reschedules the single expiry queue entry of a tier 2 object. due points to the object's deadline field.
 func (s *State) postpone(due *uint64, to uint64, kind ExpiryKind, id ID) {
 	s.unschedule(*due, kind, id)
 	*due = to
@@ -96,7 +96,7 @@ func (s *State) drain() {
 		case ExpireVerdict:
 			s.expireVerdict(k.id, k.deadline)
 		case ExpireServiceEpoch:
-			s.serviceEdge(k.id, k.deadline)
+			s.advanceServiceEpoch(k.id, k.deadline)
 		case ExpireChannelSettle:
 			s.settleChannel(k.id)
 		case ExpireUnbonding:
@@ -106,7 +106,7 @@ func (s *State) drain() {
 				s.unlockOffers(k.id, k.deadline)
 			}
 		case ExpireBeaconEpoch:
-			s.beaconEdge(k.deadline)
+			s.endBeaconEpoch(k.deadline)
 		case ExpirePrune:
 			s.prune(k.id)
 		case ExpireSession:
@@ -127,15 +127,15 @@ func (s *State) drain() {
 	}
 }
 
-// prune forgets a closed channel, auction or service. Ids never recur, and grants and
-// ownership chains stand alone.
+// prune deletes a closed channel, auction or service. This is safe because ids are never reused, and grants and
+// ownership chains do not depend on these rows.
 func (s *State) prune(id ID) {
 	s.channels.del(id)
 	if s.auctions.get(id) != nil {
-		s.forgetAuction(id)
+		s.pruneAuction(id)
 	}
 	if v := s.services.get(id); v != nil {
-		s.forgetService(id, v)
+		s.pruneService(id, v)
 	}
 }
 
@@ -154,7 +154,7 @@ func (s *State) beaconReveal(p *BeaconReveal) Code {
 	committed := old != nil && old.Committed && old.CommitEpoch == epoch
 	switch {
 	case old != nil && old.Committed && old.CommitEpoch == epoch+1:
-		return ErrBeaconReveal // had its turn in this epoch
+		return ErrBeaconReveal // already took part in this epoch
 	case committed && !s.reveals(old, epoch, r, p.Reveal):
 		return ErrBeaconReveal
 	case !committed && p.Reveal != Hash{}:
@@ -179,11 +179,11 @@ func (s *State) beaconReveal(p *BeaconReveal) Code {
 
 // reveals reports whether a replica committed to the value that it reveals.
 func (s *State) reveals(v *Share, epoch uint32, replica uint16, reveal Hash) bool {
-	_, ok := s.everChain(func(chain uint32) bool { return BeaconCommitment(chain, epoch, replica, reveal) == v.Commit })
+	_, ok := s.findChainID(func(chain uint32) bool { return BeaconCommitment(chain, epoch, replica, reveal) == v.Commit })
 	return ok
 }
 
-// fixBeacon makes the epoch's value once there are f+1 reveals. It has one value, whatever becomes of f.
+// fixBeacon computes the epoch's value once it has f+1 reveals. The value is final, even if f changes.
 func (s *State) fixBeacon(c *Clock) {
 	if int(c.Reveals) <= s.faults() || s.beacons.get(c.Epoch) != nil {
 		return
@@ -199,9 +199,9 @@ func (s *State) fixBeacon(c *Clock) {
 	s.beacons.put(c.Epoch, Beacon{Value: c.Beacon, Time: c.Now, At: s.Position()})
 }
 
-// beaconEdge ends a beacon epoch: FEES go to the validators, what does not divide,
-// or has no account to go to, to KITTY. Epochs that a jump of the clock skipped had no fees and no reveals.
-func (s *State) beaconEdge(deadline uint64) {
+// endBeaconEpoch ends a beacon epoch and divides the fees among the validators. The treasury gets the remainder and the
+// shares of validators without an account. Epochs skipped by a clock jump had no fees and no reveals.
+func (s *State) endBeaconEpoch(deadline uint64) {
 	c := s.clock.mut(0)
 	seats := s.Seats()
 	for _, seat := range seats {

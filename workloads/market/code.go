@@ -11,9 +11,8 @@ import (
 // marketplace. It is the first part of every result, and equal on all replicas.
 type Code uint16
 
-// Result codes. 101 to 109 and 112 refuse the envelope: nothing changes, not
-// even the nonce. Every other code means that the transaction was executed and
-// refused by rule: only nonce and fee remain of it.
+// Result codes. Codes 101 to 109 and 112 reject the envelope: nothing changes, not even the nonce. With any other error
+// code, the transaction's handler rejected it: only the nonce and the fee are consumed.
 const (
 	OK Code = 0
 
@@ -166,8 +165,8 @@ func (c Code) String() string {
 	return fmt.Sprintf("%d ?", uint16(c))
 }
 
-// Refused reports whether the code is one of the envelope: the transaction left
-// no trace, not even in the sender's nonce.
+// Refused reports whether the code rejects the envelope. The transaction then changed nothing, not even the sender's
+// nonce.
 func (c Code) Refused() bool { return c >= ErrEncoding && c <= ErrFee || c == ErrCoSignature }
 
 // Codes returns all codes in ascending order.
@@ -189,9 +188,9 @@ func CodeOf(result []byte) Code {
 	return Code(uint16(result[0])<<8 | uint16(result[1]))
 }
 
-// plain holds the results that consist of a code only, so that the common case
-// allocates nothing. They are never written to after initialisation.
-var plain = func() map[Code][]byte {
+// codeOnlyResults holds the results that consist of a code only, so that the common case allocates nothing. They are
+// read-only after initialisation.
+var codeOnlyResults = func() map[Code][]byte {
 	m := make(map[Code][]byte, len(codeNames))
 	for c := range codeNames {
 		m[c] = []byte{byte(c >> 8), byte(c)}

@@ -19,20 +19,19 @@ type Key [32]byte
 // Sig is a 64-byte Ed25519 signature.
 type Sig [64]byte
 
-// codec walks over the fields of a record in canonical order, in one of two
-// directions. A type says its layout once, in a method fields(*codec), and is
-// thereby encoded and decoded alike. Decoding stops at the first fault: bad is
-// set and every later field reads as zero. It allocates no more than it reads.
+// codec encodes or decodes the fields of a record in canonical order. A type defines its layout once, in a method
+// fields(*codec) that serves both directions. Decoding stops at the first error: bad is set and every later field reads
+// as zero. It allocates no more than it reads.
 type codec struct {
 	b   []byte
 	off int
 	enc bool
 	bad bool
-	// first says that a payload is decoded for version 1 of the rules: see later.
-	first bool
-	// legacy says that a payload is decoded for a version before fairRules: see added.
-	legacy bool
-	// before6 says that a payload is decoded for a version before soundRules: see hasGroup6.
+	// before2 is set when decoding a payload for version 1 of the rules; see addedInV2.
+	before2 bool
+	// before5 is set when decoding a payload for a version before fairRules; see added.
+	before5 bool
+	// before6 is set when decoding a payload for a version before soundRules; see hasGroup6.
 	before6 bool
 	// before7 is the same for queueRules: see hasGroup7.
 	before7 bool
@@ -160,9 +159,9 @@ func (c *codec) text(v *string, n int) {
 	}
 }
 
-// later is the last field of a payload, which version 2 of the rules has added. Zero is not written, and
-// for version 1 there is no such field.
-func (c *codec) later(v *uint16) {
+// addedInV2 encodes an optional last field that version 2 of the rules added to a payload. Zero is omitted. Version 1
+// does not decode the field.
+func (c *codec) addedInV2(v *uint16) {
 	if c.enc {
 		if *v != 0 {
 			c.u16(v)
@@ -170,7 +169,7 @@ func (c *codec) later(v *uint16) {
 		return
 	}
 	*v = 0
-	if c.first || c.bad || c.off == len(c.b) {
+	if c.before2 || c.bad || c.off == len(c.b) {
 		return
 	}
 	if c.u16(v); *v == 0 {
@@ -185,7 +184,7 @@ func (c *codec) added(fields ...*uint64) {
 	if c.enc && !slices.ContainsFunc(fields, nonzero) {
 		return
 	}
-	if !c.enc && (c.legacy || c.off == len(c.b)) {
+	if !c.enc && (c.before5 || c.off == len(c.b)) {
 		for _, v := range fields {
 			*v = 0
 		}
@@ -200,7 +199,8 @@ func (c *codec) added(fields ...*uint64) {
 }
 
 // hasGroup6 reports whether a payload or record ends with a group of fields from version 6 of the rules. The group is
-// encoded only if it is nonzero. The optional fields of earlier versions, so many bytes, then precede it even if zero.
+// encoded only if it is nonzero. The optional fields of earlier versions then precede it even if they are zero; earlier
+// is their size in bytes.
 func (c *codec) hasGroup6(nonzero bool, earlier int) bool {
 	if c.enc {
 		return nonzero
@@ -229,8 +229,8 @@ func (c *codec) bytes(v *[]byte, limit int) {
 	*v = append((*v)[:0], c.take(n)...)
 }
 
-// count is the u16 length of a list of elements of at least size bytes each. A
-// length over the limit, or over what the input can hold, is a fault.
+// count encodes the u16 length of a list whose elements have at least size bytes each. A length that exceeds the limit
+// or the remaining input is an error.
 func (c *codec) count(n, limit, size int) int {
 	if c.enc {
 		if n > limit {
@@ -264,8 +264,8 @@ func list[T any](c *codec, v *[]T, limit, size int, field func(*codec, *T)) {
 	}
 }
 
-// extended is an enum8 below 0x80 whose highest bit says that the fields follow, at the end of the
-// record, which later rules have added. A record without them is encoded as it was before them.
+// extended encodes an enum8 below 0x80. Its highest bit indicates that the record ends with fields added by later
+// versions of the rules. A record without those fields keeps its original encoding.
 func extended[T ~uint8](c *codec, v *T, lo, hi T, has bool) bool {
 	const more = 0x80
 	u := uint8(*v)

@@ -9,14 +9,14 @@ import (
 	"slices"
 )
 
-// Committee is who the validators are in an epoch of the cluster's members. No transaction chooses them: the replicas agree on them,
-// and whoever executes the ledger tells it (State.SetCommittee). A ledger that was never told goes by the validators of its genesis.
+// Committee is the validator set of one membership epoch of the cluster. No transaction chooses it: the replicas agree
+// on it, and the host passes it to State.SetCommittee. Until then, a ledger uses the validators of its genesis.
 type Committee struct {
-	// Epoch counts from 0 in each cluster, so also after a backup was restored.
+	// Epoch starts at 0 in each cluster, including a cluster restored from a backup.
 	Epoch uint64
 	// F is how many of the validators may be faulty.
 	F int
-	// Rules is the least version of the rules that the ledger goes by from then on.
+	// Rules is the minimum version of the rules that the ledger uses from this epoch on.
 	Rules uint8
 	// Seats ascend by replica.
 	Seats []Seat
@@ -25,9 +25,10 @@ type Committee struct {
 // Seat is a validator.
 type Seat struct {
 	Replica uint16
-	// Key signs the readings of its clock.
+	// Key signs the validator's clock reports.
 	Key Key
-	// Account gets its share of the fees, and takes its part in the beacon. The kitty gets the share while there is no such account.
+	// Account receives the validator's share of the fees and takes part in the beacon. While the account does not exist,
+	// the treasury receives the share.
 	Account uint64
 }
 
@@ -37,7 +38,7 @@ func (v *Seat) fields(c *codec) {
 	c.u64(&v.Account)
 }
 
-// seating is the row that says which committee has the seats.
+// seating is the row that identifies the current committee.
 type seating struct {
 	chain uint32
 	epoch uint64
@@ -50,11 +51,12 @@ func (v *seating) fields(c *codec) {
 	c.u16(&v.f)
 }
 
-// SetCommittee names the validators for the operations that follow. It changes no state: the next operation does, whatever it is, unless the
-// ledger has that committee already or a later one. All who execute the ledger must do so before the same operation. c must not change.
+// SetCommittee sets the validators for subsequent operations. It does not change the state: the next operation of any
+// kind installs c, unless the ledger already has that committee or a later one. Every host that executes the ledger
+// must call it before the same operation. c must not be modified afterwards.
 func (s *State) SetCommittee(c *Committee) { s.committee = c }
 
-// DueCommittee returns the committee that takes its seats with the next operation, or nil.
+// DueCommittee returns the committee that the next operation will install, or nil.
 func (s *State) DueCommittee() *Committee {
 	c := s.committee
 	if c == nil || s.broken != nil {
@@ -66,7 +68,7 @@ func (s *State) DueCommittee() *Committee {
 	return c
 }
 
-// reseat gives a committee its seats.
+// reseat installs a committee.
 func (s *State) reseat(c *Committee) {
 	for _, old := range s.Seats() {
 		at := slices.IndexFunc(c.Seats, func(v Seat) bool { return v.Replica == old.Replica })
@@ -87,7 +89,7 @@ func (s *State) reseat(c *Committee) {
 	s.recountReveals()
 }
 
-// recountReveals counts those of the present validators for the beacon. Where f has fallen they may be enough now.
+// recountReveals counts the beacon reveals of the current validators. If f has decreased, they may now suffice.
 func (s *State) recountReveals() {
 	c := s.clock.mut(0)
 	c.Reveals = 0
@@ -102,7 +104,7 @@ func (s *State) recountReveals() {
 // Seated reports whether a committee has taken the place of the validators of genesis.
 func (s *State) Seated() bool { return s.seating.get(0) != nil }
 
-// Seats returns the present validators, ascending by replica.
+// Seats returns the current validators, ascending by replica.
 func (s *State) Seats() []Seat {
 	var list []Seat
 	if s.Seated() {
@@ -118,7 +120,7 @@ func (s *State) Seats() []Seat {
 	return list
 }
 
-// seat returns a validator; ok is false if the replica is none.
+// seat returns a replica's seat; ok is false if the replica is not a validator.
 func (s *State) seat(replica uint16) (v Seat, ok bool) {
 	if v := s.seats.get(replica); v != nil {
 		return *v, true
@@ -167,7 +169,7 @@ func (m *Committee) Append(dst []byte) []byte {
 	return c.b
 }
 
-// CutCommittee decodes what Append wrote, and returns the bytes behind it.
+// CutCommittee decodes a committee encoded by Append, and returns the remaining bytes.
 func CutCommittee(b []byte) (m *Committee, rest []byte, err error) {
 	c, m := codec{b: b}, new(Committee)
 	if m.fields(&c); c.bad {

@@ -37,9 +37,10 @@ func (p *DeviceClaim) fields(c *codec) {
 
 func (p *DeviceClaim) newKey() Key { return p.DeviceKey }
 
-// DeviceCertificateMessage is what a maker signs to certify that a key belongs to a device of its model.
+// DeviceCertificateMessage returns the message that a maker signs to certify that a key belongs to a device of its
+// model.
 func DeviceCertificateMessage(chain uint32, model ID, device Key) []byte {
-	return under(domainDevice).u32(chain).bytes(model[:]).bytes(device[:])
+	return newPreimage(domainDevice).u32(chain).bytes(model[:]).bytes(device[:])
 }
 
 func (p *DeviceClaim) innerChecks(s *State, dst []protocols.SigCheck) []protocols.SigCheck {
@@ -60,7 +61,7 @@ func (s *State) deviceClaim(p *DeviceClaim) Code {
 		return ErrModel
 	}
 	maker, _ := read(s.accounts, m.OEM)
-	if _, ok := s.everChain(func(chain uint32) bool {
+	if _, ok := s.findChainID(func(chain uint32) bool {
 		return s.check(maker.Key, DeviceCertificateMessage(chain, p.Model, p.DeviceKey), p.Certificate)
 	}); !ok || !maker.Has(OEM) {
 		return ErrOEMMismatch

@@ -7,8 +7,7 @@ import (
 	"encoding/binary"
 )
 
-// Domain strings, ASCII without terminator; always the first bytes of what is
-// hashed or signed.
+// Domain separation strings, in ASCII without a terminator. Each is the prefix of a hashed or signed message.
 const (
 	domainTx      = "BFTMKT/tx/v1"
 	domainTxID    = "BFTMKT/txid/v1"
@@ -35,10 +34,10 @@ const (
 	domainReading = "BFTMKT/reading/v1"
 )
 
-// preimage gathers what is hashed or signed under a domain string.
+// preimage builds a message to hash or sign, starting with a domain string.
 type preimage []byte
 
-func under(domain string) preimage         { return append(make(preimage, 0, 192), domain...) }
+func newPreimage(domain string) preimage   { return append(make(preimage, 0, 192), domain...) }
 func (p preimage) u8(v uint8) preimage     { return append(p, v) }
 func (p preimage) u16(v uint16) preimage   { return binary.BigEndian.AppendUint16(p, v) }
 func (p preimage) u32(v uint32) preimage   { return binary.BigEndian.AppendUint32(p, v) }
@@ -50,82 +49,82 @@ func (p preimage) id() ID {
 	return ID(h[:16])
 }
 
-// BidCommitment is what BidCommit carries and BidReveal opens.
+// BidCommitment returns the commitment that BidCommit carries and BidReveal opens.
 func BidCommitment(chain uint32, auction ID, bidder, amount uint64, salt Hash) Hash {
-	return under(domainBid).u32(chain).bytes(auction[:]).u64(bidder).u64(amount).bytes(salt[:]).hash()
+	return newPreimage(domainBid).u32(chain).bytes(auction[:]).u64(bidder).u64(amount).bytes(salt[:]).hash()
 }
 
 // TieHash ranks equal bids: the smaller hash ranks first.
 func TieHash(auction ID, bidder uint64) Hash {
-	return under(domainTie).bytes(auction[:]).u64(bidder).hash()
+	return newPreimage(domainTie).bytes(auction[:]).u64(bidder).hash()
 }
 
-// ChannelID of the channel that the payer's transaction with this nonce opens.
+// ChannelID returns the id of the channel opened by the payer's transaction with this nonce.
 func ChannelID(chain uint32, payer, payee, nonce uint64) ID {
-	return under(domainChannel).u32(chain).u64(payer).u64(payee).u64(nonce).id()
+	return newPreimage(domainChannel).u32(chain).u64(payer).u64(payee).u64(nonce).id()
 }
 
-// PromiseMessage is what the payer of a channel signs: it owes cum in total.
+// PromiseMessage returns the message that a channel's payer signs to promise a cumulative amount cum.
 func PromiseMessage(chain uint32, channel ID, cum uint64) []byte {
-	return under(domainPromise).u32(chain).bytes(channel[:]).u64(cum)
+	return newPreimage(domainPromise).u32(chain).bytes(channel[:]).u64(cum)
 }
 
 // VoteSeal is the blinded vote that VerdictCommit carries.
 func VoteSeal(service ID, epoch uint32, voter uint64, verdict Verdict, qBucket uint16, evidence, salt Hash) Hash {
-	return under(domainSeal).bytes(service[:]).u32(epoch).u64(voter).u8(uint8(verdict)).u16(qBucket).
+	return newPreimage(domainSeal).bytes(service[:]).u32(epoch).u64(voter).u8(uint8(verdict)).u16(qBucket).
 		bytes(evidence[:]).bytes(salt[:]).hash()
 }
 
-// AuctionID of the auction on a device that this transaction opens.
+// AuctionID returns the id of the auction that the sender's transaction with this nonce opens on a device.
 func AuctionID(chain uint32, device ID, sender, nonce uint64) ID {
-	return under(domainAuction).u32(chain).bytes(device[:]).u64(sender).u64(nonce).id()
+	return newPreimage(domainAuction).u32(chain).bytes(device[:]).u64(sender).u64(nonce).id()
 }
 
-// TopicID of a device's topic.
+// TopicID returns the id of a device's topic.
 func TopicID(chain uint32, device ID, topic Hash) ID {
-	return under(domainTopic).u32(chain).bytes(device[:]).bytes(topic[:]).id()
+	return newPreimage(domainTopic).u32(chain).bytes(device[:]).bytes(topic[:]).id()
 }
 
-// ServiceID of the service that this transaction posts.
+// ServiceID returns the id of the service posted by the sender's transaction with this nonce.
 func ServiceID(chain uint32, sender, nonce uint64) ID {
-	return under(domainService).u32(chain).u64(sender).u64(nonce).id()
+	return newPreimage(domainService).u32(chain).u64(sender).u64(nonce).id()
 }
 
-// SessionID of the charging session that this transaction reserves.
+// SessionID returns the id of the charging session reserved by the sender's transaction with this nonce.
 func SessionID(chain uint32, sender, nonce uint64) ID {
-	return under(domainSession).u32(chain).u64(sender).u64(nonce).id()
+	return newPreimage(domainSession).u32(chain).u64(sender).u64(nonce).id()
 }
 
-// CoverID of the cover that this transaction opens.
+// CoverID returns the id of the insurance policy opened by the sender's transaction with this nonce.
 func CoverID(chain uint32, sender, nonce uint64) ID {
-	return under(domainCover).u32(chain).u64(sender).u64(nonce).id()
+	return newPreimage(domainCover).u32(chain).u64(sender).u64(nonce).id()
 }
 
 // NextEvent is the value of a parcel's chain after one more event. The chain begins with zero.
 func NextEvent(prev Hash, parcel ID, e *ParcelEvent) Hash {
-	return under(domainEvent).bytes(parcel[:]).bytes(prev[:]).u64(e.Party).u16(uint16(e.BizStep)).u16(e.Disposition).
+	return newPreimage(domainEvent).bytes(parcel[:]).bytes(prev[:]).u64(e.Party).u16(uint16(e.BizStep)).u16(e.Disposition).
 		bytes(e.EventHash[:]).u64(e.ReadPoint).u64(e.EventTime).u64(e.Time).hash()
 }
 
-// DeviceID is the head of the hash of the device's public key, without a domain.
+// DeviceID returns the first 16 bytes of the hash of a device's public key, without a domain string.
 func DeviceID(key Key) ID {
 	h := sha256.Sum256(key[:])
 	return ID(h[:16])
 }
 
-// ClockMessage is what a replica signs to report its clock for tick k.
+// ClockMessage returns the message that a replica signs to report its clock for tick k.
 func ClockMessage(chain uint32, k, ts uint64) []byte {
-	return under(domainClock).u32(chain).u64(k).u64(ts)
+	return newPreimage(domainClock).u32(chain).u64(k).u64(ts)
 }
 
 // BeaconCommitment binds a replica to the value it reveals in an epoch.
 func BeaconCommitment(chain, epoch uint32, replica uint16, reveal Hash) Hash {
-	return under(domainBeacon).u32(chain).u32(epoch).u16(replica).bytes(reveal[:]).hash()
+	return newPreimage(domainBeacon).u32(chain).u32(epoch).u16(replica).bytes(reveal[:]).hash()
 }
 
 // LinkGenesis is the first value of a device's ownership chain.
 func LinkGenesis(chain uint32, device ID, oem uint64) Hash {
-	return under(domainLink).u32(chain).bytes(device[:]).u64(oem).hash()
+	return newPreimage(domainLink).u32(chain).bytes(device[:]).u64(oem).hash()
 }
 
 // NextLink is the ownership chain's value after one more transfer.
@@ -133,12 +132,12 @@ func NextLink(prev Hash, from, to, time uint64) Hash {
 	return make(preimage, 0, 64).bytes(prev[:]).u64(from).u64(to).u64(time).hash()
 }
 
-// EnclaveMessage is what an enclave signs about an epoch of a service.
+// EnclaveMessage returns the message that an enclave signs about an epoch of a service.
 func EnclaveMessage(service ID, epoch uint32, counter uint64, verdict Verdict, qBucket uint16, measurement Hash) []byte {
-	return under(domainTEE).bytes(service[:]).u32(epoch).u64(counter).u8(uint8(verdict)).u16(qBucket).bytes(measurement[:])
+	return newPreimage(domainTEE).bytes(service[:]).u32(epoch).u64(counter).u8(uint8(verdict)).u16(qBucket).bytes(measurement[:])
 }
 
-// BrokerMessage is what a TEE broker signs to vouch for an enclave key.
+// BrokerMessage returns the message that a TEE broker signs to vouch for an enclave key.
 func BrokerMessage(reporter uint64, service ID, enclave Key) []byte {
-	return under(domainBroker).u64(reporter).bytes(service[:]).bytes(enclave[:])
+	return newPreimage(domainBroker).u64(reporter).bytes(service[:]).bytes(enclave[:])
 }

@@ -37,7 +37,7 @@ func (s *stream) next() uint64 {
 	return v
 }
 
-// below returns a number below m, uniform by rejection. m is not zero.
+// below returns a uniform number below m, using rejection sampling. m must not be zero.
 func (s *stream) below(m uint64) uint64 {
 	excess := (math.MaxUint64%m + 1) % m // 2^64 mod m
 	for {
@@ -50,7 +50,7 @@ func (s *stream) below(m uint64) uint64 {
 // Sample returns the indices of the k units out of 0..n-1 that an auditor checks,
 // in draw order: a partial Fisher-Yates shuffle. k over n gives all n.
 func Sample(service ID, epoch uint32, beacon Hash, n, k uint32) []uint32 {
-	seed := under(domainSample).bytes(service[:]).u32(epoch).bytes(beacon[:]).hash()
+	seed := newPreimage(domainSample).bytes(service[:]).u32(epoch).bytes(beacon[:]).hash()
 	st := newStream(seed)
 	k = min(k, n)
 	out := make([]uint32, 0, k)
@@ -111,7 +111,7 @@ func (s *State) drawPanel(id ID, v *Service, epoch uint32, provider uint64) []ui
 	m := int(s.paramAt(PanelSize, v.Opened))
 	freshSeats := m / 3
 	beacon := s.clock.get(0).Beacon
-	st := newStream(under(domainPanel).bytes(id[:]).u32(epoch).bytes(beacon[:]).hash())
+	st := newStream(newPreimage(domainPanel).bytes(id[:]).u32(epoch).bytes(beacon[:]).hash())
 	var panel []uint64
 	for len(panel) < m {
 		if freshSeats == 0 {
@@ -141,5 +141,5 @@ func (s *State) drawPanel(id ID, v *Service, epoch uint32, provider uint64) []ui
 	return panel
 }
 
-// freshScore is the credibility score from which a voter counts as known.
+// freshScore is the credibility score below which a voter counts as fresh.
 const freshScore = 9

@@ -10,15 +10,15 @@ import (
 const (
 	// MaxTraders bounds the accounts that order in one slot, and with them the time that clearing takes.
 	MaxTraders = 1 << 16
-	// ordersKept is for how many ms after clearing the orders of a slot stay, and meters may report.
-	ordersKept = day
-	// ordersAtOnce bounds the orders that one entry of the expiry queue forgets.
-	ordersAtOnce = 1024
+	// orderRetentionMS is how long after clearing a slot's orders are retained and meters may report.
+	orderRetentionMS = day
+	// orderPruneBatch bounds the orders that one entry of the expiry queue prunes.
+	orderPruneBatch = 1024
 )
 
-// worthUp and worthDown are what energy comes to at a price per kWh.
-func worthUp(wh uint64, price uint32) uint64   { return mulDivUp(wh, uint64(price), 1000) }
-func worthDown(wh uint64, price uint32) uint64 { return mulDiv(wh, uint64(price), 1000) }
+// costRoundedUp and costRoundedDown return the cost of wh watt-hours at a price per kWh.
+func costRoundedUp(wh uint64, price uint32) uint64   { return mulDivUp(wh, uint64(price), 1000) }
+func costRoundedDown(wh uint64, price uint32) uint64 { return mulDiv(wh, uint64(price), 1000) }
 
 func (s *State) slotOpen(p *SlotOpen) Code {
 	id, now := SlotID(p.Market, p.Slot), s.Now()
@@ -46,12 +46,12 @@ func (s *State) operates(market uint32) bool {
 	return found || len(s.index.operators[market]) == 0
 }
 
-// collateral is the charge for delivering none of so much energy. Slots from before fairRules require no collateral.
+// collateral returns the charge for a shortfall of wh watt-hours. Slots from before fairRules require no collateral.
 func (v *Slot) collateral(wh uint32) uint64 {
 	if v.Opened == 0 {
 		return 0
 	}
-	return worthUp(uint64(wh), v.Cap)
+	return costRoundedUp(uint64(wh), v.Cap)
 }
 
 func (s *State) energyOrder(p *EnergyOrder) Code {
@@ -64,7 +64,7 @@ func (s *State) energyOrder(p *EnergyOrder) Code {
 	o, known := read(s.orders, k)
 	side, held, lock := &o.Sell, &o.Collateral, v.collateral(p.Wh)
 	if p.Side == Buy {
-		side, held, lock = &o.Buy, &o.Lock, worthUp(uint64(p.Wh), p.Price)
+		side, held, lock = &o.Buy, &o.Lock, costRoundedUp(uint64(p.Wh), p.Price)
 	}
 	switch {
 	case p.Price < v.Floor || p.Price > v.Cap || p.Wh == 0 || uint64(p.Wh) > s.param(SlotWh) || side.Wh != 0:
@@ -98,7 +98,7 @@ func (s *State) slotClear(p *SlotClear) Code {
 	return OK
 }
 
-// clearSlot runs the double auction of a slot. Everybody trades at one price.
+// clearSlot runs the uniform-price double auction of a slot.
 func (s *State) clearSlot(id ID) {
 	traders := s.index.traders[id]
 	orders := make([]*Order, len(traders))
@@ -118,7 +118,7 @@ func (s *State) clearSlot(id ID) {
 	v.MatchedWh, v.Price = match(ranked(buys, Buy), ranked(sells, Sell))
 	var locked, paid, earned uint64
 	for i, o := range orders {
-		o.Buy.Amount, o.Sell.Amount = worthUp(uint64(o.Buy.FilledWh), v.Price), worthDown(uint64(o.Sell.FilledWh), v.Price)
+		o.Buy.Amount, o.Sell.Amount = costRoundedUp(uint64(o.Buy.FilledWh), v.Price), costRoundedDown(uint64(o.Sell.FilledWh), v.Price)
 		a := s.accounts.mut(traders[i])
 		a.Balance += o.Lock - o.Buy.Amount + o.Sell.Amount
 		a.Open--
@@ -130,7 +130,7 @@ func (s *State) clearSlot(id ID) {
 	s.draw(PotOrders, locked)
 	s.pay(Kitty, v.Residue)
 	s.closed(v.Operator)
-	s.postpone(&v.Due, addSat(s.Now(), min(s.param(TRetain), ordersKept)), ExpireSlot, id)
+	s.postpone(&v.Due, addSat(s.Now(), min(s.param(TRetain), orderRetentionMS)), ExpireSlot, id)
 }
 
 func (s *State) releaseCollateral(seller uint64, o *Order, amount uint64) {
@@ -139,7 +139,7 @@ func (s *State) releaseCollateral(seller uint64, o *Order, amount uint64) {
 	s.credit(seller, amount)
 }
 
-// ranked returns the orders of one side, the best price first. They come by ascending account, which breaks ties.
+// ranked returns the orders of one side, best price first. The input is sorted by account, which breaks ties.
 func ranked(orders []*Limit, side Side) []*Limit {
 	keys := make([]uint64, len(orders))
 	for i, o := range orders {
@@ -157,7 +157,7 @@ func ranked(orders []*Limit, side Side) []*Limit {
 	return out
 }
 
-// match fills ranked orders as long as the buyer bids what the seller asks. The price lies halfway between the last two.
+// match fills ranked orders while the bid is at least the ask. The price is the midpoint of the last matched pair.
 func match(buys, sells []*Limit) (wh uint64, price uint32) {
 	for len(buys) > 0 && len(sells) > 0 && buys[0].Price >= sells[0].Price {
 		b, s := buys[0], sells[0]
@@ -174,14 +174,14 @@ func match(buys, sells []*Limit) (wh uint64, price uint32) {
 	return wh, price
 }
 
-// MeteredBy returns the account for which a meter speaks, 0 if it is no meter or a revoked one.
+// MeteredBy returns the account for which a meter reports, or 0 if the given account is not a meter or is revoked.
 func (s *State) MeteredBy(meter uint64) uint64 {
 	a := s.accounts.get(meter)
 	if a == nil || !a.Has(Meter) {
 		return 0
 	}
 	d := s.devices.get(DeviceID(a.Key))
-	if a.Keys != nil { // a new key frees no meter from its device
+	if a.Keys != nil { // a key change does not detach a meter from its device
 		d = cmp.Or(s.devices.get(DeviceID(a.Keys.First)), d)
 	}
 	if id, ok := s.index.rekeyed[a.Key]; ok {
@@ -197,7 +197,7 @@ func (s *State) MeteredBy(meter uint64) uint64 {
 	}
 }
 
-// meterDeliver bills the difference between what was traded and what flowed, as far as the money reaches.
+// meterDeliver bills the difference between traded and delivered energy, up to the available funds.
 func (s *State) meterDeliver(p *MeterDeliver) Code {
 	id := SlotID(p.Market, p.Slot)
 	k := partyKey{id, s.MeteredBy(s.tx.Sender)}
@@ -208,16 +208,16 @@ func (s *State) meterDeliver(p *MeterDeliver) Code {
 	o = s.orders.mut(k)
 	o.Metered, o.DeliveredWh = true, p.Wh
 	s.releaseCollateral(k.party, o, o.Collateral)
-	most := int64(s.param(SlotWh))
-	if imbalance := max(-most, min(most, int64(p.Wh)-int64(o.Sell.FilledWh)+int64(o.Buy.FilledWh))); imbalance < 0 {
-		o.Charged = min(worthUp(uint64(-imbalance), v.Cap), s.accounts.get(k.party).Balance)
+	maxWh := int64(s.param(SlotWh))
+	if imbalance := max(-maxWh, min(maxWh, int64(p.Wh)-int64(o.Sell.FilledWh)+int64(o.Buy.FilledWh))); imbalance < 0 {
+		o.Charged = min(costRoundedUp(uint64(-imbalance), v.Cap), s.accounts.get(k.party).Balance)
 		if k.party != s.tx.Sender && v.Opened != 0 && s.soundAt(v.Opened) { // a device risks only what its owner locked
 			o.Charged = min(o.Charged, v.collateral(o.Sell.FilledWh))
 		}
 		s.debit(k.party, o.Charged)
 		s.pay(Kitty, o.Charged)
 	} else {
-		o.Credited = min(worthDown(uint64(imbalance), v.Floor), s.Pot(Kitty))
+		o.Credited = min(costRoundedDown(uint64(imbalance), v.Floor), s.Pot(Kitty))
 		if v.Opened != 0 { // otherwise a false report drains the treasury
 			o.Credited = min(o.Credited, v.Balancing)
 		}
@@ -230,7 +230,8 @@ func (s *State) meterDeliver(p *MeterDeliver) Code {
 	return OK
 }
 
-// slotDue is the queue's turn: it clears a slot, later forgets its orders, some at each tick, and at last the slot.
+// slotDue handles a slot's entry in the expiry queue. Successive calls clear the slot, prune its orders in one batch
+// per tick, and finally delete the slot.
 func (s *State) slotDue(id ID) {
 	v := s.slots.get(id)
 	traders := s.index.traders[id]
@@ -241,14 +242,14 @@ func (s *State) slotDue(id ID) {
 	case v.State == SlotArchived && len(traders) == 0:
 		s.slots.del(id)
 	default:
-		for _, acc := range slices.Clone(traders[:min(len(traders), ordersAtOnce)]) {
+		for _, acc := range slices.Clone(traders[:min(len(traders), orderPruneBatch)]) {
 			forfeit := s.orders.get(partyKey{id, acc}).Collateral // of a seller whose meter never reported
 			s.draw(PotOrders, forfeit)
 			s.pay(Kitty, forfeit)
 			s.orders.del(partyKey{id, acc})
 		}
 		next := addSat(s.Now(), 1)
-		if len(traders) <= ordersAtOnce {
+		if len(traders) <= orderPruneBatch {
 			next = max(next, addSat(v.Gate, s.param(TRetain)))
 		}
 		v = s.slots.mut(id)

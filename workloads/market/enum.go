@@ -2,18 +2,17 @@
 
 package market
 
-// Version is the only envelope version there is.
+// Version is the only supported envelope version.
 const Version = 1
 
-// SchemeEd25519 is the only signature scheme of AccountOpen. Runs with modelled
-// signatures use the same number: what stands in for Ed25519 is the host's choice.
+// SchemeEd25519 is the only signature scheme of AccountOpen. Runs with modelled signatures use the same number, and the
+// host chooses the substitute for Ed25519.
 const SchemeEd25519 = 1
 
-// Role names why somebody signed a transaction.
+// Role is the capacity in which a party signs a transaction.
 type Role uint8
 
-// Signature roles. Signer is the account handle; it is 0 for RoleNewKey and
-// RoleDevice, whose key stands in the payload.
+// Signature roles. Signer is the account handle; it is 0 for RoleNewKey and RoleDevice, whose key is in the payload.
 const (
 	RoleSender Role = iota
 	RoleNewKey
@@ -42,7 +41,7 @@ const (
 	allRoles = Voter<<1 - 1
 )
 
-// AuctionKind says how the price is found.
+// AuctionKind selects the pricing rule of an auction.
 type AuctionKind uint8
 
 // Auction kinds.
@@ -52,7 +51,7 @@ const (
 	English     AuctionKind = 3
 )
 
-// AuctionMode says what a sealed bidder locks.
+// AuctionMode selects the amount that a sealed bid locks.
 type AuctionMode uint8
 
 // Auction modes: Full locks at least the bid; Bond locks a fixed bond and the
@@ -80,7 +79,7 @@ func (p Phase) String() string {
 	return [...]string{"?", "commit", "reveal", "pay", "awarded", "delivered", "cancelled", "failed"}[min(p, 7)]
 }
 
-// BidState is what became of a bid.
+// BidState is the state of a bid.
 type BidState uint8
 
 // Bid states.
@@ -93,7 +92,7 @@ const (
 	BidUnrevealed
 )
 
-// TopicKind says who may read a topic.
+// TopicKind is the access policy of a topic.
 type TopicKind uint8
 
 // Topic kinds.
@@ -148,8 +147,7 @@ const (
 // JudgementState of an epoch of a service.
 type JudgementState uint8
 
-// Judgement states: a panel was fixed for an epoch to come; the epoch is due and
-// open; it is settled.
+// Judgement states: planned (a future epoch has a fixed panel), open (the epoch awaits its verdict) and settled.
 const (
 	JudgementPlanned JudgementState = iota + 1
 	JudgementOpen

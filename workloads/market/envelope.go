@@ -20,8 +20,7 @@ const (
 	MaxTx = EnvelopeSize + MaxPayload + 1 + math.MaxUint8*SignatureSize
 )
 
-// Envelope is the head of every transaction. The payload length, its last field
-// on the wire, is not kept here.
+// Envelope is the header of every transaction. The payload length, its last field on the wire, is not stored here.
 type Envelope struct {
 	Version uint8
 	Chain   uint32
@@ -48,7 +47,7 @@ type Tx struct {
 	Envelope
 	Payload    []byte
 	Signatures []Signature
-	// signed is envelope and payload as they stand on the wire.
+	// signed is the wire form of the envelope and the payload.
 	signed []byte
 }
 
@@ -89,8 +88,7 @@ func (x *Tx) decode(op []byte) bool {
 		if c.bad || s.Role > RoleAdmin {
 			return false
 		}
-		// Descending is an encoding fault; an equal pair is a duplicate
-		// co-signature, which has its own code.
+		// Descending order is an encoding error. An equal pair is a duplicate co-signature, which has its own code.
 		if i > 0 {
 			p := &x.Signatures[i-1]
 			if s.Role < p.Role || s.Role == p.Role && s.Signer < p.Signer {
@@ -102,9 +100,8 @@ func (x *Tx) decode(op []byte) bool {
 	return c.done()
 }
 
-// DecodeTx decodes a transaction and its payload. It refuses what a replica
-// answers with code 101: trailing bytes, unsorted sets and signatures, over-long
-// lists, types that are unknown under the latest rules.
+// DecodeTx decodes a transaction and its payload. It fails for input that a replica rejects with code 101: trailing
+// bytes, unsorted sets and signatures, over-long lists, and types that are unknown under the latest rules.
 func DecodeTx(op []byte) (*Tx, Payload, error) {
 	x := new(Tx)
 	if len(op) > MaxTx || !x.decode(op) {
@@ -125,7 +122,7 @@ func (x *Tx) ID() Hash {
 	return Hash(h.Sum(nil))
 }
 
-// signedMessage is what every signature of the transaction covers.
+// signedMessage returns the message that every signature of the transaction covers.
 func (x *Tx) signedMessage() []byte {
 	m := make([]byte, 0, len(domainTx)+len(x.signed))
 	m = append(m, domainTx...)
@@ -220,11 +217,11 @@ func (w *Wallet) Tx(p Payload, co ...Signer) ([]byte, error) {
 	return op, err
 }
 
-// Answered keeps the nonce right after the result of the transaction built last: one that was
-// refused did not use it up.
+// Answered corrects the nonce, given the result of the last transaction built. A transaction whose envelope was
+// rejected did not consume its nonce.
 func (w *Wallet) Answered(code Code) {
 	switch {
-	case code == ErrNonceReplay: // the ledger is further than we thought
+	case code == ErrNonceReplay: // the ledger has already consumed this nonce
 	case code == ErrNonceGap:
 		w.Nonce -= min(w.Nonce, 2)
 	case code.Refused():
@@ -232,8 +229,7 @@ func (w *Wallet) Answered(code Code) {
 	}
 }
 
-// Signer is the wallet's account as a further signer of somebody else's
-// transaction.
+// Signer returns the wallet's account as a co-signer of another account's transaction.
 func (w *Wallet) Signer(r Role) Signer { return Signer{Role: r, Account: w.Account, Seed: w.Seed} }
 
 // SignClock makes one replica's report for tick k.

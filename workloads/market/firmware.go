@@ -32,7 +32,8 @@ func (s *State) firmwareAck(p *FirmwareAck) Code {
 	return OK
 }
 
-// featureUnlock lets the owner switch a feature on and off. The maker only ever adds time: it cannot take back what was paid for.
+// featureUnlock lets the owner switch a feature on and off. The maker can only add time, so it cannot revoke a paid
+// feature.
 func (s *State) featureUnlock(p *FeatureUnlock) Code {
 	d := s.devices.get(p.Device)
 	if d == nil {

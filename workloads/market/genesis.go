@@ -12,16 +12,16 @@ import (
 	"github.com/edgebft/edgebft/internal/federation"
 )
 
-// MaxSupply bounds the money there is, so that no sum of amounts overflows.
+// MaxSupply bounds the money supply, so that no sum of amounts overflows.
 const MaxSupply = federation.MaxSupply
 
-// Genesis describes the state before the first transaction. Accounts, devices and
-// the rest may be placed directly: that is how stories fix ids and panels.
+// Genesis describes the state before the first transaction. It can create accounts, devices and other objects directly,
+// which package stories uses to fix ids and panels.
 type Genesis struct {
 	Chain uint32
-	// Successors are the chain ids that the ledger got since, each when it was restored from a backup. The last one counts.
+	// Successors are the ledger's later chain ids, one for each restore from a backup. The last is the current id.
 	Successors []uint32
-	// Rules is the version of the rules that the ledger goes by, 1 to MaxRules; 0 means 1.
+	// Rules is the version of the rules that the ledger uses, 1 to MaxRules; 0 means 1.
 	Rules uint8
 	// Cofactored applies the signature rule of version 5 under earlier rules. It is meant for generated workloads. Roots
 	// and snapshots do not cover it, so it must be the same on all replicas and never change.
@@ -125,7 +125,8 @@ type GenesisService struct {
 	Device ID
 }
 
-// GenesisPanel fixes the panel of an epoch, seat caps aside. Its voters need not enrol, and cannot lose their seats.
+// GenesisPanel fixes the panel of an epoch, ignoring the caps on seats. Its voters need not enrol, and cannot lose
+// their seats.
 type GenesisPanel struct {
 	Service ID
 	Epoch   uint32
@@ -156,8 +157,7 @@ type GenesisChannel struct {
 	Settle       uint64 // ms
 }
 
-// New builds the state that the description stands for, or says what is wrong
-// with it.
+// New builds the initial state from a genesis. It returns an error if the genesis is invalid.
 func New(g *Genesis) (*State, error) { return NewAfter(g, nil) }
 
 // NewAfter is like New, but the state at version 0 includes the effects of prelude, if that is not nil.
@@ -175,7 +175,7 @@ func NewAfter(g *Genesis, prelude Prelude) (*State, error) {
 			return nil, err
 		}
 	}
-	s.forget()
+	s.releaseAll()
 	s.tree.Load(s.flush)
 	invalid := Check(s) // while the tree is built
 	s.seal()
@@ -190,8 +190,8 @@ func NewAfter(g *Genesis, prelude Prelude) (*State, error) {
 	return s, nil
 }
 
-// forget makes the present state one that cannot be taken back.
-func (s *State) forget() {
+// releaseAll discards the undo journal, so that the current state cannot be rolled back.
+func (s *State) releaseAll() {
 	for _, t := range s.tables {
 		t.release(math.MaxUint64)
 	}
@@ -315,7 +315,7 @@ func (g *Genesis) place(s *State) error {
 		case p.Key == RulesVersion:
 			return fmt.Errorf("genesis: parameter %s: set Rules instead", p.Key)
 		case p.Key.Since() > s.rules():
-			return fmt.Errorf("genesis: parameter %s needs rules of version %d, these are of version %d", p.Key, p.Key.Since(), s.rules())
+			return fmt.Errorf("genesis: parameter %s needs rules of version %d, but the ledger has version %d", p.Key, p.Key.Since(), s.rules())
 		}
 		s.params.put(paramKey{p.Key, 0}, p.Value)
 	}
@@ -378,7 +378,7 @@ func (g *Genesis) place(s *State) error {
 			return err
 		}
 	}
-	// There may be one for each of ten thousand epochs, of the same few voters.
+	// Equal panels share one slice, because ten thousand epochs may have the same few voters.
 	panels := make(map[string][]uint64)
 	var key []byte
 	for _, p := range g.Panels {
@@ -552,7 +552,7 @@ func (v *GenesisService) place(s *State, known func(uint64, string) error) error
 	return nil
 }
 
-// seal fixes what the genesis state is, for snapshots.
+// seal computes the digest that identifies the genesis in snapshots.
 func (s *State) seal() {
 	for _, t := range s.tables {
 		t.trim()

@@ -13,9 +13,8 @@ import (
 	"github.com/edgebft/edgebft/internal/federation"
 )
 
-// index holds what can be found again from the tables but not fast enough. It
-// follows every insertion and removal, those of undo and restore included, and is
-// in no root and no snapshot.
+// index holds secondary indexes over the tables. It tracks every insertion and removal, including during rollback and
+// restore. Roots and snapshots do not include it.
 type index struct {
 	byKey    map[Key]uint64
 	rekeyed  map[Key]ID // devices whose key was replaced, by current key
@@ -39,7 +38,7 @@ type index struct {
 	occupied  map[partyKey]ID     // the session that has a connector of a station
 	traders   map[ID][]uint64     // of a slot, ascending
 	operators map[uint32][]uint64 // of a market, ascending, once for each slot
-	covers    map[ID][]ID         // of a device, those that watch it, ascending
+	covers    map[ID][]ID         // insurance policies that watch a device's readings, ascending
 
 	peers []federation.Pair // ascending
 }
@@ -67,7 +66,7 @@ func (x *index) reset() {
 	x.covers = make(map[ID][]ID)
 }
 
-// attach makes the index follow the tables.
+// attach registers the table callbacks that maintain the index.
 func (x *index) attach(s *State) {
 	x.reset()
 	s.accounts.added = func(k uint64, a *Account) {
@@ -146,7 +145,8 @@ func (x *index) attach(s *State) {
 	x.attachTier2(s)
 }
 
-// attachTier2 is the rest of attach. A session that leaves its connector, and a cover that is paid for the first time or ends, are replaced and not changed.
+// attachTier2 is attach for the tables of tier 2. To trigger the callbacks, a row must be replaced rather than modified
+// when a session releases its connector, and when an insurance policy is first paid or ends.
 func (x *index) attachTier2(s *State) {
 	s.events.added = func(k partyKey, e *ParcelEvent) { x.events[eventKey{k.object, e.EventHash}] = true }
 	s.events.removed = func(k partyKey, e *ParcelEvent) { delete(x.events, eventKey{k.object, e.EventHash}) }
@@ -200,7 +200,7 @@ func addChild[P, C comparable](m map[P][]C, parent P, child C, compare func(a, b
 
 func removeChild[P, C comparable](m map[P][]C, parent P, child C, compare func(a, b C) int) {
 	list := m[parent]
-	if i, ok := slices.BinarySearchFunc(list, child, compare); ok && i == 0 { // as when all go, or the oldest
+	if i, ok := slices.BinarySearchFunc(list, child, compare); ok && i == 0 { // fast path: pruning removes from the front
 		list = list[1:]
 	} else if ok {
 		list = slices.Delete(list, i, i+1)

@@ -6,16 +6,17 @@ import "slices"
 
 const (
 	minuteMS = 60_000
-	// coverAhead is for how many ms in advance a cover can be paid, and so how long an insurer who closes it waits at most.
-	coverAhead = 31 * day
-	// coversMost bounds the covers that each reading of a device is compared with. The owner has as many places more, which strangers cannot take.
-	coversMost = 256
+	// maxPrepaidMS bounds how far in advance a policy can be paid, and thus how long an insurer waits after closing it.
+	maxPrepaidMS = 31 * day
+	// maxCoversPerDevice bounds the policies that each reading of a device is checked against. The same number again is
+	// reserved for the device's owner.
+	maxCoversPerDevice = 256
 )
 
-// live reports whether the sum of a cover is locked.
+// live reports whether the policy's insured sum is locked.
 func (v *Cover) live() bool { return v.State <= CoverClosing }
 
-// watches reports whether the readings of its device matter to a cover.
+// watches reports whether the device's readings must be checked against the policy.
 func (v *Cover) watches() bool { return v.live() && v.PaidUntil != 0 }
 
 func (s *State) coverOpen(p *CoverOpen) Code {
@@ -44,14 +45,14 @@ func (s *State) coverOpen(p *CoverOpen) Code {
 	return OK
 }
 
-// coverPay takes no money for a device that was revoked: no reading of it can pay the sum.
+// coverPay rejects premiums for a revoked device, whose readings can no longer trigger a payout.
 func (s *State) coverPay(p *CoverPay) Code {
 	v := s.covers.get(p.Cover)
 	if v == nil || v.State != CoverOpened {
 		return ErrCoverState
 	}
 	total, until := mulSat(uint64(p.Minutes), v.MinutePrice), addSat(max(v.PaidUntil, s.Now()), uint64(p.Minutes)*minuteMS)
-	d, places := s.devices.get(v.Device), coversMost
+	d, places := s.devices.get(v.Device), maxCoversPerDevice
 	var rent uint64
 	if d.Owner == v.Insured {
 		places *= 2
@@ -65,7 +66,7 @@ func (s *State) coverPay(p *CoverPay) Code {
 		return ErrRevoked
 	case v.Gateway != 0 && v.Gateway != d.Gateway, v.Gateway == 0 && !v.trustsKey(d):
 		return ErrTermsChanged
-	case p.Minutes == 0 || until-s.Now() > coverAhead:
+	case p.Minutes == 0 || until-s.Now() > maxPrepaidMS:
 		return ErrUnits
 	case s.accounts.get(v.Insured).Balance < addSat(total, rent):
 		return ErrFunds
@@ -85,7 +86,7 @@ func (s *State) coverPay(p *CoverPay) Code {
 	return OK
 }
 
-// congested reports whether policies within their paid time take half of a device's places.
+// congested reports whether a device has at least half of maxCoversPerDevice policies within their paid time.
 func (s *State) congested(device ID) bool {
 	paid := 0
 	for _, id := range s.index.covers[device] {
@@ -93,7 +94,7 @@ func (s *State) congested(device ID) bool {
 			paid++
 		}
 	}
-	return paid >= coversMost/2
+	return paid >= maxCoversPerDevice/2
 }
 
 // evictLapsedCover closes the device's first policy whose paid time is over, and reports whether there was one.
@@ -123,8 +124,9 @@ func (s *State) coverClose(p *CoverClose) Code {
 	return OK
 }
 
-// triggerCovers pays the covers that a reading meets. The time that counts is the ledger's, not the reading's. A policy trusts
-// the device and the gateway that it names. One from before fairRules trusts any gateway unless the device has an account.
+// triggerCovers pays out the policies whose threshold a reading reaches. It uses ledger time, not the reading's
+// timestamp. A policy trusts the device and the gateway that it names. A policy from before fairRules trusts any
+// gateway unless the device has an account.
 func (s *State) triggerCovers(p *ReadingAppend, d *Device) {
 	covers := s.index.covers[p.Device]
 	if len(covers) == 0 {
@@ -140,7 +142,8 @@ func (s *State) triggerCovers(p *ReadingAppend, d *Device) {
 	}
 }
 
-// endCover gives the sum to the insured because of a reading, and with reading 0 back to the insurer.
+// endCover pays the sum to the insured if reading is the number of a triggering reading. If reading is 0, it refunds
+// the insurer.
 func (s *State) endCover(id ID, reading uint64) {
 	next, payout := *s.covers.get(id), uint64(0)
 	next.State, next.Reading = CoverClosed, reading
@@ -152,7 +155,7 @@ func (s *State) endCover(id ID, reading uint64) {
 	s.postpone(&v.Due, addSat(s.Now(), s.param(TRetain)), ExpireCover, id)
 }
 
-// coverDue is the queue's turn.
+// coverDue handles a policy's entry in the expiry queue: it ends a closing policy, or prunes an ended one.
 func (s *State) coverDue(id ID) {
 	switch v := s.covers.get(id); {
 	case v == nil || v.State == CoverOpened:

@@ -9,10 +9,10 @@ import (
 )
 
 // Check verifies the invariants that can be seen in one state. Its errors begin with the
-// name of the one that is broken:
+// name of the violated invariant:
 //
 //	money       no unit of money appears or disappears
-//	pots        a pot holds what the objects that pay into it say
+//	pots        a pot's balance is the sum of the amounts that its objects lock
 //	awards      an auction that was awarded has one winner, at the price of its rules
 //	bids        nothing stays locked for a bid that has lost
 //	channels    a channel pays at most its deposit, and only when it closes
@@ -25,13 +25,13 @@ import (
 //	custody     the events of a parcel are a chain, and it changes hands by shipping and receiving only
 //	shipments   the shipper gets the amount on delivery, less the penalty after an excursion, and otherwise nothing
 //	sessions    a connector has one session, which costs what its tariff says and at most what was locked
-//	energy      as much is bought as sold, within the limits of all, and rounding leaves less than a unit for each fill
-//	covers      a cover pays its sum once, for a reading in time that was paid
+//	energy      purchases equal sales, within each order's limits, and rounding leaves less than a unit for each fill
+//	covers      an insurance policy pays its sum once, for a reading within the paid time
 //	streams     the unacknowledged packets to another ledger form a bounded hash chain
-//	deadlines   everything that ends by itself waits in the queue
+//	deadlines   every object with a deadline has an entry in the expiry queue
 //
-// Check also finds references to nothing, so that a state that passes can be worked with. It
-// looks at every row.
+// Check also finds dangling references, so that a state that passes is safe to execute on. It
+// scans every row.
 func Check(s *State) error {
 	if err := checkShape(s); err != nil {
 		return err
@@ -77,14 +77,14 @@ func conserved(s *State) error {
 	return c.err
 }
 
-// checkShape looks for the rows that everything else relies on.
+// checkShape checks the rows that all other checks rely on.
 func checkShape(s *State) error {
 	if s.clock.get(0) == nil {
-		return fmt.Errorf("deadlines: there is no clock")
+		return fmt.Errorf("deadlines: the clock is missing")
 	}
 	for p := range numPots {
 		if s.pots.get(p) == nil {
-			return fmt.Errorf("pots: there is no pot %s", p)
+			return fmt.Errorf("pots: pot %s is missing", p)
 		}
 	}
 	c := s.clock.get(0)
@@ -119,8 +119,8 @@ type checker struct {
 	open   map[uint64]uint32
 }
 
-// fail notes a fault. Rows come in no order: of several faults the one whose text is
-// least is kept, so that equal runs name the same.
+// fail records a violation. Rows are visited in no fixed order, so it keeps the lexicographically smallest message to
+// make the result deterministic.
 func (c *checker) fail(format string, args ...any) {
 	if err := fmt.Errorf(format, args...); c.err == nil || err.Error() < c.err.Error() {
 		c.err = err
@@ -130,18 +130,18 @@ func (c *checker) fail(format string, args ...any) {
 // sum adds an amount of money.
 func (c *checker) sum(to *uint64, amount uint64) {
 	if amount > c.supply {
-		c.fail("pots: an amount of %d, all money is %d", amount, c.supply)
+		c.fail("pots: amount %d exceeds the supply of %d", amount, c.supply)
 		return
 	}
 	total, carry := bits.Add64(*to, amount, 0)
 	if carry != 0 {
-		c.fail("pots: amounts add up to more than 2^64, all money is %d", c.supply)
+		c.fail("pots: amounts add up to more than 2^64, the supply is %d", c.supply)
 		return
 	}
 	*to = total
 }
 
-// queued demands that the expiry queue holds an action that an object waits for.
+// queued checks that the expiry queue holds an action that an object waits for.
 func (c *checker) queued(deadline uint64, kind ExpiryKind, id ID) {
 	if c.s.expiry.get(expiryKey{deadline, kind, id}) == nil {
 		c.fail("deadlines: %x waits for %d at %d, which is not in the queue", id, kind, deadline)
@@ -217,7 +217,7 @@ func (c *checker) auctions() {
 			c.fail("pots: auction %x in phase %s has %d in award escrow", id, a.Phase, a.Escrow)
 		}
 		bidders := s.index.bidders[id]
-		if s.forgets() && !a.live() && len(bidders) == 0 {
+		if s.prunes() && !a.live() && len(bidders) == 0 {
 			continue
 		}
 		if len(bidders) != int(a.Bids) {
@@ -226,7 +226,7 @@ func (c *checker) auctions() {
 		if a.live() {
 			c.count(a.Requester, "auction")
 			if a.Owner != d.Owner {
-				c.fail("auction %x of owner %d, its device is of %d", id, a.Owner, d.Owner)
+				c.fail("auction %x has owner %d, but its device has owner %d", id, a.Owner, d.Owner)
 			}
 		}
 		switch a.Phase {
@@ -302,11 +302,11 @@ func (c *checker) devices() {
 		if d.LiveAuction != (ID{}) && s.auctions.get(d.LiveAuction) == nil {
 			c.fail("device %x has auction %x live, which does not exist", id, d.LiveAuction)
 		}
-		chain = Ownership{Chain: s.linkedUnder(id, d), Device: id, OEM: d.OEM, Links: chain.Links[:0]}
+		chain = Ownership{Chain: s.registrationChainID(id, d), Device: id, OEM: d.OEM, Links: chain.Links[:0]}
 		for hop := range d.Hops {
 			l := s.links.get(linkKey{id, hop})
 			if l == nil {
-				c.fail("ownership: device %x misses hop %d of %d", id, hop, d.Hops)
+				c.fail("ownership: device %x lacks hop %d of %d", id, hop, d.Hops)
 				break
 			}
 			chain.Links = append(chain.Links, *l)
@@ -345,7 +345,7 @@ func (c *checker) services() {
 			c.queued(v.NextEdge, ExpireServiceEpoch, id)
 		}
 		if v.EpochMS == 0 {
-			c.fail("service %x has epochs of no length", id)
+			c.fail("service %x has epochs of length 0", id)
 		}
 		c.roster(id, v)
 		active := uint64(0)
@@ -360,7 +360,7 @@ func (c *checker) services() {
 			}
 		}
 		if active != v.Active {
-			c.fail("service %x has provider %d, the active offer is of %d", id, v.Active, active)
+			c.fail("service %x has provider %d, but the active offer is from %d", id, v.Active, active)
 		}
 	}
 	for k, r := range allRows(s.offers) {
@@ -437,7 +437,7 @@ func (c *checker) roster(id ID, v *Service) {
 			continue
 		}
 		if slices.Contains(orgs, org) || org == c.account(v.Client, "service").Org {
-			c.fail("panels: organisation %d has a seat too many in service %x", org, id)
+			c.fail("panels: organisation %d has too many seats in service %x", org, id)
 		}
 		orgs = append(orgs, org)
 	}
@@ -481,7 +481,7 @@ func (c *checker) channels() {
 	}
 }
 
-// openObjects comes after all that count some.
+// openObjects verifies the accounts' counts of open objects. It must run after all checks that call count.
 func (c *checker) openObjects() {
 	for id, r := range allRows(c.s.accounts) {
 		if r.val.Open != c.open[id] {

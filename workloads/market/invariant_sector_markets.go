@@ -4,7 +4,7 @@
 
 package market
 
-// tier2 is the part of Check for firmware, parcels, charging, energy and covers.
+// tier2 is the part of Check for firmware, parcels, charging, energy and insurance.
 func (c *checker) tier2() {
 	s := c.s
 	for id := range s.announced.rows {
@@ -27,14 +27,15 @@ func (c *checker) tier2() {
 	c.slots()
 	c.covers()
 	for k := range s.expiry.rows {
-		if due, ours := s.dueOf(k.kind, k.id); ours && due != k.deadline {
+		if due, isTier2 := s.dueOf(k.kind, k.id); isTier2 && due != k.deadline {
 			c.fail("deadlines: the queue has %d for %x at %d, which is due at %d", k.kind, k.id, k.deadline, due)
 		}
 	}
 }
 
-// dueOf is when an object of tier 2 wants its turn in the queue, 0 if there is no such object. ours is false for the kinds of tier 1.
-func (s *State) dueOf(kind ExpiryKind, id ID) (due uint64, ours bool) {
+// dueOf returns the expiry deadline of a tier 2 object, or 0 if the object does not exist. isTier2 is false for the
+// kinds of tier 1.
+func (s *State) dueOf(kind ExpiryKind, id ID) (due uint64, isTier2 bool) {
 	switch kind {
 	case ExpireSession:
 		v, _ := s.Session(id)
@@ -69,13 +70,13 @@ func (c *checker) parcels() {
 		if v.Kept < v.Events {
 			c.queued(v.Due, ExpireParcel, id)
 		}
-		// What is known of custodian and receiver grows with the events that are still there.
+		// Earlier events may be pruned, so custodian and receiver are unknown until a retained event sets them.
 		head, known := v.Before, false
 		var custodian, receiver uint64
 		for n := v.Kept; n < v.Events; n++ {
 			e := s.events.get(partyKey{id, n})
 			if e == nil {
-				c.fail("custody: parcel %x misses event %d of %d", id, n, v.Events)
+				c.fail("custody: parcel %x lacks event %d of %d", id, n, v.Events)
 				break
 			}
 			events++
@@ -175,7 +176,7 @@ func (c *checker) slots() {
 			c.fail("order of %d is in slot %x, which does not exist", k.party, k.object)
 		case v.State == SlotOpened:
 			c.count(k.party, "order")
-			if o.Lock != worthUp(uint64(o.Buy.Wh), o.Buy.Price) || o.Collateral != v.collateral(o.Sell.Wh) || o.Buy.FilledWh != 0 || o.Sell.FilledWh != 0 || o.Metered {
+			if o.Lock != costRoundedUp(uint64(o.Buy.Wh), o.Buy.Price) || o.Collateral != v.collateral(o.Sell.Wh) || o.Buy.FilledWh != 0 || o.Sell.FilledWh != 0 || o.Metered {
 				c.fail("energy: order of %d in the open slot %x has %d locked, or is filled", k.party, k.object, o.Lock)
 			}
 		case o.Lock != 0:
@@ -184,15 +185,15 @@ func (c *checker) slots() {
 	}
 }
 
-// cleared judges the outcome of a slot without clearing it again.
+// cleared checks the outcome of a slot without clearing it again.
 func (c *checker) cleared(id ID, v *Slot) {
 	var bought, sold, paid, earned, fills uint64
-	bid, ask := int64(-1), int64(1)<<32 // the best of what is left
+	bid, ask := int64(-1), int64(1)<<32 // the best unfilled bid and ask
 	for _, acc := range c.s.index.traders[id] {
 		o := c.s.orders.get(partyKey{id, acc})
 		b, s := &o.Buy, &o.Sell
 		if b.FilledWh > b.Wh || s.FilledWh > s.Wh || b.FilledWh > 0 && b.Price < v.Price || s.FilledWh > 0 && s.Price > v.Price ||
-			b.Amount != worthUp(uint64(b.FilledWh), v.Price) || s.Amount != worthDown(uint64(s.FilledWh), v.Price) {
+			b.Amount != costRoundedUp(uint64(b.FilledWh), v.Price) || s.Amount != costRoundedDown(uint64(s.FilledWh), v.Price) {
 			c.fail("energy: order of %d in slot %x is filled beyond its limits, or not at the price of %d", acc, id, v.Price)
 		}
 		bought, sold, paid, earned = bought+uint64(b.FilledWh), sold+uint64(s.FilledWh), paid+b.Amount, earned+s.Amount

@@ -19,7 +19,7 @@ const (
 	numPots
 )
 
-// Pots of tier 2. Each has a row once money was in it.
+// Pots of tier 2. Each gets its row when it first holds money.
 const (
 	PotSessions  = numPots + iota // locks of charging sessions
 	PotOrders                     // locks of orders for energy
@@ -32,7 +32,7 @@ var potNames = [allPots]string{"KITTY", "FEES", "BIDS", "AWARDS", "CHANNELS", "B
 
 func (p Pot) String() string { return potNames[min(p, allPots-1)] }
 
-// potKey is the pot's name; no name is the beginning of another.
+// potKey encodes a pot as its name. No name is a prefix of another.
 func potKey(c *codec, k *Pot) {
 	if c.enc {
 		c.b = append(c.b, k.String()...)
@@ -49,7 +49,7 @@ func potKey(c *codec, k *Pot) {
 	c.fail()
 }
 
-// Pot returns what is in a pot.
+// Pot returns the balance of a pot.
 func (s *State) Pot(p Pot) uint64 {
 	amount, _ := read(s.pots, p)
 	return amount
@@ -82,7 +82,7 @@ func (s *State) credit(acc, amount uint64) {
 	}
 }
 
-// debit takes from a balance that was checked before.
+// debit subtracts from a balance. The caller must have checked that the balance suffices.
 func (s *State) debit(acc, amount uint64) {
 	if amount != 0 {
 		s.accounts.mut(acc).Balance -= amount
@@ -98,14 +98,14 @@ func (s *State) atLimit(acc uint64) bool {
 	return uint64(s.accounts.get(acc).Open) >= s.param(OpenObjects)
 }
 
-// lock opens an object of an account, with money of a balance that was checked before.
+// lock moves an amount from an account to a pot and counts a new open object. The caller must have checked the balance.
 func (s *State) lock(acc uint64, p Pot, amount uint64) {
 	s.debit(acc, amount)
 	s.pay(p, amount)
 	s.opened(acc)
 }
 
-// unlock ends what lock began: a part of the amount goes to the payee, and the rest back.
+// unlock reverses lock: it pays part of the amount to the payee and refunds the rest.
 func (s *State) unlock(acc uint64, p Pot, amount, payee, part uint64) {
 	s.draw(p, amount)
 	s.credit(payee, part)

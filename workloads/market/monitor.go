@@ -9,8 +9,8 @@ import (
 	"slices"
 )
 
-// Monitor verifies what takes two states to see: it keeps the last one's essence.
-// Call After following every transaction.
+// Monitor checks the invariants of state transitions, using a summary of the previous state. Call After following every
+// transaction.
 type Monitor struct {
 	seen        bool
 	now, tick   uint64
@@ -31,18 +31,18 @@ type tenure struct {
 	head  Hash
 }
 
-// settled is what a Monitor keeps of a judgement.
+// settled is a Monitor's summary of a judgement.
 type settled struct {
 	verdict           Verdict
 	provider, slashed uint64
 }
 
-// After checks the effect of one transaction on time, deadlines and nonces, awards, what a
-// channel pays, verdicts and reputation, the ends of grants, where slashed stake goes, and the states and payments of tier 2.
-// Its errors begin like those of Check, or with "nonces" where not exactly the sender's grew.
+// After checks the effect of one transaction on time, deadlines, nonces, awards, channel payments, verdicts,
+// reputation, grants, slashed stake, and the states and payments of tier 2. Its errors have the same prefixes as
+// Check's, or "nonces" for an invalid change of nonces.
 func (m *Monitor) After(s *State) error {
 	old := *m
-	m.look(s)
+	m.capture(s)
 	if !old.seen {
 		return nil
 	}
@@ -54,14 +54,14 @@ func (m *Monitor) After(s *State) error {
 	return nil
 }
 
-// look takes the essence of a state.
-func (m *Monitor) look(s *State) {
+// capture stores the summary of a state.
+func (m *Monitor) capture(s *State) {
 	c := s.clock.get(0)
 	*m = Monitor{
 		seen: true, now: c.Now, tick: c.Tick, paused: c.Paused, kitty: s.Pot(Kitty), fees: s.Pot(Fees),
 		accounts: make(map[uint64]Account, len(s.accounts.rows)), channels: make(map[ID]Channel, len(s.channels.rows)),
 		auctions: make(map[ID]Auction, len(s.auctions.rows)), grants: make(map[partyKey]uint64, len(s.grants.rows)),
-		settled: make(map[epochKey]settled, len(s.verdicts.rows)), owners: make(map[ID]tenure), tier2: lookAtTier2(s),
+		settled: make(map[epochKey]settled, len(s.verdicts.rows)), owners: make(map[ID]tenure), tier2: captureTier2(s),
 	}
 	for id, r := range allRows(s.accounts) {
 		m.accounts[id] = r.val
@@ -89,7 +89,7 @@ func (m *Monitor) look(s *State) {
 	}
 }
 
-// time goes forward, and stake stays until its time.
+// time checks that time never goes backwards and that no stake unbonds early.
 func (m *Monitor) time(_ *State, old *Monitor) error {
 	if m.now < old.now || (m.now == old.now) != (m.tick == old.tick) || m.tick > old.tick+1 {
 		return fmt.Errorf("deadlines: time went from %d (tick %d) to %d (tick %d)", old.now, old.tick, m.now, m.tick)
@@ -108,7 +108,7 @@ func (m *Monitor) time(_ *State, old *Monitor) error {
 	return nil
 }
 
-// nonces move by one, and one of them at most.
+// nonces checks that at most one nonce changed, and only by an increment of one.
 func (m *Monitor) nonces(_ *State, old *Monitor) error {
 	moved := 0
 	for id, before := range old.accounts {
@@ -143,10 +143,10 @@ func (m *Monitor) auctionsAfter(s *State, old *Monitor) error {
 			return fmt.Errorf("awards: auction %x went from phase %s to %s", id, before.Phase, a.Phase)
 		}
 		if d := s.devices.get(a.Device); d != nil && d.Revoked {
-			continue // which ends an auction at any time
+			continue // revocation may end an auction at any time
 		}
 		if s.rules() > 1 && before.Bids == 0 && a.Phase == PhaseCancelled {
-			continue // its owner took the device back
+			continue // the owner checked the device out
 		}
 		due := uint64(0)
 		switch {
@@ -164,9 +164,8 @@ func (m *Monitor) auctionsAfter(s *State, old *Monitor) error {
 	return nil
 }
 
-// channelsAfter looks at who got what. Where several channels were closed at once,
-// by a tick, or somebody's balance moved for other reasons too, only states are
-// compared.
+// channelsAfter checks the payouts of a closed channel. It compares only channel states if several channels closed at
+// once, or after a tick, which may also change balances for other reasons.
 func (m *Monitor) channelsAfter(_ *State, old *Monitor) error {
 	var closed []ID
 	for id, before := range old.channels {
@@ -198,7 +197,7 @@ func (m *Monitor) channelsAfter(_ *State, old *Monitor) error {
 	payer := m.accounts[v.Payer].Balance - old.accounts[v.Payer].Balance
 	rest := v.Deposit - v.Paid
 	switch {
-	case payee == v.Paid && payer == rest: // somebody else's transaction, or no fee
+	case payee == v.Paid && payer == rest: // a third party's transaction, or no fee
 	case v.Payee == v.Payer && (payer == v.Deposit || payer == v.Deposit-fee): // an owner pays its own device
 	case payee == v.Paid-fee && payer == rest:
 	case payee == v.Paid && payer == rest-fee:
@@ -224,17 +223,17 @@ func (m *Monitor) grantsAfter(s *State, old *Monitor) error {
 	return nil
 }
 
-// forgot reports whether a verdict may be gone: it is an old one, or its service is.
-func (s *State) forgot(k epochKey) bool {
+// mayHavePruned reports whether a verdict may have been pruned, because it is old or its service was pruned.
+func (s *State) mayHavePruned(k epochKey) bool {
 	v := s.services.get(k.service)
-	return s.forgets() && (v == nil || k.epoch+verdictsKept < v.Judged)
+	return s.prunes() && (v == nil || k.epoch+verdictsKept < v.Judged)
 }
 
-// verdictsAfter wants settled verdicts to stay, and what a FAIL takes to go to
-// KITTY. A PASS takes a bonus from there, so that both at once show nothing.
+// verdictsAfter checks that settled verdicts do not change and that slashed stake goes to the treasury. It skips the
+// second check after a Pass, whose bonus comes from the treasury.
 func (m *Monitor) verdictsAfter(s *State, old *Monitor) error {
 	for k, v := range old.settled {
-		if now, ok := m.settled[k]; !ok && s.forgot(k) {
+		if now, ok := m.settled[k]; !ok && s.mayHavePruned(k) {
 			continue
 		} else if !ok || now != v {
 			return fmt.Errorf("reputation: verdict on epoch %d of service %x changed", k.epoch, k.service)
@@ -253,8 +252,8 @@ func (m *Monitor) verdictsAfter(s *State, old *Monitor) error {
 	return nil
 }
 
-// reputation changes by verdicts and undelivered keys only, once by each. Where one
-// account had several at once, their order is not known.
+// reputation checks that reputation changes only through verdicts and undelivered keys, once for each. It skips an
+// account with several such events, because their order is unknown.
 func (m *Monitor) reputation(s *State, old *Monitor) error {
 	type event struct {
 		count  int

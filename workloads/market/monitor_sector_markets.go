@@ -6,7 +6,7 @@ package market
 
 import "fmt"
 
-// tier2Rows is what a Monitor keeps of tier 2.
+// tier2Rows is a Monitor's copy of the rows of tier 2.
 type tier2Rows struct {
 	shipments map[ID]Shipment
 	sessions  map[ID]Session
@@ -22,11 +22,11 @@ func copyRows[K comparable, V any](t *table[K, V]) map[K]V {
 	return rows
 }
 
-func lookAtTier2(s *State) tier2Rows {
+func captureTier2(s *State) tier2Rows {
 	return tier2Rows{copyRows(s.shipments), copyRows(s.sessions), copyRows(s.covers), copyRows(s.orders)}
 }
 
-// credited is what the kitty has paid for surplus energy since.
+// credited returns the amount that the treasury has paid for surplus energy since old.
 func (t *tier2Rows) credited(old *tier2Rows) (sum uint64) {
 	for k, o := range t.orders {
 		sum += o.Credited - old.orders[k].Credited
@@ -34,7 +34,8 @@ func (t *tier2Rows) credited(old *tier2Rows) (sum uint64) {
 	return sum
 }
 
-// tier2After wants states to go forward, nothing to end before its time, and what has ended to stay as it is until it is forgotten.
+// tier2After checks that states only advance, that no object ends early, and that an ended object does not change until
+// it is pruned.
 func (m *Monitor) tier2After(_ *State, old *Monitor) error {
 	for id, before := range old.tier2.shipments {
 		now, ok := m.tier2.shipments[id]

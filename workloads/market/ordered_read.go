@@ -7,26 +7,26 @@ import (
 	"time"
 )
 
-// Question is a read that is ordered like a transaction (see NewRead): whoever goes on where others
-// have left a ledger asks it first how far things are.
+// Question is a read that is ordered like a transaction (see NewRead). A client that resumes work on an existing ledger
+// uses it to read the current state first.
 type Question struct {
 	// Op is the operation. It changes nothing.
 	Op []byte
-	// Answer takes its result. After *Behind the question is to be asked again.
+	// Answer handles the result of Op. If it returns *Behind, the caller must retry the question.
 	Answer func(result []byte) error
 }
 
-// Behind says that the ledger has not come to what was due so long ago.
+// Behind is the error for a ledger that lags behind its expected progress. By is the lag.
 type Behind struct{ By time.Duration }
 
 func (b *Behind) Error() string { return fmt.Sprintf("the ledger is %v behind", b.By) }
 
-// Ask returns the question for a record, whose key has the parts that NewQuery takes. The answer
-// goes to heard, whose error is that of the answer; that there is no such record is one, too.
+// Ask returns a Question that reads one record; key holds the arguments for NewQuery. Its Answer passes the record to
+// onRecord and returns that function's error. A missing record is an error too.
 func Ask[R any, PR interface {
 	*R
 	Record
-}](kind QueryKind, heard func(PR) error, key ...any) Question {
+}](kind QueryKind, onRecord func(PR) error, key ...any) Question {
 	return Question{Op: NewRead(NewQuery(kind, key...)), Answer: func(result []byte) error {
 		a, err := DecodeAnswer(result)
 		if err != nil {
@@ -39,6 +39,6 @@ func Ask[R any, PR interface {
 		if err := DecodeRecord(a.Body, r); err != nil {
 			return err
 		}
-		return heard(r)
+		return onRecord(r)
 	}}
 }

@@ -12,8 +12,8 @@ type Ownership struct {
 	Links  []Link
 }
 
-// Verify walks the chain from the OEM to the present owner and returns its head
-// and that owner, or where it breaks.
+// Verify walks the chain from the OEM to the current owner, and returns the chain's head and that owner. An error names
+// the first invalid hop.
 func (o *Ownership) Verify() (head Hash, owner uint64, err error) {
 	head, owner = LinkGenesis(o.Chain, o.Device, o.OEM), o.OEM
 	for hop, l := range o.Links {

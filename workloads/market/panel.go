@@ -7,8 +7,8 @@ import (
 	"slices"
 )
 
-// This file has voting under version 6 of the rules. There is no draw: every enrolled voter has one vote. The quorum
-// is fixed when the service is posted, so voters gain nothing by enrolling before the others.
+// This file implements voting under version 6 of the rules. Panels are not drawn: every enrolled voter has one vote.
+// The quorum is fixed when the service is posted, so voters gain nothing by enrolling before the others.
 
 const (
 	minQuorum = 2
@@ -51,7 +51,7 @@ func (s *State) voterEnrol(p *VoterEnrol) Code {
 	voter := s.tx.Sender
 	a, v := s.accounts.get(voter), s.services.get(p.Service)
 	switch {
-	case !a.Has(Voter), v != nil && s.partial(voter, v, 0):
+	case !a.Has(Voter), v != nil && s.conflicted(voter, v, 0):
 		return ErrRole
 	case v == nil || v.Quorum == 0 || v.over():
 		return ErrWindow
@@ -98,7 +98,7 @@ func (s *State) voterLeave(p *VoterLeave) Code {
 	return OK
 }
 
-// releaseSeats removes the voters that no longer answer for any epoch, and returns their bonds.
+// releaseSeats removes the voters that are no longer responsible for any epoch, and refunds their bonds.
 func (s *State) releaseSeats(v *Service) {
 	done := func(e Enrolment) bool {
 		return v.State == ServiceEnded || e.Until != 0 && (v.State == ServiceOpen || e.Until <= max(e.From, v.Judged))

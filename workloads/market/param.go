@@ -16,10 +16,9 @@ type Param uint16
 
 // Parameters. Times are in ms, rates in basis points.
 //
-// Not all are rules of the ledger. TickPeriod (before version 6), GrantTerm (under version 1), DefaultHystBps,
-// ChannelSettleMS and ChannelDepositFactor are what clients start from, replicated so
-// that all start from the same. SecondAuditBps belongs to a part that is
-// not built yet. Setting one of these changes no transaction's outcome.
+// Some parameters do not affect the outcome of any transaction. TickPeriod (before version 6), GrantTerm (under version
+// 1), DefaultHystBps, ChannelSettleMS and ChannelDepositFactor are client defaults, replicated so that all clients
+// share them. SecondAuditBps belongs to a feature that is not implemented.
 const (
 	TickPeriod Param = iota + 1
 	ExpiryBatch
@@ -69,28 +68,30 @@ const (
 	QMode Param = 0x100
 )
 
-// Parameters that version 2 of the rules has brought. Under version 1 they are unknown.
+// Parameters of version 2 of the rules. Under version 1 they are unknown.
 const (
-	// RulesVersion is the version of the rules that a ledger goes by. Genesis sets it, and a Committee may raise it.
+	// RulesVersion is the version of the rules that a ledger uses. Genesis sets it, and a Committee may raise it.
 	RulesVersion Param = QMode + 1 + iota
-	// ReadingsKept is how many of its last readings the ledger keeps of a device.
+	// ReadingsKept is the number of recent readings that the ledger retains per device.
 	ReadingsKept
-	// AuctionMS is how long an auction may take until everybody has bid and, in bond mode, had the time to pay.
+	// AuctionMS is the maximum duration of an auction's bidding, including the payment windows in bond mode.
 	AuctionMS
 	// RekeyMS is how long an account has to object to the new key that a registrar gives it.
 	RekeyMS
 )
 
-// Parameters that version 4 of the rules has brought.
+// Parameters of version 4 of the rules.
 const (
-	// Tier is 2 where the transactions of tier 2 are taken. A ledger that begins with version 4 has that unless its genesis says 1.
-	// One that was raised to it has 1, until the administrators set 2 from a position on. They cannot set 1.
+	// Tier is 2 if the ledger accepts the transactions of tier 2. That is the default for a ledger created with version
+	// 4, unless its genesis sets 1. A ledger upgraded to version 4 has 1 until the administrators schedule 2. They cannot
+	// set 1.
 	Tier Param = RekeyMS + 1 + iota
-	// ReserveMS is for how long a connector may be reserved.
+	// ReserveMS is the maximum duration of a connector's reservation.
 	ReserveMS
 	// SessionMS is how long charging may take.
 	SessionMS
-	// SlotWh is the most energy that one order is for, and the greatest imbalance that is billed. It bounds what a lying meter or seller takes in a slot.
+	// SlotWh is the maximum energy of one order, and the maximum imbalance that is billed. It bounds the gain of a
+	// dishonest meter or seller in one slot.
 	SlotWh
 )
 
@@ -190,7 +191,7 @@ var paramTable = []paramRow{
 	{IdleTickMS, "idle_tick_ms", 0, 0, math.MaxUint64},
 }
 
-// Params returns the keys of all parameters in ascending order, those of all versions of the rules.
+// Params returns the parameter keys of all versions of the rules, in ascending order.
 func Params() []Param {
 	out := make([]Param, len(paramTable))
 	for i := range paramTable {
@@ -209,7 +210,7 @@ func (p Param) row() *paramRow {
 	return nil
 }
 
-// Since is the version of the rules that brought the parameter.
+// Since returns the version of the rules that introduced the parameter.
 func (p Param) Since() uint64 {
 	switch {
 	case p > EscrowMS:
@@ -249,8 +250,7 @@ func (p Param) Default() uint64 {
 	return 0
 }
 
-// Bounds returns the least and the greatest value that are allowed; 0 and 0 for an
-// unknown key.
+// Bounds returns the minimum and maximum allowed value, or 0 and 0 for an unknown key.
 func (p Param) Bounds() (low, high uint64) {
 	if r := p.row(); r != nil {
 		return r.min, r.max

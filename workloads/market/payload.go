@@ -11,22 +11,21 @@ import (
 const (
 	MaxMemo    = 256
 	MaxSealed  = 256 // sealed keys and credentials
-	SealedSize = 80  // that they have under version 2 of the rules
+	SealedSize = 80  // their exact size since version 2 of the rules
 	MaxAttrs   = 16
 	MaxBatch   = 256
 	MaxReports = MaxPayload / 74
 )
 
-// Payload is the body of a transaction. The types of this package that implement
-// it are named after their transactions; their fields stand in canonical order.
+// Payload is the body of a transaction. Its implementations are named after their transactions, and declare their
+// fields in canonical order.
 type Payload interface {
 	// Type is the transaction code.
 	Type() Type
 	fields(c *codec)
 }
 
-// AppendPayload appends the canonical encoding. It fails if a list is over its
-// bound or the whole over MaxPayload.
+// AppendPayload appends the canonical encoding. It fails if a list exceeds its bound or the payload exceeds MaxPayload.
 func AppendPayload(dst []byte, p Payload) ([]byte, error) {
 	c := codec{enc: true, b: dst}
 	p.fields(&c)
@@ -59,7 +58,7 @@ func (t Type) String() string {
 	return fmt.Sprintf("Type(0x%02x)", uint8(t))
 }
 
-// Types returns the known transaction codes in ascending order, those of all versions of the rules.
+// Types returns the transaction codes of all versions of the rules, in ascending order.
 func Types() []Type {
 	var out []Type
 	for t, e := range rules {
@@ -70,9 +69,8 @@ func Types() []Type {
 	return out
 }
 
-// Refusals returns the codes with which a transaction of this type can be refused after
-// its envelope was found good, in the order of the checks, under all versions of the rules
-// together. The codes of the envelope (see Code.Refused) go with every type.
+// Refusals returns the error codes that a transaction of this type with a valid envelope can get under any version of
+// the rules, in the order of the checks. The envelope's codes (see Code.Refused) apply to every type.
 func (t Type) Refusals() []Code {
 	if e := rules[t]; e != nil {
 		return slices.Clone(e.codes)

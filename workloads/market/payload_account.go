@@ -77,9 +77,8 @@ func (p *ClockTick) fields(c *codec) {
 	}
 }
 
-// BeaconReveal opens a replica's commitment for the present epoch and commits to
-// its value of the next. A replica without a commitment for the present epoch
-// reveals zero and only commits.
+// BeaconReveal opens a replica's commitment for the current epoch and commits to its value for the next. A replica
+// without a commitment for the current epoch reveals zero and only commits.
 type BeaconReveal struct {
 	Epoch      uint32
 	CommitNext Hash
@@ -95,8 +94,8 @@ func (p *BeaconReveal) fields(c *codec) {
 	c.hash(&p.Reveal)
 }
 
-// ParamSet schedules a parameter's value from a position in the order on. All
-// its signatures are in the administrator's role, the sender's among them.
+// ParamSet schedules a parameter's value to take effect at a position. All its signatures, including the sender's, are
+// in the administrator's role.
 type ParamSet struct {
 	Key         Param
 	Value       uint64
@@ -114,9 +113,9 @@ func (p *ParamSet) fields(c *codec) {
 	c.u64(&p.EffectiveAt)
 }
 
-// AccountRekey gives an account a new key, which signs as well. Sent by the account itself it holds at
-// once. Sent by a registrar, for somebody who has lost the old key, it holds after the time of the parameter
-// RekeyMS, unless the old key objects (RekeyObject) or sends an AccountRekey of its own.
+// AccountRekey gives an account a new key, which must also sign. If the account itself sends it, it takes effect
+// immediately. A registrar can send it for a user who has lost the old key. It then takes effect after RekeyMS, unless
+// the old key objects (RekeyObject) or sends its own AccountRekey.
 type AccountRekey struct {
 	Account uint64
 	Key     Key
@@ -132,7 +131,7 @@ func (p *AccountRekey) fields(c *codec) {
 	enum8(c, &p.Scheme, SchemeEd25519, SchemeEd25519)
 }
 
-// RekeyObject objects to the key that a registrar wants to give the sender.
+// RekeyObject cancels a key change that a registrar has requested for the sender.
 type RekeyObject struct{ Key Key }
 
 // Type implements Payload.

@@ -2,10 +2,10 @@
 
 package market
 
-// AuctionOpen opens an auction on a checked-in device. Times are in ms; an
-// English auction ends at CommitUntil and never later than RevealUntil. Term 0 stands for the longest that the
-// owner allows; under version 1 of the rules it is no time at all. Since version 5, another account than the owner
-// gets the owner's term and reserve: its Term is a minimum and its Reserve a maximum.
+// AuctionOpen opens an auction on a checked-in device. Times are in ms. An English auction ends at CommitUntil, and is
+// never extended beyond RevealUntil. Term 0 selects the longest term that the owner allows; under version 1 of the
+// rules it is an empty term. Since version 5, a sender other than the owner gets the owner's term and reserve: its Term
+// is a minimum and its Reserve a maximum.
 type AuctionOpen struct {
 	Device      ID
 	Kind        AuctionKind
@@ -33,8 +33,8 @@ func (p *AuctionOpen) fields(c *codec) {
 	c.u32(&p.PayMS)
 }
 
-// AuctionBatchOpen opens one auction per device whose owner wants at most MaxPrice for
-// the term, with that as reserve.
+// AuctionBatchOpen opens one auction for each device whose owner's price for the term is at most MaxPrice. That price
+// becomes the reserve.
 type AuctionBatchOpen struct {
 	Kind        AuctionKind
 	Mode        AuctionMode
@@ -59,8 +59,7 @@ func (p *AuctionBatchOpen) fields(c *codec) {
 	c.u64(&p.CommitUntil)
 	c.u64(&p.RevealUntil)
 	c.u32(&p.PayMS)
-	// Order and length are matters of the row (114), not of the encoding; the
-	// payload length bounds the list.
+	// The handler checks order and length (code 114). Here, only the payload length bounds the list.
 	list(c, &p.Devices, MaxPayload/16, 16, func(c *codec, d *ID) { c.id(d) })
 }
 
@@ -118,7 +117,7 @@ func (*AuctionClose) Type() Type { return TypeAuctionClose }
 
 func (p *AuctionClose) fields(c *codec) { c.id(&p.Auction) }
 
-// AwardPay pays the own bid of the present candidate of a bond-mode auction.
+// AwardPay pays the sender's bid in a bond-mode auction. The sender must be the current candidate.
 type AwardPay struct {
 	Auction ID
 	Amount  uint64

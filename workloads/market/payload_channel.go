@@ -55,7 +55,7 @@ func (p *ChannelClaim) fields(c *codec) {
 	c.sig(&p.PayerSig)
 }
 
-// ChannelStartSettle starts the payer's way out of a channel whose payee is silent.
+// ChannelStartSettle starts the settlement period, so that a payer can close a channel whose payee does not respond.
 type ChannelStartSettle struct{ Channel ID }
 
 // Type implements Payload.

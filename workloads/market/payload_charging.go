@@ -2,7 +2,7 @@
 
 package market
 
-// TariffPut sets what charging costs at a station, which is a device of the sender.
+// TariffPut sets the charging prices of a station, which is a device of the sender.
 type TariffPut struct {
 	Station   ID
 	KwhPrice  uint64
@@ -24,7 +24,7 @@ func (p *TariffPut) fields(c *codec) {
 	c.u64(&p.Flat)
 }
 
-// SessionReserve reserves a connector and locks the most that the driver will pay. The id of the session is SessionID.
+// SessionReserve reserves a connector and locks the driver's maximum payment. The id of the session is SessionID.
 type SessionReserve struct {
 	Station   ID
 	Connector uint8
@@ -44,7 +44,7 @@ func (p *SessionReserve) fields(c *codec) {
 	c.u64(&p.Expires)
 }
 
-// SessionStart says that charging has begun. MeterWh is the station's register, and Time its own clock in ms.
+// SessionStart reports that charging has begun. MeterWh is the station's meter reading, and Time its own clock in ms.
 type SessionStart struct {
 	Session ID
 	MeterWh uint64
@@ -60,7 +60,8 @@ func (p *SessionStart) fields(c *codec) {
 	c.u64(&p.Time)
 }
 
-// SessionStop says that charging has ended. It is paid at once if the driver signs in RoleCounterparty, or later sends the same.
+// SessionStop reports that charging has ended. The session is paid as soon as the driver confirms it, by signing in
+// RoleCounterparty or by sending the same payload later.
 type SessionStop struct {
 	Session    ID
 	MeterWh    uint64
@@ -110,7 +111,8 @@ func (v *Tariff) fields(c *codec) {
 // SessionState of a charging session.
 type SessionState uint8
 
-// Session states. A stopped session has the station's word alone, and waits for the driver's or for the end of the dispute window.
+// Session states. A stopped session has only the station's report, and waits for the driver's confirmation or the end
+// of the dispute window.
 const (
 	SessionReserved SessionState = iota + 1
 	SessionActive
@@ -124,18 +126,18 @@ type Session struct {
 	Station   ID
 	Connector uint8
 	Driver    uint64
-	Operator  uint64 // who owned the station at the reservation, and is paid
-	Tariff    Tariff // as it was then
+	Operator  uint64 // the payee: the station's owner at the time of the reservation
+	Tariff    Tariff // at the time of the reservation
 	Opened    uint64 // position in the order; it selects the parameters
 	State     SessionState
 	MaxCost   uint64 // locked until the session is closed or has expired
-	// What the station has reported.
+	// The values that the station has reported.
 	StartWh, StartTime uint64
 	StopWh, StopTime   uint64
 	RecordHash         Hash
-	// Cost is what the operator gets once the session is closed, and Overrun what the tariff asks beyond MaxCost, which nobody pays.
+	// Cost is paid to the operator when the session closes. Overrun is the unpaid part of the price above MaxCost.
 	Cost, Overrun uint64
-	Due           uint64 // when the present state ends by itself; the last two end with the row
+	Due           uint64 // when the current state expires; a closed or expired session is then pruned
 	// NoShowFee (since version 5) goes to the operator if the reservation expires unused. It is 0 after the start.
 	NoShowFee uint64
 }

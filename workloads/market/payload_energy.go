@@ -44,7 +44,7 @@ const (
 	Sell Side = 2
 )
 
-// EnergyOrder offers to buy or sell so much energy in a slot, for a price per kWh or a better one.
+// EnergyOrder is a limit order to buy or sell Wh watt-hours in a slot. Price is per kWh.
 type EnergyOrder struct {
 	Market uint32
 	Slot   uint64
@@ -78,8 +78,8 @@ func (p *SlotClear) fields(c *codec) {
 	c.u64(&p.Slot)
 }
 
-// MeterDeliver says what a household has fed in during a slot; what it has drawn is negative. The sender has the role Meter. If its key is
-// that of a device, it speaks for the device's owner, and otherwise for itself.
+// MeterDeliver reports the energy that a household fed in during a slot; consumption is negative. The sender has the
+// role Meter. If its key belongs to a device, it reports for the device's owner, and otherwise for itself.
 type MeterDeliver struct {
 	Market uint32
 	Slot   uint64
@@ -98,7 +98,7 @@ func (p *MeterDeliver) fields(c *codec) {
 // SlotState of a slot.
 type SlotState uint8
 
-// Slot states. Meters report on a cleared slot. The orders of an archived one are forgotten, or about to be.
+// Slot states. Meters report on a cleared slot. The orders of an archived slot are pruned, or about to be.
 const (
 	SlotOpened SlotState = iota + 1
 	SlotCleared
@@ -112,11 +112,11 @@ type Slot struct {
 	Floor, Cap uint32
 	State      SlotState
 	Traders    uint32 // accounts that have ordered
-	// What clearing found: the price per kWh, the energy that changed hands, and what rounding left for the kitty.
+	// The result of clearing: the price per kWh, the traded energy, and the rounding remainder paid to the treasury.
 	Price     uint32
 	MatchedWh uint64
 	Residue   uint64
-	Due       uint64 // when the present state ends by itself
+	Due       uint64 // when the current state expires
 	// Since version 5: the slot's position in the order, and the shortfall charges less the surplus credits.
 	Opened, Balancing uint64
 }
@@ -135,11 +135,11 @@ func (v *Slot) fields(c *codec) {
 	c.added(&v.Opened, &v.Balancing)
 }
 
-// Limit is one side of an Order; Wh is 0 if there is none.
+// Limit is one side of an Order; Wh is 0 if that side is unused.
 type Limit struct {
 	Wh, Price uint32
 	FilledWh  uint32
-	Amount    uint64 // that the fill has cost or earned
+	Amount    uint64 // cost or proceeds of the filled part
 }
 
 func (v *Limit) fields(c *codec) {
@@ -149,11 +149,11 @@ func (v *Limit) fields(c *codec) {
 	c.u64(&v.Amount)
 }
 
-// Order is a row of table 14: what one account does in a slot.
+// Order is a row of table 14: one account's buy and sell orders in a slot.
 type Order struct {
 	Buy, Sell Limit
 	Lock      uint64 // until the slot is cleared
-	// What the meter has said, and what was paid to the kitty for a shortfall, or by it for a surplus.
+	// The meter's report, and the amount paid to the treasury for a shortfall or by the treasury for a surplus.
 	Metered           bool
 	DeliveredWh       int32
 	Charged, Credited uint64

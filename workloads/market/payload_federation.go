@@ -12,7 +12,7 @@ type SiteOpen struct {
 	Site           uint32
 	SiteEpoch      uint64
 	SiteValidators Hash
-	// Backing is all money of the site.
+	// Backing is the site's entire money supply.
 	Backing uint64
 	// Window is the number of unacknowledged packets at which a ledger refuses further payments, from 1 to 65,536.
 	Window uint32

@@ -20,7 +20,7 @@ func (p *FirmwareAnnounce) fields(c *codec) {
 	c.u32(&p.Size)
 }
 
-// FirmwareAck is the word of a device that it runs the firmware that was announced last.
+// FirmwareAck is a device's confirmation that it runs the latest announced firmware.
 type FirmwareAck struct {
 	Device    ID
 	Version   uint32
@@ -56,12 +56,12 @@ func (p *FeatureUnlock) fields(c *codec) {
 
 func (p *FeatureUnlock) partner() (may, must bool) { return p.Price > 0, p.Price > 0 }
 
-// Firmware is a row of table 1C, what was announced last for a model, or of table 1D, what a device runs.
+// Firmware is a row of table 1C (a model's latest announced firmware) or table 1D (a device's installed firmware).
 type Firmware struct {
 	Version   uint32
 	ImageHash Hash
 	Size      uint32
-	Time      uint64 // when the ledger learnt of it
+	Time      uint64 // when the ledger recorded it
 }
 
 func (v *Firmware) fields(c *codec) {
@@ -71,8 +71,8 @@ func (v *Firmware) fields(c *codec) {
 	c.u64(&v.Time)
 }
 
-// Feature is a row of table 1D under device and number. The feature is on before Until, which the owner may set alone.
-// A device runs what its maker sells only before Granted as well.
+// Feature is a row of table 1D, keyed by device and number. The feature is enabled before Until, which the owner may
+// set alone. A device runs a feature that its maker sells only if the time is also before Granted.
 type Feature struct {
 	Until   uint64
 	Granted uint64

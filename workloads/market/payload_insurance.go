@@ -2,10 +2,10 @@
 
 package market
 
-// CoverOpen offers cover by the minute, and locks its sum. The id of the cover is CoverID.
+// CoverOpen offers a per-minute insurance policy and locks the insured sum. The id of the policy is CoverID.
 type CoverOpen struct {
 	Insured uint64
-	// A reading of Device in Unit at or above Threshold pays the Sum.
+	// A reading of Device in Unit at or above Threshold triggers the payout of Sum.
 	Device      ID
 	Unit        uint16
 	Threshold   int64
@@ -28,7 +28,7 @@ func (p *CoverOpen) fields(c *codec) {
 	c.added(&p.Gateway)
 }
 
-// CoverPay pays minutes in advance. They begin now, or where those that are paid end.
+// CoverPay prepays minutes of insurance. They begin now, or at the end of the time already paid.
 type CoverPay struct {
 	Cover   ID
 	Minutes uint32
@@ -42,7 +42,7 @@ func (p *CoverPay) fields(c *codec) {
 	c.u32(&p.Minutes)
 }
 
-// CoverClose takes no more minutes, and returns the sum to the insurer after the last one that is paid.
+// CoverClose stops further premiums, and returns the sum to the insurer when the paid time ends.
 type CoverClose struct{ Cover ID }
 
 // Type implements Payload.
@@ -50,10 +50,10 @@ func (*CoverClose) Type() Type { return TypeCoverClose }
 
 func (p *CoverClose) fields(c *codec) { c.id(&p.Cover) }
 
-// CoverState of a cover.
+// CoverState is the state of an insurance policy.
 type CoverState uint8
 
-// Cover states. A closing cover still holds for the minutes that are paid.
+// Policy states. A closing policy remains in force until its paid time ends.
 const (
 	CoverOpened CoverState = iota + 1
 	CoverClosing
@@ -61,7 +61,7 @@ const (
 	CoverClosed
 )
 
-// Cover is a row of table 1E. See CoverOpen.
+// Cover is an insurance policy, a row of table 1E. See CoverOpen.
 type Cover struct {
 	Insurer, Insured uint64
 	Device           ID
@@ -72,8 +72,8 @@ type Cover struct {
 	State            CoverState
 	PaidUntil        uint64
 	Premiums         uint64 // paid so far
-	Reading          uint64 // the number of the one that has paid the sum, or 0
-	Due              uint64 // when a closing cover ends, or one that has ended is forgotten
+	Reading          uint64 // sequence number of the reading that triggered the payout, or 0
+	Due              uint64 // when a closing policy ends, or an ended policy is pruned
 	// Since version 5: the policy's position in the order, and CoverOpen.Gateway.
 	Opened, Gateway uint64
 }

@@ -84,9 +84,9 @@ func (p *DeviceDescribe) fields(c *codec) {
 	attrFields(c, &p.Attrs)
 }
 
-// DeviceCheckIn opens a device to auctions, from a floor price on: MinPrice, or what HourPrice
-// makes of the time that is auctioned if that is more. Term is the longest such time, 0 that of the
-// parameter GrantTerm. Version 1 of the rules looks at MinPrice only.
+// DeviceCheckIn makes a device available for auctions. The floor price is the greater of MinPrice and HourPrice applied
+// to the auctioned term. Term is the maximum term; 0 means the parameter GrantTerm. Version 1 of the rules uses only
+// MinPrice.
 type DeviceCheckIn struct {
 	Device    ID
 	Flags     uint8
@@ -109,7 +109,7 @@ func (p *DeviceCheckIn) fields(c *codec) {
 	c.added(&p.WindowMS)
 }
 
-// DeviceCheckOut closes a device to new auctions. Since version 2 of the rules it ends one that nobody has bid in.
+// DeviceCheckOut closes a device to new auctions. Since version 2 of the rules it also cancels an auction without bids.
 type DeviceCheckOut struct{ Device ID }
 
 // Type implements Payload.
@@ -232,7 +232,7 @@ func (*TopicPut) Type() Type { return TypeTopicPut }
 func (p *TopicPut) fields(c *codec) {
 	c.id(&p.Device)
 	c.hash(&p.Topic)
-	// An unknown kind is a matter of the row (801), not of the encoding.
+	// The handler rejects an unknown kind (code 801), so it is not an encoding error.
 	enum8(c, &p.Kind, 0, 255)
 	c.u64(&p.UnitPrice)
 	c.u64(&p.UnitMS)

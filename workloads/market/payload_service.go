@@ -84,10 +84,9 @@ func (p *ServicePost) hasVersion6() bool {
 	return p.Hire || p.Resolution != 0 || p.District != BBox{} || p.Quorum != 0 || p.Device != ID{}
 }
 
-// ProviderOffer offers to provide a service, under a locked stake. Since version 2 of the rules another one
-// changes the price from the next epoch on, and how long the offer stands. It can add to the stake, which is given
-// in all, and take nothing away; its quality is not asked for any more. Since version 7, it also renews an offer
-// that has ended.
+// ProviderOffer offers to provide a service, backed by locked stake. Since version 2 of the rules, a repeated offer
+// changes the offer's lifetime and, from the next epoch on, its price. Its Stake is the new total and cannot decrease;
+// its Q does not replace the recorded quality. Since version 7, it also renews an offer that has ended.
 type ProviderOffer struct {
 	Service   ID
 	Price     uint64 // per epoch
@@ -159,8 +158,9 @@ type SampleReport struct {
 	K            uint16
 	Fails        uint16
 	EvidenceRoot Hash
-	// DelayMS is the longest delay of what the report counts as good, in ms, rounded up and at least 1. Services
-	// that bound it want it, see ServicePost. 0, for none, is not encoded; version 1 of the rules has no such field.
+	// DelayMS is the maximum delay of the data that the report counts as good, rounded up and at least 1. It is required
+	// if the service bounds the delay; see ServicePost. 0 means absent and is not encoded. Version 1 of the rules lacks
+	// this field.
 	DelayMS uint16
 	// Cause (since version 6) is optional, and recorded if the epoch fails. It moves no money.
 	Cause Cause
@@ -189,8 +189,7 @@ type AttestedVerdict struct {
 	Counter     uint64
 	BrokerSig   Sig
 	EnclaveSig  Sig
-	// DelayMS is as in SampleReport. If it is not 0, the enclave signs it too: as a big-endian u16 behind
-	// EnclaveMessage.
+	// DelayMS is as in SampleReport. If it is not 0, the enclave signs it too, as a big-endian u16 after EnclaveMessage.
 	DelayMS uint16
 	Cause   Cause // as in SampleReport; the enclave does not sign it
 }

@@ -24,7 +24,7 @@ const (
 	ActionDelete
 )
 
-// BizStep is what happened to a parcel.
+// BizStep is the business step of a parcel's event.
 type BizStep uint16
 
 // Business steps.
@@ -42,7 +42,7 @@ func (v *BizStep) field(c *codec) {
 	}
 }
 
-// TempOffset is what the Disposition of a sensor's event adds to the temperature in tenths of °C.
+// TempOffset is added to a temperature in tenths of °C to give the Disposition of a sensor event.
 const TempOffset = 1000
 
 // EpcisAnchor appends an event to the chain of a parcel. The document of the event stays off the ledger.
@@ -52,14 +52,16 @@ type EpcisAnchor struct {
 	BizStep     BizStep
 	Disposition uint16 // for SensorReporting the temperature, see TempOffset
 	EventHash   Hash
-	// EpcRoot and EpcCount say what is in the parcel. After Commissioning they are the same, or zero.
+	// EpcRoot and EpcCount identify the parcel's contents. Events after Commissioning must repeat them or leave them
+	// zero.
 	EpcRoot  Hash
 	EpcCount uint16
 	Parent   ID // of the parcel
-	// ReadPoint is an account: for Commissioning the one that may report temperatures beside the custodian, or 0; for Shipping the one that is to receive.
-	// Since version 5, for Receiving it is the shipper to pay if the escrow names no payee.
+	// ReadPoint is an account. For Commissioning, it may report temperatures in addition to the custodian (0 for none).
+	// For Shipping, it is the receiver. Since version 5, for Receiving it is the shipper to pay if the escrow names no
+	// payee.
 	ReadPoint uint64
-	EventTime uint64 // as the document says; no rule looks at it
+	EventTime uint64 // from the document; no rule depends on it
 	ZoneMin   int16  // the offset of its time zone in minutes
 }
 
@@ -106,17 +108,18 @@ func (p *ShipmentEscrow) fields(c *codec) {
 	c.added(&p.Payee)
 }
 
-// Parcel is a row of table 0F: who has it, and the chain of its events.
+// Parcel is a row of table 0F: a parcel's custodian and the hash chain of its events.
 type Parcel struct {
 	Custodian uint64
-	Receiver  uint64 // to whom it is on its way, 0 if it rests
-	Sensor    uint64 // who may report temperatures beside the custodian, or 0
+	Receiver  uint64 // the recipient while in transit, otherwise 0
+	Sensor    uint64 // account that may report temperatures in addition to the custodian, or 0
 	EpcRoot   Hash
 	EpcCount  uint16
-	// Events counts them all. Those from number Kept on are still there, and Before is the link that the first of them follows.
+	// Events is the total number of events. Events from number Kept on are retained, and Before is the chain's hash
+	// before the first of them.
 	Events, Kept uint64
 	Before, Head Hash
-	Due          uint64 // when the oldest event is forgotten, if there is one
+	Due          uint64 // when the oldest retained event, if any, is pruned
 }
 
 func (v *Parcel) fields(c *codec) {
@@ -153,7 +156,7 @@ func (v *ParcelEvent) fields(c *codec) {
 	c.u64(&v.Time)
 }
 
-// ShipmentState says what became of the money of a shipment.
+// ShipmentState is the state of a shipment's escrow.
 type ShipmentState uint8
 
 // Shipment states.
@@ -163,10 +166,10 @@ const (
 	ShipmentRefunded
 )
 
-// Shipment is a row of table 10: the money that waits for a parcel.
+// Shipment is a row of table 10: the escrow for a parcel.
 type Shipment struct {
 	Buyer, Consignee uint64
-	Shipper          uint64 // who sent it first since the money is locked, 0 before
+	Shipper          uint64 // the first account to ship the parcel under this escrow, or 0
 	Amount           uint64
 	Deadline         uint64
 	MaxTemp          int16
@@ -174,7 +177,7 @@ type Shipment struct {
 	State            ShipmentState
 	Excursions       uint32 // readings above MaxTemp
 	Paid             uint64 // to the shipper; the buyer got the rest back
-	Due              uint64 // the deadline, and once it has ended when it is forgotten
+	Due              uint64 // the deadline; after the escrow has ended, the time of pruning
 	// Since version 5: the escrow's position in the order, its payee (0 if the receipt is to name it), and the deposit that the buyer
 	// locked in addition to Amount.
 	Opened, Payee, Deposit uint64

@@ -19,10 +19,10 @@ func (s *State) applyEarly(now uint64, op []byte) ([]byte, error) {
 		s.clock.mut(0).Now = now
 		s.drain()
 	}
-	s.body, s.made, s.step = s.body[:0], ID{}, firstStep(0)
+	s.body, s.createdID, s.step = s.body[:0], ID{}, firstStep(0)
 	if code := s.execute(op, func(protocols.SigCheck) bool { return true }); code != OK {
 		return nil, fmt.Errorf("genesis: the ledger rejected %v at %d ms of the prelude: %v", s.tx.Type, now, code)
 	}
-	s.forget()
+	s.releaseAll()
 	return append([]byte{0, byte(OK)}, s.body...), nil
 }

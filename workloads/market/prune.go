@@ -4,51 +4,51 @@ package market
 
 import "slices"
 
-// Since version 3 of the rules a ledger keeps what somebody can still act on or prove something with, and forgets the rest:
-// bids a day after their auction, votes with the verdict, all but the last verdicts of a service, and after the time of
-// retention services that ended and anchors. Money never depends on what is forgotten.
+// Since version 3 of the rules, a ledger prunes rows that are no longer needed for a transaction or a proof: bids a day
+// after their auction, votes when their epoch is settled, all but the latest verdicts of a service, and ended services
+// and anchors after the retention period. No payment depends on a pruned row.
 
 const (
-	// bidsKept is for how many ms the bids of an auction stay that is over: bidders who were away learn what became of theirs.
-	bidsKept = day
-	// verdictsKept is how many of the last verdicts of a service stay.
+	// bidRetentionMS is how long bids are retained after their auction, so that offline bidders can learn the outcome.
+	bidRetentionMS = day
+	// verdictsKept is the number of recent verdicts retained per service.
 	verdictsKept = 64
-	// anchorsAtOnce bounds the anchors that go with one transaction or entry of the expiry queue.
-	anchorsAtOnce = 64
+	// anchorPruneBatch bounds the anchors that one transaction or entry of the expiry queue prunes.
+	anchorPruneBatch = 64
 )
 
-func (s *State) forgets() bool { return s.rules() >= 3 }
+func (s *State) prunes() bool { return s.rules() >= 3 }
 
-// forgetBids drops the bids of an auction that ended. It names its winner and the price.
-func (s *State) forgetBids(id ID) {
+// pruneBids deletes the bids of an ended auction. The auction's row still records the winner and the price.
+func (s *State) pruneBids(id ID) {
 	for _, b := range slices.Clone(s.index.bidders[id]) {
 		s.bids.del(partyKey{id, b})
 	}
 }
 
-// retireAuction has an auction that ended forgotten after the time of retention, and its bids earlier.
+// retireAuction schedules an ended auction for pruning after the retention period, and its bids earlier.
 func (s *State) retireAuction(id ID, a *Auction) {
 	wait := s.param(TRetain)
-	if s.forgets() && a.Bids > 0 {
-		wait = min(wait, bidsKept)
+	if s.prunes() && a.Bids > 0 {
+		wait = min(wait, bidRetentionMS)
 	}
 	s.schedule(addSat(s.Now(), wait), ExpirePrune, id)
 }
 
-// forgetAuction drops an auction, or if it still has bids these first.
-func (s *State) forgetAuction(id ID) {
+// pruneAuction deletes an auction's bids, and the auction itself once its retention period has ended.
+func (s *State) pruneAuction(id ID) {
 	bids := len(s.index.bidders[id]) > 0
-	s.forgetBids(id)
-	if rest := s.param(TRetain) - min(s.param(TRetain), bidsKept); s.forgets() && bids && rest > 0 {
+	s.pruneBids(id)
+	if rest := s.param(TRetain) - min(s.param(TRetain), bidRetentionMS); s.prunes() && bids && rest > 0 {
 		s.schedule(addSat(s.Now(), rest), ExpirePrune, id)
 		return
 	}
 	s.auctions.del(id)
 }
 
-// forgetEpochs drops the votes on an epoch that was judged, and the verdicts that have become old by that: those of
-// epochs before judged-verdictsKept, of which the ones before from-verdictsKept are gone.
-func (s *State) forgetEpochs(id ID, epoch, from, judged uint32) {
+// pruneEpochs deletes the votes on a settled epoch. Given that Service.Judged has advanced from from to judged, it also
+// deletes the verdicts of the epochs in [from-verdictsKept, judged-verdictsKept). Earlier verdicts are already pruned.
+func (s *State) pruneEpochs(id ID, epoch, from, judged uint32) {
 	for _, voter := range s.verdicts.get(epochKey{id, epoch}).Panel {
 		s.votes.del(voteKey{id, epoch, voter})
 	}
@@ -57,8 +57,8 @@ func (s *State) forgetEpochs(id ID, epoch, from, judged uint32) {
 	}
 }
 
-// retireService has a service that ended forgotten after the time of retention, and not before the last stake of
-// its providers is free.
+// retireService schedules an ended service for pruning after the retention period, but not before all its providers'
+// stakes are unlocked.
 func (s *State) retireService(id ID) {
 	at := addSat(s.Now(), s.param(TRetain))
 	for _, acc := range s.index.offerers[id] {
@@ -67,11 +67,11 @@ func (s *State) retireService(id ID) {
 	s.schedule(at, ExpirePrune, id)
 }
 
-// forgetService drops a service with its anchors and last verdicts, and the panels that genesis has planned for epochs that
-// never came. Of many anchors some go at each tick.
-func (s *State) forgetService(id ID, v *Service) {
+// pruneService deletes a service, its anchors, its remaining verdicts, and the genesis panels of epochs that never ran.
+// Anchors are deleted in one batch per tick.
+func (s *State) pruneService(id ID, v *Service) {
 	site := ServiceSite(id)
-	if s.forgetAnchors(site) {
+	if s.pruneAnchors(site) {
 		s.schedule(addSat(s.Now(), 1), ExpirePrune, id)
 		return
 	}
@@ -88,20 +88,20 @@ func (s *State) forgetService(id ID, v *Service) {
 	s.services.del(id)
 }
 
-// forgetAnchors drops the anchors of a site whose time of retention is over, but not those that an epoch is still to be judged
-// by. It reports whether there are more.
-func (s *State) forgetAnchors(site uint32) (more bool) {
-	for range anchorsAtOnce {
-		if !s.oldAnchor(site) {
+// pruneAnchors deletes a batch of a site's anchors whose retention period has ended, except anchors still needed to
+// judge an epoch. It reports whether more can be pruned.
+func (s *State) pruneAnchors(site uint32) (more bool) {
+	for range anchorPruneBatch {
+		if !s.hasPrunableAnchor(site) {
 			return false
 		}
 		s.anchors.del(anchorKey{site, s.index.anchored[site][0]})
 	}
-	return s.oldAnchor(site)
+	return s.hasPrunableAnchor(site)
 }
 
-// oldAnchor reports whether nobody needs the oldest anchor of a site, if there is one.
-func (s *State) oldAnchor(site uint32) bool {
+// hasPrunableAnchor reports whether a site has an oldest anchor that is no longer needed.
+func (s *State) hasPrunableAnchor(site uint32) bool {
 	slots := s.index.anchored[site]
 	if len(slots) == 0 || addSat(s.anchors.get(anchorKey{site, slots[0]}).Time, s.param(TRetain)) > s.Now() {
 		return false

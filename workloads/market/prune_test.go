@@ -79,7 +79,7 @@ func TestAnchorsAreForgotten(t *testing.T) {
 		require.Len(t, d.s.index.anchored[site], min(int(e)+1, verdictsKept+2), "epoch %d", e)
 	}
 	d.ok("gateway", &AnchorReadings{Site: 44, Slot: 100, SlotMS: 1})
-	require.Len(t, d.s.index.anchored[44], 101-anchorsAtOnce)
+	require.Len(t, d.s.index.anchored[44], 101-anchorPruneBatch)
 	d.ok("gateway", &AnchorReadings{Site: 44, Slot: 101, SlotMS: 1})
 	require.Len(t, d.s.index.anchored[44], 2)
 
@@ -87,7 +87,7 @@ func TestAnchorsAreForgotten(t *testing.T) {
 	d.sample(OK, 69, 0)
 	require.Equal(t, ServiceEnded, d.service().State)
 	d.at(71_000 + day)
-	require.Len(t, d.s.index.anchored[site], 66-anchorsAtOnce)
+	require.Len(t, d.s.index.anchored[site], 66-anchorPruneBatch)
 	d.at(71_002 + day)
 	require.Empty(t, d.s.index.anchored[site])
 	require.Empty(t, d.s.services.rows)

@@ -7,12 +7,12 @@ import (
 	"slices"
 )
 
-// QueryKind says what a read asks for.
+// QueryKind is the type of a query.
 type QueryKind uint8
 
-// Reads. QueryProof added to a kind that reads one record, that is up to QueryBid, from
-// QueryModel to QueryReadings and from QueryAnnounced on, asks for it together with a proof against the root. In the order
-// (see NewRead) those behind QuerySample are answered from version 2 of the rules on, and those behind QueryAccountOf from version 4 on.
+// Query kinds. Adding QueryProof to a single-record kind also requests a proof against the root. These are the kinds up
+// to QueryBid, from QueryModel to QueryReadings, and from QueryAnnounced on. As ordered reads (see NewRead), the kinds
+// after QuerySample need version 2 of the rules, and the kinds after QueryAccountOf need version 4.
 const (
 	QueryAccount     QueryKind = iota + 1 // account u64
 	QueryDevice                           // id
@@ -53,14 +53,14 @@ const (
 	QueryProof QueryKind = 0x80
 )
 
-// Query errors, in the place of a result code.
+// Status codes of an answer, which has no result code.
 const (
 	queryFound   = 0
 	queryAbsent  = 1
 	queryUnknown = 2 // malformed
 )
 
-// reply is the head of every answer: found or not, and the version it was read at.
+// reply is the header of every answer: its status and the version of the state that was read.
 type reply struct {
 	status  uint8
 	applied uint64
@@ -87,9 +87,9 @@ type DeviceFilter struct {
 	Box       *BBox
 	Attrs     []AttrRange // at most MaxAttrs
 	MaxPrice  uint64      // against the floor price; 0 means any
-	CheckedIn bool        // only those that are
+	CheckedIn bool        // only checked-in devices
 	After     ID          // cursor: only greater ids
-	Limit     uint16      // rows; 0 or more than the limit means the limit
+	Limit     uint16      // maximum rows, capped by QueryLimit; 0 means QueryLimit
 }
 
 func (f *DeviceFilter) fields(c *codec) {
@@ -132,8 +132,8 @@ func (f *DeviceFilter) matches(d *Device) bool {
 // maxScan bounds how many devices one query looks at.
 const maxScan = 1 << 14
 
-// DevicesByFilter returns the ids that match, ascending, and where to go on: the After
-// of the next query, zero if there is nothing more.
+// DevicesByFilter returns the matching ids in ascending order. next is the After cursor for the next query, or zero at
+// the end.
 func (s *State) DevicesByFilter(f *DeviceFilter) (matching []ID, next ID) {
 	limit := int(s.param(QueryLimit))
 	if f.Limit != 0 {
@@ -160,12 +160,12 @@ func (s *State) DevicesByFilter(f *DeviceFilter) (matching []ID, next ID) {
 	return matching, next
 }
 
-// domainRead heads an operation that is a query. No envelope version begins like it.
+// domainRead is the prefix of an ordered read. Its first byte is not a valid envelope version.
 const domainRead = "BFTMKT/read/v1"
 
-// NewRead makes a query into an operation: it is answered as of its place in the order, by
-// all correct replicas alike. It needs no account, costs no fee and changes nothing but the
-// number of applied operations. QueryTotals, which looks at every account, is refused.
+// NewRead wraps a query in an operation. All correct replicas answer it identically, from the state at its position in
+// the order. It needs no account, costs no fee and changes only the number of applied operations. QueryTotals is
+// rejected because it scans every account.
 func NewRead(query []byte) []byte { return append([]byte(domainRead), query...) }
 
 // read answers an operation made by NewRead.
@@ -179,10 +179,9 @@ func (s *State) read(query []byte) []byte {
 	return s.Query(query)
 }
 
-// Query implements protocols.Application; NewRead has a query answered in its place in the
-// order. A query is a kind and its arguments; an
-// answer is a status byte, the version, and what was asked for in the encodings of
-// the records. Equal states at equal version give equal bytes.
+// Query implements protocols.Application; use NewRead for an ordered read. A query is a kind and its arguments. An
+// answer is a status byte, the version, and the requested data in the records' encoding. Equal states at equal versions
+// give equal bytes.
 func (s *State) Query(q []byte) []byte {
 	c := codec{b: q}
 	var kind QueryKind
@@ -305,7 +304,7 @@ func (s *State) answerQuery(kind QueryKind, in, out *codec) uint8 {
 	return queryUnknown
 }
 
-// after is where an ascending list goes on beyond a cursor.
+// after returns the index of the first element of a sorted list that is greater than cursor.
 func after[T any](list []T, cursor T, compare func(a, b T) int) int {
 	i, found := slices.BinarySearchFunc(list, cursor, compare)
 	if found {
@@ -314,7 +313,7 @@ func after[T any](list []T, cursor T, compare func(a, b T) int) int {
 	return i
 }
 
-// page is what one query shows of an ascending list.
+// page returns up to QueryLimit elements of a sorted list, starting after cursor.
 func page[T any](s *State, list []T, cursor T, compare func(a, b T) int) []T {
 	list = list[after(list, cursor, compare):]
 	return list[:min(len(list), int(s.param(QueryLimit)))]
@@ -444,7 +443,7 @@ func find[K comparable, V any](t *table[K, V], k K, fields func(*V, *codec)) (id
 	return t.id, func(c *codec) { fields(v, c) }
 }
 
-// Totals says where the money is.
+// Totals is a breakdown of the money supply.
 type Totals struct {
 	Supply   uint64 // excludes a federation's backings and unclaimed money
 	Balances uint64
@@ -457,7 +456,7 @@ type Totals struct {
 	Tier2 [allPots - numPots]uint64
 }
 
-// Pot returns what is in a pot of either tier.
+// Pot returns the balance of a pot of either tier.
 func (t *Totals) Pot(p Pot) uint64 {
 	if p < numPots {
 		return t.Pots[p]
@@ -489,7 +488,7 @@ func (t *Totals) fields(c *codec) {
 	}
 }
 
-// Totals adds everything up; it looks at every account.
+// Totals computes the totals by scanning every account.
 func (s *State) Totals() Totals {
 	t := Totals{Supply: s.supply(), Accounts: uint64(len(s.accounts.rows)), Devices: uint64(len(s.devices.rows)), Now: s.Now()}
 	for _, r := range allRows(s.accounts) {
@@ -515,7 +514,7 @@ func (s *State) OwnerChain(device ID) Ownership {
 	if d == nil {
 		return o
 	}
-	o.Chain, o.OEM = s.linkedUnder(device, d), d.OEM
+	o.Chain, o.OEM = s.registrationChainID(device, d), d.OEM
 	for hop := range min(d.Hops, 1<<16-1) {
 		o.Links = append(o.Links, *s.links.get(linkKey{device, hop}))
 	}

@@ -2,10 +2,9 @@
 
 package market
 
-// anchorReadings takes the anchors of a site from its gateway: an account of the
-// role whose org number is the site's. The site that belongs to a service (see
-// ServiceSite) is open to the service's active provider as well, whose slot is the
-// epoch that runs: another one would stand in the way of the providers after it.
+// anchorReadings accepts a site's anchors from its gateway: an account with that role whose org number equals the
+// site's. The site of a service (see ServiceSite) accepts them from the active provider, but only with the current
+// epoch as the slot. Any other slot could block later providers.
 func (s *State) anchorReadings(p *AnchorReadings) Code {
 	a := s.accounts.get(s.tx.Sender)
 	if !a.Has(Gateway) || a.Org != p.Site || s.fair() && len(s.index.sites[p.Site]) > 0 {
@@ -23,8 +22,8 @@ func (s *State) anchorReadings(p *AnchorReadings) Code {
 		Gateway: s.tx.Sender, SlotMS: p.SlotMS, Count: p.Count, Root: p.Root, Sum: p.Sum, Min: p.Min, Max: p.Max, Time: s.Now(), At: s.Position(),
 	})
 	s.sites.put(p.Site, p.Slot)
-	if s.forgets() {
-		s.forgetAnchors(p.Site)
+	if s.prunes() {
+		s.pruneAnchors(p.Site)
 	}
 	return OK
 }
@@ -35,8 +34,8 @@ func ServiceSite(service ID) uint32 {
 	return uint32(service[0])<<24 | uint32(service[1])<<16 | uint32(service[2])<<8 | uint32(service[3])
 }
 
-// providesSite reports whether the sender is the active provider of a service of the
-// site, and whether the slot is the present epoch of such a service.
+// providesSite reports whether the sender is the active provider of a service of the site, and whether the slot is the
+// current epoch of such a service.
 func (s *State) providesSite(site uint32, slot uint64) (provides, runs bool) {
 	for _, id := range s.index.sites[site] {
 		if v := s.services.get(id); v.State == ServiceActive && v.Active == s.tx.Sender {
@@ -86,11 +85,11 @@ func (s *State) readingAppend(p *ReadingAppend) Code {
 	s.triggerCovers(p, d)
 	d = s.devices.mut(p.Device)
 	d.ReadSeq, d.ReadTime = p.Seq, p.Time
-	d.ReadHead = under(domainReading).bytes(p.Device[:]).bytes(d.ReadHead[:]).u64(p.Seq).u64(p.Time).u64(uint64(p.Value)).u16(p.Unit).hash()
+	d.ReadHead = newPreimage(domainReading).bytes(p.Device[:]).bytes(d.ReadHead[:]).u64(p.Seq).u64(p.Time).u64(uint64(p.Value)).u16(p.Unit).hash()
 	return OK
 }
 
-// keepReading adds to the device's last readings, of which only so many stay.
+// keepReading appends to the device's recent readings and retains the last ReadingsKept.
 func (s *State) keepReading(p *ReadingAppend) {
 	var old []Reading
 	if r := s.readings.get(p.Device); r != nil {

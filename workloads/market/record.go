@@ -127,18 +127,17 @@ type Auction struct {
 	Reserve     uint64
 	Bond        uint64
 	Term        uint64
-	CommitUntil uint64 // for an English auction the present end
+	CommitUntil uint64 // for an English auction, the current end
 	RevealUntil uint64
 	PayMS       uint32
 	Opened      uint64
 	Bids        uint32
-	// Position counts the candidates of a bond-mode auction so far, Candidate is
-	// the present one, Deadline its pay or the owner's key deadline.
+	// Position counts the candidates of a bond-mode auction so far, and Candidate is the current one. Deadline is the
+	// time limit for the candidate's payment or the owner's key delivery.
 	Position  uint8
 	Candidate uint64
 	Deadline  uint64
-	// Winner and Price are set by the award; for an English auction they are the
-	// high bidder and its bid before that.
+	// Winner and Price are set by the award. Until then, an English auction stores its highest bidder and bid in them.
 	Winner     uint64
 	Price      uint64
 	Escrow     uint64 // award escrow
@@ -179,7 +178,7 @@ func (a *Auction) live() bool { return a.Phase < PhaseDelivered }
 // Bid is a row of table 06.
 type Bid struct {
 	Commitment Hash
-	Lock       uint64 // what is in escrow now
+	Lock       uint64 // amount currently in escrow
 	Amount     uint64 // once revealed
 	State      BidState
 }
@@ -198,8 +197,8 @@ type Grant struct {
 	Ref        ID
 	Purchase   bool
 	KeyHash    Hash
-	// Sealed is what version 2 of the rules keeps for the consumer or the broker to open: the key of KeyDeliver
-	// or the credential of AccessBuy. It has SealedSize bytes, or none.
+	// Sealed (since version 2) is the key of KeyDeliver or the credential of AccessBuy, for the consumer or the broker to
+	// decrypt. It has SealedSize bytes or is empty.
 	Sealed string
 }
 
@@ -262,9 +261,9 @@ type Service struct {
 	PanelFee  uint64
 	Opened    uint64
 	State     ServiceState
-	Budget    uint64 // what is still locked
-	// Active provider, 0 if none; Epoch is the one that runs, Start its first's
-	// beginning, NextEdge when it is due. Idle counts the edges before the first.
+	Budget    uint64 // amount still locked
+	// Active is the active provider, or 0. Start is the start time of the first epoch, Epoch the current epoch, and
+	// NextEdge its end. Idle counts the epoch boundaries that passed before the first epoch.
 	Active     uint64
 	Start      uint64
 	Epoch      uint32
@@ -322,7 +321,7 @@ func (v *Service) fields(c *codec) {
 	v.optionalFields(c)
 }
 
-// qualityWindow is how many measured buckets make a provider's quality.
+// qualityWindow is the number of measured buckets over which a provider's quality is averaged.
 const qualityWindow = 8
 
 // Offer is a row of table 0A.
@@ -381,7 +380,7 @@ func (o *Offer) fields(c *codec) {
 	o.optionalFields(c)
 }
 
-// Judgement is a row of table 0B: what is known about one epoch of a service.
+// Judgement is a row of table 0B: the verification state of one epoch of a service.
 type Judgement struct {
 	Provider uint64
 	Price    uint64
@@ -500,7 +499,7 @@ func (a *Anchor) fields(c *codec) {
 	c.u64(&a.At)
 }
 
-// Clock is the one row of table 19: the ledger's time and what goes with it.
+// Clock is the only row of table 19: the ledger time, the next account handle and the beacon's state.
 type Clock struct {
 	Now         uint64
 	Tick        uint64

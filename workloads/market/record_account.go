@@ -30,11 +30,11 @@ type Account struct {
 	Keys *KeyChange
 }
 
-// KeyChange is what an account has had and will have for keys.
+// KeyChange records an account's original key and its pending key change.
 type KeyChange struct {
 	// First is the account's first key, zero if it still has it.
 	First Key
-	// Next is the key that the account gets at the time At, in ms, unless it objects; At is 0 if there is none.
+	// Next replaces the key at time At, in ms, unless the account objects. At is 0 if no change is pending.
 	Next Key
 	At   uint64
 }
@@ -47,12 +47,12 @@ type Unbonding struct {
 	Until  uint64
 }
 
-// Receipt says what became of a transaction.
+// Receipt records the outcome of a transaction.
 type Receipt struct {
 	Tx   Hash // its id
 	Code Code
-	// Made is the id in its result, zero if there is none. An account's handle stands in the last 8
-	// bytes. What a batch opened has the ids that AuctionID gives.
+	// Made is the id in the result, or zero. An account handle is stored in the last 8 bytes. For the auctions of a
+	// batch, compute the ids with AuctionID.
 	Made ID
 }
 
@@ -86,12 +86,12 @@ func (a *Account) fields(c *codec) {
 		a.Last, a.Keys = nil, nil
 	}
 	if more {
-		a.newer(c)
+		a.version2Fields(c)
 	}
 }
 
-// newer encodes what version 2 of the rules has added: a byte that says what there is, and that.
-func (a *Account) newer(c *codec) {
+// version2Fields encodes the fields added by version 2 of the rules: a presence bitmask, then the fields that are set.
+func (a *Account) version2Fields(c *codec) {
 	const receipt, first, next = 1, 2, 4
 	var has uint8
 	if a.Last != nil {

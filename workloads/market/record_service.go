@@ -19,7 +19,7 @@ const (
 	CauseRevoked
 )
 
-// String returns a phrase for people.
+// String returns a human-readable description.
 func (c Cause) String() string {
 	return [...]string{
 		"no cause was reported", "data was missing", "data arrived late", "the resolution was too low", "data was invalid",
@@ -202,7 +202,7 @@ func reportFields(c *codec, delay *uint16, cause *Cause) {
 	if c.hasGroup6(*cause != NoCause, 2) {
 		c.u16(delay)
 	} else {
-		c.later(delay)
+		c.addedInV2(delay)
 	}
 	causeField(c, cause)
 }

@@ -226,7 +226,7 @@ var tier2Refusals = []refusal{
 	{ErrWrongParty, atFair("alice", func(f *fair) Payload { return &CoverPay{f.cover, 1} })},
 	{ErrRevoked, atFair("bob", func(f *fair) Payload { return &CoverPay{f.lapsed, 1} })},
 	{ErrUnits, atFair("bob", func(f *fair) Payload { return &CoverPay{f.cover, 0} })},
-	{ErrUnits, atFair("bob", func(f *fair) Payload { return &CoverPay{f.cover, coverAhead/minuteMS + 1} })},
+	{ErrUnits, atFair("bob", func(f *fair) Payload { return &CoverPay{f.cover, maxPrepaidMS/minuteMS + 1} })},
 	{ErrFunds, func(t testing.TB) attempt {
 		f := newFair(t)
 		f.ok("carol", &CoverOpen{150, f.d1, 1, 100, 1, 11, 0})
@@ -234,7 +234,7 @@ var tier2Refusals = []refusal{
 	}},
 	{ErrLimit, func(t testing.TB) attempt {
 		f := newFair(t)
-		f.watch(coversMost)
+		f.watch(maxCoversPerDevice)
 		return f.try("bob", &CoverPay{f.cover, 1})
 	}},
 

@@ -86,15 +86,15 @@ func (s *State) deviceCheckOut(p *DeviceCheckOut) Code {
 	case d.LiveAuction != ID{} && (s.rules() < 2 || s.auctions.get(d.LiveAuction).Bids > 0):
 		return ErrBusy
 	}
-	if d.LiveAuction != (ID{}) { // that nobody has bid in: whoever opened it cannot keep the device
+	if d.LiveAuction != (ID{}) { // it has no bids, and its requester must not be able to block the device
 		s.abandonAuction(d.LiveAuction)
 	}
 	s.devices.mut(p.Device).CheckedIn = false
 	return OK
 }
 
-// deviceDescribe replaces what registration said about a device. As long as an auction is live, it is
-// what people bid on.
+// deviceDescribe replaces a device's description. It fails during a live auction, because bidders rely on the
+// description.
 func (s *State) deviceDescribe(p *DeviceDescribe) Code {
 	d := s.devices.get(p.Device)
 	switch {

@@ -2,9 +2,9 @@
 
 package market
 
-// accountRekey does not change the key of a validator before there is a Committee: its process signs the clock with the
-// key that genesis names, and would fall silent. Validators and administrators can change their own keys only: registrars
-// could otherwise become the m of n, one after the other.
+// accountRekey does not change a validator's key until a Committee is installed: the validator signs clock reports with
+// its genesis key, and they would become invalid. Only validators and administrators themselves can change their keys.
+// Otherwise registrars could take over the m-of-n quorum one account at a time.
 func (s *State) accountRekey(p *AccountRekey) Code {
 	own := p.Account == s.tx.Sender
 	if !own && !s.accounts.get(s.tx.Sender).Has(Registrar) {
@@ -42,7 +42,7 @@ func (s *State) rekeyObject(p *RekeyObject) Code {
 	return OK
 }
 
-// dropNextKey forgets the key that a registrar wants to give an account, if there is one.
+// dropNextKey cancels an account's pending key change, if any.
 func (s *State) dropNextKey(acc uint64) {
 	k := s.accounts.get(acc).Keys
 	if k == nil || k.At == 0 {
@@ -56,11 +56,11 @@ func (s *State) dropNextKey(acc uint64) {
 	}
 }
 
-// nextKeyDue gives an account the key that nobody objected to. If somebody else has it by now, the account
-// keeps its own.
+// nextKeyDue applies a pending key change whose objection period has ended. If another account has taken the new key
+// meanwhile, the old key remains.
 func (s *State) nextKeyDue(acc uint64) {
 	a := s.accounts.get(acc)
-	if a == nil || a.Keys == nil || a.Keys.At == 0 { // only a made-up snapshot has such an entry
+	if a == nil || a.Keys == nil || a.Keys.At == 0 { // only a forged snapshot has such an entry
 		return
 	}
 	next := a.Keys.Next
@@ -70,7 +70,7 @@ func (s *State) nextKeyDue(acc uint64) {
 	}
 }
 
-// rekey changes an account's key. The row is taken out and put back, so that the index follows.
+// rekey changes an account's key. It deletes and reinserts the row to update the index.
 func (s *State) rekey(acc uint64, key Key) {
 	a := *s.accounts.get(acc)
 	if a.Keys == nil {
@@ -81,8 +81,8 @@ func (s *State) rekey(acc uint64, key Key) {
 	s.accounts.put(acc, a)
 }
 
-// promiseKey is the key under which a channel's promises must verify: the one that the payer
-// had when it opened the channel. A new one must not make worthless what was promised before.
+// promiseKey returns the key that verifies a channel's promises: the payer's key when it opened the channel. A key
+// change must not invalidate earlier promises.
 func (s *State) promiseKey(v *Channel) Key {
 	if v.PayerKey != (Key{}) {
 		return v.PayerKey

@@ -183,8 +183,8 @@ func TestARevokedMeterStaysRevoked(t *testing.T) {
 // Strangers take all their places on a device, and its owner still gets cover. No gateway can claim for a device that speaks for itself.
 func TestCoversOfStrangers(t *testing.T) {
 	f := latestFair(t)
-	f.watch(coversMost + 1)
-	require.Len(t, f.s.index.covers[f.d1], coversMost)
+	f.watch(maxCoversPerDevice + 1)
+	require.Len(t, f.s.index.covers[f.d1], maxCoversPerDevice)
 	f.ok("carol", &CoverOpen{120, f.d1, 1, 100, 5000, 0, 0})
 	f.ok("alice", &CoverPay{f.resultID(), 1})
 	before := f.balance("alice")
@@ -234,7 +234,7 @@ func TestAParcelWithTheIDOfAChannel(t *testing.T) {
 
 // After the time of retention nothing is left but what stays for good: parcels, tariffs, firmware, and covers that nobody has closed.
 func TestTier2IsForgotten(t *testing.T) {
-	const traders = ordersAtOnce + 1
+	const traders = orderPruneBatch + 1
 	f := latestFair(t, withParam(TRetain, 1000), func(g *Genesis) {
 		g.FirstAccount = 0
 		for i := range uint64(traders) {
@@ -247,7 +247,7 @@ func TestTier2IsForgotten(t *testing.T) {
 	for i := range uint64(traders) {
 		apply(1000+i, 1, &EnergyOrder{1, openSlot, Sell, 1, 5})
 	}
-	for i := range eventsAtOnce {
+	for i := range eventPruneBatch {
 		p := event(0, SensorReporting, 0)
 		p.EventHash = Hash(k255(uint64(i)))
 		apply(120, f.account("alice").Nonce+1, p)

@@ -104,7 +104,7 @@ func (s *State) providerOffer(p *ProviderOffer) Code {
 			return ErrTermsChanged
 		}
 		if old.State == OfferLeaving && !s.queues(v) || s.rules() < 2 {
-			return ErrStake // which the earlier offer holds
+			return ErrStake // the earlier offer still locks the stake
 		}
 		locked = old.Stake
 	}
@@ -144,8 +144,7 @@ func (s *State) providerOffer(p *ProviderOffer) Code {
 	return OK
 }
 
-// value is what a provider is worth at its price: quality, reputation and stake,
-// each 0 to 10,000.
+// value scores an offer: a weighted sum of quality, reputation and stake, each 0 to 10,000, divided by the price.
 func (s *State) value(v *Service, provider uint64, o *Offer) uint64 {
 	stake := min(mulDiv(o.Stake, maxRep, s.paramAt(StakeRef, v.Opened)), maxRep)
 	rep := uint64(s.accounts.get(provider).Rep)
@@ -157,15 +156,15 @@ func (v *Service) outbids(value, current uint64) bool {
 	return value > current && atLeastProduct(value, 10_000, current, 10_000+uint64(v.HystBps))
 }
 
-// best returns the offer of greatest value at the front of the queue, except for one provider's, or 0. The lower
+// best returns the provider of the highest-value offer at the front of the queue, ignoring excluded, or 0. The lower
 // account wins a tie.
-func (s *State) best(id ID, v *Service, besides uint64) (provider, value uint64) {
+func (s *State) best(id ID, v *Service, excluded uint64) (provider, value uint64) {
 	var front *Offer
 	for _, acc := range s.index.offerers[id] {
 		o := s.offers.get(partyKey{id, acc})
 		x := s.value(v, acc, o)
 		ahead := front == nil || cmp.Or(v.compareTurns(o, front), cmp.Compare(value, x)) < 0
-		if ahead && acc != besides && s.selectable(id, v, acc, o) {
+		if ahead && acc != excluded && s.selectable(id, v, acc, o) {
 			provider, value, front = acc, x, o
 		}
 	}
@@ -232,7 +231,7 @@ func (s *State) unlockOffers(id ID, deadline uint64) {
 	}
 }
 
-// span is a verdict window's end counted from the due time.
+// span returns the length in ms of a verdict window, which parameter p gives in tenths of an epoch.
 func (s *State) span(v *Service, p Param) uint64 {
 	return uint64(v.EpochMS) * s.paramAt(p, v.Opened) / 10
 }
@@ -241,11 +240,10 @@ func (s *State) finalAt(v *Service, j *Judgement) uint64 {
 	return addSat(j.Due, s.span(v, FinalTenths))
 }
 
-// serviceEdge is the end of an epoch and the beginning of the next: the ended one
-// becomes due, offers lapse, the provider of the next is chosen. Before the first
-// provider is found, edges only look for one; the service gives up after as many
-// of them as it has epochs.
-func (s *State) serviceEdge(id ID, at uint64) {
+// advanceServiceEpoch handles an epoch boundary: the ended epoch becomes due for a verdict, offers lapse, and the next
+// provider is chosen. Until the service has its first provider, a boundary only searches for one. The service ends
+// after as many failed searches as it has epochs.
+func (s *State) advanceServiceEpoch(id ID, at uint64) {
 	v := s.services.mut(id)
 	if v == nil || v.State == ServiceEnded {
 		return
@@ -290,7 +288,7 @@ func (s *State) serviceEdge(id ID, at uint64) {
 	s.schedule(v.NextEdge, ExpireServiceEpoch, id)
 }
 
-// reprice lets the prices hold that providers have asked for since the last edge.
+// reprice applies the price changes that providers have requested since the last epoch boundary.
 func (s *State) reprice(id ID) {
 	for _, acc := range s.index.offerers[id] {
 		if k := (partyKey{id, acc}); s.offers.get(k).Repriced {
@@ -318,8 +316,8 @@ func (s *State) epochDue(id ID, v *Service, at uint64) {
 	j := Judgement{Due: at, State: JudgementOpen, Provider: v.Active}
 	if planned := cmp.Or(s.verdicts.get(k), s.config.standing[id]); planned != nil {
 		j.Panel = planned.Panel
-		if s.rules() >= 2 && v.Active != 0 { // it was planned for whoever provides
-			j.Panel = slices.DeleteFunc(slices.Clone(j.Panel), func(voter uint64) bool { return s.partial(voter, v, v.Active) })
+		if s.rules() >= 2 && v.Active != 0 { // the panel was planned before the provider was known
+			j.Panel = slices.DeleteFunc(slices.Clone(j.Panel), func(voter uint64) bool { return s.conflicted(voter, v, v.Active) })
 		}
 	}
 	v.Pending++
@@ -347,9 +345,8 @@ type finding struct {
 	fined    bool // the verifiers gave no verdict, but answered that they saw no delivery
 }
 
-// settle pays, or punishes, and closes the judgement on an epoch. The panel fee of
-// a Pass or Fail has left the budget when it returns, and is the caller's to hand
-// out.
+// settle pays or slashes the provider and closes the judgement on an epoch. After a Pass or Fail, the panel fee has
+// been taken from the budget, and the caller must distribute it.
 func (s *State) settle(id ID, v *Service, epoch uint32, f finding) {
 	j := s.verdicts.mut(epochKey{id, epoch})
 	refund := v.PriceMax + v.PanelFee
@@ -388,18 +385,18 @@ func (s *State) settle(id ID, v *Service, epoch uint32, f finding) {
 	j.State, j.Verdict, j.QBucket, j.Evidence = JudgementSettled, f.verdict, f.quality, f.evidence
 	v.Pending--
 	judged := v.Judged
-	for s.settled(id, v.Judged) { // one without a provider is settled before others that came before it
+	for s.settled(id, v.Judged) { // an epoch without a provider may be settled before earlier epochs
 		v.Judged++
 	}
 	if s.queues(v) {
 		s.recordOutcome(id, v, j)
 	}
 	if f.verdict != None {
-		s.measured(id, v, j, f.verdict, f.quality)
+		s.recordVerdict(id, v, j, f.verdict, f.quality)
 	}
 	s.releaseSeats(v)
-	if s.forgets() {
-		s.forgetEpochs(id, epoch, judged, v.Judged)
+	if s.prunes() {
+		s.pruneEpochs(id, epoch, judged, v.Judged)
 	}
 	s.endIfDone(id, v)
 }
@@ -429,9 +426,9 @@ func (s *State) settled(id ID, epoch uint32) bool {
 	return j != nil && j.State == JudgementSettled
 }
 
-// measured enters a verdict into the provider's record and, if it failed or fell
-// below the threshold, hands over to the best other offer: before version 6 always at once.
-func (s *State) measured(id ID, v *Service, j *Judgement, verdict Verdict, q uint16) {
+// recordVerdict adds a verdict to the provider's offer. If the provider failed or fell below the quality threshold, the
+// best other offer replaces it; before version 6, always immediately.
+func (s *State) recordVerdict(id ID, v *Service, j *Judgement, verdict Verdict, q uint16) {
 	o := s.offers.mut(partyKey{id, j.Provider})
 	if o == nil {
 		return
@@ -482,12 +479,12 @@ func (s *State) endService(id ID, v *Service) {
 			s.leave(id, v, acc)
 		}
 	}
-	if s.forgets() {
+	if s.prunes() {
 		s.retireService(id)
 	}
 }
 
-// expireVerdict settles an epoch that nobody judged in time.
+// expireVerdict settles an epoch that is still open at the end of its final window.
 func (s *State) expireVerdict(id ID, deadline uint64) {
 	v := s.services.get(id)
 	if v == nil {
@@ -500,9 +497,8 @@ func (s *State) expireVerdict(id ID, deadline uint64) {
 	}
 }
 
-// open returns an epoch's judgement if it is due, not settled, and the service
-// uses the mechanism.
-func (s *State) open(id ID, epoch uint32, m Mechanism) (*Service, *Judgement) {
+// pendingJudgement returns an epoch's judgement if it is due and not settled, and the service uses mechanism m.
+func (s *State) pendingJudgement(id ID, epoch uint32, m Mechanism) (*Service, *Judgement) {
 	v := s.services.get(id)
 	if v == nil || v.Mechanism != m {
 		return nil, nil

@@ -129,7 +129,7 @@ func (s *State) reviewProvider(id ID, v *Service) (yields bool) {
 
 func (o *Offer) failed(v *Service) bool { return Verdict(o.Verdicts&3) == Fail || o.Quality() < v.QMin }
 
-// recordTurn enters what was served into the judgement of the epoch that ends.
+// recordTurn stores the device, the unserved time and the prorated price in the judgement of the epoch that ends.
 func (s *State) recordTurn(v *Service, o *Offer, j *Judgement) {
 	j.Device, j.UnservedMS = o.Device, v.UnservedMS
 	j.Price = mulDiv(o.Price, uint64(v.EpochMS-v.UnservedMS), uint64(v.EpochMS))

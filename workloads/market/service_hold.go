@@ -16,7 +16,7 @@ func (s *State) holdTerms(p *ServicePost) (rate, deposit uint64) {
 	}
 	rate = mulSat(s.param(HoldPrice), max(mulDivUp(p.MinStake, 1, s.param(StakeRef)), 1))
 	epoch := uint64(p.EpochMS)
-	// Each epoch takes a place in the expiry queue, of which a tick runs only so much.
+	// Each epoch takes an entry in the expiry queue, and a tick processes a limited number of entries.
 	rate = mulSat(rate, mulDivUp(s.param(TickPeriod), 1, max(epoch, 1)))
 	life := addSat(mulSat(2*uint64(p.Epochs), epoch), epoch*s.param(FinalTenths)/10) // it may wait as long as it runs
 	return rate, hourly(rate, life)
@@ -84,13 +84,13 @@ func (s *State) retainLoss(k partyKey) {
 // auditorAbstain settles an epoch whose provider the auditor could not reach. An attested service that names no auditor
 // trusts the TEE brokers.
 func (s *State) auditorAbstain(p *VerdictAbstain, v *Service) Code {
-	_, j := s.open(p.Service, p.Epoch, v.Mechanism)
+	_, j := s.pendingJudgement(p.Service, p.Epoch, v.Mechanism)
 	if j == nil {
 		return ErrWindow
 	}
 	sender, b := s.tx.Sender, s.brokers.get(s.tx.Sender)
 	trusted := sender == v.Auditor || v.Auditor == 0 && b != nil && b.From <= s.Now() && s.Now() < b.Until
-	if !trusted || !s.accounts.get(sender).Has(Auditor) || s.partial(sender, v, j.Provider) {
+	if !trusted || !s.accounts.get(sender).Has(Auditor) || s.conflicted(sender, v, j.Provider) {
 		return ErrNotInPanel
 	}
 	s.settle(p.Service, s.services.mut(p.Service), p.Epoch, finding{cause: CauseMissing, fined: true})

@@ -39,7 +39,7 @@ type signingContext struct {
 	rules, tier uint8
 }
 
-// stateSummary is what a replica needs of a state without reading its rows.
+// stateSummary holds the properties of a state that a replica needs without reading its rows.
 type stateSummary struct {
 	stateID
 	// count is the number of rows, bytes their size in a snapshot, and tables the number of tables in a snapshot.
@@ -78,7 +78,7 @@ func (h *rowHasher) advance(before stateSummary, s *State) stateSummary {
 }
 
 func (h *rowHasher) finish(s *State) stateSummary {
-	h.sum.version, h.sum.tables = s.version, len(s.kept())+len(s.optional())
+	h.sum.version, h.sum.tables = s.version, len(s.requiredTables())+len(s.optional())
 	h.sum.signing.rules, h.sum.signing.tier = uint8(s.rules()), uint8(s.Param(Tier))
 	h.sum.lastTick = s.LastTick()
 	return h.sum

@@ -4,9 +4,9 @@ package market
 
 import "slices"
 
-// What those need who build a transaction from its parts, and gather its signatures one by one.
+// This file supports callers that build a transaction from its parts and collect its signatures one by one.
 
-// Message is what every signature of the transaction covers.
+// Message returns the message that every signature of the transaction covers.
 func (x *Tx) Message() []byte { return x.signedMessage() }
 
 // NewPayload returns an empty payload of a type, or nil for an unknown one.
@@ -38,7 +38,8 @@ func (t Type) Tier() int {
 	return 1
 }
 
-// Partner says whether a transaction with this payload may be signed in RoleCounterparty beyond the Roles of its type, and whether it must.
+// Partner reports whether a transaction with this payload may, and whether it must, be signed in RoleCounterparty in
+// addition to the Roles of its type.
 func Partner(p Payload) (may, must bool) {
 	if q, ok := p.(partnered); ok {
 		return q.partner()
@@ -49,11 +50,11 @@ func Partner(p Payload) (may, must bool) {
 // AdminQuorum is how many administrators must sign a ParamSet.
 func (s *State) AdminQuorum() int { return s.config.adminsMin }
 
-// KeyOf returns the key under which a signature of a transaction with this payload must verify; ok is false if its signer is
-// unknown, or has no place in it.
+// KeyOf returns the key that verifies a signature of a transaction with this payload. ok is false if the signer is
+// unknown or the payload does not allow it in that role.
 func (s *State) KeyOf(p Payload, role Role, signer uint64) (key Key, ok bool) {
-	anybody, _ := Partner(p)
-	if c, is := p.(countersigned); role == RoleCounterparty && !anybody && (!is || c.counterparty() != signer) {
+	anySigner, _ := Partner(p)
+	if c, is := p.(countersigned); role == RoleCounterparty && !anySigner && (!is || c.counterparty() != signer) {
 		return Key{}, false
 	}
 	return s.signerKey(p, &Signature{Role: role, Signer: signer})

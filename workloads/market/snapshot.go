@@ -30,7 +30,7 @@ func (s *State) Snapshot(w io.Writer) error {
 	v := stateView{root: Hash(s.Root())}
 	v.head = binary.BigEndian.AppendUint64(append([]byte(snapshotMagic), s.config.digest[:]...), s.version)
 	v.size = int64(len(v.head) + len(v.root))
-	for _, t := range slices.Concat(s.kept(), s.optional()) {
+	for _, t := range slices.Concat(s.requiredTables(), s.optional()) {
 		table, size := t.view()
 		v.tables, v.size = append(v.tables, table), v.size+size
 	}
@@ -67,10 +67,9 @@ func (v *stateView) encode(w io.Writer) error {
 	return b.Flush()
 }
 
-// Restore implements protocols.Application. The snapshot must come from the same
-// genesis, or from the ledger that this one succeeds, and its rows must lead to the root that it claims. The version is not
-// covered by that root: who takes a snapshot from a stranger compares both with
-// what the cluster certified.
+// Restore implements protocols.Application. The snapshot must come from the same genesis or from a predecessor of this
+// ledger, and its rows must hash to the root that it claims. The root does not cover the version, so for an untrusted
+// snapshot the caller must compare both with the cluster's certificate.
 func (s *State) Restore(r io.Reader) error {
 	if err := s.restore(r); err != nil {
 		s.broken = fmt.Errorf("restore: %w", err)
@@ -90,7 +89,7 @@ func (s *State) restore(r io.Reader) error {
 		return fmt.Errorf("this is not a valid snapshot: it begins with %q, want %q", head[:len(snapshotMagic)], snapshotMagic)
 	}
 	digest, version := head[len(snapshotMagic):], binary.BigEndian.Uint64(head[len(snapshotMagic)+32:])
-	if d := Hash(digest[:32]); d != s.config.digest && !slices.Contains(s.config.older, d) {
+	if d := Hash(digest[:32]); d != s.config.digest && !slices.Contains(s.config.formerDigests, d) {
 		return fmt.Errorf("snapshot is of genesis %x, this is %x", digest[:8], s.config.digest[:8])
 	}
 	if version > maxVersion {
@@ -126,8 +125,8 @@ func (s *State) restore(r io.Reader) error {
 
 func (s *State) readTables(b *bufio.Reader) error {
 	buf := make([]byte, maxRow)
-	// The first tables say by which rules the ledger goes, and so whether there are more.
-	for i := 0; i < len(s.kept()); i++ {
+	// The first tables hold the version of the rules, which determines how many tables follow.
+	for i := 0; i < len(s.requiredTables()); i++ {
 		if err := s.tables[i].read(b, s.tree, buf); err != nil {
 			return err
 		}

@@ -16,8 +16,8 @@ type (
 		device ID
 		hop    uint32
 	}
-	// partyKey is a part of an object that belongs to an account: a bid, a grant,
-	// an offer, an order. It numbers the events of a parcel and the features of a device, too.
+	// partyKey identifies an account's bid, grant, offer or order within an object. For parcel events and device
+	// features, party is their number.
 	partyKey struct {
 		object ID
 		party  uint64
@@ -109,7 +109,7 @@ type State struct {
 	peers   *table[federation.Pair, federation.Peer]
 	packets *table[federation.RowKey, federation.Row]
 
-	committee *Committee // as the host says; no part of the state
+	committee *Committee // set by the host; not part of the replicated state
 
 	index index
 	tree  *merkle.Tree
@@ -121,23 +121,23 @@ type State struct {
 	rareRoots bool
 
 	// Scratch space, meaningless between calls.
-	tx      Tx
-	in      codec
-	scratch [256]Payload
-	buf     []byte
-	body    []byte // of the result under construction
-	made    ID     // the id in it
-	verify  protocols.Verify
+	tx        Tx
+	in        codec
+	scratch   [256]Payload
+	buf       []byte
+	body      []byte // of the result under construction
+	createdID ID     // the id in that result
+	verify    protocols.Verify
 }
 
-// config is what genesis fixes for good.
+// config holds the immutable settings from the genesis.
 type config struct {
 	chain     uint32
-	replicas  []uint64 // accounts, by replica; these and f count until there is a Committee
+	replicas  []uint64 // accounts, by replica; replicas and f apply until a Committee is installed
 	f         int
 	minimum   bool // 2f+1 mode: f+1 reports and their minimum
 	adminsMin int
-	admins    int // administrators; nobody becomes one later
+	admins    int // number of administrators, which never grows
 	supply    uint64
 	brokers   []uint64 // ascending
 	digest    Hash
@@ -145,9 +145,9 @@ type config struct {
 	cofactored bool
 	// standing is Genesis.StandingPanels, by service.
 	standing map[ID]*Judgement
-	// Of a ledger that was restored from a backup: the chain ids before, the last one first, and the digests of their genesis.
-	former []uint32
-	older  []Hash
+	// For a ledger restored from a backup: its earlier chain ids, newest first, and their genesis digests.
+	former        []uint32
+	formerDigests []Hash
 }
 
 func newState(cfg config) *State {
@@ -212,9 +212,9 @@ func newState(cfg config) *State {
 	}, nothing)
 	s.enclaves = newTable(s, 0x18, func(c *codec, k *Key) { c.key(k) }, func(c *codec, v *uint64) { c.u64(v) })
 	s.clock = newTable(s, 0x19, func(c *codec, k *uint8) { enum8(c, k, 0, 0) }, func(c *codec, v *Clock) { v.fields(c) })
-	// Of version 2 of the rules, see kept.
+	// Since version 2 of the rules; see requiredTables.
 	s.readings = newTable(s, 0x1A, idKey, func(c *codec, v *Readings) { v.fields(c) })
-	// Of version 4.
+	// Since version 4.
 	s.announced = newTable(s, 0x1C, idKey, func(c *codec, v *Firmware) { v.fields(c) })
 	s.installed = newTable(s, 0x1D, idKey, func(c *codec, v *Firmware) { v.fields(c) })
 	s.features = newTable(s, 0x1D, party, func(c *codec, v *Feature) { v.fields(c) })
@@ -226,10 +226,10 @@ func newState(cfg config) *State {
 	s.slots = newTable(s, 0x13, idKey, func(c *codec, v *Slot) { v.fields(c) })
 	s.orders = newTable(s, 0x14, party, func(c *codec, v *Order) { v.fields(c) })
 	s.covers = newTable(s, 0x1E, idKey, func(c *codec, v *Cover) { v.fields(c) })
-	// Of all versions.
+	// In all versions.
 	s.seating = newTable(s, 0x1B, func(c *codec, k *uint8) { enum8(c, k, 0, 0) }, func(c *codec, v *seating) { v.fields(c) })
 	s.seats = newTable(s, 0x1B, func(c *codec, k *uint16) { c.u16(k) }, func(c *codec, v *Seat) { v.fields(c) })
-	// Of version 7.
+	// Since version 7.
 	s.bundled = newTable(s, 0x1F, func(c *codec, k *uint8) { enum8(c, k, 0, 0) }, u64Key)
 	s.addFederationTables()
 	s.index.attach(s)
@@ -245,9 +245,9 @@ const (
 	optionalTables = seatTables + 3
 )
 
-// kept are the tables that every snapshot has. Those of a later version are empty under an earlier one, whose snapshots do not
-// know them.
-func (s *State) kept() []anyTable {
+// requiredTables returns the tables that every snapshot has under the current rules. Tables of later versions are empty
+// and omitted.
+func (s *State) requiredTables() []anyTable {
 	switch s.rules() {
 	case 1:
 		return s.tables[:tablesOf1]
@@ -257,7 +257,7 @@ func (s *State) kept() []anyTable {
 	return s.tables[:len(s.tables)-optionalTables]
 }
 
-// optional returns the tables that follow the kept ones in a snapshot: all up to the last that has rows.
+// optional returns the tables that follow the required ones in a snapshot: all up to the last that has rows.
 func (s *State) optional() []anyTable {
 	all := s.tables[len(s.tables)-optionalTables:]
 	switch {
@@ -301,8 +301,7 @@ func (s *State) revertTo(v uint64) {
 	s.version = v
 }
 
-// Release implements protocols.Application. A version above the present one
-// releases the present one.
+// Release implements protocols.Application. v is capped at the current version.
 func (s *State) Release(v uint64) {
 	v = min(v, s.version)
 	if v <= s.floor {
@@ -358,7 +357,7 @@ func (s *State) Now() uint64 { return s.clock.get(0).Now }
 // Chain is the chain id.
 func (s *State) Chain() uint32 { return s.config.chain }
 
-// param is a parameter's value for an operation at this position now.
+// param returns a parameter's value at the current position.
 func (s *State) param(p Param) uint64 { return s.paramAt(p, s.Position()) }
 
 // paramAt is a parameter's value as it was at a position: open objects keep the
@@ -376,7 +375,7 @@ func (s *State) paramAt(p Param, position uint64) uint64 {
 // rules is the version of the rules for the operation at this position.
 func (s *State) rules() uint64 { return s.param(RulesVersion) }
 
-// loseRep is the loss of reputation by a third.
+// loseRep reduces an account's reputation, by a third with the default RepLossThirds.
 func (s *State) loseRep(acc, opened uint64) {
 	a := s.accounts.mut(acc)
 	a.Rep = uint16(uint64(a.Rep) * s.paramAt(RepLossThirds, opened) / 3)

@@ -7,10 +7,10 @@ import (
 	"math"
 )
 
-// eventsAtOnce bounds the events of a parcel that one entry of the expiry queue forgets.
-const eventsAtOnce = 256
+// eventPruneBatch bounds the events of a parcel that one entry of the expiry queue prunes.
+const eventPruneBatch = 256
 
-// epcisAnchor appends an event, and runs what it triggers.
+// epcisAnchor appends an event and applies it to the parcel's escrow.
 func (s *State) epcisAnchor(p *EpcisAnchor) Code {
 	id, now := p.Parent, s.Now()
 	if s.index.events[eventKey{id, p.EventHash}] {
@@ -55,7 +55,8 @@ func (s *State) epcisAnchor(p *EpcisAnchor) Code {
 	return OK
 }
 
-// mayCapture reports whether the sender may say this of a parcel. A shipping event of a parcel that is on its way corrects the one before.
+// mayCapture reports whether the sender may record this event. A shipping event for a parcel in transit corrects the
+// previous one.
 func (s *State) mayCapture(p *EpcisAnchor) bool {
 	v, sender := s.parcels.get(p.Parent), s.tx.Sender
 	if p.EventType >= TransformationEvent || p.Action == ActionDelete {
@@ -94,7 +95,7 @@ func (v *Shipment) pays(namedOnReceipt uint64) bool {
 	return v.Opened == 0 || cmp.Or(v.Payee, namedOnReceipt) == v.Shipper
 }
 
-// triggerShipment shows an event to the money that waits for its parcel, if there is any.
+// triggerShipment applies an event to the parcel's escrow, if any.
 func (s *State) triggerShipment(id ID, e *ParcelEvent) {
 	v := s.shipments.get(id)
 	switch {
@@ -110,7 +111,7 @@ func (s *State) triggerShipment(id ID, e *ParcelEvent) {
 	}
 }
 
-// earned is what the shipper gets on delivery. The penalty is due once, however many excursions there were.
+// earned returns the shipper's payment on delivery. The penalty applies once, regardless of the number of excursions.
 func (v *Shipment) earned() uint64 {
 	if v.Excursions == 0 {
 		return v.Amount
@@ -157,7 +158,8 @@ func (s *State) endShipment(id ID, state ShipmentState, toShipper uint64) {
 	s.postpone(&v.Due, addSat(s.Now(), s.param(TRetain)), ExpirePurchaseOrder, id)
 }
 
-// shipmentDue is the queue's turn: the deadline has passed, or the time of retention.
+// shipmentDue handles an escrow's entry in the expiry queue: it refunds the escrow at its deadline, or prunes it after
+// the retention period.
 func (s *State) shipmentDue(id ID) {
 	switch v := s.shipments.get(id); {
 	case v == nil:
@@ -168,7 +170,8 @@ func (s *State) shipmentDue(id ID) {
 	}
 }
 
-// parcelDue forgets the events whose time of retention is over. The parcel stays, with its custodian and the head of its chain.
+// parcelDue prunes the events whose retention period has ended. The parcel remains, with its custodian and the head of
+// its chain.
 func (s *State) parcelDue(id ID) {
 	v := s.parcels.mut(id)
 	if v == nil {
@@ -177,7 +180,7 @@ func (s *State) parcelDue(id ID) {
 	for n := 0; v.Kept < v.Events; n++ {
 		k := partyKey{id, v.Kept}
 		e := s.events.get(k)
-		if at := addSat(e.Time, s.param(TRetain)); at > s.Now() || n == eventsAtOnce {
+		if at := addSat(e.Time, s.param(TRetain)); at > s.Now() || n == eventPruneBatch {
 			s.postpone(&v.Due, max(at, addSat(s.Now(), 1)), ExpireParcel, id)
 			return
 		}

@@ -10,29 +10,27 @@ import (
 	"github.com/edgebft/edgebft/internal/app/merkle"
 )
 
-// table is one table of the state: rows by key, an undo journal, and the set of
-// rows that changed since the tree was last brought up to date.
+// table is one table of the state: rows by key, an undo journal, and the set of rows that changed since the tree was
+// last updated.
 //
-// Steps number mutations' owners: every transaction has two, one for its envelope
-// (nonce and fee) and one for its body, so that a refused body is taken back
-// alone. Reads never create journal entries; every write goes through mut, put or
-// del. The order of Go maps reaches nothing: lists for people and snapshots are
-// sorted by encoded key.
+// Each mutation belongs to a numbered step. A transaction has one step for its envelope (nonce and fee) and one for its
+// body, so that a rejected body can be rolled back alone. Reads never create journal entries; every write goes through
+// mut, put or del. No output depends on map iteration order: listings and snapshots are sorted by encoded key.
 type table[K comparable, V any] struct {
 	id byte
 	// rows has the slot of each key. Without pointers in it, the garbage collector skips the map.
-	rows   map[K]uint32
-	blocks []*[rowBlock]row[K, V]
-	views  []*tableView
-	bytes  int64 // of the rows in a snapshot, as of the last flush
-	key    func(*codec, *K)
-	val    func(*codec, *V)
-	step   *uint64
-	undo   []undo[K, V]
-	head   int // undo[:head] is released
-	dirty  []*row[K, V]
-	gone   []K      // keys of deleted rows that the tree still holds
-	free   []uint32 // unused slots
+	rows        map[K]uint32
+	blocks      []*[rowBlock]row[K, V]
+	views       []*tableView
+	bytes       int64 // of the rows in a snapshot, as of the last flush
+	key         func(*codec, *K)
+	val         func(*codec, *V)
+	step        *uint64
+	undo        []undo[K, V]
+	head        int // undo[:head] is released
+	dirty       []*row[K, V]
+	deletedKeys []K      // keys of deleted rows that the tree still holds
+	free        []uint32 // unused slots
 	// added and removed keep an index over the rows; they see undo and restore
 	// like any other change. Either may be nil.
 	added   func(K, *V)
@@ -184,7 +182,7 @@ func (t *tableStore[K, V]) put(k K, v V) *V {
 	return &r.val
 }
 
-// replace puts a row in the place of another. Unlike put it tells the index, which may go by the value.
+// replace overwrites a row. Unlike put, it updates the index, which may depend on the value.
 func (t *tableStore[K, V]) replace(k K, v V) *V {
 	t.del(k)
 	return t.put(k, v)
@@ -223,7 +221,7 @@ func (t *tableStore[K, V]) drop(k K) {
 		t.dirty = t.dirty[:len(t.dirty)-1]
 	}
 	if r.inTree {
-		t.gone = append(t.gone, k)
+		t.deletedKeys = append(t.deletedKeys, k)
 	}
 	delete(t.rows, k)
 	t.bytes -= int64(r.size)
@@ -231,7 +229,7 @@ func (t *tableStore[K, V]) drop(k K) {
 	t.free = append(t.free, slot)
 }
 
-// revert takes back every change of steps above step.
+// revert rolls back all changes made after step.
 func (t *tableStore[K, V]) revert(step uint64) {
 	for i := len(t.undo) - 1; i >= t.head && t.undo[i].step > step; i-- {
 		u := &t.undo[i]
@@ -251,13 +249,13 @@ func (t *tableStore[K, V]) revert(step uint64) {
 	}
 }
 
-// release forgets how to take back steps up to step.
+// release discards the journal entries up to and including step.
 func (t *tableStore[K, V]) release(step uint64) {
 	for t.head < len(t.undo) && t.undo[t.head].step <= step {
 		t.undo[t.head] = undo[K, V]{}
 		t.head++
 	}
-	// Move down only when that is cheap against what was released.
+	// Compact the journal only when the released entries amortise the copy.
 	if t.head > 64 && t.head*2 >= len(t.undo) {
 		n := copy(t.undo, t.undo[t.head:])
 		clear(t.undo[n:])
@@ -266,8 +264,8 @@ func (t *tableStore[K, V]) release(step uint64) {
 	}
 }
 
-// trim gives back the room that a first state took: as much journal as there are rows, of
-// which operations need a few entries.
+// trim frees the buffers that grew while the initial state was loaded. They have an entry per row, whereas operations
+// need only a few.
 func (t *tableStore[K, V]) trim() {
 	if t.head == len(t.undo) {
 		t.undo, t.head = nil, 0
@@ -275,20 +273,20 @@ func (t *tableStore[K, V]) trim() {
 	if len(t.dirty) == 0 {
 		t.dirty = nil
 	}
-	if len(t.gone) == 0 {
-		t.gone = nil
+	if len(t.deletedKeys) == 0 {
+		t.deletedKeys = nil
 	}
 }
 
 // flush passes the changes to the tree.
 func (t *tableStore[K, V]) flush(tree *merkle.Tree, scratch []byte) []byte {
-	if len(t.gone)+len(t.dirty) == 0 {
+	if len(t.deletedKeys)+len(t.dirty) == 0 {
 		return scratch
 	}
 	c := codec{enc: true, b: scratch}
-	for i := range t.gone { // a row that exists again is also dirty
+	for i := range t.deletedKeys { // a row that exists again is also dirty
 		c.b = c.b[:0]
-		t.key(&c, &t.gone[i])
+		t.key(&c, &t.deletedKeys[i])
 		tree.Remove(t.id, c.b)
 	}
 	for _, r := range t.dirty {
@@ -296,7 +294,7 @@ func (t *tableStore[K, V]) flush(tree *merkle.Tree, scratch []byte) []byte {
 		keyEnd := t.encodeDirty(&c, r)
 		tree.Set(t.id, c.b[1:keyEnd], c.b[keyEnd:])
 	}
-	t.dirty, t.gone = t.dirty[:0], t.gone[:0]
+	t.dirty, t.deletedKeys = t.dirty[:0], t.deletedKeys[:0]
 	return c.b
 }
 
@@ -314,8 +312,7 @@ func (t *tableStore[K, V]) encodeDirty(c *codec, r *row[K, V]) (keyEnd int) {
 	return keyEnd
 }
 
-// read replaces the rows by those of a snapshot. Memory grows only by what was
-// read.
+// read loads the rows from a snapshot. It allocates memory only for rows that it has read.
 func (t *tableStore[K, V]) read(r *bufio.Reader, tree *merkle.Tree, buf []byte) error {
 	var (
 		k       K
@@ -336,19 +333,18 @@ func (t *tableStore[K, V]) read(r *bufio.Reader, tree *merkle.Tree, buf []byte) 
 	return in.err
 }
 
-// clear empties the table, journal included. The index over it is the caller's to
-// empty.
+// clear empties the table and its journal. The caller must reset the index.
 func (t *tableStore[K, V]) clear() {
 	clear(t.rows)
 	clear(t.undo)
 	t.undo, t.head = t.undo[:0], 0
-	t.dirty, t.gone, t.free = nil, nil, nil
+	t.dirty, t.deletedKeys, t.free = nil, nil, nil
 	t.blocks, t.views, t.bytes = nil, nil, 0 // open views keep the old blocks
 }
 
 func (t *tableStore[K, V]) unreleased() int { return len(t.undo) - t.head }
 
-// anyTable is what the state needs of a table whatever it holds.
+// anyTable has the methods of a table that do not depend on its key and value types.
 type anyTable interface {
 	revert(step uint64)
 	release(step uint64)

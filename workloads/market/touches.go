@@ -35,28 +35,32 @@ const (
 	spaceStreams // to and from all other ledgers
 )
 
-// access is an object that a type of transaction touches: its id stands in the payload.
+// access describes an object that a transaction type touches. off and len locate its id in the payload.
 type access struct {
 	space    uint8
 	off, len int
 	mode     commute.Mode
 }
 
-// touched is the commutativity map of the marketplace. Balances are not in it: debits and
-// credits commute as long as the balance suffices. Bids are objects of their own, so that
-// sealed ones of one auction commute; open ones compare with the highest, and do not. What
-// ends something conflicts with all that it ends, and a tick with all that goes by ledger
-// time. Some things cannot be said without the state, and count as if they commuted: taking a device out of the market and the bids
-// in its live auction, a reading and the covers that it pays, the end of a session and the next reservation of its connector,
-// the announcement of firmware and the word of a device that it runs it, revoking a device and what it does in a session or as a meter.
-// The same goes for the sale of a device and purchases of its topics, and for the first slots of two operators in a market.
-// A claim of a device and a change of its maker's key also count as commuting.
-// So do a change of a device and the verdicts of the services to which it is offered.
-// So do a DeviceRekey and the device's policies and account, a sale and the device's channels, and a tick and a
-// device's ChannelClaim.
-// So do an auditor's VerdictAbstain and the service's offers, and a tick and a ServicePost.
-// So do a delivered payment and a change of its recipient's key.
-// The kitty counts as a balance.
+// touched is the commutativity map of the marketplace. It omits balances, including the treasury: debits and credits
+// commute as long as the balance suffices. Each bid is a separate object, so the sealed bids of an auction commute.
+// Open bids do not, because each is compared with the highest. A transaction that ends an object conflicts with all
+// others on that object, and a tick conflicts with all transactions that depend on ledger time.
+//
+// These conflicts cannot be detected without the state, and are treated as commuting:
+//   - withdrawing a device from the market, and the bids in its live auction
+//   - a reading, and the insurance policies that it triggers
+//   - the end of a session, and the next reservation of its connector
+//   - a firmware announcement, and a device's acknowledgement of it
+//   - revoking a device, and its reports in a session or as a meter
+//   - the sale of a device, and its channels or purchases of its topics
+//   - the first slots of two operators in a market
+//   - a claim of a device, and a change of its maker's key
+//   - a change of a device, and the verdicts of the services to which it is offered
+//   - a DeviceRekey, and the device's policies and account
+//   - a tick, and a device's ChannelClaim or a ServicePost
+//   - an auditor's VerdictAbstain, and the service's offers
+//   - a delivered payment, and a change of its recipient's key
 var touched = func() (t [256][]access) {
 	now := access{space: spaceNow, mode: commute.Read}
 	object := func(space uint8, length int, mode commute.Mode) access {
@@ -111,11 +115,11 @@ var touched = func() (t [256][]access) {
 	return t
 }()
 
-// batchDevices is where the list of devices of an AuctionBatchOpen begins.
+// batchDevices is the offset of the device list in an AuctionBatchOpen payload.
 const batchDevices = 46
 
-// Touches is a commute.Func: it says which transactions commute. It does not look at the
-// state, so that two count as conflicting which do so only if both succeed.
+// Touches is a commute.Func for marketplace transactions. It does not read the state, so it also reports conflicts that
+// arise only if both transactions succeed.
 func Touches(dst []commute.Touch, op []byte) []commute.Touch {
 	if transactions, ok := DecodeBundle(op); ok {
 		for _, tx := range transactions {

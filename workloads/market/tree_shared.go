@@ -76,7 +76,7 @@ func (s *sharedTree) advance(before Hash, changes []byte) (Hash, bool) {
 	return root, true
 }
 
-// arrive notes that the tree now holds v, and that undo leads back.
+// arrive records that the tree now holds v, and that undo restores the previous version.
 func (s *sharedTree) arrive(v *treeVersion, undo []merkle.Leaf) {
 	s.current.toward, s.current.diff = v, undo
 	s.current, v.toward, v.diff = v, nil, nil
@@ -117,14 +117,14 @@ func (s *sharedTree) evict() {
 // appendChanges is flush for a state without its own tree. A deleted row is a zero byte and its path. Any other row is
 // the lengths of its key (1 byte) and value (2 bytes), followed by both.
 func (t *tableStore[K, V]) appendChanges(dst []byte) []byte {
-	if len(t.gone)+len(t.dirty) == 0 {
+	if len(t.deletedKeys)+len(t.dirty) == 0 {
 		return dst
 	}
 	c := codec{enc: true, b: dst}
-	for i := range t.gone {
+	for i := range t.deletedKeys {
 		head := len(c.b)
 		c.b = append(c.b, 0, t.id)
-		t.key(&c, &t.gone[i])
+		t.key(&c, &t.deletedKeys[i])
 		path := sha256.Sum256(c.b[head+1:])
 		c.b = append(c.b[:head+1], path[:]...)
 	}
@@ -136,7 +136,7 @@ func (t *tableStore[K, V]) appendChanges(dst []byte) []byte {
 		binary.BigEndian.PutUint16(c.b[head+1:], uint16(len(c.b)-value))
 	}
 	clear(t.dirty)
-	t.dirty, t.gone = t.dirty[:0], t.gone[:0]
+	t.dirty, t.deletedKeys = t.dirty[:0], t.deletedKeys[:0]
 	return c.b
 }
 

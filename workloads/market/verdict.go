@@ -14,7 +14,7 @@ import (
 
 // mayVote checks that a voter can still commit or abstain.
 func (s *State) mayVote(k voteKey) (*Service, Code) {
-	v, j := s.open(k.service, k.epoch, Voting)
+	v, j := s.pendingJudgement(k.service, k.epoch, Voting)
 	switch {
 	case v == nil || s.Now() >= addSat(j.Due, s.span(v, CommitTenths)):
 		return nil, ErrWindow
@@ -46,7 +46,7 @@ func (s *State) verdictCommit(p *VerdictCommit) Code {
 
 func (s *State) verdictReveal(p *VerdictReveal) Code {
 	voter := s.tx.Sender
-	v, j := s.open(p.Service, p.Epoch, Voting)
+	v, j := s.pendingJudgement(p.Service, p.Epoch, Voting)
 	if v == nil {
 		return ErrWindow
 	}
@@ -81,7 +81,7 @@ func (s *State) verdictFinalize(p *VerdictFinalize) Code {
 	if v == nil {
 		return ErrNotDue
 	}
-	v, j := s.open(p.Service, p.Epoch, v.Mechanism)
+	v, j := s.pendingJudgement(p.Service, p.Epoch, v.Mechanism)
 	if v == nil {
 		return ErrNotDue
 	}
@@ -99,8 +99,8 @@ func (s *State) verdictFinalize(p *VerdictFinalize) Code {
 	return OK
 }
 
-// finalize tallies an epoch, or, at the final window's end, gives up on it: None,
-// all stakes back. It reports false if there is no result yet.
+// finalize tallies an epoch. If the final window ends without a result, the verdict is None and all stakes are
+// refunded. It returns false if the epoch remains open.
 func (s *State) finalize(id ID, v *Service, epoch uint32, final bool) bool {
 	if v.Quorum != 0 {
 		return s.tally(id, v, epoch, final)
@@ -252,14 +252,14 @@ func (s *State) finalizeVotes(id ID, v *Service, epoch uint32) bool {
 	return true
 }
 
-// partial reports whether an account is of the client's or the provider's organisation. Such a one
-// decides about nothing.
-func (s *State) partial(acc uint64, v *Service, provider uint64) bool {
+// conflicted reports whether an account belongs to the client's or the provider's organisation. Such an account has a
+// conflict of interest and must not influence a verdict.
+func (s *State) conflicted(acc uint64, v *Service, provider uint64) bool {
 	org := s.accounts.get(acc).Org
 	return org == s.accounts.get(v.Client).Org || provider != 0 && org == s.accounts.get(provider).Org
 }
 
-// providerOf is who provides an epoch, or if it is not due yet the service.
+// providerOf returns the provider of an epoch, or the active provider if the epoch is not due yet.
 func (s *State) providerOf(id ID, v *Service, epoch uint32) uint64 {
 	if j := s.verdicts.get(epochKey{id, epoch}); j != nil && j.Provider != 0 {
 		return j.Provider
@@ -267,10 +267,10 @@ func (s *State) providerOf(id ID, v *Service, epoch uint32) uint64 {
 	return v.Active
 }
 
-// timely applies the client's bound on the delay, which a report must speak of: if what it counts
-// as good came later, the epoch has failed. Votes have no delay, because voters have to agree on every number
-// in them: who has measured a longer one votes Fail.
-func (s *State) timely(v *Service, verdict Verdict, delay uint16) (Verdict, Code) {
+// applyDelayBound enforces the client's bound on the delay. A report must state its delay, and the epoch fails if that
+// exceeds the bound. Votes carry no delay, because voters must agree on every number in a vote: a voter that measured a
+// longer delay votes Fail.
+func (s *State) applyDelayBound(v *Service, verdict Verdict, delay uint16) (Verdict, Code) {
 	switch {
 	case v.DelayMS == 0 || s.paramAt(RulesVersion, v.Opened) < 2:
 		return verdict, OK
@@ -291,20 +291,20 @@ func (s *State) sampleReport(p *SampleReport) Code {
 	if v == nil {
 		return ErrNotDue
 	}
-	if !v.admits(s.tx.Sender) || s.rules() >= 2 && s.partial(s.tx.Sender, v, s.providerOf(p.Service, v, p.Epoch)) {
+	if !v.admits(s.tx.Sender) || s.rules() >= 2 && s.conflicted(s.tx.Sender, v, s.providerOf(p.Service, v, p.Epoch)) {
 		return ErrRole
 	}
 	if p.K != v.SampleK || p.Fails > p.K {
 		return ErrSampleSize
 	}
-	if _, j := s.open(p.Service, p.Epoch, Sampling); j == nil {
+	if _, j := s.pendingJudgement(p.Service, p.Epoch, Sampling); j == nil {
 		return ErrNotDue
 	}
 	verdict := Fail
 	if uint64(p.Fails) <= s.paramAt(SampleC, v.Opened) {
 		verdict = Pass
 	}
-	verdict, code := s.timely(v, verdict, p.DelayMS)
+	verdict, code := s.applyDelayBound(v, verdict, p.DelayMS)
 	if code != OK {
 		return code
 	}
@@ -335,7 +335,7 @@ func (s *State) uptimeReport(p *UptimeReport) Code {
 	if v == nil || v.Mechanism != Uptime {
 		return ErrReportGap
 	}
-	if !v.admits(s.tx.Sender) || s.partial(s.tx.Sender, v, s.providerOf(p.Service, v, p.Epoch)) {
+	if !v.admits(s.tx.Sender) || s.conflicted(s.tx.Sender, v, s.providerOf(p.Service, v, p.Epoch)) {
 		return ErrRole
 	}
 	j := s.verdicts.get(epochKey{p.Service, p.Epoch})
@@ -346,7 +346,7 @@ func (s *State) uptimeReport(p *UptimeReport) Code {
 	if p.UpMS*maxRep >= p.TotalMS*uint64(v.UptimeBps) {
 		verdict = Pass
 	}
-	verdict, code := s.timely(v, verdict, p.DelayMS)
+	verdict, code := s.applyDelayBound(v, verdict, p.DelayMS)
 	if code != OK {
 		return code
 	}
@@ -374,21 +374,21 @@ func (p *AttestedVerdict) message() []byte {
 	return m
 }
 
-// attestedVerdict settles by an enclave's word. The hardware is simulated by keys:
-// no security of attestation may be claimed from it.
+// attestedVerdict settles an epoch by an enclave's signed verdict. The hardware is only simulated by keys, so this does
+// not provide the security of real attestation.
 func (s *State) attestedVerdict(p *AttestedVerdict) Code {
 	now := s.Now()
 	v := s.services.get(p.Service)
-	partial := func(acc uint64) bool {
-		return s.rules() >= 2 && v != nil && s.partial(acc, v, s.providerOf(p.Service, v, p.Epoch))
+	conflicted := func(acc uint64) bool {
+		return s.rules() >= 2 && v != nil && s.conflicted(acc, v, s.providerOf(p.Service, v, p.Epoch))
 	}
-	if partial(s.tx.Sender) || v != nil && !v.admits(s.tx.Sender) {
+	if conflicted(s.tx.Sender) || v != nil && !v.admits(s.tx.Sender) {
 		return ErrRole
 	}
 	vouched := false
 	for _, b := range s.config.brokers {
 		r := s.brokers.get(b)
-		if r != nil && r.From <= now && now < r.Until && !partial(b) && s.check(r.Key, BrokerMessage(s.tx.Sender, p.Service, p.Enclave), p.BrokerSig) {
+		if r != nil && r.From <= now && now < r.Until && !conflicted(b) && s.check(r.Key, BrokerMessage(s.tx.Sender, p.Service, p.Enclave), p.BrokerSig) {
 			vouched = true
 			break
 		}
@@ -403,10 +403,10 @@ func (s *State) attestedVerdict(p *AttestedVerdict) Code {
 	if last := s.enclaves.get(p.Enclave); last != nil && p.Counter <= *last {
 		return ErrCounterReplay
 	}
-	if _, j := s.open(p.Service, p.Epoch, TEE); j == nil {
+	if _, j := s.pendingJudgement(p.Service, p.Epoch, TEE); j == nil {
 		return ErrNotDue
 	}
-	verdict, code := s.timely(v, p.Verdict, p.DelayMS)
+	verdict, code := s.applyDelayBound(v, p.Verdict, p.DelayMS)
 	if code != OK {
 		return code
 	}

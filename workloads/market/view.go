@@ -34,7 +34,7 @@ func (s *State) Device(id ID) (Device, bool) { return read(s.devices, id) }
 // PhaseCommit; see PhaseOf.
 func (s *State) Auction(id ID) (Auction, bool) { return read(s.auctions, id) }
 
-// PhaseOf returns an auction's phase at the present time, 0 if it is unknown.
+// PhaseOf returns an auction's current phase, or 0 if the auction is unknown.
 func (s *State) PhaseOf(id ID) Phase {
 	a := s.auctions.get(id)
 	if a == nil {
@@ -67,8 +67,7 @@ func (s *State) Offer(service ID, provider uint64) (Offer, bool) {
 	return read(s.offers, partyKey{service, provider})
 }
 
-// Judgement returns what is known about an epoch of a service. Panel must not be
-// changed.
+// Judgement returns the verification state of an epoch of a service. Panel must not be changed.
 func (s *State) Judgement(service ID, epoch uint32) (Judgement, bool) {
 	return read(s.verdicts, epochKey{service, epoch})
 }
@@ -84,7 +83,7 @@ func (s *State) Anchor(site uint32, slot uint64) (Anchor, bool) {
 // BeaconOf returns the beacon value of an epoch.
 func (s *State) BeaconOf(epoch uint32) (Beacon, bool) { return read(s.beacons, epoch) }
 
-// Clock returns the ledger's time and what goes with it.
+// Clock returns the row that holds the ledger time.
 func (s *State) Clock() Clock { return *s.clock.get(0) }
 
 // Param returns a parameter's value for the next operation. The key must be known.
@@ -93,10 +92,10 @@ func (s *State) Param(p Param) uint64 { return s.paramAt(p, s.Position()+1) }
 // Announced returns the firmware that was announced last for a model.
 func (s *State) Announced(model ID) (Firmware, bool) { return read(s.announced, model) }
 
-// Installed returns the firmware that a device has said it runs.
+// Installed returns the firmware that a device last acknowledged.
 func (s *State) Installed(device ID) (Firmware, bool) { return read(s.installed, device) }
 
-// Feature returns until when a feature of a device is on.
+// Feature returns the expiry times of a device's feature.
 func (s *State) Feature(device ID, number uint16) (Feature, bool) {
 	return read(s.features, partyKey{device, uint64(number)})
 }
@@ -104,7 +103,7 @@ func (s *State) Feature(device ID, number uint16) (Feature, bool) {
 // Parcel returns a parcel.
 func (s *State) Parcel(id ID) (Parcel, bool) { return read(s.parcels, id) }
 
-// ParcelEvent returns an event of a parcel. Those from Parcel.Kept to before Parcel.Events are there.
+// ParcelEvent returns an event of a parcel. Only the events in [Parcel.Kept, Parcel.Events) are retained.
 func (s *State) ParcelEvent(parcel ID, number uint64) (ParcelEvent, bool) {
 	return read(s.events, partyKey{parcel, number})
 }
@@ -127,15 +126,15 @@ func (s *State) SessionAt(station ID, connector uint8) (ID, bool) {
 // Slot returns a slot by its SlotID.
 func (s *State) Slot(id ID) (Slot, bool) { return read(s.slots, id) }
 
-// Traders returns the accounts that have an order in a slot, ascending. The list holds until the next operation.
+// Traders returns the accounts that have an order in a slot, ascending. The list is valid until the next operation.
 func (s *State) Traders(slot ID) []uint64 { return s.index.traders[slot] }
 
-// Order returns what an account does in a slot.
+// Order returns an account's orders in a slot.
 func (s *State) Order(slot ID, account uint64) (Order, bool) {
 	return read(s.orders, partyKey{slot, account})
 }
 
-// Cover returns a cover.
+// Cover returns an insurance policy.
 func (s *State) Cover(id ID) (Cover, bool) { return read(s.covers, id) }
 
 // AllowsNotice reports whether a service was posted under rules that have ServiceNotice.
