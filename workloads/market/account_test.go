@@ -83,8 +83,8 @@ func TestClockTick(t *testing.T) {
 	require.Equal(t, ErrClockQuorum, send(1, report(0, 1, 50), report(1, 1, 60), stranger))
 	require.Equal(t, ErrNonceGap, send(2, report(0, 2, 50), report(1, 2, 60), report(2, 2, 70)))
 
-	// One liar cannot leave the range of the honest: the median of three, and the
-	// lower median of four.
+	// One Byzantine replica cannot move the time outside the range of the honest reports: the ledger uses the median of
+	// three, and the lower median of four.
 	require.Equal(t, OK, send(1, report(0, 1, 50), report(1, 1, 60), report(2, 1, math.MaxUint64)))
 	require.Equal(t, uint64(60), k.s.Now())
 	require.Equal(t, OK, send(2, report(0, 2, 61), report(1, 2, 62), report(2, 2, 65), report(3, 2, 99)))

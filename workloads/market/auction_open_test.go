@@ -10,9 +10,9 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Nobody keeps a device for ever: each form of auction has a latest end.
+// Every kind of auction has a maximum duration, so it cannot block a device forever.
 func TestLatestEnd(t *testing.T) {
-	k := newerKit(t, withDevice("d1"), withDevice("d2"), withParam(AuctionMS, 1000), withParam(Cascade, 3))
+	k := newV2Kit(t, withDevice("d1"), withDevice("d2"), withParam(AuctionMS, 1000), withParam(Cascade, 3))
 	k.at(10)
 	const latest = 1010
 	p := AuctionOpen{Device: k.deviceID("d1"), Mode: Full, Reserve: 1000, Bond: 500, CommitUntil: 100}
@@ -22,7 +22,7 @@ func TestLatestEnd(t *testing.T) {
 		until uint64
 		pay   uint32
 	}{
-		{FirstPrice, Full, latest, math.MaxUint32}, // nobody pays later
+		{FirstPrice, Full, latest, math.MaxUint32}, // full mode has no payment window
 		{SecondPrice, Full, latest, 0},
 		{English, Full, latest, 0}, // however often it is extended
 		{FirstPrice, Bond, latest - 300, 100},
@@ -39,12 +39,12 @@ func TestLatestEnd(t *testing.T) {
 	}
 	p.RevealUntil = math.MaxUint64
 	k.refuse(ErrLateEnd, "bob", &p)
-	k.retrace()
+	k.checkReplay()
 }
 
-// The owner takes a device back from an auction as long as nobody has bid.
-func TestOwnerTakesTheDeviceBack(t *testing.T) {
-	k := newerKit(t, withDevice("d1"), withDevice("d2"))
+// The owner can check a device out during an auction that has no bids.
+func TestCheckOutCancelsAuctionWithoutBids(t *testing.T) {
+	k := newV2Kit(t, withDevice("d1"), withDevice("d2"))
 	d1, d2 := k.deviceID("d1"), k.deviceID("d2")
 	open := func(d ID, kind AuctionKind) ID {
 		k.ok("bob", &AuctionOpen{Device: d, Kind: kind, Mode: Full, Reserve: 1000, CommitUntil: 100, RevealUntil: 200})
@@ -65,13 +65,13 @@ func TestOwnerTakesTheDeviceBack(t *testing.T) {
 	k.at(200)
 	k.ok("alice", &KeyDeliver{Auction: english, SealedKey: make([]byte, SealedSize)})
 	k.ok("alice", &DeviceCheckOut{d2})
-	k.retrace()
+	k.checkReplay()
 }
 
-// The owner says for how long a device may be auctioned, and what an hour costs.
+// The owner sets the maximum term and the hourly price.
 func TestTermAndPriceOfTheOwner(t *testing.T) {
 	const month = 30 * day
-	k := newerKit(t, withDevice("d1"), withDevice("d2"))
+	k := newV2Kit(t, withDevice("d1"), withDevice("d2"))
 	d1, d2 := k.deviceID("d1"), k.deviceID("d2")
 	try := func(want Code, term, reserve uint64) {
 		t.Helper()
@@ -87,10 +87,10 @@ func TestTermAndPriceOfTheOwner(t *testing.T) {
 			k.ok("alice", &DeviceCheckOut{d1})
 		}
 	}
-	offer := func(least, hourly, term uint64) { k.ok("alice", &DeviceCheckIn{d1, 0, least, hourly, term, 0}) }
+	offer := func(minPrice, hourly, term uint64) { k.ok("alice", &DeviceCheckIn{d1, 0, minPrice, hourly, term, 0}) }
 	try(ErrTerm, 100*365*day, 1000)
 	try(ErrTerm, month+1, 1000)
-	try(OK, month, 1000) // the parameter's, as the owner has said nothing
+	try(OK, month, 1000) // GrantTerm applies, because the owner set no term
 	offer(1000, 0, day)
 	try(ErrTerm, day+1, 1000)
 	try(ErrReserve, day, 999)
@@ -99,10 +99,10 @@ func TestTermAndPriceOfTheOwner(t *testing.T) {
 	try(ErrReserve, day, 24*500-1)
 	try(OK, day, 24*500)
 	offer(1000, 500, day)
-	try(ErrReserve, 0, 24*500-1) // which asks for all that there is
+	try(ErrReserve, 0, 24*500-1) // term 0 selects the maximum
 	try(OK, 0, 24*500)
 	offer(1000, 500, day)
-	try(ErrReserve, 2*hour+1, 1000) // a part of a unit of money is one
+	try(ErrReserve, 2*hour+1, 1000) // the price is rounded up
 	try(OK, 2*hour+1, 1001)
 	offer(1000, 500, day)
 	try(OK, 1, 1000)
@@ -125,7 +125,7 @@ func TestTermAndPriceOfTheOwner(t *testing.T) {
 	a, _ := k.s.Auction(AuctionID(kitChain, d1, accountNamed("bob"), k.account("bob").Nonce))
 	require.Equal(t, uint64(12_000), a.Reserve)
 	require.Equal(t, uint64(day), a.Term)
-	k.retrace()
+	k.checkReplay()
 }
 
 func TestMulDivUp(t *testing.T) {
@@ -142,9 +142,9 @@ func TestMulDivUp(t *testing.T) {
 	}
 }
 
-// A bid that comes to nothing costs something in every mode.
-func TestBondIsWorthSomething(t *testing.T) {
-	k := newerKit(t, withDevice("d1"), withDevice("d2"))
+// An abandoned bid has a cost in every mode.
+func TestMinimumBond(t *testing.T) {
+	k := newV2Kit(t, withDevice("d1"), withDevice("d2"))
 	d1 := k.deviceID("d1")
 	open := AuctionOpen{Device: d1, Kind: FirstPrice, Mode: Bond, Reserve: 5000, Bond: 499, CommitUntil: 100, RevealUntil: 200}
 	low := open
@@ -159,5 +159,5 @@ func TestBondIsWorthSomething(t *testing.T) {
 	k.ok("alice", &DeviceCheckIn{Device: d1})
 	open.Bond++
 	k.ok("bob", &open)
-	k.retrace()
+	k.checkReplay()
 }

@@ -237,7 +237,7 @@ func TestBondPaid(t *testing.T) {
 	}
 	a.at(100)
 	for i, n := range []string{"bob", "carol", "dave"} {
-		a.reveal(OK, n, 4000-uint64(i)) // over the lock: bond mode does not mind
+		a.reveal(OK, n, 4000-uint64(i)) // bond mode allows a bid above the lock
 	}
 	a.at(200)
 	a.ok("bob", &Transfer{To: accountNamed("p1"), Amount: kitBalance - 500 - 3999})
@@ -252,7 +252,7 @@ func TestBondPaid(t *testing.T) {
 	require.Equal(t, uint64(kitBalance+250+3900), a.balance("alice"))
 }
 
-// TestOverdue: what the queue has not got to can be forced, and is then late.
+// A transaction can force an action that is overdue in the expiry queue. Late payments and keys are still rejected.
 func TestOverdue(t *testing.T) {
 	late := withParam(ExpiryBatch, 1)
 	crowd := func(g *Genesis) { // actions that come first at time 1000
@@ -332,7 +332,7 @@ func TestEnglish(t *testing.T) {
 	bid(OK, "carol", 1010)
 	require.Equal(t, uint64(kitBalance), a.balance("bob"))
 	bid(OK, "bob", 50_000)
-	bid(OK, "bob", 80_000) // the own high bid comes back first
+	bid(OK, "bob", 80_000) // bob's own highest bid is refunded first
 	require.Equal(t, uint64(kitBalance-80_000), a.balance("bob"))
 	a.at(50_001)
 	bid(OK, "carol", 90_000)
@@ -407,10 +407,10 @@ func TestPrune(t *testing.T) {
 	_, ok := a.s.Bid(a.id, accountNamed("bob"))
 	require.False(t, ok)
 	_, ok = a.s.Grant(a.deviceID("d1"), accountNamed("bob"))
-	require.True(t, ok, "grants stand alone")
+	require.True(t, ok, "a grant outlives its auction")
 }
 
-// Who won the key of a device reads its live topics, for the term.
+// The winner of a device's key can read its live topics for the term.
 func TestAwardOpensTopics(t *testing.T) {
 	a := bidding(t, 200)
 	a.ok("alice", &TopicPut{Device: a.deviceID("d1"), Kind: Live, UnitPrice: 5, UnitMS: 5})

@@ -22,8 +22,8 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// crowd is a genesis with n accounts from 1001 on.
-func crowd(n int) *Genesis {
+// genesisWithAccounts returns a genesis with n extra accounts, numbered from 1001.
+func genesisWithAccounts(n int) *Genesis {
 	g := kitGenesis(modelled, withParam(OpenObjects, 1<<30), withDevice("d1"))
 	g.FirstAccount = 1 << 40
 	for i := range uint64(n) {
@@ -34,9 +34,9 @@ func crowd(n int) *Genesis {
 	return g
 }
 
-func yes(protocols.SigCheck) bool { return true }
+func acceptAll(protocols.SigCheck) bool { return true }
 
-// unsigned builds a transaction whose signature nobody looks at.
+// unsigned builds a transaction with a dummy signature.
 func unsigned(b testing.TB, sender, nonce uint64, p Payload) []byte {
 	op, err := Sign(noScheme{}, Envelope{Chain: kitChain, Sender: sender, Nonce: nonce, ValidUntil: Forever}, p, Signer{Account: sender})
 	require.NoError(b, err)
@@ -49,10 +49,10 @@ func (noScheme) Public(s [32]byte) [32]byte          { return s }
 func (noScheme) Sign([32]byte, []byte) (s [64]byte)  { return s }
 func (noScheme) Verify(_ [32]byte, _, _ []byte) bool { return true }
 
-// BenchmarkVerified is what a core does that checks the signatures too.
+// BenchmarkVerified measures the throughput of one core, including signature verification.
 func BenchmarkVerified(b *testing.B) {
 	var app realScheme
-	g := crowd(1000)
+	g := genesisWithAccounts(1000)
 	g.Accounts[len(g.Accounts)-1].Key = app.Public(seedOf("payer"))
 	payer := g.Accounts[len(g.Accounts)-1].ID
 	s, err := New(g)
@@ -66,10 +66,9 @@ func BenchmarkVerified(b *testing.B) {
 	run(b, s, ops, 256, func(c protocols.SigCheck) bool { return app.Verify(c.Key, c.Message, c.Signature) })
 }
 
-// run applies ops, which must all succeed, releasing every 256 and asking for the
-// root every rootEvery transactions (0: never). It counts transactions by second of a core,
-// garbage collection included, and, as the machine may have other things to do, by second of the
-// fastest tenth of the batches of 256.
+// run applies ops, which must all succeed. It releases versions every 256 transactions and computes the root every
+// rootEvery transactions (0: never). It reports transactions per CPU second, including garbage collection. Because the
+// machine may be busy, it also reports the rate of the fastest tenth of the batches of 256.
 func run(b *testing.B, s *State, ops [][]byte, rootEvery int, verify protocols.Verify) {
 	b.ReportAllocs()
 	runtime.GC()
@@ -116,9 +115,9 @@ func BenchmarkTransfer(b *testing.B) {
 	}{{"apply", 0}, {"root-256", 256}, {"root-25600", 25600}} {
 		b.Run(c.name, func(b *testing.B) {
 			const accounts = 100_003
-			s, err := New(crowd(accounts))
+			s, err := New(genesisWithAccounts(accounts))
 			require.NoError(b, err)
-			run(b, s, transfers(b, accounts), c.rootEvery, yes)
+			run(b, s, transfers(b, accounts), c.rootEvery, acceptAll)
 		})
 	}
 }
@@ -128,7 +127,7 @@ func BenchmarkTransfer(b *testing.B) {
 // clock; the root every 256 transactions.
 func BenchmarkMarket(b *testing.B) {
 	const accounts = 20_000
-	g := crowd(accounts)
+	g := genesisWithAccounts(accounts)
 	g.Devices = nil
 	const devices = 512
 	for i := range uint64(devices) {
@@ -195,11 +194,11 @@ func BenchmarkMarket(b *testing.B) {
 			add(g.Devices[first+uint64(i)].Owner, &KeyDeliver{Auction: ids[i], SealedKey: make([]byte, 80)})
 		}
 	}
-	run(b, s, ops[:b.N], 256, yes)
+	run(b, s, ops[:b.N], 256, acceptAll)
 }
 
 func BenchmarkRegister(b *testing.B) {
-	s, err := New(crowd(10))
+	s, err := New(genesisWithAccounts(10))
 	require.NoError(b, err)
 	ops := make([][]byte, b.N)
 	oem := accountNamed("oem")
@@ -212,11 +211,11 @@ func BenchmarkRegister(b *testing.B) {
 		require.NoError(b, err)
 		ops[i] = op
 	}
-	run(b, s, ops, 256, yes)
+	run(b, s, ops, 256, acceptAll)
 }
 
 func BenchmarkSnapshot(b *testing.B) {
-	s, err := New(crowd(100_000))
+	s, err := New(genesisWithAccounts(100_000))
 	require.NoError(b, err)
 	s.Root()
 	var snap bytes.Buffer
@@ -235,13 +234,12 @@ func BenchmarkSnapshot(b *testing.B) {
 	})
 }
 
-// BenchmarkMillionDevices says what a state of a million devices with four attributes each, sold
-// to a thousand owners, takes: memory in use, and CPU time to write it out and to read it back.
-// Run it with -benchtime 1x.
+// BenchmarkMillionDevices measures the memory of a state, and the CPU time to snapshot and restore it. The state has a
+// million devices with four attributes each, sold to a thousand owners. Run it with -benchtime 1x.
 func BenchmarkMillionDevices(b *testing.B) {
 	const devices = 1_000_000
 	genesis := func(n uint64) *Genesis {
-		g := crowd(1000)
+		g := genesisWithAccounts(1000)
 		for i := range n {
 			d := g.Devices[0]
 			d.Key, d.Owner, d.MinPrice = k255(i), 1001+i%1000, i
@@ -290,7 +288,7 @@ func BenchmarkMillionDevices(b *testing.B) {
 
 func BenchmarkDecode(b *testing.B) {
 	op := unsigned(b, 1001, 1, &Transfer{To: 1002, Amount: 1})
-	s, err := New(crowd(10))
+	s, err := New(genesisWithAccounts(10))
 	require.NoError(b, err)
 	b.ReportAllocs()
 	for range b.N {
@@ -300,10 +298,11 @@ func BenchmarkDecode(b *testing.B) {
 	}
 }
 
-// BenchmarkClearing is a slot in which 10,000 households order, half of them to buy: the transaction that clears it, and the root after it.
+// BenchmarkClearing measures clearing a slot and computing the root, with orders from 10,000 households, half of them
+// buyers.
 func BenchmarkClearing(b *testing.B) {
 	const households = 10_000
-	g := crowd(households)
+	g := genesisWithAccounts(households)
 	g.Rules = tier2Rules
 	withTier2(g)
 	s, err := New(g)
@@ -312,17 +311,17 @@ func BenchmarkClearing(b *testing.B) {
 	var clearing time.Duration
 	for n := uint64(1); b.Loop(); n++ {
 		b.StopTimer()
-		require.Equal(b, OK, CodeOf(s.Apply(unsigned(b, 160, n, &SlotOpen{1, n, n, 5, 40}), yes)))
+		require.Equal(b, OK, CodeOf(s.Apply(unsigned(b, 160, n, &SlotOpen{1, n, n, 5, 40}), acceptAll)))
 		for i := range uint64(households) {
 			order := &EnergyOrder{1, n, Side(1 + i%2), 1 + r.Uint32N(2000), 5 + r.Uint32N(36)}
-			require.Equal(b, OK, CodeOf(s.Apply(unsigned(b, 1001+i, n, order), yes)))
+			require.Equal(b, OK, CodeOf(s.Apply(unsigned(b, 1001+i, n, order), acceptAll)))
 		}
 		tick := k.tickTo(n, 0, 1, 2)
 		s.Release(s.Version())
 		s.Root()
 		b.StartTimer()
 		began := time.Now()
-		s.Apply(tick, yes)
+		s.Apply(tick, acceptAll)
 		clearing += time.Since(began)
 		s.Root()
 		if v, _ := s.Slot(SlotID(1, n)); v.MatchedWh == 0 {

@@ -48,8 +48,8 @@ func applyTogether(t testing.TB, s *State, transactions [][]byte, verify protoco
 
 func TestBundlesEqualSingleTransactions(t *testing.T) {
 	for seed := range testenv.Size[uint64](2, 40) {
-		single, rng := newChance(ruled{t, bundleRules}, seed+1), rand.New(rand.NewPCG(seed, 7))
-		s := newChance(ruled{t, bundleRules}, seed+1).s
+		single, rng := newTxGenerator(ruled{t, bundleRules}, seed+1), rand.New(rand.NewPCG(seed, 7))
+		s := newTxGenerator(ruled{t, bundleRules}, seed+1).s
 		for range 60 {
 			var transactions, want [][]byte
 			for size := 1 + rng.IntN(40); len(transactions) < size; {

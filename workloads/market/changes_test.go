@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// mirror is a copy of the rows that is kept by what a Watcher is told.
+// mirror is a copy of the rows, maintained through a Watcher.
 type mirror struct {
 	t    *testing.T
 	rows map[any]any
@@ -58,9 +58,9 @@ func (m *mirror) watcher() *Watcher {
 	}
 }
 
-// Whoever hears of all changes has all rows, as they were and as they are.
-func TestChangesTellEveryRow(t *testing.T) {
-	c := newChance(t, 3)
+// A Watcher that receives all changes sees the old and new value of every row.
+func TestChangesReportsEveryRow(t *testing.T) {
+	c := newTxGenerator(t, 3)
 	m := newMirror(t)
 	w := m.watcher()
 	c.s.Rows(w)

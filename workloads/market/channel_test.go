@@ -47,7 +47,7 @@ func TestChannelErrors(t *testing.T) {
 	k.refuse(ErrChannelState, "alice", &ChannelStartSettle{id})
 	k.refuse(ErrChannelState, "alice", &ChannelDeposit{id, 1})
 	k.refuse(ErrTooEarly, "carol", &ChannelSettle{id})
-	k.ok("bob", promise(id, 5000)) // claims while settling, more than there is
+	k.ok("bob", promise(id, 5000)) // claims more than the deposit during the settlement period
 	v, _ := k.s.Channel(id)
 	require.Equal(t, uint64(1000), v.Paid)
 	require.Equal(t, uint64(kitBalance+1000), k.balance("bob"))
@@ -73,7 +73,7 @@ func TestChannelErrors(t *testing.T) {
 	k.refuse(ErrChannelState, "bob", promise(next, 1))
 }
 
-// TestClaimAfterPeriod: as long as nobody settled, the payee may still claim.
+// The payee may claim after the settlement period, until the channel is closed.
 func TestClaimAfterPeriod(t *testing.T) {
 	k := newKit(t, withParam(ExpiryBatch, 1))
 	k.ok("alice", &ChannelOpen{Payee: accountNamed("bob"), Deposit: 600, SettleMS: 100})

@@ -12,7 +12,7 @@ import (
 	"github.com/edgebft/edgebft/internal/harness/testenv"
 )
 
-// committeeOf returns one whose clocks sign as those of the kit do. Founders keep their accounts, and others have none.
+// committeeOf returns a committee that uses the kit's clock keys. Only the genesis validators have accounts.
 func committeeOf(epoch uint64, f int, replicas ...uint16) *Committee {
 	c := &Committee{Epoch: epoch, F: f}
 	for _, r := range replicas {
@@ -25,7 +25,7 @@ func committeeOf(epoch uint64, f int, replicas ...uint16) *Committee {
 	return c
 }
 
-// seat gives a committee its seats, by an operation that does nothing else.
+// seat installs a committee by applying an empty operation.
 func (k *kit) seat(c *Committee) {
 	k.t.Helper()
 	before := k.s.Root()
@@ -35,8 +35,8 @@ func (k *kit) seat(c *Committee) {
 	require.NoError(k.t, Check(k.s))
 }
 
-func TestTimeGoesByThePresentValidators(t *testing.T) {
-	underEach(t, func(t testing.TB) {
+func TestClockUsesCurrentValidators(t *testing.T) {
+	underAllRules(t, func(t testing.TB) {
 		k := newKit(t)
 		k.at(10)
 		require.Equal(t, ErrClockQuorum, k.apply(k.tickTo(20, 1, 2, 4)), "replica 4 has not joined yet")
@@ -59,7 +59,7 @@ func TestTimeGoesByThePresentValidators(t *testing.T) {
 	})
 }
 
-func TestFeesGoToThePresentValidators(t *testing.T) {
+func TestFeesGoToCurrentValidators(t *testing.T) {
 	k := newKit(t, withParam(MinimumFee, 402), withParam(BeaconEpoch, 100))
 	c := committeeOf(1, 1, 2, 3, 4, 5)
 	c.Seats[2].Account = accountNamed("bob")
@@ -78,12 +78,12 @@ func TestFeesGoToThePresentValidators(t *testing.T) {
 	}
 	require.Equal(t, []uint64{0, 0, 100, 100}, got)
 	require.EqualValues(t, kitBalance+100, k.balance("bob"))
-	require.EqualValues(t, 102, k.s.Pot(Kitty), "the share of replica 5, which has no account, and what does not divide")
+	require.EqualValues(t, 102, k.s.Pot(Kitty), "the share of replica 5, which has no account, and the remainder")
 }
 
-// A committee is a part of the state: it is taken back with its operation, and a snapshot has it.
+// A committee is part of the state: it is rolled back with its operation and included in snapshots.
 func TestCommitteeIsState(t *testing.T) {
-	underEach(t, func(t testing.TB) {
+	underAllRules(t, func(t testing.TB) {
 		k := newKit(t)
 		founded, founders := k.s.Root(), k.s.Seats()
 		c := committeeOf(1, 1, 1, 2, 3, 4)
@@ -132,7 +132,7 @@ func TestValidatorsChangeTheKeysOfTheirAccounts(t *testing.T) {
 	k.at(10)
 }
 
-// Whatever is open when the rules are raised goes on by the new ones, with all invariants.
+// Objects that are open during a rules upgrade continue, and all invariants hold.
 func TestRulesAreRaised(t *testing.T) {
 	seeds := testenv.Size[uint64](2, 12)
 	if testing.Short() {
@@ -140,7 +140,7 @@ func TestRulesAreRaised(t *testing.T) {
 	}
 	for seed := range seeds {
 		from := uint8(1 + seed%2)
-		c := newChance(ruled{t, from}, seed+1)
+		c := newTxGenerator(ruled{t, from}, seed+1)
 		for i := range 2000 {
 			if i == 700 {
 				raise := committeeOf(1, 1, 0, 1, 2, 3)
@@ -154,7 +154,7 @@ func TestRulesAreRaised(t *testing.T) {
 		}
 		var snap bytes.Buffer
 		require.NoError(t, c.s.Snapshot(&snap))
-		other, err := New(chanceGenesis(from))
+		other, err := New(generatorGenesis(from))
 		require.NoError(t, err)
 		require.NoError(t, other.Restore(&snap))
 		require.Equal(t, c.s.Root(), other.Root())

@@ -20,7 +20,7 @@ func (k *kit) replaceKey(device string) {
 }
 
 func rekeysDevice(sender, device, key string) func(testing.TB) attempt {
-	return func(t testing.TB) attempt { return newFair(t).rekeyDevice(sender, device, key) }
+	return func(t testing.TB) attempt { return newTier2Kit(t).rekeyDevice(sender, device, key) }
 }
 
 var deviceKeyRefusals = []refusal{
@@ -134,7 +134,7 @@ var deviceKeyCases = []ruleCase{
 
 func TestDeviceKeyRules(t *testing.T) {
 	for _, c := range deviceKeyCases {
-		t.Run(c.name, func(t *testing.T) { c.run(t, soundRules).retrace() })
+		t.Run(c.name, func(t *testing.T) { c.run(t, soundRules).checkReplay() })
 	}
 }
 
@@ -153,7 +153,7 @@ func TestDeviceKeyRulesBeginAtTheUpgrade(t *testing.T) {
 }
 
 // deviceKeys drafts a key change, or a transaction that a device's account or its owner may send.
-func (c *chance) deviceKeys() (uint64, Payload, []Signer) {
+func (c *txGenerator) deviceKeys() (uint64, Payload, []Signer) {
 	account, seed := c.one("d1", "d2", "meter"), seedOf(fmt.Sprint("spare", c.n(spareKeys)))
 	switch c.n(10) {
 	case 0:

@@ -55,8 +55,7 @@ func wireFields(t reflect.Type) string {
 	return strings.Join(out, " · ")
 }
 
-// The documentation has the transactions and codes that there are, with the fields in the order
-// in which they are encoded.
+// The documentation lists all transactions and codes, with the fields in encoding order.
 func TestDocumentation(t *testing.T) {
 	var types, codes strings.Builder
 	types.WriteString("| code | transaction | fields | signed by | rejection codes |\n|---|---|---|---|---|\n")
@@ -71,7 +70,7 @@ func TestDocumentation(t *testing.T) {
 		}
 		plain := encode()
 		var fields []string
-		for i := range v.NumField() { // changing a field changes bytes after those of the one before
+		for i := range v.NumField() { // each field must be encoded after the previous one
 			f := v.Field(i)
 			if f.Kind() == reflect.Slice {
 				f.Set(reflect.MakeSlice(f.Type(), 1, 1))

@@ -10,8 +10,7 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// A ledger with one validator and two accounts: a payment, and a read of what came
-// of it.
+// This example makes a payment on a ledger with one validator and two accounts, and queries the result.
 func Example() {
 	scheme := auth.ModelledApp(1)
 	alice, bob, validator := [32]byte{1}, [32]byte{2}, [32]byte{3}

@@ -9,19 +9,18 @@ import (
 )
 
 // Chance writes random transactions for tests outside the package.
-type Chance struct{ c *chance }
+type Chance struct{ c *txGenerator }
 
-// NewChance returns one that writes for a marketplace, which began with ChanceGenesis. With a grid all
-// times are multiples of it.
+// NewChance returns a generator for a state built from ChanceGenesis. If grid is not 0, all times are multiples of it.
 func NewChance(t testing.TB, seed, grid uint64, s *State) Chance {
-	c := newChance(t, seed)
+	c := newTxGenerator(t, seed)
 	c.s, c.grid = s, grid
 	return Chance{c}
 }
 
-// ChanceGenesis is the genesis of every Chance under a version of the rules, with some parameters more.
+// ChanceGenesis returns the genesis for a Chance under a version of the rules, with additional parameters.
 func ChanceGenesis(rules uint8, more ...GenesisParam) *Genesis {
-	g := chanceGenesis(rules)
+	g := generatorGenesis(rules)
 	g.Params = append(g.Params, more...)
 	return g
 }

@@ -131,7 +131,7 @@ func TestRelayedOperationsSurviveRollbacksAndSnapshots(t *testing.T) {
 	require.Equal(t, OK, k.apply(clusterOf(peerChain, 2).Update(d.Receiver, 0).Encode()))
 	require.Equal(t, OK, k.apply(k.administer("admin1", &PeerFreeze{peerChain}).op()))
 	require.Equal(t, ErrPeerFrozen, k.apply(d.Encode()))
-	k.retrace()
+	k.checkReplay()
 }
 
 func TestVersion6RejectsFederation(t *testing.T) {

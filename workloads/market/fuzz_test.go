@@ -12,10 +12,10 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// FuzzDecodeTx: what decodes encodes back to the same bytes, and nothing panics a
-// replica, whatever the verifier says.
+// FuzzDecodeTx checks that a decoded transaction re-encodes to the same bytes, and that no input causes a panic, even
+// if all signatures are accepted.
 func FuzzDecodeTx(f *testing.F) {
-	c := newChance(ruled{f, maxRules}, 1)
+	c := newTxGenerator(ruled{f, maxRules}, 1)
 	seen := make(map[[2]byte]bool)
 	for range 10_000 { // one good transaction of each type and payload length, so with and without added fields
 		op := c.next()
@@ -26,7 +26,7 @@ func FuzzDecodeTx(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, op []byte) {
 		x, p, err := DecodeTx(op)
-		s, nerr := New(chanceGenesis(maxRules))
+		s, nerr := New(generatorGenesis(maxRules))
 		require.NoError(t, nerr)
 		if _, isBundle := DecodeBundle(op); isBundle || bytes.HasPrefix(op, []byte(domainRead)) {
 			require.Error(t, err)
@@ -60,9 +60,9 @@ func FuzzDecodeTx(f *testing.F) {
 	})
 }
 
-// FuzzRestore: no snapshot panics a replica, and one that is taken is sound.
+// FuzzRestore checks that no snapshot causes a panic, and that an accepted snapshot satisfies the invariants.
 func FuzzRestore(f *testing.F) {
-	c := newChance(ruled{f, maxRules}, 2)
+	c := newTxGenerator(ruled{f, maxRules}, 2)
 	for range 300 {
 		c.s.Apply(c.next(), c.verify)
 	}
@@ -71,7 +71,7 @@ func FuzzRestore(f *testing.F) {
 	f.Add(snap.Bytes())
 	f.Add(snap.Bytes()[:100])
 	f.Fuzz(func(t *testing.T, b []byte) {
-		s, err := New(chanceGenesis(maxRules))
+		s, err := New(generatorGenesis(maxRules))
 		require.NoError(t, err)
 		if s.Restore(bytes.NewReader(b)) == nil {
 			require.NoError(t, Check(s))
@@ -81,7 +81,7 @@ func FuzzRestore(f *testing.F) {
 
 // FuzzQuery: no query panics, none changes the state.
 func FuzzQuery(f *testing.F) {
-	c := newChance(f, 3)
+	c := newTxGenerator(f, 3)
 	for range 500 {
 		c.s.Apply(c.next(), c.verify)
 	}

@@ -80,11 +80,11 @@ func conserved(s *State) error {
 // checkShape checks the rows that all other checks rely on.
 func checkShape(s *State) error {
 	if s.clock.get(0) == nil {
-		return fmt.Errorf("deadlines: the clock is missing")
+		return fmt.Errorf("deadlines: the state has no clock")
 	}
 	for p := range numPots {
 		if s.pots.get(p) == nil {
-			return fmt.Errorf("pots: pot %s is missing", p)
+			return fmt.Errorf("pots: the state has no pot %s", p)
 		}
 	}
 	c := s.clock.get(0)

@@ -40,19 +40,18 @@ func busyKit(t testing.TB) (k *kit, auction, service, channel, settling ID) {
 	return k, a.id, service, channel, settling
 }
 
-// TestCheckFindsFaults damages a good state in one place each and wants Check to
-// name the invariant.
+// Each case corrupts a valid state in one place. Check must name the violated invariant.
 func TestCheckFindsFaults(t *testing.T) {
 	k, auction, service, channel, settling := busyKit(t)
 	require.NoError(t, Check(k.s))
 	d1 := k.deviceID("d1")
 	for _, c := range []struct {
 		name, want string
-		damage     func(s *State)
+		corrupt    func(s *State)
 	}{
 		{"money from nothing", "money: ", func(s *State) { s.accounts.mut(120).Balance++ }},
 		{"lost free stake", "money: ", func(s *State) { s.accounts.mut(130).FreeStake-- }},
-		{"kitty", "money: ", func(s *State) { s.pay(Kitty, 1) }},
+		{"treasury", "money: ", func(s *State) { s.pay(Kitty, 1) }},
 		{"pot", "pots: ", func(s *State) { s.pay(PotChannels, 1) }},
 		{"underflow", "pots: ", func(s *State) { s.accounts.mut(120).Balance -= 1 << 62 }},
 		{"award escrow", "pots: ", func(s *State) { s.auctions.mut(auction).Escrow-- }},
@@ -88,9 +87,9 @@ func TestCheckFindsFaults(t *testing.T) {
 		{"clock missing", "no clock", func(s *State) { s.clock.del(0) }},
 	} {
 		root := k.s.Root()
-		k.s.version++ // damage counts as an operation, so that it can be taken back
+		k.s.version++ // the corruption counts as an operation, so that it can be rolled back
 		k.s.step = firstStep(k.s.version)
-		c.damage(k.s)
+		c.corrupt(k.s)
 		require.ErrorContains(t, Check(k.s), c.want, c.name)
 		require.NoError(t, k.s.Rollback(k.s.version-1))
 		require.NoError(t, Check(k.s), c.name)
@@ -98,7 +97,7 @@ func TestCheckFindsFaults(t *testing.T) {
 	}
 }
 
-// Each amount is possible, their sum wraps to what genesis had.
+// Each amount is valid, but their sum wraps around to the genesis supply.
 func TestCheckFindsOverflow(t *testing.T) {
 	k, _, _, _, _ := busyKit(t)
 	k.s.config.supply, k.s.clock.mut(0).NextAccount = 1<<62, 1<<20
@@ -133,8 +132,8 @@ func TestMonitorFindsFaults(t *testing.T) {
 		s.credit(v.Payer, back)
 	}
 	for _, c := range []struct {
-		want   string
-		damage func(s *State)
+		want    string
+		corrupt func(s *State)
 	}{
 		{"deadlines: ", func(s *State) { s.clock.mut(0).Now-- }},
 		{"deadlines: ", func(s *State) { s.clock.mut(0).Now++ }},
@@ -157,7 +156,7 @@ func TestMonitorFindsFaults(t *testing.T) {
 		require.NoError(t, m.After(k.s))
 		k.s.version++
 		k.s.step = firstStep(k.s.version)
-		c.damage(k.s)
+		c.corrupt(k.s)
 		err := m.After(k.s)
 		if c.want == "" {
 			require.NoError(t, err)
@@ -183,9 +182,9 @@ func TestSnapshotErrors(t *testing.T) {
 	s := fresh()
 	require.NoError(t, s.Restore(bytes.NewReader(good)))
 	require.Equal(t, k.s.Root(), s.Root())
-	require.Error(t, s.Rollback(s.Version()-1), "nothing from before the snapshot can be taken back")
+	require.Error(t, s.Rollback(s.Version()-1), "cannot roll back to before the snapshot")
 
-	// The restored state goes on like the original.
+	// The restored state continues like the original.
 	for _, now := range []uint64{300, 5000, 3_600_200} {
 		op := k.tickTo(now, 0, 1, 2)
 		require.Equal(t, OK, k.apply(op))
@@ -330,7 +329,7 @@ func TestQueries(t *testing.T) {
 	require.Equal(t, before, k.s.Root(), "reads change nothing")
 }
 
-// TestOrderedReads: a read in the order is answered like any other, as of its place.
+// An ordered read returns the same answer as a query at its position.
 func TestOrderedReads(t *testing.T) {
 	k, _, _, _, _ := busyKit(t)
 	root, version := k.s.Root(), k.s.Version()

@@ -15,8 +15,8 @@ import (
 	"github.com/edgebft/edgebft/protocols/auth"
 )
 
-// kit is a small world for tests of rules: it builds, signs and applies
-// transactions, and checks the invariants after each.
+// kit is a small ledger for testing the rules. It builds, signs and applies transactions, and checks the invariants
+// after each.
 type kit struct {
 	t       testing.TB
 	scheme  protocols.AppScheme
@@ -98,7 +98,7 @@ func kitGenesis(scheme protocols.AppScheme, edit ...func(*Genesis)) *Genesis {
 	return g
 }
 
-// ruled is a test whose worlds go by another version of the rules than the first.
+// ruled wraps a test to select the version of the rules for its ledgers. The default is version 1.
 type ruled struct {
 	testing.TB
 	rules uint8
@@ -111,8 +111,8 @@ func rulesOf(t testing.TB) uint8 {
 	return 1
 }
 
-// underEach runs a test under every version of the rules.
-func underEach(t *testing.T, test func(t testing.TB)) {
+// underAllRules runs a test under every version of the rules.
+func underAllRules(t *testing.T, test func(t testing.TB)) {
 	for rules := range uint8(maxRules) {
 		t.Run(fmt.Sprint("rules ", rules+1), func(t *testing.T) { test(ruled{t, rules + 1}) })
 	}
@@ -153,7 +153,7 @@ func (k *kit) verify(c protocols.SigCheck) bool {
 	return k.scheme.Verify(c.Key, c.Message, c.Signature) || c.Valid(peerScheme)
 }
 
-// apply applies an operation and checks everything there is to check.
+// apply applies an operation and checks all invariants.
 func (k *kit) apply(op []byte) Code {
 	k.t.Helper()
 	k.op = op
@@ -172,8 +172,9 @@ func (k *kit) apply(op []byte) Code {
 	return code
 }
 
-// retrace goes back to every version and forth again, over a snapshot at each. Everything must be as it was.
-func (k *kit) retrace() {
+// checkReplay rolls back through every version, and then replays the log with a snapshot and restore at each. All roots
+// must match the original run.
+func (k *kit) checkReplay() {
 	k.t.Helper()
 	require.Len(k.t, k.log, int(k.s.Version()))
 	end := k.s.Root()
@@ -192,7 +193,7 @@ func (k *kit) retrace() {
 	require.Equal(k.t, end, k.s.Root())
 }
 
-// onlyFee is the root as if of the last transaction, op, there were only nonce, fee and receipt.
+// onlyFee returns the root that results if the last transaction, op, changes only the nonce, the fee and the receipt.
 func (k *kit) onlyFee(op []byte) protocols.Digest {
 	v := k.s.Version()
 	require.NoError(k.t, k.s.Rollback(v-1))

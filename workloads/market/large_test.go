@@ -10,14 +10,14 @@ import (
 )
 
 func TestLargeStateHashesAheadOfItsRoots(t *testing.T) {
-	g := chanceGenesis(maxRules)
+	g := generatorGenesis(maxRules)
 	for i := range uint64(40_000) {
 		g.Measurements = append(g.Measurements, GenesisMeasurement{Measurement: Hash(k255(i))})
 	}
 	plain, err := New(g)
 	require.NoError(t, err)
 	plain.rareRoots = true
-	c := newChance(ruled{t, maxRules}, 7)
+	c := newTxGenerator(ruled{t, maxRules}, 7)
 	c.s, err = New(g)
 	require.NoError(t, err)
 	for range 3 {

@@ -17,9 +17,9 @@ import (
 
 var modelWorlds = flag.Int("market.model", testenv.Size(1, 3), "seeds for version 5 of the rules in TestTheModelAgrees")
 
-// The marketplace does what its model does, whatever comes: in some worlds all times are multiples
-// of 100 ms, so that much is due at once and the order in which it is done shows; in some an epoch waits
-// for its verdict until long after the next ones.
+// The marketplace must match its reference model on random transactions. In some runs all times are multiples of 100
+// ms, so that many deadlines coincide and their order matters. In others an epoch's verdict is still open long after
+// later epochs.
 func TestTheModelAgrees(t *testing.T) {
 	if testing.Short() {
 		t.Skip("slow, and adds no coverage for the race detector; run without -short")

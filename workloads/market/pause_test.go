@@ -138,7 +138,7 @@ func TestOutageWithStaleReport(t *testing.T) {
 		require.Equal(t, OK, k.tickWith(readings...))
 	}
 	require.EqualValues(t, 5000, k.s.Now())
-	k.retrace()
+	k.checkReplay()
 }
 
 func TestClockWall(t *testing.T) {
@@ -154,7 +154,7 @@ func TestClockWall(t *testing.T) {
 		require.InDelta(t, date, c.Wall(at), 1, "only pauses of 1 ms were merged")
 	}
 	require.Equal(t, c.Now+c.Paused+5, c.Wall(c.Now+5))
-	k.retrace()
+	k.checkReplay()
 }
 
 func TestReadingMayFollowWallClock(t *testing.T) {

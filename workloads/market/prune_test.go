@@ -8,9 +8,9 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// A service that runs for long keeps its last verdicts only. When it ended it goes, after the time of retention and when the
-// last stake is free. Before version 3 of the rules everything stays.
-func TestServicesAreForgotten(t *testing.T) {
+// A long-running service retains only its latest verdicts. An ended service is pruned once the retention period is over
+// and the last stake is unlocked. Before version 3 of the rules, neither is pruned.
+func TestServicesArePruned(t *testing.T) {
 	for _, rules := range []uint8{2, 3} {
 		d := postService(ruled{t, rules}, ServicePost{Epochs: 80, MinStake: 100, SampleK: 10}, withParam(TRetain, 5000), withParam(TUnbond, 9000))
 		d.offer(OK, "p1", 10, 200, 9000)
@@ -38,8 +38,8 @@ func TestServicesAreForgotten(t *testing.T) {
 	}
 }
 
-// The bids of an auction go a day after it is over, and the auction when the time of retention is.
-func TestBidsAreForgotten(t *testing.T) {
+// Bids are pruned a day after their auction ends, and the auction after the retention period.
+func TestBidsArePruned(t *testing.T) {
 	a := openSale(ruled{t, 3}, AuctionOpen{}, withParam(TRetain, 3*day))
 	a.commit(OK, "bob", 2000, 3000)
 	a.commit(OK, "carol", 1500, 3000)
@@ -60,9 +60,9 @@ func TestBidsAreForgotten(t *testing.T) {
 	require.Empty(t, a.s.auctions.rows)
 }
 
-// Anchors go after the time of retention, when their site anchors again or when its service goes; but not as long as an epoch
-// may be judged by them.
-func TestAnchorsAreForgotten(t *testing.T) {
+// Anchors past the retention period are pruned when their site anchors again or its service is pruned, unless an
+// epoch's verdict may still need them.
+func TestAnchorsArePruned(t *testing.T) {
 	d := postService(ruled{t, 3}, ServicePost{Epochs: 70, EpochMS: 1000, SampleK: 10}, withParam(TRetain, 2000))
 	for slot := range uint64(100) {
 		d.at(1 + slot)

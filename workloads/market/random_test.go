@@ -24,17 +24,16 @@ var (
 	randomRules = flag.Uint("market.rules", 0, "the version of the rules in all of its worlds; 0 takes them in turn")
 )
 
-// TestRandomTransactions checks everything after every transaction: the invariants, that
-// one refused left nothing but nonce and fee, and that its code is one that its type
-// declares. It wants every kind of transaction to succeed and to fail, and in the end
-// replays everything from genesis. The long run is
+// TestRandomTransactions checks after every transaction that the invariants hold, that a rejected transaction consumed
+// only its nonce and fee, and that its type declares its code. Every type must both succeed and fail. Finally it
+// replays the history from genesis. The long run is
 //
 //	go test ./workloads/market -run TestRandomTransactions -market.random 1000000 -market.rules 6
 func TestRandomTransactions(t *testing.T) {
 	if testing.Short() {
 		t.Skip("slow, and adds no coverage for the race detector; run without -short")
 	}
-	const leg = 2500 // transactions of one world
+	const leg = 2500 // transactions per ledger
 	var mu sync.Mutex
 	var done, refused [256]int
 	codes := make(map[Code]int)
@@ -46,7 +45,7 @@ func TestRandomTransactions(t *testing.T) {
 				if *randomRules != 0 {
 					version = uint8(*randomRules)
 				}
-				c := newChance(ruled{t, version}, seed+1)
+				c := newTxGenerator(ruled{t, version}, seed+1)
 				log := make([][]byte, 0, leg)
 				got := make([]Code, 0, leg)
 				root := c.s.Root()
@@ -66,12 +65,12 @@ func TestRandomTransactions(t *testing.T) {
 					require.NoError(t, Check(c.s), "transaction %d", len(log))
 					require.NoError(t, c.monitor.After(c.s), "transaction %d", len(log))
 				}
-				again, err := New(chanceGenesis(version))
+				again, err := New(generatorGenesis(version))
 				require.NoError(t, err)
 				for i, op := range log {
 					again.Apply(op, c.verify)
 					if i%97 == 0 {
-						again.Release(again.Version()) // what is released and hashed when makes no difference
+						again.Release(again.Version()) // the timing of Release and Root must not matter
 						again.Root()
 					}
 				}
@@ -102,13 +101,12 @@ func TestRandomTransactions(t *testing.T) {
 	require.Greater(t, len(codes), 60, "%v", codes)
 }
 
-// TestRollback goes back and forth at random: the root at every version is always
-// the same, whenever it is asked for, released versions stay out of reach, and a
-// restored snapshot goes on like the original.
+// TestRollback applies and rolls back at random. Each version must always have the same root, released versions must be
+// unreachable, and a restored snapshot must continue like the original.
 func TestRollback(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		version := rapid.Uint8Range(1, maxRules).Draw(rt, "rules")
-		c := newChance(ruled{t, version}, rapid.Uint64().Draw(rt, "seed"))
+		c := newTxGenerator(ruled{t, version}, rapid.Uint64().Draw(rt, "seed"))
 		roots := map[uint64]protocols.Digest{0: c.s.Root()}
 		compare := func() {
 			v, root := c.s.Version(), c.s.Root()
@@ -125,7 +123,7 @@ func TestRollback(t *testing.T) {
 				v := c.s.Version()
 				var op []byte
 				if v < uint64(len(log)) {
-					op = log[v] // the same again after going back
+					op = log[v] // replay after a rollback
 				} else {
 					op = c.next()
 					log = append(log, op)
@@ -142,7 +140,7 @@ func TestRollback(t *testing.T) {
 			case 1:
 				var snap bytes.Buffer
 				require.NoError(rt, c.s.Snapshot(&snap))
-				other, err := New(chanceGenesis(version))
+				other, err := New(generatorGenesis(version))
 				require.NoError(rt, err)
 				require.NoError(rt, other.Restore(bytes.NewReader(snap.Bytes())))
 				require.Equal(rt, c.s.Root(), other.Root())
@@ -163,7 +161,7 @@ func TestRollback(t *testing.T) {
 			}
 		}
 		compare()
-		again, err := New(chanceGenesis(version))
+		again, err := New(generatorGenesis(version))
 		require.NoError(rt, err)
 		for _, op := range log[:c.s.Version()] {
 			again.Apply(op, c.verify)
@@ -172,7 +170,7 @@ func TestRollback(t *testing.T) {
 	})
 }
 
-// indices is everything that the index knows, in comparable form.
+// indices returns the contents of the index in comparable form.
 func indices(s *State) map[string]any {
 	classes := make(map[uint16][]ID)
 	for class, set := range s.index.classes {
@@ -196,12 +194,11 @@ func indices(s *State) map[string]any {
 	}
 }
 
-// TestIndexFollows compares the index after going back with one that is built anew
-// by restoring a snapshot.
-func TestIndexFollows(t *testing.T) {
+// TestIndexAfterRollback compares the index after a rollback with an index rebuilt from a snapshot.
+func TestIndexAfterRollback(t *testing.T) {
 	for seed := range testenv.Size[uint64](maxRules, 20) {
 		version := uint8(1 + seed%maxRules)
-		c := newChance(ruled{t, version}, 100+seed)
+		c := newTxGenerator(ruled{t, version}, 100+seed)
 		for range 5 {
 			for range 200 {
 				c.s.Apply(c.next(), c.verify)
@@ -209,7 +206,7 @@ func TestIndexFollows(t *testing.T) {
 			require.NoError(t, c.s.Rollback(c.s.Version()-c.u(150)))
 			var snap bytes.Buffer
 			require.NoError(t, c.s.Snapshot(&snap))
-			other, err := New(chanceGenesis(version))
+			other, err := New(generatorGenesis(version))
 			require.NoError(t, err)
 			require.NoError(t, other.Restore(&snap))
 			require.Equal(t, indices(other), indices(c.s))
@@ -237,8 +234,7 @@ type halfway struct{ StakeDeposit }
 
 func (*halfway) Type() Type { return 0x7F }
 
-// TestFailingRuleLeavesNothing: a body that is refused after it wrote is taken
-// back, nonce and fee stay.
+// The writes of a handler that fails are rolled back, but the nonce and fee are consumed.
 func TestFailingRuleLeavesNothing(t *testing.T) {
 	rules[0x7F] = newRule("halfway", func(s *State, _ *halfway) Code {
 		s.credit(s.tx.Sender, 5)
@@ -266,26 +262,25 @@ func TestFailingRuleLeavesNothing(t *testing.T) {
 }
 
 func TestJournalIsBounded(t *testing.T) {
-	c := newChance(t, 5)
-	most := 0
+	c := newTxGenerator(t, 5)
+	maxEntries := 0
 	for i := range 3000 {
 		c.s.Apply(c.next(), c.verify)
 		if i%10 == 9 {
-			most = max(most, c.s.Journal())
+			maxEntries = max(maxEntries, c.s.Journal())
 			c.s.Release(c.s.Version())
 			require.Zero(t, c.s.Journal())
 		}
 	}
-	require.Less(t, most, 1000)
+	require.Less(t, maxEntries, 1000)
 	for _, tab := range []int{cap(c.s.accounts.undo), cap(c.s.expiry.undo), cap(c.s.bids.undo)} {
 		require.Less(t, tab, 4096)
 	}
 }
 
-// TestSplitting: how often the root is asked for, and when versions are released,
-// leaves no trace.
+// The state does not depend on how often Root and Release are called.
 func TestSplitting(t *testing.T) {
-	c := newChance(ruled{t, maxRules}, 11)
+	c := newTxGenerator(ruled{t, maxRules}, 11)
 	var log [][]byte
 	for range 1500 {
 		op := c.next()
@@ -293,7 +288,7 @@ func TestSplitting(t *testing.T) {
 		c.s.Apply(op, c.verify)
 	}
 	for _, batch := range []int{1, 7, 256} {
-		s, err := New(chanceGenesis(maxRules))
+		s, err := New(generatorGenesis(maxRules))
 		require.NoError(t, err)
 		for i, op := range log {
 			s.Apply(op, c.verify)
@@ -306,9 +301,9 @@ func TestSplitting(t *testing.T) {
 	}
 }
 
-// TestResultsStay: a result must not change when later transactions are applied.
-func TestResultsStay(t *testing.T) {
-	c := newChance(t, 3)
+// A result must not change when later transactions are applied.
+func TestResultsAreImmutable(t *testing.T) {
+	c := newTxGenerator(t, 3)
 	var results, copies [][]byte
 	for range 500 {
 		r := c.s.Apply(c.next(), c.verify)

@@ -5,13 +5,13 @@ package market
 import "github.com/edgebft/edgebft/internal/federation"
 
 // remoteChain is mostly the chain id of an unfrozen peer.
-func (c *chance) remoteChain() uint32 {
+func (c *txGenerator) remoteChain() uint32 {
 	k := live(c, c.s.peers, func(p *federation.Peer) bool { return !p.Frozen })
 	return uint32(c.mostly(uint64(k.Remote), kitChain+c.u(12)))
 }
 
 // federationStep drafts a transaction of a federation. The first accepted SiteOpen makes the ledger a hub or a site.
-func (c *chance) federationStep() (uint64, Payload, []Signer) {
+func (c *txGenerator) federationStep() (uint64, Payload, []Signer) {
 	admin := c.mostly(accountNamed("admin1"), accountNamed("admin2"), c.trader())
 	second := []Signer{{RoleAdmin, accountNamed("admin3"), c.secret(accountNamed("admin3"))}}
 	switch n := c.n(20); {
@@ -31,7 +31,7 @@ func (c *chance) federationStep() (uint64, Payload, []Signer) {
 }
 
 // relayed returns an UPDATE or a DELIVER of a peer whose validators sign anything, or nil.
-func (c *chance) relayed() []byte {
+func (c *txGenerator) relayed() []byte {
 	k := federation.Pair{Local: kitChain, Remote: c.remoteChain()}
 	p := c.s.peers.get(k)
 	if p == nil {

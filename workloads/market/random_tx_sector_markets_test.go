@@ -19,21 +19,21 @@ var tier2Accounts = []struct {
 }{{"operator", 160, MarketOp}, {"meter", 161, Meter}, {"household", 162, Meter}, {"d1", 163, DeviceRole}, {"d2", 164, DeviceRole}}
 
 // tier2 drafts a transaction of tier 2.
-func (c *chance) tier2() (sender uint64, p Payload, co []Signer) {
+func (c *txGenerator) tier2() (sender uint64, p Payload, co []Signer) {
 	return []func() (uint64, Payload, []Signer){c.firmware, c.supply, c.supply, c.charging, c.charging, c.energy, c.energy, c.cover}[c.n(8)]()
 }
 
-func (c *chance) partner(acc uint64) []Signer {
+func (c *txGenerator) partner(acc uint64) []Signer {
 	return []Signer{{RoleCounterparty, acc, c.secret(acc)}}
 }
 
 // station is one of the devices that have an account.
-func (c *chance) station() (ID, uint64) {
+func (c *txGenerator) station() (ID, uint64) {
 	name := fmt.Sprint("d", 1+c.n(2))
 	return c.deviceID(name), accountNamed(name)
 }
 
-func (c *chance) firmware() (uint64, Payload, []Signer) {
+func (c *txGenerator) firmware() (uint64, Payload, []Signer) {
 	model := fill16(0x4D)
 	last, _ := c.s.Announced(model)
 	d, itself := c.station()
@@ -51,10 +51,10 @@ func (c *chance) firmware() (uint64, Payload, []Signer) {
 	return parties[first], p, c.partner(parties[1-first])
 }
 
-func (c *chance) supply() (uint64, Payload, []Signer) {
+func (c *txGenerator) supply() (uint64, Payload, []Signer) {
 	id := fill16(byte(c.s.Now()/3000 + c.u(2)))
 	if c.n(30) == 0 {
-		id = pick(c, c.s.channels) // senders choose these ids, and may choose that of something else
+		id = pick(c, c.s.channels) // senders choose parcel ids, and may reuse another object's id
 	}
 	if c.n(5) == 0 {
 		return c.trader(), &ShipmentEscrow{id, c.one("alice", "bob"), c.amount(), c.soon(4000), int16(c.n(100) - 20), uint16(c.n(11_000)), 0}, nil
@@ -76,7 +76,7 @@ func (c *chance) supply() (uint64, Payload, []Signer) {
 	return sender, p, nil
 }
 
-func (c *chance) charging() (uint64, Payload, []Signer) {
+func (c *txGenerator) charging() (uint64, Payload, []Signer) {
 	d, _ := c.station()
 	id := live(c, c.s.sessions, func(v *Session) bool { return v.State < SessionClosed })
 	v, _ := c.s.Session(id)
@@ -109,7 +109,7 @@ func (c *chance) charging() (uint64, Payload, []Signer) {
 	return station, p, c.partner([]uint64{v.Driver, v.Driver, c.trader()}[c.n(3)])
 }
 
-func (c *chance) energy() (uint64, Payload, []Signer) {
+func (c *txGenerator) energy() (uint64, Payload, []Signer) {
 	market, slot := SlotOf(live(c, c.s.slots, func(v *Slot) bool { return v.State == SlotOpened }))
 	switch c.n(12) {
 	case 0:
@@ -123,7 +123,7 @@ func (c *chance) energy() (uint64, Payload, []Signer) {
 	return c.one("alice", "bob", "carol", "dave", "household", "poor"), &EnergyOrder{market, slot, Side(1 + c.n(2)), uint32(c.amount()), uint32(15 + c.n(15))}, nil
 }
 
-func (c *chance) cover() (uint64, Payload, []Signer) {
+func (c *txGenerator) cover() (uint64, Payload, []Signer) {
 	d, itself := c.station()
 	id := live(c, c.s.covers, (*Cover).live)
 	v, _ := c.s.Cover(id)

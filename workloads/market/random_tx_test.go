@@ -12,28 +12,28 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// chance writes random transactions that know enough of the state to get
-// everywhere: most are sensible, some have one thing wrong, some are garbage.
-type chance struct {
+// txGenerator generates random transactions, using the state to reach every rule. Most are plausible, some have a
+// single defect, and some are garbage.
+type txGenerator struct {
 	*kit
 	r    *rand.Rand
 	accs []uint64
-	seed map[uint64][32]byte // first ones
+	seed map[uint64][32]byte // of the accounts' initial keys
 	keys map[Key][32]byte
 	// past holds some of the transactions so far, for replays.
 	past [64][]byte
-	// grid, if not 0, is what all times are multiples of, so that much is due at once.
+	// If grid is not 0, all times are multiples of it, so that many deadlines coincide.
 	grid uint64
 }
 
-func chanceEdits(rules uint8) []func(*Genesis) {
+func generatorEdits(rules uint8) []func(*Genesis) {
 	return []func(*Genesis){withDevice("d0"), withDevice("d1"), withDevice("d2"), func(g *Genesis) {
 		g.Params = append(g.Params, GenesisParam{MarketFeeBps, 150}, GenesisParam{TUnbond, 3000}, GenesisParam{TRetain, 20_000},
 			GenesisParam{KeyMS, 400}, GenesisParam{BeaconEpoch, 1000}, GenesisParam{OpenObjects, 40}, GenesisParam{ExpiryBatch, 2},
 			GenesisParam{EnglishWindow, 50}, GenesisParam{EnglishExtension, 50})
 		if rules > 1 {
 			g.Params = append(g.Params, GenesisParam{ReadingsKept, 3}, GenesisParam{AuctionMS, 600}, GenesisParam{RekeyMS, 700}, GenesisParam{GrantTerm, 1500})
-			// Some belong to the organisations on which they would judge.
+			// Give some verifiers a conflict of interest.
 			withOrgs(map[string]string{"p3": "auditor", "v5": "p1", "v4": "bob"})(g)
 		}
 		if rules >= tier2Rules {
@@ -52,14 +52,14 @@ func chanceEdits(rules uint8) []func(*Genesis) {
 	}}
 }
 
-// chanceGenesis is the genesis of every chance under a version of the rules; they differ in their draws only.
-func chanceGenesis(rules uint8) *Genesis {
-	return kitGenesis(modelled, append([]func(*Genesis){func(g *Genesis) { g.Rules = rules }}, chanceEdits(rules)...)...)
+// generatorGenesis returns the genesis that all generators share under a version of the rules.
+func generatorGenesis(rules uint8) *Genesis {
+	return kitGenesis(modelled, append([]func(*Genesis){func(g *Genesis) { g.Rules = rules }}, generatorEdits(rules)...)...)
 }
 
-func newChance(t testing.TB, seed uint64) *chance {
-	k := newKit(t, chanceEdits(rulesOf(t))...)
-	c := &chance{kit: k, r: rand.New(rand.NewPCG(seed, 7)), seed: make(map[uint64][32]byte), keys: make(map[Key][32]byte)}
+func newTxGenerator(t testing.TB, seed uint64) *txGenerator {
+	k := newKit(t, generatorEdits(rulesOf(t))...)
+	c := &txGenerator{kit: k, r: rand.New(rand.NewPCG(seed, 7)), seed: make(map[uint64][32]byte), keys: make(map[Key][32]byte)}
 	for _, a := range kitAccounts {
 		c.accs = append(c.accs, a.id)
 		c.seed[a.id] = seedOf(a.name)
@@ -77,25 +77,25 @@ func newChance(t testing.TB, seed uint64) *chance {
 	return c
 }
 
-func (c *chance) n(n int) int             { return c.r.IntN(n) }
-func (c *chance) u(n uint64) uint64       { return c.r.Uint64N(n) }
-func (c *chance) one(of ...string) uint64 { return accountNamed(of[c.n(len(of))]) }
-func (c *chance) acc() uint64             { return c.accs[c.n(len(c.accs))] }
-func (c *chance) trader() uint64          { return c.one("alice", "bob", "carol", "dave", "p1", "p2") }
+func (c *txGenerator) n(n int) int             { return c.r.IntN(n) }
+func (c *txGenerator) u(n uint64) uint64       { return c.r.Uint64N(n) }
+func (c *txGenerator) one(of ...string) uint64 { return accountNamed(of[c.n(len(of))]) }
+func (c *txGenerator) acc() uint64             { return c.accs[c.n(len(c.accs))] }
+func (c *txGenerator) trader() uint64          { return c.one("alice", "bob", "carol", "dave", "p1", "p2") }
 
-func pick[K comparable, V any](c *chance, t *table[K, V]) (k K) {
+func pick[K comparable, V any](c *txGenerator, t *table[K, V]) (k K) {
 	keys := t.sorted()
 	if len(keys) == 0 || c.n(40) == 0 {
-		return k // which there never is
+		return k // a key that does not exist
 	}
 	return keys[c.n(len(keys))]
 }
 
-// live picks mostly among the rows that a test likes.
-func live[K comparable, V any](c *chance, t *table[K, V], likes func(*V) bool) K {
+// live picks a random key, usually among the rows for which prefer returns true.
+func live[K comparable, V any](c *txGenerator, t *table[K, V], prefer func(*V) bool) K {
 	var keys []K
 	for _, k := range t.sorted() {
-		if likes(t.get(k)) {
+		if prefer(t.get(k)) {
 			keys = append(keys, k)
 		}
 	}
@@ -105,15 +105,15 @@ func live[K comparable, V any](c *chance, t *table[K, V], likes func(*V) bool) K
 	return keys[c.n(len(keys))]
 }
 
-func (c *chance) liveAuction(p ...Phase) ID {
+func (c *txGenerator) liveAuction(p ...Phase) ID {
 	return live(c, c.s.auctions, func(a *Auction) bool { return slices.Contains(p, a.Phase) })
 }
 
-// settable are the parameters that random administrators play with.
+// settable lists the parameters that random ParamSet transactions change.
 var settable = []Param{MarketFeeBps, NoRevealBps, BondOwnerBps, Cascade, SlashBps, KittyBps, KittyMin, PanelSize, SampleC, VoterStake, 999}
 
 // amount is mostly reasonable and sometimes extreme.
-func (c *chance) amount() uint64 {
+func (c *txGenerator) amount() uint64 {
 	switch c.n(12) {
 	case 0:
 		return 0
@@ -125,27 +125,27 @@ func (c *chance) amount() uint64 {
 	return c.u(3000)
 }
 
-func (c *chance) soon(n uint64) uint64 { return c.onGrid(c.s.Now() + c.u(n)) }
+func (c *txGenerator) soon(n uint64) uint64 { return c.onGrid(c.s.Now() + c.u(n)) }
 
 // onGrid is the next time of the grid.
-func (c *chance) onGrid(ms uint64) uint64 {
+func (c *txGenerator) onGrid(ms uint64) uint64 {
 	if c.grid == 0 {
 		return ms
 	}
 	return (ms + c.grid - 1) / c.grid * c.grid
 }
 
-func (c *chance) salt(acc uint64) Hash { return fill32(byte(acc)) }
+func (c *txGenerator) salt(acc uint64) Hash { return fill32(byte(acc)) }
 
-// bidOf is what an account bids in an auction: a fixed function, so that it can be
-// revealed without remembering.
+// bidOf returns an account's bid in an auction. It is deterministic, so the generator need not store bids to reveal
+// them.
 func bidOf(auction ID, acc uint64) uint64 {
 	h := TieHash(auction, acc)
 	return 1000 + uint64(h[0])*10
 }
 
-// next gives one transaction: mostly a new one, now and then one that was there before.
-func (c *chance) next() []byte {
+// next returns a new transaction, or occasionally replays an earlier one.
+func (c *txGenerator) next() []byte {
 	if old := c.past[c.n(len(c.past))]; old != nil && c.n(50) == 0 {
 		return old
 	}
@@ -154,9 +154,9 @@ func (c *chance) next() []byte {
 	return op
 }
 
-// tick is the next clock tick: mostly of three honest replicas, sometimes with one that
-// lies as far as it can, or too few.
-func (c *chance) tick(now uint64) []byte {
+// tick returns the next clock tick. It usually has three honest reports, and sometimes an extreme Byzantine report or
+// too few reports.
+func (c *txGenerator) tick(now uint64) []byte {
 	n := c.s.Clock().Tick + 1
 	now += c.s.Clock().Paused
 	outage := c.s.sound() && c.n(40) == 0
@@ -170,7 +170,7 @@ func (c *chance) tick(now uint64) []byte {
 		case 0:
 			continue
 		case 1:
-			k-- // what it signed for another tick
+			k-- // a report signed for another tick
 		}
 		if r == uint16(n%4) && c.n(4) == 0 {
 			at = []uint64{0, 1, now * 2, math.MaxUint64}[c.n(4)]
@@ -186,7 +186,7 @@ func (c *chance) tick(now uint64) []byte {
 }
 
 // fresh builds a transaction.
-func (c *chance) fresh() []byte {
+func (c *txGenerator) fresh() []byte {
 	now := c.s.Now()
 	var sender uint64
 	var p Payload
@@ -208,14 +208,14 @@ func (c *chance) fresh() []byte {
 	case 36:
 		sender, p, co = c.tier2()
 	case 35:
-		sender, p, co = c.newer()
+		sender, p, co = c.version2()
 	case 0, 1, 2:
 		step := uint64(50)
 		if c.n(30) == 0 {
 			step = 1500 // more comes due than one tick may run
 		}
 		if c.s.rules() >= tier2Rules && c.n(150) == 0 {
-			step = 2 * minuteMS // covers are paid by the minute
+			step = 2 * minuteMS // insurance is paid by the minute
 		}
 		return c.tick(now + 1 + c.u(step))
 	case 6:
@@ -261,7 +261,7 @@ func (c *chance) fresh() []byte {
 			to := c.trader()
 			head := c.headOf(d)
 			if c.n(6) == 0 {
-				head = LinkGenesis(kitChain, d, accountNamed("oem")) // what it was once
+				head = LinkGenesis(kitChain, d, accountNamed("oem")) // a stale head
 			}
 			p = &OwnershipTransfer{d, head, to, c.amount(), 0}
 			sign(RoleCounterparty, to)
@@ -409,7 +409,7 @@ func (c *chance) fresh() []byte {
 		default:
 			pr := SignPromise(modelled, c.payerSecret(&v), kitChain+uint32(c.n(12)/11), id, c.amount())
 			if c.n(12) == 0 {
-				pr.Channel = pick(c, c.s.channels) // a promise for another one
+				pr.Channel = pick(c, c.s.channels) // a promise for another channel
 			}
 			sender, p = v.Payee, pr.Claim()
 		}
@@ -437,7 +437,7 @@ func (c *chance) fresh() []byte {
 		sender, p, co = c.federationStep()
 	}
 	if c.n(25) == 0 {
-		sender = c.acc() // who has no business here
+		sender = c.acc() // an unrelated account
 	}
 	e := Envelope{Chain: kitChain, Sender: sender, ValidUntil: Forever, Fee: uint32(c.n(3))}
 	a, _ := c.s.Account(sender)
@@ -467,11 +467,11 @@ func (c *chance) fresh() []byte {
 	return op
 }
 
-// spareKeys is from how many new keys accounts choose.
+// spareKeys is the size of the pool of keys for key changes.
 const spareKeys = 30
 
-// secret signs for an account, whatever key it has now.
-func (c *chance) secret(acc uint64) [32]byte {
+// secret returns the private seed of an account's current key.
+func (c *txGenerator) secret(acc uint64) [32]byte {
 	a, _ := c.s.Account(acc)
 	if seed, changed := c.keys[a.Key]; changed {
 		return seed
@@ -479,24 +479,24 @@ func (c *chance) secret(acc uint64) [32]byte {
 	return c.seed[acc]
 }
 
-// payerSecret signs promises.
-func (c *chance) payerSecret(v *Channel) [32]byte {
+// payerSecret returns the private seed that signs a channel's promises.
+func (c *txGenerator) payerSecret(v *Channel) [32]byte {
 	if seed, changed := c.keys[v.PayerKey]; changed {
 		return seed
 	}
 	return c.seed[v.Payer]
 }
 
-// delay is a measured one. Version 1 of the rules knows none.
-func (c *chance) delay() uint16 {
+// delay returns a random DelayMS, or 0 under version 1 of the rules, which lacks the field.
+func (c *txGenerator) delay() uint16 {
 	if c.s.rules() == 1 {
 		return 0
 	}
 	return []uint16{0, 50, 100, 100, 100, 101}[c.n(6)]
 }
 
-// newer drafts what version 2 of the rules has brought.
-func (c *chance) newer() (sender uint64, p Payload, co []Signer) {
+// version2 drafts a transaction that exercises a feature of version 2 of the rules.
+func (c *txGenerator) version2() (sender uint64, p Payload, co []Signer) {
 	switch c.n(6) {
 	case 0:
 		d := pick(c, c.s.devices)
@@ -525,8 +525,8 @@ func (c *chance) newer() (sender uint64, p Payload, co []Signer) {
 	return accountNamed("gateway"), &ReadingAppend{d, v.ReadSeq + 1, c.s.Now() + c.u(6000), 5, 1}, nil
 }
 
-// sealed is mostly as long as it has to be. Version 1 of the rules does not look at it.
-func (c *chance) sealed() []byte {
+// sealed returns sealed bytes, usually of the required length. Version 1 of the rules ignores them.
+func (c *txGenerator) sealed() []byte {
 	if c.s.rules() == 1 {
 		return nil
 	}
@@ -538,17 +538,17 @@ func typesOf(version uint64) []Type {
 	return slices.DeleteFunc(Types(), func(t Type) bool { return rules[t].since > version })
 }
 
-func (c *chance) ownerOf(d ID) uint64 {
+func (c *txGenerator) ownerOf(d ID) uint64 {
 	v, _ := c.s.Device(d)
 	return v.Owner
 }
 
-func (c *chance) headOf(d ID) Hash {
+func (c *txGenerator) headOf(d ID) Hash {
 	v, _ := c.s.Device(d)
 	return v.Head
 }
 
-func (c *chance) openEpoch() epochKey {
+func (c *txGenerator) openEpoch() epochKey {
 	var open []epochKey
 	for _, k := range c.s.verdicts.sorted() {
 		if c.s.verdicts.get(k).State == JudgementOpen {
@@ -561,7 +561,7 @@ func (c *chance) openEpoch() epochKey {
 	return open[c.n(len(open))]
 }
 
-func (c *chance) garbage() []byte {
+func (c *txGenerator) garbage() []byte {
 	b := make([]byte, c.n(200))
 	for i := range b {
 		b[i] = byte(c.n(256))

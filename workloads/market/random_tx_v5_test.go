@@ -21,7 +21,7 @@ func withRivals(g *Genesis) {
 }
 
 // mostly returns the usual value three times out of four.
-func (c *chance) mostly(usual uint64, others ...uint64) uint64 {
+func (c *txGenerator) mostly(usual uint64, others ...uint64) uint64 {
 	if c.n(4) > 0 {
 		return usual
 	}
@@ -29,7 +29,7 @@ func (c *chance) mostly(usual uint64, others ...uint64) uint64 {
 }
 
 // version5 drafts a GatewaySet, a DeviceClaim, or a step towards the sale of a device with running grants.
-func (c *chance) version5() (uint64, Payload, []Signer) {
+func (c *txGenerator) version5() (uint64, Payload, []Signer) {
 	d := pick(c, c.s.devices)
 	owner := c.ownerOf(d)
 	switch c.n(11) {
@@ -53,7 +53,7 @@ func (c *chance) version5() (uint64, Payload, []Signer) {
 }
 
 // adaptToVersion5 sets the fields that version 5 of the rules added to a payload, and returns its sender.
-func (c *chance) adaptToVersion5(sender uint64, p Payload) uint64 {
+func (c *txGenerator) adaptToVersion5(sender uint64, p Payload) uint64 {
 	auditor := func(service ID) uint64 {
 		if v, _ := c.s.Service(service); v.Auditor != 0 {
 			return c.mostly(v.Auditor, c.one("auditor", "dave"))

@@ -10,10 +10,10 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// newerKit is a kit under version 2 of the rules.
-func newerKit(t testing.TB, edit ...func(*Genesis)) *kit { return newKit(ruled{t, 2}, edit...) }
+// newV2Kit returns a kit under version 2 of the rules.
+func newV2Kit(t testing.TB, edit ...func(*Genesis)) *kit { return newKit(ruled{t, 2}, edit...) }
 
-// provenBy asks the state for a record with a proof, and wants the proof to hold.
+// provenBy queries a record with a proof, and requires the proof to verify.
 func provenBy(k *kit, into Record, kind QueryKind, args ...any) {
 	k.t.Helper()
 	q := NewQuery(kind|QueryProof, args...)
@@ -25,7 +25,7 @@ func provenBy(k *kit, into Record, kind QueryKind, args ...any) {
 	require.Error(k.t, DecodeRecord(append(p.Body, 0), into))
 }
 
-// restored is the kit's state from a snapshot, which has the same bytes again.
+// restored returns a state restored from the kit's snapshot, and requires it to produce an identical snapshot.
 func restored(k *kit, g *Genesis) *State {
 	k.t.Helper()
 	var snap, again bytes.Buffer
@@ -39,9 +39,9 @@ func restored(k *kit, g *Genesis) *State {
 	return s
 }
 
-// The account's row says what became of the last transaction that used its nonce up.
+// An account's row records the outcome of the last transaction that consumed its nonce.
 func TestReceipt(t *testing.T) {
-	k := newerKit(t)
+	k := newV2Kit(t)
 	receipt := func(name string) *Receipt {
 		var a Account
 		provenBy(k, &a, QueryAccount, accountNamed(name))
@@ -58,13 +58,13 @@ func TestReceipt(t *testing.T) {
 	channel := k.resultID()
 	opened := &Receipt{id(), OK, channel}
 	require.Equal(t, opened, receipt("alice"))
-	require.Nil(t, receipt("bob"), "whom it concerned as well")
+	require.Nil(t, receipt("bob"), "only the sender gets a receipt")
 
 	k.refuse(ErrFunds, "alice", &ChannelDeposit{channel, 1 << 60})
 	refused := &Receipt{id(), ErrFunds, ID{}}
 	require.Equal(t, refused, receipt("alice"))
 	require.Equal(t, ErrNonceReplay, k.apply(k.op))
-	require.Equal(t, refused, receipt("alice"), "what did not use the nonce up leaves it")
+	require.Equal(t, refused, receipt("alice"), "a rejected envelope does not change the receipt")
 
 	k.ok("registrar", &AccountOpen{Key: k.scheme.Public(seedOf("new")), Scheme: SchemeEd25519}, Signer{Role: RoleNewKey, Seed: seedOf("new")})
 	require.Equal(t, &Receipt{id(), OK, accountID(1000)}, receipt("registrar"))
@@ -82,7 +82,7 @@ func TestReceipt(t *testing.T) {
 
 // A batch has one code for each device in its result, and no id.
 func TestReceiptOfABatch(t *testing.T) {
-	k := newerKit(t, withDevice("d1"), withDevice("d2"))
+	k := newV2Kit(t, withDevice("d1"), withDevice("d2"))
 	a := batch(func(*AuctionBatchOpen) {})(ruled{t, 2})
 	for range 8 { // a result of 16 bytes is not an id
 		a.p.(*AuctionBatchOpen).Devices = append(a.p.(*AuctionBatchOpen).Devices, fill16(byte(0xF0+len(a.p.(*AuctionBatchOpen).Devices))))
@@ -94,7 +94,7 @@ func TestReceiptOfABatch(t *testing.T) {
 }
 
 // The winner finds the key that the seller sealed, and the broker the credential of the buyer.
-func TestSealedBytesStay(t *testing.T) {
+func TestGrantsStoreSealedBytes(t *testing.T) {
 	a := openSale(ruled{t, 2}, AuctionOpen{})
 	a.commit(OK, "bob", 2000, 3000)
 	a.at(100)
@@ -132,9 +132,9 @@ func TestSealedBytesStay(t *testing.T) {
 	require.Equal(t, string(first), g.Sealed)
 }
 
-// The last readings of a device can be read back, as many as the parameter says.
-func TestReadingsStay(t *testing.T) {
-	k := newerKit(t, withDevice("d1"), withParam(ReadingsKept, 3))
+// The last ReadingsKept readings of a device can be queried.
+func TestRecentReadingsAreRetained(t *testing.T) {
+	k := newV2Kit(t, withDevice("d1"), withParam(ReadingsKept, 3))
 	d := k.deviceID("d1")
 	var all []Reading
 	read := func(kept int) {
@@ -180,9 +180,9 @@ func TestReadingsFitARow(t *testing.T) {
 	require.EqualValues(t, maxReadings, high)
 }
 
-// Reads that a wallet needs, each proven that can be.
+// The queries that a wallet needs work, with proofs where available.
 func TestWalletReads(t *testing.T) {
-	k := newerKit(t, withDevice("d1"))
+	k := newV2Kit(t, withDevice("d1"))
 	k.at(70)
 	var c Clock
 	provenBy(k, &c, QueryClock)

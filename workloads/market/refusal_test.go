@@ -15,7 +15,7 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// attempt is one transaction, about to be sent into a world that was made for it.
+// attempt is an unsent transaction and the ledger prepared for it.
 type attempt struct {
 	*kit
 	e       Envelope
@@ -33,31 +33,31 @@ func (a attempt) op() []byte {
 	return op
 }
 
-// refusal is a transaction and what comes of it.
+// refusal is a transaction and its expected code.
 type refusal struct {
 	code Code
 	make func(testing.TB) attempt
 }
 
-// refusalsUnder are those that a version of the rules has.
+// refusalsUnder returns the cases that apply under a version of the rules.
 func refusalsUnder(version uint8) []refusal {
 	switch {
 	case version == 1:
 		return refusals
 	case version < tier2Rules:
-		return slices.Concat(refusals, newerRefusals)
+		return slices.Concat(refusals, version2Refusals)
 	case version < fairRules:
-		return slices.Concat(refusals, newerRefusals, tier2Refusals)
+		return slices.Concat(refusals, version2Refusals, tier2Refusals)
 	case version < soundRules:
-		return slices.Concat(refusals, newerRefusals, tier2Refusals, version5Refusals)
+		return slices.Concat(refusals, version2Refusals, tier2Refusals, version5Refusals)
 	case version < federationRules:
-		return slices.Concat(refusals, newerRefusals, tier2Refusals, version5Refusals, contractRefusals, deviceKeyRefusals)
+		return slices.Concat(refusals, version2Refusals, tier2Refusals, version5Refusals, contractRefusals, deviceKeyRefusals)
 	}
 	return slices.Concat(refusalsUnder(federationRules-1), federationRefusals())
 }
 
-// refusals has, for every type of transaction, one that is good (OK) and one for each
-// code with which its rule refuses. With those of later versions TestRefusals wants it complete.
+// refusals has, for every transaction type, a valid case (OK) and a case for each error code. TestRefusals requires
+// this table and the tables of later versions to be complete.
 var refusals = []refusal{
 	{OK, opens("registrar", "new")},
 	{ErrRole, opens("alice", "new")},
@@ -287,7 +287,7 @@ var refusals = []refusal{
 		}
 		d.at(2700)
 		for _, v := range voters {
-			d.show(OK, v, Pass, 9000)
+			d.revealVote(OK, v, Pass, 9000)
 		}
 		return d.try("bob", &VerdictFinalize{d.id, 0})
 	}},
@@ -456,8 +456,8 @@ func batch(edit func(*AuctionBatchOpen)) func(testing.TB) attempt {
 	}
 }
 
-// bidding is a first-price auction with a bid of bob's, 2,000 under a lock of 3,000, at a
-// time: committing until 150, revealing until 200.
+// bidding returns a first-price auction at time now, in which bob has bid 2,000 and locked 3,000. The commit window
+// ends at 150 and the reveal window at 200.
 func bidding(t testing.TB, now uint64, edit ...func(*Genesis)) *sale {
 	a := openSale(t, AuctionOpen{CommitUntil: 150, RevealUntil: 200}, edit...)
 	a.commit(OK, "bob", 2000, 3000)
@@ -465,7 +465,7 @@ func bidding(t testing.TB, now uint64, edit ...func(*Genesis)) *sale {
 	return a
 }
 
-// until goes to a time; bob reveals on the way.
+// until advances the clock to now. Bob reveals at 150 if now is later.
 func (a *sale) until(now uint64) {
 	if now > 150 {
 		a.at(150)
@@ -521,8 +521,8 @@ func pays(name string, now, amount uint64) func(testing.TB) attempt {
 	}
 }
 
-// overdue is a bond-mode auction whose action at 200 or 300 the queue has not got to: it
-// runs one per tick, and an older one is in front.
+// overdue returns a bond-mode auction whose action at 200 or 300 is still in the expiry queue: the queue runs one
+// action per tick, and an older action comes first.
 func overdue(t testing.TB, due uint64) *sale {
 	a := openSale(t, AuctionOpen{Mode: Bond, Bond: 500, CommitUntil: 150, RevealUntil: 200, PayMS: 100}, withParam(ExpiryBatch, 1), withParam(TUnbond, due-1))
 	a.commit(OK, "bob", 2000, 500)
@@ -550,11 +550,11 @@ func delivers(name string, now uint64) func(testing.TB) attempt {
 	}
 }
 
-func buys(kind TopicKind, units uint32, most uint64) func(testing.TB) attempt {
+func buys(kind TopicKind, units uint32, maxTotal uint64) func(testing.TB) attempt {
 	return func(t testing.TB) attempt {
 		k := kitAt50(t)
 		k.ok("alice", &TopicPut{Device: k.deviceID("d1"), Kind: kind, UnitPrice: 500, UnitMS: 1000, MinUnits: 2})
-		return k.try("bob", &AccessBuy{Topic: k.resultID(), Units: units, MaxTotal: most, Cred: make([]byte, 80)})
+		return k.try("bob", &AccessBuy{Topic: k.resultID(), Units: units, MaxTotal: maxTotal, Cred: make([]byte, 80)})
 	}
 }
 
@@ -576,7 +576,7 @@ func offers(name string, edit func(*ProviderOffer), more ...func(*Genesis)) func
 	}
 }
 
-// seals votes beside v1 and v2, who have sealed theirs.
+// seals builds a VerdictCommit after v1 has committed its vote.
 func seals(name string, now uint64) func(testing.TB) attempt {
 	return func(t testing.TB) attempt {
 		d := votingDeal(t, 0)
@@ -669,7 +669,7 @@ func promised(chain uint32, signer string) func(ID) Payload {
 // TestRefusals sends every transaction of the tables. They must have a row for every
 // code that a type declares, and the state machine must use no other.
 func TestRefusals(t *testing.T) {
-	underEach(t, testRefusals)
+	underAllRules(t, testRefusals)
 }
 
 func testRefusals(t testing.TB) {
@@ -696,10 +696,10 @@ func testRefusals(t testing.TB) {
 	}
 }
 
-// TestRefusedEnvelopes breaks the envelope of a good transaction of each type in every
-// way there is. All of that leaves no trace, and the good one is good afterwards.
+// TestRefusedEnvelopes corrupts the envelope of a valid transaction of each type in every possible way. The state must
+// not change, and the valid transaction must succeed afterwards.
 func TestRefusedEnvelopes(t *testing.T) {
-	underEach(t, testRefusedEnvelopes)
+	underAllRules(t, testRefusedEnvelopes)
 }
 
 func testRefusedEnvelopes(t testing.TB) {
@@ -736,15 +736,15 @@ func testRefusedEnvelopes(t testing.TB) {
 		refused(ErrEncoding, "a byte after the end", append(slices.Clone(good), 0))
 		refused(ErrEncoding, "a payload one byte short", resized(-1))
 		refused(ErrEncoding, "a payload one byte long", resized(1))
-		refused(ErrEncoding, "the longest there can be and a byte more", append(slices.Clone(good), make([]byte, MaxTx+1-len(good))...))
+		refused(ErrEncoding, "one byte over MaxTx", append(slices.Clone(good), make([]byte, MaxTx+1-len(good))...))
 		refused(ErrVersion, "version", edited(func(a *attempt) { a.e.Version = 2 }))
 		refused(ErrChain, "chain", edited(func(a *attempt) { a.e.Chain++ }))
 		refused(ErrUnknownSigner, "sender", edited(func(a *attempt) { a.e.Sender = 999 }))
 		stranger := a.signer("p3", RoleCounterparty)
-		if may, must := Partner(a.p); may && !must { // its rule looks at who the partner is
+		if may, must := Partner(a.p); may && !must { // the handler checks the partner's identity
 			stranger.Role = RoleOwner
 		}
-		refused(ErrCoSignature, "somebody else signed as well", edited(func(a *attempt) { a.signers = append(a.signers, stranger) }))
+		refused(ErrCoSignature, "an extra signature", edited(func(a *attempt) { a.signers = append(a.signers, stranger) }))
 		for i := range a.signers {
 			refused(ErrCoSignature, "a signature is missing", edited(func(a *attempt) { a.signers = slices.Delete(a.signers, i, i+1) }))
 			refused(ErrCoSignature, "a signature is there twice", edited(func(a *attempt) { a.signers = append(a.signers, a.signers[i]) }))
@@ -756,16 +756,15 @@ func testRefusedEnvelopes(t testing.TB) {
 		refused(ErrFee, "fee", edited(func(a *attempt) { a.e.Fee = math.MaxUint32 }))
 		require.Equal(t, OK, a.apply(good), "%s", typ)
 		if p, ok := a.p.(*AccountRekey); ok && p.Account == a.e.Sender {
-			refused(ErrSignature, "the same again, of the key that it has changed", good)
+			refused(ErrSignature, "a replay signed with the replaced key", good)
 		} else if !tick || a.s.Clock().Tick == a.e.Nonce {
-			refused(ErrNonceReplay, "the same again", good)
+			refused(ErrNonceReplay, "a replay", good)
 		}
 	}
 	require.Len(t, done, len(typesOf(uint64(rulesOf(t)))))
 }
 
-// TestBoundedCost: nobody gets more signatures checked than the transaction is worth, and
-// what does not decode costs no memory.
+// A transaction cannot cause more signature checks than its type needs, and undecodable input allocates no memory.
 func TestBoundedCost(t *testing.T) {
 	k := kitAt50(t, func(g *Genesis) {
 		for i := range uint64(255) {
@@ -800,7 +799,7 @@ func TestBoundedCost(t *testing.T) {
 	require.Equal(t, 4, named)
 	require.Equal(t, 4, asked)
 	named, _ = count(attempt{k, Envelope{Chain: kitChain, Nonce: 1, ValidUntil: Forever}, p, nil}.op())
-	require.Zero(t, named, "a tick that is over")
+	require.Zero(t, named, "a duplicate tick")
 
 	for _, typ := range Types() {
 		long := make([]byte, EnvelopeSize+MaxPayload+1)
@@ -808,8 +807,8 @@ func TestBoundedCost(t *testing.T) {
 		for i := 34; i < len(long)-1; i++ {
 			long[i] = 0xFF // the greatest length everywhere
 		}
-		k.s.Apply(long, yes)
-		require.Zero(t, testing.AllocsPerRun(10, func() { k.s.Apply(long, yes) }), "%s", typ)
+		k.s.Apply(long, acceptAll)
+		require.Zero(t, testing.AllocsPerRun(10, func() { k.s.Apply(long, acceptAll) }), "%s", typ)
 	}
 }
 

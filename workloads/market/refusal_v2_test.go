@@ -4,11 +4,11 @@ package market
 
 import "testing"
 
-// newerRefusals has what version 2 of the rules refuses besides, and its types of transactions.
-var newerRefusals = []refusal{
+// version2Refusals has the transaction types and the rejections that version 2 of the rules added.
+var version2Refusals = []refusal{
 	{ErrSealed, func(t testing.TB) attempt {
 		a := delivers("alice", 200)(t)
-		a.p = &KeyDeliver{Auction: a.p.(*KeyDeliver).Auction} // nobody is paid for no key
+		a.p = &KeyDeliver{Auction: a.p.(*KeyDeliver).Auction} // an empty key earns no payment
 		return a
 	}},
 	{ErrSealed, func(t testing.TB) attempt {
@@ -60,7 +60,7 @@ func rekeys(sender string, account uint64, key string) func(testing.TB) attempt 
 	}
 }
 
-// objects is alice's answer to a registrar who wants to give her the key "new".
+// objects builds alice's objection after a registrar has requested the key "new" for her.
 func objects(key string) func(testing.TB) attempt {
 	return func(t testing.TB) attempt {
 		a := rekeys("registrar", 120, "new")(t)

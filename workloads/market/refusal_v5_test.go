@@ -53,19 +53,19 @@ var version5Refusals = []refusal{
 
 	{ErrFunds, by("replica0", event(1, Commissioning, 0))},
 	{ErrTermsChanged, func(t testing.TB) attempt {
-		f := newFair(t)
-		f.ok("bob", &ShipmentEscrow{fairParcel, 121, 100, 1000, 80, 0, 0})
+		f := newTier2Kit(t)
+		f.ok("bob", &ShipmentEscrow{kitParcel, 121, 100, 1000, 80, 0, 0})
 		return f.try("bob", event(3, Receiving, 122))
 	}},
-	{ErrPurchaseOrder, atFair("bob", just(&ShipmentEscrow{fairParcel, 121, 100, 90*day + 61, 80, 0, 120}))},
-	{ErrUnknownRecipient, atFair("bob", just(&ShipmentEscrow{fairParcel, 121, 100, 1000, 80, 0, 999}))},
-	{ErrTermsChanged, atFair("bob", just(&ShipmentEscrow{fairParcel, 121, 100, 1000, 80, 0, 122}))},
-	{ErrFunds, atFair("poor", just(&ShipmentEscrow{fairParcel, 121, 0, day, 80, 0, 120}))},
-	{ErrFunds, atFair("bob", just(&ShipmentEscrow{fairParcel, 121, 1<<64 - 1, 1000, 80, 0, 120}))},
+	{ErrPurchaseOrder, inTier2("bob", just(&ShipmentEscrow{kitParcel, 121, 100, 90*day + 61, 80, 0, 120}))},
+	{ErrUnknownRecipient, inTier2("bob", just(&ShipmentEscrow{kitParcel, 121, 100, 1000, 80, 0, 999}))},
+	{ErrTermsChanged, inTier2("bob", just(&ShipmentEscrow{kitParcel, 121, 100, 1000, 80, 0, 122}))},
+	{ErrFunds, inTier2("poor", just(&ShipmentEscrow{kitParcel, 121, 0, day, 80, 0, 120}))},
+	{ErrFunds, inTier2("bob", just(&ShipmentEscrow{kitParcel, 121, 1<<64 - 1, 1000, 80, 0, 120}))},
 
 	{ErrTermsChanged, on("carol", "d1", func(d ID) Payload { return &CoverOpen{Insured: 121, Device: d, Gateway: 111} })},
 	{ErrTermsChanged, func(t testing.TB) attempt {
-		f := newFair(t)
+		f := newTier2Kit(t)
 		f.ok("carol", &CoverOpen{Insured: 121, Device: f.d1, Gateway: 112})
 		id := f.resultID()
 		f.ok("alice", &GatewaySet{Device: f.d1})

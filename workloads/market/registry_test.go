@@ -240,7 +240,7 @@ func TestDevicesByFilter(t *testing.T) {
 	require.Equal(t, want(func(i int) bool { return i >= 5 && i <= 8 }), ask(&DeviceFilter{Class: 7, Attrs: []AttrRange{{1, 5, 8}, {4, 7, 7}}}))
 	require.Empty(t, ask(&DeviceFilter{Class: 7, Attrs: []AttrRange{{2, 0, 9}}}))
 	require.Equal(t, want(func(i int) bool { return i >= 3 && i <= 6 }), ask(&DeviceFilter{Class: 7, Box: &BBox{3, 8, -6, 0}}))
-	// Pages put together are the whole.
+	// The concatenated pages equal the full result.
 	var all []ID
 	for {
 		page := ask(&DeviceFilter{Class: 7, Limit: 7, After: lastOf(all)})
@@ -279,9 +279,9 @@ func lastOf(ids []ID) ID {
 	return ids[len(ids)-1]
 }
 
-// The owner says what has changed about a device, and it is found by that.
+// Filters match a device by its updated description.
 func TestDeviceDescribe(t *testing.T) {
-	k := newerKit(t, withDevice("d1"))
+	k := newV2Kit(t, withDevice("d1"))
 	d1 := k.deviceID("d1")
 	there := &DeviceFilter{Class: 7, Box: &BBox{48000, 49000, 11000, 12000}, Attrs: []AttrRange{{3, 5, 5}}}
 	found, _ := k.s.DevicesByFilter(there)
@@ -294,7 +294,7 @@ func TestDeviceDescribe(t *testing.T) {
 	want.TDHash, want.Lat, want.Lon, want.Caps, want.Attrs = fill32(5), 48137, 11575, 3, []Attr{{3, 5}}
 	var got Device
 	provenBy(k, &got, QueryDevice, d1)
-	require.Equal(t, want, got, "everything else stays, the price among it")
+	require.Equal(t, want, got, "other fields, including the price, are unchanged")
 	k.ok("alice", &DeviceDescribe{Device: d1})
-	k.retrace()
+	k.checkReplay()
 }

@@ -24,7 +24,7 @@ func (k *kit) signedBy(key, name string, p Payload) Code {
 }
 
 func TestOwnRekey(t *testing.T) {
-	k := newerKit(t)
+	k := newV2Kit(t)
 	pay := &Transfer{To: accountNamed("bob"), Amount: 1}
 	k.rekey(OK, "alice", "alice", "second")
 	require.Equal(t, ErrSignature, k.signedBy("alice", "alice", pay))
@@ -36,30 +36,30 @@ func TestOwnRekey(t *testing.T) {
 	k.rekey(OK, "bob", "bob", "alice")
 	require.Equal(t, accountNamed("bob"), k.s.AccountOf(k.scheme.Public(seedOf("alice"))))
 	require.Equal(t, Key(k.scheme.Public(seedOf("bob"))), k.account("bob").Keys.First)
-	k.retrace()
+	k.checkReplay()
 }
 
-// Who has lost the key gets another one through a registrar, when the time to object is over.
+// A registrar can replace a lost key once the objection period has ended.
 func TestRekeyByRegistrar(t *testing.T) {
 	const week = 7 * day
-	k := newerKit(t)
+	k := newV2Kit(t)
 	pay := &Transfer{To: accountNamed("bob"), Amount: 1}
 	k.at(50)
 	k.rekey(OK, "registrar", "alice", "new")
 	require.Equal(t, &KeyChange{Next: k.scheme.Public(seedOf("new")), At: week + 50}, k.account("alice").Keys)
 	k.at(week)
 	require.Equal(t, ErrSignature, k.signedBy("new", "alice", pay))
-	require.Equal(t, OK, k.signedBy("alice", "alice", pay), "which is no objection")
+	require.Equal(t, OK, k.signedBy("alice", "alice", pay), "using the old key is not an objection")
 	k.at(week + 50)
 	require.Equal(t, ErrSignature, k.signedBy("alice", "alice", pay))
 	require.Equal(t, OK, k.signedBy("new", "alice", pay))
 	require.Equal(t, &KeyChange{First: k.scheme.Public(seedOf("alice"))}, k.account("alice").Keys)
-	k.retrace()
+	k.checkReplay()
 }
 
-// Whoever has the old key keeps the account: by objecting, or by choosing a key.
+// The holder of the old key keeps the account by objecting or by choosing a new key.
 func TestObjectionToARekey(t *testing.T) {
-	k := newerKit(t, withParam(RekeyMS, 100))
+	k := newV2Kit(t, withParam(RekeyMS, 100))
 	key := func(name string) Key { return k.scheme.Public(seedOf(name)) }
 	k.refuse(ErrNoRekey, "alice", &RekeyObject{})
 	k.rekey(OK, "registrar", "alice", "thief")
@@ -72,25 +72,25 @@ func TestObjectionToARekey(t *testing.T) {
 
 	k.rekey(OK, "registrar", "alice", "thief")
 	k.at(150)
-	k.rekey(OK, "registrar", "alice", "friend") // takes the place of the other and has its own time
+	k.rekey(OK, "registrar", "alice", "friend") // replaces the earlier request and restarts the delay
 	k.at(200)
 	require.Equal(t, key("alice"), k.account("alice").Key)
 	k.rekey(OK, "alice", "alice", "second")
 	k.at(1000)
 	require.Equal(t, key("second"), k.account("alice").Key)
 
-	// Somebody opened an account with the key in the meantime.
+	// Another account takes the key during the objection period.
 	k.rekey(OK, "registrar", "bob", "new")
 	k.ok("registrar", &AccountOpen{Key: key("new"), Scheme: SchemeEd25519}, Signer{Role: RoleNewKey, Seed: seedOf("new")})
 	k.at(1100)
 	require.Equal(t, key("bob"), k.account("bob").Key)
 	require.Nil(t, k.account("bob").Keys)
-	k.retrace()
+	k.checkReplay()
 }
 
-// A payer who changes its key owes what it has promised under the old one.
+// A payer's promises remain valid after it changes its key.
 func TestPromisesOutliveTheKey(t *testing.T) {
-	k := newerKit(t)
+	k := newV2Kit(t)
 	open := func(key string) ID {
 		require.Equal(t, OK, k.signedBy(key, "alice", &ChannelOpen{Payee: 121, Deposit: 600, SettleMS: 100}))
 		return k.resultID()
@@ -114,12 +114,13 @@ func TestPromisesOutliveTheKey(t *testing.T) {
 	k.ok("bob", claim("alice", before))
 	k.ok("bob", claim("second", after))
 	require.Equal(t, uint64(kitBalance+800), k.balance("bob"))
-	k.retrace()
+	k.checkReplay()
 }
 
-// A registrar who could give administrators new keys would soon be all of them; a validator would fall silent.
+// A registrar that could rekey administrators could take over their quorum. A rekeyed validator could no longer sign
+// clock reports.
 func TestKeysOfValidatorsAndAdministrators(t *testing.T) {
-	k := newerKit(t, withParam(RekeyMS, 100))
+	k := newV2Kit(t, withParam(RekeyMS, 100))
 	k.rekey(ErrRole, "registrar", "admin1", "new")
 	k.rekey(ErrRole, "admin2", "admin1", "new")
 	k.rekey(OK, "admin1", "admin1", "new")

@@ -133,7 +133,7 @@ func (k *ruleKit) orders() {
 
 // escrow locks a price for five hours, with bob as consignee.
 func (k *ruleKit) escrow(buyer string, amount, payee uint64) {
-	k.ok(buyer, &ShipmentEscrow{fairParcel, 121, amount, k.s.Now() + 5*hourMS, 80, 10_000, payee})
+	k.ok(buyer, &ShipmentEscrow{kitParcel, 121, amount, k.s.Now() + 5*hourMS, 80, 10_000, payee})
 }
 
 // ship has alice commission the parcel and ship it to bob.
@@ -147,7 +147,7 @@ func (k *ruleKit) policy(insured string, device ID, gateway uint64) ID {
 	return k.create("carol", &CoverOpen{accountNamed(insured), device, 1, 100, 500, 2, gateway})
 }
 
-// crowd has alice pay a minute of so many free policies on d1. It skips the invariant checks for speed.
+// crowd has alice pay one minute of the given number of free policies on d1. It skips the invariant checks for speed.
 func (k *ruleKit) crowd(policies int) {
 	apply := func(p Payload) {
 		op := k.try("alice", p).op()

@@ -213,9 +213,9 @@ var fairnessCases = []ruleCase{
 	}},
 	{"an ended escrow is replaced", gains{"dave": -50, "bob": -21_601, "treasury": 50}, func(k *ruleKit) {
 		k.escrow("dave", 0, 0)
-		k.refuse(ErrPurchaseOrder, "bob", &ShipmentEscrow{Parcel: fairParcel, Consignee: 121, Deadline: day})
+		k.refuse(ErrPurchaseOrder, "bob", &ShipmentEscrow{Parcel: kitParcel, Consignee: 121, Deadline: day})
 		k.at(day)
-		k.ok("bob", &ShipmentEscrow{Parcel: fairParcel, Consignee: 121, Amount: 1, Deadline: 91 * day})
+		k.ok("bob", &ShipmentEscrow{Parcel: kitParcel, Consignee: 121, Amount: 1, Deadline: 91 * day})
 		k.at(90 * day) // the first escrow's retention must not end the second
 	}},
 	{"the custodian packs an empty parcel once", gains{"alice": -10, "treasury": 10}, func(k *ruleKit) {

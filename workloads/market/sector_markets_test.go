@@ -11,11 +11,12 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func latestFair(t testing.TB, edit ...func(*Genesis)) *fair {
-	return newFair(ruled{t, tier2Rules}, edit...)
+func newV4Tier2Kit(t testing.TB, edit ...func(*Genesis)) *tier2Kit {
+	return newTier2Kit(ruled{t, tier2Rules}, edit...)
 }
 
-// A ledger of an older version is raised, opens its older snapshot, and takes tier 2 from the position that its administrators set.
+// An upgraded ledger accepts tier 2 from the position that its administrators set, and can still restore its older
+// snapshot.
 func TestTier2BeginsAtAPosition(t *testing.T) {
 	for version := uint8(1); version < tier2Rules; version++ {
 		k := newKit(ruled{t, version}, withDevice("d1"))
@@ -65,27 +66,28 @@ func TestPrices(t *testing.T) {
 	}
 }
 
-// What a station says alone is paid when the driver agrees, when both say something else, or when nobody has objected in time.
+// A session that only the station stopped is paid when the driver confirms, when both sign a correction, or when the
+// dispute window ends.
 func TestDisputes(t *testing.T) {
 	for name, c := range map[string]struct {
-		then func(f *fair, said SessionStop)
+		then func(f *tier2Kit, said SessionStop)
 		cost uint64
 	}{
-		"the driver confirms": {func(f *fair, said SessionStop) { f.ok("bob", &said) }, 55},
-		"both correct it": {func(f *fair, said SessionStop) {
+		"the driver confirms": {func(f *tier2Kit, said SessionStop) { f.ok("bob", &said) }, 55},
+		"both correct it": {func(f *tier2Kit, said SessionStop) {
 			said.MeterWh, said.Time = said.MeterWh-1000, 2*day
 			f.refuse(ErrRole, "bob", &said)
 			f.refuse(ErrSessionState, "d1", &said)
 			f.ok("d1", &said, f.signer("bob", RoleCounterparty))
 		}, 30},
-		"nobody says anything": {func(f *fair, _ SessionStop) {
+		"the dispute window ends": {func(f *tier2Kit, _ SessionStop) {
 			f.at(60 + day - 1)
 			require.EqualValues(t, 100, f.s.Pot(PotSessions))
 			f.at(60 + day)
 		}, 55},
 	} {
 		t.Run(name, func(t *testing.T) {
-			f := latestFair(t)
+			f := newV4Tier2Kit(t)
 			f.ok("alice", &TariffPut{Station: f.d1, KwhPrice: 1000}) // too late for this session
 			before, said := f.balance("alice"), SessionStop{f.running, 2010, 10, fill32(1)}
 			f.ok("d1", &said)
@@ -93,13 +95,13 @@ func TestDisputes(t *testing.T) {
 			require.Equal(t, before, f.balance("alice"))
 			c.then(f, said)
 			require.Equal(t, before+c.cost, f.balance("alice"))
-			f.retrace()
+			f.checkReplay()
 		})
 	}
 }
 
 func TestASilentStationIsNotPaid(t *testing.T) {
-	f := latestFair(t)
+	f := newV4Tier2Kit(t)
 	f.at(50 + 2*day - 1)
 	require.EqualValues(t, kitBalance-100, f.balance("bob"))
 	f.at(50 + 2*day)
@@ -108,7 +110,7 @@ func TestASilentStationIsNotPaid(t *testing.T) {
 	require.False(t, busy)
 }
 
-// The same orders are filled alike in whatever order they come. Of equal prices the lower account goes first.
+// Fills do not depend on the order of arrival. At equal prices, the lower account is filled first.
 func TestFillsDoNotDependOnArrival(t *testing.T) {
 	orders := []struct {
 		name         string
@@ -125,7 +127,7 @@ func TestFillsDoNotDependOnArrival(t *testing.T) {
 		{"bob", Sell, 1, 31, 0, 0},
 	}
 	for seed := range uint64(5) {
-		f := latestFair(t)
+		f := newV4Tier2Kit(t)
 		for _, i := range rand.New(rand.NewPCG(seed, 1)).Perm(len(orders)) {
 			o := orders[i]
 			f.ok(o.name, &EnergyOrder{1, openSlot, o.side, o.wh, o.price})
@@ -149,11 +151,11 @@ func TestImbalances(t *testing.T) {
 		{"as traded", -1000, 100, 0, 0},
 		{"draws more", -1001, 100, 1, 0},
 		{"draws less", -1, 100, 0, 4},
-		{"the kitty is short", 1_000_000, 100, 0, 100},
-		{"a meter that lies for its household", math.MaxInt32, 1_000_000, 0, 125},
-		{"and one that lies against it", math.MinInt32, 100, 1000, 0},
+		{"the treasury lacks funds", 1_000_000, 100, 0, 100},
+		{"false report in the household's favour", math.MaxInt32, 1_000_000, 0, 125},
+		{"false report against the household", math.MinInt32, 100, 1000, 0},
 	} {
-		f := latestFair(t, func(g *Genesis) { g.Kitty = c.kitty })
+		f := newV4Tier2Kit(t, func(g *Genesis) { g.Kitty = c.kitty })
 		f.ok("household", &EnergyOrder{1, openSlot, Buy, 1000, 20})
 		f.ok("bob", &EnergyOrder{1, openSlot, Sell, 1000, 20})
 		f.refuse(ErrEnergyMeter, "household", &MeterDeliver{1, openSlot, c.wh})
@@ -163,8 +165,8 @@ func TestImbalances(t *testing.T) {
 	}
 }
 
-func TestAShortfallTakesWhatThereIs(t *testing.T) {
-	f := latestFair(t)
+func TestShortfallChargeIsCappedByBalance(t *testing.T) {
+	f := newV4Tier2Kit(t)
 	f.ok("alice", &Transfer{To: 121, Amount: f.balance("alice") - 3})
 	f.ok("meter", &MeterDeliver{1, clearedSlot, -1000})
 	require.Zero(t, f.balance("alice"))
@@ -172,7 +174,7 @@ func TestAShortfallTakesWhatThereIs(t *testing.T) {
 }
 
 func TestARevokedMeterStaysRevoked(t *testing.T) {
-	f := latestFair(t)
+	f := newV4Tier2Kit(t)
 	meter := accountNamed("meter")
 	f.ok("meter", &AccountRekey{meter, modelled.Public(seedOf("new")), SchemeEd25519}, Signer{Role: RoleNewKey, Seed: seedOf("new")})
 	require.Equal(t, accountNamed("alice"), f.s.MeteredBy(meter))
@@ -180,10 +182,11 @@ func TestARevokedMeterStaysRevoked(t *testing.T) {
 	require.Zero(t, f.s.MeteredBy(meter))
 }
 
-// Strangers take all their places on a device, and its owner still gets cover. No gateway can claim for a device that speaks for itself.
-func TestCoversOfStrangers(t *testing.T) {
-	f := latestFair(t)
-	f.watch(maxCoversPerDevice + 1)
+// The owner can insure a device after third parties have reached their limit of policies. A gateway cannot trigger a
+// payout for a device that has its own account.
+func TestThirdPartyPoliciesCannotExcludeOwner(t *testing.T) {
+	f := newV4Tier2Kit(t)
+	f.addPolicies(maxCoversPerDevice + 1)
 	require.Len(t, f.s.index.covers[f.d1], maxCoversPerDevice)
 	f.ok("carol", &CoverOpen{120, f.d1, 1, 100, 5000, 0, 0})
 	f.ok("alice", &CoverPay{f.resultID(), 1})
@@ -196,7 +199,7 @@ func TestCoversOfStrangers(t *testing.T) {
 
 // The first shipper is paid, not the carrier who hands the parcel over. The sensor that was named at the beginning reports all the way.
 func TestAParcelWithACarrier(t *testing.T) {
-	f := latestFair(t)
+	f := newV4Tier2Kit(t)
 	number := byte(0)
 	says := func(name string, step BizStep, readPoint uint64, disposition uint16) {
 		number++
@@ -215,12 +218,12 @@ func TestAParcelWithACarrier(t *testing.T) {
 	says("d1", SensorReporting, 0, TempOffset-200)
 	says("bob", Receiving, 0, 0)
 	require.Equal(t, []uint64{alice + 850, bob - 850, dave}, []uint64{f.balance("alice"), f.balance("bob"), f.balance("dave")})
-	f.retrace()
+	f.checkReplay()
 }
 
-// Senders choose the ids of parcels. One that has the id of a channel must not take it along when it is forgotten.
+// Senders choose the ids of parcels. Pruning a parcel must not delete a channel with the same id.
 func TestAParcelWithTheIDOfAChannel(t *testing.T) {
-	f := latestFair(t, withParam(TRetain, 10))
+	f := newV4Tier2Kit(t, withParam(TRetain, 10))
 	f.ok("dave", &ChannelOpen{Payee: 120, Deposit: 600, SettleMS: 1000})
 	id, p := f.resultID(), event(1, Commissioning, 0)
 	p.Parent = id
@@ -232,17 +235,17 @@ func TestAParcelWithTheIDOfAChannel(t *testing.T) {
 	require.True(t, there)
 }
 
-// After the time of retention nothing is left but what stays for good: parcels, tariffs, firmware, and covers that nobody has closed.
-func TestTier2IsForgotten(t *testing.T) {
+// After the retention period, only permanent rows remain: parcels, tariffs, firmware and open insurance policies.
+func TestTier2IsPruned(t *testing.T) {
 	const traders = orderPruneBatch + 1
-	f := latestFair(t, withParam(TRetain, 1000), func(g *Genesis) {
+	f := newV4Tier2Kit(t, withParam(TRetain, 1000), func(g *Genesis) {
 		g.FirstAccount = 0
 		for i := range uint64(traders) {
 			g.Accounts = append(g.Accounts, GenesisAccount{ID: 1000 + i, Key: k255(i)})
 		}
 	})
 	apply := func(sender, nonce uint64, p Payload) {
-		require.Equal(t, OK, CodeOf(f.s.Apply(unsigned(t, sender, nonce, p), yes)))
+		require.Equal(t, OK, CodeOf(f.s.Apply(unsigned(t, sender, nonce, p), acceptAll)))
 	}
 	for i := range uint64(traders) {
 		apply(1000+i, 1, &EnergyOrder{1, openSlot, Sell, 1, 5})
@@ -253,36 +256,36 @@ func TestTier2IsForgotten(t *testing.T) {
 		apply(120, f.account("alice").Nonce+1, p)
 	}
 	f.monitor = Monitor{}
-	f.ok("bob", &ShipmentEscrow{fairParcel, 121, 100, 1000, 80, 0, 0})
+	f.ok("bob", &ShipmentEscrow{kitParcel, 121, 100, 1000, 80, 0, 0})
 	f.ok("carol", &CoverClose{f.cover})
-	before, _ := f.s.Parcel(fairParcel)
+	before, _ := f.s.Parcel(kitParcel)
 	for _, now := range []uint64{3 * day, 4 * day} {
 		f.at(now)
 	}
-	require.Len(t, f.s.orders.rows, 1, "some at each tick")
+	require.Len(t, f.s.orders.rows, 1, "orders are pruned in one batch per tick")
 	f.at(5 * day)
 	f.at(6 * day)
 	require.Equal(t, []int{0, 0, 0, 0, 0, 1}, []int{
 		len(f.s.sessions.rows), len(f.s.slots.rows), len(f.s.orders.rows), len(f.s.events.rows), len(f.s.shipments.rows), len(f.s.covers.rows),
 	})
-	after, _ := f.s.Parcel(fairParcel)
+	after, _ := f.s.Parcel(kitParcel)
 	require.Equal(t, []Hash{before.Head, before.Head}, []Hash{after.Before, after.Head})
 	f.ok("bob", event(3, Receiving, 0))
 }
 
 // Every record of tier 2 comes with a proof, and the totals have its pots.
-func TestTier2IsRead(t *testing.T) {
-	f := latestFair(t)
+func TestTier2Queries(t *testing.T) {
+	f := newV4Tier2Kit(t)
 	f.ok("d1", &FirmwareAck{f.d1, 2, fill32(2)})
 	f.ok("alice", &FeatureUnlock{f.d1, 7, 1000, 0})
-	f.ok("bob", &ShipmentEscrow{fairParcel, 121, 100, 1000, 80, 0, 0})
+	f.ok("bob", &ShipmentEscrow{kitParcel, 121, 100, 1000, 80, 0, 0})
 	slot := SlotID(1, clearedSlot)
 	for kind, c := range map[QueryKind]struct {
 		into Record
 		key  []any
 	}{
 		QueryAnnounced: {new(Firmware), []any{fill16(0x4D)}}, QueryInstalled: {new(Firmware), []any{f.d1}}, QueryFeature: {new(Feature), []any{f.d1, uint64(7)}},
-		QueryParcel: {new(Parcel), []any{fairParcel}}, QueryParcelEvent: {new(ParcelEvent), []any{fairParcel, uint64(1)}}, QueryShipment: {new(Shipment), []any{fairParcel}},
+		QueryParcel: {new(Parcel), []any{kitParcel}}, QueryParcelEvent: {new(ParcelEvent), []any{kitParcel, uint64(1)}}, QueryShipment: {new(Shipment), []any{kitParcel}},
 		QueryTariff: {new(Tariff), []any{f.d1}}, QuerySession: {new(Session), []any{f.running}},
 		QuerySlot: {new(Slot), []any{slot}}, QueryOrder: {new(Order), []any{slot, uint64(120)}}, QueryCover: {new(Cover), []any{f.cover}},
 	} {
@@ -301,8 +304,8 @@ func TestTier2IsRead(t *testing.T) {
 }
 
 func TestCheckFindsFaultsOfTier2(t *testing.T) {
-	f := latestFair(t)
-	f.ok("bob", &ShipmentEscrow{fairParcel, 121, 100, 1000, 80, 0, 0})
+	f := newV4Tier2Kit(t)
+	f.ok("bob", &ShipmentEscrow{kitParcel, 121, 100, 1000, 80, 0, 0})
 	f.ok("bob", &EnergyOrder{1, openSlot, Buy, 1000, 30})
 	f.ok("alice", &EnergyOrder{1, openSlot, Sell, 500, 10})
 	f.ok("carol", &EnergyOrder{1, openSlot, Sell, 500, 35})
@@ -311,13 +314,13 @@ func TestCheckFindsFaultsOfTier2(t *testing.T) {
 	f.at(1000)
 	slot := SlotID(1, openSlot)
 	for i, c := range []struct {
-		want   string
-		damage func(s *State)
+		want    string
+		corrupt func(s *State)
 	}{
-		{"custody: ", func(s *State) { s.parcels.mut(fairParcel).Custodian = 121 }},
-		{"custody: ", func(s *State) { s.events.mut(partyKey{fairParcel, 0}).EventTime++ }},
-		{"custody: ", func(s *State) { s.events.del(partyKey{fairParcel, 0}) }},
-		{"shipments: ", func(s *State) { s.shipments.mut(fairParcel).Paid = 1 }},
+		{"custody: ", func(s *State) { s.parcels.mut(kitParcel).Custodian = 121 }},
+		{"custody: ", func(s *State) { s.events.mut(partyKey{kitParcel, 0}).EventTime++ }},
+		{"custody: ", func(s *State) { s.events.del(partyKey{kitParcel, 0}) }},
+		{"shipments: ", func(s *State) { s.shipments.mut(kitParcel).Paid = 1 }},
 		{"pots: ", func(s *State) { s.shipments.mut(ID{1}).Amount++ }},
 		{"deadlines: ", func(s *State) { s.unschedule(2000, ExpirePurchaseOrder, ID{1}) }},
 		{"deadlines: ", func(s *State) { s.schedule(1001, ExpirePurchaseOrder, ID{1}) }},
@@ -333,7 +336,7 @@ func TestCheckFindsFaultsOfTier2(t *testing.T) {
 	} {
 		v := f.s.Version()
 		f.s.version, f.s.step = v+1, firstStep(v+1)
-		c.damage(f.s)
+		c.corrupt(f.s)
 		require.ErrorContains(t, Check(f.s), c.want, "row %d", i)
 		require.NoError(t, f.s.Rollback(v))
 	}

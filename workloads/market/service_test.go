@@ -97,8 +97,8 @@ func TestOfferErrors(t *testing.T) {
 	require.Equal(t, uint64(5000), d.s.Pot(PotOffers))
 }
 
-// TestSelection: greatest value for the price; ties to the lower account; what is
-// paid; the rest of the budget comes back.
+// The offer with the best value for its price wins, and ties go to the lower account. The test also checks the payments
+// and the refund of the remaining budget.
 func TestSelection(t *testing.T) {
 	d := postService(t, ServicePost{PanelFee: 10, SampleK: 10}, withParam(TUnbond, 100))
 	d.offer(OK, "p2", 800, 5000, 8000)
@@ -121,7 +121,7 @@ func TestSelection(t *testing.T) {
 	require.Equal(t, uint64(kitBalance+10), d.balance("auditor"))
 	d.sample(ErrNotDue, 0, 0)
 	d.at(3000)
-	d.at(4000) // nobody reported on epoch 1: None
+	d.at(4000) // epoch 1 got no report, so its verdict is None
 	require.Equal(t, None, d.judgement(1).Verdict)
 	require.Equal(t, JudgementSettled, d.judgement(1).State)
 	d.sample(ErrNotDue, 1, 0)
@@ -138,8 +138,8 @@ func TestSelection(t *testing.T) {
 	}
 }
 
-// TestSwitching: a failed provider is replaced at once; a better offer takes over
-// at an edge when it beats the hysteresis and the cooldown is over.
+// A failed provider is replaced immediately. A better offer takes over at an epoch boundary if it exceeds the
+// hysteresis and the cooldown has ended.
 func TestSwitching(t *testing.T) {
 	d := postService(t, ServicePost{SampleK: 10, Epochs: 9, HystBps: 1000}, withParam(CooldownEpochs, 2))
 	d.offer(OK, "p1", 500, 1000, 8000)
@@ -159,7 +159,7 @@ func TestSwitching(t *testing.T) {
 	require.Equal(t, uint64(200), d.judgement(1).Slashed)
 	d.offer(OK, "p3", 200, 1000, 8000) // far better
 	d.at(4000)
-	require.Equal(t, accountNamed("p2"), d.judgement(2).Provider, "each epoch is the provider's who is active at its end")
+	require.Equal(t, accountNamed("p2"), d.judgement(2).Provider, "an epoch belongs to the provider that is active at its end")
 	require.Equal(t, accountNamed("p2"), d.active(), "cooldown")
 	d.sample(OK, 2, 0)
 	require.Equal(t, uint64(kitBalance+480+20), d.balance("p2"), "price and 10 % of KITTY")
@@ -167,7 +167,7 @@ func TestSwitching(t *testing.T) {
 	require.Equal(t, accountNamed("p3"), d.active())
 	d.sample(OK, 3, 0)
 	d.at(6000)
-	d.sample(OK, 4, 10) // p3 fails, but there is nobody else
+	d.sample(OK, 4, 10) // p3 fails, but no other offer remains
 	require.Equal(t, accountNamed("p3"), d.active())
 }
 
@@ -209,7 +209,7 @@ func TestOfferLapses(t *testing.T) {
 	require.Equal(t, uint64(kitBalance-700), d.balance("alice"))
 }
 
-// TestJump: a clock jump over all epochs runs the edges one after the other.
+// A clock jump over all epochs processes their boundaries in sequence.
 func TestJump(t *testing.T) {
 	d := postService(t, ServicePost{Epochs: 5})
 	d.offer(OK, "p1", 700, 1000, 9000)
@@ -252,7 +252,7 @@ func (d *deal) vote(want Code, name string, v Verdict, bucket uint16) {
 	require.Equal(d.t, want, d.do(name, &VerdictCommit{d.id, 0, d.seal(name, v, bucket)}))
 }
 
-func (d *deal) show(want Code, name string, v Verdict, bucket uint16) {
+func (d *deal) revealVote(want Code, name string, v Verdict, bucket uint16) {
 	d.t.Helper()
 	require.Equal(d.t, want, d.do(name, &VerdictReveal{d.id, 0, v, bucket, fill32(9), fill32(3), NoCause}))
 }
@@ -267,23 +267,23 @@ func TestVotingErrors(t *testing.T) {
 	d.vote(OK, "v1", Pass, 0)
 	d.vote(ErrWindow, "v1", Pass, 0)
 	d.vote(OK, "v2", Fail, 0)
-	d.show(ErrWindow, "v1", Pass, 0)
+	d.revealVote(ErrWindow, "v1", Pass, 0)
 	require.Equal(t, ErrWindow, d.do("bob", &VerdictFinalize{d.id, 0}))
 	require.Equal(t, ErrNotDue, d.do("bob", &VerdictFinalize{d.id, 1}))
 	require.Equal(t, ErrNotDue, d.do("bob", &VerdictFinalize{fill16(1), 0}))
 	require.Equal(t, ErrNotDue, d.do("auditor", &SampleReport{Service: d.id}))
 	d.at(2700)
 	d.vote(ErrWindow, "v3", Pass, 0)
-	d.show(ErrNotInPanel, "bob", Pass, 0)
-	d.show(ErrSeal, "v3", Pass, 0) // no vote
-	d.show(ErrSeal, "v1", Fail, 0)
-	d.show(ErrSeal, "v1", Pass, 1)
+	d.revealVote(ErrNotInPanel, "bob", Pass, 0)
+	d.revealVote(ErrSeal, "v3", Pass, 0) // no vote
+	d.revealVote(ErrSeal, "v1", Fail, 0)
+	d.revealVote(ErrSeal, "v1", Pass, 1)
 	require.Equal(t, ErrSeal, d.do("v1", &VerdictReveal{d.id, 0, Pass, 0, fill32(8), fill32(3), NoCause}))
-	d.show(OK, "v1", Pass, 0)
-	d.show(ErrSeal, "v1", Pass, 0)
+	d.revealVote(OK, "v1", Pass, 0)
+	d.revealVote(ErrSeal, "v1", Pass, 0)
 	require.Equal(t, ErrWindow, d.do("bob", &VerdictFinalize{d.id, 0}), "v2 may still reveal")
 	d.at(2900)
-	d.show(ErrWindow, "v2", Fail, 0)
+	d.revealVote(ErrWindow, "v2", Fail, 0)
 	require.Equal(t, ErrWindow, d.do("bob", &VerdictFinalize{d.id, 0}), "9 of 10 is not above 99 %; no result before the final window's end")
 	d.at(3000)
 	j := d.judgement(0)
@@ -295,7 +295,7 @@ func TestVotingErrors(t *testing.T) {
 	require.Equal(t, uint64(kitBalance), d.balance("p1"))
 	require.Equal(t, ErrNotDue, d.do("bob", &VerdictFinalize{d.id, 0}))
 	d.vote(ErrWindow, "v3", Pass, 0)
-	d.show(ErrWindow, "v3", Pass, 0)
+	d.revealVote(ErrWindow, "v3", Pass, 0)
 }
 
 func TestVotingPass(t *testing.T) {
@@ -306,7 +306,7 @@ func TestVotingPass(t *testing.T) {
 	d.vote(OK, "v5", Pass, 9000) // another bucket
 	d.at(2700)
 	for _, v := range voters[:4] {
-		d.show(OK, v, Pass, 9500)
+		d.revealVote(OK, v, Pass, 9500)
 	}
 	d.at(2900) // v5 does not reveal
 	d.ok("bob", &VerdictFinalize{d.id, 0})
@@ -334,7 +334,7 @@ func TestVotingBuckets(t *testing.T) {
 		}
 		d.at(2700)
 		for i, v := range voters {
-			d.show(OK, v, Fail, uint16(i))
+			d.revealVote(OK, v, Fail, uint16(i))
 		}
 		d.at(3000)
 		require.Equal(t, want, d.judgement(0).Verdict)
@@ -349,16 +349,16 @@ func TestFirstVoteCounts(t *testing.T) {
 		d.vote(OK, "v2", Fail, 1)
 		d.vote(OK, "v3", Pass, 1)
 		d.at(2700)
-		d.show(OK, "v2", Fail, 1)
-		d.show(OK, "v1", Pass, 1)
-		d.show(OK, "v3", Pass, 1)
+		d.revealVote(OK, "v2", Fail, 1)
+		d.revealVote(OK, "v1", Pass, 1)
+		d.revealVote(OK, "v3", Pass, 1)
 		d.ok("bob", &VerdictFinalize{d.id, 0})
 		require.Equal(t, Fail, d.judgement(0).Verdict)
 		require.Equal(t, uint64(450), d.account("v1").FreeStake)
 	}
 }
 
-// TestLoneVote: a vote that nobody else cast earns no credibility.
+// The only vote of an epoch earns no credibility.
 func TestLoneVote(t *testing.T) {
 	for commits := 1; commits <= 2; commits++ {
 		d := votingDeal(t, 0)
@@ -367,7 +367,7 @@ func TestLoneVote(t *testing.T) {
 		}
 		d.at(2700)
 		for _, v := range voters[:commits] {
-			d.show(OK, v, Pass, 1)
+			d.revealVote(OK, v, Pass, 1)
 		}
 		d.ok("bob", &VerdictFinalize{d.id, 0})
 		require.Equal(t, uint32(30+commits-1), d.account("v1").Score)
@@ -545,8 +545,7 @@ func TestSampleOf(t *testing.T) {
 	require.False(t, ok)
 }
 
-// A provider anchors the epoch that runs and no other, so that whoever takes over
-// can anchor the next.
+// A provider can anchor only the current epoch, so that a successor can anchor the next.
 func TestOnlyTheRunningEpochIsAnchored(t *testing.T) {
 	d := postService(t, ServicePost{SampleK: 10, Epochs: 9})
 	d.offer(OK, "p1", 900, 1000, 9000)

@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// A provider's second offer changes its price at the next edge, and how long it stands.
+// A provider's second offer changes the offer's lifetime and, at the next epoch boundary, its price.
 func TestProviderChangesItsPrice(t *testing.T) {
 	d := postService(ruled{t, 2}, ServicePost{SampleK: 10, Epochs: 9, MinStake: 100})
 	state := func(name string) Offer {
@@ -17,13 +17,13 @@ func TestProviderChangesItsPrice(t *testing.T) {
 		return o
 	}
 	d.offer(OK, "p1", 500, 1000, 9000)
-	d.offer(OK, "p1", 400, 1000, 9000) // before anybody provides, too
+	d.offer(OK, "p1", 400, 1000, 9000) // also before the first epoch
 	require.Equal(t, uint64(500), state("p1").Price)
 	d.at(1000)
 	require.Equal(t, uint64(400), state("p1").Price)
 	require.Equal(t, uint32(1), d.account("p1").Open)
 
-	d.offer(ErrStake, "p1", 600, 999, 9000) // what is locked stays
+	d.offer(ErrStake, "p1", 600, 999, 9000) // the stake cannot decrease
 	d.offer(ErrStake, "p1", 600, 5001, 9000)
 	d.offer(OK, "p1", 600, 5000, 10_000)
 	require.Zero(t, d.account("p1").FreeStake)
@@ -35,28 +35,28 @@ func TestProviderChangesItsPrice(t *testing.T) {
 	require.Equal(t, uint64(kitBalance+400), d.balance("p1"), "the epoch was agreed on for 400")
 	require.Equal(t, uint64(600), state("p1").Price)
 	d.offer(OK, "p1", 700, 5000, 9000)
-	d.offer(OK, "p1", 600, 5000, 9000) // thought better of it
+	d.offer(OK, "p1", 600, 5000, 9000) // cancels the price change
 	require.False(t, state("p1").Repriced)
 
-	// Who has become too dear loses the service at the edge at which the price holds.
+	// A provider that becomes too expensive loses the service when its new price takes effect.
 	d.offer(OK, "p2", 600, 5000, 9000)
 	d.offer(OK, "p1", 1000, 5000, 9000)
 	d.offer(ErrPrice, "p1", 1001, 5000, 9000)
 	d.at(3000)
 	require.Equal(t, accountNamed("p2"), d.active())
-	d.offer(ErrStake, "p1", 100, 5000, 9000) // its first offer is on its way out
+	d.offer(ErrStake, "p1", 100, 5000, 9000) // its first offer is leaving
 	d.sample(OK, 1, 0)
 	require.Equal(t, uint64(kitBalance+1000), d.balance("p1"))
 
-	// One that stands for no more epochs is how to leave.
+	// A provider leaves by offering for zero epochs.
 	d.ok("p2", &ProviderOffer{d.id, 600, 5000, 9000, 0, ID{}})
 	d.at(4000)
 	require.Zero(t, d.active())
-	d.retrace()
+	d.checkReplay()
 }
 
-// A provider that was slashed can fill its stake up, and has to if it wants to go on bargaining.
-func TestSlashedStakeIsFilledUp(t *testing.T) {
+// A slashed provider can top up its stake, and must do so to change its offer.
+func TestSlashedStakeCanBeToppedUp(t *testing.T) {
 	d := postService(ruled{t, 2}, ServicePost{SampleK: 10, Epochs: 9, MinStake: 1000})
 	d.offer(OK, "p1", 500, 1000, 9000)
 	d.at(1000)
@@ -66,7 +66,7 @@ func TestSlashedStakeIsFilledUp(t *testing.T) {
 	d.offer(OK, "p1", 400, 1000, 9000)
 	require.Equal(t, uint64(4000-200), d.account("p1").FreeStake)
 	require.Equal(t, uint64(1000), d.s.Pot(PotOffers))
-	d.retrace()
+	d.checkReplay()
 }
 
 // withOrgs puts accounts into organisations.
@@ -86,7 +86,7 @@ func withOrgs(orgs map[string]string) func(*Genesis) {
 	}
 }
 
-// Nobody judges the own organisation: neither its services nor what it buys.
+// A verifier cannot judge a service that its own organisation provides or buys.
 func TestPartiesDoNotJudge(t *testing.T) {
 	for _, party := range []string{"alice", "p1"} {
 		for rules, want := range map[uint8]Code{1: OK, 2: ErrRole} {
@@ -95,14 +95,14 @@ func TestPartiesDoNotJudge(t *testing.T) {
 			d.at(1000)
 			d.at(2000)
 			d.sample(want, 0, 0)
-			d.retrace()
+			d.checkReplay()
 
 			a := attestation{AttestedVerdict{Service: fill16(0x33), Verdict: Pass, QBucket: 9000, Measurement: fill32(1), Counter: 1}, "broker"}
 			k := newKit(ruled{t, rules}, withTEE, withOrgs(map[string]string{"carol": party}))
 			k.at(100)
 			require.Equal(t, want, k.do("carol", a.report(k.scheme, accountNamed("carol"))))
 
-			if want != OK { // nor does its broker vouch for anybody
+			if want != OK { // the same applies to TEE brokers
 				want = ErrAttestation
 			}
 			k = newKit(ruled{t, rules}, withTEE, withOrgs(map[string]string{"broker": party}))
@@ -110,7 +110,7 @@ func TestPartiesDoNotJudge(t *testing.T) {
 			require.Equal(t, want, k.do("carol", a.report(k.scheme, accountNamed("carol"))))
 		}
 
-		// Panels that were planned before anybody knew the provider.
+		// Panels that were planned before the provider was known.
 		planned := func(g *Genesis) {
 			g.Services = append(g.Services, GenesisService{
 				ID: fill16(1), Client: accountNamed("alice"), Provider: accountNamed("p1"), Price: 1,
@@ -119,7 +119,7 @@ func TestPartiesDoNotJudge(t *testing.T) {
 			g.Panels = append(g.Panels, GenesisPanel{fill16(1), 0, []uint64{accountNamed("v1"), accountNamed("v2")}},
 				GenesisPanel{fill16(1), 1, []uint64{accountNamed("v1")}})
 		}
-		k := newerKit(t, planned, withOrgs(map[string]string{"v1": party}))
+		k := newV2Kit(t, planned, withOrgs(map[string]string{"v1": party}))
 		k.at(100)
 		j, _ := k.s.Judgement(fill16(1), 0)
 		require.Equal(t, []uint64{accountNamed("v2")}, j.Panel)
@@ -127,21 +127,21 @@ func TestPartiesDoNotJudge(t *testing.T) {
 		j, _ = k.s.Judgement(fill16(1), 1)
 		require.NotEmpty(t, j.Panel, "others are drawn")
 		require.NotContains(t, j.Panel, accountNamed("v1"))
-		k.retrace()
+		k.checkReplay()
 	}
 }
 
-// A client's bound on the delay decides about the epoch, by every mechanism whose reports speak of it.
+// A client's bound on the delay decides the verdict under every mechanism whose reports carry a delay.
 func TestDelay(t *testing.T) {
 	for delay, want := range map[uint16]Verdict{1: Pass, 200: Pass, 201: Fail} {
 		d := postService(ruled{t, 2}, ServicePost{SampleK: 10, DelayMS: 200})
 		d.offer(OK, "p1", 1000, 100, 9000)
 		d.at(1000)
 		d.at(2000)
-		d.sample(ErrQoS, 0, 0) // the auditor has not looked
+		d.sample(ErrQoS, 0, 0) // the report has no delay
 		d.ok("auditor", &SampleReport{Service: d.id, K: 10, DelayMS: delay})
 		require.Equal(t, want, d.judgement(0).Verdict)
-		d.retrace()
+		d.checkReplay()
 
 		d = postService(ruled{t, 2}, ServicePost{Mechanism: Uptime, DelayMS: 200})
 		d.offer(OK, "p1", 1000, 100, 9000)
@@ -151,7 +151,7 @@ func TestDelay(t *testing.T) {
 		d.ok("auditor", &UptimeReport{Service: d.id, UpMS: 1000, TotalMS: 1000, DelayMS: delay})
 		require.Equal(t, want, d.judgement(0).Verdict)
 
-		k := newerKit(t, withTEE, func(g *Genesis) { g.Services[0].Post.DelayMS = 200 })
+		k := newV2Kit(t, withTEE, func(g *Genesis) { g.Services[0].Post.DelayMS = 200 })
 		k.at(100)
 		a := attestation{AttestedVerdict{Service: fill16(0x33), Verdict: Pass, QBucket: 9000, Measurement: fill32(1), Counter: 1}, "broker"}
 		k.refuse(ErrQoS, "carol", a.report(k.scheme, accountNamed("carol")))
@@ -165,7 +165,7 @@ func TestDelay(t *testing.T) {
 	}
 }
 
-// A report says in one way only that it has no delay, and version 1 of the rules knows none.
+// An absent delay has a single encoding, and version 1 of the rules rejects the field.
 func TestDelayHasOneEncoding(t *testing.T) {
 	for _, p := range []Payload{&SampleReport{DelayMS: 7}, &AttestedVerdict{Verdict: Pass, DelayMS: 7}, &UptimeReport{DelayMS: 7}} {
 		b, err := AppendPayload(nil, p)
@@ -178,11 +178,11 @@ func TestDelayHasOneEncoding(t *testing.T) {
 		_, err = DecodePayload(p.Type(), b[:len(b)-1])
 		require.Error(t, err)
 		require.Equal(t, ErrEncoding, newKit(t).do("auditor", p))
-		require.NotEqual(t, ErrEncoding, newerKit(t).do("auditor", p))
+		require.NotEqual(t, ErrEncoding, newV2Kit(t).do("auditor", p))
 	}
 }
 
-// What rules have added to a record is there or not: nothing is encoded in two ways.
+// Records with optional fields have a single canonical encoding.
 func TestRecordsHaveOneEncoding(t *testing.T) {
 	full := Account{Unbonds: 1, Last: &Receipt{Tx: fill32(1), Code: ErrFunds}, Keys: &KeyChange{First: Key{1}, Next: Key{2}, At: 3}}
 	for _, r := range []Record{
@@ -192,7 +192,7 @@ func TestRecordsHaveOneEncoding(t *testing.T) {
 	} {
 		c := codec{enc: true}
 		r.fields(&c)
-		for i := range len(c.b) * 8 { // one bit changed is no encoding, or that of another record
+		for i := range len(c.b) * 8 { // a flipped bit gives an invalid encoding or another record
 			b := append([]byte(nil), c.b...)
 			b[i/8] ^= 1 << (i % 8)
 			d, again := codec{b: b}, codec{enc: true}

@@ -66,7 +66,7 @@ func (c contract) activeIs(provider string) {
 	require.Equal(c.t, accountNamed(provider), c.record().Active)
 }
 
-// after advances to so many ms after the end of an epoch.
+// after advances the clock to ms milliseconds after the end of an epoch.
 func (c contract) after(epoch uint32, ms uint64) {
 	if at := c.record().Start + 1000*uint64(epoch+1) + ms; at > c.s.Now() {
 		c.at(at)
@@ -208,7 +208,7 @@ var contractRefusals = []refusal{
 }
 
 // serviceStep drafts a transaction that lets a service of version 6 make progress, or ends a part of it.
-func (c *chance) serviceStep() (uint64, Payload) {
+func (c *txGenerator) serviceStep() (uint64, Payload) {
 	e := c.openEpoch()
 	if j, _ := c.s.Judgement(e.service, e.epoch); j.State == JudgementOpen && len(j.Panel) > 0 && c.n(4) > 0 {
 		voter := j.Panel[c.n(len(j.Panel))]
@@ -241,7 +241,7 @@ func (c *chance) serviceStep() (uint64, Payload) {
 }
 
 // adaptService sets the fields that version 6 added to the payloads of services.
-func (c *chance) adaptService(sender uint64, p Payload) {
+func (c *txGenerator) adaptService(sender uint64, p Payload) {
 	switch cause := Cause(c.n(int(CauseInvalid) + 1)); p := p.(type) {
 	case *ServicePost:
 		p.MinStake = 100 * c.u(2)
@@ -277,7 +277,7 @@ func EachContractCase(t *testing.T, replay func(t *testing.T, g *Genesis, ops []
 				c := newContractUnder(t, uint8(rules), x.mechanism)
 				x.play(c)
 				replay(t, c.genesis, c.log)
-				c.retrace()
+				c.checkReplay()
 			})
 		}
 	}

@@ -189,7 +189,7 @@ func TestOlderServiceSettlesAfterTheUpgrade(t *testing.T) {
 		d.refuse(ErrWindow, "v2", p)
 	}
 	d.at(2700)
-	d.show(OK, "v1", Pass, 9000)
+	d.revealVote(OK, "v1", Pass, 9000)
 	d.at(3000)
 	require.Equal(t, Pass, d.judgement(0).Verdict)
 }

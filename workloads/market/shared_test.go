@@ -20,15 +20,15 @@ type sha256Hasher struct{}
 
 func (sha256Hasher) Digest(b []byte) protocols.Digest { return sha256.Sum256(b) }
 
-func shareChance(t *testing.T, rules uint8, window int) *sharedExecution {
-	first, err := New(chanceGenesis(rules))
+func newGeneratorExecution(t *testing.T, rules uint8, window int) *sharedExecution {
+	first, err := New(generatorGenesis(rules))
 	require.NoError(t, err)
 	return newSharedExecution(first, sha256Hasher{}, window)
 }
 
-// chanceHistory returns random transactions and the function that verifies their signatures.
-func chanceHistory(t *testing.T, rules uint8, seed uint64, n int) (ops [][]byte, verify protocols.Verify) {
-	c := newChance(ruled{t, rules}, seed)
+// randomHistory returns random transactions and the function that verifies their signatures.
+func randomHistory(t *testing.T, rules uint8, seed uint64, n int) (ops [][]byte, verify protocols.Verify) {
+	c := newTxGenerator(ruled{t, rules}, seed)
 	for i := range n {
 		transactions := make([][]byte, 1)
 		if rules >= bundleRules && i%5 == 0 {
@@ -79,11 +79,11 @@ func (p *replicaPair) apply(t *testing.T, op []byte, verify protocols.Verify) {
 func TestSharedReplicasMatchStates(t *testing.T) {
 	for seed := range uint64(testenv.Size(2, 6)) {
 		rules, rng := uint8(maxRules-seed%maxRules), rand.New(rand.NewPCG(seed, 1))
-		ops, verify := chanceHistory(t, rules, seed+1, testenv.Size(300, 1500))
-		x := shareChance(t, rules, []int{256, 16}[seed%2])
+		ops, verify := randomHistory(t, rules, seed+1, testenv.Size(300, 1500))
+		x := newGeneratorExecution(t, rules, []int{256, 16}[seed%2])
 		pairs := make([]replicaPair, 4)
 		for i := range pairs {
-			pairs[i] = replicaPair{shared: x.newReplica(), full: newChance(ruled{t, rules}, 1).s}
+			pairs[i] = replicaPair{shared: x.newReplica(), full: newTxGenerator(ruled{t, rules}, 1).s}
 		}
 		var snapshots []*snapshotReference
 		modelledRoots, realRoots := map[protocols.Digest]protocols.Digest{}, map[protocols.Digest]protocols.Digest{}
@@ -144,8 +144,8 @@ func TestSharedReplicasMatchStates(t *testing.T) {
 
 func TestSharedReplicasExecuteOnceInBoundedMemory(t *testing.T) {
 	const window = 32
-	ops, verify := chanceHistory(t, maxRules, 1, 1000)
-	x := shareChance(t, maxRules, window)
+	ops, verify := randomHistory(t, maxRules, 1, 1000)
+	x := newGeneratorExecution(t, maxRules, window)
 	replicas := []protocols.Application{x.newReplica(), x.newReplica(), x.newReplica()}
 	for _, op := range ops {
 		for _, r := range replicas {
@@ -165,7 +165,7 @@ func TestSharedReplicasExecuteOnceInBoundedMemory(t *testing.T) {
 
 // Moving the working copy for each lagging replica would repeat the execution of recent operations.
 func TestChecksOfADeviceClaimKeepTheWorkingCopy(t *testing.T) {
-	x := shareChance(t, maxRules, 256)
+	x := newGeneratorExecution(t, maxRules, 256)
 	ahead, lagging := x.newReplica(), x.newReplica()
 	for range 3 {
 		ahead.Apply([]byte("malformed"), nil)

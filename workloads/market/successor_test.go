@@ -9,9 +9,9 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// A ledger that goes on from the state of another one under a new chain id executes nothing that was signed for that one, and keeps
-// what people had agreed on before.
-func TestSuccessor(t *testing.T) { underEach(t, successor) }
+// A ledger restored under a new chain id rejects transactions signed for its predecessor, but honours earlier
+// agreements.
+func TestSuccessor(t *testing.T) { underAllRules(t, successor) }
 
 func successor(t testing.TB) {
 	world := []func(*Genesis){withDevice("d1"), withDevice("d2")}
@@ -37,17 +37,17 @@ func successor(t testing.TB) {
 		require.NoError(t, k.s.Restore(bytes.NewReader(snapshot)))
 		require.Equal(t, root, k.s.Root())
 		require.Equal(t, successors[len(successors)-1], k.s.Chain())
-		require.Equal(t, ErrChain, k.apply(lost), "anybody can send what was signed for the old ledger")
+		require.Equal(t, ErrChain, k.apply(lost), "a transaction of the old ledger must not be replayable")
 		k.ok("dave", &Transfer{To: accountNamed("bob"), Amount: 7})
 
 		k.ok("alice", &TopicPut{Device: k.deviceID("d1"), Topic: topic, Kind: Live, UnitPrice: 6, UnitMS: 5})
 		require.Equal(t, TopicID(k.s.Chain(), k.deviceID("d1"), topic), k.resultID())
 		_, sold := k.s.Topic(feed)
-		require.True(t, sold, "who has access keeps it")
+		require.True(t, sold, "existing access must remain")
 		promise := SignPromise(k.scheme, seedOf("alice"), kitChain, channel, 250)
 		k.ok("bob", promise.Claim())
 		k.ok("alice", &ChannelOpen{Payee: accountNamed("bob"), Deposit: 600, SettleMS: 100})
-		require.NotEqual(t, ChannelID(kitChain, accountNamed("alice"), accountNamed("bob"), k.account("alice").Nonce), k.resultID(), "promises for channels of the old ledger would be good for it")
+		require.NotEqual(t, ChannelID(kitChain, accountNamed("alice"), accountNamed("bob"), k.account("alice").Nonce), k.resultID(), "promises for channels of the old ledger must not be valid for the new channel")
 		k.at(100)
 		k.ok("carol", &BidReveal{a.id, 2000, fill32(3)})
 		chain := k.s.OwnerChain(k.deviceID("d1"))

@@ -18,9 +18,9 @@ import (
 func TestViewsAreImmutable(t *testing.T) {
 	for seed := range testenv.Size[uint64](maxRules, 20) {
 		rules := uint8(maxRules - seed%maxRules)
-		c := newChance(ruled{t, rules}, 300+seed)
+		c := newTxGenerator(ruled{t, rules}, 300+seed)
 		if seed%2 == 1 {
-			template, err := NewTemplate(chanceGenesis(rules))
+			template, err := NewTemplate(generatorGenesis(rules))
 			require.NoError(t, err)
 			c.s = template.New()
 		}

@@ -18,10 +18,10 @@ func TestTemplateCopiesAreIndependent(t *testing.T) {
 		return b.Bytes()
 	}
 	for version := uint8(1); version <= maxRules; version++ {
-		template, err := NewTemplate(chanceGenesis(version))
+		template, err := NewTemplate(generatorGenesis(version))
 		require.NoError(t, err)
 		for seed := range uint64(3) {
-			c, copied := newChance(ruled{t, version}, seed+1), template.New()
+			c, copied := newTxGenerator(ruled{t, version}, seed+1), template.New()
 			require.Equal(t, snapshot(c.s), snapshot(copied))
 			require.Equal(t, indices(c.s), indices(copied))
 			first := copied.Root()

@@ -11,7 +11,7 @@ import (
 	"github.com/edgebft/edgebft/workloads/commute"
 )
 
-func TestWhatCommutes(t *testing.T) {
+func TestTransactionCommutativity(t *testing.T) {
 	scheme := auth.ModelledApp(1)
 	sender := uint64(0)
 	touches := func(p Payload) []commute.Touch {
@@ -55,7 +55,7 @@ func TestWhatCommutes(t *testing.T) {
 	} {
 		require.Equal(t, x.both, commutes(touches(x.p), touches(x.q)), "%T and %T", x.p, x.q)
 	}
-	// What a registrar does to an account comes before or after what the account does.
+	// A registrar's change to an account conflicts with the account's own transactions.
 	seed := seedOf("anybody")
 	rekey := func(account uint64) []commute.Touch {
 		op, err := Sign(scheme, Envelope{Chain: 7, Sender: 100, Nonce: 1}, &AccountRekey{Account: account, Key: Key{1}}, Signer{Seed: seed})

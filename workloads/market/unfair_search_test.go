@@ -102,7 +102,7 @@ func (x *trial) advance(to uint64) {
 	}
 }
 
-// outwait lets everything end that ends by itself, while the strangers are silent.
+// outwait advances the clock past all deadlines, while the strangers send nothing.
 func (x *trial) outwait() {
 	for range 5 { // an auction in bond mode has that many deadlines in a row
 		x.advance(x.s.Now() + 20*day)

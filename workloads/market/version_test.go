@@ -11,13 +11,13 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Ledgers under version 1 of the rules go on as they were: 10,000 random transactions have the
-// results, and lead to the roots and the snapshots, that they had before there was another version.
+// Version 1 of the rules is frozen: 10,000 random transactions give the same results, roots and snapshots as before
+// later versions existed.
 func TestVersion1IsUnchanged(t *testing.T) {
 	unchanged(t, 1, "f9eae6d530d7477d06ca5b21c7cf8c64", "e4ba82b8d5329d40172d3a88e35ccc39", "7821c146efeceb24a734054ee987f80b", "afb2bf7f5cbdbcad4e73c806450c2b48")
 }
 
-// So do those under later versions, which marketplaces have begun with: what is new from now on is another version.
+// Later versions that marketplaces already use are frozen too: any change needs a new version.
 func TestVersion2IsUnchanged(t *testing.T) {
 	unchanged(t, 2, "0805fc16ea7e134bfbeee86ac6f78bdd", "1e77cd2412f03c65460ff261ee41c773", "1ed4faf890daef1eca4e48145ccf33fd", "6ea4be03db6d309c6e7c39423d29a519")
 }
@@ -36,7 +36,7 @@ func TestVersion5IsUnchanged(t *testing.T) {
 
 func unchanged(t *testing.T, version uint8, histories ...string) {
 	for seed, want := range histories {
-		c := newChance(ruled{t, version}, 5000+uint64(seed))
+		c := newTxGenerator(ruled{t, version}, 5000+uint64(seed))
 		h := sha256.New()
 		for i := range 2500 {
 			h.Write(c.s.Apply(c.next(), c.verify))
@@ -51,8 +51,8 @@ func unchanged(t *testing.T, version uint8, histories ...string) {
 	}
 }
 
-// What version 2 of the rules has brought does not exist under version 1.
-func TestVersion1KnowsNothingNewer(t *testing.T) {
+// The features of version 2 of the rules are unavailable under version 1.
+func TestVersion1RejectsLaterFeatures(t *testing.T) {
 	k := newKit(t, withDevice("d1"))
 	for _, p := range Params() {
 		want := OK
@@ -62,7 +62,7 @@ func TestVersion1KnowsNothingNewer(t *testing.T) {
 		set := &ParamSet{p, p.Default(), k.s.Version() + 9}
 		require.Equal(t, want, k.do("admin1", set, k.signer("admin2", RoleAdmin)), "%s", p)
 	}
-	for _, row := range newerRefusals {
+	for _, row := range version2Refusals {
 		if a := row.make(ruled{t, 2}); rules[a.p.Type()].since > 1 {
 			require.Equal(t, ErrEncoding, k.do("alice", a.p), "%s", a.p.Type())
 		}
@@ -76,7 +76,7 @@ func TestVersion1KnowsNothingNewer(t *testing.T) {
 	require.Empty(t, k.s.readings.rows)
 }
 
-// Only genesis sets the version of the rules.
+// Genesis.Rules sets the version of the rules; a genesis parameter or a ParamSet cannot.
 func TestRulesOfGenesis(t *testing.T) {
 	for _, version := range []uint8{0, 1, 2, 3, 4} {
 		s, err := New(kitGenesis(modelled, func(g *Genesis) { g.Rules = version }))
@@ -97,6 +97,6 @@ func TestRulesOfGenesis(t *testing.T) {
 		_, err := New(kitGenesis(modelled, edit))
 		require.ErrorContains(t, err, want)
 	}
-	k := newerKit(t)
+	k := newV2Kit(t)
 	k.refuse(ErrLimit, "admin1", &ParamSet{RulesVersion, 1, k.s.Version() + 9}, k.signer("admin2", RoleAdmin))
 }
