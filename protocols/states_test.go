@@ -20,7 +20,7 @@ import (
 func TestDecoratorsPassOptionalMethodsOn(t *testing.T) {
 	exempt := map[string]bool{
 		"../netsim/observe.recordingEnv.NewState": true, "../workloads/gateway.tap.NewState": true, // clients have no states
-		"../pag/roster.clientEnv.NewState": true, "../workloads/agents.tap.NewState": true, // nor have agents
+		"../pag/roster.clientEnv.NewState": true, "../workloads/agents.innerEnv.NewState": true, // nor have agents
 		"../protocols/smr.hostlessEnv.QueueDelay": true, // sends nothing
 	}
 	root, decorators, passing := "..", map[string]string{}, map[string]bool{}
