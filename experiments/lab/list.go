@@ -146,13 +146,31 @@ func List(w IO, what, name string) error {
 		}
 		return w.json(all)
 	}
+	return writeList(w, what, all)
+}
+
+// writeList prints the table of a category.
+func writeList(w IO, what string, all []listed) error {
+	footer, total := "", len(all)
+	if w.Brief {
+		all = mainEntries(what, all, w.Own)
+	}
+	wide := what == "protocols" && !w.Brief
+	if wide {
+		footer = legend
+	} else if len(all) < total {
+		footer = fmt.Sprintf("%d more: edgebft list %s --all\n", total-len(all), what)
+	}
 	rows := make([][]string, len(all))
 	header := []string{"name", "description"}
 	for i, l := range all {
 		rows[i] = []string{l.Name, l.Doc}
-		if what == "protocols" {
+		if wide {
 			rows[i] = []string{l.Name, l.Replicas, l.FaultModel, l.Finality, strings.Join(l.Hosts, ", "), l.Doc}
 			header = []string{"name", "replicas", "faults", "finality", "hosts", "description"}
+		} else if what == "protocols" {
+			rows[i] = []string{l.Name, l.Replicas, l.Doc}
+			header = []string{"name", "replicas", "description"}
 		}
 		if what == "mistakes" {
 			rows[i] = []string{l.Name, l.Breaks, l.Paper, l.Doc}
@@ -163,10 +181,10 @@ func List(w IO, what, name string) error {
 			header = []string{"name", "question"}
 		}
 	}
-	if err := sweep.WriteTable(w.Out, header, rows); err != nil || what != "protocols" {
+	if err := sweep.WriteTable(w.Out, header, rows); err != nil {
 		return err
 	}
-	_, err := fmt.Fprint(w.Out, legend)
+	_, err := fmt.Fprint(w.Out, footer)
 	return err
 }
 

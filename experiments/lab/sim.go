@@ -34,6 +34,8 @@ type IO struct {
 	Terminal bool
 	// JSON asks for machine-readable results, Quiet for no progress.
 	JSON, Quiet bool
+	// Brief limits the tables of List to the main entries.
+	Brief bool
 	// Own are the protocols, applications and topologies of the program itself.
 	Own *catalog.Own
 }

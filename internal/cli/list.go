@@ -15,8 +15,11 @@ import (
 func listCommand(c *common) *cobra.Command {
 	var sites string
 	cmd := &cobra.Command{
-		Use: "list " + strings.Join(lab.Listable, "|") + " [NAME]", Short: "list protocols, workloads, topologies and more, or show one in detail", Args: func(_ *cobra.Command, args []string) error {
-			if len(args) == 0 || len(args) > 2 {
+		Use:   "list " + strings.Join(lab.Listable, "|") + " [NAME]",
+		Short: "list protocols, workloads, topologies and more, or show one",
+		Args: func(cmd *cobra.Command, args []string) error {
+			overview := c.stdoutIsTerminal && !c.json && !cmd.Flags().Changed("sites")
+			if len(args) == 0 && !overview || len(args) > 2 {
 				return fmt.Errorf("expected a category (%s) and an optional name, as in edgebft list protocols pbft", strings.Join(lab.Listable, ", "))
 			}
 			return nil
@@ -24,6 +27,9 @@ func listCommand(c *common) *cobra.Command {
 		Example: "  edgebft list protocols rbft\n  edgebft list faults partition\n  edgebft list attacks rbft\n" +
 			"  edgebft list attacks rbft/worst-attack-2",
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if len(args) == 0 {
+				return listOverview(c)
+			}
 			name := ""
 			if len(args) == 2 {
 				name = args[1]
@@ -38,5 +44,19 @@ func listCommand(c *common) *cobra.Command {
 	}
 	cmd.Flags().StringVar(&sites, "sites", "", sitesUsage)
 	markShorthand(cmd.Flags(), "sites", "sites")
+	c.addAllFlag(cmd)
 	return cmd
+}
+
+// listOverview lists the three categories that every scenario chooses from.
+func listOverview(c *common) error {
+	for _, category := range []string{"protocols", "workloads", "topologies"} {
+		fmt.Fprintln(c.out, strings.ToUpper(category))
+		if err := lab.List(c.io(), category, ""); err != nil {
+			return err
+		}
+		fmt.Fprintln(c.out)
+	}
+	_, err := fmt.Fprintf(c.out, "All categories: %s\n", strings.Join(lab.Listable, ", "))
+	return err
 }

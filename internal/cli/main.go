@@ -14,6 +14,8 @@ import (
 	"path/filepath"
 	"strings"
 
+	"golang.org/x/term"
+
 	"github.com/edgebft/edgebft/experiments/catalog"
 	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/experiments/floor"
@@ -58,6 +60,9 @@ func (e usageError) Error() string { return e.err.Error() }
 
 func execute(c *common, args []string) int {
 	root := command(c)
+	root.SetOut(c.help)
+	root.InitDefaultHelpCmd()
+	c.addAllFlag(subcommand(root, "help"))
 	root.SetArgs(joinHostLists(args))
 	cmd, err := root.ExecuteContextC(warn.To(context.Background(), root.ErrOrStderr()))
 	if err == nil {
@@ -73,19 +78,27 @@ func execute(c *common, args []string) int {
 
 // common holds the flags that all commands share.
 type common struct {
-	json, quiet bool
-	own         *catalog.Own
-	out, err    io.Writer
+	json, quiet, all bool
+	stdoutIsTerminal bool
+	own              *catalog.Own
+	out, err         io.Writer
+	help             io.Writer // receives the help texts; nil means standard output
 	// instanceSources has the packages that "new instance --from" copies, at their paths in the repository.
 	instanceSources fs.FS
 }
 
 func newCommon(own *catalog.Own) *common {
-	return &common{own: own, out: naming(os.Stdout, own.Program()), err: naming(os.Stderr, own.Program())}
+	return &common{
+		own: own, out: naming(os.Stdout, own.Program()), err: naming(os.Stderr, own.Program()),
+		stdoutIsTerminal: term.IsTerminal(int(os.Stdout.Fd())),
+	}
 }
 
 func (c *common) io() lab.IO {
-	return lab.IO{Out: c.out, Err: c.err, JSON: c.json, Quiet: c.quiet, Terminal: terminal(os.Stderr), Own: c.own}
+	return lab.IO{
+		Out: c.out, Err: c.err, JSON: c.json, Quiet: c.quiet, Brief: c.brief(), Terminal: terminal(os.Stderr),
+		Own: c.own,
+	}
 }
 
 func terminal(f *os.File) bool {

@@ -19,6 +19,8 @@ func command(c *common) *cobra.Command {
 	root := &cobra.Command{
 		Use: "edgebft", Short: "simulate, test and deploy BFT consensus protocols for edge clusters",
 		Long: "BFT consensus research framework and simulator for the edge.\n\nExit codes:\n" + exitCodes(), SilenceUsage: true, SilenceErrors: true,
+		Example: "  edgebft sim --protocol chain --topology site-2.4ghz --workload auctions\n" +
+			"  edgebft sweep quickstart\n  edgebft cluster up --protocol rbft\n  edgebft portal demo",
 		Version: lab.Program().String(),
 		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error {
 			cmd.SetContext(c.io().WithProgress(cmd.Context()))
@@ -45,6 +47,11 @@ func command(c *common) *cobra.Command {
 	addGroup(root, "Cluster", chooseCommand(c), clusterCommand(c), loadCommand(c), gatewayCommand(c))
 	addGroup(root, "Marketplace", portalCommand(c))
 	root.AddCommand(listCommand(c), schemaCommand(c), versionCommand(c))
+	c.shortenHelp(root, "sim", "sweep", "plot", "check", "new", "choose", "cluster", "portal", "list", "version")
+	c.shortenHelp(subcommand(root, "cluster"), "up", "status", "fault", "down", "init", "deploy", "member", "backup",
+		"upgrade")
+	c.shortenHelp(subcommand(root, "portal"), "demo", "key", "account", "device", "buy", "call", "service", "genesis",
+		"serve")
 	for _, sub := range root.Commands() {
 		wrapArgs(sub)
 	}

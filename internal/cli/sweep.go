@@ -3,12 +3,9 @@
 package cli
 
 import (
-	"os"
-
 	"github.com/anacrolix/chansync"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
-	"golang.org/x/term"
 
 	"github.com/edgebft/edgebft/experiments/lab"
 	"github.com/edgebft/edgebft/experiments/sweep"
@@ -65,7 +62,7 @@ SUITE is the name of a built-in suite, "all", a suite file, or a results directo
 		case f.Changed("summary"):
 			o.Summary = *summary
 		default:
-			o.Summary = term.IsTerminal(int(os.Stdout.Fd()))
+			o.Summary = c.stdoutIsTerminal
 		}
 		o.Stop = new(chansync.SetOnce)
 		release := sweep.NotifyInterrupt(o.Stop)

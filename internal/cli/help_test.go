@@ -1,0 +1,58 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package cli
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/experiments/exit"
+)
+
+func outputOn(t *testing.T, terminal bool, args string) string {
+	t.Helper()
+	var out strings.Builder
+	c := &common{out: &out, err: &out, help: &out, stdoutIsTerminal: terminal}
+	require.Equal(t, exit.OK, execute(c, append([]string{}, strings.Fields(args)...)), "%s: %s", args, &out)
+	return out.String()
+}
+
+func TestTerminalsShowOnlyMainEntries(t *testing.T) {
+	for _, c := range []struct{ args, main, other string }{
+		{"", " sweep ", " nines "},
+		{"--help", " sweep ", " nines "},
+		{"help", " sweep ", " nines "},
+		{"cluster", " deploy ", " predict "},
+		{"help cluster", " deploy ", " predict "},
+		{"portal -h", " buy ", " parcel "},
+		{"list protocols", " xpaxos ", " kauri "},
+		{"list workloads", " auctions ", " w1 "},
+		{"list topologies", " site-2.4ghz ", " jitter-3ms "},
+		{"list suites", " quickstart ", " rbft-calm "},
+	} {
+		t.Run(c.args, func(t *testing.T) {
+			brief, piped := outputOn(t, true, c.args), outputOn(t, false, c.args)
+			require.Contains(t, brief, c.main)
+			require.Contains(t, brief, "--all")
+			require.NotContains(t, brief, c.other)
+			require.Contains(t, piped, c.other)
+			require.Equal(t, piped, outputOn(t, true, c.args+" --all"))
+			require.Equal(t, outputOn(t, false, c.args+" --json"), outputOn(t, true, c.args+" --json"))
+		})
+	}
+}
+
+func TestOtherEntriesWorkOnTerminals(t *testing.T) {
+	for _, args := range []string{
+		"list workloads w1", "list protocols kauri", "list faults", "nines --help", "cluster cert --help",
+	} {
+		require.Equal(t, outputOn(t, false, args), outputOn(t, true, args), args)
+	}
+}
+
+func TestListWithoutCategoryIsAnOverviewOnTerminals(t *testing.T) {
+	require.Regexp(t, `(?s) quorum .* auctions .* site-wired .*suites`, outputOn(t, true, "list"))
+	require.Contains(t, outputOn(t, true, "list --all"), " w1 ")
+}
