@@ -21,7 +21,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        jobs: ["^check/", "^test/", "^suite/", "^step/", "^[^/]*$"]
+        jobs: ["^check/", "^portals/", "^test/", "^suite/", "^step/", "^[^/]*$"]
     steps:
       - uses: actions/checkout@v4
         with:
