@@ -228,7 +228,7 @@ func discoverBuild() Build {
 		return b
 	}
 	if b.Version == "" {
-		b.Version = info.Main.Version
+		b.Version = version.Read().Version
 	}
 	for _, s := range info.Settings {
 		b.Settings[s.Key] = s.Value

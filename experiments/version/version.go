@@ -1,19 +1,26 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package version reports the version, revision and Go version of the running program, as the Go toolchain recorded
-// them.
+// Package version reports the version, revision and Go version of the running program.
 package version
 
 import (
+	"cmp"
+	"fmt"
 	"regexp"
 	"runtime"
 	"runtime/debug"
 	"time"
 )
 
+// release is the number of the newest release. deploy/package/build.sh reads this line.
+const release = "0.5.0"
+
+const modulePath = "github.com/edgebft/edgebft"
+
 // Info identifies a program.
 type Info struct {
-	// Version of the module, "(devel)" for one that was built from a working copy.
+	// Version is the tag of the build, or else the release number and the commit, as in v0.5.0+0123456789ab. A program
+	// of another module has that module's version, or "(devel)".
 	Version string `json:"version"`
 	// Revision is the commit, with the suffix -dirty if it was built with uncommitted changes; "" if unknown.
 	Revision string `json:"revision"`
@@ -47,6 +54,9 @@ func of(b *debug.BuildInfo) Info {
 		if m := pseudo.FindStringSubmatch(i.Version); m != nil {
 			i.Revision = m[2]
 		}
+	}
+	if b.Main.Path == modulePath && !i.Released() {
+		i.Version = fmt.Sprintf("v%s+%.12s%s", release, cmp.Or(i.Revision, "devel"), dirty)
 	}
 	if i.Revision != "" {
 		i.Revision += dirty

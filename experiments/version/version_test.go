@@ -3,7 +3,9 @@
 package version
 
 import (
+	"os"
 	"runtime/debug"
+	"strings"
 	"testing"
 	"time"
 
@@ -33,6 +35,39 @@ func TestInfo(t *testing.T) {
 		i := of(&debug.BuildInfo{Main: debug.Module{Version: c.version}, Settings: c.settings})
 		require.Equal(t, c.revision, i.Revision, c.version)
 		require.Equal(t, c.released, i.Released(), c.version)
+	}
+}
+
+func TestUntaggedBuildsHaveTheReleaseNumber(t *testing.T) {
+	dirty := []debug.BuildSetting{{Key: "vcs.revision", Value: "0123456789abcdef"}, {Key: "vcs.modified", Value: "true"}}
+	for _, c := range []struct {
+		module, version string
+		settings        []debug.BuildSetting
+		want            string
+	}{
+		{modulePath, "(devel)", nil, "v" + release + "+devel"},
+		{modulePath, "v0.0.0-20261219101112-0123456789ab", nil, "v" + release + "+0123456789ab"},
+		{modulePath, "v1.2.3+dirty", dirty, "v" + release + "+0123456789ab-dirty"},
+		{modulePath, "v1.2.3", nil, "v1.2.3"},
+		{"example.com/mine", "(devel)", nil, "(devel)"},
+	} {
+		i := of(&debug.BuildInfo{Main: debug.Module{Path: c.module, Version: c.version}, Settings: c.settings})
+		require.Equal(t, c.want, i.Version)
+		require.Equal(t, c.version == "v1.2.3", i.Released(), c.version)
+	}
+}
+
+func TestDocumentsNameTheRelease(t *testing.T) {
+	number := strings.TrimSuffix(release, ".0")
+	for file, want := range map[string]string{
+		"CHANGELOG.md":     "\n## " + number + "\n",
+		"COMPATIBILITY.md": "\n| " + number + " |",
+		"CITATION.cff":     "\nversion: " + release + "\n",
+		"README.md":        "release " + number,
+	} {
+		text, err := os.ReadFile("../../" + file)
+		require.NoError(t, err)
+		require.True(t, strings.Contains(string(text), want), "%s lacks %q", file, want)
 	}
 }
 

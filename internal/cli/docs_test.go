@@ -168,6 +168,17 @@ func TestExamplesInTheDocumentationWork(t *testing.T) {
 	}
 }
 
+func TestReadmeShowsTheOutputOfItsFirstSimulation(t *testing.T) {
+	code := blocks.FindAllStringSubmatch(readPage(t, "../README.md"), 2)
+	require.Len(t, code, 2)
+	out, err := exec.Command(binary(t), words(inBlocks.FindString(code[0][2]))[1:]...).Output()
+	require.NoError(t, err)
+	unaligned := func(s string) string { return strings.Join(strings.Fields(s), " ") }
+	shown := unaligned(strings.TrimSuffix(code[1][2], "...\n"))
+	require.Contains(t, shown, "goodput")
+	require.Contains(t, unaligned(string(out)), shown)
+}
+
 func TestExamplesInTheDocumentationParse(t *testing.T) {
 	calls := examples(t)
 	require.NotEmpty(t, calls)

@@ -11,6 +11,8 @@ import (
 	"testing"
 )
 
+var releaseRow = regexp.MustCompile(`(?m)^\| [0-9.]+ \| .([0-9a-f]{7,}). \|`)
+
 // Releases returns the revisions that COMPATIBILITY.md lists, the oldest first.
 func Releases(t testing.TB) []string {
 	t.Helper()
@@ -18,8 +20,10 @@ func Releases(t testing.TB) []string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	line := regexp.MustCompile(`Released revisions:.*`).FindString(string(page))
-	revisions := regexp.MustCompile(`[0-9a-f]{7,}`).FindAllString(line, -1)
+	var revisions []string
+	for _, row := range releaseRow.FindAllStringSubmatch(string(page), -1) {
+		revisions = append(revisions, row[1])
+	}
 	if len(revisions) == 0 {
 		t.Fatal("COMPATIBILITY.md lists no released revisions")
 	}
