@@ -37,7 +37,7 @@ func TestManualWorksOnOrdinaryBoards(t *testing.T) {
 }
 
 func (s *site) measure(t *testing.T) {
-	calibrate := manual(t, "calibration", "edgebft calibrate")
+	calibrate := manual(t, "boards", "edgebft calibrate")
 	sweep := manual(t, "boards", "edgebft sweep") + " --where run=replicas --where clients=4 --where variant=chain"
 	s.refuses(t, "unreachable host", calibrate, unreachable)
 	s.refuses(t, "silent host", sweep, silent)
