@@ -1,5 +1,5 @@
 suite: airtime-boards
-doc: the option edge on real machines (sweep --machines), for ../airtime.md
+doc: the option edge on real machines (sweep --machines), for ../validation.md
 base:
   n: 4
   clients: 512

@@ -1,5 +1,5 @@
 suite: portals
-doc: devices behind one portal, with and without bundles, for ../portals.md
+doc: devices behind one portal, with and without bundles, for ../airtime.md
 base:
   topology: site-2.4ghz
   clients: 1024

@@ -1,5 +1,5 @@
 suite: relay-gossip
-doc: the gossip among relays with free riders and faulty validators, for ../gossip.md
+doc: the gossip among relays with free riders and faulty validators, for ../followers.md
 base:
   protocol: pbft
   workload: {app: market, kind: open, rate: 100/s}

@@ -1,5 +1,5 @@
 suite: relay-links
-doc: relays on slow and thin links with a fixed and an adaptive round, for ../gossip.md
+doc: relays on slow and thin links with a fixed and an adaptive round, for ../followers.md
 base:
   protocol: chain
   clients: 20

@@ -1,5 +1,5 @@
 suite: xpaxos-crash
-doc: the leader of XPaxos crashes permanently on a LAN, for ../xpaxos.md
+doc: the leader of XPaxos crashes permanently on a LAN, for ../stability.md
 base:
   protocol: xpaxos
   clients: 4
