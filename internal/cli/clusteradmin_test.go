@@ -6,7 +6,6 @@ import (
 	"bytes"
 	"encoding/json"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -28,7 +27,7 @@ func TestTwoOfThreeAdministrators(t *testing.T) {
 	edgebft, dir := binary(t), t.TempDir()
 	run := func(code int, line string) string { // returns the results, or the complaint
 		var out, complaint bytes.Buffer
-		cmd := exec.Command(edgebft, strings.Fields("cluster "+line)...)
+		cmd := testenv.Command(t, edgebft, strings.Fields("cluster "+line)...)
 		cmd.Dir, cmd.Stdout, cmd.Stderr = dir, &out, &complaint
 		_ = cmd.Run() // the code says how it went
 		require.Equal(t, code, cmd.ProcessState.ExitCode(), "%s: %s", line, &complaint)

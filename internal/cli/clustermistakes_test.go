@@ -36,7 +36,7 @@ func newOperator(t *testing.T) *operator {
 }
 
 func (o *operator) try(line string) (code int, output string) {
-	cmd := exec.Command(binary(o.t), strings.Fields("cluster "+line)...)
+	cmd := testenv.Command(o.t, binary(o.t), strings.Fields("cluster "+line)...)
 	cmd.Dir, cmd.Env = o.dir, append(os.Environ(), "http_proxy=http://127.0.0.1:0", "HTTP_PROXY=", "no_proxy=", "NO_PROXY=")
 	out, _ := cmd.CombinedOutput() // the caller checks the exit code
 	return cmd.ProcessState.ExitCode(), string(out)

@@ -15,6 +15,7 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/internal/harness/python"
+	"github.com/edgebft/edgebft/internal/harness/testenv"
 )
 
 func TestSiteServesPredictionsAndASensor(t *testing.T) {
@@ -22,7 +23,7 @@ func TestSiteServesPredictionsAndASensor(t *testing.T) {
 	o.run(0, "up edge --protocol chain --fsync never --workload registrations --set devices=80 --set radios=80 "+
 		"--set portals=2 --set interval=2s --set window.warmup=0s --set workload.timeout=2m", "for tests only")
 	command := func(args ...string) *exec.Cmd {
-		cmd := exec.Command(binary(t), args...)
+		cmd := testenv.Command(t, binary(t), args...)
 		cmd.Dir = o.dir
 		return cmd
 	}

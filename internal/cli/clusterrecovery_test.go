@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"testing"
 
@@ -153,7 +152,7 @@ func TestEditedOptionEdgeAppliesOnlyThroughARestore(t *testing.T) {
 // replaced validator's place in the restored cluster.
 func TestReplacedValidatorKeepsItsAccountInARestore(t *testing.T) {
 	o := newOperator(t)
-	require.NoError(t, exec.Command(binary(t), "portal", "genesis", "new", filepath.Join(o.dir, "shop")).Run())
+	require.NoError(t, testenv.Command(t, binary(t), "portal", "genesis", "new", filepath.Join(o.dir, "shop")).Run())
 	o.run(0, "up edge --genesis shop/genesis.yaml --keys shop/keys", "")
 	for _, change := range []string{"member add edge", "member replace edge 1"} {
 		o.run(exit.Usage, change, "admin approve")
@@ -168,7 +167,7 @@ func TestReplacedValidatorKeepsItsAccountInARestore(t *testing.T) {
 }
 
 func TestNewEpochDoesNotBeginWithADeadLeader(t *testing.T) {
-	out, err := exec.Command(binary(t), "sim", "--protocol", "pbft", "--clients", "2", "--json",
+	out, err := testenv.Command(t, binary(t), "sim", "--protocol", "pbft", "--clients", "2", "--json",
 		"--set", "workload={app: kv, kind: closed, think: 200ms}", "--set", "window={warmup: 6s, measure: 14s}",
 		"--set", "faults=[{kind: crash, nodes: [0], at: 2s}]", "--set", "membership={changes: [{at: 10s, join: [4], leave: [3]}]}").Output()
 	require.NoError(t, err)

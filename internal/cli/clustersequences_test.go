@@ -218,7 +218,7 @@ func newCounter(t *testing.T, c *deploy.Cluster, name string) *counter {
 			require.Equal(t, kv.Output{Previous: x.value}, out)
 			x.value++
 		case <-time.After(testenv.Hang):
-			status, _ := exec.Command(binary(t), "cluster", "status", c.Dir).CombinedOutput()
+			status, _ := testenv.Command(t, binary(t), "cluster", "status", c.Dir).CombinedOutput()
 			require.FailNow(t, "the cluster does not answer", "%s", status)
 		}
 	}

@@ -136,7 +136,7 @@ func TestWatch(t *testing.T) {
 	out, err := exec.CommandContext(ctx, edgebft, "cluster", "up", dir, "--protocol", "pbft", "--f", "1", "--workload", "kv", "--clients", "4").CombinedOutput()
 	require.NoError(t, err, "%s", out)
 	t.Cleanup(func() {
-		out, err := exec.Command(edgebft, "cluster", "down", dir, "--purge").CombinedOutput()
+		out, err := testenv.Command(t, edgebft, "cluster", "down", dir, "--purge").CombinedOutput()
 		require.NoError(t, err, "%s", out)
 	})
 	load := exec.CommandContext(ctx, edgebft, "load", dir, "--duration", "3m", "--results", t.TempDir())

@@ -6,7 +6,6 @@ import (
 	"bytes"
 	"flag"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -14,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/edgebft/edgebft/experiments/exit"
+	"github.com/edgebft/edgebft/internal/harness/testenv"
 )
 
 var updateDiagrams = flag.Bool("update-diagrams", false, "rewrite the message diagrams of the documents")
@@ -66,7 +66,7 @@ func TestDiagramsMatchTheirCommands(t *testing.T) {
 // drawDiagram runs a command line of edgebft trace in an empty directory and returns the SVG that it writes.
 func drawDiagram(t *testing.T, edgebft, call string) []byte {
 	t.Helper()
-	cmd := exec.Command(edgebft, words(call)[1:]...)
+	cmd := testenv.Command(t, edgebft, words(call)[1:]...)
 	cmd.Dir = t.TempDir()
 	out, err := cmd.CombinedOutput()
 	require.NoError(t, err, "%s: %s", call, out)
@@ -89,7 +89,7 @@ func TestRefusedDiagramChangesNoFile(t *testing.T) {
 		"--out old.svg --to 6ms":                 "exists",
 	} {
 		call := "trace --protocol pbft --clients 1 --topology lan-1ms --duration 200ms " + flags
-		cmd := exec.Command(edgebft, words(call)...)
+		cmd := testenv.Command(t, edgebft, words(call)...)
 		cmd.Dir = dir
 		out, _ := cmd.CombinedOutput()
 		require.Equal(t, exit.Usage, cmd.ProcessState.ExitCode(), "%s: %s", flags, out)

@@ -4,7 +4,6 @@ package cli
 
 import (
 	"os"
-	"os/exec"
 	"regexp"
 	"strings"
 	"testing"
@@ -35,7 +34,7 @@ func TestDocumentedOutputIsCurrent(t *testing.T) {
 			if !strings.HasPrefix(call, "$ edgebft sim") {
 				continue
 			}
-			out, err := exec.Command(binary(t), words(call)[2:]...).Output()
+			out, err := testenv.Command(t, binary(t), words(call)[2:]...).Output()
 			require.NoError(t, err, call)
 			for line := range strings.Lines(shown) {
 				if line = squeeze(line); line != " ... " {
@@ -58,7 +57,7 @@ func TestDocumentedFaultsAndAttacksRun(t *testing.T) {
 		rows := example.FindAllStringSubmatch(readPage(t, page), -1)
 		require.NotEmpty(t, rows, page)
 		for _, row := range rows {
-			out, err := exec.Command(binary(t), "sim", "--protocol", "pbft", "--topology", "lan-10ms", "--clients", "2",
+			out, err := testenv.Command(t, binary(t), "sim", "--protocol", "pbft", "--topology", "lan-10ms", "--clients", "2",
 				"--duration", "8s", "--set", "transport=tcp", "--set", key+"=["+row[1]+"]").CombinedOutput()
 			require.NoError(t, err, "%s: %s", row[1], out)
 		}

@@ -5,7 +5,6 @@ package cli
 import (
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -49,11 +48,11 @@ func TestThePageOfSuitesIsComplete(t *testing.T) {
 	require.True(t, found)
 	own, _, _ = strings.Cut(own, "```")
 	dir := t.TempDir()
-	sites, err := exec.Command(binary(t), "list", "topologies", "t2-metro").Output()
+	sites, err := testenv.Command(t, binary(t), "list", "topologies", "t2-metro").Output()
 	require.NoError(t, err)
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "sites.yaml"), sites, 0o644))
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "sites-suite.yaml"), []byte(own), 0o644))
-	cmd := exec.Command(binary(t), "sweep", "sites-suite.yaml", "--dry-run")
+	cmd := testenv.Command(t, binary(t), "sweep", "sites-suite.yaml", "--dry-run")
 	cmd.Dir = dir
 	out, err := cmd.CombinedOutput()
 	require.NoError(t, err, "%s", out)
@@ -171,7 +170,7 @@ func TestExamplesInTheDocumentationWork(t *testing.T) {
 func TestReadmeShowsTheOutputOfItsFirstSimulation(t *testing.T) {
 	code := blocks.FindAllStringSubmatch(readPage(t, "../README.md"), 2)
 	require.Len(t, code, 2)
-	out, err := exec.Command(binary(t), words(inBlocks.FindString(code[0][2]))[1:]...).Output()
+	out, err := testenv.Command(t, binary(t), words(inBlocks.FindString(code[0][2]))[1:]...).Output()
 	require.NoError(t, err)
 	unaligned := func(s string) string { return strings.Join(strings.Fields(s), " ") }
 	shown := unaligned(strings.TrimSuffix(code[1][2], "...\n"))
@@ -197,7 +196,7 @@ func tryExamples(t *testing.T, calls []string) map[string]bool {
 	bin := t.TempDir()
 	require.NoError(t, os.WriteFile(filepath.Join(bin, "ssh"), []byte(ssh), 0o755))
 	run := func(call string, args []string) string {
-		cmd := exec.Command(edgebft, args...)
+		cmd := testenv.Command(t, edgebft, args...)
 		cmd.Env = append(os.Environ(), "PATH="+bin+string(os.PathListSeparator)+os.Getenv("PATH"))
 		cmd.Dir = dir
 		out, err := cmd.CombinedOutput()

@@ -6,20 +6,20 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/edgebft/edgebft/experiments/exit"
+	"github.com/edgebft/edgebft/internal/harness/testenv"
 )
 
 // A process that has public keys, membership and seeds only tells evidence from what is one bit away
 // from it.
 func TestEvidence(t *testing.T) {
 	const from = "../../experiments/evidence/testdata"
-	cmd := exec.Command(binary(t), "evidence", "--json", from)
+	cmd := testenv.Command(t, binary(t), "evidence", "--json", from)
 	out, err := cmd.Output()
 	require.NoError(t, err)
 	type check struct {
@@ -38,7 +38,7 @@ func TestEvidence(t *testing.T) {
 		require.NoError(t, os.WriteFile(filepath.Join(dir, fmt.Sprintf("%d.verdict", bit)), data, 0o644))
 		data[bit/8] ^= 1 << (bit % 8)
 	}
-	cmd = exec.Command(binary(t), "evidence", "--json", "--group", filepath.Join(from, "group.yaml"), dir)
+	cmd = testenv.Command(t, binary(t), "evidence", "--json", "--group", filepath.Join(from, "group.yaml"), dir)
 	out, err = cmd.Output()
 	require.Error(t, err)
 	require.Equal(t, exit.Usage, cmd.ProcessState.ExitCode())

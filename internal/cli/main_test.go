@@ -8,7 +8,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -73,7 +72,7 @@ func TestExitCodesAndMessages(t *testing.T) {
 		{[]string{"portal", "buy", "acess", "--key", "k"}, exit.Usage, `did you mean "access"?`},
 		{[]string{"cluster", "donw"}, exit.Usage, `unknown command "donw" for "edgebft cluster"; did you mean "down"?`},
 	} {
-		cmd := exec.Command(edgebft, c.args...)
+		cmd := testenv.Command(t, edgebft, c.args...)
 		var stdout, stderr strings.Builder
 		cmd.Stdout, cmd.Stderr, cmd.Dir = &stdout, &stderr, dir
 		_ = cmd.Run() // the code is what matters
@@ -90,7 +89,7 @@ func TestExitCodesAndMessages(t *testing.T) {
 func TestSimIsReproducible(t *testing.T) {
 	edgebft := binary(t)
 	hash := func(seed, procs string) string {
-		cmd := exec.Command(edgebft, "sim", "--protocol", "pbft", "--f", "1", "--workload", "market", "--clients", "16", "--duration", testenv.Size("50ms", "200ms"), "--set", "window.warmup=20ms", "--seed", seed, "--json")
+		cmd := testenv.Command(t, edgebft, "sim", "--protocol", "pbft", "--f", "1", "--workload", "market", "--clients", "16", "--duration", testenv.Size("50ms", "200ms"), "--set", "window.warmup=20ms", "--seed", seed, "--json")
 		cmd.Env = append(os.Environ(), "GOMAXPROCS="+procs, "GOGC=20")
 		out, err := cmd.Output()
 		require.NoError(t, err)
@@ -122,7 +121,7 @@ base: {protocol: pbft, clients: 4, workload: {app: micro, kind: closed}, window:
 matrix: {f: [1, 2], seed: {count: 2}}
 `), 0o644))
 	run := func(args ...string) string {
-		cmd := exec.Command(edgebft, args...)
+		cmd := testenv.Command(t, edgebft, args...)
 		cmd.Dir = dir
 		out, err := cmd.Output()
 		require.NoError(t, err, args)
@@ -152,7 +151,7 @@ matrix: {f: [1, 2], seed: {count: 2}}
 func TestExitCodesOfRuns(t *testing.T) {
 	edgebft, dir := binary(t), t.TempDir()
 	run := func(args ...string) (code int, stdout, stderr string) {
-		cmd := exec.Command(edgebft, args...)
+		cmd := testenv.Command(t, edgebft, args...)
 		var out, errs strings.Builder
 		cmd.Stdout, cmd.Stderr, cmd.Dir = &out, &errs, dir
 		_ = cmd.Run() // the code is what matters
@@ -228,7 +227,7 @@ runs:
   - name: fails
     set: {window.measure: 100ms, checks.liveness_bound: 1s, faults: [{kind: crash, at: 20ms, nodes: [2, 3]}]}
 `), 0o644))
-	cmd := exec.Command(edgebft, "sweep", suite, "--jobs", "2", "-q")
+	cmd := testenv.Command(t, edgebft, "sweep", suite, "--jobs", "2", "-q")
 	cmd.Dir = dir
 	stderr, err := cmd.StderrPipe()
 	require.NoError(t, err)

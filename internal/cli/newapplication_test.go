@@ -46,7 +46,7 @@ type invoker struct {
 }
 
 func (i invoker) command(line string) *exec.Cmd {
-	cmd := exec.Command(i.binary, strings.Fields(line)...)
+	cmd := testenv.Command(i.t, i.binary, strings.Fields(line)...)
 	cmd.Dir = i.dir
 	return cmd
 }

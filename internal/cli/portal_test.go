@@ -8,7 +8,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -25,7 +24,7 @@ func TestFoundingTogether(t *testing.T) {
 	edgebft, dir := binary(t), t.TempDir()
 	run := func(code int, args ...string) string {
 		t.Helper()
-		cmd := exec.Command(edgebft, args...)
+		cmd := testenv.Command(t, edgebft, args...)
 		cmd.Dir = dir
 		out, _ := cmd.CombinedOutput()
 		require.Equal(t, code, cmd.ProcessState.ExitCode(), "%s: %s", strings.Join(args, " "), out)
@@ -140,7 +139,7 @@ func TestWhereGuestsAreRemembered(t *testing.T) {
 	defer none.Close()
 	require.NoError(t, os.Mkdir(filepath.Join(dir, "keys"), 0o700))
 	run := func(args ...string) error {
-		cmd := exec.Command(edgebft, args...)
+		cmd := testenv.Command(t, edgebft, args...)
 		cmd.Dir = dir
 		return cmd.Run()
 	}

@@ -4,7 +4,6 @@ package cli
 
 import (
 	"os"
-	"os/exec"
 	"regexp"
 	"strings"
 	"testing"
@@ -32,7 +31,7 @@ func TestAccountAndMakerManual(t *testing.T) {
 		return words("portal " + strings.TrimPrefix(call, "edgebft portal "))
 	}
 	run := func(call string, succeeds bool) string {
-		cmd := exec.CommandContext(t.Context(), binary(t), arguments(call)...)
+		cmd := testenv.Command(t, binary(t), arguments(call)...)
 		cmd.Dir = x.dir
 		out, err := cmd.CombinedOutput()
 		require.Equal(t, succeeds, err == nil, "%s\n%s", call, out)

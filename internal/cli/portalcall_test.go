@@ -8,7 +8,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -47,7 +46,7 @@ func TestPaidCallsManual(t *testing.T) {
 		if call != calls[1] && !strings.Contains(call, " spending ") {
 			call += " --portal " + url
 		}
-		cmd := exec.CommandContext(t.Context(), binary(t), words(strings.ReplaceAll(call, "DEVICE", id))[1:]...)
+		cmd := testenv.Command(t, binary(t), words(strings.ReplaceAll(call, "DEVICE", id))[1:]...)
 		cmd.Dir, cmd.Stdin = x.dir, strings.NewReader("\xff")
 		out, _ := cmd.CombinedOutput()
 		assert.Equal(t, code, cmd.ProcessState.ExitCode(), "%s\n%s", call, out)

@@ -38,7 +38,7 @@ func TestChannelManual(t *testing.T) {
 		if call != key {
 			call += " --portal " + url
 		}
-		cmd := exec.CommandContext(t.Context(), binary(t), words(strings.ReplaceAll(call, "DEVICE", id))[1:]...)
+		cmd := testenv.Command(t, binary(t), words(strings.ReplaceAll(call, "DEVICE", id))[1:]...)
 		cmd.Dir = x.dir
 		return cmd
 	}

@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"syscall"
@@ -30,15 +29,14 @@ func TestDemo(t *testing.T) {
 	edgebft, dir := binary(t), t.TempDir()
 	applied := ""
 	for run := range 2 {
-		cmd := exec.Command(edgebft, "portal", "demo", "shop", "--listen", "127.0.0.1:0")
+		cmd := testenv.Command(t, edgebft, "portal", "demo", "shop", "--listen", "127.0.0.1:0")
 		cmd.Dir = dir
-		log := new(strings.Builder)
-		cmd.Stderr = log
+		cmd.Stderr = t.Output()
 		out, err := cmd.StdoutPipe()
 		require.NoError(t, err)
 		started := time.Now()
 		require.NoError(t, cmd.Start())
-		t.Cleanup(func() { _ = cmd.Process.Kill() })
+		t.Cleanup(func() { _, _ = cmd.Process.Signal(syscall.SIGINT), cmd.Wait() })
 		lines := bufio.NewScanner(out)
 		require.True(t, lines.Scan(), "no address")
 		url := lines.Text()
@@ -79,10 +77,10 @@ func TestDemo(t *testing.T) {
 		for _, d := range devices.Items {
 			require.True(t, d.CheckedIn || d.Hops > 1 || d.Device == weather, "only a sale checks a sensor out")
 		}
-		said, err := exec.Command(edgebft, "portal", "compare", url, url).CombinedOutput()
+		said, err := testenv.Command(t, edgebft, "portal", "compare", url, url).CombinedOutput()
 		require.NoError(t, err, "%s", said)
 		require.Contains(t, string(said), "no difference")
-		require.ErrorContains(t, exec.Command(edgebft, "portal", "compare", url, url, "things").Run(), fmt.Sprint(exit.Usage))
+		require.ErrorContains(t, testenv.Command(t, edgebft, "portal", "compare", url, url, "things").Run(), fmt.Sprint(exit.Usage))
 		for range 5 { // the devices have theirs, from the same address
 			a, err := http.Get(url + "/v1/events")
 			require.NoError(t, err)
@@ -117,7 +115,7 @@ func TestDemo(t *testing.T) {
 			}
 		}
 		require.NoError(t, cmd.Process.Signal(syscall.SIGINT))
-		require.NoError(t, cmd.Wait(), log)
+		require.NoError(t, cmd.Wait())
 	}
 }
 
@@ -125,9 +123,9 @@ func TestDemoStopsItsValidatorsIfInterruptedAtStartup(t *testing.T) {
 	testenv.Unix(t, "real replicas")
 	dir := t.TempDir()
 	cluster := filepath.Join(dir, "cluster")
-	cmd := exec.CommandContext(t.Context(), binary(t), "portal", "demo", dir, "--listen", "127.0.0.1:0")
+	cmd := testenv.Command(t, binary(t), "portal", "demo", dir, "--listen", "127.0.0.1:0")
 	require.NoError(t, cmd.Start())
-	t.Cleanup(func() { _ = exec.Command(cmd.Path, "cluster", "down", cluster).Run() })
+	t.Cleanup(func() { _ = testenv.Command(t, cmd.Path, "cluster", "down", cluster).Run() })
 	running := func() bool {
 		pids, _ := filepath.Glob(filepath.Join(cluster, "replica-*", "pid"))
 		return len(pids) > 0

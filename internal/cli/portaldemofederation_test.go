@@ -49,6 +49,7 @@ type runningDemo struct {
 func startDemoWithSites(t *testing.T, args ...string) *runningDemo {
 	args = append([]string{"portal", "demo", "--json", "--listen", "127.0.0.1:0"}, args...)
 	d := &runningDemo{Cmd: exec.CommandContext(t.Context(), binary(t), args...), t: t}
+	d.WaitDelay = testenv.Hang
 	d.Cancel = func() error { return d.Process.Signal(syscall.SIGINT) }
 	out, err := d.StdoutPipe()
 	require.NoError(t, err)

@@ -11,7 +11,6 @@ import (
 	"net"
 	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -74,7 +73,7 @@ func TestDemoOverTLSSurvivesAStoppedValidator(t *testing.T) {
 	testenv.Campaign(t)
 	edgebft, dir := binary(t), t.TempDir()
 	args := []string{"portal", "demo", dir, "--lan", "--listen", "127.0.0.1:0", "--json", "--protocol"}
-	cmd := exec.Command(edgebft, append(args, "rbft")...)
+	cmd := testenv.Command(t, edgebft, append(args, "rbft")...)
 	cmd.Stderr = t.Output()
 	out, err := cmd.StdoutPipe()
 	require.NoError(t, err)
@@ -105,7 +104,7 @@ func TestDemoOverTLSSurvivesAStoppedValidator(t *testing.T) {
 	press := func(action string) string { return body(web.Post(ready.URL+"/operator/validators/"+action, "", nil)) }
 
 	for protocol, want := range map[string]string{"chain": "runs rbft", "rbft": "already running"} {
-		text, err := exec.Command(edgebft, append(args, protocol)...).CombinedOutput()
+		text, err := testenv.Command(t, edgebft, append(args, protocol)...).CombinedOutput()
 		require.Error(t, err)
 		require.Contains(t, string(text), want)
 	}

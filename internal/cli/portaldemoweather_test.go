@@ -6,7 +6,6 @@ import (
 	"crypto/x509"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"testing"
 	"time"
@@ -37,7 +36,7 @@ func checkDemoForecasts(t *testing.T, url, keys string, started time.Time) {
 	})
 	h := demoWeatherStation(t, keys)
 	script := `edgebft() { "$0" "$@"; }; ` + f.forecastCommand(h.ID())
-	out, err := exec.Command("sh", "-c", script, binary(t)).CombinedOutput()
+	out, err := testenv.Command(t, "sh", "-c", script, binary(t)).CombinedOutput()
 	require.NoError(t, err, "%s", out)
 	require.Contains(t, string(out), "Price 2, via 127.0.0.1:")
 	require.Contains(t, string(out), "rainPercent")

@@ -4,7 +4,6 @@ package cli
 
 import (
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -29,7 +28,7 @@ func TestFirmwareAndFeatureManual(t *testing.T) {
 	url := x.until(x.start(words("portal demo shop --listen 127.0.0.1:0")), "http")
 	run := func(code int, call, want string) {
 		args := words("portal " + strings.TrimPrefix(call, "edgebft portal ") + " --portal " + url)
-		cmd := exec.CommandContext(t.Context(), binary(t), args...)
+		cmd := testenv.Command(t, binary(t), args...)
 		cmd.Dir = x.dir
 		out, _ := cmd.CombinedOutput()
 		require.Equal(t, code, cmd.ProcessState.ExitCode(), "%s\n%s", call, out)

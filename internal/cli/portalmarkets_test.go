@@ -36,6 +36,7 @@ func (x *terminals) start(args []string) *bufio.Scanner {
 	log := new(strings.Builder)
 	out, in := io.Pipe()
 	cmd.Dir, cmd.Stdout, cmd.Stderr = x.dir, in, log
+	cmd.WaitDelay = testenv.Hang
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGINT) }
 	require.NoError(x.t, cmd.Start())
 	done := make(chan struct{})

@@ -5,7 +5,6 @@ package cli
 import (
 	"bufio"
 	"fmt"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"syscall"
@@ -28,13 +27,13 @@ func TestAnOlderMarketplaceGetsTier2(t *testing.T) {
 	edgebft, dir, ctx := binary(t), t.TempDir(), t.Context()
 	run := func(code int, line string) string {
 		t.Helper()
-		cmd := exec.Command(edgebft, strings.Fields(line)...)
+		cmd := testenv.Command(t, edgebft, strings.Fields(line)...)
 		cmd.Dir = dir
 		out, _ := cmd.CombinedOutput() // the code says how it went
 		require.Equal(t, code, cmd.ProcessState.ExitCode(), "%s: %s", line, out)
 		return string(out)
 	}
-	demo := exec.Command(edgebft, "portal", "demo", "shop", "--rules", "3", "--listen", "127.0.0.1:0")
+	demo := testenv.Command(t, edgebft, "portal", "demo", "shop", "--rules", "3", "--listen", "127.0.0.1:0")
 	demo.Dir = dir
 	out, err := demo.StdoutPipe()
 	require.NoError(t, err)

@@ -107,7 +107,7 @@ func TestKubernetesJob(t *testing.T) {
 
 	dir := t.TempDir()
 	due := func(args []string, env ...string) (ids []string) {
-		cmd := exec.Command(binary(t), append(args, "--results", dir, "--dry-run", "--json")...)
+		cmd := testenv.Command(t, binary(t), append(args, "--results", dir, "--dry-run", "--json")...)
 		cmd.Env = append(os.Environ(), env...)
 		out, err := cmd.Output()
 		require.NoError(t, err, "%v", args)
@@ -184,7 +184,7 @@ func slurm(t *testing.T, ctx context.Context, dir string) func(name string, args
 	} {
 		log, err := os.Create(filepath.Join(dir, args[0]+".log"))
 		require.NoError(t, err)
-		cmd := exec.Command(args[0], args[1:]...)
+		cmd := testenv.Command(t, args[0], args[1:]...)
 		cmd.Env, cmd.Stdout, cmd.Stderr = env, log, log
 		require.NoError(t, cmd.Start())
 		t.Cleanup(func() {
@@ -258,7 +258,7 @@ func TestSlurmArray(t *testing.T) {
 	require.Contains(t, tasks, " TimeLimit=04:00:00 ")
 
 	one := filepath.Join(dir, "one")
-	out, err := exec.Command(binary(t), "sweep", suite, "--results", one, "--no-figures", "-q").CombinedOutput()
+	out, err := testenv.Command(t, binary(t), "sweep", suite, "--results", one, "--no-figures", "-q").CombinedOutput()
 	require.NoError(t, err, "%s", out)
 	want, got := derivedFiles(t, filepath.Join(one, "array")), derivedFiles(t, filepath.Join(dir, "results", "array"))
 	require.Len(t, want, 2+32)
