@@ -39,18 +39,19 @@ import (
 	"github.com/edgebft/edgebft/workloads/market/founding"
 )
 
-// Options of the interface. Zero values are the defaults.
+// Options configures the API. Zero values select the defaults, which are given in parentheses.
 type Options struct {
-	// Genesis is the hash that people compared before the marketplace began.
+	// Genesis is the fingerprint of the genesis file, which the participants compared before the marketplace started.
 	Genesis market.Hash
-	// Founded is the file with that hash, from which people learn the keys of the validators; Cluster is the number that these sign.
+	// Founded is the genesis file, from which clients take the validators' keys. Cluster is the cluster ID that every
+	// validator signature covers.
 	Founded []byte
 	Cluster uint64
-	// Unproven names the protocol if it makes no certificates, so that nothing can be proven; empty if it does.
+	// Unproven is the name of the protocol if it produces no certificates, and hence no proofs. Otherwise it is empty.
 	Unproven string
-	// Validators is how many can be reached, and how many there are.
+	// Validators returns the number of reachable validators and the total number.
 	Validators func() (up, all int)
-	// Epochs returns the first record of the validators, and the links to the present one.
+	// Epochs returns the record of the first epoch's validators, and the links that lead to the current epoch.
 	Epochs func() (*epoch.Record, []epoch.Link)
 	// Uplink is set if the portal takes its blocks from a follower. It requires Origin.
 	Uplink func() monitor.Uplink
@@ -59,75 +60,77 @@ type Options struct {
 	CanFederate func() error
 	// ProvedAge returns the time since a quorum of validators vouched for the state, if one has.
 	ProvedAge func() (time.Duration, bool)
-	// Await waits until the state meets the demand of a read.
+	// Await waits until the state is as fresh as a read request demands.
 	Await func(context.Context, followhost.Demand) error
-	// Certified is when the last block arrived here.
+	// Certified returns the time at which the latest block arrived at this portal.
 	Certified func() time.Time
-	// Broker is where readings come from; nil if there is none here.
+	// Broker describes the portal's MQTT broker. It is nil if the portal has none.
 	Broker *Broker
-	// Live are its readings and frames, for HTTP clients.
+	// Live provides the broker's readings and camera frames to HTTP clients.
 	Live *Live
 	// Relay connects payers to devices that sell single readings.
 	Relay *relay.Relay
 	// LastHeard returns when the broker last received a message from a device, or the zero time if there was none
 	// after since. It is nil without a broker.
 	LastHeard func(device market.ID) (at, since time.Time)
-	// Origin is the moment that the ledger's time counts from.
+	// Origin returns the wall-clock time from which ledger time is counted.
 	Origin func() time.Time
 	// Vocabulary names classes, capabilities and attributes of devices.
 	Vocabulary founding.Vocabulary
 	// Names stores the display names of accounts; without it, they cannot choose any.
 	Names *nickname.Store
 
-	// Things is the directory of Thing Descriptions; without one, none are kept. ThingsBytes bounds it (256 MiB), and a sixteenth of that
-	// the schemas of models in it.
+	// Things is the directory that stores Thing Descriptions. If it is empty, none are stored. ThingsBytes limits their
+	// total size (256 MiB). Model schemas, in a subdirectory, are limited to ThingsBytes/16.
 	Things      string
 	ThingsBytes int64
 	// Peers, if set, supplies missing descriptions until it is closed.
 	Peers *thing.Peers
 
-	// Wait is how long a write waits for its result (10 s) before the client is told to ask again.
+	// Wait is how long a write waits for its result (10 s) before the client is told to poll.
 	Wait time.Duration
-	// Body bounds what a client sends, in bytes (64 KiB). Slow is how long it may take for that, and for taking an answer (15 s).
+	// Body is the maximum size of a request body in bytes (64 KiB). Slow is the timeout for reading the body, and again
+	// for writing the response (15 s).
 	Body int64
 	Slow time.Duration
-	// Reads an address may make in a second (100), Writes an account (20), Streams an address may have open (4).
+	// Reads limits the requests per second of an address (100), and Writes the transactions per second of an account
+	// (20). Streams limits the open streams of an address (4).
 	Reads, Writes float64
 	Streams       int
-	// Beat is the time between two signs of life on a stream (15 s).
+	// Beat is the heartbeat interval of a stream (15 s).
 	Beat time.Duration
-	// Address tells clients apart; it is that of the connection unless a proxy stands before the portal.
+	// Address identifies the client of a request. It defaults to the remote address; set it behind a reverse proxy.
 	Address func(*http.Request) string
 
-	// Log hears of mistakes of ours. It is slog.Default() unless given.
+	// Log receives internal errors. It defaults to slog.Default().
 	Log *slog.Logger
 
-	// Now and After are the clock, of package time but in tests.
+	// Now and After default to time.Now and time.After. Tests replace them.
 	Now   func() time.Time
 	After func(time.Duration) <-chan time.Time
 }
 
-func or[T comparable](v *T, usual T) {
+func setDefault[T comparable](v *T, fallback T) {
 	var zero T
 	if *v == zero {
-		*v = usual
+		*v = fallback
 	}
 }
 
-func (o *Options) complete() {
-	or(&o.ThingsBytes, 256<<20)
-	or(&o.Wait, 10*time.Second)
-	or(&o.Body, 64<<10)
-	or(&o.Slow, 15*time.Second)
-	or(&o.Reads, 100)
-	or(&o.Writes, 20)
-	or(&o.Streams, 4)
-	or(&o.Beat, 15*time.Second)
+func (o *Options) setDefaults() {
+	setDefault(&o.ThingsBytes, 256<<20)
+	setDefault(&o.Wait, 10*time.Second)
+	setDefault(&o.Body, 64<<10)
+	setDefault(&o.Slow, 15*time.Second)
+	setDefault(&o.Reads, 100)
+	setDefault(&o.Writes, 20)
+	setDefault(&o.Streams, 4)
+	setDefault(&o.Beat, 15*time.Second)
 	if o.Log == nil {
 		o.Log = slog.Default()
 	}
 	if o.Address == nil {
-		o.Address = remote
+		o.Address = remoteAddress
 	}
 	if o.Now == nil {
 		o.Now = time.Now
@@ -137,27 +140,27 @@ func (o *Options) complete() {
 	}
 }
 
-// server answers requests.
+// server is the API's HTTP handler.
 type server struct {
 	o        Options
 	ledger   *ledger.Ledger
 	sender   order.Sender
 	mux      *http.ServeMux
 	api      huma.API
-	reads    *limits[string]
-	writes   *limits[uint64]
-	streams  counts
+	reads    *rateLimits[string]
+	writes   *rateLimits[uint64]
+	streams  concurrencyLimits
 	outcomes outcomes
 	drafts   drafts
-	tunnels  counts
+	tunnels  concurrencyLimits
 	things   *thing.Store
-	schemas  *thing.Store // of models
+	schemas  *thing.Store // the JSON Schemas of device models
 	// The limits of serveExchange.
-	exchanges      *limits[relayer]
-	largeExchanges counts
-	// batchTurns serialize the batches of an address; see submitBatch.
-	batchTurns [256]sync.Mutex
-	// enrolments are newcomers and what registrars say of them.
+	exchanges      *rateLimits[relayer]
+	largeExchanges concurrencyLimits
+	// batchLocks serialize the batches from each address; see submitBatch.
+	batchLocks [256]sync.Mutex
+	// enrolments holds the requests for new accounts and the registrars' decisions.
 	enrolments enrolments
 	totals     struct {
 		sync.Mutex
@@ -165,13 +168,13 @@ type server struct {
 	}
 }
 
-// New returns the interface: /v1/, /problems/ and /openapi.json. Streams end with the contexts of their requests, so that the
-// process ends them by its http.Server's BaseContext.
+// New returns the handler for /v1/, /problems/ and /openapi.json. A stream ends when its request's context is
+// cancelled, so the caller can end all streams through http.Server.BaseContext.
 func New(l *ledger.Ledger, s order.Sender, o Options) (http.Handler, error) {
-	o.complete()
+	o.setDefaults()
 	x := &server{
 		o: o, ledger: l, sender: s, mux: http.NewServeMux(),
-		reads: newLimits[string](o.Reads), writes: newLimits[uint64](o.Writes),
+		reads: newRateLimits[string](o.Reads), writes: newRateLimits[uint64](o.Writes),
 	}
 	if o.Things != "" {
 		var err error
@@ -194,9 +197,10 @@ func New(l *ledger.Ledger, s order.Sender, o Options) (http.Handler, error) {
 			},
 			Components: &huma.Components{Schemas: schemas},
 		},
-		Formats:       map[string]huma.Format{"application/json": inPlain, "json": inPlain}, // the second one is of problems
+		// The key "json" matches application/problem+json.
+		Formats:       map[string]huma.Format{"application/json": plainFormat, "json": plainFormat},
 		DefaultFormat: "application/json",
-		Transformers:  []huma.Transformer{x.ownProblem},
+		Transformers:  []huma.Transformer{x.toProblem},
 	})
 	x.addStatus()
 	x.addEpochs()
@@ -237,61 +241,62 @@ func New(l *ledger.Ledger, s order.Sender, o Options) (http.Handler, error) {
 	return x, nil
 }
 
-// inPlain is how bodies are written and read.
-var inPlain = huma.Format{
+// plainFormat encodes and decodes bodies with package plain.
+var plainFormat = huma.Format{
 	Marshal: func(w io.Writer, v any) error {
-		_, _ = w.Write(append(plain.Append(nil, v), '\n')) // a client that left is no fault
+		_, _ = w.Write(append(plain.Append(nil, v), '\n')) // a disconnected client is not an error
 		return nil
 	},
 	Unmarshal: func(data []byte, into any) error {
-		if v, ok := into.(*any); ok { // without a type there is nothing to know
+		if v, ok := into.(*any); ok { // package plain needs a concrete type
 			return json.Unmarshal(data, v)
 		}
 		return plain.Unmarshal(data, into)
 	},
 }
 
-// answer is what most requests get.
-type answer[B any] struct{ Body B }
+// bodyResponse is a response with a body and no special headers.
+type bodyResponse[B any] struct{ Body B }
 
-// get adds a read. Its name is that of the operation in the document.
+// get registers a GET route. name is its operation ID in the OpenAPI document.
 func get[I, B any](s *server, name, path, summary string, f func(*I) (B, error)) {
 	huma.Register(s.api, huma.Operation{
 		OperationID: name, Method: http.MethodGet, Path: path, Summary: summary, RejectUnknownQueryParameters: true,
-	}, func(_ context.Context, in *I) (*answer[B], error) {
+	}, func(_ context.Context, in *I) (*bodyResponse[B], error) {
 		body, err := f(in)
 		if err != nil {
 			return nil, err
 		}
-		return &answer[B]{body}, nil
+		return &bodyResponse[B]{body}, nil
 	})
 }
 
-// found is what an answer about one record ends with. In lists, the page says it.
-type found struct {
+// recordMeta holds the final fields of a response with a single record. List items leave it empty, because their page
+// has the Applied field.
+type recordMeta struct {
 	Applied uint64 `json:"applied,omitempty" doc:"Number of applied operations that the response reflects."`
 	Proof   *proof `json:"proof,omitempty"`
 }
 
-// About are the options of reads of one record.
+// About holds the query parameters for reading a single record.
 type About struct {
 	Proof bool `query:"proof" doc:"Include the record's bytes, its Merkle path, and the certificate."`
 }
 
-// row says how to find a record: its kind and key for a proof, and a shorter way for those who do not want one.
-type row[R any] struct {
+// recordQuery locates a record: by kind and key if a proof is needed, and directly with get otherwise.
+type recordQuery[R any] struct {
 	kind market.QueryKind
 	key  []any
 	get  func(*ledger.View) (R, bool)
 }
 
-// record finds a record, or says that there is none, proven too if that was asked for.
-func record[R any, P interface {
+// readRecord returns a record, or a 404 problem if it does not exist. On request, either result includes a proof.
+func readRecord[R any, P interface {
 	*R
 	market.Record
-}](s *server, name string, prove About, q row[R]) (R, found, error) {
+}](s *server, name string, prove About, q recordQuery[R]) (R, recordMeta, error) {
 	var r R
-	var f found
+	var f recordMeta
 	ok := false
 	if prove.Proof {
 		var err error
@@ -305,21 +310,21 @@ func record[R any, P interface {
 		})
 	}
 	if !ok {
-		return r, f, absent(name, f)
+		return r, f, notFound(name, f)
 	}
 	return r, f, nil
 }
 
-// byID is record for one that has an id and no other key.
-func byID[R any, P interface {
+// readRecordByID is readRecord for a record whose only key is its ID.
+func readRecordByID[R any, P interface {
 	*R
 	market.Record
-}](s *server, name string, prove About, kind market.QueryKind, id market.ID, get func(*market.State, market.ID) (R, bool)) (R, found, error) {
-	return record[R, P](s, name, prove, row[R]{kind, []any{id}, func(v *ledger.View) (R, bool) { return get(v.State, id) }})
+}](s *server, name string, prove About, kind market.QueryKind, id market.ID, get func(*market.State, market.ID) (R, bool)) (R, recordMeta, error) {
+	return readRecord[R, P](s, name, prove, recordQuery[R]{kind, []any{id}, func(v *ledger.View) (R, bool) { return get(v.State, id) }})
 }
 
-// unproven says why there is no proof yet, or never one.
-func (s *server) unproven() string {
+// noProofReason explains why the portal cannot provide proofs, either yet or at all.
+func (s *server) noProofReason() string {
 	if s.o.Unproven != "" {
 		return fmt.Sprintf("the protocol of this marketplace, %s, makes no certificates, and so there are no proofs: compare this portal with another one", s.o.Unproven)
 	}

@@ -27,8 +27,8 @@ const (
 	buyer     = 4
 )
 
-// bench is a portal with a cluster behind it.
-type bench struct {
+// fixture is an API handler backed by a test cluster.
+type fixture struct {
 	*testing.T
 	*portaltest.Cluster
 	http.Handler
@@ -48,7 +48,7 @@ func genesis(scheme protocols.AppScheme) *market.Genesis {
 	return g
 }
 
-func begin(t *testing.T, edit ...func(*Options)) *bench {
+func newFixture(t *testing.T, edit ...func(*Options)) *fixture {
 	t.Helper()
 	scheme := auth.RealApp()
 	c := portaltest.New(t, genesis(scheme), scheme)
@@ -58,24 +58,24 @@ func begin(t *testing.T, edit ...func(*Options)) *bench {
 	}
 	h, err := New(c.Ledger, c, o)
 	require.NoError(t, err)
-	return &bench{t, c, h, scheme}
+	return &fixture{t, c, h, scheme}
 }
 
-func (b *bench) wallet(account uint64) *market.Wallet {
+func (b *fixture) wallet(account uint64) *market.Wallet {
 	w := &market.Wallet{Scheme: b.scheme, Chain: 7, Account: account, Seed: seedOf(account)}
 	w.Nonce, _ = b.Ledger.Nonce(account)
 	return w
 }
 
-func (b *bench) tx(account uint64, p market.Payload, co ...market.Signer) []byte {
+func (b *fixture) tx(account uint64, p market.Payload, co ...market.Signer) []byte {
 	b.Helper()
 	op, err := b.wallet(account).Tx(p, co...)
 	require.NoError(b, err)
 	return op
 }
 
-// do asks the portal, and reads the answer into a map.
-func (b *bench) do(method, path, body string, headers ...string) (*httptest.ResponseRecorder, map[string]any) {
+// do sends a request to the portal, and decodes a JSON response into a map.
+func (b *fixture) do(method, path, body string, headers ...string) (*httptest.ResponseRecorder, map[string]any) {
 	b.Helper()
 	r := httptest.NewRequest(method, path, strings.NewReader(body))
 	for i := 0; i+1 < len(headers); i += 2 {
@@ -90,27 +90,27 @@ func (b *bench) do(method, path, body string, headers ...string) (*httptest.Resp
 	return w, m
 }
 
-// ok demands a status.
-func (b *bench) ok(status int, method, path, body string, headers ...string) map[string]any {
+// requireStatus is like do, but fails the test unless the response has the given status.
+func (b *fixture) requireStatus(status int, method, path, body string, headers ...string) map[string]any {
 	b.Helper()
 	w, m := b.do(method, path, body, headers...)
 	require.Equal(b, status, w.Code, "%s %s: %s", method, path, w.Body)
 	return m
 }
 
-func (b *bench) get(path string) map[string]any {
+func (b *fixture) get(path string) map[string]any {
 	b.Helper()
-	return b.ok(http.StatusOK, "GET", path, "")
+	return b.requireStatus(http.StatusOK, "GET", path, "")
 }
 
-// send has the cluster take a transaction.
-func (b *bench) send(op []byte) map[string]any {
+// send submits a transaction and requires it to succeed.
+func (b *fixture) send(op []byte) map[string]any {
 	b.Helper()
-	return b.ok(http.StatusOK, "POST", "/v1/transactions", string(op))
+	return b.requireStatus(http.StatusOK, "POST", "/v1/transactions", string(op))
 }
 
 // tick sets the ledger's time.
-func (b *bench) tick(now uint64) {
+func (b *fixture) tick(now uint64) {
 	b.Helper()
 	var tick uint64
 	b.Ledger.View(func(v *ledger.View) { tick = v.Clock().Tick + 1 })
@@ -123,8 +123,8 @@ func (b *bench) tick(now uint64) {
 	b.send(op)
 }
 
-func TestDocument(t *testing.T) {
-	b := begin(t)
+func TestOpenAPIReferencesResolve(t *testing.T) {
+	b := newFixture(t)
 	doc := b.get("/openapi.json")
 	require.Equal(t, "3.1.0", doc["openapi"])
 	schemas := doc["components"].(map[string]any)["schemas"].(map[string]any)
@@ -132,7 +132,7 @@ func TestDocument(t *testing.T) {
 	require.NoError(t, err)
 	for _, part := range strings.Split(string(text), `"$ref":"#/components/schemas/`)[1:] {
 		name, _, _ := strings.Cut(part, `"`)
-		require.Contains(t, schemas, name, "nothing refers to what is not there")
+		require.Contains(t, schemas, name, "every referenced schema exists")
 	}
 	require.NotContains(t, string(text), "http://")
 }

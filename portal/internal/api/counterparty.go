@@ -7,9 +7,10 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// partner returns the account that may sign a transaction as counterparty although its payload names nobody (market.Partner): the driver for a
-// stop, and for a feature with a price the one of owner and maker who does not send it. It is 0 if there is none, or the ledger lacks the record.
-func (s *server) partner(x *market.Tx, p market.Payload) (account uint64) {
+// counterparty returns the account that may co-sign a transaction whose payload does not name a counterparty (see
+// market.Partner). For a session stop, this is the driver. For a priced feature, it is the device's owner or maker,
+// whichever is not the sender. It returns 0 if no such account exists or the ledger lacks the record.
+func (s *server) counterparty(x *market.Tx, p market.Payload) (account uint64) {
 	if may, _ := market.Partner(p); !may {
 		return 0
 	}

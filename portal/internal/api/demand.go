@@ -32,7 +32,7 @@ func readsState(path string) bool {
 	return strings.HasPrefix(path, "/v1/") && !slices.Contains([]string{"/v1/status", "/v1/genesis", "/v1/epochs"}, path)
 }
 
-// awaitDemand delays a read until the state meets its demand, and returns the request without those parameters.
+// awaitDemand delays a read until the state satisfies its demandParams, and returns the request without them.
 func (s *server) awaitDemand(w http.ResponseWriter, r *http.Request) (*http.Request, *problem) {
 	if s.o.Await == nil || r.Method != http.MethodGet && r.Method != http.MethodHead || !readsState(r.URL.Path) {
 		return r, nil
@@ -47,7 +47,7 @@ func (s *server) awaitDemand(w http.ResponseWriter, r *http.Request) (*http.Requ
 	}
 	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(d.Wait + s.o.Slow))
 	if err := s.o.Await(r.Context(), d); err != nil {
-		return r, &problem{Status: http.StatusServiceUnavailable, Detail: err.Error(), wait: time.Second}
+		return r, &problem{Status: http.StatusServiceUnavailable, Detail: err.Error(), retryAfter: time.Second}
 	}
 	return r, nil
 }

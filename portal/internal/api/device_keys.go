@@ -33,7 +33,7 @@ func (s *server) addDeviceKeys() {
 			id, ok := v.DeviceOf(market.Key(in.Key))
 			x, _ = deviceIn(v)(id)
 			if x.Applied = v.Version(); !ok {
-				err = absent("device", x.found)
+				err = notFound("device", x.recordMeta)
 			}
 		})
 		return x, err

@@ -26,8 +26,8 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// blocks returns the examples of the page in a language.
-func blocks(t *testing.T, language string) []string {
+// docCodeBlocks returns the code blocks of docs/reference/http-api.md in the given language.
+func docCodeBlocks(t *testing.T, language string) []string {
 	page, err := os.ReadFile("../../../docs/reference/http-api.md")
 	require.NoError(t, err)
 	var list []string
@@ -38,8 +38,8 @@ func blocks(t *testing.T, language string) []string {
 	return list
 }
 
-// The examples work as they stand, one after the other, with nothing but a shell, curl and openssl.
-func TestExamplesOfThePage(t *testing.T) {
+// The examples run unchanged and in sequence, with only a shell, curl and openssl.
+func TestDocumentedShellExamples(t *testing.T) {
 	testenv.Needs(t, "sh, curl, openssl and sha256sum")
 	for _, program := range []string{"sh", "curl", "openssl", "sha256sum"} {
 		if _, err := exec.LookPath(program); err != nil {
@@ -52,7 +52,7 @@ func TestExamplesOfThePage(t *testing.T) {
 	if _, err := fmt.Sscanf(string(version), "curl %d.%d", &major, &minor); err != nil || major < 7 || major == 7 && minor < 84 {
 		t.Skipf("the examples need curl 7.84: %s %v", version, err)
 	}
-	b := begin(t, func(o *Options) { o.Things, o.Beat = t.TempDir(), time.Millisecond })
+	b := newFixture(t, func(o *Options) { o.Things, o.Beat = t.TempDir(), time.Millisecond })
 	s := httptest.NewServer(b)
 	defer s.Close()
 	dir := t.TempDir()
@@ -65,8 +65,9 @@ func TestExamplesOfThePage(t *testing.T) {
 "title":"Plug","securityDefinitions":{"free":{"scheme":"nosec"}},"security":"free"}`))
 	write(".curlrc", []byte("silent\nshow-error\nfail-with-body\n"))
 	b.send(b.tx(owner, &market.Transfer{To: buyer, Amount: 1})) // so that there is a certificate
-	for _, block := range blocks(t, "sh") {
-		block = regexp.MustCompile("(?m)^curl -N .*$").ReplaceAllString(block, "$0 | head -n 5") // it would go on for ever
+	for _, block := range docCodeBlocks(t, "sh") {
+		// The stream would otherwise never end.
+		block = regexp.MustCompile("(?m)^curl -N .*$").ReplaceAllString(block, "$0 | head -n 5")
 		cmd := exec.Command("sh", "-euc", block)
 		cmd.Dir, cmd.Env = dir, append(os.Environ(), "HOME="+dir, "PORTAL="+s.URL)
 		out, err := cmd.CombinedOutput()
@@ -75,17 +76,17 @@ func TestExamplesOfThePage(t *testing.T) {
 	require.Equal(t, "1399", b.get("/v1/accounts/3")["balance"], "the transfer took place")
 }
 
-// The Python client accepts good proofs, and no others.
+// The Python client accepts valid proofs and rejects modified ones.
 func TestProofsInPython(t *testing.T) {
 	testenv.Needs(t, "Python with cryptography")
-	b := begin(t)
+	b := newFixture(t)
 	b.send(b.tx(owner, &market.Transfer{To: buyer, Amount: 1}))
 	var keys []string
 	for i := range portaltest.Replicas {
 		p, _ := b.Keys.Public(protocols.NodeID(i))
 		keys = append(keys, hexOf(p.Verify[:]))
 	}
-	there, missing := b.get("/v1/accounts/4?proof=1")["proof"], b.ok(404, "GET", "/v1/accounts/99?proof=1", "")["proof"]
+	there, missing := b.get("/v1/accounts/4?proof=1")["proof"], b.requireStatus(404, "GET", "/v1/accounts/99?proof=1", "")["proof"]
 	input, err := json.Marshal(map[string]any{"keys": keys, "there": there, "missing": missing})
 	require.NoError(t, err)
 	out := python.Run(t, []string{"cryptography"}, `
@@ -124,16 +125,16 @@ func TestRecordBytes(t *testing.T) {
 	newer := 0
 	for _, st := range everyStory(t, scheme) {
 		c := portaltest.New(t, st.Genesis, scheme)
-		for _, step := range st.Steps[:len(st.Steps)*2/3] { // when much is going on
+		for _, step := range st.Steps[:len(st.Steps)*2/3] { // stop while many records are still active
 			_, err := c.Order(step.Tx)
 			require.NoError(t, err)
 		}
-		same := func(kind market.QueryKind, r market.Record, key ...any) {
+		checkRecord := func(kind market.QueryKind, r market.Record, key ...any) {
 			s := &server{ledger: c.Ledger}
 			f, ok, err := s.prove(kind, key, r)
 			require.NoError(t, err)
 			require.True(t, ok)
-			value, plain := f.Proof.Value, inOrder(nil, reflect.ValueOf(r).Elem())
+			value, plain := f.Proof.Value, appendDocumentedEncoding(nil, reflect.ValueOf(r).Elem())
 			require.GreaterOrEqual(t, len(value), len(plain))
 			marks := 0
 			for i := range plain {
@@ -147,32 +148,32 @@ func TestRecordBytes(t *testing.T) {
 				newer++
 			}
 		}
-		v := everything(c.Ledger)
+		v := allRecordKeys(c.Ledger)
 		for _, id := range v.accounts {
-			same(market.QueryAccount, new(market.Account), id)
+			checkRecord(market.QueryAccount, new(market.Account), id)
 		}
 		for kind, ids := range map[market.QueryKind][]market.ID{
 			market.QueryDevice: v.devices, market.QueryAuction: v.auctions, market.QueryTopic: v.topics,
 			market.QueryService: v.services, market.QueryChannel: v.channels,
 		} {
 			for _, id := range ids {
-				same(kind, map[market.QueryKind]market.Record{
+				checkRecord(kind, map[market.QueryKind]market.Record{
 					market.QueryDevice: new(market.Device), market.QueryAuction: new(market.Auction), market.QueryTopic: new(market.Topic),
 					market.QueryService: new(market.Service), market.QueryChannel: new(market.Channel),
 				}[kind], id)
 			}
 		}
 		for _, r := range v.tier2 {
-			same(r.kind, r.record, r.key...)
+			checkRecord(r.kind, r.record, r.key...)
 		}
 		for _, x := range v.bids {
-			same(market.QueryBid, new(market.Bid), x.object, x.party)
+			checkRecord(market.QueryBid, new(market.Bid), x.object, x.party)
 		}
 		for _, x := range v.grants {
-			same(market.QueryGrant, new(market.Grant), x.object, x.party)
+			checkRecord(market.QueryGrant, new(market.Grant), x.object, x.party)
 		}
 		for _, x := range v.verdicts {
-			same(market.QueryVerdict, new(market.Judgement), x.object, uint32(x.party))
+			checkRecord(market.QueryVerdict, new(market.Judgement), x.object, uint32(x.party))
 		}
 	}
 	require.NotZero(t, newer)
@@ -198,31 +199,32 @@ func encodedFields(v reflect.Value) int {
 	return n
 }
 
-// inOrder is the encoding that the page describes.
-func inOrder(b []byte, v reflect.Value) []byte {
+// appendDocumentedEncoding encodes v as docs/reference/http-api.md describes.
+func appendDocumentedEncoding(b []byte, v reflect.Value) []byte {
 	switch v.Kind() {
 	case reflect.Pointer: // a roster, which is empty if nil
 		if v.IsNil() {
 			v = reflect.New(v.Type().Elem())
 		}
-		return inOrder(b, v.Elem())
+		return appendDocumentedEncoding(b, v.Elem())
 	case reflect.Struct:
 		for i := range encodedFields(v) {
 			if slices.Contains([]string{"Last", "Keys", "Sealed", "Repriced", "NextPrice", "PayerKey"}, v.Type().Field(i).Name) {
-				continue // newer rules have added it
+				continue // added by a later rules version
 			}
-			if v.Type() == reflect.TypeFor[market.Account]() && v.Type().Field(i).Name == "Unbonding" { // as many as there are, their number a byte
+			// Only the used entries are encoded; their count is one byte.
+			if v.Type() == reflect.TypeFor[market.Account]() && v.Type().Field(i).Name == "Unbonding" {
 				for j := range int(v.FieldByName("Unbonds").Uint()) {
-					b = inOrder(b, v.Field(i).Index(j))
+					b = appendDocumentedEncoding(b, v.Field(i).Index(j))
 				}
 				continue
 			}
-			b = inOrder(b, v.Field(i))
+			b = appendDocumentedEncoding(b, v.Field(i))
 		}
 	case reflect.Slice:
 		b = binary.BigEndian.AppendUint16(b, uint16(v.Len()))
 		for i := range v.Len() {
-			b = inOrder(b, v.Index(i))
+			b = appendDocumentedEncoding(b, v.Index(i))
 		}
 	case reflect.Bool:
 		if v.Bool() {

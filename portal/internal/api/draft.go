@@ -22,14 +22,14 @@ import (
 )
 
 const (
-	// draftLife is how long several signers have.
-	draftLife = 10 * time.Minute
-	// draftsMost bounds all drafts, draftsEach those from one address.
-	draftsMost = 1024
-	draftsEach = 32
+	// draftTTL is the time that the signers have to sign a draft.
+	draftTTL = 10 * time.Minute
+	// Limits on the number of stored drafts.
+	maxDrafts           = 1024
+	maxDraftsPerAddress = 32
 )
 
-// drafts are transactions whose signatures are being gathered.
+// drafts holds the transactions whose signatures are being collected.
 type drafts struct {
 	mu   sync.Mutex
 	byID map[market.Hash]*draft
@@ -40,49 +40,50 @@ type draft struct {
 	sender     uint64
 	nonce      uint64
 	from       string
-	end        time.Time
-	signatures []market.Signature // by role and signer
+	expires    time.Time
+	signatures []market.Signature // sorted by role and signer
 }
 
-// sweep forgets what is over.
-func (d *drafts) sweep(now time.Time) {
+// pruneExpired deletes the expired drafts.
+func (d *drafts) pruneExpired(now time.Time) {
 	for id, x := range d.byID {
-		if !now.Before(x.end) {
+		if !now.Before(x.expires) {
 			delete(d.byID, id)
 		}
 	}
 }
 
-// put stores a draft, or finds it there. What is over does not count: of a draft whose nonce was used, nothing will come any more.
-func (d *drafts) put(x *market.Tx, b []byte, from string, now time.Time, over func(*draft) bool) bool {
+// put stores a draft unless it is already stored, and returns false if a limit is reached. It first deletes the drafts
+// whose nonce has been used, because they can never execute.
+func (d *drafts) put(x *market.Tx, b []byte, from string, now time.Time, nonceUsed func(*draft) bool) bool {
 	id := x.ID()
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.sweep(now)
+	d.pruneExpired(now)
 	if d.byID[id] != nil {
 		return true
 	}
-	same := 0
+	fromSameAddress := 0
 	for id, x := range d.byID {
 		switch {
-		case over(x):
+		case nonceUsed(x):
 			delete(d.byID, id)
 		case x.from == from:
-			same++
+			fromSameAddress++
 		}
 	}
-	if len(d.byID) >= draftsMost || same >= draftsEach {
+	if len(d.byID) >= maxDrafts || fromSameAddress >= maxDraftsPerAddress {
 		return false
 	}
 	if d.byID == nil {
 		d.byID = make(map[market.Hash]*draft)
 	}
-	d.byID[id] = &draft{unsigned: slices.Clone(b), sender: x.Sender, nonce: x.Nonce, from: from, end: now.Add(draftLife)}
+	d.byID[id] = &draft{unsigned: slices.Clone(b), sender: x.Sender, nonce: x.Nonce, from: from, expires: now.Add(draftTTL)}
 	return true
 }
 
-// op is the transaction as it stands.
-func (x *draft) op() []byte {
+// encode returns the transaction with the signatures collected so far.
+func (x *draft) encode() []byte {
 	b := append(slices.Clone(x.unsigned), byte(len(x.signatures)))
 	for i := range x.signatures {
 		g := &x.signatures[i]
@@ -92,11 +93,12 @@ func (x *draft) op() []byte {
 	return b
 }
 
-// sign adds a signature. Of each role there is one, the last that came, but for administrators.
+// sign adds a signature, which replaces any earlier signature of the same role. Only the administrator role can have
+// several signers.
 func (d *drafts) sign(id market.Hash, g market.Signature, now time.Time) (op []byte, end time.Time, ok bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.sweep(now)
+	d.pruneExpired(now)
 	x := d.byID[id]
 	if x == nil {
 		return nil, end, false
@@ -107,39 +109,40 @@ func (d *drafts) sign(id market.Hash, g market.Signature, now time.Time) (op []b
 	slices.SortFunc(x.signatures, func(a, b market.Signature) int {
 		return cmp.Or(cmp.Compare(a.Role, b.Role), cmp.Compare(a.Signer, b.Signer))
 	})
-	return x.op(), x.end, true
+	return x.encode(), x.expires, true
 }
 
 func (d *drafts) get(id market.Hash, now time.Time) (op []byte, end time.Time, ok bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.sweep(now)
+	d.pruneExpired(now)
 	x := d.byID[id]
 	if x == nil {
 		return nil, end, false
 	}
-	return x.op(), x.end, true
+	return x.encode(), x.expires, true
 }
 
-// gathering is a draft in words.
+// gathering is the JSON form of a draft.
 type gathering struct {
 	transaction
 	Expires string `doc:"Expiry time of the draft, by the portal's clock."`
 }
 
-func (s *server) gathering(op []byte, end time.Time) (gathering, error) {
+func (s *server) describeDraft(op []byte, end time.Time) (gathering, error) {
 	x, p, err := market.DecodeTx(op)
 	if err != nil {
 		return gathering{}, err
 	}
 	t := s.describe(x, p)
-	t.Missing = s.awaited(x, p)
+	t.Missing = s.awaitedSigners(x, p)
 	return gathering{t, end.UTC().Format(time.RFC3339)}, nil
 }
 
-// awaited are those whose signatures a draft waits for. A stop is valid without the driver's, but then it needs no draft.
-func (s *server) awaited(x *market.Tx, p market.Payload) []signer {
-	list, partner := s.missing(x, p), signer{market.RoleCounterparty, s.partner(x, p)}
+// awaitedSigners returns the signers that a draft still needs. They include an optional counterparty: a session stop is
+// valid without the driver's signature, but its sender would then not have created a draft.
+func (s *server) awaitedSigners(x *market.Tx, p market.Payload) []signer {
+	list, partner := s.missingSigners(x, p), signer{market.RoleCounterparty, s.counterparty(x, p)}
 	signed := slices.ContainsFunc(x.Signatures, func(g market.Signature) bool { return g.Role == partner.Role })
 	if partner.Account != 0 && !signed && !slices.Contains(list, partner) {
 		list = append(list, partner)
@@ -147,10 +150,10 @@ func (s *server) awaited(x *market.Tx, p market.Payload) []signer {
 	return list
 }
 
-func noDraft(id market.Hash) error {
+func draftNotFound(id market.Hash) error {
 	return &problem{
 		Status: http.StatusNotFound, Txid: &id,
-		Detail: fmt.Sprintf("there is no such draft; drafts expire after %v: store it again with POST /v1/drafts", draftLife),
+		Detail: fmt.Sprintf("there is no such draft; drafts expire after %v: store it again with POST /v1/drafts", draftTTL),
 	}
 }
 
@@ -167,15 +170,15 @@ func (s *server) addDrafts() {
 		Body     gathering
 	}, error,
 	) {
-		x, _, err := unsigned(in.RawBody)
+		x, _, err := decodeUnsigned(in.RawBody)
 		if err != nil {
 			return nil, invalid("a draft is envelope and payload, without the number of signatures: %v", err)
 		}
 		id, now := x.ID(), s.o.Now()
-		if !s.drafts.put(x, in.RawBody, address(ctx), now, s.over) {
+		if !s.drafts.put(x, in.RawBody, clientAddress(ctx), now, s.draftNonceUsed) {
 			return nil, &problem{
-				Status: http.StatusTooManyRequests, wait: time.Minute,
-				Detail: fmt.Sprintf("too many drafts: they expire after %v, and the limit is %d per address", draftLife, draftsEach),
+				Status: http.StatusTooManyRequests, retryAfter: time.Minute,
+				Detail: fmt.Sprintf("too many drafts: they expire after %v, and the limit is %d per address", draftTTL, maxDraftsPerAddress),
 			}
 		}
 		op, end, _ := s.drafts.get(id, now)
@@ -184,7 +187,7 @@ func (s *server) addDrafts() {
 			Body     gathering
 		})
 		out.Location = "/v1/drafts/" + hexOf(id[:])
-		out.Body, err = s.gathering(op, end)
+		out.Body, err = s.describeDraft(op, end)
 		return out, err
 	})
 	type One struct {
@@ -193,27 +196,27 @@ func (s *server) addDrafts() {
 	get(s, "draftOf", "/v1/drafts/{txid}", "Get a draft and its missing signers", func(in *One) (gathering, error) {
 		op, end, ok := s.drafts.get(market.Hash(in.Txid), s.o.Now())
 		if !ok {
-			return gathering{}, noDraft(market.Hash(in.Txid))
+			return gathering{}, draftNotFound(market.Hash(in.Txid))
 		}
-		return s.gathering(op, end)
+		return s.describeDraft(op, end)
 	})
 	huma.Register(s.api, huma.Operation{
 		OperationID: "signedDraft", Method: http.MethodGet, Path: "/v1/drafts/{txid}/transaction", Summary: "Get the fully signed transaction",
 		RejectUnknownQueryParameters: true,
-		Responses:                    map[string]*huma.Response{"200": {Description: "For POST /v1/transactions.", Content: map[string]*huma.MediaType{octets: {}}}},
-	}, func(_ context.Context, in *One) (*file, error) {
+		Responses:                    map[string]*huma.Response{"200": {Description: "For POST /v1/transactions.", Content: map[string]*huma.MediaType{octetStream: {}}}},
+	}, func(_ context.Context, in *One) (*rawResponse, error) {
 		op, end, ok := s.drafts.get(market.Hash(in.Txid), s.o.Now())
 		if !ok {
-			return nil, noDraft(market.Hash(in.Txid))
+			return nil, draftNotFound(market.Hash(in.Txid))
 		}
-		g, err := s.gathering(op, end)
+		g, err := s.describeDraft(op, end)
 		if err != nil {
 			return nil, err
 		}
 		if len(g.Missing) > 0 {
-			return nil, &problem{Status: http.StatusConflict, Txid: &g.Txid, Detail: "signatures are missing: " + names(g.Missing)}
+			return nil, &problem{Status: http.StatusConflict, Txid: &g.Txid, Detail: "signatures are missing: " + formatSigners(g.Missing)}
 		}
-		return &file{octets, op}, nil
+		return &rawResponse{octetStream, op}, nil
 	})
 	registerTrusted(s, huma.Operation{
 		OperationID: "sign", Method: http.MethodPut, Path: "/v1/drafts/{txid}/signatures/{signer}", Summary: "Add a signature to a draft",
@@ -224,19 +227,19 @@ func (s *server) addDrafts() {
 		Signer  string `path:"signer" pattern:"^[a-zA-Z]+-[0-9]+$" example:"owner-1004" doc:"Role and account; 0 for newKey and device."`
 		RawBody []byte
 	},
-	) (*answer[gathering], error) {
+	) (*bodyResponse[gathering], error) {
 		return s.sign(market.Hash(in.Txid), in.Signer, in.RawBody)
 	})
 }
 
-// over says whether the nonce of a draft was used.
-func (s *server) over(x *draft) bool {
+// draftNonceUsed reports whether the sender has already used the draft's nonce.
+func (s *server) draftNonceUsed(x *draft) bool {
 	nonce, _ := s.ledger.Nonce(x.sender)
 	return nonce >= x.nonce
 }
 
-func (s *server) sign(id market.Hash, who string, body []byte) (*answer[gathering], error) {
-	role, account, _ := strings.Cut(who, "-")
+func (s *server) sign(id market.Hash, signerName string, body []byte) (*bodyResponse[gathering], error) {
+	role, account, _ := strings.Cut(signerName, "-")
 	g := market.Signature{}
 	var err error
 	if g.Role, err = plain.Named[market.Role](role); err != nil {
@@ -252,40 +255,41 @@ func (s *server) sign(id market.Hash, who string, body []byte) (*answer[gatherin
 	now := s.o.Now()
 	op, _, ok := s.drafts.get(id, now)
 	if !ok {
-		return nil, noDraft(id)
+		return nil, draftNotFound(id)
 	}
 	x, p, err := market.DecodeTx(op)
 	if err != nil {
 		return nil, err
 	}
-	may := slices.Contains(x.Type.Roles(), g.Role) && (g.Role != market.RoleSender || g.Signer == x.Sender)
-	if g.Role == market.RoleCounterparty && !may { // a stranger's good signature would push out the partner's
-		may = g.Signer != 0 && g.Signer == s.partner(x, p)
+	allowed := slices.Contains(x.Type.Roles(), g.Role) && (g.Role != market.RoleSender || g.Signer == x.Sender)
+	// Otherwise any account could replace the counterparty's signature.
+	if g.Role == market.RoleCounterparty && !allowed {
+		allowed = g.Signer != 0 && g.Signer == s.counterparty(x, p)
 	}
 	if g.Role == market.RoleAdmin {
 		s.ledger.View(func(v *ledger.View) {
 			a, _ := v.Account(g.Signer)
-			may = may && a.Has(market.Admin)
+			allowed = allowed && a.Has(market.Admin)
 		})
 	}
-	if !may {
-		return nil, &problem{Status: http.StatusForbidden, Txid: &id, Detail: fmt.Sprintf("%s is not a signer of this draft; missing signers: %s", who, names(s.awaited(x, p)))}
+	if !allowed {
+		return nil, &problem{Status: http.StatusForbidden, Txid: &id, Detail: fmt.Sprintf("%s is not a signer of this draft; missing signers: %s", signerName, formatSigners(s.awaitedSigners(x, p)))}
 	}
 	if !s.ledger.Signed(x, p, &g) {
 		return nil, &problem{
 			Status: http.StatusForbidden, Txid: &id, Code: market.ErrSignature, Type: problemType(market.ErrSignature),
-			Title: title(market.ErrSignature), Detail: remedies[market.ErrSignature],
+			Title: codeTitle(market.ErrSignature), Detail: remedies[market.ErrSignature],
 		}
 	}
 	op, end, ok := s.drafts.sign(id, g, now)
 	if !ok {
-		return nil, noDraft(id)
+		return nil, draftNotFound(id)
 	}
-	d, err := s.gathering(op, end)
-	return &answer[gathering]{d}, err
+	d, err := s.describeDraft(op, end)
+	return &bodyResponse[gathering]{d}, err
 }
 
-func names(list []signer) string {
+func formatSigners(list []signer) string {
 	text := make([]string, len(list))
 	for i, x := range list {
 		text[i] = fmt.Sprintf("%s-%d", plain.Name(x.Role), x.Account)

@@ -17,18 +17,18 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// minute is how long a transaction is valid unless its maker says otherwise, in ms of the ledger's time: what somebody holds
-// back dies soon.
-const minute = 60_000
+// defaultValidityMS is the default validity period of a transaction, in ms of ledger time. It is short so that a
+// withheld transaction expires soon.
+const defaultValidityMS = 60_000
 
-// transaction is one in words.
+// transaction is the JSON form of a decoded transaction.
 type transaction struct {
 	Txid market.Hash
 	market.Envelope
 	Payload    market.Payload
 	Signatures []signature
 	Missing    []signer `doc:"Signers whose signatures are missing."`
-	// Now is there if nobody is missing.
+	// Now is set only if no signature is missing.
 	Now *forecast `json:"now,omitempty" doc:"Predicted result if the transaction were executed next."`
 }
 
@@ -48,19 +48,19 @@ type forecast struct {
 	Remedy string `json:"remedy,omitempty"`
 }
 
-// describe decodes a transaction for people. Signatures may be missing.
+// describe returns the JSON form of a transaction, which may lack signatures.
 func (s *server) describe(x *market.Tx, p market.Payload) transaction {
 	t := transaction{Txid: x.ID(), Envelope: x.Envelope, Payload: p}
 	for i := range x.Signatures {
 		g := &x.Signatures[i]
 		t.Signatures = append(t.Signatures, signature{signer{g.Role, g.Signer}, s.ledger.Signed(x, p, g)})
 	}
-	t.Missing = s.missing(x, p)
+	t.Missing = s.missingSigners(x, p)
 	return t
 }
 
-// missing are those who have to sign yet.
-func (s *server) missing(x *market.Tx, p market.Payload) []signer {
+// missingSigners returns the required signers that have not signed yet.
+func (s *server) missingSigners(x *market.Tx, p market.Payload) []signer {
 	has := func(role market.Role, account uint64) bool {
 		return slices.ContainsFunc(x.Signatures, func(g market.Signature) bool {
 			return g.Role == role && (account == 0 || g.Signer == account)
@@ -82,7 +82,7 @@ func (s *server) missing(x *market.Tx, p market.Payload) []signer {
 		}
 	}
 	if _, must := market.Partner(p); must && !has(market.RoleCounterparty, 0) {
-		list = append(list, signer{market.RoleCounterparty, s.partner(x, p)})
+		list = append(list, signer{market.RoleCounterparty, s.counterparty(x, p)})
 	}
 	if slices.Contains(x.Type.Roles(), market.RoleAdmin) {
 		quorum := 0
@@ -94,12 +94,12 @@ func (s *server) missing(x *market.Tx, p market.Payload) []signer {
 	return list
 }
 
-// unsigned decodes envelope and payload, without the number of signatures that would follow.
-func unsigned(b []byte) (*market.Tx, market.Payload, error) {
+// decodeUnsigned decodes an envelope and a payload that are not followed by a signature count.
+func decodeUnsigned(b []byte) (*market.Tx, market.Payload, error) {
 	return market.DecodeTx(append(slices.Clip(b), 0))
 }
 
-// wish is a transaction that somebody wants to sign.
+// wish is the body of POST /v1/encode: a transaction to encode for signing.
 type wish struct {
 	Type       market.Type
 	Sender     uint64
@@ -109,13 +109,13 @@ type wish struct {
 	Payload    json.RawMessage `doc:"The fields of the transaction."`
 }
 
-// file answers with bytes.
-type file struct {
+// rawResponse is a response whose body is sent unchanged.
+type rawResponse struct {
 	ContentType string `header:"Content-Type"`
 	Body        []byte
 }
 
-const octets = "application/octet-stream"
+const octetStream = "application/octet-stream"
 
 func (s *server) addEncodings() {
 	registerTrusted(s, huma.Operation{
@@ -125,21 +125,21 @@ func (s *server) addEncodings() {
 	}, func(_ context.Context, in *struct {
 		RawBody []byte
 	},
-	) (*answer[transaction], error) {
+	) (*bodyResponse[transaction], error) {
 		x, p, err := market.DecodeTx(in.RawBody)
 		if err != nil {
-			var bare error
-			if x, p, bare = unsigned(in.RawBody); bare != nil {
+			var unsignedErr error
+			if x, p, unsignedErr = decodeUnsigned(in.RawBody); unsignedErr != nil {
 				return nil, invalid("%v", err)
 			}
 		}
 		t := s.describe(x, p)
 		if len(t.Missing) == 0 {
 			c := s.ledger.Try(in.RawBody)
-			t.Now = &forecast{Code: c, Title: title(c)}
+			t.Now = &forecast{Code: c, Title: codeTitle(c)}
 			s.ledger.View(func(v *ledger.View) { _, t.Now.Remedy = explain(v, x.Type, c) })
 		}
-		return &answer[transaction]{t}, nil
+		return &bodyResponse[transaction]{t}, nil
 	})
 	registerTrusted(s, huma.Operation{
 		OperationID: "encode", Method: http.MethodPost, Path: "/v1/encode", Summary: "Encode a transaction for signing",
@@ -147,13 +147,13 @@ func (s *server) addEncodings() {
 			"bytes. If you do not trust this portal, encode the transaction yourself, as " +
 			"docs/reference/transactions.md describes.",
 		MaxBodyBytes: s.o.Body, BodyReadTimeout: s.o.Slow, RejectUnknownQueryParameters: true, SkipValidateBody: true,
-		Responses: map[string]*huma.Response{"200": {Description: "Envelope and payload.", Content: map[string]*huma.MediaType{octets: {}}}},
-	}, func(_ context.Context, in *struct{ Body wish }) (*file, error) {
+		Responses: map[string]*huma.Response{"200": {Description: "Envelope and payload.", Content: map[string]*huma.MediaType{octetStream: {}}}},
+	}, func(_ context.Context, in *struct{ Body wish }) (*rawResponse, error) {
 		b, err := s.encode(&in.Body)
 		if err != nil {
 			return nil, err
 		}
-		return &file{octets, b}, nil
+		return &rawResponse{octetStream, b}, nil
 	})
 }
 
@@ -174,9 +174,9 @@ func (s *server) encode(w *wish) ([]byte, error) {
 		var a market.Account
 		a, known = v.Account(w.Sender)
 		e.Chain = v.Chain()
-		or(&e.Nonce, a.Nonce+1)
-		or(&e.ValidUntil, v.Now()+minute)
-		or(&e.Fee, uint32(v.Param(market.MinimumFee)))
+		setDefault(&e.Nonce, a.Nonce+1)
+		setDefault(&e.ValidUntil, v.Now()+defaultValidityMS)
+		setDefault(&e.Fee, uint32(v.Param(market.MinimumFee)))
 	})
 	if !known {
 		return nil, &problem{Status: http.StatusNotFound, Detail: fmt.Sprintf("the sender account %d does not exist", w.Sender)}
@@ -188,5 +188,5 @@ func (s *server) encode(w *wish) ([]byte, error) {
 	if _, _, err := market.DecodeTx(op); err != nil {
 		return nil, invalid("invalid transaction: %v", err)
 	}
-	return op[:len(op)-1], nil // without the number of signatures, 0
+	return op[:len(op)-1], nil // drop the signature count, which is 0
 }

@@ -20,97 +20,99 @@ import (
 )
 
 const (
-	// enrolmentsMost bounds the newcomers that are remembered, enrolmentsEach those from one address.
-	enrolmentsMost = 1024
-	enrolmentsEach = 32
-	// refusalMost is the longest reason that a registrar gives, in bytes.
-	refusalMost = 200
+	// Limits on the number of stored enrolments.
+	maxEnrolments           = 1024
+	maxEnrolmentsPerAddress = 32
+	// maxRefusalBytes limits the length of a registrar's reason for a rejection.
+	maxRefusalBytes = 200
 )
 
-// enrolments are newcomers who wait for a registrar. The portal has no key of a registrar: it hands invitations on to a process that
-// has, and drafts back.
+// enrolments holds the account requests that wait for a registrar. The portal has no registrar key: it forwards
+// invitations to a process that has one, and returns that process's drafts to the applicants.
 type enrolments struct {
 	mu    sync.Mutex
 	byKey map[market.Key]*enrolment
-	// changed is closed, and made anew, whenever somebody comes or is answered.
+	// changed is closed and replaced whenever an enrolment is requested or answered.
 	changed chan struct{}
 }
 
 type enrolment struct {
-	invitation string
-	from       string
-	come       time.Time
-	answered   bool
-	draft      market.Hash
-	refusal    string
+	invitation  string
+	from        string
+	requestedAt time.Time
+	answered    bool
+	draft       market.Hash
+	refusal     string
 }
 
-// tell wakes all who wait for a change. The caller holds mu.
-func (e *enrolments) tell() {
+// notify wakes all goroutines that wait for a change. The caller holds mu.
+func (e *enrolments) notify() {
 	close(e.changed)
 	e.changed = make(chan struct{})
 }
 
-// put remembers a newcomer. An answer that is of no use any more, as stale says, is asked for again; who is in does not count.
-func (e *enrolments) put(key market.Key, invitation, from string, now time.Time, stale func(*enrolment) bool, in func(market.Key) bool) error {
+// put stores an enrolment request. If the request has a stale answer, put discards it so that a registrar answers
+// again. Keys that already have an account do not count against the limits.
+func (e *enrolments) put(key market.Key, invitation, from string, now time.Time, stale func(*enrolment) bool, hasAccount func(market.Key) bool) error {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	same := 0
+	fromSameAddress := 0
 	for k, x := range e.byKey {
 		switch {
-		case now.Sub(x.come) >= draftLife || in(k):
+		case now.Sub(x.requestedAt) >= draftTTL || hasAccount(k):
 			delete(e.byKey, k)
 		case x.from == from && k != key:
-			same++
+			fromSameAddress++
 		}
 	}
 	x := e.byKey[key]
 	if x != nil && x.invitation == invitation && !(x.answered && stale(x)) {
-		x.come = now
-		if !x.answered { // it may have been taken for somebody who left
-			e.tell()
+		x.requestedAt = now
+		if !x.answered { // awaitEnrolments may have skipped the request as abandoned
+			e.notify()
 		}
 		return nil
 	}
-	// Everybody can see the keys of those who wait, and could have them refused by coming with something else.
+	// The keys of pending enrolments are public. Without this check, an attacker could get a key rejected by submitting
+	// it with another invitation.
 	if x != nil && x.from != from && !(x.answered && stale(x)) {
-		return &problem{Status: http.StatusConflict, Detail: fmt.Sprintf("this key has a pending enrolment with another invitation from another address: continue there, or retry in %v", draftLife)}
+		return &problem{Status: http.StatusConflict, Detail: fmt.Sprintf("this key has a pending enrolment with another invitation from another address: continue there, or retry in %v", draftTTL)}
 	}
-	if x == nil && (len(e.byKey) >= enrolmentsMost || same >= enrolmentsEach) {
+	if x == nil && (len(e.byKey) >= maxEnrolments || fromSameAddress >= maxEnrolmentsPerAddress) {
 		return &problem{
-			Status: http.StatusTooManyRequests, wait: time.Minute,
-			Detail: fmt.Sprintf("too many pending enrolments; the limit is %d per address: retry later", enrolmentsEach),
+			Status: http.StatusTooManyRequests, retryAfter: time.Minute,
+			Detail: fmt.Sprintf("too many pending enrolments; the limit is %d per address: retry later", maxEnrolmentsPerAddress),
 		}
 	}
-	e.byKey[key] = &enrolment{invitation: invitation, from: from, come: now}
-	e.tell()
+	e.byKey[key] = &enrolment{invitation: invitation, from: from, requestedAt: now}
+	e.notify()
 	return nil
 }
 
-// look returns what f finds, and what is closed when that may have changed.
-func (e *enrolments) look(f func(map[market.Key]*enrolment)) <-chan struct{} {
+// withLock calls f with the lock held, and returns a channel that is closed at the next change.
+func (e *enrolments) withLock(f func(map[market.Key]*enrolment)) <-chan struct{} {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	f(e.byKey)
 	return e.changed
 }
 
-// newcomer is somebody with a new key.
+// newcomer is an applicant's request for an account.
 type newcomer struct {
 	Key        market.Key
 	Invitation string `minLength:"1" maxLength:"256" doc:"Proof of invitation, derived from the invitation and the key: see docs/reference/http-api.md."`
 }
 
-// admitted answers a newcomer.
+// admitted is the response to an enrolment request.
 type admitted struct {
 	Key   market.Key
 	Draft *market.Hash `doc:"The draft that opens the account: sign it as newKey-0, and send it. Absent as long as no registrar has answered."`
 }
 
-// waiting are all newcomers whom no registrar has answered.
+// waiting lists the enrolment requests that no registrar has answered.
 type waiting struct{ Items []newcomer }
 
-// verdict is what a registrar says of a newcomer.
+// verdict is a registrar's decision on an enrolment request.
 type verdict struct {
 	Registrar uint64       `doc:"Account that signs this."`
 	Draft     *market.Hash `json:"draft,omitempty" doc:"Draft that opens the account, if the request is accepted."`
@@ -120,7 +122,7 @@ type verdict struct {
 
 func (s *server) addEnrolments() {
 	s.enrolments.byKey, s.enrolments.changed = make(map[market.Key]*enrolment), make(chan struct{})
-	type come struct {
+	type enrolResponse struct {
 		Status int
 		Retry  string `header:"Retry-After"`
 		Body   admitted
@@ -130,14 +132,14 @@ func (s *server) addEnrolments() {
 		Description:  "Returns the draft that a registrar created. On 202, no registrar has answered yet: repeat the request. On 403, the request was rejected.",
 		MaxBodyBytes: s.o.Body, BodyReadTimeout: s.o.Slow, RejectUnknownQueryParameters: true, SkipValidateBody: true,
 		Responses: map[string]*huma.Response{"202": {Description: "No registrar has answered yet. Repeat the request."}},
-	}, func(ctx context.Context, in *struct{ Body newcomer }) (*come, error) {
+	}, func(ctx context.Context, in *struct{ Body newcomer }) (*enrolResponse, error) {
 		a, err := s.enrol(ctx, &in.Body)
 		if err != nil {
 			return nil, err
 		}
-		x := &come{Status: http.StatusOK, Body: a}
+		x := &enrolResponse{Status: http.StatusOK, Body: a}
 		if a.Draft == nil {
-			x.Status, x.Retry = http.StatusAccepted, seconds(askAgain)
+			x.Status, x.Retry = http.StatusAccepted, retryAfterSeconds(pollInterval)
 		}
 		return x, nil
 	})
@@ -148,8 +150,8 @@ func (s *server) addEnrolments() {
 	}, func(ctx context.Context, in *struct {
 		Registrar number `query:"registrar" doc:"Only applicants invited by this account, and applicants whose credential is not an invitation."`
 	},
-	) (*answer[waiting], error) {
-		return &answer[waiting]{s.waiting(ctx, in.Registrar)}, nil
+	) (*bodyResponse[waiting], error) {
+		return &bodyResponse[waiting]{s.awaitEnrolments(ctx, in.Registrar)}, nil
 	})
 	registerTrusted(s, huma.Operation{
 		OperationID: "admit", Method: http.MethodPut, Path: "/v1/enrolments/{key}", Summary: "Accept or reject an enrolment, as a registrar",
@@ -158,7 +160,7 @@ func (s *server) addEnrolments() {
 		Key  digest `path:"key" doc:"The applicant's public key."`
 		Body verdict
 	},
-	) (*answer[admitted], error) {
+	) (*bodyResponse[admitted], error) {
 		return s.admit(market.Key(in.Key), &in.Body)
 	})
 }
@@ -168,19 +170,19 @@ func (s *server) enrol(ctx context.Context, n *newcomer) (a admitted, err error)
 		return a, invalid("an enrolment needs a key and an invitation of at most 256 characters")
 	}
 	a.Key = n.Key
-	if s.known(n.Key) {
+	if s.hasAccount(n.Key) {
 		return a, &problem{Status: http.StatusConflict, Detail: "this key already has an account: find it with GET /v1/accounts?key="}
 	}
-	if v, _, err := invite.Read(n.Invitation); err == nil && !s.registrar(v.Registrar) {
+	if v, _, err := invite.Read(n.Invitation); err == nil && !s.isRegistrar(v.Registrar) {
 		return a, &problem{Status: http.StatusForbidden, Detail: fmt.Sprintf("this invitation is from account %d, which is not a registrar of this marketplace", v.Registrar)}
 	}
-	if err := s.enrolments.put(n.Key, n.Invitation, address(ctx), s.o.Now(), s.stale, s.known); err != nil {
+	if err := s.enrolments.put(n.Key, n.Invitation, clientAddress(ctx), s.o.Now(), s.answerIsStale, s.hasAccount); err != nil {
 		return a, err
 	}
 	end := s.o.After(s.o.Wait)
 	for {
 		var x enrolment
-		changed := s.enrolments.look(func(all map[market.Key]*enrolment) {
+		changed := s.enrolments.withLock(func(all map[market.Key]*enrolment) {
 			if e := all[n.Key]; e != nil {
 				x = *e
 			}
@@ -202,14 +204,14 @@ func (s *server) enrol(ctx context.Context, n *newcomer) (a admitted, err error)
 	}
 }
 
-// known says whether a key has an account.
-func (s *server) known(key market.Key) (ok bool) {
+// hasAccount reports whether a key has an account.
+func (s *server) hasAccount(key market.Key) (ok bool) {
 	s.ledger.View(func(v *ledger.View) { _, ok = v.Index.AccountOf(key) })
 	return ok
 }
 
-// registrar says whether an account may open others.
-func (s *server) registrar(account uint64) (may bool) {
+// isRegistrar reports whether an account may open other accounts.
+func (s *server) isRegistrar(account uint64) (may bool) {
 	s.ledger.View(func(v *ledger.View) {
 		a, _ := v.Account(account)
 		may = a.Has(market.Registrar)
@@ -217,8 +219,9 @@ func (s *server) registrar(account uint64) (may bool) {
 	return may
 }
 
-// stale says whether a registrar has to answer once more: the draft is over, or its nonce was used for something else.
-func (s *server) stale(x *enrolment) bool {
+// answerIsStale reports whether a registrar has to answer again: the request was rejected, the draft has expired, or
+// another transaction has used the draft's nonce.
+func (s *server) answerIsStale(x *enrolment) bool {
 	if x.refusal != "" {
 		return true
 	}
@@ -238,26 +241,28 @@ func (s *server) stale(x *enrolment) bool {
 	return old
 }
 
-// waiting returns when somebody waits, or after some time. Registrars answer only those whom they invited: others they would refuse.
-func (s *server) waiting(ctx context.Context, registrar number) (w waiting) {
-	others := func(invitation string) bool {
+// awaitEnrolments returns as soon as a request is pending, or after Options.Wait. It omits requests with another
+// registrar's invitation, which the given registrar would reject.
+func (s *server) awaitEnrolments(ctx context.Context, registrar number) (w waiting) {
+	fromOtherRegistrar := func(invitation string) bool {
 		v, _, err := invite.Read(invitation)
 		return err == nil && registrar.Given && v.Registrar != registrar.Value
 	}
 	end := s.o.After(s.o.Wait)
 	for {
-		come := make(map[market.Key]time.Time)
-		changed := s.enrolments.look(func(all map[market.Key]*enrolment) {
+		requestedAt := make(map[market.Key]time.Time)
+		changed := s.enrolments.withLock(func(all map[market.Key]*enrolment) {
 			for key, x := range all {
-				if !x.answered && s.o.Now().Sub(x.come) < 2*s.o.Wait && !others(x.invitation) { // who came earlier has left
+				// Older requests count as abandoned.
+				if !x.answered && s.o.Now().Sub(x.requestedAt) < 2*s.o.Wait && !fromOtherRegistrar(x.invitation) {
 					w.Items = append(w.Items, newcomer{key, x.invitation})
-					come[key] = x.come
+					requestedAt[key] = x.requestedAt
 				}
 			}
 		})
 		if len(w.Items) > 0 {
 			slices.SortFunc(w.Items, func(a, b newcomer) int {
-				return cmp.Or(come[a.Key].Compare(come[b.Key]), slices.Compare(a.Key[:], b.Key[:]))
+				return cmp.Or(requestedAt[a.Key].Compare(requestedAt[b.Key]), slices.Compare(a.Key[:], b.Key[:]))
 			})
 			return w
 		}
@@ -271,9 +276,9 @@ func (s *server) waiting(ctx context.Context, registrar number) (w waiting) {
 	}
 }
 
-func (s *server) admit(key market.Key, x *verdict) (*answer[admitted], error) {
-	if (x.Draft == nil) == (x.Refusal == "") || len(x.Refusal) > refusalMost {
-		return nil, invalid("an answer needs either a draft or a refusal, of at most %d bytes", refusalMost)
+func (s *server) admit(key market.Key, x *verdict) (*bodyResponse[admitted], error) {
+	if (x.Draft == nil) == (x.Refusal == "") || len(x.Refusal) > maxRefusalBytes {
+		return nil, invalid("an answer needs either a draft or a refusal, of at most %d bytes", maxRefusalBytes)
 	}
 	var draft market.Hash
 	if x.Draft != nil {
@@ -281,18 +286,18 @@ func (s *server) admit(key market.Key, x *verdict) (*answer[admitted], error) {
 	}
 	var chain uint32
 	s.ledger.View(func(v *ledger.View) { chain = v.Chain() })
-	if !s.registrar(x.Registrar) || !s.ledger.SignedBy(x.Registrar, invite.Verdict(chain, key, draft, x.Refusal), x.Signature) {
+	if !s.isRegistrar(x.Registrar) || !s.ledger.SignedBy(x.Registrar, invite.Verdict(chain, key, draft, x.Refusal), x.Signature) {
 		return nil, &problem{Status: http.StatusForbidden, Detail: "an answer to an enrolment must be signed by a registrar"}
 	}
 	found := false
-	s.enrolments.look(func(all map[market.Key]*enrolment) {
+	s.enrolments.withLock(func(all map[market.Key]*enrolment) {
 		if e := all[key]; e != nil {
 			e.answered, e.draft, e.refusal, found = true, draft, x.Refusal, true
-			s.enrolments.tell()
+			s.enrolments.notify()
 		}
 	})
 	if !found {
 		return nil, &problem{Status: http.StatusNotFound, Detail: "no enrolment is pending for this key"}
 	}
-	return &answer[admitted]{admitted{key, x.Draft}}, nil
+	return &bodyResponse[admitted]{admitted{key, x.Draft}}, nil
 }

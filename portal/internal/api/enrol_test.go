@@ -11,18 +11,18 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// Who sees that a key waits cannot have it refused by coming with another invitation.
-func TestNobodyTakesThePlaceOfANewcomer(t *testing.T) {
+// An attacker who sees a pending key cannot get it rejected by submitting it with another invitation.
+func TestPendingEnrolmentCannotBeHijacked(t *testing.T) {
 	e := enrolments{byKey: make(map[market.Key]*enrolment), changed: make(chan struct{})}
 	key, now := market.Key{1}, time.Unix(1_800_000_000, 0)
-	come := func(invitation, from string) error {
+	request := func(invitation, from string) error {
 		return e.put(key, invitation, from, now, func(x *enrolment) bool { return x.refusal != "" }, func(market.Key) bool { return false })
 	}
-	require.NoError(t, come("good", "here"))
-	require.ErrorContains(t, come("bad", "elsewhere"), "another invitation")
+	require.NoError(t, request("good", "here"))
+	require.ErrorContains(t, request("bad", "elsewhere"), "another invitation")
 	require.Equal(t, "good", e.byKey[key].invitation)
-	require.NoError(t, come("good", "elsewhere"), "people move")
-	require.NoError(t, come("better", "here"))
+	require.NoError(t, request("good", "elsewhere"), "an applicant's address may change")
+	require.NoError(t, request("better", "here"))
 	e.byKey[key].answered, e.byKey[key].refusal = true, "over"
-	require.NoError(t, come("good", "elsewhere"), "a refusal is no place")
+	require.NoError(t, request("good", "elsewhere"), "a rejected request can be replaced")
 }

@@ -8,10 +8,10 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// maxLinks bounds the links in an answer. One has about 1 kB.
+// maxLinks limits the links in a response. A link takes about 1 kB.
 const maxLinks = 64
 
-// epochs is how the validators have changed. How it is checked stands in docs/reference/http-api.md.
+// epochs is the history of validator reconfigurations. docs/reference/http-api.md describes how to verify it.
 type epochs struct {
 	Epoch    uint64     `doc:"Latest epoch known to this portal."`
 	Founders founders   `doc:"The validators of epoch 0. They are those of the genesis, unless the marketplace was restored from a backup after they had changed."`
@@ -23,7 +23,7 @@ type founders struct {
 	Keys   []market.Key
 }
 
-// handover is what the validators of an epoch signed at its end.
+// handover is the statement that the validators of an epoch signed at its end.
 type handover struct {
 	Applied    uint64
 	State      market.Hash

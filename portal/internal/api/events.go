@@ -21,7 +21,7 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// eventTypes are all types of events.
+// eventTypes lists all event types.
 var eventTypes = slices.Concat([]string{
 	ledger.AccountOpened, ledger.Transferred, ledger.DeviceRegistered, ledger.DeviceDescribed, ledger.DeviceCheckedIn,
 	ledger.DeviceCheckedOut, ledger.DeviceSold, ledger.DeviceRevoked, ledger.DeviceRekeyed, ledger.ReadingAppended, ledger.AuctionOpened,
@@ -34,7 +34,7 @@ var eventTypes = slices.Concat([]string{
 }, ledger.ChargingEvents, ledger.EnergyEvents, ledger.ParcelEvents, ledger.CoverEvents, ledger.FirmwareEvents,
 	ledger.FederationEvents)
 
-// happening is an event as people get it. What does not belong to its type is left out.
+// happening is the JSON form of an event. Fields that do not apply to its type are omitted.
 type happening struct {
 	Type         string
 	Applied      uint64         `doc:"Height of the operation that caused the event."`
@@ -70,11 +70,11 @@ func happeningOf(e *ledger.Event) happening {
 	return x
 }
 
-// resync tells a client that events are gone which it did not see.
+// resync tells a client that it has missed events that are no longer stored.
 const resync = ledger.Resync
 
-// interest is what a client wants to hear of.
-type interest struct {
+// eventFilter selects the events that a client receives.
+type eventFilter struct {
 	Account number   `query:"account" doc:"Events that concern an account, on either side."`
 	Device  object   `query:"device" doc:"Events of a device, and firmware that is announced for its model."`
 	Object  object   `query:"object" doc:"An auction, topic, service, channel, session, parcel, insurance policy or model; or a slot: market u32, slot u64 and four zero bytes."`
@@ -82,10 +82,10 @@ type interest struct {
 	After   string   `query:"after" doc:"Start after this event ID, or after the applied value of a response. By default only new events are sent."`
 	Last    string   `header:"Last-Event-ID" doc:"Sent by browsers to resume a stream; takes precedence over after."`
 
-	model *market.ID // of the device, if the ledger had it when the stream began
+	model *market.ID // the model of Device, if the ledger had that device when the stream started
 }
 
-func (in *interest) wants(e *ledger.Event) bool {
+func (in *eventFilter) matches(e *ledger.Event) bool {
 	if e.Type == resync {
 		return true
 	}
@@ -95,15 +95,15 @@ func (in *interest) wants(e *ledger.Event) bool {
 		(len(in.Type) == 0 || slices.Contains(in.Type, e.Type))
 }
 
-// begin is the place behind which the stream begins.
-func (in *interest) begin(last ledger.Place) (ledger.Place, error) {
+// startPosition returns the position after which the stream starts.
+func (in *eventFilter) startPosition(last ledger.Place) (ledger.Place, error) {
 	id := in.Last
-	or(&id, in.After)
+	setDefault(&id, in.After)
 	if id == "" {
 		return last, nil
 	}
 	applied, index, exact := strings.Cut(id, ".")
-	p := ledger.Place{Index: 1<<31 - 1} // behind all events of the transaction
+	p := ledger.Place{Index: 1<<31 - 1} // after all events of the transaction
 	var err error
 	if p.Applied, err = strconv.ParseUint(applied, 10, 64); err == nil && exact {
 		p.Index, err = strconv.Atoi(index)
@@ -124,13 +124,13 @@ func (s *server) addEvents() {
 			Description: "An unbounded event stream.",
 			Content:     map[string]*huma.MediaType{"text/event-stream": {Schema: s.api.OpenAPI().Components.Schemas.Schema(reflect.TypeFor[happening](), true, "")}},
 		}},
-	}, func(ctx context.Context, in *interest) (*huma.StreamResponse, error) {
+	}, func(ctx context.Context, in *eventFilter) (*huma.StreamResponse, error) {
 		for _, t := range in.Type {
 			if !slices.Contains(eventTypes, t) {
-				return nil, invalid("there is no event %q%s; there are %s", t, protocols.Suggest(t, eventTypes), strings.Join(eventTypes, ", "))
+				return nil, invalid("unknown event type %q%s; the types are %s", t, protocols.Suggest(t, eventTypes), strings.Join(eventTypes, ", "))
 			}
 		}
-		place, err := in.begin(s.ledger.LastEvent())
+		place, err := in.startPosition(s.ledger.LastEvent())
 		if err != nil {
 			return nil, err
 		}
@@ -139,38 +139,38 @@ func (s *server) addEvents() {
 				in.model = &d.Model
 			}
 		})
-		who := address(ctx)
-		if err := s.openStream(who); err != nil {
+		client := clientAddress(ctx)
+		if err := s.openStream(client); err != nil {
 			return nil, err
 		}
 		return &huma.StreamResponse{Body: func(c huma.Context) {
-			defer s.streams.close(who)
+			defer s.streams.close(client)
 			r, w := humago.Unwrap(c)
-			if write := s.begin(w, r, idOf(place)); write != nil {
+			if write := s.startStream(w, r, eventID(place)); write != nil {
 				s.stream(r.Context(), write, in, place)
 			}
 		}}, nil
 	})
 }
 
-// openStream counts a stream of a client, which closes it.
-func (s *server) openStream(who string) error {
-	if s.streams.open(who, s.o.Streams) {
+// openStream counts a stream against the client's limit. On success, the caller must call s.streams.close later.
+func (s *server) openStream(client string) error {
+	if s.streams.open(client, s.o.Streams) {
 		return nil
 	}
 	return &problem{
-		Status: http.StatusTooManyRequests, wait: s.o.Beat,
+		Status: http.StatusTooManyRequests, retryAfter: s.o.Beat,
 		Detail: fmt.Sprintf("%d streams are open from your address: close one, or share one between the tabs of a browser", s.o.Streams),
 	}
 }
 
-// begin writes the headers of a stream and the ID from which a client resumes if it receives no event. write returns
+// startStream writes the headers of a stream and the ID from which a client resumes if it receives no event. write returns
 // false once the client has left or does not read, and is nil for a HEAD request.
-func (s *server) begin(w http.ResponseWriter, r *http.Request, id string) (write func([]byte) bool) {
+func (s *server) startStream(w http.ResponseWriter, r *http.Request, id string) (write func([]byte) bool) {
 	h := w.Header()
 	h.Set("Content-Type", "text/event-stream")
 	h.Set("Cache-Control", "no-store")
-	h.Set("X-Accel-Buffering", "no") // a proxy that gathers answers would hold events back
+	h.Set("X-Accel-Buffering", "no") // a buffering proxy would delay events
 	w.WriteHeader(http.StatusOK)
 	if r.Method == http.MethodHead {
 		return nil
@@ -191,28 +191,28 @@ func (s *server) begin(w http.ResponseWriter, r *http.Request, id string) (write
 	return write
 }
 
-// stream writes events until the client leaves.
-func (s *server) stream(ctx context.Context, write func([]byte) bool, in *interest, place ledger.Place) {
-	beat := s.o.After(s.o.Beat)
+// stream writes events until the client disconnects.
+func (s *server) stream(ctx context.Context, write func([]byte) bool, in *eventFilter, place ledger.Place) {
+	heartbeat := s.o.After(s.o.Beat)
 	for {
 		changed := s.ledger.Changed()
 		for {
 			var events []ledger.Event
 			var next ledger.Place
-			var whole bool
+			var complete bool
 			if !s.ledger.IfTrusted(func() {
-				if events, next, whole = s.ledger.Events(place, 100, in.wants); !whole {
+				if events, next, complete = s.ledger.Events(place, 100, in.matches); !complete {
 					next, events = s.ledger.LastEvent(), nil // the client reloads its state instead
 				}
 			}) {
 				break // heartbeats continue
 			}
 			var b []byte
-			if !whole {
-				b = fmt.Appendf(b, "event: %s\nid: %s\ndata: {\"applied\":\"%d\"}\n\n", resync, idOf(next), next.Applied)
+			if !complete {
+				b = fmt.Appendf(b, "event: %s\nid: %s\ndata: {\"applied\":\"%d\"}\n\n", resync, eventID(next), next.Applied)
 			}
 			for i := range events {
-				b = fmt.Appendf(b, "event: %s\nid: %s\ndata: ", events[i].Type, idOf(events[i].Place))
+				b = fmt.Appendf(b, "event: %s\nid: %s\ndata: ", events[i].Type, eventID(events[i].Place))
 				b = append(plain.Append(b, happeningOf(&events[i])), "\n\n"...)
 			}
 			if len(b) > 0 && !write(b) {
@@ -225,16 +225,17 @@ func (s *server) stream(ctx context.Context, write func([]byte) bool, in *intere
 		}
 		select {
 		case <-changed:
-		case <-beat:
-			// The id goes on with events that this client does not want: otherwise it would miss them after a while.
-			if !write(fmt.Appendf(nil, ": %d\nid: %s\n\n", s.ledger.Applied(), idOf(place))) {
+		case <-heartbeat:
+			// The heartbeat advances the client's event ID past filtered events. Otherwise the ID would eventually be too old
+			// to resume from.
+			if !write(fmt.Appendf(nil, ": %d\nid: %s\n\n", s.ledger.Applied(), eventID(place))) {
 				return
 			}
-			beat = s.o.After(s.o.Beat)
+			heartbeat = s.o.After(s.o.Beat)
 		case <-ctx.Done():
 			return
 		}
 	}
 }
 
-func idOf(p ledger.Place) string { return fmt.Sprintf("%d.%d", p.Applied, p.Index) }
+func eventID(p ledger.Place) string { return fmt.Sprintf("%d.%d", p.Applied, p.Index) }

@@ -30,7 +30,7 @@ type listener struct {
 	r *bufio.Reader
 }
 
-func (b *bench) listen(url, query string, headers ...string) (*listener, func()) {
+func (b *fixture) listen(url, query string, headers ...string) (*listener, func()) {
 	b.Helper()
 	ctx, leave := context.WithCancel(context.Background())
 	r, err := http.NewRequestWithContext(ctx, "GET", url+"/v1/events"+query, nil)
@@ -66,7 +66,7 @@ func (l *listener) next() string {
 
 func TestEvents(t *testing.T) {
 	beat := make(chan time.Time)
-	b := begin(t, func(o *Options) { o.After = func(time.Duration) <-chan time.Time { return beat } })
+	b := newFixture(t, func(o *Options) { o.After = func(time.Duration) <-chan time.Time { return beat } })
 	s := httptest.NewServer(b)
 	defer s.Close()
 	pay := func(from, to uint64) {
@@ -84,13 +84,14 @@ func TestEvents(t *testing.T) {
 	require.Contains(t, mine.next(), "id: 3.0")
 	leave()
 	streams := &b.Handler.(*server).streams
-	testenv.Eventually(t, "one stream remains", func() bool { // otherwise the next sign of life may go to the one that left
+	// Otherwise the closed stream may consume the next heartbeat.
+	testenv.Eventually(t, "one stream remains", func() bool {
 		streams.mu.Lock()
 		defer streams.mu.Unlock()
 		return streams.n["127.0.0.1"] == 1
 	})
 	pay(buyer, owner)
-	// A sign of life takes those along who want nothing of what happened.
+	// A heartbeat advances the event ID of a client whose filter matched nothing.
 	for heard := ""; heard != ": 4\nid: 4.0"; heard = mine.next() {
 		beat <- time.Time{}
 	}
@@ -101,20 +102,20 @@ func TestEvents(t *testing.T) {
 	again, leave = b.listen(s.URL, "?after=2")
 	require.Contains(t, again.next(), "id: 3.0")
 	leave()
-	b.do("HEAD", "/v1/events", "") // comes back
+	b.do("HEAD", "/v1/events", "") // must not block
 	for _, query := range []string{"type=sold", "after=x", "after=1.-1", "device=1", "acount=1"} {
-		b.ok(422, "GET", "/v1/events?"+query, "")
+		b.requireStatus(422, "GET", "/v1/events?"+query, "")
 	}
 }
 
-// Who was away for too long is told so, and goes on from now.
+// A client that resumes from an evicted event receives a resync event, and then only new events.
 func TestResync(t *testing.T) {
-	b := begin(t)
+	b := newFixture(t)
 	s := httptest.NewServer(b)
 	defer s.Close()
 	var block [][]byte
 	w := b.wallet(buyer)
-	const many = 25_000 // more than are kept
+	const many = 25_000 // more events than the ledger retains
 	w.Scheme = auth.ModelledApp(1)
 	b.Cluster = portaltest.New(t, genesis(w.Scheme), w.Scheme)
 	for range many {
@@ -158,10 +159,10 @@ func TestEventTypes(t *testing.T) {
 	}
 }
 
-// A thousand open streams take little memory, and a client that leaves gives its place back.
+// A thousand open streams take little memory.
 func TestManyStreams(t *testing.T) {
 	const streams = 1000
-	b := begin(t, func(o *Options) { o.Streams = streams })
+	b := newFixture(t, func(o *Options) { o.Streams = streams })
 	s := httptest.NewServer(b)
 	defer s.Close()
 	used := func() uint64 {
@@ -182,7 +183,7 @@ func TestManyStreams(t *testing.T) {
 		open[i] = c
 	}
 	buf := make([]byte, 4096)
-	hear := func(c net.Conn, want string) {
+	readUntil := func(c net.Conn, want string) {
 		text := ""
 		for !strings.Contains(text, want) {
 			n, err := c.Read(buf)
@@ -191,12 +192,12 @@ func TestManyStreams(t *testing.T) {
 		}
 	}
 	for _, c := range open {
-		hear(c, ": connected")
+		readUntil(c, ": connected")
 	}
 	_, err := b.Order(b.tx(buyer, &market.Transfer{To: owner, Amount: 1}))
 	require.NoError(t, err)
 	for _, c := range open {
-		hear(c, "id: 1.0")
+		readUntil(c, "id: 1.0")
 	}
 	taken := used() - before
 	t.Logf("%d streams take %d MB", streams, taken>>20)

@@ -29,7 +29,7 @@ const (
 	largeExchange, maxLargeExchanges = 64 << 10, 2
 )
 
-// relayer is the key of an allowance.
+// relayer is the key of the rate limit for exchanges.
 type relayer struct {
 	address string
 	peer    uint32
@@ -37,9 +37,9 @@ type relayer struct {
 
 // addExchange documents the route. ServeHTTP calls its handler directly, because it has its own rate limit.
 func (s *server) addExchange() {
-	s.exchanges = newLimits[relayer](exchangesPerSecond)
+	s.exchanges = newRateLimits[relayer](exchangesPerSecond)
 	s.mux.HandleFunc("POST "+fedapi.ExchangePath, s.serveExchange) // other methods get status 405
-	content := map[string]*huma.MediaType{octets: {}}
+	content := map[string]*huma.MediaType{octetStream: {}}
 	s.api.OpenAPI().AddOperation(&huma.Operation{
 		OperationID: "exchange", Method: http.MethodPost, Path: fedapi.ExchangePath,
 		Summary:     "Exchange proofs of payments with another ledger's portal",
@@ -56,7 +56,7 @@ func (s *server) serveExchange(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	body := response.Encode()
-	w.Header().Set("Content-Type", octets)
+	w.Header().Set("Content-Type", octetStream)
 	w.Header().Set("Content-Length", strconv.Itoa(len(body)))
 	_, _ = w.Write(body)
 }
@@ -69,18 +69,18 @@ func (s *server) exchange(r *http.Request) (*relay.Response, error) {
 		return request, errors.Join(failure, err)
 	}
 	head, _ := readUpTo(binary.Size(relay.Query{})) // a malformed request counts too, and fails below
-	who := relayer{s.o.Address(r), head.Peer}
-	refund, wait := s.countExchange(who)
+	client := relayer{s.o.Address(r), head.Peer}
+	refund, wait := s.countExchange(client)
 	if wait > 0 {
-		return nil, &problem{Status: http.StatusTooManyRequests, wait: wait, Detail: "too many requests from your address"}
+		return nil, &problem{Status: http.StatusTooManyRequests, retryAfter: wait, Detail: "too many requests from your address"}
 	}
 	request, err := readUpTo(largeExchange)
 	if body.Len() == largeExchange {
-		if !s.largeExchanges.open(who.address, maxLargeExchanges) {
-			return nil, &problem{Status: http.StatusTooManyRequests, wait: askAgain, Detail: fmt.Sprintf(
+		if !s.largeExchanges.open(client.address, maxLargeExchanges) {
+			return nil, &problem{Status: http.StatusTooManyRequests, retryAfter: pollInterval, Detail: fmt.Sprintf(
 				"%d requests above %d bytes from your address are in progress", maxLargeExchanges, largeExchange)}
 		}
-		defer s.largeExchanges.close(who.address)
+		defer s.largeExchanges.close(client.address)
 		request, err = readUpTo(relay.MaxMessage + 1)
 	}
 	if err != nil {
@@ -94,11 +94,11 @@ func (s *server) exchange(r *http.Request) (*relay.Response, error) {
 }
 
 // countExchange counts a request, or returns how long it has to wait.
-func (s *server) countExchange(who relayer) (refund func(), wait time.Duration) {
-	if s.o.Federation.HasPeer(who.peer) && s.exchanges.take(who, s.o.Now()) == 0 {
-		return func() { s.exchanges.refund(who, s.o.Now()) }, 0
+func (s *server) countExchange(client relayer) (refund func(), wait time.Duration) {
+	if s.o.Federation.HasPeer(client.peer) && s.exchanges.take(client, s.o.Now()) == 0 {
+		return func() { s.exchanges.refund(client, s.o.Now()) }, 0
 	}
-	return func() { s.reads.refund(who.address, s.o.Now()) }, s.reads.take(who.address, s.o.Now())
+	return func() { s.reads.refund(client.address, s.o.Now()) }, s.reads.take(client.address, s.o.Now())
 }
 
 func exchangeProblem(err error) *problem {
@@ -106,7 +106,7 @@ func exchangeProblem(err error) *problem {
 	switch {
 	case errors.As(err, &p):
 	case errors.Is(err, exchange.ErrUnavailable):
-		p.Status, p.wait = http.StatusServiceUnavailable, askAgain
+		p.Status, p.retryAfter = http.StatusServiceUnavailable, pollInterval
 	case errors.Is(err, exchange.ErrOtherChain), errors.Is(err, federation.ErrTerms):
 		p.Status = http.StatusConflict
 	case errors.Is(err, federation.ErrUnknownPeer):

@@ -20,7 +20,7 @@ import (
 )
 
 // eventsOf returns type, account, counterparty and amount of the events that f causes.
-func (b *bench) eventsOf(f func()) (list []string) {
+func (b *fixture) eventsOf(f func()) (list []string) {
 	from := b.Ledger.LastEvent()
 	f()
 	events, _, _ := b.Ledger.Events(from, 100, nil)
@@ -31,18 +31,18 @@ func (b *bench) eventsOf(f func()) (list []string) {
 	return list
 }
 
-func (b *bench) causes(op []byte, events ...string) {
+func (b *fixture) requireEvents(op []byte, events ...string) {
 	b.Helper()
 	require.ElementsMatch(b, events, b.eventsOf(func() { b.send(op) }))
 }
 
 func TestSaleEndsGrantsAndGateway(t *testing.T) {
 	b, device := withStation(t, func(g *market.Genesis) { g.Accounts[len(g.Accounts)-1].Roles = market.Gateway })
-	b.causes(b.tx(owner, &market.GatewaySet{Device: device, Gateway: 6}), "gatewaySet 3 6 0")
-	b.causes(b.tx(owner, &market.DeviceCheckIn{Device: device, WindowMS: 5}), "deviceCheckedIn 3 0 0")
+	b.requireEvents(b.tx(owner, &market.GatewaySet{Device: device, Gateway: 6}), "gatewaySet 3 6 0")
+	b.requireEvents(b.tx(owner, &market.DeviceCheckIn{Device: device, WindowMS: 5}), "deviceCheckedIn 3 0 0")
 	var topic market.ID
 	for i := range byte(2) {
-		topic = b.made("topic", owner, &market.TopicPut{Device: device, Topic: market.Hash{i}, Kind: market.Live, UnitMS: 9000})
+		topic = b.create("topic", owner, &market.TopicPut{Device: device, Topic: market.Hash{i}, Kind: market.Live, UnitMS: 9000})
 		for _, account := range []uint64{owner, maker} {
 			b.send(b.tx(account, &market.AccessBuy{Topic: topic, Units: 1}))
 		}
@@ -58,15 +58,15 @@ func TestSaleEndsGrantsAndGateway(t *testing.T) {
 		return list
 	}
 	require.Equal(t, []any{"2", "3", "2", "3"}, holders())
-	b.ok(422, "GET", fmt.Sprintf("/v1/devices/%x/grants?after=x", device), "")
+	b.requireStatus(422, "GET", fmt.Sprintf("/v1/devices/%x/grants?after=x", device), "")
 	var d market.Device
 	b.Ledger.View(func(v *ledger.View) { d, _ = v.Device(device) })
 	sale := func(until uint64) []byte {
 		return b.tx(owner, &market.OwnershipTransfer{Device: device, PrevLink: d.Head, To: buyer, GrantsUntil: until},
 			market.Signer{Role: market.RoleCounterparty, Account: buyer, Seed: seedOf(buyer)})
 	}
-	require.Contains(t, b.ok(409, "POST", "/v1/transactions", string(sale(8999)))["detail"], "grantsUntil")
-	b.causes(sale(9000), "deviceSold 4 3 0", "deviceCheckedOut 4 0 0", "gatewaySet 4 0 0",
+	require.Contains(t, b.requireStatus(409, "POST", "/v1/transactions", string(sale(8999)))["detail"], "grantsUntil")
+	b.requireEvents(sale(9000), "deviceSold 4 3 0", "deviceCheckedOut 4 0 0", "gatewaySet 4 0 0",
 		"topicSuspended 4 0 0", "topicSuspended 4 0 0", "accessEnded 3 0 0", "accessEnded 3 0 0")
 	require.Equal(t, []any{"2", "2"}, holders())
 }
@@ -75,7 +75,7 @@ func TestEventsOfDepositsAndFees(t *testing.T) {
 	b, station := withStation(t, nil)
 	tick := func(now uint64) []string { return b.eventsOf(func() { b.tick(now) }) }
 	escrow := &market.ShipmentEscrow{Parcel: market.ID{1}, Consignee: buyer, Payee: owner, Amount: 50, Deadline: 1000}
-	b.causes(b.tx(buyer, escrow), "shipmentLocked 4 3 50")
+	b.requireEvents(b.tx(buyer, escrow), "shipmentLocked 4 3 50")
 	require.Equal(t, "1", b.items("/v1/accounts/3/shipments")[0].(map[string]any)["deposit"])
 	b.send(b.tx(owner, &market.TariffPut{Station: station}))
 	b.send(b.tx(buyer, &market.SessionReserve{Station: station, Revision: 1, MaxCost: 10, Expires: 1000}))
@@ -86,23 +86,23 @@ func TestEventsOfDepositsAndFees(t *testing.T) {
 	require.Subset(t, tick(2000), []string{"shipmentRefunded 4 3 50", "noShowCharged 4 3 1", "sessionExpired 4 3 9"})
 	require.Equal(t, "1", b.items("/v1/accounts/3/income")[0].(map[string]any)["charging"])
 	escrow.Deadline = 5000
-	b.causes(b.tx(buyer, escrow), "shipmentLocked 4 3 50")
+	b.requireEvents(b.tx(buyer, escrow), "shipmentLocked 4 3 50")
 
 	e := &market.EpcisAnchor{EventType: market.AggregationEvent, Action: market.ActionAdd, BizStep: market.Commissioning, Parent: escrow.Parcel}
-	b.causes(b.tx(owner, e), "parcelCommissioned 3 0 0")
+	b.requireEvents(b.tx(owner, e), "parcelCommissioned 3 0 0")
 	e.EventHash, e.EpcRoot, e.EpcCount = market.Hash{1}, market.Hash{2}, 1
-	b.causes(b.tx(owner, e), "parcelPacked 3 0 0")
+	b.requireEvents(b.tx(owner, e), "parcelPacked 3 0 0")
 	require.Contains(t, append(tick(1<<40), tick(1<<41)...), "collateralForfeited 3 0 20")
 }
 
 func TestRemediesFollowTheRules(t *testing.T) {
 	for r := range fairRemedies {
-		require.Contains(t, r.of.Refusals(), r.code, r.of)
+		require.Contains(t, r.txType.Refusals(), r.code, r.txType)
 	}
 	b, device := withStation(t, func(g *market.Genesis) { g.Rules = 4 })
 	require.NotContains(t, b.get(fmt.Sprintf("/v1/devices/%x", device)), "windowMs")
 	op := b.tx(owner, &market.DeviceCheckIn{Device: device, WindowMS: 5})
-	require.Contains(t, b.ok(400, "POST", "/v1/transactions", string(op))["detail"], "--rules 5")
+	require.Contains(t, b.requireStatus(400, "POST", "/v1/transactions", string(op))["detail"], "--rules 5")
 	b.Ledger.View(func(v *ledger.View) {
 		for _, kind := range []market.Type{market.TypeBidCommit, market.TypeBidReveal, market.TypeAuctionOpen} {
 			_, remedy := explain(v, kind, market.ErrEscrow)
@@ -114,7 +114,7 @@ func TestRemediesFollowTheRules(t *testing.T) {
 func TestActivity(t *testing.T) {
 	b, device := withStation(t, nil)
 	path, o := fmt.Sprintf("/v1/devices/%x/activity", device), &b.Handler.(*server).o
-	b.ok(404, "GET", path, "")
+	b.requireStatus(404, "GET", path, "")
 	now, at := time.Now(), time.Time{}
 	o.Now = func() time.Time { return now }
 	o.LastHeard = func(market.ID) (time.Time, time.Time) { return at, now.Add(-time.Minute) }
@@ -126,14 +126,14 @@ func TestActivity(t *testing.T) {
 		hash, err := things.Put(fmt.Appendf(nil, `{"securityDefinitions":{"paid":{"edge:brokerKey":%q}}}`, key), now, nil)
 		require.NoError(t, err)
 		b.send(b.tx(owner, &market.DeviceDescribe{Device: device, TDHash: hash}))
-		b.ok(status, "GET", path, "")
+		b.requireStatus(status, "GET", path, "")
 	}
 	at = now.Add(-time.Second)
 	require.Equal(t, map[string]any{"heard": true, "silentMs": "1000"}, b.get(path))
 }
 
 func TestQuietStreamResumesFromItsFirstID(t *testing.T) {
-	b := begin(t)
+	b := newFixture(t)
 	s := httptest.NewServer(b)
 	defer s.Close()
 	b.send(b.tx(owner, &market.Transfer{To: buyer, Amount: 1}))
@@ -150,7 +150,7 @@ func TestQuietStreamResumesFromItsFirstID(t *testing.T) {
 }
 
 func TestDocumentDescribesEveryBody(t *testing.T) {
-	b := begin(t, func(o *Options) { o.Things, o.Live = t.TempDir(), new(Live) })
+	b := newFixture(t, func(o *Options) { o.Things, o.Live = t.TempDir(), new(Live) })
 	for path, item := range b.get("/openapi.json")["paths"].(map[string]any) {
 		for _, op := range item.(map[string]any) {
 			for status, response := range op.(map[string]any)["responses"].(map[string]any) {
@@ -158,7 +158,7 @@ func TestDocumentDescribesEveryBody(t *testing.T) {
 				require.True(t, len(content) > 0 || status == "204", "%s %s", path, status)
 				for name, media := range content {
 					require.Contains(t, media, "schema", path)
-					require.Equal(t, name == octets, strings.Contains(fmt.Sprint(media), "format:binary"), path)
+					require.Equal(t, name == octetStream, strings.Contains(fmt.Sprint(media), "format:binary"), path)
 				}
 			}
 		}

@@ -42,7 +42,7 @@ const hubChain, siteChain = 1, 2
 
 // member is a portal of a federation. Its rate limits never recover, because its clock stands still.
 type member struct {
-	*bench
+	*fixture
 	genesis    *market.Genesis
 	validators *fedtest.Cluster
 	local      *exchange.Local
@@ -70,7 +70,7 @@ func newMember(t *testing.T, chain uint32) *member {
 	now := time.Now()
 	h, err := New(c.Ledger, c, Options{Federation: m.dial(t, nil), Now: func() time.Time { return now }})
 	require.NoError(t, err)
-	m.bench = &bench{t, c, h, scheme}
+	m.fixture = &fixture{t, c, h, scheme}
 	return m
 }
 
@@ -130,7 +130,7 @@ func (m *member) forge(hub *member, acks uint64, packets ...federation.Packet) (
 func (m *member) exchange(status int, peer uint32, op []byte) {
 	m.Helper()
 	request := relay.Request{Query: relay.Query{Peer: peer, Chain: hubChain}, Op: op}
-	m.ok(status, "POST", fedapi.ExchangePath, string(request.Encode()))
+	m.requireStatus(status, "POST", fedapi.ExchangePath, string(request.Encode()))
 }
 
 func paymentsOf(l *ledger.Ledger, account uint64) (list []string) {
@@ -153,7 +153,7 @@ func TestExchangeSubmitsOnlyValidOperations(t *testing.T) {
 	hub.exchange(400, siteChain, hub.tx(owner, &market.Transfer{To: buyer}))
 	hub.exchange(404, 99, valid)
 	site.exchange(409, siteChain, nil)
-	hub.ok(400, "POST", fedapi.ExchangePath, "")
+	hub.requireStatus(400, "POST", fedapi.ExchangePath, "")
 	hub.Ledger.Distrust()
 	hub.exchange(503, siteChain, valid)
 	hub.Ledger.Trust()
@@ -331,5 +331,5 @@ func TestIdentityRejectsWrongRecordsAndTerms(t *testing.T) {
 	}
 	site.validators = fedtest.NewCluster(auth.NewReal(siteChain, []byte("other founders")))
 	require.ErrorContains(t, verify(unchanged), "do not certify")
-	hub.ok(422, "GET", "/v1/federation/destinations/4294967298", "")
+	hub.requireStatus(422, "GET", "/v1/federation/destinations/4294967298", "")
 }

@@ -17,7 +17,7 @@ import (
 	"github.com/edgebft/edgebft/workloads/market/founding"
 )
 
-// DeviceFilter is the question for devices. What is absent does not filter.
+// DeviceFilter holds the parameters of a device search. An absent parameter matches every device.
 type DeviceFilter struct {
 	BBox      string `query:"bbox" example:"47.3,8.4,47.5,8.7" doc:"south,west,north,east in degrees. A west above east crosses the 180th meridian."`
 	Class     string `query:"class" doc:"Class of the model, by name or number."`
@@ -27,37 +27,38 @@ type DeviceFilter struct {
 	Objects
 
 	box   *market.BBox
-	class uint64 // if Class is given
+	class uint64 // valid only if Class is set
 	caps  uint64
 	attrs []market.AttrRange
 }
 
-// attributeParam begins the filters for attributes: attr.NAME=min..max, one of them, or one value.
+// attributeParam is the prefix of attribute filters, such as attr.NAME=min..max. A filter may omit a bound, or give a
+// single value.
 const attributeParam = "attr."
 
-// numbered returns the number that a name stands for. A number stands for itself.
-func numbered(what, name string, names map[string]int64, most uint64) (uint64, error) {
+// resolveName looks a name up in names. It also accepts a decimal number of at most maxValue.
+func resolveName(kind, name string, names map[string]int64, maxValue uint64) (uint64, error) {
 	if n, ok := names[name]; ok {
 		return uint64(n), nil
 	}
-	if n, err := strconv.ParseUint(name, 10, 64); err == nil && n <= most {
+	if n, err := strconv.ParseUint(name, 10, 64); err == nil && n <= maxValue {
 		return n, nil
 	}
 	known := slices.Sorted(maps.Keys(names))
-	return 0, invalid("there is no %s %q%s; GET /v1/vocabulary lists the names, and numbers up to %d are also accepted", what, name, protocols.Suggest(name, known), most)
+	return 0, invalid("there is no %s %q%s; GET /v1/vocabulary lists the names, and numbers up to %d are also accepted", kind, name, protocols.Suggest(name, known), maxValue)
 }
 
-// resolve reads what no tag can describe.
+// resolve parses the parameters that struct tags cannot describe.
 func (f *DeviceFilter) resolve(u *url.URL, names *founding.Vocabulary) (err error) {
 	if f.Class != "" {
-		if f.class, err = numbered("class", f.Class, names.Classes, math.MaxUint16); err != nil {
+		if f.class, err = resolveName("class", f.Class, names.Classes, math.MaxUint16); err != nil {
 			return err
 		}
 	}
 	if f.caps, err = strconv.ParseUint(f.Caps, 10, 32); err != nil && f.Caps != "" {
 		f.caps = 0
 		for _, name := range strings.Split(f.Caps, ",") {
-			bit, err := numbered("capability", name, names.Capabilities, 31)
+			bit, err := resolveName("capability", name, names.Capabilities, 31)
 			if err != nil {
 				return err
 			}
@@ -66,27 +67,27 @@ func (f *DeviceFilter) resolve(u *url.URL, names *founding.Vocabulary) (err erro
 	}
 	known := []string{"bbox", "class", "caps", "maxPrice", "checkedIn", "limit", "after"}
 	for name, values := range u.Query() {
-		attribute, is := strings.CutPrefix(name, attributeParam)
-		if !is {
+		attribute, isAttribute := strings.CutPrefix(name, attributeParam)
+		if !isAttribute {
 			if !slices.Contains(known, name) {
-				return invalid("there is no filter %q%s; there are %s and attr.NAME", name, protocols.Suggest(name, known), strings.Join(known, ", "))
+				return invalid("unknown filter %q%s; the filters are %s and attr.NAME", name, protocols.Suggest(name, known), strings.Join(known, ", "))
 			}
 			continue
 		}
-		key, err := numbered("attribute", attribute, names.Attributes, math.MaxUint16)
+		key, err := resolveName("attribute", attribute, names.Attributes, math.MaxUint16)
 		if err != nil {
 			return err
 		}
 		r := market.AttrRange{Key: uint16(key), Max: math.MaxUint32}
-		low, high, span := strings.Cut(values[0], "..")
-		if !span {
+		low, high, isRange := strings.Cut(values[0], "..")
+		if !isRange {
 			high = low
 		}
 		for _, end := range []struct {
 			text string
 			into *uint32
 		}{{low, &r.Min}, {high, &r.Max}} {
-			if end.text == "" && span {
+			if end.text == "" && isRange {
 				continue
 			}
 			n, err := strconv.ParseUint(end.text, 10, 32)
@@ -97,10 +98,10 @@ func (f *DeviceFilter) resolve(u *url.URL, names *founding.Vocabulary) (err erro
 		}
 		f.attrs = append(f.attrs, r)
 	}
-	return f.readBox()
+	return f.parseBBox()
 }
 
-func (f *DeviceFilter) readBox() error {
+func (f *DeviceFilter) parseBBox() error {
 	if f.BBox == "" {
 		return nil
 	}
@@ -114,13 +115,13 @@ func (f *DeviceFilter) readBox() error {
 		at[i] = 1000 * v
 	}
 	if at[0] > at[2] {
-		return invalid("bbox: its south, %v, lies north of its north, %v", at[0]/1000, at[2]/1000)
+		return invalid("bbox: south (%v) must not exceed north (%v)", at[0]/1000, at[2]/1000)
 	}
-	// Binary fractions are a little off the decimal ones: what is meant lies on the border.
-	const off = 1e-6
+	// Tolerate floating-point rounding, so that a device exactly on the border is inside the box.
+	const epsilon = 1e-6
 	f.box = &market.BBox{
-		MinLat: int32(math.Ceil(at[0] - off)), MinLon: int32(math.Ceil(at[1] - off)),
-		MaxLat: int32(math.Floor(at[2] + off)), MaxLon: int32(math.Floor(at[3] + off)),
+		MinLat: int32(math.Ceil(at[0] - epsilon)), MinLon: int32(math.Ceil(at[1] - epsilon)),
+		MaxLat: int32(math.Floor(at[2] + epsilon)), MaxLon: int32(math.Floor(at[3] + epsilon)),
 	}
 	return nil
 }
@@ -150,16 +151,16 @@ func (f *DeviceFilter) matches(d *market.Device) bool {
 	return true
 }
 
-// question is a DeviceFilter in a request, whose address it keeps.
-type question struct {
+// deviceQuery is a DeviceFilter together with the URL of its request.
+type deviceQuery struct {
 	DeviceFilter
-	address url.URL
+	requestURL url.URL
 }
 
 // Resolve implements huma.Resolver.
-func (q *question) Resolve(c huma.Context) []error {
-	q.address = c.URL()
+func (q *deviceQuery) Resolve(c huma.Context) []error {
+	q.requestURL = c.URL()
 	return nil
 }
 
-var _ huma.Resolver = (*question)(nil)
+var _ huma.Resolver = (*deviceQuery)(nil)

@@ -12,33 +12,34 @@ import (
 	"golang.org/x/time/rate"
 )
 
-// limitsKept bounds how many clients of one kind are remembered: twice as many, of about 100 bytes each.
-const limitsKept = 1 << 16
+// limitersPerGeneration bounds each of the two maps of a rateLimits. An entry takes about 100 bytes.
+const limitersPerGeneration = 1 << 16
 
-// limits holds a limit for each client. The clients of late are in young; when that is full, it takes the place of old, and who
-// was not heard of meanwhile is forgotten: a limit of an idle client is a fresh one anyway.
-type limits[K comparable] struct {
+// rateLimits holds a rate limiter for each client, in two generations. Recent clients are in young. When young is full,
+// it replaces old, which evicts the clients that were idle for a whole generation. This is harmless, because an idle
+// client's limiter equals a new one.
+type rateLimits[K comparable] struct {
 	perSecond  float64
 	mu         sync.Mutex
 	young, old map[K]*rate.Limiter
 }
 
-func newLimits[K comparable](perSecond float64) *limits[K] {
-	return &limits[K]{perSecond: perSecond, young: make(map[K]*rate.Limiter)}
+func newRateLimits[K comparable](perSecond float64) *rateLimits[K] {
+	return &rateLimits[K]{perSecond: perSecond, young: make(map[K]*rate.Limiter)}
 }
 
-// take counts one request. If there were too many it returns how long to wait.
-func (l *limits[K]) take(who K, now time.Time) (wait time.Duration) {
+// take counts one request. If the request exceeds the limit, take returns how long the client must wait instead.
+func (l *rateLimits[K]) take(client K, now time.Time) (wait time.Duration) {
 	l.mu.Lock()
-	x := l.young[who]
+	x := l.young[client]
 	if x == nil {
-		if x = l.old[who]; x == nil {
-			x = rate.NewLimiter(rate.Limit(l.perSecond), max(1, int(l.perSecond))) // one second's worth at once
+		if x = l.old[client]; x == nil {
+			x = rate.NewLimiter(rate.Limit(l.perSecond), max(1, int(l.perSecond))) // the burst is one second of requests
 		}
-		if len(l.young) >= limitsKept {
+		if len(l.young) >= limitersPerGeneration {
 			l.old, l.young = l.young, make(map[K]*rate.Limiter)
 		}
-		l.young[who] = x
+		l.young[client] = x
 	}
 	l.mu.Unlock()
 	r := x.ReserveN(now, 1)
@@ -49,63 +50,65 @@ func (l *limits[K]) take(who K, now time.Time) (wait time.Duration) {
 }
 
 // charge counts one more request after a successful take, even beyond the limit. Later requests then wait longer.
-func (l *limits[K]) charge(who K, now time.Time) {
+func (l *rateLimits[K]) charge(client K, now time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if x := l.young[who]; x != nil {
+	if x := l.young[client]; x != nil {
 		x.ReserveN(now, 1)
 	}
 }
 
 // debt returns the time until the requests that charge counted beyond the limit have expired.
-func (l *limits[K]) debt(who K, now time.Time) time.Duration {
+func (l *rateLimits[K]) debt(client K, now time.Time) time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if x := l.young[who]; x != nil && x.TokensAt(now) < -1 { // a failing take holds one token briefly
+	if x := l.young[client]; x != nil && x.TokensAt(now) < -1 { // a failing take holds one token briefly
 		return time.Duration(-x.TokensAt(now) / l.perSecond * float64(time.Second))
 	}
 	return 0
 }
 
 // refund reverses a successful take.
-func (l *limits[K]) refund(who K, now time.Time) {
+func (l *rateLimits[K]) refund(client K, now time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if x := l.young[who]; x != nil {
+	if x := l.young[client]; x != nil {
 		x.AllowN(now, -1)
 	}
 }
 
-// counts is how many of something each client has open.
-type counts struct {
+// concurrencyLimits counts the resources, such as streams, that each client has open.
+type concurrencyLimits struct {
 	mu sync.Mutex
 	n  map[string]int
 }
 
-// open counts one more unless that would be more than most. The caller closes it.
-func (c *counts) open(who string, most int) bool {
+// open counts one more resource, or returns false if the client is at the limit. On success, the caller must call close
+// later.
+func (c *concurrencyLimits) open(client string, limit int) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.n == nil {
 		c.n = make(map[string]int)
 	}
-	if c.n[who] >= most {
+	if c.n[client] >= limit {
 		return false
 	}
-	c.n[who]++
+	c.n[client]++
 	return true
 }
 
-func (c *counts) close(who string) {
+func (c *concurrencyLimits) close(client string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.n[who]--; c.n[who] <= 0 {
-		delete(c.n, who)
+	if c.n[client]--; c.n[client] <= 0 {
+		delete(c.n, client)
 	}
 }
 
-// remote is the address of a request's other end. Of an IPv6 address it is the network, since whoever has one has 2^64.
-func remote(r *http.Request) string {
+// remoteAddress returns the client's IP address. For IPv6 it returns the /64 prefix, because one client controls all
+// 2^64 addresses in it.
+func remoteAddress(r *http.Request) string {
 	host, _, err := net.SplitHostPort(r.RemoteAddr)
 	if err != nil {
 		return r.RemoteAddr
@@ -114,6 +117,6 @@ func remote(r *http.Request) string {
 	if err != nil || a.Unmap().Is4() {
 		return host
 	}
-	network, _ := a.WithZone("").Prefix(64) // always possible
+	network, _ := a.WithZone("").Prefix(64) // cannot fail for an IPv6 address
 	return network.String()
 }

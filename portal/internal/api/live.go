@@ -19,23 +19,24 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// Live are readings as they come, for those who speak no MQTT.
+// Live provides live readings to clients that do not use MQTT.
 type Live struct {
-	// Follow returns what comes on a topic from now on. It is nil behind a Mosquitto.
+	// Follow subscribes to the future readings of a topic. It is nil if the broker is Mosquitto.
 	Follow func(topic market.ID) (readings <-chan string, stop func())
 	// Frame, if set, returns the latest frame that a camera has published for a service.
 	Frame func(camera, service market.ID) (feed.Frame, bool)
-	// Now is the time by which access ends.
+	// Now returns the ledger time against which access is checked for expiry.
 	Now func() uint64
 	// Scheme checks the signatures of accounts.
 	Scheme protocols.AppScheme
-	// Name is how people reach this portal, if that is not by its own address: portal.example, or portal.example:8443.
+	// Name is the portal's public host name, such as portal.example or portal.example:8443. It is needed if clients do
+	// not use the portal's own address.
 	Name string
-	// Certified, if given, says whether a name is in the certificate.
+	// Certified, if set, reports whether the portal's TLS certificate covers a host name.
 	Certified func(name string) bool
 }
 
-type liveQuestion struct {
+type liveRequest struct {
 	Topic  object `path:"topic"`
 	Token  string `query:"token" doc:"Session token, for clients that cannot set a header."`
 	Bearer string `header:"Authorization" doc:"Bearer and the token. Public topics need none."`
@@ -47,7 +48,7 @@ type liveQuestion struct {
 }
 
 // Resolve implements huma.Resolver.
-func (in *liveQuestion) Resolve(c huma.Context) []error {
+func (in *liveRequest) Resolve(c huma.Context) []error {
 	in.host, in.secure = c.Host(), c.TLS() != nil
 	in.local, _ = c.Context().Value(http.LocalAddrContextKey).(net.Addr)
 	return nil
@@ -69,50 +70,50 @@ func (s *server) addLive() {
 		Responses: map[string]*huma.Response{"200": {
 			Description: "An unbounded event stream.", Content: map[string]*huma.MediaType{"text/event-stream": {}},
 		}},
-	}, func(ctx context.Context, in *liveQuestion) (*huma.StreamResponse, error) {
-		account, err := s.visitor(in)
+	}, func(ctx context.Context, in *liveRequest) (*huma.StreamResponse, error) {
+		account, err := s.authenticate(in)
 		if err != nil {
 			return nil, err
 		}
 		topic := market.ID(in.Topic)
 		if may, known := s.mayRead(account, topic); !known {
-			return nil, absent("topic", found{Applied: s.ledger.Applied()})
+			return nil, notFound("topic", recordMeta{Applied: s.ledger.Applied()})
 		} else if !may && account == 0 {
 			return nil, &problem{Status: http.StatusUnauthorized, Detail: "these readings require purchased access: send a token, as described in /openapi.json"}
 		} else if !may {
 			return nil, &problem{Status: http.StatusForbidden, Detail: fmt.Sprintf("account %d has no access to this topic now: buy it first", account)}
 		}
-		who := address(ctx)
-		if err := s.openStream(who); err != nil {
+		client := clientAddress(ctx)
+		if err := s.openStream(client); err != nil {
 			return nil, err
 		}
 		return &huma.StreamResponse{Body: func(c huma.Context) {
-			defer s.streams.close(who)
+			defer s.streams.close(client)
 			r, w := humago.Unwrap(c)
-			if write := s.begin(w, r, "live"); write != nil {
+			if write := s.startStream(w, r, "live"); write != nil {
 				if in.Last != "" && !write([]byte("event: "+resync+"\ndata: readings may have been missed\n\n")) {
 					return
 				}
-				s.live(r.Context(), write, account, topic)
+				s.streamReadings(r.Context(), write, account, topic)
 			}
 		}}, nil
 	})
 }
 
-// live writes readings as long as the account has access, the client reads, and the portal runs.
-func (s *server) live(ctx context.Context, write func([]byte) bool, account uint64, topic market.ID) {
+// streamReadings writes readings until the account's access ends, the client disconnects or the portal stops.
+func (s *server) streamReadings(ctx context.Context, write func([]byte) bool, account uint64, topic market.ID) {
 	readings, stop := s.o.Live.Follow(topic)
 	defer stop()
-	// A message may be any text; as data of an event, each of its lines needs a name.
+	// A reading may have several lines, and each line of a server-sent event needs its own "data:" prefix.
 	lines := strings.NewReplacer("\r\n", "\ndata: ", "\n", "\ndata: ", "\r", "\ndata: ")
-	beat := s.o.After(s.o.Beat)
+	heartbeat := s.o.After(s.o.Beat)
 	for {
 		text := ": here\n\n"
 		select {
 		case reading := <-readings:
 			text = "data: " + lines.Replace(strings.ToValidUTF8(reading, "\uFFFD")) + "\n\n"
-		case <-beat:
-			beat = s.o.After(s.o.Beat)
+		case <-heartbeat:
+			heartbeat = s.o.After(s.o.Beat)
 		case <-ctx.Done():
 			return
 		}
@@ -139,8 +140,8 @@ func (s *server) mayRead(account uint64, topic market.ID) (may, known bool) {
 	return may, known
 }
 
-// visitor returns the account that signed the token, or 0 if there is none.
-func (s *server) visitor(in *liveQuestion) (uint64, error) {
+// authenticate returns the account that signed the request's token, or 0 if the request has no token.
+func (s *server) authenticate(in *liveRequest) (uint64, error) {
 	token := in.Token
 	if bearer, ok := strings.CutPrefix(in.Bearer, "Bearer "); ok {
 		token = bearer
@@ -176,19 +177,20 @@ func (s *server) visitor(in *liveQuestion) (uint64, error) {
 	return refuse("the token is not signed with the key of account %d for chain %d and the portal at %s", x.Account, chain, in.host)
 }
 
-// origins are those of this portal that a client can mean who wrote its address like that. What was signed for any other one, at another
-// port of this machine for instance, would be used here by somebody else.
-func (l *Live) origins(in *liveQuestion) []string {
+// origins returns the origins of this portal that match the request's Host header, or nil if the header names another
+// server. Accepting any other origin, even another port of this machine, would let the server at that origin replay its
+// clients' tokens here.
+func (l *Live) origins(in *liveRequest) []string {
 	if l.Name != "" && strings.EqualFold(in.host, l.Name) {
-		return []string{"https://" + in.host, "http://" + in.host} // a proxy may have made one of the other
+		return []string{"https://" + in.host, "http://" + in.host} // a proxy may have changed the scheme
 	}
-	protocol, usual := "http", "80"
+	protocol, defaultPort := "http", "80"
 	if in.secure {
-		protocol, usual = "https", "443"
+		protocol, defaultPort = "https", "443"
 	}
 	host, port, err := net.SplitHostPort(in.host)
 	if err != nil {
-		host, port = strings.Trim(in.host, "[]"), usual
+		host, port = strings.Trim(in.host, "[]"), defaultPort
 	}
 	at, ok := in.local.(*net.TCPAddr)
 	if !ok || port != strconv.Itoa(at.Port) {

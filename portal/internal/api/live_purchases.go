@@ -21,15 +21,15 @@ import (
 // maxLiveObjects bounds the topics and devices of one stream.
 const maxLiveObjects = 32
 
-type purchasesQuestion struct {
+type purchasesRequest struct {
 	Objects string `query:"objects" required:"true" doc:"Up to 32 IDs of topics or devices, separated by commas."`
 	Bearer  string `header:"Authorization" doc:"Bearer and the session token."`
 
-	session liveQuestion
+	session liveRequest
 }
 
 // Resolve implements huma.Resolver.
-func (in *purchasesQuestion) Resolve(c huma.Context) []error {
+func (in *purchasesRequest) Resolve(c huma.Context) []error {
 	in.session.Bearer = in.Bearer
 	return in.session.Resolve(c)
 }
@@ -47,33 +47,33 @@ func (s *server) addLivePurchases() {
 			Description: "An event stream that ends with the last access.",
 			Content:     map[string]*huma.MediaType{"text/event-stream": {}},
 		}},
-	}, func(ctx context.Context, in *purchasesQuestion) (*huma.StreamResponse, error) {
-		objects, err := liveObjects(in.Objects)
+	}, func(ctx context.Context, in *purchasesRequest) (*huma.StreamResponse, error) {
+		objects, err := parseObjectIDs(in.Objects)
 		if err != nil {
 			return nil, err
 		}
-		account, err := s.visitor(&in.session)
+		account, err := s.authenticate(&in.session)
 		if err != nil {
 			return nil, err
 		}
 		if account == 0 {
 			return nil, &problem{Status: http.StatusUnauthorized, Detail: "send a token, as described in /openapi.json"}
 		}
-		who := address(ctx)
-		if err := s.openStream(who); err != nil {
+		client := clientAddress(ctx)
+		if err := s.openStream(client); err != nil {
 			return nil, err
 		}
 		return &huma.StreamResponse{Body: func(c huma.Context) {
-			defer s.streams.close(who)
+			defer s.streams.close(client)
 			r, w := humago.Unwrap(c)
-			if write := s.begin(w, r, "live"); write != nil {
+			if write := s.startStream(w, r, "live"); write != nil {
 				s.livePurchases(r.Context(), write, account, objects)
 			}
 		}}, nil
 	})
 }
 
-func liveObjects(list string) (ids []market.ID, err error) {
+func parseObjectIDs(list string) (ids []market.ID, err error) {
 	if n := strings.Count(list, ",") + 1; n > maxLiveObjects {
 		return nil, invalid("objects: %d IDs exceed the maximum of %d; open another stream", n, maxLiveObjects)
 	}
@@ -109,7 +109,7 @@ func (s *server) livePurchases(ctx context.Context, write func([]byte) bool, acc
 	for _, id := range objects {
 		go s.followPurchase(ctx, id, account, events)
 	}
-	beat := s.o.After(s.o.Beat)
+	heartbeat := s.o.After(s.o.Beat)
 	for open := len(objects); open > 0; {
 		text := []byte(": here\n\n")
 		select {
@@ -119,8 +119,8 @@ func (s *server) livePurchases(ctx context.Context, write func([]byte) bool, acc
 			}
 			data, _ := json.Marshal(e) // strings and booleans cannot fail
 			text = fmt.Appendf(nil, "data: %s\n\n", data)
-		case <-beat:
-			beat = s.o.After(s.o.Beat)
+		case <-heartbeat:
+			heartbeat = s.o.After(s.o.Beat)
 		case <-ctx.Done():
 			return
 		}

@@ -21,7 +21,7 @@ import (
 
 func TestLivePurchasesChecksAccessForEachReading(t *testing.T) {
 	readings, now, scheme := make(chan string), atomic.Uint64{}, auth.RealApp()
-	b := begin(t, func(o *Options) {
+	b := newFixture(t, func(o *Options) {
 		o.After = func(time.Duration) <-chan time.Time { return nil }
 		o.Live = &Live{Scheme: scheme, Now: now.Load, Follow: func(market.ID) (<-chan string, func()) {
 			return readings, func() {}

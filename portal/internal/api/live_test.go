@@ -21,11 +21,11 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// A stream of readings begins with access and ends with it, and what was signed for one portal is of no use at another.
+// A stream of readings requires access and ends when the access expires. A token is valid at only one portal.
 func TestLive(t *testing.T) {
 	readings, now := make(chan string), atomic.Uint64{}
 	scheme := auth.RealApp()
-	b := begin(t, func(o *Options) {
+	b := newFixture(t, func(o *Options) {
 		o.After = func(time.Duration) <-chan time.Time { return nil }
 		o.Live = &Live{
 			Scheme: scheme, Now: now.Load, Name: "portal.example", Certified: func(name string) bool { return name == "other.example" },
@@ -39,7 +39,7 @@ func TestLive(t *testing.T) {
 	path := fmt.Sprintf("/v1/topics/%x/live", feed.ID(7, device, feed.Live))
 	b.send(b.tx(buyer, &market.AccessBuy{Topic: feed.ID(7, device, feed.Live), Units: 5, MaxTotal: 5}))
 
-	// ask says what a client gets that reached the portal at an address of this machine, and wrote another one.
+	// ask serves a request that arrives at the local address at, with the given Host header.
 	ask := func(ctx context.Context, at, host string, w http.ResponseWriter, x feed.Session) {
 		r := httptest.NewRequestWithContext(ctx, "GET", path, nil)
 		local, err := net.ResolveTCPAddr("tcp", at)
@@ -75,7 +75,7 @@ func TestLive(t *testing.T) {
 		ask(left, "192.0.2.1:8080", x.host, w, x.token)
 		require.Equal(t, x.status, w.Code, "%s %d %d: %s", x.host, x.token.Account, x.token.End, w.Body)
 	}
-	// Somebody passes on what was signed for him, at another name or another port: it is good for the portal's own origins alone.
+	// A server with another name or port cannot replay a token: the portal accepts only its own origins.
 	for _, x := range []struct {
 		at, origin string
 		status     int

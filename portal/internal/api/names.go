@@ -48,7 +48,7 @@ func (s *server) addNames() {
 	}, s.setName)
 }
 
-func (s *server) setName(_ context.Context, in *nameRequest) (*answer[displayName], error) {
+func (s *server) setName(_ context.Context, in *nameRequest) (*bodyResponse[displayName], error) {
 	account, e := in.Account.Value, nickname.Entry{Name: in.Body.Name, Revision: in.Body.Revision}
 	if err := e.Check(); err != nil {
 		return nil, invalid("%v", err)
@@ -61,19 +61,19 @@ func (s *server) setName(_ context.Context, in *nameRequest) (*answer[displayNam
 		a, exists = v.Account(account)
 	})
 	if !exists {
-		return nil, absent("account", found{Applied: s.ledger.Applied()})
+		return nil, notFound("account", recordMeta{Applied: s.ledger.Applied()})
 	}
 	if !ed25519.Verify(a.Key[:], e.Message(chain, account), in.Body.Signature[:]) {
 		return nil, &problem{Status: http.StatusForbidden, Detail: "the name is not signed with the account's current key"}
 	}
 	if e.Revision > s.o.Names.Get(account).Revision { // a replay must not use up the account's rate
 		if wait := s.writes.take(account, s.o.Now()); wait > 0 {
-			return nil, &problem{Status: http.StatusTooManyRequests, wait: wait, Detail: "too many changes; retry later"}
+			return nil, &problem{Status: http.StatusTooManyRequests, retryAfter: wait, Detail: "too many changes; retry later"}
 		}
 	}
 	err := s.o.Names.Put(account, e)
 	if errors.Is(err, nickname.ErrRevision) {
 		return nil, &problem{Status: http.StatusConflict, Detail: err.Error()}
 	}
-	return &answer[displayName]{displayName(e)}, err
+	return &bodyResponse[displayName]{displayName(e)}, err
 }

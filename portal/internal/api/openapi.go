@@ -72,7 +72,7 @@ func describeRawBody(content map[string]*huma.MediaType) {
 		switch {
 		case name == tdType, name == schemaType:
 			media.Schema = &huma.Schema{Type: huma.TypeObject, AdditionalProperties: true}
-		case name == octets:
+		case name == octetStream:
 			media.Schema = &huma.Schema{Type: huma.TypeString, Format: "binary"}
 		case media.Schema == nil:
 			media.Schema = &huma.Schema{Type: huma.TypeString}

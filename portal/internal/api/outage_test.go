@@ -24,7 +24,7 @@ func TestStatusAndEventsAcrossOutage(t *testing.T) {
 		Log: slog.New(slog.DiscardHandler), Origin: func() time.Time { return origin }, Now: func() time.Time { return now },
 	})
 	require.NoError(t, err)
-	b := &bench{t, c, h, scheme}
+	b := &fixture{t, c, h, scheme}
 
 	b.tick(1000)
 	require.Subset(t, b.get("/v1/status"), map[string]any{"time": "1000", "behind": "62000", "stalled": "60000"})
@@ -36,7 +36,7 @@ func TestStatusAndEventsAcrossOutage(t *testing.T) {
 	require.EqualValues(t, 3000, c.Ledger.TimeAt(now.Sub(origin)))
 	require.EqualValues(t, 1000, c.Ledger.Wall(1000), "past dates stay")
 
-	events, _, _ := c.Ledger.Events(ledger.Place{}, 10, (&interest{Type: []string{ledger.VerdictGiven}}).wants)
+	events, _, _ := c.Ledger.Events(ledger.Place{}, 10, (&eventFilter{Type: []string{ledger.VerdictGiven}}).matches)
 	require.Len(t, events, 1)
 	require.Equal(t, "resync", events[0].Type)
 }

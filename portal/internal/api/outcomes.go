@@ -10,30 +10,31 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// refusalsKept bounds the refusals that are remembered, of some 150 bytes each.
-const refusalsKept = 1 << 14
+// maxRefusals limits the stored refusals. Each takes about 150 bytes.
+const maxRefusals = 1 << 14
 
-// outcomes remembers what the ledger does not: transactions that are on their way, and those that were refused without a trace,
-// for those who did not wait. Only what its sender signed is remembered, so that nobody can put a word in another's mouth.
+// outcomes tracks the transactions that the ledger does not record, for clients that poll for a result: pending
+// transactions, and those refused without a receipt. It stores only transactions that their sender signed, so that a
+// forgery cannot determine the outcome of a genuine transaction.
 type outcomes struct {
-	mu      sync.Mutex
-	flying  int
-	pending map[market.Hash]*flight
-	refused map[market.Hash]ledger.Receipt
-	ring    []market.Hash // of refused, next is the oldest once it is full
-	next    int
+	mu       sync.Mutex
+	inFlight int
+	pending  map[market.Hash]*submission
+	refused  map[market.Hash]ledger.Receipt
+	ring     []market.Hash // the keys of refused; once the ring is full, ring[next] is the oldest
+	next     int
 }
 
-// flight is one transaction on its way.
-type flight struct {
-	done    chan struct{}
-	op      []byte
-	own     bool
-	receipt ledger.Receipt
-	err     error
+// submission is a transaction in flight.
+type submission struct {
+	done         chan struct{}
+	op           []byte
+	senderSigned bool
+	receipt      ledger.Receipt
+	err          error
 }
 
-func (f *flight) ended() bool {
+func (f *submission) ended() bool {
 	select {
 	case <-f.done:
 		return true
@@ -42,8 +43,9 @@ func (f *flight) ended() bool {
 	}
 }
 
-// flightOf returns the pending flight of these bytes, or nil. The id does not cover the signatures.
-func (o *outcomes) flightOf(id market.Hash, op []byte) *flight {
+// pendingSubmission returns the pending submission of op, or nil. It compares the bytes, because the ID does not cover
+// the signatures.
+func (o *outcomes) pendingSubmission(id market.Hash, op []byte) *submission {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if f := o.pending[id]; f != nil && bytes.Equal(f.op, op) {
@@ -52,40 +54,40 @@ func (o *outcomes) flightOf(id market.Hash, op []byte) *flight {
 	return nil
 }
 
-// begin returns nil if there are too many on their way.
-func (o *outcomes) begin(r ledger.Receipt, op []byte, own bool) *flight {
+// begin registers a submission. It returns nil if too many are in flight.
+func (o *outcomes) begin(r ledger.Receipt, op []byte, senderSigned bool) *submission {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if o.flying >= flightsMost {
+	if o.inFlight >= maxInFlight {
 		return nil
 	}
-	o.flying++
-	f := &flight{done: make(chan struct{}), op: op, own: own, receipt: r}
-	if own {
+	o.inFlight++
+	f := &submission{done: make(chan struct{}), op: op, senderSigned: senderSigned, receipt: r}
+	if senderSigned {
 		if o.pending == nil {
-			o.pending, o.refused = make(map[market.Hash]*flight), make(map[market.Hash]ledger.Receipt)
+			o.pending, o.refused = make(map[market.Hash]*submission), make(map[market.Hash]ledger.Receipt)
 		}
 		o.pending[r.ID] = f
 	}
 	return f
 }
 
-func (o *outcomes) end(f *flight, r ledger.Receipt, err error) {
+func (o *outcomes) end(f *submission, r ledger.Receipt, err error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.flying--
+	o.inFlight--
 	id := f.receipt.ID
 	if o.pending[id] == f {
 		delete(o.pending, id)
 	}
-	if f.own && err == nil && r.Code.Refused() {
+	if f.senderSigned && err == nil && r.Code.Refused() {
 		if _, known := o.refused[id]; !known {
-			if len(o.ring) < refusalsKept {
+			if len(o.ring) < maxRefusals {
 				o.ring = append(o.ring, id)
 			} else {
 				delete(o.refused, o.ring[o.next])
 				o.ring[o.next] = id
-				o.next = (o.next + 1) % refusalsKept
+				o.next = (o.next + 1) % maxRefusals
 			}
 		}
 		o.refused[id] = r
@@ -97,8 +99,8 @@ func (o *outcomes) end(f *flight, r ledger.Receipt, err error) {
 	close(f.done)
 }
 
-// of returns what is known of a transaction that the ledger does not have.
-func (o *outcomes) of(id market.Hash) (r ledger.Receipt, pending, ok bool) {
+// lookUp returns the state of a transaction that has no receipt in the ledger.
+func (o *outcomes) lookUp(id market.Hash) (r ledger.Receipt, pending, ok bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if f := o.pending[id]; f != nil {

@@ -12,18 +12,18 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// maxScan bounds how many records one request looks at.
+// maxScan limits the records that one request scans.
 const maxScan = 1 << 14
 
-// page is a part of a list. Lists ascend by id.
+// page is one page of a list. Lists are sorted by ascending ID.
 type page[T any] struct {
 	Items   []T
 	Next    string `json:"next,omitempty" doc:"Cursor to pass as after for the next page; absent on the last page. An empty page is not necessarily the last."`
 	Applied uint64 `doc:"Number of applied operations that the response reflects."`
 }
 
-// Objects is how to go through a list of ids, Numbers through one of accounts. What is embedded in an input must have a name
-// in capitals: huma passes over others.
+// Objects holds the pagination parameters for a list of IDs, and Numbers for a list of numbers such as accounts. Both
+// are exported because huma ignores unexported types that are embedded in an input.
 type Objects struct {
 	Limit int    `query:"limit" minimum:"1" maximum:"500" default:"100" doc:"Maximum number of items per page."`
 	After cursor `query:"after" doc:"Cursor: the next value of the previous page."`
@@ -34,7 +34,7 @@ type Numbers struct {
 	After number `query:"after" doc:"Cursor: the next value of the previous page."`
 }
 
-// OfAccount and OfDevice ask for a list that belongs to one.
+// OfAccount and OfDevice request a list that belongs to an account or a device.
 type OfAccount struct {
 	Account number `path:"account"`
 	Objects
@@ -45,43 +45,43 @@ type OfDevice struct {
 	Objects
 }
 
-// inState reports whether a record passes a filter for its state, which may be empty.
+// inState reports whether a record's state matches a filter. An empty filter matches every state.
 func inState[T ~uint8](filter string, state T) bool {
 	return filter == "" || filter == plain.Name(state)
 }
 
 func compareID(a, b market.ID) int { return bytes.Compare(a[:], b[:]) }
 
-// list shows the records of a list of ids for which row is true.
-func list[T any](v *ledger.View, ids []market.ID, p Objects, row func(id market.ID) (T, bool)) page[T] {
+// pageByID returns one page of the records with the given IDs, and skips those for which row returns false.
+func pageByID[T any](v *ledger.View, ids []market.ID, p Objects, row func(id market.ID) (T, bool)) page[T] {
 	x := page[T]{Applied: v.Version()}
 	var next market.ID
 	var more bool
-	x.Items, next, more = walk(ids, market.ID(p.After.ID), p.After.Given, p.Limit, compareID, row)
+	x.Items, next, more = paginate(ids, market.ID(p.After.ID), p.After.Given, p.Limit, compareID, row)
 	if more {
 		x.Next = hexOf(next[:])
 	}
 	return x
 }
 
-// candidates returns the IDs that list may scan for one page, and one more if the set continues.
+// candidates returns the IDs that pageByID may scan for one page, and one more if the set continues.
 func candidates(set ledger.IDSet, p Objects) []market.ID {
 	return set.After(market.ID(p.After.ID), maxScan+1)
 }
 
-// parties is list for accounts, and whatever else has numbers.
-func parties[T any](v *ledger.View, accounts []uint64, p Numbers, row func(account uint64) (T, bool)) page[T] {
+// pageByNumber is pageByID for numeric keys, such as accounts.
+func pageByNumber[T any](v *ledger.View, accounts []uint64, p Numbers, row func(account uint64) (T, bool)) page[T] {
 	x := page[T]{Applied: v.Version()}
 	next, more := uint64(0), false
-	x.Items, next, more = walk(accounts, p.After.Value, p.After.Given, p.Limit, cmp.Compare[uint64], row)
+	x.Items, next, more = paginate(accounts, p.After.Value, p.After.Given, p.Limit, cmp.Compare[uint64], row)
 	if more {
 		x.Next = decimal(next)
 	}
 	return x
 }
 
-func walk[K, T any](keys []K, after K, behind bool, limit int, compare func(a, b K) int, row func(K) (T, bool)) (items []T, next K, more bool) {
-	if behind {
+func paginate[K, T any](keys []K, after K, hasCursor bool, limit int, compare func(a, b K) int, row func(K) (T, bool)) (items []T, next K, more bool) {
+	if hasCursor {
 		i, found := slices.BinarySearchFunc(keys, after, compare)
 		if found {
 			i++

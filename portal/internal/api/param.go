@@ -13,12 +13,13 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// What stands in addresses. Each type reads itself and describes itself for the document.
+// This file has the types of URL parameters. Each type parses its text and provides its OpenAPI schema.
 
 // object is the id of a record: a device, an auction, a session, a parcel.
 type object market.ID
 
-// cursor is the id at which a page ended. Given tells whether it was there: people choose the ids of parcels, and zero is one.
+// cursor is the ID at which a page ended. Given reports whether the parameter was present. The zero ID cannot mean
+// absent, because users choose parcel IDs and zero is valid.
 type cursor struct {
 	ID    object
 	Given bool
@@ -27,7 +28,7 @@ type cursor struct {
 // digest is a hash or a key.
 type digest market.Hash
 
-// number is a 64-bit number: an account, a slot, a time, an amount. Given tells whether it was there.
+// number is a 64-bit parameter, such as an account, slot, time or amount. Given reports whether it was present.
 type number struct {
 	Value uint64
 	Given bool

@@ -30,10 +30,10 @@ func (s *server) fetchDescription(ctx context.Context, h market.Hash) ([]byte, e
 	return s.o.Peers.Fetch(ctx, h, func(b []byte) error {
 		device, err := thing.Check(b, chain)
 		if err == nil {
-			_, err = s.ofModel(b, device, market.ID{})
+			_, err = s.checkModelSchema(b, device, market.ID{})
 		}
 		if err == nil {
-			_, err = s.things.Put(b, s.o.Now(), s.described)
+			_, err = s.things.Put(b, s.o.Now(), s.descriptionsInUse)
 		}
 		return err
 	})

@@ -17,13 +17,13 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// problem is what is wrong (RFC 9457), with what a client needs to go on from there.
+// problem is an error response (RFC 9457), extended with the fields that a client needs to recover.
 type problem struct {
 	Type   string `doc:"Where the code is explained, or about:blank."`
 	Title  string
 	Status int
 	Detail string `doc:"What happened, and what to do now."`
-	// Code is that of the marketplace, if it was the ledger that refused.
+	// Code is the marketplace's result code if the ledger rejected the transaction.
 	Code      market.Code  `json:"code,omitempty"`
 	Txid      *market.Hash `json:"txid,omitempty"`
 	Applied   uint64       `json:"applied,omitempty"`
@@ -32,10 +32,10 @@ type problem struct {
 	Errors    []fault      `json:"errors,omitempty"`
 	Proof     *proof       `json:"proof,omitempty" doc:"Proof of absence, if a proof was requested."`
 
-	wait time.Duration // before trying again, if that helps
+	retryAfter time.Duration // 0 if a retry does not help
 }
 
-// fault is one thing that is wrong with a request.
+// fault is one validation error of a request.
 type fault struct {
 	Location string
 	Message  string
@@ -48,20 +48,22 @@ func (p *problem) GetStatus() int { return p.Status }
 
 // GetHeaders implements huma.HeadersError.
 func (p *problem) GetHeaders() http.Header {
-	if p.wait <= 0 {
+	if p.retryAfter <= 0 {
 		return nil
 	}
-	return http.Header{"Retry-After": {seconds(p.wait)}}
+	return http.Header{"Retry-After": {retryAfterSeconds(p.retryAfter)}}
 }
 
-// seconds is a duration as the header Retry-After wants it.
-func seconds(d time.Duration) string { return strconv.Itoa(max(1, int(math.Ceil(d.Seconds())))) }
+// retryAfterSeconds formats a duration for the Retry-After header.
+func retryAfterSeconds(d time.Duration) string {
+	return strconv.Itoa(max(1, int(math.Ceil(d.Seconds()))))
+}
 
 // ContentType implements huma.ContentTypeFilter.
 func (p *problem) ContentType(string) string { return "application/problem+json" }
 
-// complete fills in what follows from the rest.
-func (p *problem) complete() {
+// setDefaults fills in Title and Type if they are empty.
+func (p *problem) setDefaults() {
 	if p.Title == "" {
 		p.Title = http.StatusText(p.Status)
 	}
@@ -70,11 +72,11 @@ func (p *problem) complete() {
 	}
 }
 
-// ownProblem gives the problems that huma finds itself the form of ours.
-func (s *server) ownProblem(c huma.Context, _ string, v any) (any, error) {
+// toProblem converts the errors that huma generates into problems.
+func (s *server) toProblem(c huma.Context, _ string, v any) (any, error) {
 	switch e := v.(type) {
 	case *problem:
-		e.complete()
+		e.setDefaults()
 	case *huma.ErrorModel:
 		p := &problem{Status: e.Status, Detail: e.Detail}
 		var all []string
@@ -82,22 +84,22 @@ func (s *server) ownProblem(c huma.Context, _ string, v any) (any, error) {
 			p.Errors = append(p.Errors, fault{x.Location, x.Message})
 			all = append(all, strings.TrimPrefix(x.Location+": "+x.Message, ": "))
 		}
-		if e.Status == http.StatusInternalServerError { // no client can help it, nor should it see how we are built
+		if e.Status == http.StatusInternalServerError { // hide internal details, on which a client cannot act anyway
 			u := c.URL()
 			s.o.Log.Error("internal error while serving a request", "method", c.Method(), "path", u.Path, "error", strings.Join(all, "; "))
 			p.Detail, p.Errors = "internal error; see the portal's log", nil
 		} else if len(all) > 0 {
 			p.Detail = strings.Join(all, "; ")
 		}
-		p.complete()
+		p.setDefaults()
 		return p, nil
 	}
 	return v, nil
 }
 
-// writeProblem answers where huma does not come into it.
+// writeProblem writes an error response from a handler that does not use huma.
 func writeProblem(w http.ResponseWriter, p *problem) {
-	p.complete()
+	p.setDefaults()
 	for name, values := range p.GetHeaders() {
 		w.Header()[name] = values
 	}
@@ -110,16 +112,16 @@ func invalid(format string, args ...any) error {
 	return &problem{Status: http.StatusUnprocessableEntity, Detail: fmt.Sprintf(format, args...)}
 }
 
-// absent says that there is no such record.
-func absent(name string, f found) error {
+// notFound returns the 404 problem for a missing record.
+func notFound(name string, f recordMeta) error {
 	return &problem{
 		Status: http.StatusNotFound, Applied: f.Applied, Proof: f.Proof,
 		Detail: fmt.Sprintf("there is no such %s after %d transactions; if it is new, its transaction may still be pending", name, f.Applied),
 	}
 }
 
-// status is the HTTP status of a refusal.
-func status(c market.Code) int {
+// httpStatus returns the HTTP status for the code of a rejected transaction.
+func httpStatus(c market.Code) int {
 	switch c {
 	case market.ErrEncoding, market.ErrVersion, market.ErrChain, market.ErrFee, market.ErrOverflow, market.ErrLimit:
 		return http.StatusBadRequest
@@ -139,13 +141,13 @@ func status(c market.Code) int {
 	return http.StatusUnprocessableEntity
 }
 
-// title is the name of a code without its number.
-func title(c market.Code) string {
+// codeTitle is the name of a code without its number.
+func codeTitle(c market.Code) string {
 	_, name, _ := strings.Cut(c.String(), " ")
 	return name
 }
 
-// explanation is what stands behind the type of a problem.
+// explanation is the document that a problem's Type URL refers to.
 type explanation struct {
 	Code   market.Code
 	Title  string
@@ -160,12 +162,12 @@ func (s *server) addProblems() {
 	}, func(_ context.Context, in *struct {
 		Code uint16 `path:"code"`
 	},
-	) (*answer[explanation], error) {
+	) (*bodyResponse[explanation], error) {
 		c := market.Code(in.Code)
 		remedy := remedies[c]
 		if remedy == "" {
 			return nil, &problem{Status: http.StatusNotFound, Detail: fmt.Sprintf("the marketplace has no code %d", in.Code)}
 		}
-		return &answer[explanation]{explanation{c, title(c), status(c), remedy, !c.Refused()}}, nil
+		return &bodyResponse[explanation]{explanation{c, codeTitle(c), httpStatus(c), remedy, !c.Refused()}}, nil
 	})
 }

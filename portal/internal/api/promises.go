@@ -60,7 +60,7 @@ func (s *server) addPromises() {
 			OperationID: name, Method: http.MethodPost, Path: "/v1/channels/{channel}/" + path, Summary: summary,
 			Description: description, MaxBodyBytes: s.o.Body, BodyReadTimeout: s.o.Slow,
 			RejectUnknownQueryParameters: true,
-		}, func(ctx context.Context, in *promiseRequest) (*answer[readingSale], error) {
+		}, func(ctx context.Context, in *promiseRequest) (*bodyResponse[readingSale], error) {
 			return s.relayPromise(ctx, in, path == "close")
 		})
 	}
@@ -147,7 +147,7 @@ func (s *server) payableChannel(id market.ID) (c market.Channel, err error) {
 	s.ledger.View(func(v *ledger.View) {
 		var ok bool
 		if c, ok = v.Channel(id); !ok {
-			err = absent("channel", found{Applied: v.Version()})
+			err = notFound("channel", recordMeta{Applied: v.Version()})
 			return
 		}
 		if c.State != market.ChannelOpened {
@@ -162,7 +162,7 @@ func (s *server) payableChannel(id market.ID) (c market.Channel, err error) {
 	return c, err
 }
 
-func (s *server) relayPromise(ctx context.Context, in *promiseRequest, closing bool) (*answer[readingSale], error) {
+func (s *server) relayPromise(ctx context.Context, in *promiseRequest, closing bool) (*bodyResponse[readingSale], error) {
 	p := market.Promise{Channel: market.ID(in.Channel), Cum: in.Body.Cum, Sig: in.Body.Signature}
 	var c market.Channel
 	var err error
@@ -175,7 +175,7 @@ func (s *server) relayPromise(ctx context.Context, in *promiseRequest, closing b
 	seller := s.seller(c.Payee)
 	if seller == nil {
 		return nil, &problem{
-			Status: http.StatusServiceUnavailable, wait: time.Second,
+			Status: http.StatusServiceUnavailable, retryAfter: time.Second,
 			Detail: "the device is not connected to this portal; retry later, or close the channel",
 		}
 	}
@@ -201,10 +201,10 @@ func (s *server) relayPromise(ctx context.Context, in *promiseRequest, closing b
 	paid := time.UnixMilli(min(now.UnixMilli(), int64(r.Time)))
 	if r.Sold {
 		paid = now
-		s.reads.refund(address(ctx), now)
+		s.reads.refund(clientAddress(ctx), now)
 	}
 	s.o.Relay.Record(p.Channel, relay.Payment{Count: r.Count, Cum: best.Cum, Time: paid})
-	return &answer[readingSale]{readingSale{
+	return &bodyResponse[readingSale]{readingSale{
 		best.Cum, best.Sig, seller.Device, seller.Price, r.Count, strconv.FormatFloat(r.Value, 'f', -1, 64), r.Time,
 	}}, nil
 }

@@ -10,22 +10,22 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// proof shows to somebody who knows the validators' keys that a record stands in the ledger, or that there is none. How it is
-// checked stands in docs/reference/http-api.md.
+// proof proves the presence or absence of a record to a client that has the validators' keys.
+// docs/reference/http-api.md describes how to verify it.
 type proof struct {
 	Table    uint8
 	Key      plain.Hex
 	Value    plain.Hex     `json:"value,omitempty" doc:"The record's bytes; none if there is no such record."`
 	Leaves   uint64        `doc:"Number of leaves of the state tree."`
 	Siblings []market.Hash `doc:"From the root down."`
-	// Other stands where the absent record would.
+	// Other is the leaf that occupies the position of the absent record.
 	Other       *otherLeaf `json:"other,omitempty"`
 	Certificate certificate
 }
 
 type otherLeaf struct{ Path, Value market.Hash }
 
-// certificate is what validators signed about a block.
+// certificate is the validators' signed statement about a block.
 type certificate struct {
 	Applied     uint64
 	Block, Root market.Hash
@@ -47,12 +47,12 @@ func certificateOf(c *smr.Certificate) certificate {
 	return x
 }
 
-// prove reads a record together with its proof; ok is false if it is proven that there is none.
-func (s *server) prove(kind market.QueryKind, key []any, into market.Record) (f found, ok bool, err error) {
+// prove reads a record together with its proof. ok is false if the proof shows that the record does not exist.
+func (s *server) prove(kind market.QueryKind, key []any, into market.Record) (f recordMeta, ok bool, err error) {
 	query := market.NewQuery(kind|market.QueryProof, key...)
 	answer, c := s.ledger.Prove(query)
 	if len(c.Signers) == 0 {
-		return f, false, &problem{Status: http.StatusConflict, Detail: s.unproven()}
+		return f, false, &problem{Status: http.StatusConflict, Detail: s.noProofReason()}
 	}
 	p, err := market.DecodeProven(query, answer)
 	if err != nil {
@@ -65,7 +65,7 @@ func (s *server) prove(kind market.QueryKind, key []any, into market.Record) (f 
 	if p.Proof.Other {
 		x.Other = &otherLeaf{p.Proof.OtherPath, p.Proof.OtherValue}
 	}
-	f = found{Applied: p.Applied, Proof: x}
+	f = recordMeta{Applied: p.Applied, Proof: x}
 	if !p.Found {
 		return f, false, nil
 	}

@@ -16,7 +16,7 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// checkProof is a client that knows nothing but docs/reference/http-api.md and the validators' keys.
+// checkProof verifies a proof independently, using only docs/reference/http-api.md and the validators' keys.
 func checkProof(t *testing.T, c *portaltest.Cluster, p map[string]any) {
 	t.Helper()
 	raw := func(v any) []byte {

@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// An address that asks too fast is told so; others are not held up by it.
+// An address that exceeds the limit gets status 429, and other addresses are unaffected.
 func TestLimited(t *testing.T) {
 	served := 0
 	h := Limited(1e-9, http.HandlerFunc(func(http.ResponseWriter, *http.Request) { served++ }))

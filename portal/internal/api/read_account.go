@@ -7,7 +7,7 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// incomes are what an account earned, day by day.
+// incomes lists an account's income by day.
 type incomes struct {
 	Items []ledger.Income `doc:"Days of ledger time with an income. Amounts are before the marketplace's fee."`
 	Since uint64          `doc:"Ledger time in ms since which the list is complete."`
@@ -26,7 +26,7 @@ func (s *server) addAccounts() {
 			x.Applied = v.Version()
 		})
 		if !ok {
-			err = absent("key", x.found)
+			err = notFound("key", x.recordMeta)
 		}
 		return x, err
 	})
@@ -36,7 +36,7 @@ func (s *server) addAccounts() {
 	},
 	) (x account, err error) {
 		x.Account = in.Account.Value
-		x.AccountRecord, x.found, err = record(s, "account", in.About, row[market.Account]{
+		x.AccountRecord, x.recordMeta, err = readRecord(s, "account", in.About, recordQuery[market.Account]{
 			market.QueryAccount,
 			[]any{x.Account},
 			func(v *ledger.View) (market.Account, bool) { return v.Account(x.Account) },
@@ -45,7 +45,7 @@ func (s *server) addAccounts() {
 	})
 	get(s, "grantsOfAccount", "/v1/accounts/{account}/grants", "List an account's current and past access grants", func(in *OfAccount) (x page[grant], err error) {
 		s.ledger.View(func(v *ledger.View) {
-			x = list(v, v.Held[in.Account.Value], in.Objects, func(id market.ID) (g grant, ok bool) {
+			x = pageByID(v, v.Held[in.Account.Value], in.Objects, func(id market.ID) (g grant, ok bool) {
 				g.Object, g.Account = id, in.Account.Value
 				g.GrantRecord, ok = v.Grant(id, g.Account)
 				return g, ok
@@ -54,7 +54,7 @@ func (s *server) addAccounts() {
 		return x, nil
 	})
 	get(s, "devicesOfAccount", "/v1/accounts/{account}/devices", "List an account's devices", func(in *OfAccount) (x page[device], err error) {
-		s.ledger.View(func(v *ledger.View) { x = list(v, v.Owned[in.Account.Value], in.Objects, deviceIn(v)) })
+		s.ledger.View(func(v *ledger.View) { x = pageByID(v, v.Owned[in.Account.Value], in.Objects, deviceIn(v)) })
 		return x, nil
 	})
 	get(s, "incomeOfAccount", "/v1/accounts/{account}/income", "List an account's income by day and source", func(in *struct {
@@ -66,7 +66,7 @@ func (s *server) addAccounts() {
 	})
 	get(s, "channelsOfAccount", "/v1/accounts/{account}/channels", "List an account's payment channels, as payer or payee", func(in *OfAccount) (x page[channel], err error) {
 		s.ledger.View(func(v *ledger.View) {
-			x = list(v, v.Channels[in.Account.Value], in.Objects, func(id market.ID) (c channel, ok bool) {
+			x = pageByID(v, v.Channels[in.Account.Value], in.Objects, func(id market.ID) (c channel, ok bool) {
 				c.Channel = id
 				c.ChannelRecord, ok = v.Channel(id)
 				return c, ok
@@ -80,7 +80,7 @@ func (s *server) addAccounts() {
 	},
 	) (x channel, err error) {
 		x.Channel = market.ID(in.Channel)
-		x.ChannelRecord, x.found, err = record(s, "channel", in.About, row[market.Channel]{
+		x.ChannelRecord, x.recordMeta, err = readRecord(s, "channel", in.About, recordQuery[market.Channel]{
 			market.QueryChannel,
 			[]any{x.Channel},
 			func(v *ledger.View) (market.Channel, bool) { return v.Channel(x.Channel) },
@@ -94,7 +94,7 @@ func (s *server) addAccounts() {
 	},
 	) (x grant, err error) {
 		x.Object, x.Account = market.ID(in.Object), in.Account.Value
-		x.GrantRecord, x.found, err = record(s, "grant", in.About, row[market.Grant]{
+		x.GrantRecord, x.recordMeta, err = readRecord(s, "grant", in.About, recordQuery[market.Grant]{
 			market.QueryGrant,
 			[]any{x.Object, x.Account},
 			func(v *ledger.View) (market.Grant, bool) { return v.Grant(x.Object, x.Account) },

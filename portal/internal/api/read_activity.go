@@ -52,7 +52,7 @@ func (s *server) addActivity() {
 		s.ledger.View(func(v *ledger.View) { d, known = v.Device(id) })
 		switch {
 		case !known:
-			return activity{}, absent("device", found{Applied: s.ledger.Applied()})
+			return activity{}, notFound("device", recordMeta{Applied: s.ledger.Applied()})
 		case s.o.LastHeard == nil:
 			return activity{}, &problem{Status: http.StatusNotFound, Detail: "this portal has no broker: ask the device's portal"}
 		}

@@ -27,7 +27,7 @@ func (s *server) addAuctions() {
 				ids = candidates(v.AllAuctions, in.Objects)
 			}
 			row := auctionIn(v)
-			x = list(v, ids, in.Objects, func(id market.ID) (auction, bool) {
+			x = pageByID(v, ids, in.Objects, func(id market.ID) (auction, bool) {
 				a, ok := row(id)
 				return a, ok && (in.Phase == "" || in.Phase == plain.Name(a.Phase)) && (!in.Requester.Given || a.Requester == in.Requester.Value)
 			})
@@ -40,12 +40,12 @@ func (s *server) addAuctions() {
 	},
 	) (x auction, err error) {
 		x.Auction = market.ID(in.Auction)
-		x.AuctionRecord, x.found, err = record(s, "auction", in.About, row[market.Auction]{
+		x.AuctionRecord, x.recordMeta, err = readRecord(s, "auction", in.About, recordQuery[market.Auction]{
 			market.QueryAuction,
 			[]any{x.Auction},
 			func(v *ledger.View) (market.Auction, bool) { return v.Auction(x.Auction) },
 		})
-		if err == nil { // the record itself does not say that revealing has begun: that follows from the time
+		if err == nil { // the reveal phase is not stored in the record; it follows from the time
 			s.ledger.View(func(v *ledger.View) {
 				if x.Phase == market.PhaseCommit && x.Kind != market.English && v.Now() >= x.CommitUntil {
 					x.Phase = market.PhaseReveal
@@ -61,7 +61,7 @@ func (s *server) addAuctions() {
 	) (x page[bid], err error) {
 		id := market.ID(in.Auction)
 		s.ledger.View(func(v *ledger.View) {
-			x = parties(v, v.Bidders[id], in.Numbers, func(bidder uint64) (b bid, ok bool) {
+			x = pageByNumber(v, v.Bidders[id], in.Numbers, func(bidder uint64) (b bid, ok bool) {
 				b.Auction, b.Bidder = id, bidder
 				b.BidRecord, ok = v.Bid(id, bidder)
 				return b, ok
@@ -76,7 +76,7 @@ func (s *server) addAuctions() {
 	},
 	) (x bid, err error) {
 		x.Auction, x.Bidder = market.ID(in.Auction), in.Bidder.Value
-		x.BidRecord, x.found, err = record(s, "bid", in.About, row[market.Bid]{
+		x.BidRecord, x.recordMeta, err = readRecord(s, "bid", in.About, recordQuery[market.Bid]{
 			market.QueryBid,
 			[]any{x.Auction, x.Bidder},
 			func(v *ledger.View) (market.Bid, bool) { return v.Bid(x.Auction, x.Bidder) },

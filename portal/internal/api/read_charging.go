@@ -11,14 +11,14 @@ type (
 	stationTariff struct {
 		Station market.ID
 		TariffRecord
-		found
+		recordMeta
 	}
 	session struct {
 		Session market.ID
 		SessionRecord
-		found
+		recordMeta
 	}
-	// station is what a driver chooses by.
+	// station holds the data that a driver needs to choose a charging station.
 	station struct {
 		Station   market.ID
 		Owner     uint64
@@ -45,7 +45,7 @@ func (f SessionFilter) rows(v *ledger.View) func(market.ID) (session, bool) {
 func (s *server) addCharging() {
 	get(s, "stations", "/v1/stations", "List charging stations and their occupied connectors", func(in *Objects) (x page[station], err error) {
 		s.ledger.View(func(v *ledger.View) {
-			x = list(v, v.Stations, *in, func(id market.ID) (station, bool) {
+			x = pageByID(v, v.Stations, *in, func(id market.ID) (station, bool) {
 				d, _ := v.Device(id)
 				t, ok := v.Tariff(id)
 				return station{id, d.Owner, d.Lat, d.Lon, d.CheckedIn, t, append([]uint16(nil), v.Occupied[id]...)}, ok && !d.Revoked
@@ -59,7 +59,7 @@ func (s *server) addCharging() {
 	},
 	) (x stationTariff, err error) {
 		x.Station = market.ID(in.Device)
-		x.TariffRecord, x.found, err = byID(s, "tariff", in.About, market.QueryTariff, x.Station, (*market.State).Tariff)
+		x.TariffRecord, x.recordMeta, err = readRecordByID(s, "tariff", in.About, market.QueryTariff, x.Station, (*market.State).Tariff)
 		return x, err
 	})
 	get(s, "sessionsOfDevice", "/v1/devices/{device}/sessions", "List the charging sessions at a station", func(in *struct {
@@ -67,7 +67,7 @@ func (s *server) addCharging() {
 		SessionFilter
 	},
 	) (x page[session], err error) {
-		s.ledger.View(func(v *ledger.View) { x = list(v, v.SessionsAt[market.ID(in.Device)], in.Objects, in.rows(v)) })
+		s.ledger.View(func(v *ledger.View) { x = pageByID(v, v.SessionsAt[market.ID(in.Device)], in.Objects, in.rows(v)) })
 		return x, nil
 	})
 	get(s, "sessionsOfAccount", "/v1/accounts/{account}/sessions", "List the charging sessions that an account pays, or is paid for", func(in *struct {
@@ -75,7 +75,7 @@ func (s *server) addCharging() {
 		SessionFilter
 	},
 	) (x page[session], err error) {
-		s.ledger.View(func(v *ledger.View) { x = list(v, v.SessionsOf[in.Account.Value], in.Objects, in.rows(v)) })
+		s.ledger.View(func(v *ledger.View) { x = pageByID(v, v.SessionsOf[in.Account.Value], in.Objects, in.rows(v)) })
 		return x, nil
 	})
 	get(s, "session", "/v1/sessions/{session}", "Get a charging session", func(in *struct {
@@ -84,7 +84,7 @@ func (s *server) addCharging() {
 	},
 	) (x session, err error) {
 		x.Session = market.ID(in.Session)
-		x.SessionRecord, x.found, err = byID(s, "session", in.About, market.QuerySession, x.Session, (*market.State).Session)
+		x.SessionRecord, x.recordMeta, err = readRecordByID(s, "session", in.About, market.QuerySession, x.Session, (*market.State).Session)
 		return x, err
 	})
 }

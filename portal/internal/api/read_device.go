@@ -18,7 +18,7 @@ type owners struct {
 	Applied uint64
 }
 
-// access says whether somebody may read a topic.
+// access is the result of checking whether an account may read a topic.
 type access struct {
 	Allowed bool
 	At      uint64 `doc:"The time that was asked for, in ms of the ledger's time."`
@@ -29,7 +29,7 @@ type access struct {
 func (s *server) addDevices() {
 	get(s, "models", "/v1/models", "List device models", func(in *Objects) (x page[model], err error) {
 		s.ledger.View(func(v *ledger.View) {
-			x = list(v, v.Models, *in, func(id market.ID) (m model, ok bool) {
+			x = pageByID(v, v.Models, *in, func(id market.ID) (m model, ok bool) {
 				m.Model = id
 				m.ModelRecord, ok = v.Model(id)
 				return m, ok
@@ -43,7 +43,7 @@ func (s *server) addDevices() {
 	},
 	) (x model, err error) {
 		x.Model = market.ID(in.Model)
-		x.ModelRecord, x.found, err = record(s, "model", in.About, row[market.Model]{
+		x.ModelRecord, x.recordMeta, err = readRecord(s, "model", in.About, recordQuery[market.Model]{
 			market.QueryModel,
 			[]any{x.Model},
 			func(v *ledger.View) (market.Model, bool) { return v.Model(x.Model) },
@@ -53,13 +53,13 @@ func (s *server) addDevices() {
 	huma.Register(s.api, huma.Operation{
 		OperationID: "devices", Method: http.MethodGet, Path: "/v1/devices", Summary: "Search devices by location, class, capabilities and price",
 		Description: "attr.NAME=min..max filters by an attribute's name or number, and can be repeated.",
-	}, func(_ context.Context, in *question) (*answer[page[device]], error) {
-		if err := in.resolve(&in.address, &s.o.Vocabulary); err != nil {
+	}, func(_ context.Context, in *deviceQuery) (*bodyResponse[page[device]], error) {
+		if err := in.resolve(&in.requestURL, &s.o.Vocabulary); err != nil {
 			return nil, err
 		}
-		var x answer[page[device]]
+		var x bodyResponse[page[device]]
 		s.ledger.View(func(v *ledger.View) {
-			x.Body = list(v, candidates(v.Devices, in.Objects), in.Objects, func(id market.ID) (d device, ok bool) {
+			x.Body = pageByID(v, candidates(v.Devices, in.Objects), in.Objects, func(id market.ID) (d device, ok bool) {
 				d.Device = id
 				d.DeviceRecord, ok = v.Device(id)
 				return d, ok && in.matches(&d.DeviceRecord)
@@ -73,7 +73,7 @@ func (s *server) addDevices() {
 	},
 	) (x device, err error) {
 		x.Device = market.ID(in.Device)
-		x.DeviceRecord, x.found, err = record(s, "device", in.About, row[market.Device]{
+		x.DeviceRecord, x.recordMeta, err = readRecord(s, "device", in.About, recordQuery[market.Device]{
 			market.QueryDevice,
 			[]any{x.Device},
 			func(v *ledger.View) (market.Device, bool) { return v.Device(x.Device) },
@@ -87,7 +87,7 @@ func (s *server) addDevices() {
 	) (x readings, err error) {
 		x.Device = market.ID(in.Device)
 		var r market.Readings
-		r, x.found, err = record(s, "list of readings", in.About, row[market.Readings]{
+		r, x.recordMeta, err = readRecord(s, "list of readings", in.About, recordQuery[market.Readings]{
 			market.QueryReadings,
 			[]any{x.Device},
 			func(v *ledger.View) (market.Readings, bool) {
@@ -108,16 +108,16 @@ func (s *server) addDevices() {
 			x.Ownership, x.Applied = v.OwnerChain(market.ID(in.Device)), v.Version()
 		})
 		if !ok {
-			err = absent("device", found{Applied: x.Applied})
+			err = notFound("device", recordMeta{Applied: x.Applied})
 		}
 		return x, err
 	})
 	get(s, "topicsOfDevice", "/v1/devices/{device}/topics", "List a device's topics", func(in *OfDevice) (x page[topic], err error) {
-		s.ledger.View(func(v *ledger.View) { x = list(v, v.Topics[market.ID(in.Device)], in.Objects, topicIn(v)) })
+		s.ledger.View(func(v *ledger.View) { x = pageByID(v, v.Topics[market.ID(in.Device)], in.Objects, topicIn(v)) })
 		return x, nil
 	})
 	get(s, "auctionsOfDevice", "/v1/devices/{device}/auctions", "List the auctions on a device", func(in *OfDevice) (x page[auction], err error) {
-		s.ledger.View(func(v *ledger.View) { x = list(v, v.Auctions[market.ID(in.Device)], in.Objects, auctionIn(v)) })
+		s.ledger.View(func(v *ledger.View) { x = pageByID(v, v.Auctions[market.ID(in.Device)], in.Objects, auctionIn(v)) })
 		return x, nil
 	})
 	get(s, "topic", "/v1/topics/{topic}", "Get a topic of a device", func(in *struct {
@@ -126,7 +126,7 @@ func (s *server) addDevices() {
 	},
 	) (x topic, err error) {
 		x.Topic = market.ID(in.Topic)
-		x.TopicRecord, x.found, err = record(s, "topic", in.About, row[market.Topic]{
+		x.TopicRecord, x.recordMeta, err = readRecord(s, "topic", in.About, recordQuery[market.Topic]{
 			market.QueryTopic,
 			[]any{x.Topic},
 			func(v *ledger.View) (market.Topic, bool) { return v.Topic(x.Topic) },
@@ -154,7 +154,7 @@ func (s *server) addDevices() {
 			}
 		})
 		if !ok {
-			err = absent("topic", found{Applied: x.Applied})
+			err = notFound("topic", recordMeta{Applied: x.Applied})
 		}
 		return x, err
 	})
@@ -165,7 +165,7 @@ func (s *server) addDevices() {
 	},
 	) (x anchor, err error) {
 		x.Site, x.Slot = in.Site, in.Slot.Value
-		x.AnchorRecord, x.found, err = record(s, "anchor", in.About, row[market.Anchor]{
+		x.AnchorRecord, x.recordMeta, err = readRecord(s, "anchor", in.About, recordQuery[market.Anchor]{
 			market.QueryAnchor,
 			[]any{x.Site, x.Slot},
 			func(v *ledger.View) (market.Anchor, bool) { return v.Anchor(x.Site, x.Slot) },

@@ -12,14 +12,14 @@ type (
 		Market uint32
 		Slot   uint64
 		SlotRecord
-		found
+		recordMeta
 	}
 	slotOrder struct {
 		Market  uint32
 		Slot    uint64
 		Account uint64
 		OrderRecord
-		found
+		recordMeta
 	}
 	energyMarket struct {
 		Market uint32
@@ -28,7 +28,7 @@ type (
 	}
 )
 
-// InSlot names a slot in an address.
+// InSlot holds the path parameters that identify a slot.
 type InSlot struct {
 	Market uint32 `path:"market"`
 	Slot   number `path:"slot"`
@@ -46,7 +46,7 @@ func orderIn(v *ledger.View, slot market.ID, account uint64) (x slotOrder, ok bo
 func (s *server) addEnergy() {
 	get(s, "markets", "/v1/markets", "List the energy markets that have slots", func(in *Numbers) (x page[energyMarket], err error) {
 		s.ledger.View(func(v *ledger.View) {
-			x = parties(v, v.Markets, *in, func(n uint64) (energyMarket, bool) {
+			x = pageByNumber(v, v.Markets, *in, func(n uint64) (energyMarket, bool) {
 				slots := v.Slots[uint32(n)]
 				return energyMarket{uint32(n), len(slots), slots[len(slots)-1]}, true
 			})
@@ -60,7 +60,7 @@ func (s *server) addEnergy() {
 	},
 	) (x page[slot], err error) {
 		s.ledger.View(func(v *ledger.View) {
-			x = parties(v, v.Slots[in.Market], in.Numbers, func(n uint64) (a slot, ok bool) {
+			x = pageByNumber(v, v.Slots[in.Market], in.Numbers, func(n uint64) (a slot, ok bool) {
 				a.Market, a.Slot = in.Market, n
 				a.SlotRecord, ok = v.Slot(market.SlotID(in.Market, n))
 				return a, ok && inState(in.State, a.State)
@@ -74,7 +74,7 @@ func (s *server) addEnergy() {
 	},
 	) (x slot, err error) {
 		x.Market, x.Slot = in.Market, in.Slot.Value
-		x.SlotRecord, x.found, err = byID(s, "slot", in.About, market.QuerySlot, in.id(), (*market.State).Slot)
+		x.SlotRecord, x.recordMeta, err = readRecordByID(s, "slot", in.About, market.QuerySlot, in.id(), (*market.State).Slot)
 		return x, err
 	})
 	get(s, "orders", "/v1/markets/{market}/slots/{slot}/orders", "List the orders of a slot, by account", func(in *struct {
@@ -83,7 +83,7 @@ func (s *server) addEnergy() {
 	},
 	) (x page[slotOrder], err error) {
 		s.ledger.View(func(v *ledger.View) {
-			x = parties(v, v.Traders(in.id()), in.Numbers, func(account uint64) (slotOrder, bool) { return orderIn(v, in.id(), account) })
+			x = pageByNumber(v, v.Traders(in.id()), in.Numbers, func(account uint64) (slotOrder, bool) { return orderIn(v, in.id(), account) })
 		})
 		return x, nil
 	})
@@ -94,7 +94,7 @@ func (s *server) addEnergy() {
 	},
 	) (x slotOrder, err error) {
 		x.Market, x.Slot, x.Account = in.Market, in.Slot.Value, in.Account.Value
-		x.OrderRecord, x.found, err = record(s, "order", in.About, row[market.Order]{
+		x.OrderRecord, x.recordMeta, err = readRecord(s, "order", in.About, recordQuery[market.Order]{
 			market.QueryOrder,
 			[]any{in.id(), x.Account},
 			func(v *ledger.View) (market.Order, bool) { return v.Order(in.id(), x.Account) },
@@ -103,7 +103,7 @@ func (s *server) addEnergy() {
 	})
 	get(s, "ordersOfAccount", "/v1/accounts/{account}/orders", "List an account's energy orders by market and slot", func(in *OfAccount) (x page[slotOrder], err error) {
 		s.ledger.View(func(v *ledger.View) {
-			x = list(v, v.OrdersOf[in.Account.Value], in.Objects, func(id market.ID) (slotOrder, bool) { return orderIn(v, id, in.Account.Value) })
+			x = pageByID(v, v.OrdersOf[in.Account.Value], in.Objects, func(id market.ID) (slotOrder, bool) { return orderIn(v, id, in.Account.Value) })
 		})
 		return x, nil
 	})

@@ -46,12 +46,12 @@ func (s *server) addFederation() {
 	huma.Register(s.api, huma.Operation{
 		OperationID: "destination", Method: http.MethodGet, Path: "/v1/federation/destinations/{chain}",
 		Summary: "Check whether a payment can reach another ledger", RejectUnknownQueryParameters: true,
-	}, func(ctx context.Context, in *OfChain) (*answer[fedapi.Destination], error) {
+	}, func(ctx context.Context, in *OfChain) (*bodyResponse[fedapi.Destination], error) {
 		chain, err := in.id()
 		if err != nil {
 			return nil, err
 		}
-		return &answer[fedapi.Destination]{s.o.Federation.Destination(ctx, chain)}, nil
+		return &bodyResponse[fedapi.Destination]{s.o.Federation.Destination(ctx, chain)}, nil
 	})
 }
 
@@ -69,7 +69,7 @@ func (s *server) identity(*struct{}) (x fedapi.LedgerIdentity, err error) {
 		}
 	}
 	if x, err = s.o.Federation.Identity(); err != nil {
-		return x, &problem{Status: http.StatusServiceUnavailable, wait: askAgain, Detail: err.Error()}
+		return x, &problem{Status: http.StatusServiceUnavailable, retryAfter: pollInterval, Detail: err.Error()}
 	}
 	return x, nil
 }
@@ -83,7 +83,7 @@ func (s *server) payments(in *paymentsQuery) (x page[fedapi.RemotePayment], err 
 		return p.Describe(), true
 	}
 	s.ledger.View(func(v *ledger.View) {
-		items, last, more := walk(v.Payments(in.Account.Value), &ledger.Payment{ID: in.After.Value}, true, in.Limit, byID,
+		items, last, more := paginate(v.Payments(in.Account.Value), &ledger.Payment{ID: in.After.Value}, true, in.Limit, byID,
 			row)
 		if x.Items, x.Applied = items, v.Version(); more {
 			x.Next = decimal(last.ID)

@@ -11,18 +11,18 @@ type (
 	announced struct {
 		Model market.ID
 		FirmwareRecord
-		found
+		recordMeta
 	}
 	installed struct {
 		Device market.ID
 		FirmwareRecord
-		found
+		recordMeta
 	}
 	feature struct {
 		Device  market.ID
 		Feature uint16
 		FeatureRecord
-		found
+		recordMeta
 	}
 )
 
@@ -37,12 +37,12 @@ func (s *server) addFirmware() {
 	},
 	) (x announced, err error) {
 		x.Model = market.ID(in.Model)
-		x.FirmwareRecord, x.found, err = byID(s, "firmware", in.About, market.QueryAnnounced, x.Model, (*market.State).Announced)
+		x.FirmwareRecord, x.recordMeta, err = readRecordByID(s, "firmware", in.About, market.QueryAnnounced, x.Model, (*market.State).Announced)
 		return x, err
 	})
 	get(s, "firmwareOfDevice", "/v1/devices/{device}/firmware", "Get the firmware that a device last reported", func(in *One) (x installed, err error) {
 		x.Device = market.ID(in.Device)
-		x.FirmwareRecord, x.found, err = byID(s, "firmware", in.About, market.QueryInstalled, x.Device, (*market.State).Installed)
+		x.FirmwareRecord, x.recordMeta, err = readRecordByID(s, "firmware", in.About, market.QueryInstalled, x.Device, (*market.State).Installed)
 		return x, err
 	})
 	get(s, "featuresOfDevice", "/v1/devices/{device}/features", "List a device's current and expired features", func(in *struct {
@@ -52,7 +52,7 @@ func (s *server) addFirmware() {
 	) (x page[feature], err error) {
 		id := market.ID(in.Device)
 		s.ledger.View(func(v *ledger.View) {
-			x = parties(v, v.Features[id], in.Numbers, func(n uint64) (f feature, ok bool) {
+			x = pageByNumber(v, v.Features[id], in.Numbers, func(n uint64) (f feature, ok bool) {
 				f.Device, f.Feature = id, uint16(n)
 				f.FeatureRecord, ok = v.Feature(id, f.Feature)
 				return f, ok
@@ -66,7 +66,7 @@ func (s *server) addFirmware() {
 	},
 	) (x feature, err error) {
 		x.Device, x.Feature = market.ID(in.Device), in.Feature
-		x.FeatureRecord, x.found, err = record(s, "feature", in.About, row[market.Feature]{
+		x.FeatureRecord, x.recordMeta, err = readRecord(s, "feature", in.About, recordQuery[market.Feature]{
 			market.QueryFeature,
 			[]any{x.Device, uint64(x.Feature)},
 			func(v *ledger.View) (market.Feature, bool) { return v.Feature(x.Device, x.Feature) },

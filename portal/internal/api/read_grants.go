@@ -11,7 +11,7 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-type grantsQuestion struct {
+type grantsQuery struct {
 	Device object `path:"device"`
 	Limit  int    `query:"limit" minimum:"1" maximum:"500" default:"100" doc:"Maximum number of items per page."`
 	After  string `query:"after" doc:"Cursor: the next value of the previous page."`
@@ -19,7 +19,7 @@ type grantsQuestion struct {
 
 func (s *server) addGrants() {
 	const summary = "List the running access grants for a device and its topics"
-	get(s, "grantsOfDevice", "/v1/devices/{device}/grants", summary, func(in *grantsQuestion) (x page[grant], err error) {
+	get(s, "grantsOfDevice", "/v1/devices/{device}/grants", summary, func(in *grantsQuery) (x page[grant], err error) {
 		var id object
 		var account number
 		first, second, _ := strings.Cut(in.After, ".")

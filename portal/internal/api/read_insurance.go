@@ -10,10 +10,10 @@ import (
 type cover struct {
 	Cover market.ID
 	CoverRecord
-	found
+	recordMeta
 }
 
-// CoverFilter narrows a list of covers.
+// CoverFilter narrows a list of insurance policies.
 type CoverFilter struct {
 	State string `query:"state" enum:"open,closing,paidOut,closed"`
 }
@@ -33,7 +33,7 @@ func (s *server) addCovers() {
 	},
 	) (x cover, err error) {
 		x.Cover = market.ID(in.Cover)
-		x.CoverRecord, x.found, err = byID(s, "cover", in.About, market.QueryCover, x.Cover, (*market.State).Cover)
+		x.CoverRecord, x.recordMeta, err = readRecordByID(s, "cover", in.About, market.QueryCover, x.Cover, (*market.State).Cover)
 		return x, err
 	})
 	get(s, "coversOfAccount", "/v1/accounts/{account}/covers", "List an account's insurance policies, as insurer or insured", func(in *struct {
@@ -41,7 +41,7 @@ func (s *server) addCovers() {
 		CoverFilter
 	},
 	) (x page[cover], err error) {
-		s.ledger.View(func(v *ledger.View) { x = list(v, v.CoversOf[in.Account.Value], in.Objects, in.rows(v)) })
+		s.ledger.View(func(v *ledger.View) { x = pageByID(v, v.CoversOf[in.Account.Value], in.Objects, in.rows(v)) })
 		return x, nil
 	})
 	get(s, "coversOfDevice", "/v1/devices/{device}/covers", "List the insurance policies that a device can trigger", func(in *struct {
@@ -49,7 +49,7 @@ func (s *server) addCovers() {
 		CoverFilter
 	},
 	) (x page[cover], err error) {
-		s.ledger.View(func(v *ledger.View) { x = list(v, v.CoversOn[market.ID(in.Device)], in.Objects, in.rows(v)) })
+		s.ledger.View(func(v *ledger.View) { x = pageByID(v, v.CoversOn[market.ID(in.Device)], in.Objects, in.rows(v)) })
 		return x, nil
 	})
 }

@@ -11,18 +11,18 @@ type (
 	parcel struct {
 		Parcel market.ID
 		ParcelRecord
-		found
+		recordMeta
 	}
 	parcelEvent struct {
 		Parcel market.ID
 		Number uint64 `doc:"From 0."`
 		ParcelEventRecord
-		found
+		recordMeta
 	}
 	shipment struct {
 		Parcel market.ID
 		ShipmentRecord
-		found
+		recordMeta
 	}
 )
 
@@ -40,16 +40,16 @@ func (s *server) addParcels() {
 		About
 	}
 	get(s, "parcels", "/v1/parcels", "All parcels", func(in *Objects) (x page[parcel], err error) {
-		s.ledger.View(func(v *ledger.View) { x = list(v, v.Parcels, *in, parcelIn(v)) })
+		s.ledger.View(func(v *ledger.View) { x = pageByID(v, v.Parcels, *in, parcelIn(v)) })
 		return x, nil
 	})
 	get(s, "parcelsOfAccount", "/v1/accounts/{account}/parcels", "List an account's parcels, as custodian, recipient or sensor", func(in *OfAccount) (x page[parcel], err error) {
-		s.ledger.View(func(v *ledger.View) { x = list(v, v.ParcelsOf[in.Account.Value], in.Objects, parcelIn(v)) })
+		s.ledger.View(func(v *ledger.View) { x = pageByID(v, v.ParcelsOf[in.Account.Value], in.Objects, parcelIn(v)) })
 		return x, nil
 	})
 	get(s, "parcel", "/v1/parcels/{parcel}", "Get a parcel's custodian and the head of its event chain", func(in *One) (x parcel, err error) {
 		x.Parcel = market.ID(in.Parcel)
-		x.ParcelRecord, x.found, err = byID(s, "parcel", in.About, market.QueryParcel, x.Parcel, (*market.State).Parcel)
+		x.ParcelRecord, x.recordMeta, err = readRecordByID(s, "parcel", in.About, market.QueryParcel, x.Parcel, (*market.State).Parcel)
 		return x, err
 	})
 	get(s, "eventsOfParcel", "/v1/parcels/{parcel}/events", "List the retained events of a parcel", func(in *struct {
@@ -60,8 +60,8 @@ func (s *server) addParcels() {
 		id := market.ID(in.Parcel)
 		s.ledger.View(func(v *ledger.View) {
 			p, _ := v.Parcel(id)
-			// The one at which the last page ended, those of this page, and one that shows whether more follow.
-			x = parties(v, ledger.EventsOf(&p, in.After.Value, in.Limit+2), in.Numbers, func(n uint64) (e parcelEvent, ok bool) {
+			// Fetch two extra events: the one at the cursor, and one that shows whether another page follows.
+			x = pageByNumber(v, ledger.EventsOf(&p, in.After.Value, in.Limit+2), in.Numbers, func(n uint64) (e parcelEvent, ok bool) {
 				e.Parcel, e.Number = id, n
 				e.ParcelEventRecord, ok = v.ParcelEvent(id, n)
 				return e, ok
@@ -75,7 +75,7 @@ func (s *server) addParcels() {
 	},
 	) (x parcelEvent, err error) {
 		x.Parcel, x.Number = market.ID(in.Parcel), in.Number.Value
-		x.ParcelEventRecord, x.found, err = record(s, "event", in.About, row[market.ParcelEvent]{
+		x.ParcelEventRecord, x.recordMeta, err = readRecord(s, "event", in.About, recordQuery[market.ParcelEvent]{
 			market.QueryParcelEvent,
 			[]any{x.Parcel, x.Number},
 			func(v *ledger.View) (market.ParcelEvent, bool) { return v.ParcelEvent(x.Parcel, x.Number) },
@@ -84,7 +84,7 @@ func (s *server) addParcels() {
 	})
 	get(s, "shipment", "/v1/parcels/{parcel}/shipment", "Get a parcel's escrow", func(in *One) (x shipment, err error) {
 		x.Parcel = market.ID(in.Parcel)
-		x.ShipmentRecord, x.found, err = byID(s, "shipment", in.About, market.QueryShipment, x.Parcel, (*market.State).Shipment)
+		x.ShipmentRecord, x.recordMeta, err = readRecordByID(s, "shipment", in.About, market.QueryShipment, x.Parcel, (*market.State).Shipment)
 		return x, err
 	})
 	get(s, "shipmentsOfAccount", "/v1/accounts/{account}/shipments", "List an account's shipments, as buyer, consignee or shipper", func(in *struct {
@@ -93,7 +93,7 @@ func (s *server) addParcels() {
 	},
 	) (x page[shipment], err error) {
 		s.ledger.View(func(v *ledger.View) {
-			x = list(v, v.ShipmentsOf[in.Account.Value], in.Objects, func(id market.ID) (a shipment, ok bool) {
+			x = pageByID(v, v.ShipmentsOf[in.Account.Value], in.Objects, func(id market.ID) (a shipment, ok bool) {
 				a.Parcel = id
 				a.ShipmentRecord, ok = v.Shipment(id)
 				return a, ok && inState(in.State, a.State)

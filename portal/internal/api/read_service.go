@@ -10,7 +10,7 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// sample is what an auditor has to check.
+// sample lists the units that an auditor has to check.
 type sample struct {
 	Units   []uint32 `doc:"Indexes of the units among those that the provider anchored, in the order in which they were drawn."`
 	Applied uint64
@@ -30,7 +30,7 @@ func (s *server) addServices() {
 				ids = v.Posted[in.Client.Value]
 			}
 			row := serviceIn(v)
-			x = list(v, ids, in.Objects, func(id market.ID) (service, bool) {
+			x = pageByID(v, ids, in.Objects, func(id market.ID) (service, bool) {
 				a, ok := row(id)
 				return a, ok && (in.State == "" || in.State == plain.Name(a.State))
 			})
@@ -43,7 +43,7 @@ func (s *server) addServices() {
 	},
 	) (x service, err error) {
 		x.Service = market.ID(in.Service)
-		x.ServiceRecord, x.found, err = record(s, "service", in.About, row[market.Service]{
+		x.ServiceRecord, x.recordMeta, err = readRecord(s, "service", in.About, recordQuery[market.Service]{
 			market.QueryService,
 			[]any{x.Service},
 			func(v *ledger.View) (market.Service, bool) { return v.Service(x.Service) },
@@ -57,7 +57,7 @@ func (s *server) addServices() {
 	) (x page[offer], err error) {
 		id := market.ID(in.Service)
 		s.ledger.View(func(v *ledger.View) {
-			x = parties(v, v.Providers[id], in.Numbers, func(provider uint64) (o offer, ok bool) {
+			x = pageByNumber(v, v.Providers[id], in.Numbers, func(provider uint64) (o offer, ok bool) {
 				o.Service, o.Provider = id, provider
 				o.OfferRecord, ok = v.Offer(id, provider)
 				return o, ok
@@ -72,7 +72,7 @@ func (s *server) addServices() {
 	},
 	) (x offer, err error) {
 		x.Service, x.Provider = market.ID(in.Service), in.Provider.Value
-		x.OfferRecord, x.found, err = record(s, "offer", in.About, row[market.Offer]{
+		x.OfferRecord, x.recordMeta, err = readRecord(s, "offer", in.About, recordQuery[market.Offer]{
 			market.QueryOffer,
 			[]any{x.Service, x.Provider},
 			func(v *ledger.View) (market.Offer, bool) { return v.Offer(x.Service, x.Provider) },
@@ -82,7 +82,7 @@ func (s *server) addServices() {
 	get(s, "accountOffers", "/v1/accounts/{account}/offers", "List a provider's offers", func(in *OfAccount,
 	) (x page[offer], err error) {
 		s.ledger.View(func(v *ledger.View) {
-			x = list(v, v.Services, in.Objects, func(id market.ID) (o offer, ok bool) {
+			x = pageByID(v, v.Services, in.Objects, func(id market.ID) (o offer, ok bool) {
 				o.Service, o.Provider = id, in.Account.Value
 				o.OfferRecord, ok = v.Offer(id, o.Provider)
 				return o, ok
@@ -100,7 +100,7 @@ func (s *server) addServices() {
 	},
 	) (x judgement, err error) {
 		x.Service, x.Epoch = market.ID(in.Service), in.Epoch
-		x.JudgementRecord, x.found, err = record(s, "verdict", in.About, row[market.Judgement]{
+		x.JudgementRecord, x.recordMeta, err = readRecord(s, "verdict", in.About, recordQuery[market.Judgement]{
 			market.QueryVerdict,
 			[]any{x.Service, x.Epoch},
 			func(v *ledger.View) (market.Judgement, bool) { return v.Judgement(x.Service, x.Epoch) },

@@ -20,7 +20,7 @@ const yamlType = "application/yaml"
 func hexOf(b []byte) string   { return hex.EncodeToString(b) }
 func decimal(v uint64) string { return strconv.FormatUint(v, 10) }
 
-// overview is how the marketplace is.
+// overview is the response to GET /v1/status.
 type overview struct {
 	Chain          uint32
 	Genesis        market.Hash `doc:"Fingerprint of the genesis file."`
@@ -40,7 +40,7 @@ type overview struct {
 	Broker         *Broker     `json:"broker,omitempty"`
 }
 
-// Broker is where devices publish their readings, and people get them.
+// Broker describes the MQTT broker through which devices publish their readings to buyers.
 type Broker struct {
 	Address string     `doc:"Of MQTT."`
 	Key     market.Key `doc:"X25519 key that buyers seal their credentials to. Take it from the description of the device, whose hash the ledger has."`
@@ -61,14 +61,14 @@ const ageHeader = "Edgebft-Age-Ms"
 
 func (s *server) age() uint64 { return uint64(s.ledger.Age(s.o.Origin(), s.o.Now()).Milliseconds()) }
 
-// params are the rules that administrators can change, by name.
+// params holds the ledger parameters that administrators can change, by name.
 type params struct {
 	Applied  uint64
 	Position uint64 `doc:"Position of the last transaction; see /v1/status."`
 	Params   map[string]uint64
 }
 
-// vocabulary names numbers that the ledger has.
+// vocabulary maps names to the numeric codes that the ledger stores.
 type vocabulary struct {
 	Classes      map[string]uint32
 	Capabilities map[string]uint32 `doc:"Bits of caps, from 0."`
@@ -76,7 +76,7 @@ type vocabulary struct {
 	Units        map[string]uint32 `doc:"Of readings."`
 }
 
-func small(names map[string]int64) map[string]uint32 {
+func toUint32Map(names map[string]int64) map[string]uint32 {
 	m := make(map[string]uint32, len(names))
 	for name, n := range names {
 		m[name] = uint32(n)
@@ -89,7 +89,7 @@ type totals struct {
 	Models   uint64
 	Services uint64 `doc:"Includes ended services, just as auctions includes ended auctions."`
 	Auctions uint64
-	found
+	recordMeta
 }
 
 func (s *server) addStatus() {
@@ -129,7 +129,9 @@ func (s *server) addStatus() {
 			Description:                  "Its SHA-256 is the genesis fingerprint. It has the keys of the validators (verify), and how many of them may be faulty (f).",
 			RejectUnknownQueryParameters: true,
 			Responses:                    map[string]*huma.Response{"200": {Description: "genesis.yaml", Content: map[string]*huma.MediaType{yamlType: {}}}},
-		}, func(context.Context, *struct{}) (*file, error) { return &file{yamlType, s.o.Founded}, nil })
+		}, func(context.Context, *struct{}) (*rawResponse, error) {
+			return &rawResponse{yamlType, s.o.Founded}, nil
+		})
 	}
 	get(s, "params", "/v1/params", "Get the parameters in effect for the next transaction", func(*struct{}) (params, error) {
 		x := params{Params: make(map[string]uint64)}
@@ -142,7 +144,7 @@ func (s *server) addStatus() {
 		return x, nil
 	})
 	get(s, "clock", "/v1/clock", "Get the ledger time; verify its proof first to detect stale responses", func(in *About) (x clock, err error) {
-		x.ClockRecord, x.found, err = record(s, "clock", *in, row[market.Clock]{
+		x.ClockRecord, x.recordMeta, err = readRecord(s, "clock", *in, recordQuery[market.Clock]{
 			market.QueryClock,
 			nil,
 			func(v *ledger.View) (market.Clock, bool) { return v.Clock(), true },
@@ -151,13 +153,14 @@ func (s *server) addStatus() {
 	})
 	get(s, "vocabulary", "/v1/vocabulary", "Get the names of classes, capabilities and attributes of devices, and of units", func(*struct{}) (vocabulary, error) {
 		v := &s.o.Vocabulary
-		return vocabulary{small(v.Classes), small(v.Capabilities), small(v.Attributes), small(v.Units)}, nil
+		return vocabulary{toUint32Map(v.Classes), toUint32Map(v.Capabilities), toUint32Map(v.Attributes), toUint32Map(v.Units)}, nil
 	})
 	get(s, "totals", "/v1/totals", "Get token totals and record counts", func(*struct{}) (x totals, err error) {
 		s.totals.Lock()
 		defer s.totals.Unlock()
 		s.ledger.View(func(v *ledger.View) {
-			if last := &s.totals.last; last.Applied != v.Version() || last.Accounts == 0 { // it looks at every account
+			// Cached, because Totals scans every account.
+			if last := &s.totals.last; last.Applied != v.Version() || last.Accounts == 0 {
 				last.Totals, last.Applied = v.Totals(), v.Version()
 				last.Models, last.Services, last.Auctions = uint64(len(v.Models)), uint64(len(v.Services)), uint64(v.AllAuctions.Len())
 			}
@@ -167,7 +170,7 @@ func (s *server) addStatus() {
 	get(s, "certificate", "/v1/certificate", "Get the certificate of the latest block", func(*struct{}) (x certificate, err error) {
 		s.ledger.View(func(v *ledger.View) { x = certificateOf(&v.Certificate) })
 		if len(x.Signatures) == 0 {
-			err = &problem{Status: http.StatusNotFound, Detail: s.unproven()}
+			err = &problem{Status: http.StatusNotFound, Detail: s.noProofReason()}
 		}
 		return x, err
 	})

@@ -25,8 +25,8 @@ import (
 	"github.com/edgebft/edgebft/workloads/market/stories"
 )
 
-// fits demands that an answer is as the document says of its operation.
-func fits(t *testing.T, s *server, path string, w *httptest.ResponseRecorder) {
+// requireMatchesOpenAPI requires a response to match its operation's schema in the OpenAPI document.
+func requireMatchesOpenAPI(t *testing.T, s *server, path string, w *httptest.ResponseRecorder) {
 	t.Helper()
 	r := httptest.NewRequest("GET", path, nil)
 	_, pattern := s.mux.Handler(r)
@@ -48,8 +48,8 @@ func fits(t *testing.T, s *server, path string, w *httptest.ResponseRecorder) {
 	require.Empty(t, res.Errors, "%s: %s", path, w.Body)
 }
 
-// everyStory returns each story under the newest rules and, unless it needs those, under the first ones: the records of the
-// versions between have fields of one or the other.
+// everyStory returns each story under the newest rules and, if the story can run there, under rules version 1. These
+// two versions cover the record fields of all versions in between.
 func everyStory(t *testing.T, scheme protocols.AppScheme) (list []stories.Story) {
 	all, err := stories.All(scheme)
 	require.NoError(t, err)
@@ -67,7 +67,7 @@ func everyStory(t *testing.T, scheme protocols.AppScheme) (list []stories.Story)
 	return list
 }
 
-// After every story all that there is can be read, in the form that the document describes, and proven.
+// After each story, every record can be read and proved, and the responses match the OpenAPI document.
 func TestStoriesCanBeRead(t *testing.T) {
 	scheme := auth.ModelledApp(1)
 	seen := map[string]bool{}
@@ -90,7 +90,7 @@ func TestStoriesCanBeRead(t *testing.T) {
 				w := httptest.NewRecorder()
 				h.ServeHTTP(w, httptest.NewRequest("GET", path, nil))
 				require.Equal(t, status, w.Code, "%s: %s", path, w.Body)
-				fits(t, s, path, w)
+				requireMatchesOpenAPI(t, s, path, w)
 				_, pattern := s.mux.Handler(httptest.NewRequest("GET", path, nil))
 				seen[pattern] = true
 				var m map[string]any
@@ -104,7 +104,7 @@ func TestStoriesCanBeRead(t *testing.T) {
 				delete(m, "proof")
 				require.Equal(t, plain, m)
 			}
-			v := everything(c.Ledger)
+			v := allRecordKeys(c.Ledger)
 			for _, path := range []string{"status", "params", "vocabulary", "totals", "totals", "certificate", "models", "devices", "services", "auctions", "stations", "markets", "parcels"} {
 				read(200, "/v1/"+path)
 			}
@@ -174,15 +174,15 @@ type party struct {
 	party  uint64
 }
 
-// rows are the keys of all that is in a ledger.
-type rows struct {
+// recordKeys holds the keys of all records in a ledger.
+type recordKeys struct {
 	accounts                                              []uint64
 	models, devices, auctions, topics, services, channels []market.ID
 	bids, grants, verdicts                                []party
 	tier2                                                 []provable
 }
 
-// provable is a record: its address, what a query asks for, and room for the answer.
+// provable holds a record's URL path, its query, and an empty record to decode into.
 type provable struct {
 	path   string
 	kind   market.QueryKind
@@ -190,11 +190,11 @@ type provable struct {
 	record market.Record
 }
 
-// at lists the rows of a table under their ids.
-func at[R any, P interface {
+// collectProvable returns a watcher callback that adds each row of a table to x.tier2.
+func collectProvable[R any, P interface {
 	*R
 	market.Record
-}](x *rows, kind market.QueryKind, path string) func(market.ID, *R, *R) {
+}](x *recordKeys, kind market.QueryKind, path string) func(market.ID, *R, *R) {
 	return func(id market.ID, _, _ *R) {
 		x.tier2 = append(x.tier2, provable{fmt.Sprintf(path, id), kind, []any{id}, P(new(R))})
 	}
@@ -205,7 +205,7 @@ func slotPath(id market.ID) string {
 	return fmt.Sprintf("/v1/markets/%d/slots/%d", place, n)
 }
 
-func everything(l *ledger.Ledger) (x rows) {
+func allRecordKeys(l *ledger.Ledger) (x recordKeys) {
 	l.View(func(v *ledger.View) {
 		v.Rows(&market.Watcher{
 			Account: func(id uint64, _, _ *market.Account) { x.accounts = append(x.accounts, id) },
@@ -220,13 +220,13 @@ func everything(l *ledger.Ledger) (x rows) {
 			Judgement: func(id market.ID, e uint32, _, _ *market.Judgement) {
 				x.verdicts = append(x.verdicts, party{id, uint64(e)})
 			},
-			Announced: at[market.Firmware](&x, market.QueryAnnounced, "/v1/models/%x/firmware"),
-			Installed: at[market.Firmware](&x, market.QueryInstalled, "/v1/devices/%x/firmware"),
-			Parcel:    at[market.Parcel](&x, market.QueryParcel, "/v1/parcels/%x"),
-			Shipment:  at[market.Shipment](&x, market.QueryShipment, "/v1/parcels/%x/shipment"),
-			Tariff:    at[market.Tariff](&x, market.QueryTariff, "/v1/devices/%x/tariff"),
-			Session:   at[market.Session](&x, market.QuerySession, "/v1/sessions/%x"),
-			Cover:     at[market.Cover](&x, market.QueryCover, "/v1/covers/%x"),
+			Announced: collectProvable[market.Firmware](&x, market.QueryAnnounced, "/v1/models/%x/firmware"),
+			Installed: collectProvable[market.Firmware](&x, market.QueryInstalled, "/v1/devices/%x/firmware"),
+			Parcel:    collectProvable[market.Parcel](&x, market.QueryParcel, "/v1/parcels/%x"),
+			Shipment:  collectProvable[market.Shipment](&x, market.QueryShipment, "/v1/parcels/%x/shipment"),
+			Tariff:    collectProvable[market.Tariff](&x, market.QueryTariff, "/v1/devices/%x/tariff"),
+			Session:   collectProvable[market.Session](&x, market.QuerySession, "/v1/sessions/%x"),
+			Cover:     collectProvable[market.Cover](&x, market.QueryCover, "/v1/covers/%x"),
 			Feature: func(id market.ID, n uint64, _, _ *market.Feature) {
 				x.tier2 = append(x.tier2, provable{fmt.Sprintf("/v1/devices/%x/features/%d", id, n), market.QueryFeature, []any{id, n}, new(market.Feature)})
 			},
@@ -244,7 +244,7 @@ func everything(l *ledger.Ledger) (x rows) {
 	return x
 }
 
-// devices registers some, at degrees 0, 1, 2 ... of latitude and 179 and more of longitude.
+// The test's ten devices are one degree apart, starting at latitude 0 and longitude 175.
 func TestFilters(t *testing.T) {
 	scheme := auth.ModelledApp(1)
 	g := genesis(scheme)
@@ -262,7 +262,7 @@ func TestFilters(t *testing.T) {
 		Classes: map[string]int64{"plug": 7}, Capabilities: map[string]int64{"measure": 0, "switch": 1, "dim": 2}, Attributes: map[string]int64{"power": 3},
 	}})
 	require.NoError(t, err)
-	b := &bench{t, c, h, scheme}
+	b := &fixture{t, c, h, scheme}
 	for query, want := range map[string][]int{
 		"":                                  {0, 1, 2, 3, 4, 5, 6, 7, 8, 9},
 		"class=7":                           {0, 1, 2, 3, 4, 5, 6, 7, 8, 9},
@@ -294,7 +294,7 @@ func TestFilters(t *testing.T) {
 	for query, want := range map[string]string{
 		"maxprice=3":      `did you mean \"maxPrice\"?`,
 		"bbox=1,2,3":      "is not south,west,north,east",
-		"bbox=9,2,3,4":    "lies north of its north",
+		"bbox=9,2,3,4":    "must not exceed north",
 		"attr.color=1..2": `there is no attribute \"color\"`,
 		"class=plugs":     `did you mean \"plug\"?`,
 		"caps=dim,swich":  `did you mean \"switch\"?`,
@@ -308,7 +308,7 @@ func TestFilters(t *testing.T) {
 		require.Equal(t, http.StatusUnprocessableEntity, w.Code, query)
 		require.Contains(t, w.Body.String(), want)
 	}
-	// Pages follow each other without a gap, and nothing comes twice.
+	// Pagination neither skips nor repeats a device.
 	var all []any
 	path := "/v1/devices?limit=3&checkedIn=true"
 	for next := ""; ; {
@@ -323,7 +323,7 @@ func TestFilters(t *testing.T) {
 	require.Equal(t, b.get("/v1/devices?checkedIn=true")["items"], all)
 }
 
-// An auditor finds out what to check: the units are drawn by the first beacon after the provider's anchor.
+// An auditor can fetch the sample, which is drawn by the first beacon after the provider's anchor.
 func TestSample(t *testing.T) {
 	scheme := auth.ModelledApp(1)
 	g := genesis(scheme)
@@ -335,8 +335,8 @@ func TestSample(t *testing.T) {
 	c := portaltest.New(t, g, scheme)
 	h, err := New(c.Ledger, c, Options{Reads: 1e6})
 	require.NoError(t, err)
-	b := &bench{t, c, h, scheme}
-	value := func(epoch uint32) market.Hash { return market.Hash{byte(epoch)} } // none in epoch 0
+	b := &fixture{t, c, h, scheme}
+	value := func(epoch uint32) market.Hash { return market.Hash{byte(epoch)} } // the zero hash in epoch 0
 	reveal := func(epoch uint32) {
 		for r := range uint16(2) {
 			b.send(b.tx(11+uint64(r), &market.BeaconReveal{Epoch: epoch, Reveal: value(epoch), CommitNext: market.BeaconCommitment(7, epoch+1, r, value(epoch+1))}))
@@ -345,9 +345,9 @@ func TestSample(t *testing.T) {
 	reveal(0)
 	b.tick(1000)
 	site := market.ServiceSite(id)
-	b.ok(404, "GET", fmt.Sprintf("/v1/anchors/%d/0", site), "")
+	b.requireStatus(404, "GET", fmt.Sprintf("/v1/anchors/%d/0", site), "")
 	b.send(b.tx(owner, &market.AnchorReadings{Site: site, Count: 120}))
-	b.ok(404, "GET", fmt.Sprintf("/v1/services/%x/samples/0", id), "")
+	b.requireStatus(404, "GET", fmt.Sprintf("/v1/services/%x/samples/0", id), "")
 	reveal(1)
 	b.tick(2000)
 	require.Len(t, b.get(fmt.Sprintf("/v1/services/%x/samples/0", id))["units"], 3)

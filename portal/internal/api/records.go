@@ -7,7 +7,7 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// The ledger's records under names that leave room for the field with their id.
+// Aliases of the ledger's record types. A response embeds the alias, so that its ID field can have the type's name.
 type (
 	AccountRecord   = market.Account
 	ModelRecord     = market.Model
@@ -35,85 +35,86 @@ type (
 	FeatureRecord     = market.Feature
 )
 
-// Records in answers: what the ledger has, behind the id by which payloads and events name them.
+// Response types for records. Each has the key by which payloads and events refer to the record, and then the record's
+// fields.
 type (
 	account struct {
 		Account uint64
 		AccountRecord
-		found
+		recordMeta
 	}
 	model struct {
 		Model market.ID
 		ModelRecord
-		found
+		recordMeta
 	}
 	device struct {
 		Device market.ID
 		DeviceRecord
-		found
+		recordMeta
 	}
 	auction struct {
 		Auction market.ID
 		AuctionRecord
-		found
+		recordMeta
 	}
 	bid struct {
 		Auction market.ID
 		Bidder  uint64
 		BidRecord
-		found
+		recordMeta
 	}
 	grant struct {
 		Object  market.ID `doc:"A topic that access was bought to, or a device whose key was won."`
 		Account uint64
 		GrantRecord
-		found
+		recordMeta
 	}
 	topic struct {
 		Topic market.ID
 		TopicRecord
-		found
+		recordMeta
 	}
 	service struct {
 		Service market.ID
 		ServiceRecord
-		found
+		recordMeta
 	}
 	offer struct {
 		Service  market.ID
 		Provider uint64
 		OfferRecord
-		found
+		recordMeta
 	}
 	judgement struct {
 		Service market.ID
 		Epoch   uint32
 		JudgementRecord
-		found
+		recordMeta
 	}
 	channel struct {
 		Channel market.ID
 		ChannelRecord
-		found
+		recordMeta
 	}
 	clock struct {
 		ClockRecord
-		found
+		recordMeta
 	}
 	readings struct {
 		Device   market.ID
 		Readings []market.Reading `doc:"The newest last."`
-		found
+		recordMeta
 	}
 	anchor struct {
 		Site uint32
 		Slot uint64
 		AnchorRecord
-		found
+		recordMeta
 	}
 )
 
-// Rows of lists.
+// The following functions return the row callbacks for pageByID.
 
 func deviceIn(v *ledger.View) func(market.ID) (device, bool) {
 	return func(id market.ID) (x device, ok bool) {

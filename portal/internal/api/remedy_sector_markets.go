@@ -10,10 +10,10 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// refusal is a code that a type of transaction has got.
+// refusal is a rejection code for a particular transaction type.
 type refusal struct {
-	of   market.Type
-	code market.Code
+	txType market.Type
+	code   market.Code
 }
 
 const (
@@ -21,8 +21,8 @@ const (
 	tooManyOpen   = "The account has too many open sessions, orders, slots, escrows, insurance policies and the like (open_objects in GET /v1/params): wait until some have ended."
 )
 
-// particular are remedies for codes whose meaning depends on the type of the transaction.
-var particular = map[refusal]string{
+// remediesByType has the remedies for codes whose meaning depends on the transaction type.
+var remediesByType = map[refusal]string{
 	{market.TypeSiteOpen, market.ErrFunds}:     "At the hub, the sender pays the backing: fund that account first.",
 	{market.TypeUnclaimedPay, market.ErrFunds}: "The amount exceeds the peer's unclaimed money: see GET /v1/federation.",
 	{market.TypeRemoteTransfer, market.ErrLimit}: "The account has too many pending payments and other open objects " +
@@ -77,31 +77,31 @@ var particular = map[refusal]string{
 	{market.TypeCoverClose, market.ErrWrongParty}:      "Only the insurer can close a policy. The insured can simply stop paying premiums.",
 }
 
-// explain returns status and remedy for a transaction that could be decoded, and was refused.
+// explain returns the HTTP status and the remedy for a well-formed transaction that was rejected.
 func explain(v *ledger.View, t market.Type, c market.Code) (int, string) {
 	if c == market.ErrEncoding && t.Tier() == 2 && !v.Tier2On() {
-		how := "edgebft portal param tier 2"
+		command := "edgebft portal param tier 2"
 		if !v.Tier2Known() {
-			how = "edgebft cluster upgrade --rules 4, and then " + how
+			command = "edgebft cluster upgrade --rules 4, and then " + command
 		}
-		return http.StatusConflict, "The transaction is well formed, but this marketplace has not enabled tier 2 (charging, energy, parcels, insurance, firmware). Its administrators can enable it with " + how + "."
+		return http.StatusConflict, "The transaction is well formed, but this marketplace has not enabled tier 2 (charging, energy, parcels, insurance, firmware). Its administrators can enable it with " + command + "."
 	}
 	federated := t >= market.TypeSiteOpen && t <= market.TypeUnclaimedPay
 	if c == market.ErrEncoding && federated && v.Param(market.RulesVersion) < fedapi.Rules {
 		return http.StatusConflict, "Federations need newer rules: have the administrators run edgebft cluster upgrade --rules 7."
 	}
 	if text, ok := deviceKeyRemedies[refusal{t, c}]; ok && v.Param(market.RulesVersion) >= deviceKeyRules {
-		return status(c), text
+		return httpStatus(c), text
 	}
 	fair := v.Param(market.RulesVersion) >= fairRules
 	if c == market.ErrEncoding && !fair {
-		return status(c), remedies[c] + " " + needsFairRules
+		return httpStatus(c), remedies[c] + " " + needsFairRules
 	}
 	if text, ok := fairRemedies[refusal{t, c}]; ok && fair {
-		return status(c), text
+		return httpStatus(c), text
 	}
-	if text, ok := particular[refusal{t, c}]; ok {
-		return status(c), text
+	if text, ok := remediesByType[refusal{t, c}]; ok {
+		return httpStatus(c), text
 	}
-	return status(c), remedies[c]
+	return httpStatus(c), remedies[c]
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// outcome is what became of a transaction that was not refused, or is still on its way.
+// outcome describes a successful or pending transaction.
 type outcome struct {
 	Txid   market.Hash
 	Type   market.Type
@@ -17,12 +17,12 @@ type outcome struct {
 	Nonce  uint64
 	Code   market.Code
 	Result *result `json:"result,omitempty"`
-	// Applied is there once a certified block holds the transaction.
+	// Applied is set once a certified block contains the transaction.
 	Applied   uint64 `json:"applied,omitempty" doc:"Height of the transaction, which all of its bundle share; absent for old transactions."`
 	Certified bool   `doc:"Whether the result is final. If not, poll again; do not create a new transaction."`
 }
 
-// result is what a transaction brought into being.
+// result identifies the object that a transaction created.
 type result struct {
 	Account uint64      `json:"account,omitempty"`
 	Device  *market.ID  `json:"device,omitempty"`
@@ -35,7 +35,7 @@ type result struct {
 	Devices []batchCode `json:"devices,omitempty" doc:"Of auctionBatchOpen: one entry for each device, in the order of the transaction."`
 }
 
-// batchCode is what became of one device of a batch.
+// batchCode is the result for one device of an auction batch.
 type batchCode struct {
 	Code  market.Code
 	Title string
@@ -53,7 +53,7 @@ func resultOf(t market.Type, b []byte) *result {
 	if t == market.TypeAuctionBatchOpen {
 		for ; len(b) >= 2; b = b[2:] {
 			c := market.CodeOf(b)
-			r.Devices = append(r.Devices, batchCode{c, title(c)})
+			r.Devices = append(r.Devices, batchCode{c, codeTitle(c)})
 		}
 		return r
 	}

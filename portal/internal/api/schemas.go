@@ -19,15 +19,15 @@ import (
 // schemaType is the media type of JSON Schemas.
 const schemaType = "application/schema+json"
 
-// What a model's schema says of a description.
+// Results of validating a description against its model's schema.
 const (
-	modelFits    = "fits"
-	modelPlain   = "none"
-	modelMissing = "missing"
-	modelUnknown = "unknownModel"
+	modelFits          = "fits"
+	modelHasNoSchema   = "none"
+	modelSchemaMissing = "missing"
+	modelUnknown       = "unknownModel"
 )
 
-// keptSchema is what came of a schema.
+// keptSchema is the response to a schema upload.
 type keptSchema struct {
 	TDSchema market.Hash
 }
@@ -41,12 +41,12 @@ func (s *server) addSchemas() {
 		OperationID: "schema", Method: http.MethodGet, Path: "/v1/schemas/{hash}", Summary: "Get a model's schema for device descriptions",
 		RejectUnknownQueryParameters: true,
 		Responses:                    map[string]*huma.Response{"200": {Description: "A JSON Schema.", Content: content}},
-	}, func(_ context.Context, in *One) (*file, error) {
+	}, func(_ context.Context, in *One) (*rawResponse, error) {
 		b, err := s.schemas.Get(market.Hash(in.Hash))
 		if errors.Is(err, fs.ErrNotExist) {
 			return nil, &problem{Status: http.StatusNotFound, Detail: "this portal has no schema with this hash: ask the maker of the model for it, or another portal"}
 		}
-		return &file{schemaType, b}, err
+		return &rawResponse{schemaType, b}, err
 	})
 	registerTrusted(s, huma.Operation{
 		OperationID: "putSchema", Method: http.MethodPut, Path: "/v1/schemas/{hash}", Summary: "Store the schema of a model",
@@ -58,8 +58,8 @@ func (s *server) addSchemas() {
 		One
 		RawBody []byte `contentType:"application/schema+json"`
 	},
-	) (*answer[keptSchema], error) {
-		if err := hashed(in.RawBody, in.Hash); err != nil {
+	) (*bodyResponse[keptSchema], error) {
+		if err := checkHash(in.RawBody, in.Hash); err != nil {
 			return nil, err
 		}
 		if err := thing.CheckSchema(in.RawBody); err != nil {
@@ -75,29 +75,29 @@ func (s *server) addSchemas() {
 			})
 			return used
 		})
-		return &answer[keptSchema]{keptSchema{h}}, room(err)
+		return &bodyResponse[keptSchema]{keptSchema{h}}, storageProblem(err)
 	})
 }
 
-// hashed demands that bytes are put under their own hash.
-func hashed(b []byte, under digest) error {
-	if h := sha256.Sum256(b); h != [32]byte(under) {
+// checkHash returns an error unless want is the SHA-256 of b.
+func checkHash(b []byte, want digest) error {
+	if h := sha256.Sum256(b); h != [32]byte(want) {
 		return invalid("the SHA-256 of these bytes is %x: upload them under that hash, or check whether their line endings were changed", h)
 	}
 	return nil
 }
 
-// room tells people whom to ask when the disk is full.
-func room(err error) error {
+// storageProblem converts thing.ErrFull into a problem with a remedy, and returns other errors unchanged.
+func storageProblem(err error) error {
 	if errors.Is(err, thing.ErrFull) {
 		return &problem{Status: http.StatusInsufficientStorage, Detail: err.Error() + ": the portal's operator can raise the limit"}
 	}
 	return err
 }
 
-// ofModel holds a description against the schema of its device's model. The model is that of the device, or if the ledger does not have
-// it yet the one that the sender names.
-func (s *server) ofModel(description []byte, device, named market.ID) (verdict string, err error) {
+// checkModelSchema validates a description against the schema of its device's model. If the device is not in the ledger
+// yet, it uses the model that the sender named.
+func (s *server) checkModelSchema(description []byte, device, named market.ID) (verdict string, err error) {
 	var m market.Model
 	known := false
 	s.ledger.View(func(v *ledger.View) {
@@ -112,11 +112,11 @@ func (s *server) ofModel(description []byte, device, named market.ID) (verdict s
 	case !known:
 		return modelUnknown, nil
 	case m.TDSchema == market.Hash{}:
-		return modelPlain, nil
+		return modelHasNoSchema, nil
 	}
 	schema, err := s.schemas.Get(m.TDSchema)
 	if errors.Is(err, fs.ErrNotExist) {
-		return modelMissing, nil
+		return modelSchemaMissing, nil
 	}
 	if err != nil {
 		return "", err

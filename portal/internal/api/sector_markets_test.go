@@ -15,8 +15,8 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// withStation is a portal whose owner has a device that is checked in.
-func withStation(t *testing.T, edit func(*market.Genesis)) (*bench, market.ID) {
+// withStation returns a fixture in which the account owner has a checked-in device.
+func withStation(t *testing.T, edit func(*market.Genesis)) (*fixture, market.ID) {
 	scheme := auth.RealApp()
 	g := genesis(scheme)
 	g.Rules = market.MaxRules()
@@ -28,42 +28,42 @@ func withStation(t *testing.T, edit func(*market.Genesis)) (*bench, market.ID) {
 	c := portaltest.New(t, g, scheme)
 	h, err := New(c.Ledger, c, Options{Reads: 1e6, Writes: 1e6})
 	require.NoError(t, err)
-	return &bench{t, c, h, scheme}, market.DeviceID(market.Key{1})
+	return &fixture{t, c, h, scheme}, market.DeviceID(market.Key{1})
 }
 
-// made returns the id that the result of a transaction names.
-func (b *bench) made(name string, account uint64, p market.Payload) (id market.ID) {
+// create sends a transaction, and returns the ID in the named field of its result.
+func (b *fixture) create(name string, account uint64, p market.Payload) (id market.ID) {
 	b.Helper()
 	require.NoError(b, fromHex(id[:], []byte(b.send(b.tx(account, p))["result"].(map[string]any)[name].(string))))
 	return id
 }
 
-func (b *bench) items(path string, args ...any) []any {
+func (b *fixture) items(path string, args ...any) []any {
 	b.Helper()
 	return b.get(fmt.Sprintf(path, args...))["items"].([]any)
 }
 
-// A draft waits for the one account that the ledger wants beside the sender, and takes no other.
+// A draft waits for the counterparty that the ledger expects, and rejects any other.
 func TestDraftsWithPartner(t *testing.T) {
 	b, station := withStation(t, nil)
 	b.send(b.tx(owner, &market.TariffPut{Station: station, KwhPrice: 25}))
-	session := b.made("session", buyer, &market.SessionReserve{Station: station, Connector: 2, Revision: 1, MaxCost: 500, Expires: 1000})
+	session := b.create("session", buyer, &market.SessionReserve{Station: station, Connector: 2, Revision: 1, MaxCost: 500, Expires: 1000})
 	b.send(b.tx(owner, &market.SessionStart{Session: session}))
 	require.Equal(t, []any{2.0}, b.items("/v1/stations")[0].(map[string]any)["occupied"])
 	require.Len(t, b.items("/v1/devices/%x/sessions?state=active", station), 1)
 
 	stop := &market.SessionStop{Session: session, MeterWh: 4000}
-	require.Empty(t, b.ok(200, "POST", "/v1/preview", string(b.tx(owner, stop)))["missing"], "a stop is valid without the driver")
+	require.Empty(t, b.requireStatus(200, "POST", "/v1/preview", string(b.tx(owner, stop)))["missing"], "a stop is valid without the driver")
 	for partner, p := range map[uint64]market.Payload{buyer: stop, maker: &market.FeatureUnlock{Device: station, Feature: 7, Until: 9000, Price: 30}} {
 		x, _, err := market.DecodeTx(b.tx(owner, p))
 		require.NoError(t, err)
-		path := "/v1/drafts/" + b.ok(201, "POST", "/v1/drafts", string(x.Message()[len("BFTMKT/tx/v1"):]))["txid"].(string)
+		path := "/v1/drafts/" + b.requireStatus(201, "POST", "/v1/drafts", string(x.Message()[len("BFTMKT/tx/v1"):]))["txid"].(string)
 		sign := func(status int, role string, account uint64) {
 			sig := b.scheme.Sign(seedOf(account), x.Message())
-			b.ok(status, "PUT", fmt.Sprintf("%s/signatures/%s-%d", path, role, account), string(sig[:]))
+			b.requireStatus(status, "PUT", fmt.Sprintf("%s/signatures/%s-%d", path, role, account), string(sig[:]))
 		}
 		sign(200, "sender", owner)
-		require.Equal(t, fmt.Sprint("signatures are missing: counterparty-", partner), b.ok(409, "GET", path+"/transaction", "")["detail"])
+		require.Equal(t, fmt.Sprint("signatures are missing: counterparty-", partner), b.requireStatus(409, "GET", path+"/transaction", "")["detail"])
 		sign(200, "counterparty", partner)
 		sign(403, "counterparty", registrar)
 		w, _ := b.do("GET", path+"/transaction", "")
@@ -79,27 +79,27 @@ func TestDraftsWithPartner(t *testing.T) {
 }
 
 func TestRemediesOfTier2(t *testing.T) {
-	for r := range particular {
-		require.True(t, r.code.Refused() || slices.Contains(r.of.Refusals(), r.code), "%v cannot get %v", r.of, r.code)
+	for r := range remediesByType {
+		require.True(t, r.code.Refused() || slices.Contains(r.txType.Refusals(), r.code), "%v cannot get %v", r.txType, r.code)
 	}
 	b, device := withStation(t, nil)
-	cover := b.made("cover", owner, &market.CoverOpen{Insured: buyer, Device: device, Sum: 100})
+	cover := b.create("cover", owner, &market.CoverOpen{Insured: buyer, Device: device, Sum: 100})
 	op := string(b.tx(owner, &market.CoverPay{Cover: cover, Minutes: 1}))
-	require.Contains(t, b.ok(200, "POST", "/v1/preview", op)["now"].(map[string]any)["remedy"], "Only the insured")
-	require.Contains(t, b.ok(422, "POST", "/v1/transactions", op)["detail"], "Only the insured")
+	require.Contains(t, b.requireStatus(200, "POST", "/v1/preview", op)["now"].(map[string]any)["remedy"], "Only the insured")
+	require.Contains(t, b.requireStatus(422, "POST", "/v1/transactions", op)["detail"], "Only the insured")
 
 	for how, edit := range map[string]func(*market.Genesis){
 		"can enable it with edgebft portal param tier 2": func(g *market.Genesis) { g.Params = []market.GenesisParam{{Key: market.Tier, Value: 1}} },
 		"cluster upgrade --rules 4":                      func(g *market.Genesis) { g.Rules = 3 },
 	} {
 		b, device = withStation(t, edit)
-		m := b.ok(409, "POST", "/v1/transactions", string(b.tx(owner, &market.TariffPut{Station: device})))
+		m := b.requireStatus(409, "POST", "/v1/transactions", string(b.tx(owner, &market.TariffPut{Station: device})))
 		require.Contains(t, m["detail"], how)
 		require.Equal(t, false, m["nonceUsed"])
 	}
 }
 
-// Pages of one item follow each other, also where the first id or number is zero.
+// Pages of one item cover the whole list, even if the first ID or number is zero.
 func TestPagesOfParcels(t *testing.T) {
 	b, _ := withStation(t, nil)
 	for i, e := range []market.EpcisAnchor{
@@ -125,7 +125,8 @@ func TestPagesOfParcels(t *testing.T) {
 	}
 }
 
-// A household hears what a tick did to its order, a device of the firmware for its model, and the insured that the minutes are over.
+// A household receives an event when a tick fills its order, a device when firmware is announced for its model, and an
+// insured account when its paid minutes run out.
 func TestEventsOfTier2(t *testing.T) {
 	b, device := withStation(t, nil)
 	b.send(b.tx(6, &market.SlotOpen{Market: 5, Gate: 1000, Cap: 40}))
@@ -133,7 +134,7 @@ func TestEventsOfTier2(t *testing.T) {
 	b.send(b.tx(buyer, &market.EnergyOrder{Market: 5, Side: market.Buy, Wh: 1200, Price: 30}))
 	b.tick(1000)
 	b.send(b.tx(maker, &market.FirmwareAnnounce{Model: market.ID{0x4D}, Version: 3}))
-	cover := b.made("cover", owner, &market.CoverOpen{Insured: buyer, Device: device, Sum: 100})
+	cover := b.create("cover", owner, &market.CoverOpen{Insured: buyer, Device: device, Sum: 100})
 	for range 2 {
 		b.send(b.tx(buyer, &market.CoverPay{Cover: cover, Minutes: 1}))
 	}

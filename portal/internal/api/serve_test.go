@@ -19,7 +19,7 @@ import (
 
 func TestLimits(t *testing.T) {
 	now := time.Unix(1e9, 0)
-	b := begin(t, func(o *Options) {
+	b := newFixture(t, func(o *Options) {
 		o.Reads, o.Writes, o.Streams = 100, 20, 4
 		o.Now = func() time.Time { return now }
 	})
@@ -42,7 +42,7 @@ func TestLimits(t *testing.T) {
 	for i := range 100 {
 		require.Equal(t, 200, from(fmt.Sprintf("[2001:db8::%x]:1", i)))
 	}
-	require.Equal(t, 429, from("[2001:db8::ffff]:1"), "whoever has an IPv6 network has all of it")
+	require.Equal(t, 429, from("[2001:db8::ffff]:1"), "a /64 prefix is one client")
 	require.Equal(t, 200, from("[2001:db8:0:1::1]:1"))
 	now = now.Add(10 * time.Millisecond)
 	require.Equal(t, 200, from("10.0.0.1:1"))
@@ -54,7 +54,7 @@ func TestLimits(t *testing.T) {
 	for range 30 {
 		op, err := forged.Tx(&market.Transfer{To: maker, Amount: 1})
 		require.NoError(t, err)
-		require.Equal(t, 104.0, b.ok(403, "POST", "/v1/transactions", string(op))["code"])
+		require.Equal(t, 104.0, b.requireStatus(403, "POST", "/v1/transactions", string(op))["code"])
 	}
 	for range 20 {
 		b.send(b.tx(buyer, &market.Transfer{To: owner, Amount: 1}))
@@ -69,32 +69,32 @@ func TestLimits(t *testing.T) {
 }
 
 func TestLimitsAreBounded(t *testing.T) {
-	l, now := newLimits[int](1), time.Unix(0, 0)
-	for i := range 5 * limitsKept {
+	l, now := newRateLimits[int](1), time.Unix(0, 0)
+	for i := range 5 * limitersPerGeneration {
 		require.Zero(t, l.take(i, now))
 		if i > 0 {
-			require.NotZero(t, l.take(i-1, now), "nobody is forgotten at once")
+			require.NotZero(t, l.take(i-1, now), "a recent client is not evicted")
 		}
 	}
-	require.LessOrEqual(t, len(l.young)+len(l.old), 2*limitsKept)
+	require.LessOrEqual(t, len(l.young)+len(l.old), 2*limitersPerGeneration)
 }
 
 func TestBodiesAreBounded(t *testing.T) {
-	b := begin(t, func(o *Options) { o.Things = t.TempDir() })
+	b := newFixture(t, func(o *Options) { o.Things = t.TempDir() })
 	for _, to := range []string{"POST /v1/transactions", "POST /v1/preview", "POST /v1/encode", "POST /v1/drafts", "PUT /v1/things/" + strings.Repeat("0", 64)} {
 		method, path, _ := strings.Cut(to, " ")
-		m := b.ok(http.StatusRequestEntityTooLarge, method, path, strings.Repeat("x", 64<<10+1))
+		m := b.requireStatus(http.StatusRequestEntityTooLarge, method, path, strings.Repeat("x", 64<<10+1))
 		require.Contains(t, m["detail"], "65536")
 	}
 }
 
-// A client that is slow to send what it announced does not hold the portal up.
+// A request whose body arrives too slowly times out.
 func TestSlowClient(t *testing.T) {
-	b := begin(t, func(o *Options) { o.Slow = time.Millisecond })
+	b := newFixture(t, func(o *Options) { o.Slow = time.Millisecond })
 	s := httptest.NewServer(b)
 	defer s.Close()
-	body, hold := newPipe()
-	defer hold()
+	body, closeBody := newPipe()
+	defer closeBody()
 	r, err := http.NewRequest("POST", s.URL+"/v1/preview", body)
 	require.NoError(t, err)
 	res, err := http.DefaultClient.Do(r)
@@ -103,8 +103,8 @@ func TestSlowClient(t *testing.T) {
 	require.Equal(t, http.StatusRequestTimeout, res.StatusCode)
 }
 
-func TestOtherSites(t *testing.T) {
-	b := begin(t)
+func TestCORSHeaders(t *testing.T) {
+	b := newFixture(t)
 	w, _ := b.do("OPTIONS", "/v1/transactions", "", "Origin", "https://shop.example", "Access-Control-Request-Method", "POST")
 	require.Equal(t, http.StatusNoContent, w.Code)
 	require.Equal(t, "*", w.Header().Get("Access-Control-Allow-Origin"))
@@ -115,10 +115,10 @@ func TestOtherSites(t *testing.T) {
 	require.Equal(t, "nosniff", w.Header().Get("X-Content-Type-Options"))
 }
 
-func TestNowhere(t *testing.T) {
-	b := begin(t)
-	require.Contains(t, b.ok(404, "GET", "/v1/device", "")["detail"], "/openapi.json")
-	b.ok(404, "GET", "/docs", "")
+func TestUnknownRouteOrMethod(t *testing.T) {
+	b := newFixture(t)
+	require.Contains(t, b.requireStatus(404, "GET", "/v1/device", "")["detail"], "/openapi.json")
+	b.requireStatus(404, "GET", "/docs", "")
 	w, m := b.do("DELETE", "/v1/transactions", "")
 	require.Equal(t, http.StatusMethodNotAllowed, w.Code)
 	require.Equal(t, "POST", w.Header().Get("Allow"))
@@ -130,7 +130,7 @@ func TestNowhere(t *testing.T) {
 
 func TestStatus(t *testing.T) {
 	start := time.Unix(1e9, 0)
-	b := begin(t, func(o *Options) {
+	b := newFixture(t, func(o *Options) {
 		o.Genesis = market.Hash{0xAB}
 		o.Now = func() time.Time { return start.Add(5 * time.Second) }
 		o.Origin = func() time.Time { return start }
@@ -145,24 +145,24 @@ func TestStatus(t *testing.T) {
 }
 
 func TestThings(t *testing.T) {
-	b := begin(t, func(o *Options) { o.Things = t.TempDir() })
+	b := newFixture(t, func(o *Options) { o.Things = t.TempDir() })
 	text := `{"@context":"https://www.w3.org/2022/wot/td/v1.1","id":"urn:edgebft:7:00112233445566778899aabbccddeeff","title":"<b>Plug</b>",
 "securityDefinitions":{"free":{"scheme":"nosec"}},"security":"free"}`
 	path := fmt.Sprintf("/v1/things/%x", sha256.Sum256([]byte(text)))
-	b.ok(404, "GET", path, "")
-	require.Equal(t, "00112233445566778899aabbccddeeff", b.ok(200, "PUT", path, text)["device"])
+	b.requireStatus(404, "GET", path, "")
+	require.Equal(t, "00112233445566778899aabbccddeeff", b.requireStatus(200, "PUT", path, text)["device"])
 	w, _ := b.do("GET", path, "")
 	require.Equal(t, text, w.Body.String(), "byte for byte")
 	require.Equal(t, tdType, w.Header().Get("Content-Type"))
-	require.Contains(t, b.ok(422, "PUT", path, text+"\n")["detail"], "The SHA-256"[4:])
+	require.Contains(t, b.requireStatus(422, "PUT", path, text+"\n")["detail"], "The SHA-256"[4:])
 	other := strings.Replace(text, `"security":"free"`, `"security":"gold"`, 1)
 	path = fmt.Sprintf("/v1/things/%x", sha256.Sum256([]byte(other)))
-	require.Contains(t, b.ok(422, "PUT", path, other)["detail"], `"gold" is used`)
-	b.ok(404, "GET", path, "")
+	require.Contains(t, b.requireStatus(422, "PUT", path, other)["detail"], `"gold" is used`)
+	b.requireStatus(404, "GET", path, "")
 }
 
-// newPipe returns a body that never ends until hold is called.
-func newPipe() (body io.Reader, hold func()) {
+// newPipe returns a body that does not end until closeBody is called.
+func newPipe() (body io.Reader, closeBody func()) {
 	r, w := io.Pipe()
 	go func() { _, _ = io.WriteString(w, "begun") }()
 	return r, func() { _ = w.Close() }

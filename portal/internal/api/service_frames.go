@@ -38,7 +38,7 @@ func (s *server) cameraOf(id market.ID) (x market.Service, c serviceCamera, err 
 	})
 	switch {
 	case !known:
-		err = absent("service", found{Applied: c.Applied})
+		err = notFound("service", recordMeta{Applied: c.Applied})
 	case c.Resolution == 0:
 		err = c.missing("this service does not request frames, or its client has sold the camera")
 	case c.Device == market.ID{}:
@@ -53,20 +53,20 @@ func (c serviceCamera) missing(detail string) error {
 	return &problem{Status: http.StatusNotFound, Applied: c.Applied, Detail: detail}
 }
 
-type frameQuestion struct {
+type frameRequest struct {
 	Service object `path:"service"`
 	Bearer  string `header:"Authorization" doc:"Bearer and the session token."`
 
-	session liveQuestion
+	session liveRequest
 }
 
 // Resolve implements huma.Resolver.
-func (in *frameQuestion) Resolve(c huma.Context) []error {
+func (in *frameRequest) Resolve(c huma.Context) []error {
 	in.session.Bearer = in.Bearer
 	return in.session.Resolve(c)
 }
 
-type frameAnswer struct {
+type frameResponse struct {
 	ContentType string `header:"Content-Type"`
 	Cache       string `header:"Cache-Control"`
 	Captured    string `header:"Frame-Captured" doc:"Capture time as stated by the provider, in ms of ledger time."`
@@ -98,8 +98,8 @@ func (s *server) addServiceFrames() {
 	}, s.latestFrame)
 }
 
-func (s *server) latestFrame(_ context.Context, in *frameQuestion) (*frameAnswer, error) {
-	account, err := s.visitor(&in.session)
+func (s *server) latestFrame(_ context.Context, in *frameRequest) (*frameResponse, error) {
+	account, err := s.authenticate(&in.session)
 	if err != nil {
 		return nil, err
 	}
@@ -123,7 +123,7 @@ func (s *server) latestFrame(_ context.Context, in *frameQuestion) (*frameAnswer
 	case f.Format() == "":
 		return nil, c.missing("the provider's latest frame is not a JPEG or PNG image")
 	}
-	return &frameAnswer{
+	return &frameResponse{
 		ContentType: "image/" + f.Format(), Cache: "no-store", Captured: decimal(f.Captured), Arrived: decimal(f.Arrived),
 		Provider: decimal(x.Active), Device: hexOf(c.Device[:]), Body: f.Image,
 	}, nil

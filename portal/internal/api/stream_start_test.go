@@ -19,7 +19,7 @@ func TestOnlyEventSourcesWithoutPositionGetAFirstEvent(t *testing.T) {
 	} {
 		w, r := httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, c.target, nil)
 		r.Header.Set("Accept", c.accept)
-		require.NotNil(t, new(server).begin(w, r, "7.0"))
+		require.NotNil(t, new(server).startStream(w, r, "7.0"))
 		require.Equal(t, c.want, w.Body.String(), "%+v", c)
 	}
 }

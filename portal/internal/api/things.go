@@ -18,7 +18,7 @@ import (
 // tdType is the media type of Thing Descriptions.
 const tdType = "application/td+json"
 
-// stored is what came of a description.
+// stored is the response to the upload of a description.
 type stored struct {
 	TDHash market.Hash
 	Device market.ID `doc:"The device that the description is for, by its id."`
@@ -46,7 +46,7 @@ func (s *server) addThings() {
 		One
 		Cache string `header:"Cache-Control" doc:"With only-if-cached, the portal does not ask its peers."`
 	},
-	) (*file, error) {
+	) (*rawResponse, error) {
 		b, err := s.things.Get(market.Hash(in.Hash))
 		if errors.Is(err, fs.ErrNotExist) && in.Cache != thing.OnlyStored {
 			b, err = s.fetchDescription(ctx, market.Hash(in.Hash))
@@ -55,7 +55,7 @@ func (s *server) addThings() {
 			return nil, &problem{Status: http.StatusNotFound, Detail: "this portal has no description with this hash: " +
 				"use the device's portal, or ask this portal's operator to add that one with --peer"}
 		}
-		return &file{tdType, b}, err
+		return &rawResponse{tdType, b}, err
 	})
 	registerTrusted(s, huma.Operation{
 		OperationID: "describe", Method: http.MethodPut, Path: "/v1/things/{hash}", Summary: "Store the description of a device",
@@ -68,8 +68,8 @@ func (s *server) addThings() {
 		Model   object `query:"model" doc:"The model that the device will have, if the ledger does not have it yet."`
 		RawBody []byte `contentType:"application/td+json"`
 	},
-	) (*answer[stored], error) {
-		if err := hashed(in.RawBody, in.Hash); err != nil {
+	) (*bodyResponse[stored], error) {
+		if err := checkHash(in.RawBody, in.Hash); err != nil {
 			return nil, err
 		}
 		var chain uint32
@@ -78,17 +78,17 @@ func (s *server) addThings() {
 		if err != nil {
 			return nil, invalid("%v", err)
 		}
-		verdict, err := s.ofModel(in.RawBody, device, market.ID(in.Model))
+		verdict, err := s.checkModelSchema(in.RawBody, device, market.ID(in.Model))
 		if err != nil {
 			return nil, err
 		}
-		h, err := s.things.Put(in.RawBody, s.o.Now(), s.described)
-		return &answer[stored]{stored{h, device, verdict}}, room(err)
+		h, err := s.things.Put(in.RawBody, s.o.Now(), s.descriptionsInUse)
+		return &bodyResponse[stored]{stored{h, device, verdict}}, storageProblem(err)
 	})
 }
 
-// described are the descriptions that devices have.
-func (s *server) described() map[market.Hash]bool {
+// descriptionsInUse returns the description hashes of the devices in the ledger.
+func (s *server) descriptionsInUse() map[market.Hash]bool {
 	used := make(map[market.Hash]bool)
 	s.ledger.View(func(v *ledger.View) {
 		for h := range v.Described {

@@ -27,7 +27,7 @@ func (s *server) whenTrusted(ctx context.Context, f func()) error {
 	defer cancel()
 	if s.ledger.WhenTrusted(ctx, f) != nil {
 		return &problem{
-			Status: http.StatusServiceUnavailable, wait: time.Second,
+			Status: http.StatusServiceUnavailable, retryAfter: time.Second,
 			Detail: "the current validators have not confirmed this portal's state yet; retry, or use another portal",
 		}
 	}

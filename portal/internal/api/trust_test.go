@@ -17,7 +17,7 @@ import (
 )
 
 // untrustedSender delivers its first receipt in an untrusted block.
-type untrustedSender struct{ *bench }
+type untrustedSender struct{ *fixture }
 
 func (s untrustedSender) Send(ctx context.Context, op []byte) (ledger.Receipt, error) {
 	if s.Sent() == 0 {
@@ -28,11 +28,11 @@ func (s untrustedSender) Send(ctx context.Context, op []byte) (ledger.Receipt, e
 
 func TestUntrustedReceiptIsPendingUntilConfirmed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := begin(t)
+		b := newFixture(t)
 		b.Handler.(*server).sender = untrustedSender{b}
 		op := b.tx(buyer, &market.Transfer{To: owner, Amount: 1})
 		for range 2 { // the second request finds the stored receipt
-			b.ok(http.StatusAccepted, "POST", "/v1/transactions", string(op))
+			b.requireStatus(http.StatusAccepted, "POST", "/v1/transactions", string(op))
 		}
 		b.Ledger.Trust()
 		require.Equal(t, "1", b.send(op)["applied"])
@@ -40,7 +40,7 @@ func TestUntrustedReceiptIsPendingUntilConfirmed(t *testing.T) {
 }
 
 func TestStateTransferDropsUntrustedReceipts(t *testing.T) {
-	b := begin(t)
+	b := newFixture(t)
 	kept := b.send(b.tx(buyer, &market.Transfer{To: owner, Amount: 1}))["txid"].(string)
 	b.Ledger.Distrust()
 	forged, err := b.Send(t.Context(), b.tx(buyer, &market.Transfer{To: owner, Amount: 2}))
@@ -50,29 +50,29 @@ func TestStateTransferDropsUntrustedReceipts(t *testing.T) {
 	require.NoError(t, b.Ledger.Adopt(&smr.Certificate{Applied: 3}, state))
 	b.Ledger.Trust()
 	b.get("/v1/transactions/" + kept)
-	b.ok(http.StatusNotFound, "GET", "/v1/transactions/"+hexOf(forged.ID[:]), "")
+	b.requireStatus(http.StatusNotFound, "GET", "/v1/transactions/"+hexOf(forged.ID[:]), "")
 }
 
 func TestPostRoutesWaitForTrustedState(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := begin(t)
+		b := newFixture(t)
 		op := string(b.tx(buyer, &market.Transfer{To: owner, Amount: 1}))
 		b.Ledger.Distrust()
-		b.ok(http.StatusServiceUnavailable, "POST", "/v1/preview", op)
-		b.ok(http.StatusServiceUnavailable, "POST", "/v1/drafts", op)
-		b.ok(http.StatusServiceUnavailable, "POST", "/v1/channels/"+strings.Repeat("1", 32)+"/promises",
+		b.requireStatus(http.StatusServiceUnavailable, "POST", "/v1/preview", op)
+		b.requireStatus(http.StatusServiceUnavailable, "POST", "/v1/drafts", op)
+		b.requireStatus(http.StatusServiceUnavailable, "POST", "/v1/channels/"+strings.Repeat("1", 32)+"/promises",
 			`{"cum":"1","signature":"`+strings.Repeat("0", 128)+`"}`, "Content-Type", "application/json")
 		go func() {
 			synctest.Wait()
 			b.Ledger.Trust()
 		}()
-		b.ok(http.StatusOK, "POST", "/v1/preview", op)
+		b.requireStatus(http.StatusOK, "POST", "/v1/preview", op)
 	})
 }
 
 func TestOpenStreamsWaitForTrustedState(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := begin(t)
+		b := newFixture(t)
 		s, written := b.Handler.(*server), make(chan string, 10)
 		s.o.Live = &Live{Now: func() uint64 { return 0 }, Follow: func(market.ID) (<-chan string, func()) {
 			readings := make(chan string, 1)
@@ -83,9 +83,9 @@ func TestOpenStreamsWaitForTrustedState(t *testing.T) {
 			written <- string(text)
 			return true
 		}
-		go s.stream(t.Context(), write, new(interest), b.Ledger.LastEvent())
+		go s.stream(t.Context(), write, new(eventFilter), b.Ledger.LastEvent())
 		b.Ledger.Distrust()
-		go s.live(t.Context(), write, buyer, market.ID{1})
+		go s.streamReadings(t.Context(), write, buyer, market.ID{1})
 		go s.livePurchases(t.Context(), write, buyer, []market.ID{{1}})
 		_, err := b.Order(b.tx(buyer, &market.Transfer{To: owner, Amount: 1}))
 		require.NoError(t, err)

@@ -26,7 +26,7 @@ func writeRefusal(w http.ResponseWriter, r *relay.Refusal) {
 
 func (s *server) openTunnel(w http.ResponseWriter, r *http.Request) {
 	_, _, account, p := s.deviceInPath(r)
-	switch seller, who := s.seller(account), address(r.Context()); {
+	switch seller, client := s.seller(account), clientAddress(r.Context()); {
 	case p != nil:
 		writeProblem(w, p)
 	case seller == nil || !seller.Calls:
@@ -34,13 +34,13 @@ func (s *server) openTunnel(w http.ResponseWriter, r *http.Request) {
 			Status: http.StatusServiceUnavailable,
 			Detail: "the device is not connected to this portal, or runs without --upstream",
 		})
-	case !s.tunnels.open(who, maxTunnelsPerAddress):
+	case !s.tunnels.open(client, maxTunnelsPerAddress):
 		writeProblem(w, &problem{
 			Status: http.StatusTooManyRequests,
 			Detail: fmt.Sprintf("your address already has %d tunnels; close some", maxTunnelsPerAddress),
 		})
 	default:
-		defer s.tunnels.close(who)
+		defer s.tunnels.close(client)
 		writeRefusal(w, s.o.Relay.Tunnel(w, r, seller))
 	}
 }

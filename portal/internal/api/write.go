@@ -19,16 +19,16 @@ import (
 )
 
 const (
-	// flightsMost bounds the transactions that wait for their results at one time.
-	flightsMost = 4096
-	// patience bounds one of them; the queue gives up earlier.
-	patience = 2 * time.Minute
-	// askAgain is when to look for the result of a transaction that is on its way.
-	askAgain = time.Second
+	// maxInFlight limits the transactions that wait for their results at the same time.
+	maxInFlight = 4096
+	// submissionTimeout limits the wait for one result. The submission queue times out earlier.
+	submissionTimeout = 2 * time.Minute
+	// pollInterval is how long a client should wait before it polls a pending transaction.
+	pollInterval = time.Second
 )
 
-// sent answers a write.
-type sent struct {
+// writeResponse is the response for a successful or pending transaction.
+type writeResponse struct {
 	Status   int
 	Location string `header:"Location"`
 	Retry    string `header:"Retry-After"`
@@ -45,7 +45,7 @@ func (s *server) addWrites() {
 		Prefer  string `header:"Prefer" doc:"respond-async: do not wait for the result."`
 		RawBody []byte `doc:"Signed transaction."`
 	},
-	) (*sent, error) {
+	) (*writeResponse, error) {
 		writes := s.submit([][]byte{in.RawBody})
 		if !strings.Contains(in.Prefer, "respond-async") {
 			s.await(ctx, writes)
@@ -59,7 +59,7 @@ func (s *server) addWrites() {
 	}, func(ctx context.Context, in *struct {
 		Txid digest `path:"txid"`
 	},
-	) (*sent, error) {
+	) (*writeResponse, error) {
 		id := market.Hash(in.Txid)
 		var r ledger.Receipt
 		var known bool
@@ -67,14 +67,14 @@ func (s *server) addWrites() {
 			return nil, err
 		}
 		if !known || r.Code.Refused() { // it may have been sent again
-			if again, pending, ok := s.outcomes.of(id); pending {
-				return onItsWay(&again), nil
+			if again, pending, ok := s.outcomes.lookUp(id); pending {
+				return pendingResponse(&again), nil
 			} else if ok && !known {
 				r, known = again, true
 			}
 		}
 		if known {
-			return s.tell(&r)
+			return s.receiptResponse(&r)
 		}
 		return nil, &problem{
 			Status: http.StatusNotFound, Txid: &id, Applied: s.ledger.Applied(),
@@ -83,9 +83,9 @@ func (s *server) addWrites() {
 	})
 }
 
-func onItsWay(r *ledger.Receipt) *sent {
+func pendingResponse(r *ledger.Receipt) *writeResponse {
 	x := outcomeOf(r)
-	return &sent{Status: http.StatusAccepted, Location: "/v1/transactions/" + hexOf(r.ID[:]), Retry: seconds(askAgain), Body: x}
+	return &writeResponse{Status: http.StatusAccepted, Location: "/v1/transactions/" + hexOf(r.ID[:]), Retry: retryAfterSeconds(pollInterval), Body: x}
 }
 
 // write is one transaction of a request.
@@ -95,11 +95,11 @@ type write struct {
 	payload market.Payload
 	id      market.Hash
 	// accounted means that the transaction counted against its sender's rate limit, now or earlier.
-	accounted bool
-	flight    *flight // nil if it was not submitted
+	accounted  bool
+	submission *submission // nil if it was not submitted
 
 	// The response so far.
-	response *sent
+	response *writeResponse
 	err      error
 }
 
@@ -131,7 +131,7 @@ func (s *server) lookUp(w *write) bool {
 	if w.tx, w.payload, err = market.DecodeTx(w.op); err != nil {
 		const code = market.ErrEncoding
 		w.err = &problem{
-			Status: status(code), Type: problemType(code), Title: title(code), Code: code,
+			Status: httpStatus(code), Type: problemType(code), Title: codeTitle(code), Code: code,
 			Detail: fmt.Sprintf("%v. %s", err, remedies[code]), NonceUsed: new(bool),
 		}
 		return true
@@ -147,49 +147,50 @@ func (s *server) lookUp(w *write) bool {
 	if !trusted || !ok || r.Code.Refused() {
 		return false
 	}
-	w.response, w.err = s.tell(&r)
-	w.accounted = w.err == nil // a problem is longer than the transaction
+	w.response, w.err = s.receiptResponse(&r)
+	w.accounted = w.err == nil // charge the address for a problem, which is larger than the transaction
 	return true
 }
 
 // start passes a transaction to the sender, and returns the response of a pending transaction.
-func (s *server) start(w *write, group *order.Group) (*sent, error) {
-	x, own := w.tx, false
+func (s *server) start(w *write, group *order.Group) (*writeResponse, error) {
+	x, senderSigned := w.tx, false
 	fresh := ledger.Receipt{ID: w.id, Type: x.Type, Sender: x.Sender, Nonce: x.Nonce}
-	if w.flight = s.outcomes.flightOf(w.id, w.op); w.flight != nil { // a limit must not report it as not submitted
+	// A pending transaction skips the limits, which would report it as not submitted.
+	if w.submission = s.outcomes.pendingSubmission(w.id, w.op); w.submission != nil {
 		w.accounted = true
-		return onItsWay(&fresh), nil
+		return pendingResponse(&fresh), nil
 	}
 	// Only a transaction that its sender signed counts against that account's limit.
 	for i := range x.Signatures {
 		if g := &x.Signatures[i]; g.Signer == x.Sender && x.Sender != 0 && s.ledger.Signed(x, w.payload, g) {
-			own = true
+			senderSigned = true
 		}
 	}
-	if own {
+	if senderSigned {
 		if wait := s.writes.take(x.Sender, s.o.Now()); wait > 0 {
 			return nil, &problem{
-				Status: http.StatusTooManyRequests, Txid: &w.id, NonceUsed: new(bool), wait: wait,
+				Status: http.StatusTooManyRequests, Txid: &w.id, NonceUsed: new(bool), retryAfter: wait,
 				Detail: fmt.Sprintf("the account sent more than %v transactions a second: this one was not submitted; retry shortly", s.o.Writes),
 			}
 		}
 	}
-	f := s.outcomes.begin(fresh, bytes.Clone(w.op), own) // the request's buffer is reused
-	if w.flight, w.accounted = f, own; f == nil {
+	f := s.outcomes.begin(fresh, bytes.Clone(w.op), senderSigned) // the request's buffer is reused
+	if w.submission, w.accounted = f, senderSigned; f == nil {
 		return nil, &problem{
-			Status: http.StatusServiceUnavailable, Txid: &w.id, NonceUsed: new(bool), wait: askAgain,
+			Status: http.StatusServiceUnavailable, Txid: &w.id, NonceUsed: new(bool), retryAfter: pollInterval,
 			Detail: "too many pending transactions: this one was not submitted; retry shortly",
 		}
 	}
 	member := group.Join(context.Background())
 	go func() {
 		defer order.Leave(member)
-		ctx, cancel := context.WithTimeout(member, patience)
+		ctx, cancel := context.WithTimeout(member, submissionTimeout)
 		defer cancel()
 		r, err := s.sendTrusted(ctx, f.op)
 		s.outcomes.end(f, r, err)
 	}()
-	return onItsWay(&fresh), nil
+	return pendingResponse(&fresh), nil
 }
 
 // await waits for at most Options.Wait, and updates the responses of the transactions that have ended.
@@ -197,7 +198,7 @@ func (s *server) await(ctx context.Context, writes []write) {
 	var timeout <-chan time.Time
 	waiting := true
 	for i := 0; i < len(writes) && waiting; i++ {
-		f := writes[i].flight
+		f := writes[i].submission
 		if f == nil {
 			continue
 		}
@@ -213,21 +214,21 @@ func (s *server) await(ctx context.Context, writes []write) {
 		}
 	}
 	for i := range writes {
-		if w := &writes[i]; w.flight != nil && w.flight.ended() {
+		if w := &writes[i]; w.submission != nil && w.submission.ended() {
 			s.finish(w)
 		}
 	}
 }
 
-// finish sets the response of a transaction whose flight has ended.
+// finish sets the response of a transaction whose submission has ended.
 func (s *server) finish(w *write) {
-	switch f := w.flight; {
+	switch f := w.submission; {
 	case f.err == nil:
-		w.response, w.err = s.tell(&f.receipt)
+		w.response, w.err = s.receiptResponse(&f.receipt)
 	case errors.Is(f.err, order.ErrPending), errors.Is(f.err, context.DeadlineExceeded):
 	case errors.Is(f.err, order.ErrNoQuorum), errors.Is(f.err, order.ErrNotSent):
 		w.response, w.err = nil, &problem{
-			Status: http.StatusServiceUnavailable, Txid: &w.id, NonceUsed: new(bool), wait: 5 * time.Second,
+			Status: http.StatusServiceUnavailable, Txid: &w.id, NonceUsed: new(bool), retryAfter: 5 * time.Second,
 			Detail: f.err.Error() + ". Send the same bytes again later.",
 		}
 	default:
@@ -246,16 +247,16 @@ func (s *server) sendTrusted(ctx context.Context, op []byte) (r ledger.Receipt, 
 
 func problemType(c market.Code) string { return fmt.Sprintf("/problems/%d", uint16(c)) }
 
-// tell answers with what became of a transaction: a refusal is never a success.
-func (s *server) tell(r *ledger.Receipt) (*sent, error) {
+// receiptResponse converts a receipt into a response. A rejected transaction always yields a problem.
+func (s *server) receiptResponse(r *ledger.Receipt) (*writeResponse, error) {
 	if r.Code == market.OK {
 		x := outcomeOf(r)
 		x.Certified = true
-		return &sent{Status: http.StatusOK, Body: x}, nil
+		return &writeResponse{Status: http.StatusOK, Body: x}, nil
 	}
 	used := !r.Code.Refused()
 	p := &problem{
-		Type: problemType(r.Code), Title: title(r.Code), Code: r.Code, Txid: &r.ID, Applied: r.Applied, NonceUsed: &used,
+		Type: problemType(r.Code), Title: codeTitle(r.Code), Code: r.Code, Txid: &r.ID, Applied: r.Applied, NonceUsed: &used,
 	}
 	s.ledger.View(func(v *ledger.View) {
 		p.Status, p.Detail = explain(v, r.Type, r.Code)

@@ -38,7 +38,7 @@ func (s *server) addBatches() {
 		Prefer  string `header:"Prefer" doc:"respond-async: do not wait for the results."`
 		RawBody []byte `doc:"1 to 1,024 signed transactions, each after its size as a big-endian u16. At most 256 KiB."`
 	},
-	) (*answer[batchResults], error) {
+	) (*bodyResponse[batchResults], error) {
 		ops, err := splitBatch(in.RawBody)
 		if err != nil {
 			return nil, err
@@ -68,17 +68,18 @@ func splitBatch(body []byte) (ops [][]byte, err error) {
 }
 
 // submitBatch counts every transaction against its account or against the address. Otherwise one request could make the
-// portal verify a thousand forgeries. The batches of an address take turns, so that each sees the debt of the last.
+// portal verify a thousand forgeries. The batches of an address are serialized, so that each is checked against the
+// charges for the previous batch.
 func (s *server) submitBatch(from string, ops [][]byte) ([]write, error) {
-	turn := &s.batchTurns[crc32.ChecksumIEEE([]byte(from))%uint32(len(s.batchTurns))]
-	turn.Lock()
-	defer turn.Unlock()
+	mu := &s.batchLocks[crc32.ChecksumIEEE([]byte(from))%uint32(len(s.batchLocks))]
+	mu.Lock()
+	defer mu.Unlock()
 	if wait := s.reads.debt(from, s.o.Now()); wait > 0 {
-		return nil, &problem{Status: http.StatusTooManyRequests, wait: wait, Detail: "the batches from your address had " +
+		return nil, &problem{Status: http.StatusTooManyRequests, retryAfter: wait, Detail: "the batches from your address had " +
 			"too many rejected transactions; nothing was sent: retry later"}
 	}
 	writes := s.submit(ops)
-	for i := 1; i < len(writes); i++ { // the request itself covers one
+	for i := 1; i < len(writes); i++ { // the first transaction was counted with the request
 		if !writes[i].accounted {
 			s.reads.charge(from, s.o.Now())
 		}
@@ -86,8 +87,8 @@ func (s *server) submitBatch(from string, ops [][]byte) ([]write, error) {
 	return writes, nil
 }
 
-func (s *server) sendBatch(ctx context.Context, ops [][]byte, async bool) (*answer[batchResults], error) {
-	writes, err := s.submitBatch(address(ctx), ops)
+func (s *server) sendBatch(ctx context.Context, ops [][]byte, async bool) (*bodyResponse[batchResults], error) {
+	writes, err := s.submitBatch(clientAddress(ctx), ops)
 	if err != nil {
 		return nil, err
 	}
@@ -101,7 +102,7 @@ func (s *server) sendBatch(ctx context.Context, ops [][]byte, async bool) (*answ
 		case w.err == nil:
 			r.Status, r.Result = w.response.Status, w.response.Body.Result
 		case errors.As(w.err, &r.Problem):
-			r.Problem.complete()
+			r.Problem.setDefaults()
 			if r.Status = r.Problem.Status; r.Status == http.StatusServiceUnavailable {
 				unavailable++
 			}
@@ -114,5 +115,5 @@ func (s *server) sendBatch(ctx context.Context, ops [][]byte, async bool) (*answ
 		return nil, p
 	}
 	out.Applied = s.ledger.Applied()
-	return &answer[batchResults]{out}, nil
+	return &bodyResponse[batchResults]{out}, nil
 }

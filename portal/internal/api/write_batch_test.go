@@ -27,14 +27,14 @@ func batchOf(ops ...[]byte) string {
 }
 
 // postBatch returns the status of each transaction.
-func (b *bench) postBatch(body string, headers ...string) (statuses []float64) {
-	for _, r := range b.ok(200, "POST", "/v1/batches", body, headers...)["results"].([]any) {
+func (b *fixture) postBatch(body string, headers ...string) (statuses []float64) {
+	for _, r := range b.requireStatus(200, "POST", "/v1/batches", body, headers...)["results"].([]any) {
 		statuses = append(statuses, r.(map[string]any)["status"].(float64))
 	}
 	return statuses
 }
 
-func (b *bench) pay(from, amount uint64) []byte {
+func (b *fixture) pay(from, amount uint64) []byte {
 	return b.tx(from, &market.Transfer{To: owner, Amount: amount})
 }
 
@@ -44,34 +44,34 @@ func forged(op []byte) []byte {
 }
 
 func TestBadTransactionsOfABatchFailAlone(t *testing.T) {
-	b := begin(t)
+	b := newFixture(t)
 	channel := b.tx(5, &market.ChannelOpen{Payee: owner, Deposit: 5, SettleMS: 1 << 40})
 	body := batchOf(forged(b.pay(maker, 1)), b.pay(buyer, 7), []byte("junk"), nil, b.pay(registrar, 5000), channel)
 	for range 2 {
 		require.Equal(t, []float64{403, 200, 400, 400, 422, 200}, b.postBatch(body))
 		require.Equal(t, "1207", b.get("/v1/accounts/3")["balance"])
 	}
-	results := b.ok(200, "POST", "/v1/batches", body)["results"].([]any)
+	results := b.requireStatus(200, "POST", "/v1/batches", body)["results"].([]any)
 	require.Equal(t, "2", results[4].(map[string]any)["problem"].(map[string]any)["nextNonce"])
 	require.Equal(t, b.send(channel)["result"], results[5].(map[string]any)["result"])
 }
 
 func TestMalformedBatchSendsNothing(t *testing.T) {
-	b := begin(t)
+	b := newFixture(t)
 	op := b.pay(buyer, 1)
 	for body, status := range map[string]int{
 		"": 400, string(op): 400, batchOf(op) + "\x00": 400, batchOf(op, op)[:200]: 400,
 		batchOf(slices.Repeat([][]byte{op}, 1025)...):                   413,
 		batchOf(slices.Repeat([][]byte{op, make([]byte, 65535)}, 4)...): 413,
 	} {
-		b.ok(status, "POST", "/v1/batches", body)
+		b.requireStatus(status, "POST", "/v1/batches", body)
 	}
 	require.Zero(t, b.Sent())
 	require.Len(t, b.postBatch(batchOf(slices.Repeat([][]byte{make([]byte, 254)}, 1024)...)), 1024, "at both limits")
 }
 
 func TestBatchReportsPendingAndUnsentTransactions(t *testing.T) {
-	b := begin(t)
+	b := newFixture(t)
 	body := batchOf(b.pay(buyer, 1), b.pay(maker, 1))
 	b.Fail(fmt.Errorf("%w: %w", order.ErrNotSent, batcher.ErrFull))
 	w, p := b.do("POST", "/v1/batches", body)
@@ -86,7 +86,7 @@ func TestBatchReportsPendingAndUnsentTransactions(t *testing.T) {
 }
 
 func TestForgeriesOfABatchCountAgainstTheAddress(t *testing.T) {
-	b := begin(t, func(o *Options) { o.Reads, o.Now = 3, func() time.Time { return time.Unix(1, 0) } })
+	b := newFixture(t, func(o *Options) { o.Reads, o.Now = 3, func() time.Time { return time.Unix(1, 0) } })
 	b.postBatch(batchOf(b.pay(buyer, 1), b.pay(maker, 1), b.pay(5, 1), b.pay(registrar, 1)))
 	b.postBatch(batchOf(slices.Repeat([][]byte{forged(b.pay(buyer, 1))}, 31)...))
 	w, _ := b.do("GET", "/v1/status", "")
@@ -95,7 +95,7 @@ func TestForgeriesOfABatchCountAgainstTheAddress(t *testing.T) {
 
 // The address passes its limit with the headers of both requests, before either has been charged.
 func TestDelayedBatchCannotEvadeTheAddressLimit(t *testing.T) {
-	b := begin(t, func(o *Options) { o.Reads, o.Now = 3, func() time.Time { return time.Unix(1, 0) } })
+	b := newFixture(t, func(o *Options) { o.Reads, o.Now = 3, func() time.Time { return time.Unix(1, 0) } })
 	body := batchOf(slices.Repeat([][]byte{forged(b.pay(buyer, 1))}, 31)...)
 	late, sender := io.Pipe()
 	w, done := httptest.NewRecorder(), make(chan struct{})
@@ -112,11 +112,11 @@ func TestDelayedBatchCannotEvadeTheAddressLimit(t *testing.T) {
 }
 
 func TestResentBatchJoinsItsPendingTransactions(t *testing.T) {
-	b := begin(t)
+	b := newFixture(t)
 	body := batchOf(slices.Repeat([][]byte{b.pay(buyer, 1)}, 1024)...)
 	b.Ledger.Distrust()
 	defer b.Ledger.Trust()
-	for range flightsMost/1024 + 1 {
+	for range maxInFlight/1024 + 1 {
 		require.Equal(t, []float64{202}, slices.Compact(b.postBatch(body, "Prefer", "respond-async")))
 	}
 }

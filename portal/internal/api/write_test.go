@@ -20,44 +20,44 @@ import (
 )
 
 func TestWrite(t *testing.T) {
-	b := begin(t)
+	b := newFixture(t)
 	op := string(b.tx(buyer, &market.Transfer{To: owner, Amount: 200, Memo: []byte("rent")}))
-	first := b.ok(200, "POST", "/v1/transactions", op)
+	first := b.requireStatus(200, "POST", "/v1/transactions", op)
 	require.Equal(t, "transfer", first["type"])
 	require.Equal(t, true, first["certified"])
 	require.Equal(t, "1", first["applied"])
-	require.Equal(t, first, b.ok(200, "POST", "/v1/transactions", op), "the same bytes get the same answer")
+	require.Equal(t, first, b.requireStatus(200, "POST", "/v1/transactions", op), "the same bytes get the same answer")
 	require.Equal(t, 1, b.Sent())
 	require.Equal(t, first, b.get("/v1/transactions/"+first["txid"].(string)))
 	require.Equal(t, "1400", b.get("/v1/accounts/3")["balance"])
 
 	refused := string(b.tx(buyer, &market.Transfer{To: owner, Amount: 5000}))
-	p := b.ok(422, "POST", "/v1/transactions", refused)
+	p := b.requireStatus(422, "POST", "/v1/transactions", refused)
 	require.Equal(t, 110.0, p["code"])
 	require.Equal(t, "/problems/110", p["type"])
 	require.Equal(t, true, p["nonceUsed"])
 	require.Equal(t, "3", p["nextNonce"])
 	require.Contains(t, p["detail"], "The sender's balance is 1000.")
-	require.Equal(t, p, b.ok(422, "POST", "/v1/transactions", refused))
-	require.Equal(t, p, b.ok(422, "GET", "/v1/transactions/"+p["txid"].(string), ""))
+	require.Equal(t, p, b.requireStatus(422, "POST", "/v1/transactions", refused))
+	require.Equal(t, p, b.requireStatus(422, "GET", "/v1/transactions/"+p["txid"].(string), ""))
 	require.Equal(t, 422.0, b.get("/problems/110")["status"])
 
 	gap := b.wallet(buyer)
 	gap.Nonce += 3
 	late, err := gap.Tx(&market.Transfer{To: owner, Amount: 1})
 	require.NoError(t, err)
-	p = b.ok(409, "POST", "/v1/transactions", string(late))
+	p = b.requireStatus(409, "POST", "/v1/transactions", string(late))
 	require.Equal(t, 107.0, p["code"])
 	require.Equal(t, false, p["nonceUsed"])
 	require.Contains(t, p["detail"], "has nonce 6, the account's next one is 3")
-	p = b.ok(400, "POST", "/v1/transactions", op[:40])
+	p = b.requireStatus(400, "POST", "/v1/transactions", op[:40])
 	require.Equal(t, 101.0, p["code"])
 	require.Equal(t, false, p["nonceUsed"])
 }
 
-// What a transaction brought into being stands in its answer.
+// The response identifies the object that a transaction created.
 func TestResults(t *testing.T) {
-	b := begin(t)
+	b := newFixture(t)
 	newcomer, plug := seedOf(77), seedOf(78)
 	m := b.send(b.tx(registrar, &market.AccountOpen{Key: b.scheme.Public(newcomer), Scheme: market.SchemeEd25519}, market.Signer{Role: market.RoleNewKey, Seed: newcomer}))
 	require.Equal(t, map[string]any{"account": "100"}, m["result"])
@@ -88,21 +88,21 @@ func TestResults(t *testing.T) {
 	for path, want := range map[string]bool{"": false, "?account=4": false, "?account=4&at=1": false} {
 		require.Equal(t, want, b.get("/v1/topics/" + topic + "/access" + path)["allowed"])
 	}
-	b.send(b.tx(buyer, &market.AccessBuy{Topic: market.ID(must(t, topic)), Units: 2, MaxTotal: 10}))
+	b.send(b.tx(buyer, &market.AccessBuy{Topic: market.ID(mustParseObject(t, topic)), Units: 2, MaxTotal: 10}))
 	m = b.get("/v1/topics/" + topic + "/access?account=4")
 	require.Equal(t, true, m["allowed"])
 	require.Equal(t, "2002", m["until"])
 	require.Equal(t, false, b.get("/v1/topics/" + topic + "/access?account=4&at=2002")["allowed"])
 }
 
-func must(t *testing.T, text string) (o object) {
+func mustParseObject(t *testing.T, text string) (o object) {
 	require.NoError(t, o.UnmarshalText([]byte(text)))
 	return o
 }
 
-// A portal that was away when a transaction was ordered gives the same answer to its bytes, from the account's own receipt; and the ledger has
-// the last readings of a device.
-func TestAfterAnAbsence(t *testing.T) {
+// A portal that missed a transaction's block returns the same result for it, from the receipt in the sender's account.
+// The test also reads a device's latest readings from the ledger.
+func TestResentTransactionAfterStateTransfer(t *testing.T) {
 	scheme := auth.ModelledApp(1)
 	g := genesis(scheme)
 	g.Rules = market.MaxRules()
@@ -113,15 +113,15 @@ func TestAfterAnAbsence(t *testing.T) {
 		}
 	}
 	c := portaltest.New(t, g, scheme)
-	at := func(l *ledger.Ledger) *bench {
+	at := func(l *ledger.Ledger) *fixture {
 		h, err := New(l, c, Options{Reads: 1e6})
 		require.NoError(t, err)
-		return &bench{t, c, h, scheme}
+		return &fixture{t, c, h, scheme}
 	}
 	b := at(c.Ledger)
 	device := market.DeviceID(market.Key{9})
 	path := fmt.Sprintf("/v1/devices/%x/readings", device)
-	b.ok(404, "GET", path, "")
+	b.requireStatus(404, "GET", path, "")
 	b.send(b.tx(owner, &market.GatewaySet{Device: device, Gateway: buyer}))
 	b.send(b.tx(buyer, &market.ReadingAppend{Device: device, Seq: 1, Value: -5}))
 	m := b.get(path + "?proof=1")
@@ -143,14 +143,14 @@ func TestAfterAnAbsence(t *testing.T) {
 		require.Equal(t, sent, c.Sent())
 	}
 	op := string(b.tx(buyer, &market.Transfer{To: owner, Amount: 5000}))
-	require.Equal(t, 110.0, b.ok(422, "POST", "/v1/transactions", op)["code"])
-	require.Equal(t, 110.0, at(c.Late(t, g)).ok(422, "POST", "/v1/transactions", op)["code"])
+	require.Equal(t, 110.0, b.requireStatus(422, "POST", "/v1/transactions", op)["code"])
+	require.Equal(t, 110.0, at(c.Late(t, g)).requireStatus(422, "POST", "/v1/transactions", op)["code"])
 }
 
-// Who does not wait, or waits too long, is never told that anything failed, and hears the result later.
-func TestNobodyIsToldTooEarly(t *testing.T) {
+// A client that does not wait, or whose wait times out, gets status 202 and can fetch the result later.
+func TestPendingTransactionIsNotReportedAsFailed(t *testing.T) {
 	end := make(chan time.Time)
-	b := begin(t, func(o *Options) { o.After = func(time.Duration) <-chan time.Time { return end } })
+	b := newFixture(t, func(o *Options) { o.After = func(time.Duration) <-chan time.Time { return end } })
 	b.Fail(order.ErrPending)
 	op := string(b.tx(buyer, &market.Transfer{To: owner, Amount: 200}))
 	for _, headers := range [][]string{{"Prefer", "respond-async"}, nil} {
@@ -164,7 +164,7 @@ func TestNobodyIsToldTooEarly(t *testing.T) {
 	require.Equal(t, "1", b.send([]byte(op))["applied"])
 	require.Equal(t, "1400", b.get("/v1/accounts/3")["balance"])
 
-	// A refusal that leaves no trace in the ledger is kept for who comes back.
+	// A refusal that the ledger does not record is stored for clients that poll.
 	gap := b.wallet(buyer)
 	gap.Nonce++
 	late, err := gap.Tx(&market.Transfer{To: owner, Amount: 1})
@@ -172,12 +172,12 @@ func TestNobodyIsToldTooEarly(t *testing.T) {
 	_, m := b.do("POST", "/v1/transactions", string(late), "Prefer", "respond-async")
 	path := "/v1/transactions/" + m["txid"].(string)
 	testenv.Eventually(t, "the transaction is no longer pending", func() bool { w, _ := b.do("GET", path, ""); return w.Code != http.StatusAccepted })
-	require.Equal(t, 107.0, b.ok(409, "GET", path, "")["code"])
-	require.Contains(t, b.ok(404, "GET", "/v1/transactions/"+fmt.Sprintf("%064d", 0), "")["detail"], "send the same bytes again")
+	require.Equal(t, 107.0, b.requireStatus(409, "GET", path, "")["code"])
+	require.Contains(t, b.requireStatus(404, "GET", "/v1/transactions/"+fmt.Sprintf("%064d", 0), "")["detail"], "send the same bytes again")
 }
 
 func TestNoQuorum(t *testing.T) {
-	b := begin(t)
+	b := newFixture(t)
 	b.Fail(fmt.Errorf("%w: 2 of the 3 needed", order.ErrNoQuorum))
 	op := string(b.tx(buyer, &market.Transfer{To: owner, Amount: 200}))
 	w, m := b.do("POST", "/v1/transactions", op)
@@ -203,16 +203,16 @@ func TestRemedies(t *testing.T) {
 			possible[c] = true
 		}
 	}
-	b := begin(t)
+	b := newFixture(t)
 	for c, is := range possible {
 		path := fmt.Sprintf("/problems/%d", uint16(c))
 		if !is {
-			b.ok(404, "GET", path, "")
+			b.requireStatus(404, "GET", path, "")
 			continue
 		}
 		require.Greater(t, len(remedies[c]), 30, c)
 		m := b.get(path)
-		require.Equal(t, title(c), m["title"])
+		require.Equal(t, codeTitle(c), m["title"])
 		require.Equal(t, !c.Refused(), m["nonceUsed"])
 		require.GreaterOrEqual(t, m["status"], 400.0)
 	}
@@ -221,19 +221,19 @@ func TestRemedies(t *testing.T) {
 		409: {106, 107, 115, 206, 208, 302, 303, 309, 503, 601, 602, 603, 701, 702, 704}, 410: {108}, 422: {110, 120, 304, 801},
 	} {
 		for _, c := range codes {
-			require.Equal(t, want, status(c), c)
+			require.Equal(t, want, httpStatus(c), c)
 		}
 	}
 }
 
-// A transaction is written down in JSON, shown, signed, and sent: no program of ours is needed on the client's side.
+// A client can encode a transaction from JSON, preview, sign and send it without any edgebft software.
 func TestEncode(t *testing.T) {
-	b := begin(t)
+	b := newFixture(t)
 	w, _ := b.do("POST", "/v1/encode", `{"type":"transfer","sender":"4","payload":{"to":"3","amount":"200","memo":"<rent>"}}`, "Content-Type", "application/json")
 	require.Equal(t, 200, w.Code, w.Body)
-	require.Equal(t, octets, w.Header().Get("Content-Type"))
+	require.Equal(t, octetStream, w.Header().Get("Content-Type"))
 	unsigned := w.Body.String()
-	m := b.ok(200, "POST", "/v1/preview", unsigned)
+	m := b.requireStatus(200, "POST", "/v1/preview", unsigned)
 	require.Equal(t, "60000", m["validUntil"])
 	require.Equal(t, "1", m["nonce"])
 	require.Equal(t, map[string]any{"to": "3", "amount": "200", "memo": "<rent>"}, m["payload"])
@@ -241,7 +241,7 @@ func TestEncode(t *testing.T) {
 	require.Nil(t, m["now"])
 	sig := b.scheme.Sign(seedOf(buyer), []byte("BFTMKT/tx/v1"+unsigned))
 	signed := unsigned + "\x01\x00\x00\x00\x00\x00\x00\x00\x00\x04" + string(sig[:])
-	m = b.ok(200, "POST", "/v1/preview", signed)
+	m = b.requireStatus(200, "POST", "/v1/preview", signed)
 	require.Empty(t, m["missing"])
 	require.Equal(t, map[string]any{"code": 0.0, "title": "ok"}, m["now"])
 	require.Equal(t, true, m["signatures"].([]any)[0].(map[string]any)["good"])
@@ -261,13 +261,13 @@ func TestEncode(t *testing.T) {
 		require.GreaterOrEqual(t, w.Code, 400, body)
 		require.Contains(t, m["detail"], want)
 	}
-	b.ok(422, "POST", "/v1/preview", "abc")
+	b.requireStatus(422, "POST", "/v1/preview", "abc")
 }
 
-// Registering a device takes three signatures, which come from three places.
+// Registering a device takes three signatures, which arrive in separate requests.
 func TestDrafts(t *testing.T) {
 	now := time.Unix(1e9, 0)
-	b := begin(t, func(o *Options) { o.Now = func() time.Time { return now } })
+	b := newFixture(t, func(o *Options) { o.Now = func() time.Time { return now } })
 	plug := seedOf(78)
 	body, err := json.Marshal(map[string]any{"type": "deviceRegister", "sender": "2", "payload": map[string]any{
 		"deviceKey": fmt.Sprintf("%x", b.scheme.Public(plug)), "model": "4d" + fmt.Sprintf("%030d", 0),
@@ -283,25 +283,25 @@ func TestDrafts(t *testing.T) {
 	require.Len(t, m["missing"], 3)
 	sign := func(status int, who string, seed [32]byte) map[string]any {
 		sig := b.scheme.Sign(seed, []byte("BFTMKT/tx/v1"+unsigned))
-		return b.ok(status, "PUT", path+"/signatures/"+who, string(sig[:]))
+		return b.requireStatus(status, "PUT", path+"/signatures/"+who, string(sig[:]))
 	}
 	sign(200, "device-0", plug)
-	require.Contains(t, b.ok(409, "GET", path+"/transaction", "")["detail"], "sender-2, owner-0")
-	sign(200, "owner-4", seedOf(buyer)) // a mistake, mended with the next one
+	require.Contains(t, b.requireStatus(409, "GET", path+"/transaction", "")["detail"], "sender-2, owner-0")
+	sign(200, "owner-4", seedOf(buyer)) // the wrong owner, whom the next signature replaces
 	sign(200, "owner-3", seedOf(owner))
 	require.Equal(t, 104.0, sign(403, "sender-2", seedOf(owner))["code"])
 	require.Contains(t, sign(403, "sender-3", seedOf(owner))["detail"], "sender-3 is not a signer of this draft")
 	sign(403, "counterparty-3", seedOf(owner))
 	sign(422, "boss-3", seedOf(owner))
-	b.ok(422, "PUT", path+"/signatures/sender-2", "short")
+	b.requireStatus(422, "PUT", path+"/signatures/sender-2", "short")
 	m = sign(200, "sender-2", seedOf(maker))
 	require.Empty(t, m["missing"])
 	require.Equal(t, m, b.get(path))
 	w, _ = b.do("GET", path+"/transaction", "")
 	device := b.send(w.Body.Bytes())["result"].(map[string]any)["device"].(string)
 	require.Equal(t, "3", b.get("/v1/devices/" + device)["owner"])
-	now = now.Add(draftLife)
-	b.ok(404, "GET", path, "")
+	now = now.Add(draftTTL)
+	b.requireStatus(404, "GET", path, "")
 	sign(404, "sender-2", seedOf(maker))
 
 	// Two of the administrators change a rule.
@@ -317,10 +317,10 @@ func TestDrafts(t *testing.T) {
 	b.send(w.Body.Bytes())
 	require.Equal(t, "5", b.get("/v1/params")["params"].(map[string]any)["w_min_ms"])
 
-	for i := range draftsEach + 1 {
+	for i := range maxDraftsPerAddress + 1 {
 		w, _ := b.do("POST", "/v1/encode", fmt.Sprintf(`{"type":"transfer","sender":"4","payload":{"to":"3","amount":"%d"}}`, i))
 		w, _ = b.do("POST", "/v1/drafts", w.Body.String())
-		if i < draftsEach { // the one before is over
+		if i < maxDraftsPerAddress { // the earlier draft's nonce is used, so it does not count
 			require.Equal(t, http.StatusCreated, w.Code, i)
 		} else {
 			require.Equal(t, http.StatusTooManyRequests, w.Code, i)

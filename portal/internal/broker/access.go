@@ -18,25 +18,25 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// Access decides who may read and publish what, at the moment of the question. It asks the copy of the ledger each time, so that a
-// payment counts as soon as the copy has it.
+// Access authorises reading and publishing. It consults the ledger copy for every decision, so a payment takes effect
+// as soon as the copy has executed it.
 type Access struct {
 	Ledger *ledger.Ledger
-	// Key opens the credentials that buyers sealed.
+	// Key decrypts the credentials that buyers sealed to this broker.
 	Key *ecdh.PrivateKey
 	// Address is the advertised address of the broker, to which passwords are bound.
 	Address string
-	// Scheme checks the passes of devices.
+	// Scheme verifies the signed passes (feed.Pass) with which devices log in.
 	Scheme protocols.AppScheme
-	// Clock estimates ledger time. Access ends by it while no ticks arrive, because the portal may merely be cut off. If
-	// the ledger itself was down, the clock steps back afterwards, and buyers regain that time.
+	// Clock estimates ledger time. Access expires by this clock even while no ticks arrive, because the portal may merely
+	// be partitioned. If the ledger itself was down, the clock steps back afterwards, and buyers regain that time.
 	Clock func() uint64
 	// Done, when closed, denies the decisions that wait for a trusted state. Close it before closing the broker.
 	Done <-chan struct{}
 
-	mu     sync.Mutex
-	opened map[credential]market.Hash
-	public public
+	mu           sync.Mutex
+	secretHashes map[credential]market.Hash
+	public       publicRights
 }
 
 // view waits while the state may be forged. A denial would instead disconnect subscribers and drop a provider's frames.
@@ -51,21 +51,22 @@ type credential struct {
 	address string
 }
 
-// openedMost bounds the credentials whose secrets are remembered, as hashes; opening one takes 0.1 ms.
-const openedMost = 1 << 16
+// maxSecretHashes bounds the cache of hashed secrets. Decrypting a credential takes 0.1 ms.
+const maxSecretHashes = 1 << 16
 
-// Session is somebody who has logged in. The zero value is anybody.
+// Session identifies a logged-in client. The zero value is an anonymous client.
 type Session struct {
-	// Account and the SHA-256 of the password, for readers.
+	// Account and Secret, the SHA-256 of the password, identify a reader.
 	Account uint64
 	Secret  market.Hash
-	// Device, and the key that it logged in with. With an Account it is somebody who provides its readings, or audits that.
+	// Device and Key identify a device and the key that signed its login. If Account is also set, the client is a party
+	// to one of the device's services, such as a provider or an auditor.
 	Device market.ID
 	Key    market.Key
 }
 
-// party says whether the session is of somebody who provides or audits the readings of a device.
-func (s Session) party() bool { return s.Account != 0 && s.Device != market.ID{} }
+// isParty reports whether the client logged in as a party to a device's service, such as a provider or an auditor.
+func (s Session) isParty() bool { return s.Account != 0 && s.Device != market.ID{} }
 
 var (
 	errUser   = errors.New("the user name must be an account number, a device ID, or both joined by @")
@@ -74,7 +75,8 @@ var (
 	errParty  = errors.New("the account is not a client, provider or verifier of a service for this device")
 )
 
-// Login lets in who has access now to anything, or is a device. Without a user name anybody may come.
+// Login authenticates a device, or an account that currently has access to any topic. An empty user name gives an
+// anonymous session.
 func (a *Access) Login(user, password string) (Session, error) {
 	if user == "" {
 		return Session{}, nil
@@ -112,15 +114,15 @@ func (a *Access) loginDevice(id market.ID, password string) (Session, error) {
 			keys = []market.Key{d.Key, owner.Key}
 		}
 	})
-	key, err := a.signer(password, id, keys)
+	key, err := a.passSigner(password, id, keys)
 	if err != nil {
 		return Session{}, err
 	}
 	return Session{Device: id, Key: key}, nil
 }
 
-// signer returns which of some keys signed the pass in a password.
-func (a *Access) signer(password string, id market.ID, keys []market.Key) (market.Key, error) {
+// passSigner decodes a password as a feed.Pass, and returns the element of keys that signed it.
+func (a *Access) passSigner(password string, id market.ID, keys []market.Key) (market.Key, error) {
 	p, err := feed.ParsePass(password)
 	if err != nil {
 		return market.Key{}, err
@@ -139,40 +141,40 @@ func (a *Access) signer(password string, id market.ID, keys []market.Key) (marke
 	return market.Key{}, errDevice
 }
 
-// now is the ledger's time, or later.
+// now returns the later of the ledger's time and Clock's estimate.
 func (a *Access) now(v *ledger.View) uint64 { return max(v.Now(), a.Clock()) }
 
-// Now is the ledger's time as access ends by it.
+// Now returns the ledger time against which access is checked for expiry.
 func (a *Access) Now() (now uint64) {
 	a.Ledger.View(func(v *ledger.View) { now = a.now(v) })
 	return now
 }
 
-// held is a grant of somebody, to a topic or to a device.
-type held struct {
+// heldGrant is an account's grant for a topic or a device.
+type heldGrant struct {
 	object market.ID
 	market.Grant
 }
 
-// Holds says whether a reader has access to anything now with its password.
+// Holds reports whether a reader's password currently gives access to any topic, or a party has a role in a service.
 func (a *Access) Holds(s Session) bool {
-	if s.party() {
-		return a.partOf(s) != stranger || len(a.cameraParts(s)) > 0
+	if s.isParty() {
+		return a.readingsRole(s) != noRole || len(a.cameraRoles(s)) > 0
 	}
-	var list []held
+	var list []heldGrant
 	a.view(func(v *ledger.View) {
 		now := a.now(v)
 		for _, object := range v.Held[s.Account] {
 			if g, ok := v.Grant(object, s.Account); ok && g.Start <= now && now < g.End {
-				list = append(list, held{object, g})
+				list = append(list, heldGrant{object, g})
 			}
 		}
 	})
-	return a.opens(s, list) || len(a.hiredTopics(s)) > 0
+	return a.passwordMatches(s, list) || len(a.hiredTopics(s)) > 0
 }
 
-// opens says whether the password of a reader is valid for one of its grants.
-func (a *Access) opens(s Session, list []held) bool {
+// passwordMatches reports whether a reader's password is valid for one of the given grants.
+func (a *Access) passwordMatches(s Session, list []heldGrant) bool {
 	if len(list) > 0 && (a.hasAccountPassword(s, a.Address) || a.hasAccountPassword(s, "")) {
 		return true
 	}
@@ -180,7 +182,7 @@ func (a *Access) opens(s Session, list []held) bool {
 		g := &list[i]
 		secret := g.KeyHash
 		if g.Purchase {
-			secret = a.open(credential{topic: g.object, buyer: s.Account, sealed: g.Sealed})
+			secret = a.sealedSecretHash(credential{topic: g.object, buyer: s.Account, sealed: g.Sealed})
 		}
 		if secret == s.Secret && secret != (market.Hash{}) {
 			return true
@@ -189,8 +191,8 @@ func (a *Access) opens(s Session, list []held) bool {
 	return false
 }
 
-// open returns the SHA-256 of the secret in a credential, or zero if it was not for this broker.
-func (a *Access) open(c credential) market.Hash {
+// sealedSecretHash returns the SHA-256 of a credential's secret, or zero if it was not sealed to this broker.
+func (a *Access) sealedSecretHash(c credential) market.Hash {
 	return a.hashOf(c, func() (seal.Secret, error) {
 		var chain uint32
 		a.view(func(v *ledger.View) { chain = v.Chain() })
@@ -198,7 +200,7 @@ func (a *Access) open(c credential) market.Hash {
 	})
 }
 
-// MayRead says whether somebody may have what comes on a topic now.
+// MayRead reports whether a session may currently receive the messages of a topic.
 func (a *Access) MayRead(s Session, topic string) bool {
 	device, name, ok := feed.Split(topic)
 	if !ok {
@@ -207,15 +209,15 @@ func (a *Access) MayRead(s Session, topic string) bool {
 	switch {
 	case name == feed.Minute:
 		return true
-	case s.party() && name != feed.Live:
-		return s.Device == device && a.framesPart(s, name) == auditor
-	case s.party():
-		part := a.partOf(s)
+	case s.isParty() && name != feed.Live:
+		return s.Device == device && a.framesRole(s, name) == auditor
+	case s.isParty():
+		part := a.readingsRole(s)
 		return s.Device == device && (part == auditor || part == provider)
 	case s.Device == device && a.owns(s):
 		return true
 	}
-	var list []held
+	var list []heldGrant
 	public := false
 	a.view(func(v *ledger.View) {
 		id := feed.ID(v.Chain(), device, name)
@@ -224,13 +226,14 @@ func (a *Access) MayRead(s Session, topic string) bool {
 			return
 		}
 		now := a.now(v)
-		for _, object := range [2]market.ID{id, device} { // bought, or won with the whole device
+		// A purchase grants the topic, and an auction grants the whole device.
+		for _, object := range [2]market.ID{id, device} {
 			if g, ok := v.Grant(object, s.Account); ok && g.Start <= now && now < g.End {
-				list = append(list, held{object, g})
+				list = append(list, heldGrant{object, g})
 			}
 		}
 	})
-	return public || a.opens(s, list) || name == feed.Live && a.hires(s, device)
+	return public || a.passwordMatches(s, list) || name == feed.Live && a.hires(s, device)
 }
 
 // owns reports whether a device session was signed by the device's current owner. The device's own key gives no access
@@ -244,8 +247,8 @@ func (a *Access) owns(s Session) (owns bool) {
 	return owns
 }
 
-// MayFollow says whether somebody may subscribe to a filter. Every message is checked again, so this is for telling people early. One
-// topic of all devices is a filter too; more than that nobody needs.
+// MayFollow reports whether a session may subscribe to a filter. Every message is checked again, so this check only
+// gives clients an early error. The only wildcard that clients need, and may use, is "+" for the device ID.
 func (a *Access) MayFollow(s Session, filter string) bool {
 	if !strings.ContainsAny(filter, "+#") {
 		return a.MayRead(s, filter)
@@ -260,11 +263,11 @@ func (a *Access) MayPublish(s Session, topic string) (may bool) {
 	if !ok || s.Key == (market.Key{}) || s.Device != device {
 		return false
 	}
-	if s.party() {
+	if s.isParty() {
 		if name == feed.Live || name == feed.Minute {
-			return a.partOf(s) == provider
+			return a.readingsRole(s) == provider
 		}
-		return a.framesPart(s, name) == provider
+		return a.framesRole(s, name) == provider
 	}
 	a.view(func(v *ledger.View) {
 		d, ok := v.Device(device)

@@ -33,7 +33,7 @@ func (a *Access) keyReplaced(s Session) (replaced bool) {
 	a.view(func(v *ledger.View) {
 		d, ok := v.Device(s.Device)
 		owner, _ := v.Account(d.Owner)
-		replaced = ok && !s.party() && s.Key != d.Key && s.Key != owner.Key
+		replaced = ok && !s.isParty() && s.Key != d.Key && s.Key != owner.Key
 	})
 	return replaced
 }
@@ -41,7 +41,7 @@ func (a *Access) keyReplaced(s Session) (replaced bool) {
 // hashOf returns the cached SHA-256 of a credential's secret, or zero if the secret cannot be computed.
 func (a *Access) hashOf(c credential, secret func() (seal.Secret, error)) market.Hash {
 	a.mu.Lock()
-	h, ok := a.opened[c]
+	h, ok := a.secretHashes[c]
 	a.mu.Unlock()
 	if ok {
 		return h
@@ -51,9 +51,9 @@ func (a *Access) hashOf(c credential, secret func() (seal.Secret, error)) market
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if a.opened == nil || len(a.opened) >= openedMost {
-		a.opened = make(map[credential]market.Hash)
+	if a.secretHashes == nil || len(a.secretHashes) >= maxSecretHashes {
+		a.secretHashes = make(map[credential]market.Hash)
 	}
-	a.opened[c] = h
+	a.secretHashes[c] = h
 	return h
 }

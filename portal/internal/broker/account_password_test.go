@@ -14,7 +14,7 @@ import (
 )
 
 func TestAccountPasswordNeedsRunningGrantAndCurrentKey(t *testing.T) {
-	onBoth(t, func(t *testing.T, open opener) {
+	onBothBrokers(t, func(t *testing.T, open fixtureFactory) {
 		s, user := open(), fmt.Sprint(buyer)
 		password := func(key uint64) string {
 			own, err := seal.AccountSecret(seedOf(key))
@@ -35,7 +35,7 @@ func TestAccountPasswordNeedsRunningGrantAndCurrentKey(t *testing.T) {
 		require.False(t, reader.subscribe(feed.Topic(market.ID{1}, feed.Live)))
 		require.True(t, reader.subscribe(live))
 		s.device().publish(live, "7")
-		reader.hears("sensor/live 7")
+		reader.requireMessage("sensor/live 7")
 
 		s.send(buyer, &market.AccountRekey{Account: buyer, Key: scheme.Public(seedOf(99)), Scheme: market.SchemeEd25519},
 			market.Signer{Role: market.RoleNewKey, Seed: seedOf(99)})

@@ -13,10 +13,10 @@ import (
 )
 
 func TestLastHeardCountsAuthorisedLiveReadings(t *testing.T) {
-	onBoth(t, func(t *testing.T, open opener) {
+	onBothBrokers(t, func(t *testing.T, open fixtureFactory) {
 		s := open()
 		plug, live := s.device(), feed.Topic(s.plug, feed.Live)
-		s.login("", "").try(live, "1")
+		s.login("", "").tryPublish(live, "1")
 		plug.publish(feed.Topic(s.plug, feed.Minute), "1")
 		at, since := s.broker.LastHeard(s.plug)
 		require.Zero(t, at)

@@ -25,13 +25,13 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// Broker is an MQTT broker that follows an Access.
+// Broker is an MQTT broker that enforces the decisions of an Access.
 type Broker interface {
-	// Start takes clients from now on.
+	// Start begins to accept clients.
 	Start() error
-	// Address is where it listens.
+	// Address returns the listening address.
 	Address() string
-	// Clients is how many are connected.
+	// Clients returns the number of connected clients.
 	Clients() int
 	// LastHeard returns the time of a device's last live reading at this broker. If at is zero, none has arrived after
 	// since: the broker's start, or later if records were evicted. The device may be publishing to another broker.
@@ -40,21 +40,22 @@ type Broker interface {
 	Means(device market.ID) []feed.Mean
 	// Frame returns the latest frame that a camera has published for a service. The caller checks authorisation.
 	Frame(camera, service market.ID) (feed.Frame, bool)
-	// Close sends them away.
+	// Close disconnects all clients and stops the broker.
 	Close() error
 }
 
-// Config of a broker.
+// Config configures a broker.
 type Config struct {
 	Access *Access
-	// Listener brings the clients; TLS, if given, is spoken on it.
+	// Listener accepts the clients' connections. They use TLS if that field is set.
 	Listener net.Listener
 	TLS      *tls.Config
-	// Most bounds the connections (4096), a quarter of which may come from one address.
+	// Most is the maximum number of connections (default 4096). One address may have a quarter of them.
 	Most   int
 	Logger *slog.Logger
-	// Mosquitto, if given, does the work of a broker: mqtt://admin@127.0.0.1:1884, with the administrator of its dynamic security plugin,
-	// who has this Password. Without one there is a broker in this process.
+	// Mosquitto, if set, is the URL of a Mosquitto that distributes the messages, such as mqtt://admin@127.0.0.1:1884.
+	// The URL's user is the administrator of the dynamic security plugin, and Password is that user's password. If
+	// Mosquitto is nil, the embedded broker is used.
 	Mosquitto *url.URL
 	Password  string
 }
@@ -64,13 +65,13 @@ func New(c Config) (Broker, error) {
 	if c.Most == 0 {
 		c.Most = 4096
 	}
-	door := &listener{Listener: c.Listener, most: c.Most, from: make(map[string]int)}
-	ln := net.Listener(door)
+	limiter := &limitListener{Listener: c.Listener, maxConns: c.Most, perHost: make(map[string]int)}
+	ln := net.Listener(limiter)
 	if c.TLS != nil {
 		ln = tls.NewListener(ln, c.TLS)
 	}
 	if c.Mosquitto != nil {
-		return newMosquitto(c, door, ln), nil
+		return newMosquitto(c, limiter, ln), nil
 	}
-	return newEmbedded(c, door, ln)
+	return newEmbedded(c, limiter, ln)
 }

@@ -22,27 +22,27 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-func TestEverybodyHasTheMinute(t *testing.T) { onBoth(t, everybodyHasTheMinute) }
+func TestMinuteMeansArePublic(t *testing.T) { onBothBrokers(t, minuteMeansArePublic) }
 
-func everybodyHasTheMinute(t *testing.T, open opener) {
+func minuteMeansArePublic(t *testing.T, open fixtureFactory) {
 	s := open()
 	plug := s.device()
 	live, minute := feed.Topic(s.plug, feed.Live), feed.Topic(s.plug, feed.Minute)
 	plug.publish(minute, "20")
-	somebody := s.login("", "")
+	anonymous := s.login("", "")
 	for _, filter := range []string{live, "#", "+/#", "+/+/+", "+/sensor/live", "$SYS/#", "$share/x/" + minute, "$share/x/" + live, fmt.Sprintf("%x/#", s.plug)} {
-		require.False(t, somebody.subscribe(filter), filter)
+		require.False(t, anonymous.subscribe(filter), filter)
 	}
-	require.True(t, somebody.subscribe("+/sensor/1m"))
-	somebody.hears("sensor/1m 20") // it was kept
+	require.True(t, anonymous.subscribe("+/sensor/1m"))
+	anonymous.requireMessage("sensor/1m 20") // a retained message
 	plug.publish(live, "21")
 	plug.publish(minute, "22")
-	somebody.hears("sensor/1m 22")
+	anonymous.requireMessage("sensor/1m 22")
 }
 
-// What everybody may read is found out anew only when it has changed.
+// The public rights are recomputed only when they have changed.
 func TestPublicTopics(t *testing.T) {
-	s := open(t, nil)
+	s := newFixture(t, nil)
 	live, minute := feed.Topic(s.plug, feed.Live), "+/"+feed.Minute
 	before := s.access.Public()
 	require.Equal(t, []string{minute}, before.Read)
@@ -57,9 +57,9 @@ func TestPublicTopics(t *testing.T) {
 }
 
 // Access begins with the block that has the payment, and ends by ledger time or by the clock, whichever comes first.
-func TestAccessEndsByTheClock(t *testing.T) { onBoth(t, accessEndsByTheClock) }
+func TestAccessEndsByTheClock(t *testing.T) { onBothBrokers(t, accessEndsByTheClock) }
 
-func accessEndsByTheClock(t *testing.T, open opener) {
+func accessEndsByTheClock(t *testing.T, open fixtureFactory) {
 	s := open()
 	plug, live := s.device(), feed.Topic(s.plug, feed.Live)
 	secret := seal.Secret{1}
@@ -69,29 +69,29 @@ func accessEndsByTheClock(t *testing.T, open opener) {
 	reader := s.login("4", secret.Password())
 	require.True(t, reader.subscribe(live))
 	plug.publish(live, "1")
-	reader.hears("sensor/live 1")
+	reader.requireMessage("sensor/live 1")
 	s.clock.Store(hour - 1)
 	plug.publish(live, "2")
-	reader.hears("sensor/live 2")
-	s.send(buyer, &market.AccessBuy{Topic: s.topic, Units: 1, MaxTotal: 500}) // the password stays
+	reader.requireMessage("sensor/live 2")
+	s.send(buyer, &market.AccessBuy{Topic: s.topic, Units: 1, MaxTotal: 500}) // keeps the password
 	s.clock.Store(2*hour - 1)
 	plug.publish(live, "3")
-	reader.hears("sensor/live 3")
+	reader.requireMessage("sensor/live 3")
 	s.clock.Store(2 * hour)
 	plug.publish(live, "4")
 	select {
-	case <-reader.lost: // it is told that nothing comes any more
-	case <-time.After(patience):
+	case <-reader.lost: // the broker disconnects the reader
+	case <-time.After(testTimeout):
 		require.Fail(t, "a reader without access stays connected")
 	}
-	require.Empty(t, reader.heard)
+	require.Empty(t, reader.received)
 	_, err = s.dial("4", secret.Password())
 	require.Error(t, err)
 }
 
-func TestPasswordsOfReaders(t *testing.T) { onBoth(t, passwordsOfReaders) }
+func TestPasswordsOfReaders(t *testing.T) { onBothBrokers(t, passwordsOfReaders) }
 
-func passwordsOfReaders(t *testing.T, open opener) {
+func passwordsOfReaders(t *testing.T, open fixtureFactory) {
 	s := open()
 	first := s.buy(buyer, seal.Secret{1})
 	reader := s.login("4", first)
@@ -101,14 +101,14 @@ func passwordsOfReaders(t *testing.T, open opener) {
 	newer := s.login("4", second)
 	require.True(t, newer.subscribe(live))
 	s.device().publish(live, "1")
-	newer.hears("sensor/live 1")
-	<-reader.lost // the newest password counts
+	newer.requireMessage("sensor/live 1")
+	<-reader.lost // only the newest password is valid
 	for _, x := range [][2]string{{"4", first}, {"5", second}, {"4", ""}, {"4", "secret"}, {"0", second}, {"alice", second}, {"", ""}} {
 		_, err := s.dial(x[0], x[1])
 		require.Equal(t, x[0] == "", err == nil, x)
 	}
 
-	// A credential that somebody copied from the ledger opens nothing for its buyer.
+	// A credential copied from the ledger gives another account no access.
 	var copied string
 	s.Ledger.View(func(v *ledger.View) {
 		g, _ := v.Grant(s.topic, buyer)
@@ -119,12 +119,13 @@ func passwordsOfReaders(t *testing.T, open opener) {
 	require.Error(t, err)
 }
 
-// The key that was won opens all topics of the device, for its term, and a password that was bought only what it was bought for.
-func TestKeysWonAtAuction(t *testing.T) { onBoth(t, keysWonAtAuction) }
+// A key won at auction gives access to all topics of the device for its term. A purchased password gives access only to
+// the purchased topic.
+func TestKeysWonAtAuction(t *testing.T) { onBothBrokers(t, keysWonAtAuction) }
 
-func keysWonAtAuction(t *testing.T, open opener) {
+func keysWonAtAuction(t *testing.T, open fixtureFactory) {
 	s := open()
-	auction := s.won()
+	auction := s.winAuction()
 	key := seal.Secret{1}
 	_, err := s.dial("4", key.Password())
 	require.Error(t, err)
@@ -139,32 +140,32 @@ func keysWonAtAuction(t *testing.T, open opener) {
 	require.False(t, bought.subscribe(raw))
 	plug := s.login(fmt.Sprintf("%x", s.plug), s.pass(0, 100_000+hour))
 	plug.publish(raw, "1")
-	winner.hears("sensor/raw 1")
+	winner.requireMessage("sensor/raw 1")
 	s.tick(105_000)
 	plug.publish(live, "2")
-	bought.hears("sensor/live 2")
+	bought.requireMessage("sensor/live 2")
 	<-winner.lost
-	require.Empty(t, winner.heard)
+	require.Empty(t, winner.received)
 }
 
-// What a client is given while it is connected, it has at once, and stays connected.
-func TestMoreAccessWhileConnected(t *testing.T) { onBoth(t, moreAccessWhileConnected) }
+// New access takes effect immediately on an open connection.
+func TestMoreAccessWhileConnected(t *testing.T) { onBothBrokers(t, moreAccessWhileConnected) }
 
-func moreAccessWhileConnected(t *testing.T, open opener) {
+func moreAccessWhileConnected(t *testing.T, open fixtureFactory) {
 	s := open()
-	auction, raw := s.won(), feed.Topic(s.plug, "sensor/raw")
+	auction, raw := s.winAuction(), feed.Topic(s.plug, "sensor/raw")
 	reader := s.login("4", s.buy(buyer, seal.Secret{1}))
 	require.False(t, reader.subscribe(raw))
 	s.deliver(auction, seal.Secret{1})
 	require.True(t, reader.subscribe(raw))
 	s.login(fmt.Sprintf("%x", s.plug), s.pass(0, 100_000+hour)).publish(raw, "1")
-	reader.hears("sensor/raw 1")
+	reader.requireMessage("sensor/raw 1")
 	require.Empty(t, reader.lost)
 }
 
-func TestOnlyTheDevicePublishes(t *testing.T) { onBoth(t, onlyTheDevicePublishes) }
+func TestOnlyTheDevicePublishes(t *testing.T) { onBothBrokers(t, onlyTheDevicePublishes) }
 
-func onlyTheDevicePublishes(t *testing.T, open opener) {
+func onlyTheDevicePublishes(t *testing.T, open fixtureFactory) {
 	s := open()
 	live, minute := feed.Topic(s.plug, feed.Live), feed.Topic(s.plug, feed.Minute)
 	id := fmt.Sprintf("%x", s.plug)
@@ -178,62 +179,62 @@ func onlyTheDevicePublishes(t *testing.T, open opener) {
 	reader := s.login("4", s.buy(buyer, seal.Secret{1}))
 	require.True(t, reader.subscribe(live))
 	require.True(t, reader.subscribe("+/sensor/1m"))
-	// Neither readers nor strangers publish, nor do they leave a last will.
-	var line net.Conn
+	// Readers and anonymous clients cannot publish, not even through a last will.
+	var rawConn net.Conn
 	will := func(o *paho.ClientOptions) {
 		o.SetWill(minute, "forged", 0, true).SetCustomOpenConnectionFn(func(u *url.URL, _ paho.ClientOptions) (c net.Conn, err error) {
-			line, err = net.Dial("tcp", u.Host)
-			return line, err
+			rawConn, err = net.Dial("tcp", u.Host)
+			return rawConn, err
 		})
 	}
 	for _, x := range [][2]string{{"", ""}, {"4", seal.Secret{1}.Password()}} {
 		v := s.login(x[0], x[1], will)
 		v.Publish(live, 0, false, "forged").Wait()
 		v.Publish(minute, 0, true, "forged").Wait()
-		v.settled()
+		v.flush()
 		before := s.broker.Clients()
-		require.NoError(t, line.Close()) // without a word, which is when a last will counts
+		require.NoError(t, rawConn.Close()) // closing without DISCONNECT triggers a last will
 		testenv.Eventually(t, "a client is disconnected", func() bool { return s.broker.Clients() < before })
 	}
-	mine := s.login(id, s.pass(owner, hour))
-	mine.publish(live, "1")
-	reader.hears("sensor/live 1")
-	mine.Publish(fmt.Sprintf("%032x/sensor/live", 1), 0, false, "not mine").Wait()
+	asOwner := s.login(id, s.pass(owner, hour))
+	asOwner.publish(live, "1")
+	reader.requireMessage("sensor/live 1")
+	asOwner.Publish(fmt.Sprintf("%032x/sensor/live", 1), 0, false, "not mine").Wait()
 
-	// A device that was revoked publishes no more, though it is still connected.
+	// A revoked device cannot publish, even if it is still connected.
 	s.send(maker, &market.DeviceRevoke{Device: s.plug})
-	s.told()
-	mine.Publish(live, 0, false, "2").Wait()
-	mine.settled()
-	require.Empty(t, reader.heard)
+	s.syncRights()
+	asOwner.Publish(live, 0, false, "2").Wait()
+	asOwner.flush()
+	require.Empty(t, reader.received)
 }
 
-// Nobody throws somebody else out by taking the same client id.
-func TestClientIDsAreOnesOwn(t *testing.T) { onBoth(t, clientIDsAreOnesOwn) }
+// A client cannot disconnect another by using the same client ID.
+func TestClientIDsArePerSession(t *testing.T) { onBothBrokers(t, clientIDsArePerSession) }
 
-func clientIDsAreOnesOwn(t *testing.T, open opener) {
+func clientIDsArePerSession(t *testing.T, open fixtureFactory) {
 	s := open()
 	named := func(o *paho.ClientOptions) { o.SetClientID("plug") }
 	plug := s.login(fmt.Sprintf("%x", s.plug), s.pass(0, hour), named)
 	first := s.login("", "", named)
 	second := s.login("", "", named)
-	for _, v := range []*visitor{plug, first, second} {
+	for _, v := range []*testClient{plug, first, second} {
 		require.True(t, v.subscribe(feed.Topic(s.plug, feed.Minute)))
 	}
 	plug.publish(feed.Topic(s.plug, feed.Minute), "1")
-	for _, v := range []*visitor{plug, first, second} {
-		v.hears("sensor/1m 1")
+	for _, v := range []*testClient{plug, first, second} {
+		v.requireMessage("sensor/1m 1")
 	}
 }
 
-func TestTLS(t *testing.T) { onBoth(t, speaksTLS) }
+func TestTLS(t *testing.T) { onBothBrokers(t, speaksTLS) }
 
-func speaksTLS(t *testing.T, open opener) {
+func speaksTLS(t *testing.T, open fixtureFactory) {
 	web := httptest.NewTLSServer(nil) // has a certificate for 127.0.0.1
 	defer web.Close()
 	s := open(func(c *Config) { c.TLS = &tls.Config{Certificates: web.TLS.Certificates} })
 	_, err := s.dial("", "", func(o *paho.ClientOptions) { o.SetConnectTimeout(time.Second) })
-	require.Error(t, err, "nothing is said in clear")
+	require.Error(t, err, "plaintext connections are rejected")
 	trusted := x509.NewCertPool()
 	trusted.AddCert(web.Certificate())
 	v := s.login("", "", func(o *paho.ClientOptions) {
@@ -243,10 +244,12 @@ func speaksTLS(t *testing.T, open opener) {
 	require.True(t, v.subscribe("+/sensor/1m"))
 }
 
-func TestTooMany(t *testing.T) { onBoth(t, tooMany) }
+func TestConnectionAndSubscriptionLimits(t *testing.T) {
+	onBothBrokers(t, connectionAndSubscriptionLimits)
+}
 
-func tooMany(t *testing.T, open opener) {
-	s := open(func(c *Config) { c.Most = 8 }) // two from an address
+func connectionAndSubscriptionLimits(t *testing.T, open fixtureFactory) {
+	s := open(func(c *Config) { c.Most = 8 }) // two connections per address
 	first := s.login("", "")
 	s.login("", "")
 	_, err := s.dial("", "")
@@ -255,7 +258,7 @@ func tooMany(t *testing.T, open opener) {
 	first.Disconnect(0)
 	testenv.Eventually(t, "one client remains", func() bool { return s.broker.Clients() == 1 })
 	one := s.login("", "")
-	for i := range filters {
+	for i := range maxSubscriptions {
 		require.True(t, one.subscribe(fmt.Sprintf("%032x/sensor/1m", i)))
 	}
 	require.False(t, one.subscribe("+/sensor/1m"))

@@ -23,33 +23,33 @@ func cameraServices(v *ledger.View, camera market.ID) (ids []market.ID) {
 	return ids
 }
 
-// cameraParts returns a party's roles in the services of a camera, by topic. It omits the role stranger.
-func (a *Access) cameraParts(s Session) map[string]part {
-	parts := make(map[string]part)
+// cameraRoles returns a party's roles in the services of a camera, by topic. It omits noRole.
+func (a *Access) cameraRoles(s Session) map[string]serviceRole {
+	roles := make(map[string]serviceRole)
 	a.view(func(v *ledger.View) {
 		for _, id := range cameraServices(v, s.Device) {
-			if p := cameraPart(v, s, id); p != stranger {
-				parts[feed.Topic(s.Device, feed.Frames(id))] = p
+			if p := cameraRole(v, s, id); p != noRole {
+				roles[feed.Topic(s.Device, feed.Frames(id))] = p
 			}
 		}
 	})
-	return parts
+	return roles
 }
 
-// framesPart returns a party's role on one topic of its camera.
-func (a *Access) framesPart(s Session, name string) (p part) {
+// framesRole returns a party's role on one topic of its camera.
+func (a *Access) framesRole(s Session, name string) (p serviceRole) {
 	if id, ok := feed.ParseFrames(name); ok {
-		a.view(func(v *ledger.View) { p = cameraPart(v, s, id) })
+		a.view(func(v *ledger.View) { p = cameraRole(v, s, id) })
 	}
 	return p
 }
 
-func cameraPart(v *ledger.View, s Session, id market.ID) part {
+func cameraRole(v *ledger.View, s Session, id market.ID) serviceRole {
 	x, _ := v.Account(s.Account)
 	d, registered := v.Device(s.Device)
 	service, ok := v.Service(id)
 	if !ok || !registered || service.State == market.ServiceEnded || x.Key != s.Key || d.Revoked {
-		return stranger
+		return noRole
 	}
 	own, offers := v.Offer(id, s.Account)
 	var inUse bool
@@ -68,10 +68,10 @@ func cameraPart(v *ledger.View, s Session, id market.ID) part {
 	switch {
 	case inUse && service.Active == s.Account:
 		return provider
-	case inUse && (service.Client == s.Account || verifies && !partial(v, x.Org, service.Client, service.Active)):
+	case inUse && (service.Client == s.Account || verifies && !sharesOrg(v, x.Org, service.Client, service.Active)):
 		return auditor
 	case offers:
 		return candidate
 	}
-	return stranger
+	return noRole
 }

@@ -16,13 +16,13 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// line is a connection of a client, read packet by packet.
-type line struct {
+// packetReader reads MQTT packets from a client's connection.
+type packetReader struct {
 	from *bufio.Reader
 	body []byte
-	// version of MQTT that the client speaks, known from its first packet.
+	// version is the client's MQTT version, taken from its first packet.
 	version byte
-	// onReading, if set, is called before pass forwards a live reading.
+	// onReading, if set, is called before a live reading is forwarded.
 	onReading func(device market.ID)
 	// onMean, if set, is called for each one-minute mean.
 	onMean func(device market.ID, message []byte)
@@ -30,17 +30,17 @@ type line struct {
 	onFramePart func(topic string, message []byte)
 }
 
-// next reads a packet, which is good until the next one. It was decoded, so that nobody has to fear it.
-func (l *line) next() (first byte, body []byte, p *packets.Packet, err error) {
+// next reads a packet and validates it by decoding it. body is valid until the next call.
+func (l *packetReader) next() (first byte, body []byte, p *packets.Packet, err error) {
 	if first, err = l.from.ReadByte(); err != nil {
 		return 0, nil, nil, err
 	}
-	n, err := binary.ReadUvarint(l.from) // MQTT writes lengths the same way
+	n, err := binary.ReadUvarint(l.from) // MQTT encodes lengths as unsigned varints
 	if err != nil {
 		return 0, nil, nil, err
 	}
-	if n > largest {
-		return 0, nil, nil, fmt.Errorf("a packet of %d bytes exceeds the limit of %d", n, largest)
+	if n > maxPacketBytes {
+		return 0, nil, nil, fmt.Errorf("a packet of %d bytes exceeds the limit of %d", n, maxPacketBytes)
 	}
 	l.body = slices.Grow(l.body[:0], int(n))[:n]
 	if _, err = io.ReadFull(l.from, l.body); err != nil {
@@ -63,12 +63,12 @@ func (l *line) next() (first byte, body []byte, p *packets.Packet, err error) {
 	return first, l.body, p, nil
 }
 
-// framed is a packet as it travels.
-func framed(first byte, body []byte) []byte {
+// encodePacket returns the wire encoding of a packet.
+func encodePacket(first byte, body []byte) []byte {
 	return append(binary.AppendUvarint([]byte{first}, uint64(len(body))), body...)
 }
 
-// decode reads the body of what clients send. The library panics on some packets that are cut off.
+// decode decodes the body of a client's packet. It recovers because the MQTT library panics on some truncated packets.
 func decode(p *packets.Packet, body []byte) (err error) {
 	defer func() {
 		if recover() != nil {
@@ -102,32 +102,32 @@ func decode(p *packets.Packet, body []byte) (err error) {
 	return fmt.Errorf("clients must not send packets of type %d", p.FixedHeader.Type)
 }
 
-// sound lets only whole packets through to the library.
-type sound struct{ net.Listener }
+// validatingListener passes only complete, well-formed packets to the MQTT library.
+type validatingListener struct{ net.Listener }
 
 // Accept implements net.Listener.
-func (s sound) Accept() (net.Conn, error) {
+func (s validatingListener) Accept() (net.Conn, error) {
 	c, err := s.Listener.Accept()
 	if err != nil {
 		return nil, err
 	}
-	return &soundConn{Conn: c, line: line{from: bufio.NewReader(c)}}, nil
+	return &validatingConn{Conn: c, reader: packetReader{from: bufio.NewReader(c)}}, nil
 }
 
-type soundConn struct {
+type validatingConn struct {
 	net.Conn
-	line line
-	rest []byte // of a packet that was read in part
+	reader packetReader
+	rest   []byte // the unread remainder of the current packet
 }
 
 // Read implements net.Conn.
-func (c *soundConn) Read(b []byte) (int, error) {
+func (c *validatingConn) Read(b []byte) (int, error) {
 	if len(c.rest) == 0 {
-		first, body, _, err := c.line.next()
+		first, body, _, err := c.reader.next()
 		if err != nil {
 			return 0, err
 		}
-		c.rest = framed(first, body)
+		c.rest = encodePacket(first, body)
 	}
 	n := copy(b, c.rest)
 	c.rest = c.rest[n:]

@@ -15,10 +15,10 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Nobody ends the broker by a packet that is cut off.
-func TestBrokenPackets(t *testing.T) { onBoth(t, brokenPackets) }
+// A truncated packet does not crash the broker.
+func TestBrokenPackets(t *testing.T) { onBothBrokers(t, brokenPackets) }
 
-func brokenPackets(t *testing.T, open opener) {
+func brokenPackets(t *testing.T, open fixtureFactory) {
 	s := open()
 	for _, packet := range [][]byte{
 		{packets.Subscribe<<4 | 2, 6, 0, 1, 0, 0, 1, '#'},
@@ -26,8 +26,8 @@ func brokenPackets(t *testing.T, open opener) {
 	} {
 		c, err := net.Dial("tcp", s.broker.Address())
 		require.NoError(t, err)
-		require.NoError(t, c.SetDeadline(time.Now().Add(patience)))
-		_, err = c.Write(append(greeting(&packets.Packet{ProtocolVersion: 5, Connect: packets.ConnectParams{ProtocolName: []byte("MQTT"), Clean: true}}), packet...))
+		require.NoError(t, c.SetDeadline(time.Now().Add(testTimeout)))
+		_, err = c.Write(append(encodeConnect(&packets.Packet{ProtocolVersion: 5, Connect: packets.ConnectParams{ProtocolName: []byte("MQTT"), Clean: true}}), packet...))
 		require.NoError(t, err)
 		_, err = io.Copy(io.Discard, c) // until the broker closes it
 		require.NoError(t, err)
@@ -36,27 +36,27 @@ func brokenPackets(t *testing.T, open opener) {
 	require.True(t, s.login("", "").subscribe("+/sensor/1m"))
 }
 
-// Whatever clients send, the portal goes on, and what it passes on are whole packets.
+// No client input crashes the proxy, and it forwards only complete packets.
 func FuzzLine(f *testing.F) {
-	hello := greeting(&packets.Packet{ProtocolVersion: 5, Connect: packets.ConnectParams{ProtocolName: []byte("MQTT"), ClientIdentifier: "x"}})
+	hello := encodeConnect(&packets.Packet{ProtocolVersion: 5, Connect: packets.ConnectParams{ProtocolName: []byte("MQTT"), ClientIdentifier: "x"}})
 	f.Add(append(slices.Clone(hello), packets.Subscribe<<4|2, 6, 0, 1, 0, 0, 1, '#'))
 	f.Add(append(slices.Clone(hello), packets.Publish<<4|1, 5, 0, 1, 'a', 0, 'x'))
 	f.Add(append(slices.Clone(hello), packets.Publish<<4, 0xff, 0xff, 0xff, 0x7f))
 	f.Fuzz(func(t *testing.T, data []byte) {
-		l := &line{from: bufio.NewReader(bytes.NewReader(data))}
-		p, err := l.greeting()
+		l := &packetReader{from: bufio.NewReader(bytes.NewReader(data))}
+		p, err := l.readConnect()
 		if err != nil {
 			return
 		}
-		out := bytes.NewBuffer(introduce(p, &guest{name: "portal", password: "inside"}))
-		require.Error(t, l.pass(out, func() error { return nil }))
-		inside := &line{from: bufio.NewReader(out)}
-		p, err = inside.greeting()
+		out := bytes.NewBuffer(rewriteConnect(p, &proxyUser{name: "portal", password: "inside"}))
+		require.Error(t, l.forward(out, func() error { return nil }))
+		upstream := &packetReader{from: bufio.NewReader(out)}
+		p, err = upstream.readConnect()
 		require.NoError(t, err)
 		require.Equal(t, "portal", string(p.Connect.Username))
 		require.False(t, p.Connect.WillFlag)
 		for err == nil {
-			_, _, _, err = inside.next()
+			_, _, _, err = upstream.next()
 		}
 		require.ErrorIs(t, err, io.EOF)
 	})

@@ -14,26 +14,26 @@ import (
 )
 
 func TestBrokerDropsAReplacedDeviceKey(t *testing.T) {
-	onBoth(t, func(t *testing.T, open opener) {
+	onBothBrokers(t, func(t *testing.T, open fixtureFactory) {
 		s := open()
 		user, live := fmt.Sprintf("%x", s.plug), feed.Topic(s.plug, feed.Live)
 		old, reader := s.device(), s.login(fmt.Sprint(buyer), s.buy(buyer, seal.Secret{1}))
 		require.True(t, reader.subscribe(live))
 		s.send(owner, &market.DeviceRekey{Device: s.plug, Key: scheme.Public(seedOf(99))},
 			market.Signer{Role: market.RoleDevice, Seed: seedOf(99)})
-		s.told()
+		s.syncRights()
 		old.Publish(live, 0, false, "false")
 		<-old.lost
 		_, err := s.dial(user, s.pass(0, hour))
 		require.Error(t, err)
 		s.login(user, s.pass(99, hour)).publish(live, "7")
-		reader.hears("sensor/live 7")
+		reader.requireMessage("sensor/live 7")
 	})
 }
 
 func TestPasswordsAreBoundToTheAddress(t *testing.T) {
 	const address = "mqtt://127.0.0.1:1"
-	s := open(t, []func(*Config){func(c *Config) { c.Access.Address = address }})
+	s := newFixture(t, []func(*Config){func(c *Config) { c.Access.Address = address }})
 	s.buy(buyer, seal.Secret{1})
 	own, err := seal.AccountSecret(seedOf(buyer))
 	require.NoError(t, err)

@@ -17,45 +17,45 @@ import (
 	"github.com/eclipse/paho.mqtt.golang/packets"
 )
 
-// dynsec gives orders to the dynamic security plugin of a Mosquitto.
+// dynsec sends commands to Mosquitto's dynamic security plugin.
 type dynsec struct {
-	client  paho.Client
-	name    string // on our orders
-	answers chan []answer
-	lost    chan struct{} // closed when the Mosquitto has gone, or does not do what it is told
-	lose    func()
+	client        paho.Client
+	correlationID string // marks this client's commands and their responses
+	responses     chan []pluginResponse
+	lost          chan struct{} // closed when the connection breaks or a command fails
+	markLost      func()
 }
 
 const (
-	orders = "$CONTROL/dynamic-security/v1"
-	// obeying is how long Mosquitto may take for an order, or to let us in.
-	obeying = 5 * time.Second
+	controlTopic = "$CONTROL/dynamic-security/v1"
+	// commandTimeout is how long Mosquitto may take to execute a command or accept a login.
+	commandTimeout = 5 * time.Second
 )
 
-// errSetup means that Mosquitto has to be told something first, and trying again is of no use.
+// errSetup means that Mosquitto is misconfigured, so a retry cannot succeed.
 var errSetup = errors.New("mosquitto is not set up for this portal: see edgebft portal serve --help for the required configuration")
 
-// order is a command of the plugin; answer is what comes of it.
+// The JSON messages of the plugin.
 type (
-	order  map[string]any
-	answer struct {
+	pluginCommand  map[string]any
+	pluginResponse struct {
 		Command, Error, CorrelationData string
 		Data                            struct{ Clients, Roles []string }
 	}
 )
 
-// command logs in as the administrator of a Mosquitto.
-func command(at *url.URL, password string) (*dynsec, error) {
-	d := &dynsec{name: rand.Text(), answers: make(chan []answer, 1), lost: make(chan struct{})}
-	d.lose = sync.OnceFunc(func() { close(d.lost) })
+// dialDynsec logs in to Mosquitto as its administrator.
+func dialDynsec(at *url.URL, password string) (*dynsec, error) {
+	d := &dynsec{correlationID: rand.Text(), responses: make(chan []pluginResponse, 1), lost: make(chan struct{})}
+	d.markLost = sync.OnceFunc(func() { close(d.lost) })
 	d.client = paho.NewClient(paho.NewClientOptions().AddBroker((&url.URL{Scheme: at.Scheme, Host: at.Host}).String()).
-		SetClientID(d.name).SetUsername(at.User.Username()).SetPassword(password).SetProtocolVersion(4).
-		SetConnectTimeout(obeying).SetWriteTimeout(obeying).SetKeepAlive(2 * obeying).SetAutoReconnect(false).
-		SetConnectionLostHandler(func(paho.Client, error) { d.lose() }))
+		SetClientID(d.correlationID).SetUsername(at.User.Username()).SetPassword(password).SetProtocolVersion(4).
+		SetConnectTimeout(commandTimeout).SetWriteTimeout(commandTimeout).SetKeepAlive(2 * commandTimeout).SetAutoReconnect(false).
+		SetConnectionLostHandler(func(paho.Client, error) { d.markLost() }))
 	t := d.client.Connect()
-	if !t.WaitTimeout(2 * obeying) {
+	if !t.WaitTimeout(2 * commandTimeout) {
 		d.client.Disconnect(0)
-		return nil, errAway
+		return nil, errUnreachable
 	}
 	if err := t.Error(); err != nil {
 		if errors.Is(err, packets.ErrorRefusedNotAuthorised) || errors.Is(err, packets.ErrorRefusedBadUsernameOrPassword) {
@@ -63,38 +63,40 @@ func command(at *url.URL, password string) (*dynsec, error) {
 		}
 		return nil, err
 	}
-	t = d.client.Subscribe(orders+"/response", 0, d.hear)
-	if !t.WaitTimeout(obeying) || t.Error() != nil {
-		d.end()
+	t = d.client.Subscribe(controlTopic+"/response", 0, d.onResponse)
+	if !t.WaitTimeout(commandTimeout) || t.Error() != nil {
+		d.disconnect()
 		return nil, fmt.Errorf("%w (user %q may not send dynamic security commands)", errSetup, at.User.Username())
 	}
 	return d, nil
 }
 
-func (d *dynsec) end() { d.client.Disconnect(0) }
+func (d *dynsec) disconnect() { d.client.Disconnect(0) }
 
-// hear takes the answer to our last order; others may give orders too, and every administrator hears all answers.
-func (d *dynsec) hear(_ paho.Client, m paho.Message) {
-	var x struct{ Responses []answer }
-	if err := json.Unmarshal(m.Payload(), &x); err != nil || len(x.Responses) == 0 || x.Responses[0].CorrelationData != d.name {
+// onResponse receives the response to this client's last commands. It ignores the responses to other administrators,
+// which arrive on the same topic.
+func (d *dynsec) onResponse(_ paho.Client, m paho.Message) {
+	var x struct{ Responses []pluginResponse }
+	if err := json.Unmarshal(m.Payload(), &x); err != nil || len(x.Responses) == 0 || x.Responses[0].CorrelationData != d.correlationID {
 		return
 	}
 	select {
-	case d.answers <- x.Responses:
-	default: // nobody waits any more
+	case d.responses <- x.Responses:
+	default: // the caller has stopped waiting
 	}
 }
 
-// together is how many orders go in one message. Each of them takes time, since the plugin writes down all that it knows.
-const together = 16
+// commandsPerMessage limits the commands in one message. Commands are slow, because the plugin saves its whole
+// configuration after each.
+const commandsPerMessage = 16
 
-// do has orders carried out, one after the other. It is called by one goroutine at a time. After an error nobody knows what the Mosquitto
-// knows, and the connection is of no use any more.
-func (d *dynsec) do(list ...order) (all []answer, err error) {
-	for part := range slices.Chunk(list, together) {
+// do executes commands in sequence. It must not be called concurrently. After an error, Mosquitto's state is unknown
+// and the connection is unusable.
+func (d *dynsec) do(list ...pluginCommand) (all []pluginResponse, err error) {
+	for part := range slices.Chunk(list, commandsPerMessage) {
 		a, err := d.send(part)
 		if err != nil {
-			d.lose()
+			d.markLost()
 			return nil, err
 		}
 		all = append(all, a...)
@@ -102,17 +104,17 @@ func (d *dynsec) do(list ...order) (all []answer, err error) {
 	return all, nil
 }
 
-func (d *dynsec) send(list []order) ([]answer, error) {
+func (d *dynsec) send(list []pluginCommand) ([]pluginResponse, error) {
 	for _, o := range list {
-		o["correlationData"] = d.name
+		o["correlationData"] = d.correlationID
 	}
 	b, err := json.Marshal(map[string]any{"commands": list})
 	if err != nil {
 		return nil, err
 	}
-	d.client.Publish(orders, 0, false, b)
+	d.client.Publish(controlTopic, 0, false, b)
 	select {
-	case a := <-d.answers:
+	case a := <-d.responses:
 		for i := range a {
 			if a[i].Error != "" {
 				return nil, fmt.Errorf("%s: %s", a[i].Command, a[i].Error)
@@ -120,34 +122,34 @@ func (d *dynsec) send(list []order) ([]answer, error) {
 		}
 		return a, nil
 	case <-d.lost:
-		return nil, errAway
-	case <-time.After(obeying):
-		return nil, fmt.Errorf("%w (no response to commands on %s)", errSetup, orders)
+		return nil, errUnreachable
+	case <-time.After(commandTimeout):
+		return nil, fmt.Errorf("%w (no response to commands on %s)", errSetup, controlTopic)
 	}
 }
 
-// clear takes away all clients and roles whose names begin with a prefix, and everything that Mosquitto allows without being told.
+// clear deletes all clients and roles whose names begin with prefix, and makes Mosquitto deny access by default.
 func (d *dynsec) clear(prefix string) error {
-	var rules []order
+	var rules []pluginCommand
 	for _, kind := range []string{"publishClientSend", "publishClientReceive", "subscribe"} {
-		rules = append(rules, order{"acltype": kind, "allow": false})
+		rules = append(rules, pluginCommand{"acltype": kind, "allow": false})
 	}
-	a, err := d.do(order{"command": "setDefaultACLAccess", "acls": rules}, order{"command": "listClients", "count": -1}, order{"command": "listRoles", "count": -1})
+	a, err := d.do(pluginCommand{"command": "setDefaultACLAccess", "acls": rules}, pluginCommand{"command": "listClients", "count": -1}, pluginCommand{"command": "listRoles", "count": -1})
 	if err != nil {
 		return err
 	}
-	var old []order
+	var old []pluginCommand
 	for i := range a {
 		for _, name := range a[i].Data.Clients {
 			if strings.HasPrefix(name, prefix) {
-				old = append(old, order{"command": "deleteClient", "username": name})
+				old = append(old, pluginCommand{"command": "deleteClient", "username": name})
 			}
 		}
 	}
 	for i := range a {
 		for _, name := range a[i].Data.Roles {
 			if strings.HasPrefix(name, prefix) {
-				old = append(old, order{"command": "deleteRole", "rolename": name})
+				old = append(old, pluginCommand{"command": "deleteRole", "rolename": name})
 			}
 		}
 	}
@@ -155,24 +157,25 @@ func (d *dynsec) clear(prefix string) error {
 	return err
 }
 
-// role says what those who have it may do. changed is about one that exists: nobody is disconnected by that.
-func role(name string, r *Rights, wide []string, changed bool) order {
-	rules := []order{}
+// roleCommand returns the command that creates a role with the given rights. If the role exists, the command modifies
+// it, which disconnects no client.
+func roleCommand(name string, r *Rights, wildcards []string, exists bool) pluginCommand {
+	rules := []pluginCommand{}
 	allow := func(kind string, filters []string) {
 		for _, f := range filters {
-			rules = append(rules, order{"acltype": kind, "topic": f, "allow": true})
+			rules = append(rules, pluginCommand{"acltype": kind, "topic": f, "allow": true})
 		}
 	}
 	allow("publishClientReceive", r.Read)
 	allow("subscribePattern", r.Read)
-	allow("subscribeLiteral", wide)
+	allow("subscribeLiteral", wildcards)
 	allow("publishClientSend", r.Publish)
 	for _, topic := range r.Reserved {
-		rules = append(rules, order{"acltype": "publishClientSend", "topic": topic, "allow": false, "priority": 1})
+		rules = append(rules, pluginCommand{"acltype": "publishClientSend", "topic": topic, "allow": false, "priority": 1})
 	}
 	command := "createRole"
-	if changed {
+	if exists {
 		command = "modifyRole"
 	}
-	return order{"command": command, "rolename": name, "acls": rules}
+	return pluginCommand{"command": command, "rolename": name, "acls": rules}
 }

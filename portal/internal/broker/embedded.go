@@ -19,51 +19,52 @@ import (
 )
 
 const (
-	// largest message in bytes.
-	largest = 16 << 10
-	// waiting bounds the messages that a reader has not taken yet; later ones are dropped.
-	waiting = 256
-	// filters bounds the subscriptions of a client.
-	filters = 1024
-	// rarely, in seconds, is how often the library writes its own statistics, which nobody reads and which stop all goroutines.
-	rarely = 1 << 30
+	// maxPacketBytes limits the size of an MQTT packet.
+	maxPacketBytes = 16 << 10
+	// maxQueuedMessages limits the undelivered messages of a reader. Further messages are dropped.
+	maxQueuedMessages = 256
+	// maxSubscriptions limits the subscriptions of a client.
+	maxSubscriptions = 1024
+	// sysStatsInterval, in seconds, effectively disables the MQTT library's statistics. They are unused, and collecting
+	// them stops all goroutines.
+	sysStatsInterval = 1 << 30
 )
 
 // embedded is a broker in this process.
 type embedded struct {
-	followers
+	subscribers
 	history
 	frameCache
 	*activity
-	server *mqtt.Server
-	door   *listener
-	access *Access
+	server  *mqtt.Server
+	limiter *limitListener
+	access  *Access
 }
 
-func newEmbedded(c Config, door *listener, ln net.Listener) (Broker, error) {
+func newEmbedded(c Config, limiter *limitListener, ln net.Listener) (Broker, error) {
 	limits := mqtt.NewDefaultServerCapabilities()
-	limits.MaximumPacketSize = largest
-	limits.MaximumClientWritesPending = waiting
-	limits.MaximumInflight = waiting
-	limits.ReceiveMaximum = waiting
-	limits.MaximumSessionExpiryInterval = 0 // who comes back subscribes again
-	limits.TopicAliasMaximum = 0            // the library judges a message before it looks its alias up
+	limits.MaximumPacketSize = maxPacketBytes
+	limits.MaximumClientWritesPending = maxQueuedMessages
+	limits.MaximumInflight = maxQueuedMessages
+	limits.ReceiveMaximum = maxQueuedMessages
+	limits.MaximumSessionExpiryInterval = 0 // a reconnecting client must subscribe again
+	limits.TopicAliasMaximum = 0            // the library authorises a message before it resolves the alias
 	limits.SharedSubAvailable = 0
 	b := &embedded{
-		// What the library logs has passwords in it.
-		server:   mqtt.New(&mqtt.Options{Capabilities: limits, Logger: slog.New(slog.DiscardHandler), SysTopicResendInterval: rarely}),
-		door:     door,
+		// The library's log is discarded, because it contains passwords.
+		server:   mqtt.New(&mqtt.Options{Capabilities: limits, Logger: slog.New(slog.DiscardHandler), SysTopicResendInterval: sysStatsInterval}),
+		limiter:  limiter,
 		access:   c.Access,
 		activity: newActivity(time.Now()),
 	}
 	c.Access.Ledger.View(func(v *ledger.View) { b.chain = v.Chain() })
-	if err := b.server.AddHook(&hook{access: c.Access, server: b.server, published: b.published, log: c.Logger}, nil); err != nil {
+	if err := b.server.AddHook(&accessHook{access: c.Access, server: b.server, onPublished: b.onPublished, log: c.Logger}, nil); err != nil {
 		return nil, err
 	}
-	return b, b.server.AddListener(listeners.NewNet("mqtt", sound{ln}))
+	return b, b.server.AddListener(listeners.NewNet("mqtt", validatingListener{ln}))
 }
 
-func (b *embedded) published(topic string, message []byte) {
+func (b *embedded) onPublished(topic string, message []byte) {
 	if device, name, ok := feed.Split(topic); ok && name == feed.Live {
 		b.record(device, time.Now())
 	} else if ok && name == feed.Minute {
@@ -71,63 +72,63 @@ func (b *embedded) published(topic string, message []byte) {
 	} else if _, ok := feed.ParseFrames(name); ok {
 		b.addPart(topic, message, b.access.Now())
 	}
-	b.tell(topic, message)
+	b.deliver(topic, message)
 }
 
 // Start implements Broker.
 func (b *embedded) Start() error { return b.server.Serve() }
 
 // Address implements Broker.
-func (b *embedded) Address() string { return b.door.Addr().String() }
+func (b *embedded) Address() string { return b.limiter.Addr().String() }
 
 // Clients implements Broker.
-func (b *embedded) Clients() int { return b.door.clients() }
+func (b *embedded) Clients() int { return b.limiter.clients() }
 
 // Close implements Broker.
 func (b *embedded) Close() error { return b.server.Close() }
 
-// hook lets an Access decide.
-type hook struct {
+// accessHook delegates the MQTT library's authorisation decisions to an Access.
+type accessHook struct {
 	mqtt.HookBase
 	access *Access
 	server *mqtt.Server
 	log    *slog.Logger
-	// published hears of all messages.
-	published func(topic string, message []byte)
+	// onPublished is called for every published message.
+	onPublished func(topic string, message []byte)
 }
 
 // ID implements mqtt.Hook.
-func (*hook) ID() string { return "access" }
+func (*accessHook) ID() string { return "access" }
 
 // Provides implements mqtt.Hook.
-func (*hook) Provides(b byte) bool {
+func (*accessHook) Provides(b byte) bool {
 	return slices.Contains([]byte{mqtt.OnConnectAuthenticate, mqtt.OnACLCheck, mqtt.OnSubscribe, mqtt.OnPublish, mqtt.OnPublished}, b)
 }
 
 // OnConnectAuthenticate implements mqtt.Hook.
-func (h *hook) OnConnectAuthenticate(c *mqtt.Client, p packets.Packet) bool {
+func (h *accessHook) OnConnectAuthenticate(c *mqtt.Client, p packets.Packet) bool {
 	s, err := h.access.Login(string(p.Connect.Username), string(p.Connect.Password))
 	if err != nil {
 		h.log.Debug("client rejected", "user", string(p.Connect.Username), "from", c.Net.Remote, "reason", err)
 		return false
 	}
-	// Who takes the id of somebody else would throw that one out; so everybody has ids of their own.
-	who := sessionName(s)
-	c.Properties.Username = who
+	// Each session has its own namespace of client IDs. Otherwise a client could disconnect another by using its ID.
+	encoded := encodeSession(s)
+	c.Properties.Username = encoded
 	if s != (Session{}) {
-		c.ID = string(who) + c.ID
+		c.ID = string(encoded) + c.ID
 	} else {
 		c.ID = "anybody " + c.Net.Remote
 	}
-	c.Properties.Will = mqtt.Will{} // it would be published without a question
+	c.Properties.Will = mqtt.Will{} // a last will would be published without authorisation
 	c.Properties.Clean = true
 	c.Properties.Props.SessionExpiryInterval = 0
-	c.Properties.Props.TopicAliasMaximum = 0 // an alias in a message that is dropped would be missing later
+	c.Properties.Props.TopicAliasMaximum = 0 // a dropped message could define an alias that later messages use
 	return true
 }
 
-// sessionName writes a session into a field of the library's client, which so forgets it with the client.
-func sessionName(s Session) []byte {
+// encodeSession encodes a session for the Username field of the library's client, so that both are freed together.
+func encodeSession(s Session) []byte {
 	b := binary.BigEndian.AppendUint64(nil, s.Account)
 	b = append(append(b, s.Secret[:]...), s.Device[:]...)
 	return append(b, s.Key[:]...)
@@ -144,8 +145,8 @@ func sessionOf(c *mqtt.Client) (s Session) {
 	return s
 }
 
-// OnACLCheck implements mqtt.Hook. The library asks when somebody publishes, subscribes, and before each message that it delivers.
-func (h *hook) OnACLCheck(c *mqtt.Client, topic string, write bool) bool {
+// OnACLCheck implements mqtt.Hook. The library calls it for each publication, subscription and delivery.
+func (h *accessHook) OnACLCheck(c *mqtt.Client, topic string, write bool) bool {
 	s := sessionOf(c)
 	if write {
 		may := h.access.MayPublish(s, topic)
@@ -157,29 +158,31 @@ func (h *hook) OnACLCheck(c *mqtt.Client, topic string, write bool) bool {
 	if h.access.MayFollow(s, topic) {
 		return true
 	}
-	if s.Account != 0 && !h.access.Holds(s) { // its time is over: it shall know that nothing comes any more
+	if s.Account != 0 && !h.access.Holds(s) { // access has expired: disconnect, so that the client does not keep waiting
 		go func() { _ = h.server.DisconnectClient(c, packets.ErrNotAuthorized) }()
 	}
 	return false
 }
 
 // OnSubscribe implements mqtt.Hook.
-func (h *hook) OnSubscribe(c *mqtt.Client, p packets.Packet) packets.Packet {
+func (h *accessHook) OnSubscribe(c *mqtt.Client, p packets.Packet) packets.Packet {
 	for i := range p.Filters {
-		p.Filters[i].Qos = 0 // a reading that was lost is old before it can be sent again
-		if c.State.Subscriptions.Len()+i >= filters {
-			p.Filters[i].Filter = "" // which is refused
+		p.Filters[i].Qos = 0 // a lost reading would be stale before it could be resent
+		if c.State.Subscriptions.Len()+i >= maxSubscriptions {
+			p.Filters[i].Filter = "" // the library rejects an empty filter
 		}
 	}
 	return p
 }
 
 // OnPublish implements mqtt.Hook.
-func (*hook) OnPublish(_ *mqtt.Client, p packets.Packet) (packets.Packet, error) {
+func (*accessHook) OnPublish(_ *mqtt.Client, p packets.Packet) (packets.Packet, error) {
 	_, name, _ := feed.Split(p.TopicName)
 	p.FixedHeader.Retain = name == feed.Minute
 	return p, nil
 }
 
 // OnPublished implements mqtt.Hook.
-func (h *hook) OnPublished(_ *mqtt.Client, p packets.Packet) { h.published(p.TopicName, p.Payload) }
+func (h *accessHook) OnPublished(_ *mqtt.Client, p packets.Packet) {
+	h.onPublished(p.TopicName, p.Payload)
+}

@@ -27,7 +27,7 @@ type cachedStream struct {
 	requested time.Time
 }
 
-// stream returns a topic's entry, or nil if there is neither an entry nor room for one.
+// stream returns a topic's entry, and creates it if necessary. It returns nil if the cache is too full for that.
 func (c *frameCache) stream(topic string) *cachedStream {
 	if c.streams == nil {
 		c.streams = make(map[string]*cachedStream)

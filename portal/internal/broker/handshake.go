@@ -15,26 +15,26 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// greeting reads the CONNECT that every client begins with.
-func (l *line) greeting() (*packets.Packet, error) {
+// readConnect reads a client's first packet, which must be CONNECT.
+func (l *packetReader) readConnect() (*packets.Packet, error) {
 	_, _, p, err := l.next()
 	return p, err
 }
 
-// refusal answers a greeting with a user name or password that are wrong.
-func (l *line) refusal() []byte {
+// rejectingConnack returns the CONNACK for a wrong user name or password.
+func (l *packetReader) rejectingConnack() []byte {
 	if l.version >= 5 {
 		return []byte{packets.Connack << 4, 3, 0, packets.ErrBadUsernameOrPassword.Code, 0}
 	}
 	return []byte{packets.Connack << 4, 2, 0, packets.Err3NotAuthorized.Code}
 }
 
-// introduce makes of a greeting that of a guest as Mosquitto knows it. The rest is as the broker in this process has it: nobody takes
-// the client id of somebody else, leaves a last will, or has messages kept while away.
-func introduce(p *packets.Packet, g *guest) []byte {
+// rewriteConnect returns a client's CONNECT with the credentials of its Mosquitto user. It enforces the same rules as
+// the embedded broker: no use of another session's client ID, no last will, and no persistent session.
+func rewriteConnect(p *packets.Packet, g *proxyUser) []byte {
 	c := &p.Connect
 	id := g.name + " " + c.ClientIdentifier
-	if c.ClientIdentifier == "" || g.shared {
+	if c.ClientIdentifier == "" || g.anonymous {
 		id = g.name + " " + rand.Text()
 	}
 	q := *p
@@ -44,46 +44,47 @@ func introduce(p *packets.Packet, g *guest) []byte {
 	}
 	q.Properties.SessionExpiryInterval, q.Properties.SessionExpiryIntervalFlag = 0, false
 	var b bytes.Buffer
-	_ = q.ConnectEncode(&b) // has no way to fail
+	_ = q.ConnectEncode(&b) // cannot fail
 	return b.Bytes()
 }
 
-var errUnknown = errors.New("mosquitto does not recognise a user name that the portal registered")
+var errUnknownUser = errors.New("mosquitto does not recognise a user name that the portal registered")
 
-// answerOf reads the CONNACK, and nothing of what follows.
-func answerOf(inside io.Reader) ([]byte, error) {
+// readConnack reads the CONNACK without consuming any later bytes.
+func readConnack(upstream io.Reader) ([]byte, error) {
 	head := make([]byte, 2)
-	if _, err := io.ReadFull(inside, head); err != nil {
+	if _, err := io.ReadFull(upstream, head); err != nil {
 		return nil, err
 	}
 	n := int(head[1])
-	if n >= 0x80 { // the length goes on
+	if n >= 0x80 { // the length has a second byte
 		more := make([]byte, 1)
-		if _, err := io.ReadFull(inside, more); err != nil {
+		if _, err := io.ReadFull(upstream, more); err != nil {
 			return nil, err
 		}
 		head = append(head, more[0])
 		n = n&0x7f | int(more[0]&0x7f)<<7
 	}
 	body := make([]byte, n)
-	if _, err := io.ReadFull(inside, body); err != nil {
+	if _, err := io.ReadFull(upstream, body); err != nil {
 		return nil, err
 	}
 	if n >= 2 && (body[1] == packets.Err3NotAuthorized.Code || body[1] == packets.ErrNotAuthorized.Code) {
-		return nil, errUnknown
+		return nil, errUnknownUser
 	}
 	return append(head, body...), nil
 }
 
-var errFilters = fmt.Errorf("more than %d subscriptions", filters)
+var errTooManySubscriptions = fmt.Errorf("more than %d subscriptions", maxSubscriptions)
 
-// pass hands on what a client sends after its greeting, within bounds that Mosquitto does not have. It calls subscribe before each subscription.
-func (l *line) pass(to io.Writer, subscribe func() error) error {
-	has := 0
+// forward relays a client's packets after CONNECT, and enforces limits that Mosquitto lacks. It calls subscribe before
+// each SUBSCRIBE.
+func (l *packetReader) forward(to io.Writer, subscribe func() error) error {
+	subscriptions := 0
 	type target struct {
 		device     market.ID
 		live, mean bool
-		frames     string // the topic, if it is that of a camera service
+		frames     string // the topic, if it belongs to a camera service
 	}
 	aliases := make(map[uint16]target)
 	for {
@@ -93,14 +94,14 @@ func (l *line) pass(to io.Writer, subscribe func() error) error {
 		}
 		switch p.FixedHeader.Type {
 		case packets.Subscribe:
-			if has += len(p.Filters); has > filters {
-				return errFilters
+			if subscriptions += len(p.Filters); subscriptions > maxSubscriptions {
+				return errTooManySubscriptions
 			}
 			if err := subscribe(); err != nil {
 				return err
 			}
 		case packets.Unsubscribe:
-			has = max(0, has-len(p.Filters))
+			subscriptions = max(0, subscriptions-len(p.Filters))
 		case packets.Publish:
 			alias := p.Properties.TopicAlias
 			if p.TopicName != "" {
@@ -121,16 +122,16 @@ func (l *line) pass(to io.Writer, subscribe func() error) error {
 			if t.frames != "" && l.onFramePart != nil {
 				l.onFramePart(t.frames, p.Payload)
 			}
-			first = kept(first, t.mean)
+			first = setRetainFlag(first, t.mean)
 		}
-		if _, err := to.Write(framed(first, body)); err != nil {
+		if _, err := to.Write(encodePacket(first, body)); err != nil {
 			return err
 		}
 	}
 }
 
-// kept sets in the first byte of a PUBLISH that the broker keeps the mean of the last minute, and nothing else.
-func kept(first byte, mean bool) byte {
+// setRetainFlag sets the retain flag in the first byte of a PUBLISH for a one-minute mean, and clears it otherwise.
+func setRetainFlag(first byte, mean bool) byte {
 	if mean {
 		return first | 1
 	}

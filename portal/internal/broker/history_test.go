@@ -13,10 +13,10 @@ import (
 )
 
 func TestHistoryStoresOnlyAuthorisedFreeMeans(t *testing.T) {
-	onBoth(t, func(t *testing.T, open opener) {
+	onBothBrokers(t, func(t *testing.T, open fixtureFactory) {
 		s := open()
 		plug, free := s.device(), feed.Topic(s.plug, feed.Minute)
-		s.login("", "").try(free, "1")
+		s.login("", "").tryPublish(free, "1")
 		plug.publish(feed.Topic(s.plug, feed.Live), "2")
 		plug.publish(free+"/paid", "3")
 		require.Empty(t, s.broker.Means(s.plug))

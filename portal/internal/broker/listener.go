@@ -10,78 +10,78 @@ import (
 )
 
 const (
-	// hello is how long a client may take until it has logged in, taking how long it may leave a message that was sent to it.
-	hello  = 10 * time.Second
-	taking = 10 * time.Second
+	// loginTimeout is how long a client may take to log in, and writeTimeout how long it may take to accept a message.
+	loginTimeout = 10 * time.Second
+	writeTimeout = 10 * time.Second
 )
 
-// listener keeps clients away that are too many, and lets none hold up the broker: the library behind it waits for a slow one
-// without end.
-type listener struct {
+// limitListener limits the number of connections and sets their deadlines. The MQTT library would otherwise wait
+// forever for a slow client.
+type limitListener struct {
 	net.Listener
-	most int
+	maxConns int
 
-	mu   sync.Mutex
-	all  int
-	from map[string]int
+	mu      sync.Mutex
+	total   int
+	perHost map[string]int
 }
 
 // Accept implements net.Listener.
-func (l *listener) Accept() (net.Conn, error) {
+func (l *limitListener) Accept() (net.Conn, error) {
 	for {
 		c, err := l.Listener.Accept()
 		if errors.Is(err, net.ErrClosed) {
 			return nil, err
 		}
-		if err != nil { // too many files, for example: that goes by, and an error would end the broker
+		if err != nil { // Errors such as "too many open files" are temporary, and returning one would stop the broker.
 			time.Sleep(10 * time.Millisecond)
 			continue
 		}
 		host, _, _ := net.SplitHostPort(c.RemoteAddr().String())
-		if !l.enter(host) {
+		if !l.acquire(host) {
 			_ = c.Close()
 			continue
 		}
-		_ = c.SetDeadline(time.Now().Add(hello))
-		return &conn{Conn: c, leave: sync.OnceFunc(func() { l.leave(host) })}, nil
+		_ = c.SetDeadline(time.Now().Add(loginTimeout))
+		return &conn{Conn: c, release: sync.OnceFunc(func() { l.release(host) })}, nil
 	}
 }
 
-func (l *listener) enter(host string) bool {
+func (l *limitListener) acquire(host string) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.all >= l.most || l.from[host] >= (l.most+3)/4 {
+	if l.total >= l.maxConns || l.perHost[host] >= (l.maxConns+3)/4 {
 		return false
 	}
-	l.all++
-	l.from[host]++
+	l.total++
+	l.perHost[host]++
 	return true
 }
 
-func (l *listener) leave(host string) {
+func (l *limitListener) release(host string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.all--
-	if l.from[host]--; l.from[host] == 0 {
-		delete(l.from, host)
+	l.total--
+	if l.perHost[host]--; l.perHost[host] == 0 {
+		delete(l.perHost, host)
 	}
 }
 
-// clients is how many connections there are.
-func (l *listener) clients() int {
+// clients returns the number of open connections.
+func (l *limitListener) clients() int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.all
+	return l.total
 }
 
 type conn struct {
 	net.Conn
-	leave func()
+	release func()
 }
 
-// Write implements net.Conn. Who does not read is sent away.
+// Write implements net.Conn. It disconnects a client that does not read in time.
 func (c *conn) Write(b []byte) (int, error) {
-	_ = c.SetWriteDeadline(time.Now().Add(taking))
+	_ = c.SetWriteDeadline(time.Now().Add(writeTimeout))
 	n, err := c.Conn.Write(b)
 	if err != nil {
 		_ = c.Close()
@@ -91,6 +91,6 @@ func (c *conn) Write(b []byte) (int, error) {
 
 // Close implements net.Conn.
 func (c *conn) Close() error {
-	c.leave()
+	c.release()
 	return c.Conn.Close()
 }

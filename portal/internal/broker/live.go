@@ -9,51 +9,51 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// Live is what a broker in this process has for readers without MQTT.
+// Live is the embedded broker's interface for readers that do not use MQTT.
 type Live interface {
-	// Follow returns what comes on a topic of the ledger from now on. Who is slow misses some.
+	// Follow subscribes to the future messages of a ledger topic. A slow reader misses some of them.
 	Follow(topic market.ID) (messages <-chan string, stop func())
 }
 
-// followers hear what is published.
-type followers struct {
-	chain uint32
-	mu    sync.Mutex
-	by    map[market.ID]map[chan string]bool
+// subscribers delivers published messages to the callers of Follow.
+type subscribers struct {
+	chain   uint32
+	mu      sync.Mutex
+	byTopic map[market.ID]map[chan string]bool
 }
 
 // Follow implements Live.
-func (f *followers) Follow(topic market.ID) (<-chan string, func()) {
-	c := make(chan string, waiting)
+func (f *subscribers) Follow(topic market.ID) (<-chan string, func()) {
+	c := make(chan string, maxQueuedMessages)
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.by == nil {
-		f.by = make(map[market.ID]map[chan string]bool)
+	if f.byTopic == nil {
+		f.byTopic = make(map[market.ID]map[chan string]bool)
 	}
-	if f.by[topic] == nil {
-		f.by[topic] = make(map[chan string]bool)
+	if f.byTopic[topic] == nil {
+		f.byTopic[topic] = make(map[chan string]bool)
 	}
-	f.by[topic][c] = true
+	f.byTopic[topic][c] = true
 	return c, func() {
 		f.mu.Lock()
 		defer f.mu.Unlock()
-		if delete(f.by[topic], c); len(f.by[topic]) == 0 {
-			delete(f.by, topic)
+		if delete(f.byTopic[topic], c); len(f.byTopic[topic]) == 0 {
+			delete(f.byTopic, topic)
 		}
 	}
 }
 
-func (f *followers) tell(topic string, message []byte) {
+func (f *subscribers) deliver(topic string, message []byte) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if len(f.by) == 0 {
+	if len(f.byTopic) == 0 {
 		return
 	}
 	device, name, ok := feed.Split(topic)
 	if !ok {
 		return
 	}
-	for c := range f.by[feed.ID(f.chain, device, name)] {
+	for c := range f.byTopic[feed.ID(f.chain, device, name)] {
 		select {
 		case c <- string(message):
 		default:

@@ -15,75 +15,77 @@ import (
 	"github.com/edgebft/edgebft/portal/internal/feed"
 )
 
-// mosquitto stands before a Mosquitto. It asks the Access who may come in, as the broker in this process does, and leads clients on under names of
-// its own. The Mosquitto distributes the messages, and learns from its dynamic security plugin what each of these names may do.
+// mosquitto is a proxy in front of Mosquitto. Like the embedded broker, it authenticates clients with Access. It then
+// connects them to Mosquitto as users that it creates itself. Mosquitto distributes the messages, and its dynamic
+// security plugin enforces the rights of these users.
 //
-// Nobody else knows the passwords of these names, and they are made anew whenever the portal or the Mosquitto has started. So nothing that was
-// left from before lets anybody in, and without the portal nobody reads on when access has ended.
+// Only the proxy has their passwords, and it regenerates them whenever the portal or Mosquitto restarts. Leftover users
+// therefore admit no client, and no client can read beyond its access while the portal is down.
 type mosquitto struct {
 	Config
 	history
 	frameCache
 	*activity
-	door   *listener
-	ln     net.Listener
-	prefix string // of all our names in the Mosquitto
-	called chan struct{}
-	ctx    context.Context
-	cancel context.CancelFunc
-	tasks  sync.WaitGroup
+	limiter            *limitListener
+	ln                 net.Listener
+	prefix             string // begins the names of this portal's users and roles in Mosquitto
+	reconcileRequested chan struct{}
+	ctx                context.Context
+	cancel             context.CancelFunc
+	tasks              sync.WaitGroup
 
 	mu     sync.Mutex
-	plugin *dynsec       // nil while there is no connection
-	up     chan struct{} // closed when there is one
-	guests map[Session]*guest
+	plugin *dynsec       // nil while disconnected from Mosquitto
+	up     chan struct{} // closed once plugin is connected
+	users  map[Session]*proxyUser
 }
 
-// guest is a session as the Mosquitto knows it.
-type guest struct {
+// proxyUser is the Mosquitto user that represents a session.
+type proxyUser struct {
 	name, password string
-	shared         bool // by all who did not say who they are
+	anonymous      bool // the user is shared by all anonymous clients
 	rights         Rights
-	end            atomic.Uint64 // that of rights, or when they ended
-	lines          map[net.Conn]struct{}
+	end            atomic.Uint64 // the latest value of rights.End, which may have passed
+	conns          map[net.Conn]struct{}
 }
 
 const (
-	// again is how long to wait before the next attempt to reach a Mosquitto that is away.
-	again = 250 * time.Millisecond
-	// pause is the least time between two looks at what everybody may do.
-	pause = 50 * time.Millisecond
-	// tidied is how many of those who have left are forgotten at one time, so that others need not wait at the door.
-	tidied = 8
+	// retryInterval is the delay between attempts to reach Mosquitto.
+	retryInterval = 250 * time.Millisecond
+	// minReconcileInterval is the minimum time between two rounds of reconcileLoop.
+	minReconcileInterval = 50 * time.Millisecond
+	// maxDeletionsPerRound limits the disconnected users that one call of reconcile deletes, so that it does not delay
+	// logins.
+	maxDeletionsPerRound = 8
 )
 
-var errAway = errors.New("mosquitto does not answer")
+var errUnreachable = errors.New("mosquitto does not answer")
 
-func newMosquitto(c Config, door *listener, ln net.Listener) *mosquitto {
+func newMosquitto(c Config, limiter *limitListener, ln net.Listener) *mosquitto {
 	m := &mosquitto{
-		Config: c, door: door, ln: ln, prefix: fmt.Sprintf("portal-%x ", c.Access.Key.PublicKey().Bytes()[:8]),
-		called: make(chan struct{}, 1), up: make(chan struct{}), activity: newActivity(time.Now()),
+		Config: c, limiter: limiter, ln: ln, prefix: fmt.Sprintf("portal-%x ", c.Access.Key.PublicKey().Bytes()[:8]),
+		reconcileRequested: make(chan struct{}, 1), up: make(chan struct{}), activity: newActivity(time.Now()),
 	}
 	m.ctx, m.cancel = context.WithCancel(context.Background())
 	return m
 }
 
-// Start implements Broker. A Mosquitto that is not there yet may come later.
+// Start implements Broker. It succeeds even if Mosquitto is not reachable yet.
 func (m *mosquitto) Start() error {
-	err := m.begin()
+	err := m.connect()
 	if errors.Is(err, errSetup) {
 		return err
 	}
-	m.tasks.Go(func() { m.follow(err) })
+	m.tasks.Go(func() { m.run(err) })
 	m.tasks.Go(m.accept)
 	return nil
 }
 
 // Address implements Broker.
-func (m *mosquitto) Address() string { return m.door.Addr().String() }
+func (m *mosquitto) Address() string { return m.limiter.Addr().String() }
 
 // Clients implements Broker.
-func (m *mosquitto) Clients() int { return m.door.clients() }
+func (m *mosquitto) Clients() int { return m.limiter.clients() }
 
 // Close implements Broker.
 func (m *mosquitto) Close() error {
@@ -96,80 +98,80 @@ func (m *mosquitto) Close() error {
 	return err
 }
 
-// follow keeps the Mosquitto up to date, and begins anew with one that was away.
-func (m *mosquitto) follow(err error) {
-	told := ""
+// run keeps Mosquitto up to date, and reconnects after a failure. err is the result of the first call of connect.
+func (m *mosquitto) run(err error) {
+	lastLogged := ""
 	for {
 		if err == nil {
 			m.Logger.Info("mosquitto distributes the readings", "address", m.Mosquitto.Host)
-			told = ""
-			err = m.attend()
-			m.shut()
+			lastLogged = ""
+			err = m.reconcileLoop()
+			m.disconnectAll()
 		}
 		if m.ctx.Err() != nil {
 			return
 		}
-		if err.Error() != told {
-			told = err.Error()
-			m.Logger.Warn("no connection to mosquitto; retrying", "address", m.Mosquitto.Host, "error", told)
+		if err.Error() != lastLogged {
+			lastLogged = err.Error()
+			m.Logger.Warn("no connection to mosquitto; retrying", "address", m.Mosquitto.Host, "error", lastLogged)
 		}
 		select {
-		case <-time.After(again):
+		case <-time.After(retryInterval):
 		case <-m.ctx.Done():
 			return
 		}
-		err = m.begin()
+		err = m.connect()
 	}
 }
 
-// begin takes what an earlier connection left out of the Mosquitto, and then lets people in.
-func (m *mosquitto) begin() error {
-	d, err := command(m.Mosquitto, m.Password)
+// connect logs in to Mosquitto, deletes the users and roles of earlier connections, and then admits clients.
+func (m *mosquitto) connect() error {
+	d, err := dialDynsec(m.Mosquitto, m.Password)
 	if err != nil {
 		return err
 	}
-	anybody := &guest{name: m.prefix + "anybody", password: rand.Text(), shared: true, rights: m.Access.Public(), lines: make(map[net.Conn]struct{})}
+	anonymousUser := &proxyUser{name: m.prefix + "anybody", password: rand.Text(), anonymous: true, rights: m.Access.Public(), conns: make(map[net.Conn]struct{})}
 	if err = d.clear(m.prefix); err == nil {
-		_, err = d.do(role(anybody.name, &anybody.rights, nil, false), m.create(anybody))
+		_, err = d.do(roleCommand(anonymousUser.name, &anonymousUser.rights, nil, false), m.createUserCommand(anonymousUser))
 	}
 	if err != nil {
-		d.end()
+		d.disconnect()
 		return err
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.plugin, m.guests = d, map[Session]*guest{{}: anybody}
+	m.plugin, m.users = d, map[Session]*proxyUser{{}: anonymousUser}
 	close(m.up)
 	return nil
 }
 
-// create makes a name known, which may do what its role says, and what everybody may.
-func (m *mosquitto) create(g *guest) order {
-	roles := []order{{"rolename": g.name}}
-	if !g.shared {
-		roles = append(roles, order{"rolename": m.prefix + "anybody"})
+// createUserCommand returns the command that creates a user with its own role and the anonymous role.
+func (m *mosquitto) createUserCommand(g *proxyUser) pluginCommand {
+	roles := []pluginCommand{{"rolename": g.name}}
+	if !g.anonymous {
+		roles = append(roles, pluginCommand{"rolename": m.prefix + "anybody"})
 	}
-	return order{"command": "createClient", "username": g.name, "password": g.password, "roles": roles}
+	return pluginCommand{"command": "createClient", "username": g.name, "password": g.password, "roles": roles}
 }
 
-// shut sends everybody away, since nobody would tell the Mosquitto when their access ends.
-func (m *mosquitto) shut() {
+// disconnectAll disconnects all clients, because their access can no longer be revoked in Mosquitto.
+func (m *mosquitto) disconnectAll() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.plugin.end()
+	m.plugin.disconnect()
 	m.plugin, m.up = nil, make(chan struct{})
-	for _, g := range m.guests {
-		for c := range g.lines {
+	for _, g := range m.users {
+		for c := range g.conns {
 			_ = c.Close()
 		}
 	}
 }
 
-// attend tells the Mosquitto about every change until the connection breaks.
-func (m *mosquitto) attend() error {
+// reconcileLoop applies every change of rights to Mosquitto until the connection breaks.
+func (m *mosquitto) reconcileLoop() error {
 	for {
 		changed := m.Access.Ledger.Changed()
-		end, err := m.review()
+		end, err := m.reconcile()
 		if err != nil {
 			return err
 		}
@@ -180,65 +182,65 @@ func (m *mosquitto) attend() error {
 		select {
 		case <-changed:
 		case <-ended:
-		case <-m.called:
+		case <-m.reconcileRequested:
 		case <-m.plugin.lost:
-			return errAway
+			return errUnreachable
 		case <-m.ctx.Done():
 			return nil
 		}
 		select {
-		case <-time.After(pause):
+		case <-time.After(minReconcileInterval):
 		case <-m.ctx.Done():
 			return nil
 		}
 	}
 }
 
-// review compares what everybody may do with what the Mosquitto knows, and returns when something ends, or 0.
-func (m *mosquitto) review() (end uint64, err error) {
+// reconcile updates Mosquitto with the current rights of all users. It returns the earliest expiry of a right, or 0.
+func (m *mosquitto) reconcile() (end uint64, err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.plugin == nil {
-		return 0, errAway
+		return 0, errUnreachable
 	}
-	var list []order
-	left := 0
-	for s, g := range m.guests {
-		if len(g.lines) == 0 && !g.shared {
-			if left++; left > tidied {
+	var list []pluginCommand
+	disconnected := 0
+	for s, g := range m.users {
+		if len(g.conns) == 0 && !g.anonymous {
+			if disconnected++; disconnected > maxDeletionsPerRound {
 				continue
 			}
 		}
-		list = append(list, m.news(s, g)...)
-		if at := g.end.Load(); at != 0 && m.guests[s] == g && (end == 0 || at < end) {
+		list = append(list, m.updateCommands(s, g)...)
+		if at := g.end.Load(); at != 0 && m.users[s] == g && (end == 0 || at < end) {
 			end = at
 		}
 	}
-	if left > tidied {
-		m.call()
+	if disconnected > maxDeletionsPerRound {
+		m.requestReconcile()
 	}
 	_, err = m.plugin.do(list...)
 	return end, err
 }
 
-// call asks for another review.
-func (m *mosquitto) call() {
+// requestReconcile wakes reconcileLoop.
+func (m *mosquitto) requestReconcile() {
 	select {
-	case m.called <- struct{}{}:
+	case m.reconcileRequested <- struct{}{}:
 	default:
 	}
 }
 
-// news are what the Mosquitto has to be told about a guest.
-func (m *mosquitto) news(s Session, g *guest) []order {
+// updateCommands updates or deletes a user, and returns the commands that make the same change in Mosquitto.
+func (m *mosquitto) updateCommands(s Session, g *proxyUser) []pluginCommand {
 	r := Rights{}
-	if g.shared {
+	if g.anonymous {
 		r = m.Access.Public()
 	} else {
 		r = m.Access.Rights(s)
-		if len(g.lines) == 0 || m.stranger(s, &r) { // the Mosquitto disconnects those who are still there
-			delete(m.guests, s)
-			return []order{{"command": "deleteClient", "username": g.name}, {"command": "deleteRole", "rolename": g.name}}
+		if len(g.conns) == 0 || m.hasNoAccess(s, &r) { // Mosquitto disconnects the clients of a deleted user
+			delete(m.users, s)
+			return []pluginCommand{{"command": "deleteClient", "username": g.name}, {"command": "deleteRole", "rolename": g.name}}
 		}
 	}
 	same := r.equal(&g.rights)
@@ -247,25 +249,26 @@ func (m *mosquitto) news(s Session, g *guest) []order {
 	if same {
 		return nil
 	}
-	return []order{role(g.name, &r, wide(s), true)}
+	return []pluginCommand{roleCommand(g.name, &r, wildcardFilters(s), true)}
 }
 
-// refresh tells the Mosquitto what somebody has bought a moment ago.
-func (m *mosquitto) refresh(s Session, g *guest) error {
-	if g.shared {
+// refresh updates one user's rights in Mosquitto, so that they include a purchase that has just been made.
+func (m *mosquitto) refresh(s Session, g *proxyUser) error {
+	if g.anonymous {
 		return nil
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.plugin == nil || m.guests[s] != g {
+	if m.plugin == nil || m.users[s] != g {
 		return errAccess
 	}
-	_, err := m.plugin.do(m.news(s, g)...)
+	_, err := m.plugin.do(m.updateCommands(s, g)...)
 	return err
 }
 
-// wide are the filters for more than one device that a reader may subscribe to. Each message is judged on its own.
-func wide(s Session) []string {
+// wildcardFilters returns the filters for several devices that a reader may subscribe to. Each message is still
+// authorised separately.
+func wildcardFilters(s Session) []string {
 	if s.Account == 0 {
 		return nil
 	}

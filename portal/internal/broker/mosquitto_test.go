@@ -22,79 +22,79 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// installed starts the Mosquitto of this machine.
-func installed(t *testing.T) *portaltest.Mosquitto {
+// startMosquitto starts the locally installed Mosquitto.
+func startMosquitto(t *testing.T) *portaltest.Mosquitto {
 	t.Helper()
 	free, err := ports.Free("127.0.0.1", 1)
 	require.NoError(t, err)
 	return portaltest.NewMosquitto(t, free[0])
 }
 
-func through(x *portaltest.Mosquitto) func(*Config) {
+func withMosquitto(x *portaltest.Mosquitto) func(*Config) {
 	return func(c *Config) { c.Mosquitto, c.Password = x.URL, x.Password }
 }
 
-// names returns the clients that a Mosquitto knows.
-func names(t *testing.T, x *portaltest.Mosquitto) []string {
-	d, err := command(x.URL, x.Password)
+// mosquittoUsers returns the user names that are registered in Mosquitto.
+func mosquittoUsers(t *testing.T, x *portaltest.Mosquitto) []string {
+	d, err := dialDynsec(x.URL, x.Password)
 	require.NoError(t, err)
 	defer d.client.Disconnect(0)
-	a, err := d.do(order{"command": "listClients", "count": -1})
+	a, err := d.do(pluginCommand{"command": "listClients", "count": -1})
 	require.NoError(t, err)
 	return a[0].Data.Clients
 }
 
-// A portal takes away what one before it has left in the Mosquitto, before anybody comes in, and leaves the clients of others alone. These
-// have only what their own roles give them.
+// Before it admits clients, a portal deletes the users that its previous run left in Mosquitto. Other users remain,
+// with only the rights of their own roles.
 func TestMosquittoIsClearedFirst(t *testing.T) {
-	x := installed(t)
-	d, err := command(x.URL, x.Password)
+	x := startMosquitto(t)
+	d, err := dialDynsec(x.URL, x.Password)
 	require.NoError(t, err)
-	s := open(t, []func(*Config){through(x)})
+	s := newFixture(t, []func(*Config){withMosquitto(x)})
 	prefix := s.broker.(*mosquitto).prefix
 	left := &Rights{Read: []string{"#"}}
 	_, err = d.do(
-		role(prefix+"old", left, nil, false), order{"command": "createClient", "username": prefix + "old", "password": "old", "roles": []order{{"rolename": prefix + "old"}}},
-		order{"command": "createRole", "rolename": "curious", "acls": []order{{"acltype": "subscribeLiteral", "topic": "#", "allow": true}}},
-		order{"command": "createClient", "username": "kitchen", "password": "kitchen", "roles": []order{{"rolename": "curious"}}},
+		roleCommand(prefix+"old", left, nil, false), pluginCommand{"command": "createClient", "username": prefix + "old", "password": "old", "roles": []pluginCommand{{"rolename": prefix + "old"}}},
+		pluginCommand{"command": "createRole", "rolename": "curious", "acls": []pluginCommand{{"acltype": "subscribeLiteral", "topic": "#", "allow": true}}},
+		pluginCommand{"command": "createClient", "username": "kitchen", "password": "kitchen", "roles": []pluginCommand{{"rolename": "curious"}}},
 	)
 	require.NoError(t, err)
-	log := func(name string) (paho.Client, error) {
+	login := func(name string) (paho.Client, error) {
 		c := paho.NewClient(paho.NewClientOptions().AddBroker("tcp://" + x.URL.Host).SetUsername(name).SetPassword(strings.TrimPrefix(name, prefix)).SetAutoReconnect(false))
 		t := c.Connect()
 		t.Wait()
 		return c, t.Error()
 	}
-	old, err := log(prefix + "old")
+	old, err := login(prefix + "old")
 	require.NoError(t, err)
 	old.Disconnect(0)
 
 	require.NoError(t, s.broker.Close())
-	second := open(t, []func(*Config){through(x)})
-	_, err = log(prefix + "old")
+	second := newFixture(t, []func(*Config){withMosquitto(x)})
+	_, err = login(prefix + "old")
 	require.Error(t, err)
-	require.ElementsMatch(t, []string{"admin", "kitchen", prefix + "anybody"}, names(t, x))
-	kitchen, err := log("kitchen")
+	require.ElementsMatch(t, []string{"admin", "kitchen", prefix + "anybody"}, mosquittoUsers(t, x))
+	kitchen, err := login("kitchen")
 	require.NoError(t, err)
 	defer kitchen.Disconnect(0)
-	heard := 0
+	received := 0
 	subscribe := func(filter string) byte {
-		sub := kitchen.Subscribe(filter, 0, func(paho.Client, paho.Message) { heard++ }).(*paho.SubscribeToken)
+		sub := kitchen.Subscribe(filter, 0, func(paho.Client, paho.Message) { received++ }).(*paho.SubscribeToken)
 		sub.Wait()
 		return sub.Result()[filter]
 	}
 	require.Zero(t, subscribe("#"))
 	second.device().publish(feed.Topic(second.plug, feed.Live), "1")
 	require.EqualValues(t, 0x80, subscribe("+/sensor/1m"))
-	require.Zero(t, heard, "who may subscribe may not receive yet")
-	_, err = log("")
-	require.Error(t, err, "nobody comes in except through the portal")
+	require.Zero(t, received, "the right to subscribe does not include the right to receive")
+	_, err = login("")
+	require.Error(t, err, "anonymous clients must connect through the portal")
 }
 
-// After a crash of the Mosquitto people come in with the passwords that they have, and meanwhile they wait.
-func TestMosquittoComesBack(t *testing.T) {
-	x := installed(t)
-	s := open(t, []func(*Config){through(x)})
+// While Mosquitto is down, logins wait. After its restart, the existing passwords still work.
+func TestClientsReconnectAfterMosquittoRestart(t *testing.T) {
+	x := startMosquitto(t)
+	s := newFixture(t, []func(*Config){withMosquitto(x)})
 	password := s.buy(buyer, seal.Secret{1})
 	reader := s.login("4", password)
 	x.Kill()
@@ -110,38 +110,38 @@ func TestMosquittoComesBack(t *testing.T) {
 	x.Start()
 	require.NoError(t, <-again)
 
-	// It may have forgotten everybody before the portal notices that it was away.
-	d, err := command(x.URL, x.Password)
+	// Mosquitto may lose its users before the portal notices the restart.
+	d, err := dialDynsec(x.URL, x.Password)
 	require.NoError(t, err)
 	require.NoError(t, d.clear(s.broker.(*mosquitto).prefix))
-	d.end()
+	d.disconnect()
 	s.login("4", password)
 	s.login("", "")
 }
 
-// What a client buys while it is connected, it gets without a new connection.
-func TestMosquittoLearnsWithoutADisconnect(t *testing.T) {
-	x := installed(t)
-	s := open(t, []func(*Config){through(x)})
-	anybody, plug := s.login("", ""), s.device()
+// A client gains new rights without reconnecting.
+func TestMosquittoUpdatesRightsWithoutDisconnect(t *testing.T) {
+	x := startMosquitto(t)
+	s := newFixture(t, []func(*Config){withMosquitto(x)})
+	anonymous, plug := s.login("", ""), s.device()
 	live, second := feed.Topic(s.plug, feed.Live), feed.Topic(s.plug, "sensor/raw")
-	require.False(t, anybody.subscribe(live))
+	require.False(t, anonymous.subscribe(live))
 	s.send(owner, &market.TopicPut{Device: s.plug, Topic: feed.Hash("sensor/raw"), Kind: market.Public})
-	require.False(t, anybody.subscribe(second), "the Mosquitto knows no topic by its hash alone")
+	require.False(t, anonymous.subscribe(second), "a topic's hash cannot be converted to a filter")
 	s.send(owner, &market.TopicPut{Device: s.plug, Topic: feed.Hash(feed.Live), Kind: market.Public})
-	s.told()
-	require.True(t, anybody.subscribe(live))
+	s.syncRights()
+	require.True(t, anonymous.subscribe(live))
 	plug.publish(live, "1")
-	anybody.hears("sensor/live 1")
-	require.Empty(t, anybody.lost)
+	anonymous.requireMessage("sensor/live 1")
+	require.Empty(t, anonymous.lost)
 }
 
-// A Mosquitto that was not set up is a mistake of the operator, who hears of it at once; one that is away may come.
+// A misconfigured Mosquitto makes Start fail immediately. An unreachable one is not a setup error.
 func TestMosquittoHasToBeSetUp(t *testing.T) {
-	x := installed(t)
-	_, err := command(x.URL, "wrong")
+	x := startMosquitto(t)
+	_, err := dialDynsec(x.URL, "wrong")
 	require.ErrorIs(t, err, errSetup)
-	s := open(t, []func(*Config){through(x)})
+	s := newFixture(t, []func(*Config){withMosquitto(x)})
 	c := s.broker.(*mosquitto).Config
 	c.Password = "wrong"
 	b, err := New(c)
@@ -150,31 +150,31 @@ func TestMosquittoHasToBeSetUp(t *testing.T) {
 
 	free, err := ports.Free("127.0.0.1", 1)
 	require.NoError(t, err)
-	_, err = command(&url.URL{Scheme: "mqtt", User: url.User("admin"), Host: fmt.Sprintf("127.0.0.1:%d", free[0])}, "")
+	_, err = dialDynsec(&url.URL{Scheme: "mqtt", User: url.User("admin"), Host: fmt.Sprintf("127.0.0.1:%d", free[0])}, "")
 	require.Error(t, err)
 	require.NotErrorIs(t, err, errSetup)
 }
 
-func greeting(p *packets.Packet) []byte {
+func encodeConnect(p *packets.Packet) []byte {
 	var b bytes.Buffer
 	p.FixedHeader.Type = packets.Connect
 	_ = p.ConnectEncode(&b)
 	return b.Bytes()
 }
 
-// Of what a client says at first, Mosquitto hears no more than it may.
-func TestIntroductions(t *testing.T) {
+// Mosquitto receives only the permitted fields of a client's CONNECT.
+func TestRewriteConnect(t *testing.T) {
 	for _, version := range []byte{3, 4, 5} {
 		p := &packets.Packet{ProtocolVersion: version, Connect: packets.ConnectParams{
 			ProtocolName: []byte("MQTT"), Keepalive: 7, ClientIdentifier: "admin", WillFlag: true, WillTopic: "t", WillPayload: []byte("forged"), WillRetain: true, WillQos: 1,
 			Username: []byte("4"), UsernameFlag: true, Password: []byte("x"), PasswordFlag: true,
 		}, Properties: packets.Properties{SessionExpiryInterval: 1000, SessionExpiryIntervalFlag: true, ReceiveMaximum: 5}}
-		l := &line{from: bufio.NewReader(bytes.NewReader(greeting(p)))}
-		got, err := l.greeting()
+		l := &packetReader{from: bufio.NewReader(bytes.NewReader(encodeConnect(p)))}
+		got, err := l.readConnect()
 		require.NoError(t, err)
 		require.Equal(t, "4", string(got.Connect.Username))
-		l = &line{from: bufio.NewReader(bytes.NewReader(introduce(got, &guest{name: "portal 4", password: "inside"})))}
-		got, err = l.greeting()
+		l = &packetReader{from: bufio.NewReader(bytes.NewReader(rewriteConnect(got, &proxyUser{name: "portal 4", password: "inside"})))}
+		got, err = l.readConnect()
 		require.NoError(t, err)
 		require.Equal(t, packets.ConnectParams{
 			ProtocolName: []byte("MQTT"), Keepalive: 7, ClientIdentifier: "portal 4 admin", Clean: true,
@@ -187,8 +187,8 @@ func TestIntroductions(t *testing.T) {
 	}
 }
 
-// A Mosquitto keeps the means of minutes, and no live reading, by whatever name it comes.
-func TestOnlyMeansAreKept(t *testing.T) {
+// Mosquitto retains one-minute means but no live readings, also when topic aliases are used.
+func TestOnlyMeansAreRetained(t *testing.T) {
 	var in, out bytes.Buffer
 	live, minute := feed.Topic(market.ID{1}, feed.Live), feed.Topic(market.ID{1}, feed.Minute)
 	for i, topic := range []string{live, minute, "", "", live} {
@@ -198,9 +198,9 @@ func TestOnlyMeansAreKept(t *testing.T) {
 		}
 		require.NoError(t, p.PublishEncode(&in))
 	}
-	l := &line{from: bufio.NewReader(&in), version: 5}
-	require.ErrorIs(t, l.pass(&out, nil), io.EOF)
-	l = &line{from: bufio.NewReader(&out), version: 5}
+	l := &packetReader{from: bufio.NewReader(&in), version: 5}
+	require.ErrorIs(t, l.forward(&out, nil), io.EOF)
+	l = &packetReader{from: bufio.NewReader(&out), version: 5}
 	for i := range 5 {
 		_, _, p, err := l.next()
 		require.NoError(t, err)

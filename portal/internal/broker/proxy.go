@@ -20,11 +20,11 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// accept leads clients to the Mosquitto until the door is closed.
+// accept proxies clients to Mosquitto until the listener is closed.
 func (m *mosquitto) accept() {
 	for {
 		c, err := m.ln.Accept()
-		if err != nil { // our listener fails when it is closed, and only then
+		if err != nil { // limitListener fails only when it is closed
 			return
 		}
 		m.tasks.Go(func() {
@@ -36,39 +36,39 @@ func (m *mosquitto) accept() {
 	}
 }
 
-// serve leads a client to the Mosquitto.
+// serve authenticates a client and proxies its connection to Mosquitto.
 func (m *mosquitto) serve(c net.Conn) error {
 	raw := c
 	if t, ok := c.(*tls.Conn); ok {
-		raw = t.NetConn() // whose end takes no time
+		raw = t.NetConn() // unlike closing the TLS connection, closing this one cannot block
 	}
 	defer context.AfterFunc(m.ctx, func() { _ = raw.Close() })()
-	l := &line{from: bufio.NewReader(c)}
-	p, err := l.greeting()
+	l := &packetReader{from: bufio.NewReader(c)}
+	p, err := l.readConnect()
 	if err != nil {
 		return err
 	}
 	s, err := m.Access.Login(string(p.Connect.Username), string(p.Connect.Password))
 	if err != nil {
-		_, _ = c.Write(l.refusal())
+		_, _ = c.Write(l.rejectingConnack())
 		return err
 	}
-	out := &outlet{mosquitto: m, to: c, session: s, changed: m.Access.Ledger.Changed(), rights: m.Access.Rights(s)}
-	g, inside, welcome, err := m.lead(s, raw, p)
+	out := &clientWriter{mosquitto: m, to: c, session: s, changed: m.Access.Ledger.Changed(), rights: m.Access.Rights(s)}
+	g, upstream, connack, err := m.connectClient(s, raw, p)
 	if err != nil {
 		return err
 	}
-	defer m.leave(g, raw)
-	defer inside.Close()
-	if _, err := c.Write(welcome); err != nil {
+	defer m.detach(g, raw)
+	defer upstream.Close()
+	if _, err := c.Write(connack); err != nil {
 		return err
 	}
-	if err := c.SetDeadline(time.Time{}); err != nil { // from now on the Mosquitto watches over silent clients
+	if err := c.SetDeadline(time.Time{}); err != nil { // from now on Mosquitto times out silent clients
 		return err
 	}
-	out.guest = g
+	out.user = g
 	m.tasks.Go(func() {
-		_, _ = io.Copy(out, inside)
+		_, _ = io.Copy(out, upstream)
 		_ = c.Close()
 	})
 	l.onReading = func(device market.ID) {
@@ -86,27 +86,27 @@ func (m *mosquitto) serve(c net.Conn) error {
 			m.addPart(topic, message, m.Access.Now())
 		}
 	}
-	return l.pass(inside, func() error { return m.refresh(s, g) })
+	return l.forward(upstream, func() error { return m.refresh(s, g) })
 }
 
-// outlet is the way from the Mosquitto to a client. What is on it when access ends is not delivered any more.
-type outlet struct {
+// clientWriter forwards data from Mosquitto to a client. It drops data that is still in transit when access ends.
+type clientWriter struct {
 	*mosquitto
-	guest *guest
-	to    io.Writer
+	user *proxyUser
+	to   io.Writer
 
 	session Session
-	rights  Rights // of the session, valid until changed is closed
+	rights  Rights // the session's rights, valid until changed is closed
 	changed <-chan struct{}
 }
 
 // Write implements io.Writer.
-func (o *outlet) Write(b []byte) (int, error) {
+func (o *clientWriter) Write(b []byte) (int, error) {
 	if o.revoked() {
 		return 0, errAccess
 	}
-	if o.ended() { // unless it was extended, which is not noted at once
-		if _, err := o.review(); err != nil || o.ended() {
+	if o.expired() { // reconcile first, because the access may just have been extended
+		if _, err := o.reconcile(); err != nil || o.expired() {
 			return 0, errAccess
 		}
 	}
@@ -114,8 +114,8 @@ func (o *outlet) Write(b []byte) (int, error) {
 }
 
 // revoked reports whether a transaction, such as the sale of a device, has ended a right to read before its expiry.
-// Mosquitto is updated only at the next review, and may have queued readings until then.
-func (o *outlet) revoked() bool {
+// Mosquitto is updated only by the next call of reconcile, and may have queued readings until then.
+func (o *clientWriter) revoked() bool {
 	select {
 	case <-o.changed:
 	default:
@@ -130,66 +130,66 @@ func (o *outlet) revoked() bool {
 	return slices.ContainsFunc(before.Read, func(filter string) bool { return !slices.Contains(o.rights.Read, filter) })
 }
 
-func (o *outlet) ended() bool {
-	end := o.guest.end.Load()
+func (o *clientWriter) expired() bool {
+	end := o.user.end.Load()
 	return end != 0 && end <= o.Access.Now()
 }
 
-// lead connects a client with the Mosquitto, and returns what that says to its greeting. It waits for a Mosquitto that is away as long as a
-// client may take to log in. One that has just started again knows nobody yet, and refuses what it will allow a moment later.
-func (m *mosquitto) lead(s Session, c net.Conn, p *packets.Packet) (g *guest, inside net.Conn, welcome []byte, err error) {
-	ctx, cancel := context.WithTimeout(m.ctx, hello)
+// connectClient connects to Mosquitto on behalf of a client, and returns the CONNACK. It retries for up to
+// loginTimeout, because Mosquitto may be unreachable, or may have just restarted and not have the users yet.
+func (m *mosquitto) connectClient(s Session, c net.Conn, p *packets.Packet) (g *proxyUser, upstream net.Conn, connack []byte, err error) {
+	ctx, cancel := context.WithTimeout(m.ctx, loginTimeout)
 	defer cancel()
 	for {
-		if g, err = m.enter(ctx, s, c); err == nil {
-			if inside, welcome, err = m.knock(ctx, introduce(p, g)); err == nil {
-				return g, inside, welcome, nil
+		if g, err = m.attach(ctx, s, c); err == nil {
+			if upstream, connack, err = m.handshake(ctx, rewriteConnect(p, g)); err == nil {
+				return g, upstream, connack, nil
 			}
-			m.leave(g, c)
-			if errors.Is(err, errUnknown) {
-				m.doubt(s, g)
+			m.detach(g, c)
+			if errors.Is(err, errUnknownUser) {
+				m.resetPlugin(s, g)
 			}
-		} else if !errors.Is(err, errAway) {
+		} else if !errors.Is(err, errUnreachable) {
 			return nil, nil, nil, err
 		}
 		select {
-		case <-time.After(again):
+		case <-time.After(retryInterval):
 		case <-ctx.Done():
 			return nil, nil, nil, err
 		}
 	}
 }
 
-// doubt begins anew with a Mosquitto that has forgotten a name.
-func (m *mosquitto) doubt(s Session, g *guest) {
+// resetPlugin forces a new connection to the plugin after Mosquitto has lost a user.
+func (m *mosquitto) resetPlugin(s Session, g *proxyUser) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.plugin != nil && m.guests[s] == g { // else that has happened
-		m.plugin.lose()
+	if m.plugin != nil && m.users[s] == g { // otherwise the connection has already been reset
+		m.plugin.markLost()
 	}
 }
 
-// knock greets the Mosquitto. An error may pass.
-func (m *mosquitto) knock(ctx context.Context, greeting []byte) (inside net.Conn, welcome []byte, err error) {
-	if inside, err = m.dial(ctx); err != nil {
+// handshake dials Mosquitto, sends a CONNECT and reads the CONNACK. Its errors may be temporary.
+func (m *mosquitto) handshake(ctx context.Context, connect []byte) (upstream net.Conn, connack []byte, err error) {
+	if upstream, err = m.dial(ctx); err != nil {
 		return nil, nil, err
 	}
 	if until, ok := ctx.Deadline(); ok {
-		err = inside.SetDeadline(until)
+		err = upstream.SetDeadline(until)
 	}
 	if err == nil {
-		_, err = inside.Write(greeting)
+		_, err = upstream.Write(connect)
 	}
 	if err == nil {
-		welcome, err = answerOf(inside)
+		connack, err = readConnack(upstream)
 	}
 	if err == nil {
-		err = inside.SetDeadline(time.Time{})
+		err = upstream.SetDeadline(time.Time{})
 	}
 	if err != nil {
-		return nil, nil, errors.Join(err, inside.Close())
+		return nil, nil, errors.Join(err, upstream.Close())
 	}
-	return inside, welcome, nil
+	return upstream, connack, nil
 }
 
 func (m *mosquitto) dial(ctx context.Context) (net.Conn, error) {
@@ -199,52 +199,54 @@ func (m *mosquitto) dial(ctx context.Context) (net.Conn, error) {
 	return new(net.Dialer).DialContext(ctx, "tcp", m.Mosquitto.Host)
 }
 
-// enter returns the name of a session in the Mosquitto.
-func (m *mosquitto) enter(ctx context.Context, s Session, c net.Conn) (*guest, error) {
+// attach adds a connection to the Mosquitto user of its session, and creates that user if necessary.
+func (m *mosquitto) attach(ctx context.Context, s Session, c net.Conn) (*proxyUser, error) {
 	m.mu.Lock()
 	up := m.up
 	m.mu.Unlock()
 	select {
 	case <-up:
 	case <-ctx.Done():
-		return nil, errAway
+		return nil, errUnreachable
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.plugin == nil {
-		return nil, errAway
+		return nil, errUnreachable
 	}
-	g := m.guests[s]
+	g := m.users[s]
 	if g == nil {
-		g = &guest{name: m.prefix + nameOf(s), password: rand.Text(), rights: m.Access.Rights(s), lines: make(map[net.Conn]struct{})}
-		if m.stranger(s, &g.rights) {
+		g = &proxyUser{name: m.prefix + userName(s), password: rand.Text(), rights: m.Access.Rights(s), conns: make(map[net.Conn]struct{})}
+		if m.hasNoAccess(s, &g.rights) {
 			return nil, errAccess
 		}
-		if _, err := m.plugin.do(role(g.name, &g.rights, wide(s), false), m.create(g)); err != nil {
+		if _, err := m.plugin.do(roleCommand(g.name, &g.rights, wildcardFilters(s), false), m.createUserCommand(g)); err != nil {
 			return nil, err
 		}
 		g.end.Store(g.rights.End)
-		m.guests[s] = g
+		m.users[s] = g
 	}
-	g.lines[c] = struct{}{}
-	m.call() // its access may be the next to end
+	g.conns[c] = struct{}{}
+	m.requestReconcile() // this user's access may be the next to expire
 	return g, nil
 }
 
-func (m *mosquitto) leave(g *guest, c net.Conn) {
+func (m *mosquitto) detach(g *proxyUser, c net.Conn) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	delete(g.lines, c)
+	delete(g.conns, c)
 }
 
-// stranger says whether somebody has no business here. A provider who waits for its turn has, and must not need long to begin.
-func (m *mosquitto) stranger(s Session, r *Rights) bool {
+// hasNoAccess reports whether a session has neither rights nor a role. A candidate provider has a role, and stays
+// connected so that it can start publishing quickly.
+func (m *mosquitto) hasNoAccess(s Session, r *Rights) bool {
 	return len(r.Read) == 0 && len(r.Publish) == 0 && !m.Access.Holds(s)
 }
 
-// nameOf says in the Mosquitto's log who somebody is. Everybody has a name of their own, also when a device and an account have the same key.
-func nameOf(s Session) string {
-	if s.party() {
+// userName returns the name that identifies a session in Mosquitto's log. Names are distinct even if a device and an
+// account have the same key.
+func userName(s Session) string {
+	if s.isParty() {
 		return fmt.Sprintf("%s %x", feed.Party(s.Account, s.Device), s.Key[:16])
 	}
 	if s.Device != (market.ID{}) {

@@ -14,38 +14,38 @@ import (
 )
 
 func TestOnlyTheActiveProviderPublishesForAService(t *testing.T) {
-	onBoth(t, func(t *testing.T, open opener) {
+	onBothBrokers(t, func(t *testing.T, open fixtureFactory) {
 		s := open()
 		s.tick(1000)
 		var service market.ID
 		for _, spec := range []market.Hash{feed.Want(s.plug), feed.WantFrames(s.plug, 240)} {
 			s.send(owner, &market.ServicePost{SpecHash: spec, EpochMS: 1000, Epochs: 2, Mechanism: market.Uptime})
 			s.Ledger.View(func(v *ledger.View) { service = v.Wanted[spec][0] })
-			s.send(first, &market.ProviderOffer{Service: service, TTLEpochs: 1})
+			s.send(firstProvider, &market.ProviderOffer{Service: service, TTLEpochs: 1})
 		}
 		s.tick(2000)
-		asDevice := func(signer uint64) *visitor { return s.login(fmt.Sprintf("%x", s.plug), s.pass(signer, hour)) }
-		reader, active := asDevice(owner), s.login(feed.Party(first, s.plug), s.pass(first, hour))
+		asDevice := func(signer uint64) *testClient { return s.login(fmt.Sprintf("%x", s.plug), s.pass(signer, hour)) }
+		reader, active := asDevice(owner), s.login(feed.Party(firstProvider, s.plug), s.pass(firstProvider, hour))
 		part := string(feed.FrameParts([]byte("image"), 7)[0])
 		for _, name := range []string{feed.Live, feed.Frames(service)} {
 			topic := feed.Topic(s.plug, name)
 			require.True(t, reader.subscribe(topic))
-			asDevice(owner).try(topic, "from the owner")
-			asDevice(0).try(topic, "from the device")
+			asDevice(owner).tryPublish(topic, "from the owner")
+			asDevice(0).tryPublish(topic, "from the device")
 			active.publish(topic, part)
-			reader.hears(name + " " + part)
+			reader.requireMessage(name + " " + part)
 		}
-		asDevice(0).try(feed.Topic(s.plug, feed.Frames(service)), part+" spoiled")
+		asDevice(0).tryPublish(feed.Topic(s.plug, feed.Frames(service)), part+" spoiled")
 		f, _ := s.broker.Frame(s.plug, service)
 		require.Equal(t, "image", string(f.Image))
 
 		s.tick(3000) // the offers have lapsed
-		s.told()
+		s.syncRights()
 		reader = asDevice(owner)
 		for _, name := range []string{feed.Live, "camera/snapshot"} {
 			require.True(t, reader.subscribe(feed.Topic(s.plug, name)))
 			asDevice(0).publish(feed.Topic(s.plug, name), "1")
-			reader.hears(name + " 1")
+			reader.requireMessage(name + " 1")
 		}
 	})
 }

@@ -11,13 +11,13 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// Rights are what an Access grants to somebody, as filters of MQTT, for a broker that does not ask at every message. A topic that
-// was bought by its name's hash has to be one that package feed names.
+// Rights expresses a session's access as MQTT filters, for a broker that does not consult Access for each message. The
+// ledger has only the hash of a topic's name, so Rights covers a purchased topic only if package feed defines the name.
 type Rights struct {
 	Read, Publish []string
 	// Reserved are the topics that are excluded from Publish.
 	Reserved []string
-	// End is when one of them ends, in ms of the ledger's time; 0 if that is not known.
+	// End is the earliest expiry of these rights in ms of ledger time, or 0 if it is unknown.
 	End uint64
 }
 
@@ -25,9 +25,9 @@ func (r *Rights) equal(o *Rights) bool {
 	return slices.Equal(r.Read, o.Read) && slices.Equal(r.Publish, o.Publish) && slices.Equal(r.Reserved, o.Reserved)
 }
 
-// Rights of somebody who has logged in, beyond those of everybody.
+// Rights returns the rights that a session has in addition to the public ones.
 func (a *Access) Rights(s Session) (r Rights) {
-	if s.party() {
+	if s.isParty() {
 		live := feed.Topic(s.Device, feed.Live)
 		if a.MayRead(s, live) {
 			r.Read = []string{live}
@@ -35,9 +35,9 @@ func (a *Access) Rights(s Session) (r Rights) {
 		if a.MayPublish(s, live) {
 			r.Publish = []string{live, feed.Topic(s.Device, feed.Minute)}
 		}
-		parts := a.cameraParts(s)
-		for _, topic := range slices.Sorted(maps.Keys(parts)) {
-			switch parts[topic] {
+		roles := a.cameraRoles(s)
+		for _, topic := range slices.Sorted(maps.Keys(roles)) {
+			switch roles[topic] {
 			case auditor:
 				r.Read = append(r.Read, topic)
 			case provider:
@@ -57,7 +57,7 @@ func (a *Access) Rights(s Session) (r Rights) {
 		return r
 	}
 	type topic struct {
-		held
+		heldGrant
 		filter string
 	}
 	var list []topic
@@ -68,7 +68,7 @@ func (a *Access) Rights(s Session) (r Rights) {
 			if !ok || now < g.Start || g.End <= now {
 				continue
 			}
-			filter := feed.Topic(object, "#") // won with the whole device
+			filter := feed.Topic(object, "#") // an auction grants all topics of the device
 			if g.Purchase {
 				t, _ := v.Topic(object)
 				if object != feed.ID(v.Chain(), t.Device, feed.Live) {
@@ -76,11 +76,11 @@ func (a *Access) Rights(s Session) (r Rights) {
 				}
 				filter = feed.Topic(t.Device, feed.Live)
 			}
-			list = append(list, topic{held{object, g}, filter})
+			list = append(list, topic{heldGrant{object, g}, filter})
 		}
 	})
 	for i := range list {
-		if t := &list[i]; a.opens(s, []held{t.held}) {
+		if t := &list[i]; a.passwordMatches(s, []heldGrant{t.heldGrant}) {
 			r.Read = append(r.Read, t.filter)
 			if r.End == 0 || t.End < r.End {
 				r.End = t.End
@@ -95,15 +95,15 @@ func (a *Access) Rights(s Session) (r Rights) {
 	return r
 }
 
-// public is what everybody may read, as it followed from an index when its free topics had changed so often.
-type public struct {
+// publicRights caches the result of Public. It is valid while the index and its Freed counter are unchanged.
+type publicRights struct {
 	index *ledger.Index
 	freed uint64
 	Rights
 }
 
-// Public returns what everybody may read. Most transactions leave that as it is, and cost nothing here.
-// While the state may be forged it returns its previous result, because the start of the portal must not wait.
+// Public returns the rights that every client has. The result is cached, and few transactions invalidate it. While the
+// state may be forged, Public returns its previous result, because the start of the portal must not wait.
 func (a *Access) Public() Rights {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -116,7 +116,7 @@ func (a *Access) Public() Rights {
 		if a.public.index == v.Index && a.public.freed == v.Freed {
 			return
 		}
-		a.public = public{index: v.Index, freed: v.Freed, Rights: Rights{Read: []string{"+/" + feed.Minute}}}
+		a.public = publicRights{index: v.Index, freed: v.Freed, Rights: Rights{Read: []string{"+/" + feed.Minute}}}
 		for _, id := range v.Free {
 			if t, _ := v.Topic(id); id == feed.ID(v.Chain(), t.Device, feed.Live) {
 				a.public.Read = append(a.public.Read, feed.Topic(t.Device, feed.Live))

@@ -15,22 +15,22 @@ import (
 )
 
 func TestSaleEndsTheSellersAccess(t *testing.T) {
-	onBoth(t, func(t *testing.T, open opener) {
+	onBothBrokers(t, func(t *testing.T, open fixtureFactory) {
 		s := open()
 		s.tick(1000)
 		plug, live := s.device(), feed.Topic(s.plug, feed.Live)
 		require.False(t, plug.subscribe(live), "the seller may keep the device's key")
 		s.send(owner, &market.ServicePost{
-			SpecHash: feed.Want(s.plug), EpochMS: 1000, Epochs: 2, Mechanism: market.Uptime, Auditor: friend,
+			SpecHash: feed.Want(s.plug), EpochMS: 1000, Epochs: 2, Mechanism: market.Uptime, Auditor: affiliatedAuditor,
 		})
-		_, err := s.dial(feed.Party(watch, s.plug), s.pass(watch, hour))
+		_, err := s.dial(feed.Party(neutralAuditor, s.plug), s.pass(neutralAuditor, hour))
 		require.Error(t, err, "the service names another auditor")
 		customer := s.login("4", s.buy(buyer, seal.Secret{1}))
 		require.True(t, customer.subscribe(live))
-		sellers := map[string]*visitor{
+		sellers := map[string]*testClient{
 			"grant":        s.login("3", s.buy(owner, seal.Secret{2})),
 			"owner's pass": s.login(fmt.Sprintf("%x", s.plug), s.pass(owner, hour)),
-			"auditor":      s.login(feed.Party(friend, s.plug), s.pass(friend, hour)),
+			"auditor":      s.login(feed.Party(affiliatedAuditor, s.plug), s.pass(affiliatedAuditor, hour)),
 		}
 		for name, v := range sellers {
 			require.True(t, v.subscribe(live), name)
@@ -40,15 +40,15 @@ func TestSaleEndsTheSellersAccess(t *testing.T) {
 		s.Ledger.View(func(v *ledger.View) { d, _ = v.Device(s.plug) })
 		s.send(owner, &market.OwnershipTransfer{Device: s.plug, PrevLink: d.Head, To: other},
 			market.Signer{Role: market.RoleCounterparty, Account: other, Seed: seedOf(other)})
-		plug.try(live, "1")
-		customer.hears("sensor/live 1")
+		plug.tryPublish(live, "1")
+		customer.requireMessage("sensor/live 1")
 		for name, v := range sellers {
 			if _, builtIn := s.broker.(*embedded); builtIn && name == "owner's pass" {
 				require.False(t, v.subscribe(live))
 			} else {
 				<-v.lost
 			}
-			require.Empty(t, v.heard, name)
+			require.Empty(t, v.received, name)
 		}
 	})
 }

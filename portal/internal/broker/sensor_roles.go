@@ -22,15 +22,15 @@ func delivering(v *ledger.View, s *market.Service) bool {
 	return d.Owner == s.Active && !d.Revoked
 }
 
-// sensorPart returns an account's role in the service of a hired sensor.
-func sensorPart(v *ledger.View, id market.ID, s *market.Service, account uint64) part {
+// sensorRole returns an account's role in the service of a hired sensor.
+func sensorRole(v *ledger.View, id market.ID, s *market.Service, account uint64) serviceRole {
 	if (account == s.Client || account == s.Auditor) && delivering(v, s) {
 		return auditor
 	}
 	if _, offers := v.Offer(id, account); offers {
 		return candidate
 	}
-	return stranger
+	return noRole
 }
 
 // hiredTopics returns the live topics that a reader's services deliver now, if it has its account's password.

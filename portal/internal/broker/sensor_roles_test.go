@@ -14,8 +14,8 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// demand posts the buyer's service of two epochs for the plug, and has the owner accept it. It begins at 2000.
-func (s *shop) demand(resolution uint16) (id market.ID) {
+// hirePlug posts the buyer's service of two epochs for the plug, and has the owner accept it. It begins at 2000.
+func (s *fixture) hirePlug(resolution uint16) (id market.ID) {
 	s.tick(1000)
 	s.send(buyer, &market.ServicePost{
 		SpecHash: feed.Want(s.plug), Hire: true, Device: s.plug, Resolution: resolution, EpochMS: 1000, Epochs: 2,
@@ -28,7 +28,7 @@ func (s *shop) demand(resolution uint16) (id market.ID) {
 	return id
 }
 
-func (s *shop) passwordOf(account uint64) string {
+func (s *fixture) passwordOf(account uint64) string {
 	own, err := seal.AccountSecret(seedOf(account))
 	require.NoError(s, err)
 	secret, err := feed.AccountPassword(own, s.access.Key.PublicKey(), chain, account, s.access.Address)
@@ -37,7 +37,7 @@ func (s *shop) passwordOf(account uint64) string {
 }
 
 // liveReaders returns the user names that may read the plug, and requires that none may publish.
-func (s *shop) liveReaders() (users []string) {
+func (s *fixture) liveReaders() (users []string) {
 	live := feed.Topic(s.plug, feed.Live)
 	try := func(user, password string) {
 		session, _ := s.access.Login(user, password)
@@ -46,7 +46,7 @@ func (s *shop) liveReaders() (users []string) {
 			users = append(users, user)
 		}
 	}
-	for _, account := range []uint64{owner, buyer, other, first, watch, friend} {
+	for _, account := range []uint64{owner, buyer, other, firstProvider, neutralAuditor, affiliatedAuditor} {
 		try(fmt.Sprint(account), s.passwordOf(account))
 		try(feed.Party(account, s.plug), s.pass(account, hour))
 	}
@@ -55,14 +55,14 @@ func (s *shop) liveReaders() (users []string) {
 }
 
 func TestHiredSensorServesItsClientAndOtherBuyers(t *testing.T) {
-	onBoth(t, func(t *testing.T, open opener) {
+	onBothBrokers(t, func(t *testing.T, open fixtureFactory) {
 		s := open()
 		live, plug := feed.Topic(s.plug, feed.Live), s.device()
-		s.demand(0)
+		s.hirePlug(0)
 		s.tick(2000)
-		require.Equal(t, []string{"4", feed.Party(buyer, s.plug), feed.Party(watch, s.plug)}, s.liveReaders())
-		readers := []*visitor{
-			s.login(fmt.Sprint(buyer), s.passwordOf(buyer)), s.login(feed.Party(watch, s.plug), s.pass(watch, hour)),
+		require.Equal(t, []string{"4", feed.Party(buyer, s.plug), feed.Party(neutralAuditor, s.plug)}, s.liveReaders())
+		readers := []*testClient{
+			s.login(fmt.Sprint(buyer), s.passwordOf(buyer)), s.login(feed.Party(neutralAuditor, s.plug), s.pass(neutralAuditor, hour)),
 			s.login(fmt.Sprint(other), s.buy(other, seal.Secret{1})),
 		}
 		for _, r := range readers {
@@ -70,27 +70,27 @@ func TestHiredSensorServesItsClientAndOtherBuyers(t *testing.T) {
 		}
 		plug.publish(live, "1")
 		for _, r := range readers {
-			r.hears("sensor/live 1")
+			r.requireMessage("sensor/live 1")
 		}
 		s.tick(4000) // the last verdict is pending
-		s.told()
+		s.syncRights()
 		plug.publish(live, "2")
-		readers[2].hears("sensor/live 2")
+		readers[2].requireMessage("sensor/live 2")
 		for _, r := range readers[:2] {
 			<-r.lost
-			require.Empty(t, r.heard)
+			require.Empty(t, r.received)
 		}
 	})
 }
 
 func TestHiredSensorAccessFollowsTheOffer(t *testing.T) {
-	s := open(t, nil)
-	s.demand(720)
+	s := newFixture(t, nil)
+	s.hirePlug(720)
 	s.tick(2000)
 	require.Empty(t, s.liveReaders(), "an offer of frames does not include the readings")
 
-	s = open(t, nil)
-	s.demand(0)
+	s = newFixture(t, nil)
+	s.hirePlug(0)
 	s.tick(2000)
 	s.send(owner, &market.DeviceRekey{Device: s.plug, Key: scheme.Public(seedOf(77))},
 		market.Signer{Role: market.RoleDevice, Seed: seedOf(77)})
@@ -98,8 +98,8 @@ func TestHiredSensorAccessFollowsTheOffer(t *testing.T) {
 	s.send(maker, &market.DeviceRevoke{Device: s.plug})
 	require.Empty(t, s.liveReaders())
 
-	s = open(t, nil)
-	id := s.demand(0)
+	s = newFixture(t, nil)
+	id := s.hirePlug(0)
 	s.tick(2000)
 	s.send(owner, &market.ServiceNotice{Service: id})
 	s.tick(3000)

@@ -8,16 +8,16 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// part is an account's role in the services of a device.
-type part uint8
+// serviceRole is an account's role in the services of a device.
+type serviceRole uint8
 
 const (
-	stranger part = iota
-	// candidate has an offer, and is connected when its turn comes. It neither reads nor publishes.
+	noRole serviceRole = iota
+	// A candidate has made an offer. It may connect so that it is ready when selected, but may not read or publish.
 	candidate
-	// auditor reads. Voters and the client of a camera or a hired sensor have this role too.
+	// An auditor may read. Voters and the client of a camera or a hired sensor have this role too.
 	auditor
-	// provider publishes, as long as the ledger says that it is its turn.
+	// A provider may publish while the ledger lists it as the active provider.
 	provider
 )
 
@@ -32,7 +32,7 @@ func (a *Access) loginParty(account uint64, device market.ID, password string) (
 	if !known {
 		return Session{}, errParty
 	}
-	if _, err := a.signer(password, device, []market.Key{key}); err != nil {
+	if _, err := a.passSigner(password, device, []market.Key{key}); err != nil {
 		return Session{}, err
 	}
 	s := Session{Account: account, Device: device, Key: key}
@@ -42,8 +42,9 @@ func (a *Access) loginParty(account uint64, device market.ID, password string) (
 	return s, nil
 }
 
-// partOf looks at the ledger as it is now: who is replaced publishes no more, though still connected.
-func (a *Access) partOf(s Session) (p part) {
+// readingsRole returns a party's role for the readings of its device. It uses the current state, so a replaced provider
+// cannot publish even if it is still connected.
+func (a *Access) readingsRole(s Session) (p serviceRole) {
 	a.view(func(v *ledger.View) {
 		x, _ := v.Account(s.Account)
 		d, _ := v.Device(s.Device)
@@ -53,9 +54,9 @@ func (a *Access) partOf(s Session) (p part) {
 		for _, id := range v.Wanted[feed.Want(s.Device)] {
 			service, _ := v.Service(id)
 			if feed.HiresSensor(&service) {
-				p = max(p, sensorPart(v, id, &service, s.Account))
+				p = max(p, sensorRole(v, id, &service, s.Account))
 			}
-			if service.Hire || service.Client != d.Owner { // others may want what they like, but the device is not theirs
+			if service.Hire || service.Client != d.Owner { // only the device's owner can appoint a provider for it
 				continue
 			}
 			if service.Active == s.Account {
@@ -66,7 +67,7 @@ func (a *Access) partOf(s Session) (p part) {
 				p = max(p, candidate)
 			}
 			named := service.Auditor == s.Account || service.Auditor == 0 // 0: the service names no auditor
-			if named && x.Has(market.Auditor) && !partial(v, x.Org, service.Client, service.Active) {
+			if named && x.Has(market.Auditor) && !sharesOrg(v, x.Org, service.Client, service.Active) {
 				p = max(p, auditor)
 			}
 		}
@@ -74,8 +75,8 @@ func (a *Access) partOf(s Session) (p part) {
 	return p
 }
 
-// partial says whether an organisation is that of one of the parties; 0 is nobody.
-func partial(v *ledger.View, org uint32, parties ...uint64) bool {
+// sharesOrg reports whether one of the parties belongs to an organisation. Account 0 means no party.
+func sharesOrg(v *ledger.View, org uint32, parties ...uint64) bool {
 	for _, account := range parties {
 		if x, ok := v.Account(account); ok && x.Org == org {
 			return true

@@ -31,14 +31,14 @@ const (
 
 	chain = 7
 	hour  = 3_600_000
-	// patience bounds what a test waits for.
-	patience = time.Minute
+	// testTimeout limits each wait in a test.
+	testTimeout = time.Minute
 )
 
 func seedOf(account uint64) [32]byte { return [32]byte{byte(account), 0xA1} }
 
-// shop is a broker for the plug of an owner, who sells an hour of it for 500.
-type shop struct {
+// fixture is a broker with one device, a smart plug, whose owner sells an hour of live readings for 500 tokens.
+type fixture struct {
 	*testing.T
 	*portaltest.Cluster
 	access *Access
@@ -50,21 +50,21 @@ type shop struct {
 
 var scheme = auth.RealApp()
 
-// opener opens one whose broker is that of a test.
-type opener func(...func(*Config)) *shop
+// fixtureFactory creates a fixture with the kind of broker under test.
+type fixtureFactory func(...func(*Config)) *fixture
 
-// onBoth tries the broker in this process, and a Mosquitto behind it.
-func onBoth(t *testing.T, try func(*testing.T, opener)) {
+// onBothBrokers runs a test with the embedded broker and with the Mosquitto proxy.
+func onBothBrokers(t *testing.T, test func(*testing.T, fixtureFactory)) {
 	t.Run("embedded", func(t *testing.T) {
-		try(t, func(edit ...func(*Config)) *shop { return open(t, edit) })
+		test(t, func(edit ...func(*Config)) *fixture { return newFixture(t, edit) })
 	})
 	t.Run("mosquitto", func(t *testing.T) {
-		x := installed(t)
-		try(t, func(edit ...func(*Config)) *shop { return open(t, append(edit, through(x))) })
+		x := startMosquitto(t)
+		test(t, func(edit ...func(*Config)) *fixture { return newFixture(t, append(edit, withMosquitto(x))) })
 	})
 }
 
-func open(t *testing.T, edit []func(*Config)) *shop {
+func newFixture(t *testing.T, edit []func(*Config)) *fixture {
 	t.Helper()
 	plug := scheme.Public(seedOf(0))
 	g := &market.Genesis{
@@ -79,7 +79,7 @@ func open(t *testing.T, edit []func(*Config)) *shop {
 		a.Key = scheme.Public(seedOf(a.ID))
 		g.Accounts = append(g.Accounts, a)
 	}
-	s := &shop{T: t, Cluster: portaltest.New(t, g, scheme), plug: market.DeviceID(plug)}
+	s := &fixture{T: t, Cluster: portaltest.New(t, g, scheme), plug: market.DeviceID(plug)}
 	key, err := ecdh.X25519().NewPrivateKey(make([]byte, 32))
 	require.NoError(t, err)
 	s.access = &Access{Ledger: s.Ledger, Key: key, Scheme: scheme, Clock: s.clock.Load}
@@ -98,8 +98,8 @@ func open(t *testing.T, edit []func(*Config)) *shop {
 	return s
 }
 
-// send has a transaction executed, which must succeed.
-func (s *shop) send(account uint64, p market.Payload, cosigners ...market.Signer) {
+// send executes a transaction, which must succeed.
+func (s *fixture) send(account uint64, p market.Payload, cosigners ...market.Signer) {
 	s.Helper()
 	w := &market.Wallet{Scheme: scheme, Chain: chain, Account: account, Seed: seedOf(account)}
 	w.Nonce, _ = s.Ledger.Nonce(account)
@@ -110,17 +110,17 @@ func (s *shop) send(account uint64, p market.Payload, cosigners ...market.Signer
 	require.Equal(s, market.OK, market.CodeOf(results[0]))
 }
 
-// told returns when the broker knows what everybody may do now. A Mosquitto learns it soon, but not at once.
-func (s *shop) told() {
+// syncRights returns once the broker enforces the current rights. Mosquitto is otherwise updated asynchronously.
+func (s *fixture) syncRights() {
 	s.Helper()
 	if m, ok := s.broker.(*mosquitto); ok {
-		_, err := m.review()
+		_, err := m.reconcile()
 		require.NoError(s, err)
 	}
 }
 
 // buy pays for an hour, and returns the password.
-func (s *shop) buy(account uint64, secret seal.Secret) string {
+func (s *fixture) buy(account uint64, secret seal.Secret) string {
 	s.Helper()
 	sealed, err := seal.Seal(s.access.Key.PublicKey(), seal.Credential(chain, s.topic, account), secret)
 	require.NoError(s, err)
@@ -128,24 +128,24 @@ func (s *shop) buy(account uint64, secret seal.Secret) string {
 	return secret.Password()
 }
 
-// pass lets the plug log in, signed with the key of somebody.
-func (s *shop) pass(signer, end uint64) string {
+// pass returns a password for the plug, signed with the key of signer.
+func (s *fixture) pass(signer, end uint64) string {
 	return feed.NewPass(scheme, seedOf(signer), chain, s.plug, [32]byte(s.access.Key.PublicKey().Bytes()), end).Password()
 }
 
-// visitor is an ordinary MQTT client.
-type visitor struct {
+// testClient is an ordinary MQTT client.
+type testClient struct {
 	paho.Client
-	*shop
-	heard chan string
-	lost  chan error
+	*fixture
+	received chan string
+	lost     chan error
 }
 
-func (s *shop) dial(user, password string, edit ...func(*paho.ClientOptions)) (*visitor, error) {
-	v := &visitor{shop: s, heard: make(chan string, 1000), lost: make(chan error, 1)}
+func (s *fixture) dial(user, password string, edit ...func(*paho.ClientOptions)) (*testClient, error) {
+	v := &testClient{fixture: s, received: make(chan string, 1000), lost: make(chan error, 1)}
 	o := paho.NewClientOptions().AddBroker("tcp://" + s.broker.Address()).SetUsername(user).SetPassword(password).
-		SetAutoReconnect(false).SetProtocolVersion(4).SetConnectTimeout(patience).
-		SetDefaultPublishHandler(func(_ paho.Client, m paho.Message) { v.heard <- m.Topic()[33:] + " " + string(m.Payload()) }).
+		SetAutoReconnect(false).SetProtocolVersion(4).SetConnectTimeout(testTimeout).
+		SetDefaultPublishHandler(func(_ paho.Client, m paho.Message) { v.received <- m.Topic()[33:] + " " + string(m.Payload()) }).
 		SetConnectionLostHandler(func(_ paho.Client, err error) { v.lost <- err })
 	for _, e := range edit {
 		e(o)
@@ -157,15 +157,15 @@ func (s *shop) dial(user, password string, edit ...func(*paho.ClientOptions)) (*
 	return v, t.Error()
 }
 
-func (s *shop) login(user, password string, edit ...func(*paho.ClientOptions)) *visitor {
+func (s *fixture) login(user, password string, edit ...func(*paho.ClientOptions)) *testClient {
 	s.Helper()
 	v, err := s.dial(user, password, edit...)
 	require.NoError(s, err)
 	return v
 }
 
-// subscribe says whether the broker allowed it.
-func (v *visitor) subscribe(filter string) bool {
+// subscribe reports whether the broker accepted the subscription.
+func (v *testClient) subscribe(filter string) bool {
 	v.Helper()
 	t := v.Subscribe(filter, 1, nil).(*paho.SubscribeToken)
 	t.Wait()
@@ -175,38 +175,38 @@ func (v *visitor) subscribe(filter string) bool {
 	return false
 }
 
-// publish waits until the broker has dealt with the message.
-func (v *visitor) publish(topic, text string) {
+// publish sends a message and waits until the broker has processed it.
+func (v *testClient) publish(topic, text string) {
 	v.Helper()
 	t := v.Publish(topic, 1, false, text)
 	t.Wait()
 	require.NoError(v, t.Error())
-	v.settled()
+	v.flush()
 }
 
-// settled waits until the broker has dealt with all that this client sent: it does one thing after the other.
-func (v *visitor) settled() {
+// flush waits until the broker has processed all packets of this client, which it does in order.
+func (v *testClient) flush() {
 	v.Helper()
 	require.False(v, v.subscribe("nowhere"))
 }
 
-func (v *visitor) hears(want string) {
+func (v *testClient) requireMessage(want string) {
 	v.Helper()
 	select {
-	case got := <-v.heard:
+	case got := <-v.received:
 		require.Equal(v, want, got)
-	case <-time.After(patience):
-		require.Fail(v, "nothing came", want)
+	case <-time.After(testTimeout):
+		require.Fail(v, "no message arrived", want)
 	}
 }
 
-func (s *shop) device() *visitor {
+func (s *fixture) device() *testClient {
 	s.Helper()
 	return s.login(fmt.Sprintf("%x", s.plug), s.pass(0, hour))
 }
 
 // tick sets the ledger's time.
-func (s *shop) tick(now uint64) {
+func (s *fixture) tick(now uint64) {
 	s.Helper()
 	var tick uint64
 	s.Ledger.View(func(v *ledger.View) { tick = v.Clock().Tick + 1 })
@@ -220,8 +220,8 @@ func (s *shop) tick(now uint64) {
 	require.NoError(s, err)
 }
 
-// won returns an auction that the buyer has won, for 5 s.
-func (s *shop) won() (auction market.ID) {
+// winAuction lets the buyer win 5 s of access to the plug, and returns the auction.
+func (s *fixture) winAuction() (auction market.ID) {
 	s.Helper()
 	s.tick(1000)
 	s.send(owner, &market.DeviceCheckIn{Device: s.plug, MinPrice: 100, Term: 5000, WindowMS: 1000})
@@ -233,7 +233,7 @@ func (s *shop) won() (auction market.ID) {
 }
 
 // deliver sends the winner a key.
-func (s *shop) deliver(auction market.ID, key seal.Secret) {
+func (s *fixture) deliver(auction market.ID, key seal.Secret) {
 	s.Helper()
 	to, err := seal.AccountKey(scheme.Public(seedOf(buyer)))
 	require.NoError(s, err)

@@ -12,9 +12,9 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-func TestUntrustedStateGrantsNoAccess(t *testing.T) { onBoth(t, untrustedStateGrantsNoAccess) }
+func TestUntrustedStateGrantsNoAccess(t *testing.T) { onBothBrokers(t, untrustedStateGrantsNoAccess) }
 
-func untrustedStateGrantsNoAccess(t *testing.T, open opener) {
+func untrustedStateGrantsNoAccess(t *testing.T, open fixtureFactory) {
 	done := make(chan struct{})
 	close(done) // turns waiting into a denial
 	s := open(func(c *Config) { c.Access.Done = done })
@@ -24,16 +24,16 @@ func untrustedStateGrantsNoAccess(t *testing.T, open opener) {
 	_, err := s.dial("4", password)
 	require.Error(t, err)
 	s.send(owner, &market.TopicPut{Device: s.plug, Topic: feed.Hash(feed.Live), Kind: market.Public})
-	s.told()
+	s.syncRights()
 	require.False(t, s.login("", "").subscribe(live))
 	require.False(t, s.access.MayPublish(Session{Device: s.plug, Key: scheme.Public(seedOf(0))}, live))
 	s.Ledger.Trust()
 	require.True(t, s.login("4", password).subscribe(live))
 }
 
-func TestUntrustedStateLosesNoMessages(t *testing.T) { onBoth(t, untrustedStateLosesNoMessages) }
+func TestUntrustedStateLosesNoMessages(t *testing.T) { onBothBrokers(t, untrustedStateLosesNoMessages) }
 
-func untrustedStateLosesNoMessages(t *testing.T, open opener) {
+func untrustedStateLosesNoMessages(t *testing.T, open fixtureFactory) {
 	s := open(func(c *Config) { c.Access.Done = t.Context().Done() })
 	plug, live := s.device(), feed.Topic(s.plug, feed.Live)
 	reader := s.login("4", s.buy(buyer, seal.Secret{1}))
@@ -41,8 +41,8 @@ func untrustedStateLosesNoMessages(t *testing.T, open opener) {
 	s.Ledger.Distrust()
 	plug.Publish(live, 0, false, "1").Wait()
 	s.tick(1000)
-	require.Empty(t, reader.heard)
+	require.Empty(t, reader.received)
 	s.Ledger.Trust()
-	reader.hears("sensor/live 1")
+	reader.requireMessage("sensor/live 1")
 	require.Empty(t, reader.lost)
 }

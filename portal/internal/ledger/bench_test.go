@@ -14,8 +14,8 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// BenchmarkLoad goes on from the saved copy of a marketplace of 10,000 accounts that has seen a million transfers, as a
-// portal does when it starts.
+// BenchmarkLoad loads the saved copy of a marketplace with 10,000 accounts after a million transfers, as a portal does
+// when it starts.
 func BenchmarkLoad(b *testing.B) {
 	const accounts, transfers = 10_000, 1_000_000
 	scheme := auth.ModelledApp(1)
@@ -36,7 +36,7 @@ func BenchmarkLoad(b *testing.B) {
 		l.execute(op)
 		if i%1000 == 999 {
 			l.view.Release(l.view.Version())
-			l.receipts.settle()
+			l.receipts.wakeWaiters()
 		}
 	}
 	require.Equal(b, uint64(transfers), l.Applied())

@@ -8,50 +8,50 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// What a changed row means to people. before is nil for a new row.
+// The methods in this file turn a changed row into events. before is nil for a new row.
 
-func (h *history) device(id market.ID, before, now *market.Device) {
+func (h *eventRecorder) device(id market.ID, before, now *market.Device) {
 	e := Event{Account: now.Owner, Device: id}
-	tell := func(kind string) {
+	emit := func(kind string) {
 		e.Type = kind
 		h.add(e)
 	}
 	if before == nil {
-		tell(DeviceRegistered)
+		emit(DeviceRegistered)
 		before = &market.Device{Owner: now.Owner, TDHash: now.TDHash, Lat: now.Lat, Lon: now.Lon, Caps: now.Caps, Attrs: now.Attrs}
 	}
 	if now.Owner != before.Owner {
 		e.Counterparty = before.Owner
-		tell(DeviceSold)
+		emit(DeviceSold)
 		e.Counterparty = 0
 	}
 	if now.TDHash != before.TDHash || now.Lat != before.Lat || now.Lon != before.Lon || now.Caps != before.Caps || !slices.Equal(now.Attrs, before.Attrs) {
-		tell(DeviceDescribed)
+		emit(DeviceDescribed)
 	}
 	if now.Gateway != before.Gateway {
 		h.add(Event{Type: GatewaySet, Account: now.Owner, Counterparty: now.Gateway, Third: before.Gateway, Device: id})
 	}
 	if now.Rekeyed != before.Rekeyed {
-		tell(DeviceRekeyed)
+		emit(DeviceRekeyed)
 	}
 	if now.Revoked && !before.Revoked {
-		tell(DeviceRevoked)
+		emit(DeviceRevoked)
 	}
 	if now.ReadSeq != before.ReadSeq {
-		tell(ReadingAppended)
+		emit(ReadingAppended)
 	}
-	terms := now.MinPrice != before.MinPrice || now.HourPrice != before.HourPrice || now.Term != before.Term ||
+	termsChanged := now.MinPrice != before.MinPrice || now.HourPrice != before.HourPrice || now.Term != before.Term ||
 		now.Flags != before.Flags || now.WindowMS != before.WindowMS
 	switch {
-	case now.CheckedIn && (!before.CheckedIn || terms):
+	case now.CheckedIn && (!before.CheckedIn || termsChanged):
 		e.Amount = now.MinPrice
-		tell(DeviceCheckedIn)
+		emit(DeviceCheckedIn)
 	case before.CheckedIn && !now.CheckedIn:
-		tell(DeviceCheckedOut)
+		emit(DeviceCheckedOut)
 	}
 }
 
-func (h *history) auction(id market.ID, before, now *market.Auction, revoked bool) {
+func (h *eventRecorder) auction(id market.ID, before, now *market.Auction, revoked bool) {
 	e := Event{Device: now.Device, Object: id}
 	if before == nil {
 		e.Type, e.Account, e.Counterparty, e.Amount, e.Until = AuctionOpened, now.Requester, now.Owner, now.Reserve, now.CommitUntil
@@ -83,7 +83,7 @@ func (h *history) auction(id market.ID, before, now *market.Auction, revoked boo
 	h.add(e)
 }
 
-func (h *history) bid(id market.ID, a *market.Auction, bidder uint64, before, now *market.Bid) {
+func (h *eventRecorder) bid(id market.ID, a *market.Auction, bidder uint64, before, now *market.Bid) {
 	e := Event{Account: bidder, Device: a.Device, Object: id, Amount: now.Amount}
 	switch {
 	case before != nil && before.State == now.State && before.Amount == now.Amount:
@@ -104,7 +104,7 @@ func (h *history) bid(id market.ID, a *market.Auction, bidder uint64, before, no
 	h.add(e)
 }
 
-func (h *history) service(id market.ID, before, now *market.Service) {
+func (h *eventRecorder) service(id market.ID, before, now *market.Service) {
 	e := Event{Account: now.Client, Object: id}
 	active := uint64(0)
 	if before == nil {
@@ -121,7 +121,7 @@ func (h *history) service(id market.ID, before, now *market.Service) {
 	}
 }
 
-func (h *history) channel(id market.ID, before, now *market.Channel) {
+func (h *eventRecorder) channel(id market.ID, before, now *market.Channel) {
 	if before != nil && before.State == now.State && before.Deposit == now.Deposit {
 		return
 	}

@@ -25,7 +25,7 @@ var FederationEvents = []string{
 }
 
 // payment records that a payment has a new state.
-func (h *history) payment(p *Payment) {
+func (h *eventRecorder) payment(p *Payment) {
 	p.Applied = h.applied
 	h.add(Event{
 		Type: FederationEvents[p.State], Account: p.Owner, Amount: p.Amount, Number: p.Nonce, Chain: p.Chain(),
@@ -34,7 +34,7 @@ func (h *history) payment(p *Payment) {
 }
 
 // onFederationTx records a successful transaction if it concerns a federation.
-func (v *View) onFederationTx(payload market.Payload, h *history) {
+func (v *View) onFederationTx(payload market.Payload, h *eventRecorder) {
 	switch p := payload.(type) {
 	case *market.RemoteTransfer:
 		k, isSite := federation.HubOf(v.Federation())
@@ -56,7 +56,7 @@ func (v *View) onFederationTx(payload market.Payload, h *history) {
 }
 
 // onRelayed records a successful UPDATE or DELIVER.
-func (v *View) onRelayed(op, result []byte, h *history) {
+func (v *View) onRelayed(op, result []byte, h *eventRecorder) {
 	o, _ := federation.Decode(op)
 	d, ok := o.(*federation.Delivery)
 	if !ok {
@@ -81,7 +81,7 @@ func (v *View) onRelayed(op, result []byte, h *history) {
 	}
 }
 
-func (v *View) onReceived(account uint64, packet federation.Packet, h *history) {
+func (v *View) onReceived(account uint64, packet federation.Packet, h *eventRecorder) {
 	p := &Payment{Owner: account, Packet: packet, Time: h.time}
 	v.payments.add(p)
 	v.payments.end(p, Received)
@@ -90,7 +90,7 @@ func (v *View) onReceived(account uint64, packet federation.Packet, h *history) 
 
 // onRefunded marks a payment as returned only if the return equals it in every field. A Byzantine site can name any
 // nonce, and must not make a sender believe that a payment came back. Its money is credited nevertheless.
-func (v *View) onRefunded(refund federation.Packet, h *history) {
+func (v *View) onRefunded(refund federation.Packet, h *eventRecorder) {
 	sent := refund
 	sent.Kind = federation.Payment
 	p := v.payments.returnable[sent]
@@ -103,7 +103,7 @@ func (v *View) onRefunded(refund federation.Packet, h *history) {
 	h.payment(p)
 }
 
-func (v *View) onFrozen(k federation.Pair, h *history) {
+func (v *View) onFrozen(k federation.Pair, h *eventRecorder) {
 	h.add(Event{Type: PeerFrozen, Chain: k.Remote})
 	for _, p := range v.payments.unacked[k] {
 		p.State = Frozen

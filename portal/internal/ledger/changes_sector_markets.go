@@ -10,7 +10,7 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// Types of the events of tier 2. docs/reference/http-api.md says what their fields hold.
+// Event types of tier 2. docs/reference/http-api.md describes their fields.
 const (
 	TariffSet       = "tariffSet"
 	SessionReserved = "sessionReserved"
@@ -42,7 +42,7 @@ const (
 
 	CoverOpened    = "coverOpened"
 	CoverExtended  = "coverExtended"
-	CoverLapsed    = "coverLapsed" // the minutes that were paid are over, and more can be bought
+	CoverLapsed    = "coverLapsed" // the paid minutes have run out; more can be bought
 	CoverCancelled = "coverCancelled"
 	CoverPaidOut   = "coverPaidOut"
 	CoverClosed    = "coverClosed"
@@ -52,7 +52,7 @@ const (
 	FeatureSet        = "featureSet"
 )
 
-// The same by family.
+// The event types of tier 2, grouped by market.
 var (
 	ChargingEvents = []string{TariffSet, SessionReserved, SessionStarted, SessionStopped, SessionClosed, SessionExpired, NoShowCharged}
 	EnergyEvents   = []string{SlotOpened, SlotCleared, OrderPlaced, OrderFilled, OrderUnfilled, MeterReported, ShortfallCharged, SurplusCredited, CollateralForfeited}
@@ -61,16 +61,17 @@ var (
 	FirmwareEvents = []string{FirmwareAnnounced, FirmwareInstalled, FeatureSet}
 )
 
-// What a changed row of tier 2 means to people. before is nil for a new row, and now for one that is forgotten, which is no news.
+// The following methods turn a changed row of tier 2 into events. before is nil for a new row. now is nil for a pruned
+// row, which is not an event in itself.
 
-// ofDevice notes an event that concerns the owner and the maker of a device.
-func (h *history) ofDevice(v *View, e Event) {
+// addDeviceEvent records an event that concerns the owner and the maker of a device.
+func (h *eventRecorder) addDeviceEvent(v *View, e Event) {
 	d, _ := v.Device(e.Device)
 	e.Account, e.Counterparty = d.Owner, d.OEM
 	h.add(e)
 }
 
-func (h *history) session(id market.ID, before, now *market.Session) {
+func (h *eventRecorder) session(id market.ID, before, now *market.Session) {
 	if now == nil || before != nil && before.State == now.State {
 		return
 	}
@@ -98,7 +99,7 @@ func (h *history) session(id market.ID, before, now *market.Session) {
 	h.add(e)
 }
 
-func (h *history) slot(v *View, id market.ID, before, now *market.Slot) {
+func (h *eventRecorder) slot(v *View, id market.ID, before, now *market.Slot) {
 	switch {
 	case h == nil || now == nil:
 	case before == nil:
@@ -115,7 +116,7 @@ func (h *history) slot(v *View, id market.ID, before, now *market.Slot) {
 	}
 }
 
-// Sides returns those on which an account has ordered, buying first.
+// Sides iterates over the sides on which an account has ordered, the buy side first.
 func Sides(o *market.Order) iter.Seq2[market.Side, market.Limit] {
 	return func(yield func(market.Side, market.Limit) bool) {
 		if (o.Buy.Wh == 0 || yield(market.Buy, o.Buy)) && o.Sell.Wh != 0 {
@@ -124,8 +125,8 @@ func Sides(o *market.Order) iter.Seq2[market.Side, market.Limit] {
 	}
 }
 
-// order leaves out what clearing does to it: the slot tells that.
-func (h *history) order(slot market.ID, account uint64, before, now *market.Order) {
+// order records the events of an order, except for its fills, which are recorded with the slot.
+func (h *eventRecorder) order(slot market.ID, account uint64, before, now *market.Order) {
 	if now == nil {
 		if before != nil && before.Collateral != 0 {
 			h.add(Event{Type: CollateralForfeited, Account: account, Object: slot, Amount: before.Collateral})
@@ -145,16 +146,16 @@ func (h *history) order(slot market.ID, account uint64, before, now *market.Orde
 		return
 	}
 	h.add(Event{Type: MeterReported, Account: account, Object: slot, Wh: int64(now.DeliveredWh)})
-	switch over := int64(now.DeliveredWh) - int64(now.Sell.FilledWh) + int64(now.Buy.FilledWh); {
-	case over < 0:
-		h.add(Event{Type: ShortfallCharged, Account: account, Object: slot, Wh: -over, Amount: now.Charged})
-	case over > 0:
-		h.add(Event{Type: SurplusCredited, Account: account, Object: slot, Wh: over, Amount: now.Credited})
+	switch surplus := int64(now.DeliveredWh) - int64(now.Sell.FilledWh) + int64(now.Buy.FilledWh); {
+	case surplus < 0:
+		h.add(Event{Type: ShortfallCharged, Account: account, Object: slot, Wh: -surplus, Amount: now.Charged})
+	case surplus > 0:
+		h.add(Event{Type: SurplusCredited, Account: account, Object: slot, Wh: surplus, Amount: now.Credited})
 	}
 }
 
-// parcel tells of its newest event, and the buyer of its shipment hears of it, too.
-func (h *history) parcel(v *View, id market.ID, before, now *market.Parcel) {
+// parcel records a parcel's newest event, which also concerns the buyer of its shipment.
+func (h *eventRecorder) parcel(v *View, id market.ID, before, now *market.Parcel) {
 	if h == nil || now == nil || before != nil && before.Events == now.Events {
 		return
 	}
@@ -176,7 +177,7 @@ func (h *history) parcel(v *View, id market.ID, before, now *market.Parcel) {
 	h.add(e)
 }
 
-func (h *history) shipment(id market.ID, before, now *market.Shipment) {
+func (h *eventRecorder) shipment(id market.ID, before, now *market.Shipment) {
 	if now == nil {
 		return
 	}
@@ -203,7 +204,7 @@ func coverEvent(kind string, id market.ID, c *market.Cover) Event {
 	return Event{Type: kind, Account: c.Insured, Counterparty: c.Insurer, Device: c.Device, Object: id, Amount: c.Sum}
 }
 
-func (h *history) cover(id market.ID, before, now *market.Cover) {
+func (h *eventRecorder) cover(id market.ID, before, now *market.Cover) {
 	if now == nil {
 		return
 	}

@@ -24,11 +24,11 @@ const (
 	PaymentDue       = "paymentDue"
 	AuctionAwarded   = "auctionAwarded"
 	KeyDelivered     = "keyDelivered"
-	KeyWithheld      = "keyWithheld" // the winner has the money back, and the owner's reputation fell
+	KeyWithheld      = "keyWithheld" // the winner was refunded, and the owner lost reputation
 	AuctionCancelled = "auctionCancelled"
 	AuctionFailed    = "auctionFailed"
 	BidPlaced        = "bidPlaced"
-	BidTopped        = "bidTopped" // somebody else bid more in an English auction
+	BidTopped        = "bidTopped" // the bidder was outbid in an English auction
 	BidRevealed      = "bidRevealed"
 	BidWon           = "bidWon"
 	BidLost          = "bidLost"
@@ -49,7 +49,8 @@ const (
 	ChannelClosed    = "channelClosed"
 )
 
-// Place of an event: the transaction that caused it, and its number among the events of that one, from 0.
+// Place is the position of an event: the height of the operation that caused it, and its zero-based index among that
+// operation's events.
 type Place struct {
 	Applied uint64
 	Index   int
@@ -66,28 +67,28 @@ func (p Place) Compare(q Place) int {
 	return 1
 }
 
-// Event says that something happened. What does not belong to its type is zero.
+// Event describes a change in the ledger. Fields that do not apply to its type are zero.
 type Event struct {
 	Place
 	Type string
-	// Time is the ledger's, in ms.
+	// Time is the ledger time in ms.
 	Time uint64
-	// Account is whose turn or advantage it is: the sender, owner, bidder, buyer or provider; Counterparty the
-	// other one. Third is the buyer who waits for a parcel, or the consignee of a shipment.
+	// Account is the primary party: the sender, owner, bidder, buyer or provider. Counterparty is the other party. Third
+	// is a further party, such as the buyer who waits for a parcel or the consignee of a shipment.
 	Account, Counterparty, Third uint64
 	Device                       market.ID
-	// Object is the auction, topic, service, channel, session, slot, parcel, cover or model.
+	// Object is the auction, topic, service, channel, session, slot, parcel, insurance policy or model.
 	Object market.ID
 	Amount uint64
 	// Until is a deadline or end, in ms of ledger time.
 	Until uint64
-	// Verdict on an epoch of a service.
+	// Epoch is an epoch of a service, and Verdict is the verdict on it.
 	Epoch   uint32
 	Verdict market.Verdict
 	// OfferEnd is the cause of OfferWithdrawn, and Slashed the stake that a verdict took or that the offer has lost.
 	OfferEnd OfferEnd
 	Slashed  uint64
-	// Side and Wh are those of energy, Temp is in tenths of °C, and Number is a connector, a version, a feature or a count.
+	// Side and Wh describe traded energy. Temp is in tenths of °C. Number is a connector, version, feature or count.
 	Side   market.Side
 	Temp   int32
 	Wh     int64
@@ -97,23 +98,24 @@ type Event struct {
 	Reason string
 }
 
-// Concerns reports whether an account has a part in an event.
+// Concerns reports whether an account is a party to an event.
 func (e *Event) Concerns(account uint64) bool {
 	return e.Account == account || e.Counterparty == account || e.Third == account
 }
 
-// history gathers the events of one operation. A nil history keeps none: rows are then listed, and did not happen.
-type history struct {
+// eventRecorder collects the events of one operation. A nil recorder discards them, for use while existing rows are
+// being indexed.
+type eventRecorder struct {
 	applied uint64
 	time    uint64
 	n       int
-	paid    uint64 // for access or a feature
+	paid    uint64 // the amount that the current transaction paid for access or a feature
 	feed    *feed
 	incomes *incomes
 }
 
-// add notes an event, and the fills that follow it.
-func (h *history) add(e Event, fills ...fill) {
+// add records an event, and the fills that follow it.
+func (h *eventRecorder) add(e Event, fills ...fill) {
 	if h == nil {
 		return
 	}
@@ -121,7 +123,7 @@ func (h *history) add(e Event, fills ...fill) {
 	x := entry{e, fills}
 	for i := range len(fills) + 1 {
 		x.read(i, &e)
-		h.incomes.note(&e)
+		h.incomes.record(&e)
 		h.n++
 	}
 	h.feed.add(x)

@@ -10,30 +10,31 @@ import (
 )
 
 const (
-	// eventsKept is how many events are kept at least; there are never more than twice as many. The fills of a slot do not count among
-	// them, or one clearing would push out everything else.
+	// eventsKept is the minimum number of retained events; the maximum is twice that. Fills do not count, because the
+	// clearing of one slot would otherwise evict all other events.
 	eventsKept = 10_000
-	// fillsKept bounds those, of 24 bytes each: two of the largest slots. Beyond it the oldest slot goes, with all events before it.
+	// fillsKept limits the retained fills, of 24 bytes each, to two slots of maximum size. Beyond that, the oldest slot
+	// is evicted together with all earlier events.
 	fillsKept = 4 * market.MaxTraders
 )
 
-// fill is what became of one side of an order. It is an event only while somebody looks at it.
+// fill is the clearing result for one side of an order. It is expanded into an Event only when it is read.
 type fill struct {
 	account, amount uint64
 	wh              uint32
 	side            market.Side
 }
 
-// entry is an event and, if a slot was cleared, the fills that have the places behind it.
+// entry is a stored event. For a cleared slot it includes the fills, which occupy the following positions.
 type entry struct {
 	Event
 	fills []fill
 }
 
-// end is the place of the last event of an entry.
+// end returns the position of the entry's last event.
 func (x *entry) end() Place { return Place{x.Applied, x.Index + len(x.fills)} }
 
-// read writes one of the events of an entry into e: 0 is the first, and the others are its fills.
+// read stores the entry's event i in e. Index 0 is the entry's own event, and higher indexes are its fills.
 func (x *entry) read(i int, e *Event) {
 	if i == 0 {
 		*e = x.Event
@@ -46,10 +47,10 @@ func (x *entry) read(i int, e *Event) {
 	}
 }
 
-// feed keeps all events behind its floor, in order.
+// feed stores, in order, all events after the position floor.
 type feed struct {
 	list  []entry
-	fills int // in the list
+	fills int // the total number of fills in list
 	floor Place
 }
 
@@ -59,18 +60,18 @@ func (f *feed) add(x entry) {
 		cut = len(f.list) - eventsKept
 	}
 	f.fills += len(x.fills)
-	gone := 0
-	for ; gone < len(f.list) && (gone < cut || f.fills > fillsKept); gone++ {
-		f.fills -= len(f.list[gone].fills)
+	evicted := 0
+	for ; evicted < len(f.list) && (evicted < cut || f.fills > fillsKept); evicted++ {
+		f.fills -= len(f.list[evicted].fills)
 	}
-	if gone > 0 {
-		f.floor = f.list[gone-1].end()
-		f.list = slices.Clone(f.list[gone:])
+	if evicted > 0 {
+		f.floor = f.list[evicted-1].end()
+		f.list = slices.Clone(f.list[evicted:])
 	}
 	f.list = append(f.list, x)
 }
 
-// last is the place of the last event.
+// last returns the position of the last event.
 func (f *feed) last() Place {
 	if n := len(f.list); n > 0 {
 		return f.list[n-1].end()
@@ -78,7 +79,7 @@ func (f *feed) last() Place {
 	return f.floor
 }
 
-// drop forgets the events of transactions above a place in the order.
+// drop deletes the events above a height.
 func (f *feed) drop(applied uint64) {
 	for n := len(f.list) - 1; n >= 0 && f.list[n].Applied > applied; n-- {
 		f.fills -= len(f.list[n].fills)
@@ -86,23 +87,23 @@ func (f *feed) drop(applied uint64) {
 	}
 }
 
-// Events returns up to limit events behind a place for which want is true, and the place from which to go on. whole is
-// false if events behind the given place are no longer kept: then the caller has to look at everything anew.
-func (l *Ledger) Events(behind Place, limit int, want func(*Event) bool) (events []Event, next Place, whole bool) {
+// Events returns up to limit events that follow a position and satisfy want, and the position from which to continue.
+// complete is false if some events after the given position were evicted; the caller must then reload its state.
+func (l *Ledger) Events(after Place, limit int, want func(*Event) bool) (events []Event, next Place, complete bool) {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
 	list := l.events.list
-	list = list[sort.Search(len(list), func(i int) bool { return list[i].end().Compare(behind) > 0 }):]
-	next, whole = behind, behind.Compare(l.events.floor) >= 0
+	list = list[sort.Search(len(list), func(i int) bool { return list[i].end().Compare(after) > 0 }):]
+	next, complete = after, after.Compare(l.events.floor) >= 0
 	var e Event
 	for n := range list {
 		x, i := &list[n], 0
-		if x.Compare(behind) <= 0 { // the place is among its fills
-			i = behind.Index - x.Index + 1
+		if x.Compare(after) <= 0 { // the position is among this entry's fills
+			i = after.Index - x.Index + 1
 		}
 		for ; i <= len(x.fills); i++ {
 			if len(events) == limit {
-				return events, next, whole
+				return events, next, complete
 			}
 			x.read(i, &e)
 			next = e.Place
@@ -111,7 +112,7 @@ func (l *Ledger) Events(behind Place, limit int, want func(*Event) bool) (events
 			}
 		}
 	}
-	return events, next, whole
+	return events, next, complete
 }
 
 // Recent returns the last events for which want is true, the newest first.

@@ -14,8 +14,9 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// neighbourhood is a ledger just before the gate of a slot, in which each of so many accounts buys or sells 1 kWh, and the tick that clears it.
-func neighbourhood(t testing.TB, traders uint64) (l *Ledger, tick []byte) {
+// ledgerBeforeClearing returns a ledger with an open slot in which each trader buys or sells 1 kWh, and the tick that
+// clears the slot.
+func ledgerBeforeClearing(t testing.TB, traders uint64) (l *Ledger, tick []byte) {
 	scheme := auth.ModelledApp(1)
 	seed := func(account uint64) [32]byte { return [32]byte{byte(account), byte(account >> 8)} }
 	g := &market.Genesis{Chain: 9, Replicas: []uint64{1}, Rules: market.MaxRules()}
@@ -39,14 +40,14 @@ func neighbourhood(t testing.TB, traders uint64) (l *Ledger, tick []byte) {
 	return l, tick
 }
 
-// Everybody hears of the own fill, who wants all gets each once, and nothing that came before is pushed out.
+// A trader receives its own fill, an unfiltered reader receives each fill once, and no earlier event is evicted.
 func TestLargeSlot(t *testing.T) {
 	const traders = eventsKept
-	l, tick := neighbourhood(t, traders)
+	l, tick := ledgerBeforeClearing(t, traders)
 	before := l.LastEvent()
 	l.execute(tick)
-	first, _, whole := l.Events(Place{}, 1, nil)
-	require.True(t, whole)
+	first, _, complete := l.Events(Place{}, 1, nil)
+	require.True(t, complete)
 	require.Equal(t, SlotOpened, first[0].Type)
 
 	var all []Event
@@ -68,8 +69,8 @@ func TestLargeSlot(t *testing.T) {
 		Place: Place{before.Applied + 1, 775}, Type: OrderFilled, Time: 1000, Account: 777, Object: market.SlotID(1, 1), Amount: 20, Wh: 1000, Side: market.Sell,
 	}}, own)
 	require.Equal(t, own, l.Recent(1, mine))
-	behind, _, _ := l.Events(Place{before.Applied + 1, 1<<31 - 1}, 100, nil)
-	require.Empty(t, behind)
+	later, _, _ := l.Events(Place{before.Applied + 1, 1<<31 - 1}, 100, nil)
+	require.Empty(t, later)
 }
 
 func TestFillsAreBounded(t *testing.T) {
@@ -86,11 +87,11 @@ func TestFillsAreBounded(t *testing.T) {
 	require.Equal(t, len(fills), f.fills)
 }
 
-// A copy that was saved before incomes had the sources of tier 2 keeps what it knew.
-func TestFirstFormOfTheFile(t *testing.T) {
+// A file that predates the income sources of tier 2 loads with its incomes intact.
+func TestLoadFileVersion1(t *testing.T) {
 	scheme := auth.ModelledApp(1)
-	g, _ := small(scheme)
-	l, _ := beginning(t, g, scheme)
+	g, _ := smallGenesis(scheme)
+	l, _ := newLedgerAndValidators(t, g, scheme)
 	cert, err := new(smr.Certificate).MarshalMsg(nil)
 	require.NoError(t, err)
 	file := bytes.NewBufferString("edgebft/portal/v1\n")
@@ -107,11 +108,12 @@ func TestFirstFormOfTheFile(t *testing.T) {
 	require.Equal(t, []Income{{Day: 6, Access: 1, Auctions: 2, Services: 3, Channels: 4}}, days)
 }
 
-// BenchmarkClearing is for how long a tick that clears 10,000 orders holds the copy, without the root of the state.
+// BenchmarkClearing measures how long a tick that clears 10,000 orders blocks the ledger, excluding the computation of
+// the state root.
 func BenchmarkClearing(b *testing.B) {
 	for b.Loop() {
 		b.StopTimer()
-		l, tick := neighbourhood(b, 10_000)
+		l, tick := ledgerBeforeClearing(b, 10_000)
 		b.StartTimer()
 		l.execute(tick)
 	}

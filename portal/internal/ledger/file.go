@@ -16,14 +16,15 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// fileMagic begins what Save writes: certificate, place of the last event, receipts, incomes and a snapshot of package market, which ends the file.
+// fileMagic begins the file that Save writes. It is followed by the certificate, the position of the last event, the
+// receipts, the incomes, and finally a snapshot of the market state.
 const fileMagic = "edgebft/portal/v2\n"
 
 // paymentsMagic replaces fileMagic if remote payments follow the incomes. Earlier releases can read all other files.
 const paymentsMagic = "edgebft/portal/v3\n"
 
-// amounts is how many a day of income has in a file, by what the file begins with. The first form knew nothing of tier 2.
-var amounts = map[string]int{"edgebft/portal/v1\n": 4, fileMagic: sources, paymentsMagic: sources}
+// incomeSourcesByMagic is the number of amounts per day of income in each file version. Version 1 predates tier 2.
+var incomeSourcesByMagic = map[string]int{"edgebft/portal/v1\n": 4, fileMagic: incomeSources, paymentsMagic: incomeSources}
 
 // maxCertificate bounds an encoded certificate in bytes.
 const maxCertificate = 1 << 20
@@ -43,7 +44,7 @@ func (l *Ledger) Save(w io.Writer) error {
 
 // capture takes an immutable view of the file's contents.
 func (l *Ledger) capture(file *view.Snapshot) error {
-	l.mu.Lock() // the tree is brought up to date
+	l.mu.Lock() // exclusive, because this updates the Merkle tree
 	defer l.mu.Unlock()
 	if l.broken != nil {
 		return l.broken
@@ -92,7 +93,7 @@ func writeReceipts(b *bufio.Writer, list []Receipt) {
 	}
 }
 
-// Load returns the copy that Save wrote. It must be of the same genesis.
+// Load returns the copy that Save wrote. The copy must have the genesis g.
 func Load(r io.Reader, g *market.Genesis, scheme protocols.AppScheme) (*Ledger, error) {
 	l, err := New(g, scheme)
 	if err != nil {
@@ -102,17 +103,17 @@ func Load(r io.Reader, g *market.Genesis, scheme protocols.AppScheme) (*Ledger, 
 	var buf [61]byte
 	_, err = io.ReadFull(b, buf[:len(fileMagic)])
 	magic := string(buf[:len(fileMagic)])
-	parts := amounts[magic]
-	if err != nil || parts == 0 {
+	sourceCount := incomeSourcesByMagic[magic]
+	if err != nil || sourceCount == 0 {
 		return nil, fmt.Errorf("this is not a saved copy of the ledger: it does not begin with %q", fileMagic)
 	}
-	number := func() (uint32, error) {
+	readUint32 := func() (uint32, error) {
 		_, err := io.ReadFull(b, buf[:4])
 		return binary.BigEndian.Uint32(buf[:]), err
 	}
-	n, err := number()
+	n, err := readUint32()
 	if err != nil || n > maxCertificate {
-		return nil, fmt.Errorf("saved copy: a certificate of %d bytes: %w", n, orLarge(err))
+		return nil, fmt.Errorf("saved copy: a certificate of %d bytes: %w", n, orTooLarge(err))
 	}
 	cert := make([]byte, n)
 	if _, err := io.ReadFull(b, cert); err != nil {
@@ -125,8 +126,8 @@ func Load(r io.Reader, g *market.Genesis, scheme protocols.AppScheme) (*Ledger, 
 		return nil, fmt.Errorf("saved copy: position of the last event: %w", err)
 	}
 	floor := Place{Applied: binary.BigEndian.Uint64(buf[:]), Index: int(binary.BigEndian.Uint32(buf[8:]))}
-	if n, err = number(); err != nil || n > receiptsKept {
-		return nil, fmt.Errorf("saved copy: %d receipts: %w", n, orLarge(err))
+	if n, err = readUint32(); err != nil || n > receiptsKept {
+		return nil, fmt.Errorf("saved copy: %d receipts: %w", n, orTooLarge(err))
 	}
 	for range n {
 		if _, err := io.ReadFull(b, buf[:]); err != nil {
@@ -147,7 +148,7 @@ func Load(r io.Reader, g *market.Genesis, scheme protocols.AppScheme) (*Ledger, 
 		l.receipts.add(x)
 	}
 	l.receipts.fresh = nil
-	if err := l.incomes.read(b, parts); err != nil {
+	if err := l.incomes.read(b, sourceCount); err != nil {
 		return nil, fmt.Errorf("saved copy: incomes: %w", err)
 	}
 	var remote []Payment
@@ -161,18 +162,18 @@ func Load(r io.Reader, g *market.Genesis, scheme protocols.AppScheme) (*Ledger, 
 		return nil, fmt.Errorf("saved copy: %w", err)
 	}
 	if c := &l.view.Certificate; c.Applied != s.Version() || c.Applied > 0 && c.Root != s.Root() {
-		return nil, fmt.Errorf("saved copy: its certificate is for %d transactions, its state comes after %d", c.Applied, s.Version())
+		return nil, fmt.Errorf("saved copy: its certificate (height %d) does not match its state (height %d)", c.Applied, s.Version())
 	}
-	l.begin(s, remote)
+	l.setState(s, remote)
 	l.events.floor = floor
 	return l, nil
 }
 
-var errLarge = fmt.Errorf("size limit exceeded")
+var errTooLarge = fmt.Errorf("size limit exceeded")
 
-func orLarge(err error) error {
+func orTooLarge(err error) error {
 	if err == nil {
-		return errLarge
+		return errTooLarge
 	}
 	return err
 }

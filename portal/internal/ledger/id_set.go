@@ -16,7 +16,7 @@ func newIDSet() IDSet {
 	return IDSet{btree.NewBTreeGOptions(less, btree.Options{NoLocks: true})}
 }
 
-// update follows a row's creation or deletion.
+// update adds the ID of a created row, or removes the ID of a deleted row.
 func (s IDSet) update(id market.ID, existed, exists bool) {
 	if !exists {
 		s.tree.Delete(id)

@@ -14,31 +14,31 @@ import (
 )
 
 const (
-	// incomeDay is the length of a day, in ms of ledger time; incomeDays is how many are kept for an account.
-	incomeDay  = 86_400_000
-	incomeDays = 400
+	// dayMS is the length of a day in ms of ledger time. maxIncomeDays limits the days that are stored per account.
+	dayMS         = 86_400_000
+	maxIncomeDays = 400
 )
 
-// Income is what an account earned on one day of ledger time, before the marketplace's fee and without bonuses. What
-// it got back, was given, got for a device itself, or got from a cover that paid out is none.
+// Income is an account's earnings on one day of ledger time, before the marketplace's fee. It excludes bonuses,
+// refunds, plain transfers, sales of devices and insurance payouts.
 type Income struct {
 	Day      uint32 // from 0
 	Access   uint64 // time sold on topics
 	Auctions uint64 // access sold at auction, once the key was delivered
-	Services uint64 // epochs that were judged good
+	Services uint64 // epochs with the verdict Pass
 	Channels uint64
 	Charging uint64 // sessions that were closed, and no-show fees
 	Energy   uint64 // sold in slots, and credited for a surplus
 	Parcels  uint64 // shipments that were delivered
-	Cover    uint64 // minutes sold
+	Cover    uint64 // insurance premiums
 	Features uint64
 }
 
-// sources counts the amounts of an Income.
-const sources = 9
+// incomeSources is the number of amounts in an Income.
+const incomeSources = 9
 
-// Parts returns the amounts in the order of their fields, which is that of the file.
-func (i *Income) Parts() [sources]*uint64 {
+// Parts returns pointers to the amounts in field order, which is also their order in the saved file.
+func (i *Income) Parts() [incomeSources]*uint64 {
 	return [...]*uint64{&i.Access, &i.Auctions, &i.Services, &i.Channels, &i.Charging, &i.Energy, &i.Parcels, &i.Cover, &i.Features}
 }
 
@@ -50,9 +50,9 @@ func (i *Income) Add(other Income) {
 	}
 }
 
-// incomes holds the days of each account, ascending.
+// incomes holds each account's daily income, oldest first.
 type incomes struct {
-	since uint64                           // ledger time: what came before was not seen
+	since uint64                           // the ledger time since which the records are complete
 	days  btree.Map[uint64, accountIncome] // Save copies it in constant time
 }
 
@@ -63,26 +63,26 @@ type accountIncome struct {
 
 func (a accountIncome) all() []Income { return append(slices.Clip(a.earlier), a.last) }
 
-// of returns a copy of an account's days.
-func (x *incomes) of(account uint64) []Income {
+// daysOf returns a copy of an account's days.
+func (x *incomes) daysOf(account uint64) []Income {
 	if days, ok := x.days.Get(account); ok {
 		return days.all()
 	}
 	return nil
 }
 
-// note counts an event if it is income of somebody.
-func (x *incomes) note(e *Event) {
+// record adds an event's amount to the payee's income, if the event counts as income.
+func (x *incomes) record(e *Event) {
 	earn := func(account uint64, part func(*Income) *uint64) {
 		if account == 0 || e.Amount == 0 {
 			return
 		}
 		days, ok := x.days.Get(account)
-		if day := uint32(e.Time / incomeDay); !ok {
+		if day := uint32(e.Time / dayMS); !ok {
 			days.last.Day = day
 		} else if days.last.Day != day {
 			all := days.all()
-			days = accountIncome{all[max(len(all)+1-incomeDays, 0):], Income{Day: day}}
+			days = accountIncome{all[max(len(all)+1-maxIncomeDays, 0):], Income{Day: day}}
 		}
 		*part(&days.last) += e.Amount
 		x.days.Set(account, days)
@@ -109,11 +109,11 @@ func (x *incomes) note(e *Event) {
 	}
 }
 
-// Income returns what an account earned, day by day, and the ledger time from which on that is all.
+// Income returns an account's earnings by day, and the ledger time since which they are complete.
 func (l *Ledger) Income(account uint64) (days []Income, since uint64) {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
-	return l.incomes.of(account), l.incomes.since
+	return l.incomes.daysOf(account), l.incomes.since
 }
 
 func (x *incomes) append(b []byte) []byte {
@@ -132,9 +132,9 @@ func (x *incomes) append(b []byte) []byte {
 	return b
 }
 
-// read takes days that have so many amounts each.
+// read decodes incomes that have the given number of amounts per day.
 func (x *incomes) read(r io.Reader, amounts int) error {
-	var b [4 + 8*sources]byte
+	var b [4 + 8*incomeSources]byte
 	if _, err := io.ReadFull(r, b[:12]); err != nil {
 		return err
 	}
@@ -144,8 +144,8 @@ func (x *incomes) read(r io.Reader, amounts int) error {
 			return err
 		}
 		account, n := binary.BigEndian.Uint64(b[:]), binary.BigEndian.Uint32(b[8:])
-		if n > incomeDays {
-			return fmt.Errorf("%d days of income; at most %d are kept", n, incomeDays)
+		if n > maxIncomeDays {
+			return fmt.Errorf("%d days of income; at most %d are kept", n, maxIncomeDays)
 		}
 		var days []Income
 		for range n {
@@ -153,7 +153,7 @@ func (x *incomes) read(r io.Reader, amounts int) error {
 				return err
 			}
 			day := Income{Day: binary.BigEndian.Uint32(b[:])}
-			for i, part := range day.Parts() { // those that were not read are 0
+			for i, part := range day.Parts() { // amounts that the file lacks are 0
 				*part = binary.BigEndian.Uint64(b[4+8*i:])
 			}
 			days = append(days, day)

@@ -10,7 +10,7 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// Index holds the lists that the ledger itself does not keep. All of them ascend by id.
+// Index holds secondary indexes that the replicated state lacks. All lists are sorted by ascending ID.
 type Index struct {
 	Devices     IDSet
 	Models      []market.ID
@@ -18,25 +18,25 @@ type Index struct {
 	AllAuctions IDSet
 	// Described counts the devices that have each description.
 	Described map[market.Hash]int
-	// Free are the topics that everybody may read, and Freed counts how often that changed.
+	// Free lists the public topics, and Freed counts the changes to that list.
 	Free  []market.ID
 	Freed uint64
-	// Owned are the devices of an owner, Topics and Auctions those of a device, Requested the auctions that an account
-	// opened, Posted the services of a client, Channels those that an account pays or is paid by.
+	// Owned lists devices by owner. Topics and Auctions are keyed by device. Requested lists auctions by the account that
+	// opened them, Posted lists services by client, and Channels lists channels by payer and by payee.
 	Owned     map[uint64][]market.ID
 	Topics    map[market.ID][]market.ID
 	Auctions  map[market.ID][]market.ID
 	Requested map[uint64][]market.ID
 	Posted    map[uint64][]market.ID
 	Channels  map[uint64][]market.ID
-	// Wanted are the services that have not ended, by what was asked for (Service.SpecHash).
+	// Wanted lists the services that have not ended, by Service.SpecHash.
 	Wanted map[market.Hash][]market.ID
 	// Offered are the standing offers that name a device.
 	Offered map[market.ID][]OfferKey
 	// Granted are the accounts that have, or had, access to a device or topic.
 	Granted map[market.ID][]uint64
-	// Held are the devices and topics that an account has, or had, access to; Bidders those of an auction, Providers those with
-	// an offer for a service.
+	// Held lists the devices and topics that an account has, or had, access to. Bidders lists the bidders of an auction,
+	// and Providers the accounts with an offer for a service.
 	Held      map[uint64][]market.ID
 	Bidders   map[market.ID][]uint64
 	Providers map[market.ID][]uint64
@@ -44,7 +44,7 @@ type Index struct {
 	Verifiers []uint64
 	Tier2
 	byKey  map[market.Key]uint64
-	alarms alarms
+	timers timerHeap
 }
 
 func newIndex() *Index {
@@ -66,7 +66,7 @@ func (x *Index) AccountOf(key market.Key) (account uint64, ok bool) {
 
 func compareID(a, b market.ID) int { return bytes.Compare(a[:], b[:]) }
 
-// insert puts v into an ascending list, remove takes it out.
+// insert adds v to a sorted list unless it is already present.
 func insert[T any](list []T, v T, compare func(a, b T) int) []T {
 	i, found := slices.BinarySearchFunc(list, v, compare)
 	if found {
@@ -83,8 +83,8 @@ func remove[T any](list []T, v T, compare func(a, b T) int) []T {
 	return slices.Delete(list, i, i+1)
 }
 
-// follow keeps v in the list of the party that it belongs to.
-func follow[P comparable, T any](lists map[P][]T, before, now *P, v T, compare func(a, b T) int) {
+// reindex moves v from the list with the key before to the list with the key now. A nil key means no list.
+func reindex[P comparable, T any](lists map[P][]T, before, now *P, v T, compare func(a, b T) int) {
 	if before != nil && now != nil && *before == *now {
 		return
 	}
@@ -100,8 +100,8 @@ func follow[P comparable, T any](lists map[P][]T, before, now *P, v T, compare f
 	}
 }
 
-// is returns a field of a record, or nil for a record that is not there.
-func is[R, F any](r *R, field func(*R) F) *F {
+// keyOf returns a pointer to the index key that field extracts from a record, or nil if the record is nil.
+func keyOf[R, F any](r *R, field func(*R) F) *F {
 	if r == nil {
 		return nil
 	}
@@ -117,8 +117,8 @@ func paidOwner(c *market.Channel) *uint64 {
 	return &c.Owner
 }
 
-// wanted is what a service asks for, nil for one that has ended.
-func wanted(s *market.Service) *market.Hash {
+// wantedSpec returns a service's SpecHash, or nil if the service is nil or has ended.
+func wantedSpec(s *market.Service) *market.Hash {
 	if s == nil || s.State == market.ServiceEnded {
 		return nil
 	}
@@ -126,8 +126,8 @@ func wanted(s *market.Service) *market.Hash {
 	return &h
 }
 
-// watcher returns what keeps the lists, and notes in h what happened.
-func (v *View) watcher(h *history) *market.Watcher {
+// watcher returns a market.Watcher that updates the index and records events in h.
+func (v *View) watcher(h *eventRecorder) *market.Watcher {
 	x := v.Index
 	return v.watchTier2(&market.Watcher{
 		Account: func(id uint64, before, now *market.Account) {
@@ -151,7 +151,7 @@ func (v *View) watcher(h *history) *market.Watcher {
 		},
 		Device: func(id market.ID, before, now *market.Device) {
 			owner := func(d *market.Device) uint64 { return d.Owner }
-			follow(x.Owned, is(before, owner), is(now, owner), id, compareID)
+			reindex(x.Owned, keyOf(before, owner), keyOf(now, owner), id, compareID)
 			x.Devices.update(id, before != nil, now != nil)
 			if now != nil {
 				x.Described[now.TDHash]++
@@ -167,10 +167,10 @@ func (v *View) watcher(h *history) *market.Watcher {
 			device := func(a *market.Auction) market.ID { return a.Device }
 			requester := func(a *market.Auction) uint64 { return a.Requester }
 			x.AllAuctions.update(id, before != nil, now != nil)
-			follow(x.Auctions, is(before, device), is(now, device), id, compareID)
-			follow(x.Requested, is(before, requester), is(now, requester), id, compareID)
+			reindex(x.Auctions, keyOf(before, device), keyOf(now, device), id, compareID)
+			reindex(x.Requested, keyOf(before, requester), keyOf(now, requester), id, compareID)
 			if before == nil && now.Kind != market.English && now.Phase == market.PhaseCommit {
-				x.alarms.push(alarm{at: now.CommitUntil, object: id})
+				x.timers.push(timer{at: now.CommitUntil, object: id})
 			}
 			if now != nil {
 				d, _ := v.Device(now.Device)
@@ -178,23 +178,23 @@ func (v *View) watcher(h *history) *market.Watcher {
 			}
 		},
 		Bid: func(id market.ID, bidder uint64, before, now *market.Bid) {
-			there := func(*market.Bid) market.ID { return id }
-			follow(x.Bidders, is(before, there), is(now, there), bidder, cmp.Compare[uint64])
+			auctionID := func(*market.Bid) market.ID { return id }
+			reindex(x.Bidders, keyOf(before, auctionID), keyOf(now, auctionID), bidder, cmp.Compare[uint64])
 			if now != nil {
 				a, _ := v.Auction(id)
 				h.bid(id, &a, bidder, before, now)
 			}
 		},
 		Grant: func(id market.ID, consumer uint64, before, now *market.Grant) {
-			there := func(*market.Grant) market.ID { return id }
+			objectID := func(*market.Grant) market.ID { return id }
 			holder := func(*market.Grant) uint64 { return consumer }
-			follow(x.Granted, is(before, there), is(now, there), consumer, cmp.Compare[uint64])
-			follow(x.Held, is(before, holder), is(now, holder), id, compareID)
+			reindex(x.Granted, keyOf(before, objectID), keyOf(now, objectID), consumer, cmp.Compare[uint64])
+			reindex(x.Held, keyOf(before, holder), keyOf(now, holder), id, compareID)
 			if now == nil || before != nil && before.End == now.End {
 				return
 			}
-			x.alarms.push(alarm{at: now.End, object: id, consumer: consumer})
-			if before != nil && now.End < before.End { // the device was sold; the alarm reports the end at once
+			x.timers.push(timer{at: now.End, object: id, consumer: consumer})
+			if before != nil && now.End < before.End { // the device was sold; the timer reports the end at once
 				return
 			}
 			e := Event{Type: AccessGranted, Account: consumer, Device: id, Object: now.Ref, Until: now.End}
@@ -214,7 +214,7 @@ func (v *View) watcher(h *history) *market.Watcher {
 		},
 		Topic: func(id market.ID, before, now *market.Topic) {
 			device := func(t *market.Topic) market.ID { return t.Device }
-			follow(x.Topics, is(before, device), is(now, device), id, compareID)
+			reindex(x.Topics, keyOf(before, device), keyOf(now, device), id, compareID)
 			switch was, free := before != nil && before.Kind == market.Public, now != nil && now.Kind == market.Public; {
 			case free && !was:
 				x.Free = insert(x.Free, id, compareID)
@@ -234,18 +234,18 @@ func (v *View) watcher(h *history) *market.Watcher {
 		},
 		Service: func(id market.ID, before, now *market.Service) {
 			client := func(s *market.Service) uint64 { return s.Client }
-			follow(x.Posted, is(before, client), is(now, client), id, compareID)
-			follow(x.Wanted, wanted(before), wanted(now), id, compareID)
-			x.Services = listed(x.Services, before, now, id)
+			reindex(x.Posted, keyOf(before, client), keyOf(now, client), id, compareID)
+			reindex(x.Wanted, wantedSpec(before), wantedSpec(now), id, compareID)
+			x.Services = updateList(x.Services, before, now, id)
 			v.recordStandings(id, now)
 			if now != nil {
 				h.service(id, before, now)
 			}
 		},
 		Offer: func(id market.ID, provider uint64, before, now *market.Offer) {
-			there := func(*market.Offer) market.ID { return id }
-			follow(x.Providers, is(before, there), is(now, there), provider, cmp.Compare[uint64])
-			follow(x.Offered, offeredDevice(before), offeredDevice(now), OfferKey{id, provider}, compareOffer)
+			serviceID := func(*market.Offer) market.ID { return id }
+			reindex(x.Providers, keyOf(before, serviceID), keyOf(now, serviceID), provider, cmp.Compare[uint64])
+			reindex(x.Offered, offeredDevice(before), offeredDevice(now), OfferKey{id, provider}, compareOffer)
 			v.recordStanding(id, provider)
 			switch {
 			case now == nil:
@@ -270,9 +270,9 @@ func (v *View) watcher(h *history) *market.Watcher {
 		Channel: func(id market.ID, before, now *market.Channel) {
 			payer := func(c *market.Channel) uint64 { return c.Payer }
 			payee := func(c *market.Channel) uint64 { return c.Payee }
-			follow(x.Channels, is(before, payer), is(now, payer), id, compareID)
-			follow(x.Channels, is(before, payee), is(now, payee), id, compareID)
-			follow(x.Channels, paidOwner(before), paidOwner(now), id, compareID)
+			reindex(x.Channels, keyOf(before, payer), keyOf(now, payer), id, compareID)
+			reindex(x.Channels, keyOf(before, payee), keyOf(now, payee), id, compareID)
+			reindex(x.Channels, paidOwner(before), paidOwner(now), id, compareID)
 			if now != nil {
 				h.channel(id, before, now)
 			}

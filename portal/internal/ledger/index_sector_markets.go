@@ -9,28 +9,31 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// Tier2 holds the lists of charging, energy, parcels, cover and features. All of them ascend, and lose what the ledger forgets.
+// Tier2 holds the indexes for charging, energy, parcels, insurance and features. All lists are in ascending order, and
+// an entry is removed when the ledger prunes its row.
 type Tier2 struct {
-	// Stations are the devices with a tariff. Occupied are the connectors of one that are reserved or charging.
+	// Stations lists the devices with a tariff. Occupied lists each station's reserved or charging connectors.
 	Stations []market.ID
 	Occupied map[market.ID][]uint16
 	// SessionsAt are the sessions of a station, SessionsOf those of a driver or an operator.
 	Sessions   []market.ID
 	SessionsAt map[market.ID][]market.ID
 	SessionsOf map[uint64][]market.ID
-	// Markets are those that have a slot, Slots the numbers of these, and OrdersOf the slots (market.SlotID) in which an account has an order.
+	// Markets lists the markets that have a slot, and Slots lists each market's slot numbers. OrdersOf lists the slots
+	// (market.SlotID) in which an account has an order.
 	Markets  []uint64
 	AllSlots []market.ID
 	Slots    map[uint32][]uint64
 	OrdersOf map[uint64][]market.ID
-	// ParcelsOf are the parcels that an account holds, is to receive, or measures; ShipmentsOf those whose escrow names it.
+	// ParcelsOf lists parcels by custodian, receiver and sensor. ShipmentsOf lists shipments by the accounts that their
+	// escrow names.
 	Parcels, Shipments     []market.ID
 	ParcelsOf, ShipmentsOf map[uint64][]market.ID
-	// CoversOf are the covers of an insurer or an insured account, CoversOn those that trust a device.
+	// CoversOf lists insurance policies by insurer and by insured account, and CoversOn by the device that triggers them.
 	Covers   []market.ID
 	CoversOf map[uint64][]market.ID
 	CoversOn map[market.ID][]market.ID
-	// Features are the numbers of those that were ever switched on a device.
+	// Features lists the numbers of the features that were ever set on a device.
 	Features map[market.ID][]uint64
 }
 
@@ -43,8 +46,8 @@ func newTier2() Tier2 {
 	}
 }
 
-// listed keeps the id of a row in a list as long as the row is there.
-func listed[R any](list []market.ID, before, now *R, id market.ID) []market.ID {
+// updateList adds the ID of a created row to a list, or removes the ID of a deleted row.
+func updateList[R any](list []market.ID, before, now *R, id market.ID) []market.ID {
 	switch {
 	case now == nil:
 		return remove(list, id, compareID)
@@ -54,27 +57,28 @@ func listed[R any](list []market.ID, before, now *R, id market.ID) []market.ID {
 	return list
 }
 
-// followAll keeps the id of a row in the list of each account that it names. One account may have several parts, and 0 is nobody.
-func followAll[R any](lists map[uint64][]market.ID, before, now *R, id market.ID, parties func(*R) [3]uint64) {
-	var was, are [3]uint64
+// reindexParties keeps a row's ID in the list of each account that the row names. An account may appear in several
+// roles, and 0 means no account.
+func reindexParties[R any](lists map[uint64][]market.ID, before, now *R, id market.ID, parties func(*R) [3]uint64) {
+	var oldParties, newParties [3]uint64
 	if before != nil {
-		was = parties(before)
+		oldParties = parties(before)
 	}
 	if now != nil {
-		are = parties(now)
+		newParties = parties(now)
 	}
-	for i := range was {
-		if was[i] != 0 && !slices.Contains(are[:], was[i]) {
-			follow(lists, &was[i], nil, id, compareID)
+	for i := range oldParties {
+		if oldParties[i] != 0 && !slices.Contains(newParties[:], oldParties[i]) {
+			reindex(lists, &oldParties[i], nil, id, compareID)
 		}
-		if are[i] != 0 && !slices.Contains(was[:], are[i]) {
-			follow(lists, nil, &are[i], id, compareID)
+		if newParties[i] != 0 && !slices.Contains(oldParties[:], newParties[i]) {
+			reindex(lists, nil, &newParties[i], id, compareID)
 		}
 	}
 }
 
 // watchTier2 adds the tables of tier 2 to a watcher; see watcher.
-func (v *View) watchTier2(w *market.Watcher, h *history) *market.Watcher {
+func (v *View) watchTier2(w *market.Watcher, h *eventRecorder) *market.Watcher {
 	x := v.Index
 	w.Announced = func(model market.ID, _, now *market.Firmware) {
 		if m, _ := v.Model(model); now != nil {
@@ -83,83 +87,83 @@ func (v *View) watchTier2(w *market.Watcher, h *history) *market.Watcher {
 	}
 	w.Installed = func(device market.ID, _, now *market.Firmware) {
 		if now != nil {
-			h.ofDevice(v, Event{Type: FirmwareInstalled, Device: device, Number: uint64(now.Version)})
+			h.addDeviceEvent(v, Event{Type: FirmwareInstalled, Device: device, Number: uint64(now.Version)})
 		}
 	}
 	w.Feature = func(device market.ID, number uint64, before, now *market.Feature) {
-		there := func(*market.Feature) market.ID { return device }
-		follow(x.Features, is(before, there), is(now, there), number, cmp.Compare[uint64])
+		deviceID := func(*market.Feature) market.ID { return device }
+		reindex(x.Features, keyOf(before, deviceID), keyOf(now, deviceID), number, cmp.Compare[uint64])
 		if h != nil && now != nil {
-			h.ofDevice(v, Event{Type: FeatureSet, Device: device, Number: number, Until: now.Until, Amount: h.paid})
+			h.addDeviceEvent(v, Event{Type: FeatureSet, Device: device, Number: number, Until: now.Until, Amount: h.paid})
 		}
 	}
 	w.Tariff = func(station market.ID, before, now *market.Tariff) {
-		x.Stations = listed(x.Stations, before, now, station)
+		x.Stations = updateList(x.Stations, before, now, station)
 		if d, _ := v.Device(station); now != nil {
 			h.add(Event{Type: TariffSet, Account: d.Owner, Device: station, Amount: now.KwhPrice, Number: uint64(now.Revision)})
 		}
 	}
 	w.Session = func(id market.ID, before, now *market.Session) {
 		station := func(s *market.Session) market.ID { return s.Station }
-		x.Sessions = listed(x.Sessions, before, now, id)
-		follow(x.SessionsAt, is(before, station), is(now, station), id, compareID)
-		followAll(x.SessionsOf, before, now, id, func(s *market.Session) [3]uint64 { return [3]uint64{s.Driver, s.Operator} })
+		x.Sessions = updateList(x.Sessions, before, now, id)
+		reindex(x.SessionsAt, keyOf(before, station), keyOf(now, station), id, compareID)
+		reindexParties(x.SessionsOf, before, now, id, func(s *market.Session) [3]uint64 { return [3]uint64{s.Driver, s.Operator} })
 		s := cmp.Or(now, before)
 		if _, busy := v.SessionAt(s.Station, s.Connector); busy {
-			follow(x.Occupied, nil, &s.Station, uint16(s.Connector), cmp.Compare[uint16])
+			reindex(x.Occupied, nil, &s.Station, uint16(s.Connector), cmp.Compare[uint16])
 		} else {
-			follow(x.Occupied, &s.Station, nil, uint16(s.Connector), cmp.Compare[uint16])
+			reindex(x.Occupied, &s.Station, nil, uint16(s.Connector), cmp.Compare[uint16])
 		}
 		h.session(id, before, now)
 	}
 	w.Slot = func(id market.ID, before, now *market.Slot) {
-		place, number := market.SlotOf(id)
-		there := func(*market.Slot) uint32 { return place }
-		x.AllSlots = listed(x.AllSlots, before, now, id)
-		follow(x.Slots, is(before, there), is(now, there), number, cmp.Compare[uint64])
-		if len(x.Slots[place]) > 0 {
-			x.Markets = insert(x.Markets, uint64(place), cmp.Compare[uint64])
+		marketID, number := market.SlotOf(id)
+		marketOf := func(*market.Slot) uint32 { return marketID }
+		x.AllSlots = updateList(x.AllSlots, before, now, id)
+		reindex(x.Slots, keyOf(before, marketOf), keyOf(now, marketOf), number, cmp.Compare[uint64])
+		if len(x.Slots[marketID]) > 0 {
+			x.Markets = insert(x.Markets, uint64(marketID), cmp.Compare[uint64])
 		} else {
-			x.Markets = remove(x.Markets, uint64(place), cmp.Compare[uint64])
+			x.Markets = remove(x.Markets, uint64(marketID), cmp.Compare[uint64])
 		}
 		h.slot(v, id, before, now)
 	}
 	w.Order = func(slot market.ID, account uint64, before, now *market.Order) {
-		followAll(x.OrdersOf, before, now, slot, func(*market.Order) [3]uint64 { return [3]uint64{account} })
+		reindexParties(x.OrdersOf, before, now, slot, func(*market.Order) [3]uint64 { return [3]uint64{account} })
 		h.order(slot, account, before, now)
 	}
 	w.Parcel = func(id market.ID, before, now *market.Parcel) {
-		x.Parcels = listed(x.Parcels, before, now, id)
-		followAll(x.ParcelsOf, before, now, id, func(p *market.Parcel) [3]uint64 { return [3]uint64{p.Custodian, p.Receiver, p.Sensor} })
+		x.Parcels = updateList(x.Parcels, before, now, id)
+		reindexParties(x.ParcelsOf, before, now, id, func(p *market.Parcel) [3]uint64 { return [3]uint64{p.Custodian, p.Receiver, p.Sensor} })
 		h.parcel(v, id, before, now)
 	}
 	w.Shipment = func(id market.ID, before, now *market.Shipment) {
-		x.Shipments = listed(x.Shipments, before, now, id)
-		followAll(x.ShipmentsOf, before, now, id, func(s *market.Shipment) [3]uint64 {
+		x.Shipments = updateList(x.Shipments, before, now, id)
+		reindexParties(x.ShipmentsOf, before, now, id, func(s *market.Shipment) [3]uint64 {
 			return [3]uint64{s.Buyer, s.Consignee, cmp.Or(s.Shipper, s.Payee)}
 		})
 		h.shipment(id, before, now)
 	}
 	w.Cover = func(id market.ID, before, now *market.Cover) {
 		device := func(c *market.Cover) market.ID { return c.Device }
-		x.Covers = listed(x.Covers, before, now, id)
-		follow(x.CoversOn, is(before, device), is(now, device), id, compareID)
-		followAll(x.CoversOf, before, now, id, func(c *market.Cover) [3]uint64 { return [3]uint64{c.Insurer, c.Insured} })
+		x.Covers = updateList(x.Covers, before, now, id)
+		reindex(x.CoversOn, keyOf(before, device), keyOf(now, device), id, compareID)
+		reindexParties(x.CoversOf, before, now, id, func(c *market.Cover) [3]uint64 { return [3]uint64{c.Insurer, c.Insured} })
 		if now != nil && now.PaidUntil != 0 && (before == nil || before.PaidUntil != now.PaidUntil) {
-			x.alarms.push(alarm{at: now.PaidUntil, object: id, cover: true})
+			x.timers.push(timer{at: now.PaidUntil, object: id, cover: true})
 		}
 		h.cover(id, before, now)
 	}
 	return w
 }
 
-// Tier2On reports whether the ledger takes transactions of tier 2.
+// Tier2On reports whether the ledger accepts tier 2 transactions.
 func (v *View) Tier2On() bool { return v.Param(market.Tier) >= 2 }
 
-// Tier2Known reports whether its rules have them, so that administrators can switch them on.
+// Tier2Known reports whether the ledger's rules version includes tier 2, so that administrators can enable it.
 func (v *View) Tier2Known() bool { return v.Param(market.RulesVersion) >= 4 }
 
-// EventsOf returns the numbers of at most limit events of a parcel that the ledger still has, from one on.
+// EventsOf returns the numbers of up to limit retained events of a parcel, starting at the number from.
 func EventsOf(p *market.Parcel, from uint64, limit int) (numbers []uint64) {
 	for n := max(from, p.Kept); n < p.Events && len(numbers) < limit; n++ {
 		numbers = append(numbers, n)

@@ -22,19 +22,19 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// Ledger is a copy of the marketplace. All methods may be called from anywhere.
+// Ledger is a copy of the marketplace. It is safe for concurrent use.
 type Ledger struct {
-	// Committee, if not nil, returns the validators who executed the transaction that follows on so many, or nil if it has no news. It belongs
-	// to whoever calls Apply.
+	// Committee, if set, returns the validators that executed the operation after the given height, or nil if it has no
+	// update. The caller of Apply owns this field.
 	Committee func(applied uint64) *market.Committee
 
-	scheme      protocols.AppScheme
-	genesis     *market.Genesis
-	good        goodSignatures
-	batches     sharedBatches
-	clock       atomic.Pointer[market.Clock] // see publishClock
-	progress    atomic.Pointer[Progress]
-	tickArrived atomic.Int64 // in Unix ns
+	scheme          protocols.AppScheme
+	genesis         *market.Genesis
+	validSignatures signatureCache
+	batches         sharedBatches
+	clock           atomic.Pointer[market.Clock] // see publishClock
+	progress        atomic.Pointer[Progress]
+	tickArrived     atomic.Int64 // in Unix ns
 
 	mu       sync.RWMutex
 	view     View
@@ -43,12 +43,12 @@ type Ledger struct {
 	incomes  incomes
 	trust    trust
 	changed  chan struct{} // closed with the next block
-	arrived  time.Time     // of the last block
+	arrived  time.Time     // when the last block arrived
 	adopted  uint64        // the height of the last state transfer
-	broken   error         // the state is no longer that of the cluster
+	broken   error         // set once the state has diverged from the cluster's
 }
 
-// View is the marketplace after the last certified block, and lists that the replicas do not keep.
+// View is the marketplace after the last certified block, with indexes that the replicas do not keep.
 type View struct {
 	*market.State
 	*Index
@@ -67,21 +67,21 @@ func New(g *market.Genesis, scheme protocols.AppScheme) (*Ledger, error) {
 	}
 	l := &Ledger{scheme: scheme, genesis: g, changed: make(chan struct{})}
 	l.receipts.byID, l.receipts.waiting = make(map[market.Hash]int), make(map[market.Hash]*waiters)
-	l.begin(s, nil)
+	l.setState(s, nil)
 	return l, nil
 }
 
-// begin continues from a state and the remote payments that are known.
-func (l *Ledger) begin(s *market.State, known []Payment) {
+// setState installs a state and the known remote payments, and rebuilds the indexes.
+func (l *Ledger) setState(s *market.State, known []Payment) {
 	l.view.State, l.view.Index, l.view.standings = s, newIndex(), nil
 	l.view.payments = newPayments(&l.view, known)
 	l.publishClock()
 	s.Rows(l.view.watcher(nil))
-	l.view.alarms.until(s.Now(), func(alarm) {}) // what is over was told by somebody else
+	l.view.timers.popDue(s.Now(), func(timer) {}) // discard the timers that expired before this state
 }
 
-// A Diverged error says that this copy and the cluster are no longer the same: the cluster has other rules, or the
-// copy another genesis.
+// Diverged is the error for a copy whose state differs from the cluster's, because the two have different rules or a
+// different genesis.
 type Diverged struct {
 	Applied   uint64
 	Own, Root protocols.Digest
@@ -119,7 +119,7 @@ func (l *Ledger) Apply(c *smr.Certificate, requests []protocols.Request) error {
 	}
 	s := l.view.State
 	if from := c.Applied - uint64(len(requests)); from != s.Version() {
-		return fmt.Errorf("a block after %d transactions does not follow on %d", from, s.Version())
+		return fmt.Errorf("the block starts at height %d, but the ledger is at height %d", from, s.Version())
 	}
 	before := s.Version()
 	for i := range requests {
@@ -136,7 +136,7 @@ func (l *Ledger) Apply(c *smr.Certificate, requests []protocols.Request) error {
 	l.publishClock()
 	l.view.Certificate = *c
 	l.arrived = time.Now()
-	l.receipts.settle()
+	l.receipts.wakeWaiters()
 	l.notify()
 	return nil
 }
@@ -147,13 +147,13 @@ func (l *Ledger) execute(op []byte) {
 	if l.Committee != nil {
 		s.SetCommittee(l.Committee(s.Version()))
 	}
-	h := history{applied: s.Version() + 1, feed: &l.events, incomes: &l.incomes}
+	h := eventRecorder{applied: s.Version() + 1, feed: &l.events, incomes: &l.incomes}
 	watcher, paused := l.view.watcher(&h), s.Clock().Paused
 	s.ApplyEach(op, l.verify, func(tx, result []byte) {
 		h.time, h.paid = s.Now(), 0
 		l.addReceipt(tx, result, &h)
 		s.LastChanges(watcher)
-		l.view.alarms.until(s.Now(), func(a alarm) { l.view.ring(a, &h) })
+		l.view.timers.popDue(s.Now(), func(a timer) { l.view.fireTimer(a, &h) })
 		if now := s.Clock().Paused; now != paused {
 			paused = now
 			h.add(Event{Type: Resync})
@@ -162,7 +162,7 @@ func (l *Ledger) execute(op []byte) {
 }
 
 // addReceipt records a transaction's result, and the payment that its changed rows do not show.
-func (l *Ledger) addReceipt(op, result []byte, h *history) {
+func (l *Ledger) addReceipt(op, result []byte, h *eventRecorder) {
 	s := l.view.State
 	if x, p, err := market.DecodeTx(op); err == nil {
 		code := market.CodeOf(result)
@@ -185,8 +185,8 @@ func (l *Ledger) addReceipt(op, result []byte, h *history) {
 	}
 }
 
-// View calls f with the marketplace as it is after the last certified block. f must change nothing and keep nothing that
-// it gets as a pointer or a slice.
+// View calls f with the state after the last certified block. f must not modify the state, or retain pointers or slices
+// from it.
 func (l *Ledger) View(f func(v *View)) {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
@@ -196,12 +196,12 @@ func (l *Ledger) View(f func(v *View)) {
 // Prove answers a query of package market, with a proof if it asks for one, and returns the certificate whose root
 // the proof leads to.
 func (l *Ledger) Prove(query []byte) (answer []byte, c smr.Certificate) {
-	l.mu.Lock() // the tree is brought up to date
+	l.mu.Lock() // exclusive, because this updates the Merkle tree
 	defer l.mu.Unlock()
 	return l.view.Query(query), l.view.Certificate
 }
 
-// Certified returns when the last block came, or the zero time.
+// Certified returns when the last block arrived, or the zero time.
 func (l *Ledger) Certified() time.Time {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
@@ -221,15 +221,15 @@ func (l *Ledger) Changed() <-chan struct{} {
 	return l.changed
 }
 
-// Try returns the code that a transaction would get now. Nothing changes.
+// Try returns the code that a transaction would get now, without changing the state.
 func (l *Ledger) Try(op []byte) market.Code {
-	// Signatures are checked outside the lock, which blocks wait for.
+	// Verify the signatures without the lock, so that Apply is not delayed.
 	l.mu.Lock()
 	checks := l.view.Checks(nil, op)
 	l.mu.Unlock()
-	good := make([]bool, len(checks))
+	valid := make([]bool, len(checks))
 	for i, c := range checks {
-		good[i] = l.verify(c)
+		valid[i] = l.verify(c)
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -241,18 +241,18 @@ func (l *Ledger) Try(op []byte) market.Code {
 	result := s.Apply(op, func(c protocols.SigCheck) bool {
 		for i := range checks {
 			if checks[i].Key == c.Key && checks[i].Cofactored == c.Cofactored && bytes.Equal(checks[i].Signature, c.Signature) && bytes.Equal(checks[i].Message, c.Message) {
-				return good[i]
+				return valid[i]
 			}
 		}
 		return l.verify(c)
 	})
 	if err := s.Rollback(before); err != nil {
-		l.broken = err // cannot be: this version is the last one that was released
+		l.broken = err // unreachable: no later version has been released
 	}
 	return market.CodeOf(result)
 }
 
-// Nonce returns that of the last transaction of an account.
+// Nonce returns the nonce of an account's last transaction.
 func (l *Ledger) Nonce(account uint64) (nonce uint64, ok bool) {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
@@ -260,9 +260,9 @@ func (l *Ledger) Nonce(account uint64) (nonce uint64, ok bool) {
 	return a.Nonce, ok
 }
 
-// Adopt goes on from the state after c.Applied transactions, which is the caller's no more: what happened since the last block was
-// missed. Events are gone, and so are the receipts of that time. A zero c means that the old state may be forged, so its
-// receipts and incomes are dropped too.
+// Adopt continues from a transferred state at height c.Applied, and takes ownership of s. It discards the stored
+// events, and the skipped blocks yield no receipts. A zero c means that the old state may be forged, so its receipts
+// and incomes are dropped too.
 func (l *Ledger) Adopt(c *smr.Certificate, s *market.State) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -279,7 +279,7 @@ func (l *Ledger) Adopt(c *smr.Certificate, s *market.State) error {
 		return l.broken
 	}
 	s.Release(s.Version())
-	l.begin(s, l.view.payments.validIn(l.view.Federation(), s.Federation(), confirmed))
+	l.setState(s, l.view.payments.validIn(l.view.Federation(), s.Federation(), confirmed))
 	l.view.Certificate = *c
 	l.arrived = time.Now()
 	l.events = feed{floor: Place{Applied: c.Applied, Index: math.MaxInt32}}

@@ -22,25 +22,25 @@ import (
 	"github.com/edgebft/edgebft/workloads/market/stories"
 )
 
-var update = flag.Bool("update", false, "write the transcripts anew")
+var update = flag.Bool("update", false, "rewrite the transcripts")
 
-// validators certify what they execute, some transactions at a time.
+// validators is a fake cluster that executes and certifies blocks.
 type validators struct {
-	t     *testing.T
-	state *market.State
-	want  protocols.AppScheme
+	t      *testing.T
+	state  *market.State
+	scheme protocols.AppScheme
 }
 
 func (v *validators) block(ops ...[]byte) (*smr.Certificate, []protocols.Request) {
 	requests := make([]protocols.Request, len(ops))
 	for i, op := range ops {
-		v.state.Apply(op, func(c protocols.SigCheck) bool { return v.want.Verify(c.Key, c.Message, c.Signature) })
+		v.state.Apply(op, func(c protocols.SigCheck) bool { return v.scheme.Verify(c.Key, c.Message, c.Signature) })
 		requests[i].Op = op
 	}
 	return &smr.Certificate{Applied: v.state.Version(), Root: v.state.Root(), Signers: []protocols.NodeID{0, 1}, Signatures: [][]byte{{1}, {2}}}, requests
 }
 
-func beginning(t *testing.T, g *market.Genesis, scheme protocols.AppScheme) (*Ledger, *validators) {
+func newLedgerAndValidators(t *testing.T, g *market.Genesis, scheme protocols.AppScheme) (*Ledger, *validators) {
 	s, err := market.New(g)
 	require.NoError(t, err)
 	l, err := New(g, scheme)
@@ -78,18 +78,18 @@ func (e *Event) String() string {
 	return b.String()
 }
 
-// Every story of the marketplace, followed block by block: the transcripts show what people are told. The copy is saved
-// and loaded in the middle, and goes on as if nothing had been.
+// Each marketplace story is applied block by block, and its events are compared with a transcript. Saving and loading
+// the copy halfway must make no difference.
 func TestStories(t *testing.T) {
 	scheme := auth.ModelledApp(1)
 	all, err := stories.All(scheme)
 	require.NoError(t, err)
 	for _, st := range all {
 		t.Run(st.Name, func(t *testing.T) {
-			l, v := beginning(t, st.Genesis, scheme)
+			l, v := newLedgerAndValidators(t, st.Genesis, scheme)
 			var out strings.Builder
 			var place Place
-			tell := func() {
+			printEvents := func() {
 				for {
 					list, next, whole := l.Events(place, 3, nil)
 					require.True(t, whole)
@@ -104,7 +104,7 @@ func TestStories(t *testing.T) {
 			}
 			for i := range st.Steps {
 				require.NoError(t, l.Apply(v.block(st.Steps[i].Tx)))
-				tell()
+				printEvents()
 				if i == len(st.Steps)/2 {
 					var file bytes.Buffer
 					require.NoError(t, l.Save(&file))
@@ -114,14 +114,14 @@ func TestStories(t *testing.T) {
 				}
 			}
 			l.View(func(view *View) {
-				again := newIndex()
-				copied := View{State: view.State, Index: again}
+				rebuilt := newIndex()
+				copied := View{State: view.State, Index: rebuilt}
 				view.Rows(copied.watcher(nil))
-				again.alarms, view.alarms, again.Freed = nil, nil, view.Freed
-				require.Equal(t, again.Devices.tree.Items(), view.Devices.tree.Items())
-				require.Equal(t, again.AllAuctions.tree.Items(), view.AllAuctions.tree.Items())
-				again.Devices, again.AllAuctions = view.Devices, view.AllAuctions // equal sets may differ in shape
-				require.Equal(t, again, view.Index, "lists kept and lists made anew")
+				rebuilt.timers, view.timers, rebuilt.Freed = nil, nil, view.Freed
+				require.Equal(t, rebuilt.Devices.tree.Items(), view.Devices.tree.Items())
+				require.Equal(t, rebuilt.AllAuctions.tree.Items(), view.AllAuctions.tree.Items())
+				rebuilt.Devices, rebuilt.AllAuctions = view.Devices, view.AllAuctions // equal sets may differ in shape
+				require.Equal(t, rebuilt, view.Index, "the maintained index equals a rebuilt one")
 				require.NoError(t, st.Check(view.State))
 			})
 			for i := range st.Steps {
@@ -135,10 +135,10 @@ func TestStories(t *testing.T) {
 					require.Equal(t, st.Steps[i].Want, r.Code)
 				}
 			}
-			const most = 60 // lines; one story is the same thousand times
-			if lines := strings.SplitAfter(out.String(), "\n"); len(lines) > most {
+			const maxLines = 60 // one story repeats the same steps a thousand times
+			if lines := strings.SplitAfter(out.String(), "\n"); len(lines) > maxLines {
 				out.Reset()
-				fmt.Fprintf(&out, "%s... and %d more\n", strings.Join(lines[:most], ""), len(lines)-1-most)
+				fmt.Fprintf(&out, "%s... and %d more\n", strings.Join(lines[:maxLines], ""), len(lines)-1-maxLines)
 			}
 			file := filepath.Join("testdata", strings.ReplaceAll(st.Name, " ", "_")+".txt")
 			if *update {
@@ -151,7 +151,7 @@ func TestStories(t *testing.T) {
 	}
 }
 
-func small(scheme protocols.AppScheme) (*market.Genesis, *market.Wallet) {
+func smallGenesis(scheme protocols.AppScheme) (*market.Genesis, *market.Wallet) {
 	g := &market.Genesis{Chain: 9, F: 0, Replicas: []uint64{1}}
 	for i := range uint64(3) {
 		g.Accounts = append(g.Accounts, market.GenesisAccount{ID: i + 1, Key: scheme.Public([32]byte{byte(i + 1)}), Balance: 1000})
@@ -159,10 +159,10 @@ func small(scheme protocols.AppScheme) (*market.Genesis, *market.Wallet) {
 	return g, &market.Wallet{Scheme: scheme, Chain: 9, Account: 2, Seed: [32]byte{2}}
 }
 
-func TestAnotherStateThanCertifiedEndsTheCopy(t *testing.T) {
+func TestDivergedRootStopsTheLedger(t *testing.T) {
 	scheme := auth.ModelledApp(1)
-	g, w := small(scheme)
-	l, v := beginning(t, g, scheme)
+	g, w := smallGenesis(scheme)
+	l, v := newLedgerAndValidators(t, g, scheme)
 	op, err := w.Tx(&market.Transfer{To: 3, Amount: 5})
 	require.NoError(t, err)
 	c, requests := v.block(op)
@@ -171,27 +171,27 @@ func TestAnotherStateThanCertifiedEndsTheCopy(t *testing.T) {
 	require.ErrorAs(t, l.Apply(c, requests), &diverged)
 	x, _, _ := market.DecodeTx(op)
 	_, ok := l.Receipt(x.ID())
-	require.False(t, ok, "nothing that was not certified is told")
+	require.False(t, ok, "an uncertified result has no receipt")
 	list, _, _ := l.Events(Place{}, 100, nil)
 	require.Empty(t, list)
-	require.ErrorAs(t, l.Apply(v.block()), &diverged, "nor does it go on")
+	require.ErrorAs(t, l.Apply(v.block()), &diverged, "later blocks are rejected too")
 	require.ErrorAs(t, l.Save(new(bytes.Buffer)), &diverged)
 }
 
-func TestBlocksFollowEachOther(t *testing.T) {
+func TestApplyRejectsAGapBetweenBlocks(t *testing.T) {
 	scheme := auth.ModelledApp(1)
-	g, w := small(scheme)
-	l, v := beginning(t, g, scheme)
+	g, w := smallGenesis(scheme)
+	l, v := newLedgerAndValidators(t, g, scheme)
 	op, err := w.Tx(&market.Transfer{To: 3, Amount: 5})
 	require.NoError(t, err)
 	v.block(op)
-	require.ErrorContains(t, l.Apply(v.block(op)), "a block after 1 transactions does not follow on 0")
+	require.ErrorContains(t, l.Apply(v.block(op)), "the block starts at height 1, but the ledger is at height 0")
 }
 
 func TestAwait(t *testing.T) {
 	scheme := auth.ModelledApp(1)
-	g, w := small(scheme)
-	l, v := beginning(t, g, scheme)
+	g, w := smallGenesis(scheme)
+	l, v := newLedgerAndValidators(t, g, scheme)
 	op, err := w.Tx(&market.Transfer{To: 3, Amount: 5})
 	require.NoError(t, err)
 	x, _, _ := market.DecodeTx(op)
@@ -205,10 +205,10 @@ func TestAwait(t *testing.T) {
 			got <- r
 		}()
 	}
-	gone, leave := context.WithCancelCause(context.Background())
+	cancelled, cancel := context.WithCancelCause(context.Background())
 	cause := errors.New("left")
-	leave(cause)
-	_, err = l.Await(gone, market.Hash{1}, 0)
+	cancel(cause)
+	_, err = l.Await(cancelled, market.Hash{1}, 0)
 	require.ErrorIs(t, err, cause)
 	l.mu.RLock()
 	require.NotContains(t, l.receipts.waiting, market.Hash{1})
@@ -217,7 +217,7 @@ func TestAwait(t *testing.T) {
 	for range 2 {
 		require.Equal(t, Receipt{ID: x.ID(), Type: market.TypeTransfer, Sender: 2, Nonce: 1, Applied: 1}, <-got)
 	}
-	// Ordered once more, it is refused, and stays what it was.
+	// A duplicate is refused, and the first receipt is kept.
 	require.NoError(t, l.Apply(v.block(op)))
 	r, ok := l.Receipt(x.ID())
 	require.True(t, ok)
@@ -240,7 +240,7 @@ func TestFeedIsBounded(t *testing.T) {
 	require.False(t, whole)
 }
 
-// What people earned is known after the story, the break in its middle included.
+// Incomes are correct after each story, even though the copy is saved and loaded halfway.
 func TestIncome(t *testing.T) {
 	scheme := auth.ModelledApp(1)
 	for name, want := range map[string]map[uint64]Income{
@@ -257,7 +257,7 @@ func TestIncome(t *testing.T) {
 	} {
 		st, err := stories.Named(scheme, name)
 		require.NoError(t, err)
-		l, v := beginning(t, st.Genesis, scheme)
+		l, v := newLedgerAndValidators(t, st.Genesis, scheme)
 		for i := range st.Steps {
 			require.NoError(t, l.Apply(v.block(st.Steps[i].Tx)))
 			if i == len(st.Steps)/2 || i == len(st.Steps)-1 {
@@ -283,24 +283,24 @@ func TestIncome(t *testing.T) {
 
 func TestIncomeIsBounded(t *testing.T) {
 	var x incomes
-	for day := range uint64(incomeDays + 10) {
+	for day := range uint64(maxIncomeDays + 10) {
 		for range 2 {
-			x.note(&Event{Type: AccessBought, Time: day * incomeDay, Counterparty: 5, Amount: 3})
+			x.record(&Event{Type: AccessBought, Time: day * dayMS, Counterparty: 5, Amount: 3})
 		}
 	}
-	require.Len(t, x.of(5), incomeDays)
-	require.Equal(t, Income{Day: incomeDays + 9, Access: 6}, x.of(5)[incomeDays-1])
+	require.Len(t, x.daysOf(5), maxIncomeDays)
+	require.Equal(t, Income{Day: maxIncomeDays + 9, Access: 6}, x.daysOf(5)[maxIncomeDays-1])
 }
 
-// A file that is damaged is refused, or is a whole marketplace all the same.
+// Load either rejects a corrupt file or returns a consistent marketplace.
 func FuzzLoad(f *testing.F) {
 	scheme := auth.ModelledApp(1)
-	g, w := small(scheme)
+	g, w := smallGenesis(scheme)
 	l, err := New(g, scheme)
 	require.NoError(f, err)
 	s, err := market.New(g)
 	require.NoError(f, err)
-	v := &validators{state: s, want: scheme}
+	v := &validators{state: s, scheme: scheme}
 	for range 3 {
 		op, err := w.Tx(&market.Transfer{To: 3, Amount: 5})
 		require.NoError(f, err)
@@ -332,11 +332,11 @@ func (b *hookedBuffer) Write(p []byte) (int, error) {
 
 func TestBlocksAreAppliedDuringSave(t *testing.T) {
 	scheme := auth.ModelledApp(1)
-	g, w := small(scheme)
-	l, v := beginning(t, g, scheme)
+	g, w := smallGenesis(scheme)
+	l, v := newLedgerAndValidators(t, g, scheme)
 	got := hookedBuffer{onWrite: func() {
 		require.True(t, l.mu.TryLock(), "Save holds the lock while it writes")
-		l.incomes.note(&Event{Type: AccessBought, Counterparty: 3, Amount: 5})
+		l.incomes.record(&Event{Type: AccessBought, Counterparty: 3, Amount: 5})
 		l.mu.Unlock()
 		op, err := w.Tx(&market.Transfer{To: 3, Amount: 5})
 		require.NoError(t, err)

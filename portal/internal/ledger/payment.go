@@ -9,13 +9,13 @@ import (
 	"github.com/edgebft/edgebft/internal/service/fedapi"
 )
 
-// PaymentState is how far a payment between ledgers has got, as one of them sees it.
+// PaymentState is the progress of a payment between ledgers, from the viewpoint of one of them.
 type PaymentState uint8
 
 // States of a Payment. They are stored in the ledger's file.
 const (
 	Pending    PaymentState = iota // the next ledger has not acknowledged it
-	Frozen                         // that ledger was frozen first
+	Frozen                         // the next ledger was frozen before it acknowledged
 	HandedOver                     // it is credited unless it is returned; no ledger confirms a credit
 	Returned
 	Received
@@ -31,7 +31,7 @@ type Payment struct {
 	ID    uint64
 	Owner uint64 // the account on this ledger
 	State PaymentState
-	// Packet is the return, if there was one.
+	// Packet is the payment's packet, or the return packet if the payment was returned.
 	federation.Packet
 	// Row is the key under which the state stores a payment until it is handed over.
 	Row federation.RowKey

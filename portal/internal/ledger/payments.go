@@ -18,7 +18,7 @@ const paymentsKept = 1 << 15
 // payments is the history of remote payments. It always has the pending and frozen ones, which the state bounds.
 type payments struct {
 	lastID     uint64
-	byAccount  map[uint64][]*Payment          // by ID
+	byAccount  map[uint64][]*Payment          // each list is sorted by ID
 	unacked    map[federation.Pair][]*Payment // in the order of each stream
 	ended      []*Payment                     // in the order of eviction
 	returnable map[federation.Packet]*Payment // those in the state HandedOver
@@ -27,7 +27,7 @@ type payments struct {
 // Payments returns the remote payments of an account, by ascending ID.
 func (v *View) Payments(account uint64) []*Payment { return v.payments.byAccount[account] }
 
-// newPayments continues a history, which may be outdated, from a state.
+// newPayments builds the history from the known payments, which may be outdated, and the current state.
 func newPayments(v *View, known []Payment) *payments {
 	x := &payments{
 		byAccount: map[uint64][]*Payment{}, unacked: map[federation.Pair][]*Payment{},

@@ -9,36 +9,36 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// receiptsKept bounds the transactions whose outcome is remembered, of some 150 bytes each.
+// receiptsKept limits the stored receipts. Each takes about 150 bytes.
 const receiptsKept = 1 << 17
 
-// Receipt says what became of a transaction that was ordered.
+// Receipt is the outcome of an ordered transaction.
 type Receipt struct {
 	ID     market.Hash
 	Type   market.Type
 	Sender uint64
 	Nonce  uint64
-	// Applied is its place in the order.
+	// Applied is the height at which the transaction was executed.
 	Applied uint64
 	Code    market.Code
-	// Result is what follows the code: see market.State.Apply.
+	// Result holds the result bytes after the code: see market.State.Apply.
 	Result []byte
 }
 
-// waiters are those who wait for one transaction.
+// waiters tracks the callers of Await for one transaction.
 type waiters struct {
 	done chan struct{}
 	n    int
 }
 
-// receipts are those of the last transactions. The same bytes may be ordered more than once, since nothing stops a client
-// from sending them again; the first receipt counts, unless its code left no trace.
+// receipts stores the receipts of the latest transactions. A client can resend a transaction, so it may be ordered more
+// than once. The first receipt is kept, unless it is a refusal that left the state unchanged.
 type receipts struct {
-	list    []Receipt // a ring; next is the place of the oldest once it is full
+	list    []Receipt // a ring buffer; once it is full, list[next] is the oldest receipt
 	next    int
 	byID    map[market.Hash]int
 	waiting map[market.Hash]*waiters
-	fresh   []market.Hash // of the present block
+	fresh   []market.Hash // the IDs of the current block's receipts
 }
 
 func (r *receipts) add(x Receipt) {
@@ -64,7 +64,7 @@ func (r *receipts) add(x Receipt) {
 	r.fresh = append(r.fresh, x.ID)
 }
 
-// Refusals counts the transactions of late that had no effect, by the reason.
+// Refusals counts the recently rejected transactions by result code.
 func (l *Ledger) Refusals() map[market.Code]int {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
@@ -77,8 +77,8 @@ func (l *Ledger) Refusals() map[market.Code]int {
 	return all
 }
 
-// settle tells those who wait that a block was certified.
-func (r *receipts) settle() {
+// wakeWaiters wakes the callers of Await whose transactions are in the block that was just certified.
+func (r *receipts) wakeWaiters() {
 	for _, id := range r.fresh {
 		if w := r.waiting[id]; w != nil {
 			close(w.done)
@@ -88,7 +88,7 @@ func (r *receipts) settle() {
 	r.fresh = r.fresh[:0]
 }
 
-// drop forgets receipts of a block that the copy and the cluster do not agree on.
+// drop deletes the receipts of a block on which the copy and the cluster disagree.
 func (r *receipts) drop(applied uint64) {
 	for _, id := range r.fresh {
 		if i, ok := r.byID[id]; ok && r.list[i].Applied > applied {
@@ -98,7 +98,7 @@ func (r *receipts) drop(applied uint64) {
 	r.fresh = r.fresh[:0]
 }
 
-// Receipt returns what became of a transaction; ok is false if it was not ordered, or too long ago.
+// Receipt returns a transaction's receipt. ok is false if the transaction was not ordered or the receipt was evicted.
 func (l *Ledger) Receipt(id market.Hash) (x Receipt, ok bool) {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
@@ -113,7 +113,7 @@ func (l *Ledger) Receipt(id market.Hash) (x Receipt, ok bool) {
 // is then the height of the transferred state.
 var ErrSkipped = errors.New("a state transfer may have skipped the transaction's block")
 
-// Await waits until a transaction is in a certified block, behind a place in the order, or ctx is done.
+// Await waits until a transaction is in a certified block above the given height, or ctx is done.
 func (l *Ledger) Await(ctx context.Context, id market.Hash, after uint64) (Receipt, error) {
 	r := &l.receipts
 	for {
@@ -147,8 +147,8 @@ func (l *Ledger) Await(ctx context.Context, id market.Hash, after uint64) (Recei
 	}
 }
 
-// Remembered returns what became of a transaction as its sender's account has it, which outlives receipts: the ledger keeps
-// the last one of each account under version 2 of its rules. Its place in the order is not known.
+// Remembered returns a transaction's outcome from its sender's account, which still has it after the receipt is
+// evicted. From rules version 2, each account stores the outcome of its last transaction, but not the height.
 func (l *Ledger) Remembered(x *market.Tx) (Receipt, bool) {
 	l.mu.RLock()
 	defer l.mu.RUnlock()

@@ -16,7 +16,7 @@ import (
 // cofactoredRules is the first version of the rules that verifies signatures by ZIP-215.
 const cofactoredRules = 5
 
-// Signed reports whether a signature stands under a transaction rightly: its signer has a place in it, and the key.
+// Signed reports whether g is a valid signature of a transaction, by the key that belongs to its role and signer.
 func (l *Ledger) Signed(x *market.Tx, p market.Payload, g *market.Signature) bool {
 	l.mu.RLock()
 	key, ok := l.view.KeyOf(p, g.Role, g.Signer)
@@ -25,20 +25,20 @@ func (l *Ledger) Signed(x *market.Tx, p market.Payload, g *market.Signature) boo
 	return ok && l.verify(protocols.SigCheck{Key: key, Message: x.Message(), Signature: g.Sig[:], Cofactored: cofactored})
 }
 
-// verify checks a signature, or knows it: a transaction that comes through this portal is checked before it is sent, and
-// once more when it is executed, and each time would cost more than all the rest.
+// verify checks a signature and caches a positive result. A transaction sent through this portal is checked before
+// submission and again at execution, and a verification costs more than all its other processing.
 func (l *Ledger) verify(c protocols.SigCheck) bool {
 	id := signatureID(&c)
-	if l.good.has(id) {
+	if l.validSignatures.has(id) {
 		return true
 	}
 	if !c.Valid(l.scheme) {
 		return false
 	}
-	l.good.add(id)
+	l.validSignatures.add(id)
 	if !c.Cofactored { // ZIP-215 accepts every signature that crypto/ed25519 accepts
 		c.Cofactored = true
-		l.good.add(signatureID(&c))
+		l.validSignatures.add(signatureID(&c))
 	}
 	return true
 }
@@ -58,11 +58,11 @@ func (l *Ledger) VerifyAhead(ops [][]byte) {
 		checks = l.view.Checks(checks, op)
 	}
 	l.mu.Unlock()
-	checks = slices.DeleteFunc(checks, func(c protocols.SigCheck) bool { return l.good.has(signatureID(&c)) })
+	checks = slices.DeleteFunc(checks, func(c protocols.SigCheck) bool { return l.validSignatures.has(signatureID(&c)) })
 	invalid := scheme.VerifyAll(checks)
 	for i := range checks {
 		if _, found := slices.BinarySearch(invalid, i); !found {
-			l.good.add(signatureID(&checks[i]))
+			l.validSignatures.add(signatureID(&checks[i]))
 		}
 	}
 }
@@ -77,25 +77,25 @@ func signatureID(c *protocols.SigCheck) [sha256.Size]byte {
 	return sha256.Sum256(append(append(b, c.Signature...), c.Message...))
 }
 
-// goodSignatures remembers the last signatures that were found good, signaturesKept of them.
-type goodSignatures struct {
+// signatureCache holds the IDs of the last signaturesKept valid signatures.
+type signatureCache struct {
 	mu   sync.Mutex
 	all  map[[sha256.Size]byte]struct{}
 	ring [][sha256.Size]byte
 	next int
 }
 
-// signaturesKept is more than are ever on their way through a portal, in 64 bytes each.
+// signaturesKept exceeds the number of signatures in flight at a portal. An entry takes 64 bytes.
 const signaturesKept = 1 << 15
 
-func (g *goodSignatures) has(id [sha256.Size]byte) bool {
+func (g *signatureCache) has(id [sha256.Size]byte) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	_, ok := g.all[id]
 	return ok
 }
 
-func (g *goodSignatures) add(id [sha256.Size]byte) {
+func (g *signatureCache) add(id [sha256.Size]byte) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if _, ok := g.all[id]; ok {
@@ -114,14 +114,14 @@ func (g *goodSignatures) add(id [sha256.Size]byte) {
 	g.all[id] = struct{}{}
 }
 
-// LastEvent is the place of the last event: who follows from there hears only what is new.
+// LastEvent returns the position of the last event. A reader that starts there receives only new events.
 func (l *Ledger) LastEvent() Place {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
 	return l.events.last()
 }
 
-// SignedBy reports whether an account signed a message that is no transaction.
+// SignedBy reports whether an account signed a message other than a transaction.
 func (l *Ledger) SignedBy(account uint64, message, signature []byte) bool {
 	l.mu.RLock()
 	a, ok := l.view.Account(account)

@@ -13,19 +13,19 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// counting is a scheme in which a signature is the message.
-type counting struct {
+// echoScheme accepts a signature that equals its message, and counts the verifications.
+type echoScheme struct {
 	protocols.AppScheme
 	checks int
 }
 
-func (c *counting) Verify(_ [32]byte, message, signature []byte) bool {
+func (c *echoScheme) Verify(_ [32]byte, message, signature []byte) bool {
 	c.checks++
 	return string(message) == string(signature)
 }
 
 func TestGoodSignaturesAreCheckedOnce(t *testing.T) {
-	scheme := new(counting)
+	scheme := new(echoScheme)
 	l := &Ledger{scheme: scheme}
 	a := protocols.SigCheck{Key: [32]byte{1}, Message: []byte("a"), Signature: []byte("a")}
 	for range 3 {
@@ -41,15 +41,15 @@ func TestGoodSignaturesAreCheckedOnce(t *testing.T) {
 			require.False(t, l.verify(c), "%d", i)
 		}
 	}
-	a.Key[0] = 2 // another key is another question
+	a.Key[0] = 2 // another key misses the cache
 	require.True(t, l.verify(a))
 	require.Equal(t, 8, scheme.checks)
 	for i := range 2 * signaturesKept {
 		m := binary.BigEndian.AppendUint32(nil, uint32(i))
 		require.True(t, l.verify(protocols.SigCheck{Message: m, Signature: m}))
 	}
-	require.Len(t, l.good.all, signaturesKept)
-	require.Len(t, l.good.ring, signaturesKept)
+	require.Len(t, l.validSignatures.all, signaturesKept)
+	require.Len(t, l.validSignatures.ring, signaturesKept)
 }
 
 // batchLog records the size of each batch.
@@ -71,13 +71,13 @@ func TestBlockIsVerifiedInOneBatch(t *testing.T) {
 		w := market.Wallet{Scheme: scheme, Chain: 1, Account: i + 1, Seed: [32]byte{byte(i)}}
 		g.Accounts = append(g.Accounts, market.GenesisAccount{ID: w.Account, Key: scheme.Public(w.Seed), Balance: 100})
 		if i == 5 {
-			w.Seed[1] = 1 // forges
+			w.Seed[1] = 1 // sign with the wrong key
 		}
 		op, err := w.Tx(&market.Transfer{To: w.Account%8 + 1, Amount: 1})
 		require.NoError(t, err)
 		ops = append(ops, op)
 	}
-	l, v := beginning(t, g, scheme)
+	l, v := newLedgerAndValidators(t, g, scheme)
 	require.NoError(t, l.Apply(v.block(ops...)), "the root is the certified one")
 	require.Equal(t, []int{8, 1}, scheme.sizes, "only the forgery is verified again")
 }

@@ -9,42 +9,43 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// alarm stands for something that happens when ledger time reaches a point, without any row being changed: an auction
-// goes over to revealing, with a consumer an access ends, or the paid minutes of a cover do.
-type alarm struct {
+// timer is an event that occurs at a ledger time without any change to a row. If cover is set, the paid minutes of an
+// insurance policy run out. If consumer is set, that account's access ends. Otherwise an auction enters its reveal
+// phase.
+type timer struct {
 	at       uint64
 	object   market.ID
 	consumer uint64
 	cover    bool
 }
 
-// alarms is a heap with the next one on top. There is one for each auction and each purchase that lies ahead.
-type alarms []alarm
+// timerHeap is a min-heap of the pending timers, such as those of auctions and purchases.
+type timerHeap []timer
 
-func (q alarms) Len() int      { return len(q) }
-func (q alarms) Swap(i, j int) { q[i], q[j] = q[j], q[i] }
-func (q alarms) Less(i, j int) bool {
+func (q timerHeap) Len() int      { return len(q) }
+func (q timerHeap) Swap(i, j int) { q[i], q[j] = q[j], q[i] }
+func (q timerHeap) Less(i, j int) bool {
 	return cmp.Or(cmp.Compare(q[i].at, q[j].at), compareID(q[i].object, q[j].object), cmp.Compare(q[i].consumer, q[j].consumer)) < 0
 }
-func (q *alarms) Push(x any) { *q = append(*q, x.(alarm)) }
-func (q *alarms) Pop() any {
+func (q *timerHeap) Push(x any) { *q = append(*q, x.(timer)) }
+func (q *timerHeap) Pop() any {
 	last := len(*q) - 1
 	a := (*q)[last]
 	*q = (*q)[:last]
 	return a
 }
 
-func (q *alarms) push(a alarm) { heap.Push(q, a) }
+func (q *timerHeap) push(a timer) { heap.Push(q, a) }
 
-// until takes out all that are due at a time, and calls f for each.
-func (q *alarms) until(now uint64, f func(alarm)) {
+// popDue removes the timers that are due at now, and calls f for each.
+func (q *timerHeap) popDue(now uint64, f func(timer)) {
 	for len(*q) > 0 && (*q)[0].at <= now {
-		f(heap.Pop(q).(alarm))
+		f(heap.Pop(q).(timer))
 	}
 }
 
-// ring notes what an alarm stands for, unless it does not hold any more.
-func (v *View) ring(a alarm, h *history) {
+// fireTimer records a timer's event, unless the timer is obsolete.
+func (v *View) fireTimer(a timer, h *eventRecorder) {
 	if a.cover {
 		if c, _ := v.Cover(a.object); c.State == market.CoverOpened && c.PaidUntil == a.at {
 			h.add(coverEvent(CoverLapsed, a.object, &c))
@@ -58,7 +59,7 @@ func (v *View) ring(a alarm, h *history) {
 		return
 	}
 	g, ok := v.Grant(a.object, a.consumer)
-	if !ok || g.End != a.at { // extended meanwhile
+	if !ok || g.End != a.at { // the grant has been extended since
 		return
 	}
 	e := Event{Type: AccessEnded, Account: a.consumer, Device: a.object, Object: g.Ref}

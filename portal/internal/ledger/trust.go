@@ -13,7 +13,7 @@ import (
 type trust struct {
 	suspended   bool
 	suspensions uint64 // lets a reader detect a suspension that has already ended
-	applied     uint64 // of the last state before the suspension
+	applied     uint64 // the height of the last state before the suspension
 }
 
 // Distrust suspends the trusted reads until Trust. Call it before applying a state that may be forged.

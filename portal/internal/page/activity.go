@@ -12,16 +12,16 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// news is something that happened, in words.
-type news struct {
-	Time   moment
+// activityItem is a ledger event, formatted for display.
+type activityItem struct {
+	Time   displayTime
 	Text   string
-	Device string // its id, if it was about one
-	Title  string // of the device
+	Device string // the ID of the event's device, if any
+	Title  string // the device's title
 }
 
-// sentences say what an event means: WHO is its account, OTHER the counterparty, SUM the amount, END when something is over,
-// and SLOT or PARCEL its object.
+// sentences holds the text template for each event type. WHO stands for the account, OTHER for the counterparty, SUM
+// for the amount, END for the deadline, and SLOT or PARCEL for the object.
 var sentences = map[string]string{
 	ledger.AccountOpened:    "WHO has an account now",
 	ledger.Transferred:      "WHO paid SUM to OTHER",
@@ -114,26 +114,27 @@ func (s *server) sentence(e *ledger.Event) string {
 	if e.Until == market.Forever {
 		switched = "on permanently"
 	} else if e.Until > e.Time {
-		switched = "on until " + s.at(e.Until).String()
+		switched = "on until " + s.displayTime(e.Until).String()
 	}
 	return strings.NewReplacer(
 		"WHO", s.person(e.Account).Name, "OTHER", s.person(e.Counterparty).Name, "SUM", tokens(e.Amount),
-		"END", s.at(e.Until).String(), "NUMBER", grouped(e.Number), "SWITCHED", switched,
-		"ENERGY", signed(e.Wh)+"\u00a0Wh", "FLOW", flow(e.Wh), "SIDE", plain.Name(e.Side), "TRADED", traded(e.Side), "SLOT", s.slotName(e.Object, e.Time),
-		"PARCEL", "parcel "+short(e.Object), "DEGREES", celsius(int(e.Temp)),
+		"END", s.displayTime(e.Until).String(), "NUMBER", groupDigits(e.Number), "SWITCHED", switched,
+		"ENERGY", formatSigned(e.Wh)+"\u00a0Wh", "FLOW", formatEnergyFlow(e.Wh), "SIDE", plain.Name(e.Side), "TRADED", tradeVerb(e.Side), "SLOT", s.slotName(e.Object, e.Time),
+		"PARCEL", "parcel "+shortID(e.Object), "DEGREES", celsius(int(e.Temp)),
 		"CHAIN", fmt.Sprint("chain ", e.Chain), "REASON", returnReasons[e.Reason],
 	).Replace(sentenceFor(e))
 }
 
-// news returns the last events that somebody wants to see, the newest first. Readings are no news: there would be nothing else.
-func (s *server) news(want func(*ledger.Event) bool) (list []news) {
+// recentActivity returns the latest events that satisfy want, newest first. It omits readings, which would crowd out
+// all other events.
+func (s *server) recentActivity(want func(*ledger.Event) bool) (list []activityItem) {
 	events := s.ledger.Recent(eventsShown, func(e *ledger.Event) bool {
 		return e.Type != ledger.ReadingAppended && (want == nil || want(e))
 	})
 	s.ledger.View(func(v *ledger.View) {
 		for i := range events {
 			e := &events[i]
-			n := news{Time: s.at(e.Time), Text: s.sentence(e)}
+			n := activityItem{Time: s.displayTime(e.Time), Text: s.sentence(e)}
 			if x, ok := v.Service(e.Object); ok && aboutService(e) {
 				e.Device = s.subjects.find(v, &x).Subject
 			}

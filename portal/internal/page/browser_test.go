@@ -34,8 +34,8 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// portal is the marketplace as a portal serves it.
-func (f *fair) portal() *http.ServeMux {
+// portal returns a handler that serves both the pages and the API.
+func (f *fixture) portal() *http.ServeMux {
 	f.Helper()
 	founded := fmt.Appendf(nil, "f: %d\nvalidators:\n", portaltest.Faults)
 	for i := range protocols.NodeID(portaltest.Replicas) {
@@ -54,7 +54,7 @@ func (f *fair) portal() *http.ServeMux {
 	epochs := func() (*epoch.Record, []epoch.Link) { return first, nil }
 	uplink := exchange.StartUplink(&exchange.Local{Ledger: f.Ledger, Epochs: epochs}, exchange.UplinkConfig{})
 	f.Cleanup(uplink.Close)
-	programs, err := api.New(f.Ledger, f.Cluster, api.Options{
+	apiHandler, err := api.New(f.Ledger, f.Cluster, api.Options{
 		Log: slog.New(slog.DiscardHandler), Reads: 1e6, Writes: 1e6, Things: f.things, Origin: func() time.Time { return origin },
 		Founded: founded, Genesis: sha256.Sum256(founded), Cluster: f.Keys.Cluster(), Names: f.names,
 		Epochs: epochs, Federation: uplink,
@@ -68,16 +68,16 @@ func (f *fair) portal() *http.ServeMux {
 	require.NoError(f, err)
 	mux := http.NewServeMux()
 	mux.Handle("/", f)
-	mux.Handle("/v1/", programs)
+	mux.Handle("/v1/", apiHandler)
 	return mux
 }
 
-// Every view loads nothing from elsewhere, keeps to its policy, and is no wider than the window, on a telephone too.
+// Every page loads only this portal's resources, obeys the Content Security Policy, and fits a phone's screen.
 func TestViewsInBrowser(t *testing.T) {
 	testenv.Needs(t, "Chromium")
-	f := open(t)
-	f.crowd()
-	f.device(strings.Repeat("W", titleMost), 0, 0, 1, 1)
+	f := newFixture(t)
+	f.populate()
+	f.device(strings.Repeat("W", maxTitleRunes), 0, 0, 1, 1)
 	site := browser.Open(t, f.portal())
 	for _, path := range []string{"/", "/devices/" + hex.EncodeToString(f.devices[0][:]), "/owner?account=3", "/operator", "/wallet"} {
 		widths := site.Look(path, 390, `
@@ -87,10 +87,10 @@ func TestViewsInBrowser(t *testing.T) {
 	}
 }
 
-// A page that stays open shows what is new.
-func TestPageFollows(t *testing.T) {
+// An open page shows changes without a reload.
+func TestOpenPageRefreshes(t *testing.T) {
 	testenv.Needs(t, "Chromium")
-	f := open(t)
+	f := newFixture(t)
 	mux := f.portal()
 	mux.HandleFunc("/stop", func(http.ResponseWriter, *http.Request) { f.up.Store(2) })
 	status := browser.Open(t, mux).Look("/operator", 1280, `
@@ -102,11 +102,11 @@ func TestPageFollows(t *testing.T) {
 	require.Contains(t, status, "Validators: 2 of 4. No quorum: ordering needs 3 validators.")
 }
 
-// What somebody has typed and where the keyboard is stay when the page brings itself up to date.
-func TestTypingStays(t *testing.T) {
+// Typed input and the keyboard focus survive a refresh.
+func TestRefreshKeepsInputAndFocus(t *testing.T) {
 	testenv.Needs(t, "Chromium")
-	f := open(t)
-	f.crowd()
+	f := newFixture(t)
+	f.populate()
 	mux := f.portal()
 	mux.HandleFunc("/test/tick", func(http.ResponseWriter, *http.Request) { f.tick(70 * second) })
 	site := browser.Open(t, mux)
@@ -121,22 +121,23 @@ func TestTypingStays(t *testing.T) {
 		return now.value + ' ' + (document.activeElement === now)`))
 }
 
-// Somebody restores a key in the browser, buys two hours of live data, finds the password that the broker knows, and watches.
+// A user restores a key in the browser, buys two hours of live data and watches them. The wallet shows the password
+// that was sealed to the broker.
 func TestBuyInBrowser(t *testing.T) {
 	testenv.Needs(t, "Chromium")
-	f := open(t)
-	f.crowd()
+	f := newFixture(t)
+	f.populate()
 	f.do(1, &market.ParamSet{Key: market.MinimumFee, Value: 3, EffectiveAt: f.Ledger.Applied() + 2})
 	site := browser.Open(t, f.portal())
 	f.restore(buyer, site)
-	told := site.Look("/devices/"+hex.EncodeToString(f.devices[0][:]), 1280, `
+	message := site.Look("/devices/"+hex.EncodeToString(f.devices[0][:]), 1280, `
 		const form = await until(() => document.querySelector('form.buy:not([hidden])'));
 		form.elements.units.value = 2;
 		form.querySelector('button').click();
 		const told = document.getElementById('told');
 		await until(() => !form.querySelector('button').disabled);
 		return told.textContent`)
-	require.Contains(t, told, "You have access until 14 Mar 2026, 13:01 UTC")
+	require.Contains(t, message, "You have access until 14 Mar 2026, 13:01 UTC")
 
 	require.Equal(t, "21.5", site.Look("/wallet", 390, `
 		(await until(() => document.querySelector('#passwords .watch'))).click();
@@ -163,12 +164,12 @@ func TestBuyInBrowser(t *testing.T) {
 	require.EqualValues(t, 12_000-4*500-3, b.Balance, "with the fee")
 }
 
-// Somebody bids on three devices at once. One costs more than the highest bid, a rival bids less on another: two keys arrive, and open
-// what the owner sealed.
+// A user bids on three devices at once. One device's reserve exceeds the bid, and a rival bids less on another. The
+// browser receives and decrypts the two keys that the owner sealed.
 func TestAuctionsInBrowser(t *testing.T) {
 	testenv.Needs(t, "Chromium")
-	f := open(t)
-	f.crowd()
+	f := newFixture(t)
+	f.populate()
 	plug, saw, freezer := f.devices[0], f.devices[1], f.devices[2]
 	mux := f.portal()
 	steps := map[string]func(){
@@ -213,11 +214,11 @@ func TestAuctionsInBrowser(t *testing.T) {
 	})
 }
 
-// An owner who does not send the key gets nothing, and a worse reputation; the pages say why.
+// An owner who withholds the key is not paid and loses reputation, and the pages explain why.
 func TestKeyWithheldInBrowser(t *testing.T) {
 	testenv.Needs(t, "Chromium")
-	f := open(t)
-	f.crowd()
+	f := newFixture(t)
+	f.populate()
 	mux := f.portal()
 	for name, now := range map[string]uint64{"reveal": 390 * second, "close": 9 * 60 * second, "late": 2 * hour} {
 		mux.HandleFunc("/test/"+name, func(http.ResponseWriter, *http.Request) { f.tick(now) })
@@ -232,7 +233,7 @@ func TestKeyWithheldInBrowser(t *testing.T) {
 }
 
 // tab opens a browser that has an account's key.
-func (f *fair) tab(portal http.Handler, account uint64) *browser.Tab {
+func (f *fixture) tab(portal http.Handler, account uint64) *browser.Tab {
 	server := httptest.NewServer(portal)
 	f.Cleanup(server.Close)
 	tab := browser.NewTab(f.T, server.URL)
@@ -241,15 +242,15 @@ func (f *fair) tab(portal http.Handler, account uint64) *browser.Tab {
 }
 
 // restore gives the browser the key of an account.
-func (f *fair) restore(account uint64, site *browser.Site) {
+func (f *fixture) restore(account uint64, site *browser.Site) {
 	f.Helper()
 	require.Equal(f, fmt.Sprint(account), portaltest.Restore(site, seedOf(account)))
 }
 
-// A newcomer makes a key in the browser, and signs the draft with which a registrar opens the account.
+// A new user generates a key in the browser, and signs the draft with which a registrar opens the account.
 func TestNewcomerInBrowser(t *testing.T) {
 	testenv.Needs(t, "Chromium")
-	f := open(t)
+	f := newFixture(t)
 	mux := f.portal()
 	mux.HandleFunc("/test/draft", func(w http.ResponseWriter, r *http.Request) {
 		var key market.Key
@@ -267,7 +268,7 @@ func TestNewcomerInBrowser(t *testing.T) {
 		require.Equal(f, http.StatusOK, signed.Code, signed.Body)
 		fmt.Fprint(w, path)
 	})
-	site := browser.Open(t, mux, "404 /v1/accounts") // the key has none at first
+	site := browser.Open(t, mux, "404 /v1/accounts") // the key has no account at first
 	said := site.Look("/wallet", 390, `
 		const $ = id => document.getElementById(id);
 		await until(() => !$('without').hidden);
@@ -288,21 +289,22 @@ func TestNewcomerInBrowser(t *testing.T) {
 	require.Equal(t, "100", account)
 	b, err := hex.DecodeString(seed)
 	require.NoError(t, err)
-	require.Equal(t, public, fmt.Sprintf("%x", f.scheme.Public([32]byte(b))), "the seed is that of the account")
+	require.Equal(t, public, fmt.Sprintf("%x", f.scheme.Public([32]byte(b))), "the seed yields the account's key")
 }
 
-// The badge says verified only if the record, the chain of owners and the description are right, and what is wrong otherwise.
+// The badge shows "verified" only if the record, the chain of owners and the description are valid. Otherwise it names
+// the problem.
 func TestVerifiedInBrowser(t *testing.T) {
 	testenv.Needs(t, "Chromium")
-	f := open(t)
-	f.crowd()
+	f := newFixture(t)
+	f.populate()
 	plug, saw := f.devices[0], f.devices[1]
 	d, _ := f.record(plug)
 	f.do(owner, &market.OwnershipTransfer{Device: saw, PrevLink: f.head(saw), To: buyer, Price: 5}, market.Signer{Role: market.RoleCounterparty, Account: buyer, Seed: seedOf(buyer)})
 	cases := []struct {
-		device         market.ID
-		want           string
-		path, old, now string // what the portal lies about; old is a regular expression
+		device                 market.ID
+		want                   string
+		path, old, replacement string // the portal replaces the regular expression old in the response for path
 	}{
 		{device: plug, want: "true"},
 		{device: saw, want: "true"},
@@ -320,9 +322,9 @@ func TestVerifiedInBrowser(t *testing.T) {
 		{plug, "one signature suffices, which contradicts the genesis file.", "/v1/epochs", `"faults":1`, `"faults":0`},
 	}
 	portal := f.portal()
-	mux, lie := http.NewServeMux(), atomic.Int32{}
+	mux, currentCase := http.NewServeMux(), atomic.Int32{}
 	mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
-		c := &cases[lie.Load()]
+		c := &cases[currentCase.Load()]
 		if r.URL.Path != c.path {
 			portal.ServeHTTP(w, r)
 			return
@@ -331,15 +333,15 @@ func TestVerifiedInBrowser(t *testing.T) {
 		portal.ServeHTTP(a, r)
 		old := regexp.MustCompile(c.old)
 		if !old.MatchString(a.Body.String()) {
-			t.Errorf("%s does not say %s", c.path, c.old)
+			t.Errorf("the response for %s does not match %s", c.path, c.old)
 		}
-		fmt.Fprint(w, old.ReplaceAllString(a.Body.String(), c.now))
+		fmt.Fprint(w, old.ReplaceAllString(a.Body.String(), c.replacement))
 	})
 	mux.HandleFunc("/test/next", func(w http.ResponseWriter, _ *http.Request) {
-		if n := int(lie.Add(1)); n < len(cases) {
+		if n := int(currentCase.Add(1)); n < len(cases) {
 			fmt.Fprintf(w, "%x", cases[n].device)
 		} else {
-			lie.Store(0)
+			currentCase.Store(0)
 		}
 	})
 	said := strings.Split(browser.Open(t, mux).Look(fmt.Sprintf("/devices/%x", plug), 1280, `
@@ -361,11 +363,11 @@ func TestVerifiedInBrowser(t *testing.T) {
 	}
 }
 
-// What came of checking a device in the table stays when the table is brought up to date.
+// A device's verification result survives a refresh of the table.
 func TestVerifiedInTable(t *testing.T) {
 	testenv.Needs(t, "Chromium")
-	f := open(t)
-	f.crowd()
+	f := newFixture(t)
+	f.populate()
 	mux := f.portal()
 	mux.HandleFunc("/test/tick", func(http.ResponseWriter, *http.Request) { f.tick(70 * second) })
 	require.Equal(t, "✓ verified", browser.Open(t, mux).Look("/", 1280, fmt.Sprintf(`
@@ -377,11 +379,11 @@ func TestVerifiedInTable(t *testing.T) {
 		return until(() => button().textContent)`, f.devices[1])))
 }
 
-// An owner takes a device off the market, sets its prices, and sells it to somebody who signs in another browser.
+// An owner takes a device off the market, sets its prices, and sells it to a buyer who signs in another browser.
 func TestOwnerInBrowser(t *testing.T) {
 	testenv.Needs(t, "Chromium")
-	f := open(t)
-	f.crowd()
+	f := newFixture(t)
+	f.populate()
 	plug := f.devices[0]
 	portal := f.portal()
 	var live market.ID

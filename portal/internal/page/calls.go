@@ -18,7 +18,7 @@ import (
 )
 
 const (
-	maxListings = 1024 // in the cache
+	maxListings = 1024 // limits the cached listings
 	// A description may be hand-written, so the page applies a device's limits again.
 	maxListedRoutes = 64
 	maxListedPath   = 200
@@ -85,7 +85,7 @@ func callPrices(routes direct.Routes) string {
 type callOffer struct {
 	Device         market.ID
 	Title, Address string
-	Connected      bool // to this portal
+	Connected      bool // the device is connected to this portal
 	Routes         []callRoute
 	Omitted        int
 }

@@ -28,8 +28,8 @@ var weatherRoutes = direct.Routes{
 }
 
 // openCalls returns a marketplace with a connected device that sells only calls, and the buyer's channel to it.
-func openCalls(t *testing.T, l direct.Listing) (*fair, market.ID) {
-	f := open(t)
+func openCalls(t *testing.T, l direct.Listing) (*fixture, market.ID) {
+	f := newFixture(t)
 	id, seed := f.device("", 0, 0, 0, 0), [32]byte{0, 0xD0}
 	description, err := l.ApplyTo([]byte(`{"title": "Weather station"}`))
 	require.NoError(t, err)

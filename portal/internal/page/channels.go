@@ -20,9 +20,9 @@ const recentChannels = 6
 
 type channelsView struct {
 	*scope
-	Offers   sheet[readingOffer]
-	Calls    sheet[callOffer]
-	Channels sheet[*channelCard]
+	Offers   tablePage[readingOffer]
+	Calls    tablePage[callOffer]
+	Channels tablePage[*channelCard]
 }
 
 type readingOffer struct {
@@ -34,7 +34,7 @@ type channelCard struct {
 	market.Channel
 	ID     market.ID
 	Status string
-	Seller *named // nil unless the payee is a device
+	Seller *titledDevice // nil unless the payee is a device
 	// Direct reports that the seller also accepts promises that no portal sees.
 	Direct bool
 	// Promises are the latest that passed through this portal, newest first.
@@ -60,11 +60,11 @@ func (s *server) channels(w http.ResponseWriter, r *http.Request) {
 		active[id] = t[0].Time.UnixMilli()
 	}
 	for _, e := range events {
-		active[e.Object] = max(active[e.Object], s.at(e.Time).at.UnixMilli())
+		active[e.Object] = max(active[e.Object], s.displayTime(e.Time).at.UnixMilli())
 	}
 	var missing string
 	s.ledger.View(func(v *ledger.View) {
-		if missing = s.narrow(v, x.scope); missing != "" {
+		if missing = s.parseScope(v, x.scope); missing != "" {
 			return
 		}
 		offers = slices.DeleteFunc(offers, func(o relay.Offer) bool {
@@ -72,18 +72,18 @@ func (s *server) channels(w http.ResponseWriter, r *http.Request) {
 			return d.Revoked
 		})
 		calls := slices.DeleteFunc(slices.Clone(offers), func(o relay.Offer) bool { return !o.Calls })
-		x.Calls = leaf(x.scope, "calls", calls, nil, func(o relay.Offer) callOffer {
+		x.Calls = paginate(x.scope, "calls", calls, nil, func(o relay.Offer) callOffer {
 			return s.callOffer(v, r, o.Device, routesInSummary)
 		})
 		offers = slices.DeleteFunc(offers, func(o relay.Offer) bool { return o.Price == 0 })
-		x.Offers = leaf(x.scope, "offers", offers, nil, func(o relay.Offer) readingOffer {
-			return readingOffer{o, s.named(v, o.Device).Title}
+		x.Offers = paginate(x.scope, "offers", offers, nil, func(o relay.Offer) readingOffer {
+			return readingOffer{o, s.titledDevice(v, o.Device).Title}
 		})
 		ids := v.Channels[x.Account]
 		if x.Account == 0 {
 			ids = latestChannels(v, active)
 		}
-		x.Channels = leaf(x.scope, "channels", ids, func(id market.ID) uint64 {
+		x.Channels = paginate(x.scope, "channels", ids, func(id market.ID) uint64 {
 			if c, _ := v.Channel(id); c.State != market.ChannelClosed {
 				return urgency(true, c.Payer) // a stable order while promises arrive
 			}
@@ -91,10 +91,10 @@ func (s *server) channels(w http.ResponseWriter, r *http.Request) {
 		}, func(id market.ID) *channelCard { return s.channelCard(v, id, traffic[id], events) })
 	})
 	if missing != "" {
-		s.missing(w, r, missing)
+		s.notFound(w, r, missing)
 		return
 	}
-	s.show(w, r, http.StatusOK, "channels", "Payment channels", "1s", x)
+	s.render(w, r, http.StatusOK, "channels", "Payment channels", "1s", x)
 }
 
 // latestChannels returns the most recently active channels, sorted by ID.
@@ -114,7 +114,7 @@ func (s *server) channelCard(v *ledger.View, id market.ID, t relay.Traffic, even
 	c.Status = plain.Name(c.State)
 	payee, _ := v.Account(c.Payee)
 	if device, ok := v.DeviceOf(payee.Key); ok {
-		c.Seller = new(s.named(v, device))
+		c.Seller = new(s.titledDevice(v, device))
 		d, _ := v.Device(device)
 		l := s.listingOf(d.TDHash)
 		c.Direct = l.Address != "" || len(l.Routes) > 0
@@ -141,7 +141,7 @@ func (s *server) channelCard(v *ledger.View, id market.ID, t relay.Traffic, even
 		if c.Paid == 0 {
 			name = "Closed"
 		}
-		effect := grouped(c.Paid) + " paid, " + grouped(c.Deposit-c.Paid) + " refunded"
+		effect := groupDigits(c.Paid) + " paid, " + groupDigits(c.Deposit-c.Paid) + " refunded"
 		c.Steps = append(c.Steps, channelStep{name, effect, applied[ledger.ChannelClosed]})
 	}
 	return c

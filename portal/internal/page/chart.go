@@ -8,14 +8,14 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// chart is a drawing of a size, in units of SVG.
+// chart is a line chart. Its size is in SVG units.
 type chart struct {
 	Width, Height float64
-	Curve         string // points of a line through all values
+	Curve         string // the points of an SVG polyline
 	Low, High     string
 }
 
-// curveOf draws readings over their times. It takes two to make a line.
+// curveOf plots readings over time. It returns nil for fewer than two readings.
 func curveOf(readings []market.Reading) *chart {
 	if len(readings) < 2 {
 		return nil
@@ -26,19 +26,19 @@ func curveOf(readings []market.Reading) *chart {
 		low, high = min(low, r.Value), max(high, r.Value)
 	}
 	from, to := readings[0].Time, readings[len(readings)-1].Time
-	over := max(float64(high)-float64(low), 1)
+	valueRange := max(float64(high)-float64(low), 1)
 	for _, r := range readings {
 		x := float64(r.Time-from) / max(float64(to-from), 1)
-		y := (float64(high) - float64(r.Value)) / over
+		y := (float64(high) - float64(r.Value)) / valueRange
 		c.Curve += fmt.Sprintf("%.1f,%.1f ", 4+x*(c.Width-8), 6+y*(c.Height-12))
 	}
-	c.Low, c.High = signed(low), signed(high)
+	c.Low, c.High = formatSigned(low), formatSigned(high)
 	return c
 }
 
-func signed(v int64) string {
+func formatSigned(v int64) string {
 	if v < 0 {
-		return "−" + grouped(-uint64(v))
+		return "−" + groupDigits(-uint64(v))
 	}
-	return grouped(uint64(v))
+	return groupDigits(uint64(v))
 }

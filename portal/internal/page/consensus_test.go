@@ -18,8 +18,8 @@ import (
 )
 
 // openConsensus returns pages with buttons. Only validator 0 may stop, which makes validator 1 the leader.
-func openConsensus(t *testing.T) (*fair, *monitor.Monitor) {
-	f, m := open(t), monitor.New("rbft", nil)
+func openConsensus(t *testing.T) (*fixture, *monitor.Monitor) {
+	f, m := newFixture(t), monitor.New("rbft", nil)
 	set := func(_ context.Context, id int, running bool) error {
 		if id != 0 {
 			return errors.New("too few would remain")

@@ -12,13 +12,13 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// eventsShown is how many things that happened are on a page, readingsShown how many readings are in a table.
+// eventsShown limits the events on a page, and readingsShown the readings in a table.
 const (
 	eventsShown   = 12
 	readingsShown = 10
 )
 
-// topic is data that a device offers.
+// topic is a data stream that a device offers.
 type topic struct {
 	ID, Price, Unit   string
 	Free              bool
@@ -27,21 +27,21 @@ type topic struct {
 }
 
 type reading struct {
-	Time  moment
+	Time  displayTime
 	Value string
 	Unit  string
 }
 
-type hop struct {
+type ownerRow struct {
 	Owner person
-	Since moment
+	Since displayTime
 	Price string
 }
 
-// single is the page of a device.
-type single struct {
+// devicePage is the template data of a device's page.
+type devicePage struct {
 	device
-	Reputation string // of its owner
+	Reputation string // the owner's reputation
 	Withheld   string
 	Attributes []string
 	Topics     []topic
@@ -49,36 +49,36 @@ type single struct {
 	Free       preview
 	Curve      *chart
 	Maker      person
-	Owners     []hop // the present one first
-	News       []news
+	Owners     []ownerRow // the current owner first
+	News       []activityItem
 	Software   *software
 	Calls      callOffer
-	// Station says that it has a tariff, and Insurable that the ledger takes covers.
+	// Station is set if the device has a charging tariff, and Insurable if the ledger accepts insurance policies.
 	Station, Insurable bool
-	// Hireable is set if a buyer can demand the uptime of its readings.
+	// Hireable is set if a buyer can post a service that requires a minimum uptime of the device's readings.
 	Hireable bool
 }
 
 func (s *server) device(w http.ResponseWriter, r *http.Request) {
-	id, found := idOf(r.PathValue("device"))
-	var x single
+	id, found := parseID(r.PathValue("device"))
+	var x devicePage
 	if found {
 		s.ledger.View(func(v *ledger.View) {
-			if found = s.single(v, &scope{Path: r.URL.Path, query: r.URL.Query()}, id, &x); found {
+			if found = s.fillDevicePage(v, &scope{Path: r.URL.Path, query: r.URL.Query()}, id, &x); found {
 				x.Calls = s.callOffer(v, r, id, maxListedRoutes)
 			}
 		})
 	}
 	if !found {
-		s.missing(w, r, "There is no such device. If it is new, it may still be pending: try again in a moment.")
+		s.notFound(w, r, "There is no such device. If it is new, it may still be pending: try again in a moment.")
 		return
 	}
-	x.Withheld = s.withheld(x.Owner.Account)
-	x.News = s.news(func(e *ledger.Event) bool { return e.Device == id })
-	s.show(w, r, http.StatusOK, "device", x.Title, "2s", &x)
+	x.Withheld = s.withheldKeyNote(x.Owner.Account)
+	x.News = s.recentActivity(func(e *ledger.Event) bool { return e.Device == id })
+	s.render(w, r, http.StatusOK, "device", x.Title, "2s", &x)
 }
 
-func (s *server) single(v *ledger.View, in *scope, id market.ID, x *single) bool {
+func (s *server) fillDevicePage(v *ledger.View, in *scope, id market.ID, x *devicePage) bool {
 	d, ok := v.Device(id)
 	if !ok {
 		return false
@@ -90,13 +90,13 @@ func (s *server) single(v *ledger.View, in *scope, id market.ID, x *single) bool
 	_, x.Station = v.Tariff(id)
 	owner, _ := v.Account(d.Owner)
 	for _, a := range d.Attrs {
-		x.Attributes = append(x.Attributes, fmt.Sprintf("%s %s", nameOf(s.o.Vocabulary.Attributes, "attribute", int64(a.Key)), grouped(uint64(a.Value))))
+		x.Attributes = append(x.Attributes, fmt.Sprintf("%s %s", nameOf(s.o.Vocabulary.Attributes, "attribute", int64(a.Key)), groupDigits(uint64(a.Value))))
 	}
 	x.Reputation = reputation(&owner)
-	for _, of := range v.Topics[id] {
-		if t, ok := v.Topic(of); ok && (t.Kind == market.Public || onOffer(&t)) {
+	for _, topicID := range v.Topics[id] {
+		if t, ok := v.Topic(topicID); ok && (t.Kind == market.Public || onOffer(&t)) {
 			x.Topics = append(x.Topics, topic{
-				hex.EncodeToString(of[:]), tokens(t.UnitPrice) + " " + per(t.UnitMS), units(t.UnitMS),
+				hex.EncodeToString(topicID[:]), tokens(t.UnitPrice) + " " + perUnit(t.UnitMS), unitsLabel(t.UnitMS),
 				t.Kind == market.Public, t.UnitPrice, t.UnitMS, max(t.MinUnits, 1),
 			})
 		}
@@ -104,10 +104,10 @@ func (s *server) single(v *ledger.View, in *scope, id market.ID, x *single) bool
 	all := v.Readings(id)
 	x.Curve = curveOf(all)
 	for _, r := range slices.Backward(all[max(0, len(all)-readingsShown):]) {
-		x.Readings = append(x.Readings, reading{s.at(r.Time), signed(r.Value), nameOf(s.o.Vocabulary.Units, "unit", int64(r.Unit))})
+		x.Readings = append(x.Readings, reading{s.displayTime(r.Time), formatSigned(r.Value), nameOf(s.o.Vocabulary.Units, "unit", int64(r.Unit))})
 	}
 	for _, l := range slices.Backward(v.OwnerChain(id).Links) {
-		h := hop{Owner: s.person(l.To), Since: s.at(l.Time)}
+		h := ownerRow{Owner: s.person(l.To), Since: s.displayTime(l.Time)}
 		if l.Price > 0 {
 			h.Price = tokens(l.Price)
 		}

@@ -15,23 +15,23 @@ type slot struct {
 	ID     market.ID
 	Market uint32
 	Number uint64
-	Is     string // its state
+	Is     string // the name of the state
 }
 
 type order struct {
 	market.Order
 	In      slot
 	Account uint64
-	Flow    string // that the meter has reported
+	Flow    string // the energy that the meter reported
 }
 
-// grid is the page of energy: the slots, or one of them with its orders, and the orders of an account.
-type grid struct {
+// energyPage is the template data of /energy: all slots, one slot with its orders, or an account's orders.
+type energyPage struct {
 	*scope
-	Slots   sheet[slot]
-	Orders  sheet[order]
-	MostWh  uint64 // of an order
-	NoMeter bool   // for the chosen account
+	Slots   tablePage[slot]
+	Orders  tablePage[order]
+	MostWh  uint64 // the maximum size of an order
+	NoMeter bool   // the selected account has no meter
 }
 
 func slotOf(v *ledger.View, id market.ID) slot {
@@ -44,28 +44,28 @@ func slotOf(v *ledger.View, id market.ID) slot {
 
 func orderOf(v *ledger.View, id market.ID, account uint64) order {
 	o, _ := v.Order(id, account)
-	return order{o, slotOf(v, id), account, flow(int64(o.DeliveredWh))}
+	return order{o, slotOf(v, id), account, formatEnergyFlow(int64(o.DeliveredWh))}
 }
 
 func (s *server) energy(v *ledger.View, in *scope) (any, string) {
-	x, slots := &grid{scope: in, MostWh: v.Param(market.SlotWh)}, v.AllSlots
+	x, slots := &energyPage{scope: in, MostWh: v.Param(market.SlotWh)}, v.AllSlots
 	x.NoMeter = in.Account != 0 && !hasMeter(v, in.Account)
 	rank := func(id market.ID) uint64 {
 		t, _ := v.Slot(id)
 		return urgency(t.State == market.SlotOpened, t.Gate)
 	}
 	if in.query.Has("slot") {
-		place, wrong := strconv.ParseUint(in.query.Get("market"), 10, 32)
+		marketID, marketErr := strconv.ParseUint(in.query.Get("market"), 10, 32)
 		number, err := strconv.ParseUint(in.query.Get("slot"), 10, 64)
-		id := market.SlotID(uint32(place), number)
-		if _, ok := v.Slot(id); !ok || wrong != nil || err != nil {
+		id := market.SlotID(uint32(marketID), number)
+		if _, ok := v.Slot(id); !ok || marketErr != nil || err != nil {
 			return nil, "There is no such slot, or it has been pruned."
 		}
 		in.Object, slots = &id, []market.ID{id}
-		x.Orders = leaf(in, "orders", v.Traders(id), nil, func(account uint64) order { return orderOf(v, id, account) })
+		x.Orders = paginate(in, "orders", v.Traders(id), nil, func(account uint64) order { return orderOf(v, id, account) })
 	} else if in.Account != 0 {
-		x.Orders = leaf(in, "orders", v.OrdersOf[in.Account], rank, func(id market.ID) order { return orderOf(v, id, in.Account) })
+		x.Orders = paginate(in, "orders", v.OrdersOf[in.Account], rank, func(id market.ID) order { return orderOf(v, id, in.Account) })
 	}
-	x.Slots = leaf(in, "slots", slots, rank, func(id market.ID) slot { return slotOf(v, id) })
+	x.Slots = paginate(in, "slots", slots, rank, func(id market.ID) slot { return slotOf(v, id) })
 	return x, ""
 }

@@ -16,8 +16,8 @@ import (
 type federationPage struct {
 	*scope
 	*fedapi.Federation
-	Key      string // of the account
-	Payments sheet[fedapi.RemotePayment]
+	Key      string // the account's public key
+	Payments tablePage[fedapi.RemotePayment]
 	// HubUplink is called by the template, after the ledger has been unlocked.
 	HubUplink func() *finding
 	// CanCut is set in the demo.
@@ -37,7 +37,7 @@ var returnReasons = map[string]string{
 func (*federationPage) Explain(reason string) string { return returnReasons[reason] }
 
 func (s *server) addFederation() {
-	s.mux.Handle("GET /federation", s.trade(family{"federation", "Sites", ledger.FederationEvents, (*server).federation}))
+	s.mux.Handle("GET /federation", s.sectorHandler(sectorPage{"federation", "Sites", ledger.FederationEvents, (*server).federation}))
 	if s.o.UplinkCut != nil {
 		s.mux.Handle("POST /federation/uplink/cut", demoControl(s.cutUplink(true)))
 		s.mux.Handle("POST /federation/uplink/restore", demoControl(s.cutUplink(false)))
@@ -57,7 +57,7 @@ func (s *server) federation(v *ledger.View, in *scope) (body any, missing string
 	if a, ok := v.Account(in.Account); ok {
 		x.Key = fmt.Sprintf("%x", a.Key[:])
 		rank := func(p *ledger.Payment) uint64 { return urgency(p.State == ledger.Pending, p.ID) }
-		x.Payments = leaf(in, "payments", ranked(v.Payments(in.Account), rank), nil, (*ledger.Payment).Describe)
+		x.Payments = paginate(in, "payments", sortedByRank(v.Payments(in.Account), rank), nil, (*ledger.Payment).Describe)
 	}
 	return x, ""
 }
@@ -77,7 +77,7 @@ func (s *server) hubUplink() *finding {
 		return &finding{name, "up", "This portal relays payments in both directions.", true}
 	case u.State == fedapi.UplinkDown:
 		return &finding{name, "down", fmt.Sprintf("No exchange for %s. Payments to and from other ledgers wait, and local "+
-			"trading continues. Last error: %s.", span(milliseconds(u.SilentMS)), u.Problem), false}
+			"trading continues. Last error: %s.", formatDuration(milliseconds(u.SilentMS)), u.Problem), false}
 	}
 	return &finding{name, "not configured", "This portal runs without --hub, so another must relay the payments.", false}
 }

@@ -24,8 +24,8 @@ const hubChain, otherSite = 1_234_567_890, 4_000_000_000
 
 // openSite returns a site whose uplink is down while its switch is set. The buyer has a returned, a handed-over and a
 // received payment.
-func openSite(t *testing.T) (*fair, *atomic.Bool) {
-	f, cut, hub := open(t), new(atomic.Bool), fedtest.NewCluster(auth.NewReal(hubChain, nil))
+func openSite(t *testing.T) (*fixture, *atomic.Bool) {
+	f, cut, hub := newFixture(t), new(atomic.Bool), fedtest.NewCluster(auth.NewReal(hubChain, nil))
 	o := f.Handler.(*server).o
 	o.UplinkCut, o.HubUplink = cut, func() fedapi.Uplink {
 		if cut.Load() {
@@ -52,8 +52,8 @@ func openSite(t *testing.T) (*fair, *atomic.Bool) {
 }
 
 // openHub returns a hub with the open site 8 and the frozen site 9.
-func openHub(t *testing.T) *fair {
-	f := open(t)
+func openHub(t *testing.T) *fixture {
+	f := newFixture(t)
 	f.do(1, &market.SiteOpen{Hub: 7, Site: 8, Backing: 5000, Window: 8})
 	f.do(1, &market.SiteOpen{Hub: 7, Site: 9, Backing: 3000, Window: 8})
 	f.do(1, &market.PeerFreeze{Peer: 9})
@@ -61,7 +61,7 @@ func openHub(t *testing.T) *fair {
 }
 
 func TestNothingShowsOutsideAFederation(t *testing.T) {
-	f := open(t)
+	f := newFixture(t)
 	f.Handler.(*server).o.HubUplink = func() fedapi.Uplink { return fedapi.Uplink{State: fedapi.UplinkUnconfigured} }
 	require.Contains(t, f.get(http.StatusNotFound, "/federation"), "not part of a federation")
 	require.NotRegexp(t, "federation|hub", f.get(http.StatusOK, "/operator"))
@@ -91,14 +91,14 @@ func TestHubShowsItsSites(t *testing.T) {
 }
 
 func TestOnlyTheDemosOwnPageCutsTheUplink(t *testing.T) {
-	post := func(f *fair, host, site string) int {
+	post := func(f *fixture, host, site string) int {
 		w, r := httptest.NewRecorder(), httptest.NewRequest(http.MethodPost, "http://"+host+"/federation/uplink/cut", nil)
 		r.Header.Set("Sec-Fetch-Site", site)
 		f.ServeHTTP(w, r)
 		return w.Code
 	}
 	f, cut := openSite(t)
-	require.Equal(t, http.StatusMethodNotAllowed, post(open(t), "localhost", "same-origin"))
+	require.Equal(t, http.StatusMethodNotAllowed, post(newFixture(t), "localhost", "same-origin"))
 	require.Equal(t, http.StatusForbidden, post(f, "localhost", "cross-site"))
 	require.Equal(t, http.StatusForbidden, post(f, "other.example", "same-origin"))
 	require.False(t, cut.Load())
@@ -111,7 +111,7 @@ func TestRemotePaymentInBrowser(t *testing.T) {
 	site, cut := openSite(t)
 	cut.Store(true)
 	for name, c := range map[string]struct {
-		*fair
+		*fixture
 		refused, accepted uint32
 		refusal, message  string
 	}{

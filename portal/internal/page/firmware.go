@@ -15,19 +15,19 @@ type feature struct {
 // Endless reports whether an expiry time is never reached.
 func (feature) Endless(expiry uint64) bool { return expiry == market.Forever }
 
-// software is what the page of a device says of its firmware and features. Versions are 0 where there is none.
+// software describes a device's firmware and features. Version 0 means that no firmware is recorded.
 type software struct {
 	Announced, Installed market.Firmware
-	Features             sheet[feature]
+	Features             tablePage[feature]
 	Now                  uint64
 }
 
-// softwareOf returns nil if the ledger has nothing about that.
+// softwareOf returns nil if the device has neither announced firmware nor features.
 func softwareOf(v *ledger.View, in *scope, id market.ID, d *market.Device) *software {
 	x := &software{Now: v.Now()}
 	x.Announced, _ = v.Announced(d.Model)
 	x.Installed, _ = v.Installed(id)
-	x.Features = leaf(in, "features", v.Features[id], nil, func(n uint64) feature {
+	x.Features = paginate(in, "features", v.Features[id], nil, func(n uint64) feature {
 		f, _ := v.Feature(id, uint16(n))
 		return feature{f, n}
 	})

@@ -12,7 +12,7 @@ import (
 )
 
 func TestDevicePageShowsLockedAndPermanentFeatures(t *testing.T) {
-	f := openWithRules(t, market.MaxRules(), func(g *market.Genesis) {
+	f := newFixtureWithRules(t, market.MaxRules(), func(g *market.Genesis) {
 		g.Params = []market.GenesisParam{{Key: market.Tier, Value: 2}}
 	})
 	unlock := &market.FeatureUnlock{Device: f.device("plug", 0, 0, 0, 0), Feature: 7, Until: market.Forever}

@@ -13,10 +13,10 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// How numbers of the ledger read.
+// This file formats ledger values for display.
 
-// grouped writes a number with commas between thousands.
-func grouped(v uint64) string {
+// groupDigits formats a number with commas as thousands separators.
+func groupDigits(v uint64) string {
 	s := strconv.FormatUint(v, 10)
 	for i := len(s) - 3; i > 0; i -= 3 {
 		s = s[:i] + "," + s[i:]
@@ -28,34 +28,34 @@ func tokens(v uint64) string {
 	if v == 1 {
 		return "1 token"
 	}
-	return grouped(v) + " tokens"
+	return groupDigits(v) + " tokens"
 }
 
-// count writes how many there are of something.
-func count(n int, one, more string) string {
+// pluralize formats a count with the singular or the plural of its noun.
+func pluralize(n int, singular, plural string) string {
 	if n == 1 {
-		return "1 " + one
+		return "1 " + singular
 	}
-	return grouped(uint64(n)) + " " + more
+	return groupDigits(uint64(n)) + " " + plural
 }
 
-// span writes a duration with its greatest unit, rounded.
-func span(d time.Duration) string {
+// formatDuration formats a duration, rounded to its largest unit.
+func formatDuration(d time.Duration) string {
 	for _, u := range []struct {
-		size      time.Duration
-		one, more string
+		size             time.Duration
+		singular, plural string
 	}{{24 * time.Hour, "day", "days"}, {time.Hour, "hour", "hours"}, {time.Minute, "minute", "minutes"}, {time.Second, "second", "seconds"}} {
 		if d >= u.size {
-			return count(int(d.Round(u.size)/u.size), u.one, u.more)
+			return pluralize(int(d.Round(u.size)/u.size), u.singular, u.plural)
 		}
 	}
 	return "less than a second"
 }
 
-// hoursAndMinutes writes a time that is paid for, and so is not rounded to its greatest unit.
+// hoursAndMinutes formats a billed duration, for which formatDuration would round too coarsely.
 func hoursAndMinutes(ms uint64) string {
 	if ms < 60_000 {
-		return span(milliseconds(ms))
+		return formatDuration(milliseconds(ms))
 	}
 	minutes := fmt.Sprintf("%d\u00a0min", ms/60_000%60)
 	if ms < 3_600_000 {
@@ -64,8 +64,8 @@ func hoursAndMinutes(ms uint64) string {
 	return fmt.Sprintf("%d\u00a0h %s", ms/3_600_000, minutes)
 }
 
-// per writes what a unit of time is called in a price.
-func per(ms uint64) string {
+// perUnit returns the unit of time that follows a price, such as "an hour".
+func perUnit(ms uint64) string {
 	switch ms {
 	case 60_000:
 		return "a minute"
@@ -77,15 +77,15 @@ func per(ms uint64) string {
 	return "for " + periodOf(ms).String()
 }
 
-// units is what people count when they buy time.
-func units(ms uint64) string {
-	if one, ok := strings.CutPrefix(per(ms), "a"); ok { // a minute, an hour
+// unitsLabel returns the label for a number of purchased time units, such as "hours".
+func unitsLabel(ms uint64) string {
+	if one, ok := strings.CutPrefix(perUnit(ms), "a"); ok { // a minute, an hour
 		return strings.TrimPrefix(strings.TrimPrefix(one, "n"), " ") + "s"
 	}
 	return "times " + periodOf(ms).String()
 }
 
-// milliseconds is a time of the ledger as a duration, the longest one if it is beyond 292 years.
+// milliseconds converts ms to a duration, and saturates at the maximum of about 292 years.
 func milliseconds(ms uint64) time.Duration {
 	if ms > math.MaxInt64/uint64(time.Millisecond) {
 		return math.MaxInt64
@@ -93,22 +93,22 @@ func milliseconds(ms uint64) time.Duration {
 	return time.Duration(ms) * time.Millisecond
 }
 
-// moment is a time for people, who know what the clock on the wall says and how far away that is.
-type moment struct{ at, now time.Time }
+// displayTime is a time that can be shown as a wall-clock time or relative to now.
+type displayTime struct{ at, now time.Time }
 
-// at is a time of the ledger on the wall.
-func (s *server) at(ms uint64) moment {
-	return moment{s.o.Origin().Add(milliseconds(s.ledger.Wall(ms))).UTC(), s.o.Now()}
+// displayTime converts a ledger time to wall-clock time.
+func (s *server) displayTime(ms uint64) displayTime {
+	return displayTime{s.o.Origin().Add(milliseconds(s.ledger.Wall(ms))).UTC(), s.o.Now()}
 }
 
-// ISO is for machines.
-func (m moment) ISO() string { return m.at.Format(time.RFC3339) }
+// ISO returns the time in RFC 3339 format.
+func (m displayTime) ISO() string { return m.at.Format(time.RFC3339) }
 
 // NowISO is the time of rendering, whose date String omits.
-func (m moment) NowISO() string { return m.now.UTC().Format(time.RFC3339) }
+func (m displayTime) NowISO() string { return m.now.UTC().Format(time.RFC3339) }
 
 // String returns the time in UTC, in the layouts that static/times.js converts to local time.
-func (m moment) String() string {
+func (m displayTime) String() string {
 	layout := "2 Jan 2006, 15:04 MST"
 	if m.at.Format(time.DateOnly) == m.now.UTC().Format(time.DateOnly) {
 		layout = "15:04:05 MST"
@@ -116,10 +116,10 @@ func (m moment) String() string {
 	return m.at.Format(layout)
 }
 
-// Away is how far the time is from now.
-func (m moment) Away() string {
+// Away returns the time relative to now, such as "in 2 hours".
+func (m displayTime) Away() string {
 	if d := m.at.Sub(m.now); d > 0 {
-		return "in " + span(d)
+		return "in " + formatDuration(d)
 	}
 	return ago(m.now.Sub(m.at))
 }
@@ -128,13 +128,13 @@ func ago(d time.Duration) string {
 	if d < time.Second {
 		return "just now"
 	}
-	return span(d) + " ago"
+	return formatDuration(d) + " ago"
 }
 
 // located reports whether a device has a position. The ledger stores a missing one as 0, 0.
 func located(lat, lon int32) bool { return lat != 0 || lon != 0 }
 
-// degrees writes a place, whose coordinates are in 1/1000 degree.
+// degrees formats a position whose coordinates are in 1/1000 degree.
 func degrees(lat, lon int32) string {
 	if !located(lat, lon) {
 		return "not given"
@@ -150,17 +150,17 @@ func degree(v int32, positive, negative string) string {
 	return fmt.Sprintf("%.3f°\u00a0%s", math.Abs(float64(v))/1000, side)
 }
 
-func wattHours(wh uint64) string { return grouped(wh) + "\u00a0Wh" }
+func wattHours(wh uint64) string { return groupDigits(wh) + "\u00a0Wh" }
 
-// flow writes what a meter says.
-func flow(wh int64) string {
+// formatEnergyFlow formats a meter's report as energy drawn or fed in.
+func formatEnergyFlow(wh int64) string {
 	if wh < 0 {
 		return wattHours(uint64(-wh)) + " drawn"
 	}
 	return wattHours(uint64(wh)) + " fed in"
 }
 
-func traded(side market.Side) string {
+func tradeVerb(side market.Side) string {
 	if side == market.Buy {
 		return "bought"
 	}
@@ -169,33 +169,33 @@ func traded(side market.Side) string {
 
 // slotStart returns the start of an energy slot. By convention its number is that time in Unix seconds, but the ledger
 // accepts any number: the result is nil unless the start is within a week of the ledger time near.
-func (s *server) slotStart(number, near uint64) *moment {
-	m := s.at(near)
+func (s *server) slotStart(number, near uint64) *displayTime {
+	m := s.displayTime(near)
 	start := time.Unix(int64(min(number, 1<<40)), 0).UTC()
 	if start.Sub(m.at).Abs() > 7*24*time.Hour {
 		return nil
 	}
-	return &moment{start, m.now}
+	return &displayTime{start, m.now}
 }
 
 func (s *server) slotName(id market.ID, near uint64) string {
-	place, slot := market.SlotOf(id)
+	marketID, slot := market.SlotOf(id)
 	if start := s.slotStart(slot, near); start != nil {
-		return fmt.Sprintf("the %s slot of market %d", start, place)
+		return fmt.Sprintf("the %s slot of market %d", start, marketID)
 	}
-	return fmt.Sprintf("slot %d of market %d", slot, place)
+	return fmt.Sprintf("slot %d of market %d", slot, marketID)
 }
 
-// celsius writes a temperature that is in tenths of a degree.
+// celsius formats a temperature given in tenths of a degree.
 func celsius(tenths int) string {
 	return strings.Replace(fmt.Sprintf("%.1f\u00a0°C", float64(tenths)/10), "-", "−", 1)
 }
 
-// words turns a name of the vocabulary into words: "measures_power".
-func words(name string) string { return strings.ReplaceAll(name, "_", " ") }
+// humanize turns a vocabulary name such as "measures_power" into "measures power".
+func humanize(name string) string { return strings.ReplaceAll(name, "_", " ") }
 
 // nameOf returns the name that the vocabulary has for a number.
-func nameOf(names map[string]int64, what string, n int64) string {
+func nameOf(names map[string]int64, kind string, n int64) string {
 	found := ""
 	for name, m := range names {
 		if m == n && (found == "" || name < found) {
@@ -203,15 +203,15 @@ func nameOf(names map[string]int64, what string, n int64) string {
 		}
 	}
 	if found == "" {
-		return fmt.Sprintf("%s %d", what, n)
+		return fmt.Sprintf("%s %d", kind, n)
 	}
-	return words(found)
+	return humanize(found)
 }
 
 func (s *server) class(n uint16) string { return nameOf(s.o.Vocabulary.Classes, "class", int64(n)) }
 
-// abilities are the capabilities of a device.
-func (s *server) abilities(caps uint32) (list []string) {
+// capabilityNames returns the sorted names of the bits in caps.
+func (s *server) capabilityNames(caps uint32) (list []string) {
 	for bit := range 32 {
 		if caps&(1<<bit) != 0 {
 			list = append(list, nameOf(s.o.Vocabulary.Capabilities, "capability", int64(bit)))
@@ -221,5 +221,5 @@ func (s *server) abilities(caps uint32) (list []string) {
 	return list
 }
 
-// short is the beginning of an id, which tells devices apart that have the same title.
-func short(id market.ID) string { return fmt.Sprintf("%x", id[:4]) }
+// shortID returns a prefix of an ID, which distinguishes devices with the same title.
+func shortID(id market.ID) string { return fmt.Sprintf("%x", id[:4]) }

@@ -12,42 +12,42 @@ import (
 	"github.com/edgebft/edgebft/internal/format/strict"
 )
 
-func TestWords(t *testing.T) {
+func TestValueFormatting(t *testing.T) {
 	for _, x := range []struct{ want, got string }{
 		{"0 tokens", tokens(0)},
 		{"1 token", tokens(1)},
 		{"999 tokens", tokens(999)},
 		{"1,234,567 tokens", tokens(1234567)},
 		{"18,446,744,073,709,551,615 tokens", tokens(1<<64 - 1)},
-		{"−9,223,372,036,854,775,808", signed(-1 << 63)},
-		{"a minute", per(60_000)},
-		{"an hour", per(3_600_000)},
-		{"for 10 seconds", per(10_000)},
-		{"hours", units(3_600_000)},
-		{"days", units(86_400_000)},
-		{"times 10 seconds", units(10_000)},
+		{"−9,223,372,036,854,775,808", formatSigned(-1 << 63)},
+		{"a minute", perUnit(60_000)},
+		{"an hour", perUnit(3_600_000)},
+		{"for 10 seconds", perUnit(10_000)},
+		{"hours", unitsLabel(3_600_000)},
+		{"days", unitsLabel(86_400_000)},
+		{"times 10 seconds", unitsLabel(10_000)},
 		{"47.377°\u00a0N, 8.542°\u00a0W", degrees(47377, -8542)},
 		{"0.005°\u00a0S, 0.000°\u00a0E", degrees(-5, 0)},
-		{"2 hours", span(90 * time.Minute)},
-		{"1 hour", span(59*time.Minute + 59*time.Second + time.Second)},
+		{"2 hours", formatDuration(90 * time.Minute)},
+		{"1 hour", formatDuration(59*time.Minute + 59*time.Second + time.Second)},
 		{"just now", ago(999 * time.Millisecond)},
-		{"50.0° N", label(50, 0.5, "N", "S")},
-		{"8.55° E", label(8.55, 0.05, "E", "W")},
-		{"150° W", label(-150, 50, "E", "W")},
+		{"50.0° N", coordinateLabel(50, 0.5, "N", "S")},
+		{"8.55° E", coordinateLabel(8.55, 0.05, "E", "W")},
+		{"150° W", coordinateLabel(-150, 50, "E", "W")},
 	} {
 		require.Equal(t, x.want, x.got)
 	}
-	require.Greater(t, milliseconds(1<<64-1), 200*365*24*time.Hour, "a time beyond all time is far away, not in the past")
+	require.Greater(t, milliseconds(1<<64-1), 200*365*24*time.Hour, "a huge duration saturates instead of overflowing")
 }
 
-func TestStrangeTitles(t *testing.T) {
-	require.Equal(t, "a b c", oneLine("a\n\tb\u202e  c\x00"), "no line breaks, nothing that turns the text around")
+func TestOneLineSanitizesTitles(t *testing.T) {
+	require.Equal(t, "a b c", oneLine("a\n\tb\u202e  c\x00"), "line breaks and bidirectional overrides are removed")
 	require.Len(t, []rune(oneLine(string(make([]rune, 5))+"ü"+string([]rune{0x1F50C})+string(make([]byte, 100)))), 2)
 	long := ""
 	for range 100 {
 		long += "ü"
 	}
-	require.Len(t, []rune(oneLine(long)), titleMost)
+	require.Len(t, []rune(oneLine(long)), maxTitleRunes)
 }
 
 func TestPrintedDurationsParse(t *testing.T) {
@@ -60,8 +60,8 @@ func TestPrintedDurationsParse(t *testing.T) {
 		ms := rapid.SampledFrom(periodUnits).Draw(t, "unit").MS * rapid.Uint64Max(100_000).Draw(t, "count")
 		d := milliseconds(ms)
 		require.Equal(t, d, parse(periodOf(ms).String()))
-		if d >= time.Second { // these two round
-			require.LessOrEqual(t, (parse(span(d)) - d).Abs(), min(d/3, 12*time.Hour))
+		if d >= time.Second { // both formats are rounded
+			require.LessOrEqual(t, (parse(formatDuration(d)) - d).Abs(), min(d/3, 12*time.Hour))
 			require.LessOrEqual(t, (parse(hoursAndMinutes(ms)) - d).Abs(), min(d/2, time.Minute))
 		}
 	})

@@ -19,7 +19,7 @@ import (
 )
 
 func TestAccountSummary(t *testing.T) {
-	f := open(t)
+	f := newFixture(t)
 	f.Handler.(*server).o.AccountName = func(a uint64) string { return map[uint64]string{1: "ada", buyer: "x"}[a] }
 	d, _ := f.record(f.device("olga", 0, 0, 1, 0))
 	f.do(1, &market.AccountOpen{Key: d.Key, Scheme: market.SchemeEd25519},
@@ -37,7 +37,7 @@ func TestAccountSummary(t *testing.T) {
 }
 
 func TestSlotsAreShownAsTimes(t *testing.T) {
-	f := open(t)
+	f := newFixture(t)
 	for number, want := range map[uint64]string{
 		uint64(origin.Unix()) + 7200: "11:00:00 UTC", 7: "Slot 7", math.MaxUint64: "Slot 18446744073709551615",
 	} {
@@ -48,7 +48,7 @@ func TestSlotsAreShownAsTimes(t *testing.T) {
 }
 
 // fillFrontPage registers devices that each have a preview of an hour.
-func (f *fair) fillFrontPage(devices int32) {
+func (f *fixture) fillFrontPage(devices int32) {
 	for i := range devices {
 		f.device(fmt.Sprint("Sensor ", i), 47000+i%97, 8000+i%89, 1, 100)
 	}
@@ -59,10 +59,10 @@ func (f *fair) fillFrontPage(devices int32) {
 	f.Handler.(*server).o.Means = func(market.ID) []feed.Mean { return means }
 }
 
-// A full front page has the same weight with any number of devices.
+// The download size of a full front page does not depend on the number of devices.
 func TestFrameAndPageWeightInBrowser(t *testing.T) {
 	testenv.Needs(t, "Chromium")
-	f := open(t)
+	f := newFixture(t)
 	f.fillFrontPage(maxCards + 1)
 	got := strings.Split(browser.Open(t, f.portal()).Look("/", 390, fmt.Sprintf(`
 		const text = selector => document.querySelector(selector)?.textContent.trim();

@@ -11,24 +11,24 @@ import (
 type cover struct {
 	market.Cover
 	ID     market.ID
-	On     named
-	Is, In string // its state, and the name of its unit
+	On     titledDevice
+	Is, In string // the names of the policy's state and of its unit
 }
 
-// policies is the page of cover.
-type policies struct {
+// insurancePage is the template data of /cover.
+type insurancePage struct {
 	*scope
-	Covers sheet[cover]
+	Covers tablePage[cover]
 	Units  map[string]int64
 }
 
 func (s *server) cover(v *ledger.View, in *scope) (any, string) {
 	units := s.o.Vocabulary.Units
-	return &policies{in, leaf(in, "covers", in.choose(v.Covers, v.CoversOf, v.CoversOn), func(id market.ID) uint64 {
+	return &insurancePage{in, paginate(in, "covers", in.selectIDs(v.Covers, v.CoversOf, v.CoversOn), func(id market.ID) uint64 {
 		c, _ := v.Cover(id)
 		return urgency(c.State <= market.CoverClosing, c.Due)
 	}, func(id market.ID) cover {
 		c, _ := v.Cover(id)
-		return cover{c, id, s.named(v, c.Device), plain.Name(c.State), nameOf(units, "of unit", int64(c.Unit))}
+		return cover{c, id, s.titledDevice(v, c.Device), plain.Name(c.State), nameOf(units, "of unit", int64(c.Unit))}
 	}), units}, ""
 }

@@ -12,7 +12,7 @@ import (
 
 func TestBidPanelLeavesTheFieldVisibleInBrowser(t *testing.T) {
 	testenv.Needs(t, "Chromium")
-	f := open(t)
+	f := newFixture(t)
 	f.fillFrontPage(6)
 	tab := f.tab(f.portal(), buyer)
 	require.Equal(t, "true,true", tab.Look("/", 390, `
@@ -28,7 +28,7 @@ func TestBidPanelLeavesTheFieldVisibleInBrowser(t *testing.T) {
 
 func TestChartLabelsCoverNothingInBrowser(t *testing.T) {
 	testenv.Needs(t, "Chromium")
-	f := open(t)
+	f := newFixture(t)
 	require.Equal(t, "switch 52 true,switch 51 true", f.tab(f.portal(), buyer).Eval(`
 		const element = document.querySelector('main').appendChild(document.createElement('div'));
 		const plot = (await import('/static/chart.js')).chart(element, { series: ['a'], marked: true });
@@ -45,7 +45,7 @@ func TestChartLabelsCoverNothingInBrowser(t *testing.T) {
 
 func TestPriceWarningAndSampleDeviceInBrowser(t *testing.T) {
 	testenv.Needs(t, "Chromium")
-	f := open(t)
+	f := newFixture(t)
 	f.device("Kitchen plug", 0, 0, 1, 500)
 	f.Handler.(*server).o.SampleDevice = func() ([]byte, [32]byte) { return []byte("{}"), [32]byte{0xab} }
 	tab := f.tab(f.portal(), owner)

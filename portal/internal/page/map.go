@@ -20,10 +20,10 @@ const (
 
 const (
 	maxLabelLetters = 20
-	minMapDegrees   = 0.004 // so that a single device has surroundings
+	minMapDegrees   = 0.004 // the minimum extent, for a map with a single device
 )
 
-// deviceMap is a square drawing of where devices are.
+// deviceMap is a square map of device positions.
 type deviceMap struct {
 	Size  int
 	Lines []gridLine
@@ -35,47 +35,47 @@ type gridLine struct {
 	Text                         string
 }
 
-// dot is a device on the map. Label is empty if there is no room for it.
+// dot is a device on the map. Label is empty if it does not fit.
 type dot struct {
 	image.Point
 	Title, Label string
-	Box          image.Rectangle // of the label
+	Box          image.Rectangle // the label's bounds
 	Sale         bool
 }
 
 // mapOf returns nil if no device has a position.
-func mapOf(goods []good) *deviceMap {
-	goods = slices.DeleteFunc(slices.Clone(goods), func(g good) bool { return !located(g.lat, g.lon) })
-	if len(goods) == 0 {
+func mapOf(cards []deviceCard) *deviceMap {
+	cards = slices.DeleteFunc(slices.Clone(cards), func(g deviceCard) bool { return !located(g.lat, g.lon) })
+	if len(cards) == 0 {
 		return nil
 	}
 	south, north, west, east := math.Inf(1), math.Inf(-1), math.Inf(1), math.Inf(-1)
-	for i := range goods {
-		lat, lon := float64(goods[i].lat)/1000, float64(goods[i].lon)/1000
+	for i := range cards {
+		lat, lon := float64(cards[i].lat)/1000, float64(cards[i].lon)/1000
 		south, north, west, east = min(south, lat), max(north, lat), min(west, lon), max(east, lon)
 	}
 	midLat, midLon := (south+north)/2, (west+east)/2
-	// A degree of longitude is shorter than one of latitude, but the map stays readable at the poles.
-	narrow := max(math.Cos(midLat*math.Pi/180), 0.1)
-	height := max(north-south, (east-west)*narrow, minMapDegrees)
-	width := height / narrow
+	// A degree of longitude is shorter than a degree of latitude. The lower bound keeps the map readable at the poles.
+	lonScale := max(math.Cos(midLat*math.Pi/180), 0.1)
+	height := max(north-south, (east-west)*lonScale, minMapDegrees)
+	width := height / lonScale
 	x := func(lon float64) int { return mapSize/2 + int((lon-midLon)/width*(mapSize-2*mapMargin)) }
 	y := func(lat float64) int { return mapSize/2 - int((lat-midLat)/height*(mapSize-2*mapMargin)) }
 	m := &deviceMap{Size: mapSize}
 	var taken []image.Rectangle
-	step := nice(width / 3.5)
+	step := niceStep(width / 3.5)
 	for lon := math.Ceil((midLon-width/2)/step) * step; lon <= midLon+width/2; lon += step {
-		text := label(math.Remainder(lon, 360), step, "E", "W")
+		text := coordinateLabel(math.Remainder(lon, 360), step, "E", "W")
 		m.Lines = append(m.Lines, gridLine{x(lon), 0, x(lon), mapSize, x(lon) - 20, mapSize - 5, text})
 	}
-	step = nice(height / 3.5)
+	step = niceStep(height / 3.5)
 	for lat := math.Ceil(max(midLat-height/2, -90)/step) * step; lat <= min(midLat+height/2, 90); lat += step {
-		text := label(lat, step, "N", "S")
+		text := coordinateLabel(lat, step, "N", "S")
 		m.Lines = append(m.Lines, gridLine{0, y(lat), mapSize, y(lat), 3, y(lat) - 6, text})
 		taken = append(taken, image.Rect(0, y(lat)-14, 50, y(lat)-6))
 	}
-	for i := range goods {
-		g := &goods[i]
+	for i := range cards {
+		g := &cards[i]
 		p := image.Pt(x(float64(g.lon)/1000), y(float64(g.lat)/1000))
 		m.Dots = append(m.Dots, dot{Point: p, Title: g.Title, Sale: g.Sale})
 		taken = append(taken, image.Rectangle{Min: p, Max: p}.Inset(-dotRadius))
@@ -116,8 +116,8 @@ func (d *dot) placeLabel(taken []image.Rectangle) {
 // Centre returns the middle of the label.
 func (d dot) Centre() image.Point { return d.Box.Min.Add(d.Box.Max).Div(2) }
 
-// nice returns 1, 2 or 5 times a power of ten, at least v.
-func nice(v float64) float64 {
+// niceStep returns 1, 2 or 5 times a power of ten, at least v.
+func niceStep(v float64) float64 {
 	power := math.Pow(10, math.Floor(math.Log10(v)))
 	for _, m := range []float64{1, 2, 5} {
 		if m*power >= v {
@@ -127,8 +127,8 @@ func nice(v float64) float64 {
 	return 10 * power
 }
 
-// label writes a coordinate with as many digits as its step needs.
-func label(v, step float64, positive, negative string) string {
+// coordinateLabel formats a coordinate with as many decimals as the grid's step needs.
+func coordinateLabel(v, step float64, positive, negative string) string {
 	digits := max(0, int(math.Ceil(-math.Log10(step)-1e-9)))
 	side := positive
 	if v < 0 {

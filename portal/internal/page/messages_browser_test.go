@@ -16,8 +16,8 @@ import (
 func TestBidUpdatesKeepTheAnswerInBrowser(t *testing.T) {
 	testenv.Needs(t, "Chromium")
 	t.Parallel()
-	f := open(t)
-	f.crowd()
+	f := newFixture(t)
+	f.populate()
 	tab := f.tab(f.portal(), buyer)
 	tab.Go("/")
 	tab.Fill(`.bid input[data-title="Workshop saw"]`, 950)
@@ -40,7 +40,7 @@ func TestBidUpdatesKeepTheAnswerInBrowser(t *testing.T) {
 func TestVoidOfferAsksForANewLinkInBrowser(t *testing.T) {
 	testenv.Needs(t, "Chromium")
 	t.Parallel()
-	f := open(t)
+	f := newFixture(t)
 	saw := f.device("Saw", 0, 0, 1, 900)
 	tab := f.tab(f.portal(), buyer)
 	offer := func() string {
@@ -73,7 +73,7 @@ func TestVoidOfferAsksForANewLinkInBrowser(t *testing.T) {
 func TestKeyReplacementSettlesChannelsInBrowser(t *testing.T) {
 	testenv.Needs(t, "Chromium")
 	t.Parallel()
-	f := open(t)
+	f := newFixture(t)
 	f.device("Saw", 0, 0, 1, 900)
 	seed := [32]byte{0, 0xD0}
 	const account = 100

@@ -32,7 +32,7 @@ func (s *server) refreshNames() {
 	}
 	n := &deviceAccounts{now, make(map[uint64]*market.Device)}
 	s.ledger.View(func(v *ledger.View) {
-		for _, id := range v.Devices.After(market.ID{}, devicesRead) {
+		for _, id := range v.Devices.After(market.ID{}, maxScanned) {
 			d, _ := v.Device(id)
 			if account := v.State.AccountOf(d.Key); account != 0 {
 				n.devices[account] = &market.Device{TDHash: d.TDHash, Class: d.Class}

@@ -16,7 +16,7 @@ import (
 )
 
 func TestAccountChoosesItsName(t *testing.T) {
-	f := open(t)
+	f := newFixture(t)
 	portal := f.portal()
 	require.Contains(t, f.get(http.StatusOK, "/owner?account=5"), "<h1>Account 5</h1>")
 	for _, c := range []struct {
@@ -49,7 +49,7 @@ func TestAccountChoosesItsName(t *testing.T) {
 
 func TestNameInBrowser(t *testing.T) {
 	testenv.Needs(t, "Chromium")
-	f := open(t)
+	f := newFixture(t)
 	tab := f.tab(f.portal(), rival)
 	tab.Go("/wallet")
 	for _, step := range [][2]string{{" <i>Zoë ", "You appear as <i>Zoë (account 5)."}, {"", "You appear as account 5."}} {

@@ -13,13 +13,13 @@ import (
 	"github.com/edgebft/edgebft/portal/internal/ledger"
 )
 
-// late is how far the ledger's clock may be behind before somebody should look.
-const late = 10 * time.Second
+// maxClockLag is how far the ledger's clock may lag before the pages show a warning.
+const maxClockLag = 10 * time.Second
 
-// soon is how long before the end of a certificate somebody should look.
-const soon = 30 * 24 * time.Hour
+// expiryWarningPeriod is how long before a certificate's expiry the operator is warned.
+const expiryWarningPeriod = 30 * 24 * time.Hour
 
-// refusal is why transactions had no effect.
+// refusal counts the transactions that were rejected with one code.
 type refusal struct {
 	Code  uint16
 	Cause string
@@ -27,25 +27,25 @@ type refusal struct {
 	times int
 }
 
-// finding is one thing that operators look at, with a verdict in words.
+// finding is the result of one health check, with an explanation for the operator.
 type finding struct {
 	Name, Value, Meaning string
 	Good                 bool
 }
 
-// health is the page of who runs the marketplace.
-type health struct {
+// operatorPage is the template data of /operator.
+type operatorPage struct {
 	Consensus *consensus
 	Stall     *stall
 	Verdict   string
 	Good      bool
 	Findings  []finding
 	Refusals  []refusal // the most frequent first
-	News      []news
+	News      []activityItem
 }
 
 func (s *server) operator(w http.ResponseWriter, r *http.Request) {
-	x := health{Consensus: s.consensus(), Stall: s.stall()}
+	x := operatorPage{Consensus: s.consensus(), Stall: s.stall()}
 	offline := false
 	if s.o.Uplink != nil {
 		f := uplinkFinding(s.o.Uplink())
@@ -76,7 +76,7 @@ func (s *server) operator(w http.ResponseWriter, r *http.Request) {
 		age.Name, ordered = "Last transaction", "Total ordered."
 	}
 	if at := s.ledger.Certified(); !at.IsZero() {
-		age.Value, age.Meaning = ago(wall.Sub(at)), fmt.Sprintf("%s signed the last block.", count(signers, "validator", "validators"))
+		age.Value, age.Meaning = ago(wall.Sub(at)), fmt.Sprintf("%s signed the last block.", pluralize(signers, "validator", "validators"))
 		if s.o.Unproven != "" {
 			age.Meaning = s.o.Unproven + " makes no certificates. Enough validators sent matching replies."
 		}
@@ -84,38 +84,38 @@ func (s *server) operator(w http.ResponseWriter, r *http.Request) {
 		age.Value, age.Meaning = "from disk", "No block has arrived since this portal started."
 	}
 	clock := finding{"Ledger clock", "right", "It is less than a second behind the clock of this portal.", true}
-	switch behind := wall.Sub(s.at(now).at); {
+	switch behind := wall.Sub(s.displayTime(now).at); {
 	case offline && behind >= time.Second:
-		clock = finding{"Ledger clock", span(behind) + " behind", "It catches up when the uplink is back.", false}
+		clock = finding{"Ledger clock", formatDuration(behind) + " behind", "It catches up when the uplink is back.", false}
 	case now == 0 && (x.Stall == nil || !x.Stall.Silent):
 		clock = finding{"Ledger clock", "not started", "It advances while a portal collects the clocks of the validators.", false}
 	case x.Stall != nil:
 		clock = finding{"Ledger clock", x.Stall.Behind + " behind", x.Stall.Cause + " " + x.Stall.Remedy, false}
-	case behind > late && s.o.ClockProblem == nil:
-		clock = finding{"Ledger clock", span(behind) + " behind", `"edgebft cluster status" shows why.`, false}
+	case behind > maxClockLag && s.o.ClockProblem == nil:
+		clock = finding{"Ledger clock", formatDuration(behind) + " behind", `"edgebft cluster status" shows why.`, false}
 	case behind >= time.Second:
-		clock.Value, clock.Meaning = span(behind)+" behind", "This is normal: it advances about once a second."
-	case behind < -late:
-		clock = finding{"Ledger clock", span(-behind) + " ahead", "Set the clock of this machine, or those of the validators.", false}
+		clock.Value, clock.Meaning = formatDuration(behind)+" behind", "This is normal: it advances about once a second."
+	case behind < -maxClockLag:
+		clock = finding{"Ledger clock", formatDuration(-behind) + " ahead", "Set the clock of this machine, or those of the validators.", false}
 	}
 	if paused := milliseconds(s.ledger.Wall(now) - now); paused >= time.Second {
-		clock.Meaning += " Outages have stopped it, and all deadlines, for " + span(paused) + " in total."
+		clock.Meaning += " Outages have stopped it, and all deadlines, for " + formatDuration(paused) + " in total."
 	}
 	x.Findings = append(x.Findings,
-		finding{"Transactions", grouped(applied), ordered, true}, age, clock,
-		finding{"Devices", grouped(uint64(devices)), "", true})
+		finding{"Transactions", groupDigits(applied), ordered, true}, age, clock,
+		finding{"Devices", groupDigits(uint64(devices)), "", true})
 	if f := s.hubUplink(); f != nil {
 		x.Findings = append(x.Findings, *f)
 	}
 	if s.o.Clients != nil {
-		x.Findings = append(x.Findings, finding{"Broker clients", grouped(uint64(s.o.Clients())), "Devices and readers that are connected now.", true})
+		x.Findings = append(x.Findings, finding{"Broker clients", groupDigits(uint64(s.o.Clients())), "Devices and readers that are connected now.", true})
 	}
 	if s.o.Certificates != nil {
-		x.Findings = append(x.Findings, expiry(s.o.Certificates(), wall)...)
+		x.Findings = append(x.Findings, expiryFindings(s.o.Certificates(), wall)...)
 	}
 	for c, n := range s.ledger.Refusals() {
 		_, cause, _ := strings.Cut(c.String(), " ")
-		x.Refusals = append(x.Refusals, refusal{uint16(c), cause, count(n, "time", "times"), n})
+		x.Refusals = append(x.Refusals, refusal{uint16(c), cause, pluralize(n, "time", "times"), n})
 	}
 	slices.SortFunc(x.Refusals, func(a, b refusal) int { return cmp.Or(b.times-a.times, int(a.Code)-int(b.Code)) })
 	x.Good, x.Verdict = true, "All is well."
@@ -125,22 +125,22 @@ func (s *server) operator(w http.ResponseWriter, r *http.Request) {
 			break
 		}
 	}
-	x.News = s.news(nil)
-	s.show(w, r, http.StatusOK, "operator", "Status", "2s", &x)
+	x.News = s.recentActivity(nil)
+	s.render(w, r, http.StatusOK, "operator", "Status", "2s", &x)
 }
 
-// expiry says when the first certificate ends.
-func expiry(list []Certificate, now time.Time) []finding {
+// expiryFindings returns a finding for the certificate that expires first.
+func expiryFindings(list []Certificate, now time.Time) []finding {
 	if len(list) == 0 {
 		return nil
 	}
 	first := slices.MinFunc(list, func(a, b Certificate) int { return a.End.Compare(b.End) })
-	f := finding{"Certificates expire in", span(first.End.Sub(now)), fmt.Sprintf("The certificate of %s expires first, on %s.", first.Name, first.End.UTC().Format("2 Jan 2006")), true}
+	f := finding{"Certificates expire in", formatDuration(first.End.Sub(now)), fmt.Sprintf("The certificate of %s expires first, on %s.", first.Name, first.End.UTC().Format("2 Jan 2006")), true}
 	switch left := first.End.Sub(now); {
 	case left <= 0:
 		f.Name, f.Value, f.Good = "Certificates", "over", false
 		f.Meaning = fmt.Sprintf("The certificate of %s expired on %s: connections are refused until it is renewed.", first.Name, first.End.UTC().Format("2 Jan 2006"))
-	case left < soon:
+	case left < expiryWarningPeriod:
 		f.Good, f.Meaning = false, f.Meaning+" Renew it before then."
 	}
 	return []finding{f}

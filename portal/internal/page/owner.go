@@ -15,45 +15,46 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// ownersMost is how many owners are offered to choose from.
-const ownersMost = 500
+// maxListedOwners limits the list of owners to choose from.
+const maxListedOwners = 500
 
-// visitor is somebody who has access to data of an owner.
-type visitor struct {
+// grantRow shows an account that has access to one of the owner's devices.
+type grantRow struct {
 	Who    person
 	Device device
-	Until  moment
+	Until  displayTime
 	How    string
 }
 
-// earned is the income of a month.
-type earned struct {
+// monthlyIncome is the income of a month.
+type monthlyIncome struct {
 	Month, Sum string
-	Parts      []part
+	Parts      []incomePart
 }
 
-type part struct{ Source, Amount string }
+type incomePart struct{ Source, Amount string }
 
-// incomeSources name the parts of a ledger.Income. The first four have a column even where they brought nothing.
+// incomeSources names the parts of a ledger.Income. The first four get a column even if they are zero.
 var incomeSources = []string{"Live data", "Auctions", "Services", "Channels", "Charging", "Energy", "Parcels", "Insurance", "Features"}
 
-type holding struct {
+type ownerSummary struct {
 	person
 	Devices string
 }
 
-// property is the page of an owner.
-type property struct {
+// ownerPage is the template data of /owner.
+type ownerPage struct {
 	Owner   person
 	Balance string
-	// Reputation as an owner and provider, and why it fell last.
+	// Reputation is the account's reputation as an owner and provider. Withheld explains its last drop for a withheld
+	// key.
 	Reputation, Withheld string
 	Devices              []device
-	Visitors             []visitor
-	Months               []earned // the latest first
-	Since                moment   // from when on the income is known
-	Owners               []holding
-	News                 []news
+	Visitors             []grantRow
+	Months               []monthlyIncome // the latest first
+	Since                displayTime     // the time since which the income is complete
+	Owners               []ownerSummary
+	News                 []activityItem
 	// Details has the form values by device ID, and those of a new device under "".
 	Details            map[string]detailFields
 	DeviceCount, Rules uint64
@@ -63,33 +64,33 @@ type property struct {
 func (s *server) owner(w http.ResponseWriter, r *http.Request) {
 	given := r.URL.Query().Get("account")
 	if given == "" {
-		var x property
+		var x ownerPage
 		s.ledger.View(func(v *ledger.View) { x.Owners = s.owners(v) })
-		s.show(w, r, http.StatusOK, "owner", "Owners", "", &x)
+		s.render(w, r, http.StatusOK, "owner", "Owners", "", &x)
 		return
 	}
 	account, err := strconv.ParseUint(given, 10, 64)
-	x, found := property{Owner: s.person(account), Samples: s.o.SampleDevice != nil}, false
+	x, found := ownerPage{Owner: s.person(account), Samples: s.o.SampleDevice != nil}, false
 	if err == nil {
-		s.ledger.View(func(v *ledger.View) { found = s.property(v, account, &x) })
+		s.ledger.View(func(v *ledger.View) { found = s.fillOwnerPage(v, account, &x) })
 	}
 	if !found {
-		s.missing(w, r, "There is no account "+oneLine(given)+".")
+		s.notFound(w, r, "There is no account "+oneLine(given)+".")
 		return
 	}
-	x.Withheld = s.withheld(account)
+	x.Withheld = s.withheldKeyNote(account)
 	days, since := s.ledger.Income(account)
-	x.Months, x.Since = s.months(days), s.at(since)
-	x.News = s.news(func(e *ledger.Event) bool { return e.Concerns(account) })
-	s.show(w, r, http.StatusOK, "owner", x.Owner.Name, "5s", &x)
+	x.Months, x.Since = s.incomeByMonth(days), s.displayTime(since)
+	x.News = s.recentActivity(func(e *ledger.Event) bool { return e.Concerns(account) })
+	s.render(w, r, http.StatusOK, "owner", x.Owner.Name, "5s", &x)
 }
 
-// reputation writes what the ledger has from 0 to 10,000.
+// reputation formats an account's reputation, which the ledger stores on a scale of 0 to 10,000.
 func reputation(a *market.Account) string { return fmt.Sprintf("%d of 100", a.Rep/100) }
 
-// withheld says in a sentence why the reputation of an owner fell, if it was because of a key that a winner did not get, and that was not
-// long ago.
-func (s *server) withheld(owner uint64) string {
+// withheldKeyNote explains that an owner lost reputation by not delivering a key to an auction's winner. It returns ""
+// if no such event is retained.
+func (s *server) withheldKeyNote(owner uint64) string {
 	last := s.ledger.Recent(1, func(e *ledger.Event) bool { return e.Type == ledger.KeyWithheld && e.Counterparty == owner })
 	if len(last) == 0 {
 		return ""
@@ -100,20 +101,20 @@ func (s *server) withheld(owner uint64) string {
 			title = s.title(&d)
 		}
 	})
-	return fmt.Sprintf("It fell %s, because %s won the data of %s and did not get the key in time. The money was refunded.", s.at(e.Time).Away(), s.person(e.Account).Name, title)
+	return fmt.Sprintf("It fell %s, because %s won the data of %s and did not get the key in time. The money was refunded.", s.displayTime(e.Time).Away(), s.person(e.Account).Name, title)
 }
 
-func (s *server) owners(v *ledger.View) (list []holding) {
+func (s *server) owners(v *ledger.View) (list []ownerSummary) {
 	for _, account := range slices.Sorted(maps.Keys(v.Owned)) {
-		if len(list) == ownersMost {
+		if len(list) == maxListedOwners {
 			break
 		}
-		list = append(list, holding{s.person(account), count(len(v.Owned[account]), "device", "devices")})
+		list = append(list, ownerSummary{s.person(account), pluralize(len(v.Owned[account]), "device", "devices")})
 	}
 	return list
 }
 
-func (s *server) property(v *ledger.View, account uint64, x *property) bool {
+func (s *server) fillOwnerPage(v *ledger.View, account uint64, x *ownerPage) bool {
 	a, ok := v.Account(account)
 	if !ok {
 		return false
@@ -122,7 +123,7 @@ func (s *server) property(v *ledger.View, account uint64, x *property) bool {
 	owned := v.Owned[account]
 	x.DeviceCount, x.Rules = uint64(len(owned)), v.Param(market.RulesVersion)
 	x.Details = map[string]detailFields{"": s.detailFieldsOf(new(market.Device))}
-	for _, id := range owned[:min(len(owned), rowsMost)] {
+	for _, id := range owned[:min(len(owned), maxRows)] {
 		d, ok := v.Device(id)
 		if !ok {
 			continue
@@ -130,8 +131,8 @@ func (s *server) property(v *ledger.View, account uint64, x *property) bool {
 		row := s.deviceOf(v, id, &d)
 		x.Devices, x.Details[row.ID] = append(x.Devices, row), s.detailFieldsOf(&d)
 		for _, object := range append([]market.ID{id}, v.Topics[id]...) {
-			for _, who := range v.Granted[object] {
-				g, ok := v.Grant(object, who)
+			for _, grantee := range v.Granted[object] {
+				g, ok := v.Grant(object, grantee)
 				if !ok || g.End <= v.Now() {
 					continue
 				}
@@ -139,23 +140,23 @@ func (s *server) property(v *ledger.View, account uint64, x *property) bool {
 				if g.Purchase {
 					how = "bought"
 				}
-				x.Visitors = append(x.Visitors, visitor{s.person(who), row, s.at(g.End), how})
+				x.Visitors = append(x.Visitors, grantRow{s.person(grantee), row, s.displayTime(g.End), how})
 			}
 		}
 	}
-	slices.SortStableFunc(x.Visitors, func(a, b visitor) int {
+	slices.SortStableFunc(x.Visitors, func(a, b grantRow) int {
 		return cmp.Or(a.Until.at.Compare(b.Until.at), cmp.Compare(a.Who.Account, b.Who.Account))
 	})
 	return true
 }
 
-// months adds days of income up.
-func (s *server) months(days []ledger.Income) (list []earned) {
+// incomeByMonth sums the daily income by month.
+func (s *server) incomeByMonth(days []ledger.Income) (list []monthlyIncome) {
 	sum := make(map[string]*ledger.Income)
 	var order []string
 	var all ledger.Income
 	for _, d := range days {
-		month := s.at(uint64(d.Day) * uint64(24*time.Hour/time.Millisecond)).at.Format("January 2006")
+		month := s.displayTime(uint64(d.Day) * uint64(24*time.Hour/time.Millisecond)).at.Format("January 2006")
 		m := sum[month]
 		if m == nil {
 			m = new(ledger.Income)
@@ -165,13 +166,13 @@ func (s *server) months(days []ledger.Income) (list []earned) {
 		all.Add(d)
 	}
 	for _, month := range slices.Backward(order) {
-		row, together := earned{Month: month}, uint64(0)
+		row, total := monthlyIncome{Month: month}, uint64(0)
 		for i, amount := range sum[month].Parts() {
-			if together += *amount; i < 4 || *all.Parts()[i] > 0 {
-				row.Parts = append(row.Parts, part{incomeSources[i], grouped(*amount)})
+			if total += *amount; i < 4 || *all.Parts()[i] > 0 {
+				row.Parts = append(row.Parts, incomePart{incomeSources[i], groupDigits(*amount)})
 			}
 		}
-		row.Sum = tokens(together)
+		row.Sum = tokens(total)
 		list = append(list, row)
 	}
 	return list

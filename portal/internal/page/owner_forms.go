@@ -31,7 +31,7 @@ func (s *server) detailFieldsOf(d *market.Device) (f detailFields) {
 	}
 	names := s.o.Vocabulary.Attributes
 	for _, name := range slices.Sorted(maps.Keys(names)) {
-		field := attributeField{Key: names[name], Label: words(name)}
+		field := attributeField{Key: names[name], Label: humanize(name)}
 		for _, a := range d.Attrs {
 			if int64(a.Key) == field.Key {
 				field.Value = fmt.Sprint(a.Value)
@@ -46,7 +46,7 @@ func (s *server) detailFieldsOf(d *market.Device) (f detailFields) {
 // maintains. It stores nothing.
 func (s *server) sensorDescription(w http.ResponseWriter, r *http.Request) {
 	q := r.URL.Query()
-	device, ok := idOf(q.Get("device"))
+	device, ok := parseID(q.Get("device"))
 	key, err := hex.DecodeString(q.Get("brokerKey"))
 	if !ok || err != nil || len(key) != 32 {
 		http.Error(w, "The device ID or the broker key is not valid.", http.StatusBadRequest)
@@ -68,7 +68,7 @@ func (s *server) sensorDescription(w http.ResponseWriter, r *http.Request) {
 
 // sampleDevice serves the contents of the registration form's two files.
 func (s *server) sampleDevice(w http.ResponseWriter, _ *http.Request) {
-	var files map[string]string // null if there is no sample
+	var files map[string]string // encoded as null without a sample
 	if s.o.SampleDevice != nil {
 		if certificate, key := s.o.SampleDevice(); certificate != nil {
 			files = map[string]string{"certificate": string(certificate), "deviceKey": hex.EncodeToString(key[:])}

@@ -33,17 +33,17 @@ import (
 	"github.com/edgebft/edgebft/workloads/market/founding"
 )
 
-// Options of the pages. Zero values are the defaults.
+// Options configures the pages. Zero values select the defaults.
 type Options struct {
 	// Vocabulary names classes and capabilities of devices.
 	Vocabulary founding.Vocabulary
-	// Accounts are names of accounts. The ledger has none.
+	// Accounts maps account numbers to names. The ledger stores no names.
 	Accounts map[uint64]string
-	// Validators is how many can be reached, how many it takes to order transactions, and how many there are.
+	// Validators returns the number of reachable validators, the quorum for ordering, and the total number.
 	Validators func() (up, need, all int)
 	// Uplink is set if the portal takes its blocks from a follower.
 	Uplink func() monitor.Uplink
-	// ClockProblem, if set, returns why ledger time is behind. It excludes Uplink.
+	// ClockProblem, if set, returns why ledger time is behind. It must not be set together with Uplink.
 	ClockProblem func() monitor.ClockProblem
 	// AccountName, if set, returns the name of an account that Accounts lacks, or "".
 	AccountName func(uint64) string
@@ -59,9 +59,9 @@ type Options struct {
 	HubUplink func() fedapi.Uplink
 	// UplinkCut is the switch that cuts that connection; nil outside the demo.
 	UplinkCut *atomic.Bool
-	// Unproven names the protocol if it makes no certificates; empty if it does.
+	// Unproven is the name of the protocol if it produces no certificates. Otherwise it is empty.
 	Unproven string
-	// Clients is how many the broker has; nil if there is none here.
+	// Clients returns the number of the broker's clients; nil without a broker.
 	Clients func() int
 	// LastHeard returns the time of a device's last message, or zero and the start of observation; nil without a broker.
 	LastHeard func(market.ID) (at, since time.Time)
@@ -69,35 +69,35 @@ type Options struct {
 	Means func(market.ID) []feed.Mean
 	// Relay has the offers and promises of payment channels.
 	Relay *relay.Relay
-	// Certificates are those that this portal needs, with their ends.
+	// Certificates returns the TLS certificates that this portal depends on.
 	Certificates func() []Certificate
-	// Origin is the moment that the ledger's time counts from; 1970 without one.
+	// Origin returns the wall-clock time from which ledger time is counted. It defaults to the Unix epoch.
 	Origin func() time.Time
-	// Description returns the Thing Description with a hash; without one, devices have numbers only.
+	// Description returns the Thing Description with the given hash. If it is nil, devices have no titles of their own.
 	Description func(market.Hash) ([]byte, error)
-	// Log hears of mistakes of ours. It is slog.Default() unless given.
+	// Log receives internal errors. It defaults to slog.Default().
 	Log *slog.Logger
-	// Now is the clock, time.Now but in tests.
+	// Now defaults to time.Now. Tests replace it.
 	Now func() time.Time
 }
 
-// Certificate is one that ends some day.
+// Certificate is the name and expiry time of a TLS certificate.
 type Certificate struct {
 	Name string
 	End  time.Time
 }
 
 //go:embed html
-var sources embed.FS
+var templateFiles embed.FS
 
 //go:embed static htmx uplot
-var files embed.FS
+var staticFiles embed.FS
 
-// policy lets a page use what comes from this portal only, and nothing that stands in the page itself.
-const policy = "default-src 'self'; img-src 'self' blob:; object-src 'none'; base-uri 'none'; " +
+// contentSecurityPolicy allows only resources from this portal, and no inline scripts or styles.
+const contentSecurityPolicy = "default-src 'self'; img-src 'self' blob:; object-src 'none'; base-uri 'none'; " +
 	"form-action 'self'; frame-ancestors 'none'"
 
-// server answers requests.
+// server is the HTTP handler of the pages.
 type server struct {
 	o        Options
 	ledger   *ledger.Ledger
@@ -110,7 +110,7 @@ type server struct {
 	names    atomic.Pointer[deviceAccounts]
 }
 
-// New returns the pages: / and what they link to.
+// New returns the handler for / and all pages and assets linked from it.
 func New(l *ledger.Ledger, o Options) (http.Handler, error) {
 	if o.Log == nil {
 		o.Log = slog.Default()
@@ -125,12 +125,12 @@ func New(l *ledger.Ledger, o Options) (http.Handler, error) {
 	names := []string{
 		"search", "device", "owner", "operator", "channels", "services", "service", "wallet", "federation", "missing",
 	}
-	for _, f := range families {
+	for _, f := range sectorPages {
 		names = append(names, f.name)
-		s.mux.HandleFunc("GET /"+f.name, s.trade(f))
+		s.mux.HandleFunc("GET /"+f.name, s.sectorHandler(f))
 	}
 	for _, name := range names {
-		t, err := template.New(name).Funcs(s.inWords()).ParseFS(sources, "html/frame.html", "html/trade.html",
+		t, err := template.New(name).Funcs(s.templateFuncs()).ParseFS(templateFiles, "html/frame.html", "html/trade.html",
 			"html/purchases.html", "html/"+name+".html")
 		if err != nil {
 			return nil, err
@@ -151,21 +151,21 @@ func New(l *ledger.Ledger, o Options) (http.Handler, error) {
 	s.addConsensus()
 	s.addFederation()
 	s.mux.HandleFunc("GET /wallet", func(w http.ResponseWriter, r *http.Request) {
-		s.show(w, r, http.StatusOK, "wallet", "My account", "", nil)
+		s.render(w, r, http.StatusOK, "wallet", "My account", "", nil)
 	})
 	s.mux.HandleFunc("GET /", func(w http.ResponseWriter, r *http.Request) {
-		s.missing(w, r, fmt.Sprintf("There is no page %s here.", r.URL.Path))
+		s.notFound(w, r, fmt.Sprintf("There is no page %s here.", r.URL.Path))
 	})
 	return s, s.addFiles()
 }
 
-// addFiles serves what pages load. A browser keeps a file as long as its hash is the same.
+// addFiles serves the static assets. A file's ETag is its hash, so browsers cache it until it changes.
 func (s *server) addFiles() error {
-	return fs.WalkDir(files, ".", func(name string, d fs.DirEntry, err error) error {
+	return fs.WalkDir(staticFiles, ".", func(name string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() {
 			return err
 		}
-		b, err := files.ReadFile(name)
+		b, err := staticFiles.ReadFile(name)
 		tag := fmt.Sprintf(`"%x"`, sha256.Sum256(b))
 		s.mux.HandleFunc("GET /static/"+path.Base(name), func(w http.ResponseWriter, r *http.Request) {
 			w.Header().Set("ETag", tag)
@@ -176,34 +176,36 @@ func (s *server) addFiles() error {
 	})
 }
 
-// ServeHTTP is what every request passes first.
+// ServeHTTP sets the security headers and routes the request.
 func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	h := w.Header()
-	h.Set("Content-Security-Policy", policy)
+	h.Set("Content-Security-Policy", contentSecurityPolicy)
 	h.Set("X-Content-Type-Options", "nosniff")
 	h.Set("Referrer-Policy", "same-origin")
 	s.refreshNames()
 	s.mux.ServeHTTP(w, r)
 }
 
-// frame is what stands around every page.
+// frame is the template data of the layout that all pages share.
 type frame struct {
 	Title string
-	// Here is the part of the site that the page belongs to, Address what htmx asks for again every Every.
+	// Here is the page's section of the site. htmx polls the URL Address at the interval Every.
 	Here, Address, Every string
 	Applied              uint64
 	Unproven             string
-	Time                 moment // of the ledger
+	Time                 displayTime // the ledger time
 	Freshness            *freshness
 	Stall                *stall
 	Federated            bool
 	Body                 any
 }
 
-// show writes a page.
-func (s *server) show(w http.ResponseWriter, r *http.Request, status int, name, title, every string, body any) {
-	f := frame{Title: title, Here: name, Address: r.URL.RequestURI(), Every: every, Unproven: s.o.Unproven, Body: body}
-	s.ledger.View(func(v *ledger.View) { f.Applied, f.Time, f.Federated = v.Position(), s.at(v.Now()), isFederated(v) })
+// render writes a page.
+func (s *server) render(w http.ResponseWriter, r *http.Request, status int, name, title, pollInterval string, body any) {
+	f := frame{Title: title, Here: name, Address: r.URL.RequestURI(), Every: pollInterval, Unproven: s.o.Unproven, Body: body}
+	s.ledger.View(func(v *ledger.View) {
+		f.Applied, f.Time, f.Federated = v.Position(), s.displayTime(v.Now()), isFederated(v)
+	})
 	f.Freshness, f.Stall = s.freshness(), s.stall()
 	var b bytes.Buffer
 	if err := s.pages[name].ExecuteTemplate(&b, "frame.html", &f); err != nil {
@@ -214,9 +216,9 @@ func (s *server) show(w http.ResponseWriter, r *http.Request, status int, name, 
 	w.Header().Set("Content-Type", "text/html; charset=utf-8")
 	w.Header().Set("Cache-Control", "no-store")
 	w.WriteHeader(status)
-	_, _ = w.Write(b.Bytes()) // a client that left is no fault
+	_, _ = w.Write(b.Bytes()) // a disconnected client is not an error
 }
 
-func (s *server) missing(w http.ResponseWriter, r *http.Request, why string) {
-	s.show(w, r, http.StatusNotFound, "missing", "Not found", "", why)
+func (s *server) notFound(w http.ResponseWriter, r *http.Request, reason string) {
+	s.render(w, r, http.StatusNotFound, "missing", "Not found", "", reason)
 }

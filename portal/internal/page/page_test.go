@@ -44,8 +44,8 @@ const (
 	hour   = 3600 * second
 )
 
-// fair is a marketplace with some devices, and its pages.
-type fair struct {
+// fixture is a marketplace with some devices, and its pages.
+type fixture struct {
 	*testing.T
 	*portaltest.Cluster
 	http.Handler
@@ -56,9 +56,9 @@ type fair struct {
 	broker  *ecdh.PrivateKey
 	devices []market.ID
 	now     time.Time
-	frame   atomic.Pointer[feed.Frame] // the latest of every camera
-	up      atomic.Int32               // validators
-	expires time.Time                  // of the certificate
+	frame   atomic.Pointer[feed.Frame] // the latest frame, returned for every camera
+	up      atomic.Int32               // the number of reachable validators
+	expires time.Time                  // the expiry of the TLS certificate
 }
 
 // origin is when the ledger's time was 0.
@@ -66,9 +66,9 @@ var origin = time.Date(2026, 3, 14, 9, 0, 0, 0, time.UTC)
 
 func seedOf(account uint64) [32]byte { return [32]byte{byte(account), 0xA1} }
 
-func open(t *testing.T) *fair { return openWithRules(t, market.MaxRules()) }
+func newFixture(t *testing.T) *fixture { return newFixtureWithRules(t, market.MaxRules()) }
 
-func openWithRules(t *testing.T, rules uint8, changes ...func(*market.Genesis)) *fair {
+func newFixtureWithRules(t *testing.T, rules uint8, changes ...func(*market.Genesis)) *fixture {
 	t.Helper()
 	scheme := auth.RealApp()
 	g := &market.Genesis{Chain: 7, F: 1, Replicas: []uint64{11, 12, 13, 14}, AdminQuorum: 1, FirstAccount: 100, Rules: rules}
@@ -88,7 +88,7 @@ func openWithRules(t *testing.T, rules uint8, changes ...func(*market.Genesis)) 
 	for _, change := range changes {
 		change(g)
 	}
-	f := &fair{T: t, Cluster: portaltest.New(t, g, scheme), scheme: scheme, things: t.TempDir(), now: origin.Add(time.Minute), expires: origin.AddDate(1, 0, 0)}
+	f := &fixture{T: t, Cluster: portaltest.New(t, g, scheme), scheme: scheme, things: t.TempDir(), now: origin.Add(time.Minute), expires: origin.AddDate(1, 0, 0)}
 	f.up.Store(4)
 	var err error
 	f.store, err = thing.Open(f.things, 1<<20)
@@ -116,8 +116,8 @@ func openWithRules(t *testing.T, rules uint8, changes ...func(*market.Genesis)) 
 	return f
 }
 
-// send has the cluster take a transaction, and returns what follows the code in its result.
-func (f *fair) send(op []byte) []byte {
+// send executes a transaction, and returns the result bytes after the code.
+func (f *fixture) send(op []byte) []byte {
 	f.Helper()
 	results, err := f.Order(op)
 	require.NoError(f, err)
@@ -125,13 +125,13 @@ func (f *fair) send(op []byte) []byte {
 	return results[0][2:]
 }
 
-func (f *fair) wallet(account uint64) *market.Wallet {
+func (f *fixture) wallet(account uint64) *market.Wallet {
 	w := &market.Wallet{Scheme: f.scheme, Chain: 7, Account: account, Seed: seedOf(account)}
 	w.Nonce, _ = f.Ledger.Nonce(account)
 	return w
 }
 
-func (f *fair) do(account uint64, p market.Payload, co ...market.Signer) []byte {
+func (f *fixture) do(account uint64, p market.Payload, co ...market.Signer) []byte {
 	f.Helper()
 	op, err := f.wallet(account).Tx(p, co...)
 	require.NoError(f, err)
@@ -139,7 +139,7 @@ func (f *fair) do(account uint64, p market.Payload, co ...market.Signer) []byte 
 }
 
 // tick sets the ledger's time.
-func (f *fair) tick(now uint64) {
+func (f *fixture) tick(now uint64) {
 	f.Helper()
 	var tick uint64
 	f.Ledger.View(func(v *ledger.View) { tick = v.Clock().Tick + 1 })
@@ -152,8 +152,8 @@ func (f *fair) tick(now uint64) {
 	f.send(op)
 }
 
-// device registers one for the owner, who has it offered at auction if the price is not 0.
-func (f *fair) device(title string, lat, lon int32, caps uint32, price uint64) market.ID {
+// device registers a device for the owner, and offers it at auction unless price is 0.
+func (f *fixture) device(title string, lat, lon int32, caps uint32, price uint64) market.ID {
 	f.Helper()
 	seed := [32]byte{byte(len(f.devices)), 0xD0}
 	id := market.DeviceID(f.scheme.Public(seed))
@@ -171,33 +171,33 @@ func (f *fair) device(title string, lat, lon int32, caps uint32, price uint64) m
 	return id
 }
 
-func (f *fair) record(device market.ID) (d market.Device, ok bool) {
+func (f *fixture) record(device market.ID) (d market.Device, ok bool) {
 	f.Ledger.View(func(v *ledger.View) { d, ok = v.Device(device) })
 	return d, ok
 }
 
-func (f *fair) account(id uint64) (a market.Account, ok bool) {
+func (f *fixture) account(id uint64) (a market.Account, ok bool) {
 	f.Ledger.View(func(v *ledger.View) { a, ok = v.Account(id) })
 	return a, ok
 }
 
-func (f *fair) head(device market.ID) market.Hash {
+func (f *fixture) head(device market.ID) market.Hash {
 	d, _ := f.record(device)
 	return d.Head
 }
 
 // get returns a page.
-func (f *fair) get(status int, path string) string {
+func (f *fixture) get(status int, path string) string {
 	f.Helper()
 	w := httptest.NewRecorder()
 	f.ServeHTTP(w, httptest.NewRequest("GET", path, nil))
 	require.Equal(f, status, w.Code, "%s: %s", path, w.Body)
-	require.Equal(f, policy, w.Header().Get("Content-Security-Policy"))
+	require.Equal(f, contentSecurityPolicy, w.Header().Get("Content-Security-Policy"))
 	return w.Body.String()
 }
 
-// crowd fills the marketplace.
-func (f *fair) crowd() {
+// populate adds four devices, with topics, a purchase and readings.
+func (f *fixture) populate() {
 	f.Helper()
 	kitchen := f.device("Kitchen plug", 47377, 8542, 3, 500)
 	f.device("Workshop saw", 47391, 8515, 1, 900)
@@ -213,9 +213,9 @@ func (f *fair) crowd() {
 }
 
 func TestSearch(t *testing.T) {
-	f := open(t)
-	f.crowd()
-	for question, want := range map[string]string{
+	f := newFixture(t)
+	f.populate()
+	for query, want := range map[string]string{
 		"":                                        "4 devices, 3 of them for sale",
 		"?class=plug":                             "4 devices, 3 of them for sale",
 		"?class=thermometer":                      "No device matches.",
@@ -235,16 +235,16 @@ func TestSearch(t *testing.T) {
 		"?after=ffffffffffffffffffffffffffffffff": "No device matches.",
 	} {
 		if want == "" {
-			require.Contains(t, f.get(http.StatusUnprocessableEntity, "/"+question), "Please correct:", question)
+			require.Contains(t, f.get(http.StatusUnprocessableEntity, "/"+query), "Please correct:", query)
 			continue
 		}
-		require.Contains(t, f.get(http.StatusOK, "/"+question), want, question)
+		require.Contains(t, f.get(http.StatusOK, "/"+query), want, query)
 	}
 }
 
-// Who has more devices than fit on a page finds all of them, each once.
+// Pagination lists every device exactly once.
 func TestNextPage(t *testing.T) {
-	f := open(t)
+	f := newFixture(t)
 	for i := range maxCards + 3 {
 		f.device(fmt.Sprintf("Sensor %d", i), 47000, 8000, 0, 100)
 	}
@@ -268,9 +268,9 @@ func TestNextPage(t *testing.T) {
 	}
 }
 
-// What devices call themselves is text, wherever it stands.
-func TestTextOfStrangers(t *testing.T) {
-	f := open(t)
+// Device titles are escaped on every page.
+func TestUntrustedTextIsEscaped(t *testing.T) {
+	f := newFixture(t)
 	id := f.device(`<script src="/x"></script>"><img src=x>`, 47000, 8000, 1, 100)
 	f.do(owner, &market.TopicPut{Device: id, Kind: market.Live, UnitPrice: 1, UnitMS: hour})
 	for _, path := range []string{"/", "/devices/" + fmt.Sprintf("%x", id), "/owner?account=3", "/operator"} {
@@ -283,12 +283,12 @@ func TestTextOfStrangers(t *testing.T) {
 }
 
 func TestOwner(t *testing.T) {
-	f := open(t)
-	f.crowd()
+	f := newFixture(t)
+	f.populate()
 	require.Contains(t, f.get(http.StatusOK, "/owner"), `<a href="/owner?account=3">olga</a>: 4 devices`)
 	home := f.get(http.StatusOK, "/owner?account=3")
 	require.Contains(t, home, "Has 13,000 tokens.")
-	require.Contains(t, home, `<time datetime="2026-03-14T11:01:00Z">11:01:00 UTC</time> <span class="soft">(in 2 hours)`, "who has access until when")
+	require.Contains(t, home, `<time datetime="2026-03-14T11:01:00Z">11:01:00 UTC</time> <span class="soft">(in 2 hours)`, "the page shows when the access expires")
 	require.Contains(t, home, "March 2026</th>")
 	require.Contains(t, home, "boris bought access from olga for 1,000 tokens, until 11:01:00 UTC")
 
@@ -298,8 +298,8 @@ func TestOwner(t *testing.T) {
 }
 
 func TestDevice(t *testing.T) {
-	f := open(t)
-	f.crowd()
+	f := newFixture(t)
+	f.populate()
 	page := f.get(http.StatusOK, fmt.Sprintf("/devices/%x", f.devices[0]))
 	require.Contains(t, page, "<h1>Kitchen plug</h1>")
 	require.Contains(t, page, "500 tokens an hour")
@@ -310,13 +310,13 @@ func TestDevice(t *testing.T) {
 	f.do(maker, &market.DeviceRevoke{Device: f.devices[0]})
 	page = f.get(http.StatusOK, fmt.Sprintf("/devices/%x", f.devices[0]))
 	require.Contains(t, page, "<strong>Revoked:</strong>")
-	require.NotContains(t, page, "<form", "nobody can buy what is revoked")
+	require.NotContains(t, page, "<form", "a revoked device has no purchase form")
 	f.get(http.StatusNotFound, "/devices/00")
 	f.get(http.StatusNotFound, "/devices/00000000000000000000000000000000")
 }
 
 func TestOperator(t *testing.T) {
-	f := open(t)
+	f := newFixture(t)
 	f.now = origin.Add(61 * time.Second)
 	require.Contains(t, f.get(http.StatusOK, "/operator"), "All is well.")
 	f.up.Store(3)

@@ -11,29 +11,29 @@ import (
 	"strconv"
 )
 
-// sheet is one page of a table.
-type sheet[R any] struct {
+// tablePage is one page of a table.
+type tablePage[R any] struct {
 	Rows []R
-	// Before and Next are the addresses of its neighbours, and Note says if the table leaves something out.
+	// Before and Next are the URLs of the adjacent pages. Note is a message that the table is incomplete.
 	Before, Next, Note string
 }
 
-// leaf returns the page of a table whose number stands in the address under a name. With rank the rows that have the highest one come first,
-// among the first devicesRead keys; without it they come as they are.
-func leaf[K, R any](x *scope, name string, keys []K, rank func(K) uint64, row func(K) R) (p sheet[R]) {
+// paginate returns the page of a table that the query parameter name selects. If rank is set, it considers only the
+// first maxScanned keys, and sorts them by descending rank. Otherwise it keeps the order of keys.
+func paginate[K, R any](x *scope, name string, keys []K, rank func(K) uint64, row func(K) R) (p tablePage[R]) {
 	if rank != nil {
-		if len(keys) > devicesRead {
-			p.Note = fmt.Sprintf("Only %s of %s were searched. Choose an account to see fewer.", grouped(devicesRead), grouped(uint64(len(keys))))
+		if len(keys) > maxScanned {
+			p.Note = fmt.Sprintf("Only %s of %s were searched. Choose an account to see fewer.", groupDigits(maxScanned), groupDigits(uint64(len(keys))))
 		}
-		keys = ranked(keys[:min(len(keys), devicesRead)], rank)
+		keys = sortedByRank(keys[:min(len(keys), maxScanned)], rank)
 	}
 	number, _ := strconv.Atoi(x.query.Get(name))
-	last := max(1, (len(keys)+rowsMost-1)/rowsMost)
+	last := max(1, (len(keys)+maxRows-1)/maxRows)
 	number = min(max(number, 1), last)
-	for _, k := range keys[(number-1)*rowsMost : min(len(keys), number*rowsMost)] {
+	for _, k := range keys[(number-1)*maxRows : min(len(keys), number*maxRows)] {
 		p.Rows = append(p.Rows, row(k))
 	}
-	address := func(n int) string {
+	pageURL := func(n int) string {
 		if n < 1 || n > last {
 			return ""
 		}
@@ -41,11 +41,11 @@ func leaf[K, R any](x *scope, name string, keys []K, rank func(K) uint64, row fu
 		q.Set(name, strconv.Itoa(n))
 		return x.Path + "?" + q.Encode()
 	}
-	p.Before, p.Next = address(number-1), address(number+1)
+	p.Before, p.Next = pageURL(number-1), pageURL(number+1)
 	return p
 }
 
-func ranked[K any](keys []K, rank func(K) uint64) []K {
+func sortedByRank[K any](keys []K, rank func(K) uint64) []K {
 	type pair struct {
 		rank uint64
 		at   int
@@ -62,9 +62,9 @@ func ranked[K any](keys []K, rank func(K) uint64) []K {
 	return sorted
 }
 
-// urgency ranks what goes on before what has ended: of the former the earliest time first, of the latter the latest.
-func urgency(goesOn bool, time uint64) uint64 {
-	if time = min(time, math.MaxInt64); goesOn {
+// urgency returns a rank that puts active items first, by ascending time, and then ended items, by descending time.
+func urgency(active bool, time uint64) uint64 {
+	if time = min(time, math.MaxInt64); active {
 		return math.MaxUint64 - time
 	}
 	return time

@@ -15,7 +15,7 @@ import (
 type parcel struct {
 	market.Parcel
 	ID   market.ID
-	Last uint64 // the time of its last event, 0 if that is forgotten
+	Last uint64 // the time of the last event, or 0 if that event was pruned
 	// Escrow is the payment that the next receipt releases, if any.
 	Escrow *market.Shipment
 }
@@ -23,23 +23,23 @@ type parcel struct {
 type shipment struct {
 	market.Shipment
 	ID             market.ID
-	Is             string // its state
+	Is             string // the name of the state
 	Limit, Penalty string
 	Back           uint64
 }
 
-type step struct {
+type parcelStep struct {
 	market.ParcelEvent
 	Number   uint64
 	Is, Temp string
 }
 
-// freight is the page of parcels, or of one with its events.
-type freight struct {
+// parcelsPage is the template data of /parcels: a list of parcels, or one parcel with its events.
+type parcelsPage struct {
 	*scope
-	Parcels   sheet[parcel]
-	Shipments sheet[shipment]
-	Steps     sheet[step]
+	Parcels   tablePage[parcel]
+	Shipments tablePage[shipment]
+	Steps     tablePage[parcelStep]
 }
 
 func parcelOf(v *ledger.View, id market.ID) parcel {
@@ -54,10 +54,10 @@ func parcelOf(v *ledger.View, id market.ID) parcel {
 }
 
 func (s *server) parcels(v *ledger.View, in *scope) (any, string) {
-	x := &freight{scope: in}
-	parcels, shipments := in.choose(v.Parcels, v.ParcelsOf, nil), in.choose(v.Shipments, v.ShipmentsOf, nil)
+	x := &parcelsPage{scope: in}
+	parcels, shipments := in.selectIDs(v.Parcels, v.ParcelsOf, nil), in.selectIDs(v.Shipments, v.ShipmentsOf, nil)
 	if given := in.query.Get("parcel"); given != "" {
-		id, ok := idOf(given)
+		id, ok := parseID(given)
 		if !ok {
 			return nil, "A parcel ID has 32 characters: digits and the letters a to f."
 		}
@@ -66,20 +66,20 @@ func (s *server) parcels(v *ledger.View, in *scope) (any, string) {
 			shipments = []market.ID{id}
 		}
 		if p, ok := v.Parcel(id); ok {
-			parcels, x.Steps = []market.ID{id}, steps(v, in, id, &p)
+			parcels, x.Steps = []market.ID{id}, parcelSteps(v, in, id, &p)
 		}
 	}
-	x.Parcels = leaf(in, "parcels", parcels, func(id market.ID) uint64 {
+	x.Parcels = paginate(in, "parcels", parcels, func(id market.ID) uint64 {
 		p := parcelOf(v, id)
 		return urgency(p.Receiver != 0, p.Last)
 	}, func(id market.ID) parcel { return parcelOf(v, id) })
-	x.Shipments = leaf(in, "shipments", shipments, func(id market.ID) uint64 {
+	x.Shipments = paginate(in, "shipments", shipments, func(id market.ID) uint64 {
 		t, _ := v.Shipment(id)
 		return urgency(t.State == market.ShipmentLocked, t.Due)
 	}, func(id market.ID) shipment {
 		t, _ := v.Shipment(id)
 		row := shipment{t, id, plain.Name(t.State), celsius(int(t.MaxTemp)), fmt.Sprintf("%g\u00a0%%", float64(t.PenaltyBps)/100), t.Amount - t.Paid}
-		if t.MaxTemp == math.MaxInt16 { // what the form sends for no limit
+		if t.MaxTemp == math.MaxInt16 { // the form's value for "no limit"
 			row.Limit = ""
 		}
 		return row
@@ -87,16 +87,16 @@ func (s *server) parcels(v *ledger.View, in *scope) (any, string) {
 	return x, ""
 }
 
-// steps are the events of a parcel, the newest first, devicesRead at most.
-func steps(v *ledger.View, in *scope, id market.ID, p *market.Parcel) sheet[step] {
-	numbers := ledger.EventsOf(p, p.Events-min(p.Events, devicesRead), devicesRead)
+// parcelSteps returns a page of a parcel's last maxScanned events, newest first.
+func parcelSteps(v *ledger.View, in *scope, id market.ID, p *market.Parcel) tablePage[parcelStep] {
+	numbers := ledger.EventsOf(p, p.Events-min(p.Events, maxScanned), maxScanned)
 	slices.Reverse(numbers)
-	x := leaf(in, "events", numbers, nil, func(n uint64) step {
+	x := paginate(in, "events", numbers, nil, func(n uint64) parcelStep {
 		e, _ := v.ParcelEvent(id, n)
-		return step{e, n, plain.Name(e.BizStep), celsius(int(e.Disposition) - market.TempOffset)}
+		return parcelStep{e, n, plain.Name(e.BizStep), celsius(int(e.Disposition) - market.TempOffset)}
 	})
 	if n := uint64(len(numbers)); n < p.Events {
-		x.Note = fmt.Sprintf("These are the last %s of %s events.", grouped(n), grouped(p.Events))
+		x.Note = fmt.Sprintf("These are the last %s of %s events.", groupDigits(n), groupDigits(p.Events))
 	}
 	return x
 }

@@ -24,10 +24,10 @@ type preview struct {
 	Means []feed.Mean // oldest first
 }
 
-// sensor is what a Thing Description states about a device's readings.
+// sensor describes a device's readings, according to its Thing Description.
 type sensor struct{ Quantity, Unit, Broker string }
 
-// sensors caches up to titlesKept parsed descriptions.
+// sensors caches up to maxCachedTitles parsed descriptions.
 type sensors struct {
 	mu     sync.Mutex
 	byHash map[market.Hash]sensor
@@ -52,7 +52,7 @@ func (s *server) sensorOf(hash market.Hash) sensor {
 	if err != nil { // it may be uploaded later
 		return sensor{}
 	}
-	if c.byHash == nil || len(c.byHash) >= titlesKept {
+	if c.byHash == nil || len(c.byHash) >= maxCachedTitles {
 		c.byHash = make(map[market.Hash]sensor)
 	}
 	live, free := sensorIn(description, feed.Live), sensorIn(description, feed.Minute)
@@ -94,7 +94,7 @@ func (p preview) Latest() string {
 	}
 	v := p.Means[len(p.Means)-1].Value
 	if size := math.Abs(v); size >= 100 && size < 1e12 {
-		return signed(int64(math.Round(v)))
+		return formatSigned(int64(math.Round(v)))
 	}
 	return strconv.FormatFloat(v, 'g', 3, 64)
 }
@@ -107,7 +107,7 @@ func (p preview) Points() string {
 	case 1:
 		return "0,16 120,16"
 	}
-	low, high := math.Inf(1), math.Inf(-1) // of the halved values, whose differences cannot overflow
+	low, high := math.Inf(1), math.Inf(-1) // Values are halved so that their differences cannot overflow.
 	for _, m := range p.Means {
 		low, high = min(low, m.Value/2), max(high, m.Value/2)
 	}

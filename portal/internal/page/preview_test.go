@@ -15,8 +15,8 @@ import (
 )
 
 func TestDevicePageShowsFreeMeans(t *testing.T) {
-	f := open(t)
-	f.crowd()
+	f := newFixture(t)
+	f.populate()
 	for want, values := range map[string][]float64{
 		"No mean has arrived":        nil,
 		"<b>1,998 ":                  {1997.6},

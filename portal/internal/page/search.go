@@ -20,35 +20,36 @@ import (
 )
 
 const (
-	// A page has at most maxCards cards or rowsMost rows per table, chosen among devicesRead records.
-	maxCards    = 24
-	rowsMost    = 100
-	devicesRead = 1 << 14
+	// A page has at most maxCards cards or maxRows rows per table, chosen among maxScanned records.
+	maxCards   = 24
+	maxRows    = 100
+	maxScanned = 1 << 14
 )
 
-// wish is what somebody who looks for data has filled in.
-type wish struct {
+// searchForm holds the values of the search form.
+type searchForm struct {
 	Near, Km, Class, MaxPrice string
 	Text, Sort                string
 	Sale                      bool
-	Attributes                []limits
+	Attributes                []attributeFilter
 	caps                      uint32
 	class                     int64 // -1 for any
 	maxPrice                  uint64
 	lat, lon, km              float64
 }
 
-// limits are what somebody wants of an attribute.
-type limits struct {
+// attributeFilter is the requested range of one device attribute.
+type attributeFilter struct {
 	Name, Text, Min, Max string
 	market.AttrRange
 }
 
-// readLimits reads those of all attributes; what is empty does not filter. With an error the list is whole all the same, for the form.
-func (s *server) readLimits(q url.Values) (list []limits, err error) {
+// parseAttributeFilters returns a filter for each attribute. An empty filter matches every device. The list is complete
+// even after an error, so that the form can be shown again.
+func (s *server) parseAttributeFilters(q url.Values) (list []attributeFilter, err error) {
 	names := s.o.Vocabulary.Attributes
 	for _, name := range slices.Sorted(maps.Keys(names)) {
-		l := limits{Name: name, Text: words(name), Min: q.Get("min." + name), Max: q.Get("max." + name)}
+		l := attributeFilter{Name: name, Text: humanize(name), Min: q.Get("min." + name), Max: q.Get("max." + name)}
 		l.AttrRange = market.AttrRange{Key: uint16(names[name]), Max: math.MaxUint32}
 		for _, end := range []struct {
 			text string
@@ -57,8 +58,8 @@ func (s *server) readLimits(q url.Values) (list []limits, err error) {
 			if end.text == "" {
 				continue
 			}
-			n, wrong := strconv.ParseUint(strings.ReplaceAll(end.text, ",", ""), 10, 32)
-			if wrong != nil {
+			n, parseErr := strconv.ParseUint(strings.ReplaceAll(end.text, ",", ""), 10, 32)
+			if parseErr != nil {
 				err = fmt.Errorf("%q is not a whole number for %s", end.text, l.Text)
 			}
 			*end.into = uint32(n)
@@ -68,7 +69,7 @@ func (s *server) readLimits(q url.Values) (list []limits, err error) {
 	return list, err
 }
 
-func (l *limits) fits(d *market.Device) bool {
+func (l *attributeFilter) matches(d *market.Device) bool {
 	if l.Min == "" && l.Max == "" {
 		return true
 	}
@@ -82,9 +83,9 @@ type option struct {
 	Chosen      bool
 }
 
-// readWish reads the form; an error says what is wrong with it.
-func (s *server) readWish(q url.Values) (f wish, err error) {
-	f = wish{Near: q.Get("near"), Km: cmp.Or(q.Get("km"), "10"), Class: q.Get("class"), MaxPrice: q.Get("maxPrice"), Sale: q.Get("sale") != "", class: -1, maxPrice: math.MaxUint64}
+// parseSearchForm parses the form. Its error message is shown to the user.
+func (s *server) parseSearchForm(q url.Values) (f searchForm, err error) {
+	f = searchForm{Near: q.Get("near"), Km: cmp.Or(q.Get("km"), "10"), Class: q.Get("class"), MaxPrice: q.Get("maxPrice"), Sale: q.Get("sale") != "", class: -1, maxPrice: math.MaxUint64}
 	f.Text, f.Sort = q.Get("q"), q.Get("sort")
 	for _, name := range q["caps"] {
 		bit, ok := s.o.Vocabulary.Capabilities[name]
@@ -93,7 +94,7 @@ func (s *server) readWish(q url.Values) (f wish, err error) {
 		}
 		f.caps |= 1 << bit
 	}
-	if f.Attributes, err = s.readLimits(q); err != nil {
+	if f.Attributes, err = s.parseAttributeFilters(q); err != nil {
 		return f, err
 	}
 	if err := f.checkOrder(); err != nil {
@@ -114,13 +115,13 @@ func (s *server) readWish(q url.Values) (f wish, err error) {
 	if f.Near == "" {
 		return f, nil
 	}
-	lat, lon, two := strings.Cut(f.Near, ",")
+	lat, lon, hasComma := strings.Cut(f.Near, ",")
 	for _, x := range []struct {
-		text string
-		into *float64
-		most float64
+		text  string
+		into  *float64
+		limit float64
 	}{{lat, &f.lat, 90}, {lon, &f.lon, 180}} {
-		if *x.into, err = strconv.ParseFloat(strings.TrimSpace(x.text), 64); !two || err != nil || !(math.Abs(*x.into) <= x.most) {
+		if *x.into, err = strconv.ParseFloat(strings.TrimSpace(x.text), 64); !hasComma || err != nil || !(math.Abs(*x.into) <= x.limit) {
 			return f, fmt.Errorf("the place %q is not a latitude and a longitude in degrees, such as 47.37, 8.54", f.Near)
 		}
 	}
@@ -130,19 +131,20 @@ func (s *server) readWish(q url.Values) (f wish, err error) {
 	return f, nil
 }
 
-// away is the distance to a device in km, on a flat map around the place, which is good enough for choosing.
-func (f *wish) away(d *market.Device) float64 {
+// distanceKm returns the distance to a device. It uses a flat projection around the search location, which is accurate
+// enough for a search.
+func (f *searchForm) distanceKm(d *market.Device) float64 {
 	const kmPerDegree = 111.2
 	north := float64(d.Lat)/1000 - f.lat
 	east := math.Remainder(float64(d.Lon)/1000-f.lon, 360) * math.Cos(f.lat*math.Pi/180)
 	return kmPerDegree * math.Hypot(north, east)
 }
 
-func (f *wish) fits(v *ledger.View, d *market.Device) bool {
+func (f *searchForm) matches(v *ledger.View, d *market.Device) bool {
 	return (f.class < 0 || int64(d.Class) == f.class) && d.Caps&f.caps == f.caps &&
 		(f.MaxPrice == "" || forSale(d) && reserveOf(v, d) <= f.maxPrice) &&
-		(!f.Sale || forSale(d)) && !slices.ContainsFunc(f.Attributes, func(l limits) bool { return !l.fits(d) }) &&
-		(f.Near == "" || located(d.Lat, d.Lon) && f.away(d) <= f.km)
+		(!f.Sale || forSale(d)) && !slices.ContainsFunc(f.Attributes, func(l attributeFilter) bool { return !l.matches(d) }) &&
+		(f.Near == "" || located(d.Lat, d.Lon) && f.distanceKm(d) <= f.km)
 }
 
 func forSale(d *market.Device) bool { return d.CheckedIn && !d.Revoked }
@@ -153,11 +155,12 @@ type device struct {
 	ID, Short, Title, Place, Class string
 	Abilities                      []string
 	Sale, Revoked, ChargingOnly    bool
-	Floor, Hour                    string  // what it costs at auction at least, and an hour of live data
-	Live                           *moment // when bidding ends, in an auction that is live
+	Floor, Hour                    string       // the minimum price at auction, and the price of live data
+	Live                           *displayTime // the end of bidding in the running auction, if any
 	Owner                          person
-	Least, Rate                    uint64 // the same in numbers, for forms; Rate is 0 unless the price is for an hour
-	lat, lon                       int32
+	// Numeric prices for forms: the owner's minimum, and the price of live data (0 unless its unit is an hour).
+	Least, Rate uint64
+	lat, lon    int32
 	// CallPrices is empty unless the device sells calls. CallsOnly is set if it neither describes nor sells readings.
 	CallPrices string
 	CallsOnly  bool
@@ -165,8 +168,8 @@ type device struct {
 
 func (s *server) deviceOf(v *ledger.View, id market.ID, d *market.Device) device {
 	x := device{
-		ID: hex.EncodeToString(id[:]), Short: short(id), Title: s.title(d), Place: degrees(d.Lat, d.Lon), Class: s.class(d.Class),
-		Abilities: s.abilities(d.Caps), Sale: forSale(d), Revoked: d.Revoked, Least: max(d.MinPrice, 1), Owner: s.person(d.Owner), lat: d.Lat, lon: d.Lon,
+		ID: hex.EncodeToString(id[:]), Short: shortID(id), Title: s.title(d), Place: degrees(d.Lat, d.Lon), Class: s.class(d.Class),
+		Abilities: s.capabilityNames(d.Caps), Sale: forSale(d), Revoked: d.Revoked, Least: max(d.MinPrice, 1), Owner: s.person(d.Owner), lat: d.Lat, lon: d.Lon,
 	}
 	if _, ok := v.Tariff(id); ok {
 		x.Class, x.ChargingOnly = "charging station", chargingOnly(v, id)
@@ -175,11 +178,11 @@ func (s *server) deviceOf(v *ledger.View, id market.ID, d *market.Device) device
 		x.Floor = tokens(x.Reserve) + " for " + x.Term.String()
 	}
 	if a, ok := v.Auction(d.LiveAuction); ok && v.PhaseOf(d.LiveAuction) == market.PhaseCommit {
-		end := s.at(a.CommitUntil)
+		end := s.displayTime(a.CommitUntil)
 		x.Live = &end
 	}
 	if t, ok := cheapest(v, id); ok && !d.Revoked {
-		x.Hour = tokens(t.UnitPrice) + " " + per(t.UnitMS)
+		x.Hour = tokens(t.UnitPrice) + " " + perUnit(t.UnitMS)
 		if milliseconds(t.UnitMS) == time.Hour {
 			x.Rate = t.UnitPrice
 		}
@@ -197,11 +200,11 @@ func onOffer(t *market.Topic) bool {
 	return t.Kind == market.Live && t.UnitMS > 0 && t.Suspended == 0 && t.UnitPrice != market.NotForSale
 }
 
-// cheapest returns the live topic of a device that costs least in an hour.
+// cheapest returns the device's live topic with the lowest price per unit of time.
 func cheapest(v *ledger.View, id market.ID) (best market.Topic, ok bool) {
 	rate := func(t *market.Topic) float64 { return float64(t.UnitPrice) / float64(t.UnitMS) }
 	for _, topic := range v.Topics[id] {
-		if t, is := v.Topic(topic); is && onOffer(&t) && (!ok || rate(&t) < rate(&best)) {
+		if t, exists := v.Topic(topic); exists && onOffer(&t) && (!ok || rate(&t) < rate(&best)) {
 			best, ok = t, true
 		}
 	}
@@ -218,85 +221,85 @@ func chargingOnly(v *ledger.View, id market.ID) bool {
 	return !sells
 }
 
-// good is a device's card on the front page.
-type good struct {
+// deviceCard is a device's card on the front page.
+type deviceCard struct {
 	device
 	Preview      preview
 	ReadingPrice uint64 // through a payment channel; 0 if not offered
 }
 
-// finds is the front page.
-type finds struct {
-	wish
+// searchPage is the template data of the front page.
+type searchPage struct {
+	searchForm
 	Problem         string
 	query           url.Values
 	HoldPrice       uint64
 	Classes         []option
 	Capabilities    []option
-	Goods           []good
+	Goods           []deviceCard
 	Found, Stations string
-	Next            string // address of the following cards
+	Next            string // the URL of the next page
 	Map             *deviceMap
 }
 
 func (s *server) search(w http.ResponseWriter, r *http.Request) {
 	q := r.URL.Query()
-	f, err := s.readWish(q)
-	x := finds{
-		wish: f, query: q, Classes: options(s.o.Vocabulary.Classes, []string{f.Class}),
+	f, err := s.parseSearchForm(q)
+	x := searchPage{
+		searchForm: f, query: q, Classes: options(s.o.Vocabulary.Classes, []string{f.Class}),
 		Capabilities: options(s.o.Vocabulary.Capabilities, q["caps"]),
 	}
 	if err != nil {
 		x.Problem = err.Error()
-		s.show(w, r, http.StatusUnprocessableEntity, "search", "Find data", "", &x)
+		s.render(w, r, http.StatusUnprocessableEntity, "search", "Find data", "", &x)
 		return
 	}
 	shown := s.find(&x)
 	s.ledger.View(func(v *ledger.View) {
 		for _, m := range shown {
 			if d, ok := v.Device(m.id); ok {
-				x.Goods = append(x.Goods, s.goodOf(v, m.id, d))
+				x.Goods = append(x.Goods, s.deviceCardOf(v, m.id, d))
 			}
 		}
 		if fairRules(v) {
 			x.HoldPrice = v.Param(market.HoldPrice)
 		}
 		if n := len(v.Stations); n > 0 {
-			x.Stations = count(n, "charging station", "charging stations")
+			x.Stations = pluralize(n, "charging station", "charging stations")
 		}
 	})
 	x.Map = mapOf(x.Goods)
-	s.show(w, r, http.StatusOK, "search", "Find data", "5s", &x)
+	s.render(w, r, http.StatusOK, "search", "Find data", "5s", &x)
 }
 
-// find returns the devices of one page, and sets x.Found and x.Next. It searches the devicesRead devices whose IDs
-// follow the parameter "after". In any order but that of IDs, "skip" counts the matches on earlier pages.
-func (s *server) find(x *finds) []match {
+// find returns the devices of one page, and sets x.Found and x.Next. It searches the maxScanned devices whose IDs
+// follow the parameter "after". Unless the results are sorted by ID, "skip" counts the matches on earlier pages.
+func (s *server) find(x *searchPage) []match {
 	cursor, more := market.ID{}, ""
-	if from, ok := idOf(x.query.Get("after")); ok {
+	if from, ok := parseID(x.query.Get("after")); ok {
 		cursor, more = from, "more "
 	}
 	var matches []match
 	s.ledger.View(func(v *ledger.View) {
-		all := v.Devices.After(cursor, devicesRead+1)
-		if len(all) > devicesRead {
-			all = all[:devicesRead]
-			x.Next, x.Found = x.link("after", hex.EncodeToString(all[devicesRead-1][:]), "skip"), "At least "
+		all := v.Devices.After(cursor, maxScanned+1)
+		if len(all) > maxScanned {
+			all = all[:maxScanned]
+			x.Next, x.Found = x.link("after", hex.EncodeToString(all[maxScanned-1][:]), "skip"), "At least "
 		}
 		for _, id := range all {
-			if d, ok := v.Device(id); ok && x.fits(v, &d) && !chargingOnly(v, id) {
+			if d, ok := v.Device(id); ok && x.matches(v, &d) && !chargingOnly(v, id) {
 				matches = append(matches, x.matchOf(v, id, &d))
 			}
 		}
 	})
-	matches = s.narrowAndSort(&x.wish, matches)
+	matches = s.narrowAndSort(&x.searchForm, matches)
 	sale := uint64(0)
 	for _, m := range matches {
 		if m.sale {
 			sale++
 		}
 	}
-	x.Found += fmt.Sprintf("%s, %s of them for sale", count(len(matches), more+"device", more+"devices"), grouped(sale))
+	x.Found += fmt.Sprintf("%s, %s of them for sale", pluralize(len(matches), more+"device", more+"devices"), groupDigits(sale))
 	skip, _ := strconv.Atoi(x.query.Get("skip"))
 	skip = min(max(skip, 0), len(matches))
 	switch matches = matches[skip:]; {
@@ -310,25 +313,25 @@ func (s *server) find(x *finds) []match {
 	return matches[:maxCards]
 }
 
-// link returns the address of this search with one parameter changed, and without some others.
-func (x *finds) link(name, value string, without ...string) string {
+// link returns the URL of this search with one parameter set, and the parameters in without removed.
+func (x *searchPage) link(name, value string, without ...string) string {
 	q := maps.Clone(x.query)
 	q.Set(name, value)
 	maps.DeleteFunc(q, func(k string, v []string) bool { return v[0] == "" || slices.Contains(without, k) })
 	return strings.TrimSuffix("/?"+q.Encode(), "?")
 }
 
-// WithClass returns the address of this search for another kind of device.
-func (x *finds) WithClass(class string) string { return x.link("class", class, "after", "skip") }
+// WithClass returns the URL of this search for another device class.
+func (x *searchPage) WithClass(class string) string { return x.link("class", class, "after", "skip") }
 
 // Filtered reports whether a field under "Filters" narrows the search.
-func (f *wish) Filtered() bool {
+func (f *searchForm) Filtered() bool {
 	return f.MaxPrice != "" || f.Near != "" || f.Sale || f.caps != 0 ||
-		slices.ContainsFunc(f.Attributes, func(l limits) bool { return l.Min != "" || l.Max != "" })
+		slices.ContainsFunc(f.Attributes, func(l attributeFilter) bool { return l.Min != "" || l.Max != "" })
 }
 
-func (s *server) goodOf(v *ledger.View, id market.ID, d market.Device) good {
-	g := good{device: s.deviceOf(v, id, &d), Preview: s.previewOf(id, &d)}
+func (s *server) deviceCardOf(v *ledger.View, id market.ID, d market.Device) deviceCard {
+	g := deviceCard{device: s.deviceOf(v, id, &d), Preview: s.previewOf(id, &d)}
 	if s.o.Relay != nil && !d.Revoked {
 		if seller := s.o.Relay.Seller(v.State.AccountOf(d.Key)); seller != nil && seller.Price > 0 {
 			g.ReadingPrice = seller.Price
@@ -337,10 +340,10 @@ func (s *server) goodOf(v *ledger.View, id market.ID, d market.Device) good {
 	return g
 }
 
-// options lists names of the vocabulary.
+// options converts vocabulary names into the choices of a form.
 func options(names map[string]int64, chosen []string) (list []option) {
 	for _, name := range slices.Sorted(maps.Keys(names)) {
-		list = append(list, option{name, words(name), slices.Contains(chosen, name)})
+		list = append(list, option{name, humanize(name), slices.Contains(chosen, name)})
 	}
 	return list
 }

@@ -23,7 +23,7 @@ const (
 )
 
 // Orders returns the choices for sorting.
-func (f *wish) Orders() []option {
+func (f *searchForm) Orders() []option {
 	list := []option{
 		{Text: "Sort by ID"},
 		{Value: "name", Text: "Sort by name"},
@@ -37,7 +37,7 @@ func (f *wish) Orders() []option {
 	return list
 }
 
-func (f *wish) checkOrder() error {
+func (f *searchForm) checkOrder() error {
 	switch n := utf8.RuneCountInString(f.Text); {
 	case n > maxSearchText:
 		return fmt.Errorf("the search text has %d characters; the maximum is %d", n, maxSearchText)
@@ -62,13 +62,13 @@ type match struct {
 	title string
 }
 
-func (f *wish) matchOf(v *ledger.View, id market.ID, d *market.Device) match {
+func (f *searchForm) matchOf(v *ledger.View, id market.ID, d *market.Device) match {
 	m := match{
 		id: id, description: d.TDHash, owner: d.Owner, caps: d.Caps, class: d.Class, sale: forSale(d), rank: math.Inf(1),
 	}
 	switch {
 	case f.Sort == "distance":
-		m.rank = f.away(d)
+		m.rank = f.distanceKm(d)
 	case f.Sort == "bid" && m.sale:
 		m.rank = float64(reserveOf(v, d))
 	case f.Sort == "hour" && !d.Revoked:
@@ -81,7 +81,7 @@ func (f *wish) matchOf(v *ledger.View, id market.ID, d *market.Device) match {
 
 // narrowAndSort keeps the matches that contain every word of the search text. It may read descriptions from disk, so
 // it runs outside a ledger view.
-func (s *server) narrowAndSort(f *wish, matches []match) []match {
+func (s *server) narrowAndSort(f *searchForm, matches []match) []match {
 	wanted := strings.Fields(strings.ToLower(f.Text))
 	if len(wanted) == 0 && f.Sort == "" {
 		return matches
@@ -102,7 +102,7 @@ func (s *server) narrowAndSort(f *wish, matches []match) []match {
 }
 
 func (s *server) containsAll(m *match, wanted []string) bool {
-	parts := append(s.abilities(m.caps),
+	parts := append(s.capabilityNames(m.caps),
 		m.title, s.class(m.class), s.person(m.owner).Name, s.sensorOf(m.description).Quantity)
 	text, id := strings.ToLower(strings.Join(parts, " ")), hex.EncodeToString(m.id[:])
 	for _, word := range wanted {

@@ -18,7 +18,7 @@ import (
 )
 
 func TestPriceFilterComparesDisplayedReserve(t *testing.T) {
-	f := open(t)
+	f := newFixture(t)
 	f.device("Not for sale", 0, 0, 1, 0)
 	f.do(owner, &market.DeviceCheckIn{Device: f.device("Hourly", 0, 0, 1, 0), MinPrice: 5, HourPrice: 10})
 	f.do(owner, &market.AuctionOpen{
@@ -33,7 +33,7 @@ func TestPriceFilterComparesDisplayedReserve(t *testing.T) {
 }
 
 func TestStationHasCardOnlyIfItSellsData(t *testing.T) {
-	f := open(t)
+	f := newFixture(t)
 	f.device("Freezer", 0, 0, 1, 5)
 	id := f.device("Town hall", 0, 0, 1, 1_000_000)
 	f.do(owner, &market.TariffPut{Station: id})
@@ -44,7 +44,7 @@ func TestStationHasCardOnlyIfItSellsData(t *testing.T) {
 }
 
 func TestCardShowsPreviewBeforeMap(t *testing.T) {
-	f := open(t)
+	f := newFixture(t)
 	f.device("Freezer", 47000, 8000, 1, 5)
 	require.Contains(t, f.read("/"), "No free preview yet")
 	f.Handler.(*server).o.Means = func(market.ID) []feed.Mean { return []feed.Mean{{Value: 1998}} }
@@ -53,12 +53,12 @@ func TestCardShowsPreviewBeforeMap(t *testing.T) {
 
 func TestMapLabelsDoNotOverlap(t *testing.T) {
 	for name, step := range map[string]int32{"one place": 0, "a street": 1, "pole to pole": 7800} {
-		var goods []good
+		var cards []deviceCard
 		for i := range int32(maxCards) {
 			d := device{Title: strings.Repeat("x", 3*int(i)+1), lat: 90_000 - i*step, lon: 180_000 - 2*i*step}
-			goods = append(goods, good{device: d})
+			cards = append(cards, deviceCard{device: d})
 		}
-		dots, area := mapOf(goods).Dots, image.Rect(0, 0, mapSize, mapSize)
+		dots, area := mapOf(cards).Dots, image.Rect(0, 0, mapSize, mapSize)
 		require.Equal(t, "x", dots[0].Label, name)
 		for i, d := range dots {
 			require.True(t, d.In(area) && d.Box.In(area), name)
@@ -70,7 +70,7 @@ func TestMapLabelsDoNotOverlap(t *testing.T) {
 }
 
 // titlesAt returns the titles on all pages of a search.
-func (f *fair) titlesAt(path string) (titles []string) {
+func (f *fixture) titlesAt(path string) (titles []string) {
 	page := f.get(http.StatusOK, path)
 	for _, m := range regexp.MustCompile(`<h2><a href="/devices/\w+">(.*?)<`).FindAllStringSubmatch(page, -1) {
 		titles = append(titles, m[1])
@@ -82,12 +82,12 @@ func (f *fair) titlesAt(path string) (titles []string) {
 }
 
 func TestSearchByTextAndOrder(t *testing.T) {
-	f := open(t)
-	f.crowd()
+	f := newFixture(t)
+	f.populate()
 	for query, want := range map[string]string{
 		"q=SAW+olga":                          "Workshop saw",
 		"q=saw+boris":                         "",
-		"q=" + short(f.devices[2]):            "Freezer",
+		"q=" + shortID(f.devices[2]):          "Freezer",
 		"q=switches&sort=name":                "Cellar pump,Kitchen plug",
 		"sort=bid":                            "Kitchen plug,Workshop saw,Freezer,Cellar pump",
 		"sort=hour&skip=-1":                   "Kitchen plug,Cellar pump,Freezer,Workshop saw",

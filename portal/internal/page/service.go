@@ -53,7 +53,7 @@ func epochRows(v *ledger.View, id market.ID, s *market.Service, limit int) (rows
 			r.Outcome += ", provider fined " + tokens(j.Slashed)
 		}
 		if s.Mechanism == market.Voting && j.Provider != 0 {
-			r.Quality = grouped(uint64(j.Reveals)) + " of " + count(len(j.Panel), "vote", "votes") + " cast"
+			r.Quality = groupDigits(uint64(j.Reveals)) + " of " + pluralize(len(j.Panel), "vote", "votes") + " cast"
 			if j.Quorum != 0 {
 				r.Quality += fmt.Sprintf(", quorum %d", j.Quorum)
 			}
@@ -104,7 +104,7 @@ type providerRow struct {
 	Account    uint64
 	Reputation uint16
 	Status     statusBadge
-	Source     *named
+	Source     *titledDevice
 }
 
 func (s *server) providerRowOf(v *ledger.View, c *serviceCard, provider uint64) providerRow {
@@ -112,7 +112,7 @@ func (s *server) providerRowOf(v *ledger.View, c *serviceCard, provider uint64) 
 	served := slices.ContainsFunc(c.History, func(e epochRow) bool { return e.Provider == provider })
 	a, _ := v.Account(provider)
 	r := providerRow{Offer: o, Account: provider, Reputation: a.Rep / 100, Status: statusBadge{"Offer ended", ""}}
-	r.Source = s.offered(v, o.Device)
+	r.Source = s.offeredDevice(v, o.Device)
 	switch {
 	case o.Notice && o.State == market.OfferActive:
 		r.Status = statusBadge{"Serving its notice", "warn"}
@@ -145,18 +145,18 @@ func providersOf(v *ledger.View, c *serviceCard) []uint64 {
 // serviceView is the page of one service. Paid and Slashed are sums over History.
 type serviceView struct {
 	serviceCard
-	Providers     sheet[providerRow]
+	Providers     tablePage[providerRow]
 	Charts        standingCharts
 	Paid, Slashed uint64
-	Switch        *epochRow // the latest one
+	Switch        *epochRow // the latest epoch after which the provider changed
 	Attested      bool
 	Seats         []voterRow
 	Parties       serviceParties
-	News          []news
+	News          []activityItem
 }
 
 func (s *server) service(w http.ResponseWriter, r *http.Request) {
-	id, _ := idOf(r.PathValue("service"))
+	id, _ := parseID(r.PathValue("service"))
 	var ok bool
 	var x serviceView
 	s.ledger.View(func(v *ledger.View) {
@@ -165,13 +165,13 @@ func (s *server) service(w http.ResponseWriter, r *http.Request) {
 		}
 		x.serviceCard = s.serviceCard(v, id, epochsShown)
 		providers := providersOf(v, &x.serviceCard)
-		x.Providers = leaf(&scope{Path: r.URL.Path, query: r.URL.Query()}, "page", providers, nil,
+		x.Providers = paginate(&scope{Path: r.URL.Path, query: r.URL.Query()}, "page", providers, nil,
 			func(n uint64) providerRow { return s.providerRowOf(v, &x.serviceCard, n) })
 		x.Seats, x.Parties = voterRows(&x.serviceCard), partiesOf(v, &x.serviceCard, providers)
 		x.Charts = s.standingCharts(v, &x.serviceCard, providers)
 	})
 	if !ok {
-		s.missing(w, r, "There is no service "+oneLine(r.PathValue("service"))+". The ledger prunes services that have ended.")
+		s.notFound(w, r, "There is no service "+oneLine(r.PathValue("service"))+". The ledger prunes services that have ended.")
 		return
 	}
 	for _, e := range x.History {
@@ -184,6 +184,6 @@ func (s *server) service(w http.ResponseWriter, r *http.Request) {
 		}
 	}
 	x.Attested = x.Mechanism == market.TEE
-	x.News = s.news(func(e *ledger.Event) bool { return e.Object == id && aboutService(e) })
-	s.show(w, r, http.StatusOK, "service", x.Title, "2s", &x)
+	x.News = s.recentActivity(func(e *ledger.Event) bool { return e.Object == id && aboutService(e) })
+	s.render(w, r, http.StatusOK, "service", x.Title, "2s", &x)
 }

@@ -29,7 +29,7 @@ var offerEndings = map[ledger.OfferEnd]string{
 	ledger.ReplacedByBetter:     "WHO was replaced by a better offer",
 }
 
-// sentenceFor returns an event's sentence with its placeholders. Those of services depend on the outcome.
+// sentenceFor returns an event's sentence with its placeholders. For a service event, it depends on the outcome.
 func sentenceFor(e *ledger.Event) string {
 	switch {
 	case e.Type == ledger.OfferWithdrawn && e.Slashed != 0:

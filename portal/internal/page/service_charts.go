@@ -40,17 +40,18 @@ func (c standingCharts) JSON() (string, error) {
 	return string(b), err
 }
 
-// standingCharts prefers the providers that served most recently.
+// standingCharts returns the chart data of a service. If it has too many providers, those that served most recently are
+// charted.
 func (s *server) standingCharts(v *ledger.View, service *serviceCard, providers []uint64) (c standingCharts) {
 	served := map[uint64]uint64{service.Active: uint64(service.Epoch) + 1}
 	for _, e := range service.History {
 		served[e.Provider] = max(served[e.Provider], uint64(e.Number)+1)
 	}
-	charted := ranked(slices.Sorted(maps.Keys(v.Standings(service.ID))), func(n uint64) uint64 { return served[n] })
+	charted := sortedByRank(slices.Sorted(maps.Keys(v.Standings(service.ID))), func(n uint64) uint64 { return served[n] })
 	charted = charted[:min(len(charted), providersCharted)]
 	c.Omitted = len(providers) - len(charted)
 	slices.Sort(charted) // so that a switch does not change the colours
-	unix := func(ms uint64) int64 { return s.at(ms).at.UnixMilli() }
+	unix := func(ms uint64) int64 { return s.displayTime(ms).at.UnixMilli() }
 	end := v.Now()
 	if service.State == market.ServiceEnded {
 		end = min(end, service.NextEdge+2*uint64(service.EpochMS)) // includes the last verdict, but not the unbonding
@@ -61,7 +62,7 @@ func (s *server) standingCharts(v *ledger.View, service *serviceCard, providers 
 		history := v.Standings(service.ID)[n]
 		current := history[len(history)-1]
 		a, _ := v.Account(n)
-		current.Time, current.Rep = v.Now(), a.Rep // another service may have changed it during this epoch
+		current.Time, current.Rep = v.Now(), a.Rep // Another service may have changed the reputation during this epoch.
 		for _, x := range append(slices.Clip(history), current) {
 			p := standingPoint{Time: unix(x.Time), Stake: x.Stake, Active: x.Active}
 			if reputation := float64(x.Rep) / 100; !x.Rebuilt {

@@ -22,18 +22,18 @@ type serviceOption struct {
 	Outside bool `json:"outside,omitempty"`
 }
 
-// serviceChoices serves the options of those forms: an account's devices, checked against ?service= if given, the
+// serviceChoices serves the options of the service forms: an account's devices, checked against ?service= if given, the
 // verifiers outside its organisation, and the positions of the providers' cameras.
 func (s *server) serviceChoices(w http.ResponseWriter, r *http.Request) {
 	var x struct {
 		Devices  []serviceOption `json:"devices,omitempty"`
 		Auditors []serviceOption `json:"auditors,omitempty"`
 		Cameras  [][2]int32      `json:"cameras,omitempty"`
-		Voters   int             `json:"voters"` // organisations
+		Voters   int             `json:"voters"` // the number of organisations with a voter
 		Attested bool            `json:"attested"`
 	}
 	account, _ := strconv.ParseUint(r.FormValue("account"), 10, 64)
-	serviceID, _ := idOf(r.FormValue("service"))
+	serviceID, _ := parseID(r.FormValue("service"))
 	s.ledger.View(func(v *ledger.View) {
 		service, offering := v.Service(serviceID)
 		for _, id := range v.Owned[account] {
@@ -74,7 +74,7 @@ func (s *server) isCamera(d *market.Device) bool {
 
 // camerasForHire returns the latitude and longitude of the cameras that providers own.
 func (s *server) camerasForHire(v *ledger.View) (places [][2]int32) {
-	for _, id := range v.Devices.After(market.ID{}, devicesRead) {
+	for _, id := range v.Devices.After(market.ID{}, maxScanned) {
 		if d, _ := v.Device(id); s.isCamera(&d) && !d.Revoked {
 			if owner, _ := v.Account(d.Owner); owner.Has(market.Provider) {
 				places = append(places, [2]int32{d.Lat, d.Lon})

@@ -8,16 +8,18 @@ const finesStaked, pricesStaked = 5, 10
 // queueRules is the rules version that adds the hold cost of services, fines and named devices.
 const queueRules = 7
 
-// times multiplies by a small factor, and saturates on overflow.
-func times(amount, factor uint64) uint64 { return hourly(amount, factor*hourMS) }
+// saturatingMul multiplies by a small factor, and saturates on overflow.
+func saturatingMul(amount, factor uint64) uint64 { return costAtHourlyPrice(amount, factor*hourMS) }
 
 // Queues reports whether the service was posted under queueRules.
 func (c serviceCard) Queues() bool { return c.Posted != 0 || c.HoldRate != 0 }
 
 // Fine is the hold cost of one epoch.
-func (c serviceCard) Fine() uint64 { return times(c.HoldRate, hourly(1, uint64(c.EpochMS))) }
+func (c serviceCard) Fine() uint64 {
+	return saturatingMul(c.HoldRate, costAtHourlyPrice(1, uint64(c.EpochMS)))
+}
 
 // SuggestedStake is the default of the offer form.
 func (c serviceCard) SuggestedStake() uint64 {
-	return max(c.MinStake, min(times(c.Fine(), finesStaked), times(c.PriceMax, pricesStaked)))
+	return max(c.MinStake, min(saturatingMul(c.Fine(), finesStaked), saturatingMul(c.PriceMax, pricesStaked)))
 }

@@ -25,7 +25,7 @@ func voterRows(c *serviceCard) (rows []voterRow) {
 		case e.From > c.Epoch:
 			status = statusBadge{fmt.Sprintf("From epoch %d", e.From), ""}
 		case e.Misses != 0:
-			status = statusBadge{"Missed " + count(int(e.Misses), "vote", "votes"), "warn"}
+			status = statusBadge{"Missed " + pluralize(int(e.Misses), "vote", "votes"), "warn"}
 		}
 		rows = append(rows, voterRow{e, status})
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// serviceSubject is the meaning of a Service.SpecHash. Lines is 0 for numeric readings.
+// serviceSubject is the device and the resolution that a Service.SpecHash stands for. Lines is 0 for numeric readings.
 type serviceSubject struct {
 	Subject market.ID
 	Lines   uint16

@@ -36,7 +36,7 @@ type serviceCard struct {
 	Running bool
 	History []epochRow
 	// Source is the device that the service names, or else the hired device of the active offer.
-	Source *named
+	Source *titledDevice
 	// Owner is set if the service names another owner's device, and Sensor if it demands that device's readings.
 	Owner  uint64
 	Sensor bool
@@ -52,12 +52,12 @@ func basisPoints(bps uint64) string {
 func (s *server) serviceCard(v *ledger.View, id market.ID, epochs int) serviceCard {
 	x, _ := v.Service(id)
 	c := serviceCard{
-		Service: x, serviceSubject: s.subjects.find(v, &x), ID: id, Title: "Service " + short(id),
+		Service: x, serviceSubject: s.subjects.find(v, &x), ID: id, Title: "Service " + shortID(id),
 		Method: methods[x.Mechanism], Length: periodOf(uint64(x.EpochMS)), History: epochRows(v, id, &x, epochs),
 		Running: x.State != market.ServiceEnded && x.Epoch < x.Epochs,
 	}
 	if c.Known {
-		c.Title = s.named(v, c.Subject).Title
+		c.Title = s.titledDevice(v, c.Subject).Title
 	}
 	if x.Hire {
 		c.Title = "Sensor for " + s.person(x.Client).Name
@@ -65,10 +65,10 @@ func (s *server) serviceCard(v *ledger.View, id market.ID, epochs int) serviceCa
 			c.Title = fmt.Sprintf("%dp camera for %s", c.Lines, s.person(x.Client).Name)
 		}
 		active, _ := v.Offer(id, x.Active)
-		c.Source = s.offered(v, active.Device)
+		c.Source = s.offeredDevice(v, active.Device)
 	}
 	if d, ok := v.Device(x.Device); ok {
-		c.Owner, c.Source, c.Sensor = d.Owner, s.offered(v, x.Device), feed.HiresSensor(&x)
+		c.Owner, c.Source, c.Sensor = d.Owner, s.offeredDevice(v, x.Device), feed.HiresSensor(&x)
 		c.Title = c.Source.Title + " for " + s.person(x.Client).Name
 	}
 	for _, e := range x.Voters() {
@@ -99,10 +99,10 @@ func (s *server) serviceCard(v *ledger.View, id market.ID, epochs int) serviceCa
 		c.Requirements = append(c.Requirements, fmt.Sprintf("%dp or better", c.Lines))
 	}
 	if x.DelayMS != 0 {
-		c.Requirements = append(c.Requirements, "delay up to "+grouped(uint64(x.DelayMS))+"\u00a0ms")
+		c.Requirements = append(c.Requirements, "delay up to "+groupDigits(uint64(x.DelayMS))+"\u00a0ms")
 	}
-	if x.Mechanism == market.Sampling { // which ignores UptimeBps
-		c.Requirements = append(c.Requirements, count(int(x.SampleK), "sample", "samples")+" per epoch")
+	if x.Mechanism == market.Sampling { // sampling ignores UptimeBps
+		c.Requirements = append(c.Requirements, pluralize(int(x.SampleK), "sample", "samples")+" per epoch")
 	} else {
 		c.Requirements = append(c.Requirements, "uptime "+basisPoints(uint64(x.UptimeBps)))
 	}
@@ -112,12 +112,12 @@ func (s *server) serviceCard(v *ledger.View, id market.ID, epochs int) serviceCa
 	return c
 }
 
-// offered returns nil for an offer that names no device.
-func (s *server) offered(v *ledger.View, device market.ID) *named {
+// offeredDevice returns nil for an offer that names no device.
+func (s *server) offeredDevice(v *ledger.View, device market.ID) *titledDevice {
 	if device == (market.ID{}) {
 		return nil
 	}
-	n := s.named(v, device)
+	n := s.titledDevice(v, device)
 	return &n
 }
 
@@ -135,7 +135,7 @@ func (c serviceCard) Area() string {
 func (s *server) services(w http.ResponseWriter, r *http.Request) {
 	body := struct {
 		scope
-		Services       sheet[serviceCard]
+		Services       tablePage[serviceCard]
 		Resolutions    []uint16
 		BadSamples     uint64
 		Hiring, Queues bool
@@ -144,24 +144,24 @@ func (s *server) services(w http.ResponseWriter, r *http.Request) {
 	}{scope: scope{Path: r.URL.Path, query: r.URL.Query()}, Resolutions: feed.Resolutions[:]}
 	var missing string
 	s.ledger.View(func(v *ledger.View) {
-		if missing = s.narrow(v, &body.scope); missing != "" {
+		if missing = s.parseScope(v, &body.scope); missing != "" {
 			return
 		}
 		body.BadSamples, body.Hiring = v.Param(market.SampleC), v.Param(market.RulesVersion) >= 6
 		body.Queues = v.Param(market.RulesVersion) >= queueRules
-		demanded, _ := idOf(r.FormValue("demand"))
+		demanded, _ := parseID(r.FormValue("demand"))
 		if d, ok := v.Device(demanded); ok && body.Queues && !d.Revoked {
 			body.Demand = &serviceOption{Value: fmt.Sprintf("%x", demanded), Label: s.title(&d)}
 		}
-		body.Services = leaf(&body.scope, "page", body.choose(v.Services, v.Posted, nil), func(id market.ID) uint64 {
+		body.Services = paginate(&body.scope, "page", body.selectIDs(v.Services, v.Posted, nil), func(id market.ID) uint64 {
 			x, _ := v.Service(id)
 			return urgency(x.State != market.ServiceEnded, x.Opened)
 		}, func(id market.ID) serviceCard { return s.serviceCard(v, id, epochsOnCard) })
 	})
 	if missing != "" {
-		s.missing(w, r, missing)
+		s.notFound(w, r, missing)
 		return
 	}
-	body.News = s.news(func(e *ledger.Event) bool { return aboutService(e) && body.takesIn(e) })
-	s.show(w, r, http.StatusOK, "services", "Verified services", "2s", &body)
+	body.News = s.recentActivity(func(e *ledger.Event) bool { return aboutService(e) && body.includes(e) })
+	s.render(w, r, http.StatusOK, "services", "Verified services", "2s", &body)
 }

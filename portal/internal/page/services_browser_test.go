@@ -25,8 +25,8 @@ import (
 
 // openHiring has a provider, olga, with a camera near 33.9° S, 70.6° W and another one far away. Boris owns nothing.
 // The maker audits, and both the maker and the rival vote.
-func openHiring(t *testing.T, rules uint8) *fair {
-	f := openWithRules(t, rules, func(g *market.Genesis) {
+func openHiring(t *testing.T, rules uint8) *fixture {
+	f := newFixtureWithRules(t, rules, func(g *market.Genesis) {
 		roles := map[uint64]uint16{owner: market.Provider, maker: market.Auditor | market.Voter, rival: market.Voter}
 		for i := range g.Accounts {
 			a := &g.Accounts[i]
@@ -39,14 +39,14 @@ func openHiring(t *testing.T, rules uint8) *fair {
 	return f
 }
 
-func (f *fair) latestFrame(_, _ market.ID) (feed.Frame, bool) {
+func (f *fixture) latestFrame(_, _ market.ID) (feed.Frame, bool) {
 	if frame := f.frame.Load(); frame != nil {
 		return *frame, true
 	}
 	return feed.Frame{}, false
 }
 
-func (f *fair) onlyService() (id market.ID, s market.Service) {
+func (f *fixture) onlyService() (id market.ID, s market.Service) {
 	f.Ledger.View(func(v *ledger.View) {
 		require.Len(f, v.Services, 1)
 		id = v.Services[0]
@@ -56,7 +56,7 @@ func (f *fair) onlyService() (id market.ID, s market.Service) {
 }
 
 // download clicks an element and returns the file that the browser would save.
-func (f *fair) download(tab *browser.Tab, selector string) []byte {
+func (f *fixture) download(tab *browser.Tab, selector string) []byte {
 	file, err := hex.DecodeString(tab.Eval(fmt.Sprintf(`let saved;
 		HTMLAnchorElement.prototype.click = function () { saved = this.download && blobs.get(this.href); };
 		document.querySelector(%q).click();
@@ -66,7 +66,7 @@ func (f *fair) download(tab *browser.Tab, selector string) []byte {
 }
 
 // watchAndSave publishes two images, which the client sees and saves, and then a corrupt one.
-func (f *fair) watchAndSave(client *browser.Tab) {
+func (f *fixture) watchAndSave(client *browser.Tab) {
 	client.Eval(`const create = URL.createObjectURL;
 		window.blobs = new Map();
 		URL.createObjectURL = blob => { const url = create(blob); blobs.set(url, blob); return url; }`)
@@ -139,7 +139,7 @@ func TestHireACameraInBrowser(t *testing.T) {
 
 func TestDemandUptimeInBrowser(t *testing.T) {
 	testenv.Needs(t, "Chromium")
-	f := openWithRules(t, queueRules, func(g *market.Genesis) {
+	f := newFixtureWithRules(t, queueRules, func(g *market.Genesis) {
 		a := &g.Accounts[slices.IndexFunc(g.Accounts, func(a market.GenesisAccount) bool { return a.ID == maker })]
 		a.Org, a.Roles = 1, a.Roles|market.Auditor
 	})

@@ -18,18 +18,18 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// serviceFair has a service of olga with 100 epochs of a second, which the maker audits. Boris provides epoch 0, and
+// serviceFixture has a service of olga with 100 epochs of a second, which the maker audits. Boris provides epoch 0, and
 // Rita's offer is valid for three epochs.
-type serviceFair struct {
-	*fair
+type serviceFixture struct {
+	*fixture
 	genesis *market.Genesis
 	id      market.ID
 	path    string
 }
 
-func openService(t *testing.T, rules uint8, m market.Mechanism) *serviceFair {
+func openService(t *testing.T, rules uint8, m market.Mechanism) *serviceFixture {
 	g := &market.Genesis{Chain: 7, F: 1, Replicas: []uint64{11, 12, 13, 14}, Rules: rules}
-	f := &serviceFair{fair: open(t), genesis: g}
+	f := &serviceFixture{fixture: newFixture(t), genesis: g}
 	f.scheme = auth.ModelledApp(1)
 	roles := map[uint64]uint16{
 		maker: market.OEM | market.Auditor, owner: market.Auditor | market.Voter,
@@ -54,7 +54,7 @@ func openService(t *testing.T, rules uint8, m market.Mechanism) *serviceFair {
 	return f
 }
 
-func (f *serviceFair) serve(l *ledger.Ledger) {
+func (f *serviceFixture) serve(l *ledger.Ledger) {
 	var err error
 	f.Handler, err = New(l, Options{
 		Accounts: map[uint64]string{maker: "maker", owner: "olga", buyer: "boris", rival: "rita"}, Description: f.store.Get,
@@ -62,17 +62,17 @@ func (f *serviceFair) serve(l *ledger.Ledger) {
 	require.NoError(f, err)
 }
 
-func (f *serviceFair) offer(provider, price uint64, epochs uint32) {
+func (f *serviceFixture) offer(provider, price uint64, epochs uint32) {
 	f.do(provider, &market.StakeDeposit{Amount: 1000})
 	f.do(provider, &market.ProviderOffer{Service: f.id, Price: price, Stake: 1000, Q: 9000, TTLEpochs: epochs})
 }
 
-func (f *serviceFair) report(epoch uint32, upMS uint64) {
+func (f *serviceFixture) report(epoch uint32, upMS uint64) {
 	f.tick(uint64(epoch+2) * second)
 	f.do(maker, &market.UptimeReport{Service: f.id, Epoch: epoch, UpMS: upMS, TotalMS: second})
 }
 
-func (f *serviceFair) restart() *ledger.Ledger {
+func (f *serviceFixture) restart() *ledger.Ledger {
 	var file bytes.Buffer
 	require.NoError(f, f.Ledger.Save(&file))
 	restarted, err := ledger.Load(&file, f.genesis, f.scheme)
@@ -121,7 +121,7 @@ func TestServiceHistoryAcrossARestart(t *testing.T) {
 	}
 }
 
-func (f *serviceFair) shows(parts ...string) {
+func (f *serviceFixture) shows(parts ...string) {
 	f.Helper()
 	text := f.read(f.path)
 	for _, part := range parts {

@@ -41,11 +41,11 @@ func (s *server) stall() *stall {
 	}
 	var now, period uint64
 	s.ledger.View(func(v *ledger.View) { now, period = v.Now(), v.Param(market.TickPeriod) })
-	behind := s.o.Now().Sub(s.at(now).at)
-	if behind <= max(late, 2*milliseconds(period)) {
+	behind := s.o.Now().Sub(s.displayTime(now).at)
+	if behind <= max(maxClockLag, 2*milliseconds(period)) {
 		return nil
 	}
 	x := stalls[s.o.ClockProblem()]
-	x.Behind = span(behind)
+	x.Behind = formatDuration(behind)
 	return &x
 }

@@ -13,7 +13,7 @@ import (
 )
 
 func TestStalledClockIsShownWithItsCause(t *testing.T) {
-	f := open(t)
+	f := newFixture(t)
 	var evidence monitor.ClockEvidence
 	var err error
 	f.Handler, err = New(f.Ledger, Options{

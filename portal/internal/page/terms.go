@@ -22,8 +22,8 @@ const (
 // fairRules reports whether the ledger has the signed terms and deposits of rules version 5.
 func fairRules(v *ledger.View) bool { return v.Param(market.RulesVersion) >= 5 }
 
-// hourly returns the cost of ms at a price per hour, rounded up and saturated.
-func hourly(price, ms uint64) uint64 {
+// costAtHourlyPrice returns the cost of ms at a price per hour, rounded up and saturated.
+func costAtHourlyPrice(price, ms uint64) uint64 {
 	high, low := bits.Mul64(price, ms)
 	low, carry := bits.Add64(low, hourMS-1, 0)
 	if high+carry >= hourMS {
@@ -60,12 +60,12 @@ func (p period) String() string {
 	if p.Count == 1 {
 		return "1 " + p.Unit.Name
 	}
-	return grouped(p.Count) + " " + p.Unit.Name + "s"
+	return groupDigits(p.Count) + " " + p.Unit.Name + "s"
 }
 
-// terms is what a buyer must see before paying for a device's data.
+// terms holds the conditions that a buyer must see before paying for a device's data.
 type terms struct {
-	// Reserve and Term are those of the running auction, or else the owner's.
+	// Reserve and Term come from the running auction, or else from the owner's settings.
 	Reserve                 uint64
 	Term, OwnerTerm, Window period
 	Gateway, HourlyReserve  uint64
@@ -83,7 +83,7 @@ func reserveOf(v *ledger.View, d *market.Device) uint64 {
 	if v.Param(market.RulesVersion) < 2 {
 		return d.MinPrice
 	}
-	return max(d.MinPrice, hourly(d.HourPrice, cmp.Or(d.Term, v.Param(market.GrantTerm))))
+	return max(d.MinPrice, costAtHourlyPrice(d.HourPrice, cmp.Or(d.Term, v.Param(market.GrantTerm))))
 }
 
 func (s *server) termsOf(v *ledger.View, id market.ID, d *market.Device) terms {
@@ -100,7 +100,7 @@ func (s *server) termsOf(v *ledger.View, id market.ID, d *market.Device) terms {
 		silence := s.o.Now().Sub(at)
 		t.Heard, t.Silent = "last heard "+ago(silence), silence >= maxSilence
 		if at.IsZero() {
-			t.Heard = "not heard at this portal in " + span(s.o.Now().Sub(since))
+			t.Heard = "not heard at this portal in " + formatDuration(s.o.Now().Sub(since))
 		}
 	}
 	return t

@@ -17,7 +17,7 @@ import (
 )
 
 func TestPagesShowTerms(t *testing.T) {
-	f := openWithRules(t, 4)
+	f := newFixtureWithRules(t, 4)
 	plug, saw := f.device("Plug", 47000, 8000, 1, 500), f.device("Saw", 0, 0, 1, 500)
 	f.do(rival, &market.AuctionOpen{
 		Device: saw, Kind: market.FirstPrice, Mode: market.Full, Reserve: 700, Term: 1,
@@ -38,10 +38,10 @@ func TestPagesShowTerms(t *testing.T) {
 	require.Equal(t, 1, strings.Count(f.get(http.StatusOK, "/"), "<circle"))
 }
 
-// On rules version 4, which also rejects trailing fields.
+// The test uses rules version 4, which also rejects the trailing payload fields of later versions.
 func TestBidsFailIndependentlyInBrowser(t *testing.T) {
 	testenv.Needs(t, "Chromium")
-	f := openWithRules(t, 4)
+	f := newFixtureWithRules(t, 4)
 	for _, title := range []string{"Low", "Dear", "Silent", "Corrupt", "Good"} {
 		f.device(title, 0, 0, 1, 400)
 	}

@@ -12,19 +12,19 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// titlesKept bounds the titles that are remembered, of at most titleMost letters each.
+// Limits on the number of cached titles and on the length of each.
 const (
-	titlesKept = 2 * devicesRead // a text search reads the titles of all its devices
-	titleMost  = 80
+	maxCachedTitles = 2 * maxScanned // a text search reads the titles of all its devices
+	maxTitleRunes   = 80
 )
 
-// titles remembers what devices call themselves in their descriptions.
+// titles caches the titles of Thing Descriptions.
 type titles struct {
-	mu   sync.Mutex
-	list map[market.Hash]string
+	mu     sync.Mutex
+	byHash map[market.Hash]string
 }
 
-// title returns what a device calls itself, or else its class.
+// title returns the title in a device's description, or else the name of its class.
 func (s *server) title(d *market.Device) string {
 	if s.o.Description == nil {
 		return s.class(d.Class)
@@ -32,30 +32,31 @@ func (s *server) title(d *market.Device) string {
 	t := &s.titles
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if title, ok := t.list[d.TDHash]; ok {
+	if title, ok := t.byHash[d.TDHash]; ok {
 		return title
 	}
 	var about struct{ Title string }
 	b, err := s.o.Description(d.TDHash)
-	if err != nil || json.Unmarshal(b, &about) != nil { // it may come later
+	if err != nil || json.Unmarshal(b, &about) != nil { // not cached, because the description may be uploaded later
 		return s.class(d.Class)
 	}
 	title := oneLine(about.Title)
 	if title == "" {
 		title = s.class(d.Class)
 	}
-	if t.list == nil || len(t.list) >= titlesKept {
-		t.list = make(map[market.Hash]string)
+	if t.byHash == nil || len(t.byHash) >= maxCachedTitles {
+		t.byHash = make(map[market.Hash]string)
 	}
-	t.list[d.TDHash] = title
+	t.byHash[d.TDHash] = title
 	return title
 }
 
-// oneLine takes out what could disturb the text around a stranger's, such as line breaks and changes of direction.
+// oneLine truncates untrusted text, and removes characters that could disturb the text around it, such as line breaks
+// and bidirectional overrides.
 func oneLine(s string) string {
 	s = strings.Join(strings.FieldsFunc(strings.ToValidUTF8(s, ""), func(r rune) bool { return unicode.IsSpace(r) || !unicode.IsPrint(r) }), " ")
-	if utf8.RuneCountInString(s) > titleMost {
-		s = string([]rune(s)[:titleMost-1]) + "…"
+	if utf8.RuneCountInString(s) > maxTitleRunes {
+		s = string([]rune(s)[:maxTitleRunes-1]) + "…"
 	}
 	return s
 }

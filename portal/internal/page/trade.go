@@ -15,71 +15,72 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// scope is what the views of charging, energy, parcels and cover have in common: whose things they show, and whether the ledger has any.
+// scope is the template data that the charging, energy, parcel and insurance pages share: the filters in the URL, and
+// the features that the ledger supports.
 type scope struct {
-	// Off says that tier 2 is not switched on, and Old that the rules have to be raised before.
+	// Off is set if tier 2 is disabled, and Old if enabling it first requires a newer rules version.
 	Off, Old bool
 	Now      uint64
 	// Fair is set from rules version 5, and HoldPrice is 0 before.
 	Fair      bool
 	HoldPrice uint64
-	// Account, Device and Object narrow the view down, if the address names them. The last one is a slot or a parcel.
+	// Account, Device and Object are the optional filters in the URL. Object is a slot or a parcel.
 	Account, Balance uint64
-	Device           *named
+	Device           *titledDevice
 	Object           *market.ID
 	Path             string
-	News             []news
+	News             []activityItem
 
 	query url.Values
 }
 
-// named is a device with its title.
-type named struct {
+// titledDevice is a device with its title.
+type titledDevice struct {
 	ID      market.ID
 	Title   string
 	Revoked bool
 }
 
-func (s *server) named(v *ledger.View, id market.ID) named {
+func (s *server) titledDevice(v *ledger.View, id market.ID) titledDevice {
 	d, _ := v.Device(id)
-	return named{id, s.title(&d), d.Revoked}
+	return titledDevice{id, s.title(&d), d.Revoked}
 }
 
-// family is one of these views. fill returns the body of its page, or why there is none.
-type family struct {
+// sectorPage defines a page that uses a scope. fill returns the page's body, or else the message for a 404 page.
+type sectorPage struct {
 	name, title string
 	events      []string
 	fill        func(*server, *ledger.View, *scope) (body any, missing string)
 }
 
-var families = []family{
+var sectorPages = []sectorPage{
 	{"charging", "Charging", ledger.ChargingEvents, (*server).charging},
 	{"energy", "Energy", ledger.EnergyEvents, (*server).energy},
 	{"parcels", "Parcels", ledger.ParcelEvents, (*server).parcels},
 	{"cover", "Insurance", ledger.CoverEvents, (*server).cover},
 }
 
-func (s *server) trade(f family) http.HandlerFunc {
+func (s *server) sectorHandler(f sectorPage) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		x := &scope{Path: r.URL.Path, query: r.URL.Query()}
 		var body any
 		var missing string
 		s.ledger.View(func(v *ledger.View) {
-			if missing = s.narrow(v, x); missing == "" {
+			if missing = s.parseScope(v, x); missing == "" {
 				body, missing = f.fill(s, v, x)
 			}
 		})
 		if missing != "" {
-			s.missing(w, r, missing)
+			s.notFound(w, r, missing)
 			return
 		}
-		x.News = s.news(func(e *ledger.Event) bool { return x.takesIn(e) && slices.Contains(f.events, e.Type) })
-		s.show(w, r, http.StatusOK, f.name, f.title, "2s", body)
+		x.News = s.recentActivity(func(e *ledger.Event) bool { return x.includes(e) && slices.Contains(f.events, e.Type) })
+		s.render(w, r, http.StatusOK, f.name, f.title, "2s", body)
 	}
 }
 
-// narrow reads account and device from the address, and says which of them is not there.
-func (s *server) narrow(v *ledger.View, x *scope) (missing string) {
+// parseScope reads the account and the device from the URL. It returns a message if either does not exist.
+func (s *server) parseScope(v *ledger.View, x *scope) (missing string) {
 	x.Off, x.Old, x.Now = !v.Tier2On(), !v.Tier2Known(), v.Now()
 	if x.Fair = fairRules(v); x.Fair {
 		x.HoldPrice = v.Param(market.HoldPrice)
@@ -93,22 +94,22 @@ func (s *server) narrow(v *ledger.View, x *scope) (missing string) {
 		x.Balance = a.Balance
 	}
 	if given := x.query.Get("device"); given != "" {
-		id, _ := idOf(given)
+		id, _ := parseID(given)
 		if _, ok := v.Device(id); !ok {
 			return "There is no device " + oneLine(given) + "."
 		}
-		d := s.named(v, id)
+		d := s.titledDevice(v, id)
 		x.Device = &d
 	}
 	return ""
 }
 
-func (x *scope) takesIn(e *ledger.Event) bool {
+func (x *scope) includes(e *ledger.Event) bool {
 	return (x.Account == 0 || e.Concerns(x.Account)) && (x.Device == nil || e.Device == x.Device.ID) && (x.Object == nil || e.Object == *x.Object)
 }
 
-// choose returns the list that the address asks for: that of an account, that of a device, or the whole one.
-func (x *scope) choose(all []market.ID, ofAccount map[uint64][]market.ID, ofDevice map[market.ID][]market.ID) []market.ID {
+// selectIDs returns the list that the URL selects: an account's, a device's, or the complete list.
+func (x *scope) selectIDs(all []market.ID, ofAccount map[uint64][]market.ID, ofDevice map[market.ID][]market.ID) []market.ID {
 	switch {
 	case x.Account != 0:
 		return ofAccount[x.Account]
@@ -118,7 +119,7 @@ func (x *scope) choose(all []market.ID, ofAccount map[uint64][]market.ID, ofDevi
 	return all
 }
 
-func idOf(text string) (id market.ID, ok bool) {
+func parseID(text string) (id market.ID, ok bool) {
 	b, err := hex.DecodeString(text)
 	if err != nil || len(b) != len(id) {
 		return id, false
@@ -126,14 +127,14 @@ func idOf(text string) (id market.ID, ok bool) {
 	return market.ID(b), true
 }
 
-// inWords is how the templates write what stands in records.
-func (s *server) inWords() template.FuncMap {
-	unsigned := func(write func(uint64) string) func(any) string { // fields have all widths
+// templateFuncs returns the functions with which templates format the fields of records.
+func (s *server) templateFuncs() template.FuncMap {
+	unsigned := func(write func(uint64) string) func(any) string { // accepts unsigned integers of any width
 		return func(v any) string { return write(reflect.ValueOf(v).Uint()) }
 	}
 	return template.FuncMap{
-		"grouped": unsigned(grouped), "tokens": unsigned(tokens), "wh": unsigned(wattHours), "signed": signed, "words": words,
-		"hex": func(id market.ID) string { return hex.EncodeToString(id[:]) }, "short": short, "at": s.at, "person": s.person,
+		"grouped": unsigned(groupDigits), "tokens": unsigned(tokens), "wh": unsigned(wattHours), "signed": formatSigned, "words": humanize,
+		"hex": func(id market.ID) string { return hex.EncodeToString(id[:]) }, "short": shortID, "at": s.displayTime, "person": s.person,
 		"slotStart": s.slotStart,
 		"hash":      func(h market.Hash) string { return hex.EncodeToString(h[:]) },
 	}

@@ -24,14 +24,14 @@ import (
 	"github.com/edgebft/edgebft/workloads/market/stories"
 )
 
-// told returns the pages of a marketplace at the genesis of a story, which edit may change, and a function that orders its steps.
-func told(t *testing.T, all []stories.Story, name string, edit func(*market.Genesis)) (*fair, func()) {
+// storyFixture returns a fixture at a story's genesis, which edit may change, and a function that executes the story.
+func storyFixture(t *testing.T, all []stories.Story, name string, edit func(*market.Genesis)) (*fixture, func()) {
 	st := all[slices.IndexFunc(all, func(st stories.Story) bool { return st.Name == name })]
 	g := *st.Genesis
 	if edit != nil {
 		edit(&g)
 	}
-	f := &fair{T: t, Cluster: portaltest.New(t, &g, auth.ModelledApp(1))}
+	f := &fixture{T: t, Cluster: portaltest.New(t, &g, auth.ModelledApp(1))}
 	var err error
 	f.Handler, err = New(f.Ledger, Options{Origin: func() time.Time { return origin }, Now: func() time.Time { return origin }})
 	require.NoError(t, err)
@@ -39,7 +39,7 @@ func told(t *testing.T, all []stories.Story, name string, edit func(*market.Gene
 		for _, step := range st.Steps {
 			_, err := f.Order(step.Tx)
 			require.NoError(t, err)
-			for _, view := range families { // in every state that it goes through
+			for _, view := range sectorPages { // the pages must render in every intermediate state
 				f.get(http.StatusOK, "/"+view.name)
 			}
 		}
@@ -48,14 +48,14 @@ func told(t *testing.T, all []stories.Story, name string, edit func(*market.Gene
 
 var cells, tags = regexp.MustCompile(`</t[dh]>|<br>`), regexp.MustCompile(`<[^>]*>`)
 
-// read returns the text of a page, with a bar behind each cell of a table.
-func (f *fair) read(path string) string {
+// read returns the text of a page, with "|" after each table cell.
+func (f *fixture) read(path string) string {
 	f.Helper()
 	text := tags.ReplaceAllString(cells.ReplaceAllString(f.get(http.StatusOK, path), " | "), "")
 	return strings.Join(strings.Fields(html.UnescapeString(text)), " ")
 }
 
-// The worked examples balance to the last unit on the page.
+// The pages show the exact amounts of the worked examples.
 func TestWorkedExamples(t *testing.T) {
 	all, err := stories.All(auth.ModelledApp(1))
 	require.NoError(t, err)
@@ -92,7 +92,7 @@ func TestWorkedExamples(t *testing.T) {
 			"/cover?account=1002": {"account 1002 has 5,040 tokens."},
 		},
 	} {
-		f, order := told(t, all, name, nil)
+		f, order := storyFixture(t, all, name, nil)
 		order()
 		for path, wanted := range pages {
 			text := f.read(path)
@@ -102,7 +102,7 @@ func TestWorkedExamples(t *testing.T) {
 		}
 	}
 
-	f, order := told(t, all, "firmware", nil)
+	f, order := storyFixture(t, all, "firmware", nil)
 	require.Contains(t, f.read("/energy"), "Not enabled.")
 	require.Contains(t, f.read("/cover"), "edgebft portal param tier 2")
 	require.NotContains(t, f.read("/cover"), "upgrade")
@@ -111,7 +111,7 @@ func TestWorkedExamples(t *testing.T) {
 	var car market.ID
 	f.Ledger.View(func(v *ledger.View) { car = v.Devices.After(market.ID{}, 1)[0] })
 	require.Regexp(t, `Runsversion 2,.* Feature 7 \| on until 12 Jun 2026.* \| until 13 Apr 2026`, f.read(fmt.Sprintf("/devices/%x", car)))
-	f, _ = told(t, all, "charging", func(g *market.Genesis) { g.Rules = 3 })
+	f, _ = storyFixture(t, all, "charging", func(g *market.Genesis) { g.Rules = 3 })
 	require.Contains(t, f.read("/charging"), "edgebft cluster upgrade --rules 4")
 }
 
@@ -122,8 +122,8 @@ func TestEveryEventHasASentence(t *testing.T) {
 	}
 }
 
-func TestAddressesOfTrade(t *testing.T) {
-	f := open(t)
+func TestSectorPageURLParameters(t *testing.T) {
+	f := newFixture(t)
 	id := f.device(`"><img src=x>`, 47000, 8000, 1, 100)
 	for _, path := range []string{
 		"/charging?account=99", "/cover?account=%3Cimg", "/cover?device=%3Cimg", fmt.Sprintf("/charging?device=%x", id),
@@ -144,28 +144,29 @@ func TestAddressesOfTrade(t *testing.T) {
 	require.Contains(t, f.read("/cover"), "revoked: can no longer trigger a payout")
 }
 
-// A table shows each row once, those that go on first, and says when it has not looked at all.
-func TestSheets(t *testing.T) {
-	keys := make([]uint64, devicesRead+1)
+// A table shows each row once, active rows first, and has a note if it did not scan all rows.
+func TestPaginate(t *testing.T) {
+	keys := make([]uint64, maxScanned+1)
 	for i := range keys {
 		keys[i] = uint64(i)
 	}
-	page := func(address string, n int) sheet[uint64] {
+	page := func(address string, n int) tablePage[uint64] {
 		u, err := url.Parse(address)
 		require.NoError(t, err)
-		return leaf(&scope{Path: u.Path, query: u.Query()}, "n", keys[:n], func(k uint64) uint64 { return urgency(k < 2, k) }, func(k uint64) uint64 { return k })
+		return paginate(&scope{Path: u.Path, query: u.Query()}, "n", keys[:n], func(k uint64) uint64 { return urgency(k < 2, k) }, func(k uint64) uint64 { return k })
 	}
-	first := page("/x?account=3", rowsMost+2)
-	require.Equal(t, []uint64{0, 1, rowsMost + 1}, first.Rows[:3])
-	require.Equal(t, sheet[uint64]{Rows: []uint64{3, 2}, Before: "/x?account=3&n=1"}, page(first.Next, rowsMost+2))
+	first := page("/x?account=3", maxRows+2)
+	require.Equal(t, []uint64{0, 1, maxRows + 1}, first.Rows[:3])
+	require.Equal(t, tablePage[uint64]{Rows: []uint64{3, 2}, Before: "/x?account=3&n=1"}, page(first.Next, maxRows+2))
 	require.Empty(t, page("/x", 0))
 	require.Contains(t, page("/x", len(keys)).Note, "Only 16,384 of 16,385")
 }
 
-// Somebody with a key in the browser charges, orders energy, buys a parcel and is covered, on a telephone. What others do is behind /test/.
+// On a phone-sized screen, a user charges a car, orders energy, buys a parcel and pays for insurance. The handlers
+// under /test/ act for the other parties.
 func TestTradeInBrowser(t *testing.T) {
 	testenv.Needs(t, "Chromium")
-	f := open(t)
+	f := newFixture(t)
 	device, parcel := f.device("Town hall", 47377, 8542, 1, 1), market.ID{0xAB}
 	f.do(owner, &market.TariffPut{Station: device, KwhPrice: 25, HourPrice: 60})
 	f.do(1, &market.SlotOpen{Market: 1, Slot: 1, Gate: 70 * second, Floor: 5, Cap: 40})
@@ -188,7 +189,7 @@ func TestTradeInBrowser(t *testing.T) {
 		}
 	})
 	site := browser.Open(t, mux, "422 /v1/transactions")
-	// One window has the four views in frames, side by side: to start a browser takes longer than all the rest.
+	// One window shows the four pages in frames, because starting a browser takes longer than the rest of the test.
 	said := site.Look("/wallet", 1280, fmt.Sprintf(`
 		if (window !== top) await new Promise(() => {}); // each frame gets this script, too
 		await (await import('/static/keys.js')).keep('%x');

@@ -15,7 +15,7 @@ func (s *server) freshness() *freshness {
 		return nil
 	}
 	age, problem := s.ledger.Age(s.o.Origin(), s.o.Now()), s.o.Uplink().Problem()
-	return &freshness{Age: span(age), Problem: problem, Stale: problem != "" || age > late}
+	return &freshness{Age: formatDuration(age), Problem: problem, Stale: problem != "" || age > maxClockLag}
 }
 
 func uplinkFinding(u monitor.Uplink) finding {

@@ -8,9 +8,9 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// added lists the fields that versions 5 to 7 of the rules added. They are omitted when zero, so that payloads and
+// addedFields lists the fields that versions 5 to 7 of the rules added. They are omitted when zero, so that payloads and
 // records of earlier versions keep their JSON.
-var added = map[reflect.Type][]string{
+var addedFields = map[reflect.Type][]string{
 	reflect.TypeFor[market.DeviceCheckIn]():     {"WindowMS"},
 	reflect.TypeFor[market.OwnershipTransfer](): {"GrantsUntil"},
 	reflect.TypeFor[market.AccessBuy]():         {"UnitMS", "Payee"},

@@ -17,8 +17,8 @@ import (
 
 var update = flag.Bool("update", false, "write the table of names in docs/reference/transactions.md")
 
-// The page that describes transactions says which number stands for which name, in all fields that people send.
-func TestNamesOfThePage(t *testing.T) {
+// docs/reference/transactions.md lists the numbers and names of all enumerations in payloads.
+func TestDocumentedEnumNames(t *testing.T) {
 	table := []byte("| field (first use of the enumeration) | values |\n|---|---|\n")
 	seen := map[reflect.Type]bool{}
 	for _, typ := range market.Types() {
@@ -46,5 +46,5 @@ func TestNamesOfThePage(t *testing.T) {
 		require.NoError(t, os.WriteFile(file, page, 0o644))
 		return
 	}
-	require.Equal(t, string(table), string(have), "go test ./portal/internal/plain -run TestNamesOfThePage -update writes the table")
+	require.Equal(t, string(table), string(have), "go test ./portal/internal/plain -run TestDocumentedEnumNames -update writes the table")
 }

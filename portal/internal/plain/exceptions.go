@@ -12,24 +12,24 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// place is a field of a type.
-type place struct {
-	in    reflect.Type
-	field string
+// fieldKey identifies a field of a struct type.
+type fieldKey struct {
+	structType reflect.Type
+	field      string
 }
 
-// exception is a field that looks otherwise than its type: like a value of the type as.
+// exception is a custom encoding for a field, which then appears in JSON as a value of the type encodedAs.
 type exception struct {
-	as    reflect.Type
-	whole bool // made from and read into the whole struct, not the field alone
-	write func(dst []byte, v reflect.Value) []byte
-	read  func(data []byte, v reflect.Value) error
+	encodedAs   reflect.Type
+	wholeStruct bool // write and read receive the enclosing struct instead of the field
+	write       func(dst []byte, v reflect.Value) []byte
+	read        func(data []byte, v reflect.Value) error
 }
 
-// through makes an exception out of two functions between the field, or the whole struct, and what it looks like.
-func through[T, As any](whole bool, out func(*T) As, in func(As, *T) error) *exception {
+// newException builds an exception from the conversions between T (the field or its struct) and the encoded type As.
+func newException[T, As any](wholeStruct bool, out func(*T) As, in func(As, *T) error) *exception {
 	return &exception{
-		as: reflect.TypeFor[As](), whole: whole,
+		encodedAs: reflect.TypeFor[As](), wholeStruct: wholeStruct,
 		write: func(dst []byte, v reflect.Value) []byte {
 			x := v.Interface().(T)
 			return Append(dst, out(&x))
@@ -44,26 +44,26 @@ func through[T, As any](whole bool, out func(*T) As, in func(As, *T) error) *exc
 	}
 }
 
-// exceptions of the marketplace's types. A nil one leaves the field out: another tells the same.
-var exceptions map[place]*exception
+// exceptions holds the custom encodings of the marketplace's types. A nil entry omits a redundant field.
+var exceptions map[fieldKey]*exception
 
-func init() { // they refer to shapeOf, which looks them up
-	bits := through(false, roleNames, rolesNamed)
-	scheme := &exception{as: reflect.TypeFor[string](), write: enumShape(schemes).write, read: enumShape(schemes).read}
-	sealed := through(false, func(s *string) []byte { return []byte(*s) }, func(b []byte, s *string) error { *s = string(b); return nil })
-	exceptions = map[place]*exception{
+func init() { // avoids an initialization cycle between exceptions and shapeOf
+	bits := newException(false, roleNames, parseRoles)
+	scheme := &exception{encodedAs: reflect.TypeFor[string](), write: enumShape(schemes).write, read: enumShape(schemes).read}
+	sealed := newException(false, func(s *string) []byte { return []byte(*s) }, func(b []byte, s *string) error { *s = string(b); return nil })
+	exceptions = map[fieldKey]*exception{
 		{reflect.TypeFor[market.Account](), "Roles"}:       bits,
 		{reflect.TypeFor[market.AccountOpen](), "Roles"}:   bits,
 		{reflect.TypeFor[market.AccountOpen](), "Scheme"}:  scheme,
 		{reflect.TypeFor[market.AccountRekey](), "Scheme"}: scheme,
 		{reflect.TypeFor[market.Grant](), "Sealed"}:        sealed,
-		{reflect.TypeFor[market.Transfer](), "Memo"}:       through(false, func(b *[]byte) string { return memo(*b) }, memoOf),
+		{reflect.TypeFor[market.Transfer](), "Memo"}:       newException(false, func(b *[]byte) string { return formatMemo(*b) }, parseMemo),
 		{reflect.TypeFor[market.Account](), "Unbonds"}:     nil,
-		{reflect.TypeFor[market.Account](), "Unbonding"}:   through(true, unbonding, unbondingOf),
+		{reflect.TypeFor[market.Account](), "Unbonding"}:   newException(true, unbonding, setUnbonding),
 		{reflect.TypeFor[market.Offer](), "Qs"}:            nil,
-		{reflect.TypeFor[market.Offer](), "Q"}:             through(true, quality, qualityOf),
-		{reflect.TypeFor[market.Offer](), "Verdicts"}:      through(false, verdicts, verdictsOf),
-		{reflect.TypeFor[market.Totals](), "Pots"}:         through(true, pots, potsOf),
+		{reflect.TypeFor[market.Offer](), "Q"}:             newException(true, quality, setQuality),
+		{reflect.TypeFor[market.Offer](), "Verdicts"}:      newException(false, unpackVerdicts, packVerdicts),
+		{reflect.TypeFor[market.Totals](), "Pots"}:         newException(true, pots, setPots),
 		{reflect.TypeFor[market.Totals](), "Tier2"}:        nil,
 	}
 }
@@ -78,9 +78,9 @@ func roleNames(roles *uint16) []string {
 	return names
 }
 
-func rolesNamed(names []string, roles *uint16) error {
+func parseRoles(names []string, roles *uint16) error {
 	*roles = 0
-	e := named(0, accountRoles...)
+	e := newEnum(0, accountRoles...)
 	for _, name := range names {
 		bit, known := e.byName[name]
 		if !known {
@@ -92,19 +92,19 @@ func rolesNamed(names []string, roles *uint16) error {
 	return nil
 }
 
-// memoBytes marks a memo that is not text.
-const memoBytes = "base64url:"
+// binaryMemoPrefix marks a memo that is not text.
+const binaryMemoPrefix = "base64url:"
 
-func memo(b []byte) string {
-	if !utf8.Valid(b) || strings.HasPrefix(string(b), memoBytes) {
-		return memoBytes + base64.RawURLEncoding.EncodeToString(b)
+func formatMemo(b []byte) string {
+	if !utf8.Valid(b) || strings.HasPrefix(string(b), binaryMemoPrefix) {
+		return binaryMemoPrefix + base64.RawURLEncoding.EncodeToString(b)
 	}
 	return string(b)
 }
 
-func memoOf(s string, b *[]byte) error {
+func parseMemo(s string, b *[]byte) error {
 	*b = []byte(s)
-	if coded, ok := strings.CutPrefix(s, memoBytes); ok {
+	if coded, ok := strings.CutPrefix(s, binaryMemoPrefix); ok {
 		var err error
 		if *b, err = base64.RawURLEncoding.DecodeString(coded); err != nil {
 			return fmt.Errorf("%q is not base64url", coded)
@@ -115,7 +115,7 @@ func memoOf(s string, b *[]byte) error {
 
 func unbonding(a *market.Account) []market.Unbonding { return a.Unbonding[:a.Unbonds] }
 
-func unbondingOf(list []market.Unbonding, a *market.Account) error {
+func setUnbonding(list []market.Unbonding, a *market.Account) error {
 	if len(list) > len(a.Unbonding) {
 		return fmt.Errorf("%d entries, at most %d are possible", len(list), len(a.Unbonding))
 	}
@@ -126,7 +126,7 @@ func unbondingOf(list []market.Unbonding, a *market.Account) error {
 // quality is the list of measured buckets, newest last.
 func quality(o *market.Offer) []uint16 { return o.Q[:o.Qs] }
 
-func qualityOf(list []uint16, o *market.Offer) error {
+func setQuality(list []uint16, o *market.Offer) error {
 	if len(list) > len(o.Q) {
 		return fmt.Errorf("%d entries, at most %d are possible", len(list), len(o.Q))
 	}
@@ -134,8 +134,8 @@ func qualityOf(list []uint16, o *market.Offer) error {
 	return nil
 }
 
-// verdicts are the last ones, newest first, without those at the end that are none or were never given.
-func verdicts(packed *uint32) []market.Verdict {
+// unpackVerdicts returns the latest verdicts, newest first. It omits trailing entries that are None or unused.
+func unpackVerdicts(packed *uint32) []market.Verdict {
 	list := []market.Verdict{}
 	for rest := *packed; rest != 0; rest >>= 2 {
 		list = append(list, market.Verdict(rest&3))
@@ -143,7 +143,7 @@ func verdicts(packed *uint32) []market.Verdict {
 	return list
 }
 
-func verdictsOf(list []market.Verdict, packed *uint32) error {
+func packVerdicts(list []market.Verdict, packed *uint32) error {
 	if len(list) > 16 {
 		return fmt.Errorf("%d verdicts, at most 16 are kept", len(list))
 	}
@@ -162,7 +162,7 @@ func pots(t *market.Totals) map[string]uint64 {
 	return m
 }
 
-func potsOf(m map[string]uint64, t *market.Totals) error {
+func setPots(m map[string]uint64, t *market.Totals) error {
 	for i := range t.Pots {
 		t.Pots[i] = m[strings.ToLower(market.Pot(i).String())]
 	}

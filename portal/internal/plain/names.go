@@ -23,8 +23,8 @@ func (e *enum) add(value uint64, name string) {
 	e.names, e.byName[name], e.byNum[value] = append(e.names, name), value, name
 }
 
-// named returns the names of the values from first on.
-func named(first uint64, names ...string) *enum {
+// newEnum assigns the names to consecutive values, starting at first.
+func newEnum(first uint64, names ...string) *enum {
 	e := &enum{byName: make(map[string]uint64), byNum: make(map[uint64]string)}
 	for i, name := range names {
 		e.add(first+uint64(i), name)
@@ -50,14 +50,14 @@ func (e *enum) value(name string, bits int) (uint64, error) {
 }
 
 var (
-	schemes      = named(market.SchemeEd25519, "ed25519")
+	schemes      = newEnum(market.SchemeEd25519, "ed25519")
 	accountRoles = []string{
 		"registrar", "oem", "gateway", "provider", "auditor", "teeBroker", "replica", "admin", "cpo", "marketOp", "meter", "device", "voter",
 	}
 	types, params = func() (t, p *enum) {
-		t, p = named(0), named(0)
+		t, p = newEnum(0), newEnum(0)
 		for _, v := range market.Types() {
-			t.add(uint64(v), small(v.String()))
+			t.add(uint64(v), lowerCamelCase(v.String()))
 		}
 		for _, v := range market.Params() {
 			p.add(uint64(v), v.String())
@@ -69,32 +69,32 @@ var (
 var enums = map[reflect.Type]*enum{
 	reflect.TypeFor[market.Type]():           types,
 	reflect.TypeFor[market.Param]():          params,
-	reflect.TypeFor[market.Role]():           named(0, "sender", "newKey", "owner", "device", "counterparty", "admin"),
-	reflect.TypeFor[market.AuctionKind]():    named(1, "firstPrice", "secondPrice", "english"),
-	reflect.TypeFor[market.AuctionMode]():    named(1, "full", "bond"),
-	reflect.TypeFor[market.Phase]():          named(1, "commit", "reveal", "pay", "awarded", "delivered", "cancelled", "failed"),
-	reflect.TypeFor[market.BidState]():       named(1, "committed", "revealed", "won", "lost", "defaulted", "unrevealed"),
-	reflect.TypeFor[market.TopicKind]():      named(1, "public", "live"),
-	reflect.TypeFor[market.Verdict]():        named(0, "none", "pass", "fail"),
-	reflect.TypeFor[market.Mechanism]():      named(1, "sampling", "voting", "tee", "uptime"),
-	reflect.TypeFor[market.ServiceState]():   named(1, "open", "active", "ended"),
-	reflect.TypeFor[market.OfferState]():     named(1, "candidate", "active", "leaving"),
-	reflect.TypeFor[market.JudgementState](): named(1, "planned", "open", "settled"),
-	reflect.TypeFor[market.ChannelState]():   named(1, "open", "settling", "closed"),
-	reflect.TypeFor[market.EventType]():      named(1, "object", "aggregation", "transaction", "transformation", "association"),
-	reflect.TypeFor[market.EventAction]():    named(1, "add", "observe", "delete"),
-	reflect.TypeFor[market.BizStep]():        named(1, "commissioning", "shipping", "sensorReporting", "receiving"),
-	reflect.TypeFor[market.ShipmentState]():  named(1, "locked", "delivered", "refunded"),
-	reflect.TypeFor[market.SessionState]():   named(1, "reserved", "active", "stopped", "closed", "expired"),
-	reflect.TypeFor[market.Side]():           named(1, "buy", "sell"),
-	reflect.TypeFor[market.SlotState]():      named(1, "open", "cleared", "archived"),
-	reflect.TypeFor[market.CoverState]():     named(1, "open", "closing", "paidOut", "closed"),
+	reflect.TypeFor[market.Role]():           newEnum(0, "sender", "newKey", "owner", "device", "counterparty", "admin"),
+	reflect.TypeFor[market.AuctionKind]():    newEnum(1, "firstPrice", "secondPrice", "english"),
+	reflect.TypeFor[market.AuctionMode]():    newEnum(1, "full", "bond"),
+	reflect.TypeFor[market.Phase]():          newEnum(1, "commit", "reveal", "pay", "awarded", "delivered", "cancelled", "failed"),
+	reflect.TypeFor[market.BidState]():       newEnum(1, "committed", "revealed", "won", "lost", "defaulted", "unrevealed"),
+	reflect.TypeFor[market.TopicKind]():      newEnum(1, "public", "live"),
+	reflect.TypeFor[market.Verdict]():        newEnum(0, "none", "pass", "fail"),
+	reflect.TypeFor[market.Mechanism]():      newEnum(1, "sampling", "voting", "tee", "uptime"),
+	reflect.TypeFor[market.ServiceState]():   newEnum(1, "open", "active", "ended"),
+	reflect.TypeFor[market.OfferState]():     newEnum(1, "candidate", "active", "leaving"),
+	reflect.TypeFor[market.JudgementState](): newEnum(1, "planned", "open", "settled"),
+	reflect.TypeFor[market.ChannelState]():   newEnum(1, "open", "settling", "closed"),
+	reflect.TypeFor[market.EventType]():      newEnum(1, "object", "aggregation", "transaction", "transformation", "association"),
+	reflect.TypeFor[market.EventAction]():    newEnum(1, "add", "observe", "delete"),
+	reflect.TypeFor[market.BizStep]():        newEnum(1, "commissioning", "shipping", "sensorReporting", "receiving"),
+	reflect.TypeFor[market.ShipmentState]():  newEnum(1, "locked", "delivered", "refunded"),
+	reflect.TypeFor[market.SessionState]():   newEnum(1, "reserved", "active", "stopped", "closed", "expired"),
+	reflect.TypeFor[market.Side]():           newEnum(1, "buy", "sell"),
+	reflect.TypeFor[market.SlotState]():      newEnum(1, "open", "cleared", "archived"),
+	reflect.TypeFor[market.CoverState]():     newEnum(1, "open", "closing", "paidOut", "closed"),
 
-	reflect.TypeFor[market.Cause](): named(0,
+	reflect.TypeFor[market.Cause](): newEnum(0,
 		"none", "missing", "late", "resolution", "invalid", "unverified", "noQuorum", "revoked"),
 }
 
-// Name returns the name of a value of one of the types that have some: "firstPrice".
+// Name returns the name of an enumeration value, such as "firstPrice".
 func Name[T ~uint8 | ~uint16](v T) string { return enums[reflect.TypeFor[T]()].name(uint64(v)) }
 
 // Named is the inverse of Name.
@@ -106,9 +106,9 @@ func Named[T ~uint8 | ~uint16](name string) (T, error) {
 // Names returns the names of a type, in the order of its values.
 func Names[T ~uint8 | ~uint16]() []string { return enums[reflect.TypeFor[T]()].names }
 
-// small turns the Go name of a field or type into its name in JSON: words after the first begin with a capital, and
+// lowerCamelCase turns the Go name of a field or type into its name in JSON: words after the first begin with a capital, and
 // abbreviations count as words.
-func small(name string) string {
+func lowerCamelCase(name string) string {
 	var b strings.Builder
 	upper := func(i int) bool { return i < len(name) && name[i] >= 'A' && name[i] <= 'Z' }
 	for i := range len(name) {

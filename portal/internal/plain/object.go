@@ -13,8 +13,8 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// structShape is an object. Embedded structs add their fields to it. The tag json gives another name, or leaves a zero value
-// out, as in encoding/json; the tag doc explains the field in the schema.
+// structShape encodes a struct as a JSON object, with the fields of embedded structs inlined. As in encoding/json, the
+// json tag renames a field or omits its zero value. The doc tag is the field's description in the schema.
 func structShape(t reflect.Type) *shape {
 	s := &shape{kind: object, fields: fieldsOf(t, nil)}
 	s.write = func(dst []byte, v reflect.Value) []byte {
@@ -67,14 +67,14 @@ func structShape(t reflect.Type) *shape {
 			}
 		}
 		if len(parts) > 0 {
-			return unknown(s, parts)
+			return unknownFieldError(s, parts)
 		}
 		return nil
 	}
 	return s
 }
 
-func unknown(s *shape, parts map[string]json.RawMessage) error {
+func unknownFieldError(s *shape, parts map[string]json.RawMessage) error {
 	var wrong, known []string
 	for k := range parts {
 		wrong = append(wrong, k)
@@ -98,7 +98,7 @@ func fieldsOf(t reflect.Type, at []int) []field {
 		if !f.IsExported() {
 			continue
 		}
-		x := field{name: small(f.Name), doc: f.Tag.Get("doc"), index: index, t: f.Type}
+		x := field{name: lowerCamelCase(f.Name), doc: f.Tag.Get("doc"), index: index, t: f.Type}
 		given, option, _ := strings.Cut(f.Tag.Get("json"), ",")
 		if given == "-" {
 			continue
@@ -106,14 +106,14 @@ func fieldsOf(t reflect.Type, at []int) []field {
 		if given != "" {
 			x.name = given
 		}
-		x.omitEmpty = option == "omitempty" || f.Type.Kind() == reflect.Pointer || slices.Contains(added[t], f.Name)
-		e, special := exceptions[place{t, f.Name}]
+		x.omitEmpty = option == "omitempty" || f.Type.Kind() == reflect.Pointer || slices.Contains(addedFields[t], f.Name)
+		e, special := exceptions[fieldKey{t, f.Name}]
 		switch {
 		case special && e == nil:
 			continue
 		case special:
-			x.exception, x.t = e, e.as
-			if e.whole {
+			x.exception, x.t = e, e.encodedAs
+			if e.wholeStruct {
 				x.index = at
 			}
 		}

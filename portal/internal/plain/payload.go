@@ -8,11 +8,11 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// Payload reads the JSON of a payload of a type. What is not there is zero.
+// Payload decodes the JSON payload of a transaction type. Missing fields are zero.
 func Payload(t market.Type, data []byte) (market.Payload, error) {
 	p := market.NewPayload(t)
 	if p == nil {
-		return nil, fmt.Errorf("there are no transactions of type %s", Name(t))
+		return nil, fmt.Errorf("%s is not a valid transaction type", Name(t))
 	}
 	if err := Unmarshal(data, p); err != nil {
 		return nil, fmt.Errorf("payload of %s: %w", Name(t), err)

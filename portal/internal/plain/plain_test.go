@@ -19,8 +19,8 @@ import (
 	"github.com/edgebft/edgebft/workloads/market/stories"
 )
 
-// fits demands that a JSON value is as the schema of its type says.
-func fits(t *testing.T, s *Schemas, v any, text []byte) {
+// requireMatchesSchema requires a JSON value to match the schema of its type.
+func requireMatchesSchema(t *testing.T, s *Schemas, v any, text []byte) {
 	t.Helper()
 	var parsed any
 	require.NoError(t, json.Unmarshal(text, &parsed), "%s", text)
@@ -29,16 +29,16 @@ func fits(t *testing.T, s *Schemas, v any, text []byte) {
 	require.Empty(t, res.Errors, "%s", text)
 }
 
-// Every payload of every story comes back from its JSON as it was, and so does every record.
-func TestThereAndBack(t *testing.T) {
+// The payloads and records of every story survive a round trip through JSON.
+func TestStoriesRoundTrip(t *testing.T) {
 	scheme := auth.ModelledApp(1)
 	all, err := stories.All(scheme)
 	require.NoError(t, err)
 	s := NewSchemas()
 	seen := map[market.Type]bool{}
-	same := func(v, again any) {
+	roundTrip := func(v, again any) {
 		text := Append(nil, v)
-		fits(t, s, v, text)
+		requireMatchesSchema(t, s, v, text)
 		require.NoError(t, Unmarshal(text, again), "%s", text)
 		require.Equal(t, string(text), string(Append(nil, again)))
 	}
@@ -53,35 +53,35 @@ func TestThereAndBack(t *testing.T) {
 			}
 			seen[x.Type] = true
 			text := Append(nil, p)
-			fits(t, s, p, text)
+			requireMatchesSchema(t, s, p, text)
 			again, err := Payload(x.Type, text)
 			require.NoError(t, err, "%s", text)
 			body, err := market.AppendPayload(nil, again)
 			require.NoError(t, err)
 			require.Equal(t, x.Payload, body, "%s", text)
-			same(x.Envelope, new(market.Envelope))
+			roundTrip(x.Envelope, new(market.Envelope))
 		}
 		state.Rows(&market.Watcher{
-			Account:   func(_ uint64, _, r *market.Account) { same(r, new(market.Account)) },
-			Model:     func(_ market.ID, _, r *market.Model) { same(r, new(market.Model)) },
-			Device:    func(_ market.ID, _, r *market.Device) { same(r, new(market.Device)) },
-			Auction:   func(_ market.ID, _, r *market.Auction) { same(r, new(market.Auction)) },
-			Bid:       func(_ market.ID, _ uint64, _, r *market.Bid) { same(r, new(market.Bid)) },
-			Grant:     func(_ market.ID, _ uint64, _, r *market.Grant) { same(r, new(market.Grant)) },
-			Topic:     func(_ market.ID, _, r *market.Topic) { same(r, new(market.Topic)) },
-			Service:   func(_ market.ID, _, r *market.Service) { same(r, new(market.Service)) },
-			Offer:     func(_ market.ID, _ uint64, _, r *market.Offer) { same(r, new(market.Offer)) },
-			Judgement: func(_ market.ID, _ uint32, _, r *market.Judgement) { same(r, new(market.Judgement)) },
-			Channel:   func(_ market.ID, _, r *market.Channel) { same(r, new(market.Channel)) },
+			Account:   func(_ uint64, _, r *market.Account) { roundTrip(r, new(market.Account)) },
+			Model:     func(_ market.ID, _, r *market.Model) { roundTrip(r, new(market.Model)) },
+			Device:    func(_ market.ID, _, r *market.Device) { roundTrip(r, new(market.Device)) },
+			Auction:   func(_ market.ID, _, r *market.Auction) { roundTrip(r, new(market.Auction)) },
+			Bid:       func(_ market.ID, _ uint64, _, r *market.Bid) { roundTrip(r, new(market.Bid)) },
+			Grant:     func(_ market.ID, _ uint64, _, r *market.Grant) { roundTrip(r, new(market.Grant)) },
+			Topic:     func(_ market.ID, _, r *market.Topic) { roundTrip(r, new(market.Topic)) },
+			Service:   func(_ market.ID, _, r *market.Service) { roundTrip(r, new(market.Service)) },
+			Offer:     func(_ market.ID, _ uint64, _, r *market.Offer) { roundTrip(r, new(market.Offer)) },
+			Judgement: func(_ market.ID, _ uint32, _, r *market.Judgement) { roundTrip(r, new(market.Judgement)) },
+			Channel:   func(_ market.ID, _, r *market.Channel) { roundTrip(r, new(market.Channel)) },
 		})
 		totals := state.Totals()
-		same(totals, new(market.Totals))
+		roundTrip(totals, new(market.Totals))
 	}
 	require.Greater(t, len(seen), 20)
 }
 
-// Whatever is in a payload, the JSON says all of it.
-func TestAnyPayload(t *testing.T) {
+// The JSON of a random payload loses no information.
+func TestRandomPayloadsRoundTrip(t *testing.T) {
 	r := rand.New(rand.NewSource(1))
 	for _, kind := range market.Types() {
 		for range 20 {
@@ -90,7 +90,7 @@ func TestAnyPayload(t *testing.T) {
 			p := reflect.New(v.Type())
 			p.Elem().Set(v)
 			if open, is := p.Interface().(*market.AccountOpen); is {
-				open.Roles &= 1<<len(accountRoles) - 1 // others cannot be encoded
+				open.Roles &= 1<<len(accountRoles) - 1 // other bits cannot be encoded
 			}
 			again, err := Payload(kind, Append(nil, p.Interface()))
 			require.NoError(t, err)
@@ -122,7 +122,7 @@ func TestFieldNames(t *testing.T) {
 	}
 }
 
-func TestWhatIsWrongIsNamed(t *testing.T) {
+func TestDecodingErrorsNameTheCause(t *testing.T) {
 	for text, want := range map[string]string{
 		`{"to":"2","amout":"5"}`:            `there is no field "amout"; did you mean "amount"?`,
 		`{"to":"2","amount":-5}`:            `amount: -5 is not a decimal number`,
@@ -145,7 +145,7 @@ func TestWhatIsWrongIsNamed(t *testing.T) {
 	require.ErrorContains(t, err, `roles: "owner" is not one of registrar, oem`)
 }
 
-// A memo is text of strangers: it can be nothing else in a page, and nothing of it is lost.
+// A memo is untrusted text: its JSON contains no markup, and decodes to the same bytes.
 func TestMemo(t *testing.T) {
 	for _, memo := range []string{"rent", `</script><b>"`, "\xff\x00", "base64url:cmVudA", ""} {
 		text := Append(nil, &market.Transfer{To: 1, Memo: []byte(memo)})
@@ -159,7 +159,7 @@ func TestMemo(t *testing.T) {
 	require.Equal(t, &market.Transfer{To: 2, Amount: 1<<64 - 1, Memo: []byte("rent")}, p)
 }
 
-// Sealed bytes are no text, though the ledger keeps them in a string.
+// Sealed bytes are encoded as binary data, although the ledger stores them in a string.
 func TestSealedBytes(t *testing.T) {
 	g := market.Grant{Sealed: "\xff\x00<"}
 	text := Append(nil, g)

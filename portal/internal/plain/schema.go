@@ -17,8 +17,8 @@ const refPrefix = "#/components/schemas/"
 // Schemas describes types as this package writes them. It is the registry of an OpenAPI document.
 type Schemas struct {
 	huma.Registry
-	types map[string]reflect.Type
-	as    map[reflect.Type]reflect.Type
+	types   map[string]reflect.Type
+	aliases map[reflect.Type]reflect.Type
 }
 
 // NewSchemas returns an empty registry.
@@ -26,48 +26,48 @@ func NewSchemas() *Schemas {
 	return &Schemas{huma.NewMapRegistry(refPrefix, huma.DefaultSchemaNamer), make(map[string]reflect.Type), make(map[reflect.Type]reflect.Type)}
 }
 
-// Describe has values like from described as if they were like to.
+// Describe makes the type of from use the schema of the type of to.
 func (s *Schemas) Describe(from, to any) {
 	s.RegisterTypeAlias(reflect.TypeOf(from), reflect.TypeOf(to))
 }
 
 // RegisterTypeAlias implements huma.Registry: t is described as if it were alias.
-func (s *Schemas) RegisterTypeAlias(t, alias reflect.Type) { s.as[t] = alias }
+func (s *Schemas) RegisterTypeAlias(t, alias reflect.Type) { s.aliases[t] = alias }
 
 // MarshalJSON writes all schemas.
 func (s *Schemas) MarshalJSON() ([]byte, error) { return json.Marshal(s.Map()) }
 
-var provider = reflect.TypeFor[huma.SchemaProvider]()
+var schemaProviderType = reflect.TypeFor[huma.SchemaProvider]()
 
-// Schema implements huma.Registry. Types that describe themselves are parameters.
+// Schema implements huma.Registry. Types that provide their own schema are URL parameters, and are left to huma.
 func (s *Schemas) Schema(t reflect.Type, allowRef bool, hint string) *huma.Schema {
 	for t.Kind() == reflect.Pointer {
 		t = t.Elem()
 	}
-	if as := s.as[t]; as != nil {
+	if as := s.aliases[t]; as != nil {
 		t = as
 	}
-	if t.Implements(provider) || reflect.PointerTo(t).Implements(provider) {
+	if t.Implements(schemaProviderType) || reflect.PointerTo(t).Implements(schemaProviderType) {
 		return s.Registry.Schema(t, allowRef, hint)
 	}
-	x := s.of(t)
+	x := s.schemaOf(t)
 	if x.Ref != "" && !allowRef {
 		return s.SchemaFromRef(x.Ref)
 	}
 	return x
 }
 
-func (s *Schemas) of(t reflect.Type) *huma.Schema {
+func (s *Schemas) schemaOf(t reflect.Type) *huma.Schema {
 	form := shapeOf(t)
 	switch form.kind {
 	case object:
 		return s.object(t, form)
 	case list:
-		return &huma.Schema{Type: huma.TypeArray, Items: s.of(form.elem)}
+		return &huma.Schema{Type: huma.TypeArray, Items: s.schemaOf(form.elem)}
 	case dictionary:
-		return &huma.Schema{Type: huma.TypeObject, AdditionalProperties: s.of(form.elem)}
+		return &huma.Schema{Type: huma.TypeObject, AdditionalProperties: s.schemaOf(form.elem)}
 	case pointer:
-		return s.of(form.elem)
+		return s.schemaOf(form.elem)
 	case dynamic:
 		return s.payloads()
 	case raw:
@@ -75,7 +75,7 @@ func (s *Schemas) of(t reflect.Type) *huma.Schema {
 	}
 	x := &huma.Schema{Type: huma.TypeString}
 	switch form.kind {
-	case name:
+	case enumeration:
 		for _, n := range form.enum.names {
 			x.Enum = append(x.Enum, n)
 		}
@@ -93,7 +93,7 @@ func (s *Schemas) of(t reflect.Type) *huma.Schema {
 		}
 	case number:
 		x.Type, x.Format = huma.TypeInteger, t.Kind().String()
-	case truth:
+	case boolean:
 		x.Type = huma.TypeBoolean
 	}
 	x.PrecomputeMessages()
@@ -105,7 +105,7 @@ func (s *Schemas) object(t reflect.Type, form *shape) *huma.Schema {
 	ref := &huma.Schema{Ref: refPrefix + title}
 	if known, ok := s.types[title]; ok {
 		if known != t {
-			panic(fmt.Sprintf("plain: %s and %s would have one name in the document", known, t))
+			panic(fmt.Sprintf("plain: %s and %s have the same schema name", known, t))
 		}
 		return ref
 	}
@@ -114,7 +114,7 @@ func (s *Schemas) object(t reflect.Type, form *shape) *huma.Schema {
 	s.Map()[title] = x
 	for i := range form.fields {
 		f := &form.fields[i]
-		p := s.of(f.t)
+		p := s.schemaOf(f.t)
 		if f.doc != "" && p.Ref == "" {
 			p.Description = f.doc
 		}
@@ -127,11 +127,11 @@ func (s *Schemas) object(t reflect.Type, form *shape) *huma.Schema {
 	return ref
 }
 
-// payloads is any of the transactions' payloads: the only interface that appears in answers.
+// payloads returns the union of all payload schemas. market.Payload is the only interface type in responses.
 func (s *Schemas) payloads() *huma.Schema {
 	x := &huma.Schema{}
 	for _, t := range market.Types() {
-		x.AnyOf = append(x.AnyOf, s.of(reflect.TypeOf(market.NewPayload(t)).Elem()))
+		x.AnyOf = append(x.AnyOf, s.schemaOf(reflect.TypeOf(market.NewPayload(t)).Elem()))
 	}
 	x.PrecomputeMessages()
 	return x

@@ -16,15 +16,16 @@ import (
 	"sync"
 )
 
-// shape is how values of a type look in JSON.
+// shape is the JSON encoding of a Go type.
 type shape struct {
 	write func(dst []byte, v reflect.Value) []byte
 	read  func(data []byte, v reflect.Value) error
-	// fields of an object, element of a list or map, enum and size of other values: for the schema.
+	// The remaining fields are for the schema: an object's fields, the element type of a list or map, and an
+	// enumeration's names.
 	fields []field
 	elem   reflect.Type
 	enum   *enum
-	size   int // in bytes, of what is in hex
+	size   int // the length in bytes of a fixed-size hexadecimal value
 	kind   kind
 }
 
@@ -34,19 +35,20 @@ const (
 	object kind = iota + 1
 	list
 	dictionary
-	name
+	enumeration
 	hexadecimal
 	base64url
 	long // a 64-bit number
 	number
 	text
-	truth
+	boolean
 	pointer
 	dynamic // an interface
 	raw
 )
 
-// field of an object. Its value lies at index, or is made from the whole struct by an exception.
+// field is a field of a JSON object. index is the path to its Go value, or to the enclosing struct if an exception
+// needs that.
 type field struct {
 	name      string
 	doc       string
@@ -63,7 +65,7 @@ func Append(dst []byte, v any) []byte {
 	if !r.IsValid() {
 		return append(dst, "null"...)
 	}
-	if r.Kind() == reflect.Struct { // arrays in it are written faster from where they have an address
+	if r.Kind() == reflect.Struct { // make the struct addressable, so that its arrays are encoded faster
 		p := reflect.New(r.Type()).Elem()
 		p.Set(r)
 		r = p
@@ -71,7 +73,7 @@ func Append(dst []byte, v any) []byte {
 	return shapeOf(r.Type()).write(dst, r)
 }
 
-// Unmarshal reads the JSON of a value, which into points to. It knows all names: a misspelt field is an error.
+// Unmarshal decodes JSON into the value that into points to. An unknown field is an error.
 func Unmarshal(data []byte, into any) error {
 	if !json.Valid(data) {
 		return errors.New("this is not JSON")
@@ -80,7 +82,7 @@ func Unmarshal(data []byte, into any) error {
 	return shapeOf(v.Type()).read(bytes.TrimSpace(data), v)
 }
 
-// Hex is bytes that are no secret and whose number varies: in JSON they are in hex.
+// Hex is a variable-length, non-secret byte string that is encoded as hexadecimal in JSON.
 type Hex []byte
 
 var shapes sync.Map // reflect.Type to *shape
@@ -119,12 +121,12 @@ func makeShape(t reflect.Type) *shape {
 	case reflect.Int8, reflect.Int16, reflect.Int32, reflect.Int:
 		return numberShape(t, func(dst []byte, v reflect.Value) []byte { return strconv.AppendInt(dst, v.Int(), 10) })
 	case reflect.Bool:
-		return &shape{kind: truth, read: standard, write: func(dst []byte, v reflect.Value) []byte { return strconv.AppendBool(dst, v.Bool()) }}
+		return &shape{kind: boolean, read: readStandard, write: func(dst []byte, v reflect.Value) []byte { return strconv.AppendBool(dst, v.Bool()) }}
 	case reflect.String:
-		return &shape{kind: text, read: standard, write: func(dst []byte, v reflect.Value) []byte { return appendText(dst, v.String()) }}
+		return &shape{kind: text, read: readStandard, write: func(dst []byte, v reflect.Value) []byte { return appendText(dst, v.String()) }}
 	case reflect.Array, reflect.Slice:
 		if t == reflect.TypeFor[json.RawMessage]() {
-			return &shape{kind: raw, read: standard, write: func(dst []byte, v reflect.Value) []byte { return append(dst, v.Bytes()...) }}
+			return &shape{kind: raw, read: readStandard, write: func(dst []byte, v reflect.Value) []byte { return append(dst, v.Bytes()...) }}
 		}
 		if t.Elem().Kind() == reflect.Uint8 && enums[t.Elem()] == nil {
 			return bytesShape(t)
@@ -166,16 +168,18 @@ func makeShape(t reflect.Type) *shape {
 	panic(fmt.Sprintf("plain: no JSON for %s", t))
 }
 
-// standard reads what encoding/json reads in the same way.
-func standard(data []byte, v reflect.Value) error { return json.Unmarshal(data, v.Addr().Interface()) }
+// readStandard decodes a value with encoding/json.
+func readStandard(data []byte, v reflect.Value) error {
+	return json.Unmarshal(data, v.Addr().Interface())
+}
 
 // appendText escapes what a browser could take for markup, as encoding/json does.
 func appendText(dst []byte, s string) []byte {
-	b, _ := json.Marshal(s) // a string always has one
+	b, _ := json.Marshal(s) // cannot fail for a string
 	return append(dst, b...)
 }
 
-func quoted(data []byte) (string, error) {
+func unquote(data []byte) (string, error) {
 	var s string
 	if err := json.Unmarshal(data, &s); err != nil {
 		return "", fmt.Errorf("%s should be in quotes", data)
@@ -185,10 +189,10 @@ func quoted(data []byte) (string, error) {
 
 func enumShape(e *enum) *shape {
 	return &shape{
-		kind: name, enum: e,
+		kind: enumeration, enum: e,
 		write: func(dst []byte, v reflect.Value) []byte { return appendText(dst, e.name(v.Uint())) },
 		read: func(data []byte, v reflect.Value) error {
-			s, err := quoted(data)
+			s, err := unquote(data)
 			if err != nil {
 				return err
 			}
@@ -201,7 +205,8 @@ func enumShape(e *enum) *shape {
 	}
 }
 
-// longShape is that of 64-bit numbers. A number without quotes is read, too, if every language reads it alike.
+// longShape encodes 64-bit numbers as strings. It also accepts an unquoted number of at most 2^53, which every language
+// parses exactly.
 func longShape(digits func([]byte, reflect.Value) []byte, parse func(string, reflect.Value) error) *shape {
 	return &shape{
 		kind: long,
@@ -226,7 +231,7 @@ func longShape(digits func([]byte, reflect.Value) []byte, parse func(string, ref
 
 func numberShape(t reflect.Type, digits func([]byte, reflect.Value) []byte) *shape {
 	return &shape{kind: number, write: digits, read: func(data []byte, v reflect.Value) error {
-		if err := standard(data, v); err != nil {
+		if err := readStandard(data, v); err != nil {
 			return fmt.Errorf("%s is not a number that fits into %s", data, t.Kind())
 		}
 		return nil
@@ -241,7 +246,7 @@ func bytesShape(t reflect.Type) *shape {
 				return append(hex.AppendEncode(append(dst, '"'), v.Bytes()), '"')
 			},
 			read: func(data []byte, v reflect.Value) error {
-				s, err := quoted(data)
+				s, err := unquote(data)
 				if err != nil {
 					return err
 				}
@@ -261,7 +266,7 @@ func bytesShape(t reflect.Type) *shape {
 				return append(base64.RawURLEncoding.AppendEncode(append(dst, '"'), v.Bytes()), '"')
 			},
 			read: func(data []byte, v reflect.Value) error {
-				s, err := quoted(data)
+				s, err := unquote(data)
 				if err != nil {
 					return err
 				}
@@ -287,7 +292,7 @@ func bytesShape(t reflect.Type) *shape {
 			return append(dst, '"')
 		},
 		read: func(data []byte, v reflect.Value) error {
-			s, err := quoted(data)
+			s, err := unquote(data)
 			if err != nil {
 				return err
 			}
