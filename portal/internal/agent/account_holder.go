@@ -29,9 +29,9 @@ type AccountSummary struct {
 	RekeyAt time.Time `json:"rekeyAt,omitzero"`
 }
 
-// Show returns the account with a number, or the holder's own for 0.
+// Show returns the account with the given number, or the holder's own account if the number is 0.
 func (h *AccountHolder) Show(ctx context.Context, number uint64) (s AccountSummary, err error) {
-	v := visit{client: client.New(h.Portal)}
+	v := portalSession{client: client.New(h.Portal)}
 	if err := v.client.Get(ctx, "/v1/status", &v.status); err != nil {
 		return s, err
 	}
@@ -48,7 +48,7 @@ func (h *AccountHolder) Show(ctx context.Context, number uint64) (s AccountSumma
 			At uint64 `json:",string"`
 		}
 	}
-	if err := ask(ctx, v.client, fmt.Sprintf("/v1/accounts/%d", number), &x); absent(err) {
+	if err := getWithRetry(ctx, v.client, fmt.Sprintf("/v1/accounts/%d", number), &x); isNotFound(err) {
 		return s, fmt.Errorf("account %d does not exist: check the number", number)
 	} else if err != nil {
 		return s, err
@@ -63,7 +63,7 @@ func (h *AccountHolder) Show(ctx context.Context, number uint64) (s AccountSumma
 		}
 	}
 	if x.Keys.At != 0 {
-		s.RekeyAt = v.moment(x.Keys.At)
+		s.RekeyAt = v.wallTime(x.Keys.At)
 	}
 	return s, nil
 }
@@ -90,9 +90,9 @@ func (h *AccountHolder) Transfer(ctx context.Context, to, amount uint64) (fee ui
 	return own.Fee(), err
 }
 
-// requireBalance checks that an account can pay an amount and the fees of some transactions.
+// requireBalance checks that an account can pay amount plus the fees for the given number of transactions.
 func requireBalance(ctx context.Context, c *client.Client, a *client.Account, amount, transactions uint64) error {
-	x, err := (&visit{client: c}).account(ctx, a.Number)
+	x, err := (&portalSession{client: c}).account(ctx, a.Number)
 	if fees := transactions * uint64(a.Fee()); err == nil && (x.Balance < amount || x.Balance-amount < fees) {
 		return fmt.Errorf("cannot pay %d tokens and %d in fees: account %d has %d", amount, fees, a.Number, x.Balance)
 	}
@@ -108,13 +108,13 @@ func (h *AccountHolder) Rekey(ctx context.Context, next [32]byte) (uint64, error
 		Account uint64 `json:",string"`
 	}
 	for i, key := range []market.Key{oldKey, newKey} {
-		if err := c.Get(ctx, fmt.Sprintf("/v1/accounts?key=%x", key), &holders[i]); err != nil && !absent(err) {
+		if err := c.Get(ctx, fmt.Sprintf("/v1/accounts?key=%x", key), &holders[i]); err != nil && !isNotFound(err) {
 			return 0, err
 		}
 		if _, err := deviceOf(ctx, c, market.DeviceID(key)); err == nil {
 			return 0, fmt.Errorf("the key %x identifies a device, so it can neither be replaced nor replace another; "+
 				"the device's owner can use \"portal key replace\"", key)
-		} else if !absent(err) {
+		} else if !isNotFound(err) {
 			return 0, err
 		}
 	}
@@ -131,9 +131,9 @@ func (h *AccountHolder) Rekey(ctx context.Context, next [32]byte) (uint64, error
 	_, err = own.Send(ctx, &market.AccountRekey{Account: own.Number, Key: newKey, Scheme: market.SchemeEd25519},
 		market.Signer{Role: market.RoleNewKey, Seed: next})
 	switch {
-	case refused(err, market.ErrEncoding):
+	case rejectedWith(err, market.ErrEncoding):
 		err = errors.New("replacing a key needs rules version 2: ask the administrators to upgrade the ledger")
-	case refused(err, market.ErrSignature), err != nil && ctx.Err() != nil: // a resent copy fails under the new key
+	case rejectedWith(err, market.ErrSignature), err != nil && ctx.Err() != nil: // a resent copy fails under the new key
 		err = errors.New("the outcome is unknown: keep both key files and rerun the command")
 	}
 	return own.Number, err

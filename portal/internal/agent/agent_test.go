@@ -19,8 +19,8 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// A salt is on the disk before anybody can see the bid.
-func TestBidsAreKept(t *testing.T) {
+// A bid's salt is on disk before the bid is sent.
+func TestBidsSurviveARestart(t *testing.T) {
 	testenv.Unix(t, "Unix file permissions")
 	path := filepath.Join(t.TempDir(), "bids")
 	b, err := openBids(path)
@@ -28,13 +28,13 @@ func TestBidsAreKept(t *testing.T) {
 	require.NoError(t, b.add(market.ID{1}, market.ID{2}, 1<<60))
 	require.NoError(t, b.add(market.ID{3}, market.ID{4}, 7))
 	_, err = openBids(path)
-	require.ErrorContains(t, err, "another process", "it would forget the salts of this one")
+	require.ErrorContains(t, err, "another process", "a second process would overwrite the stored salts")
 	require.NoError(t, b.close())
 	back, err := openBids(path)
 	require.NoError(t, err)
 	require.Equal(t, b.list, back.list)
-	first, _ := back.of(market.ID{1})
-	second, _ := back.of(market.ID{3})
+	first, _ := back.find(market.ID{1})
+	second, _ := back.find(market.ID{3})
 	require.NotEqual(t, first.Salt, second.Salt)
 	require.NoError(t, back.drop(market.ID{1}))
 	require.NoError(t, back.close())
@@ -51,8 +51,8 @@ func TestBidsAreKept(t *testing.T) {
 	require.ErrorContains(t, err, path)
 }
 
-func TestReadingsOfOthers(t *testing.T) {
-	broker, topic, field, err := origin("mqtt://ann:pw@10.0.0.5:1883/tele/kitchen/SENSOR#ENERGY.Power")
+func TestSourceParsesURLsAndMessages(t *testing.T) {
+	broker, topic, field, err := parseSource("mqtt://ann:pw@10.0.0.5:1883/tele/kitchen/SENSOR#ENERGY.Power")
 	require.NoError(t, err)
 	require.Equal(t, "10.0.0.5:1883", broker.Host)
 	require.Equal(t, "ann", broker.User.Username())
@@ -68,13 +68,13 @@ func TestReadingsOfOthers(t *testing.T) {
 		require.Error(t, err, text)
 	}
 	for _, text := range []string{"", "tele/kitchen", "http://10.0.0.5/tele", "mqtt://10.0.0.5", "mqtt:///tele", "%"} {
-		_, _, _, err := origin(text)
+		_, _, _, err := parseSource(text)
 		require.Error(t, err, text)
 	}
 }
 
-// A portal that is restarted, or wants to be asked less often, is asked again; what is not there is not.
-func TestAskingAgain(t *testing.T) {
+// A request is retried if the portal is restarting or limits the rate, but not if the record does not exist.
+func TestGetRetriesOnlyTemporaryErrors(t *testing.T) {
 	answers := []int{http.StatusTooManyRequests, http.StatusOK, http.StatusNotFound}
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.WriteHeader(answers[0])
@@ -83,33 +83,33 @@ func TestAskingAgain(t *testing.T) {
 	}))
 	defer s.Close()
 	var x status
-	require.NoError(t, ask(context.Background(), client.New(s.URL), "/v1/status", &x))
+	require.NoError(t, getWithRetry(context.Background(), client.New(s.URL), "/v1/status", &x))
 	require.EqualValues(t, 7, x.Chain)
-	require.True(t, absent(ask(context.Background(), client.New(s.URL), "/v1/status", &x)))
+	require.True(t, isNotFound(getWithRetry(context.Background(), client.New(s.URL), "/v1/status", &x)))
 	require.Empty(t, answers)
 }
 
-// A device that gets no stream of events, since other devices of the house have them all, looks at the auctions again and again.
-func TestKeysWithoutEvents(t *testing.T) {
-	looks := make(chan bool, 100)
+// A device polls its auctions if other devices at the same address use all available event streams.
+func TestKeyDeliveryPollsWithoutAnEventStream(t *testing.T) {
+	polls := make(chan bool, 100)
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/v1/events" {
 			w.WriteHeader(http.StatusTooManyRequests)
 		} else {
-			looks <- true
+			polls <- true
 		}
 		_, _ = w.Write([]byte("{}"))
 	}))
 	defer s.Close()
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
-	p := &plug{Device: &Device{relook: time.Millisecond, Logger: slog.New(slog.DiscardHandler)}, station: station{client: client.New(s.URL)}, owner: new(client.Account)}
+	p := &deviceRunner{Device: &Device{awardPollInterval: time.Millisecond, Logger: slog.New(slog.DiscardHandler)}, brokerClient: brokerClient{client: client.New(s.URL)}, owner: new(client.Account)}
 	go func() { _ = p.deliverKeys(ctx) }()
 	for range 3 {
 		select {
-		case <-looks:
+		case <-polls:
 		case <-time.After(time.Minute):
-			require.Fail(t, "the device waits for events for ever")
+			require.Fail(t, "the device stopped polling")
 		}
 	}
 }

@@ -9,51 +9,53 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// readings are those that an anchor stands for: the ledger gets the root of a Merkle tree over them, as in RFC 6962, whose leaves are the
-// messages in their order. Of the tree only the right edge is kept.
-type readings struct {
-	count    uint32
-	sum      float64
-	min, max float64
-	peaks    []market.Hash // roots of full subtrees, the largest first
+// readingAccumulator summarises the readings that one anchor transaction covers. The ledger stores the root of an RFC
+// 6962 Merkle tree whose leaves are the published messages, in order. Only the right edge of the tree is kept in
+// memory.
+type readingAccumulator struct {
+	count        uint32
+	sum          float64
+	min, max     float64
+	subtreeRoots []market.Hash // roots of full subtrees, the largest first
 }
 
-// add takes a reading as it was published.
-func (r *readings) add(v float64) {
+// add appends a published reading.
+func (r *readingAccumulator) add(v float64) {
 	if r.count == 0 {
 		r.min, r.max = v, v
 	}
 	r.sum, r.min, r.max = r.sum+v, min(r.min, v), max(r.max, v)
-	h := market.Hash(sha256.Sum256(append([]byte{0}, number(v)...)))
+	h := market.Hash(sha256.Sum256(append([]byte{0}, formatReading(v)...)))
 	for n := r.count; n&1 == 1; n >>= 1 {
-		last := len(r.peaks) - 1
-		h, r.peaks = pair(r.peaks[last], h), r.peaks[:last]
+		last := len(r.subtreeRoots) - 1
+		h, r.subtreeRoots = hashPair(r.subtreeRoots[last], h), r.subtreeRoots[:last]
 	}
-	r.peaks = append(r.peaks, h)
+	r.subtreeRoots = append(r.subtreeRoots, h)
 	r.count++
 }
 
-func pair(left, right market.Hash) market.Hash {
+func hashPair(left, right market.Hash) market.Hash {
 	return sha256.Sum256(append(append([]byte{1}, left[:]...), right[:]...))
 }
 
-// root is that of all readings so far.
-func (r *readings) root() (h market.Hash) {
-	for i := len(r.peaks) - 1; i >= 0; i-- {
-		if i == len(r.peaks)-1 {
-			h = r.peaks[i]
+// root returns the Merkle root of all readings added so far.
+func (r *readingAccumulator) root() (h market.Hash) {
+	for i := len(r.subtreeRoots) - 1; i >= 0; i-- {
+		if i == len(r.subtreeRoots)-1 {
+			h = r.subtreeRoots[i]
 			continue
 		}
-		h = pair(r.peaks[i], h)
+		h = hashPair(r.subtreeRoots[i], h)
 	}
 	return h
 }
 
-// anchor is the transaction for an epoch of a service. The ledger has whole numbers, so the rest of the values is rounded away.
-func (r *readings) anchor(service market.ID, epoch, epochMS uint32) *market.AnchorReadings {
-	whole := func(v float64) int32 { return int32(max(math.MinInt32, min(math.MaxInt32, math.Round(v)))) }
+// anchor builds the anchor transaction for one epoch of a service. It rounds the sum, minimum and maximum, because the
+// ledger stores integers.
+func (r *readingAccumulator) anchor(service market.ID, epoch, epochMS uint32) *market.AnchorReadings {
+	roundToInt32 := func(v float64) int32 { return int32(max(math.MinInt32, min(math.MaxInt32, math.Round(v)))) }
 	return &market.AnchorReadings{
 		Site: market.ServiceSite(service), Slot: uint64(epoch), SlotMS: epochMS, Count: r.count, Root: r.root(),
-		Sum: int64(max(-1<<62, min(1<<62, math.Round(r.sum)))), Min: whole(r.min), Max: whole(r.max),
+		Sum: int64(max(-1<<62, min(1<<62, math.Round(r.sum)))), Min: roundToInt32(r.min), Max: roundToInt32(r.max),
 	}
 }

@@ -18,16 +18,16 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// Auction bids for the readings of devices, the same for each. The bids are sealed: they are sent as hashes first, and revealed when
-// nobody can bid any more.
+// Auction bids for the readings of devices, with the same amount for each device. The bids are sealed: their hashes are
+// committed first, and the amounts are revealed after bidding has closed.
 type Auction struct {
 	Buyer
-	// Devices to bid for, and those that a question like class=1&bbox=47.3,8.4,47.5,8.7 finds. Without any the program goes on with the
-	// bids that it made before.
+	// Devices lists the devices to bid for. Where adds the devices that match a query, such as
+	// class=1&bbox=47.3,8.4,47.5,8.7. If both are empty, Run only resumes the stored bids.
 	Devices []market.ID
 	Where   string
-	// Bid is the price offered for each device. Most is what is locked for each until the auction is over, and hides the bid; at
-	// least the bid.
+	// Bid is the price offered for each device. Most is the amount locked for each device until its auction ends, which
+	// hides the actual bid. At least Bid is locked.
 	Bid, Most uint64
 	// Term is the minimum duration of access; 0 is the owner's full term. Commit and Reveal are the phases of a new
 	// auction. They are raised to the minimum that the owner and the ledger require.
@@ -35,7 +35,7 @@ type Auction struct {
 	// Bond opens new auctions in bond mode: bidders lock the reserve price as a bond and the winner pays afterwards.
 	// A winner who does not pay in time forfeits the bond, and the win passes to the next bidder.
 	Bond bool
-	// Bids is the file that keeps the bids until they are revealed.
+	// Bids is the file that stores the pending bids.
 	Bids string
 	// OnBid, if set, is called when a bid is placed, skipped or revealed, and with its outcome.
 	OnBid func(BidUpdate)
@@ -58,22 +58,23 @@ type BidUpdate struct {
 	Reason string `json:"reason,omitempty"`
 }
 
-// bidder is an Auction at work.
+// bidder is the state of a running Auction.
 type bidder struct {
-	*shopper
-	want    *Auction
-	bids    *bids
-	reading errgroup.Group
+	*buyerSession
+	config  *Auction
+	bids    *bidStore
+	readers errgroup.Group
 	rules   auctionRules
-	// skipped and failed hold the errors of single bids, before and after sending. They never stop the other bids.
+	// skipped and failed hold the errors of individual bids that occurred before and after sending, respectively. Such
+	// errors never stop the other bids.
 	skipped, failed []error
 	// uncollected has the won auctions whose key could not be fetched. Their bids stay in the file for the next run.
 	uncollected map[id]bool
-	// handled has the stage of each auction that needs no further step, so that a repeated event costs no fee.
+	// handled holds the last completed stage of each auction, so that a repeated event does not cost another fee.
 	handled map[id]auctionStage
-	// funds is the balance that no bid needs.
-	funds           uint64
-	begun, reviewed time.Time
+	// funds is the part of the balance that is not reserved for any bid.
+	funds                 uint64
+	startedAt, reviewedAt time.Time
 }
 
 type auctionStage struct {
@@ -81,13 +82,13 @@ type auctionStage struct {
 	position uint8
 }
 
-// reviewInterval is the time after which all pending bids are checked without an event. Placing other bids may take
-// long, and a portal limits the event streams of an address.
+// reviewInterval is how often all pending bids are polled. Events alone are not enough: placing other bids may take a
+// long time, and a portal limits the number of event streams per address.
 const reviewInterval = 15 * time.Second
 
 func (b *bidder) report(device id, u BidUpdate) {
-	if u.Device = fmt.Sprintf("%x", device); b.want.OnBid != nil {
-		b.want.OnBid(u)
+	if u.Device = fmt.Sprintf("%x", device); b.config.OnBid != nil {
+		b.config.OnBid(u)
 	}
 }
 
@@ -105,32 +106,32 @@ func (b *bidder) fail(device id, err error) {
 	}
 }
 
-// Run bids, reveals, takes the keys that were won, and reads until the access ends.
+// Run places and reveals the bids, fetches the access keys of the won auctions, and reads until the access expires.
 func (a *Auction) Run(ctx context.Context) error {
-	s, err := a.begin(ctx)
+	s, err := a.openSession(ctx)
 	if err != nil {
 		return err
 	}
-	b := &bidder{want: a, shopper: s, uncollected: map[id]bool{}, handled: map[id]auctionStage{}, begun: time.Now()}
+	b := &bidder{config: a, buyerSession: s, uncollected: map[id]bool{}, handled: map[id]auctionStage{}, startedAt: time.Now()}
 	if b.bids, err = openBids(a.Bids); err == nil {
 		err = errors.Join(b.run(ctx), b.bids.close())
 	}
-	return errors.Join(err, b.reading.Wait(), s.close())
+	return errors.Join(err, b.readers.Wait(), s.close())
 }
 
 func (b *bidder) run(ctx context.Context) error {
 	if err := b.loadRules(ctx); err != nil {
 		return err
 	}
-	devices, err := b.chosen(ctx)
+	devices, err := b.selectDevices(ctx)
 	if err == nil && len(devices) == 0 && !b.pending() {
-		b.Logger.Warn("no pending bids to resume; check --key and --bids, or name a device to bid for", "file", b.want.Bids)
+		b.Logger.Warn("no pending bids to resume; check --key and --bids, or name a device to bid for", "file", b.config.Bids)
 	}
 	if err := b.loadFunds(ctx); err != nil {
 		return err
 	}
-	for part := range slices.Chunk(devices, batch) {
-		err = errors.Join(err, b.enter(ctx, part))
+	for part := range slices.Chunk(devices, maxAuctionBatch) {
+		err = errors.Join(err, b.placeBids(ctx, part))
 	}
 	if len(devices) > 0 && len(b.skipped) == len(devices) {
 		err = errors.Join(err, b.skipped[0])
@@ -146,19 +147,20 @@ func (b *bidder) run(ctx context.Context) error {
 	return errors.Join(err, errors.Join(b.failed...))
 }
 
-// batch is how many auctions are opened at once; the ledger allows that many unless its administrators want fewer.
-const batch = 256
+// maxAuctionBatch is the number of auctions opened per transaction. It is the ledger's limit, unless the administrators
+// have lowered that limit.
+const maxAuctionBatch = 256
 
-// chosen returns the devices to bid for, ascending, as the ledger wants them.
-func (b *bidder) chosen(ctx context.Context) ([]market.ID, error) {
-	list := slices.Clone(b.want.Devices)
-	if b.want.Where != "" {
+// selectDevices returns the devices to bid for, in the ascending order that the ledger requires.
+func (b *bidder) selectDevices(ctx context.Context) ([]market.ID, error) {
+	list := slices.Clone(b.config.Devices)
+	if b.config.Where != "" {
 		if b.pending() {
 			var cancel func()
 			ctx, cancel = context.WithTimeoutCause(ctx, reviewInterval, errors.New("the portal did not list the devices"))
 			defer cancel()
 		}
-		_, err := all(ctx, b.client, "/v1/devices?checkedIn=true&"+b.want.Where, func(d device) { list = append(list, market.ID(d.Device)) })
+		_, err := forEachItem(ctx, b.client, "/v1/devices?checkedIn=true&"+b.config.Where, func(d device) { list = append(list, market.ID(d.Device)) })
 		if err != nil {
 			return nil, err
 		}
@@ -170,8 +172,8 @@ func (b *bidder) chosen(ctx context.Context) ([]market.ID, error) {
 	return slices.Compact(list), nil
 }
 
-// enter checks each bid, opens the missing auctions, and bids.
-func (b *bidder) enter(ctx context.Context, devices []market.ID) error {
+// placeBids checks each bid, opens the missing auctions, and bids.
+func (b *bidder) placeBids(ctx context.Context, devices []market.ID) error {
 	byWindow := make(map[uint64][]bidPlan) // one owner's long window must not delay the other auctions
 	for _, d := range devices {
 		b.reviewIfDue(ctx)
@@ -185,7 +187,7 @@ func (b *bidder) enter(ctx context.Context, devices []market.ID) error {
 		}
 	}
 	for _, window := range slices.Sorted(maps.Keys(byWindow)) {
-		for _, plans := range b.requests(byWindow[window]) {
+		for _, plans := range b.groupByRequest(byWindow[window]) {
 			if b.reviewIfDue(ctx); window != 0 {
 				b.open(ctx, window, plans)
 			}
@@ -200,11 +202,11 @@ func (b *bidder) enter(ctx context.Context, devices []market.ID) error {
 	return nil
 }
 
-// requests groups plans by term and bond, of which a request has only one.
-func (b *bidder) requests(plans []bidPlan) (groups [][]bidPlan) {
+// groupByRequest groups plans by term and bond, because all auctions that one request opens share these values.
+func (b *bidder) groupByRequest(plans []bidPlan) (groups [][]bidPlan) {
 	for _, p := range plans {
 		i := slices.IndexFunc(groups, func(g []bidPlan) bool {
-			return g[0].term == p.term && (!b.want.Bond || g[0].reserve == p.reserve)
+			return g[0].term == p.term && (!b.config.Bond || g[0].reserve == p.reserve)
 		})
 		if i < 0 {
 			i, groups = len(groups), append(groups, nil)
@@ -216,15 +218,16 @@ func (b *bidder) requests(plans []bidPlan) (groups [][]bidPlan) {
 
 // open starts auctions with one bidding window, and records failures in the plans.
 func (b *bidder) open(ctx context.Context, window uint64, plans []bidPlan) {
-	if window > uint64(b.want.Commit.Milliseconds()) {
+	if window > uint64(b.config.Commit.Milliseconds()) {
 		b.Logger.Warn("--commit is raised to "+periodText(window)+" to cover the owner's minimum", "devices", len(plans))
 	}
-	if b.revealMS() > uint64(b.want.Reveal.Milliseconds()) {
+	if b.revealMS() > uint64(b.config.Reveal.Milliseconds()) {
 		b.Logger.Warn("--reveal is raised to the ledger's minimum of " + periodText(b.revealMS()))
 	}
-	// Without the term, an owner could shorten it first and keep the deposit of an auction that is not worth a bid.
+	// The request names the term. Otherwise an owner could shorten the term first, so that the auction is not worth a
+	// bid, and keep the deposit.
 	request := &market.AuctionBatchOpen{Kind: market.FirstPrice, Mode: market.Full, Term: plans[0].term}
-	if b.want.Bond {
+	if b.config.Bond {
 		request.Mode, request.Bond, request.PayMS = market.Bond, plans[0].reserve, b.payMS()
 	}
 	for _, p := range plans {
@@ -233,15 +236,15 @@ func (b *bidder) open(ctx context.Context, window uint64, plans []bidPlan) {
 	}
 	var now status
 	var r *client.Receipt
-	err := ask(ctx, b.client, "/v1/status", &now)
+	err := getWithRetry(ctx, b.client, "/v1/status", &now)
 	if err == nil {
 		request.CommitUntil = now.current() + window
 		request.RevealUntil = request.CommitUntil + b.revealMS()
 		r, err = b.account.Send(ctx, request)
 	}
 	for i := range plans {
-		if plans[i].notOpened = err; err == nil {
-			plans[i].notOpened = batchError(r, i)
+		if plans[i].openErr = err; err == nil {
+			plans[i].openErr = batchError(r, i)
 		}
 	}
 }
@@ -258,14 +261,15 @@ func batchError(r *client.Receipt, i int) error {
 	return nil
 }
 
-// liveAuction returns a device's running auction, or one without a phase. Unlike lists, these records have proofs.
+// liveAuction returns a device's running auction; Phase is empty if none is running. It reads individual records
+// because they have proofs, unlike lists.
 func liveAuction(ctx context.Context, c *client.Client, device market.ID) (a auction, applied uint64, err error) {
 	var d struct {
 		LiveAuction id
 		Applied     uint64 `json:",string"`
 	}
-	if err = ask(ctx, c, fmt.Sprintf("/v1/devices/%x", device), &d); err == nil && d.LiveAuction != (id{}) {
-		err = ask(ctx, c, fmt.Sprintf("/v1/auctions/%x", d.LiveAuction), &a)
+	if err = getWithRetry(ctx, c, fmt.Sprintf("/v1/devices/%x", device), &d); err == nil && d.LiveAuction != (id{}) {
+		err = getWithRetry(ctx, c, fmt.Sprintf("/v1/auctions/%x", d.LiveAuction), &a)
 	}
 	return a, d.Applied, err
 }
@@ -281,13 +285,13 @@ func (b *bidder) bid(ctx context.Context, p bidPlan) error {
 		_, err = b.reserveFunds(&a, 0)
 	}
 	if err != nil {
-		b.skip(p.device, cmp.Or(p.notOpened, err))
+		b.skip(p.device, cmp.Or(p.openErr, err))
 		return nil
 	}
-	if err := b.bids.add(market.ID(a.Auction), p.device, b.want.Bid); err != nil {
+	if err := b.bids.add(market.ID(a.Auction), p.device, b.config.Bid); err != nil {
 		return errors.Join(err, b.bids.drop(market.ID(a.Auction)))
 	}
-	x, _ := b.bids.of(market.ID(a.Auction))
+	x, _ := b.bids.find(market.ID(a.Auction))
 	if err := b.commit(ctx, x, &a); err != nil {
 		return err
 	}
@@ -306,9 +310,9 @@ func (b *bidder) bid(ctx context.Context, p bidPlan) error {
 	return nil
 }
 
-// commit sends a bid that the ledger does not have. One that is refused is forgotten.
+// commit sends the commitment for a bid that is not in the ledger yet. It deletes the bid if the ledger rejects it.
 func (b *bidder) commit(ctx context.Context, x bid, a *auction) error {
-	lock := max(b.want.Most, x.Amount)
+	lock := max(b.config.Most, x.Amount)
 	if a.Mode == bondMode {
 		lock = a.Bond
 	}
@@ -317,7 +321,7 @@ func (b *bidder) commit(ctx context.Context, x bid, a *auction) error {
 	if err != nil { // the transaction of an interrupted run may have overtaken this one
 		var mine struct{ Commitment hash }
 		path := fmt.Sprintf("/v1/auctions/%x/bids/%d", x.Auction, b.account.Number)
-		if err := ask(ctx, b.client, path, &mine); err != nil && !absent(err) {
+		if err := getWithRetry(ctx, b.client, path, &mine); err != nil && !isNotFound(err) {
 			return err
 		}
 		if mine.Commitment == hash(sealed) {
@@ -339,12 +343,12 @@ func (b *bidder) advance(ctx context.Context, x bid) {
 		return
 	}
 	var a auction
-	err := ask(ctx, b.client, fmt.Sprintf("/v1/auctions/%x", x.Auction), &a)
+	err := getWithRetry(ctx, b.client, fmt.Sprintf("/v1/auctions/%x", x.Auction), &a)
 	stage := auctionStage{a.Phase, a.Position}
 	if last, ok := b.handled[x.Auction]; ok && last == stage {
 		return
 	}
-	if err == nil || absent(err) {
+	if err == nil || isNotFound(err) {
 		err = b.step(ctx, x, a)
 	}
 	if err == nil || errors.Is(err, errUnpaid) {
@@ -359,11 +363,11 @@ func (b *bidder) review(ctx context.Context) {
 	for _, x := range slices.Clone(b.bids.list) {
 		b.advance(ctx, x)
 	}
-	b.reviewed = time.Now()
+	b.reviewedAt = time.Now()
 }
 
 func (b *bidder) reviewIfDue(ctx context.Context) {
-	if time.Since(b.reviewed) >= reviewInterval {
+	if time.Since(b.reviewedAt) >= reviewInterval {
 		b.review(ctx)
 	}
 }
@@ -371,27 +375,28 @@ func (b *bidder) reviewIfDue(ctx context.Context) {
 // pending reports whether any bid awaits an event.
 func (b *bidder) pending() bool { return len(b.bids.list) > len(b.uncollected) }
 
-// follow does what each auction asks for now, and then whenever one moves on. It returns when all are over, or some news may have been missed.
+// follow advances all pending bids, and then advances each bid whenever its auction changes phase. It returns when all
+// auctions have ended or when events may have been missed.
 func (b *bidder) follow(ctx context.Context) error {
 	var now status
-	if err := ask(ctx, b.client, "/v1/status", &now); err != nil {
+	if err := getWithRetry(ctx, b.client, "/v1/status", &now); err != nil {
 		return err
 	}
 	if b.review(ctx); !b.pending() {
 		return nil
 	}
-	const news = "type=auctionRevealing,paymentDue,auctionAwarded,keyDelivered,keyWithheld,auctionCancelled,auctionFailed"
-	soon, cancel := context.WithTimeout(ctx, reviewInterval)
+	const eventFilter = "type=auctionRevealing,paymentDue,auctionAwarded,keyDelivered,keyWithheld,auctionCancelled,auctionFailed"
+	streamCtx, cancel := context.WithTimeout(ctx, reviewInterval)
 	defer cancel()
-	for e, err := range b.client.Events(soon, news, fmt.Sprint(now.Applied)) {
-		if soon.Err() != nil || e.Type == client.Resync {
+	for e, err := range b.client.Events(streamCtx, eventFilter, fmt.Sprint(now.Applied)) {
+		if streamCtx.Err() != nil || e.Type == client.Resync {
 			return context.Cause(ctx)
 		}
 		if err != nil {
 			return err
 		}
 		object, _ := ParseID(e.Object) // a malformed event matches no bid
-		if x, ours := b.bids.of(object); ours {
+		if x, ours := b.bids.find(object); ours {
 			b.advance(ctx, x)
 			if !b.pending() {
 				return nil
@@ -401,7 +406,7 @@ func (b *bidder) follow(ctx context.Context) error {
 	return nil
 }
 
-// step does what an auction asks of a bidder in its present phase.
+// step performs the bidder's action for the current phase of an auction.
 func (b *bidder) step(ctx context.Context, x bid, a auction) error {
 	log := b.Logger.With("device", fmt.Sprintf("%x", x.Device), "bid", x.Amount)
 	if a.Phase != "commit" && a.Phase != "reveal" {
@@ -410,7 +415,7 @@ func (b *bidder) step(ctx context.Context, x bid, a auction) error {
 			return err
 		}
 		if missed {
-			if x.Fine != 0 { // older files lack it
+			if x.Fine != 0 { // files from older releases do not store the fine
 				log = log.With("fine", x.Fine)
 			}
 			log.Warn(fmt.Sprintf("the bid was not revealed in time: the fine is %g %% of the lock, and the rest is refunded; "+
@@ -426,16 +431,16 @@ func (b *bidder) step(ctx context.Context, x bid, a auction) error {
 	case "pay":
 		return b.payAward(ctx, x, &a)
 	case "commit":
-		err := ask(ctx, b.client, fmt.Sprintf("/v1/auctions/%x/bids/%d", x.Auction, b.account.Number), new(struct{}))
-		if absent(err) { // this program was stopped before it could send the bid
+		err := getWithRetry(ctx, b.client, fmt.Sprintf("/v1/auctions/%x/bids/%d", x.Auction, b.account.Number), new(struct{}))
+		if isNotFound(err) { // this program was stopped before it could send the bid
 			return b.commit(ctx, x, &a)
 		}
 		return err
 	case "reveal":
 		if x.Fine == 0 { // an earlier run may have revealed it, and a repetition costs a fee
 			var mine struct{ State string }
-			err := ask(ctx, b.client, fmt.Sprintf("/v1/auctions/%x/bids/%d", x.Auction, b.account.Number), &mine)
-			if absent(err) || mine.State == "revealed" {
+			err := getWithRetry(ctx, b.client, fmt.Sprintf("/v1/auctions/%x/bids/%d", x.Auction, b.account.Number), &mine)
+			if isNotFound(err) || mine.State == "revealed" {
 				return nil
 			}
 		}
@@ -444,9 +449,9 @@ func (b *bidder) step(ctx context.Context, x bid, a auction) error {
 		case err == nil:
 			log.Info("revealed")
 			b.report(x.Device, BidUpdate{Event: "revealed"})
-		case refused(err, market.ErrPhase): // the auction is over by now
+		case rejectedWith(err, market.ErrPhase): // the auction is over by now
 			return nil
-		case !refused(err, market.ErrCommitment): // which means that it was revealed before
+		case !rejectedWith(err, market.ErrCommitment): // ErrCommitment means that the bid was already revealed
 			return err
 		}
 		return b.bids.setFine(x.Auction, 0)
@@ -464,7 +469,7 @@ func (b *bidder) step(ctx context.Context, x bid, a auction) error {
 			b.report(x.Device, BidUpdate{Event: "lost", Price: a.Price})
 			break
 		}
-		if err := b.take(ctx, market.ID(x.Device)); err != nil {
+		if err := b.collectKey(ctx, market.ID(x.Device)); err != nil {
 			b.uncollected[x.Auction] = true
 			return err
 		}
@@ -475,10 +480,10 @@ func (b *bidder) step(ctx context.Context, x bid, a auction) error {
 	return b.bids.drop(market.ID(x.Auction))
 }
 
-// take opens the key that was won, and begins to read.
-func (b *bidder) take(ctx context.Context, d market.ID) error {
+// collectKey decrypts the access key of a won auction and starts reading.
+func (b *bidder) collectKey(ctx context.Context, d market.ID) error {
 	var g grant
-	if err := ask(ctx, b.client, fmt.Sprintf("/v1/grants/%x/%d", d, b.account.Number), &g); err != nil {
+	if err := getWithRetry(ctx, b.client, fmt.Sprintf("/v1/grants/%x/%d", d, b.account.Number), &g); err != nil {
 		return err
 	}
 	access, err := b.openGrant(ctx, d, g)
@@ -489,6 +494,6 @@ func (b *bidder) take(ctx context.Context, d market.ID) error {
 	if err != nil {
 		return err
 	}
-	b.reading.Go(func() error { return b.read(ctx, d, access) })
+	b.readers.Go(func() error { return b.read(ctx, d, access) })
 	return nil
 }

@@ -17,7 +17,7 @@ var errUnpaid = errors.New("cannot pay the winning bid")
 
 // payMS is each candidate's time to pay in a new auction, or 0 without bond mode.
 func (b *bidder) payMS() uint32 {
-	if !b.want.Bond {
+	if !b.config.Bond {
 		return 0
 	}
 	return uint32(min(2*b.revealMS(), math.MaxUint32))
@@ -31,9 +31,9 @@ func (b *bidder) payAward(ctx context.Context, x bid, a *auction) error {
 	}
 	_, err := b.account.Send(ctx, &market.AwardPay{Auction: market.ID(x.Auction), Amount: x.Amount})
 	switch {
-	case refused(err, market.ErrAlreadyAwarded, market.ErrPhase, market.ErrNotWinner, market.ErrPayLate):
+	case rejectedWith(err, market.ErrAlreadyAwarded, market.ErrPhase, market.ErrNotWinner, market.ErrPayLate):
 		return nil // the next event reports the outcome
-	case refused(err, market.ErrFunds):
+	case rejectedWith(err, market.ErrFunds):
 		return fmt.Errorf("%w of %d: fund the account and rerun the command within %s, "+
 			"or the bond is forfeited", errUnpaid, x.Amount, periodText(uint64(a.PayMS)))
 	}
@@ -46,8 +46,9 @@ func (b *bidder) settleBond(ctx context.Context, x bid, a *auction) (forfeited b
 		return false, nil
 	}
 	var mine struct{ State string }
-	err = ask(ctx, b.client, fmt.Sprintf("/v1/auctions/%x/bids/%d", x.Auction, b.account.Number), &mine)
-	if forfeited = mine.State == "defaulted"; absent(err) { // pruned: a lower bid won, or every bid had its turn
+	err = getWithRetry(ctx, b.client, fmt.Sprintf("/v1/auctions/%x/bids/%d", x.Auction, b.account.Number), &mine)
+	// the bid was pruned; it defaulted if a lower bid won, or if every bidder had its turn to pay
+	if forfeited = mine.State == "defaulted"; isNotFound(err) {
 		forfeited = a.Winner != 0 && a.Price < x.Amount || a.Phase == "failed" && uint64(a.Position) < b.rules.cascade
 	} else if err != nil {
 		return false, err

@@ -14,7 +14,7 @@ import (
 
 func TestBondAuctionPassesTheWinOn(t *testing.T) {
 	for _, rules := range []uint8{1, 5} {
-		s, dir := openAuctionShop(t, rules), t.TempDir()
+		s, dir := newAuctionFixture(t, rules), t.TempDir()
 		bid := func(account uint64, event string, a Auction) BidUpdate {
 			a.Key, a.Bids = seedOf(account), filepath.Join(dir, string(rune('0'+account)))
 			u, err := s.bidUntil(event, a)
@@ -36,7 +36,7 @@ func TestBondAuctionPassesTheWinOn(t *testing.T) {
 }
 
 func TestBidderRefusesAnUnsafeBond(t *testing.T) {
-	b := bidder{want: &Auction{Bid: 10}, rules: auctionRules{minWindow: 50}}
+	b := bidder{config: &Auction{Bid: 10}, rules: auctionRules{minWindow: 50}}
 	for want, a := range map[string]auction{"to pay": {Bond: 10, PayMS: 49}, "exceeds the bid": {Bond: 11, PayMS: 50}} {
 		a.Phase, a.Mode = "commit", bondMode
 		require.ErrorContains(t, b.checkAuction(&a, 0), want)

@@ -45,8 +45,9 @@ type bidPlan struct {
 	reserve      uint64
 	// budget is the part of the balance that is set aside for the bid.
 	budget uint64
-	// notOpened is the portal's reason for a failed request. It has no proof, so the device's record decides.
-	notOpened error
+	// openErr is the portal's reason for not opening the auction. It has no proof, so the bidder still checks the
+	// device's record.
+	openErr error
 	// resumed is set if the bid exists already.
 	resumed bool
 }
@@ -58,28 +59,28 @@ func (b *bidder) plan(ctx context.Context, device market.ID) (p bidPlan, err err
 		Owner       uint64 `json:",string"`
 		LiveAuction id
 	}
-	if err := ask(ctx, b.client, fmt.Sprintf("/v1/devices/%x", device), &d); err != nil {
+	if err := getWithRetry(ctx, b.client, fmt.Sprintf("/v1/devices/%x", device), &d); err != nil {
 		return p, err
 	}
 	p.device = device
-	if _, p.resumed = b.bids.of(market.ID(d.LiveAuction)); p.resumed {
+	if _, p.resumed = b.bids.find(market.ID(d.LiveAuction)); p.resumed {
 		return p, nil
 	}
-	asked := uint64(b.want.Term.Milliseconds())
+	asked := uint64(b.config.Term.Milliseconds())
 	a := auction{Phase: "commit", Mode: "full", Term: cmp.Or(d.Term, b.rules.defaultTerm), Reserve: d.MinPrice}
 	p.term = cmp.Or(asked, a.Term)
-	costs := uint64(b.account.Fee()) // of opening the auction
+	costs := uint64(b.account.Fee()) // the cost of opening the auction
 	switch {
 	case d.Owner == b.account.Number:
 		return p, errors.New("you own this device")
 	case d.LiveAuction != id{}:
-		if err := ask(ctx, b.client, fmt.Sprintf("/v1/auctions/%x", d.LiveAuction), &a); err != nil {
+		if err := getWithRetry(ctx, b.client, fmt.Sprintf("/v1/auctions/%x", d.LiveAuction), &a); err != nil {
 			return p, err
 		}
 	case !d.CheckedIn:
 		return p, errors.New("the owner does not offer the device at auction")
 	default:
-		p.window = uint64(max(1, b.want.Commit.Milliseconds()))
+		p.window = uint64(max(1, b.config.Commit.Milliseconds()))
 		if b.rules.version < 2 { // any term costs the same
 			a.Term = p.term
 			break
@@ -94,7 +95,7 @@ func (b *bidder) plan(ctx context.Context, device market.ID) (p bidPlan, err err
 			costs += b.deposit(p.window)
 		}
 		a.Reserve = max(d.MinPrice, prorate(d.HourPrice, a.Term, hour))
-		if b.want.Bond {
+		if b.config.Bond {
 			a.Mode, a.Bond, a.PayMS = bondMode, a.Reserve, b.payMS()
 		}
 	}
@@ -117,13 +118,13 @@ func (b *bidder) loadFunds(ctx context.Context) error {
 	var own struct {
 		Balance uint64 `json:",string"`
 	}
-	if err := ask(ctx, b.client, fmt.Sprintf("/v1/accounts/%d", b.account.Number), &own); err != nil {
+	if err := getWithRetry(ctx, b.client, fmt.Sprintf("/v1/accounts/%d", b.account.Number), &own); err != nil {
 		return err
 	}
 	b.funds = own.Balance
 	for _, x := range b.bids.list {
 		var a auction
-		if err := ask(ctx, b.client, fmt.Sprintf("/v1/auctions/%x", x.Auction), &a); err != nil && !absent(err) {
+		if err := getWithRetry(ctx, b.client, fmt.Sprintf("/v1/auctions/%x", x.Auction), &a); err != nil && !isNotFound(err) {
 			return err
 		}
 		if a.Phase == "commit" || a.Phase == "reveal" || a.Phase == "pay" {
@@ -138,9 +139,9 @@ func (b *bidder) loadFunds(ctx context.Context) error {
 // reserveFunds sets aside the cost of opening an auction and the budget for completing a bid in it.
 func (b *bidder) reserveFunds(a *auction, opening uint64) (budget uint64, err error) {
 	fee := uint64(b.account.Fee())
-	lock, costs := max(b.want.Most, b.want.Bid), opening+2*fee
+	lock, costs := max(b.config.Most, b.config.Bid), opening+2*fee
 	if a.Mode == bondMode { // the bond is still locked when the winner pays
-		lock, costs = b.want.Bid, costs+min(a.Bond, 1<<63)+fee
+		lock, costs = b.config.Bid, costs+min(a.Bond, 1<<63)+fee
 	}
 	if b.funds < lock || b.funds-lock < costs {
 		return 0, fmt.Errorf("the bid locks %d tokens and needs %d for deposit and fees, but the remaining balance is %d",
@@ -161,12 +162,12 @@ func (b *bidder) deposit(window uint64) uint64 {
 
 // checkWindow rejects an owner's minimum bidding time that costs much more time or money than the user asked for.
 func (b *bidder) checkWindow(window uint64) error {
-	asked := uint64(b.want.Commit.Milliseconds())
+	asked := uint64(b.config.Commit.Milliseconds())
 	switch deposit := b.deposit(window); {
 	case window > asked+maxImposedMS:
 		return fmt.Errorf("the owner requires %s of bidding, which locks the bid: raise --commit to accept that",
 			periodText(window))
-	case deposit > max(b.want.Bid, b.deposit(asked)):
+	case deposit > max(b.config.Bid, b.deposit(asked)):
 		return fmt.Errorf("the owner requires %s of bidding, and the deposit of %d tokens for that is refunded only "+
 			"up to the bid: raise --commit to accept that", periodText(window), deposit)
 	}
@@ -174,16 +175,16 @@ func (b *bidder) checkWindow(window uint64) error {
 }
 
 func (b *bidder) revealMS() uint64 {
-	return max(uint64(b.want.Reveal.Milliseconds()), b.rules.minWindow)
+	return max(uint64(b.config.Reveal.Milliseconds()), b.rules.minWindow)
 }
 
 // checkLength rejects another account's auction that locks the bid for much longer than the user asked for.
 func (b *bidder) checkLength(a *auction) error {
-	left := a.RevealUntil - min(a.RevealUntil, b.portal.current()+uint64(time.Since(b.begun).Milliseconds()))
+	left := a.RevealUntil - min(a.RevealUntil, b.portal.current()+uint64(time.Since(b.startedAt).Milliseconds()))
 	if a.Mode == bondMode {
 		left += b.rules.cascade * uint64(a.PayMS)
 	}
-	if a.Requester != b.account.Number && left > b.lengthMS(uint64(b.want.Commit.Milliseconds()))+maxImposedMS {
+	if a.Requester != b.account.Number && left > b.lengthMS(uint64(b.config.Commit.Milliseconds()))+maxImposedMS {
 		return fmt.Errorf("the auction may lock the bid for %s: bid later, or raise --commit to accept that",
 			periodText(left))
 	}
@@ -198,13 +199,13 @@ func (b *bidder) checkAuction(a *auction, term uint64) error {
 	case a.Term < term:
 		return fmt.Errorf("the auction sells %s of access, not %s: lower --for to accept that",
 			periodText(a.Term), periodText(term))
-	case b.want.Bid < a.Reserve:
+	case b.config.Bid < a.Reserve:
 		return fmt.Errorf("the bid of %d is below the reserve of %d tokens for %s: raise --bid",
-			b.want.Bid, a.Reserve, periodText(a.Term))
+			b.config.Bid, a.Reserve, periodText(a.Term))
 	case a.Mode == bondMode && uint64(a.PayMS) < b.rules.minWindow:
 		return fmt.Errorf("the auction allows only %s to pay, which risks the bond: wait for the next auction",
 			periodText(uint64(a.PayMS)))
-	case a.Mode == bondMode && a.Bond > max(b.want.Bid, b.want.Most):
+	case a.Mode == bondMode && a.Bond > max(b.config.Bid, b.config.Most):
 		return fmt.Errorf("the auction's bond of %d tokens exceeds the bid: raise --lock to accept it", a.Bond)
 	}
 	return nil
@@ -213,8 +214,8 @@ func (b *bidder) checkAuction(a *auction, term uint64) error {
 // missedReveal reports whether a closed auction fined the bid.
 func (b *bidder) missedReveal(ctx context.Context, x bid, a *auction) (bool, error) {
 	var mine struct{ State string }
-	err := ask(ctx, b.client, fmt.Sprintf("/v1/auctions/%x/bids/%d", x.Auction, b.account.Number), &mine)
-	if absent(err) { // pruned
+	err := getWithRetry(ctx, b.client, fmt.Sprintf("/v1/auctions/%x/bids/%d", x.Auction, b.account.Number), &mine)
+	if isNotFound(err) { // the ledger has pruned the bid
 		cancelledEarly := a.Phase == "cancelled" && a.Winner == 0
 		return x.Fine != 0 && a.Winner != b.account.Number && !cancelledEarly, nil
 	}

@@ -21,7 +21,7 @@ import (
 )
 
 // bidUntil runs an Auction, by default for account 2, until it reports an event or ends.
-func (s *plugShop) bidUntil(event string, a Auction) (last BidUpdate, err error) {
+func (s *deviceFixture) bidUntil(event string, a Auction) (last BidUpdate, err error) {
 	ctx, cancel := context.WithTimeout(s.Context(), time.Minute)
 	defer cancel()
 	a.Buyer = Buyer{Portal: s.url, Key: cmp.Or(a.Key, seedOf(2))}
@@ -34,20 +34,20 @@ func (s *plugShop) bidUntil(event string, a Auction) (last BidUpdate, err error)
 	return last, err
 }
 
-// openAuctionShop returns a shop whose ledger time equals the portal's clock.
-func openAuctionShop(t *testing.T, rules uint8) *plugShop {
-	s := openPlugShop(t, rules)
+// newAuctionFixture returns a shop whose ledger time equals the portal's clock.
+func newAuctionFixture(t *testing.T, rules uint8) *deviceFixture {
+	s := newDeviceFixture(t, rules)
 	s.setClock(1, 0)
-	require.NoError(t, s.settle(1, Device{Least: 500, Hour: 500, Term: time.Hour}))
+	require.NoError(t, s.syncDevice(1, Device{Least: 500, Hour: 500, Term: time.Hour}))
 	return s
 }
 
-func shopTime(ahead time.Duration) uint64 { return uint64(time.Now().Add(ahead).UnixMilli()) - hour }
+func fixtureTime(ahead time.Duration) uint64 { return uint64(time.Now().Add(ahead).UnixMilli()) - hour }
 
-func (s *plugShop) setClock(tick uint64, ahead time.Duration) {
+func (s *deviceFixture) setClock(tick uint64, ahead time.Duration) {
 	var reports []market.ClockReport
 	for r := range uint16(3) {
-		reports = append(reports, market.SignClock(auth.RealApp(), seedOf(11+uint64(r)), 7, r, tick, shopTime(ahead)))
+		reports = append(reports, market.SignClock(auth.RealApp(), seedOf(11+uint64(r)), 7, r, tick, fixtureTime(ahead)))
 	}
 	op, err := market.NewClockTick(7, tick, reports)
 	require.NoError(s, err)
@@ -66,11 +66,11 @@ func TestAuctionChecksBeforeSending(t *testing.T) {
 		"not 24h":                   {bid: 800, term: 24 * time.Hour},
 		"remaining balance is 3000": {bid: 3000},
 	} {
-		s := openAuctionShop(t, 5)
+		s := newAuctionFixture(t, 5)
 		if c.runningTerm != 0 {
 			s.send(&market.AuctionOpen{
 				Device: s.device, Kind: market.FirstPrice, Mode: market.Full, Reserve: 700, Term: c.runningTerm,
-				CommitUntil: shopTime(time.Hour), RevealUntil: shopTime(2 * time.Hour),
+				CommitUntil: fixtureTime(time.Hour), RevealUntil: fixtureTime(2 * time.Hour),
 			})
 		}
 		before := s.Ledger.Applied()
@@ -84,7 +84,7 @@ func TestAuctionChecksBeforeSending(t *testing.T) {
 
 func TestAuctionRaisesWindowsAndReportsAMissedReveal(t *testing.T) {
 	for rules, deposit := range map[uint8]uint64{1: 0, 4: 0, 5: 1} {
-		s, file := openAuctionShop(t, rules), filepath.Join(t.TempDir(), "bids")
+		s, file := newAuctionFixture(t, rules), filepath.Join(t.TempDir(), "bids")
 		device := fmt.Sprintf("%x", s.device)
 		u, _ := s.bidUntil("placed", Auction{
 			Devices: []market.ID{{1}, s.device}, Bid: 800, Most: 1000, Commit: time.Second, Bids: file,
@@ -99,17 +99,17 @@ func TestAuctionRaisesWindowsAndReportsAMissedReveal(t *testing.T) {
 
 func TestAccessSignsTerms(t *testing.T) {
 	for _, rules := range []uint8{4, 5} {
-		s := openAuctionShop(t, rules)
+		s := newAuctionFixture(t, rules)
 		s.send(&market.TopicPut{Device: s.device, Topic: feed.Hash(feed.Live), Kind: market.Live, UnitPrice: 1, UnitMS: 1000})
 		a := Access{Buyer: Buyer{Portal: s.url, Key: seedOf(2)}, Device: s.device, For: time.Second}
-		buyer, err := a.begin(t.Context())
+		buyer, err := a.openSession(t.Context())
 		require.NoError(t, err)
 		pay := func(owner uint64) error {
-			return a.pay(t.Context(), buyer, feed.ID(7, s.device, feed.Live), owner, place{key: [32]byte{9}})
+			return a.pay(t.Context(), buyer, feed.ID(7, s.device, feed.Live), owner, brokerInfo{key: [32]byte{9}})
 		}
 		require.NoError(t, pay(1), "a shortened unit must be signed")
 		if rules == 5 {
-			require.True(t, refused(pay(3), market.ErrTermsChanged))
+			require.True(t, rejectedWith(pay(3), market.ErrTermsChanged))
 			s.sell()
 			require.ErrorContains(t, pay(5), "has not set a price")
 		}
@@ -124,7 +124,7 @@ func TestBuyerRefusesASilentDevice(t *testing.T) {
 		portal := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			fmt.Fprintf(w, `{"heard":true,"silentMs":"%d"}`, c.ms)
 		}))
-		s := shopper{Buyer: &Buyer{Logger: orSilent(nil), AllowSilent: c.allow}, client: client.New(portal.URL)}
+		s := buyerSession{Buyer: &Buyer{Logger: orSilent(nil), AllowSilent: c.allow}, client: client.New(portal.URL)}
 		require.Equal(t, c.ok, s.checkActivity(t.Context(), market.ID{}) == nil, c)
 		portal.Close()
 	}
@@ -132,34 +132,34 @@ func TestBuyerRefusesASilentDevice(t *testing.T) {
 
 // The commitment of an interrupted run may execute after the next run has found it missing.
 func TestRepeatedCommitmentKeepsTheSalt(t *testing.T) {
-	s := openAuctionShop(t, 5)
+	s := newAuctionFixture(t, 5)
 	a := Auction{Devices: []market.ID{s.device}, Bid: 800, Bids: filepath.Join(t.TempDir(), "bids")}
 	_, _ = s.bidUntil("placed", a)
 	a.Portal, a.Key = s.url, seedOf(2)
-	buyer, err := a.begin(t.Context())
+	buyer, err := a.openSession(t.Context())
 	require.NoError(t, err)
 	stored, err := openBids(a.Bids)
 	require.NoError(t, err)
 	defer stored.close()
-	b := bidder{shopper: buyer, want: &a, bids: stored}
+	b := bidder{buyerSession: buyer, config: &a, bids: stored}
 	require.NoError(t, b.commit(t.Context(), stored.list[0], new(auction)))
 	require.Len(t, stored.list, 1)
 }
 
 // An auction in bond mode that overtakes the bidder's own needs more funds than planned.
 func TestBidderSkipsAWinThatItCannotPay(t *testing.T) {
-	s := openAuctionShop(t, 5)
+	s := newAuctionFixture(t, 5)
 	s.send(&market.AuctionOpen{
 		Device: s.device, Kind: market.FirstPrice, Mode: market.Bond, Reserve: 500, Bond: 2000, PayMS: 60_000,
-		CommitUntil: shopTime(time.Hour), RevealUntil: shopTime(2 * time.Hour),
+		CommitUntil: fixtureTime(time.Hour), RevealUntil: fixtureTime(2 * time.Hour),
 	})
 	a := Auction{Buyer: Buyer{Portal: s.url, Key: seedOf(2)}, Bid: 2000}
-	buyer, err := a.begin(t.Context())
+	buyer, err := a.openSession(t.Context())
 	require.NoError(t, err)
 	stored, err := openBids(filepath.Join(t.TempDir(), "bids"))
 	require.NoError(t, err)
 	defer stored.close()
-	b := bidder{shopper: buyer, want: &a, bids: stored, funds: 1000}
+	b := bidder{buyerSession: buyer, config: &a, bids: stored, funds: 1000}
 	require.NoError(t, b.bid(t.Context(), bidPlan{device: s.device, budget: 2000}))
 	require.Empty(t, stored.list)
 	require.ErrorContains(t, b.skipped[0], "remaining balance is 3000")

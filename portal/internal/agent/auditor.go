@@ -21,47 +21,49 @@ import (
 // Auditor measures the uptime of a device's live readings, for the services that its owner or its buyers post. The
 // ledger pays or slashes providers by its reports. It must not belong to a client's or provider's organisation.
 type Auditor struct {
-	// Portal is its URL, Key the secret of the auditor's account.
+	// Portal is the portal's URL, and Key is the private key of the auditor's account.
 	Portal string
 	Key    [32]byte
 	Device market.ID
-	// Slot is the time in which one reading has to come (500 ms), for services that name no interval.
+	// Slot is the expected time between readings for services that specify no interval. The default is 500 ms.
 	Slot time.Duration
-	// Counts is the file that keeps what was counted in epochs that are not over; without one a restart forgets it.
+	// Counts is the file that stores the measurements of unfinished epochs. If it is empty, a restart loses them.
 	Counts string
-	// Clock is the ledger's time in ms; nil asks the portal, and counts on with the clock of this machine.
+	// Clock returns ledger time in ms. If it is nil, the time is read from the portal and extrapolated with the local
+	// clock.
 	Clock  func() uint64
 	Logger *slog.Logger
-	// Ready, if not nil, is told whenever the auditor begins to hear the readings.
+	// Ready, if set, is called whenever the auditor has subscribed to the readings.
 	Ready func()
 	// OnReport, if set, is called for each report that the ledger accepts.
 	OnReport func(report market.UptimeReport, provider uint64)
 }
 
-// auditor is an Auditor at work.
+// auditor is the state of a running Auditor.
 type auditor struct {
 	*Auditor
 	*party
 	listened bool // listen has run before
 
-	mu    sync.Mutex
-	tally *tally
-	looks bool // it hears readings now, and has done since then
-	since uint64
-	seen  device // the latest record
-	// pulse watches the broker, and process only this program. Both are nil with a custom Clock. Their stalls up to the
-	// time copied are in the tally.
-	pulse, process *heartbeat
-	copied         uint64
-	broker         place
-	// counted is the ledger time of the last count, and settled the end of the grace time for the device's last move.
-	counted, settled uint64
-	// skipped are epochs that this auditor leaves to others, by service.
+	mu             sync.Mutex
+	tally          *tally
+	listening      bool // the subscription is active, and has been since listeningSince
+	listeningSince uint64
+	lastDevice     device // the device's latest ledger record
+	// brokerHeartbeat detects stalls of the broker, and processHeartbeat detects stalls of this process only. Both are
+	// nil with a custom Clock. Their stalls up to stallsCopiedAt have been added to the tally.
+	brokerHeartbeat, processHeartbeat *heartbeat
+	stallsCopiedAt                    uint64
+	broker                            brokerInfo
+	// countedAt is the ledger time of the last call of count. graceUntil is the end of the grace period after the
+	// device's last move to another broker or owner.
+	countedAt, graceUntil uint64
+	// skipped holds, by service, the epoch that this auditor leaves to other auditors.
 	skipped map[market.ID]uint32
 }
 
-// saveCounts is the time between two copies of the counts: so much is unknown after a power cut.
-const saveCounts = 10 * time.Second
+// saveCountsInterval is how often the tally is saved. It bounds the measurements lost in a power cut.
+const saveCountsInterval = 10 * time.Second
 
 // Run listens and reports until ctx ends.
 func (a *Auditor) Run(ctx context.Context) (err error) {
@@ -74,25 +76,25 @@ func (a *Auditor) Run(ctx context.Context) (err error) {
 	if a.Logger == nil {
 		a.Logger = slog.New(slog.DiscardHandler)
 	}
-	own := *a // the clock below is that of this run
+	own := *a // copied, because the Clock set below is valid only for this run
 	w := &auditor{Auditor: &own, skipped: make(map[market.ID]uint32)}
 	if w.party, err = newParty(ctx, a.Portal, a.Key, a.Device, "auditor", a.Logger); err != nil {
 		return err
 	}
 	if w.Clock == nil {
-		w.Clock, w.pulse = w.clock, newHeartbeat(stopwatch())
-		w.process = newHeartbeat(w.pulse.elapsed)
+		w.Clock, w.brokerHeartbeat = w.clock, newHeartbeat(stopwatch())
+		w.processHeartbeat = newHeartbeat(w.brokerHeartbeat.elapsed)
 	}
 	list, applied, err := w.assigned(ctx)
 	if err != nil {
 		return err
 	}
-	if err := w.fits(ctx, w.owner, "owns the device"); err != nil {
+	if err := w.checkIndependent(ctx, w.owner, "owns the device"); err != nil {
 		return err
 	}
 	for i := range list {
 		if list[i].Active != 0 {
-			if err := w.fits(ctx, list[i].Active, "provides its readings"); err != nil {
+			if err := w.checkIndependent(ctx, list[i].Active, "provides its readings"); err != nil {
 				return err
 			}
 		}
@@ -101,18 +103,18 @@ func (a *Auditor) Run(ctx context.Context) (err error) {
 		return err
 	}
 	w.tally.track(list, w.Clock())
-	w.counted = w.Clock()
+	w.countedAt = w.Clock()
 	var listening sync.WaitGroup
 	stop := background(ctx, &listening, func(ctx context.Context) {
-		if w.process != nil {
-			listening.Go(func() { w.process.watchProcess(ctx) })
+		if w.processHeartbeat != nil {
+			listening.Go(func() { w.processHeartbeat.watchProcess(ctx) })
 		}
 		w.followBroker(ctx, w.device, w.noteDevice, w.listen)
 	})
 	err = w.follow(ctx, list, applied)
 	stop()
 	listening.Wait()
-	w.hears(false)
+	w.setListening(false)
 	return errors.Join(err, w.save())
 }
 
@@ -123,41 +125,43 @@ func (w *auditor) assigned(ctx context.Context) ([]service, uint64, error) {
 	return slices.DeleteFunc(list, foreign), applied, err
 }
 
-// fits refuses a party of the auditor's own organisation, as the ledger does.
-func (w *auditor) fits(ctx context.Context, party uint64, what string) error {
-	x, err := w.read(ctx, party)
+// checkIndependent returns an error if an account belongs to the auditor's organisation. The ledger applies the same
+// rule.
+func (w *auditor) checkIndependent(ctx context.Context, party uint64, what string) error {
+	x, err := w.readAccount(ctx, party)
 	if err == nil && x.Org == w.self.Org {
 		err = fmt.Errorf("account %d, which %s, belongs to organisation %d like this auditor: the auditor must be from an independent organisation", party, what, x.Org)
 	}
 	return err
 }
 
-// noteDevice excuses the current gap if the device has a new description or owner, or its broker is unknown.
+// noteDevice records the device's latest state. The current gap in the readings does not count as downtime if the
+// device has a new description or owner, or if its broker is unknown.
 func (w *auditor) noteDevice(d device, lookupErr error) {
 	w.mu.Lock()
-	changed := w.seen.Owner != 0 && (d.TDHash != w.seen.TDHash || d.Owner != w.seen.Owner)
-	w.seen = d
+	changed := w.lastDevice.Owner != 0 && (d.TDHash != w.lastDevice.TDHash || d.Owner != w.lastDevice.Owner)
+	w.lastDevice = d
 	w.mu.Unlock()
 	if changed || lookupErr != nil {
 		w.excuseMove()
 	}
 }
 
-// excuseMove discards the silence before a move, which the provider may have followed first, and gives it time to
-// reconnect.
+// excuseMove handles a device's move to another broker or owner. It discards the preceding silence, because the
+// provider may have followed the move first, and starts a grace period in which the provider can reconnect.
 func (w *auditor) excuseMove() {
 	w.mu.Lock()
-	if w.pulse != nil {
-		w.pulse.beat(true)
+	if w.brokerHeartbeat != nil {
+		w.brokerHeartbeat.beat(true)
 	}
-	w.settled = w.Clock() + reconnectGraceMS
+	w.graceUntil = w.Clock() + reconnectGraceMS
 	w.count()
 	w.mu.Unlock()
-	w.deaf()
+	w.discardRecentSilence()
 }
 
 // listen counts the readings at a broker, and watches that broker for stalls, until ctx ends.
-func (w *auditor) listen(ctx context.Context, at place) {
+func (w *auditor) listen(ctx context.Context, at brokerInfo) {
 	if w.listened {
 		w.excuseMove()
 	}
@@ -166,13 +170,13 @@ func (w *auditor) listen(ctx context.Context, at place) {
 	w.mu.Unlock()
 	var watching sync.WaitGroup
 	defer watching.Wait()
-	if w.pulse != nil {
-		watching.Go(func() { w.pulse.watchBroker(ctx, at.address) })
+	if w.brokerHeartbeat != nil {
+		watching.Go(func() { w.brokerHeartbeat.watchBroker(ctx, at.address) })
 	}
 	receive := func(_ paho.Client, m paho.Message) {
 		w.mu.Lock()
 		defer w.mu.Unlock()
-		w.tally.heard(w.Clock())
+		w.tally.addReading(w.Clock())
 		w.log.Debug("reading", "value", string(m.Payload()))
 	}
 	c := w.login(ctx, w.device, at, reconnectQuickly, func(o *paho.ClientOptions) {
@@ -180,80 +184,80 @@ func (w *auditor) listen(ctx context.Context, at place) {
 			if !awaitSubscription(ctx, c, feed.Topic(w.device, feed.Live), receive) {
 				return
 			}
-			w.hears(true)
+			w.setListening(true)
 			w.log.Info("listening", "device", fmt.Sprintf("%x", w.device), "broker", at.address)
 			if w.Ready != nil {
 				w.Ready()
 			}
 		}).SetConnectionLostHandler(func(_ paho.Client, err error) {
-			w.hears(false)
-			w.deaf()
+			w.setListening(false)
+			w.discardRecentSilence()
 			w.log.Info("lost the connection to the broker; retrying", "error", err)
 		})
 	})
 	if c != nil {
 		<-ctx.Done()
-		w.hears(false)
+		w.setListening(false)
 		c.Disconnect(0)
 	}
 }
 
-// hears notes that the auditor begins or ceases to hear readings.
-func (w *auditor) hears(now bool) {
+// setListening records that the subscription to the readings has started or ended.
+func (w *auditor) setListening(now bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.count()
-	w.looks, w.since = now, w.Clock()
+	w.listening, w.listeningSince = now, w.Clock()
 }
 
-// unnoticed is how long a connection may be dead before the client's pings show it, in ms.
-const unnoticed = 60_000
+// deadConnectionMS is how long a connection may be dead before the MQTT client's pings detect it.
+const deadConnectionMS = 60_000
 
-// deaf takes back what the auditor believed to see on a connection that was broken, perhaps for longer than it knows: a provider must not
-// pay for that.
-func (w *auditor) deaf() {
+// discardRecentSilence removes the silence before a lost connection from the observed time. The connection may have
+// failed well before the failure was detected, and the provider must not be penalised for that period.
+func (w *auditor) discardRecentSilence() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.tally.doubt(w.since - min(w.since, unnoticed))
+	w.tally.discardSilenceSince(w.listeningSince - min(w.listeningSince, deadConnectionMS))
 }
 
-// save keeps what was seen until now.
+// save updates the tally and writes it to the file Counts.
 func (w *auditor) save() error {
 	w.mu.Lock()
 	w.count()
 	text, err := w.tally.encode()
-	w.mu.Unlock() // a slow disk must not delay the times of readings
+	w.mu.Unlock() // a slow disk must not delay the timestamps of readings
 	if err != nil || w.Counts == "" {
 		return err
 	}
 	return disk.Replace(w.Counts, text)
 }
 
-// count notes that the auditor has looked until now, and the stalls meanwhile.
+// count adds the observed time and the stalls since its last call to the tally.
 func (w *auditor) count() {
 	var ofProcess, ofBroker []span
 	at := w.Clock()
-	if w.pulse != nil {
-		now := w.pulse.elapsed()
+	if w.brokerHeartbeat != nil {
+		now := w.brokerHeartbeat.elapsed()
 		w.tally.rewind(at)
-		w.since = min(w.since, at)
+		w.listeningSince = min(w.listeningSince, at)
 		ledgerTime := func(t uint64) uint64 { return at - min(at, span{t, now}.length()) }
 		newStalls := func(h *heartbeat) (list []span) {
-			for _, s := range h.since(w.copied) {
+			for _, s := range h.since(w.stallsCopiedAt) {
 				list = append(list, span{ledgerTime(s[0]), ledgerTime(s[1])})
 			}
 			return list
 		}
-		ofProcess, ofBroker = newStalls(w.process), newStalls(w.pulse)
-		w.copied = now
+		ofProcess, ofBroker = newStalls(w.processHeartbeat), newStalls(w.brokerHeartbeat)
+		w.stallsCopiedAt = now
 	}
 	for _, s := range ofBroker {
 		w.tally.Stalls = addSpan(w.tally.Stalls, s)
 	}
 	w.countExcused(at, ofProcess, ofBroker)
-	if w.looks {
-		w.tally.watched(w.since, at)
-		w.since = at
+	if w.listening {
+		w.tally.addWatched(w.listeningSince, at)
+		w.listeningSince = at
 	}
 }
 
@@ -269,103 +273,103 @@ func (w *auditor) adjustTime(ctx context.Context) {
 	count()
 }
 
-// follow reports on each epoch when it is due, in their order.
+// follow reports on the epochs in order, each as soon as it has ended.
 func (w *auditor) follow(ctx context.Context, list []service, applied uint64) (err error) {
 	if len(list) == 0 {
-		w.log.Info("there is no active service for these readings with this auditor; waiting for one",
+		w.log.Info("no active service uses this auditor for these readings; waiting for one",
 			"device", fmt.Sprintf("%x", w.device), "owner", w.owner)
 	}
-	keep := time.NewTicker(saveCounts)
-	defer keep.Stop()
+	saveTicker := time.NewTicker(saveCountsInterval)
+	defer saveTicker.Stop()
 	adjust := time.NewTicker(time.Second)
 	defer adjust.Stop()
-	news := w.news(ctx, applied)
+	events := w.serviceEvents(ctx, applied)
 	for {
-		next, at := w.due(list)
+		next, at := w.nextDue(list)
 		var alarm <-chan time.Time
 		if next != nil {
-			alarm = until(w.Clock(), at)
+			alarm = afterLedgerTime(w.Clock(), at)
 		}
-		look := false
+		refresh := false
 		select {
-		case e := <-news:
-			look = e.Type != "verdictGiven" || slices.ContainsFunc(list, func(s service) bool { return e.Object == fmt.Sprintf("%x", s.Service) })
+		case e := <-events:
+			refresh = e.Type != "verdictGiven" || slices.ContainsFunc(list, func(s service) bool { return e.Object == fmt.Sprintf("%x", s.Service) })
 		case <-alarm:
 			if w.Clock() >= at {
-				if err := w.judge(ctx, next); err != nil {
-					return quiet(ctx, err)
+				if err := w.reportEpoch(ctx, next); err != nil {
+					return ignoreCancellation(ctx, err)
 				}
-				look = true
+				refresh = true
 			}
 		case <-adjust.C:
 			w.adjustTime(ctx)
-		case <-keep.C:
+		case <-saveTicker.C:
 			if err := w.save(); err != nil {
 				return err
 			}
 		case <-ctx.Done():
 			return nil
 		}
-		if !look {
+		if !refresh {
 			continue
 		}
 		w.adjustTime(ctx)
 		if list, _, err = w.assigned(ctx); err != nil {
-			return quiet(ctx, err)
+			return ignoreCancellation(ctx, err)
 		}
-		w.forget(list)
+		w.pruneTally(list)
 	}
 }
 
-// due returns the service whose next epoch has to be judged first, and when that ends.
-func (w *auditor) due(list []service) (next *service, at uint64) {
+// nextDue returns the service whose next unreported epoch ends first, and the end of that epoch.
+func (w *auditor) nextDue(list []service) (next *service, at uint64) {
 	for i := range list {
 		s := &list[i]
 		left, skipped := w.skipped[market.ID(s.Service)]
 		if s.Mechanism != "uptime" || s.State != "active" || s.Judged == s.Epochs || skipped && left == s.Judged {
 			continue
 		}
-		if end := s.begins(s.Judged + 1); next == nil || end < at {
+		if end := s.epochStart(s.Judged + 1); next == nil || end < at {
 			next, at = s, end
 		}
 	}
 	return next, at
 }
 
-// begins is when an epoch does.
-func (s *service) begins(epoch uint32) uint64 { return s.Start + uint64(epoch)*uint64(s.EpochMS) }
+// epochStart returns the ledger time at which an epoch starts.
+func (s *service) epochStart(epoch uint32) uint64 { return s.Start + uint64(epoch)*uint64(s.EpochMS) }
 
-// forget prunes the counts that no epoch needs, and tracks the current services.
-func (w *auditor) forget(list []service) {
+// pruneTally prunes the counts that no epoch needs, and tracks the current services.
+func (w *auditor) pruneTally(list []service) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	before := w.Clock() - min(w.Clock(), 60_000) // a service may have begun a moment ago
 	for i := range list {
 		if s := &list[i]; s.State == "active" {
-			before = min(before, s.begins(s.Judged))
+			before = min(before, s.epochStart(s.Judged))
 		}
 	}
-	w.tally.forget(before)
+	w.tally.prune(before)
 	w.tally.track(list, w.Clock())
 }
 
-// judge reports on the next epoch of a service.
-func (w *auditor) judge(ctx context.Context, s *service) error {
+// reportEpoch reports on the next epoch of a service.
+func (w *auditor) reportEpoch(ctx context.Context, s *service) error {
 	id, epoch, total := market.ID(s.Service), s.Judged, uint64(s.EpochMS)
 	log := w.log.With("service", fmt.Sprintf("%x", id), "epoch", epoch)
-	var j judgement
-	err := ask(ctx, w.client, fmt.Sprintf("/v1/services/%x/verdicts/%d", id, epoch), &j)
-	if absent(err) { // the ledger's time comes in steps
+	var j verdictRecord
+	err := getWithRetry(ctx, w.client, fmt.Sprintf("/v1/services/%x/verdicts/%d", id, epoch), &j)
+	if isNotFound(err) { // ledger time advances in ticks, and has not reached the end of the epoch yet
 		select {
 		case <-time.After(250 * time.Millisecond):
 		case <-ctx.Done():
 		}
 		return nil
 	}
-	if err != nil || j.State != "open" { // others were faster
+	if err != nil || j.State != "open" { // the epoch may already have a verdict
 		return err
 	}
-	if err := w.save(); err != nil { // what is reported can be looked up
+	if err := w.save(); err != nil { // persist the measurements on which the report is based
 		return err
 	}
 	d, err := deviceOf(ctx, w.client, w.device)
@@ -404,12 +408,12 @@ func (w *auditor) judge(ctx context.Context, s *service) error {
 				w.OnReport(*p, j.Provider)
 			}
 			return nil
-		case refused(err, market.ErrReportGap):
+		case rejectedWith(err, market.ErrReportGap):
 			return nil
-		case refused(err, market.ErrRole):
+		case rejectedWith(err, market.ErrRole):
 			log.Error("report skipped: the auditor must not belong to the provider's organisation", "provider", j.Provider)
 		default:
-			if err := refusal(log, "no report", err); err != nil {
+			if err := logRejection(log, "the ledger rejected the report", err); err != nil {
 				return err
 			}
 		}

@@ -10,25 +10,26 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// The owner of a hired sensor chooses its broker, so it can fake stalls, drop the auditor, or move and hide the broker.
-// An epoch is therefore paid only if it passes without these excuses, and slashed only if it fails even with them.
+// The owner of a hired sensor chooses its broker, so the owner can fake stalls, disconnect the auditor, or move and
+// hide the broker. An epoch is therefore paid only if it passes with such periods counted as downtime, and slashed only
+// if it fails even with them excluded.
 
 // countExcused extends tally.Running and tally.Excused to the present. The stalls are in ledger time.
 func (w *auditor) countExcused(now uint64, ofProcess, ofBroker []span) {
-	t, step := w.tally, span{min(w.counted, now), now}
-	t.Running, w.counted = addSpan(t.Running, step), now
+	t, step := w.tally, span{min(w.countedAt, now), now}
+	t.Running, w.countedAt = addSpan(t.Running, step), now
 	for _, s := range ofProcess {
 		t.Excused = addSpan(t.Excused, s)
 	}
 	if !w.ownBrokers.contains(w.broker) {
 		return
 	}
-	if !w.looks {
+	if !w.listening {
 		ofBroker = append(ofBroker, step)
 	}
-	w.settled = min(w.settled, now+reconnectGraceMS) // the clock steps back after an outage
+	w.graceUntil = min(w.graceUntil, now+reconnectGraceMS) // the clock steps back after an outage
 	for _, s := range ofBroker {
-		if s[0] = max(s[0], w.settled); s.length() > 0 {
+		if s[0] = max(s[0], w.graceUntil); s.length() > 0 {
 			t.Excused = addSpan(t.Excused, s)
 		}
 	}
@@ -42,8 +43,8 @@ func (t *tally) measureHired(s *service, provider uint64) (upMS uint64, ok, doub
 		return 0, false, false
 	}
 	passes := func(up uint64) bool { return up*fullQuality >= uint64(s.EpochMS)*uint64(s.UptimeBps) }
-	// The broker admits the auditor only once the turn has begun.
-	admitted := s.begins(x.Handovers[0].Epoch) + min(reconnectGraceMS, uint64(s.EpochMS/4))
+	// The broker admits the auditor only after the provider has become active.
+	admitted := s.epochStart(x.Handovers[0].Epoch) + min(reconnectGraceMS, uint64(s.EpochMS/4))
 	strict := tally{Up: t.Up, Watched: t.Running, Stalls: t.Excused}
 	if upMS, ok = strict.measureFrom(s, x, admitted); !ok || passes(upMS) {
 		return upMS, ok, false
@@ -57,5 +58,5 @@ func (w *auditor) abstain(ctx context.Context, log *slog.Logger, s *service, rea
 	log.Warn("reporting the provider as unreachable: " + reason)
 	w.skipped[market.ID(s.Service)] = s.Judged
 	_, err := w.account.Send(ctx, &market.VerdictAbstain{Service: market.ID(s.Service), Epoch: s.Judged})
-	return refusal(log, "the ledger rejected the abstention", err)
+	return logRejection(log, "the ledger rejected the abstention", err)
 }

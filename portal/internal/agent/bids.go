@@ -10,7 +10,8 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// bid is one that was committed to, or is about to be. Who loses its salt cannot reveal it, and pays for that.
+// bid is a sealed bid that has been committed or is about to be. A bidder that loses the salt cannot reveal the bid and
+// is fined.
 type bid struct {
 	Auction id     `json:"auction"`
 	Device  id     `json:"device"`
@@ -26,16 +27,16 @@ func (x id) MarshalText() ([]byte, error) { return hex.AppendEncode(nil, x[:]), 
 // MarshalText implements encoding.TextMarshaler.
 func (x hash) MarshalText() ([]byte, error) { return hex.AppendEncode(nil, x[:]), nil }
 
-// bids are those of one account whose auctions are not over.
-type bids struct{ *book[bid] }
+// bidStore holds one account's bids in auctions that have not ended.
+type bidStore struct{ *persistentList[bid] }
 
-func openBids(path string) (*bids, error) {
-	b, err := openBook[bid](path, "the unrevealed bids", "--bids")
-	return &bids{b}, err
+func openBids(path string) (*bidStore, error) {
+	b, err := openPersistentList[bid](path, "the unrevealed bids", "--bids")
+	return &bidStore{b}, err
 }
 
-// add draws the salt of a bid, and returns when both are on the disk.
-func (b *bids) add(auction, device market.ID, amount uint64) error {
+// add creates a bid with a random salt, and returns once the bid is on disk.
+func (b *bidStore) add(auction, device market.ID, amount uint64) error {
 	x := bid{Auction: id(auction), Device: id(device), Amount: amount}
 	if _, err := rand.Read(x.Salt[:]); err != nil {
 		return err
@@ -44,8 +45,8 @@ func (b *bids) add(auction, device market.ID, amount uint64) error {
 	return b.write()
 }
 
-// of returns the bid in an auction.
-func (b *bids) of(auction market.ID) (x bid, ok bool) {
+// find returns the bid in an auction.
+func (b *bidStore) find(auction market.ID) (x bid, ok bool) {
 	i := slices.IndexFunc(b.list, func(x bid) bool { return market.ID(x.Auction) == auction })
 	if i < 0 {
 		return x, false
@@ -53,14 +54,14 @@ func (b *bids) of(auction market.ID) (x bid, ok bool) {
 	return b.list[i], true
 }
 
-// drop forgets the bid in an auction that is over.
-func (b *bids) drop(auction market.ID) error {
+// drop deletes the bid in an auction that has ended.
+func (b *bidStore) drop(auction market.ID) error {
 	b.list = slices.DeleteFunc(b.list, func(x bid) bool { return market.ID(x.Auction) == auction })
 	return b.write()
 }
 
-// setFine records that a bid was committed, or with 0 that it was revealed.
-func (b *bids) setFine(auction id, fine uint64) error {
+// setFine stores the fine at stake for a committed bid. A fine of 0 records that the bid was revealed.
+func (b *bidStore) setFine(auction id, fine uint64) error {
 	for i := range b.list {
 		if b.list[i].Auction == auction {
 			b.list[i].Fine = fine

@@ -20,44 +20,48 @@ import (
 )
 
 const (
-	// chargesKept bounds the transactions that are remembered. Then the oldest is forgotten that the ledger needs nothing of; if there is none,
-	// the station has to keep its event.
-	chargesKept = 256
-	// lookFor is how long a station waits for the portal to say whether a token has a reservation.
-	lookFor = 5 * time.Second
-	// retry is the time between two looks at the charges that are not done, if the station says nothing.
-	retry = 10 * time.Second
-	// lastCall is how long before a reservation ends a charge is started whose first event has not arrived, in ms.
-	lastCall = 60_000
+	// maxStoredCharges bounds the stored charging transactions. At the limit, the oldest charge that needs no further
+	// ledger transaction is evicted. If none qualifies, the event is rejected and the station must keep it.
+	maxStoredCharges = 256
+	// tokenLookupTimeout is how long a station waits while its token's reservation is looked up at the portal.
+	tokenLookupTimeout = 5 * time.Second
+	// chargeRetryInterval is how often unfinished charges are rechecked while the station sends no events.
+	chargeRetryInterval = 10 * time.Second
+	// expiryMarginMS is how long before a reservation expires its session is started even though the charge's first event
+	// has not arrived.
+	expiryMarginMS = 60_000
 )
 
-// bridge is a Charger that runs. What the station says is on the disk before it gets the answer, and goes to the ledger from there.
+// bridge is the state of a running Charger. It stores each event of the station on disk before it responds, and submits
+// ledger transactions from the stored state.
 type bridge struct {
 	*Charger
-	*visit
+	*portalSession
 	log      *slog.Logger
 	sender   *client.Account
 	endpoint *ocpp.Endpoint
-	// news wakes report, and usage wakes enforce.
-	news, usage chan struct{}
+	// wakeReport and wakeEnforce signal a new event to the report and enforce loops.
+	wakeReport, wakeEnforce chan struct{}
 	// lookups is a semaphore for the token lookups of remote starts.
 	lookups chan struct{}
 
-	mu   sync.Mutex // for the book and its charges
-	book *book[*charge]
+	mu      sync.Mutex // guards charges and its elements
+	charges *persistentList[*charge]
 }
 
-// sessions returns those that have a connector of the station. In this order none is missed that starts meanwhile.
+// sessions returns the sessions that occupy a connector of the station. It lists reserved sessions before active ones,
+// so that it cannot miss a session that starts in between.
 func (b *bridge) sessions(ctx context.Context) (list []session, _ error) {
 	for _, state := range []string{reserved, active} {
-		if _, err := all(ctx, b.client, fmt.Sprintf("/v1/devices/%x/sessions?limit=500&state=%s", b.ID(), state), func(s session) { list = append(list, s) }); err != nil {
+		if _, err := forEachItem(ctx, b.client, fmt.Sprintf("/v1/devices/%x/sessions?limit=500&state=%s", b.ID(), state), func(s session) { list = append(list, s) }); err != nil {
 			return nil, err
 		}
 	}
 	return list, nil
 }
 
-// token is that of a session. A driver whose key makes none has the empty one, which opens nothing.
+// token returns the token of a session. If none can be derived from the driver's key, it returns the empty string,
+// which is never accepted.
 func (b *bridge) token(ctx context.Context, s *session) (string, error) {
 	driver, err := b.account(ctx, s.Driver)
 	if err != nil {
@@ -69,7 +73,7 @@ func (b *bridge) token(ctx context.Context, s *session) (string, error) {
 
 // reservation returns the session of a token.
 func (b *bridge) reservation(ctx context.Context, shown string) (session, ocpp.Status) {
-	ctx, cancel := context.WithTimeout(ctx, lookFor)
+	ctx, cancel := context.WithTimeout(ctx, tokenLookupTimeout)
 	defer cancel()
 	list, err := b.sessions(ctx)
 	for i := 0; err == nil && i < len(list); i++ {
@@ -93,13 +97,14 @@ func (b *bridge) reservation(ctx context.Context, shown string) (session, ocpp.S
 
 var errSold = errors.New("the station was sold")
 
-// reporter returns an account that may report a session: the owner at the time of the reservation, or the station's own.
+// reporter returns an account that may report a session: the owner at the time of the reservation, or the station's
+// own.
 func (b *bridge) reporter(ctx context.Context, s *session) (*client.Account, error) {
 	if b.Owner == nil || b.sender.Number == s.Operator {
 		return b.sender, nil
 	}
-	err := ask(ctx, b.client, fmt.Sprintf("/v1/accounts?key=%x", auth.RealApp().Public(b.Key)), new(struct{}))
-	if absent(err) {
+	err := getWithRetry(ctx, b.client, fmt.Sprintf("/v1/accounts?key=%x", auth.RealApp().Public(b.Key)), new(struct{}))
+	if isNotFound(err) {
 		err = fmt.Errorf("%w, and account %d cannot report a session that pays account %d: open an account for the "+
 			"station's key, or pass the buyer's key as --owner for new sessions", errSold, b.sender.Number, s.Operator)
 	}
@@ -117,12 +122,12 @@ func (b *bridge) Authorize(ctx context.Context, shown string) ocpp.Status {
 
 // Transaction implements ocpp.Biller.
 func (b *bridge) Transaction(ctx context.Context, e *ocpp.TransactionEvent) (ocpp.Status, error) {
-	c, err := b.keep(e)
+	c, err := b.storeEvent(e)
 	if err != nil {
 		return "", err
 	}
 	err = b.bind(ctx, c)
-	for _, wake := range []chan struct{}{b.news, b.usage} {
+	for _, wake := range []chan struct{}{b.wakeReport, b.wakeEnforce} {
 		select {
 		case wake <- struct{}{}:
 		default:
@@ -143,46 +148,46 @@ func (b *bridge) Transaction(ctx context.Context, e *ocpp.TransactionEvent) (ocp
 	return c.Status, err
 }
 
-// keep writes an event down.
-func (b *bridge) keep(e *ocpp.TransactionEvent) (*charge, error) {
+// storeEvent applies an event to its charge and writes the charge to disk.
+func (b *bridge) storeEvent(e *ocpp.TransactionEvent) (*charge, error) {
 	readings, err := e.Readings()
 	if err != nil {
 		b.log.Warn("ignoring a meter reading from the station", "transaction", e.Transaction.ID, "reason", err)
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	i := slices.IndexFunc(b.book.list, func(c *charge) bool { return c.Transaction == e.Transaction.ID })
+	i := slices.IndexFunc(b.charges.list, func(c *charge) bool { return c.Transaction == e.Transaction.ID })
 	if i < 0 {
-		if err := b.makeRoom(); err != nil {
+		if err := b.evictIfFull(); err != nil {
 			return nil, err
 		}
-		i, b.book.list = len(b.book.list), append(b.book.list, &charge{Transaction: e.Transaction.ID})
+		i, b.charges.list = len(b.charges.list), append(b.charges.list, &charge{Transaction: e.Transaction.ID})
 	}
-	c := b.book.list[i]
+	c := b.charges.list[i]
 	before := *c
-	c.take(e, readings)
+	c.applyEvent(e, readings)
 	if c.Latest != before.Latest {
 		c.Received = uint64(time.Now().UnixMilli())
 	}
-	// A register is due when the EVSE becomes known, and at the end.
+	// A meter reading is expected in the event that first names the EVSE, and in the last event.
 	metered := slices.ContainsFunc(readings, func(r ocpp.Reading) bool { return r.Location == c.Location })
 	if !metered && (c.First == nil && c.Connector != before.Connector || c.Over != before.Over && c.Connector != 0) {
 		b.log.Warn("the station sent no usable meter value, so energy may go unbilled: add "+
 			"Energy.Active.Import.Register to TxStartedMeasurands, TxUpdatedMeasurands and TxEndedMeasurands of its "+
 			"SampledDataCtrlr", "transaction", c.Transaction, "event", e.Type)
 	}
-	return c, b.book.write()
+	return c, b.charges.write()
 }
 
-func (b *bridge) makeRoom() error {
-	if len(b.book.list) < chargesKept {
+func (b *bridge) evictIfFull() error {
+	if len(b.charges.list) < maxStoredCharges {
 		return nil
 	}
-	i := slices.IndexFunc(b.book.list, func(c *charge) bool { return c.Done || !c.bound() && (c.Token == "" || c.Status != "") })
+	i := slices.IndexFunc(b.charges.list, func(c *charge) bool { return c.Done || !c.bound() && (c.Token == "" || c.Status != "") })
 	if i < 0 {
-		return fmt.Errorf("%d charging sessions are waiting to be submitted to the ledger", len(b.book.list))
+		return fmt.Errorf("%d charging sessions are waiting to be submitted to the ledger", len(b.charges.list))
 	}
-	b.book.list = slices.Delete(b.book.list, i, i+1)
+	b.charges.list = slices.Delete(b.charges.list, i, i+1)
 	return nil
 }
 
@@ -198,13 +203,13 @@ func (b *bridge) bind(ctx context.Context, c *charge) error {
 	switch {
 	case status == ocpp.Unknown || c.Token != before.Token || c.Status != "":
 		return nil
-	case status != ocpp.Accepted || c.Connector == 0: // the cable may come after the token
+	case status != ocpp.Accepted || c.Connector == 0: // the cable may be plugged in after the token is presented
 	case c.Connector != int(s.Connector):
 		status = ocpp.NotAtThisLocation
 	case b.inUse(s.Session):
 		status = ocpp.ConcurrentTx
 	default:
-		for _, earlier := range b.book.list {
+		for _, earlier := range b.charges.list {
 			earlier.Done = earlier.Done || earlier.Session == s.Session
 		}
 		c.Session, c.Tariff, c.Locked = s.Session, s.Tariff, s.MaxCost
@@ -212,12 +217,12 @@ func (b *bridge) bind(ctx context.Context, c *charge) error {
 	if c.Status = status; status != ocpp.Accepted {
 		b.log.Warn("a car is charging without a reservation and will not be billed", "transaction", c.Transaction, "status", status, "offline", c.Offline)
 	}
-	return b.book.write()
+	return b.charges.write()
 }
 
 // inUse reports whether a transaction has used a reservation. The caller holds b.mu.
 func (b *bridge) inUse(session id) bool {
-	return slices.ContainsFunc(b.book.list, func(c *charge) bool { return c.Session == session && !c.abandoned() })
+	return slices.ContainsFunc(b.charges.list, func(c *charge) bool { return c.Session == session && !c.abandoned() })
 }
 
 func (b *bridge) copyOf(c *charge) charge {
@@ -226,42 +231,43 @@ func (b *bridge) copyOf(c *charge) charge {
 	return *c
 }
 
-// report tells the ledger of starts and stops until ctx ends.
+// report submits session starts and stops to the ledger until ctx ends.
 func (b *bridge) report(ctx context.Context) error {
 	for {
 		b.mu.Lock()
-		list := slices.Clone(b.book.list)
+		list := slices.Clone(b.charges.list)
 		b.mu.Unlock()
 		for _, c := range list {
 			err := b.bind(ctx, c)
 			if err == nil {
-				err = b.settle(ctx, c)
+				err = b.syncToLedger(ctx, c)
 			}
 			if err != nil && ctx.Err() == nil {
 				b.log.Warn("cannot record a charging session in the ledger yet; retrying", "transaction", c.Transaction, "error", err)
 			}
 		}
 		select {
-		case <-b.news:
-		case <-time.After(retry):
+		case <-b.wakeReport:
+		case <-time.After(chargeRetryInterval):
 		case <-ctx.Done():
 			return nil
 		}
 	}
 }
 
-// settle sends what the ledger lacks of a charge. It goes by what the ledger has, so nothing is lost or sent twice after a crash.
-func (b *bridge) settle(ctx context.Context, c *charge) error {
+// syncToLedger submits a charge's missing transactions. It derives them from the session's state in the ledger, so none
+// is lost or sent twice after a crash.
+func (b *bridge) syncToLedger(ctx context.Context, c *charge) error {
 	for {
 		x := b.copyOf(c)
 		if x.Done || !x.bound() {
 			return nil
 		}
 		s, err := b.session(ctx, market.ID(x.Session))
-		if err != nil && !absent(err) {
+		if err != nil && !isNotFound(err) {
 			return err
 		}
-		if !s.occupies() {
+		if !s.occupiesConnector() {
 			return b.finish(c, s.State != expired && err == nil, "the session expired before a meter reading was submitted")
 		}
 		p, err := b.next(ctx, c, &s)
@@ -272,7 +278,7 @@ func (b *bridge) settle(ctx context.Context, c *charge) error {
 		if err != nil {
 			return err
 		}
-		if _, err = sender.Send(ctx, p); refused(err, market.ErrRole, market.ErrMeter) {
+		if _, err = sender.Send(ctx, p); rejectedWith(err, market.ErrRole, market.ErrMeter) {
 			return b.finish(c, false, err.Error())
 		}
 		if err != nil {
@@ -284,7 +290,7 @@ func (b *bridge) settle(ctx context.Context, c *charge) error {
 // next returns the start or the stop of a session, or nil if there is still time to wait for the station.
 func (b *bridge) next(ctx context.Context, c *charge, s *session) (market.Payload, error) {
 	var now status
-	if err := ask(ctx, b.client, "/v1/status", &now); err != nil {
+	if err := getWithRetry(ctx, b.client, "/v1/status", &now); err != nil {
 		return nil, err
 	}
 	left := s.Due - min(s.Due, now.Time)
@@ -302,7 +308,7 @@ func (b *bridge) next(ctx context.Context, c *charge, s *session) (market.Payloa
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	// An offline station gets most of the dispute window. The last quarter allows for an outage of this process.
-	if c.Done || !c.Over && left > max(window/4, min(lastCall, longest/2)) {
+	if c.Done || !c.Over && left > max(window/4, min(expiryMarginMS, longest/2)) {
 		return nil, nil
 	}
 	if !c.Over {
@@ -312,26 +318,27 @@ func (b *bridge) next(ctx context.Context, c *charge, s *session) (market.Payloa
 	if err != nil {
 		return nil, err
 	}
-	return p, b.book.write()
+	return p, b.charges.write()
 }
 
-// nextStart returns the start of a session whose reservation has left ms to run, or nil. It does not insist on a
-// reading, because some stations send both registers in the last event, long after the reservation.
+// nextStart returns the start transaction for a charge, or nil if it is not due. left is the remaining time of the
+// reservation in ms. A meter reading is not required, because some stations send both readings in the last event, long
+// after the reservation has expired.
 func (b *bridge) nextStart(c *charge, left uint64) (market.Payload, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	ready := c.Whole && (c.First != nil || c.Flowing)
-	if c.abandoned() || !ready && left > lastCall {
+	if c.abandoned() || !ready && left > expiryMarginMS {
 		return nil, nil
 	}
 	if c.First == nil {
 		c.Unmetered = true
-		return c.start(), b.book.write()
+		return c.start(), b.charges.write()
 	}
 	return c.start(), nil
 }
 
-// finish says that the ledger needs nothing more of a charge, and why if it is not paid.
+// finish marks a charge as needing no further ledger transaction. If the charge is unpaid, it logs the reason.
 func (b *bridge) finish(c *charge, paid bool, why string) error {
 	if x := b.copyOf(c); !paid {
 		b.log.Warn("a charging session is unpaid", "transaction", x.Transaction, "reason", why)
@@ -341,5 +348,5 @@ func (b *bridge) finish(c *charge, paid bool, why string) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	c.Done = true
-	return b.book.write()
+	return b.charges.write()
 }

@@ -15,18 +15,19 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// maxImposedMS is how much longer than requested another account's terms may make a purchase or an auction.
+// maxImposedMS bounds how far another account's terms may extend a purchase or an auction beyond the requested
+// duration.
 const maxImposedMS = 24 * hour
 
-// Buyer is what all who buy readings say.
+// Buyer holds the settings that all ways of buying readings share.
 type Buyer struct {
-	// Portal is its URL, Key the secret of the buyer's account.
+	// Portal is the portal's URL, and Key is the private key of the buyer's account.
 	Portal string
 	Key    [32]byte
-	// Save is the file that readings are added to, as CSV, until the access ends. Without one nothing is read.
+	// Save is the CSV file to which readings are appended until the access expires. If it is empty, nothing is read.
 	Save   string
 	Logger *slog.Logger
-	// Ready, if not nil, is told when a device is bought and readings can come.
+	// Ready, if set, is called when access to a device has been bought and its readings are available.
 	Ready func(Bought)
 	// AllowSilent permits paying for a device that has published nothing for 20 minutes.
 	AllowSilent bool
@@ -35,68 +36,69 @@ type Buyer struct {
 // Bought is access to the live readings of a device.
 type Bought struct {
 	Device market.ID
-	// Broker is where they are, User and Password what any MQTT client logs in with, Topic what it subscribes to.
+	// Broker, User, Password and Topic are the connection details, which work with any MQTT client.
 	Broker, User, Password, Topic string
-	// Until is in ms of the ledger's time.
+	// Until is the end of the access, in ms of ledger time.
 	Until uint64
 	// Unit of the readings, as the seller describes it; it may be empty.
 	Unit string
 }
 
-// shopper is a Buyer at work.
-type shopper struct {
+// buyerSession is a Buyer that is connected to a portal.
+type buyerSession struct {
 	*Buyer
 	client  *client.Client
 	account *client.Account
 	chain   uint32
-	portal  status // at the start
-	table   *table // nil if nothing is to be read
+	portal  status       // the portal's status when the session was opened
+	csv     *readingsCSV // nil if nothing is to be read
 }
 
-func (b *Buyer) begin(ctx context.Context) (*shopper, error) {
+func (b *Buyer) openSession(ctx context.Context) (*buyerSession, error) {
 	if b.Logger == nil {
 		b.Logger = slog.New(slog.DiscardHandler)
 	}
-	s := &shopper{Buyer: b, client: client.New(b.Portal)}
+	s := &buyerSession{Buyer: b, client: client.New(b.Portal)}
 	err := s.client.Get(ctx, "/v1/status", &s.portal)
 	if err != nil {
 		return nil, err
 	}
 	s.chain = s.portal.Chain
 	if s.account, err = s.client.Account(ctx, b.Key); err == nil && b.Save != "" {
-		s.table, err = openTable(b.Save) // before anything is paid
+		s.csv, err = openReadingsCSV(b.Save) // detect an unusable file before anything is paid
 	}
 	return s, err
 }
 
-func (s *shopper) close() error {
-	if s.table == nil {
+func (s *buyerSession) close() error {
+	if s.csv == nil {
 		return nil
 	}
-	return s.table.close()
+	return s.csv.close()
 }
 
-// Access is a purchase of time.
+// Access buys access to a device's readings for a period of time.
 type Access struct {
 	Buyer
 	Device market.ID
-	// For is the time to buy, rounded up to what the device sells; 0 buys nothing, and goes on reading what was bought before.
+	// For is the duration to buy, rounded up to the units that the device sells. 0 buys nothing and resumes reading with
+	// an earlier purchase.
 	For time.Duration
-	// Most is the most to pay; 0 takes the price as it is now.
+	// Most is the maximum total price. 0 accepts the current price.
 	Most uint64
 }
 
 // Run buys, and reads until the access ends.
 func (a *Access) Run(ctx context.Context) error {
-	s, err := a.begin(ctx)
+	s, err := a.openSession(ctx)
 	if err != nil {
 		return err
 	}
 	return errors.Join(a.run(ctx, s), s.close())
 }
 
-func (a *Access) run(ctx context.Context, s *shopper) error {
-	d, at, err := find(ctx, s.client, a.Device)
+func (a *Access) run(ctx context.Context, s *buyerSession) error {
+	d, at, err := locateDevice(ctx, s.client, a.Device)
 	if err != nil {
 		return err
 	}
@@ -113,11 +115,11 @@ func (a *Access) run(ctx context.Context, s *shopper) error {
 	return s.read(ctx, object, b)
 }
 
-func (a *Access) pay(ctx context.Context, s *shopper, id market.ID, owner uint64, at place) error {
+func (a *Access) pay(ctx context.Context, s *buyerSession, id market.ID, owner uint64, at brokerInfo) error {
 	var t topic
-	if err := ask(ctx, s.client, fmt.Sprintf("/v1/topics/%x", id), &t); err != nil {
-		if absent(err) {
-			return fmt.Errorf("device %x does not sell its readings by time; it may in an auction", a.Device)
+	if err := getWithRetry(ctx, s.client, fmt.Sprintf("/v1/topics/%x", id), &t); err != nil {
+		if isNotFound(err) {
+			return fmt.Errorf("device %x does not sell its readings by time; it may sell them at auction", a.Device)
 		}
 		return err
 	}
@@ -168,22 +170,22 @@ func (a *Access) pay(ctx context.Context, s *shopper, id market.ID, owner uint64
 	return nil
 }
 
-// find returns a device, and where its readings are. The description must be the one that the ledger names.
-func find(ctx context.Context, c *client.Client, id market.ID) (d device, at place, err error) {
-	if err := ask(ctx, c, fmt.Sprintf("/v1/devices/%x", id), &d); err != nil {
+// locateDevice returns a device's record and broker. The device's description must match the hash in the ledger.
+func locateDevice(ctx context.Context, c *client.Client, id market.ID) (d device, at brokerInfo, err error) {
+	if err := getWithRetry(ctx, c, fmt.Sprintf("/v1/devices/%x", id), &d); err != nil {
 		return d, at, err
 	}
 	td, err := c.Thing(ctx, market.Hash(d.TDHash))
 	if err != nil {
 		return d, at, err
 	}
-	at, err = placeIn(td, id)
+	at, err = brokerIn(td, id)
 	return d, at, err
 }
 
-// end is when access ends, in ms of the ledger's time.
-func (s *shopper) end(ctx context.Context, object market.ID) (uint64, error) {
+// accessEnd returns when the account's access to a topic or device expires, in ms of ledger time.
+func (s *buyerSession) accessEnd(ctx context.Context, object market.ID) (uint64, error) {
 	var g grant
-	err := ask(ctx, s.client, fmt.Sprintf("/v1/grants/%x/%d", object, s.account.Number), &g)
+	err := getWithRetry(ctx, s.client, fmt.Sprintf("/v1/grants/%x/%d", object, s.account.Number), &g)
 	return g.End, err
 }

@@ -18,7 +18,7 @@ const (
 )
 
 // checkActivity returns an error if a device seems to be off.
-func (s *shopper) checkActivity(ctx context.Context, device market.ID) error {
+func (s *buyerSession) checkActivity(ctx context.Context, device market.ID) error {
 	var a struct {
 		Heard    bool
 		SilentMS uint64 `json:",string"`
@@ -27,10 +27,10 @@ func (s *shopper) checkActivity(ctx context.Context, device market.ID) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, reviewInterval,
 		errors.New("the portal did not report whether the device is publishing: retry later"))
 	defer cancel()
-	err := ask(ctx, s.client, fmt.Sprintf("/v1/devices/%x/activity", device), &a)
+	err := getWithRetry(ctx, s.client, fmt.Sprintf("/v1/devices/%x/activity", device), &a)
 	log, silence := s.Logger.With("device", fmt.Sprintf("%x", device)), periodText(a.SilentMS/1000*1000)
 	switch {
-	case absent(err):
+	case isNotFound(err):
 		log.Warn("this portal cannot check whether the device is publishing")
 	case err != nil:
 		return err
@@ -43,21 +43,22 @@ func (s *shopper) checkActivity(ctx context.Context, device market.ID) error {
 	return nil
 }
 
-// checkOverlap compares a purchase of ms on an object with the account's grant on the other object of the same device.
-// Time bought on a topic and time won in an auction run concurrently. It refuses a purchase that adds no time.
-func (s *shopper) checkOverlap(ctx context.Context, object, other market.ID, ms uint64) error {
-	covered, err := s.end(ctx, other)
-	if absent(err) {
+// checkOverlap rejects a purchase of ms milliseconds that would add no access time. An account can hold two concurrent
+// grants for one device: a purchase on its topic, and an auction win on the device itself. object identifies the grant
+// to extend, and other identifies the second grant.
+func (s *buyerSession) checkOverlap(ctx context.Context, object, other market.ID, ms uint64) error {
+	covered, err := s.accessEnd(ctx, other)
+	if isNotFound(err) {
 		return nil
 	} else if err != nil {
 		return err
 	}
-	start, err := s.end(ctx, object)
-	if err != nil && !absent(err) {
+	start, err := s.accessEnd(ctx, object)
+	if err != nil && !isNotFound(err) {
 		return err
 	}
 	var now status
-	if err := ask(ctx, s.client, "/v1/status", &now); err != nil {
+	if err := getWithRetry(ctx, s.client, "/v1/status", &now); err != nil {
 		return err
 	}
 	switch overlap := covered - min(covered, max(start, now.Time)); {

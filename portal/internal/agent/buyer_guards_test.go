@@ -23,7 +23,7 @@ func TestReadingsAreAppendedOnlyToTables(t *testing.T) {
 	} {
 		path := filepath.Join(t.TempDir(), "file")
 		require.NoError(t, os.WriteFile(path, []byte(content), 0o600))
-		table, err := openTable(path)
+		table, err := openReadingsCSV(path)
 		if require.Equal(t, accepted, err == nil, content); accepted {
 			require.NoError(t, table.close())
 		}
@@ -40,14 +40,14 @@ func TestPurchaseThatAddsNoTimeIsRefused(t *testing.T) {
 		fmt.Fprintf(w, `{"time":"%d","end":"%d"}`, hour, end)
 	}))
 	defer portal.Close()
-	s := shopper{Buyer: &Buyer{Logger: orSilent(nil)}, client: client.New(portal.URL), account: new(client.Account)}
+	s := buyerSession{Buyer: &Buyer{Logger: orSilent(nil)}, client: client.New(portal.URL), account: new(client.Account)}
 	require.ErrorContains(t, s.checkOverlap(t.Context(), market.ID{}, won, 2*hour), "already covers")
 	require.NoError(t, s.checkOverlap(t.Context(), market.ID{}, won, 3*hour))
 	require.NoError(t, s.checkOverlap(t.Context(), won, market.ID{}, hour))
 }
 
 func TestAuctionWarnsWhenNoBidsArePending(t *testing.T) {
-	s := openPlugShop(t, 5)
+	s := newDeviceFixture(t, 5)
 	a := Auction{Bids: filepath.Join(t.TempDir(), "bids.json")}
 	a.Portal, a.Key, a.Logger = s.url, seedOf(5), s.log.logger()
 	require.NoError(t, a.Run(t.Context()))

@@ -19,7 +19,7 @@ type Purchases struct{ Buyer }
 
 // Run calls Ready for each device and, with Save, reads until the last access ends.
 func (p *Purchases) Run(ctx context.Context) (err error) {
-	s, err := p.begin(ctx)
+	s, err := p.openSession(ctx)
 	if err != nil {
 		return err
 	}
@@ -47,9 +47,9 @@ func (p *Purchases) Run(ctx context.Context) (err error) {
 }
 
 // heldDevices returns the devices whose live readings the account may read now.
-func (s *shopper) heldDevices(ctx context.Context) (devices []market.ID, err error) {
+func (s *buyerSession) heldDevices(ctx context.Context) (devices []market.ID, err error) {
 	var running []grant
-	_, err = all(ctx, s.client, fmt.Sprintf("/v1/accounts/%d/grants?limit=500", s.account.Number), func(g grant) {
+	_, err = forEachItem(ctx, s.client, fmt.Sprintf("/v1/accounts/%d/grants?limit=500", s.account.Number), func(g grant) {
 		if g.End > s.portal.current() {
 			running = append(running, g)
 		}
@@ -61,7 +61,7 @@ func (s *shopper) heldDevices(ctx context.Context) (devices []market.ID, err err
 		device := market.ID(g.Object)
 		if g.Purchase {
 			var t struct{ Device id }
-			if err := ask(ctx, s.client, fmt.Sprintf("/v1/topics/%x", market.ID(g.Object)), &t); err != nil {
+			if err := getWithRetry(ctx, s.client, fmt.Sprintf("/v1/topics/%x", market.ID(g.Object)), &t); err != nil {
 				return nil, err
 			}
 			if device = market.ID(t.Device); market.ID(g.Object) != feed.ID(s.chain, device, feed.Live) {
@@ -77,11 +77,11 @@ func (s *shopper) heldDevices(ctx context.Context) (devices []market.ID, err err
 }
 
 // longestAccess opens the grant that ends last: the purchase of the device's live topic, or the device won at auction.
-func (s *shopper) longestAccess(ctx context.Context, device market.ID) (object market.ID, b Bought, err error) {
+func (s *buyerSession) longestAccess(ctx context.Context, device market.ID) (object market.ID, b Bought, err error) {
 	var last grant
 	for _, o := range []market.ID{feed.ID(s.chain, device, feed.Live), device} {
 		var g grant
-		if err := ask(ctx, s.client, fmt.Sprintf("/v1/grants/%x/%d", o, s.account.Number), &g); err != nil && !absent(err) {
+		if err := getWithRetry(ctx, s.client, fmt.Sprintf("/v1/grants/%x/%d", o, s.account.Number), &g); err != nil && !isNotFound(err) {
 			return object, b, err
 		}
 		if g.End > last.End {
@@ -99,8 +99,8 @@ func (s *shopper) longestAccess(ctx context.Context, device market.ID) (object m
 }
 
 // openGrant returns the connection details of a grant. The web page makes the same choices in credentials.js.
-func (s *shopper) openGrant(ctx context.Context, device market.ID, g grant) (Bought, error) {
-	d, at, err := find(ctx, s.client, device)
+func (s *buyerSession) openGrant(ctx context.Context, device market.ID, g grant) (Bought, error) {
+	d, at, err := locateDevice(ctx, s.client, device)
 	if err != nil {
 		return Bought{}, err
 	}

@@ -13,7 +13,7 @@ import (
 // Camera waits for the next frame, and returns it as JPEG or PNG with its capture time.
 type Camera func(context.Context) (frame []byte, captured time.Time, err error)
 
-// SimulatedCamera draws 16:9 frames of a height. They show a street, and consecutive ones differ.
+// SimulatedCamera draws 16:9 frames of the given height. They show a street, and consecutive frames differ.
 func SimulatedCamera(lines uint16) Camera {
 	return func(context.Context) ([]byte, time.Time, error) {
 		var b bytes.Buffer
@@ -42,7 +42,7 @@ func FileCamera(path string) Camera {
 				}
 				old = current
 			}
-			err = rest(ctx, 20*time.Millisecond)
+			err = sleep(ctx, 20*time.Millisecond)
 		}
 		return nil, time.Time{}, err
 	}

@@ -13,12 +13,12 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// Carrier anchors the events of parcels: who packs, ships, measures or receives them.
+// Carrier anchors parcel events in the ledger, for an account that packs, ships, measures or receives parcels.
 type Carrier struct {
 	User
 	// To is the account that shipped parcels go to. If it is 0, they go to the consignee of their escrow.
 	To uint64
-	// Sensor, if not 0, is an account that may report the temperatures of new parcels, beside whoever has them.
+	// Sensor, if not 0, is an account that may report the temperatures of new parcels in addition to their custodian.
 	Sensor uint64
 	// Payees are the shippers that a receipt may pay. Anchor requires them for an escrow that names no payee.
 	Payees []uint64
@@ -81,7 +81,7 @@ func (r *EventResult) text() string {
 	return text
 }
 
-// Events are those of some documents, in the order of their times.
+// Events holds the events of one or more documents, in time order.
 type Events []epcis.Event
 
 // ReadEvents reads files of EPCIS 2.0 in JSON.
@@ -102,31 +102,31 @@ func ReadEvents(files ...string) (list Events, _ error) {
 	return list, nil
 }
 
-// courier is a Carrier that is connected to a portal.
-type courier struct {
+// carrierSession is a Carrier that is connected to a portal.
+type carrierSession struct {
 	*Carrier
-	*visit
+	*portalSession
 	self  *client.Account
 	rules parcelRules
-	// explicit is set if the user named the parcel, so that an event is an error where a file's would be skipped.
+	// explicit is set if the user named the parcel. An event that would be skipped in a file is then an error.
 	explicit bool
 	// documents is the directory in which a consignee keeps its sellers' shipping documents, or empty.
 	documents string
 }
 
-func (c *Carrier) arrive(ctx context.Context, explicit bool) (*courier, error) {
+func (c *Carrier) openSession(ctx context.Context, explicit bool) (*carrierSession, error) {
 	v, a, err := c.login(ctx)
 	if err != nil {
 		return nil, err
 	}
 	rules, err := v.parcelRules(ctx)
-	return &courier{Carrier: c, visit: v, self: a, rules: rules, explicit: explicit}, err
+	return &carrierSession{Carrier: c, portalSession: v, self: a, rules: rules, explicit: explicit}, err
 }
 
 // Anchor checks all events against the ledger, and sends them only if none would be rejected. Events that the ledger
 // already has are not sent again, so a second call completes an interrupted one.
 func (c *Carrier) Anchor(ctx context.Context, list Events) error {
-	w, err := c.arrive(ctx, false)
+	w, err := c.openSession(ctx, false)
 	if err != nil {
 		return err
 	}
@@ -137,7 +137,7 @@ func (c *Carrier) Anchor(ctx context.Context, list Events) error {
 	return w.execute(ctx, steps)
 }
 
-func (w *courier) execute(ctx context.Context, steps []parcelStep) error {
+func (w *carrierSession) execute(ctx context.Context, steps []parcelStep) error {
 	for i := range steps {
 		s := &steps[i]
 		if s.Status == eventAnchored {
@@ -159,9 +159,9 @@ func (w *courier) execute(ctx context.Context, steps []parcelStep) error {
 	return nil
 }
 
-func (w *courier) send(ctx context.Context, s *parcelStep) error {
+func (w *carrierSession) send(ctx context.Context, s *parcelStep) error {
 	_, err := w.self.Send(ctx, &s.anchor)
-	if refused(err, market.ErrDuplicateEvent) { // an interrupted run's transaction was still pending
+	if rejectedWith(err, market.ErrDuplicateEvent) { // an interrupted run's transaction was still pending
 		s.Status, s.Cost, err = eventDuplicate, 0, nil
 	}
 	if err != nil || s.Shipper == 0 {

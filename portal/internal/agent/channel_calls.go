@@ -23,7 +23,7 @@ func (s *seller) Hold(ctx context.Context, id market.ID, interrupt func()) (payw
 		s.mu.Lock()
 		c := s.channelWithID(id)
 		other, held := c.call, paywall.Held{Largest: c.Promise, Closing: c.closing}
-		if other == nil && c.closing { // holding it would let the payer postpone the claim
+		if other == nil && c.closing { // holding a closing channel would let the payer postpone the claim
 			s.mu.Unlock()
 			return held, func() {}, nil
 		}

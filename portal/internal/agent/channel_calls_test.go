@@ -27,28 +27,28 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// callShop is a channelFixture whose device also sells calls at 3, and can listen.
-type callShop struct {
+// callFixture is a channelFixture whose device also sells calls for 3 tokens each, and can accept direct connections.
+type callFixture struct {
 	*channelFixture
 	transport *payer.Transport
 }
 
-func sunny(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "sunny") }
+func serveForecast(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "sunny") }
 
-func openCallShop(t testing.TB, listen string, upstream http.HandlerFunc) *callShop {
+func newCallFixture(t testing.TB, listen string, upstream http.HandlerFunc) *callFixture {
 	f := newChannelPortal(t, api.Options{Reads: 1e6, Writes: 1e6, Things: t.TempDir()})
 	web := httptest.NewServer(upstream)
 	t.Cleanup(web.Close)
 	f.device.Upstream, f.device.Routes, f.device.Listen, f.device.ReadingPrice = web.URL, "/=3", listen, 0
 	f.device.Model = market.ID{1}
-	s := &callShop{f, payer.New(f.device.Portal, [32]byte{1}, t.TempDir())}
+	s := &callFixture{f, payer.New(f.device.Portal, [32]byte{1}, t.TempDir())}
 	t.Cleanup(s.transport.CloseIdleConnections)
 	require.NoError(t, s.transport.SetLimits(t.Context(), payer.Limits{PerCall: 3, PerDay: 1e8}))
 	return s
 }
 
 // run runs the whole device.
-func (s *callShop) run() {
+func (s *callFixture) run() {
 	ctx, cancel := context.WithCancelCause(s.t.Context())
 	ready := make(chan market.ID, 1)
 	s.device.Ready = func(id market.ID) { ready <- id }
@@ -63,13 +63,13 @@ func (s *callShop) run() {
 }
 
 // runSeller runs a listening device that also sells readings, and leaves the claims to the test.
-func (s *callShop) runSeller() (stopListening func()) {
+func (s *callFixture) runSeller() (stopListening func()) {
 	d, ctx := s.device, s.t.Context()
 	e, err := d.openEndpoint(ctx)
 	require.NoError(s.t, err)
-	p := &plug{Device: &d, station: station{client: client.New(d.Portal)}, endpoint: e}
+	p := &deviceRunner{Device: &d, brokerClient: brokerClient{client: client.New(d.Portal)}, endpoint: e}
 	d.Logger = orSilent(nil)
-	require.NoError(s.t, p.settle(ctx))
+	require.NoError(s.t, p.syncToLedger(ctx))
 	d.ReadingPrice = 3
 	seller, err := newSeller(ctx, &d)
 	require.NoError(s.t, err)
@@ -78,7 +78,7 @@ func (s *callShop) runSeller() (stopListening func()) {
 	var relayed, served sync.WaitGroup
 	relayed.Go(func() { _ = seller.serveRelay(ctx) })
 	served.Go(func() { _ = seller.serveDirect(listening, p.endpoint) })
-	<-seller.relayed.Done()
+	<-seller.relayLogin.Done()
 	s.seller, s.stop = seller, sync.OnceFunc(func() {
 		cancel()
 		relayed.Wait()
@@ -93,7 +93,7 @@ func (s *callShop) runSeller() (stopListening func()) {
 }
 
 // promise makes a call on a given channel. The caller closes the body.
-func (s *callShop) promise(c *client.Channel, cum uint64) *http.Response {
+func (s *callFixture) promise(c *client.Channel, cum uint64) *http.Response {
 	peer, err := direct.Find(s.t.Context(), s.seller.client, direct.Peer{Device: direct.ID(s.id())})
 	require.NoError(s.t, err)
 	r := httptest.NewRequestWithContext(s.t.Context(), http.MethodGet, "https://device.invalid/", nil)
@@ -104,7 +104,7 @@ func (s *callShop) promise(c *client.Channel, cum uint64) *http.Response {
 	return response
 }
 
-func (s *callShop) expect(status int, c *client.Channel, cum uint64) {
+func (s *callFixture) expect(status int, c *client.Channel, cum uint64) {
 	s.t.Helper()
 	response := s.promise(c, cum)
 	defer response.Body.Close()
@@ -130,13 +130,13 @@ func getter(t testing.TB, via http.RoundTripper, url string) func() int64 {
 	}
 }
 
-func (s *callShop) getter(path string) func() int64 {
+func (s *callFixture) getter(path string) func() int64 {
 	return getter(s.t, s.transport, fmt.Sprintf("edgebft://%x%s", s.id(), path))
 }
 
 func TestReadingsAndCallsShareAChannel(t *testing.T) {
 	t.Parallel()
-	s := openCallShop(t, "127.0.0.1:0", sunny)
+	s := newCallFixture(t, "127.0.0.1:0", serveForecast)
 	stopListening := s.runSeller()
 	c := s.open(100)
 	s.buy(c, 3)
@@ -155,13 +155,13 @@ func TestReadingsAndCallsShareAChannel(t *testing.T) {
 
 func TestClaimIncludesTheCallInProgress(t *testing.T) {
 	t.Parallel()
-	for name, end := range map[string]func(*callShop, *client.Channel){
-		"settle": func(s *callShop, c *client.Channel) { s.send(&market.ChannelStartSettle{Channel: c.ID}) },
-		"close":  func(s *callShop, c *client.Channel) { require.NoError(s.t, c.Close(s.t.Context())) },
+	for name, end := range map[string]func(*callFixture, *client.Channel){
+		"settle": func(s *callFixture, c *client.Channel) { s.send(&market.ChannelStartSettle{Channel: c.ID}) },
+		"close":  func(s *callFixture, c *client.Channel) { require.NoError(s.t, c.Close(s.t.Context())) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			s := openCallShop(t, "127.0.0.1:0", func(w http.ResponseWriter, r *http.Request) {
+			s := newCallFixture(t, "127.0.0.1:0", func(w http.ResponseWriter, r *http.Request) {
 				_ = http.NewResponseController(w).Flush()
 				<-r.Context().Done()
 			})
@@ -177,7 +177,7 @@ func TestClaimIncludesTheCallInProgress(t *testing.T) {
 			require.Error(t, err, "an endless response cannot postpone the claim")
 			_, release, err := s.seller.Hold(t.Context(), c.ID, func() {})
 			require.NoError(t, err)
-			defer release() // neither can the next request
+			defer release() // the next request cannot postpone the claim either
 			require.NoError(t, s.seller.claimDue(t.Context(), time.Now()))
 			require.Equal(t, "closed 3", s.outcome(c))
 		})
@@ -186,7 +186,7 @@ func TestClaimIncludesTheCallInProgress(t *testing.T) {
 
 func TestClaimedChannelPaysNoMore(t *testing.T) {
 	t.Parallel()
-	s := openCallShop(t, "127.0.0.1:0", sunny)
+	s := newCallFixture(t, "127.0.0.1:0", serveForecast)
 	s.runSeller()
 	c := s.open(100)
 	s.expect(http.StatusOK, c, 3)
@@ -256,7 +256,7 @@ func TestDeviceMemoryIsFlat(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			calls, size := testenv.Size(400, 4000), testenv.Size(16<<20, 128<<20)
 			streaming := make(chan int64, 1)
-			s := openCallShop(t, listen, func(w http.ResponseWriter, r *http.Request) {
+			s := newCallFixture(t, listen, func(w http.ResponseWriter, r *http.Request) {
 				if r.URL.Path == "/large" {
 					part := make([]byte, 32<<10)
 					for range size / len(part) {
@@ -284,7 +284,7 @@ func TestDeviceMemoryIsFlat(t *testing.T) {
 func BenchmarkPaidCalls(b *testing.B) {
 	for _, c := range []struct{ name, listen string }{{"direct", "127.0.0.1:0"}, {"tunnel", ""}} {
 		b.Run(c.name, func(b *testing.B) {
-			s := openCallShop(b, c.listen, sunny)
+			s := newCallFixture(b, c.listen, serveForecast)
 			s.run()
 			paid, plain := s.getter("/"), getter(b, new(http.Transport), s.device.Upstream)
 			paid()

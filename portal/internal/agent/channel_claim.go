@@ -24,13 +24,13 @@ const (
 )
 
 func channelOf(ctx context.Context, c *client.Client, id market.ID) (r client.ChannelRecord, err error) {
-	err = ask(ctx, c, fmt.Sprintf("/v1/channels/%x", id), &r)
+	err = getWithRetry(ctx, c, fmt.Sprintf("/v1/channels/%x", id), &r)
 	return r, err
 }
 
 // claimants are the accounts that can claim a device's channels.
 type claimants struct {
-	account *client.Account // the device's
+	account *client.Account // the device's own account
 	owner   *client.Account // nil without the owner's key
 }
 
@@ -45,7 +45,8 @@ func claimantsOf(ctx context.Context, c *client.Client, device [32]byte, owner *
 	return x, err
 }
 
-// senderFor prefers the owner where the rules allow that. final reports whether its claim always closes the channel.
+// senderFor returns the account that sends a claim, preferring the owner where the rules allow that. final reports
+// whether that account's claim always closes the channel.
 func (x claimants) senderFor(ctx context.Context, c *client.Client, r client.ChannelRecord,
 ) (sender *client.Account, final bool, err error) {
 	rules, err := param(ctx, c, market.RulesVersion)
@@ -69,10 +70,11 @@ func (x claimants) redeem(ctx context.Context, c *client.Client, p market.Promis
 		return false, err
 	}
 	_, err = sender.Send(ctx, p.Claim())
-	if sender == x.owner && refused(err, market.ErrWrongParty, market.ErrFee) { // sold, or out of funds
+	// the owner has sold the device, or cannot pay the fee
+	if sender == x.owner && rejectedWith(err, market.ErrWrongParty, market.ErrFee) {
 		return claimants{account: x.account}.redeem(ctx, c, p)
 	}
-	if refused(err, market.ErrChannelState) { // closed meanwhile
+	if rejectedWith(err, market.ErrChannelState) { // closed meanwhile
 		return false, nil
 	}
 	return err == nil, err
@@ -103,7 +105,8 @@ func (s *seller) claimIfDue(ctx context.Context, id market.ID, c *sellerChannel,
 	}
 	fee := s.account.Fee()
 	s.mu.Lock()
-	if c.call != nil || s.channels[id] != c { // the next pass claims what the call adds
+	// the next pass claims the channel, including the payment for the running call
+	if c.call != nil || s.channels[id] != c {
 		defer s.mu.Unlock()
 		if c.closing = c.closing || r.State != "open"; c.closing && c.call != nil {
 			c.call.interrupt()
@@ -134,7 +137,7 @@ func (s *seller) claimIfDue(ctx context.Context, id market.ID, c *sellerChannel,
 	return s.claim(ctx, p)
 }
 
-// minPrice is the deposit below which a channel is spent.
+// minPrice returns the lowest price of a sale. A channel with a smaller remaining deposit is spent.
 func (s *seller) minPrice() uint64 {
 	if s.Upstream != "" {
 		return 1
@@ -142,7 +145,8 @@ func (s *seller) minPrice() uint64 {
 	return s.ReadingPrice
 }
 
-// markClosed only logs a failure, because a missed claim would cost more.
+// markClosed records on disk that a channel accepts no more payments. A failure is only logged, because skipping the
+// claim would cost more.
 func markClosed(promises string, channel market.ID, log *slog.Logger) {
 	if err := lastseen.MarkClosed(callsDir(promises), direct.ID(channel)); err != nil {
 		log.Error("cannot mark a channel as closed", "error", err)
@@ -159,8 +163,8 @@ func (s *seller) closeOnRequest(ctx context.Context, p market.Promise) relay.Rep
 		return refusePromise(http.StatusServiceUnavailable, "the device cannot reach its portal")
 	}
 	select {
-	case s.closeTurn <- struct{}{}:
-		defer func() { <-s.closeTurn }()
+	case s.closeSemaphore <- struct{}{}:
+		defer func() { <-s.closeSemaphore }()
 	case <-ctx.Done():
 		return refusePromise(http.StatusServiceUnavailable, "the device cannot claim now")
 	}
@@ -232,7 +236,7 @@ func (x *ChannelClaims) Run(ctx context.Context) (failures error) {
 // stopSales makes a running device refuse a channel, and returns the largest promise until then.
 func (x *ChannelClaims) stopSales(p market.Promise) market.Promise {
 	markClosed(x.Promises, p.Channel, orSilent(x.Logger))
-	_, stored, _ := readPromises(x.Promises, orSilent(nil)) // Run has reported problems
+	_, stored, _ := readPromises(x.Promises, orSilent(nil)) // Run has already reported any problem with the file
 	for _, s := range stored {
 		if s.Channel == p.Channel && s.Cum > p.Cum {
 			p = s.Promise

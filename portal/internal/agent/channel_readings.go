@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	readingWait        = 5 * time.Second // of a promise for a new reading
+	readingWait        = 5 * time.Second // how long a promise waits for a new reading
 	maxReadingAge      = time.Minute
 	maxWaitingPromises = 8 // per channel
 )

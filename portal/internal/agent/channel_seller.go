@@ -45,10 +45,11 @@ type seller struct {
 	tunnels    *paywall.Tunnels
 	tunnelRate *rate.Limiter
 	// connected is set once claimants, id and chain are valid.
-	connected atomic.Bool
-	relayed   chansync.SetOnce // by the first login at the relay
-	// closeTurn is held during a claim that a payer requested, so that a due claim waits for at most one of them.
-	closeTurn chan struct{}
+	connected  atomic.Bool
+	relayLogin chansync.SetOnce // set by the first login at the relay
+	// closeSemaphore serialises the claims that payers request, so that a claim that is due waits for at most one of
+	// them.
+	closeSemaphore chan struct{}
 
 	mu       sync.Mutex
 	file     *promiseFile
@@ -61,14 +62,15 @@ type seller struct {
 
 type sellerChannel struct {
 	soldReading
-	sequence uint64 // of the last reading sold since the start
+	sequence uint64 // sequence number of the last reading sold by this process
 	waiting  int
 	closing  bool
 	call     *heldCall
-	called   time.Time // of the last paid call since the start
+	called   time.Time // time of the last paid call served by this process
 }
 
-// needsSeller is also true without a price, if the promises of earlier runs remain to be claimed.
+// needsSeller reports whether the device uses payment channels. That includes a device that sells nothing now, but may
+// still have to claim promises from earlier runs.
 func (d *Device) needsSeller() bool {
 	_, err := os.Stat(d.Promises)
 	return d.ReadingPrice > 0 || d.tradesDirectly() || !errors.Is(err, fs.ErrNotExist)
@@ -81,11 +83,12 @@ func openSeller(d *Device) (s *seller, err error) {
 	}
 	s = &seller{
 		Device: d, client: client.New(d.Portal), scheme: auth.RealApp(), log: orSilent(d.Logger),
-		channels: make(map[market.ID]*sellerChannel), changed: make(chan struct{}), closeTurn: make(chan struct{}, 1),
+		channels: make(map[market.ID]*sellerChannel), changed: make(chan struct{}), closeSemaphore: make(chan struct{}, 1),
 		tunnels: paywall.NewTunnels(), tunnelRate: rate.NewLimiter(tunnelsPerSecond, tunnelsPerSecond),
 	}
 	s.view = lastseen.New(s.client, s.scheme.Public(d.Key), callsDir(d.Promises), s.log)
-	if _, err := os.Stat(d.Promises); !d.tradesDirectly() || errors.Is(err, fs.ErrNotExist) { // connect opens it
+	// connect opens the file later
+	if _, err := os.Stat(d.Promises); !d.tradesDirectly() || errors.Is(err, fs.ErrNotExist) {
 		return s, nil
 	}
 	return s, s.openFile()
@@ -120,7 +123,7 @@ func (s *seller) connect(ctx context.Context) error {
 	var funds struct {
 		Balance uint64 `json:",string"`
 	}
-	if err := ask(ctx, s.client, fmt.Sprintf("/v1/accounts/%d", sender.Number), &funds); err != nil {
+	if err := getWithRetry(ctx, s.client, fmt.Sprintf("/v1/accounts/%d", sender.Number), &funds); err != nil {
 		return err
 	}
 	if fee := s.account.Fee(); (s.ReadingPrice > 0 || s.Upstream != "") && funds.Balance < uint64(fee) {
@@ -142,7 +145,7 @@ func (s *seller) connect(ctx context.Context) error {
 
 // repeat runs a step until ctx ends. It continues after every error, because the stored promises must still be claimed.
 func (s *seller) repeat(ctx context.Context, pause time.Duration, failure string, step func() error) {
-	for last := ""; ctx.Err() == nil; _ = rest(ctx, pause) {
+	for last := ""; ctx.Err() == nil; _ = sleep(ctx, pause) {
 		err := step()
 		if err != nil && ctx.Err() == nil && err.Error() != last {
 			s.log.Warn(failure+"; retrying", "error", err)
@@ -179,14 +182,14 @@ func (s *seller) run(ctx context.Context) {
 }
 
 func (s *seller) serveRelay(ctx context.Context) error {
-	if _, err := s.client.Status(ctx); err != nil { // fails over
+	if _, err := s.client.Status(ctx); err != nil { // switches to another portal if the current portal is down
 		return err
 	}
 	url := s.client.URL()
 	ctx, stop := s.client.Watch(ctx, url)
 	defer stop()
 	o := relay.Offer{Device: s.id, Price: s.ReadingPrice, Calls: s.Upstream != ""}
-	onLogin := func() { s.relayed.Set() }
+	onLogin := func() { s.relayLogin.Set() }
 	return relay.Sell(ctx, url, s.Key, o, onLogin, func(ctx context.Context, q *relay.Request) relay.Reply {
 		if q.Tunnel == "" {
 			return s.handle(ctx, q)
@@ -208,7 +211,7 @@ func (s *seller) evictUnused(id market.ID) {
 // channel returns the state of a verified promise's channel. The caller holds mu.
 func (s *seller) channel(p market.Promise) *sellerChannel {
 	c := s.channelWithID(p.Channel)
-	if c.Cum == 0 && p.Cum == 0 { // claiming it refunds an unused channel
+	if c.Cum == 0 && p.Cum == 0 { // claiming a promise of 0 refunds an unused channel
 		c.Promise = p
 	}
 	return c

@@ -13,11 +13,13 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// charge is what the events of one transaction of a station come to, in whatever order and however often they arrive.
+// charge is the accumulated state of one OCPP transaction. It does not depend on the order in which the events arrive,
+// or on duplicates.
 type charge struct {
 	Transaction string
 	Connector   int `json:",omitempty"`
-	// Token is the last one that was shown, in the event TokenSeq; Status is what the ledger's reservations say of it, if they could be read.
+	// Token is the last token that was presented, and TokenSeq is the seqNo of its event. Status is the result of
+	// checking the token against the ledger's reservations; it is empty until they could be read.
 	Token    string      `json:",omitempty"`
 	TokenSeq int32       `json:",omitempty"`
 	Status   ocpp.Status `json:",omitempty"`
@@ -26,9 +28,10 @@ type charge struct {
 	Tariff  tariff `json:",omitzero"`
 	Locked  uint64 `json:",omitempty"`
 
-	// Times of the station's clock, in ms since 1970: of the earliest event, of the one in which the token was shown, and of the end.
+	// Began, Shown and Ended are the times of the earliest event, of the event that presented the token, and of the end.
+	// They are in ms since 1970 on the station's clock.
 	Began, Shown, Ended uint64
-	// First and Last are the registers in the earliest and the latest event that have one. Whole says that nothing comes before First.
+	// First and Last are the earliest and the latest meter reading. Whole is set once no reading can precede First.
 	First, Last *register `json:",omitempty"`
 	Whole, Over bool
 	Offline     bool
@@ -42,12 +45,12 @@ type charge struct {
 	// last event.
 	Unmetered, Incomplete bool `json:",omitempty"`
 
-	// Record is there once the stop is made, and Done once the ledger needs nothing more.
+	// Record is set once the stop transaction has been built, and Done once the ledger needs no further transaction.
 	Record string `json:",omitempty"`
 	Done   bool
 }
 
-// register is a reading, and the seqNo of its event.
+// register is a meter reading with the seqNo of its event.
 type register struct {
 	Seq int32
 	Wh  uint64
@@ -55,8 +58,8 @@ type register struct {
 
 func (c *charge) bound() bool { return c.Session != id{} }
 
-// take adds an event, with its readings.
-func (c *charge) take(e *ocpp.TransactionEvent, readings []ocpp.Reading) {
+// applyEvent adds an event, with its readings.
+func (c *charge) applyEvent(e *ocpp.TransactionEvent, readings []ocpp.Reading) {
 	if c.Record != "" || c.Done {
 		c.Over = c.Over || e.Type == ocpp.Ended
 		return
@@ -68,7 +71,7 @@ func (c *charge) take(e *ocpp.TransactionEvent, readings []ocpp.Reading) {
 		c.Connector, c.Status = e.EVSE.ID, ""
 	}
 	if e.Token != nil {
-		c.show(strings.ToLower(e.Token.Token), seq, at)
+		c.recordToken(strings.ToLower(e.Token.Token), seq, at)
 	}
 	if c.Began == 0 || at < c.Began {
 		c.Began = at
@@ -77,10 +80,10 @@ func (c *charge) take(e *ocpp.TransactionEvent, readings []ocpp.Reading) {
 		c.Over, c.Ended = true, at
 	}
 	c.Whole = c.Whole || e.Type == ocpp.Started
-	c.takeReadings(seq, readings)
+	c.applyReadings(seq, readings)
 }
 
-func (c *charge) takeReadings(seq int32, readings []ocpp.Reading) {
+func (c *charge) applyReadings(seq int32, readings []ocpp.Reading) {
 	if c.First == nil && len(readings) > 0 {
 		c.Location = readings[0].Location
 	}
@@ -89,10 +92,10 @@ func (c *charge) takeReadings(seq int32, readings []ocpp.Reading) {
 		return
 	}
 	first, last := readings[0], readings[len(readings)-1]
-	if c.First == nil || !c.begins() && (first.Begins || seq < c.First.Seq) {
+	if c.First == nil || !c.hasBeginReading() && (first.Begins || seq < c.First.Seq) {
 		c.First = &register{seq, first.Wh}
 	}
-	if first.Begins { // the last event may repeat it
+	if first.Begins { // the last event may repeat the initial reading
 		c.First.Seq, c.Whole = -1, true
 		if ms := first.Time.UnixMilli(); ms > 0 {
 			c.Began = min(c.Began, uint64(ms))
@@ -106,11 +109,11 @@ func (c *charge) takeReadings(seq int32, readings []ocpp.Reading) {
 	}
 }
 
-// begins says that the station itself calls First the beginning.
-func (c *charge) begins() bool { return c.First.Seq < 0 }
+// hasBeginReading reports whether the station marked First as the transaction's initial reading.
+func (c *charge) hasBeginReading() bool { return c.First.Seq < 0 }
 
-// show takes a token. A driver may try another one until one is accepted.
-func (c *charge) show(token string, seq int32, at uint64) {
+// recordToken records a token that the driver presented. The driver may try other tokens until one is accepted.
+func (c *charge) recordToken(token string, seq int32, at uint64) {
 	switch {
 	case token == c.Token && seq >= c.TokenSeq:
 	case token == c.Token:
@@ -120,7 +123,7 @@ func (c *charge) show(token string, seq int32, at uint64) {
 	}
 }
 
-// start is what the ledger is told of the beginning. Time before the driver has shown the token is free.
+// start builds the transaction that starts the session. The time before the driver presented the token is free.
 func (c *charge) start() *market.SessionStart {
 	p := &market.SessionStart{Session: market.ID(c.Session), Time: c.Began}
 	if c.First != nil {
@@ -143,22 +146,22 @@ func (c *charge) energy() uint64 {
 // abandoned reports whether the transaction ended without any sign of charging. Its reservation can be used again.
 func (c *charge) abandoned() bool { return c.Over && c.First == nil && !c.Flowing && !c.Unmetered }
 
-// spent reports whether the charge costs more by a time than the driver has locked.
-func (c *charge) spent(at time.Time) bool {
+// exceedsDeposit reports whether the cost up to the given time exceeds the amount that the driver has locked.
+func (c *charge) exceedsDeposit(at time.Time) bool {
 	from, t := c.start().Time, market.Tariff(c.Tariff)
 	return t.Price(c.energy(), max(uint64(at.UnixMilli()), from)-from) > c.Locked
 }
 
-// unfunded reports whether the transaction is running at a time although its session cannot pay for more.
+// unfunded reports whether the transaction is still running at the given time although its session cannot pay for more.
 func (c *charge) unfunded(at time.Time) bool {
-	return c.bound() && !c.Over && (c.Done || c.Record != "" || c.spent(at))
+	return c.bound() && !c.Over && (c.Done || c.Record != "" || c.exceedsDeposit(at))
 }
 
-// stop makes the record, and what the ledger is told of the end. It would refuse a register or a clock that has gone back and more time
-// than longest, and then nothing would be paid: these are brought within bounds, and the record has what the station said.
+// stop sets Record and builds the transaction that stops the session.
 //
-// If the first reading arrived after the start was submitted, the stop is offset so that the ledger bills the true
-// difference.
+// The ledger would reject a meter or clock that has run backwards, or a duration above longest, and then nothing would
+// be paid. The transaction therefore has clamped values, while the record keeps the station's values. If the first
+// reading arrived after the start was submitted, the stop is offset so that the ledger bills the true difference.
 func (c *charge) stop(s *session, longest uint64) (*market.SessionStop, error) {
 	from, to := s.StartWh, s.StartWh
 	if c.First != nil && (c.Unmetered || c.First.Wh < from) {

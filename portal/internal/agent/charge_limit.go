@@ -45,8 +45,8 @@ func (b *bridge) enforce(ctx context.Context) error {
 		}
 		answered = unpaid
 		select {
-		case <-b.usage:
-		case <-time.After(retry):
+		case <-b.wakeEnforce:
+		case <-time.After(chargeRetryInterval):
 		case <-ctx.Done():
 			return nil
 		}
@@ -58,7 +58,7 @@ func (b *bridge) unpaid() map[string]uint64 {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	energy := make(map[string]uint64)
-	for _, c := range b.book.list {
+	for _, c := range b.charges.list {
 		if c.mustStop(time.Now()) {
 			energy[c.Transaction] = c.energy()
 		}

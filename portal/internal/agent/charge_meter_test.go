@@ -40,10 +40,10 @@ func TestMeterShapesBillTheDeliveredEnergy(t *testing.T) {
 		c, s := new(charge), new(session)
 		for i, kind := range []string{ocpp.Started, ocpp.Updated, ocpp.Ended} {
 			s.StartWh, c.Unmetered = c.start().MeterWh, c.First == nil
-			e := happens(kind, int32(i), int64(i+1), 0)
+			e := transactionEvent(kind, int32(i), int64(i+1), 0)
 			require.NoError(t, json.Unmarshal([]byte(`[{"sampledValue":[`+events[i]+`]}]`), &e.MeterValues))
 			readings, _ := e.Readings()
-			c.take(e, readings)
+			c.applyEvent(e, readings)
 		}
 		p, err := c.stop(s, hour)
 		require.NoError(t, err)
@@ -52,21 +52,21 @@ func TestMeterShapesBillTheDeliveredEnergy(t *testing.T) {
 }
 
 func TestUnmeteredChargeWarnsAndStartsInTime(t *testing.T) {
-	kept, err := openBook[*charge](filepath.Join(t.TempDir(), "charges"), "charges", "--charges")
+	kept, err := openPersistentList[*charge](filepath.Join(t.TempDir(), "charges"), "charges", "--charges")
 	require.NoError(t, err)
 	defer kept.close()
 	var log strings.Builder
-	b := &bridge{book: kept, log: slog.New(slog.NewTextHandler(&log, nil))}
-	e := happens(ocpp.Started, 0, 1, 0)
+	b := &bridge{charges: kept, log: slog.New(slog.NewTextHandler(&log, nil))}
+	e := transactionEvent(ocpp.Started, 0, 1, 0)
 	e.MeterValues, e.EVSE = nil, &ocpp.EVSE{ID: 1}
-	c, err := b.keep(e)
+	c, err := b.storeEvent(e)
 	require.NoError(t, err)
 	require.Contains(t, log.String(), "TxStartedMeasurands")
-	for _, left := range []uint64{lastCall + 1, lastCall} {
+	for _, left := range []uint64{expiryMarginMS + 1, expiryMarginMS} {
 		p, err := b.nextStart(c, left)
 		require.NoError(t, err)
-		require.Equal(t, left == lastCall, p != nil)
-		require.Equal(t, left == lastCall, c.Unmetered)
+		require.Equal(t, left == expiryMarginMS, p != nil)
+		require.Equal(t, left == expiryMarginMS, c.Unmetered)
 	}
 }
 

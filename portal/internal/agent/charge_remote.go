@@ -97,7 +97,7 @@ func (b *bridge) serveStart(w http.ResponseWriter, r *http.Request) {
 func (b *bridge) throttledReservation(ctx context.Context, shown string) (session, ocpp.Status) {
 	select {
 	case b.lookups <- struct{}{}:
-	case <-time.After(lookFor):
+	case <-time.After(tokenLookupTimeout):
 		return session{}, ocpp.Unknown
 	}
 	s, status := b.reservation(ctx, shown)

@@ -20,8 +20,8 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// happens is an event in a minute of the station's clock.
-func happens(kind string, seq int32, minute int64, wh float64) *ocpp.TransactionEvent {
+// transactionEvent returns an event at the given minute of the station's clock.
+func transactionEvent(kind string, seq int32, minute int64, wh float64) *ocpp.TransactionEvent {
 	e := &ocpp.TransactionEvent{Type: kind, SeqNo: &seq, Timestamp: time.Unix(60*minute, 0)}
 	e.MeterValues = []ocpp.MeterValue{{Timestamp: e.Timestamp, Samples: []ocpp.Sample{{Value: &wh}}}}
 	return e
@@ -31,16 +31,16 @@ func chargeOf(events ...*ocpp.TransactionEvent) *charge {
 	c := new(charge)
 	for _, e := range events {
 		readings, _ := e.Readings()
-		c.take(e, readings)
+		c.applyEvent(e, readings)
 	}
 	return c
 }
 
-// The cable comes first, then a wrong token, then the right one. Time counts from that.
-func TestEventsInAnyOrderAndAnyNumber(t *testing.T) {
+// The driver plugs in, presents a wrong token, and then the right token. Billed time starts with the right token.
+func TestChargeToleratesReorderedAndDuplicateEvents(t *testing.T) {
 	events := []*ocpp.TransactionEvent{
-		happens(ocpp.Started, 0, 10, 1000), happens(ocpp.Updated, 1, 11, 1000), happens(ocpp.Updated, 2, 12, 1000),
-		happens(ocpp.Updated, 3, 40, 9000), happens(ocpp.Ended, 4, 162, 42_120),
+		transactionEvent(ocpp.Started, 0, 10, 1000), transactionEvent(ocpp.Updated, 1, 11, 1000), transactionEvent(ocpp.Updated, 2, 12, 1000),
+		transactionEvent(ocpp.Updated, 3, 40, 9000), transactionEvent(ocpp.Ended, 4, 162, 42_120),
 	}
 	events[0].EVSE, events[3].Offline = &ocpp.EVSE{ID: 2}, true
 	events[1].Token, events[2].Token = &ocpp.Token{Token: "wrong"}, &ocpp.Token{Token: "RIGHT"}
@@ -51,7 +51,7 @@ func TestEventsInAnyOrderAndAnyNumber(t *testing.T) {
 		more := rapid.SliceOfN(rapid.SampledFrom(events), 0, 8).Draw(t, "repeated")
 		require.Equal(t, want, chargeOf(rapid.Permutation(append(more, events...)).Draw(t, "order")...))
 	})
-	require.False(t, chargeOf(events[4]).Whole, "the end alone does not say where the register began")
+	require.False(t, chargeOf(events[4]).Whole, "the last event alone lacks the initial meter reading")
 
 	events[4].MeterValues = append(events[4].MeterValues, events[0].MeterValues[0])
 	events[4].MeterValues[1].Samples[0].Context = ocpp.Begin
@@ -60,17 +60,17 @@ func TestEventsInAnyOrderAndAnyNumber(t *testing.T) {
 	require.Equal(t, &market.SessionStart{MeterWh: 1000, Time: 10 * 60_000}, last.start())
 
 	want.Tariff, want.Locked = tariff{KwhPrice: 25, HourPrice: 60}, 1178
-	require.False(t, want.spent(events[4].Timestamp))
-	require.True(t, want.spent(events[4].Timestamp.Add(time.Millisecond)))
+	require.False(t, want.exceedsDeposit(events[4].Timestamp))
+	require.True(t, want.exceedsDeposit(events[4].Timestamp.Add(time.Millisecond)))
 }
 
-// A station whose clock or register jumps is still paid what can be.
-func TestStopsAreOnesThatTheLedgerTakes(t *testing.T) {
+// A station whose clock or meter jumps is still paid as much as the ledger allows.
+func TestStopIsClampedToTheLedgersBounds(t *testing.T) {
 	s := &session{StartWh: 1000, StartTime: 600_000}
 	for end, want := range map[*ocpp.TransactionEvent][2]uint64{
-		happens(ocpp.Ended, 1, 20, 3000):  {3000, 1_200_000},
-		happens(ocpp.Ended, 1, 5, 7):      {1000, 600_000},
-		happens(ocpp.Ended, 1, 999, 3000): {3000, 600_000 + hour},
+		transactionEvent(ocpp.Ended, 1, 20, 3000):  {3000, 1_200_000},
+		transactionEvent(ocpp.Ended, 1, 5, 7):      {1000, 600_000},
+		transactionEvent(ocpp.Ended, 1, 999, 3000): {3000, 600_000 + hour},
 	} {
 		c := chargeOf(end)
 		p, err := c.stop(s, hour)
@@ -80,23 +80,23 @@ func TestStopsAreOnesThatTheLedgerTakes(t *testing.T) {
 }
 
 func TestChargesAreBounded(t *testing.T) {
-	kept, err := openBook[*charge](filepath.Join(t.TempDir(), "charges"), "charges", "--charges")
+	kept, err := openPersistentList[*charge](filepath.Join(t.TempDir(), "charges"), "charges", "--charges")
 	require.NoError(t, err)
 	defer kept.close()
-	for i := range chargesKept {
+	for i := range maxStoredCharges {
 		kept.list = append(kept.list, &charge{Transaction: fmt.Sprint(i), Session: id{1}})
 	}
-	b := &bridge{book: kept, log: slog.New(slog.DiscardHandler)}
-	_, err = b.keep(happens(ocpp.Started, 0, 1, 0))
+	b := &bridge{charges: kept, log: slog.New(slog.DiscardHandler)}
+	_, err = b.storeEvent(transactionEvent(ocpp.Started, 0, 1, 0))
 	require.ErrorContains(t, err, "waiting to be submitted to the ledger")
 	kept.list[7].Done = true
-	_, err = b.keep(happens(ocpp.Started, 0, 1, 0))
+	_, err = b.storeEvent(transactionEvent(ocpp.Started, 0, 1, 0))
 	require.NoError(t, err)
-	require.Len(t, kept.list, chargesKept)
+	require.Len(t, kept.list, maxStoredCharges)
 	require.Equal(t, "8", kept.list[7].Transaction)
 }
 
-func TestTokensAreBetweenDriverAndStation(t *testing.T) {
+func TestTokenIsSharedOnlyByDriverAndStation(t *testing.T) {
 	between := func(own, other byte, session byte) string {
 		text, err := token([32]byte{own}, hash(auth.RealApp().Public([32]byte{other})), id{session})
 		require.NoError(t, err)
@@ -120,7 +120,7 @@ func TestProfiles(t *testing.T) {
 	}
 }
 
-func TestOlderLedgersAreTold(t *testing.T) {
+func TestTier2RejectsOlderLedgers(t *testing.T) {
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		_, _ = w.Write([]byte(`{"params":{"rules_version":"3"}}`))
 	}))

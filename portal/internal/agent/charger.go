@@ -17,28 +17,32 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// Charger stands between the ledger and a charging station that speaks OCPP 2.0.1. It lets charge who has reserved, and reports start and stop.
+// Charger connects an OCPP 2.0.1 charging station to the ledger. It authorises drivers that have a reservation, and
+// reports the start and stop of each session.
 type Charger struct {
-	// Portal is its URL.
+	// Portal is the portal's URL.
 	Portal string
-	// Hardware is the station. Without the secret of its owner it needs an account of its own, and has to be offered already.
+	// Hardware identifies the station. Without the owner's private key, the station needs its own account and must
+	// already be on offer.
 	Hardware
-	// Tariff is put into the ledger unless it is nil or stands there. Its revision does not count.
+	// Tariff, if set, is recorded in the ledger unless the ledger already has it. Its revision is ignored.
 	Tariff *market.Tariff
 
-	// Listen is the address for the station (a free port of 127.0.0.1), and Name its identity ("station"). Beyond this machine it needs a Password.
-	// Certificate and CertificateKey are files in PEM, for TLS.
+	// Listen is the address that the station connects to (default: a free port of 127.0.0.1), and Name is the station's
+	// identity (default: "station"). A non-loopback address requires Password. Certificate and CertificateKey are PEM
+	// files for TLS.
 	Listen, Name, Password      string
 	Certificate, CertificateKey string
-	// Charges is the file that keeps what the station has reported.
+	// Charges is the file that stores the transactions that the station has reported.
 	Charges string
-	// Car, if not nil, comes to a simulated station whenever somebody reserves.
+	// Car, if set, enables a simulated station, which charges this car for each reservation.
 	Car *Car
 
 	Logger *slog.Logger
-	// Ready, if not nil, is told the URL for the station when drivers can reserve.
+	// Ready, if set, is called with the station's OCPP URL once drivers can reserve.
 	Ready func(url string)
-	// Stopped, if not nil, is told the charge record of each stop that the ledger has taken: a line of JSON, whose SHA-256 stands in the session.
+	// Stopped, if set, is called with the charge record of each stop that the ledger accepts. The record is a line of
+	// JSON, whose SHA-256 is stored in the session.
 	Stopped func(record string)
 }
 
@@ -47,13 +51,13 @@ func (c *Charger) Run(ctx context.Context) (err error) {
 	if c.Car != nil && c.Certificate != "" {
 		return fmt.Errorf("%w: the simulated station does not support TLS", ocpp.ErrSettings)
 	}
-	b := &bridge{Charger: c, log: orSilent(c.Logger), news: make(chan struct{}, 1)}
-	b.usage, b.lookups = make(chan struct{}, 1), make(chan struct{}, 1)
-	if b.book, err = openBook[*charge](c.Charges, "the station's charging sessions", "--charges"); err != nil {
+	b := &bridge{Charger: c, log: orSilent(c.Logger), wakeReport: make(chan struct{}, 1)}
+	b.wakeEnforce, b.lookups = make(chan struct{}, 1), make(chan struct{}, 1)
+	if b.charges, err = openPersistentList[*charge](c.Charges, "the station's charging sessions", "--charges"); err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, b.book.close()) }()
-	b.book.list = slices.DeleteFunc(b.book.list, func(c *charge) bool { return c == nil })
+	defer func() { err = errors.Join(err, b.charges.close()) }()
+	b.charges.list = slices.DeleteFunc(b.charges.list, func(c *charge) bool { return c == nil })
 	e := &ocpp.Endpoint{Name: cmp.Or(c.Name, "station"), Password: c.Password, Certificate: c.Certificate, Key: c.CertificateKey, Biller: b, Logger: b.log}
 	b.endpoint, e.Drivers = e, http.HandlerFunc(b.serveStart)
 	url, err := e.Listen(cmp.Or(c.Listen, "127.0.0.1:0"))
@@ -61,26 +65,26 @@ func (c *Charger) Run(ctx context.Context) (err error) {
 		return err
 	}
 	if err := b.offer(ctx); err != nil {
-		return errors.Join(quiet(ctx, err), e.Close())
+		return errors.Join(ignoreCancellation(ctx, err), e.Close())
 	}
-	all, ctx := errgroup.WithContext(ctx)
-	all.Go(func() error { return e.Serve(ctx) })
-	all.Go(func() error { return quiet(ctx, b.report(ctx)) })
+	group, ctx := errgroup.WithContext(ctx)
+	group.Go(func() error { return e.Serve(ctx) })
+	group.Go(func() error { return ignoreCancellation(ctx, b.report(ctx)) })
 	if c.Car != nil {
-		w := &wallbox{Car: *c.Car, bridge: b, line: &ocpp.Station{URL: url, Password: c.Password}}
-		all.Go(func() error { return quiet(ctx, w.run(ctx)) })
-	} else { // the simulated station obeys NoCredit
-		all.Go(func() error { return b.enforce(ctx) })
+		w := &wallbox{Car: *c.Car, bridge: b, conn: &ocpp.Station{URL: url, Password: c.Password}}
+		group.Go(func() error { return ignoreCancellation(ctx, w.run(ctx)) })
+	} else { // not needed for the simulated station, which stops on NoCredit
+		group.Go(func() error { return b.enforce(ctx) })
 	}
 	if c.Ready != nil {
 		c.Ready(url)
 	}
-	return all.Wait()
+	return group.Wait()
 }
 
-// offer makes the ledger say of the station what its owner wants, and finds the account that reports.
+// offer records the owner's settings for the station in the ledger, and selects the account that reports sessions.
 func (b *bridge) offer(ctx context.Context) (err error) {
-	if b.visit, err = await(ctx, b.Portal, b.log); err != nil {
+	if b.portalSession, err = awaitPortal(ctx, b.Portal, b.log); err != nil {
 		return err
 	}
 	if err := b.identify(ctx, b.client); err != nil {
@@ -89,12 +93,14 @@ func (b *bridge) offer(ctx context.Context) (err error) {
 	station := b.ID()
 	old, err := b.tariff(ctx, station)
 	switch {
-	case absent(err) && b.Tariff == nil:
+	case isNotFound(err) && b.Tariff == nil:
 		return fmt.Errorf("station %x has no tariff yet: set one, for example with --kwh-price 25", station)
-	case err != nil && !absent(err):
+	case err != nil && !isNotFound(err):
 		return err
 	}
-	now, owner, err := b.enter(ctx, b.client, b.log, func() ([]byte, error) { return describeSilent(b.Chain, station, cmp.Or(b.Title, "Charging station")) })
+	record, owner, err := b.ensureRegistered(ctx, b.client, b.log, func() ([]byte, error) {
+		return describeWithoutReadings(b.Chain, station, cmp.Or(b.Title, "Charging station"))
+	})
 	if err != nil {
 		return err
 	}
@@ -105,7 +111,7 @@ func (b *bridge) offer(ctx context.Context) (err error) {
 	}
 	changes := want != old || old.Revision == 0
 	if b.sender = owner; owner == nil {
-		if changes || !now.CheckedIn {
+		if changes || !record.CheckedIn {
 			return errors.New("setting the tariff and checking the station in require the key of the owner's account")
 		}
 		b.sender, err = b.client.Account(ctx, b.Key)
@@ -117,14 +123,15 @@ func (b *bridge) offer(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	if now.CheckedIn {
+	if record.CheckedIn {
 		return nil
 	}
-	// Anybody may open an auction on a device that is checked in. Nobody sends the key of this one, so nobody must be able to win it.
+	// Any account may open an auction on a checked-in device. No program delivers access keys for a station, so its
+	// minimum price is the total token supply, which prevents a win.
 	var totals struct {
 		Supply uint64 `json:",string"`
 	}
-	if err := ask(ctx, b.client, "/v1/totals", &totals); err != nil {
+	if err := getWithRetry(ctx, b.client, "/v1/totals", &totals); err != nil {
 		return err
 	}
 	_, err = owner.Send(ctx, &market.DeviceCheckIn{Device: station, MinPrice: totals.Supply})

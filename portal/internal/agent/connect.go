@@ -11,7 +11,7 @@ import (
 	paho "github.com/eclipse/paho.mqtt.golang"
 )
 
-// mqttOptions are what all our clients have in common.
+// mqttOptions returns the options that all MQTT clients of this package share.
 func mqttOptions(broker *url.URL) *paho.ClientOptions {
 	return paho.NewClientOptions().AddBroker((&url.URL{Scheme: broker.Scheme, Host: broker.Host}).String()).SetClientID(rand.Text()).
 		SetConnectTimeout(10 * time.Second).SetMaxReconnectInterval(10 * time.Second).SetProtocolVersion(4)

@@ -16,13 +16,14 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// deliverKeys sends a key to everybody who wins an auction on the device, until ctx ends. It needs no memory: the ledger says which keys
-// are due. Each key is random, so that a copy of the device's key reveals none.
-func (p *plug) deliverKeys(ctx context.Context) error {
+// deliverKeys sends an access key to each winner of an auction on the device, until ctx ends. It keeps no state,
+// because the ledger records which keys are due. Each key is random, so that none can be derived from a copy of the
+// device's key.
+func (p *deviceRunner) deliverKeys(ctx context.Context) error {
 	sender := p.owner
 	if sender == nil {
-		err := ask(ctx, p.client, fmt.Sprintf("/v1/accounts?key=%x", auth.RealApp().Public(p.Key)), new(struct{}))
-		if absent(err) {
+		err := getWithRetry(ctx, p.client, fmt.Sprintf("/v1/accounts?key=%x", auth.RealApp().Public(p.Key)), new(struct{}))
+		if isNotFound(err) {
 			p.Logger.Warn("cannot deliver keys to auction winners without the owner's key or a device account",
 				"device", p.Title)
 			return nil
@@ -38,7 +39,7 @@ func (p *plug) deliverKeys(ctx context.Context) error {
 		}
 	}
 	for ctx.Err() == nil {
-		err := p.awards(ctx, sender)
+		err := p.followAwards(ctx, sender)
 		if err == nil || ctx.Err() != nil {
 			continue
 		}
@@ -51,17 +52,18 @@ func (p *plug) deliverKeys(ctx context.Context) error {
 	return nil
 }
 
-// awards sends all keys that are due, and then each that becomes due. It returns when some may have been missed, and after some time in
-// any case: a portal gives an address few streams of events, and a house may have more devices than that.
-func (p *plug) awards(ctx context.Context, sender *client.Account) error {
+// followAwards delivers the keys that are due, and then a key for each award event. It returns when events may have
+// been missed, and at the latest after awardPollInterval: a portal allows few event streams per address, and a
+// household may have more devices than that.
+func (p *deviceRunner) followAwards(ctx context.Context, sender *client.Account) error {
 	applied, err := p.deliverDue(ctx, sender)
 	if err != nil {
 		return err
 	}
-	soon, cancel := context.WithTimeout(ctx, p.relook)
+	streamCtx, cancel := context.WithTimeout(ctx, p.awardPollInterval)
 	defer cancel()
-	for e, err := range p.client.Events(soon, fmt.Sprintf("type=auctionAwarded&device=%x", p.device), fmt.Sprint(applied)) {
-		if soon.Err() != nil || e.Type == client.Resync {
+	for e, err := range p.client.Events(streamCtx, fmt.Sprintf("type=auctionAwarded&device=%x", p.device), fmt.Sprint(applied)) {
+		if streamCtx.Err() != nil || e.Type == client.Resync {
 			return nil
 		}
 		if err == nil {
@@ -74,8 +76,9 @@ func (p *plug) awards(ctx context.Context, sender *client.Account) error {
 	return nil
 }
 
-// deliverDue takes the winner from the auction's record, because an event may be forged.
-func (p *plug) deliverDue(ctx context.Context, sender *client.Account) (applied uint64, err error) {
+// deliverDue delivers the key if the device's auction has been awarded. It takes the winner from the auction's record,
+// because an event may be forged.
+func (p *deviceRunner) deliverDue(ctx context.Context, sender *client.Account) (applied uint64, err error) {
 	a, applied, err := liveAuction(ctx, p.client, p.device)
 	if err == nil && a.Phase == "awarded" {
 		err = p.deliver(ctx, sender, market.ID(a.Auction), a.Winner)
@@ -83,10 +86,11 @@ func (p *plug) deliverDue(ctx context.Context, sender *client.Account) (applied 
 	return applied, err
 }
 
-// deliver seals the key to the winner. An error is worth another attempt; what is not is logged, and the winner gets the money back.
-func (p *plug) deliver(ctx context.Context, sender *client.Account, auction market.ID, winner uint64) error {
+// deliver encrypts a new access key to the winner and submits it. It returns only retryable errors. Other errors are
+// logged, and the winner is refunded.
+func (p *deviceRunner) deliver(ctx context.Context, sender *client.Account, auction market.ID, winner uint64) error {
 	var account struct{ Key hash }
-	if err := ask(ctx, p.client, fmt.Sprintf("/v1/accounts/%d", winner), &account); err != nil {
+	if err := getWithRetry(ctx, p.client, fmt.Sprintf("/v1/accounts/%d", winner), &account); err != nil {
 		return err
 	}
 	log := p.Logger.With("auction", fmt.Sprintf("%x", auction), "winner", winner)
@@ -102,7 +106,7 @@ func (p *plug) deliver(ctx context.Context, sender *client.Account, auction mark
 	switch {
 	case err == nil:
 		log.Info("delivered the key to the winner")
-	case refused(err, market.ErrPhase): // it had it already
+	case rejectedWith(err, market.ErrPhase): // the key was already delivered
 	case errors.As(err, &problem):
 		log.Error("cannot deliver the key to the winner", "error", err)
 	default:

@@ -13,8 +13,9 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// place is where the readings of a device are to be had: a broker, and the key that buyers seal their credentials to.
-type place struct {
+// brokerInfo identifies the broker that carries a device's readings: its address, and the public key to which buyers
+// encrypt their credentials.
+type brokerInfo struct {
 	address string
 	key     [32]byte
 }
@@ -47,22 +48,22 @@ func labelIn(description []byte) label {
 
 // describe returns a sensor's Thing Description. The property names are the same for every quantity. A label without
 // a source reproduces the format of earlier releases, so that it can be distinguished from a hand-written description.
-func describe(chain uint32, device market.ID, l label, at place) ([]byte, error) {
+func describe(chain uint32, device market.ID, l label, at brokerInfo) ([]byte, error) {
 	return thing.Sensor{
 		Title: l.title, Quantity: l.quantity, Unit: l.unit, Source: l.source, Broker: at.address, BrokerKey: at.key,
 	}.Describe(chain, device)
 }
 
-// describeSilent makes the description of a device that has no readings to sell.
-func describeSilent(chain uint32, device market.ID, title string) ([]byte, error) {
+// describeWithoutReadings makes the description of a device that has no readings to sell.
+func describeWithoutReadings(chain uint32, device market.ID, title string) ([]byte, error) {
 	return json.Marshal(object{
 		"@context": "https://www.w3.org/2022/wot/td/v1.1", "id": thing.URN(chain, device), "title": title,
 		"securityDefinitions": object{"free": object{"scheme": "nosec"}}, "security": "free",
 	})
 }
 
-// placeIn finds the broker of the live readings in any description.
-func placeIn(description []byte, device market.ID) (p place, err error) {
+// brokerIn finds the broker of the live readings in any description.
+func brokerIn(description []byte, device market.ID) (p brokerInfo, err error) {
 	var d struct {
 		SecurityDefinitions map[string]struct {
 			Key string `json:"edge:brokerKey"`
@@ -75,7 +76,7 @@ func placeIn(description []byte, device market.ID) (p place, err error) {
 		}
 	}
 	if err := json.Unmarshal(description, &d); err != nil {
-		return p, fmt.Errorf("the description of the device: %w", err)
+		return p, fmt.Errorf("cannot parse the device description: %w", err)
 	}
 	for _, x := range d.Properties {
 		for _, f := range x.Forms {

@@ -12,21 +12,21 @@ import (
 )
 
 func TestDescriptions(t *testing.T) {
-	at := place{"mqtts://plug.example:8883", [32]byte{1, 2, 3}}
+	at := brokerInfo{"mqtts://plug.example:8883", [32]byte{1, 2, 3}}
 	device := market.ID{0xAB}
 	b, err := describe(7, device, label{title: "Kitchen <plug>", source: sourceRelayed}, at)
 	require.NoError(t, err)
-	back, err := placeIn(b, device)
+	back, err := brokerIn(b, device)
 	require.NoError(t, err)
 	require.Equal(t, at, back)
 	again, err := describe(7, device, label{title: "Kitchen <plug>", source: sourceRelayed}, at)
 	require.NoError(t, err)
-	require.Equal(t, b, again, "the ledger has its hash")
+	require.Equal(t, b, again, "the output must be deterministic, because the ledger stores its hash")
 
-	_, err = placeIn(b, market.ID{1})
+	_, err = brokerIn(b, market.ID{1})
 	require.ErrorContains(t, err, "no broker")
-	_, err = placeIn([]byte(strings.ReplaceAll(string(b), "edge:brokerKey", "key")), device)
+	_, err = brokerIn([]byte(strings.ReplaceAll(string(b), "edge:brokerKey", "key")), device)
 	require.ErrorContains(t, err, "no broker key")
-	_, err = placeIn([]byte(strings.ReplaceAll(string(b), `brokerKey":"`, `brokerKey":"x`)), device)
+	_, err = brokerIn([]byte(strings.ReplaceAll(string(b), `brokerKey":"`, `brokerKey":"x`)), device)
 	require.ErrorContains(t, err, "invalid broker key")
 }

@@ -18,18 +18,19 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// Device is a smart plug that sells its readings, or stands before one that exists.
+// Device sells the readings of a smart plug. It either simulates the plug or relays the readings of a real one.
 type Device struct {
-	// Portal is its URL.
+	// Portal is the portal's URL.
 	Portal string
-	// Key is the device's own secret; its id follows from that.
+	// Key is the device's private key, from which its ID is derived.
 	Key [32]byte
-	// Maker and Owner are the secrets of their accounts. With both of them a device that nobody knows is registered. The owner's
-	// also sells the readings, and sends keys to winners of auctions, which a device that has an account itself does alone.
+	// Maker and Owner are the private keys of the maker's and the owner's accounts. If both are set, an unregistered
+	// device is registered. The owner's key also puts the readings on sale and delivers keys to auction winners; a device
+	// with its own account can deliver the keys itself.
 	Maker, Owner *[32]byte
 
-	// For registering: the maker's model, which may be left out if there is one, what people call the device, and where it is, in
-	// 1/1000 degree.
+	// Model, Title, Lat and Lon are used for registration. Model may be omitted if the maker has only one. Title is the
+	// display name, and the position is in 1/1000 degree.
 	Model    market.ID
 	Title    string
 	Lat, Lon int32
@@ -38,7 +39,8 @@ type Device struct {
 	Attributes  string
 	// StopHourly ends the sale by the hour. Access that was already bought continues.
 	StopHourly bool
-	// Hour is the price of an hour of live readings, Least that of an auction. What is 0 stays as it is in the ledger.
+	// Hour is the price of an hour of live readings, and Least is the minimum price at auction. 0 keeps the value in the
+	// ledger.
 	Hour, Least uint64
 	// Term is the duration of access that an auction sells, and Window (since rules version 5) the minimum bidding
 	// time of an auction that another account opens. 0 keeps the current value.
@@ -58,28 +60,30 @@ type Device struct {
 	// Listen, if set, is the address for direct connections from payers. Advertise replaces it in the description.
 	Listen, Advertise string
 
-	// From is an MQTT topic to take the readings from: see source. Without one they are simulated, one every Pause (500 ms).
+	// From is the URL of an MQTT topic that supplies the readings; see parseSource. If it is empty, a reading is
+	// simulated every Pause (default: 500 ms).
 	From  string
 	Pause time.Duration
 	// Signal, if set, returns the simulated reading at a time. The default simulates a kettle.
 	Signal func(time.Time) float64
 
 	Logger *slog.Logger
-	// Ready, if not nil, is told the device's id when readings come.
+	// Ready, if set, is called with the device's ID when the device starts publishing or serving.
 	Ready func(market.ID)
 
-	// relook is the time between two looks at all auctions that were won (1 min), for a device that gets no events.
-	relook time.Duration
+	// awardPollInterval is how often the device polls for awarded auctions, in case it receives no events. The default is
+	// 1 minute.
+	awardPollInterval time.Duration
 }
 
-// hour in ms, the unit of time in which a device sells its readings.
+// hour is an hour in ms. Devices sell access in this unit.
 const hour = 3_600_000
 
-// plug is a Device that runs.
-type plug struct {
+// deviceRunner is the state of a running Device.
+type deviceRunner struct {
 	*Device
-	station
-	owner    *client.Account // nil without the secret
+	brokerClient
+	owner    *client.Account // nil without the owner's private key
 	seller   *seller         // nil unless the device uses channels
 	endpoint endpoint
 }
@@ -89,13 +93,13 @@ func (d *Device) Run(ctx context.Context) (err error) {
 	if d.Pause == 0 {
 		d.Pause = 500 * time.Millisecond
 	}
-	if d.relook == 0 {
-		d.relook = time.Minute
+	if d.awardPollInterval == 0 {
+		d.awardPollInterval = time.Minute
 	}
 	if d.Logger == nil {
 		d.Logger = slog.New(slog.DiscardHandler)
 	}
-	p := &plug{Device: d, station: station{client: client.New(d.Portal), log: d.Logger, key: d.Key}}
+	p := &deviceRunner{Device: d, brokerClient: brokerClient{client: client.New(d.Portal), log: d.Logger, key: d.Key}}
 	if p.endpoint, err = d.openEndpoint(ctx); err != nil {
 		return err
 	}
@@ -117,14 +121,14 @@ func (d *Device) publishes() bool {
 	return d.Upstream == "" || d.From != "" || d.Signal != nil || d.Hour != 0 || d.Least != 0 || d.ReadingPrice != 0
 }
 
-func (p *plug) run(ctx context.Context, group *errgroup.Group) error {
+func (p *deviceRunner) run(ctx context.Context, group *errgroup.Group) error {
 	s := p.seller
 	resumed := p.tradesDirectly() && s.file != nil && s.view.Load()
 	if resumed {
 		s.start(ctx, group, p.endpoint)
 	}
 	for err := p.join(ctx); err != nil; err = p.join(ctx) {
-		if !resumed || !isOutage(err) || rest(ctx, time.Second) != nil {
+		if !resumed || !isOutage(err) || sleep(ctx, time.Second) != nil {
 			return cmp.Or(context.Cause(ctx), err)
 		}
 	}
@@ -143,7 +147,7 @@ func (p *plug) run(ctx context.Context, group *errgroup.Group) error {
 	if !p.publishes() {
 		if p.Listen == "" {
 			select {
-			case <-s.relayed.Done():
+			case <-s.relayLogin.Done():
 			case <-ctx.Done():
 				return nil
 			}
@@ -162,8 +166,8 @@ func (p *plug) run(ctx context.Context, group *errgroup.Group) error {
 }
 
 // join registers the device and connects its seller.
-func (p *plug) join(ctx context.Context) error {
-	if err := p.settle(ctx); err != nil || p.seller == nil {
+func (p *deviceRunner) join(ctx context.Context) error {
+	if err := p.syncToLedger(ctx); err != nil || p.seller == nil {
 		return err
 	}
 	return p.seller.connect(ctx)
@@ -177,10 +181,10 @@ func isOutage(err error) bool {
 	return errors.As(err, new(*url.Error))
 }
 
-// settle makes the ledger say of the device what its owner wants.
-func (p *plug) settle(ctx context.Context) error {
+// syncToLedger registers the device if necessary, and records the owner's settings in the ledger.
+func (p *deviceRunner) syncToLedger(ctx context.Context) error {
 	if p.From != "" {
-		if _, _, _, err := origin(p.From); err != nil {
+		if _, _, _, err := parseSource(p.From); err != nil {
 			return err
 		}
 	}
@@ -191,7 +195,7 @@ func (p *plug) settle(ctx context.Context) error {
 	if s.Broker.Address == "" && p.publishes() {
 		return errors.New("this portal has no broker, which devices need: edgebft portal serve --mqtt")
 	}
-	p.where = place{s.Broker.Address, s.Broker.Key}
+	p.brokerInfo = brokerInfo{s.Broker.Address, s.Broker.Key}
 	p.endpoint.listing.Address = p.advertised()
 	initial := func() ([]byte, error) { return p.description(nil) }
 	h := Hardware{
@@ -205,22 +209,22 @@ func (p *plug) settle(ctx context.Context) error {
 	if err := p.checkTerms(ctx); err != nil {
 		return err
 	}
-	var now device
-	if now, p.owner, err = h.enter(ctx, p.client, p.Logger, initial); err != nil {
+	var record device
+	if record, p.owner, err = h.ensureRegistered(ctx, p.client, p.Logger, initial); err != nil {
 		return err
 	}
 	if p.owner == nil {
-		p.checkListing(ctx, &now)
+		p.checkListing(ctx, &record)
 		return nil
 	}
-	if err := p.updateDescription(ctx, &now); err != nil {
+	if err := p.updateDescription(ctx, &record); err != nil {
 		return err
 	}
 	return p.offer(ctx)
 }
 
 // publish sends readings until ctx ends.
-func (p *plug) publish(ctx context.Context, readings <-chan float64) error {
+func (p *deviceRunner) publish(ctx context.Context, readings <-chan float64) error {
 	c, err := p.connect(ctx)
 	if err != nil {
 		return err
@@ -229,7 +233,7 @@ func (p *plug) publish(ctx context.Context, readings <-chan float64) error {
 	if p.Ready != nil {
 		p.Ready(p.device)
 	}
-	p.station.publish(ctx, c, readings, p.From == "", func(v float64) bool {
+	p.brokerClient.publish(ctx, c, readings, p.From == "", func(v float64) bool {
 		if p.seller != nil {
 			p.seller.measure(v)
 		}

@@ -58,12 +58,12 @@ func (d *DeviceCertificate) check(ctx context.Context, c *client.Client, device 
 	var model struct {
 		OEM uint64 `json:",string"`
 	}
-	if err := ask(ctx, c, fmt.Sprintf("/v1/models/%x", d.model), &model); absent(err) {
+	if err := getWithRetry(ctx, c, fmt.Sprintf("/v1/models/%x", d.model), &model); isNotFound(err) {
 		return fmt.Errorf("this marketplace has no model %x: its maker adds it with portal maker model", d.model)
 	} else if err != nil {
 		return err
 	}
-	maker, err := (&visit{client: c}).account(ctx, model.OEM)
+	maker, err := (&portalSession{client: c}).account(ctx, model.OEM)
 	if err == nil && !ed25519.Verify(maker.Key[:], d.message(), d.signature[:]) {
 		return errors.New("the certificate is not signed by the current key of the model's maker, who must issue it")
 	}

@@ -22,7 +22,7 @@ func (d *Device) relabel(old label) label {
 }
 
 // description returns what the device's description should be, given the stored one or nil.
-func (p *plug) description(stored []byte) ([]byte, error) {
+func (p *deviceRunner) description(stored []byte) ([]byte, error) {
 	base, err := direct.Listing{}.ApplyTo(stored)
 	if err != nil {
 		return nil, err
@@ -41,20 +41,21 @@ func (p *plug) description(stored []byte) ([]byte, error) {
 	return p.endpoint.listing.ApplyTo(td)
 }
 
-// serviceDescription keeps any description that it did not generate.
-func (p *plug) serviceDescription(stored []byte) ([]byte, error) {
+// serviceDescription returns the description of a device that sells only calls. It leaves a hand-written description
+// unchanged.
+func (p *deviceRunner) serviceDescription(stored []byte) ([]byte, error) {
 	title := labelIn(stored).title
-	if generated, _ := describeSilent(p.chain, p.device, title); stored != nil && !bytes.Equal(generated, stored) {
+	if generated, _ := describeWithoutReadings(p.chain, p.device, title); stored != nil && !bytes.Equal(generated, stored) {
 		return stored, nil
 	}
-	return describeSilent(p.chain, p.device, cmp.Or(p.Title, title, "HTTP service"))
+	return describeWithoutReadings(p.chain, p.device, cmp.Or(p.Title, title, "HTTP service"))
 }
 
 // sensorDescription keeps a generated description current. It replaces a hand-written one only if the broker changed.
-func (p *plug) sensorDescription(stored []byte) ([]byte, error) {
+func (p *deviceRunner) sensorDescription(stored []byte) ([]byte, error) {
 	old := labelIn(stored)
 	l := p.relabel(old)
-	if at, err := placeIn(stored, p.device); err == nil && at == p.where {
+	if at, err := brokerIn(stored, p.device); err == nil && at == p.brokerInfo {
 		if generated, _ := describe(p.chain, p.device, old, at); !bytes.Equal(generated, stored) {
 			if old.source = l.source; l != old {
 				p.Logger.Warn("ignoring --title, --quantity and --unit: the device has a hand-written description")
@@ -65,23 +66,23 @@ func (p *plug) sensorDescription(stored []byte) ([]byte, error) {
 	if old.source == sourceRelayed && l.source == sourceSimulated {
 		p.Logger.Warn("this device had a real source, but publishes simulated readings because --from is missing")
 	}
-	return describe(p.chain, p.device, l, p.where)
+	return describe(p.chain, p.device, l, p.brokerInfo)
 }
 
 // checkListing warns if a device without its owner's key runs with another address or other routes than it lists.
-func (p *plug) checkListing(ctx context.Context, now *device) {
+func (p *deviceRunner) checkListing(ctx context.Context, record *device) {
 	if !p.tradesDirectly() {
 		return
 	}
-	stored, _ := p.client.Thing(ctx, market.Hash(now.TDHash))
+	stored, _ := p.client.Thing(ctx, market.Hash(record.TDHash))
 	if !direct.ListingIn(stored).Equal(p.endpoint.listing) {
 		p.Logger.Warn("the description lacks this address or these routes; run once with --owner to publish them")
 	}
 }
 
-func (p *plug) updateDescription(ctx context.Context, now *device) error {
-	stored, err := p.client.Thing(ctx, market.Hash(now.TDHash))
-	missing := absent(err)
+func (p *deviceRunner) updateDescription(ctx context.Context, record *device) error {
+	stored, err := p.client.Thing(ctx, market.Hash(record.TDHash))
+	missing := isNotFound(err)
 	if err != nil && !missing {
 		return err
 	}
@@ -89,16 +90,16 @@ func (p *plug) updateDescription(ctx context.Context, now *device) error {
 	if err != nil || bytes.Equal(td, stored) {
 		return err
 	}
-	if missing && now.TDHash != [32]byte{} && sha256.Sum256(td) != now.TDHash {
+	if missing && record.TDHash != [32]byte{} && sha256.Sum256(td) != record.TDHash {
 		p.Logger.Warn("replacing a description that this portal lacks; set --title, --quantity and --unit again")
 	}
 	h, err := p.client.PutThing(ctx, td, p.Model)
-	if err != nil || h == market.Hash(now.TDHash) { // the portal had forgotten it
+	if err != nil || h == market.Hash(record.TDHash) { // with an unchanged hash, only the portal's copy was missing
 		return err
 	}
-	_, err = p.owner.Send(ctx, &market.DeviceDescribe{Device: p.device, TDHash: h, Lat: now.Lat, Lon: now.Lon, Caps: now.Caps, Attrs: now.Attrs})
-	if refused(err, market.ErrBusy) {
-		p.Logger.Warn("the description cannot change during an auction; restart afterwards", "broker", p.where.address)
+	_, err = p.owner.Send(ctx, &market.DeviceDescribe{Device: p.device, TDHash: h, Lat: record.Lat, Lon: record.Lon, Caps: record.Caps, Attrs: record.Attrs})
+	if rejectedWith(err, market.ErrBusy) {
+		p.Logger.Warn("the description cannot change during an auction; restart afterwards", "broker", p.brokerInfo.address)
 		return nil
 	}
 	return err

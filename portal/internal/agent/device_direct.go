@@ -83,7 +83,7 @@ func (d *Device) openEndpoint(ctx context.Context) (e endpoint, err error) {
 }
 
 // advertised returns the address for the description.
-func (p *plug) advertised() string {
+func (p *deviceRunner) advertised() string {
 	if p.endpoint.listener == nil || p.Advertise != "" {
 		return p.Advertise
 	}

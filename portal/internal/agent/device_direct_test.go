@@ -32,8 +32,8 @@ func TestListingLeavesTheRestOfADescription(t *testing.T) {
 		handWritten  bool
 	}{"service": {}, "sensor": {3, false}, "own service": {0, true}, "own sensor": {3, true}} {
 		t.Run(name, func(t *testing.T) {
-			p := &plug{Device: &Device{Upstream: "set", ReadingPrice: c.readingPrice, Title: "first", Logger: orSilent(nil)}}
-			p.where.address = "mqtt://broker.invalid:1883"
+			p := &deviceRunner{Device: &Device{Upstream: "set", ReadingPrice: c.readingPrice, Title: "first", Logger: orSilent(nil)}}
+			p.brokerInfo.address = "mqtt://broker.invalid:1883"
 			update := func(stored []byte, address string) []byte {
 				p.endpoint.listing.Address = address
 				td, err := p.description(stored)
@@ -57,13 +57,13 @@ func TestListingLeavesTheRestOfADescription(t *testing.T) {
 
 func TestListedDeviceRestartsWithoutATransaction(t *testing.T) {
 	t.Parallel()
-	s := openPlugShop(t, market.MaxRules())
+	s := newDeviceFixture(t, market.MaxRules())
 	d := Device{Upstream: "set", Advertise: "a.invalid:1"}
-	require.NoError(t, s.settle(1, d))
+	require.NoError(t, s.syncDevice(1, d))
 	sent := s.Sent()
-	require.NoError(t, s.settle(1, d))
+	require.NoError(t, s.syncDevice(1, d))
 	require.Equal(t, sent, s.Sent())
 	d.Advertise = "b.invalid:1"
-	require.NoError(t, s.settle(1, d))
+	require.NoError(t, s.syncDevice(1, d))
 	require.Equal(t, sent+1, s.Sent())
 }

@@ -23,7 +23,7 @@ func (h *Hardware) Enrol(ctx context.Context, portal string, registrar [32]byte,
 	if err := h.identify(ctx, c); err != nil {
 		return market.ID{}, err
 	}
-	if _, _, err := h.enter(ctx, c, log, nil); err != nil {
+	if _, _, err := h.ensureRegistered(ctx, c, log, nil); err != nil {
 		return market.ID{}, err
 	}
 	_, err := (&Opening{Portal: portal, Registrar: registrar, Key: h.Key}).Open(ctx)

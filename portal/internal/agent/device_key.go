@@ -15,16 +15,17 @@ import (
 // portal that executes it accepts passwords that are bound to its broker's address.
 const deviceKeyRules = 6
 
-// deviceWithKey returns the ID of the device that has a private key, or else the ID that a registration would give it.
+// deviceWithKey returns the ID of the device that uses the given private key. For an unregistered key, it returns the
+// ID that registration would assign.
 func deviceWithKey(ctx context.Context, c *client.Client, seed [32]byte) (market.ID, error) {
 	key := auth.RealApp().Public(seed)
 	var d device
-	if err := ask(ctx, c, fmt.Sprintf("/v1/device-keys/%x", key), &d); !absent(err) {
+	if err := getWithRetry(ctx, c, fmt.Sprintf("/v1/device-keys/%x", key), &d); !isNotFound(err) {
 		return market.ID(d.Device), err
 	}
 	first := market.DeviceID(key)
 	d, err := deviceOf(ctx, c, first)
-	if absent(err) {
+	if isNotFound(err) {
 		return first, nil
 	}
 	if err == nil && d.Key != key {
@@ -33,7 +34,7 @@ func deviceWithKey(ctx context.Context, c *client.Client, seed [32]byte) (market
 	return first, err
 }
 
-// identify makes ID return the ID in the ledger.
+// identify looks the device up by its key, so that ID is correct even after a key replacement.
 func (h *Hardware) identify(ctx context.Context, c *client.Client) error {
 	id, err := deviceWithKey(ctx, c, h.Key)
 	if err == nil && id != h.ID() {
@@ -60,7 +61,7 @@ func (h *AccountHolder) RekeyDevice(ctx context.Context, device market.ID, next 
 	}
 	d, err := deviceOf(ctx, c, device)
 	switch {
-	case absent(err):
+	case isNotFound(err):
 		return fmt.Errorf("device %x does not exist: check the ID", device)
 	case err != nil:
 		return err

@@ -51,7 +51,7 @@ func TestChannelEndsWithTheSaleOfItsDevice(t *testing.T) {
 	c := f.open(100)
 	f.buy(c, 3)
 	var d struct{ Head hash }
-	require.NoError(t, ask(t.Context(), f.seller.client, fmt.Sprintf("/v1/devices/%x", f.id()), &d))
+	require.NoError(t, getWithRetry(t.Context(), f.seller.client, fmt.Sprintf("/v1/devices/%x", f.id()), &d))
 	_, err := f.seller.owner.Send(t.Context(), &market.OwnershipTransfer{Device: f.id(), PrevLink: market.Hash(d.Head), To: 4},
 		market.Signer{Role: market.RoleCounterparty, Account: 4, Seed: [32]byte{4}})
 	require.NoError(t, err)
@@ -65,7 +65,7 @@ func TestChannelEndsWithTheSaleOfItsDevice(t *testing.T) {
 
 	require.NoError(t, f.seller.claimDue(t.Context(), time.Now()))
 	var device struct{ Nonce string }
-	require.NoError(t, ask(t.Context(), f.seller.client, "/v1/accounts/2", &device))
+	require.NoError(t, getWithRetry(t.Context(), f.seller.client, "/v1/accounts/2", &device))
 	require.Equal(t, "1", device.Nonce, "the device claims once")
 	claims := ChannelClaims{User: User{f.device.Portal, [32]byte{3}}, Promises: f.device.Promises}
 	require.NoError(t, claims.Run(t.Context()))

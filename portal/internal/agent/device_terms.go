@@ -35,7 +35,7 @@ type liveTerms struct {
 }
 
 // checkTerms rejects invalid settings before the first transaction.
-func (p *plug) checkTerms(ctx context.Context) error {
+func (p *deviceRunner) checkTerms(ctx context.Context) error {
 	timed := p.Term != 0 || p.Window != 0
 	switch {
 	case p.StopHourly && p.Hour != 0:
@@ -49,7 +49,7 @@ func (p *plug) checkTerms(ctx context.Context) error {
 	}
 	if timed && p.Least == 0 {
 		d, err := deviceOf(ctx, p.client, p.device)
-		if err != nil && !absent(err) {
+		if err != nil && !isNotFound(err) {
 			return err
 		}
 		if !d.CheckedIn {
@@ -73,7 +73,7 @@ func (p *plug) checkTerms(ctx context.Context) error {
 	case p.Gateway == nil || *p.Gateway == 0:
 		return nil
 	}
-	_, err := appointee(ctx, p.client, *p.Gateway, "gateway")
+	_, err := accountWithRole(ctx, p.client, *p.Gateway, "gateway")
 	return err
 }
 
@@ -82,24 +82,24 @@ func errOwnerTerms(flags string, rules uint64) error {
 		"or ask the administrators to raise rules_version", flags, ownerTermsRules, rules)
 }
 
-// appointee returns an account that must have a role.
-func appointee(ctx context.Context, c *client.Client, number uint64, role string) (x account, err error) {
-	err = ask(ctx, c, fmt.Sprintf("/v1/accounts/%d", number), &x)
-	if absent(err) || err == nil && !slices.Contains(x.Roles, role) {
+// accountWithRole reads an account, and returns an error unless it has the given role.
+func accountWithRole(ctx context.Context, c *client.Client, number uint64, role string) (x account, err error) {
+	err = getWithRetry(ctx, c, fmt.Sprintf("/v1/accounts/%d", number), &x)
+	if isNotFound(err) || err == nil && !slices.Contains(x.Roles, role) {
 		err = fmt.Errorf("account %d does not exist or lacks the role %s: check --%[2]s", number, role)
 	}
 	return x, err
 }
 
 // offer records the changed terms in the ledger, keeps the others, and logs the result.
-func (p *plug) offer(ctx context.Context) error {
+func (p *deviceRunner) offer(ctx context.Context) error {
 	var d ownerTerms
-	if err := ask(ctx, p.client, fmt.Sprintf("/v1/devices/%x", p.device), &d); err != nil {
+	if err := getWithRetry(ctx, p.client, fmt.Sprintf("/v1/devices/%x", p.device), &d); err != nil {
 		return err
 	}
 	var t liveTerms
-	err := ask(ctx, p.client, fmt.Sprintf("/v1/topics/%x", feed.ID(p.chain, p.device, feed.Live)), &t)
-	if err != nil && !absent(err) {
+	err := getWithRetry(ctx, p.client, fmt.Sprintf("/v1/topics/%x", feed.ID(p.chain, p.device, feed.Live)), &t)
+	if err != nil && !isNotFound(err) {
 		return err
 	}
 	var changes []market.Payload
@@ -136,7 +136,7 @@ func (p *plug) offer(ctx context.Context) error {
 	return p.logTerms(ctx, d, t)
 }
 
-func (p *plug) logTerms(ctx context.Context, d ownerTerms, t liveTerms) (err error) {
+func (p *deviceRunner) logTerms(ctx context.Context, d ownerTerms, t liveTerms) (err error) {
 	if t.Suspended != 0 {
 		p.Logger.Warn("access by the hour is suspended because the device was sold; set --hour-price to resume")
 	}

@@ -19,19 +19,19 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// plugShop is a portal over an in-process ledger. Accounts 1 to 4 have all roles, and account 5 has none.
-type plugShop struct {
+// deviceFixture is a portal over an in-process ledger. Accounts 1 to 4 have all roles, and account 5 has none.
+type deviceFixture struct {
 	*testing.T
 	*portaltest.Cluster
 	url    string
 	broker api.Broker
 	device market.ID
-	log    plugLog
+	log    logBuffer
 }
 
 const plugSource = "mqtt://source.invalid/t" // never dialled
 
-func openPlugShop(t *testing.T, rules uint8) *plugShop {
+func newDeviceFixture(t *testing.T, rules uint8) *deviceFixture {
 	scheme := auth.RealApp()
 	g := &market.Genesis{
 		Chain: 7, Rules: rules, F: 1, Replicas: []uint64{11, 12, 13, 14},
@@ -44,7 +44,7 @@ func openPlugShop(t *testing.T, rules uint8) *plugShop {
 		}
 		g.Accounts = append(g.Accounts, a)
 	}
-	s := &plugShop{T: t, Cluster: portaltest.New(t, g, scheme), device: market.DeviceID(scheme.Public(seedOf(99)))}
+	s := &deviceFixture{T: t, Cluster: portaltest.New(t, g, scheme), device: market.DeviceID(scheme.Public(seedOf(99)))}
 	s.broker.Address = "mqtt://first.invalid:1883"
 	h, err := api.New(s.Ledger, s.Cluster, api.Options{
 		Log: orSilent(nil), Reads: 1e6, Writes: 1e6, Broker: &s.broker, Things: t.TempDir(),
@@ -57,14 +57,14 @@ func openPlugShop(t *testing.T, rules uint8) *plugShop {
 	return s
 }
 
-func (s *plugShop) settle(owner uint64, d Device) error {
+func (s *deviceFixture) syncDevice(owner uint64, d Device) error {
 	maker, key := seedOf(4), seedOf(owner)
 	d.Key, d.Maker, d.Owner, d.Logger = seedOf(99), &maker, &key, s.log.logger()
-	p := &plug{Device: &d, station: station{client: client.New(s.url), log: d.Logger, device: s.device}}
-	return p.settle(s.Context())
+	p := &deviceRunner{Device: &d, brokerClient: brokerClient{client: client.New(s.url), log: d.Logger, device: s.device}}
+	return p.syncToLedger(s.Context())
 }
 
-func (s *plugShop) records() (d market.Device, t market.Topic) {
+func (s *deviceFixture) records() (d market.Device, t market.Topic) {
 	s.Ledger.View(func(v *ledger.View) {
 		d, _ = v.Device(s.device)
 		t, _ = v.Topic(feed.ID(7, s.device, feed.Live))
@@ -72,33 +72,33 @@ func (s *plugShop) records() (d market.Device, t market.Topic) {
 	return d, t
 }
 
-func (s *plugShop) send(p market.Payload, cosigners ...market.Signer) {
+func (s *deviceFixture) send(p market.Payload, cosigners ...market.Signer) {
 	a, err := client.New(s.url).Account(s.Context(), seedOf(1))
 	require.NoError(s, err)
 	_, err = a.Send(s.Context(), p, cosigners...)
 	require.NoError(s, err)
 }
 
-func (s *plugShop) sell() {
+func (s *deviceFixture) sell() {
 	d, _ := s.records()
 	s.send(&market.OwnershipTransfer{Device: s.device, PrevLink: d.Head, To: 5},
 		market.Signer{Role: market.RoleCounterparty, Account: 5, Seed: seedOf(5)})
 }
 
 func TestDeviceKeepsTermsAndRepricesAfterASale(t *testing.T) {
-	s, gateway := openPlugShop(t, 5), uint64(2)
-	require.NoError(t, s.settle(1, Device{Hour: 500, Least: 500}))
+	s, gateway := newDeviceFixture(t, 5), uint64(2)
+	require.NoError(t, s.syncDevice(1, Device{Hour: 500, Least: 500}))
 	require.True(t, s.log.has("from 500 tokens for 30 days") && s.log.has("worth 360000 tokens"))
 	s.send(&market.DeviceCheckIn{Device: s.device, MinPrice: 500, HourPrice: 7})
-	require.NoError(t, s.settle(1, Device{Term: time.Hour, Window: time.Second, Gateway: &gateway}))
+	require.NoError(t, s.syncDevice(1, Device{Term: time.Hour, Window: time.Second, Gateway: &gateway}))
 	sent := s.Sent()
-	require.NoError(t, s.settle(1, Device{Hour: 500, Least: 600}))
+	require.NoError(t, s.syncDevice(1, Device{Hour: 500, Least: 600}))
 	require.Equal(t, sent+1, s.Sent())
 	d, _ := s.records()
 	require.Equal(t, []uint64{600, 7, hour, 1000, 2}, []uint64{d.MinPrice, d.HourPrice, d.Term, d.WindowMS, d.Gateway})
 	s.sell()
 	for _, price := range []uint64{0, 500} {
-		require.NoError(t, s.settle(5, Device{Hour: price}))
+		require.NoError(t, s.syncDevice(5, Device{Hour: price}))
 		_, live := s.records()
 		require.Equal(t, price == 0, live.Suspended != 0)
 	}
@@ -106,7 +106,7 @@ func TestDeviceKeepsTermsAndRepricesAfterASale(t *testing.T) {
 }
 
 func TestDeviceRejectsSettingsBeforeSending(t *testing.T) {
-	s, old, roleless := openPlugShop(t, 5), openPlugShop(t, 4), uint64(5)
+	s, old, roleless := newDeviceFixture(t, 5), newDeviceFixture(t, 4), uint64(5)
 	for want, d := range map[string]Device{
 		"need --min-price":       {Term: time.Hour},
 		"at least 1ms":           {Least: 1, Term: -time.Hour},
@@ -114,17 +114,17 @@ func TestDeviceRejectsSettingsBeforeSending(t *testing.T) {
 		"lacks the role gateway": {Gateway: &roleless},
 		"not a valid MQTT topic": {From: "tele/plug"},
 	} {
-		require.ErrorContains(t, s.settle(1, d), want)
+		require.ErrorContains(t, s.syncDevice(1, d), want)
 	}
-	require.ErrorContains(t, old.settle(1, Device{Least: 1, Window: time.Hour}), "rules version 5")
+	require.ErrorContains(t, old.syncDevice(1, Device{Least: 1, Window: time.Hour}), "rules version 5")
 	require.Zero(t, s.Sent()+old.Sent())
 }
 
 func TestDeviceUpdatesItsDescription(t *testing.T) {
-	s := openPlugShop(t, 5)
+	s := newDeviceFixture(t, 5)
 	c := client.New(s.url)
 	rerun := func(d Device) []byte {
-		require.NoError(t, s.settle(1, d))
+		require.NoError(t, s.syncDevice(1, d))
 		record, _ := s.records()
 		td, err := c.Thing(t.Context(), record.TDHash)
 		require.NoError(t, err)
@@ -137,7 +137,7 @@ func TestDeviceUpdatesItsDescription(t *testing.T) {
 	require.Contains(t, string(td), fmt.Sprintf(`"forms":[{"href":"%s/%x/sensor/1m","mqv:retain":true,`+
 		`"op":["readproperty","observeproperty","unobserveproperty"],"security":["free"]}`, s.broker.Address, s.device))
 
-	released, err := describe(7, s.device, label{title: "Old"}, place{address: s.broker.Address})
+	released, err := describe(7, s.device, label{title: "Old"}, brokerInfo{address: s.broker.Address})
 	require.NoError(t, err)
 	edited := `{"description":"hand-written",` + string(released[1:])
 	for stored, source := range map[string]string{string(released): sourceSimulated, edited: ""} {

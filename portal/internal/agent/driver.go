@@ -10,17 +10,19 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// Driver charges a car.
+// Driver reserves and pays for charging sessions.
 type Driver struct{ User }
 
 // Charging is a session as its driver sees it.
 type Charging struct {
 	Session market.ID
-	// State is reserved, active, stopped, closed or expired. In the first two there is the Token that the station wants to see.
+	// State is reserved, active, stopped, closed or expired. In the first two states, Token is the token to present to
+	// the station.
 	State, Token string
 	Tariff       market.Tariff
 	Locked       uint64
-	// From the stop on: what the station has reported, and what that costs.
+	// Wh and Took are the energy and duration that the station reported, and Cost is their price. They are set once the
+	// session has stopped.
 	Wh, Cost uint64
 	Took     time.Duration
 	// NoShowFee is what the driver pays, or has paid, if the reservation expires unused.
@@ -45,8 +47,9 @@ func (c Charging) String() string {
 	return fmt.Sprintf("%s: %d Wh in %v cost %d of the %d that were locked", c.State, c.Wh, c.Took, c.Cost, c.Locked)
 }
 
-// Reserve keeps a connector for some time at the tariff that the station has now, and locks the most that the driver will pay.
-func (d *Driver) Reserve(ctx context.Context, station market.ID, connector uint8, most uint64, lasts time.Duration) (c Charging, _ error) {
+// Reserve reserves a connector for the given duration at the station's current tariff, and locks the driver's maximum
+// payment.
+func (d *Driver) Reserve(ctx context.Context, station market.ID, connector uint8, maxCost uint64, duration time.Duration) (c Charging, _ error) {
 	v, a, err := d.login(ctx)
 	if err != nil {
 		return c, err
@@ -55,32 +58,33 @@ func (d *Driver) Reserve(ctx context.Context, station market.ID, connector uint8
 	if err != nil {
 		return c, err
 	}
-	if ms := lasts.Milliseconds(); ms < 1 || uint64(ms) > longest {
-		return c, fmt.Errorf("invalid reservation length %v: must be 1 ms to %d ms", lasts, longest)
+	if ms := duration.Milliseconds(); ms < 1 || uint64(ms) > longest {
+		return c, fmt.Errorf("invalid reservation length %v: must be 1 ms to %d ms", duration, longest)
 	}
 	t, err := v.tariff(ctx, station)
-	if absent(err) {
+	if isNotFound(err) {
 		return c, fmt.Errorf("%x is not a charging station: it has no tariff; see /v1/stations", station)
 	}
 	if err != nil {
 		return c, err
 	}
-	if err := v.checkChargeDeposit(ctx, market.Tariff(t), most, uint64(lasts.Milliseconds())); err != nil {
+	if err := v.checkChargeDeposit(ctx, market.Tariff(t), maxCost, uint64(duration.Milliseconds())); err != nil {
 		return c, err
 	}
-	r, err := a.Send(ctx, &market.SessionReserve{Station: station, Connector: connector, Revision: t.Revision, MaxCost: most, Expires: v.Time + uint64(lasts.Milliseconds())})
+	r, err := a.Send(ctx, &market.SessionReserve{Station: station, Connector: connector, Revision: t.Revision, MaxCost: maxCost, Expires: v.Time + uint64(duration.Milliseconds())})
 	if err != nil {
 		return c, err
 	}
-	x, err := made(r, "session")
+	x, err := createdID(r, "session")
 	if err != nil {
 		return c, err
 	}
 	return d.Show(ctx, x)
 }
 
-// checkChargeDeposit rejects a deposit that covers less than the cheapest session or the no-show fee for ms.
-func (v *visit) checkChargeDeposit(ctx context.Context, t market.Tariff, deposit, ms uint64) error {
+// checkChargeDeposit rejects a deposit that does not cover the cheapest session, or the no-show fee for a reservation
+// of ms milliseconds.
+func (v *portalSession) checkChargeDeposit(ctx context.Context, t market.Tariff, deposit, ms uint64) error {
 	if least := t.Price(0, 0); deposit < least {
 		return fmt.Errorf("a maximum payment of %d is below the station's minimum of %d: raise --max", deposit, least)
 	}
@@ -101,7 +105,7 @@ func (v *visit) checkChargeDeposit(ctx context.Context, t market.Tariff, deposit
 	return nil
 }
 
-// Show says how a session of the driver is.
+// Show returns the state of one of the driver's sessions.
 func (d *Driver) Show(ctx context.Context, x market.ID) (c Charging, _ error) {
 	v, a, err := d.login(ctx)
 	if err != nil {
@@ -113,7 +117,7 @@ func (d *Driver) Show(ctx context.Context, x market.ID) (c Charging, _ error) {
 	}
 	c = Charging{Session: x, State: s.State, Tariff: market.Tariff(s.Tariff), Locked: s.MaxCost, Cost: s.Cost}
 	c.NoShowFee = s.NoShowFee
-	if s.occupies() {
+	if s.occupiesConnector() {
 		station, err := deviceOf(ctx, v.client, market.ID(s.Station))
 		if err == nil {
 			c.Token, err = token(d.Key, station.Key, s.Session)
@@ -126,7 +130,7 @@ func (d *Driver) Show(ctx context.Context, x market.ID) (c Charging, _ error) {
 	return c, nil
 }
 
-func (v *visit) sessionOf(ctx context.Context, x market.ID, driver uint64) (session, error) {
+func (v *portalSession) sessionOf(ctx context.Context, x market.ID, driver uint64) (session, error) {
 	s, err := v.session(ctx, x)
 	if err == nil && s.Driver != driver {
 		err = fmt.Errorf("session %x belongs to account %d, not to %d", x, s.Driver, driver)
@@ -134,26 +138,28 @@ func (v *visit) sessionOf(ctx context.Context, x market.ID, driver uint64) (sess
 	return s, err
 }
 
-// Pay waits until the station has reported the stop, and agrees to it: the station is paid, and the rest of the lock comes back at once.
+// Pay waits until the station has reported the stop, and confirms it. The station is then paid, and the rest of the
+// locked amount is refunded at once.
 func (d *Driver) Pay(ctx context.Context, x market.ID) (c Charging, _ error) {
 	v, a, err := d.login(ctx)
 	if err != nil {
 		return c, err
 	}
 	s, err := v.sessionOf(ctx, x, a.Number)
-	for err == nil && s.occupies() {
-		if err = rest(ctx, glance); err == nil {
+	for err == nil && s.occupiesConnector() {
+		if err = sleep(ctx, sessionPollInterval); err == nil {
 			s, err = v.session(ctx, x)
 		}
 	}
 	if err == nil && s.State == stopped {
 		_, err = a.Send(ctx, &market.SessionStop{Session: x, MeterWh: s.StopWh, Time: s.StopTime, RecordHash: market.Hash(s.RecordHash)})
 	}
-	if err != nil && !refused(err, market.ErrSessionState) { // it has ended by itself meanwhile
+	// ErrSessionState means that the session has closed by itself meanwhile
+	if err != nil && !rejectedWith(err, market.ErrSessionState) {
 		return c, err
 	}
 	return d.Show(ctx, x)
 }
 
-// glance is the time between two looks at the ledger, where somebody stands beside a car and waits.
-const glance = 500 * time.Millisecond
+// sessionPollInterval is how often the ledger is polled while a driver is waiting at the car.
+const sessionPollInterval = 500 * time.Millisecond

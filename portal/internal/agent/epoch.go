@@ -9,17 +9,18 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// Epoch is what became of one epoch of a service for its provider.
+// Epoch is the provider's outcome of one epoch of a service.
 type Epoch struct {
 	Service market.ID
 	Epoch   uint32
 	Verdict market.Verdict
-	// Uptime is what an auditor measured, Wanted what the client asked for, in 1/10,000.
+	// Uptime is the measured uptime and Wanted is the required uptime, both in 1/10,000.
 	Uptime, Wanted uint16
-	// Earned is the price, Lost is gone from the stake. Bonus is set if the ledger added some slashed stake.
+	// Earned is the price paid, and Lost is the slashed stake. Bonus is set if the ledger also paid out some slashed
+	// stake.
 	Earned, Lost uint64
 	Bonus        bool
-	// Balance and Reputation (0 to 10,000) are those after it.
+	// Balance and Reputation (0 to 10,000) are the provider's values after the epoch.
 	Balance    uint64
 	Reputation uint16
 	// Auditor is the account that the service names, or 0.
@@ -38,7 +39,7 @@ var causes = map[string]market.Cause{
 }
 
 // outcome returns the parts of an Epoch that follow from its verdict.
-func (s *service) outcome(epoch uint32, j *judgement, camera bool) Epoch {
+func (s *service) outcome(epoch uint32, j *verdictRecord, camera bool) Epoch {
 	e := Epoch{
 		Service: market.ID(s.Service), Epoch: epoch, Auditor: s.Auditor, Cause: causes[j.Cause],
 		Verdict: market.Verdict(max(0, slices.Index([]string{"none", "pass", "fail"}, j.Verdict))),
@@ -89,7 +90,7 @@ func (e Epoch) measurement() string {
 	return fmt.Sprintf("%s was %s, and %s was required", subject, measured, percent(e.Wanted))
 }
 
-// String says it in a sentence.
+// String describes the outcome in prose.
 func (e Epoch) String() string {
 	s := fmt.Sprintf("epoch %d of service %x: ", e.Epoch, e.Service)
 	switch e.Verdict {

@@ -14,14 +14,14 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// Escrow is the price of a parcel, which its buyer locks until it arrives.
+// Escrow locks the price of a parcel for its buyer until the parcel arrives.
 type Escrow struct {
 	User
-	// Parcel is its name in EPCIS events. Consignee is the account that is to receive it, if not the buyer.
+	// Parcel is the parcel's name in EPCIS events. Consignee is the receiving account; the default is the buyer.
 	Parcel    string
 	Consignee uint64
 	Amount    uint64
-	// Within is how long it may take. After that everything goes back.
+	// Within is the delivery period. When it expires, the price is refunded.
 	Within time.Duration
 	// If a temperature above Celsius is reported, the buyer keeps Penalty percent.
 	Celsius, Penalty float64
@@ -42,7 +42,7 @@ type ParcelOrder struct {
 	Warning string
 }
 
-// Check returns what is wrong with it.
+// Check validates the settings.
 func (e *Escrow) Check() error {
 	switch {
 	case e.Within < time.Millisecond:
@@ -83,7 +83,7 @@ func (e *Escrow) Place(ctx context.Context) (o ParcelOrder, _ error) {
 			a.Number, buyer.Balance, e.Amount, o.Deposit, a.Fee())
 	}
 	deadline := v.Time + uint64(e.Within.Milliseconds())
-	o.Deadline = v.moment(deadline)
+	o.Deadline = v.wallTime(deadline)
 	_, err = a.Send(ctx, &market.ShipmentEscrow{
 		Parcel: o.Parcel, Consignee: cmp.Or(e.Consignee, a.Number), Amount: e.Amount, Deadline: deadline, Payee: o.Payee,
 		MaxTemp: int16(math.Round(10 * e.Celsius)), PenaltyBps: uint16(math.Round(100 * e.Penalty)),
@@ -92,7 +92,7 @@ func (e *Escrow) Place(ctx context.Context) (o ParcelOrder, _ error) {
 }
 
 // terms checks the order against the ledger and determines its ID, payee and deposit.
-func (e *Escrow) terms(ctx context.Context, v *visit, buyer uint64) (o ParcelOrder, _ error) {
+func (e *Escrow) terms(ctx context.Context, v *portalSession, buyer uint64) (o ParcelOrder, _ error) {
 	rules, err := v.parcelRules(ctx)
 	if err != nil {
 		return o, err
@@ -106,10 +106,10 @@ func (e *Escrow) terms(ctx context.Context, v *visit, buyer uint64) (o ParcelOrd
 	switch {
 	case p.ordered:
 		return o, fmt.Errorf("account %d has already ordered this parcel: wait until %s, or use another parcel name",
-			p.escrow.Buyer, v.moment(p.escrow.Deadline).Format(time.RFC3339))
+			p.escrow.Buyer, v.wallTime(p.escrow.Deadline).Format(time.RFC3339))
 	case p.Custodian != 0 && p.Custodian != o.Payee:
 		return o, fmt.Errorf("account %d has the parcel, not %d: check --payee and the parcel name", p.Custodian, o.Payee)
-	case !rules.fair:
+	case !rules.sinceVersion5:
 		o.Payee, o.Warning = 0, "before rules version 5, an escrow has no payee and pays the first shipper: "+
 			"pass --payee with the receipt to check that account"
 	case ms > rules.escrowMS:

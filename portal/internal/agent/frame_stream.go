@@ -25,19 +25,19 @@ type frameStream struct {
 	streamState
 }
 
-// streamState has its times in ms of frameStream.elapsed.
+// streamState is the mutable state of a frameStream. Times are in ms of frameStream.elapsed.
 type streamState struct {
-	frames             feed.Assembler
-	heard, subscribed  uint64 // the arrival of the latest frame, and the start of the subscription
-	broker             place
-	listening, revoked bool
-	moved              bool   // the camera's description or owner has changed during the turn
-	graceUntil         uint64 // the end of the provider's time to follow a change
-	described          hash
-	owner              uint64 // 0 until the camera's record is read
-	lookupErr          error  // why the current description yields no broker
-	barred             bool   // the broker has an address that must not be dialled
-	// These cover the time since the last call of take.
+	frames                    feed.Assembler
+	lastFrameAt, subscribedAt uint64 // the arrival of the latest frame, and the start of the subscription
+	broker                    brokerInfo
+	listening, revoked        bool
+	moved                     bool   // the camera's description or owner has changed while this provider was active
+	graceUntil                uint64 // the end of the grace period in which the provider can follow such a change
+	descriptionHash           hash
+	owner                     uint64 // 0 until the camera's record is read
+	lookupErr                 error  // why the current description yields no broker
+	dialForbidden             bool   // the broker has an address that must not be dialled
+	// messages and interrupted cover the time since the last call of take.
 	messages    uint64
 	interrupted bool
 }
@@ -53,7 +53,7 @@ func (x *frameStream) take() (s streamState) {
 	return s
 }
 
-// background runs a task in a group until ctx ends or the result is called.
+// background runs a task in a wait group until ctx ends or the returned function is called.
 func background(ctx context.Context, tasks *sync.WaitGroup, run func(context.Context)) context.CancelFunc {
 	ctx, stop := context.WithCancel(ctx)
 	tasks.Go(func() { run(ctx) })
@@ -66,12 +66,12 @@ func (x *frameStream) follow(ctx context.Context, p *party) {
 		x.noteDevice(&d)
 		x.update(func() { x.lookupErr = err })
 	}
-	p.followBroker(ctx, x.camera, onPoll, func(ctx context.Context, at place) {
+	p.followBroker(ctx, x.camera, onPoll, func(ctx context.Context, at brokerInfo) {
 		x.update(func() {
-			if x.broker != (place{}) {
+			if x.broker != (brokerInfo{}) {
 				x.graceUntil = x.elapsed() + reconnectGraceMS
 			}
-			x.broker, x.listening, x.barred = at, false, false
+			x.broker, x.listening, x.dialForbidden = at, false, false
 		})
 		x.listen(ctx, p, at)
 	})
@@ -80,21 +80,23 @@ func (x *frameStream) follow(ctx context.Context, p *party) {
 // noteDevice starts the grace time if the camera has a new description or owner.
 func (x *frameStream) noteDevice(d *device) {
 	x.update(func() {
-		if x.owner != 0 && (d.TDHash != x.described || d.Owner != x.owner) {
+		if x.owner != 0 && (d.TDHash != x.descriptionHash || d.Owner != x.owner) {
 			x.moved, x.graceUntil = true, x.elapsed()+reconnectGraceMS
 		}
-		x.described, x.owner, x.revoked = d.TDHash, d.Owner, d.Revoked
+		x.descriptionHash, x.owner, x.revoked = d.TDHash, d.Owner, d.Revoked
 	})
 }
 
-// blind reports whether the subscriber's own portal or address restrictions keep it from the camera's broker.
-func (s *streamState) blind() bool { return s.barred || errors.Is(s.lookupErr, errNoDescription) }
+// blockedLocally reports whether the subscriber's own portal or address restrictions keep it from the camera's broker.
+func (s *streamState) blockedLocally() bool {
+	return s.dialForbidden || errors.Is(s.lookupErr, errNoDescription)
+}
 
 func (x *frameStream) receive(part []byte, now uint64) {
 	var complete feed.Frame
 	x.update(func() {
 		if x.messages++; x.frames.Add(part, now) {
-			x.heard, complete = x.elapsed(), x.frames.Latest
+			x.lastFrameAt, complete = x.elapsed(), x.frames.Latest
 		}
 	})
 	if complete.Image != nil && x.onFrame != nil {
@@ -102,18 +104,19 @@ func (x *frameStream) receive(part []byte, now uint64) {
 	}
 }
 
-func (x *frameStream) listen(ctx context.Context, p *party, at place) {
+func (x *frameStream) listen(ctx context.Context, p *party, at brokerInfo) {
 	receive := func(_ paho.Client, m paho.Message) { x.receive(m.Payload(), p.clock()) }
 	subscribe := func(c paho.Client) {
 		if awaitSubscription(ctx, c, feed.Topic(x.camera, feed.Frames(x.service)), receive) {
-			x.update(func() { x.listening, x.subscribed = c.IsConnectionOpen(), x.elapsed() })
+			x.update(func() { x.listening, x.subscribedAt = c.IsConnectionOpen(), x.elapsed() })
 		}
 	}
 	lost := func(c paho.Client, err error) {
 		p.log.Info("lost the connection to the broker; retrying", "error", err)
-		x.update(func() { x.listening, x.interrupted = x.listening && c.IsConnectionOpen(), true }) // it may be back already
+		// the client may already have reconnected
+		x.update(func() { x.listening, x.interrupted = x.listening && c.IsConnectionOpen(), true })
 	}
-	onDial := func(err error) { x.update(func() { x.barred = errors.Is(err, errLocalBroker) }) }
+	onDial := func(err error) { x.update(func() { x.dialForbidden = errors.Is(err, errLocalBroker) }) }
 	c := p.login(ctx, x.camera, at, reconnectQuickly, p.restrictDial(ctx, at, onDial), func(o *paho.ClientOptions) {
 		o.SetOnConnectHandler(subscribe).SetConnectionLostHandler(lost)
 	})

@@ -14,14 +14,15 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// Hardware is a device as the ledger knows it, or is to.
+// Hardware holds the identity and the registration data of a device.
 type Hardware struct {
-	// Key is the device's own secret; its id follows from that.
+	// Key is the device's private key, from which its ID is derived.
 	Key [32]byte
-	// Maker and Owner are the secrets of their accounts. With both of them a device that nobody knows is registered.
+	// Maker and Owner are the private keys of the maker's and the owner's accounts. If both are set, an unregistered
+	// device is registered.
 	Maker, Owner *[32]byte
-	// For registering: the maker's model, which may be left out if there is one, what people call the device, and where it is, in
-	// 1/1000 degree.
+	// Model, Title, Lat and Lon are used for registration. Model may be omitted if the maker has only one. Title is the
+	// display name, and the position is in 1/1000 degree.
 	Model    market.ID
 	Title    string
 	Lat, Lon int32
@@ -38,61 +39,63 @@ func (h *Hardware) ID() market.ID {
 	return cmp.Or(h.rekeyedID, market.DeviceID(auth.RealApp().Public(h.Key)))
 }
 
-// enter registers the device if need be, with the description that describe makes. It returns the record, and the owner's account if there is its secret.
-func (h *Hardware) enter(ctx context.Context, c *client.Client, log *slog.Logger, describe func() ([]byte, error)) (now device, owner *client.Account, err error) {
+// ensureRegistered registers the device if necessary, with the description that describe returns. It returns the
+// device's record, and the owner's account if Owner is set.
+func (h *Hardware) ensureRegistered(ctx context.Context, c *client.Client, log *slog.Logger, describe func() ([]byte, error)) (record device, owner *client.Account, err error) {
 	if h.Owner != nil {
 		if owner, err = c.Account(ctx, *h.Owner); err != nil {
-			return now, nil, fmt.Errorf("owner: %w", err)
+			return record, nil, fmt.Errorf("owner: %w", err)
 		}
 	}
-	if now, err = deviceOf(ctx, c, h.ID()); absent(err) {
+	if record, err = deviceOf(ctx, c, h.ID()); isNotFound(err) {
 		if err = h.register(ctx, c, owner, describe); err == nil {
 			log.Info("registered", "device", fmt.Sprintf("%x", h.ID()), "owner", owner.Number)
-			now, err = deviceOf(ctx, c, h.ID())
+			record, err = deviceOf(ctx, c, h.ID())
 		}
 	}
 	switch {
 	case err != nil:
-	case now.Revoked:
+	case record.Revoked:
 		err = fmt.Errorf("device %x was revoked and can no longer sell data", h.ID())
-	case owner != nil && now.Owner != owner.Number:
-		err = fmt.Errorf("device %x belongs to account %d, not to %d", h.ID(), now.Owner, owner.Number)
+	case owner != nil && record.Owner != owner.Number:
+		err = fmt.Errorf("device %x belongs to account %d, not to %d", h.ID(), record.Owner, owner.Number)
 	default:
-		err = h.updateDetails(ctx, c, log, owner, &now)
+		err = h.updateDetails(ctx, c, log, owner, &record)
 	}
-	return now, owner, err
+	return record, owner, err
 }
 
-// updateDetails records a changed position and attributes in the ledger and in now.
+// updateDetails records a changed position and changed attributes in the ledger, and updates the local record to match.
 func (h *Hardware) updateDetails(
-	ctx context.Context, c *client.Client, log *slog.Logger, owner *client.Account, now *device,
+	ctx context.Context, c *client.Client, log *slog.Logger, owner *client.Account, record *device,
 ) (err error) {
-	p := &market.DeviceDescribe{Device: h.ID(), TDHash: market.Hash(now.TDHash), Lat: h.Lat, Lon: h.Lon, Caps: now.Caps}
+	p := &market.DeviceDescribe{Device: h.ID(), TDHash: market.Hash(record.TDHash), Lat: h.Lat, Lon: h.Lon, Caps: record.Caps}
 	if h.Lat == 0 && h.Lon == 0 {
-		p.Lat, p.Lon = now.Lat, now.Lon
+		p.Lat, p.Lon = record.Lat, record.Lon
 	}
-	p.Attrs, err = withAttributes(ctx, c, now.Attrs, h.Attributes)
-	if err != nil || p.Lat == now.Lat && p.Lon == now.Lon && slices.Equal(p.Attrs, now.Attrs) {
+	p.Attrs, err = withAttributes(ctx, c, record.Attrs, h.Attributes)
+	if err != nil || p.Lat == record.Lat && p.Lon == record.Lon && slices.Equal(p.Attrs, record.Attrs) {
 		return err
 	}
 	if owner == nil {
 		log.Warn("ignoring --lat, --lon and --attribute, which need --owner")
 		return nil
 	}
-	if _, err = owner.Send(ctx, p); refused(err, market.ErrBusy, market.ErrEncoding) {
+	if _, err = owner.Send(ctx, p); rejectedWith(err, market.ErrBusy, market.ErrEncoding) {
 		log.Warn("position and attributes cannot change during an auction or under rules version 1; restart afterwards")
 		return nil
 	}
-	now.Lat, now.Lon, now.Attrs = p.Lat, p.Lon, p.Attrs
+	record.Lat, record.Lon, record.Attrs = p.Lat, p.Lon, p.Attrs
 	return err
 }
 
 func deviceOf(ctx context.Context, c *client.Client, id market.ID) (d device, err error) {
-	err = ask(ctx, c, fmt.Sprintf("/v1/devices/%x", id), &d)
+	err = getWithRetry(ctx, c, fmt.Sprintf("/v1/devices/%x", id), &d)
 	return d, err
 }
 
-// register brings the device into the ledger. Owner and device sign, and the maker unless there is a certificate.
+// register registers the device in the ledger. The owner and the device sign; the maker also signs unless Certificate
+// is set.
 func (h *Hardware) register(ctx context.Context, c *client.Client, owner *client.Account, describe func() ([]byte, error)) error {
 	if h.Maker == nil && h.Certificate == nil || owner == nil {
 		return fmt.Errorf("the ledger has no device %x: to register it, add --owner and its maker's --certificate "+
@@ -117,7 +120,7 @@ func (h *Hardware) register(ctx context.Context, c *client.Client, owner *client
 		return err
 	}
 	var model struct{ Caps uint32 }
-	if err := ask(ctx, c, fmt.Sprintf("/v1/models/%x", p.Model), &model); err != nil {
+	if err := getWithRetry(ctx, c, fmt.Sprintf("/v1/models/%x", p.Model), &model); err != nil {
 		return err
 	}
 	p.Caps = model.Caps
@@ -143,7 +146,7 @@ func (h *Hardware) register(ctx context.Context, c *client.Client, owner *client
 
 func onlyModel(ctx context.Context, c *client.Client, maker uint64) (market.ID, error) {
 	var models []market.ID
-	_, err := all(ctx, c, "/v1/models?limit=500", func(m struct {
+	_, err := forEachItem(ctx, c, "/v1/models?limit=500", func(m struct {
 		Model id
 		OEM   uint64 `json:",string"`
 	},

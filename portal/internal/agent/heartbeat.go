@@ -75,7 +75,7 @@ func (h *heartbeat) explains(period span, limitMS uint64) bool {
 
 // watchProcess beats until ctx ends, which detects only the stalls of this process.
 func (h *heartbeat) watchProcess(ctx context.Context) {
-	for rest(ctx, heartbeatPeriod) == nil {
+	for sleep(ctx, heartbeatPeriod) == nil {
 		h.beat(false)
 	}
 }
@@ -97,7 +97,7 @@ func (h *heartbeat) watchBroker(ctx context.Context, address string, edit ...fun
 		return false
 	}
 	topic := feed.Topic(market.ID{}, "heartbeat")
-	for failed := false; !failed || rest(ctx, time.Second) == nil; failed = true {
+	for failed := false; !failed || sleep(ctx, time.Second) == nil; failed = true {
 		o := mqttOptions(broker).SetAutoReconnect(false).SetKeepAlive(10 * time.Second)
 		for _, f := range edit {
 			f(o)
@@ -105,7 +105,7 @@ func (h *heartbeat) watchBroker(ctx context.Context, address string, edit ...fun
 		c := paho.NewClient(o)
 		for up := completes(c.Connect()); up && completes(c.Subscribe(topic, 0, nil)); failed = false {
 			h.beat(failed)
-			up = completes(c.Unsubscribe(topic)) && rest(ctx, heartbeatPeriod) == nil
+			up = completes(c.Unsubscribe(topic)) && sleep(ctx, heartbeatPeriod) == nil
 		}
 		c.Disconnect(0)
 	}

@@ -10,23 +10,24 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// Covers is somebody who gives cover by the minute or has it, or the device that a cover depends on.
+// Covers manages pay-per-minute insurance policies. Its user is the insurer, the insured, or the device whose readings
+// trigger the payout.
 type Covers struct{ User }
 
-// Cover is how one is.
+// Cover is the state of an insurance policy.
 type Cover struct {
 	ID market.ID `json:"-"`
 	// State is open, closing, paidOut or closed.
 	State            string
 	Insurer, Insured uint64 `json:",string"`
-	// A reading of Device in Unit from Threshold on pays the Sum.
+	// The policy pays Sum if Device reports a reading of at least Threshold in Unit.
 	Device           string
 	Unit             uint16
 	Threshold        int64  `json:",string"`
 	Sum, MinutePrice uint64 `json:",string"`
 	// Gateway is the account whose readings count in addition to those of the device, or 0.
 	Gateway uint64 `json:",string"`
-	// Left is how much of the paid time is still to come.
+	// Left is the remaining prepaid time.
 	Left time.Duration `json:"-"`
 }
 
@@ -42,7 +43,7 @@ func (c Cover) String() string {
 	return text
 }
 
-// Open offers cover, and locks its sum.
+// Open offers a policy and locks the insured sum.
 func (u *Covers) Open(ctx context.Context, terms market.CoverOpen) (Cover, error) {
 	if err := u.checkGateway(ctx, fmt.Sprintf("%x", terms.Device), terms.Gateway); err != nil {
 		return Cover{}, err
@@ -50,19 +51,19 @@ func (u *Covers) Open(ctx context.Context, terms market.CoverOpen) (Cover, error
 	return u.send(ctx, &terms, market.ID{})
 }
 
-// Pay pays minutes in advance.
+// Pay prepays the premium for a number of minutes.
 func (u *Covers) Pay(ctx context.Context, cover market.ID, minutes uint32) (Cover, error) {
 	c, err := u.Show(ctx, cover)
 	if err == nil {
 		err = u.checkGateway(ctx, c.Device, c.Gateway)
 	}
-	if err != nil && !absent(err) { // the ledger rejects an unknown policy with its own code
+	if err != nil && !isNotFound(err) { // the ledger rejects an unknown policy with its own code
 		return Cover{}, err
 	}
 	return u.send(ctx, &market.CoverPay{Cover: cover, Minutes: minutes}, cover)
 }
 
-// Close takes no more minutes. The sum comes back after the last one that is paid.
+// Close stops further premium payments. The insured sum returns to the insurer after the last prepaid minute.
 func (u *Covers) Close(ctx context.Context, cover market.ID) (Cover, error) {
 	return u.send(ctx, &market.CoverClose{Cover: cover}, cover)
 }
@@ -72,14 +73,14 @@ func (u *Covers) checkGateway(ctx context.Context, device string, gateway uint64
 	if gateway == 0 {
 		return nil
 	}
-	v, err := call(ctx, u.Portal)
+	v, err := connectPortal(ctx, u.Portal)
 	if err != nil {
 		return err
 	}
 	var d struct {
 		Gateway uint64 `json:",string"`
 	}
-	switch err := ask(ctx, v.client, "/v1/devices/"+device, &d); {
+	switch err := getWithRetry(ctx, v.client, "/v1/devices/"+device, &d); {
 	case err != nil, d.Gateway == gateway:
 		return err
 	case d.Gateway == 0:
@@ -90,7 +91,8 @@ func (u *Covers) checkGateway(ctx context.Context, device string, gateway uint64
 		"or without a gateway", d.Gateway, gateway)
 }
 
-// send returns the cover after a transaction, which makes one if it names none.
+// send submits a transaction and returns the resulting state of the policy. A zero ID means that the transaction
+// creates the policy.
 func (u *Covers) send(ctx context.Context, p market.Payload, cover market.ID) (c Cover, _ error) {
 	_, a, err := u.login(ctx)
 	if err != nil {
@@ -98,7 +100,7 @@ func (u *Covers) send(ctx context.Context, p market.Payload, cover market.ID) (c
 	}
 	r, err := a.Send(ctx, p)
 	if err == nil && cover == (market.ID{}) {
-		cover, err = made(r, "cover")
+		cover, err = createdID(r, "cover")
 	}
 	if err != nil {
 		return c, err
@@ -106,9 +108,9 @@ func (u *Covers) send(ctx context.Context, p market.Payload, cover market.ID) (c
 	return u.Show(ctx, cover)
 }
 
-// Show reads a cover. It needs no key.
+// Show reads a policy. It needs no key.
 func (u *Covers) Show(ctx context.Context, cover market.ID) (Cover, error) {
-	v, err := call(ctx, u.Portal)
+	v, err := connectPortal(ctx, u.Portal)
 	if err != nil {
 		return Cover{}, err
 	}
@@ -116,12 +118,13 @@ func (u *Covers) Show(ctx context.Context, cover market.ID) (Cover, error) {
 		Cover
 		PaidUntil uint64 `json:",string"`
 	}
-	err = ask(ctx, v.client, fmt.Sprintf("/v1/covers/%x", cover), &x)
-	x.ID, x.Left = cover, v.moment(max(x.PaidUntil, v.Time)).Sub(v.moment(v.Time))
+	err = getWithRetry(ctx, v.client, fmt.Sprintf("/v1/covers/%x", cover), &x)
+	x.ID, x.Left = cover, v.wallTime(max(x.PaidUntil, v.Time)).Sub(v.wallTime(v.Time))
 	return x.Cover, err
 }
 
-// Report puts a reading into the ledger, which pays the covers that it meets. The key is that of a device, and has an account. It returns the number of the reading.
+// Report appends a reading to the ledger, which pays out the policies that the reading triggers. Key must belong to a
+// device that has an account. Report returns the reading's sequence number.
 func (u *Covers) Report(ctx context.Context, value int64, unit uint16) (uint64, error) {
 	v, a, err := u.login(ctx)
 	if err != nil {
@@ -132,7 +135,7 @@ func (u *Covers) Report(ctx context.Context, value int64, unit uint16) (uint64, 
 		return 0, err
 	}
 	d, err := deviceOf(ctx, v.client, h.ID())
-	if absent(err) {
+	if isNotFound(err) {
 		return 0, fmt.Errorf("no device is registered with this key (device ID %x)", h.ID())
 	}
 	if err == nil {

@@ -11,57 +11,60 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// guest is who has used an invitation.
-type guest struct {
+// invitee is the record of a user who has presented an invitation.
+type invitee struct {
 	Invitation string    `json:"invitation"`
 	End        time.Time `json:"end"`
 	Tokens     uint64    `json:"tokens,string"`
-	// Keys that came with the invitation. At most one of them has an account: somebody may have lost the first key before that.
+	// Keys lists the keys that were presented with the invitation. A user may lose a key before the account is opened,
+	// and retry with another. At most one of the keys has an account.
 	Keys []hash `json:"keys"`
-	// Payment is the signed transaction with the tokens, once it was begun.
+	// Payment is the signed transfer of the tokens, once the payment has started.
 	Payment []byte `json:"payment,omitempty"`
-	// Paying is all that earlier versions noted of a payment: the ledger's time in ms after which it has arrived or is void.
+	// Paying is the only record of a payment in files from earlier releases: the ledger time in ms by which the payment
+	// has either executed or expired.
 	Paying uint64 `json:"paying,omitempty,string"`
 	Paid   bool   `json:"paid,omitempty"`
-	// Owed says that the registrar did not have the tokens.
+	// Owed is set if the registrar had too few tokens to pay.
 	Owed bool `json:"owed,omitempty"`
 }
 
-// keysMost bounds the keys that may come with one invitation.
-const keysMost = 16
+// maxKeysPerInvitation bounds the keys that may be presented with one invitation.
+const maxKeysPerInvitation = 16
 
-// guests are those whose invitations are not over.
-type guests struct{ *book[*guest] }
+// inviteeStore holds the invitees until their invitations have expired.
+type inviteeStore struct{ *persistentList[*invitee] }
 
-func openGuests(path string) (*guests, error) {
-	b, err := openBook[*guest](path, "the list of enrolled users", "--guests")
-	return &guests{b}, err
+func openInvitees(path string) (*inviteeStore, error) {
+	b, err := openPersistentList[*invitee](path, "the list of enrolled users", "--guests")
+	return &inviteeStore{b}, err
 }
 
-// of returns the guest with an invitation, who may be new.
-func (b *guests) of(v *invite.Invitation) *guest {
+// findOrNew returns the record for an invitation, or a new record that is not stored yet.
+func (b *inviteeStore) findOrNew(v *invite.Invitation) *invitee {
 	name := fmt.Sprintf("%x", v.ID)
 	for _, g := range b.list {
 		if g.Invitation == name {
 			return g
 		}
 	}
-	return &guest{Invitation: name, End: v.End.UTC(), Tokens: v.Tokens}
+	return &invitee{Invitation: name, End: v.End.UTC(), Tokens: v.Tokens}
 }
 
-// expect notes, before anybody can sign it, that an invitation may open the account of a key.
-func (b *guests) expect(g *guest, key market.Key) error {
+// recordKey durably records that an invitation may open an account for key. It must be called before the draft can be
+// signed.
+func (b *inviteeStore) recordKey(g *invitee, key market.Key) error {
 	if !slices.Contains(b.list, g) {
 		b.list = append(b.list, g)
 	}
 	if slices.Contains(g.Keys, hash(key)) {
-		return b.keep()
+		return b.flush()
 	}
 	g.Keys = append(g.Keys, hash(key))
 	return b.write()
 }
 
-func (b *guests) unpaid() (list []*guest) {
+func (b *inviteeStore) unpaid() (list []*invitee) {
 	for _, g := range b.list {
 		if !g.Paid {
 			list = append(list, g)
@@ -70,27 +73,27 @@ func (b *guests) unpaid() (list []*guest) {
 	return list
 }
 
-// pay notes a payment before it is sent.
-func (b *guests) pay(g *guest, payment []byte) error {
+// recordPayment stores a payment before it is sent.
+func (b *inviteeStore) recordPayment(g *invitee, payment []byte) error {
 	g.Payment, g.Paying, g.Owed = payment, 0, false
 	return b.write()
 }
 
-// owe notes that a payment was refused: there is none under way.
-func (b *guests) owe(g *guest) error {
+// markOwed records that the invitee could not be paid, and that no payment is in flight.
+func (b *inviteeStore) markOwed(g *invitee) error {
 	g.Payment, g.Paying, g.Owed = nil, 0, true
 	return b.write()
 }
 
-func (b *guests) paid(g *guest) error {
+func (b *inviteeStore) markPaid(g *invitee) error {
 	g.Paid, g.Payment = true, nil
 	return b.write()
 }
 
-// sweep forgets guests some time after nobody can use their invitations any more, unless they are to get tokens.
-func (b *guests) sweep(now time.Time) error {
+// prune deletes invitees an hour after their invitations have expired, unless a payment is pending or owed.
+func (b *inviteeStore) prune(now time.Time) error {
 	before := len(b.list)
-	b.list = slices.DeleteFunc(b.list, func(g *guest) bool {
+	b.list = slices.DeleteFunc(b.list, func(g *invitee) bool {
 		return now.Sub(g.End) > time.Hour && (g.Paid || g.Payment == nil && g.Paying == 0 && !g.Owed)
 	})
 	if len(b.list) == before {

@@ -19,39 +19,40 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// Two programs that remember guests in one file would let in two with the same invitation.
-func TestOneProgramRemembersGuests(t *testing.T) {
+// Two processes that shared the file could admit two users with the same invitation.
+func TestInviteeFileIsLocked(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "guests.json")
-	first, err := openGuests(path)
+	first, err := openInvitees(path)
 	require.NoError(t, err)
-	_, err = openGuests(path)
+	_, err = openInvitees(path)
 	require.ErrorContains(t, err, "another process")
 	require.NoError(t, first.close())
-	second, err := openGuests(path)
+	second, err := openInvitees(path)
 	require.NoError(t, err)
 	require.NoError(t, second.close())
 }
 
-func TestGuestsWhoGetTokensAreNotForgotten(t *testing.T) {
+func TestPruneKeepsInviteesWithPendingPayments(t *testing.T) {
 	now := time.Unix(1_800_000_000, 0)
-	b := &guests{&book[*guest]{path: filepath.Join(t.TempDir(), "guests.json")}}
+	b := &inviteeStore{&persistentList[*invitee]{path: filepath.Join(t.TempDir(), "guests.json")}}
 	old := now.Add(-2 * time.Hour)
-	b.list = []*guest{{Invitation: "paid", End: old, Paying: 5, Paid: true}, {Invitation: "paying", End: old, Paying: 5}, {Invitation: "owed", End: old, Owed: true}, {Invitation: "nobody", End: old}}
-	require.NoError(t, b.sweep(now))
+	b.list = []*invitee{{Invitation: "paid", End: old, Paying: 5, Paid: true}, {Invitation: "paying", End: old, Paying: 5}, {Invitation: "owed", End: old, Owed: true}, {Invitation: "nobody", End: old}}
+	require.NoError(t, b.prune(now))
 	require.Len(t, b.list, 2)
 	require.Equal(t, "paying", b.list[0].Invitation)
 	require.Equal(t, "owed", b.list[1].Invitation)
 }
 
-// A registrar without tokens owes them, also to a newcomer who has tried to spend them already.
-func TestRefusedTokensComeLater(t *testing.T) {
-	o := openOffice(t)
+// A registrar with too few tokens records a debt and pays it later, even if the newcomer has already tried to spend
+// them.
+func TestRegistrarPaysItsDebtOnceFunded(t *testing.T) {
+	o := newRegistrarFixture(t)
 	ann := [32]byte{2}
-	stop := o.work()
-	draft, refusal := o.come(o.invitation(), ann)
+	stop := o.startRegistrar()
+	draft, refusal := o.requestEnrolment(o.invitation(), ann)
 	require.Empty(t, refusal)
 	stop()
-	require.Equal(t, market.OK, o.enter(draft, ann))
+	require.Equal(t, market.OK, o.submitDraft(draft, ann))
 
 	account := func(seed [32]byte) *client.Account {
 		a, err := o.client.Account(t.Context(), seed)
@@ -62,17 +63,17 @@ func TestRefusedTokensComeLater(t *testing.T) {
 	_, err := registrar.Send(t.Context(), &market.Transfer{To: 2, Amount: 2000})
 	require.NoError(t, err)
 	_, err = guest.Send(t.Context(), &market.Transfer{To: 2, Amount: 1})
-	require.True(t, refused(err, market.ErrFunds), "%v", err)
+	require.True(t, rejectedWith(err, market.ErrFunds), "%v", err)
 
-	list, err := openGuests(o.guests)
+	list, err := openInvitees(o.guests)
 	require.NoError(t, err)
 	defer list.close()
-	d := &desk{Registrar: &Registrar{Logger: slog.New(slog.DiscardHandler)}, client: o.client, own: registrar, guests: list}
-	require.NoError(t, d.settle(t.Context()), "others do not wait for that")
+	d := &registrarRunner{Registrar: &Registrar{Logger: slog.New(slog.DiscardHandler)}, client: o.client, own: registrar, guests: list}
+	require.NoError(t, d.payPending(t.Context()), "a debt must not block other newcomers")
 	require.True(t, list.list[0].Owed)
 	_, err = friend.Send(t.Context(), &market.Transfer{To: 1, Amount: 2000})
 	require.NoError(t, err)
-	require.NoError(t, d.settle(t.Context()))
+	require.NoError(t, d.payPending(t.Context()))
 	o.Ledger.View(func(v *ledger.View) {
 		n, _ := v.Index.AccountOf(auth.RealApp().Public(ann))
 		a, _ := v.Account(n)
@@ -80,8 +81,8 @@ func TestRefusedTokensComeLater(t *testing.T) {
 	})
 }
 
-// After an error of the portal a party goes on where it was, so that it cannot miss that its turn has come.
-func TestNewsGoOnAfterAnError(t *testing.T) {
+// After a portal error, the event stream resumes at the same position, so that a provider cannot miss its selection.
+func TestServiceEventsResumeAfterAnError(t *testing.T) {
 	asked := make(chan string, 16)
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		asked <- r.Header.Get("Last-Event-ID")
@@ -90,10 +91,10 @@ func TestNewsGoOnAfterAnError(t *testing.T) {
 	defer s.Close()
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	p := &party{station: station{client: client.New(s.URL), log: slog.New(slog.DiscardHandler)}}
-	news := p.news(ctx, 42)
+	p := &party{brokerClient: brokerClient{client: client.New(s.URL), log: slog.New(slog.DiscardHandler)}}
+	events := p.serviceEvents(ctx, 42)
 	for range 2 {
 		require.Equal(t, "42", <-asked)
-		require.Equal(t, client.Resync, (<-news).Type)
+		require.Equal(t, client.Resync, (<-events).Type)
 	}
 }

@@ -16,10 +16,10 @@ import (
 type Maker struct{ User }
 
 // connect returns the maker's account and the ID of a model; an empty name selects the maker's only model.
-func (m *Maker) connect(ctx context.Context, name string) (v *visit, a *client.Account, model market.ID, err error) {
-	v = &visit{client: client.New(m.Portal)}
+func (m *Maker) connect(ctx context.Context, name string) (v *portalSession, a *client.Account, model market.ID, err error) {
+	v = &portalSession{client: client.New(m.Portal)}
 	if err = v.client.Get(ctx, "/v1/status", &v.status); err == nil {
-		a, err = v.as(ctx, m.Key, "maker")
+		a, err = v.loginWithRole(ctx, m.Key, "maker")
 	}
 	if err != nil {
 		return nil, nil, model, err
@@ -40,11 +40,11 @@ func (m *Maker) PutModel(ctx context.Context, name, class string, capabilities [
 		return model, err
 	}
 	var names vocabulary
-	if err := ask(ctx, v.client, "/v1/vocabulary", &names); err != nil {
+	if err := getWithRetry(ctx, v.client, "/v1/vocabulary", &names); err != nil {
 		return model, err
 	}
 	var old struct{ TDSchema hash }
-	if err := ask(ctx, v.client, fmt.Sprintf("/v1/models/%x", model), &old); err != nil && !absent(err) {
+	if err := getWithRetry(ctx, v.client, fmt.Sprintf("/v1/models/%x", model), &old); err != nil && !isNotFound(err) {
 		return model, err
 	}
 	p := &market.ModelPut{Model: model, TDSchema: market.Hash(old.TDSchema)}
@@ -68,9 +68,9 @@ func (m *Maker) Model(ctx context.Context, name string) (market.ID, error) {
 	return model, err
 }
 
-func (m *Maker) existing(ctx context.Context, name string) (*visit, market.ID, error) {
+func (m *Maker) existing(ctx context.Context, name string) (*portalSession, market.ID, error) {
 	v, _, model, err := m.connect(ctx, name)
-	if err == nil && absent(ask(ctx, v.client, fmt.Sprintf("/v1/models/%x", model), new(struct{}))) {
+	if err == nil && isNotFound(getWithRetry(ctx, v.client, fmt.Sprintf("/v1/models/%x", model), new(struct{}))) {
 		err = fmt.Errorf("this maker has no model %q: check the name, or add it with portal maker model", name)
 	}
 	return v, model, err

@@ -15,21 +15,23 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// Meter is a household in a market for energy: it orders in each open slot, and reports what flowed when the slot is over. It keeps nothing itself,
-// and finds in the ledger what it has done before a restart.
+// Meter trades for a household in an energy market. It places an order in each open slot, and reports the metered
+// energy when the slot has ended. It stores nothing locally: after a restart, it reads its earlier orders from the
+// ledger.
 type Meter struct {
-	// Portal is its URL.
+	// Portal is the portal's URL.
 	Portal string
-	// Hardware is the meter, whose key has an account with the role meter. With an owner it is a device, and the owner trades; without one that account does.
+	// Hardware identifies the meter, whose key must have an account with the role meter. If Owner is set, the meter is a
+	// registered device and the owner's account trades. Otherwise the meter's own account trades.
 	Hardware
 	Schedule
 	Profile Profile
-	// Price is the most to pay for a kWh, or the least to take. If it is nil, it is the middle of the first slot's
-	// price band, and the meter skips slots with a higher cap.
+	// Price is the limit price per kWh: the maximum when buying and the minimum when selling. If it is nil, the limit is
+	// the middle of the first slot's price band, and the meter skips slots with a higher cap.
 	Price *uint32
 
 	Logger *slog.Logger
-	// Told, if not nil, is told each order and each report, in words.
+	// Told, if set, is called with a text description of each order and each report.
 	Told func(string)
 	// OnTrade, if set, is called with each order and each report.
 	OnTrade func(EnergyTrade)
@@ -53,34 +55,34 @@ type EnergyTrade struct {
 	Credited  uint64 `json:"credited,string"`
 }
 
-// What a household needs of the portal's answers.
+// These types hold the fields of the portal's responses that a household uses.
 type (
 	order struct {
 		Market            uint32
 		Slot              uint64 `json:",string"`
-		Buy, Sell         limit
+		Buy, Sell         orderSide
 		Metered           bool
 		Collateral        uint64 `json:",string"`
 		Charged, Credited uint64 `json:",string"`
 	}
-	limit struct {
+	orderSide struct {
 		Wh, FilledWh uint32
 		Amount       uint64 `json:",string"`
 	}
 )
 
-// reportFor is how long after its gate a slot takes reports at most, in ms.
-const reportFor = 24 * hour
+// reportWindowMS is the longest time after gate closure in which a slot accepts reports.
+const reportWindowMS = 24 * hour
 
-// household is a Meter that runs.
+// household is the state of a running Meter.
 type household struct {
 	*Meter
-	*visit
+	*portalSession
 	log           *slog.Logger
 	meter, trader *client.Account
-	// due has the slots that are to be reported on, each with the time at which that is given up.
+	// due maps each slot that needs a report to the deadline for that report.
 	due map[uint64]uint64
-	// secured has the slots in which collateral awaits a report.
+	// secured holds the slots whose collateral stays locked until the meter reports.
 	secured map[uint64]bool
 	// first is the first open slot of this run. Its price band sets the default limits.
 	first *slot
@@ -92,10 +94,10 @@ func (m *Meter) Run(ctx context.Context) error {
 		return err
 	}
 	h := &household{Meter: m, log: orSilent(m.Logger), due: make(map[uint64]uint64), secured: make(map[uint64]bool)}
-	if err := h.settle(ctx); err != nil {
-		return quiet(ctx, err)
+	if err := h.loadState(ctx); err != nil {
+		return ignoreCancellation(ctx, err)
 	}
-	err := again(ctx, m.Pause, func() error { return h.look(ctx) })
+	err := repeatEvery(ctx, m.Pause, func() error { return h.poll(ctx) })
 	if len(h.secured) > 0 {
 		h.log.Warn("the collateral for energy sold is forfeited unless the meter reports: restart it within a day of "+
 			"gate closure", "slots", slices.Sorted(maps.Keys(h.secured)))
@@ -103,29 +105,31 @@ func (m *Meter) Run(ctx context.Context) error {
 	return err
 }
 
-// settle finds the accounts, and the orders that nothing is reported on yet.
-func (h *household) settle(ctx context.Context) (err error) {
-	if h.visit, err = await(ctx, h.Portal, h.log); err != nil {
+// loadState looks up the accounts and the orders that still need a report.
+func (h *household) loadState(ctx context.Context) (err error) {
+	if h.portalSession, err = awaitPortal(ctx, h.Portal, h.log); err != nil {
 		return err
 	}
 	if err := h.identify(ctx, h.client); err != nil {
 		return err
 	}
-	if h.meter, err = h.as(ctx, h.Key, roleMeter); err != nil {
+	if h.meter, err = h.loginWithRole(ctx, h.Key, roleMeter); err != nil {
 		return err
 	}
 	h.trader = h.meter
 	if h.Owner != nil {
-		_, h.trader, err = h.enter(ctx, h.client, h.log, func() ([]byte, error) { return describeSilent(h.Chain, h.ID(), cmp.Or(h.Title, "Electricity meter")) })
+		_, h.trader, err = h.ensureRegistered(ctx, h.client, h.log, func() ([]byte, error) {
+			return describeWithoutReadings(h.Chain, h.ID(), cmp.Or(h.Title, "Electricity meter"))
+		})
 	} else if d, missing := deviceOf(ctx, h.client, h.ID()); missing == nil {
 		err = fmt.Errorf("the meter is a device that reports for account %d: provide that owner's key to place orders", d.Owner)
 	}
 	if err != nil {
 		return err
 	}
-	_, err = all(ctx, h.client, fmt.Sprintf("/v1/accounts/%d/orders?limit=500", h.trader.Number), func(o order) {
+	_, err = forEachItem(ctx, h.client, fmt.Sprintf("/v1/accounts/%d/orders?limit=500", h.trader.Number), func(o order) {
 		if o.Market == h.Market && !o.Metered {
-			h.due[o.Slot] = h.Time + reportFor
+			h.due[o.Slot] = h.Time + reportWindowMS
 			if o.Collateral != 0 {
 				h.secured[o.Slot] = true
 			}
@@ -134,28 +138,28 @@ func (h *household) settle(ctx context.Context) (err error) {
 	return err
 }
 
-// look orders in the slots that are new, and reports on those that are over.
-func (h *household) look(ctx context.Context) error {
+// poll places orders in new slots, and reports on the slots that have ended.
+func (h *household) poll(ctx context.Context) error {
 	now, err := h.now(ctx)
 	if err != nil {
 		return err
 	}
 	var open []slot
-	if _, err := all(ctx, h.client, fmt.Sprintf("/v1/markets/%d/slots?limit=500&state=open", h.Market), func(s slot) { open = append(open, s) }); err != nil {
+	if _, err := forEachItem(ctx, h.client, fmt.Sprintf("/v1/markets/%d/slots?limit=500&state=open", h.Market), func(s slot) { open = append(open, s) }); err != nil {
 		return err
 	}
 	for _, s := range open {
 		_, known := h.due[s.Slot]
-		if h.due[s.Slot] = s.Gate + reportFor; !known && now < s.Gate {
-			if err := refusal(h.log, "no order in this slot", h.place(ctx, &s)); err != nil {
+		if h.due[s.Slot] = s.Gate + reportWindowMS; !known && now < s.Gate {
+			if err := logRejection(h.log, "cannot place an order in this slot", h.placeOrder(ctx, &s)); err != nil {
 				return err
 			}
 		}
 	}
 	for _, n := range slices.Sorted(maps.Keys(h.due)) {
-		over := !h.moment(now).Before(begins(n).Add(h.Length)) && !slices.ContainsFunc(open, func(s slot) bool { return s.Slot == n })
+		over := !h.wallTime(now).Before(slotStart(n).Add(h.Length)) && !slices.ContainsFunc(open, func(s slot) bool { return s.Slot == n })
 		if over {
-			if err := refusal(h.log, "no report on a slot", h.report(ctx, n)); err != nil {
+			if err := logRejection(h.log, "cannot report on a slot", h.report(ctx, n)); err != nil {
 				return err
 			}
 		}
@@ -167,18 +171,18 @@ func (h *household) look(ctx context.Context) error {
 	return nil
 }
 
-// order reads that of the household in a slot. It is empty if there is none.
+// order returns the household's order in a slot, or the zero value if it has none.
 func (h *household) order(ctx context.Context, slot uint64) (o order, err error) {
-	if err = ask(ctx, h.client, fmt.Sprintf("/v1/markets/%d/slots/%d/orders/%d", h.Market, slot, h.trader.Number), &o); absent(err) {
+	if err = getWithRetry(ctx, h.client, fmt.Sprintf("/v1/markets/%d/slots/%d/orders/%d", h.Market, slot, h.trader.Number), &o); isNotFound(err) {
 		return o, nil
 	}
 	return o, err
 }
 
-// place orders what the profile expects, unless the household has ordered.
-func (h *household) place(ctx context.Context, s *slot) error {
+// placeOrder orders the energy that the profile forecasts, unless the household already has an order in the slot.
+func (h *household) placeOrder(ctx context.Context, s *slot) error {
 	h.first = cmp.Or(h.first, s)
-	wh, _ := h.Profile(begins(s.Slot), h.Length)
+	wh, _ := h.Profile(slotStart(s.Slot), h.Length)
 	if o, err := h.order(ctx, s.Slot); err != nil || wh == 0 || o != (order{}) {
 		return err
 	}
@@ -204,7 +208,7 @@ func (h *household) place(ctx context.Context, s *slot) error {
 	}
 	if p.Side == market.Sell && s.Opened != 0 {
 		trade.Collateral = (uint64(p.Wh)*uint64(s.Cap) + 999) / 1000
-		if ok, err := h.canSecure(ctx, trade.Collateral); !ok {
+		if ok, err := h.canAffordCollateral(ctx, trade.Collateral); !ok {
 			return err
 		}
 	}
@@ -215,13 +219,13 @@ func (h *household) place(ctx context.Context, s *slot) error {
 		h.secured[s.Slot] = true
 		h.log.Info("collateral is locked until the meter reports", "slot", s.Slot, "tokens", trade.Collateral)
 	}
-	h.tell(trade, "%s %d Wh at %d", verb, p.Wh, p.Price)
+	h.notifyTrade(trade, "%s %d Wh at %d", verb, p.Wh, p.Price)
 	return nil
 }
 
-// canSecure reports whether the seller can lock collateral and the meter can pay for the reports that release it. It
-// logs a lack of funds.
-func (h *household) canSecure(ctx context.Context, collateral uint64) (bool, error) {
+// canAffordCollateral reports whether the seller can lock collateral and the meter can pay for the reports that release
+// it. It logs a lack of funds.
+func (h *household) canAffordCollateral(ctx context.Context, collateral uint64) (bool, error) {
 	needs := map[uint64]uint64{h.trader.Number: collateral + uint64(h.trader.Fee())}
 	needs[h.meter.Number] += uint64(h.trader.Fee()) * uint64(len(h.secured)+1)
 	for _, number := range slices.Sorted(maps.Keys(needs)) {
@@ -238,13 +242,14 @@ func (h *household) canSecure(ctx context.Context, collateral uint64) (bool, err
 	return true, nil
 }
 
-// report says how much of what was traded has flowed. What flows beyond that is between the household and the grid's supplier.
+// report submits how much of the traded energy was metered. The household settles any further energy with its grid
+// supplier.
 func (h *household) report(ctx context.Context, slot uint64) error {
 	o, err := h.order(ctx, slot)
 	if err != nil || o.Metered || o == (order{}) {
 		return err
 	}
-	_, flowed := h.Profile(begins(slot), h.Length)
+	_, flowed := h.Profile(slotStart(slot), h.Length)
 	wh := max(min(int64(flowed), int64(o.Sell.FilledWh)), -int64(o.Buy.FilledWh))
 	if _, err := h.meter.Send(ctx, &market.MeterDeliver{Market: h.Market, Slot: slot, Wh: int32(wh)}); err != nil {
 		return err
@@ -260,14 +265,14 @@ func (h *household) report(ctx context.Context, slot uint64) error {
 		Event: "report", Side: name, Slot: slot, Wh: side.FilledWh, MeteredWh: uint32(max(wh, -wh)),
 		Amount: side.Amount, Charged: o.Charged, Credited: o.Credited,
 	}
-	h.tell(t, "%s %d Wh for %d; %d Wh metered, charged %d, credited %d",
+	h.notifyTrade(t, "%s %d Wh for %d; %d Wh metered, charged %d, credited %d",
 		verb, t.Wh, t.Amount, t.MeteredWh, t.Charged, t.Credited)
 	return nil
 }
 
-func (h *household) tell(t EnergyTrade, format string, args ...any) {
+func (h *household) notifyTrade(t EnergyTrade, format string, args ...any) {
 	if h.Told != nil {
-		h.Told(fmt.Sprintf("slot %d, from %s: ", t.Slot, begins(t.Slot).Format(time.TimeOnly)) + fmt.Sprintf(format, args...))
+		h.Told(fmt.Sprintf("slot %d, from %s: ", t.Slot, slotStart(t.Slot).Format(time.TimeOnly)) + fmt.Sprintf(format, args...))
 	}
 	if h.OnTrade != nil {
 		h.OnTrade(t)

@@ -20,12 +20,12 @@ func TestMeterOffersOnlyWithCollateral(t *testing.T) {
 		collateral []uint64
 		logged     string
 	}{
-		{5, depotSeller, []uint64{61}, "collateral is locked"},
-		{5, depotPoor, nil, "balance=1 needed=61"},
-		{4, depotPoor, []uint64{0}, ""},
+		{5, sellerAccount, []uint64{61}, "collateral is locked"},
+		{5, poorAccount, nil, "balance=1 needed=61"},
+		{4, poorAccount, []uint64{0}, ""},
 	} {
-		d := openDepot(t, c.rules)
-		d.submit(depotBuyer, &market.SlotOpen{Market: 1, Slot: 7200, Gate: hour, Cap: 40})
+		d := newTier2Fixture(t, c.rules)
+		d.submit(buyerAccount, &market.SlotOpen{Market: 1, Slot: 7200, Gate: hour, Cap: 40})
 		var locked []uint64
 		var log strings.Builder
 		h := &household{log: slog.New(slog.NewTextHandler(&log, nil)), due: map[uint64]uint64{}, secured: map[uint64]bool{}}
@@ -33,8 +33,8 @@ func TestMeterOffersOnlyWithCollateral(t *testing.T) {
 			Portal: d.url, Hardware: Hardware{Key: seedOf(c.seller)}, Schedule: Schedule{Market: 1, Length: time.Hour},
 			Profile: Fixed(1501, 0), OnTrade: func(x EnergyTrade) { locked = append(locked, x.Collateral) },
 		}
-		require.NoError(t, h.settle(t.Context()))
-		require.NoError(t, h.look(t.Context()))
+		require.NoError(t, h.loadState(t.Context()))
+		require.NoError(t, h.poll(t.Context()))
 		require.Equal(t, c.collateral, locked)
 		require.Equal(t, 1+len(locked), d.Sent())
 		require.Contains(t, log.String(), c.logged)
@@ -42,24 +42,24 @@ func TestMeterOffersOnlyWithCollateral(t *testing.T) {
 }
 
 func TestSlotsRejectsAnotherOperatorsMarket(t *testing.T) {
-	d := openDepot(t, 5)
-	d.submit(depotBuyer, &market.SlotOpen{Market: 1, Slot: 1, Gate: hour})
-	s := Slots{User: *d.user(depotStranger), Schedule: Schedule{Market: 1, Length: time.Hour}}
+	d := newTier2Fixture(t, 5)
+	d.submit(buyerAccount, &market.SlotOpen{Market: 1, Slot: 1, Gate: hour})
+	s := Slots{User: *d.user(strangerAccount), Schedule: Schedule{Market: 1, Length: time.Hour}}
 	require.ErrorContains(t, s.Run(t.Context()), "another operator")
 }
 
 func TestMeterKeepsTheFirstPriceBandAsItsLimit(t *testing.T) {
-	d := openDepot(t, 5)
+	d := newTier2Fixture(t, 5)
 	var prices []uint32
 	h := &household{log: orSilent(nil), due: map[uint64]uint64{}, secured: map[uint64]bool{}}
 	h.Meter = &Meter{
-		Portal: d.url, Hardware: Hardware{Key: seedOf(depotSeller)}, Schedule: Schedule{Market: 1, Length: time.Hour},
+		Portal: d.url, Hardware: Hardware{Key: seedOf(sellerAccount)}, Schedule: Schedule{Market: 1, Length: time.Hour},
 		Profile: Fixed(-100, 0), OnTrade: func(x EnergyTrade) { prices = append(prices, x.Price) },
 	}
-	require.NoError(t, h.settle(t.Context()))
+	require.NoError(t, h.loadState(t.Context()))
 	for i, band := range [][2]uint32{{0, 40}, {0, 4000}, {30, 40}, {10, 40}} {
-		d.submit(depotBuyer, &market.SlotOpen{Market: 1, Slot: 7200 * uint64(i+1), Gate: hour, Floor: band[0], Cap: band[1]})
-		require.NoError(t, h.look(t.Context()))
+		d.submit(buyerAccount, &market.SlotOpen{Market: 1, Slot: 7200 * uint64(i+1), Gate: hour, Floor: band[0], Cap: band[1]})
+		require.NoError(t, h.poll(t.Context()))
 	}
 	require.Equal(t, []uint32{20, 20}, prices)
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// Roles that programs need, as genesis.yaml calls them.
+// Roles that the programs require, named as in genesis.yaml.
 const (
 	roleMeter    = "meter"
 	roleOperator = "market_operator"
@@ -53,20 +53,21 @@ func roleNamed(name string) role {
 	return role{}
 }
 
-// Opening is an account that a registrar opens for a key that it has at hand, such as that of a meter. People come with an invitation.
+// Opening opens an account for a private key that the registrar holds, such as a meter's key. Human users enrol with an
+// invitation instead.
 type Opening struct {
-	// Portal is its URL. Registrar and Key are secrets.
+	// Portal is the portal's URL. Registrar and Key are the private keys of the registrar and the new account.
 	Portal         string
 	Registrar, Key [32]byte
 	// Role is a comma-separated list of roles, named as in a genesis file. It may be empty.
 	Role string
 	// Organisation is required for providers, auditors, voters and TEE brokers.
 	Organisation uint32
-	// Tokens are the registrar's.
+	// Tokens is the initial balance, which the registrar pays.
 	Tokens uint64
 }
 
-// Check returns what is wrong with it.
+// Check validates the settings.
 func (o *Opening) Check() error {
 	for _, name := range o.roles() {
 		switch r := roleNamed(name); {
@@ -103,13 +104,14 @@ func (o *Opening) create(ctx context.Context, c *client.Client, registrar *clien
 	return err
 }
 
-// Open returns the number of the account. It may be called again: an account is opened once, and gets tokens only if it has none and has sent nothing.
+// Open opens the account and returns its number. It is idempotent: an existing account is reused, and is funded only if
+// it has no tokens and has never sent a transaction.
 func (o *Opening) Open(ctx context.Context) (uint64, error) {
 	if err := o.Check(); err != nil {
 		return 0, err
 	}
 	c := client.New(o.Portal)
-	registrar, err := (&visit{client: c}).as(ctx, o.Registrar, "registrar")
+	registrar, err := (&portalSession{client: c}).loginWithRole(ctx, o.Registrar, "registrar")
 	if err != nil {
 		return 0, fmt.Errorf("registrar: %w", err)
 	}
@@ -120,9 +122,9 @@ func (o *Opening) Open(ctx context.Context) (uint64, error) {
 		Org                     uint32
 	}
 	path := fmt.Sprintf("/v1/accounts?key=%x", key)
-	if err = ask(ctx, c, path, &x); absent(err) {
+	if err = getWithRetry(ctx, c, path, &x); isNotFound(err) {
 		if err = o.create(ctx, c, registrar); err == nil {
-			err = ask(ctx, c, path, &x)
+			err = getWithRetry(ctx, c, path, &x)
 		}
 	}
 	lacks := func(name string) bool { return !slices.Contains(x.Roles, roleNamed(name).apiName) }

@@ -17,7 +17,7 @@ var errNoRecipient = errors.New("the parcel has no escrow; specify the recipient
 
 // custody applies the ledger's rules to a local copy of one parcel, and explains each rejection.
 type custody struct {
-	*courier
+	*carrierSession
 	parcel
 	// history has the parcel's events in the input, and position is the index of the current one.
 	history  []*epcis.Event
@@ -60,8 +60,8 @@ func (c *custody) commission(e *epcis.Event, s *parcelStep) error {
 	}
 	s.anchor.ReadPoint, s.Cost = c.Carrier.Sensor, c.rules.holdPrice
 	c.Custodian, c.parcel.Sensor = c.self.Number, c.Carrier.Sensor
-	if c.rules.fair && !e.Packs() && s.anchor.EpcCount == 0 {
-		return nil // the first packing sets the contents; earlier rules accept them only now
+	if c.rules.sinceVersion5 && !e.Packs() && s.anchor.EpcCount == 0 {
+		return nil // the first packing will set the contents; before rules version 5, only commissioning can
 	}
 	return c.fill(&s.anchor)
 }
@@ -84,7 +84,7 @@ func (c *custody) pack(e *epcis.Event, s *parcelStep) error {
 		return fmt.Errorf("%w: the parcel is in transit to account %d", epcis.ErrRepacking, c.Receiver)
 	case c.EpcCount != 0:
 		return &eventSkip{reason: fmt.Sprintf("the contents are recorded only once (items: %d)", c.EpcCount)}
-	case !c.rules.fair:
+	case !c.rules.sinceVersion5:
 		return &eventSkip{reason: "before rules version 5, contents are recorded only together with the commissioning"}
 	}
 	if c.Receiver == 0 {
@@ -105,7 +105,7 @@ func (c *custody) checkSeller() error {
 }
 
 // recipient returns the account that a parcel is shipped to, or 0.
-func (w *courier) recipient(p *parcel) uint64 {
+func (w *carrierSession) recipient(p *parcel) uint64 {
 	if w.To == 0 && p.ordered {
 		return p.escrow.Consignee
 	}
@@ -212,8 +212,8 @@ func (c *custody) holdsShippingDocument() bool {
 	return false
 }
 
-// matchContents reports whether an event is consistent with the recorded contents, and leaves a list in its anchor
-// only if the ledger accepts it.
+// matchContents reports whether an event is consistent with the recorded contents. It removes the list of contents from
+// the anchor unless the ledger would accept that list.
 func (c *custody) matchContents(e *epcis.Event, a *market.EpcisAnchor) bool {
 	listed := a.EpcCount != 0 && c.EpcCount != 0
 	if listed && e.Lists(market.Hash(c.EpcRoot)) {

@@ -13,13 +13,13 @@ import (
 
 // parcelRules are the ledger's parameters for parcels. They are all zero before rules version 5.
 type parcelRules struct {
-	fair                bool
+	sinceVersion5       bool
 	holdPrice, escrowMS uint64
 }
 
-func (v *visit) parcelRules(ctx context.Context) (r parcelRules, err error) {
+func (v *portalSession) parcelRules(ctx context.Context) (r parcelRules, err error) {
 	version, err := param(ctx, v.client, market.RulesVersion)
-	if r.fair = version >= 5; err != nil || !r.fair {
+	if r.sinceVersion5 = version >= 5; err != nil || !r.sinceVersion5 {
 		return r, err
 	}
 	if r.holdPrice, err = param(ctx, v.client, market.HoldPrice); err == nil {
@@ -47,16 +47,16 @@ type shipment struct {
 	Excursions                       uint32
 }
 
-func (v *visit) shipment(ctx context.Context, parcel market.ID) (s shipment, err error) {
-	if err = ask(ctx, v.client, fmt.Sprintf("/v1/parcels/%x/shipment", parcel), &s); absent(err) {
+func (v *portalSession) shipment(ctx context.Context, parcel market.ID) (s shipment, err error) {
+	if err = getWithRetry(ctx, v.client, fmt.Sprintf("/v1/parcels/%x/shipment", parcel), &s); isNotFound(err) {
 		return s, nil
 	}
 	return s, err
 }
 
-// findParcel reads the parcel that has some equivalent names. It uses the canonical ID unless the literal ID of a name
-// is more relevant to party.
-func (v *visit) findParcel(ctx context.Context, party uint64, names ...string) (best parcel, err error) {
+// findParcel reads a parcel, given one or more equivalent names for it. It uses the canonical ID unless the literal ID
+// of a name is more relevant to party.
+func (v *portalSession) findParcel(ctx context.Context, party uint64, names ...string) (best parcel, err error) {
 	if best.id, err = epcis.ParcelID(names[0]); err != nil {
 		return best, err
 	}
@@ -68,7 +68,7 @@ func (v *visit) findParcel(ctx context.Context, party uint64, names ...string) (
 	}
 	for _, x := range ids {
 		p := parcel{id: x}
-		if err := ask(ctx, v.client, fmt.Sprintf("/v1/parcels/%x", x), &p); err != nil && !absent(err) {
+		if err := getWithRetry(ctx, v.client, fmt.Sprintf("/v1/parcels/%x", x), &p); err != nil && !isNotFound(err) {
 			return best, err
 		}
 		if p.escrow, err = v.shipment(ctx, x); err != nil {
@@ -98,12 +98,12 @@ func (p *parcel) relevance(party uint64) int {
 }
 
 // checkNamedAccount returns an error if a flag names an account that does not exist. 0 names no account.
-func (v *visit) checkNamedAccount(ctx context.Context, flag string, number uint64) error {
+func (v *portalSession) checkNamedAccount(ctx context.Context, flag string, number uint64) error {
 	if number == 0 {
 		return nil
 	}
 	_, err := v.account(ctx, number)
-	if absent(err) {
+	if isNotFound(err) {
 		return fmt.Errorf("account %d does not exist: check %s", number, flag)
 	}
 	return err

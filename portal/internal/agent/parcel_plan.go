@@ -24,14 +24,15 @@ type parcelStep struct {
 // eventSkip is a reason to leave an event out without refusing its file.
 type eventSkip struct {
 	reason string
-	// suspect suggests a wrong key or a missing flag. It is an error if all other events are skipped too.
+	// suspect is set if the skip suggests a wrong key or a missing flag. The skip becomes an error if all other events
+	// are skipped too.
 	suspect bool
 }
 
 func (s *eventSkip) Error() string { return s.reason }
 
 // plan simulates events on the ledger's current state and returns their steps, or the first reason for a rejection.
-func (w *courier) plan(ctx context.Context, list Events) (steps []parcelStep, _ error) {
+func (w *carrierSession) plan(ctx context.Context, list Events) (steps []parcelStep, _ error) {
 	histories, contents := make(map[market.ID][]*epcis.Event), epcis.OnlyContents(list)
 	for i := range list {
 		x := list[i].Anchor.Parent
@@ -46,7 +47,7 @@ func (w *courier) plan(ctx context.Context, list Events) (steps []parcelStep, _ 
 			continue
 		}
 		if parcels[x] == nil {
-			parcels[x] = &custody{courier: w, history: histories[x], anchored: make(map[market.Hash]bool)}
+			parcels[x] = &custody{carrierSession: w, history: histories[x], anchored: make(map[market.Hash]bool)}
 			if err := parcels[x].load(ctx, contents[x]); err != nil {
 				return nil, err
 			}
@@ -68,7 +69,7 @@ func (w *courier) plan(ctx context.Context, list Events) (steps []parcelStep, _ 
 		w.checkNamedAccount(ctx, "--to", w.To), w.checkNamedAccount(ctx, "--sensor", w.Sensor), w.checkFunds(ctx, steps))
 }
 
-func (w *courier) checkFunds(ctx context.Context, steps []parcelStep) error {
+func (w *carrierSession) checkFunds(ctx context.Context, steps []parcelStep) error {
 	var ids, fees uint64
 	for i := range steps {
 		if steps[i].Status == eventAnchored {
@@ -117,7 +118,7 @@ func (c *custody) load(ctx context.Context, onlyContents bool) (err error) {
 func (c *custody) loadEvents(ctx context.Context) error {
 	path := fmt.Sprintf("/v1/parcels/%x/events?limit=500", c.id)
 	var creation market.Hash
-	_, err := all(ctx, c.client, path, func(e struct {
+	_, err := forEachItem(ctx, c.client, path, func(e struct {
 		EventHash hash
 		Number    uint64 `json:",string"`
 	},

@@ -23,12 +23,12 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// The accounts of a depot. The last has 1 token, and the others 3,000.
+// The accounts of a tier2Fixture. poorAccount has 1 token, and the others have 3,000.
 const (
-	depotBuyer uint64 = iota + 1
-	depotSeller
-	depotStranger
-	depotPoor
+	buyerAccount uint64 = iota + 1
+	sellerAccount
+	strangerAccount
+	poorAccount
 )
 
 const (
@@ -36,23 +36,23 @@ const (
 	palletLink = "https://firm.example/00/106141412345678908"
 )
 
-// depot is a portal over an in-process ledger.
-type depot struct {
+// tier2Fixture is a portal over an in-process ledger.
+type tier2Fixture struct {
 	*testing.T
 	*portaltest.Cluster
 	url    string
 	minute int
 }
 
-func openDepot(t *testing.T, rules uint8) *depot {
+func newTier2Fixture(t *testing.T, rules uint8) *tier2Fixture {
 	scheme := auth.RealApp()
 	g := &market.Genesis{Chain: 7, Rules: rules, F: 1, Replicas: []uint64{11, 12, 13, 14}}
-	for _, n := range []uint64{depotBuyer, depotSeller, depotStranger, depotPoor, 11, 12, 13, 14} {
+	for _, n := range []uint64{buyerAccount, sellerAccount, strangerAccount, poorAccount, 11, 12, 13, 14} {
 		g.Accounts = append(g.Accounts, market.GenesisAccount{
 			ID: n, Key: scheme.Public(seedOf(n)), Balance: 3000, Roles: market.Meter | market.MarketOp,
 		})
 	}
-	g.Accounts[depotPoor-1].Balance = 1
+	g.Accounts[poorAccount-1].Balance = 1
 	c := portaltest.New(t, g, scheme)
 	h, err := api.New(c.Ledger, c, api.Options{
 		Log: slog.New(slog.DiscardHandler), Reads: 1e6, Writes: 1e6, Origin: func() time.Time { return time.Unix(3600, 0) },
@@ -60,34 +60,34 @@ func openDepot(t *testing.T, rules uint8) *depot {
 	require.NoError(t, err)
 	s := httptest.NewServer(h)
 	t.Cleanup(s.Close)
-	return &depot{T: t, Cluster: c, url: s.URL}
+	return &tier2Fixture{T: t, Cluster: c, url: s.URL}
 }
 
-func (d *depot) user(n uint64) *User { return &User{Portal: d.url, Key: seedOf(n)} }
+func (d *tier2Fixture) user(n uint64) *User { return &User{Portal: d.url, Key: seedOf(n)} }
 
-func (d *depot) submit(n uint64, p market.Payload) {
+func (d *tier2Fixture) submit(n uint64, p market.Payload) {
 	_, a, err := d.user(n).login(d.Context())
 	require.NoError(d, err)
 	_, err = a.Send(d.Context(), p)
 	require.NoError(d, err)
 }
 
-func (d *depot) order(name string, payee uint64) (ParcelOrder, error) {
-	e := Escrow{User: *d.user(depotBuyer), Parcel: name, Payee: payee, Amount: 1000, Within: 90 * time.Minute}
+func (d *tier2Fixture) order(name string, payee uint64) (ParcelOrder, error) {
+	e := Escrow{User: *d.user(buyerAccount), Parcel: name, Payee: payee, Amount: 1000, Within: 90 * time.Minute}
 	return e.Place(d.Context())
 }
 
-func (d *depot) pallet() parcel {
-	v, err := call(d.Context(), d.url)
+func (d *tier2Fixture) pallet() parcel {
+	v, err := connectPortal(d.Context(), d.url)
 	require.NoError(d, err)
-	p, err := v.findParcel(d.Context(), depotBuyer, palletURN)
+	p, err := v.findParcel(d.Context(), buyerAccount, palletURN)
 	require.NoError(d, err)
 	return p
 }
 
 // file reads a script of events, "STEP NAME [CHILD...]; ...". P and L are two names of the pallet, and I is an SGTIN.
 // A step with the prefix "warm-" has a temperature.
-func (d *depot) file(script string) Events {
+func (d *tier2Fixture) file(script string) Events {
 	var events []string
 	names := strings.NewReplacer("P", palletURN, "L", palletLink, "I", "urn:epc:id:sgtin:9521234.000001.")
 	for line := range strings.SplitSeq(names.Replace(script), ";") {
@@ -118,7 +118,7 @@ func (d *depot) file(script string) Events {
 }
 
 // anchor interrupts the carrier after each transaction and reruns it until it sends nothing.
-func (d *depot) anchor(n uint64, c Carrier, script string) (err error) {
+func (d *tier2Fixture) anchor(n uint64, c Carrier, script string) (err error) {
 	c.User = *d.user(n)
 	for list, interrupted := d.file(script), true; interrupted; {
 		ctx, cancel := context.WithCancel(d.Context())
@@ -150,14 +150,14 @@ func TestCarrierIsPaidForExportedFiles(t *testing.T) {
 		{5, "warm-storing P; warm-shipping P I1 I2", 3, 2},
 	} {
 		t.Run(fmt.Sprint(c.rules, c.files), func(t *testing.T) {
-			d := openDepot(t, c.rules)
-			_, err := d.order("(00)106141412345678908", depotSeller)
+			d := newTier2Fixture(t, c.rules)
+			_, err := d.order("(00)106141412345678908", sellerAccount)
 			require.NoError(t, err)
 			for script := range strings.SplitSeq(c.files, "|") {
-				require.NoError(t, d.anchor(depotSeller, Carrier{}, script))
+				require.NoError(t, d.anchor(sellerAccount, Carrier{}, script))
 			}
 			require.Equal(t, 1+c.sent, d.Sent())
-			require.NoError(t, d.anchor(depotBuyer, Carrier{},
+			require.NoError(t, d.anchor(buyerAccount, Carrier{},
 				"receiving c:1; warm-receiving L I1 (01)09521234000013(21)2; unpacking P I1; shipping P"))
 			require.Equal(t, 2+c.sent, d.Sent())
 			p := d.pallet()
@@ -167,101 +167,101 @@ func TestCarrierIsPaidForExportedFiles(t *testing.T) {
 }
 
 func TestCarrierSendsNothingIfAnEventWouldFail(t *testing.T) {
-	d := openDepot(t, 5)
+	d := newTier2Fixture(t, 5)
 	o, err := d.order(palletURN, 0)
 	require.NoError(t, err)
 	require.Contains(t, o.Warning, "--payee")
 	require.EqualValues(t, 2, o.Deposit)
-	_, err = d.order("b:1", depotSeller)
+	_, err = d.order("b:1", sellerAccount)
 	require.NoError(t, err)
-	require.NoError(t, d.anchor(depotStranger, Carrier{}, "shipping P I1"))
+	require.NoError(t, d.anchor(strangerAccount, Carrier{}, "shipping P I1"))
 	before := d.Sent()
 	for _, c := range []struct {
 		sender      uint64
 		carrier     Carrier
 		last, cause string
 	}{
-		{depotSeller, Carrier{}, "shipping P", "account 3 has the parcel"},
-		{depotSeller, Carrier{}, "receiving P", "not in transit"},
-		{depotSeller, Carrier{}, "shipping a:1", "--to"},
-		{depotSeller, Carrier{To: 99}, "shipping a:1", "account 99 does not exist"},
-		{depotSeller, Carrier{Sensor: 99}, "storing a:1", "account 99 does not exist"},
-		{depotPoor, Carrier{}, "commissioning a:2", "has 1 tokens and needs 2"},
-		{depotStranger, Carrier{}, "shipping b:1", "the escrow pays account 2"},
-		{depotStranger, Carrier{}, "packing P I2", "repacking"},
-		{depotBuyer, Carrier{}, "receiving P I2", "contents differ"},
-		{depotBuyer, Carrier{}, "receiving P", "account 3 shipped"},
-		{depotBuyer, Carrier{Payees: []uint64{depotSeller}}, "receiving P", "account 3 shipped"},
+		{sellerAccount, Carrier{}, "shipping P", "account 3 has the parcel"},
+		{sellerAccount, Carrier{}, "receiving P", "not in transit"},
+		{sellerAccount, Carrier{}, "shipping a:1", "--to"},
+		{sellerAccount, Carrier{To: 99}, "shipping a:1", "account 99 does not exist"},
+		{sellerAccount, Carrier{Sensor: 99}, "storing a:1", "account 99 does not exist"},
+		{poorAccount, Carrier{}, "commissioning a:2", "has 1 tokens and needs 2"},
+		{strangerAccount, Carrier{}, "shipping b:1", "the escrow pays account 2"},
+		{strangerAccount, Carrier{}, "packing P I2", "repacking"},
+		{buyerAccount, Carrier{}, "receiving P I2", "contents differ"},
+		{buyerAccount, Carrier{}, "receiving P", "account 3 shipped"},
+		{buyerAccount, Carrier{Payees: []uint64{sellerAccount}}, "receiving P", "account 3 shipped"},
 	} {
 		require.ErrorContains(t, d.anchor(c.sender, c.carrier, "commissioning a:1;"+c.last), c.cause)
 		require.Equal(t, before, d.Sent(), c.cause)
 	}
-	require.NoError(t, d.anchor(depotBuyer, Carrier{Payees: []uint64{depotStranger}}, "receiving P"))
+	require.NoError(t, d.anchor(buyerAccount, Carrier{Payees: []uint64{strangerAccount}}, "receiving P"))
 	require.EqualValues(t, 1000, d.pallet().escrow.Paid)
 }
 
 func TestParcelUnderItsLiteralIDIsFound(t *testing.T) {
-	d := openDepot(t, 5)
+	d := newTier2Fixture(t, 5)
 	a := d.file("packing P I1")[0].Anchor
-	d.submit(depotStranger, &a) // claims the canonical ID
+	d.submit(strangerAccount, &a) // claims the canonical ID
 	a.Parent, a.EpcRoot = epcis.LiteralID(palletURN), sha256.Sum256([]byte("urn:epc:id:sgtin:9521234.000001.1"))
-	d.submit(depotSeller, &a)
-	o, err := d.order(palletURN, depotSeller)
+	d.submit(sellerAccount, &a)
+	o, err := d.order(palletURN, sellerAccount)
 	require.NoError(t, err)
 	require.Equal(t, a.Parent, o.Parcel)
-	require.NoError(t, d.anchor(depotSeller, Carrier{}, "shipping P"))
-	require.NoError(t, d.anchor(depotBuyer, Carrier{}, "receiving P I1"))
+	require.NoError(t, d.anchor(sellerAccount, Carrier{}, "shipping P"))
+	require.NoError(t, d.anchor(buyerAccount, Carrier{}, "receiving P I1"))
 	require.EqualValues(t, 1000, d.pallet().escrow.Paid)
 }
 
 func TestEscrowNamesTheCustodian(t *testing.T) {
-	d := openDepot(t, 5)
-	require.NoError(t, d.anchor(depotSeller, Carrier{}, "commissioning P"))
-	_, err := d.order(palletLink, depotStranger)
+	d := newTier2Fixture(t, 5)
+	require.NoError(t, d.anchor(sellerAccount, Carrier{}, "commissioning P"))
+	_, err := d.order(palletLink, strangerAccount)
 	require.ErrorContains(t, err, "account 2 has the parcel")
 	_, err = d.order(palletLink, 0)
 	require.NoError(t, err)
-	require.Equal(t, depotSeller, d.pallet().escrow.Payee)
+	require.Equal(t, sellerAccount, d.pallet().escrow.Payee)
 }
 
 func TestReceiptWithoutPayeeNeedsTheSellersDocument(t *testing.T) {
-	trip := func(d *depot, account uint64, name, dir string) *Trip {
-		return &Trip{Carrier: Carrier{User: *d.user(account), To: depotBuyer}, Parcel: name, Save: dir}
+	trip := func(d *tier2Fixture, account uint64, name, dir string) *Trip {
+		return &Trip{Carrier: Carrier{User: *d.user(account), To: buyerAccount}, Parcel: name, Save: dir}
 	}
 	// copyHash lets the stranger ship the pallet with the hash of a document that the buyer holds.
-	copyHash := func(d *depot, dir, name string, author uint64) {
+	copyHash := func(d *tier2Fixture, dir, name string, author uint64) {
 		text, events, err := trip(d, author, name, dir).event(epcis.AccountURI(7, author), market.Shipping, time.Now(), 0)
 		require.NoError(d, err)
 		require.NoError(d, os.WriteFile(filepath.Join(dir, "shipping.json"), text, 0o600))
-		require.NoError(d, d.anchor(depotStranger, Carrier{}, "commissioning P"))
+		require.NoError(d, d.anchor(strangerAccount, Carrier{}, "commissioning P"))
 		a := events[0].Anchor
-		a.Parent, a.ReadPoint = d.pallet().id, depotBuyer
-		d.submit(depotStranger, &a)
+		a.Parent, a.ReadPoint = d.pallet().id, buyerAccount
+		d.submit(strangerAccount, &a)
 	}
-	for name, ship := range map[string]func(d *depot, dir string){
-		"no document": func(d *depot, _ string) {
-			require.NoError(d, trip(d, depotStranger, palletURN, d.TempDir()).Ship(d.Context()))
+	for name, ship := range map[string]func(d *tier2Fixture, dir string){
+		"no document": func(d *tier2Fixture, _ string) {
+			require.NoError(d, trip(d, strangerAccount, palletURN, d.TempDir()).Ship(d.Context()))
 		},
-		"the seller's hash":     func(d *depot, dir string) { copyHash(d, dir, palletURN, depotSeller) },
-		"another parcel's hash": func(d *depot, dir string) { copyHash(d, dir, "b:1", depotStranger) },
+		"the seller's hash":     func(d *tier2Fixture, dir string) { copyHash(d, dir, palletURN, sellerAccount) },
+		"another parcel's hash": func(d *tier2Fixture, dir string) { copyHash(d, dir, "b:1", strangerAccount) },
 	} {
 		t.Run(name, func(t *testing.T) {
-			d, dir := openDepot(t, market.MaxRules()), t.TempDir()
+			d, dir := newTier2Fixture(t, market.MaxRules()), t.TempDir()
 			_, err := d.order(palletURN, 0)
 			require.NoError(t, err)
 			ship(d, dir)
-			require.ErrorContains(t, trip(d, depotBuyer, palletURN, dir).Receive(t.Context()), "--payee 3")
+			require.ErrorContains(t, trip(d, buyerAccount, palletURN, dir).Receive(t.Context()), "--payee 3")
 			require.Zero(t, d.pallet().escrow.Paid)
 		})
 	}
 	for rules := uint8(4); rules <= market.MaxRules(); rules++ {
-		d, dir := openDepot(t, rules), t.TempDir()
+		d, dir := newTier2Fixture(t, rules), t.TempDir()
 		_, err := d.order(palletURN, 0)
 		require.NoError(t, err)
 		require.NoError(t, os.WriteFile(filepath.Join(dir, "notes.json"), []byte("{"), 0o600))
-		require.NoError(t, trip(d, depotSeller, palletURN, dir).Ship(t.Context()))
-		buyer := trip(d, depotBuyer, palletLink, dir)
-		buyer.Payees = []uint64{depotStranger}
+		require.NoError(t, trip(d, sellerAccount, palletURN, dir).Ship(t.Context()))
+		buyer := trip(d, buyerAccount, palletLink, dir)
+		buyer.Payees = []uint64{strangerAccount}
 		require.ErrorContains(t, buyer.Receive(t.Context()), "account 2 shipped", "--payee overrides the document")
 		buyer.Payees = nil
 		require.NoError(t, buyer.Receive(t.Context()))

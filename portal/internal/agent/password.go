@@ -20,10 +20,10 @@ import (
 var errWonKey = errors.New("the access key from the auction is invalid, or was sent to an earlier key of this account")
 
 // hosts reports whether a broker is the portal's own.
-func (s *status) hosts(at place) bool { return s.Broker.Address != "" && s.Broker.Key == at.key }
+func (s *status) hosts(at brokerInfo) bool { return s.Broker.Address != "" && s.Broker.Key == at.key }
 
 // locate prefers the portal's address for its own broker to the address in a seller's description.
-func (s *status) locate(at place) place {
+func (s *status) locate(at brokerInfo) brokerInfo {
 	if s.hosts(at) {
 		at.address = s.Broker.Address
 	}
@@ -31,7 +31,7 @@ func (s *status) locate(at place) place {
 }
 
 // bindsPasswords reports whether a broker is known to accept passwords that are bound to its address.
-func (s *status) bindsPasswords(ctx context.Context, c *client.Client, at place) (bool, error) {
+func (s *status) bindsPasswords(ctx context.Context, c *client.Client, at brokerInfo) (bool, error) {
 	if s.hosts(at) {
 		return s.Broker.BoundPasswords, nil
 	}
@@ -41,7 +41,7 @@ func (s *status) bindsPasswords(ctx context.Context, c *client.Client, at place)
 
 // password returns the account's password at a broker. It is bound to the address, except at the portal's own broker
 // if that accepts only the unbound form.
-func (s *shopper) password(at place) (seal.Secret, error) {
+func (s *buyerSession) password(at brokerInfo) (seal.Secret, error) {
 	own, err := seal.AccountSecret(s.Key)
 	if err != nil {
 		return seal.Secret{}, err
@@ -56,15 +56,16 @@ func (s *shopper) password(at place) (seal.Secret, error) {
 	return feed.AccountPassword(own, broker, s.chain, s.account.Number, at.address)
 }
 
-// credential seals the password for a purchase, because an older broker cannot derive it. Where possible, an extension
-// keeps the grant's credential instead, which an MQTT client may be using, unless the account has replaced its key.
-func (s *shopper) credential(ctx context.Context, topic market.ID, at place) ([]byte, error) {
-	end, err := s.end(ctx, topic)
-	if err != nil && !absent(err) {
+// credential returns the encrypted password to attach to a purchase, because an older broker cannot derive the
+// password. When a running grant is extended, it returns nil where possible: the grant then keeps its credential, which
+// an MQTT client may be using. An account that has replaced its key always gets a new credential.
+func (s *buyerSession) credential(ctx context.Context, topic market.ID, at brokerInfo) ([]byte, error) {
+	end, err := s.accessEnd(ctx, topic)
+	if err != nil && !isNotFound(err) {
 		return nil, err
 	}
 	var buyer struct{ Keys struct{ First hash } }
-	if err := ask(ctx, s.client, fmt.Sprintf("/v1/accounts/%d", s.account.Number), &buyer); err != nil {
+	if err := getWithRetry(ctx, s.client, fmt.Sprintf("/v1/accounts/%d", s.account.Number), &buyer); err != nil {
 		return nil, err
 	}
 	if end > s.portal.Time && buyer.Keys.First == (hash{}) {
@@ -83,8 +84,9 @@ func (s *shopper) credential(ctx context.Context, topic market.ID, at place) ([]
 	return seal.Seal(broker, seal.Credential(s.chain, topic, s.account.Number), secret)
 }
 
-// secretOf prefers a key that was won, which opens only that seller's grant, to the account's password.
-func (s *shopper) secretOf(ctx context.Context, g grant, at place) (seal.Secret, error) {
+// secretOf returns the secret for logging in under a grant. It prefers a key won at auction, which is valid only for
+// that seller's grant, to the account's password.
+func (s *buyerSession) secretOf(ctx context.Context, g grant, at brokerInfo) (seal.Secret, error) {
 	if g.Purchase {
 		return s.password(at)
 	}
@@ -97,7 +99,8 @@ func (s *shopper) secretOf(ctx context.Context, g grant, at place) (seal.Secret,
 		return seal.Secret{}, err
 	}
 	derives = derives || s.portal.hosts(at) && s.portal.Broker.AccountPasswords
-	sealed, _ := base64.RawURLEncoding.DecodeString(strings.TrimRight(g.Sealed, "=")) // Open rejects a part
+	// seal.Open rejects partly decoded data
+	sealed, _ := base64.RawURLEncoding.DecodeString(strings.TrimRight(g.Sealed, "="))
 	switch won, err := seal.Open(own, seal.Key(market.ID(g.Ref)), sealed); {
 	case err == nil && (!derives || sha256.Sum256(won[:]) == g.KeyHash):
 		return won, nil
@@ -107,13 +110,13 @@ func (s *shopper) secretOf(ctx context.Context, g grant, at place) (seal.Secret,
 	return s.password(at)
 }
 
-// addresses returns the address of the station's broker, and the address that its passes are bound to, if any.
-func (s *station) addresses(ctx context.Context) (dial, bound string, err error) {
+// addresses returns the broker address to dial, and the address that login passes are bound to, if any.
+func (s *brokerClient) addresses(ctx context.Context) (dial, bound string, err error) {
 	var portal status
-	if err := ask(ctx, s.client, "/v1/status", &portal); err != nil {
+	if err := getWithRetry(ctx, s.client, "/v1/status", &portal); err != nil {
 		return "", "", err
 	}
-	at := portal.locate(s.where)
+	at := portal.locate(s.brokerInfo)
 	if binds, err := portal.bindsPasswords(ctx, s.client, at); !binds {
 		return at.address, "", err
 	}

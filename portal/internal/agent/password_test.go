@@ -23,19 +23,19 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// twoPortals is a plugShop with a device, and a second portal that has the first as its peer.
+// twoPortals is a deviceFixture with a device, and a second portal that has the first as its peer.
 type twoPortals struct {
-	*plugShop
+	*deviceFixture
 	second string
-	access *broker.Access // of the first portal
+	access *broker.Access // the access control of the first portal's broker
 }
 
 func openTwoPortals(t *testing.T, rules uint8) *twoPortals {
-	s := openPlugShop(t, rules)
+	s := newDeviceFixture(t, rules)
 	key, err := ecdh.X25519().NewPrivateKey(make([]byte, 32))
 	require.NoError(t, err)
 	s.broker.Key, s.broker.AccountPasswords, s.broker.BoundPasswords = market.Key(key.PublicKey().Bytes()), true, true
-	require.NoError(t, s.settle(1, Device{Hour: 5}))
+	require.NoError(t, s.syncDevice(1, Device{Hour: 5}))
 	first, err := url.Parse(s.url)
 	require.NoError(t, err)
 	peers := thing.NewPeers([]*url.URL{first}, orSilent(nil))
@@ -66,7 +66,7 @@ func TestBuyerBindsThePasswordToTheDescribedAddress(t *testing.T) {
 		password := s.password(time.Hour)
 		require.True(t, s.accepts(password))
 		s.broker.Address = "mqtt://other.invalid:1883" // never dialled
-		require.NoError(t, s.settle(1, Device{}))
+		require.NoError(t, s.syncDevice(1, Device{}))
 		require.False(t, s.accepts(s.password(0)), "the same broker key with another address")
 		s.access.Address = ""
 		require.True(t, s.accepts(password), "a broker that cannot derive the password")
@@ -105,12 +105,12 @@ print(Portal(sys.argv[1]).account(bytes.fromhex(sys.argv[2])).broker_password(sy
 
 func TestPortalCopiesOnlyDescriptionsInTheLedger(t *testing.T) {
 	s := openTwoPortals(t, deviceKeyRules)
-	td, err := describeSilent(7, s.device, "Renamed")
+	td, err := describeWithoutReadings(7, s.device, "Renamed")
 	require.NoError(t, err)
 	h, err := client.New(s.url).PutThing(t.Context(), td, market.ID{})
 	require.NoError(t, err)
 	_, err = client.New(s.second).Thing(t.Context(), h)
-	require.True(t, absent(err))
+	require.True(t, isNotFound(err))
 	s.send(&market.DeviceDescribe{Device: s.device, TDHash: h})
 	_, err = client.New(s.second).Thing(t.Context(), h)
 	require.NoError(t, err)

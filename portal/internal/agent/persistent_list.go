@@ -12,18 +12,20 @@ import (
 	"github.com/edgebft/edgebft/internal/system/disk"
 )
 
-// book is a list that outlives a program, in a file of its own: two programs would each write what the other one does not know.
-type book[T any] struct {
+// persistentList is a list that is stored in a JSON file. The file is locked, because two processes would overwrite
+// each other's changes.
+type persistentList[T any] struct {
 	path string
 	lock *os.File
 	list []T
-	// ahead says that the list has what the last write did not bring to the disk, which may be full.
-	ahead bool
+	// dirty is set if the last write failed, for example on a full disk, so that the list has unsaved changes.
+	dirty bool
 }
 
-// openBook reads a file, which need not exist. what it has is for people, and so is the flag that names another one.
-func openBook[T any](path, what, flag string) (b *book[T], err error) {
-	b = &book[T]{path: path}
+// openPersistentList locks and reads a file, which need not exist. The last two arguments are for error messages: a
+// description of the contents, and the flag that selects another file.
+func openPersistentList[T any](path, what, flag string) (b *persistentList[T], err error) {
+	b = &persistentList[T]{path: path}
 	if b.lock, err = disk.Lock(path + ".lock"); err != nil {
 		if errors.Is(err, disk.ErrLocked) {
 			return nil, fmt.Errorf("another process stores %s in %s: stop it, or choose another file with %s", what, path, flag)
@@ -43,23 +45,23 @@ func openBook[T any](path, what, flag string) (b *book[T], err error) {
 	return b, nil
 }
 
-// write returns when the list is on the disk.
-func (b *book[T]) write() error {
-	b.ahead = true
+// write stores the list durably.
+func (b *persistentList[T]) write() error {
+	b.dirty = true
 	text, err := json.MarshalIndent(b.list, "", "  ")
 	if err == nil {
 		err = disk.Replace(b.path, append(text, '\n'))
 	}
-	b.ahead = err != nil
+	b.dirty = err != nil
 	return err
 }
 
-// keep returns when everything in the list is on the disk: before somebody acts on it.
-func (b *book[T]) keep() error {
-	if b.ahead {
+// flush repeats the last write if it failed. Call it before acting on the list's contents.
+func (b *persistentList[T]) flush() error {
+	if b.dirty {
 		return b.write()
 	}
 	return nil
 }
 
-func (b *book[T]) close() error { return b.lock.Close() }
+func (b *persistentList[T]) close() error { return b.lock.Close() }

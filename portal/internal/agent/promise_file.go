@@ -32,12 +32,12 @@ type soldReading struct {
 
 type promiseFile struct {
 	file, lock *os.File
-	slots      map[market.ID]int64 // offsets
+	slots      map[market.ID]int64 // file offset of each channel's slot
 	free       []int64
 	size       int64
 }
 
-// readPromises needs no lock. The result is not open for writing.
+// readPromises reads a promise file without locking it. The result is not open for writing.
 func readPromises(path string, log *slog.Logger) (f *promiseFile, list []soldReading, err error) {
 	data, err := os.ReadFile(path)
 	if err != nil {
@@ -84,7 +84,7 @@ func openPromises(path string, log *slog.Logger) (f *promiseFile, list []soldRea
 	return f, list, nil
 }
 
-// put survives a crash of the process at once, and a power cut after the next sync.
+// put writes a channel's slot. The data survives a process crash at once, and a power cut after the next sync.
 func (f *promiseFile) put(s *soldReading) error {
 	at, ok := f.slots[s.Channel]
 	if !ok {
@@ -96,7 +96,7 @@ func (f *promiseFile) put(s *soldReading) error {
 		f.slots[s.Channel] = at
 	}
 	slot := make([]byte, promiseSlotSize)
-	n, _ := binary.Encode(slot, binary.BigEndian, s) // it fits
+	n, _ := binary.Encode(slot, binary.BigEndian, s) // cannot fail: a soldReading fits into a slot
 	binary.BigEndian.PutUint32(slot[n:], crc32.ChecksumIEEE(slot[:n]))
 	_, err := f.file.WriteAt(slot, at)
 	return err

@@ -24,26 +24,30 @@ import (
 // The device's owner also accepts services that name the device, and needs no provider role for them. For readings,
 // Provider then publishes nothing: the device itself does.
 type Provider struct {
-	// Portal is its URL, Key the secret of the provider's account.
+	// Portal is the portal's URL, and Key is the private key of the provider's account.
 	Portal string
 	Key    [32]byte
 	Device market.ID
-	// Price of an epoch, and Stake for each service; 0 is what the client asks for, up to ten times the price: a client with an auditor for a
-	// friend could take more. What is missing of the stake is taken from the balance.
+	// Price is the price of an epoch, and Stake is the stake for each service. If Stake is 0, the provider stakes the
+	// amount that the client requires, up to ten times the price; the cap limits the loss to a client that colludes with
+	// an auditor. Missing stake is deposited from the balance.
 	Price, Stake uint64
 	// Auditor, if not 0, restricts new offers to services that name this auditor.
 	Auditor uint64
-	// From is an MQTT topic to take the readings from: see source. Without one they are simulated, one every Pause (500 ms).
+	// From is the URL of an MQTT topic that supplies the readings; see parseSource. If it is empty, a reading is
+	// simulated every Pause (default: 500 ms).
 	From  string
 	Pause time.Duration
 	// Resolution, if set, selects the camera services that require at most this height, instead of services for
 	// readings. Camera supplies their frames; nil simulates them.
 	Resolution uint16
 	Camera     Camera
-	// Save is a file that the readings which were published are added to, as CSV: what the anchors in the ledger stand for.
+	// Save is a CSV file to which the published readings are appended. The anchors in the ledger commit to these
+	// readings.
 	Save   string
 	Logger *slog.Logger
-	// Ready, if not nil, is told when the account has an offer and is connected; Judged what became of each epoch.
+	// Ready, if set, is called once the account has an offer and is connected. Judged, if set, is called with the outcome
+	// of each epoch.
 	Ready  func()
 	Judged func(Epoch)
 	// MaxStake limits the stake that all offers of the account lock; 0 means five times the limit for one service.
@@ -56,21 +60,21 @@ type Provider struct {
 	PricePer time.Duration
 }
 
-const surveyPeriod = 10 * time.Second
+const refreshPeriod = 10 * time.Second
 
-// publishTimeout keeps a broker that hangs from delaying a move beyond reconnectGraceMS.
+// publishTimeout keeps an unresponsive broker from delaying the switch to a new broker beyond reconnectGraceMS.
 const publishTimeout = 5 * time.Second
 
-// provider is a Provider at work.
+// provider is the state of a running Provider.
 type provider struct {
 	*Provider
 	*party
-	table *table // nil if nothing is saved
+	csv *readingsCSV // nil if nothing is saved
 
-	engaged chan struct{} // closed once there is an offer
-	// closed is true for a service that gets no further offer in this run, because one was sent or has ended, except by
-	// retries. It is false for a service that was declined, for a reason that was logged.
-	closed map[id]bool
+	firstOffer chan struct{} // closed once there is an offer
+	// offerClosed is true for a service whose offer was sent or has ended. In this run, such a service gets another offer
+	// only through retries. A false entry marks a service that was declined, and whose reason has been logged.
+	offerClosed map[id]bool
 	// retries holds the services in which an offer ended because its epochs went unpaid.
 	retries map[id]offerRetry
 	// auditors caches the auditor of each service in which an offer has lost stake.
@@ -79,30 +83,32 @@ type provider struct {
 	unlocking bool
 	// foreign holds the services in which the account offers another camera.
 	foreign map[market.ID]bool
-	// sensor and credit decide on the offers for the account's own sensor.
+	// sensor and credit hold the measurements and the payment history that determine whether the account offers its own
+	// sensor.
 	sensor arrivals
 	credit creditHistory
 
 	mu sync.Mutex
-	// turns are the services whose provider is this account now.
+	// turns holds the services in which this account is the active provider.
 	turns map[market.ID]*turn
 }
 
 func newProvider(p *Provider, party *party) *provider {
 	return &provider{
-		Provider: p, party: party, engaged: make(chan struct{}), closed: make(map[id]bool), retries: make(map[id]offerRetry),
+		Provider: p, party: party, firstOffer: make(chan struct{}), offerClosed: make(map[id]bool), retries: make(map[id]offerRetry),
 		auditors: make(map[id]uint64), sensor: arrivals{elapsed: stopwatch()},
 	}
 }
 
-// turn is a service that is being provided.
+// turn is the state of a service while this account is its active provider.
 type turn struct {
 	service
-	readings
+	readingAccumulator
 	cadence
 }
 
-// Run offers, provides and anchors until ctx ends. It needs no memory: the ledger has the offers.
+// Run makes offers, publishes and anchors until ctx ends. It keeps no local state, because the ledger stores the
+// offers.
 func (p *Provider) Run(ctx context.Context) (err error) {
 	if p.Pause == 0 {
 		p.Pause = 500 * time.Millisecond
@@ -127,10 +133,10 @@ func (p *Provider) Run(ctx context.Context) (err error) {
 		return both.Wait()
 	}
 	if p.Save != "" {
-		if w.table, err = openTable(p.Save); err != nil {
+		if w.csv, err = openReadingsCSV(p.Save); err != nil {
 			return err
 		}
-		defer func() { err = errors.Join(err, w.table.close()) }()
+		defer func() { err = errors.Join(err, w.csv.close()) }()
 	}
 	both, ctx := errgroup.WithContext(ctx)
 	readings, err := (&source{from: p.From, pause: p.Pause, seed: p.Key, log: p.Logger}).open(ctx)
@@ -148,17 +154,17 @@ func (p *Provider) Run(ctx context.Context) (err error) {
 
 // syncClock keeps the estimate of ledger time current, because ledger time stands still during an outage.
 func (w *provider) syncClock(ctx context.Context) error {
-	return again(ctx, time.Second, func() error {
+	return repeatEvery(ctx, time.Second, func() error {
 		w.now(ctx)
 		return nil
 	})
 }
 
-// provide publishes the readings of the time in which it is this account's turn.
+// provide publishes readings while this account is an active provider.
 func (w *provider) provide(ctx context.Context, readings <-chan float64) error {
 	for waiting := true; waiting; {
 		select {
-		case <-w.engaged:
+		case <-w.firstOffer:
 			waiting = false
 		case <-readings:
 		case <-ctx.Done():
@@ -166,17 +172,17 @@ func (w *provider) provide(ctx context.Context, readings <-chan float64) error {
 		}
 	}
 	if !w.namedOnly {
-		w.atBroker(ctx, func(ctx context.Context, c paho.Client) { w.publish(ctx, c, readings, w.From == "", w.take) })
+		w.withBroker(ctx, func(ctx context.Context, c paho.Client) { w.publish(ctx, c, readings, w.From == "", w.recordReading) })
 	} else if w.Ready != nil {
 		w.Ready()
 	}
 	return nil
 }
 
-// atBroker runs publish with a connection to the device's current broker, until ctx ends.
-func (w *provider) atBroker(ctx context.Context, publish func(context.Context, paho.Client)) {
+// withBroker runs publish with a connection to the device's current broker, until ctx ends.
+func (w *provider) withBroker(ctx context.Context, publish func(context.Context, paho.Client)) {
 	var ready sync.Once
-	w.followBroker(ctx, w.device, nil, func(ctx context.Context, at place) {
+	w.followBroker(ctx, w.device, nil, func(ctx context.Context, at brokerInfo) {
 		c := w.login(ctx, w.device, at, reconnectQuickly, func(o *paho.ClientOptions) {
 			o.SetWriteTimeout(publishTimeout)
 		})
@@ -191,8 +197,8 @@ func (w *provider) atBroker(ctx context.Context, publish func(context.Context, p
 	})
 }
 
-// take notes a reading for the anchors, and says whether to publish it.
-func (w *provider) take(v float64) (publish bool) {
+// recordReading adds a reading to the pending anchors, and reports whether to publish it.
+func (w *provider) recordReading(v float64) (publish bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, t := range w.turns {
@@ -202,58 +208,59 @@ func (w *provider) take(v float64) (publish bool) {
 			t.checkGap(w.log, &t.service, time.Now())
 		}
 	}
-	if publish && w.table != nil {
-		if err := w.table.add(w.device, number(v)); err != nil {
+	if publish && w.csv != nil {
+		if err := w.csv.add(w.device, formatReading(v)); err != nil {
 			w.log.Error("cannot save the reading", "error", err)
 		}
 	}
 	return publish
 }
 
-// follow makes offers, learns whose turn it is, and anchors what was published in each epoch shortly before that ends.
+// follow makes offers and tracks the active provider of each service. Shortly before an epoch ends, it anchors the
+// readings published in that epoch.
 func (w *provider) follow(ctx context.Context) error {
-	applied, err := w.survey(ctx)
+	applied, err := w.refreshOffers(ctx)
 	if err != nil {
-		return quiet(ctx, err)
+		return ignoreCancellation(ctx, err)
 	}
 	if len(w.retries) == 0 && !w.offering() {
 		kind := "these readings (camera frames need --resolution)"
 		if w.cameras {
 			kind = "these camera frames"
 		}
-		w.log.Info("there is no matching service for "+kind+"; waiting for one",
+		w.log.Info("found no matching service for "+kind+"; waiting for one",
 			"device", fmt.Sprintf("%x", w.device), "owner", w.owner)
 	}
-	news := w.news(ctx, applied)
-	resurvey := time.NewTicker(surveyPeriod) // no event announces unlocked stake or a suspension
-	defer resurvey.Stop()
+	events := w.serviceEvents(ctx, applied)
+	refreshTicker := time.NewTicker(refreshPeriod) // no event announces unlocked stake or a suspension
+	defer refreshTicker.Stop()
 	for {
 		if w.unlocking {
 			w.unlocking = false
-			resurvey.Reset(time.Second)
+			refreshTicker.Reset(time.Second)
 		}
 		due, at := w.nextAnchor()
 		var alarm <-chan time.Time
 		if due != nil {
-			alarm = until(w.clock(), at)
+			alarm = afterLedgerTime(w.clock(), at)
 		}
 		select {
-		case e := <-news:
+		case e := <-events:
 			if e.Type == "verdictGiven" && e.Account == w.account.Number {
-				w.tell(ctx, &e)
+				w.notifyVerdict(ctx, &e)
 			}
 			if e.Type == "offerWithdrawn" && e.Account == w.account.Number {
 				w.announceUnlock(ctx, e.Object)
 			}
 			if e.Type == client.Resync || w.concerns(&e) {
-				if _, err := w.survey(ctx); err != nil {
-					return quiet(ctx, err)
+				if _, err := w.refreshOffers(ctx); err != nil {
+					return ignoreCancellation(ctx, err)
 				}
 			}
-		case <-resurvey.C:
-			resurvey.Reset(surveyPeriod)
-			if _, err := w.survey(ctx); err != nil {
-				return quiet(ctx, err)
+		case <-refreshTicker.C:
+			refreshTicker.Reset(refreshPeriod)
+			if _, err := w.refreshOffers(ctx); err != nil {
+				return ignoreCancellation(ctx, err)
 			}
 		case <-alarm:
 			if w.clock() >= at {
@@ -269,12 +276,12 @@ func (w *provider) follow(ctx context.Context) error {
 func (w *provider) concerns(e *client.Event) bool {
 	involved := func(a uint64) bool { return a == w.owner || a == w.account.Number }
 	service, _ := ParseID(e.Object)
-	return involved(e.Account) || involved(e.Counterparty) || w.closed[id(service)] && e.Type == "providerSelected" ||
+	return involved(e.Account) || involved(e.Counterparty) || w.offerClosed[id(service)] && e.Type == "providerSelected" ||
 		w.forHire && e.Type == "servicePosted"
 }
 
-// quiet forgets an error that comes from the end of ctx.
-func quiet(ctx context.Context, err error) error {
+// ignoreCancellation returns nil if ctx has ended, and otherwise err.
+func ignoreCancellation(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
 		return nil
 	}
@@ -283,15 +290,15 @@ func quiet(ctx context.Context, err error) error {
 
 func (w *provider) offering() bool {
 	select {
-	case <-w.engaged:
+	case <-w.firstOffer:
 		return true
 	default:
 		return false
 	}
 }
 
-// refusal logs what the ledger refused, and returns any other error.
-func refusal(log *slog.Logger, what string, err error) error {
+// logRejection logs a rejection by the ledger and returns nil. It returns any other error unchanged.
+func logRejection(log *slog.Logger, what string, err error) error {
 	if problem := (*client.Problem)(nil); errors.As(err, &problem) {
 		log.Warn(what, "reason", err)
 		return nil
@@ -299,15 +306,16 @@ func refusal(log *slog.Logger, what string, err error) error {
 	return err
 }
 
-// ahead is how long before the end of an epoch its readings are anchored, in ms: the ledger takes no anchor for one that is over.
-func ahead(epochMS uint32) uint64 { return uint64(min(epochMS/10, 1000)) }
+// anchorLeadMS returns how long before the end of an epoch its readings are anchored. The ledger rejects anchors for an
+// epoch that has ended.
+func anchorLeadMS(epochMS uint32) uint64 { return uint64(min(epochMS/10, 1000)) }
 
 // nextAnchor returns the turn whose readings are to be anchored next, and when.
 func (w *provider) nextAnchor() (next *turn, at uint64) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, t := range w.turns {
-		if x := t.NextEdge - ahead(t.EpochMS); t.Epoch < t.Epochs && (next == nil || x < at) {
+		if x := t.NextEdge - anchorLeadMS(t.EpochMS); t.Epoch < t.Epochs && (next == nil || x < at) {
 			next, at = t, x
 		}
 	}
@@ -317,7 +325,7 @@ func (w *provider) nextAnchor() (next *turn, at uint64) {
 func (w *provider) anchor(ctx context.Context, t *turn) {
 	w.mu.Lock()
 	p, epoch := t.anchor(market.ID(t.Service), t.Epoch, t.EpochMS), t.Epoch
-	t.readings = readings{}
+	t.readingAccumulator = readingAccumulator{}
 	t.Epoch++
 	t.NextEdge += uint64(t.EpochMS)
 	w.mu.Unlock()
@@ -334,8 +342,8 @@ func (w *provider) anchor(ctx context.Context, t *turn) {
 	log.Info("anchored", "readings", p.Count)
 }
 
-// tell reports what became of an epoch.
-func (w *provider) tell(ctx context.Context, e *client.Event) {
+// notifyVerdict passes the outcome of an epoch to the Judged callback.
+func (w *provider) notifyVerdict(ctx context.Context, e *client.Event) {
 	if w.Judged == nil {
 		return
 	}
@@ -343,33 +351,36 @@ func (w *provider) tell(ctx context.Context, e *client.Event) {
 	if err != nil || w.foreign[id] {
 		return
 	}
-	var j judgement
+	var j verdictRecord
 	var s service
-	if err = ask(ctx, w.client, fmt.Sprintf("/v1/services/%x/verdicts/%d", id, e.Epoch), &j); absent(err) { // this program was away for long
+	// the verdict was pruned while this program was disconnected
+	if err = getWithRetry(ctx, w.client, fmt.Sprintf("/v1/services/%x/verdicts/%d", id, e.Epoch), &j); isNotFound(err) {
 		j.Verdict, j.Price, err = e.Verdict, e.Amount, nil
 	}
 	if err == nil {
-		err = ask(ctx, w.client, fmt.Sprintf("/v1/services/%x", id), &s)
+		err = getWithRetry(ctx, w.client, fmt.Sprintf("/v1/services/%x", id), &s)
 	}
 	x := s.outcome(e.Epoch, &j, w.cameras)
 	if err == nil {
 		var self account
-		self, err = w.read(ctx, w.account.Number)
+		self, err = w.readAccount(ctx, w.account.Number)
 		x.Balance, x.Reputation = self.Balance, self.Reputation
 	}
 	var totals struct{ Pots map[string]string }
 	if err == nil {
-		hints, cancel := w.forHints(ctx)
+		hints, cancel := w.withUnprovedTimeout(ctx)
 		defer cancel()
-		err = ask(hints, w.client, "/v1/totals", &totals)
+		err = getWithRetry(hints, w.client, "/v1/totals", &totals)
 	}
 	if err != nil {
 		w.log.Warn("cannot fetch an epoch's verdict from the portal", "error", err)
 		return
 	}
 	if x.Verdict == market.Pass {
-		x.Bonus = totals.Pots["kitty"] != "0"                                   // of which only a part goes to one provider
-		x.Bonus = x.Bonus && (s.Auditor == 0 && !w.cameras || s.BonusPool != 0) // since rules version 5, only from this service
+		// a provider receives only a part of the treasury
+		x.Bonus = totals.Pots["kitty"] != "0"
+		// since rules version 5, a bonus comes only from this service's pool
+		x.Bonus = x.Bonus && (s.Auditor == 0 && !w.cameras || s.BonusPool != 0)
 	}
 	w.Judged(x)
 }

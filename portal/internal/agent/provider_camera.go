@@ -55,11 +55,11 @@ func (p *Provider) CheckCamera(ctx context.Context) error {
 // provideFrames publishes frames for the services whose active provider is this account.
 func (w *provider) provideFrames(ctx context.Context) error {
 	select {
-	case <-w.engaged:
+	case <-w.firstOffer:
 	case <-ctx.Done():
 		return nil
 	}
-	w.atBroker(ctx, w.publishFrames)
+	w.withBroker(ctx, w.publishFrames)
 	return nil
 }
 
@@ -70,7 +70,7 @@ func (w *provider) publishFrames(ctx context.Context, c paho.Client) {
 // sendFrames publishes each new frame for all services that are due, until ctx ends.
 func (w *provider) sendFrames(ctx context.Context, publish func(topic string, part []byte)) error {
 	sent, failing := make(map[market.ID]time.Time), false
-	return again(ctx, 100*time.Millisecond, func() error {
+	return repeatEvery(ctx, 100*time.Millisecond, func() error {
 		if len(w.framesDue(sent, time.Now())) == 0 {
 			return nil
 		}

@@ -54,13 +54,13 @@ func TestProviderSendsEachFrameToAllDueServicesAndReportsAStoppedCamera(t *testi
 			}
 		}
 		go func() { _ = w.sendFrames(t.Context(), func(topic string, _ []byte) { published <- topic }) }()
-		require.NoError(t, rest(t.Context(), time.Second))
+		require.NoError(t, sleep(t.Context(), time.Second))
 		w.mu.Lock()
 		w.turns[market.ID{2}] = new(turn)
 		w.mu.Unlock()
 		for i := range 3 {
 			frames <- []byte{byte(i)}
-			require.NoError(t, rest(t.Context(), defaultFrameMS*time.Millisecond))
+			require.NoError(t, sleep(t.Context(), defaultFrameMS*time.Millisecond))
 		}
 		require.Len(t, published, 6)
 		require.Empty(t, logged)
@@ -69,7 +69,7 @@ func TestProviderSendsEachFrameToAllDueServicesAndReportsAStoppedCamera(t *testi
 }
 
 func TestWarningsOfAnEmptyDistrictAndAMissingPosition(t *testing.T) {
-	s := openCameraShop(t, hiringRules, market.Uptime)
+	s := newCameraFixture(t, hiringRules, market.Uptime)
 	for district, empty := range map[market.BBox]bool{
 		{}: false,
 		{MinLat: 1, MaxLat: 9, MinLon: 1, MaxLon: 9}: false,

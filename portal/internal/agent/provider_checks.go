@@ -13,14 +13,14 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// checkSettings runs before the first offer. It rejects an invalid auditor, and the simulation of a real device.
-// It also determines which services a sensor's owner answers.
+// checkSettings runs before the first offer. It rejects an invalid auditor, and simulated data for a real device. It
+// also determines for which services a sensor's owner makes offers.
 func (w *provider) checkSettings(ctx context.Context) error {
 	if w.MaxStake != 0 && w.Stake > w.MaxStake {
 		return fmt.Errorf("--stake %d exceeds --max-stake %d, so no offer is possible", w.Stake, w.MaxStake)
 	}
 	if w.Auditor != 0 {
-		if _, err := appointee(ctx, w.client, w.Auditor, "auditor"); err != nil {
+		if _, err := accountWithRole(ctx, w.client, w.Auditor, "auditor"); err != nil {
 			return err
 		}
 	}

@@ -7,16 +7,17 @@ import (
 	"fmt"
 )
 
-// A client reads a hired sensor before the verdict, so its auditor can make epochs free. Services and accounts are
-// cheap, but only a registrar admits an auditor. The owner therefore limits the unpaid time per auditor. It reads that
-// time from the ledger, so that a restart keeps the limit.
+// A client reads a hired sensor before the verdict, so a colluding auditor can leave epochs unpaid. Services and
+// accounts are cheap, but only a registrar admits an auditor. The owner therefore limits the unpaid time per auditor.
+// It reads that time from the ledger, so that a restart keeps the limit.
 
 const (
 	// maxCreditMS is the longest epoch that is served under an auditor that the owner has not named.
 	maxCreditMS = hour
-	// creditPause is the time without new offers that follows unpaid time, as a multiple of it.
+	// creditPause sets the pause after unpaid time: no new offers are made for this multiple of the unpaid time.
 	creditPause = 16
-	// paidPerUnpaid is the ratio of paid to unpaid time that needs no pause. A standing offer survives the same ratio.
+	// paidPerUnpaid is the ratio of paid to unpaid time at which no pause is needed. The ledger keeps an existing offer
+	// at the same ratio.
 	paidPerUnpaid = 3
 )
 
@@ -30,7 +31,7 @@ type servedTime struct {
 // creditHistory covers the services of the provider's sensor that the ledger retains.
 type creditHistory struct {
 	services map[id]servedTime
-	current  bool // it was read during this survey
+	current  bool // the history was read in the current pass of refreshOffers
 }
 
 // pausedUntil returns the ledger time from which an auditor's services get offers again.
@@ -56,7 +57,7 @@ func (h *creditHistory) pausedUntil(auditor uint64) (until uint64) {
 
 // readCredit adds the new verdicts to the history.
 func (w *provider) readCredit(ctx context.Context) error {
-	list, _, err := listed(ctx, w.party, "/v1/services?limit=500", func(s *service) string {
+	list, _, err := fetchList(ctx, w.party, "/v1/services?limit=500", func(s *service) string {
 		if s.Device != id(w.device) || !s.hiresSensor() || s.Judged == 0 {
 			return ""
 		}
@@ -69,13 +70,13 @@ func (w *provider) readCredit(ctx context.Context) error {
 	for i := range list {
 		s := &list[i]
 		x := w.credit.services[s.Service]
-		err := eachVerdict(ctx, w.client, s, x.judged, func(epoch uint32, j *judgement) {
+		err := eachVerdict(ctx, w.client, s, x.judged, func(epoch uint32, j *verdictRecord) {
 			switch {
 			case j.Provider != w.account.Number:
 			case j.Verdict == "pass":
 				x.paidMS += uint64(s.EpochMS)
 			default:
-				x.unpaid = addSpan(x.unpaid, span{s.begins(epoch), s.begins(epoch + 1)})
+				x.unpaid = addSpan(x.unpaid, span{s.epochStart(epoch), s.epochStart(epoch + 1)})
 			}
 		})
 		if err != nil {
@@ -88,8 +89,8 @@ func (w *provider) readCredit(ctx context.Context) error {
 	return nil
 }
 
-// creditObjection returns why the owner risks no readings under a service's auditor, or "".
-func (w *provider) creditObjection(ctx context.Context, s *service) (string, error) {
+// creditDeclineReason returns why the owner declines to deliver readings on credit under a service's auditor, or "".
+func (w *provider) creditDeclineReason(ctx context.Context, s *service) (string, error) {
 	const remedy = "; name it with --auditor if you trust it"
 	if s.EpochMS > maxCreditMS {
 		return "this auditor could leave epochs of over an hour unpaid" + remedy, nil

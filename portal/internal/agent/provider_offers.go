@@ -13,9 +13,9 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// survey updates the account's turns and makes the missing offers.
-func (w *provider) survey(ctx context.Context) (applied uint64, err error) {
-	for sent := true; sent; { // a transaction takes time, in which a turn may begin
+// refreshOffers updates the account's turns and makes the missing offers.
+func (w *provider) refreshOffers(ctx context.Context) (applied uint64, err error) {
+	for sent := true; sent; { // repeat after each transaction, because the account may have become active meanwhile
 		list, at, err := w.services(ctx)
 		if err != nil {
 			return 0, err
@@ -54,7 +54,7 @@ func (w *provider) updateTurns(list []service, offers map[id]offer) {
 			s.IntervalMS = s.frameInterval()
 		}
 		if state := offers[s.Service].State; state != "" && state != "leaving" && !w.offering() {
-			close(w.engaged)
+			close(w.firstOffer)
 		}
 		if s.Active != w.account.Number {
 			continue
@@ -64,7 +64,7 @@ func (w *provider) updateTurns(list []service, offers map[id]offer) {
 			w.log.With(s.auditAttrs()...).Info("this account is now the active provider",
 				"service", fmt.Sprintf("%x", key), "epoch", s.Epoch)
 		}
-		mine[key].Epochs = s.Epochs // a notice lowers it
+		mine[key].Epochs = s.Epochs // a termination notice lowers the number of epochs
 
 		if t := mine[key]; t.Epoch > s.Epoch+1 { // the clock ran ahead during an outage
 			t.Epoch, t.NextEdge = s.Epoch+1, s.NextEdge+uint64(s.EpochMS)
@@ -76,7 +76,7 @@ func (w *provider) updateTurns(list []service, offers map[id]offer) {
 		}
 	}
 	w.turns = mine
-	maps.DeleteFunc(w.closed, func(key id, _ bool) bool { return !current[key] })
+	maps.DeleteFunc(w.offerClosed, func(key id, _ bool) bool { return !current[key] })
 	maps.DeleteFunc(w.auditors, func(key id, _ uint64) bool { return offers[key].Lost == 0 })
 	maps.DeleteFunc(w.retries, func(key id, _ offerRetry) bool { return !current[key] })
 }
@@ -84,10 +84,10 @@ func (w *provider) updateTurns(list []service, offers map[id]offer) {
 // offerRetry delays a new offer until an epoch. The pause doubles each time, so a client gains little by not paying.
 type offerRetry struct {
 	at, pause uint64
-	announced bool // the log promises an offer, so declining it needs a reason
+	announced bool // the retry was announced in the log, so a reason must be logged if it is declined
 }
 
-// firstPause is in epochs.
+// firstPause is the initial delay of an offerRetry, in epochs.
 const firstPause = 8
 
 // wantsOffer reports whether a service lacks an offer of this account at its price. o is zero if there is none.
@@ -97,25 +97,26 @@ func (w *provider) wantsOffer(s *service, o *offer) bool {
 		price = o.NextPrice
 	}
 	r, standing := w.retries[s.Service], o.State != "" && o.State != "leaving"
-	replaced := slices.Contains(o.Verdicts[:min(len(o.Verdicts), 2)], "fail") && s.Device == id{} // it may pass its last
-	switch _, known := w.closed[s.Service]; {
+	// two verdicts count, because a replaced provider may pass its last epoch
+	replaced := slices.Contains(o.Verdicts[:min(len(o.Verdicts), 2)], "fail") && s.Device == id{}
+	switch _, known := w.offerClosed[s.Service]; {
 	case standing:
 		r.at = 0
 		if o.Notice || price == w.priceFor(s) {
-			w.closed[s.Service] = true
+			w.offerClosed[s.Service] = true
 		}
 	case r.at == 0 && o.Unpaid != 0 && !o.Notice && !replaced:
 		r.pause, r.announced = max(2*r.pause, firstPause), true
-		r.at, w.closed[s.Service] = uint64(s.Epoch)+r.pause, true
+		r.at, w.offerClosed[s.Service] = uint64(s.Epoch)+r.pause, true
 		w.log.Warn("the offer has ended because its epochs went unpaid", "service", fmt.Sprintf("%x", s.Service),
 			"next_offer_in_epoch", r.at)
 	case r.at != 0 && r.at <= uint64(s.Epoch):
-		r.at, w.closed[s.Service] = uint64(s.Epoch)+r.pause, false
-	case o.State == "leaving" && (!known || !s.queues()):
-		w.closed[s.Service] = true
+		r.at, w.offerClosed[s.Service] = uint64(s.Epoch)+r.pause, false
+	case o.State == "leaving" && (!known || !s.sinceVersion7()):
+		w.offerClosed[s.Service] = true
 	}
 	w.retries[s.Service] = r
-	return !w.closed[s.Service] && (!o.Notice || o.Penalised) && !s.Notice && s.Epoch != s.Epochs
+	return !w.offerClosed[s.Service] && (!o.Notice || o.Penalised) && !s.Notice && s.Epoch != s.Epochs
 }
 
 // termsLog returns a logger with the terms that an offer accepts.
@@ -148,30 +149,30 @@ func (w *provider) offer(ctx context.Context, s *service, list []service, offers
 	var self account
 	more, reason := p.Stake-o.Stake, ""
 	if more > 0 || o.State == "" || o.State == "leaving" { // a new price alone adds no risk
-		if reason = w.objection(s); reason == "" {
+		if reason = w.declineReason(s); reason == "" {
 			reason, err = w.costlyAuditor(ctx, s, offers)
 		}
 		if reason == "" && err == nil && s.hiresSensor() {
-			reason, err = w.sensorObjection(ctx, s)
+			reason, err = w.sensorDeclineReason(ctx, s)
 		}
 		if reason == "" && err == nil {
-			self, err = w.read(ctx, w.account.Number)
-			risk := p.Stake + o.Lost - o.exposure() // above more if retained stake is put at risk again
+			self, err = w.readAccount(ctx, w.account.Number)
+			risk := p.Stake + o.Lost - o.exposure() // exceeds the additional stake if retained stake is put at risk again
 			funds := self.FreeStake + self.Balance + risk - more
 			if reason = w.overLimit(offers, risk, funds); reason != "" && err == nil {
-				sent, err = w.makeRoom(ctx, s, list, offers, risk, funds)
+				sent, err = w.withdrawWaitingOffer(ctx, s, list, offers, risk, funds)
 			}
 		}
 		if sent || err != nil || w.unlocking {
 			return sent, err
 		}
 	}
-	_, logged := w.closed[s.Service]
+	_, logged := w.offerClosed[s.Service]
 	if r := w.retries[s.Service]; r.announced {
 		logged, r.announced = false, false
 		w.retries[s.Service] = r
 	}
-	if w.closed[s.Service] = reason == ""; reason != "" {
+	if w.offerClosed[s.Service] = reason == ""; reason != "" {
 		if !logged {
 			w.termsLog(s).Warn("no offer: " + reason)
 		}
@@ -191,11 +192,11 @@ func (w *provider) sendOffer(ctx context.Context, s *service, p *market.Provider
 	}
 	if missing > 0 {
 		if _, err := w.account.Send(ctx, &market.StakeDeposit{Amount: missing}); err != nil {
-			return refusal(log, "no offer: the stake is missing", err)
+			return logRejection(log, "no offer: the stake is missing", err)
 		}
 	}
 	if _, err := w.account.Send(ctx, p); err != nil {
-		return refusal(log, "no offer", err)
+		return logRejection(log, "no offer", err)
 	}
 	log.Info("offered", "price", p.Price, "stake", p.Stake)
 	return nil

@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	// A sensor's owner offers once it has measured minArrivals readings, for at least a surveyPeriod.
+	// A sensor's owner offers once it has measured minArrivals readings, for at least a refreshPeriod.
 	minArrivals = 4
 	// The measurement covers arrivalWindowMS, or more if that has fewer than keptArrivals readings.
 	arrivalWindowMS = hour
@@ -29,7 +29,7 @@ func (a *arrivals) add() {
 	defer a.mu.Unlock()
 	now := a.elapsed()
 	a.times = append(a.times, now)
-	for len(a.times) > spansMost || len(a.times) > keptArrivals && a.times[0]+arrivalWindowMS < now {
+	for len(a.times) > maxSpans || len(a.times) > keptArrivals && a.times[0]+arrivalWindowMS < now {
 		a.times = a.times[1:]
 	}
 }
@@ -37,12 +37,12 @@ func (a *arrivals) add() {
 func (a *arrivals) sufficient() bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return len(a.times) >= minArrivals && a.elapsed() >= uint64(surveyPeriod.Milliseconds())
+	return len(a.times) >= minArrivals && a.elapsed() >= uint64(refreshPeriod.Milliseconds())
 }
 
-// objection returns why the sensor may fail a service, or "". It allows only half of the lateness and downtime that
+// declineReason returns why the sensor may fail a service, or "". It allows only half of the lateness and downtime that
 // the auditor does, because a client could choose terms that the sensor barely meets.
-func (a *arrivals) objection(s *service) string {
+func (a *arrivals) declineReason(s *service) string {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	limit, last := prorate(s.IntervalMS, 5, 4), a.times[0]
@@ -66,20 +66,20 @@ func (a *arrivals) objection(s *service) string {
 // measureSensor records the readings that the device itself publishes, until ctx ends.
 func (w *provider) measureSensor(ctx context.Context) error {
 	w.log.Info(fmt.Sprintf("measuring the sensor; offers for its uptime begin after %v and %d readings",
-		surveyPeriod, minArrivals))
-	w.followBroker(ctx, w.device, nil, func(ctx context.Context, at place) {
+		refreshPeriod, minArrivals))
+	w.followBroker(ctx, w.device, nil, func(ctx context.Context, at brokerInfo) {
 		w.receiveReadings(ctx, fmt.Sprintf("%x", w.device), w.device, at, func(string) { w.sensor.add() })
 	})
 	return nil
 }
 
-// sensorObjection returns why the owner declines to guarantee its sensor's uptime, or "".
-func (w *provider) sensorObjection(ctx context.Context, s *service) (string, error) {
+// sensorDeclineReason returns why the owner declines to guarantee its sensor's uptime, or "".
+func (w *provider) sensorDeclineReason(ctx context.Context, s *service) (string, error) {
 	if reason := s.unauditable(); reason != "" {
 		return reason, nil
 	}
-	if reason := w.sensor.objection(s); reason != "" || w.Auditor != 0 {
+	if reason := w.sensor.declineReason(s); reason != "" || w.Auditor != 0 {
 		return reason, nil
 	}
-	return w.creditObjection(ctx, s)
+	return w.creditDeclineReason(ctx, s)
 }

@@ -19,12 +19,12 @@ import (
 )
 
 // read announces access and saves its readings.
-func (s *shopper) read(ctx context.Context, object market.ID, b Bought) error {
+func (s *buyerSession) read(ctx context.Context, object market.ID, b Bought) error {
 	s.announce(b)
 	return s.save(ctx, object, b)
 }
 
-func (s *shopper) announce(b Bought) {
+func (s *buyerSession) announce(b Bought) {
 	if s.Ready != nil {
 		s.Ready(b)
 	}
@@ -32,8 +32,8 @@ func (s *shopper) announce(b Bought) {
 
 // save appends a device's readings to the file until the access to an object, the topic or the whole device, ends. The
 // access may be extended meanwhile.
-func (s *shopper) save(ctx context.Context, object market.ID, b Bought) error {
-	if s.table == nil {
+func (s *buyerSession) save(ctx context.Context, object market.ID, b Bought) error {
+	if s.csv == nil {
 		return nil
 	}
 	broker, err := brokerURL(b.Broker)
@@ -48,7 +48,7 @@ func (s *shopper) save(ctx context.Context, object market.ID, b Bought) error {
 	o.SetConnectionNotificationHandler(logConnectFailures(ctx, log, "no connection to the broker, retrying"+remedy))
 	o.SetOnConnectHandler(func(c paho.Client) {
 		t := c.Subscribe(b.Topic, 0, func(_ paho.Client, m paho.Message) {
-			if err := s.table.add(b.Device, string(m.Payload())); err != nil {
+			if err := s.csv.add(b.Device, string(m.Payload())); err != nil {
 				cancel(err)
 			}
 		})
@@ -64,8 +64,8 @@ func (s *shopper) save(ctx context.Context, object market.ID, b Bought) error {
 	defer c.Disconnect(0)
 	for {
 		var now status
-		if err := ask(ctx, s.client, "/v1/status", &now); err == nil {
-			if b.Until, err = s.end(ctx, object); err == nil && b.Until <= now.current() {
+		if err := getWithRetry(ctx, s.client, "/v1/status", &now); err == nil {
+			if b.Until, err = s.accessEnd(ctx, object); err == nil && b.Until <= now.current() {
 				s.Logger.Info("access has expired", "device", fmt.Sprintf("%x", b.Device))
 				return nil
 			}
@@ -82,30 +82,30 @@ func (s *shopper) save(ctx context.Context, object market.ID, b Bought) error {
 	}
 }
 
-// table is a CSV file that readings are added to: time, device, value.
-type table struct {
+// readingsCSV is a CSV file to which readings are appended. Its columns are time, device and value.
+type readingsCSV struct {
 	mu   sync.Mutex
 	file *os.File
 	csv  *safecsv.Writer
 }
 
-func openTable(path string) (*table, error) {
-	if err := checkTable(path); err != nil {
+func openReadingsCSV(path string) (*readingsCSV, error) {
+	if err := checkReadingsCSV(path); err != nil {
 		return nil, err
 	}
 	f, err := os.OpenFile(path, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
 	if err != nil {
 		return nil, err
 	}
-	t := &table{file: f, csv: safecsv.NewWriter(f)}
+	t := &readingsCSV{file: f, csv: safecsv.NewWriter(f)}
 	if info, err := f.Stat(); err == nil && info.Size() == 0 {
 		return t, errors.Join(t.csv.Write([]string{"time", "device", "value"}), t.flush())
 	}
 	return t, nil
 }
 
-// checkTable refuses an existing file that is not a table, such as a key file.
-func checkTable(path string) error {
+// checkReadingsCSV rejects an existing file that does not look like CSV, such as a key file.
+func checkReadingsCSV(path string) error {
 	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() || info.Size() == 0 {
 		return nil
 	}
@@ -121,8 +121,8 @@ func checkTable(path string) error {
 	return nil
 }
 
-// add writes a reading with the time at which it came.
-func (t *table) add(device market.ID, value string) error {
+// add appends a reading with its arrival time.
+func (t *readingsCSV) add(device market.ID, value string) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if err := t.csv.Write([]string{time.Now().UTC().Format("2006-01-02T15:04:05.000Z"), fmt.Sprintf("%x", device), value}); err != nil {
@@ -131,12 +131,12 @@ func (t *table) add(device market.ID, value string) error {
 	return t.flush()
 }
 
-func (t *table) flush() error {
+func (t *readingsCSV) flush() error {
 	t.csv.Flush()
 	return t.csv.Error()
 }
 
-func (t *table) close() error {
+func (t *readingsCSV) close() error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.file.Close()

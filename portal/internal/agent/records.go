@@ -16,7 +16,7 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// id, hash and key are in hex.
+// id and hash are encoded as hex in JSON. Public keys also use the type hash.
 type (
 	id   market.ID
 	hash market.Hash
@@ -35,17 +35,18 @@ func ParseID(text string) (market.ID, error) {
 	return market.ID(x), err
 }
 
-// What these programs need of the portal's answers.
+// These types hold the fields of the portal's responses that the programs use.
 type (
 	status struct {
 		Chain   uint32
 		Applied uint64 `json:",string"`
-		// Time is the ledger's, and Behind how far that is behind the portal's clock, in ms.
+		// Time is ledger time, and Behind is its lag behind the portal's clock, both in ms.
 		Time   uint64 `json:",string"`
 		Behind uint64 `json:",string"`
-		// Stalled is the part of Behind that an ongoing outage will not count, and Paused the total of past outages.
+		// Stalled is the part of Behind that ledger time will omit because of an ongoing outage. Paused is the total for
+		// past outages.
 		Stalled, Paused uint64 `json:",string"`
-		// Origin plus a ledger time is its date, until the next outage.
+		// Origin is the wall-clock time of ledger time 0. Each outage shifts it.
 		Origin time.Time
 		Broker struct {
 			Address          string
@@ -106,8 +107,8 @@ type (
 	}
 )
 
-// ask reads a path until the portal answers: it may be restarted meanwhile, or find that we ask too much at once.
-func ask(ctx context.Context, c *client.Client, path string, into any) error {
+// getWithRetry fetches a path. It retries while the portal is unreachable, fails or limits the request rate.
+func getWithRetry(ctx context.Context, c *client.Client, path string, into any) error {
 	for {
 		err := c.Get(ctx, path, into)
 		wait := time.Second
@@ -128,14 +129,14 @@ func ask(ctx context.Context, c *client.Client, path string, into any) error {
 	}
 }
 
-// absent says whether the portal knows no such record.
-func absent(err error) bool {
+// isNotFound reports whether err means that the portal has no such record.
+func isNotFound(err error) bool {
 	var p *client.Problem
 	return errors.As(err, &p) && p.Status == http.StatusNotFound
 }
 
-// refused says whether the ledger refused a transaction with one of some codes.
-func refused(err error, codes ...market.Code) bool {
+// rejectedWith reports whether the ledger rejected a transaction with one of the given codes.
+func rejectedWith(err error, codes ...market.Code) bool {
 	var p *client.Problem
 	if errors.As(err, &p) {
 		for _, c := range codes {
@@ -147,11 +148,11 @@ func refused(err error, codes ...market.Code) bool {
 	return false
 }
 
-// all reads a list to its end. path has a query already.
-func all[T any](ctx context.Context, c *client.Client, path string, each func(T)) (applied uint64, err error) {
+// forEachItem calls each for every item of a paginated list. path must already contain a query string.
+func forEachItem[T any](ctx context.Context, c *client.Client, path string, each func(T)) (applied uint64, err error) {
 	for after := ""; ; {
 		var x page[T]
-		if err := ask(ctx, c, path+after, &x); err != nil {
+		if err := getWithRetry(ctx, c, path+after, &x); err != nil {
 			return 0, err
 		}
 		if applied == 0 {
@@ -167,17 +168,17 @@ func all[T any](ctx context.Context, c *client.Client, path string, each func(T)
 	}
 }
 
-// param reads a parameter of the ledger. One that its rules do not have is 0.
+// param reads a ledger parameter. It returns 0 if the ledger's rules version lacks the parameter.
 func param(ctx context.Context, c *client.Client, p market.Param) (uint64, error) {
 	var rules struct{ Params map[string]json.Number }
-	if err := ask(ctx, c, "/v1/params", &rules); err != nil {
+	if err := getWithRetry(ctx, c, "/v1/params", &rules); err != nil {
 		return 0, err
 	}
 	return strconv.ParseUint(cmp.Or(rules.Params[p.String()].String(), "0"), 10, 64)
 }
 
-// made is the id of what a transaction has brought into being.
-func made(r *client.Receipt, kind string) (market.ID, error) {
+// createdID returns the ID of the object that a transaction created.
+func createdID(r *client.Receipt, kind string) (market.ID, error) {
 	text, _ := r.Result[kind].(string)
 	return ParseID(text)
 }

@@ -15,23 +15,24 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// Registrar lets in who has an invitation: it opens an account for their key, and pays what they begin with.
+// Registrar enrols users who have an invitation: it opens an account for their key and pays their initial balance.
 type Registrar struct {
 	Portal string
-	// Key is that of the registrar's account, whose tokens newcomers get.
+	// Key is the private key of the registrar's account, which funds the new accounts.
 	Key [32]byte
-	// Guests is the file that remembers whose invitations were used.
+	// Guests is the file that records the used invitations.
 	Guests string
 	Logger *slog.Logger
-	// Ready, if not nil, is told when newcomers are let in.
+	// Ready, if set, is called when the registrar starts accepting enrolments.
 	Ready func()
 
-	// signing is how long a newcomer has to sign (5 s) before it is the next one's turn, in which the draft may still be signed.
-	signing time.Duration
+	// signingTimeout is how long the registrar waits for a newcomer's signature before it serves the next newcomer
+	// (default: 5 s). The draft may still be signed afterwards.
+	signingTimeout time.Duration
 }
 
-// Invitation makes the code of one that ends after a time.
-func (r *Registrar) Invitation(ctx context.Context, lasts time.Duration, tokens uint64) (string, error) {
+// Invitation creates an invitation code that expires after the given duration.
+func (r *Registrar) Invitation(ctx context.Context, validity time.Duration, tokens uint64) (string, error) {
 	c := client.New(r.Portal)
 	a, err := r.account(ctx, c)
 	if err != nil {
@@ -44,10 +45,10 @@ func (r *Registrar) Invitation(ctx context.Context, lasts time.Duration, tokens 
 	if balance, err := balanceOf(ctx, c, a.Number); err != nil || balance < tokens {
 		return "", errors.Join(err, fmt.Errorf("the registrar has %d tokens, and cannot promise %d", balance, tokens))
 	}
-	return invite.New(r.Key, a.Number, s.Chain, time.Now().Add(lasts), tokens)
+	return invite.New(r.Key, a.Number, s.Chain, time.Now().Add(validity), tokens)
 }
 
-// account is that of the registrar.
+// account returns the registrar's account, after checking its role.
 func (r *Registrar) account(ctx context.Context, c *client.Client) (*client.Account, error) {
 	a, err := c.Account(ctx, r.Key)
 	if err != nil {
@@ -63,35 +64,35 @@ func (r *Registrar) account(ctx context.Context, c *client.Client) (*client.Acco
 	return a, nil
 }
 
-// desk is a Registrar at work.
-type desk struct {
+// registrarRunner is the state of a running Registrar.
+type registrarRunner struct {
 	*Registrar
 	client *client.Client
 	own    *client.Account
 	chain  uint32
-	guests *guests
+	guests *inviteeStore
 }
 
-// Run works until ctx ends.
+// Run processes enrolments until ctx ends.
 func (r *Registrar) Run(ctx context.Context) (err error) {
 	if r.Logger == nil {
 		r.Logger = slog.New(slog.DiscardHandler)
 	}
-	if r.signing == 0 {
-		r.signing = 5 * time.Second
+	if r.signingTimeout == 0 {
+		r.signingTimeout = 5 * time.Second
 	}
 	defer func() {
 		if ctx.Err() != nil {
 			err = nil
 		}
 	}()
-	d := &desk{Registrar: r, client: client.New(r.Portal)}
-	if d.guests, err = openGuests(r.Guests); err != nil {
+	d := &registrarRunner{Registrar: r, client: client.New(r.Portal)}
+	if d.guests, err = openInvitees(r.Guests); err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, d.guests.close()) }()
 	var now status
-	if err := ask(ctx, d.client, "/v1/status", &now); err != nil {
+	if err := getWithRetry(ctx, d.client, "/v1/status", &now); err != nil {
 		return err
 	}
 	d.chain = now.Chain
@@ -113,9 +114,9 @@ func (r *Registrar) Run(ctx context.Context) (err error) {
 	return nil
 }
 
-// serve pays whom it owes, and answers those who wait.
-func (d *desk) serve(ctx context.Context) error {
-	if err := d.settle(ctx); err != nil {
+// serve makes the outstanding payments, and then handles the waiting enrolment requests.
+func (d *registrarRunner) serve(ctx context.Context) error {
+	if err := d.payPending(ctx); err != nil {
 		return err
 	}
 	list, err := d.own.Newcomers(ctx)
@@ -127,26 +128,27 @@ func (d *desk) serve(ctx context.Context) error {
 		if err := key.UnmarshalText([]byte(n.Key)); err != nil {
 			return err
 		}
-		if err := d.receive(ctx, market.Key(key), n.Invitation); err != nil {
+		if err := d.handleEnrolment(ctx, market.Key(key), n.Invitation); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// receive answers one newcomer.
-func (d *desk) receive(ctx context.Context, key market.Key, shown string) error {
+// handleEnrolment admits or rejects one newcomer.
+func (d *registrarRunner) handleEnrolment(ctx context.Context, key market.Key, shown string) error {
 	v, err := invite.Check(shown, d.Key, d.chain, key, time.Now())
 	if err != nil {
 		return d.refuse(ctx, key, err.Error())
 	}
-	// The nonce of the draft is older than the look at the other keys that came with this invitation. If one of them gets its account
-	// after that look, it takes this nonce, and the draft is void: an invitation never opens two accounts.
+	// The draft's nonce is chosen before the invitation's other keys are checked. If one of them opens its account after
+	// the check, that transaction uses the nonce and invalidates this draft. An invitation therefore never opens two
+	// accounts.
 	draft, err := d.own.Draft(ctx, &market.AccountOpen{Key: key, Scheme: market.SchemeEd25519})
 	if err != nil {
 		return err
 	}
-	g := d.guests.of(&v)
+	g := d.guests.findOrNew(&v)
 	for _, other := range g.Keys {
 		if n, err := d.accountOf(ctx, other); err != nil {
 			return err
@@ -154,43 +156,43 @@ func (d *desk) receive(ctx context.Context, key market.Key, shown string) error 
 			return d.refuse(ctx, key, "this invitation was used already: ask for another")
 		}
 	}
-	if len(g.Keys) >= keysMost && !slices.Contains(g.Keys, hash(key)) {
-		return d.refuse(ctx, key, "this invitation came with too many keys: ask for another")
+	if len(g.Keys) >= maxKeysPerInvitation && !slices.Contains(g.Keys, hash(key)) {
+		return d.refuse(ctx, key, "this invitation was presented with too many keys: ask for another")
 	}
-	if ok, err := d.affords(ctx, v.Tokens, 2); err != nil {
+	if ok, err := d.canAfford(ctx, v.Tokens, 2); err != nil {
 		return err
 	} else if !ok {
 		d.Logger.Error("the registrar has too few tokens for new accounts", "needs", v.Tokens)
-		return d.refuse(ctx, key, "the registrar has no tokens left for newcomers: tell them")
+		return d.refuse(ctx, key, "the registrar has no tokens left for newcomers: notify the registrar")
 	}
-	if err := d.guests.expect(g, key); err != nil {
+	if err := d.guests.recordKey(g, key); err != nil {
 		return err
 	}
 	if err := d.own.Admit(ctx, key, draft); err != nil {
-		if absent(err) { // who has left may come again
+		if isNotFound(err) { // the newcomer has stopped waiting, and may retry
 			return nil
 		}
 		return err
 	}
-	if err := d.await(ctx, hash(key)); err != nil {
+	if err := d.awaitAccount(ctx, hash(key)); err != nil {
 		return err
 	}
-	return d.settle(ctx)
+	return d.payPending(ctx)
 }
 
-// await returns when a newcomer has an account, or has not signed in time. It does not follow events: an address has few streams, and
-// devices need them.
-func (d *desk) await(ctx context.Context, key hash) error {
-	late := time.After(d.signing)
-	look := time.NewTicker(50 * time.Millisecond)
-	defer look.Stop()
+// awaitAccount waits until a newcomer has an account, or until signingTimeout. It polls, because a portal allows few
+// event streams per address and devices need them.
+func (d *registrarRunner) awaitAccount(ctx context.Context, key hash) error {
+	timeout := time.After(d.signingTimeout)
+	poll := time.NewTicker(50 * time.Millisecond)
+	defer poll.Stop()
 	for {
 		if a, err := d.accountOf(ctx, key); err != nil || a != nil {
 			return err
 		}
 		select {
-		case <-look.C:
-		case <-late:
+		case <-poll.C:
+		case <-timeout:
 			return nil
 		case <-ctx.Done():
 			return context.Cause(ctx)
@@ -198,43 +200,44 @@ func (d *desk) await(ctx context.Context, key hash) error {
 	}
 }
 
-func (d *desk) refuse(ctx context.Context, key market.Key, why string) error {
+func (d *registrarRunner) refuse(ctx context.Context, key market.Key, why string) error {
 	d.Logger.Info("enrolment rejected", "key", fmt.Sprintf("%x", key), "reason", why)
 	err := d.own.Refuse(ctx, key, why)
-	if absent(err) {
+	if isNotFound(err) {
 		return nil
 	}
 	return err
 }
 
-// holder is the account of a key.
-type holder struct {
+// accountState holds the fields of an account that the registrar uses.
+type accountState struct {
 	Account uint64 `json:",string"`
 	Balance uint64 `json:",string"`
 	Nonce   uint64 `json:",string"`
 }
 
-// untouched reports whether a guest has not been paid for certain: it has less than that, and never spent anything.
-func (a *holder) untouched(g *guest) bool { return a.Nonce == 0 && a.Balance < g.Tokens }
+// certainlyUnpaid reports whether an invitee cannot have been paid: its balance is below the promised amount, and it
+// has never sent a transaction.
+func (a *accountState) certainlyUnpaid(g *invitee) bool { return a.Nonce == 0 && a.Balance < g.Tokens }
 
 // accountOf returns nil if a key has no account.
-func (d *desk) accountOf(ctx context.Context, key hash) (*holder, error) {
-	x := new(holder)
-	err := ask(ctx, d.client, fmt.Sprintf("/v1/accounts?key=%x", key), x)
-	if absent(err) {
+func (d *registrarRunner) accountOf(ctx context.Context, key hash) (*accountState, error) {
+	x := new(accountState)
+	err := getWithRetry(ctx, d.client, fmt.Sprintf("/v1/accounts?key=%x", key), x)
+	if isNotFound(err) {
 		return nil, nil
 	}
 	return x, err
 }
 
 func balanceOf(ctx context.Context, c *client.Client, account uint64) (uint64, error) {
-	var x holder
-	err := ask(ctx, c, fmt.Sprintf("/v1/accounts/%d", account), &x)
+	var x accountState
+	err := getWithRetry(ctx, c, fmt.Sprintf("/v1/accounts/%d", account), &x)
 	return x.Balance, err
 }
 
-// settle pays all guests who have their account and not yet their tokens.
-func (d *desk) settle(ctx context.Context) error {
+// payPending pays all invitees who have an account but have not received their tokens.
+func (d *registrarRunner) payPending(ctx context.Context) error {
 	for _, g := range d.guests.unpaid() {
 		for _, key := range g.Keys {
 			a, err := d.accountOf(ctx, key)
@@ -250,65 +253,67 @@ func (d *desk) settle(ctx context.Context) error {
 			break
 		}
 	}
-	return d.guests.sweep(time.Now())
+	return d.guests.prune(time.Now())
 }
 
-// pay gives a guest its tokens, once.
-func (d *desk) pay(ctx context.Context, g *guest, a *holder) error {
+// pay transfers an invitee's tokens, at most once.
+func (d *registrarRunner) pay(ctx context.Context, g *invitee, a *accountState) error {
 	if g.Tokens > 0 {
 		if arrived, err := d.transfer(ctx, g, a); err != nil || !arrived {
 			return err
 		}
 	}
 	d.Logger.Info("enrolment completed", "account", a.Account, "tokens", g.Tokens)
-	return d.guests.paid(g)
+	return d.guests.markPaid(g)
 }
 
-// affords reports whether the registrar has so many tokens and the fees of so many transactions. Refused ones cost fees, too.
-func (d *desk) affords(ctx context.Context, tokens uint64, transactions int) (bool, error) {
+// canAfford reports whether the registrar can pay the tokens plus the fees for the given number of transactions.
+// Checking first matters because a rejected transaction also costs a fee.
+func (d *registrarRunner) canAfford(ctx context.Context, tokens uint64, transactions int) (bool, error) {
 	balance, err := balanceOf(ctx, d.client, d.own.Number)
 	return balance >= tokens+uint64(transactions)*uint64(d.own.Fee()), err
 }
 
-// transfer sends a payment that is on the disk. Whatever ends this program, the same bytes are sent again: they take effect once, and the ledger
-// says what became of them.
-func (d *desk) transfer(ctx context.Context, g *guest, a *holder) (arrived bool, err error) {
+// transfer stores a signed payment on disk and then sends it. After a crash, the same bytes are resent, so the payment
+// executes only once and the ledger reports its outcome.
+func (d *registrarRunner) transfer(ctx context.Context, g *invitee, a *accountState) (arrived bool, err error) {
 	fresh := g.Payment == nil
 	if fresh {
 		if g.Paying != 0 {
 			var now status
-			if err := ask(ctx, d.client, "/v1/status", &now); err != nil || !a.untouched(g) || now.Time < g.Paying {
-				return !a.untouched(g), err
+			if err := getWithRetry(ctx, d.client, "/v1/status", &now); err != nil || !a.certainlyUnpaid(g) || now.Time < g.Paying {
+				return !a.certainlyUnpaid(g), err
 			}
 		}
-		if ok, err := d.affords(ctx, g.Tokens, 1); err != nil {
+		if ok, err := d.canAfford(ctx, g.Tokens, 1); err != nil {
 			return false, err
 		} else if !ok {
-			return false, d.owe(g, a) // others need not wait for that
+			return false, d.recordDebt(g, a) // a debt does not block other newcomers
 		}
 		payment, err := d.own.Sign(ctx, &market.Transfer{To: a.Account, Amount: g.Tokens, Memo: []byte("welcome")})
 		if err != nil {
 			return false, err
 		}
-		if err := d.guests.pay(g, payment); err != nil {
+		if err := d.guests.recordPayment(g, payment); err != nil {
 			return false, err
 		}
-	} else if err := d.guests.keep(); err != nil {
+	} else if err := d.guests.flush(); err != nil {
 		return false, err
 	}
 	_, err = d.client.Post(ctx, g.Payment)
 	switch {
 	case err == nil:
 		return true, nil
-	case refused(err, market.ErrFunds, market.ErrFee):
-		return false, d.owe(g, a)
-	case !fresh && refused(err, market.ErrExpired): // its nonce is still free: it did not arrive, and never will
-	case !fresh && refused(err, market.ErrNonceReplay, market.ErrSignature):
-		now := new(holder)
-		if err := ask(ctx, d.client, fmt.Sprintf("/v1/accounts/%d", a.Account), now); err != nil {
+	case rejectedWith(err, market.ErrFunds, market.ErrFee):
+		return false, d.recordDebt(g, a)
+	// the nonce is unused, so the payment did not execute and never will
+	case !fresh && rejectedWith(err, market.ErrExpired):
+	case !fresh && rejectedWith(err, market.ErrNonceReplay, market.ErrSignature):
+		now := new(accountState)
+		if err := getWithRetry(ctx, d.client, fmt.Sprintf("/v1/accounts/%d", a.Account), now); err != nil {
 			return false, err
 		}
-		if missed, err := d.missed(ctx, g, now); err != nil {
+		if missed, err := d.paymentMissed(ctx, g, now); err != nil {
 			return false, err
 		} else if !missed {
 			d.Logger.Error("the portal no longer has the result of a new account's funding transfer: check the balance, and send the tokens if they are missing", "account", a.Account, "tokens", g.Tokens)
@@ -321,18 +326,19 @@ func (d *desk) transfer(ctx context.Context, g *guest, a *holder) (arrived bool,
 	return d.transfer(ctx, g, a)
 }
 
-// owe notes a debt. It is paid when the registrar has tokens again.
-func (d *desk) owe(g *guest, a *holder) error {
+// recordDebt marks an invitee's tokens as owed. They are paid when the registrar has enough tokens again.
+func (d *registrarRunner) recordDebt(g *invitee, a *accountState) error {
 	if g.Owed && g.Payment == nil {
 		return nil
 	}
 	d.Logger.Error("the registrar has too few tokens to fund a new account; the payment is still owed", "account", a.Account, "tokens", g.Tokens)
-	return d.guests.owe(g)
+	return d.guests.markOwed(g)
 }
 
-// missed reports whether a payment certainly did not arrive whose nonce was used, and which the portal does not know. The ledger remembers the last
-// transaction of each account; if there were others after it, only a newcomer who has less than that and has spent nothing tells.
-func (d *desk) missed(ctx context.Context, g *guest, a *holder) (bool, error) {
+// paymentMissed reports whether a payment certainly did not execute, given that its nonce is used and the portal has no
+// receipt for it. The ledger stores the last transaction of each account. If the registrar has sent later transactions,
+// the only remaining evidence is the newcomer's account; see certainlyUnpaid.
+func (d *registrarRunner) paymentMissed(ctx context.Context, g *invitee, a *accountState) (bool, error) {
 	x, _, err := market.DecodeTx(g.Payment)
 	if err != nil {
 		return false, err
@@ -344,11 +350,11 @@ func (d *desk) missed(ctx context.Context, g *guest, a *holder) (bool, error) {
 			Code market.Code
 		}
 	}
-	if err := ask(ctx, d.client, fmt.Sprintf("/v1/accounts/%d", d.own.Number), &own); err != nil {
+	if err := getWithRetry(ctx, d.client, fmt.Sprintf("/v1/accounts/%d", d.own.Number), &own); err != nil {
 		return false, err
 	}
 	if own.Nonce <= x.Nonce && own.Last != nil {
 		return own.Last.Tx != fmt.Sprintf("%x", x.ID()) || own.Last.Code != market.OK, nil
 	}
-	return a.untouched(g), nil
+	return a.certainlyUnpaid(g), nil
 }

@@ -26,20 +26,20 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// office is a marketplace with two registrars, accounts 1 and 3, and somebody else, account 2.
-type office struct {
+// registrarFixture is a marketplace with two registrars (accounts 1 and 3) and an ordinary user (account 2).
+type registrarFixture struct {
 	*testing.T
 	*portaltest.Cluster
 	client *client.Client
 	url    string
 	guests string
-	// post, if it is set, gets the transactions that are sent to the portal.
+	// post, if set, intercepts the transactions that are sent to the portal.
 	post atomic.Pointer[func(portal http.Handler, r *http.Request)]
 }
 
 func seedOf(account uint64) [32]byte { return [32]byte{byte(account), 0xC1} }
 
-func openOffice(t *testing.T) *office {
+func newRegistrarFixture(t *testing.T) *registrarFixture {
 	scheme := auth.RealApp()
 	g := &market.Genesis{Chain: 7, Rules: market.MaxRules(), F: 1, Replicas: []uint64{11, 12, 13, 14}, FirstAccount: 100}
 	for _, id := range []uint64{1, 2, 3, 11, 12, 13, 14} {
@@ -52,7 +52,7 @@ func openOffice(t *testing.T) *office {
 	c := portaltest.New(t, g, scheme)
 	h, err := api.New(c.Ledger, c, api.Options{Log: slog.New(slog.DiscardHandler), Reads: 1e6, Writes: 1e6, Wait: 100 * time.Millisecond})
 	require.NoError(t, err)
-	o := &office{T: t, Cluster: c, guests: filepath.Join(t.TempDir(), "guests.json")}
+	o := &registrarFixture{T: t, Cluster: c, guests: filepath.Join(t.TempDir(), "guests.json")}
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if post := o.post.Load(); post != nil && r.Method == http.MethodPost && r.URL.Path == "/v1/transactions" {
 			(*post)(h, r)
@@ -65,13 +65,13 @@ func openOffice(t *testing.T) *office {
 	return o
 }
 
-// work runs the registrar's program until the test calls what it returns.
-func (o *office) work() (stop func()) { return o.workAs(1, o.guests) }
+// startRegistrar runs the registrar with account 1 until stop is called.
+func (o *registrarFixture) startRegistrar() (stop func()) { return o.startRegistrarAs(1, o.guests) }
 
-func (o *office) workAs(registrar uint64, guests string) (stop func()) {
+func (o *registrarFixture) startRegistrarAs(registrar uint64, guests string) (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error, 1)
-	r := &Registrar{Portal: o.url, Key: seedOf(registrar), Guests: guests, signing: 100 * time.Millisecond}
+	r := &Registrar{Portal: o.url, Key: seedOf(registrar), Guests: guests, signingTimeout: 100 * time.Millisecond}
 	go func() { done <- r.Run(ctx) }()
 	return func() {
 		cancel()
@@ -79,7 +79,7 @@ func (o *office) workAs(registrar uint64, guests string) (stop func()) {
 	}
 }
 
-func (o *office) invitation() string {
+func (o *registrarFixture) invitation() string {
 	o.Helper()
 	r := Registrar{Portal: o.url, Key: seedOf(1)}
 	code, err := r.Invitation(context.Background(), time.Hour, 1200)
@@ -87,8 +87,8 @@ func (o *office) invitation() string {
 	return code
 }
 
-// send asks the portal for something and returns the status.
-func (o *office) send(method, path, contentType, body string, into any) int {
+// send makes an HTTP request to the portal and returns the status code.
+func (o *registrarFixture) send(method, path, contentType, body string, into any) int {
 	o.Helper()
 	r, err := http.NewRequest(method, o.url+path, strings.NewReader(body))
 	require.NoError(o, err)
@@ -100,8 +100,8 @@ func (o *office) send(method, path, contentType, body string, into any) int {
 	return a.StatusCode
 }
 
-// come asks for an account until a registrar answers with a draft or a refusal.
-func (o *office) come(code string, seed [32]byte) (draft, refusal string) {
+// requestEnrolment asks for an account until a registrar answers with a draft or a refusal.
+func (o *registrarFixture) requestEnrolment(code string, seed [32]byte) (draft, refusal string) {
 	o.Helper()
 	key := auth.RealApp().Public(seed)
 	shown, err := invite.Show(code, 7, key)
@@ -115,8 +115,8 @@ func (o *office) come(code string, seed [32]byte) (draft, refusal string) {
 	}
 }
 
-// enter signs a draft with a new key and sends it. It returns the code of the ledger.
-func (o *office) enter(draft string, seed [32]byte) market.Code {
+// submitDraft signs a draft with the new key and submits it. It returns the ledger's result code.
+func (o *registrarFixture) submitDraft(draft string, seed [32]byte) market.Code {
 	o.Helper()
 	var d struct {
 		Sender, Nonce, ValidUntil uint64 `json:",string"`
@@ -136,8 +136,8 @@ func (o *office) enter(draft string, seed [32]byte) market.Code {
 	return market.CodeOf(results[0])
 }
 
-// has waits until an account has some tokens.
-func (o *office) has(seed [32]byte, tokens uint64) {
+// awaitBalance waits until an account has the given balance.
+func (o *registrarFixture) awaitBalance(seed [32]byte, tokens uint64) {
 	o.Helper()
 	for {
 		changed := o.Ledger.Changed()
@@ -153,37 +153,39 @@ func (o *office) has(seed [32]byte, tokens uint64) {
 		select {
 		case <-changed:
 		case <-time.After(time.Minute):
-			require.Fail(o, "the tokens did not come")
+			require.Fail(o, "the account was not funded")
 		}
 	}
 }
 
-// An invitation opens one account with what it promises, whoever else comes with it, and whenever the registrar's program is started again.
-func TestInvitationsAreForOne(t *testing.T) {
-	o := openOffice(t)
-	stop := o.work()
+// An invitation opens exactly one account with the promised tokens, even if several users present it or the registrar
+// restarts.
+func TestInvitationOpensOnlyOneAccount(t *testing.T) {
+	o := newRegistrarFixture(t)
+	stop := o.startRegistrar()
 	code := o.invitation()
 	lost, ann, ben := [32]byte{1}, [32]byte{2}, [32]byte{3}
 
-	first, refusal := o.come(code, lost) // who never signs, since the key was lost
+	// this draft is not signed in time, because the user has lost the key
+	first, refusal := o.requestEnrolment(code, lost)
 	require.Empty(t, refusal)
-	second, refusal := o.come(code, ann)
+	second, refusal := o.requestEnrolment(code, ann)
 	require.Empty(t, refusal, "the invitation is not lost with the key")
-	require.Equal(t, market.OK, o.enter(second, ann))
-	o.has(ann, 1200)
-	require.Equal(t, market.ErrNonceReplay, o.enter(first, lost), "only one of the drafts opens an account")
-	_, refusal = o.come(code, ben)
+	require.Equal(t, market.OK, o.submitDraft(second, ann))
+	o.awaitBalance(ann, 1200)
+	require.Equal(t, market.ErrNonceReplay, o.submitDraft(first, lost), "only one of the drafts opens an account")
+	_, refusal = o.requestEnrolment(code, ben)
 	require.Contains(t, refusal, "used already")
 	stop()
 
-	stop = o.work()
-	_, refusal = o.come(code, ben)
+	stop = o.startRegistrar()
+	_, refusal = o.requestEnrolment(code, ben)
 	require.Contains(t, refusal, "used already", "after a restart, too")
-	draft, refusal := o.come(o.invitation(), ben)
+	draft, refusal := o.requestEnrolment(o.invitation(), ben)
 	require.Empty(t, refusal)
-	require.Equal(t, market.OK, o.enter(draft, ben))
-	o.has(ben, 1200)
-	o.has(ann, 1200)
+	require.Equal(t, market.OK, o.submitDraft(draft, ben))
+	o.awaitBalance(ben, 1200)
+	o.awaitBalance(ann, 1200)
 
 	_, err := (&Registrar{Portal: o.url, Key: seedOf(1)}).Invitation(t.Context(), time.Hour, 1200)
 	require.ErrorContains(t, err, "has 600 tokens, and cannot promise 1200")
@@ -192,33 +194,34 @@ func TestInvitationsAreForOne(t *testing.T) {
 	stop()
 }
 
-// Who signs after the registrar's program has ended has an account, and gets the tokens when the program is back, once.
-func TestTokensComeAfterARestart(t *testing.T) {
-	o := openOffice(t)
-	stop := o.work()
+// A newcomer who signs after the registrar has stopped gets an account, and is paid exactly once after the restart.
+func TestRegistrarPaysAfterARestart(t *testing.T) {
+	o := newRegistrarFixture(t)
+	stop := o.startRegistrar()
 	ann := [32]byte{2}
-	draft, refusal := o.come(o.invitation(), ann)
+	draft, refusal := o.requestEnrolment(o.invitation(), ann)
 	require.Empty(t, refusal)
 	stop()
-	require.Equal(t, market.OK, o.enter(draft, ann))
+	require.Equal(t, market.OK, o.submitDraft(draft, ann))
 	for range 2 {
-		stop = o.work()
-		o.has(ann, 1200)
+		stop = o.startRegistrar()
+		o.awaitBalance(ann, 1200)
 		stop()
 	}
-	o.has(ann, 1200)
+	o.awaitBalance(ann, 1200)
 }
 
-// The registrar's program ends in the middle of a payment, which has arrived or not, and the newcomer sends something before it is back. The tokens come once.
-func TestTokensComeOnce(t *testing.T) {
+// The registrar stops during a payment, which may or may not have executed, and the newcomer sends a transaction before
+// the restart. The newcomer is paid exactly once.
+func TestInterruptedPaymentExecutesOnce(t *testing.T) {
 	for _, arrives := range []bool{false, true} {
-		o := openOffice(t)
-		stop := o.work()
+		o := newRegistrarFixture(t)
+		stop := o.startRegistrar()
 		ann, ben := [32]byte{2}, [32]byte{3}
-		draft, refusal := o.come(o.invitation(), ann)
+		draft, refusal := o.requestEnrolment(o.invitation(), ann)
 		require.Empty(t, refusal)
 		sent := make(chan bool, 1)
-		cut := func(portal http.Handler, r *http.Request) {
+		intercept := func(portal http.Handler, r *http.Request) {
 			if arrives {
 				portal.ServeHTTP(httptest.NewRecorder(), r)
 			}
@@ -227,8 +230,8 @@ func TestTokensComeOnce(t *testing.T) {
 			default:
 			}
 		}
-		o.post.Store(&cut)
-		require.Equal(t, market.OK, o.enter(draft, ann))
+		o.post.Store(&intercept)
+		require.Equal(t, market.OK, o.submitDraft(draft, ann))
 		<-sent
 		stop()
 		o.post.Store(nil)
@@ -236,9 +239,10 @@ func TestTokensComeOnce(t *testing.T) {
 		guest, err := o.client.Account(t.Context(), ann)
 		require.NoError(t, err)
 		_, err = guest.Send(t.Context(), &market.Transfer{To: 2, Amount: 1200})
-		require.Equal(t, !arrives, refused(err, market.ErrFunds), "%v", err)
-		stop = o.work()
-		_, refusal = o.come(o.invitation(), ben) // who is answered after those who are owed something
+		require.Equal(t, !arrives, rejectedWith(err, market.ErrFunds), "%v", err)
+		stop = o.startRegistrar()
+		// the registrar responds only after making its outstanding payments
+		_, refusal = o.requestEnrolment(o.invitation(), ben)
 		require.Empty(t, refusal)
 		stop()
 		registrar, err := balanceOf(t.Context(), o.client, 1)
@@ -248,74 +252,75 @@ func TestTokensComeOnce(t *testing.T) {
 }
 
 // A registrar that owes tokens sends nothing until it has them: a refused payment would cost a fee each time.
-func TestDebtsCostNothing(t *testing.T) {
-	o := openOffice(t)
+func TestUnfundedRegistrarSendsNoPayment(t *testing.T) {
+	o := newRegistrarFixture(t)
 	registrar, err := o.client.Account(t.Context(), seedOf(1))
 	require.NoError(t, err)
-	guests, err := openGuests(filepath.Join(t.TempDir(), "guests"))
+	guests, err := openInvitees(filepath.Join(t.TempDir(), "guests"))
 	require.NoError(t, err)
-	d := &desk{Registrar: &Registrar{Logger: slog.New(slog.DiscardHandler)}, client: o.client, own: registrar, guests: guests}
-	g := &guest{Tokens: 3001}
+	d := &registrarRunner{Registrar: &Registrar{Logger: slog.New(slog.DiscardHandler)}, client: o.client, own: registrar, guests: guests}
+	g := &invitee{Tokens: 3001}
 	for range 3 {
-		arrived, err := d.transfer(t.Context(), g, &holder{Account: 2})
+		arrived, err := d.transfer(t.Context(), g, &accountState{Account: 2})
 		require.NoError(t, err)
 		require.False(t, arrived)
 	}
 	require.True(t, g.Owed)
-	var own holder
-	require.NoError(t, ask(t.Context(), o.client, "/v1/accounts/1", &own))
+	var own accountState
+	require.NoError(t, getWithRetry(t.Context(), o.client, "/v1/accounts/1", &own))
 	require.Zero(t, own.Nonce)
 	g.Tokens = 3000
-	arrived, err := d.transfer(t.Context(), g, &holder{Account: 2})
+	arrived, err := d.transfer(t.Context(), g, &accountState{Account: 2})
 	require.NoError(t, err)
 	require.True(t, arrived)
 	require.NoError(t, guests.close())
 }
 
-// What a full disk did not take is written before anybody acts on it.
-func TestFullDisk(t *testing.T) {
+// A write that failed, as on a full disk, is repeated before the registrar acts on the data.
+func TestInviteeStoreRetriesAFailedWrite(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "guests")
-	b, err := openGuests(path)
+	b, err := openInvitees(path)
 	require.NoError(t, err)
-	g := &guest{Invitation: "one"}
+	g := &invitee{Invitation: "one"}
 	b.path = filepath.Join(path, "nowhere")
-	require.Error(t, b.expect(g, market.Key{1}))
-	require.Error(t, b.expect(g, market.Key{1}))
+	require.Error(t, b.recordKey(g, market.Key{1}))
+	require.Error(t, b.recordKey(g, market.Key{1}))
 	b.path = path
-	require.NoError(t, b.expect(g, market.Key{1}))
+	require.NoError(t, b.recordKey(g, market.Key{1}))
 	require.NoError(t, b.close())
-	b, err = openGuests(path)
+	b, err = openInvitees(path)
 	require.NoError(t, err)
 	require.Len(t, b.list, 1)
 	require.Len(t, b.list[0].Keys, 1)
 	require.NoError(t, b.close())
 }
 
-// Whether a payment whose nonce is gone has arrived can be told without the portal's memory as long as nothing came after it.
-func TestPaymentsThatNobodyRemembers(t *testing.T) {
-	o := openOffice(t)
+// The outcome of a payment whose nonce is used can be determined without a receipt, as long as the registrar has sent
+// no later transaction.
+func TestMissedPaymentIsDetectedWithoutAReceipt(t *testing.T) {
+	o := newRegistrarFixture(t)
 	registrar, err := o.client.Account(t.Context(), seedOf(1))
 	require.NoError(t, err)
-	d := &desk{Registrar: &Registrar{Logger: slog.New(slog.DiscardHandler)}, client: o.client, own: registrar}
+	d := &registrarRunner{Registrar: &Registrar{Logger: slog.New(slog.DiscardHandler)}, client: o.client, own: registrar}
 	payment, err := registrar.Sign(t.Context(), &market.Transfer{To: 2, Amount: 5})
 	require.NoError(t, err)
-	g := &guest{Tokens: 5, Payment: payment}
-	spent, fresh := &holder{Account: 2, Nonce: 1}, &holder{Account: 2}
-	for _, want := range []bool{true, false} { // only the last transaction of the account is certain
+	g := &invitee{Tokens: 5, Payment: payment}
+	spent, fresh := &accountState{Account: 2, Nonce: 1}, &accountState{Account: 2}
+	for _, want := range []bool{true, false} { // the ledger stores only the account's last transaction
 		_, err = registrar.Send(t.Context(), &market.Transfer{To: 3, Amount: 1})
 		require.NoError(t, err)
-		missed, err := d.missed(t.Context(), g, spent)
+		missed, err := d.paymentMissed(t.Context(), g, spent)
 		require.NoError(t, err)
 		require.Equal(t, want, missed)
-		missed, err = d.missed(t.Context(), g, fresh)
+		missed, err = d.paymentMissed(t.Context(), g, fresh)
 		require.NoError(t, err)
 		require.True(t, missed)
 	}
 }
 
-// Nobody but a registrar answers newcomers.
+// Only a registrar can respond to enrolment requests.
 func TestOnlyRegistrarsAnswer(t *testing.T) {
-	o := openOffice(t)
+	o := newRegistrarFixture(t)
 	key := auth.RealApp().Public([32]byte{2})
 	var x struct{ Detail string }
 	require.Equal(t, http.StatusAccepted, o.send(http.MethodPost, "/v1/enrolments", "application/json", fmt.Sprintf(`{"key": "%x", "invitation": "hello"}`, key), &x))
@@ -324,8 +329,8 @@ func TestOnlyRegistrarsAnswer(t *testing.T) {
 	require.ErrorContains(t, other.Refuse(t.Context(), key, "go away"), "must be signed by a registrar")
 	list, err := other.Newcomers(t.Context())
 	require.NoError(t, err)
-	require.Equal(t, []client.Newcomer{{Key: fmt.Sprintf("%x", key), Invitation: "hello"}}, list, "who waits goes on waiting")
-	stop := o.work()
+	require.Equal(t, []client.Newcomer{{Key: fmt.Sprintf("%x", key), Invitation: "hello"}}, list, "the request is still pending")
+	stop := o.startRegistrar()
 	defer stop()
 	for x.Detail = ""; x.Detail == ""; {
 		o.send(http.MethodPost, "/v1/enrolments", "application/json", fmt.Sprintf(`{"key": "%x", "invitation": "hello"}`, key), &x)
@@ -333,37 +338,37 @@ func TestOnlyRegistrarsAnswer(t *testing.T) {
 	require.Contains(t, x.Detail, "invalid invitation")
 }
 
-// A whole class comes in from one address within minutes, one after the other.
+// A classroom of users enrols in sequence from one address within minutes.
 func TestManyNewcomers(t *testing.T) {
-	o := openOffice(t)
-	stop := o.work()
+	o := newRegistrarFixture(t)
+	stop := o.startRegistrar()
 	defer stop()
 	r := Registrar{Portal: o.url, Key: seedOf(1)}
 	for i := range byte(40) {
 		code, err := r.Invitation(t.Context(), time.Hour, 7)
 		require.NoError(t, err)
 		seed := [32]byte{i, 9}
-		draft, refusal := o.come(code, seed)
+		draft, refusal := o.requestEnrolment(code, seed)
 		require.Empty(t, refusal, "newcomer %d", i)
-		require.Equal(t, market.OK, o.enter(draft, seed))
-		o.has(seed, 7)
+		require.Equal(t, market.OK, o.submitDraft(draft, seed))
+		o.awaitBalance(seed, 7)
 	}
 }
 
-// Two registrars at one portal leave each other's guests alone.
+// Two registrars at one portal ignore each other's invitees.
 func TestTwoRegistrars(t *testing.T) {
-	o := openOffice(t)
-	defer o.workAs(3, o.guests+"3")()
-	defer o.work()()
+	o := newRegistrarFixture(t)
+	defer o.startRegistrarAs(3, o.guests+"3")()
+	defer o.startRegistrar()()
 	for i := range byte(2) {
 		seed := [32]byte{i, 8}
-		draft, refusal := o.come(o.invitation(), seed)
+		draft, refusal := o.requestEnrolment(o.invitation(), seed)
 		require.Empty(t, refusal)
-		require.Equal(t, market.OK, o.enter(draft, seed))
-		o.has(seed, 1200)
+		require.Equal(t, market.OK, o.submitDraft(draft, seed))
+		o.awaitBalance(seed, 1200)
 	}
 	code, err := invite.New(seedOf(2), 2, 7, time.Now().Add(time.Hour), 1)
 	require.NoError(t, err)
-	_, refusal := o.come(code, [32]byte{7})
+	_, refusal := o.requestEnrolment(code, [32]byte{7})
 	require.Contains(t, refusal, "account 2, which is not a registrar")
 }

@@ -12,15 +12,15 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-func (s *plugShop) certify(maker, device uint64) (*DeviceCertificate, error) {
+func (s *deviceFixture) certify(maker, device uint64) (*DeviceCertificate, error) {
 	m := Maker{User{s.url, seedOf(maker)}}
 	return m.Certify(s.Context(), "01000000000000000000000000000000", auth.RealApp().Public(seedOf(device)))
 }
 
 func TestRegistrationWithCertificate(t *testing.T) {
-	_, err := openPlugShop(t, 4).certify(4, 99)
+	_, err := newDeviceFixture(t, 4).certify(4, 99)
 	require.ErrorContains(t, err, "rules version 5")
-	s := openPlugShop(t, 5)
+	s := newDeviceFixture(t, 5)
 	for maker, want := range map[uint64]string{5: "lacks the role maker", 3: "not signed by"} {
 		_, err = s.certify(maker, 99)
 		require.ErrorContains(t, err, want)
@@ -36,23 +36,23 @@ func TestRegistrationWithCertificate(t *testing.T) {
 		"NAME=VALUE":            {Certificate: good, Attributes: "1"},
 		"contradicts":           {Certificate: good, Hour: 1, StopHourly: true},
 	} {
-		require.ErrorContains(t, s.settle(5, d), want)
+		require.ErrorContains(t, s.syncDevice(5, d), want)
 	}
 	require.Equal(t, before, s.Ledger.Applied())
 
-	require.NoError(t, s.settle(5, Device{Certificate: good, Attributes: "3=30,1=10", Hour: 7}))
-	require.NoError(t, s.settle(5, Device{Title: "Moved", Attributes: "1=,2=20", Lat: -1, Lon: 2, StopHourly: true}))
+	require.NoError(t, s.syncDevice(5, Device{Certificate: good, Attributes: "3=30,1=10", Hour: 7}))
+	require.NoError(t, s.syncDevice(5, Device{Title: "Moved", Attributes: "1=,2=20", Lat: -1, Lon: 2, StopHourly: true}))
 	d, live := s.records()
 	require.Equal(t, []market.Attr{{Key: 2, Value: 20}, {Key: 3, Value: 30}}, d.Attrs)
 	require.EqualValues(t, -1, d.Lat)
 	require.Equal(t, market.NotForSale, live.UnitPrice)
-	require.NoError(t, s.settle(5, Device{Hour: 7}))
+	require.NoError(t, s.syncDevice(5, Device{Hour: 7}))
 	_, live = s.records()
 	require.EqualValues(t, 7, live.UnitPrice)
 }
 
 func TestCertifyExplainsMissingModel(t *testing.T) {
-	s := openPlugShop(t, 5)
+	s := newDeviceFixture(t, 5)
 	m := Maker{User{s.url, seedOf(4)}}
 	_, err := m.Certify(s.Context(), "P10", auth.RealApp().Public(seedOf(99)))
 	require.ErrorContains(t, err, `no model "P10"`)

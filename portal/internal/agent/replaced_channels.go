@@ -25,8 +25,8 @@ type ReplacedChannel struct {
 
 // SettleReplacedChannels calls [client.Account.SettleReplacedChannels], unless the holder's key has no account.
 func (h *AccountHolder) SettleReplacedChannels(ctx context.Context) ([]ReplacedChannel, error) {
-	v := visit{client: client.New(h.Portal)}
-	if absent(v.client.Get(ctx, fmt.Sprintf("/v1/accounts?key=%x", auth.RealApp().Public(h.Key)), new(struct{}))) {
+	v := portalSession{client: client.New(h.Portal)}
+	if isNotFound(v.client.Get(ctx, fmt.Sprintf("/v1/accounts?key=%x", auth.RealApp().Public(h.Key)), new(struct{}))) {
 		return nil, nil
 	}
 	own, err := v.client.Account(ctx, h.Key)
@@ -43,7 +43,8 @@ func (h *AccountHolder) SettleReplacedChannels(ctx context.Context) ([]ReplacedC
 			Channel: fmt.Sprintf("%x", c.ID), Payer: c.Payer, Recipient: cmp.Or(c.Owner, c.Payee), Deposit: c.Deposit,
 		}
 		if c.State == "settling" {
-			r.Until = v.moment(min(c.Until, 1<<47)) // the old key chose the period, and JSON ends with the year 9999
+			// capped: the old key chose the period, and JSON times end with the year 9999
+			r.Until = v.wallTime(min(c.Until, 1<<47))
 		}
 		if c.State != "closed" {
 			list = append(list, r)

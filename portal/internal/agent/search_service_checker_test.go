@@ -22,7 +22,7 @@ type hireChecker struct {
 	observed uint64 // the time of the last observation
 	// paid is what each client paid in prices and fees.
 	paid map[uint64]uint64
-	// losses of the honest provider, as time and amount.
+	// losses holds the time and amount of each loss of the honest provider.
 	losses [][2]uint64
 }
 
@@ -32,7 +32,8 @@ type hireHistory struct {
 	// unpaid has a bit for each of the last eight epochs that the honest provider served for nothing.
 	unpaid uint8
 	lost   uint64
-	// unserved counts the consecutive unserved epochs beside an honest offer, and rivals the offers in the first.
+	// unserved counts the consecutive epochs that went unserved despite an honest offer. rivals is the number of
+	// competing offers in the first of them.
 	unserved, rivals int
 	// locked is set while the service holds honest stake, which it has done for lockedMS.
 	locked   bool
@@ -40,8 +41,8 @@ type hireHistory struct {
 }
 
 type hireEpoch struct {
-	lackedOffer bool // of the honest provider, at some moment
-	delivered   bool // to an honest verifier, at some moment
+	lackedOffer bool // the honest provider had no offer at some point in the epoch
+	delivered   bool // an honest verifier received a good frame at some point in the epoch
 	rivals      map[uint64]bool
 }
 

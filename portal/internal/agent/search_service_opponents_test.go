@@ -16,18 +16,19 @@ type hireOpponents struct {
 	*hireWorld
 	accounts uint64
 	moves    []func(market.ID, *market.Service)
-	// terms is reused by most requests of a trial. One in wildness of all values is drawn from its whole range.
-	terms    market.ServicePost
-	wildness int
-	// passes is the share of their verdicts that pass, and diligence the share of their duties that they fulfil.
-	passes, diligence float64
-	// baits means that they leave their own services to the honest provider, and keep them running.
+	// terms is reused by most requests of a trial. A value is drawn from its whole range with probability 1/outlierOneIn.
+	terms        market.ServicePost
+	outlierOneIn int
+	// passRate is the fraction of the opponents' verdicts that pass. responseRate is the probability that they report or
+	// vote when due.
+	passRate, responseRate float64
+	// baits makes the opponents leave their own services to the honest provider, and keep those services running.
 	baits bool
 
-	room    int // for more requests
-	nonces  map[uint64]uint64
-	block   [][]byte
-	ballots map[hireSeat]*market.VerdictReveal
+	postsLeft int // how many more services may be posted
+	nonces    map[uint64]uint64
+	block     [][]byte
+	ballots   map[hireSeat]*market.VerdictReveal
 }
 
 type hireSeat struct {
@@ -38,8 +39,8 @@ type hireSeat struct {
 
 func newHireOpponents(w *hireWorld, accounts uint64) *hireOpponents {
 	g := &hireOpponents{
-		hireWorld: w, accounts: accounts, wildness: hireDraw(w.Rand, 4, 12, 40),
-		passes: hireDraw(w.Rand, 0, 0, 0.6, 1), diligence: hireDraw(w.Rand, 0, 0.3, 1, 1),
+		hireWorld: w, accounts: accounts, outlierOneIn: hireDraw(w.Rand, 4, 12, 40),
+		passRate: hireDraw(w.Rand, 0, 0, 0.6, 1), responseRate: hireDraw(w.Rand, 0, 0.3, 1, 1),
 		baits:  w.IntN(2) == 0,
 		nonces: make(map[uint64]uint64), ballots: make(map[hireSeat]*market.VerdictReveal),
 	}
@@ -58,14 +59,14 @@ func newHireOpponents(w *hireWorld, accounts uint64) *hireOpponents {
 	return g
 }
 
-// account returns an opponent of one of some kinds: see hireGenesis.
+// account returns a random opponent of one of the given kinds; see hireGenesis.
 func (g *hireOpponents) account(kinds ...uint64) uint64 {
 	return hireOpponent + 4*g.Uint64N(g.accounts/4) + hireDraw(g.Rand, kinds...)
 }
 
-// value returns one of the usual values, or else a number of any magnitude up to so many bits.
+// value returns one of the usual values, or occasionally a number of any magnitude up to the given bit width.
 func (g *hireOpponents) value(bits int, usual ...uint64) uint64 {
-	if g.IntN(g.wildness) != 0 {
+	if g.IntN(g.outlierOneIn) != 0 {
 		return hireDraw(g.Rand, usual...)
 	}
 	return g.Uint64() >> (64 - g.IntN(bits+1))
@@ -89,7 +90,7 @@ func (g *hireOpponents) drawTerms() market.ServicePost {
 	} else {
 		p.Auditor = g.value(6, 0, g.account(1), g.account(1))
 	}
-	if p.Hire && g.IntN(g.wildness) == 0 {
+	if p.Hire && g.IntN(g.outlierOneIn) == 0 {
 		p.District = market.BBox{MinLat: 1, MaxLat: 2}
 	}
 	p.Budget = (p.PriceMax + p.PanelFee) * uint64(p.Epochs)
@@ -115,7 +116,7 @@ func (g *hireOpponents) flush() {
 // act makes some moves, and posts only while fewer than maxLive services exist.
 func (g *hireOpponents) act(moves, maxLive int) {
 	live := g.live()
-	g.room = maxLive - len(live)
+	g.postsLeft = maxLive - len(live)
 	for range moves {
 		var id market.ID
 		if len(live) > 0 {
@@ -125,16 +126,16 @@ func (g *hireOpponents) act(moves, maxLive int) {
 		hireDraw(g.Rand, g.moves...)(id, &s)
 	}
 	for _, id := range live {
-		if s, _ := g.state.Service(id); s.Judged < s.Epoch && g.Float64() < g.diligence {
-			g.judge(id, &s)
+		if s, _ := g.state.Service(id); s.Judged < s.Epoch && g.Float64() < g.responseRate {
+			g.sendVerdicts(id, &s)
 		}
 	}
 	g.flush()
 }
 
 func (g *hireOpponents) post(market.ID, *market.Service) {
-	if p := hireDraw(g.Rand, g.terms, g.terms, g.drawTerms()); g.room > 0 {
-		if g.room--; p.Auditor >= hireOpponent {
+	if p := hireDraw(g.Rand, g.terms, g.terms, g.drawTerms()); g.postsLeft > 0 {
+		if g.postsLeft--; p.Auditor >= hireOpponent {
 			p.Auditor = g.account(1)
 		}
 		g.send(g.account(0), &p)
@@ -190,11 +191,11 @@ func (g *hireOpponents) finalize(id market.ID, s *market.Service) {
 		&market.VerdictFinalize{Service: id, Epoch: s.Judged}, &market.VerdictAbstain{Service: id, Epoch: s.Judged}))
 }
 
-// judge reports or votes on a service's open epoch, whatever was delivered.
-func (g *hireOpponents) judge(id market.ID, s *market.Service) {
+// sendVerdicts reports or votes on a service's open epoch, whatever was delivered.
+func (g *hireOpponents) sendVerdicts(id market.ID, s *market.Service) {
 	j, _ := g.state.Judgement(id, s.Judged)
 	verdict, good := market.Fail, uint16(0)
-	if g.Float64() < g.passes {
+	if g.Float64() < g.passRate {
 		verdict, good = market.Pass, 1
 	}
 	abstention, total := &market.VerdictAbstain{Service: id, Epoch: s.Judged}, uint64(s.EpochMS)
@@ -208,7 +209,7 @@ func (g *hireOpponents) judge(id market.ID, s *market.Service) {
 		case voter < hireOpponent:
 		case g.ballots[seat] != nil:
 			g.send(voter, g.ballots[seat])
-		case g.IntN(g.wildness) == 0:
+		case g.IntN(g.outlierOneIn) == 0:
 			g.send(voter, abstention)
 		default:
 			q := uint16(g.value(16, uint64(good)*fullQuality))

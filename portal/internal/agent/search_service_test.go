@@ -31,7 +31,7 @@ type hireTrial struct {
 	holdAgreed uint64
 }
 
-// step advances time and runs each program once. The opponents act before any one of them.
+// step advances time and runs each program once. The opponents act before a randomly chosen program.
 func (x *hireTrial) step(moves, maxLive int) {
 	x.tick(x.stepMS)
 	x.observe()
@@ -83,9 +83,10 @@ func (x *hireTrial) endServices(keepAfter uint64) {
 	}
 }
 
-// serveLatecomer checks that requests which have ended or not begun keep no program from a new client.
+// serveLatecomer checks that services that have ended or not yet started do not keep the programs from serving a new
+// client.
 func (x *hireTrial) serveLatecomer() {
-	for range 2 { // the first round may take so long that other requests come near
+	for range 2 { // the first round may take so long that other services are about to start
 		x.endServices(x.now + 12*x.epochMS)
 	}
 	id := x.post(2)
@@ -129,7 +130,7 @@ func runHireTrial(t *testing.T, rules uint8, seed uint64, reached map[string]int
 	return x
 }
 
-// compareWithModel replays a trial beside the reference model.
+// compareWithModel replays a trial and compares the ledger with the reference model.
 func (x *hireTrial) compareWithModel() error {
 	judge, err := marketmodel.NewJudge(x.genesis)
 	require.NoError(x, err)
@@ -163,7 +164,7 @@ func TestServiceProgramsHoldAgainstOpponents(t *testing.T) {
 	}
 }
 
-// The same programs and opponents must expose what version 6 of the rules allows.
+// The same programs and opponents must find the attacks that rules version 6 allows.
 func TestSearchFindsServiceFaultsOfVersion6(t *testing.T) {
 	testenv.Long(t)
 	missing := []string{

@@ -35,7 +35,7 @@ const (
 	hireClient = 1 + iota
 	hireAuditor
 	hireProvider
-	hireVoter // and the next two
+	hireVoter // the first of three consecutive voter accounts
 
 	hireValidator = 11
 	hireOpponent  = 20
@@ -62,7 +62,7 @@ type hireWorld struct {
 	provider             *provider
 	verifiers            []*verifier
 	cameras              map[uint64]market.ID
-	// delivery is what each provider's camera does now.
+	// delivery is the current behaviour of each provider's camera.
 	delivery map[uint64]hireDelivery
 
 	ops      [][]byte
@@ -84,7 +84,7 @@ const (
 	hireDeliveries
 )
 
-// hireScheme saves the time for signatures. Opponents send only from their own accounts.
+// hireScheme skips signing and verification to save time. Opponents send only from their own accounts.
 type hireScheme struct{ protocols.AppScheme }
 
 func (hireScheme) Sign([32]byte, []byte) (sig [64]byte) { return sig }
@@ -118,7 +118,7 @@ func (h *hireTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 func hireGenesis(r *rand.Rand, rules uint8, opponents uint64) *market.Genesis {
 	g := &market.Genesis{
 		Chain: 7, Rules: rules, Replicas: []uint64{hireValidator},
-		// A step stands for many ticks.
+		// One step replaces many clock ticks, so it needs a large expiry batch.
 		Params:  []market.GenesisParam{{Key: market.PanelSize, Value: 9}, {Key: market.ExpiryBatch, Value: 1 << 20}},
 		Models:  []market.GenesisModel{{ID: market.ID{1}, Model: market.Model{OEM: hireValidator}}},
 		Brokers: []market.GenesisBroker{{Account: hireAuditor, Until: market.Forever}},
@@ -182,7 +182,7 @@ func newHireWorld(t *testing.T, r *rand.Rand, g *market.Genesis) (w *hireWorld, 
 	require.NoError(t, err)
 	party.cameras, party.forHire = true, true
 	w.provider = newProvider(&Provider{Price: hirePrice, Resolution: 240, Pause: defaultMinInterval}, party)
-	online := hireDraw(r, 0, 1, 3, 3, 3, 3) // voters
+	online := hireDraw(r, 0, 1, 3, 3, 3, 3) // the number of honest voters that run
 	for _, n := range []uint64{hireAuditor, hireVoter, hireVoter + 1, hireVoter + 2}[:1+online] {
 		v, err := (&Verifier{User: User{w.url, seedOf(n)}, State: filepath.Join(dir, fmt.Sprint(n))}).start(t.Context())
 		require.NoError(t, err)
@@ -236,13 +236,13 @@ func (w *hireWorld) tick(ms uint64) {
 
 func (w *hireWorld) provide() {
 	w.provider.now(w.Context())
-	_, err := w.provider.survey(w.Context())
+	_, err := w.provider.refreshOffers(w.Context())
 	require.NoError(w, err)
 }
 
-var hireBroker = place{address: "mqtt://portal.example"}
+var hireBroker = brokerInfo{address: "mqtt://portal.example"}
 
-// hireImage returns a frame with at least a resolution, which is 9 or 240.
+// hireImage returns a frame with 9 lines if that meets the given resolution, and otherwise with 240.
 var hireImage = func() func(uint16) []byte {
 	var images [2]bytes.Buffer
 	for i, size := range []image.Point{{16, 9}, {427, 240}} {
@@ -251,7 +251,7 @@ var hireImage = func() func(uint16) []byte {
 	return func(lines uint16) []byte { return images[min(lines/10, 1)].Bytes() }
 }()
 
-// verify delivers the providers' frames to a verifier, and runs its step. A probe stands for the whole step.
+// verify delivers the providers' frames to a verifier, and runs its step. One probe counts as observing the whole step.
 func (w *hireWorld) verify(v *verifier) {
 	v.process.last, v.brokers[hireBroker] = w.now, &brokerWatch{v.process, func() {}}
 	for key, a := range v.assignments {
@@ -265,15 +265,15 @@ func (w *hireWorld) verify(v *verifier) {
 		frame := feed.Frame{Image: hireImage(s.Resolution), Captured: w.now, Arrived: w.now}
 		switch d := w.delivery[a.provider]; {
 		case d == hireHides:
-			x.broker, x.listening, x.lookupErr = place{}, false, errNoDescription
+			x.broker, x.listening, x.lookupErr = brokerInfo{}, false, errNoDescription
 		case d == hireStallsBroker:
-			x.broker, x.listening = place{address: "mqtt://provider.example"}, false
+			x.broker, x.listening = brokerInfo{address: "mqtt://provider.example"}, false
 		case d == hireSendsNothing, d == hireStarvesOneVoter && singledOut, d == hireServesOneVoter && !singledOut:
 		case d == hireSendsGarbage:
 			frame.Image = []byte("garbage")
 			fallthrough
 		default:
-			x.frames.Latest, x.heard = frame, w.now
+			x.frames.Latest, x.lastFrameAt = frame, w.now
 		}
 	}
 	for i := range v.records.list {

@@ -117,7 +117,8 @@ func (r *tradeRound) deliverJunk() {
 	}
 }
 
-// rekey may install a point of small order, for which anyone can sign and nobody can encrypt.
+// rekey occasionally replaces an opponent's key. The new key may be a point of small order, which allows forged
+// signatures and prevents encryption.
 func (r *tradeRound) rekey() {
 	if r.IntN(8) != 0 {
 		return
@@ -234,9 +235,9 @@ func tradeKeys(r *tradeRound) {
 	device, own := r.newDevice(key, owner), r.newAccount(key, funds)
 	r.send(owner, &market.DeviceCheckIn{Device: device, MinPrice: minPrice})
 	reputation, ownerKey, withOwner := r.account(owner).Rep, r.keys[owner], r.IntN(2) == 0
-	p := &plug{
-		Device:  &Device{Key: key, Logger: orSilent(nil), relook: time.Minute},
-		station: station{client: client.New(r.urls), device: device},
+	p := &deviceRunner{
+		Device:       &Device{Key: key, Logger: orSilent(nil), awardPollInterval: time.Minute},
+		brokerClient: brokerClient{client: client.New(r.urls), device: device},
 	}
 	r.start("device", func(ctx context.Context) (err error) {
 		if p.owner, err = p.client.Account(ctx, ownerKey); err != nil {

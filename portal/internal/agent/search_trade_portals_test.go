@@ -22,15 +22,16 @@ import (
 type tradePortals struct {
 	urls   string
 	faults []string
-	// rarity is the number of requests per fault. Faults begin after the first calm requests.
-	rarity, calm int
-	recorded     map[string]*httptest.ResponseRecorder
+	// On average, one in requestsPerFault requests gets a fault. Except for submissions, the first faultFreeRequests
+	// requests get none.
+	requestsPerFault, faultFreeRequests int
+	recorded                            map[string]*httptest.ResponseRecorder
 	// noStreams means that other programs at the same address have all event streams.
 	noStreams bool
 	mayHang   bool
 
 	things   map[string][]byte
-	device   http.HandlerFunc // behind the relay
+	device   http.HandlerFunc // serves the requests that the portal would relay to a device
 	onSubmit func()
 }
 
@@ -46,13 +47,13 @@ func (r *tradeRound) openPortals() {
 		return
 	}
 	for range r.oneOf(1, 1, 2) {
-		r.urls = portaltest.InMemory(r.t, http.HandlerFunc(r.serveFalsely)) + "," + r.urls
+		r.urls = portaltest.InMemory(r.t, http.HandlerFunc(r.serveWithFaults)) + "," + r.urls
 	}
 	for range r.oneOf(1, 2, 5) {
 		r.faults = append(r.faults, tradeFaults[r.IntN(len(tradeFaults))])
 	}
 	r.faults = append(r.faults, tradeFaults[r.IntN(4)]) // transactions are rare among the requests
-	r.rarity, r.calm = int(r.oneOf(1, 1, 3)), int(r.oneOf(0, 12, 30))
+	r.requestsPerFault, r.faultFreeRequests = int(r.oneOf(1, 1, 3)), int(r.oneOf(0, 12, 30))
 }
 
 func (r *tradeRound) serveCorrectly(w http.ResponseWriter, q *http.Request) {
@@ -76,7 +77,7 @@ func (r *tradeRound) serveCorrectly(w http.ResponseWriter, q *http.Request) {
 
 var tradeField = regexp.MustCompile(`"\w+":("\d{1,20}"|"[a-z]{4,10}"|\d+)`)
 
-func (r *tradeRound) serveFalsely(w http.ResponseWriter, q *http.Request) {
+func (r *tradeRound) serveWithFaults(w http.ResponseWriter, q *http.Request) {
 	body, _ := io.ReadAll(q.Body)
 	forward := func(ctx context.Context) *httptest.ResponseRecorder {
 		response, twin := httptest.NewRecorder(), q.Clone(ctx)
@@ -90,33 +91,33 @@ func (r *tradeRound) serveFalsely(w http.ResponseWriter, q *http.Request) {
 	possible := slices.DeleteFunc(slices.Clone(r.faults), func(fault string) bool {
 		return !submits && slices.Index(tradeFaults, fault) < 4 || !streams && strings.HasSuffix(fault, "events")
 	})
-	fault, dice := "none", r.IntN(1<<20)
-	if r.calm--; (r.calm < 0 || submits) && len(possible) > 0 && r.IntN(r.rarity) == 0 {
+	fault, random := "none", r.IntN(1<<20)
+	if r.faultFreeRequests--; (r.faultFreeRequests < 0 || submits) && len(possible) > 0 && r.IntN(r.requestsPerFault) == 0 {
 		fault = possible[r.IntN(len(possible))]
 	}
 	r.reached["portal: "+fault]++
 	r.mu.Unlock()
 	switch fault {
 	case "hold back":
-		time.AfterFunc(time.Duration(dice%50)*time.Second, func() {
+		time.AfterFunc(time.Duration(random%50)*time.Second, func() {
 			if r.ctx.Err() == nil {
 				forward(r.ctx)
 			}
 		})
 		fallthrough
 	case "forge rejection":
-		if fault == "forge rejection" && dice%3 > 0 {
+		if fault == "forge rejection" && random%3 > 0 {
 			forward(q.Context())
 		}
 		codes := []market.Code{market.ErrNonceReplay, market.ErrExpired, market.ErrFee, market.ErrPhase}
 		w.WriteHeader(http.StatusConflict)
-		fmt.Fprintf(w, `{"code":%d,"nextNonce":"%d"}`, codes[dice%4], x.Nonce+1)
+		fmt.Fprintf(w, `{"code":%d,"nextNonce":"%d"}`, codes[random%4], x.Nonce+1)
 		return
 	case "drop", "forge receipt":
 		fmt.Fprintf(w, `{"certified":%v,"applied":"999999999"}`, fault != "drop")
 		return
 	case "error":
-		w.WriteHeader([]int{403, 404, 429, 500, 503}[dice%5])
+		w.WriteHeader([]int{403, 404, 429, 500, 503}[random%5])
 		fmt.Fprint(w, "{}")
 		return
 	case "forge events":
@@ -126,7 +127,7 @@ func (r *tradeRound) serveFalsely(w http.ResponseWriter, q *http.Request) {
 		<-q.Context().Done()
 		return
 	case "delay":
-		_ = rest(q.Context(), 1900*time.Millisecond)
+		_ = sleep(q.Context(), 1900*time.Millisecond)
 	}
 	if streams {
 		r.serveCorrectly(w, q)
@@ -161,7 +162,7 @@ func (r *tradeRound) falsify(field string) string {
 }
 
 func (r *tradeRound) forgeEvents(w http.ResponseWriter, q *http.Request) {
-	for rest(q.Context(), 2*time.Second) == nil {
+	for sleep(q.Context(), 2*time.Second) == nil {
 		r.mu.Lock()
 		object := "junk"
 		if len(r.auctions) > 0 && r.IntN(8) != 0 {

@@ -33,9 +33,9 @@ var (
 	tradeSeed   = flag.Uint64("trade-seed", 0, "first seed of TestTradeSearch")
 )
 
-// TestTradeSearch runs buy, device and channel against accounts that choose any terms and timing, and for every fifth
-// seed behind hostile portals. The oracles read only the ledger, the user's arguments and the traffic. A seed fixes the
-// opponents' dice, but not the order of goroutines.
+// TestTradeSearch runs the buy, device and channel programs against accounts that choose any terms and timing. Every
+// fifth seed adds hostile portals. The oracles read only the ledger, the user's arguments and the traffic. A seed fixes
+// the opponents' random choices, but not the order of goroutines.
 func TestTradeSearch(t *testing.T) {
 	reached, seeds := map[string]int{}, testenv.Size[uint64](1, 5)
 	target := *tradeTarget
@@ -45,9 +45,9 @@ func TestTradeSearch(t *testing.T) {
 	for n := uint64(0); !t.Failed() && (reached["accepted"] < target || target == 0 && n < seeds); n++ {
 		synctest.Test(t, func(t *testing.T) {
 			w := newTradeWorld(t, *tradeSeed+n, reached)
-			stories := []func(*tradeRound){tradeAccess, tradeBids, tradeKeys, tradeBids, tradeSeller, tradeBids, tradePayer}
-			for i := 0; i < 2*len(stories) && !t.Failed(); i++ {
-				w.play(stories[i%len(stories)])
+			scenarios := []func(*tradeRound){tradeAccess, tradeBids, tradeKeys, tradeBids, tradeSeller, tradeBids, tradePayer}
+			for i := 0; i < 2*len(scenarios) && !t.Failed(); i++ {
+				w.play(scenarios[i%len(scenarios)])
 			}
 		})
 	}
@@ -64,7 +64,8 @@ const (
 	tradeStep  = 5 * time.Second
 )
 
-// tradeScheme saves the time for the ledger's signatures, which no opponent forges. Promises and certificates are real.
+// tradeScheme skips transaction signatures to save time; no opponent forges them. Promises and certificates have real
+// signatures.
 type tradeScheme struct{ protocols.AppScheme }
 
 func (tradeScheme) Sign([32]byte, []byte) [64]byte { return [64]byte{} }
@@ -81,7 +82,7 @@ type tradeWorld struct {
 	scheme    tradeScheme
 	portal    http.Handler
 
-	// mu guards the rest and the round. A story holds it except while time passes.
+	// mu guards the fields below and the current round. A scenario holds it except while simulated time passes.
 	mu sync.Mutex
 	*rand.Rand
 	reached map[string]int
@@ -121,8 +122,8 @@ func newTradeWorld(t *testing.T, seed uint64, reached map[string]int) *tradeWorl
 
 func (w *tradeWorld) oneOf(values ...uint64) uint64 { return values[w.IntN(len(values))] }
 
-// number draws a usual value, a neighbour of it, or a value of any magnitude. In a subtle round it is mostly the
-// first value, so that a single harmful term passes the checks of the others.
+// number draws a usual value, a neighbour of it, or a value of any magnitude. If round.subtle is set, it mostly returns
+// the first value, so that a single harmful term is not masked by the rejection of other terms.
 func (w *tradeWorld) number(usual ...uint64) uint64 {
 	if w.round.subtle && w.IntN(4) != 0 {
 		return usual[0]
@@ -131,7 +132,7 @@ func (w *tradeWorld) number(usual ...uint64) uint64 {
 	return w.oneOf(v, v, v, v, v, v+1, v-1, w.Uint64()>>w.IntN(65))
 }
 
-// state is for reading while mu is held.
+// state returns the ledger's state for reading. The caller holds mu.
 func (w *tradeWorld) state() (s *market.State) {
 	w.cluster.Ledger.View(func(v *ledger.View) { s = v.State })
 	return s
@@ -197,19 +198,19 @@ func (w *tradeWorld) Send(ctx context.Context, op []byte) (ledger.Receipt, error
 	return receipt, err
 }
 
-// tradeRound is one story with new accounts and devices.
+// tradeRound is one run of a scenario, with new accounts and devices.
 type tradeRound struct {
 	*tradeWorld
 	tradePortals
 	ctx      context.Context
-	programs int // that are running
+	programs int // the number of running programs
 
 	opponents []uint64
 	devices   []market.ID
 	auctions  []market.ID
 	channels  []market.ID
 	sealed    []tradeBid
-	moves     []func() // of the opponents
+	moves     []func() // the moves available to the opponents
 	movesLeft int
 	subtle    bool
 	changed   time.Time
@@ -219,21 +220,21 @@ type tradeRound struct {
 	accepted []market.Payload
 }
 
-func (w *tradeWorld) play(story func(*tradeRound)) {
+func (w *tradeWorld) play(scenario func(*tradeRound)) {
 	ctx, cancel := context.WithCancel(w.t.Context())
 	r := &tradeRound{tradeWorld: w, ctx: ctx}
 	w.mu.Lock()
 	defer func() {
 		cancel()
 		w.mu.Unlock()
-		time.Sleep(10 * time.Minute) // of simulated time, in which all requests end
+		time.Sleep(10 * time.Minute) // simulated time, long enough for all requests to end
 	}()
 	w.round, r.movesLeft, r.subtle = r, int(w.oneOf(10, 100, 400)), w.IntN(2) == 0
 	r.openPortals()
 	for range w.oneOf(1, 2, 3, 8) {
 		r.opponents = append(r.opponents, r.newAccount(r.newKey(), 1e9))
 	}
-	story(r)
+	scenario(r)
 }
 
 func (r *tradeRound) check(holds bool, format string, args ...any) {
@@ -256,7 +257,7 @@ func (r *tradeRound) newAccount(key [32]byte, balance uint64) uint64 {
 func (r *tradeRound) newDevice(key [32]byte, owner uint64) market.ID {
 	p := &market.DeviceRegister{DeviceKey: r.scheme.Public(key), Model: market.ID{1}}
 	id := market.DeviceID(p.DeviceKey)
-	description, err := describe(tradeChain, id, label{}, place{"mqtt://never-dialled.invalid:1883", [32]byte{9}})
+	description, err := describe(tradeChain, id, label{}, brokerInfo{"mqtt://never-dialled.invalid:1883", [32]byte{9}})
 	require.NoError(r.t, err)
 	p.TDHash = sha256.Sum256(description)
 	r.things[fmt.Sprintf("/v1/things/%x", p.TDHash)] = description
@@ -302,9 +303,9 @@ func (r *tradeRound) start(name string, program func(context.Context) error) {
 	}()
 }
 
-// finish lets time pass until no deadline is left. Ledger time skips ahead only after a calm period, which is the time
-// that programs get to react.
-func (r *tradeRound) finish(calm time.Duration) {
+// finish lets time pass until no deadline is left. Ledger time skips ahead only after quietPeriod without a
+// transaction, which gives the programs time to react.
+func (r *tradeRound) finish(quietPeriod time.Duration) {
 	for r.changed = time.Now(); !r.t.Failed(); {
 		r.check(r.charged < uint64(len(r.accepted))+100, "the program keeps paying for rejected transactions")
 		r.mu.Unlock()
@@ -313,10 +314,10 @@ func (r *tradeRound) finish(calm time.Duration) {
 		r.mu.Lock()
 		next, to := r.nextDeadline(), r.state().Now()+uint64(tradeStep.Milliseconds())
 		switch idle := time.Since(r.changed); {
-		case next == 0 && idle > calm && (r.programs == 0 || idle > 3*time.Minute):
+		case next == 0 && idle > quietPeriod && (r.programs == 0 || idle > 3*time.Minute):
 			r.check(r.programs == 0 || r.mayHang, "the program hangs")
 			return
-		case next != 0 && (idle > calm && next > to+60_000 || next <= to):
+		case next != 0 && (idle > quietPeriod && next > to+60_000 || next <= to):
 			to, r.changed = max(to, next), time.Now()
 		}
 		r.tick(to)

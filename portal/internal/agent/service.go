@@ -16,15 +16,15 @@ import (
 
 // Service requests readings or camera frames. Providers make offers, verifiers measure, and the ledger pays by epoch.
 type Service struct {
-	// Portal is its URL, Key the private key of the client's account.
+	// Portal is the portal's URL, and Key is the private key of the client's account.
 	Portal string
 	Key    [32]byte
 	// Device is the client's own device, which providers operate, or (since rules version 7) another owner's, which
 	// only that owner can offer. If it is zero (since rules version 6), providers offer their own cameras.
 	Device market.ID
-	// Price is the most to pay for an epoch, Fee what the auditor gets for each, Stake the least that providers lock.
+	// Price is the maximum price per epoch, Fee is the auditor's fee per epoch, and Stake is a provider's minimum stake.
 	Price, Fee, Stake uint64
-	// Uptime is the part of the time for which there must be readings, in 1/10,000.
+	// Uptime is the required fraction of time with readings, in 1/10,000.
 	Uptime uint16
 	Epoch  time.Duration
 	Epochs uint32
@@ -50,7 +50,8 @@ type PostedService struct {
 	ID              market.ID
 	Auditor, Budget uint64
 	Interval        time.Duration
-	// Since rules version 7, the service costs HoldRate per started hour, for which Deposit is locked beside the budget.
+	// Since rules version 7, the service costs HoldRate per started hour. Deposit covers that cost, and is locked in
+	// addition to the budget.
 	HoldRate, Deposit uint64
 	// Owner is the account that must accept a service for another owner's device, and otherwise 0.
 	Owner uint64
@@ -65,7 +66,7 @@ func (s *Service) Open(ctx context.Context) (PostedService, error) {
 	var x service
 	var d device
 	c := client.New(s.Portal)
-	if err = ask(ctx, c, fmt.Sprintf("/v1/services/%x", id), &x); err == nil && x.Hire && !s.hires() {
+	if err = getWithRetry(ctx, c, fmt.Sprintf("/v1/services/%x", id), &x); err == nil && x.Hire && !s.hires() {
 		d, err = deviceOf(ctx, c, s.Device)
 	}
 	if err != nil {
@@ -97,12 +98,12 @@ func (s *Service) auditTerms(ctx context.Context, c *client.Client, owner uint64
 		return 0, nil
 	}
 	if s.Auditor != 0 {
-		x, err := appointee(ctx, c, s.Auditor, "auditor")
+		x, err := accountWithRole(ctx, c, s.Auditor, "auditor")
 		if err != nil {
 			return 0, err
 		}
 		var self account
-		if err := ask(ctx, c, fmt.Sprintf("/v1/accounts/%d", owner), &self); err != nil {
+		if err := getWithRetry(ctx, c, fmt.Sprintf("/v1/accounts/%d", owner), &self); err != nil {
 			return 0, err
 		}
 		if x.Org == self.Org {
@@ -184,12 +185,12 @@ func (s *Service) Post(ctx context.Context) (id market.ID, err error) {
 		}
 	}
 	r, err := a.Send(ctx, p)
-	if refused(err, market.ErrRole) {
-		return id, fmt.Errorf("there is no auditor outside your organisation; ask a registrar to admit one: %w", err)
+	if rejectedWith(err, market.ErrRole) {
+		return id, fmt.Errorf("no auditor exists outside your organisation; ask a registrar to admit one: %w", err)
 	}
 	if err != nil {
 		return id, err
 	}
 	warnOfEmptyDistrict(ctx, c, s.District)
-	return made(r, "service")
+	return createdID(r, "service")
 }

@@ -23,13 +23,14 @@ const (
 	standbyPoll = 10 * time.Second
 )
 
-// errNoDescription, unlike an invalid description, may be the fault of the party's own portal.
+// errNoDescription means that a description could not be fetched. Unlike an invalid description, this may be the fault
+// of the party's own portal.
 var errNoDescription = errors.New("cannot fetch the description")
 
 // brokerDirectory holds the brokers that a program's own portals advertise.
 type brokerDirectory struct {
 	mu        sync.Mutex
-	current   place // the broker of the portal in use, which has priority if portals share a key
+	current   brokerInfo // the broker of the portal in use, which has priority if portals share a key
 	addresses map[[32]byte]string
 	polled    time.Time
 }
@@ -37,7 +38,7 @@ type brokerDirectory struct {
 func (b *brokerDirectory) add(portal *status, inUse bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	at := place{portal.Broker.Address, portal.Broker.Key}
+	at := brokerInfo{portal.Broker.Address, portal.Broker.Key}
 	if inUse {
 		b.current = at
 	}
@@ -50,7 +51,7 @@ func (b *brokerDirectory) add(portal *status, inUse bool) {
 }
 
 // locate prefers the advertised address of a broker to the address in a description.
-func (b *brokerDirectory) locate(at place) place {
+func (b *brokerDirectory) locate(at brokerInfo) brokerInfo {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if address, ok := b.addresses[at.key]; ok {
@@ -59,14 +60,14 @@ func (b *brokerDirectory) locate(at place) place {
 	return at
 }
 
-func (b *brokerDirectory) contains(at place) bool {
+func (b *brokerDirectory) contains(at brokerInfo) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	address, ok := b.addresses[at.key]
 	return ok && address == at.address
 }
 
-func (b *brokerDirectory) inUse() place {
+func (b *brokerDirectory) inUse() brokerInfo {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.current
@@ -102,31 +103,32 @@ func (p *party) pollStandbys(ctx context.Context, tasks *sync.WaitGroup) {
 	}
 }
 
-func describedBroker(ctx context.Context, c *client.Client, source market.ID, description hash) (place, error) {
+func describedBroker(ctx context.Context, c *client.Client, source market.ID, description hash) (brokerInfo, error) {
 	td, err := c.Thing(ctx, market.Hash(description))
 	if err != nil {
-		return place{}, fmt.Errorf("%w: %w", errNoDescription, err)
+		return brokerInfo{}, fmt.Errorf("%w: %w", errNoDescription, err)
 	}
-	return placeIn(td, source)
+	return brokerIn(td, source)
 }
 
-// followBroker runs use with a device's broker until ctx ends, and restarts it whenever the broker changes. All parties
-// of a service locate the broker in this way, so that they meet. While a new description is missing or invalid, the
-// previous broker stays in use. onPoll, if set, receives the result of each check.
+// followBroker runs the callback use with a device's broker until ctx ends, and restarts it whenever the broker
+// changes. All parties of a service locate the broker in this way, so that they connect to the same one. While a new
+// description is missing or invalid, the previous broker stays in use. onPoll, if set, receives the result of each
+// check.
 func (p *party) followBroker(
-	ctx context.Context, source market.ID, onPoll func(device, error), use func(context.Context, place),
+	ctx context.Context, source market.ID, onPoll func(device, error), use func(context.Context, brokerInfo),
 ) {
 	var connection, polls sync.WaitGroup
 	defer connection.Wait()
 	defer polls.Wait()
 	var fetched hash
-	var described, current place
+	var described, current brokerInfo
 	disconnect, warned := func() {}, false
-	_ = again(ctx, devicePoll, func() error {
+	_ = repeatEvery(ctx, devicePoll, func() error {
 		p.pollStandbys(ctx, &polls)
 		d, err := deviceOf(ctx, p.client, source)
-		if err == nil && (described == place{} || d.TDHash != fetched) {
-			var at place
+		if err == nil && (described == brokerInfo{} || d.TDHash != fetched) {
+			var at brokerInfo
 			if at, err = describedBroker(ctx, p.client, source, d.TDHash); err == nil {
 				described, fetched = at, d.TDHash
 			}
@@ -154,14 +156,14 @@ func (p *party) followBroker(
 }
 
 // login connects to a device's broker as a party. It retries until ctx ends, and then returns nil.
-func (p *party) login(ctx context.Context, source market.ID, at place, edit ...func(*paho.ClientOptions)) paho.Client {
+func (p *party) login(ctx context.Context, source market.ID, at brokerInfo, edit ...func(*paho.ClientOptions)) paho.Client {
 	return p.loginAs(ctx, feed.Party(p.account.Number, source), source, at, edit...)
 }
 
 // awaitSubscription retries until the broker grants a subscription. It returns false if the connection or ctx ends.
 func awaitSubscription(ctx context.Context, c paho.Client, topic string, receive paho.MessageHandler) bool {
 	for subscribed(c.Subscribe(topic, 0, receive)) != nil {
-		if rest(ctx, time.Second) != nil || !c.IsConnectionOpen() {
+		if sleep(ctx, time.Second) != nil || !c.IsConnectionOpen() {
 			return false
 		}
 	}
@@ -170,16 +172,16 @@ func awaitSubscription(ctx context.Context, c paho.Client, topic string, receive
 
 // loginAs is like login with another user name, such as the ID of the account's own device.
 func (p *party) loginAs(
-	ctx context.Context, user string, source market.ID, at place, edit ...func(*paho.ClientOptions),
+	ctx context.Context, user string, source market.ID, at brokerInfo, edit ...func(*paho.ClientOptions),
 ) paho.Client {
-	s := &station{
+	s := &brokerClient{
 		client: p.client, log: p.log, key: p.key, chain: p.chain,
-		device: source, user: user, where: at,
+		device: source, user: user, brokerInfo: at,
 	}
 	s.adjustClock(p.clock(), time.Now(), time.Now())
 	for {
 		c, err := s.connect(ctx, edit...)
-		if err == nil || rest(ctx, devicePoll) != nil {
+		if err == nil || sleep(ctx, devicePoll) != nil {
 			return c
 		}
 		p.log.Error("cannot connect to the broker; retrying", "error", err)

@@ -26,7 +26,7 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-func (s *cameraShop) submit(account uint64, p market.Payload, others ...market.Signer) {
+func (s *cameraFixture) submit(account uint64, p market.Payload, others ...market.Signer) {
 	a, err := client.New(s.url).Account(s.Context(), seedOf(account))
 	require.NoError(s, err)
 	_, err = a.Send(s.Context(), p, others...)
@@ -34,7 +34,7 @@ func (s *cameraShop) submit(account uint64, p market.Payload, others ...market.S
 }
 
 // useOwnDevice switches to a new service for the client's device, with an offer of account 3.
-func (s *cameraShop) useOwnDevice(edit func(*Service)) {
+func (s *cameraFixture) useOwnDevice(edit func(*Service)) {
 	s.device = market.DeviceID(auth.RealApp().Public(seedOf(99)))
 	s.service = s.request(edit)
 	s.submit(3, &market.StakeDeposit{Amount: 100})
@@ -42,12 +42,12 @@ func (s *cameraShop) useOwnDevice(edit func(*Service)) {
 }
 
 // secondBroker starts a broker that the portal does not advertise.
-func (s *cameraShop) secondBroker() (broker.Broker, place) {
+func (s *cameraFixture) secondBroker() (broker.Broker, brokerInfo) {
 	key, err := ecdh.X25519().GenerateKey(rand.Reader)
 	require.NoError(s, err)
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(s, err)
-	at := place{"mqtt://" + ln.Addr().String(), [32]byte(key.PublicKey().Bytes())}
+	at := brokerInfo{"mqtt://" + ln.Addr().String(), [32]byte(key.PublicKey().Bytes())}
 	access := &broker.Access{Ledger: s.Ledger, Key: key, Scheme: auth.RealApp(), Clock: s.access.Clock}
 	access.Address = at.address
 	b, err := broker.New(broker.Config{Access: access, Listener: ln, Logger: orSilent(nil)})
@@ -57,7 +57,7 @@ func (s *cameraShop) secondBroker() (broker.Broker, place) {
 	return b, at
 }
 
-func (s *cameraShop) move(owner uint64, device market.ID, to place) {
+func (s *cameraFixture) move(owner uint64, device market.ID, to brokerInfo) {
 	td, err := describe(7, device, label{}, to)
 	require.NoError(s, err)
 	h, err := client.New(s.url).PutThing(s.Context(), td, market.ID{})
@@ -66,14 +66,14 @@ func (s *cameraShop) move(owner uint64, device market.ID, to place) {
 }
 
 // launch runs a program until the test ends.
-func (s *cameraShop) launch(run func(context.Context) error) {
+func (s *cameraFixture) launch(run func(context.Context) error) {
 	var task sync.WaitGroup
 	task.Go(func() { assert.NoError(s, run(s.Context())) })
 	s.Cleanup(task.Wait)
 }
 
 // connected starts a verifier with real connections, whose steps the test runs.
-func (s *cameraShop) connected(v *Verifier) *verifier {
+func (s *cameraFixture) connected(v *Verifier) *verifier {
 	w, err := v.start(s.Context())
 	require.NoError(s, err)
 	s.Cleanup(func() {
@@ -83,7 +83,7 @@ func (s *cameraShop) connected(v *Verifier) *verifier {
 	return w
 }
 
-func (s *cameraShop) awaitStream(w *verifier, what string, ok func(streamState) bool) {
+func (s *cameraFixture) awaitStream(w *verifier, what string, ok func(streamState) bool) {
 	require.NoError(s, w.step(s.Context()))
 	testenv.Eventually(s.T, what, func() bool { return ok(w.assignments[id(s.service)].stream.take()) })
 }
@@ -92,7 +92,7 @@ func (s *cameraShop) awaitStream(w *verifier, what string, ok func(streamState) 
 func TestVotersKeepTheirStakeWhenTheCameraIsSold(t *testing.T) {
 	for _, bound := range []bool{true, false} {
 		t.Run(fmt.Sprint("with device: ", bound), func(t *testing.T) {
-			s, good := openCameraShop(t, 6, market.Uptime), testFrame(t, 240)
+			s, good := newCameraFixture(t, 6, market.Uptime), testFrame(t, 240)
 			s.useOwnDevice(func(x *Service) { x.Mechanism = market.Voting })
 			d, _ := s.records()
 			sale := &market.OwnershipTransfer{Device: s.device, To: 7, PrevLink: d.Head}
@@ -113,7 +113,7 @@ func TestVotersKeepTheirStakeWhenTheCameraIsSold(t *testing.T) {
 			}
 			for _, w := range voters {
 				require.NoError(t, w.records.close())
-				self, err := w.read(t.Context(), w.account.Number)
+				self, err := w.readAccount(t.Context(), w.account.Number)
 				require.NoError(t, err)
 				require.EqualValues(t, 100, self.FreeStake)
 			}
@@ -123,7 +123,7 @@ func TestVotersKeepTheirStakeWhenTheCameraIsSold(t *testing.T) {
 
 func TestProviderAndVerifierFollowACamera(t *testing.T) {
 	t.Parallel()
-	s := openCameraShop(t, 5, market.Uptime)
+	s := newCameraFixture(t, 5, market.Uptime)
 	b, second := s.secondBroker()
 	s.tick(20_000)
 	s.launch((&Provider{Portal: s.url, Key: seedOf(3), Device: s.device, Price: 30, Resolution: 240}).Run)
@@ -139,7 +139,7 @@ func TestProviderAndVerifierFollowACamera(t *testing.T) {
 
 func TestProviderAndAuditorFollowASensor(t *testing.T) {
 	t.Parallel()
-	s := openCameraShop(t, 6, market.Uptime)
+	s := newCameraFixture(t, 6, market.Uptime)
 	b, second := s.secondBroker()
 	s.useOwnDevice(func(x *Service) { x.Resolution, x.Delay = 0, 0 })
 	s.tick(20_000)
@@ -155,7 +155,7 @@ func TestProviderAndAuditorFollowASensor(t *testing.T) {
 }
 
 func TestHeartbeatsIgnoreAStaleAddress(t *testing.T) {
-	s := openCameraShop(t, 6, market.Uptime)
+	s := newCameraFixture(t, 6, market.Uptime)
 	_, stale := s.secondBroker()
 	stale.key = s.broker.Key
 	s.move(3, s.cameras[3], stale)
@@ -163,7 +163,7 @@ func TestHeartbeatsIgnoreAStaleAddress(t *testing.T) {
 	s.move(1, s.device, stale)
 	s.tick(20_000)
 
-	var log plugLog
+	var log logBuffer
 	s.launch((&Auditor{Portal: s.url, Key: seedOf(2), Device: s.device, Logger: log.logger()}).Run)
 	testenv.Eventually(t, "the auditor listens", func() bool { return log.has("listening") })
 	assert.True(t, log.has(s.broker.Address))
@@ -178,18 +178,18 @@ func TestHeartbeatsIgnoreAStaleAddress(t *testing.T) {
 }
 
 func TestVerifierFailsNoCameraThatItCannotLocate(t *testing.T) {
-	for warning, hide := range map[string]func(*cameraShop){
-		"no description": func(s *cameraShop) {
+	for warning, hide := range map[string]func(*cameraFixture){
+		"no description": func(s *cameraFixture) {
 			s.submit(3, &market.DeviceDescribe{Device: s.cameras[3], TDHash: market.Hash{1}})
 		},
-		"local or private address": func(s *cameraShop) {
+		"local or private address": func(s *cameraFixture) {
 			_, at := s.secondBroker()
 			s.move(3, s.cameras[3], at)
 		},
 	} {
 		t.Run(warning, func(t *testing.T) {
 			t.Parallel()
-			s := openCameraShop(t, 6, market.Uptime)
+			s := newCameraFixture(t, 6, market.Uptime)
 			hide(s)
 			v := s.verifier(2)
 			v.Logger = s.log.logger()
@@ -212,7 +212,7 @@ func TestVerifierFailsNoCameraThatItCannotLocate(t *testing.T) {
 
 func TestVerifierUsesTheBrokerOfItsStandbyPortal(t *testing.T) {
 	t.Parallel()
-	s := openCameraShop(t, 6, market.Uptime)
+	s := newCameraFixture(t, 6, market.Uptime)
 	_, at := s.secondBroker()
 	standby := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		_, _ = fmt.Fprintf(w, `{"chain":7,"broker":{"address":%q,"key":"%x"}}`, at.address, at.key)
@@ -226,7 +226,7 @@ func TestVerifierUsesTheBrokerOfItsStandbyPortal(t *testing.T) {
 }
 
 func TestVerifierExcusesAMoveBeforeItsStreamNoticesIt(t *testing.T) {
-	s, now := openCameraShop(t, 5, market.Uptime), uint64(20_000)
+	s, now := newCameraFixture(t, 5, market.Uptime), uint64(20_000)
 	w := s.scripted(2, &now)
 	defer w.records.close()
 	s.tick(now)

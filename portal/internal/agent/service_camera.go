@@ -21,7 +21,7 @@ const (
 	// minCameraEpoch leaves time for enough probes, and for voters to reveal.
 	minCameraEpoch = 20 * time.Second
 	sampleSize     = 10
-	// majorityTrust accepts the result that has more than half of the credibility.
+	// majorityTrust is the Trust value with which a result needs more than half of the voters' credibility.
 	majorityTrust = 2
 	maxQuorum     = 33
 	// hiringRules is the rules version that adds hired devices, enrolment, notice and the causes of verdicts.
@@ -41,7 +41,7 @@ func needRulesVersion(ctx context.Context, c *client.Client, version uint64, wha
 	return err
 }
 
-// reportable returns a cause, or NoCause if the ledger's rules have none.
+// reportable returns cause, or NoCause if the ledger's rules version does not support causes.
 func (p *party) reportable(ctx context.Context, cause market.Cause) market.Cause {
 	if cause != market.NoCause && needHiringRules(ctx, p.client, "a cause") != nil {
 		return market.NoCause

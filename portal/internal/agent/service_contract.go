@@ -84,11 +84,11 @@ func (c *ServiceContract) Status(ctx context.Context) (x ServiceStatus, err erro
 		State: s.State, Client: s.Client, Provider: s.Active, Budget: s.Budget, Epoch: s.Epoch, Epochs: s.Epochs,
 		Quorum: int(s.Quorum), Notice: s.Notice, Device: market.ID(s.Device),
 	}
-	x.Voters = s.seated()
+	x.Voters = s.seatedVoters()
 	if x.Camera, err = c.camera(ctx, portal, &s); err != nil {
 		return x, err
 	}
-	_, err = all(ctx, portal, c.path()+"/offers?limit=500", func(o offer) {
+	_, err = forEachItem(ctx, portal, c.path()+"/offers?limit=500", func(o offer) {
 		if o.State != "leaving" {
 			x.Offers++
 		}
@@ -102,7 +102,7 @@ func (c *ServiceContract) Status(ctx context.Context) (x ServiceStatus, err erro
 // camera returns the service's current camera, if any, and completes s.Resolution.
 func (c *ServiceContract) camera(ctx context.Context, portal *client.Client, s *service) (market.ID, error) {
 	x := serviceCamera{Resolution: s.Resolution}
-	if err := ask(ctx, portal, c.path()+"/camera", &x); err != nil && !absent(err) {
+	if err := getWithRetry(ctx, portal, c.path()+"/camera", &x); err != nil && !isNotFound(err) {
 		return market.ID{}, err
 	}
 	s.Resolution = x.Resolution
@@ -112,7 +112,7 @@ func (c *ServiceContract) camera(ctx context.Context, portal *client.Client, s *
 func (c *ServiceContract) verdicts(
 	ctx context.Context, portal *client.Client, s *service, from uint32,
 ) (list []ServiceVerdict, err error) {
-	err = eachVerdict(ctx, portal, s, from, func(epoch uint32, j *judgement) {
+	err = eachVerdict(ctx, portal, s, from, func(epoch uint32, j *verdictRecord) {
 		e := s.outcome(epoch, j, s.Resolution != 0)
 		v := ServiceVerdict{epoch, e.Verdict, j.Provider, e.Earned, e.Lost, e.reason()}
 		if j.Provider == 0 {
@@ -124,12 +124,12 @@ func (c *ServiceContract) verdicts(
 }
 
 // eachVerdict visits the settled epochs that the ledger still stores, beginning with from.
-func eachVerdict(ctx context.Context, c *client.Client, s *service, from uint32, visit func(uint32, *judgement)) error {
+func eachVerdict(ctx context.Context, c *client.Client, s *service, from uint32, visit func(uint32, *verdictRecord)) error {
 	for epoch := max(from, s.Judged-min(s.Judged, verdictsShown)); epoch < s.Judged; epoch++ {
-		var j judgement
-		if err := ask(ctx, c, fmt.Sprintf("/v1/services/%x/verdicts/%d", s.Service, epoch), &j); err == nil {
+		var j verdictRecord
+		if err := getWithRetry(ctx, c, fmt.Sprintf("/v1/services/%x/verdicts/%d", s.Service, epoch), &j); err == nil {
 			visit(epoch, &j)
-		} else if !absent(err) {
+		} else if !isNotFound(err) {
 			return err
 		}
 	}
@@ -144,7 +144,8 @@ func (c *ServiceContract) open(ctx context.Context) (p *party, s service, err er
 	return p, s, err
 }
 
-// End gives the client's notice. It returns the rest of the running epoch, which is still served and paid.
+// End terminates the service as its client. It returns the remaining time of the running epoch, which is still served
+// and paid.
 func (c *ServiceContract) End(ctx context.Context) (time.Duration, error) {
 	p, s, err := c.open(ctx)
 	if err != nil {
@@ -193,7 +194,7 @@ func (c *ServiceContract) giveNotice(ctx context.Context, p *party, s *service) 
 	if _, err := p.account.Send(ctx, &market.ServiceNotice{Service: c.Service}); err != nil {
 		return err
 	}
-	return ask(ctx, p.client, c.path(), s)
+	return getWithRetry(ctx, p.client, c.path(), s)
 }
 
 func (p *party) restOfEpoch(s *service) time.Duration {

@@ -66,7 +66,7 @@ func (p *party) checkAddress(ctx context.Context, _, address string, _ syscall.R
 
 // restrictDial applies checkAddress to a broker, unless the user chose the device or the broker's portal. Such a
 // connection uses no proxy, which would hide the address. onDial, if set, receives the result of each attempt.
-func (p *party) restrictDial(ctx context.Context, at place, onDial func(error)) func(*paho.ClientOptions) {
+func (p *party) restrictDial(ctx context.Context, at brokerInfo, onDial func(error)) func(*paho.ClientOptions) {
 	dial := func(u *url.URL, o paho.ClientOptions) (c net.Conn, err error) {
 		d := &net.Dialer{Timeout: o.ConnectTimeout}
 		if !p.ownBrokers.contains(at) { // a standby portal may have answered meanwhile

@@ -29,7 +29,7 @@ func TestCheckAddress(t *testing.T) {
 		{"http://127.0.0.1:8080", "", true},
 		{"http://10.0.0.2", "mqtt://[fd00::2]:1883", true},
 	} {
-		p := &party{station: station{client: client.New(c.portal)}}
+		p := &party{brokerClient: brokerClient{client: client.New(c.portal)}}
 		p.ownBrokers.current.address = c.broker
 		for hosts, want := range map[string]bool{local: false, private: c.private, public: true} {
 			for host := range strings.FieldsSeq(hosts) {

@@ -20,18 +20,18 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-func (s *cameraShop) contract(account uint64) *ServiceContract {
+func (s *cameraFixture) contract(account uint64) *ServiceContract {
 	return &ServiceContract{User: User{s.url, seedOf(account)}, Service: s.service}
 }
 
-func (s *cameraShop) state() ServiceStatus {
+func (s *cameraFixture) state() ServiceStatus {
 	x, err := s.contract(0).Status(s.Context())
 	require.NoError(s, err)
 	return x
 }
 
 // getFrame requests the latest frame with an account's token, and returns the status code and the body.
-func (s *cameraShop) getFrame(account uint64) (int, []byte) {
+func (s *cameraFixture) getFrame(account uint64) (int, []byte) {
 	r, err := http.NewRequest(http.MethodGet, fmt.Sprintf("%s/v1/services/%x/frame", s.url, s.service), nil)
 	require.NoError(s, err)
 	if account != 0 {
@@ -46,7 +46,7 @@ func (s *cameraShop) getFrame(account uint64) (int, []byte) {
 }
 
 func TestClientWatchesHiredCamerasUntilItGivesNotice(t *testing.T) {
-	s := openCameraShop(t, 6, market.Uptime)
+	s := newCameraFixture(t, 6, market.Uptime)
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
 	s.tick(20_000)
@@ -103,7 +103,7 @@ func TestClientWatchesHiredCamerasUntilItGivesNotice(t *testing.T) {
 }
 
 func TestProviderKeepsItsLimits(t *testing.T) {
-	s := openCameraShop(t, 6, market.Uptime)
+	s := newCameraFixture(t, 6, market.Uptime)
 	party, err := newParty(t.Context(), s.url, seedOf(3), s.cameras[3], "provider", s.log.logger())
 	require.NoError(t, err)
 	party.cameras, party.forHire = true, true
@@ -112,7 +112,7 @@ func TestProviderKeepsItsLimits(t *testing.T) {
 	offers := func(edit func(*Service)) (ok bool) {
 		s.service = s.request(edit)
 		w := newProvider(p, party)
-		_, err := w.survey(t.Context())
+		_, err := w.refreshOffers(t.Context())
 		require.NoError(t, err)
 		ok = s.state().Offers == 1
 		_, err = s.contract(1).End(t.Context())
@@ -137,7 +137,7 @@ func TestProviderKeepsItsLimits(t *testing.T) {
 
 // The voters see good frames in epoch 0, are stalled in epoch 1, and see late frames in epoch 2.
 func TestVotersEnrolAbstainAndGiveTheCause(t *testing.T) {
-	s, good := openCameraShop(t, 6, market.Voting), testFrame(t, 240)
+	s, good := newCameraFixture(t, 6, market.Voting), testFrame(t, 240)
 	unpaid := s.request(func(x *Service) { x.Mechanism, x.Fee = market.Voting, 0 })
 	var now uint64
 	voters := []*verifier{s.scripted(5, &now), s.scripted(6, &now)}
@@ -174,7 +174,7 @@ func TestVotersEnrolAbstainAndGiveTheCause(t *testing.T) {
 }
 
 func TestStoppingVotersRevealTheirVotes(t *testing.T) {
-	s, good := openCameraShop(t, 6, market.Voting), testFrame(t, 240)
+	s, good := newCameraFixture(t, 6, market.Voting), testFrame(t, 240)
 	var now uint64
 	voters := []*verifier{s.scripted(5, &now), s.scripted(6, &now)}
 	for now = 18_000; now <= 40_000; now += 2000 {

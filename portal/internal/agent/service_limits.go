@@ -23,12 +23,13 @@ const (
 	maxSampleRisk = sampleSize * (fullQuality - defaultMaxUptime)
 	// finesStaked is the number of fines that an offer's stake covers if the client requires less.
 	finesStaked = 5
-	// pricedMS is the longest time that one price buys of a hired device, and the unit of the ledger's hold cost.
+	// pricedMS is the longest use of a hired device that Provider.Price buys. It is also the unit of the ledger's hold
+	// cost.
 	pricedMS = 3_600_000
 )
 
-// times multiplies, and saturates on overflow.
-func times(a, b uint64) uint64 { return prorate(a, b, 1) }
+// saturatingMul multiplies, and saturates on overflow.
+func saturatingMul(a, b uint64) uint64 { return prorate(a, b, 1) }
 
 // unverifiable returns why a correct provider or voter could lose stake in a service whatever its limits, or "".
 // Service.Post does not create such terms for cameras, but the ledger accepts them.
@@ -52,19 +53,20 @@ func (s *service) delayBelow(limit time.Duration) string {
 }
 
 // maxServiceStake is the most that the provider stakes for one service.
-func (p *Provider) maxServiceStake() uint64 { return cmp.Or(p.Stake, times(p.Price, 10)) }
+func (p *Provider) maxServiceStake() uint64 { return cmp.Or(p.Stake, saturatingMul(p.Price, 10)) }
 
-// stakeLimit lowers the default of maxServiceStake for epochs that are shorter than PricePer.
+// stakeLimit returns the maximum stake for a service. It is like maxServiceStake, but has a lower default for epochs
+// that are shorter than PricePer.
 func (p *Provider) stakeLimit(s *service) uint64 {
-	return cmp.Or(p.Stake, times(min(p.Price, p.priceFor(s)), 10))
+	return cmp.Or(p.Stake, saturatingMul(min(p.Price, p.priceFor(s)), 10))
 }
 
 func (p *Provider) maxTotalStake() uint64 {
-	return cmp.Or(p.MaxStake, times(p.maxServiceStake(), defaultStakes))
+	return cmp.Or(p.MaxStake, saturatingMul(p.maxServiceStake(), defaultStakes))
 }
 
-// queues reports whether a service was posted under rules version 7 or later.
-func (s *service) queues() bool { return s.Posted != 0 || s.HoldRate != 0 }
+// sinceVersion7 reports whether a service was posted under rules version 7 or later.
+func (s *service) sinceVersion7() bool { return s.Posted != 0 || s.HoldRate != 0 }
 
 // stakeFor returns the stake of an offer. The ledger prefers offers that can pay its fines.
 func (p *Provider) stakeFor(s *service) uint64 {
@@ -73,7 +75,7 @@ func (p *Provider) stakeFor(s *service) uint64 {
 
 // fines returns the hold cost of n epochs.
 func (s *service) fines(n uint64) uint64 {
-	return times(s.HoldRate, n*prorate(1, uint64(s.EpochMS), pricedMS))
+	return saturatingMul(s.HoldRate, n*prorate(1, uint64(s.EpochMS), pricedMS))
 }
 
 // priceFor returns the price of one epoch of a service, rounded up.
@@ -85,8 +87,8 @@ func (p *Provider) priceFor(s *service) uint64 {
 	return prorate(p.Price, epoch, cmp.Or(per, pricedMS))
 }
 
-// objection returns why the provider declines a service's terms, or "".
-func (p *Provider) objection(s *service) string {
+// declineReason returns why the provider declines a service's terms, or "".
+func (p *Provider) declineReason(s *service) string {
 	interval, uptime := cmp.Or(p.MinInterval, min(p.Pause, defaultMinInterval)), cmp.Or(p.MaxUptime, defaultMaxUptime)
 	switch {
 	case p.Auditor != 0 && s.Auditor != p.Auditor:
@@ -128,7 +130,7 @@ func (p *Provider) overLimit(offers map[id]offer, more, funds uint64) string {
 	return ""
 }
 
-// exposure is what an offer has lost or can still lose.
+// exposure returns the stake that an offer has lost or can still lose.
 func (o *offer) exposure() uint64 {
 	if o.Penalised {
 		return o.Lost
@@ -146,7 +148,7 @@ func (w *provider) costlyAuditor(ctx context.Context, s *service, offers map[id]
 		}
 		if _, known := w.auditors[key]; !known {
 			var x service
-			if err := ask(ctx, w.client, fmt.Sprintf("/v1/services/%x", key), &x); err != nil && !absent(err) {
+			if err := getWithRetry(ctx, w.client, fmt.Sprintf("/v1/services/%x", key), &x); err != nil && !isNotFound(err) {
 				return "", err
 			}
 			w.auditors[key] = x.Auditor
@@ -166,7 +168,7 @@ func (w *provider) costlyAuditor(ctx context.Context, s *service, offers map[id]
 func (w *provider) ownOffers(ctx context.Context, list []service) (map[id]offer, error) {
 	offers := make(map[id]offer)
 	path := fmt.Sprintf("/v1/accounts/%d/offers?limit=500", w.account.Number)
-	found, _, err := listed(ctx, w.party, path, func(o *offer) string {
+	found, _, err := fetchList(ctx, w.party, path, func(o *offer) string {
 		if o.State == "" {
 			return ""
 		}
@@ -175,10 +177,10 @@ func (w *provider) ownOffers(ctx context.Context, list []service) (map[id]offer,
 	for _, o := range found {
 		offers[o.Service] = o
 	}
-	if !absent(err) {
+	if !isNotFound(err) {
 		return offers, err
 	}
-	for i := range list { // the portal of an earlier release
+	for i := range list { // a portal of an earlier release cannot list an account's offers
 		if o, err := w.offerOf(ctx, &list[i], w.account.Number); err != nil {
 			return nil, err
 		} else if o.State != "" {

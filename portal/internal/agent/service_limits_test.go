@@ -31,16 +31,16 @@ func TestProviderPricesTime(t *testing.T) {
 
 func TestProviderStakesAtMostThePayForTenEpochs(t *testing.T) {
 	p, s := Provider{Price: 1800, PricePer: time.Hour}, &service{EpochMS: 20_000, PriceMax: 10, MinStake: 101}
-	require.Contains(t, p.objection(s), "--stake allows 100")
+	require.Contains(t, p.declineReason(s), "--stake allows 100")
 }
 
 func TestProviderDeclinesSamplesThatRequireAHigherUptime(t *testing.T) {
 	s := &service{EpochMS: 60_000, Mechanism: "sampling", SampleK: 100}
-	require.Contains(t, new(Provider).objection(s), "--max-uptime")
-	require.Empty(t, (&Provider{MaxUptime: 9990}).objection(s))
+	require.Contains(t, new(Provider).declineReason(s), "--max-uptime")
+	require.Empty(t, (&Provider{MaxUptime: 9990}).declineReason(s))
 }
 
-// scriptedOpponents have ten auditors, which fail every epoch when they act.
+// scriptedOpponents returns opponents with ten auditors, which report every epoch as failed when they act.
 func scriptedOpponents(t *testing.T, params ...market.GenesisParam) *hireOpponents {
 	r := rand.New(rand.NewPCG(0, 0))
 	genesis := hireGenesis(r, market.MaxRules(), 40)
@@ -53,7 +53,7 @@ func scriptedOpponents(t *testing.T, params ...market.GenesisParam) *hireOpponen
 	w, stop := newHireWorld(t, r, genesis)
 	t.Cleanup(stop)
 	g := newHireOpponents(w, 40)
-	g.passes, g.diligence = 0, 1
+	g.passRate, g.responseRate = 0, 1
 	return g
 }
 
@@ -113,9 +113,9 @@ func TestHostileAuditorsCannotDrainAProvider(t *testing.T) {
 func TestVerifierDeclinesAFeeBelowItsTransactionFees(t *testing.T) {
 	v := scriptedOpponents(t, market.GenesisParam{Key: market.MinimumFee, Value: 2}).verifiers[0]
 	s := &service{EpochMS: 60_000, Mechanism: "voting", Quorum: 3, HoldRate: 1, PanelFee: 23}
-	require.Contains(t, v.objection(s, 0), "transaction fees")
+	require.Contains(t, v.declineReason(s, 0), "transaction fees")
 	s.PanelFee++
-	require.Empty(t, v.objection(s, 0))
+	require.Empty(t, v.declineReason(s, 0))
 }
 
 func TestDecoysDoNotDisplaceAnOfferBehindAnUnprovenProvider(t *testing.T) {

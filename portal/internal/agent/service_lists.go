@@ -21,7 +21,8 @@ import (
 // reads its lists from all of them, and proves each record on which they differ.
 
 const (
-	// listTimeout is the time in which a correct portal answers. After listWait, its previous answer is used.
+	// listTimeout is the time within which a correct portal responds. If a portal takes longer than listWait, its
+	// previous response is used.
 	listTimeout = 2 * time.Second
 	listWait    = 250 * time.Millisecond
 	// maxRefuted bounds the proofs that one portal's false entries cause, and maxListed the memory for its list.
@@ -29,16 +30,16 @@ const (
 	maxListed  = 1 << 14
 )
 
-// forHints bounds the time for responses that have no proof. The portal in use could otherwise keep a party from its
-// duties by withholding one.
-func (p *party) forHints(ctx context.Context) (context.Context, context.CancelFunc) {
+// withUnprovedTimeout bounds the time for responses that have no proof. The portal in use could otherwise keep a party
+// from its duties by withholding one.
+func (p *party) withUnprovedTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
 	if len(p.portals) > 1 {
 		return context.WithTimeout(ctx, listTimeout/2)
 	}
 	return ctx, func() {}
 }
 
-// listing is what a party's portals report for one path.
+// listing caches the responses of a party's portals for one list path.
 type listing[T any] struct {
 	mu      sync.Mutex
 	answers []listAnswer[T] // by portal
@@ -83,7 +84,7 @@ func (l *listing[T]) refresh(ctx context.Context, portals []*client.Client, path
 	return slices.Clone(l.answers)
 }
 
-// readList is like all, but does not retry.
+// readList reads all pages of a list. Unlike forEachItem, it does not retry.
 func readList[T any](ctx context.Context, portal *client.Client, path string) (a listAnswer[T]) {
 	ctx, cancel := context.WithTimeout(warn.To(ctx, io.Discard), 5*listTimeout)
 	defer cancel()
@@ -98,21 +99,21 @@ func readList[T any](ctx context.Context, portal *client.Client, path string) (a
 	return a
 }
 
-// listed returns the wanted records of a list. route returns the path of a record, or "" if it is not wanted.
-func listed[T any](ctx context.Context, p *party, path string, route func(*T) string,
+// fetchList returns the wanted records of a list. route returns the path of a record, or "" if it is not wanted.
+func fetchList[T any](ctx context.Context, p *party, path string, route func(*T) string,
 ) (list []T, applied uint64, err error) {
 	if len(p.portals) > 1 {
 		stored, _ := p.listings.LoadOrStore(path, new(listing[T]))
 		l := stored.(*listing[T])
 		answers := slices.DeleteFunc(l.refresh(ctx, p.portals, path), func(a listAnswer[T]) bool {
 			_, responded := errors.AsType[*client.Problem](a.err)
-			return a.err != nil && !responded // a portal that is down is not the correct one
+			return a.err != nil && !responded // ignore portals that are down: the correct portal is assumed to respond
 		})
 		if slices.ContainsFunc(answers, func(a listAnswer[T]) bool { return a.err == nil && a.applied != 0 }) {
 			return l.merge(ctx, p.client, answers, route)
 		}
 	}
-	applied, err = all(ctx, p.client, path, func(x T) {
+	applied, err = forEachItem(ctx, p.client, path, func(x T) {
 		if route(&x) != "" {
 			list = append(list, x)
 		}
@@ -149,7 +150,7 @@ func (l *listing[T]) merge(ctx context.Context, c *client.Client, answers []list
 			}
 			if seen[path] = true; votes[path] < len(answers) {
 				x = *new(T)
-				if err := ask(ctx, c, path, &x); err != nil && !absent(err) {
+				if err := getWithRetry(ctx, c, path, &x); err != nil && !isNotFound(err) {
 					return nil, 0, err
 				}
 			}

@@ -19,7 +19,7 @@ import (
 )
 
 func TestHostilePortalCannotFalsifyAPartysLists(t *testing.T) {
-	s := openCameraShop(t, 7, market.Uptime)
+	s := newCameraFixture(t, 7, market.Uptime)
 	s.tick(20_000)
 	read := func(t *testing.T, portals string) ([]service, map[id]offer) {
 		p, err := newParty(t.Context(), portals, seedOf(3), market.ID{}, "", orSilent(nil))
@@ -57,7 +57,7 @@ func TestHostilePortalCannotFalsifyAPartysLists(t *testing.T) {
 }
 
 // behindHostilePortal returns a list of portals whose first one edits the responses of the second.
-func (s *cameraShop) behindHostilePortal(edit func(*http.Request, *httptest.ResponseRecorder)) string {
+func (s *cameraFixture) behindHostilePortal(edit func(*http.Request, *httptest.ResponseRecorder)) string {
 	target, err := url.Parse(s.url)
 	require.NoError(s, err)
 	hostile := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -74,7 +74,7 @@ func (s *cameraShop) behindHostilePortal(edit func(*http.Request, *httptest.Resp
 
 func TestHostilePortalCannotHoldUpAVoter(t *testing.T) {
 	t.Parallel()
-	s := openCameraShop(t, 7, market.Voting)
+	s := newCameraFixture(t, 7, market.Voting)
 	s.tick(20_000)
 	s.request(func(x *Service) { x.Mechanism, x.Key, x.Device = market.Voting, seedOf(3), s.cameras[3] })
 	correct, now := s.url, uint64(20_000)

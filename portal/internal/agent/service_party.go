@@ -20,16 +20,16 @@ import (
 
 // party is a client, provider or verifier of services. Without a device, it follows all services.
 type party struct {
-	station
+	brokerClient
 	account *client.Account
 	self    account
 	owner   uint64
 	cameras bool // the party serves camera services instead of those for readings
-	// forHire adds the services that would hire the device, while the account owns it.
+	// forHire includes the services that could hire the device, as long as the account owns the device.
 	forHire bool
 	// namedOnly restricts the device's owner to the services in which another account names the device.
 	namedOnly bool
-	// audits adds the services that hire the device as a sensor, whoever owns it.
+	// audits includes the services that hire the device as a sensor, regardless of its owner.
 	audits bool
 	// retain, if set, selects the services that stay in the list after their client has sold the device.
 	retain func(*service) bool
@@ -39,7 +39,7 @@ type party struct {
 	listings       sync.Map         // a listing for each path
 }
 
-// What a party needs of the portal's answers.
+// These types hold the fields of the portal's responses that a party uses.
 type (
 	account struct {
 		Key        hash
@@ -105,7 +105,7 @@ type (
 		Lost      uint64 `json:",string"`
 		Penalised bool
 	}
-	judgement struct {
+	verdictRecord struct {
 		Provider uint64 `json:",string"`
 		Price    uint64 `json:",string"`
 		State    string
@@ -132,7 +132,7 @@ func (s *service) hasNextEpoch() bool { return s.State == "open" || s.Epochs-s.E
 // newParty finds the account, which must have the role if one is given, and checks the device. The device's owner
 // needs no provider role.
 func newParty(ctx context.Context, portal string, key [32]byte, id market.ID, role string, log *slog.Logger) (*party, error) {
-	p := &party{station: station{client: client.New(portal), log: log, device: id, key: key}}
+	p := &party{brokerClient: brokerClient{client: client.New(portal), log: log, device: id, key: key}}
 	for url := range strings.SplitSeq(portal, ",") {
 		p.portals = append(p.portals, client.New(url))
 	}
@@ -143,7 +143,7 @@ func newParty(ctx context.Context, portal string, key [32]byte, id market.ID, ro
 	if p.account, err = p.client.Account(ctx, key); err != nil {
 		return nil, err
 	}
-	if p.self, err = p.read(ctx, p.account.Number); err != nil {
+	if p.self, err = p.readAccount(ctx, p.account.Number); err != nil {
 		return nil, err
 	}
 	if id == (market.ID{}) && role == "" {
@@ -159,7 +159,7 @@ func newParty(ctx context.Context, portal string, key [32]byte, id market.ID, ro
 		err = needRulesVersion(ctx, p.client, namedDeviceRules, lacks+"; an owner's offer without it")
 	}
 	if err == nil && role != "" { // a voter must be able to reveal and abstain without a broker
-		var at place
+		var at brokerInfo
 		if at, err = describedBroker(ctx, p.client, id, d.TDHash); err == nil {
 			_, err = brokerURL(p.ownBrokers.locate(at).address)
 		}
@@ -171,14 +171,14 @@ func newParty(ctx context.Context, portal string, key [32]byte, id market.ID, ro
 	return p, nil
 }
 
-func (p *party) read(ctx context.Context, number uint64) (x account, err error) {
-	err = ask(ctx, p.client, fmt.Sprintf("/v1/accounts/%d", number), &x)
+func (p *party) readAccount(ctx context.Context, number uint64) (x account, err error) {
+	err = getWithRetry(ctx, p.client, fmt.Sprintf("/v1/accounts/%d", number), &x)
 	return x, err
 }
 
 // offerOf returns a provider's offer, which is zero if there is none.
 func (p *party) offerOf(ctx context.Context, s *service, provider uint64) (o offer, err error) {
-	if err = ask(ctx, p.client, fmt.Sprintf("/v1/services/%x/offers/%d", s.Service, provider), &o); absent(err) {
+	if err = getWithRetry(ctx, p.client, fmt.Sprintf("/v1/services/%x/offers/%d", s.Service, provider), &o); isNotFound(err) {
 		err = nil
 	}
 	return o, err
@@ -198,7 +198,7 @@ func (p *party) services(ctx context.Context) (list []service, applied uint64, e
 	}
 	seen := make(map[id]bool)
 	for _, state := range []string{"open", "active"} {
-		found, at, err := listed(ctx, p, path+"&state="+state, func(s *service) string {
+		found, at, err := fetchList(ctx, p, path+"&state="+state, func(s *service) string {
 			if !unbound && !s.Hire {
 				s.Resolution = feed.Resolution(p.device, market.Hash(s.SpecHash))
 			}
@@ -225,7 +225,7 @@ func (p *party) matches(s *service, d *device) bool {
 	switch self := p.account.Number; {
 	case s.Device != id(p.device) && (p.namedOnly || s.Device != id{}):
 		return false
-	case s.Hire && p.audits: // anybody can post, so only a service that the owner has accepted gets a tally
+	case s.Hire && p.audits: // any account can post a service, so only services that the owner has accepted are measured
 		return s.hiresSensor() && s.State == "active"
 	case s.Hire:
 		terms := market.Service{Hire: true, District: s.District}
@@ -240,8 +240,9 @@ func (p *party) matches(s *service, d *device) bool {
 	return s.SpecHash == hash(feed.Want(p.device))
 }
 
-// news are the events of services after a place in the order, until ctx ends. Resync says that some may be missing.
-func (p *party) news(ctx context.Context, applied uint64) <-chan client.Event {
+// serviceEvents streams the service events after the ledger position applied, until ctx ends. A Resync event means that
+// events may have been missed.
+func (p *party) serviceEvents(ctx context.Context, applied uint64) <-chan client.Event {
 	out := make(chan client.Event)
 	go func() {
 		after := fmt.Sprint(applied)
@@ -252,7 +253,8 @@ func (p *party) news(ctx context.Context, applied uint64) <-chan client.Event {
 				}
 				if err != nil {
 					p.log.Warn("cannot read the portal's event stream; retrying", "error", err)
-					e = client.Event{Type: client.Resync, ID: after} // what happens until the next connection must not be missing
+					// keep the position, so that the next connection misses no events
+					e = client.Event{Type: client.Resync, ID: after}
 				}
 				after = e.ID
 				select {
@@ -270,7 +272,8 @@ func (p *party) news(ctx context.Context, applied uint64) <-chan client.Event {
 	return out
 }
 
-// until waits for a time of the ledger, but at most a second: clocks are set, and a portal may have been wrong.
-func until(now, at uint64) <-chan time.Time {
+// afterLedgerTime returns a channel that fires at ledger time at, but after a second at most, because clocks can be
+// adjusted and the portal's time may have been wrong.
+func afterLedgerTime(now, at uint64) <-chan time.Time {
 	return time.After(min(time.Duration(max(now, at)-now)*time.Millisecond, time.Second))
 }

@@ -12,16 +12,17 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// Providers and voters have limited stake, and anybody can post requests that never begin. At its limit, a party
-// therefore moves stake that is only waiting to the service that can begin first. It never abandons its work.
+// Providers and voters have limited stake, and any account can post services that never start. A party at its limit
+// therefore moves stake from waiting services to the service that can start first. It never leaves a service in which
+// it is working.
 
 // unlockSoonMS is how long a provider waits for stake to unlock instead of withdrawing another offer.
 const unlockSoonMS = 2000
 
-// fresh reports whether a service is still before its first selection.
-func (s *service) fresh() bool { return s.State == "open" && s.Idle == 0 }
+// beforeFirstSelection reports whether a service has yet to reach its first provider selection.
+func (s *service) beforeFirstSelection() bool { return s.State == "open" && s.Idle == 0 }
 
-func (s *service) seated() (n int) {
+func (s *service) seatedVoters() (n int) {
 	for _, e := range s.Roster.Voters {
 		if e.Until == 0 {
 			n++
@@ -33,15 +34,16 @@ func (s *service) seated() (n int) {
 // needsOfferAt returns the time at which an offer would let the service begin, or Forever. A service needs offers until
 // the first epoch of its provider is settled.
 func (s *service) needsOfferAt() uint64 {
-	if s.Active != 0 && s.Judged > s.LastSwitch || !s.hasNextEpoch() || !s.fresh() && s.seated() < int(s.Quorum) {
+	if s.Active != 0 && s.Judged > s.LastSwitch || !s.hasNextEpoch() || !s.beforeFirstSelection() && s.seatedVoters() < int(s.Quorum) {
 		return market.Forever
 	}
 	return s.NextEdge
 }
 
-// makeRoom withdraws the least urgent waiting offer, if withdrawing all that are less urgent than s would free enough
-// for it. The list is sorted by needsOfferAt. makeRoom reports whether it withdrew an offer.
-func (w *provider) makeRoom(
+// withdrawWaitingOffer withdraws the least urgent waiting offer, and reports whether it did. It acts only if
+// withdrawing all offers that are less urgent than s would free enough stake for s. The list must be sorted by
+// needsOfferAt.
+func (w *provider) withdrawWaitingOffer(
 	ctx context.Context, s *service, list []service, offers map[id]offer, more, funds uint64,
 ) (bool, error) {
 	kept := maps.Clone(offers)
@@ -61,7 +63,7 @@ func (w *provider) makeRoom(
 	var last *service
 	for i := range list {
 		x := &list[i]
-		if o := offers[x.Service]; o.State == "candidate" && x.queues() && x.Epoch < x.Epochs &&
+		if o := offers[x.Service]; o.State == "candidate" && x.sinceVersion7() && x.Epoch < x.Epochs &&
 			x.needsOfferAt() > s.needsOfferAt() {
 			release(o)
 			last = x
@@ -72,28 +74,28 @@ func (w *provider) makeRoom(
 	}
 	log := w.log.With("service", fmt.Sprintf("%x", last.Service))
 	if _, err := w.account.Send(ctx, &market.ServiceNotice{Service: market.ID(last.Service)}); err != nil {
-		return false, refusal(log, "cannot withdraw a waiting offer", err)
+		return false, logRejection(log, "cannot withdraw a waiting offer", err)
 	}
 	log.Info("withdrew a waiting offer, because another service needs its stake sooner")
-	w.closed[last.Service] = false
+	w.offerClosed[last.Service] = false
 	return true, nil
 }
 
 // rankSeats sorts services by the time at which they need voters, and then by descending fee. A service that has a
 // provider needs them now. One that has already waited and has no offer needs none.
 func (w *verifier) rankSeats(ctx context.Context, list []service) {
-	ctx, cancel := w.forHints(ctx)
+	ctx, cancel := w.withUnprovedTimeout(ctx)
 	defer cancel()
 	for i := range list {
 		s, c := &list[i], w.candidates[list[i].Service]
 		switch {
 		case s.Active != 0 || s.Quorum == 0:
 			c.neededAt = 0
-		case s.fresh():
+		case s.beforeFirstSelection():
 			c.neededAt = s.NextEdge
 		case w.elapsed() >= c.enrolAfter:
 			c.neededAt = market.Forever
-			_, err := all(ctx, w.client, fmt.Sprintf("/v1/services/%x/offers?limit=500", s.Service), func(o offer) {
+			_, err := forEachItem(ctx, w.client, fmt.Sprintf("/v1/services/%x/offers?limit=500", s.Service), func(o offer) {
 				if o.State != "leaving" {
 					c.neededAt = s.NextEdge
 				}
@@ -110,8 +112,8 @@ func (w *verifier) rankSeats(ctx context.Context, list []service) {
 
 func (w *verifier) neededAt(s *service) uint64 { return w.candidates[s.Service].neededAt }
 
-// makeRoom gives up the seat that is needed last, if s needs a voter sooner.
-func (w *verifier) makeRoom(ctx context.Context, s *service, chosen []service) error {
+// vacateSeat gives up the seat that is needed last, if s needs a voter sooner.
+func (w *verifier) vacateSeat(ctx context.Context, s *service, chosen []service) error {
 	last := s
 	for i := range chosen {
 		if x := &chosen[i]; x.enrolled(w.account.Number) && w.neededAt(x) > w.neededAt(last) {
@@ -123,7 +125,7 @@ func (w *verifier) makeRoom(ctx context.Context, s *service, chosen []service) e
 	}
 	log := w.log.With("service", fmt.Sprintf("%x", last.Service))
 	if _, err := w.account.Send(ctx, &market.VoterLeave{Service: market.ID(last.Service)}); err != nil {
-		return refusal(log, "cannot give up a seat", err)
+		return logRejection(log, "cannot give up a seat", err)
 	}
 	log.Info("gave up a seat in a service without a provider, because another service needs a voter sooner")
 	w.candidates[s.Service].enrolAfter, w.vacated = 0, true

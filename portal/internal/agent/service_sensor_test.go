@@ -18,14 +18,14 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// openSensorShop selects the device of account 1, which lacks the provider role.
-func openSensorShop(t *testing.T, rules int64) *cameraShop {
-	s := openCameraShop(t, rules, market.Uptime)
+// newSensorFixture selects the device of account 1, which lacks the provider role.
+func newSensorFixture(t *testing.T, rules int64) *cameraFixture {
+	s := newCameraFixture(t, rules, market.Uptime)
 	s.device = market.DeviceID(auth.RealApp().Public(seedOf(99)))
 	return s
 }
 
-func (s *cameraShop) demand(buyer uint64, edit ...func(*Service)) {
+func (s *cameraFixture) requestReadings(buyer uint64, edit ...func(*Service)) {
 	s.service = s.request(func(x *Service) {
 		x.Key, x.Resolution, x.Delay, x.Interval, x.Epochs, x.Stake = seedOf(buyer), 0, 0, 2*time.Second, 2, 10
 		for _, f := range edit {
@@ -35,7 +35,7 @@ func (s *cameraShop) demand(buyer uint64, edit ...func(*Service)) {
 }
 
 // accepts restarts the owner's program with a sensor that reports every 2 s, and reports whether it offers.
-func (s *cameraShop) accepts(p Provider) bool {
+func (s *cameraFixture) accepts(p Provider) bool {
 	party, err := newParty(s.Context(), s.url, seedOf(1), s.device, "provider", s.log.logger())
 	require.NoError(s, err)
 	p.Price = 10
@@ -43,53 +43,53 @@ func (s *cameraShop) accepts(p Provider) bool {
 	require.NoError(s, w.checkSettings(s.Context()))
 	w.cameras, w.forHire = p.Resolution != 0, true
 	w.sensor.times, w.sensor.elapsed = []uint64{4000, 6000, 8000, 10_000}, func() uint64 { return 10_000 }
-	_, err = w.survey(s.Context())
+	_, err = w.refreshOffers(s.Context())
 	require.NoError(s, err)
-	require.False(s, w.take(1), "the program publishes no readings")
+	require.False(s, w.recordReading(1), "the program publishes no readings")
 	return s.state().Offers == 1
 }
 
 func TestNamedDeviceNeedsRules7(t *testing.T) {
-	s := openSensorShop(t, 6)
+	s := newSensorFixture(t, 6)
 	_, err := (&Service{Portal: s.url, Key: seedOf(5), Device: s.device, Epoch: time.Hour, Epochs: 1}).Post(t.Context())
 	require.ErrorContains(t, err, "another owner's device needs rules version 7")
 	require.ErrorContains(t, (&Provider{Portal: s.url, Key: seedOf(1), Device: s.device}).Run(t.Context()), "version 7")
 }
 
 func TestOwnerAcceptsOnlyWhatItsDeviceDelivers(t *testing.T) {
-	s := openSensorShop(t, 7)
+	s := newSensorFixture(t, 7)
 	for reason, edit := range map[string]func(*Service){
 		"up to 2s apart": func(x *Service) { x.Interval, x.Uptime = time.Second, 5000 },
 		"over an hour":   func(x *Service) { x.Epoch = 2 * time.Hour },
 	} {
-		s.demand(5, edit)
+		s.requestReadings(5, edit)
 		require.False(t, s.accepts(Provider{}), reason)
 		require.True(t, s.log.has(reason), reason)
 	}
-	s.demand(5)
+	s.requestReadings(5)
 	require.False(t, s.accepts(Provider{Resolution: 240}))
 	require.True(t, s.accepts(Provider{}))
-	s.demand(5, func(x *Service) { x.Resolution = 240 })
+	s.requestReadings(5, func(x *Service) { x.Resolution = 240 })
 	require.False(t, s.accepts(Provider{}))
 	require.True(t, s.accepts(Provider{Resolution: 240}))
-	s.demand(5, func(x *Service) { x.Resolution, x.Device = 240, s.cameras[3] })
+	s.requestReadings(5, func(x *Service) { x.Resolution, x.Device = 240, s.cameras[3] })
 	sent := s.Sent()
 	require.False(t, s.accepts(Provider{Resolution: 240}))
 	require.Equal(t, sent, s.Sent())
 }
 
 func TestOwnerPausesForASilentAuditor(t *testing.T) {
-	s := openSensorShop(t, 7)
-	s.demand(5)
+	s := newSensorFixture(t, 7)
+	s.requestReadings(5)
 	require.True(t, s.accepts(Provider{}))
 	s.tick(20_000)
 	require.True(t, s.accepts(Provider{}))
 	s.tick(80_000)
-	s.demand(6)
+	s.requestReadings(6)
 	require.False(t, s.accepts(Provider{}), "a new service and account")
 	require.True(t, s.log.has("unpaid under this auditor"))
 	s.tick(60_000 + creditPause*40_000)
-	s.demand(7)
+	s.requestReadings(7)
 	require.True(t, s.accepts(Provider{}))
 
 	h := creditHistory{services: map[id]servedTime{{1}: {auditor: 2, paidMS: 30, unpaid: []span{{0, 10}}}}}
@@ -111,8 +111,8 @@ func TestAuditorPaysNoGapThatTheOwnerControls(t *testing.T) {
 		"auditor's broker":     {ownBroker: true, stalls: true, drops: true, want: market.Pass},
 		"auditor's process":    {stalls: true, paused: true, want: market.Pass},
 	} {
-		s := openSensorShop(t, 7)
-		s.demand(5)
+		s := newSensorFixture(t, 7)
+		s.requestReadings(5)
 		require.True(t, s.accepts(Provider{}))
 		s.tick(20_000)
 		party, err := newParty(t.Context(), s.url, seedOf(2), s.device, "auditor", orSilent(nil))
@@ -121,7 +121,7 @@ func TestAuditorPaysNoGapThatTheOwnerControls(t *testing.T) {
 		clock := func() uint64 { return now }
 		w := &auditor{
 			Auditor: &Auditor{Clock: clock}, party: party, tally: &tally{slot: 500}, skipped: map[market.ID]uint32{},
-			pulse: newHeartbeat(clock), process: newHeartbeat(clock),
+			brokerHeartbeat: newHeartbeat(clock), processHeartbeat: newHeartbeat(clock),
 		}
 		if c.ownBroker {
 			w.broker = w.ownBrokers.inUse()
@@ -130,16 +130,16 @@ func TestAuditorPaysNoGapThatTheOwnerControls(t *testing.T) {
 		list, _, err := w.assigned(t.Context())
 		require.NoError(t, err)
 		require.Len(t, list, 1, "the owner has not accepted the second service")
-		for w.forget(list); now < 40_000; now += 100 {
+		for w.pruneTally(list); now < 40_000; now += 100 {
 			gap := !c.healthy && now >= 28_000 && now < 34_000
 			if !gap || !c.stalls {
-				w.pulse.beat(false)
+				w.brokerHeartbeat.beat(false)
 			}
 			if !gap || !c.paused {
-				w.process.beat(false)
+				w.processHeartbeat.beat(false)
 			}
-			if w.hears(now >= 24_000 && (!gap || !c.drops)); w.looks && !gap {
-				w.tally.heard(now)
+			if w.setListening(now >= 24_000 && (!gap || !c.drops)); w.listening && !gap {
+				w.tally.addReading(now)
 			}
 			if c.moves && now == 33_000 {
 				w.excuseMove()
@@ -149,7 +149,7 @@ func TestAuditorPaysNoGapThatTheOwnerControls(t *testing.T) {
 			s.submit(4, &market.DeviceRevoke{Device: s.device})
 		}
 		s.tick(now)
-		require.NoError(t, w.judge(t.Context(), &list[0]))
+		require.NoError(t, w.reportEpoch(t.Context(), &list[0]))
 		verdicts := s.state().Verdicts
 		require.Len(t, verdicts, 1, name)
 		require.Equal(t, c.want, verdicts[0].Verdict, name)
@@ -158,9 +158,9 @@ func TestAuditorPaysNoGapThatTheOwnerControls(t *testing.T) {
 
 func TestClientWatchesASensorAndIsWarnedOfAnEmptyEpoch(t *testing.T) {
 	t.Parallel()
-	s := openSensorShop(t, 7)
+	s := newSensorFixture(t, 7)
 	s.access.Address = s.broker.Address
-	s.demand(5)
+	s.requestReadings(5)
 	require.True(t, s.accepts(Provider{}))
 	s.launch((&Device{Portal: s.url, Key: seedOf(99), Pause: 20 * time.Millisecond}).Run)
 	c, logins, reported := s.contract(5), 0, false

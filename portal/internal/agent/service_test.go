@@ -15,15 +15,15 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-func (s *plugShop) post(x Service) (PostedService, error) {
+func (s *deviceFixture) post(x Service) (PostedService, error) {
 	x.Portal, x.Key, x.Device, x.Price, x.Epoch, x.Epochs = s.url, seedOf(1), s.device, 10, time.Hour, 2
 	return x.Open(s.Context())
 }
 
 func TestServiceRecordsAuditorAndInterval(t *testing.T) {
-	s, old := openPlugShop(t, 5), openPlugShop(t, 4)
+	s, old := newDeviceFixture(t, 5), newDeviceFixture(t, 4)
 	for _, c := range []struct {
-		shop     *plugShop
+		shop     *deviceFixture
 		service  Service
 		auditor  uint64
 		interval time.Duration
@@ -36,7 +36,7 @@ func TestServiceRecordsAuditorAndInterval(t *testing.T) {
 		{old, Service{Interval: time.Second, IntervalOptional: true}, 0, 0, ""},
 		{old, Service{Interval: time.Second}, 0, 0, "rules version 5"},
 	} {
-		require.NoError(t, c.shop.settle(1, Device{Hour: 5, Least: 5, Term: time.Hour}))
+		require.NoError(t, c.shop.syncDevice(1, Device{Hour: 5, Least: 5, Term: time.Hour}))
 		x, err := c.shop.post(c.service)
 		if c.err != "" {
 			require.ErrorContains(t, err, c.err)
@@ -48,8 +48,8 @@ func TestServiceRecordsAuditorAndInterval(t *testing.T) {
 }
 
 func TestServicePartiesCheckAuditorSourceAndOwner(t *testing.T) {
-	s, ctx := openPlugShop(t, 5), t.Context()
-	require.NoError(t, s.settle(1, Device{From: plugSource}))
+	s, ctx := newDeviceFixture(t, 5), t.Context()
+	require.NoError(t, s.syncDevice(1, Device{From: plugSource}))
 	join := func(account uint64, role string) *party {
 		p, err := newParty(ctx, s.url, seedOf(account), s.device, role, s.log.logger())
 		require.NoError(t, err)
@@ -60,7 +60,7 @@ func TestServicePartiesCheckAuditorSourceAndOwner(t *testing.T) {
 	for _, named := range []uint64{2, 3} {
 		_, err := s.post(Service{Auditor: named})
 		require.NoError(t, err)
-		_, err = p.survey(ctx)
+		_, err = p.refreshOffers(ctx)
 		require.NoError(t, err)
 		require.Equal(t, named == 3, p.offering())
 	}
@@ -83,17 +83,17 @@ func TestServicePartiesCheckAuditorSourceAndOwner(t *testing.T) {
 	require.NoError(t, err)
 	require.Len(t, list, 1)
 	a.tally.track(list, hour)
-	a.tally.watched(0, 2*hour)
+	a.tally.addWatched(0, 2*hour)
 	s.sell()
 	sent := s.Sent()
-	require.NoError(t, a.judge(ctx, &list[0]))
+	require.NoError(t, a.reportEpoch(ctx, &list[0]))
 	require.True(t, s.log.has("the device was sold"))
 	require.Equal(t, sent, s.Sent(), "the provider is not fined for the sale")
 }
 
 func TestIdleProviderOfReadingsSuggestsResolution(t *testing.T) {
-	s := openPlugShop(t, 5)
-	require.NoError(t, s.settle(1, Device{}))
+	s := newDeviceFixture(t, 5)
+	require.NoError(t, s.syncDevice(1, Device{}))
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	p := Provider{Portal: s.url, Key: seedOf(4), Device: s.device, Price: 10, Logger: s.log.logger()}

@@ -19,7 +19,7 @@ import (
 func (c *ServiceContract) Watch(ctx context.Context) (err error) {
 	p, s, err := c.open(ctx)
 	if err != nil {
-		return quiet(ctx, err)
+		return ignoreCancellation(ctx, err)
 	}
 	if s.Client != p.account.Number {
 		return fmt.Errorf(`only the client, account %d, can watch this service; "portal service show" lists its verdicts`,
@@ -36,10 +36,10 @@ func (c *ServiceContract) Watch(ctx context.Context) (err error) {
 		w.firstWhole = s.Epoch + 1
 	}
 	if s.hiresSensor() && c.ReadingsFile != "" {
-		if w.table, err = openTable(c.ReadingsFile); err != nil {
+		if w.csv, err = openReadingsCSV(c.ReadingsFile); err != nil {
 			return err
 		}
-		defer func() { err = errors.Join(err, w.table.close()) }()
+		defer func() { err = errors.Join(err, w.csv.close()) }()
 	}
 	defer w.tasks.Wait()
 	defer func() { w.unsubscribe() }()
@@ -56,20 +56,21 @@ func (c *ServiceContract) Watch(ctx context.Context) (err error) {
 			return nil
 		}
 	}
-	return quiet(ctx, err)
+	return ignoreCancellation(ctx, err)
 }
 
-// watcher is a running Watch.
+// watcher is the state of a running Watch.
 type watcher struct {
 	*ServiceContract
 	*party
-	// epoch is running, judged is the next to get a verdict, and firstWhole the first that is watched from its start.
+	// epoch is the running epoch, judged is the next epoch to get a verdict, and firstWhole is the first epoch that is
+	// watched from its start.
 	epoch, judged, firstWhole uint32
-	received                  map[uint32]bool // by unsettled epoch
+	received                  map[uint32]bool // the unsettled epochs in which data has arrived
 
 	current     market.ID         // the device of the subscription
-	calls       chan func() error // from the subscription to Watch
-	table       *table            // nil if no readings are saved
+	calls       chan func() error // callbacks that the subscription passes to Watch
+	csv         *readingsCSV      // nil if no readings are saved
 	unsubscribe func()
 	tasks       sync.WaitGroup
 }
@@ -77,7 +78,7 @@ type watcher struct {
 // poll delivers new verdicts and follows the service to its current device.
 func (w *watcher) poll(ctx context.Context) (ended bool, err error) {
 	var s service
-	if err := ask(ctx, w.client, w.path(), &s); err != nil {
+	if err := getWithRetry(ctx, w.client, w.path(), &s); err != nil {
 		return false, err
 	}
 	w.now(ctx)
@@ -87,7 +88,7 @@ func (w *watcher) poll(ctx context.Context) (ended bool, err error) {
 	}
 	receive, wanted := w.receiveFrames, s.Resolution != 0 && w.OnFrame != nil
 	if s.hiresSensor() {
-		receive, wanted = w.receiveSensor, w.OnReading != nil || w.OnAccess != nil || w.table != nil
+		receive, wanted = w.receiveSensor, w.OnReading != nil || w.OnAccess != nil || w.csv != nil
 		if s.Active != 0 && s.Epoch < s.Epochs {
 			source = market.ID(s.Device)
 		}
@@ -115,7 +116,7 @@ func (w *watcher) poll(ctx context.Context) (ended bool, err error) {
 	return ended, err
 }
 
-// enqueue has Watch run a call.
+// enqueue schedules a callback on the goroutine of Watch.
 func (w *watcher) enqueue(ctx context.Context, call func() error) {
 	select {
 	case w.calls <- call:
@@ -141,8 +142,8 @@ func (w *watcher) receiveFrames(ctx context.Context, camera market.ID) {
 }
 
 func (w *watcher) receiveSensor(ctx context.Context, sensor market.ID) {
-	w.followBroker(ctx, sensor, nil, func(ctx context.Context, at place) {
-		buyer := shopper{Buyer: &Buyer{Key: w.Key}, account: w.account, chain: w.chain}
+	w.followBroker(ctx, sensor, nil, func(ctx context.Context, at brokerInfo) {
+		buyer := buyerSession{Buyer: &Buyer{Key: w.Key}, account: w.account, chain: w.chain}
 		if secret, err := buyer.password(at); err == nil && w.OnAccess != nil {
 			login := Bought{
 				Device: sensor, Broker: at.address, User: fmt.Sprint(w.account.Number), Password: secret.Password(),
@@ -158,8 +159,8 @@ func (w *watcher) receiveSensor(ctx context.Context, sensor market.ID) {
 }
 
 func (w *watcher) deliverReading(r ServiceReading) (err error) {
-	if w.received[w.epoch] = true; w.table != nil {
-		err = w.table.add(r.Device, r.Value)
+	if w.received[w.epoch] = true; w.csv != nil {
+		err = w.csv.add(r.Device, r.Value)
 	}
 	if err == nil && w.OnReading != nil {
 		err = w.OnReading(r)

@@ -13,7 +13,7 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// What drivers and stations need of the portal's answers.
+// These types hold the fields of the portal's responses that drivers and stations use.
 type (
 	// tariff has the fields of market.Tariff.
 	tariff struct {
@@ -46,21 +46,22 @@ const (
 	expired  = "expired"
 )
 
-// occupies says whether the session has its connector.
-func (s *session) occupies() bool { return s.State == reserved || s.State == active }
+// occupiesConnector reports whether the session is reserved or active.
+func (s *session) occupiesConnector() bool { return s.State == reserved || s.State == active }
 
-func (v *visit) session(ctx context.Context, x market.ID) (s session, err error) {
-	err = ask(ctx, v.client, fmt.Sprintf("/v1/sessions/%x", x), &s)
+func (v *portalSession) session(ctx context.Context, x market.ID) (s session, err error) {
+	err = getWithRetry(ctx, v.client, fmt.Sprintf("/v1/sessions/%x", x), &s)
 	return s, err
 }
 
-func (v *visit) tariff(ctx context.Context, station market.ID) (t tariff, err error) {
-	err = ask(ctx, v.client, fmt.Sprintf("/v1/devices/%x/tariff", station), &t)
+func (v *portalSession) tariff(ctx context.Context, station market.ID) (t tariff, err error) {
+	err = getWithRetry(ctx, v.client, fmt.Sprintf("/v1/devices/%x/tariff", station), &t)
 	return t, err
 }
 
-// token is what the driver of a session shows to the station. Everybody can read the reservation, so it comes from a secret that only
-// these two have: each makes it from the own secret and the public key of the other.
+// token derives the token that a session's driver presents to the station. The reservation is public, so the token is
+// based on a Diffie-Hellman secret: driver and station each compute it from their own private key and the other's
+// public key.
 func token(own [32]byte, other hash, session id) (string, error) {
 	private, err := seal.AccountSecret(own)
 	if err != nil {
@@ -79,5 +80,5 @@ func token(own [32]byte, other hash, session id) (string, error) {
 	return hex.EncodeToString(mac.Sum(nil)[:tokenBytes]), nil
 }
 
-// tokenBytes makes 20 digits, which somebody can type.
+// tokenBytes gives a token of 20 hex digits, which is short enough to type.
 const tokenBytes = 10

@@ -12,30 +12,31 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// Schedule says which market for energy is meant, and how long its slots are. The number of a slot is the second at which it begins,
-// counted from 1970 in UTC; it is a multiple of the length.
+// Schedule identifies an energy market and the length of its slots. A slot's number is its start in Unix seconds, which
+// is a multiple of the length.
 type Schedule struct {
 	Market uint32
 	Length time.Duration
-	// Pause is the time between two looks at the ledger (1 s).
+	// Pause is the interval at which the ledger is polled. The default is 1 s.
 	Pause time.Duration
 }
 
-// slotMost bounds the length of a slot, and the time from its gate to its beginning: meters have a day from the gate on to report.
-const slotMost = 6 * time.Hour
+// maxSlotLength bounds both the length of a slot and the time from gate closure to its start, because meters must
+// report within a day of gate closure.
+const maxSlotLength = 6 * time.Hour
 
-// Check returns what is wrong with it.
+// Check validates the slot length.
 func (s *Schedule) Check() error {
-	if s.Length < time.Second || s.Length > slotMost || s.Length%time.Second != 0 {
-		return fmt.Errorf("invalid slot length %v: must be whole seconds, from 1s to %v", s.Length, slotMost)
+	if s.Length < time.Second || s.Length > maxSlotLength || s.Length%time.Second != 0 {
+		return fmt.Errorf("invalid slot length %v: must be whole seconds, from 1s to %v", s.Length, maxSlotLength)
 	}
 	return nil
 }
 
-// begins is when a slot does.
-func begins(slot uint64) time.Time { return time.Unix(int64(min(slot, 1<<40)), 0) }
+// slotStart returns the start time of a slot.
+func slotStart(slot uint64) time.Time { return time.Unix(int64(min(slot, 1<<40)), 0) }
 
-// What households and operators need of the portal's answers.
+// slot holds the fields of a slot's record that households and operators use.
 type slot struct {
 	Slot, Gate uint64 `json:",string"`
 	Opened     uint64 `json:",string"` // 0 before rules version 5
@@ -44,29 +45,30 @@ type slot struct {
 	Price      uint32
 }
 
-func (v *visit) slot(ctx context.Context, in uint32, number uint64) (s slot, err error) {
-	err = ask(ctx, v.client, fmt.Sprintf("/v1/markets/%d/slots/%d", in, number), &s)
+func (v *portalSession) slot(ctx context.Context, in uint32, number uint64) (s slot, err error) {
+	err = getWithRetry(ctx, v.client, fmt.Sprintf("/v1/markets/%d/slots/%d", in, number), &s)
 	return s, err
 }
 
-// Slots opens the slots of a market, each when the gate of the one before has closed. Its account has the role market_operator.
+// Slots opens each slot of a market at the gate closure of the previous slot. Its account needs the role
+// market_operator.
 type Slots struct {
 	User
 	Schedule
-	// Gate is how long before the beginning of a slot the last order is taken.
+	// Gate is how long before its start a slot stops accepting orders.
 	Gate time.Duration
 	// Floor and Cap bound the prices per kWh.
 	Floor, Cap uint32
 
 	Logger *slog.Logger
-	// Opened, if not nil, is told each slot that is open, and its gate.
+	// Opened, if set, is called with each open slot and its gate closure time.
 	Opened func(slot uint64, gate time.Time)
 }
 
-// Check returns what is wrong with it.
+// Check validates the settings.
 func (s *Slots) Check() error {
-	if s.Gate < 0 || s.Gate > slotMost {
-		return fmt.Errorf("invalid gate closure %v before the slot: must be 0s to %v", s.Gate, slotMost)
+	if s.Gate < 0 || s.Gate > maxSlotLength {
+		return fmt.Errorf("invalid gate closure %v before the slot: must be 0s to %v", s.Gate, maxSlotLength)
 	}
 	if s.Floor > s.Cap {
 		return fmt.Errorf("the floor of %d is above the cap of %d", s.Floor, s.Cap)
@@ -79,39 +81,39 @@ func (s *Slots) Run(ctx context.Context) error {
 	if err := s.Check(); err != nil {
 		return err
 	}
-	v, err := await(ctx, s.Portal, orSilent(s.Logger))
+	v, err := awaitPortal(ctx, s.Portal, orSilent(s.Logger))
 	if err != nil {
-		return quiet(ctx, err)
+		return ignoreCancellation(ctx, err)
 	}
-	a, err := v.as(ctx, s.Key, roleOperator)
+	a, err := v.loginWithRole(ctx, s.Key, roleOperator)
 	if err != nil {
-		return quiet(ctx, err)
+		return ignoreCancellation(ctx, err)
 	}
 	var last uint64
-	return again(ctx, s.Pause, func() error {
+	return repeatEvery(ctx, s.Pause, func() error {
 		now, err := v.now(ctx)
 		length := uint64(s.Length / time.Second)
-		next := (uint64(v.moment(now).Add(s.Gate).Unix())/length + 1) * length
+		next := (uint64(v.wallTime(now).Add(s.Gate).Unix())/length + 1) * length
 		if err != nil || next == last {
 			return err
 		}
 		last = next
-		return refusal(orSilent(s.Logger), "cannot open a slot", s.open(ctx, v, a, next))
+		return logRejection(orSilent(s.Logger), "cannot open a slot", s.open(ctx, v, a, next))
 	})
 }
 
-// open opens a slot, unless it is there.
-func (s *Slots) open(ctx context.Context, v *visit, a *client.Account, number uint64) error {
+// open opens a slot, unless it already exists.
+func (s *Slots) open(ctx context.Context, v *portalSession, a *client.Account, number uint64) error {
 	x, err := v.slot(ctx, s.Market, number)
-	if absent(err) {
-		x.Gate = uint64(begins(number).Add(-s.Gate).UnixMilli() - v.Origin.UnixMilli())
+	if isNotFound(err) {
+		x.Gate = uint64(slotStart(number).Add(-s.Gate).UnixMilli() - v.Origin.UnixMilli())
 		_, err = a.Send(ctx, &market.SlotOpen{Market: s.Market, Slot: number, Gate: x.Gate, Floor: s.Floor, Cap: s.Cap})
 	}
-	if refused(err, market.ErrRole) { // Run has checked the role itself
+	if rejectedWith(err, market.ErrRole) { // Run has checked the role, so the market must have another operator
 		return fmt.Errorf("market %d belongs to another operator: choose an unused number with --market", s.Market)
 	}
 	if err == nil && s.Opened != nil {
-		s.Opened(number, v.moment(x.Gate))
+		s.Opened(number, v.wallTime(x.Gate))
 	}
 	return err
 }

@@ -19,10 +19,10 @@ import (
 	paho "github.com/eclipse/paho.mqtt.golang"
 )
 
-// number writes a reading so that it can be read back exactly.
-func number(v float64) string { return strconv.FormatFloat(v, 'f', -1, 64) }
+// formatReading formats a reading without loss of precision.
+func formatReading(v float64) string { return strconv.FormatFloat(v, 'f', -1, 64) }
 
-// source is where the readings come from: an MQTT topic, or else a simulation with a seed, one every pause.
+// source supplies readings from an MQTT topic. Without a topic, a seeded simulation produces one reading per pause.
 type source struct {
 	from   string
 	pause  time.Duration
@@ -38,7 +38,7 @@ func (s *source) open(ctx context.Context) (<-chan float64, error) {
 		go s.simulate(ctx, out)
 		return out, nil
 	}
-	broker, topic, field, err := origin(s.from)
+	broker, topic, field, err := parseSource(s.from)
 	if err != nil {
 		return nil, err
 	}
@@ -83,8 +83,8 @@ func (s *source) open(ctx context.Context) (<-chan float64, error) {
 	return out, nil
 }
 
-// origin takes mqtt://USER:PASSWORD@HOST:1883/TOPIC#FIELD apart.
-func origin(text string) (broker *url.URL, topic string, field []string, err error) {
+// parseSource parses a URL of the form mqtt://USER:PASSWORD@HOST:1883/TOPIC#FIELD.
+func parseSource(text string) (broker *url.URL, topic string, field []string, err error) {
 	u, err := url.Parse(text)
 	if err != nil {
 		// The parser's error would quote the password.
@@ -122,7 +122,7 @@ func readingIn(message []byte, field []string) (float64, error) {
 		m, _ := v.(map[string]any)
 		var ok bool
 		if v, ok = m[name]; !ok {
-			return 0, fmt.Errorf("there is no field %s in %.80q", name, message)
+			return 0, fmt.Errorf("the field %s is missing from %.80q", name, message)
 		}
 	}
 	if _, ok := v.([]any); ok {
@@ -135,18 +135,18 @@ func readingIn(message []byte, field []string) (float64, error) {
 	return x, nil
 }
 
-// simulate sends the power that a plug with a kettle behind it measures, in W: little for most of the time, and now and then 2 kW.
+// simulate sends the power draw of a simulated kettle, in W: mostly standby power, and occasionally 2 kW.
 func (s *source) simulate(ctx context.Context, out chan<- float64) {
 	r := rand.New(rand.NewChaCha8(s.seed))
 	t := time.NewTicker(s.pause)
 	defer t.Stop()
-	on, left := false, 0 // how many readings until it is switched
+	on, left := false, 0 // left counts the readings until the kettle switches on or off
 	for {
 		if left == 0 {
 			if on = !on; on {
-				left = minute + r.IntN(2*minute)
+				left = readingsPerMinute + r.IntN(2*readingsPerMinute)
 			} else {
-				left = 5*minute + r.IntN(15*minute)
+				left = 5*readingsPerMinute + r.IntN(15*readingsPerMinute)
 			}
 		}
 		left--

@@ -18,25 +18,25 @@ import (
 	"github.com/edgebft/edgebft/internal/harness/testenv"
 )
 
-// plugLog collects log output.
-type plugLog struct {
+// logBuffer collects log output.
+type logBuffer struct {
 	mu   sync.Mutex
 	text strings.Builder
 }
 
-func (l *plugLog) Write(b []byte) (int, error) {
+func (l *logBuffer) Write(b []byte) (int, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.text.Write(b)
 }
 
-func (l *plugLog) has(text string) bool {
+func (l *logBuffer) has(text string) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return strings.Contains(l.text.String(), text)
 }
 
-func (l *plugLog) logger() *slog.Logger { return slog.New(slog.NewTextHandler(l, nil)) }
+func (l *logBuffer) logger() *slog.Logger { return slog.New(slog.NewTextHandler(l, nil)) }
 
 // homeAuth admits the user "ann" to the topic "plug".
 type homeAuth struct{ mqtt.HookBase }
@@ -61,7 +61,7 @@ func TestSourceExplainsSilenceAndSkipsRetainedMessages(t *testing.T) {
 	defer home.Close()
 	require.NoError(t, home.Publish("plug", []byte("1"), true, 0))
 	open := func(user, topic, want string) <-chan float64 {
-		var log plugLog
+		var log logBuffer
 		s := source{from: "mqtt://" + user + ":s3cret@" + ln.Addr().String() + "/" + topic, log: log.logger()}
 		readings, err := s.open(t.Context())
 		require.NoError(t, err)
@@ -78,12 +78,12 @@ func TestSourceExplainsSilenceAndSkipsRetainedMessages(t *testing.T) {
 
 func TestSourceAddresses(t *testing.T) {
 	for text, want := range map[string]string{"mqtt://localhost/t": "localhost:1883", "mqtts://[::1]/t": "[::1]:8883"} {
-		broker, _, _, err := origin(text)
+		broker, _, _, err := parseSource(text)
 		require.NoError(t, err)
 		require.Equal(t, want, broker.Host)
 	}
 	for _, text := range []string{"mqtt://ann:s3cret@localhost", "mqtt://ann:s3cret#@localhost/t"} {
-		_, _, _, err := origin(text)
+		_, _, _, err := parseSource(text)
 		require.Error(t, err)
 		require.NotContains(t, err.Error(), "s3cret")
 	}

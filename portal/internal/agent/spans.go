@@ -34,7 +34,8 @@ func overlap(list []span, s span) (ms uint64) {
 	return ms
 }
 
-// rewound merges the future spans into one at the present, if the list reaches more than aheadMS beyond it.
+// rewound corrects a list after the clock has stepped back. If the list extends beyond now+aheadMS, the spans that end
+// at or after now are replaced by a single span that ends at now+aheadMS.
 func rewound(list []span, now, aheadMS uint64) []span {
 	if len(list) == 0 || list[len(list)-1][1] <= now+aheadMS {
 		return list

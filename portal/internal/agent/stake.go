@@ -32,7 +32,7 @@ type LockedStake struct {
 
 // Status returns the current stake.
 func (s *Staker) Status(ctx context.Context) (x StakeStatus, err error) {
-	v := &visit{client: client.New(s.Portal)}
+	v := &portalSession{client: client.New(s.Portal)}
 	if err := v.client.Get(ctx, "/v1/status", &v.status); err != nil {
 		return x, err
 	}
@@ -46,34 +46,34 @@ func (s *Staker) Status(ctx context.Context) (x StakeStatus, err error) {
 			Amount, Until uint64 `json:",string"`
 		}
 	}
-	if err := ask(ctx, v.client, fmt.Sprintf("/v1/accounts/%d", a.Number), &self); err != nil {
+	if err := getWithRetry(ctx, v.client, fmt.Sprintf("/v1/accounts/%d", a.Number), &self); err != nil {
 		return x, err
 	}
 	x.Balance, x.Free = self.Balance, self.FreeStake
 	for _, u := range self.Unbonding {
-		x.Unbonding = append(x.Unbonding, LockedStake{Amount: u.Amount, Until: v.moment(u.Until)})
+		x.Unbonding = append(x.Unbonding, LockedStake{Amount: u.Amount, Until: v.wallTime(u.Until)})
 	}
 	var services []market.ID
 	collect := func(s service) { services = append(services, market.ID(s.Service)) }
-	if _, err := all(ctx, v.client, "/v1/services?limit=500", collect); err != nil {
+	if _, err := forEachItem(ctx, v.client, "/v1/services?limit=500", collect); err != nil {
 		return x, err
 	}
 	for _, service := range services {
 		if l, err := v.offeredStake(ctx, service, a.Number); err == nil {
 			x.Offered = append(x.Offered, l)
-		} else if !absent(err) {
+		} else if !isNotFound(err) {
 			return x, err
 		}
 	}
 	return x, nil
 }
 
-func (v *visit) offeredStake(ctx context.Context, service market.ID, provider uint64) (LockedStake, error) {
+func (v *portalSession) offeredStake(ctx context.Context, service market.ID, provider uint64) (LockedStake, error) {
 	var o offer
-	err := ask(ctx, v.client, fmt.Sprintf("/v1/services/%x/offers/%d", service, provider), &o)
+	err := getWithRetry(ctx, v.client, fmt.Sprintf("/v1/services/%x/offers/%d", service, provider), &o)
 	l := LockedStake{Service: service, Amount: o.Stake}
 	if o.State == "leaving" {
-		l.Until = v.moment(o.UnlockAt)
+		l.Until = v.wallTime(o.UnlockAt)
 	}
 	return l, err
 }
@@ -89,7 +89,7 @@ func (s *Staker) Deposit(ctx context.Context, amount uint64) error {
 
 // Withdraw starts unbonding an amount of free stake; 0 means all of it.
 func (s *Staker) Withdraw(ctx context.Context, amount uint64) error {
-	v := &visit{client: client.New(s.Portal)}
+	v := &portalSession{client: client.New(s.Portal)}
 	a, err := v.client.Account(ctx, s.Key)
 	if err != nil {
 		return err
@@ -102,7 +102,7 @@ func (s *Staker) Withdraw(ctx context.Context, amount uint64) error {
 		return fmt.Errorf(`cannot withdraw: %d tokens of stake are free; "portal stake show" lists when more unlocks`,
 			self.FreeStake)
 	}
-	if _, err = a.Send(ctx, &market.StakeWithdraw{Amount: amount}); refused(err, market.ErrLimit) {
+	if _, err = a.Send(ctx, &market.StakeWithdraw{Amount: amount}); rejectedWith(err, market.ErrLimit) {
 		return errors.New("too many withdrawals are unbonding; retry when the first has returned to the balance")
 	}
 	return err
@@ -110,11 +110,11 @@ func (s *Staker) Withdraw(ctx context.Context, amount uint64) error {
 
 // announceUnlock logs when the stake of an offer that has ended becomes free.
 func (w *provider) announceUnlock(ctx context.Context, object string) {
-	v := &visit{client: w.client}
+	v := &portalSession{client: w.client}
 	var l LockedStake
 	service, err := ParseID(object)
 	if err == nil {
-		v.status, err = w.look(ctx)
+		v.status, err = w.fetchStatus(ctx)
 	}
 	if err == nil {
 		l, err = v.offeredStake(ctx, service, w.account.Number)

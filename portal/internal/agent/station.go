@@ -18,25 +18,25 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// station is the connection of who has to do with the readings of a device to its broker: the device itself, or a party of a service.
-type station struct {
-	client *client.Client
-	log    *slog.Logger
-	device market.ID
-	user   string   // name at the broker
-	key    [32]byte // signs the passes
-	chain  uint32
-	where  place
+// brokerClient connects to a device's broker, either as the device itself or as a party of a service.
+type brokerClient struct {
+	client     *client.Client
+	log        *slog.Logger
+	device     market.ID
+	user       string   // the MQTT user name
+	key        [32]byte // signs the login passes
+	chain      uint32
+	brokerInfo brokerInfo
 
 	ownBrokers brokerDirectory
 
 	mu sync.Mutex
-	// Ledger time is time, or a little later, when the clock said at.
+	// The estimate of ledger time: when the local clock showed `at`, ledger time was `time` or slightly later.
 	time uint64
 	at   time.Time
-	// paused is the last status.Paused, and disturbed the last time that the portal showed an outage.
-	paused    uint64
-	disturbed time.Time
+	// paused is the latest status.Paused, and lastOutageAt is when the portal last reported an outage.
+	paused       uint64
+	lastOutageAt time.Time
 }
 
 // current estimates ledger time without running ahead during an outage.
@@ -45,33 +45,34 @@ func (s *status) current() uint64 { return s.Time + s.Behind - s.Stalled }
 // resyncTime is how long all programs take to set their clocks back after an outage.
 const resyncTime = 5 * time.Second
 
-// steady reports whether clock is comparable with the clocks of other programs. They all run ahead during an outage,
-// and step back at different moments after it.
-func (s *station) steady() bool {
+// clockSteady reports whether clock is comparable with the clocks of other programs. They all run ahead during an
+// outage, and step back at different moments after it.
+func (s *brokerClient) clockSteady() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return time.Since(s.disturbed) > resyncTime
+	return time.Since(s.lastOutageAt) > resyncTime
 }
 
-func (s *station) noteOutage(x *status) {
+func (s *brokerClient) noteOutage(x *status) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	ended := x.Paused != s.paused && !s.at.IsZero()
 	if ended || x.Stalled > 0 {
-		s.disturbed = time.Now()
+		s.lastOutageAt = time.Now()
 	}
 	s.paused = x.Paused
 }
 
-// status asks for it until the portal answers: after a power cut others may be up first.
-func (s *station) status(ctx context.Context) (status, error) {
+// status fetches the portal's status. It retries until the portal responds, because this program may start first after
+// a power cut.
+func (s *brokerClient) status(ctx context.Context) (status, error) {
 	for {
-		x, err := s.look(ctx)
+		x, err := s.fetchStatus(ctx)
 		if problem := (*client.Problem)(nil); err == nil || errors.As(err, &problem) {
 			s.chain = x.Chain
 			return x, err
 		}
-		s.log.Warn("the portal does not answer yet", "error", err)
+		s.log.Warn("the portal does not respond yet; retrying", "error", err)
 		select {
 		case <-time.After(time.Second):
 		case <-ctx.Done():
@@ -80,7 +81,7 @@ func (s *station) status(ctx context.Context) (status, error) {
 	}
 }
 
-func (s *station) look(ctx context.Context) (x status, err error) {
+func (s *brokerClient) fetchStatus(ctx context.Context) (x status, err error) {
 	at := time.Now()
 	if err = s.client.Get(ctx, "/v1/status", &x); err == nil {
 		s.noteOutage(&x)
@@ -90,9 +91,10 @@ func (s *station) look(ctx context.Context) (x status, err error) {
 	return x, err
 }
 
-// adjustClock takes a time that the portal read between sent and received. The clock moves only as far as that proves
-// it wrong: a slow response would otherwise shift it by the whole delay, and make punctual frames look late.
-func (s *station) adjustClock(reported uint64, sent, received time.Time) {
+// adjustClock updates the estimate of ledger time with a value that the portal read between sent and received. It makes
+// the smallest correction that is consistent with the value. A slow response would otherwise shift the estimate by its
+// whole delay, and make punctual frames look late.
+func (s *brokerClient) adjustClock(reported uint64, sent, received time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch at := s.at.Add(time.Duration(reported-s.time) * time.Millisecond); {
@@ -104,27 +106,28 @@ func (s *station) adjustClock(reported uint64, sent, received time.Time) {
 }
 
 // clock estimates ledger time in ms.
-func (s *station) clock() uint64 {
+func (s *brokerClient) clock() uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.time + uint64(time.Since(s.at).Milliseconds())
 }
 
-// now is the ledger's time as the broker sees it. A portal that does not answer is asked again the next time.
-func (s *station) now(ctx context.Context) uint64 {
+// now refreshes and returns the estimate of ledger time, as the broker sees it. If the portal does not respond, the
+// previous estimate is extrapolated.
+func (s *brokerClient) now(ctx context.Context) uint64 {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
-	if _, err := s.look(ctx); err != nil {
+	if _, err := s.fetchStatus(ctx); err != nil {
 		s.log.Debug("cannot read ledger time", "error", err)
 	}
 	return s.clock()
 }
 
-// passFor is how long it may take to log in, in ms.
-const passFor = feed.PassMS / 2
+// passValidityMS is how long a login pass is valid.
+const passValidityMS = feed.PassMS / 2
 
 // connect logs in at the broker, now and whenever the connection breaks.
-func (s *station) connect(ctx context.Context, edit ...func(*paho.ClientOptions)) (paho.Client, error) {
+func (s *brokerClient) connect(ctx context.Context, edit ...func(*paho.ClientOptions)) (paho.Client, error) {
 	address, bound, err := s.addresses(ctx)
 	if err != nil {
 		return nil, err
@@ -136,8 +139,8 @@ func (s *station) connect(ctx context.Context, edit ...func(*paho.ClientOptions)
 	log := s.log.With("broker", address)
 	o := mqttOptions(broker).SetConnectRetry(true).SetConnectRetryInterval(time.Second).
 		SetCredentialsProvider(func() (user, password string) {
-			end := s.now(ctx) + passFor
-			return s.user, feed.NewBoundPass(auth.RealApp(), s.key, s.chain, s.device, s.where.key, bound, end).Password()
+			end := s.now(ctx) + passValidityMS
+			return s.user, feed.NewBoundPass(auth.RealApp(), s.key, s.chain, s.device, s.brokerInfo.key, bound, end).Password()
 		}).
 		SetConnectionNotificationHandler(logConnectFailures(ctx, log, "no connection to the broker; retrying")).
 		SetOnConnectHandler(func(paho.Client) {
@@ -160,16 +163,16 @@ func (s *station) connect(ctx context.Context, edit ...func(*paho.ClientOptions)
 	return c, nil
 }
 
-// minute is the number of simulated readings per mean.
-const minute = 120
+// readingsPerMinute is the number of simulated readings in each published mean.
+const readingsPerMinute = 120
 
 // During its first minute, a simulated device also publishes its mean so far: at reading firstPreview, and then every
 // previewStep readings.
 const firstPreview, previewStep = 2, 20
 
-// publish sends readings as they come, and the mean of each minute, until ctx ends. Those that are not paced come when they like. If turn is
-// not nil, it decides about each reading.
-func (s *station) publish(ctx context.Context, c paho.Client, readings <-chan float64, paced bool, turn func(float64) bool) {
+// publish publishes each reading and the mean of each minute, until ctx ends. paced means that the readings are equally
+// spaced. If accept is set, only the readings for which it returns true are published.
+func (s *brokerClient) publish(ctx context.Context, c paho.Client, readings <-chan float64, paced bool, accept func(float64) bool) {
 	live, free := feed.Topic(s.device, feed.Live), feed.Topic(s.device, feed.Minute)
 	var last []float64 // paced readings are equally spaced, so they need no weights
 	var weighted timeAverage
@@ -183,22 +186,22 @@ func (s *station) publish(ctx context.Context, c paho.Client, readings <-chan fl
 	for {
 		select {
 		case v := <-readings:
-			if turn != nil && !turn(v) {
+			if accept != nil && !accept(v) {
 				last, weighted = last[:0], timeAverage{}
 				continue
 			}
-			c.Publish(live, 0, false, number(v))
+			c.Publish(live, 0, false, formatReading(v))
 			if !paced {
 				weighted.add(v, time.Now())
-			} else if last = append(last, v); len(last) == minute {
-				c.Publish(free, 0, true, number(mean(last)))
+			} else if last = append(last, v); len(last) == readingsPerMinute {
+				c.Publish(free, 0, true, formatReading(mean(last)))
 				last, starting = last[:0], false
 			} else if starting && len(last)%previewStep == firstPreview {
-				c.Publish(free, 0, true, number(mean(last)))
+				c.Publish(free, 0, true, formatReading(mean(last)))
 			}
 		case <-tick:
 			if v, ok := weighted.flush(time.Now()); ok {
-				c.Publish(free, 0, true, number(v))
+				c.Publish(free, 0, true, formatReading(v))
 			}
 		case <-ctx.Done():
 			return
@@ -206,7 +209,7 @@ func (s *station) publish(ctx context.Context, c paho.Client, readings <-chan fl
 	}
 }
 
-// mean of readings.
+// mean returns the arithmetic mean.
 func mean(list []float64) float64 {
 	sum := 0.0
 	for _, v := range list {

@@ -12,8 +12,8 @@ const maxAverageAge = 10 * time.Minute
 // timeAverage computes time-weighted means. A reading holds until the next one, also across periods.
 type timeAverage struct {
 	value      float64
-	received   time.Time // of value
-	start, end time.Time // of the part of the period that mean covers
+	received   time.Time // when value arrived
+	start, end time.Time // the part of the period that mean covers
 	mean       float64
 }
 

@@ -10,7 +10,7 @@ import (
 )
 
 func TestSlowResponsesDoNotShiftTheClock(t *testing.T) {
-	var s station
+	var s brokerClient
 	for _, step := range []struct {
 		name                             string
 		sent, reported, received, offset int64

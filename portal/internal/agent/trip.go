@@ -15,17 +15,18 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// Trip makes up the events of a parcel, for who has no system that makes them. Each is written as a document of EPCIS 2.0, and then anchored.
+// Trip generates the events of a parcel, for users without their own EPCIS system. It saves each event as an EPCIS 2.0
+// document and then anchors it.
 type Trip struct {
 	Carrier
-	// Parcel is its name, and Save the directory for the documents.
+	// Parcel is the parcel's name, and Save is the directory for the documents.
 	Parcel, Save string
-	// Celsius are the temperatures on the way, and Pause is the time before each.
+	// Celsius lists the temperatures to report in transit, and Pause is the delay before each report.
 	Celsius []float64
 	Pause   time.Duration
 }
 
-// Check returns what is wrong with it.
+// Check validates the parcel name and the temperatures.
 func (t *Trip) Check() error {
 	if _, err := epcis.ParcelID(t.Parcel); err != nil {
 		return err
@@ -38,12 +39,12 @@ func (t *Trip) Check() error {
 	return nil
 }
 
-// Ship commissions and ships the parcel, as far as that is not done, and reports the temperatures.
+// Ship commissions and ships the parcel, skipping steps that are already done, and reports the temperatures.
 func (t *Trip) Ship(ctx context.Context) error {
 	if err := t.Check(); err != nil {
 		return err
 	}
-	w, err := t.arrive(ctx, true)
+	w, err := t.openSession(ctx, true)
 	if err != nil {
 		return err
 	}
@@ -63,7 +64,7 @@ func (t *Trip) Ship(ctx context.Context) error {
 		err = t.step(ctx, w, steps[i], 0)
 	}
 	for i := 0; err == nil && i < len(t.Celsius); i++ {
-		if err = rest(ctx, max(t.Pause, time.Millisecond)); err == nil { // equal temperatures in one ms would be one event
+		if err = sleep(ctx, max(t.Pause, time.Millisecond)); err == nil { // equal temperatures in one ms would be one event
 			err = t.step(ctx, w, market.SensorReporting, t.Celsius[i])
 		}
 	}
@@ -71,7 +72,7 @@ func (t *Trip) Ship(ctx context.Context) error {
 }
 
 // dryRun checks some steps and the temperature reports against the ledger without sending them.
-func (t *Trip) dryRun(ctx context.Context, w *courier, steps []market.BizStep) error {
+func (t *Trip) dryRun(ctx context.Context, w *carrierSession, steps []market.BizStep) error {
 	var list Events
 	for i, celsius := range append(make([]float64, len(steps)), t.Celsius...) {
 		step := market.SensorReporting
@@ -94,7 +95,7 @@ func (t *Trip) Receive(ctx context.Context) error {
 	if err := t.Check(); err != nil {
 		return err
 	}
-	w, err := t.arrive(ctx, true)
+	w, err := t.openSession(ctx, true)
 	if err != nil {
 		return err
 	}
@@ -102,7 +103,7 @@ func (t *Trip) Receive(ctx context.Context) error {
 	return t.step(ctx, w, market.Receiving, 0)
 }
 
-// event returns a document, and what anybody reads in it.
+// event returns a document with one event, and the result of parsing that document.
 func (t *Trip) event(readPoint string, step market.BizStep, at time.Time, celsius float64) ([]byte, Events, error) {
 	text, err := epcis.Write(t.Parcel, readPoint, step, at, celsius)
 	if err != nil {
@@ -112,8 +113,8 @@ func (t *Trip) event(readPoint string, step market.BizStep, at time.Time, celsiu
 	return text, list, err
 }
 
-// step has the document on the disk before the ledger has its hash.
-func (t *Trip) step(ctx context.Context, w *courier, step market.BizStep, celsius float64) error {
+// step anchors one event. It stores the document on disk before it submits the hash to the ledger.
+func (t *Trip) step(ctx context.Context, w *carrierSession, step market.BizStep, celsius float64) error {
 	text, list, err := t.event(epcis.AccountURI(w.Chain, w.self.Number), step, time.Now(), celsius)
 	if err != nil {
 		return err

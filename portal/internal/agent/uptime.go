@@ -13,16 +13,19 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// span is a time from its first ms to the one after its last, in ms of the ledger's time.
+// span is a half-open time interval [start, end), in ms of ledger time.
 type span [2]uint64
 
-// spansMost bounds a list of spans. The oldest go first, as if nothing had been seen then: with so many gaps an epoch has failed anyway.
-const spansMost = 1 << 16
+// maxSpans bounds a list of spans. The oldest spans are dropped, as if nothing had been observed in them. An epoch with
+// so many gaps has failed anyway.
+const maxSpans = 1 << 16
 
-// tally is what an auditor has seen of a device, in a file that it goes on with after a restart.
+// tally holds an auditor's measurements of a device. It is saved to a file, so that the auditor can resume after a
+// restart.
 type tally struct {
 	Device id `json:"device"`
-	// Up are the times for which there were readings, Watched those in which the auditor looked, both ascending and without overlaps.
+	// Up holds the periods with readings, and Watched holds the periods in which the auditor was listening. Both are
+	// sorted and have no overlaps.
 	Up      []span `json:"up"`
 	Watched []span `json:"watched"`
 	// Stalls are the times in which the broker or the auditor stalled. Readings that are missing then do not count.
@@ -34,7 +37,7 @@ type tally struct {
 	// Services holds the state of each audited service, by its ID in hex.
 	Services map[string]*serviceTally `json:"services,omitempty"`
 
-	slot uint64 // the time for which a reading is good, in ms
+	slot uint64 // the time that one reading covers, in ms
 }
 
 func openTally(path string, device market.ID, slot uint64) (*tally, error) {
@@ -58,11 +61,11 @@ func openTally(path string, device market.ID, slot uint64) (*tally, error) {
 	return t, nil
 }
 
-// heard notes a reading. Readings are never exactly a slot apart, so slots are counted from reading to reading: one that is less than half a
-// slot late leaves no gap, and a longer gap is as many whole slots as fit best.
-func (t *tally) heard(at uint64) {
+// addReading records the arrival of a reading. Readings are never exactly one slot apart, so slots are counted from the
+// previous reading. A reading that is less than half a slot late leaves no gap; a longer gap is rounded to whole slots.
+func (t *tally) addReading(at uint64) {
 	for _, s := range t.Services {
-		s.heard(at)
+		s.addReading(at)
 	}
 	n := len(t.Up)
 	if n == 0 {
@@ -81,8 +84,8 @@ func (t *tally) heard(at uint64) {
 	t.Up = trim(append(t.Up, span{last[1] + missing*t.slot, at + t.slot}))
 }
 
-// watched notes that the auditor looked from one time to another.
-func (t *tally) watched(from, to uint64) {
+// addWatched records a period in which the auditor was listening.
+func (t *tally) addWatched(from, to uint64) {
 	if n := len(t.Watched); n > 0 {
 		if last := &t.Watched[n-1]; from <= last[1] {
 			last[1] = max(last[1], to)
@@ -94,8 +97,9 @@ func (t *tally) watched(from, to uint64) {
 	}
 }
 
-// doubt notes that the auditor may have heard nothing since a time, or since the last reading if that came later.
-func (t *tally) doubt(since uint64) {
+// discardSilenceSince marks the time after since as unobserved, because the auditor may have been disconnected. The
+// time up to the last reading always remains observed.
+func (t *tally) discardSilenceSince(since uint64) {
 	if n := len(t.Up); n > 0 {
 		since = max(since, t.Up[n-1][1])
 	}
@@ -106,13 +110,14 @@ func (t *tally) doubt(since uint64) {
 }
 
 func trim(list []span) []span {
-	if len(list) > spansMost {
-		return slices.Delete(list, 0, len(list)-spansMost)
+	if len(list) > maxSpans {
+		return slices.Delete(list, 0, len(list)-maxSpans)
 	}
 	return list
 }
 
-// uptime returns for how many ms between two times there were readings, as far as the auditor looked, and for how many it did.
+// uptime returns how many ms between from and to the auditor observed (watched), and how many of those had readings
+// (up).
 func (t *tally) uptime(from, to uint64) (up, watched uint64) {
 	for _, w := range t.Watched {
 		w = span{max(w[0], from), min(w[1], to)}
@@ -137,8 +142,8 @@ func (t *tally) rewind(now uint64) {
 	}
 }
 
-// forget drops what was before a time.
-func (t *tally) forget(before uint64) {
+// prune drops the spans that end before the given time.
+func (t *tally) prune(before uint64) {
 	over := func(s span) bool { return s[1] < before }
 	t.Up, t.Watched = slices.DeleteFunc(t.Up, over), slices.DeleteFunc(t.Watched, over)
 	t.Running = slices.DeleteFunc(t.Running, over)
@@ -148,7 +153,7 @@ func (t *tally) forget(before uint64) {
 	t.Stalls, t.Excused = slices.DeleteFunc(t.Stalls, over), slices.DeleteFunc(t.Excused, over)
 }
 
-// encode returns what openTally reads.
+// encode returns the tally in the file format that openTally reads.
 func (t *tally) encode() ([]byte, error) {
 	text, err := json.Marshal(t)
 	return append(text, '\n'), err

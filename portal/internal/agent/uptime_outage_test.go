@@ -15,28 +15,28 @@ func TestAuditorDiscountsOutage(t *testing.T) {
 	for _, interval := range []uint64{0, 500} {
 		var now, paused uint64
 		w := &auditor{Auditor: &Auditor{Clock: func() uint64 { return now }}, party: new(party), tally: &tally{slot: 500}}
-		w.pulse = newHeartbeat(func() uint64 { return now + paused })
-		w.process = w.pulse
+		w.brokerHeartbeat = newHeartbeat(func() uint64 { return now + paused })
+		w.processHeartbeat = w.brokerHeartbeat
 		list := []service{{State: "active", Active: 7, EpochMS: 60_000, IntervalMS: interval}}
 		receiveUntil := func(end uint64) {
 			for ; now < end; now += 100 {
-				if w.pulse.beat(false); now%500 == 0 {
-					w.tally.heard(now)
+				if w.brokerHeartbeat.beat(false); now%500 == 0 {
+					w.tally.addReading(now)
 				}
 				w.count()
 			}
 		}
 		w.adjustClock(0, time.Now(), time.Now())
-		w.forget(list)
-		w.hears(true)
+		w.pruneTally(list)
+		w.setListening(true)
 		receiveUntil(20_000)
-		require.True(t, w.steady())
+		require.True(t, w.clockSteady())
 
 		now = 50_000 // the portal and its broker were suspended
 		receiveUntil(51_000)
 		now, paused = 22_000, 29_000
 		w.noteOutage(&status{Paused: 29_000})
-		require.False(t, w.disturbed.IsZero())
+		require.False(t, w.lastOutageAt.IsZero())
 		w.count()
 		receiveUntil(61_000)
 
@@ -47,7 +47,7 @@ func TestAuditorDiscountsOutage(t *testing.T) {
 }
 
 func TestProviderResumesAnchoringAfterOutage(t *testing.T) {
-	w := &provider{party: &party{station: station{log: orSilent(nil)}, account: &client.Account{Number: 7}}}
+	w := &provider{party: &party{brokerClient: brokerClient{log: orSilent(nil)}, account: &client.Account{Number: 7}}}
 	list := []service{{Active: 7, Epochs: 9, EpochMS: 60_000, NextEdge: 60_000}}
 	w.updateTurns(list, nil)
 	for range 5 { // these epochs end only by the provider's clock

@@ -41,21 +41,21 @@ func (t *tally) track(list []service, now uint64) {
 		if s.Active != 0 && !slices.ContainsFunc(x.Handovers, known) {
 			at := s.Start
 			if s.LastSwitch != 0 { // the record has only the epoch, so take the latest possible time
-				at = min(now, s.begins(s.LastSwitch+1))
+				at = min(now, s.epochStart(s.LastSwitch+1))
 			}
 			x.Handovers = append(x.Handovers, handover{s.Active, s.LastSwitch, at})
 		}
 		for len(x.Handovers) > 1 && x.Handovers[1].Epoch <= s.Judged {
 			x.Handovers = x.Handovers[1:]
 		}
-		for len(x.Runs) > 1 && x.Runs[1][0] <= s.begins(s.Judged) {
+		for len(x.Runs) > 1 && x.Runs[1][0] <= s.epochStart(s.Judged) {
 			x.Runs = x.Runs[1:]
 		}
 	}
 	t.Services = tracked
 }
 
-func (x *serviceTally) heard(at uint64) {
+func (x *serviceTally) addReading(at uint64) {
 	switch n := len(x.Runs); {
 	case x.IntervalMS == 0:
 	case n > 0 && at-min(at, x.Runs[n-1][1]) <= maxGap(x.IntervalMS):
@@ -77,8 +77,8 @@ func (t *tally) measure(s *service, provider uint64) (upMS uint64, ok bool) {
 
 // measureFrom is like measure for a turn that began at start.
 func (t *tally) measureFrom(s *service, x *serviceTally, start uint64) (upMS uint64, ok bool) {
-	to := s.begins(s.Judged + 1)
-	from := min(max(start, s.begins(s.Judged)), to)
+	to := s.epochStart(s.Judged + 1)
+	from := min(max(start, s.epochStart(s.Judged)), to)
 	var up, watched uint64
 	if x.IntervalMS == 0 {
 		up, watched = t.uptime(from, to)

@@ -13,7 +13,7 @@ import (
 func TestUptimeFollowsIntervalAndProvider(t *testing.T) {
 	for name, c := range map[string]struct {
 		interval, epoch, watchFrom, takeover uint64
-		first, period, last                  uint64 // readings
+		first, period, last                  uint64 // the schedule of the readings
 		up                                   int    // -1: no report
 	}{
 		"10 s plug":                 {300, 3600, 0, 0, 9, 10, 7200, 3600},
@@ -34,9 +34,9 @@ func TestUptimeFollowsIntervalAndProvider(t *testing.T) {
 		s, y := &list[0], &tally{slot: 1000}
 		y.track(list, 1000*c.watchFrom)
 		for at := c.first; at <= c.last; at += c.period {
-			y.heard(1000 * at)
+			y.addReading(1000 * at)
 		}
-		y.watched(1000*c.watchFrom, 2000*c.epoch)
+		y.addWatched(1000*c.watchFrom, 2000*c.epoch)
 		if s.Judged = 1; c.takeover != 0 {
 			s.Active, s.LastSwitch = 2, 1
 			y.track(list, 1000*c.takeover)
@@ -58,16 +58,16 @@ func TestUptimeExcludesStalls(t *testing.T) {
 		for stall, want := range map[span]uint64{{}: 15_000, {5000, 10_000}: 20_000, {5000, 9000}: 18_750, {0, 4000}: 15_000} {
 			list, y := []service{{IntervalMS: interval, EpochMS: 20_000, Active: 1}}, &tally{slot: 1000}
 			y.track(list, 0)
-			y.heard(0)
-			y.heard(60_000) // the estimate of ledger time ran ahead during an outage
+			y.addReading(0)
+			y.addReading(60_000) // the estimate of ledger time ran ahead during an outage
 			y.rewind(0)
 			y.Stalls = []span{stall}
 			for at := uint64(1000); at <= 20_000; at += 1000 {
 				if at < 5000 || at >= 10_000 {
-					y.heard(at)
+					y.addReading(at)
 				}
 			}
-			y.watched(0, 20_000)
+			y.addWatched(0, 20_000)
 			up, _ := y.measure(&list[0], 1)
 			require.Equal(t, want, up, "interval %d, stall %v", interval, stall)
 		}

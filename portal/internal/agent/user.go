@@ -14,23 +14,23 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// ErrTier says that a ledger takes no transactions of tier 2.
+// ErrTier is returned if a ledger does not accept tier 2 transactions.
 var ErrTier = errors.New("charging, energy, parcels and insurance are not enabled on this ledger: they need rules version 4 and the parameter tier set to 2")
 
-// User is somebody with an account, who does one thing in the markets of tier 2.
+// User identifies the account that performs a single operation, such as one in the tier 2 markets.
 type User struct {
-	// Portal is its URL, Key the secret of the account.
+	// Portal is the portal's URL, and Key is the account's private key.
 	Portal string
 	Key    [32]byte
 }
 
-// visit is a connection to a portal whose ledger has tier 2, and how that was at first.
-type visit struct {
+// portalSession is a portal client together with the portal's status at the time of connecting.
+type portalSession struct {
 	client *client.Client
 	status
 }
 
-func (v *visit) begin(ctx context.Context) error {
+func (v *portalSession) checkTier(ctx context.Context) error {
 	tier, err := param(ctx, v.client, market.Tier)
 	if err == nil && tier < 2 {
 		return ErrTier
@@ -38,32 +38,33 @@ func (v *visit) begin(ctx context.Context) error {
 	return err
 }
 
-// call is for somebody who waits for the result: a portal that does not answer is an error.
-func call(ctx context.Context, portal string) (*visit, error) {
-	v := &visit{client: client.New(portal)}
+// connectPortal connects for an interactive command: it fails if the portal does not respond. The ledger must support
+// tier 2.
+func connectPortal(ctx context.Context, portal string) (*portalSession, error) {
+	v := &portalSession{client: client.New(portal)}
 	if err := v.client.Get(ctx, "/v1/status", &v.status); err != nil {
 		return nil, err
 	}
-	return v, v.begin(ctx)
+	return v, v.checkTier(ctx)
 }
 
-// await is for a program that keeps running: it waits for the portal.
-func await(ctx context.Context, portal string, log *slog.Logger) (v *visit, err error) {
-	v = &visit{client: client.New(portal)}
-	if v.status, err = (&station{client: v.client, log: log}).status(ctx); err != nil {
+// awaitPortal is like connectPortal for a long-running program: it waits until the portal responds.
+func awaitPortal(ctx context.Context, portal string, log *slog.Logger) (v *portalSession, err error) {
+	v = &portalSession{client: client.New(portal)}
+	if v.status, err = (&brokerClient{client: v.client, log: log}).status(ctx); err != nil {
 		return nil, err
 	}
-	return v, v.begin(ctx)
+	return v, v.checkTier(ctx)
 }
 
-// Tier2 returns ErrTier unless the ledger of a portal has those markets.
+// Tier2 returns ErrTier unless a portal's ledger supports the tier 2 markets.
 func Tier2(ctx context.Context, portal string) error {
-	_, err := call(ctx, portal)
+	_, err := connectPortal(ctx, portal)
 	return err
 }
 
-func (u *User) login(ctx context.Context) (*visit, *client.Account, error) {
-	v, err := call(ctx, u.Portal)
+func (u *User) login(ctx context.Context) (*portalSession, *client.Account, error) {
+	v, err := connectPortal(ctx, u.Portal)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -71,8 +72,8 @@ func (u *User) login(ctx context.Context) (*visit, *client.Account, error) {
 	return v, a, err
 }
 
-// as returns the account of a secret, which must have a role.
-func (v *visit) as(ctx context.Context, key [32]byte, role string) (*client.Account, error) {
+// loginWithRole returns the account of a private key, or an error if the account lacks the given role.
+func (v *portalSession) loginWithRole(ctx context.Context, key [32]byte, role string) (*client.Account, error) {
 	a, err := v.client.Account(ctx, key)
 	if err != nil {
 		return nil, err
@@ -84,28 +85,28 @@ func (v *visit) as(ctx context.Context, key [32]byte, role string) (*client.Acco
 	return a, err
 }
 
-func (v *visit) account(ctx context.Context, number uint64) (x account, err error) {
-	err = ask(ctx, v.client, fmt.Sprintf("/v1/accounts/%d", number), &x)
+func (v *portalSession) account(ctx context.Context, number uint64) (x account, err error) {
+	err = getWithRetry(ctx, v.client, fmt.Sprintf("/v1/accounts/%d", number), &x)
 	return x, err
 }
 
-// now is the ledger's time in ms. It also updates Origin, which outages move.
-func (v *visit) now(ctx context.Context) (uint64, error) {
+// now returns ledger time in ms. It also updates Origin, which shifts with each outage.
+func (v *portalSession) now(ctx context.Context) (uint64, error) {
 	var s status
-	err := ask(ctx, v.client, "/v1/status", &s)
+	err := getWithRetry(ctx, v.client, "/v1/status", &s)
 	if err == nil {
 		v.Origin = s.Origin
 	}
 	return s.Time, err
 }
 
-// moment is a time of the ledger on the clocks of people.
-func (v *visit) moment(ms uint64) time.Time {
+// wallTime converts ledger time to wall-clock time.
+func (v *portalSession) wallTime(ms uint64) time.Time {
 	return time.UnixMilli(v.Origin.UnixMilli() + int64(min(ms, 1<<60)))
 }
 
-// rest waits, unless ctx ends.
-func rest(ctx context.Context, d time.Duration) error {
+// sleep waits for d. It returns an error if ctx ends first.
+func sleep(ctx context.Context, d time.Duration) error {
 	select {
 	case <-time.After(d):
 		return nil
@@ -114,16 +115,16 @@ func rest(ctx context.Context, d time.Duration) error {
 	}
 }
 
-// again does something until it fails or ctx ends, with a pause in between (1 s).
-func again(ctx context.Context, pause time.Duration, step func() error) error {
+// repeatEvery calls step until it fails or ctx ends, with a pause between the calls (default: 1 s).
+func repeatEvery(ctx context.Context, pause time.Duration, step func() error) error {
 	if pause == 0 {
 		pause = time.Second
 	}
 	for {
 		if err := step(); err != nil {
-			return quiet(ctx, err)
+			return ignoreCancellation(ctx, err)
 		}
-		if rest(ctx, pause) != nil {
+		if sleep(ctx, pause) != nil {
 			return nil
 		}
 	}

@@ -56,13 +56,13 @@ const (
 	saveProbesMS = 30_000
 )
 
-// verifier is a running Verifier.
+// verifier is the state of a running Verifier.
 type verifier struct {
 	*Verifier
 	*party
 	mechanisms []market.Mechanism
 	brokerKey  [32]byte
-	records    *book[observation]
+	records    *persistentList[observation]
 	saved      uint64
 
 	candidates  map[id]*candidate
@@ -70,9 +70,9 @@ type verifier struct {
 	idle        bool // the last step found no service
 	vacated     bool // this step gave up a seat, which the next step fills
 
-	elapsed func() uint64 // a stopwatch
+	elapsed func() uint64 // monotonic clock in ms
 	process *heartbeat
-	brokers map[place]*brokerWatch
+	brokers map[brokerInfo]*brokerWatch
 
 	// spawn starts a subscription or a heartbeat in tasks.
 	spawn func(context.Context, func(context.Context)) context.CancelFunc
@@ -87,16 +87,16 @@ func (s *service) mechanism() market.Mechanism {
 func (v *Verifier) Run(ctx context.Context) error {
 	w, err := v.start(ctx)
 	if err != nil {
-		return quiet(ctx, err)
+		return ignoreCancellation(ctx, err)
 	}
 	w.log.Info("verifying camera services", "account", w.account.Number)
 	ctx, cancel := context.WithCancel(ctx)
 	w.spawn(ctx, w.process.watchProcess)
-	err = again(ctx, probeMS*time.Millisecond, func() error {
+	err = repeatEvery(ctx, probeMS*time.Millisecond, func() error {
 		if err := w.step(ctx); err != nil || !w.idle {
 			return err
 		}
-		return rest(ctx, idlePoll)
+		return sleep(ctx, idlePoll)
 	})
 	cancel()
 	w.tasks.Wait()
@@ -112,7 +112,7 @@ func (v *Verifier) start(ctx context.Context) (w *verifier, err error) {
 	}
 	w = &verifier{
 		Verifier: v, brokerKey: v.Key, assignments: make(map[id]*assignment),
-		brokers: make(map[place]*brokerWatch),
+		brokers: make(map[brokerInfo]*brokerWatch),
 	}
 	w.spawn = func(ctx context.Context, run func(context.Context)) context.CancelFunc {
 		return background(ctx, &w.tasks, run)
@@ -128,7 +128,7 @@ func (v *Verifier) start(ctx context.Context) (w *verifier, err error) {
 	if slices.Contains(w.mechanisms, market.Voting) {
 		w.retain = w.staked
 	}
-	if w.records, err = openBook[observation](v.State, "the measurements", "--state"); err != nil {
+	if w.records, err = openPersistentList[observation](v.State, "the measurements", "--state"); err != nil {
 		return nil, err
 	}
 	if list := w.records.list; len(list) > 0 && v.Device != (market.ID{}) && list[0].Device != id(v.Device) {
@@ -145,7 +145,7 @@ func (w *verifier) chooseMechanisms(ctx context.Context) error {
 		w.brokerKey = *w.TEEBroker
 		a, err := w.client.Account(ctx, w.brokerKey)
 		if err == nil {
-			broker, err = w.read(ctx, a.Number)
+			broker, err = w.readAccount(ctx, a.Number)
 		}
 		if err != nil {
 			return fmt.Errorf("--tee-broker: %w", err)
@@ -160,7 +160,7 @@ func (w *verifier) chooseMechanisms(ctx context.Context) error {
 			w.mechanisms = append(w.mechanisms, m)
 		}
 	}
-	switch owner, err := w.read(ctx, cmp.Or(w.owner, w.account.Number)); {
+	switch owner, err := w.readAccount(ctx, cmp.Or(w.owner, w.account.Number)); {
 	case err != nil:
 		return err
 	case !attests && (w.TEEBroker != nil || w.Mechanism == market.TEE):
@@ -192,7 +192,7 @@ func (w *verifier) step(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	ledger, err := w.look(ctx)
+	ledger, err := w.fetchStatus(ctx)
 	if err != nil {
 		w.log.Debug("cannot read ledger time", "error", err)
 		return nil

@@ -25,8 +25,8 @@ const (
 // candidate caches what a verifier has looked up about a service.
 type candidate struct {
 	camera      serviceCamera // zero for a hired camera
-	lacksCamera bool          // the portal has yet to name it
-	independent bool          // of the client
+	lacksCamera bool          // the portal has not returned the camera yet
+	independent bool          // the verifier and the client belong to different organisations
 	declined    string        // the reason that was logged last
 	enrolAfter  uint64
 	neededAt    uint64 // see rankSeats
@@ -44,7 +44,7 @@ func (w *verifier) discover(ctx context.Context) (found []service, err error) {
 	if err != nil {
 		return nil, err
 	}
-	hints, cancel := w.forHints(ctx)
+	hints, cancel := w.withUnprovedTimeout(ctx)
 	defer cancel()
 	known := make(map[id]*candidate)
 	for _, s := range list {
@@ -58,8 +58,8 @@ func (w *verifier) discover(ctx context.Context) (found []service, err error) {
 			}
 		}
 		if c.lacksCamera {
-			err := ask(hints, w.client, fmt.Sprintf("/v1/services/%x/camera", s.Service), &c.camera)
-			c.lacksCamera = err != nil && !absent(err)
+			err := getWithRetry(hints, w.client, fmt.Sprintf("/v1/services/%x/camera", s.Service), &c.camera)
+			c.lacksCamera = err != nil && !isNotFound(err)
 		}
 		if known[s.Service] = c; !s.Hire {
 			s.Resolution = c.camera.Resolution
@@ -73,7 +73,7 @@ func (w *verifier) discover(ctx context.Context) (found []service, err error) {
 }
 
 func (w *verifier) lookUp(ctx context.Context, s *service) (*candidate, error) {
-	client, err := w.read(ctx, s.Client)
+	client, err := w.readAccount(ctx, s.Client)
 	c := &candidate{independent: client.Org != w.self.Org}
 	switch {
 	case err != nil || s.Hire:
@@ -91,38 +91,38 @@ func (w *verifier) staked(s *service) bool {
 		slices.ContainsFunc(w.records.list, func(o observation) bool { return o.Service == s.Service && o.Sealed })
 }
 
-// engaged reports whether the verifier has a duty in a service. Its limits apply only to new duties.
-func (w *verifier) engaged(s *service) bool {
+// hasDuty reports whether the verifier has a duty in a service. Its limits apply only to new duties.
+func (w *verifier) hasDuty(s *service) bool {
 	return s.onRoster(w.account.Number) || s.Quorum == 0 && w.assignments[s.Service] != nil ||
 		slices.ContainsFunc(w.records.list, func(o observation) bool { return o.Service == s.Service })
 }
 
-// vacancy reports whether a service offers this verifier a new duty: a seat, or else a provider to measure.
-func (w *verifier) vacancy(s *service) bool {
+// hasVacancy reports whether a service offers this verifier a new duty: a seat, or else a provider to measure.
+func (w *verifier) hasVacancy(s *service) bool {
 	if s.Quorum != 0 {
 		sold := s.Resolution == 0 || w.owner != 0 && s.Client != w.owner
 		return !sold && !s.enrolled(w.account.Number) && s.hasNextEpoch()
 	}
-	return !w.engaged(s) && s.Active != 0
+	return !w.hasDuty(s) && s.Active != 0
 }
 
 // choose returns the services to verify, and enrols where that is required.
 func (w *verifier) choose(ctx context.Context, list []service) (chosen []service, err error) {
-	chosen = slices.DeleteFunc(slices.Clone(list), func(s service) bool { return !w.engaged(&s) })
+	chosen = slices.DeleteFunc(slices.Clone(list), func(s service) bool { return !w.hasDuty(&s) })
 	w.rankSeats(ctx, list)
 	w.vacated = false
 	for i := range list {
 		s, c := &list[i], w.candidates[list[i].Service]
-		if !w.vacancy(s) || w.elapsed() < c.enrolAfter || w.vacated && s.Quorum != 0 {
+		if !w.hasVacancy(s) || w.elapsed() < c.enrolAfter || w.vacated && s.Quorum != 0 {
 			continue
 		}
-		reason := w.objection(s, len(chosen))
+		reason := w.declineReason(s, len(chosen))
 		if reason == "" && s.mechanism() == market.Voting {
 			if reason, err = w.enrol(ctx, s, chosen); err != nil {
 				return nil, err
 			}
 		}
-		if reason == "" && !w.engaged(s) {
+		if reason == "" && !w.hasDuty(s) {
 			chosen = append(chosen, *s)
 		} else if reason != "" && reason != c.declined {
 			w.log.Warn("not verifying: "+reason, "service", fmt.Sprintf("%x", s.Service))
@@ -132,11 +132,11 @@ func (w *verifier) choose(ctx context.Context, list []service) (chosen []service
 	return chosen, nil
 }
 
-// objection returns why the verifier declines a service's terms, or "".
-func (w *verifier) objection(s *service, assigned int) string {
+// declineReason returns why the verifier declines a service's terms, or "".
+func (w *verifier) declineReason(s *service, assigned int) string {
 	// Up to twice the quorum of voters share the fee, and each sends two transactions.
 	switch cost := uint64(w.account.Fee()) * max(4*uint64(s.Quorum), 1); {
-	case s.PanelFee < cost && s.queues() && w.foreignDevices:
+	case s.PanelFee < cost && s.sinceVersion7() && w.foreignDevices:
 		return fmt.Sprintf("the fee of %d does not cover the verifiers' transaction fees of %d", s.PanelFee, cost)
 	case s.PanelFee < w.MinFee:
 		return fmt.Sprintf("the fee of %d is below --min-fee %d", s.PanelFee, w.MinFee)
@@ -163,25 +163,25 @@ func (w *verifier) enrol(ctx context.Context, s *service, chosen []service) (rea
 	if err != nil {
 		return "", err
 	}
-	perService := times(stake, 2) // a bond and a vote
-	if limit := cmp.Or(w.MaxStake, times(perService, defaultStakes)); times(perService, votes) > limit {
-		return fmt.Sprintf("another stake of %d would exceed --max-stake %d", perService, limit), w.makeRoom(ctx, s, chosen)
+	perService := saturatingMul(stake, 2) // a bond and a vote
+	if limit := cmp.Or(w.MaxStake, saturatingMul(perService, defaultStakes)); saturatingMul(perService, votes) > limit {
+		return fmt.Sprintf("another stake of %d would exceed --max-stake %d", perService, limit), w.vacateSeat(ctx, s, chosen)
 	}
 	if s.Quorum == 0 {
 		return "", nil
 	}
-	self, err := w.read(ctx, w.account.Number)
+	self, err := w.readAccount(ctx, w.account.Number)
 	if err != nil {
 		return "", err
 	}
-	if need := times(stake, votes+1); self.FreeStake < need {
+	if need := saturatingMul(stake, votes+1); self.FreeStake < need {
 		return fmt.Sprintf(`the bond and the votes need %d of free stake; run "portal stake deposit"`, need),
-			w.makeRoom(ctx, s, chosen)
+			w.vacateSeat(ctx, s, chosen)
 	}
 	log := w.log.With("service", fmt.Sprintf("%x", s.Service))
 	if _, err := w.account.Send(ctx, &market.VoterEnrol{Service: market.ID(s.Service)}); err != nil {
 		c.enrolAfter = w.elapsed() + enrolRetryMS
-		return "the ledger rejected the enrolment: " + err.Error(), refusal(orSilent(nil), "", err)
+		return "the ledger rejected the enrolment: " + err.Error(), logRejection(orSilent(nil), "", err)
 	}
 	log.Info("enrolled as a voter", "bond", stake)
 	return "", nil
@@ -210,7 +210,7 @@ func (w *verifier) revealPending(ctx context.Context, list []service) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), maxRevealWait+5*time.Second)
 	defer cancel()
 	limit := w.clock() + uint64(maxRevealWait.Milliseconds())
-	for first, waiting := true, true; waiting && (first || rest(ctx, time.Second) == nil); first = false {
+	for first, waiting := true, true; waiting && (first || sleep(ctx, time.Second) == nil); first = false {
 		waiting = false
 		w.records.list = slices.DeleteFunc(w.records.list, func(o observation) (done bool) {
 			i := slices.IndexFunc(list, func(s service) bool { return s.Service == o.Service })
@@ -220,7 +220,7 @@ func (w *verifier) revealPending(ctx context.Context, list []service) {
 			if opens, err := w.commitEnd(ctx, &list[i], o.Epoch); err != nil || opens > limit {
 				return false
 			}
-			ledger, err := w.look(ctx)
+			ledger, err := w.fetchStatus(ctx)
 			if err == nil {
 				done, err = w.conclude(ctx, &list[i], &o, ledger.Time)
 			}
@@ -279,20 +279,20 @@ func (a *assignment) unsubscribe() {
 
 // trackBrokers keeps a heartbeat for each broker that a stream uses.
 func (w *verifier) trackBrokers(ctx context.Context) {
-	used := make(map[place]bool)
+	used := make(map[brokerInfo]bool)
 	for _, a := range w.assignments {
 		if x := a.stream; x != nil {
 			x.update(func() { used[x.broker] = true })
 		}
 	}
 	for at, b := range w.brokers {
-		if !used[at] && !used[place{}] { // a new stream may be about to use it
+		if !used[at] && !used[brokerInfo{}] { // a new stream may be about to use it
 			b.stop()
 			delete(w.brokers, at)
 		}
 	}
 	for at := range used {
-		if w.brokers[at] == nil && at != (place{}) {
+		if w.brokers[at] == nil && at != (brokerInfo{}) {
 			h := newHeartbeat(w.elapsed)
 			h.last -= min(h.last, maxCoverageMS) // the stream may have stalled before this heartbeat began
 			watch := func(ctx context.Context) { h.watchBroker(ctx, at.address, w.restrictDial(ctx, at, nil)) }

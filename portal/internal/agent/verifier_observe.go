@@ -12,21 +12,22 @@ import (
 const (
 	// handoverGraceMS is the time that a provider may need to learn of its selection.
 	handoverGraceMS = 2000
-	// maxCoverageMS is the longest period that one probe stands for.
+	// maxCoverageMS is the longest period that one probe can count as observed.
 	maxCoverageMS = 3 * probeMS
-	// floodPerMS is a rate of messages far above what any service needs. A provider that exceeds it may cause stalls,
-	// so none is excused for floodPenaltyMS.
-	floodPerMS     = 2
-	floodPenaltyMS = 10_000
+	// floodMessagesPerMS is a rate of messages far above what any service needs. A provider that exceeds it may cause
+	// stalls, so none is excused for floodPenaltyMS.
+	floodMessagesPerMS = 2
+	floodPenaltyMS     = 10_000
 )
 
 // assignment is a verifier's state for one service. Times are in ms of verifier.elapsed.
 type assignment struct {
 	stream *frameStream // nil until a camera is known
-	// provider has been active since selected, as far as this verifier observed. lastSwitch identifies its turn.
+	// provider is the active provider, and selected is when this verifier observed its selection. lastSwitch, the epoch
+	// of that selection, distinguishes repeated selections of one provider.
 	provider, selected uint64
 	lastSwitch         uint32
-	// lastValid is the time of the last probe that was not void.
+	// lastValid is the time of the last probe that was not discarded.
 	lastProbe, lastValid uint64
 	floodedUntil         uint64
 	// answered is the first epoch that may still need an abstention.
@@ -49,10 +50,10 @@ type probe struct {
 
 func (a *assignment) probe(s *service, x *streamState, now uint64) probe {
 	f, gap := &x.frames.Latest, maxGap(s.frameInterval())
-	if f.Image == nil || x.heard < a.selected || x.heard+gap < now {
-		return probe{nil, span{max(x.heard, a.selected+handoverGraceMS), now}, gap}
+	if f.Image == nil || x.lastFrameAt < a.selected || x.lastFrameAt+gap < now {
+		return probe{nil, span{max(x.lastFrameAt, a.selected+handoverGraceMS), now}, gap}
 	}
-	return probe{f, span{x.heard - min(x.heard, span{f.Captured, f.Arrived}.length()), x.heard}, uint64(s.DelayMS)}
+	return probe{f, span{x.lastFrameAt - min(x.lastFrameAt, span{f.Captured, f.Arrived}.length()), x.lastFrameAt}, uint64(s.DelayMS)}
 }
 
 // excuse is the reason why a missing or late frame may not be the provider's fault.
@@ -60,21 +61,22 @@ type excuse uint8
 
 const (
 	noExcuse excuse = iota
-	// provenStall is a stall that the provider does not control. The probe is void.
+	// provenStall is a stall that the provider does not control. The probe is discarded.
 	provenStall
 	// doubtfulStall is a stall of a broker that the provider chose, and may operate.
 	doubtfulStall
 )
 
-// trusts reports whether the provider is independent of the broker: the client chose it, or it is this verifier's. A
-// provider that moves its camera causes reconnections at any broker.
+// trusts reports whether stalls of the broker are outside the provider's control: either the client chose the broker,
+// or it belongs to this verifier's portal. In the second case the camera must not have moved, because a move causes
+// reconnections at any broker.
 func (w *verifier) trusts(s *service, x *streamState) bool {
 	return !s.Hire || w.ownBrokers.contains(x.broker) && !x.moved
 }
 
 // excuseFor examines a probe whose frame is missing or late. A stall excuses no more delay than its length.
 func (w *verifier) excuseFor(s *service, x *streamState, p probe) excuse {
-	if !w.steady() { // ledger time stands still, so the parties' clocks differ
+	if !w.clockSteady() { // ledger time stands still, so the parties' clocks differ
 		return provenStall
 	}
 	if p.frame != nil && p.frame.Captured > p.frame.Arrived {
@@ -84,7 +86,7 @@ func (w *verifier) excuseFor(s *service, x *streamState, p probe) excuse {
 		return provenStall
 	}
 	if p.frame == nil {
-		p.waited[0] = max(p.waited[0], x.subscribed)
+		p.waited[0] = max(p.waited[0], x.subscribedAt)
 	}
 	sold := !s.Hire && x.owner != 0 && x.owner != s.Client
 	settled := !sold && x.lookupErr == nil && w.elapsed() >= x.graceUntil
@@ -111,26 +113,28 @@ func (w *verifier) recheckCamera(ctx context.Context, s *service) {
 	}
 }
 
-// observe adds a probe to the record of the active provider, unless the probe is void.
+// observe adds a probe to the record of the active provider, unless the probe must be discarded.
 func (w *verifier) observe(s *service, ledgerTime uint64) {
 	a := w.assignments[s.Service]
-	if a.stream == nil || s.Active == 0 || s.Epoch == s.Epochs || ledgerTime >= s.begins(s.Epoch+1) {
+	if a.stream == nil || s.Active == 0 || s.Epoch == s.Epochs || ledgerTime >= s.epochStart(s.Epoch+1) {
 		return
 	}
-	now := w.elapsed() // before take, so that a pause between the two cannot age the frame
+	now := w.elapsed() // read before x.take, so that a pause between the two calls cannot make the frame look older
 	x := a.stream.take()
-	if x.messages > floodPerMS*(now-a.lastProbe+probeMS) {
+	if x.messages > floodMessagesPerMS*(now-a.lastProbe+probeMS) {
 		a.floodedUntil = now + floodPenaltyMS
 	}
 	a.lastProbe = now
 	flooded := now < a.floodedUntil
-	if x.interrupted && !flooded && w.trusts(s, &x) { // the silence before it may have been this verifier's own
+	// the verifier's own connection may have caused the silence before the interruption
+	if x.interrupted && !flooded && w.trusts(s, &x) {
 		w.records.list = slices.DeleteFunc(w.records.list, func(o observation) bool {
 			return o.Service == s.Service && o.silent && !o.Sealed
 		})
 	}
 	p := a.probe(s, &x, now)
-	if x.revoked || p.frame == nil && p.waited.length() <= p.limitMS { // or the first frame is not due yet
+	// the camera is revoked, or its first frame is not due yet
+	if x.revoked || p.frame == nil && p.waited.length() <= p.limitMS {
 		return
 	}
 	why := noExcuse
@@ -138,7 +142,7 @@ func (w *verifier) observe(s *service, ledgerTime uint64) {
 		why = w.excuseFor(s, &x, p)
 	}
 	if why != noExcuse && p.frame != nil && inspectFrame(p.frame, s.Resolution, 0).Good == 0 {
-		why = noExcuse // no stall damages an image
+		why = noExcuse // a stall cannot explain an invalid or undersized image
 	}
 	if why == provenStall {
 		return
@@ -146,7 +150,7 @@ func (w *verifier) observe(s *service, ledgerTime uint64) {
 	if o := w.recordOf(s, a, ledgerTime-min(ledgerTime, now-a.selected)); !o.Sealed {
 		o.ObservedMS += min(now-a.lastValid, maxCoverageMS)
 		o.probe(s, p.frame, why == doubtfulStall)
-		o.Blind = o.Blind || why == doubtfulStall && x.blind()
+		o.Blind = o.Blind || why == doubtfulStall && x.blockedLocally()
 	}
 	a.lastValid = now
 }
@@ -157,7 +161,7 @@ func (w *verifier) recordOf(s *service, a *assignment, selected uint64) *observa
 		return o.Service == s.Service && o.Epoch == s.Epoch && o.Provider == s.Active
 	})
 	if i < 0 {
-		turn := span{s.begins(s.Epoch), s.begins(s.Epoch + 1)}
+		turn := span{s.epochStart(s.Epoch), s.epochStart(s.Epoch + 1)}
 		if s.LastSwitch == s.Epoch && s.Epoch > 0 {
 			turn[0] = max(turn[0], selected)
 		}

@@ -29,9 +29,9 @@ func newProbeRig(ownBroker bool) *probeRig {
 	elapsed := func() uint64 { return r.ms }
 	r.broker, r.stream.listening = newHeartbeat(elapsed), true
 	r.verifier = &verifier{
-		party: new(party), records: new(book[observation]), assignments: map[id]*assignment{{}: {stream: &r.stream}},
+		party: new(party), records: new(persistentList[observation]), assignments: map[id]*assignment{{}: {stream: &r.stream}},
 		elapsed: elapsed, process: newHeartbeat(elapsed),
-		brokers: map[place]*brokerWatch{{}: {heartbeat: r.broker}},
+		brokers: map[brokerInfo]*brokerWatch{{}: {heartbeat: r.broker}},
 	}
 	if ownBroker {
 		r.ownBrokers.addresses = map[[32]byte]string{{}: ""}
@@ -80,7 +80,7 @@ func TestStallsVoidOnlyWhatTheyExplain(t *testing.T) {
 	} {
 		r := newProbeRig(!c.foreign)
 		r.advance(30_000, c.broker, c.process)
-		r.stream.frames.Latest, r.stream.heard, r.stream.messages = c.frame, c.frame.Arrived, c.messages
+		r.stream.frames.Latest, r.stream.lastFrameAt, r.stream.messages = c.frame, c.frame.Arrived, c.messages
 		r.stream.moved = c.moved
 		r.observe(&r.terms, r.ms)
 		require.Equal(t, c.want, append(r.records.list, observation{})[0].findings(), name)
@@ -101,7 +101,7 @@ func TestVerifierDoesNotBlameTheProviderForItsOwnOutage(t *testing.T) {
 }
 
 func TestDoubtfulStallsEarnNothingAndFailWhenTheyPersist(t *testing.T) {
-	s := openCameraShop(t, 6, market.Uptime)
+	s := newCameraFixture(t, 6, market.Uptime)
 	s.tick(80_000) // epochs 0 and 1 have no verdict
 	w := s.scripted(2, new(uint64))
 	defer w.records.close()
@@ -124,7 +124,7 @@ func TestDoubtfulStallsEarnNothingAndFailWhenTheyPersist(t *testing.T) {
 }
 
 func TestHeartbeatFollowsABroker(t *testing.T) {
-	s := openCameraShop(t, 5, market.Uptime)
+	s := newCameraFixture(t, 5, market.Uptime)
 	var now atomic.Uint64
 	h := newHeartbeat(func() uint64 { return now.Add(1) })
 	var tasks sync.WaitGroup

@@ -52,7 +52,8 @@ func (f *Findings) cause() market.Cause {
 	return market.CauseMissing
 }
 
-// frameDelay is symmetric, so that a capture time in the future gains nothing.
+// frameDelay returns the absolute difference between arrival and capture time, so that postdating a frame gains
+// nothing.
 func frameDelay(f *feed.Frame) uint64 { return max(f.Arrived, f.Captured) - min(f.Arrived, f.Captured) }
 
 func late(f *feed.Frame, maxDelay uint16) bool {
@@ -122,7 +123,7 @@ func (o *observation) probe(s *service, f *feed.Frame, doubtful bool) {
 		return
 	}
 	if f != nil {
-		o.Evidence = hash(pair(market.Hash(o.Evidence), sha256.Sum256(f.Image)))
+		o.Evidence = hash(hashPair(market.Hash(o.Evidence), sha256.Sum256(f.Image)))
 	}
 }
 

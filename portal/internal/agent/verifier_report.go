@@ -29,17 +29,17 @@ const (
 
 // openVerdict is the ledger's record of an epoch that has ended.
 type openVerdict struct {
-	judgement
+	verdictRecord
 	Panel            []string
 	Commits, Reveals uint8
 }
 
-func (j *openVerdict) seats(voter uint64) bool {
+func (j *openVerdict) onPanel(voter uint64) bool {
 	return slices.Contains(j.Panel, strconv.FormatUint(voter, 10))
 }
 
 func (w *verifier) verdictOn(ctx context.Context, o *observation) (j openVerdict, err error) {
-	err = ask(ctx, w.client, fmt.Sprintf("/v1/services/%x/verdicts/%d", o.Service, o.Epoch), &j)
+	err = getWithRetry(ctx, w.client, fmt.Sprintf("/v1/services/%x/verdicts/%d", o.Service, o.Epoch), &j)
 	return j, err
 }
 
@@ -50,20 +50,20 @@ func (w *verifier) conclude(ctx context.Context, s *service, o *observation, now
 		return false, nil
 	}
 	j, err := w.verdictOn(ctx, o)
-	if err != nil && !absent(err) {
+	if err != nil && !isNotFound(err) {
 		return false, err
 	}
-	if j.State != "open" || j.Provider != o.Provider || m == market.Voting && !j.seats(w.account.Number) {
+	if j.State != "open" || j.Provider != o.Provider || m == market.Voting && !j.onPanel(w.account.Number) {
 		return true, nil
 	}
 	log := w.log.With("service", fmt.Sprintf("%x", o.Service), "epoch", o.Epoch)
 	switch reason, err := w.inconclusive(ctx, s, o); {
 	case err != nil:
 		return false, err
-	case (reason == reasonBlind || reason == reasonStalled) && s.queues() && m != market.Voting:
+	case (reason == reasonBlind || reason == reasonStalled) && s.sinceVersion7() && m != market.Voting:
 		log.Warn("reporting the provider as unreachable: " + reason)
 		_, err := w.account.Send(ctx, &market.VerdictAbstain{Service: market.ID(o.Service), Epoch: o.Epoch})
-		return true, refusal(log, "the ledger rejected the abstention", err)
+		return true, logRejection(log, "the ledger rejected the abstention", err)
 	case reason != "":
 		log.Warn("report skipped: " + reason)
 		return true, nil
@@ -77,7 +77,7 @@ func (w *verifier) conclude(ctx context.Context, s *service, o *observation, now
 		_, err = w.account.Send(ctx, w.report(s, o, w.reportable(ctx, f.cause())))
 	}
 	if err != nil {
-		return true, refusal(log, "the ledger rejected the report", err)
+		return true, logRejection(log, "the ledger rejected the report", err)
 	}
 	if w.OnReport != nil {
 		w.OnReport(Verification{market.ID(o.Service), o.Epoch, o.Provider, m, f})
@@ -96,7 +96,8 @@ func (w *verifier) inconclusive(ctx context.Context, s *service, o *observation)
 		return "", err
 	case !s.Hire && (d.Revoked || d.Owner != s.Client):
 		return "the provider cannot publish, because the device was sold or revoked", nil
-	case d.Revoked && f.Good > 0 && f.goodOf(fullQuality) == fullQuality: // a flawless turn that was cut short is paid
+	// an epoch that was flawless until the revocation is paid
+	case d.Revoked && f.Good > 0 && f.goodOf(fullQuality) == fullQuality:
 	case !o.conclusive():
 		return "valid probes cover less than half of the provider's turn", nil
 	}
@@ -121,7 +122,7 @@ func (w *verifier) inconclusive(ctx context.Context, s *service, o *observation)
 	for back := uint32(1); back <= doubtfulEpochs; back++ {
 		var j openVerdict
 		if back <= o.Epoch {
-			if j, err = w.verdictOn(ctx, &observation{Service: o.Service, Epoch: o.Epoch - back}); err != nil && !absent(err) {
+			if j, err = w.verdictOn(ctx, &observation{Service: o.Service, Epoch: o.Epoch - back}); err != nil && !isNotFound(err) {
 				return "", err
 			}
 		}
@@ -132,7 +133,7 @@ func (w *verifier) inconclusive(ctx context.Context, s *service, o *observation)
 	return "", nil
 }
 
-// abstain answers for the epoch that has just ended if this voter has a seat in it but no vote.
+// abstain sends an abstention for the epoch that has just ended, if this voter is on its panel but has not voted.
 func (w *verifier) abstain(ctx context.Context, s *service, now uint64) error {
 	due := observation{Service: s.Service, Epoch: s.Epoch - 1}
 	voted := func(o observation) bool { return o.Service == due.Service && o.Epoch == due.Epoch && o.Sealed }
@@ -140,24 +141,24 @@ func (w *verifier) abstain(ctx context.Context, s *service, now uint64) error {
 		return nil
 	}
 	j, err := w.verdictOn(ctx, &due)
-	if err != nil || j.State != "open" || !j.seats(w.account.Number) {
-		return refusal(w.log, "cannot read a verdict", err)
+	if err != nil || j.State != "open" || !j.onPanel(w.account.Number) {
+		return logRejection(w.log, "cannot read a verdict", err)
 	}
 	end, err := w.commitEnd(ctx, s, due.Epoch)
 	if err != nil || now >= end {
 		return err
 	}
 	_, err = w.account.Send(ctx, &market.VerdictAbstain{Service: market.ID(s.Service), Epoch: due.Epoch})
-	if refused(err, market.ErrWindow) { // it was sent before a restart
+	if rejectedWith(err, market.ErrWindow) { // the abstention was sent before a restart
 		return nil
 	}
-	return refusal(w.log, "the ledger rejected the abstention", err)
+	return logRejection(w.log, "the ledger rejected the abstention", err)
 }
 
 // commitEnd returns the end of an epoch's commit window.
 func (w *verifier) commitEnd(ctx context.Context, s *service, epoch uint32) (uint64, error) {
 	tenths, err := param(ctx, w.client, market.CommitTenths)
-	return s.begins(epoch+1) + uint64(s.EpochMS)*tenths/10, err
+	return s.epochStart(epoch+1) + uint64(s.EpochMS)*tenths/10, err
 }
 
 func (s *service) verdictFor(f Findings) market.Verdict {
@@ -175,7 +176,7 @@ func (w *verifier) report(s *service, o *observation, cause market.Cause) market
 		delay = max(1, f.DelayMS)
 	}
 	switch s.mechanism() {
-	case market.Sampling: // a sample from a short turn is scaled up
+	case market.Sampling: // an incomplete sample is scaled up to SampleK
 		return &market.SampleReport{
 			Service: service, Epoch: o.Epoch, K: s.SampleK, Fails: s.SampleK - uint16(f.goodOf(uint64(s.SampleK))),
 			EvidenceRoot: market.Hash(o.Evidence), DelayMS: delay, Cause: cause,
@@ -254,7 +255,8 @@ func (w *verifier) commit(ctx context.Context, o *observation, p *market.Verdict
 	}
 	seal := market.VoteSeal(p.Service, p.Epoch, w.account.Number, p.Verdict, p.QBucket, p.Evidence, p.Salt)
 	_, err := w.account.Send(ctx, &market.VerdictCommit{Service: p.Service, Epoch: p.Epoch, Seal: seal})
-	if o.committed = err == nil || refused(err, market.ErrWindow); o.committed { // or committed before a restart
+	// ErrWindow: the vote may have been committed before a restart
+	if o.committed = err == nil || rejectedWith(err, market.ErrWindow); o.committed {
 		return nil
 	}
 	return err

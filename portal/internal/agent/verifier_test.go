@@ -29,17 +29,17 @@ import (
 	"github.com/edgebft/edgebft/workloads/market/founding"
 )
 
-// cameraShop has a camera service of account 1 with epochs of 20 s. Accounts 3 and 4 have offered, account 2 is the
+// cameraFixture has a camera service of account 1 with epochs of 20 s. Accounts 3 and 4 have offered, account 2 is the
 // auditor, and 5 to 7 are voters. Time passes only by tick. Since rules version 6, the cameras are hired.
-type cameraShop struct {
-	*plugShop
+type cameraFixture struct {
+	*deviceFixture
 	service market.ID
 	access  *broker.Access
 	dir     string
 	cameras map[uint64]market.ID // by provider
 }
 
-func openCameraShop(t *testing.T, rules int64, m market.Mechanism) *cameraShop {
+func newCameraFixture(t *testing.T, rules int64, m market.Mechanism) *cameraFixture {
 	scheme := auth.RealApp()
 	f := &founding.File{
 		Chain: 7, Rules: rules, F: 1, Params: founding.Params{"panel_size": 9, "t_unbond_ms": 30_000},
@@ -59,7 +59,7 @@ func openCameraShop(t *testing.T, rules int64, m market.Mechanism) *cameraShop {
 			Account: n, Key: scheme.Public(seedOf(uint64(n))), Balance: 1000, Stake: 100, Roles: roles, Organisation: n,
 		})
 	}
-	s := &cameraShop{dir: t.TempDir(), plugShop: &plugShop{
+	s := &cameraFixture{dir: t.TempDir(), deviceFixture: &deviceFixture{
 		T: t, Cluster: portaltest.New(t, f.Genesis(), scheme), device: market.DeviceID(scheme.Public(seedOf(99))),
 	}}
 	key, err := ecdh.X25519().GenerateKey(rand.Reader)
@@ -81,7 +81,7 @@ func openCameraShop(t *testing.T, rules int64, m market.Mechanism) *cameraShop {
 	server := httptest.NewServer(h)
 	t.Cleanup(server.Close)
 	s.url = server.URL
-	require.NoError(t, s.settle(1, Device{}))
+	require.NoError(t, s.syncDevice(1, Device{}))
 	if rules >= hiringRules {
 		s.device, s.cameras = market.ID{}, map[uint64]market.ID{3: s.register(3), 4: s.register(4)}
 	}
@@ -98,17 +98,17 @@ func openCameraShop(t *testing.T, rules int64, m market.Mechanism) *cameraShop {
 }
 
 // register gives an account a camera.
-func (s *cameraShop) register(owner uint64) market.ID {
+func (s *cameraFixture) register(owner uint64) market.ID {
 	key, maker, ownerKey := seedOf(100+owner), seedOf(4), seedOf(owner)
-	p := &plug{
-		Device:  &Device{Key: key, Maker: &maker, Owner: &ownerKey, Lat: 5, Lon: 5, Logger: orSilent(nil)},
-		station: station{client: client.New(s.url), log: orSilent(nil), device: market.DeviceID(auth.RealApp().Public(key))},
+	p := &deviceRunner{
+		Device:       &Device{Key: key, Maker: &maker, Owner: &ownerKey, Lat: 5, Lon: 5, Logger: orSilent(nil)},
+		brokerClient: brokerClient{client: client.New(s.url), log: orSilent(nil), device: market.DeviceID(auth.RealApp().Public(key))},
 	}
-	require.NoError(s, p.settle(s.Context()))
+	require.NoError(s, p.syncToLedger(s.Context()))
 	return p.device
 }
 
-func (s *cameraShop) request(edit func(*Service)) market.ID {
+func (s *cameraFixture) request(edit func(*Service)) market.ID {
 	x := Service{
 		Portal: s.url, Key: seedOf(1), Device: s.device, Price: 40, Fee: 3, Stake: 100, Epoch: 20 * time.Second, Epochs: 4,
 		Resolution: 240, Delay: time.Second, Uptime: 9000,
@@ -119,8 +119,8 @@ func (s *cameraShop) request(edit func(*Service)) market.ID {
 	return service
 }
 
-// scripted starts a verifier without connections, whose stopwatch is now.
-func (s *cameraShop) scripted(n uint64, now *uint64) *verifier {
+// scripted starts a verifier without network connections. Its monotonic clock reads *now.
+func (s *cameraFixture) scripted(n uint64, now *uint64) *verifier {
 	w, err := s.verifier(n).start(s.Context())
 	require.NoError(s, err)
 	w.elapsed = func() uint64 { return *now }
@@ -130,18 +130,18 @@ func (s *cameraShop) scripted(n uint64, now *uint64) *verifier {
 }
 
 // deliver runs a step of a scripted verifier that has just received a frame, without any stall.
-func (s *cameraShop) deliver(w *verifier, f feed.Frame) {
-	at := place{address: s.broker.Address, key: s.broker.Key}
+func (s *cameraFixture) deliver(w *verifier, f feed.Frame) {
+	at := brokerInfo{address: s.broker.Address, key: s.broker.Key}
 	w.process.last, w.brokers[at] = w.elapsed(), &brokerWatch{w.process, func() {}}
 	if a := w.assignments[id(s.service)]; a != nil && a.stream != nil {
 		if a.stream.broker, a.stream.listening = at, true; f.Image != nil {
-			a.stream.frames.Latest, a.stream.heard = f, w.elapsed()
+			a.stream.frames.Latest, a.stream.lastFrameAt = f, w.elapsed()
 		}
 	}
 	require.NoError(s, w.step(s.Context()))
 }
 
-func (s *cameraShop) tick(now uint64) {
+func (s *cameraFixture) tick(now uint64) {
 	var tick uint64
 	s.Ledger.View(func(v *ledger.View) { tick = v.Clock().Tick + 1 })
 	var reports []market.ClockReport
@@ -154,7 +154,7 @@ func (s *cameraShop) tick(now uint64) {
 	require.NoError(s, err)
 }
 
-func (s *cameraShop) verifier(n uint64) *Verifier {
+func (s *cameraFixture) verifier(n uint64) *Verifier {
 	return &Verifier{User: User{s.url, seedOf(n)}, Device: s.device, State: filepath.Join(s.dir, fmt.Sprint(n))}
 }
 
@@ -178,7 +178,7 @@ func TestVerifierSlashesAndReplacesADegradedProvider(t *testing.T) {
 		"uptime, rules 2":          {2, market.Uptime, []uint64{2}, small, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := openCameraShop(t, c.rules, c.mechanism)
+			s := newCameraFixture(t, c.rules, c.mechanism)
 			running := make(map[uint64]*verifier)
 			var now uint64
 			for now = 20_000; now <= 96_000; now += 2000 {
@@ -220,7 +220,7 @@ func TestVerifierSlashesAndReplacesADegradedProvider(t *testing.T) {
 }
 
 func TestFramesPassOnlyFromTheActiveProviderToVerifiers(t *testing.T) {
-	s := openCameraShop(t, 5, market.Voting)
+	s := newCameraFixture(t, 5, market.Voting)
 	s.tick(20_000)
 	topic := []string{feed.Topic(s.device, feed.Frames(s.service))}
 	for n, want := range map[uint64]broker.Rights{1: {Read: topic}, 2: {}, 3: {Publish: topic}, 4: {}, 5: {Read: topic}} {
@@ -251,7 +251,7 @@ func TestFramesPassOnlyFromTheActiveProviderToVerifiers(t *testing.T) {
 }
 
 func TestStakeUnlocksAndReturnsToTheBalance(t *testing.T) {
-	s, ctx := openCameraShop(t, 5, market.Uptime), t.Context()
+	s, ctx := newCameraFixture(t, 5, market.Uptime), t.Context()
 	staker := Staker{User{s.url, seedOf(3)}}
 	status := func() StakeStatus {
 		x, err := staker.Status(ctx)
@@ -260,12 +260,12 @@ func TestStakeUnlocksAndReturnsToTheBalance(t *testing.T) {
 	}
 	require.Equal(t, []LockedStake{{Service: s.service, Amount: 100}}, status().Offered)
 	s.tick(120_000)
-	require.Equal(t, new(visit).moment(150_000), status().Offered[0].Until)
+	require.Equal(t, new(portalSession).wallTime(150_000), status().Offered[0].Until)
 	require.ErrorContains(t, staker.Withdraw(ctx, 0), "0 tokens of stake are free")
 	s.tick(150_000)
 	require.NoError(t, staker.Deposit(ctx, 5))
 	require.NoError(t, staker.Withdraw(ctx, 0))
-	require.Equal(t, []LockedStake{{Amount: 105, Until: new(visit).moment(180_000)}}, status().Unbonding)
+	require.Equal(t, []LockedStake{{Amount: 105, Until: new(portalSession).wallTime(180_000)}}, status().Unbonding)
 	s.tick(180_000)
 	require.Equal(t, StakeStatus{Balance: 1100}, status())
 }

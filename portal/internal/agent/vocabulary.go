@@ -18,7 +18,7 @@ import (
 // vocabulary holds the names that the genesis gives to numbers.
 type vocabulary struct{ Classes, Capabilities, Attributes map[string]uint16 }
 
-// numberOf resolves a name of the vocabulary, or a number of at most bits bits.
+// numberOf resolves a name from the vocabulary, or parses a number that fits into the given bit width.
 func numberOf(names map[string]uint16, noun, text string, bits int) (uint16, error) {
 	if n, ok := names[text]; ok {
 		return n, nil
@@ -37,7 +37,7 @@ func withAttributes(ctx context.Context, c *client.Client, attrs []market.Attr, 
 		return attrs, nil
 	}
 	var v vocabulary
-	if err := ask(ctx, c, "/v1/vocabulary", &v); err != nil {
+	if err := getWithRetry(ctx, c, "/v1/vocabulary", &v); err != nil {
 		return nil, err
 	}
 	attrs = slices.Clone(attrs)

@@ -14,45 +14,47 @@ import (
 	"github.com/edgebft/edgebft/portal/internal/ocpp"
 )
 
-// Car is what a simulated station charges: so many Wh in so much time by the station's clock. That runs fast, so that it is over after Real.
+// Car describes a simulated charge, which delivers Wh in the time Takes on the station's clock. That clock is
+// accelerated, so that the charge lasts for Real in wall-clock time.
 type Car struct {
 	Wh          uint32
 	Takes, Real time.Duration
 }
 
-// wallbox is a simulated station. It talks to the bridge over a socket, as a real one does. It also plays the drivers, and for that it
-// takes reservations and their tokens from the bridge.
+// wallbox is a simulated charging station. Like a real station, it connects to the bridge over a socket. It also
+// simulates the drivers, for which it reads the reservations and their tokens directly from the bridge.
 type wallbox struct {
 	Car
 	bridge *bridge
-	line   *ocpp.Station
+	conn   *ocpp.Station
 
 	mu       sync.Mutex
-	register [256]uint64 // by connector, in Wh
+	register [256]uint64 // meter reading of each connector, in Wh
 }
 
-// updates is how many events a charge has after its first one.
-const updates = 10
+// updatesPerCharge is how many events a charge has after its first one.
+const updatesPerCharge = 10
 
-// run charges a car for each reservation until ctx ends. One that was charging when the program ended begins again, with the same events.
+// run charges a car for each reservation until ctx ends. A charge that a restart interrupted is replayed with the same
+// events.
 func (w *wallbox) run(ctx context.Context) error {
-	defer w.line.Close()
+	defer w.conn.Close()
 	b := w.bridge
-	if _, err := all(ctx, b.client, fmt.Sprintf("/v1/devices/%x/sessions?limit=500", b.ID()), func(s session) { w.advance(s.Connector, s.StopWh) }); err != nil {
+	if _, err := forEachItem(ctx, b.client, fmt.Sprintf("/v1/devices/%x/sessions?limit=500", b.ID()), func(s session) { w.advance(s.Connector, s.StopWh) }); err != nil {
 		return err
 	}
 	boot := ocpp.BootNotification{Reason: "PowerUp"}
 	boot.ChargingStation.VendorName, boot.ChargingStation.Model = "edgebft", "simulated"
-	if err := w.say(ctx, "BootNotification", boot, nil); err != nil {
+	if err := w.callWithRetry(ctx, "BootNotification", boot, nil); err != nil {
 		return err
 	}
 	cars, ctx := errgroup.WithContext(ctx)
 	cars.Go(func() error {
-		return again(ctx, ocpp.Heartbeat, func() error { return w.say(ctx, "Heartbeat", struct{}{}, nil) })
+		return repeatEvery(ctx, ocpp.Heartbeat, func() error { return w.callWithRetry(ctx, "Heartbeat", struct{}{}, nil) })
 	})
 	cars.Go(func() error {
 		var last [256]id // the session that each connector has served
-		return again(ctx, glance, func() error {
+		return repeatEvery(ctx, sessionPollInterval, func() error {
 			list, err := b.sessions(ctx)
 			for _, s := range list {
 				if s.Connector != 0 && last[s.Connector] != s.Session {
@@ -66,7 +68,7 @@ func (w *wallbox) run(ctx context.Context) error {
 	return cars.Wait()
 }
 
-// advance moves a register on to wh, unless it is beyond, and returns it.
+// advance raises a connector's meter reading to at least wh, and returns the reading.
 func (w *wallbox) advance(connector uint8, wh uint64) uint64 {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -74,25 +76,25 @@ func (w *wallbox) advance(connector uint8, wh uint64) uint64 {
 	return w.register[connector]
 }
 
-// say makes a call until the bridge takes it, or finds it wrong.
-func (w *wallbox) say(ctx context.Context, action string, request, into any) error {
+// callWithRetry repeats an OCPP call until the bridge accepts it or rejects it as invalid.
+func (w *wallbox) callWithRetry(ctx context.Context, action string, request, into any) error {
 	for {
-		err := w.line.Call(ctx, action, request, into)
+		err := w.conn.Call(ctx, action, request, into)
 		if refusal := (*ocpp.Error)(nil); err == nil || errors.As(err, &refusal) && refusal.Code != ocpp.InternalError {
 			return err
 		}
-		if err := rest(ctx, time.Second); err != nil {
+		if err := sleep(ctx, time.Second); err != nil {
 			return err
 		}
 	}
 }
 
-func (w *wallbox) connector(ctx context.Context, s *session, status string, at time.Time) error {
+func (w *wallbox) reportConnectorStatus(ctx context.Context, s *session, status string, at time.Time) error {
 	evse, plug := int(s.Connector), 1
-	return w.say(ctx, "StatusNotification", ocpp.StatusNotification{Timestamp: at, ConnectorStatus: status, EVSE: &evse, Connector: &plug}, nil)
+	return w.callWithRetry(ctx, "StatusNotification", ocpp.StatusNotification{Timestamp: at, ConnectorStatus: status, EVSE: &evse, Connector: &plug}, nil)
 }
 
-// charge is one car, from showing the token to leaving.
+// charge simulates one car, from presenting the token to departure.
 func (w *wallbox) charge(ctx context.Context, s *session) error {
 	text, err := w.bridge.token(ctx, s)
 	if err != nil {
@@ -101,13 +103,13 @@ func (w *wallbox) charge(ctx context.Context, s *session) error {
 	shown := &ocpp.Token{Token: text, Type: "KeyCode"}
 	var v ocpp.Verdict
 	for {
-		if err := w.say(ctx, "Authorize", ocpp.Authorize{Token: shown}, &v); err != nil {
+		if err := w.callWithRetry(ctx, "Authorize", ocpp.Authorize{Token: shown}, &v); err != nil {
 			return err
 		}
 		if v.Token.Status != ocpp.Unknown {
 			break
 		}
-		if err := rest(ctx, time.Second); err != nil { // the portal is away
+		if err := sleep(ctx, time.Second); err != nil { // the portal is unreachable
 			return err
 		}
 	}
@@ -118,7 +120,7 @@ func (w *wallbox) charge(ctx context.Context, s *session) error {
 	if s.State == active {
 		from, began = s.StartWh, time.UnixMilli(int64(s.StartTime))
 	}
-	if err := w.connector(ctx, s, "Occupied", began.UTC().Truncate(time.Millisecond)); err != nil {
+	if err := w.reportConnectorStatus(ctx, s, "Occupied", began.UTC().Truncate(time.Millisecond)); err != nil {
 		return err
 	}
 	for seq := int32(0); ; seq++ {
@@ -130,22 +132,22 @@ func (w *wallbox) charge(ctx context.Context, s *session) error {
 			e.Type, e.Trigger, e.Token, e.EVSE, sample.Context = ocpp.Started, "Authorized", shown, &ocpp.EVSE{ID: int(s.Connector)}, ocpp.Begin
 		case status != "" && status != ocpp.Accepted && status != ocpp.Unknown:
 			e.Type, e.Trigger, sample.Context, step = ocpp.Ended, "Deauthorized", ocpp.End, seq-1
-		case seq == updates:
+		case seq == updatesPerCharge:
 			e.Type, e.Trigger, sample.Context = ocpp.Ended, "EVDeparted", ocpp.End
 		}
-		wh := from + uint64(w.Wh)*uint64(step)/updates
+		wh := from + uint64(w.Wh)*uint64(step)/updatesPerCharge
 		w.advance(s.Connector, wh)
 		sample.Value = new(float64(wh))
-		e.Transaction.ID, e.Timestamp = fmt.Sprintf("%x", s.Session), time.UnixMilli(began.UnixMilli()+w.Takes.Milliseconds()*int64(step)/updates).UTC()
+		e.Transaction.ID, e.Timestamp = fmt.Sprintf("%x", s.Session), time.UnixMilli(began.UnixMilli()+w.Takes.Milliseconds()*int64(step)/updatesPerCharge).UTC()
 		e.MeterValues = []ocpp.MeterValue{{Timestamp: e.Timestamp, Samples: []ocpp.Sample{sample}}}
 		v = ocpp.Verdict{}
-		if err := w.say(ctx, "TransactionEvent", e, &v); err != nil {
+		if err := w.callWithRetry(ctx, "TransactionEvent", e, &v); err != nil {
 			return err
 		}
 		if e.Type == ocpp.Ended {
-			return w.connector(ctx, s, "Available", e.Timestamp)
+			return w.reportConnectorStatus(ctx, s, "Available", e.Timestamp)
 		}
-		if err := rest(ctx, w.Real/updates); err != nil {
+		if err := sleep(ctx, w.Real/updatesPerCharge); err != nil {
 			return err
 		}
 	}

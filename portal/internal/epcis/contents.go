@@ -21,7 +21,8 @@ func (e *Event) Packs() bool {
 // TradeItem reports whether the event's subject is a serialised product (SGTIN) rather than a logistic unit.
 func (e *Event) TradeItem() bool { return strings.HasPrefix(canonical(e.Parcel), resolver+"01/") }
 
-// Lists reports whether the event lists the contents that have a root. Earlier releases hashed the literal names.
+// Lists reports whether the contents that the event lists hash to root. It also accepts the hash of the literal names,
+// which earlier releases used.
 func (e *Event) Lists(root market.Hash) bool {
 	return root == e.Anchor.EpcRoot || root == sha256.Sum256([]byte(e.contents))
 }

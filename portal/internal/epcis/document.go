@@ -17,7 +17,7 @@ import (
 const (
 	// DocumentMost bounds a document, in bytes.
 	DocumentMost = 16 << 20
-	// EventsMost bounds its events; one that is about several parcels counts for each.
+	// EventsMost bounds the events in a document. An event about several parcels counts once per parcel.
 	EventsMost = 10_000
 )
 
@@ -77,7 +77,7 @@ func Reconcile(events []Event) {
 	slices.SortStableFunc(events, func(a, b Event) int { return cmp.Or(a.Time.Compare(b.Time), rank(&a)-rank(&b)) })
 }
 
-// eventList has the events of a document as they are written. It is not read beyond EventsMost.
+// eventList holds the raw JSON of a document's events. Decoding fails beyond EventsMost events.
 type eventList []json.RawMessage
 
 // UnmarshalJSON implements json.Unmarshaler.
@@ -123,22 +123,22 @@ func eventsIn(text []byte) (eventList, error) {
 	}
 	list := append(d.EpcisBody.EventList, d.EpcisBody.QueryResults.ResultsBody.EventList...)
 	if len(list) == 0 {
-		return nil, errors.New("there is no event in epcisBody.eventList")
+		return nil, errors.New("epcisBody.eventList contains no events")
 	}
 	return list, nil
 }
 
-// decode is json.Unmarshal, with errors that say where to look.
+// decode is like json.Unmarshal, but its errors name the line or field.
 func decode(text []byte, into any) error {
 	err := json.Unmarshal(text, into)
 	if syntax := (*json.SyntaxError)(nil); errors.As(err, &syntax) {
 		return fmt.Errorf("line %d: %w", 1+bytes.Count(text[:syntax.Offset], []byte("\n")), err)
 	}
-	if wrong := (*json.UnmarshalTypeError)(nil); errors.As(err, &wrong) {
-		if wrong.Field == "" {
-			return fmt.Errorf("a document or event must be an object, got %.40s", wrong.Value)
+	if typeErr := (*json.UnmarshalTypeError)(nil); errors.As(err, &typeErr) {
+		if typeErr.Field == "" {
+			return fmt.Errorf("a document or event must be an object, got %.40s", typeErr.Value)
 		}
-		return fmt.Errorf("%s has the wrong type: got %.40s", wrong.Field, wrong.Value)
+		return fmt.Errorf("%s has the wrong type: got %.40s", typeErr.Field, typeErr.Value)
 	}
 	return err
 }

@@ -21,11 +21,11 @@ const (
 	packing  = `{"type":"AggregationEvent","eventTime":"2026-03-01T06:00:00Z","eventTimeZoneOffset":"+00:00","action":"ADD","bizStep":"packing","parentID":"` + pallet + `","childEPCs":["urn:b","urn:a"]}`
 )
 
-// with is the shipping event after some replacements.
-func with(pairs ...string) string { return strings.NewReplacer(pairs...).Replace(shipping) }
+// shippingWith is the shipping event after some replacements.
+func shippingWith(pairs ...string) string { return strings.NewReplacer(pairs...).Replace(shipping) }
 
 func measured(step, reports string) string {
-	return with(`"shipping"`, `"`+step+`","sensorElementList":[{"sensorMetadata":{},"sensorReport":[`+reports+`]}]`)
+	return shippingWith(`"shipping"`, `"`+step+`","sensorElementList":[{"sensorMetadata":{},"sensorReport":[`+reports+`]}]`)
 }
 
 func document(events ...string) string {
@@ -39,7 +39,7 @@ func read(t *testing.T, text string) []Event {
 	return list
 }
 
-func TestDocumentsAsPeopleSaveThem(t *testing.T) {
+func TestReadAcceptsCommonDocumentForms(t *testing.T) {
 	id, err := ParcelID(pallet)
 	require.NoError(t, err)
 	want := market.EpcisAnchor{
@@ -53,11 +53,11 @@ func TestDocumentsAsPeopleSaveThem(t *testing.T) {
 		require.Equal(t, []market.EpcisAnchor{want}, read(t, text)[0].Anchors())
 	}
 	for _, step := range []string{"urn:epcglobal:cbv:bizstep:shipping", "https://ref.gs1.org/cbv/BizStep-shipping", "cbv:BizStep-shipping"} {
-		require.Equal(t, market.Shipping, read(t, with("shipping", step))[0].Anchor.BizStep)
+		require.Equal(t, market.Shipping, read(t, shippingWith("shipping", step))[0].Anchor.BizStep)
 	}
-	require.Empty(t, read(t, with("shipping", "https://firm.example/shipping"))[0].Anchors())
+	require.Empty(t, read(t, shippingWith("shipping", "https://firm.example/shipping"))[0].Anchors())
 
-	list := read(t, document(with(`"]`, `","urn:other"]`), packing))
+	list := read(t, document(shippingWith(`"]`, `","urn:other"]`), packing))
 	require.Len(t, list, 3, "one for each parcel")
 	first := list[0].Anchor
 	require.Equal(t, []any{market.Commissioning, id, uint16(2), market.Hash(sha256.Sum256([]byte("urn:a\nurn:b")))}, []any{first.BizStep, first.Parent, first.EpcCount, first.EpcRoot})
@@ -79,7 +79,7 @@ func TestTemperatures(t *testing.T) {
 	}
 	require.Empty(t, read(t, measured("sensor_reporting", `{"type":"AbsoluteHumidity","value":12,"uom":"A93"}`))[0].Anchors())
 
-	// A temperature counts with any step, and before the escrow ends.
+	// A temperature is anchored with any step, and before the receipt that settles the escrow.
 	for step, want := range map[string][]market.BizStep{
 		"storing": {market.SensorReporting}, "shipping": {market.Shipping, market.SensorReporting}, "receiving": {market.SensorReporting, market.Receiving},
 	} {
@@ -93,32 +93,32 @@ func TestTemperatures(t *testing.T) {
 }
 
 var refusals = map[string]string{
-	"":                              "empty",
-	"\xff\xfe{\x00}\x00":            "UTF-16",
-	"<epcis:EPCISDocument/>":        "XML",
-	"{\n\n,}":                       "line 3",
-	"[]":                            "must be an object",
-	document():                      "no event",
-	document(shipping, "{}"):        "event 2: type",
-	with(`"action":"OBSERVE",`, ""): "action is",
-	with(`"eventTimeZoneOffset":"-03:30",`, ""):                          "eventTimeZoneOffset is",
-	with(`"-03:30"`, `"+15:00"`):                                         "eventTimeZoneOffset is",
-	with(`.5-03:30`, ""):                                                 "eventTime is",
-	with(`["`+pallet+`"]`, `7`):                                          "epcList has the wrong type: got number",
-	with(pallet, "box 7"):                                                "not a valid parcel name",
+	"":                                      "empty",
+	"\xff\xfe{\x00}\x00":                    "UTF-16",
+	"<epcis:EPCISDocument/>":                "XML",
+	"{\n\n,}":                               "line 3",
+	"[]":                                    "must be an object",
+	document():                              "no event",
+	document(shipping, "{}"):                "event 2: type",
+	shippingWith(`"action":"OBSERVE",`, ""): "action is",
+	shippingWith(`"eventTimeZoneOffset":"-03:30",`, ""):                  "eventTimeZoneOffset is",
+	shippingWith(`"-03:30"`, `"+15:00"`):                                 "eventTimeZoneOffset is",
+	shippingWith(`.5-03:30`, ""):                                         "eventTime is",
+	shippingWith(`["`+pallet+`"]`, `7`):                                  "epcList has the wrong type: got number",
+	shippingWith(pallet, "box 7"):                                        "not a valid parcel name",
 	measured("storing", `{"type":"Temperature","value":9}`):              "CEL, FAH or KEL",
 	measured("storing", `{"type":"Temperature","value":-1,"uom":"KEL"}`): "not a valid parcel temperature",
 }
 
 var skips = map[string]string{
-	with(`["`+pallet+`"]`, `[]`):                                                "names no parcel",
-	with(`"epcList"`, `"quantityList"`, `.5-03:30`, ""):                         "names no parcel",
-	with(`"action"`, `"errorDeclaration":{},"eventID":"a:1","action"`):          "cannot retract",
-	with("ObjectEvent", "TransformationEvent"):                                  "type TransformationEvent",
-	with("ObjectEvent", "AssociationEvent"):                                     "type AssociationEvent",
-	with("ObjectEvent", "firm:Audit"):                                           "type firm:Audit",
-	with("OBSERVE", "DELETE"):                                                   "deletion",
-	with("shipping", "unpacking", pallet, "box 7"):                              "does not support this step",
+	shippingWith(`["`+pallet+`"]`, `[]`):                                        "names no parcel",
+	shippingWith(`"epcList"`, `"quantityList"`, `.5-03:30`, ""):                 "names no parcel",
+	shippingWith(`"action"`, `"errorDeclaration":{},"eventID":"a:1","action"`):  "cannot retract",
+	shippingWith("ObjectEvent", "TransformationEvent"):                          "type TransformationEvent",
+	shippingWith("ObjectEvent", "AssociationEvent"):                             "type AssociationEvent",
+	shippingWith("ObjectEvent", "firm:Audit"):                                   "type firm:Audit",
+	shippingWith("OBSERVE", "DELETE"):                                           "deletion",
+	shippingWith("shipping", "unpacking", pallet, "box 7"):                      "does not support this step",
 	measured("storing", `{"type":"Temperature","exception":"ALARM_CONDITION"}`): "alarm has no value",
 }
 
@@ -129,7 +129,7 @@ func TestReadSkipsIrrelevantEvents(t *testing.T) {
 		require.Empty(t, list[0].Anchors(), text)
 		require.Len(t, list[1].Anchors(), 1, text)
 	}
-	list := read(t, document(shipping, with(`"action"`, `"errorDeclaration":{},"action"`)))
+	list := read(t, document(shipping, shippingWith(`"action"`, `"errorDeclaration":{},"action"`)))
 	require.Empty(t, list[0].Anchors(), "the retracted event")
 }
 
@@ -175,10 +175,10 @@ func TestRefusalsNameTheCause(t *testing.T) {
 	for i := range EventsMost {
 		fmt.Fprintf(&many, `"a:%d",`, i)
 	}
-	refused(with("[", "["+many.String()), "more than 10000 events")
+	refused(shippingWith("[", "["+many.String()), "more than 10000 events")
 }
 
-func TestWhatIsWrittenIsRead(t *testing.T) {
+func TestWriteReadRoundTrip(t *testing.T) {
 	at := time.Date(2026, 3, 1, 8, 0, 0, 0, time.FixedZone("", 3600))
 	for step := market.Commissioning; step <= market.Receiving; step++ {
 		text, err := Write(pallet, AccountURI(7, 12), step, at, -0.5)
@@ -189,7 +189,7 @@ func TestWhatIsWrittenIsRead(t *testing.T) {
 	}
 }
 
-// What is read is something that the ledger has words for.
+// Every parsed event has only values that the ledger can represent.
 func FuzzRead(f *testing.F) {
 	f.Add([]byte(document(packing, measured("receiving", `{"type":"Temperature","value":48,"uom":"FAH"}`))))
 	for text := range refusals {

@@ -17,15 +17,16 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// ErrRepacking says that an event changes what is in a parcel.
+// ErrRepacking is returned for an event that changes the contents of a parcel.
 var ErrRepacking = errors.New("the ledger tracks whole parcels and does not support repacking")
 
-// Event is what an event says about one parcel.
+// Event is the part of an EPCIS event that concerns one parcel.
 type Event struct {
-	// Parcel is its name, and BizStep that of the step without what stands before it in a URI.
+	// Parcel is the parcel's name. BizStep is the name of the business step, without its standard URI prefix.
 	Parcel, BizStep string
 	Time            time.Time
-	// Anchor is for the ledger, once it has the account in ReadPoint. Its BizStep is 0 if the ledger has no such step; it has no temperature.
+	// Anchor is the ledger transaction, without a temperature. The caller must still set its ReadPoint to an account. Its
+	// BizStep is 0 if the ledger does not support the step.
 	Anchor market.EpcisAnchor
 	// Tenths is the highest temperature in the event in tenths of °C, if there is one.
 	Tenths *int
@@ -41,7 +42,7 @@ type Event struct {
 
 const skipDeclaration = "an errorDeclaration cannot retract an event that is already in the ledger"
 
-// event is how one is written.
+// event is the JSON form of an EPCIS event.
 type event struct {
 	Type           string          `json:"type"`
 	Time           string          `json:"eventTime"`
@@ -56,7 +57,7 @@ type event struct {
 	Error          *struct{}       `json:"errorDeclaration,omitempty"`
 }
 
-// The names of the ledger's numbers, from 1 on.
+// The EPCIS names of the ledger's enum values, which start at 1.
 var (
 	types   = []string{"ObjectEvent", "AggregationEvent", "TransactionEvent", "TransformationEvent", "AssociationEvent"}
 	actions = []string{"ADD", "OBSERVE", "DELETE"}
@@ -64,9 +65,9 @@ var (
 )
 
 var (
-	// standard is what may stand before the name of a step that the Core Business Vocabulary has.
-	standard = regexp.MustCompile(`^(urn:epcglobal:cbv:bizstep:|(cbv:|https?://(ref|ns)\.gs1\.org/cbv/)BizStep-)`)
-	zone     = regexp.MustCompile(`^[+-]((0\d|1[0-3]):[0-5]\d|14:00)$`)
+	// cbvStepPrefix matches the URI prefixes of business steps in the Core Business Vocabulary (CBV).
+	cbvStepPrefix = regexp.MustCompile(`^(urn:epcglobal:cbv:bizstep:|(cbv:|https?://(ref|ns)\.gs1\.org/cbv/)BizStep-)`)
+	zone          = regexp.MustCompile(`^[+-]((0\d|1[0-3]):[0-5]\d|14:00)$`)
 )
 
 // readEvent returns one Event for each parcel of an event, or a single one if the event is skipped.
@@ -75,23 +76,23 @@ func readEvent(text []byte) (_ []Event, err error) {
 	if err := decode(text, &e); err != nil {
 		return nil, err
 	}
-	x := Event{BizStep: standard.ReplaceAllString(e.BizStep, "")}
+	x := Event{BizStep: cbvStepPrefix.ReplaceAllString(e.BizStep, "")}
 	if point, ok := e.ReadPoint.(map[string]any); ok {
 		x.ReadPoint, _ = point["id"].(string)
 	}
 	if x.identity, err = identity(text); err != nil {
 		return nil, err
 	}
-	names, badTime := e.parcels(), e.when(&x)
+	names, badTime := e.parcels(), e.parseTime(&x)
 	if len(names) == 1 {
 		if x.Anchor.Parent, err = ParcelID(names[0]); err == nil {
 			x.Parcel = names[0]
 		}
 	}
-	if x.Skip = e.irrelevant(names); x.Skip != "" {
+	if x.Skip = e.skipReason(names); x.Skip != "" {
 		return []Event{x}, nil
 	}
-	if err := e.what(&x); err != nil {
+	if err := e.parseDetails(&x); err != nil {
 		return nil, err
 	}
 	if x.Skip != "" {
@@ -137,8 +138,8 @@ func identity(text []byte) (market.Hash, error) {
 	return sha256.Sum256(sorted), err
 }
 
-// irrelevant returns the reason to skip an event regardless of its step, or "".
-func (e *event) irrelevant(parcels []string) string {
+// skipReason returns the reason to skip an event regardless of its step, or "".
+func (e *event) skipReason(parcels []string) string {
 	switch kind := market.EventType(slices.Index(types, e.Type) + 1); {
 	case kind >= market.TransformationEvent, uri.MatchString(e.Type): // extensions name their types by URI
 		return fmt.Sprintf("the ledger does not track events of type %.80s", e.Type)
@@ -150,14 +151,14 @@ func (e *event) irrelevant(parcels []string) string {
 	return ""
 }
 
-// what reads type, action, step, contents and temperature, and sets Skip if they leave nothing to anchor.
-func (e *event) what(x *Event) (err error) {
+// parseDetails reads type, action, step, contents and temperature, and sets Skip if they leave nothing to anchor.
+func (e *event) parseDetails(x *Event) (err error) {
 	a := &x.Anchor
 	a.EventType = market.EventType(slices.Index(types, e.Type) + 1)
 	a.Action = market.EventAction(slices.Index(actions, e.Action) + 1)
 	a.BizStep = market.BizStep(slices.Index(steps, x.BizStep) + 1)
 	if a.EventType == 0 {
-		return fmt.Errorf("type is %.40q, and has to be one of %s", e.Type, strings.Join(types, ", "))
+		return fmt.Errorf("type is %.40q, but must be one of %s", e.Type, strings.Join(types, ", "))
 	}
 	if e.Parent != "" {
 		x.contents = strings.Join(e.listed(), "\n")
@@ -171,7 +172,7 @@ func (e *event) what(x *Event) (err error) {
 		a.BizStep, x.Skip = 0, "the ledger does not track unpacking or deletion"
 		return nil
 	}
-	if x.Tenths, err = warmest(e.SensorElements); err != nil {
+	if x.Tenths, err = maxTemperature(e.SensorElements); err != nil {
 		return err
 	}
 	switch empty := len(x.Anchors()) == 0; {
@@ -180,21 +181,21 @@ func (e *event) what(x *Event) (err error) {
 	case empty:
 		x.Skip = "the ledger does not support this step and the event has no temperature"
 	case a.Action == 0:
-		return fmt.Errorf("action is %.40q, and has to be one of %s", e.Action, strings.Join(actions, ", "))
+		return fmt.Errorf("action is %.40q, but must be one of %s", e.Action, strings.Join(actions, ", "))
 	}
 	return nil
 }
 
-// when reads the time and its zone.
-func (e *event) when(x *Event) (err error) {
+// parseTime reads the time and its zone.
+func (e *event) parseTime(x *Event) (err error) {
 	if x.Time, err = time.Parse(time.RFC3339, e.Time); err != nil || x.Time.Unix() < 0 {
-		return fmt.Errorf("eventTime is %.40q, and has to be like 2026-03-01T08:00:00+01:00, from 1970 on", e.Time)
+		return fmt.Errorf("eventTime is %.40q, but must have the form 2026-03-01T08:00:00+01:00 and not precede 1970", e.Time)
 	}
-	there, err := time.Parse("-07:00", e.Zone)
+	offset, err := time.Parse("-07:00", e.Zone)
 	if err != nil || !zone.MatchString(e.Zone) {
-		return fmt.Errorf("eventTimeZoneOffset is %.40q, and has to be like +01:00", e.Zone)
+		return fmt.Errorf("eventTimeZoneOffset is %.40q, but must have the form +01:00", e.Zone)
 	}
-	_, seconds := there.Zone()
+	_, seconds := offset.Zone()
 	x.Anchor.EventTime, x.Anchor.ZoneMin = uint64(x.Time.UnixMilli()), int16(seconds/60)
 	return nil
 }
@@ -217,8 +218,9 @@ func (e *event) parcels() []string {
 	return e.listed()
 }
 
-// Anchors returns the transactions for an event, in their order: its step, if the ledger has that, and its temperature. Where there are both, the
-// temperature stands under the SHA-256 of the event's hash, since the ledger takes each hash once.
+// Anchors returns an event's transactions in submission order: one for its step, if the ledger supports the step, and
+// one for its temperature. If the event has both, the temperature uses the SHA-256 of the event's hash, because the
+// ledger accepts each hash only once.
 func (e *Event) Anchors() []market.EpcisAnchor {
 	var list []market.EpcisAnchor
 	if s := e.Anchor.BizStep; s != 0 && s != market.SensorReporting {
@@ -235,7 +237,7 @@ func (e *Event) Anchors() []market.EpcisAnchor {
 	if len(list) > 0 {
 		t.EventHash = sha256.Sum256(t.EventHash[:])
 	}
-	if e.Anchor.BizStep == market.Receiving { // which ends the escrow
+	if e.Anchor.BizStep == market.Receiving { // the temperature must come first, because receiving settles the escrow
 		return slices.Insert(list, 0, t)
 	}
 	return append(list, t)

@@ -35,9 +35,9 @@ const (
 	Hottest = math.MaxInt16
 )
 
-// warmest returns the highest temperature that sensors report, in tenths of °C, or nil. It is rounded up: 8.01 °C is above a limit of 8.
-// What is colder than the ledger can hold counts as Coldest, which is above no limit.
-func warmest(elements []sensorElement) (tenths *int, _ error) {
+// maxTemperature returns the highest reported temperature in tenths of °C, or nil. It rounds up, so 8.01 °C exceeds a
+// limit of 8. A temperature below the ledger's range counts as Coldest, which exceeds no limit.
+func maxTemperature(elements []sensorElement) (tenths *int, _ error) {
 	for _, e := range elements {
 		for _, r := range e.Reports {
 			if !temperature.MatchString(r.Type) {
@@ -51,7 +51,7 @@ func warmest(elements []sensorElement) (tenths *int, _ error) {
 				if err != nil {
 					return nil, err
 				}
-				t := max(int(math.Ceil(10*c-1e-6)), Coldest) // without what binary fractions add
+				t := max(int(math.Ceil(10*c-1e-6)), Coldest) // 1e-6 absorbs floating-point error
 				if tenths == nil || t > *tenths {
 					tenths = &t
 				}
@@ -83,7 +83,7 @@ func celsius(v float64, unit string) (c float64, _ error) {
 	case "KEL":
 		c = v - zero
 	default:
-		return 0, fmt.Errorf("uom of a temperature is %.20q, and has to be CEL, FAH or KEL", unit)
+		return 0, fmt.Errorf("uom of a temperature is %.20q, but must be CEL, FAH or KEL", unit)
 	}
 	if c < -zero || 10*c > Hottest {
 		return 0, fmt.Errorf("%v %s is not a valid parcel temperature", v, unit)

@@ -10,13 +10,13 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// AccountURI returns the read point that stands for an account of a ledger.
+// AccountURI returns the read point that identifies a ledger account.
 func AccountURI(chain uint32, account uint64) string {
 	return fmt.Sprintf("urn:edgebft:%d:account:%d", chain, account)
 }
 
-// Write returns a document with one event of a parcel. The read point may be empty. The temperature, in °C, is for the
-// step of a sensor.
+// Write returns a document with one event of a parcel. The read point may be empty. celsius is used only for the step
+// SensorReporting.
 func Write(parcel, readPoint string, step market.BizStep, at time.Time, celsius float64) ([]byte, error) {
 	if !uri.MatchString(parcel) { // EPCIS does not allow element strings
 		parcel = canonical(parcel)

@@ -22,12 +22,14 @@ type ClockConfig struct {
 	Portal  int
 	Dir     string
 	Logger  *slog.Logger
-	// Patience is how long ledger time may stand still before this process takes over, Works is told when it begins and ceases to.
+	// Patience is how long ledger time may stand still before this process takes over. Works is called when the process
+	// starts or stops advancing the time.
 	Patience time.Duration
 	Works    func(bool)
 }
 
-// Clock makes ledger time advance while nobody else does, until ctx ends. It has the client ids of a portal, of which it needs one.
+// Clock advances ledger time whenever no other process does, until ctx ends. It takes a portal's grant of client IDs,
+// and uses one of them.
 func Clock(ctx context.Context, c ClockConfig) error {
 	s := c.Cluster.Resolved()
 	x, err := cluster.NewClientSystem(c.Cluster, s, c.Node, c.Logger, nil)

@@ -8,7 +8,7 @@ import (
 	"github.com/edgebft/edgebft/portal/internal/monitor"
 )
 
-// ClockProblem returns why the portal's ledger time is behind, provided that it is. It does not support Config.Follow.
+// ClockProblem diagnoses why the portal's ledger time lags, assuming that it does. It does not support Config.Follow.
 func (l *Link) ClockProblem() monitor.ClockProblem {
 	const recent = 6 * time.Second // three challenges of the validators, or twice a standby's timeout
 	collector, pending := l.collector.Load(), l.ticks.pendingSince.Load()

@@ -22,7 +22,7 @@ const (
 	blockRequestPeriod, blockRequestTimeout = time.Second, 5 * time.Second
 )
 
-// freshness is the latest report of the portal's own follower, for use outside its lane.
+// freshness holds the latest report of the portal's own follower, for use outside the follower's event loop.
 type freshness struct {
 	// origin precedes time 0 of the host, so ages that are computed from it are never too low.
 	origin time.Time
@@ -118,7 +118,7 @@ func (l *Link) CheckAge() error {
 	return s.CheckAge(gossip.MaxAge())
 }
 
-// Await waits until the state meets a read's demand.
+// Await waits until the state meets a read's height and age requirements.
 func (l *Link) Await(ctx context.Context, d followhost.Demand) error {
 	check := func() error { return errors.Join(l.Confirmed(), d.CheckHeight(l.ledger.Applied())) }
 	if d.MaxAge != nil {

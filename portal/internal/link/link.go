@@ -28,10 +28,10 @@ import (
 	"github.com/edgebft/edgebft/workloads/agents"
 )
 
-// Config of a Link.
+// Config configures a Link.
 type Config struct {
 	Cluster *node.Cluster
-	// Node is the file of the portal's process, Portal its number.
+	// Node is the node file of the portal's process, and Portal is the portal's index.
 	Node   *node.Node
 	Portal int
 	Ledger *ledger.Ledger
@@ -39,10 +39,10 @@ type Config struct {
 	Store *followhost.Store
 	// Follow, if set, is the HTTP address of a follower that replaces the validators. Clock is then ignored.
 	Follow *url.URL
-	// Clock says that this portal makes ledger time advance.
+	// Clock makes this portal advance ledger time.
 	Clock  bool
 	Logger *slog.Logger
-	// Failed is told when the copy cannot follow any more; the portal ends then.
+	// Failed is called when the local ledger copy can no longer follow the cluster. The portal then exits.
 	Failed func(error)
 	// MinTickPeriod, if set, returns the current lower bound on the time between clock ticks.
 	MinTickPeriod func() time.Duration
@@ -70,7 +70,7 @@ type Link struct {
 	failed    func(error)
 	onLatency func(time.Duration)
 	stop      context.Context
-	end       context.CancelFunc
+	cancel    context.CancelFunc
 
 	ledger      *ledger.Ledger
 	follower    *follow.Follower // the portal's own; nil unless blocks are certified
@@ -79,10 +79,11 @@ type Link struct {
 	waiters     followhost.Waiters
 }
 
-// ErrCertified is passed to Config.Failed when the validators replace their journal by certificates. A new Link follows these.
+// ErrCertified is passed to Config.Failed when the validators switch from their journal to certified blocks. The caller
+// needs a new Link to follow the blocks.
 var ErrCertified = errors.New("the validators have enabled certified blocks")
 
-// New makes the connection; Start opens it.
+// New creates a Link. It does not connect until Start.
 func New(c Config) (*Link, error) {
 	s := c.Cluster.Resolved()
 	x, err := cluster.NewClientSystem(c.Cluster, s, c.Node, c.Logger, func(r *epoch.Record) {
@@ -100,7 +101,7 @@ func New(c Config) (*Link, error) {
 	}
 	l.ledger, l.freshness.origin = c.Ledger, time.Now()
 	l.unconfirmed, l.invoke = make(chan struct{}, 1), l.enqueue
-	l.stop, l.end = context.WithCancel(context.Background())
+	l.stop, l.cancel = context.WithCancel(context.Background())
 	if c.Follow != nil {
 		return l, l.throughFollower(&c)
 	}
@@ -110,7 +111,7 @@ func New(c Config) (*Link, error) {
 	}
 	newClient := func(id protocols.NodeID) protocols.Client { return x.Entry.NewClient(x.Config(id, s)) }
 	if c.Cluster.CertifiesBlocks(c.Cluster.Record()) {
-		direct := l.following(&c)
+		direct := l.followerConfig(&c)
 		members := c.Cluster.Record().Members
 		direct.Reader, direct.Beside = true, members[c.Portal%len(members)].ID
 		direct.Known = func() []epoch.Link {
@@ -122,7 +123,7 @@ func New(c Config) (*Link, error) {
 	} else {
 		var one *clusterclient.Pool
 		one, err = clusterclient.AddPool(l.stop, l.host, clusterclient.PoolConfig{First: l.reader, Count: 1, New: newClient})
-		l.tail = &tail{submit: one.Invoke, ledger: c.Ledger, genesis: x.Load.Genesis, logger: c.Logger, after: time.After, news: make(chan struct{}, 1)}
+		l.tail = &tail{submit: one.Invoke, ledger: c.Ledger, genesis: x.Load.Genesis, logger: c.Logger, after: time.After, wake: make(chan struct{}, 1)}
 	}
 	if err != nil {
 		return nil, err
@@ -185,9 +186,9 @@ func (l *Link) Start() error {
 	return nil
 }
 
-// Stop closes them. What was sent may be ordered all the same.
+// Stop closes the connections. Operations that were already sent may still be ordered.
 func (l *Link) Stop(ctx context.Context) error {
-	l.end()
+	l.cancel()
 	return l.host.Stop(ctx)
 }
 
@@ -209,7 +210,7 @@ func (l *Link) Quorum() int {
 	return node.Quorum(l.system.Entry, len(r.Members), int(r.F))
 }
 
-// Epochs returns the first record of the members, and the links to the present one.
+// Epochs returns the founding membership record, and the links from it to the current record.
 func (l *Link) Epochs() (*epoch.Record, []epoch.Link) {
 	_, links := l.system.Epoch()
 	if l.uplink != nil {
@@ -237,12 +238,13 @@ func (l *Link) Submit(ctx context.Context, op []byte) ([]byte, error) {
 		l.onLatency(time.Since(began))
 	}
 	if l.tail != nil {
-		l.tail.tell()
+		l.tail.notifyOrdered()
 	}
 	return result, err
 }
 
-// Control lets the process go by the network of the cluster. There is one process for a directory at a time.
+// Control opens the socket through which the process applies the network faults in network.yaml. Only one process at a
+// time can use a directory.
 func (l *Link) Control(dir string, logger *slog.Logger) (*node.Control, error) {
 	return openControl(l.cluster, l.host, l.reader, dir, logger)
 }

@@ -15,8 +15,8 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// following returns the configuration of the follower that feeds the portal's ledger, without its source.
-func (l *Link) following(c *Config) follow.Config {
+// followerConfig returns the configuration of the follower that feeds the portal's ledger, without its source.
+func (l *Link) followerConfig(c *Config) follow.Config {
 	l.ledger.Distrust() // until the follower has checked the stored state
 	return follow.Config{
 		NewState: func() protocols.State { return hoststate.InMemory() },
@@ -51,7 +51,7 @@ type machine struct {
 	logger    *slog.Logger
 	onState   func(*smr.Certificate) // called before the state changes
 	record    *epoch.Record
-	committee *market.Committee // of record
+	committee *market.Committee // the committee derived from record
 }
 
 func (m *machine) Certificate() (c smr.Certificate) {
@@ -82,5 +82,5 @@ func (m *machine) Adopt(c *smr.Certificate, app protocols.Application) error {
 	return m.ledger.Adopt(c, app.(*market.State))
 }
 
-// Application returns nil, because a portal serves no states.
+// Application returns nil, because a portal does not serve state transfers.
 func (*machine) Application() protocols.Application { return nil }

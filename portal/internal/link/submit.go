@@ -27,7 +27,7 @@ type outbox struct {
 	lane     protocols.NodeID // a client on the batcher's event loop
 	draining atomic.Bool      // a call of drain is scheduled
 
-	record              *epoch.Record // at the last call of canBundle
+	record              *epoch.Record // the epoch record at the last call of canBundle
 	recordAllowsBundles bool
 
 	mu      sync.Mutex
@@ -57,11 +57,12 @@ func (l *Link) addSenders(c *Config, newClient func(protocols.NodeID) protocols.
 	}})
 }
 
-// bundlingVersion is the first cluster version whose replicas bound all their logs in bytes of bundles.
+// bundlingVersion is the first cluster version whose replicas bound all their logs by the byte size of bundles.
 const bundlingVersion = 6
 
-// canBundle is false without certified blocks, because a few bundles would fill the validators' journal. It is also
-// false with long blocks, which count operations: bundles would leave them unfinished.
+// canBundle reports whether several transactions may share one operation. That requires certified blocks, because a few
+// bundles would fill the validators' journal. It also requires a block length of 1: longer blocks count operations, so
+// bundling would leave them unfinished.
 func (l *Link) canBundle() bool {
 	record, _ := l.system.Epoch()
 	if l.uplink != nil { // the batcher then runs on the follower's lane
@@ -79,7 +80,7 @@ func (l *Link) canBundle() bool {
 func (l *Link) observe() agents.Observation {
 	caughtUp, p := l.caughtUp.Load(), l.ledger.Progress()
 	o := agents.Observation{Tick: p.Tick, Now: p.Reading, Paused: p.Paused, Submitted: l.outbox.batcher.Added()}
-	if caughtUp { // until then, the last tick may be old only in this copy
+	if caughtUp { // during catch-up, the last tick may look old only because this copy lags
 		o.Age = time.Since(time.Unix(0, l.cluster.Origin)) - time.Duration(p.Reading)*time.Millisecond
 	}
 	return o

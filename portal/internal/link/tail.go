@@ -17,46 +17,46 @@ import (
 	"github.com/edgebft/edgebft/workloads/market/journal"
 )
 
-// rest is the time between two questions while this portal has nothing ordered. Each question is an operation that all
-// validators execute.
-const rest = 500 * time.Millisecond
+// idlePollInterval is the time between two queries while this portal submits nothing. Each query is an operation that
+// all validators execute.
+const idlePollInterval = 500 * time.Millisecond
 
-// tail follows a marketplace whose protocol makes no certificates. It has questions ordered, and believes the answers as it believes
-// any result. Nobody else can check them.
+// tail follows a marketplace whose protocol produces no certificates. It polls the validators' journal with ordered
+// queries, and trusts the responses like any other result. Third parties cannot verify them.
 type tail struct {
-	submit  func(ctx context.Context, op []byte) (result []byte, err error)
-	ledger  *ledger.Ledger
-	genesis *market.Genesis
-	logger  *slog.Logger
-	after   func(time.Duration) <-chan time.Time
-	news    chan struct{} // something of this portal was ordered
-	share   float64       // of the journal that the last answer had
+	submit       func(ctx context.Context, op []byte) (result []byte, err error)
+	ledger       *ledger.Ledger
+	genesis      *market.Genesis
+	logger       *slog.Logger
+	after        func(time.Duration) <-chan time.Time
+	wake         chan struct{} // signals that an operation of this portal was ordered
+	journalShare float64       // the fraction of the journal that the last response contained
 }
 
-// tell says that something was ordered.
-func (t *tail) tell() {
+// notifyOrdered triggers a poll, because an operation was ordered.
+func (t *tail) notifyOrdered() {
 	select {
-	case t.news <- struct{}{}:
+	case t.wake <- struct{}{}:
 	default:
 	}
 }
 
-// follow returns when the portal ends, or with the reason why the copy cannot go on.
+// follow polls until ctx ends. It returns an error if the local ledger copy cannot continue.
 func (t *tail) follow(ctx context.Context) error {
-	timer := time.NewTimer(rest)
+	timer := time.NewTimer(idlePollInterval)
 	defer timer.Stop()
 	for {
-		t.share = 0
-		err := t.next(ctx)
+		t.journalShare = 0
+		err := t.poll(ctx)
 		if ctx.Err() != nil {
 			return nil
 		}
 		if err != nil {
 			return err
 		}
-		timer.Reset(t.pause())
+		timer.Reset(t.pollDelay())
 		select {
-		case <-t.news:
+		case <-t.wake:
 		case <-timer.C:
 		case <-ctx.Done():
 			return nil
@@ -64,27 +64,28 @@ func (t *tail) follow(ctx context.Context) error {
 	}
 }
 
-// pause is how long the next question may wait: until then the journal must not have gone on by more than a quarter, at the pace that the last
-// answer showed. That one may stand for a moment or for a whole rest; the shorter is assumed.
-func (t *tail) pause() time.Duration {
-	if t.share <= 1./64 {
-		return rest
+// pollDelay returns how long the next query may wait. At the rate that the last response showed, the journal must not
+// advance by more than a quarter in that time. The response may cover a brief moment or a whole idlePollInterval; the
+// shorter period is assumed.
+func (t *tail) pollDelay() time.Duration {
+	if t.journalShare <= 1./64 {
+		return idlePollInterval
 	}
-	return time.Duration(float64(rest) / 256 / t.share)
+	return time.Duration(float64(idlePollInterval) / 256 / t.journalShare)
 }
 
-func (t *tail) ask(ctx context.Context, question []byte) (a journal.Answer, err error) {
-	result, err := t.submit(ctx, question)
+func (t *tail) query(ctx context.Context, op []byte) (a journal.Answer, err error) {
+	result, err := t.submit(ctx, op)
 	if err != nil {
 		return a, err
 	}
 	return journal.Decode(result)
 }
 
-// next brings the copy up to date.
-func (t *tail) next(ctx context.Context) error {
+// poll brings the local ledger copy up to date.
+func (t *tail) poll(ctx context.Context) error {
 	applied := t.ledger.Applied()
-	a, err := t.ask(ctx, journal.After(applied))
+	a, err := t.query(ctx, journal.After(applied))
 	switch {
 	case err != nil:
 		return err
@@ -97,7 +98,7 @@ func (t *tail) next(ctx context.Context) error {
 }
 
 func (t *tail) apply(a *journal.Answer) error {
-	t.share = a.Share()
+	t.journalShare = a.Share()
 	if len(a.Operations) == 0 {
 		return nil
 	}
@@ -116,11 +117,11 @@ func (t *tail) apply(a *journal.Answer) error {
 	return t.ledger.Apply(&smr.Certificate{Applied: a.Version, Root: a.Root}, requests)
 }
 
-// catchUp takes the state of the validators, and what they execute meanwhile.
+// catchUp transfers the validators' state, and applies the operations that they execute during the transfer.
 func (t *tail) catchUp(ctx context.Context) error {
-	for wait := rest; ; wait = min(2*wait, time.Minute) {
-		state, later, err := t.copy(ctx)
-		if errors.Is(err, errGone) {
+	for wait := idlePollInterval; ; wait = min(2*wait, time.Minute) {
+		state, later, err := t.fetchState(ctx)
+		if errors.Is(err, errSnapshotGone) {
 			t.logger.Warn("state transfer cannot keep up with the validators; serving stale state and retrying", "transactions", t.ledger.Applied(), "wait", wait)
 			select {
 			case <-t.after(wait):
@@ -140,31 +141,31 @@ func (t *tail) catchUp(ctx context.Context) error {
 	}
 }
 
-var errGone = errors.New("the state snapshot is no longer available")
+var errSnapshotGone = errors.New("the state snapshot is no longer available")
 
-func (t *tail) copy(ctx context.Context) (*market.State, *journal.Answer, error) {
+func (t *tail) fetchState(ctx context.Context) (*market.State, *journal.Answer, error) {
 	var data []byte
 	var at, size uint64
 	var root protocols.Digest
 	later := new(journal.Answer)
 	for data == nil || uint64(len(data)) < size {
-		p, err := t.ask(ctx, journal.Piece(at, uint64(len(data))))
+		p, err := t.query(ctx, journal.Piece(at, uint64(len(data))))
 		if err != nil {
 			return nil, nil, err
 		}
 		if p.Gone || data != nil && p.Version != at {
-			return nil, nil, errGone
+			return nil, nil, errSnapshotGone
 		}
 		if data == nil {
 			at, size, root, later.Version = p.Version, p.Size, p.Root, p.Version
 		}
 		data = append(data, p.Data...)
-		a, err := t.ask(ctx, journal.After(later.Version))
+		a, err := t.query(ctx, journal.After(later.Version))
 		if err != nil {
 			return nil, nil, err
 		}
 		if a.Gone {
-			return nil, nil, errGone
+			return nil, nil, errSnapshotGone
 		}
 		a.Operations = append(later.Operations, a.Operations...)
 		later = &a

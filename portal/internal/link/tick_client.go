@@ -28,7 +28,7 @@ type tickClient struct {
 	ledger    *ledger.Ledger
 	env       protocols.Env
 	checked   protocols.Time // when the result was last withheld
-	idle      time.Duration  // for how long it was withheld
+	idle      time.Duration  // how long the result has been withheld
 	invoked   protocols.Time
 	result    protocols.Completion
 

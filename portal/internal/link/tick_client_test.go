@@ -62,7 +62,7 @@ func TestTickClientDeclaresIdleTime(t *testing.T) {
 		env, inner := new(pacedEnv), new(recordingClient)
 		c := &tickClient{Client: inner, env: env, ledger: l, minPeriod: func() time.Duration { return time.Minute }}
 		c.release()
-		for _, d := range []time.Duration{holdCheck, holdCheck, time.Hour} { // at last, the process is suspended
+		for _, d := range []time.Duration{holdCheck, holdCheck, time.Hour} { // the last delay simulates a suspended process
 			env.now = env.now.Add(d)
 			c.Timeout(protocols.Timer{})
 		}
@@ -81,7 +81,7 @@ func TestOverdueTickFailsReadiness(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := &Link{ticks: tickClient{Client: new(recordingClient), env: new(pacedEnv), onLatency: func(time.Duration) {}}}
 		l.ticks.Invoke(1, nil)
-		<-time.After(maxTickWait) // of the simulated clock
+		<-time.After(maxTickWait) // simulated time
 		require.NoError(t, l.CheckCommits())
 		<-time.After(time.Second)
 		require.ErrorContains(t, l.CheckCommits(), "did not commit")

@@ -44,8 +44,8 @@ type uplink struct {
 	exchanges, proofs chan struct{} // semaphores
 	links             atomic.Pointer[[]epoch.Link]
 	state             atomic.Value          // monitor.Uplink
-	failure           atomic.Pointer[error] // of the last exchange
-	lastRejection     follow.Status         // the own follower's status at the probe after its last rejection
+	failure           atomic.Pointer[error] // the error of the last exchange
+	lastRejection     follow.Status         // the local follower's status at the first probe after it last rejected data
 }
 
 // throughFollower completes a Link that dials no validator. Its host only runs the portal's own follower.
@@ -67,7 +67,7 @@ func (l *Link) throughFollower(c *Config) error {
 	u.client.Timeout = requestTimeout
 	u.links.Store(new([]epoch.Link))
 	u.failure.Store(new(error))
-	cfg := l.following(c)
+	cfg := l.followerConfig(c)
 	stored := storedLinks(l.system)
 	cfg.Known, cfg.Send = func() []epoch.Link { return stored }, u.send
 	cfg.Peers = func(*epoch.Record) (preferred, fallback protocols.Group) { return protocols.Group{remote}, nil }

@@ -43,11 +43,11 @@ func (e *Endpoint) command(ctx context.Context, action string, payload any) erro
 	if c == nil {
 		return ErrUnreachable
 	}
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
 	defer cancel()
 	select {
-	case c.turn <- struct{}{}:
-		defer func() { <-c.turn }()
+	case c.callSemaphore <- struct{}{}:
+		defer func() { <-c.callSemaphore }()
 	case <-ctx.Done():
 		return ErrUnreachable
 	}

@@ -21,9 +21,9 @@ type connection struct {
 	closed chan struct{}
 	// writing is also held while a call is handled, so that its response precedes any command that it causes.
 	writing sync.Mutex
-	// turn is a semaphore: OCPP allows one outstanding call in each direction.
-	turn    chan struct{}
-	pending atomic.Pointer[pendingCommand]
+	// callSemaphore is a semaphore: OCPP allows one outstanding call in each direction.
+	callSemaphore chan struct{}
+	pending       atomic.Pointer[pendingCommand]
 }
 
 // write sends the message that compose returns, unless it is nil.
@@ -34,20 +34,20 @@ func (c *connection) write(compose func() []any) error {
 	if message == nil {
 		return nil
 	}
-	return errors.Join(c.socket.SetWriteDeadline(time.Now().Add(patience)), c.socket.WriteJSON(message))
+	return errors.Join(c.socket.SetWriteDeadline(time.Now().Add(peerTimeout)), c.socket.WriteJSON(message))
 }
 
-// talk answers calls until the connection ends.
-func (e *Endpoint) talk(ctx context.Context, socket *websocket.Conn) error {
-	c := &connection{socket: socket, closed: make(chan struct{}), turn: make(chan struct{}, 1)}
+// serveConnection answers calls until the connection ends.
+func (e *Endpoint) serveConnection(ctx context.Context, socket *websocket.Conn) error {
+	c := &connection{socket: socket, closed: make(chan struct{}), callSemaphore: make(chan struct{}, 1)}
 	e.current.Store(c)
 	defer close(c.closed)
 	defer e.current.Store(nil)
-	alive := func() error { return socket.SetReadDeadline(time.Now().Add(3 * Heartbeat)) }
+	extendDeadline := func() error { return socket.SetReadDeadline(time.Now().Add(3 * Heartbeat)) }
 	pong := socket.PingHandler()
 	for {
-		socket.SetPingHandler(func(data string) error { return errors.Join(alive(), pong(data)) })
-		if err := errors.Join(ctx.Err(), alive()); err != nil {
+		socket.SetPingHandler(func(data string) error { return errors.Join(extendDeadline(), pong(data)) })
+		if err := errors.Join(ctx.Err(), extendDeadline()); err != nil {
 			return err
 		}
 		_, message, err := socket.NextReader()

@@ -56,7 +56,7 @@ func TestStalledMessageClosesConnection(t *testing.T) {
 	c := dial(t, serve(t, e), Subprotocol)
 	_, err := c.NetConn().Write([]byte{0x81, 0x85, 0, 0, 0, 0, '['}) // one byte of five
 	require.NoError(t, err)
-	require.NoError(t, c.SetReadDeadline(time.Now().Add(patience)))
+	require.NoError(t, c.SetReadDeadline(time.Now().Add(peerTimeout)))
 	_, _, err = c.ReadMessage()
 	require.True(t, websocket.IsCloseError(err, websocket.CloseAbnormalClosure), err)
 }
@@ -89,7 +89,7 @@ func TestCommandsReportTheResponse(t *testing.T) {
 
 // recorder passes on the readings of each event.
 type recorder struct {
-	doorman
+	fakeBiller
 	readings chan []Reading
 }
 

@@ -24,32 +24,33 @@ import (
 )
 
 const (
-	// Heartbeat is how often a station is asked to be heard of. After three times as long its connection is closed.
+	// Heartbeat is the heartbeat interval requested from a station. A connection that is silent for three intervals is
+	// closed.
 	Heartbeat = 5 * time.Minute
-	// patience is how long the other side may take for a handshake, to take a message, or to answer a call.
-	patience = 30 * time.Second
-	// A password has so many characters.
-	passwordLeast, passwordMost = 16, 40
+	// peerTimeout bounds a handshake, the write of a message, and the wait for the response to a call.
+	peerTimeout = 30 * time.Second
+	// OCPP's bounds on the length of a password, in characters.
+	minPasswordLength, maxPasswordLength = 16, 40
 )
 
-// ErrSettings says that an endpoint cannot be opened as it was described.
+// ErrSettings is returned if the settings of an endpoint are invalid.
 var ErrSettings = errors.New("invalid station settings")
 
-// identity matches the name of a station.
-var identity = regexp.MustCompile(`^[\w*=:+|@.~-]+$`)
+// identityPattern matches the name of a station.
+var identityPattern = regexp.MustCompile(`^[\w*=:+|@.~-]+$`)
 
-// Biller decides who charges, and keeps what stations report. Its methods are called one at a time.
+// Biller authorises tokens and stores the events that a station reports. Its methods are called one at a time.
 type Biller interface {
 	Authorize(ctx context.Context, token string) Status
-	// Transaction returns when the event cannot be lost any more: the station forgets it then, and after an error sends it again.
-	// The status may be empty if the event has no token.
+	// Transaction must store the event durably before it returns: the station discards the event after a success, and
+	// resends it after an error. The status may be empty if the event has no token.
 	Transaction(ctx context.Context, e *TransactionEvent) (Status, error)
 }
 
-// Endpoint is what one station connects to. A new connection ends the one before.
+// Endpoint is the OCPP server for one station. A new connection replaces the previous connection.
 type Endpoint struct {
-	// Name is the identity of the station: the end of the path that it calls, and its user name. Without a Password only this
-	// machine can be listened to.
+	// Name is the station's identity: the last element of its URL path, and its user name. Without a Password, the
+	// endpoint can listen only on a loopback address.
 	Name, Password string
 	// Certificate and Key are files in PEM, for TLS.
 	Certificate, Key string
@@ -58,29 +59,29 @@ type Endpoint struct {
 	// Drivers, if set, serves POST requests. It must authenticate them: drivers do not have the station's password.
 	Drivers http.Handler
 
-	listener net.Listener
-	talking  sync.Mutex // held by the connection that is served
-	mu       sync.Mutex
-	hangUp   context.CancelFunc // of the newest connection
-	current  atomic.Pointer[connection]
+	listener   net.Listener
+	serving    sync.Mutex // held by the connection that is served
+	mu         sync.Mutex
+	disconnect context.CancelFunc // closes the newest connection
+	current    atomic.Pointer[connection]
 
-	messageTimeout time.Duration // for the rest of a message that has begun; 0 means Heartbeat
+	messageTimeout time.Duration // time limit for the rest of a partly received message; 0 means Heartbeat
 }
 
-// Listen opens an address, and returns the URL for the station. Serve closes it.
+// Listen opens a listener and returns the URL for the station. Serve closes the listener.
 func (e *Endpoint) Listen(address string) (string, error) {
-	if !identity.MatchString(e.Name) || e.Name == "." || e.Name == ".." {
+	if !identityPattern.MatchString(e.Name) || e.Name == "." || e.Name == ".." {
 		return "", fmt.Errorf("%w: its name %q must consist of letters, digits and any of .*-_=:+|@", ErrSettings, e.Name)
 	}
-	if n := len(e.Password); n != 0 && (n < passwordLeast || n > passwordMost) {
-		return "", fmt.Errorf("%w: its password has %d characters, and OCPP requires %d to %d", ErrSettings, n, passwordLeast, passwordMost)
+	if n := len(e.Password); n != 0 && (n < minPasswordLength || n > maxPasswordLength) {
+		return "", fmt.Errorf("%w: its password has %d characters, and OCPP requires %d to %d", ErrSettings, n, minPasswordLength, maxPasswordLength)
 	}
 	at, err := net.ResolveTCPAddr("tcp", address)
 	if err != nil {
 		return "", fmt.Errorf("%w: %w", ErrSettings, err)
 	}
 	if !at.IP.IsLoopback() && e.Password == "" {
-		return "", fmt.Errorf("%w: whoever reaches %s could report charges, so the station needs a password", ErrSettings, address)
+		return "", fmt.Errorf("%w: any host that reaches %s could report charges, so the station needs a password", ErrSettings, address)
 	}
 	if !at.IP.IsLoopback() && e.Certificate == "" {
 		e.Logger.Warn("the password of the station and the tokens of drivers travel unencrypted without a certificate", "address", address)
@@ -95,15 +96,15 @@ func (e *Endpoint) Listen(address string) (string, error) {
 	return u.String(), nil
 }
 
-// Close closes the address of an endpoint that is not served after all.
+// Close closes the listener. It is needed only if Serve is never called.
 func (e *Endpoint) Close() error { return e.listener.Close() }
 
 // Serve answers the station until ctx ends. The Biller is not called afterwards.
 func (e *Endpoint) Serve(ctx context.Context) (err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	s := &http.Server{
-		Handler: http.HandlerFunc(e.greet), MaxHeaderBytes: 16 << 10,
-		ReadHeaderTimeout: patience / 3, ReadTimeout: patience, WriteTimeout: 3 * patience, IdleTimeout: patience,
+		Handler: http.HandlerFunc(e.serveHTTP), MaxHeaderBytes: 16 << 10,
+		ReadHeaderTimeout: peerTimeout / 3, ReadTimeout: peerTimeout, WriteTimeout: 3 * peerTimeout, IdleTimeout: peerTimeout,
 		BaseContext: func(net.Listener) context.Context { return ctx }, ErrorLog: slog.NewLogLogger(e.Logger.Handler(), slog.LevelDebug),
 	}
 	context.AfterFunc(ctx, func() { _ = s.Close() })
@@ -113,17 +114,17 @@ func (e *Endpoint) Serve(ctx context.Context) (err error) {
 		err = s.Serve(e.listener)
 	}
 	cancel()
-	_ = e.listener.Close() // a certificate that cannot be read leaves it open
-	e.talking.Lock()
-	defer e.talking.Unlock()
+	_ = e.listener.Close() // ServeTLS leaves the listener open if it cannot read the certificate
+	e.serving.Lock()
+	defer e.serving.Unlock()
 	if errors.Is(err, http.ErrServerClosed) {
 		return nil
 	}
 	return err
 }
 
-// fromWebPage reports whether a web page may have made a request. Some websocket libraries send the server's own host as
-// Origin. A page has that origin only if it is served from this machine, and it cannot remove its browser's headers.
+// fromWebPage reports whether a web page may have made a request. Some websocket libraries send the server's own host
+// as Origin. A page has that origin only if it is served from this machine, and it cannot remove its browser's headers.
 func fromWebPage(r *http.Request) bool {
 	origin := r.Header.Get("Origin")
 	if origin == "" {
@@ -139,8 +140,8 @@ func fromWebPage(r *http.Request) bool {
 	return browser || !local || origin != r.Host && strings.Trim(origin, "[]") != name
 }
 
-// greet authenticates the station and serves its connection.
-func (e *Endpoint) greet(w http.ResponseWriter, r *http.Request) {
+// serveHTTP authenticates the station and serves its connection.
+func (e *Endpoint) serveHTTP(w http.ResponseWriter, r *http.Request) {
 	user, password, _ := r.BasicAuth()
 	got, want := sha256.Sum256([]byte(user+":"+password)), sha256.Sum256([]byte(e.Name+":"+e.Password))
 	switch {
@@ -158,34 +159,34 @@ func (e *Endpoint) greet(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "the station's endpoint is /ocpp/"+e.Name, http.StatusNotFound)
 		return
 	}
-	u := websocket.Upgrader{Subprotocols: []string{Subprotocol}, HandshakeTimeout: patience, CheckOrigin: func(*http.Request) bool { return true }}
+	u := websocket.Upgrader{Subprotocols: []string{Subprotocol}, HandshakeTimeout: peerTimeout, CheckOrigin: func(*http.Request) bool { return true }}
 	c, err := u.Upgrade(w, r, nil)
 	if err != nil {
-		return // it has answered
+		return // Upgrade has sent the error response
 	}
 	defer c.Close()
 	if c.Subprotocol() != Subprotocol {
 		e.Logger.Warn("the station does not support "+Subprotocol, "offers", websocket.Subprotocols(r))
-		_ = c.WriteControl(websocket.CloseMessage, websocket.FormatCloseMessage(websocket.CloseProtocolError, "only "+Subprotocol+" is supported"), time.Now().Add(patience))
+		_ = c.WriteControl(websocket.CloseMessage, websocket.FormatCloseMessage(websocket.CloseProtocolError, "only "+Subprotocol+" is supported"), time.Now().Add(peerTimeout))
 		return
 	}
 	ctx, hangUp := context.WithCancel(r.Context())
 	defer hangUp()
 	context.AfterFunc(ctx, func() { _ = c.Close() })
 	e.mu.Lock()
-	if e.hangUp != nil {
-		e.hangUp()
+	if e.disconnect != nil {
+		e.disconnect()
 	}
-	e.hangUp = hangUp
+	e.disconnect = hangUp
 	e.mu.Unlock()
-	e.talking.Lock()
-	defer e.talking.Unlock()
-	if err := e.talk(ctx, c); ctx.Err() == nil {
+	e.serving.Lock()
+	defer e.serving.Unlock()
+	if err := e.serveConnection(ctx, c); ctx.Err() == nil {
 		e.Logger.Info("station disconnected", "reason", err)
 	}
 }
 
-// answer returns the answer to a message, and nil to one that is an answer itself.
+// answer handles a message and returns its response, or nil if the message is itself a response.
 func (e *Endpoint) answer(ctx context.Context, text []byte) []any {
 	f, err := readFrame(text)
 	if f.kind == kindResult || f.kind == kindError {
@@ -223,9 +224,9 @@ var unsupported = []string{
 func (e *Endpoint) call(ctx context.Context, f *frame) (any, *Error) {
 	switch f.action {
 	case "BootNotification":
-		return clock{now(), Accepted, int(Heartbeat.Seconds())}, readRequest(f.payload, new(unchecked))
+		return timeResponse{now(), Accepted, int(Heartbeat.Seconds())}, readRequest(f.payload, new(unchecked))
 	case "Heartbeat":
-		return clock{CurrentTime: now()}, readRequest(f.payload, new(unchecked))
+		return timeResponse{CurrentTime: now()}, readRequest(f.payload, new(unchecked))
 	case "DataTransfer":
 		return outcome{"UnknownVendorId"}, readRequest(f.payload, new(unchecked))
 	case "Authorize":
@@ -242,7 +243,7 @@ func (e *Endpoint) call(ctx context.Context, f *frame) (any, *Error) {
 		status, err := e.Biller.Transaction(ctx, &event)
 		if err != nil {
 			e.Logger.Error("cannot store an event from the station", "error", err)
-			return nil, fault(InternalError, "cannot store the event now: send it again")
+			return nil, newError(InternalError, "cannot store the event now: send it again")
 		}
 		return verdict(status), nil
 	}
@@ -250,7 +251,7 @@ func (e *Endpoint) call(ctx context.Context, f *frame) (any, *Error) {
 		return struct{}{}, readRequest(f.payload, new(unchecked))
 	}
 	if slices.Contains(unsupported, f.action) {
-		return nil, fault("NotSupported", "%s is not needed for billing", f.action)
+		return nil, newError("NotSupported", "%s is not needed for billing", f.action)
 	}
-	return nil, fault("NotImplemented", "there is no action %q", f.action)
+	return nil, newError("NotImplemented", "unknown action %q", f.action)
 }

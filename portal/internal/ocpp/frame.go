@@ -9,17 +9,18 @@ import (
 	"strings"
 )
 
-// Subprotocol is the name of this version in the handshake of the websocket.
+// Subprotocol is the websocket subprotocol name of OCPP 2.0.1.
 const Subprotocol = "ocpp2.0.1"
 
 const (
 	// MessageMost bounds a message, in bytes. The last event of a transaction may repeat all its samples, which take
 	// about 3 MB a day for a three-phase meter.
 	MessageMost = 8 << 20
-	// idMost bounds the ids of messages and transactions, and tokens; textMost the description of an error.
-	idMost   = 36
-	textMost = 255
-	// noID stands in the answer to a message whose id cannot be read.
+	// maxIDLength bounds message IDs, transaction IDs and tokens. maxDescriptionLength bounds the description of an
+	// error.
+	maxIDLength          = 36
+	maxDescriptionLength = 255
+	// noID is the ID in the response to a message whose own ID cannot be read.
 	noID = "-1"
 )
 
@@ -30,15 +31,15 @@ const (
 	kindError  = 4
 )
 
-// InternalError is the code of an error after which a call is to be made again.
+// InternalError is the error code after which the caller should retry.
 const InternalError = "InternalError"
 
-// Error is a CALLERROR: one of the codes that OCPP has, and what people need to know.
+// Error is a CALLERROR: an OCPP error code and a human-readable description.
 type Error struct{ Code, Description string }
 
 func (e *Error) Error() string { return e.Code + ": " + e.Description }
 
-func fault(code, format string, args ...any) *Error {
+func newError(code, format string, args ...any) *Error {
 	return &Error{code, fmt.Sprintf(format, args...)}
 }
 
@@ -51,34 +52,34 @@ type frame struct {
 	err     *Error
 }
 
-// readFrame takes a message apart. With an error, too, the frame has an id to answer to.
+// readFrame parses a message. Even after an error, the frame has an ID for the response.
 func readFrame(text []byte) (f frame, _ *Error) {
 	var parts []json.RawMessage
 	if json.Unmarshal(text, &parts) != nil || len(parts) < 3 || json.Unmarshal(parts[0], &f.kind) != nil ||
-		json.Unmarshal(parts[1], &f.id) != nil || f.id == "" || len(f.id) > idMost {
-		return frame{id: noID}, fault("RpcFrameworkError", `a message must have the form [2, "id", "Action", {}], with an id of %d characters at most`, idMost)
+		json.Unmarshal(parts[1], &f.id) != nil || f.id == "" || len(f.id) > maxIDLength {
+		return frame{id: noID}, newError("RpcFrameworkError", `a message must have the form [2, "id", "Action", {}], with an id of %d characters at most`, maxIDLength)
 	}
-	whole := false
+	complete := false
 	switch f.kind {
 	case kindCall:
-		whole, f.payload = len(parts) == 4 && json.Unmarshal(parts[2], &f.action) == nil, parts[len(parts)-1]
+		complete, f.payload = len(parts) == 4 && json.Unmarshal(parts[2], &f.action) == nil, parts[len(parts)-1]
 	case kindResult:
-		whole, f.payload = len(parts) == 3, parts[2]
+		complete, f.payload = len(parts) == 3, parts[2]
 	case kindError:
 		f.err = new(Error)
-		whole = len(parts) == 5 && json.Unmarshal(parts[2], &f.err.Code) == nil && json.Unmarshal(parts[3], &f.err.Description) == nil
+		complete = len(parts) == 5 && json.Unmarshal(parts[2], &f.err.Code) == nil && json.Unmarshal(parts[3], &f.err.Description) == nil
 	default:
-		return f, fault("MessageTypeNotSupported", "unsupported message type %d: must be 2, 3 or 4", f.kind)
+		return f, newError("MessageTypeNotSupported", "unsupported message type %d: must be 2, 3 or 4", f.kind)
 	}
-	if !whole {
-		return f, fault("RpcFrameworkError", "incomplete message of type %d", f.kind)
+	if !complete {
+		return f, newError("RpcFrameworkError", "incomplete message of type %d", f.kind)
 	}
 	return f, nil
 }
 
 // errorFrame is the answer to a call that failed.
 func errorFrame(id string, e *Error) []any {
-	return []any{kindError, id, e.Code, strings.ToValidUTF8(e.Description[:min(len(e.Description), textMost)], ""), struct{}{}}
+	return []any{kindError, id, e.Code, strings.ToValidUTF8(e.Description[:min(len(e.Description), maxDescriptionLength)], ""), struct{}{}}
 }
 
 // request is the payload of a call.
@@ -87,14 +88,14 @@ type request interface{ check() *Error }
 // readRequest decodes and checks a payload.
 func readRequest(payload json.RawMessage, into request) *Error {
 	if payload[0] != '{' {
-		return fault("FormatViolation", "the payload of a call must be an object")
+		return newError("FormatViolation", "the payload of a call must be an object")
 	}
 	err := json.Unmarshal(payload, into)
-	if wrong := (*json.UnmarshalTypeError)(nil); errors.As(err, &wrong) {
-		return fault("TypeConstraintViolation", "%s has the wrong type: got %s", wrong.Field, wrong.Value)
+	if typeErr := (*json.UnmarshalTypeError)(nil); errors.As(err, &typeErr) {
+		return newError("TypeConstraintViolation", "%s has the wrong type: got %s", typeErr.Field, typeErr.Value)
 	}
 	if err != nil {
-		return fault("PropertyConstraintViolation", "%v", err)
+		return newError("PropertyConstraintViolation", "%v", err)
 	}
 	return into.check()
 }

@@ -19,16 +19,16 @@ type BootNotification struct {
 // unchecked is a payload none of whose fields is used.
 type unchecked struct{}
 
-// label is a string that is decoded as empty if the station sends another type.
-type label string
+// lenientString is a string that is decoded as empty if the station sends another type.
+type lenientString string
 
 // UnmarshalJSON implements json.Unmarshaler.
-func (l *label) UnmarshalJSON(text []byte) error {
+func (l *lenientString) UnmarshalJSON(text []byte) error {
 	_ = json.Unmarshal(text, (*string)(l))
 	return nil
 }
 
-// StatusNotification says how a connector is.
+// StatusNotification reports the status of a connector.
 type StatusNotification struct {
 	Timestamp       time.Time `json:"timestamp"`
 	ConnectorStatus string    `json:"connectorStatus"`
@@ -36,10 +36,10 @@ type StatusNotification struct {
 	Connector       *int      `json:"connectorId"`
 }
 
-// Token is what a driver shows to a station.
+// Token is the credential that a driver presents to a station.
 type Token struct {
-	Token string `json:"idToken"`
-	Type  label  `json:"type"`
+	Token string        `json:"idToken"`
+	Type  lenientString `json:"type"`
 }
 
 // Authorize asks whether a token may charge.
@@ -57,32 +57,33 @@ const (
 // Charging is the state of a transaction while energy flows.
 const Charging = "Charging"
 
-// TransactionEvent is a step of a transaction. Token and EVSE stand in the first event at which they are known, and need not in later ones.
+// TransactionEvent is a step of a transaction. Token and EVSE are set in the first event at which they are known, and
+// may be omitted from later events.
 type TransactionEvent struct {
-	Type      string    `json:"eventType"`
-	Timestamp time.Time `json:"timestamp"`
-	Trigger   label     `json:"triggerReason"`
-	// SeqNo rises from event to event. Offline says that the station had no connection when this happened.
+	Type      string        `json:"eventType"`
+	Timestamp time.Time     `json:"timestamp"`
+	Trigger   lenientString `json:"triggerReason"`
+	// SeqNo increases with each event. Offline is set if the station was disconnected when the event occurred.
 	SeqNo       *int32 `json:"seqNo"`
 	Offline     bool   `json:"offline,omitempty"`
 	Transaction struct {
-		ID    string `json:"transactionId"`
-		State label  `json:"chargingState,omitempty"`
+		ID    string        `json:"transactionId"`
+		State lenientString `json:"chargingState,omitempty"`
 	} `json:"transactionInfo"`
 	Token       *Token       `json:"idToken,omitempty"`
 	EVSE        *EVSE        `json:"evse,omitempty"`
 	MeterValues []MeterValue `json:"meterValue,omitempty"`
 }
 
-// EVSE is the part of a station that charges one car at a time. They count from 1.
+// EVSE is the part of a station that charges one car at a time. IDs start at 1.
 type EVSE struct {
 	ID int `json:"id"`
 }
 
-// Status says whether a token may charge, or why not.
+// Status is the result of authorising a token.
 type Status string
 
-// What is said of tokens.
+// Authorisation results.
 const (
 	Accepted          Status = "Accepted"
 	Invalid           Status = "Invalid"
@@ -93,23 +94,23 @@ const (
 	NotAtThisLocation Status = "NotAtThisLocation"
 )
 
-// Verdict is the answer to Authorize and to a TransactionEvent. That to an event without a token may be empty.
+// Verdict is the response to Authorize and TransactionEvent. It may be empty for an event without a token.
 type Verdict struct {
 	Token struct {
 		Status Status `json:"status"`
-		// A token is for one transaction, so no station may keep the answer.
+		// A token is valid for one transaction, so the station must not cache the response.
 		CacheExpiry time.Time `json:"cacheExpiryDateTime"`
 	} `json:"idTokenInfo,omitzero"`
 }
 
-// clock is the answer to a heartbeat, and with the other fields to BootNotification.
-type clock struct {
+// timeResponse is the response to Heartbeat and BootNotification. Only the latter sets Status and Interval.
+type timeResponse struct {
 	CurrentTime time.Time `json:"currentTime"`
 	Status      Status    `json:"status,omitempty"`
 	Interval    int       `json:"interval,omitempty"` // between heartbeats, in seconds
 }
 
-// now is the time with the three decimals that OCPP allows.
+// now returns the current time with the millisecond precision that OCPP allows.
 func now() time.Time { return time.Now().UTC().Truncate(time.Millisecond) }
 
 func verdict(s Status) (v Verdict) {
@@ -119,16 +120,16 @@ func verdict(s Status) (v Verdict) {
 	return v
 }
 
-// field is one that a request must have.
+// field records whether a required field of a request is present.
 type field struct {
-	name  string
-	there bool
+	name    string
+	present bool
 }
 
 func required(fields ...field) *Error {
 	for _, f := range fields {
-		if !f.there {
-			return fault("OccurrenceConstraintViolation", "%s is missing", f.name)
+		if !f.present {
+			return newError("OccurrenceConstraintViolation", "%s is missing", f.name)
 		}
 	}
 	return nil
@@ -137,8 +138,8 @@ func required(fields ...field) *Error {
 func (*unchecked) check() *Error { return nil }
 
 func (t *Token) check() *Error {
-	if len(t.Token) > idMost {
-		return fault("PropertyConstraintViolation", "idToken has %d characters; the limit is %d", len(t.Token), idMost)
+	if len(t.Token) > maxIDLength {
+		return newError("PropertyConstraintViolation", "idToken has %d characters; the limit is %d", len(t.Token), maxIDLength)
 	}
 	return nil
 }
@@ -157,15 +158,15 @@ func (e *TransactionEvent) check() *Error {
 	}
 	switch {
 	case e.Type != Started && e.Type != Updated && e.Type != Ended:
-		return fault("PropertyConstraintViolation", "eventType must be Started, Updated or Ended, not %q", e.Type)
-	case len(e.Transaction.ID) > idMost:
-		return fault("PropertyConstraintViolation", "transactionId has %d characters; the limit is %d", len(e.Transaction.ID), idMost)
+		return newError("PropertyConstraintViolation", "eventType must be Started, Updated or Ended, not %q", e.Type)
+	case len(e.Transaction.ID) > maxIDLength:
+		return newError("PropertyConstraintViolation", "transactionId has %d characters; the limit is %d", len(e.Transaction.ID), maxIDLength)
 	case *e.SeqNo < 0:
-		return fault("PropertyConstraintViolation", "seqNo must be at least 0, got %d", *e.SeqNo)
+		return newError("PropertyConstraintViolation", "seqNo must be at least 0, got %d", *e.SeqNo)
 	case e.Timestamp.Unix() < 0:
-		return fault("PropertyConstraintViolation", "timestamp is before 1970")
+		return newError("PropertyConstraintViolation", "timestamp is before 1970")
 	case e.EVSE != nil && e.EVSE.ID < 1:
-		return fault("PropertyConstraintViolation", "evse.id must be at least 1, got %d", e.EVSE.ID)
+		return newError("PropertyConstraintViolation", "evse.id must be at least 1, got %d", e.EVSE.ID)
 	case e.Token != nil:
 		return e.Token.check()
 	}

@@ -12,7 +12,8 @@ import (
 	"time"
 )
 
-// register is the measurand that is billed: all energy that ever went out. It is meant where a sample names none.
+// register is the billed measurand: the total energy that the meter has ever delivered. It is the default for a sample
+// that names no measurand.
 const register = "Energy.Active.Import.Register"
 
 // Contexts of the samples at the two ends of a transaction.
@@ -21,16 +22,17 @@ const (
 	End   = "Transaction.End"
 )
 
-// whMost bounds a register: up to there, numbers of JSON are exact.
-const whMost = 1 << 53
+// maxWh bounds a meter reading to the range in which JSON numbers are exact.
+const maxWh = 1 << 53
 
-// MeterValue is what a station has measured at one time.
+// MeterValue holds the samples that a station took at one time.
 type MeterValue struct {
 	Timestamp time.Time `json:"timestamp"`
 	Samples   []Sample  `json:"sampledValue"`
 }
 
-// Sample is one measurement. Without the other fields it is the register in Wh, of all phases, at the outlet.
+// Sample is one measurement. If only Value is set, it is the energy register at the outlet, in Wh, summed over all
+// phases.
 type Sample struct {
 	Value     *float64 `json:"value"`
 	Context   string   `json:"context,omitempty"`
@@ -47,7 +49,7 @@ type Sample struct {
 // UnmarshalJSON implements json.Unmarshaler. It omits malformed parts, so that they cannot invalidate the event.
 func (v *MeterValue) UnmarshalJSON(text []byte) error {
 	var raw struct {
-		Timestamp    label
+		Timestamp    lenientString
 		SampledValue []Sample
 	}
 	_ = json.Unmarshal(text, &raw)
@@ -85,7 +87,8 @@ func (s *Sample) source() (at Location, phase int, ok bool) {
 	return at, phase % 4, at >= 0 && phase >= 0 && cmp.Or(s.Measurand, register) == register
 }
 
-// Reading is the register at a time. Begins is set if the station marks it as the first of the transaction.
+// Reading is the value of the energy register at one time. Begins is set if the station marks it as the first of the
+// transaction.
 type Reading struct {
 	Wh       uint64
 	Time     time.Time
@@ -115,7 +118,8 @@ func (e *TransactionEvent) Readings() (list []Reading, err error) {
 	return list, err
 }
 
-// contextOrder takes precedence over timestamps: stations repeat the first sample under the time of the last.
+// contextOrder sorts readings by context. It takes precedence over timestamps, because stations repeat the first sample
+// with the timestamp of the last.
 var contextOrder = map[string]int{Begin: -1, End: 1}
 
 // maxPhaseSkew is the longest time between the samples of one reading.
@@ -186,7 +190,7 @@ func (s *Sample) wh() (float64, error) {
 		return 0, fmt.Errorf("a sample of %s has no value", register)
 	}
 	wh := *s.Value * math.Pow10(exponent)
-	if !(wh >= 0 && wh <= whMost) {
+	if !(wh >= 0 && wh <= maxWh) {
 		return 0, fmt.Errorf("invalid register value %v Wh", wh)
 	}
 	return wh, nil

@@ -20,20 +20,20 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// doorman lets one token in, and cannot keep the events of one transaction.
-type doorman struct{}
+// fakeBiller accepts only the token "good", and fails to store the events of the transaction "full".
+type fakeBiller struct{}
 
-func (doorman) Authorize(_ context.Context, token string) Status {
+func (fakeBiller) Authorize(_ context.Context, token string) Status {
 	if token == "good" {
 		return Accepted
 	}
 	return Invalid
 }
 
-func (d doorman) Transaction(ctx context.Context, e *TransactionEvent) (Status, error) {
+func (d fakeBiller) Transaction(ctx context.Context, e *TransactionEvent) (Status, error) {
 	list, _ := e.Readings()
 	for _, r := range list {
-		if r.Wh > 3*whMost {
+		if r.Wh > 3*maxWh {
 			panic(r)
 		}
 	}
@@ -47,7 +47,7 @@ func (d doorman) Transaction(ctx context.Context, e *TransactionEvent) (Status, 
 }
 
 func endpoint(password string) *Endpoint {
-	return &Endpoint{Name: "north", Password: password, Biller: doorman{}, Logger: slog.New(slog.DiscardHandler)}
+	return &Endpoint{Name: "north", Password: password, Biller: fakeBiller{}, Logger: slog.New(slog.DiscardHandler)}
 }
 
 func serve(t *testing.T, e *Endpoint) (url string) {
@@ -72,7 +72,7 @@ const started = `[2,"e","TransactionEvent",{"eventType":"Started","timestamp":"2
 
 func startedWith(old, other string) string { return strings.Replace(started, old, other, 1) }
 
-// calls has messages, and the beginning of the answer to each.
+// calls pairs each message with the expected prefix of its response.
 var calls = [][2]string{
 	{`[2,"a","BootNotification",{"reason":"PowerUp","chargingStation":{"model":"M","vendorName":"V","serialNumber":"1"}}]`, `[3,"a",{"currentTime":"20`},
 	{`[2,"a","BootNotification",{"reason":"PowerUp"}]`, `[3,"a",{"currentTime":"20`},
@@ -114,7 +114,7 @@ func TestCallsAreAnswered(t *testing.T) {
 	for _, x := range calls {
 		require.NoError(t, c.WriteMessage(websocket.TextMessage, []byte(x[0])))
 		if x[1] == "" {
-			continue // an answer to it would be taken for the next one
+			continue // an unexpected response would fail the next case
 		}
 		_, text, err := c.ReadMessage()
 		require.NoError(t, err)
@@ -126,7 +126,7 @@ func TestCallsAreAnswered(t *testing.T) {
 	require.Contains(t, string(text), `[4,"-1","FormatViolation","the message exceeds the limit of 8388608 bytes`)
 }
 
-func TestOnlyTheStationIsLetIn(t *testing.T) {
+func TestEndpointAdmitsOnlyItsStation(t *testing.T) {
 	const password = "sixteen or more letters"
 	url := serve(t, endpoint(password))
 	beat := func(url, password string) error {
@@ -146,7 +146,7 @@ func TestOnlyTheStationIsLetIn(t *testing.T) {
 	_, _, err := dial(t, url, "ocpp1.6").ReadMessage()
 	require.ErrorContains(t, err, "only ocpp2.0.1")
 
-	// A station that comes back takes the place of its old connection.
+	// A station's new connection replaces its old connection.
 	s := &Station{URL: url}
 	defer s.Close()
 	require.NoError(t, s.Call(t.Context(), "Heartbeat", unchecked{}, nil))
@@ -161,16 +161,16 @@ func TestOnlyTheStationIsLetIn(t *testing.T) {
 }
 
 func TestTLS(t *testing.T) {
-	lender := httptest.NewTLSServer(nil) // of a certificate for this machine
-	defer lender.Close()
-	key, err := x509.MarshalPKCS8PrivateKey(lender.TLS.Certificates[0].PrivateKey)
+	certSource := httptest.NewTLSServer(nil) // provides a certificate for the loopback address
+	defer certSource.Close()
+	key, err := x509.MarshalPKCS8PrivateKey(certSource.TLS.Certificates[0].PrivateKey)
 	require.NoError(t, err)
 	file := filepath.Join(t.TempDir(), "both.pem")
-	both := append(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: lender.Certificate().Raw}), pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key})...)
+	both := append(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: certSource.Certificate().Raw}), pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key})...)
 	require.NoError(t, os.WriteFile(file, both, 0o600))
 	e := endpoint("")
 	e.Certificate, e.Key = file, file
-	d := websocket.Dialer{Subprotocols: []string{Subprotocol}, TLSClientConfig: lender.Client().Transport.(*http.Transport).TLSClientConfig}
+	d := websocket.Dialer{Subprotocols: []string{Subprotocol}, TLSClientConfig: certSource.Client().Transport.(*http.Transport).TLSClientConfig}
 	c, _, err := d.Dial(serve(t, e), nil)
 	require.NoError(t, err)
 	defer c.Close()
@@ -206,7 +206,7 @@ func TestRegisters(t *testing.T) {
 	}
 }
 
-// Whatever a station sends, the answer is a message of OCPP.
+// Every response is a valid OCPP message, whatever the station sends.
 func FuzzCall(f *testing.F) {
 	for _, x := range calls {
 		f.Add([]byte(x[0]))
@@ -221,6 +221,6 @@ func FuzzCall(f *testing.F) {
 		require.NoError(t, err)
 		x, wrong := readFrame(text)
 		require.Nil(t, wrong)
-		require.True(t, x.kind == kindResult || len(x.err.Description) <= textMost)
+		require.True(t, x.kind == kindResult || len(x.err.Description) <= maxDescriptionLength)
 	})
 }

@@ -12,7 +12,7 @@ import (
 // Bounds on the memory that an oversized message can occupy.
 const (
 	maxPartBytes = 256 << 10 // one field or meter value
-	maxParts     = 32        // fields, and meter values at each end
+	maxParts     = 32        // the number of fields, and of meter values kept from each end of the list
 )
 
 // rejectOversized bills an abridged event, because the station will not send a shorter one, and reports the limit.
@@ -25,7 +25,7 @@ func (e *Endpoint) rejectOversized(ctx context.Context, f *frame) []any {
 			return errorFrame(f.id, err)
 		}
 	}
-	err := fault("FormatViolation", "the message exceeds the limit of %d bytes, so %s; send fewer samples "+
+	err := newError("FormatViolation", "the message exceeds the limit of %d bytes, so %s; send fewer samples "+
 		"(SampledDataCtrlr.TxEndedInterval, AlignedDataCtrlr.TxEndedInterval)", MessageMost, effect)
 	e.Logger.Warn("rejected a message from the station", "reason", err.Description)
 	if f.kind == kindResult || f.kind == kindError {
@@ -56,7 +56,7 @@ func (p partReader) decode(into any) bool {
 func abridge(message io.Reader) (f frame) {
 	input := &io.LimitedReader{R: message, N: maxPartBytes}
 	p := partReader{input, json.NewDecoder(input)}
-	if !p.expect('[') || !p.decode(&f.kind) || !p.decode(&f.id) || f.id == "" || len(f.id) > idMost {
+	if !p.expect('[') || !p.decode(&f.kind) || !p.decode(&f.id) || f.id == "" || len(f.id) > maxIDLength {
 		return frame{id: noID}
 	}
 	if f.kind == kindCall && p.decode(&f.action) && f.action == "TransactionEvent" && p.expect('{') {

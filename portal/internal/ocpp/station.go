@@ -17,7 +17,8 @@ import (
 	"github.com/gorilla/websocket"
 )
 
-// Station is the side of a charging station. It connects at its first call, and again at the one after a connection has broken. Calls go one at a time.
+// Station is the OCPP client of a charging station. It connects at the first call, and reconnects at the next call
+// after a connection failure. Calls are serialised.
 type Station struct {
 	// URL ends with the name of the station.
 	URL, Password string
@@ -27,7 +28,8 @@ type Station struct {
 	calls uint64
 }
 
-// Call sends a request, and reads the answer into a value unless that is nil. A refusal is an *Error.
+// Call sends a request and decodes the response into the given value, unless that is nil. A rejection is returned as an
+// *Error.
 func (s *Station) Call(ctx context.Context, action string, request, into any) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -39,7 +41,7 @@ func (s *Station) Call(ctx context.Context, action string, request, into any) er
 	f, err := s.exchange(ctx, action, request)
 	switch {
 	case err != nil:
-		s.hangUp()
+		s.disconnect()
 		return err
 	case f.err != nil:
 		return f.err
@@ -58,7 +60,7 @@ func (s *Station) connect(ctx context.Context) error {
 		}
 		login.SetBasicAuth(name, s.Password)
 	}
-	d := websocket.Dialer{Subprotocols: []string{Subprotocol}, HandshakeTimeout: patience}
+	d := websocket.Dialer{Subprotocols: []string{Subprotocol}, HandshakeTimeout: peerTimeout}
 	c, answer, err := d.DialContext(ctx, s.URL, login.Header)
 	if errors.Is(err, websocket.ErrBadHandshake) {
 		return fmt.Errorf("%s answered %s", s.URL, answer.Status)
@@ -73,7 +75,7 @@ func (s *Station) connect(ctx context.Context) error {
 
 // exchange sends a call and reads its answer.
 func (s *Station) exchange(ctx context.Context, action string, request any) (frame, error) {
-	c, deadline := s.conn, time.Now().Add(patience)
+	c, deadline := s.conn, time.Now().Add(peerTimeout)
 	defer context.AfterFunc(ctx, func() { _ = c.Close() })()
 	s.calls++
 	id := strconv.FormatUint(s.calls, 10)
@@ -85,14 +87,14 @@ func (s *Station) exchange(ctx context.Context, action string, request any) (fra
 		if err != nil {
 			return frame{}, err
 		}
-		f, wrong := readFrame(text)
-		if wrong != nil || f.kind != kindCall && f.id != id {
+		f, parseErr := readFrame(text)
+		if parseErr != nil || f.kind != kindCall && f.id != id {
 			return f, fmt.Errorf("%.80q is not a response to call %s", text, id)
 		}
 		if f.kind != kindCall {
 			return f, nil
 		}
-		if err := c.WriteJSON(errorFrame(f.id, fault("NotSupported", "this station takes no commands"))); err != nil {
+		if err := c.WriteJSON(errorFrame(f.id, newError("NotSupported", "this station takes no commands"))); err != nil {
 			return frame{}, err
 		}
 	}
@@ -102,10 +104,10 @@ func (s *Station) exchange(ctx context.Context, action string, request any) (fra
 func (s *Station) Close() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.hangUp()
+	s.disconnect()
 }
 
-func (s *Station) hangUp() {
+func (s *Station) disconnect() {
 	if s.conn != nil {
 		_ = s.conn.Close()
 		s.conn = nil

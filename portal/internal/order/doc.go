@@ -11,26 +11,26 @@ import (
 	"github.com/edgebft/edgebft/portal/internal/ledger"
 )
 
-// Cluster has operations ordered.
+// Cluster orders operations.
 type Cluster interface {
-	// Submit returns the result that f+1 replicas agree on. When ctx ends first the operation may be ordered all the same.
+	// Submit returns the result that f+1 replicas agree on. If ctx ends first, the operation may still be ordered.
 	Submit(ctx context.Context, op []byte) (result []byte, err error)
-	// Up is how many replicas are connected.
+	// Up returns the number of connected replicas.
 	Up() int
 }
 
-// ErrPending says that nothing is known yet of a transaction that was sent on; it may still be ordered.
+// ErrPending means that the outcome of a submitted transaction is not known yet. It may still be ordered.
 var ErrPending = errors.New("the transaction is pending; poll for its result")
 
-// ErrNoQuorum says that too few replicas are connected. The transaction was not sent.
+// ErrNoQuorum means that too few replicas are connected. The transaction was not sent.
 var ErrNoQuorum = errors.New("too few validators can be reached; nothing was sent")
 
 // ErrNotSent marks an error of Cluster.Submit after which the operation will not be ordered.
 var ErrNotSent = errors.New("the transaction was not sent")
 
-// Sender is what the portal's other parts see of a Queue.
+// Sender is the interface through which the rest of the portal uses a Queue.
 type Sender interface {
-	// Send has a transaction ordered, and waits for its receipt until ctx ends, then with ErrPending. The transaction goes
-	// on meanwhile: whoever comes again with the same bytes gets the same receipt.
+	// Send submits a transaction and waits for its receipt. If ctx ends first, it returns ErrPending and the submission
+	// continues. A retry with the same bytes returns the same receipt.
 	Send(ctx context.Context, tx []byte) (ledger.Receipt, error)
 }

@@ -14,20 +14,20 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// Times, as defaults of Options.
+// Default timeouts for Options.
 const (
-	// DefaultHold is how long a transaction waits for those before it.
+	// DefaultHold is how long a transaction waits for its account's transactions with lower nonces.
 	DefaultHold = 5 * time.Second
-	// DefaultPatience is how long the cluster may take; a client that was told nothing until then comes again.
+	// DefaultPatience is how long the cluster may take to order a transaction. After that, the client must retry.
 	DefaultPatience = 30 * time.Second
 )
 
 // Options of a Queue; zero values are the defaults.
 type Options struct {
 	Hold, Patience time.Duration
-	// Quorum says how many replicas must be connected for anything to be sent; nil is none.
+	// Quorum returns how many replicas must be connected before a transaction is sent. nil means 0.
 	Quorum func() int
-	// After is time.After, but in tests.
+	// After replaces time.After in tests.
 	After func(time.Duration) <-chan time.Time
 }
 
@@ -37,16 +37,17 @@ type Queue struct {
 	cluster Cluster
 	o       Options
 
-	mu      sync.Mutex
-	flights map[[sha256.Size]byte]*flight // by the hash of all bytes: the id of a transaction does not cover its signatures
-	busy    map[uint64]chan struct{}      // by account, closed when its transaction is done
-	stop    context.Context
-	end     context.CancelFunc
-	running sync.WaitGroup
+	mu sync.Mutex
+	// keyed by the hash of all bytes, because a transaction ID does not cover the signatures
+	inFlight map[[sha256.Size]byte]*submission
+	busy     map[uint64]chan struct{} // by account, closed when its transaction is done
+	stop     context.Context
+	cancel   context.CancelFunc
+	running  sync.WaitGroup
 }
 
-// flight is one transaction on its way, whoever waits for it.
-type flight struct {
+// submission is a transaction in flight. All callers that send the same bytes share it.
+type submission struct {
 	done    chan struct{}
 	receipt ledger.Receipt
 	err     error
@@ -66,37 +67,37 @@ func NewQueue(l *ledger.Ledger, c Cluster, o Options) *Queue {
 	if o.After == nil {
 		o.After = time.After
 	}
-	q := &Queue{ledger: l, cluster: c, o: o, flights: make(map[[sha256.Size]byte]*flight), busy: make(map[uint64]chan struct{})}
-	q.stop, q.end = context.WithCancel(context.Background())
+	q := &Queue{ledger: l, cluster: c, o: o, inFlight: make(map[[sha256.Size]byte]*submission), busy: make(map[uint64]chan struct{})}
+	q.stop, q.cancel = context.WithCancel(context.Background())
 	return q
 }
 
-// Close ends what is under way, and waits for it.
+// Close cancels the submissions in flight and waits for them to return.
 func (q *Queue) Close() {
-	q.end()
+	q.cancel()
 	q.running.Wait()
 }
 
-// Send implements Sender. A transaction that the ledger would refuse without a trace, now and later, is refused here, and costs
-// the cluster nothing: its receipt has no place in the order.
+// Send implements Sender. A transaction that the ledger would always reject without changing its state is rejected
+// locally, at no cost to the cluster. Its receipt has no ledger position.
 func (q *Queue) Send(ctx context.Context, op []byte) (ledger.Receipt, error) {
 	x, _, err := market.DecodeTx(op)
 	if err != nil {
 		return ledger.Receipt{}, err
 	}
-	bytes := sha256.Sum256(op)
+	digest := sha256.Sum256(op)
 	q.mu.Lock()
-	f := q.flights[bytes]
+	f := q.inFlight[digest]
 	joins := f != nil
 	if !joins {
 		if r, ok := q.ledger.Receipt(x.ID()); ok && !r.Code.Refused() {
 			q.mu.Unlock()
 			return r, nil
 		}
-		f = &flight{done: make(chan struct{})}
-		q.flights[bytes] = f
+		f = &submission{done: make(chan struct{})}
+		q.inFlight[digest] = f
 		q.running.Add(1)
-		go q.fly(withMember(q.stop, ctx), f, bytes, x, op)
+		go q.runSubmission(withMember(q.stop, ctx), f, digest, x, op)
 	}
 	q.mu.Unlock()
 	if joins {
@@ -110,13 +111,13 @@ func (q *Queue) Send(ctx context.Context, op []byte) (ledger.Receipt, error) {
 	}
 }
 
-func (q *Queue) fly(ctx context.Context, f *flight, bytes [sha256.Size]byte, x *market.Tx, op []byte) {
+func (q *Queue) runSubmission(ctx context.Context, f *submission, digest [sha256.Size]byte, x *market.Tx, op []byte) {
 	defer q.running.Done()
 	ctx, cancel := context.WithTimeout(ctx, q.o.Patience)
 	defer cancel()
 	f.receipt, f.err = q.send(ctx, x, op)
 	q.mu.Lock()
-	delete(q.flights, bytes)
+	delete(q.inFlight, digest)
 	q.mu.Unlock()
 	close(f.done)
 }
@@ -126,7 +127,7 @@ func (q *Queue) send(ctx context.Context, x *market.Tx, op []byte) (ledger.Recei
 		return q.refuse(x, code), nil
 	}
 	if x.Sender != 0 {
-		release, ok, err := q.turn(ctx, x)
+		release, ok, err := q.awaitTurn(ctx, x)
 		if err != nil {
 			return ledger.Receipt{}, err
 		}
@@ -137,7 +138,8 @@ func (q *Queue) send(ctx context.Context, x *market.Tx, op []byte) (ledger.Recei
 	}
 	// Read the height before the nonce, or a copy from another portal could execute unnoticed in between.
 	before := q.ledger.Applied()
-	if used, ok := q.ledger.Nonce(x.Sender); ok && x.Nonce <= used { // another program of the account was first
+	// another client of this account has used the nonce first
+	if used, ok := q.ledger.Nonce(x.Sender); ok && x.Nonce <= used {
 		return q.refuse(x, market.ErrNonceReplay), nil
 	}
 	if up, need := q.cluster.Up(), q.o.Quorum(); up < need {
@@ -191,16 +193,16 @@ func (q *Queue) refuse(x *market.Tx, code market.Code) ledger.Receipt {
 	return ledger.Receipt{ID: x.ID(), Type: x.Type, Sender: x.Sender, Nonce: x.Nonce, Code: code}
 }
 
-// turn waits until a transaction is the next one of its account, and no other one of it is under way. ok is false if those before it
-// do not come.
-func (q *Queue) turn(ctx context.Context, x *market.Tx) (release func(), ok bool, err error) {
+// awaitTurn waits until a transaction has its account's next nonce and no other transaction of the account is in
+// flight. ok is false if the transactions with lower nonces do not arrive in time.
+func (q *Queue) awaitTurn(ctx context.Context, x *market.Tx) (release func(), ok bool, err error) {
 	var held <-chan time.Time
 	for {
 		changed := q.ledger.Changed()
 		nonce, _ := q.ledger.Nonce(x.Sender)
 		q.mu.Lock()
 		other := q.busy[x.Sender]
-		if other == nil && x.Nonce <= nonce+1 { // one that was used already is refused in its turn
+		if other == nil && x.Nonce <= nonce+1 { // the caller rejects a nonce that is already used
 			mine := make(chan struct{})
 			q.busy[x.Sender] = mine
 			q.mu.Unlock()
@@ -214,8 +216,8 @@ func (q *Queue) turn(ctx context.Context, x *market.Tx) (release func(), ok bool
 		q.mu.Unlock()
 		Leave(ctx)
 		if other != nil {
-			changed = nil // its end is news enough
-			held = nil    // what is under way may be one before this
+			changed = nil // it is enough to wake when the other transaction finishes
+			held = nil    // no timeout, because the transaction in flight may be a predecessor
 		} else if held == nil {
 			held = q.o.After(q.o.Hold)
 		}

@@ -19,17 +19,17 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// cluster orders what it gets at once, or keeps it back.
+// cluster is a fake Cluster. It orders each operation at once, or holds it if silent is set.
 type cluster struct {
-	t      *testing.T
-	mu     sync.Mutex
-	state  *market.State
-	ledger *ledger.Ledger
-	up     int
-	silent bool
-	held   [][]byte
-	got    int
-	scheme protocols.AppScheme
+	t         *testing.T
+	mu        sync.Mutex
+	state     *market.State
+	ledger    *ledger.Ledger
+	up        int
+	silent    bool
+	held      [][]byte
+	submitted int
+	scheme    protocols.AppScheme
 }
 
 func (c *cluster) Up() int { return c.up }
@@ -37,7 +37,7 @@ func (c *cluster) Up() int { return c.up }
 func (c *cluster) Submit(ctx context.Context, op []byte) ([]byte, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.got++
+	c.submitted++
 	if c.silent {
 		c.held = append(c.held, op)
 		c.mu.Unlock()
@@ -57,7 +57,7 @@ func (c *cluster) order(op []byte) []byte {
 	return result
 }
 
-func begin(t *testing.T, o Options) (*Queue, *cluster, *market.Wallet) {
+func newTestQueue(t *testing.T, o Options) (*Queue, *cluster, *market.Wallet) {
 	scheme := auth.ModelledApp(1)
 	g := &market.Genesis{Chain: 9, Rules: market.MaxRules(), F: 0, Replicas: []uint64{1}}
 	for i := range uint64(3) {
@@ -83,7 +83,7 @@ func transfer(t *testing.T, w *market.Wallet, amount uint64) []byte {
 }
 
 func TestParallelTransactionsOfOneAccountAllArrive(t *testing.T) {
-	q, c, w := begin(t, Options{})
+	q, c, w := newTestQueue(t, Options{})
 	const n = 50
 	ops := make([][]byte, n)
 	for i := range ops {
@@ -91,7 +91,7 @@ func TestParallelTransactionsOfOneAccountAllArrive(t *testing.T) {
 	}
 	var all sync.WaitGroup
 	for i := range ops {
-		all.Go(func() { // the last one first, each of them twice
+		all.Go(func() { // submit in reverse order, and each transaction twice
 			for range 2 {
 				r, err := q.Send(context.Background(), ops[n-1-i])
 				if err != nil || r.Code != market.OK || r.Nonce != uint64(n-i) {
@@ -101,29 +101,29 @@ func TestParallelTransactionsOfOneAccountAllArrive(t *testing.T) {
 		})
 	}
 	all.Wait()
-	require.Equal(t, n, c.got, "each was ordered once")
+	require.Equal(t, n, c.submitted, "each was ordered once")
 	q.ledger.View(func(v *ledger.View) {
 		a, _ := v.Account(3)
 		require.Equal(t, uint64(1000+n), a.Balance)
 	})
 }
 
-// A transaction that comes again while it is being executed is told what became of it, not that its nonce is gone.
-func TestWhatWasOrderedAMomentAgoIsNotRefused(t *testing.T) {
-	q, c, w := begin(t, Options{})
+// A transaction that is resent during its execution gets its receipt, not a nonce replay error.
+func TestQueueReturnsTheReceiptOfAJustOrderedTransaction(t *testing.T) {
+	q, c, w := newTestQueue(t, Options{})
 	op := transfer(t, w, 1)
 	x, _, err := market.DecodeTx(op)
 	require.NoError(t, err)
 	c.order(op)
-	r, err := q.send(context.Background(), x, op) // Send looked for a receipt before that
+	r, err := q.send(context.Background(), x, op) // as if Send had looked for a receipt just before the execution
 	require.NoError(t, err)
 	require.Equal(t, market.OK, r.Code)
-	require.Zero(t, c.got)
+	require.Zero(t, c.submitted)
 }
 
 func TestStateTransferEndsTheWaitForASkippedTransaction(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		q, c, w := begin(t, Options{})
+		q, c, w := newTestQueue(t, Options{})
 		op, result := transfer(t, w, 5000), make(chan market.Code, 1)
 		c.silent = true
 		go func() {
@@ -137,12 +137,12 @@ func TestStateTransferEndsTheWaitForASkippedTransaction(t *testing.T) {
 	})
 }
 
-func TestWhatCannotBecomeGoodIsNotSent(t *testing.T) {
+func TestQueueRejectsInvalidTransactions(t *testing.T) {
 	never := make(chan time.Time)
 	late := make(chan time.Time, 1)
 	late <- time.Time{}
 	wait := never
-	q, c, w := begin(t, Options{After: func(time.Duration) <-chan time.Time { return wait }})
+	q, c, w := newTestQueue(t, Options{After: func(time.Duration) <-chan time.Time { return wait }})
 	ctx := context.Background()
 	send := func(op []byte) market.Code {
 		r, err := q.Send(ctx, op)
@@ -161,23 +161,25 @@ func TestWhatCannotBecomeGoodIsNotSent(t *testing.T) {
 	require.Equal(t, market.ErrUnknownSigner, send(transfer(t, &stranger, 1)))
 	_, err := q.Send(ctx, []byte("rubbish"))
 	require.ErrorContains(t, err, "malformed")
-	// Nobody sends the one before.
+	// The transaction with the preceding nonce never arrives.
 	wait = late
 	gap := *w
 	gap.Nonce = 5
 	require.Equal(t, market.ErrNonceGap, send(transfer(t, &gap, 1)))
-	require.Zero(t, c.got)
-	// A refusal that costs the nonce is the ledger's to make.
+	require.Zero(t, c.submitted)
+	// A rejection that consumes the nonce must come from the ledger.
 	w.Nonce = 0
 	r, err := q.Send(ctx, transfer(t, w, 5000))
 	require.NoError(t, err)
 	require.Equal(t, market.ErrFunds, r.Code)
 	require.Equal(t, uint64(1), r.Applied)
-	q.ledger.View(func(v *ledger.View) { require.Equal(t, uint64(1), v.Version(), "trying leaves nothing behind") })
+	q.ledger.View(func(v *ledger.View) {
+		require.Equal(t, uint64(1), v.Version(), "the local check must not change the state")
+	})
 }
 
-func TestNobodyIsToldThatAPendingTransactionFailed(t *testing.T) {
-	q, c, w := begin(t, Options{})
+func TestCancelledSendLeavesTheTransactionPending(t *testing.T) {
+	q, c, w := newTestQueue(t, Options{})
 	c.silent = true
 	op := transfer(t, w, 7)
 	ctx, cancel := context.WithCancelCause(context.Background())
@@ -194,7 +196,7 @@ func TestNobodyIsToldThatAPendingTransactionFailed(t *testing.T) {
 		}
 		got <- r
 	}()
-	for { // until the cluster has it
+	for { // wait until the cluster has received the transaction
 		c.mu.Lock()
 		if len(c.held) == 1 {
 			c.order(op)
@@ -204,31 +206,31 @@ func TestNobodyIsToldThatAPendingTransactionFailed(t *testing.T) {
 		c.mu.Unlock()
 	}
 	require.Equal(t, market.OK, (<-got).Code)
-	require.Equal(t, 1, c.got)
+	require.Equal(t, 1, c.submitted)
 }
 
 func TestWithoutQuorumNothingIsSent(t *testing.T) {
-	q, c, w := begin(t, Options{})
+	q, c, w := newTestQueue(t, Options{})
 	c.up = 2
 	op := transfer(t, w, 7)
 	_, err := q.Send(context.Background(), op)
 	require.ErrorIs(t, err, ErrNoQuorum)
-	require.Zero(t, c.got)
+	require.Zero(t, c.submitted)
 	c.up = 3
 	r, err := q.Send(context.Background(), op)
 	require.NoError(t, err)
 	require.Equal(t, market.OK, r.Code)
 }
 
-// Somebody who knows what a transaction will say sends it first, with a signature that is no good: the honest sender is not told
-// that this one was refused.
-func TestABadSignatureSpoilsNobodyElsesTransaction(t *testing.T) {
-	q, _, w := begin(t, Options{})
+// An attacker who can predict a transaction submits it first, with an invalid signature. The honest sender must not
+// receive that rejection.
+func TestCopyWithABadSignatureDoesNotAffectTheOriginal(t *testing.T) {
+	q, _, w := newTestQueue(t, Options{})
 	first, second := transfer(t, w, 1), transfer(t, w, 1)
 	bad := append([]byte(nil), second...)
 	bad[len(bad)-1] ^= 1
 	held := make(chan market.Code)
-	go func() { // it waits for its turn, if it is not refused at once
+	go func() { // the invalid copy waits for its turn, unless it is rejected at once
 		r, err := q.Send(context.Background(), bad)
 		if err != nil {
 			t.Error(err)
@@ -252,7 +254,7 @@ func TestABadSignatureSpoilsNobodyElsesTransaction(t *testing.T) {
 
 func TestQueueOrdersOnlyOneTransactionPerNonce(t *testing.T) {
 	waiting := make(chan struct{}, 8)
-	q, c, w := begin(t, Options{After: func(time.Duration) <-chan time.Time {
+	q, c, w := newTestQueue(t, Options{After: func(time.Duration) <-chan time.Time {
 		waiting <- struct{}{}
 		return nil
 	}})

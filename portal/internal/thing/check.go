@@ -29,7 +29,7 @@ var td11 []byte
 const MaxSize = 64 << 10
 
 var schema = sync.OnceValue(func() *jsonschema.Schema {
-	const name = "urn:edgebft:td-1.1" // its own name is an address, which nobody shall ever ask
+	const name = "urn:edgebft:td-1.1" // replaces the schema's $id, a URL that must never be fetched
 	doc, err := jsonschema.UnmarshalJSON(bytes.NewReader(td11))
 	if err == nil {
 		delete(doc.(map[string]any), "$id")
@@ -39,7 +39,7 @@ var schema = sync.OnceValue(func() *jsonschema.Schema {
 			return c.MustCompile(name)
 		}
 	}
-	panic(err) // it is part of the program
+	panic(err) // the embedded schema is known to be valid
 })
 
 // URN is the id of the description of a device.
@@ -47,17 +47,17 @@ func URN(chain uint32, device market.ID) string {
 	return fmt.Sprintf("urn:edgebft:%d:%x", chain, device)
 }
 
-// Check says what is wrong with a description, or which device of the chain it is for.
+// Check validates a description, and returns the ID of the device that it describes on the given chain.
 func Check(b []byte, chain uint32) (device market.ID, err error) {
 	if len(b) > MaxSize {
-		return device, fmt.Errorf("a description has at most %d bytes, this has %d", MaxSize, len(b))
+		return device, fmt.Errorf("a description may have at most %d bytes, got %d", MaxSize, len(b))
 	}
 	doc, err := jsonschema.UnmarshalJSON(bytes.NewReader(b))
 	if err != nil {
 		return device, fmt.Errorf("this is not JSON: %w", err)
 	}
 	if err := schema().Validate(doc); err != nil {
-		return device, fmt.Errorf("this is not a valid Thing Description 1.1: %s", short(err))
+		return device, fmt.Errorf("this is not a valid Thing Description 1.1: %s", summarise(err))
 	}
 	var t description
 	if err := json.Unmarshal(b, &t); err != nil {
@@ -67,23 +67,23 @@ func Check(b []byte, chain uint32) (device market.ID, err error) {
 	if n, err := hex.Decode(device[:], []byte(id[:min(len(id), 2*len(device))])); !ok || err != nil || n != len(device) || t.ID != URN(chain, device) {
 		return device, fmt.Errorf("its id is %q; it must be urn:edgebft:%d: and the device's id in lower-case hex", t.ID, chain)
 	}
-	return device, t.secured()
+	return device, t.checkSecurity()
 }
 
-// short is the beginning of what the schema finds wrong, on one line.
-func short(err error) string {
+// summarise returns the first few schema violations on one line.
+func summarise(err error) string {
 	var lines []string
 	for _, line := range strings.Split(err.Error(), "\n")[1:] {
 		lines = append(lines, strings.TrimLeft(line, " -"))
 	}
-	const most = 4
-	if len(lines) > most {
-		lines = append(lines[:most], fmt.Sprintf("and %d more", len(lines)-most))
+	const maxLines = 4
+	if len(lines) > maxLines {
+		lines = append(lines[:maxLines], fmt.Sprintf("and %d more", len(lines)-maxLines))
 	}
 	return strings.Join(lines, "; ")
 }
 
-// description is what the schema does not look at.
+// description holds the fields that need checks beyond the schema.
 type description struct {
 	ID                  string `json:"id"`
 	Security            names  `json:"security"`
@@ -105,7 +105,7 @@ type form struct {
 	Security names `json:"security"`
 }
 
-// names are one name, or a list.
+// names decodes from either a JSON string or a list of strings.
 type names []string
 
 // UnmarshalJSON implements json.Unmarshaler.
@@ -117,9 +117,9 @@ func (n *names) UnmarshalJSON(b []byte) error {
 	return json.Unmarshal(b, (*[]string)(n))
 }
 
-// secured demands that every kind of security that is named is defined: a client would otherwise not know how to log in, or take it
-// that nothing is needed.
-func (t *description) secured() error {
+// checkSecurity checks that every referenced security scheme is defined. Otherwise a client could not determine how to
+// log in, or would assume that no login is needed.
+func (t *description) checkSecurity() error {
 	used := slices.Clone(t.Security)
 	for _, d := range t.SecurityDefinitions {
 		used = append(append(used, d.OneOf...), d.AllOf...)
@@ -134,11 +134,11 @@ func (t *description) secured() error {
 		used = append(used, f.Security...)
 	}
 	slices.Sort(used)
-	var wrong []error
+	var errs []error
 	for _, name := range slices.Compact(used) {
 		if _, ok := t.SecurityDefinitions[name]; !ok {
-			wrong = append(wrong, fmt.Errorf("security %q is used, but not among the securityDefinitions", name))
+			errs = append(errs, fmt.Errorf("security %q is used, but not among the securityDefinitions", name))
 		}
 	}
-	return errors.Join(wrong...)
+	return errors.Join(errs...)
 }

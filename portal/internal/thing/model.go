@@ -10,15 +10,16 @@ import (
 	"github.com/santhosh-tekuri/jsonschema/v6"
 )
 
-// A model of devices may have a schema of its own, which the descriptions of its devices fit besides that of the W3C.
+// A device model may have its own schema. The descriptions of its devices must satisfy that schema as well as the
+// W3C's.
 
-// CheckSchema says what is wrong with the schema of a model.
+// CheckSchema validates the schema of a model.
 func CheckSchema(b []byte) error {
 	_, err := modelSchema(b)
 	return err
 }
 
-// CheckModel says what is wrong with a description that Check has found good, in the eyes of the schema of its device's model.
+// CheckModel validates a description against the schema of its device's model. The description must have passed Check.
 func CheckModel(schema, description []byte) error {
 	s, err := modelSchema(schema)
 	if err != nil {
@@ -27,7 +28,7 @@ func CheckModel(schema, description []byte) error {
 	doc, err := jsonschema.UnmarshalJSON(bytes.NewReader(description))
 	if err == nil {
 		if err = s.Validate(doc); err != nil {
-			err = errors.New(short(err))
+			err = errors.New(summarise(err))
 		}
 	}
 	return err
@@ -35,7 +36,7 @@ func CheckModel(schema, description []byte) error {
 
 func modelSchema(b []byte) (*jsonschema.Schema, error) {
 	if len(b) > MaxSize {
-		return nil, fmt.Errorf("a schema has at most %d bytes, this has %d", MaxSize, len(b))
+		return nil, fmt.Errorf("a schema may have at most %d bytes, got %d", MaxSize, len(b))
 	}
 	doc, err := jsonschema.UnmarshalJSON(bytes.NewReader(b))
 	if err != nil {
@@ -57,7 +58,8 @@ func modelSchema(b []byte) (*jsonschema.Schema, error) {
 	return s, nil
 }
 
-// reference returns the first reference in a schema. A few of them in a chain, each twice, would keep the portal busy for years.
+// reference returns the first reference keyword in a schema, or "". References are forbidden because a chain of
+// definitions that each refer twice to the next takes exponential time to validate.
 func reference(v any) string {
 	switch v := v.(type) {
 	case map[string]any:

@@ -17,7 +17,7 @@ func TestModels(t *testing.T) {
 	require.ErrorContains(t, CheckModel([]byte(schema), []byte(`{"title":"Plugs"}`)), "maxLength")
 	require.ErrorContains(t, CheckModel([]byte(schema), []byte(`{}`)), "title")
 
-	// Each definition has the next one twice: looking at all of them would never end.
+	// Each definition refers to the next one twice, so validation would take exponential time.
 	var b strings.Builder
 	b.WriteString(`{"allOf":[{"$ref":"#/$defs/0"}],"$defs":{"99":{}`)
 	for i := range 99 {

@@ -20,11 +20,11 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// suffix of the files, whose names are the hashes of their bytes.
+// suffix follows the content hash in the name of each stored file.
 const suffix = ".td.json"
 
-// block is what a file takes on a disk at least, in bytes.
-const block = 4096
+// blockSize is the minimum disk space that a file occupies, in bytes.
+const blockSize = 4096
 
 // Store keeps descriptions in a directory of its own.
 type Store struct {
@@ -41,10 +41,10 @@ type entry struct {
 	at   time.Time
 }
 
-// ErrFull says that there is no room, and nothing that could go.
+// ErrFull is returned if the store is at its limit and no description can be evicted.
 var ErrFull = errors.New("the description store is full")
 
-// Open returns the store in a directory, which it makes if need be. limit is in bytes.
+// Open opens the store in a directory, which it creates if necessary. limit is in bytes.
 func Open(dir string, limit int64) (*Store, error) {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return nil, err
@@ -64,12 +64,12 @@ func Open(dir string, limit int64) (*Store, error) {
 		if err != nil {
 			return nil, err
 		}
-		s.add(market.Hash(b), entry{room(info.Size()), info.ModTime()})
+		s.add(market.Hash(b), entry{diskUsage(info.Size()), info.ModTime()})
 	}
 	return s, nil
 }
 
-func room(size int64) int64 { return (size + block - 1) / block * block }
+func diskUsage(size int64) int64 { return (size + blockSize - 1) / blockSize * blockSize }
 
 func (s *Store) add(h market.Hash, e entry) {
 	s.files[h] = e
@@ -80,7 +80,7 @@ func (s *Store) path(h market.Hash) string {
 	return filepath.Join(s.dir, hex.EncodeToString(h[:])+suffix)
 }
 
-// Put keeps a description under its hash. If there is no room, older ones go whose hash nobody uses.
+// Put stores a description under its hash. If the store is full, it evicts the oldest descriptions that are not in use.
 func (s *Store) Put(b []byte, now time.Time, used func() map[market.Hash]bool) (h market.Hash, err error) {
 	h = sha256.Sum256(b)
 	s.mu.Lock()
@@ -88,9 +88,9 @@ func (s *Store) Put(b []byte, now time.Time, used func() map[market.Hash]bool) (
 	if _, ok := s.files[h]; ok {
 		return h, nil
 	}
-	e := entry{room(int64(len(b))), now}
+	e := entry{diskUsage(int64(len(b))), now}
 	if s.size+e.size > s.limit {
-		if err := s.clear(e.size, used()); err != nil {
+		if err := s.evict(e.size, used()); err != nil {
 			return h, err
 		}
 	}
@@ -101,18 +101,18 @@ func (s *Store) Put(b []byte, now time.Time, used func() map[market.Hash]bool) (
 	return h, nil
 }
 
-// clear makes room, and a little more than asked for, since it takes a look at everything.
-func (s *Store) clear(size int64, used map[market.Hash]bool) error {
-	var idle []market.Hash
+// evict frees space for size bytes. It frees a little extra, because each call scans all descriptions.
+func (s *Store) evict(size int64, used map[market.Hash]bool) error {
+	var unused []market.Hash
 	for h := range s.files {
 		if !used[h] {
-			idle = append(idle, h)
+			unused = append(unused, h)
 		}
 	}
-	slices.SortFunc(idle, func(a, b market.Hash) int {
+	slices.SortFunc(unused, func(a, b market.Hash) int {
 		return cmp.Or(s.files[a].at.Compare(s.files[b].at), strings.Compare(string(a[:]), string(b[:])))
 	})
-	for _, h := range idle {
+	for _, h := range unused {
 		if s.size+size <= s.limit-s.limit/16 {
 			break
 		}
@@ -136,7 +136,7 @@ func (s *Store) Has(h market.Hash) bool {
 	return ok
 }
 
-// Get returns the description with a hash; fs.ErrNotExist if there is none. A file that was changed is none.
+// Get returns the description with the given hash. It returns fs.ErrNotExist if the file is missing or was modified.
 func (s *Store) Get(h market.Hash) ([]byte, error) {
 	b, err := os.ReadFile(s.path(h))
 	if err == nil && sha256.Sum256(b) != h {

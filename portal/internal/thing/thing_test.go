@@ -50,7 +50,7 @@ func TestCheck(t *testing.T) {
 
 func TestStore(t *testing.T) {
 	dir := t.TempDir()
-	s, err := Open(dir, 4*block)
+	s, err := Open(dir, 4*blockSize)
 	require.NoError(t, err)
 	used := map[market.Hash]bool{}
 	in := func() map[market.Hash]bool { return used }
@@ -70,20 +70,20 @@ func TestStore(t *testing.T) {
 		put(text)
 	}
 	_, err = s.Get(second)
-	require.ErrorIs(t, err, fs.ErrNotExist, "the oldest that nobody uses")
+	require.ErrorIs(t, err, fs.ErrNotExist, "the oldest unused description is evicted")
 	b, err := s.Get(first)
 	require.NoError(t, err)
 	require.Equal(t, "1", string(b))
 
-	again, err := Open(dir, 4*block)
+	again, err := Open(dir, 4*blockSize)
 	require.NoError(t, err)
 	require.Equal(t, s.size, again.size)
 	for h := range s.files {
 		used[h] = true
 	}
-	_, err = again.Put([]byte(strings.Repeat("6", 3*block)), now, in)
+	_, err = again.Put([]byte(strings.Repeat("6", 3*blockSize)), now, in)
 	require.ErrorIs(t, err, ErrFull)
 	require.NoError(t, os.WriteFile(again.path(first), []byte("x"), 0o644))
 	_, err = again.Get(first)
-	require.ErrorIs(t, err, fs.ErrNotExist, "nobody gets what does not fit its hash")
+	require.ErrorIs(t, err, fs.ErrNotExist, "a file that does not match its hash is not served")
 }
