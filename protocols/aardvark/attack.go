@@ -11,23 +11,23 @@ import (
 	"github.com/edgebft/edgebft/protocols/pbft"
 )
 
-// SlowPrimary is the published attack on Aardvark. prefix is what the names of this package's options begin with
-// in a protocol that contains it. The attacker works out the bar from the proposals that it sees while it is
-// active: one that begins late (option after) knows of no earlier view.
+// SlowPrimary is the published attack on Aardvark. prefix is the prefix of Aardvark's option names in a protocol that
+// embeds Aardvark. The attacker computes the required throughput from the proposals that it sees while it is active, so
+// an attacker that starts late (option after) has no data on earlier views.
 func SlowPrimary(prefix string) protocols.Attack {
 	return adversary.Own("slow-primary", "as Aardvark's primary, delays proposals to stay just above the required throughput and just within the heartbeat timeout",
 		[]protocols.Option{{Name: "margin", Kind: protocols.OptionInt, Default: 20, Min: 0, Max: 1000, Doc: "margin above the required throughput, in thousandths"}},
 		Messages, func(c *protocols.Config, o protocols.Options) adversary.Behaviour {
-			return &slow{margin: o.Int("margin"), pause: leastHeartbeat(c.Options, prefix) * 3 / 4, expected: newExpectation(c, prefix)}
+			return &slowPrimary{margin: o.Int("margin"), maxPause: minHeartbeat(c.Options, prefix) * 3 / 4, expected: newThroughputMonitor(c, prefix)}
 		})
 }
 
-// slow is the behaviour of slow-primary.
-type slow struct {
+// slowPrimary is the behaviour of slow-primary.
+type slowPrimary struct {
 	adversary.Honest
 	margin   int
-	pause    time.Duration // longest that it dares
-	expected expectation   // as the others have it, taking proposals for decisions
+	maxPause time.Duration     // the longest pause that safely avoids the heartbeat timeout
+	expected throughputMonitor // mirrors the backups' monitor, counting proposals as decisions
 
 	view, seq uint64     // of the last proposal
 	held      []proposal // oldest first; the pipeline bounds them
@@ -40,8 +40,8 @@ type proposal struct {
 	m   *pbft.PrePrepare
 }
 
-// isNew follows the views, and reports whether a proposal is later than all before.
-func (s *slow) isNew(m *pbft.PrePrepare) bool {
+// isNew tracks view changes, and reports whether a proposal is later than all previous proposals.
+func (s *slowPrimary) isNew(m *pbft.PrePrepare) bool {
 	if m.View > s.view {
 		s.view, s.seq, s.held = m.View, 0, nil
 		s.expected.nextView()
@@ -54,36 +54,36 @@ func (s *slow) isNew(m *pbft.PrePrepare) bool {
 }
 
 // Receive implements adversary.Behaviour.
-func (s *slow) Receive(a *adversary.Actor, _ *protocols.Envelope, m protocols.WireMessage) {
+func (s *slowPrimary) Receive(a *adversary.Actor, _ *protocols.Envelope, m protocols.WireMessage) {
 	if p, ok := m.(*pbft.PrePrepare); ok && s.isNew(p) {
 		s.expected.decided(a.Now(), p.Seq, len(p.Requests))
 	}
 }
 
 // Send implements adversary.Behaviour.
-func (s *slow) Send(a *adversary.Actor, e protocols.Env, to protocols.Group, m protocols.WireMessage) {
+func (s *slowPrimary) Send(a *adversary.Actor, e protocols.Env, to protocols.Group, m protocols.WireMessage) {
 	p, proposes := m.(*pbft.PrePrepare)
 	switch {
 	case proposes && s.isNew(p):
 		s.held = append(s.held, proposal{e, slices.Clone(to), p})
 		s.release(a)
-	case proposes && len(s.held) > 0 && p.Seq >= s.held[0].m.Seq: // asked for, and not due yet
+	case proposes && len(s.held) > 0 && p.Seq >= s.held[0].m.Seq: // drop retransmissions of held proposals
 	default:
 		a.Pass(e, to, m)
 	}
 }
 
 // Timeout implements adversary.Behaviour.
-func (s *slow) Timeout(a *adversary.Actor, _ uint64) {
+func (s *slowPrimary) Timeout(a *adversary.Actor, _ uint64) {
 	s.timer = false
 	s.release(a)
 }
 
 // release sends the proposals that cannot wait any longer.
-func (s *slow) release(a *adversary.Actor) {
+func (s *slowPrimary) release(a *adversary.Actor) {
 	for e := &s.expected; len(s.held) > 0 && !s.timer; s.held = s.held[1:] {
 		p := s.held[0]
-		due := min(e.last.Add(s.pause), e.since.Add(e.bar.thousandths(1000+s.margin).time(e.requests+uint64(len(p.m.Requests)))))
+		due := min(e.last.Add(s.maxPause), e.since.Add(e.required.thousandths(1000+s.margin).durationOf(e.requests+uint64(len(p.m.Requests)))))
 		if wait := due.Sub(a.Now()); wait > 0 && e.slots > 0 {
 			s.timer = true
 			a.SetTimer(wait, 0)

@@ -4,14 +4,15 @@ package aardvark
 
 import "github.com/edgebft/edgebft/protocols"
 
-// Notes of the EventSuspect with which a replica says what its monitors found.
+// Notes of the EventSuspect that a replica emits when one of its monitors suspects the primary.
 const (
 	NotePause  = "no heartbeat"
 	NoteSlow   = "below the required throughput"
 	NoteUnfair = "a request is passed over"
 )
 
-// complain asks the others to leave the present view. Each finding does so again, since the message may be lost.
+// complain asks the other replicas to leave the current view. Every call resends COMPLAINT, since the message may be
+// lost.
 func (o *Orderer) complain(note string) {
 	if !o.complained() {
 		o.env.Emit(protocols.Event{Kind: protocols.EventSuspect, View: o.view, Peer: o.Primary(), Note: note})
@@ -19,24 +20,24 @@ func (o *Orderer) complain(note string) {
 	o.sendComplaint()
 }
 
-func (o *Orderer) complained() bool { return o.wants[o.self] > o.view }
+func (o *Orderer) complained() bool { return o.wantedViews[o.self] > o.view }
 
 func (o *Orderer) sendComplaint() {
 	o.env.Multicast(o.replicas, &Complaint{Next: o.view + 1})
 	o.onComplaint(o.self, o.view+1)
 }
 
-// onComplaint handles COMPLAINT, and VIEW-CHANGE as one.
+// onComplaint handles COMPLAINT. A VIEW-CHANGE also counts as a complaint.
 func (o *Orderer) onComplaint(from protocols.NodeID, next uint64) {
-	o.wants[from], o.news = max(o.wants[from], next), true
+	o.wantedViews[from], o.newComplaints = max(o.wantedViews[from], next), true
 }
 
-// tally joins f+1 complaints, one of which is a correct replica's, and leaves the view with 2f+1: then all correct
-// replicas get f+1, and nobody leaves alone.
+// tally counts the complaints. With f+1, at least one is from a correct replica, so this replica complains too. With
+// 2f+1 it leaves the view: all correct replicas then receive f+1 complaints, so no replica leaves alone.
 func (o *Orderer) tally() {
-	o.news = false
+	o.newComplaints = false
 	count := 0
-	for _, next := range o.wants {
+	for _, next := range o.wantedViews {
 		if next > o.view {
 			count++
 		}

@@ -14,12 +14,12 @@
 //	signed REQUEST             NewClient, Orderer.Submit, shell.Ready
 //	PRE-PREPARE to REPLY       pbft.Orderer, smr.Replica
 //	heartbeat                  Orderer.onTick, heartbeat
-//	required throughput        shell.Deliver, expectation
-//	fairness                   Orderer.onTick, onForward, shell.Deliver, suspect
+//	required throughput        shell.Deliver, throughputMonitor
+//	fairness                   Orderer.onTick, onForward, shell.Deliver, fairnessMonitor
 //	vote for a view change     Orderer.complain, tally
 //
 // The constants (90 %, 1 % per checkpoint, 5 s) are those that Aublin, Ben Mokhtar and Quéma report in "RBFT",
-// ICDCS 2013. So is the attack slow-primary.
+// ICDCS 2013. The attack slow-primary is also from that paper.
 //
 // # Decisions
 //

@@ -11,7 +11,8 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// Options are PBFT's and those of the monitors. Clients always ask all replicas.
+// Options returns PBFT's options and the monitors' options. It omits ask_all, because clients always send to all
+// replicas.
 func Options() []protocols.Option {
 	return append(slices.DeleteFunc(pbft.Options(), func(o protocols.Option) bool { return o.Name == "ask_all" }),
 		protocols.Option{Name: "heartbeat", Kind: protocols.OptionDuration, Default: int64(40 * time.Millisecond), Min: int64(time.Millisecond), Max: int64(time.Hour), Hops: 4, Doc: "maximum pause of a primary while a request is pending, in addition to batch_delay and idle_delay; doubles on expiry"},
@@ -24,7 +25,7 @@ func Options() []protocols.Option {
 
 // Protocol registers Aardvark.
 func Protocol() protocols.Entry {
-	e := pbft.Protocol() // its observers, points and attacks all apply
+	e := pbft.Protocol() // PBFT's observers, failpoints and attacks all apply
 	e.Name, e.Doc = "aardvark", "PBFT with signed requests; replaces primaries that pause, are unfair or are slower than their predecessors"
 	e.Paper = "Clement, Wong, Alvisi, Dahlin, Marchetti: Making Byzantine Fault Tolerant Systems Tolerate Byzantine Faults, NSDI 2009"
 	e.Options, e.Messages = Options(), Messages
@@ -39,7 +40,8 @@ func NewReplica(c *protocols.Config) *smr.Replica {
 	oc := pbft.Configure(c)
 	return smr.NewReplica(c, NewOrderer(c), smr.ReplicaOptions{
 		Window: 1, TransferTimeout: 2 * oc.Resend,
-		// Late, since each copy costs the primary a signature check. What it may be blamed for comes sooner, by FORWARD.
+		// Relay late, since each copy costs the primary a signature check. FORWARD sends a request sooner if the primary
+		// could be suspected because of it.
 		RelayAfter:    oc.Timeout / 2,
 		SnapshotEvery: uint64(c.Options.Int("snapshot_every")),
 		Block:         uint64(c.Options.Int("block")), Certificates: c.Options.Int("certificates"),

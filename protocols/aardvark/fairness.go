@@ -4,36 +4,37 @@ package aardvark
 
 import "github.com/edgebft/edgebft/protocols"
 
-// suspect is the oldest request, which the primary may be passing over. A correct
-// one proposes in the order of arrival, so that each other client has one request before it at most.
-type suspect struct {
+// fairnessMonitor watches the oldest request, which the primary may be ignoring. A correct primary proposes in order of
+// arrival, so at most one request of each other client precedes it.
+type fairnessMonitor struct {
 	key       protocols.RequestKey
 	watched   bool
-	passed    bool // another client has been served twice meanwhile
+	overtaken bool // another client has been served twice meanwhile
 	forwarded bool
 	from      protocols.Time           // when the primary should have the forwarded copy
-	ahead     map[protocols.NodeID]int // requests of each client that were ordered since
+	ahead     map[protocols.NodeID]int // per client: the requests that were ordered ahead of the watched request
 }
 
-// aheadMax bounds the clients that are counted; further ones are not.
+// aheadMax bounds the number of clients that are tracked; further clients are ignored.
 const aheadMax = 1 << 16
 
-func (s *suspect) is(k protocols.RequestKey) bool { return s.watched && s.key == k }
+func (s *fairnessMonitor) watches(k protocols.RequestKey) bool { return s.watched && s.key == k }
 
-func (s *suspect) watch(k protocols.RequestKey) {
-	*s = suspect{key: k, watched: true, ahead: make(map[protocols.NodeID]int)}
+func (s *fairnessMonitor) watch(k protocols.RequestKey) {
+	*s = fairnessMonitor{key: k, watched: true, ahead: make(map[protocols.NodeID]int)}
 }
 
-// forward notes that the request was sent to the primary. Only what is ordered after its arrival counts against the primary.
-func (s *suspect) forward(arrival protocols.Time) {
+// forward records that the request was sent to the primary. Only requests ordered after its arrival count against the
+// primary.
+func (s *fairnessMonitor) forward(arrival protocols.Time) {
 	s.forwarded, s.from = true, arrival
 	clear(s.ahead)
 }
 
-// ordered notes a new request in the order, and returns how often its client has got ahead of the forwarded one.
-func (s *suspect) ordered(k protocols.RequestKey, now protocols.Time) int {
-	if s.watched && k.Client == s.key.Client { // it is served, or has given the request up
-		*s = suspect{}
+// ordered records a newly ordered request, and returns how often its client has overtaken the forwarded request.
+func (s *fairnessMonitor) ordered(k protocols.RequestKey, now protocols.Time) int {
+	if s.watched && k.Client == s.key.Client { // the client was served, or has abandoned the request
+		*s = fairnessMonitor{}
 	}
 	if !s.watched || now < s.from {
 		return 0
@@ -42,7 +43,7 @@ func (s *suspect) ordered(k protocols.RequestKey, now protocols.Time) int {
 		s.ahead[k.Client]++
 	}
 	if !s.forwarded {
-		s.passed = s.passed || s.ahead[k.Client] > 1
+		s.overtaken = s.overtaken || s.ahead[k.Client] > 1
 		return 0
 	}
 	return s.ahead[k.Client]

@@ -23,13 +23,13 @@ const (
 	TagForward   protocols.Tag = 0x0F02
 )
 
-// Complaint (COMPLAINT) says that its sender wants to leave all views below Next.
+// Complaint (COMPLAINT) announces that its sender wants to leave all views below Next.
 type Complaint struct{ Next uint64 }
 
 // Tag implements protocols.Message.
 func (*Complaint) Tag() protocols.Tag { return TagComplaint }
 
-// Forward (FORWARD) gives the primary a request that a backup is about to hold against it.
+// Forward (FORWARD) passes a request to the primary, before a backup suspects the primary of ignoring it.
 type Forward struct{ Request protocols.Request }
 
 // Tag implements protocols.Message.

@@ -12,18 +12,18 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-func TestTheBarFollowsTheLastNViews(t *testing.T) {
-	e := expectation{share: 900, rise: 10, grace: time.Hour, interval: 1, views: 4}
-	for i, c := range []struct{ reached, bar int }{{100, 90}, {10, 90}, {20, 90}, {10, 90}, {10, 18}, {200, 180}} {
+func TestRequiredThroughputFollowsTheLastNViews(t *testing.T) {
+	e := throughputMonitor{share: 900, rise: 10, grace: time.Hour, interval: 1, views: 4}
+	for i, c := range []struct{ reached, required int }{{100, 90}, {10, 90}, {20, 90}, {10, 90}, {10, 18}, {200, 180}} {
 		e.decided(0, 1, 0)
 		e.decided(protocols.Time(time.Second), 2, c.reached)
 		e.nextView()
-		require.Equal(t, rate(1000*c.bar), e.bar, "after view %d", i)
+		require.Equal(t, rate(1000*c.required), e.required, "after view %d", i)
 	}
 }
 
 func TestALongPauseIsNotHeldAgainstThePrimary(t *testing.T) {
-	e := expectation{share: 900, grace: 5 * time.Second, interval: 1, bar: 90_000}
+	e := throughputMonitor{share: 900, grace: 5 * time.Second, interval: 1, required: 90_000}
 	at := func(s int) protocols.Time { return protocols.Time(time.Duration(s) * time.Second) }
 	require.False(t, e.decided(at(0), 1, 1))
 	require.False(t, e.decided(at(1), 2, 100))
@@ -31,40 +31,40 @@ func TestALongPauseIsNotHeldAgainstThePrimary(t *testing.T) {
 	require.True(t, e.decided(at(3601), 4, 1))
 }
 
-func TestHeartbeatDoublesAndComesBack(t *testing.T) {
-	h := heartbeat{least: 40 * ms, period: 40 * ms, most: 160 * ms}
+func TestHeartbeatTimeoutDoublesAndHalves(t *testing.T) {
+	h := heartbeat{minPeriod: 40 * ms, period: 40 * ms, maxPeriod: 160 * ms}
 	require.False(t, h.missed(h.last.Add(39*ms)))
 	for _, want := range []time.Duration{80 * ms, 160 * ms, 160 * ms} {
 		require.True(t, h.missed(h.last.Add(h.period)))
 		require.Equal(t, want, h.period)
 	}
 	h.nextView(h.last, true)
-	require.Equal(t, 160*ms, h.period, "that view needed it")
+	require.Equal(t, 160*ms, h.period, "the view needed the long timeout")
 	h.nextView(h.last, false)
-	require.Equal(t, 160*ms, h.period, "that one was too short to tell")
+	require.Equal(t, 160*ms, h.period, "the view was too short to measure")
 	for _, want := range []time.Duration{80 * ms, 40 * ms, 40 * ms} {
 		h.nextView(h.last, true)
 		require.Equal(t, want, h.period)
 	}
 }
 
-// stage is a host and a shell at which only timestamp 1 is executed.
-type stage struct {
+// stubHost is an Env and a shell that reports only timestamp 1 as executed.
+type stubHost struct {
 	protocols.Env
 	smr.Shell
 }
 
-func (stage) Now() protocols.Time                                           { return 0 }
-func (stage) Done(k protocols.RequestKey) bool                              { return k.Timestamp == 1 }
-func (stage) Deliver(uint64, uint64, protocols.Digest, []protocols.Request) {}
+func (stubHost) Now() protocols.Time                                           { return 0 }
+func (stubHost) Done(k protocols.RequestKey) bool                              { return k.Timestamp == 1 }
+func (stubHost) Deliver(uint64, uint64, protocols.Digest, []protocols.Request) {}
 
-func TestCopiesAreNoThroughput(t *testing.T) {
+func TestDuplicatesDoNotCountAsThroughput(t *testing.T) {
 	set, err := protocols.ResolveOptions(Options(), nil)
 	require.NoError(t, err)
 	o := NewOrderer(&protocols.Config{N: 4, F: 1, Options: set})
-	o.env = stage{}
-	s := shell{stage{}, o}
+	o.env = stubHost{}
+	s := shell{stubHost{}, o}
 	s.Deliver(1, 0, protocols.Digest{}, nil)
 	s.Deliver(2, 0, protocols.Digest{}, []protocols.Request{{Timestamp: 1}, {Timestamp: 2}, {Timestamp: 2}})
-	require.EqualValues(t, 1, o.expected.requests)
+	require.EqualValues(t, 1, o.throughput.requests)
 }

@@ -8,8 +8,8 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// Orderer is PBFT's orderer under the eyes of the monitors. It embeds that, so that a shell finds all
-// its optional methods.
+// Orderer adds Aardvark's monitors to PBFT's orderer. It embeds that orderer, so that a shell finds all its optional
+// methods.
 type Orderer struct {
 	*pbft.Orderer
 	self         protocols.NodeID
@@ -19,22 +19,23 @@ type Orderer struct {
 
 	env   protocols.Env
 	shell smr.Shell
-	// What is delivered, or is not, says nothing of the primary, since the log is replayed or there is no state yet.
-	replaying, blank bool
+	// While the log is being replayed or the state is missing, deliveries do not reflect the primary's behaviour.
+	replaying, awaitingState bool
 
-	view     uint64       // that is monitored: the last one that this replica took part in
-	waiting  *smr.Pending // until they are delivered
-	timer    protocols.TimerID
-	tickAt   protocols.Time // when it is due
-	expected expectation
-	heart    heartbeat
-	suspect  suspect
-	fresh    map[protocols.RequestKey]bool // of the last batch, which a liar may fill with copies of one
+	view       uint64       // the monitored view: the last view in which this replica took part
+	waiting    *smr.Pending // requests that have not been delivered yet
+	timer      protocols.TimerID
+	tickAt     protocols.Time // when the timer is due
+	throughput throughputMonitor
+	heart      heartbeat
+	fairness   fairnessMonitor
+	// distinct new requests of the last batch; a Byzantine primary may pad it with duplicates
+	fresh map[protocols.RequestKey]bool
 
-	accepted, delivered uint64 // the last slots in this view
+	accepted, delivered uint64 // the last accepted and delivered slots in this view
 
-	wants []uint64 // per replica: the view that it wants at least
-	news  bool     // in wants, since the last tally
+	wantedViews   []uint64 // per replica: the highest view that it has asked for
+	newComplaints bool     // wantedViews may have changed since the last tally
 }
 
 const timerTick uint32 = 0x0F01
@@ -44,16 +45,16 @@ const heartbeatTrips = 4
 
 // NewOrderer returns an orderer for a configuration with the options of this package.
 func NewOrderer(c *protocols.Config) *Orderer {
-	oc, least := pbft.Configure(c), leastHeartbeat(c.Options, "")
+	oc, least := pbft.Configure(c), minHeartbeat(c.Options, "")
 	return &Orderer{
 		Orderer: pbft.NewOrderer(oc), self: c.Self, replicas: c.Replicas,
 		weak: protocols.WeakQuorum(c.F), quorum: protocols.Quorum(c.N, c.F),
-		overtake: c.Options.Int("overtake"),
-		waiting:  smr.NewFairPending(oc.PendingMax, oc.PendingPerClient),
-		expected: newExpectation(c, ""),
-		heart:    heartbeat{least: least, period: least, most: max(least, oc.MaxTimeout)},
-		fresh:    make(map[protocols.RequestKey]bool),
-		wants:    make([]uint64, c.N),
+		overtake:    c.Options.Int("overtake"),
+		waiting:     smr.NewFairPending(oc.PendingMax, oc.PendingPerClient),
+		throughput:  newThroughputMonitor(c, ""),
+		heart:       heartbeat{minPeriod: least, period: least, maxPeriod: max(least, oc.MaxTimeout)},
+		fresh:       make(map[protocols.RequestKey]bool),
+		wantedViews: make([]uint64, c.N),
 	}
 }
 
@@ -63,9 +64,9 @@ func (o *Orderer) Begin(s smr.Shell, slot uint64, digest protocols.Digest) {
 	o.Orderer.Begin(shell{s, o}, slot, digest)
 }
 
-// AwaitState is that of pbft.Orderer; the monitors rest, too.
+// AwaitState calls pbft.Orderer.AwaitState, and also suspends the monitors.
 func (o *Orderer) AwaitState() {
-	o.blank = true
+	o.awaitingState = true
 	o.Orderer.AwaitState()
 }
 
@@ -74,15 +75,15 @@ func (o *Orderer) Start(env protocols.Env, boot protocols.Boot) {
 	o.env, o.replaying = env, true
 	o.Orderer.Start(env, boot)
 	o.replaying = false
-	o.review()
+	o.updateMonitors()
 }
 
-// Jump implements smr.Orderer. This replica has not seen what the primary did meanwhile.
+// Jump implements smr.Orderer. It resets the monitors, which have not observed the skipped slots.
 func (o *Orderer) Jump(slot uint64, digest protocols.Digest) {
-	o.blank, o.suspect, o.heart.last = false, suspect{}, o.env.Now()
-	o.expected.restart()
+	o.awaitingState, o.fairness, o.heart.last = false, fairnessMonitor{}, o.env.Now()
+	o.throughput.restart()
 	o.Orderer.Jump(slot, digest)
-	o.review()
+	o.updateMonitors()
 }
 
 // Submit implements smr.Orderer. It takes signed requests only.
@@ -95,12 +96,12 @@ func (o *Orderer) Submit(r *protocols.Request) {
 	}
 	o.waiting.Add(r, o.env.Now())
 	o.Orderer.Submit(r)
-	o.review()
+	o.updateMonitors()
 }
 
 // Receive implements protocols.Node.
 func (o *Orderer) Receive(e *protocols.Envelope, m protocols.Message, v protocols.Verdicts) {
-	if !e.Local && e.From.IsReplica() && int(e.From) < len(o.wants) {
+	if !e.Local && e.From.IsReplica() && int(e.From) < len(o.wantedViews) {
 		switch m := m.(type) {
 		case *Complaint:
 			o.onComplaint(e.From, m.Next)
@@ -111,7 +112,7 @@ func (o *Orderer) Receive(e *protocols.Envelope, m protocols.Message, v protocol
 		}
 	}
 	o.Orderer.Receive(e, m, v)
-	o.review()
+	o.updateMonitors()
 }
 
 // onForward handles FORWARD.
@@ -128,40 +129,44 @@ func (o *Orderer) Timeout(t protocols.Timer) {
 	} else {
 		o.Orderer.Timeout(t)
 	}
-	o.review()
+	o.updateMonitors()
 }
 
-// review follows PBFT into a new view and acts on complaints. It runs when PBFT's handler has
-// returned: a view must not be left in the middle of a delivery.
-func (o *Orderer) review() {
+// updateMonitors resets the monitors when PBFT enters a new view, and acts on complaints. It runs after PBFT's handler
+// has returned, because a view must not be left in the middle of a delivery.
+func (o *Orderer) updateMonitors() {
 	o.heart.floor = heartbeatTrips * o.RoundTrip()
-	if o.timer != 0 && o.tickAt.Sub(o.env.Now()) > o.heart.wait()/4 { // the tick was set for a slower network
+	if o.timer != 0 && o.tickAt.Sub(o.env.Now()) > o.heart.timeout()/4 { // the tick was set for a slower network
 		o.env.CancelTimer(o.timer)
 		o.timer = 0
 	}
 	if o.Active() && o.View() != o.view {
-		o.view, o.suspect, o.news = o.View(), suspect{}, true
+		o.view, o.fairness, o.newComplaints = o.View(), fairnessMonitor{}, true
 		o.accepted = 0
-		o.heart.nextView(o.env.Now(), o.expected.measured)
-		o.expected.nextView()
+		o.heart.nextView(o.env.Now(), o.throughput.measured)
+		o.throughput.nextView()
 		o.env.CancelTimer(o.timer)
 		o.timer = 0
 	}
-	if o.news && o.monitors() {
+	if o.newComplaints && o.monitoring() {
 		o.tally()
 	}
-	if o.timer == 0 && o.waiting.Len() > 0 && o.monitorsAnother() {
-		o.timer, o.tickAt = o.env.SetTimer(o.heart.wait()/4, timerTick, 0), o.env.Now().Add(o.heart.wait()/4)
+	if o.timer == 0 && o.waiting.Len() > 0 && o.monitoringAsBackup() {
+		o.timer, o.tickAt = o.env.SetTimer(o.heart.timeout()/4, timerTick, 0), o.env.Now().Add(o.heart.timeout()/4)
 	}
 }
 
-// monitors reports whether this replica takes part in the view that the monitors are set for.
-func (o *Orderer) monitors() bool { return o.Active() && o.View() == o.view && !o.replaying }
+// monitoring reports whether this replica takes part in the view that the monitors are set for.
+func (o *Orderer) monitoring() bool { return o.Active() && o.View() == o.view && !o.replaying }
 
-// monitorsAnother reports whether it is a backup there that can tell what waits.
-func (o *Orderer) monitorsAnother() bool { return o.monitors() && !o.blank && o.Primary() != o.self }
+// monitoringAsBackup reports whether this replica is a backup in the monitored view, and has the state that it needs to
+// determine which requests are pending.
+func (o *Orderer) monitoringAsBackup() bool {
+	return o.monitoring() && !o.awaitingState && o.Primary() != o.self
+}
 
-// oldest returns the request that has waited longest, or nil. Some were executed by others, whose state is here now.
+// oldest returns the longest-waiting request, or nil. It drops requests that are no longer pending, for example after a
+// state transfer.
 func (o *Orderer) oldest() *protocols.Request {
 	for {
 		r := o.waiting.Oldest()
@@ -169,42 +174,43 @@ func (o *Orderer) oldest() *protocols.Request {
 			return r
 		}
 		o.waiting.Remove(r.Key())
-		if o.suspect.is(r.Key()) {
-			o.suspect = suspect{}
+		if o.fairness.watches(r.Key()) {
+			o.fairness = fairnessMonitor{}
 		}
 	}
 }
 
-// onTick looks at the oldest request four times in a heartbeat.
+// onTick checks the oldest request, four times per heartbeat timeout.
 func (o *Orderer) onTick() {
 	o.timer = 0
-	o.heart.late(o.env.Now(), o.env.Now().Sub(o.tickAt))
-	if !o.monitorsAnother() || o.oldest() == nil {
+	o.heart.noteLateTick(o.env.Now(), o.env.Now().Sub(o.tickAt))
+	if !o.monitoringAsBackup() || o.oldest() == nil {
 		return
 	}
-	now, half := o.env.Now(), o.heart.wait()/2
+	now, half := o.env.Now(), o.heart.timeout()/2
 	r, since := o.waiting.OldestAwaited()
-	if !o.suspect.is(r.Key()) {
-		o.suspect.watch(r.Key())
+	if !o.fairness.watches(r.Key()) {
+		o.fairness.watch(r.Key())
 	}
-	if now.Sub(since) >= half && !o.suspect.forwarded && o.missing(now) {
+	if now.Sub(since) >= half && !o.fairness.forwarded && o.primaryLacksRequest(now) {
 		o.env.Send(o.Primary(), &Forward{Request: *r})
-		o.suspect.forward(now.Add(half))
+		o.fairness.forward(now.Add(half))
 	}
 	if o.heart.missed(now) {
 		o.complain(NotePause)
 	}
 }
 
-// missing reports whether the primary seems to lack the oldest request: it serves later ones, or it pauses with no
-// proposal in flight. A request that only waits in a long queue is not forwarded, since the copy would lengthen that queue.
-func (o *Orderer) missing(now protocols.Time) bool {
-	return o.suspect.passed || now.Sub(o.heart.last) >= o.heart.wait()/2 && o.accepted <= o.delivered
+// primaryLacksRequest reports whether the primary seems to lack the oldest request: it serves later requests, or it
+// pauses with no proposal in flight. A request that only waits in a long queue is not forwarded, since the copy would
+// lengthen that queue.
+func (o *Orderer) primaryLacksRequest(now protocols.Time) bool {
+	return o.fairness.overtaken || now.Sub(o.heart.last) >= o.heart.timeout()/2 && o.accepted <= o.delivered
 }
 
 // Bounds implements protocols.Bounded.
 func (o *Orderer) Bounds(dst []protocols.Bound) []protocols.Bound {
 	return append(o.Orderer.Bounds(dst),
 		protocols.Bound{Quantity: "requests that the monitors wait for", Value: uint64(o.waiting.Len()), Max: uint64(o.waiting.Max())},
-		protocols.Bound{Quantity: "clients that got ahead of a request", Value: uint64(len(o.suspect.ahead)), Max: aheadMax})
+		protocols.Bound{Quantity: "clients that got ahead of a request", Value: uint64(len(o.fairness.ahead)), Max: aheadMax})
 }

@@ -21,11 +21,11 @@ func TestRequestsInALongQueueAreNotForwarded(t *testing.T) {
 	w.World.Finish(t, time.Second)
 	require.Greater(t, w.slowest(), 120*ms)
 	require.Zero(t, sent[TagForward])
-	require.Empty(t, w.found)
+	require.Empty(t, w.suspicions)
 }
 
 // Checking the signatures of the burst takes each replica longer than a heartbeat.
-func TestBurstEndsNoView(t *testing.T) {
+func TestBurstCausesNoViewChange(t *testing.T) {
 	pi4, err := profile.Load("pi4")
 	require.NoError(t, err)
 	var log cluster.Events

@@ -7,7 +7,7 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// shell stands between PBFT and the replica, and shows the monitors what is proposed and decided.
+// shell intercepts PBFT's calls to the replica, and reports proposals and decisions to the monitors.
 type shell struct {
 	smr.Shell
 	o *Orderer
@@ -36,26 +36,26 @@ func (s shell) Deliver(slot, view uint64, digest protocols.Digest, batch []proto
 		k := batch[i].Key()
 		if !s.Done(k) && !o.fresh[k] {
 			o.fresh[k] = true
-			ahead = max(ahead, o.suspect.ordered(k, now))
+			ahead = max(ahead, o.fairness.ordered(k, now))
 		}
 		o.waiting.Remove(k)
 	}
 	s.Shell.Deliver(slot, view, digest, batch)
-	if !o.monitors() {
+	if !o.monitoring() {
 		return
 	}
-	if o.expected.decided(now, slot, len(o.fresh)) {
+	if o.throughput.decided(now, slot, len(o.fresh)) {
 		o.complain(NoteSlow)
 	}
 	if ahead > o.overtake {
-		o.suspect = suspect{} // it is forwarded once more
+		o.fairness = fairnessMonitor{} // the request will be forwarded again
 		o.complain(NoteUnfair)
 	}
 }
 
-// beat notes a sign of life of the primary. A pause counts only while something waits.
+// beat records a heartbeat of the primary. A pause counts only while a request is pending.
 func (o *Orderer) beat() {
-	if o.waiting.Len() > 0 && o.monitorsAnother() {
+	if o.waiting.Len() > 0 && o.monitoringAsBackup() {
 		o.heart.beat(o.env.Now())
 	}
 }

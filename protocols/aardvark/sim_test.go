@@ -27,18 +27,18 @@ func TestCommonCaseThenSilence(t *testing.T) {
 	}, sent)
 }
 
-// A client of PBFT signs only when it sends a request again.
+// A PBFT client signs only its retransmissions.
 func TestRequestsMustBeSigned(t *testing.T) {
 	for name, c := range map[string]struct {
-		careless bool // the primary is one of PBFT
-		never    protocols.Tag
+		pbftPrimary bool // the primary runs plain PBFT
+		never       protocols.Tag
 	}{"none is proposed": {false, pbft.TagPrePrepare}, "none is voted for": {true, pbft.TagPrepare}} {
 		t.Run(name, func(t *testing.T) {
 			e, sent := Protocol(), make(map[protocols.Tag]int)
 			e.Options = append(e.Options, protocols.Option{Name: "ask_all", Kind: protocols.OptionBool})
 			e.NewClient = pbft.Protocol().NewClient
 			w := newWorld(t, cluster.Setup{Entry: e, Clients: 1, PerClient: 1, Taps: counting(sent), Replica: func(cfg *protocols.Config) []protocols.Node {
-				if c.careless && cfg.Self == 0 {
+				if c.pbftPrimary && cfg.Self == 0 {
 					return pbft.Protocol().NewReplica(cfg)
 				}
 				return e.NewReplica(cfg)
@@ -55,7 +55,7 @@ func TestHeartbeatReplacesASilentPrimary(t *testing.T) {
 	w.Run(t, 22*ms)
 	require.NoError(t, w.Sim.Crash(0))
 	w.World.Finish(t, time.Minute)
-	require.Equal(t, map[string]int{NotePause: 3}, w.found)
+	require.Equal(t, map[string]int{NotePause: 3}, w.suspicions)
 	require.Len(t, w.entered, 1)
 	require.Less(t, w.slowest(), 70*ms, "PBFT's own timer takes a second")
 }
@@ -65,12 +65,12 @@ func TestHeartbeatAdaptsToAWideArea(t *testing.T) {
 	far.Paths[0][0].Floor = int64(100 * ms)
 	w := newWorld(t, cluster.Setup{Clients: 1, PerClient: 50, Topology: far})
 	w.World.Finish(t, time.Minute)
-	require.Less(t, w.entered[len(w.entered)-1], 3*time.Second, "of more than 25")
+	require.Less(t, w.entered[len(w.entered)-1], 3*time.Second, "view changes stop early in a run of more than 25 s")
 	last := w.Samples[len(w.Samples)-1]
 	require.Equal(t, 500*ms, last.Finished.Sub(last.Sent))
 }
 
-func TestAClientThatLeavesOutThePrimaryEndsNoView(t *testing.T) {
+func TestClientThatSkipsThePrimaryCausesNoViewChange(t *testing.T) {
 	w := newWorld(t, cluster.Setup{Clients: 1, PerClient: 5, Taps: actors{protocols.FirstClient: cluster.Hook(func(_ protocols.Env, to protocols.NodeID, m wire) wire {
 		if to == 0 {
 			return nil
@@ -78,12 +78,13 @@ func TestAClientThatLeavesOutThePrimaryEndsNoView(t *testing.T) {
 		return m
 	})}})
 	w.World.Finish(t, time.Minute)
-	require.Empty(t, w.found)
+	require.Empty(t, w.suspicions)
 	require.Less(t, w.slowest(), 40*ms)
 }
 
 func TestAnUnfairPrimaryIsReplaced(t *testing.T) {
-	// To the backups it is all one whether the primary ignores the first client or never hears of it.
+	// The backups cannot distinguish a primary that ignores the first client from a primary that never receives its
+	// requests.
 	w := newWorld(t, cluster.Setup{Plan: []cluster.Shift{{Ops: 1}, {Ops: 100}}, Taps: everywhere(func(env protocols.Env, to protocols.NodeID, m wire) wire {
 		if to == 0 && (env.Self().IsClient() || m.Tag() == TagForward) {
 			return nil
@@ -91,29 +92,29 @@ func TestAnUnfairPrimaryIsReplaced(t *testing.T) {
 		return m
 	})})
 	w.World.Finish(t, time.Minute)
-	require.Equal(t, map[string]int{NoteUnfair: 3}, w.found)
+	require.Equal(t, map[string]int{NoteUnfair: 3}, w.suspicions)
 	require.Len(t, w.entered, 1)
 	require.Less(t, w.slowest(), 80*ms)
 }
 
-// quick has views of about half a second.
-var quick = options{"grace": int64(300 * ms), "checkpoint": 8}
+// shortViews holds options with which a view lasts about half a second.
+var shortViews = options{"grace": int64(300 * ms), "checkpoint": 8}
 
-func TestTheBarRisesUntilTheViewChanges(t *testing.T) {
-	w := newWorld(t, cluster.Setup{Clients: 1, PerClient: 400, Options: quick})
+func TestRequiredThroughputRisesUntilTheViewChanges(t *testing.T) {
+	w := newWorld(t, cluster.Setup{Clients: 1, PerClient: 400, Options: shortViews})
 	w.World.Finish(t, time.Minute)
-	require.Equal(t, map[string]int{NoteSlow: 4 * 2}, w.found)
+	require.Equal(t, map[string]int{NoteSlow: 4 * 2}, w.suspicions)
 	require.Len(t, w.entered, 2)
-	// The grace, and 11 steps of 1 % from 90 % to above 100 %, at one checkpoint in 40 ms.
+	// The grace period, plus 11 steps of 1 % from 90 % to above 100 %, at one checkpoint per 40 ms.
 	require.InDelta(t, 300*ms+11*40*ms, w.entered[1]-w.entered[0], float64(60*ms))
 }
 
 func TestSlowPrimary(t *testing.T) {
-	// second returns how long view 1 lasts, and the requests per second in it.
-	second := func(believed options) (time.Duration, float64) {
-		w := newWorld(t, cluster.Setup{Clients: 1, PerClient: 350, Options: quick, Liars: attacker(t, 1, believed)})
+	// measureView1 returns the duration of view 1, and its throughput in requests per second.
+	measureView1 := func(assumed options) (time.Duration, float64) {
+		w := newWorld(t, cluster.Setup{Clients: 1, PerClient: 350, Options: shortViews, Liars: attacker(t, 1, assumed)})
 		w.World.Finish(t, time.Minute)
-		require.Zero(t, w.found[NotePause])
+		require.Zero(t, w.suspicions[NotePause])
 		n, d := 0, w.entered[1]-w.entered[0]
 		for _, s := range w.Samples {
 			if at := time.Duration(s.Finished); at > w.entered[0] && at <= w.entered[1] {
@@ -122,20 +123,20 @@ func TestSlowPrimary(t *testing.T) {
 		}
 		return d, float64(n) / d.Seconds()
 	}
-	t.Run("just above the bar it outlasts the grace", func(t *testing.T) {
-		d, rate := second(options{"grace": int64(time.Hour), "checkpoint": 8})
+	t.Run("just above the required throughput it outlasts the grace period", func(t *testing.T) {
+		d, rate := measureView1(options{"grace": int64(time.Hour), "checkpoint": 8})
 		require.Greater(t, d, 300*ms)
 		require.InDelta(t, 0.92*200, rate, 5, "200 without the attack")
 	})
-	t.Run("below the bar it does not", func(t *testing.T) {
-		d, _ := second(options{"required": 800, "checkpoint": 8})
+	t.Run("below the required throughput it is replaced", func(t *testing.T) {
+		d, _ := measureView1(options{"required": 800, "checkpoint": 8})
 		require.Less(t, d, 120*ms)
 	})
 }
 
 func TestComplaints(t *testing.T) {
 	for impatient, views := range []int{0, 0, 1} {
-		// The last replicas find fault with any primary.
+		// The last replicas have such a short heartbeat timeout that they suspect any primary.
 		w := newWorld(t, cluster.Setup{Clients: 1, PerClient: 20, Replica: func(c *protocols.Config) []protocols.Node {
 			if own := *c; int(c.Self) >= 4-impatient {
 				own.Options = c.Options.With(options{"heartbeat": int64(ms)})
@@ -147,7 +148,7 @@ func TestComplaints(t *testing.T) {
 		require.Len(t, w.entered, views, "%d complain", impatient)
 		w.World.Finish(t, time.Minute)
 		if impatient == 1 {
-			require.Equal(t, 1, w.found[NotePause])
+			require.Equal(t, 1, w.suspicions[NotePause])
 			require.Empty(t, w.entered)
 			require.EqualValues(t, 20, w.Nodes[3][0].(*smr.Replica).Executor().Executed())
 		}

@@ -21,15 +21,15 @@ type (
 	wire    = protocols.WireMessage
 )
 
-// world is a cluster that knows what its replicas found, and when replica 2 entered views.
+// world is a cluster that counts its replicas' suspicions, and records when replica 2 entered each view.
 type world struct {
 	*cluster.World
-	found   map[string]int
-	entered []time.Duration // views 1, 2, ...
+	suspicions map[string]int
+	entered    []time.Duration // views 1, 2, ...
 }
 
 func newWorld(t *testing.T, s cluster.Setup) *world {
-	w := &world{found: make(map[string]int)}
+	w := &world{suspicions: make(map[string]int)}
 	if s.Entry.Name == "" {
 		s.Entry = Protocol()
 	}
@@ -41,7 +41,7 @@ func newWorld(t *testing.T, s cluster.Setup) *world {
 func (w *world) Observe(at protocols.Time, node protocols.NodeID, ev *protocols.Event) {
 	switch {
 	case ev.Kind == protocols.EventSuspect:
-		w.found[ev.Note]++
+		w.suspicions[ev.Note]++
 	case ev.Kind == protocols.EventNewView && node == 2 && ev.View > 0:
 		w.entered = append(w.entered, time.Duration(at))
 	}
@@ -70,12 +70,12 @@ func counting(sent map[protocols.Tag]int) actors {
 	})
 }
 
-// attacker makes a replica a slow primary that believes in these options.
-func attacker(t *testing.T, id protocols.NodeID, believed options) actors {
+// attacker makes a replica a slow primary that assumes the given protocol options.
+func attacker(t *testing.T, id protocols.NodeID, assumed options) actors {
 	a := SlowPrimary("")
 	own, err := protocols.ResolveOptions(a.Options, nil)
 	require.NoError(t, err)
-	o, err := protocols.ResolveOptions(Options(), believed)
+	o, err := protocols.ResolveOptions(Options(), assumed)
 	require.NoError(t, err)
 	return actors{id: a.New(&protocols.Config{Self: id, N: 4, F: 1, Replicas: protocols.Replicas(4), Options: o}, own, protocols.Group{id})}
 }

@@ -18,7 +18,7 @@ type ids = map[protocols.NodeID]int
 
 const aClient = protocols.FirstClient + 3
 
-var everybody = append(protocols.Replicas(7), aClient)
+var allNodes = append(protocols.Replicas(7), aClient)
 
 func TestNames(t *testing.T) {
 	var names []string
@@ -40,7 +40,7 @@ func TestNames(t *testing.T) {
 
 func TestSilent(t *testing.T) {
 	b := start(t, "silent", 0, nil)
-	b.in.env.Multicast(everybody, newVote(1))
+	b.in.env.Multicast(allNodes, newVote(1))
 	b.in.env.Send(3, newVote(1))
 	b.in.env.Sub("inner").Send(3, newVote(1))
 	require.Empty(t, b.take())
@@ -85,7 +85,7 @@ func TestSilentTo(t *testing.T) {
 		{map[string]int64{"count": 0}, nil, ids{0: 1, 1: 1, 2: 1, 3: 1, 4: 1, 5: 1, aClient: 1}},
 	} {
 		b := start(t, "silent-to", 6, c.set, c.peers...)
-		b.in.env.Multicast(everybody, m)
+		b.in.env.Multicast(allNodes, m)
 		same, other := tally(t, b.take(), m)
 		require.Equal(t, c.want, same)
 		require.Empty(t, other)
@@ -96,21 +96,21 @@ func TestSelective(t *testing.T) {
 	b := start(t, "selective", 0, nil)
 	reached := ids{}
 	for seq := range uint64(50) {
-		b.in.env.Multicast(everybody, newVote(seq))
+		b.in.env.Multicast(allNodes, newVote(seq))
 		s := b.take()
 		require.LessOrEqual(t, len(s), 3+1, "f+1 replicas and the client")
 		for _, x := range s {
 			reached[x.to]++
 		}
 	}
-	require.Len(t, reached, 7, "the choice moves")
+	require.Len(t, reached, 7, "the subset varies")
 	require.Equal(t, 50, reached[aClient])
 
 	b = start(t, "selective", 0, map[string]int64{"reach": 4, "fixed": 1})
-	b.in.env.Multicast(everybody, newVote(0))
+	b.in.env.Multicast(allNodes, newVote(0))
 	first := b.take()
 	for seq := range uint64(10) {
-		b.in.env.Multicast(everybody, newVote(seq))
+		b.in.env.Multicast(allNodes, newVote(seq))
 		now := b.take()
 		require.Len(t, now, len(first))
 		for i := range now {
@@ -125,7 +125,7 @@ func TestDelay(t *testing.T) {
 	b.in.env.Sub("inner").Multicast(protocols.Replicas(7), m)
 	b.in.env.Send(aClient, &protocols.Reply{})
 	own := b.in.env.SetTimer(time.Second, 5, 6)
-	require.Len(t, b.take(), 3+1, "others, and other classes, get it at once")
+	require.Len(t, b.take(), 3+1, "other receivers and other classes are not delayed")
 	b.advance(time.Second - 1)
 	require.Empty(t, b.take())
 	b.advance(1)
@@ -140,7 +140,7 @@ func TestDelay(t *testing.T) {
 	for seq := range uint64(maxHeld + 10) {
 		b.in.env.Send(1, newVote(seq))
 	}
-	require.Len(t, b.take(), 10, "what exceeds the bound goes out at once")
+	require.Len(t, b.take(), 10, "messages beyond the bound are sent immediately")
 	b.advance(time.Minute)
 	require.Len(t, b.take(), maxHeld)
 }
@@ -148,7 +148,7 @@ func TestDelay(t *testing.T) {
 func TestBadMACs(t *testing.T) {
 	b := start(t, "bad-macs", 1, map[string]int64{"count": 2}, 2)
 	m := newVote(1)
-	b.in.env.Multicast(everybody, m)
+	b.in.env.Multicast(allNodes, m)
 	bad := ids{}
 	for _, s := range b.take() {
 		require.Same(t, m, s.m)
@@ -178,21 +178,21 @@ func TestBadMACsInAuthenticator(t *testing.T) {
 
 func TestEquivocate(t *testing.T) {
 	b := start(t, "equivocate", 0, nil, 5)
-	lies, truths := 0, 0
+	lies, originals := 0, 0
 	for seq := range uint64(40) {
 		m := newVote(seq * 10)
-		b.in.env.Multicast(everybody, m)
+		b.in.env.Multicast(allNodes, m)
 		same, other := tally(t, b.take(), m)
-		require.Equal(t, 1, same[5], "peers hear the truth")
-		require.Equal(t, 7, len(same)+len(other), "everybody hears one thing")
-		lies, truths = lies+len(other), truths+len(same)
+		require.Equal(t, 1, same[5], "peers receive the original")
+		require.Equal(t, 7, len(same)+len(other), "each node receives one version")
+		lies, originals = lies+len(other), originals+len(same)
 	}
 	require.Greater(t, lies, 60)
-	require.Greater(t, truths, 60)
+	require.Greater(t, originals, 60)
 
 	b = start(t, "equivocate", 0, map[string]int64{"share": 1000})
 	r := &protocols.Request{Client: aClient, Op: []byte("op")}
-	b.in.env.Multicast(everybody, r)
+	b.in.env.Multicast(allNodes, r)
 	same, other := tally(t, b.take(), r)
 	require.Len(t, same, 7, "other classes are left alone")
 	require.Empty(t, other)
@@ -201,7 +201,7 @@ func TestEquivocate(t *testing.T) {
 func TestDoubleVote(t *testing.T) {
 	b := start(t, "double-vote", 0, nil, 5)
 	m := newVote(3)
-	b.in.env.Multicast(everybody, m)
+	b.in.env.Multicast(allNodes, m)
 	same, other := tally(t, b.take(), m)
 	require.Equal(t, ids{1: 1, 2: 1, 3: 1, 4: 1, 5: 1, 6: 1, aClient: 1}, same)
 	require.Equal(t, ids{1: 1, 2: 1, 3: 1, 4: 1, 6: 1, aClient: 1}, other)
@@ -210,22 +210,22 @@ func TestDoubleVote(t *testing.T) {
 func TestMutate(t *testing.T) {
 	b := start(t, "mutate", 0, nil)
 	m := newVote(3)
-	b.in.env.Multicast(everybody, m)
+	b.in.env.Multicast(allNodes, m)
 	s := b.take()
 	same, other := tally(t, s, m)
 	require.Empty(t, same)
 	require.Len(t, other, 7)
 	for i := range s {
-		require.Equal(t, encode(t, s[0].m), encode(t, s[i].m), "the same lie to everybody")
+		require.Equal(t, encode(t, s[0].m), encode(t, s[i].m), "all nodes receive the same mutation")
 	}
 	b = start(t, "mutate", 0, map[string]int64{"rate": 0})
-	b.in.env.Multicast(everybody, m)
+	b.in.env.Multicast(allNodes, m)
 	same, _ = tally(t, b.take(), m)
 	require.Len(t, same, 7)
 }
 
-// A lie about a message that the liar vouched for inside passes admission.
-func TestLiesAreVouchedFor(t *testing.T) {
+// A mutated message passes admission if the authenticators inside it are the attacker's own.
+func TestMutatedMessagesAreReauthenticated(t *testing.T) {
 	for _, signed := range []bool{false, true} {
 		b := start(t, "mutate", aClient, map[string]int64{"class": 0})
 		a := b.in.env.Auth()
@@ -245,16 +245,16 @@ func TestLiesAreVouchedFor(t *testing.T) {
 			require.True(t, a.VerifyPart(&p, i, len(b.cfg.Replicas)))
 		}
 	}
-	// Somebody else's request cannot be vouched for.
+	// The attacker cannot authenticate another node's request.
 	b := start(t, "mutate", 0, map[string]int64{"class": 0})
 	theirs := auth.New(b.h.ring.Keys(aClient), "", nil)
 	r := &protocols.Request{Client: aClient, Timestamp: 9, Op: []byte("op")}
 	r.Auth = theirs.MACs(protocols.TagRequest, b.cfg.Replicas, r.Digest(theirs))
 	b.in.env.Send(1, r)
 	a := auth.New(b.h.ring.Keys(1), "", nil)
-	lie := b.take()[0].m.(*protocols.Request)
-	p := lie.Part(a, "")
-	require.NotEqual(t, encode(t, r), encode(t, lie))
+	mutated := b.take()[0].m.(*protocols.Request)
+	p := mutated.Part(a, "")
+	require.NotEqual(t, encode(t, r), encode(t, mutated))
 	require.False(t, a.VerifyPart(&p, 1, len(b.cfg.Replicas)))
 }
 
@@ -267,11 +267,11 @@ func TestWrongReplies(t *testing.T) {
 		b.in.env.Send(3, m)
 		s := b.take()
 		require.Equal(t, []byte("yes\x01"), s[0].m.(*protocols.Reply).Result)
-		require.Same(t, m, s[1].m, "replicas get the truth")
+		require.Same(t, m, s[1].m, "replicas receive the original")
 		if first == "" {
 			first = encode(t, s[0].m)
 		}
-		require.Equal(t, first, encode(t, s[0].m), "colluding replicas tell the same lie")
+		require.Equal(t, first, encode(t, s[0].m), "colluding replicas send the same wrong reply")
 	}
 }
 
@@ -281,11 +281,11 @@ func TestByzzFuzz(t *testing.T) {
 		for seq := range rounds {
 			m := newVote(seq * 10)
 			for range 2 { // a round has several messages
-				b.in.env.Multicast(everybody, m)
+				b.in.env.Multicast(allNodes, m)
 			}
 			same, other := tally(t, b.take(), m)
 			total := 0
-			for _, id := range everybody[1:] {
+			for _, id := range allNodes[1:] {
 				total += same[id] + other[id]
 			}
 			require.Equal(t, 14, total, "nothing is lost")
@@ -320,7 +320,7 @@ func TestStale(t *testing.T) {
 	b.in.env.Sub("inner").Send(1, newVote(2))
 	s := b.take()
 	require.Len(t, s, 3)
-	require.Equal(t, "", s[2].path, "an old message goes out where it belongs")
+	require.Equal(t, "", s[2].path, "an old message is sent on its original path")
 }
 
 func TestReplay(t *testing.T) {
@@ -372,9 +372,8 @@ func drawOptions(t *rapid.T, a protocols.Attack) map[string]int64 {
 	return set
 }
 
-// Whatever the options: nothing panics, messages stay immutable, nobody but the
-// node's own paths speaks, the node gets all that is its own, and peers are never
-// lied to.
+// With any options: nothing panics, messages stay immutable, messages are sent only on the node's own paths, the node
+// gets all its messages and timers, and colluding peers never receive false messages.
 func TestAnyAttack(t *testing.T) {
 	attacks := All(table)
 	rapid.Check(t, func(t *rapid.T) {
@@ -394,9 +393,9 @@ func TestAnyAttack(t *testing.T) {
 			before := encode(t, m)
 			switch rapid.IntRange(0, 4).Draw(t, "step") {
 			case 0:
-				b.in.env.Multicast(everybody, m)
+				b.in.env.Multicast(allNodes, m)
 			case 1:
-				inner.Send(rapid.SampledFrom(everybody).Draw(t, "to"), m)
+				inner.Send(rapid.SampledFrom(allNodes).Draw(t, "to"), m)
 			case 2:
 				b.receive(2, "inner", m)
 				received++
@@ -408,11 +407,11 @@ func TestAnyAttack(t *testing.T) {
 			}
 			require.Equal(t, before, encode(t, m))
 		}
-		if a.Name != "flood" && a.Name != "questions" { // their timers may go on for hours
+		if a.Name != "flood" && a.Name != "questions" { // their timers may run for hours
 			b.advance(2 * time.Hour)
 			require.Len(t, b.in.timeouts, ownTimers)
 		}
-		if a.Name != "twins" { // who is with the other twin is not heard
+		if a.Name != "twins" { // a twin drops messages from nodes that are connected only to the other twin
 			require.Equal(t, received, b.in.received)
 		}
 		for _, x := range b.in.timeouts {
@@ -427,8 +426,8 @@ func TestAnyAttack(t *testing.T) {
 	})
 }
 
-// A restart is a new life: nothing of the old one is remembered.
-func TestNewLife(t *testing.T) {
+// The attacker keeps no state across a restart.
+func TestRestartResetsTheAttacker(t *testing.T) {
 	a := find(t, "delay")
 	o, err := protocols.ResolveOptions(a.Options, nil)
 	require.NoError(t, err)
@@ -436,7 +435,7 @@ func TestNewLife(t *testing.T) {
 	adv := a.New(cfg, o, nil)
 	for range 2 {
 		h := &fakeHost{ring: auth.NewModelled(1, 1)}
-		in := new(script)
+		in := new(recordingNode)
 		e := adv.Env(0, h.env(""))
 		n := adv.Node(0, in)
 		n.Start(e, protocols.Boot{})
@@ -462,22 +461,22 @@ func TestClientStaysAClient(t *testing.T) {
 }
 
 type invoked struct {
-	script
+	recordingNode
 	id uint64
 }
 
 func (i *invoked) Invoke(id uint64, _ []byte) { i.id = id }
 
-// In every period each of the others talks with one of the twins at least, some with
-// one only, and the twins agree on who does; later it is others.
+// In each period, every other node is connected to at least one twin, and some nodes to only one. The twins agree on
+// the partition, which changes between periods.
 func TestTwins(t *testing.T) {
 	a := find(t, "twins")
 	require.Equal(t, 2, a.Copies)
 	o, err := protocols.ResolveOptions(a.Options, map[string]int64{"period": int64(time.Second)})
 	require.NoError(t, err)
-	var twins [2]*bench
+	var twins [2]*fixture
 	for i := range twins {
-		b := &bench{t: t, h: &fakeHost{ring: auth.NewModelled(1, 1), self: 2, now: 1000}, in: new(script)}
+		b := &fixture{t: t, h: &fakeHost{ring: auth.NewModelled(1, 1), self: 2, now: 1000}, in: new(recordingNode)}
 		b.cfg = &protocols.Config{Cluster: 1, Self: 2, Copy: i, N: 7, F: 2, Replicas: protocols.Replicas(7)}
 		adv := a.New(b.cfg, o, protocols.Group{2})
 		e := adv.Env(0, b.h.env(""))
@@ -488,7 +487,7 @@ func TestTwins(t *testing.T) {
 	seen := map[string]bool{}
 	for range 20 {
 		pattern, split := "", false
-		for _, id := range everybody {
+		for _, id := range allNodes {
 			if id == 2 {
 				continue
 			}
@@ -498,7 +497,7 @@ func TestTwins(t *testing.T) {
 				sent := len(b.take())
 				before := b.in.received
 				b.receive(id, "", newVote(2))
-				require.Equal(t, sent, b.in.received-before, "who is talked to is heard")
+				require.Equal(t, sent, b.in.received-before, "connectivity is symmetric")
 				reached += sent
 				pattern += string(rune('0' + sent))
 			}
@@ -514,7 +513,7 @@ func TestTwins(t *testing.T) {
 	require.Greater(t, len(seen), 10)
 }
 
-// noisy is a behaviour as a protocol would write it.
+// noisy is an example of a protocol-specific Behaviour.
 type noisy struct {
 	Honest
 	log *[]string
@@ -550,7 +549,7 @@ func TestOwn(t *testing.T) {
 		})
 	o, err := protocols.ResolveOptions(a.Options, map[string]int64{"until": int64(2 * time.Second)})
 	require.NoError(t, err)
-	b := &bench{t: t, h: &fakeHost{ring: auth.NewModelled(1, 1), self: 2}, in: new(script)}
+	b := &fixture{t: t, h: &fakeHost{ring: auth.NewModelled(1, 1), self: 2}, in: new(recordingNode)}
 	adv := a.New(&protocols.Config{Cluster: 1, Self: 2, N: 7, F: 2, Replicas: protocols.Replicas(7)}, o, protocols.Group{2, 3})
 	e := adv.Env(0, b.h.env(""))
 	b.node = adv.Node(0, b.in)
@@ -564,6 +563,6 @@ func TestOwn(t *testing.T) {
 	b.advance(3 * time.Second)
 	b.in.env.Send(1, newVote(1))
 	same, _ = tally(t, b.take(), newVote(1))
-	require.Len(t, same, 1, "honest after its time")
+	require.Len(t, same, 1, "correct after the attack has ended")
 	require.Equal(t, []string{"rate 100", "start", "timeout 7 of 2 of 7 at 1000000000"}, log)
 }

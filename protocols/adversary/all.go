@@ -8,9 +8,8 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// All lists the generic attacks on a protocol with these messages, in the order
-// of the documentation. A nil table will do for listing names, options and docs;
-// building an adversary then panics.
+// All lists the generic attacks on a protocol with these messages, in the order of the documentation. A nil table is
+// sufficient for listing names, options and descriptions, but building an adversary then panics.
 func All(table *protocols.MessageTable) []protocols.Attack {
 	list := []struct {
 		name, doc string
@@ -54,7 +53,7 @@ func All(table *protocols.MessageTable) []protocols.Attack {
 	return out
 }
 
-// copies are the endpoints of attacks that need more than one.
+// copies holds the number of endpoints for each attack that needs more than one.
 var copies = map[string]int{"twins": 2}
 
 // hour bounds options that are durations.

@@ -6,10 +6,9 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// badMACs sends messages that some receivers must reject: wrong seals, and wrong
-// entries in the authenticators that the node itself put into the message (a
-// client's request verifies at some replicas and not at others). Where the host
-// cannot tamper with seals, only the latter.
+// badMACs sends messages that some receivers must reject. It corrupts their entries in the node's own authenticators
+// inside the message, so that a client's request verifies at only some replicas. It also corrupts the seals, if the
+// host supports that.
 type badMACs struct {
 	honest
 	victims victims
@@ -24,7 +23,7 @@ func (a badMACs) send(l *lane, e protocols.Env, to protocols.Group, m protocols.
 	bad := func(id protocols.NodeID) bool { return l.outsider(id) && a.victims.has(id) }
 	mt := l.table.Lookup(m.Tag())
 	if mt != nil && mt.Parts != nil {
-		if c := copyOf(mt, m); c != nil && l.vouch(e, mt, c, bad) {
+		if c := copyOf(mt, m); c != nil && l.reauthenticate(e, mt, c, bad) {
 			m = c
 		}
 	}

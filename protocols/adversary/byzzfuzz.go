@@ -21,7 +21,7 @@ type roundKey struct {
 	at   protocols.Round
 }
 
-// processFault is one lie: in a round, to some receivers, by a mutation.
+// processFault is one injected fault: a mutation that is sent to some receivers in one round.
 type processFault struct {
 	round    int
 	replicas []bool
@@ -41,7 +41,7 @@ func newByzzFuzz(_ *protocols.Config, o protocols.Options) func() attacker {
 	return func() attacker { return &byzzFuzz{c: c, r: r, rounds: make(map[roundKey]int)} }
 }
 
-// start draws all faults, before anything is known of the run.
+// start draws all faults in advance, independently of the run.
 func (a *byzzFuzz) start(l *lane) {
 	for range a.c {
 		f := processFault{round: l.rand().IntN(a.r), pick: l.rand().Uint64(), replicas: make([]bool, l.cfg.N)}
@@ -87,7 +87,7 @@ func (a *byzzFuzz) send(l *lane, e protocols.Env, to protocols.Group, m protocol
 		if len(hit) == 0 {
 			continue
 		}
-		c, ok := l.lie(e, m, f.pick)
+		c, ok := l.mutate(e, m, f.pick)
 		if !ok {
 			continue
 		}

@@ -9,18 +9,17 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Behaviour is what a protocol's own attack does in one life of one lane. The rules of
-// the package hold for it: what it is asked about is already restricted to the time of
-// activity and to messages to and from others, and it decides by itself which nodes to spare
-// (see Actor.Outsider). Its methods are called inside handlers. Embed Honest for what
-// it leaves alone.
+// Behaviour implements a protocol-specific attack for one incarnation of one lane. The common rules of the package
+// apply: it sees only messages to and from other nodes, and only while the attack is active. It must itself spare
+// colluding nodes (see Actor.Outsider). Its methods are called inside handlers. Embed Honest for default
+// implementations.
 //
 // A Behaviour may also have a method Ignores(*protocols.Envelope, protocols.WireMessage) bool, which is called after
 // Receive. If it returns true, the node does not get the message.
 type Behaviour interface {
 	// Start is called before the node starts.
 	Start(a *Actor)
-	// Send decides what becomes of a message that the node sends to others.
+	// Send intercepts a message that the node sends to other nodes.
 	Send(a *Actor, e protocols.Env, to protocols.Group, m protocols.WireMessage)
 	// Receive sees a message from another node before the node handles it.
 	Receive(a *Actor, e *protocols.Envelope, m protocols.WireMessage)
@@ -28,21 +27,21 @@ type Behaviour interface {
 	Timeout(a *Actor, arg uint64)
 }
 
-// Own returns an attack of a protocol's own. begin is called for every lane of every
-// life of the node; options after and until are added.
+// Own returns a protocol-specific attack. begin is called for each lane in each incarnation of the node. The options
+// after and until are added.
 func Own(name, doc string, options []protocols.Option, table func() *protocols.MessageTable, begin func(c *protocols.Config, o protocols.Options) Behaviour) protocols.Attack {
 	return protocols.Attack{
 		Name: name, Doc: doc, Options: append(options, windowOptions()...),
 		New: func(c *protocols.Config, o protocols.Options, peers protocols.Group) protocols.Adversary {
 			return &shell{
 				cfg: c, table: table(), peers: peers, after: o.Duration("after"), until: o.Duration("until"),
-				make: func() attacker { return &own{Behaviour: begin(c, o)} }, lanes: make(map[int]*lane),
+				make: func() attacker { return &customAttacker{Behaviour: begin(c, o)} }, lanes: make(map[int]*lane),
 			}
 		},
 	}
 }
 
-// Rate is an option "rate" of an attack, in 1,000.
+// Rate returns an attack's option "rate", in thousandths.
 func Rate(permille int64, doc string) protocols.Option { return rateOption(permille, doc) }
 
 // Actor is the node that a Behaviour controls.
@@ -51,11 +50,10 @@ type Actor struct{ l *lane }
 // Self is the node's id.
 func (a *Actor) Self() protocols.NodeID { return a.l.self() }
 
-// Config is what the node was built from.
+// Config returns the node's configuration.
 func (a *Actor) Config() *protocols.Config { return a.l.cfg }
 
-// Env returns the undecorated Env of an instance of the node, nil if it has none at
-// this path.
+// Env returns the node's undecorated Env at a path, or nil if the path is not in use.
 func (a *Actor) Env(path string) protocols.Env { return a.l.envs[path] }
 
 // Now is the node's time.
@@ -64,7 +62,7 @@ func (a *Actor) Now() protocols.Time { return a.l.root.Now() }
 // Rand is the adversary's own randomness.
 func (a *Actor) Rand() *rand.Rand { return a.l.rand() }
 
-// Chance is true in permille of 1,000 cases.
+// Chance returns true with probability permille/1,000.
 func (a *Actor) Chance(permille int) bool { return a.l.chance(permille) }
 
 // Outsider reports whether a node may be attacked: it does not collude.
@@ -78,10 +76,10 @@ func (a *Actor) Split(to protocols.Group, chosen func(protocols.NodeID) bool) (y
 // Pass sends a message as it is, from the given Env.
 func (a *Actor) Pass(e protocols.Env, to protocols.Group, m protocols.WireMessage) { pass(e, to, m) }
 
-// SetTimer asks for Behaviour.Timeout after d.
+// SetTimer schedules a call of Behaviour.Timeout after d.
 func (a *Actor) SetTimer(d time.Duration, arg uint64) { a.l.setTimer(d, arg) }
 
-// Honest does nothing wrong.
+// Honest is a Behaviour that follows the protocol.
 type Honest struct{}
 
 // Start implements Behaviour.
@@ -98,23 +96,23 @@ func (Honest) Receive(*Actor, *protocols.Envelope, protocols.WireMessage) {}
 // Timeout implements Behaviour.
 func (Honest) Timeout(*Actor, uint64) {}
 
-// own is the attacker of a Behaviour.
-type own struct{ Behaviour }
+// customAttacker adapts a Behaviour to the attacker interface.
+type customAttacker struct{ Behaviour }
 
-func (o *own) start(l *lane) { o.Start(&Actor{l}) }
-func (o *own) send(l *lane, e protocols.Env, to protocols.Group, m protocols.WireMessage) {
+func (o *customAttacker) start(l *lane) { o.Start(&Actor{l}) }
+func (o *customAttacker) send(l *lane, e protocols.Env, to protocols.Group, m protocols.WireMessage) {
 	o.Send(&Actor{l}, e, to, m)
 }
 
-func (o *own) receive(l *lane, e *protocols.Envelope, m protocols.WireMessage) {
+func (o *customAttacker) receive(l *lane, e *protocols.Envelope, m protocols.WireMessage) {
 	o.Receive(&Actor{l}, e, m)
 }
 
-func (o *own) ignores(e *protocols.Envelope, m protocols.WireMessage) bool {
+func (o *customAttacker) ignores(e *protocols.Envelope, m protocols.WireMessage) bool {
 	filter, ok := o.Behaviour.(interface {
 		Ignores(*protocols.Envelope, protocols.WireMessage) bool
 	})
 	return ok && filter.Ignores(e, m)
 }
 
-func (o *own) timeout(l *lane, arg uint64) { o.Timeout(&Actor{l}, arg) }
+func (o *customAttacker) timeout(l *lane, arg uint64) { o.Timeout(&Actor{l}, arg) }

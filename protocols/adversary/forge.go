@@ -24,9 +24,10 @@ const (
 var fieldForgeries = []string{forgeRequest, forgeEmpty, forgeShort, forgeRepeat, forgeStale, forgeField}
 
 const (
-	// samplesKept bounds the messages of one type that a forger keeps as material.
+	// samplesKept bounds the messages of one type that a forger keeps as a source of field values.
 	samplesKept = 8
-	// inventingSends covers a proposal, the votes for it and the resulting certificate.
+	// inventingSends is the number of consecutive messages that inventQuorum handles: enough for a proposal, the votes
+	// for it and the resulting certificate.
 	inventingSends = 6
 )
 
@@ -68,7 +69,7 @@ func (f *forger) chooses(l *lane, kind string, n int) bool {
 	return f.kind == kind || f.kind == "all" && l.rand().IntN(n) == 0
 }
 
-// target keeps a message as material, and returns its type if it is to be attacked.
+// target keeps a message as a sample, and returns its type if it is to be attacked.
 func (f *forger) target(l *lane, path string, m protocols.WireMessage) *protocols.MessageType {
 	tag := m.Tag()
 	if f.samples[tag] == nil {
@@ -117,7 +118,7 @@ func (f *forger) send(l *lane, e protocols.Env, to protocols.Group, m protocols.
 	victims, others := l.split(to, func(id protocols.NodeID) bool { return l.outsider(id) && l.chance(share) })
 	pass(e, others, m)
 	f.puppet.afterHandler(func() {
-		if pass(e, victims, forged); l.chance(600) { // the original keeps the attacker in its role
+		if pass(e, victims, forged); l.chance(600) { // also send the original, so that the attacker keeps its role
 			pass(e, victims, m)
 		}
 	})
@@ -164,7 +165,8 @@ func (f *forger) receive(l *lane, e *protocols.Envelope, m protocols.WireMessage
 		f.echo(l, e.Path, mt, m, from)
 	case env != nil && f.chooses(l, forgeUsurp, 3):
 		f.attacks[mt.Tag]++
-		f.puppet.afterHandler(func() { f.usurp(l, env, mt, m, from) }) // the handler reveals what is signed
+		// wait until the handler has recorded the signed digests
+		f.puppet.afterHandler(func() { f.usurp(l, env, mt, m, from) })
 	}
 }
 
@@ -188,7 +190,7 @@ func (f *forger) echo(l *lane, path string, mt *protocols.MessageType, m protoco
 			continue
 		}
 		if c := copyOf(mt, m); c != nil {
-			rename(c, author, id)
+			replaceAuthor(c, author, id)
 			f.puppet.afterHandler(func() { f.puppet.deceive(e, c) })
 		}
 	}
@@ -202,7 +204,7 @@ func (f *forger) forge(l *lane, e protocols.Env, mt *protocols.MessageType, m pr
 		return nil
 	}
 	if author.IsReplica() {
-		rename(c, author, l.self())
+		replaceAuthor(c, author, l.self())
 	}
 	ed := editor{Rand: r, hasher: e.Auth(), n: l.cfg.N, donor: pick(f.samples[pick([]protocols.Tag{mt.Tag, pick(f.tags, r)}, r)], r)}
 	changed := len(kinds) == 0
@@ -221,7 +223,7 @@ func (f *forger) forge(l *lane, e protocols.Env, mt *protocols.MessageType, m pr
 	}
 	if l.chance(875) {
 		f.notes.resign(e.Auth(), c, author, ed.replaced, r)
-		l.vouch(e, mt, c, nil)
+		l.reauthenticate(e, mt, c, nil)
 	}
 	return c
 }
@@ -267,7 +269,7 @@ func (p *puppet) run(handler func()) {
 	p.later = nil
 }
 
-// maxDeferred ends a step in which invented votes let the node decide one slot after another.
+// maxDeferred bounds the deferred actions per step. Invented votes could otherwise let the node decide slots endlessly.
 const maxDeferred = 256
 
 func (p *puppet) Start(e protocols.Env, b protocols.Boot) { p.run(func() { p.node.Start(e, b) }) }

@@ -78,8 +78,8 @@ func isBytes(v reflect.Value) bool {
 
 func is[T any](f field) bool { return f.Type() == reflect.TypeFor[T]() }
 
-// rename replaces the author of a message: the first field that holds its id, outside lists of ids.
-func rename(m protocols.WireMessage, author, to protocols.NodeID) {
+// replaceAuthor replaces the author of a message: the first field that holds its id, outside lists of ids.
+func replaceAuthor(m protocols.WireMessage, author, to protocols.NodeID) {
 	if found := fields(m, func(f field) bool {
 		return is[protocols.NodeID](f) && f.Int() == int64(author) && f.parent.Kind() == reflect.Struct
 	}); len(found) > 0 {
@@ -185,7 +185,7 @@ func (ed *editor) scalar(f field) {
 	}
 }
 
-// number prefers the next round, and the next one with the same leader.
+// number returns a replacement for x. It favours the next round, and the next round with the same leader.
 func (ed *editor) number(x uint64) uint64 {
 	return pick([]uint64{x + 1, x + 1, x + 1, x - 1, x - 1, x + 2, x + uint64(ed.n), 0, x + 1<<40, math.MaxUint64, math.MaxUint64 - 1<<ed.IntN(10)}, ed.Rand)
 }

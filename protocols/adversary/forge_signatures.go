@@ -82,7 +82,7 @@ func (n *authNotes) rehash(h protocols.Hasher, d protocols.Digest, c replacement
 	return d
 }
 
-// watch returns an Auth that takes notes. It accepts every authenticator while credulous returns true.
+// watch returns an Auth that records its operations in n. It accepts every authenticator while credulous returns true.
 func (n *authNotes) watch(inner protocols.Auth, credulous func() bool) protocols.Auth {
 	w := watchedAuth{inner, n, credulous}
 	if sums, ok := inner.(protocols.Aggregator); ok {

@@ -13,7 +13,7 @@ import (
 	"github.com/edgebft/edgebft/protocols/auth"
 )
 
-// fakeHost runs one lane of one node by hand.
+// fakeHost runs one lane of one node under the test's control.
 type fakeHost struct {
 	now    protocols.Time
 	ring   *auth.Ring
@@ -101,32 +101,34 @@ func (e *fakeEnv) Sub(label string) protocols.Env {
 	return s
 }
 
-// script is a node that does what the test says.
-type script struct {
+// recordingNode exposes its Env to the test, and records its inputs.
+type recordingNode struct {
 	env      protocols.Env
 	received int
 	timeouts []protocols.Timer
 }
 
-func (s *script) Start(e protocols.Env, _ protocols.Boot) { s.env = e }
+func (s *recordingNode) Start(e protocols.Env, _ protocols.Boot) { s.env = e }
 
-func (s *script) Receive(*protocols.Envelope, protocols.Message, protocols.Verdicts) { s.received++ }
+func (s *recordingNode) Receive(*protocols.Envelope, protocols.Message, protocols.Verdicts) {
+	s.received++
+}
 
-func (s *script) Timeout(t protocols.Timer) { s.timeouts = append(s.timeouts, t) }
+func (s *recordingNode) Timeout(t protocols.Timer) { s.timeouts = append(s.timeouts, t) }
 
-// bench is a decorated node on a fake host.
-type bench struct {
+// fixture is a decorated node on a fake host.
+type fixture struct {
 	t    require.TestingT
 	h    *fakeHost
 	node protocols.Node
-	in   *script
+	in   *recordingNode
 	cfg  *protocols.Config
 }
 
 var table = protocols.NewMessageTable([]protocols.MessageType{protocols.RequestType(), protocols.ReplyType(), voteType()})
 
-// voteType is an ordering message: a Reply under another name would do, but a
-// class of its own lets the tests tell them apart.
+// voteType returns an ordering message type. It resembles Reply, but has a different class so that the tests can
+// distinguish the two.
 func voteType() protocols.MessageType {
 	return protocols.MessageType{
 		Tag: 0xF0A0, Name: "VOTE", Class: protocols.ClassOrder, Seal: protocols.SealMAC,
@@ -162,11 +164,11 @@ func find(t require.TestingT, name string) protocols.Attack {
 	return protocols.Attack{}
 }
 
-func start(t require.TestingT, name string, self protocols.NodeID, set map[string]int64, peers ...protocols.NodeID) *bench {
+func start(t require.TestingT, name string, self protocols.NodeID, set map[string]int64, peers ...protocols.NodeID) *fixture {
 	a := find(t, name)
 	o, err := protocols.ResolveOptions(a.Options, set)
 	require.NoError(t, err)
-	b := &bench{t: t, h: &fakeHost{ring: auth.NewModelled(1, 1), self: self, now: 1000}, in: new(script)}
+	b := &fixture{t: t, h: &fakeHost{ring: auth.NewModelled(1, 1), self: self, now: 1000}, in: new(recordingNode)}
 	b.cfg = &protocols.Config{Cluster: 1, Self: self, N: 7, F: 2, Replicas: protocols.Replicas(7)}
 	adv := a.New(b.cfg, o, append(protocols.Group{self}, peers...))
 	e := adv.Env(0, b.h.env(""))
@@ -176,14 +178,14 @@ func start(t require.TestingT, name string, self protocols.NodeID, set map[strin
 }
 
 // take returns what was sent since the last call.
-func (b *bench) take() []sent {
+func (b *fixture) take() []sent {
 	s := b.h.sent
 	b.h.sent = nil
 	return s
 }
 
-// advance moves time and fires what is due.
-func (b *bench) advance(d time.Duration) {
+// advance advances the time and fires the timers that are due.
+func (b *fixture) advance(d time.Duration) {
 	end := b.h.now.Add(d)
 	for fired := 0; fired < 10_000; fired++ {
 		first := -1
@@ -203,7 +205,7 @@ func (b *bench) advance(d time.Duration) {
 	b.h.now = end
 }
 
-func (b *bench) receive(from protocols.NodeID, path string, m protocols.WireMessage) {
+func (b *fixture) receive(from protocols.NodeID, path string, m protocols.WireMessage) {
 	b.node.Receive(&protocols.Envelope{From: from, To: b.h.self, Path: path, Type: table.Lookup(m.Tag())}, m, protocols.Verdicts{})
 }
 

@@ -6,10 +6,9 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// lie returns m changed by one mutation of its type, chosen by pick, with what
-// this node vouches for in it made anew. It fails for a type without mutations
-// and for a change that cannot be encoded.
-func (l *lane) lie(e protocols.Env, m protocols.WireMessage, pick uint64) (protocols.WireMessage, bool) {
+// mutate applies the mutation selected by pick to a copy of m, and regenerates this node's authenticators in the copy.
+// It fails if the type has no mutations or the result cannot be encoded.
+func (l *lane) mutate(e protocols.Env, m protocols.WireMessage, pick uint64) (protocols.WireMessage, bool) {
 	mt := l.table.Lookup(m.Tag())
 	if mt == nil || len(mt.Mutations) == 0 {
 		return nil, false
@@ -22,13 +21,13 @@ func (l *lane) lie(e protocols.Env, m protocols.WireMessage, pick uint64) (proto
 	if c == nil {
 		return nil, false
 	}
-	l.vouch(e, mt, c, nil)
+	l.reauthenticate(e, mt, c, nil)
 	return c, true
 }
 
-// randomLie is lie with a mutation chosen at random.
-func (l *lane) randomLie(e protocols.Env, m protocols.WireMessage) (protocols.WireMessage, bool) {
-	return l.lie(e, m, l.rand().Uint64())
+// mutateRandomly calls mutate with a random mutation.
+func (l *lane) mutateRandomly(e protocols.Env, m protocols.WireMessage) (protocols.WireMessage, bool) {
+	return l.mutate(e, m, l.rand().Uint64())
 }
 
 // copyOf returns a deep copy that shares nothing with m, or nil if m cannot be
@@ -45,18 +44,17 @@ func copyOf(mt *protocols.MessageType, m protocols.WireMessage) protocols.WireMe
 	return c
 }
 
-// vouch makes the authenticators anew that this node has inside m, a deep copy
-// of its own: a part's proof is part of the message, so it is written in place.
-// Entries for nodes for which spoil returns true are made wrong. It reports
-// whether there was one to spoil.
-func (l *lane) vouch(e protocols.Env, mt *protocols.MessageType, m protocols.WireMessage, spoil func(protocols.NodeID) bool) (spoilt bool) {
+// reauthenticate regenerates this node's authenticators inside m. It overwrites them in place, so m must be a private
+// deep copy. It invalidates the MACs of the nodes for which corrupt returns true, and reports whether it invalidated
+// any.
+func (l *lane) reauthenticate(e protocols.Env, mt *protocols.MessageType, m protocols.WireMessage, corrupt func(protocols.NodeID) bool) (corrupted bool) {
 	if mt.Parts == nil {
 		return false
 	}
 	auth := e.Auth()
 	for _, p := range mt.Parts(nil, auth, &protocols.Envelope{From: l.self(), To: l.self(), Path: e.Path(), Type: mt}, m) {
 		if p.Signer != l.self() || p.Path != e.Path() {
-			continue // another node's, or made for a path that this Env cannot speak for
+			continue // signed by another node, or for a path for which this Env cannot sign
 		}
 		switch {
 		case p.Kind == protocols.PartSignature && len(p.Proof) == protocols.SignatureSize:
@@ -64,17 +62,17 @@ func (l *lane) vouch(e protocols.Env, mt *protocols.MessageType, m protocols.Wir
 		case p.Kind == protocols.PartMAC && len(p.Proof) == len(l.cfg.Replicas)*protocols.MACSize:
 			copy(p.Proof, auth.MACs(p.Type, l.cfg.Replicas, p.Digest))
 			for i, id := range l.cfg.Replicas {
-				if spoil != nil && spoil(id) {
+				if corrupt != nil && corrupt(id) {
 					p.Proof[i*protocols.MACSize] ^= 1
-					spoilt = true
+					corrupted = true
 				}
 			}
 		}
 	}
-	return spoilt
+	return corrupted
 }
 
-// equivocate tells different receivers different things.
+// equivocate sends conflicting messages to different receivers.
 type equivocate struct {
 	honest
 	rate, share int
@@ -101,12 +99,12 @@ func (a equivocate) send(l *lane, e protocols.Env, to protocols.Group, m protoco
 	}
 	deceived, others := l.split(to, func(id protocols.NodeID) bool { return l.outsider(id) && l.chance(a.share) })
 	pass(e, others, m)
-	// Two versions are enough to split any quorum three ways with the truth.
+	// Two mutated versions and the original are enough to split any quorum three ways.
 	for _, half := range []protocols.Group{deceived[:len(deceived)/2], deceived[len(deceived)/2:]} {
 		if len(half) == 0 {
 			continue
 		}
-		if c, ok := l.randomLie(e, m); ok {
+		if c, ok := l.mutateRandomly(e, m); ok {
 			pass(e, half, c)
 		} else {
 			pass(e, half, m)
@@ -114,12 +112,13 @@ func (a equivocate) send(l *lane, e protocols.Env, to protocols.Group, m protoco
 	}
 }
 
-// doubleVote says two things to everybody; mutate says the wrong one only.
+// doubleVote sends every receiver both the original and a mutated message. For the attack "mutate" it sends only the
+// mutated message.
 type doubleVote struct {
 	honest
-	rate  int
-	class string
-	only  bool
+	rate        int
+	class       string
+	mutatedOnly bool
 }
 
 func newDoubleVote(_ *protocols.Config, o protocols.Options) func() attacker {
@@ -128,7 +127,7 @@ func newDoubleVote(_ *protocols.Config, o protocols.Options) func() attacker {
 }
 
 func newMutate(_ *protocols.Config, o protocols.Options) func() attacker {
-	a := doubleVote{rate: o.Int("rate"), class: o.Choice("class"), only: true}
+	a := doubleVote{rate: o.Int("rate"), class: o.Choice("class"), mutatedOnly: true}
 	return func() attacker { return a }
 }
 
@@ -137,7 +136,7 @@ func (a doubleVote) send(l *lane, e protocols.Env, to protocols.Group, m protoco
 		pass(e, to, m)
 		return
 	}
-	c, ok := l.randomLie(e, m)
+	c, ok := l.mutateRandomly(e, m)
 	if !ok {
 		pass(e, to, m)
 		return
@@ -145,17 +144,17 @@ func (a doubleVote) send(l *lane, e protocols.Env, to protocols.Group, m protoco
 	outsiders, peers := l.split(to, l.outsider)
 	pass(e, peers, m)
 	first, second := m, c
-	if !a.only && l.rand().Uint64()&1 == 0 {
-		first, second = c, m // receivers may believe the version that arrives first
+	if !a.mutatedOnly && l.rand().Uint64()&1 == 0 {
+		first, second = c, m // receivers may accept only the version that arrives first
 	}
-	if !a.only {
+	if !a.mutatedOnly {
 		pass(e, outsiders, first)
 	}
 	pass(e, outsiders, second)
 }
 
-// wrongReplies lies to clients. The mutation depends on the message alone, so
-// that colluding replicas tell the same lie.
+// wrongReplies sends wrong replies to clients. The mutation depends only on the message, so that colluding replicas
+// send the same wrong reply.
 type wrongReplies struct {
 	honest
 	rate int
@@ -174,14 +173,14 @@ func (a wrongReplies) send(l *lane, e protocols.Env, to protocols.Group, m proto
 	}
 	mt := l.table.Lookup(m.Tag())
 	if mt != nil && len(mt.Mutations) > 0 && l.chance(a.rate) {
-		pick := uint64(len(mt.Mutations) - 1) // types list the content last
+		pick := uint64(len(mt.Mutations) - 1) // by convention, the last mutation changes the content
 		if r := mt.Round; r != nil {
 			at := r(m)
-			if at.Seq%4 == 3 { // now and then another field than the content
+			if at.Seq%4 == 3 { // occasionally mutate another field
 				pick = at.Seq / 4
 			}
 		}
-		if c, ok := l.lie(e, m, pick); ok {
+		if c, ok := l.mutate(e, m, pick); ok {
 			m = c
 		}
 	}

@@ -34,7 +34,7 @@ func classOption(def int64) protocols.Option {
 	return protocols.Option{Name: "class", Kind: protocols.OptionChoice, Default: def, Choices: classes, Doc: "traffic class that is attacked"}
 }
 
-// class returns a test of whether a message is of the chosen class.
+// inClass reports whether a message belongs to the chosen traffic class.
 func (l *lane) inClass(choice string, m protocols.WireMessage) bool {
 	if choice == classes[0] {
 		return true

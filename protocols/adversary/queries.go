@@ -9,7 +9,7 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Bounds of what the attack remembers.
+// Bounds on the queries that the attack stores.
 const (
 	maxQuestionKinds = 16
 	maxQuestionsKept = 256 // of each kind
@@ -22,12 +22,12 @@ type questions struct {
 	kinds []questionKind
 }
 
-// questionKind holds the questions at one index of MessageType.Questions of one type.
+// questionKind holds the queries that one message type yields at one index of MessageType.Questions.
 type questionKind struct {
 	source protocols.Tag
 	index  int
-	latest remembered
-	memory memory
+	latest storedMessage
+	memory messageRing
 }
 
 func questionOptions() []protocols.Option {
@@ -56,7 +56,7 @@ func (a *questions) receive(l *lane, e *protocols.Envelope, m protocols.WireMess
 	a.learn(l, e.Path, m)
 }
 
-// learn remembers the questions that a message suggests.
+// learn stores the queries that can be derived from a message.
 func (a *questions) learn(l *lane, path string, m protocols.WireMessage) {
 	mt := l.table.Lookup(m.Tag())
 	if mt == nil || mt.Questions == nil {
@@ -68,17 +68,17 @@ func (a *questions) learn(l *lane, path string, m protocols.WireMessage) {
 			if at = len(a.kinds); at == maxQuestionKinds {
 				return
 			}
-			a.kinds = append(a.kinds, questionKind{source: mt.Tag, index: i, memory: memory{bound: maxQuestionsKept}})
+			a.kinds = append(a.kinds, questionKind{source: mt.Tag, index: i, memory: messageRing{bound: maxQuestionsKept}})
 		}
 		k := &a.kinds[at]
-		if k.latest = (remembered{path, q.Message}); q.Outer {
+		if k.latest = (storedMessage{path, q.Message}); q.Outer {
 			k.latest.path = protocols.OuterPath(path)
 		}
 		k.memory.add(k.latest.path, q.Message)
 	}
 }
 
-// timeout sends one question of each kind: the latest one or, as often, a random older one.
+// timeout sends one query of each kind: with equal probability the latest or a random stored query.
 func (a *questions) timeout(l *lane, _ uint64) {
 	for i := 0; i < len(a.kinds) && l.active() && a.limit > 0; i++ {
 		q := a.kinds[i].latest

@@ -8,47 +8,47 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// memory remembers the last messages seen, up to a bound.
-type memory struct {
+// messageRing is a ring buffer of the most recent messages.
+type messageRing struct {
 	bound, next int
-	seen        []remembered
+	seen        []storedMessage
 }
 
-type remembered struct {
+type storedMessage struct {
 	path string
 	m    protocols.WireMessage
 }
 
-func (r *memory) add(path string, m protocols.WireMessage) {
+func (r *messageRing) add(path string, m protocols.WireMessage) {
 	if len(r.seen) < r.bound {
-		r.seen = append(r.seen, remembered{path, m})
+		r.seen = append(r.seen, storedMessage{path, m})
 		return
 	}
-	r.seen[r.next] = remembered{path, m}
+	r.seen[r.next] = storedMessage{path, m}
 	r.next = (r.next + 1) % r.bound
 }
 
-func (r *memory) random(l *lane) (remembered, bool) {
+func (r *messageRing) random(l *lane) (storedMessage, bool) {
 	if len(r.seen) == 0 {
-		return remembered{}, false
+		return storedMessage{}, false
 	}
 	return r.seen[l.rand().IntN(len(r.seen))], true
 }
 
-// resend sends a remembered message to the replicas, from the Env it belongs to.
-func (l *lane) resend(r remembered) {
+// resend sends a stored message to the replicas, on its original path.
+func (l *lane) resend(r storedMessage) {
 	if e := l.envs[r.path]; e != nil {
 		outsiders, _ := l.split(l.cfg.Replicas, l.outsider)
 		pass(e, outsiders, r.m)
 	}
 }
 
-// stale repeats what the node itself said before.
+// stale resends the node's own earlier messages.
 type stale struct {
 	honest
 	rate    int
 	instead bool
-	memory  memory
+	memory  messageRing
 }
 
 func staleOptions() []protocols.Option {
@@ -60,7 +60,7 @@ func staleOptions() []protocols.Option {
 
 func newStale(_ *protocols.Config, o protocols.Options) func() attacker {
 	rate, instead := o.Int("rate"), o.Bool("instead")
-	return func() attacker { return &stale{rate: rate, instead: instead, memory: memory{bound: 64}} }
+	return func() attacker { return &stale{rate: rate, instead: instead, memory: messageRing{bound: 64}} }
 }
 
 func (a *stale) send(l *lane, e protocols.Env, to protocols.Group, m protocols.WireMessage) {
@@ -80,16 +80,16 @@ func (a *stale) send(l *lane, e protocols.Env, to protocols.Group, m protocols.W
 	}
 }
 
-// replay sends on what others said.
+// replay resends messages received from other nodes.
 type replay struct {
 	honest
 	rate   int
-	memory memory
+	memory messageRing
 }
 
 func newReplay(_ *protocols.Config, o protocols.Options) func() attacker {
 	rate := o.Int("rate")
-	return func() attacker { return &replay{rate: rate, memory: memory{bound: 64}} }
+	return func() attacker { return &replay{rate: rate, memory: messageRing{bound: 64}} }
 }
 
 func (a *replay) receive(l *lane, e *protocols.Envelope, m protocols.WireMessage) {
@@ -100,11 +100,11 @@ func (a *replay) receive(l *lane, e *protocols.Envelope, m protocols.WireMessage
 	}
 }
 
-// flood sends without end.
+// flood sends periodic bursts of recent messages.
 type flood struct {
 	every        time.Duration
 	burst, limit int
-	memory       memory
+	memory       messageRing
 }
 
 func floodOptions() []protocols.Option {
@@ -116,7 +116,7 @@ func floodOptions() []protocols.Option {
 }
 
 func newFlood(_ *protocols.Config, o protocols.Options) func() attacker {
-	a := flood{every: o.Duration("every"), burst: o.Int("burst"), limit: o.Int("limit"), memory: memory{bound: 16}}
+	a := flood{every: o.Duration("every"), burst: o.Int("burst"), limit: o.Int("limit"), memory: messageRing{bound: 16}}
 	return func() attacker { c := a; return &c }
 }
 

@@ -12,15 +12,15 @@ import (
 // timerLabel scopes the timers and randomness of an adversary.
 const timerLabel = "adversary"
 
-// early is by how much a timer of an adversary is put off while the run has not begun.
-const early = 10 * time.Millisecond
+// startPollInterval is the time by which an adversary's timer is postponed while the run has not started.
+const startPollInterval = 10 * time.Millisecond
 
-// attacker is one behaviour in one life of one lane. Its methods are called
-// inside handlers only. Embed honest for what a behaviour leaves alone.
+// attacker implements an attack for one incarnation of one lane. Its methods are called only inside handlers. Embed
+// honest for default implementations.
 type attacker interface {
 	// start is called before the node starts.
 	start(l *lane)
-	// send decides what becomes of a message that the node sends to others.
+	// send intercepts a message that the node sends to other nodes.
 	send(l *lane, e protocols.Env, to protocols.Group, m protocols.WireMessage)
 	// receive sees a message from another node before the node handles it.
 	receive(l *lane, e *protocols.Envelope, m protocols.WireMessage)
@@ -28,12 +28,12 @@ type attacker interface {
 	timeout(l *lane, arg uint64)
 }
 
-// listener is an attacker that does not hear everybody.
-type listener interface {
-	hears(l *lane, from protocols.NodeID) bool
+// receiveFilter is an attacker that drops the messages of some senders.
+type receiveFilter interface {
+	accepts(l *lane, from protocols.NodeID) bool
 }
 
-// honest does nothing wrong.
+// honest is an attacker that follows the protocol.
 type honest struct{}
 
 func (honest) start(*lane) {}
@@ -66,7 +66,7 @@ type shell struct {
 
 var _ protocols.Adversary = (*shell)(nil)
 
-// Env implements protocols.Adversary. A new Env begins a new life.
+// Env implements protocols.Adversary. Each call starts a new incarnation of the lane.
 func (s *shell) Env(index int, inner protocols.Env) protocols.Env {
 	l := &lane{shell: s, root: inner, act: s.make(), envs: map[string]protocols.Env{inner.Path(): inner}}
 	s.lanes[index] = l
@@ -86,7 +86,7 @@ func (s *shell) Node(index int, inner protocols.Node) protocols.Node {
 	return &n
 }
 
-// lane is one lane of the node in one life.
+// lane is one incarnation of one lane of the node.
 type lane struct {
 	*shell
 	root  protocols.Env // undecorated
@@ -108,7 +108,7 @@ func (l *lane) private() protocols.Env {
 
 func (l *lane) rand() *rand.Rand { return l.private().Rand() }
 
-// chance is true in permille of 1,000 cases.
+// chance returns true with probability permille/1,000.
 func (l *lane) chance(permille int) bool {
 	return permille >= 1000 || permille > 0 && l.rand().IntN(1000) < permille
 }
@@ -168,7 +168,7 @@ func (e *env) Multicast(to protocols.Group, m protocols.WireMessage) {
 	e.lane.act.send(e.lane, e.Env, to, m)
 }
 
-// MulticastBad implements protocols.Tamper for adversaries inside adversaries.
+// MulticastBad implements protocols.Tamper, so that adversaries can be nested.
 func (e *env) MulticastBad(to protocols.Group, m protocols.WireMessage, bad func(protocols.NodeID) bool) {
 	if t, ok := e.Env.(protocols.Tamper); ok {
 		t.MulticastBad(to, m, bad)
@@ -185,7 +185,8 @@ func (e *env) Auth() protocols.Auth {
 	return e.Env.Auth()
 }
 
-// Emit implements protocols.Env. A forger corrupts its own log, which is no reason for the host to stop.
+// Emit implements protocols.Env. It drops a forger's EventUnfit: a forger corrupts its own log, and the host must not
+// stop because of that.
 func (e *env) Emit(ev protocols.Event) {
 	if _, forges := e.lane.act.(*forger); !forges || ev.Kind != protocols.EventUnfit {
 		e.Env.Emit(ev)
@@ -232,11 +233,11 @@ func (n *node) Start(e protocols.Env, b protocols.Boot) {
 // Receive implements protocols.Node.
 func (n *node) Receive(e *protocols.Envelope, m protocols.Message, v protocols.Verdicts) {
 	if w, ok := m.(protocols.WireMessage); ok && !e.Local && n.lane.active() {
-		if d, ok := n.lane.act.(listener); ok && !d.hears(n.lane, e.From) {
+		if d, ok := n.lane.act.(receiveFilter); ok && !d.accepts(n.lane, e.From) {
 			return
 		}
 		n.lane.act.receive(n.lane, e, w)
-		if o, ok := n.lane.act.(*own); ok && o.ignores(e, w) {
+		if o, ok := n.lane.act.(*customAttacker); ok && o.ignores(e, w) {
 			return
 		}
 	}
@@ -247,7 +248,7 @@ func (n *node) Receive(e *protocols.Envelope, m protocols.Message, v protocols.V
 func (n *node) Timeout(t protocols.Timer) {
 	if own := n.lane.own; own != nil && t.Path == own.Path() {
 		if n.lane.age() < 0 {
-			n.lane.setTimer(early, t.Arg)
+			n.lane.setTimer(startPollInterval, t.Arg)
 			return
 		}
 		n.lane.act.timeout(n.lane, t.Arg)
@@ -265,5 +266,5 @@ type client struct {
 // Invoke implements protocols.Client.
 func (c *client) Invoke(id uint64, op []byte) { c.inner.Invoke(id, op) }
 
-// setTimer asks for attacker.timeout(arg) after d.
+// setTimer schedules a call of attacker.timeout(arg) after d.
 func (l *lane) setTimer(d time.Duration, arg uint64) { l.private().SetTimer(d, 0, arg) }

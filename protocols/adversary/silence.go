@@ -31,7 +31,7 @@ func (a silentTo) send(l *lane, e protocols.Env, to protocols.Group, m protocols
 	pass(e, others, m)
 }
 
-// selective reaches a few replicas only.
+// selective sends each message to only some replicas.
 type selective struct {
 	honest
 	reach int

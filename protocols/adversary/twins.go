@@ -8,10 +8,9 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// twins is one of several correct endpoints with one identity (after Twins, OPODIS
-// 2020). In every period each other node talks with one of them, or with all. What the
-// endpoints say is honest, and yet they contradict each other: that covers equivocation,
-// double votes and amnesia without code that is written to attack.
+// twins is one of several correct endpoints that share an identity (based on Twins, OPODIS 2020). In each period, every
+// other node is connected to one of the endpoints or to all. Each endpoint follows the protocol, yet they contradict
+// each other. This covers equivocation, double votes and amnesia without attack-specific code.
 type twins struct {
 	honest
 	period time.Duration
@@ -29,16 +28,16 @@ func newTwins(c *protocols.Config, o protocols.Options) func() attacker {
 	return func() attacker { return a }
 }
 
-// talks reports whether this endpoint and another node hear each other now. The
-// endpoints must agree on it, so it is drawn from what they have in common.
-func (a twins) talks(l *lane, id protocols.NodeID) bool {
+// connected reports whether this endpoint can currently communicate with another node. The endpoints must agree on the
+// partition, so it is derived from values that they share.
+func (a twins) connected(l *lane, id protocols.NodeID) bool {
 	h := uint64(1)
 	for _, v := range [...]uint64{l.cfg.Cluster, uint64(uint32(l.self())), uint64(uint32(id)), uint64(l.root.Now()) / uint64(a.period)} {
 		h = (h ^ v) * 0x9e3779b97f4a7c15
 		h ^= h >> 29
 	}
 	h *= 0xbf58476d1ce4e5b9
-	switch h >> 61 { // one in four with both, the others with one
+	switch h >> 61 { // a quarter of the nodes reach both twins, the others only one
 	case 0, 1:
 		return true
 	default:
@@ -47,9 +46,9 @@ func (a twins) talks(l *lane, id protocols.NodeID) bool {
 }
 
 func (a twins) send(l *lane, e protocols.Env, to protocols.Group, m protocols.WireMessage) {
-	heard, _ := l.split(to, func(id protocols.NodeID) bool { return a.talks(l, id) })
-	pass(e, heard, m)
+	receivers, _ := l.split(to, func(id protocols.NodeID) bool { return a.connected(l, id) })
+	pass(e, receivers, m)
 }
 
-// hears implements listener.
-func (a twins) hears(l *lane, from protocols.NodeID) bool { return a.talks(l, from) }
+// accepts implements receiveFilter.
+func (a twins) accepts(l *lane, from protocols.NodeID) bool { return a.connected(l, from) }

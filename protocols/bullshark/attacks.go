@@ -10,16 +10,16 @@ import (
 	"github.com/edgebft/edgebft/protocols/internal/slots"
 )
 
-// attacks are what a Byzantine replica can do in Bullshark's own terms, with good signatures.
+// attacks returns the Bullshark-specific attacks. All their messages carry valid signatures.
 func attacks() (all []protocols.Attack) {
 	for _, a := range []struct {
 		name, doc string
 		does      traitor
 	}{
-		{"two-faced", "creates two headers in one round, certifies both if possible, and acknowledges every header that it receives", traitor{twice: true}},
-		{"shy-anchor", "sends its certificates to at most f+1 replicas, so that only some replicas can link to its anchors", traitor{shy: true}},
-		{"spoiler", "leaves the anchor out of the parents of its headers", traitor{spoil: true}},
-		{"traitor", "combines two-faced, shy-anchor and spoiler", traitor{twice: true, shy: true, spoil: true}},
+		{"two-faced", "creates two headers in one round, certifies both if possible, and acknowledges every header that it receives", traitor{equivocate: true}},
+		{"shy-anchor", "sends its certificates to at most f+1 replicas, so that only some replicas can link to its anchors", traitor{limitCerts: true}},
+		{"spoiler", "leaves the anchor out of the parents of its headers", traitor{omitAnchor: true}},
+		{"traitor", "combines two-faced, shy-anchor and spoiler", traitor{equivocate: true, limitCerts: true, omitAnchor: true}},
 	} {
 		all = append(all, adversary.Own(a.name, a.doc, []protocols.Option{adversary.Rate(700, "attacks per 1,000 opportunities")}, messages,
 			func(_ *protocols.Config, o protocols.Options) adversary.Behaviour {
@@ -31,13 +31,13 @@ func attacks() (all []protocols.Attack) {
 	return all
 }
 
-// traitor runs an honest replica, changes what that sends, and adds to it.
+// traitor wraps a correct replica, modifies its outgoing messages, and sends additional messages.
 type traitor struct {
 	adversary.Honest
-	twice, shy, spoil bool
-	rate              int
+	equivocate, limitCerts, omitAnchor bool
+	rate                               int
 
-	second *Header // its last header that the honest replica does not know
+	second *Header // the latest conflicting header, which the wrapped replica has not seen
 	acks   slots.Ballot
 }
 
@@ -50,7 +50,7 @@ func (t *traitor) Receive(a *adversary.Actor, e *protocols.Envelope, m protocols
 	auth, quorum := env.Auth(), protocols.Quorum(c.N, c.F)
 	switch m := m.(type) {
 	case *Header:
-		if id := m.id(auth); t.twice {
+		if id := m.id(auth); t.equivocate {
 			env.Send(e.From, &Ack{Round: m.Round, Author: m.Author, ID: id, Signature: auth.Sign(TagAck, id)})
 		}
 	case *Ack:
@@ -68,27 +68,27 @@ func (t *traitor) Send(a *adversary.Actor, e protocols.Env, to protocols.Group, 
 	c := a.Config()
 	switch m := m.(type) {
 	case *Header:
-		if (t.twice || t.spoil) && a.Chance(t.rate) {
+		if (t.equivocate || t.omitAnchor) && a.Chance(t.rate) {
 			second := *m
-			if anchor := protocols.NodeID((m.Round - 1) / 2 % uint64(c.N)); t.spoil && slots.Set(m.Parents).Has(anchor) && slots.Set(m.Parents).Len() > protocols.Quorum(c.N, c.F) {
+			if anchor := protocols.NodeID((m.Round - 1) / 2 % uint64(c.N)); t.omitAnchor && slots.Set(m.Parents).Has(anchor) && slots.Set(m.Parents).Len() > protocols.Quorum(c.N, c.F) {
 				second.Parents = slices.Clone(m.Parents)
 				second.Parents[anchor>>3] &^= 1 << (anchor & 7)
-			} else if t.twice {
+			} else if t.equivocate {
 				second.Batches = nil
 			}
 			t.second, t.acks = &second, slots.Ballot{}
 			t.acks.Add(a.Self(), e.Auth().Sign(TagAck, second.id(e.Auth())))
-			one, other := a.Split(to, func(protocols.NodeID) bool { return t.twice && a.Chance(400) })
+			one, other := a.Split(to, func(protocols.NodeID) bool { return t.equivocate && a.Chance(400) })
 			a.Pass(e, one, m)
 			a.Pass(e, other, &second)
-			if t.twice {
+			if t.equivocate {
 				a.Pass(e, one, &second)
 				a.Pass(e, other, m)
 			}
 			return
 		}
 	case *Cert, *Vertex:
-		if t.shy && a.Chance(t.rate) {
+		if t.limitCerts && a.Chance(t.rate) {
 			left := c.F + 1
 			to, _ = a.Split(to, func(protocols.NodeID) bool {
 				if left == 0 || a.Chance(500) {

@@ -32,8 +32,9 @@ func TestDeadAnchor(t *testing.T) {
 	}
 }
 
-// draw gives replica 0 the headers of some rounds, each as the parents of authors 0 to 3; an author with nil has none. It returns the rounds and authors in their order.
-func draw(t *testing.T, rounds ...[4][]protocols.NodeID) (order [][2]int) {
+// deliveryOrder feeds a DAG to replica 0, and returns the (round, author) pairs in order of delivery. Each round lists
+// the parents of authors 0 to 3; nil means that the author has no header.
+func deliveryOrder(t *testing.T, rounds ...[4][]protocols.NodeID) (order [][2]int) {
 	var o *Orderer
 	var feed cluster.Hook = func(env protocols.Env, _ protocols.NodeID, _ protocols.WireMessage) protocols.WireMessage {
 		all := rounds
@@ -55,7 +56,8 @@ func draw(t *testing.T, rounds ...[4][]protocols.NodeID) (order [][2]int) {
 	}
 	w := cluster.New(t, cluster.Setup{
 		Entry: Protocol(), Taps: map[protocols.NodeID]protocols.Adversary{0: feed},
-		Config: func(c *netsim.Config) { c.Faults = []netsim.Fault{cluster.Crash(cluster.Hop, cluster.Hop, 0)} }, // then it sends STATUS
+		// The restart makes replica 0 send STATUS, which triggers feed.
+		Config: func(c *netsim.Config) { c.Faults = []netsim.Fault{cluster.Crash(cluster.Hop, cluster.Hop, 0)} },
 		Replica: func(c *protocols.Config) []protocols.Node {
 			own := newOrderer(c)
 			if c.Self == 0 {
@@ -73,20 +75,20 @@ func draw(t *testing.T, rounds ...[4][]protocols.NodeID) (order [][2]int) {
 	return order
 }
 
-// The anchor of round 1, by author 0, has two links. A replica that sees only one of them commits it later, at the same place. With one link the
-// parents of the next anchor decide.
+// The anchor of round 1, by author 0, has two links. A replica that sees only one of them commits it later, at the same
+// position. If only one link exists, the anchor is committed only if the next anchor reaches it.
 func TestIndirectCommit(t *testing.T) {
 	type round = [4][]protocols.NodeID
 	none, low, high := []protocols.NodeID{}, []protocols.NodeID{0, 1, 2}, []protocols.NodeID{1, 2, 3}
 	first, last := round{none, none, none, none}, round{low, low, low, nil}
 
-	require.Equal(t, [][2]int{{1, 0}}, draw(t, first, round{low, high, high, low}))
-	require.Empty(t, draw(t, first, round{low, high, high, nil}))
-	direct := draw(t, first, round{low, high, high, low}, last, last)
+	require.Equal(t, [][2]int{{1, 0}}, deliveryOrder(t, first, round{low, high, high, low}))
+	require.Empty(t, deliveryOrder(t, first, round{low, high, high, nil}))
+	direct := deliveryOrder(t, first, round{low, high, high, low}, last, last)
 	require.Equal(t, [][2]int{{1, 0}, {1, 1}, {1, 2}, {1, 3}, {2, 0}, {2, 1}, {2, 2}, {3, 1}}, direct)
-	require.Equal(t, direct, draw(t, first, round{low, high, high, nil}, last, last))
+	require.Equal(t, direct, deliveryOrder(t, first, round{low, high, high, nil}, last, last))
 
-	skipped := draw(t, first, round{low, high, high, high}, round{high, high, high, nil}, last)
+	skipped := deliveryOrder(t, first, round{low, high, high, high}, round{high, high, high, nil}, last)
 	require.NotContains(t, skipped, [2]int{1, 0})
 	require.Contains(t, skipped, [2]int{3, 1})
 }
@@ -107,8 +109,9 @@ func TestAuthorCutOff(t *testing.T) {
 	require.Len(t, executed, 61)
 }
 
-// Whatever the delay of one replica, no round waits for its timer: an anchor's author that finds its round complete makes the anchor all the same. And
-// weak links lead to its headers, so that its requests are ordered once, without a retransmission.
+// Whatever the delay of one replica, no round times out: an anchor's author creates the anchor even if its round is
+// already complete. Weak links reach the slow replica's headers, so its requests are ordered once, without
+// retransmission.
 func TestSlowAuthor(t *testing.T) {
 	for delay := cluster.Hop / 2; delay < 4*cluster.Hop; delay += cluster.Hop / 2 {
 		near, far := topology.Path{Floor: int64(cluster.Hop), Burst: 1}, topology.Path{Floor: int64(cluster.Hop + delay), Burst: 1}
@@ -124,10 +127,10 @@ func TestSlowAuthor(t *testing.T) {
 	}
 }
 
-// A liar has its header acknowledged by two replicas, shows the certificate to the third alone, and falls silent. That one passes the certificate
-// on although it lacks the batch.
+// A Byzantine author gets ACKs from two replicas, sends the certificate only to the third, and falls silent. The third
+// replica relays the certificate although it lacks the batch.
 func TestCertificateWithoutBatches(t *testing.T) {
-	liar := cluster.Hook(func(_ protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
+	byzantine := cluster.Hook(func(_ protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 		switch m := m.(type) {
 		case *Batch:
 			if to != 1 {
@@ -144,11 +147,11 @@ func TestCertificateWithoutBatches(t *testing.T) {
 		}
 		return nil
 	})
-	w := cluster.New(t, cluster.Setup{Entry: Protocol(), Clients: 2, PerClient: 1, Liars: map[protocols.NodeID]protocols.Adversary{0: liar}})
+	w := cluster.New(t, cluster.Setup{Entry: Protocol(), Clients: 2, PerClient: 1, Liars: map[protocols.NodeID]protocols.Adversary{0: byzantine}})
 	w.Finish(t, time.Minute)
 }
 
-// A Byzantine author names a batch that does not exist in each header but its anchors. Rounds linger for it only once.
+// A Byzantine author references a nonexistent batch in every header except its anchors. Rounds linger for it only once.
 func TestLingerIgnoresAnOverdueAuthor(t *testing.T) {
 	phantom := cluster.Hook(func(_ protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 		if h, ok := m.(*Header); ok && h.Round%8 != 7 {

@@ -10,33 +10,34 @@ import (
 	"github.com/edgebft/edgebft/protocols/kit"
 )
 
-// fetching is the search for certified headers that are not here.
+// fetching is the state of the retrieval of missing certified headers.
 type fetching struct {
-	lacks      bool // a committed anchor needs one
-	parentless bool // a header that waits for an ACK does
-	late       bool // another replica seems to be ahead
-	hint       protocols.NodeID
-	asked      bool       // since the last tick
-	patience   *kit.Timer // they may be on their way
-	collected  uint64     // the checkpoint by which garbage was collected last
+	missingForCommit bool // the history of a committed anchor is incomplete
+	missingParents   bool // a header cannot be acknowledged for lack of a parent
+	late             bool // another replica seems to be ahead
+	hint             protocols.NodeID
+	asked            bool       // FETCH was sent since the last tick
+	fetchTimer       *kit.Timer // delays FETCH while the headers may still be in transit
+	collected        uint64     // the checkpoint slot of the last garbage collection
 }
 
-// Bounds of one FETCH in rounds, and of its answer in bytes and in headers for each replica.
+// maxHave bounds the rounds that a FETCH lists. An answer is limited to maxAnswerBytes, and to maxAnswer times n
+// headers.
 const (
 	maxHave        = 4096
 	maxAnswerBytes = 4 << 20
 	maxAnswer      = 8
 )
 
-// behind notes that another replica is in a round that this one is far from.
-func (o *Orderer) behind(of protocols.NodeID) { o.late, o.hint = true, of }
+// noteBehind records that a peer is several rounds ahead of this replica.
+func (o *Orderer) noteBehind(of protocols.NodeID) { o.late, o.hint = true, of }
 
-// watchLacking asks after a moment, and once in a period.
-func (o *Orderer) watchLacking() {
-	if (o.lacks || o.parentless || o.late) && !o.asked {
-		o.patience.StartAdaptive(o.fetchDelay)
+// scheduleFetch requests missing headers after a short delay, at most once per period.
+func (o *Orderer) scheduleFetch() {
+	if (o.missingForCommit || o.missingParents || o.late) && !o.asked {
+		o.fetchTimer.StartAdaptive(o.fetchDelay)
 	} else {
-		o.patience.Stop()
+		o.fetchTimer.Stop()
 	}
 }
 
@@ -59,7 +60,7 @@ func (o *Orderer) fetch() {
 
 func (o *Orderer) fetchFrom(peer protocols.NodeID) {
 	o.asked, o.late = true, false
-	m := &Fetch{First: max(o.cut(), o.floor)}
+	m := &Fetch{First: max(o.cutoff(), o.floor)}
 	from, _ := o.find(m.First)
 	for _, r := range o.rounds[from:] {
 		if r.number-m.First >= maxHave {
@@ -93,7 +94,7 @@ func (o *Orderer) onFetch(from protocols.NodeID, m *Fetch) {
 			if have.Has(id) || v == nil || !v.certified() {
 				continue
 			}
-			if !v.stored() { // those who have the batches may lack just this
+			if !v.stored() { // the requester may have the batches and lack only the certificate
 				cert := v.Cert
 				o.kit.Resend(from, &cert, r.number, uint64(id))
 				continue
@@ -119,42 +120,43 @@ func (o *Orderer) onVertex(from protocols.NodeID, m *Vertex) {
 	if r := o.peek(h.Round); r != nil {
 		v = r.vertices[h.Author]
 	}
-	news := v == nil || !v.certified()
-	if news && !o.kit.VerifyCertificate(TagAck, id, &m.Cert.Acks, o.Quorum) {
+	isNew := v == nil || !v.certified()
+	if isNew && !o.kit.VerifyCertificate(TagAck, id, &m.Cert.Acks, o.Quorum) {
 		return
 	}
-	if v = o.take(&m.Cert, id); v.id == id && !v.stored() {
+	if v = o.acceptCert(&m.Cert, id); v.id == id && !v.stored() {
 		for i, b := range m.Batches {
 			if !o.kit.WellFormed(b.Requests) || kit.BatchDigest(auth, b.Requests) != h.Batches[i] {
 				return
 			}
 		}
-		v.batches, o.changed, news = m.Batches, true, true
+		v.batches, o.changed, isNew = m.Batches, true, true
 	}
-	if o.asked = o.asked && !news; m.Last && news {
+	if o.asked = o.asked && !isNew; m.Last && isNew {
 		o.step()
 		o.fetchFrom(from)
 	}
 }
 
-// help asks a replica that is ahead for its headers, and sends it the last own one if that lacks its ACK.
-func (o *Orderer) help(to protocols.NodeID, s kit.Status) {
-	if s.Position > o.complete || s.Detail[0] > o.anchor || s.Decided > o.kit.Decided() || o.lacks || o.parentless {
+// retransmit fetches headers from a peer that is ahead. It also resends this replica's latest header if the peer has
+// not acknowledged it.
+func (o *Orderer) retransmit(to protocols.NodeID, s kit.Status) {
+	if s.Position > o.complete || s.Detail[0] > o.anchor || s.Decided > o.kit.Decided() || o.missingForCommit || o.missingParents {
 		o.fetchFrom(to)
 	}
-	if o.burdened() && o.heavy.Round < o.made {
-		o.repeat(to, s, o.heavy)
+	if o.awaitsCertificate() && o.lastNonEmpty.Round < o.lastRound {
+		o.resendHeader(to, s, o.lastNonEmpty)
 	}
-	if r := o.peek(o.made); r != nil {
-		o.repeat(to, s, r.vertices[o.Self])
+	if r := o.peek(o.lastRound); r != nil {
+		o.resendHeader(to, s, r.vertices[o.Self])
 	}
 }
 
-func (o *Orderer) repeat(to protocols.NodeID, s kit.Status, v *vertex) {
+func (o *Orderer) resendHeader(to protocols.NodeID, s kit.Status, v *vertex) {
 	switch {
 	case v == nil:
 	case v.certified():
-		if s.Position < o.made {
+		if s.Position < o.lastRound {
 			cert := v.Cert
 			o.kit.Resend(to, &cert, v.Header.Round, uint64(o.Self))
 		}

@@ -14,9 +14,9 @@
 //	CERT                           Orderer.certify, onCert
 //	anchors, direct commit         Orderer.anchorOf, commit
 //	earlier anchors, histories     Orderer.order, deliver
-//	garbage                        Orderer.cut, collect
-//	catching up                    Orderer.fetch, onFetch, onVertex (FETCH, VERTEX), help
-//	restart, lost disk             protocol.Start, Orderer.graduate
+//	garbage collection             Orderer.cutoff, collect
+//	catching up                    Orderer.fetch, onFetch, onVertex (FETCH, VERTEX), retransmit
+//	restart, lost disk             protocol.Start, Orderer.tryFinishRecovery
 //
 // # Decisions
 //

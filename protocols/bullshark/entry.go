@@ -35,7 +35,7 @@ func Protocol() protocols.Entry {
 	return e
 }
 
-// id is what an ACK signs.
+// id returns the digest that an ACK signs.
 func (m *Header) id(h protocols.Hasher) protocols.Digest {
 	b, _ := m.MarshalMsg(make([]byte, 0, m.Msgsize())) // generated codecs do not fail
 	return h.Digest(b)
@@ -76,7 +76,7 @@ func messageTypes() []protocols.MessageType {
 	batch := kit.Bulk(kit.WithBatch(kit.Message("BATCH", func(*Batch) (round, digest) { return round{}, digest{} },
 		kit.Mutation("drop request", func(m *Batch) { m.Requests = slots.Shorter(m.Requests) }),
 	), func(m *Batch) []protocols.Request { return m.Requests }))
-	batch.Sealed = func(dst []byte, m protocols.WireMessage) []byte { // a header binds the rest
+	batch.Sealed = func(dst []byte, m protocols.WireMessage) []byte { // the digest in a header covers the content
 		return binary.BigEndian.AppendUint32(dst, uint32(len(m.(*Batch).Requests)))
 	}
 	types := []protocols.MessageType{

@@ -18,7 +18,7 @@ import (
 type evidence struct {
 	correct      func(protocols.NodeID) bool
 	n, quorum    int
-	need         int                // correct signers in a quorum
+	need         int                // the minimum number of correct signers in a quorum
 	hashers      []protocols.Hasher // the hash functions that the run may use
 	rounds       map[uint64][]position
 	floor, top   uint64 // rounds below floor are pruned; top is the highest round that a correct replica signed in
@@ -39,7 +39,7 @@ type position struct {
 type ackedHeader struct {
 	id      protocols.Digest
 	header  *Header   // nil if it was not kept
-	signers slots.Set // correct ones
+	signers slots.Set // correct signers only
 }
 
 // Bounds of the observer's memory: rounds on either side of the highest one, and headers in one position.
@@ -103,7 +103,7 @@ func (e *evidence) report(at protocols.Time, replica protocols.NodeID, err error
 }
 
 // checkParents checks a header that a correct replica signs. The weak links of a faulty author are exempt, because a
-// voter ignores those below its own cut.
+// voter ignores those below its own cutoff round.
 func (e *evidence) checkParents(h *Header) error {
 	parents := slots.Set(h.Parents)
 	if h.Round != 1 && parents.Len() < e.quorum {

@@ -42,7 +42,7 @@ func (x transcript) commit(round uint64, author protocols.NodeID) {
 	x.Observe(0, 0, &protocols.Event{Kind: protocols.EventCommitted, View: round, Digest: header(round, author).id(ring.Keys(0))})
 }
 
-// In round 1 the headers of replicas 0 to 2 are certified, and that of replica 3 is one ACK short.
+// In round 1 the headers of replicas 0 to 2 are certified, and replica 3's header is one ACK short.
 func TestEvidenceReportsUnjustifiedActions(t *testing.T) {
 	with := func(author protocols.NodeID, parents ...protocols.NodeID) *Header {
 		return &Header{Round: 2, Author: author, Parents: setOf(parents...)}

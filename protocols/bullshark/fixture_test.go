@@ -49,7 +49,7 @@ func setOf(ids ...protocols.NodeID) (s slots.Set) {
 	return s
 }
 
-// header returns a header whose parents are those of replicas 0 to 2.
+// header returns a header whose parents are the headers of replicas 0 to 2.
 func header(round uint64, author protocols.NodeID, batches ...Batch) *Header {
 	h := &Header{Round: round, Author: author}
 	if round > 1 {

@@ -11,34 +11,34 @@ import (
 	"github.com/edgebft/edgebft/protocols/kit"
 )
 
-// graph has the headers from the garbage line on.
+// graph is the DAG of headers, from the garbage collection round on.
 type graph struct {
-	rounds   []*round // ascending; one of which nothing is known is missing
-	floor    uint64   // the garbage line
+	rounds   []*round // ascending; rounds without any known header are omitted
+	floor    uint64   // lower rounds have been garbage collected
 	complete uint64   // the last round with a quorum of certificates
-	seen     uint64   // the last round that somebody has rightly made a header for
+	seen     uint64   // the highest round with a valid header
 	anchor   uint64   // the round of the last anchor that was delivered
-	changed  bool     // since commit looked
+	changed  bool     // the DAG has changed since commit last ran
 }
 
 type round struct {
 	number   uint64
 	vertices []*vertex // by author
-	// known are the authors whose header is certified, promised those of whom one was acknowledged here.
-	known, delivered, promised slots.Set
-	count                      int // of known
-	linking                    int // certified headers that link to the anchor of the round before
-	full                       int // headers with requests that are not delivered
+	// The authors whose header is certified, delivered, and acknowledged by this replica, respectively.
+	known, delivered, acknowledged slots.Set
+	count                          int // the size of known
+	linking                        int // certified headers that link to the anchor of the round before
+	undelivered                    int // headers with requests that are not delivered
 }
 
-// vertex is the certified header of an author in a round, or else the first one that came.
+// vertex is an author's header in a round: the certified header, or else the first header received.
 type vertex struct {
 	*Header
 	Cert    Cert
 	id      protocols.Digest
-	batches []Batch // nil until all are here
+	batches []Batch // nil until all batches have arrived
 	acked   bool
-	acks    slots.Ballot // of an own one
+	acks    slots.Ballot // collected only for this replica's own headers
 }
 
 // sealed is a batch with its digest.
@@ -67,13 +67,13 @@ func (o *Orderer) anchorOf(number uint64) protocols.NodeID {
 	return protocols.NodeID(number / 2 % uint64(o.N))
 }
 
-// cut is the lowest round whose headers can still be delivered.
-func (o *Orderer) cut() uint64 { return o.cutAt(o.anchor) }
+// cutoff is the lowest round whose headers can still be delivered.
+func (o *Orderer) cutoff() uint64 { return o.cutoffAt(o.anchor) }
 
-func (o *Orderer) cutAt(anchor uint64) uint64 { return max(anchor, o.depth+1) - o.depth }
+func (o *Orderer) cutoffAt(anchor uint64) uint64 { return max(anchor, o.depth+1) - o.depth }
 
 func (o *Orderer) find(number uint64) (int, bool) {
-	if n := len(o.rounds); n > 0 && o.rounds[n-1].number >= number { // mostly there is no gap
+	if n := len(o.rounds); n > 0 && o.rounds[n-1].number >= number { // fast path: rounds usually have no gaps
 		if at := n - 1 - int(min(o.rounds[n-1].number-number, uint64(n))); at >= 0 && o.rounds[at].number == number {
 			return at, true
 		}
@@ -89,7 +89,7 @@ func (o *Orderer) peek(number uint64) *round {
 	return nil
 }
 
-// round returns a round, which it makes if need be.
+// round returns a round, creating it if necessary.
 func (o *Orderer) round(number uint64) *round {
 	at, ok := o.find(number)
 	if !ok {
@@ -98,17 +98,17 @@ func (o *Orderer) round(number uint64) *round {
 	return o.rounds[at]
 }
 
-// wellFormed reports whether a correct replica can have made a header, and it is still of use.
+// wellFormed reports whether a header is structurally valid and not obsolete.
 func (o *Orderer) wellFormed(h *Header) bool {
 	if len(h.Late) > o.N || slices.ContainsFunc(h.Late, func(l Link) bool { return !o.Member(l.Author) || h.Round < 2 || l.Round >= h.Round-1 }) {
 		return false
 	}
 	parents := slots.Set(h.Parents)
-	return o.Member(h.Author) && h.Round >= max(o.cut(), o.floor) && len(h.Batches) <= o.batches && parents.Within(o.N) &&
+	return o.Member(h.Author) && h.Round >= max(o.cutoff(), o.floor) && len(h.Batches) <= o.batches && parents.Within(o.N) &&
 		(h.Round == 1 && len(parents) == 0 || h.Round > 1 && parents.Len() >= o.Quorum)
 }
 
-// put enters a header in place of another one of its author and round.
+// put stores a header, replacing any uncertified header of the same author and round.
 func (o *Orderer) put(h *Header, id protocols.Digest) *vertex {
 	r := o.round(h.Round)
 	old := r.vertices[h.Author]
@@ -118,15 +118,15 @@ func (o *Orderer) put(h *Header, id protocols.Digest) *vertex {
 	v := &vertex{Cert: Cert{Header: *h}, id: id}
 	v.Header, r.vertices[h.Author] = &v.Cert.Header, v
 	if !r.delivered.Has(h.Author) {
-		if r.full += min(len(h.Batches), 1); old != nil {
-			r.full -= min(len(old.Batches), 1)
+		if r.undelivered += min(len(h.Batches), 1); old != nil {
+			r.undelivered -= min(len(old.Batches), 1)
 		}
 	}
 	return v
 }
 
-// know notes that the header of an author is certified.
-func (o *Orderer) know(r *round, author protocols.NodeID) {
+// markCertified notes that the header of an author is certified.
+func (o *Orderer) markCertified(r *round, author protocols.NodeID) {
 	if !r.known.Has(author) {
 		r.known.Add(author)
 		if r.count++; r.count >= o.Quorum {
@@ -136,7 +136,7 @@ func (o *Orderer) know(r *round, author protocols.NodeID) {
 	o.seen = max(o.seen, r.number)
 }
 
-// admit enters a certificate that is good.
+// admit adds a verified certificate to the DAG.
 func (o *Orderer) admit(c *Cert, id protocols.Digest) *vertex {
 	v := o.put(&c.Header, id)
 	if v.certified() {
@@ -144,15 +144,15 @@ func (o *Orderer) admit(c *Cert, id protocols.Digest) *vertex {
 	}
 	r := o.round(v.Round)
 	v.Cert.Acks, o.changed = c.Acks, true
-	o.know(r, v.Author)
+	o.markCertified(r, v.Author)
 	if v.Round%2 == 0 && slots.Set(v.Parents).Has(o.anchorOf(v.Round-1)) {
 		r.linking++
 	}
-	o.fill(v)
+	o.attachBatches(v)
 	return v
 }
 
-// restore enters what the log has of a header.
+// restore adds a logged header to the DAG, with its certificate and batches if they were logged.
 func (o *Orderer) restore(m *Vertex) (v *vertex) {
 	h := &m.Cert.Header
 	if !o.Member(h.Author) || h.Round < o.floor {
@@ -176,46 +176,47 @@ func (o *Orderer) restore(m *Vertex) (v *vertex) {
 	return v
 }
 
-// looseHeaders is for how many headers the batches of an author are kept that none has named yet.
-const looseHeaders = 3
+// headersBuffered bounds the batches of one author that no header references yet: enough are kept to fill this many
+// headers.
+const headersBuffered = 3
 
-// onBatch handles BATCH. At the bound the oldest one of its author goes.
+// onBatch handles BATCH. If the author's buffer is full, its oldest batch is evicted.
 func (o *Orderer) onBatch(from protocols.NodeID, m *Batch) {
 	if len(m.Requests) == 0 || !o.kit.WellFormed(m.Requests) {
 		return
 	}
-	list, digest := o.loose[from], kit.BatchDigest(o.Env.Auth(), m.Requests)
+	list, digest := o.unattached[from], kit.BatchDigest(o.Env.Auth(), m.Requests)
 	list = slices.DeleteFunc(list, func(s sealed) bool { return s.digest == digest })
-	if len(list) == looseHeaders*o.batches {
+	if len(list) == headersBuffered*o.batches {
 		list = slices.Delete(list, 0, 1)
 	}
-	o.loose[from] = append(list, sealed{*m, digest})
-	for _, r := range o.rounds[max(len(o.rounds)-int(o.behindMost())-ahead, 0):] {
+	o.unattached[from] = append(list, sealed{*m, digest})
+	for _, r := range o.rounds[max(len(o.rounds)-int(o.maxRoundsBehind())-maxRoundsAhead, 0):] {
 		if v := r.vertices[from]; v != nil {
-			o.fill(v)
+			o.attachBatches(v)
 		}
 	}
 }
 
-// fill gives a header its batches, if all have come.
-func (o *Orderer) fill(v *vertex) {
+// attachBatches attaches a header's batches once all have arrived.
+func (o *Orderer) attachBatches(v *vertex) {
 	if v.stored() {
 		return
 	}
 	var all []Batch
 	for _, digest := range v.Batches {
-		at := slices.IndexFunc(o.loose[v.Author], func(s sealed) bool { return s.digest == digest })
+		at := slices.IndexFunc(o.unattached[v.Author], func(s sealed) bool { return s.digest == digest })
 		if at < 0 {
 			return
 		}
-		all = append(all, o.loose[v.Author][at].Batch)
+		all = append(all, o.unattached[v.Author][at].Batch)
 	}
 	v.batches, o.changed = all, o.changed || v.certified()
-	o.loose[v.Author] = slices.DeleteFunc(o.loose[v.Author], func(s sealed) bool { return slices.Contains(v.Batches, s.digest) })
+	o.unattached[v.Author] = slices.DeleteFunc(o.unattached[v.Author], func(s sealed) bool { return slices.Contains(v.Batches, s.digest) })
 }
 
-// collect drops the rounds that no replica needs which has the state at the stable checkpoint, or one that is an interval older. While this one waits
-// for a state, it keeps what comes after the last that is vouched for.
+// collect garbage-collects old rounds. It keeps the rounds that a replica needs to continue from the stable checkpoint,
+// or from one interval earlier. While waiting for a state transfer, it uses the latest vouched checkpoint instead.
 func (o *Orderer) collect() {
 	mark := o.Stable()
 	if o.kit.NeedsState() {

@@ -27,7 +27,7 @@ func TestReplicaAcknowledgesOnlyValidHeaders(t *testing.T) {
 		{"weak link to the previous round", false, false, func(h *Header) { h.Late = []Link{{2, 0}} }},
 		{"weak link outside the cluster", false, false, func(h *Header) { h.Late = []Link{{1, 4}} }},
 		{"too many batches", false, false, func(h *Header) { h.Batches = make([]protocols.Digest, 5) }},
-		{"distant round", false, false, func(h *Header) { h.Round += ahead }},
+		{"distant round", false, false, func(h *Header) { h.Round += maxRoundsAhead }},
 		{"uncertified parent", true, false, func(h *Header) { h.Parents = setOf(0, 1, 3) }},
 		{"uncertified weak link", true, false, func(h *Header) { h.Late = []Link{{1, 3}} }},
 		{"missing batch", true, false, func(h *Header) { h.Batches = []protocols.Digest{{1}} }},
@@ -112,9 +112,9 @@ func TestIndirectlyCommittedAnchorKeepsItsPlace(t *testing.T) {
 	type round = [4][]protocols.NodeID
 	none, link, skip := []protocols.NodeID{}, []protocols.NodeID{0, 1, 2}, []protocols.NodeID{0, 2, 3}
 	first, full := round{none, none, none, none}, round{link, link, link, link}
-	direct := draw(t, first, full, full, round{link, skip, skip, link}, full, full)
+	direct := deliveryOrder(t, first, full, full, round{link, skip, skip, link}, full, full)
 	require.Equal(t, [][2]int{{3, 1}, {3, 0}}, direct[6:8])
-	require.Equal(t, direct, draw(t, first, full, full, round{link, skip, skip, nil}, full, full))
+	require.Equal(t, direct, deliveryOrder(t, first, full, full, round{link, skip, skip, nil}, full, full))
 }
 
 func TestRoundWaitsUntilAQuorumOmitsTheAnchor(t *testing.T) {
@@ -124,10 +124,10 @@ func TestRoundWaitsUntilAQuorumOmitsTheAnchor(t *testing.T) {
 	f.host.Advance(f.replica, f.o.timeout())
 	f.certify(2, 0)
 	for _, id := range []protocols.NodeID{1, 2, 3} {
-		require.EqualValues(t, 2, f.o.made)
+		require.EqualValues(t, 2, f.o.lastRound)
 		f.deliver(0, f.cert(&Header{Round: 2, Author: id, Parents: setOf(1, 2, 3)}))
 	}
-	require.EqualValues(t, 3, f.o.made)
+	require.EqualValues(t, 3, f.o.lastRound)
 }
 
 // Round 7 is complete, and waits for the anchor of this replica.
@@ -139,10 +139,10 @@ func TestLateAnchorNeedsAQuorumOfParents(t *testing.T) {
 	f.certify(6, 0, 1)
 	require.Empty(t, scripted.Sent[*Header](f.host))
 	f.certify(6, 2)
-	require.EqualValues(t, 7, f.o.made)
+	require.EqualValues(t, 7, f.o.lastRound)
 }
 
-// Replica 2 names a batch that never arrives in each round.
+// In each round, replica 2 references a batch that never arrives.
 func TestRoundsLingerOnceForAMissingBatch(t *testing.T) {
 	f := newFixture(t)
 	for round := uint64(1); round <= 4; round++ {
@@ -155,10 +155,10 @@ func TestRoundsLingerOnceForAMissingBatch(t *testing.T) {
 			f.deliver(0, f.cert(&Header{Round: round, Author: id, Parents: h.Parents}))
 		}
 		if round == 1 {
-			require.Equal(t, round, f.o.made)
+			require.Equal(t, round, f.o.lastRound)
 			f.host.Advance(f.replica, f.config.Options.Duration("linger"))
 		}
-		require.Equal(t, round+1, f.o.made)
+		require.Equal(t, round+1, f.o.lastRound)
 	}
 }
 
@@ -166,5 +166,5 @@ func TestRoundDoesNotLingerForAnEmptyHeader(t *testing.T) {
 	f := newFixture(t)
 	f.deliver(0, f.cert(header(1, 0, Batch{requests(0)})))
 	f.certify(1, 1, 2)
-	require.EqualValues(t, 2, f.o.made)
+	require.EqualValues(t, 2, f.o.lastRound)
 }

@@ -12,46 +12,50 @@ import (
 	"github.com/edgebft/edgebft/protocols/kit"
 )
 
-// author is what a replica needs for headers of its own.
+// author is the state with which a replica creates its own headers.
 type author struct {
-	made  uint64   // the round of its last one
-	heavy *vertex  // its last one with requests
-	ready []sealed // batches that were sent for the next one
-	// carried has, for requests of the queue, the round of the anchor by which the last header that had them is given up; it is swept now and then.
-	carried map[protocols.RequestKey]uint64
-	swept   uint64 // the anchor then
-	looked  int    // the length of the queue when no full batch was in it
+	lastRound    uint64   // the round of its latest header
+	lastNonEmpty *vertex  // its latest header with requests
+	ready        []sealed // batches already sent for the next header
+	// inFlightUntil maps a queued request to the anchor round at which the last header that contains it is abandoned.
+	// Obsolete entries are swept periodically.
+	inFlightUntil  map[protocols.RequestKey]uint64
+	swept          uint64 // the anchor round at the last sweep
+	backlogScanned int    // the queue length at the last scan that found no full batch
 
 	timer               *kit.Timer
-	waitsIn, waited     uint64 // the round for which it runs, and the last one for which it ran out
+	waitsIn, waited     uint64 // the round for which timer is running, and the last round in which it expired
 	linger              *kit.Timer
 	lingersIn, lingered uint64
 	overdue             []uint64 // for each author, the round of its last header that outlasted the linger timer
 	skipper             kit.FastSkip
 }
 
-// Rounds: how far headers may be ahead of the last complete one, and for how long the header of another author is a reason to go on, and to leave out its requests.
+// maxRoundsAhead is how far a header may be ahead of the last complete round. recentRounds is the number of rounds for
+// which another author's undelivered header makes this replica create further rounds, and omit that header's requests
+// from its own.
 const (
-	ahead  = 3
-	recent = 10
+	maxRoundsAhead = 3
+	recentRounds   = 10
 )
 
-// behindMost is how far headers may be behind the last complete round and still be acknowledged.
-func (o *Orderer) behindMost() uint64 { return max(o.depth, recent) }
+// maxRoundsBehind returns how far a header may be behind the last complete round and still be acknowledged.
+func (o *Orderer) maxRoundsBehind() uint64 { return max(o.depth, recentRounds) }
 
-// burdened reports whether the last own header with requests waits for its certificate. Further ones would only queue up behind it on a thin link.
-func (o *Orderer) burdened() bool {
-	v := o.heavy
-	return v != nil && !v.certified() && v.Round >= o.cut() && v.Round+o.behindMost() > o.complete
+// awaitsCertificate reports whether this replica's last header with requests is still uncertified. On a slow link,
+// further batches would only queue up behind it.
+func (o *Orderer) awaitsCertificate() bool {
+	v := o.lastNonEmpty
+	return v != nil && !v.certified() && v.Round >= o.cutoff() && v.Round+o.maxRoundsBehind() > o.complete
 }
 
-// open reports whether more rounds are needed, whatever the queue holds.
-func (o *Orderer) open() bool {
+// needsMoreRounds reports whether more rounds are needed, even if no request is queued.
+func (o *Orderer) needsMoreRounds() bool {
 	for _, r := range slices.Backward(o.rounds) {
-		if r.number+recent <= o.anchor || r.number < o.cut() {
+		if r.number+recentRounds <= o.anchor || r.number < o.cutoff() {
 			break
 		}
-		if r.full > 0 && r.number <= o.seen {
+		if r.undelivered > 0 && r.number <= o.seen {
 			return true
 		}
 	}
@@ -59,33 +63,34 @@ func (o *Orderer) open() bool {
 }
 
 func (o *Orderer) underWay(k protocols.RequestKey) bool {
-	return o.carried[k] > o.anchor
+	return o.inFlightUntil[k] > o.anchor
 }
 
-// carry notes that a header has requests which wait here. That of another author counts once, since it may never be certified.
-func (o *Orderer) carry(batch []protocols.Request, until uint64, own bool) {
+// markInFlight records that a header contains locally queued requests. Other authors' headers can defer a request only
+// once, since they may never be certified.
+func (o *Orderer) markInFlight(batch []protocols.Request, until uint64, own bool) {
 	for i := range batch {
-		if k := batch[i].Key(); o.Pending(k) != nil && (own || o.carried[k] == 0) {
-			o.carried[k] = until
+		if k := batch[i].Key(); o.Pending(k) != nil && (own || o.inFlightUntil[k] == 0) {
+			o.inFlightUntil[k] = until
 		}
 	}
 }
 
-// seal sends batches for the next header: the full ones, or all that there are.
+// seal sends batches for the next header: only full batches, unless all is set.
 func (o *Orderer) seal(all bool) {
-	for len(o.ready) < o.batches && (all || o.kit.Backlog() >= o.looked+o.BatchMax) {
+	for len(o.ready) < o.batches && (all || o.kit.Backlog() >= o.backlogScanned+o.BatchMax) {
 		batch := o.kit.NextBatch(o.underWay)
 		if len(batch) == 0 || !all && len(batch) < o.BatchMax {
-			o.looked = o.kit.Backlog() - len(batch)
+			o.backlogScanned = o.kit.Backlog() - len(batch)
 			return
 		}
-		o.carry(batch, math.MaxUint64, true)
+		o.markInFlight(batch, math.MaxUint64, true)
 		o.ready = append(o.ready, sealed{Batch{batch}, slots.KnownDigest(o.Env.Auth(), batch)})
 		o.kit.Broadcast(&Batch{batch})
 	}
 }
 
-// mayLeave is the rule for leaving a round that has a quorum of certificates, before its time is up.
+// mayLeave reports whether a round with a quorum of certificates may be left before its timeout.
 func (o *Orderer) mayLeave(r *round) bool {
 	if r.number%2 == 1 {
 		author := o.anchorOf(r.number)
@@ -94,12 +99,13 @@ func (o *Orderer) mayLeave(r *round) bool {
 	return r.linking >= o.links || r.count-r.linking >= o.Quorum
 }
 
-// lingers reports whether a round waits for a header with requests. Empty ones are certified sooner, and rounds of these would leave it behind.
+// lingers reports whether a round waits for a header with requests. Empty headers are certified sooner, so rounds would
+// otherwise complete without it.
 func (o *Orderer) lingers(r *round) bool {
 	if o.lingersIn != o.complete {
 		o.linger.Stop()
 	}
-	if r == nil || r.full == 0 || o.lingered == r.number || !slices.ContainsFunc(r.vertices, o.awaited) {
+	if r == nil || r.undelivered == 0 || o.lingered == r.number || !slices.ContainsFunc(r.vertices, o.awaited) {
 		o.linger.Stop()
 		return false
 	}
@@ -109,13 +115,13 @@ func (o *Orderer) lingers(r *round) bool {
 }
 
 // awaited reports whether a round lingers for a header. It does not while an earlier header of the same author is
-// overdue: a correct author makes no further header with requests in that time (see burdened).
+// overdue: a correct author creates no further header with requests in that time (see awaitsCertificate).
 func (o *Orderer) awaited(v *vertex) bool {
 	if v == nil || len(v.Batches) == 0 || v.certified() {
 		return false
 	}
 	r := o.peek(o.overdue[v.Author])
-	return r == nil || r.known.Has(v.Author) || r.number < o.cut() || r.number+o.behindMost() <= o.complete
+	return r == nil || r.known.Has(v.Author) || r.number < o.cutoff() || r.number+o.maxRoundsBehind() <= o.complete
 }
 
 // stopLingering handles the expiry of the linger timer.
@@ -130,13 +136,14 @@ func (o *Orderer) stopLingering() {
 	}
 }
 
-// unreached returns the weak links of a header whose parents are those of a round: to headers with requests that these do not lead to.
-func (o *Orderer) unreached(before *round) (late []Link) {
+// weakLinks returns the weak links for a new header whose parents are the certified headers of the given round. They
+// point to older headers with requests that the parents do not reach.
+func (o *Orderer) weakLinks(before *round) (late []Link) {
 	reached := before.known
-	for number := before.number - 1; number >= o.cut() && number+2*o.behindMost() > before.number; number-- {
+	for number := before.number - 1; number >= o.cutoff() && number+2*o.maxRoundsBehind() > before.number; number-- {
 		reached, _ = o.parents(number+1, reached, false)
 		r := o.peek(number)
-		if r == nil || r.full == 0 {
+		if r == nil || r.undelivered == 0 {
 			continue
 		}
 		for _, id := range r.known.All() {
@@ -155,15 +162,15 @@ func (o *Orderer) timeout() time.Duration {
 	return o.kit.RoundTimeout(anchors - min(anchors, uint64(o.F)+1))
 }
 
-// advance makes the next header, if it is wanted and due, and reports whether it did.
+// advance creates the next header if it is needed and due, and reports whether it did.
 func (o *Orderer) advance() bool {
 	if o.kit.Recovering() {
 		return false
 	}
-	o.looked = min(o.looked, o.kit.Backlog())
+	o.backlogScanned = min(o.backlogScanned, o.kit.Backlog())
 	o.seal(false)
 	number, before := o.complete+1, o.peek(o.complete)
-	if number <= max(o.made, o.mute) || number < o.cut() || before == nil && number > 1 || !o.kit.InWindow(false) || !o.kit.HasWork() && o.seen < number && !o.open() {
+	if number <= max(o.lastRound, o.silentUntil) || number < o.cutoff() || before == nil && number > 1 || !o.kit.InWindow(false) || !o.kit.HasWork() && o.seen < number && !o.needsMoreRounds() {
 		o.timer.Stop()
 		return false
 	}
@@ -171,8 +178,8 @@ func (o *Orderer) advance() bool {
 		o.timer.Stop()
 	}
 	stays := before != nil && o.waited != o.complete && !o.mayLeave(before)
-	if earlier := o.peek(o.complete - 1); stays && max(o.made, o.mute) < o.complete && (o.complete == 1 || earlier != nil && earlier.count >= o.Quorum) {
-		number, before = o.complete, earlier // the round was complete before this replica came, and may be waiting for it
+	if earlier := o.peek(o.complete - 1); stays && max(o.lastRound, o.silentUntil) < o.complete && (o.complete == 1 || earlier != nil && earlier.count >= o.Quorum) {
+		number, before = o.complete, earlier // the round completed without this replica's header, but may be waiting for it
 	} else if stays {
 		o.waitsIn = o.complete
 		o.timer.StartAdaptive(o.timeout)
@@ -183,23 +190,23 @@ func (o *Orderer) advance() bool {
 	}
 	h := &Header{Round: number, Author: o.Self}
 	if before != nil {
-		h.Parents, h.Late = slices.Clone(before.known), o.unreached(before)
+		h.Parents, h.Late = slices.Clone(before.known), o.weakLinks(before)
 	}
 	var batches []Batch
-	if o.kit.InWindow(true) && !o.burdened() {
+	if o.kit.InWindow(true) && !o.awaitsCertificate() {
 		o.seal(true)
 		for _, s := range o.ready {
 			h.Batches, batches = append(h.Batches, s.digest), append(batches, s.Batch)
-			o.carry(s.Requests, number+o.depth+1, true)
+			o.markInFlight(s.Requests, number+o.depth+1, true)
 		}
 		o.ready = nil
 	}
 	v := o.put(h, h.id(o.Env.Auth()))
-	v.batches, v.acked, o.made, o.seen = batches, true, number, max(o.seen, number)
+	v.batches, v.acked, o.lastRound, o.seen = batches, true, number, max(o.seen, number)
 	if len(batches) > 0 {
-		o.heavy = v
+		o.lastNonEmpty = v
 	}
-	o.promise(v.whole())
+	o.persist(v.whole())
 	o.kit.Broadcast(h)
 	o.kit.Preverify(v.id, v.requests())
 	v.acks.Add(o.Self, o.kit.Sign(TagAck, v.id))
@@ -207,14 +214,14 @@ func (o *Orderer) advance() bool {
 	return true
 }
 
-// onHeader handles HEADER. One that was acknowledged is acknowledged again: its author has not heard.
+// onHeader handles HEADER. A repeated header is acknowledged again, because its author has missed the ACK.
 func (o *Orderer) onHeader(from protocols.NodeID, h *Header) {
-	if h.Author != from || !o.wellFormed(h) || h.Round+o.behindMost() <= o.complete {
+	if h.Author != from || !o.wellFormed(h) || h.Round+o.maxRoundsBehind() <= o.complete {
 		return
 	}
 	o.skipper.Heard(from)
-	if h.Round > o.complete+ahead {
-		o.behind(from)
+	if h.Round > o.complete+maxRoundsAhead {
+		o.noteBehind(from)
 		return
 	}
 	r, id := o.round(h.Round), h.id(o.Env.Auth())
@@ -223,23 +230,23 @@ func (o *Orderer) onHeader(from protocols.NodeID, h *Header) {
 		o.kit.Suspect(from, h.Round, "two headers in one round")
 	case v != nil && v.acked:
 		o.sendAck(v)
-	case !r.known.Has(from) && !r.promised.Has(from) && !slices.Contains(o.waiting, v):
+	case !r.known.Has(from) && !r.acknowledged.Has(from) && !slices.Contains(o.waiting, v):
 		v = o.put(h, id)
-		o.fill(v)
+		o.attachBatches(v)
 		o.waiting = append(o.waiting, v)
 	}
 }
 
-// acknowledge sends ACK for the headers whose batches and parents are here.
+// acknowledge sends ACK for the headers whose batches and parents have arrived.
 func (o *Orderer) acknowledge() {
-	o.parentless = false
+	o.missingParents = false
 	o.waiting = slices.DeleteFunc(o.waiting, func(v *vertex) bool {
 		r := o.peek(v.Round)
-		if r == nil || r.known.Has(v.Author) || v.Round < o.cut() || v.Round+o.behindMost() <= o.complete || v.Round <= o.mute {
+		if r == nil || r.known.Has(v.Author) || v.Round < o.cutoff() || v.Round+o.maxRoundsBehind() <= o.complete || v.Round <= o.silentUntil {
 			return true
 		}
 		if !o.hasParents(v) {
-			o.parentless, o.hint = true, v.Author
+			o.missingParents, o.hint = true, v.Author
 			return false
 		}
 		if o.seen = max(o.seen, v.Round); !v.stored() || o.kit.Recovering() || !o.kit.InWindow(len(v.Batches) > 0) {
@@ -250,9 +257,9 @@ func (o *Orderer) acknowledge() {
 			return true
 		}
 		v.acked = true
-		r.promised.Add(v.Author)
-		o.carry(requests, v.Round+recent, false)
-		o.promise(v.whole())
+		r.acknowledged.Add(v.Author)
+		o.markInFlight(requests, v.Round+recentRounds, false)
+		o.persist(v.whole())
 		o.kit.Preverify(v.id, requests)
 		o.sendAck(v)
 		return true
@@ -268,7 +275,7 @@ func (o *Orderer) hasParents(v *vertex) bool {
 	}
 	return !slices.ContainsFunc(v.Late, func(l Link) bool {
 		r := o.peek(l.Round)
-		return l.Round >= o.cut() && (r == nil || !r.known.Has(l.Author))
+		return l.Round >= o.cutoff() && (r == nil || !r.known.Has(l.Author))
 	})
 }
 
@@ -288,14 +295,14 @@ func (o *Orderer) onAck(from protocols.NodeID, m *Ack) {
 	}
 }
 
-// certify sends CERT for an own header with a quorum of ACKs.
+// certify sends CERT once a quorum has acknowledged a header of this replica.
 func (o *Orderer) certify(v *vertex) {
 	if v.acks.Len() < o.Quorum {
 		return
 	}
 	c := &Cert{Header: *v.Header, Acks: v.acks.Signatures(o.Quorum)}
 	v.acks = slots.Ballot{}
-	o.take(c, v.id)
+	o.acceptCert(c, v.id)
 	o.kit.Broadcast(c)
 }
 
@@ -304,14 +311,14 @@ func (o *Orderer) onCert(from protocols.NodeID, c *Cert) {
 	if !o.wellFormed(&c.Header) || !o.Enough(&c.Acks) || !c.Acks.Listed() {
 		return
 	}
-	o.take(c, c.Header.id(o.Env.Auth()))
-	if c.Header.Round > o.complete+ahead {
-		o.behind(from)
+	o.acceptCert(c, c.Header.id(o.Env.Auth()))
+	if c.Header.Round > o.complete+maxRoundsAhead {
+		o.noteBehind(from)
 	}
 }
 
-// take enters a certificate that is good, and logs it if it is news.
-func (o *Orderer) take(c *Cert, id protocols.Digest) *vertex {
+// acceptCert adds a verified certificate to the DAG, and logs it if it is new.
+func (o *Orderer) acceptCert(c *Cert, id protocols.Digest) *vertex {
 	if v := o.round(c.Header.Round).vertices[c.Header.Author]; v == nil || !v.certified() {
 		o.kit.PersistLazily(&Promise{Certified: []Vertex{{Cert: *c}}})
 	}

@@ -42,7 +42,7 @@ type Batch struct {
 	Requests []protocols.Request `msg:",limit=8192"`
 }
 
-// Header (HEADER) is an author's place in a round. Rounds count from 1.
+// Header (HEADER) is an author's proposal for a round. Rounds count from 1.
 type Header struct {
 	Round   uint64
 	Author  protocols.NodeID
@@ -73,18 +73,18 @@ type Cert struct {
 	Acks   kit.Certificate
 }
 
-// Fetch (FETCH) asks for the certified headers from a round on, but those that the sender has.
+// Fetch (FETCH) requests the certified headers from round First on, except those listed in Have.
 type Fetch struct {
 	First uint64
 	Have  []Authors `msg:",limit=4096"`
 }
 
-// Authors is a slots.Set of those in one round.
+// Authors is a slots.Set of authors in one round.
 type Authors struct {
 	Set []byte `msg:",zerocopy,limit=2048"`
 }
 
-// Vertex (VERTEX) is a header with all that belongs to it. In a Promise its ACKs or its batches may be missing.
+// Vertex (VERTEX) is a header with its certificate and batches. In a Promise, the ACKs or the batches may be missing.
 type Vertex struct {
 	Cert    Cert
 	Batches []Batch `msg:",limit=8"`
@@ -98,15 +98,17 @@ type Delivered struct {
 	Anchor uint64
 }
 
-// Note is that of a checkpoint: the last anchor, and the delivered headers of the rounds from First on.
+// Note is the protocol's data in a checkpoint: the last anchor, and the delivered headers from round First on.
 type Note struct {
 	Anchor, First uint64
 	Delivered     []Authors `msg:",limit=65536"`
 }
 
-// Promise is the record of headers that a replica has acknowledged or made, and of what it has seen certified.
+// Promise is the log record of headers that a replica has acknowledged or created, and of certificates that it has
+// received.
 type Promise struct {
-	// Made is the round of its last header; up to Mute an earlier life may have signed what it does not know.
+	// Made is the round of the replica's last header. The replica signs nothing up to round Mute, because it may have
+	// signed in those rounds before it lost its disk.
 	Made, Mute uint64
 	Acked      []Vertex `msg:",limit=1048576"`
 	Certified  []Vertex `msg:",limit=1048576"`

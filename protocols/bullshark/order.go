@@ -9,34 +9,35 @@ import (
 	"github.com/edgebft/edgebft/protocols/internal/slots"
 )
 
-// commit delivers the anchors that are committed directly, the oldest first, with the earlier ones that they reach.
+// commit delivers the directly committed anchors, oldest first, together with the earlier anchors that they reach.
 func (o *Orderer) commit() {
-	o.changed, o.lacks = false, false
-	for o.floor <= o.cut() { // otherwise it has forgotten what it delivered, and waits for a state
+	o.changed, o.missingForCommit = false, false
+	for o.floor <= o.cutoff() { // otherwise the delivery records are pruned, and a state transfer is needed
 		from, _ := o.find(o.anchor + 2)
 		at := slices.IndexFunc(o.rounds[from:], func(r *round) bool { return r.linking >= o.links })
 		if at < 0 {
 			break
 		}
-		if o.lacks = !o.order(o.rounds[from+at].number - 1); o.lacks {
+		if o.missingForCommit = !o.order(o.rounds[from+at].number - 1); o.missingForCommit {
 			break
 		}
 	}
 	o.collect()
-	if o.anchor >= o.swept+recent {
+	if o.anchor >= o.swept+recentRounds {
 		o.swept = o.anchor
-		for k := range o.carried { //lint:allow determinism each is judged by itself
+		for k := range o.inFlightUntil { //lint:allow determinism each is judged by itself
 			if o.Pending(k) == nil {
-				delete(o.carried, k)
+				delete(o.inFlightUntil, k)
 			}
 		}
 	}
 }
 
-// order walks back from a committed anchor. An earlier one that it reaches is committed before it and takes its place in the walk; one that it does not
-// reach is skipped for good. It reports false if a header that it needs is not here.
+// order walks back from a committed anchor. An earlier anchor that it reaches is committed first, and the walk
+// continues from that anchor. An unreachable anchor is skipped permanently. order returns false if a required header is
+// missing.
 func (o *Orderer) order(top uint64) bool {
-	anchors, reached := []uint64{top}, only(o.anchorOf(top))
+	anchors, reached := []uint64{top}, singleton(o.anchorOf(top))
 	next := (o.anchor + 1) | 1 // the round of the first anchor that is neither delivered nor skipped; o.anchor is 0 before the first
 	for number := top; number > next; {
 		var whole bool
@@ -44,7 +45,7 @@ func (o *Orderer) order(top uint64) bool {
 			return false
 		}
 		if number--; number%2 == 1 && reached.Has(o.anchorOf(number)) {
-			anchors, reached = append(anchors, number), only(o.anchorOf(number))
+			anchors, reached = append(anchors, number), singleton(o.anchorOf(number))
 		}
 	}
 	for _, number := range slices.Backward(anchors) {
@@ -55,13 +56,14 @@ func (o *Orderer) order(top uint64) bool {
 	return true
 }
 
-func only(author protocols.NodeID) (s slots.Set) {
+func singleton(author protocols.NodeID) (s slots.Set) {
 	s.Add(author)
 	return s
 }
 
-// parents returns those of some headers of a round, and whether all of these are here: certified, or for a delivery with their batches. Delivered ones
-// are left out: their history is delivered, or lies below the cut.
+// parents returns the union of the parents of some headers of a round. whole reports whether all those headers are
+// locally certified and, if stored is set, have their batches. Delivered headers are skipped: their history is
+// delivered or below the cutoff.
 func (o *Orderer) parents(number uint64, authors slots.Set, stored bool) (all slots.Set, whole bool) {
 	r := o.peek(number)
 	for _, id := range authors.All() {
@@ -83,11 +85,12 @@ func (o *Orderer) parents(number uint64, authors slots.Set, stored bool) (all sl
 	return all, true
 }
 
-// deliver decides what is not delivered of the history of an anchor, by round and author. It reports false if something of that is not here.
+// deliver decides the undelivered headers in an anchor's causal history, ordered by round and author. It returns false
+// if part of that history is missing.
 func (o *Orderer) deliver(anchor uint64) bool {
-	history := []slots.Set{only(o.anchorOf(anchor))} // from the anchor's round down
+	history := []slots.Set{singleton(o.anchorOf(anchor))} // from the anchor's round down
 	add := func(number uint64, author protocols.NodeID) {
-		if number >= o.cutAt(anchor) {
+		if number >= o.cutoffAt(anchor) {
 			history = append(history, make([]slots.Set, max(int(anchor-number)+1-len(history), 0))...)
 			history[anchor-number].Add(author)
 		}
@@ -124,18 +127,19 @@ func (o *Orderer) deliver(anchor uint64) bool {
 	return true
 }
 
-// decide gives a header its slot. anchor is the last one that is delivered then.
+// decide assigns the next slot to a header. anchor is the round of the last delivered anchor after this slot.
 func (o *Orderer) decide(v *vertex, anchor uint64) {
 	r := o.round(v.Round)
 	r.delivered.Add(v.Author)
-	r.full -= min(len(v.Batches), 1)
+	r.undelivered -= min(len(v.Batches), 1)
 	o.anchor, o.delivering = anchor, v.Author
 	o.kit.Decide(v.Round, v.id, v.requests(), &Delivered{v.whole(), anchor})
 }
 
-// note says what is delivered. In the middle of a history that is enough: the next anchor leads to the same walk.
+// note encodes which headers are delivered. That suffices even in the middle of an anchor's history, because the next
+// anchor leads to the same traversal.
 func (o *Orderer) note() []byte {
-	n := Note{Anchor: o.anchor, First: o.cut()}
+	n := Note{Anchor: o.anchor, First: o.cutoff()}
 	from, _ := o.find(n.First)
 	for _, r := range o.rounds[from:] {
 		if len(r.delivered) > 0 {
@@ -147,8 +151,8 @@ func (o *Orderer) note() []byte {
 	return b
 }
 
-// skip goes on from a note.
-func (o *Orderer) skip(note []byte) {
+// restoreCheckpoint resumes from a checkpoint note.
+func (o *Orderer) restoreCheckpoint(note []byte) {
 	var n Note
 	if _, err := n.UnmarshalMsg(note); err != nil {
 		return
@@ -162,10 +166,10 @@ func (o *Orderer) skip(note []byte) {
 			}
 			r := o.round(n.First + uint64(i))
 			if v := r.vertices[id]; v != nil && !r.delivered.Has(id) {
-				r.full -= min(len(v.Batches), 1)
+				r.undelivered -= min(len(v.Batches), 1)
 			}
 			r.delivered.Add(id)
-			o.know(r, id)
+			o.markCertified(r, id)
 		}
 	}
 }

@@ -18,12 +18,12 @@ type Orderer struct {
 	fetching
 	depth   uint64
 	batches int
-	links   int // that commit an anchor directly
+	links   int // the number of links that commit an anchor directly
 
-	loose      [][]sealed       // batches of each author that no header has named yet
-	waiting    []*vertex        // headers to acknowledge, as they came
-	delivering protocols.NodeID // the author of the last delivered header
-	mute       uint64           // see Promise
+	unattached  [][]sealed       // batches of each author that no header has named yet
+	waiting     []*vertex        // headers to acknowledge, in order of arrival
+	delivering  protocols.NodeID // the author of the last delivered header
+	silentUntil uint64           // see Promise.Mute
 }
 
 var (
@@ -36,9 +36,9 @@ func newProtocol(r *kit.Replica) kit.Protocol {
 	slots.Embed(r, &o.Base, o)
 	o.Config = slots.Configure(r.Config, r.N) // a round has one slot for each author
 	o.SlotMax, o.NoteMax, o.TurnSlots = o.BatchMax*o.batches, 1<<18, 2*r.N
-	o.carried, o.loose, o.overdue = make(map[protocols.RequestKey]uint64), make([][]sealed, r.N), make([]uint64, r.N)
+	o.inFlightUntil, o.unattached, o.overdue = make(map[protocols.RequestKey]uint64), make([][]sealed, r.N), make([]uint64, r.N)
 	o.links, o.skipper = r.N-r.Quorum()+1, kit.NewFastSkip(r.Config)
-	o.timer, o.patience, o.linger = r.NewTimer(o.timeOut), r.NewTimer(o.fetch), r.NewTimer(o.stopLingering)
+	o.timer, o.fetchTimer, o.linger = r.NewTimer(o.timeOut), r.NewTimer(o.fetch), r.NewTimer(o.stopLingering)
 	r.OnTick = o.tick
 	return (*protocol)(o)
 }
@@ -57,11 +57,11 @@ func (p *protocol) Start(votes []protocols.Record) {
 		if !ok {
 			continue
 		}
-		o.made, o.mute = max(o.made, m.Made), max(o.mute, m.Mute)
+		o.lastRound, o.silentUntil = max(o.lastRound, m.Made), max(o.silentUntil, m.Mute)
 		for i := range m.Acked {
 			if v := o.restore(&m.Acked[i]); v != nil {
 				v.acked = true
-				o.round(v.Round).promised.Add(v.Author)
+				o.round(v.Round).acknowledged.Add(v.Author)
 				if v.Author == o.Self {
 					v.acks.Add(o.Self, o.kit.Sign(TagAck, v.id))
 				}
@@ -76,7 +76,8 @@ func (p *protocol) Start(votes []protocols.Record) {
 // View implements smr.Orderer. It counts the anchors.
 func (o *Orderer) View() uint64 { return o.complete / 2 }
 
-// Primary implements smr.Orderer. It is the author of the next anchor; where one replica replies for all, that of the last delivered header.
+// Primary implements smr.Orderer. It returns the author of the next anchor or, if only one replica replies to clients,
+// the author of the last delivered header.
 func (o *Orderer) Primary() protocols.NodeID {
 	if o.Requests == slots.Unchecked {
 		return o.delivering
@@ -120,21 +121,21 @@ func (o *Orderer) step() {
 		if o.changed {
 			o.commit()
 		}
-		o.graduate()
+		o.tryFinishRecovery()
 		o.acknowledge()
 		more = o.advance()
 	}
-	o.watchLacking()
+	o.scheduleFetch()
 }
 
-// promise logs what this replica is about to sign.
-func (o *Orderer) promise(acked ...Vertex) {
-	o.kit.Persist(&Promise{Made: o.made, Mute: o.mute, Acked: acked}, func() protocols.WireMessage {
-		m := &Promise{Made: o.made, Mute: o.mute}
+// persist logs the headers that this replica is about to sign.
+func (o *Orderer) persist(acked ...Vertex) {
+	o.kit.Persist(&Promise{Made: o.lastRound, Mute: o.silentUntil, Acked: acked}, func() protocols.WireMessage {
+		m := &Promise{Made: o.lastRound, Mute: o.silentUntil}
 		for _, r := range o.rounds {
 			for i, v := range r.vertices {
 				switch {
-				case v == nil || r.number < o.cut() || r.delivered.Has(protocols.NodeID(i)):
+				case v == nil || r.number < o.cutoff() || r.delivered.Has(protocols.NodeID(i)):
 				case v.acked:
 					m.Acked = append(m.Acked, v.whole())
 				case v.certified():
@@ -146,12 +147,13 @@ func (o *Orderer) promise(acked ...Vertex) {
 	})
 }
 
-// graduate ends the silence of a replica that lost its disk. Its earlier life had the certificates of a round at most one above the horizon, and
-// acknowledged headers one round further. Certificates alone do not show that it has the state; a delivered anchor does.
-func (o *Orderer) graduate() {
+// tryFinishRecovery lets a replica that lost its disk resume signing, once that is safe. Its earlier incarnation had
+// certificates up to one round above the horizon, and acknowledged headers one round beyond that. It also waits for a
+// delivered anchor, because certificates alone do not show that it has the state.
+func (o *Orderer) tryFinishRecovery() {
 	if horizon, ok := o.kit.RecoveryHorizon(); ok && o.complete >= 2 && o.complete-2 >= horizon && o.anchor > horizon {
-		o.mute = horizon + 2
-		o.promise()
+		o.silentUntil = horizon + 2
+		o.persist()
 		o.kit.FinishRecovery()
 	}
 }
@@ -159,7 +161,7 @@ func (o *Orderer) graduate() {
 // Bounds implements protocols.Bounded.
 func (o *Orderer) Bounds(dst []protocols.Bound) []protocols.Bound {
 	loose := 0
-	for _, list := range o.loose {
+	for _, list := range o.unattached {
 		loose = max(loose, len(list))
 	}
 	below := 0
@@ -168,8 +170,8 @@ func (o *Orderer) Bounds(dst []protocols.Bound) []protocols.Bound {
 	}
 	return append(
 		o.Base.Bounds(dst),
-		slots.Bound("batches of one author without a header", loose, looseHeaders*o.batches),
-		slots.Bound("headers that wait for an ACK", len(o.waiting), (int(o.behindMost())+ahead)*o.N),
+		slots.Bound("batches of one author without a header", loose, headersBuffered*o.batches),
+		slots.Bound("headers that wait for an ACK", len(o.waiting), (int(o.maxRoundsBehind())+maxRoundsAhead)*o.N),
 		slots.Bound("rounds below the garbage line", below, 0),
 	)
 }
@@ -178,16 +180,16 @@ func (o *Orderer) Bounds(dst []protocols.Bound) []protocols.Bound {
 type protocol Orderer
 
 func (p *protocol) Step()      { (*Orderer)(p).step() }
-func (p *protocol) Busy() bool { return (*Orderer)(p).open() || p.lacks }
+func (p *protocol) Busy() bool { return (*Orderer)(p).needsMoreRounds() || p.missingForCommit }
 
 func (p *protocol) View() (uint64, protocols.NodeID) {
 	return (*Orderer)(p).View(), (*Orderer)(p).Primary()
 }
 func (p *protocol) Position() (uint64, [2]uint64) { return p.complete, [2]uint64{p.anchor} }
 
-func (p *protocol) Retransmit(to protocols.NodeID, s kit.Status) { (*Orderer)(p).help(to, s) }
+func (p *protocol) Retransmit(to protocols.NodeID, s kit.Status) { (*Orderer)(p).retransmit(to, s) }
 func (p *protocol) Checkpoint() []byte                           { return (*Orderer)(p).note() }
-func (p *protocol) Restore(note []byte)                          { (*Orderer)(p).skip(note) }
+func (p *protocol) Restore(note []byte)                          { (*Orderer)(p).restoreCheckpoint(note) }
 func (*protocol) NewDecision() protocols.WireMessage             { return new(Delivered) }
 
 func (p *protocol) Replay(record protocols.WireMessage) {

@@ -76,7 +76,7 @@ func TestFetchAnswersAreBounded(t *testing.T) {
 func (f *fixture) skipTo(t *testing.T, n Note) {
 	note, err := n.MarshalMsg(nil)
 	require.NoError(t, err)
-	f.o.skip(note)
+	f.o.restoreCheckpoint(note)
 }
 
 func TestFetchOmitsHeadersKnownOnlyFromACheckpoint(t *testing.T) {

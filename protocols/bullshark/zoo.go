@@ -7,16 +7,16 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Mistakes are Bullshark with one rule broken.
+// Mistakes returns variants of Bullshark, each with one injected bug.
 func Mistakes() []zoo.Mistake {
 	all := []zoo.Mistake{
 		{
 			Name: "bullshark-few-links", Wrong: "f links commit an anchor instead of f+1",
-			Breaks: "agreement", Source: zoo.Own, NewReplica: mistaken(fewLinks),
+			Breaks: "agreement", Source: zoo.Own, NewReplica: withBug(fewLinks),
 		},
 		{
 			Name: "bullshark-two-acks", Wrong: "a replica acknowledges a second header of an author in one round",
-			Breaks: "agreement", Source: zoo.Own, NewReplica: mistaken(twoAcks),
+			Breaks: "agreement", Source: zoo.Own, NewReplica: withBug(twoAcks),
 		},
 	}
 	for i := range all {
@@ -25,7 +25,7 @@ func Mistakes() []zoo.Mistake {
 	return all
 }
 
-func mistaken(rule func(o *Orderer) zoo.Rule) func(*protocols.Config) []protocols.Node {
+func withBug(rule func(o *Orderer) zoo.Rule) func(*protocols.Config) []protocols.Node {
 	return func(c *protocols.Config) []protocols.Node {
 		o := newOrderer(c)
 		return zoo.Replica(rule(o), o.Replica(o))
@@ -40,7 +40,7 @@ func fewLinks(o *Orderer) zoo.Rule {
 func twoAcks(o *Orderer) zoo.Rule {
 	return zoo.Rule{Receive: func(e *protocols.Envelope, m protocols.Message, next func(protocols.Message)) {
 		if h, ok := m.(*Header); ok && o.Env != nil && h.Author == e.From && o.wellFormed(h) && !o.kit.Recovering() {
-			if r := o.peek(h.Round); r != nil && r.promised.Has(h.Author) {
+			if r := o.peek(h.Round); r != nil && r.acknowledged.Has(h.Author) {
 				o.sendAck(&vertex{Header: h, id: h.id(o.Env.Auth())})
 			}
 		}

@@ -11,44 +11,44 @@ import (
 	"github.com/edgebft/edgebft/protocols/kit"
 )
 
-// lies are the kinds of occasion that a traitor takes.
-type lies struct{ twice, eager, stale, few, drop bool }
+// tactics selects the ways in which a traitor misbehaves.
+type tactics struct{ equivocate, voteForAll, hideQC, selective, dropVotes bool }
 
-// attacks are what a Byzantine replica can do in the terms of these protocols, with good signatures.
+// attacks returns the protocol-specific attacks. All their messages carry valid signatures.
 func (k kind) attacks(table func() *protocols.MessageTable) (all []protocols.Attack) {
 	type attack struct {
 		name, doc string
-		does      lies
+		uses      tactics
 	}
 	list := []attack{
-		{"two-faced", "proposes two blocks in one view and votes for every block that it receives", lies{twice: true, eager: true}},
-		{"tail-fork", "hides the highest QC: reports an older QC in TIMEOUT, lets the view before its own time out, and extends an older block", lies{stale: true, eager: true}},
-		{"favourites", "sends its proposals to just enough replicas for a quorum", lies{few: true}},
-		{"traitor", "combines two-faced, tail-fork and favourites", lies{twice: true, eager: true, stale: true, few: true}},
+		{"two-faced", "proposes two blocks in one view and votes for every block that it receives", tactics{equivocate: true, voteForAll: true}},
+		{"tail-fork", "hides the highest QC: reports an older QC in TIMEOUT, lets the view before its own time out, and extends an older block", tactics{hideQC: true, voteForAll: true}},
+		{"favourites", "sends its proposals to just enough replicas for a quorum", tactics{selective: true}},
+		{"traitor", "combines two-faced, tail-fork and favourites", tactics{equivocate: true, voteForAll: true, hideQC: true, selective: true}},
 	}
 	if k == overTree {
-		list = append(list, attack{"lazy-inner", "drops the votes of its children as an inner node", lies{drop: true}})
+		list = append(list, attack{"lazy-inner", "drops the votes of its children as an inner node", tactics{dropVotes: true}})
 	}
 	for _, a := range list {
 		all = append(all, adversary.Own(a.name, a.doc, []protocols.Option{adversary.Rate(500, "attacks per 1,000 opportunities")}, table,
 			func(c *protocols.Config, o protocols.Options) adversary.Behaviour {
-				return &traitor{lies: a.does, rules: k.rules(c), rate: o.Int("rate"), summed: c.Options.Choice("votes") == summed, timeouts: make([]Timeout, c.N)}
+				return &traitor{tactics: a.uses, rules: k.rules(c), rate: o.Int("rate"), summed: c.Options.Choice("votes") == votesBLS, timeouts: make([]Timeout, c.N)}
 			}))
 	}
 	return all
 }
 
-// traitor runs an honest replica, changes what that sends, and adds to it.
+// traitor wraps a correct replica, modifies its outgoing messages, and sends additional messages.
 type traitor struct {
 	adversary.Honest
-	lies
+	tactics
 	*rules
 	rate   int
 	summed bool
 
 	seen     []certified // the last blocks with their QCs
-	heights  []Block     // the last blocks without their requests; Parent is their own id
-	held     *Propose    // it waits for a TC of the view before
+	heights  []Block     // recent blocks' heights; the Parent field holds the block's own ID
+	held     *Propose    // a proposal that is withheld until the previous view has a TC
 	timeouts []Timeout
 }
 
@@ -57,8 +57,8 @@ type certified struct {
 	height uint64
 }
 
-// remembered bounds the blocks and QCs that a traitor can go back to.
-const remembered = 6
+// historyKept bounds the old blocks and QCs that a traitor keeps to build forks on.
+const historyKept = 6
 
 // Receive implements adversary.Behaviour.
 func (t *traitor) Receive(a *adversary.Actor, e *protocols.Envelope, m protocols.WireMessage) {
@@ -68,24 +68,24 @@ func (t *traitor) Receive(a *adversary.Actor, e *protocols.Envelope, m protocols
 	}
 	switch m := m.(type) {
 	case *Forward:
-		t.see(a, env, &m.Propose)
+		t.observe(a, env, &m.Propose)
 	case *Propose:
-		t.see(a, env, m)
+		t.observe(a, env, m)
 	case *Timeout:
 		t.timeouts[e.From] = *m
 		t.fork(a, env)
 	}
 }
 
-// see remembers a proposal, and may vote for it whatever the rules say.
-func (t *traitor) see(a *adversary.Actor, env protocols.Env, m *Propose) {
+// observe records a proposal, and may vote for it regardless of the voting rule.
+func (t *traitor) observe(a *adversary.Actor, env protocols.Env, m *Propose) {
 	b, auth := &m.Block, env.Auth()
 	id := t.proposed(auth, m, b.id(auth, kit.BatchDigest(auth, b.Requests))).id
 	if at := slices.IndexFunc(t.heights, func(h Block) bool { return h.Parent == b.Justify.ID }); at >= 0 {
-		t.seen = append(t.seen[max(len(t.seen)-remembered, 0):], certified{QC{b.Justify, m.Votes}, t.heights[at].Height})
+		t.seen = append(t.seen[max(len(t.seen)-historyKept, 0):], certified{QC{b.Justify, m.Votes}, t.heights[at].Height})
 	}
-	t.heights = append(t.heights[max(len(t.heights)-4*remembered, 0):], Block{Height: b.Height, Parent: id})
-	if !t.eager {
+	t.heights = append(t.heights[max(len(t.heights)-4*historyKept, 0):], Block{Height: b.Height, Parent: id})
+	if !t.voteForAll {
 		return
 	}
 	v := &Vote{Block: Ref{b.View, id}}
@@ -108,7 +108,7 @@ func (t *traitor) Send(a *adversary.Actor, e protocols.Env, to protocols.Group, 
 		t.propose(a, e, to, m)
 		return
 	case *Timeout:
-		if t.stale {
+		if t.hideQC {
 			a.Pass(e, to, t.understated(e, m.View))
 			return
 		}
@@ -117,7 +117,7 @@ func (t *traitor) Send(a *adversary.Actor, e protocols.Env, to protocols.Group, 
 			return
 		}
 	case *Aggregate:
-		if t.drop && a.Chance(t.rate) {
+		if t.dropVotes && a.Chance(t.rate) {
 			return
 		}
 	}
@@ -134,21 +134,21 @@ func (t *traitor) propose(a *adversary.Actor, e protocols.Env, to protocols.Grou
 		return
 	}
 	t.held = nil
-	t.see(a, e, m)
+	t.observe(a, e, m)
 	switch {
-	case t.stale && view > 1 && view == t.first(view) && a.Chance(t.rate):
+	case t.hideQC && view > 1 && view == t.first(view) && a.Chance(t.rate):
 		if m.TC.View > 0 {
 			t.extendOld(a, e, m)
 		} else {
 			t.held = m
 		}
-	case t.twice && len(m.Block.Requests) > 0 && a.Chance(t.rate):
+	case t.equivocate && len(m.Block.Requests) > 0 && a.Chance(t.rate):
 		second := *m
 		second.Block.Requests = slots.Shorter(m.Block.Requests)
 		one, other := a.Split(to, func(protocols.NodeID) bool { return a.Chance(500) })
 		a.Pass(e, one, m)
 		t.sign(a, e, other, &second)
-	case t.few && a.Chance(t.rate):
+	case t.selective && a.Chance(t.rate):
 		spare := t.n - protocols.Quorum(t.n, t.f)
 		_, served := a.Split(to, func(id protocols.NodeID) bool {
 			left := spare > 0 && a.Outsider(id) && a.Chance(500)
@@ -163,7 +163,7 @@ func (t *traitor) propose(a *adversary.Actor, e protocols.Env, to protocols.Grou
 	}
 }
 
-// fork makes a TC for the proposal that it holds back, as soon as it can.
+// fork builds a TC for the withheld proposal once enough TIMEOUTs have arrived, and then extends an older block.
 func (t *traitor) fork(a *adversary.Actor, e protocols.Env) {
 	if t.held == nil {
 		return
@@ -182,7 +182,7 @@ func (t *traitor) fork(a *adversary.Actor, e protocols.Env) {
 	}
 }
 
-// extendOld proposes on one of the older QCs: mostly the oldest that the TC allows.
+// extendOld proposes a block on an older QC: either the oldest QC that the TC allows, or a random QC.
 func (t *traitor) extendOld(a *adversary.Actor, e protocols.Env, m *Propose) {
 	old := certified{}
 	if at := slices.IndexFunc(t.seen, func(c certified) bool { return c.Block.View >= m.TC.Timeouts.Highest() }); at >= 0 && a.Chance(500) {
@@ -199,5 +199,5 @@ func (t *traitor) sign(a *adversary.Actor, e protocols.Env, to protocols.Group, 
 	auth := e.Auth()
 	m.Signature = auth.Sign(TagPropose, m.Block.id(auth, kit.BatchDigest(auth, m.Block.Requests)))
 	a.Pass(e, to, m)
-	t.see(a, e, m)
+	t.observe(a, e, m)
 }

@@ -9,29 +9,29 @@ import (
 	"github.com/edgebft/edgebft/protocols/kit"
 )
 
-// fetching is the search for a missing block.
+// fetching is the state of the retrieval of a missing block.
 type fetching struct {
-	wants    protocols.Digest // the first ancestor of a proposal that is not here
-	asked    protocols.Digest
-	hint     protocols.NodeID // who probably has it
-	retried  protocols.NodeID // who was asked last when none had answered
-	patience *kit.Timer       // it may be on its way
+	missingForVote protocols.Digest // the first missing ancestor of a proposal
+	asked          protocols.Digest
+	hint           protocols.NodeID // the replica that probably has the block
+	retried        protocols.NodeID // the target of the last retry
+	fetchTimer     *kit.Timer       // delays FETCH while the block may still be in transit
 
 	retries          backoff.Interval
-	askedAt, retryAt protocols.Time // of the first FETCH for that block, and of the next one at the earliest
+	askedAt, retryAt protocols.Time // the time of the first FETCH for the block, and the earliest time of the next
 }
 
 // maxFetchBackoff bounds the wait between two FETCHes for one block, in multiples of the first wait.
 const maxFetchBackoff = 8
 
-// Bounds of one BLOCKS; a single block may have more bytes.
+// Size limits of a BLOCKS message. A single block may exceed the byte limit.
 const (
 	maxBlocks      = 32
 	maxBlocksBytes = 1 << 20
 )
 
-// help sends a replica the certificates that it lacks, and then what this one has said in the present view.
-func (o *Orderer) help(to protocols.NodeID, s kit.Status) {
+// retransmit sends a peer the certificates that it lacks, and then this replica's messages of the current view.
+func (o *Orderer) retransmit(to protocols.NodeID, s kit.Status) {
 	if s.Position < o.view || s.Detail[0] < o.qc.Block.View {
 		m := &Sync{QC: o.qc}
 		if o.tc.View > o.qc.Block.View {
@@ -46,10 +46,10 @@ func (o *Orderer) help(to protocols.NodeID, s kit.Status) {
 		own := o.timeouts[o.Self].Timeout
 		o.kit.Resend(to, &own, o.timedOut, 0)
 	}
-	if n := len(o.offers); n > 0 && o.at.children.Index(to) >= 0 {
+	if n := len(o.offers); n > 0 && o.layout.children.Index(to) >= 0 {
 		if x := o.offers[n-1]; x.View >= o.view && x.View > s.Detail[1] && o.Env.Now().Sub(x.at) >= o.Resend/2 &&
 			o.Budget.Allow(to, budget.Item{Tag: TagPropose, A: x.View}, x.Msgsize()) {
-			o.pass(protocols.Group{to}, x)
+			o.sendProposal(protocols.Group{to}, x)
 		}
 	}
 	if o.voted.View < o.view || o.voted.View <= s.Detail[0] {
@@ -58,50 +58,50 @@ func (o *Orderer) help(to protocols.NodeID, s kit.Status) {
 	if !o.Budget.Allow(to, budget.Item{Tag: TagVote, A: o.voted.View}, new(Vote).Msgsize()) {
 		return
 	}
-	if to == o.at.root && o.at.isInner(o.Self) {
-		o.sendVote(o.voted, to) // it may have restarted
+	if to == o.layout.root && o.layout.isInner(o.Self) {
+		o.sendVote(o.voted, to) // this replica may have restarted and lost its tally
 		o.sendUp(o.voted.View, true)
-	} else if len(o.at.inner) == 0 && o.collectors(o.voted).Index(to) >= 0 {
+	} else if len(o.layout.inner) == 0 && o.collectors(o.voted).Index(to) >= 0 {
 		o.Env.Send(to, o.vote(o.voted))
-	} else if o.at.isInner(to) && o.at.root != o.Self && !o.at.isInner(o.Self) {
+	} else if o.layout.isInner(to) && o.layout.root != o.Self && !o.layout.isInner(o.Self) {
 		o.sendVote(o.voted, to)
 	}
 }
 
 // onSync handles SYNC.
 func (o *Orderer) onSync(from protocols.NodeID, m *Sync) {
-	if m.QC.Block.View > o.qc.Block.View && o.kit.AllowQuery(from) && o.genuine(&m.QC, false) {
+	if m.QC.Block.View > o.qc.Block.View && o.kit.AllowQuery(from) && o.validQC(&m.QC, false) {
 		o.hint = from
 		o.onQC(m.QC)
-		o.hunger()
+		o.noteMissedProposal()
 	}
 	o.onTC(&m.TC)
 }
 
 func (o *Orderer) missing() protocols.Digest {
-	if o.lacks.IsZero() {
-		return o.wants
+	if o.missingForCommit.IsZero() {
+		return o.missingForVote
 	}
-	return o.lacks
+	return o.missingForCommit
 }
 
-// watchLacking asks for a missing block after a moment.
-func (o *Orderer) watchLacking() {
+// scheduleFetch requests a missing block after a short delay.
+func (o *Orderer) scheduleFetch() {
 	switch id := o.missing(); {
 	case id.IsZero():
 		o.asked = id
-		o.patience.Stop()
+		o.fetchTimer.Stop()
 	case id != o.asked:
-		o.patience.Start(max(o.Resend/8, o.kit.RoundTrip()))
+		o.fetchTimer.Start(max(o.Resend/8, o.kit.RoundTrip()))
 	}
 }
 
-func (o *Orderer) after(id protocols.NodeID) protocols.NodeID {
+func (o *Orderer) nextReplica(id protocols.NodeID) protocols.NodeID {
 	return (id + 1) % protocols.NodeID(o.N)
 }
 
-// fetch asks for the missing block. Repetitions back off, since each can bring another copy, and pass over a replica
-// whose queue has not moved since the first FETCH.
+// fetch requests the missing block. Retries back off, since each can bring another copy, and skip a replica whose send
+// queue has not moved since the first FETCH.
 func (o *Orderer) fetch() {
 	id, now := o.missing(), o.Env.Now()
 	repeated := id == o.asked
@@ -113,7 +113,7 @@ func (o *Orderer) fetch() {
 		o.retries.Reset()
 	}
 	if o.hint == o.Self {
-		o.hint = o.after(o.hint)
+		o.hint = o.nextReplica(o.hint)
 	}
 	if repeated && now > o.askedAt && protocols.QueueDelay(o.Env, o.hint) >= now.Sub(o.askedAt) {
 		return
@@ -160,9 +160,10 @@ func (o *Orderer) onFetch(from protocols.NodeID, m *Fetch) {
 	}
 }
 
-// onBlocks handles BLOCKS. Ancestors of a certified block prove themselves by their ids. Of a proposal that nobody has vouched for one is taken at a time.
+// onBlocks handles BLOCKS. Ancestors of a certified block are authenticated by their IDs. Ancestors of an uncertified
+// proposal are accepted only one at a time.
 func (o *Orderer) onBlocks(from protocols.NodeID, m *Blocks, credits []Credit) {
-	id, certified, taken := o.missing(), !o.lacks.IsZero(), 0
+	id, certified, taken := o.missing(), !o.missingForCommit.IsZero(), 0
 	for i := range m.Blocks {
 		b := &m.Blocks[i]
 		if id.IsZero() || !certified && taken > 0 || !o.kit.WellFormed(b.Requests) {
@@ -177,7 +178,7 @@ func (o *Orderer) onBlocks(from protocols.NodeID, m *Blocks, credits []Credit) {
 	if taken > 0 {
 		o.hint = from
 		o.step()
-		o.patience.Stop()
+		o.fetchTimer.Stop()
 		o.fetch()
 	}
 }

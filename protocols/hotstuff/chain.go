@@ -10,16 +10,16 @@ import (
 	"github.com/edgebft/edgebft/protocols/kit"
 )
 
-// chain has the blocks above the last committed one.
+// chain holds the blocks above the last committed block.
 type chain struct {
-	root   *node // that one; it has no requests if a state came in its place
+	root   *node // the last committed block; it has no requests after a state transfer
 	blocks map[protocols.Digest]*node
-	order  []*node // the same, as they came
+	order  []*node // the values of blocks, in order of arrival
 
-	changed bool             // they, or the highest QC, since commit looked
-	open    bool             // a certified block with requests is not committed
-	owed    bool             // only this replica knows the QC that has committed requests
-	lacks   protocols.Digest // the first ancestor of the highest QC that is not here
+	changed          bool             // the blocks or the highest QC have changed since commit last ran
+	uncommitted      bool             // a certified block with requests is not committed
+	mustAnnounceQC   bool             // only this replica has the QC that committed some requests
+	missingForCommit protocols.Digest // the first missing ancestor of the highest QC's block
 }
 
 type node struct {
@@ -28,7 +28,7 @@ type node struct {
 	// credit and standing are zero under round-robin. standing is computed when it is first needed.
 	credit   Credit
 	standing *standing
-	// checked says that its clients asked for its requests, logged that a promise holds it.
+	// checked is set once the block's requests are authenticated. logged is set once a Promise record contains the block.
 	checked, logged bool
 }
 
@@ -63,7 +63,8 @@ func recorded(record protocols.WireMessage) (*Block, Credit) {
 	return b, Credit{}
 }
 
-// creditAt returns a credit of a list that is empty under round-robin, and may be too short in a faulty message.
+// creditAt returns credits[i], or the zero value if the list is too short. The list is empty under round-robin, and may
+// be incomplete in a faulty message.
 func creditAt(credits []Credit, i int) Credit {
 	if i < len(credits) {
 		return credits[i]
@@ -71,7 +72,7 @@ func creditAt(credits []Credit, i int) Credit {
 	return Credit{}
 }
 
-// add keeps a block and returns the node that has it; nil if it cannot be committed any more.
+// add stores a block and returns its stored node, or nil if the block can no longer be committed.
 func (o *Orderer) add(n *node) *node {
 	if n.View <= o.root.View || n.Height <= o.root.Height {
 		return nil
@@ -83,8 +84,8 @@ func (o *Orderer) add(n *node) *node {
 	return n
 }
 
-// path returns a block and its ancestors above the root, the highest first. It reports whether they reach the root; if a block is
-// missing for that, lacks is its id.
+// path returns a block and its ancestors above the root, highest first. whole reports whether they reach the root. If a
+// block on the way is missing, lacks is its ID.
 func (o *Orderer) path(id protocols.Digest) (path []*node, whole bool, lacks protocols.Digest) {
 	for id != o.root.id {
 		n := o.blocks[id]
@@ -98,34 +99,34 @@ func (o *Orderer) path(id protocols.Digest) (path []*node, whole bool, lacks pro
 	return path, true, lacks
 }
 
-// commit applies the rule for commits to the chain of the highest QC: two certified blocks in a row under Jolteon, else three. All ancestors of
-// the first one go before it.
+// commit applies the commit rule to the chain of the highest QC. Two consecutive certified blocks under Jolteon, or
+// otherwise three, commit the first of them, preceded by all its ancestors.
 func (o *Orderer) commit() {
-	o.changed, o.open, o.lacks = false, false, protocols.Digest{}
+	o.changed, o.uncommitted, o.missingForCommit = false, false, protocols.Digest{}
 	if o.qc.Block.View <= o.root.View {
 		return
 	}
 	path, whole, lacks := o.path(o.qc.Block.ID)
-	if o.lacks = lacks; !whole {
+	if o.missingForCommit = lacks; !whole {
 		return
 	}
-	upTo := uint64(0) // a view
+	upTo := uint64(0) // the highest view to commit
 	for n := path[0]; n != nil && upTo == 0; n = o.blocks[n.Justify.ID] {
 		switch before := o.blocks[n.Justify.ID]; {
-		case before == nil || !o.inRow(before.View, n.View):
+		case before == nil || !o.consecutive(before.View, n.View):
 		case o.kind == twoChain:
 			upTo = before.View
-		case o.inRow(before.Justify.View, before.View):
+		case o.consecutive(before.Justify.View, before.View):
 			upTo = before.Justify.View
 		}
 	}
 	for _, n := range slices.Backward(path) {
 		full := len(n.Requests) > 0
 		if n.View > upTo {
-			o.open = o.open || full
+			o.uncommitted = o.uncommitted || full
 			continue
 		}
-		o.owed = o.owed || full && o.at.root == o.Self
+		o.mustAnnounceQC = o.mustAnnounceQC || full && o.layout.root == o.Self
 		o.decide(n)
 	}
 	if upTo > 0 {
@@ -152,8 +153,8 @@ func (o *Orderer) prune(height, view uint64) {
 	})
 }
 
-// skip goes on from a committed block that it knows by its note.
-func (o *Orderer) skip(note []byte) {
+// restoreCheckpoint resumes from the committed block that a checkpoint note describes.
+func (o *Orderer) restoreCheckpoint(note []byte) {
 	s := readStanding(note[min(noteSize, len(note)):])
 	if len(note) < noteSize || o.reputation != (s != nil) {
 		return

@@ -18,10 +18,10 @@
 //	VOTE, QC                  Orderer.voteAll, sendVote, onVote, count, onQC
 //	the rule for commits      Orderer.commit
 //	TIMEOUT, TC               Orderer.timeOut, onTimeout, countTimeouts, onTC
-//	leader reputation         rules.elect, Orderer.leaderAfter, follow, collectors
-//	catching up               Orderer.help, onSync (SYNC), fetch, onFetch, onBlocks
+//	leader reputation         rules.elect, Orderer.leaderAfter, updateLeader, collectors
+//	catching up               Orderer.retransmit, onSync (SYNC), fetch, onFetch, onBlocks
 //	Kauri's tree, AGGREGATE   layoutOf, Orderer.forward, gather, onAggregate, onAdopt
-//	restart, lost disk        protocol.Start, Orderer.graduate
+//	restart, lost disk        protocol.Start, Orderer.tryFinishRecovery
 //
 // # Leader reputation
 //
@@ -54,7 +54,7 @@
 //     crashed leader costs one timeout, plus the timeout of the previous view, whose votes were sent to it. With one
 //     view per turn, HotStuff commits nothing when one replica of four is down. With two, some run of correct leaders
 //     always has the four consecutive views that a commit needs.
-//  3. Kauri's view is a turn of 2^32 views here, and its heights within a view are views. A replica votes only for a
+//  3. A view of the Kauri paper is a turn of 2^32 views here, with one view per block. A replica votes only for a
 //     block that extends the last one that it voted for in the turn, and whose QC is at most option pipeline views
 //     back. All blocks that are certified in one turn then lie on one chain, so three that are linked by their QCs
 //     count as consecutive.

@@ -19,18 +19,18 @@ const (
 	overTree
 )
 
-// stays is the turn of a leader that stays until it fails, in views.
-const stays = 1 << 32
+// stableTurn is the turn length, in views, of a stable leader that is replaced only if it fails.
+const stableTurn = 1 << 32
 
 // Choices of option votes.
 const (
-	listed = "ed25519"
-	summed = "bls"
+	votesEd25519 = "ed25519"
+	votesBLS     = "bls"
 )
 
 func votesOption() protocols.Option {
 	return protocols.Option{
-		Name: "votes", Kind: protocols.OptionChoice, Choices: []string{listed, summed},
+		Name: "votes", Kind: protocols.OptionChoice, Choices: []string{votesEd25519, votesBLS},
 		Doc: "signatures in a QC: 64 bytes per voter, or one 48-byte BLS12-381 aggregate signature, for which signing and verifying take twelve times as long as for one plain signature",
 	}
 }
@@ -44,7 +44,7 @@ func HotStuff() protocols.Entry {
 	return threeChain.entry("hotstuff", "chained consensus with rotating leaders and linear communication; commits after three consecutive certified blocks",
 		"Yin, Malkhi, Reiter, Gueta, Abraham: HotStuff: BFT Consensus with Linearity and Responsiveness, PODC 2019",
 		protocols.Option{
-			Name: "turn", Kind: protocols.OptionInt, Default: 2, Min: 1, Max: stays, Weakens: true,
+			Name: "turn", Kind: protocols.OptionInt, Default: 2, Min: 1, Max: stableTurn, Weakens: true,
 			Doc: "consecutive views per leader; with 1, as in the paper, one crashed replica of four stops all commits under round-robin",
 		}, leadersOption())
 }

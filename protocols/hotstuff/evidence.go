@@ -24,7 +24,7 @@ import (
 type evidence struct {
 	schedule *rules
 	correct  func(protocols.NodeID) bool
-	need     int // correct signers in a quorum
+	need     int // the minimum number of correct signers in a quorum
 	// hashers are the hash functions that the run may use. The first vote for a known block selects one.
 	hashers []protocols.Hasher
 	batch   []protocols.Request // scratch copy, because hashing writes to a request
@@ -52,8 +52,8 @@ type sentBlock struct {
 	node
 	hasher  protocols.Hasher
 	authors slots.Set
-	voters  slots.Set // correct ones
-	shown   bool      // a proposal carried a TC of the previous view that names no higher QC
+	voters  slots.Set // correct voters only
+	hasTC   bool      // a proposal carried a TC of the previous view that names no higher QC
 }
 
 // Bounds of the observer's memory: views, and blocks in one view.
@@ -62,7 +62,7 @@ const (
 	maxSentBlocks = 32
 )
 
-// observed passes the messages of a type to observers without declaring them promises.
+// observed makes the simulator pass the messages of a type to observers, without limiting them to one per round.
 func observed(mt protocols.MessageType) protocols.MessageType {
 	if mt.Once == nil {
 		mt.Once = func(protocols.WireMessage) protocols.Round { return protocols.Round{} }
@@ -221,7 +221,7 @@ func (e *evidence) recordProposal(from protocols.NodeID, m *Propose) (ref Ref) {
 			v.blocks = append(v.blocks, b)
 		}
 		b.authors.Add(m.Leader)
-		b.shown = b.shown || m.TC.View+1 == b.View && m.TC.Timeouts.Highest() <= b.Justify.View
+		b.hasTC = b.hasTC || m.TC.View+1 == b.View && m.TC.Timeouts.Highest() <= b.Justify.View
 	}
 	return ref
 }
@@ -268,7 +268,7 @@ func (e *evidence) recordVote(voter protocols.NodeID, ref Ref) error {
 	e.hashers = append(e.hashers[:0], b.hasher)
 	b.voters.Add(voter)
 	certified := e.block(b.Justify)
-	if err := cmp.Or(e.checkJustification(voter, b), e.checkLeader(b, certified), e.checkPromises(voter, b, certified)); err != nil {
+	if err := cmp.Or(e.checkJustification(voter, b), e.checkLeader(b, certified), e.checkEarlierVotes(voter, b, certified)); err != nil {
 		return fmt.Errorf("votes in view %d for a block with the QC of view %d, but %w", b.View, b.Justify.View, err)
 	}
 	return nil
@@ -283,7 +283,7 @@ func (e *evidence) checkJustification(voter protocols.NodeID, b *sentBlock) erro
 		return errors.New("no quorum voted for that QC's block")
 	case qc+1 < first && !e.mayLeave(voter, first-1):
 		return errors.New("no quorum ended the previous turn")
-	case r.kind == twoChain && qc+1 != b.View && (!b.shown || !e.mayHaveTC(voter, b.View-1, qc)):
+	case r.kind == twoChain && qc+1 != b.View && (!b.hasTC || !e.mayHaveTC(voter, b.View-1, qc)):
 		return errors.New("no TC allows that QC")
 	case b.View <= base || b.View > base+r.pipeline:
 		return errors.New("that QC is outside the pipeline")
@@ -313,8 +313,8 @@ func (e *evidence) checkLeader(b, certified *sentBlock) error {
 	return nil
 }
 
-// checkPromises checks a vote against the voter's earlier votes.
-func (e *evidence) checkPromises(voter protocols.NodeID, b, certified *sentBlock) error {
+// checkEarlierVotes checks a vote against the voter's earlier votes.
+func (e *evidence) checkEarlierVotes(voter protocols.NodeID, b, certified *sentBlock) error {
 	last := e.voted[voter]
 	if e.schedule.kind == twoChain || b.View <= last.View { // aggregates and QCs can reveal votes out of order
 		return nil

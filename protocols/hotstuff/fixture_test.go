@@ -38,7 +38,7 @@ func withReputation() settings {
 func newFixture(t *testing.T, k kind, self protocols.NodeID, more settings) *fixture {
 	e := [...]func() protocols.Entry{threeChain: HotStuff, twoChain: Jolteon, overTree: Kauri}[k]()
 	if k != overTree {
-		e = published(e)
+		e = withRoundRobin(e)
 	}
 	all := settings{"batch_max": 1}
 	maps.Copy(all, more)
@@ -72,7 +72,7 @@ func (f *fixture) ref(p *Propose) Ref {
 
 func (f *fixture) vote(from protocols.NodeID, block Ref) *Vote {
 	keys := f.keys(from)
-	if f.o.sums != nil {
+	if f.o.aggregator != nil {
 		return &Vote{block, keys.Share(TagVote, block.subject(keys))}
 	}
 	return &Vote{block, keys.Sign(TagVote, block.subject(keys))}
@@ -84,8 +84,8 @@ func (f *fixture) votes(block Ref, signers ...protocols.NodeID) (s kit.Certifica
 		(*slots.Set)(&s.Signers).Add(id)
 		all = append(all, f.vote(id, block).Signature)
 	}
-	if s.Proof = slices.Concat(all...); f.o.sums != nil {
-		s.Proof = f.o.sums.Sum(all)
+	if s.Proof = slices.Concat(all...); f.o.aggregator != nil {
+		s.Proof = f.o.aggregator.Sum(all)
 	}
 	return s
 }

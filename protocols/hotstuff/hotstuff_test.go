@@ -21,13 +21,13 @@ import (
 
 type nodes = map[protocols.NodeID]protocols.Adversary
 
-// seen has the proposals and votes that left the replicas.
-type seen struct {
+// sentLog records the proposals and votes that the replicas have sent.
+type sentLog struct {
 	proposals []*Propose
 	votes     map[Ref][]protocols.NodeID
 }
 
-func (s *seen) taps(n int) nodes {
+func (s *sentLog) taps(n int) nodes {
 	s.votes = map[Ref][]protocols.NodeID{}
 	all := nodes{}
 	for _, id := range protocols.Replicas(n) {
@@ -59,10 +59,10 @@ func attack(t *testing.T, e protocols.Entry, name string, self protocols.NodeID)
 
 // Replica 3 is down. The votes for block 3 go to it, so views 3 and 4 each end by a TC. Block 3 is abandoned, and its request is committed later, once.
 func TestDeadLeader(t *testing.T) {
-	var s seen
+	var s sentLog
 	var log cluster.Events
 	w := cluster.New(t, cluster.Setup{
-		Entry: published(Jolteon()), Plan: []cluster.Shift{{Ops: 1}, {Begin: 3 * cluster.Hop, Ops: 1}}, Taps: s.taps(4), Config: log.With(cluster.Crash(0, 0, 3)),
+		Entry: withRoundRobin(Jolteon()), Plan: []cluster.Shift{{Ops: 1}, {Begin: 3 * cluster.Hop, Ops: 1}}, Taps: s.taps(4), Config: log.With(cluster.Crash(0, 0, 3)),
 	})
 	w.Finish(t, time.Minute)
 	require.Len(t, s.proposals[2].Block.Requests, 1)
@@ -74,12 +74,13 @@ func TestDeadLeader(t *testing.T) {
 	require.Empty(t, log.Of(protocols.EventDuplicate))
 }
 
-// The same under HotStuff, where replica 3 would lead views 7 and 8. The votes for block 6 go to it, so its turn and the one before each end by a TC.
+// Like TestDeadLeader, but under HotStuff, where replica 3 would lead views 7 and 8. The votes for block 6 go to it, so
+// both its turn and the previous turn end by a TC.
 func TestDeadLeaderOfHotStuff(t *testing.T) {
-	var s seen
+	var s sentLog
 	var log cluster.Events
 	w := cluster.New(t, cluster.Setup{
-		Entry: published(HotStuff()), Clients: 6, PerClient: 1, Options: map[string]int64{"batch_max": 1}, Taps: s.taps(4), Config: log.With(cluster.Crash(0, 0, 3)),
+		Entry: withRoundRobin(HotStuff()), Clients: 6, PerClient: 1, Options: map[string]int64{"batch_max": 1}, Taps: s.taps(4), Config: log.With(cluster.Crash(0, 0, 3)),
 	})
 	w.Finish(t, time.Minute)
 	require.Len(t, s.proposals[5].Block.Requests, 1)
@@ -91,11 +92,12 @@ func TestDeadLeaderOfHotStuff(t *testing.T) {
 	require.Empty(t, log.Of(protocols.EventDuplicate))
 }
 
-// With a new leader in each view HotStuff commits nothing while one of four is down. With turns of two views it does.
+// With a new leader in each view, HotStuff commits nothing while one of four replicas is down. With turns of two views
+// it makes progress.
 func TestTurns(t *testing.T) {
 	for turn, answered := range map[int64]bool{1: false, 2: true} {
 		var log cluster.Events
-		w := cluster.New(t, cluster.Setup{Entry: published(HotStuff()), Clients: 1, PerClient: 3, Options: map[string]int64{"turn": turn}, Config: log.With(cluster.Crash(0, 0, 3))})
+		w := cluster.New(t, cluster.Setup{Entry: withRoundRobin(HotStuff()), Clients: 1, PerClient: 3, Options: map[string]int64{"turn": turn}, Config: log.With(cluster.Crash(0, 0, 3))})
 		require.Equal(t, answered, w.Answered(t, 5*time.Minute, 3), "turns of %d", turn)
 	}
 }
@@ -103,7 +105,7 @@ func TestTurns(t *testing.T) {
 // A leader that proposes two blocks in a view gets a QC for one of them at most.
 func TestTwoBlocks(t *testing.T) {
 	for _, e := range []protocols.Entry{HotStuff(), Jolteon()} {
-		var s seen
+		var s sentLog
 		w := cluster.New(t, cluster.Setup{Entry: e, Clients: 4, PerClient: 20, Taps: s.taps(4), Liars: nodes{0: attack(t, e, "two-faced", 0)}})
 		w.Finish(t, time.Hour)
 		split, certified := 0, map[uint64]Ref{}
@@ -126,10 +128,10 @@ func TestTwoBlocks(t *testing.T) {
 
 // A leader that extends an older block than its TC names gets no vote.
 func TestHiddenQC(t *testing.T) {
-	var s seen
+	var s sentLog
 	var forks []Ref
 	taps := s.taps(4)
-	liar := cluster.Hook(func(env protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
+	byzantine := cluster.Hook(func(env protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 		p, ok := m.(*Propose)
 		if !ok || p.TC.View == 0 {
 			return m
@@ -142,7 +144,7 @@ func TestHiddenQC(t *testing.T) {
 	})
 	var log cluster.Events
 	w := cluster.New(t, cluster.Setup{
-		Entry: published(Jolteon()), Plan: []cluster.Shift{{Ops: 1}, {Begin: 3 * cluster.Hop, Ops: 1}}, Taps: taps, Liars: nodes{0: liar},
+		Entry: withRoundRobin(Jolteon()), Plan: []cluster.Shift{{Ops: 1}, {Begin: 3 * cluster.Hop, Ops: 1}}, Taps: taps, Liars: nodes{0: byzantine},
 		Config: log.With(cluster.Crash(0, 2500*time.Millisecond, 3)),
 	})
 	w.Finish(t, time.Minute)
@@ -153,22 +155,22 @@ func TestHiddenQC(t *testing.T) {
 // A leader of HotStuff may hide QCs down to the lock. The others have voted in view 6 and are locked on block 4, while block 3 is committed.
 func TestHiddenLock(t *testing.T) {
 	for parent, voters := range map[uint64]int{3: 0, 4: 2} { //lint:allow determinism each by itself
-		var s seen
+		var s sentLog
 		var fork Ref
-		liar := cluster.Hook(func(env protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
+		byzantine := cluster.Hook(func(env protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 			p, ok := m.(*Propose)
 			if !ok || p.Block.View != 9 {
 				return m
 			}
 			old := s.proposals[slices.IndexFunc(s.proposals, func(p *Propose) bool { return p.Block.Justify.View == parent })]
-			lie := &Propose{Block: Block{View: 9, Height: old.Block.Height, Parent: old.Block.Parent, Justify: old.Block.Justify}, Votes: old.Votes, TC: p.TC}
-			fork = Ref{9, lie.Block.id(env.Auth(), protocols.Digest{})}
-			lie.Signature = env.Auth().Sign(TagPropose, fork.ID)
-			return lie
+			forged := &Propose{Block: Block{View: 9, Height: old.Block.Height, Parent: old.Block.Parent, Justify: old.Block.Justify}, Votes: old.Votes, TC: p.TC}
+			fork = Ref{9, forged.Block.id(env.Auth(), protocols.Digest{})}
+			forged.Signature = env.Auth().Sign(TagPropose, fork.ID)
+			return forged
 		})
 		var log cluster.Events
 		w := cluster.New(t, cluster.Setup{
-			Entry: published(HotStuff()), Clients: 6, PerClient: 1, Options: map[string]int64{"batch_max": 1}, Taps: s.taps(4), Liars: nodes{0: liar}, Config: log.With(cluster.Crash(0, 0, 3)),
+			Entry: withRoundRobin(HotStuff()), Clients: 6, PerClient: 1, Options: map[string]int64{"batch_max": 1}, Taps: s.taps(4), Liars: nodes{0: byzantine}, Config: log.With(cluster.Crash(0, 0, 3)),
 		})
 		w.Run(t, 2500*time.Millisecond)
 		require.NotZero(t, fork)
@@ -176,15 +178,15 @@ func TestHiddenLock(t *testing.T) {
 	}
 }
 
-// A leader shows replica 2 one block, and another one of the same view when that replica has been killed and is back. It votes for the second
-// only if the first was lost before it was durable, and then its first vote has not left.
+// A leader sends replica 2 one block and, after that replica has restarted, another block of the same view. The replica
+// votes for the second block only if its first vote never became durable, and so was never sent.
 func TestKillBetweenLogAndVote(t *testing.T) {
 	for _, e := range []protocols.Entry{HotStuff(), Jolteon()} {
 		voted := map[string]bool{}
 		for at := 2*cluster.Hop + 100*time.Microsecond; at < 4*cluster.Hop; at += 200 * time.Microsecond {
 			var orderer protocols.Env
 			var empty Ref
-			liar := cluster.Hook(func(env protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
+			byzantine := cluster.Hook(func(env protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 				if _, ok := m.(*Propose); ok && to == 2 && orderer == nil {
 					orderer = env
 					return m
@@ -198,7 +200,7 @@ func TestKillBetweenLogAndVote(t *testing.T) {
 				}
 				return nil
 			})
-			var arrived []Ref // a tap of the sender would see a vote that never left
+			var arrived []Ref // recorded at the receiver; a tap at the sender would also see unsent votes
 			collector := zoo.Rule{Receive: func(e *protocols.Envelope, m protocols.Message, next func(protocols.Message)) {
 				if v, ok := m.(*Vote); ok && e.From == 2 && !slices.Contains(arrived, v.Block) {
 					arrived = append(arrived, v.Block)
@@ -206,13 +208,13 @@ func TestKillBetweenLogAndVote(t *testing.T) {
 				next(m)
 			}}
 			w := cluster.New(t, cluster.Setup{
-				Entry: e, Clients: 1, PerClient: 1, Liars: nodes{0: liar},
+				Entry: e, Clients: 1, PerClient: 1, Liars: nodes{0: byzantine},
 				Replica: func(c *protocols.Config) []protocols.Node { return zoo.Replica(collector, e.NewReplica(c)...) },
 				Config: func(c *netsim.Config) {
 					c.Faults, c.Profile = []netsim.Fault{cluster.Crash(at, cluster.Hop, 2)}, &profile.Profile{Fsync: 400_000_000}
 				},
 			})
-			w.Run(t, 900*time.Millisecond) // the view lasts longer
+			w.Run(t, 900*time.Millisecond) // less than the round timeout
 			require.NotZero(t, empty)
 			require.Len(t, arrived, 1, "%s, killed at %s", e.Name, at)
 			voted[map[bool]string{false: "first", true: "second"}[arrived[0] == empty]] = true
@@ -221,7 +223,8 @@ func TestKillBetweenLogAndVote(t *testing.T) {
 	}
 }
 
-// All replicas are killed when a client has its answer. Each executes that request in the same place again, although nobody sends it any more.
+// All replicas are killed just after a client gets its reply. Each executes that request again at the same position,
+// although the client does not retransmit it.
 func TestKillAllAfterReply(t *testing.T) {
 	for _, e := range []protocols.Entry{HotStuff(), Jolteon(), Kauri()} {
 		world := func(log *cluster.Events, faults ...netsim.Fault) *cluster.World {
@@ -230,9 +233,9 @@ func TestKillAllAfterReply(t *testing.T) {
 				c.Profile = &profile.Profile{Fsync: 400_000_000}
 			}})
 		}
-		calm := world(new(cluster.Events))
-		calm.Finish(t, time.Minute)
-		killed := calm.Samples[0].Finished + 1
+		faultFree := world(new(cluster.Events))
+		faultFree.Finish(t, time.Minute)
+		killed := faultFree.Samples[0].Finished + 1
 
 		var log cluster.Events
 		w := world(&log, cluster.Crash(time.Duration(killed), cluster.Hop, protocols.Replicas(4)...))
@@ -251,8 +254,8 @@ func TestKillAllAfterReply(t *testing.T) {
 	}
 }
 
-// A replica is killed at each moment around its votes, with a disk that takes time. It never votes twice in a view, which the simulator watches.
-// When all are killed after a reply, the operation is still there.
+// A replica with a slow disk is killed at many points around its votes. The simulator checks that it never votes twice
+// in a view. An answered operation survives even if all replicas are killed.
 func TestKills(t *testing.T) {
 	for _, e := range testenv.Sample([]protocols.Entry{HotStuff(), Jolteon(), Kauri()}, 1) {
 		for at := cluster.Hop; at < 24*cluster.Hop; at += 700 * time.Microsecond {
@@ -268,7 +271,7 @@ func TestKills(t *testing.T) {
 	}
 }
 
-// Every replica has one parent, and the inner nodes of the trees of a cycle are apart.
+// Every replica has one parent, and the trees of a cycle have disjoint inner nodes.
 func TestLayouts(t *testing.T) {
 	for n, fanout := range map[int]int{4: 2, 100: 10, 200: 14, 256: 16, 400: 20} { //lint:allow determinism each by itself
 		options, err := protocols.ResolveOptions(Kauri().Options, nil)
@@ -298,7 +301,8 @@ func TestLayouts(t *testing.T) {
 	}
 }
 
-// With 16 replicas there are three trees. A dead root costs one of them; dead inner nodes in all but one cost no more than all.
+// With 16 replicas there are three trees. A crashed root makes its tree fail. If inner nodes crash in all trees but
+// one, the cluster reaches the intact tree.
 func TestReconfiguration(t *testing.T) {
 	for _, c := range []struct {
 		name  string
@@ -322,7 +326,8 @@ func TestReconfiguration(t *testing.T) {
 	}
 }
 
-// With three trees, and a dead replica in each of the first two groups, the third tree serves at the latest.
+// With three trees and a crashed replica in each of the first two groups, the cluster makes progress in the third tree
+// at the latest.
 func TestDeadInnerNodesInAllGroupsButOne(t *testing.T) {
 	for one := range protocols.NodeID(5) {
 		for other := protocols.NodeID(5); other < 10; other++ {
@@ -336,9 +341,9 @@ func TestDeadInnerNodesInAllGroupsButOne(t *testing.T) {
 	}
 }
 
-// The leaves of a dead inner node find another one, and vote again.
+// The leaves of a crashed inner node find another parent, and vote again.
 func TestAdoption(t *testing.T) {
-	var s seen
+	var s sentLog
 	var log cluster.Events
 	w := cluster.New(t, cluster.Setup{
 		Entry: Kauri(), F: 5, Clients: 2, PerClient: 300, Taps: s.taps(16), Options: map[string]int64{"checkpoint": 16, "resend": int64(50 * time.Millisecond), "gather": int64(5 * cluster.Hop)},
@@ -349,10 +354,11 @@ func TestAdoption(t *testing.T) {
 	require.Subset(t, s.votes[s.proposals[len(s.proposals)-1].Block.Justify], []protocols.NodeID{5, 9, 13})
 }
 
-// A liar tells a replica that lost its disk of the highest position that there is. That must not wrap around and let it vote at once.
+// A Byzantine replica reports the maximum position to a replica that lost its disk. The horizon must not wrap around
+// and let that replica vote immediately.
 func TestHorizonDoesNotWrap(t *testing.T) {
 	for _, e := range []protocols.Entry{HotStuff(), Jolteon(), Kauri()} {
-		liar := cluster.Hook(func(_ protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
+		byzantine := cluster.Hook(func(_ protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 			if s, ok := m.(*slots.Status); ok {
 				far := *s
 				far.Position = math.MaxUint64
@@ -362,15 +368,16 @@ func TestHorizonDoesNotWrap(t *testing.T) {
 		})
 		var log cluster.Events
 		lost := netsim.Fault{Kind: netsim.FaultCrash, At: protocols.Time(100 * cluster.Hop), For: cluster.Hop, Nodes: protocols.Group{3}, Wipe: true}
-		w := cluster.New(t, cluster.Setup{Entry: e, Clients: 1, PerClient: 5, Liars: nodes{2: liar}, Config: log.With(lost)})
+		w := cluster.New(t, cluster.Setup{Entry: e, Clients: 1, PerClient: 5, Liars: nodes{2: byzantine}, Config: log.With(lost)})
 		w.Run(t, 10*time.Second)
 		require.False(t, slices.ContainsFunc(log, func(e cluster.Event) bool { return e.Note == protocols.NoteRecovered }), e.Name)
 	}
 }
 
-// Only the leader, and the inner nodes of its tree, can hand a replica a proposal: others could spoil what no signature covers.
+// A replica accepts a proposal only from the leader or the inner nodes of its tree. Other senders could corrupt the
+// unsigned fields.
 func TestRelayedProposal(t *testing.T) {
-	var s seen
+	var s sentLog
 	taps := s.taps(4)
 	var first *Propose
 	taps[0] = cluster.Hook(func(_ protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
@@ -391,7 +398,8 @@ func TestRelayedProposal(t *testing.T) {
 	require.NotContains(t, s.votes[s.proposals[0].Block.Justify], protocols.NodeID(2))
 }
 
-// Where one replica replies, that is the leader, or the one to whose share the client belongs. If that is dead, the client is answered when it asks again.
+// If only one replica replies, it is the leader or the replica assigned to the client. If that replica has crashed, the
+// client gets its reply after a retransmission.
 func TestRepliers(t *testing.T) {
 	const unchecked, spread = 2, 1
 	for _, c := range []struct {
@@ -411,7 +419,7 @@ func TestRepliers(t *testing.T) {
 			return m
 		})
 		w := cluster.New(t, cluster.Setup{
-			Entry: HotStuff(), Clients: 8, PerClient: 1, Options: map[string]int64{"turn": stays, "requests": unchecked, "replier": c.replier},
+			Entry: HotStuff(), Clients: 8, PerClient: 1, Options: map[string]int64{"turn": stableTurn, "requests": unchecked, "replier": c.replier},
 			Taps: nodes{0: tap, 1: tap, 2: tap, 3: tap}, Config: new(cluster.Events).With(c.faults...),
 		})
 		w.Finish(t, time.Minute)

@@ -16,8 +16,8 @@ import (
 
 const ms = time.Millisecond
 
-// brisk scales the timeouts down to the test network, so that runs can be short.
-func brisk(e protocols.Entry) map[string]int64 {
+// shortTimeouts scales the timeouts down to the test network, so that runs can be short.
+func shortTimeouts(e protocols.Entry) map[string]int64 {
 	options := map[string]int64{"round_timeout": int64(40 * ms), "resend": int64(20 * ms), "client_timeout": int64(100 * ms)}
 	if e.Name == "kauri" {
 		options["round_timeout"], options["gather"] = int64(60*ms), int64(20*ms)
@@ -36,13 +36,13 @@ func partition(at, d time.Duration, ids ...protocols.NodeID) netsim.Fault {
 	return netsim.Fault{Kind: netsim.FaultPartition, At: protocols.Time(at), For: d, Nodes: ids}
 }
 
-// Two replicas time out alone, one long after the other. Both vote again, and their TIMEOUTs do not add up to f+1.
+// Two replicas each time out alone, far apart in time. Both vote again, and their TIMEOUTs do not accumulate to f+1.
 func TestReplicaResumesAfterLoneTimeout(t *testing.T) {
 	for _, e := range testenv.Sample([]protocols.Entry{Kauri(), HotStuff()}, 1) {
-		options := brisk(e)
+		options := shortTimeouts(e)
 		options["batch_max"] = 1 // so that every replica always has uncommitted requests, and a timer
 		if e.Name == "hotstuff" {
-			options["turn"] = stays
+			options["turn"] = stableTurn
 		}
 		var log cluster.Events
 		w := cluster.New(t, cluster.Setup{
@@ -54,7 +54,7 @@ func TestReplicaResumesAfterLoneTimeout(t *testing.T) {
 		for _, id := range []protocols.NodeID{2, 3} {
 			require.NotEmpty(t, log.Of(protocols.EventSuspect).At(id), "%s: replica %d timed out", e.Name, id)
 		}
-		var s seen
+		var s sentLog
 		w = cluster.New(t, cluster.Setup{
 			Entry: e, Clients: 20, PerClient: 15, Options: options, Taps: s.taps(4),
 			Config: new(cluster.Events).With(partition(20*ms, 100*ms, 3)),
@@ -64,9 +64,9 @@ func TestReplicaResumesAfterLoneTimeout(t *testing.T) {
 	}
 }
 
-func TestKauriKeepsItsRateBesideAFaultyReplica(t *testing.T) {
+func TestKauriKeepsItsRateWithAFaultyReplica(t *testing.T) {
 	rate := func(s cluster.Setup) int {
-		s.Entry, s.Options, s.Clients, s.PerClient = Kauri(), brisk(Kauri()), 2, 1<<20
+		s.Entry, s.Options, s.Clients, s.PerClient = Kauri(), shortTimeouts(Kauri()), 2, 1<<20
 		w := cluster.New(t, s)
 		w.Run(t, 300*ms)
 		return answersIn(t, w, 300*ms)

@@ -57,7 +57,7 @@ type Ref struct {
 	ID   protocols.Digest
 }
 
-// Block is a batch in its place. A committed one is a record of the log.
+// Block is a batch with its position in the chain. Committed blocks are also log records.
 type Block struct {
 	View, Height uint64
 	Parent       protocols.Digest
@@ -66,19 +66,21 @@ type Block struct {
 	Requests []protocols.Request `msg:",limit=8192"`
 }
 
-// QC is a quorum of votes for a block. That of the genesis has none.
+// QC (quorum certificate) is a quorum of votes for a block. The genesis QC has no votes.
 type QC struct {
 	Block Ref
 	Votes kit.Certificate
 }
 
-// TC is a quorum of TIMEOUTs for the last view of a turn, each with the view of its sender's highest QC. View 0 is none.
+// TC (timeout certificate) is a quorum of TIMEOUTs for the last view of a turn, each with the view of its sender's
+// highest QC. View 0 means no TC.
 type TC struct {
 	View     uint64
 	Timeouts slots.Reports
 }
 
-// Propose (PROPOSE) is a leader's block with the votes for Block.Justify, and the TC by which its turn began if no QC is newer.
+// Propose (PROPOSE) is a leader's block with the votes for Block.Justify. It also carries the TC that started the
+// leader's turn, unless a QC is newer.
 type Propose struct {
 	Block     Block
 	Votes     kit.Certificate
@@ -105,14 +107,14 @@ type Aggregate struct {
 // Adopt (ADOPT) asks an inner node for the proposals of a turn.
 type Adopt struct{ Turn uint64 }
 
-// Timeout (TIMEOUT) gives up the turn that ends with a view. High is the view of its sender's highest QC then. Under
-// Jolteon it is a promise not to vote in that turn any more.
+// Timeout (TIMEOUT) abandons the turn that ends with View. High is the view of the sender's highest QC. Under Jolteon
+// the sender never votes in that turn again.
 type Timeout struct {
 	View, High uint64
 	Signature  []byte `msg:",zerocopy,limit=64"`
 }
 
-// Sync (SYNC) shows the certificates by which its sender is in its view.
+// Sync (SYNC) carries the certificates that justify its sender's current view.
 type Sync struct {
 	QC QC
 	TC TC
@@ -124,12 +126,13 @@ type Fetch struct {
 	Above uint64
 }
 
-// Blocks (BLOCKS) answers, the highest first.
+// Blocks (BLOCKS) answers FETCH, with the highest block first.
 type Blocks struct {
 	Blocks []Block `msg:",limit=32"`
 }
 
-// Promise is the record of what a replica has signed, of the certificates that led there, and of blocks that no earlier record has.
+// Promise is the log record of a replica's voting state, the certificates that justify it, and the blocks that no
+// earlier record contains.
 type Promise struct {
 	Voted          Ref
 	Lock           uint64

@@ -16,40 +16,41 @@ type Orderer struct {
 	slots.Base
 	kit *kit.Replica
 	*rules
-	sums protocols.Aggregator // nil where votes are listed
+	aggregator protocols.Aggregator // nil unless votes use aggregate signatures
 
-	// The view is the one after the higher of these.
-	view uint64
-	qc   QC
-	tc   TC
-	at   layout
+	// The current view is one above the higher of the views of qc and tc.
+	view   uint64
+	qc     QC
+	tc     TC
+	layout layout
 
-	// What it has promised.
+	// The durable voting state.
 	voted          Ref
 	lock           uint64
 	timedOut, high uint64
 
 	chain
 	offers   []*offer  // proposals of the last views, ascending
-	polls    []*poll   // votes of the views that it collects, ascending
-	timeouts []timeout // the last one of each replica
-	recount  bool      // they, or the highest QC, have changed
+	polls    []*poll   // the votes that this replica collects, by ascending view
+	timeouts []timeout // the latest TIMEOUT of each replica
+	recount  bool      // timeouts or the highest QC have changed
 	timer    *kit.Timer
-	entered  protocols.Time // the turn
+	entered  protocols.Time // when the current turn started
 
-	// When it last left a tree, and its timeout then.
+	// When this replica last left a turn with a tree, and its round timeout at that time.
 	leftTree    protocols.Time
 	treeTimeout time.Duration
 
 	fetching
-	starved, adoptions int // QCs that came without a proposal since the last one, and inner nodes that were asked in this turn
+	// The number of QCs received since the last proposal, and the number of ADOPTs sent in this turn.
+	missedProposals, adoptions int
 }
 
 // timerGather is the kind of timer that follows the two timers of newProtocol.
 const timerGather = slots.FirstTimer + 2
 
-// reach is how many views, beside those in flight, proposals may be late and votes early.
-const reach = 8
+// viewSlack is the number of views, in addition to the pipeline, by which proposals may be late and votes early.
+const viewSlack = 8
 
 var (
 	_ smr.Orderer       = (*Orderer)(nil)
@@ -58,7 +59,7 @@ var (
 
 func newProtocol(replica *kit.Replica, r *rules) kit.Protocol {
 	c := replica.Config
-	o := &Orderer{kit: replica, rules: r, view: 1, at: r.layoutOf(0, c.Self, c.Replicas), timeouts: make([]timeout, c.N)}
+	o := &Orderer{kit: replica, rules: r, view: 1, layout: r.layoutOf(0, c.Self, c.Replicas), timeouts: make([]timeout, c.N)}
 	o.blocks, o.root = make(map[protocols.Digest]*node), &node{Block: new(Block)}
 	slots.Embed(replica, &o.Base, o)
 	o.NoteMax, o.Relay = noteSize, r.kind == overTree
@@ -68,7 +69,7 @@ func newProtocol(replica *kit.Replica, r *rules) kit.Protocol {
 	}
 	o.TurnSlots = int(min(r.turn, measuredViews))
 	o.Slack += 4 * r.pipeline
-	o.timer, o.patience, replica.OnTick = replica.NewTimer(o.timeOut), replica.NewTimer(o.fetch), o.tick
+	o.timer, o.fetchTimer, replica.OnTick = replica.NewTimer(o.timeOut), replica.NewTimer(o.fetch), o.tick
 	return (*protocol)(o)
 }
 
@@ -95,20 +96,20 @@ func (p *protocol) Start(votes []protocols.Record) {
 			return
 		}
 	}
-	if o.Options.Choice("votes") == summed {
-		if o.sums, _ = o.Env.Auth().(protocols.Aggregator); o.sums == nil || !o.sums.Aggregates() {
-			slots.Refuse(&o.Base, "this host has no keys for BLS signatures; choose votes: "+listed)
+	if o.Options.Choice("votes") == votesBLS {
+		if o.aggregator, _ = o.Env.Auth().(protocols.Aggregator); o.aggregator == nil || !o.aggregator.Aggregates() {
+			slots.Refuse(&o.Base, "this host has no keys for BLS signatures; choose votes: "+votesEd25519)
 			return
 		}
 	}
 	o.advance()
-	o.follow()
+	o.updateLeader()
 	if o.changed = true; o.timedOut >= o.view {
 		o.timeouts[o.Self] = timeout{*o.ownTimeout(), o.Env.Now()}
 	}
 }
 
-// restore reads a promise of an earlier incarnation.
+// restore applies a Promise record of an earlier incarnation.
 func (o *Orderer) restore(m *Promise, credits []Credit) {
 	o.voted, o.lock, o.timedOut, o.high, o.qc, o.tc = m.Voted, m.Lock, m.TimedOut, m.High, m.Sync.QC, m.Sync.TC
 	for i := range m.Blocks {
@@ -119,10 +120,10 @@ func (o *Orderer) restore(m *Promise, credits []Credit) {
 }
 
 // View implements smr.Orderer. It is the number of the turn.
-func (o *Orderer) View() uint64 { return o.at.turn }
+func (o *Orderer) View() uint64 { return o.layout.turn }
 
 // Primary implements smr.Orderer.
-func (o *Orderer) Primary() protocols.NodeID { return o.at.root }
+func (o *Orderer) Primary() protocols.NodeID { return o.layout.root }
 
 // Receive implements kit.Protocol.
 func (p *protocol) Receive(from protocols.NodeID, m protocols.Message) {
@@ -159,18 +160,18 @@ func (o *Orderer) Timeout(t protocols.Timer) {
 	}
 }
 
-// step takes the steps in the order of the paper: the view, the commit, the vote; then a leader proposes.
+// step applies the rules in the paper's order: advance the view, commit, vote, and then propose if leading.
 func (o *Orderer) step() {
 	for more := true; more; {
 		o.countTimeouts()
 		if o.changed {
-			o.follow()
+			o.updateLeader()
 			o.commit()
 		}
-		o.graduate()
+		o.tryFinishRecovery()
 		more = o.voteAll() || o.propose()
 	}
-	o.watchLacking()
+	o.scheduleFetch()
 	if o.timedOut >= o.view || !o.kit.HasWork() && !o.busy() {
 		o.timer.Stop()
 	} else if !o.timer.Running() {
@@ -178,15 +179,17 @@ func (o *Orderer) step() {
 	}
 }
 
-// busy reports whether more blocks are needed, whatever the queue holds.
-func (o *Orderer) busy() bool { return o.open || o.lacks != (protocols.Digest{}) }
+// busy reports whether more blocks are needed, even if no request is queued.
+func (o *Orderer) busy() bool { return o.uncommitted || o.missingForCommit != (protocols.Digest{}) }
 
-// promise logs what this replica is about to sign, with blocks that it has not logged yet.
-func (o *Orderer) promise(path []*node) {
+// persist logs the voting state before this replica signs a message, with any blocks of path that are not logged
+// yet.
+func (o *Orderer) persist(path []*node) {
 	o.kit.Persist(o.promiseRecord(path, false), func() protocols.WireMessage { return o.promiseRecord(o.order, true) })
 }
 
-// promiseRecord returns a promise with those of the blocks that are logged already, or with the others.
+// promiseRecord returns a Promise record with the blocks whose logged flag equals the argument, and marks them as
+// logged.
 func (o *Orderer) promiseRecord(blocks []*node, logged bool) protocols.WireMessage {
 	m := &CreditedPromise{Promise: Promise{Voted: o.voted, Lock: o.lock, TimedOut: o.timedOut, High: o.high, Sync: Sync{o.qc, o.tc}}}
 	for _, n := range blocks {
@@ -200,12 +203,15 @@ func (o *Orderer) promiseRecord(blocks []*node, logged bool) protocols.WireMessa
 	return &m.Promise
 }
 
-// graduate ends the silence of a replica that lost its disk. Whoever enters a view holds a certificate of the one before, and a correct signer of that
-// is among any quorum: so the earlier life was at most a pipeline, or one turn, ahead of the horizon, and voted a pipeline further. A QC that far on
-// in the same turn shows that the turn had not ended then. Under Jolteon it must not vote in a turn that it may have given up.
-func (o *Orderer) graduate() {
+// tryFinishRecovery lets a replica that lost its disk resume voting, once that is safe.
+//
+// A replica enters a view only with a certificate of the previous view, and every quorum contains a correct signer of
+// that certificate. The earlier incarnation was therefore at most one pipeline or one turn ahead of the horizon, and
+// voted at most one pipeline beyond that. A QC that far ahead in the same turn proves that the turn had not yet ended.
+// Under Jolteon the replica must also not vote in a turn in which it may have sent TIMEOUT.
+func (o *Orderer) tryFinishRecovery() {
 	above, ok := o.kit.RecoveryHorizon()
-	if !ok || above >= o.root.View { // a liar may have named any number
+	if !ok || above >= o.root.View { // a Byzantine replica may have reported any position
 		return
 	}
 	switch {
@@ -216,14 +222,14 @@ func (o *Orderer) graduate() {
 	}
 	if o.root.View > above+2*o.pipeline && o.qc.Block.View >= o.root.View {
 		o.voted, o.lock = o.qc.Block, o.root.View
-		o.promise(nil)
+		o.persist(nil)
 		o.kit.FinishRecovery()
 	}
 }
 
 // Bounds implements protocols.Bounded.
 func (o *Orderer) Bounds(dst []protocols.Bound) []protocols.Bound {
-	views := 2*int(o.pipeline) + reach
+	views := 2*int(o.pipeline) + viewSlack
 	proposals := views
 	if o.reputation { // while ancestors are missing, any replica may turn out to lead
 		proposals *= o.N
@@ -249,9 +255,10 @@ func (p *protocol) Position() (uint64, [2]uint64) {
 	return p.view, [2]uint64{p.qc.Block.View, seen}
 }
 
-func (p *protocol) Retransmit(to protocols.NodeID, s kit.Status) { (*Orderer)(p).help(to, s) }
+func (p *protocol) Retransmit(to protocols.NodeID, s kit.Status) { (*Orderer)(p).retransmit(to, s) }
 func (p *protocol) Checkpoint() []byte                           { return p.root.note() }
-func (p *protocol) Restore(note []byte)                          { (*Orderer)(p).skip(note) }
+func (p *protocol) Restore(note []byte)                          { (*Orderer)(p).restoreCheckpoint(note) }
+
 func (p *protocol) NewDecision() protocols.WireMessage {
 	return (*Orderer)(p).record(&node{Block: new(Block)})
 }

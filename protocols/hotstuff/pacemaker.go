@@ -9,14 +9,15 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// grace is how many views may go by without a commit before the time-out grows, and fairness for how many time-outs a leader may pass over a request.
+// graceViews is the number of views without a commit before the timeout grows. censorshipTimeouts is the number of
+// timeouts for which a leader may ignore a request.
 const (
-	grace    = 6
-	fairness = 8
+	graceViews         = 6
+	censorshipTimeouts = 8
 )
 
-// measuredViews is how many views of a leader that stays count as one turn when the round trip is estimated. They span
-// several pipelines, in which empty blocks are decided quickly and full ones slowly.
+// measuredViews is the number of a stable leader's views that count as one turn for the round-trip estimate. They span
+// several pipelines, in which empty blocks are decided quickly and full blocks slowly.
 const measuredViews = 32
 
 // timeout is a TIMEOUT with the time of its arrival.
@@ -27,8 +28,8 @@ type timeout struct {
 
 // timeout returns the wait for the next QC. It follows the measured round trip; see package slots.
 func (o *Orderer) timeout() time.Duration {
-	turns := o.at.turn - min(o.at.turn, o.turnOf(o.root.View))
-	return o.kit.RoundTimeout(turns - min(turns, grace/o.turn))
+	turns := o.layout.turn - min(o.layout.turn, o.turnOf(o.root.View))
+	return o.kit.RoundTimeout(turns - min(turns, graceViews/o.turn))
 }
 
 // advance enters the view after the highest certificate.
@@ -39,21 +40,22 @@ func (o *Orderer) advance() {
 	}
 	o.view, o.recount = view, true
 	o.timer.Stop()
-	o.offers = slices.DeleteFunc(o.offers, func(x *offer) bool { return x.View+o.pipeline+reach < view })
+	o.offers = slices.DeleteFunc(o.offers, func(x *offer) bool { return x.View+o.pipeline+viewSlack < view })
 	o.polls = slices.DeleteFunc(o.polls, func(p *poll) bool { return p.view <= o.qc.Block.View || p.view+1 < view })
-	if turn := o.turnOf(view); turn != o.at.turn {
-		if len(o.at.inner) > 0 {
+	if turn := o.turnOf(view); turn != o.layout.turn {
+		if len(o.layout.inner) > 0 {
 			o.leftTree, o.treeTimeout = o.Env.Now(), o.kit.RoundTimeout(0)
 		}
-		o.at, o.entered, o.owed = o.layoutOf(turn, o.Self, o.Replicas), o.Env.Now(), false
-		o.starved, o.adoptions = 0, 0
+		o.layout, o.entered, o.mustAnnounceQC = o.layoutOf(turn, o.Self, o.Replicas), o.Env.Now(), false
+		o.missedProposals, o.adoptions = 0, 0
 	} else if o.kind != twoChain {
 		o.resume()
 	}
 }
 
-// resume is called when a QC shows that the turn continues. It drops old TIMEOUTs, or those of unrelated partitions
-// would add up to f+1, and lets a replica vote again that has timed out with fewer than f+1 others.
+// resume is called when a QC shows that the turn continues. It drops old TIMEOUTs, because TIMEOUTs from unrelated
+// partitions would otherwise accumulate to f+1. If this replica timed out with fewer than f+1 others, it may vote
+// again.
 func (o *Orderer) resume() {
 	last, others, oldest := o.last(o.view), 0, o.Env.Now().Add(-o.timeout())
 	for i := range o.timeouts {
@@ -72,17 +74,17 @@ func (o *Orderer) resume() {
 
 // censored reports whether the leader has passed over one request for too long.
 func (o *Orderer) censored() bool {
-	return min(o.Starved(), o.Env.Now().Sub(o.entered)) > fairness*o.timeout()
+	return min(o.Starved(), o.Env.Now().Sub(o.entered)) > censorshipTimeouts*o.timeout()
 }
 
-// timeOut gives up the present turn.
+// timeOut abandons the current turn.
 func (o *Orderer) timeOut() {
 	if o.timedOut >= o.view || o.kit.Recovering() {
 		return
 	}
-	o.kit.Suspect(o.at.root, o.View(), "its turn has timed out")
+	o.kit.Suspect(o.layout.root, o.View(), "its turn has timed out")
 	o.timedOut, o.high = o.last(o.view), o.qc.Block.View
-	o.promise(nil)
+	o.persist(nil)
 	m := o.ownTimeout()
 	if next := o.leader(m.View + 1); next != o.Self && o.high > 0 {
 		o.Env.Send(next, &Sync{QC: o.qc})
@@ -109,7 +111,7 @@ func (o *Orderer) onTimeout(from protocols.NodeID, m *Timeout) {
 	}
 }
 
-// countTimeouts joins f+1 replicas that have given up the present turn, and makes a TC of a quorum.
+// countTimeouts sends TIMEOUT once f+1 replicas have abandoned the current turn, and builds a TC from a quorum.
 func (o *Orderer) countTimeouts() {
 	for o.recount {
 		o.recount = false
@@ -137,16 +139,17 @@ func (o *Orderer) countTimeouts() {
 	}
 }
 
-// onTC takes a TC that is news, if this replica has a QC as high as it names. It reports whether it did.
+// onTC accepts a new TC, provided that this replica has a QC as high as any that the TC reports. It returns whether the
+// TC was accepted.
 func (o *Orderer) onTC(tc *TC) bool {
-	if tc.View < o.view || tc.Timeouts.Highest() > o.qc.Block.View || !o.proves(tc) {
+	if tc.View < o.view || tc.Timeouts.Highest() > o.qc.Block.View || !o.validTC(tc) {
 		return false
 	}
 	o.enter(*tc)
 	return true
 }
 
-func (o *Orderer) proves(tc *TC) bool {
+func (o *Orderer) validTC(tc *TC) bool {
 	return tc.View == o.last(tc.View) && o.Reported(TagTimeout, func(high uint64) protocols.Digest { return timeoutSubject(o.Env.Auth(), tc.View, high) }, &tc.Timeouts)
 }
 
@@ -156,17 +159,18 @@ func (o *Orderer) enter(tc TC) {
 	o.kit.ReportViewChange()
 }
 
-// tick retries a stuck fetch, and gives up a turn that makes progress but censors a request or should be a tree.
+// tick retries a stuck fetch. It also abandons a turn despite progress if the leader censors a request, or if a tree
+// should be retried.
 func (o *Orderer) tick() {
 	if o.censored() || o.retriesTree() {
 		o.timeOut()
 	}
-	if o.kit.NeedsState() { // blocks that a correct replica has committed come as a state
+	if o.kit.NeedsState() { // state transfer replaces the blocks that a correct replica has committed
 		o.prune(o.Ahead().Slot-o.Window, 0)
 		o.changed = true
 	}
 	if !o.asked.IsZero() && o.Env.Now() >= o.retryAt {
-		o.retried = o.after(o.retried) // a liar can set the hint
+		o.retried = o.nextReplica(o.retried) // rotate separately, since a Byzantine replica can influence hint
 		o.hint = o.retried
 		o.fetch()
 	}

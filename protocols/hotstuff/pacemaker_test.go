@@ -14,8 +14,8 @@ import (
 	"github.com/edgebft/edgebft/test/cluster"
 )
 
-// One block occupies the leader's uplink for several times the default timeout. The first burst costs Kauri its tree,
-// to which it has to return.
+// One block occupies the leader's uplink for several times the default timeout. The first burst makes Kauri fall back
+// to a star, from which it must return to a tree.
 func TestTimeoutAdaptsToThinLinks(t *testing.T) {
 	for _, e := range testenv.Sample([]protocols.Entry{HotStuff(), Jolteon(), Kauri()}, 1) {
 		answers := func(options map[string]int64) (n int) {
@@ -50,12 +50,12 @@ func TestFetchBacksOff(t *testing.T) {
 		}
 		return m
 	})
-	options := brisk(Jolteon())
+	options := shortTimeouts(Jolteon())
 	options["checkpoint"] = 4096 // no state transfer
 	w := cluster.New(t, cluster.Setup{Entry: Jolteon(), Clients: 1, PerClient: 1 << 20, Options: options, Taps: nodes{0: tap, 1: tap, 2: tap, 3: tap}})
 	w.Run(t, time.Second)
 	require.Len(t, asked, 1)
 	for _, times := range asked { //lint:allow determinism one entry
-		require.InDelta(t, 15, times, 5, "without backoff one in each of 50 periods")
+		require.InDelta(t, 15, times, 5, "without backoff there would be one FETCH in each of 50 periods")
 	}
 }

@@ -124,7 +124,7 @@ func TestSafeChecksItsPreconditions(t *testing.T) {
 		p := f.proposal(5, b[1], b[1])
 		p.Block.Height, p.Block.Justify.View = height, qcView
 		n := f.o.nodeOf(&p.Block, Credit{})
-		return f.o.safe(&offer{node: n, shown: true}, []*node{n}[:blocks])
+		return f.o.safe(&offer{node: n, justified: true}, []*node{n}[:blocks])
 	}
 	require.True(t, safe(2, 1, 1))
 	require.False(t, safe(1, 1, 0), "empty path")
@@ -182,14 +182,14 @@ func TestKauriCommitsThreeBlocksLinkedByQCsInOneTurn(t *testing.T) {
 		{"consecutive", []uint64{1, 2, 3}, []int{0, 1, 2}, 1},
 		{"blocks in flight between them", []uint64{1, 2, 3, 4, 5, 6}, []int{0, 0, 1, 2, 3, 4}, 2},
 		{"parent links only", []uint64{1, 2, 3, 4}, []int{0, 0, 1, 2}, 0},
-		{"first link across turns", []uint64{1, stays + 1, stays + 2}, []int{0, 1, 2}, 0},
-		{"second link across turns", []uint64{1, 2, stays + 1}, []int{0, 1, 2}, 0},
+		{"first link across turns", []uint64{1, stableTurn + 1, stableTurn + 2}, []int{0, 1, 2}, 0},
+		{"second link across turns", []uint64{1, 2, stableTurn + 1}, []int{0, 1, 2}, 0},
 	} {
 		f, b := newFixture(t, overTree, 3, nil), []*Propose{nil}
 		for i, view := range c.views {
 			p := f.proposal(view, b[i], b[c.qcs[i]])
-			if b = append(b, p); view == stays+1 {
-				p.TC = f.tc(stays, 0, 0, 1, 2)
+			if b = append(b, p); view == stableTurn+1 {
+				p.TC = f.tc(stableTurn, 0, 0, 1, 2)
 			}
 			require.True(t, f.votesFor(p), c.name)
 		}
@@ -199,7 +199,7 @@ func TestKauriCommitsThreeBlocksLinkedByQCsInOneTurn(t *testing.T) {
 }
 
 func TestRecoveredReplicaDoesNotVoteInOldViewsAfterRestart(t *testing.T) {
-	f := newFixture(t, threeChain, 3, settings{"turn": stays})
+	f := newFixture(t, threeChain, 3, settings{"turn": stableTurn})
 	f.wipe()
 	b := f.chain(6)
 	require.True(t, f.o.Learns())

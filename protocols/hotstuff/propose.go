@@ -16,15 +16,17 @@ type offer struct {
 	m    *Propose
 	from protocols.NodeID
 	at   protocols.Time
-	// shown says that its QC is of the view before, or as high as all that a TC of that view names.
-	shown   bool
-	refused bool
+	// justified is set if the proposal's QC is from the previous view, or is at least as high as every QC that a TC of
+	// that view reports.
+	justified bool
+	refused   bool
 }
 
-// propose lets a leader make its next block, and reports whether it did. An empty one is made to commit others, and while none is in flight.
+// propose lets a leader propose its next block, and reports whether it did. An empty block is proposed only to commit
+// earlier blocks, and only if no block is in flight.
 func (o *Orderer) propose() bool {
 	view := max(o.view, o.voted.View+1)
-	if o.at.root != o.Self || o.kit.Recovering() || view >= o.view+o.pipeline || view > o.last(o.view) || view <= o.timedOut || !o.kit.HasWork() && !o.open && !o.owed {
+	if o.layout.root != o.Self || o.kit.Recovering() || view >= o.view+o.pipeline || view > o.last(o.view) || view <= o.timedOut || !o.kit.HasWork() && !o.uncommitted && !o.mustAnnounceQC {
 		return false
 	}
 	parent := o.qc.Block
@@ -46,12 +48,12 @@ func (o *Orderer) propose() bool {
 	}
 	b := &Block{View: view, Height: o.root.Height + uint64(len(path)) + 1, Parent: parent.ID, Justify: o.qc.Block}
 	b.Requests = o.kit.NextBatch(func(k protocols.RequestKey) bool { return underWay[k] })
-	if len(b.Requests) == 0 && (view > o.view || !o.open && !o.owed && !o.kit.PeerWaiting()) {
+	if len(b.Requests) == 0 && (view > o.view || !o.uncommitted && !o.mustAnnounceQC && !o.kit.PeerWaiting()) {
 		return false
 	}
 	auth := o.Env.Auth()
 	m, signed := &Propose{Block: *b, Votes: o.qc.Votes, Leader: o.Self}, b.id(auth, slots.KnownDigest(auth, b.Requests))
-	x := &offer{node: o.proposed(auth, m, signed), m: m, from: o.Self, at: o.Env.Now(), shown: true}
+	x := &offer{node: o.proposed(auth, m, signed), m: m, from: o.Self, at: o.Env.Now(), justified: true}
 	x.checked = true
 	if path = append([]*node{x.node}, path...); !o.safe(x, path) {
 		return false
@@ -61,10 +63,10 @@ func (o *Orderer) propose() bool {
 		x.m.TC = o.tc
 	}
 	x.node = o.add(x.node)
-	x.checked, path[0], o.owed = true, x.node, false
+	x.checked, path[0], o.mustAnnounceQC = true, x.node, false
 	o.keep(x)
-	o.promiseVote(x, path)
-	o.Env.Multicast(o.at.children, x.m)
+	o.lockAndLogVote(x, path)
+	o.Env.Multicast(o.layout.children, x.m)
 	o.sendVote(x.ref(), o.Self)
 	return true
 }
@@ -72,17 +74,17 @@ func (o *Orderer) propose() bool {
 // onPropose handles PROPOSE, whose signatures admission has checked.
 func (o *Orderer) onPropose(from protocols.NodeID, m *Propose) {
 	b := &m.Block
-	if b.View <= b.Justify.View || !o.mayLead(m) || !o.mayHand(from, m) || !o.kit.WellFormed(b.Requests) || !o.genuine(&QC{b.Justify, m.Votes}, true) {
+	if b.View <= b.Justify.View || !o.mayLead(m) || !o.mayRelay(from, m) || !o.kit.WellFormed(b.Requests) || !o.validQC(&QC{b.Justify, m.Votes}, true) {
 		return
 	}
 	o.hint = from
 	o.onQC(QC{b.Justify, m.Votes})
 	tc := o.onTC(&m.TC)
-	if b.View >= o.view+o.pipeline || b.View+o.pipeline+reach < o.view || o.offered(m) {
+	if b.View >= o.view+o.pipeline || b.View+o.pipeline+viewSlack < o.view || o.offered(m) {
 		return
 	}
 	admitted := o.kind == overTree && o.Admitted(b.Requests)
-	if !admitted && from != m.Leader { // the genuine one may still come
+	if !admitted && from != m.Leader { // an uncorrupted copy may still arrive
 		return
 	}
 	auth := o.Env.Auth()
@@ -91,17 +93,17 @@ func (o *Orderer) onPropose(from protocols.NodeID, m *Propose) {
 		return
 	}
 	n.checked = n.checked || admitted
-	x := &offer{node: n, m: m, from: from, at: o.Env.Now(), shown: b.Justify.View+1 == b.View}
-	if o.kind == twoChain && !x.shown && m.TC.View+1 == b.View && b.Justify.View >= m.TC.Timeouts.Highest() {
-		x.shown = tc || o.tc.View == m.TC.View && b.Justify.View >= o.tc.Timeouts.Highest() || o.proves(&m.TC)
+	x := &offer{node: n, m: m, from: from, at: o.Env.Now(), justified: b.Justify.View+1 == b.View}
+	if o.kind == twoChain && !x.justified && m.TC.View+1 == b.View && b.Justify.View >= m.TC.Timeouts.Highest() {
+		x.justified = tc || o.tc.View == m.TC.View && b.Justify.View >= o.tc.Timeouts.Highest() || o.validTC(&m.TC)
 	}
 	o.keep(x)
 	o.forward(x)
 }
 
-// mayHand reports whether a replica may send this one the proposal of a view. The leader's signature covers neither the TC nor the clients' signatures,
-// so others could spoil a copy.
-func (o *Orderer) mayHand(from protocols.NodeID, m *Propose) bool {
+// mayRelay reports whether this replica accepts a proposal from the given sender. The leader's signature covers neither
+// the TC nor the clients' signatures, so other senders could corrupt a copy.
+func (o *Orderer) mayRelay(from protocols.NodeID, m *Propose) bool {
 	_, first := o.groupOf(o.turnOf(m.Block.View))
 	inGroup := func(id protocols.NodeID) bool {
 		return first != protocols.Nobody && id >= first && int(id-first) <= o.fanout
@@ -121,14 +123,15 @@ func (o *Orderer) keep(x *offer) {
 	o.offers = slices.Insert(o.offers, at, x)
 }
 
-// mayVote reports whether the view of a block is one to vote in: the present one or one in flight, above all earlier votes and time-outs.
+// mayVote reports whether this replica may vote in a view. The view must be current or later in the same turn, and
+// above all its earlier votes and timeouts.
 func (o *Orderer) mayVote(view uint64) bool {
 	return view >= o.view && view <= o.last(o.view) && view > o.voted.View && view > o.timedOut && !o.kit.Recovering()
 }
 
-// voteAll votes for the first proposal that it can, and reports whether there was one.
+// voteAll votes for the first eligible proposal, and reports whether it voted.
 func (o *Orderer) voteAll() bool {
-	o.wants = protocols.Digest{}
+	o.missingForVote = protocols.Digest{}
 	for _, x := range o.offers {
 		if x.refused || !o.mayVote(x.View) || !o.kit.InWindow(len(x.Requests) > 0) {
 			continue
@@ -138,18 +141,18 @@ func (o *Orderer) voteAll() bool {
 		case !o.extends(x, path) || whole && !o.safe(x, path) || !whole && lacks.IsZero():
 			x.refused = true
 		case whole:
-			o.promiseVote(x, path)
+			o.lockAndLogVote(x, path)
 			o.sendVote(x.ref(), x.from)
 			return true
-		case o.wants.IsZero():
-			o.wants = lacks
+		case o.missingForVote.IsZero():
+			o.missingForVote = lacks
 		}
 	}
 	return false
 }
 
-// extends checks the blocks of a path above the QC of a proposal, as far as they are here. Nobody has vouched for them: they must be of
-// its turn, one for each view, and lead to the certified one.
+// extends checks the locally available blocks between a proposal and its QC. These blocks are uncertified, so they must
+// belong to the proposal's turn, have consecutive views, and lead to the certified block.
 func (o *Orderer) extends(x *offer, path []*node) bool {
 	if x.View > max(x.Justify.View, o.first(x.View)-1)+o.pipeline {
 		return false
@@ -167,12 +170,12 @@ func (o *Orderer) extends(x *offer, path []*node) bool {
 	return true
 }
 
-// safe is the rule for votes, for a proposal whose path reaches the root.
+// safe applies the voting rule to a proposal whose path reaches the root.
 func (o *Orderer) safe(x *offer, path []*node) bool {
 	if len(path) == 0 || x.Height != o.root.Height+uint64(len(path)) || x.Justify.View < o.root.View || !o.kit.InWindow(len(x.Requests) > 0) {
 		return false
 	}
-	if o.kind == twoChain && !x.shown || o.kind != twoChain && x.Justify.View < o.lock {
+	if o.kind == twoChain && !x.justified || o.kind != twoChain && x.Justify.View < o.lock {
 		return false
 	}
 	if o.pipeline > 1 && o.voted.View > o.root.View && o.voted.View >= o.first(x.View) && !slices.ContainsFunc(path, func(n *node) bool { return n.id == o.voted.ID }) {
@@ -189,12 +192,12 @@ func (o *Orderer) safe(x *offer, path []*node) bool {
 	return x.Justify.ID == o.root.id
 }
 
-// promiseVote raises the lock, to the block whose QC lies inside the certified one, and logs the vote.
-func (o *Orderer) promiseVote(x *offer, path []*node) {
+// lockAndLogVote raises the lock to the block whose QC the certified block carries, and logs the vote.
+func (o *Orderer) lockAndLogVote(x *offer, path []*node) {
 	if certified := o.blocks[x.Justify.ID]; certified != nil {
 		o.lock = max(o.lock, certified.Justify.View)
 	}
 	o.voted = x.ref()
-	o.promise(path)
+	o.persist(path)
 	o.kit.Preverify(x.id, x.Requests)
 }

@@ -22,7 +22,7 @@ type standing struct {
 	authors protocols.Group
 }
 
-// streak is the number of blocks in successive views with which the proposal of the last one commits the first.
+// streak returns the length of a run of blocks in successive views in which the last proposal commits the first block.
 func (r *rules) streak() uint8 {
 	if r.kind == twoChain {
 		return 3
@@ -30,12 +30,13 @@ func (r *rules) streak() uint8 {
 	return 4
 }
 
-// elects reports whether reputation assigns the next turn: the block's QC is of the view before, so that its signers
-// are alive, and the chain has failed at most once since its last commit.
+// elects reports whether reputation assigns the next turn. That requires a QC from the previous view, which shows that
+// its signers are alive, and at most one gap in the chain since its last commit.
 func (s *standing) elects() bool { return s.streak > 1 && s.gaps < 2 }
 
-// elect returns the standing after a block. Reputation gives the next turn to the first replica after the author that
-// signed the block's QC and is not a recent author; a quorum has more than f signers, so there is one.
+// elect returns the election state after a block. Reputation gives the next turn to the first replica after the author
+// that signed the block's QC and is not a recent author. Such a replica exists, because a quorum has more than f
+// signers.
 func (r *rules) elect(parent, n *node) *standing {
 	old := parent.standing
 	s := &standing{streak: min(old.streak+1, r.streak()), gaps: old.gaps, next: r.leader(n.View + 1), authors: old.authors}
@@ -103,14 +104,14 @@ func (o *Orderer) mayLead(m *Propose) bool {
 	return m.Leader == leader || !known
 }
 
-// follow updates the leader of the current view after the highest certificate or the known blocks have changed, and
+// updateLeader sets the leader of the current view after the highest certificate or the known blocks have changed, and
 // drops the proposals whose senders turn out not to lead.
-func (o *Orderer) follow() {
+func (o *Orderer) updateLeader() {
 	if !o.reputation {
 		return
 	}
-	if leader, _ := o.leaderAfter(o.qc.Block, o.view); leader != o.at.root {
-		o.at = star(o.at.turn, leader, o.Self, o.Replicas)
+	if leader, _ := o.leaderAfter(o.qc.Block, o.view); leader != o.layout.root {
+		o.layout = star(o.layout.turn, leader, o.Self, o.Replicas)
 	}
 	o.offers = slices.DeleteFunc(o.offers, func(x *offer) bool { return !o.mayLead(x.m) })
 }
@@ -144,7 +145,7 @@ func (r *rules) credited(h protocols.Hasher, signed protocols.Digest, c Credit) 
 	return h.Digest(slices.Concat(signed[:], binary.BigEndian.AppendUint32(nil, uint32(c.Author)), c.Signers))
 }
 
-// standingSize is the size of a standing in the note of a checkpoint, with so many authors.
+// standingSize returns the encoded size of a standing with the given number of authors.
 func standingSize(authors int) int { return 2 + 4*(1+authors) }
 
 // appendTo appends the standing to a note. A nil standing, as under round-robin, appends nothing.
@@ -159,7 +160,7 @@ func (s *standing) appendTo(note []byte) []byte {
 	return note
 }
 
-// readStanding decodes what appendTo has appended to a note that f+1 replicas vouch for.
+// readStanding is the inverse of appendTo. Its input comes from a note that f+1 replicas vouch for.
 func readStanding(b []byte) *standing {
 	if len(b) < standingSize(0) {
 		return nil

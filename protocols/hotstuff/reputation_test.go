@@ -28,7 +28,7 @@ func TestReputationSkipsADeadReplica(t *testing.T) {
 		for id := range protocols.NodeID(4) {
 			for at := time.Duration(0); at < 30*ms; at += 9 * ms {
 				var log cluster.Events
-				w := cluster.New(t, cluster.Setup{Entry: e, Clients: 2, PerClient: 1 << 20, Options: brisk(e), Config: log.With(cluster.Crash(at, 0, id))})
+				w := cluster.New(t, cluster.Setup{Entry: e, Clients: 2, PerClient: 1 << 20, Options: shortTimeouts(e), Config: log.With(cluster.Crash(at, 0, id))})
 				w.Run(t, 150*ms)
 				require.GreaterOrEqual(t, answersIn(t, w, 100*ms), healthy*9/10, "%s without %d from %v", e.Name, id, at)
 				require.LessOrEqual(t, len(log.Of(protocols.EventNewView).At((id+1)%4)), 2, "%s without %d from %v", e.Name, id, at)
@@ -47,9 +47,9 @@ func TestReturningReplicaLeadsAgain(t *testing.T) {
 			wipe       bool
 		}{{"log", 128, false}, {"state transfer", 4, false}, {"lost disk", 4, true}} {
 			t.Run(e.Name+"/"+c.name, func(t *testing.T) {
-				var s seen
+				var s sentLog
 				var log cluster.Events
-				crash, options := cluster.Crash(50*ms, 250*ms, 2), brisk(e)
+				crash, options := cluster.Crash(50*ms, 250*ms, 2), shortTimeouts(e)
 				crash.Wipe, options["checkpoint"], options["snapshot_every"] = c.wipe, c.checkpoint, 1
 				w := cluster.New(t, cluster.Setup{Entry: e, Clients: 2, PerClient: 1 << 20, Options: options, Taps: s.taps(4), Config: func(c *netsim.Config) {
 					log.With(crash)(c)
@@ -94,7 +94,8 @@ func TestByzantineAuthorsCannotKeepTheLead(t *testing.T) {
 	}
 }
 
-// Replicas that vote and do not propose could be elected again and again. After two gaps only a commit restores reputation.
+// Replicas that vote but never propose could be elected repeatedly. After two gaps, leaders therefore rotate
+// round-robin until the next commit.
 func TestRoundRobinTakesOverWithoutCommits(t *testing.T) {
 	r := &rules{kind: threeChain, n: 4, f: 1, turn: 1, reputation: true}
 	parent := &node{Block: &Block{View: 9}, standing: &standing{streak: r.streak()}}
@@ -113,8 +114,8 @@ func TestRoundRobinTakesOverWithoutCommits(t *testing.T) {
 
 // A leader credits a dead replica with a vote, or proposes out of turn. No correct replica accepts that block.
 func TestForgedProposalIsRejected(t *testing.T) {
-	for name, forge := range map[string]func(protocols.Env, protocols.WireMessage, *seen) *Propose{ //lint:allow determinism independent cases
-		"signers without signatures": func(_ protocols.Env, m protocols.WireMessage, _ *seen) *Propose {
+	for name, forge := range map[string]func(protocols.Env, protocols.WireMessage, *sentLog) *Propose{ //lint:allow determinism independent cases
+		"signers without signatures": func(_ protocols.Env, m protocols.WireMessage, _ *sentLog) *Propose {
 			p, ok := m.(*Propose)
 			if !ok || p.Block.View < 2 {
 				return nil
@@ -123,7 +124,7 @@ func TestForgedProposalIsRejected(t *testing.T) {
 			forged.Votes = kit.Certificate{Signers: []byte{0x0f}}
 			return &forged
 		},
-		"out of turn": func(env protocols.Env, m protocols.WireMessage, s *seen) *Propose {
+		"out of turn": func(env protocols.Env, m protocols.WireMessage, s *sentLog) *Propose {
 			last := s.proposals[len(s.proposals)-1]
 			if m.Tag() != TagVote || last.Leader == 1 || last.Block.View < 4 {
 				return nil
@@ -134,9 +135,9 @@ func TestForgedProposalIsRejected(t *testing.T) {
 			return &forged
 		},
 	} {
-		var s seen
+		var s sentLog
 		var forged []*Propose
-		liar := cluster.Hook(func(env protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
+		byzantine := cluster.Hook(func(env protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 			p := forge(env, m, &s)
 			if p == nil {
 				return m
@@ -149,7 +150,7 @@ func TestForgedProposalIsRejected(t *testing.T) {
 			return nil
 		})
 		w := cluster.New(t, cluster.Setup{
-			Entry: Jolteon(), Clients: 2, PerClient: 10, Options: brisk(Jolteon()), Taps: s.taps(4), Liars: nodes{1: liar},
+			Entry: Jolteon(), Clients: 2, PerClient: 10, Options: shortTimeouts(Jolteon()), Taps: s.taps(4), Liars: nodes{1: byzantine},
 			Replica: func(c *protocols.Config) []protocols.Node {
 				o := newOrderer(c, twoChain.rules(c))
 				return zoo.Replica(zoo.Rule{After: func() {

@@ -9,22 +9,22 @@ import (
 	"github.com/edgebft/edgebft/protocols/internal/slots"
 )
 
-// rules is what follows from the options: who leads when, and which blocks are in a row.
+// rules holds the parameters derived from the options: the leader schedule, and which blocks count as consecutive.
 type rules struct {
 	kind     kind
 	n, f     int
-	turn     uint64 // views
+	turn     uint64 // views per turn
 	pipeline uint64 // blocks in flight
-	fanout   int    // of the trees; 0 if there are none
+	fanout   int    // inner nodes per tree; 0 if only stars are used
 	// reputation lets the chain elect leaders; leader and leaderOf are then the fallback.
 	reputation bool
-	// inRow reports whether a certified block follows the one whose QC it has closely enough for a commit.
-	inRow func(justify, view uint64) bool
+	// consecutive reports whether a block's view and the view of its QC count as consecutive for the commit rule.
+	consecutive func(justify, view uint64) bool
 }
 
 func (k kind) rules(c *protocols.Config) *rules {
-	r := &rules{kind: k, n: c.N, f: c.F, turn: stays, pipeline: 1}
-	r.inRow = func(justify, view uint64) bool {
+	r := &rules{kind: k, n: c.N, f: c.F, turn: stableTurn, pipeline: 1}
+	r.consecutive = func(justify, view uint64) bool {
 		return view == justify+1 || justify > 0 && r.turnOf(justify) == r.turnOf(view)
 	}
 	if k != overTree {
@@ -33,7 +33,7 @@ func (k kind) rules(c *protocols.Config) *rules {
 	}
 	r.pipeline = uint64(c.Options.Int("pipeline"))
 	if r.fanout = c.Options.Int("fanout"); r.fanout == 0 {
-		for r.fanout*(r.fanout+1) < c.N { // the nearest to the root
+		for r.fanout*(r.fanout+1) < c.N { // the integer nearest to the square root of n
 			r.fanout++
 		}
 	}
@@ -52,13 +52,14 @@ func (r *rules) last(view uint64) uint64  { return (r.turnOf(view) + 1) * r.turn
 
 func (r *rules) leader(view uint64) protocols.NodeID { return r.leaderOf(r.turnOf(view)) }
 
-// leaderOf returns who leads in a turn.
+// leaderOf returns the leader of a turn.
 func (r *rules) leaderOf(turn uint64) protocols.NodeID {
 	leader, _ := r.groupOf(turn)
 	return leader
 }
 
-// groupOf returns the leader of a turn, and the first of the replicas that are its root and inner nodes, or Nobody for a star.
+// groupOf returns the leader of a turn, and the lowest ID in the group of its root and inner nodes. first is Nobody for
+// a star.
 func (r *rules) groupOf(turn uint64) (leader, first protocols.NodeID) {
 	n := uint64(r.n)
 	if r.fanout == 0 {
@@ -73,14 +74,14 @@ func (r *rules) groupOf(turn uint64) (leader, first protocols.NodeID) {
 	return protocols.NodeID(at*size + cycle%size), protocols.NodeID(at * size)
 }
 
-// layout is the place of a replica in a turn.
+// layout is a replica's position in the tree or star of a turn.
 type layout struct {
 	turn     uint64
 	root     protocols.NodeID
 	inner    protocols.Group // empty in a star
 	parent   protocols.NodeID
-	children protocols.Group // of the root in a star: all replicas
-	voters   []voter         // of an inner node: itself and its children, without adopted ones
+	children protocols.Group // all replicas, for the root of a star
+	voters   []voter         // for an inner node: itself and its children, except adopted leaves
 }
 
 func (l *layout) isInner(id protocols.NodeID) bool { return slices.Contains(l.inner, id) }
@@ -94,7 +95,7 @@ func star(turn uint64, root, self protocols.NodeID, all protocols.Group) layout 
 	return l
 }
 
-// layoutOf spreads the leaves evenly over the inner nodes.
+// layoutOf returns a replica's layout in a turn. The leaves are spread evenly over the inner nodes.
 func (r *rules) layoutOf(turn uint64, self protocols.NodeID, all protocols.Group) layout {
 	root, first := r.groupOf(turn)
 	if first == protocols.Nobody {

@@ -21,15 +21,17 @@ func (b *Block) id(h protocols.Hasher, batch protocols.Digest) protocols.Digest 
 	return h.Digest(head)
 }
 
-// subject is what a vote for the block signs.
+// subject returns the digest that a vote for the block signs.
 func (r Ref) subject(h protocols.Hasher) protocols.Digest { return kit.Subject(h, r.ID, r.View) }
 
-// timeoutSubject covers the view of the QC, too, or a leader could understate it.
+// timeoutSubject returns the digest that a TIMEOUT signs. It includes the QC's view, which a leader could otherwise
+// understate.
 func timeoutSubject(h protocols.Hasher, view, high uint64) protocols.Digest {
 	return kit.Subject(h, protocols.Digest{}, view, high)
 }
 
-// parts has admission check the leader's signature and the votes. Added-up ones are left to the handler.
+// parts lists the leader's signature and the votes for admission to verify. Aggregate signatures are left to the
+// handler.
 func (m *Propose) parts(dst []protocols.Part, h protocols.Hasher, path string) []protocols.Part {
 	dst = append(dst, slots.Part(path, TagPropose, m.Leader, m.Block.id(h, kit.BatchDigest(h, m.Block.Requests)), m.Signature))
 	return m.Votes.AppendParts(dst, path, TagVote, m.Block.Justify.subject(h))
@@ -43,7 +45,7 @@ const (
 	phaseRepair
 )
 
-// messageTypes declares the messages. Only Jolteon's safety rests on what a TIMEOUT says.
+// messageTypes declares the messages. Only Jolteon's safety depends on the content of TIMEOUT.
 func (k kind) messageTypes() []protocols.MessageType {
 	type round = protocols.Round
 	type digest = protocols.Digest
@@ -68,7 +70,7 @@ func (k kind) messageTypes() []protocols.MessageType {
 	forward.Parts = func(dst []protocols.Part, h protocols.Hasher, e *protocols.Envelope, m protocols.WireMessage) []protocols.Part {
 		return m.(*Forward).Propose.parts(dst, h, e.Path)
 	}
-	// The seal only names the sender: signatures inside bind the rest.
+	// The seal only authenticates the sender; the signatures inside cover the content.
 	propose.Sealed = func(dst []byte, m protocols.WireMessage) []byte {
 		return binary.BigEndian.AppendUint64(dst, m.(*Propose).Block.View)
 	}
@@ -79,7 +81,7 @@ func (k kind) messageTypes() []protocols.MessageType {
 		binary.BigEndian.PutUint64(high[:], m.High)
 		return round{View: m.View, Phase: phaseTimeout}, high
 	}, kit.Mutation("view+1", func(m *Timeout) { m.View++ }), kit.Mutation("high 0", func(m *Timeout) { m.High = 0 }))
-	if k == overTree { // only its root hears from clients
+	if k == overTree { // only the root receives requests from clients
 		propose, forward = slots.Admitting(propose), slots.Admitting(forward)
 	}
 	if k == twoChain {

@@ -16,7 +16,7 @@ var firstBlock = Ref{1, protocols.Digest{1}}
 
 // eachScheme runs a test on a Kauri replica with listed signatures, and on one with aggregate signatures.
 func eachScheme(t *testing.T, self protocols.NodeID, test func(*testing.T, *fixture)) {
-	for i, name := range []string{listed, summed} {
+	for i, name := range []string{votesEd25519, votesBLS} {
 		t.Run(name, func(t *testing.T) { test(t, newFixture(t, overTree, self, settings{"votes": int64(i)})) })
 	}
 }

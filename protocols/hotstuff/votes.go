@@ -12,25 +12,26 @@ import (
 	"github.com/edgebft/edgebft/protocols/kit"
 )
 
-// poll has the votes of one view, at its collector or at an inner node.
+// poll holds the votes of one view, at its collector or at an inner node.
 type poll struct {
 	view    uint64
-	openers slots.Set // each replica may name one block that nobody had named
+	openers slots.Set // replicas that have opened a tally; each may open only one
 	tallies []*tally
-	// An inner node waits for its children, and has sent its sum after that.
+	// At an inner node: whether the timer for its children's votes has started, and whether the aggregate has been sent.
 	waits, sent bool
 }
 
-// tally has the votes for one block: good signatures, or parts of a sum.
+// tally holds the votes for one block: verified signatures, or parts of an aggregate signature.
 type tally struct {
 	block   Ref
 	ballot  slots.Ballot
-	parts   []part // whose signers are apart
+	parts   []part // with disjoint signers
 	signers int
 	voters  slots.Set // replicas whose own VOTE was counted
 }
 
-// part is a share or a sum. One that a replica sent for itself is not checked until the whole sum is found wrong.
+// part is a signature share or a partial aggregate. A single replica's share is verified only if the whole aggregate
+// turns out to be invalid.
 type part struct {
 	kit.Certificate
 	checked bool
@@ -38,8 +39,8 @@ type part struct {
 
 func (o *Orderer) vote(block Ref) *Vote {
 	subject := block.subject(o.Env.Auth())
-	if o.sums != nil {
-		return &Vote{block, o.sums.Share(TagVote, subject)}
+	if o.aggregator != nil {
+		return &Vote{block, o.aggregator.Share(TagVote, subject)}
 	}
 	return &Vote{block, o.kit.Sign(TagVote, subject)}
 }
@@ -51,14 +52,14 @@ func (o *Orderer) sendVote(block Ref, via protocols.NodeID) {
 	case len(to) > 1:
 		o.Env.Multicast(to, m)
 		o.onVote(o.Self, m)
-	case to[0] == o.Self || o.at.isInner(o.Self):
+	case to[0] == o.Self || o.layout.isInner(o.Self):
 		o.onVote(o.Self, m)
-	case len(o.at.inner) == 0:
+	case len(o.layout.inner) == 0:
 		o.Env.Send(to[0], m)
-	case o.at.isInner(via):
+	case o.layout.isInner(via):
 		o.Env.Send(via, m)
 	default:
-		o.Env.Send(o.at.parent, m)
+		o.Env.Send(o.layout.parent, m)
 	}
 }
 
@@ -69,7 +70,7 @@ func (o *Orderer) onVote(from protocols.NodeID, m *Vote) {
 	switch {
 	case t == nil:
 		return
-	case o.sums != nil:
+	case o.aggregator != nil:
 		var one slots.Set
 		one.Add(from)
 		if len(m.Signature) != protocols.AggregateSize || !t.put(part{kit.Certificate{Signers: one, Proof: m.Signature}, from == o.Self}) {
@@ -87,7 +88,7 @@ func (o *Orderer) onVote(from protocols.NodeID, m *Vote) {
 
 // onAggregate handles AGGREGATE.
 func (o *Orderer) onAggregate(from protocols.NodeID, m *Aggregate) {
-	if !o.at.isInner(from) || o.at.root != o.Self || !slots.Set(m.Votes.Signers).Within(o.N) {
+	if !o.layout.isInner(from) || o.layout.root != o.Self || !slots.Set(m.Votes.Signers).Within(o.N) {
 		return
 	}
 	p, t := o.tallyFor(from, m.Block)
@@ -96,8 +97,8 @@ func (o *Orderer) onAggregate(from protocols.NodeID, m *Aggregate) {
 	}
 	subject := m.Block.subject(o.Env.Auth())
 	switch {
-	case o.sums != nil:
-		if t.gains(m.Votes.Signers) && o.goodSum(subject, &m.Votes) {
+	case o.aggregator != nil:
+		if t.addsSigners(m.Votes.Signers) && o.validAggregate(subject, &m.Votes) {
 			t.put(part{m.Votes, true})
 		}
 	case m.Votes.Listed():
@@ -122,8 +123,8 @@ func (o *Orderer) collects(view uint64) bool { return o.reputation || o.leader(v
 // tallyFor returns where votes for a block are counted; nil if this replica has no use for them.
 func (o *Orderer) tallyFor(from protocols.NodeID, block Ref) (*poll, *tally) {
 	view := block.View
-	inner := o.turnOf(view) == o.at.turn && o.at.isInner(o.Self)
-	if view <= o.qc.Block.View || view+1 < o.view || view >= o.view+o.pipeline+reach || !inner && !o.collects(view) {
+	inner := o.turnOf(view) == o.layout.turn && o.layout.isInner(o.Self)
+	if view <= o.qc.Block.View || view+1 < o.view || view >= o.view+o.pipeline+viewSlack || !inner && !o.collects(view) {
 		return nil, nil
 	}
 	at, ok := slices.BinarySearchFunc(o.polls, view, func(p *poll, view uint64) int { return cmp.Compare(p.view, view) })
@@ -144,7 +145,7 @@ func (o *Orderer) tallyFor(from protocols.NodeID, block Ref) (*poll, *tally) {
 	return p, p.tallies[len(p.tallies)-1]
 }
 
-// count makes a QC of a quorum of votes. An inner node passes them up instead.
+// count builds a QC once a quorum has voted. An inner node sends the votes to the root instead.
 func (o *Orderer) count(p *poll, t *tally) {
 	if !o.collects(p.view) {
 		o.gather(p, t)
@@ -153,20 +154,21 @@ func (o *Orderer) count(p *poll, t *tally) {
 	if t.signers < o.Quorum {
 		return
 	}
-	if votes := o.total(t, o.Quorum); o.Enough(&votes) {
+	if votes := o.certificate(t, o.Quorum); o.Enough(&votes) {
 		o.onQC(QC{t.block, votes})
 	}
 }
 
-// total returns good votes of a tally: at most so many listed ones, or the sum of all. If that is wrong, the shares are checked one by one.
-func (o *Orderer) total(t *tally, most int) kit.Certificate {
-	if o.sums == nil {
-		return t.ballot.Signatures(most)
+// certificate returns the valid votes of a tally: at most limit individual signatures, or the aggregate of all shares.
+// If the aggregate is invalid, the shares are verified one by one.
+func (o *Orderer) certificate(t *tally, limit int) kit.Certificate {
+	if o.aggregator == nil {
+		return t.ballot.Signatures(limit)
 	}
-	subject, sum := t.block.subject(o.Env.Auth()), o.sum(t.parts)
-	if slices.ContainsFunc(t.parts, func(p part) bool { return !p.checked }) && !o.goodSum(subject, &sum) {
-		t.parts = slices.DeleteFunc(t.parts, func(p part) bool { return !p.checked && !o.goodSum(subject, &p.Certificate) })
-		sum = o.sum(t.parts)
+	subject, sum := t.block.subject(o.Env.Auth()), o.aggregate(t.parts)
+	if slices.ContainsFunc(t.parts, func(p part) bool { return !p.checked }) && !o.validAggregate(subject, &sum) {
+		t.parts = slices.DeleteFunc(t.parts, func(p part) bool { return !p.checked && !o.validAggregate(subject, &p.Certificate) })
+		sum = o.aggregate(t.parts)
 	}
 	for i := range t.parts {
 		t.parts[i].checked = true
@@ -175,7 +177,7 @@ func (o *Orderer) total(t *tally, most int) kit.Certificate {
 	return sum
 }
 
-func (o *Orderer) sum(parts []part) (s kit.Certificate) {
+func (o *Orderer) aggregate(parts []part) (s kit.Certificate) {
 	shares := make([][]byte, len(parts))
 	for i, p := range parts {
 		shares[i] = p.Proof
@@ -183,19 +185,19 @@ func (o *Orderer) sum(parts []part) (s kit.Certificate) {
 			(*slots.Set)(&s.Signers).Add(id)
 		}
 	}
-	s.Proof = o.sums.Sum(shares)
+	s.Proof = o.aggregator.Sum(shares)
 	return s
 }
 
-func (o *Orderer) goodSum(subject protocols.Digest, s *kit.Certificate) bool {
+func (o *Orderer) validAggregate(subject protocols.Digest, s *kit.Certificate) bool {
 	signers := make(protocols.Group, 0, slots.Set(s.Signers).Len())
 	for _, id := range slots.Set(s.Signers).All() {
 		signers = append(signers, id)
 	}
-	return o.sums.VerifySum(TagVote, signers, subject, s.Proof)
+	return o.aggregator.VerifySum(TagVote, signers, subject, s.Proof)
 }
 
-func meet(a, b slots.Set) bool {
+func intersects(a, b slots.Set) bool {
 	for i := range min(len(a), len(b)) {
 		if a[i]&b[i] != 0 {
 			return true
@@ -204,24 +206,24 @@ func meet(a, b slots.Set) bool {
 	return false
 }
 
-// gains reports whether a sum has more signers than the parts that it cannot be added to.
-func (t *tally) gains(signers slots.Set) bool {
+// addsSigners reports whether an aggregate has more signers than the overlapping parts that it would replace.
+func (t *tally) addsSigners(signers slots.Set) bool {
 	left := signers.Len()
 	for _, p := range t.parts {
-		if meet(p.Signers, signers) {
+		if intersects(p.Signers, signers) {
 			left -= slots.Set(p.Signers).Len()
 		}
 	}
 	return left > 0
 }
 
-// put takes a part in place of those that have signers in common with it, if that gains something.
+// put adds a part and removes the parts that overlap it, if that increases the number of signers.
 func (t *tally) put(p part) bool {
-	if !t.gains(p.Signers) {
+	if !t.addsSigners(p.Signers) {
 		return false
 	}
 	t.parts = append(slices.DeleteFunc(t.parts, func(old part) bool {
-		gone := meet(old.Signers, p.Signers)
+		gone := intersects(old.Signers, p.Signers)
 		if gone {
 			t.signers -= slots.Set(old.Signers).Len()
 		}
@@ -231,9 +233,10 @@ func (t *tally) put(p part) bool {
 	return true
 }
 
-// genuine reports whether a quorum has voted for the block of a QC. Listed votes of a PROPOSE were admitted; the highest QC is not checked again,
-// unless it names other signers and those decide who leads.
-func (o *Orderer) genuine(qc *QC, admitted bool) bool {
+// validQC reports whether a quorum has voted for the block of a QC. If admitted is set, admission has already verified
+// individual signatures. The highest known QC is not verified again, unless the copy has different signers and signers
+// affect the leader election.
+func (o *Orderer) validQC(qc *QC, admitted bool) bool {
 	switch {
 	case qc.Block == Ref{}:
 		return !o.reputation || len(qc.Votes.Signers) == 0
@@ -241,15 +244,15 @@ func (o *Orderer) genuine(qc *QC, admitted bool) bool {
 		return true
 	case !o.Enough(&qc.Votes):
 		return false
-	case o.sums != nil:
-		return o.goodSum(qc.Block.subject(o.Env.Auth()), &qc.Votes)
+	case o.aggregator != nil:
+		return o.validAggregate(qc.Block.subject(o.Env.Auth()), &qc.Votes)
 	case admitted:
 		return qc.Votes.Listed()
 	}
 	return o.kit.VerifyCertificate(TagVote, qc.Block.subject(o.Env.Auth()), &qc.Votes, o.Quorum)
 }
 
-// onQC takes a genuine QC.
+// onQC processes a verified QC.
 func (o *Orderer) onQC(qc QC) {
 	if qc.Block.View > o.qc.Block.View {
 		o.qc, o.changed, o.recount = qc, true, true

@@ -10,55 +10,55 @@ import (
 	"github.com/edgebft/edgebft/protocols/internal/slots"
 )
 
-// Mistakes are HotStuff, Jolteon and Kauri with one rule broken.
+// Mistakes returns variants of HotStuff, Jolteon and Kauri, each with one injected bug.
 func Mistakes() []zoo.Mistake {
 	anyLink := func(o *Orderer) zoo.Rule {
-		o.inRow = func(uint64, uint64) bool { return true }
+		o.consecutive = func(uint64, uint64) bool { return true }
 		return zoo.Rule{}
 	}
 	return []zoo.Mistake{
 		{
-			Name: "jolteon-any-link", Of: twoChain.observeShortTurns(published(Jolteon())), Wrong: "two certified blocks commit the first although their views are not consecutive",
-			Breaks: "agreement", Source: "Bano et al., Twins, OPODIS 2021 (the first Fast-HotStuff)", NewReplica: twoChain.mistaken(1, anyLink),
+			Name: "jolteon-any-link", Of: twoChain.observeShortTurns(withRoundRobin(Jolteon())), Wrong: "two certified blocks commit the first although their views are not consecutive",
+			Breaks: "agreement", Source: "Bano et al., Twins, OPODIS 2021 (the first Fast-HotStuff)", NewReplica: twoChain.withBug(1, anyLink),
 		},
 		{
-			Name: "jolteon-hidden-qc", Of: published(Jolteon()), Wrong: "replicas vote for a proposal after a TC although its QC is older than a QC reported in the TC",
-			Breaks: "agreement", Source: zoo.Own, NewReplica: twoChain.mistaken(0, hiddenQC),
+			Name: "jolteon-hidden-qc", Of: withRoundRobin(Jolteon()), Wrong: "replicas vote for a proposal after a TC although its QC is older than a QC reported in the TC",
+			Breaks: "agreement", Source: zoo.Own, NewReplica: twoChain.withBug(0, hiddenQC),
 		},
 		{
-			Name: "jolteon-two-votes", Of: published(Jolteon()), Wrong: "a replica loses its last vote when it restarts",
-			Breaks: "agreement", Source: zoo.Own, NewReplica: twoChain.mistaken(0, forgottenVote),
+			Name: "jolteon-two-votes", Of: withRoundRobin(Jolteon()), Wrong: "a replica loses its last vote when it restarts",
+			Breaks: "agreement", Source: zoo.Own, NewReplica: twoChain.withBug(0, forgottenVote),
 		},
 		{
-			Name: "hotstuff-parent-links", Of: threeChain.observeShortTurns(published(HotStuff())), Wrong: "three certified blocks commit the first although their views are not consecutive",
-			Breaks: "agreement", Source: "relab/hotstuff, issue 249", NewReplica: threeChain.mistaken(1, anyLink),
+			Name: "hotstuff-parent-links", Of: threeChain.observeShortTurns(withRoundRobin(HotStuff())), Wrong: "three certified blocks commit the first although their views are not consecutive",
+			Breaks: "agreement", Source: "relab/hotstuff, issue 249", NewReplica: threeChain.withBug(1, anyLink),
 		},
 		{
-			Name: "hotstuff-short-turns", Of: threeChain.observeShortTurns(published(HotStuff())), Wrong: "the leader changes in every view, so three consecutive QCs need four consecutive correct leaders",
-			Breaks: "liveness", Source: "Giridharan et al., BeeGees, PODC 2023", NewReplica: threeChain.mistaken(1, func(*Orderer) zoo.Rule { return zoo.Rule{} }),
+			Name: "hotstuff-short-turns", Of: threeChain.observeShortTurns(withRoundRobin(HotStuff())), Wrong: "the leader changes in every view, so three consecutive QCs need four consecutive correct leaders",
+			Breaks: "liveness", Source: "Giridharan et al., BeeGees, PODC 2023", NewReplica: threeChain.withBug(1, func(*Orderer) zoo.Rule { return zoo.Rule{} }),
 		},
 		{
-			Name: "hotstuff-no-lock", Of: published(HotStuff()), Wrong: "a replica votes for a block whose QC is older than its lock",
-			Breaks: "agreement", Source: zoo.Own, NewReplica: threeChain.mistaken(0, noLock),
+			Name: "hotstuff-no-lock", Of: withRoundRobin(HotStuff()), Wrong: "a replica votes for a block whose QC is older than its lock",
+			Breaks: "agreement", Source: zoo.Own, NewReplica: threeChain.withBug(0, noLock),
 		},
 		{
-			Name: "hotstuff-two-phases", Of: published(HotStuff()), Wrong: "a replica locks on the highest QC that it has seen, and a leader does not collect the QCs of other replicas",
-			Breaks: "liveness", Source: "Malkhi, Nayak: HotStuff-2, 2023", NewReplica: threeChain.mistaken(0, twoPhases),
+			Name: "hotstuff-two-phases", Of: withRoundRobin(HotStuff()), Wrong: "a replica locks on the highest QC that it has seen, and a leader does not collect the QCs of other replicas",
+			Breaks: "liveness", Source: "Malkhi, Nayak: HotStuff-2, 2023", NewReplica: threeChain.withBug(0, twoPhases),
 		},
 		{
-			Name: "hotstuff-own-timers", Of: published(HotStuff()), Wrong: "a replica moves to the next leader when its own timer expires, without a TC",
-			Breaks: "liveness", Source: "Guo et al., The Computer Journal, 2024", NewReplica: threeChain.mistaken(0, ownTimers),
+			Name: "hotstuff-own-timers", Of: withRoundRobin(HotStuff()), Wrong: "a replica moves to the next leader when its own timer expires, without a TC",
+			Breaks: "liveness", Source: "Guo et al., The Computer Journal, 2024", NewReplica: threeChain.withBug(0, ownTimers),
 		},
 		{
 			Name: "kauri-no-lock", Of: Kauri(), Wrong: "a replica votes for a block whose QC is older than its lock",
-			Breaks: "agreement", Source: zoo.Own, NewReplica: overTree.mistaken(0, noLock),
+			Breaks: "agreement", Source: zoo.Own, NewReplica: overTree.withBug(0, noLock),
 		},
 	}
 }
 
-// published makes round-robin the default of an entry, and keeps random schedules from changing it. Several of the
+// withRoundRobin makes round-robin the default of an entry, and keeps random schedules from changing it. Several of the
 // bugs, such as short turns, are bugs of that rotation only.
-func published(e protocols.Entry) protocols.Entry {
+func withRoundRobin(e protocols.Entry) protocols.Entry {
 	o := &e.Options[slices.IndexFunc(e.Options, func(o protocols.Option) bool { return o.Name == "leaders" })]
 	o.Default, o.Legacy, o.Weakens = int64(slices.Index(o.Choices, slots.RoundRobin)), "", true
 	return e
@@ -74,8 +74,8 @@ func (k kind) observeShortTurns(e protocols.Entry) protocols.Entry {
 	return e
 }
 
-// mistaken returns a constructor of replicas whose orderers break a rule. turn replaces the option, unless it is 0.
-func (k kind) mistaken(turn uint64, rule func(o *Orderer) zoo.Rule) func(*protocols.Config) []protocols.Node {
+// withBug returns a constructor of replicas whose orderers break a rule. turn replaces the option, unless it is 0.
+func (k kind) withBug(turn uint64, rule func(o *Orderer) zoo.Rule) func(*protocols.Config) []protocols.Node {
 	return func(c *protocols.Config) []protocols.Node {
 		r := k.rules(c)
 		if turn > 0 {
@@ -89,8 +89,8 @@ func (k kind) mistaken(turn uint64, rule func(o *Orderer) zoo.Rule) func(*protoc
 func hiddenQC(o *Orderer) zoo.Rule {
 	return zoo.Rule{After: func() {
 		for _, x := range o.offers {
-			if !x.shown && x.m.TC.View+1 == x.View {
-				x.shown, x.refused = true, false
+			if !x.justified && x.m.TC.View+1 == x.View {
+				x.justified, x.refused = true, false
 				o.Step()
 				return
 			}
@@ -109,7 +109,7 @@ func forgottenVote(*Orderer) zoo.Rule {
 	}}
 }
 
-// noLock forgets the lock. What is committed here still binds.
+// noLock clears the lock after every step. The replica still rejects blocks that conflict with its committed chain.
 func noLock(o *Orderer) zoo.Rule { return zoo.Rule{After: func() { o.lock = 0 }} }
 
 func twoPhases(o *Orderer) zoo.Rule {

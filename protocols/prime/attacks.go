@@ -12,13 +12,13 @@ import (
 	"github.com/edgebft/edgebft/protocols/kit"
 )
 
-// attacks are what a Byzantine replica can do in Prime's own terms, with good signatures.
+// attacks returns the Prime-specific attacks. All their messages carry valid signatures.
 func attacks() []protocols.Attack {
 	share := protocols.Option{Name: "share", Kind: protocols.OptionInt, Default: 40, Min: 1, Max: 1000, Doc: "delay in percent of the turnaround time that the other replicas allow; a summary waits for at most two proposals"}
 	return []protocols.Attack{
 		adversary.Own("slow-primary", "delays each proposal by slightly less than the other replicas allow", []protocols.Option{share}, messages,
 			func(c *protocols.Config, o protocols.Options) adversary.Behaviour {
-				s := &slow{allowed: make([]uint64, c.N)}
+				s := &slowLeader{allowed: make([]uint64, c.N)}
 				s.allowed[c.Self%protocols.NodeID(c.N)] = unknown
 				s.Delay = func() time.Duration {
 					allowed := time.Duration(kit.KthHighest(s.allowed, c.F+1))
@@ -34,22 +34,22 @@ func attacks() []protocols.Attack {
 	}
 }
 
-// clientAttacks has the accomplice of slow-primary.
+// clientAttacks returns the attack of a client that colludes with slow-primary.
 func clientAttacks() []protocols.Attack {
 	size := protocols.Option{Name: "bytes", Kind: protocols.OptionBytes, Default: 64 << 10, Min: 1, Max: 256 << 10, Doc: "size to which it pads its operations"}
 	return []protocols.Attack{adversary.Own("heavy-requests", "sends large requests to inflate the round-trip times between replicas, and so the delay that a leader is allowed",
 		[]protocols.Option{size}, messages, func(_ *protocols.Config, o protocols.Options) adversary.Behaviour {
-			return &heavy{size: o.Int("bytes")}
+			return &heavyClient{size: o.Int("bytes")}
 		})}
 }
 
-type heavy struct {
+type heavyClient struct {
 	adversary.Honest
 	size int
 }
 
 // Send implements adversary.Behaviour.
-func (h *heavy) Send(a *adversary.Actor, e protocols.Env, to protocols.Group, m protocols.WireMessage) {
+func (h *heavyClient) Send(a *adversary.Actor, e protocols.Env, to protocols.Group, m protocols.WireMessage) {
 	if r, ok := m.(*protocols.Request); ok && a.Self().IsClient() && len(r.Op) < h.size {
 		padded := &protocols.Request{Client: r.Client, Timestamp: r.Timestamp, Op: make([]byte, h.size), Signed: true}
 		copy(padded.Op, r.Op)
@@ -59,21 +59,22 @@ func (h *heavy) Send(a *adversary.Actor, e protocols.Env, to protocols.Group, m 
 	a.Pass(e, to, m)
 }
 
-// slow is a leader that listens to what the others allow, and itself finds nothing wrong.
-type slow struct {
+// slowLeader delays its proposals according to the turnaround that the others' PINGs allow. Its own PINGs report no
+// delay.
+type slowLeader struct {
 	phases.Dawdler
 	allowed []uint64
 }
 
 // Receive implements adversary.Behaviour.
-func (s *slow) Receive(_ *adversary.Actor, e *protocols.Envelope, m protocols.WireMessage) {
+func (s *slowLeader) Receive(_ *adversary.Actor, e *protocols.Envelope, m protocols.WireMessage) {
 	if p, ok := m.(*Ping); ok && e.From.IsReplica() && int(e.From) < len(s.allowed) && p.Allowed < unknown {
 		s.allowed[e.From] = p.Allowed
 	}
 }
 
 // Send implements adversary.Behaviour.
-func (s *slow) Send(a *adversary.Actor, e protocols.Env, to protocols.Group, m protocols.WireMessage) {
+func (s *slowLeader) Send(a *adversary.Actor, e protocols.Env, to protocols.Group, m protocols.WireMessage) {
 	if p, ok := m.(*Ping); ok {
 		m = &Ping{At: p.At, View: p.View, Allowed: unknown}
 	}

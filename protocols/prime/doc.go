@@ -29,7 +29,7 @@
 //     A replica first waits up to two round trips for the original: see Orderer.fetchDelay.
 //  5. A replica sends its matrix to the leader if no proposal covers it within a period, and measures the turnaround
 //     from there to the decision. It allows tolerance times four round trips, and one period: the leader may have to
-//     finish a slot first. A round trip is that of a PING or, if longer, the time in which one of its own batches has
+//     finish a slot first. The round trip is a PING's or, if longer, the time in which one of its own batches has
 //     recently been pre-ordered, so that a burst of work or a full link is not blamed on the leader. Turnarounds count
 //     for two periods of STATUS, round trips for four.
 //  6. Pre-ordering is divided into eras. A replica that lost its disk has no record of its acknowledgements, so the

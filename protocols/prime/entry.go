@@ -33,7 +33,7 @@ func Protocol() protocols.Entry {
 	return e
 }
 
-// subject is what PO-ACK signs.
+// subject returns the digest that a PO-ACK signs.
 func (n Name) subject(h protocols.Hasher, batch protocols.Digest) protocols.Digest {
 	return kit.Subject(h, batch, n.Era, uint64(uint32(n.Origin)), n.Seq)
 }
@@ -46,7 +46,8 @@ func (m *Summary) subject(h protocols.Hasher) protocols.Digest {
 	return kit.Subject(h, renew, append([]uint64{m.Era}, m.Seqs...)...)
 }
 
-// weight rises from each summary of a correct replica to the next one of the era, also if a restart has it forget Renew.
+// weight orders the summaries of a correct replica within an era. It increases with each summary, even if Renew is lost
+// in a restart.
 func (m *Summary) weight() (sum uint64) {
 	for _, seq := range m.Seqs {
 		sum += 2 * seq

@@ -39,7 +39,8 @@ const (
 	TagKept
 )
 
-// Name is the place of a batch among those of its originator. An era is named by the slot after which it began.
+// Name identifies a batch by its position in its originator's stream. An era is identified by the slot after which it
+// began.
 type Name struct {
 	Era    uint64
 	Origin protocols.NodeID
@@ -53,14 +54,15 @@ type PORequest struct {
 	Signature []byte              `msg:",zerocopy,limit=64"`
 }
 
-// POAck (PO-ACK) says that its sender has stored a batch, and acknowledges no other of that name.
+// POAck (PO-ACK) confirms that its sender has stored a batch, and acknowledges no other batch with that name.
 type POAck struct {
 	Name      Name
 	Digest    protocols.Digest
 	Signature []byte `msg:",zerocopy,limit=64"`
 }
 
-// Summary (PO-SUMMARY) says for each originator up to where its sender has everything pre-ordered. Renew asks for another era.
+// Summary (PO-SUMMARY) lists, per originator, the sequence number up to which its sender has pre-ordered all batches.
+// Renew requests a new era.
 type Summary struct {
 	Era       uint64
 	By        protocols.NodeID
@@ -69,40 +71,41 @@ type Summary struct {
 	Signature []byte `msg:",zerocopy,limit=64"`
 }
 
-// Matrix (SUMMARY-MATRIX) has the last summaries that its sender knows, in the order of their signers.
+// Matrix (SUMMARY-MATRIX) holds the latest summaries that its sender has received, ordered by signer.
 type Matrix struct {
 	Rows []Summary `msg:",limit=16384"`
 }
 
-// Order is what PRE-PREPARE proposes: a matrix, and up to where its slot executes.
+// Order is the content of a PRE-PREPARE: a matrix and, per originator, the last sequence number that the slot executes.
 type Order struct {
 	Matrix Matrix
 	UpTo   []uint64 `msg:",limit=16384"`
 }
 
-// Fetch (FETCH) asks for all that lies beyond what its sender has pre-ordered.
+// Fetch (FETCH) requests all batches beyond Seqs, the sequence numbers up to which its sender has pre-ordered.
 type Fetch struct {
 	Era  uint64
 	Seqs []uint64 `msg:",limit=16384"`
 }
 
-// Preordered (PREORDERED) is a batch with the PO-ACKs of a quorum. In a record it may have none.
+// Preordered (PREORDERED) is a batch with the PO-ACKs of a quorum. In a log record the PO-ACKs may be missing.
 type Preordered struct {
 	Name     Name
 	Requests []protocols.Request `msg:",limit=8192"`
 	Acks     kit.Certificate
 }
 
-// Ping (PING) measures a round trip. It tells the longest turnaround that its sender has recently seen in a view, and the one that it would allow, in ns.
+// Ping (PING) measures a round trip. It also reports the longest turnaround that its sender has recently seen in a view
+// (Worst), and the longest that it would allow (Allowed), in ns.
 type Ping struct {
 	At                   int64
 	View, Worst, Allowed uint64
 }
 
-// Pong (PONG) answers.
+// Pong (PONG) answers PING by echoing its timestamp.
 type Pong struct{ At int64 }
 
-// State is the note of a checkpoint.
+// State is the protocol's data in a checkpoint.
 type State struct {
 	View, Era uint64
 	Executed  []uint64 `msg:",limit=16384"`

@@ -11,38 +11,41 @@ import (
 	"github.com/edgebft/edgebft/protocols/kit"
 )
 
-// unknown is a time in ns that nobody has measured.
+// unknown is the placeholder for a duration that has not been measured, in ns.
 const unknown = math.MaxInt64 / 4096
 
 // monitor watches the turnaround of the leader. All times are in ns.
 type monitor struct {
 	trips []uint64 // the last round trip to each replica
-	// What each replica has said of the present view.
+	// The turnarounds that each replica has reported for the current view.
 	worst, allowed []uint64
 	suspects       bool
-	// The longest turnaround, and the longest pre-ordering of an own batch, in this period and the ones before.
+	// The longest turnaround, and the longest pre-ordering of one of this replica's batches, in the current period and in
+	// each preceding period.
 	turnarounds [2]uint64
 	preorders   [4]uint64
 
-	// target is what this replica waits for the leader to cover; it measures since then, if challenged.
+	// target holds the sequence numbers that this replica expects the leader to order. Once challenged is set, the
+	// turnaround is measured from the time in since.
 	target     []uint64
 	challenged bool
 	since      protocols.Time
 	grace      *kit.Timer
-	offered    []uint64 // what the last proposal covers
+	offered    []uint64 // the sequence numbers that the last proposal covers
 }
 
 func newMonitor(n int) monitor {
 	return monitor{trips: slices.Repeat([]uint64{unknown}, n), worst: make([]uint64, n), allowed: slices.Repeat([]uint64{unknown}, n)}
 }
 
-func (o *Orderer) forgetLeader() {
+func (o *Orderer) resetTurnarounds() {
 	clear(o.worst)
 	clear(o.turnarounds[:])
 	o.suspects, o.target, o.challenged = false, nil, false
 }
 
-// watchLeader begins to wait when the summaries have news, and leaves a leader that is too slow.
+// watchLeader starts waiting for the leader when new batches become eligible, and leaves the view if the leader is too
+// slow.
 func (o *Orderer) watchLeader() {
 	if o.kit.Recovering() || o.Round() > 0 || o.Primary() == o.Self || covers(o.state.Executed, o.reach) {
 		return
@@ -56,7 +59,8 @@ func (o *Orderer) watchLeader() {
 	}
 }
 
-// challenge begins to measure. It sends the leader the matrix, unless a proposal shows that it has as much.
+// challenge starts a turnaround measurement. It sends the matrix to the leader, unless a proposal already covers the
+// target.
 func (o *Orderer) challenge() {
 	if o.target == nil || o.Primary() == o.Self {
 		return
@@ -67,7 +71,8 @@ func (o *Orderer) challenge() {
 	}
 }
 
-// covered ends the wait if a decision reaches far enough. A proposal does not: the others may have got another one.
+// covered ends the measurement if a decision covers the target. A proposal is not enough, because the others may have
+// received a different proposal.
 func (o *Orderer) covered(reach []uint64) {
 	if o.target != nil && covers(reach, o.target) {
 		o.measure()
@@ -81,15 +86,16 @@ func (o *Orderer) measure() {
 	}
 }
 
-// timeBatch records how long an own batch has waited for a quorum of PO-ACKs. That is a round trip under the current load,
-// which a PING between two bursts of work misses. The correct replicas are a quorum, so the leader cannot lengthen it.
+// timeBatch records how long one of this replica's batches has waited for a quorum of PO-ACKs. That is a round trip
+// under the current load, which a PING between two bursts of work misses. The correct replicas form a quorum, so the
+// leader cannot lengthen it.
 func (o *Orderer) timeBatch(b *batch) {
 	if b.sentAt > 0 && !b.done() {
 		o.preorders[0] = max(o.preorders[0], uint64(o.Env.Now().Sub(b.sentAt)))
 	}
 }
 
-// age begins the next period of a window of measurements, and returns the longest one.
+// age shifts a window of measurements by one period, and returns its maximum before the shift.
 func age(window []uint64) uint64 {
 	longest := slices.Max(window)
 	copy(window[1:], window)
@@ -97,9 +103,10 @@ func age(window []uint64) uint64 {
 	return longest
 }
 
-// Period implements phases.Rules: the replica tells what it has seen and would allow, and measures its round trips anew.
+// Period implements phases.Rules. The replica reports its observed and allowed turnarounds, and measures its round
+// trips again.
 func (o *Orderer) Period() {
-	if !o.patience.Running() {
+	if !o.fetchTimer.Running() {
 		o.fetch()
 	}
 	o.measure()
@@ -113,11 +120,12 @@ func (o *Orderer) Period() {
 	if o.Due() || o.Active() || o.kit.Backlog() > 0 {
 		o.kit.Broadcast(&Ping{At: int64(o.Env.Now()), View: o.state.View, Worst: o.worst[o.Self], Allowed: o.allowed[o.Self]})
 	}
-	o.judgeLeader()
+	o.checkTurnaround()
 }
 
-// judgeLeader compares the (f+1)th lowest turnaround with the (f+1)th highest that is allowed. f liars can move neither beyond what a correct replica said.
-func (o *Orderer) judgeLeader() {
+// checkTurnaround suspects the leader if the (f+1)th lowest observed turnaround exceeds the (f+1)th highest allowed
+// turnaround. f Byzantine replicas cannot move either value beyond the report of a correct replica.
+func (o *Orderer) checkTurnaround() {
 	o.suspects = kit.KthHighest(o.worst, o.N-o.F) > kit.KthHighest(o.allowed, o.F+1)
 }
 
@@ -127,7 +135,7 @@ func (o *Orderer) onPing(from protocols.NodeID, m *Ping) {
 	if o.allowed[from] = m.Allowed; m.View == o.state.View {
 		o.worst[from] = m.Worst
 	}
-	o.judgeLeader()
+	o.checkTurnaround()
 }
 
 // onPong handles PONG.

@@ -23,7 +23,7 @@ func TestSummaryValidation(t *testing.T) {
 	forged.Seqs[0]++
 	r.deliver(1, forged)
 	require.Equal(t, []Summary{*summaryBy(1, 2)}, r.matrix().Rows)
-	require.False(t, r.genuine(summaryBy(4, 3)), "unknown signer")
+	require.False(t, r.validSummary(summaryBy(4, 3)), "unknown signer")
 }
 
 func TestNewEraNeedsWeakQuorum(t *testing.T) {

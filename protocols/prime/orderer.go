@@ -23,21 +23,21 @@ type Orderer struct {
 
 	preordering
 	monitor
-	rows     []*Summary       // the last one of each replica in this era
-	reach    []uint64         // what they make eligible
-	renewals []protocols.Time // from when each replica can ask for another era
-	renews   bool
+	rows        []*Summary       // the latest summary of each replica in this era
+	reach       []uint64         // per originator: the highest sequence number that rows make eligible
+	renewals    []protocols.Time // per replica: the earliest time at which it may trigger a new era
+	wantsNewEra bool
 	// Timers that keep summaries and proposals a period apart.
 	summarised, proposed *kit.Timer
 }
 
-// Bounds of a slot, before its last batch.
+// Size limits of a slot. The slot's last batch may exceed them.
 const (
 	slotRequests = slots.MaxBatch
 	slotBytes    = 8 << 20
 )
 
-// renewEvery is how often one replica can have an era ended, in time-outs.
+// renewEvery is the interval, in round timeouts, at which one replica may trigger a new era.
 const renewEvery = 8
 
 var (
@@ -52,7 +52,7 @@ func newProtocol(r *kit.Replica) kit.Protocol {
 	o.SlotMax, o.NoteMax = slotRequests+o.BatchMax, 32+9*r.N
 	o.monitor, o.renewals, o.withholds = newMonitor(r.N), slices.Repeat([]protocols.Time{-1 << 62}, r.N), make([]bool, r.N)
 	o.summarised, o.proposed = r.NewTimer(nil), r.NewTimer(nil)
-	o.grace, o.patience = r.NewTimer(o.challenge), r.NewTimer(o.fetch)
+	o.grace, o.fetchTimer = r.NewTimer(o.challenge), r.NewTimer(o.fetch)
 	o.beginEra(0)
 	return p
 }
@@ -64,7 +64,7 @@ func (o *Orderer) Start(env protocols.Env, boot protocols.Boot) {
 	o.Begun(env, boot)
 	o.log = env.Sub(logPath)
 	if !o.kit.Recovering() {
-		o.recall(boot.For(o.log.Path()).Records)
+		o.replayBatches(boot.For(o.log.Path()).Records)
 	}
 	o.Started(boot, o.View(), o.Primary())
 }
@@ -99,8 +99,8 @@ func (o *Orderer) Receive(e *protocols.Envelope, m protocols.Message, v protocol
 
 func (o *Orderer) beginEra(era uint64) {
 	o.state.Era, o.state.Executed = era, make([]uint64, o.N)
-	o.rows, o.reach, o.renews, o.target, o.offered = make([]*Summary, o.N), make([]uint64, o.N), false, nil, nil
-	o.streams, o.ordered, o.carried = make([][]*batch, o.N), make([]uint64, o.N), make(map[protocols.RequestKey]bool)
+	o.rows, o.reach, o.wantsNewEra, o.target, o.offered = make([]*Summary, o.N), make([]uint64, o.N), false, nil, nil
+	o.streams, o.ordered, o.introduced = make([][]*batch, o.N), make([]uint64, o.N), make(map[protocols.RequestKey]bool)
 }
 
 // Leader implements phases.Rules.
@@ -115,7 +115,7 @@ func (o *Orderer) ViewOf(round uint64) uint64 { return o.state.View + round }
 func (o *Orderer) Forgotten(slot uint64) bool { return o.state.Era >= slot }
 
 // Due implements phases.Rules.
-func (o *Orderer) Due() bool { return !covers(o.state.Executed, o.reach) || o.ends(o.rows) }
+func (o *Orderer) Due() bool { return !covers(o.state.Executed, o.reach) || o.endsEra(o.rows) }
 
 func covers(have, want []uint64) bool {
 	for i, seq := range want {
@@ -126,8 +126,8 @@ func covers(have, want []uint64) bool {
 	return true
 }
 
-// ends reports whether a correct replica asks for another era.
-func (o *Orderer) ends(rows []*Summary) bool {
+// endsEra reports whether more than f summaries, and so at least one correct replica, request a new era.
+func (o *Orderer) endsEra(rows []*Summary) bool {
 	asking := 0
 	for _, r := range rows {
 		if r != nil && r.Renew {
@@ -145,29 +145,29 @@ func (o *Orderer) Act() {
 }
 
 // Active implements phases.Rules.
-func (o *Orderer) Active() bool { return o.lacks || !covers(o.state.Executed, o.ordered) }
+func (o *Orderer) Active() bool { return o.hasMissing || !covers(o.state.Executed, o.ordered) }
 
 // Assist implements phases.Rules.
 func (o *Orderer) Assist(to protocols.NodeID, s *slots.Status) {
-	if next := &o.renewals[to]; s.Learns && s.Position > o.state.Era && !o.renews && o.Env.Now() >= *next {
-		// The first era that begins may be too early for it, so a second one follows without a wait.
+	if next := &o.renewals[to]; s.Learns && s.Position > o.state.Era && !o.wantsNewEra && o.Env.Now() >= *next {
+		// The first new era may start too early for the recovering replica, so a second may follow without a wait.
 		wait := renewEvery * o.Patience
-		o.renews, *next = true, max(*next, o.Env.Now().Add(-wait)).Add(wait)
+		o.wantsNewEra, *next = true, max(*next, o.Env.Now().Add(-wait)).Add(wait)
 	}
 	if max(s.Decided, o.kit.Decided())-min(s.Decided, o.kit.Decided()) < slots.Burst { // otherwise decisions carry the batches
 		o.Budget.SendCharged(to, &Fetch{o.state.Era, slices.Clone(o.ordered)})
 	}
 }
 
-// summarise sends PO-SUMMARY if there is news, once in a period.
+// summarise sends PO-SUMMARY if its content has changed, at most once per period.
 func (o *Orderer) summarise() {
 	own := o.rows[o.Self]
-	if o.summarised.Running() || o.kit.Recovering() || own != nil && own.Renew == o.renews && slices.Equal(own.Seqs, o.ordered) || own == nil && !o.renews && covers(o.state.Executed, o.ordered) {
+	if o.summarised.Running() || o.kit.Recovering() || own != nil && own.Renew == o.wantsNewEra && slices.Equal(own.Seqs, o.ordered) || own == nil && !o.wantsNewEra && covers(o.state.Executed, o.ordered) {
 		return
 	}
-	m := &Summary{Era: o.state.Era, By: o.Self, Seqs: slices.Clone(o.ordered), Renew: o.renews}
+	m := &Summary{Era: o.state.Era, By: o.Self, Seqs: slices.Clone(o.ordered), Renew: o.wantsNewEra}
 	m.Signature = o.kit.Sign(TagSummary, m.subject(o.Env.Auth()))
-	o.keep(nil, true) // others count on what it names
+	o.logBatch(nil, true) // sync the log: peers rely on the batches that the summary covers
 	o.kit.Broadcast(m)
 	o.summarised.Start(o.period)
 	o.rows[o.Self] = m
@@ -176,14 +176,14 @@ func (o *Orderer) summarise() {
 
 // onSummary handles PO-SUMMARY, from its signer or in a matrix.
 func (o *Orderer) onSummary(m *Summary) {
-	if !o.Member(m.By) || m.By == o.Self || o.rows[m.By] != nil && m.weight() <= o.rows[m.By].weight() || !o.genuine(m) {
+	if !o.Member(m.By) || m.By == o.Self || o.rows[m.By] != nil && m.weight() <= o.rows[m.By].weight() || !o.validSummary(m) {
 		return
 	}
 	o.rows[m.By] = m
 	o.reach = o.eligible(o.rows)
 }
 
-func (o *Orderer) genuine(m *Summary) bool {
+func (o *Orderer) validSummary(m *Summary) bool {
 	if m.Era != o.state.Era || len(m.Seqs) != o.N || !o.Member(m.By) {
 		return false
 	}
@@ -191,7 +191,7 @@ func (o *Orderer) genuine(m *Summary) bool {
 	return known != nil && known.Renew == m.Renew && slices.Equal(known.Seqs, m.Seqs) || o.kit.Verify(TagSummary, m.By, m.subject(o.Env.Auth()), m.Signature)
 }
 
-// eligible returns for each originator what a quorum of summaries covers.
+// eligible returns, per originator, the highest sequence number that a quorum of summaries covers.
 func (o *Orderer) eligible(rows []*Summary) []uint64 {
 	reach, column := make([]uint64, o.N), make([]uint64, o.N)
 	for i := range reach {
@@ -214,7 +214,8 @@ func (o *Orderer) matrix() (m Matrix) {
 	return m
 }
 
-// expand returns up to where a slot executes what is eligible, and those requests: by originator, then by number. ok is false if a batch is not here.
+// expand selects the eligible batches that fit into the next slot. It returns the last sequence number per originator,
+// and the requests ordered by originator and then by sequence number. ok is false if a batch is missing.
 func (o *Orderer) expand(reach []uint64) (upTo []uint64, requests []protocols.Request, ok bool) {
 	upTo = slices.Clone(o.state.Executed)
 	for count, size, more := 0, 0, true; more; {
@@ -224,13 +225,13 @@ func (o *Orderer) expand(reach []uint64) (upTo []uint64, requests []protocols.Re
 				continue
 			}
 			if upTo[i] >= o.ordered[i] {
-				o.miss(Name{o.state.Era, protocols.NodeID(i), upTo[i] + 1})
+				o.noteMissing(Name{o.state.Era, protocols.NodeID(i), upTo[i] + 1})
 				return nil, nil, false
 			}
 			b := o.streams[i][upTo[i]-o.state.Executed[i]]
 			upTo[i], count, more = upTo[i]+1, count+len(b.Requests), true
 			for j := range b.Requests {
-				size += len(b.Requests[j].Op) // no digest covers the rest
+				size += len(b.Requests[j].Op) // authenticators do not count, because no digest covers them
 			}
 		}
 	}
@@ -257,7 +258,7 @@ func (o *Orderer) Make(needed bool) (whole, sent phases.Value, ok bool) {
 	return whole, sent, true
 }
 
-// rowsOf returns the rows of a matrix by their signers; nil unless these ascend.
+// rowsOf returns the rows of a matrix indexed by signer, or nil unless the signers are valid and ascending.
 func (o *Orderer) rowsOf(m *Matrix) []*Summary {
 	rows := make([]*Summary, o.N)
 	for i := range m.Rows {
@@ -277,7 +278,7 @@ func (o *Orderer) Judge(v *phases.Value) phases.Verdict {
 		return phases.Bad
 	}
 	rows := o.rowsOf(&order.Matrix)
-	if rows == nil || slices.ContainsFunc(rows, func(r *Summary) bool { return r != nil && !o.genuine(r) }) {
+	if rows == nil || slices.ContainsFunc(rows, func(r *Summary) bool { return r != nil && !o.validSummary(r) }) {
 		return phases.Bad
 	}
 	reach := o.eligible(rows)
@@ -285,7 +286,7 @@ func (o *Orderer) Judge(v *phases.Value) phases.Verdict {
 	upTo, requests, ok := o.expand(reach)
 	switch {
 	case !ok:
-		for i := range order.Matrix.Rows { // they name the replicas to fetch from
+		for i := range order.Matrix.Rows { // the rows identify the replicas to fetch from
 			o.onSummary(&order.Matrix.Rows[i])
 		}
 		return phases.Later
@@ -299,12 +300,12 @@ func (o *Orderer) Judge(v *phases.Value) phases.Verdict {
 // Apply implements phases.Rules.
 func (o *Orderer) Apply(v *phases.Value) {
 	var order Order
-	if _, err := order.UnmarshalMsg(v.Extra); err != nil { // a correct replica has judged it
+	if _, err := order.UnmarshalMsg(v.Extra); err != nil { // cannot happen: a correct replica has validated it
 		return
 	}
 	next := State{View: o.state.View + v.Round, Era: o.state.Era, Executed: order.UpTo}
 	rows := o.rowsOf(&order.Matrix)
-	if o.covered(o.eligible(rows)); o.ends(rows) {
+	if o.covered(o.eligible(rows)); o.endsEra(rows) {
 		next.Era, next.Executed = o.kit.Decided()+1, make([]uint64, o.N)
 	}
 	o.moveTo(next)
@@ -315,9 +316,9 @@ func (o *Orderer) moveTo(next State) {
 		o.beginEra(next.Era)
 	}
 	if next.View != o.state.View {
-		o.forgetLeader()
+		o.resetTurnarounds()
 	}
-	o.execute(next.Executed)
+	o.pruneExecuted(next.Executed)
 	o.state = next
 	for i := range o.streams {
 		o.preorder(protocols.NodeID(i))
@@ -348,6 +349,6 @@ func (o *Orderer) Bounds(dst []protocols.Bound) []protocols.Bound {
 	return append(
 		o.Engine.Bounds(dst),
 		slots.Bound("batches of one originator", longest, 2*int(o.window)),
-		slots.Bound("requests in own batches", len(o.carried), int(o.window)*o.BatchMax),
+		slots.Bound("requests in own batches", len(o.introduced), int(o.window)*o.BatchMax),
 	)
 }

@@ -11,43 +11,45 @@ import (
 	"github.com/edgebft/edgebft/protocols/kit"
 )
 
-// preordering has the batches that are not executed.
+// preordering holds the unexecuted batches.
 type preordering struct {
-	streams [][]*batch // of each originator, from the one after the last executed on
-	ordered []uint64   // up to where all of these are pre-ordered
-	carried map[protocols.RequestKey]bool
-	looked  int // the length of the queue when no full batch was in it
+	streams        [][]*batch // per originator: the batches after its last executed batch
+	ordered        []uint64   // per originator: the sequence number up to which all batches are pre-ordered
+	introduced     map[protocols.RequestKey]bool
+	backlogScanned int // the queue length at the last scan that found no full batch
 
 	log     protocols.Env
 	records int // since the last compaction
 
-	lacks    bool // a matrix needs a batch that is not here
-	missing  Name // of that batch
-	hint     int  // the replica that is asked first
-	patience *kit.Timer
+	hasMissing bool // a matrix needs a batch that this replica lacks
+	missing    Name // the name of that batch
+	hint       int  // the replica that is asked first
+	fetchTimer *kit.Timer
 	// withholds marks the originators from which no PO-REQUEST has come since one of their batches was fetched.
 	withholds []bool
 }
 
-// batch is one place of a stream. Its requests are the pre-ordered ones, or else the first that came.
+// batch is one position in an originator's stream. It holds the pre-ordered requests, or else the first requests
+// received for that position.
 type batch struct {
 	Preordered
 	digest protocols.Digest // zero without requests
-	poll   kit.Votes
+	votes  kit.Votes
 	own    *POAck
 	sentAt protocols.Time // of a batch that this incarnation introduced; otherwise 0
 }
 
 func (b *batch) done() bool { return len(b.Acks.Signers) > 0 }
 
-// logPath is the label of the batches in the log, and compactAfter how many records of them are replaced by one, for each replica.
+// logPath is the log path of the batches. The log is compacted after compactAfter times n records.
 const (
 	logPath      = "p"
 	compactAfter = 64
 )
 
-// place returns the batch of a name, nil if that is of no use. Originators stay within one window; the second is for replicas that are a little late.
-func (o *Orderer) place(n Name) *batch {
+// batchFor returns the batch with a name, creating it if necessary, or nil if the name is out of range. Originators
+// stay within one window; a second window is accepted because this replica may lag slightly.
+func (o *Orderer) batchFor(n Name) *batch {
 	if n.Era != o.state.Era || !o.Member(n.Origin) || n.Seq <= o.state.Executed[n.Origin] || n.Seq-o.state.Executed[n.Origin] > 2*o.window {
 		return nil
 	}
@@ -58,8 +60,8 @@ func (o *Orderer) place(n Name) *batch {
 	return (*s)[n.Seq-executed-1]
 }
 
-// keep logs a batch, if there is one. With sync it is durable before anything leaves that is sent later.
-func (o *Orderer) keep(b *batch, sync bool) {
+// logBatch logs a batch, which may be nil. If sync is set, the log is durable before any later message is sent.
+func (o *Orderer) logBatch(b *batch, sync bool) {
 	if !o.Log {
 		return
 	}
@@ -86,12 +88,12 @@ func (o *Orderer) keep(b *batch, sync bool) {
 	}
 }
 
-// recall takes up the batches of an earlier life.
-func (o *Orderer) recall(log []protocols.Record) {
+// replayBatches restores the batches that earlier incarnations have logged.
+func (o *Orderer) replayBatches(log []protocols.Record) {
 	for _, r := range log {
 		m, _ := r.Message.(*Kept)
 		for i := 0; m != nil && i < len(m.Batches); i++ {
-			if b := o.place(m.Batches[i].Name); b != nil {
+			if b := o.batchFor(m.Batches[i].Name); b != nil {
 				if b.Preordered, b.digest = m.Batches[i], kit.BatchDigest(o.Env.Auth(), m.Batches[i].Requests); !b.done() {
 					o.sign(b)
 				}
@@ -101,10 +103,10 @@ func (o *Orderer) recall(log []protocols.Record) {
 	}
 }
 
-// sign makes and counts the own PO-ACK.
+// sign creates and counts this replica's PO-ACK.
 func (o *Orderer) sign(b *batch) {
 	b.own = &POAck{Name: b.Name, Digest: b.digest, Signature: o.kit.Sign(TagPOAck, b.Name.subject(o.Env.Auth(), b.digest))}
-	b.poll.Add(o.Self, b.digest, b.own.Signature)
+	b.votes.Add(o.Self, b.digest, b.own.Signature)
 }
 
 // introduce sends PO-REQUESTs for the requests that came to this replica.
@@ -112,21 +114,21 @@ func (o *Orderer) introduce() {
 	for !o.kit.Recovering() && uint64(len(o.streams[o.Self])) < o.window && o.kit.Backlog() > 0 {
 		seq := o.state.Executed[o.Self] + uint64(len(o.streams[o.Self])) + 1
 		idle := o.ordered[o.Self]+1 == seq
-		if o.looked = min(o.looked, o.kit.Backlog()); !idle && o.kit.Backlog() < o.looked+o.BatchMax {
+		if o.backlogScanned = min(o.backlogScanned, o.kit.Backlog()); !idle && o.kit.Backlog() < o.backlogScanned+o.BatchMax {
 			return
 		}
-		requests := o.kit.NextBatch(func(k protocols.RequestKey) bool { return o.carried[k] })
+		requests := o.kit.NextBatch(func(k protocols.RequestKey) bool { return o.introduced[k] })
 		if len(requests) == 0 || !idle && len(requests) < o.BatchMax {
-			o.looked = o.kit.Backlog() - len(requests)
+			o.backlogScanned = o.kit.Backlog() - len(requests)
 			return
 		}
 		for i := range requests {
-			o.carried[requests[i].Key()] = true
+			o.introduced[requests[i].Key()] = true
 		}
-		b := o.place(Name{o.state.Era, o.Self, seq})
+		b := o.batchFor(Name{o.state.Era, o.Self, seq})
 		b.Requests, b.digest, b.sentAt = requests, slots.KnownDigest(o.Env.Auth(), requests), o.Env.Now()
 		o.sign(b)
-		o.keep(b, true)
+		o.logBatch(b, true)
 		o.kit.Broadcast(&PORequest{b.Name, requests, b.own.Signature})
 		o.count(b)
 	}
@@ -138,7 +140,7 @@ func (o *Orderer) onPORequest(from protocols.NodeID, m *PORequest) {
 		return
 	}
 	o.withholds[from] = false
-	b := o.place(m.Name)
+	b := o.batchFor(m.Name)
 	if b == nil || b.own != nil || b.done() {
 		return
 	}
@@ -147,10 +149,10 @@ func (o *Orderer) onPORequest(from protocols.NodeID, m *PORequest) {
 		return
 	}
 	b.Requests, b.digest = m.Requests, digest
-	b.poll.Add(from, digest, m.Signature)
+	b.votes.Add(from, digest, m.Signature)
 	if !o.kit.Recovering() {
 		o.sign(b)
-		o.keep(b, true)
+		o.logBatch(b, true)
 		o.kit.Broadcast(b.own)
 	}
 	o.count(b)
@@ -161,23 +163,23 @@ func (o *Orderer) onPOAck(from protocols.NodeID, m *POAck) {
 	if m.Name.Origin == o.Self && m.Name.Seq > o.state.Executed[o.Self]+uint64(len(o.streams[o.Self])) {
 		return
 	}
-	if b := o.place(m.Name); b != nil && !b.done() && !b.poll.Has(from) && o.kit.Verify(TagPOAck, from, m.Name.subject(o.Env.Auth(), m.Digest), m.Signature) {
-		b.poll.Add(from, m.Digest, m.Signature)
+	if b := o.batchFor(m.Name); b != nil && !b.done() && !b.votes.Has(from) && o.kit.Verify(TagPOAck, from, m.Name.subject(o.Env.Auth(), m.Digest), m.Signature) {
+		b.votes.Add(from, m.Digest, m.Signature)
 		o.count(b)
 	}
 }
 
-// count finds out whether a quorum has acknowledged a batch that is here.
+// count marks a stored batch as pre-ordered once a quorum has acknowledged it.
 func (o *Orderer) count(b *batch) {
-	if digest, won := b.poll.Winner(o.Quorum); won && digest == b.digest && !digest.IsZero() {
+	if digest, won := b.votes.Winner(o.Quorum); won && digest == b.digest && !digest.IsZero() {
 		o.timeBatch(b)
-		b.Acks, b.poll = b.poll.Certificate(digest, o.Quorum), kit.Votes{}
-		o.keep(b, false)
+		b.Acks, b.votes = b.votes.Certificate(digest, o.Quorum), kit.Votes{}
+		o.logBatch(b, false)
 		o.preorder(b.Name.Origin)
 	}
 }
 
-// preorder moves on to the first batch of an originator that is not pre-ordered.
+// preorder extends an originator's contiguous prefix of pre-ordered batches.
 func (o *Orderer) preorder(origin protocols.NodeID) {
 	s, executed := o.streams[origin], o.state.Executed[origin]
 	at := o.ordered[origin] - executed
@@ -187,33 +189,33 @@ func (o *Orderer) preorder(origin protocols.NodeID) {
 	o.ordered[origin] = executed + at
 }
 
-// execute drops the batches up to some numbers.
-func (o *Orderer) execute(upTo []uint64) {
+// pruneExecuted drops each originator's batches up to the given sequence number.
+func (o *Orderer) pruneExecuted(upTo []uint64) {
 	for i, seq := range upTo {
 		gone := int(min(seq-o.state.Executed[i], uint64(len(o.streams[i]))))
 		if i == int(o.Self) {
 			for _, b := range o.streams[i][:gone] {
 				for j := range b.Requests {
-					delete(o.carried, b.Requests[j].Key())
+					delete(o.introduced, b.Requests[j].Key())
 				}
 			}
 		}
 		o.streams[i], o.ordered[i] = slices.Delete(o.streams[i], 0, gone), max(o.ordered[i], seq)
 	}
-	o.lacks = false
+	o.hasMissing = false
 }
 
-// miss notes that a batch is needed, and asks for it after a moment.
-func (o *Orderer) miss(n Name) {
-	if !o.lacks || o.missing != n {
-		o.lacks, o.missing = true, n
-		o.patience.Stop()
-		o.patience.StartAdaptive(o.fetchDelay)
+// noteMissing records that a batch is needed, and requests it after a short delay.
+func (o *Orderer) noteMissing(n Name) {
+	if !o.hasMissing || o.missing != n {
+		o.hasMissing, o.missing = true, n
+		o.fetchTimer.Stop()
+		o.fetchTimer.StartAdaptive(o.fetchDelay)
 	}
 }
 
-// fetchDelay is how long the missing batch may still be on its way. On a slow network needless copies cost more than
-// waiting. On a fast one there is no wait for an originator whose last batch had to be fetched, too.
+// fetchDelay returns how long the missing batch may still be in transit. On a slow network, needless copies cost more
+// than waiting. On a fast network, the delay is zero if the originator's last batch also had to be fetched.
 func (o *Orderer) fetchDelay() time.Duration {
 	trip := max(o.kit.RoundTrip(), time.Duration(slices.Max(o.preorders[:])))
 	switch {
@@ -229,7 +231,7 @@ func (o *Orderer) fetchDelay() time.Duration {
 // hold up a leader that is measured by its turnaround. The next call asks other replicas first.
 func (o *Orderer) fetch() {
 	n := o.missing
-	if !o.lacks || n.Era != o.state.Era || o.ordered[n.Origin] >= n.Seq {
+	if !o.hasMissing || n.Era != o.state.Era || o.ordered[n.Origin] >= n.Seq {
 		return
 	}
 	var holders protocols.Group
@@ -245,13 +247,14 @@ func (o *Orderer) fetch() {
 	o.Env.Multicast(holders, &Fetch{o.state.Era, slices.Clone(o.ordered)})
 }
 
-// onFetch handles FETCH: it sends what is pre-ordered here, what this replica has said of other batches, and its summary.
+// onFetch handles FETCH. It sends the pre-ordered batches, this replica's PO-REQUESTs or PO-ACKs for other batches, and
+// its summary.
 func (o *Orderer) onFetch(from protocols.NodeID, m *Fetch) {
 	if m.Era != o.state.Era || len(m.Seqs) != o.N || !o.kit.AllowQuery(from) {
 		return
 	}
 	for i, s := range o.streams {
-		size := 0 // of each by itself: one with a gap that nobody can fill must not take all
+		size := 0 // per originator, so that a stream with a permanent gap cannot use up the whole limit
 		for _, b := range s {
 			send := func(answer protocols.WireMessage) {
 				o.kit.Resend(from, answer, m.Era*uint64(o.N)+uint64(i), b.Name.Seq)
@@ -265,7 +268,7 @@ func (o *Orderer) onFetch(from protocols.NodeID, m *Fetch) {
 			case b.own == nil:
 			case i != int(o.Self):
 				send(b.own)
-			case !b.poll.Has(from):
+			case !b.votes.Has(from):
 				send(&PORequest{b.Name, b.Requests, b.own.Signature})
 			default:
 				send(b.own)
@@ -282,14 +285,14 @@ func (o *Orderer) onPreordered(m *Preordered) {
 	if !o.kit.WellFormed(m.Requests) || m.Name.Origin == o.Self && !o.kit.Recovering() && m.Name.Seq > o.state.Executed[o.Self]+uint64(len(o.streams[o.Self])) {
 		return
 	}
-	b := o.place(m.Name)
+	b := o.batchFor(m.Name)
 	if b == nil || b.done() {
 		return
 	}
 	if digest := kit.BatchDigest(o.Env.Auth(), m.Requests); o.kit.VerifyCertificate(TagPOAck, m.Name.subject(o.Env.Auth(), digest), &m.Acks, o.Quorum) {
 		o.withholds[m.Name.Origin] = b.digest != digest
-		b.Preordered, b.digest, b.poll = *m, digest, kit.Votes{}
-		o.keep(b, false)
+		b.Preordered, b.digest, b.votes = *m, digest, kit.Votes{}
+		o.logBatch(b, false)
 		o.preorder(m.Name.Origin)
 	}
 }

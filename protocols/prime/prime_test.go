@@ -17,7 +17,7 @@ import (
 
 type nodes = map[protocols.NodeID]protocols.Adversary
 
-// A leader that delays by less than the round trips allow stays. One that delays by more is replaced, long before any time-out.
+// A leader whose delay is within the allowed turnaround is kept. A slower leader is replaced long before any timeout.
 func TestTurnaround(t *testing.T) {
 	for share, views := range map[int64][]uint64{40: nil, 300: {1}} { //lint:allow determinism each by itself
 		e := Protocol()
@@ -25,9 +25,9 @@ func TestTurnaround(t *testing.T) {
 		require.NoError(t, err)
 		own, err := protocols.ResolveOptions(e.Attacks[0].Options, map[string]int64{"share": share})
 		require.NoError(t, err)
-		liar := e.Attacks[0].New(&protocols.Config{N: 4, F: 1, Replicas: protocols.Replicas(4), Options: options}, own, protocols.Group{0})
+		attacker := e.Attacks[0].New(&protocols.Config{N: 4, F: 1, Replicas: protocols.Replicas(4), Options: options}, own, protocols.Group{0})
 		var log cluster.Events
-		w := cluster.New(t, cluster.Setup{Entry: e, Clients: 4, PerClient: 200, Liars: nodes{0: liar}, Config: log.Watch})
+		w := cluster.New(t, cluster.Setup{Entry: e, Clients: 4, PerClient: 200, Liars: nodes{0: attacker}, Config: log.Watch})
 		w.Finish(t, time.Minute)
 		require.Equal(t, views, slices.Compact(log.Of(protocols.EventNewView).At(2).Views()), "%d %%", share)
 		for _, blame := range log.Of(protocols.EventSuspect).At(2) {
@@ -36,27 +36,27 @@ func TestTurnaround(t *testing.T) {
 	}
 }
 
-// The requests of an accomplice reach the replicas padded and well signed, so that these spread and answer them.
+// A colluding client's requests are padded but validly signed, so the replicas disseminate and answer them.
 func TestHeavyRequests(t *testing.T) {
 	e := Protocol()
 	own, err := protocols.ResolveOptions(e.ClientAttacks[0].Options, map[string]int64{"bytes": 5000})
 	require.NoError(t, err)
 	var sizes []int
-	liar := e.ClientAttacks[0].New(&protocols.Config{N: 4, F: 1, Replicas: protocols.Replicas(4)}, own, protocols.Group{protocols.FirstClient})
+	attacker := e.ClientAttacks[0].New(&protocols.Config{N: 4, F: 1, Replicas: protocols.Replicas(4)}, own, protocols.Group{protocols.FirstClient})
 	tap := cluster.Hook(func(_ protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 		if po, ok := m.(*PORequest); ok && to == 1 {
 			sizes = append(sizes, len(po.Requests[0].Op))
 		}
 		return m
 	})
-	w := cluster.New(t, cluster.Setup{Entry: e, Clients: 2, PerClient: 3, Liars: nodes{protocols.FirstClient: liar}, Taps: nodes{0: tap}})
+	w := cluster.New(t, cluster.Setup{Entry: e, Clients: 2, PerClient: 3, Liars: nodes{protocols.FirstClient: attacker}, Taps: nodes{0: tap}})
 	w.Finish(t, time.Minute)
 	require.Equal(t, []int{5000, 5000, 5000}, sizes)
 }
 
 // A leader cannot leave out requests that its matrix makes eligible.
-func TestLeaderCannotChoose(t *testing.T) {
-	liar := cluster.Hook(func(_ protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
+func TestLeaderCannotOmitEligibleRequests(t *testing.T) {
+	attacker := cluster.Hook(func(_ protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 		p, ok := m.(*phases.PrePrepare)
 		if !ok {
 			return m
@@ -65,18 +65,19 @@ func TestLeaderCannotChoose(t *testing.T) {
 		_, err := order.UnmarshalMsg(p.Value.Extra)
 		require.NoError(t, err)
 		clear(order.UpTo)
-		lie := *p
-		lie.Value.Extra, err = order.MarshalMsg(nil)
+		forged := *p
+		forged.Value.Extra, err = order.MarshalMsg(nil)
 		require.NoError(t, err)
-		return &lie
+		return &forged
 	})
 	var log cluster.Events
-	w := cluster.New(t, cluster.Setup{Entry: Protocol(), Clients: 2, PerClient: 1, Liars: nodes{0: liar}, Config: log.Watch})
+	w := cluster.New(t, cluster.Setup{Entry: Protocol(), Clients: 2, PerClient: 1, Liars: nodes{0: attacker}, Config: log.Watch})
 	w.Finish(t, time.Minute)
 	require.EqualValues(t, 1, log.Of(protocols.EventCommitted).At(2)[0].View, "the round of the next leader")
 }
 
-// A replica that lost its disk takes part again in a new era, also in an idle cluster. Then it introduces requests, and another one may fail.
+// A replica that lost its disk rejoins in a new era, even in an idle cluster. It then introduces requests, and the
+// cluster tolerates another crash.
 func TestLostDisk(t *testing.T) {
 	var log cluster.Events
 	var eras []uint64
@@ -102,7 +103,7 @@ func TestPaddingDoesNotMoveTheEndOfASlot(t *testing.T) {
 	require.NoError(t, err)
 	o := newOrderer(&protocols.Config{N: 4, F: 1, Replicas: protocols.Replicas(4), Options: options})
 	for seq := range uint64(3) {
-		o.place(Name{Origin: 1, Seq: seq + 1}).Requests = []protocols.Request{{Auth: make([]byte, slotBytes)}}
+		o.batchFor(Name{Origin: 1, Seq: seq + 1}).Requests = []protocols.Request{{Auth: make([]byte, slotBytes)}}
 	}
 	o.ordered[1] = 3
 	upTo, _, ok := o.expand(o.ordered)

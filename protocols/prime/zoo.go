@@ -7,7 +7,7 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Mistakes are Prime with one rule broken.
+// Mistakes returns variants of Prime, each with one injected bug.
 func Mistakes() []zoo.Mistake {
 	return []zoo.Mistake{{
 		Name: "prime-forgetful", Of: Protocol(), Wrong: "VIEW-CHANGE omits the prepared proposals", Breaks: "agreement", Source: zoo.Own,

@@ -8,8 +8,8 @@ var _ protocols.Bounded = (*Orderer)(nil)
 
 // Bounds implements protocols.Bounded.
 func (o *Orderer) Bounds(dst []protocols.Bound) []protocols.Bound {
-	add := func(quantity string, value, most int) {
-		dst = append(dst, protocols.Bound{Quantity: quantity, Value: uint64(value), Max: uint64(most)})
+	add := func(quantity string, value, limit int) {
+		dst = append(dst, protocols.Bound{Quantity: quantity, Value: uint64(value), Max: uint64(limit)})
 	}
 	add("requests that wait to be ordered", o.pending.Len(), o.pending.Max())
 	add("requests under way", len(o.inFlight), o.cfg.Pipeline*o.cfg.BatchMax)

@@ -9,15 +9,14 @@ import (
 	"go.etcd.io/raft/v3/tracker"
 )
 
-// Raft's own clock runs in leaders only, where it sends heartbeats and finds out that no
-// majority answers. How long a follower waits for its leader is drawn here: Raft would
-// draw it from outside the seed.
+// The library's clock ticks only on leaders, where it sends heartbeats and detects the loss of a majority. Followers
+// draw their election timeouts in this file, because the library's randomness does not depend on the seed.
 
 const (
 	// electionTrips is the minimum election timeout in measured round trips.
 	electionTrips = 8
-	// minSilence is the shortest silence after which a follower measures. An election timeout far below the default is
-	// set for a quick failover, and stays as it is.
+	// minSilence is the shortest leader silence after which a follower measures the round trip. An election timeout far
+	// below the default is meant for quick failover, and is therefore not adapted.
 	minSilence = 250 * time.Millisecond
 	// maxTrip bounds the measured round trip, in multiples of OrdererConfig.Election.
 	maxTrip = 64
@@ -31,72 +30,74 @@ func (o *Orderer) electionTimeout() time.Duration {
 // measureAfter returns the silence of the leader after which a follower measures the round trip.
 func (o *Orderer) measureAfter() time.Duration { return max(o.electionTimeout()/4, minSilence) }
 
-// draw draws how long this replica waits for a leader.
-func (o *Orderer) draw() {
-	o.patience = o.cfg.Election + time.Duration(o.env.Rand().Int64N(int64(o.cfg.Election)))
+// randomizeTimeout draws a new random election timeout.
+func (o *Orderer) randomizeTimeout() {
+	o.randomTimeout = o.cfg.Election + time.Duration(o.env.Rand().Int64N(int64(o.cfg.Election)))
 	if o.points.Hit(&pointHurriedElection) {
-		o.patience /= 4
+		o.randomTimeout /= 4
 	}
 }
 
-// wait is how long this replica waits for a leader. Who has no state yet could not serve: it leads only where the others do not.
-func (o *Orderer) wait() time.Duration {
-	wait := o.patience * (16 * o.electionTimeout() / o.cfg.Election) / 16 // scaled in sixteenths
-	if o.awaits {
+// campaignDelay returns how long this replica waits for a leader. A replica without state could not serve requests, so
+// it waits longer and leads only if no other replica does.
+func (o *Orderer) campaignDelay() time.Duration {
+	wait := o.randomTimeout * (16 * o.electionTimeout() / o.cfg.Election) / 16 // scaled in sixteenths
+	if o.awaitingState {
 		return 4 * wait
 	}
 	return wait
 }
 
-// watch sets the timer for the end of the wait, or for the next measurement if that is earlier.
-func (o *Orderer) watch() {
-	silent, step := o.env.Now().Sub(o.heard), o.measureAfter()
+// resetElectionTimer sets the timer for the election timeout, or for the next round-trip measurement if that is
+// earlier.
+func (o *Orderer) resetElectionTimer() {
+	silent, step := o.env.Now().Sub(o.lastContact), o.measureAfter()
 	o.env.CancelTimer(o.electionTimer)
-	o.electionTimer = o.env.SetTimer(max(min(o.wait()-silent, step-silent%step), 1), timerElection, 0)
+	o.electionTimer = o.env.SetTimer(max(min(o.campaignDelay()-silent, step-silent%step), 1), timerElection, 0)
 }
 
-// onElectionTime campaigns if no leader was heard of.
+// onElectionTime starts a campaign if the leader has been silent for too long.
 func (o *Orderer) onElectionTime() {
 	now := o.env.Now()
 	if o.leads {
-		o.heard = now
+		o.lastContact = now
 	}
-	if now.Sub(o.heard) >= o.measureAfter() {
+	if now.Sub(o.lastContact) >= o.measureAfter() {
 		o.meter.Measure()
 	} else {
 		o.meter.NoteProgress()
 	}
-	if now.Sub(o.heard) >= o.wait() {
-		o.heard = now
-		o.draw()
+	if now.Sub(o.lastContact) >= o.campaignDelay() {
+		o.lastContact = now
+		o.randomizeTimeout()
 		_ = o.node.Campaign()
 		o.pump()
 	}
-	o.watch()
+	o.resetElectionTimer()
 }
 
-// onTick is a tick of the leader.
+// onTick advances the library's clock on the leader.
 func (o *Orderer) onTick() {
 	if !o.leads {
 		o.ticking = false
 		return
 	}
-	o.env.SetTimer(o.electionTimeout()/ticks, timerTick, 0)
+	o.env.SetTimer(o.electionTimeout()/electionTicks, timerTick, 0)
 	o.node.Tick()
-	var again []uint64
+	var retry []uint64
 	o.node.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
 		r, _ := replicaOf(id)
 		switch {
 		case pr.State != tracker.StateSnapshot:
-			o.snapshots[r] = 0
-		case o.snapshots[r] < 2*ticks:
-			o.snapshots[r]++
+			o.snapshotTicks[r] = 0
+		case o.snapshotTicks[r] < 2*electionTicks:
+			o.snapshotTicks[r]++
 		default:
-			again = append(again, id)
-			o.snapshots[r] = 0
+			retry = append(retry, id)
+			o.snapshotTicks[r] = 0
 		}
 	})
-	for _, id := range again { // it was lost, or there is a newer one
+	for _, id := range retry { // the snapshot was lost or is outdated
 		o.node.ReportSnapshot(id, raft.SnapshotFailure)
 	}
 	o.pump()

@@ -10,14 +10,14 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// Points of the orderer.
+// Failpoints of the orderer.
 var (
 	pointSplitBatch      = protocols.Point{Name: "raft/split-batch", Doc: "an entry is filled to only half its capacity"}
 	pointHurriedElection = protocols.Point{Name: "raft/hurried-election", Doc: "a replica uses a quarter of its election timeout and may disrupt a leader"}
 )
 
-// points are those of the orderer and of the shell, without those that need signed
-// requests, or batches that are kept.
+// points returns the failpoints of the orderer and the shell, except those that need signed requests or retained
+// batches.
 func points() []protocols.Point {
 	all := append(smr.Points(), pointSplitBatch, pointHurriedElection)
 	return slices.DeleteFunc(all, func(p protocols.Point) bool { return p.Name == "smr/relay-now" || p.Name == "smr/whole-state" })
@@ -40,7 +40,7 @@ func EtcdOptions() []protocols.Option {
 	}
 }
 
-// EtcdProtocol registers Raft by go.etcd.io/raft.
+// EtcdProtocol returns the registry entry of Raft as implemented by go.etcd.io/raft.
 func EtcdProtocol() protocols.Entry {
 	return protocols.Entry{
 		Name: "etcd-raft", Doc: "crash-fault baseline: Raft from go.etcd.io/raft, with pre-vote and joint consensus; authenticated by TLS only",
@@ -83,8 +83,7 @@ func replicaOptions(c *protocols.Config) smr.ReplicaOptions {
 	}
 }
 
-// NewClient returns a client of the baselines, this one and that of package native: one reply
-// is a result.
+// NewClient returns a client for etcd-raft or for package native. A single reply completes a request.
 func NewClient(c *protocols.Config) *smr.Client {
 	n := uint64(c.N)
 	return smr.NewClient(c, smr.ClientOptions{

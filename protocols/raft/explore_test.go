@@ -15,7 +15,7 @@ import (
 	"github.com/edgebft/edgebft/protocols/raft"
 )
 
-// Exploration finds these with one strategy, within so many schedules.
+// Exploration finds each injected bug with the given strategy, within the given number of schedules.
 func TestExplorationFindsMistakes(t *testing.T) {
 	testenv.Campaign(t)
 	c := run.Catalog()
@@ -39,11 +39,11 @@ func TestExplorationFindsMistakes(t *testing.T) {
 				h := explore.Hunt{Catalog: c, Mistake: &m, Strategies: []string{within.strategy}, First: 1, Seeds: within.seeds}
 				got, err := h.Run(context.Background())
 				require.NoError(t, err)
-				require.True(t, got.Found, "nothing shows it in %d schedules", got.Schedules)
+				require.True(t, got.Found, "the bug was not found in %d schedules", got.Schedules)
 				t.Logf("%s: %s", got.Replay, got.Detail)
 				return
 			}
-			t.Fatal("it is gone")
+			t.Fatal("the injected bug does not exist")
 		})
 	}
 }

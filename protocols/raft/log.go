@@ -8,15 +8,15 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// log is the raft.Storage of a replica: the entries above prev in memory, as they are in
-// the durable log, and the last durable state as a snapshot. It costs no entry more than
-// the orderer keeps: those since the last durable state and a few below it.
+// log is a replica's raft.Storage. It mirrors the durable log's entries above prev in memory, and presents the last
+// durable state as a snapshot. It holds only the entries that the orderer retains: all since the last durable state,
+// and a few before it.
 type log struct {
 	prev, prevTerm uint64
 	entries        []*raftpb.Entry // prev+1, prev+2, ...
-	bytes          int             // of them
+	bytes          int             // total size of entries
 	snapshot       SnapshotRecord  // of the last durable state; Index 0 is genesis
-	// What a node that is made from this log begins with.
+	// The initial state of a node that is built from this log.
 	hard    raftpb.HardState
 	members Members
 }
@@ -47,7 +47,7 @@ func (l *log) Entries(lo, hi, maxSize uint64) ([]*raftpb.Entry, error) {
 	return part[:len(part):len(part)], nil
 }
 
-// entryOverhead is about what an entry takes beside its data, in bytes.
+// entryOverhead is the approximate size of an entry without its data, in bytes.
 const entryOverhead = 16
 
 func sizeOf(entries []*raftpb.Entry) (n int) {
@@ -92,14 +92,13 @@ func (l *log) matches(i, term uint64) bool {
 	return err == nil && t == term
 }
 
-// append adds entries, which begin at most one above the last. They replace what is at
-// their place and above.
+// append adds entries, replacing any existing entries from the first new index on. That index must be at most last()+1.
 func (l *log) append(entries []*raftpb.Entry) {
 	if len(entries) == 0 {
 		return
 	}
 	keep := entries[0].GetIndex() - l.prev - 1
-	if keep < uint64(len(l.entries)) { // Raft may still hold a slice of what is replaced
+	if keep < uint64(len(l.entries)) { // Raft may still hold a slice of the replaced entries
 		l.bytes -= sizeOf(l.entries[keep:])
 		l.entries = l.entries[:keep:keep]
 	}
@@ -107,19 +106,19 @@ func (l *log) append(entries []*raftpb.Entry) {
 	l.bytes += sizeOf(entries)
 }
 
-// compact forgets the entries up to i.
+// compact discards the entries up to i.
 func (l *log) compact(i uint64) {
 	if i <= l.prev || i > l.last() {
 		return
 	}
-	l.prevTerm, _ = l.Term(i) // it is there
+	l.prevTerm, _ = l.Term(i) // cannot fail: i is in range
 	l.bytes -= sizeOf(l.entries[:i-l.prev])
 	l.entries = append([]*raftpb.Entry(nil), l.entries[i-l.prev:]...)
 	l.prev = i
 }
 
-// install makes the log begin at a state, and keeps the entries above it if they can
-// follow it.
+// install makes the log start at a snapshot. It keeps the later entries if the log matches the snapshot's index and
+// term.
 func (l *log) install(s *SnapshotRecord) {
 	if l.matches(s.Index, s.Term) {
 		l.compact(s.Index)
@@ -129,8 +128,7 @@ func (l *log) install(s *SnapshotRecord) {
 	l.snapshot, l.members = *s, s.Members
 }
 
-// toEntries makes entries of those of a message or a record, the first of which has this
-// index.
+// toEntries converts the entries of a message or record to the library's type, numbering them from index.
 func toEntries(index uint64, list []Entry) []*raftpb.Entry {
 	out := make([]*raftpb.Entry, len(list))
 	for i := range list {

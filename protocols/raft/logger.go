@@ -4,19 +4,19 @@ package raft
 
 import "fmt"
 
-// silent is the logger of Raft: what happens is emitted as events.
-type silent struct{}
+// silentLogger discards the library's log output; the orderer emits events instead.
+type silentLogger struct{}
 
-func (silent) Debug(...any)            {}
-func (silent) Debugf(string, ...any)   {}
-func (silent) Error(...any)            {}
-func (silent) Errorf(string, ...any)   {}
-func (silent) Info(...any)             {}
-func (silent) Infof(string, ...any)    {}
-func (silent) Warning(...any)          {}
-func (silent) Warningf(string, ...any) {}
+func (silentLogger) Debug(...any)            {}
+func (silentLogger) Debugf(string, ...any)   {}
+func (silentLogger) Error(...any)            {}
+func (silentLogger) Errorf(string, ...any)   {}
+func (silentLogger) Info(...any)             {}
+func (silentLogger) Infof(string, ...any)    {}
+func (silentLogger) Warning(...any)          {}
+func (silentLogger) Warningf(string, ...any) {}
 
-func (silent) Fatal(v ...any)                 { panic(fmt.Sprint(v...)) }
-func (silent) Fatalf(format string, v ...any) { panic(fmt.Sprintf(format, v...)) }
-func (silent) Panic(v ...any)                 { panic(fmt.Sprint(v...)) }
-func (silent) Panicf(format string, v ...any) { panic(fmt.Sprintf(format, v...)) }
+func (silentLogger) Fatal(v ...any)                 { panic(fmt.Sprint(v...)) }
+func (silentLogger) Fatalf(format string, v ...any) { panic(fmt.Sprintf(format, v...)) }
+func (silentLogger) Panic(v ...any)                 { panic(fmt.Sprint(v...)) }
+func (silentLogger) Panicf(format string, v ...any) { panic(fmt.Sprintf(format, v...)) }

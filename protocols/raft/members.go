@@ -9,18 +9,20 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// member is the identity of a replica in Raft's configuration: its number plus 1 in the
-// lower 16 bits, and above them the life in which it last lost its disk, 0 if it never
-// did. A replica without its disk cannot keep what it promised, so it is another member.
-func member(id protocols.NodeID, life uint64) uint64 { return life<<16 | uint64(id)&0xffff + 1 }
+// member returns a replica's identity in Raft's configuration. The lower 16 bits hold the replica ID plus 1. The upper
+// bits hold the incarnation of its last disk loss, or 0. A replica that lost its disk cannot honour its earlier votes,
+// so it becomes a new member.
+func member(id protocols.NodeID, incarnation uint64) uint64 {
+	return incarnation<<16 | uint64(id)&0xffff + 1
+}
 
-// replicaOf is the replica of a member, and the life that it is of.
-func replicaOf(m uint64) (id protocols.NodeID, life uint64) {
+// replicaOf is the inverse of member.
+func replicaOf(m uint64) (id protocols.NodeID, incarnation uint64) {
 	return protocols.NodeID(m&0xffff) - 1, m >> 16
 }
 
-// founders are the members of a cluster that begins.
-func founders(n int) Members {
+// initialMembers returns the members of a new cluster.
+func initialMembers(n int) Members {
 	var m Members
 	for i := range n {
 		m.Voters = append(m.Voters, member(protocols.NodeID(i), 0))
@@ -28,7 +30,7 @@ func founders(n int) Members {
 	return m
 }
 
-// voter returns the member as which a replica votes, 0 if it does not.
+// voter returns the member ID under which a replica votes, or 0 if it is not a voter.
 func (m *Members) voter(id protocols.NodeID) uint64 {
 	for _, v := range m.Voters {
 		if r, _ := replicaOf(v); r == id {

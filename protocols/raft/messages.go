@@ -51,8 +51,8 @@ const (
 	TagStored         protocols.Tag = 0x030e
 )
 
-// Bounds of messages. maxEntry is the largest entry in bytes: a batch of MaxBatchBytes,
-// or of one request. appendBytes is how much one APPEND carries, unless it is one entry.
+// Message size limits. maxEntry is the maximum entry size in bytes, enough for a batch of MaxBatchBytes or for a single
+// request. appendBytes limits an APPEND that has more than one entry.
 const (
 	MaxBatch      = 4096
 	MaxBatchBytes = 4 << 20
@@ -60,66 +60,65 @@ const (
 	appendBytes   = 1 << 20
 )
 
-// Head begins the messages between members. From and To are members: see member.
+// Head is the header of messages between members. From and To are member IDs: see member.
 type Head struct{ From, To, Term uint64 }
 
-// RequestVote (REQUEST-VOTE) asks for a vote, or, with Pre, whether one would be given.
-// Index and LogTerm are those of the last entry of the candidate's log.
+// RequestVote (REQUEST-VOTE) requests a vote, or a pre-vote if Pre is set. Index and LogTerm identify the last entry of
+// the candidate's log.
 type RequestVote struct {
 	Head           Head
 	Index, LogTerm uint64
 	Pre            bool
 }
 
-// Vote (VOTE) is a vote. It is a promise: one per term.
+// Vote (VOTE) grants a vote. A member votes at most once per term.
 type Vote struct{ Head Head }
 
-// VoteReply (VOTE-REPLY) is every other answer to REQUEST-VOTE.
+// VoteReply (VOTE-REPLY) rejects a REQUEST-VOTE, or answers a pre-vote.
 type VoteReply struct {
 	Head        Head
 	Pre, Reject bool
 }
 
-// Entry is an entry of the log. Kind is that of raftpb, Data a Batch or a change of
-// the members.
+// Entry is a log entry. Kind is a raftpb.EntryType. Data is an encoded Batch or membership change.
 type Entry struct {
 	Term uint64
 	Kind uint8
 	Data []byte `msg:",zerocopy,limit=8388608"`
 }
 
-// Append (APPEND, the paper's AppendEntries) replicates the entries that follow Index,
-// whose term is LogTerm, and tells what is committed.
+// Append (APPEND, the paper's AppendEntries) replicates the entries that follow Index, whose term is LogTerm. It also
+// carries the commit index.
 type Append struct {
 	Head                   Head
 	Index, LogTerm, Commit uint64
 	Entries                []Entry `msg:",limit=262144"`
 }
 
-// AppendReply (APPEND-REPLY) tells how far the log matches, or where it might.
+// AppendReply (APPEND-REPLY) reports how far the follower's log matches or, on rejection, where it might match.
 type AppendReply struct {
 	Head                               Head
 	Index, LogTerm, Commit, RejectHint uint64
 	Reject                             bool
 }
 
-// Heartbeat (HEARTBEAT) says that the leader is there.
+// Heartbeat (HEARTBEAT) signals that the leader is alive.
 type Heartbeat struct {
 	Head   Head
 	Commit uint64
 }
 
-// HeartbeatReply (HEARTBEAT-REPLY) says that a follower is there.
+// HeartbeatReply (HEARTBEAT-REPLY) signals that a follower is alive.
 type HeartbeatReply struct{ Head Head }
 
-// Members is a configuration: the members that vote, and during a change those that voted before.
+// Members is a Raft configuration: the voters and, during a membership change, the outgoing voters.
 type Members struct {
 	Voters, Learners, Outgoing, Next []uint64 `msg:",limit=32768"`
 	AutoLeave                        bool
 }
 
-// Snapshot (SNAPSHOT, the paper's InstallSnapshot) says that the log of the leader begins
-// above Index. The state itself comes by smr's transfer.
+// Snapshot (SNAPSHOT, the paper's InstallSnapshot) announces a snapshot that replaces the leader's log up to Index. The
+// state itself is fetched by smr's state transfer.
 type Snapshot struct {
 	Head      Head
 	Index     uint64
@@ -128,17 +127,16 @@ type Snapshot struct {
 	Digest    protocols.Digest
 }
 
-// Join (JOIN) asks the leader to let a replica that lost its disk in this life be a
-// member again.
+// Join (JOIN) asks the leader to readmit a replica that lost its disk in incarnation Life.
 type Join struct{ Life uint64 }
 
-// Batch is what an entry holds.
+// Batch is the payload of a normal entry.
 type Batch struct {
 	Requests []protocols.Request `msg:",limit=4096"`
 }
 
-// LogRecord replaces all records before it. The state at Slot is durable; Members are
-// those at Slot; Entries are those above it.
+// LogRecord replaces all earlier records. The state at Slot is durable, Members is the configuration at Slot, and
+// Entries is the log after Slot.
 type LogRecord struct {
 	Life, Term, Vote, Commit uint64
 	Slot, SlotTerm           uint64
@@ -147,15 +145,13 @@ type LogRecord struct {
 	Announced                []SnapshotRecord `msg:",limit=16"`
 }
 
-// AppendRecord is what changed: term and vote, and entries from Index on. Entries
-// replace those with their index and above.
+// AppendRecord logs the current term and vote, and new entries. The entries replace the log from Index on.
 type AppendRecord struct {
 	Term, Vote, Commit, Index uint64
 	Entries                   []Entry `msg:",limit=262144"`
 }
 
-// SnapshotRecord is a snapshot that a leader announced, to be known when the state is
-// there.
+// SnapshotRecord logs a snapshot that a leader announced, so that its metadata is known when the state arrives.
 type SnapshotRecord struct {
 	Index, Term uint64
 	Members     Members
@@ -201,12 +197,12 @@ func (*SnapshotRecord) Tag() protocols.Tag { return TagSnapshotRecord }
 // Tag implements protocols.Message.
 func (*Batch) Tag() protocols.Tag { return TagBatch }
 
-// traced is what a message tells a trace, beginning with its head.
-type traced struct {
+// tracer writes a message to a trace hash, starting with its header.
+type tracer struct {
 	t protocols.TraceHash
 }
 
-func (x traced) head(h Head, more ...uint64) {
+func (x tracer) head(h Head, more ...uint64) {
 	x.t.U64(h.From)
 	x.t.U64(h.To)
 	x.t.U64(h.Term)
@@ -222,9 +218,8 @@ func bit(b bool) uint64 {
 	return 0
 }
 
-// Messages returns the message types of etcd-raft: those of the shell, without
-// certificates and without seals, and those of Raft. TLS says who sent a message, as it
-// does where Raft is deployed; the parts of a network that tolerates no lies need no more.
+// Messages returns the message types of etcd-raft: Raft's messages, and the shell's messages without certificates and
+// seals. TLS identifies the sender, as in real Raft deployments. That suffices without Byzantine faults.
 func Messages() *protocols.MessageTable {
 	shell := append(smr.MessageTypes(), probe.EchoType())
 	plain := shell[:0:0]
@@ -235,10 +230,10 @@ func Messages() *protocols.MessageTable {
 		mt.Seal, mt.Parts = protocols.SealNone, nil
 		plain = append(plain, mt)
 	}
-	order := func(tag protocols.Tag, name string, empty func() protocols.WireMessage, round func(m protocols.WireMessage) protocols.Round, trace func(m protocols.WireMessage, x traced)) protocols.MessageType {
+	order := func(tag protocols.Tag, name string, empty func() protocols.WireMessage, round func(m protocols.WireMessage) protocols.Round, trace func(m protocols.WireMessage, x tracer)) protocols.MessageType {
 		return protocols.MessageType{
 			Tag: tag, Name: name, Class: protocols.ClassOrder, Seal: protocols.SealNone, New: empty, Round: round,
-			Trace: func(m protocols.WireMessage, t protocols.TraceHash) { trace(m, traced{t}) },
+			Trace: func(m protocols.WireMessage, t protocols.TraceHash) { trace(m, tracer{t}) },
 		}
 	}
 	record := func(tag protocols.Tag, name string, empty func() protocols.WireMessage) protocols.MessageType {
@@ -248,7 +243,7 @@ func Messages() *protocols.MessageTable {
 		func(m protocols.WireMessage) protocols.Round {
 			return protocols.Round{View: m.(*Vote).Head.Term, Phase: 2}
 		},
-		func(m protocols.WireMessage, x traced) { x.head(m.(*Vote).Head) })
+		func(m protocols.WireMessage, x tracer) { x.head(m.(*Vote).Head) })
 	vote.Once = func(m protocols.WireMessage) protocols.Round {
 		h := m.(*Vote).Head
 		return protocols.Round{View: h.Term, Seq: h.From}
@@ -258,7 +253,7 @@ func Messages() *protocols.MessageTable {
 			a := m.(*Append)
 			return protocols.Round{View: a.Head.Term, Seq: a.Index + 1, Phase: 3}
 		},
-		func(m protocols.WireMessage, x traced) {
+		func(m protocols.WireMessage, x tracer) {
 			a := m.(*Append)
 			x.head(a.Head, a.Index, a.LogTerm, a.Commit, uint64(len(a.Entries)))
 			for i := range a.Entries {
@@ -277,7 +272,7 @@ func Messages() *protocols.MessageTable {
 			func(m protocols.WireMessage) protocols.Round {
 				return protocols.Round{View: m.(*RequestVote).Head.Term, Phase: 1}
 			},
-			func(m protocols.WireMessage, x traced) {
+			func(m protocols.WireMessage, x tracer) {
 				r := m.(*RequestVote)
 				x.head(r.Head, r.Index, r.LogTerm, bit(r.Pre))
 			}),
@@ -286,7 +281,7 @@ func Messages() *protocols.MessageTable {
 			func(m protocols.WireMessage) protocols.Round {
 				return protocols.Round{View: m.(*VoteReply).Head.Term, Phase: 2}
 			},
-			func(m protocols.WireMessage, x traced) {
+			func(m protocols.WireMessage, x tracer) {
 				r := m.(*VoteReply)
 				x.head(r.Head, bit(r.Pre), bit(r.Reject))
 			}),
@@ -296,7 +291,7 @@ func Messages() *protocols.MessageTable {
 				r := m.(*AppendReply)
 				return protocols.Round{View: r.Head.Term, Seq: r.Index, Phase: 4}
 			},
-			func(m protocols.WireMessage, x traced) {
+			func(m protocols.WireMessage, x tracer) {
 				r := m.(*AppendReply)
 				x.head(r.Head, r.Index, r.LogTerm, r.Commit, r.RejectHint, bit(r.Reject))
 			}),
@@ -304,7 +299,7 @@ func Messages() *protocols.MessageTable {
 			func(m protocols.WireMessage) protocols.Round {
 				return protocols.Round{View: m.(*Heartbeat).Head.Term, Phase: 5}
 			},
-			func(m protocols.WireMessage, x traced) {
+			func(m protocols.WireMessage, x tracer) {
 				h := m.(*Heartbeat)
 				x.head(h.Head, h.Commit)
 			}),
@@ -312,19 +307,19 @@ func Messages() *protocols.MessageTable {
 			func(m protocols.WireMessage) protocols.Round {
 				return protocols.Round{View: m.(*HeartbeatReply).Head.Term, Phase: 6}
 			},
-			func(m protocols.WireMessage, x traced) { x.head(m.(*HeartbeatReply).Head) }),
+			func(m protocols.WireMessage, x tracer) { x.head(m.(*HeartbeatReply).Head) }),
 		order(TagSnapshot, "SNAPSHOT", func() protocols.WireMessage { return new(Snapshot) },
 			func(m protocols.WireMessage) protocols.Round {
 				s := m.(*Snapshot)
 				return protocols.Round{View: s.Head.Term, Seq: s.Index, Phase: 7}
 			},
-			func(m protocols.WireMessage, x traced) {
+			func(m protocols.WireMessage, x tracer) {
 				s := m.(*Snapshot)
 				x.head(s.Head, s.Index, s.IndexTerm, uint64(len(s.Members.Voters)))
 				x.t.Digest(s.Digest)
 			}),
 		order(TagJoin, "JOIN", func() protocols.WireMessage { return new(Join) }, nil,
-			func(m protocols.WireMessage, x traced) { x.t.U64(m.(*Join).Life) }),
+			func(m protocols.WireMessage, x tracer) { x.t.U64(m.(*Join).Life) }),
 		record(TagBatch, "batch", func() protocols.WireMessage { return new(Batch) }),
 		record(TagLogRecord, "log record", func() protocols.WireMessage { return new(LogRecord) }),
 		record(TagAppendRecord, "append record", func() protocols.WireMessage { return new(AppendRecord) }),

@@ -9,9 +9,9 @@ import (
 	"github.com/edgebft/edgebft/test/cluster"
 )
 
-// Replicas work with the least and the largest value of every option, and with all of them at once.
+// Replicas work with the minimum and the maximum of each option, and with all minima or all maxima together.
 func TestExtremeOptions(t *testing.T) {
-	near := cluster.OneHop() // the least wait for a leader is 1 ms, which has to hold some round trips
+	near := cluster.OneHop() // the minimum election timeout of 1 ms must span several round trips
 	near.Paths[0][0].Floor = int64(hop / 20)
 	least, largest := make(map[string]int64), make(map[string]int64)
 	try := func(name string, set map[string]int64) {

@@ -19,25 +19,25 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// OrdererConfig is what an Orderer is built from.
+// OrdererConfig is the configuration of an Orderer.
 type OrdererConfig struct {
 	Self protocols.NodeID
 	N    int
 	// Replicas is the group 0..N-1.
 	Replicas protocols.Group
-	// BatchMax requests and BatchBytes of operations bound an entry, unless it is one
-	// request.
+	// BatchMax bounds the requests in an entry, and BatchBytes the bytes of their operations. A larger request gets its
+	// own entry.
 	BatchMax, BatchBytes int
-	// Pipeline is how many entries of the leader may be uncommitted, Window how far it
-	// goes beyond its last checkpoint, Interval how many entries lie between two.
+	// Pipeline bounds the leader's uncommitted entries. Window bounds the leader's entries beyond its last checkpoint.
+	// Interval is the number of entries between checkpoints.
 	Pipeline, Window, Interval int
 	// Trailing is how many entries below the last durable state are kept in memory for
 	// followers that are a little behind.
 	Trailing int
 	// PendingMax bounds the queue.
 	PendingMax int
-	// Election is the least wait for a leader; the wait is drawn from it to twice as much.
-	// Heartbeats are sent ten times as often.
+	// Election is the minimum election timeout; the actual timeout is drawn from up to twice this value. The heartbeat
+	// interval is a tenth of it.
 	Election time.Duration
 }
 
@@ -48,8 +48,8 @@ const (
 	timerJoin
 )
 
-// ticks of the leader in the least wait for it: Raft's ElectionTick.
-const ticks = 10
+// electionTicks is the number of leader ticks per minimum election timeout: Raft's ElectionTick.
+const electionTicks = 10
 
 // Orderer is Raft without an application: see the package comment.
 type Orderer struct {
@@ -58,42 +58,42 @@ type Orderer struct {
 	env    protocols.Env
 	points *protocols.Points
 
-	life    uint64 // in which this replica last lost its disk
-	self    uint64 // the member that it is
-	log     log
-	node    *raft.RawNode
-	inside  bool  // pump runs
-	dead    error // what a peer said cannot be, so this replica stops
-	members Members
+	lossIncarnation uint64 // the incarnation of this replica's last disk loss
+	self            uint64 // this replica's member ID
+	log             log
+	node            *raft.RawNode
+	pumping         bool  // pump is running
+	fatalErr        error // set if a peer's message contradicts the committed log; the replica then stops
+	members         Members
 
-	term      uint64
-	led       uint64           // the member that leads, 0 if none is known
-	leader    protocols.NodeID // the replica that it is, or Nobody
-	leads     bool
-	view      uint64
-	delivered uint64           // slots delivered to the shell
-	applied   uint64           // entries that Raft counts as applied; fewer if the log lags behind the state
-	stable    uint64           // slot of the last checkpoint
-	durable   uint64           // slot of the durable state
-	compacted uint64           // slot that the durable log begins at
-	due       []checkpoint     // asked for, ascending
-	announced []SnapshotRecord // not there yet, oldest first
-	waiting   *Snapshot        // the last one announced, to be answered when it is there
-	pending   *smr.Pending
-	inFlight  map[protocols.RequestKey]struct{}
+	term         uint64
+	leaderMember uint64           // the leader's member ID, or 0 if unknown
+	leader       protocols.NodeID // the leader's replica ID, or Nobody
+	leads        bool
+	view         uint64
+	delivered    uint64           // slots delivered to the shell
+	applied      uint64           // entries that Raft counts as applied; fewer if the log lags behind the state
+	stable       uint64           // slot of the last checkpoint
+	durable      uint64           // slot of the durable state
+	compacted    uint64           // slot that the durable log begins at
+	due          []checkpoint     // checkpoints requested from the shell, ascending
+	announced    []SnapshotRecord // snapshots whose state has not arrived, oldest first
+	waiting      *Snapshot        // the latest SNAPSHOT, to be answered when its state arrives
+	pending      *smr.Pending
+	inFlight     map[protocols.RequestKey]struct{}
 
-	heard         protocols.Time // from a leader, or when a vote was given
-	patience      time.Duration  // until an election
-	electionTimer protocols.TimerID
-	meter         probe.Meter
-	pacer         backoff.Pacer
-	ticking       bool
-	durableDigest protocols.Digest
-	learns        bool   // observers were told that this replica may not vote yet
-	rejoining     bool   // rejoined has been posted, and no view reported since
-	changing      uint64 // index of the last change of members that was proposed
-	awaits        bool   // there is no state to deliver to: see AwaitState
-	snapshots     []int  // per replica: ticks for which it was sent nothing but a snapshot
+	lastContact     protocols.Time // when the leader's last message arrived, or a vote was granted
+	randomTimeout   time.Duration  // the randomized election timeout
+	electionTimer   protocols.TimerID
+	meter           probe.Meter
+	pacer           backoff.Pacer
+	ticking         bool
+	durableDigest   protocols.Digest
+	recovering      bool   // reported to observers as not yet voting after disk loss
+	rejoining       bool   // rejoined has been posted, and no view reported since
+	confChangeIndex uint64 // index of the last proposed membership change
+	awaitingState   bool   // the shell has no state yet: see AwaitState
+	snapshotTicks   []int  // per replica: the ticks for which it has been waiting for a snapshot
 }
 
 // checkpoint is a slot whose state the shell was asked for.
@@ -102,18 +102,19 @@ type checkpoint struct {
 	members    Members
 }
 
-// announcedMax bounds the announced snapshots that are remembered: more are announced while a large state comes.
+// announcedMax bounds the announced snapshots that are kept. The leader announces further snapshots during a long state
+// transfer.
 const announcedMax = 256
 
-// NewOrderer returns an orderer. It panics on an impossible configuration; the
-// registry's bounds keep users from getting there.
+// NewOrderer returns an orderer. It panics on an invalid configuration, which the option bounds in the registry rule
+// out for users.
 func NewOrderer(cfg OrdererConfig) *Orderer {
-	if cfg.N < 1 || cfg.BatchMax < 1 || cfg.BatchMax > MaxBatch || cfg.Pipeline < 1 || cfg.Interval < 1 || cfg.Window < 2*cfg.Interval || cfg.Election < ticks {
+	if cfg.N < 1 || cfg.BatchMax < 1 || cfg.BatchMax > MaxBatch || cfg.Pipeline < 1 || cfg.Interval < 1 || cfg.Window < 2*cfg.Interval || cfg.Election < electionTicks {
 		panic("raft: need N >= 1, 1 <= BatchMax <= MaxBatch, Pipeline >= 1, Window >= 2*Interval >= 2 and Election >= 10 ns")
 	}
 	return &Orderer{
 		cfg: cfg, leader: protocols.Nobody, pending: smr.NewFairPending(cfg.PendingMax, 1),
-		inFlight: make(map[protocols.RequestKey]struct{}), snapshots: make([]int, cfg.N),
+		inFlight: make(map[protocols.RequestKey]struct{}), snapshotTicks: make([]int, cfg.N),
 	}
 }
 
@@ -123,9 +124,9 @@ func (o *Orderer) Begin(shell smr.Shell, slot uint64, digest protocols.Digest) {
 	o.delivered, o.stable, o.durable, o.durableDigest = slot, slot, slot, digest
 }
 
-// AwaitState says, after Begin, that the shell has no state yet, not even that of slot 0. Until Jump brings one this replica logs and votes, delivers nothing, and
-// does not lead.
-func (o *Orderer) AwaitState() { o.awaits = true }
+// AwaitState is called after Begin if the shell has no state yet, not even the initial state. Until Jump provides a
+// state, this replica logs and votes, but delivers nothing and avoids becoming the leader.
+func (o *Orderer) AwaitState() { o.awaitingState = true }
 
 // EachPending calls f for every request that waits to be delivered here.
 func (o *Orderer) EachPending(f func(*protocols.Request)) {
@@ -153,31 +154,31 @@ func (o *Orderer) Start(env protocols.Env, boot protocols.Boot) {
 	})
 	o.recover(boot)
 	o.rebuild()
-	o.heard = env.Now()
-	o.draw()
-	if boot.Kind == protocols.Fresh && o.cfg.Self == 0 && !o.awaits {
-		_ = o.node.Campaign() // nobody has to wait for the first leader
+	o.lastContact = env.Now()
+	o.randomizeTimeout()
+	if boot.Kind == protocols.Fresh && o.cfg.Self == 0 && !o.awaitingState {
+		_ = o.node.Campaign() // elect the first leader without waiting for a timeout
 	}
-	o.pump() // applies the logged changes of the members
-	if o.learns = o.life > 0 && !o.restored(); o.learns {
-		o.tellView()
+	o.pump() // applies the logged membership changes
+	if o.recovering = o.lossIncarnation > 0 && !o.restored(); o.recovering {
+		o.emitView()
 	}
-	o.watch()
+	o.resetElectionTimer()
 	o.join()
 }
 
-// rebuild makes the node from the log, whose members are those where it begins. What
-// follows up to the state is applied again, for the members' sake.
+// rebuild creates the library's node from the log, with the configuration at the start of the log. Entries that the
+// state already includes are applied again, to replay their membership changes.
 func (o *Orderer) rebuild() {
 	l := &o.log
 	l.hard.Commit = proto.Uint64(min(max(l.hard.GetCommit(), o.delivered, l.prev), l.last()))
 	o.applied, o.members, o.leads, o.leader = l.prev, l.members, false, protocols.Nobody
-	o.led = raft.None
+	o.leaderMember = raft.None
 	clear(o.inFlight) // a leader steps down here, and its entries may be overwritten
 	node, err := raft.NewRawNode(&raft.Config{
-		ID: o.self, ElectionTick: ticks, HeartbeatTick: 1, Storage: l, Applied: l.prev,
+		ID: o.self, ElectionTick: electionTicks, HeartbeatTick: 1, Storage: l, Applied: l.prev,
 		MaxSizePerMsg: appendBytes, MaxCommittedSizePerReady: 4 * appendBytes, MaxInflightMsgs: 2*o.cfg.Pipeline + 2,
-		AsyncStorageWrites: true, CheckQuorum: true, PreVote: true, DisableProposalForwarding: true, Logger: silent{},
+		AsyncStorageWrites: true, CheckQuorum: true, PreVote: true, DisableProposalForwarding: true, Logger: silentLogger{},
 	})
 	if err != nil {
 		panic("raft: " + err.Error()) // the configuration above is wrong
@@ -185,12 +186,12 @@ func (o *Orderer) rebuild() {
 	o.node = node
 }
 
-// View implements smr.Orderer: the term and the leader in one number, so that clients
-// know from it whom to ask.
+// View implements smr.Orderer. The view encodes both the term and the leader, so that clients can derive the leader
+// from it.
 func (o *Orderer) View() uint64 { return o.view }
 
-// Primary implements smr.Orderer. Without a leader it is this replica: it keeps what it
-// is asked until there is one.
+// Primary implements smr.Orderer. While no leader is known it returns this replica, which then queues requests until a
+// leader is elected.
 func (o *Orderer) Primary() protocols.NodeID {
 	if o.leader == protocols.Nobody {
 		return o.cfg.Self
@@ -207,8 +208,8 @@ func (o *Orderer) Holds(k protocols.RequestKey) bool {
 	return appended || o.pending.Get(k) != nil
 }
 
-// Submit implements smr.Orderer. A follower keeps nothing: the shell passes the request
-// on, and its client sends it again if that was in vain.
+// Submit implements smr.Orderer. A follower queues nothing: the shell forwards the request to the leader, and the
+// client retransmits it if it is lost.
 func (o *Orderer) Submit(r *protocols.Request) {
 	o.meter.NoteRequest(len(r.Op))
 	if _, ok := o.inFlight[r.Key()]; ok || o.leader != protocols.Nobody && !o.leads {
@@ -225,18 +226,19 @@ func (o *Orderer) Recheck() {}
 
 // Least implements smr.Orderer.
 func (o *Orderer) Least() uint64 {
-	if o.awaits {
+	if o.awaitingState {
 		return 0
 	}
 	return o.delivered + 1
 }
 
-// Vouched implements smr.Orderer: a leader has announced it. Who has no state yet takes any whose entry it has applied: nobody lies.
+// Vouched implements smr.Orderer. A state is accepted if a leader has announced it. A replica without state also
+// accepts any state whose entry it has applied, because Raft assumes no Byzantine faults.
 func (o *Orderer) Vouched(slot uint64, digest protocols.Digest) bool {
-	return o.awaits && slot <= o.applied || o.find(slot, digest) != nil
+	return o.awaitingState && slot <= o.applied || o.findAnnounced(slot, digest) != nil
 }
 
-func (o *Orderer) find(slot uint64, digest protocols.Digest) *SnapshotRecord {
+func (o *Orderer) findAnnounced(slot uint64, digest protocols.Digest) *SnapshotRecord {
 	for i := range o.announced {
 		if s := &o.announced[i]; s.Index == slot && s.Digest == digest {
 			return s
@@ -247,7 +249,7 @@ func (o *Orderer) find(slot uint64, digest protocols.Digest) *SnapshotRecord {
 
 // Receive implements protocols.Node.
 func (o *Orderer) Receive(e *protocols.Envelope, m protocols.Message, _ protocols.Verdicts) {
-	if o.dead != nil {
+	if o.fatalErr != nil {
 		return
 	}
 	if _, ok := m.(*rejoined); ok {
@@ -275,7 +277,7 @@ func (o *Orderer) Receive(e *protocols.Envelope, m protocols.Message, _ protocol
 	}
 	if echo, ok := m.(*probe.Echo); ok {
 		if o.meter.OnEcho(e.From, echo) {
-			o.watch()
+			o.resetElectionTimer()
 		}
 		return
 	}
@@ -284,14 +286,14 @@ func (o *Orderer) Receive(e *protocols.Envelope, m protocols.Message, _ protocol
 		o.pump()
 		return
 	}
-	if in := o.message(e.From, m); in != nil {
+	if in := o.fromWire(e.From, m); in != nil {
 		o.step(in)
 	}
 }
 
 // Timeout implements protocols.Node.
 func (o *Orderer) Timeout(t protocols.Timer) {
-	if o.dead != nil {
+	if o.fatalErr != nil {
 		return
 	}
 	switch t.Kind {
@@ -307,63 +309,63 @@ func (o *Orderer) Timeout(t protocols.Timer) {
 // step hands a message of a peer to Raft.
 func (o *Orderer) step(in *raftpb.Message) {
 	if t := in.GetType(); t == raftpb.MsgVote || t == raftpb.MsgPreVote {
-		// A replica that hears its leader votes for no other one; Raft's own clock for that does not run
-		// in followers.
-		if o.env.Now().Sub(o.heard) >= o.electionTimeout() {
+		// A replica with a live leader votes for no other candidate. The library's clock does not tick on followers, so the
+		// leader's expiry is checked here.
+		if o.env.Now().Sub(o.lastContact) >= o.electionTimeout() {
 			_ = o.node.ForgetLeader()
 		}
 	}
-	if err := o.try(in); err != nil {
-		o.dead = err
+	if err := o.tryStep(in); err != nil {
+		o.fatalErr = err
 		o.env.Emit(protocols.Event{Kind: protocols.EventProtocol, Seq: o.delivered, Note: "stops: " + err.Error()})
 		return
 	}
 	o.pump()
 	switch in.GetType() {
 	case raftpb.MsgApp, raftpb.MsgHeartbeat, raftpb.MsgSnap:
-		if o.led == in.GetFrom() {
-			o.heard = o.env.Now()
+		if o.leaderMember == in.GetFrom() {
+			o.lastContact = o.env.Now()
 		}
 	}
 }
 
-// try makes a panic of Raft, which a peer causes that contradicts what is committed, an
-// error. The replica stops then: it cannot know what is true.
-func (o *Orderer) try(in *raftpb.Message) (err error) {
+// tryStep passes a message to the library, and converts a panic into an error. The library panics if a peer contradicts
+// the committed log. The replica then stops, because it cannot determine which side is right.
+func (o *Orderer) tryStep(in *raftpb.Message) (err error) {
 	defer func() {
 		if r := recover(); r != nil {
 			err = fmt.Errorf("after a %v of replica %d: %v", in.GetType(), in.GetFrom(), r)
 		}
 	}()
-	_ = o.node.Step(in) // an error says that it was of no use, as from one who is no member any more
+	_ = o.node.Step(in) // an error means that the message was ignored, for example from a former member
 	return nil
 }
 
-// pump does what Raft wants done, until it wants nothing more.
+// pump processes the library's output and proposes entries until no work is left.
 func (o *Orderer) pump() {
-	if o.inside || o.dead != nil {
+	if o.pumping || o.fatalErr != nil {
 		return
 	}
-	o.inside = true
+	o.pumping = true
 	for {
 		for o.node.HasReady() {
-			o.ready()
+			o.handleReady()
 		}
 		if !o.propose() {
 			break
 		}
 	}
-	o.inside = false
-	if o.learns && !o.rejoining && o.restored() {
+	o.pumping = false
+	if o.recovering && !o.rejoining && o.restored() {
 		o.rejoining = true
 		o.Settle()
 		o.env.Post(o.env.Lane(), &rejoined{})
 	}
 }
 
-// ready does what Raft wants done: it sends what may leave at once, logs, sends what
-// must not leave before that is durable, and delivers what is committed and durable here.
-func (o *Orderer) ready() {
+// handleReady processes one raft.Ready. It sends the messages that need no disk write, logs, sends the messages that
+// wait for the log, and delivers the entries that are committed and locally durable.
+func (o *Orderer) handleReady() {
 	rd := o.node.Ready()
 	var stores, applies []*raftpb.Message
 	for _, m := range rd.Messages {
@@ -380,24 +382,24 @@ func (o *Orderer) ready() {
 		o.store(m)
 	}
 	if rd.SoftState != nil || rd.HardState != nil {
-		o.follow(&rd)
+		o.updateTermAndLeader(&rd)
 	}
 	for _, m := range applies {
 		for _, e := range m.GetEntries() {
 			o.deliver(e)
 		}
 		for _, r := range m.GetResponses() {
-			_ = o.node.Step(r) // its own
+			_ = o.node.Step(r) // a local message
 		}
 	}
 	o.compact()
 }
 
-// stored is what a replica tells itself when what it logged is durable: nothing that is
-// posted overtakes that.
+// stored is posted by a replica to itself after a log write. Posts never overtake log writes, so it arrives once the
+// write is durable.
 type stored struct {
 	m    *raftpb.Message
-	node *raft.RawNode // that wants to know
+	node *raft.RawNode // the node that requested the write
 }
 
 // Tag implements protocols.Message.
@@ -412,7 +414,7 @@ func (o *Orderer) store(m *raftpb.Message) {
 		l.hard.Term, l.hard.Vote, l.hard.Commit = m.Term, m.Vote, m.Commit
 	}
 	l.append(entries)
-	if changed || len(entries) > 0 { // what is committed the others know
+	if changed || len(entries) > 0 { // the commit index alone is not logged: peers can supply it
 		r := &AppendRecord{Term: l.hard.GetTerm(), Vote: l.hard.GetVote(), Commit: l.hard.GetCommit(), Entries: fromEntries(entries)}
 		if len(entries) > 0 {
 			r.Index = entries[0].GetIndex()
@@ -428,22 +430,22 @@ func (o *Orderer) store(m *raftpb.Message) {
 	}
 }
 
-// deliver hands the entry over that follows what was delivered.
+// deliver applies the next committed entry, and passes it to the shell.
 func (o *Orderer) deliver(e *raftpb.Entry) {
 	slot := e.GetIndex()
 	var batch []protocols.Request
 	if e.GetType() != raftpb.EntryNormal {
-		o.change(e)
+		o.applyConfChange(e)
 	}
 	o.applied = slot
 	if slot == o.durable && o.log.snapshot.Index < slot {
 		o.log.snapshot = SnapshotRecord{Index: slot, Term: e.GetTerm(), Members: o.members, Digest: o.durableDigest}
 	}
-	if slot <= o.delivered || o.awaits { // the shell has been there in an earlier life, or cannot go there yet
+	if slot <= o.delivered || o.awaitingState { // the shell's state already includes the slot, or is still missing
 		return
 	}
 	o.delivered = slot
-	// The digest names the entry: two with one term and index are the same.
+	// Term and index identify an entry, so they serve as its digest.
 	var digest protocols.Digest
 	binary.BigEndian.PutUint64(digest[:], e.GetTerm()<<32|e.GetTerm()>>32)
 	binary.BigEndian.PutUint64(digest[8:], slot)
@@ -451,7 +453,7 @@ func (o *Orderer) deliver(e *raftpb.Entry) {
 		var b Batch
 		if rest, err := b.UnmarshalMsg(e.GetData()); err == nil && len(rest) == 0 {
 			batch = b.Requests
-		} else { // the same at every replica
+		} else { // decoding fails identically at every replica
 			o.env.Emit(protocols.Event{Kind: protocols.EventProtocol, Seq: slot, Note: "an entry holds no batch"})
 		}
 	}
@@ -470,10 +472,10 @@ func (o *Orderer) deliver(e *raftpb.Entry) {
 	}
 }
 
-// tellView tells observers which replica leads, and whether this one may vote yet.
-func (o *Orderer) tellView() {
+// emitView reports the leader to observers, and whether this replica may vote yet.
+func (o *Orderer) emitView() {
 	ev := protocols.Event{Kind: protocols.EventNewView, View: o.view, Peer: o.leader}
-	if o.learns {
+	if o.recovering {
 		ev.Kind, ev.Note = protocols.EventViewChange, protocols.NoteLearns
 	} else {
 		o.rejoining = false
@@ -481,8 +483,8 @@ func (o *Orderer) tellView() {
 	o.env.Emit(ev)
 }
 
-// follow notes a new term or leader, and does what follows from that.
-func (o *Orderer) follow(rd *raft.Ready) {
+// updateTermAndLeader handles a change of term or leader.
+func (o *Orderer) updateTermAndLeader(rd *raft.Ready) {
 	if h := rd.HardState; h != nil && h.GetTerm() != o.term {
 		o.term = h.GetTerm()
 		o.env.Emit(protocols.Event{Kind: protocols.EventViewChange, View: o.term * uint64(o.cfg.N), Peer: protocols.Nobody})
@@ -493,20 +495,20 @@ func (o *Orderer) follow(rd *raft.Ready) {
 	if o.leads && rd.RaftState != raft.StateLeader {
 		clear(o.inFlight)
 	}
-	o.leads, o.led, o.leader = rd.RaftState == raft.StateLeader, rd.Lead, protocols.Nobody
-	if o.led == raft.None {
+	o.leads, o.leaderMember, o.leader = rd.RaftState == raft.StateLeader, rd.Lead, protocols.Nobody
+	if o.leaderMember == raft.None {
 		return
 	}
-	o.leader, _ = replicaOf(o.led)
-	if v := o.term*uint64(o.cfg.N) + uint64(o.leader); v != o.view || o.rejoining && !o.learns {
+	o.leader, _ = replicaOf(o.leaderMember)
+	if v := o.term*uint64(o.cfg.N) + uint64(o.leader); v != o.view || o.rejoining && !o.recovering {
 		o.view = v
-		o.tellView()
+		o.emitView()
 	}
 	if o.leads {
-		clear(o.snapshots)
+		clear(o.snapshotTicks)
 		if !o.ticking {
 			o.ticking = true
-			o.env.SetTimer(o.electionTimeout()/ticks, timerTick, 0)
+			o.env.SetTimer(o.electionTimeout()/electionTicks, timerTick, 0)
 		}
 		return
 	}
@@ -517,25 +519,25 @@ func (o *Orderer) follow(rd *raft.Ready) {
 	})
 }
 
-// propose makes an entry of waiting requests, if this replica leads and there is room.
+// propose appends an entry of pending requests, if this replica leads and the pipeline and window allow it.
 func (o *Orderer) propose() bool {
 	if !o.leads || o.pending.Len() == 0 {
 		return false
 	}
-	last := o.log.last() // nothing is unknown to it: pump has stored everything
+	last := o.log.last() // up to date, because pump has stored all entries
 	if last >= o.delivered+uint64(o.cfg.Pipeline) || last >= o.stable+uint64(o.cfg.Window) {
 		return false
 	}
 	var b Batch
-	size, most, room := 0, o.cfg.BatchMax, o.cfg.BatchBytes
+	size, maxRequests, maxBytes := 0, o.cfg.BatchMax, o.cfg.BatchBytes
 	if o.pending.Len() > 1 {
-		room = o.pacer.Limit(o.env, o.cfg.Replicas, (o.cfg.N-1)/2, o.electionTimeout(), room)
+		maxBytes = o.pacer.Limit(o.env, o.cfg.Replicas, (o.cfg.N-1)/2, o.electionTimeout(), maxBytes)
 	}
 	if o.points.Hit(&pointSplitBatch) {
-		most = (most + 1) / 2
+		maxRequests = (maxRequests + 1) / 2
 	}
 	o.pending.Each(func(r *protocols.Request) bool {
-		if len(b.Requests) > 0 && (len(b.Requests) >= most || size+len(r.Op) > room) {
+		if len(b.Requests) > 0 && (len(b.Requests) >= maxRequests || size+len(r.Op) > maxBytes) {
 			return false
 		}
 		o.pending.Remove(r.Key())
@@ -551,7 +553,7 @@ func (o *Orderer) propose() bool {
 	}
 	data, err := b.MarshalMsg(nil)
 	if err != nil || o.node.Propose(data) != nil {
-		return false // their clients will send them again
+		return false // the clients will retransmit the requests
 	}
 	o.pacer.Sent(o.env.Now(), size)
 	for i := range b.Requests {
@@ -560,8 +562,7 @@ func (o *Orderer) propose() bool {
 	return true
 }
 
-// Checkpoint implements smr.Orderer. What a replica has executed is committed, so its
-// checkpoint is stable at once.
+// Checkpoint implements smr.Orderer. Executed entries are committed, so a checkpoint is stable immediately.
 func (o *Orderer) Checkpoint(slot uint64, digest protocols.Digest) {
 	i := 0
 	for i < len(o.due) && o.due[i].slot < slot {
@@ -579,8 +580,8 @@ func (o *Orderer) Checkpoint(slot uint64, digest protocols.Digest) {
 	if o.shell.Stable(slot, digest) && slot > o.durable {
 		o.durable, o.durableDigest = slot, digest
 		o.log.snapshot = SnapshotRecord{Index: slot, Term: c.term, Members: c.members, Digest: digest}
-		o.tell()
-		if !o.inside {
+		o.announceNewSnapshot()
+		if !o.pumping {
 			o.compact()
 		}
 	}

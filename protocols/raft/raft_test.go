@@ -19,9 +19,8 @@ import (
 	"github.com/edgebft/edgebft/test/cluster"
 )
 
-// What a request costs where nothing fails: one REQUEST; per follower an APPEND with the
-// entry and one that tells of its commit, each answered; one REPLY, by the leader. Four
-// one-way delays: REQUEST, APPEND, APPEND-REPLY, REPLY. Nothing is authenticated.
+// Without faults, a request costs one REQUEST, two answered APPENDs per follower (the entry and its commit), and one
+// REPLY from the leader. It takes four one-way delays: REQUEST, APPEND, APPEND-REPLY, REPLY. Nothing is authenticated.
 func TestCommonCaseCountsAndDelays(t *testing.T) {
 	for _, c := range []struct{ n, delays int }{{1, 2}, {3, 4}, {5, 4}, {7, 4}} {
 		t.Run(fmt.Sprint(c.n), func(t *testing.T) {
@@ -32,7 +31,7 @@ func TestCommonCaseCountsAndDelays(t *testing.T) {
 				require.Empty(t, w.Sim.Finish())
 				require.Len(t, w.Samples, requests)
 				for i, s := range w.Samples {
-					if i > 0 { // the first one waits for the election
+					if i > 0 { // the first request waits for the election
 						require.Equal(t, time.Duration(c.delays)*hop, s.Finished.Sub(s.Sent))
 					}
 				}
@@ -63,24 +62,24 @@ func TestCommonCaseCountsAndDelays(t *testing.T) {
 	}
 }
 
-// A client that asks again before the answer can be there is answered once and gets its
-// operation executed once, whoever it asks and whoever leads.
+// A client retransmits before the reply can arrive. Its operation is executed and completed once, regardless of which
+// replica receives it and which replica leads.
 func TestDuplicatesAreExecutedOnce(t *testing.T) {
 	for seed := range testenv.Size[uint64](1, 4) {
-		options := quick()
+		options := fastOptions()
 		options["client_timeout"], options["client_timeout_max"] = int64(2*time.Millisecond), int64(2*time.Millisecond)
 		w := newWorld(t, setup{n: 3, clients: 3, perClient: 40, seed: seed, options: options, config: crash(40*time.Millisecond, 60*time.Millisecond, false, 0)})
 		w.finish(t, time.Minute)
-		w.settle(t)
+		w.requireConverged(t)
 		stats := w.Sim.Stats()
 		require.Greater(t, stats.Type("REQUEST").Sent, uint64(3*120))
 		require.Equal(t, uint64(120), w.replicas[1].Executor().Executed())
 	}
 }
 
-// A client may ask in its own name only; the host knows who it is.
+// A client may send requests only under its own ID, which the host authenticates.
 func TestRequestsInTheNameOfOthersAreRefused(t *testing.T) {
-	w := newWorld(t, setup{n: 3, clients: 2, perClient: 5, liars: actors{protocols.FirstClient + 1: cluster.Hook(func(_ protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
+	w := newWorld(t, setup{n: 3, clients: 2, perClient: 5, byzantine: actors{protocols.FirstClient + 1: cluster.Hook(func(_ protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 		if r, ok := m.(*protocols.Request); ok {
 			c := r.Clone()
 			c.Client = protocols.FirstClient + 7
@@ -95,10 +94,10 @@ func TestRequestsInTheNameOfOthersAreRefused(t *testing.T) {
 	require.Equal(t, uint64(5), w.replicas[0].Executor().Executed())
 }
 
-// Ten times as many requests leave as much in every table, and in the log.
+// The tables and the log do not grow when ten times as many requests have been executed.
 func TestMemoryStaysBounded(t *testing.T) {
 	testenv.Campaign(t)
-	w := newWorld(t, setup{n: 3, clients: 4, perClient: 2500, options: quick()})
+	w := newWorld(t, setup{n: 3, clients: 4, perClient: 2500, options: fastOptions()})
 	size := func() int {
 		o := w.orderers[1]
 		return len(o.log.entries) + cap(o.due) + len(o.announced) + len(o.inFlight) + o.pending.Len()
@@ -110,13 +109,12 @@ func TestMemoryStaysBounded(t *testing.T) {
 	require.LessOrEqual(t, size(), early+32)
 }
 
-// What a leader and one follower have committed survives the loss of the follower's disk
-// while the leader is cut off: the follower is a new member, whose vote does not count
-// before the leader is back. As the member that it was, it would help to elect the
-// replica that has not heard of it.
-func TestLostVotesAreNotGivenAgain(t *testing.T) {
+// Entries committed by the leader and one follower survive the loss of the follower's disk while the leader is
+// partitioned. The follower is a new member, whose vote does not count until the leader is back. Under its old member
+// ID it would help to elect the replica that lacks the entries.
+func TestWipedReplicaCannotElectAStaleLeader(t *testing.T) {
 	play := func(bug func(*Orderer) zoo.Rule) (*world, int) {
-		w := newWorld(t, setup{n: 3, clients: 4, perClient: 60, options: quick(), bug: bug, config: func(c *netsim.Config) {
+		w := newWorld(t, setup{n: 3, clients: 4, perClient: 60, options: fastOptions(), bug: bug, config: func(c *netsim.Config) {
 			partition(30*time.Millisecond, 30*time.Millisecond, ids{0, 1}, ids{2})(c)
 			crash(60*time.Millisecond, 5*time.Millisecond, true, 1)(c)
 			partition(60*time.Millisecond, 500*time.Millisecond, ids{0}, ids{1, 2})(c)
@@ -127,15 +125,15 @@ func TestLostVotesAreNotGivenAgain(t *testing.T) {
 	w, early := play(nil)
 	require.False(t, w.orderers[1].joined())
 	w.finish(t, time.Minute)
-	require.Less(t, early, 240, "two of three replicas answered, one of which knew nothing")
-	w.settle(t)
+	require.Less(t, early, 240, "a majority that needs the wiped replica must not serve requests")
+	w.requireConverged(t)
 
 	w, _ = play(sameMember)
 	require.NotEmpty(t, w.Sim.Finish())
 }
 
-// Two replicas vote, are killed, and elect one of them in the next term: one vote per
-// term, also across lives.
+// Two replicas vote, crash, and elect one of themselves in the next term. Each votes once per term, even across
+// restarts.
 func TestVotesAreDurable(t *testing.T) {
 	play := func(bug func(*Orderer) zoo.Rule) []protocols.Violation {
 		w := newWorld(t, setup{n: 3, bug: bug, config: func(c *netsim.Config) {
@@ -151,9 +149,9 @@ func TestVotesAreDurable(t *testing.T) {
 	require.NotEmpty(t, play(lostVotes))
 }
 
-// Raft withstands no lies, but whatever a peer says, nobody panics: at worst a replica
-// stops, and says why.
-func TestGarbageStopsAtMost(t *testing.T) {
+// Raft tolerates no Byzantine faults, but no message may cause a panic. At worst a replica stops and reports the
+// reason.
+func TestCorruptMessagesCauseNoPanic(t *testing.T) {
 	for seed := range testenv.Size[uint64](2, 40) {
 		r := rand.New(rand.NewPCG(seed, 1))
 		number := func(v *uint64) {
@@ -166,7 +164,7 @@ func TestGarbageStopsAtMost(t *testing.T) {
 				*v -= uint64(r.IntN(3))
 			}
 		}
-		w := newWorld(t, setup{n: 3, clients: 2, perClient: 1000, seed: seed, options: quick(), liars: actors{2: cluster.Hook(func(_ protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
+		w := newWorld(t, setup{n: 3, clients: 2, perClient: 1000, seed: seed, options: fastOptions(), byzantine: actors{2: cluster.Hook(func(_ protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 			if r.IntN(3) > 0 {
 				return m
 			}
@@ -197,7 +195,7 @@ func TestGarbageStopsAtMost(t *testing.T) {
 			case *Vote:
 				return &Append{Head: m.Head, Index: r.Uint64N(50), Commit: r.Uint64N(50), Entries: []Entry{{Term: m.Head.Term, Kind: 2, Data: []byte{1}}}}
 			case *HeartbeatReply:
-				return &Snapshot{Head: m.Head, Index: r.Uint64N(500), IndexTerm: m.Head.Term, Members: founders(3)}
+				return &Snapshot{Head: m.Head, Index: r.Uint64N(500), IndexTerm: m.Head.Term, Members: initialMembers(3)}
 			}
 			return m
 		})}})
@@ -205,8 +203,8 @@ func TestGarbageStopsAtMost(t *testing.T) {
 	}
 }
 
-// What Raft says comes out at the other end as it went in.
-func TestMessagesKeepWhatRaftSays(t *testing.T) {
+// The library's messages survive encoding and decoding unchanged.
+func TestWireConversionRoundTrip(t *testing.T) {
 	w := newWorld(t, setup{n: 3})
 	w.Run(t, 20*time.Millisecond)
 	o := w.orderers[1]
@@ -218,16 +216,16 @@ func TestMessagesKeepWhatRaftSays(t *testing.T) {
 		{Type: raftpb.MsgHeartbeat.Enum(), Commit: proto.Uint64(1)},
 	} {
 		m.From, m.To, m.Term = proto.Uint64(member(0, 0)), proto.Uint64(member(1, 0)), proto.Uint64(5)
-		sent := wire(m)
+		sent := toWire(m)
 		mt := Messages().Lookup(sent.Tag())
 		body, err := sent.MarshalMsg(nil)
 		require.NoError(t, err)
 		again, err := protocols.DecodeMessage(mt, body)
 		require.NoError(t, err)
-		got := o.message(0, again)
+		got := o.fromWire(0, again)
 		require.True(t, proto.Equal(m, got), "%v\n%v", m, got)
-		require.Nil(t, o.message(2, again), "of another replica than it says")
+		require.Nil(t, o.fromWire(2, again), "wrong sender")
 		m.To = proto.Uint64(member(1, 3))
-		require.Nil(t, o.message(0, wire(m)), "for another life")
+		require.Nil(t, o.fromWire(0, toWire(m)), "for another incarnation")
 	}
 }

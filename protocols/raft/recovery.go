@@ -13,18 +13,18 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// recover makes the log from the records of earlier lives.
+// recover rebuilds the log from the records of earlier incarnations.
 func (o *Orderer) recover(boot protocols.Boot) {
 	l := &o.log
-	o.self, l.members = member(o.cfg.Self, 0), founders(o.cfg.N)
+	o.self, l.members = member(o.cfg.Self, 0), initialMembers(o.cfg.N)
 	if boot.Kind == protocols.Wiped {
-		o.reborn(boot.Incarnation)
+		o.startAsNewMember(boot.Incarnation)
 		return
 	}
 	for _, r := range boot.Records {
 		switch m := r.Message.(type) {
 		case *LogRecord:
-			o.life, o.self = m.Life, member(o.cfg.Self, m.Life)
+			o.lossIncarnation, o.self = m.Life, member(o.cfg.Self, m.Life)
 			l.prev, l.prevTerm, l.members = m.Slot, m.SlotTerm, m.Members
 			l.snapshot = SnapshotRecord{Index: m.Slot, Term: m.SlotTerm, Members: m.Members}
 			l.entries, l.bytes = nil, 0
@@ -37,31 +37,31 @@ func (o *Orderer) recover(boot protocols.Boot) {
 				l.append(toEntries(m.Index, m.Entries))
 			}
 		case *SnapshotRecord:
-			o.announce(m)
+			o.addAnnounced(m)
 		}
 	}
-	// A state that came by transfer may be durable when the log that follows it is not yet.
-	if a := o.find(o.durable, o.durableDigest); a != nil && !l.matches(a.Index, a.Term) {
+	// A transferred state may have become durable before the corresponding log did.
+	if a := o.findAnnounced(o.durable, o.durableDigest); a != nil && !l.matches(a.Index, a.Term) {
 		l.install(a)
 	}
-	if l.snapshot.Index == o.durable { // the log does not say it, and who needs the state believes it by its digest
+	if l.snapshot.Index == o.durable { // the log lacks the digest, which followers need to verify the state
 		l.snapshot.Digest = o.durableDigest
 	}
 	if o.durable > l.last() || o.durable < l.prev {
 		o.env.Emit(protocols.Event{Kind: protocols.EventProtocol, Seq: o.durable, Note: "the log does not belong to the state: it counts as lost"})
-		o.reborn(boot.Incarnation)
+		o.startAsNewMember(boot.Incarnation)
 	}
 	o.term = l.hard.GetTerm()
 }
 
-// reborn begins the life of a replica without its disk: as a new member, which has
-// promised nothing and is none until a leader lets it in.
-func (o *Orderer) reborn(incarnation uint32) {
-	o.life = uint64(max(incarnation, 1))
-	o.self = member(o.cfg.Self, o.life)
-	o.log = log{members: founders(o.cfg.N)} // where the log begins; this one is not among them
+// startAsNewMember resets a replica that lost its disk. It gets a new member ID without voting history, and is not part
+// of the configuration until a leader adds it.
+func (o *Orderer) startAsNewMember(incarnation uint32) {
+	o.lossIncarnation = uint64(max(incarnation, 1))
+	o.self = member(o.cfg.Self, o.lossIncarnation)
+	o.log = log{members: initialMembers(o.cfg.N)} // the initial configuration, which excludes the new member
 	o.announced = o.announced[:0]
-	o.env.Compact(&LogRecord{Life: o.life, Members: o.log.members})
+	o.env.Compact(&LogRecord{Life: o.lossIncarnation, Members: o.log.members})
 }
 
 // joined reports whether this replica is a member.
@@ -71,7 +71,7 @@ func (o *Orderer) joined() bool { return o.members.voter(o.cfg.Self) == o.self }
 // loss. During the joint configuration, that lost member still counts toward a majority.
 func (o *Orderer) restored() bool {
 	outgoing := o.members.Outgoing
-	return o.joined() && !o.awaits && (len(outgoing) == 0 || slices.Contains(outgoing, o.self))
+	return o.joined() && !o.awaitingState && (len(outgoing) == 0 || slices.Contains(outgoing, o.self))
 }
 
 // rejoined is posted by a replica to itself, and arrives when its recovery is durable.
@@ -81,44 +81,44 @@ type rejoined struct{}
 func (*rejoined) Tag() protocols.Tag { return 0 }
 
 func (o *Orderer) onRejoined() {
-	o.learns = false
+	o.recovering = false
 	o.env.Emit(protocols.Event{Kind: protocols.EventProtocol, Seq: o.delivered, Note: protocols.NoteRecovered})
 	if o.leader != protocols.Nobody {
-		o.tellView()
+		o.emitView()
 	}
 }
 
-// join asks to be a member, again and again.
+// join sends JOIN periodically until this replica is a member.
 func (o *Orderer) join() {
 	if o.joined() {
 		return
 	}
-	o.env.Multicast(o.cfg.Replicas, &Join{Life: o.life})
+	o.env.Multicast(o.cfg.Replicas, &Join{Life: o.lossIncarnation})
 	o.env.SetTimer(o.cfg.Election, timerJoin, 0)
 }
 
-// onJoin handles JOIN: the leader has the members changed, in one joint step, so that
-// the new one takes the place of the one whose promises are lost.
+// onJoin handles JOIN. The leader proposes one joint configuration change that replaces the old member, whose votes are
+// lost, with the new member.
 func (o *Orderer) onJoin(from protocols.NodeID, m *Join) {
-	now := o.members.voter(from)
-	if _, life := replicaOf(now); !o.leads || m.Life >= 1<<32 || now != 0 && life >= m.Life || len(o.members.Outgoing) > 0 || o.changing > o.applied {
+	current := o.members.voter(from)
+	if _, incarnation := replicaOf(current); !o.leads || m.Life >= 1<<32 || current != 0 && incarnation >= m.Life || len(o.members.Outgoing) > 0 || o.confChangeIndex > o.applied {
 		return
 	}
 	change := func(t raftpb.ConfChangeType, id uint64) *raftpb.ConfChangeSingle {
 		return &raftpb.ConfChangeSingle{Type: t.Enum(), NodeId: proto.Uint64(id)}
 	}
 	cc := &raftpb.ConfChangeV2{}
-	if now != 0 {
-		cc.Changes = append(cc.Changes, change(raftpb.ConfChangeRemoveNode, now))
+	if current != 0 {
+		cc.Changes = append(cc.Changes, change(raftpb.ConfChangeRemoveNode, current))
 	}
 	cc.Changes = append(cc.Changes, change(raftpb.ConfChangeAddNode, member(from, m.Life)))
 	if o.node.ProposeConfChange(cc) == nil {
-		o.changing = o.log.last() + 1
+		o.confChangeIndex = o.log.last() + 1
 	}
 }
 
-// change applies a change of the members.
-func (o *Orderer) change(e *raftpb.Entry) {
+// applyConfChange applies a membership change.
+func (o *Orderer) applyConfChange(e *raftpb.Entry) {
 	var cc raftpb.ConfChangeI
 	if e.GetType() == raftpb.EntryConfChange {
 		x := new(raftpb.ConfChange)
@@ -136,21 +136,20 @@ func (o *Orderer) change(e *raftpb.Entry) {
 	o.members = membersOf(o.node.ApplyConfChange(cc))
 }
 
-// onSnapshot handles SNAPSHOT, and returns what Raft is told of it: nothing before the
-// state is there.
+// onSnapshot handles SNAPSHOT. It returns the message to pass to the library, or nil while the state has not arrived.
 func (o *Orderer) onSnapshot(m *Snapshot, in *raftpb.Message) *raftpb.Message {
 	s := m.record()
 	if m.Index > o.delivered {
 		if m.Head.Term < o.term {
 			return nil
 		}
-		if o.find(m.Index, m.Digest) == nil {
-			o.announce(&s)
-			o.env.Log(&s) // before the state: see recover
+		if o.findAnnounced(m.Index, m.Digest) == nil {
+			o.addAnnounced(&s)
+			o.env.Log(&s) // must be durable before the state: see recover
 		}
 		o.waiting = m
-		if m.Head.From == o.led {
-			o.heard = o.env.Now()
+		if m.Head.From == o.leaderMember {
+			o.lastContact = o.env.Now()
 		}
 		holders := make([]int, o.cfg.N)
 		for i := range holders {
@@ -159,7 +158,7 @@ func (o *Orderer) onSnapshot(m *Snapshot, in *raftpb.Message) *raftpb.Message {
 		o.shell.Behind(m.Index, m.Digest, holders)
 		return nil
 	}
-	if m.Index > o.applied { // the state outlived the log
+	if m.Index > o.applied { // the state is ahead of the log
 		o.log.install(&s)
 		o.rebuild()
 	}
@@ -169,15 +168,16 @@ func (o *Orderer) onSnapshot(m *Snapshot, in *raftpb.Message) *raftpb.Message {
 	return in
 }
 
-// announce remembers a snapshot whose state is not here.
-func (o *Orderer) announce(s *SnapshotRecord) {
+// addAnnounced records a snapshot whose state has not arrived yet.
+func (o *Orderer) addAnnounced(s *SnapshotRecord) {
 	if len(o.announced) == announcedMax {
 		o.announced = append(o.announced[:0], o.announced[1:]...)
 	}
 	o.announced = append(o.announced, *s)
 }
 
-// Settle logs up to where entries are committed, which is not done otherwise: after the end of an epoch nobody else may say it.
+// Settle logs the commit index, which normally needs no record of its own. After an epoch has ended, no peer may be
+// left to supply it.
 func (o *Orderer) Settle() {
 	h := &o.log.hard
 	o.env.Log(&AppendRecord{Term: h.GetTerm(), Vote: h.GetVote(), Commit: o.delivered})
@@ -185,18 +185,18 @@ func (o *Orderer) Settle() {
 
 // Jump implements smr.Orderer.
 func (o *Orderer) Jump(slot uint64, digest protocols.Digest) {
-	if o.awaits && slot <= o.applied { // the log has all that follows
-		o.awaits = false
+	if o.awaitingState && slot <= o.applied { // the log has all later entries
+		o.awaitingState = false
 		o.delivered, o.stable, o.durable, o.durableDigest = slot, slot, slot, digest
 		o.rebuild()
 		o.pump()
 		return
 	}
-	a := o.find(slot, digest)
-	if a == nil || o.dead != nil {
-		return // the shell takes only what is vouched for
+	a := o.findAnnounced(slot, digest)
+	if a == nil || o.fatalErr != nil {
+		return // the shell accepts only vouched states
 	}
-	o.delivered, o.stable, o.durable, o.durableDigest, o.awaits = slot, slot, slot, digest, false
+	o.delivered, o.stable, o.durable, o.durableDigest, o.awaitingState = slot, slot, slot, digest, false
 	clear(o.due)
 	o.due = o.due[:0]
 	o.log.install(a)
@@ -205,7 +205,7 @@ func (o *Orderer) Jump(slot uint64, digest protocols.Digest) {
 	if w := o.waiting; w != nil {
 		o.waiting = nil
 		from, _ := replicaOf(w.Head.From)
-		if in := o.message(from, w); in != nil {
+		if in := o.fromWire(from, w); in != nil {
 			o.step(in)
 			return
 		}
@@ -216,7 +216,7 @@ func (o *Orderer) Jump(slot uint64, digest protocols.Digest) {
 // maxAnnouncedPerRecord is the decoder's limit for LogRecord.Announced.
 const maxAnnouncedPerRecord = 16
 
-// compact replaces the durable log by what is above the durable state, if that is new.
+// compact truncates the durable log to the entries above the durable state, if that state has advanced.
 func (o *Orderer) compact() {
 	if o.log.snapshot.Index != o.durable || o.compacted == o.durable {
 		return
@@ -232,32 +232,32 @@ func (o *Orderer) compact() {
 	o.announced = keep
 	inline := min(len(keep), maxAnnouncedPerRecord)
 	o.env.Compact(&LogRecord{
-		Life: o.life, Term: l.hard.GetTerm(), Vote: l.hard.GetVote(), Commit: l.hard.GetCommit(),
+		Life: o.lossIncarnation, Term: l.hard.GetTerm(), Vote: l.hard.GetVote(), Commit: l.hard.GetCommit(),
 		Slot: l.snapshot.Index, SlotTerm: l.snapshot.Term, Members: l.snapshot.Members,
 		Entries: fromEntries(l.entries[l.snapshot.Index-l.prev:]), Announced: append([]SnapshotRecord(nil), keep[:inline]...),
 	})
 	for _, a := range keep[inline:] {
 		o.env.Log(&a)
 	}
-	l.compact(o.floor())
+	l.compact(o.compactionIndex())
 }
 
-// keptEntries and keptBytes bound what a leader keeps for followers that are behind.
+// keptEntries and keptBytes bound the log that a leader retains for lagging followers.
 const (
 	keptEntries = 1 << 16
 	keptBytes   = 64 << 20
 )
 
-// floor is where the log in memory begins from now on: Trailing entries below the durable
-// state, or at a leader where the slowest of those is that answer, or the state that one
-// is fetching.
-func (o *Orderer) floor() uint64 {
+// compactionIndex returns the index up to which the in-memory log can be discarded: Trailing entries below the durable
+// state. A leader also retains the entries that responsive followers lack, including those after a snapshot that a
+// follower is fetching.
+func (o *Orderer) compactionIndex() uint64 {
 	low := o.durable - min(o.durable, uint64(o.cfg.Trailing))
 	if !o.leads || o.log.bytes > keptBytes || len(o.log.entries) > keptEntries {
 		return low
 	}
 	o.node.WithProgress(func(_ uint64, _ raft.ProgressType, pr tracker.Progress) {
-		if !pr.RecentActive || pr.State == tracker.StateProbe { // silent, or cut off
+		if !pr.RecentActive || pr.State == tracker.StateProbe { // unresponsive or partitioned
 			return
 		}
 		has := pr.Match
@@ -269,9 +269,9 @@ func (o *Orderer) floor() uint64 {
 	return low
 }
 
-// tell announces the new durable state to those that fetch an older one, so that they may
-// take it if that is what they are given.
-func (o *Orderer) tell() {
+// announceNewSnapshot announces the new durable state to followers that are fetching an older state, so that they
+// accept the new state if their source sends it.
+func (o *Orderer) announceNewSnapshot() {
 	if !o.leads {
 		return
 	}

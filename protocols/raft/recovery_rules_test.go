@@ -109,7 +109,7 @@ func TestRecoveryIsReportedOnceAfterJointConfiguration(t *testing.T) {
 		}
 		return reports
 	}
-	require.Zero(t, install(4, founders(3).Voters), "the lost member still counts")
+	require.Zero(t, install(4, initialMembers(3).Voters), "the lost member still counts")
 	require.Equal(t, 1, install(8, nil))
 	require.Equal(t, 1, install(12, nil))
 	r.start(r.h.Crash(), 12)

@@ -17,7 +17,7 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// solo is the only running orderer of three, and its shell. The checkpoint interval is 4.
+// solo runs a single orderer of a cluster of three, and acts as its shell. The checkpoint interval is 4.
 type solo struct {
 	smr.Shell
 	id              protocols.NodeID
@@ -91,7 +91,7 @@ func (r *solo) replicate(n int) {
 }
 
 func (r *solo) snapshot(index uint64) *Snapshot {
-	return &Snapshot{Head: r.head(0, 2), Index: index, IndexTerm: 1, Members: founders(3), Digest: stateDigest}
+	return &Snapshot{Head: r.head(0, 2), Index: index, IndexTerm: 1, Members: initialMembers(3), Digest: stateDigest}
 }
 
 func TestOrdererAnswersOnlyReplicas(t *testing.T) {
@@ -155,10 +155,10 @@ func TestInvalidSnapshotIsIgnored(t *testing.T) {
 }
 
 func TestJoinNeedsNewIncarnation(t *testing.T) {
-	for name, life := range map[string]uint64{"valid": 1, "current member": 0, "out of range": 1 << 32} {
+	for name, incarnation := range map[string]uint64{"valid": 1, "current member": 0, "out of range": 1 << 32} {
 		r := newLeader()
 		before := len(r.h.Records)
-		r.receive(1, &Join{Life: life})
+		r.receive(1, &Join{Life: incarnation})
 		require.Equal(t, name == "valid", len(r.h.Records) > before, name)
 	}
 }

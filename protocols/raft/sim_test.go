@@ -37,7 +37,7 @@ type setup struct {
 	bug        func(*Orderer) zoo.Rule
 	top        *topology.Topology
 	reply      int // bytes
-	liars      actors
+	byzantine  actors
 }
 
 func newWorld(t testing.TB, s setup) *world {
@@ -45,13 +45,13 @@ func newWorld(t testing.TB, s setup) *world {
 	w := &world{orderers: make(map[protocols.NodeID]*Orderer), replicas: make(map[protocols.NodeID]*smr.Replica)}
 	w.World = cluster.New(t, cluster.Setup{
 		Entry: EtcdProtocol(), N: s.n, F: (s.n - 1) / 2, Clients: s.clients, PerClient: s.perClient, ReplyBytes: s.reply, Seed: s.seed,
-		Options: s.options, Topology: s.top, Config: s.config, Liars: s.liars,
+		Options: s.options, Topology: s.top, Config: s.config, Liars: s.byzantine,
 		Replica: func(c *protocols.Config) []protocols.Node {
 			o := NewOrderer(Configure(c))
 			x := smr.NewReplica(c, o, replicaOptions(c))
 			w.orderers[c.Self], w.replicas[c.Self] = o, x
 			if s.bug != nil {
-				return o.breaking(x, s.bug)
+				return o.injectBug(x, s.bug)
 			}
 			return []protocols.Node{x}
 		},
@@ -59,8 +59,7 @@ func newWorld(t testing.TB, s setup) *world {
 	return w
 }
 
-// finish runs on until all operations are answered, at most for d, and requires that they
-// are and that no invariant was broken.
+// finish runs for at most d. It requires that all operations are answered and no invariant is violated.
 func (w *world) finish(t testing.TB, d time.Duration) {
 	t.Helper()
 	if !w.Answered(t, d, w.Want()) {
@@ -69,13 +68,13 @@ func (w *world) finish(t testing.TB, d time.Duration) {
 	w.Finish(t, 0)
 }
 
-// settle requires that all replicas come to where the first is, as members.
-func (w *world) settle(t testing.TB) {
+// requireConverged requires that all replicas are members and reach the state of replica 0.
+func (w *world) requireConverged(t testing.TB) {
 	t.Helper()
 	w.Run(t, 10*time.Second)
 	for i := range protocols.NodeID(len(w.orderers)) {
 		o := w.orderers[i]
-		require.NoError(t, o.dead)
+		require.NoError(t, o.fatalErr)
 		require.True(t, o.joined(), w.state())
 		require.Equal(t, w.orderers[0].delivered, o.delivered, w.state())
 		require.Equal(t, w.replicas[0].Executor().Application().Root(), w.replicas[i].Executor().Application().Root())
@@ -86,7 +85,7 @@ func (w *world) state() string {
 	s := ""
 	for i := range protocols.NodeID(len(w.orderers)) {
 		o := w.orderers[i]
-		s += fmt.Sprintf("replica %d: member %x of %x, term %d, leader %d, delivered %d applied %d log %d..%d durable %d dead %v; ", i, o.self, o.members.Voters, o.term, o.leader, o.delivered, o.applied, o.log.prev, o.log.last(), o.durable, o.dead)
+		s += fmt.Sprintf("replica %d: member %x of %x, term %d, leader %d, delivered %d applied %d log %d..%d durable %d dead %v; ", i, o.self, o.members.Voters, o.term, o.leader, o.delivered, o.applied, o.log.prev, o.log.last(), o.durable, o.fatalErr)
 	}
 	return s
 }

@@ -9,24 +9,24 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// send sends what Raft says to a member.
+// send sends a message of the library to a member.
 func (o *Orderer) send(m *raftpb.Message) {
 	to, _ := replicaOf(m.GetTo())
 	if m.GetTo() == 0 || int(to) >= o.cfg.N {
 		return
 	}
-	out := wire(m)
+	out := toWire(m)
 	if out == nil {
 		return
 	}
 	if m.GetType() == raftpb.MsgVoteResp && !m.GetReject() {
-		o.heard = o.env.Now()
+		o.lastContact = o.env.Now()
 	}
 	o.env.Send(to, out)
 }
 
-// wire returns the message for what Raft says, nil if it has none.
-func wire(m *raftpb.Message) protocols.WireMessage {
+// toWire converts a message of the library to a wire message, or returns nil for an unsupported type.
+func toWire(m *raftpb.Message) protocols.WireMessage {
 	head := Head{From: m.GetFrom(), To: m.GetTo(), Term: m.GetTerm()}
 	switch m.GetType() {
 	case raftpb.MsgVote, raftpb.MsgPreVote:
@@ -53,12 +53,12 @@ func wire(m *raftpb.Message) protocols.WireMessage {
 			Digest: protocols.Digest(m.GetSnapshot().GetData()),
 		}
 	}
-	return nil // nothing else is used
+	return nil // no other message type is used
 }
 
-// message returns what Raft is told of a message, nil if nothing: it is for another life
-// of this replica, of another replica than it says, or cannot be.
-func (o *Orderer) message(from protocols.NodeID, m protocols.Message) *raftpb.Message {
+// fromWire converts a wire message for the library. It returns nil if the message is addressed to another incarnation
+// of this replica, names the wrong sender, or is invalid.
+func (o *Orderer) fromWire(from protocols.NodeID, m protocols.Message) *raftpb.Message {
 	begin := func(h Head, t raftpb.MessageType) *raftpb.Message {
 		if id, _ := replicaOf(h.From); h.From == 0 || id != from || h.To != o.self || h.Term == 0 {
 			return nil
@@ -115,8 +115,8 @@ func (o *Orderer) message(from protocols.NodeID, m protocols.Message) *raftpb.Me
 	return nil
 }
 
-// appendable reports whether the entries of an APPEND can be of one log: their terms do
-// not fall, and their kinds are known.
+// appendable reports whether the entries of an APPEND form a valid log: their terms do not decrease, and their kinds
+// are known.
 func (o *Orderer) appendable(m *Append) bool {
 	term := m.LogTerm
 	for i := range m.Entries {

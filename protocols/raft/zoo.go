@@ -15,37 +15,37 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// Mistakes are etcd-raft with one rule broken, each by a change to what a correct orderer is told, sends, logs
-// or knows after a step.
+// Mistakes returns variants of etcd-raft, each with one injected bug. A bug changes a correct orderer's input, output,
+// log records or state after a step.
 func Mistakes() []zoo.Mistake {
 	all := []zoo.Mistake{
 		{
 			Name: "etcd-raft-hasty", Wrong: "the leader executes an entry when it appends it",
-			Breaks: "agreement", Source: zoo.Own, NewReplica: mistaken(hasty),
+			Breaks: "agreement", Source: zoo.Own, NewReplica: withBug(hasty),
 		},
 		{
 			Name: "etcd-raft-old-terms", Wrong: "an entry of an earlier term is committed when a majority has copies",
-			Breaks: "agreement", Source: "Ongaro, Ousterhout, ATC 2014, figure 8", NewReplica: mistaken(oldTerms),
+			Breaks: "agreement", Source: "Ongaro, Ousterhout, ATC 2014, figure 8", NewReplica: withBug(oldTerms),
 		},
 		{
 			Name: "etcd-raft-lost-votes", Wrong: "term and vote are not durable",
-			Breaks: "agreement", Source: zoo.Own, NewReplica: mistaken(lostVotes),
+			Breaks: "agreement", Source: zoo.Own, NewReplica: withBug(lostVotes),
 		},
 		{
 			Name: "etcd-raft-lost-entries", Wrong: "entries are not durable",
-			Breaks: "agreement", Source: zoo.Own, NewReplica: mistaken(lostEntries),
+			Breaks: "agreement", Source: zoo.Own, NewReplica: withBug(lostEntries),
 		},
 		{
 			Name: "etcd-raft-same-member", Wrong: "a replica that lost its disk rejoins under its old member ID",
-			Breaks: "agreement", Source: "Michael et al., DISC 2017 (Paxos Made Live, JPaxos)", NewReplica: mistaken(sameMember),
+			Breaks: "agreement", Source: "Michael et al., DISC 2017 (Paxos Made Live, JPaxos)", NewReplica: withBug(sameMember),
 		},
 		{
 			Name: "etcd-raft-lone-leader", Wrong: "a leader cut off from the majority does not step down, and its followers vote for no other candidate (PreVote without CheckQuorum)",
-			Breaks: "liveness", Source: "Howard, Abraham, Decentralized Thoughts 2020", NewReplica: mistaken(loneLeader),
+			Breaks: "liveness", Source: "Howard, Abraham, Decentralized Thoughts 2020", NewReplica: withBug(loneLeader),
 		},
 		{
 			Name: "etcd-raft-rebels", Wrong: "a replica cut off from the leader deposes it although others can reach it (neither PreVote nor CheckQuorum)",
-			Breaks: "liveness", Source: "Howard, Abraham, Decentralized Thoughts 2020", NewReplica: mistaken(rebels),
+			Breaks: "liveness", Source: "Howard, Abraham, Decentralized Thoughts 2020", NewReplica: withBug(rebels),
 			Hidden: "each leader serves some requests before it is deposed, so only throughput suffers",
 		},
 	}
@@ -55,20 +55,20 @@ func Mistakes() []zoo.Mistake {
 	return all
 }
 
-// mistaken returns a constructor of replicas whose orderers break a rule.
-func mistaken(rule func(o *Orderer) zoo.Rule) func(*protocols.Config) []protocols.Node {
+// withBug returns a constructor of replicas whose orderers break a rule.
+func withBug(rule func(o *Orderer) zoo.Rule) func(*protocols.Config) []protocols.Node {
 	return func(c *protocols.Config) []protocols.Node {
 		o := NewOrderer(Configure(c))
-		return o.breaking(smr.NewReplica(c, o, replicaOptions(c)), rule)
+		return o.injectBug(smr.NewReplica(c, o, replicaOptions(c)), rule)
 	}
 }
 
-// breaking puts a rule around the replica of this orderer.
-func (o *Orderer) breaking(x *smr.Replica, rule func(o *Orderer) zoo.Rule) []protocols.Node {
+// injectBug wraps this orderer's replica in a faulty rule.
+func (o *Orderer) injectBug(x *smr.Replica, rule func(o *Orderer) zoo.Rule) []protocols.Node {
 	r := rule(o)
 	if after := r.After; after != nil {
 		r.After = func() {
-			if o.node != nil && o.dead == nil {
+			if o.node != nil && o.fatalErr == nil {
 				after()
 			}
 		}
@@ -76,8 +76,8 @@ func (o *Orderer) breaking(x *smr.Replica, rule func(o *Orderer) zoo.Rule) []pro
 	return zoo.Replica(r, x)
 }
 
-// deliverTo hands entries over that are not known to be committed. Changes of members and checkpoints wait: Raft
-// needs the entries that a checkpoint replaces.
+// deliverTo delivers entries that are not known to be committed. It stops at membership changes and checkpoints: Raft
+// still needs the entries that a checkpoint would replace.
 func (o *Orderer) deliverTo(slot uint64) {
 	for o.leads && o.delivered < min(slot, o.log.last()) {
 		e := o.log.entries[o.delivered-o.log.prev]
@@ -92,8 +92,9 @@ func hasty(o *Orderer) zoo.Rule {
 	return zoo.Rule{After: func() { o.deliverTo(o.log.last()) }}
 }
 
-// oldTerms shows only while a majority has the old entries and no entry of the new term. A leader may take its time:
-// this one sends one entry at a time, and none of its own term for four election timeouts.
+// oldTerms commits entries of earlier terms by counting copies. The bug shows only while a majority has the old entries
+// but no entry of the new term. To prolong that state, the leader uses legal delays: it sends one entry at a time, and
+// none of its own term for four election timeouts.
 func oldTerms(o *Orderer) zoo.Rule {
 	term, since := uint64(0), protocols.Time(0)
 	return zoo.Rule{
@@ -144,8 +145,8 @@ func lostEntries(*Orderer) zoo.Rule {
 	}}
 }
 
-// reply tells Raft that each other member answered.
-func (o *Orderer) reply(t raftpb.MessageType, term uint64) {
+// fakeReplies passes the library a fabricated response from every other member.
+func (o *Orderer) fakeReplies(t raftpb.MessageType, term uint64) {
 	for _, v := range o.members.Voters {
 		if v != o.self {
 			_ = o.node.Step(&raftpb.Message{Type: t.Enum(), From: proto.Uint64(v), To: proto.Uint64(o.self), Term: proto.Uint64(term)})
@@ -159,31 +160,31 @@ func loneLeader(o *Orderer) zoo.Rule {
 	return zoo.Rule{After: func() {
 		if now := o.env.Now(); o.leads && now.Sub(last) >= o.cfg.Election/2 {
 			last = now
-			o.reply(raftpb.MsgHeartbeatResp, o.term)
+			o.fakeReplies(raftpb.MsgHeartbeatResp, o.term)
 		}
 	}}
 }
 
 func rebels(o *Orderer) zoo.Rule {
-	asks := uint64(0) // the term of a pre-vote that is under way
+	preVoteTerm := uint64(0) // the term of a pre-vote that is under way
 	return zoo.Rule{
 		Receive: func(_ *protocols.Envelope, m protocols.Message, next func(protocols.Message)) {
 			if v, ok := m.(*RequestVote); ok && !v.Pre && o.node != nil && !o.leads {
-				_ = o.node.ForgetLeader() // whom it would be faithful to
+				_ = o.node.ForgetLeader() // otherwise the library would ignore the request
 			}
 			next(m)
 		},
 		Send: func(_ protocols.Env, _ protocols.Group, m protocols.WireMessage) protocols.WireMessage {
 			if v, ok := m.(*RequestVote); ok && v.Pre {
-				asks = v.Head.Term
+				preVoteTerm = v.Head.Term
 				return nil
 			}
 			return m
 		},
 		After: func() {
-			if term := asks; term > 0 {
-				asks = 0
-				o.reply(raftpb.MsgPreVoteResp, term)
+			if term := preVoteTerm; term > 0 {
+				preVoteTerm = 0
+				o.fakeReplies(raftpb.MsgPreVoteResp, term)
 			}
 		},
 	}

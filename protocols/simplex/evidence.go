@@ -94,7 +94,8 @@ func (e *evidence) onVote(at protocols.Time, voter protocols.NodeID, kind blockc
 	if !e.checked(voter) {
 		return
 	}
-	if ref.View > e.top+observedViews { // only unknown replicas have voted for long, and their proposals were dropped
+	// for many views only unchecked replicas voted, and their proposals were not recorded
+	if ref.View > e.top+observedViews {
 		clear(e.views)
 		e.floor = ref.View + observedViews
 	}
@@ -144,7 +145,7 @@ func (e *evidence) count(condition func(protocols.NodeID) bool) (n int) {
 	return n
 }
 
-// mayHave reports whether a subject may have a number of votes. A zero id matches every block.
+// mayHave reports whether a subject may have received at least threshold votes. A zero ID matches every block.
 func (e *evidence) mayHave(threshold int, kind blockchain.Kind, ref blockchain.Ref) bool {
 	votes := e.at(ref.View).votes[kind]
 	return ref.View < max(e.floor, 1) || threshold <= e.count(func(voter protocols.NodeID) bool {

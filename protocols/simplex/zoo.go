@@ -13,7 +13,7 @@ import (
 	"github.com/edgebft/edgebft/protocols/kit/blockchain"
 )
 
-// Mistakes are Simplex and Minimmit with one rule broken.
+// Mistakes returns variants of Simplex and Minimmit, each with one injected bug.
 func Mistakes() []zoo.Mistake {
 	return []zoo.Mistake{
 		{

@@ -64,10 +64,10 @@ func Protocol() protocols.Entry {
 type Orderer struct {
 	phases.Engine
 	kit       *kit.Replica
-	view      uint64          // of round 0 of the present slot
-	next      int             // the first replica that may lead then
-	blacklist protocols.Group // the oldest first
-	order     protocols.Group // the others, from next on
+	view      uint64          // the view of round 0 of the current slot
+	next      int             // the first candidate for primary in that round
+	blacklist protocols.Group // oldest first
+	order     protocols.Group // the replicas that are not blacklisted, starting at next
 }
 
 var (
@@ -79,14 +79,14 @@ func newProtocol(r *kit.Replica) kit.Protocol {
 	o := &Orderer{kit: r}
 	p := phases.New(r, &o.Engine, o)
 	o.NoteMax = 8 + 2*(r.F+1)
-	o.line()
+	o.updateOrder()
 	return p
 }
 
 func newOrderer(c *protocols.Config) *Orderer { return phases.NewOrderer[*Orderer](c, newProtocol) }
 
-// line puts the replicas that may lead in their order.
-func (o *Orderer) line() {
+// updateOrder recomputes the order in which the eligible replicas become primary.
+func (o *Orderer) updateOrder() {
 	o.order = slices.DeleteFunc(slices.Concat(o.Replicas[o.next:], o.Replicas[:o.next]), func(id protocols.NodeID) bool { return slices.Contains(o.blacklist, id) })
 }
 
@@ -113,14 +113,15 @@ func (o *Orderer) Judge(v *phases.Value) phases.Verdict {
 	return phases.Good
 }
 
-// Apply implements phases.Rules: the primaries before that of the value enter the blacklist, and the one after it is next.
+// Apply implements phases.Rules. It blacklists the primaries that were skipped before the value was proposed. The
+// replica after the proposer is the next candidate for primary.
 func (o *Orderer) Apply(v *phases.Value) {
 	for round := v.Round - min(v.Round, uint64(o.F)); round < v.Round; round++ {
 		o.blacklist = append(o.blacklist, o.Leader(round))
 	}
 	o.blacklist = o.blacklist[max(len(o.blacklist)-o.F, 0):]
 	o.view, o.next = o.view+v.Round+1, int(o.Leader(v.Round)+1)%o.N
-	o.line()
+	o.updateOrder()
 }
 
 // Save implements phases.Rules.
@@ -138,10 +139,10 @@ func (o *Orderer) Load(note []byte) {
 	for id := range slices.Chunk(note[10:], 2) {
 		o.blacklist = append(o.blacklist, protocols.NodeID(binary.BigEndian.Uint16(id)))
 	}
-	o.line()
+	o.updateOrder()
 }
 
-// Act implements phases.Rules; Spinning has no part of its own.
+// Act implements phases.Rules; Spinning has no additional rules.
 func (*Orderer) Act() {}
 
 // Active implements phases.Rules.

@@ -13,7 +13,8 @@ import (
 	"github.com/edgebft/edgebft/test/cluster"
 )
 
-// The primary changes with every batch. A dead one costs one S_timeout and is passed over from then on, also by a replica that has restarted.
+// The primary changes with every batch. A crashed primary costs one S_timeout and is skipped from then on, even by a
+// replica that has restarted.
 func TestBlacklist(t *testing.T) {
 	var primaries []protocols.NodeID
 	taps := map[protocols.NodeID]protocols.Adversary{}
@@ -35,7 +36,7 @@ func TestBlacklist(t *testing.T) {
 	require.Len(t, log.Of(protocols.EventSuspect).At(0), 1)
 }
 
-// The list has the last f that were passed over.
+// The blacklist holds the last f skipped primaries.
 func TestBlacklistIsBounded(t *testing.T) {
 	options, err := protocols.ResolveOptions(Protocol().Options, nil)
 	require.NoError(t, err)
@@ -45,9 +46,9 @@ func TestBlacklistIsBounded(t *testing.T) {
 	o.Apply(&phases.Value{Round: 1})
 	require.Equal(t, protocols.Group{2, 4}, o.blacklist)
 	require.Equal(t, protocols.Group{6, 0, 1, 3, 5}, o.order)
-	again := newOrderer(o.Config.Config)
-	again.Load(o.Save())
-	require.Equal(t, []any{o.view, o.order}, []any{again.view, again.order})
+	restored := newOrderer(o.Config.Config)
+	restored.Load(o.Save())
+	require.Equal(t, []any{o.view, o.order}, []any{restored.view, restored.order})
 }
 
 // A primary that stays just below S_timeout is never blacklisted, and one batch in four takes that long.
@@ -57,9 +58,9 @@ func TestSlowPrimary(t *testing.T) {
 	require.NoError(t, err)
 	own, err := protocols.ResolveOptions(e.Attacks[0].Options, nil)
 	require.NoError(t, err)
-	liar := e.Attacks[0].New(&protocols.Config{N: 4, F: 1, Replicas: protocols.Replicas(4), Options: options}, own, protocols.Group{0})
+	attacker := e.Attacks[0].New(&protocols.Config{N: 4, F: 1, Replicas: protocols.Replicas(4), Options: options}, own, protocols.Group{0})
 	var log cluster.Events
-	w := cluster.New(t, cluster.Setup{Entry: e, Clients: 1, PerClient: 12, Options: set, Liars: map[protocols.NodeID]protocols.Adversary{0: liar}, Config: log.Watch})
+	w := cluster.New(t, cluster.Setup{Entry: e, Clients: 1, PerClient: 12, Options: set, Liars: map[protocols.NodeID]protocols.Adversary{0: attacker}, Config: log.Watch})
 	w.Finish(t, time.Minute)
 	require.Empty(t, log.Of(protocols.EventSuspect))
 	require.Equal(t, (12*5+3*90)*cluster.Hop, time.Duration(w.Samples[11].Finished).Round(cluster.Hop))

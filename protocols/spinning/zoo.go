@@ -7,7 +7,7 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Mistakes are Spinning with one rule broken.
+// Mistakes returns variants of Spinning, each with one injected bug.
 func Mistakes() []zoo.Mistake {
 	return []zoo.Mistake{{
 		Name: "spinning-forgetful", Of: Protocol(), Wrong: "MERGE omits the prepared proposals", Breaks: "agreement", Source: zoo.Own,

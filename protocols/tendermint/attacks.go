@@ -8,15 +8,15 @@ import (
 	"github.com/edgebft/edgebft/protocols/internal/slots"
 )
 
-// attacks are what a Byzantine replica can do in Tendermint's own terms, with good signatures.
+// attacks returns the Tendermint-specific attacks. All their messages carry valid signatures.
 func attacks() (all []protocols.Attack) {
 	for _, a := range []struct {
 		name, doc string
 		does      traitor
 	}{
-		{"two-faced", "proposes two values in one round, and sends PREVOTE and PRECOMMIT for every value that it sees", traitor{twice: true, eager: true}},
+		{"two-faced", "proposes two values in one round, and sends PREVOTE and PRECOMMIT for every value that it sees", traitor{equivocate: true, voteForAll: true}},
 		{"lone-locks", "sends its votes for a value to one replica and nil votes to the others, so that they lock different values in different rounds", traitor{split: true}},
-		{"traitor", "combines two-faced and lone-locks, and proposes new values instead of the valid value", traitor{twice: true, eager: true, split: true}},
+		{"traitor", "combines two-faced and lone-locks, and proposes new values instead of the valid value", traitor{equivocate: true, voteForAll: true, split: true}},
 	} {
 		all = append(all, adversary.Own(a.name, a.doc, []protocols.Option{adversary.Rate(700, "attacks per 1,000 opportunities")}, messages,
 			func(_ *protocols.Config, o protocols.Options) adversary.Behaviour {
@@ -28,23 +28,23 @@ func attacks() (all []protocols.Attack) {
 	return all
 }
 
-// traitor runs an honest replica, changes what that sends, and adds to it.
+// traitor wraps a correct replica, modifies its outgoing messages, and sends additional messages.
 type traitor struct {
 	adversary.Honest
-	twice, eager, split bool
-	rate                int
+	equivocate, voteForAll, split bool
+	rate                          int
 }
 
 // Receive implements adversary.Behaviour.
 func (t *traitor) Receive(a *adversary.Actor, e *protocols.Envelope, m protocols.WireMessage) {
-	if p, ok := m.(*Proposal); ok && t.eager && a.Env(e.Path) != nil && a.Chance(t.rate) {
+	if p, ok := m.(*Proposal); ok && t.voteForAll && a.Env(e.Path) != nil && a.Chance(t.rate) {
 		to, _ := a.Split(a.Config().Replicas, func(protocols.NodeID) bool { return !t.split || a.Chance(600) })
-		back(a, a.Env(e.Path), to, p)
+		voteFor(a, a.Env(e.Path), to, p)
 	}
 }
 
-// back sends both votes for a proposal.
-func back(a *adversary.Actor, e protocols.Env, to protocols.Group, p *Proposal) {
+// voteFor sends both votes for a proposal.
+func voteFor(a *adversary.Actor, e protocols.Env, to protocols.Group, p *Proposal) {
 	v := Vote{Height: p.Height, Round: p.Round, ID: idOf(e.Auth(), p.Height, p.Requests)}
 	a.Pass(e, to, &Prevote{signed(e, TagPrevote, v)})
 	a.Pass(e, to, &Precommit{signed(e, TagPrecommit, v)})
@@ -65,12 +65,12 @@ func (t *traitor) Send(a *adversary.Actor, e protocols.Env, to protocols.Group, 
 	one, others := a.Split(to, func(id protocols.NodeID) bool { return id == favourite || !a.Outsider(id) })
 	switch m := m.(type) {
 	case *Proposal:
-		if t.twice {
+		if t.equivocate {
 			second := &Proposal{Height: m.Height, Round: m.Round, Requests: slots.Shorter(m.Requests)}
 			a.Pass(e, one, m)
-			back(a, e, one, m)
+			voteFor(a, e, one, m)
 			a.Pass(e, others, second)
-			back(a, e, others, second)
+			voteFor(a, e, others, second)
 			return
 		}
 	case *Prevote:

@@ -2,19 +2,19 @@
 
 // Package tendermint implements Tendermint without gossip: Buchman, Kwon, Milosevic, "The latest gossip on BFT
 // consensus", 2018. [Protocol] returns the registry entry. Requests, checkpoints, state transfer and retransmission are
-// those of package kit: a height is one slot.
+// those of package kit: a height is one slot. A polka is a quorum of PREVOTEs for one value, or for nil, in one round.
 //
 // # The paper's steps
 //
-//	StartRound, PROPOSAL              Orderer.enter, propose, onProposal
+//	StartRound, PROPOSAL              Orderer.enterRound, propose, onProposal
 //	PREVOTE, the rules for locks      Orderer.prevote
 //	polka, valid value, PRECOMMIT     Orderer.precommit
-//	the three timeouts                Orderer.wait, expire
+//	the three timeouts                Orderer.updateTimers, expire
 //	fast skip (not in the paper)      Orderer.skip
 //	decision in any round             Orderer.tryDecide, onDecision
-//	f+1 in a later round              Orderer.hear
-//	in place of gossip                Orderer.help, tellProposer, onPolka (POLKA, DECISION)
-//	restart, lost disk                Orderer.resume, graduate
+//	f+1 in a later round              Orderer.notePeerRound
+//	in place of gossip                Orderer.retransmit, sendPolka, onPolka (POLKA, DECISION)
+//	restart, lost disk                Orderer.resume, tryFinishRecovery
 //
 // # Decisions
 //

@@ -28,7 +28,7 @@ func Protocol() protocols.Entry {
 	return e
 }
 
-// idOf returns the id of a value whose requests are slots.Plain. It is never nil.
+// idOf returns the ID of a value. It is never zero, which stands for nil. The requests must satisfy slots.Base.Plain.
 func idOf(h protocols.Hasher, height uint64, batch []protocols.Request) protocols.Digest {
 	return kit.Subject(h, kit.BatchDigest(h, batch), height)
 }

@@ -9,23 +9,23 @@ import (
 	"github.com/edgebft/edgebft/protocols/kit"
 )
 
-// height has what a replica has heard of one height.
+// height holds the messages that a replica has received for one height.
 type height struct {
-	rounds  []*round // in no order
-	reached []uint64 // the last round in which each replica is known to be
-	heard   int      // replicas that have begun it
+	rounds       []*round // unordered
+	reached      []uint64 // per replica: its highest known round
+	participants int      // the number of replicas that have started the height
 }
 
-// round has the first proposal and the first votes of each replica.
+// round holds the first proposal of a round, and the first votes of each replica.
 type round struct {
 	number               uint64
 	proposal             *Proposal
-	id                   protocols.Digest // of its value
+	id                   protocols.Digest // the ID of the proposed value
 	prevotes, precommits kit.Votes
 	own                  [2]*Vote
 }
 
-// roundsKept is how many rounds up to the present one a replica counts votes for.
+// roundsKept is the number of rounds, up to the current round, for which a replica counts votes.
 const roundsKept = 4
 
 func newHeight(n int) *height { return &height{reached: make([]uint64, n)} }
@@ -39,22 +39,23 @@ func (h *height) round(number uint64) *round {
 	return nil
 }
 
-func (r *round) poll(t protocols.Tag) *kit.Votes {
+func (r *round) votesOf(t protocols.Tag) *kit.Votes {
 	if t == TagPrevote {
 		return &r.prevotes
 	}
 	return &r.precommits
 }
 
-// place returns where a message belongs, nil if it is of no use.
-func (o *Orderer) place(number, in uint64) *round {
-	h, present := o.at, o.now.Round
-	if number == o.now.Height+1 {
-		h, present = o.next, 1
-	} else if number != o.now.Height {
+// roundFor returns the state of a round at a height, creating it if necessary. It returns nil if messages for that
+// round are not kept.
+func (o *Orderer) roundFor(number, in uint64) *round {
+	h, currentRound := o.current, o.state.Round
+	if number == o.state.Height+1 {
+		h, currentRound = o.next, 1
+	} else if number != o.state.Height {
 		return nil
 	}
-	if in == 0 || in > present+1 || in+roundsKept <= present {
+	if in == 0 || in > currentRound+1 || in+roundsKept <= currentRound {
 		return nil
 	}
 	r := h.round(in)
@@ -65,40 +66,40 @@ func (o *Orderer) place(number, in uint64) *round {
 	return r
 }
 
-// hear notes that a replica is in a round, and follows f+1 that are in a later one.
-func (o *Orderer) hear(from protocols.NodeID, number, in uint64) {
-	h := o.at
+// notePeerRound records that a replica has reached a round, and joins a later round that f+1 replicas have reached.
+func (o *Orderer) notePeerRound(from protocols.NodeID, number, in uint64) {
+	h := o.current
 	switch {
-	case number > o.now.Height+1:
+	case number > o.state.Height+1:
 		o.kit.CatchUp(from)
 		return
-	case number > o.now.Height:
+	case number > o.state.Height:
 		h = o.next
-	case number < o.now.Height:
+	case number < o.state.Height:
 		return
 	}
 	if in <= h.reached[from] {
 		return
 	}
 	if h.reached[from] == 0 {
-		h.heard++
+		h.participants++
 	}
-	if h.reached[from] = in; h == o.at && in > o.now.Round {
-		o.follow()
+	if h.reached[from] = in; h == o.current && in > o.state.Round {
+		o.joinLaterRound()
 	}
 }
 
-func (o *Orderer) follow() {
-	if in := kit.KthHighest(o.at.reached, o.F+1); in > o.now.Round {
-		o.enter(in)
+func (o *Orderer) joinLaterRound() {
+	if in := kit.KthHighest(o.current.reached, o.F+1); in > o.state.Round {
+		o.enterRound(in)
 	}
 }
 
 // onProposal handles PROPOSAL.
 func (o *Orderer) onProposal(from protocols.NodeID, m *Proposal) {
 	o.skipper.Heard(from)
-	o.hear(from, m.Height, m.Round)
-	r := o.place(m.Height, m.Round)
+	o.notePeerRound(from, m.Height, m.Round)
+	r := o.roundFor(m.Height, m.Round)
 	if r == nil || r.proposal != nil || from != proposer(m.Height, m.Round, o.N) || m.Valid >= m.Round || !o.kit.WellFormed(m.Requests) {
 		return
 	}
@@ -108,16 +109,16 @@ func (o *Orderer) onProposal(from protocols.NodeID, m *Proposal) {
 	}
 }
 
-// onVote handles PREVOTE and PRECOMMIT. One that can change nothing is not checked.
+// onVote handles PREVOTE and PRECOMMIT. It skips verification if the vote cannot affect the outcome.
 func (o *Orderer) onVote(from protocols.NodeID, t protocols.Tag, v *Vote) {
 	o.skipper.Heard(from)
-	o.hear(from, v.Height, v.Round)
-	r := o.place(v.Height, v.Round)
-	if r == nil || r.poll(t).Has(from) {
+	o.notePeerRound(from, v.Height, v.Round)
+	r := o.roundFor(v.Height, v.Round)
+	if r == nil || r.votesOf(t).Has(from) {
 		return
 	}
-	if _, won := r.poll(t).Winner(o.Quorum); !won && o.kit.Verify(t, from, v.subject(o.Env.Auth()), v.Signature) {
-		r.poll(t).Add(from, v.ID, v.Signature)
+	if _, won := r.votesOf(t).Winner(o.Quorum); !won && o.kit.Verify(t, from, v.subject(o.Env.Auth()), v.Signature) {
+		r.votesOf(t).Add(from, v.ID, v.Signature)
 	}
 }
 
@@ -126,9 +127,10 @@ func (o *Orderer) certifies(t protocols.Tag, c *Certified, id protocols.Digest) 
 	return o.kit.VerifyCertificate(t, v.subject(o.Env.Auth()), &c.Votes, o.Quorum)
 }
 
-// onPolka handles POLKA. A valid value only says what to propose, so any later one will do.
+// onPolka handles POLKA. The valid value only determines the next proposal, so any polka of a later round may replace
+// it.
 func (o *Orderer) onPolka(from protocols.NodeID, c *Certified) {
-	if c.Height != o.now.Height || o.valid != nil && c.Round <= o.valid.Round || !o.kit.WellFormed(c.Requests) || !o.kit.AllowQuery(from) {
+	if c.Height != o.state.Height || o.valid != nil && c.Round <= o.valid.Round || !o.kit.WellFormed(c.Requests) || !o.kit.AllowQuery(from) {
 		return
 	}
 	if id := idOf(o.Env.Auth(), c.Height, c.Requests); o.certifies(TagPrevote, c, id) {
@@ -138,7 +140,7 @@ func (o *Orderer) onPolka(from protocols.NodeID, c *Certified) {
 
 // onDecision handles DECISION.
 func (o *Orderer) onDecision(from protocols.NodeID, m *Decision) {
-	if c := &m.Value; c.Height == o.now.Height && o.kit.WellFormed(c.Requests) {
+	if c := &m.Value; c.Height == o.state.Height && o.kit.WellFormed(c.Requests) {
 		if id := idOf(o.Env.Auth(), c.Height, c.Requests); o.certifies(TagPrecommit, c, id) {
 			o.decide(m, id)
 			o.kit.ContinueCatchUp(from)
@@ -146,29 +148,29 @@ func (o *Orderer) onDecision(from protocols.NodeID, m *Decision) {
 	}
 }
 
-// requestsOf returns the value with an id, if it is here.
+// requestsOf returns the requests of the value with the given ID, if this replica has them.
 func (o *Orderer) requestsOf(id protocols.Digest) ([]protocols.Request, bool) {
 	if o.valid != nil && o.valid.id == id {
 		return o.valid.Requests, true
 	}
-	if at := slices.IndexFunc(o.at.rounds, func(r *round) bool { return r.proposal != nil && r.id == id }); at >= 0 {
-		return o.at.rounds[at].proposal.Requests, true
+	if at := slices.IndexFunc(o.current.rounds, func(r *round) bool { return r.proposal != nil && r.id == id }); at >= 0 {
+		return o.current.rounds[at].proposal.Requests, true
 	}
 	return nil, false
 }
 
-// help sends a replica the decisions that it lacks, or what this one has said in its round.
-func (o *Orderer) help(to protocols.NodeID, s kit.Status) {
-	if s.Position < o.now.Height {
+// retransmit sends a peer the decisions that it lacks, or this replica's messages of the current round.
+func (o *Orderer) retransmit(to protocols.NodeID, s kit.Status) {
+	if s.Position < o.state.Height {
 		o.kit.SendDecisions(to, s.Decided)
 	}
-	if s.Position != o.now.Height {
+	if s.Position != o.state.Height {
 		return
 	}
 	if s.Detail[0] > 1 {
-		o.hear(to, s.Position, s.Detail[0])
+		o.notePeerRound(to, s.Position, s.Detail[0])
 	}
-	r := o.at.round(o.now.Round)
+	r := o.current.round(o.state.Round)
 	if r == nil || s.Detail[0] > r.number {
 		return
 	}

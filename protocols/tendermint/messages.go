@@ -31,7 +31,8 @@ const (
 	TagPromise
 )
 
-// Proposal (PROPOSAL) is a value for a round. Rounds count from 1 here, so that 0 is none: Valid is the round of Polka, if the value had one.
+// Proposal (PROPOSAL) proposes a value for a round. Rounds count from 1. Valid is the round of the value's Polka, or 0
+// for a new value.
 type Proposal struct {
 	Height, Round uint64
 	Requests      []protocols.Request `msg:",limit=8192"`
@@ -39,7 +40,7 @@ type Proposal struct {
 	Polka         kit.Certificate
 }
 
-// Vote is for the id of a value; the zero id is nil.
+// Vote is a signed vote for the value with the given ID. The zero ID is a vote for nil.
 type Vote struct {
 	Height, Round uint64
 	ID            protocols.Digest
@@ -62,10 +63,10 @@ type Certified struct {
 // Polka (POLKA) is a value with its PREVOTEs.
 type Polka struct{ Value Certified }
 
-// Decision (DECISION) is a value with its PRECOMMITs, and the record of a height.
+// Decision (DECISION) is a value with its PRECOMMITs. It is also the log record of a decided height.
 type Decision struct{ Value Certified }
 
-// Promise is the record of what a replica has signed in its last round.
+// Promise is the log record of the messages that a replica has signed in its latest round.
 type Promise struct {
 	Height, Round       uint64
 	Step                uint8
@@ -73,7 +74,7 @@ type Promise struct {
 	Prevoted, Committed protocols.Digest
 	LockRound           uint64
 	Lock                protocols.Digest
-	// Valid is the valid value, if no earlier record has it.
+	// Valid is the paper's validValue. It is omitted if an earlier record contains it.
 	Valid []Certified `msg:",limit=1"`
 }
 

@@ -13,17 +13,18 @@ import (
 type Orderer struct {
 	slots.Base
 	kit *kit.Replica
-	// now is the height, the round and what this replica has signed there; its Valid is empty.
-	now     Promise
-	valid   *value
-	logged  *value // the valid value in the log
-	told    uint64 // the round whose proposer has it
-	at      *height
-	next    *height
-	earlier Promise // of an earlier life, for a height that this one has not reached
-	timers  [steps]*kit.Timer
-	pause   *kit.Timer
-	skipper kit.FastSkip
+	// state holds the current height and round, and the messages that this replica has signed in that round. Its Valid
+	// field stays empty.
+	state        Promise
+	valid        *value
+	logged       *value // the valid value in the log
+	polkaSentFor uint64 // the round whose proposer has been sent the valid value
+	current      *height
+	next         *height
+	recovered    Promise // logged before a restart, for a height that this incarnation has not reached
+	timers       [steps]*kit.Timer
+	pause        *kit.Timer
+	skipper      kit.FastSkip
 }
 
 // Steps of a round.
@@ -34,7 +35,7 @@ const (
 	steps
 )
 
-// value is one with its id; its votes are a polka, or none.
+// value is a proposed value with its ID. Its votes are either a polka or empty.
 type value struct {
 	Certified
 	id protocols.Digest
@@ -46,7 +47,7 @@ var (
 )
 
 func newProtocol(r *kit.Replica) kit.Protocol {
-	o := &Orderer{kit: r, now: Promise{Height: 1, Round: 1}, at: newHeight(r.N), next: newHeight(r.N)}
+	o := &Orderer{kit: r, state: Promise{Height: 1, Round: 1}, current: newHeight(r.N), next: newHeight(r.N)}
 	slots.Embed(r, &o.Base, o)
 	for step := range steps {
 		o.timers[step] = r.NewTimer(func() { o.expire(step) })
@@ -66,38 +67,38 @@ func (p *protocol) Start(votes []protocols.Record) {
 	o := (*Orderer)(p)
 	for _, r := range votes {
 		if m, ok := r.Message.(*Promise); ok {
-			before := o.earlier
-			if o.earlier = *m; len(m.Valid) == 0 && before.Height == m.Height {
-				o.earlier.Valid = before.Valid
+			before := o.recovered
+			if o.recovered = *m; len(m.Valid) == 0 && before.Height == m.Height {
+				o.recovered.Valid = before.Valid
 			}
 		}
 	}
 	o.resume()
 }
 
-// resume takes up the promises of an earlier life when their height has come.
+// resume restores the votes of an earlier incarnation once the replica has reached their height.
 func (o *Orderer) resume() {
-	if o.earlier.Height != o.now.Height {
+	if o.recovered.Height != o.state.Height {
 		return
 	}
-	o.now, o.earlier = o.earlier, Promise{}
-	for _, c := range o.now.Valid {
+	o.state, o.recovered = o.recovered, Promise{}
+	for _, c := range o.state.Valid {
 		o.valid = &value{c, idOf(o.Env.Auth(), c.Height, c.Requests)}
 	}
-	o.now.Valid, o.logged = nil, o.valid
-	if o.now.Step >= stepPrevote {
-		o.cast(TagPrevote, o.now.Prevoted)
+	o.state.Valid, o.logged = nil, o.valid
+	if o.state.Step >= stepPrevote {
+		o.castVote(TagPrevote, o.state.Prevoted)
 	}
-	if o.now.Step >= stepPrecommit {
-		o.cast(TagPrecommit, o.now.Committed)
+	if o.state.Step >= stepPrecommit {
+		o.castVote(TagPrecommit, o.state.Committed)
 	}
 }
 
-// View implements smr.Orderer. It is the number whose remainder names the proposer.
-func (o *Orderer) View() uint64 { return o.now.Height + o.now.Round - 2 }
+// View implements smr.Orderer. The view modulo n is the proposer.
+func (o *Orderer) View() uint64 { return o.state.Height + o.state.Round - 2 }
 
 // Primary implements smr.Orderer.
-func (o *Orderer) Primary() protocols.NodeID { return proposer(o.now.Height, o.now.Round, o.N) }
+func (o *Orderer) Primary() protocols.NodeID { return proposer(o.state.Height, o.state.Round, o.N) }
 
 func proposer(height, round uint64, n int) protocols.NodeID {
 	return protocols.NodeID((height + round - 2) % uint64(n))
@@ -120,17 +121,19 @@ func (p *protocol) Receive(from protocols.NodeID, m protocols.Message) {
 	}
 }
 
-// mute reports whether this replica may sign nothing at its height.
-func (o *Orderer) mute() bool { return o.kit.Recovering() || o.earlier.Height > o.now.Height }
-
-// begun reports whether the height is under way, here or at a correct replica.
-func (o *Orderer) begun() bool {
-	return o.now.Round > 1 || o.now.Step > stepPropose || o.at.heard > o.F || o.next.heard > o.F || o.earlier.Height > o.now.Height
+// mustNotVote reports whether this replica must not sign anything at the current height.
+func (o *Orderer) mustNotVote() bool {
+	return o.kit.Recovering() || o.recovered.Height > o.state.Height
 }
 
-// promise logs what this replica is about to sign.
-func (o *Orderer) promise() {
-	m := o.now
+// heightStarted reports whether this replica or another correct replica has started work on the current height.
+func (o *Orderer) heightStarted() bool {
+	return o.state.Round > 1 || o.state.Step > stepPropose || o.current.participants > o.F || o.next.participants > o.F || o.recovered.Height > o.state.Height
+}
+
+// persist logs the voting state before this replica signs a message.
+func (o *Orderer) persist() {
+	m := o.state
 	whole := func() protocols.WireMessage {
 		if o.valid != nil {
 			m.Valid = []Certified{o.valid.Certified}
@@ -144,23 +147,23 @@ func (o *Orderer) promise() {
 	o.kit.Persist(&m, whole)
 }
 
-// graduate ends the silence of a replica that lost its disk.
-func (o *Orderer) graduate() {
-	if horizon, ok := o.kit.RecoveryHorizon(); ok && o.now.Height-1 > horizon {
+// tryFinishRecovery lets a replica that lost its disk resume voting, once that is safe.
+func (o *Orderer) tryFinishRecovery() {
+	if horizon, ok := o.kit.RecoveryHorizon(); ok && o.state.Height-1 > horizon {
 		o.kit.FinishRecovery()
 	}
 }
 
 // Bounds implements protocols.Bounded.
 func (o *Orderer) Bounds(dst []protocols.Bound) []protocols.Bound {
-	return append(o.Base.Bounds(dst), slots.Bound("rounds with votes", len(o.at.rounds)+len(o.next.rounds), roundsKept+3))
+	return append(o.Base.Bounds(dst), slots.Bound("rounds with votes", len(o.current.rounds)+len(o.next.rounds), roundsKept+3))
 }
 
 // protocol is the Orderer as a kit.Protocol.
 type protocol Orderer
 
 func (p *protocol) Step()      { (*Orderer)(p).step() }
-func (p *protocol) Busy() bool { return (*Orderer)(p).begun() }
+func (p *protocol) Busy() bool { return (*Orderer)(p).heightStarted() }
 
 func (p *protocol) View() (uint64, protocols.NodeID) {
 	return (*Orderer)(p).View(), (*Orderer)(p).Primary()
@@ -168,13 +171,13 @@ func (p *protocol) View() (uint64, protocols.NodeID) {
 
 func (p *protocol) Position() (uint64, [2]uint64) {
 	proposed := uint64(0)
-	if r := p.at.round(p.now.Round); r != nil && r.proposal != nil {
+	if r := p.current.round(p.state.Round); r != nil && r.proposal != nil {
 		proposed = 1
 	}
-	return p.now.Height, [2]uint64{p.now.Round, proposed}
+	return p.state.Height, [2]uint64{p.state.Round, proposed}
 }
 
-func (p *protocol) Retransmit(to protocols.NodeID, s kit.Status) { (*Orderer)(p).help(to, s) }
+func (p *protocol) Retransmit(to protocols.NodeID, s kit.Status) { (*Orderer)(p).retransmit(to, s) }
 func (*protocol) Checkpoint() []byte                             { return nil }
 func (*protocol) NewDecision() protocols.WireMessage             { return new(Decision) }
 
@@ -184,7 +187,7 @@ func (p *protocol) Restore([]byte) {
 }
 
 func (p *protocol) Replay(record protocols.WireMessage) {
-	if m, ok := record.(*Decision); ok && m.Value.Height == p.now.Height {
+	if m, ok := record.(*Decision); ok && m.Value.Height == p.state.Height {
 		(*Orderer)(p).decide(m, idOf(p.Env.Auth(), m.Value.Height, m.Value.Requests))
 	}
 }

@@ -15,23 +15,23 @@ func (o *Orderer) step() {
 	for o.tryDecide() {
 	}
 	for !o.pause.Running() {
-		o.graduate()
-		r := o.place(o.now.Height, o.now.Round)
-		if o.mute() || !o.propose(r) && !o.prevote(r) && !o.precommit(r) && !o.tryDecide() && !o.skip(r) {
-			o.wait(r)
+		o.tryFinishRecovery()
+		r := o.roundFor(o.state.Height, o.state.Round)
+		if o.mustNotVote() || !o.propose(r) && !o.prevote(r) && !o.precommit(r) && !o.tryDecide() && !o.skip(r) {
+			o.updateTimers(r)
 			return
 		}
 	}
 }
 
-// begin begins a height.
+// begin starts the height with the given number.
 func (o *Orderer) begin(number uint64) {
-	o.now, o.valid, o.logged, o.told = Promise{Height: number, Round: 1}, nil, nil, 0
-	o.at, o.next = o.next, newHeight(o.N)
+	o.state, o.valid, o.logged, o.polkaSentFor = Promise{Height: number, Round: 1}, nil, nil, 0
+	o.current, o.next = o.next, newHeight(o.N)
 	o.stopTimers()
 	o.resume()
-	if o.at.heard > o.F {
-		o.follow()
+	if o.current.participants > o.F {
+		o.joinLaterRound()
 	}
 }
 
@@ -41,48 +41,49 @@ func (o *Orderer) stopTimers() {
 	}
 }
 
-// enter begins a later round.
-func (o *Orderer) enter(in uint64) {
-	o.now.Round, o.now.Step, o.now.Proposed = in, stepPropose, false
-	o.at.rounds = slices.DeleteFunc(o.at.rounds, func(r *round) bool { return r.number+roundsKept <= in })
+// enterRound moves to a later round of the current height.
+func (o *Orderer) enterRound(in uint64) {
+	o.state.Round, o.state.Step, o.state.Proposed = in, stepPropose, false
+	o.current.rounds = slices.DeleteFunc(o.current.rounds, func(r *round) bool { return r.number+roundsKept <= in })
 	o.stopTimers()
-	o.tellProposer(in)
+	o.sendPolka(in)
 	o.kit.ReportViewChange()
 }
 
-// tellProposer sends the valid value to the proposer of a round.
-func (o *Orderer) tellProposer(in uint64) {
-	if to := proposer(o.now.Height, in, o.N); o.valid != nil && o.told != in && to != o.Self {
-		o.told = in
+// sendPolka sends the valid value to the proposer of a round.
+func (o *Orderer) sendPolka(in uint64) {
+	if to := proposer(o.state.Height, in, o.N); o.valid != nil && o.polkaSentFor != in && to != o.Self {
+		o.polkaSentFor = in
 		o.Env.Send(to, &Polka{o.valid.Certified})
 	}
 }
 
 // propose lets the proposer offer its valid value, or a new one.
 func (o *Orderer) propose(r *round) bool {
-	if o.Primary() != o.Self || o.now.Proposed || o.now.Step > stepPropose || !o.kit.HasWork() && !o.begun() || !o.kit.InWindow(false) {
+	if o.Primary() != o.Self || o.state.Proposed || o.state.Step > stepPropose || !o.kit.HasWork() && !o.heightStarted() || !o.kit.InWindow(false) {
 		return false
 	}
-	m := &Proposal{Height: o.now.Height, Round: r.number}
+	m := &Proposal{Height: o.state.Height, Round: r.number}
 	if v := o.valid; v != nil && v.Round < r.number {
 		m.Requests, m.Valid, m.Polka = v.Requests, v.Round, v.Votes
-	} else if m.Requests = o.kit.NextBatch(nil); len(m.Requests) == 0 && !o.kit.PeerWaiting() && !o.begun() {
+	} else if m.Requests = o.kit.NextBatch(nil); len(m.Requests) == 0 && !o.kit.PeerWaiting() && !o.heightStarted() {
 		return false
 	}
-	o.now.Proposed, r.proposal, r.id = true, m, idOf(o.Env.Auth(), m.Height, m.Requests)
-	o.promise()
+	o.state.Proposed, r.proposal, r.id = true, m, idOf(o.Env.Auth(), m.Height, m.Requests)
+	o.persist()
 	o.kit.Broadcast(m)
 	return true
 }
 
-// prevote answers the proposal: for it, if this replica is not locked on another value since before its polka.
+// prevote answers the proposal. It votes for the value, unless the requests are invalid or this replica locked another
+// value after the proposal's polka. In those cases it votes nil.
 func (o *Orderer) prevote(r *round) bool {
 	m := r.proposal
-	if o.now.Step != stepPropose || m == nil || !o.kit.InWindow(len(m.Requests) > 0 && m.Valid == 0) {
+	if o.state.Step != stepPropose || m == nil || !o.kit.InWindow(len(m.Requests) > 0 && m.Valid == 0) {
 		return false
 	}
 	var id protocols.Digest
-	if (o.now.LockRound <= m.Valid || o.now.Lock == r.id) && (m.Valid > 0 || o.kit.Authentic(m.Requests)) {
+	if (o.state.LockRound <= m.Valid || o.state.Lock == r.id) && (m.Valid > 0 || o.kit.Authentic(m.Requests)) {
 		id = r.id
 		o.kit.Preverify(id, m.Requests)
 	}
@@ -90,10 +91,11 @@ func (o *Orderer) prevote(r *round) bool {
 	return true
 }
 
-// precommit answers a polka. One for a value makes that the valid one in any case, and locks it unless this replica has sent its PRECOMMIT.
+// precommit answers a polka. A polka for a value always makes it the valid value. The value is also locked, unless this
+// replica has already sent its PRECOMMIT.
 func (o *Orderer) precommit(r *round) bool {
 	id, polka := r.prevotes.Winner(o.Quorum)
-	if !polka || o.now.Step == stepPropose {
+	if !polka || o.state.Step == stepPropose {
 		return false
 	}
 	if !id.IsZero() && (o.valid == nil || o.valid.Round < r.number) {
@@ -101,45 +103,45 @@ func (o *Orderer) precommit(r *round) bool {
 		if !ok {
 			return false
 		}
-		o.valid, o.told = &value{Certified{o.now.Height, r.number, requests, r.prevotes.Certificate(id, o.Quorum)}, id}, 0
+		o.valid, o.polkaSentFor = &value{Certified{o.state.Height, r.number, requests, r.prevotes.Certificate(id, o.Quorum)}, id}, 0
 	}
-	if o.now.Step != stepPrevote || !id.IsZero() && o.valid.id != id {
+	if o.state.Step != stepPrevote || !id.IsZero() && o.valid.id != id {
 		return false
 	}
 	if !id.IsZero() {
-		o.now.Lock, o.now.LockRound = id, r.number
+		o.state.Lock, o.state.LockRound = id, r.number
 	}
 	o.vote(stepPrecommit, id)
 	return true
 }
 
-// vote enters a step with its vote.
+// vote enters a step, and logs and broadcasts the step's vote.
 func (o *Orderer) vote(step uint8, id protocols.Digest) {
 	o.timers[step-1].Stop()
-	if o.now.Step = step; step == stepPrevote {
-		o.now.Prevoted = id
-		o.promise()
-		o.kit.Broadcast(&Prevote{*o.cast(TagPrevote, id)})
+	if o.state.Step = step; step == stepPrevote {
+		o.state.Prevoted = id
+		o.persist()
+		o.kit.Broadcast(&Prevote{*o.castVote(TagPrevote, id)})
 		return
 	}
-	o.now.Committed = id
-	o.promise()
-	o.kit.Broadcast(&Precommit{*o.cast(TagPrecommit, id)})
+	o.state.Committed = id
+	o.persist()
+	o.kit.Broadcast(&Precommit{*o.castVote(TagPrecommit, id)})
 }
 
-// cast signs and counts an own vote.
-func (o *Orderer) cast(t protocols.Tag, id protocols.Digest) *Vote {
-	v := &Vote{Height: o.now.Height, Round: o.now.Round, ID: id}
+// castVote signs and counts a vote of this replica.
+func (o *Orderer) castVote(t protocols.Tag, id protocols.Digest) *Vote {
+	v := &Vote{Height: o.state.Height, Round: o.state.Round, ID: id}
 	v.Signature = o.kit.Sign(t, v.subject(o.Env.Auth()))
-	r := o.place(v.Height, v.Round)
-	r.poll(t).Add(o.Self, id, v.Signature)
+	r := o.roundFor(v.Height, v.Round)
+	r.votesOf(t).Add(o.Self, id, v.Signature)
 	r.own[t-TagPrevote] = v
 	return v
 }
 
 // tryDecide decides a value that a quorum has precommitted in any round.
 func (o *Orderer) tryDecide() bool {
-	for _, r := range o.at.rounds {
+	for _, r := range o.current.rounds {
 		id, won := r.precommits.Winner(o.Quorum)
 		if !won || id.IsZero() {
 			continue
@@ -148,7 +150,7 @@ func (o *Orderer) tryDecide() bool {
 			if pause := o.Options.Duration("pause"); pause > 0 {
 				o.pause.Start(pause)
 			}
-			o.decide(&Decision{Certified{o.now.Height, r.number, requests, r.precommits.Certificate(id, o.Quorum)}}, id)
+			o.decide(&Decision{Certified{o.state.Height, r.number, requests, r.precommits.Certificate(id, o.Quorum)}}, id)
 			return true
 		}
 	}
@@ -160,43 +162,43 @@ func (o *Orderer) decide(m *Decision, id protocols.Digest) {
 	o.begin(m.Value.Height + 1)
 }
 
-// skip ends the two waits that the round of a silent proposer costs: for its proposal, and for further PRECOMMITs once
-// a quorum has sent nil. Other rounds keep the second wait, in which a polka reaches the next proposer.
+// skip cuts short the two waits in a silent proposer's round: for its proposal, and for further PRECOMMITs once a
+// quorum has sent nil. Other rounds keep the second wait, during which a polka reaches the next proposer.
 func (o *Orderer) skip(r *round) bool {
 	if r.proposal != nil || !o.skipper.Skips(o.Primary()) {
 		return false
 	}
-	if o.now.Step == stepPropose && (o.kit.HasWork() || o.begun()) {
+	if o.state.Step == stepPropose && (o.kit.HasWork() || o.heightStarted()) {
 		o.vote(stepPrevote, protocols.Digest{})
 		return true
 	}
 	if id, won := r.precommits.Winner(o.Quorum); won && id.IsZero() {
-		o.enter(r.number + 1)
+		o.enterRound(r.number + 1)
 		return true
 	}
 	return false
 }
 
-// wait starts the timers that are due.
-func (o *Orderer) wait(r *round) {
-	if o.mute() {
+// updateTimers starts the timers that are due.
+func (o *Orderer) updateTimers(r *round) {
+	if o.mustNotVote() {
 		return
 	}
-	if o.now.Step == stepPropose && (o.kit.HasWork() || o.begun()) {
-		o.start(stepPropose)
+	if o.state.Step == stepPropose && (o.kit.HasWork() || o.heightStarted()) {
+		o.startTimer(stepPropose)
 	} else {
 		o.timers[stepPropose].Stop()
 	}
-	if o.now.Step == stepPrevote && o.passed(&r.prevotes) {
-		o.start(stepPrevote)
+	if o.state.Step == stepPrevote && o.quorumVoted(&r.prevotes) {
+		o.startTimer(stepPrevote)
 	}
-	if o.passed(&r.precommits) {
-		o.start(stepPrecommit)
-		o.tellProposer(r.number + 1)
+	if o.quorumVoted(&r.precommits) {
+		o.startTimer(stepPrecommit)
+		o.sendPolka(r.number + 1)
 	}
 }
 
-func (o *Orderer) start(step uint8) {
+func (o *Orderer) startTimer(step uint8) {
 	if t := o.timers[step]; !t.Running() {
 		t.StartAdaptive(func() time.Duration { return o.timeout(step) })
 	}
@@ -209,24 +211,24 @@ func (o *Orderer) timeout(step uint8) time.Duration {
 	if step != stepPropose {
 		first /= 3
 	}
-	return min(first+time.Duration(min(o.now.Round-1, uint64(limit/each)))*each, limit)
+	return min(first+time.Duration(min(o.state.Round-1, uint64(limit/each)))*each, limit)
 }
 
-// passed reports whether a quorum has voted, for whatever, or is in a later round.
-func (o *Orderer) passed(p *kit.Votes) bool {
+// quorumVoted reports whether a quorum of replicas have either cast any vote or moved to a later round.
+func (o *Orderer) quorumVoted(p *kit.Votes) bool {
 	count := p.Len()
-	if count+o.F < o.Quorum { // more than f in a later round would have been followed
+	if count+o.F < o.Quorum { // at most f replicas are in a later round, or this replica would have joined them
 		return false
 	}
-	for i, in := range o.at.reached {
-		if in > o.now.Round && !p.Has(protocols.NodeID(i)) {
+	for i, in := range o.current.reached {
+		if in > o.state.Round && !p.Has(protocols.NodeID(i)) {
 			count++
 		}
 	}
 	return count >= o.Quorum
 }
 
-// expire handles the time-out of a step.
+// expire handles the timeout of a step.
 func (o *Orderer) expire(step uint8) {
 	switch step {
 	case stepPropose:
@@ -238,6 +240,6 @@ func (o *Orderer) expire(step uint8) {
 	case stepPrevote:
 		o.vote(stepPrecommit, protocols.Digest{})
 	default:
-		o.enter(o.now.Round + 1)
+		o.enterRound(o.state.Round + 1)
 	}
 }

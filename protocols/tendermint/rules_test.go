@@ -34,7 +34,7 @@ func TestProposalValidation(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			r, m := newReplica(t, 3), &Proposal{Height: 1, Round: 2, Requests: requests(1)}
-			r.enter(2)
+			r.enterRound(2)
 			tc.change(m)
 			r.deliver(tc.from, m)
 			votes := scripted.Sent[*Prevote](r.host)
@@ -80,7 +80,7 @@ func TestPolkaValidation(t *testing.T) {
 		r.deliver(0, &Polka{certificate(TagPrecommit, 1, 3, nil)})
 	}
 	r.requireIgnored(t, 0, &Polka{certificate(TagPrevote, 1, 3, requests(2))}, "after a flood of invalid polkas")
-	r.enter(4)
+	r.enterRound(4)
 	r.Step()
 	require.Equal(t, requests(1), scripted.Sent[*Proposal](r.host)[0].Requests)
 }
@@ -112,7 +112,7 @@ func TestNewHeightFollowsWeakQuorum(t *testing.T) {
 			r.deliver(id, &Prevote{voteBy(id, TagPrevote, 2, 2, nil)})
 		}
 		r.deliver(0, &Decision{certificate(TagPrecommit, 1, 1, nil)})
-		require.EqualValues(t, 1+skipped, r.now.Round)
+		require.EqualValues(t, 1+skipped, r.state.Round)
 	}
 }
 
@@ -125,11 +125,11 @@ func TestVotesAreResentOnlyToReplicasThatNeedThem(t *testing.T) {
 	require.Len(t, scripted.Sent[*Prevote](r.host), 2)
 }
 
-func TestRestartKeepsPromises(t *testing.T) {
+func TestRestartKeepsVotes(t *testing.T) {
 	t.Run("PROPOSAL", func(t *testing.T) {
 		r := newReplica(t, 0)
-		r.at.heard = r.F + 1
-		require.True(t, r.propose(r.place(1, 1))) // the crash comes before the own PREVOTE is logged
+		r.current.participants = r.F + 1
+		require.True(t, r.propose(r.roundFor(1, 1))) // the proposer crashes before it logs its own PREVOTE
 		r.restart()
 		r.Submit(&requests(2)[0])
 		require.Empty(t, scripted.Sent[*Proposal](r.host))
@@ -148,7 +148,7 @@ func TestRestartKeepsPromises(t *testing.T) {
 			r.deliver(id, &Prevote{voteBy(id, TagPrevote, 1, 1, requests(1))})
 		}
 		r.restart()
-		r.enter(2)
+		r.enterRound(2)
 		r.deliver(1, &Proposal{Height: 1, Round: 2, Requests: requests(2)})
 		require.Zero(t, scripted.Sent[*Prevote](r.host)[0].Vote.ID, "the replica is still locked")
 	})

@@ -24,8 +24,9 @@ func TestSilentProposer(t *testing.T) {
 	require.Equal(t, (time.Second + time.Second/3 + 6*cluster.Hop).Round(cluster.Hop), time.Duration(first.At).Round(cluster.Hop))
 }
 
-// Replica 1 misses the proposal, and liar 2 shows its PREVOTE to replica 3 alone, which locks the value. Then the liar falls silent, so every later
-// round needs the vote of 3. The value is decided all the same, by the polka that 3 passes on.
+// Replica 1 misses the proposal, and Byzantine replica 2 sends its PREVOTE only to replica 3, which locks the value.
+// Replica 2 then falls silent, so every later round needs replica 3's vote. The value is still decided, because replica
+// 3 forwards its polka.
 func TestLoneLock(t *testing.T) {
 	var locked protocols.Digest
 	taps := nodes{
@@ -42,14 +43,14 @@ func TestLoneLock(t *testing.T) {
 			return m
 		}),
 	}
-	liar := cluster.Hook(func(_ protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
+	byzantine := cluster.Hook(func(_ protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 		if p, ok := m.(*Prevote); ok && p.Vote.Round == 1 && p.Vote.Height == 1 && to == 3 {
 			return m
 		}
 		return nil
 	})
 	var log cluster.Events
-	w := cluster.New(t, cluster.Setup{Entry: Protocol(), Plan: []cluster.Shift{{Ops: 1}, {Begin: 100 * cluster.Hop, Ops: 1}}, Taps: taps, Liars: nodes{2: liar}, Config: log.Watch})
+	w := cluster.New(t, cluster.Setup{Entry: Protocol(), Plan: []cluster.Shift{{Ops: 1}, {Begin: 100 * cluster.Hop, Ops: 1}}, Taps: taps, Liars: nodes{2: byzantine}, Config: log.Watch})
 	w.Finish(t, time.Minute)
 	first := log.Of(protocols.EventCommitted).At(1)[0]
 	require.False(t, locked.IsZero())
@@ -57,7 +58,8 @@ func TestLoneLock(t *testing.T) {
 	require.EqualValues(t, 2, first.View)
 }
 
-// Replica 3 misses the proposal and sends PRECOMMIT for nil, and that of replica 2 is held up until all are in round 3. Round 1 decides there.
+// Replica 3 misses the proposal and sends PRECOMMIT for nil. Replica 2's PRECOMMIT is delayed until all replicas are in
+// round 3. They then decide the value of round 1.
 func TestLatePrecommits(t *testing.T) {
 	taps := nodes{}
 	var held *Precommit
@@ -90,8 +92,9 @@ func TestLatePrecommits(t *testing.T) {
 	require.Equal(t, []uint64{1}, log.Of(protocols.EventCommitted).At(0).Views())
 }
 
-// Replica 1 locks one value in round 1, and replica 2 another one in round 3, each by a PREVOTE that liar 0 shows to it alone. Then the liar falls
-// silent. The later polka unlocks replica 1; without valid values, or with locks that last, no value gets three votes again.
+// Replica 1 locks one value in round 1, and replica 2 another value in round 3, each with a PREVOTE that Byzantine
+// replica 0 sends only to it. Replica 0 then falls silent. The later polka unlocks replica 1. Without valid values, or
+// with permanent locks, no value ever gets three votes again.
 func TestTwoLocks(t *testing.T) {
 	entries := map[string]protocols.Entry{"tendermint": Protocol()}
 	for _, m := range Mistakes() {
@@ -119,7 +122,7 @@ func TestTwoLocks(t *testing.T) {
 				return m
 			})
 		}
-		liar := cluster.Hook(func(env protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
+		byzantine := cluster.Hook(func(env protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 			switch m := m.(type) {
 			case *Proposal:
 				if m.Height == 1 && m.Round == 1 && to != 3 {
@@ -135,7 +138,7 @@ func TestTwoLocks(t *testing.T) {
 			}
 			return nil
 		})
-		w := cluster.New(t, cluster.Setup{Entry: entries[name], Plan: []cluster.Shift{{Ops: 1}, {Begin: 100 * cluster.Hop, Ops: 1}}, Taps: taps, Liars: nodes{0: liar}})
+		w := cluster.New(t, cluster.Setup{Entry: entries[name], Plan: []cluster.Shift{{Ops: 1}, {Begin: 100 * cluster.Hop, Ops: 1}}, Taps: taps, Liars: nodes{0: byzantine}})
 		require.Equal(t, name == "tendermint", w.Answered(t, 2*time.Minute, 2), name)
 	}
 }

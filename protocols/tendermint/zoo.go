@@ -7,20 +7,20 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Mistakes are Tendermint with one rule broken.
+// Mistakes returns variants of Tendermint, each with one injected bug.
 func Mistakes() []zoo.Mistake {
 	all := []zoo.Mistake{
 		{
 			Name: "tendermint-no-valid-value", Wrong: "a proposer proposes its locked value or a new one, and a later polka releases no lock",
-			Breaks: "liveness", Source: "tendermint/tendermint, issue 9251", NewReplica: mistaken(noValidValue),
+			Breaks: "liveness", Source: "tendermint/tendermint, issue 9251", NewReplica: withBug(noValidValue),
 		},
 		{
 			Name: "tendermint-nil-unlocks", Wrong: "a polka for nil unlocks, although a locked replica sends PREVOTE for nil against other values",
-			Breaks: "agreement", Source: "tendermint/tendermint, issues 6849 and 6850", NewReplica: mistaken(nilUnlocks),
+			Breaks: "agreement", Source: "tendermint/tendermint, issues 6849 and 6850", NewReplica: withBug(nilUnlocks),
 		},
 		{
 			Name: "tendermint-lasting-locks", Wrong: "a lock is never released",
-			Breaks: "liveness", Source: "Saltini, arXiv 1901.07160 (IBFT)", NewReplica: mistaken(lastingLocks),
+			Breaks: "liveness", Source: "Saltini, arXiv 1901.07160 (IBFT)", NewReplica: withBug(lastingLocks),
 		},
 	}
 	for i := range all {
@@ -29,7 +29,7 @@ func Mistakes() []zoo.Mistake {
 	return all
 }
 
-func mistaken(rule func(o *Orderer) zoo.Rule) func(*protocols.Config) []protocols.Node {
+func withBug(rule func(o *Orderer) zoo.Rule) func(*protocols.Config) []protocols.Node {
 	return func(c *protocols.Config) []protocols.Node {
 		o := newOrderer(c)
 		return zoo.Replica(rule(o), o.Replica(o))
@@ -39,7 +39,7 @@ func mistaken(rule func(o *Orderer) zoo.Rule) func(*protocols.Config) []protocol
 func noValidValue(o *Orderer) zoo.Rule {
 	return zoo.Rule{
 		After: func() {
-			if o.now.LockRound == 0 {
+			if o.state.LockRound == 0 {
 				o.valid = nil
 			}
 		},
@@ -57,9 +57,9 @@ func noValidValue(o *Orderer) zoo.Rule {
 
 func nilUnlocks(o *Orderer) zoo.Rule {
 	return zoo.Rule{After: func() {
-		for _, r := range o.at.rounds {
-			if id, polka := r.prevotes.Winner(o.Quorum); polka && id.IsZero() && r.number > o.now.LockRound {
-				o.now.Lock, o.now.LockRound, o.valid = protocols.Digest{}, 0, nil
+		for _, r := range o.current.rounds {
+			if id, polka := r.prevotes.Winner(o.Quorum); polka && id.IsZero() && r.number > o.state.LockRound {
+				o.state.Lock, o.state.LockRound, o.valid = protocols.Digest{}, 0, nil
 			}
 		}
 	}}
@@ -67,8 +67,8 @@ func nilUnlocks(o *Orderer) zoo.Rule {
 
 func lastingLocks(o *Orderer) zoo.Rule {
 	return zoo.Rule{After: func() {
-		if o.now.LockRound > 0 {
-			o.now.LockRound = 1 << 62
+		if o.state.LockRound > 0 {
+			o.state.LockRound = 1 << 62
 		}
 	}}
 }

@@ -10,11 +10,11 @@ import (
 	"github.com/edgebft/edgebft/protocols/internal/slots"
 )
 
-// Traitor is a Byzantine replica that lies in the terms of this package, with good signatures: it proposes two values in one round, joins every vote
-// that it hears of, and says in MERGE that it has prepared nothing.
+// Traitor is a Byzantine replica that misuses this package's messages, with valid signatures. It proposes two values in
+// one round, votes for every value for which it receives a PREPARE, and claims in MERGE to have prepared nothing.
 type Traitor struct {
 	adversary.Honest
-	// Rate is how many occasions it takes, in 1,000.
+	// Rate is the number of attacks per 1,000 opportunities.
 	Rate int
 }
 
@@ -58,7 +58,7 @@ func (t *Traitor) Send(a *adversary.Actor, e protocols.Env, to protocols.Group, 
 // Dawdler is a primary that holds back its proposals of round 0.
 type Dawdler struct {
 	adversary.Honest
-	// Delay says for how long.
+	// Delay returns how long a proposal is held back.
 	Delay func() time.Duration
 
 	env  protocols.Env

@@ -3,11 +3,11 @@
 // Package phases decides slots in sequence with PBFT's three phases, for protocols that have their own rules for
 // choosing primaries and values. Such a protocol embeds an [Engine] and implements [Rules].
 //
-//	PRE-PREPARE              Engine.propose, onPrePrepare, complete
+//	PRE-PREPARE              Engine.propose, onPrePrepare, validateProposal
 //	PREPARE, COMMIT          Engine.prepare, commit, onVote, tryDecide
 //	MERGE                    Engine.Leave, onMerge, justification
-//	catching up              Engine.help, onDecision (DECISION)
-//	restart, lost disk       Engine.start, resume, graduate
+//	catching up              Engine.retransmit, onDecision (DECISION)
+//	restart, lost disk       Engine.start, resume, tryFinishRecovery
 //	checks in simulations    Observers, Audit
 //
 // # Decisions

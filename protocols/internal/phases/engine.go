@@ -9,34 +9,37 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// Rules is what an Engine asks of its protocol. Everything is about the present slot, and depends on the decided values alone unless it says otherwise.
+// Rules is the protocol-specific part of an Engine. All methods refer to the current slot. Their results depend only on
+// the decided values, unless documented otherwise.
 type Rules interface {
-	// Leader returns the primary of a round, and ViewOf the number by which observers know that.
+	// Leader returns the primary of a round. ViewOf returns the view number under which observers see the round.
 	Leader(round uint64) protocols.NodeID
 	ViewOf(round uint64) uint64
 	// Due reports whether this replica waits for a value.
 	Due() bool
-	// Make returns a new value for the primary, with what of it is sent. A needed one may be empty. ok is false if there is none yet.
+	// Make creates a value for the primary to propose, and returns both the whole value and the part that is sent. If
+	// needed is set, the value may be empty. ok is false if no value is available yet.
 	Make(needed bool) (whole, sent Value, ok bool)
-	// Judge checks what was sent of a new value, and adds the rest.
+	// Judge validates the transmitted part of a new value, and fills in the rest.
 	Judge(v *Value) Verdict
-	// Apply goes on after a decided value.
+	// Apply updates the protocol's state with a decided value.
 	Apply(v *Value)
 
-	// Act is a step of the protocol's own part; Active, Assist and Period are its Busy, Retransmit and OnTick.
+	// Act runs the protocol's own rules in each step. Active, Assist and Period correspond to Busy, Retransmit and OnTick
+	// in package kit.
 	Act()
 	Active() bool
 	Assist(to protocols.NodeID, s *slots.Status)
 	Period()
-	// Save and Load are its Checkpoint and Restore.
+	// Save and Load correspond to Checkpoint and Restore in package kit.
 	Save() []byte
 	Load(note []byte)
 }
 
-// Verdict is what a replica thinks of a value.
+// Verdict is the result of validating a value.
 type Verdict uint8
 
-// Verdicts. Later asks to be shown the value again with each step.
+// Verdicts. After Later, the Engine validates the value again in each step.
 const (
 	Good Verdict = iota
 	Bad
@@ -49,14 +52,15 @@ type Engine struct {
 	slots.Base
 	kit   *kit.Replica
 	rules Rules
-	// now is the slot, the round and what this replica has signed there; its Prepared is empty.
-	now      Promise
-	earlier  Promise    // of an earlier life, for a slot that this one has not reached
-	prepared *certified // by this replica
-	logged   *certified
-	shown    *certified // the last that a MERGE has proven
-	at, next *slot
-	timer    *kit.Timer
+	// state holds the current slot and round, and the messages that this replica has signed in that round. Its Prepared
+	// field stays empty.
+	state         Promise
+	recovered     Promise    // logged before a restart, for a slot that this incarnation has not reached
+	prepared      *certified // the value that this replica prepared last
+	logged        *certified
+	mergeProof    *certified // the latest prepared value that a MERGE has proven
+	current, next *slot
+	timer         *kit.Timer
 }
 
 type certified struct {
@@ -64,8 +68,8 @@ type certified struct {
 	id protocols.Digest
 }
 
-// number is what MERGE says of it.
-func (c *certified) number() uint64 {
+// reportedRound returns the Prepared field of a MERGE for this value: its round plus 1, or 0 for nil.
+func (c *certified) reportedRound() uint64 {
 	if c == nil {
 		return 0
 	}
@@ -94,55 +98,55 @@ func NewOrderer[O Orderer](c *protocols.Config, build func(*kit.Replica) kit.Pro
 
 // Prepare sets the rules and the first slot.
 func (x *Engine) Prepare(c slots.Config, r Rules) {
-	x.rules, x.now, x.at, x.next = r, Promise{Slot: 1}, newSlot(c.N), newSlot(c.N)
+	x.rules, x.state, x.current, x.next = r, Promise{Slot: 1}, newSlot(c.N), newSlot(c.N)
 }
 
-// Begun reads the log. The protocol then reads its own, and calls Started.
+// Begun replays the Engine's log records. The protocol then replays its own records, and calls Started.
 func (x *Engine) Begun(env protocols.Env, boot protocols.Boot) { x.start(x.Open(env, boot)) }
 
 func (x *Engine) start(votes []protocols.Record) {
 	for _, r := range votes {
 		if m, ok := r.Message.(*Promise); ok {
-			before := x.earlier
-			if x.earlier = *m; len(m.Prepared) == 0 && before.Slot == m.Slot {
-				x.earlier.Prepared = before.Prepared
+			before := x.recovered
+			if x.recovered = *m; len(m.Prepared) == 0 && before.Slot == m.Slot {
+				x.recovered.Prepared = before.Prepared
 			}
 		}
 	}
 	x.resume()
 }
 
-// resume takes up the promises of an earlier life when their slot has come.
+// resume restores the votes of an earlier incarnation once the replica has reached their slot.
 func (x *Engine) resume() {
-	if x.earlier.Slot != x.now.Slot {
+	if x.recovered.Slot != x.state.Slot {
 		return
 	}
-	x.now, x.earlier = x.earlier, Promise{}
-	for _, c := range x.now.Prepared {
+	x.state, x.recovered = x.recovered, Promise{}
+	for _, c := range x.state.Prepared {
 		x.prepared = &certified{c, c.Value.id(x.Env.Auth(), c.Slot)}
 	}
-	x.now.Prepared, x.logged = nil, x.prepared
-	if x.now.Merged {
+	x.state.Prepared, x.logged = nil, x.prepared
+	if x.state.Merged {
 		x.signMerge()
 	}
-	if !x.now.Voted.IsZero() {
-		x.cast(TagPrepare, x.now.Voted)
+	if !x.state.Voted.IsZero() {
+		x.castVote(TagPrepare, x.state.Voted)
 	}
-	if x.now.Committed {
-		x.cast(TagCommit, x.prepared.id)
+	if x.state.Committed {
+		x.castVote(TagCommit, x.prepared.id)
 	}
 }
 
-// Round is the present round of the present slot.
-func (x *Engine) Round() uint64 { return x.now.Round }
+// Round returns the current round of the current slot.
+func (x *Engine) Round() uint64 { return x.state.Round }
 
 // View implements smr.Orderer.
-func (x *Engine) View() uint64 { return x.rules.ViewOf(x.now.Round) }
+func (x *Engine) View() uint64 { return x.rules.ViewOf(x.state.Round) }
 
 // Primary implements smr.Orderer.
-func (x *Engine) Primary() protocols.NodeID { return x.rules.Leader(x.now.Round) }
+func (x *Engine) Primary() protocols.NodeID { return x.rules.Leader(x.state.Round) }
 
-// Hear takes the messages of this package and of package slots. It reports whether m was one of these.
+// Hear handles the messages of this package and of package slots. It reports whether m was such a message.
 func (x *Engine) Hear(e *protocols.Envelope, m protocols.Message) bool {
 	if x.Handle(e, m) {
 		return true
@@ -175,17 +179,17 @@ func (x *Engine) receive(from protocols.NodeID, m protocols.Message) bool {
 // Fired handles a timer, and reports whether it was known. Timeout does the same; Fired is a released name.
 func (x *Engine) Fired(t protocols.Timer) bool { return x.Expire(t) }
 
-// mute reports whether this replica may sign nothing in its slot.
-func (x *Engine) mute() bool { return x.kit.Recovering() || x.earlier.Slot > x.now.Slot }
+// mustNotVote reports whether this replica must not sign anything in the current slot.
+func (x *Engine) mustNotVote() bool { return x.kit.Recovering() || x.recovered.Slot > x.state.Slot }
 
-// begun reports whether the slot is under way, here or at a correct replica.
-func (x *Engine) begun() bool {
-	return x.now.Round > 0 || !x.now.Voted.IsZero() || x.at.heard > x.F || x.next.heard > x.F || x.earlier.Slot > x.now.Slot
+// slotStarted reports whether this replica or another correct replica has started work on the current slot.
+func (x *Engine) slotStarted() bool {
+	return x.state.Round > 0 || !x.state.Voted.IsZero() || x.current.participants > x.F || x.next.participants > x.F || x.recovered.Slot > x.state.Slot
 }
 
-// promise logs what this replica is about to sign.
-func (x *Engine) promise() {
-	m := x.now
+// persist logs the voting state before this replica signs a message.
+func (x *Engine) persist() {
+	m := x.state
 	whole := func() protocols.WireMessage {
 		if x.prepared != nil {
 			m.Prepared = []Certified{x.prepared.Certified}
@@ -199,30 +203,33 @@ func (x *Engine) promise() {
 	x.kit.Persist(&m, whole)
 }
 
-// Gradual is implemented by Rules that need more than slots to go by before a replica that lost its disk takes part again.
+// Gradual is implemented by Rules that have an additional condition, beyond the number of decided slots, for a replica
+// to resume voting after disk loss.
 type Gradual interface {
-	// Forgotten reports whether nothing counts any more that was signed while a slot was the present one.
+	// Forgotten reports whether all messages that were signed during the given slot have become obsolete.
 	Forgotten(slot uint64) bool
 }
 
-// graduate ends the silence of a replica that lost its disk.
-func (x *Engine) graduate() {
+// tryFinishRecovery lets a replica that lost its disk resume voting, once that is safe.
+func (x *Engine) tryFinishRecovery() {
 	horizon, ok := x.kit.RecoveryHorizon()
-	if g, gradual := x.rules.(Gradual); ok && x.now.Slot-1 > horizon && (!gradual || g.Forgotten(horizon+1)) {
+	if g, gradual := x.rules.(Gradual); ok && x.state.Slot-1 > horizon && (!gradual || g.Forgotten(horizon+1)) {
 		x.kit.FinishRecovery()
 	}
 }
 
 // Bounds implements protocols.Bounded.
 func (x *Engine) Bounds(dst []protocols.Bound) []protocols.Bound {
-	return append(x.Base.Bounds(dst), slots.Bound("rounds with votes", len(x.at.rounds)+len(x.next.rounds), roundsKept+3))
+	return append(x.Base.Bounds(dst), slots.Bound("rounds with votes", len(x.current.rounds)+len(x.next.rounds), roundsKept+3))
 }
 
 // protocol is the Engine as a kit.Protocol.
 type protocol Engine
 
-func (p *protocol) Step()      { (*Engine)(p).step() }
-func (p *protocol) Busy() bool { return (*Engine)(p).begun() || p.rules.Due() || p.rules.Active() }
+func (p *protocol) Step() { (*Engine)(p).step() }
+func (p *protocol) Busy() bool {
+	return (*Engine)(p).slotStarted() || p.rules.Due() || p.rules.Active()
+}
 
 func (p *protocol) Start(votes []protocols.Record)                     { (*Engine)(p).start(votes) }
 func (p *protocol) Receive(from protocols.NodeID, m protocols.Message) { (*Engine)(p).receive(from, m) }
@@ -233,14 +240,14 @@ func (p *protocol) View() (uint64, protocols.NodeID) {
 
 func (p *protocol) Position() (uint64, [2]uint64) {
 	proposed := uint64(0)
-	if r := p.at.round(p.now.Round); r != nil && r.proposal != nil {
+	if r := p.current.round(p.state.Round); r != nil && r.proposal != nil {
 		proposed = 1
 	}
-	return p.now.Slot, [2]uint64{p.now.Round, proposed}
+	return p.state.Slot, [2]uint64{p.state.Round, proposed}
 }
 
 func (p *protocol) Retransmit(to protocols.NodeID, s kit.Status) {
-	(*Engine)(p).help(to, s)
+	(*Engine)(p).retransmit(to, s)
 	p.rules.Assist(to, &slots.Status{Decided: s.Decided, Position: s.Position, Detail: s.Detail, Learns: s.Recovering})
 }
 
@@ -254,7 +261,7 @@ func (p *protocol) Restore(note []byte) {
 }
 
 func (p *protocol) Replay(record protocols.WireMessage) {
-	if m, ok := record.(*Decision); ok && m.Certified.Slot == p.now.Slot {
-		(*Engine)(p).decide(m, m.Certified.Value.id(p.Env.Auth(), p.now.Slot))
+	if m, ok := record.(*Decision); ok && m.Certified.Slot == p.state.Slot {
+		(*Engine)(p).decide(m, m.Certified.Value.id(p.Env.Auth(), p.state.Slot))
 	}
 }

@@ -35,14 +35,15 @@ const (
 
 // Value is what a slot decides.
 type Value struct {
-	// Round is the one in which it was proposed first.
+	// Round is the round in which the value was first proposed.
 	Round    uint64
 	Requests []protocols.Request `msg:",limit=16384"`
-	// Extra is the protocol's own.
+	// Extra holds protocol-specific data.
 	Extra []byte `msg:",zerocopy,limit=16777216"`
 }
 
-// PrePrepare (PRE-PREPARE) proposes a value. After round 0 it has the MERGEs of a quorum. Prepared is 1 more than the round of Prepares, or 0 for a new value.
+// PrePrepare (PRE-PREPARE) proposes a value. After round 0 it carries the MERGEs of a quorum. Prepared is the round of
+// Prepares plus 1, or 0 for a new value.
 type PrePrepare struct {
 	Slot, Round uint64
 	Value       Value
@@ -51,7 +52,7 @@ type PrePrepare struct {
 	Prepares    kit.Certificate
 }
 
-// Vote is for the id of a value.
+// Vote is a signed vote for the value with the given ID.
 type Vote struct {
 	Slot, Round uint64
 	ID          protocols.Digest
@@ -71,26 +72,27 @@ type Certified struct {
 	Votes       kit.Certificate
 }
 
-// Merge (MERGE) says that its sender has left all rounds below one. Prepared is as in PrePrepare; the primary gets the Proof of it.
+// Merge (MERGE) announces that its sender has left all rounds below Round. Prepared has the same meaning as in
+// PrePrepare. Only the copy for the primary carries the Proof of the prepared value.
 type Merge struct {
 	Slot, Round, Prepared uint64
 	Signature             []byte      `msg:",zerocopy,limit=64"`
 	Proof                 []Certified `msg:",limit=1"`
 }
 
-// Decision (DECISION) is a value with its COMMITs, and the record of a slot.
+// Decision (DECISION) is a value with its COMMITs. It is also the log record of a decided slot.
 type Decision struct{ Certified Certified }
 
-// Promise is the record of what a replica has signed in its last round.
+// Promise is the log record of the messages that a replica has signed in its latest round.
 type Promise struct {
 	Slot, Round uint64
-	// Merged says that it has sent MERGE with Reported.
+	// Merged is set if the replica has sent MERGE. Reported is the Prepared field of that MERGE.
 	Merged              bool
 	Reported            uint64
 	Proposed, Committed bool
-	// Voted is the id in its PREPARE, zero if there was none.
+	// Voted is the ID in the replica's PREPARE, or zero if it has sent none.
 	Voted protocols.Digest
-	// Prepared is what it has prepared last, if no earlier record has it.
+	// Prepared is the value that the replica prepared last. It is omitted if an earlier record contains it.
 	Prepared []Certified `msg:",limit=1"`
 }
 

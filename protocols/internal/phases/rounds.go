@@ -14,78 +14,79 @@ import (
 // step applies the rules until none applies.
 func (x *Engine) step() {
 	for {
-		x.graduate()
+		x.tryFinishRecovery()
 		x.rules.Act()
-		r := x.place(x.now.Slot, x.now.Round)
-		for _, each := range x.at.rounds {
-			x.complete(each)
+		r := x.roundFor(x.state.Slot, x.state.Round)
+		for _, each := range x.current.rounds {
+			x.validateProposal(each)
 		}
-		if !x.tryDecide() && (x.mute() || !x.propose(r) && !x.prepare(r) && !x.commit(r)) {
-			x.wait(r)
+		if !x.tryDecide() && (x.mustNotVote() || !x.propose(r) && !x.prepare(r) && !x.commit(r)) {
+			x.updateTimer(r)
 			return
 		}
 	}
 }
 
-// wait runs the timer: in round 0 while a value is due, in a later one when a quorum is there.
-func (x *Engine) wait(r *round) {
-	x.at.reached[x.Self] = x.now.Round + 1
+// updateTimer starts or stops the round timer. In round 0 the timer runs while a value is due. In later rounds it
+// starts once a quorum has entered the round.
+func (x *Engine) updateTimer(r *round) {
+	x.current.reached[x.Self] = x.state.Round + 1
 	switch {
-	case x.mute() || r.number == 0 && !x.rules.Due() && !x.kit.PeerWaiting() && !x.begun():
+	case x.mustNotVote() || r.number == 0 && !x.rules.Due() && !x.kit.PeerWaiting() && !x.slotStarted():
 		x.timer.Stop()
 	case x.timer.Running():
-	case r.number == 0 || r.proposal != nil || kit.KthHighest(x.at.reached, x.Quorum) > r.number:
+	case r.number == 0 || r.proposal != nil || kit.KthHighest(x.current.reached, x.Quorum) > r.number:
 		x.timer.StartAdaptive(x.timeout)
 	}
 }
 
-func (x *Engine) timeout() time.Duration { return x.kit.RoundTimeout(x.now.Round) }
+func (x *Engine) timeout() time.Duration { return x.kit.RoundTimeout(x.state.Round) }
 
-// begin begins a slot.
+// begin starts the slot with the given number.
 func (x *Engine) begin(number uint64) {
-	x.now, x.prepared, x.logged, x.shown = Promise{Slot: number}, nil, nil, nil
-	x.at, x.next = x.next, newSlot(x.N)
+	x.state, x.prepared, x.logged, x.mergeProof = Promise{Slot: number}, nil, nil, nil
+	x.current, x.next = x.next, newSlot(x.N)
 	x.timer.Stop()
 	x.resume()
-	for _, e := range x.at.early {
+	for _, e := range x.current.early {
 		x.onPrePrepare(e.from, e.m)
 	}
-	if x.at.early = nil; x.at.heard > x.F {
-		x.follow()
+	if x.current.early = nil; x.current.participants > x.F {
+		x.joinLaterRound()
 	}
 }
 
-// enter begins a later round.
-func (x *Engine) enter(in uint64) {
-	x.now = Promise{Slot: x.now.Slot, Round: in}
-	x.at.rounds = slices.DeleteFunc(x.at.rounds, func(r *round) bool { return r.number+roundsKept <= in })
+// enterRound moves to a later round of the current slot.
+func (x *Engine) enterRound(in uint64) {
+	x.state = Promise{Slot: x.state.Slot, Round: in}
+	x.current.rounds = slices.DeleteFunc(x.current.rounds, func(r *round) bool { return r.number+roundsKept <= in })
 	x.timer.Stop()
 }
 
-// Leave gives up the primary of the present round.
+// Leave suspects the primary of the current round, and moves to the next round.
 func (x *Engine) Leave(why string) {
 	x.kit.Suspect(x.Primary(), x.View(), why)
-	x.merge(x.now.Round + 1)
+	x.merge(x.state.Round + 1)
 }
 
 func (x *Engine) merge(in uint64) {
-	if x.enter(in); x.mute() {
+	if x.enterRound(in); x.mustNotVote() {
 		return
 	}
-	x.now.Merged, x.now.Reported = true, x.prepared.number()
-	x.promise()
+	x.state.Merged, x.state.Reported = true, x.prepared.reportedRound()
+	x.persist()
 	x.signMerge()
 	x.sendMerge(x.Replicas)
 }
 
 func (x *Engine) signMerge() {
-	m := &Merge{Slot: x.now.Slot, Round: x.now.Round, Prepared: x.now.Reported}
+	m := &Merge{Slot: x.state.Slot, Round: x.state.Round, Prepared: x.state.Reported}
 	m.Signature = x.kit.Sign(TagMerge, mergeSubject(x.Env.Auth(), m.Slot, m.Round, m.Prepared))
-	x.at.merges[x.Self] = m
+	x.current.merges[x.Self] = m
 }
 
 func (x *Engine) sendMerge(to protocols.Group) {
-	m, primary := x.at.merges[x.Self], x.Primary()
+	m, primary := x.current.merges[x.Self], x.Primary()
 	if x.prepared != nil && primary != x.Self && to.Index(primary) >= 0 {
 		with := *m
 		with.Proof = []Certified{x.prepared.Certified}
@@ -95,25 +96,26 @@ func (x *Engine) sendMerge(to protocols.Group) {
 	x.Env.Multicast(to, m)
 }
 
-// justification returns the MERGEs of a quorum for the present round, and a value that is prepared as late as they say; ok is false until there are enough.
+// justification returns the MERGEs of a quorum for the current round, and a value that was prepared no earlier than the
+// highest round that they report. ok is false until enough MERGEs have arrived.
 func (x *Engine) justification() (merges slots.Reports, carried *certified, ok bool) {
-	if carried = x.prepared; x.shown.number() > carried.number() && x.shown.Round < x.now.Round {
-		carried = x.shown
+	if carried = x.prepared; x.mergeProof.reportedRound() > carried.reportedRound() && x.mergeProof.Round < x.state.Round {
+		carried = x.mergeProof
 	}
-	for i, m := range x.at.merges {
-		if m != nil && m.Round == x.now.Round && m.Prepared <= carried.number() && len(merges.Numbers) < x.Quorum {
+	for i, m := range x.current.merges {
+		if m != nil && m.Round == x.state.Round && m.Prepared <= carried.reportedRound() && len(merges.Numbers) < x.Quorum {
 			merges.Add(protocols.NodeID(i), m.Prepared, m.Signature)
 		}
 	}
 	return merges, carried, len(merges.Numbers) == x.Quorum
 }
 
-// propose lets the primary offer what may have been decided, or else a new value.
+// propose lets the primary propose the value that may already have been decided, or else a new value.
 func (x *Engine) propose(r *round) bool {
-	if x.Primary() != x.Self || x.now.Proposed || !x.kit.InWindow(false) {
+	if x.Primary() != x.Self || x.state.Proposed || !x.kit.InWindow(false) {
 		return false
 	}
-	m := PrePrepare{Slot: x.now.Slot, Round: r.number}
+	m := PrePrepare{Slot: x.state.Slot, Round: r.number}
 	var carried *certified
 	if r.number > 0 {
 		var ok bool
@@ -122,59 +124,59 @@ func (x *Engine) propose(r *round) bool {
 		}
 	}
 	if carried != nil {
-		m.Value, m.Prepared, m.Prepares, r.value = carried.Value, carried.number(), carried.Votes, carried.Value
-	} else if whole, sent, ok := x.rules.Make(x.kit.PeerWaiting() || x.begun()); ok {
+		m.Value, m.Prepared, m.Prepares, r.value = carried.Value, carried.reportedRound(), carried.Votes, carried.Value
+	} else if whole, sent, ok := x.rules.Make(x.kit.PeerWaiting() || x.slotStarted()); ok {
 		whole.Round, sent.Round = r.number, r.number
 		m.Value, r.value = sent, whole
 	} else {
 		return false
 	}
-	x.now.Proposed, r.proposal, r.id = true, new(PrePrepare), r.value.id(x.Env.Auth(), m.Slot)
+	x.state.Proposed, r.proposal, r.id = true, new(PrePrepare), r.value.id(x.Env.Auth(), m.Slot)
 	*r.proposal = m
-	x.promise()
+	x.persist()
 	x.kit.Broadcast(r.proposal)
 	return true
 }
 
-// prepare votes for the proposal of the present round.
+// prepare votes for the proposal of the current round.
 func (x *Engine) prepare(r *round) bool {
-	if r.id.IsZero() || !x.now.Voted.IsZero() || !x.kit.InWindow(len(r.value.Requests) > 0 && r.proposal.Prepared == 0) {
+	if r.id.IsZero() || !x.state.Voted.IsZero() || !x.kit.InWindow(len(r.value.Requests) > 0 && r.proposal.Prepared == 0) {
 		return false
 	}
-	if x.now.Voted = r.id; r.number > 0 {
+	if x.state.Voted = r.id; r.number > 0 {
 		x.kit.ReportViewChange()
 	}
-	x.promise()
+	x.persist()
 	x.kit.Preverify(r.id, r.value.Requests)
-	x.kit.Broadcast(&Prepare{*x.cast(TagPrepare, r.id)})
+	x.kit.Broadcast(&Prepare{*x.castVote(TagPrepare, r.id)})
 	return true
 }
 
-// commit answers a quorum of PREPAREs.
+// commit sends COMMIT once a quorum of matching PREPAREs has arrived.
 func (x *Engine) commit(r *round) bool {
 	id, won := r.prepares.Winner(x.Quorum)
-	if !won || id != r.id || id.IsZero() || x.now.Committed {
+	if !won || id != r.id || id.IsZero() || x.state.Committed {
 		return false
 	}
-	x.now.Committed, x.prepared = true, &certified{Certified{x.now.Slot, r.number, r.value, r.prepares.Certificate(id, x.Quorum)}, id}
-	x.promise()
-	x.kit.Broadcast(&Commit{*x.cast(TagCommit, id)})
+	x.state.Committed, x.prepared = true, &certified{Certified{x.state.Slot, r.number, r.value, r.prepares.Certificate(id, x.Quorum)}, id}
+	x.persist()
+	x.kit.Broadcast(&Commit{*x.castVote(TagCommit, id)})
 	return true
 }
 
-// cast signs and counts an own vote.
-func (x *Engine) cast(t protocols.Tag, id protocols.Digest) *Vote {
-	v := &Vote{Slot: x.now.Slot, Round: x.now.Round, ID: id}
+// castVote signs and counts a vote of this replica.
+func (x *Engine) castVote(t protocols.Tag, id protocols.Digest) *Vote {
+	v := &Vote{Slot: x.state.Slot, Round: x.state.Round, ID: id}
 	v.Signature = x.kit.Sign(t, v.subject(x.Env.Auth()))
-	r := x.place(v.Slot, v.Round)
-	r.poll(t).Add(x.Self, id, v.Signature)
+	r := x.roundFor(v.Slot, v.Round)
+	r.votesOf(t).Add(x.Self, id, v.Signature)
 	r.own[t-TagPrepare] = v
 	return v
 }
 
 // tryDecide decides a value that a quorum has committed in any round.
 func (x *Engine) tryDecide() bool {
-	for _, r := range x.at.rounds {
+	for _, r := range x.current.rounds {
 		id, won := r.commits.Winner(x.Quorum)
 		var v Value
 		switch {
@@ -187,7 +189,7 @@ func (x *Engine) tryDecide() bool {
 		default:
 			continue
 		}
-		x.decide(&Decision{Certified{x.now.Slot, r.number, v, r.commits.Certificate(id, x.Quorum)}}, id)
+		x.decide(&Decision{Certified{x.state.Slot, r.number, v, r.commits.Certificate(id, x.Quorum)}}, id)
 		return true
 	}
 	return false

@@ -147,11 +147,11 @@ func TestVotesAreResentOnlyToReplicasThatNeedThem(t *testing.T) {
 	require.Len(t, scripted.Sent[*Prepare](r.host), 2)
 }
 
-func TestRestartKeepsPromises(t *testing.T) {
+func TestRestartKeepsVotes(t *testing.T) {
 	t.Run("PRE-PREPARE", func(t *testing.T) {
 		r := newReplica(t, 0)
-		r.at.heard = r.F + 1
-		require.True(t, r.propose(r.place(1, 0))) // the crash comes before the own PREPARE is logged
+		r.current.participants = r.F + 1
+		require.True(t, r.propose(r.roundFor(1, 0))) // the primary crashes before it logs its own PREPARE
 		r.restart()
 		r.Submit(&requests(2)[0])
 		require.Empty(t, scripted.Sent[*PrePrepare](r.host))

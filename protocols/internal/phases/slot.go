@@ -10,25 +10,25 @@ import (
 	"github.com/edgebft/edgebft/protocols/kit"
 )
 
-// slot has what a replica has heard of one slot.
+// slot holds the messages that a replica has received for one slot.
 type slot struct {
-	rounds  []*round // in no order
-	reached []uint64 // 1 more than the last round in which each replica is known to be
-	heard   int      // replicas that have begun it
-	merges  []*Merge // the last one of each replica
-	early   []early  // proposals that came before the primary was known, one of each replica
+	rounds       []*round        // unordered
+	reached      []uint64        // per replica: its highest known round plus 1
+	participants int             // the number of replicas that have started the slot
+	merges       []*Merge        // the latest MERGE of each replica
+	early        []earlyProposal // proposals received before the primary was known, at most one per replica
 }
 
-type early struct {
+type earlyProposal struct {
 	from protocols.NodeID
 	m    *PrePrepare
 }
 
-// round has the first proposal and the first votes of each replica.
+// round holds the first proposal of a round, and the first votes of each replica.
 type round struct {
 	number   uint64
 	proposal *PrePrepare
-	// value is that of the proposal, whole and good, once id is not zero.
+	// value is the complete, validated value of the proposal. It is set once id is not zero.
 	value             Value
 	id                protocols.Digest
 	refused           bool
@@ -36,7 +36,7 @@ type round struct {
 	own               [2]*Vote
 }
 
-// roundsKept is how many rounds up to the present one a replica counts votes for.
+// roundsKept is the number of rounds, up to the current round, for which a replica counts votes.
 const roundsKept = 4
 
 func newSlot(n int) *slot { return &slot{reached: make([]uint64, n), merges: make([]*Merge, n)} }
@@ -50,22 +50,23 @@ func (s *slot) round(number uint64) *round {
 	return nil
 }
 
-func (r *round) poll(t protocols.Tag) *kit.Votes {
+func (r *round) votesOf(t protocols.Tag) *kit.Votes {
 	if t == TagPrepare {
 		return &r.prepares
 	}
 	return &r.commits
 }
 
-// place returns where a message belongs, nil if it is of no use.
-func (x *Engine) place(number, in uint64) *round {
-	s, present := x.at, x.now.Round
-	if number == x.now.Slot+1 {
-		s, present = x.next, 0
-	} else if number != x.now.Slot {
+// roundFor returns the state of a round in a slot, creating it if necessary. It returns nil if messages for that round
+// are not kept.
+func (x *Engine) roundFor(number, in uint64) *round {
+	s, currentRound := x.current, x.state.Round
+	if number == x.state.Slot+1 {
+		s, currentRound = x.next, 0
+	} else if number != x.state.Slot {
 		return nil
 	}
-	if in > present+1 || in+roundsKept <= present {
+	if in > currentRound+1 || in+roundsKept <= currentRound {
 		return nil
 	}
 	r := s.round(in)
@@ -76,54 +77,55 @@ func (x *Engine) place(number, in uint64) *round {
 	return r
 }
 
-// hear notes that a replica is in a round, and returns the slot if it is one to keep messages for.
-func (x *Engine) hear(from protocols.NodeID, number, in uint64) *slot {
-	s := x.at
+// notePeerRound records that a replica has reached a round. It returns the slot, or nil if messages for that slot are
+// not kept.
+func (x *Engine) notePeerRound(from protocols.NodeID, number, in uint64) *slot {
+	s := x.current
 	switch {
-	case number > x.now.Slot+1:
+	case number > x.state.Slot+1:
 		x.kit.CatchUp(from)
 		return nil
-	case number > x.now.Slot:
+	case number > x.state.Slot:
 		s = x.next
-	case number < x.now.Slot:
+	case number < x.state.Slot:
 		return nil
 	}
 	if in+1 > s.reached[from] {
 		if s.reached[from] == 0 {
-			s.heard++
+			s.participants++
 		}
-		if s.reached[from] = in + 1; s == x.at && in > x.now.Round {
-			x.follow()
+		if s.reached[from] = in + 1; s == x.current && in > x.state.Round {
+			x.joinLaterRound()
 		}
 	}
 	return s
 }
 
-// follow joins f+1 replicas that are in a later round.
-func (x *Engine) follow() {
-	if in := kit.KthHighest(x.at.reached, x.F+1); in > x.now.Round+1 {
+// joinLaterRound joins f+1 replicas that are in a later round.
+func (x *Engine) joinLaterRound() {
+	if in := kit.KthHighest(x.current.reached, x.F+1); in > x.state.Round+1 {
 		x.merge(in - 1)
 	}
 }
 
-// onPrePrepare handles PRE-PREPARE. One that a quorum of MERGEs justifies takes this replica into its round.
+// onPrePrepare handles PRE-PREPARE. If a quorum of MERGEs justifies the proposal, this replica enters its round.
 func (x *Engine) onPrePrepare(from protocols.NodeID, m *PrePrepare) {
-	switch s := x.hear(from, m.Slot, m.Round); {
+	switch s := x.notePeerRound(from, m.Slot, m.Round); {
 	case s == nil:
 		return
 	case s == x.next:
-		if !slices.ContainsFunc(s.early, func(e early) bool { return e.from == from }) {
-			s.early = append(s.early, early{from, m})
+		if !slices.ContainsFunc(s.early, func(e earlyProposal) bool { return e.from == from }) {
+			s.early = append(s.early, earlyProposal{from, m})
 		}
 		return
 	}
-	if r := x.at.round(m.Round); r != nil && r.proposal != nil || from != x.rules.Leader(m.Round) || !x.Plain(m.Value.Requests) || !x.justified(m) {
+	if r := x.current.round(m.Round); r != nil && r.proposal != nil || from != x.rules.Leader(m.Round) || !x.Plain(m.Value.Requests) || !x.justified(m) {
 		return
 	}
-	if m.Round > x.now.Round {
-		x.enter(m.Round)
+	if m.Round > x.state.Round {
+		x.enterRound(m.Round)
 	}
-	if r := x.place(m.Slot, m.Round); r != nil {
+	if r := x.roundFor(m.Slot, m.Round); r != nil {
 		r.proposal = m
 	}
 }
@@ -135,15 +137,16 @@ func (x *Engine) justified(m *PrePrepare) bool {
 	return m.Round == 0 || x.Reported(TagMerge, func(prepared uint64) protocols.Digest { return mergeSubject(x.Env.Auth(), m.Slot, m.Round, prepared) }, &m.Merges)
 }
 
-// complete judges the proposal of a round. A value that was prepared is whole, and a correct replica has checked it.
-func (x *Engine) complete(r *round) {
+// validateProposal validates the proposal of a round. A previously prepared value needs only a valid certificate: it is
+// complete, and a correct replica has already checked it.
+func (x *Engine) validateProposal(r *round) {
 	m := r.proposal
 	if m == nil || r.refused || !r.id.IsZero() {
 		return
 	}
 	v := m.Value
 	if m.Prepared > 0 {
-		if c := x.proven(TagPrepare, &Certified{m.Slot, m.Prepared - 1, v, m.Prepares}); c != nil {
+		if c := x.verifyCertified(TagPrepare, &Certified{m.Slot, m.Prepared - 1, v, m.Prepares}); c != nil {
 			r.value, r.id = v, c.id
 		}
 		r.refused = r.id.IsZero()
@@ -157,9 +160,9 @@ func (x *Engine) complete(r *round) {
 	}
 }
 
-// proven returns a value with its id if a quorum has voted for it, else nil.
-func (x *Engine) proven(t protocols.Tag, c *Certified) *certified {
-	if c.Slot != x.now.Slot || !x.Plain(c.Value.Requests) {
+// verifyCertified returns the value with its ID if a quorum has voted for it, or else nil.
+func (x *Engine) verifyCertified(t protocols.Tag, c *Certified) *certified {
+	if c.Slot != x.state.Slot || !x.Plain(c.Value.Requests) {
 		return nil
 	}
 	v := Vote{Slot: c.Slot, Round: c.Round, ID: c.Value.id(x.Env.Auth(), c.Slot)}
@@ -169,57 +172,58 @@ func (x *Engine) proven(t protocols.Tag, c *Certified) *certified {
 	return &certified{*c, v.ID}
 }
 
-// onVote handles PREPARE and COMMIT. One that can change nothing is not checked.
+// onVote handles PREPARE and COMMIT. It skips verification if the vote cannot affect the outcome.
 func (x *Engine) onVote(from protocols.NodeID, t protocols.Tag, v *Vote) {
-	x.hear(from, v.Slot, v.Round)
-	r := x.place(v.Slot, v.Round)
-	if r == nil || r.poll(t).Has(from) {
+	x.notePeerRound(from, v.Slot, v.Round)
+	r := x.roundFor(v.Slot, v.Round)
+	if r == nil || r.votesOf(t).Has(from) {
 		return
 	}
-	if _, won := r.poll(t).Winner(x.Quorum); !won && x.kit.Verify(t, from, v.subject(x.Env.Auth()), v.Signature) {
-		r.poll(t).Add(from, v.ID, v.Signature)
+	if _, won := r.votesOf(t).Winner(x.Quorum); !won && x.kit.Verify(t, from, v.subject(x.Env.Auth()), v.Signature) {
+		r.votesOf(t).Add(from, v.ID, v.Signature)
 	}
 }
 
-// onMerge handles MERGE. Only the primary of its round needs more than that it came.
+// onMerge handles MERGE. Only the primary of the new round needs its content; the others just record the sender's
+// round.
 func (x *Engine) onMerge(from protocols.NodeID, m *Merge) {
-	if x.hear(from, m.Slot, m.Round) != x.at || m.Round < x.now.Round || m.Prepared > m.Round || x.rules.Leader(m.Round) != x.Self {
+	if x.notePeerRound(from, m.Slot, m.Round) != x.current || m.Round < x.state.Round || m.Prepared > m.Round || x.rules.Leader(m.Round) != x.Self {
 		return
 	}
-	if old := x.at.merges[from]; (old == nil || old.Round < m.Round) && x.kit.Verify(TagMerge, from, mergeSubject(x.Env.Auth(), m.Slot, m.Round, m.Prepared), m.Signature) {
-		x.at.merges[from] = m
+	if old := x.current.merges[from]; (old == nil || old.Round < m.Round) && x.kit.Verify(TagMerge, from, mergeSubject(x.Env.Auth(), m.Slot, m.Round, m.Prepared), m.Signature) {
+		x.current.merges[from] = m
 	}
-	if len(m.Proof) == 1 && m.Proof[0].Round >= x.shown.number() && x.kit.AllowQuery(from) {
-		if c := x.proven(TagPrepare, &m.Proof[0]); c != nil {
-			x.shown = c
+	if len(m.Proof) == 1 && m.Proof[0].Round >= x.mergeProof.reportedRound() && x.kit.AllowQuery(from) {
+		if c := x.verifyCertified(TagPrepare, &m.Proof[0]); c != nil {
+			x.mergeProof = c
 		}
 	}
 }
 
 // onDecision handles DECISION.
 func (x *Engine) onDecision(from protocols.NodeID, m *Decision) {
-	if c := x.proven(TagCommit, &m.Certified); c != nil {
+	if c := x.verifyCertified(TagCommit, &m.Certified); c != nil {
 		x.decide(m, c.id)
 		x.kit.ContinueCatchUp(from)
 	}
 }
 
-// help sends a replica the decisions that it lacks, or what this one has said in its round.
-func (x *Engine) help(to protocols.NodeID, s kit.Status) {
-	if s.Position < x.now.Slot {
+// retransmit sends a peer the decisions that it lacks, or this replica's messages of the current round.
+func (x *Engine) retransmit(to protocols.NodeID, s kit.Status) {
+	if s.Position < x.state.Slot {
 		x.kit.SendDecisions(to, s.Decided)
 	}
-	if s.Position != x.now.Slot {
+	if s.Position != x.state.Slot {
 		return
 	}
 	if s.Detail[0] > 0 {
-		x.hear(to, s.Position, s.Detail[0])
+		x.notePeerRound(to, s.Position, s.Detail[0])
 	}
-	r := x.at.round(x.now.Round)
+	r := x.current.round(x.state.Round)
 	if r == nil || s.Detail[0] > r.number {
 		return
 	}
-	if x.now.Merged && r.proposal == nil && x.mayRepeatMerge(to) {
+	if x.state.Merged && r.proposal == nil && x.mayRepeatMerge(to) {
 		x.sendMerge(protocols.Group{to})
 	}
 	if r.proposal != nil && x.Primary() == x.Self && (s.Detail[0] < r.number || s.Detail[1] == 0) {
@@ -233,11 +237,12 @@ func (x *Engine) help(to protocols.NodeID, s kit.Status) {
 	}
 }
 
-// mayRepeatMerge charges the budget of a replica for the own MERGE. The copy for the primary carries the prepared value.
+// mayRepeatMerge reports whether a peer's budget allows resending this replica's MERGE, and charges the budget. The
+// copy for the primary carries the prepared value.
 func (x *Engine) mayRepeatMerge(to protocols.NodeID) bool {
 	size := new(Merge).Msgsize() + protocols.SignatureSize
 	if to == x.Primary() && x.prepared != nil {
 		size += x.prepared.Msgsize()
 	}
-	return x.Budget.Allow(to, budget.Item{Tag: TagMerge, A: x.now.Slot, B: x.now.Round}, size)
+	return x.Budget.Allow(to, budget.Item{Tag: TagMerge, A: x.state.Slot, B: x.state.Round}, size)
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/edgebft/edgebft/protocols/kit"
 )
 
-// id returns that of a value whose requests are slots.Plain. It is never zero.
+// id returns the digest that identifies a value. It is never zero. The requests must satisfy slots.Base.Plain.
 func (v *Value) id(h protocols.Hasher, slot uint64) protocols.Digest {
 	batch := kit.BatchDigest(h, v.Requests)
 	return h.Digest(binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(slices.Concat(batch[:], v.Extra), slot), v.Round))
@@ -25,7 +25,7 @@ func mergeSubject(h protocols.Hasher, slot, round, prepared uint64) protocols.Di
 	return kit.Subject(h, protocols.Digest{}, slot, round, prepared)
 }
 
-// MessageTypes returns the types of this package. merge is what the protocol calls MERGE.
+// MessageTypes returns the message types of this package. merge is the protocol's name for MERGE.
 func MessageTypes(merge string) []protocols.MessageType {
 	type round = protocols.Round
 	type digest = protocols.Digest

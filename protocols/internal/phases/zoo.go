@@ -4,7 +4,7 @@ package phases
 
 import "github.com/edgebft/edgebft/internal/consensus/zoo"
 
-// Forgetful is the mistake of a replica that does not report what it has prepared.
+// Forgetful injects a bug: the replica does not report the value that it has prepared.
 func (x *Engine) Forgetful() zoo.Rule {
 	return zoo.Rule{After: func() { x.prepared = nil }}
 }

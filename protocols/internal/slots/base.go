@@ -10,29 +10,31 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// Protocol is what a Base asks of the consensus rules. Package kit adapts a kit.Protocol to it.
+// Protocol is the interface through which a Base calls the consensus rules. Package kit adapts a kit.Protocol to it.
 type Protocol interface {
 	// Start, Receive and View are the methods of kit.Protocol.
 	Start(votes []protocols.Record)
 	Receive(from protocols.NodeID, m protocols.Message)
 	View() (view uint64, leader protocols.NodeID)
 
-	// Step does whatever is possible now. The Base calls it when requests, room or a reason to work have come.
+	// Step applies all rules that are enabled. The Base calls it when requests arrive, the window advances, or other work
+	// becomes possible.
 	Step()
-	// Busy reports whether something is under way that needs the others, apart from requests in the queue.
+	// Busy reports whether work in progress depends on other replicas. Queued requests do not count.
 	Busy() bool
-	// Position is what STATUS says. What a replica has promised is bounded by its position, which survives a restart with the promise.
+	// Position returns the progress that STATUS reports. A replica never votes beyond its position, and the position
+	// survives a restart together with the votes.
 	Position() (position uint64, detail [2]uint64)
-	// Help sends another replica what it seems to lack, own votes included.
+	// Help sends a peer the messages that it seems to lack, including this replica's votes.
 	Help(to protocols.NodeID, s *Status)
 	// Tick is called once in each period while the replica is busy.
 	Tick()
 
-	// Note returns what the protocol needs to go on after the slot that it has just decided.
+	// Note returns the data that the protocol needs to resume after the slot that it has just decided.
 	Note() []byte
-	// Skip goes on after a later slot, whose note this is. Base.Decided is that slot already.
+	// Skip resumes after a later slot, given that slot's note. Base.Decided already returns that slot.
 	Skip(note []byte)
-	// NewRecord returns an empty record of a decision, and Recall decides its slot again, after a restart.
+	// NewRecord returns an empty decision record. Recall replays such a record after a restart.
 	NewRecord() protocols.WireMessage
 	Recall(record protocols.WireMessage)
 }
@@ -40,25 +42,25 @@ type Protocol interface {
 // Base is the part of an smr.Orderer that does not depend on how slots are decided.
 type Base struct {
 	Config
-	// Env is that of the orderer; its records are the protocol's promises.
+	// Env is the orderer's environment. Its log holds the protocol's votes.
 	Env protocols.Env
-	// Budget limits what each replica is sent on request. Every answer to a question goes through it.
+	// Budget limits the data that each replica is sent on request. Every answer to a query must go through it.
 	Budget *budget.Budget
 	p      Protocol
 	shell  smr.Shell
-	log    protocols.Env // of decisions and checkpoints
+	log    protocols.Env // logs decisions and checkpoints
 
 	queue
 	journal
 	checkpoints
 	status
 	roundTrips
-	promises int      // records since the last compaction
-	onExpiry []func() // by kind of timer, from FirstTimer
-	refused  bool
+	voteRecords int      // the number of vote records since the last compaction
+	onExpiry    []func() // timer handlers, indexed by kind minus FirstTimer
+	refused     bool
 }
 
-// Kinds of timer. Those of a protocol begin at FirstTimer.
+// Timer kinds. A protocol's own kinds start at FirstTimer.
 const (
 	timerTick uint32 = iota + 1
 	timerSoon
@@ -81,12 +83,13 @@ func (b *Base) Begin(shell smr.Shell, slot uint64, _ protocols.Digest) {
 	b.shell, b.delivered, b.floor = shell, slot, slot
 }
 
-// Open begins a life: it decides again what the log holds, and returns the promises of earlier lives. Started ends it.
+// Open starts an incarnation: it replays the logged decisions, and returns the vote records of earlier incarnations.
+// The caller completes the startup with Started.
 func (b *Base) Open(env protocols.Env, boot protocols.Boot) []protocols.Record {
-	b.Env, b.log, b.life = env, env.Sub(logPath), boot.Incarnation
+	b.Env, b.log, b.incarnation = env, env.Sub(logPath), boot.Incarnation
 	b.Budget = budget.New(env, b.N, b.Resend)
 	if boot.Kind == protocols.Wiped || boot.Kind == protocols.Recovered && !b.Log {
-		b.learns = true
+		b.recovering = true
 		b.compact()
 		return nil
 	}
@@ -94,45 +97,46 @@ func (b *Base) Open(env protocols.Env, boot protocols.Boot) []protocols.Record {
 	return boot.For(env.Path()).Records
 }
 
-// Started tells observers where a replica is that ran before, and has it ask the others.
+// Started completes the startup. A restarted replica reports its view to observers and queries its peers.
 func (b *Base) Started(boot protocols.Boot, view uint64, leader protocols.NodeID) {
 	switch {
-	case b.learns:
+	case b.recovering:
 		b.Env.Emit(protocols.Event{Kind: protocols.EventViewChange, View: view, Peer: leader, Note: protocols.NoteLearns})
 	case boot.Kind != protocols.Fresh:
 		b.Env.Emit(protocols.Event{Kind: protocols.EventNewView, View: view, Peer: leader})
 	}
 	if boot.Kind != protocols.Fresh {
-		b.doubt()
+		b.startResync()
 		b.askAll()
 	}
 	b.Step()
 }
 
-// Entered tells observers of a view that began because the one before it failed.
+// Entered notifies observers of a view that started because the previous view failed.
 func (b *Base) Entered(view uint64, leader protocols.NodeID) {
-	if !b.learns {
+	if !b.recovering {
 		b.Env.Emit(protocols.Event{Kind: protocols.EventNewView, View: view, Peer: leader})
 	}
 }
 
-// Suspect tells observers that this replica blames another one.
+// Suspect notifies observers that this replica suspects a peer.
 func (b *Base) Suspect(who protocols.NodeID, view uint64, why string) {
 	b.Env.Emit(protocols.Event{Kind: protocols.EventSuspect, View: view, Peer: who, Note: why})
 }
 
-// Step lets the protocol act, and keeps the period running while there is work. Every handler ends with it.
+// Step runs the protocol's rules, and keeps the tick timer running while work is pending. Every handler ends with it.
 func (b *Base) Step() {
 	b.p.Step()
-	b.watch()
+	b.scheduleTick()
 }
 
-// Handle takes the messages of this package, and those that no replica has sent. It reports whether m was one of these.
+// Handle consumes the messages of this package, and all messages that do not come from another replica. It reports
+// whether it consumed m.
 func (b *Base) Handle(e *protocols.Envelope, m protocols.Message) bool {
 	if n, ok := m.(*protocols.Notice); ok && e.Local && n.Kind == protocols.Lost && n.Peer.IsReplica() {
 		b.probeLost(n.Peer)
-		b.doubt()
-		b.watch()
+		b.startResync()
+		b.scheduleTick()
 	}
 	if _, ok := m.(*recovered); ok {
 		b.Env.Emit(protocols.Event{Kind: protocols.EventProtocol, Seq: b.decided, Note: protocols.NoteRecovered})
@@ -154,7 +158,7 @@ func (b *Base) Handle(e *protocols.Envelope, m protocols.Message) bool {
 	return true
 }
 
-// Expire handles the timers of this package and those of AddTimer, and reports whether t was one.
+// Expire handles this package's timers and timers registered with AddTimer. It reports whether it handled t.
 func (b *Base) Expire(t protocols.Timer) bool {
 	switch t.Kind {
 	case timerTick:
@@ -171,46 +175,47 @@ func (b *Base) Expire(t protocols.Timer) bool {
 	return true
 }
 
-// Member reports whether a number is that of a replica.
+// Member reports whether id is a replica of this cluster.
 func (b *Base) Member(id protocols.NodeID) bool { return id >= 0 && int(id) < b.N }
 
-// compactAfter is how many records of promises are replaced by one.
+// compactAfter is the maximum number of vote records between compactions.
 const compactAfter = 256
 
-// Promise makes a record durable before anything leaves that is sent later. Now and then whole takes the place of it and of all earlier ones.
+// Promise logs a vote record, which becomes durable before any later message is sent. Periodically it compacts the log
+// instead: the result of whole then replaces this record and all earlier records.
 func (b *Base) Promise(record protocols.WireMessage, whole func() protocols.WireMessage) {
 	if !b.Log {
 		return
 	}
-	if b.promises++; b.promises < min(compactAfter, 4*int(b.Interval)) {
+	if b.voteRecords++; b.voteRecords < min(compactAfter, 4*int(b.Interval)) {
 		b.Env.Log(record)
 		return
 	}
-	b.promises = 0
+	b.voteRecords = 0
 	b.Env.Compact(whole())
 }
 
-// Keep logs a record on which the next promise may depend.
+// Keep lazily logs a record on which the next vote record may depend.
 func (b *Base) Keep(record protocols.WireMessage) {
 	if b.Log {
 		b.Env.LogLazily(record)
 	}
 }
 
-// Timer is one timer of a protocol. The zero value does not run.
+// Timer is a protocol timer. The zero value is a stopped timer.
 type Timer struct {
 	id       protocols.TimerID
 	duration time.Duration
 }
 
-// Set starts it, unless it runs.
+// Set starts the timer, unless it is already running.
 func (t *Timer) Set(env protocols.Env, d time.Duration, kind uint32) {
 	if t.id == 0 {
 		t.id, t.duration = env.SetTimer(max(d, 1), kind, 0), d
 	}
 }
 
-// Stop ends it; so does the handler of one that has fired.
+// Stop cancels the timer. The handler of an expired timer must call it too.
 func (t *Timer) Stop(env protocols.Env) {
 	if t.id != 0 {
 		env.CancelTimer(t.id)
@@ -218,12 +223,12 @@ func (t *Timer) Stop(env protocols.Env) {
 	}
 }
 
-// Runs reports whether it was set and not stopped.
+// Runs reports whether the timer has been set and not stopped.
 func (t *Timer) Runs() bool { return t.id != 0 }
 
 // Bounds implements protocols.Bounded.
 func (b *Base) Bounds(dst []protocols.Bound) []protocols.Bound {
-	if b.stable.Slot >= b.floor { // otherwise it waits for the note of its state
+	if b.stable.Slot >= b.floor { // otherwise the replica still lacks the checkpoint note for its state
 		dst = append(dst, Bound("delivered slots that are kept", len(b.entries)-int(b.decided-min(b.decided, b.delivered)), int(b.Window+b.Interval)))
 	}
 	return append(
@@ -234,7 +239,7 @@ func (b *Base) Bounds(dst []protocols.Bound) []protocols.Bound {
 	)
 }
 
-// Bound returns a bound of a protocol.
-func Bound(quantity string, value, most int) protocols.Bound {
-	return protocols.Bound{Quantity: quantity, Value: uint64(max(value, 0)), Max: uint64(most)}
+// Bound returns a protocols.Bound for a quantity with its current value and its limit.
+func Bound(quantity string, value, limit int) protocols.Bound {
+	return protocols.Bound{Quantity: quantity, Value: uint64(max(value, 0)), Max: uint64(limit)}
 }

@@ -58,7 +58,7 @@ func newReplica(t *testing.T, kind protocols.BootKind) *replica {
 	return r
 }
 
-// open starts an incarnation with the state at a slot, and returns the logged promises.
+// open starts an incarnation with the state at a slot, and returns the logged vote records.
 func (r *replica) open(boot protocols.Boot, slot uint64) []protocols.Record {
 	r.Base = newBase(r.t, 4, map[string]int64{"checkpoint": 2})
 	r.p = idleProtocol{r.Base}
@@ -90,7 +90,7 @@ func TestOnlyMessagesOfPeersReachTheProtocol(t *testing.T) {
 	}
 }
 
-func TestPromisesSurviveACrash(t *testing.T) {
+func TestVoteRecordsSurviveACrash(t *testing.T) {
 	const compactsAt = 8
 	for count := uint64(1); count <= compactsAt+1; count++ {
 		r := newReplica(t, protocols.Fresh)
@@ -156,9 +156,9 @@ func TestStatusAnswersAreLimited(t *testing.T) {
 	}
 }
 
-func TestLearnersAndLaggardsAreHelpedDespiteAQueue(t *testing.T) {
+func TestSendQueueDoesNotDelayRecoveryOrCatchUp(t *testing.T) {
 	b, c := timedBase(t, nil)
-	c.pass(time.Minute)
+	c.advance(time.Minute)
 	b.decided, c.queue = 100, time.Second
 	require.True(t, b.inFlight(1, &Status{Decided: 99}))
 	require.False(t, b.inFlight(1, &Status{Decided: 99, Learns: true}))
@@ -170,7 +170,7 @@ func TestRoundTripHalvesAfterAllButFTurns(t *testing.T) {
 	b.Measured(1, time.Second)
 	b.Measured(2, time.Second)
 	for _, want := range []time.Duration{time.Second, time.Second, time.Second / 2} {
-		b.timeSlot()
+		b.recordSlotDuration()
 		require.Equal(t, want, b.RoundTrip())
 	}
 }

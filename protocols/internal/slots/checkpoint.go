@@ -12,28 +12,30 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// checkpoints is what a replica knows of states.
+// checkpoints tracks the checkpoints (marks) of this replica and its peers.
 type checkpoints struct {
 	stable   Mark
-	own      []Mark // above it, ascending
-	passed   int    // other replicas that have reached own[0]
+	own      []Mark // this replica's checkpoints above stable, ascending
+	passed   int    // the number of peers that have reached own[0]
 	diverged bool
-	tallies  map[protocols.Digest]*tally // by a digest of the whole mark
-	vouched  []*tally                    // of f+1 replicas, ascending
+	tallies  map[protocols.Digest]*tally // keyed by a digest of the whole mark
+	vouched  []*tally                    // checkpoints sent by f+1 replicas, ascending
 }
 
-// tally is a mark with the replicas that have sent it.
+// tally is a checkpoint with the replicas that have sent it.
 type tally struct {
 	Mark
-	key     protocols.Digest
-	senders smr.Bitset
-	holds   int // peers among whose last marks it is
+	key      protocols.Digest
+	senders  smr.Bitset
+	refCount int // the number of peers whose recent checkpoints include it
 }
 
-// vouchedKept bounds the vouched marks above the state. A transfer may outlast many checkpoints, and needs the note of its own in the end.
+// vouchedKept bounds the vouched checkpoints that are kept above the local state. A state transfer may outlast many
+// checkpoints, and still needs the note of its target checkpoint when it completes.
 const vouchedKept = 256
 
-// marksKept is how many marks of each replica count: all that it can have from its stable one on.
+// marksKept returns how many checkpoints are kept per peer: as many as a replica can have from its stable checkpoint
+// on.
 func (b *Base) marksKept() int { return int(b.Window/b.Interval) + 1 }
 
 // Stable returns the last stable checkpoint; its slot is 0 before the first.
@@ -52,13 +54,13 @@ func (b *Base) Checkpoint(slot uint64, digest protocols.Digest) {
 	if b.replaying {
 		return
 	}
-	b.Settle() // others drop their slots on the strength of it
+	b.Settle() // peers prune their slots in reliance on this CHECKPOINT
 	b.Env.Multicast(b.Replicas, &m)
 	for _, t := range b.vouched {
-		b.compare(t)
+		b.checkDivergence(t)
 	}
 	b.stabilise()
-	b.watch()
+	b.scheduleTick()
 }
 
 // onMark handles CHECKPOINT.
@@ -71,7 +73,7 @@ func (b *Base) onMark(from protocols.NodeID, m *Mark) {
 	if known || at == 0 && len(p.marks) == b.marksKept() {
 		return
 	}
-	if len(b.own) > 0 && p.top() < b.own[0].Slot && m.Slot >= b.own[0].Slot {
+	if len(b.own) > 0 && p.latestCheckpoint() < b.own[0].Slot && m.Slot >= b.own[0].Slot {
 		b.passed++
 	}
 	key := b.Env.Auth().Digest(slices.Concat(binary.BigEndian.AppendUint64(nil, m.Slot), m.Digest[:], m.Note))
@@ -80,23 +82,23 @@ func (b *Base) onMark(from protocols.NodeID, m *Mark) {
 		t = &tally{Mark: *m, key: key}
 		b.tallies[key] = t
 	}
-	t.holds++
+	t.refCount++
 	if p.marks = slices.Insert(p.marks, at, t); len(p.marks) > b.marksKept() {
-		if p.marks[0].holds--; p.marks[0].holds == 0 {
+		if p.marks[0].refCount--; p.marks[0].refCount == 0 {
 			delete(b.tallies, p.marks[0].key)
 		}
 		p.marks = slices.Delete(p.marks, 0, 1)
 	}
 	if t.senders.Add(int(from)) && t.senders.Len() == b.F+1 {
-		b.vouch(t)
+		b.addVouched(t)
 	}
 	b.stabilise()
 }
 
 func bySlot(t *tally, slot uint64) int { return cmp.Compare(t.Slot, slot) }
 
-// vouch takes a mark that a correct replica has.
-func (b *Base) vouch(t *tally) {
+// addVouched records a checkpoint that f+1 replicas have sent, at least one of them correct.
+func (b *Base) addVouched(t *tally) {
 	at, known := slices.BinarySearchFunc(b.vouched, t.Slot, bySlot)
 	if known {
 		return
@@ -110,12 +112,12 @@ func (b *Base) vouch(t *tally) {
 	case b.Lost():
 		b.fetchState()
 	default:
-		b.compare(t)
+		b.checkDivergence(t)
 	}
 }
 
-// compare finds out whether the own state is wrong.
-func (b *Base) compare(t *tally) {
+// checkDivergence detects whether this replica's state differs from a vouched checkpoint.
+func (b *Base) checkDivergence(t *tally) {
 	for _, m := range b.own {
 		if m.Slot == t.Slot && m.Digest != t.Digest && !b.diverged {
 			b.diverged = true
@@ -124,7 +126,8 @@ func (b *Base) compare(t *tally) {
 	}
 }
 
-// Ahead returns the last mark that is vouched for; its slot is 0 if none lies above the stable one.
+// Ahead returns the latest checkpoint that f+1 replicas vouch for. Its slot is 0 if none is above the stable
+// checkpoint.
 func (b *Base) Ahead() *Mark {
 	if len(b.vouched) == 0 {
 		return &Mark{}
@@ -132,10 +135,10 @@ func (b *Base) Ahead() *Mark {
 	return &b.vouched[len(b.vouched)-1].Mark
 }
 
-// Lost reports whether the others are so far ahead that only a state helps.
+// Lost reports whether this replica is so far behind that it needs a state transfer.
 func (b *Base) Lost() bool { return b.Ahead().Slot > b.delivered+b.Window }
 
-// fetchState has the shell fetch the last state that is vouched for, if that is ahead.
+// fetchState asks the shell to fetch the latest vouched state, if that is ahead of the local state.
 func (b *Base) fetchState() {
 	if b.Ahead().Slot > b.delivered {
 		t := b.vouched[len(b.vouched)-1]
@@ -146,13 +149,13 @@ func (b *Base) fetchState() {
 func (b *Base) countPassed() {
 	b.passed = 0
 	for i := range b.peers {
-		if len(b.own) > 0 && b.peers[i].top() >= b.own[0].Slot {
+		if len(b.own) > 0 && b.peers[i].latestCheckpoint() >= b.own[0].Slot {
 			b.passed++
 		}
 	}
 }
 
-// stabilise makes the own checkpoints stable that a quorum has reached.
+// stabilise marks this replica's checkpoints as stable once a quorum has reached them.
 func (b *Base) stabilise() {
 	for len(b.own) > 0 && b.passed+1 >= b.Quorum && !b.diverged {
 		m := b.own[0]
@@ -160,7 +163,7 @@ func (b *Base) stabilise() {
 		if b.Log {
 			b.log.LogLazily(&Stable{m})
 		}
-		if b.decided >= b.low()+b.Window { // the shell may be in the middle of executing
+		if b.decided >= b.lowWatermark()+b.Window { // the shell may be in the middle of executing
 			b.Env.SetTimer(1, timerSoon, 0)
 		}
 		b.makeStable(m)
@@ -177,16 +180,16 @@ func (b *Base) makeStable(m Mark) {
 	}
 }
 
-// moveTo makes a mark the stable one, and forgets what lies below.
+// moveTo makes m the stable checkpoint, and prunes older data.
 func (b *Base) moveTo(m Mark) {
 	b.stable = m
 	b.own = slices.DeleteFunc(b.own, func(o Mark) bool { return o.Slot <= m.Slot })
 	b.vouched = slices.DeleteFunc(b.vouched, func(t *tally) bool { return t.Slot < m.Slot || t.Slot == m.Slot && m.Slot <= b.delivered })
 	b.countPassed()
-	b.forget()
+	b.prune()
 }
 
-// adopt goes on from a mark at or below a state that is durable.
+// adopt resumes from a checkpoint. The durable state must be at or above that checkpoint.
 func (b *Base) adopt(m Mark) {
 	if m.Slot <= b.stable.Slot {
 		return
@@ -197,9 +200,11 @@ func (b *Base) adopt(m Mark) {
 }
 
 // Vouched implements smr.Orderer.
-func (b *Base) Vouched(slot uint64, digest protocols.Digest) bool { return b.mark(slot, digest) != nil }
+func (b *Base) Vouched(slot uint64, digest protocols.Digest) bool {
+	return b.vouchedMark(slot, digest) != nil
+}
 
-func (b *Base) mark(slot uint64, digest protocols.Digest) *Mark {
+func (b *Base) vouchedMark(slot uint64, digest protocols.Digest) *Mark {
 	if at, ok := slices.BinarySearchFunc(b.vouched, slot, bySlot); ok && b.vouched[at].Digest == digest {
 		return &b.vouched[at].Mark
 	}
@@ -208,30 +213,31 @@ func (b *Base) mark(slot uint64, digest protocols.Digest) *Mark {
 
 // Least implements smr.Orderer.
 func (b *Base) Least() uint64 {
-	if b.awaits {
+	if b.awaitingState {
 		return 0
 	}
 	return b.delivered + 1
 }
 
-// Jump implements smr.Orderer. If the note of the slot is not known any more, the protocol goes on from where it is, or from a later state.
+// Jump implements smr.Orderer. If the slot's note has been pruned, the protocol continues from its current position or
+// from a later state.
 func (b *Base) Jump(slot uint64, digest protocols.Digest) {
 	if b.diverged {
 		b.Env.Emit(protocols.Event{Kind: protocols.EventProtocol, Seq: slot, Note: divergence.NoteResolved})
 	}
-	b.awaits, b.diverged = false, false
+	b.awaitingState, b.diverged = false, false
 	b.delivered, b.floor, b.own = slot, slot, nil
-	if m := b.mark(slot, digest); m != nil {
+	if m := b.vouchedMark(slot, digest); m != nil {
 		own := *m
 		b.adopt(own)
 		b.Env.Multicast(b.Replicas, &own)
 	}
-	b.forgetDone(true)
+	b.pruneDone(true)
 	b.deliver()
 	if b.Lost() {
 		b.fetchState()
 	}
-	b.doubt()
+	b.startResync()
 	b.askAll()
 	b.Step()
 }

@@ -60,7 +60,7 @@ func TestOnlyThePeersLatestCheckpointsCount(t *testing.T) {
 
 func TestVouchedStateIsNotReplaced(t *testing.T) {
 	r := newReplica(t, protocols.Fresh)
-	r.F = 0 // every peer vouches alone
+	r.F = 0 // a single peer is enough to vouch for a state
 	r.receive(&Mark{Slot: 2}, 1)
 	r.receive(&Mark{Slot: 2, Digest: protocols.Digest{1}}, 2)
 	require.True(t, r.Vouched(2, protocols.Digest{}))

@@ -25,7 +25,8 @@ const (
 	spreadReplies = "spread"
 )
 
-// Options returns the options that all these protocols have, and then some more. timeout describes option round_timeout.
+// Options returns the options common to all protocols built on this package, followed by more. timeout is the help text
+// of option round_timeout.
 func Options(timeout string, more ...protocols.Option) []protocols.Option {
 	return append([]protocols.Option{
 		{Name: "batch_max", Kind: protocols.OptionInt, Default: 400, Min: 1, Max: MaxBatch, Tune: []int64{4, 16, 64, 400, 1024}, Doc: "requests per batch"},
@@ -58,16 +59,17 @@ const (
 	RoundRobin = "round-robin"
 )
 
-// Config is what a Base is built from.
+// Config is the configuration of a Base.
 type Config struct {
 	*protocols.Config
 	Quorum               int
 	BatchMax, BatchBytes int
-	// SlotMax is the most requests in a slot.
+	// SlotMax is the maximum number of requests in a slot.
 	SlotMax  int
 	Requests string
-	// Interval is the distance of checkpoints, and Window how many slots are delivered above the stable one. Slack more may be
-	// decided if they are empty, so that a protocol which commits by later slots is not stuck.
+	// Interval is the number of slots between checkpoints. Window is the maximum number of slots delivered above the
+	// stable checkpoint. Slack is the number of empty slots that may be decided beyond the window, so that a protocol
+	// that needs later slots to commit does not stall.
 	Interval, Window, Slack uint64
 	// TurnSlots is how many slots are decided in the turn of one leader.
 	TurnSlots int
@@ -75,11 +77,11 @@ type Config struct {
 	NoteMax                       int
 	Patience, MaxPatience, Resend time.Duration // options round_timeout, round_timeout_max and resend
 	Log                           bool
-	// Relay has the shell pass requests on to the primary.
+	// Relay makes the shell forward requests to the primary.
 	Relay bool
 }
 
-// Configure reads the options. unit is how many slots a round of the protocol has.
+// Configure reads the options. unit is the number of slots per protocol round.
 func Configure(c *protocols.Config, unit int) Config {
 	o, u := c.Options, uint64(unit)
 	interval := uint64(o.Int("checkpoint"))
@@ -91,7 +93,7 @@ func Configure(c *protocols.Config, unit int) Config {
 	}
 }
 
-// Doubled returns the time-out after it has doubled so often.
+// Doubled returns the round timeout after the given number of doublings.
 func (c *Config) Doubled(times uint64) time.Duration {
 	d := c.Patience
 	for ; times > 0 && d < c.MaxPatience; times-- {
@@ -110,12 +112,13 @@ func (c *Config) Replica(o smr.Orderer) *smr.Replica {
 	})
 }
 
-// NewClient returns a client that sends a new request to the replica that first names for a view, or to all if that is nil.
+// NewClient returns a client that sends each new request to replica first(view), or to all replicas if first is nil.
 func NewClient(c *protocols.Config, first func(view uint64) protocols.NodeID) protocols.Client {
 	return smr.NewClient(c, clientOptions(c, first))
 }
 
-// NewHomedClient returns a client that sends new requests to one replica, and to the next after a time-out. Clients spread evenly.
+// NewHomedClient returns a client that sends new requests to one replica, and moves to the next replica after a
+// timeout. Clients are spread evenly over the replicas.
 func NewHomedClient(c *protocols.Config) protocols.Client {
 	opt := clientOptions(c, func(moves uint64) protocols.NodeID { return protocols.NodeID((uint64(c.Self) + moves) % uint64(c.N)) })
 	opt.Moves = true

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package slots implements package kit, whose documentation comes first. A [Base] is the state behind a kit.Replica.
+// Package slots implements package kit; read that package's documentation first. A [Base] is the state of a kit.Replica.
 //
 // The shipped protocols implement kit.Protocol, and also embed their Base ([Embed]) for two reasons. Its methods are
 // released as methods of their Orderer types, so they cannot be renamed or removed. And it has services too specialised
@@ -42,7 +42,7 @@
 // message while its send queue is backed up or, on a slow network, before the peer has been stuck for a round trip.
 // None of this affects safety, since it only moves local timers.
 //
-//   - Byzantine replicas cannot raise the round trip above that of a correct peer. The duration of slots would not do
+//   - Byzantine replicas cannot raise the round trip above a correct peer's round trip. Slot duration is unsuitable
 //     as a measure, because a leader or a client can make a slot wait for the very timers that it would then lengthen.
 //   - The duration of slots does lower the estimates, by half every n-f turns. The f longest turns are ignored, so a
 //     slow leader cannot keep a timeout that an outage has raised.

@@ -9,13 +9,13 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// journal has the last slots that were decided. The shell's state may be ahead of them, if it came from others.
+// journal holds the most recently decided slots. After a state transfer, the shell's state may be ahead of them.
 type journal struct {
-	entries   []entry // up to decided, without a gap
-	decided   uint64
-	delivered uint64
-	floor     uint64 // the slot of the state that this life began with, or that came from others
-	awaits    bool   // the shell has no state at all
+	entries       []entry // consecutive slots, ending at decided
+	decided       uint64
+	delivered     uint64
+	floor         uint64 // the slot of the state that was loaded at startup or by state transfer
+	awaitingState bool   // the shell has no state at all
 
 	delivering, replaying bool
 }
@@ -25,22 +25,23 @@ type entry struct {
 	digest protocols.Digest
 	batch  []protocols.Request
 	record protocols.WireMessage
-	note   []byte // where a checkpoint is due
+	note   []byte // set only in checkpoint slots
 }
 
 // Decided is the last slot that was decided.
 func (b *Base) Decided() uint64 { return b.decided }
 
-// Room reports whether a replica may vote for more: for requests, or for an empty slot. Checkpoints make room.
+// Room reports whether the window allows voting for another slot, either with requests or empty. Stable checkpoints
+// advance the window.
 func (b *Base) Room(requests bool) bool {
-	limit := b.low() + b.Window
+	limit := b.lowWatermark() + b.Window
 	if !requests {
 		limit += b.Slack
 	}
 	return b.decided < limit
 }
 
-func (b *Base) low() uint64 { return max(b.stable.Slot, b.floor) }
+func (b *Base) lowWatermark() uint64 { return max(b.stable.Slot, b.floor) }
 
 // at returns the entry of a slot, or nil.
 func (b *Base) at(slot uint64) *entry {
@@ -50,7 +51,7 @@ func (b *Base) at(slot uint64) *entry {
 	return &b.entries[uint64(len(b.entries))-1-(b.decided-slot)]
 }
 
-// Kept returns the record of a decided slot and its digest; nil if it is not kept any more.
+// Kept returns the record and digest of a decided slot. The record is nil if the slot has been pruned.
 func (b *Base) Kept(slot uint64) (protocols.WireMessage, protocols.Digest) {
 	if e := b.at(slot); e != nil {
 		return e.record, e.digest
@@ -58,8 +59,8 @@ func (b *Base) Kept(slot uint64) (protocols.WireMessage, protocols.Digest) {
 	return nil, protocols.Digest{}
 }
 
-// Decide decides the next slot. The protocol has moved on already, so that its Note is that of the slot. The record is logged, and is
-// what Protocol.Recall gets.
+// Decide decides the next slot. The protocol must already have applied the slot, so that Protocol.Note returns the
+// slot's note. The record is logged, and passed to Protocol.Recall after a restart.
 func (b *Base) Decide(view uint64, digest protocols.Digest, batch []protocols.Request, record protocols.WireMessage) {
 	b.decided++
 	e := entry{view: view, digest: digest, batch: batch, record: record}
@@ -68,7 +69,7 @@ func (b *Base) Decide(view uint64, digest protocols.Digest, batch []protocols.Re
 			Refuse(b, fmt.Sprintf("Protocol.Checkpoint returned %d bytes; the limit is %d", len(e.note), b.NoteMax))
 		}
 	}
-	b.entries, b.urged = append(b.entries, e), false
+	b.entries, b.peerWaiting = append(b.entries, e), false
 	if b.pending.Len() > 0 {
 		for i := range batch {
 			b.pending.Remove(batch[i].Key())
@@ -77,11 +78,11 @@ func (b *Base) Decide(view uint64, digest protocols.Digest, batch []protocols.Re
 	if !b.replaying {
 		b.Env.Emit(protocols.Event{Kind: protocols.EventCommitted, View: view, Seq: b.decided, Digest: digest})
 		if b.Log {
-			b.log.LogLazily(record) // a quorum has logged what leads to it
+			b.log.LogLazily(record) // a quorum has already logged the votes for this decision
 		}
 		b.Budget.Ordered(batch...)
-		b.timeSlot()
-		b.hurry()
+		b.recordSlotDuration()
+		b.resetBackoff()
 	}
 	b.deliver()
 }
@@ -92,7 +93,7 @@ func (b *Base) deliver() {
 		return
 	}
 	b.delivering = true
-	for !b.awaits && !b.diverged && b.delivered < b.low()+b.Window {
+	for !b.awaitingState && !b.diverged && b.delivered < b.lowWatermark()+b.Window {
 		e := b.at(b.delivered + 1)
 		if e == nil {
 			break
@@ -106,25 +107,27 @@ func (b *Base) deliver() {
 	b.delivering = false
 }
 
-// AwaitState says, after Begin, that the shell has no state yet, not even that of slot 0. Until Jump brings one the replica votes, and delivers nothing.
-func (b *Base) AwaitState() { b.awaits = true }
+// AwaitState is called after Begin if the shell has no state yet, not even the initial state. Until Jump provides a
+// state, the replica votes but delivers nothing.
+func (b *Base) AwaitState() { b.awaitingState = true }
 
-// Settle makes what was decided durable before anything else leaves.
+// Settle makes all decisions durable before any further message is sent.
 func (b *Base) Settle() {
 	if b.Log && !b.replaying {
-		b.log.Log(&Standing{Learns: b.learns})
+		b.log.Log(&Standing{Learns: b.recovering})
 	}
 }
 
-// forget drops the slots that lie more than an interval below the stable checkpoint. The others serve replicas that are a little late.
-func (b *Base) forget() {
+// prune drops the slots that are more than one interval below the stable checkpoint. The remaining slots serve replicas
+// that lag slightly.
+func (b *Base) prune() {
 	keep := b.decided - min(b.decided, b.stable.Slot-min(b.stable.Slot, b.Interval))
 	if n := uint64(len(b.entries)); n > keep {
 		b.entries = slices.Delete(b.entries, 0, int(n-keep))
 	}
 }
 
-// skip lets the protocol go on after a checkpoint that lies ahead of it.
+// skip advances the protocol to a checkpoint that is ahead of it.
 func (b *Base) skip(m *Mark) {
 	if m.Slot > b.decided {
 		b.decided, b.entries = m.Slot, nil
@@ -137,7 +140,7 @@ func (b *Base) compact() {
 	if !b.Log || b.replaying {
 		return
 	}
-	s := &Summary{Mark: b.stable, Learns: b.learns}
+	s := &Summary{Mark: b.stable, Learns: b.recovering}
 	for slot := b.stable.Slot + 1; slot <= b.decided; slot++ {
 		record, _ := b.at(slot).record.MarshalMsg(nil) // generated codecs do not fail
 		s.Decided = append(s.Decided, Encoded{record})
@@ -145,13 +148,13 @@ func (b *Base) compact() {
 	b.log.Compact(s)
 }
 
-// replay decides again what an earlier life has logged.
+// replay restores the decisions that earlier incarnations have logged.
 func (b *Base) replay(log []protocols.Record) {
 	b.replaying = true
 	for _, r := range log {
 		switch m := r.Message.(type) {
 		case *Summary:
-			b.learns, b.stable = m.Learns, m.Mark
+			b.recovering, b.stable = m.Learns, m.Mark
 			b.skip(&m.Mark)
 			for _, e := range m.Decided {
 				record := b.p.NewRecord()
@@ -165,7 +168,7 @@ func (b *Base) replay(log []protocols.Record) {
 			b.makeStable(m.Mark)
 			b.deliver()
 		case *Standing:
-			b.learns = m.Learns
+			b.recovering = m.Learns
 		default:
 			b.p.Recall(m)
 		}

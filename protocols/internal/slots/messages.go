@@ -29,38 +29,40 @@ const (
 	TagSummary
 )
 
-// Mark (CHECKPOINT) is the digest of the state after a slot, and what the protocol needs to go on from there.
+// Mark (CHECKPOINT) holds the digest of the state after a slot, and the data that the protocol needs to resume from
+// there.
 type Mark struct {
 	Slot   uint64
 	Digest protocols.Digest
 	Note   []byte `msg:",zerocopy,limit=262144"`
 }
 
-// Status (STATUS) says how far a replica is. Each one is answered by another.
+// Status (STATUS) reports a replica's progress. The receiver answers with its own STATUS.
 type Status struct {
 	Decided, Stable uint64
-	// Position rises with the progress of the protocol; Detail is the protocol's own.
+	// Position increases as the protocol progresses. Detail is protocol-specific.
 	Position uint64
 	Detail   [2]uint64
 	// Life is the incarnation of the replica that asked.
 	Life   uint32
 	Answer bool
-	// Urges says that the sender waits for a decision, Learns that it lost its disk.
+	// Urges is set if the sender is waiting for a decision. Learns is set if it is recovering from disk loss.
 	Urges, Learns bool
-	// Marks are the checkpoints of an answer's sender above the stable one of the asker.
+	// Marks is set in answers. It holds the sender's checkpoints above the requester's stable checkpoint.
 	Marks []Mark `msg:",limit=32"`
 }
 
-// Reminder (REMINDER) shows a request that has waited for long.
+// Reminder (REMINDER) forwards a request that has been pending for a long time.
 type Reminder struct{ Request protocols.Request }
 
-// Signatures are those of several replicas over one digest: one after the other in the order of the signers, or their sum.
+// Signatures holds the signatures of several replicas over one digest, either concatenated in signer order or
+// aggregated.
 type Signatures struct {
 	Signers []byte `msg:",zerocopy,limit=2048"` // a Set
 	Proof   []byte `msg:",zerocopy,limit=1048576"`
 }
 
-// Reports are signatures each of which covers a number of its own, too.
+// Reports holds signatures that each also cover a number reported by the signer.
 type Reports struct {
 	Signatures
 	Numbers []uint64 `msg:",limit=16384"`
@@ -69,17 +71,18 @@ type Reports struct {
 // Stable is the record of a checkpoint that became stable.
 type Stable struct{ Mark Mark }
 
-// Standing is the record of whether this replica has yet to recover from a lost disk.
+// Standing is the log record of whether this replica is still recovering from disk loss.
 type Standing struct{ Learns bool }
 
-// Summary is the record that replaces all others: a checkpoint whose state is durable, and the protocol's records of the slots after it.
+// Summary is the log record that replaces all others on compaction. It holds a checkpoint whose state is durable, and
+// the protocol's records of the later slots.
 type Summary struct {
 	Mark    Mark
 	Learns  bool
 	Decided []Encoded `msg:",limit=1048576"`
 }
 
-// Encoded is a record of the protocol.
+// Encoded is a serialised decision record of the protocol.
 type Encoded struct {
 	Record []byte `msg:",zerocopy,limit=134217728"`
 }

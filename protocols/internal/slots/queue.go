@@ -13,10 +13,11 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// queue has the requests that are not decided.
+// queue holds the undecided requests.
 type queue struct {
 	pending *smr.Pending
-	// The oldest one at the last tick, since when it has been that, and after how long it is shown to the others next.
+	// The oldest request at the last tick, the time at which it became the oldest, and how long after that time the next
+	// REMINDER is due.
 	oldest protocols.RequestKey
 	since  protocols.Time
 	due    time.Duration
@@ -35,7 +36,7 @@ func (b *Base) Pending(k protocols.RequestKey) *protocols.Request { return b.pen
 // Holds reports whether a request waits to be decided, so that the shell can tell a client that the queue is full.
 func (b *Base) Holds(k protocols.RequestKey) bool { return b.pending.Get(k) != nil }
 
-// Recheck implements smr.Orderer. No vote waits for a request to come from its client.
+// Recheck implements smr.Orderer. It does nothing, because votes never wait for a request to arrive from its client.
 func (*Base) Recheck() {}
 
 // Backlog implements protocols.Queued.
@@ -49,13 +50,14 @@ func (b *Base) EachPending(f func(*protocols.Request)) {
 	})
 }
 
-// Wanted reports whether a decision is wanted: a request waits, or another replica does.
-func (b *Base) Wanted() bool { return b.pending.Len() > 0 || b.urged }
+// Wanted reports whether a decision is needed, because a request is pending or another replica is waiting.
+func (b *Base) Wanted() bool { return b.pending.Len() > 0 || b.peerWaiting }
 
 // Urged reports whether another replica waits for a decision.
-func (b *Base) Urged() bool { return b.urged }
+func (b *Base) Urged() bool { return b.peerWaiting }
 
-// Take returns the next batch: the oldest requests but those that are under way. They stay in the queue. It is empty while there is no room.
+// Take returns the next batch: the oldest requests for which underWay is false. They stay in the queue. The batch is
+// empty while the window is full.
 func (b *Base) Take(underWay func(protocols.RequestKey) bool) (batch []protocols.Request) {
 	if !b.Room(true) {
 		return nil
@@ -66,45 +68,47 @@ func (b *Base) Take(underWay func(protocols.RequestKey) bool) (batch []protocols
 		case underWay != nil && underWay(k):
 		case b.shell.Done(k):
 			b.pending.Remove(k)
-		case len(batch) > 0 && size+weight(r) > b.BatchBytes:
+		case len(batch) > 0 && size+requestSize(r) > b.BatchBytes:
 			return false
 		default:
 			if batch == nil {
 				batch = make([]protocols.Request, 0, min(b.pending.Len(), b.BatchMax))
 			}
-			batch, size = append(batch, *r), size+weight(r)
+			batch, size = append(batch, *r), size+requestSize(r)
 		}
 		return len(batch) < b.BatchMax
 	})
 	return batch
 }
 
-func weight(r *protocols.Request) int { return len(r.Op) + len(r.Auth) }
+func requestSize(r *protocols.Request) int { return len(r.Op) + len(r.Auth) }
 
-// Plain reports whether all requests of a batch have the form in which clients send them. Others may have the digest of one that has, and any size.
+// Plain reports whether all requests of a batch have the form in which clients send them. A request in another form
+// could have the same digest as a valid request, but an arbitrary size.
 func (b *Base) Plain(batch []protocols.Request) bool {
-	most := protocols.SignatureSize
+	maxAuth := protocols.SignatureSize
 	if b.Requests == MACs {
-		most = max(most, b.N*protocols.MACSize)
+		maxAuth = max(maxAuth, b.N*protocols.MACSize)
 	}
 	for i := range batch {
-		if len(batch[i].Ident) != 0 || len(batch[i].Auth) > most || !batch[i].Client.IsClient() {
+		if len(batch[i].Ident) != 0 || len(batch[i].Auth) > maxAuth || !batch[i].Client.IsClient() {
 			return false
 		}
 	}
 	return true
 }
 
-// Fits reports whether a batch is one that Take may return.
+// Fits reports whether a batch is well formed and within the size limits that Take applies.
 func (b *Base) Fits(batch []protocols.Request) bool {
 	size := 0
 	for i := range batch {
-		size += weight(&batch[i])
+		size += requestSize(&batch[i])
 	}
 	return b.Plain(batch) && (len(batch) <= 1 || len(batch) <= b.BatchMax && size <= b.BatchBytes)
 }
 
-// Authentic reports whether the clients of a batch have asked for it. Requests that came from them before are not checked again.
+// Authentic reports whether each request of a batch was issued by its client. Requests already received from their
+// clients are not verified again.
 func (b *Base) Authentic(batch []protocols.Request) bool { return b.allAuthentic(batch, false) }
 
 // Admitted is Authentic for a batch whose signed requests have passed admission.
@@ -131,14 +135,16 @@ func (b *Base) authentic(r *protocols.Request) bool {
 	return (r.Signed || b.Requests == MACs) && auth.VerifyPart(&p, int(b.Self), b.N)
 }
 
-// Expect tells the shell of a batch that will probably be decided, with the digest that Decide will get.
+// Expect notifies the shell of a batch that will probably be decided. digest is the digest that Decide will be called
+// with.
 func (b *Base) Expect(digest protocols.Digest, batch []protocols.Request) {
 	if len(batch) > 0 {
 		b.shell.Accepted(b.decided+b.Window, digest, batch)
 	}
 }
 
-// BatchDigest covers the requests of a batch that is Plain, and not their authenticators. It is zero for an empty one.
+// BatchDigest hashes the requests of a batch without their authenticators. The batch must satisfy Plain. The digest of
+// an empty batch is zero.
 func BatchDigest(h protocols.Hasher, batch []protocols.Request) protocols.Digest {
 	return batchDigest(h, batch, (*protocols.Request).Digest)
 }
@@ -148,17 +154,17 @@ func KnownDigest(h protocols.Hasher, batch []protocols.Request) protocols.Digest
 	return batchDigest(h, batch, (*protocols.Request).Known)
 }
 
-// spare is room for the digests of a batch; decoders bound their number.
-var spare = sync.Pool{New: func() any { return new([]byte) }}
+// digestBuffers pools scratch buffers for the request digests of a batch. Decoders bound the number of requests.
+var digestBuffers = sync.Pool{New: func() any { return new([]byte) }}
 
 func batchDigest(h protocols.Hasher, batch []protocols.Request, of func(*protocols.Request, protocols.Hasher) protocols.Digest) protocols.Digest {
 	if len(batch) == 0 {
 		return protocols.Digest{}
 	}
-	room := spare.Get().(*[]byte)
-	defer spare.Put(room)
-	*room = slices.Grow((*room)[:0], len(batch)*protocols.DigestSize)
-	all := *room
+	buffer := digestBuffers.Get().(*[]byte)
+	defer digestBuffers.Put(buffer)
+	*buffer = slices.Grow((*buffer)[:0], len(batch)*protocols.DigestSize)
+	all := *buffer
 	for i := range batch {
 		d := of(&batch[i], h)
 		all = append(all, d[:]...)
@@ -166,8 +172,8 @@ func batchDigest(h protocols.Hasher, batch []protocols.Request, of func(*protoco
 	return h.Digest(all)
 }
 
-// forgetDone drops the requests that need no ordering any more.
-func (b *Base) forgetDone(all bool) {
+// pruneDone drops the requests that no longer need ordering.
+func (b *Base) pruneDone(all bool) {
 	b.pending.Each(func(r *protocols.Request) bool {
 		done := b.shell.Done(r.Key())
 		if done {
@@ -177,10 +183,11 @@ func (b *Base) forgetDone(all bool) {
 	})
 }
 
-// remind shows the others a request that has been the oldest one for half of a time-out, and again after waits that double. One that only
-// this replica may find authentic is dropped instead; its client sends it again, signed.
+// remind broadcasts a request that has been the oldest for half a round timeout, and repeats it with exponential
+// backoff. A request with only MACs is dropped instead, because it may not verify at other replicas; its client resends
+// it with a signature.
 func (b *Base) remind() {
-	b.forgetDone(false)
+	b.pruneDone(false)
 	r := b.pending.Oldest()
 	switch {
 	case r == nil:
@@ -196,7 +203,7 @@ func (b *Base) remind() {
 	}
 }
 
-// Starved returns for how long one request has been the oldest, as of the last ticks.
+// Starved returns how long the current oldest request has been the oldest, as sampled by the ticks.
 func (b *Base) Starved() time.Duration {
 	if r := b.pending.Oldest(); r == nil || r.Key() != b.oldest {
 		return 0

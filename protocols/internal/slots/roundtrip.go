@@ -25,36 +25,37 @@ type roundTrips struct {
 	// began is when the replica last decided a slot or stopped being idle.
 	began protocols.Time
 	idle  bool
-	// turns has the longest wait for a slot in each of the recent turns, at most n-f; the last has counted slots so far.
+	// turns holds the longest wait for a slot in each recent leader's turn, for at most n-f turns. counted is the number
+	// of slots in the last turn so far.
 	turns   []time.Duration
 	counted int
 }
 
-// probe times the STATUS messages to one replica. Answers do not name their question, so the time until the first answer
-// counts only once all questions are answered. Otherwise a lost message would be taken for a slow one.
+// probe times the STATUS messages to one replica. An answer does not identify its query, so the time until the first
+// answer counts only once all queries are answered. Otherwise message loss would be mistaken for delay.
 type probe struct {
 	estimate        time.Duration
 	firstAt, lastAt protocols.Time
 	first           time.Duration
 	sent, answered  int
-	helpedAt        protocols.Time // when the replica was last sent what it lacks
+	helpedAt        protocols.Time // the time of the last retransmission to the replica
 	stuckAt         uint64         // the decided slot that it last reported, and since when
 	stuckSince      protocols.Time
 }
 
-// RoundTrip returns a time that the round trip to a correct replica has recently taken; 0 before a measurement.
+// RoundTrip returns a recent round-trip time to a correct replica, or 0 before the first measurement.
 func (b *Base) RoundTrip() time.Duration { return b.trip }
 
 // Measured raises the estimate of the round trip to a replica.
 func (b *Base) Measured(to protocols.NodeID, trip time.Duration) {
 	if p := &b.probes[to]; trip > p.estimate {
 		if p.estimate = trip; trip > b.trip {
-			b.rank()
+			b.updateRoundTrip()
 		}
 	}
 }
 
-func (b *Base) rank() {
+func (b *Base) updateRoundTrip() {
 	all := make([]uint64, b.N)
 	for i := range b.probes {
 		all[i] = uint64(b.probes[i].estimate)
@@ -71,7 +72,8 @@ func (b *Base) measureQueues() {
 	}
 }
 
-// mayProbe reports whether a STATUS may be sent to a replica, and counts it. It may not while the last one is queued.
+// mayProbe reports whether a STATUS may be sent to a replica, and if so counts it as sent. It returns false while the
+// previous STATUS is still queued.
 func (b *Base) mayProbe(to protocols.NodeID) bool {
 	p, now := &b.probes[to], b.Env.Now()
 	if p.sent > p.answered && b.queued(to, p.lastAt) {
@@ -102,19 +104,20 @@ func (b *Base) probeAnswered(from protocols.NodeID) {
 func (b *Base) probeLost(peer protocols.NodeID) {
 	if b.Member(peer) {
 		b.probes[peer] = probe{}
-		b.rank()
+		b.updateRoundTrip()
 	}
 }
 
-// queued reports whether a message that was sent to a replica at some time is still in the send queue.
+// queued reports whether a message that was sent to a replica at the given time is still in the send queue.
 func (b *Base) queued(to protocols.NodeID, sent protocols.Time) bool {
 	delay := protocols.QueueDelay(b.Env, to)
 	return delay > 0 && delay >= b.Env.Now().Sub(sent)
 }
 
-// timeSlot records how long a decision took. After n-f turns it lowers the estimates that exceed the (f+1)th longest
-// of them, by half at most. Byzantine leaders had at most f of these turns, so they cannot keep the estimates high.
-func (b *Base) timeSlot() {
+// recordSlotDuration records how long a decision took. Every n-f turns it lowers the round-trip estimates towards the
+// (f+1)th longest turn, by at most half. Byzantine leaders had at most f of these turns, so they cannot keep the
+// estimates high.
+func (b *Base) recordSlotDuration() {
 	now := b.Env.Now()
 	if b.idle {
 		b.began = now
@@ -134,7 +137,7 @@ func (b *Base) timeSlot() {
 		p.estimate = min(p.estimate, max(usual, p.estimate/2))
 	}
 	b.turns = b.turns[:0]
-	if b.rank(); b.basePeriod() < before {
+	if b.updateRoundTrip(); b.basePeriod() < before {
 		b.tick.Stop(b.Env)
 	}
 }
@@ -142,16 +145,18 @@ func (b *Base) timeSlot() {
 // Slow reports whether the round trip is too long for option resend.
 func (b *Base) Slow() bool { return periodTrips*b.trip > b.Resend }
 
-// Working reports whether a decision takes long, but is not overdue. The shell then tells clients to wait: where a request
-// goes to one replica, a retransmission to all of them would have it verified and disseminated n times. Where only
-// the leader has the requests, its successor needs the retransmissions, so only a slow network puts them off.
+// Working reports whether a decision is slow but not overdue. The shell then tells clients to wait: if a request
+// normally goes to one replica, a retransmission to all replicas would have it verified and disseminated n times. If
+// only the leader holds the requests (Relay), the next leader needs the retransmissions, so they are postponed only on
+// a slow network.
 func (b *Base) Working() bool {
 	waited := b.Env.Now().Sub(b.began)
 	return !b.idle && (b.Slow() || !b.Relay && waited >= b.Resend) && waited < b.RoundTimeout(0)
 }
 
-// RoundTimeout returns option round_timeout, or a multiple of the round trip if that is longer, after it has doubled so
-// often. If option round_timeout_max leaves no room for growth, the timeout is fixed.
+// RoundTimeout returns the round timeout after the given number of doublings. It starts at option round_timeout, or at
+// a multiple of the round trip if that is longer. The timeout is fixed if round_timeout_max does not exceed
+// round_timeout.
 func (b *Base) RoundTimeout(doublings uint64) time.Duration {
 	limit := b.MaxRoundTimeout()
 	return backoff.Doubled(min(max(b.Patience, timeoutTrips*b.trip), limit), uint(min(doublings, 64)), limit)

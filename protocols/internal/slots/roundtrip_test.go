@@ -20,7 +20,7 @@ type clock struct {
 
 func (c *clock) Now() protocols.Time                       { return c.now }
 func (c *clock) QueueDelay(protocols.NodeID) time.Duration { return c.queue }
-func (c *clock) pass(d time.Duration)                      { c.now = c.now.Add(d) }
+func (c *clock) advance(d time.Duration)                   { c.now = c.now.Add(d) }
 
 func timedBase(t *testing.T, set map[string]int64) (*Base, *clock) {
 	options, err := protocols.ResolveOptions(Options(""), set)
@@ -53,12 +53,12 @@ func TestRoundTimeoutFollowsFPlusOnePeers(t *testing.T) {
 	}
 }
 
-func TestProbeTellsDelayFromLoss(t *testing.T) {
+func TestProbeDistinguishesDelayFromLoss(t *testing.T) {
 	for answers, want := range []time.Duration{0, 0, 2 * time.Second} {
 		b, c := timedBase(t, nil)
 		for range 2 {
 			require.True(t, b.mayProbe(1))
-			c.pass(time.Second)
+			c.advance(time.Second)
 		}
 		for range answers {
 			b.probeAnswered(1)
@@ -70,7 +70,7 @@ func TestProbeTellsDelayFromLoss(t *testing.T) {
 func TestNothingIsRepeatedWhileQueued(t *testing.T) {
 	b, c := timedBase(t, nil)
 	require.True(t, b.mayProbe(1))
-	c.pass(time.Second)
+	c.advance(time.Second)
 	c.queue = time.Second
 	require.False(t, b.mayProbe(1))
 	require.True(t, b.inFlight(1, new(Status)))
@@ -86,24 +86,24 @@ func TestSlowLeaderCannotKeepARaisedTimeout(t *testing.T) {
 		b.Measured(id, 8*time.Second)
 	}
 	for slot := range 20 {
-		if c.pass(time.Millisecond); slot%4 == 0 {
-			c.pass(b.RoundTimeout(0) / 10 * 9)
+		if c.advance(time.Millisecond); slot%4 == 0 {
+			c.advance(b.RoundTimeout(0) / 10 * 9)
 		}
-		b.timeSlot()
+		b.recordSlotDuration()
 	}
 	require.Equal(t, time.Second, b.RoundTimeout(0))
 }
 
-// Replica 0 is the successor of replica 3, and the third choice of replica 1.
+// Replica 0 is first in line to send decisions to replica 3, and third in line for replica 1.
 func TestReplicasHelpALaggardInTurnOnASlowNetwork(t *testing.T) {
 	b, c := timedBase(t, nil)
 	b.Measured(1, time.Second)
 	b.Measured(2, time.Second)
 	b.decided = 100
-	c.pass(time.Minute)
+	c.advance(time.Minute)
 	require.False(t, b.inFlight(3, &Status{}))
 	require.True(t, b.inFlight(1, &Status{}))
-	c.pass(time.Minute)
+	c.advance(time.Minute)
 	require.False(t, b.inFlight(1, &Status{}), "the others have not helped")
 }
 
@@ -111,10 +111,10 @@ func TestHelpWaitsForTheRoundTripOfItsReceiver(t *testing.T) {
 	b, c := timedBase(t, nil)
 	b.Measured(1, time.Minute)
 	b.Measured(2, time.Second)
-	c.pass(time.Minute)
+	c.advance(time.Minute)
 	require.True(t, b.inFlight(1, new(Status)))
 	require.True(t, b.inFlight(2, new(Status)))
-	c.pass(2 * time.Second)
+	c.advance(2 * time.Second)
 	require.True(t, b.inFlight(1, new(Status)))
 	require.False(t, b.inFlight(2, new(Status)))
 }

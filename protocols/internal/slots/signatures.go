@@ -34,10 +34,10 @@ func (s Set) Len() (n int) {
 	return n
 }
 
-// Within reports whether the set has replicas below n only, and no more bytes than these need.
+// Within reports whether all members are below n, and the set has no more bytes than n replicas need.
 func (s Set) Within(n int) bool { return len(s) <= n/8 || len(s) == (n+7)/8 && s[n/8]>>(n%8) == 0 }
 
-// All yields the replicas in ascending order, each with its place among them.
+// All yields the members in ascending order, each with its index among the members.
 func (s Set) All() iter.Seq2[int, protocols.NodeID] {
 	return func(yield func(int, protocols.NodeID) bool) {
 		place := 0
@@ -57,7 +57,7 @@ func (b *Base) Sign(t protocols.Tag, subject protocols.Digest) []byte {
 	return b.Env.Auth().Sign(t, subject)
 }
 
-// Part returns a signature as admission and Auth take it.
+// Part wraps a signature in the form that admission and Auth verify.
 func Part(path string, t protocols.Tag, signer protocols.NodeID, subject protocols.Digest, signature []byte) protocols.Part {
 	return protocols.Part{Kind: protocols.PartSignature, Signer: signer, Path: path, Type: t, Digest: subject, Proof: signature}
 }
@@ -73,7 +73,7 @@ func (s *Signatures) Listed() bool {
 	return len(s.Proof) == Set(s.Signers).Len()*protocols.SignatureSize
 }
 
-// At returns the signature at a place, of those that are Listed.
+// At returns the signature with the given index. Listed must be true.
 func (s *Signatures) At(place int) []byte {
 	return s.Proof[place*protocols.SignatureSize:][:protocols.SignatureSize:protocols.SignatureSize]
 }
@@ -100,12 +100,12 @@ func (b *Base) Certifies(t protocols.Tag, subject protocols.Digest, s *Signature
 	return AllSigned(b, t, s, b.Quorum, func(int) protocols.Digest { return subject })
 }
 
-// Reported reports whether a quorum has signed, each replica the subject of its number.
+// Reported reports whether r holds valid signatures of a quorum, each over the subject for its signer's number.
 func (b *Base) Reported(t protocols.Tag, subject func(number uint64) protocols.Digest, r *Reports) bool {
 	return len(r.Numbers) == Set(r.Signers).Len() && AllSigned(b, t, &r.Signatures, b.Quorum, func(place int) protocols.Digest { return subject(r.Numbers[place]) })
 }
 
-// AllSigned reports whether s has at least threshold signers, each of which signed the subject for its place.
+// AllSigned reports whether s has at least threshold signers, each of which signed the subject for its index.
 func AllSigned(b *Base, t protocols.Tag, s *Signatures, threshold int, subject func(place int) protocols.Digest) bool {
 	if !s.reaches(threshold, b.N) || !s.Listed() {
 		return false
@@ -118,7 +118,7 @@ func AllSigned(b *Base, t protocols.Tag, s *Signatures, threshold int, subject f
 	return true
 }
 
-// Highest returns the highest number, 0 if there is none.
+// Highest returns the highest reported number, or 0 if r is empty.
 func (r *Reports) Highest() uint64 {
 	if len(r.Numbers) == 0 {
 		return 0
@@ -126,13 +126,13 @@ func (r *Reports) Highest() uint64 {
 	return slices.Max(r.Numbers)
 }
 
-// Add appends the report of a replica with a higher number than those before it.
+// Add appends a report. Reports must be added in ascending order of signer.
 func (r *Reports) Add(signer protocols.NodeID, number uint64, signature []byte) {
 	(*Set)(&r.Signers).Add(signer)
 	r.Proof, r.Numbers = append(r.Proof, signature...), append(r.Numbers, number)
 }
 
-// Ballot gathers good signatures over one subject. The zero value is empty.
+// Ballot collects verified signatures over one subject. The zero value is empty.
 type Ballot struct {
 	signers Set
 	list    []signature
@@ -149,7 +149,7 @@ func (x *Ballot) Has(signer protocols.NodeID) bool { return x.signers.Has(signer
 // Len is the number of signers.
 func (x *Ballot) Len() int { return len(x.list) }
 
-// Add counts a signature, unless its signer has one.
+// Add adds a signature, unless its signer has already been counted.
 func (x *Ballot) Add(signer protocols.NodeID, bytes []byte) {
 	if !x.Has(signer) {
 		x.signers.Add(signer)
@@ -157,9 +157,9 @@ func (x *Ballot) Add(signer protocols.NodeID, bytes []byte) {
 	}
 }
 
-// Signatures returns the first so many that came.
-func (x *Ballot) Signatures(most int) (s Signatures) {
-	list := slices.Clone(x.list[:min(most, len(x.list))])
+// Signatures returns up to limit signatures, choosing the earliest received.
+func (x *Ballot) Signatures(limit int) (s Signatures) {
+	list := slices.Clone(x.list[:min(limit, len(x.list))])
 	slices.SortFunc(list, func(a, b signature) int { return int(a.by - b.by) })
 	s.Proof = make([]byte, 0, len(list)*protocols.SignatureSize)
 	for _, one := range list {
@@ -169,7 +169,8 @@ func (x *Ballot) Signatures(most int) (s Signatures) {
 	return s
 }
 
-// Reached returns the highest of some numbers, one for each replica, that so many of them have reached.
+// Reached returns the highest value that at least the given number of replicas have reached. numbers has one entry per
+// replica.
 func Reached(numbers []uint64, replicas int) uint64 {
 	sorted := slices.Clone(numbers)
 	slices.Sort(sorted)

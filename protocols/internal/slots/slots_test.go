@@ -18,18 +18,18 @@ func newBase(t *testing.T, n int, set map[string]int64) *Base {
 	return b
 }
 
-// No digest covers an authenticator, so its size has a bound of its own.
+// Digests do not cover authenticators, so their size needs a separate bound.
 func TestPlain(t *testing.T) {
 	for _, c := range []struct {
 		name     string
-		requests int64 // the choice
+		requests int64 // the value of option requests
 		request  protocols.Request
 		plain    bool
 	}{
 		{"a signature", 0, protocols.Request{Auth: make([]byte, 64)}, true},
-		{"a padded one", 0, protocols.Request{Auth: make([]byte, 65)}, false},
-		{"a MAC for each of seven", 1, protocols.Request{Auth: make([]byte, 7*16)}, true},
-		{"one more", 1, protocols.Request{Auth: make([]byte, 8*16)}, false},
+		{"a padded signature", 0, protocols.Request{Auth: make([]byte, 65)}, false},
+		{"a MAC for each of seven replicas", 1, protocols.Request{Auth: make([]byte, 7*16)}, true},
+		{"one MAC too many", 1, protocols.Request{Auth: make([]byte, 8*16)}, false},
 		{"an identifier, which has the digest of its request", 0, protocols.Request{Ident: make([]byte, 32)}, false},
 	} {
 		c.request.Client = protocols.FirstClient
@@ -45,18 +45,19 @@ func TestSetWithin(t *testing.T) {
 			require.Equal(t, int(id) < n, s.Within(n), "%d of %d", id, n)
 		}
 	}
-	require.False(t, Set{1, 0}.Within(4), "a second encoding")
+	require.False(t, Set{1, 0}.Within(4), "non-canonical encoding")
 }
 
-// The horizon is the lowest position that a quorum does not exceed: a liar cannot raise it once enough others have answered.
+// The horizon is the lowest position that a quorum does not exceed. A Byzantine replica cannot raise it once enough
+// others have answered.
 func TestHorizon(t *testing.T) {
 	b := newBase(t, 7, nil)
-	b.learns = true
+	b.recovering = true
 	for i, c := range []struct {
 		told, horizon uint64
 		known         bool
 	}{{1 << 60, 0, false}, {7, 0, false}, {9, 0, false}, {8, 0, false}, {3, 1 << 60, true}, {5, 9, true}} {
-		b.peers[i+1].told, b.peers[i+1].hasTold = c.told, true
+		b.peers[i+1].position, b.peers[i+1].hasPosition = c.told, true
 		horizon, known := b.Horizon()
 		require.Equal(t, []any{c.horizon, c.known}, []any{horizon, known})
 	}

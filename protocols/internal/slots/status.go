@@ -11,54 +11,55 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// status is what a replica needs to notice that it is stuck, and to get on.
+// status is the state with which a replica detects that it has stalled, and catches up.
 type status struct {
-	peers  []peer
-	life   uint32
-	learns bool
-	ended  bool // see EndEpoch
-	urged  bool // another replica waits for a decision
+	peers       []peer
+	incarnation uint32
+	recovering  bool
+	epochEnded  bool // see EndEpoch
+	peerWaiting bool // another replica waits for a decision
 
-	doubts bool       // messages were lost, or this replica was down
-	heard  smr.Bitset // replicas that have answered since
+	resyncing  bool       // messages were lost, or this replica was down
+	responders smr.Bitset // replicas that have answered since the resync started
 
-	caughtAt protocols.Time // when CatchUp may ask next
+	nextCatchUp protocols.Time // when CatchUp may ask next
 
 	tick   Timer
 	stalls uint // periods without progress
-	// How far the replica was when the period began.
-	wasAt, wasDecided, wasDelivered uint64
+	// The replica's progress at the start of the period.
+	prevPosition, prevDecided, prevDelivered uint64
 }
 
-// peer is what a replica knows of another one.
+// peer is the state that a replica keeps about another replica.
 type peer struct {
-	marks []*tally // its last ones, ascending
-	// told is its position after this replica had lost its disk.
-	told    uint64
-	hasTold bool
-	// When it was asked last, and what this replica had decided then.
-	askedAt   protocols.Time
-	askedWith uint64
-	asked     bool
-	// answers counts what it was given on request since then.
+	marks []*tally // the peer's latest checkpoints, ascending
+	// position is the peer's position, as first reported after this replica lost its disk.
+	position    uint64
+	hasPosition bool
+	// When the peer was last queried, and this replica's decided slot at that time.
+	askedAt          protocols.Time
+	decidedWhenAsked uint64
+	asked            bool
+	// answers counts the peer's queries in the rate-limit interval that started at since.
 	answers int
 	since   protocols.Time
 }
 
-func (p *peer) top() uint64 {
+func (p *peer) latestCheckpoint() uint64 {
 	if len(p.marks) == 0 {
 		return 0
 	}
 	return p.marks[len(p.marks)-1].Slot
 }
 
-// Bounds of the period, in times of option resend, and of the questions of a replica that are answered within that option.
+// longestPeriod bounds the STATUS period, in multiples of option resend. maxAnswers bounds the queries of one peer that
+// are answered per resend interval.
 const (
 	longestPeriod = 64
 	maxAnswers    = 64
 )
 
-// Allow reports whether a question of a replica is processed, and counts it. It bounds the work; Budget bounds the bytes.
+// Allow counts a peer's query, and reports whether to process it. Allow bounds the work; Budget bounds the bytes.
 func (b *Base) Allow(from protocols.NodeID) bool {
 	p, now := &b.peers[from], b.Env.Now()
 	if p.answers == 0 || now.Sub(p.since) >= b.Resend {
@@ -71,26 +72,26 @@ func (b *Base) Allow(from protocols.NodeID) bool {
 	return p.answers <= maxAnswers
 }
 
-// doubt has the replica ask until all but f have answered.
-func (b *Base) doubt() {
-	b.doubts = b.N-b.F > 1
-	b.heard.Clear()
+// startResync makes the replica send STATUS until all but f replicas have answered.
+func (b *Base) startResync() {
+	b.resyncing = b.N-b.F > 1
+	b.responders.Clear()
 }
 
-// waits reports whether this replica waits for a decision.
-func (b *Base) waits() bool { return b.Wanted() || b.learns || b.p.Busy() }
+// awaitsDecision reports whether this replica waits for a decision.
+func (b *Base) awaitsDecision() bool { return b.Wanted() || b.recovering || b.p.Busy() }
 
-// watch begins a period, if there is work.
-func (b *Base) watch() {
+// scheduleTick starts the timer for the next period if work is pending.
+func (b *Base) scheduleTick() {
 	wasIdle := b.idle
-	if b.idle = !b.waits(); wasIdle && !b.idle {
+	if b.idle = !b.awaitsDecision(); wasIdle && !b.idle {
 		b.began = b.Env.Now()
 	}
-	if b.tick.Runs() || b.idle && !b.doubts && len(b.own) == 0 && b.delivered == b.decided && b.Ahead().Slot <= b.delivered {
+	if b.tick.Runs() || b.idle && !b.resyncing && len(b.own) == 0 && b.delivered == b.decided && b.Ahead().Slot <= b.delivered {
 		return
 	}
-	b.wasAt, _ = b.p.Position()
-	b.wasDecided, b.wasDelivered = b.decided, b.delivered
+	b.prevPosition, _ = b.p.Position()
+	b.prevDecided, b.prevDelivered = b.decided, b.delivered
 	period := backoff.Doubled(b.basePeriod(), b.stalls, b.maxPeriod())
 	if b.stalls > 0 {
 		period = max(backoff.Jitter(b.Env.Rand(), period), b.Resend)
@@ -107,8 +108,8 @@ func (b *Base) maxPeriod() time.Duration {
 	return min(longestPeriod*b.Resend, max(b.MaxPatience, b.Resend))
 }
 
-// hurry ends a long period when things move again.
-func (b *Base) hurry() {
+// resetBackoff cancels a lengthened period when progress resumes.
+func (b *Base) resetBackoff() {
 	if b.stalls > 0 {
 		b.stalls = 0
 		b.tick.Stop(b.Env)
@@ -122,12 +123,13 @@ func (b *Base) onTick() {
 	b.measureQueues()
 	b.remind()
 	b.p.Tick()
-	if b.delivered == b.wasDelivered {
+	if b.delivered == b.prevDelivered {
 		b.fetchState()
 	}
-	// Without room a replica sees progress, and waits for CHECKPOINTs that may have been lost.
-	stuck := at == b.wasAt && b.decided == b.wasDecided || b.delivered == b.wasDelivered && (!b.Room(true) || b.delivered != b.decided)
-	if b.doubts || b.learns || stuck && (b.waits() || len(b.own) > 0 || b.delivered != b.decided || b.Ahead().Slot > b.delivered) {
+	// A replica with a full window counts as stuck even if its position advances, because the CHECKPOINTs that it waits
+	// for may have been lost.
+	stuck := at == b.prevPosition && b.decided == b.prevDecided || b.delivered == b.prevDelivered && (!b.Room(true) || b.delivered != b.decided)
+	if b.resyncing || b.recovering || stuck && (b.awaitsDecision() || len(b.own) > 0 || b.delivered != b.decided || b.Ahead().Slot > b.delivered) {
 		b.askAll()
 	}
 	if stuck {
@@ -137,42 +139,43 @@ func (b *Base) onTick() {
 	}
 }
 
-func (b *Base) standing() *Status {
-	s := &Status{Decided: b.decided, Stable: min(b.stable.Slot, b.delivered), Life: b.life, Learns: b.learns}
+func (b *Base) currentStatus() *Status {
+	s := &Status{Decided: b.decided, Stable: min(b.stable.Slot, b.delivered), Life: b.incarnation, Learns: b.recovering}
 	s.Position, s.Detail = b.p.Position()
 	return s
 }
 
 func (b *Base) askAll() {
-	s := b.standing()
-	s.Urges = b.waits()
+	s := b.currentStatus()
+	s.Urges = b.awaitsDecision()
 	b.Env.Multicast(slices.DeleteFunc(slices.Clone(b.Replicas), func(to protocols.NodeID) bool {
 		return to != b.Self && !b.mayProbe(to)
 	}), s)
 }
 
-// Ask asks a replica that seems to be ahead: once in a period, and again after each own decision.
+// Ask queries a peer that seems to be ahead: at most once per period, unless this replica has since decided a slot.
 func (b *Base) Ask(of protocols.NodeID) {
 	p, now := &b.peers[of], b.Env.Now()
-	if p.asked && p.askedWith == b.decided && now.Sub(p.askedAt) < b.basePeriod() || !b.mayProbe(of) {
+	if p.asked && p.decidedWhenAsked == b.decided && now.Sub(p.askedAt) < b.basePeriod() || !b.mayProbe(of) {
 		return
 	}
-	p.asked, p.askedAt, p.askedWith = true, now, b.decided
-	b.Env.Send(of, b.standing())
+	p.asked, p.askedAt, p.decidedWhenAsked = true, now, b.decided
+	b.Env.Send(of, b.currentStatus())
 }
 
-// CatchUp asks one of the replicas that seem to be ahead, four times in a period at most.
+// CatchUp queries a peer that seems to be ahead. It sends at most four queries per period, over all peers.
 func (b *Base) CatchUp(with protocols.NodeID) {
-	if now := b.Env.Now(); now >= b.caughtAt {
-		b.caughtAt = now.Add(b.basePeriod() / 4)
+	if now := b.Env.Now(); now >= b.nextCatchUp {
+		b.nextCatchUp = now.Add(b.basePeriod() / 4)
 		b.Ask(with)
 	}
 }
 
-// Burst is how many decisions are sent for one question, at most.
+// Burst is the maximum number of decisions that are sent in answer to one query.
 const Burst = 8
 
-// SendDecided sends the next decisions to a replica that is behind. It is for protocols whose records prove themselves.
+// SendDecided sends the next decisions to a lagging replica. It is for protocols whose decision records carry their own
+// proof.
 func (b *Base) SendDecided(to protocols.NodeID, after uint64) {
 	for slot := after + 1; b.at(slot) != nil; slot++ {
 		if !b.Budget.Send(to, b.at(slot).record, slot, 0) || slot%Burst == 0 {
@@ -181,7 +184,7 @@ func (b *Base) SendDecided(to protocols.NodeID, after uint64) {
 	}
 }
 
-// GotDecided asks for more after the last decision that SendDecided has sent.
+// GotDecided requests more decisions once the last decision of a burst from SendDecided has arrived.
 func (b *Base) GotDecided(from protocols.NodeID) {
 	if b.decided%Burst == 0 {
 		b.Ask(from)
@@ -193,13 +196,13 @@ func (b *Base) onStatus(from protocols.NodeID, m *Status) {
 	for i := range m.Marks {
 		b.onMark(from, &m.Marks[i])
 	}
-	if m.Answer && m.Life == b.life {
+	if m.Answer && m.Life == b.incarnation {
 		b.probeAnswered(from)
-		if b.heard.Add(int(from)); b.heard.Len()+1 >= b.N-b.F {
-			b.doubts = false
+		if b.responders.Add(int(from)); b.responders.Len()+1 >= b.N-b.F {
+			b.resyncing = false
 		}
-		if p := &b.peers[from]; !p.hasTold && !m.Learns {
-			p.told, p.hasTold = m.Position, true
+		if p := &b.peers[from]; !p.hasPosition && !m.Learns {
+			p.position, p.hasPosition = m.Position, true
 		}
 	}
 	if !b.Allow(from) {
@@ -212,10 +215,10 @@ func (b *Base) onStatus(from protocols.NodeID, m *Status) {
 	if m.Answer {
 		return
 	}
-	b.urged = b.urged || m.Urges
-	answer := b.standing()
+	b.peerWaiting = b.peerWaiting || m.Urges
+	answer := b.currentStatus()
 	answer.Life, answer.Answer = m.Life, true
-	answer.Learns = b.learns || b.ended && m.Learns // such an answer does not count for the horizon
+	answer.Learns = b.recovering || b.epochEnded && m.Learns // such an answer does not count for the horizon
 	if b.stable.Slot > m.Stable && b.stable.Slot <= b.delivered {
 		answer.Marks = append(answer.Marks, b.stable)
 	}
@@ -227,22 +230,23 @@ func (b *Base) onStatus(from protocols.NodeID, m *Status) {
 	b.Budget.SendCharged(from, answer)
 }
 
-// Learns reports whether this replica lost its disk and may promise nothing yet.
-func (b *Base) Learns() bool { return b.learns }
+// Learns reports whether this replica is recovering from disk loss and must not vote yet.
+func (b *Base) Learns() bool { return b.recovering }
 
 // EndEpoch is called before this replica signs the end of its epoch. From then on it contributes to no recovery horizon.
-func (b *Base) EndEpoch() { b.ended = true }
+func (b *Base) EndEpoch() { b.epochEnded = true }
 
-// Horizon returns a position that a quorum of others had not passed when this replica had lost its disk. ok is false until it knows one.
+// Horizon returns the recovery horizon: a position that a quorum of peers had not passed when this replica lost its
+// disk. ok is false until enough peers have answered.
 func (b *Base) Horizon() (position uint64, ok bool) {
 	var told []uint64
 	for i := range b.peers {
-		if b.peers[i].hasTold {
-			told = append(told, b.peers[i].told)
+		if b.peers[i].hasPosition {
+			told = append(told, b.peers[i].position)
 		}
 	}
 	need := min(b.Quorum, b.N-1)
-	if !b.learns || len(told) < need {
+	if !b.recovering || len(told) < need {
 		return 0, false
 	}
 	if need == 0 {
@@ -252,9 +256,10 @@ func (b *Base) Horizon() (position uint64, ok bool) {
 	return told[need-1], true
 }
 
-// Graduate says that the replica takes part again, in a view. The protocol has logged what it must not vote for.
+// Graduate ends the recovery from disk loss; the replica resumes voting in the given view. The protocol must already
+// have logged its voting restrictions.
 func (b *Base) Graduate(view uint64, leader protocols.NodeID) {
-	b.learns = false
+	b.recovering = false
 	b.Settle()
 	b.Env.Post(b.Env.Lane(), &recovered{})
 	b.Entered(view, leader)

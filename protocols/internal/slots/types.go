@@ -4,8 +4,8 @@ package slots
 
 import "github.com/edgebft/edgebft/protocols"
 
-// Admitting turns a type from kit.WithBatch into one whose signed requests admission checks. That is for batches
-// that mostly have news for their receiver; its handler asks Base.Admitted.
+// Admitting changes a type from kit.WithBatch so that admission verifies its signed requests. Use it for batches whose
+// requests are mostly new to the receiver. The message's handler then calls Base.Admitted.
 func Admitting(mt protocols.MessageType) protocols.MessageType {
 	others, requests := mt.Parts, mt.Likely
 	mt.Likely, mt.Parts = nil, func(dst []protocols.Part, h protocols.Hasher, e *protocols.Envelope, m protocols.WireMessage) []protocols.Part {
@@ -20,7 +20,7 @@ func Admitting(mt protocols.MessageType) protocols.MessageType {
 // Shorter returns a batch without its last request, for mutations.
 func Shorter(batch []protocols.Request) []protocols.Request { return batch[:max(len(batch)-1, 0)] }
 
-// Asking declares the questions that can be derived from messages of type P, which must be among the types.
+// Asking declares the queries that can be derived from messages of type P, which must be among the types.
 func Asking[P protocols.WireMessage](
 	types []protocols.MessageType, questions func(m P, n int) []protocols.Question,
 ) []protocols.MessageType {
@@ -32,8 +32,8 @@ func Asking[P protocols.WireMessage](
 	return types
 }
 
-// SlotQuestions returns the questions for the decisions before a slot, and for the proposal and the votes in it. It is
-// for protocols whose position is the slot.
+// SlotQuestions returns two queries: for the decisions before a slot, and for the proposal and votes in the slot. It is
+// for protocols whose position is the slot number.
 func SlotQuestions(slot uint64) []protocols.Question {
 	return []protocols.Question{
 		{Message: &Status{Decided: (max(slot, Burst+1) - Burst - 1) / Burst * Burst}},

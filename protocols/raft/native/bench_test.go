@@ -18,24 +18,23 @@ import (
 
 const (
 	opBytes = 128
-	// calm is an election time-out that no busy machine exceeds: a change of leaders would
-	// lose what is under way.
-	calm = 3 * time.Second
+	// longTimeout is an election timeout that does not expire even on a busy machine. A leader change would lose the
+	// requests in flight.
+	longTimeout = 3 * time.Second
 )
 
-// BenchmarkRaft compares the library alone, driven over the TCP transport that it brings,
-// with the library in this package, over TLS and with client table, application and
-// replies (which nobody takes), in processes of three replicas: entries of 128 B, an
-// in-memory log, window requests under way, submitted at the leader. The adapter also with a
-// log that is synced before anything rests on it.
+// BenchmarkRaft compares the bare library, over its own TCP transport, with this package's adapter, which adds TLS, the
+// client table, the application and replies (which no client receives). Three replicas run in one process, with entries
+// of 128 B, an in-memory log, and window requests in flight, submitted at the leader. The adapter is also measured with
+// a synced log.
 //
 //	go test ./protocols/raft/native -run '^$' -bench Raft -benchtime 100000x -count 5
 func BenchmarkRaft(b *testing.B) {
 	for _, window := range []int{1024, 64} {
-		b.Run(fmt.Sprintf("library/window=%d", window), func(b *testing.B) { library3(b, window) })
+		b.Run(fmt.Sprintf("library/window=%d", window), func(b *testing.B) { benchmarkLibrary(b, window) })
 		for _, batch := range []int64{1, 16} {
-			b.Run(fmt.Sprintf("adapter/window=%d/batch_max=%d", window, batch), func(b *testing.B) { adapter3(b, "", window, batch) })
-			b.Run(fmt.Sprintf("adapter/window=%d/batch_max=%d/log", window, batch), func(b *testing.B) { adapter3(b, b.TempDir(), window, batch) })
+			b.Run(fmt.Sprintf("adapter/window=%d/batch_max=%d", window, batch), func(b *testing.B) { benchmarkAdapter(b, "", window, batch) })
+			b.Run(fmt.Sprintf("adapter/window=%d/batch_max=%d/log", window, batch), func(b *testing.B) { benchmarkAdapter(b, b.TempDir(), window, batch) })
 		}
 	}
 }
@@ -45,15 +44,15 @@ func report(b *testing.B, start time.Time, used time.Duration) {
 	b.ReportMetric(float64((proc.CPUTime()-used).Nanoseconds())/1e3/float64(b.N), "cpu-us/op")
 }
 
-// nothing is a state machine that does nothing.
-type nothing struct{}
+// noopFSM is a state machine that does nothing.
+type noopFSM struct{}
 
-func (nothing) Apply(*raft.Log) any                 { return nil }
-func (nothing) ApplyBatch(logs []*raft.Log) []any   { return make([]any, len(logs)) }
-func (nothing) Snapshot() (raft.FSMSnapshot, error) { return &state{}, nil }
-func (nothing) Restore(r io.ReadCloser) error       { return r.Close() }
+func (noopFSM) Apply(*raft.Log) any                 { return nil }
+func (noopFSM) ApplyBatch(logs []*raft.Log) []any   { return make([]any, len(logs)) }
+func (noopFSM) Snapshot() (raft.FSMSnapshot, error) { return &fsmSnapshot{}, nil }
+func (noopFSM) Restore(r io.ReadCloser) error       { return r.Close() }
 
-func library3(b *testing.B, window int) {
+func benchmarkLibrary(b *testing.B, window int) {
 	o, err := protocols.ResolveOptions(Options(), nil)
 	require.NoError(b, err)
 	var servers raft.Configuration
@@ -68,12 +67,12 @@ func library3(b *testing.B, window int) {
 	for i := range 3 {
 		conf := raft.DefaultConfig()
 		conf.LocalID, conf.Logger = servers.Servers[i].ID, hclog.NewNullLogger()
-		conf.HeartbeatTimeout, conf.ElectionTimeout, conf.LeaderLeaseTimeout = calm, calm, calm/2
+		conf.HeartbeatTimeout, conf.ElectionTimeout, conf.LeaderLeaseTimeout = longTimeout, longTimeout, longTimeout/2
 		conf.CommitTimeout, conf.MaxAppendEntries, conf.BatchApplyCh = o.Duration("commit_timeout"), o.Int("max_append_entries"), o.Bool("batch_apply")
 		conf.SnapshotThreshold, conf.SnapshotInterval = uint64(o.Int("snapshot_every")), o.Duration("snapshot_interval")
 		store, snaps := raft.NewInmemStore(), raft.NewInmemSnapshotStore()
 		require.NoError(b, raft.BootstrapCluster(conf, store, store, snaps, transports[i], servers))
-		r, err := raft.NewRaft(conf, nothing{}, store, store, snaps, transports[i])
+		r, err := raft.NewRaft(conf, noopFSM{}, store, store, snaps, transports[i])
 		require.NoError(b, err)
 		nodes = append(nodes, r)
 	}
@@ -114,8 +113,8 @@ func library3(b *testing.B, window int) {
 	report(b, start, used)
 }
 
-func adapter3(b *testing.B, storage string, window int, batch int64) {
-	c := newCluster(b, 3, 1, storage, map[string]int64{"window": int64(window), "batch_max": batch, "election_timeout": int64(calm)})
+func benchmarkAdapter(b *testing.B, storage string, window int, batch int64) {
+	c := newCluster(b, 3, 1, storage, map[string]int64{"window": int64(window), "batch_max": batch, "election_timeout": int64(longTimeout)})
 	executed := make(chan struct{}, window)
 	if storage != "" {
 		c.prepare()
@@ -123,10 +122,12 @@ func adapter3(b *testing.B, storage string, window int, batch int64) {
 	for i := range c.n {
 		c.start(i)
 	}
-	c.until("a leader", func() bool { return c.leads() >= 0 && c.replicas[c.leads()].lib.raft.State() == raft.Leader })
-	at := protocols.NodeID(c.leads())
+	c.until("a leader", func() bool {
+		return c.currentLeader() >= 0 && c.replicas[c.currentLeader()].lib.raft.State() == raft.Leader
+	})
+	at := protocols.NodeID(c.currentLeader())
 	c.mu.Lock()
-	c.tell = func(node protocols.NodeID) {
+	c.onExecute = func(node protocols.NodeID) {
 		if node == at {
 			<-executed
 		}
@@ -136,8 +137,8 @@ func adapter3(b *testing.B, storage string, window int, batch int64) {
 	b.ResetTimer()
 	start, used := time.Now(), proc.CPUTime()
 	for i := range b.N {
-		executed <- struct{}{} // room in the window
-		// As if another replica had passed it on: one request of each of window clients.
+		executed <- struct{}{} // blocks while the window is full
+		// Inject the request as if another replica had forwarded it. Each of window clients has one request in flight.
 		host.Tell(&protocols.Request{Client: protocols.FirstClient + protocols.NodeID(i%window), Timestamp: uint64(i/window + 1), Op: make([]byte, opBytes)})
 	}
 	c.until("all are executed", func() bool { return len(executed) == 0 })

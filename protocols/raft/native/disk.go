@@ -23,27 +23,27 @@ import (
 	"github.com/edgebft/edgebft/protocols/raft/native/internal/walfiles"
 )
 
-// folder is what a replica finds on its disk. Until the library has it nothing there changes.
-type folder struct {
-	dir   string
-	meta  *walfiles.Meta
-	snaps raft.SnapshotStore
-	state io.ReadCloser // of the last snapshot, nil if there is none
-	ran   bool          // a server promised something here
-	self  raft.ServerID // which; "" if the folder does not say
+// diskState is the content of a replica's data directory. The files stay unchanged until the library opens them.
+type diskState struct {
+	dir          string
+	meta         *walfiles.Meta
+	snaps        raft.SnapshotStore
+	state        io.ReadCloser // the latest snapshot's state, or nil
+	hasRaftState bool          // a term, log entries or a snapshot are stored
+	self         raft.ServerID // the server that owns the directory, or "" if not recorded
 
-	place, givenUp uint64 // of the log: see exact
+	position, truncated uint64 // the log position and the count of truncated entries: see log.go
 }
 
-func (d *folder) log() string { return filepath.Join(d.dir, "log") }
+func (d *diskState) log() string { return filepath.Join(d.dir, "log") }
 
-// keyServer is where the folder names the server whose promises it holds.
+// keyServer is the metadata key for the ID of the server that owns the directory.
 var keyServer = []byte("server")
 
-// readDisk reads a folder, "" for none. Damage is types.ErrCorrupt, and the server of this folder has
-// lost its disk; any other error is one of the disk.
-func readDisk(dir string, logger hclog.Logger) (d *folder, err error) {
-	d = &folder{dir: dir, meta: new(walfiles.Meta)}
+// readDisk reads a data directory; "" means no storage. It reports corruption as types.ErrCorrupt, which counts as a
+// disk loss. Any other error is an I/O error.
+func readDisk(dir string, logger hclog.Logger) (d *diskState, err error) {
+	d = &diskState{dir: dir, meta: new(walfiles.Meta)}
 	if dir == "" {
 		return d, nil
 	}
@@ -55,11 +55,11 @@ func readDisk(dir string, logger hclog.Logger) (d *folder, err error) {
 	if err := os.MkdirAll(d.log(), 0o700); err != nil {
 		return d, err
 	}
-	store, err := raft.NewFileSnapshotStoreWithLogger(dir, snapshots, logger)
+	store, err := raft.NewFileSnapshotStoreWithLogger(dir, snapshotsKept, logger)
 	if err != nil {
 		return d, err
 	}
-	d.snaps = summed{store, filepath.Join(dir, "snapshots")}
+	d.snaps = checksumStore{store, filepath.Join(dir, "snapshots")}
 	covered, err := d.readSnapshot()
 	if err != nil {
 		return d, err
@@ -71,52 +71,53 @@ func readDisk(dir string, logger hclog.Logger) (d *folder, err error) {
 	if first > covered+1 {
 		return d, fmt.Errorf("%w: the log begins with entry %d, and no snapshot covers the earlier entries", types.ErrCorrupt, first)
 	}
-	if err := d.readPlace(max(last, covered)); err != nil {
+	if err := d.readPosition(max(last, covered)); err != nil {
 		return d, err
 	}
 	self, err := d.meta.GetStable(keyServer)
 	if err != nil {
 		return d, err
 	}
-	term, err := d.meta.GetStable([]byte("CurrentTerm")) // of the library, which begins with it
-	d.self, d.ran = raft.ServerID(self), len(term) > 0 || first > 0 || covered > 0
+	term, err := d.meta.GetStable([]byte("CurrentTerm")) // the first key that the library writes
+	d.self, d.hasRaftState = raft.ServerID(self), len(term) > 0 || first > 0 || covered > 0
 	return d, err
 }
 
-// readPlace finds the place of a log whose last entry is known, and whether it was further.
-func (d *folder) readPlace(last uint64) error {
-	b, err := d.meta.GetStable([]byte(keyGivenUp))
+// readPosition computes the log position from the last entry's index. It reports corruption if a higher position was
+// recorded earlier.
+func (d *diskState) readPosition(last uint64) error {
+	b, err := d.meta.GetStable([]byte(keyTruncated))
 	if err != nil {
 		return err
 	}
 	if len(b) == 8 {
-		d.givenUp = binary.BigEndian.Uint64(b)
+		d.truncated = binary.BigEndian.Uint64(b)
 	}
-	d.place = d.givenUp + last
-	was, err := walfiles.ReadLevel(filepath.Join(d.log(), placeFile))
-	if err == nil && was > d.place {
-		err = fmt.Errorf("%w: the log ends with entry %d, and %d durable entries are missing", types.ErrCorrupt, last, was-d.place)
+	d.position = d.truncated + last
+	recorded, err := walfiles.ReadLevel(filepath.Join(d.log(), positionFile))
+	if err == nil && recorded > d.position {
+		err = fmt.Errorf("%w: the log ends with entry %d, and %d durable entries are missing", types.ErrCorrupt, last, recorded-d.position)
 	}
 	return err
 }
 
-// unfit says what on a disk is whole and does not fit: it was written by another program or
-// for another configuration, and is left as it is.
-type unfit struct{ error }
+// incompatibleError reports intact data that was written by another program or for another configuration. Such data is
+// left unchanged.
+type incompatibleError struct{ error }
 
-// readSnapshot reads the last snapshot, and returns up to which entry it reaches.
-func (d *folder) readSnapshot() (uint64, error) {
+// readSnapshot opens the latest snapshot, and returns the index of the last entry that it covers.
+func (d *diskState) readSnapshot() (uint64, error) {
 	list, err := d.snaps.List()
 	if err != nil {
 		return 0, err
 	}
-	there, err := os.ReadDir(filepath.Join(d.dir, "snapshots"))
+	files, err := os.ReadDir(filepath.Join(d.dir, "snapshots"))
 	if err != nil {
 		return 0, err
 	}
-	for _, f := range there {
+	for _, f := range files {
 		known := slices.ContainsFunc(list, func(m *raft.SnapshotMeta) bool { return m.ID == f.Name() })
-		if f.IsDir() && !strings.HasSuffix(f.Name(), ".tmp") && !known && len(list) < snapshots {
+		if f.IsDir() && !strings.HasSuffix(f.Name(), ".tmp") && !known && len(list) < snapshotsKept {
 			return 0, fmt.Errorf("%w: cannot read the metadata of snapshot %s", types.ErrCorrupt, f.Name())
 		}
 	}
@@ -131,24 +132,24 @@ func (d *folder) readSnapshot() (uint64, error) {
 	return meta.Index, nil
 }
 
-// summed adds a checksum to the description of each snapshot: the library has one of the state
-// only, and passes over a description that it cannot read.
-type summed struct {
+// checksumStore adds a checksum to the metadata of each snapshot. The library checksums only the state, and skips
+// snapshots whose metadata it cannot read.
+type checksumStore struct {
 	*raft.FileSnapshotStore
 	dir string
 }
 
-// sumFile lies beside the description. Snapshots of older programs have none.
+// sumFile is stored next to the snapshot's metadata. Snapshots of older releases lack it.
 const sumFile = "meta.sum"
 
-func (s summed) sum(id string) (string, error) {
+func (s checksumStore) sum(id string) (string, error) {
 	data, err := os.ReadFile(filepath.Join(s.dir, id, "meta.json"))
 	sum := sha256.Sum256(data)
 	return hex.EncodeToString(sum[:]), err
 }
 
 // Open implements raft.SnapshotStore.
-func (s summed) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
+func (s checksumStore) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	want, err := os.ReadFile(filepath.Join(s.dir, id, sumFile))
 	if err == nil {
 		var sum string
@@ -170,25 +171,25 @@ func (s summed) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	if err != nil {
 		return meta, r, err
 	}
-	return meta, sized{r, meta.Size}, nil
+	return meta, sizedFile{r, meta.Size}, nil
 }
 
 // Create implements raft.SnapshotStore.
-func (s summed) Create(version raft.SnapshotVersion, index, term uint64, c raft.Configuration, at uint64, t raft.Transport) (raft.SnapshotSink, error) {
+func (s checksumStore) Create(version raft.SnapshotVersion, index, term uint64, c raft.Configuration, at uint64, t raft.Transport) (raft.SnapshotSink, error) {
 	sink, err := s.FileSnapshotStore.Create(version, index, term, c, at, t)
 	if err != nil {
 		return nil, err
 	}
-	return summedSink{sink, s}, nil
+	return checksumSink{sink, s}, nil
 }
 
-type summedSink struct {
+type checksumSink struct {
 	raft.SnapshotSink
-	s summed
+	s checksumStore
 }
 
-// Close implements raft.SnapshotSink. A process that dies in here leaves a snapshot without sum.
-func (k summedSink) Close() error {
+// Close implements raft.SnapshotSink. A crash during Close leaves a snapshot without a checksum file.
+func (k checksumSink) Close() error {
 	if err := k.SnapshotSink.Close(); err != nil {
 		return err
 	}

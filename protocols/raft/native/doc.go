@@ -26,7 +26,7 @@
 //     so a large state is never fully in memory. Without storage, everything is in memory. All files are verified
 //     before the library opens them (readDisk). Corrupt files are moved aside and treated as a disk loss. An intact
 //     snapshot that cannot be restored stops the replica and leaves the files unchanged. A truncated log also counts as
-//     corrupt, although the library cannot detect it (type exact).
+//     corrupt, although the library cannot detect it (type logStore).
 //  3. Nothing is sealed, only the leader replies, and one reply completes a request, as in package raft.
 //  4. A replica that lost its disk has lost its votes, so it rejoins as a new server (serverID: its ID and the
 //     incarnation of the loss). It sends JOIN, and the leader removes the old server and then adds the new one, which
@@ -34,6 +34,6 @@
 //  5. A snapshot that arrives late rolls a follower back, and the follower then reapplies its log. With few
 //     trailing_logs and a snapshot every few milliseconds the log may be too short, and the library terminates the
 //     process; this is why that option has a minimum. The effect is worse on a log store that allows no gaps (see type
-//     exact).
+//     logStore).
 //  6. Signatures in operations are checked by the lane when it executes them.
 package native

@@ -15,10 +15,10 @@ const (
 
 // Tags of the events that the library's goroutines post to the lane.
 const (
-	tagApply    protocols.Tag = 0x0322
-	tagSnapshot protocols.Tag = 0x0323
-	tagRestore  protocols.Tag = 0x0324
-	tagLook     protocols.Tag = 0x0325
+	tagApply        protocols.Tag = 0x0322
+	tagSnapshot     protocols.Tag = 0x0323
+	tagRestore      protocols.Tag = 0x0324
+	tagLeaderChange protocols.Tag = 0x0325
 )
 
 type (

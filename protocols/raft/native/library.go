@@ -22,17 +22,16 @@ import (
 	"github.com/edgebft/edgebft/protocols/raft/native/internal/nosync"
 )
 
-// Sizes of what the library keeps on disk: of a segment of the log, allocated in advance,
-// and how many snapshots there are.
+// segmentSize is the size of a preallocated log segment. snapshotsKept is the number of snapshots on disk.
 const (
-	segmentSize = 8 << 20
-	snapshots   = 2
+	segmentSize   = 8 << 20
+	snapshotsKept = 2
 )
 
 // rpcTimeout is how long the transport waits for an answer.
 const rpcTimeout = 10 * time.Second
 
-// library is the library and all that runs beside the lane.
+// library holds the hashicorp/raft instance and the goroutines that connect it to the lane.
 type library struct {
 	host  protocols.NativeHost
 	self  raft.ServerID
@@ -40,24 +39,24 @@ type library struct {
 	trans *transport
 	files []io.Closer
 
-	requests chan []byte // to the library; as many as the window fit
+	requests chan []byte // entries for the library; the capacity is option window
 	joins    chan join
 	stop     chan struct{}
-	gone     chan struct{} // the library has stopped
+	stopped  chan struct{} // closed once the library has stopped
 	running  sync.WaitGroup
 }
 
 type join struct {
-	id   protocols.NodeID
-	life uint64
+	id          protocols.NodeID
+	incarnation uint64
 }
 
-// hcLogger has the library write into the log of the process.
+// hcLogger returns a logger that writes to the process log.
 func hcLogger(host protocols.NativeHost) hclog.Logger {
-	return hclog.New(&hclog.LoggerOptions{Name: "raft", Level: hclog.Warn, Output: lines{host}, DisableTime: true})
+	return hclog.New(&hclog.LoggerOptions{Name: "raft", Level: hclog.Warn, Output: logWriter{host}, DisableTime: true})
 }
 
-// settings are those of the library. The bounds of the options keep them within its own.
+// settings returns the library's configuration. The option bounds keep it within the library's limits.
 func settings(o protocols.Options, self raft.ServerID, logger hclog.Logger) *raft.Config {
 	conf := raft.DefaultConfig()
 	conf.LocalID, conf.Logger = self, logger
@@ -69,11 +68,11 @@ func settings(o protocols.Options, self raft.ServerID, logger hclog.Logger) *raf
 	return conf
 }
 
-// start starts the library with what is on the disk, as the server of this life.
-func start(c *protocols.Config, host protocols.NativeHost, d *folder, life uint64) (lib *library, err error) {
+// start starts the library from the data on disk. incarnation is part of the server ID (see serverID).
+func start(c *protocols.Config, host protocols.NativeHost, d *diskState, incarnation uint64) (lib *library, err error) {
 	o := c.Options
 	lib = &library{
-		host: host, self: serverID(c.Self, life), requests: make(chan []byte, o.Int("window")), joins: make(chan join, c.N), stop: make(chan struct{}), gone: make(chan struct{}),
+		host: host, self: serverID(c.Self, incarnation), requests: make(chan []byte, o.Int("window")), joins: make(chan join, c.N), stop: make(chan struct{}), stopped: make(chan struct{}),
 	}
 	defer func() {
 		if err != nil {
@@ -82,17 +81,17 @@ func start(c *protocols.Config, host protocols.NativeHost, d *folder, life uint6
 	}()
 	logger := hcLogger(host)
 	conf := settings(o, lib.self, logger)
-	logs, stable, snaps, err := lib.stores(d, life, min(4*conf.MaxAppendEntries, int(conf.TrailingLogs)+1), logger)
+	logs, stable, snaps, err := lib.stores(d, incarnation, min(4*conf.MaxAppendEntries, int(conf.TrailingLogs)+1), logger)
 	if err != nil {
 		return lib, err
 	}
-	if err := stable.Set(keyServer, []byte(lib.self)); err != nil { // before it promises anything
+	if err := stable.Set(keyServer, []byte(lib.self)); err != nil { // before the server can vote
 		return lib, err
 	}
 	lib.trans = &transport{raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
-		Stream: layer{host, address(c.Self)}, MaxPool: 3, MaxRPCsInFlight: o.Int("rpcs_in_flight"), Timeout: rpcTimeout, Logger: logger,
+		Stream: streamLayer{host, address(c.Self)}, MaxPool: 3, MaxRPCsInFlight: o.Int("rpcs_in_flight"), Timeout: rpcTimeout, Logger: logger,
 	})}
-	if !d.ran && life == 0 {
+	if !d.hasRaftState && incarnation == 0 {
 		var servers raft.Configuration
 		for i := range c.N {
 			servers.Servers = append(servers.Servers, raft.Server{ID: serverID(protocols.NodeID(i), 0), Address: address(protocols.NodeID(i))})
@@ -112,15 +111,15 @@ func start(c *protocols.Config, host protocols.NativeHost, d *folder, life uint6
 		}
 		return false
 	}))
-	lib.running.Go(func() { lib.watch(news) })
+	lib.running.Go(func() { lib.watchLeader(news) })
 	lib.running.Go(lib.propose)
-	lib.running.Go(lib.change)
+	lib.running.Go(lib.processJoins)
 	return lib, nil
 }
 
-// stores opens log, term and vote, and snapshots; in memory without a folder. The last
-// entries are cached, no more than are kept in any case.
-func (lib *library) stores(d *folder, life uint64, cached int, logger hclog.Logger) (raft.LogStore, raft.StableStore, raft.SnapshotStore, error) {
+// stores opens the log, stable and snapshot stores, in memory if the replica has no data directory. The latest entries
+// are cached, but never more than compaction retains.
+func (lib *library) stores(d *diskState, incarnation uint64, cached int, logger hclog.Logger) (raft.LogStore, raft.StableStore, raft.SnapshotStore, error) {
 	if d.dir == "" {
 		s := raft.NewInmemStore()
 		return s, s, raft.NewInmemSnapshotStore(), nil
@@ -133,7 +132,7 @@ func (lib *library) stores(d *folder, life uint64, cached int, logger hclog.Logg
 	if err != nil {
 		return nil, nil, nil, err
 	}
-	log, err := d.follow(w, lib.host, life)
+	log, err := d.newLogStore(w, lib.host, incarnation)
 	lib.files = append(lib.files, log)
 	if err != nil {
 		return nil, nil, nil, err
@@ -142,14 +141,14 @@ func (lib *library) stores(d *folder, life uint64, cached int, logger hclog.Logg
 	return cache, w, d.snaps, err
 }
 
-// close stops everything, and waits for it.
+// close stops the library and its goroutines, and waits for them.
 func (lib *library) close() {
 	close(lib.stop)
 	var err error
 	if lib.raft != nil {
 		err = lib.raft.Shutdown().Error()
 	}
-	close(lib.gone)
+	close(lib.stopped)
 	if lib.trans != nil {
 		err = errors.Join(err, lib.trans.Close())
 	}
@@ -162,17 +161,17 @@ func (lib *library) close() {
 	}
 }
 
-// watch has the lane look when the leader may have changed.
-func (lib *library) watch(news chan raft.Observation) {
+// watchLeader notifies the lane when the leader may have changed.
+func (lib *library) watchLeader(news chan raft.Observation) {
 	for {
 		select {
 		case <-news:
-			lib.host.Tell(&look{})
+			lib.host.Tell(&leaderChange{})
 		case <-lib.stop:
-			for { // the library waits for nobody to hear it
+			for { // drain the observations, so that the library's shutdown does not block
 				select {
 				case <-news:
-				case <-lib.gone:
+				case <-lib.stopped:
 					return
 				}
 			}
@@ -191,8 +190,8 @@ func (lib *library) leader() (id protocols.NodeID, leads bool, term uint64) {
 	return id, leads && id != protocols.Nobody, term
 }
 
-// submit hands a request over, and never blocks. It reports whether there was room, as there
-// is for the window, unless some from before a change of leaders are still here.
+// submit queues an entry for the library without blocking, and reports whether it fitted. The queue holds a full
+// window, so it overflows only if entries from before a leader change are still queued.
 func (lib *library) submit(body []byte) bool {
 	select {
 	case lib.requests <- body:
@@ -202,8 +201,8 @@ func (lib *library) submit(body []byte) bool {
 	}
 }
 
-// propose hands requests to the library, which may take its time. The lane
-// learns their fate when they are committed, or when the leader changes.
+// propose passes queued entries to the library, which may block. It ignores the results: the lane is notified when
+// entries are committed or the leader changes.
 func (lib *library) propose() {
 	for {
 		select {
@@ -215,8 +214,8 @@ func (lib *library) propose() {
 	}
 }
 
-// member reports whether this replica is a server.
-func (lib *library) member() bool {
+// isMember reports whether this replica is a server in the current configuration.
+func (lib *library) isMember() bool {
 	for _, s := range lib.raft.GetConfiguration().Configuration().Servers {
 		if s.ID == lib.self {
 			return true
@@ -225,16 +224,16 @@ func (lib *library) member() bool {
 	return false
 }
 
-// admit asks for a change of servers; if one is asked for already, later.
-func (lib *library) admit(id protocols.NodeID, life uint64) {
+// admit queues a request to readmit a replica. If the queue is full, the request is dropped until the next JOIN.
+func (lib *library) admit(id protocols.NodeID, incarnation uint64) {
 	select {
-	case lib.joins <- join{id, life}:
+	case lib.joins <- join{id, incarnation}:
 	default:
 	}
 }
 
-// change replaces servers that lost their disks.
-func (lib *library) change() {
+// processJoins replaces servers that lost their disks.
+func (lib *library) processJoins() {
 	for {
 		select {
 		case j := <-lib.joins:
@@ -249,21 +248,21 @@ func (lib *library) change() {
 
 func (lib *library) replace(j join) error {
 	for _, s := range lib.raft.GetConfiguration().Configuration().Servers {
-		id, life, ok := parseServer(s.ID)
+		id, incarnation, ok := parseServer(s.ID)
 		if !ok || id != j.id {
 			continue
 		}
-		if life >= j.life {
+		if incarnation >= j.incarnation {
 			return nil
 		}
 		if err := lib.raft.RemoveServer(s.ID, 0, rpcTimeout).Error(); err != nil {
 			return err
 		}
 	}
-	return lib.raft.AddVoter(serverID(j.id, j.life), address(j.id), 0, rpcTimeout).Error()
+	return lib.raft.AddVoter(serverID(j.id, j.incarnation), address(j.id), 0, rpcTimeout).Error()
 }
 
-// fsm is the state machine that the library sees: the lane.
+// fsm is the library's state machine. It forwards all calls to the lane.
 type fsm struct{ lib *library }
 
 var _ raft.BatchingFSM = (*fsm)(nil)
@@ -284,14 +283,14 @@ func (f *fsm) Apply(l *raft.Log) any { return f.ApplyBatch([]*raft.Log{l})[0] }
 
 var errStopping = errors.New("this replica is stopping")
 
-// layer is the raft.StreamLayer of a host.
-type layer struct {
+// streamLayer is the raft.StreamLayer of a host.
+type streamLayer struct {
 	host protocols.NativeHost
 	self raft.ServerAddress
 }
 
 // Dial implements raft.StreamLayer.
-func (l layer) Dial(to raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
+func (l streamLayer) Dial(to raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
 	id, _, ok := parseServer(raft.ServerID(to) + ".0")
 	if !ok {
 		return nil, fmt.Errorf("raft: %q is not a valid replica address", to)
@@ -300,34 +299,34 @@ func (l layer) Dial(to raft.ServerAddress, timeout time.Duration) (net.Conn, err
 }
 
 // Accept implements net.Listener.
-func (l layer) Accept() (net.Conn, error) { return conn(l.host.Accept()) }
+func (l streamLayer) Accept() (net.Conn, error) { return conn(l.host.Accept()) }
 
 func conn(s io.ReadWriteCloser, err error) (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	return s.(net.Conn), nil // so the contract says
+	return s.(net.Conn), nil // guaranteed by protocols.NativeHost
 }
 
-// Close implements net.Listener. The host closes what it gave.
-func (layer) Close() error { return nil }
+// Close implements net.Listener. It does nothing, because the host closes its own streams.
+func (streamLayer) Close() error { return nil }
 
 // Addr implements net.Listener.
-func (l layer) Addr() net.Addr { return named(l.self) }
+func (l streamLayer) Addr() net.Addr { return streamAddr(l.self) }
 
-type named string
+type streamAddr string
 
 // Network implements net.Addr.
-func (named) Network() string { return "edgebft" }
+func (streamAddr) Network() string { return "edgebft" }
 
 // String implements net.Addr.
-func (n named) String() string { return string(n) }
+func (n streamAddr) String() string { return string(n) }
 
-// lines writes what the library logs into the log of the process.
-type lines struct{ host protocols.NativeHost }
+// logWriter writes the library's log output to the process log.
+type logWriter struct{ host protocols.NativeHost }
 
 // Write implements io.Writer.
-func (l lines) Write(b []byte) (int, error) {
+func (l logWriter) Write(b []byte) (int, error) {
 	l.host.Warn(strings.TrimSpace(string(b)))
 	return len(b), nil
 }

@@ -15,75 +15,74 @@ import (
 	"github.com/edgebft/edgebft/protocols/raft/native/internal/walfiles"
 )
 
-// The place of a log is the number of its last entry, or of the last one in a snapshot if that is
-// greater, and of all entries that it ever gave up at its end because a leader had others. So it only
-// rises, and a log that ends at a lower place than before has lost entries that this replica
-// acknowledged. Nothing in the log itself shows that when they were the last ones. The place is kept
+// The position of a log is the index of its last entry (or of the latest snapshot, if that is higher), plus the number
+// of entries that were ever truncated from its end because they conflicted with a leader's. The position never
+// decreases, so a log with a lower position than before has lost acknowledged entries. The log itself cannot reveal the
+// loss of its last entries. The position is therefore recorded
 //
-//   - in a file beside the log, which finds damage, and
-//   - by the other replicas (protocols.NativeLog), which find that a disk forgot what it had synced, or
-//     that the whole folder is an older copy.
+//   - in a file next to the log, which detects corruption, and
+//   - by the other replicas (protocols.NativeLog), which detect that a disk lost synced data, or that the whole
+//     directory is an older copy.
 
 const (
-	// placeFile holds the place up to which the log was durable.
-	placeFile = "place"
-	// keyGivenUp counts the entries that the log gave up at its end.
-	keyGivenUp = "given-up"
+	// positionFile holds the position up to which the log was durable.
+	positionFile = "place"
+	// keyTruncated is the metadata key for the number of entries that were truncated from the end of the log.
+	keyTruncated = "given-up"
 )
 
-// exact is a log that has nothing below its first entry (what was compacted may still be
-// found in the last segment, which would make it look as if there were no bound), and that
-// may continue above a gap. To one that may not the library does worse: when a snapshot
-// comes late it removes all entries, those above the snapshot included, which this replica
-// may have acknowledged.
-type exact struct {
+// logStore wraps raft-wal with two changes. It hides compacted entries, which may still be readable in the last segment
+// and would make the log appear uncompacted. It also allows appending after a gap. With a store that forbids gaps, the
+// library removes all entries when a late snapshot arrives, including entries above the snapshot that this replica may
+// have acknowledged.
+type logStore struct {
 	*raftwal.WAL
 	meta *walfiles.Meta
 	host protocols.NativeHost
 
-	// The library appends in one goroutine and compacts in another. Both act on where the log ends.
-	mu      sync.Mutex
-	givenUp uint64
-	place   *walfiles.Level // nil if nothing is synced
+	// The library appends in one goroutine and compacts in another. Both depend on the log's last index.
+	mu        sync.Mutex
+	truncated uint64
+	watermark *walfiles.Level // nil if nothing is synced
 }
 
-// follow begins to keep the place of a log, which is that of the server of this life.
-func (d *folder) follow(w *raftwal.WAL, host protocols.NativeHost, life uint64) (*exact, error) {
-	e := &exact{WAL: w, meta: d.meta, givenUp: d.givenUp, host: host}
+// newLogStore wraps a log and starts tracking its position. incarnation identifies the server that owns the log.
+func (d *diskState) newLogStore(w *raftwal.WAL, host protocols.NativeHost, incarnation uint64) (*logStore, error) {
+	e := &logStore{WAL: w, meta: d.meta, truncated: d.truncated, host: host}
 	if host.Sync() {
-		place, err := walfiles.OpenLevel(filepath.Join(d.log(), placeFile))
+		watermark, err := walfiles.OpenLevel(filepath.Join(d.log(), positionFile))
 		if err != nil {
 			return e, err
 		}
-		e.place = place
+		e.watermark = watermark
 	}
 	if h, ok := host.(protocols.NativeLog); ok {
-		h.Found(life, d.place)
+		h.Found(incarnation, d.position)
 	}
-	return e, e.at(d.place)
+	return e, e.recordPosition(d.position)
 }
 
-// at notes the place of a log that is durable.
-func (e *exact) at(place uint64) error {
-	if e.place != nil {
-		if err := e.place.Set(place); err != nil {
+// recordPosition records the position up to which the log is durable.
+func (e *logStore) recordPosition(position uint64) error {
+	if e.watermark != nil {
+		if err := e.watermark.Set(position); err != nil {
 			return err
 		}
 	}
 	if h, ok := e.host.(protocols.NativeLog); ok {
-		h.Reached(place)
+		h.Reached(position)
 	}
 	return nil
 }
 
 // IsMonotonic implements raft.MonotonicLogStore.
-func (*exact) IsMonotonic() bool { return false }
+func (*logStore) IsMonotonic() bool { return false }
 
 // StoreLog implements raft.LogStore.
-func (e *exact) StoreLog(l *raft.Log) error { return e.StoreLogs([]*raft.Log{l}) }
+func (e *logStore) StoreLog(l *raft.Log) error { return e.StoreLogs([]*raft.Log{l}) }
 
-// StoreLogs implements raft.LogStore. A snapshot covers what is below a gap.
-func (e *exact) StoreLogs(logs []*raft.Log) error {
+// StoreLogs implements raft.LogStore. It deletes the entries below a gap, because a snapshot covers them.
+func (e *logStore) StoreLogs(logs []*raft.Log) error {
 	if len(logs) == 0 {
 		return nil
 	}
@@ -105,12 +104,12 @@ func (e *exact) StoreLogs(logs []*raft.Log) error {
 	if err := e.WAL.StoreLogs(logs); err != nil {
 		return err
 	}
-	return e.at(e.givenUp + logs[len(logs)-1].Index)
+	return e.recordPosition(e.truncated + logs[len(logs)-1].Index)
 }
 
-// DeleteRange implements raft.LogStore. Entries at the end are given up, those at the beginning are
-// in a snapshot.
-func (e *exact) DeleteRange(from, to uint64) error {
+// DeleteRange implements raft.LogStore. Entries deleted from the end count as truncated; entries deleted from the start
+// are covered by a snapshot.
+func (e *logStore) DeleteRange(from, to uint64) error {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	first, err := e.FirstIndex()
@@ -122,28 +121,28 @@ func (e *exact) DeleteRange(from, to uint64) error {
 		return err
 	}
 	if from = max(from, first); to >= last && from <= last {
-		givenUp := e.givenUp + last - from + 1
-		if err := e.meta.SetStable([]byte(keyGivenUp), binary.BigEndian.AppendUint64(nil, givenUp)); err != nil {
+		givenUp := e.truncated + last - from + 1
+		if err := e.meta.SetStable([]byte(keyTruncated), binary.BigEndian.AppendUint64(nil, givenUp)); err != nil {
 			return err
 		}
-		e.givenUp = givenUp
+		e.truncated = givenUp
 	}
 	return e.WAL.DeleteRange(from, to)
 }
 
 // GetLog implements raft.LogStore.
-func (e *exact) GetLog(index uint64, l *raft.Log) error {
+func (e *logStore) GetLog(index uint64, l *raft.Log) error {
 	if first, err := e.FirstIndex(); err != nil || index < first {
-		return raft.ErrLogNotFound // the library compares
+		return raft.ErrLogNotFound // not wrapped, because the library compares errors directly
 	}
 	return e.WAL.GetLog(index, l)
 }
 
 // Close implements io.Closer.
-func (e *exact) Close() error {
+func (e *logStore) Close() error {
 	err := e.WAL.Close()
-	if e.place != nil {
-		err = errors.Join(err, e.place.Close())
+	if e.watermark != nil {
+		err = errors.Join(err, e.watermark.Close())
 	}
 	return err
 }

@@ -19,9 +19,9 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// cutEnd removes the last bytes that were written to the log of a replica, as if they had never been
-// there. The file has room for more, which reads as zero.
-func cutEnd(t *testing.T, log string, size int, truncate bool) {
+// dropTail removes the last bytes that were written to a replica's log, as if they had never been written. The
+// preallocated rest of the file reads as zeros.
+func dropTail(t *testing.T, log string, size int, truncate bool) {
 	found, err := filepath.Glob(filepath.Join(log, "*.wal"))
 	require.NoError(t, err)
 	file := found[len(found)-1]
@@ -37,116 +37,117 @@ func cutEnd(t *testing.T, log string, size int, truncate bool) {
 	require.NoError(t, os.WriteFile(file, data, 0o600))
 }
 
-// A log that lost its end looks like one whose last write was cut short. The replica finds out all the
-// same, from its own file or, without that, from the others, and comes back as one that lost its disk.
+// A log that lost its tail looks like a log with a torn last write. The replica still detects the loss, from its
+// position file or else from its peers, and rejoins as after a disk loss.
 func TestLostEndOfTheLog(t *testing.T) {
 	testenv.Campaign(t)
-	set := quick()
-	set["snapshot_every"] = 1 << 20 // nothing but the log holds what is cut off
+	set := fastOptions()
+	set["snapshot_every"] = 1 << 20 // no snapshot covers the removed entries
 	c := newCluster(t, 3, 8, t.TempDir(), set)
 	c.prepare()
 	for i := range c.n {
 		c.start(i)
 	}
 	done := c.clients(8)
-	hurt := (c.leads() + 1) % c.n
-	log := filepath.Join(c.disk(hurt).Dir, "native", "log")
+	victim := (c.currentLeader() + 1) % c.n
+	log := filepath.Join(c.disk(victim).Dir, "native", "log")
 	for _, tc := range []struct {
 		name               string
 		size               int
 		truncate, byOthers bool
-		stopAll            bool // what the others remember has to be on their disks
+		stopAll            bool // restart the peers too, so that they must have persisted the position
 	}{
 		{"the last group", 8, false, false, false},
 		{"a truncated file", 8, true, false, false},
-		{"a disk that forgot", 64 << 10, false, true, false},
-		{"a disk that forgot while all were down", 64 << 10, false, true, true},
+		{"a disk that lost synced data", 64 << 10, false, true, false},
+		{"a disk that lost synced data while all were down", 64 << 10, false, true, true},
 	} {
-		c.more(done, 2000)
+		c.awaitOps(done, 2000)
 		at := uint64(done())
-		c.until("it follows", func() bool { return c.height(hurt) >= at })
-		c.end(c.hosts[hurt].Kill)
-		life := c.replicas[hurt].life
-		cutEnd(t, log, tc.size, tc.truncate)
-		c.more(done, 100) // the others are ahead
+		c.until("the replica catches up", func() bool { return c.height(victim) >= at })
+		c.end(c.hosts[victim].Kill)
+		incarnation := c.replicas[victim].lossIncarnation
+		dropTail(t, log, tc.size, tc.truncate)
+		c.awaitOps(done, 100) // the others are ahead
 		for i := range c.n {
-			if tc.stopAll && i != hurt {
+			if tc.stopAll && i != victim {
 				c.end(c.hosts[i].Stop)
 				c.start(i)
 			}
 		}
 		if tc.byOthers {
-			require.NoError(t, os.Remove(filepath.Join(log, placeFile)))
+			require.NoError(t, os.Remove(filepath.Join(log, positionFile)))
 			failed := make(chan error, 1)
 			c.change = func(cfg *nettcp.Config) { cfg.Confirm, cfg.Failed = 1, func(err error) { failed <- err } }
-			c.start(hurt)
-			c.until("the others say so", func() bool { return len(failed) > 0 })
+			c.start(victim)
+			c.until("the peers report the loss", func() bool { return len(failed) > 0 })
 			require.ErrorContains(t, <-failed, "log lacks records")
-			c.end(c.hosts[hurt].Stop)
+			c.end(c.hosts[victim].Stop)
 			c.change = nil
 		}
-		c.again(hurt)
-		require.Greater(t, c.replicas[hurt].life, life, tc.name)
-		c.until("it is a server again", func() bool { return c.replicas[hurt].lib.member() })
+		c.restart(victim)
+		require.Greater(t, c.replicas[victim].lossIncarnation, incarnation, tc.name)
+		c.until("it is a server again", func() bool { return c.replicas[victim].lib.isMember() })
 	}
-	c.end(c.hosts[hurt].Kill)
-	life := c.replicas[hurt].life
-	c.again(hurt)
-	require.Equal(t, life, c.replicas[hurt].life, "nothing was lost")
+	c.end(c.hosts[victim].Kill)
+	incarnation := c.replicas[victim].lossIncarnation
+	c.restart(victim)
+	require.Equal(t, incarnation, c.replicas[victim].lossIncarnation, "nothing was lost")
 }
 
-// silent is a host of which only the policy of syncs matters.
-type silent struct{ protocols.NativeHost }
+// syncingHost is a host that implements only the sync policy.
+type syncingHost struct{ protocols.NativeHost }
 
-func (silent) Sync() bool { return true }
+func (syncingHost) Sync() bool { return true }
 
-// A log that gives up entries because a leader has others lost nothing, whenever the process ends.
-func TestGivenUpEntriesAreNotLost(t *testing.T) {
+// Entries truncated in favour of a leader's entries do not count as lost, whenever the process stops.
+func TestTruncatedEntriesDoNotCountAsLost(t *testing.T) {
 	dir := t.TempDir()
-	open := func() (*exact, *folder) {
+	open := func() (*logStore, *diskState) {
 		d, err := readDisk(dir, hclog.NewNullLogger())
 		require.NoError(t, err)
-		lib := &library{host: silent{}}
+		lib := &library{host: syncingHost{}}
 		_, _, _, err = lib.stores(d, 0, 4, hclog.NewNullLogger())
 		require.NoError(t, err)
-		return lib.files[0].(*exact), d
+		return lib.files[0].(*logStore), d
 	}
-	store := func(e *exact, from, to, term uint64) {
+	store := func(e *logStore, from, to, term uint64) {
 		for i := from; i <= to; i++ {
 			require.NoError(t, e.StoreLog(&raft.Log{Index: i, Term: term, Data: []byte("entry")}))
 		}
 	}
 	e, d := open()
-	require.Zero(t, d.place)
+	require.Zero(t, d.position)
 	store(e, 1, 10, 1)
 	require.NoError(t, e.DeleteRange(8, 10))
 	require.NoError(t, e.Close())
 	e, d = open()
-	require.Equal(t, uint64(10), d.place)
+	require.Equal(t, uint64(10), d.position)
 	store(e, 8, 9, 2)
 	require.NoError(t, e.Close())
 	e, d = open()
-	require.Equal(t, uint64(12), d.place)
-	require.NoError(t, e.DeleteRange(1, 9)) // all of it
+	require.Equal(t, uint64(12), d.position)
+	require.NoError(t, e.DeleteRange(1, 9)) // the whole log
 	require.NoError(t, e.Close())
 	e, d = open()
-	require.Equal(t, uint64(12), d.place)
+	require.Equal(t, uint64(12), d.position)
 	store(e, 1, 300, 3)
 	require.NoError(t, e.Close())
-	cutEnd(t, filepath.Join(dir, "log"), 8, false)
+	dropTail(t, filepath.Join(dir, "log"), 8, false)
 	_, err := readDisk(dir, hclog.NewNullLogger())
 	require.ErrorIs(t, err, types.ErrCorrupt)
 	require.ErrorContains(t, err, "1 durable entries are missing")
 }
 
-// The library compacts while it appends, and the snapshot may cover the whole log. The race detector judges this.
-func TestCompactionBesideAppends(t *testing.T) {
+// The library compacts while it appends, and the snapshot may cover the whole log. The test relies on the race
+// detector.
+func TestCompactionConcurrentWithAppends(t *testing.T) {
 	d, err := readDisk(t.TempDir(), hclog.NewNullLogger())
 	require.NoError(t, err)
-	lib := &library{host: silent{}}
+	lib := &library{host: syncingHost{}}
 	_, _, _, err = lib.stores(d, 0, 4, hclog.NewNullLogger())
 	require.NoError(t, err)
-	e := lib.files[0].(*exact)
+	e := lib.files[0].(*logStore)
 	const entries = 60
 	stored := make(chan uint64, entries)
 	var compactor errgroup.Group
@@ -167,6 +168,6 @@ func TestCompactionBesideAppends(t *testing.T) {
 	last, err := e.LastIndex()
 	require.NoError(t, err)
 	require.Zero(t, last, "nothing is left")
-	require.Positive(t, e.givenUp)
+	require.Positive(t, e.truncated)
 	require.NoError(t, e.Close())
 }

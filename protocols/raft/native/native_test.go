@@ -36,35 +36,35 @@ type cluster struct {
 	dir       *nettcp.Directory
 	authority *nettcp.Authority
 	options   protocols.Options
-	storage   string // "" is none
+	storage   string // the data directory, or "" for no storage
 	policy    wal.Policy
 	hosts     []*nettcp.Host
 	replicas  []*Replica
 
-	mu       sync.Mutex
-	executed []uint64
-	leader   protocols.NodeID
-	moved    []int                  // states taken over
-	tell     func(protocols.NodeID) // of every execution
-	said     []string               // to the log, by all
-	unfit    string                 // the last reason
-	wrap     func(protocols.Application) protocols.Application
-	change   func(*nettcp.Config) // of replicas that start
+	mu             sync.Mutex
+	executed       []uint64
+	leader         protocols.NodeID
+	transferCounts []int                  // state transfers per replica
+	onExecute      func(protocols.NodeID) // called for every executed request
+	logLines       []string               // the log output of all hosts
+	unfit          string                 // the note of the last EventUnfit
+	wrap           func(protocols.Application) protocols.Application
+	change         func(*nettcp.Config) // adjusts the configuration of a replica before it starts
 }
 
-// Write takes lines of the log.
+// Write collects log lines.
 func (c *cluster) Write(line []byte) (int, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.said = append(c.said, string(line))
+	c.logLines = append(c.logLines, string(line))
 	return len(line), nil
 }
 
-// says counts the lines of the log that contain a text.
-func (c *cluster) says(text string) (n int) {
+// countLogLines counts the lines of the log that contain a text.
+func (c *cluster) countLogLines(text string) (n int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for _, line := range c.said {
+	for _, line := range c.logLines {
 		if strings.Contains(line, text) {
 			n++
 		}
@@ -78,7 +78,7 @@ func secret(id protocols.NodeID) (s [32]byte) {
 }
 
 func newCluster(t testing.TB, n, clients int, storage string, set map[string]int64) *cluster {
-	c := &cluster{t: t, n: n, storage: storage, policy: wal.Always, hosts: make([]*nettcp.Host, n), replicas: make([]*Replica, n), executed: make([]uint64, n), moved: make([]int, n), leader: protocols.Nobody}
+	c := &cluster{t: t, n: n, storage: storage, policy: wal.Always, hosts: make([]*nettcp.Host, n), replicas: make([]*Replica, n), executed: make([]uint64, n), transferCounts: make([]int, n), leader: protocols.Nobody}
 	var err error
 	c.options, err = protocols.ResolveOptions(Options(), set)
 	require.NoError(t, err)
@@ -122,12 +122,12 @@ func (c *cluster) host(id protocols.NodeID) nettcp.Config {
 			switch ev.Kind {
 			case protocols.EventExecuted:
 				c.executed[node] = ev.Index
-				if c.tell != nil {
-					c.tell(node)
+				if c.onExecute != nil {
+					c.onExecute(node)
 				}
 			case protocols.EventTransfer:
 				c.executed[node] = ev.Index
-				c.moved[node]++
+				c.transferCounts[node]++
 			case protocols.EventUnfit:
 				c.unfit = ev.Note
 			case protocols.EventNewView:
@@ -158,7 +158,7 @@ func (c *cluster) start(i int) {
 		c.change(&cfg)
 	}
 	c.mu.Lock()
-	c.executed[i] = 0 // what an earlier life reached says nothing about this one, not even that it has started
+	c.executed[i] = 0 // an earlier incarnation's progress does not even show that this one has started
 	c.mu.Unlock()
 	h, err := nettcp.New(cfg)
 	require.NoError(c.t, err)
@@ -171,8 +171,8 @@ func (c *cluster) start(i int) {
 	c.t.Cleanup(func() { c.end(h.Stop) })
 }
 
-// again starts a replica that ran before, and waits until its library runs.
-func (c *cluster) again(i int) {
+// restart starts a replica that ran before, and waits until its library runs.
+func (c *cluster) restart(i int) {
 	before := c.transfers(i)
 	c.start(i)
 	c.until("it runs", func() bool { return c.transfers(i) > before })
@@ -184,7 +184,7 @@ func (c *cluster) end(how func(context.Context) error) {
 	require.NoError(c.t, how(ctx))
 }
 
-// clients run a closed loop; stop ends it and returns how many operations were done.
+// clients starts closed-loop clients. done returns the number of completed operations.
 func (c *cluster) clients(count int) (done func() int) {
 	h, err := nettcp.New(c.host(protocols.FirstClient))
 	require.NoError(c.t, err)
@@ -217,19 +217,20 @@ func (c *cluster) clients(count int) (done func() int) {
 	}
 }
 
-// until waits; the deadline is for what hangs, no measure.
+// until waits for a condition. The deadline only catches hangs; it does not test speed.
 func (c *cluster) until(what string, cond func() bool) {
 	c.t.Helper()
 	testenv.Eventually(c.t, what, cond)
 }
 
-func (c *cluster) more(done func() int, n int) {
+func (c *cluster) awaitOps(done func() int, n int) {
 	c.t.Helper()
 	want := done() + n
 	c.until(fmt.Sprintf("%d more operations", n), func() bool { return done() >= want })
 }
 
-// awaitSnapshot waits until a replica has a whole snapshot on its disk. The library takes them by the clock, so no number of operations ensures one.
+// awaitSnapshot waits until a replica has a complete snapshot on disk. The library takes snapshots on a timer, so no
+// number of operations guarantees one.
 func (c *cluster) awaitSnapshot(i int) {
 	c.t.Helper()
 	c.until("it has a snapshot", func() bool {
@@ -239,7 +240,7 @@ func (c *cluster) awaitSnapshot(i int) {
 	})
 }
 
-func (c *cluster) leads() int {
+func (c *cluster) currentLeader() int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return int(c.leader)
@@ -254,31 +255,31 @@ func (c *cluster) height(i int) uint64 {
 func (c *cluster) transfers(i int) int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.moved[i]
+	return c.transferCounts[i]
 }
 
-func quick() map[string]int64 {
+func fastOptions() map[string]int64 {
 	return map[string]int64{
 		"election_timeout": int64(200 * time.Millisecond), "client_timeout": int64(100 * time.Millisecond),
 		"snapshot_every": 64, "snapshot_interval": int64(20 * time.Millisecond), "trailing_logs": 64,
 	}
 }
 
-// A leader that is killed is replaced; it comes back with what it had acknowledged, and
-// all do after they were killed together.
+// A killed leader is replaced, and restarts with all entries that it acknowledged. The same holds when all replicas are
+// killed together.
 func TestKills(t *testing.T) {
 	testenv.Campaign(t)
-	c := newCluster(t, 3, 8, t.TempDir(), quick())
+	c := newCluster(t, 3, 8, t.TempDir(), fastOptions())
 	c.prepare()
 	for i := range c.n {
 		c.start(i)
 	}
 	done := c.clients(8)
-	c.more(done, 200)
-	old := c.leads()
+	c.awaitOps(done, 200)
+	old := c.currentLeader()
 	c.end(c.hosts[old].Kill)
-	c.more(done, 200)
-	require.NotEqual(t, old, c.leads())
+	c.awaitOps(done, 200)
+	require.NotEqual(t, old, c.currentLeader())
 	c.start(old)
 	c.until("the old leader catches up", func() bool { return c.height(old) >= uint64(done()) })
 	for range 2 {
@@ -292,34 +293,34 @@ func TestKills(t *testing.T) {
 		for i := range c.n {
 			c.start(i)
 		}
-		c.more(done, 100)
+		c.awaitOps(done, 100)
 		for i := range c.n {
-			c.until("what was acknowledged is there", func() bool { return c.height(i) >= uint64(acknowledged) })
+			c.until("the acknowledged requests are executed", func() bool { return c.height(i) >= uint64(acknowledged) })
 		}
 	}
 }
 
-// A replica that was down for longer than the log reaches takes a snapshot, with its disk or
-// without; without it comes back as another server, and counts as one.
+// A replica that missed compacted entries installs a snapshot, with or without its disk. Without its disk it rejoins as
+// a new server, and counts towards the majority.
 func TestCatchUpBySnapshot(t *testing.T) {
 	for _, wipe := range []bool{false, true} {
 		t.Run(fmt.Sprintf("wiped=%v", wipe), func(t *testing.T) {
-			c := newCluster(t, 3, 8, t.TempDir(), quick())
+			c := newCluster(t, 3, 8, t.TempDir(), fastOptions())
 			c.prepare()
 			for i := range c.n {
 				c.start(i)
 			}
 			done := c.clients(8)
-			c.more(done, 50)
-			leader := c.leads()
+			c.awaitOps(done, 50)
+			leader := c.currentLeader()
 			away := (leader + 1) % c.n
 			c.end(c.hosts[away].Kill)
 			has := c.replicas[away].lib.raft.LastIndex()
 			for i := range c.n { // any of the others may lead by then
-				for first := uint64(0); i != away && first <= has+1; { // its log reaches back to the replica's
-					c.more(done, 100)
+				for first := uint64(0); i != away && first <= has+1; { // until the missing entries are compacted
+					c.awaitOps(done, 100)
 					var err error
-					first, err = c.replicas[i].lib.files[0].(*exact).FirstIndex()
+					first, err = c.replicas[i].lib.files[0].(*logStore).FirstIndex()
 					require.NoError(t, err)
 				}
 			}
@@ -330,32 +331,31 @@ func TestCatchUpBySnapshot(t *testing.T) {
 			c.start(away)
 			at := uint64(done())
 			c.until("it catches up", func() bool { return c.height(away) >= at })
-			require.Greater(t, c.transfers(away), before+1, "one is said at the start, one is the snapshot")
-			c.until("it is a server", func() bool { return c.replicas[away].lib.member() })
-			require.Equal(t, wipe, c.replicas[away].life > 0)
-			// With it one other may fail.
+			require.Greater(t, c.transfers(away), before+1, "one transfer event at startup, one for the snapshot")
+			c.until("it is a server", func() bool { return c.replicas[away].lib.isMember() })
+			require.Equal(t, wipe, c.replicas[away].lossIncarnation > 0)
+			// The cluster now tolerates the failure of another replica.
 			c.end(c.hosts[(away+1)%c.n].Kill)
-			c.more(done, 50)
+			c.awaitOps(done, 50)
 		})
 	}
 }
 
-// A replica that lost its disk has the address of the server that it was, and may have promised
-// everything to anybody: its vote does not count, and without it those that are left wait for the
-// leader, instead of going on without what that had acknowledged.
+// A replica that lost its disk has its old server's address, but not that server's votes. Its vote must not count, so
+// the remaining replicas wait for the leader instead of continuing without acknowledged entries.
 func TestLostDiskHasNoVote(t *testing.T) {
 	testenv.Campaign(t)
-	c := newCluster(t, 3, 8, t.TempDir(), quick())
+	c := newCluster(t, 3, 8, t.TempDir(), fastOptions())
 	c.prepare()
 	for i := range c.n {
 		c.start(i)
 	}
 	done := c.clients(8)
-	c.more(done, 50)
-	leader := c.leads()
+	c.awaitOps(done, 50)
+	leader := c.currentLeader()
 	behind, lost := (leader+1)%c.n, (leader+2)%c.n
 	c.end(c.hosts[behind].Kill)
-	c.more(done, 1000)
+	c.awaitOps(done, 1000)
 	c.end(c.hosts[lost].Kill)
 	c.end(c.hosts[leader].Kill)
 	require.NoError(t, os.RemoveAll(c.disk(lost).Dir))
@@ -365,54 +365,54 @@ func TestLostDiskHasNoVote(t *testing.T) {
 	c.mu.Unlock()
 	c.start(behind)
 	c.start(lost)
-	c.until("it is asked in vain", func() bool {
-		require.Equal(t, int(protocols.Nobody), c.leads(), "one that lacks what was acknowledged leads")
-		return c.says("its address now belongs to server") >= 5
+	c.until("the wiped replica's votes are rejected", func() bool {
+		require.Equal(t, int(protocols.Nobody), c.currentLeader(), "the leader lacks acknowledged entries")
+		return c.countLogLines("its address now belongs to server") >= 5
 	})
 	c.start(leader)
 	for i := range c.n {
-		c.until("all of it is there", func() bool { return c.height(i) >= acknowledged })
+		c.until("the acknowledged requests are executed", func() bool { return c.height(i) >= acknowledged })
 	}
-	c.until("it is a server again", func() bool { return c.replicas[lost].lib.member() })
-	c.end(c.hosts[leader].Kill) // and counts
-	c.more(done, 50)
+	c.until("it is a server again", func() bool { return c.replicas[lost].lib.isMember() })
+	c.end(c.hosts[leader].Kill) // progress now needs the readmitted replica
+	c.awaitOps(done, 50)
 }
 
-// A replica that lost its disk may be a server for the others before it has heard of that. If all stop
-// then, and another one loses its disk, they need its vote.
-func TestServerThatDoesNotKnowIt(t *testing.T) {
-	c := newCluster(t, 3, 8, t.TempDir(), quick())
+// The others may readmit a replica that lost its disk before it learns of that. If all replicas then stop and another
+// loses its disk, they need its vote.
+func TestReadmittedServerVotesBeforeLearningOfIt(t *testing.T) {
+	c := newCluster(t, 3, 8, t.TempDir(), fastOptions())
 	c.prepare()
 	for i := range c.n {
 		c.start(i)
 	}
 	done := c.clients(8)
-	c.more(done, 50)
-	leader := c.leads()
+	c.awaitOps(done, 50)
+	leader := c.currentLeader()
 	first, second := (leader+1)%c.n, (leader+2)%c.n
 	c.end(c.hosts[first].Kill)
-	const life = 4_000_000_000 // the next one, so that others can let it in before it asks
+	const incarnation = 4_000_000_000 // preset, so that the leader can readmit the replica before it sends JOIN
 	require.NoError(t, os.RemoveAll(c.disk(first).Dir))
 	require.NoError(t, os.MkdirAll(c.disk(first).Dir, 0o700))
-	require.NoError(t, os.WriteFile(filepath.Join(c.disk(first).Dir, "lost"), []byte(strconv.FormatInt(life, 10)), 0o600))
-	require.NoError(t, c.replicas[leader].lib.replace(join{protocols.NodeID(first), life}))
+	require.NoError(t, os.WriteFile(filepath.Join(c.disk(first).Dir, "lost"), []byte(strconv.FormatInt(incarnation, 10)), 0o600))
+	require.NoError(t, c.replicas[leader].lib.replace(join{protocols.NodeID(first), incarnation}))
 	c.end(c.hosts[second].Kill)
 	c.end(c.hosts[leader].Kill)
 	require.NoError(t, os.RemoveAll(c.disk(second).Dir))
 	for i := range c.n {
 		c.start(i)
 	}
-	c.more(done, 50)
-	require.Equal(t, uint64(life), c.replicas[first].life)
+	c.awaitOps(done, 50)
+	require.Equal(t, uint64(incarnation), c.replicas[first].lossIncarnation)
 	for i := range c.n {
-		c.until("all are servers", func() bool { return c.replicas[i].lib.member() })
+		c.until("all are servers", func() bool { return c.replicas[i].lib.isMember() })
 	}
 }
 
-// Damage to any file has a replica come back as another server, with the old files put aside.
-func TestDamageIsALostDisk(t *testing.T) {
+// Corruption in any file makes a replica move its files aside and rejoin as a new server.
+func TestCorruptionCountsAsDiskLoss(t *testing.T) {
 	testenv.Campaign(t)
-	set := quick()
+	set := fastOptions()
 	set["trailing_logs"] = 1 << 20 // followers have a log, and not just snapshots
 	c := newCluster(t, 3, 8, t.TempDir(), set)
 	c.prepare()
@@ -420,16 +420,16 @@ func TestDamageIsALostDisk(t *testing.T) {
 		c.start(i)
 	}
 	done := c.clients(8)
-	c.more(done, 1000)
-	hurt := (c.leads() + 1) % c.n
-	native := filepath.Join(c.disk(hurt).Dir, "native")
+	c.awaitOps(done, 1000)
+	victim := (c.currentLeader() + 1) % c.n
+	native := filepath.Join(c.disk(victim).Dir, "native")
 	for n, pattern := range []string{"log/meta", "log/*.wal", "snapshots/*/meta.json", "snapshots/*/state.bin"} {
-		c.more(done, 500)
+		c.awaitOps(done, 500)
 		at := uint64(done())
-		c.until("it follows", func() bool { return c.height(hurt) >= at })
-		c.awaitSnapshot(hurt)
-		c.end(c.hosts[hurt].Kill)
-		life := c.replicas[hurt].life
+		c.until("the replica catches up", func() bool { return c.height(victim) >= at })
+		c.awaitSnapshot(victim)
+		c.end(c.hosts[victim].Kill)
+		incarnation := c.replicas[victim].lossIncarnation
 		found, err := filepath.Glob(filepath.Join(native, pattern))
 		require.NoError(t, err)
 		for _, path := range found {
@@ -438,49 +438,50 @@ func TestDamageIsALostDisk(t *testing.T) {
 			data[min(100, len(data)/2)] ^= 4
 			require.NoError(t, os.WriteFile(path, data, 0o600))
 		}
-		c.again(hurt)
-		c.until("it is a server again", func() bool { return c.replicas[hurt].lib.member() })
-		require.Greater(t, c.replicas[hurt].life, life, pattern)
+		c.restart(victim)
+		c.until("it is a server again", func() bool { return c.replicas[victim].lib.isMember() })
+		require.Greater(t, c.replicas[victim].lossIncarnation, incarnation, pattern)
 		require.DirExists(t, fmt.Sprintf("%s.damaged-%d", native, n+1))
 	}
-	c.end(c.hosts[hurt].Kill)
-	life := c.replicas[hurt].life
-	c.again(hurt)
-	require.Equal(t, life, c.replicas[hurt].life, "nothing was lost")
+	c.end(c.hosts[victim].Kill)
+	incarnation := c.replicas[victim].lossIncarnation
+	c.restart(victim)
+	require.Equal(t, incarnation, c.replicas[victim].lossIncarnation, "nothing was lost")
 }
 
-// stranger is an application that takes no state of the one before.
-type stranger struct{ protocols.Application }
+// incompatibleApp is an application that cannot restore its predecessor's state.
+type incompatibleApp struct{ protocols.Application }
 
-func (stranger) Restore(io.Reader) error { return errors.New("not mine") }
+func (incompatibleApp) Restore(io.Reader) error { return errors.New("not mine") }
 
-// A whole snapshot that cannot be restored is no lost disk: the replica says so and changes nothing.
+// An intact snapshot that cannot be restored does not count as a disk loss. The replica reports it and changes no
+// files.
 func TestUnfitSnapshot(t *testing.T) {
-	c := newCluster(t, 3, 8, t.TempDir(), quick())
+	c := newCluster(t, 3, 8, t.TempDir(), fastOptions())
 	c.prepare()
 	for i := range c.n {
 		c.start(i)
 	}
 	done := c.clients(8)
-	c.more(done, 1000)
-	odd := (c.leads() + 1) % c.n
-	native := filepath.Join(c.disk(odd).Dir, "native")
-	c.awaitSnapshot(odd)
-	c.end(c.hosts[odd].Kill)
+	c.awaitOps(done, 1000)
+	victim := (c.currentLeader() + 1) % c.n
+	native := filepath.Join(c.disk(victim).Dir, "native")
+	c.awaitSnapshot(victim)
+	c.end(c.hosts[victim].Kill)
 	before := content(t, native)
-	c.wrap = func(a protocols.Application) protocols.Application { return stranger{a} }
-	c.start(odd)
-	c.until("it says so", func() bool {
+	c.wrap = func(a protocols.Application) protocols.Application { return incompatibleApp{a} }
+	c.start(victim)
+	c.until("the replica reports the error", func() bool {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		return strings.Contains(c.unfit, "not mine")
 	})
-	c.end(c.hosts[odd].Stop)
+	c.end(c.hosts[victim].Stop)
 	require.Equal(t, before, content(t, native))
 	c.wrap = nil
-	c.again(odd)
-	c.until("with the right program it goes on", func() bool { return c.replicas[odd].lib.member() })
-	require.Zero(t, c.replicas[odd].life)
+	c.restart(victim)
+	c.until("the replica resumes with the right application", func() bool { return c.replicas[victim].lib.isMember() })
+	require.Zero(t, c.replicas[victim].lossIncarnation)
 }
 
 // content returns the files below a folder.
@@ -497,15 +498,15 @@ func content(t *testing.T, dir string) map[string]string {
 	return all
 }
 
-// Streams are cut and mended with the paths that they take.
+// Partitions and their healing also apply to the library's streams.
 func TestPartition(t *testing.T) {
-	c := newCluster(t, 3, 4, "", quick())
+	c := newCluster(t, 3, 4, "", fastOptions())
 	for i := range c.n {
 		c.start(i)
 	}
 	done := c.clients(4)
-	c.more(done, 100)
-	old := c.leads()
+	c.awaitOps(done, 100)
+	old := c.currentLeader()
 	cut := map[protocols.NodeID]nettcp.Path{}
 	for i := range c.n {
 		if i != old {
@@ -514,8 +515,8 @@ func TestPartition(t *testing.T) {
 		}
 	}
 	require.NoError(t, c.hosts[old].Shape(nettcp.Shape{Paths: cut}))
-	c.until("another leader", func() bool { return c.leads() != old })
-	c.more(done, 100)
+	c.until("another leader", func() bool { return c.currentLeader() != old })
+	c.awaitOps(done, 100)
 	for i := range c.n {
 		require.NoError(t, c.hosts[i].Shape(nettcp.Shape{}))
 	}
@@ -523,17 +524,16 @@ func TestPartition(t *testing.T) {
 	c.until("the old leader catches up", func() bool { return c.height(old) >= at })
 }
 
-// Only replicas of native protocols take streams, from replicas; and the simulator, which
-// has none, says so.
-func TestWhereItRuns(t *testing.T) {
+// The protocol requires a native host and does not run in the simulator. Server IDs can be parsed back.
+func TestSupportedHostsAndServerIDs(t *testing.T) {
 	e := Protocol()
 	require.Zero(t, e.Hosts&protocols.OnSimulator)
 	require.NotZero(t, e.Hosts&protocols.Native)
 	require.Nil(t, protocols.NativeOf(nil))
 	for id, s := range map[protocols.NodeID]string{0: "0.0", 12: "12.7"} {
-		got, life, ok := parseServer(serverID(id, map[protocols.NodeID]uint64{0: 0, 12: 7}[id]))
+		got, incarnation, ok := parseServer(serverID(id, map[protocols.NodeID]uint64{0: 0, 12: 7}[id]))
 		require.True(t, ok)
-		require.Equal(t, s, fmt.Sprintf("%d.%d", got, life))
+		require.Equal(t, s, fmt.Sprintf("%d.%d", got, incarnation))
 	}
 	_, _, ok := parseServer("x.1")
 	require.False(t, ok)

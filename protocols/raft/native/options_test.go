@@ -13,8 +13,7 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Replicas work with the least and the largest value of every option, and with all the least at
-// once.
+// Replicas work with the minimum and the maximum of each option, and with all minima together.
 func TestExtremeOptions(t *testing.T) {
 	try := func(name string, set map[string]int64, wait bool) {
 		t.Run(name, func(t *testing.T) {
@@ -26,18 +25,18 @@ func TestExtremeOptions(t *testing.T) {
 			for i := range c.n {
 				c.start(i)
 			}
-			c.more(c.clients(8), 100)
+			c.awaitOps(c.clients(8), 100)
 		})
 	}
-	least := quick()
+	least := fastOptions()
 	for _, o := range Options() {
 		if o.Kind == protocols.OptionBool {
 			o.Min, o.Max = 0, 1
 		}
 		for _, v := range []int64{o.Min, o.Max} {
-			set := quick()
+			set := fastOptions()
 			set[o.Name] = v
-			// The first leader comes after one to two of the longest time-outs.
+			// With the maximum election timeout the first election would take too long, so that case is only validated.
 			try(o.Name+"="+o.Format(v), set, o.Name != "election_timeout" || v == o.Min)
 		}
 		least[o.Name] = o.Min
@@ -45,7 +44,7 @@ func TestExtremeOptions(t *testing.T) {
 	try("least", least, true)
 }
 
-// What the library does not take is refused where options are resolved.
+// Values that the library would reject are already rejected when the options are resolved.
 func TestOptionsOfTheLibrary(t *testing.T) {
 	_, err := protocols.ResolveOptions(Options(), map[string]int64{"max_append_entries": 1025})
 	require.EqualError(t, err, "option max_append_entries is 1025; the valid range is 1 to 1024")

@@ -22,36 +22,36 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// Replica is a replica of raft. Its handlers run in its lane; what the library does in
-// goroutines of its own comes to it as messages.
+// Replica is a replica of raft. Its handlers run in its lane, and the library's goroutines communicate with it by
+// messages.
 //
-// Bounds: window requests are in the hands of the library or in the entry that is being filled,
-// pending_max wait beside them; of what is committed one batch waits for the lane.
+// Memory is bounded: at most window requests are in the library or in the entry that is being filled, at most
+// pending_max more are queued, and at most one committed batch waits for the lane.
 type Replica struct {
 	cfg  *protocols.Config
 	env  protocols.Env
 	host protocols.NativeHost
 	exec *smr.Executor
 
-	life   uint64
-	lib    *library
-	window int
+	lossIncarnation uint64
+	lib             *library
+	window          int
 
-	term     uint64
-	view     uint64
-	leader   protocols.NodeID // Nobody if none is known
-	leads    bool
-	learns   bool // it lost its disk, and is no server yet
-	pending  *smr.Pending
-	progress probe.Progress
-	inFlight map[protocols.RequestKey]struct{}
+	term       uint64
+	view       uint64
+	leader     protocols.NodeID // Nobody if none is known
+	leads      bool
+	recovering bool // the replica lost its disk and has not been readmitted yet
+	pending    *smr.Pending
+	progress   probe.Progress
+	inFlight   map[protocols.RequestKey]struct{}
 
-	entry  []byte // requests that go to the library next, encoded one after the other
-	inside int    // how many they are
-	most   int    // how many they may be
-	ending bool   // timerEntry is set
+	entry          []byte // the next entry for the library: concatenated encoded requests
+	entryRequests  int    // the number of requests in entry
+	batchMax       int    // the maximum number of requests in an entry
+	flushScheduled bool   // timerEntry is set
 
-	read protocols.Request // scratch of onApply
+	scratch protocols.Request // reused for decoding entries
 
 	mismatch  error         // set once the replay has contradicted the journal; nothing more is executed or saved
 	persisted atomic.Uint64 // requests in the last snapshot that the library has stored
@@ -69,27 +69,27 @@ const entryBytes = 64 << 10
 // New returns a replica.
 func New(c *protocols.Config) *Replica {
 	return &Replica{
-		cfg: c, window: c.Options.Int("window"), most: c.Options.Int("batch_max"), leader: protocols.Nobody,
+		cfg: c, window: c.Options.Int("window"), batchMax: c.Options.Int("batch_max"), leader: protocols.Nobody,
 		pending: smr.NewFairPending(c.Options.Int("pending_max"), 1), inFlight: make(map[protocols.RequestKey]struct{}),
 	}
 }
 
-// serverID names a server of the library: a replica, and the life in which it lost its disk.
-func serverID(id protocols.NodeID, life uint64) raft.ServerID {
-	return raft.ServerID(fmt.Sprintf("%d.%d", id, life))
+// serverID returns the library's ID for a server: the replica ID and the incarnation of its last disk loss.
+func serverID(id protocols.NodeID, incarnation uint64) raft.ServerID {
+	return raft.ServerID(fmt.Sprintf("%d.%d", id, incarnation))
 }
 
-// address is where the library finds a replica.
+// address returns the address under which the library reaches a replica.
 func address(id protocols.NodeID) raft.ServerAddress {
 	return raft.ServerAddress(strconv.Itoa(int(id)))
 }
 
 // parseServer is the inverse of serverID.
-func parseServer(s raft.ServerID) (id protocols.NodeID, life uint64, ok bool) {
+func parseServer(s raft.ServerID) (id protocols.NodeID, incarnation uint64, ok bool) {
 	number, rest, _ := strings.Cut(string(s), ".")
 	i, err := strconv.ParseInt(number, 10, 32)
-	life, e := strconv.ParseUint(rest, 10, 64)
-	return protocols.NodeID(i), life, err == nil && e == nil
+	incarnation, e := strconv.ParseUint(rest, 10, 64)
+	return protocols.NodeID(i), incarnation, err == nil && e == nil
 }
 
 // Start implements protocols.Node.
@@ -102,7 +102,7 @@ func (x *Replica) Start(env protocols.Env, boot protocols.Boot) {
 	x.exec.ReportState(x.cfg.OnStateChange)
 	x.exec.UseJournal(x.cfg.Journal)
 	lib, err := x.begin(boot)
-	if u := (unfit{}); errors.As(err, &u) {
+	if u := (incompatibleError{}); errors.As(err, &u) {
 		env.Emit(protocols.Event{Kind: protocols.EventUnfit, Note: err.Error()})
 		return
 	}
@@ -115,11 +115,11 @@ func (x *Replica) Start(env protocols.Env, boot protocols.Boot) {
 		x.emitTransfer()
 	}
 	x.host.OnStop(lib.close)
-	x.look()
+	x.refreshLeader()
 	x.join()
 }
 
-// begin takes over what is on the disk and starts the library.
+// begin restores the state from disk and starts the library.
 func (x *Replica) begin(boot protocols.Boot) (*library, error) {
 	d, err := x.identify(boot)
 	if err != nil {
@@ -131,19 +131,19 @@ func (x *Replica) begin(boot protocols.Boot) (*library, error) {
 			return nil, errors.Join(err, e)
 		}
 		if err != nil {
-			return nil, unfit{fmt.Errorf("the latest snapshot is intact but cannot be restored: %w", err)}
+			return nil, incompatibleError{fmt.Errorf("the latest snapshot is intact but cannot be restored: %w", err)}
 		}
 		d.state = nil
 	}
-	return start(x.cfg, x.host, d, x.life)
+	return start(x.cfg, x.host, d, x.lossIncarnation)
 }
 
-// identify reads the disk and finds out which server this is. One that lost its disk, or a part of
-// it, is another than before.
-func (x *Replica) identify(boot protocols.Boot) (*folder, error) {
+// identify reads the disk and determines this replica's server ID. A replica that lost all or part of its disk gets a
+// new ID.
+func (x *Replica) identify(boot protocols.Boot) (*diskState, error) {
 	for _, r := range boot.For(x.env.Path()).Records {
 		if m, ok := r.Message.(*LifeRecord); ok {
-			x.life = m.Life
+			x.lossIncarnation = m.Life
 		}
 	}
 	logger := hcLogger(x.host)
@@ -163,15 +163,16 @@ func (x *Replica) identify(boot protocols.Boot) (*folder, error) {
 		return nil, err
 	}
 	begun := boot.Kind == protocols.Fresh
-	if id, life, ok := parseServer(d.self); ok {
+	if id, incarnation, ok := parseServer(d.self); ok {
 		if id != x.cfg.Self {
-			return nil, unfit{fmt.Errorf("%s holds the persistent state of replica %d, but this is replica %d", d.dir, id, x.cfg.Self)}
+			return nil, incompatibleError{fmt.Errorf("%s holds the persistent state of replica %d, but this is replica %d", d.dir, id, x.cfg.Self)}
 		}
-		x.life, begun = max(x.life, life), true // it may have died before it promised anything
+		// The server may have crashed before storing any Raft state.
+		x.lossIncarnation, begun = max(x.lossIncarnation, incarnation), true
 	}
-	if boot.Kind == protocols.Wiped || !d.ran && !begun {
-		x.life = max(uint64(boot.Incarnation), x.life+1)
-		x.env.Compact(&LifeRecord{Life: x.life}) // before JOIN leaves
+	if boot.Kind == protocols.Wiped || !d.hasRaftState && !begun {
+		x.lossIncarnation = max(uint64(boot.Incarnation), x.lossIncarnation+1)
+		x.env.Compact(&LifeRecord{Life: x.lossIncarnation}) // durable before JOIN is sent
 	}
 	return d, nil
 }
@@ -200,8 +201,8 @@ func (x *Replica) Receive(e *protocols.Envelope, m protocols.Message, _ protocol
 			x.emitTransfer()
 		}
 		m.done <- err
-	case *look:
-		x.look()
+	case *leaderChange:
+		x.refreshLeader()
 	}
 }
 
@@ -211,7 +212,7 @@ func (x *Replica) Timeout(t protocols.Timer) {
 	case timerJoin:
 		x.join()
 	case timerEntry:
-		x.ending = false
+		x.flushScheduled = false
 		x.propose()
 	}
 }
@@ -234,7 +235,7 @@ func (x *Replica) onRequest(from protocols.NodeID, r *protocols.Request) {
 			return
 		}
 		if x.leads && x.pending.Len() == 0 && len(x.inFlight) < x.window {
-			x.order(r) // nothing waits, so neither does this
+			x.addToEntry(r) // bypass the empty queue
 		} else if x.pending.Add(r, x.env.Now()) {
 			x.submit()
 		}
@@ -243,7 +244,7 @@ func (x *Replica) onRequest(from protocols.NodeID, r *protocols.Request) {
 	}
 }
 
-// onProbe handles PROBE: BUSY says whether the queue moves.
+// onProbe handles PROBE. The answer, BUSY, reports whether the queue is making progress.
 func (x *Replica) onProbe(client protocols.NodeID, m *probe.Probe) {
 	if !client.IsClient() {
 		return
@@ -270,50 +271,50 @@ func (x *Replica) submit() {
 		if _, _, done := x.exec.Lookup(k); done {
 			continue
 		}
-		x.order(r)
+		x.addToEntry(r)
 	}
 }
 
-// order puts a request into the entry that is being filled. The entry ends when it is full or
-// when the lane has handled what had come: under load many requests share the cost of one entry,
-// and a lone one waits for nothing.
-func (x *Replica) order(r *protocols.Request) {
-	body := protocols.Request{Client: r.Client, Timestamp: r.Timestamp, Op: r.Op} // nothing else is agreed on
+// addToEntry adds a request to the entry that is being filled. The entry is proposed when it is full, or when the lane
+// has handled the messages already received. Under load many requests thus share the cost of one entry, while a single
+// request is not delayed.
+func (x *Replica) addToEntry(r *protocols.Request) {
+	body := protocols.Request{Client: r.Client, Timestamp: r.Timestamp, Op: r.Op} // only these fields are replicated
 	entry, err := body.MarshalMsg(x.entry)
 	if err != nil {
-		return // it came decoded
+		return // cannot happen: the request was decoded from a message
 	}
 	x.inFlight[r.Key()] = struct{}{}
 	x.entry = entry
-	x.inside++
-	if x.inside >= x.most || len(x.entry) >= entryBytes {
+	x.entryRequests++
+	if x.entryRequests >= x.batchMax || len(x.entry) >= entryBytes {
 		x.propose()
-	} else if !x.ending {
-		x.ending = true
+	} else if !x.flushScheduled {
+		x.flushScheduled = true
 		x.env.SetTimer(1, timerEntry, 0)
 	}
 }
 
-// propose hands the entry to the library. If that has no room, or this replica does not lead
-// any more, its clients send the requests again.
+// propose hands the entry to the library. If the queue is full or this replica no longer leads, the entry is dropped
+// and the clients retransmit.
 func (x *Replica) propose() {
-	if x.inside == 0 {
+	if x.entryRequests == 0 {
 		return
 	}
 	if !x.leads || !x.lib.submit(x.entry) {
-		x.forget(x.entry)
+		x.releaseInFlight(x.entry)
 	}
-	x.entry, x.inside = make([]byte, 0, len(x.entry)+len(x.entry)/4), 0 // the library keeps the other
+	x.entry, x.entryRequests = make([]byte, 0, len(x.entry)+len(x.entry)/4), 0 // the library keeps the old buffer
 }
 
-// forget has the requests of an entry ordered again when they come again.
-func (x *Replica) forget(entry []byte) {
+// releaseInFlight removes the requests of a dropped entry from inFlight, so that their retransmissions are ordered.
+func (x *Replica) releaseInFlight(entry []byte) {
 	for len(entry) > 0 {
-		rest, err := x.read.UnmarshalMsg(entry)
+		rest, err := x.scratch.UnmarshalMsg(entry)
 		if err != nil {
-			return // we have written it
+			return // cannot happen: this replica encoded the entry
 		}
-		delete(x.inFlight, x.read.Key())
+		delete(x.inFlight, x.scratch.Key())
 		entry = rest
 	}
 }
@@ -327,7 +328,7 @@ type apply struct {
 // Tag implements protocols.Message.
 func (*apply) Tag() protocols.Tag { return tagApply }
 
-// rootEvery is how many executed requests lie between two roots that observers are told.
+// rootEvery is the number of executed requests between two state roots that are reported to observers.
 const rootEvery = 128
 
 func (x *Replica) onApply(m *apply) {
@@ -337,14 +338,14 @@ func (x *Replica) onApply(m *apply) {
 			continue
 		}
 		for data := l.Data; len(data) > 0 && x.mismatch == nil; {
-			x.read = protocols.Request{} // its digest, and an operation that the application may keep
-			rest, err := x.read.UnmarshalMsg(data)
-			if err != nil { // the same at every replica
+			x.scratch = protocols.Request{} // reset the cached digest and Op, which the application may retain
+			rest, err := x.scratch.UnmarshalMsg(data)
+			if err != nil { // decoding fails identically at every replica
 				x.env.Emit(protocols.Event{Kind: protocols.EventProtocol, Seq: l.Index, Note: "an entry holds something that is not a request"})
 				break
 			}
 			data = rest
-			x.execute(&x.read)
+			x.execute(&x.scratch)
 		}
 	}
 	x.submit()
@@ -365,7 +366,8 @@ func (x *Replica) execute(r *protocols.Request) {
 	}
 }
 
-// checkpoint compares the root with that of an earlier incarnation, and records it for the next one.
+// checkpoint compares the state root with the root that an earlier incarnation recorded, and records it for the next
+// incarnation.
 func (x *Replica) checkpoint() {
 	index, root := x.exec.Executed(), x.exec.Application().Root()
 	if x.mismatch = divergence.CheckReplay(x.cfg.Journal, index, root); x.mismatch != nil {
@@ -384,17 +386,17 @@ func (x *Replica) emitTransfer() {
 	x.env.Emit(protocols.Event{Kind: protocols.EventFinal, Index: x.exec.Executed(), Digest: x.exec.Application().Root(), Root: true})
 }
 
-// look says that the leader may have changed.
-type look struct{}
+// leaderChange notifies the lane that the leader may have changed.
+type leaderChange struct{}
 
 // Tag implements protocols.Message.
-func (*look) Tag() protocols.Tag { return tagLook }
+func (*leaderChange) Tag() protocols.Tag { return tagLeaderChange }
 
-// look finds out which replica leads.
-func (x *Replica) look() {
+// refreshLeader reads the current leader and term from the library, and handles any change.
+func (x *Replica) refreshLeader() {
 	leader, leads, term := x.lib.leader()
 	if term != x.term || leads != x.leads {
-		clear(x.inFlight) // what of it is lost its clients send again
+		clear(x.inFlight) // clients retransmit the requests that were lost
 	}
 	if term != x.term {
 		x.env.Emit(protocols.Event{Kind: protocols.EventViewChange, View: term * uint64(x.cfg.N), Peer: leader})
@@ -403,15 +405,15 @@ func (x *Replica) look() {
 	if leader == protocols.Nobody {
 		return
 	}
-	learned := x.learns
-	x.learns = x.life > 0 && !x.lib.member()
-	if learned && !x.learns {
+	wasRecovering := x.recovering
+	x.recovering = x.lossIncarnation > 0 && !x.lib.isMember()
+	if wasRecovering && !x.recovering {
 		x.env.Emit(protocols.Event{Kind: protocols.EventProtocol, Note: protocols.NoteRecovered})
 	}
-	if v := term*uint64(x.cfg.N) + uint64(leader); v > x.view || learned && !x.learns {
+	if v := term*uint64(x.cfg.N) + uint64(leader); v > x.view || wasRecovering && !x.recovering {
 		x.view = v
 		ev := protocols.Event{Kind: protocols.EventNewView, View: v, Peer: leader}
-		if x.learns {
+		if x.recovering {
 			ev.Kind, ev.Note = protocols.EventViewChange, protocols.NoteLearns
 		}
 		x.env.Emit(ev)
@@ -427,16 +429,16 @@ func (x *Replica) look() {
 	})
 }
 
-// join asks to be a server, again and again.
+// join sends JOIN periodically until this replica has been readmitted after a disk loss.
 func (x *Replica) join() {
-	if x.life == 0 {
+	if x.lossIncarnation == 0 {
 		return
 	}
-	if x.lib.member() {
-		x.look()
+	if x.lib.isMember() {
+		x.refreshLeader()
 		return
 	}
-	x.env.Multicast(x.cfg.Replicas, &Join{Life: x.life})
+	x.env.Multicast(x.cfg.Replicas, &Join{Life: x.lossIncarnation})
 	x.env.SetTimer(max(x.cfg.Options.Duration("election_timeout"), time.Millisecond), timerJoin, 0)
 }
 

@@ -15,11 +15,11 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// A snapshot is the digest of a state, then the state. The lane writes it, a large one to the host, and
-// does not look at it again: from there the library copies it to its own files while the lane goes on. What
-// the lane restores it reads from those files, piece by piece, while the library waits.
+// A snapshot consists of the state digest followed by the state. The lane serialises the state, into the host's storage
+// if it is large, and then continues while the library copies it to its own files. To restore a state, the lane streams
+// it from those files while the library waits.
 
-// snapshot asks the lane for the state. done takes a *state, or an error.
+// snapshot asks the lane for the state. done receives an *fsmSnapshot or an error.
 type snapshot struct{ done chan any }
 
 // Tag implements protocols.Message.
@@ -40,10 +40,10 @@ func (x *Replica) onSnapshot(m *snapshot) {
 		m.done <- err
 		return
 	}
-	m.done <- &state{digest, s, x.exec.Executed(), &x.persisted}
+	m.done <- &fsmSnapshot{digest, s, x.exec.Executed(), &x.persisted}
 }
 
-// restore has the lane replace the state.
+// restore asks the lane to replace the state.
 type restore struct {
 	from io.ReadCloser
 	done chan error
@@ -52,9 +52,9 @@ type restore struct {
 // Tag implements protocols.Message.
 func (*restore) Tag() protocols.Tag { return tagRestore }
 
-// restore takes over the state of a snapshot. A *fs.PathError says that the disk does not give it back.
+// restore loads the state from a snapshot. A *fs.PathError means that reading from the disk failed.
 func (x *Replica) restore(from io.ReadCloser) error {
-	r, err := piecewise(from)
+	r, err := newSnapshotReader(from)
 	if err != nil {
 		return err
 	}
@@ -74,39 +74,39 @@ func (x *Replica) restore(from io.ReadCloser) error {
 	return err
 }
 
-// inFile is a protocols.State that is read from front to end, once.
-type inFile struct {
+// snapshotReader is a protocols.State that can be read only once, sequentially.
+type snapshotReader struct {
 	from     io.Reader
 	at, size int64
-	err      error // of the disk
+	err      error // the last read error
 }
 
-var _ protocols.State = (*inFile)(nil)
+var _ protocols.State = (*snapshotReader)(nil)
 
-// sized is a snapshot in a file.
-type sized struct {
+// sizedFile is a snapshot file with its size.
+type sizedFile struct {
 	io.ReadCloser
 	size int64
 }
 
-// piecewise reads a snapshot of the library; one that has no file lies in memory.
-func piecewise(from io.ReadCloser) (*inFile, error) {
+// newSnapshotReader returns a reader for a snapshot of the library. A snapshot without a file is read into memory.
+func newSnapshotReader(from io.ReadCloser) (*snapshotReader, error) {
 	inner := from
-	if w, ok := from.(raft.ReadCloserWrapper); ok { // it counts
+	if w, ok := from.(raft.ReadCloserWrapper); ok { // the library's byte-counting wrapper
 		inner = w.WrappedReadCloser()
 	}
-	if s, ok := inner.(sized); ok {
-		return &inFile{from: from, size: s.size}, nil
+	if s, ok := inner.(sizedFile); ok {
+		return &snapshotReader{from: from, size: s.size}, nil
 	}
 	data, err := io.ReadAll(from)
-	return &inFile{from: bytes.NewReader(data), size: int64(len(data))}, err
+	return &snapshotReader{from: bytes.NewReader(data), size: int64(len(data))}, err
 }
 
 // Size implements protocols.State.
-func (s *inFile) Size() int64 { return s.size }
+func (s *snapshotReader) Size() int64 { return s.size }
 
 // ReadAt implements io.ReaderAt.
-func (s *inFile) ReadAt(b []byte, at int64) (int, error) {
+func (s *snapshotReader) ReadAt(b []byte, at int64) (int, error) {
 	if at != s.at {
 		return 0, fmt.Errorf("raft: non-sequential snapshot read at byte %d; expected byte %d", at, s.at)
 	}
@@ -119,13 +119,15 @@ func (s *inFile) ReadAt(b []byte, at int64) (int, error) {
 }
 
 // Write implements io.Writer.
-func (*inFile) Write([]byte) (int, error) { return 0, errors.New("raft: the snapshot is read-only") }
+func (*snapshotReader) Write([]byte) (int, error) {
+	return 0, errors.New("raft: the snapshot is read-only")
+}
 
 // Release implements protocols.State. The library closes its file.
-func (*inFile) Release() {}
+func (*snapshotReader) Release() {}
 
-// state is a state on its way from the lane to the files of the library.
-type state struct {
+// fsmSnapshot is a state that the lane has serialised and the library has yet to store.
+type fsmSnapshot struct {
 	digest    protocols.Digest
 	state     *smr.State
 	index     uint64
@@ -133,13 +135,13 @@ type state struct {
 }
 
 // Persist implements raft.FSMSnapshot.
-func (s *state) Persist(sink raft.SnapshotSink) error {
+func (s *fsmSnapshot) Persist(sink raft.SnapshotSink) error {
 	_, err := sink.Write(s.digest[:])
-	inside, apart := s.state.Attach()
+	inline, attachment := s.state.Attach()
 	if err == nil {
-		_, err = sink.Write(inside)
+		_, err = sink.Write(inline)
 	}
-	if stored := apart.Held(); stored != nil && err == nil {
+	if stored := attachment.Held(); stored != nil && err == nil {
 		_, err = io.Copy(sink, io.NewSectionReader(stored, 0, stored.Size()))
 	}
 	if err != nil {
@@ -152,7 +154,7 @@ func (s *state) Persist(sink raft.SnapshotSink) error {
 }
 
 // Release implements raft.FSMSnapshot.
-func (s *state) Release() { s.state.Release() }
+func (s *fsmSnapshot) Release() { s.state.Release() }
 
 // Snapshot implements raft.FSM.
 func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
@@ -163,9 +165,9 @@ func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
 		if err, ok := x.(error); ok {
 			return nil, err
 		}
-		return x.(*state), nil
+		return x.(*fsmSnapshot), nil
 	case <-f.lib.stop:
-		return nil, errStopping // a state that still comes is gone with this process
+		return nil, errStopping // a state that arrives later is freed when the process exits
 	}
 }
 

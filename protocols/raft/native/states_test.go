@@ -19,18 +19,18 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// TestLargeStates shows that three replicas together never have as much in memory as one state.
+// TestLargeStates checks that three replicas together use less memory than the size of one state.
 func TestLargeStates(t *testing.T) {
 	testenv.Campaign(t)
 	if testing.Short() {
-		t.Skip("hashing states of 64 MiB takes long under the race detector, and smaller ones take the same way in TestCatchUpBySnapshot")
+		t.Skip("hashing states of 64 MiB takes long under the race detector, and smaller ones take the same code path in TestCatchUpBySnapshot")
 	}
 	const size = 64 << 20
 	require.Less(t, largeStates(t, size), int64(size))
 }
 
-// BenchmarkLargeStates says how much memory three replicas need beside their application, in MB: what is in
-// use at most, and what the heap ever had. Neither grows with the state.
+// BenchmarkLargeStates reports the memory that three replicas need in addition to their application, in MB: the peak in
+// use and the peak heap size. Neither grows with the state.
 func BenchmarkLargeStates(b *testing.B) {
 	for _, size := range []int{64 << 20, 256 << 20} {
 		b.Run(fmt.Sprintf("state=%dMiB", size>>20), func(b *testing.B) {
@@ -46,14 +46,13 @@ func BenchmarkLargeStates(b *testing.B) {
 	}
 }
 
-// largeStates has replicas whose states are large write snapshots, go on from them after a restart, and
-// send them to one that was away for longer than the log reaches back, with its disk and without. It
-// returns how many bytes were in use at most.
+// largeStates makes replicas with large states write snapshots, restart from them, and send them to a replica that
+// missed compacted entries, with and without its disk. It returns the peak number of bytes in use.
 func largeStates(t testing.TB, size int) int64 {
 	largestate.AwaitRest()
 	var most atomic.Int64
 	c := newCluster(t, 3, 1, t.TempDir(), map[string]int64{
-		"batch_max": 1, "snapshot_every": 100, "trailing_logs": 64, "snapshot_interval": int64(5 * time.Millisecond), "election_timeout": int64(calm),
+		"batch_max": 1, "snapshot_every": 100, "trailing_logs": 64, "snapshot_interval": int64(5 * time.Millisecond), "election_timeout": int64(longTimeout),
 	})
 	c.wrap = func(a protocols.Application) protocols.Application {
 		return largestate.App{Application: a, Size: size, Most: &most}
@@ -62,9 +61,11 @@ func largeStates(t testing.TB, size int) int64 {
 	for i := range c.n {
 		c.start(i)
 	}
-	c.until("a leader", func() bool { return c.leads() >= 0 && c.replicas[c.leads()].lib.raft.State() == raft.Leader })
-	leader, sent := c.leads(), uint64(0)
-	ask := func(n int) { // as if another replica had passed them on
+	c.until("a leader", func() bool {
+		return c.currentLeader() >= 0 && c.replicas[c.currentLeader()].lib.raft.State() == raft.Leader
+	})
+	leader, sent := c.currentLeader(), uint64(0)
+	ask := func(n int) { // submits requests as if another replica had forwarded them
 		for range n {
 			sent++
 			c.replicas[leader].host.Tell(&protocols.Request{Client: protocols.FirstClient, Timestamp: sent, Op: make([]byte, 64)})
@@ -84,10 +85,10 @@ func largeStates(t testing.TB, size int) int64 {
 	for _, wipe := range []bool{false, true} {
 		c.end(c.hosts[away].Kill)
 		has := c.replicas[away].lib.raft.LastIndex()
-		for first := uint64(0); first <= has+1; { // the log of the leader reaches back to it
+		for first := uint64(0); first <= has+1; { // until the leader has compacted the missing entries
 			ask(200)
 			var err error
-			first, err = c.replicas[leader].lib.files[0].(*exact).FirstIndex()
+			first, err = c.replicas[leader].lib.files[0].(*logStore).FirstIndex()
 			require.NoError(t, err)
 		}
 		if wipe {
@@ -96,7 +97,7 @@ func largeStates(t testing.TB, size int) int64 {
 		before := c.transfers(away)
 		c.start(away)
 		c.until("it catches up", func() bool { return c.height(away) >= sent })
-		require.Greater(t, c.transfers(away), before+1, "one is said at the start, one is the snapshot")
+		require.Greater(t, c.transfers(away), before+1, "one transfer event at startup, one for the snapshot")
 	}
 	return most.Load()
 }

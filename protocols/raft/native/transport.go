@@ -23,8 +23,8 @@ var (
 	_ raft.WithPreVote = (*transport)(nil)
 )
 
-// from says whether an answer is that of the server that was asked.
-func from(id raft.ServerID, h raft.RPCHeader, err error) error {
+// checkResponder returns err, or an error if a response does not come from the server that was addressed.
+func checkResponder(id raft.ServerID, h raft.RPCHeader, err error) error {
 	if err == nil && raft.ServerID(h.ID) != id {
 		return fmt.Errorf("server %s lost its disk; its address now belongs to server %s", id, h.ID)
 	}
@@ -34,7 +34,7 @@ func from(id raft.ServerID, h raft.RPCHeader, err error) error {
 // AppendEntries implements raft.Transport.
 func (t *transport) AppendEntries(id raft.ServerID, to raft.ServerAddress, q *raft.AppendEntriesRequest, a *raft.AppendEntriesResponse) error {
 	err := t.NetworkTransport.AppendEntries(id, to, q, a)
-	return from(id, a.RPCHeader, err)
+	return checkResponder(id, a.RPCHeader, err)
 }
 
 // InstallSnapshot implements raft.Transport. It first checks with a heartbeat which server has the address. The leader
@@ -51,13 +51,13 @@ func (t *transport) InstallSnapshot(id raft.ServerID, to raft.ServerAddress, q *
 // RequestVote implements raft.Transport.
 func (t *transport) RequestVote(id raft.ServerID, to raft.ServerAddress, q *raft.RequestVoteRequest, a *raft.RequestVoteResponse) error {
 	err := t.NetworkTransport.RequestVote(id, to, q, a)
-	return from(id, a.RPCHeader, err)
+	return checkResponder(id, a.RPCHeader, err)
 }
 
 // RequestPreVote implements raft.WithPreVote.
 func (t *transport) RequestPreVote(id raft.ServerID, to raft.ServerAddress, q *raft.RequestPreVoteRequest, a *raft.RequestPreVoteResponse) error {
 	err := t.NetworkTransport.RequestPreVote(id, to, q, a)
-	return from(id, a.RPCHeader, err)
+	return checkResponder(id, a.RPCHeader, err)
 }
 
 // AppendEntriesPipeline implements raft.Transport.
@@ -71,7 +71,7 @@ func (t *transport) AppendEntriesPipeline(id raft.ServerID, to raft.ServerAddres
 	return p, nil
 }
 
-// pipeline ends when another server answers than was asked. The library then asks one by one.
+// pipeline closes itself when the wrong server responds. The library then falls back to unpipelined requests.
 type pipeline struct {
 	raft.AppendPipeline
 	answers chan raft.AppendFuture
@@ -83,8 +83,8 @@ func (p *pipeline) check(id raft.ServerID) {
 	for {
 		select {
 		case f := <-p.AppendPipeline.Consumer():
-			if f.Error() == nil && from(id, f.Response().RPCHeader, nil) != nil {
-				_ = p.Close() // what is sent next finds out
+			if f.Error() == nil && checkResponder(id, f.Response().RPCHeader, nil) != nil {
+				_ = p.Close() // the next send fails
 				return
 			}
 			select {

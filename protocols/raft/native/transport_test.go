@@ -45,8 +45,8 @@ func TestLateSnapshotForRemovedServerKeepsItsSuccessorAMember(t *testing.T) {
 		}, new(raft.InstallSnapshotResponse), bytes.NewReader(nil))
 	}
 	require.NoError(t, install(successor, 20))
-	require.True(t, lib.member())
+	require.True(t, lib.isMember())
 	err = install(removed, 10)
-	require.True(t, lib.member())
+	require.True(t, lib.isMember())
 	require.ErrorContains(t, err, "lost its disk")
 }

@@ -40,7 +40,7 @@ func (f *brokenFile) WriteAt(p []byte, _ int64) (int, error) {
 
 func (*brokenFile) Sync() error { return errors.New("a sync") }
 
-// What is written arrives below, errors come back, and nobody is asked to sync.
+// Writes and errors pass through the wrapper, and the underlying files are never synced.
 func TestNothingIsSynced(t *testing.T) {
 	below := new(broken)
 	fs := FS{VFS: below}

@@ -21,23 +21,22 @@ import (
 // other store.
 const BoltFile = "wal-meta.db"
 
-// boltMost bounds the file in bytes. It has 32 KiB as long as a log has less than about a
-// hundred segments.
-const boltMost = 16 << 20
+// boltMaxSize bounds the file size in bytes. The file is 32 KiB while a log has fewer than about a hundred segments.
+const boltMaxSize = 16 << 20
 
-// ReadBolt reads the file in which raft-wal kept the names of its segments, and its small values by key (none
-// in a log that only stores entries). It never writes, maps no memory, and reports impossible content as
-// types.ErrCorrupt; any other error is one of the disk.
+// ReadBolt reads the bbolt file in which raft-wal kept its segment list and its key-value pairs (none in a log that
+// only stores entries). It never writes or maps memory. It reports invalid content as types.ErrCorrupt; any other error
+// is an I/O error.
 //
-// The format has checksums only over the roots of its two last versions. They differ in one key, so that
-// damage to any other is found by comparison. The value that was written last exists only once: the state of
-// the log is checked for plausibility, and a small value is not.
+// The format checksums only the roots of its last two versions. The versions differ in one key, so comparing them
+// detects corruption of any other key. The value that was written last exists only once. It is checked for plausibility
+// if it is the segment list, and is otherwise unchecked.
 func ReadBolt(path string) (types.PersistentState, map[string][]byte, error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return types.PersistentState{}, nil, err
 	}
-	data, err := io.ReadAll(io.LimitReader(f, boltMost+1))
+	data, err := io.ReadAll(io.LimitReader(f, boltMaxSize+1))
 	if err = errors.Join(err, f.Close()); err != nil {
 		return types.PersistentState{}, nil, err
 	}
@@ -66,32 +65,32 @@ func parseBolt(data []byte) (state types.PersistentState, values map[string][]by
 	return state, values, nil
 }
 
-// Keys with the bucket that holds them: the state, and the beginning of all others.
+// Keys, prefixed with their bucket: the key of the segment list, and the prefix of all other keys.
 const (
 	boltState  = "wal-meta/m"
 	boltValues = "stable/"
 )
 
-// The parts of the file that matter here. Numbers are little-endian, since all machines were
-// that ran the old program.
+// The parts of the bbolt format that are needed here. Numbers are little-endian, like all machines that ran the old
+// release.
 const (
 	boltMagic   = 0xED0CDAED
 	boltVersion = 2
 
-	boltHeader  = 16 // of a page: its number, flags, count of elements, pages that it continues on
-	boltElement = 16 // of a leaf: flags, distance of the key from here, sizes of key and value
-	boltBucket  = 16 // number of its page, or 0 if that follows; a counter
+	boltHeader  = 16 // page header size: page number, flags, element count, overflow pages
+	boltElement = 16 // leaf element size: flags, key offset, key size, value size
+	boltBucket  = 16 // bucket header size: root page (0 if inline), sequence counter
 
 	boltLeaf = 2
 	boltMeta = 4
 )
 
-// boltRoot is a version of the content, from one of the two first pages.
+// boltRoot is the root of one version of the content, stored in one of the first two pages.
 type boltRoot struct {
-	page   uint64 // size of pages
+	page   uint64 // page size in bytes
 	root   uint64
-	pages  uint64 // in use
-	number uint64 // of the version
+	pages  uint64 // number of pages in use
+	number uint64 // version number
 }
 
 func parseRoot(data []byte, id uint64) (r boltRoot, err error) {
@@ -103,7 +102,7 @@ func parseRoot(data []byte, id uint64) (r boltRoot, err error) {
 	}
 	m := data[boltHeader:]
 	sum := fnv.New64a()
-	_, _ = sum.Write(m[:56]) // a hash takes everything
+	_, _ = sum.Write(m[:56]) // writing to a hash never fails
 	if binary.LittleEndian.Uint32(m) != boltMagic || binary.LittleEndian.Uint32(m[4:]) != boltVersion || binary.LittleEndian.Uint64(m[56:]) != sum.Sum64() {
 		return r, fmt.Errorf("root %d has a wrong checksum", id)
 	}
@@ -114,10 +113,10 @@ func parseRoot(data []byte, id uint64) (r boltRoot, err error) {
 	return r, nil
 }
 
-// boltContent returns the values of the last version by bucket, slash and key.
+// boltContent returns the values of the latest version, keyed by "bucket/key".
 func boltContent(data []byte) (map[string][]byte, error) {
-	if len(data) > boltMost {
-		return nil, fmt.Errorf("the file exceeds %d bytes", boltMost)
+	if len(data) > boltMaxSize {
+		return nil, fmt.Errorf("the file exceeds %d bytes", boltMaxSize)
 	}
 	now, err := parseRoot(data, 0)
 	if err != nil {
@@ -133,7 +132,7 @@ func boltContent(data []byte) (map[string][]byte, error) {
 	if now.number < before.number {
 		now, before = before, now
 	}
-	// Every change writes one root, and a disk writes one whole.
+	// Every update writes one root, and the disk writes a root atomically.
 	if now.number != before.number+1 || now.page != before.page {
 		return nil, fmt.Errorf("the root versions %d and %d are inconsistent", before.number, now.number)
 	}
@@ -141,7 +140,7 @@ func boltContent(data []byte) (map[string][]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	// The next version may have begun to overwrite the one before, which then proves nothing.
+	// An unfinished update may have partly overwritten the previous version. The comparison is then skipped.
 	if old, err := before.content(data); err == nil {
 		changed := 0
 		for k := range union(content, old) {
@@ -197,8 +196,8 @@ func (r boltRoot) content(data []byte) (map[string][]byte, error) {
 	return all, nil
 }
 
-// leaf reads a page of its own. There are no others than leaves, as a bucket is split only
-// when it holds more than four keys, and these hold at most three.
+// leaf reads a non-inline leaf page. Branch pages do not occur: a bucket is split only when it holds more than four
+// keys, and these buckets hold at most three.
 func (r boltRoot) leaf(data []byte, id uint64) ([]boltItem, error) {
 	if id < 2 || id >= r.pages || id >= uint64(len(data))/r.page {
 		return nil, fmt.Errorf("page %d is out of range; the file has %d pages", id, min(r.pages, uint64(len(data))/r.page))
@@ -245,7 +244,7 @@ func parseLeaf(page []byte, id uint64) ([]boltItem, error) {
 	return items, nil
 }
 
-// parseState reads the names of the segments, and accepts only states that the library can have written.
+// parseState decodes the segment list, and accepts only states that the library can have written.
 func parseState(raw []byte, state *types.PersistentState) error {
 	if err := json.Unmarshal(raw, state); err != nil {
 		return err
@@ -256,8 +255,7 @@ func parseState(raw []byte, state *types.PersistentState) error {
 	return checkState(state)
 }
 
-// checkState reports states that no log can have: its segments follow each other without a gap, and only the
-// last is open.
+// checkState validates a segment list: the segments must be contiguous, and only the last is unsealed.
 func checkState(state *types.PersistentState) error {
 	for i, s := range state.Segments {
 		last := i == len(state.Segments)-1

@@ -19,8 +19,8 @@ import (
 	"github.com/edgebft/edgebft/internal/harness/testenv"
 )
 
-// golden is the store of a replica of raft at revision 2e97fa6 after two starts and three
-// segments. What was written last is the vote.
+// golden is the metadata file of a raft replica of release 0.1, after two starts and with three segments. The last
+// value written is the vote.
 const golden = "testdata/wal-meta.db"
 
 func date(t *testing.T, text string) time.Time {
@@ -48,8 +48,8 @@ func TestReadBolt(t *testing.T) {
 	require.ErrorIs(t, err, os.ErrNotExist)
 }
 
-// Whatever byte of the file is damaged, the content is right or there is an error. Only the
-// value that was written last can be wrong unnoticed.
+// Corrupting any byte of the file yields either the correct content or an error. Only corruption of the last written
+// value can go undetected.
 func TestReadBoltDamaged(t *testing.T) {
 	data, err := os.ReadFile(golden)
 	require.NoError(t, err)
@@ -73,7 +73,7 @@ func TestReadBoltDamaged(t *testing.T) {
 		}
 	}
 	if testenv.All() {
-		require.Greater(t, found, 2*1000, "the two roots and the three pages that count")
+		require.Greater(t, found, 2*1000, "the two roots and the three pages in use")
 	}
 	for n := 0; n < 5*4096; n += 256 {
 		_, _, err := parseBolt(data[:n])
@@ -87,7 +87,7 @@ func TestReadBoltDamaged(t *testing.T) {
 	require.ErrorContains(t, err, path)
 }
 
-// What the library's store writes is read, whatever was done to the log and in whichever order.
+// ReadBolt reads the library's file correctly after any sequence of updates.
 func TestReadBoltHistories(t *testing.T) {
 	draw := rand.New(rand.NewPCG(1, 2))
 	for range 4 {
@@ -114,7 +114,7 @@ func TestReadBoltHistories(t *testing.T) {
 	}
 }
 
-// change finishes the last segment and begins another, or removes the first.
+// change seals the last segment and adds a new one, or removes the first segment.
 func change(draw *rand.Rand, state *types.PersistentState) {
 	s := state.Segments
 	if len(s) > 1 && draw.IntN(4) == 0 {

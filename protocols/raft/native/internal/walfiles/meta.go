@@ -22,37 +22,36 @@ import (
 	"github.com/edgebft/edgebft/internal/system/disk"
 )
 
-// metaFile holds a checksum, a line end and the content as JSON. It is a few hundred bytes long,
-// and replaced as a whole with every change: a crash leaves the old one or the new one, so that
-// one with a wrong checksum is damaged for certain, and not just unfinished.
+// metaFile holds a checksum, a newline and the content as JSON. It is a few hundred bytes long, and is replaced
+// atomically on every change. A wrong checksum therefore means corruption, never an unfinished write.
 const metaFile = "meta"
 
-// changesFile is a Level: how often metaFile was replaced. An older metaFile would name other segments, and
-// forget a vote.
+// changesFile is a Level that counts how often metaFile was replaced. It detects a stale metaFile, which would list the
+// wrong segments and lose a vote.
 const changesFile = "meta.changes"
 
 // Meta is a types.MetaStore. The zero value is ready for Read or Load.
 type Meta struct {
 	dir string // "" before Read
 
-	mu      sync.Mutex
-	content metaContent
-	old     bool // it comes from a bbolt file
-	marked  bool // forOldPrograms is there
-	last    groups
+	mu                 sync.Mutex
+	content            metaContent
+	fromBolt           bool // the content was read from a bbolt file
+	placeholderWritten bool // boltPlaceholder has been written
+	last               groups
 }
 
 type metaContent struct {
 	State  types.PersistentState `json:"state"`
 	Values map[string][]byte     `json:"values"`
-	// Changes counts them; a program that did not left 0.
+	// Changes counts the updates of the file. It is 0 if an older release wrote the file.
 	Changes uint64 `json:"changes,omitempty"`
 }
 
 var _ types.MetaStore = (*Meta)(nil)
 
-// Read reads the metadata of a log, and checks its segments. It writes nothing. Damage is
-// types.ErrCorrupt, any other error one of the disk.
+// Read reads the metadata of a log, and checks its segments. It writes nothing. It reports corruption as
+// types.ErrCorrupt; any other error is an I/O error.
 func (m *Meta) Read(dir string) error {
 	m.content = metaContent{Values: make(map[string][]byte)}
 	data, err := os.ReadFile(filepath.Join(dir, metaFile))
@@ -81,7 +80,7 @@ func (m *Meta) Read(dir string) error {
 	return nil
 }
 
-// Range returns the first and the last entry that Read found, and 0 and 0 if there is none.
+// Range returns the indexes of the first and last entry that Read found, or 0, 0 for an empty log.
 func (m *Meta) Range() (first, last uint64) {
 	s := m.content.State.Segments
 	if len(s) == 0 || len(s) == 1 && m.last.entries == 0 {
@@ -95,7 +94,7 @@ func (c *metaContent) parse(data []byte) error {
 	if want := sha256.Sum256(body); string(sum) != hex.EncodeToString(want[:]) {
 		return fmt.Errorf("%w: the file %s has a wrong checksum", types.ErrCorrupt, metaFile)
 	}
-	return json.Unmarshal(body, c) // a file of another program is not damaged
+	return json.Unmarshal(body, c) // the checksum is valid, so an error means another format, not corruption
 }
 
 // readOld reads the metadata of a log without a metaFile: none, or a bbolt file.
@@ -114,17 +113,17 @@ func (m *Meta) readOld(dir string) error {
 	case err != nil:
 		return err
 	}
-	m.old = true
-	// In a bbolt file the value that was written last may be wrong unnoticed. A wrong number
-	// of the first entry would make the library forget a segment, and remove it.
+	m.fromBolt = true
+	// In a bbolt file, corruption of the last written value can go undetected. A wrong base index would make the library
+	// treat a segment as unlisted, and delete it.
 	if names := m.content.State.Segments; len(names) > 0 && len(segments) > 0 {
 		last := names[len(names)-1]
 		if _, err := os.Stat(filepath.Join(dir, segment.FileName(last))); errors.Is(err, fs.ErrNotExist) && len(segments) >= len(names) {
 			return fmt.Errorf("%w: %s has segments that %s does not list, and a listed segment is missing", types.ErrCorrupt, dir, BoltFile)
 		}
 	}
-	// A vote may be for another candidate than the file says: then it is for nobody, and stays one of its
-	// term.
+	// The recorded candidate may be corrupt. Replace it with a name that matches no server, so that the vote of that term
+	// stays used.
 	if _, ok := m.content.Values["LastVoteCand"]; ok {
 		m.content.Values["LastVoteCand"] = []byte("?")
 	}
@@ -142,16 +141,16 @@ func (m *Meta) Load(dir string) (types.PersistentState, error) {
 		return types.PersistentState{}, fmt.Errorf("walfiles: the store belongs to %s, not to %s", m.dir, dir)
 	}
 	if m.last.index > 0 {
-		m.finish()
-	} else if !m.old {
+		m.sealLastSegment()
+	} else if !m.fromBolt {
 		return m.content.State, nil
 	}
 	return m.content.State, m.write(m.content)
 }
 
-// finish marks the last segment as finished, and begins another. The library does this after it has finished
-// one; if the process dies in between, the segment accepts no entry any more.
-func (m *Meta) finish() {
+// sealLastSegment marks the last segment as sealed, and adds a new segment. The library normally does this right after
+// sealing the file. If the process crashes in between, the log would accept no further entries.
+func (m *Meta) sealLastSegment() {
 	state := &m.content.State
 	s := &state.Segments[len(state.Segments)-1]
 	now := time.Now()
@@ -162,9 +161,9 @@ func (m *Meta) finish() {
 	state.NextSegmentID++
 }
 
-// forOldPrograms takes the place of the bbolt file. Without one, an older program would begin an empty log and
-// remove the segments; this file it refuses as invalid.
-const forOldPrograms = "The file meta has taken the place of this one. This text keeps programs that do not know it from removing the log.\n"
+// boltPlaceholder replaces the content of the bbolt file. Without that file, an older release would start an empty log
+// and delete the segments. With the placeholder, it rejects the file as invalid.
+const boltPlaceholder = "The file meta has taken the place of this one. This text keeps programs that do not know it from removing the log.\n"
 
 // write makes a new content durable.
 func (m *Meta) write(c metaContent) error {
@@ -181,11 +180,11 @@ func (m *Meta) write(c metaContent) error {
 	if err := WriteLevel(filepath.Join(m.dir, changesFile), c.Changes); err != nil {
 		return err
 	}
-	if !m.marked {
-		if err := disk.Replace(filepath.Join(m.dir, BoltFile), []byte(forOldPrograms)); err != nil {
+	if !m.placeholderWritten {
+		if err := disk.Replace(filepath.Join(m.dir, BoltFile), []byte(boltPlaceholder)); err != nil {
 			return err
 		}
-		m.marked = true
+		m.placeholderWritten = true
 	}
 	return nil
 }

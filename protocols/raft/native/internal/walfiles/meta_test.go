@@ -40,7 +40,7 @@ func fill(t *testing.T, w *wal.WAL, from, to uint64) {
 	}
 }
 
-func holds(t *testing.T, w *wal.WAL, from, to uint64) {
+func requireEntries(t *testing.T, w *wal.WAL, from, to uint64) {
 	first, err := w.FirstIndex()
 	require.NoError(t, err)
 	last, err := w.LastIndex()
@@ -53,7 +53,7 @@ func holds(t *testing.T, w *wal.WAL, from, to uint64) {
 	}
 }
 
-// A log keeps its entries and values over restarts, whatever is cut off at its ends.
+// A log keeps its entries and values across restarts, after truncation at either end.
 func TestMeta(t *testing.T) {
 	dir := t.TempDir()
 	w := open(t, dir, new(Meta))
@@ -67,7 +67,7 @@ func TestMeta(t *testing.T) {
 	require.NoError(t, w.Close())
 	for range 2 {
 		w = open(t, dir, new(Meta))
-		holds(t, w, 111, 260)
+		requireEntries(t, w, 111, 260)
 		term, err := w.GetUint64([]byte("term"))
 		require.NoError(t, err)
 		require.Equal(t, uint64(7), term)
@@ -80,8 +80,8 @@ func TestMeta(t *testing.T) {
 	require.ErrorContains(t, err, "failed to open", "a program that knows only the old file removes nothing")
 }
 
-// A log with a bbolt file is taken over with all that it holds, but for the name in the vote.
-func TestMetaTakesOver(t *testing.T) {
+// A log with a bbolt file is converted with all its content, except the candidate of the last vote.
+func TestMetaConvertsBoltFile(t *testing.T) {
 	dir := t.TempDir()
 	w := open(t, dir, new(metadb.BoltMetaDB))
 	fill(t, w, 1, 200)
@@ -91,10 +91,10 @@ func TestMetaTakesOver(t *testing.T) {
 	require.NoError(t, w.Close())
 	before := files(t, dir)
 	require.NoError(t, new(Meta).Read(dir))
-	require.Equal(t, before, files(t, dir), "to read is not to write")
+	require.Equal(t, before, files(t, dir), "Read must not change any file")
 	for range 2 {
 		w = open(t, dir, new(Meta))
-		holds(t, w, 31, 200)
+		requireEntries(t, w, 31, 200)
 		term, err := w.GetUint64([]byte("LastVoteTerm"))
 		require.NoError(t, err)
 		require.Equal(t, uint64(9), term)
@@ -128,24 +128,23 @@ func restore(t *testing.T, dir string, all map[string]string) {
 	}
 }
 
-// noMore is a store of a process that dies before it can name another segment.
-type noMore struct {
+// crashingMeta simulates a process that crashes before it can list another segment.
+type crashingMeta struct {
 	*Meta
 	dead bool
 }
 
-func (m *noMore) CommitState(s types.PersistentState) error {
+func (m *crashingMeta) CommitState(s types.PersistentState) error {
 	if m.dead {
 		return os.ErrClosed
 	}
 	return m.Meta.CommitState(s)
 }
 
-// A process that dies after the library finished a segment, and before it began the next,
-// leaves a log that can be written.
+// The log stays writable after a crash between sealing a segment and starting the next.
 func TestMetaFinishesSegments(t *testing.T) {
 	dir := t.TempDir()
-	meta := &noMore{Meta: new(Meta)}
+	meta := &crashingMeta{Meta: new(Meta)}
 	w := open(t, dir, meta)
 	meta.dead = true
 	n := uint64(1)
@@ -153,13 +152,13 @@ func TestMetaFinishesSegments(t *testing.T) {
 	}
 	require.NoError(t, w.Close())
 	w = open(t, dir, new(Meta))
-	holds(t, w, 1, n-1)
+	requireEntries(t, w, 1, n-1)
 	fill(t, w, n, n+100)
-	holds(t, w, 1, n+100)
+	requireEntries(t, w, 1, n+100)
 	require.NoError(t, w.Close())
 }
 
-// Whatever byte is damaged, it is found, unless nothing rests on it or it is in the last group.
+// Corruption of any byte is detected, unless the byte is unused or in the last group.
 func TestDamagedLog(t *testing.T) {
 	dir := t.TempDir()
 	w := open(t, dir, new(Meta))
@@ -171,13 +170,13 @@ func TestDamagedLog(t *testing.T) {
 	require.Len(t, names, 2)
 	all := files(t, dir)
 	for name, data := range all {
-		if name == BoltFile || name == changesFile { // what they say the others say, too
+		if name == BoltFile || name == changesFile { // these files hold only redundant data
 			continue
 		}
-		counts := len(data)
+		usedBytes := len(data)
 		for _, s := range names {
 			if name == segment.FileName(s) {
-				counts = readGroups([]byte(data)).end
+				usedBytes = readGroups([]byte(data)).end
 			}
 		}
 		last := name == segment.FileName(names[1])
@@ -190,11 +189,11 @@ func TestDamagedLog(t *testing.T) {
 			switch {
 			case err != nil:
 				require.ErrorIs(t, err, types.ErrCorrupt)
-				require.Less(t, i, counts, "byte %d of %s", i, name)
+				require.Less(t, i, usedBytes, "byte %d of %s", i, name)
 			case last:
 				require.GreaterOrEqual(t, m.last.entries, good.last.entries-3, "byte %d of %s", i, name)
 			default:
-				require.GreaterOrEqual(t, i, counts, "byte %d of %s", i, name)
+				require.GreaterOrEqual(t, i, usedBytes, "byte %d of %s", i, name)
 			}
 		}
 		require.NoError(t, os.Remove(filepath.Join(dir, name)))
@@ -205,8 +204,7 @@ func TestDamagedLog(t *testing.T) {
 	}
 }
 
-// An older file of metadata is damage, though its checksum is good: it names other segments, and
-// forgets a vote.
+// A stale metadata file counts as corrupt despite its valid checksum: it may list the wrong segments or lose a vote.
 func TestOlderMeta(t *testing.T) {
 	dir := t.TempDir()
 	w := open(t, dir, new(Meta))

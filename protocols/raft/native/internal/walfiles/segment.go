@@ -15,8 +15,8 @@ import (
 	"github.com/hashicorp/raft-wal/types"
 )
 
-// The parts of a segment. Entries come in groups, and each group ends with its checksum; that
-// of the first covers the header of the file. Everything begins at a multiple of 8 bytes.
+// The segment format. Entries are written in groups, and each group ends with a checksum. The first group's checksum
+// also covers the file header. All frames are aligned to 8 bytes.
 const (
 	segmentMagic  = 0x58eb6b0d
 	segmentHeader = 32
@@ -27,12 +27,12 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // groups describes the complete groups at the beginning of a segment.
 type groups struct {
-	end     int // of the last of them; 0 if there is none
+	end     int // the end offset of the last group, or 0
 	entries int
-	index   int // where the list of entries begins that finishes the segment; 0 if there is none
+	index   int // the offset of the index that seals the segment, or 0 if unsealed
 }
 
-// frame returns the frame at a place, and the place of the next one.
+// frame returns the frame at an offset, and the offset of the next frame.
 func frame(data []byte, at int) (kind uint8, value uint32, next int, ok bool) {
 	if at+frameHeader > len(data) {
 		return 0, 0, 0, false
@@ -52,8 +52,8 @@ func frame(data []byte, at int) (kind uint8, value uint32, next int, ok bool) {
 	return kind, value, next, next <= len(data)
 }
 
-// group reads the group whose checksum begins at from and whose frames begin at at. An incomplete group counts
-// as none.
+// group reads the group whose frames start at offset at, and whose checksum covers the data starting at offset from. It
+// returns the zero value for an incomplete group.
 func group(data []byte, from, at int) (g groups) {
 	for {
 		kind, value, next, ok := frame(data, at)
@@ -87,15 +87,14 @@ func readGroups(data []byte) (all groups) {
 	return all
 }
 
-// checkSegment reports damage to a segment that the library would not notice: it reads entries without their
-// checksums, and ends the last segment at the first incomplete group. That is right for the group that was
-// being written when the machine failed, but if a complete one follows, it had been durable. (Whether a
-// damaged last group had been durable cannot be known.)
+// checkSegment detects corruption that the library would miss. The library reads entries without verifying checksums,
+// and ends the last segment at the first incomplete group. That is correct for a torn write, but if a complete group
+// follows, the incomplete group had been durable. (Whether a corrupt last group had been durable cannot be determined.)
 func checkSegment(dir string, s *types.SegmentInfo, last bool) (groups, error) {
 	path := filepath.Join(dir, segment.FileName(*s))
 	data, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
-		if last { // the library makes it after it has noted its name
+		if last { // the library creates the file after listing it in the metadata
 			return groups{}, nil
 		}
 		return groups{}, fmt.Errorf("%w: %s is missing", types.ErrCorrupt, path)

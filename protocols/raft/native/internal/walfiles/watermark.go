@@ -10,17 +10,17 @@ import (
 	"os"
 )
 
-// Level is a number that only rises, in a file of its own: the durable length of another file. If that other
-// file gets shorter, the loss is found, even where the lost part would look as if it had never existed.
+// Level is a high-water mark in a separate file, such as the durable length of another file. It detects that the other
+// file has lost its tail, even if the rest looks complete.
 //
-// The number is written without a sync. After the death of the process the last one is there, after a failure
-// of the machine perhaps an earlier one, which detects fewer losses and reports no wrong ones.
+// The number is written without a sync. The latest value survives a process crash. A machine failure may leave an
+// earlier value, which detects fewer losses but causes no false alarms.
 type Level struct{ file *os.File }
 
-// levelSize is that of the number and its checksum.
+// levelSize is the size of the number and its checksum, in bytes.
 const levelSize = 8 + 4
 
-// ReadLevel returns the number in a file. A missing or damaged file counts as 0.
+// ReadLevel returns the number in a file. A missing or corrupt file counts as 0.
 func ReadLevel(path string) (uint64, error) {
 	b, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -32,20 +32,20 @@ func ReadLevel(path string) (uint64, error) {
 	return binary.BigEndian.Uint64(b), nil
 }
 
-// OpenLevel opens a file, or makes it.
+// OpenLevel opens or creates the file of a Level.
 func OpenLevel(path string) (*Level, error) {
 	f, err := os.OpenFile(path, os.O_CREATE|os.O_WRONLY, 0o600)
 	return &Level{f}, err
 }
 
-// Set writes the number. The content that it stands for must be durable.
+// Set writes the number. The data that it describes must already be durable.
 func (l *Level) Set(n uint64) error {
 	b := binary.BigEndian.AppendUint64(make([]byte, 0, levelSize), n)
 	_, err := l.file.WriteAt(binary.BigEndian.AppendUint32(b, crc32.Checksum(b, castagnoli)), 0)
 	return err
 }
 
-// WriteLevel writes the number of a file that is not kept open.
+// WriteLevel opens the file of a Level, writes the number, and closes the file.
 func WriteLevel(path string, n uint64) error {
 	l, err := OpenLevel(path)
 	if err != nil {
