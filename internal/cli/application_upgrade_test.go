@@ -86,7 +86,8 @@ func buildReleasedApplication(t *testing.T) (released, current string) {
 	return released, current
 }
 
-// keyedLoad has callers that append to their own values, so that each result counts the executions so far.
+// keyedLoad sends requests with idempotency keys. Each caller appends to its own values, so the length of a result
+// shows how many appends were executed.
 type keyedLoad struct {
 	t        *testing.T
 	gateway  atomic.Pointer[gatewayProcess]
@@ -157,11 +158,11 @@ func (l *keyedLoad) invoke(key, op string) (gatewayResponse, error) {
 	}
 }
 
-// isBatched waits for further results, and reports whether the replicas needed fewer requests for them.
+// isBatched waits for more results, and reports whether the replicas executed fewer requests than there were results.
 func (l *keyedLoad) isBatched() bool {
 	const results = 200
 	applied := l.applied()
-	target := l.answered.Load() + keyedCallers + results // each caller's next result may precede applied
+	target := l.answered.Load() + keyedCallers + results // applied may already include one pending result per caller
 	testenv.Eventually(l.t, "the callers get results", func() bool {
 		require.NoError(l.t, context.Cause(l.ctx))
 		return l.answered.Load() >= target

@@ -10,23 +10,23 @@ import (
 	"github.com/edgebft/edgebft/experiments/lab"
 )
 
-// clusterDir is the directory of a cluster if none is given.
-const clusterDir = "edgebft-cluster"
+// defaultClusterDir is the cluster directory if the command line names none.
+const defaultClusterDir = "edgebft-cluster"
 
 func clusterCommand(c *common) *cobra.Command {
 	o := lab.ClusterOptions{}
 	cmd := &cobra.Command{
 		Use: "cluster", Short: "create, deploy and operate a cluster of real replicas",
 		Long: `Creates, starts, monitors, reconfigures and stops a cluster of real processes, on this machine or over
-SSH. DIR defaults to ` + clusterDir + ".",
+SSH. DIR defaults to ` + defaultClusterDir + ".",
 		Example: "  edgebft cluster up --protocol pbft --f 1\n  edgebft load --workload market --duration 30s\n  edgebft cluster fault kill 0\n  edgebft cluster down --purge",
 	}
 	dir := func(args []string) {
-		if o.Dir = clusterDir; len(args) > 0 {
+		if o.Dir = defaultClusterDir; len(args) > 0 {
 			o.Dir = args[0]
 		}
 	}
-	making := func(sub *cobra.Command) func() []string {
+	addCreationFlags := func(sub *cobra.Command) func() []string {
 		f := sub.Flags()
 		f.StringVar(&o.File, "scenario", "", "scenario file; flags override its keys")
 		f.StringVar(&o.Fsync, "fsync", "always", "log sync policy: always, never, off (no log), or drill (like always, but kill -9 discards unsynced data)")
@@ -41,7 +41,7 @@ SSH. DIR defaults to ` + clusterDir + ".",
 		return scenarioFlags(sub)
 	}
 	initCmd := &cobra.Command{Use: "init [DIR]", Short: "generate keys, certificates and a configuration for each node", Args: cobra.MaximumNArgs(1)}
-	initSet := making(initCmd)
+	initSet := addCreationFlags(initCmd)
 	initCmd.Example = "  edgebft cluster init edge --protocol pbft --f 1 --hosts 192.168.1.11,192.168.1.12,192.168.1.13,192.168.1.14"
 	initCmd.Flags().Var(addressList(&o.Hosts), "hosts", "replica hosts, in order, as host or host:port (default: this machine)")
 	initCmd.RunE = func(_ *cobra.Command, args []string) error {
@@ -50,7 +50,7 @@ SSH. DIR defaults to ` + clusterDir + ".",
 		return lab.ClusterInit(c.io(), o)
 	}
 	up := &cobra.Command{Use: "up [DIR]", Short: "start the replicas, creating the cluster if necessary", Args: cobra.MaximumNArgs(1)}
-	upSet := making(up)
+	upSet := addCreationFlags(up)
 	upWait := up.Flags().Duration("wait", 30*time.Second, "timeout for the replicas to become ready and replay their logs")
 	up.RunE = func(cmd *cobra.Command, args []string) error {
 		dir(args)
@@ -79,7 +79,7 @@ Network faults, which last until another fault command changes them:
 
 A path is '0->2', '0<->2', or one process (1, c0, g0) for all of its links. Either endpoint may be "all".`,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return lab.ClusterFault(cmd.Context(), c.io(), clusterDir, args)
+			return lab.ClusterFault(cmd.Context(), c.io(), defaultClusterDir, args)
 		},
 	}
 	down := &cobra.Command{Use: "down [DIR]", Short: "stop the local replicas and relays", Args: cobra.MaximumNArgs(1)}

@@ -60,7 +60,7 @@ writes proposal.yaml; rerun it once that file is signed.`,
 	set.Flags().StringSliceVar(&keys, "keys", nil, "public keys of the complete new set of administrators")
 	set.Flags().IntVar(&approvals, "approvals", 0, "number of approvals required for a change (default: a majority)")
 	dryRunFlag(set.Flags(), &dryRun)
-	var secret string
+	var privateKeyFile string
 	approve := &cobra.Command{
 		Use: "approve PROPOSAL", Short: "review and sign a proposed reconfiguration", Args: cobra.ExactArgs(1),
 		Long: `Signs a proposal offline, without access to the cluster. Run it without --key first to review the
@@ -70,10 +70,10 @@ change.`,
 			if _, err := deviceadmin.ReadProposal(args[0]); err == nil {
 				return exit.Errorf(exit.Usage, "%s proposes a change of devices; use edgebft cluster device approve", args[0])
 			}
-			return lab.AdminApprove(c.io(), args[0], secret)
+			return lab.AdminApprove(c.io(), args[0], privateKeyFile)
 		},
 	}
-	approve.Flags().StringVar(&secret, "key", "", "private key file of the approving administrator")
+	approve.Flags().StringVar(&privateKeyFile, "key", "", "private key file of the approving administrator")
 	cmd.AddCommand(key, list, set, approve)
 	return cmd
 }

@@ -17,27 +17,27 @@ import (
 	"github.com/edgebft/edgebft/internal/harness/testenv"
 )
 
-// Two of three administrators decide on a cluster of real processes. A command that takes two changes stops at each for their approvals,
-// and lets one member in however often it is given.
+// Reconfiguring a cluster of real processes requires two of three administrators. A command that makes two changes
+// stops for approvals at each change, and adds only one member however often it is rerun.
 func TestTwoOfThreeAdministrators(t *testing.T) {
 	testenv.Campaign(t)
 	if testing.Short() {
 		t.Skip("slow: starts replicas as real processes, whose work the race detector does not see; run without -short")
 	}
 	edgebft, dir := binary(t), t.TempDir()
-	run := func(code int, line string) string { // returns the results, or the complaint
-		var out, complaint bytes.Buffer
+	run := func(code int, line string) string { // returns stdout, or stderr after a failure
+		var out, stderr bytes.Buffer
 		cmd := testenv.Command(t, edgebft, strings.Fields("cluster "+line)...)
-		cmd.Dir, cmd.Stdout, cmd.Stderr = dir, &out, &complaint
-		_ = cmd.Run() // the code says how it went
-		require.Equal(t, code, cmd.ProcessState.ExitCode(), "%s: %s", line, &complaint)
+		cmd.Dir, cmd.Stdout, cmd.Stderr = dir, &out, &stderr
+		_ = cmd.Run() // the exit code is checked below
+		require.Equal(t, code, cmd.ProcessState.ExitCode(), "%s: %s", line, &stderr)
 		if code != 0 {
-			return complaint.String()
+			return stderr.String()
 		}
 		return strings.TrimSpace(out.String())
 	}
-	approve := func(secrets ...string) {
-		for _, name := range secrets {
+	approve := func(keyFiles ...string) {
+		for _, name := range keyFiles {
 			run(0, "admin approve edge/proposal.yaml --key "+name)
 		}
 	}
@@ -50,7 +50,7 @@ func TestTwoOfThreeAdministrators(t *testing.T) {
 	for _, name := range []string{"a", "b", "c"} {
 		keys = append(keys, run(0, "admin key "+name))
 	}
-	require.Equal(t, keys[0], run(0, "admin key a"), "a secret is never overwritten")
+	require.Equal(t, keys[0], run(0, "admin key a"), "a private key is never overwritten")
 	set := "admin set edge --keys " + strings.Join(keys, ",")
 	require.Contains(t, run(exit.Usage, set+","+keys[0]), "would count twice")
 	require.Contains(t, run(exit.Usage, set+" --approvals 4"), "the valid range is 1 to 3")
@@ -61,13 +61,13 @@ func TestTwoOfThreeAdministrators(t *testing.T) {
 	shown := run(0, "admin approve edge/proposal.yaml")
 	_, replicas, _ := strings.Cut(string(cluster), "replicas:")
 	for _, key := range regexp.MustCompile(`[0-9a-f]{64}`).FindAllString(replicas, 9) {
-		require.Contains(t, shown, key, "who signs sees every key")
+		require.Contains(t, shown, key, "the signer sees every key")
 	}
 	approve("a", "b")
 	require.Contains(t, run(0, set), "epoch 1: a change needs the approval of 2 of these 3")
 	require.Contains(t, run(0, set), "epoch 1:", "nothing is left to do")
 
-	const replace = "member replace edge 0" // of three, one joins before the other leaves
+	const replace = "member replace edge 0" // with three members, the successor joins before replica 0 leaves
 	require.Contains(t, run(exit.Usage, replace), "0 of 2 required administrator approvals")
 	require.Contains(t, run(exit.Usage, "admin approve edge/proposal.yaml --key edge/administrator.key"), "not the private key of a current or proposed administrator")
 	require.Contains(t, run(0, "admin approve edge/proposal.yaml"), "replica 3 joins")
@@ -79,7 +79,7 @@ func TestTwoOfThreeAdministrators(t *testing.T) {
 	run(exit.Usage, replace)
 	require.Contains(t, run(0, "admin approve edge/proposal.yaml"), "replica 0 leaves")
 
-	// Approvals of one change are none of another.
+	// The approvals of one change are not valid for another.
 	second, err := os.ReadFile(filepath.Join(dir, "edge", "proposal.yaml"))
 	require.NoError(t, err)
 	head, _, _ := strings.Cut(string(second), "approvals:")
@@ -96,7 +96,7 @@ func TestTwoOfThreeAdministrators(t *testing.T) {
 	require.Equal(t, 3, list.Epoch)
 	require.Equal(t, []struct{ State string }{{"left"}, {"member"}, {"member"}, {"member"}}, list.Members)
 
-	run(exit.Usage, "key rotate edge 3") // given up: the next command does not take it for its own
+	run(exit.Usage, "key rotate edge 3") // abandoned: the next command must not resume this proposal
 	for range 3 {                        // a step for each member
 		run(exit.Usage, "key rotate edge")
 		approve("a", "b")
@@ -104,7 +104,7 @@ func TestTwoOfThreeAdministrators(t *testing.T) {
 	run(0, "key rotate edge")
 	require.Contains(t, run(exit.Usage, "upgrade edge"), "runs the installed binary")
 	require.Contains(t, run(0, "admin approve edge/proposal.yaml --key a"), "the cluster version changes to 6 (was 1)")
-	require.NotContains(t, run(exit.Usage, "upgrade edge"), "runs the installed binary", "nobody is started again while approvals are gathered")
+	require.NotContains(t, run(exit.Usage, "upgrade edge"), "runs the installed binary", "no replica restarts while approvals are pending")
 	approve("b")
 	require.Equal(t, "edge is at version 6", run(0, "upgrade edge"))
 	require.Contains(t, run(0, "admin list edge"), "epoch 7:")

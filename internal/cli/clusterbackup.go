@@ -9,15 +9,15 @@ import (
 	"github.com/edgebft/edgebft/experiments/lab"
 )
 
-// trusted adds the flags that say whose backup it must be.
-func trusted(cmd *cobra.Command, o *lab.BackupOptions) {
+// backupTrustFlags adds the flags that select how a backup is authenticated.
+func backupTrustFlags(cmd *cobra.Command, o *lab.BackupOptions) {
 	f := cmd.Flags()
 	f.StringVar(&o.Cluster, "cluster", "", "require the backup to belong to the cluster in this directory")
 	f.StringVar(&o.Anchor, "anchor", "", "require the backup to match this trust anchor, as printed by cluster backup")
 	f.BoolVar(&o.TrustReplica, "trust-replica", false, "accept an offline backup, which only one replica has signed")
 	cmd.MarkFlagsMutuallyExclusive("cluster", "anchor")
 	cmd.PreRunE = func(*cobra.Command, []string) error {
-		if (f.Changed("cluster") || f.Changed("anchor")) && o.Cluster+o.Anchor == "" { // an unset shell variable
+		if (f.Changed("cluster") || f.Changed("anchor")) && o.Cluster+o.Anchor == "" { // typically an unset shell variable
 			return exit.Errorf(exit.Usage, "--cluster or --anchor is empty, so the backup cannot be authenticated")
 		}
 		return nil
@@ -33,7 +33,7 @@ FILE, without downtime. A marketplace's backup also has its portals' device desc
 It has no other private keys: to rebuild the same cluster, also keep ca.key and each node's "seed".`,
 		Example: "  edgebft cluster backup edge edge-$(date +%F).backup",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if o.Dir, o.File = clusterDir, args[len(args)-1]; len(args) > 1 {
+			if o.Dir, o.File = defaultClusterDir, args[len(args)-1]; len(args) > 1 {
 				o.Dir = args[0]
 			}
 			return lab.ClusterBackup(cmd.Context(), c.io(), o)
@@ -50,7 +50,7 @@ It has no other private keys: to rebuild the same cluster, also keep ca.key and 
 			return lab.BackupVerify(c.io(), v)
 		},
 	}
-	trusted(verify, &v)
+	backupTrustFlags(verify, &v)
 	cmd.AddCommand(verify)
 	return cmd
 }
@@ -67,7 +67,7 @@ certificates, and a marketplace gets a new chain id, so signatures made for the 
 			return lab.ClusterRestore(c.io(), o)
 		},
 	}
-	trusted(cmd, &o.BackupOptions)
+	backupTrustFlags(cmd, &o.BackupOptions)
 	f := cmd.Flags()
 	f.Var(addressList(&o.Hosts), "hosts", "replica hosts, in order, as host or host:port (default: this machine)")
 	f.IntVar(&o.Port, "port", 0, "port of the first local replica, or of every replica with --hosts; 0 picks free ports, or 7000 with --hosts")

@@ -12,7 +12,7 @@ import (
 func clusterCertCommand(c *common) *cobra.Command {
 	o := lab.CertOptions{SSH: new(remote.Options)}
 	dir := func(args []string) {
-		if o.Dir = clusterDir; len(args) > 0 {
+		if o.Dir = defaultClusterDir; len(args) > 0 {
 			o.Dir = args[0]
 		}
 	}

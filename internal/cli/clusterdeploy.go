@@ -13,7 +13,7 @@ import (
 )
 
 func clusterDeployCommand(c *common) *cobra.Command {
-	o := lab.DeployOptions{Dir: clusterDir}
+	o := lab.DeployOptions{Dir: defaultClusterDir}
 	cmd := &cobra.Command{
 		Use: "deploy [DIR]", Short: "install or update the replicas, portals, gateways and followers on their hosts over SSH", Args: cobra.MaximumNArgs(1),
 		Long: `Installs each replica on its host over SSH: the binary for the host's architecture, a systemd unit and
@@ -52,10 +52,10 @@ Without --force, it accepts only hosts on which all of these were removed or rev
 the portal's device descriptions and broker key.`,
 		Example: "  edgebft cluster uninstall edge --hosts 192.168.1.13 --user pi",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if cmd.Flags().Changed("hosts") && len(o.Hosts) == 0 { // an unset shell variable
+			if cmd.Flags().Changed("hosts") && len(o.Hosts) == 0 { // typically an unset shell variable
 				return exit.Errorf(exit.Usage, "--hosts is empty; omit it to uninstall the whole cluster")
 			}
-			return lab.ClusterUninstall(cmd.Context(), c.io(), append(args, clusterDir)[0], o)
+			return lab.ClusterUninstall(cmd.Context(), c.io(), append(args, defaultClusterDir)[0], o)
 		},
 	}
 	f := cmd.Flags()

@@ -60,7 +60,7 @@ name can get a new key.`,
 
 func (c *common) withDevices(cmd *cobra.Command, args []string, use func(*deviceadmin.Admin) error) error {
 	logger := slog.New(slog.NewTextHandler(c.err, &slog.HandlerOptions{Level: slog.LevelError}))
-	a, err := deviceadmin.Open(cmd.Context(), append(args, clusterDir)[0], (*registry.Own)(c.own), logger)
+	a, err := deviceadmin.Open(cmd.Context(), append(args, defaultClusterDir)[0], (*registry.Own)(c.own), logger)
 	if err != nil {
 		return err
 	}
@@ -94,7 +94,7 @@ func deviceChangeCommand(c *common, enrol bool, cmd *cobra.Command) *cobra.Comma
 	if enrol {
 		verb, flags, entriesOf = "enrolled", "--name and --key", (*deviceadmin.Roster).Enrolments
 	}
-	cmd.Args = cobra.ArbitraryArgs // a device's name as an argument gets the error below
+	cmd.Args = cobra.ArbitraryArgs // RunE has a clearer error for a device name passed as an argument
 	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
 		rows := []deviceadmin.Row{row}
 		if len(args) > 1 || (file == "") == (row.Name+row.Key == "") || enrol && (row.Name == "") != (row.Key == "") {

@@ -26,7 +26,7 @@ blocks through PAG. Leaves only dial relays, so they work behind NAT. See docs/o
 	}
 	evidence := list.Flags().String("evidence", "", "directory in which to save the proofs against convicted relays")
 	list.RunE = func(cmd *cobra.Command, args []string) error {
-		return lab.FollowerList(cmd.Context(), c.io(), append(args, clusterDir)[0], *evidence)
+		return lab.FollowerList(cmd.Context(), c.io(), append(args, defaultClusterDir)[0], *evidence)
 	}
 	cmd.AddCommand(list, followerAddCommand(c), followerRemoveCommand(c))
 	return cmd
@@ -106,9 +106,9 @@ If "follower add" enabled certified blocks, removing the last relay disables the
 
 // followerArgs reads [DIR] NAME... into the options.
 func followerArgs(o *lab.FollowerOptions, args []string) error {
-	o.Dir, o.Names = clusterDir, args
-	_, missing := os.Stat(filepath.Join(args[0], node.ClusterFile))
-	if missing == nil || len(args) > 1 && !strings.HasPrefix(args[0], "relay-") && !strings.HasPrefix(args[0], "leaf-") {
+	o.Dir, o.Names = defaultClusterDir, args
+	_, statErr := os.Stat(filepath.Join(args[0], node.ClusterFile))
+	if statErr == nil || len(args) > 1 && !strings.HasPrefix(args[0], "relay-") && !strings.HasPrefix(args[0], "leaf-") {
 		o.Dir, o.Names = args[0], args[1:]
 	}
 	if len(o.Names) == 0 {

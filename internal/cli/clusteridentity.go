@@ -9,12 +9,12 @@ import (
 )
 
 func clusterIdentityCommand(c *common) *cobra.Command {
-	o := lab.MemberOptions{Dir: clusterDir}
+	o := lab.MemberOptions{Dir: defaultClusterDir}
 	cmd := &cobra.Command{Use: "identity", Short: "list, add or revoke the identities of clients and portals"}
 	list := &cobra.Command{
 		Use: "list [DIR]", Short: "list the identities", Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return lab.IdentityList(cmd.Context(), c.io(), append(args, clusterDir)[0])
+			return lab.IdentityList(cmd.Context(), c.io(), append(args, defaultClusterDir)[0])
 		},
 	}
 	add := &cobra.Command{

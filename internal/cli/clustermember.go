@@ -14,7 +14,7 @@ import (
 
 // memberArgs reads [DIR] REPLICA... into the options.
 func memberArgs(o *lab.MemberOptions, args []string) error {
-	if o.Dir = clusterDir; len(args) > 0 {
+	if o.Dir = defaultClusterDir; len(args) > 0 {
 		if _, err := strconv.Atoi(args[0]); err != nil {
 			o.Dir, args = args[0], args[1:]
 		}
@@ -29,7 +29,7 @@ func memberArgs(o *lab.MemberOptions, args []string) error {
 	return nil
 }
 
-// dirArg reads [DIR].
+// dirArg reads the optional DIR argument into the options, and rejects replica numbers.
 func dirArg(o *lab.MemberOptions, args []string) error {
 	if err := memberArgs(o, args); err != nil || len(o.Remove) == 0 {
 		return err
@@ -155,7 +155,8 @@ and port, and the machine's portal, gateway and follower. It refuses a machine t
 			}
 			o.Replace = true
 			if o.Count = len(o.Remove) - len(o.Hosts); o.Count < 0 {
-				return exit.Errorf(exit.Usage, "%d hosts for %d members", len(o.Hosts), len(o.Remove))
+				return exit.Errorf(exit.Usage, "--hosts lists %d hosts for %d members; give at most one per replaced member",
+					len(o.Hosts), len(o.Remove))
 			}
 			return lab.MemberChange(cmd.Context(), c.io(), o)
 		},

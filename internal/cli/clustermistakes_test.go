@@ -128,7 +128,8 @@ func TestMistakesOnARemoteCluster(t *testing.T) {
 			o.run(exit.Usage, typo+hosts[5], "replica 4 is not running at "+hosts[5])
 		}
 	}
-	o.run(exit.Usage, "member add edge --hosts Localhost", hosts[0]+" is the address of replica 0") // the cluster's port
+	// defaults to the cluster's port
+	o.run(exit.Usage, "member add edge --hosts Localhost", hosts[0]+" is the address of replica 0")
 	o.run(exit.Usage, "member add edge --hosts "+hosts[5], "is not running")
 	o.run(0, "member remove edge 4", "epoch 0: 4 members")
 	o.run(exit.Usage, "member remove edge 4", "not a member")
@@ -148,7 +149,7 @@ func TestMistakesOnARemoteCluster(t *testing.T) {
 	o.run(0, "cert renew copy --check", "")
 	o.run(exit.Usage, "member add copy --hosts "+hosts[5], "replica 5 is not running")
 
-	// Replacing a stopped member loses nothing, so its successor may be installed afterwards.
+	// Replacing a stopped member does not lower the fault tolerance, so its successor may be installed afterwards.
 	o.run(0, "fault kill 3 edge", "")
 	o.run(0, "member replace edge 3 --hosts "+hosts[5], "counts as a fault until it is installed")
 }

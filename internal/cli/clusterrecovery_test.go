@@ -24,7 +24,7 @@ func (o *operator) open(name string) *deploy.Cluster {
 	return c
 }
 
-// The sleeper runs from its own copy of the files, and knows none of the current keys.
+// The stopped replica restarts from an old copy of the cluster directory, which has none of the new keys.
 func TestMemberRejoinsAfterAllOtherKeysHaveChanged(t *testing.T) {
 	o := newOperator(t)
 	o.run(0, "up edge --protocol pbft --workload kv --clients 1", "")

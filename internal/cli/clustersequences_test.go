@@ -35,8 +35,8 @@ var sequences = flag.Int("sequences", 4, "number of random sequences of cluster 
 
 const commandsPerSequence = 5
 
-// Each seed plays random commands and mistakes against real replicas. After every command, the cluster must order a
-// request while as many members are faulty as the commands last printed. A long campaign:
+// Each seed runs random commands and operator mistakes against real replicas. After every command, the cluster must
+// order a request with f faulty members, where f is the fault tolerance that the commands last printed. For a long run:
 //
 //	EDGEBFT_TEST_ALL=1 go test ./internal/cli -run RandomCommandSequences -sequences 200 -parallel 6 -timeout 1h
 func TestRandomCommandSequences(t *testing.T) {
@@ -63,7 +63,7 @@ type sequence struct {
 	*operator
 	*counter
 	rand *rand.Rand
-	f    int // as last printed
+	f    int // the fault tolerance that a command last printed
 	down int // the member that was killed, or -1
 }
 
@@ -108,7 +108,7 @@ func (s *sequence) step() {
 		s.play(strings.Replace(line, "edge", "copy", 1), 0)
 	case 1:
 		typo := []string{"member add edge", fmt.Sprint("member replace edge ", ids[0]), fmt.Sprint("member move edge ", ids[0])}[s.rand.IntN(3)]
-		s.restart() // replacing or moving a stopped member is accepted, and leaves it a fault
+		s.restart() // replacing or moving a stopped member would succeed, and leave a faulty member
 		s.play(fmt.Sprint(typo, " --hosts Localhost:", portPair(s.t)), 0)
 		require.ElementsMatch(s.t, ids, s.open("edge").Present())
 	case 2:

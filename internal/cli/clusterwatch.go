@@ -21,10 +21,10 @@ func clusterWatchCommand(c *common) *cobra.Command {
 space and warnings. With --json, prints one object per line.`,
 		Example: "  edgebft cluster watch\n  edgebft cluster watch edge --interval 1m --json",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if o.Dir = clusterDir; len(args) > 0 {
+			if o.Dir = defaultClusterDir; len(args) > 0 {
 				o.Dir = args[0]
 			}
-			o.Redraw = terminal(os.Stdout)
+			o.Redraw = isInteractive(os.Stdout)
 			ctx, stop := signal.NotifyContext(cmd.Context(), os.Interrupt, syscall.SIGTERM)
 			defer stop()
 			return lab.ClusterWatch(ctx, c.io(), o)

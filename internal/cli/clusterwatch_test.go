@@ -27,7 +27,7 @@ import (
 	"github.com/edgebft/edgebft/internal/system/ports"
 )
 
-const noPrometheus = "no %s here; as root on Debian: apt-get install --no-install-recommends prometheus"
+const noPrometheus = "%s is not installed; as root on Debian: apt-get install --no-install-recommends prometheus"
 
 func TestAlerts(t *testing.T) {
 	testenv.Needs(t, "Prometheus")
@@ -102,8 +102,8 @@ func TestDashboard(t *testing.T) {
 	}
 }
 
-// expressions returns those of the dashboard, with its variables filled in, and of the alerts.
-func expressions(t *testing.T) (list []string) {
+// promQLExpressions returns the queries of the dashboard, with its variables filled in, and of the alerts.
+func promQLExpressions(t *testing.T) (list []string) {
 	t.Helper()
 	text, err := os.ReadFile("../../deploy/grafana/edgebft.json")
 	require.NoError(t, err)
@@ -155,8 +155,8 @@ func TestWatch(t *testing.T) {
 		require.NoError(t, err)
 		require.NoError(t, watch.Start())
 		lines, last := bufio.NewScanner(pipe), ""
-		for whole := false; !whole; {
-			require.True(t, lines.Scan(), "it ended; the last look was %s", last)
+		for healthy := false; !healthy; {
+			require.True(t, lines.Scan(), "watch exited; its last line was %s", last)
 			last = lines.Text()
 			var x struct {
 				Spare    int
@@ -173,27 +173,27 @@ func TestWatch(t *testing.T) {
 			require.NoError(t, json.Unmarshal(lines.Bytes(), &x))
 			require.Len(t, x.Replicas, 4)
 			leaders := 0
-			whole = x.Spare == 1
+			healthy = x.Spare == 1
 			for _, r := range x.Replicas {
-				whole = whole && r.State == "up" && r.Rate > 0 && r.P50 > 0 && r.P99 >= r.P50 && r.Peers == 3
+				healthy = healthy && r.State == "up" && r.Rate > 0 && r.P50 > 0 && r.P99 >= r.P50 && r.Peers == 3
 				for _, trouble := range r.Trouble {
-					whole = whole && trouble == "the disk is almost full" // of this machine it may be
+					healthy = healthy && trouble == "the disk is almost full" // the test machine's disk may really be full
 				}
 				if r.Role == "leader" {
 					leaders++
 				}
 			}
-			whole = whole && leaders == 1
+			healthy = healthy && leaders == 1
 		}
 		require.NoError(t, watch.Process.Signal(syscall.SIGINT))
-		for lines.Scan() { // what it had written by then
+		for lines.Scan() { // drain the remaining output
 		}
-		require.NoError(t, watch.Wait(), "Ctrl-C is how it ends")
+		require.NoError(t, watch.Wait(), "Ctrl-C is a normal exit")
 
 		out, err := exec.CommandContext(ctx, edgebft, "cluster", "watch", dir, "--interval", "200ms", "--count", "2").Output()
 		require.NoError(t, err)
 		require.Equal(t, 2, strings.Count(string(out), "replicas have caught up"), "%s", out)
-		require.NotContains(t, string(out), "\x1b", "it is no terminal")
+		require.NotContains(t, string(out), "\x1b", "stdout is not a terminal")
 	})
 
 	t.Run("prometheus", func(t *testing.T) {
@@ -208,7 +208,7 @@ func TestWatch(t *testing.T) {
 			require.NoError(t, err)
 			targets = append(targets, n.Metrics)
 		}
-		ask := prometheus(t, ctx, program, targets)
+		ask := scrapeWithPrometheus(t, ctx, program, targets)
 
 		for query, want := range map[string]string{
 			`count(up{job="edgebft"} == 1)`:                                               "4",
@@ -233,14 +233,14 @@ func TestWatch(t *testing.T) {
 			testenv.Eventually(t, query+" is "+want, func() bool { return ask(query) == want })
 		}
 
-		// Nothing in the dashboard and the alerts is misspelt.
+		// Every query of the dashboard and the alerts is valid, and uses only metrics that exist.
 		res, err := http.Get("http://" + targets[0] + "/metrics")
 		require.NoError(t, err)
 		served, err := io.ReadAll(res.Body)
 		require.NoError(t, err)
 		require.NoError(t, res.Body.Close())
 		names := regexp.MustCompile(`\b(?:edgebft|process)_[a-z0-9_]+`)
-		list := expressions(t)
+		list := promQLExpressions(t)
 		require.Greater(t, len(list), 20)
 		for _, x := range list {
 			ask(x)
@@ -254,8 +254,9 @@ func TestWatch(t *testing.T) {
 	})
 }
 
-// prometheus starts one that scrapes some replicas, and returns what asks it a query and gives the first value.
-func prometheus(t *testing.T, ctx context.Context, program string, targets []string) func(query string) string {
+// scrapeWithPrometheus starts a Prometheus server that scrapes the targets. The returned function runs a query and
+// returns its first value.
+func scrapeWithPrometheus(t *testing.T, ctx context.Context, program string, targets []string) func(query string) string {
 	t.Helper()
 	dir := t.TempDir()
 	rules, err := filepath.Abs("../../deploy/prometheus/alerts.yaml")
@@ -269,7 +270,7 @@ func prometheus(t *testing.T, ctx context.Context, program string, targets []str
 	return startPrometheus(t, ctx, program, dir, config)
 }
 
-// startPrometheus is prometheus with a given configuration, whose paths are relative to dir.
+// startPrometheus is like scrapeWithPrometheus, but takes a configuration whose paths are relative to dir.
 func startPrometheus(t *testing.T, ctx context.Context, program, dir string, config []byte) func(query string) string {
 	t.Helper()
 	file := filepath.Join(dir, "prometheus.yml")

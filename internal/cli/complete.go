@@ -11,11 +11,11 @@ import (
 	"github.com/edgebft/edgebft/experiments/suite"
 )
 
-// names lists the possible values of a word of the command line, for shell completion (edgebft completion).
-type names func(c *scenario.Catalog) []string
+// nameLister returns the possible values of a flag or argument, for shell completion (edgebft completion).
+type nameLister func(c *scenario.Catalog) []string
 
-// named maps flags whose values are names to the lists of these names.
-var named = map[string]names{
+// flagCompletions maps each flag that takes a catalog name to the function that lists the valid names.
+var flagCompletions = map[string]nameLister{
 	"protocol": func(c *scenario.Catalog) []string { return c.Registry.Names() },
 	"topology": func(c *scenario.Catalog) []string { return c.Topologies },
 	"costs":    func(c *scenario.Catalog) []string { return c.Profiles },
@@ -27,29 +27,29 @@ var named = map[string]names{
 	},
 }
 
-// complete registers completion of names for all commands. Files are offered as well where a file can take the
-// place of a name.
-func (c *common) complete(cmd *cobra.Command) {
-	for flag, list := range named {
+// registerCompletions registers shell completion of names for cmd and its subcommands. File names are offered as well,
+// because a file can often take the place of a name.
+func (c *common) registerCompletions(cmd *cobra.Command) {
+	for flag, list := range flagCompletions {
 		if cmd.Flags().Lookup(flag) != nil {
-			// registration fails only for flags that do not exist, or that have a function already
-			_ = cmd.RegisterFlagCompletionFunc(flag, c.offer(list))
+			// Registration fails only if the flag does not exist or already has a completion function.
+			_ = cmd.RegisterFlagCompletionFunc(flag, c.completionFunc(list))
 		}
 	}
 	switch cmd.Name() {
 	case "list":
 		cmd.ValidArgs = lab.Listable
 	case "bench":
-		cmd.ValidArgsFunction = c.offer(func(*scenario.Catalog) []string { return lab.Contests() })
+		cmd.ValidArgsFunction = c.completionFunc(func(*scenario.Catalog) []string { return lab.Contests() })
 	case "sweep", "tune":
-		cmd.ValidArgsFunction = c.offer(func(*scenario.Catalog) []string { return suite.Names() })
+		cmd.ValidArgsFunction = c.completionFunc(func(*scenario.Catalog) []string { return suite.Names() })
 	}
 	for _, sub := range cmd.Commands() {
-		c.complete(sub)
+		c.registerCompletions(sub)
 	}
 }
 
-func (c *common) offer(list names) cobra.CompletionFunc {
+func (c *common) completionFunc(list nameLister) cobra.CompletionFunc {
 	return func(*cobra.Command, []string, string) ([]string, cobra.ShellCompDirective) {
 		return list(run.CatalogOf(c.own)), cobra.ShellCompDirectiveDefault
 	}

@@ -38,7 +38,7 @@ func TestDiagramsMatchTheirCommands(t *testing.T) {
 	for _, page := range pages {
 		text, err := os.ReadFile(page)
 		require.NoError(t, err)
-		for _, call := range inBlocks.FindAllString(strings.ReplaceAll(string(text), "\\\n", " "), -1) {
+		for _, call := range commandLine.FindAllString(strings.ReplaceAll(string(text), "\\\n", " "), -1) {
 			name := diagramFile(call)
 			if name == "" || !bytes.Contains(text, []byte("figures/messages/"+name+")")) {
 				continue

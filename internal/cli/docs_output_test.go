@@ -29,7 +29,7 @@ func TestDocumentedOutputIsCurrent(t *testing.T) {
 	squeeze := func(s string) string { return " " + strings.Join(strings.Fields(s), " ") + " " }
 	for _, page := range []string{"start.md", "research/faults.md", "research/attacks.md"} {
 		checked := 0
-		for _, block := range blocks.FindAllStringSubmatch(readPage(t, page), -1) {
+		for _, block := range codeBlock.FindAllStringSubmatch(readPage(t, page), -1) {
 			call, shown, _ := strings.Cut(strings.ReplaceAll(block[2], "\\\n", " "), "\n")
 			if !strings.HasPrefix(call, "$ edgebft sim") {
 				continue

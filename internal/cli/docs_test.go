@@ -21,8 +21,8 @@ import (
 	"github.com/edgebft/edgebft/internal/harness/testenv"
 )
 
-// The page of commands says what package exit says.
-func TestThePageOfCommandsHasTheExitCodes(t *testing.T) {
+// The command reference lists exactly the exit codes of package exit.
+func TestCommandReferenceListsExitCodes(t *testing.T) {
 	text, err := os.ReadFile("../../docs/reference/commands.md")
 	require.NoError(t, err)
 	var rows []string
@@ -32,8 +32,8 @@ func TestThePageOfCommandsHasTheExitCodes(t *testing.T) {
 	require.Contains(t, string(text), "|---|---|---|\n"+strings.Join(rows, "")+"\n")
 }
 
-// The page of suites has what the suites say of themselves.
-func TestThePageOfSuitesIsComplete(t *testing.T) {
+// The suites page lists every built-in suite with its question.
+func TestSuitesPageIsComplete(t *testing.T) {
 	text, err := os.ReadFile("../../docs/research/suites.md")
 	require.NoError(t, err)
 	for _, name := range suite.Names() {
@@ -43,7 +43,7 @@ func TestThePageOfSuitesIsComplete(t *testing.T) {
 		require.Contains(t, string(text), fmt.Sprintf("| `%s` | %s |", name, s.Question))
 	}
 
-	// And the suite that it shows can be run, on the topology that it says to begin with.
+	// The page's example suite is valid with the topology that the page starts from.
 	_, own, found := strings.Cut(string(text), "```yaml\n")
 	require.True(t, found)
 	own, _, _ = strings.Cut(own, "```")
@@ -59,7 +59,7 @@ func TestThePageOfSuitesIsComplete(t *testing.T) {
 	require.Contains(t, string(out), "54 missing")
 }
 
-// The files below deploy call the daemon with flags that it has, each replica with its own file.
+// The Compose file runs the daemon with valid flags, and gives each replica its own configuration file.
 func TestComposeRunsEveryReplica(t *testing.T) {
 	text, err := os.ReadFile("../../deploy/container/compose.yaml")
 	require.NoError(t, err)
@@ -74,20 +74,20 @@ func TestComposeRunsEveryReplica(t *testing.T) {
 	for i := range 4 {
 		s, config := file.Services[fmt.Sprintf("replica-%d", i)], fmt.Sprintf("/edge/replica-%d/node.yaml", i)
 		require.Equal(t, []string{"--config", config}, s.Command)
-		require.Equal(t, "unless-stopped", s.Restart, "it comes back with its engine")
+		require.Equal(t, "unless-stopped", s.Restart, "the replica restarts with the container engine")
 		require.Equal(t, []string{"CMD", "/edgebftd", "--check", "--config", config}, s.Healthcheck.Test)
 	}
 	require.Len(t, file.Services, 5, "four replicas and the load")
 }
 
 var (
-	inDocs   = regexp.MustCompile("(?m)(?:^|`)(?:go run ./cmd/)?(edgebft [^`#\n]+)")
-	inBlocks = regexp.MustCompile(`(?m)^edgebft .+`)
-	blocks   = regexp.MustCompile("(?ms)^```(\\w*)\n(.*?)^```$")
+	documentedCommand = regexp.MustCompile("(?m)(?:^|`)(?:go run ./cmd/)?(edgebft [^`#\n]+)")
+	commandLine       = regexp.MustCompile(`(?m)^edgebft .+`)
+	codeBlock         = regexp.MustCompile("(?ms)^```(\\w*)\n(.*?)^```$")
 )
 
-// examples returns every call of the command in the documents and in its own help. Of pages that also name commands in
-// their sentences, with placeholders, it returns those that stand in blocks.
+// examples returns the edgebft command lines in the documentation and the help texts. For most pages, it reads only the
+// code blocks, because the commands in their prose contain placeholders.
 func examples(t *testing.T) []string {
 	t.Helper()
 	var calls []string
@@ -95,7 +95,7 @@ func examples(t *testing.T) []string {
 	for _, name := range whole {
 		text, err := os.ReadFile("../../" + name)
 		require.NoError(t, err)
-		for _, m := range inDocs.FindAllStringSubmatch(string(text), -1) {
+		for _, m := range documentedCommand.FindAllStringSubmatch(string(text), -1) {
 			calls = append(calls, m[1])
 		}
 	}
@@ -108,8 +108,8 @@ func examples(t *testing.T) []string {
 		}
 		text, err := os.ReadFile(page)
 		require.NoError(t, err)
-		for _, b := range blocks.FindAllStringSubmatch(string(text), -1) {
-			calls = append(calls, inBlocks.FindAllString(strings.ReplaceAll(b[2], "\\\n", " "), -1)...)
+		for _, b := range codeBlock.FindAllStringSubmatch(string(text), -1) {
+			calls = append(calls, commandLine.FindAllString(strings.ReplaceAll(b[2], "\\\n", " "), -1)...)
 		}
 	}
 	var visit func(c *cobra.Command)
@@ -130,19 +130,19 @@ func examples(t *testing.T) []string {
 // words splits a command line as a shell does, up to a comment, a redirection or another command.
 func words(line string) []string {
 	var list []string
-	word, quoted, any := "", false, false
+	word, quoted, sawQuote := "", false, false
 	for _, r := range line + " " {
 		switch {
 		case r == '\'':
-			quoted, any = !quoted, true
+			quoted, sawQuote = !quoted, true
 		case r == ' ' && !quoted:
-			if !any && (word == "#" || word == ">" || word == "&&" || word == "|") {
+			if !sawQuote && (word == "#" || word == ">" || word == "&&" || word == "|") {
 				return list
 			}
-			if any || word != "" {
+			if sawQuote || word != "" {
 				list = append(list, word)
 			}
-			word, any = "", false
+			word, sawQuote = "", false
 		default:
 			word += string(r)
 		}
@@ -150,8 +150,8 @@ func words(line string) []string {
 	return list
 }
 
-// Every example in the documentation works, with what makes it long made short: durations,
-// numbers of seeds, and suites, of which only the cells are listed.
+// Every example in the documentation works. To save time, the test reduces durations and seed counts, and only lists
+// the cells of suites.
 func TestExamplesInTheDocumentationWork(t *testing.T) {
 	testenv.Long(t)
 	if testing.Short() {
@@ -168,9 +168,9 @@ func TestExamplesInTheDocumentationWork(t *testing.T) {
 }
 
 func TestReadmeShowsTheOutputOfItsFirstSimulation(t *testing.T) {
-	code := blocks.FindAllStringSubmatch(readPage(t, "../README.md"), 2)
+	code := codeBlock.FindAllStringSubmatch(readPage(t, "../README.md"), 2)
 	require.Len(t, code, 2)
-	out, err := testenv.Command(t, binary(t), words(inBlocks.FindString(code[0][2]))[1:]...).Output()
+	out, err := testenv.Command(t, binary(t), words(commandLine.FindString(code[0][2]))[1:]...).Output()
 	require.NoError(t, err)
 	unaligned := func(s string) string { return strings.Join(strings.Fields(s), " ") }
 	shown := unaligned(strings.TrimSuffix(code[1][2], "...\n"))
@@ -222,7 +222,7 @@ figures: [{kind: tput-latency}]
 	for _, at := range []string{"gossip", "results/pag/cells/3f9c0a12b4de/gossip"} {
 		require.NoError(t, os.CopyFS(filepath.Join(dir, at), os.DirFS("../../experiments/evidence/testdata")))
 	}
-	// What other pages have made by then.
+	// Create the files that the examples expect from earlier pages.
 	write := func(name, text string) {
 		require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644))
 	}
@@ -271,7 +271,7 @@ figures: [{kind: tput-latency}]
 		switch verb := args[0]; verb {
 		case "check":
 			if i := slices.Index(args, "--zoo"); i > 0 {
-				args = append(args[:i+1], "pbft-hasty") // found at once
+				args = append(args[:i+1], "pbft-hasty") // a bug that the search finds immediately
 			}
 		case "sim":
 			if long := []string{"gossip", "gateways", "faults=", "--mode local", "--machines", "--n 128 ", "--n 1000 ", "--topology lte-m ", "worst-attack"}; slices.ContainsFunc(long, func(s string) bool { return strings.Contains(call, s) }) {
@@ -280,35 +280,38 @@ figures: [{kind: tput-latency}]
 		case "plot", "report", "compare", "replay", "trace", "nines", "list", "schema", "evidence", "version", "--version":
 		case "sweep":
 			if !slices.Contains([]string{"status", "expand", "index", "merge"}, args[1]) {
-				args = append(args, "--dry-run", "-q") // without the pilots of an estimate
+				args = append(args, "--dry-run", "-q") // -q skips the pilot runs that estimate the time
 			}
 		case "reproduce":
 			if !slices.Contains(args, "--check") && !slices.Contains(args, "--list") {
-				args = append(args, "--list") // of what would run
+				args = append(args, "--list") // only list the experiments
 			}
 		case "bench":
-			args = append(args, "--list") // of what would run; package bench has a test that measures
+			args = append(args, "--list") // only list the benchmarks; a test in package bench measures
 		case "capacity", "choose", "tune":
 			args = append(args, "--dry-run")
 		case "new":
 			args = append(args, filepath.Join(t.TempDir(), "mine"), "--edgebft", root)
 		case "portal":
 			if tried[call] {
-				continue // nothing is overwritten
+				continue // a repeated command would refuse to overwrite its files
 			}
 			if tried[call] = true; slices.Contains(args, "collect") {
-				args = append(args, "--help") // it wants the entries of ten people
+				args = append(args, "--help") // it needs the entries of ten parties
 			}
 			if len(args) > 1 && args[1] != "key" && args[1] != "genesis" || slices.Contains(args, "replace") {
-				args = append(args, "--help") // they run until they are ended, or need portals; package portal, TestDemo and TestThePageOfMarkets try them
+				// These commands run until interrupted, or need a portal. Package portal, TestDemo and TestMarketsManual cover
+				// them.
+				args = append(args, "--help")
 			}
 		case "calibrate", "cluster", "gateway", "load", "validate":
 			if len(args) > 1 && args[1] == "cert" {
 				break // it works without processes
 			}
-			args = append(args, "--help") // flags are read first; measuring takes long, and processes have tests of their own
+			// Only parse the flags: measurements are slow, and other tests cover real processes.
+			args = append(args, "--help")
 		default:
-			t.Errorf("no way to try %q in short", call)
+			t.Errorf("the test has no shortened form of %q", call)
 		}
 		verbs[args[0]] = true
 		// Several pages show the same command. One that does not depend on earlier commands runs once.

@@ -15,8 +15,8 @@ import (
 	"github.com/edgebft/edgebft/internal/harness/testenv"
 )
 
-// A process that has public keys, membership and seeds only tells evidence from what is one bit away
-// from it.
+// Given only the public keys, membership and seeds, the command accepts valid evidence and rejects every single-bit
+// change to it.
 func TestEvidence(t *testing.T) {
 	const from = "../../experiments/evidence/testdata"
 	cmd := testenv.Command(t, binary(t), "evidence", "--json", from)

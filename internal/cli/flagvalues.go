@@ -36,7 +36,8 @@ func explainFlagValue(err error) error {
 	return fmt.Errorf(`invalid argument %q for "--%s" flag: %s`, invalid.GetValue(), invalid.GetFlag().Name, remedy)
 }
 
-// portalsFlag is a list of portal URLs. A mistyped standby would otherwise go unnoticed until the failover.
+// portalsFlag is a list of portal URLs. All are validated during parsing, because a mistyped standby URL would
+// otherwise go unnoticed until a failover.
 type portalsFlag string
 
 func (*portalsFlag) Type() string     { return "string" }

@@ -22,7 +22,7 @@ import (
 
 func gatewayCommand(c *common) *cobra.Command {
 	var o httpgateway.Options
-	identity := filepath.Join(clusterDir, deploy.ClientsName(0))
+	identity := filepath.Join(defaultClusterDir, deploy.ClientsName(0))
 	cmd := &cobra.Command{
 		Use: "gateway [IDENTITY]", Short: "serve a cluster's application over HTTP", Args: cobra.MaximumNArgs(1),
 		Long: `Executes the body of each POST /v1/invoke as one operation, and responds with the result. Requests with the same

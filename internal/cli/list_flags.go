@@ -12,8 +12,9 @@ import (
 	"github.com/edgebft/edgebft/internal/format/hostlist"
 )
 
-// checkListFlags rejects an empty value, usually an unset shell variable, where it would select another mode, and a
-// flag that took the place of a value. It warns of an empty genesis, and of a host probably meant as a file.
+// checkListFlags detects common mistakes in flag values. It rejects an empty --cluster (usually an unset shell
+// variable), which would select another mode, and a flag that has consumed the next flag as its value. It warns if
+// --genesis is empty, or if a host name was probably meant as a file name.
 func checkListFlags(flags *pflag.FlagSet, stderr io.Writer) (err error) {
 	flags.Visit(func(f *pflag.Flag) {
 		value := f.Value.String()

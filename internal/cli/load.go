@@ -20,7 +20,7 @@ when the cluster is created. To use --rate with the market workload, create the 
 	set := scenarioFlags(cmd)
 	cmd.Flags().StringVar(&o.Results, "results", "results", "results directory")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		if o.Dir = clusterDir; len(args) > 0 {
+		if o.Dir = defaultClusterDir; len(args) > 0 {
 			o.Dir = args[0]
 		}
 		o.Set = set()

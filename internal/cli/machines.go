@@ -11,7 +11,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/remote"
 )
 
-// sshFlags adds the flags that say how ssh reaches the machines of a cluster.
+// sshFlags adds the flags that configure SSH access to the machines of a cluster.
 func sshFlags(f *pflag.FlagSet, o *remote.Options) {
 	o.CheckFlags = checkServiceFlags
 	f.Var(destinationList(&o.Machines), "machines", "SSH destinations of the replicas, in order (default: the cluster's hosts)")
@@ -20,7 +20,7 @@ func sshFlags(f *pflag.FlagSet, o *remote.Options) {
 	f.StringSliceVar(&o.Programs, "program", nil, "daemon binaries for the hosts' architectures; edgebftd* files next to this program are found automatically")
 }
 
-// machineFlags adds the flags that say where scenarios of mode cluster run.
+// machineFlags adds the flags that select the machines for --mode cluster.
 func machineFlags(f *pflag.FlagSet, o *lab.MachineOptions) {
 	f.StringVar(&o.Cluster, "cluster", "", "cluster directory for --mode cluster; the experiment runs on its hosts, alongside any deployed replicas")
 	sshFlags(f, &o.Options)
@@ -31,7 +31,8 @@ func dryRunFlag(f *pflag.FlagSet, p *bool) {
 	f.BoolVar(p, "dry-run", false, "print what the command would do, and change nothing")
 }
 
-// deployFlags adds the flags of a command that includes cluster deploy if it is given a user, machines or a configuration.
+// deployFlags adds the SSH flags to a command that also runs "cluster deploy" if --user, --machines or --ssh-config is
+// set.
 func deployFlags(f *pflag.FlagSet, o *remote.Options) {
 	sshFlags(f, o)
 	f.Lookup("user").Usage += "; also runs cluster deploy"

@@ -25,9 +25,9 @@ import (
 	"github.com/edgebft/edgebft/internal/system/warn"
 )
 
-// Main runs the program and returns its exit code. own holds the names that it knows besides those of edgebft.
-// The file name under which it was started selects its role: edgebftd is the daemon of a replica, edgebft-echo
-// a server of echoes, any other name the command line.
+// Main runs the program and returns its exit code. own holds the program's additions to the built-in catalog. The
+// executable's name selects the role: edgebftd is the replica daemon, edgebft-echo is an echo server, and any other
+// name is the command-line tool.
 func Main(own *catalog.Own, instanceSources fs.FS) int {
 	name := filepath.Base(os.Args[0])
 	if err := own.Check(); err != nil {
@@ -35,7 +35,7 @@ func Main(own *catalog.Own, instanceSources fs.FS) int {
 		return exit.Usage
 	}
 	if len(os.Args) > 1 && (os.Args[1] == "--join" || strings.HasPrefix(os.Args[1], "--join=")) {
-		name = node.DaemonName // a leaf needs no renamed copy of a program
+		name = node.DaemonName // --join runs a leaf follower, whatever the executable's name
 	}
 	switch name {
 	case node.DaemonName:
@@ -53,7 +53,7 @@ func Main(own *catalog.Own, instanceSources fs.FS) int {
 	return execute(c, os.Args[1:])
 }
 
-// usageError marks errors that cobra and the flags report.
+// usageError marks an error in the arguments or flags. The program exits with exit.Usage.
 type usageError struct{ err error }
 
 func (e usageError) Error() string { return e.err.Error() }
@@ -68,7 +68,7 @@ func execute(c *common, args []string) int {
 	if err == nil {
 		return exit.OK
 	}
-	fmt.Fprintln(c.err, "edgebft:", asTyped(cmd.Flags(), warn.WithoutControls(err.Error())))
+	fmt.Fprintln(c.err, "edgebft:", withShorthandFlags(cmd.Flags(), warn.WithoutControls(err.Error())))
 	var usage usageError
 	if errors.As(err, &usage) || strings.HasPrefix(err.Error(), "unknown command") {
 		return exit.Usage
@@ -76,7 +76,7 @@ func execute(c *common, args []string) int {
 	return exit.Code(err)
 }
 
-// common holds the flags that all commands share.
+// common holds the flags and output streams that all commands share.
 type common struct {
 	json, quiet, all bool
 	stdoutIsTerminal bool
@@ -89,19 +89,19 @@ type common struct {
 
 func newCommon(own *catalog.Own) *common {
 	return &common{
-		own: own, out: naming(os.Stdout, own.Program()), err: naming(os.Stderr, own.Program()),
+		own: own, out: withProgramName(os.Stdout, own.Program()), err: withProgramName(os.Stderr, own.Program()),
 		stdoutIsTerminal: term.IsTerminal(int(os.Stdout.Fd())),
 	}
 }
 
 func (c *common) io() lab.IO {
 	return lab.IO{
-		Out: c.out, Err: c.err, JSON: c.json, Quiet: c.quiet, Brief: c.brief(), Terminal: terminal(os.Stderr),
+		Out: c.out, Err: c.err, JSON: c.json, Quiet: c.quiet, Brief: c.brief(), Terminal: isInteractive(os.Stderr),
 		Own: c.own,
 	}
 }
 
-func terminal(f *os.File) bool {
+func isInteractive(f *os.File) bool {
 	info, err := f.Stat()
 	return err == nil && info.Mode()&os.ModeCharDevice != 0 && os.Getenv("TERM") != "dumb" && os.Getenv("CI") == ""
 }

@@ -25,8 +25,8 @@ func TestMain(m *testing.M) { testenv.Main(m) }
 
 func binary(t *testing.T) string { return testenv.Program(t, "edgebft") }
 
-// Bad input ends with the exit code that the documentation names, says what was wrong and what is
-// allowed, and leaves nothing behind.
+// On invalid input, the program exits with the documented code, prints the mistake and the valid values, and writes no
+// results.
 func TestExitCodesAndMessages(t *testing.T) {
 	testenv.Unix(t, "the cluster and portal commands")
 	edgebft := binary(t)
@@ -75,7 +75,7 @@ func TestExitCodesAndMessages(t *testing.T) {
 		cmd := testenv.Command(t, edgebft, c.args...)
 		var stdout, stderr strings.Builder
 		cmd.Stdout, cmd.Stderr, cmd.Dir = &stdout, &stderr, dir
-		_ = cmd.Run() // the code is what matters
+		_ = cmd.Run() // the exit code is checked below
 		require.Equal(t, c.code, cmd.ProcessState.ExitCode(), "%v: %s", c.args, stderr.String())
 		require.Contains(t, stderr.String(), c.want, c.args)
 		require.Empty(t, stdout.String(), "stdout is for results")
@@ -84,8 +84,7 @@ func TestExitCodesAndMessages(t *testing.T) {
 	require.ErrorIs(t, err, os.ErrNotExist)
 }
 
-// One run is the same in every process and with any number of threads; another seed
-// is another run.
+// A seed produces the same trace in every process and with any number of threads. Another seed produces another trace.
 func TestSimIsReproducible(t *testing.T) {
 	edgebft := binary(t)
 	hash := func(seed, procs string) string {
@@ -110,7 +109,7 @@ func TestSimIsReproducible(t *testing.T) {
 	require.NotEqual(t, want, hash("8", "2"))
 }
 
-// A sweep records, draws and reports; a second one runs nothing; a recorded cell
+// A sweep records its results and writes the figures and the report. A second sweep runs nothing, and a recorded cell
 // replays to the same trace.
 func TestSweepAndReplay(t *testing.T) {
 	edgebft := binary(t)
@@ -146,15 +145,16 @@ matrix: {f: [1, 2], seed: {count: 2}}
 	require.Contains(t, run("sweep", "status", suite), "4 ok")
 }
 
-// The codes that runs end with, on the binary; 2 has a test of its own, 130 follows, and 6
-// takes a run that fails by itself, as in the tests of package sweep. What broke an invariant prints the line that breaks it again.
+// The test checks the binary's exit code for each outcome of a run, and that a safety violation prints a command that
+// reproduces it. TestExitCodesAndMessages covers code 2, and TestInterruptedSweep covers 130. Code 6 needs a run that
+// itself fails, as in the tests of package sweep.
 func TestExitCodesOfRuns(t *testing.T) {
 	edgebft, dir := binary(t), t.TempDir()
 	run := func(args ...string) (code int, stdout, stderr string) {
 		cmd := testenv.Command(t, edgebft, args...)
 		var out, errs strings.Builder
 		cmd.Stdout, cmd.Stderr, cmd.Dir = &out, &errs, dir
-		_ = cmd.Run() // the code is what matters
+		_ = cmd.Run() // the caller checks the exit code
 		return cmd.ProcessState.ExitCode(), out.String(), errs.String()
 	}
 	suite := func(name, base string) string {
@@ -164,7 +164,7 @@ func TestExitCodesOfRuns(t *testing.T) {
 	}
 	const broken = "protocol: pbft, workload: {app: kv, kind: closed}, beyond_f: true, adversaries: [{nodes: [0, 1], attack: equivocate}]"
 
-	// 3, from sim and from sweep, quiet as well, and by the printed line.
+	// Code 3: a safety violation, in a quiet sweep and in the sim command that the sweep prints.
 	code, _, stderr := run("sweep", suite("broken", broken), "-q")
 	require.Equal(t, exit.Safety, code, stderr)
 	_, line, found := strings.Cut(stderr, "reproduce: edgebft sim '")
@@ -178,11 +178,11 @@ func TestExitCodesOfRuns(t *testing.T) {
 	require.NotEmpty(t, hash.FindString(first))
 	require.Equal(t, hash.FindString(first), hash.FindString(again))
 
-	// 4: two of four replicas are gone for good.
+	// Code 4: two of four replicas crash permanently.
 	code, _, stderr = run("sim", "--protocol", "pbft", "--clients", "4", "--duration", "100ms", "--set", "faults=[{kind: crash, at: 20ms, nodes: [2, 3]}]", "--set", "checks.liveness_bound=1s")
 	require.Equal(t, exit.Liveness, code, stderr)
 
-	// 5: the record is of a program that did something else.
+	// Code 5: the replay differs from the recorded trace hash.
 	code, _, stderr = run("sweep", suite("good", "protocol: pbft, workload: {app: micro, kind: closed}"), "-q", "--no-figures")
 	require.Equal(t, exit.OK, code, stderr)
 	cells, err := filepath.Glob(filepath.Join(dir, "results", "good", "cells", "*"))
@@ -201,22 +201,22 @@ func TestExitCodesOfRuns(t *testing.T) {
 	code, stdout, stderr := run("replay", cells[0])
 	require.Equal(t, exit.Invalid, code, stderr)
 	require.Contains(t, stdout, "recorded  00")
-	// 5, too: more load than the clients can carry.
+	// Code 5 again: the request rate is higher than the clients can generate.
 	code, _, stderr = run("sim", "--protocol", "pbft", "--clients", "1", "--rate", "20k/s", "--duration", "300ms", "--set", "workload.timeout=200ms")
 	require.Equal(t, exit.Invalid, code, stderr)
 
-	// 7: a history that never pauses is too long to check.
+	// Code 7: a history whose operations always overlap is too long to check.
 	code, _, stderr = run("sim", "--protocol", "pbft", "--workload", "kv", "--duration", "300ms", "--clients", "64", "--set", "workload.keys=1")
 	require.Equal(t, exit.Undecided, code, stderr)
 
-	// 1: results cannot be written there.
+	// Code 1: the results directory cannot be created.
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "file"), nil, 0o644))
 	code, _, stderr = run("sweep", filepath.Join(dir, "good.yaml"), "--results", filepath.Join(dir, "file"))
 	require.Equal(t, exit.Infrastructure, code, stderr)
 }
 
-// An interrupted sweep says so by 130 and keeps what it has: it is told to stop when its
-// short cell, which does not pass, is reported, while a long one runs.
+// An interrupted sweep exits with code 130 and keeps its results. The test sends the signal when the short, failing
+// cell is reported, while the long cell is still running.
 func TestInterruptedSweep(t *testing.T) {
 	testenv.Unix(t, "signals")
 	edgebft, dir := binary(t), t.TempDir()
@@ -239,7 +239,7 @@ runs:
 			require.NoError(t, cmd.Process.Signal(os.Interrupt))
 		}
 	}
-	_ = cmd.Wait() // the code is what matters
+	_ = cmd.Wait() // the exit code is checked below
 	require.Equal(t, exit.Interrupted, cmd.ProcessState.ExitCode(), "%v", all)
 	require.Contains(t, all[0], "no-progress")
 	require.Contains(t, strings.Join(all, "\n"), "interrupted; run the same command again to resume")

@@ -33,8 +33,8 @@ var templates embed.FS
 // modulePath is the import path of this module.
 const modulePath = "github.com/edgebft/edgebft"
 
-// oldestGo is the Go version that this module requires, and a module that uses it, too.
-const oldestGo = "1.26.0"
+// minGoVersion is the Go version that edgebft, and therefore every generated module, requires.
+const minGoVersion = "1.26.0"
 
 type moduleOptions struct {
 	name, dir string
@@ -71,18 +71,18 @@ type moduleTemplate struct {
 
 // checkProtocolName returns an error if a program cannot register a protocol of that name.
 func checkProtocolName(c *common, name string) error {
-	named := catalog.Own{}
+	extended := catalog.Own{}
 	if c.own != nil {
-		named = *c.own
+		extended = *c.own
 	}
 	e, err := catalog.Protocols().Lookup("pbft") // NewRegistry panics without the other fields
 	if err != nil {
 		return err
 	}
-	mine := *e
-	mine.Name = name
-	named.Protocols = append(named.Protocols[:len(named.Protocols):len(named.Protocols)], mine)
-	if err := named.Check(); err != nil {
+	candidate := *e
+	candidate.Name = name
+	extended.Protocols = append(extended.Protocols[:len(extended.Protocols):len(extended.Protocols)], candidate)
+	if err := extended.Check(); err != nil {
 		return exit.Wrap(exit.Usage, err)
 	}
 	return nil
@@ -151,33 +151,33 @@ func writeModule(c *common, o moduleOptions, t moduleTemplate) error {
 
 // moduleFiles returns the files by name, and whether the go command still has to look up the required modules.
 func moduleFiles(o moduleOptions, t moduleTemplate) (files map[string][]byte, tidy bool, err error) {
-	use := o.edgebft
-	if use == "" {
-		use = builtFrom()
+	source := o.edgebft
+	if source == "" {
+		source = builtFrom()
 	}
-	head := fmt.Sprintf("module %s\n\ngo %s\n\n", o.importPath(), oldestGo)
+	head := fmt.Sprintf("module %s\n\ngo %s\n\n", o.importPath(), minGoVersion)
 	if t.codecs { // so that "go mod tidy" keeps the generator's dependencies
 		head += "tool " + modulePath + "/cmd/codecgen\n\n"
 	}
 	files = map[string][]byte{}
 	switch {
-	case use == "":
+	case source == "":
 		return nil, false, exit.Errorf(exit.Usage, "cannot determine this binary's source version; pass an edgebft version or the directory of a clone: edgebft new %s %s --edgebft DIR", t.kind, o.name)
-	case isVersion.MatchString(use):
-		files["go.mod"], tidy = fmt.Appendf(nil, "%srequire %s %s\n", head, modulePath, use), true
+	case versionPattern.MatchString(source):
+		files["go.mod"], tidy = fmt.Appendf(nil, "%srequire %s %s\n", head, modulePath, source), true
 	default:
-		if use, err = filepath.Abs(use); err != nil {
+		if source, err = filepath.Abs(source); err != nil {
 			return nil, false, err
 		}
-		mod, sum, err := clone(use)
+		mod, sum, err := readCloneModFiles(source)
 		if err != nil {
 			return nil, false, exit.Errorf(exit.Usage, "%v; pass an edgebft version or the directory of a clone: edgebft new %s %s --edgebft DIR", err, t.kind, o.name)
 		}
-		if strings.ContainsAny(use, " \"'`()[]{},") {
-			use = strconv.Quote(use)
+		if strings.ContainsAny(source, " \"'`()[]{},") {
+			source = strconv.Quote(source)
 		}
-		text := fmt.Sprintf("%sreplace %s => %s\n\nrequire (\n\t%s v0.0.0\n", head, modulePath, use, modulePath)
-		for _, m := range required.FindAllStringSubmatch(string(mod), -1) {
+		text := fmt.Sprintf("%sreplace %s => %s\n\nrequire (\n\t%s v0.0.0\n", head, modulePath, source, modulePath)
+		for _, m := range requirementLine.FindAllStringSubmatch(string(mod), -1) {
 			text += "\t" + m[1] + " // indirect\n"
 		}
 		files["go.mod"], files["go.sum"] = []byte(text+")\n"), sum
@@ -198,15 +198,15 @@ func moduleFiles(o moduleOptions, t moduleTemplate) (files map[string][]byte, ti
 }
 
 var (
-	placeholder = regexp.MustCompile(`\bexample\b`)
-	unreleased  = regexp.MustCompile(`[-.][0-9]{14}-[0-9a-f]{12}|\+dirty`)
-	isVersion   = regexp.MustCompile(`^v[0-9]+\.[0-9]+\.[0-9]+`)
-	// required finds the requirements of a go.mod.
-	required = regexp.MustCompile(`(?m)^\t([^\s/]+\.[^\s]+ v[^\s]+)`)
+	placeholder       = regexp.MustCompile(`\bexample\b`)
+	unreleasedVersion = regexp.MustCompile(`[-.][0-9]{14}-[0-9a-f]{12}|\+dirty`)
+	versionPattern    = regexp.MustCompile(`^v[0-9]+\.[0-9]+\.[0-9]+`)
+	// requirementLine matches the module path and version of a requirement in go.mod.
+	requirementLine = regexp.MustCompile(`(?m)^\t([^\s/]+\.[^\s]+ v[^\s]+)`)
 )
 
-// clone reads the go.mod of a directory, which must be a clone of edgebft.
-func clone(dir string) (mod, sum []byte, err error) {
+// readCloneModFiles reads go.mod and go.sum from dir, which must be a clone of edgebft.
+func readCloneModFiles(dir string) (mod, sum []byte, err error) {
 	if mod, err = os.ReadFile(filepath.Join(dir, "go.mod")); err != nil {
 		return nil, nil, err
 	}
@@ -217,15 +217,15 @@ func clone(dir string) (mod, sum []byte, err error) {
 	return mod, sum, err
 }
 
-// builtFrom returns the version of edgebft in this program, or the directory that it was built from if that is still there;
-// "" if neither is known.
+// builtFrom returns the edgebft version in this binary, or its source directory if that still exists. It returns "" if
+// neither is known.
 func builtFrom() string {
 	if b, ok := debug.ReadBuildInfo(); ok {
 		for _, m := range append(b.Deps, &b.Main) {
 			for m.Replace != nil {
 				m = m.Replace
 			}
-			if m.Path == modulePath && published(m) {
+			if m.Path == modulePath && isPublished(m) {
 				return m.Version
 			}
 			if filepath.IsAbs(m.Path) && isClone(m.Path) {
@@ -256,13 +256,13 @@ func packagedSource(program string) string {
 	return ""
 }
 
-// published reports whether the go command can fetch this version: it fetched it before, or it is a release. A
-// program built in a clone has a version, too, but its commit may exist nowhere else.
-func published(m *debug.Module) bool {
-	return m.Sum != "" || isVersion.MatchString(m.Version) && !unreleased.MatchString(m.Version)
+// isPublished reports whether the go command can download a module version, because the version was downloaded before
+// or is a release. A binary built in a clone also has a version, but its commit may exist only in that clone.
+func isPublished(m *debug.Module) bool {
+	return m.Sum != "" || versionPattern.MatchString(m.Version) && !unreleasedVersion.MatchString(m.Version)
 }
 
 func isClone(dir string) bool {
-	_, _, err := clone(dir)
+	_, _, err := readCloneModFiles(dir)
 	return err == nil
 }

@@ -17,8 +17,8 @@ import (
 	"github.com/edgebft/edgebft/internal/harness/testenv"
 )
 
-// begin writes a module with a protocol, which uses the module in a directory.
-func begin(t *testing.T, name, from string) string {
+// generateProtocolModule writes a protocol module that depends on the given edgebft source directory.
+func generateProtocolModule(t *testing.T, name, from string) string {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), name)
 	c := newCommon(nil)
@@ -39,22 +39,22 @@ func goCommand(t *testing.T, dir string, env []string, args ...string) string {
 	return string(out)
 }
 
-// A module that somebody else begins has the whole program with its protocol: it simulates, sweeps, searches, and runs a
-// cluster of real processes, whose daemon it is itself.
-func TestAModuleOfOnesOwn(t *testing.T) {
+// A generated module builds the complete program with its own protocol. The program simulates, sweeps and checks the
+// protocol, and acts as the daemon of a cluster of real processes.
+func TestGeneratedProtocolModule(t *testing.T) {
 	testenv.Campaign(t)
 	if testing.Short() {
 		t.Skip("it builds a program")
 	}
-	dir := begin(t, "mine", filepath.Join("..", ".."))
+	dir := generateProtocolModule(t, "mine", filepath.Join("..", ".."))
 	goCommand(t, dir, []string{"GOPROXY=off"}, "build", ".")
-	// An edgebftd beside the program would not know the protocol, and is not asked.
+	// The program must ignore an edgebftd in its directory, which would lack the protocol.
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "edgebftd"), []byte("#!/bin/sh\nexit 1\n"), 0o755))
 	run := func(args ...string) (code int, stdout, stderr string) {
 		cmd := exec.Command(filepath.Join(dir, "mine"), args...)
 		var out, errs strings.Builder
 		cmd.Stdout, cmd.Stderr, cmd.Dir = &out, &errs, dir
-		_ = cmd.Run() // the code is what matters
+		_ = cmd.Run() // the caller checks the exit code
 		return cmd.ProcessState.ExitCode(), out.String(), errs.String()
 	}
 	ok := func(args ...string) string {
@@ -84,7 +84,7 @@ figures: [{kind: tput-latency}]
 	require.Contains(t, ok("sweep", "tiny.yaml", "-q"), "report.html")
 	page, err := os.ReadFile(filepath.Join(dir, "results", "tiny", "report.html"))
 	require.NoError(t, err)
-	require.Contains(t, string(page), "mine sweep tiny.yaml", "edgebft could not do that")
+	require.Contains(t, string(page), "mine sweep tiny.yaml", "the report must name the program that has the protocol")
 	cells, err := filepath.Glob(filepath.Join(dir, "results", "tiny", "cells", "*"))
 	require.NoError(t, err)
 	require.Len(t, cells, 2)
@@ -92,7 +92,7 @@ figures: [{kind: tput-latency}]
 		require.Contains(t, ok("replay", cell), "same trace")
 	}
 
-	t.Cleanup(func() { run("cluster", "down", "--purge") }) // whatever failed
+	t.Cleanup(func() { run("cluster", "down", "--purge") }) // in case the test fails early
 	ok("cluster", "up", "--protocol", "mine", "--workload", "kv", "--clients", "4", "--wait", "2m")
 	var r struct {
 		Protocol  string
@@ -104,9 +104,9 @@ figures: [{kind: tput-latency}]
 	ok("cluster", "down", "--purge")
 }
 
-// The module is whole as others get it from its repository: what the go command leaves out of it (directories with a
-// go.mod of their own, what is not committed) is needed by no package.
-func TestTheModuleComesFromGit(t *testing.T) {
+// The module is complete when downloaded from its repository. No package needs the files that the go command omits:
+// nested modules and uncommitted files.
+func TestModuleDownloadedFromGitIsComplete(t *testing.T) {
 	testenv.Needs(t, "git")
 	if testing.Short() {
 		t.Skip("it copies the module")
@@ -127,8 +127,8 @@ func TestTheModuleComesFromGit(t *testing.T) {
 	var got struct{ Dir, Version string }
 	out := goCommand(t, t.TempDir(), env, "mod", "download", "-json", modulePath+"@"+strings.TrimSpace(string(revision)))
 	require.NoError(t, json.Unmarshal([]byte(out), &got), out)
-	require.True(t, isVersion.MatchString(got.Version))
-	goCommand(t, begin(t, "mine", got.Dir), []string{"GOPROXY=off"}, "list", "-deps", ".")
+	require.True(t, versionPattern.MatchString(got.Version))
+	goCommand(t, generateProtocolModule(t, "mine", got.Dir), []string{"GOPROXY=off"}, "list", "-deps", ".")
 
 	files, tidy, err := moduleFiles(moduleOptions{name: "mine", edgebft: got.Version}, moduleTemplate{files: templates})
 	require.NoError(t, err)
@@ -136,8 +136,8 @@ func TestTheModuleComesFromGit(t *testing.T) {
 	require.Contains(t, string(files["go.mod"]), "require "+modulePath+" "+got.Version+"\n")
 }
 
-// Authors begin with the protocol that the documentation shows, and that a test explores.
-func TestANewModuleHasTheProtocolOfTheExample(t *testing.T) {
+// The template contains the same protocol as the documented and tested example of package netsim.
+func TestProtocolTemplateMatchesNetsimExample(t *testing.T) {
 	for file, shown := range map[string]string{"protocol.go.txt": "example_test.go", "codec.go.txt": "example_codec_test.go"} {
 		written, err := templates.ReadFile("module/crash/" + file)
 		require.NoError(t, err)
@@ -149,21 +149,21 @@ func TestANewModuleHasTheProtocolOfTheExample(t *testing.T) {
 	}
 	mod, err := os.ReadFile(filepath.Join("..", "..", "go.mod"))
 	require.NoError(t, err)
-	require.Contains(t, string(mod), "\ngo "+oldestGo+"\n")
+	require.Contains(t, string(mod), "\ngo "+minGoVersion+"\n")
 }
 
-// A module can only use a version that the go command finds.
-func TestVersionsThatAreNowhereElse(t *testing.T) {
+// A generated module can depend only on a version that the go command can download.
+func TestIsPublishedRejectsLocalVersions(t *testing.T) {
 	for version, want := range map[string]bool{
 		"v1.2.3": true, "v1.2.3-rc.1": true, "v1.2.3+dirty": false, "(devel)": false, "": false,
 		"v0.0.0-20261220183444-169b86f1c297": false, "v1.2.4-0.20261220183444-169b86f1c297": false,
 	} {
-		require.Equal(t, want, published(&debug.Module{Path: modulePath, Version: version}), version)
-		require.True(t, published(&debug.Module{Path: modulePath, Version: version, Sum: "h1:x"}), "it was downloaded")
+		require.Equal(t, want, isPublished(&debug.Module{Path: modulePath, Version: version}), version)
+		require.True(t, isPublished(&debug.Module{Path: modulePath, Version: version, Sum: "h1:x"}), "it was downloaded")
 	}
 }
 
-func TestBadNamesOfModules(t *testing.T) {
+func TestNewModuleRejectsInvalidArguments(t *testing.T) {
 	full := t.TempDir()
 	require.NoError(t, os.WriteFile(filepath.Join(full, "go.mod"), nil, 0o644))
 	for _, c := range []struct{ name, dir, from, want string }{

@@ -11,33 +11,33 @@ import (
 	"github.com/edgebft/edgebft/experiments/lab"
 )
 
-// namer replaces the name edgebft by that of this program in command lines that are written through it. Each
-// call of Write has to hold whole command lines.
-type namer struct {
+// programNameWriter replaces "edgebft" with this program's name in the command lines written to it. A command line must
+// not be split across calls to Write.
+type programNameWriter struct {
 	io.Writer
 	program string
 }
 
-func (n namer) Write(b []byte) (int, error) {
+func (n programNameWriter) Write(b []byte) (int, error) {
 	if _, err := io.WriteString(n.Writer, lab.Called(string(b), n.program)); err != nil {
 		return 0, err
 	}
 	return len(b), nil
 }
 
-// naming returns a writer that replaces the name edgebft by that of this program.
-func naming(w io.Writer, program string) io.Writer {
+// withProgramName wraps w in a programNameWriter, unless program is empty.
+func withProgramName(w io.Writer, program string) io.Writer {
 	if program == "" {
 		return w
 	}
 	if os.Args[0] == "./"+program { // probably not in PATH, so printed commands need the prefix too
 		program = os.Args[0]
 	}
-	return namer{w, program}
+	return programNameWriter{w, program}
 }
 
-// rename replaces the name edgebft by that of this program in the help of all commands.
-func rename(cmd *cobra.Command, program string) {
+// renameProgram replaces "edgebft" with this program's name in the help of cmd and its subcommands.
+func renameProgram(cmd *cobra.Command, program string) {
 	if !cmd.HasParent() {
 		cmd.Use = program
 		cmd.SetVersionTemplate(program + " {{.Version}}\n")
@@ -46,6 +46,6 @@ func rename(cmd *cobra.Command, program string) {
 		*text = lab.Called(*text, program)
 	}
 	for _, sub := range cmd.Commands() {
-		rename(sub, program)
+		renameProgram(sub, program)
 	}
 }

@@ -18,13 +18,14 @@ import (
 	"github.com/edgebft/edgebft/internal/format/strict"
 )
 
-// copyableInstances are the values of --from. Each names a package below abstract/, its kind and its protocol.
+// copyableInstances are the values of --from. Each is the name of a package below abstract/, of an instance kind and of
+// a protocol.
 var copyableInstances = []string{"chain", "quorum", "zlight"}
 
 var (
 	// internalPackage matches the import paths that another module cannot use.
 	internalPackage = regexp.MustCompile(regexp.QuoteMeta(modulePath) + `/(internal/[\w/]+)`)
-	// repositoryGenerator matches the call of msgp, which needs this repository's module of tools.
+	// repositoryGenerator matches the go:generate line for msgp, which works only with this repository's tools module.
 	repositoryGenerator = regexp.MustCompile(`(?m)^//go:generate go tool .*$`)
 )
 

@@ -37,7 +37,8 @@ func newApplication(c *common, o moduleOptions) error {
 	if err := program.Check(); err != nil {
 		return exit.Wrap(exit.Usage, err)
 	}
-	if o.name == "cmd" || o.name == node.DaemonName { // a directory of the module, and a binary without commands
+	// "cmd" is a directory of the generated module, and a binary named edgebftd would run only as the daemon.
+	if o.name == "cmd" || o.name == node.DaemonName {
 		return exit.Errorf(exit.Usage, "application %q: the name is reserved; choose another", o.name)
 	}
 	files, err := fs.Sub(templates, "module/application")

@@ -25,17 +25,17 @@ import (
 	"github.com/edgebft/edgebft/internal/harness/testenv"
 )
 
-// jsonPaths follows the code that a command can run with --json, through packages cli and lab. It resolves functions by
-// name. Most commands need a cluster, so running them all would take minutes.
+// jsonPaths statically analyses the code that a command can reach with --json, in packages cli and lab. It resolves
+// functions by name. Running the commands instead would take minutes, because most need a cluster.
 type jsonPaths struct {
 	files *token.FileSet
-	funcs map[string][]*ast.FuncDecl // by package and name; methods have a further dot
+	funcs map[string][]*ast.FuncDecl // keyed by "package.function" or "package..method"
 	seen  map[*ast.FuncDecl]bool
 	json  bool     // whether some path prints JSON
 	text  []string // positions that print text to stdout
 }
 
-// withJSON returns the value of a condition with --json, if that determines it.
+// withJSON evaluates a condition assuming that --json is set. known is false if the flag does not determine the value.
 func withJSON(e ast.Expr) (value, known bool) {
 	switch e := e.(type) {
 	case *ast.SelectorExpr:

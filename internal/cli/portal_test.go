@@ -18,8 +18,8 @@ import (
 	"github.com/edgebft/edgebft/internal/harness/testenv"
 )
 
-// People who share no key found a marketplace together, and a cluster for it has no secret of theirs.
-func TestFoundingTogether(t *testing.T) {
+// Several parties create a genesis without sharing private keys, and the cluster directory contains none of their keys.
+func TestMultiPartyGenesis(t *testing.T) {
 	testenv.Unix(t, "the cluster and portal commands")
 	edgebft, dir := binary(t), t.TempDir()
 	run := func(code int, args ...string) string {
@@ -50,9 +50,9 @@ func TestFoundingTogether(t *testing.T) {
 	require.Contains(t, run(exit.Usage, "portal", "key", "new", "north.key"), "already exists")
 	require.Contains(t, run(exit.Usage, collect[:13]...), "the entry of watch is missing")
 	require.NoFileExists(t, filepath.Join(dir, "genesis.yaml"))
-	said := run(exit.OK, collect...)
-	require.Contains(t, said, "SHA-256 ")
-	require.Equal(t, said, run(exit.OK, "portal", "genesis", "show", "genesis.yaml"))
+	output := run(exit.OK, collect...)
+	require.Contains(t, output, "SHA-256 ")
+	require.Equal(t, output, run(exit.OK, "portal", "genesis", "show", "genesis.yaml"))
 
 	for _, c := range []struct {
 		args []string
@@ -88,20 +88,20 @@ func TestFoundingTogether(t *testing.T) {
 	}
 }
 
-// The password of a Mosquitto stands in a file, and not where everybody on the machine sees it.
-func TestAddressOfAMosquitto(t *testing.T) {
-	u, err := mosquittoAt("mqtts://admin@broker.example:8883")
+// A password in the URL is rejected, because all local users could see it. It belongs in a file.
+func TestParseMosquittoURL(t *testing.T) {
+	u, err := parseMosquittoURL("mqtts://admin@broker.example:8883")
 	require.NoError(t, err)
 	require.Equal(t, "broker.example:8883", u.Host)
 	for _, wrong := range []string{"mqtt://admin:secret@127.0.0.1:1884", "127.0.0.1:1884", "mqtt://127.0.0.1:1884", "mqtt://admin@127.0.0.1", "http://admin@127.0.0.1:1884", "mqtt://admin@127.0.0.1:1884/x"} {
-		_, err := mosquittoAt(wrong)
+		_, err := parseMosquittoURL(wrong)
 		require.Error(t, err, wrong)
 		require.NotContains(t, err.Error(), "secret")
 	}
 }
 
-// A registrar's program finds the invitations that were used wherever it is started, and those that an earlier version remembered, too.
-func TestGuestsAreFoundFromEverywhere(t *testing.T) {
+// A registrar finds its redeemed invitations from any working directory, even if an earlier release recorded them.
+func TestInvitationsFileIsFoundFromAnyDirectory(t *testing.T) {
 	testenv.Unix(t, "symbolic links")
 	for _, earlier := range []bool{false, true} {
 		dir, err := filepath.EvalSymlinks(t.TempDir())
@@ -114,29 +114,30 @@ func TestGuestsAreFoundFromEverywhere(t *testing.T) {
 		require.NoError(t, os.Symlink(filepath.Join(keys, "desk.key"), filepath.Join(second, "link.key")))
 		want := filepath.Join(keys, "desk-guests.json")
 		if earlier {
-			want = filepath.Join(first, guestsFile)
+			want = filepath.Join(first, legacyInvitationsFile)
 			require.NoError(t, os.WriteFile(want, []byte("[]"), 0o600))
 		}
 		for _, start := range []struct{ in, key string }{{first, "../keys/desk.key"}, {second, "../keys/desk.key"}, {second, "link.key"}} {
 			t.Chdir(start.in)
-			found, err := guestsOf(start.key, guestsFile)
+			found, err := redeemedInvitationsFile(start.key, legacyInvitationsFile)
 			require.NoError(t, err)
 			require.Equal(t, want, found, "from %s", start.in)
 		}
 		if earlier {
 			require.NoError(t, os.Remove(want))
-			_, err := guestsOf("link.key", guestsFile)
+			_, err := redeemedInvitationsFile("link.key", legacyInvitationsFile)
 			require.ErrorContains(t, err, "restore it")
 		}
 	}
 }
 
-// The command remembers them there, unless it is told another place. Here it ends at a portal that is none.
-func TestWhereGuestsAreRemembered(t *testing.T) {
+// The command stores redeemed invitations next to the key, unless --guests is set. It exits early here, because the
+// fake portal responds only with 404.
+func TestEnrolStoresInvitationsNextToKeyByDefault(t *testing.T) {
 	testenv.Unix(t, "the cluster and portal commands")
 	edgebft, dir := binary(t), t.TempDir()
-	none := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { http.Error(w, "{}", http.StatusNotFound) }))
-	defer none.Close()
+	notFound := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { http.Error(w, "{}", http.StatusNotFound) }))
+	defer notFound.Close()
 	require.NoError(t, os.Mkdir(filepath.Join(dir, "keys"), 0o700))
 	run := func(args ...string) error {
 		cmd := testenv.Command(t, edgebft, args...)
@@ -144,8 +145,8 @@ func TestWhereGuestsAreRemembered(t *testing.T) {
 		return cmd.Run()
 	}
 	require.NoError(t, run("portal", "key", "new", "keys/desk.key"))
-	require.Error(t, run("portal", "enrol", "--key", "keys/desk.key", "--portal", none.URL))
+	require.Error(t, run("portal", "enrol", "--key", "keys/desk.key", "--portal", notFound.URL))
 	require.FileExists(t, filepath.Join(dir, "keys", "desk-guests.json.lock"))
-	require.Error(t, run("portal", "enrol", "--key", "keys/desk.key", "--portal", none.URL, "--guests", "own.json"))
+	require.Error(t, run("portal", "enrol", "--key", "keys/desk.key", "--portal", notFound.URL, "--guests", "own.json"))
 	require.FileExists(t, filepath.Join(dir, "own.json.lock"))
 }

@@ -35,7 +35,7 @@ market_operator and meter. Roles and organisation cannot change later.`,
 		if err := o.Check(); err != nil {
 			return usageError{fmt.Errorf("--role: %w", err)}
 		}
-		if o.Key, err = seedIn(args[0]); err != nil {
+		if o.Key, err = readSeed(args[0]); err != nil {
 			return err
 		}
 		number, err := o.Open(ctx)

@@ -16,14 +16,14 @@ import (
 func TestAccountAndMakerManual(t *testing.T) {
 	testenv.Campaign(t)
 	if testing.Short() {
-		t.Skip("its goroutines are in other processes")
+		t.Skip("runs other processes, which the race detector does not see; run without -short")
 	}
 	text, err := os.ReadFile("../../docs/marketplace/setup.md")
 	require.NoError(t, err)
-	calls := inBlocks.FindAllString(regexp.MustCompile(`(?s)## Manage accounts.*?## Change`).FindString(string(text)), -1)
+	calls := commandLine.FindAllString(regexp.MustCompile(`(?s)## Manage accounts.*?## Change`).FindString(string(text)), -1)
 	require.Len(t, calls, 9)
 	x := &terminals{t, t.TempDir()}
-	url := x.until(x.start(words("portal demo shop --listen 127.0.0.1:0")), "http")
+	url := x.awaitLine(x.start(words("portal demo shop --listen 127.0.0.1:0")), "http")
 	arguments := func(call string) []string {
 		if !strings.Contains(call, "key new") {
 			call += " --portal " + url
@@ -41,12 +41,12 @@ func TestAccountAndMakerManual(t *testing.T) {
 	for _, call := range calls[:8] {
 		device = run(call, true)
 	}
-	require.Equal(t, device, x.until(x.start(arguments(calls[8])), ""))
+	require.Equal(t, device, x.awaitLine(x.start(arguments(calls[8])), ""))
 	run(calls[3], true) // rekey can be repeated
 
 	const plug = "device named.key --maker acme-2.key --owner shop/keys/bob.key --model "
 	run("key new named.key", true)
-	require.Regexp(t, "^[0-9a-f]{32}$", x.until(x.start(arguments(plug+"P100")), ""))
+	require.Regexp(t, "^[0-9a-f]{32}$", x.awaitLine(x.start(arguments(plug+"P100")), ""))
 
 	run("key new all.key", true)
 	const open, acme = "account open all.key --key shop/keys/registrar.key ", " --key acme-2.key"

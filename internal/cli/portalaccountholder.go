@@ -22,12 +22,12 @@ func portalAccountShow(c *common) *cobra.Command {
 		Use: "show [ACCOUNT]", Short: "print an account's balance, roles and public key", Args: cobra.MaximumNArgs(1),
 		Example: "  edgebft portal account show --key alice.key\n  edgebft portal account show 13",
 	}
-	portalURL(cmd.Flags(), &h.Portal)
-	key := cmd.Flags().String("key", keyFile, "private key file of your account; not needed with ACCOUNT")
+	portalFlags(cmd.Flags(), &h.Portal)
+	key := cmd.Flags().String("key", defaultKeyFile, "private key file of your account; not needed with ACCOUNT")
 	return untilInterrupted(cmd, func(ctx context.Context, args []string) (err error) {
 		var number uint64
 		if len(args) == 0 {
-			h.Key, err = seedIn(*key)
+			h.Key, err = readSeed(*key)
 		} else {
 			number, err = positiveArgument(args[0], "account number")
 		}
@@ -64,7 +64,7 @@ func portalAccountTransfer(c *common) *cobra.Command {
 		Example: "  edgebft portal account transfer 250 --to 13 --key alice.key",
 	}
 	recipient := cmd.Flags().String("to", "", "account number of the recipient")
-	needs(cmd, "to")
+	requireFlags(cmd, "to")
 	return asUser(cmd, &h.User, func(ctx context.Context, args []string) error {
 		amount, errAmount := positiveArgument(args[0], "amount")
 		to, errTo := positiveArgument(*recipient, "account number")

@@ -30,11 +30,11 @@ type approval struct {
 	check func(*market.Tx) error
 }
 
-// asAdministrator gives a command the flags of an approval, which is ready when the action runs.
+// asAdministrator adds the approval flags to cmd, and makes it log in as an administrator before it calls run.
 func asAdministrator(cmd *cobra.Command, a *approval, run action) *cobra.Command {
 	var url string
-	portalURL(cmd.Flags(), &url)
-	key := cmd.Flags().String("key", keyFile, "private key file of an administrator's account")
+	portalFlags(cmd.Flags(), &url)
+	key := cmd.Flags().String("key", defaultKeyFile, "private key file of an administrator's account")
 	cmd.Flags().StringVar(&a.file, "file", cmd.Name()+".tx", "file that collects the signatures")
 	cmd.Long += "\n\n" + approvalHelp
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -47,7 +47,7 @@ func asAdministrator(cmd *cobra.Command, a *approval, run action) *cobra.Command
 }
 
 func (a *approval) logIn(ctx context.Context, url, key string) error {
-	seed, err := seedIn(key)
+	seed, err := readSeed(key)
 	if err != nil {
 		return err
 	}
@@ -63,7 +63,8 @@ func (a *approval) logIn(ctx context.Context, url, key string) error {
 	return err
 }
 
-// submit adds a signature and sends the transaction. It prints done, or stores the file if signatures are missing.
+// submit adds a signature and sends the transaction. On success, it prints the message in done. If more signatures are
+// needed, it saves the partly signed transaction in a.file.
 func (a *approval) submit(ctx context.Context, change market.Payload, out fields, done string) error {
 	signed, err := os.ReadFile(a.file)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {

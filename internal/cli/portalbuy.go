@@ -21,17 +21,18 @@ func portalBuyCommand(c *common) *cobra.Command {
 	return cmd
 }
 
-// asBuyer gives a command the flags and the manner of all buyers. b is part of what run runs.
+// asBuyer adds the flags, output and signal handling that all buy commands share. It fills in b before it calls run, so
+// b must belong to the agent that run starts.
 func asBuyer(c *common, cmd *cobra.Command, b *portal.Buyer, run func(cmd *cobra.Command, args []string) error) *cobra.Command {
 	f := cmd.Flags()
-	portalURL(f, &b.Portal)
-	key := f.String("key", keyFile, "private key file of your account")
+	portalFlags(f, &b.Portal)
+	key := f.String("key", defaultKeyFile, "private key file of your account")
 	f.StringVar(&b.Save, "save", "", "CSV file to append readings to until access expires (time, device, value)")
 	if cmd.Name() != "list" {
 		f.BoolVar(&b.AllowSilent, "allow-silent", false, "pay even if the device has published nothing for 20 minutes")
 	}
 	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
-		if b.Key, err = seedIn(*key); err != nil {
+		if b.Key, err = readSeed(*key); err != nil {
 			return err
 		}
 		b.Logger = slog.New(slog.NewTextHandler(c.err, nil))
@@ -47,7 +48,7 @@ func asBuyer(c *common, cmd *cobra.Command, b *portal.Buyer, run func(cmd *cobra
 		ctx, stop := signal.NotifyContext(cmd.Context(), os.Interrupt, syscall.SIGTERM)
 		defer stop()
 		cmd.SetContext(ctx)
-		return served(run(cmd, args))
+		return portalExitError(run(cmd, args))
 	}
 	return cmd
 }
@@ -91,8 +92,8 @@ func portalBuyAuction(c *common) *cobra.Command {
 		Long: `Places the same sealed bid for each device, opening auctions where necessary. The command then reveals
 the bids, collects the access keys it won, and prints the MQTT connection details.
 
-A device is skipped if the bid is below the reserve or the term is too short. Under rules version 5, opening an auction
-takes a deposit of hold_price (1 token by default) per started hour, refunded up to the bid if the bid is revealed.
+A device is skipped if the bid is below the reserve or the term is too short. Opening an auction takes a deposit of
+hold_price (1 token by default) per started hour, refunded up to the bid if the bid is revealed.
 
 In a bond-mode auction, only a bond is locked (with --bond, the reserve price), and the command pays when it wins.
 A winner who does not pay in time forfeits the bond.

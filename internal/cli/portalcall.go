@@ -44,8 +44,8 @@ See docs/marketplace/paid-calls.md.`,
 	}
 	var o callOptions
 	f := cmd.Flags()
-	portalURL(f, &o.portal)
-	f.StringVar(&o.key, "key", keyFile, "private key file of your account")
+	portalFlags(f, &o.portal)
+	f.StringVar(&o.key, "key", defaultKeyFile, "private key file of your account")
 	f.StringVarP(&o.method, "request", "X", "", "HTTP method, instead of GET or, with --data, POST")
 	f.StringArrayVarP(&o.headers, "header", "H", nil, "request header as 'NAME: VALUE'")
 	f.StringVarP(&o.data, "data", "d", "", "request body; @FILE reads a file unchanged, and @- the standard input")
@@ -121,7 +121,7 @@ func (o *callOptions) call(c *common, request *http.Request) (err error) {
 	h := response.Header
 	if h.Get(payer.RefusalHeader) != "" {
 		problem := struct{ Detail string }{h.Get(payer.RefusalHeader)}
-		_ = json.NewDecoder(response.Body).Decode(&problem) // the status suffices
+		_ = json.NewDecoder(response.Body).Decode(&problem) // if decoding fails, the status is enough
 		quoted := fmt.Sprintf("%.500q", problem.Detail)
 		detail := strings.ReplaceAll(quoted[1:len(quoted)-1], `\"`, `"`)
 		return fmt.Errorf("status %d: %s%s", response.StatusCode, detail, chargeNote(h))
@@ -139,7 +139,8 @@ func (o *callOptions) call(c *common, request *http.Request) (err error) {
 	return nil
 }
 
-// chargeNote reports a charge for a failed call: its response was lost, or the device is dishonest.
+// chargeNote returns a note if a failed call was charged, which happens if the response was lost or the device is
+// dishonest.
 func chargeNote(h http.Header) string {
 	if price := h.Get(payer.PriceHeader); price != "0" {
 		return "; the device charged " + price
@@ -151,7 +152,8 @@ func (o *callOptions) writesFile() bool { return o.output != "" && o.output != "
 
 func (o *callOptions) checkOutput() error {
 	output, err := os.Stat(o.output)
-	if !o.writesFile() || err == nil && output.Mode()&os.ModeNamedPipe != 0 { // closing a pipe would end its reader
+	// Named pipes are not checked, because opening and closing one would send EOF to its reader.
+	if !o.writesFile() || err == nil && output.Mode()&os.ModeNamedPipe != 0 {
 		return nil
 	}
 	if key, _ := os.Stat(o.key); os.SameFile(key, output) {
@@ -160,12 +162,12 @@ func (o *callOptions) checkOutput() error {
 	return checkWritable(o.output)
 }
 
-// checkWritable leaves an existing file unchanged, and no new file behind.
+// checkWritable returns an error if path is not writable. It neither changes an existing file nor leaves a new one.
 func checkWritable(path string) error {
-	_, missing := os.Lstat(path)
+	_, statErr := os.Lstat(path)
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE, 0o666)
 	if err == nil {
-		if err = f.Close(); missing != nil {
+		if err = f.Close(); statErr != nil {
 			err = os.Remove(path)
 		}
 	}

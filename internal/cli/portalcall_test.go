@@ -30,18 +30,18 @@ func echoRequest(w http.ResponseWriter, r *http.Request) {
 func TestPaidCallsManual(t *testing.T) {
 	testenv.Campaign(t)
 	if testing.Short() {
-		t.Skip("its goroutines are in other processes")
+		t.Skip("runs other processes, which the race detector does not see; run without -short")
 	}
 	upstream := httptest.NewServer(http.HandlerFunc(echoRequest))
 	t.Cleanup(upstream.Close)
 	text, err := os.ReadFile("../../docs/marketplace/paid-calls.md")
 	require.NoError(t, err)
 	local := strings.NewReplacer("\\\n", "", ":8443", "127.0.0.1:0", "http://127.0.0.1:8000", upstream.URL)
-	calls := inBlocks.FindAllString(local.Replace(string(text)), -1)
+	calls := commandLine.FindAllString(local.Replace(string(text)), -1)
 	require.Len(t, calls, 9)
 	buy, terms, limit, list, end := calls[4], calls[5], calls[6], calls[7], calls[8]
 	x := &terminals{t, t.TempDir()}
-	url, id := x.until(x.start(words(calls[0] + " --listen 127.0.0.1:0")[1:]), "http"), ""
+	url, id := x.awaitLine(x.start(words(calls[0] + " --listen 127.0.0.1:0")[1:]), "http"), ""
 	run := func(code int, call, want string) {
 		if call != calls[1] && !strings.Contains(call, " spending ") {
 			call += " --portal " + url
@@ -55,7 +55,7 @@ func TestPaidCallsManual(t *testing.T) {
 	at := func(target string) string { return strings.Replace(buy, "DEVICE/forecast", target, 1) }
 	run(exit.OK, calls[1], "")
 	run(exit.OK, calls[2], "")
-	id = x.until(x.start(words(calls[3] + " --portal " + url)[1:]), "")
+	id = x.awaitLine(x.start(words(calls[3] + " --portal " + url)[1:]), "")
 
 	run(exit.OK, buy, `^Price 2, via 127.* owner is account 12.*\nGET /forecast$`)
 	run(exit.OK, terms, `"path":"/forecast","price":"2"`)

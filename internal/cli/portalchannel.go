@@ -44,7 +44,7 @@ and locks nothing. Channels that you opened with an earlier key start settling.`
 		Example: "  edgebft portal channel open 00112233445566778899aabbccddeeff --key shop/keys/bob.key --deposit 600",
 	}
 	deposit := cmd.Flags().Uint64("deposit", 0, "tokens to lock; closing the channel refunds the unspent part")
-	needs(cmd, "deposit")
+	requireFlags(cmd, "deposit")
 	var u portal.User
 	return asUser(cmd, &u, onID(func(ctx context.Context, device market.ID) error {
 		api := client.New(u.Portal)
@@ -90,7 +90,7 @@ func ensureChannel(ctx context.Context, payer *client.Account, o client.ReadingO
 	return ch, true, err
 }
 
-// payable reports whether a channel is open and pays no former owner.
+// payable reports whether a channel is open and does not pay a former owner of the device.
 func payable(ch *client.Channel, owner uint64) bool {
 	return ch.State == "open" && cmp.Or(ch.Owner, owner) == owner
 }
@@ -106,7 +106,7 @@ func channelTo(ctx context.Context, payer *client.Account, payee, owner uint64) 
 	return found, err
 }
 
-// findChannel accepts the ID of a channel or of the device that it pays.
+// findChannel returns the user's channel, given the ID of the channel or of the device that it pays.
 func findChannel(ctx context.Context, u portal.User, id market.ID) (*client.Channel, error) {
 	api := client.New(u.Portal)
 	payer, err := api.Account(ctx, u.Key)
@@ -215,8 +215,8 @@ func channelClaimCommand(c *common) *cobra.Command {
 		Long: `Claims one channel or all, for one transaction fee each. A running device claims by itself; use
 this command after you stop the device for a long time.
 
---key is the device's key. From rules version 6, such a claim pays the owner after the settlement period, unless it
-takes the whole deposit. To be paid at once, give the owner's key, and the device's file as --promises.`,
+--key is the device's key. A claim with that key pays the owner after the settlement period, unless it takes the whole
+deposit. To be paid at once, give the owner's key, and the device's file as --promises.`,
 		Example: "  edgebft portal channel claim --key plug.key\n" +
 			"  edgebft portal channel claim --key alice.key --promises plug.promises",
 	}

@@ -23,16 +23,16 @@ import (
 func TestChannelManual(t *testing.T) {
 	testenv.Campaign(t)
 	if testing.Short() {
-		t.Skip("its goroutines are in other processes")
+		t.Skip("runs other processes, which the race detector does not see; run without -short")
 	}
 	text, err := os.ReadFile("../../docs/marketplace/channels.md")
 	require.NoError(t, err)
-	calls := inBlocks.FindAllString(string(text), -1)
+	calls := commandLine.FindAllString(string(text), -1)
 	require.Len(t, calls, 8)
 	demo, key, account, sell := calls[0], calls[1], calls[2], calls[3]
 	open, pay, end, claim := calls[4], calls[5], calls[6], calls[7]
 	x := &terminals{t, t.TempDir()}
-	url, id := x.until(x.start(words(demo + " --listen 127.0.0.1:0")[1:]), "http"), ""
+	url, id := x.awaitLine(x.start(words(demo + " --listen 127.0.0.1:0")[1:]), "http"), ""
 	api := client.New(url)
 	command := func(call string) *exec.Cmd {
 		if call != key {
@@ -59,7 +59,7 @@ func TestChannelManual(t *testing.T) {
 		require.NoError(t, cmd.Start())
 		kill = func() { _, _ = cmd.Process.Kill(), cmd.Wait() }
 		t.Cleanup(kill)
-		id = x.until(bufio.NewScanner(out), "")
+		id = x.awaitLine(bufio.NewScanner(out), "")
 		return kill
 	}
 	run(key)
@@ -81,7 +81,7 @@ func TestChannelManual(t *testing.T) {
 	run(open + " --key shop/keys/provider.key")
 	require.Contains(t, run("edgebft portal account rekey second.key --key shop/keys/provider.key"), "up to 100 tokens")
 	require.Contains(t, run(open+" --key second.key"), "Locked 100")
-	second, errSecond := seedIn(filepath.Join(x.dir, "second.key"))
+	second, errSecond := readSeed(filepath.Join(x.dir, "second.key"))
 	third, errThird := founders.DurableSeed(filepath.Join(x.dir, "third.key"))
 	holder := portal.AccountHolder{User: portal.User{Portal: url, Key: second}}
 	_, errRekey := holder.Rekey(t.Context(), third)
@@ -99,7 +99,7 @@ func TestChannelManual(t *testing.T) {
 	})
 	require.Contains(t, run(strings.Replace(end, "DEVICE", channel, 1)), "6 paid, 94 refunded")
 	require.Contains(t, run(claim), "nothing to claim")
-	plug, err := seedIn(filepath.Join(x.dir, "plug.key"))
+	plug, err := readSeed(filepath.Join(x.dir, "plug.key"))
 	require.NoError(t, err)
 	payer, err := api.Account(t.Context(), plug)
 	require.NoError(t, err)
@@ -110,7 +110,7 @@ func TestChannelManual(t *testing.T) {
 	refused(sell, "has replaced the key")
 
 	testenv.Eventually(t, "the demo's battery pays its meter", func() bool {
-		seed, err := seedIn(filepath.Join(x.dir, "shop", "keys", "battery.key"))
+		seed, err := readSeed(filepath.Join(x.dir, "shop", "keys", "battery.key"))
 		if err != nil {
 			return false
 		}

@@ -32,7 +32,7 @@ func (file openingPrices) add(channel market.ID, price uint64) error {
 	return errors.Join(err, f.Sync(), f.Close())
 }
 
-// get returns 0 for an unknown channel.
+// get returns a channel's opening price, or 0 for an unknown channel.
 func (file openingPrices) get(channel market.ID) (price uint64, err error) {
 	text, err := os.ReadFile(string(file))
 	if errors.Is(err, fs.ErrNotExist) {

@@ -20,13 +20,13 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// usualCar is what a simulated station charges unless it is told otherwise.
-var usualCar = portal.Car{Wh: 41_120, Takes: 150 * time.Minute, Real: 3 * time.Second}
+// defaultCar is the car that a simulated station charges by default.
+var defaultCar = portal.Car{Wh: 41_120, Takes: 150 * time.Minute, Real: 3 * time.Second}
 
 func portalChargerCommand(c *common) *cobra.Command {
 	var x portal.Charger
 	var tariff market.Tariff
-	car := usualCar
+	car := defaultCar
 	cmd := &cobra.Command{
 		Use: "charger KEY", Short: "run billing for a real or simulated OCPP 2.0.1 charging station", Args: cobra.ExactArgs(1),
 		Long: `Acts as the charging station management system (CSMS): authorises drivers who have a reservation, and
@@ -39,7 +39,7 @@ any price flag replaces the whole tariff.`,
   edgebft portal charger station.key --owner alice.key --listen 192.168.1.7:9000 --name garage --password garage.password`,
 	}
 	f := cmd.Flags()
-	portalURL(f, &x.Portal)
+	portalFlags(f, &x.Portal)
 	hardware := hardwareFlags(f)
 	f.Uint64Var(&tariff.KwhPrice, "kwh-price", 0, "price per kWh")
 	f.Uint32Var(&tariff.StepWh, "step", 1, "billing increment in Wh")
@@ -72,19 +72,20 @@ any price flag replaces the whole tariff.`,
 			x.Car = &car
 		}
 		if *password != "" {
-			if x.Password, err = passwordIn(*password); err != nil {
+			if x.Password, err = readPassword(*password); err != nil {
 				return usageError{fmt.Errorf("--password: %w", err)}
 			}
 		}
 		if x.Charges == "" {
-			key, err := place(args[0])
+			key, err := realPath(args[0])
 			if err != nil {
 				return err
 			}
 			x.Charges = strings.TrimSuffix(key, founders.KeySuffix) + "-charges.json"
 		}
 		x.Logger = slog.New(slog.NewTextHandler(c.err, nil))
-		x.Stopped = func(record string) { _, _ = c.out.Write([]byte(record + "\n")) } // JSON whose exact bytes are hashed
+		// The record is printed verbatim, because its exact JSON bytes are hashed.
+		x.Stopped = func(record string) { _, _ = c.out.Write([]byte(record + "\n")) }
 		x.Ready = func(url string) {
 			if station := fmt.Sprintf("%x", x.ID()); c.json {
 				_ = json.NewEncoder(c.out).Encode(map[string]string{"station": station, "url": url})
@@ -96,8 +97,8 @@ any price flag replaces the whole tariff.`,
 	})
 }
 
-// passwordIn reads a file that has nothing but a password, however an editor has saved it.
-func passwordIn(file string) (string, error) {
+// readPassword reads a file that contains only a password. It ignores a byte order mark and trailing line breaks.
+func readPassword(file string) (string, error) {
 	text, err := os.ReadFile(file)
 	password := strings.TrimRight(strings.TrimPrefix(string(text), "\ufeff"), "\r\n")
 	switch {
@@ -120,15 +121,15 @@ charging does not start before the reservation expires, the deposit is refunded 
 the hourly price for the length of the reservation, and at least the ledger's hold cost.`,
 		Example: "  edgebft portal charge reserve 00112233445566778899aabbccddeeff --key shop/keys/bob.key --max 2000",
 	}
-	most := reserve.Flags().Uint64("max", 0, "maximum payment, locked as a deposit")
+	maxCost := reserve.Flags().Uint64("max", 0, "maximum payment, locked as a deposit")
 	connector := reserve.Flags().Uint8("connector", 1, "connector number, starting at 1 (the EVSE in OCPP)")
-	lasts := reserve.Flags().Duration("for", 15*time.Minute, "duration of the reservation")
-	needs(reserve, "max")
+	duration := reserve.Flags().Duration("for", 15*time.Minute, "duration of the reservation")
+	requireFlags(reserve, "max")
 	cmd.AddCommand(asUser(reserve, &d.User, onID(func(ctx context.Context, station market.ID) error {
 		if *connector == 0 {
 			return usageError{errors.New("--connector must be at least 1")}
 		}
-		x, err := d.Reserve(ctx, station, *connector, *most, *lasts)
+		x, err := d.Reserve(ctx, station, *connector, *maxCost, *duration)
 		if err != nil {
 			return err
 		}
@@ -152,7 +153,7 @@ pay for whichever car is at the reserved connector.`,
 		Example: "  edgebft portal charge start 00112233445566778899aabbccddeeff --charger http://127.0.0.1:9000",
 	}
 	charger := cmd.Flags().String("charger", "", "URL of the station's charger, as published by its operator")
-	needs(cmd, "charger")
+	requireFlags(cmd, "charger")
 	return asUser(cmd, &d.User, onID(func(ctx context.Context, session market.ID) error {
 		x, err := d.Start(ctx, session, *charger)
 		if err != nil {

@@ -23,18 +23,19 @@ import (
 	"github.com/edgebft/edgebft/portal"
 )
 
-// demoDir is the directory of a demo if none is given.
-const demoDir = "edgebft-demo"
+// defaultDemoDir is the demo's directory if the command line names none.
+const defaultDemoDir = "edgebft-demo"
 
-// demoTerm is the access that an auction sells. Minimum bids are at least a quarter of its cost by the hour.
+// demoTerm is the duration of the access that an auction sells. Each device's minimum bid is at least a quarter of the
+// cost of this duration at the hourly price.
 const demoTerm = 30 * 24 * time.Hour
 
-// demoDevices are in the houses of one street.
+// demoDevices are the simulated household appliances, all in one street.
 var demoDevices = []struct {
-	title, owner string
-	lat, lon     int32 // 1/1000 degree
-	least, hour  uint64
-	watts        func(time.Time) float64
+	title, owner        string
+	lat, lon            int32 // 1/1000 degree
+	minPrice, hourPrice uint64
+	watts               func(time.Time) float64
 }{
 	{"Kitchen plug", "alice", 52520, 13405, 500, 2, demoKettle},
 	{"Washing machine", "alice", 52521, 13405, 900, 5, demoWasher},
@@ -63,7 +64,7 @@ See docs/marketplace/demo.md.
 With --sites, several such marketplaces pay each other through a hub, and a payment waits through a cut uplink.
 Each has its own subdirectory of DIR.
 
-Press Ctrl-C to stop; rerun the command to resume. DIR defaults to ` + demoDir + `. All private keys are in DIR/keys.`,
+Press Ctrl-C to stop; rerun the command to resume. DIR defaults to ` + defaultDemoDir + `. All private keys are in DIR/keys.`,
 		Example: "  edgebft portal demo --listen 127.0.0.1:8080\n  edgebft portal demo chain-demo --protocol chain\n" +
 			"  edgebft portal demo sites-demo --sites 2",
 	}
@@ -80,7 +81,7 @@ Press Ctrl-C to stop; rerun the command to resume. DIR defaults to ` + demoDir +
 		}
 		ctx, stop := signal.NotifyContext(cmd.Context(), os.Interrupt, syscall.SIGTERM)
 		defer stop()
-		return served(demo(ctx, c, append(args, demoDir)[0], flags))
+		return portalExitError(demo(ctx, c, append(args, defaultDemoDir)[0], flags))
 	}
 	return cmd
 }
@@ -122,8 +123,9 @@ func demo(ctx context.Context, c *common, dir string, flags demoFlags) error {
 
 const demoLockFile = ".lock"
 
-// lockDemo excludes a second demo, which would replace the first one's certificate and stop its validators on exit.
-// Earlier releases lock only the directory, which has no effect across NFS clients.
+// lockDemo prevents a second demo in dir, which would replace the first demo's certificate and stop its validators on
+// exit. It locks both a file and the directory: earlier releases lock only the directory, but a directory lock has no
+// effect across NFS clients.
 func lockDemo(dir string) (unlock func(), _ error) {
 	directory, err := os.Open(dir)
 	if err != nil {
@@ -154,7 +156,8 @@ func demoAnnounce(c *common, l *demoLedger, result fields) {
 	}
 }
 
-// demoPart logs the failure of one part and lets the rest continue, since users may have sold or revoked anything.
+// demoPart wraps one component of the demo, so that its failure is logged and does not stop the others. Failures are
+// expected, because users may have sold or revoked any device.
 func demoPart(ctx context.Context, log *slog.Logger, name string, run func(context.Context) error) func() error {
 	return func() error {
 		if err := run(ctx); err != nil && ctx.Err() == nil {
@@ -164,15 +167,15 @@ func demoPart(ctx context.Context, log *slog.Logger, name string, run func(conte
 	}
 }
 
-// demoRegistrar lets newcomers in, and prints a first invitation.
+// demoRegistrar opens accounts for invited users, and prints one invitation link at startup.
 func demoRegistrar(ctx context.Context, c *common, dir, keys, url string, logger *slog.Logger) error {
 	r := portal.Registrar{Portal: url, Logger: logger}
 	key := filepath.Join(keys, "registrar"+founders.KeySuffix)
 	var err error
-	if r.Key, err = seedIn(key); err != nil {
+	if r.Key, err = readSeed(key); err != nil {
 		return err
 	}
-	if r.Guests, err = guestsOf(key, filepath.Join(dir, guestsFile)); err != nil {
+	if r.Guests, err = redeemedInvitationsFile(key, filepath.Join(dir, legacyInvitationsFile)); err != nil {
 		return err
 	}
 	r.Ready = func() {
@@ -184,41 +187,41 @@ func demoRegistrar(ctx context.Context, c *common, dir, keys, url string, logger
 	return r.Run(ctx)
 }
 
-// demoDevice runs one of the devices, whose key is made at its first start.
+// demoDevice runs demoDevices[i]. The device's key is generated at its first start.
 func demoDevice(ctx context.Context, i int, keys, url string, logger *slog.Logger) error {
 	x := &demoDevices[i]
-	d := portal.Device{Portal: url, Title: x.title, Lat: x.lat, Lon: x.lon, Least: x.least, Hour: x.hour, Logger: logger}
+	d := portal.Device{Portal: url, Title: x.title, Lat: x.lat, Lon: x.lon, Least: x.minPrice, Hour: x.hourPrice, Logger: logger}
 	h, err := demoHardware(keys, fmt.Sprintf("device-%d", i), x.owner)
 	if err != nil {
 		return err
 	}
-	now, err := demoFollowSale(ctx, url, keys, &h)
+	record, err := demoResolveOwner(ctx, url, keys, &h)
 	switch {
 	case err != nil:
 		return err
-	case now.sold: // the new owner sets the terms
+	case record.sold: // the new owner sets the terms
 		d.Least, d.Hour = 0, 0
 	default:
-		d.Term = now.auctionTerm()
+		d.Term = record.auctionTerm()
 	}
 	d.Key, d.Maker, d.Owner, d.Signal = h.Key, h.Maker, h.Owner, x.watts
 	return d.Run(ctx)
 }
 
-// demoHardware has the keys of a device, its maker and its owner.
+// demoHardware loads the private keys of a device, its maker and its owner.
 func demoHardware(keys, name, owner string) (h portal.Hardware, err error) {
 	h.Maker, h.Owner = new([32]byte), new([32]byte)
 	if h.Key, err = demoKey(keys, name); err != nil {
 		return h, err
 	}
-	if *h.Maker, err = seedIn(filepath.Join(keys, "maker"+founders.KeySuffix)); err != nil {
+	if *h.Maker, err = readSeed(filepath.Join(keys, "maker"+founders.KeySuffix)); err != nil {
 		return h, err
 	}
-	*h.Owner, err = seedIn(filepath.Join(keys, owner+founders.KeySuffix))
+	*h.Owner, err = readSeed(filepath.Join(keys, owner+founders.KeySuffix))
 	return h, err
 }
 
-// demoKey reads a key, which is made at its first use.
+// demoKey reads a private key, or generates it on first use.
 func demoKey(keys, name string) ([32]byte, error) {
 	path := filepath.Join(keys, name+founders.KeySuffix)
 	if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
@@ -228,5 +231,5 @@ func demoKey(keys, name string) ([32]byte, error) {
 		}
 		return seed, seed.Write(path)
 	}
-	return seedIn(path)
+	return readSeed(path)
 }

@@ -23,7 +23,7 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// One command opens a marketplace with devices, ends when it is interrupted, and goes on where it was.
+// One command starts a marketplace with devices. It exits when interrupted, and resumes when rerun.
 func TestDemo(t *testing.T) {
 	testenv.Unix(t, "real replicas")
 	edgebft, dir := binary(t), t.TempDir()
@@ -49,8 +49,8 @@ func TestDemo(t *testing.T) {
 		}
 		var status struct{ Applied string }
 		get("/v1/status", &status)
-		require.GreaterOrEqual(t, len(status.Applied), len(applied), "it goes on")
-		// All devices are there once the last one was offered, which events tell, the earlier ones included.
+		require.GreaterOrEqual(t, len(status.Applied), len(applied), "the demo resumes its ledger")
+		// Wait until all devices have checked in. The stream also replays earlier events.
 		events, err := http.Get(url + "/v1/events?type=deviceCheckedIn&after=0.0")
 		require.NoError(t, err)
 		if applied == "" {
@@ -77,11 +77,11 @@ func TestDemo(t *testing.T) {
 		for _, d := range devices.Items {
 			require.True(t, d.CheckedIn || d.Hops > 1 || d.Device == weather, "only a sale checks a sensor out")
 		}
-		said, err := testenv.Command(t, edgebft, "portal", "compare", url, url).CombinedOutput()
-		require.NoError(t, err, "%s", said)
-		require.Contains(t, string(said), "no difference")
+		output, err := testenv.Command(t, edgebft, "portal", "compare", url, url).CombinedOutput()
+		require.NoError(t, err, "%s", output)
+		require.Contains(t, string(output), "no difference")
 		require.ErrorContains(t, testenv.Command(t, edgebft, "portal", "compare", url, url, "things").Run(), fmt.Sprint(exit.Usage))
-		for range 5 { // the devices have theirs, from the same address
+		for range 5 { // the devices already have event streams from the same address
 			a, err := http.Get(url + "/v1/events")
 			require.NoError(t, err)
 			defer a.Body.Close()
@@ -89,7 +89,7 @@ func TestDemo(t *testing.T) {
 		}
 		get("/v1/status", &status)
 		applied = status.Applied
-		// Each device follows the events, and pages still can.
+		// Browsers can still open event streams, although each device has one.
 		for range 4 {
 			events, err := http.Get(url + "/v1/events")
 			require.NoError(t, err)

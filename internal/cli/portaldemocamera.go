@@ -17,18 +17,19 @@ import (
 )
 
 const (
-	demoLines = 1080
-	demoDelay = time.Second
+	demoResolution = 1080
+	demoMaxDelay   = time.Second
 )
 
 var demoDistrict = market.BBox{MinLat: 52510, MaxLat: 52530, MinLon: 13390, MaxLon: 13420}
 
-// demoCameraStory has the city hire a camera. Each service lasts 20 minutes and uses the next mechanism.
-// Its first provider degrades after one good epoch, and is slashed and replaced. The ledger holds all of the state.
-type demoCameraStory struct {
+// demoCameraScenario simulates a city that repeatedly hires a camera. Each service lasts 20 minutes, and the services
+// rotate through the verification mechanisms. A service's first provider degrades after one good epoch, and is slashed
+// and replaced. All persistent state is in the ledger.
+type demoCameraScenario struct {
 	client  *demoParty
 	auditor [32]byte
-	device  market.ID // the city's own camera, if the ledger's rules cannot hire one
+	device  market.ID // the city's own camera, if the ledger's rules do not support hiring
 	log     *slog.Logger
 	latest  atomic.Pointer[demoService]
 }
@@ -39,23 +40,24 @@ type demoService struct {
 	Epoch, LastSwitch uint32
 }
 
-// camera returns a provider's camera. It degrades by being late under voting, and otherwise by losing resolution.
-func (s *demoCameraStory) camera(provider uint64) portal.Camera {
+// camera returns a provider's simulated camera. When degraded, it delivers late frames if the service is verified by
+// voting, and low-resolution frames otherwise.
+func (s *demoCameraScenario) camera(provider uint64) portal.Camera {
 	return func(ctx context.Context) ([]byte, time.Time, error) {
 		x := s.latest.Load()
 		degraded := x != nil && x.Active == provider && x.LastSwitch == 0 && x.Epoch > 0
 		if degraded && x.Mechanism != "voting" {
 			return portal.SimulatedCamera(360)(ctx)
 		}
-		frame, captured, err := portal.SimulatedCamera(demoLines)(ctx)
+		frame, captured, err := portal.SimulatedCamera(demoResolution)(ctx)
 		if degraded {
-			captured = captured.Add(-5 * demoDelay)
+			captured = captured.Add(-5 * demoMaxDelay)
 		}
 		return frame, captured, err
 	}
 }
 
-func (s *demoCameraStory) run(ctx context.Context) error {
+func (s *demoCameraScenario) run(ctx context.Context) error {
 	c := client.New(s.client.Portal)
 	for {
 		pause := 3 * time.Second
@@ -72,7 +74,7 @@ func (s *demoCameraStory) run(ctx context.Context) error {
 }
 
 // step reads the latest service, and posts the next one if that has ended.
-func (s *demoCameraStory) step(ctx context.Context, c *client.Client) error {
+func (s *demoCameraScenario) step(ctx context.Context, c *client.Client) error {
 	var posted struct{ Items []demoService }
 	if err := c.Get(ctx, fmt.Sprintf("/v1/services?limit=500&client=%d", s.client.account.Number), &posted); err != nil {
 		return err
@@ -88,7 +90,7 @@ func (s *demoCameraStory) step(ctx context.Context, c *client.Client) error {
 	}
 	next := portal.Service{
 		Portal: s.client.Portal, Key: s.client.Key, Device: s.device, Price: 12, Fee: 3, Stake: 100,
-		Resolution: 720, Delay: demoDelay, Uptime: 9000, Mechanism: market.Sampling,
+		Resolution: 720, Delay: demoMaxDelay, Uptime: 9000, Mechanism: market.Sampling,
 		Epoch: 20 * time.Second, Epochs: 60, Interval: 2 * time.Second, IntervalOptional: true,
 	}
 	if s.device == (market.ID{}) {
@@ -105,7 +107,7 @@ func (s *demoCameraStory) step(ctx context.Context, c *client.Client) error {
 		if err := c.Get(ctx, fmt.Sprintf("/v1/accounts?key=%x", key), &auditor); err != nil {
 			return err
 		}
-		if slices.Contains(auditor.Roles, "teeBroker") { // demos of earlier releases have no broker
+		if slices.Contains(auditor.Roles, "teeBroker") { // demos of earlier releases have no TEE broker
 			next.Mechanism, next.Epoch, next.Epochs = market.TEE, time.Minute, 20
 		}
 	}

@@ -39,7 +39,7 @@ func (t *demoTown) channels(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	now, err := demoFollowSale(ctx, t.url, t.keys, &h)
+	record, err := demoResolveOwner(ctx, t.url, t.keys, &h)
 	if err != nil {
 		return err
 	}
@@ -48,7 +48,7 @@ func (t *demoTown) channels(ctx context.Context) error {
 		Lat: 52520, Lon: 13409, ReadingPrice: 1, Promises: filepath.Join(t.keys, "grid-meter.promises"), Logger: t.log,
 	}
 	d.Signal = demoGrid
-	if !now.sold {
+	if !record.sold {
 		d.Hour, d.Least, d.Term = 3600, 3000, time.Hour
 	}
 	sponsors, err := t.sponsors(ctx, meter, h.Owner)
@@ -91,7 +91,8 @@ func (t *demoTown) machineAccount(ctx context.Context, name string, tokens uint6
 	return client.New(t.url).Account(ctx, o.Key)
 }
 
-// sponsors returns the accounts with a device's earnings: its own before rules version 6, and then its owner's.
+// sponsors returns the accounts that may hold a device's earnings: the device's own account (before rules version 6)
+// and its owner's account.
 func (t *demoTown) sponsors(ctx context.Context, device *client.Account, owner *[32]byte) ([]*client.Account, error) {
 	if owner == nil {
 		return []*client.Account{device}, nil
@@ -122,7 +123,7 @@ func (t *demoTown) refill(ctx context.Context, buyer, sponsor *client.Account) e
 	return err
 }
 
-// channelRound spends one deposit.
+// channelRound funds the battery, buys readings until one channel's deposit is spent, and closes the channel.
 func (t *demoTown) channelRound(ctx context.Context, battery *client.Account, sponsors []*client.Account,
 	o client.ReadingOffer, deposit uint64,
 ) error {

@@ -52,7 +52,7 @@ func demoPlan(catalog *scenario.Catalog, dir, protocol string) (o lab.ClusterOpt
 		}
 		return o, validators, nil
 	}
-	// ClusterUp reports a cluster that cannot be opened.
+	// An error from Open is ignored here, because ClusterUp reports it later.
 	if c, err := deploy.Open(o.Dir, catalog); err == nil && protocol != "" && c.Resolved().Protocol != s.Protocol {
 		return o, 0, usageError{fmt.Errorf("the demo in %s runs %s; omit --protocol to resume it, or use another directory: "+
 			"edgebft portal demo %s-%[4]s --protocol %[4]s", dir, c.Resolved().Protocol, filepath.Clean(dir), protocol)}
@@ -81,7 +81,7 @@ func (v *demoValidators) set(ctx context.Context, id int, running bool) error {
 	i := slices.IndexFunc(list, func(s deploy.Status) bool { return s.Replica == id })
 	switch {
 	case i < 0:
-		return fmt.Errorf("there is no validator %d", id)
+		return fmt.Errorf("the cluster has no validator %d", id)
 	case running:
 		daemon, err := deploy.DaemonOf(v.catalog)
 		if err == nil {

@@ -24,7 +24,7 @@ const (
 	demoSpendingRetention   = 7 * 24 * time.Hour
 )
 
-// demoFarmLimits leave room for fees and restarts.
+// demoFarmLimits are the controller's spending limits, with a margin for fees and restarts.
 var demoFarmLimits = payer.Limits{
 	PerCall: 5, PerDay: 2 * demoForecastPrice * uint64(24*time.Hour/demoForecastInterval), Deposit: 100,
 }
@@ -42,7 +42,8 @@ type demoFarm struct {
 
 func (f *demoFarm) spendingDir() string { return filepath.Join(f.keys, "farm-controller.spending") }
 
-// open sets the limits only at the first start, because users may change them.
+// open prepares the controller's account and transport. It sets the spending limits only at the first start, because
+// users may change them.
 func (f *demoFarm) open(ctx context.Context) error {
 	key, err := demoKey(f.keys, "farm-controller")
 	if err != nil {
@@ -116,8 +117,8 @@ func (f *demoFarm) recycle(ctx context.Context) error {
 func (f *demoFarm) pruneSpending(now time.Time) error {
 	files, err := os.ReadDir(f.spendingDir())
 	for _, file := range files {
-		day, other := time.Parse(time.DateOnly+".jsonl", file.Name())
-		if other == nil && now.Sub(day) > demoSpendingRetention {
+		day, parseErr := time.Parse(time.DateOnly+".jsonl", file.Name())
+		if parseErr == nil && now.Sub(day) > demoSpendingRetention {
 			err = errors.Join(err, os.Remove(filepath.Join(f.spendingDir(), file.Name())))
 		}
 	}

@@ -20,10 +20,11 @@ import (
 	"github.com/edgebft/edgebft/portal/client"
 )
 
-// demoFederation is a hub and its sites. Their portals relay as in a deployment, through proxies that can be cut.
+// demoFederation is a hub and its sites. Their portals relay payments as in a real deployment, but through proxies that
+// can simulate an uplink outage.
 type demoFederation struct {
 	c     *common
-	all   *errgroup.Group
+	tasks *errgroup.Group
 	hub   *demoLedger
 	sites []*demoLedger
 }
@@ -35,7 +36,7 @@ func runDemoFederation(ctx context.Context, c *common, dir string, ledgers []*de
 		return err
 	}
 	all, ctx := errgroup.WithContext(ctx)
-	f := &demoFederation{c: c, all: all, hub: ledgers[sites], sites: ledgers[:sites]}
+	f := &demoFederation{c: c, tasks: all, hub: ledgers[sites], sites: ledgers[:sites]}
 	all.Go(func() error {
 		if err := f.start(ctx); ctx.Err() == nil {
 			return err
@@ -59,10 +60,10 @@ func (f *demoFederation) start(ctx context.Context) error {
 	return demoPart(ctx, f.sites[0].portal.Logger, "the payment through a cut uplink", f.showOutage)()
 }
 
-// startLedger returns when the ledger's portal is ready.
+// startLedger runs a ledger in the background, and returns when its portal is ready.
 func (f *demoFederation) startLedger(ctx context.Context, l *demoLedger) error {
 	ready := make(chan struct{})
-	f.all.Go(func() error { return l.run(ctx, func() { close(ready) }) })
+	f.tasks.Go(func() error { return l.run(ctx, func() { close(ready) }) })
 	select {
 	case <-ready:
 		return nil
@@ -71,7 +72,8 @@ func (f *demoFederation) startLedger(ctx context.Context, l *demoLedger) error {
 	}
 }
 
-// startSite serves the uplink only after the hub has opened the site, so that the first exchange succeeds.
+// startSite starts a site and connects it to the hub. The uplink proxy starts only after the hub has opened the site,
+// so that the first exchange succeeds.
 func (f *demoFederation) startSite(ctx context.Context, site *demoLedger) error {
 	uplink, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -85,13 +87,13 @@ func (f *demoFederation) startSite(ctx context.Context, site *demoLedger) error 
 	if err := f.open(ctx, site); err != nil {
 		return err
 	}
-	f.all.Go(demoPart(ctx, site.portal.Logger, "its uplink", func(context.Context) error {
+	f.tasks.Go(demoPart(ctx, site.portal.Logger, "its uplink", func(context.Context) error {
 		return f.serveUplink(uplink, site.portal.UplinkCut)
 	}))
 	return nil
 }
 
-// serveUplink is a proxy to the hub, which drops all connections while it is cut.
+// serveUplink runs a reverse proxy to the hub. The proxy aborts every request while cut is true.
 func (f *demoFederation) serveUplink(uplink net.Listener, cut *atomic.Bool) error {
 	hub, err := url.Parse(f.hub.url())
 	if err != nil {
@@ -109,7 +111,8 @@ func (f *demoFederation) serveUplink(uplink net.Listener, cut *atomic.Bool) erro
 	return server.Serve(uplink)
 }
 
-// open takes the steps of "portal federation join" and "open" that earlier runs have not taken.
+// open performs "portal federation join" and "portal federation open" for a site, skipping steps that an earlier run
+// completed.
 func (f *demoFederation) open(ctx context.Context, l *demoLedger) error {
 	const sponsor = "administrator-0"
 	sitePortal, hubPortal := client.New(l.url()), client.New(f.hub.url())

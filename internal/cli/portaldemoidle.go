@@ -19,7 +19,7 @@ import (
 // syncs. The period divides the epochs of the camera services, which need a tick anyway.
 const demoIdleTick = 20 * time.Second
 
-// demoTransport marks the requests of the simulated participants, which are not visitors.
+// demoTransport marks the simulated participants' requests, so that the portal does not count them as visits.
 type demoTransport struct{ http.RoundTripper }
 
 func (t demoTransport) RoundTrip(r *http.Request) (*http.Response, error) {
@@ -28,8 +28,9 @@ func (t demoTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	return t.RoundTripper.RoundTrip(r)
 }
 
-// demoPermitIdleTicks sets idle_tick_ms, unless the ledger's rules lack it or it has a value. Without it, the portal
-// ticks at the normal rate. A transaction sets it because the ledger may have been raised from older rules.
+// demoPermitIdleTicks sets the parameter idle_tick_ms, unless it is already set or the ledger's rules do not support
+// it. Without the parameter, the portal ticks at the normal rate. It is set by a transaction instead of the genesis,
+// because the ledger may have been upgraded from older rules.
 func demoPermitIdleTicks(ctx context.Context, keys, url string) error {
 	c := client.New(url)
 	var ledger struct {
@@ -43,7 +44,7 @@ func demoPermitIdleTicks(ctx context.Context, keys, url string) error {
 	if err != nil || ledger.Params.Rules < market.IdleTickMS.Since() || ledger.Params.Idle != 0 {
 		return err
 	}
-	for lead := uint64(50); ; lead *= 2 { // the demo's other transactions may overtake this one
+	for lead := uint64(50); ; lead *= 2 { // other transactions may advance the ledger past EffectiveAt first
 		change := market.ParamSet{
 			Key: market.IdleTickMS, Value: uint64(demoIdleTick.Milliseconds()), EffectiveAt: ledger.Position + lead,
 		}
@@ -55,11 +56,11 @@ func demoPermitIdleTicks(ctx context.Context, keys, url string) error {
 	}
 }
 
-// demoAdminister sends a transaction of an administrator, which administrator-1 also signs.
+// demoAdminister sends an administrative transaction from sender, co-signed by administrator-1.
 func demoAdminister(ctx context.Context, c *client.Client, keys, sender string, change market.Payload) error {
 	var op []byte
 	for _, name := range []string{sender, "administrator-1"} {
-		seed, err := seedIn(filepath.Join(keys, name+founders.KeySuffix))
+		seed, err := readSeed(filepath.Join(keys, name+founders.KeySuffix))
 		if err != nil {
 			return err
 		}

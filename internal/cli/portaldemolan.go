@@ -25,14 +25,15 @@ import (
 // demoLAN is the TLS identity of a demo that other machines can reach.
 type demoLAN struct {
 	hosts            []net.IP // the first is advertised
-	certificate, key string   // files
+	certificate, key string   // file paths
 	leaf             *x509.Certificate
 }
 
 // demoSubject marks the certificates that the demo may replace.
 const demoSubject = "edgebft demo"
 
-// lanHosts returns the addresses at which a listener on host is reachable. That of the default route comes first.
+// lanHosts returns the addresses at which a listener on host is reachable. The addresses of the interface with the
+// default route come first.
 func lanHosts(host string) (hosts []net.IP, err error) {
 	if ip := net.ParseIP(host); ip != nil && !ip.IsUnspecified() {
 		return []net.IP{ip}, nil
@@ -43,7 +44,7 @@ func lanHosts(host string) (hosts []net.IP, err error) {
 	if err != nil {
 		return nil, err
 	}
-	routes, _ := os.ReadFile("/proc/net/route") // only for the order
+	routes, _ := os.ReadFile("/proc/net/route") // optional: it only affects the order of the addresses
 	var others []net.IP
 	for _, in := range interfaces {
 		addresses, err := in.Addrs()
@@ -89,7 +90,8 @@ func (l *demoLAN) certify(dir string, now time.Time) error {
 	return nil
 }
 
-// issue writes a self-signed certificate. It is not a CA, so trusting it exposes no other site. Browsers reject Ed25519.
+// issue writes a self-signed certificate. The certificate is not a CA, so it cannot be used to impersonate other sites
+// to a user who trusts it. The key is ECDSA, because browsers reject Ed25519.
 func (l *demoLAN) issue(now time.Time) error {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {

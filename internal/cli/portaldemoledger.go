@@ -28,14 +28,15 @@ type demoLedger struct {
 	rules   rulesFlag
 	cluster lab.ClusterOptions
 	portal  portal.Options
-	// newValidators is 0 if the genesis exists.
+	// newValidators is the number of validators for a new genesis, or 0 if the genesis exists.
 	newValidators int
-	// backing is a hub's money for its sites. A hub has no participants.
+	// backing is the number of tokens with which a hub backs its sites. It is nonzero only for a hub, which runs no
+	// simulated participants.
 	backing uint64
 	urls    []string // set once the portal is ready
 }
 
-// planDemoLedger writes no file.
+// planDemoLedger configures a ledger without writing any file.
 func planDemoLedger(c *common, lan *demoLAN, dir string, flags demoFlags) (l *demoLedger, err error) {
 	l = &demoLedger{c: c, lan: lan, dir: dir, rules: flags.rules}
 	catalog := node.CatalogOf(c.own)
@@ -45,8 +46,8 @@ func planDemoLedger(c *common, lan *demoLAN, dir string, flags demoFlags) (l *de
 		Dir: filepath.Join(l.cluster.Dir, deploy.PortalName(0)), Catalog: catalog, Listen: flags.listen,
 		Logger:       slog.New(slog.NewTextHandler(c.err, &slog.HandlerOptions{Level: slog.LevelWarn})),
 		SetValidator: validators.set, IdleTick: demoIdleTick,
-		SaveEvery: 5 * time.Minute,    // after a crash, the validators supply the blocks since then
-		Reads:     1000, Streams: 100, // all clients have the same address here
+		SaveEvery: 5 * time.Minute,    // after a crash, the validators resend the unsaved blocks
+		Reads:     1000, Streams: 100, // high limits, because all clients share one address
 	}
 	return l, err
 }
@@ -76,7 +77,7 @@ func (l *demoLedger) run(ctx context.Context, onReady func()) (err error) {
 }
 
 func (l *demoLedger) serve(ctx context.Context, onReady func()) error {
-	// Devices come back when the portal does, so nothing here has to end before the rest.
+	// Devices reconnect when the portal returns, so the components can stop in any order.
 	all, ctx := errgroup.WithContext(ctx)
 	o, keys := l.portal, l.keys()
 	if l.lan.leaf != nil {
@@ -84,7 +85,7 @@ func (l *demoLedger) serve(ctx context.Context, onReady func()) error {
 	}
 	names, samples := new(demoNames), &demoSamples{keys: keys, log: o.Logger}
 	if l.backing == 0 {
-		o.MQTT, o.AccountName, o.SampleDevice = demoBrokerAddress(l.dir, l.lan.host()), names.of, samples.next
+		o.MQTT, o.AccountName, o.SampleDevice = demoBrokerAddress(l.dir, l.lan.host()), names.lookup, samples.next
 	}
 	start := func(name string, run func(context.Context) error) { all.Go(demoPart(ctx, o.Logger, name, run)) }
 	o.Ready = func(address string) {

@@ -20,23 +20,23 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// demoHouses trade energy in each slot. What they draw is negative.
+// demoHouses are the households that trade energy in each slot. Consumption is negative.
 var demoHouses = []struct {
-	expected, flowed int32 // Wh
-	price            uint32
+	expected, metered int32 // Wh
+	price             uint32
 }{{-1200, -1200, 30}, {-800, -800, 24}, {900, 900, 10}, {1500, 1000, 20}}
 
 const (
-	// demoTokens is what those of a demo begin with who pay: enough for some hours.
+	// demoTokens is the initial balance of the paying participants. It lasts for several hours.
 	demoTokens = 25_000
 	// demoSellerTokens covers a seller's fees and collateral.
 	demoSellerTokens = 1000
-	// demoRound is the time from one charge, parcel or cover to the next.
+	// demoRound is the interval between simulated charging sessions, parcels and insurance policies.
 	demoRound = 10 * time.Minute
 )
 
-// demoTown has the people of a demo who charge, trade energy, send parcels and buy cover. The registrar opens their accounts, so those of
-// the founders stay as they are for whoever tries things out.
+// demoTown holds the simulated participants that charge cars, trade energy, ship parcels and buy insurance. The
+// registrar opens new accounts for them, which leaves the genesis accounts untouched for the demo's users.
 type demoTown struct {
 	c              *common
 	lan            *demoLAN
@@ -46,7 +46,7 @@ type demoTown struct {
 	accounts       map[string]uint64
 }
 
-// demoMarkets runs them until ctx ends, if the ledger has these markets.
+// demoMarkets runs the simulated participants until ctx ends, if the ledger supports the tier 2 markets.
 func demoMarkets(ctx context.Context, c *common, lan *demoLAN, dir, keys, url string, log *slog.Logger) error {
 	t := &demoTown{c, lan, dir, keys, url, log, make(map[string]portal.User), make(map[string]uint64)}
 	err := portal.Tier2(ctx, url)
@@ -59,14 +59,14 @@ func demoMarkets(ctx context.Context, c *common, lan *demoLAN, dir, keys, url st
 	if err == nil {
 		err = t.run(ctx)
 	}
-	if err != nil && ctx.Err() == nil { // people may have changed anything, and the rest of the demo still works
+	if err != nil && ctx.Err() == nil { // not fatal: users may have changed the ledger, and the rest still works
 		log.Warn("simulation of charging, energy, parcels and insurance stopped", "error", err)
 	}
 	return nil
 }
 
 func (t *demoTown) run(ctx context.Context) error {
-	if err := t.settle(ctx); err != nil {
+	if err := t.openAccounts(ctx); err != nil {
 		return err
 	}
 	station, err := demoHardware(t.keys, "station", "garage")
@@ -74,12 +74,12 @@ func (t *demoTown) run(ctx context.Context) error {
 		return err
 	}
 	station.Title, station.Lat, station.Lon = "Charging station", 52522, 13407
-	now, err := demoFollowSale(ctx, t.url, t.keys, &station)
+	record, err := demoResolveOwner(ctx, t.url, t.keys, &station)
 	if err != nil {
 		return err
 	}
 	tariff := &market.Tariff{KwhPrice: 25, StepWh: 1, HourPrice: 60}
-	if now.sold {
+	if record.sold {
 		tariff = nil
 	}
 	all, ctx := errgroup.WithContext(ctx)
@@ -88,29 +88,29 @@ func (t *demoTown) run(ctx context.Context) error {
 	start("the energy market", (&portal.Slots{User: t.people["operator"], Schedule: street, Gate: 20 * time.Second, Floor: 5, Cap: 40, Logger: t.log}).Run)
 	for i, h := range demoHouses {
 		meter := portal.Hardware{Key: t.people[fmt.Sprint("house-", i)].Key}
-		start("a meter", (&portal.Meter{Portal: t.url, Hardware: meter, Schedule: street, Profile: portal.Fixed(h.expected, h.flowed), Price: &h.price, Logger: t.log}).Run)
+		start("a meter", (&portal.Meter{Portal: t.url, Hardware: meter, Schedule: street, Profile: portal.Fixed(h.expected, h.metered), Price: &h.price, Logger: t.log}).Run)
 	}
 	start("payment channels", t.channels)
 	start("cameras and thermometers", t.services)
-	start("parcels", t.rounds("a parcel", t.parcel))
+	start("parcels", t.everyRound("a parcel", t.shipParcel))
 	start("the charging station", (&portal.Charger{
-		Portal: t.url, Hardware: station, Tariff: tariff, Car: &usualCar,
+		Portal: t.url, Hardware: station, Tariff: tariff, Car: &defaultCar,
 		Charges: filepath.Join(t.keys, "station-charges.json"), Logger: t.log,
 		Ready: func(string) {
-			start("charging", t.rounds("a charging session", func(ctx context.Context) error { return t.charge(ctx, station.ID()) }))
-			start("insurance", t.rounds("an insurance policy", func(ctx context.Context) error { return t.cover(ctx, station.ID()) }))
+			start("charging", t.everyRound("a charging session", func(ctx context.Context) error { return t.charge(ctx, station.ID()) }))
+			start("insurance", t.everyRound("an insurance policy", func(ctx context.Context) error { return t.insure(ctx, station.ID()) }))
 		},
 	}).Run)
 	return all.Wait()
 }
 
-// settle gives everybody a key and an account.
-func (t *demoTown) settle(ctx context.Context) error {
-	registrar, err := seedIn(filepath.Join(t.keys, "registrar"+founders.KeySuffix))
+// openAccounts gives each participant a key and an account.
+func (t *demoTown) openAccounts(ctx context.Context) error {
+	registrar, err := readSeed(filepath.Join(t.keys, "registrar"+founders.KeySuffix))
 	if err != nil {
 		return err
 	}
-	cast := map[string]portal.Opening{
+	openings := map[string]portal.Opening{
 		"operator": {Role: "market_operator"}, "garage": {Tokens: 1000}, "driver": {Tokens: demoTokens},
 		"grocer": {Tokens: demoTokens}, "dairy": {}, "insurer": {Tokens: 10_000},
 	}
@@ -119,10 +119,10 @@ func (t *demoTown) settle(ctx context.Context) error {
 		if h.expected < 0 {
 			o.Tokens = demoTokens
 		}
-		cast[fmt.Sprint("house-", i)] = o
+		openings[fmt.Sprint("house-", i)] = o
 	}
-	for _, name := range slices.Sorted(maps.Keys(cast)) {
-		o := cast[name]
+	for _, name := range slices.Sorted(maps.Keys(openings)) {
+		o := openings[name]
 		o.Portal, o.Registrar = t.url, registrar
 		if o.Key, err = demoKey(t.keys, name); err != nil {
 			return err
@@ -140,12 +140,12 @@ func (t *demoTown) settle(ctx context.Context) error {
 	return nil
 }
 
-// rounds does something now and then. What fails is left to the next round.
-func (t *demoTown) rounds(what string, round func(context.Context) error) func(context.Context) error {
+// everyRound returns a task that calls round repeatedly, pausing for demoRound. Failures are only logged.
+func (t *demoTown) everyRound(activity string, round func(context.Context) error) func(context.Context) error {
 	return func(ctx context.Context) error {
 		for {
 			if err := round(ctx); err != nil && ctx.Err() == nil {
-				t.log.Warn(what+" was skipped", "reason", err)
+				t.log.Warn(activity+" was skipped", "reason", err)
 			}
 			select {
 			case <-time.After(demoRound):
@@ -156,7 +156,7 @@ func (t *demoTown) rounds(what string, round func(context.Context) error) func(c
 	}
 }
 
-// charge takes the second connector, and leaves the first one to people.
+// charge reserves and pays for one charging session. It uses connector 2, which leaves connector 1 free for users.
 func (t *demoTown) charge(ctx context.Context, station market.ID) error {
 	d := portal.Driver{User: t.people["driver"]}
 	x, err := d.Reserve(ctx, station, 2, 2000, 15*time.Minute)
@@ -166,8 +166,8 @@ func (t *demoTown) charge(ctx context.Context, station market.ID) error {
 	return err
 }
 
-// parcel is on its way for two minutes, and may get too warm.
-func (t *demoTown) parcel(ctx context.Context) error {
+// shipParcel orders, ships and receives one parcel. The trip takes two minutes and may exceed the temperature limit.
+func (t *demoTown) shipParcel(ctx context.Context) error {
 	name := fmt.Sprintf("urn:epc:id:sscc:0614141.%010d", rand.Int64N(1e10))
 	escrow := portal.Escrow{
 		User: t.people["grocer"], Parcel: name, Payee: t.accounts["dairy"], Amount: 1000, Within: demoRound,
@@ -187,14 +187,15 @@ func (t *demoTown) parcel(ctx context.Context) error {
 	return trip.Receive(ctx)
 }
 
-// cover insures the station against an overload until the next round. It is closed at once, and ends by itself.
-func (t *demoTown) cover(ctx context.Context, station market.ID) error {
+// insure insures the station against an overload until the next round. The insurer closes the policy immediately, so
+// that it expires at the end of the paid period.
+func (t *demoTown) insure(ctx context.Context, station market.ID) error {
 	insurer, garage := portal.Covers{User: t.people["insurer"]}, portal.Covers{User: t.people["garage"]}
 	x, err := insurer.Open(ctx, market.CoverOpen{Insured: t.accounts["garage"], Device: station, Unit: 1, Threshold: 25_000, Sum: 500, MinutePrice: 2})
 	if err != nil {
 		return err
 	}
-	_, unpaid := garage.Pay(ctx, x.ID, uint32(demoRound/time.Minute))
+	_, payErr := garage.Pay(ctx, x.ID, uint32(demoRound/time.Minute))
 	_, err = insurer.Close(ctx, x.ID)
-	return errors.Join(unpaid, err)
+	return errors.Join(payErr, err)
 }

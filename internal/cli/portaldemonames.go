@@ -17,7 +17,7 @@ import (
 // demoNames names the demo's accounts after their key files.
 type demoNames struct{ byAccount sync.Map }
 
-func (n *demoNames) of(account uint64) string {
+func (n *demoNames) lookup(account uint64) string {
 	found, _ := n.byAccount.Load(account)
 	name, _ := found.(string)
 	return name
@@ -36,7 +36,7 @@ func (n *demoNames) follow(ctx context.Context, keys, url string) error {
 			if !ok || known[name] {
 				continue
 			}
-			seed, err := seedIn(filepath.Join(keys, file.Name()))
+			seed, err := readSeed(filepath.Join(keys, file.Name()))
 			if err != nil {
 				continue
 			}

@@ -17,7 +17,7 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// demoUser is a founder's account on one ledger.
+// demoUser is a genesis account on one ledger.
 type demoUser struct {
 	*client.Account
 	portal *client.Client
@@ -26,7 +26,7 @@ type demoUser struct {
 }
 
 func (l *demoLedger) user(ctx context.Context, name string) (*demoUser, error) {
-	seed, err := seedIn(filepath.Join(l.keys(), name+founders.KeySuffix))
+	seed, err := readSeed(filepath.Join(l.keys(), name+founders.KeySuffix))
 	if err != nil {
 		return nil, err
 	}
@@ -72,7 +72,8 @@ func (f *demoFederation) showOutage(ctx context.Context) error {
 	return nil
 }
 
-// payWhileCut restores the uplink after a minute, unless a visitor does so first.
+// payWhileCut disconnects the first site's uplink and sends the payment. It restores the uplink after a minute, unless
+// a visitor does so first.
 func (f *demoFederation) payWhileCut(ctx context.Context, alice, bob *demoUser) error {
 	const amount = 100
 	cut := f.sites[0].portal.UplinkCut

@@ -7,10 +7,10 @@ import (
 	"time"
 )
 
-// The power of the demo's appliances, in W. Their cycles are shortened, so that a few minutes show their shapes. They
-// depend only on the time, so the grid meter shows the sum of the other devices.
+// These functions return the power of the demo's appliances, in W. The cycles are shortened, so that a chart shows
+// their shapes within minutes. The values depend only on the time, so the grid meter can compute their sum.
 
-// demoPhase returns the elapsed share of a cycle.
+// demoPhase returns the elapsed fraction of the current cycle.
 func demoPhase(now time.Time, cycle time.Duration) float64 {
 	return float64(now.UnixNano()%int64(cycle)) / float64(cycle)
 }
@@ -19,7 +19,7 @@ func demoWave(now time.Time, cycle time.Duration) float64 {
 	return math.Sin(2 * math.Pi * demoPhase(now, cycle))
 }
 
-// demoKettle shares its plug with a refrigerator.
+// demoKettle models a kettle and a refrigerator on one plug.
 func demoKettle(now time.Time) float64 {
 	watts := 70 + 15*demoWave(now, 170*time.Second)
 	if demoPhase(now, 5*time.Minute) < 0.25 {
@@ -28,7 +28,7 @@ func demoKettle(now time.Time) float64 {
 	return watts
 }
 
-// demoWasher heats, washes, rinses and spins.
+// demoWasher models a washing machine that heats, washes, rinses and spins.
 func demoWasher(now time.Time) float64 {
 	steps := []float64{1850, 1850, 260, 240, 110, 220, 480, 720}
 	return steps[int(demoPhase(now, 9*time.Minute)*float64(len(steps)))] + 60*demoWave(now, 11*time.Second)
@@ -49,7 +49,7 @@ func demoSolar(now time.Time) float64 {
 	return (3400 + 900*demoWave(now, 47*time.Minute)) * (1 - 0.7*cloud)
 }
 
-// demoGrid is negative while the street feeds in.
+// demoGrid is the street's net consumption. It is negative while the street exports power.
 func demoGrid(now time.Time) float64 {
 	return demoKettle(now) + demoWasher(now) + demoHeatPump(now) + demoBicycle(now) - demoSolar(now)
 }

@@ -30,7 +30,8 @@ type demoRecord struct {
 	sold        bool
 }
 
-// auctionTerm keeps a term that the owner has edited, and replaces the four hours that earlier releases set.
+// auctionTerm returns the device's recorded term if the owner has edited it. It returns demoTerm if the term is unset,
+// or is the four hours that earlier releases set.
 func (d demoRecord) auctionTerm() time.Duration {
 	if term := time.Duration(d.Term) * time.Millisecond; term != 0 && term != 4*time.Hour {
 		return term
@@ -38,8 +39,8 @@ func (d demoRecord) auctionTerm() time.Duration {
 	return demoTerm
 }
 
-// demoFollowSale sets h.Owner to the key of the device's current owner, or to nil if the demo lacks that key.
-func demoFollowSale(ctx context.Context, portalURL, keys string, h *portal.Hardware) (d demoRecord, err error) {
+// demoResolveOwner sets h.Owner to the key of the device's current owner, or to nil if the demo lacks that key.
+func demoResolveOwner(ctx context.Context, portalURL, keys string, h *portal.Hardware) (d demoRecord, err error) {
 	c := client.New(portalURL)
 	if err := c.Get(ctx, fmt.Sprintf("/v1/devices/%x", h.ID()), &d); err != nil {
 		if p := (*client.Problem)(nil); errors.As(err, &p) && p.Status == http.StatusNotFound {
@@ -61,15 +62,15 @@ func demoFollowSale(ctx context.Context, portalURL, keys string, h *portal.Hardw
 		if !strings.HasSuffix(f.Name(), founders.KeySuffix) {
 			continue
 		}
-		if seed, err := seedIn(filepath.Join(keys, f.Name())); err == nil && owns(seed) {
+		if seed, err := readSeed(filepath.Join(keys, f.Name())); err == nil && owns(seed) {
 			h.Owner = (*[32]byte)(&seed)
 		}
 	}
 	return d, err
 }
 
-// demoVerifierState returns the path of a verifier's state file. A demo of 306e23b5 has one file per camera. The second
-// is merged into the first, because a lost observation leaves an epoch unpaid and a lost sealed vote is fined.
+// demoVerifierState returns the path of a verifier's state file. A demo of release 0.3 has one file per camera. The
+// second is merged into the first, because a lost observation leaves an epoch unpaid and a lost sealed vote is fined.
 func demoVerifierState(keys, name string) (string, error) {
 	first, second := filepath.Join(keys, name+"-camera-0.json"), filepath.Join(keys, name+"-camera-1.json")
 	if _, err := os.Stat(second); errors.Is(err, fs.ErrNotExist) {
@@ -97,7 +98,8 @@ func demoVerifierState(keys, name string) (string, error) {
 	return first, os.Remove(second)
 }
 
-// demoPortFile stores the broker's port. Descriptions name it, and the demo cannot update that of a sold device.
+// demoPortFile stores the broker's port across runs. Device descriptions contain the port, and the demo cannot update
+// the description of a sold device.
 const demoPortFile = "mqtt-port"
 
 // demoBrokerAddress returns the listen address of the last run if it is free, and otherwise any port.

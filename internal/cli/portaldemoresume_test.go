@@ -30,9 +30,9 @@ func TestDemoAuctionsSellAMonth(t *testing.T) {
 		require.Equal(t, hours, demoRecord{Term: recorded * 3_600_000}.auctionTerm().Hours())
 	}
 	for _, x := range demoDevices {
-		require.GreaterOrEqual(t, 4*x.least, 720*x.hour, x.title)
+		require.GreaterOrEqual(t, 4*x.minPrice, 720*x.hourPrice, x.title)
 	}
 	for _, x := range append(demoSensors, demoCityCamera) {
-		require.GreaterOrEqual(t, 4*x.least, 720*x.hour, x.title)
+		require.GreaterOrEqual(t, 4*x.minPrice, 720*x.hourPrice, x.title)
 	}
 }

@@ -41,14 +41,14 @@ func (s *demoSamples) next() (certificate []byte, key [32]byte) {
 }
 
 func (s *demoSamples) run(ctx context.Context, url string) error {
-	if rules, err := ledgerRules(ctx, url); err == nil && rules < 5 { // no device certificates
+	if rules, err := ledgerRules(ctx, url); err == nil && rules < 5 { // these rules lack device certificates
 		return nil
 	}
 	var plugs errgroup.Group
 	defer func() { _ = plugs.Wait() }() // demoPart logs their errors
 	for i := range demoMaxSamples {
 		name := fmt.Sprint("sample-", i)
-		h, err := demoHardware(s.keys, name, "maker") // demoFollowSale finds the real owner
+		h, err := demoHardware(s.keys, name, "maker") // demoResolveOwner finds the real owner
 		if err == nil {
 			err = s.offer(ctx, url, &h)
 		}
@@ -56,7 +56,7 @@ func (s *demoSamples) run(ctx context.Context, url string) error {
 			return err
 		}
 		plugs.Go(demoPart(ctx, s.log, name, func(ctx context.Context) error {
-			if h.Owner == nil { // that key is in a browser, so the plug needs an account to deliver auction keys
+			if h.Owner == nil { // the owner's key is in a browser, so the plug needs an account to deliver access keys
 				if _, err := (&demoTown{keys: s.keys, url: url}).machineAccount(ctx, name, demoFeeReserve); err != nil {
 					return err
 				}
@@ -67,12 +67,12 @@ func (s *demoSamples) run(ctx context.Context, url string) error {
 	return nil
 }
 
-// offer returns when the plug is registered. It retries while the portal is unavailable.
+// offer certifies a plug, and waits until a visitor registers it. It retries while the portal is unavailable.
 func (s *demoSamples) offer(ctx context.Context, url string, h *portal.Hardware) error {
 	defer s.offered.Store(nil)
 	maker := portal.Maker{User: portal.User{Portal: url, Key: *h.Maker}}
 	for {
-		record, err := demoFollowSale(ctx, url, s.keys, h)
+		record, err := demoResolveOwner(ctx, url, s.keys, h)
 		if record.sold || err == nil && record.Owner != 0 {
 			return err
 		}

@@ -12,8 +12,8 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// The classes and the capability are those of the trial's vocabulary. These models have their own maker, so that
-// "portal device" needs no --model with the maker of the plugs.
+// The class and capability numbers come from the vocabulary of founders.Trial. These models have a separate maker, so
+// that the plugs' maker keeps a single model and "portal device" works without --model.
 var (
 	demoThermometer = &market.ModelPut{Model: market.ID{0xde, 2}, Class: 2, Caps: 1 << 2}
 	demoCamera      = &market.ModelPut{Model: market.ID{0xde, 3}, Class: 3}
@@ -21,11 +21,11 @@ var (
 
 // demoSensor is a thermometer, or a camera that counts people. Its readings oscillate around a mean.
 type demoSensor struct {
-	key, title, owner string
-	model             *market.ModelPut
-	lat, lon          int32
-	least, hour       uint64
-	mean, amplitude   float64
+	key, title, owner   string
+	model               *market.ModelPut
+	lat, lon            int32
+	minPrice, hourPrice uint64
+	mean, amplitude     float64
 }
 
 var demoSensors = []demoSensor{
@@ -54,7 +54,7 @@ func (t *demoTown) sensor(ctx context.Context, x *demoSensor, maker [32]byte, re
 	if err != nil {
 		return err
 	}
-	now, err := demoFollowSale(ctx, t.url, t.keys, &h)
+	record, err := demoResolveOwner(ctx, t.url, t.keys, &h)
 	if err != nil {
 		return err
 	}
@@ -65,9 +65,9 @@ func (t *demoTown) sensor(ctx context.Context, x *demoSensor, maker [32]byte, re
 	if x.model == demoCamera {
 		d.Quantity, d.Unit = "People in view", "people"
 	}
-	if !now.sold {
-		d.Least, d.Hour = x.least, x.hour
-		d.Term = now.auctionTerm()
+	if !record.sold {
+		d.Least, d.Hour = x.minPrice, x.hourPrice
+		d.Term = record.auctionTerm()
 	}
 	return d.Run(ctx)
 }

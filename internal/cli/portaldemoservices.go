@@ -28,7 +28,8 @@ type demoParty struct {
 	account *client.Account
 }
 
-// demoFirstOrg is the first of the parties' organisations. Each has its own, because voters must be independent.
+// demoFirstOrg is the first party's organisation number. Each party has its own organisation, because voters must be
+// independent.
 const demoFirstOrg = 1001
 
 // services runs the cameras and thermometers, the weather station, the providers and the verifiers.
@@ -65,28 +66,28 @@ func (t *demoTown) services(ctx context.Context) error {
 	var all errgroup.Group
 	start := func(name string, run func(context.Context) error) { all.Go(demoPart(ctx, t.log, name, run)) }
 	start("the weather station", func(ctx context.Context) error { return t.weather(ctx, maker.Key) })
-	story := &demoCameraStory{client: city, auditor: auditor.Key, log: t.log}
+	scenario := &demoCameraScenario{client: city, auditor: auditor.Key, log: t.log}
 	if hires {
-		start("the city's camera service", story.run)
+		start("the city's camera service", scenario.run)
 	}
 	// A provider offers its own camera for hire, and operates the cameras of the other users.
 	serve := func(x *demoSensor, device market.ID) {
 		if x.owner == city.name && !hires {
-			story.device = device
-			start("the city's camera service", story.run)
+			scenario.device = device
+			start("the city's camera service", scenario.run)
 		}
-		operators, inStory := providers, x.owner == city.name
+		operators, inScenario := providers, x.owner == city.name
 		if i := slices.IndexFunc(providers, func(p *demoParty) bool { return p.name == x.owner }); i >= 0 {
-			operators, inStory = providers[i:i+1], true
+			operators, inScenario = providers[i:i+1], true
 		}
 		for _, p := range operators {
-			camera := portal.SimulatedCamera(demoLines)
-			if inStory {
-				camera = story.camera(p.account.Number)
+			camera := portal.SimulatedCamera(demoResolution)
+			if inScenario {
+				camera = scenario.camera(p.account.Number)
 			}
 			start(p.name, (&portal.Provider{
 				Portal: t.url, Key: p.Key, Device: device, Price: p.price, MaxStake: 2 * p.tokens,
-				Resolution: demoLines, Camera: camera, Logger: t.log,
+				Resolution: demoResolution, Camera: camera, Logger: t.log,
 			}).Run)
 		}
 	}
@@ -117,7 +118,7 @@ func ledgerRules(ctx context.Context, url string) (int64, error) {
 	return rules, err
 }
 
-// sensorsFor returns the demo's sensors, and whether the ledger's rules can hire cameras.
+// sensorsFor returns the demo's sensors, and whether the ledger's rules support hiring cameras.
 func (t *demoTown) sensorsFor(ctx context.Context) (sensors []demoSensor, hires bool, err error) {
 	rules, err := ledgerRules(ctx, t.url)
 	if err != nil {
@@ -130,7 +131,8 @@ func (t *demoTown) sensorsFor(ctx context.Context) (sensors []demoSensor, hires 
 	return sensors, hires, nil
 }
 
-// admitParty gives a party its key, account and tokens, and a voter its stake, unless an earlier run did.
+// admitParty creates a party's key and funded account, and deposits a voter's stake. It skips the steps that an earlier
+// run completed.
 func (t *demoTown) admitParty(ctx context.Context, p *demoParty, org uint32) (err error) {
 	o := portal.Opening{Portal: t.url, Tokens: p.tokens}
 	if o.Registrar, err = demoKey(t.keys, "registrar"); err != nil {

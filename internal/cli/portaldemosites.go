@@ -16,9 +16,9 @@ import (
 )
 
 const (
-	// demoSitesFile stores the number of sites, for which the hub's genesis has the backing.
+	// demoSitesFile stores the number of sites. The hub's genesis has the backing for exactly that many.
 	demoSitesFile = "sites"
-	// demoSupply is the money of founders.Trial.
+	// demoSupply is the total token supply of a genesis from founders.Trial.
 	demoSupply = 1_000_000
 )
 
@@ -87,7 +87,7 @@ func planDemoLedgers(c *common, lan *demoLAN, dir string, flags demoFlags) ([]*d
 	return ledgers, nil
 }
 
-// consecutivePorts returns n addresses. If the first has port 0, all do.
+// consecutivePorts returns n addresses with consecutive ports. If the first port is 0 (any free port), all are 0.
 func consecutivePorts(first string, n int) (addresses []string, err error) {
 	host, text, _ := net.SplitHostPort(first)
 	port, err := strconv.Atoi(text)

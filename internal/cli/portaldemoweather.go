@@ -37,10 +37,10 @@ func (t *demoTown) weather(ctx context.Context, maker [32]byte) error {
 	if err != nil {
 		return err
 	}
-	if _, err := demoFollowSale(ctx, t.url, t.keys, &h); err != nil {
+	if _, err := demoResolveOwner(ctx, t.url, t.keys, &h); err != nil {
 		return err
 	}
-	upstream, err := net.Listen("tcp", "127.0.0.1:0") // also with --lan, where it would bypass the payment
+	upstream, err := net.Listen("tcp", "127.0.0.1:0") // loopback even with --lan: direct calls would bypass payment
 	if err != nil {
 		return err
 	}

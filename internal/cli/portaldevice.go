@@ -22,21 +22,21 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// portalURL is the flag that all programs have which use a portal.
-func portalURL(f *pflag.FlagSet, into *string) {
+// portalFlags adds --portal and --max-fee, which all portal clients share.
+func portalFlags(f *pflag.FlagSet, into *string) {
 	*into = "http://127.0.0.1:8080"
 	f.Var((*portalsFlag)(into), "portal", "portal URL, or several separated by commas for failover")
-	f.Var(mostFee(portal.MostFee), "max-fee", "maximum fee per transaction, regardless of the fee that the portal quotes")
+	f.Var(maxFeeFlag(portal.MostFee), "max-fee", "maximum fee per transaction, regardless of the fee that the portal quotes")
 	alias(f, "max-fee", "most-fee")
 }
 
-// mostFee is the flag for what transactions may cost.
-type mostFee uint32
+// maxFeeFlag is the value of --max-fee. Setting it changes the process-wide limit on the fee per transaction.
+type maxFeeFlag uint32
 
-func (v mostFee) String() string { return strconv.FormatUint(uint64(v), 10) }
-func (mostFee) Type() string     { return "tokens" }
+func (v maxFeeFlag) String() string { return strconv.FormatUint(uint64(v), 10) }
+func (maxFeeFlag) Type() string     { return "tokens" }
 
-func (mostFee) Set(s string) error {
+func (maxFeeFlag) Set(s string) error {
 	fee, err := strconv.ParseUint(s, 10, 32)
 	if err != nil {
 		return errors.New("expected a number of tokens")
@@ -67,7 +67,7 @@ apply to one run. See docs/marketplace/paid-calls.md.`,
   edgebft portal device station.key --owner alice.key --listen :8443 --upstream http://127.0.0.1:8000 --route /forecast=2`,
 	}
 	f := cmd.Flags()
-	portalURL(f, &d.Portal)
+	portalFlags(f, &d.Portal)
 	hardware := hardwareFlags(f)
 	f.Uint64Var(&d.Hour, "hour-price", 0, "price per hour of access; 0 keeps the current price")
 	f.BoolVar(&d.StopHourly, "stop-hourly", false, "stop selling by the hour; access that was bought continues")
@@ -109,12 +109,13 @@ apply to one run. See docs/marketplace/paid-calls.md.`,
 		d.Ready = func(id market.ID) { _ = c.result(fields{"device": fmt.Sprintf("%x", id)}, "%x\n", id) }
 		ctx, stop := signal.NotifyContext(cmd.Context(), os.Interrupt, syscall.SIGTERM)
 		defer stop()
-		return served(d.Run(ctx))
+		return portalExitError(d.Run(ctx))
 	}
 	return cmd
 }
 
-// hardwareFlags are those of all programs that speak for a device. What it returns reads them, and the file with the device's key.
+// hardwareFlags adds the flags shared by all commands that act for a device. The returned function reads these flags
+// and the device's private key file.
 func hardwareFlags(f *pflag.FlagSet) func(ctx context.Context, key string) (portal.Hardware, error) {
 	var maker, owner, model, title string
 	var lat, lon float64
@@ -127,7 +128,7 @@ func hardwareFlags(f *pflag.FlagSet) func(ctx context.Context, key string) (port
 	f.Float64Var(&lat, "lat", 0, "latitude in degrees; the ledger stores three decimal places")
 	f.Float64Var(&lon, "lon", 0, "longitude in degrees")
 	return func(ctx context.Context, key string) (h portal.Hardware, err error) {
-		if h.Key, err = seedIn(key); err != nil {
+		if h.Key, err = readSeed(key); err != nil {
 			return h, err
 		}
 		for _, x := range []struct {
@@ -137,7 +138,7 @@ func hardwareFlags(f *pflag.FlagSet) func(ctx context.Context, key string) (port
 			if x.file == "" {
 				continue
 			}
-			seed, err := seedIn(x.file)
+			seed, err := readSeed(x.file)
 			if err != nil {
 				return h, err
 			}
@@ -147,7 +148,7 @@ func hardwareFlags(f *pflag.FlagSet) func(ctx context.Context, key string) (port
 			if maker != "" || model != "" {
 				return h, usageError{errors.New("--certificate already names maker and model: omit --maker and --model")}
 			}
-			if h.Certificate, err = certificateIn(*certificate); err != nil {
+			if h.Certificate, err = readCertificate(*certificate); err != nil {
 				return h, usageError{err}
 			}
 		}
@@ -169,7 +170,7 @@ func hardwareFlags(f *pflag.FlagSet) func(ctx context.Context, key string) (port
 	}
 }
 
-func seedIn(file string) ([32]byte, error) {
+func readSeed(file string) ([32]byte, error) {
 	seed, err := founders.ReadSeed(file)
-	return seed, served(err)
+	return seed, portalExitError(err)
 }

@@ -21,42 +21,43 @@ import (
 	"github.com/edgebft/edgebft/portal/client"
 )
 
-// guestsFile is where earlier versions remembered whose invitations were used: in the directory that they were started in.
-const guestsFile = "edgebft-guests.json"
+// legacyInvitationsFile is the file in the working directory in which earlier releases recorded redeemed invitations.
+const legacyInvitationsFile = "edgebft-guests.json"
 
-// guestsOf returns the file that remembers whose invitations a registrar let in. It lies beside the key file, so that it is found wherever the
-// program is started: another one would take the same invitations again. What an earlier version left is used where it is, by a link.
-func guestsOf(key, left string) (string, error) {
-	key, err := place(key)
+// redeemedInvitationsFile returns the path of the file that records a registrar's redeemed invitations. The file is
+// next to the key file, so that it is found from any working directory; with a different file, invitations could be
+// redeemed again. An existing legacy file stays in place, and a symbolic link next to the key points to it.
+func redeemedInvitationsFile(key, legacy string) (string, error) {
+	key, err := realPath(key)
 	if err != nil {
 		return "", err
 	}
 	path := strings.TrimSuffix(key, founders.KeySuffix) + "-guests.json"
 	if _, err := os.Lstat(path); errors.Is(err, fs.ErrNotExist) {
-		left, err := place(left)
+		legacy, err := realPath(legacy)
 		if errors.Is(err, fs.ErrNotExist) {
 			return path, nil
 		}
 		if err != nil {
 			return "", err
 		}
-		link, err := filepath.Rel(filepath.Dir(path), left)
+		link, err := filepath.Rel(filepath.Dir(path), legacy)
 		if err == nil {
 			err = os.Symlink(link, path)
 		}
-		if err != nil { // nothing can be written beside the key
-			return left, nil
+		if err != nil { // the key's directory is not writable
+			return legacy, nil
 		}
 	}
-	guests, err := place(path) // the file is replaced at each change, and the link must not be
+	target, err := realPath(path) // each update replaces the file, which must not overwrite the link
 	if err != nil {
 		return "", fmt.Errorf("%s points to the file of used invitations, which is missing; restore it or pass its path with --guests: %w", path, err)
 	}
-	return guests, nil
+	return target, nil
 }
 
-// place is where a file lies that links may lead to.
-func place(path string) (string, error) {
+// realPath returns the absolute path of a file, with symbolic links resolved.
+func realPath(path string) (string, error) {
 	path, err := filepath.Abs(path)
 	if err != nil {
 		return "", err
@@ -74,15 +75,15 @@ it.`,
 		Example: "  edgebft portal invite --key shop/keys/registrar.key --tokens 1200 --for 168h",
 	}
 	f := cmd.Flags()
-	portalURL(f, &r.Portal)
-	key := f.String("key", keyFile, "private key file of a registrar's account")
+	portalFlags(f, &r.Portal)
+	key := f.String("key", defaultKeyFile, "private key file of a registrar's account")
 	tokens := f.Uint64("tokens", 0, "initial balance, paid from the registrar's account")
-	lasts := f.Duration("for", 7*24*time.Hour, "validity period of the invitation")
+	validity := f.Duration("for", 7*24*time.Hour, "validity period of the invitation")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) (err error) {
-		if *lasts <= 0 {
-			return usageError{fmt.Errorf("--for: an invitation valid for %v would already have expired", *lasts)}
+		if *validity <= 0 {
+			return usageError{fmt.Errorf("--for: an invitation valid for %v would already have expired", *validity)}
 		}
-		if r.Key, err = seedIn(*key); err != nil {
+		if r.Key, err = readSeed(*key); err != nil {
 			return err
 		}
 		api := client.New(r.Portal)
@@ -90,7 +91,7 @@ it.`,
 			return err
 		}
 		r.Portal = api.URL() // the link must name a portal that responds
-		code, err := r.Invitation(cmd.Context(), *lasts, *tokens)
+		code, err := r.Invitation(cmd.Context(), *validity, *tokens)
 		if err == nil {
 			link := invitationLink(r.Portal, code)
 			err = c.result(fields{"link": link, "invitation": code, "tokens": fmt.Sprint(*tokens)}, "%s\n", link)
@@ -100,7 +101,7 @@ it.`,
 	return cmd
 }
 
-// invitationLink has the code behind #, where no browser sends it to a server.
+// invitationLink puts the invitation code in the URL's fragment, which browsers do not send to servers.
 func invitationLink(url, code string) string {
 	return strings.TrimSuffix(url, "/") + "/wallet#invitation=" + code
 }
@@ -115,15 +116,15 @@ after a restart.`,
 		Example: "  edgebft portal enrol --key shop/keys/registrar.key",
 	}
 	f := cmd.Flags()
-	portalURL(f, &r.Portal)
-	key := f.String("key", keyFile, "private key file of a registrar's account")
+	portalFlags(f, &r.Portal)
+	key := f.String("key", defaultKeyFile, "private key file of a registrar's account")
 	f.StringVar(&r.Guests, "guests", "", "file that records this registrar's redeemed invitations; if it is lost, they can be redeemed again (default: next to the key file)")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) (err error) {
-		if r.Key, err = seedIn(*key); err != nil {
+		if r.Key, err = readSeed(*key); err != nil {
 			return err
 		}
 		if r.Guests == "" {
-			if r.Guests, err = guestsOf(*key, guestsFile); err != nil {
+			if r.Guests, err = redeemedInvitationsFile(*key, legacyInvitationsFile); err != nil {
 				return err
 			}
 		}
@@ -134,7 +135,7 @@ after a restart.`,
 		}
 		ctx, stop := signal.NotifyContext(cmd.Context(), os.Interrupt, syscall.SIGTERM)
 		defer stop()
-		return served(r.Run(ctx))
+		return portalExitError(r.Run(ctx))
 	}
 	return cmd
 }

@@ -36,7 +36,7 @@ func featureNumber(text string) (uint16, error) {
 	return uint16(n), nil
 }
 
-// featureDuration returns 0 for "forever".
+// featureDuration parses the value of --for. It returns 0 for "forever".
 func featureDuration(text string) (time.Duration, error) {
 	d, err := time.ParseDuration(text)
 	if text != "forever" && (err != nil || d < time.Second) {
@@ -58,7 +58,7 @@ when the period that the owner already has ends.`,
 	}
 	cmd.Flags().Uint64Var(&terms.Price, "price", 0, "tokens that the owner pays you")
 	period := cmd.Flags().String("for", "", "period for which the feature is unlocked, such as 720h, or forever")
-	needs(cmd, "price", "for")
+	requireFlags(cmd, "price", "for")
 	return asUser(cmd, &maker, mustFinish(func(ctx context.Context, args []string) (err error) {
 		if terms.Feature, err = featureNumber(args[1]); err != nil {
 			return err

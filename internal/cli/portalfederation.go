@@ -41,10 +41,10 @@ func chainArgument(text string) (uint32, error) {
 	return uint32(n), nil
 }
 
-// onPortal makes a command read from --portal.
+// onPortal adds the portal flags to cmd, and makes it call run with a client of that portal.
 func onPortal(cmd *cobra.Command, run func(context.Context, *client.Client, []string) error) *cobra.Command {
 	var url string
-	portalURL(cmd.Flags(), &url)
+	portalFlags(cmd.Flags(), &url)
 	return untilInterrupted(cmd, mustFinish(func(ctx context.Context, args []string) error {
 		return run(ctx, client.New(url), args)
 	}))
@@ -72,7 +72,7 @@ account has that key. While an uplink is down, the payment waits and cannot be c
 	}
 	chain := cmd.Flags().String("chain", "", `chain id of the recipient's ledger, which "federation status" prints there`)
 	recipient := cmd.Flags().String("to", "", `public key of the recipient, which "account show" prints there`)
-	needs(cmd, "chain", "to")
+	requireFlags(cmd, "chain", "to")
 	return asUser(cmd, &u, mustFinish(func(ctx context.Context, args []string) error {
 		amount, errAmount := positiveArgument(args[0], "amount")
 		to, errChain := chainArgument(*chain)
@@ -105,7 +105,7 @@ func federationPaymentsCommand(c *common) *cobra.Command {
   received     the tokens were credited to this account`,
 		Example: "  edgebft portal federation payments --key alice.key",
 	}
-	key := cmd.Flags().String("key", keyFile, "private key file of your account; not needed with ACCOUNT")
+	key := cmd.Flags().String("key", defaultKeyFile, "private key file of your account; not needed with ACCOUNT")
 	return onPortal(cmd, func(ctx context.Context, portal *client.Client, args []string) error {
 		account, err := accountArgument(ctx, portal, args, *key)
 		if err != nil {
@@ -129,7 +129,7 @@ func accountArgument(ctx context.Context, portal *client.Client, args []string, 
 	if len(args) > 0 {
 		return positiveArgument(args[0], "account number")
 	}
-	seed, err := seedIn(key)
+	seed, err := readSeed(key)
 	if err != nil {
 		return 0, err
 	}

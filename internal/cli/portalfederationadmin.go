@@ -26,7 +26,7 @@ func fingerprintFlag(cmd *cobra.Command, owner string) *string {
 		"fingerprint that the "+owner+`'s operator reads from "federation status"`)
 }
 
-// submitTerms shows each administrator what they sign.
+// submitTerms prints the terms for the signing administrator, and submits them.
 func (a *approval) submitTerms(ctx context.Context, t *market.SiteOpen, done string) error {
 	if !a.quiet {
 		fmt.Fprintf(a.err, "terms: hub %d backs site %d with %d tokens\n", t.Hub, t.Site, t.Backing)
@@ -42,7 +42,7 @@ The hub's administrators then run "open". A site can join a given hub only once.
 		Example: "  edgebft portal federation join https://hub.example:8443 --fingerprint $HUB --key administrator-0.key",
 	}
 	a, fingerprint := &approval{common: c}, fingerprintFlag(cmd, "hub")
-	needs(cmd, "fingerprint")
+	requireFlags(cmd, "fingerprint")
 	return asAdministrator(cmd, a, func(ctx context.Context, args []string) error {
 		hub, err := portalURLs("HUB", args)
 		if err != nil {
@@ -85,7 +85,7 @@ tokens of the site.`,
 	}
 	a, fingerprint := &approval{common: c}, fingerprintFlag(cmd, "site")
 	backing := cmd.Flags().String("backing", "", "tokens that you agree to pay; must equal the site's supply")
-	needs(cmd, "fingerprint", "backing")
+	requireFlags(cmd, "fingerprint", "backing")
 	return asAdministrator(cmd, a, func(ctx context.Context, args []string) error {
 		agreed, err := positiveArgument(*backing, "backing")
 		if err != nil {
@@ -158,7 +158,7 @@ func federationPayoutCommand(c *common) *cobra.Command {
 	}
 	chain := cmd.Flags().String("chain", "", "chain id of the peer")
 	recipient := cmd.Flags().String("to", "", "number of the recipient's account on this ledger")
-	needs(cmd, "chain", "to")
+	requireFlags(cmd, "chain", "to")
 	a := &approval{common: c}
 	return asAdministrator(cmd, a, func(ctx context.Context, args []string) error {
 		amount, errAmount := positiveArgument(args[0], "amount")

@@ -30,12 +30,12 @@ func portalFirmwareCommand(c *common) *cobra.Command {
 	return cmd
 }
 
-// registeredDevice accepts a device's ID, public key or key file.
+// registeredDevice looks up a device by its ID, public key or key file.
 func registeredDevice(ctx context.Context, url, text string) (*software.Device, error) {
 	if id, err := portal.ParseID(text); err == nil {
 		return software.DeviceByID(ctx, client.New(url), id)
 	}
-	key, err := publicKeyIn(text)
+	key, err := resolvePublicKey(text)
 	if errors.Is(err, fs.ErrNotExist) {
 		err = fmt.Errorf("%q is neither a device ID of 32 hexadecimal digits nor a key file", text)
 	}
@@ -49,7 +49,7 @@ func registeredDevice(ctx context.Context, url, text string) (*software.Device, 
 func onRegisteredDevice(cmd *cobra.Command, run func(context.Context, *software.Device, []string) error,
 ) *cobra.Command {
 	var url string
-	portalURL(cmd.Flags(), &url)
+	portalFlags(cmd.Flags(), &url)
 	return untilInterrupted(cmd, mustFinish(func(ctx context.Context, args []string) error {
 		d, err := registeredDevice(ctx, url, args[0])
 		if err != nil {
@@ -70,7 +70,7 @@ func checkImageName(file string) error {
 	case !info.Mode().IsRegular():
 		return usageError{fmt.Errorf("%s is not a regular file: name the image's file", file)}
 	case info.Size() <= maxKeyFileBytes:
-		text, _ := os.ReadFile(file) // seedIn would reject a key that others can read
+		text, _ := os.ReadFile(file) // readSeed would reject a key that others can read
 		if new(strict.Key).ParseScalar(strings.TrimSpace(string(text))) == nil {
 			return usageError{fmt.Errorf("%s is a private key: name the image's file", file)}
 		}
@@ -89,13 +89,13 @@ any web server. The release replaces all earlier releases for the model. Rerunni
 	}
 	model := cmd.Flags().String("model", "", "name or ID of the model")
 	cmd.Flags().Uint32Var(&p.Version, "version", 0, "number of the release, above all earlier numbers")
-	needs(cmd, "model", "version")
+	requireFlags(cmd, "model", "version")
 	return asUser(cmd, &m.User, mustFinish(func(ctx context.Context, args []string) (err error) {
 		p.File, p.Dir = args[0], args[1]
 		if err := checkImageName(p.File); err != nil {
 			return err
 		}
-		if *model == "" { // the default would come from a list that has no proof
+		if *model == "" { // a default model would come from a list that the client cannot verify
 			return usageError{errors.New("--model is empty: give the name or ID of the model")}
 		}
 		if p.Model, err = m.Model(ctx, *model); err != nil {
@@ -120,7 +120,7 @@ needs no update.`,
 	}
 	source := cmd.Flags().String("from", "", "URL or path of the maker's directory of releases, or of a mirror")
 	installed := cmd.Flags().Uint32("installed", 0, "version that the device runs; if omitted, the last confirmed one")
-	needs(cmd, "from")
+	requireFlags(cmd, "from")
 	return onRegisteredDevice(cmd, func(ctx context.Context, d *software.Device, args []string) error {
 		if err := checkImageName(args[1]); err != nil {
 			return err
@@ -159,7 +159,7 @@ The device needs an account, which "portal register" opens. Rerunning the comman
 		Example: "  edgebft portal firmware confirm plug.key update.bin",
 	}
 	return onRegisteredDevice(cmd, func(ctx context.Context, d *software.Device, args []string) error {
-		key, err := seedIn(args[0])
+		key, err := readSeed(args[0])
 		if err != nil {
 			return fmt.Errorf("confirming needs the device's private key file: %w", err)
 		}

@@ -17,15 +17,15 @@ import (
 func TestFirmwareAndFeatureManual(t *testing.T) {
 	testenv.Campaign(t)
 	if testing.Short() {
-		t.Skip("its goroutines are in other processes")
+		t.Skip("runs other processes, which the race detector does not see; run without -short")
 	}
 	text, err := os.ReadFile("../../docs/marketplace/firmware.md")
 	require.NoError(t, err)
-	calls := inBlocks.FindAllString(string(text), -1)
+	calls := commandLine.FindAllString(string(text), -1)
 	require.Len(t, calls, 10)
 	x := &terminals{t, t.TempDir()}
 	require.NoError(t, os.WriteFile(filepath.Join(x.dir, "p100.bin"), []byte("image"), 0o600))
-	url := x.until(x.start(words("portal demo shop --listen 127.0.0.1:0")), "http")
+	url := x.awaitLine(x.start(words("portal demo shop --listen 127.0.0.1:0")), "http")
 	run := func(code int, call, want string) {
 		args := words("portal " + strings.TrimPrefix(call, "edgebft portal ") + " --portal " + url)
 		cmd := testenv.Command(t, binary(t), args...)

@@ -29,7 +29,7 @@ period triggers the full payout. You must trust the device, anyone who holds its
 	f.Uint64Var(&terms.Sum, "sum", 0, "payout amount")
 	f.Uint64Var(&terms.MinutePrice, "minute-price", 0, "premium per minute")
 	f.Uint64Var(&terms.Gateway, "gateway", 0, "the device's appointed gateway account, if its readings also count")
-	needs(open, "insured", "threshold", "sum", "minute-price")
+	requireFlags(open, "insured", "threshold", "sum", "minute-price")
 	asUser(open, &u.User, onCover(c, func(ctx context.Context, device market.ID) (portal.Cover, error) {
 		terms.Device = device
 		x, err := u.Open(ctx, terms)
@@ -40,14 +40,14 @@ period triggers the full payout. You must trust the device, anyone who holds its
 	}))
 
 	show := &cobra.Command{Use: "show COVER", Short: "show a policy's terms and paid period", Args: cobra.ExactArgs(1)}
-	portalURL(show.Flags(), &u.Portal)
+	portalFlags(show.Flags(), &u.Portal)
 	untilInterrupted(show, onCover(c, u.Show))
 
 	pay := &cobra.Command{Use: "pay COVER", Short: "prepay the premium, starting now or extending the paid period", Args: cobra.ExactArgs(1)}
-	pay.Long = `Prepays the premium. Under rules version 5, if the device has 128 or more paid policies, its owner is
-also paid hold_price (1 token by default) per hour.`
+	pay.Long = `Prepays the premium. If the device has 128 or more paid policies, its owner is also paid
+hold_price (1 token by default) per hour.`
 	minutes := pay.Flags().Uint32("minutes", 0, "number of minutes to pay for")
-	needs(pay, "minutes")
+	requireFlags(pay, "minutes")
 	asUser(pay, &u.User, onCover(c, func(ctx context.Context, cover market.ID) (portal.Cover, error) { return u.Pay(ctx, cover, *minutes) }))
 
 	end := &cobra.Command{Use: "close COVER", Short: "stop accepting premiums and reclaim the locked payout when the paid period ends", Args: cobra.ExactArgs(1)}
@@ -60,7 +60,7 @@ key; the device needs its own account ("portal account open").`,
 		Example: "  edgebft portal cover report --key sensor.key --value 120",
 	}
 	value, unit := report.Flags().Int64("value", 0, "measured value"), report.Flags().Uint16("unit", 1, "unit number of the reading, as listed at /v1/vocabulary")
-	needs(report, "value")
+	requireFlags(report, "value")
 	asUser(report, &u.User, func(ctx context.Context, _ []string) error {
 		number, err := u.Report(ctx, *value, *unit)
 		if err != nil {

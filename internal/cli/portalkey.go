@@ -13,20 +13,20 @@ import (
 	"github.com/edgebft/edgebft/portal"
 )
 
-// keyFile is the file of a key if none is given.
-const keyFile = "edgebft.key"
+// defaultKeyFile is the private key file if the command line names none.
+const defaultKeyFile = "edgebft.key"
 
 func portalKeyCommand(c *common) *cobra.Command {
 	cmd := &cobra.Command{Use: "key", Short: "manage the private keys of users, devices and validators"}
 	path := func(args []string) string {
 		if len(args) == 0 {
-			return keyFile
+			return defaultKeyFile
 		}
 		return args[0]
 	}
 	create := &cobra.Command{
 		Use: "new [FILE]", Short: "generate a private key and print the public key", Args: cobra.MaximumNArgs(1),
-		Long: `Writes a random 32-byte seed to a new file that only you can read (default: ` + keyFile + `) and prints the public key.
+		Long: `Writes a random 32-byte seed to a new file that only you can read (default: ` + defaultKeyFile + `) and prints the public key.
 Anyone who has the file controls the account, and a lost key cannot be recovered. Keep a secure backup.`,
 		Example: "  edgebft portal key new north.key",
 		RunE:    func(_ *cobra.Command, args []string) error { return lab.KeyNew(c.io(), path(args)) },
@@ -49,7 +49,7 @@ func keyReplaceCommand(c *common) *cobra.Command {
 		Use: "replace DEVICE NEWKEY", Short: "replace the key of a device that you own", Args: cobra.ExactArgs(2),
 		Long: `Gives a device the private key in the file NEWKEY, which is generated if it does not exist. Copies of the
 old key, which the maker and former owners may have, no longer authenticate the device. The old key is not needed. The
-command needs rules version 6 and never changes a key file. Rerun it after an interruption.
+command needs rules version 6 or later, and never changes a key file. Rerun it after an interruption.
 
 ` + replaceEffects + replacedChannelsHelp,
 		Example: "  edgebft portal key replace 00112233445566778899aabbccddeeff plug-2.key --key alice.key",

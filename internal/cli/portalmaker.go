@@ -32,7 +32,7 @@ func portalMakerModel(c *common) *cobra.Command {
 	}
 	class := cmd.Flags().String("class", "", "class of its devices: a name in /v1/vocabulary, or a number")
 	capabilities := cmd.Flags().StringSlice("capability", nil, "capabilities of its devices: names or bit numbers")
-	needs(cmd, "class")
+	requireFlags(cmd, "class")
 	return asUser(cmd, &m.User, func(ctx context.Context, args []string) error {
 		id, err := m.PutModel(ctx, args[0], *class, *capabilities)
 		if err != nil {
@@ -52,11 +52,11 @@ no fee. Whoever has both the certificate and the device's private key can regist
 	}
 	model := cmd.Flags().String("model", "", "name or ID of the model; optional if you have only one")
 	return asUser(cmd, &m.User, func(ctx context.Context, args []string) error {
-		key, err := publicKeyIn(args[0])
+		key, err := resolvePublicKey(args[0])
 		if err != nil {
 			return err
 		}
-		if _, err := certificateIn(args[1]); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if _, err := readCertificate(args[1]); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return usageError{fmt.Errorf("%s exists and is not a certificate: choose another name", args[1])}
 		}
 		certificate, err := m.Certify(ctx, *model, key)
@@ -75,8 +75,8 @@ no fee. Whoever has both the certificate and the device's private key can regist
 	})
 }
 
-// publicKeyIn accepts a public key in hex or the name of a private key file.
-func publicKeyIn(text string) (market.Key, error) {
+// resolvePublicKey returns the public key for text, which is either that key in hex or the name of a private key file.
+func resolvePublicKey(text string) (market.Key, error) {
 	if b, err := hex.DecodeString(text); err == nil && len(b) == len(market.Key{}) {
 		return market.Key(b), nil
 	}
@@ -84,7 +84,7 @@ func publicKeyIn(text string) (market.Key, error) {
 	return market.Key(seed.Public()), err
 }
 
-func certificateIn(file string) (*portal.DeviceCertificate, error) {
+func readCertificate(file string) (*portal.DeviceCertificate, error) {
 	text, err := os.ReadFile(file)
 	if err != nil {
 		return nil, err

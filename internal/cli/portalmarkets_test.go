@@ -23,13 +23,14 @@ import (
 	"github.com/edgebft/edgebft/internal/harness/testenv"
 )
 
-// terminals run the commands of a page as its reader does.
+// terminals runs the commands of a manual page concurrently, as a user with several terminals would.
 type terminals struct {
 	t   *testing.T
 	dir string
 }
 
-// start runs a command, which is interrupted at the end of the test if it still runs, and returns what it prints.
+// start starts a command and returns a scanner of its standard output. If the command is still running at the end of
+// the test, it is interrupted.
 func (x *terminals) start(args []string) *bufio.Scanner {
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
 	cmd := exec.CommandContext(ctx, binary(x.t), args...)
@@ -50,55 +51,56 @@ func (x *terminals) start(args []string) *bufio.Scanner {
 		_, _ = io.Copy(io.Discard, out)
 		<-done
 		if code := cmd.ProcessState.ExitCode(); code != exit.OK {
-			x.t.Errorf("%v ended with %d: %s", args, code, log)
+			x.t.Errorf("%v exited with code %d: %s", args, code, log)
 		}
 	})
 	return bufio.NewScanner(out)
 }
 
-// until returns the first line that has some text.
-func (x *terminals) until(lines *bufio.Scanner, text string) string {
+// awaitLine returns the next line that contains text.
+func (x *terminals) awaitLine(lines *bufio.Scanner, text string) string {
 	x.t.Helper()
 	for lines.Scan() {
 		if x.t.Log(lines.Text()); strings.Contains(lines.Text(), text) {
 			return lines.Text()
 		}
 	}
-	require.Fail(x.t, "a command has ended without saying "+text)
+	require.Fail(x.t, "the command exited without printing "+text)
 	return ""
 }
 
-// Every command of the page runs beside the demo, with its times made short, and says what the page promises.
-func TestThePageOfMarkets(t *testing.T) {
+// Every command in markets.md runs against the demo, with shortened durations, and prints the documented output.
+func TestMarketsManual(t *testing.T) {
 	testenv.Campaign(t)
 	if testing.Short() {
-		t.Skip("its goroutines are in other processes")
+		t.Skip("runs other processes, which the race detector does not see; run without -short")
 	}
 	text, err := os.ReadFile("../../docs/marketplace/markets.md")
 	require.NoError(t, err)
-	// By the words behind "edgebft portal": what is added, what the first line stands for, and what is printed.
-	steps := map[string]struct{ more, names, says string }{
+	// Steps are keyed by the two words after "edgebft portal". Each has extra flags, the placeholder that its first
+	// output line replaces, and the expected output.
+	steps := map[string]struct{ flags, placeholder, prints string }{
 		"demo shop":           {"--listen 127.0.0.1:0", "PORTAL", ""},
 		"charger station.key": {"--listen 127.0.0.1:0 --car-wait 0s", "STATION", "/ocpp/station"},
 		"charge reserve":      {"", "SESSION", ""},
-		"charge pay":          {says: "closed: 41120 Wh in 2h30m0s cost 1178 of the 2000"},
-		"charge show":         {says: "cost 1178"},
+		"charge pay":          {prints: "closed: 41120 Wh in 2h30m0s cost 1178 of the 2000"},
+		"charge show":         {prints: "cost 1178"},
 		"slots --key":         {"--slot 2s --gate 0s", "", "takes orders"},
 		"meter roof.key":      {"--slot 2s", "", "offers 1500 Wh at 20"},
 		"meter flat.key":      {"--slot 2s", "", "asks for 1200 Wh at 30"},
-		"parcel order":        {more: "--json", says: `"payee":"12"`},
-		"cover pay":           {more: "--json", says: `"minutePrice":"2"`},
-		"cover report":        {more: "--json", says: `{"reading":"1"}`},
+		"parcel order":        {flags: "--json", prints: `"payee":"12"`},
+		"cover pay":           {flags: "--json", prints: `"minutePrice":"2"`},
+		"cover report":        {flags: "--json", prints: `{"reading":"1"}`},
 		"parcel simulate":     {"--pause 0s", "", "9.4 °C: anchored"},
-		"parcel anchor":       {says: "9.4 °C: already anchored"},
-		"parcel receive":      {says: "the shipper gets 8500, and 1500 go back"},
-		"cover open":          {names: "COVER"},
-		"cover close":         {says: "closing"},
-		"cover show":          {says: "paidOut: account 12 pays 5000 to account 13"},
+		"parcel anchor":       {prints: "9.4 °C: already anchored"},
+		"parcel receive":      {prints: "the shipper gets 8500, and 1500 go back"},
+		"cover open":          {placeholder: "COVER"},
+		"cover close":         {prints: "closing"},
+		"cover show":          {prints: "paidOut: account 12 pays 5000 to account 13"},
 	}
 	x := &terminals{t, t.TempDir()}
 	known, running := make(map[string]string), make(map[string]*bufio.Scanner)
-	for _, call := range inBlocks.FindAllString(string(text), -1) {
+	for _, call := range commandLine.FindAllString(string(text), -1) {
 		var args []string
 		for _, word := range words(call)[1:] {
 			if strings.Contains(word, "*") {
@@ -114,16 +116,16 @@ func TestThePageOfMarkets(t *testing.T) {
 		name := args[1] + " " + args[2]
 		step := steps[name]
 		delete(steps, name)
-		if args = append(args, strings.Fields(step.more)...); args[1] != "demo" && args[1] != "key" {
+		if args = append(args, strings.Fields(step.flags)...); args[1] != "demo" && args[1] != "key" {
 			args = append(args, "--portal", known["PORTAL"])
 		}
 		t.Log("$", call)
 		lines := x.start(args)
-		if step.names != "" {
-			known[step.names] = x.until(lines, "")
+		if step.placeholder != "" {
+			known[step.placeholder] = x.awaitLine(lines, "")
 		}
-		if step.says != "" {
-			x.until(lines, step.says)
+		if step.prints != "" {
+			x.awaitLine(lines, step.prints)
 		}
 		switch args[1] {
 		case "demo", "charger", "slots", "meter":
@@ -134,11 +136,11 @@ func TestThePageOfMarkets(t *testing.T) {
 			}
 		}
 	}
-	require.Empty(t, steps, "the page no longer has these")
-	x.until(running["meter roof.key"], "sold 1200 Wh for 30; 1000 Wh metered, charged 8")
+	require.Empty(t, steps, "the page no longer has these commands")
+	x.awaitLine(running["meter roof.key"], "sold 1200 Wh for 30; 1000 Wh metered, charged 8")
 
-	// The station, the parcel and the market for energy of the demo, beside those of the page.
-	for path, least := range map[string]int{"/v1/stations": 2, "/v1/parcels": 2, "/v1/markets": 2} {
+	// The portal lists a station, a parcel and an energy market from both the demo and the manual's commands.
+	for path, minItems := range map[string]int{"/v1/stations": 2, "/v1/parcels": 2, "/v1/markets": 2} {
 		testenv.Eventually(t, path+" lists enough items", func() bool {
 			a, err := http.Get(known["PORTAL"] + path)
 			if err != nil {
@@ -146,20 +148,20 @@ func TestThePageOfMarkets(t *testing.T) {
 			}
 			defer a.Body.Close()
 			var list struct{ Items []any }
-			return json.NewDecoder(a.Body).Decode(&list) == nil && len(list.Items) >= least
+			return json.NewDecoder(a.Body).Decode(&list) == nil && len(list.Items) >= minItems
 		})
 	}
 }
 
-// What is wrong with a command or its files is said before any portal is asked.
+// Invalid flags and files are reported before the command contacts a portal.
 func TestMarketsRefuseBadInput(t *testing.T) {
 	testenv.Unix(t, "the cluster and portal commands")
 	t.Chdir(t.TempDir())
 	for name, text := range map[string]string{"edgebft.key": strings.Repeat("ab", 32), "short": "\ufeffsecret\r\n", "events.xml": "<epcis/>"} {
 		require.NoError(t, os.WriteFile(name, []byte(text), 0o600))
 	}
-	none := httptest.NewServer(http.NotFoundHandler())
-	defer none.Close()
+	notFound := httptest.NewServer(http.NotFoundHandler())
+	defer notFound.Close()
 	id := strings.Repeat("0", 32)
 	for call, want := range map[string]string{
 		"charger edgebft.key --listen :0":                 "needs a password",
@@ -178,9 +180,9 @@ func TestMarketsRefuseBadInput(t *testing.T) {
 		"parcel anchor events.xml":                        "events.xml: this looks like XML",
 		"cover open " + id + " --insured 1 --threshold 1": "--sum is missing",
 	} {
-		said := new(strings.Builder)
-		c := &common{out: said, err: said}
-		require.Equal(t, exit.Usage, execute(c, append(strings.Fields("portal "+call), "--portal", none.URL)), "%s: %s", call, said)
-		require.Contains(t, said.String(), want)
+		output := new(strings.Builder)
+		c := &common{out: output, err: output}
+		require.Equal(t, exit.Usage, execute(c, append(strings.Fields("portal "+call), "--portal", notFound.URL)), "%s: %s", call, output)
+		require.Contains(t, output.String(), want)
 	}
 }

@@ -17,7 +17,7 @@ import (
 	"github.com/edgebft/edgebft/portal"
 )
 
-// scheduleFlags are those that the operator of a market for energy and its households agree on.
+// scheduleFlags adds the flags that must be the same for an energy market's operator and its households.
 func scheduleFlags(f *pflag.FlagSet, s *portal.Schedule) {
 	f.Uint32Var(&s.Market, "market", 1, "number of the local energy market")
 	f.DurationVar(&s.Length, "slot", 15*time.Minute, "duration of a trading slot")
@@ -37,7 +37,7 @@ interrupted and resumes after a restart. The account needs the market_operator r
 	f.DurationVar(&s.Gate, "gate", 0, "time from gate closure to the start of the slot (default: a third of the slot)")
 	f.Uint32Var(&s.Floor, "floor", 0, "minimum price per kWh, also paid for surplus energy")
 	f.Uint32Var(&s.Cap, "cap", 0, "maximum price per kWh, also charged for a shortfall")
-	needs(cmd, "cap")
+	requireFlags(cmd, "cap")
 	return asUser(cmd, &s.User, func(ctx context.Context, _ []string) error {
 		if !f.Changed("gate") {
 			s.Gate = s.Length / 3
@@ -61,8 +61,8 @@ func portalMeterCommand(c *common) *cobra.Command {
 		Long: `Places an order in each open slot, from a load profile or fixed amounts, and reports the delivered
 energy after the slot. Runs until interrupted and resumes after a restart without duplicating orders.
 
-Under rules version 5, a seller locks the offer's value at the price cap as collateral. The collateral for energy sold
-is forfeited unless the meter reports within a day of gate closure.
+A seller locks the offer's value at the price cap as collateral. The collateral for energy sold is forfeited unless the
+meter reports within a day of the slot's clearing (or within t_retain_ms, if that is shorter).
 
 KEY is the private key file of an account with the meter role, which trades on its own behalf. With --owner, KEY
 belongs to a device that trades on behalf of its owner's account; add --maker to register a new device.`,
@@ -70,7 +70,7 @@ belongs to a device that trades on behalf of its owner's account; add --maker to
   edgebft portal meter meter.key --maker shop/keys/maker.key --owner shop/keys/alice.key --sell 1500 --price 20 --flowed 1000`,
 	}
 	f := cmd.Flags()
-	portalURL(f, &m.Portal)
+	portalFlags(f, &m.Portal)
 	hardware := hardwareFlags(f)
 	scheduleFlags(f, &m.Schedule)
 	profile := f.String("profile", "home", "load profile: home, or solar for a home with solar panels")

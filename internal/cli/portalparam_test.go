@@ -18,7 +18,8 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// A marketplace that was founded before there was tier 2 gets it while it runs: its administrators raise the rules, and name the operation from which it holds.
+// A marketplace created before tier 2 can enable it without downtime: its administrators raise the rules version, and
+// then choose the height at which the tier takes effect.
 func TestAnOlderMarketplaceGetsTier2(t *testing.T) {
 	testenv.Campaign(t)
 	if testing.Short() {
@@ -29,7 +30,7 @@ func TestAnOlderMarketplaceGetsTier2(t *testing.T) {
 		t.Helper()
 		cmd := testenv.Command(t, edgebft, strings.Fields(line)...)
 		cmd.Dir = dir
-		out, _ := cmd.CombinedOutput() // the code says how it went
+		out, _ := cmd.CombinedOutput() // the exit code is checked below
 		require.Equal(t, code, cmd.ProcessState.ExitCode(), "%s: %s", line, out)
 		return string(out)
 	}
@@ -57,11 +58,11 @@ func TestAnOlderMarketplaceGetsTier2(t *testing.T) {
 	run(0, "cluster admin approve shop/cluster/proposal.yaml --key shop/keys/administrator-2.key")
 	require.Contains(t, run(0, upgrade), "version 4 of the rules")
 
-	seed, err := seedIn(filepath.Join(dir, "shop", "keys", "auditor.key"))
+	seed, err := readSeed(filepath.Join(dir, "shop", "keys", "auditor.key"))
 	require.NoError(t, err)
-	somebody, err := portal.Account(ctx, seed)
+	account, err := portal.Account(ctx, seed)
 	require.NoError(t, err)
-	_, err = somebody.Send(ctx, &market.Transfer{To: somebody.Number}) // the portal is in the new epoch then
+	_, err = account.Send(ctx, &market.Transfer{To: account.Number}) // ensures that the portal is in the new epoch
 	require.NoError(t, err)
 	status, err := portal.Status(ctx)
 	require.NoError(t, err)
@@ -76,16 +77,16 @@ func TestAnOlderMarketplaceGetsTier2(t *testing.T) {
 	require.Contains(t, param(0, "tier 2", from, "administrator-0"), fmt.Sprintf("tier is 2 from operation %d on", from))
 	require.NoFileExists(t, filepath.Join(dir, "param.tx"))
 
-	escrow := &market.ShipmentEscrow{Consignee: somebody.Number, Deadline: market.Forever}
-	_, err = somebody.Send(ctx, escrow)
+	escrow := &market.ShipmentEscrow{Consignee: account.Number, Deadline: market.Forever}
+	_, err = account.Send(ctx, escrow)
 	var refusal *client.Problem
 	require.ErrorAs(t, err, &refusal)
 	require.EqualValues(t, market.ErrEncoding, refusal.Code)
 	for applied := uint64(0); applied < from; {
-		r, err := somebody.Send(ctx, &market.Transfer{To: somebody.Number})
+		r, err := account.Send(ctx, &market.Transfer{To: account.Number})
 		require.NoError(t, err)
 		applied = r.Applied
 	}
-	_, err = somebody.Send(ctx, escrow)
+	_, err = account.Send(ctx, escrow)
 	require.NoError(t, err)
 }

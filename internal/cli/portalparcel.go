@@ -19,7 +19,7 @@ func portalParcelCommand(c *common) *cobra.Command {
 		Use: "parcel", Short: "track shipments with EPCIS 2.0 events and pay on delivery",
 		Long: `A parcel is named by a URI, such as urn:epc:id:sscc:0614141.1234567890. The GS1 Digital Link and the
 element string of the same key name the same parcel. The events stay in their files; the ledger stores only their
-hashes. Under rules version 5, a new parcel ID costs hold_price (1 token by default).`,
+hashes. A new parcel ID costs hold_price (1 token by default).`,
 	}
 	var t portal.Trip
 	var payees []uint
@@ -142,8 +142,8 @@ func portalParcelOrder(c *common) *cobra.Command {
 		Use: "order PARCEL", Short: "place the payment for a parcel in escrow until delivery", Args: cobra.ExactArgs(1),
 		Long: `Locks the payment and prints the parcel's ledger id. The shipper is paid on timely delivery, less the
 penalty if the parcel exceeded its temperature limit. Name the seller with --payee; otherwise the receipt for a parcel
-that does not exist yet must name the seller. Under rules version 5, a deposit of hold_price (1 token by default) per
-hour of --within is also locked, and is forfeited without delivery.`,
+that does not exist yet must name the seller. A deposit of hold_price (1 token by default) per hour of --within is
+also locked, and is forfeited without delivery.`,
 		Example: "  edgebft portal parcel order urn:epc:id:sscc:0614141.1234567890 --key shop/keys/bob.key --payee 12 --price 10000 --max-celsius 8 --penalty 15",
 	}
 	f := cmd.Flags()
@@ -153,13 +153,13 @@ hour of --within is also locked, and is forfeited without delivery.`,
 	f.DurationVar(&e.Within, "within", 48*time.Hour, "delivery deadline, after which the payment is refunded in full")
 	f.Float64Var(&e.Celsius, "max-celsius", 0, "temperature limit, to a tenth of a degree")
 	f.Float64Var(&e.Penalty, "penalty", 0, "percentage of the price refunded if the temperature limit is exceeded")
-	needs(cmd, "price")
+	requireFlags(cmd, "price")
 	return asUser(cmd, &e.User, func(ctx context.Context, args []string) error {
 		if f.Changed("max-celsius") != f.Changed("penalty") {
 			return usageError{errors.New("--max-celsius and --penalty must be used together")}
 		}
 		if !f.Changed("max-celsius") {
-			e.Celsius = noLimit
+			e.Celsius = noTemperatureLimit
 		}
 		e.Parcel = args[0]
 		if err := e.Check(); err != nil {
@@ -190,5 +190,5 @@ func printParcelOrder(c *common, e *portal.Escrow, o *portal.ParcelOrder) error 
 	return err
 }
 
-// noLimit is a temperature in °C that no parcel has.
-const noLimit = 1000
+// noTemperatureLimit is a temperature in °C that no parcel reaches.
+const noTemperatureLimit = 1000

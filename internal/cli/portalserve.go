@@ -37,7 +37,7 @@ func portalServeCommand(c *common) *cobra.Command {
 		Use: "serve [DIR]", Short: "serve the marketplace of a cluster over HTTP", Args: cobra.MaximumNArgs(1),
 		Long: `Follows and verifies a cluster's certified blocks, and serves the HTTP API at /v1 (described in
 /openapi.json). Private keys stay with their owners. DIR is a portal directory or a cluster directory; a cluster
-directory selects the cluster's first portal. DIR defaults to ` + clusterDir + `.
+directory selects the cluster's first portal. DIR defaults to ` + defaultClusterDir + `.
 
 With --follow, blocks and transactions pass through a follower on this machine, and the portal dials no validator. It
 still verifies every block. While the uplink is down, it answers reads and shows their age.
@@ -93,7 +93,7 @@ Create the JSON file with: mosquitto_ctrl dynsec init /etc/mosquitto/dynamic-sec
 			if o.MQTT == "" {
 				return usageError{errors.New("--mosquitto requires a non-empty --mqtt address, because clients connect through the portal")}
 			}
-			if o.Mosquitto, err = mosquittoAt(*mosquitto); err != nil {
+			if o.Mosquitto, err = parseMosquittoURL(*mosquitto); err != nil {
 				return usageError{fmt.Errorf("--mosquitto: %w", err)}
 			}
 		}
@@ -107,12 +107,12 @@ Create the JSON file with: mosquitto_ctrl dynsec init /etc/mosquitto/dynamic-sec
 			}
 			o.MosquittoPassword = strings.TrimRight(string(secret), "\r\n")
 		}
-		var least slog.Level
-		if err := least.UnmarshalText([]byte(*level)); err != nil {
+		var minLevel slog.Level
+		if err := minLevel.UnmarshalText([]byte(*level)); err != nil {
 			return usageError{fmt.Errorf("--log: %w", err)}
 		}
-		o.Dir = portalIn(append(args, clusterDir)[0])
-		o.Catalog, o.Logger = node.CatalogOf(c.own), slog.New(slog.NewTextHandler(c.err, &slog.HandlerOptions{Level: least}))
+		o.Dir = portalDir(append(args, defaultClusterDir)[0])
+		o.Catalog, o.Logger = node.CatalogOf(c.own), slog.New(slog.NewTextHandler(c.err, &slog.HandlerOptions{Level: minLevel}))
 		o.Ready = func(address string) {
 			scheme := "http"
 			if o.Certificate != "" {
@@ -129,11 +129,11 @@ Create the JSON file with: mosquitto_ctrl dynsec init /etc/mosquitto/dynamic-sec
 				return usageError{fmt.Errorf("%s is a test cluster's portal, whose settings are fixed; omit the flags", o.Dir)}
 			}
 			file := filepath.Join(o.Dir, node.NodeFile)
-			return served(node.Serve(ctx, file, o.Catalog, o.Logger, new(slog.LevelVar), notifySystemd))
+			return portalExitError(node.Serve(ctx, file, o.Catalog, o.Logger, new(slog.LevelVar), notifySystemd))
 		}
 		node.LimitMemory()
 		go gcpacer.Run(ctx)
-		return served(portal.Serve(ctx, o))
+		return portalExitError(portal.Serve(ctx, o))
 	}
 	return cmd
 }
@@ -167,7 +167,7 @@ func followerURL(address string) (*url.URL, error) {
 		full = "http://" + address
 	}
 	u, err := url.Parse(full)
-	if _, notIP := netip.ParseAddrPort(address); err != nil && notIP == nil { // an unescaped zone
+	if _, notIP := netip.ParseAddrPort(address); err != nil && notIP == nil { // an unescaped IPv6 zone
 		u, err = url.Parse(netaddr.URL("http", address))
 	}
 	if err == nil && (bare || u.Port() != "") {
@@ -180,8 +180,8 @@ func followerURL(address string) (*url.URL, error) {
 	return u, nil
 }
 
-// mosquittoAt reads the address of a Mosquitto.
-func mosquittoAt(address string) (*url.URL, error) {
+// parseMosquittoURL parses the value of --mosquitto.
+func parseMosquittoURL(address string) (*url.URL, error) {
 	u, err := url.Parse(address)
 	if err != nil || u.Scheme != "mqtt" && u.Scheme != "mqtts" || u.Port() == "" || u.User.Username() == "" || u.Path != "" {
 		return nil, fmt.Errorf("%q is not a valid broker URL, such as mqtt://admin@127.0.0.1:1884", address)
@@ -192,16 +192,17 @@ func mosquittoAt(address string) (*url.URL, error) {
 	return u, nil
 }
 
-// portalIn returns the directory of the first portal if dir is a cluster.
-func portalIn(dir string) string {
+// portalDir returns the first portal's directory if dir is a cluster directory, and dir otherwise.
+func portalDir(dir string) string {
 	if _, err := os.Stat(filepath.Join(dir, node.ClusterFile)); err == nil {
 		return filepath.Join(dir, deploy.PortalName(0))
 	}
 	return dir
 }
 
-// served gives what ended a portal its exit code.
-func served(err error) error {
+// portalExitError maps the error of a portal command to the error that determines its exit code. Cancellation counts as
+// success.
+func portalExitError(err error) error {
 	switch {
 	case err == nil, errors.Is(err, context.Canceled):
 		return nil
@@ -235,14 +236,14 @@ DIR is a portal directory that no running portal uses. To create extra directori
 		if o.Patience <= 0 {
 			return usageError{fmt.Errorf("--timeout: %v is not a valid timeout", o.Patience)}
 		}
-		if portalIn(args[0]) != args[0] {
+		if portalDir(args[0]) != args[0] {
 			return usageError{fmt.Errorf("%s is a cluster directory; pass one of its portal directories that is not served, such as %s", args[0], filepath.Join(args[0], deploy.PortalName(1)))}
 		}
 		o.Works = func(active bool) { _ = c.result(fields{"active": active}, "") }
 		o.Dir, o.Catalog, o.Logger = args[0], node.CatalogOf(c.own), slog.New(slog.NewTextHandler(c.err, nil))
 		ctx, stop := signal.NotifyContext(cmd.Context(), os.Interrupt, syscall.SIGTERM)
 		defer stop()
-		return served(portal.Clock(ctx, o))
+		return portalExitError(portal.Clock(ctx, o))
 	}
 	return cmd
 }

@@ -24,26 +24,27 @@ const (
 	defaultMinPeriod = 500 * time.Millisecond
 )
 
-// onReadings gives a command that has to do with the readings of a device by a service the flags and the manner of all of them.
-func onReadings(c *common, cmd *cobra.Command, url *string, key *[32]byte, device *market.ID, run func(cmd *cobra.Command) error) *cobra.Command {
+// asServiceParty adds the flags, the DEVICE argument and the signal handling that the commands of a service's clients,
+// providers and verifiers share. It fills in url, key and device before it calls run.
+func asServiceParty(c *common, cmd *cobra.Command, url *string, key *[32]byte, device *market.ID, run func(cmd *cobra.Command) error) *cobra.Command {
 	if cmd.Args == nil {
 		cmd.Args = cobra.ExactArgs(1)
 	}
-	portalURL(cmd.Flags(), url)
-	file := cmd.Flags().String("key", keyFile, "private key file of your account")
+	portalFlags(cmd.Flags(), url)
+	file := cmd.Flags().String("key", defaultKeyFile, "private key file of your account")
 	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
 		if len(args) > 0 {
 			if *device, err = portal.ParseID(args[0]); err != nil {
 				return usageError{err}
 			}
 		}
-		if *key, err = seedIn(*file); err != nil {
+		if *key, err = readSeed(*file); err != nil {
 			return err
 		}
 		ctx, stop := signal.NotifyContext(cmd.Context(), os.Interrupt, syscall.SIGTERM)
 		defer stop()
 		cmd.SetContext(ctx)
-		return served(run(cmd))
+		return portalExitError(run(cmd))
 	}
 	return cmd
 }
@@ -61,8 +62,8 @@ and selects the next offer.
 
 Without DEVICE, providers offer their own cameras: set --resolution, and optionally --district and --delay. Receive the
 images with "portal service watch". With your own DEVICE, providers publish its readings, or with --resolution its
-frames. With another owner's DEVICE (rules version 7), that owner accepts with "portal provide". You receive the data
-while it serves, and pay only for epochs that meet --uptime.`,
+frames. With another owner's DEVICE, that owner accepts with "portal provide". You receive the data while it serves,
+and pay only for epochs that meet --uptime.`,
 		Example: "  edgebft portal service post --key bob.key --price 12 --resolution 720 --district 52.51,13.39,52.53,13.42\n" +
 			"  edgebft portal service post 00112233445566778899aabbccddeeff --key alice.key --price 1000 --fee 50 --epoch 1h --epochs 24",
 	}
@@ -74,7 +75,7 @@ while it serves, and pay only for epochs that meet --uptime.`,
 	f.DurationVar(&s.Epoch, "epoch", time.Hour, "duration of an epoch, the period of auditing and payment")
 	f.Uint32Var(&s.Epochs, "epochs", 24, "number of epochs")
 	f.Uint64Var(&s.Auditor, "auditor", 0, "account of the auditor (default: the oldest outside your organisation)")
-	f.DurationVar(&s.Interval, "interval", usualInterval,
+	f.DurationVar(&s.Interval, "interval", smartPlugInterval,
 		"time between two readings; if omitted, 2s for frames, and a twelfth of an epoch below 10m")
 	f.Uint16Var(&s.Resolution, "resolution", 0, "request camera frames of at least this height, such as 720")
 	f.DurationVar(&s.Delay, "delay", 0, "maximum time from the capture of a frame to its arrival (default: any)")
@@ -84,7 +85,7 @@ while it serves, and pay only for epochs that meet --uptime.`,
 	f.Uint8Var(&s.Quorum, "quorum", 0,
 		"minimum number of equal votes for a verdict, within the ledger's bounds (default: a majority of all voters)")
 	cmd.AddCommand(serviceShowCommand(c), serviceWatchCommand(c), serviceEndCommand(c), serviceLeaveCommand(c))
-	cmd.AddCommand(onReadings(c, post, &s.Portal, &s.Key, &s.Device, func(cmd *cobra.Command) error {
+	cmd.AddCommand(asServiceParty(c, post, &s.Portal, &s.Key, &s.Device, func(cmd *cobra.Command) error {
 		if !(uptime >= 0 && uptime <= 100) {
 			return usageError{fmt.Errorf("--uptime: %v %% is not a valid uptime", uptime)}
 		}
@@ -156,7 +157,7 @@ while it serves, and pay only for epochs that meet --uptime.`,
 	return cmd
 }
 
-// nextSteps names the commands that a service for another owner's device waits for.
+// nextSteps lists the commands that other parties must run after a service is posted for another owner's device.
 func nextSteps(s *portal.Service, owner uint64) string {
 	text := fmt.Sprintf(`the owner, account %d, accepts with "portal provide %x`, owner, s.Device)
 	if s.Resolution != 0 {
@@ -198,7 +199,7 @@ stays locked until the offer's epochs are settled, and longer after a failure: s
 	f.DurationVar(&p.MinInterval, "min-interval", defaultMinPeriod, "decline services that require a shorter interval")
 	uptime := f.Float64("max-uptime", defaultUptime, "decline services that require a higher uptime, in percent")
 	frames := f.String("frames", "", "JPEG or PNG file that the camera replaces with each frame (default: simulated)")
-	return onReadings(c, cmd, &p.Portal, &p.Key, &p.Device, func(cmd *cobra.Command) error {
+	return asServiceParty(c, cmd, &p.Portal, &p.Key, &p.Device, func(cmd *cobra.Command) error {
 		if p.Price == 0 {
 			return usageError{errors.New("--price is missing: your price per epoch")}
 		}
@@ -250,7 +251,7 @@ organisation. Services that name another auditor are ignored. For camera service
 			"upMs": fmt.Sprint(r.UpMS), "totalMs": fmt.Sprint(r.TotalMS),
 		}, "")
 	}
-	return onReadings(c, cmd, &a.Portal, &a.Key, &a.Device, func(cmd *cobra.Command) error {
+	return asServiceParty(c, cmd, &a.Portal, &a.Key, &a.Device, func(cmd *cobra.Command) error {
 		a.Logger = slog.New(slog.NewTextHandler(c.err, nil))
 		return a.Run(cmd.Context())
 	})

@@ -20,7 +20,7 @@ func TestUptimeManual(t *testing.T) {
 	text, err := os.ReadFile("../../docs/marketplace/sensor-data.md")
 	require.NoError(t, err)
 	x := &terminals{t, t.TempDir()}
-	url := x.until(x.start(words("portal demo shop --listen 127.0.0.1:0")), "http")
+	url := x.awaitLine(x.start(words("portal demo shop --listen 127.0.0.1:0")), "http")
 	var device, service string
 	start := func(command string) *bufio.Scanner {
 		_, call, found := strings.Cut(string(text), "\nedgebft portal "+command)
@@ -31,13 +31,13 @@ func TestUptimeManual(t *testing.T) {
 	}
 	_, err = founders.DurableSeed(x.dir + "/plug.key")
 	require.NoError(t, err)
-	device = x.until(start("device"), "")
+	device = x.awaitLine(start("device"), "")
 	owner := start("provide")
 	start("audit")
-	service = x.until(start("service post"), "")
+	service = x.awaitLine(start("service post"), "")
 	buyer := start("service watch")
 	for _, want := range []string{"password", "reading", "passed"} {
-		x.until(buyer, want)
+		x.awaitLine(buyer, want)
 	}
-	x.until(owner, "earned 10")
+	x.awaitLine(owner, "earned 10")
 }

@@ -73,7 +73,7 @@ func serviceShowCommand(c *common) *cobra.Command {
 		Use: "show SERVICE", Short: "show a service's state, and its verdicts with their reasons", Args: cobra.ExactArgs(1),
 		Example: "  edgebft portal service show " + exampleService,
 	}
-	portalURL(cmd.Flags(), &x.Portal)
+	portalFlags(cmd.Flags(), &x.Portal)
 	return untilInterrupted(cmd, onID(func(ctx context.Context, id market.ID) error {
 		x.Service = id
 		s, err := x.Status(ctx)

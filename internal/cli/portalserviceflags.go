@@ -15,14 +15,14 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// usualInterval is the reporting period of common smart plugs.
-const usualInterval = 5 * time.Minute
+// smartPlugInterval is the reporting period of common smart plugs.
+const smartPlugInterval = 5 * time.Minute
 
-// defaultInterval returns the time between readings for a service that names none. An outage must be detectable within
-// an epoch, which usualInterval allows only in long ones.
+// defaultInterval returns the time between readings if --interval is omitted. An outage must be detectable within one
+// epoch, so short epochs need a shorter interval than smartPlugInterval.
 func defaultInterval(epoch time.Duration) time.Duration {
-	if epoch >= 2*usualInterval {
-		return usualInterval
+	if epoch >= 2*smartPlugInterval {
+		return smartPlugInterval
 	}
 	return max(epoch/12, 500*time.Millisecond)
 }
@@ -58,7 +58,7 @@ func (d *districtFlag) Set(text string) error {
 	return nil
 }
 
-// checkLimits rejects a limit that was set to zero or less, which the programs would take for the default.
+// checkLimits rejects a limit that was set to zero or less, because the agents would use their default instead.
 func checkLimits(f *pflag.FlagSet, names ...string) error {
 	for _, name := range names {
 		if v := f.Lookup(name).Value.String(); f.Changed(name) && (v == "0" || v == "0s" || v[0] == '-') {

@@ -29,7 +29,7 @@ clients share. Needs no portal. See docs/marketplace/paid-calls.md.`,
 }
 
 func asPayer(cmd *cobra.Command, run func(context.Context, *payer.Transport) error) *cobra.Command {
-	key := cmd.Flags().String("key", keyFile, "private key file of the paying account")
+	key := cmd.Flags().String("key", defaultKeyFile, "private key file of the paying account")
 	return untilInterrupted(cmd, mustFinish(func(ctx context.Context, _ []string) error {
 		t, err := payer.Open("", *key)
 		if err != nil {
@@ -90,9 +90,9 @@ path. A call is unconfirmed while it runs or after an interruption, until the ne
 		if !c.json {
 			return printSpending(c, t, since)
 		}
-		var written error
-		err := t.Payments(since, func(p payer.Payment) { written = cmp.Or(written, json.NewEncoder(c.out).Encode(p)) })
-		return cmp.Or(err, written)
+		var writeErr error
+		err := t.Payments(since, func(p payer.Payment) { writeErr = cmp.Or(writeErr, json.NewEncoder(c.out).Encode(p)) })
+		return cmp.Or(err, writeErr)
 	})
 }
 

@@ -18,8 +18,10 @@ func portalStakeCommand(c *common) *cobra.Command {
 	var s portal.Staker
 	add := func(sub *cobra.Command, change func(context.Context, uint64) error) {
 		sub.Long = `Offers and votes lock free stake. An offer's stake becomes free once the offer has ended and its epochs
-are settled. As much as it lost, and before rules version 7 all of it, stays locked for t_unbond_ms (by default a day).
-Withdrawn stake returns to the balance after the same time. Prints the stake and when it unlocks.`
+are settled. An amount equal to its losses stays locked for t_unbond_ms (by default a day); before rules version 7, the
+whole stake does. Withdrawn stake returns to the balance after the same time.
+
+Prints the stake and when it unlocks.`
 		cmd.AddCommand(asUser(sub, &s.User, func(ctx context.Context, args []string) (err error) {
 			var amount uint64
 			if len(args) > 0 {

@@ -17,32 +17,32 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// action is what a command does, until it is done or interrupted.
+// action is the body of a command. It runs until it finishes or ctx is cancelled.
 type action func(ctx context.Context, args []string) error
 
-// untilInterrupted makes a command run an action.
+// untilInterrupted makes cmd call run with a context that SIGINT or SIGTERM cancels.
 func untilInterrupted(cmd *cobra.Command, run action) *cobra.Command {
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		ctx, stop := signal.NotifyContext(cmd.Context(), os.Interrupt, syscall.SIGTERM)
 		defer stop()
-		return served(run(ctx, args))
+		return portalExitError(run(ctx, args))
 	}
 	return cmd
 }
 
-// asUser gives a command the flags for a portal and the key of an account, which are in u when it runs.
+// asUser adds the portal flags and --key to cmd. It stores the portal URL and private key in u before it calls run.
 func asUser(cmd *cobra.Command, u *portal.User, run action) *cobra.Command {
-	portalURL(cmd.Flags(), &u.Portal)
-	key := cmd.Flags().String("key", keyFile, "private key file of your account")
+	portalFlags(cmd.Flags(), &u.Portal)
+	key := cmd.Flags().String("key", defaultKeyFile, "private key file of your account")
 	return untilInterrupted(cmd, func(ctx context.Context, args []string) (err error) {
-		if u.Key, err = seedIn(*key); err != nil {
+		if u.Key, err = readSeed(*key); err != nil {
 			return err
 		}
 		return run(ctx, args)
 	})
 }
 
-// mustFinish makes an interruption a failure. Otherwise it is the normal end of an action.
+// mustFinish makes an interrupted action exit with exit.Interrupted. By default, an interruption counts as success.
 func mustFinish(run action) action {
 	return func(ctx context.Context, args []string) error {
 		err := run(ctx, args)
@@ -53,7 +53,7 @@ func mustFinish(run action) action {
 	}
 }
 
-// onID is the action of a command whose argument is an id.
+// onID returns an action that parses its first argument as an ID and passes it to run.
 func onID(run func(context.Context, market.ID) error) action {
 	return func(ctx context.Context, args []string) error {
 		id, err := portal.ParseID(args[0])
@@ -64,8 +64,8 @@ func onID(run func(context.Context, market.ID) error) action {
 	}
 }
 
-// needs refuses a command that lacks one of some flags.
-func needs(cmd *cobra.Command, flags ...string) {
+// requireFlags makes cmd fail with a usage error unless all of the flags are set.
+func requireFlags(cmd *cobra.Command, flags ...string) {
 	cmd.PreRunE = func(cmd *cobra.Command, _ []string) error {
 		for _, name := range flags {
 			if f := cmd.Flags().Lookup(name); !f.Changed {
@@ -76,5 +76,5 @@ func needs(cmd *cobra.Command, flags ...string) {
 	}
 }
 
-// line prints what a program tells.
+// line prints one line to standard output.
 func (c *common) line(text string) { fmt.Fprintln(c.out, text) }

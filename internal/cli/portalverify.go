@@ -44,8 +44,8 @@ func portalVerifyCommand(c *common) *cobra.Command {
 With DEVICE, it verifies only the services that the owner posts for that camera.
 
 An auditor reports uptime, samples and attested results. A voter enrols and votes. A seat and each vote lock voter_stake
-tokens of free stake, which a silent voter can lose, and before rules version 7 an outvoted one. Runs until interrupted,
-then gives up its seats, and resumes after a restart.
+tokens of free stake, which a silent voter can lose. Before rules version 7, an outvoted voter can lose stake too.
+Runs until interrupted, then gives up its seats, and resumes after a restart.
 
 Attestation is simulated: ordinary keys stand in for the enclave and its broker.`,
 		Example: "  edgebft portal verify --key auditor.key --method sampling",
@@ -71,12 +71,12 @@ Attestation is simulated: ordinary keys stand in for the enclave and its broker.
 		_ = c.result(out, "epoch %d of service %x, provider %d, %s: %d good, %d missing, %d low resolution, %d late\n",
 			r.Epoch, r.Service, r.Provider, method, r.Good, r.Missing, r.LowResolution, r.Late)
 	}
-	return onReadings(c, cmd, &v.Portal, &v.Key, &v.Device, func(cmd *cobra.Command) error {
+	return asServiceParty(c, cmd, &v.Portal, &v.Key, &v.Device, func(cmd *cobra.Command) error {
 		if err := checkLimits(f, "max-stake", "min-delay"); err != nil {
 			return err
 		}
 		if *broker != "" {
-			key, err := seedIn(*broker)
+			key, err := readSeed(*broker)
 			if err != nil {
 				return err
 			}

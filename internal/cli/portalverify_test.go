@@ -46,12 +46,12 @@ func TestServiceCommandsRejectBadInputBeforeConnecting(t *testing.T) {
 
 func TestDemoDegradesOnlyTheFirstProviderAfterItsFirstEpoch(t *testing.T) {
 	for service, want := range map[demoService]int{
-		{Active: 7}:                          demoLines,
+		{Active: 7}:                          demoResolution,
 		{Active: 7, Epoch: 1}:                360,
-		{Active: 8, Epoch: 1}:                demoLines,
-		{Active: 7, Epoch: 3, LastSwitch: 2}: demoLines,
+		{Active: 8, Epoch: 1}:                demoResolution,
+		{Active: 7, Epoch: 3, LastSwitch: 2}: demoResolution,
 	} {
-		var story demoCameraStory
+		var story demoCameraScenario
 		story.latest.Store(&service)
 		frame, _, err := story.camera(7)(t.Context())
 		require.NoError(t, err)

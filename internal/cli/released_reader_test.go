@@ -20,20 +20,21 @@ import (
 	"github.com/edgebft/edgebft/internal/system/ports"
 )
 
-// reader follows one released page in an empty directory.
-type reader struct {
+// pageRunner runs the commands of one page of a release's documentation, in an empty directory.
+type pageRunner struct {
 	*testing.T
 	dir, programs string
-	// values replaces the page's placeholders.
+	// values maps the page's placeholders to their replacements.
 	values map[string]string
 	// portal is the URL of the running portal, or empty.
 	portal string
-	// servers run until stopServers, which first calls outcomes to wait for their auctions and verdicts.
+	// servers are the jobs that run until stopServers. Before it stops them, stopServers calls the functions in outcomes,
+	// which wait for auctions and verdicts.
 	servers  []*shellJob
 	outcomes []func()
 	// edgeUp is set while the cluster "edge" runs.
 	edgeUp bool
-	// post is the last "service post", and proposer the command that waits for approvals.
+	// post is the last "service post" job. proposer is the command line that is waiting for approvals.
 	post     *shellJob
 	proposer string
 }
@@ -59,21 +60,22 @@ func (j *shellJob) exited() bool {
 	}
 }
 
-func newReader(t *testing.T) *reader {
+func newPageRunner(t *testing.T) *pageRunner {
 	testenv.Program(t, "edgebftd")
 	dir, err := os.MkdirTemp("", "page") // the test's name would make the paths of control sockets too long
 	require.NoError(t, err)
 	t.Cleanup(func() { assert.NoError(t, os.RemoveAll(dir)) })
-	return &reader{T: t, dir: dir, programs: filepath.Dir(binary(t)), values: map[string]string{
-		"/mnt/usb/edge-$(date +%F)":               "edge-2027-01-31",
-		"replica-0,replica-1,replica-2,replica-3": "192.168.0.1,192.168.0.2,192.168.0.3,192.168.0.4", // like other hosts
+	return &pageRunner{T: t, dir: dir, programs: filepath.Dir(binary(t)), values: map[string]string{
+		"/mnt/usb/edge-$(date +%F)": "edge-2027-01-31",
+		// localize replaces these
+		"replica-0,replica-1,replica-2,replica-3": "192.168.0.1,192.168.0.2,192.168.0.3,192.168.0.4",
 		"HOST1,HOST2,HOST3,HOST4":                 "192.168.0.1,192.168.0.2,192.168.0.3,192.168.0.4",
 		"/run/camera.jpg":                         "camera.jpg",
 		"--key admin.key":                         "--key shop/keys/administrator-0.key",
 	}}
 }
 
-func (r *reader) follow(lines []string) {
+func (r *pageRunner) follow(lines []string) {
 	defer r.stopClusters()
 	defer r.stopServers()
 	if slices.ContainsFunc(lines, regexp.MustCompile(`cluster upgrade.* --rules`).MatchString) {
@@ -90,7 +92,7 @@ func (r *reader) follow(lines []string) {
 }
 
 // do runs a line as its releasedStep describes, and returns nil if the line is only parsed.
-func (r *reader) do(line string) *shellJob {
+func (r *pageRunner) do(line string) *shellJob {
 	s := stepOf(line)
 	if s.parsedOnly != "" {
 		r.Logf("only parsed, because %s: %s", s.parsedOnly, line)
@@ -100,7 +102,7 @@ func (r *reader) do(line string) *shellJob {
 		s.before(r)
 	}
 	r.provideCluster(line)
-	local := r.localize(line) + s.more
+	local := r.localize(line) + s.extraFlags
 	if s.remedy != "" {
 		require.Contains(r, r.finish(r.start(local), exit.Usage), s.remedy)
 		require.Regexp(r, regexp.QuoteMeta(strings.TrimPrefix(line, "edgebft "))+"`.*`"+s.remedy,
@@ -117,8 +119,8 @@ func (r *reader) do(line string) *shellJob {
 	default:
 		r.finish(j, exit.OK)
 	}
-	if found := r.await(j, s.prints); s.names != "" {
-		r.values[s.names] = found
+	if found := r.await(j, s.prints); s.placeholder != "" {
+		r.values[s.placeholder] = found
 	}
 	if s.after != nil {
 		s.after(r, j)
@@ -127,14 +129,14 @@ func (r *reader) do(line string) *shellJob {
 }
 
 var (
-	// overSSH matches the flags that install something on another machine. A leaf's host serves only that purpose.
+	// overSSH matches the flags that install software on another machine. For a leaf, these include --hosts.
 	overSSH    = regexp.MustCompile(`(leaf-\w+) --hosts \S+ --user \w+| --user \w+`)
 	remoteHost = regexp.MustCompile(`192\.168\.\d+\.\d+`)
 	listenFlag = regexp.MustCompile(` --listen \S+`)
 )
 
 // localize fills in placeholders, and moves every address to a free loopback port.
-func (r *reader) localize(line string) string {
+func (r *pageRunner) localize(line string) string {
 	line = listenFlag.ReplaceAllString(line, "")
 	if strings.Contains(line, " --join ") {
 		line += " --listen " + r.freeHost()
@@ -159,7 +161,7 @@ func (r *reader) localize(line string) string {
 }
 
 // freeHost returns a loopback address whose next port is also free, for the metrics.
-func (r *reader) freeHost() string {
+func (r *pageRunner) freeHost() string {
 	for {
 		pair, err := ports.Free("127.0.0.1", 2)
 		require.NoError(r, err)
@@ -171,7 +173,7 @@ func (r *reader) freeHost() string {
 }
 
 // provideCluster starts the cluster that a line uses, if the page assumes that an earlier page has created it.
-func (r *reader) provideCluster(line string) {
+func (r *pageRunner) provideCluster(line string) {
 	switch {
 	case !strings.HasPrefix(line, "edgebft "), regexp.MustCompile(`cluster (init|up) `).MatchString(line):
 	case regexp.MustCompile(` edge($|[ /])`).MatchString(line) && !r.edgeUp:
@@ -187,14 +189,14 @@ func (r *reader) provideCluster(line string) {
 	}
 }
 
-func (r *reader) path(name string) string { return filepath.Join(r.dir, name) }
+func (r *pageRunner) path(name string) string { return filepath.Join(r.dir, name) }
 
-func (r *reader) exists(name string) bool {
+func (r *pageRunner) exists(name string) bool {
 	_, err := os.Stat(r.path(name))
 	return err == nil
 }
 
-func (r *reader) start(line string) *shellJob {
+func (r *pageRunner) start(line string) *shellJob {
 	r.Log("$", line)
 	log, err := os.CreateTemp(r.dir, "output")
 	require.NoError(r, err)
@@ -217,7 +219,7 @@ func (r *reader) start(line string) *shellJob {
 }
 
 // finish waits for a job's exit code and returns its output.
-func (r *reader) finish(j *shellJob, code int) string {
+func (r *pageRunner) finish(j *shellJob, code int) string {
 	if strings.HasPrefix(j.line, "go ") { // compiling with an empty cache can take longer than testenv.Hang
 		<-j.done
 	}
@@ -229,17 +231,17 @@ func (r *reader) finish(j *shellJob, code int) string {
 	return j.output()
 }
 
-func (r *reader) sh(line string) string { return r.finish(r.start(line), exit.OK) }
+func (r *pageRunner) sh(line string) string { return r.finish(r.start(line), exit.OK) }
 
 // await returns the first match of a pattern in a job's output.
-func (r *reader) await(j *shellJob, pattern string) string {
+func (r *pageRunner) await(j *shellJob, pattern string) string {
 	want := regexp.MustCompile("(?m)" + pattern)
 	testenv.Eventually(r, j.line+" prints "+pattern, func() bool { return j.exited() || want.MatchString(j.output()) })
 	require.Regexp(r, want, j.output(), j.line)
 	return want.FindString(j.output())
 }
 
-func (r *reader) interrupt(j *shellJob) {
+func (r *pageRunner) interrupt(j *shellJob) {
 	_ = j.cmd.Process.Signal(os.Interrupt) // it may have exited
 	testenv.Eventually(r, j.line+" exits", j.exited)
 	if assert.Zero(r, j.cmd.ProcessState.ExitCode(), j.line); r.Failed() {
@@ -247,7 +249,7 @@ func (r *reader) interrupt(j *shellJob) {
 	}
 }
 
-func (r *reader) stopServers() {
+func (r *pageRunner) stopServers() {
 	defer func() {
 		for _, j := range slices.Backward(r.servers) {
 			r.interrupt(j)
@@ -261,7 +263,7 @@ func (r *reader) stopServers() {
 	}
 }
 
-func (r *reader) stopClusters() {
+func (r *pageRunner) stopClusters() {
 	program := "edgebft"
 	if r.exists("go.mod") {
 		program = "./" + filepath.Base(r.dir)

@@ -34,17 +34,18 @@ type releasedStep struct {
 	match string
 	// parsedOnly is the reason why the line cannot run.
 	parsedOnly string
-	// more is appended to the line, usually to shorten it.
-	more string
-	// remedy is the flag that a corrected line needs. Its error message and COMPATIBILITY.md must name the flag.
+	// extraFlags is appended to the line, usually to shorten its run time.
+	extraFlags string
+	// remedy is a flag without which the released line now fails. The error message and COMPATIBILITY.md must name it.
 	remedy string
-	// A server runs until it is interrupted. A line that proposes first exits with code 2 to ask for approvals.
+	// server marks a line that runs until interrupted. proposes marks a line whose first run exits with code 2 to request
+	// approvals.
 	server, proposes bool
-	// prints is a pattern of the output, and names the placeholder that stands for its match.
-	prints, names string
-	// before does what the page's text asks of the reader. after checks the effect.
-	before func(*reader)
-	after  func(*reader, *shellJob)
+	// prints is a pattern that the output must match. The matched text replaces placeholder in later lines.
+	prints, placeholder string
+	// before performs the steps that the page describes in prose. after checks the line's effect.
+	before func(*pageRunner)
+	after  func(*pageRunner, *shellJob)
 }
 
 const (
@@ -63,9 +64,9 @@ func stepOf(line string) releasedStep {
 	return releasedStep{}
 }
 
-// runs returns a preparation that runs some lines.
-func runs(lines ...string) func(*reader) {
-	return func(r *reader) {
+// runs returns a setup function that runs the given lines.
+func runs(lines ...string) func(*pageRunner) {
+	return func(r *pageRunner) {
 		for _, line := range lines {
 			r.do(line)
 		}
@@ -74,63 +75,63 @@ func runs(lines ...string) func(*reader) {
 
 func clusterSteps() []releasedStep {
 	// Each section of a page assumes the original members and administrator.
-	discard := func(r *reader, _ *shellJob) { r.discardEdge() }
+	discard := func(r *pageRunner, _ *shellJob) { r.discardEdge() }
 	return []releasedStep{
 		{match: `cluster (deploy|uninstall) `, parsedOnly: "it needs SSH and systemd; package remote tests it"},
-		{match: `^(edgebft|\./\w+) load`, more: " --duration 1s --set window.warmup=0s --set window.cooldown=0s"},
-		{match: `^\./\w+ sim`, more: " --duration 100ms"},
-		{match: `^\./\w+ check`, more: " --seeds 5"},
-		{match: `^edgebft new `, more: ` --edgebft "$SOURCE"`, before: runs("rm -rf mine")},
+		{match: `^(edgebft|\./\w+) load`, extraFlags: " --duration 1s --set window.warmup=0s --set window.cooldown=0s"},
+		{match: `^\./\w+ sim`, extraFlags: " --duration 100ms"},
+		{match: `^\./\w+ check`, extraFlags: " --seeds 5"},
+		{match: `^edgebft new `, extraFlags: ` --edgebft "$SOURCE"`, before: runs("rm -rf mine")},
 		{
 			match:  `up --scenario results/farm`,
 			before: runs("edgebft choose farm --no-tune --nodes 3 --faults cross-fault --workload micro"),
 		},
-		{match: `cluster init edge`, before: (*reader).discardEdge},
-		{match: `cluster up edge( |$)`, after: func(r *reader, _ *shellJob) { r.edgeUp = true }},
-		{match: `cluster down --purge`, before: (*reader).stopServers},
-		{match: `cluster watch`, more: " --count 2"},
-		{match: `backup edge /mnt`, before: runs("edgebft load edge"), prints: `[0-9a-f]{64}`, names: "446ae47b2681216c..."},
+		{match: `cluster init edge`, before: (*pageRunner).discardEdge},
+		{match: `cluster up edge( |$)`, after: func(r *pageRunner, _ *shellJob) { r.edgeUp = true }},
+		{match: `cluster down --purge`, before: (*pageRunner).stopServers},
+		{match: `cluster watch`, extraFlags: " --count 2"},
+		{match: `backup edge /mnt`, before: runs("edgebft load edge"), prints: `[0-9a-f]{64}`, placeholder: "446ae47b2681216c..."},
 		{match: `--offline node`, before: runs("edgebft cluster down edge", "cp -a edge/replica-0 node")},
-		{match: `cluster restore`, after: func(r *reader, _ *shellJob) {
+		{match: `cluster restore`, after: func(r *pageRunner, _ *shellJob) {
 			runs("edgebft cluster up edge2", "edgebft load edge2", "edgebft cluster down edge2")(r)
 		}},
 		{match: `member remove edge 0$`, remedy: "--f 1", after: discard},
 		{match: `member move edge 2`, before: runs("edgebft cluster fault kill 2 edge"), after: discard},
 		{match: `member (remove|replace) edge `, after: discard},
-		{match: `admin key mine.key`, prints: `[0-9a-f]{64}`, names: "KEY1"},
-		{match: `admin key second.key`, prints: `[0-9a-f]{64}`, names: "KEY2"},
-		{match: `admin key third.key`, prints: `[0-9a-f]{64}`, names: "KEY3"},
+		{match: `admin key mine.key`, prints: `[0-9a-f]{64}`, placeholder: "KEY1"},
+		{match: `admin key second.key`, prints: `[0-9a-f]{64}`, placeholder: "KEY2"},
+		{match: `admin key third.key`, prints: `[0-9a-f]{64}`, placeholder: "KEY3"},
 		{
 			match: `admin set`, proposes: true,
 			before: runs("edgebft cluster admin key second.key", "edgebft cluster admin key third.key"),
 		},
 		{match: `approve proposal.yaml$`, before: runs("cp edge/proposal.yaml .")},
-		{match: `approve proposal.yaml --key mine.key`, after: func(r *reader, _ *shellJob) {
+		{match: `approve proposal.yaml --key mine.key`, after: func(r *pageRunner, _ *shellJob) {
 			runs("edgebft cluster admin approve proposal.yaml --key second.key", "cp proposal.yaml edge")(r)
 			r.sh(r.proposer)
 			r.discardEdge()
 		}},
-		{match: ` --join `, server: true, after: func(r *reader, j *shellJob) {
+		{match: ` --join `, server: true, after: func(r *pageRunner, j *shellJob) {
 			data := strings.TrimSuffix(words(j.line)[2], ".leaf")
 			testenv.Eventually(r, "the leaf runs", func() bool { return r.exists(data + "/status.json") })
 		}},
-		{match: `follower add edge relay-0`, before: func(r *reader) { r.stopServers(); r.discardEdge() }},
+		{match: `follower add edge relay-0`, before: func(r *pageRunner) { r.stopServers(); r.discardEdge() }},
 		{match: `relay-3 --readmit`, before: runs("edgebft cluster follower add edge relay-2 relay-3")},
 		{
-			match: `^edgebft gateway.*--tls`, server: true, prints: printedURL, names: "https://gateway.example:8470",
-			before: func(r *reader) {
+			match: `^edgebft gateway.*--tls`, server: true, prints: printedURL, placeholder: "https://gateway.example:8470",
+			before: func(r *pageRunner) {
 				r.stopServers()
 				r.sh("openssl req -x509 -newkey ed25519 -nodes -subj /CN=gateway -addext subjectAltName=IP:127.0.0.1 " +
 					"-keyout tls.key -out tls.crt")
 			},
 		},
-		{match: `^edgebft gateway`, server: true, prints: printedURL, names: "http://127.0.0.1:8470"},
-		{match: `^curl.*https:`, more: " --fail --noproxy 127.0.0.1 --cacert tls.crt"},
-		{match: `^curl`, more: " --fail --noproxy 127.0.0.1"},
+		{match: `^edgebft gateway`, server: true, prints: printedURL, placeholder: "http://127.0.0.1:8470"},
+		{match: `^curl.*https:`, extraFlags: " --fail --noproxy 127.0.0.1 --cacert tls.crt"},
+		{match: `^curl`, extraFlags: " --fail --noproxy 127.0.0.1"},
 	}
 }
 
-func (r *reader) discardEdge() {
+func (r *pageRunner) discardEdge() {
 	if r.edgeUp {
 		r.sh("edgebft cluster down edge")
 	}
@@ -141,101 +142,101 @@ func (r *reader) discardEdge() {
 func marketSteps() []releasedStep {
 	return []releasedStep{
 		{match: `serve .*--mosquitto`, parsedOnly: "it needs the system's Mosquitto; package portal tests it"},
-		{match: `portal (demo shop|serve)`, server: true, before: (*reader).stopServers, after: (*reader).usePortal},
-		{match: `portal demo`, server: true, after: func(r *reader, j *shellJob) {
+		{match: `portal (demo shop|serve)`, server: true, before: (*pageRunner).stopServers, after: (*pageRunner).usePortal},
+		{match: `portal demo`, server: true, after: func(r *pageRunner, j *shellJob) {
 			r.usePortal(j)
 			r.awaitResponse("/v1/devices", `"checkedIn":true`)
 			r.stopServers()
 		}},
 		{match: `portal clock`, server: true, prints: `active|standby`},
 		{match: `portal enrol`, server: true, prints: `accepting invitations`},
-		{match: `genesis collect`, before: func(r *reader) {
+		{match: `genesis collect`, before: func(r *pageRunner) {
 			commandTree.Lock()
 			defer commandTree.Unlock()
 			writeEntries(r.T, r.dir)
 		}},
 		{match: `member replace edgebft-cluster`, proposes: true},
 		{match: `cluster upgrade edgebft-cluster --rules`, proposes: true},
-		{match: `cluster upgrade --rules`, proposes: true, after: func(r *reader, j *shellJob) {
+		{match: `cluster upgrade --rules`, proposes: true, after: func(r *pageRunner, j *shellJob) {
 			const approve = "edgebft cluster admin approve edgebft-cluster/proposal.yaml --key shop/keys/administrator-"
 			runs(approve+"0.key", approve+"1.key")(r)
 			require.Contains(r, r.sh(j.line), "is at version")
 		}},
-		{match: `portal param`, after: func(r *reader, j *shellJob) {
+		{match: `portal param`, after: func(r *pageRunner, j *shellJob) {
 			r.sh(strings.Replace(j.line, "administrator-0", "administrator-1", 1))
 		}},
 
-		{match: `portal device.*--reading-price`, server: true, prints: printedID, names: "DEVICE"},
-		{match: `portal device`, server: true, prints: printedID, names: exampleDevice},
-		{match: `portal key replace`, before: func(r *reader) { r.do("edgebft portal demo shop"); r.useStoppedPlug() }},
-		{match: `buy (access|list)`, server: true, prints: `password`, after: func(r *reader, _ *shellJob) {
+		{match: `portal device.*--reading-price`, server: true, prints: printedID, placeholder: "DEVICE"},
+		{match: `portal device`, server: true, prints: printedID, placeholder: exampleDevice},
+		{match: `portal key replace`, before: func(r *pageRunner) { r.do("edgebft portal demo shop"); r.useStoppedPlug() }},
+		{match: `buy (access|list)`, server: true, prints: `password`, after: func(r *pageRunner, _ *shellJob) {
 			testenv.Eventually(r, "a reading is saved", func() bool {
 				text, _ := os.ReadFile(r.path("power.csv"))
 				return strings.Contains(string(text), r.values[exampleDevice])
 			})
 			r.awaitTick() // until then, a bid for the same hour would add no time and be refused
 		}},
-		{match: `buy auction`, server: true, prints: `reserve=`, after: func(r *reader, j *shellJob) {
+		{match: `buy auction`, server: true, prints: `reserve=`, after: func(r *pageRunner, j *shellJob) {
 			r.outcomes = append(r.outcomes, func() { r.await(j, `msg=revealed`); r.await(j, `, password `) })
 		}},
 		{match: `channel pay`, prints: `(^\d{4}-.*\n){2}`},
-		{match: `channel close`, after: func(r *reader, _ *shellJob) { r.awaitResponse("/v1/accounts/13", `"balance":"49996"`) }},
+		{match: `channel close`, after: func(r *pageRunner, _ *shellJob) { r.awaitResponse("/v1/accounts/13", `"balance":"49996"`) }},
 
-		{match: `service post.*--district`, prints: printedID, names: exampleService},
-		{match: `service post --key`, after: func(r *reader, j *shellJob) { r.expectVerdict(j, "pass|fail") }},
-		{match: `service watch`, more: " --count 2"},
-		{match: `service end`, after: (*reader).hireProvidersCamera},
-		{match: `service post.*--resolution`, before: (*reader).useGardenCamera, after: func(r *reader, j *shellJob) {
+		{match: `service post.*--district`, prints: printedID, placeholder: exampleService},
+		{match: `service post --key`, after: func(r *pageRunner, j *shellJob) { r.expectVerdict(j, "pass|fail") }},
+		{match: `service watch`, extraFlags: " --count 2"},
+		{match: `service end`, after: (*pageRunner).hireProvidersCamera},
+		{match: `service post.*--resolution`, before: (*pageRunner).useGardenCamera, after: func(r *pageRunner, j *shellJob) {
 			r.post = j
 			r.expectVerdict(j, "pass|fail") // a busy host can miss the documented delay
 		}},
-		{match: `service post`, before: (*reader).useStoppedPlug, after: func(r *reader, j *shellJob) { r.post = j }},
-		{match: `provide.*--frames`, server: true, before: (*reader).startCamera, after: (*reader).awaitOffer},
-		{match: `provide.*--from`, server: true, before: (*reader).startHomeBroker, after: (*reader).awaitOffer},
-		{match: `portal provide`, server: true, after: (*reader).awaitOffer},
-		{match: `portal verify --key shop`, server: true, more: " --state hired.json", prints: `verifying`},
+		{match: `service post`, before: (*pageRunner).useStoppedPlug, after: func(r *pageRunner, j *shellJob) { r.post = j }},
+		{match: `provide.*--frames`, server: true, before: (*pageRunner).startCamera, after: (*pageRunner).awaitOffer},
+		{match: `provide.*--from`, server: true, before: (*pageRunner).startHomeBroker, after: (*pageRunner).awaitOffer},
+		{match: `portal provide`, server: true, after: (*pageRunner).awaitOffer},
+		{match: `portal verify --key shop`, server: true, extraFlags: " --state hired.json", prints: `verifying`},
 		{match: `portal verify`, server: true, prints: `verifying`},
-		{match: `portal audit`, server: true, after: func(r *reader, _ *shellJob) {
+		{match: `portal audit`, server: true, after: func(r *pageRunner, _ *shellJob) {
 			// The documented service has its first verdict after two hours, so a short copy shows the payment.
 			r.expectVerdict(r.start(r.post.line+" --epoch 15s --epochs 8 --uptime 10"), "pass")
 		}},
 
-		{match: `portal charger`, server: true, more: " --car-wait 0s", prints: printedID, names: "STATION"},
-		{match: `charge reserve`, prints: printedID, names: "SESSION"},
+		{match: `portal charger`, server: true, extraFlags: " --car-wait 0s", prints: printedID, placeholder: "STATION"},
+		{match: `charge reserve`, prints: printedID, placeholder: "SESSION"},
 		{match: `charge (pay|show)`, prints: `cost 1178`},
-		{match: `portal slots`, server: true, more: " --slot 4s --gate 0s", prints: `takes orders`},
-		{match: `portal meter`, server: true, more: " --slot 4s", after: func(r *reader, j *shellJob) {
+		{match: `portal slots`, server: true, extraFlags: " --slot 4s --gate 0s", prints: `takes orders`},
+		{match: `portal meter`, server: true, extraFlags: " --slot 4s", after: func(r *pageRunner, j *shellJob) {
 			r.outcomes = append(r.outcomes, func() { r.await(j, `(sold|bought) 1200 Wh`) })
 		}},
 		{match: `parcel receive`, prints: `the shipper gets 8500, and 1500 go back`},
-		{match: `cover open`, prints: printedID, names: "COVER"},
+		{match: `cover open`, prints: printedID, placeholder: "COVER"},
 		{match: `cover show`, prints: `paidOut: account 12 pays 5000 to account 13`},
 	}
 }
 
-func (r *reader) usePortal(j *shellJob) {
+func (r *pageRunner) usePortal(j *shellJob) {
 	r.portal = r.await(j, "^"+printedURL)
 	r.awaitResponse("/v1/accounts/12", "balance")
 }
 
 // responds reports whether the portal's response matches a pattern.
-func (r *reader) responds(path, pattern string) bool {
+func (r *pageRunner) responds(path, pattern string) bool {
 	var body json.RawMessage
 	return client.New(r.portal).Get(r.Context(), path, &body) == nil && regexp.MustCompile(pattern).Match(body)
 }
 
-func (r *reader) awaitResponse(path, pattern string) {
+func (r *pageRunner) awaitResponse(path, pattern string) {
 	r.poll(path+" has "+pattern, func() bool { return r.responds(path, pattern) })
 }
 
-// poll is testenv.Eventually at a rate that leaves the portal's request limit to the page's commands.
-func (r *reader) poll(what string, done func() bool) {
+// poll is like testenv.Eventually, but slow enough that the page's commands do not hit the portal's rate limit.
+func (r *pageRunner) poll(what string, done func() bool) {
 	pace := time.Tick(250 * time.Millisecond)
 	testenv.Eventually(r, what, func() bool { <-pace; return done() })
 }
 
 // awaitTick waits until ledger time advances.
-func (r *reader) awaitTick() {
+func (r *pageRunner) awaitTick() {
 	var first, now struct{ Time string }
 	r.poll("ledger time advances", func() bool {
 		if first.Time == "" {
@@ -245,12 +246,12 @@ func (r *reader) awaitTick() {
 	})
 }
 
-func (r *reader) awaitOffer(*shellJob) {
+func (r *pageRunner) awaitOffer(*shellJob) {
 	r.awaitResponse("/v1/services/"+r.await(r.post, printedID)+"/offers", `"provider":"10"`)
 }
 
 // expectVerdict requires that the verifiers give some epoch of a posted service one of the verdicts.
-func (r *reader) expectVerdict(post *shellJob, verdicts string) {
+func (r *pageRunner) expectVerdict(post *shellJob, verdicts string) {
 	path := "/v1/services/" + r.await(post, printedID)
 	r.outcomes = append(r.outcomes, func() {
 		// Verifiers skip the epochs in which the host stalled, so wait for as long as the service makes progress.
@@ -273,11 +274,11 @@ func (r *reader) expectVerdict(post *shellJob, verdicts string) {
 	})
 }
 
-func (r *reader) useGardenCamera() {
+func (r *pageRunner) useGardenCamera() {
 	var camera portal.Hardware
 	testenv.Eventually(r, "the demo has created its camera", func() bool {
 		var err error
-		camera.Key, err = seedIn(r.path("shop/keys/camera-1.key"))
+		camera.Key, err = readSeed(r.path("shop/keys/camera-1.key"))
 		return err == nil
 	})
 	r.values[exampleDevice] = fmt.Sprintf("%x", camera.ID())
@@ -285,7 +286,7 @@ func (r *reader) useGardenCamera() {
 }
 
 // hireProvidersCamera registers a camera of the provider, and posts a service in its district.
-func (r *reader) hireProvidersCamera(*shellJob) {
+func (r *pageRunner) hireProvidersCamera(*shellJob) {
 	runs("edgebft portal key new optics.key", // later lines assume that the demo's maker has one model
 		"edgebft portal account open optics.key --key shop/keys/registrar.key --role maker --organisation 70 --tokens 500",
 		"edgebft portal maker model C720 --key optics.key --class camera",
@@ -296,13 +297,13 @@ func (r *reader) hireProvidersCamera(*shellJob) {
 		"--resolution 720 --delay 1s --district 47,10,49,12")
 }
 
-func (r *reader) useStoppedPlug() {
+func (r *pageRunner) useStoppedPlug() {
 	r.do("edgebft portal key new stopped.key")
 	r.interrupt(r.do("edgebft portal device stopped.key --maker shop/keys/maker.key --owner shop/keys/alice.key"))
 }
 
 // repeat calls produce now, and then twice a second until the test ends.
-func (r *reader) repeat(produce func() error) {
+func (r *pageRunner) repeat(produce func() error) {
 	require.NoError(r, produce())
 	var running sync.WaitGroup
 	r.Cleanup(running.Wait)
@@ -315,7 +316,7 @@ func (r *reader) repeat(produce func() error) {
 	})
 }
 
-func (r *reader) startCamera() {
+func (r *pageRunner) startCamera() {
 	frame := image.NewGray(image.Rect(0, 0, 1280, 720))
 	r.repeat(func() error {
 		frame.Pix[0] += 85
@@ -339,7 +340,7 @@ func (*openAccess) OnConnectAuthenticate(*mqtt.Client, packets.Packet) bool { re
 func (*openAccess) OnACLCheck(*mqtt.Client, string, bool) bool { return true }
 
 // startHomeBroker stands in for the broker to which a real plug publishes.
-func (r *reader) startHomeBroker() {
+func (r *pageRunner) startHomeBroker() {
 	home := mqtt.New(&mqtt.Options{InlineClient: true, Logger: slog.New(slog.DiscardHandler)})
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(r, err)

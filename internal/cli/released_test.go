@@ -27,7 +27,7 @@ type releasedPage struct {
 }
 
 var (
-	// sentenceSteps are steps of a sequence that the documents give in a sentence.
+	// sentenceSteps matches the commands that belong to a page's sequence but appear in prose instead of a code block.
 	sentenceSteps = regexp.MustCompile(`^edgebft (portal demo \w|portal param \w|cluster upgrade --rules)`)
 	// sequenceLine matches the lines that TestReleasedSequences runs. Lines of other programs, such as make, ssh, docker
 	// and sudo, would change this machine or need others.
@@ -147,7 +147,7 @@ func TestReleasedSequences(t *testing.T) {
 				slots <- struct{}{}
 				defer func() { <-slots }()
 			}
-			t.Run(p.name, func(t *testing.T) { newReader(t).follow(lines) })
+			t.Run(p.name, func(t *testing.T) { newPageRunner(t).follow(lines) })
 		})
 	}
 }
@@ -155,7 +155,7 @@ func TestReleasedSequences(t *testing.T) {
 func releasedCampaign(t *testing.T) {
 	testenv.Campaign(t)
 	if testing.Short() {
-		t.Skip("its goroutines are in other processes")
+		t.Skip("runs other processes, which the race detector does not see; run without -short")
 	}
 	t.Parallel()
 }

@@ -56,9 +56,9 @@ func command(c *common) *cobra.Command {
 		wrapArgs(sub)
 	}
 	extendDurationFlags(root)
-	c.complete(root)
+	c.registerCompletions(root)
 	if name := c.own.Program(); name != "" {
-		rename(root, name)
+		renameProgram(root, name)
 	}
 	return root
 }
@@ -81,9 +81,9 @@ func exitCodes() string {
 	return b.String()
 }
 
-// knownCommand refuses words that are no command of a group, so that a script does not go on as if the command
+// rejectUnknownCommand returns an error for an unknown subcommand, so that a script does not continue as if the command
 // had run.
-func knownCommand(group *cobra.Command, args []string) error {
+func rejectUnknownCommand(group *cobra.Command, args []string) error {
 	if len(args) == 0 {
 		return nil
 	}
@@ -95,12 +95,11 @@ func knownCommand(group *cobra.Command, args []string) error {
 	return fmt.Errorf("unknown command %q for %q%s", args[0], group.CommandPath(), hint)
 }
 
-// wrapArgs turns cobra's complaints about arguments, and about flags that exclude each other, into usage
-// errors.
+// wrapArgs turns cobra's errors about arguments and mutually exclusive flags into usage errors.
 func wrapArgs(cmd *cobra.Command) {
-	if !cmd.Runnable() { // a group of commands prints its help whatever the arguments
+	if !cmd.Runnable() { // by default, a command group would print its help and accept any arguments
 		cmd.DisableFlagsInUseLine = true
-		cmd.Args = knownCommand
+		cmd.Args = rejectUnknownCommand
 		cmd.RunE = func(cmd *cobra.Command, _ []string) error { return cmd.Help() }
 	}
 	check := cmd.Args

@@ -15,8 +15,8 @@ const sitesUsage = "sites of the topology or latency table to use, for example '
 // shorthand is a flag that sets a scenario key.
 type shorthand struct{ flag, key, usage string }
 
-// scenarioFlags adds the shorthands for keys of a scenario, and --set. The function
-// returns the overrides in the order of precedence: shorthands, then --set.
+// scenarioFlags adds --set and the shorthand flags for scenario keys. The returned function lists the overrides in
+// ascending precedence: shorthands, then --set.
 func scenarioFlags(cmd *cobra.Command, extra ...shorthand) func() []string {
 	f := cmd.Flags()
 	keys := []shorthand{
@@ -62,8 +62,8 @@ func markShorthand(f *pflag.FlagSet, name, key string) {
 	f.Lookup(name).Annotations = map[string][]string{keyAnnotation: {key}}
 }
 
-// asTyped rewrites an error message about an override to name the shorthand flag that the user typed.
-func asTyped(f *pflag.FlagSet, message string) string {
+// withShorthandFlags rewrites an error message about an override to name the shorthand flag that the user typed.
+func withShorthandFlags(f *pflag.FlagSet, message string) string {
 	overrides, _ := f.GetStringArray("set") // not every command has it
 	f.Visit(func(flag *pflag.Flag) {
 		for _, key := range flag.Annotations[keyAnnotation] {

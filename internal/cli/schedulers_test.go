@@ -24,7 +24,7 @@ import (
 	"github.com/edgebft/edgebft/internal/system/ports"
 )
 
-// arraySuite has cells for every part of eight.
+// arraySuite has enough cells to give work to each of eight shards.
 const arraySuite = `suite: array
 base: {protocol: pbft, workload: {app: micro, kind: closed}, window: {warmup: 10ms, measure: 50ms, cooldown: 10ms}}
 matrix: {clients: [2, 4], f: [1, 2], seed: {count: 8}}
@@ -48,8 +48,8 @@ func derivedFiles(t *testing.T, dir string) map[string]string {
 	return out
 }
 
-// podFailure is what the test reads of the job for Kubernetes.
-type podFailure struct {
+// kubernetesJob holds the fields of the Job manifest that the test checks.
+type kubernetesJob struct {
 	Kind string
 	Spec struct {
 		Completions          int
@@ -75,18 +75,18 @@ type podFailure struct {
 	}
 }
 
-// The Indexed Job calls the program with flags that it has, for as many parts as it has pods,
-// and gives up on exactly the exit codes that no retry can change.
+// The Indexed Job passes valid flags, runs one shard per pod, and skips retries for exactly the exit codes that a retry
+// cannot change.
 func TestKubernetesJob(t *testing.T) {
 	text, err := os.ReadFile("../../deploy/kubernetes/sweep.yaml")
 	require.NoError(t, err)
-	var job podFailure
+	var job kubernetesJob
 	for d := yaml.NewDecoder(bytes.NewReader(text)); job.Kind != "Job"; {
-		job = podFailure{}
+		job = kubernetesJob{}
 		require.NoError(t, d.Decode(&job), "no job in the file")
 	}
-	require.Equal(t, "Never", job.Spec.Template.Spec.RestartPolicy, "as a podFailurePolicy needs")
-	require.NotNil(t, job.Spec.BackoffLimitPerIndex, "as FailIndex needs")
+	require.Equal(t, "Never", job.Spec.Template.Spec.RestartPolicy, "required by podFailurePolicy")
+	require.NotNil(t, job.Spec.BackoffLimitPerIndex, "required by FailIndex")
 	main := job.Spec.Template.Spec.Containers[0]
 	var final []int
 	for _, m := range exit.Meanings() {
@@ -125,7 +125,7 @@ func TestKubernetesJob(t *testing.T) {
 	require.ElementsMatch(t, due(main.Args[:2]), together, "the pods run every cell once")
 }
 
-// slurmConf is that of one machine that is controller and node. Nothing listens but on loopback.
+// slurmConf configures one machine as both controller and compute node. All daemons listen only on loopback.
 const slurmConf = `ClusterName=edgebft
 SlurmctldHost=localhost(127.0.0.1)
 SlurmctldPort=%[2]d
@@ -151,16 +151,16 @@ NodeName=localhost NodeHostname=%[4]s NodeAddr=127.0.0.1 CPUs=%[5]d RealMemory=4
 PartitionName=all Nodes=localhost Default=YES MaxTime=INFINITE State=UP
 `
 
-// slurm starts a Slurm of one machine and returns a function that runs its commands.
-func slurm(t *testing.T, ctx context.Context, dir string) func(name string, args ...string) string {
+// startSlurm starts a single-machine Slurm cluster, and returns a function that runs Slurm commands against it.
+func startSlurm(t *testing.T, ctx context.Context, dir string) func(name string, args ...string) string {
 	t.Helper()
 	for _, program := range []string{"munged", "slurmctld", "slurmd", "sbatch"} {
 		if _, err := exec.LookPath(program); err != nil {
-			t.Skipf("no Slurm here (%v); as root on Debian: apt-get install slurmctld slurmd slurm-client munge", err)
+			t.Skipf("Slurm is not installed (%v); as root on Debian: apt-get install slurmctld slurmd slurm-client munge", err)
 		}
 	}
 	if os.Getuid() != 0 {
-		t.Skip("slurmd starts jobs for their users, which only root can")
+		t.Skip("slurmd needs root to start jobs as their users")
 	}
 	key := make([]byte, 1024)
 	_, err := rand.Read(key)
@@ -189,7 +189,7 @@ func slurm(t *testing.T, ctx context.Context, dir string) func(name string, args
 		require.NoError(t, cmd.Start())
 		t.Cleanup(func() {
 			_ = cmd.Process.Signal(syscall.SIGTERM)
-			_ = cmd.Wait() // how it ends is of no matter
+			_ = cmd.Wait() // the exit status is irrelevant
 			if t.Failed() {
 				text, _ := os.ReadFile(log.Name())
 				t.Logf("%s: %s", args[0], text)
@@ -197,7 +197,7 @@ func slurm(t *testing.T, ctx context.Context, dir string) func(name string, args
 			log.Close()
 		})
 		if args[0] == "munged" {
-			until(t, ctx, "munged has no socket", func() bool {
+			pollUntil(t, ctx, "munged has no socket", func() bool {
 				_, err := os.Stat(filepath.Join(dir, "munge.sock"))
 				return err == nil
 			})
@@ -209,7 +209,7 @@ func slurm(t *testing.T, ctx context.Context, dir string) func(name string, args
 		out, err := cmd.CombinedOutput()
 		return string(out), err
 	}
-	until(t, ctx, "the node is not idle", func() bool {
+	pollUntil(t, ctx, "the node is not idle", func() bool {
 		out, err := call("sinfo", "--noheader", "--format=%T")
 		return err == nil && strings.TrimSpace(out) == "idle"
 	})
@@ -221,20 +221,20 @@ func slurm(t *testing.T, ctx context.Context, dir string) func(name string, args
 	}
 }
 
-// until asks again and again, as long as ctx lasts.
-func until(t *testing.T, ctx context.Context, otherwise string, done func() bool) {
+// pollUntil polls until done returns true, and fails the test if ctx ends first.
+func pollUntil(t *testing.T, ctx context.Context, failureMessage string, done func() bool) {
 	t.Helper()
 	for !done() {
 		select {
 		case <-ctx.Done():
-			require.Fail(t, otherwise)
+			require.Fail(t, failureMessage)
 		case <-time.After(100 * time.Millisecond):
 		}
 	}
 }
 
-// An array of 8 tasks on a real Slurm leaves the index and the summaries of one process, byte
-// for byte.
+// A job array of 8 tasks on a real Slurm cluster produces the same index and summaries as a single process, byte for
+// byte.
 func TestSlurmArray(t *testing.T) {
 	testenv.Needs(t, "Slurm")
 	if testing.Short() {
@@ -243,14 +243,14 @@ func TestSlurmArray(t *testing.T) {
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
 	defer cancel()
 	dir := t.TempDir()
-	run := slurm(t, ctx, dir)
+	run := startSlurm(t, ctx, dir)
 	suite := filepath.Join(dir, "array.yaml")
 	require.NoError(t, os.WriteFile(suite, []byte(arraySuite), 0o644))
 	script, err := filepath.Abs("../../deploy/slurm/sweep.sh")
 	require.NoError(t, err)
 
 	job := strings.TrimSpace(run("sbatch", "--parsable", script, suite))
-	until(t, ctx, "the array does not end", func() bool { return run("squeue", "--noheader", "--jobs="+job) == "" })
+	pollUntil(t, ctx, "the array does not end", func() bool { return run("squeue", "--noheader", "--jobs="+job) == "" })
 	tasks := run("scontrol", "--oneliner", "show", "job", job)
 	require.Equal(t, 8, strings.Count(tasks, "JobState=COMPLETED"), tasks)
 	require.Equal(t, 8, strings.Count(tasks, " ExitCode=0:0"), tasks)
@@ -266,20 +266,20 @@ func TestSlurmArray(t *testing.T) {
 	logs, err := filepath.Glob(filepath.Join(dir, "edgebft-"+job+"-*.log"))
 	require.NoError(t, err)
 	require.Len(t, logs, 8)
-	t.Logf("8 tasks of job %s: %d files are those of one process", job, len(got))
+	t.Logf("8 tasks of job %s: %d files match the single-process run", job, len(got))
 
-	// What the disk is to blame for is tried again.
+	// A task that fails with a file system error is requeued.
 	job = strings.TrimSpace(run("sbatch", "--parsable", "--array=0-0", script, suite, "--results", suite))
-	until(t, ctx, "the failed task is not put back", func() bool {
+	pollUntil(t, ctx, "the failed task is not requeued", func() bool {
 		return strings.Contains(run("scontrol", "--oneliner", "show", "job", job), " Restarts=1 ")
 	})
 	run("scancel", job)
 
-	// Of an array it is the failed task alone. The last one that starts has the id of the whole.
+	// Only the failed task of an array is requeued. The test fails the last task, which shares its job ID with the array.
 	program := filepath.Join(dir, "program")
 	require.NoError(t, os.WriteFile(program, []byte("#!/bin/sh\n[ \"$SLURM_ARRAY_TASK_ID\" != 3 ]\n"), 0o755))
 	job = strings.TrimSpace(run("sbatch", "--parsable", "--array=0-3%1", "--export=ALL,EDGEBFT="+program, script, suite))
-	until(t, ctx, "the failed task is not put back", func() bool {
+	pollUntil(t, ctx, "the failed task is not requeued", func() bool {
 		tasks = run("scontrol", "--oneliner", "show", "job", job)
 		return strings.Contains(tasks, " Restarts=1 ")
 	})

@@ -88,7 +88,7 @@ SUITE is the name of a built-in suite, "all", a suite file, or a results directo
 	return cmd
 }
 
-// suiteFlags adds the flags that change all cells of a suite. The function returns their assignments.
+// suiteFlags adds the flags that change all cells of a suite. The returned function lists them as key=value overrides.
 func suiteFlags(f *pflag.FlagSet) func() []string {
 	f.String("topology", "", "topology name or file, for all cells")
 	f.String("sites", "", sitesUsage)

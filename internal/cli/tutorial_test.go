@@ -82,7 +82,7 @@ func followTutorial(t *testing.T, page string, wanted map[string]string) string 
 		return cmd.CombinedOutput()
 	}
 	t.Cleanup(func() { _, _ = shell("./mine cluster down edge --purge") }) // in case of a failure
-	for _, block := range blocks.FindAllStringSubmatch(readPage(t, page), -1) {
+	for _, block := range codeBlock.FindAllStringSubmatch(readPage(t, page), -1) {
 		if block[1] == "diff" {
 			applyDiff(t, dir, block[2])
 			continue
@@ -97,7 +97,7 @@ func followTutorial(t *testing.T, page string, wanted map[string]string) string 
 			}
 		}
 	}
-	require.Empty(t, wanted, "steps that the page has lost")
+	require.Empty(t, wanted, "steps that are missing from the page")
 	report, err := os.ReadFile(filepath.Join(module, "results", "comparison", "report.html"))
 	require.NoError(t, err)
 	require.Contains(t, string(report), "<svg")

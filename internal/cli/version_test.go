@@ -14,7 +14,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/version"
 )
 
-// Both programs say what they are, the daemon also where edgebft stands in for it.
+// Both programs print their name and version, including edgebft when it is started under the daemon's name.
 func TestVersion(t *testing.T) {
 	path := binary(t)
 	for _, c := range []struct{ name, arg string }{{"edgebft", "--version"}, {"edgebft", "version"}, {node.DaemonName, "--version"}} {

@@ -10,14 +10,14 @@ import (
 	"time"
 )
 
-// processHang is the lifetime after which a test's process counts as hung. It asserts nothing about speed.
-const processHang = 4 * Hang
+// processTimeout is the time after which a test's process counts as hung. It is not a performance requirement.
+const processTimeout = 4 * Hang
 
 // Command is exec.Command for a process that must not block the other tests of the package. If the process hangs, the
 // test fails with its command line, and SIGQUIT makes a Go program print its goroutines to standard error. Cleanup
 // functions may run and stop such commands.
 func Command(t testing.TB, program string, args ...string) *exec.Cmd {
-	return commandWithin(t, processHang, program, args...)
+	return commandWithin(t, processTimeout, program, args...)
 }
 
 func commandWithin(t testing.TB, limit time.Duration, program string, args ...string) *exec.Cmd {

@@ -7,7 +7,8 @@ import (
 	"runtime/debug"
 )
 
-// Most tests allocate much and keep little, so the default setting spends a large part of their time on collections.
+// init makes garbage collection less frequent. Most tests allocate heavily but have a small live heap, so with the
+// default setting they spend much of their time in the collector.
 func init() {
 	if os.Getenv("GOGC") == "" && os.Getenv("GOMEMLIMIT") == "" {
 		debug.SetGCPercent(600)

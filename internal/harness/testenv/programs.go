@@ -54,7 +54,8 @@ func Program(t testing.TB, name string, flags ...string) string {
 	}
 	args := slices.Concat([]string{"build", "-ldflags=-w", "-o", path}, flags, []string{"github.com/edgebft/edgebft/cmd/" + name})
 	build := exec.Command("go", args...)
-	if race() { // only the race detector needs cgo, and a build with it would share no compiled package with others
+	// Only the race detector needs cgo. Disabling cgo lets this build reuse the cached packages of other builds.
+	if raceEnabled() {
 		build.Env = append(build.Environ(), "CGO_ENABLED=0")
 	}
 	if out, err := build.CombinedOutput(); err != nil {
@@ -64,7 +65,7 @@ func Program(t testing.TB, name string, flags ...string) string {
 	return path
 }
 
-func race() bool {
+func raceEnabled() bool {
 	info, ok := debug.ReadBuildInfo()
 	return ok && slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"})
 }

@@ -11,18 +11,18 @@ import (
 
 const needsUnix = "needs %s: run it on Linux or macOS, or in WSL 2"
 
-// Unix skips a test on Windows. The argument what completes "needs", for example "signals".
-func Unix(t testing.TB, what string) {
+// Unix skips a test on Windows. The skip message names the missing requirement, for example "signals".
+func Unix(t testing.TB, requirement string) {
 	t.Helper()
 	if runtime.GOOS == "windows" {
-		t.Skipf(needsUnix, what)
+		t.Skipf(needsUnix, requirement)
 	}
 }
 
 // UnixPackage is like Unix for all tests of a package. TestMain calls it.
-func UnixPackage(what string) {
+func UnixPackage(requirement string) {
 	if runtime.GOOS == "windows" {
-		fmt.Printf("SKIP: this package "+needsUnix+"\n", what)
+		fmt.Printf("SKIP: this package "+needsUnix+"\n", requirement)
 		os.Exit(0)
 	}
 }

@@ -32,11 +32,11 @@ func Long(t testing.TB) {
 	}
 }
 
-// Needs skips a test unless all tests run. The argument what completes "needs", for example "Chromium".
-func Needs(t testing.TB, what string) {
+// Needs skips a test in the quick tier. The skip message names the test's requirement, for example "Chromium".
+func Needs(t testing.TB, requirement string) {
 	t.Helper()
 	if !All() {
-		t.Skipf("needs %s: run make test-all, or set %s=1", what, allVariable)
+		t.Skipf("needs %s: run make test-all, or set %s=1", requirement, allVariable)
 	}
 }
 
@@ -46,7 +46,7 @@ func Campaign(t testing.TB) {
 	Needs(t, "more time than the quick tests have")
 }
 
-// Size returns the size of a test that takes a sample in the quick tests and runs in full otherwise.
+// Size selects a test parameter by tier: it returns quick in the quick tier, and all otherwise.
 func Size[T any](quick, all T) T {
 	if All() {
 		return all
@@ -54,7 +54,7 @@ func Size[T any](quick, all T) T {
 	return quick
 }
 
-// Sample returns all cases, or in the quick tests n of them, evenly spaced and starting with the first.
+// Sample returns n evenly spaced cases, starting with the first, in the quick tier. Otherwise it returns all cases.
 func Sample[S ~[]E, E any](cases S, n int) S {
 	if All() || len(cases) <= n {
 		return cases

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package testenv holds what the tests of all packages share.
+// Package testenv provides the test tiers, timeouts and process helpers that the tests of all packages share.
 package testenv
 
 import (
@@ -8,16 +8,16 @@ import (
 	"time"
 )
 
-// Hang is the time after which a test gives up waiting. It ends a test that hangs and asserts nothing about speed.
+// Hang is the timeout for waits in tests. It only detects hung tests, and is not a performance requirement.
 const Hang = 2 * time.Minute
 
-// Eventually polls until done returns true, and fails the test after Hang. The argument what describes the condition.
-func Eventually(t testing.TB, what string, done func() bool) {
+// Eventually polls until done returns true. After Hang, it fails the test with a message that names the condition.
+func Eventually(t testing.TB, condition string, done func() bool) {
 	t.Helper()
 	for began := time.Now(); !done(); {
 		waited := time.Since(began)
 		if waited > Hang {
-			t.Fatalf("timed out waiting until: %s", what)
+			t.Fatalf("timed out waiting until: %s", condition)
 		}
 		time.Sleep(min(time.Millisecond+waited/16, 50*time.Millisecond))
 	}
