@@ -70,7 +70,7 @@ func (s *Sim) openUplinks() {
 	for i, p := range s.cfg.Topology.Places {
 		if u := p.Uplink; u != nil {
 			queue := func(id int, rate *topology.Rate) uplinkQueue {
-				return uplinkQueue{id: int32(id), rate: rate, limit: u.QueueFor(rate), path: newPathInfo(u.Path)}
+				return uplinkQueue{id: int32(id), rate: rate, limit: uplinkQueueLimit(u, rate), path: newPathInfo(u.Path)}
 			}
 			s.tcp.uplinks[i] = &siteUplink{up: queue(2*i, u.Up), down: queue(2*i+1, u.Down)}
 		}
@@ -132,4 +132,12 @@ func (q *uplinkQueue) statsAt(now int64) UplinkTraffic {
 	stats.Capacity = q.rate.BytesBy(now)
 	stats.Bytes -= max(q.reserved-stats.Capacity, 0)
 	return stats
+}
+
+// uplinkQueueLimit returns the queue size in bytes for the direction with rate r.
+func uplinkQueueLimit(u *topology.Uplink, r *topology.Rate) int64 {
+	if u.Queue > 0 {
+		return u.Queue
+	}
+	return max(r.Mean()/8/4, 64<<10)
 }

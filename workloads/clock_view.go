@@ -6,9 +6,9 @@ import (
 	"math"
 	"time"
 
+	"github.com/edgebft/edgebft/internal/app/clockview"
 	"github.com/edgebft/edgebft/internal/app/wrapper"
 	"github.com/edgebft/edgebft/protocols"
-	"github.com/edgebft/edgebft/workloads/agents"
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
@@ -21,14 +21,14 @@ func (a Agent) Attach(replica *protocols.Config) {
 }
 
 // publishPosition stores the last tick of the marketplace inside app, if it has changed.
-func publishPosition(view *agents.View, app protocols.Application) {
+func publishPosition(view *clockview.View, app protocols.Application) {
 	switch app := app.(type) {
 	case interface{ LastTick() market.LastTick }:
 		t := app.LastTick()
 		if old := view.Load(); old != nil && old.Tick == t.Tick && old.Reading == t.Reading && old.Paused == t.Paused {
 			return
 		}
-		p := agents.Position{Tick: t.Tick, Reading: t.Reading, Paused: t.Paused}
+		p := clockview.Position{Tick: t.Tick, Reading: t.Reading, Paused: t.Paused}
 		if s, ok := app.(interface{ Param(market.Param) uint64 }); ok {
 			ms := s.Param(market.TickPeriod) + min(s.Param(market.IdleTickMS), math.MaxUint32)
 			p.Interval = time.Duration(ms) * time.Millisecond

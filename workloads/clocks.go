@@ -5,6 +5,7 @@ package workloads
 import (
 	"time"
 
+	"github.com/edgebft/edgebft/internal/app/clockview"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/workloads/agents"
 	"github.com/edgebft/edgebft/workloads/market"
@@ -41,7 +42,7 @@ func (w *Workload) setUpClocks(env *Env, origin protocols.Time, tick time.Durati
 	}
 	return func(i int, seed [32]byte) Agent {
 		cfg := agents.ClockConfig{Seed: seed, Scheme: env.Scheme, Ledger: ledger, Origin: origin, Collectors: env.Collector, Source: w.timeSource}
-		cfg.View = &agents.View{Origin: origin}
+		cfg.View = &clockview.View{Origin: origin}
 		return Agent{
 			ID: protocols.FirstAgent + protocols.NodeID(i), Beside: protocols.NodeID(i), View: cfg.View,
 			New: func() protocols.Node { return agents.NewClock(cfg) },

@@ -5,8 +5,8 @@ package workloads
 import (
 	"time"
 
+	"github.com/edgebft/edgebft/internal/app/clockview"
 	"github.com/edgebft/edgebft/protocols"
-	"github.com/edgebft/edgebft/workloads/agents"
 	"github.com/edgebft/edgebft/workloads/arrival"
 	"github.com/edgebft/edgebft/workloads/gateway"
 	"github.com/edgebft/edgebft/workloads/load"
@@ -123,7 +123,7 @@ type Agent struct {
 	// New returns a fresh node; it is called again at every restart.
 	New func() protocols.Node
 	// View is a clock's view of the replica's ledger; see Attach. It is nil for other agents.
-	View *agents.View
+	View *clockview.View
 }
 
 // Beside returns the IDs of the agents on a replica's host.

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/edgebft/edgebft/experiments/internal/topofile"
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/netsim/profile"
 	"github.com/edgebft/edgebft/netsim/topology"
@@ -15,7 +16,7 @@ import (
 // CheckChannels rejects a simulated scenario that does not fit the shared channels or uplinks of its topology. fail
 // returns the error for a key of the scenario.
 func CheckChannels(s *scenario.Scenario, fail func(key, format string, args ...any) error) error {
-	t, err := readOnlyTopology(s.Topology, s.EffectiveTopology())
+	t, err := topofile.LoadShared(s.Topology, s.EffectiveTopology())
 	if err != nil || s.Mode != scenario.Sim {
 		return err
 	}

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/edgebft/edgebft/experiments/internal/topofile"
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/netsim/topology"
 )
@@ -37,7 +38,7 @@ var shared = struct {
 func Delays(s *scenario.Scenario) (scenario.Delays, error) {
 	shared.Lock()
 	defer shared.Unlock()
-	t, err := readOnlyTopology(s.Topology, s.EffectiveTopology())
+	t, err := topofile.LoadShared(s.Topology, s.EffectiveTopology())
 	if err != nil {
 		return scenario.Delays{}, err
 	}

@@ -7,28 +7,19 @@ import (
 	"sync"
 	"time"
 
+	"github.com/edgebft/edgebft/experiments/internal/topofile"
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/netsim/profile"
 	"github.com/edgebft/edgebft/netsim/topology"
 )
 
-// Every cell of a suite needs these values.
-var (
-	parsedTopologies memo[*topology.Topology]
-	profileHashes    sync.Map // name to string
-)
-
-// readOnlyTopology is LoadTopology for callers that do not modify the result.
-func readOnlyTopology(name string, file *scenario.File) (*topology.Topology, error) {
-	return parsedTopologies.get(contentKey(name, file), func() (*topology.Topology, error) {
-		return LoadTopology(name, file)
-	})
-}
+// profileHashes caches the hashes of embedded profiles by name, because every cell of a suite needs them.
+var profileHashes sync.Map
 
 // TopologyModel describes a topology for the resolution of a scenario: an embedded one by name, or the content
 // of a file.
 func TopologyModel(name string, file *scenario.File) (scenario.TopologyModel, error) {
-	t, err := readOnlyTopology(name, file)
+	t, err := topofile.LoadShared(name, file)
 	if err != nil {
 		return scenario.TopologyModel{}, err
 	}
@@ -63,14 +54,7 @@ func ProfileHash(name string, file *scenario.File) (string, error) {
 
 // LoadTopology returns an embedded topology, or that of a file, which may be a table of pings.
 func LoadTopology(name string, file *scenario.File) (*topology.Topology, error) {
-	if file == nil && slices.Contains(topology.Names(), name) {
-		return topology.Load(name)
-	}
-	file, err := TopologySource(name, file, nil)
-	if err != nil {
-		return nil, err
-	}
-	return ParseTopology(file.Path, file.Data)
+	return topofile.Load(name, file)
 }
 
 // LoadProfile returns an embedded CPU profile, or that of a file.

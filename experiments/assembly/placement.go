@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/edgebft/edgebft/experiments/internal/topofile"
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/netsim/topology"
@@ -28,7 +29,7 @@ func Placement(s *scenario.Scenario, t *topology.Topology) *result.Placement {
 	for i := range sites {
 		sites[i] = result.Site{Name: t.Places[i].Name, Replicas: []int{}}
 	}
-	selected, _ := findPlaces(s, "sites", s.Sites, t) // Resolve has checked them
+	selected, _ := topofile.FindPlaces(s, "sites", s.Sites, t) // Resolve has checked them
 	for i, place := range selected {
 		sites[place].Name = s.Sites[i]
 	}

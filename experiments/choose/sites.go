@@ -3,7 +3,7 @@
 package choose
 
 import (
-	"github.com/edgebft/edgebft/experiments/assembly"
+	"github.com/edgebft/edgebft/experiments/internal/topofile"
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/netsim/topology"
 )
@@ -11,9 +11,9 @@ import (
 // LoadTopology returns the topology with the selected sites. file is its content if the program provides it, or nil.
 func (n *Need) LoadTopology(file *scenario.File) (t *topology.Topology, err error) {
 	if n.Sites != nil {
-		if file, err = assembly.TopologySource(n.Topology, file, *n.Sites); err != nil {
+		if file, err = topofile.Source(n.Topology, file, *n.Sites); err != nil {
 			return nil, err
 		}
 	}
-	return assembly.LoadTopology(n.Topology, file)
+	return topofile.Load(n.Topology, file)
 }

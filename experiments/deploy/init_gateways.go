@@ -47,15 +47,15 @@ func grantGateways(a *nettcp.Authority, dir string, c *node.Cluster, places []pl
 	return nil
 }
 
-// InstallerFile holds the private key that enrols real devices in a test cluster with portals.
-const InstallerFile = "installer.key"
+// installerFile holds the private key that enrols real devices in a test cluster with portals.
+const installerFile = "installer.key"
 
-// writeInstallerKey creates InstallerFile if the workload has that account.
+// writeInstallerKey creates installerFile if the workload has that account.
 func writeInstallerKey(dir string, s *scenario.Scenario) error {
 	if s.Spec().Own != nil || s.Workload.Options.Values["persistent"] == 0 {
 		return nil
 	}
-	return os.WriteFile(filepath.Join(dir, InstallerFile), fmt.Appendf(nil, "%x\n", mix.InstallerSeed()), 0o600)
+	return os.WriteFile(filepath.Join(dir, installerFile), fmt.Appendf(nil, "%x\n", mix.InstallerSeed()), 0o600)
 }
 
 // checkLasting rejects a scenario whose system a persistent cluster would not reproduce. The adversaries of a simulated

@@ -405,7 +405,7 @@ func (c *Cluster) purge() error {
 	names := []string{node.JoinedFile, node.EpochsFile, node.AddressesFile, targetsFile, backupMetricsFile, AdministratorFile, ProposalFile, intentFile, OperatorName(0), node.ScenarioFile, node.NetworkFile, node.TopologyFile, node.TraceFile, node.CAFile, node.CAKeyFile, node.GossipFile, ClientsName(0)}
 	names = append(append(names, c.followerDirs()...), followerdir.Dir, relayTargetsFile, cluster.DeviceProposalFile)
 	if len(c.Gateways) > 0 {
-		names = append(names, InstallerFile)
+		names = append(names, installerFile)
 	}
 	if _, err := os.Stat(filepath.Join(c.Path(modelDir), modelFile)); err == nil {
 		names = append(names, modelDir)

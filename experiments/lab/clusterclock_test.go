@@ -8,13 +8,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/edgebft/edgebft/experiments/deploy"
-	"github.com/edgebft/edgebft/workloads/agents"
+	"github.com/edgebft/edgebft/internal/app/clockview"
 )
 
 func TestStatusNamesTheCauseOfAStoppedClock(t *testing.T) {
-	idle := &agents.ClockStatus{OverdueMS: 30_000}
-	signed := &agents.ClockStatus{OverdueMS: 30_000, Requested: true, Signed: true}
-	describe := func(clocks ...*agents.ClockStatus) string {
+	idle := &clockview.Status{OverdueMS: 30_000}
+	signed := &clockview.Status{OverdueMS: 30_000, Requested: true, Signed: true}
+	describe := func(clocks ...*clockview.Status) string {
 		list := make([]deploy.Status, len(clocks))
 		for i, c := range clocks {
 			list[i].State, list[i].Said.LedgerTime = "up", c
@@ -23,7 +23,7 @@ func TestStatusNamesTheCauseOfAStoppedClock(t *testing.T) {
 	}
 	require.Empty(t, describe())
 	require.Empty(t, describe(idle, nil, nil, nil))
-	require.Empty(t, describe(idle, idle, idle, new(agents.ClockStatus)))
+	require.Empty(t, describe(idle, idle, idle, new(clockview.Status)))
 	require.Contains(t, describe(idle, idle, idle, idle), "stood still for 30s: no portal collects")
 	require.Contains(t, describe(signed, signed), "too few validators are ready")
 	require.Contains(t, describe(signed, signed, idle, idle), "too few validators answer")

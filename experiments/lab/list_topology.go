@@ -5,6 +5,7 @@ package lab
 import (
 	"github.com/edgebft/edgebft/experiments/assembly"
 	"github.com/edgebft/edgebft/experiments/exit"
+	"github.com/edgebft/edgebft/experiments/internal/topofile"
 )
 
 // ListTopology prints the topology file of a topology or a latency table. set may hold an assignment to sites.
@@ -13,7 +14,7 @@ func ListTopology(w IO, name string, set ...string) error {
 	if err != nil {
 		return err
 	}
-	source, err := assembly.TopologySource(name, w.catalog().TopologyFiles[name], s.Sites)
+	source, err := topofile.Source(name, w.catalog().TopologyFiles[name], s.Sites)
 	if err != nil {
 		return exit.Wrap(exit.Usage, err)
 	}

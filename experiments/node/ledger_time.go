@@ -5,12 +5,12 @@ package node
 import (
 	"time"
 
+	"github.com/edgebft/edgebft/internal/app/clockview"
 	"github.com/edgebft/edgebft/protocols"
-	"github.com/edgebft/edgebft/workloads/agents"
 )
 
 // clockStatus returns nil unless the replica runs a marketplace with a genesis file.
-func (m *metrics) clockStatus() *agents.ClockStatus {
+func (m *metrics) clockStatus() *clockview.Status {
 	return m.clock.Status(protocols.Time(time.Now().UnixNano()))
 }
 

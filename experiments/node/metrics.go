@@ -19,10 +19,10 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/experiments/version"
+	"github.com/edgebft/edgebft/internal/app/clockview"
 	"github.com/edgebft/edgebft/internal/system/disk"
 	"github.com/edgebft/edgebft/nettcp"
 	"github.com/edgebft/edgebft/protocols"
-	"github.com/edgebft/edgebft/workloads/agents"
 )
 
 // metrics of one replica.
@@ -41,7 +41,7 @@ type metrics struct {
 	behind        func() string // why the replica has not caught up
 	health        *health
 	source        *sourceAgent
-	clock         *agents.View // may be nil
+	clock         *clockview.View // may be nil
 	readings      func() nettcp.Readings
 	certificates  func() (own *x509.Certificate, authorities []*x509.Certificate)
 	about         about
@@ -177,7 +177,7 @@ type State struct {
 	// EdgeChanged is true if Edge differs from the replica's scenario file, because of a reconfiguration.
 	EdgeChanged bool `json:"edge_changed,omitempty"`
 	// LedgerTime is set for a marketplace with a genesis file.
-	LedgerTime *agents.ClockStatus `json:"ledger_time,omitempty"`
+	LedgerTime *clockview.Status `json:"ledger_time,omitempty"`
 }
 
 // status serves State.

@@ -8,6 +8,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/assembly"
 	"github.com/edgebft/edgebft/experiments/catalog"
 	"github.com/edgebft/edgebft/experiments/internal/fedsim"
+	"github.com/edgebft/edgebft/experiments/internal/topofile"
 	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/netsim"
@@ -27,11 +28,11 @@ func CatalogOf(own *catalog.Own) *scenario.Catalog {
 		Topologies:      topology.Names(),
 		DefaultTopology: "lan", DefaultCosts: scenario.HostProfile,
 		TopologyModel: assembly.TopologyModel, ProfileHash: assembly.ProfileHash, Delays: assembly.Delays,
-		Topology: func(path string, data []byte) error { _, err := assembly.ParseTopology(path, data); return err },
+		Topology: func(path string, data []byte) error { _, err := topofile.Parse(path, data); return err },
 		Apps:     node.Apps(),
 		Profile:  func(path string, data []byte) error { _, err := profile.Parse(path, data); return err },
 	}
-	c.Check, c.AddUplinks, c.Arrange = check, assembly.AddUplinks, assembly.Arrange
+	c.Check, c.AddUplinks, c.Arrange = check, topofile.AddUplinks, topofile.Arrange
 	node.Add(c, own)
 	for _, name := range profile.Names() {
 		if name != scenario.CostsNone { // package scenario has these already

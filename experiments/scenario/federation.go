@@ -3,7 +3,6 @@
 package scenario
 
 import (
-	"slices"
 	"time"
 
 	"github.com/edgebft/edgebft/internal/format/strict"
@@ -60,16 +59,6 @@ func (f *Federation) SetDefaults() {
 		Uplink: Uplink{Up: "12Mbit/s", Down: "35Mbit/s", LossPPM: 5000, Burst: 5, GB: 2000},
 	}
 	f.Uplink.RTT.Median, f.Uplink.RTT.P99 = strict.Duration(45*time.Millisecond), strict.Duration(150*time.Millisecond)
-}
-
-// UplinkOf returns the uplink of a site.
-func (f *Federation) UplinkOf(site int) *Uplink {
-	for i := range f.Groups {
-		if g := &f.Groups[i]; g.Uplink != nil && slices.Contains(g.Sites, site) {
-			return g.Uplink
-		}
-	}
-	return &f.Uplink
 }
 
 // Ledgers returns a resolved scenario for each ledger of a resolved federation: the hub, and then the sites.

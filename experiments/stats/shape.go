@@ -30,6 +30,11 @@ func (g *Group) firstResult() *result.Result {
 	return g.Records[0].Result
 }
 
+// hasRadios reports whether the devices were on a simulated Wi-Fi channel.
+func (g *Group) hasRadios() bool {
+	return slices.ContainsFunc(g.firstResult().Channels, func(c result.Channel) bool { return c.DeviceRadios > 0 })
+}
+
 // Entry describes how the devices reach the replicas, for example "direct" or "through 1 portal".
 func (g *Group) Entry() string {
 	switch shape := result.ShapeOf(g.Scenario); {
@@ -47,7 +52,7 @@ func (g *Group) RadioUse() string {
 	switch {
 	case g.concentrators > 0:
 		return "up to " + counted(g.concentrators, "concentrator")
-	case g.firstResult().HasRadios():
+	case g.hasRadios():
 		return "own radios"
 	}
 	return ""
@@ -58,7 +63,7 @@ func (g *Group) radios() string {
 	switch {
 	case g.concentrators > 0:
 		return strconv.Itoa(g.concentrators)
-	case g.firstResult().HasRadios():
+	case g.hasRadios():
 		return suite.OwnRadios
 	}
 	return strconv.Itoa(g.Scenario.ClientHosts)
@@ -84,7 +89,7 @@ func (g *Group) radioAxes() []scenario.Axis {
 // scenario does not identify its curve. It takes the shape of the heavier loads of its series, or else of its run, or
 // else of its site, provided that these have enough radios.
 func findConcentrators(groups []*Group) {
-	groups = filter(groups, func(g *Group) bool { return g.firstResult().HasRadios() })
+	groups = filter(groups, func(g *Group) bool { return g.hasRadios() })
 	site := func(g *Group) string { return fmt.Sprint(g.Scenario.Topology, g.Entry(), g.radioAxes()) }
 	run := func(g *Group) string { return fmt.Sprint(g.Run, g.radioAxes()) }
 	series := func(g *Group) string { return g.labelWithout("clients", "workload.rate") }

@@ -19,22 +19,13 @@ type Uplink struct {
 	Up, Down *Rate
 	// Path holds the delay and the loss in each direction, which add to those of the path between the places.
 	Path Path
-	// Queue bounds the backlog in each direction, in bytes. See QueueFor for the meaning of 0.
+	// Queue bounds the backlog in each direction, in bytes. 0 selects 250 ms at the mean rate, and at least 64 KiB.
 	Queue int64
 	// GB is the price of 10^9 bytes in thousandths of a US dollar.
 	GB int64
 }
 
 const minUplinkRate = 1000 // bit/s
-
-// QueueFor returns the size of the queue of a direction: Queue, or by default 250 ms at its mean rate and at least
-// 64 KiB.
-func (u *Uplink) QueueFor(r *Rate) int64 {
-	if u.Queue > 0 {
-		return u.Queue
-	}
-	return max(r.Mean()/8/4, 64<<10)
-}
 
 // HasUplinks reports whether any place has a shared uplink.
 func (t *Topology) HasUplinks() bool {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/internal/app/clockview"
 	"github.com/edgebft/edgebft/internal/harness/testenv"
 	"github.com/edgebft/edgebft/protocols"
 )
@@ -31,13 +32,13 @@ type bank struct {
 	history  []uint64
 	when     []protocols.Time
 	verdicts [5]int
-	views    []*View // by clock; nil for a clock without one
+	views    []*clockview.View // by clock; nil for a clock without one
 }
 
 func (b *bank) publish() {
 	for _, v := range b.views {
 		if v != nil {
-			v.Store(Position{Tick: b.tick, Reading: b.now})
+			v.Store(clockview.Position{Tick: b.tick, Reading: b.now})
 		}
 	}
 }
@@ -153,7 +154,7 @@ func withBothClocks(t *testing.T, test func(*testing.T, clusterConstructor)) {
 func newCluster(t require.TestingT, seed uint64, f int, period time.Duration, skew func(i int) time.Duration) *cluster {
 	c := newClusterWithoutViews(t, seed, f, period, skew)
 	for i := range c.bank.views {
-		c.bank.views[i] = new(View)
+		c.bank.views[i] = new(clockview.View)
 	}
 	return c
 }
@@ -163,7 +164,7 @@ func newClusterWithoutViews(
 ) *cluster {
 	n := 3*f + 1
 	c := &cluster{net: newNet(t, seed), bank: &bank{t: t, f: f}, signed: make([]map[uint64]uint64, n)}
-	c.bank.views = make([]*View, n)
+	c.bank.views = make([]*clockview.View, n)
 	var keys [][32]byte
 	var group protocols.Group
 	for i := range n {

@@ -5,6 +5,7 @@ package agents
 import (
 	"time"
 
+	"github.com/edgebft/edgebft/internal/app/clockview"
 	"github.com/edgebft/edgebft/protocols"
 )
 
@@ -26,7 +27,7 @@ type ClockConfig struct {
 	Source func() uint64
 	// View is the replica's ledger. The clock then signs only the tick that this ledger expects next. While View is nil or
 	// empty, the clock trusts its collectors.
-	View *View
+	View *clockview.View
 }
 
 // Clock signs readings of the wall clock of its host. It implements

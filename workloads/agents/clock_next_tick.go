@@ -2,7 +2,11 @@
 
 package agents
 
-import "time"
+import (
+	"time"
+
+	"github.com/edgebft/edgebft/internal/app/clockview"
+)
 
 const (
 	// readingReuse is how long a clock reuses a reading. It bounds the number of signatures that requests can cause.
@@ -14,12 +18,12 @@ const (
 )
 
 // onRequest handles a request at a clock that has a view of its ledger.
-func (c *Clock) onRequest(collector int, r ClockRequest, p *Position) {
+func (c *Clock) onRequest(collector int, r ClockRequest, p *clockview.Position) {
 	if r.Tick == 0 || r.Tick > p.Tick+1 {
 		c.send(c.cfg.Collectors[collector], ClockReport{Time: p.Paused, Signature: make([]byte, 64)})
 	}
 	if r.Tick > 0 {
-		c.cfg.View.requestedAt.Store(int64(c.env.Clock()))
+		c.cfg.View.RecordRequest(c.env.Clock())
 	}
 	w := &c.waits[collector]
 	c.env.CancelTimer(w.timer)
@@ -29,12 +33,12 @@ func (c *Clock) onRequest(collector int, r ClockRequest, p *Position) {
 
 // reportNextTick answers a collector's request with a reading for the tick after p, even if it names an earlier one. A
 // request for a later tick waits until the replica has caught up.
-func (c *Clock) reportNextTick(collector int, p *Position) {
+func (c *Clock) reportNextTick(collector int, p *clockview.Position) {
 	w := &c.waits[collector]
 	if w.request.Tick <= p.Tick+1 && c.refreshReading(p, w.request.After) {
 		c.send(c.cfg.Collectors[collector], c.reading)
 		if w.request.Tick == c.reading.Tick {
-			c.cfg.View.signedTick.Store(c.reading.Tick)
+			c.cfg.View.RecordSigned(c.reading.Tick)
 		}
 		return
 	}
@@ -45,7 +49,7 @@ func (c *Clock) reportNextTick(collector int, p *Position) {
 
 // refreshReading makes c.reading a recent reading that advances the ledger at p. It returns false if the wall clock is
 // not ahead of the ledger.
-func (c *Clock) refreshReading(p *Position, after uint64) bool {
+func (c *Clock) refreshReading(p *clockview.Position, after uint64) bool {
 	now := uint64(max(c.env.Clock().Sub(c.cfg.Origin).Milliseconds(), 0))
 	recent := c.env.Now().Sub(c.readAt) < readingReuse
 	if c.cfg.Source != nil {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/internal/app/clockview"
 	"github.com/edgebft/edgebft/protocols"
 )
 
@@ -39,7 +40,7 @@ func TestUpgradeOfAQuorumHealsPoisonedClocks(t *testing.T) {
 	for i, h := range c.clocks[:3] {
 		c.play(time.Duration(i+1) * 10 * time.Second)
 		require.EqualValues(t, 3, c.bank.tick)
-		c.bank.views[i] = new(View)
+		c.bank.views[i] = new(clockview.View)
 		c.bank.publish()
 		h.start(protocols.Recovered)
 	}
@@ -53,7 +54,7 @@ func TestTimeRunsDuringARollingUpgrade(t *testing.T) {
 	for i, h := range c.clocks {
 		h.crash()
 		c.play(time.Duration(i+1) * 10 * time.Second)
-		c.bank.views[i] = new(View)
+		c.bank.views[i] = new(clockview.View)
 		c.bank.publish()
 		h.start(protocols.Fresh)
 	}
@@ -62,9 +63,9 @@ func TestTimeRunsDuringARollingUpgrade(t *testing.T) {
 
 // Only an ordered operation brings the views of these replicas back to the ledger.
 func TestCollectorRecoversFromWrongViews(t *testing.T) {
-	set := func(views []*View, tick uint64) {
+	set := func(views []*clockview.View, tick uint64) {
 		for _, v := range views {
-			v.Store(Position{Tick: tick})
+			v.Store(clockview.Position{Tick: tick})
 		}
 	}
 	for name, disturb := range map[string]func(*bank){
@@ -92,13 +93,13 @@ func TestStatusShowsWhyTimeStandsStill(t *testing.T) {
 	c.play(1500 * time.Millisecond)
 	c.coll.crash()
 	c.play(20 * time.Second)
-	require.Equal(t, &ClockStatus{OverdueMS: 20_000 - c.bank.now}, c.bank.views[0].Status(c.now))
+	require.Equal(t, &clockview.Status{OverdueMS: 20_000 - c.bank.now}, c.bank.views[0].Status(c.now))
 
 	c.clocks[2].crash()
 	c.clocks[3].crash()
 	c.coll.start(protocols.Recovered)
 	c.play(30 * time.Second)
-	require.Equal(t, &ClockStatus{30_000 - c.bank.now, true, true}, c.bank.views[0].Status(c.now))
+	require.Equal(t, &clockview.Status{OverdueMS: 30_000 - c.bank.now, Requested: true, Signed: true}, c.bank.views[0].Status(c.now))
 	require.True(t, c.coll.node.(*Collector).Unanswered())
 
 	c.clocks[2].start(protocols.Fresh)

@@ -14,7 +14,7 @@
 //
 // # Faulty collectors
 //
-// A clock takes the tick number and the time to exceed from its replica's ledger ([View]), never from a request. A
+// A clock takes the tick number and the time to exceed from its replica's ledger, never from a request. A
 // reading for tick k+1 is therefore younger than the execution of tick k, and while nothing is executed, only one tick
 // can be collected. A clock signs that tick again for a later request, so an early request cannot make the readings of
 // others stale. This is safe, because no correct reading is in the future. The clock thus needs no disk, and follows its

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/internal/app/clockview"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/workloads/market"
 )
@@ -24,7 +25,7 @@ type trial struct {
 	ledger  *market.State
 	clocks  []*host
 	// copies are the validators' views and then the correct portal's. Each follows the ledger with its own lag.
-	copies []*View
+	copies []*clockview.View
 	lags   []time.Duration
 	// timeout is how long the correct collector waits for the ticks of others.
 	timeout time.Duration
@@ -78,9 +79,9 @@ func newTrial(t *testing.T, seed uint64, rules uint8, views bool) *trial {
 	return x
 }
 
-func (x *trial) addCopy() *View {
-	v := new(View)
-	v.Store(Position{})
+func (x *trial) addCopy() *clockview.View {
+	v := new(clockview.View)
+	v.Store(clockview.Position{})
 	x.copies, x.lags = append(x.copies, v), append(x.lags, x.upTo(pick(x.rand, 1, 100*time.Millisecond)))
 	return v
 }
@@ -96,12 +97,12 @@ func (x *trial) newCollector(cfg CollectorConfig) *Collector {
 		x.timeout = 7250 * time.Millisecond // with a poll before and after
 	default:
 		ledger, submitted := x.addCopy(), uint64(0)
-		c.Standby(x.rand.IntN(2), func() Observation {
+		c.Standby(x.rand.IntN(2), func() clockview.Observation {
 			if kind == 3 {
 				submitted++
 			}
 			p := ledger.Load()
-			return Observation{Tick: p.Tick, Now: p.Reading, Paused: p.Paused, Submitted: submitted}
+			return clockview.Observation{Tick: p.Tick, Now: p.Reading, Paused: p.Paused, Submitted: submitted}
 		})
 	}
 	return c
@@ -119,7 +120,7 @@ func (x *trial) order(op []byte, onResult func([]byte)) {
 	if t := x.ledger.LastTick(); t != before {
 		delete(x.saved, t.Tick)
 		for i, v := range x.copies {
-			x.after(x.lags[i], func() { v.Store(Position{Tick: t.Tick, Reading: t.Reading, Paused: t.Paused}) })
+			x.after(x.lags[i], func() { v.Store(clockview.Position{Tick: t.Tick, Reading: t.Reading, Paused: t.Paused}) })
 		}
 	}
 }

@@ -6,25 +6,13 @@ import (
 	"math"
 	"time"
 
+	"github.com/edgebft/edgebft/internal/app/clockview"
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Observation is the state of the portal in which a collector runs.
-type Observation struct {
-	// Tick and Now are the number and the reading of the last tick in the portal's verified copy of the ledger.
-	Tick, Now uint64
-	// Age is the time since that reading by the portal's own clock, or 0 if it is unknown. It is used only once: at the
-	// start, the last tick may be the portal's own.
-	Age time.Duration
-	// Submitted counts the portal's other operations.
-	Submitted uint64
-	// Paused is the total of the ledger's pauses in ms.
-	Paused uint64
-}
-
 // standby lets the collectors of several portals take turns, because two portals that send requests make Quorum abort.
 type standby struct {
-	observe   func() Observation
+	observe   func() clockview.Observation
 	waiting   bool           // the last tick was another portal's
 	since     protocols.Time // when that tick was noticed
 	submitted uint64         // Observation.Submitted at that time
@@ -63,7 +51,7 @@ const preemptTicks = 4
 // Standby makes the collector send nothing while its portal's ledger shows the ticks of another portal. It takes over
 // when a tick is overdue, or when its own portal keeps submitting transactions, so the clock moves to the portal that
 // the devices use. Only portal 0 may tick as soon as it starts: the others could abort Quorum. Call Standby before Start.
-func (c *Collector) Standby(portal int, observe func() Observation) {
+func (c *Collector) Standby(portal int, observe func() clockview.Observation) {
 	c.standby = standby{observe: observe, waiting: portal > 0, started: portal > 0}
 }
 

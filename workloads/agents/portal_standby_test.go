@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/internal/app/clockview"
 	"github.com/edgebft/edgebft/protocols"
 )
 
@@ -19,11 +20,11 @@ func TestClockFollowsThePortalInUse(t *testing.T) {
 			build, submitted := h.build, uint64(0)
 			h.build = func() protocols.Node {
 				n := build().(*Collector)
-				n.Standby(i, func() Observation {
+				n.Standby(i, func() clockview.Observation {
 					if busy == i {
 						submitted++
 					}
-					return Observation{Tick: c.bank.tick, Now: c.bank.now, Submitted: submitted}
+					return clockview.Observation{Tick: c.bank.tick, Now: c.bank.now, Submitted: submitted}
 				})
 				return n
 			}
@@ -63,7 +64,9 @@ func TestRestartedPortalTicksInTime(t *testing.T) {
 		build := c.coll.build
 		c.coll.build = func() protocols.Node {
 			n := build().(*Collector)
-			n.Standby(0, func() Observation { return Observation{Tick: c.bank.tick, Now: c.bank.now, Age: time.Second / 2} })
+			n.Standby(0, func() clockview.Observation {
+				return clockview.Observation{Tick: c.bank.tick, Now: c.bank.now, Age: time.Second / 2}
+			})
 			return n
 		}
 		c.startAll()
@@ -83,7 +86,9 @@ func TestStartingStandbyWaitsForTheActivePortal(t *testing.T) {
 		build := c.coll.build
 		c.coll.build = func() protocols.Node {
 			n := build().(*Collector)
-			n.Standby(1, func() Observation { return Observation{Tick: c.bank.tick, Now: c.bank.now, Age: time.Minute} })
+			n.Standby(1, func() clockview.Observation {
+				return clockview.Observation{Tick: c.bank.tick, Now: c.bank.now, Age: time.Minute}
+			})
 			return n
 		}
 		c.startAll()

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/edgebft/edgebft/experiments/assembly"
+	"github.com/edgebft/edgebft/experiments/internal/topofile"
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/internal/format/strict"
 	"github.com/edgebft/edgebft/internal/measure/portalsim"
@@ -29,7 +30,7 @@ func CheckUplinks(f *scenario.Federation, fail func(path, format string, args ..
 		return nil
 	}
 	check := func(u *scenario.Uplink, path string) error {
-		_, err := assembly.ParseUplink(u)
+		_, err := topofile.ParseUplink(u)
 		if e, ok := errors.AsType[*strict.Error](err); ok {
 			return fail(path+e.Path, "%s", e.Msg)
 		}
@@ -53,7 +54,7 @@ func addSites(hub *assembly.Assembly, f *scenario.Federation) error {
 		t.Paths[i] = slices.Clone(t.Paths[i])
 	}
 	for site := 1; site <= f.Sites; site++ {
-		u, err := assembly.ParseUplink(f.UplinkOf(site))
+		u, err := topofile.ParseUplink(uplinkOf(f, site))
 		if err != nil {
 			return err
 		}
@@ -91,4 +92,14 @@ func (f *Federation) addDialers() error {
 		}
 	}
 	return inject(hub.Sim, f.outages, dialerOf)
+}
+
+// uplinkOf returns the uplink of a site.
+func uplinkOf(f *scenario.Federation, site int) *scenario.Uplink {
+	for i := range f.Groups {
+		if g := &f.Groups[i]; g.Uplink != nil && slices.Contains(g.Sites, site) {
+			return g.Uplink
+		}
+	}
+	return &f.Uplink
 }

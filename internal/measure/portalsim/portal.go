@@ -8,6 +8,7 @@ import (
 
 	"github.com/edgebft/edgebft/internal/app/batcher"
 	"github.com/edgebft/edgebft/internal/app/bundle"
+	"github.com/edgebft/edgebft/internal/app/clockview"
 	"github.com/edgebft/edgebft/internal/follow"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/workloads/agents"
@@ -125,9 +126,9 @@ func (p *portal) Bounds(dst []protocols.Bound) []protocols.Bound {
 		protocols.Bound{Quantity: "pending transactions", Value: uint64(len(p.pending)), Max: batcher.MaxQueued})
 }
 
-func (p *portal) observe() agents.Observation {
+func (p *portal) observe() clockview.Observation {
 	c := p.Clock()
-	return agents.Observation{Tick: c.Tick, Now: c.Wall(c.Now), Paused: c.Paused, Submitted: p.batcher.Added()}
+	return clockview.Observation{Tick: c.Tick, Now: c.Wall(c.Now), Paused: c.Paused, Submitted: p.batcher.Added()}
 }
 
 // Start implements protocols.Node.

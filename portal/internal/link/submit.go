@@ -12,6 +12,7 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/internal/app/batcher"
+	"github.com/edgebft/edgebft/internal/app/clockview"
 	"github.com/edgebft/edgebft/internal/cluster"
 	"github.com/edgebft/edgebft/internal/service/clusterclient"
 	"github.com/edgebft/edgebft/nettcp"
@@ -77,9 +78,9 @@ func (l *Link) canBundle() bool {
 	return l.outbox.recordAllowsBundles && l.ledger.Progress().AcceptsBundles
 }
 
-func (l *Link) observe() agents.Observation {
+func (l *Link) observe() clockview.Observation {
 	caughtUp, p := l.caughtUp.Load(), l.ledger.Progress()
-	o := agents.Observation{Tick: p.Tick, Now: p.Reading, Paused: p.Paused, Submitted: l.outbox.batcher.Added()}
+	o := clockview.Observation{Tick: p.Tick, Now: p.Reading, Paused: p.Paused, Submitted: l.outbox.batcher.Added()}
 	if caughtUp { // during catch-up, the last tick may look old only because this copy lags
 		o.Age = time.Since(time.Unix(0, l.cluster.Origin)) - time.Duration(p.Reading)*time.Millisecond
 	}

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package assembly
+package topofile
 
 import (
 	"fmt"
@@ -27,11 +27,11 @@ func Arrange(s *scenario.Scenario) (*scenario.File, error) {
 var arrangements memo[*scenario.File]
 
 func arrange(s *scenario.Scenario) (*scenario.File, error) {
-	source, err := TopologySource(s.Topology, s.TopologyFile, nil)
+	source, err := Source(s.Topology, s.TopologyFile, nil)
 	if err != nil {
 		return nil, err
 	}
-	t, err := ParseTopology(source.Path, source.Data)
+	t, err := Parse(source.Path, source.Data)
 	if err != nil {
 		return nil, err
 	}
@@ -54,7 +54,7 @@ func arrange(s *scenario.Scenario) (*scenario.File, error) {
 // selectSites puts the replicas at the selected sites, and removes all hosts from the other sites of replicas. Places
 // that never had replicas, such as those of devices, keep their hosts.
 func selectSites(s *scenario.Scenario, t *topology.Topology, doc *strict.Document) error {
-	selected, err := findPlaces(s, "sites", s.Sites, t)
+	selected, err := FindPlaces(s, "sites", s.Sites, t)
 	if err != nil || len(selected) == 0 {
 		return err
 	}
@@ -84,7 +84,7 @@ func selectSites(s *scenario.Scenario, t *topology.Topology, doc *strict.Documen
 // placeReplicas applies replica_sites and the grouped placement. No other host moves.
 func placeReplicas(s *scenario.Scenario, t *topology.Topology, doc *strict.Document) error {
 	key := "replica_sites"
-	places, err := findPlaces(s, key, s.ReplicaSites, t)
+	places, err := FindPlaces(s, key, s.ReplicaSites, t)
 	if err != nil {
 		return err
 	} else if len(places) == 0 {
@@ -112,7 +112,8 @@ func grouped(places []int, n int) []int {
 	return each
 }
 
-func findPlaces(s *scenario.Scenario, key string, wanted []string, t *topology.Topology) (places []int, err error) {
+// FindPlaces returns the indices of the wanted places. Its errors point to the given key of the scenario.
+func FindPlaces(s *scenario.Scenario, key string, wanted []string, t *topology.Topology) (places []int, err error) {
 	var names []string
 	for i := range t.Places {
 		names = append(names, t.Places[i].Name)

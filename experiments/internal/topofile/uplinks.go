@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package assembly
+package topofile
 
 import (
 	"errors"
@@ -34,7 +34,7 @@ var withUplinks memo[[]byte]
 
 func addUplinks(s *scenario.Scenario) ([]byte, error) {
 	fail, kind := s.Document().Errorf, s.Uplink.ID()
-	source, err := TopologySource(s.Topology, s.TopologyFile, nil)
+	source, err := Source(s.Topology, s.TopologyFile, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -82,7 +82,7 @@ func ParseUplink(u *scenario.Uplink) (*topology.Uplink, error) {
 	if err != nil {
 		return nil, err
 	}
-	t, err := readOnlyTopology(s.Topology, scenario.NewFile(s.Topology, "", data))
+	t, err := LoadShared(s.Topology, scenario.NewFile(s.Topology, "", data))
 	if err != nil {
 		return nil, err
 	}

@@ -1,11 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package assembly
+// Package topofile loads the topology file of a scenario, and rewrites it for the scenario's sites and uplinks.
+package topofile
 
 import (
 	"fmt"
 	"os"
 	"regexp"
+	"slices"
 
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/internal/format/csvtable"
@@ -15,8 +17,8 @@ import (
 
 var topologyKey = regexp.MustCompile(`(?m)(^|[{,])\s*"?(schema|places|replicas)"?\s*:`)
 
-// ParseTopology is topology.Parse, but lists the accepted formats if the file has none of them.
-func ParseTopology(path string, data []byte) (*topology.Topology, error) {
+// Parse is topology.Parse, but lists the accepted formats if the file has none of them.
+func Parse(path string, data []byte) (*topology.Topology, error) {
 	t, err := topology.Parse(path, data)
 	if err != nil && len(data) > 0 && !topologyKey.Match(data) {
 		return nil, fmt.Errorf("%s is not in an accepted format: a topology in YAML (edgebft schema topology), or a "+
@@ -25,9 +27,9 @@ func ParseTopology(path string, data []byte) (*topology.Topology, error) {
 	return t, err
 }
 
-// TopologySource returns the topology file for the given sites, or for all, of an embedded topology, a topology file
+// Source returns the topology file for the given sites, or for all, of an embedded topology, a topology file
 // or a latency table. file is the content of name, if that was read already.
-func TopologySource(name string, file *scenario.File, sites []string) (*scenario.File, error) {
+func Source(name string, file *scenario.File, sites []string) (*scenario.File, error) {
 	if file == nil {
 		data, err := topology.Source(name)
 		if err != nil {
@@ -50,4 +52,25 @@ func TopologySource(name string, file *scenario.File, sites []string) (*scenario
 		return file, nil
 	}
 	return Arrange(&scenario.Scenario{Topology: name, TopologyFile: file, Sites: sites})
+}
+
+// Load returns an embedded topology, or that of a file, which may be a table of pings.
+func Load(name string, file *scenario.File) (*topology.Topology, error) {
+	if file == nil && slices.Contains(topology.Names(), name) {
+		return topology.Load(name)
+	}
+	file, err := Source(name, file, nil)
+	if err != nil {
+		return nil, err
+	}
+	return Parse(file.Path, file.Data)
+}
+
+var parsedTopologies memo[*topology.Topology]
+
+// LoadShared is Load for callers that do not modify the result.
+func LoadShared(name string, file *scenario.File) (*topology.Topology, error) {
+	return parsedTopologies.get(contentKey(name, file), func() (*topology.Topology, error) {
+		return Load(name, file)
+	})
 }

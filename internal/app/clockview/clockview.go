@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package agents
+// Package clockview passes a ledger's last tick to the clocks and collectors of package agents, and to monitoring.
+package clockview
 
 import (
 	"sync/atomic" //lint:allow determinism only real hosts use a view from several goroutines
@@ -20,7 +21,7 @@ type Position struct {
 // View passes the position of a replica's ledger to its clock, and the state of both to monitoring. It is safe for
 // concurrent use.
 type View struct {
-	// Origin is ClockConfig.Origin.
+	// Origin is agents.ClockConfig.Origin.
 	Origin protocols.Time
 
 	position    atomic.Pointer[Position]
@@ -39,8 +40,14 @@ func (v *View) Load() *Position {
 	return v.position.Load()
 }
 
-// ClockStatus is the state of ledger time at one validator.
-type ClockStatus struct {
+// RecordRequest records the wall-clock time at which a collector requested a reading.
+func (v *View) RecordRequest(now protocols.Time) { v.requestedAt.Store(int64(now)) }
+
+// RecordSigned records that the clock has signed a requested reading for a tick.
+func (v *View) RecordSigned(tick uint64) { v.signedTick.Store(tick) }
+
+// Status is the state of ledger time at one validator.
+type Status struct {
 	// OverdueMS is how long the next tick has been overdue by the validator's clock.
 	OverdueMS uint64 `json:"overdue_ms"`
 	// Requested is true if a collector has requested a reading in the last five seconds.
@@ -50,15 +57,28 @@ type ClockStatus struct {
 }
 
 // Status returns the state at wall-clock time now, or nil if no position has been stored.
-func (v *View) Status(now protocols.Time) *ClockStatus {
+func (v *View) Status(now protocols.Time) *Status {
 	p := v.Load()
 	if p == nil {
 		return nil
 	}
 	due := uint64(max(now.Sub(v.Origin)-p.Interval, 0).Milliseconds())
-	return &ClockStatus{
+	return &Status{
 		OverdueMS: due - min(due, p.Reading),
 		Requested: now.Sub(protocols.Time(v.requestedAt.Load())) < 5*time.Second,
 		Signed:    v.signedTick.Load() == p.Tick+1,
 	}
+}
+
+// Observation is the state of the portal in which a collector runs.
+type Observation struct {
+	// Tick and Now are the number and the reading of the last tick in the portal's verified copy of the ledger.
+	Tick, Now uint64
+	// Age is the time since that reading by the portal's own clock, or 0 if it is unknown. It is used only once: at the
+	// start, the last tick may be the portal's own.
+	Age time.Duration
+	// Submitted counts the portal's other operations.
+	Submitted uint64
+	// Paused is the total of the ledger's pauses in ms.
+	Paused uint64
 }
