@@ -14,6 +14,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/catalog"
 	"github.com/edgebft/edgebft/experiments/internal/capacity"
 	"github.com/edgebft/edgebft/experiments/internal/display"
+	"github.com/edgebft/edgebft/experiments/internal/topofile"
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/internal/consensus/edge"
 	"github.com/edgebft/edgebft/internal/format/strict"
@@ -39,7 +40,7 @@ type Unfit struct {
 
 // Candidates sorts the protocols of a registry.
 func Candidates(n *Need, r *protocols.Registry) ([]Candidate, []Unfit, error) {
-	top, err := n.LoadTopology(nil)
+	top, err := topofile.LoadSites(n.Topology, nil, n.Sites)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -16,24 +16,12 @@ import (
 	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/internal/cluster"
-	"github.com/edgebft/edgebft/protocols"
-	"github.com/edgebft/edgebft/workloads/gateway"
 )
 
 // GatewayName names the directory of the process of a gateway.
 func GatewayName(i int) string { return gatewayPrefix + strconv.Itoa(i) }
 
 const gatewayPrefix = "gateway-"
-
-// IsScenarioPortal reports whether dir is the node directory of a portal that serves a scenario's generated accounts.
-func IsScenarioPortal(dir string) bool {
-	n, err := node.LoadNode(filepath.Join(dir, node.NodeFile))
-	if err != nil {
-		return false
-	}
-	index, _ := gateway.Locate(protocols.NodeID(n.Node))
-	return index >= 0 && index < node.MaxPortals
-}
 
 // portalProgram returns a daemon that contains the portal, which edgebftd does not: the edgebft beside it, or else this
 // program.

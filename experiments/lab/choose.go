@@ -17,6 +17,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/internal/capacity"
 	"github.com/edgebft/edgebft/experiments/internal/doubt"
 	"github.com/edgebft/edgebft/experiments/internal/simwatch"
+	"github.com/edgebft/edgebft/experiments/internal/topofile"
 	"github.com/edgebft/edgebft/experiments/internal/tune"
 	"github.com/edgebft/edgebft/experiments/stats"
 	"github.com/edgebft/edgebft/experiments/store"
@@ -86,7 +87,7 @@ func Choose(ctx context.Context, w IO, o ChooseOptions) error {
 		return exit.Wrap(exit.Usage, err)
 	}
 	catalog := w.catalog()
-	top, err := need.LoadTopology(catalog.TopologyFiles[need.Topology])
+	top, err := topofile.LoadSites(need.Topology, catalog.TopologyFiles[need.Topology], need.Sites)
 	if err != nil {
 		return exit.Wrap(exit.Usage, err)
 	}

@@ -243,7 +243,7 @@ func (m *machine) installPortal(ctx context.Context, c *node.Cluster, o *Options
 func (m *machine) rememberPortal(dir string) error {
 	if _, err := os.Stat(filepath.Join(dir, flagsFile)); errors.Is(err, fs.ErrNotExist) {
 		flags := "--listen 127.0.0.1:8080 --mqtt 127.0.0.1:1883"
-		if deploy.IsScenarioPortal(dir) { // its addresses are in the cluster's files
+		if cluster.IsScenarioPortal(dir) { // its addresses are in the cluster's files
 			flags = ""
 		}
 		if err := os.WriteFile(filepath.Join(dir, flagsFile), []byte("# Flags of edgebft portal serve. Run cluster deploy after a change.\nFLAGS="+flags+"\n"), 0o644); err != nil {

@@ -11,6 +11,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/deploy"
 	"github.com/edgebft/edgebft/experiments/run"
 	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/cluster"
 )
 
 func TestScenarioPortalsFollowTheirReplicas(t *testing.T) {
@@ -27,7 +28,7 @@ func TestScenarioPortalsFollowTheirReplicas(t *testing.T) {
 		all, err := portalMachines(c.Cluster, &o)
 		require.NoError(t, err)
 		for _, m := range all {
-			require.True(t, deploy.IsScenarioPortal(c.Path(m.Portal)))
+			require.True(t, cluster.IsScenarioPortal(c.Path(m.Portal)))
 			require.Equal(t, m.Portal, (&Found{portal: m.portal}).portalOf(c.Cluster).Name, "uninstall recognises it")
 			list = append(list, m.label())
 		}

@@ -26,6 +26,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/deploy"
 	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/experiments/node"
+	"github.com/edgebft/edgebft/internal/cluster"
 	"github.com/edgebft/edgebft/internal/system/gcpacer"
 	"github.com/edgebft/edgebft/internal/system/netaddr"
 	"github.com/edgebft/edgebft/portal"
@@ -124,7 +125,7 @@ Create the JSON file with: mosquitto_ctrl dynsec init /etc/mosquitto/dynamic-sec
 		}
 		ctx, stop := signal.NotifyContext(cmd.Context(), os.Interrupt, syscall.SIGTERM)
 		defer stop()
-		if deploy.IsScenarioPortal(o.Dir) {
+		if cluster.IsScenarioPortal(o.Dir) {
 			if f.NFlag() > 0 {
 				return usageError{fmt.Errorf("%s is a test cluster's portal, whose settings are fixed; omit the flags", o.Dir)}
 			}

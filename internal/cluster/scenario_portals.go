@@ -7,9 +7,12 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"path/filepath"
 
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/nettcp"
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/workloads/gateway"
 )
 
 // HasScenarioPortals reports whether the cluster's gateways are portals. Unlike Cluster.Portals, they serve the
@@ -38,3 +41,13 @@ type ScenarioPortal struct {
 
 // ServePortal runs a portal until ctx is done. Package portal sets it, so it is nil in edgebftd.
 var ServePortal func(ctx context.Context, p *ScenarioPortal) error
+
+// IsScenarioPortal reports whether dir is the node directory of a portal that serves a scenario's generated accounts.
+func IsScenarioPortal(dir string) bool {
+	n, err := LoadNode(filepath.Join(dir, NodeFile))
+	if err != nil {
+		return false
+	}
+	index, _ := gateway.Locate(protocols.NodeID(n.Node))
+	return index >= 0 && index < MaxPortals
+}

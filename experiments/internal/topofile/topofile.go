@@ -66,6 +66,16 @@ func Load(name string, file *scenario.File) (*topology.Topology, error) {
 	return Parse(file.Path, file.Data)
 }
 
+// LoadSites is Load for a selection of sites. A nil selection keeps all sites.
+func LoadSites(name string, file *scenario.File, sites *scenario.Sites) (t *topology.Topology, err error) {
+	if sites != nil {
+		if file, err = Source(name, file, *sites); err != nil {
+			return nil, err
+		}
+	}
+	return Load(name, file)
+}
+
 var parsedTopologies memo[*topology.Topology]
 
 // LoadShared is Load for callers that do not modify the result.

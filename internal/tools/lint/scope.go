@@ -13,7 +13,7 @@ import (
 const Module = "github.com/edgebft/edgebft"
 
 // deterministic lists the rooms whose code decides what happens in a run.
-var deterministic = []string{"abstract", "internal/federation", "internal/app/batcher", "internal/app/bundle", "internal/app/device", "internal/app/opbatch", "internal/app/merkle", "internal/consensus/backoff", "internal/consensus/divergence", "internal/consensus/budget", "internal/follow", "internal/measure/jitter", "internal/measure/portalsim", "internal/consensus/probe", "internal/consensus/stealth", "internal/consensus/zoo", "netsim", "pag", "protocols", "rbft", "workloads", "xpaxos"}
+var deterministic = []string{"abstract", "internal/federation", "internal/app/batcher", "internal/app/bundle", "internal/app/clockview", "internal/app/device", "internal/app/opbatch", "internal/app/merkle", "internal/consensus/backoff", "internal/consensus/divergence", "internal/consensus/budget", "internal/follow", "internal/measure/jitter", "internal/measure/portalsim", "internal/consensus/probe", "internal/consensus/stealth", "internal/consensus/zoo", "netsim", "pag", "protocols", "rbft", "workloads", "xpaxos"}
 
 // native lists the rooms among them whose protocols own their goroutines and clocks (protocols.Native): these
 // cannot run in the simulator.
