@@ -109,7 +109,7 @@ func (f *DeviceFilter) parseBBox() error {
 	var at [4]float64
 	for i, part := range parts {
 		v, err := strconv.ParseFloat(strings.TrimSpace(part), 64)
-		if err != nil || len(parts) != 4 || math.Abs(v) > 180 {
+		if err != nil || len(parts) != 4 || math.IsNaN(v) || math.Abs(v) > 180 {
 			return invalid("bbox: %q is not south,west,north,east in degrees", f.BBox)
 		}
 		at[i] = 1000 * v

@@ -294,6 +294,7 @@ func TestFilters(t *testing.T) {
 	for query, want := range map[string]string{
 		"maxprice=3":      `did you mean \"maxPrice\"?`,
 		"bbox=1,2,3":      "is not south,west,north,east",
+		"bbox=NaN,2,3,4":  "is not south,west,north,east",
 		"bbox=9,2,3,4":    "must not exceed north",
 		"attr.color=1..2": `there is no attribute \"color\"`,
 		"class=plugs":     `did you mean \"plug\"?`,

@@ -5,6 +5,7 @@ package broker
 import (
 	"bytes"
 	"crypto/rand"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
@@ -80,7 +81,7 @@ var errTooManySubscriptions = fmt.Errorf("more than %d subscriptions", maxSubscr
 // forward relays a client's packets after CONNECT, and enforces limits that Mosquitto lacks. It calls subscribe before
 // each SUBSCRIBE.
 func (l *packetReader) forward(to io.Writer, subscribe func() error) error {
-	subscriptions := 0
+	subscriptions := make(map[[sha256.Size]byte]bool) // by the hash of the filter, which can be long
 	type target struct {
 		device     market.ID
 		live, mean bool
@@ -94,14 +95,19 @@ func (l *packetReader) forward(to io.Writer, subscribe func() error) error {
 		}
 		switch p.FixedHeader.Type {
 		case packets.Subscribe:
-			if subscriptions += len(p.Filters); subscriptions > maxSubscriptions {
+			for _, f := range p.Filters {
+				subscriptions[sha256.Sum256([]byte(f.Filter))] = true
+			}
+			if len(subscriptions) > maxSubscriptions {
 				return errTooManySubscriptions
 			}
 			if err := subscribe(); err != nil {
 				return err
 			}
 		case packets.Unsubscribe:
-			subscriptions = max(0, subscriptions-len(p.Filters))
+			for _, f := range p.Filters {
+				delete(subscriptions, sha256.Sum256([]byte(f.Filter)))
+			}
 		case packets.Publish:
 			alias := p.Properties.TopicAlias
 			if p.TopicName != "" {

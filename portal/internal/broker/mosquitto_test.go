@@ -207,3 +207,21 @@ func TestOnlyMeansAreRetained(t *testing.T) {
 		require.Equal(t, i%2 == 1, p.FixedHeader.Retain, "message %d", i)
 	}
 }
+
+func TestOnlyUnsubscribingFromAHeldFilterFreesASubscription(t *testing.T) {
+	for prefix, want := range map[string]error{"held/": io.EOF, "other/": errTooManySubscriptions} {
+		var in bytes.Buffer
+		for i := range maxSubscriptions + 1 {
+			packet := func(kind byte, prefix string) *packets.Packet {
+				return &packets.Packet{
+					ProtocolVersion: 5, FixedHeader: packets.FixedHeader{Type: kind, Qos: 1}, PacketID: 1,
+					Filters: packets.Subscriptions{{Filter: fmt.Sprint(prefix, i)}},
+				}
+			}
+			require.NoError(t, packet(packets.Subscribe, "held/").SubscribeEncode(&in))
+			require.NoError(t, packet(packets.Unsubscribe, prefix).UnsubscribeEncode(&in))
+		}
+		l := &packetReader{from: bufio.NewReader(&in), version: 5}
+		require.ErrorIs(t, l.forward(io.Discard, func() error { return nil }), want, prefix)
+	}
+}
