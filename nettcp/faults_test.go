@@ -228,9 +228,9 @@ func orderType(t *testing.T) int {
 	return 0
 }
 
-// TestReplayedRequest sends requests in another client's name with invalid MACs. They must have no effect on that
+// TestForgedRequestsDoNotDisturbTheirClient sends requests in another client's name with invalid MACs. They must have no effect on that
 // client.
-func TestReplayedRequest(t *testing.T) {
+func TestForgedRequestsDoNotDisturbTheirClient(t *testing.T) {
 	c := newCluster(t, 4, nil, 1, 1)
 	c.startAll()
 	s, err := c.dialManually(0, c.identity(protocols.FirstClient))

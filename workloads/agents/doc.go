@@ -41,5 +41,5 @@
 // After a reconfiguration, the collector switches to the clocks of the current replicas ([CollectorConfig.Present]) and
 // asks for the same tick again.
 //
-// The ledger chooses the median, not this package. A beacon is not implemented yet.
+// The ledger chooses the median, not this package. The agents submit no BeaconReveal.
 package agents

@@ -73,7 +73,7 @@
 // A ledger uses the version that Genesis.Rules chooses. The version is stored in the replicated parameter RulesVersion
 // and is looked up for each transaction; a [Committee] can raise it. A ledger of version 1 has the codes, records,
 // roots and snapshots that it had before there was another version. Fields that version 2 has added to a record are
-// encoded only if they have a value (see extended). docs/reference/transactions.md describes version 2. Further
+// encoded only if they have a value (see extended). docs/reference/ledger-rules.md lists the versions. Further
 // decisions:
 //
 // A receipt is kept only for the sender, and only for a transaction that consumed its nonce.
@@ -101,7 +101,7 @@
 // Version 5 verifies signatures by the cofactored rule of ZIP-215, which allows batch verification. Earlier versions use
 // the rule of crypto/ed25519. Pass each check to protocols.SigCheck.Valid to get the verdict of the right rule.
 //
-// Version 5 also applies four principles to every transaction type; docs/reference/fairness.md has the table. A payer
+// Version 5 also applies four principles to every transaction type (docs/reference/ledger-rules.md). A payer
 // signs the terms. The terms of a sale belong to the owner. An account that decides about a party's money was chosen by
 // that party. Occupying anything costs something and ends. Objects keep the terms of the version that opened them.
 //

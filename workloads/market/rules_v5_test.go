@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// fairnessCases follows the table in docs/reference/fairness.md. version5Refusals has further rejections.
+// fairnessCases covers the protections that rules version 5 adds. version5Refusals has further rejections.
 var fairnessCases = []ruleCase{
 	{"a request gets the owner's terms", gains{"bob": -10}, func(k *ruleKit) {
 		k.ok("alice", &DeviceCheckIn{Device: k.d1, HourPrice: 50, Term: day, WindowMS: 500})

@@ -50,8 +50,8 @@
 //
 // # Tier 2
 //
-// A mix in which charging, supply chain, energy, insurance or firmware has a positive weight has a ledger with version
-// 4 of the rules. All others keep version 1, and with it their genesis and their results.
+// A mix in which charging, supply chain, energy, insurance or firmware has a positive weight needs at least version 4
+// of the rules. All other mixes also run under version 1.
 //
 // # Timetable
 //

@@ -4,7 +4,7 @@ package api
 
 import "github.com/edgebft/edgebft/workloads/market"
 
-// fairRules is the version of the rules that docs/reference/fairness.md describes.
+// fairRules is the first version of the rules that protects users from hostile accounts.
 const fairRules = 5
 
 const (

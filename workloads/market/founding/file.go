@@ -63,7 +63,7 @@ type Account struct {
 	Balance      int64  `key:"balance" min:"0" max:"4611686018427387904" doc:"tokens"`
 	Stake        int64  `key:"stake" min:"0" max:"4611686018427387904" doc:"staked tokens that are not locked"`
 	Roles        []Role `key:"roles" doc:"roles of the account; trading needs none"`
-	Organisation int64  `key:"organisation" min:"0" max:"4294967295" doc:"organisation ID of the validator"`
+	Organisation int64  `key:"organisation" min:"0" max:"4294967295" doc:"organisation ID of the account"`
 }
 
 // Params are parameters of the marketplace by name.
