@@ -263,7 +263,7 @@ func checkState(state *types.PersistentState) error {
 		case s.ID >= state.NextSegmentID:
 			return fmt.Errorf("segment %d exists, but the next segment ID is %d", s.ID, state.NextSegmentID)
 		case s.MinIndex < s.BaseIndex || i > 0 && s.MinIndex != s.BaseIndex:
-			return fmt.Errorf("segment %d has first entry %d but base index %d", s.ID, s.BaseIndex, s.MinIndex)
+			return fmt.Errorf("segment %d has first entry %d but base index %d", s.ID, s.MinIndex, s.BaseIndex)
 		case last && (s.MaxIndex != 0 || s.IndexStart != 0 || !s.SealTime.IsZero()):
 			return fmt.Errorf("segment %d is the last segment but is sealed", s.ID)
 		case !last && (s.MaxIndex < s.MinIndex || s.MaxIndex+1 != state.Segments[i+1].BaseIndex || s.IndexStart == 0 || s.SealTime.IsZero()):
