@@ -29,7 +29,7 @@ const (
 	MaxQueuedBytes = 16 << 20
 )
 
-// ErrFull is the error of Add at the limits of the queue.
+// ErrFull is returned by Add when the queue has reached a limit.
 var ErrFull = fmt.Errorf("the queue has reached its limit of %d transactions or %d MiB", MaxQueued, MaxQueuedBytes>>20)
 
 var errResult = errors.New("the reply to a bundle does not list the results of its transactions")
@@ -43,17 +43,17 @@ type Format struct {
 
 // Config configures a Batcher. Its functions are called on the event loop.
 type Config struct {
-	// Format is nil for the marketplace's bundles.
+	// Format encodes the requests. If it is nil, the marketplace's bundle format is used.
 	Format *Format
-	// Unbounded turns off the limits of the queue, for a caller with its own.
+	// Unbounded disables the queue limits, for a caller that enforces its own limits.
 	Unbounded bool
 	// Instances and Forwarded configure the Window.
 	Instances []string
 	Forwarded bool
 	// CanBundle reports whether the ledger executes bundles. Until then, each sender carries a single operation.
 	CanBundle func() bool
-	// OnCommit, if set, is called for each committed request with its view or instance, the number of its operations
-	// without those of the TickClient, and its size in bytes.
+	// OnCommit, if set, is called for each committed request with its view or instance, its number of operations
+	// (excluding clock ticks), and its size in bytes.
 	OnCommit func(view uint64, operations, size int)
 }
 
@@ -81,8 +81,8 @@ type Batcher struct {
 	cfg     Config
 	window  Window
 	senders []*Sender
-	queue   []Submission // a tick, and then the oldest first
-	bytes   int          // of the queue
+	queue   []Submission // oldest first, except that a clock tick goes to the front
+	bytes   int          // total size of the queued operations
 	added   uint64
 }
 
@@ -99,7 +99,7 @@ type Sender struct {
 	batcher *Batcher
 	send    func(op []byte)
 	batch   []Submission // empty while the sender is idle
-	size    int          // of the request
+	size    int          // size of the request in flight, in bytes
 	sentAt  protocols.Time
 }
 
@@ -124,7 +124,7 @@ func (b *Batcher) Add(s Submission) error {
 	return nil
 }
 
-// Remove drops the queued operation with a Tag.
+// Remove drops the queued operation that has the given Tag.
 func (b *Batcher) Remove(tag any) {
 	if i := slices.IndexFunc(b.queue, func(s Submission) bool { return s.Tag == tag }); i >= 0 {
 		b.bytes -= len(b.queue[i].Op)
@@ -135,13 +135,14 @@ func (b *Batcher) Remove(tag any) {
 // Added returns the number of operations that Add has accepted.
 func (b *Batcher) Added() uint64 { return b.added }
 
-// addTick puts an operation at the front of the queue, even if that is full: ledger time pauses if a tick is late.
+// addTick puts a clock tick at the front of the queue, even if the queue is full, because ledger time pauses while a
+// tick is late.
 func (b *Batcher) addTick(s Submission) {
 	s.tick = true
 	b.queue, b.bytes = slices.Insert(b.queue, 0, s), b.bytes+len(s.Op)
 }
 
-// dropExpired drops the expired operations at the front of the queue, also behind a tick.
+// dropExpired drops the expired operations at the front of the queue, skipping over a clock tick.
 func (b *Batcher) dropExpired() {
 	for len(b.queue) > 0 {
 		if q := b.queue; q[0].tick && len(q) > 1 && q[1].expired() {
@@ -160,7 +161,8 @@ func (b *Batcher) pop() Submission {
 	return s
 }
 
-// Flush sends as many requests as the window allows. It prefers the first idle sender, so that a light load uses few.
+// Flush sends as many requests as the window allows. It prefers the first idle sender, so that a light load uses few
+// senders.
 func (b *Batcher) Flush(now protocols.Time) {
 	senders, bundling := b.senders, b.cfg.CanBundle()
 	if bundling {
@@ -185,8 +187,8 @@ func (b *Batcher) Flush(now protocols.Time) {
 	}
 }
 
-// nextBundleSize shares one full bundle among the requests in flight. A tick overtakes only the queue, so more
-// transactions in flight would delay it.
+// nextBundleSize returns the number of operations for the next request. It divides the capacity of one bundle among all
+// requests in flight: a clock tick can skip the queue but not those requests, so larger requests would delay it.
 func (b *Batcher) nextBundleSize(now protocols.Time, senders int) int {
 	maxBatch := bundle.MaxTransactions
 	if b.window.allowsOverlap(now) {

@@ -22,7 +22,7 @@ type fixture struct {
 	t           *testing.T
 	now         protocols.Time
 	bundling    bool
-	requests    [10][][]byte // in flight
+	requests    [10][][]byte // operations in flight, by sender
 	results     int
 	errs        []error
 	tickResults []string

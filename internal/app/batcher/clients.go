@@ -79,7 +79,7 @@ func (*tickClient) Timeout(protocols.Timer)                                     
 
 func (c *tickClient) Invoke(id uint64, op []byte) {
 	c.batcher.addTick(Submission{Op: op, OnResult: func(result []byte, err error) {
-		if err != nil { // the collector needs the ledger's verdict, and a tick executes at most once
+		if err != nil { // retry: the collector needs the result, and a tick executes at most once
 			c.Invoke(id, op)
 			return
 		}

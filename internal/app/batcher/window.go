@@ -30,11 +30,11 @@ type Window struct {
 	// no request waits for another.
 	Forwarded bool
 
-	inFlight   int            // transactions
+	inFlight   int            // number of transactions in flight
 	peak       int            // recent maximum of inFlight; it decays with each commit
 	view       uint64         // the latest view or instance that has committed a request
 	viewAt     protocols.Time // when that view was first reported
-	latency    time.Duration  // of the last committed request
+	latency    time.Duration  // latency of the last committed request
 	steady     bool           // a request has committed, and the last one did not report a new view
 	progressAt protocols.Time // when a request last committed, or entered the empty window
 }
@@ -67,7 +67,8 @@ func (w *Window) allowsOverlap(now protocols.Time) bool {
 	if w.Forwarded {
 		return true
 	}
-	// Each further client would have to find the next leader by itself, so the backlog of a failover uses only one.
+	// During a failover, send the backlog through one client: each additional client would have to find the new leader by
+	// itself.
 	if !w.steady || w.inFlight > 0 && now.Sub(w.progressAt) > stallFactor*w.latency {
 		return false
 	}
@@ -78,9 +79,9 @@ func (w *Window) allowsOverlap(now protocols.Time) bool {
 // Backlog describes the transactions that wait for a Window.
 type Backlog struct {
 	Count int
-	// Full means that their bytes fill a request.
+	// Full is set if the waiting transactions have enough bytes to fill a request.
 	Full bool
-	// Senders is the number of clients that send them, and MaxBatch bounds the transactions of a request.
+	// Senders is the number of protocol clients, and MaxBatch is the maximum number of transactions per request.
 	Senders, MaxBatch int
 }
 
@@ -89,8 +90,8 @@ type Backlog struct {
 func (w *Window) NextBatchSize(now protocols.Time, b Backlog) int {
 	overlap, load, smallest := w.allowsOverlap(now), b.Count+w.inFlight, minOverlappingBatch
 	if w.LowLatency {
-		// Without the recent peak, the first transactions of a burst would take all senders, and the rest would follow
-		// in one convoy.
+		// Without the recent peak, the first transactions of a burst would occupy all senders, and the rest would have to
+		// wait and then be sent all at once.
 		load = max(load, w.peak)
 		smallest = min(smallest, max(load/3, 1))
 	}

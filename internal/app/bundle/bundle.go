@@ -23,13 +23,13 @@ const (
 )
 
 const (
-	// reserved begins the marketplace's operations that are not transactions: bundles and ordered reads.
+	// reserved is the prefix of the marketplace operations that are not transactions: bundles and ordered reads.
 	reserved = "BFTMKT/"
-	// Domain begins a bundle.
+	// Domain is the prefix of a bundle.
 	Domain = reserved + "bundle/v1"
 )
 
-// Is reports whether op begins like a bundle.
+// Is reports whether op has the prefix of a bundle.
 func Is(op []byte) bool { return bytes.HasPrefix(op, []byte(Domain)) }
 
 // CanContain reports whether op may be an entry of a bundle.

@@ -30,7 +30,7 @@ func transfer(sender, expiry string) []byte {
 		"01 00", account, signature)
 }
 
-var three = [][]byte{transfer("78", "10"), []byte("junk"), transfer("7a", "0f")}
+var sampleTransactions = [][]byte{transfer("78", "10"), []byte("junk"), transfer("7a", "0f")}
 
 // The expected bytes were written by hand from the description of the format.
 func TestStoredFormat(t *testing.T) {
@@ -38,15 +38,15 @@ func TestStoredFormat(t *testing.T) {
 		"00", "00 01 00000007 02 00000001 0010 01 00 0040", "78 03 20", "00", payload, signature,
 		"04 6a756e6b",
 		"00", "01", "7a 03 01", "02", signature)...)
-	require.Equal(t, stored, Encode(three))
+	require.Equal(t, stored, Encode(sampleTransactions))
 	got, ok := Decode(stored)
 	require.True(t, ok)
-	require.Equal(t, three, got)
+	require.Equal(t, sampleTransactions, got)
 }
 
 func TestDecodeEnforcesLimits(t *testing.T) {
 	declaring := func(size string) []byte {
-		op := Encode(three)
+		op := Encode(sampleTransactions)
 		copy(op[len(Domain):], unhex(size))
 		return op
 	}
@@ -55,25 +55,25 @@ func TestDecodeEnforcesLimits(t *testing.T) {
 		op   []byte
 		ok   bool
 	}{
-		{"most transactions", Encode(slices.Repeat(three[:1], MaxTransactions)), true},
-		{"too many transactions", Encode(slices.Repeat(three[:1], MaxTransactions+1)), false},
+		{"most transactions", Encode(slices.Repeat(sampleTransactions[:1], MaxTransactions)), true},
+		{"too many transactions", Encode(slices.Repeat(sampleTransactions[:1], MaxTransactions+1)), false},
 		{"most bytes", Encode([][]byte{make([]byte, MaxBytes-1), {1}}), true},
 		{"too many bytes", Encode([][]byte{make([]byte, MaxBytes-1), {1, 2}}), false},
 		{"empty", Encode(nil), false},
-		{"one transaction", Encode(three[:1]), false},
-		{"nested", Encode([][]byte{three[0], Encode(three)}), false},
-		{"read", Encode([][]byte{three[0], []byte("BFTMKT/read/v1")}), false},
-		{"packed read", Encode([][]byte{three[0], packableRead(t)}), false},
+		{"one transaction", Encode(sampleTransactions[:1]), false},
+		{"nested", Encode([][]byte{sampleTransactions[0], Encode(sampleTransactions)}), false},
+		{"read", Encode([][]byte{sampleTransactions[0], []byte("BFTMKT/read/v1")}), false},
+		{"packed read", Encode([][]byte{sampleTransactions[0], packableRead(t)}), false},
 		{"size too small", declaring("000000ff"), false},
 		{"size too large", declaring("00000101"), false},
 		{"size negative on 32 bits", declaring("ffffffff"), false},
-		{"unknown word", append(Encode(three), 0, 9, 0, 0, 0, 1), false},
-		{"overlong varint", append(Encode(three), bytes.Repeat([]byte{0xff}, 11)...), false},
+		{"unknown word", append(Encode(sampleTransactions), 0, 9, 0, 0, 0, 1), false},
+		{"overlong varint", append(Encode(sampleTransactions), bytes.Repeat([]byte{0xff}, 11)...), false},
 	} {
 		_, ok := Decode(c.op)
 		require.Equal(t, c.ok, ok, c.name)
 	}
-	whole := Encode(three)
+	whole := Encode(sampleTransactions)
 	for n := range whole {
 		_, ok := Decode(whole[:n])
 		require.False(t, ok, "truncated to %d bytes", n)
@@ -81,7 +81,7 @@ func TestDecodeEnforcesLimits(t *testing.T) {
 }
 
 func packableRead(t *testing.T) []byte {
-	op := slices.Clone(three[0])
+	op := slices.Clone(sampleTransactions[0])
 	copy(op, "BFTMKT/read/v1")
 	copy(op[payloadAt+wordSize+2:], op[senderAt:nonceAt])
 	require.True(t, CanPack(op))
@@ -101,8 +101,8 @@ func TestResults(t *testing.T) {
 }
 
 func FuzzDecode(f *testing.F) {
-	f.Add(Encode(three))
-	f.Add(Encode([][]byte{three[0], Encode(three)}))
+	f.Add(Encode(sampleTransactions))
+	f.Add(Encode([][]byte{sampleTransactions[0], Encode(sampleTransactions)}))
 	f.Fuzz(func(t *testing.T, op []byte) {
 		transactions, ok := Decode(op)
 		if !ok {

@@ -11,7 +11,7 @@ import (
 // Offsets in a marketplace transaction.
 const (
 	senderAt, nonceAt, expiryAt, feeAt, payloadSizeAt, payloadAt = 6, 14, 22, 30, 34, 36
-	// signerSize covers the number of signatures, and role and signer of the first.
+	// signerSize is the size of the signature count plus the role and signer of the first signature.
 	signerSize = 1 + 1 + 8
 	wordSize   = 16
 )
@@ -31,7 +31,7 @@ type word = [wordSize]byte
 // modelled cryptography.
 type Packer struct {
 	words  map[word]uint64
-	expiry uint64 // of the previous transaction
+	expiry uint64 // expiry of the previous transaction
 }
 
 // CanPack reports whether tx has the layout that a Packer needs.
@@ -83,7 +83,7 @@ type Unpacker struct {
 	Malformed bool
 
 	words  []word
-	expiry uint64 // of the previous transaction
+	expiry uint64 // expiry of the previous transaction
 }
 
 // Transaction reads a packed transaction, and returns its original bytes.
@@ -91,7 +91,8 @@ func (u *Unpacker) Transaction() []byte {
 	shape, sender, nonce := u.word(), u.Uvarint(), u.Uvarint()
 	u.expiry += u.Difference()
 	object := u.word()
-	payload := u.Take(uint64(binary.BigEndian.Uint16(shape[10:])) - wordSize) // an underflow exceeds any input
+	// after an underflow, the length exceeds any input and Take fails
+	payload := u.Take(uint64(binary.BigEndian.Uint16(shape[10:])) - wordSize)
 	signatures := u.Take(uint64(binary.BigEndian.Uint16(shape[14:])))
 
 	var fields [feeAt - senderAt]byte

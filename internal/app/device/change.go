@@ -81,7 +81,7 @@ func ChangeMessage(cluster uint64, entries []Entry) []byte {
 	return append(binary.BigEndian.AppendUint64([]byte(changeDomain), cluster), digest[:]...)
 }
 
-// IsChange reports whether op begins like a Change.
+// IsChange reports whether op has the prefix of a Change.
 func IsChange(op []byte) bool { return bytes.HasPrefix(op, []byte(changePrefix)) }
 
 // Encode returns the change as an operation.

@@ -14,7 +14,7 @@
 //
 // A request executes only if its number follows the session's, which it then replaces. A session is never deleted or
 // reset: enrolling a known key has no effect, and a revocation is permanent. For the same reason a Change needs no
-// nonce. Only a restore takes a session back, and it assigns a new cluster id, which every signature covers.
+// nonce. Only a restore rolls a session back, and it assigns a new cluster id, which every signature covers.
 package device
 
 import "github.com/edgebft/edgebft/protocols"

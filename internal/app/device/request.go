@@ -30,7 +30,7 @@ type Request struct {
 	Op        []byte
 }
 
-// IsRequest reports whether op begins like a Request.
+// IsRequest reports whether op has the prefix of a Request.
 func IsRequest(op []byte) bool { return bytes.HasPrefix(op, []byte(requestPrefix)) }
 
 // Encode returns the request as an operation.
@@ -71,7 +71,7 @@ type Status byte
 // A Request changes the state only with Executed and, the first time, with ResultDropped.
 const (
 	Executed Status = iota + 1
-	// Replayed means that the request is the session's last, and returns its stored result.
+	// Replayed means that the request repeats the session's last request. The reply has the stored result.
 	Replayed
 	// ResultDropped means that the request has executed, but its result was too large to store or to return.
 	ResultDropped
@@ -80,7 +80,8 @@ const (
 	UnknownKey
 	Revoked
 	BadSignature
-	// SequenceUsed means that the number is below the session's, or that another operation has used it.
+	// SequenceUsed means that the sequence number is below the session's current number, or that a different operation
+	// has used it.
 	SequenceUsed
 	SequenceGap
 )
@@ -91,7 +92,7 @@ const ReplyHeader = 1 + 8
 // Reply is the result of a Request or a Change.
 type Reply struct {
 	Status Status
-	// Sequence is the session's number, if the signature of a Request was valid.
+	// Sequence is the session's sequence number. It is set only if the signature of a Request was valid.
 	Sequence uint64
 	Result   []byte
 }

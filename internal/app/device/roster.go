@@ -12,7 +12,7 @@ const (
 	// RosterPrefix, followed by the number of changes that the reader has (8 bytes), is the operation that reads the
 	// next page of the roster.
 	RosterPrefix = "\x00edgebft/devices/roster"
-	// PageBytes is the size from which a page takes no further change.
+	// PageBytes is the size at which a page is full, so that no further change is added.
 	PageBytes = 128 << 10
 
 	pagePrefix = "edgebft roster 1\n"
@@ -21,13 +21,14 @@ const (
 // ErrUnsupported means that the cluster's application has no devices and executes no batches.
 var ErrUnsupported = errors.New("devices need an application over an edgebft.Store")
 
-// EncodePage returns a page of the roster. It has the encoded entries of the changes up to next, of total changes.
+// EncodePage returns a page of the roster. entries holds the page's encoded changes, next is the index of the first
+// change after the page, and total is the number of changes in the roster.
 func EncodePage(next, total uint64, entries []byte) []byte {
 	return append(binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64([]byte(pagePrefix), next), total), entries...)
 }
 
-// ReadRoster passes the entries that took effect after a number of changes to add, in order. It returns the number of
-// changes that the caller then has, also after an error.
+// ReadRoster skips the given number of changes, and passes the entries of all later changes to add, in order. It
+// returns the total number of changes that the caller has read, even after an error.
 func ReadRoster(changes uint64, invoke func(op []byte) ([]byte, error), add func([]Entry)) (uint64, error) {
 	for {
 		result, err := invoke(binary.BigEndian.AppendUint64([]byte(RosterPrefix), changes))

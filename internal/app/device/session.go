@@ -31,7 +31,7 @@ type Session struct {
 	Hashed bool
 }
 
-// Record makes a request the session's last.
+// Record stores a request and its result as the latest in the session.
 func (s *Session) Record(sequence uint64, op, result []byte) {
 	s.Sequence, s.Digest, s.Result = sequence, sha256.Sum256(op), result
 	if s.Hashed = len(result) > MaxStoredResult; s.Hashed {

@@ -11,8 +11,8 @@ import (
 	"github.com/edgebft/edgebft/workloads/market/founding"
 )
 
-// Description says what the parties are to each other. One person writes it, and all agree to it when they
-// compare the SHA-256 of the file that comes of it.
+// Description defines the parties of a marketplace and their roles. One person writes it, and all parties approve it by
+// comparing the SHA-256 of the resulting genesis file.
 type Description struct {
 	Schema      int                 `key:"schema" min:"1" max:"1" doc:"version of this file format"`
 	Chain       int64               `key:"chain" min:"1" max:"4294967295" doc:"chain ID of the ledger, chosen at random"`
@@ -26,11 +26,11 @@ type Description struct {
 	Vocabulary  founding.Vocabulary `key:"vocabulary" doc:"names for the ledger's numeric codes"`
 
 	doc *strict.Document
-	// gap is the count of unused account numbers after those of the validators.
+	// gap is the number of account numbers that are skipped after the validators' accounts.
 	gap int
 }
 
-// Account is what a party gets.
+// Account holds a party's initial roles and funds.
 type Account struct {
 	Name    string          `key:"name" doc:"name in the party's entry file"`
 	Roles   []founding.Role `key:"roles" doc:"roles of the account; trading needs none"`
@@ -47,7 +47,7 @@ type Model struct {
 	Schema       founding.Key `key:"schema" doc:"SHA-256 of the schema of its Thing Descriptions; zero for none"`
 }
 
-// ReadDescription reads the file of a description.
+// ReadDescription reads a description file.
 func ReadDescription(path string) (*Description, error) {
 	doc, err := strict.Read(path)
 	if err != nil {
@@ -66,17 +66,17 @@ func ReadDescription(path string) (*Description, error) {
 	return d, nil
 }
 
-// Collect makes the file of a marketplace from its description and the entries of all parties.
-// Accounts have the numbers from 1 on, validators first, and organisations in the same order.
+// Collect builds the genesis file of a marketplace from its description and the entries of all parties. Accounts are
+// numbered from 1, validators first. Organisations are numbered in the same order.
 func Collect(d *Description, entries []*Entry) (*founding.File, error) {
 	c := &collection{description: d, entries: make(map[string]*Entry), accounts: make(map[string]int64)}
-	if err := c.sort(entries); err != nil {
+	if err := c.addEntries(entries); err != nil {
 		return nil, err
 	}
 	c.file = &founding.File{Chain: d.Chain, Rules: d.Rules, F: d.F, AdminQuorum: d.AdminQuorum, Params: d.Params, Vocabulary: d.Vocabulary}
 	c.file.Vocabulary.Organisations = make(map[string]int64)
 	for i, name := range d.Validators {
-		e, number, organisation, err := c.take(fmt.Sprintf("validators[%d]", i), name, " --validator")
+		e, number, organisation, err := c.assignAccount(fmt.Sprintf("validators[%d]", i), name, " --validator")
 		if err != nil {
 			return nil, err
 		}
@@ -89,7 +89,7 @@ func Collect(d *Description, entries []*Entry) (*founding.File, error) {
 	}
 	for i := range d.Accounts {
 		a := &d.Accounts[i]
-		e, number, organisation, err := c.take(fmt.Sprintf("accounts[%d]", i), a.Name, "")
+		e, number, organisation, err := c.assignAccount(fmt.Sprintf("accounts[%d]", i), a.Name, "")
 		if err != nil {
 			return nil, err
 		}
@@ -102,29 +102,29 @@ func Collect(d *Description, entries []*Entry) (*founding.File, error) {
 	}
 	for i, m := range d.Models {
 		if c.accounts[m.Maker] == 0 {
-			return nil, d.doc.Errorf(fmt.Sprintf("models[%d].maker", i), "%q has no account; name one of those under accounts", m.Maker)
+			return nil, d.doc.Errorf(fmt.Sprintf("models[%d].maker", i), "%q has no account; name a party that is listed under accounts", m.Maker)
 		}
 		c.file.Models = append(c.file.Models, founding.Model{
 			ID: m.ID, Maker: c.accounts[m.Maker], Class: m.Class, Capabilities: m.Capabilities, Schema: m.Schema,
 		})
 	}
-	if err := c.unused(entries); err != nil {
+	if err := c.rejectUnlisted(entries); err != nil {
 		return nil, err
 	}
 	_, err := c.file.Encode()
 	return c.file, err
 }
 
-// collection is a file in the making.
+// collection holds the state of Collect while it builds a genesis file.
 type collection struct {
 	description *Description
 	entries     map[string]*Entry
-	accounts    map[string]int64 // numbers by name
+	accounts    map[string]int64 // account numbers, by party name
 	file        *founding.File
 }
 
-// sort takes in the entries.
-func (c *collection) sort(entries []*Entry) error {
+// addEntries validates the entries and indexes them by name.
+func (c *collection) addEntries(entries []*Entry) error {
 	for _, e := range entries {
 		if err := e.check(); err != nil {
 			return err
@@ -140,9 +140,9 @@ func (c *collection) sort(entries []*Entry) error {
 	return nil
 }
 
-// take returns the entry of a party, its number and that of its organisation. flags are those that the
-// entry is made with.
-func (c *collection) take(path, name, flags string) (e *Entry, number, organisation int64, err error) {
+// assignAccount returns a party's entry, and assigns its account number and organisation number. If the entry is
+// missing, the error suggests a command to create it, with flags appended.
+func (c *collection) assignAccount(path, name, flags string) (e *Entry, number, organisation int64, err error) {
 	d := c.description
 	if name == "" {
 		return nil, 0, 0, d.doc.Errorf(path, "the name is missing")
@@ -165,8 +165,9 @@ func (c *collection) take(path, name, flags string) (e *Entry, number, organisat
 	return e, number, names[e.Organisation], nil
 }
 
-// unused refuses entries that the description says nothing about: somebody was forgotten.
-func (c *collection) unused(entries []*Entry) error {
+// rejectUnlisted returns an error for entries that the description does not list, because a party was probably omitted
+// by mistake.
+func (c *collection) rejectUnlisted(entries []*Entry) error {
 	var names []string
 	for _, e := range entries {
 		if c.accounts[e.Name] == 0 {

@@ -14,15 +14,15 @@ import (
 	"github.com/edgebft/edgebft/workloads/market/founding"
 )
 
-// Entry is what one party says of itself, signed by its key: so the key exists, was typed right, and is in
-// the hands of somebody who means this very ledger.
+// Entry holds a party's name and public keys, signed with its account key. The signature proves that the key was copied
+// correctly, and that the holder of the private key intends to join this ledger.
 type Entry struct {
 	Schema       int          `key:"schema" min:"1" max:"1" doc:"version of this file format"`
 	Chain        int64        `key:"chain" min:"1" max:"4294967295" doc:"chain ID of the ledger"`
 	Name         string       `key:"name" doc:"name of the party, as in the description"`
 	Organisation string       `key:"organisation" doc:"organisation of the party; defaults to its name"`
 	Key          founding.Key `key:"key" doc:"Ed25519 key of its account"`
-	// Those of the process of a validator.
+	// Public keys of a validator's replica process.
 	TLS       founding.Key `key:"tls" doc:"validators: Ed25519 key of the certificate"`
 	Verify    founding.Key `key:"verify" doc:"validators: Ed25519 key of messages"`
 	Agree     founding.Key `key:"agree" doc:"validators: X25519 key that MAC keys are derived from"`
@@ -52,16 +52,16 @@ func (Signature) JSONSchema() map[string]any {
 	return map[string]any{"type": "string", "pattern": "^[0-9A-Fa-f]{128}$", "description": "64 bytes in hexadecimal"}
 }
 
-// IsValidator says whether the party can run a replica.
+// IsValidator reports whether the party can run a replica.
 func (e *Entry) IsValidator() bool { return e.TLS != founding.Key{} }
 
-// message is what a party signs.
+// message returns the bytes that a party signs.
 func (e *Entry) message() ([]byte, error) {
 	text, err := strict.Canonical(*e)
 	return append([]byte("edgebft/genesis-entry/v1\n"), text...), err
 }
 
-// NewEntry returns the signed entry of whoever has a seed.
+// NewEntry returns the signed entry of the party that owns the seed.
 func NewEntry(seed Seed, chain int64, name, organisation string, validator bool) (*Entry, error) {
 	if !strict.IsName(name) {
 		return nil, fmt.Errorf("%q is not a valid name; use at most 64 lower-case letters, digits, '.', '_' and '-'", name)
@@ -93,7 +93,7 @@ func NewEntry(seed Seed, chain int64, name, organisation string, validator bool)
 // Encode returns the text of an entry.
 func (e *Entry) Encode() ([]byte, error) { return yaml.Marshal(strict.Text(*e, nil)) }
 
-// ReadEntry reads the file of an entry and checks its signature.
+// ReadEntry reads an entry file and verifies its signature.
 func ReadEntry(path string) (*Entry, error) {
 	doc, err := strict.Read(path)
 	if err != nil {

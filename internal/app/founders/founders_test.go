@@ -39,11 +39,11 @@ func TestKeyFiles(t *testing.T) {
 	require.NoError(t, os.WriteFile(path, []byte(secret), 0o600))
 	_, err = ReadSeed(path)
 	require.ErrorContains(t, err, "64 hexadecimal digits")
-	require.NotContains(t, err.Error(), secret, "a damaged secret is one, too")
+	require.NotContains(t, err.Error(), secret, "even a corrupt private key must not be printed")
 }
 
-// party makes an entry and reads it from its file again.
-func party(t *testing.T, chain int64, name string, validator bool) *Entry {
+// newPartyEntry creates an entry, writes it to a file and reads it back.
+func newPartyEntry(t *testing.T, chain int64, name string, validator bool) *Entry {
 	t.Helper()
 	seed, err := NewSeed()
 	require.NoError(t, err)
@@ -58,9 +58,9 @@ func party(t *testing.T, chain int64, name string, validator bool) *Entry {
 	return back
 }
 
-// A change of one letter in an entry, by its way or by somebody, is found.
+// A change of one character in an entry is detected, whether it is accidental or malicious.
 func TestEntriesAreSigned(t *testing.T) {
-	e := party(t, 7, "north", true)
+	e := newPartyEntry(t, 7, "north", true)
 	text, err := e.Encode()
 	require.NoError(t, err)
 	path := filepath.Join(t.TempDir(), "north.yaml")
@@ -86,10 +86,10 @@ func TestCollecting(t *testing.T) {
 	require.Equal(t, 1, d.F)
 	entries := make([]*Entry, 0, 10)
 	for _, name := range d.Validators {
-		entries = append(entries, party(t, 7, name, true))
+		entries = append(entries, newPartyEntry(t, 7, name, true))
 	}
 	for i := range d.Accounts {
-		entries = append(entries, party(t, 7, d.Accounts[i].Name, false))
+		entries = append(entries, newPartyEntry(t, 7, d.Accounts[i].Name, false))
 	}
 	f, err := Collect(d, entries)
 	require.NoError(t, err)
@@ -101,7 +101,7 @@ func TestCollecting(t *testing.T) {
 	require.Equal(t, entries[9].Key, back.Accounts[5].Key)
 	require.EqualValues(t, 10, back.Accounts[5].Account)
 
-	// Whatever order entries come in, everybody who collects them gets the same file.
+	// The genesis file does not depend on the order of the entries.
 	mixed := append(append([]*Entry{}, entries[5:]...), entries[:5]...)
 	again, err := Collect(d, mixed)
 	require.NoError(t, err)
@@ -119,12 +119,12 @@ func TestCollecting(t *testing.T) {
 		want    string
 	}{
 		"missing":           {entries[1:], "validators[0]: the entry of north is missing"},
-		"for another chain": {with(4, party(t, 8, "ann", false)), "is for ledger 8, and this is ledger 7"},
+		"for another chain": {with(4, newPartyEntry(t, 8, "ann", false)), "is for ledger 8, and this is ledger 7"},
 		"forged":            {with(1, &forged), "invalid signature of east"},
-		"two of one":        {append(with(0, entries[0]), party(t, 7, "north", true)), "duplicate entries for north"},
-		"no validator":      {with(2, party(t, 7, "south", false)), "is not a validator entry"},
-		"a validator":       {with(4, party(t, 7, "ann", true)), "may only sign clock readings"},
-		"nobody asked":      {append(with(0, entries[0]), party(t, 7, "zoe", false)), "the entries of zoe are not listed"},
+		"duplicate":         {append(with(0, entries[0]), newPartyEntry(t, 7, "north", true)), "duplicate entries for north"},
+		"no validator":      {with(2, newPartyEntry(t, 7, "south", false)), "is not a validator entry"},
+		"a validator":       {with(4, newPartyEntry(t, 7, "ann", true)), "may only sign clock readings"},
+		"unlisted party":    {append(with(0, entries[0]), newPartyEntry(t, 7, "zoe", false)), "the entries of zoe are not listed"},
 	} {
 		_, err := Collect(d, tc.entries)
 		require.ErrorContains(t, err, tc.want, name)
@@ -135,7 +135,7 @@ func TestTrialsAreComplete(t *testing.T) {
 	for _, n := range []int{3, 4, 7} {
 		f, parties, err := Trial(n)
 		require.NoError(t, err)
-		require.Len(t, parties, n+len(cast))
+		require.Len(t, parties, n+len(trialAccounts))
 		require.EqualValues(t, 1_000_000, f.Supply())
 		other, _, err := Trial(n)
 		require.NoError(t, err)

@@ -19,21 +19,21 @@ import (
 	"github.com/edgebft/edgebft/workloads/market/founding"
 )
 
-// Seed is the secret of one party.
+// Seed is the secret from which a party's private keys are derived.
 type Seed [32]byte
 
-// NewSeed draws one.
+// NewSeed returns a random seed.
 func NewSeed() (s Seed, err error) {
 	_, err = rand.Read(s[:])
 	return s, err
 }
 
-// Public is the key of the account of whoever has the seed.
+// Public returns the public account key for the seed.
 func (s Seed) Public() founding.Key {
 	return founding.Key(ed25519.NewKeyFromSeed(s[:]).Public().(ed25519.PublicKey))
 }
 
-// Validator returns the public keys of whoever runs a replica with the seed.
+// Validator returns the public keys of a validator that uses the seed.
 func (s Seed) Validator() (founding.Validator, error) {
 	m, err := nettcp.MemberOf(0, 1, "", s)
 	return founding.Validator{
@@ -54,7 +54,7 @@ func (s Seed) Write(path string) error {
 	return errors.Join(err, f.Sync(), f.Close())
 }
 
-// ReadSeed reads the file of a seed, which must be its owner's alone.
+// ReadSeed reads a key file, which must be accessible only to its owner.
 func ReadSeed(path string) (Seed, error) {
 	info, err := os.Stat(path)
 	if err != nil {
@@ -68,16 +68,16 @@ func ReadSeed(path string) (Seed, error) {
 		return Seed{}, err
 	}
 	var k strict.Key
-	if k.ParseScalar(strings.TrimSpace(string(data))) != nil { // whose message would show the secret
+	if k.ParseScalar(strings.TrimSpace(string(data))) != nil { // discard this error, which would quote the private key
 		return Seed{}, fmt.Errorf("%s does not contain 64 hexadecimal digits; create a key file with edgebft portal key new", path)
 	}
 	return Seed(k), nil
 }
 
-// KeySuffix is how the names of files with seeds end.
+// KeySuffix is the extension of key files.
 const KeySuffix = ".key"
 
-// ReadSeeds reads all files of seeds in a directory.
+// ReadSeeds reads all key files in a directory.
 func ReadSeeds(dir string) (list [][32]byte, err error) {
 	paths, err := hidden.Glob(filepath.Join(dir, "*"+KeySuffix))
 	if err != nil {

@@ -8,7 +8,7 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// Template returns a description to be filled in, for a ledger with a number of its own.
+// Template returns a description for the user to fill in, with the given chain ID.
 func Template(chain uint32) []byte {
 	return fmt.Appendf(nil, template, chain, market.MaxRules())
 }

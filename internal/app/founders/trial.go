@@ -12,14 +12,14 @@ import (
 	"github.com/edgebft/edgebft/workloads/market/founding"
 )
 
-// Party is one of the cast of a trial, with its secret.
+// Party is a participant in a trial marketplace, with its private seed.
 type Party struct {
 	Name string
 	Seed Seed
 }
 
-// cast has one party for each role that a marketplace needs, and two customers.
-var cast = []Account{
+// trialAccounts has one party for each role that a marketplace needs, and two customers.
+var trialAccounts = []Account{
 	{Name: "administrator-0", Roles: []founding.Role{founding.Administrator}},
 	{Name: "administrator-1", Roles: []founding.Role{founding.Administrator}},
 	{Name: "administrator-2", Roles: []founding.Role{founding.Administrator}},
@@ -31,8 +31,9 @@ var cast = []Account{
 	{Name: "bob", Balance: 50_000},
 }
 
-// Trial makes everything that a marketplace needs for trying it out: validators, and one party for each
-// role, with its secret. There are 1,000,000 tokens, and two of three administrators change parameters.
+// Trial creates a marketplace for evaluation. It returns the genesis file, and the private seeds of the validators and
+// of the parties for each role. The supply is 1,000,000 tokens, and a parameter change needs two of the three
+// administrators.
 func Trial(validators int) (*founding.File, []Party, error) {
 	return TrialWithRules(validators, 0)
 }
@@ -55,7 +56,7 @@ func TrialWithBacking(validators int, rules uint8, backing uint64) (*founding.Fi
 		return nil, nil, err
 	}
 	d := &Description{
-		Chain: int64(chain), Rules: int64(rules), F: max((validators-1)/3, 1), AdminQuorum: 2, Accounts: slices.Clone(cast),
+		Chain: int64(chain), Rules: int64(rules), F: max((validators-1)/3, 1), AdminQuorum: 2, Accounts: slices.Clone(trialAccounts),
 		Params: founding.Params{"panel_size": 9}, // new voters get a third of the seats, and a majority needs three
 		Models: []Model{{ID: founding.ID{1}, Maker: "maker", Class: "plug", Capabilities: []string{"measures_power", "switches"}}},
 		Vocabulary: founding.Vocabulary{
@@ -66,7 +67,7 @@ func TrialWithBacking(validators int, rules uint8, backing uint64) (*founding.Fi
 		},
 	}
 	d.Accounts[0].Balance = int64(backing)
-	d.gap = max(4-validators, 0) // the documents' account numbers also hold on XPaxos
+	d.gap = max(4-validators, 0) // keeps the documented account numbers valid with the three validators of XPaxos
 	var entries []*Entry
 	var parties []Party
 	add := func(name string, validator bool) error {
@@ -85,7 +86,7 @@ func TrialWithBacking(validators int, rules uint8, backing uint64) (*founding.Fi
 		}
 		d.Validators = append(d.Validators, name)
 	}
-	for _, a := range cast {
+	for _, a := range trialAccounts {
 		if err := add(a.Name, false); err != nil {
 			return nil, nil, err
 		}
@@ -94,7 +95,7 @@ func TrialWithBacking(validators int, rules uint8, backing uint64) (*founding.Fi
 	return f, parties, err
 }
 
-// NewChain draws the number of a ledger.
+// NewChain returns a random chain ID.
 func NewChain() (uint32, error) {
 	var b [4]byte
 	for {

@@ -10,11 +10,12 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// InBackground adds background writing to a state that any one goroutine at a time may use.
+// InBackground adds background writing to a state. The state must be usable from any goroutine, but need not be safe
+// for concurrent use.
 func InBackground(s protocols.State) protocols.BackgroundState { return &backgroundState{state: s} }
 
 type backgroundState struct {
-	state protocols.State // belongs to the writer while busy, as does err
+	state protocols.State // while busy is set, the writer goroutine owns state and err
 	err   error
 
 	writer         sync.WaitGroup

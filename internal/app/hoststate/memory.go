@@ -16,7 +16,7 @@ const chunkSize = 1 << 20
 func InMemory() protocols.BackgroundState { return InBackground(new(chunkedState)) }
 
 type chunkedState struct {
-	chunks [][]byte // of chunkSize bytes each
+	chunks [][]byte // each has chunkSize bytes
 	size   int64
 }
 

@@ -15,9 +15,9 @@ import (
 
 func (a *account) has(role uint16) bool { return a.roles&role != 0 }
 
-// punish takes a third of a reputation, or what the parameter leaves.
-func (l *Ledger) punish(who, opened uint64) {
-	a := l.accounts[who]
+// reduceReputation multiplies an account's reputation by RepLossThirds/3, which by default removes a third.
+func (l *Ledger) reduceReputation(acct, opened uint64) {
+	a := l.accounts[acct]
 	a.rep = a.rep * l.param(market.RepLossThirds, opened) / 3
 }
 
@@ -25,15 +25,15 @@ func (l *Ledger) accountOpen(p *market.AccountOpen) market.Code {
 	if !l.sender().has(market.Registrar) || p.Roles&(market.Replica|market.Admin) != 0 {
 		return market.ErrRole
 	}
-	if l.holder(p.Key) != 0 {
+	if l.accountWithKey(p.Key) != 0 {
 		return market.ErrKeyInUse
 	}
-	if l.next == math.MaxUint64 {
+	if l.nextAccount == math.MaxUint64 {
 		return market.ErrLimit
 	}
-	l.accounts[l.next] = &account{key: p.Key, first: p.Key, roles: p.Roles, org: p.Org, rep: l.present(market.RepInit)}
-	l.body = under("", l.next)
-	l.next++
+	l.accounts[l.nextAccount] = &account{key: p.Key, firstKey: p.Key, roles: p.Roles, org: p.Org, rep: l.currentParam(market.RepInit)}
+	l.body = encodeFields("", l.nextAccount)
+	l.nextAccount++
 	return market.OK
 }
 
@@ -44,19 +44,19 @@ func (l *Ledger) accountRekey(p *market.AccountRekey) market.Code {
 		return market.ErrRole
 	case a == nil:
 		return market.ErrUnknownRecipient
-	case a.has(market.Replica) && (!l.seated || !self), a.has(market.Admin) && !self, l.followsDevice(p.Account):
+	case a.has(market.Replica) && (!l.hasCommittee || !self), a.has(market.Admin) && !self, l.followsDevice(p.Account):
 		return market.ErrRole
-	case l.holder(p.Key) != 0:
+	case l.accountWithKey(p.Key) != 0:
 		return market.ErrKeyInUse
 	}
-	l.forget(a.next.at, market.ExpireRekey, handle(p.Account))
+	l.unschedule(a.next.at, market.ExpireRekey, accountObjectID(p.Account))
 	a.next.key, a.next.at = market.Key{}, 0
 	if self {
-		a.key, a.changed = p.Key, true
+		a.key, a.keyChanged = p.Key, true
 		return market.OK
 	}
-	a.next.key, a.next.at = p.Key, after(l.now, l.present(market.RekeyMS))
-	l.expect(a.next.at, market.ExpireRekey, handle(p.Account))
+	a.next.key, a.next.at = p.Key, satAdd(l.now, l.currentParam(market.RekeyMS))
+	l.schedule(a.next.at, market.ExpireRekey, accountObjectID(p.Account))
 	return market.OK
 }
 
@@ -65,32 +65,32 @@ func (l *Ledger) rekeyObject(p *market.RekeyObject) market.Code {
 	if a.next.at == 0 || a.next.key != p.Key {
 		return market.ErrNoRekey
 	}
-	l.forget(a.next.at, market.ExpireRekey, handle(l.tx.Sender))
+	l.unschedule(a.next.at, market.ExpireRekey, accountObjectID(l.tx.Sender))
 	a.next.key, a.next.at = market.Key{}, 0
 	return market.OK
 }
 
-// takeKey gives an account the key that nobody has objected to.
-func (l *Ledger) takeKey(a *account) {
-	if l.holder(a.next.key) == 0 {
-		a.key, a.changed = a.next.key, true
+// applyPendingKey completes a key change that was not objected to, unless the new key is already in use.
+func (l *Ledger) applyPendingKey(a *account) {
+	if l.accountWithKey(a.next.key) == 0 {
+		a.key, a.keyChanged = a.next.key, true
 	}
 	a.next.key, a.next.at = market.Key{}, 0
 }
 
-// holder is the account that has a key, 0 if there is none.
-func (l *Ledger) holder(key market.Key) uint64 {
-	for _, who := range slices.Sorted(maps.Keys(l.accounts)) {
-		if l.accounts[who].key == key {
-			return who
+// accountWithKey returns the account that has the key, or 0.
+func (l *Ledger) accountWithKey(key market.Key) uint64 {
+	for _, acct := range slices.Sorted(maps.Keys(l.accounts)) {
+		if l.accounts[acct].key == key {
+			return acct
 		}
 	}
 	return 0
 }
 
-// handle is an account in the place of an id.
-func handle(who uint64) (id market.ID) {
-	binary.BigEndian.PutUint64(id[8:], who)
+// accountObjectID encodes an account number as an object ID.
+func accountObjectID(acct uint64) (id market.ID) {
+	binary.BigEndian.PutUint64(id[8:], acct)
 	return id
 }
 
@@ -124,10 +124,11 @@ func (l *Ledger) paramSet(p *market.ParamSet) market.Code {
 		return market.ErrPastHeight
 	case p.Key.Check(p.Value) != nil, p.Key == market.RulesVersion, p.Key == market.Tier && p.Value == 1,
 		p.Key > market.RulesVersion && l.rules < 2, p.Key >= market.Tier && l.rules < 4,
-		p.Key >= market.HoldPrice && !l.fair(), p.Key > market.EscrowMS && l.rules < 6:
+		p.Key >= market.HoldPrice && !l.hasFairnessRules(), p.Key > market.EscrowMS && l.rules < 6:
 		return market.ErrLimit
 	}
-	l.params[p.Key] = append(l.params[p.Key], setting{p.EffectiveAt, p.Value}) // of two for one position the later counts
+	// if two settings have the same position, the later setting wins
+	l.params[p.Key] = append(l.params[p.Key], setting{p.EffectiveAt, p.Value})
 	return market.OK
 }
 
@@ -141,25 +142,25 @@ func (l *Ledger) stakeDeposit(p *market.StakeDeposit) market.Code {
 	return market.OK
 }
 
-// maxWithdrawn is how much stake may be on its way back at a time, in withdrawals.
-const maxWithdrawn = 4
+// maxWithdrawals is the maximum number of pending stake withdrawals per account.
+const maxWithdrawals = 4
 
 func (l *Ledger) stakeWithdraw(p *market.StakeWithdraw) market.Code {
 	a := l.sender()
 	switch {
 	case a.stake < p.Amount:
 		return market.ErrStakeLocked
-	case len(a.withdrawn) == maxWithdrawn:
+	case len(a.withdrawn) == maxWithdrawals:
 		return market.ErrLimit
 	}
-	until := after(l.now, l.present(market.TUnbond))
+	until := satAdd(l.now, l.currentParam(market.TUnbond))
 	a.stake -= p.Amount
 	a.withdrawn = append(a.withdrawn, withdrawal{p.Amount, until})
-	l.expect(until, market.ExpireUnbonding, handle(l.tx.Sender))
+	l.schedule(until, market.ExpireUnbonding, accountObjectID(l.tx.Sender))
 	return market.OK
 }
 
-// unbond returns the stake whose time is over.
+// unbond pays out the withdrawals whose unbonding period has ended.
 func (l *Ledger) unbond(a *account) {
 	a.withdrawn = slices.DeleteFunc(a.withdrawn, func(w withdrawal) bool {
 		if w.until > l.now {
@@ -174,11 +175,11 @@ func (l *Ledger) unbond(a *account) {
 type channel struct {
 	id           market.ID
 	payer, payee uint64
-	key          market.Key // of the payer, when it was opened
-	deposit      uint64     // locked
-	settle       uint64     // ms
+	key          market.Key // the payer's key when the channel was opened
+	deposit      uint64     // locked amount
+	settle       uint64     // settlement period in ms
 	until        uint64
-	owner        uint64 // of the payee, if that is a device
+	owner        uint64 // the device's owner, if the payee is a device
 	claimed      uint64
 	price        uint64
 	state        market.ChannelState
@@ -187,14 +188,14 @@ type channel struct {
 func (l *Ledger) channelOpen(p *market.ChannelOpen) market.Code {
 	payer := l.tx.Sender
 	switch {
-	case l.accounts[p.Payee] == nil || p.Payee == payer || p.SettleMS < l.present(market.SMin):
+	case l.accounts[p.Payee] == nil || p.Payee == payer || p.SettleMS < l.currentParam(market.SMin):
 		return market.ErrChannelParams
 	case l.sender().balance < p.Deposit:
 		return market.ErrFunds
-	case l.crowded(payer):
+	case l.atObjectLimit(payer):
 		return market.ErrLimit
 	}
-	id := name("BFTMKT/chan/v1", l.chain, payer, p.Payee, l.tx.Nonce)
+	id := deriveID("BFTMKT/chan/v1", l.chain, payer, p.Payee, l.tx.Nonce)
 	l.sender().balance -= p.Deposit
 	l.channels[id] = &channel{id: id, payer: payer, payee: p.Payee, key: l.sender().key, deposit: p.Deposit, settle: p.SettleMS, state: market.ChannelOpened}
 	l.channels[id].owner, l.channels[id].price = l.ownerFor(p.Payee), p.Price
@@ -225,7 +226,7 @@ func (l *Ledger) channelClaim(p *market.ChannelClaim) market.Code {
 	case c.payee != l.tx.Sender && cmp.Or(c.owner, l.ownerFor(c.payee)) != l.tx.Sender:
 		return market.ErrWrongParty
 	case !l.verify(protocols.SigCheck{
-		Key: c.key, Message: under("BFTMKT/promise/v1", l.chain, p.Channel, p.Cum), Signature: slices.Clone(p.PayerSig[:]),
+		Key: c.key, Message: encodeFields("BFTMKT/promise/v1", l.chain, p.Channel, p.Cum), Signature: slices.Clone(p.PayerSig[:]),
 	}):
 		return market.ErrPromise
 	}
@@ -234,8 +235,8 @@ func (l *Ledger) channelClaim(p *market.ChannelClaim) market.Code {
 		c.owner = owner
 		l.settleChannel(c, min(p.Cum, c.deposit))
 	case c.state == market.ChannelOpened:
-		c.owner, c.claimed, c.state, c.until = owner, p.Cum, market.ChannelSettling, after(l.now, c.settle)
-		l.expect(c.until, market.ExpireChannelSettle, c.id)
+		c.owner, c.claimed, c.state, c.until = owner, p.Cum, market.ChannelSettling, satAdd(l.now, c.settle)
+		l.schedule(c.until, market.ExpireChannelSettle, c.id)
 	case p.Cum > c.claimed:
 		c.owner, c.claimed = owner, p.Cum
 	default:
@@ -252,8 +253,8 @@ func (l *Ledger) channelStartSettle(p *market.ChannelStartSettle) market.Code {
 	case c.payer != l.tx.Sender:
 		return market.ErrWrongParty
 	}
-	c.state, c.until = market.ChannelSettling, after(l.now, c.settle)
-	l.expect(c.until, market.ExpireChannelSettle, c.id)
+	c.state, c.until = market.ChannelSettling, satAdd(l.now, c.settle)
+	l.schedule(c.until, market.ExpireChannelSettle, c.id)
 	return market.OK
 }
 
@@ -269,12 +270,12 @@ func (l *Ledger) channelSettle(p *market.ChannelSettle) market.Code {
 	return market.OK
 }
 
-// settleChannel ends a channel: so much for the payee, the rest for the payer.
+// settleChannel closes a channel. It pays the earned amount to the payee and refunds the rest to the payer.
 func (l *Ledger) settleChannel(c *channel, earned uint64) {
-	l.forget(c.until, market.ExpireChannelSettle, c.id)
+	l.unschedule(c.until, market.ExpireChannelSettle, c.id)
 	earned, c.claimed = max(earned, c.claimed), 0
 	l.accounts[cmp.Or(c.owner, c.payee)].balance += earned
 	l.accounts[c.payer].balance += c.deposit - earned
 	c.deposit, c.state = 0, market.ChannelClosed
-	l.expect(l.retention(), market.ExpirePrune, c.id)
+	l.schedule(l.pruneTime(), market.ExpirePrune, c.id)
 }

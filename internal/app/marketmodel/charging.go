@@ -9,31 +9,31 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// session is one visit of a driver at a station.
+// session is one charging session of a driver at a station.
 type session struct {
 	id               market.ID
 	station          *device
 	connector        uint8
 	driver, operator uint64
 	tariff           market.Tariff
-	opened           uint64 // position in the order, which selects the parameters
-	most             uint64 // that the driver pays
+	opened           uint64 // ledger position at opening, which selects the parameter values
+	maxCost          uint64 // the maximum that the driver pays
 	state            market.SessionState
-	until            uint64 // the state lasts
+	until            uint64 // deadline of the current state
 	start            market.SessionStart
 	stop             market.SessionStop
 	noShowFee        uint64
 }
 
-// plugged reports whether the session has its connector.
-func (s *session) plugged() bool {
+// occupiesConnector reports whether the session is reserved or active.
+func (s *session) occupiesConnector() bool {
 	return s.state == market.SessionReserved || s.state == market.SessionActive
 }
 
-func (s *session) live() bool { return s.plugged() || s.state == market.SessionStopped }
+func (s *session) live() bool { return s.occupiesConnector() || s.state == market.SessionStopped }
 
-// price is what a tariff asks for energy and time, or the greatest number if it asks for more.
-func price(t market.Tariff, wh, ms uint64) uint64 {
+// tariffPrice returns the price of the energy and time under a tariff, saturating at math.MaxUint64.
+func tariffPrice(t market.Tariff, wh, ms uint64) uint64 {
 	number := func(v uint64) *big.Int { return new(big.Int).SetUint64(v) }
 	times := func(a *big.Int, b uint64) *big.Int { return a.Mul(a, number(b)) }
 	up := func(a *big.Int, b uint64) *big.Int { return a.Div(a.Add(a, number(b-1)), number(b)) }
@@ -49,10 +49,10 @@ func price(t market.Tariff, wh, ms uint64) uint64 {
 	return max(sum.Uint64(), t.MinPrice)
 }
 
-// bill is what the driver pays for a session that was stopped, and what the tariff asks beyond that.
+// bill returns the cost of a stopped session, capped at maxCost, and the amount by which the tariff exceeds that cap.
 func (s *session) bill() (cost, overrun uint64) {
-	asked := price(s.tariff, s.stop.MeterWh-s.start.MeterWh, s.stop.Time-s.start.Time)
-	cost = min(asked, s.most)
+	asked := tariffPrice(s.tariff, s.stop.MeterWh-s.start.MeterWh, s.stop.Time-s.start.Time)
+	cost = min(asked, s.maxCost)
 	return cost, asked - cost
 }
 
@@ -64,21 +64,21 @@ func (l *Ledger) tariffPut(p *market.TariffPut) market.Code {
 	case d.owner != l.tx.Sender:
 		return market.ErrNotOwner
 	}
-	d.charge(p)
+	d.setTariff(p)
 	return market.OK
 }
 
-// charge gives a station its next tariff.
-func (d *device) charge(p *market.TariffPut) {
+// setTariff replaces a station's tariff and increments its revision.
+func (d *device) setTariff(p *market.TariffPut) {
 	d.tariff = market.Tariff{
 		Revision: d.tariff.Revision + 1, KwhPrice: p.KwhPrice, StepWh: p.StepWh, MinPrice: p.MinPrice, HourPrice: p.HourPrice, Flat: p.Flat,
 	}
 }
 
-// occupant is the session that has a connector, if there is one.
+// occupant returns the session that occupies a connector, or nil.
 func (l *Ledger) occupant(d *device, connector uint8) *session {
-	for _, s := range ordered(l.sessions) {
-		if s.plugged() && s.station == d && s.connector == connector {
+	for _, s := range sortedByID(l.sessions) {
+		if s.occupiesConnector() && s.station == d && s.connector == connector {
 			return s
 		}
 	}
@@ -88,7 +88,7 @@ func (l *Ledger) occupant(d *device, connector uint8) *session {
 // noShowFee is the price of a reservation that expires unused.
 func (l *Ledger) noShowFee(d *device, expires uint64) uint64 {
 	ms := expires - l.now
-	return l.since5(max(price(market.Tariff{HourPrice: d.tariff.HourPrice}, 0, ms), l.holdCost(ms)))
+	return l.zeroBeforeV5(max(tariffPrice(market.Tariff{HourPrice: d.tariff.HourPrice}, 0, ms), l.holdCost(ms)))
 }
 
 func (l *Ledger) sessionReserve(p *market.SessionReserve) market.Code {
@@ -100,35 +100,35 @@ func (l *Ledger) sessionReserve(p *market.SessionReserve) market.Code {
 		return market.ErrEVSEBusy
 	case d.tariff.Revision == 0 || d.tariff.Revision != p.Revision:
 		return market.ErrTariffChanged
-	case p.Expires <= l.now || p.Expires > after(l.now, l.present(market.ReserveMS)):
+	case p.Expires <= l.now || p.Expires > satAdd(l.now, l.currentParam(market.ReserveMS)):
 		return market.ErrTimestamp
-	case p.MaxCost < price(d.tariff, 0, 0), p.MaxCost < l.noShowFee(d, p.Expires):
+	case p.MaxCost < tariffPrice(d.tariff, 0, 0), p.MaxCost < l.noShowFee(d, p.Expires):
 		return market.ErrEscrow
 	case l.sender().balance < p.MaxCost:
 		return market.ErrFunds
-	case l.crowded(l.tx.Sender):
+	case l.atObjectLimit(l.tx.Sender):
 		return market.ErrLimit
 	}
 	s := &session{
-		id: name("BFTMKT/session/v1", l.chain, l.tx.Sender, l.tx.Nonce), station: d, connector: p.Connector,
-		driver: l.tx.Sender, operator: d.owner, tariff: d.tariff, opened: l.applied, most: p.MaxCost,
+		id: deriveID("BFTMKT/session/v1", l.chain, l.tx.Sender, l.tx.Nonce), station: d, connector: p.Connector,
+		driver: l.tx.Sender, operator: d.owner, tariff: d.tariff, opened: l.applied, maxCost: p.MaxCost,
 		noShowFee: l.noShowFee(d, p.Expires),
 	}
 	l.sender().balance -= p.MaxCost
 	l.sessions[s.id] = s
-	l.advance(s, market.SessionReserved, p.Expires)
+	l.setSessionState(s, market.SessionReserved, p.Expires)
 	l.body = s.id[:]
 	return market.OK
 }
 
-// advance gives a session its next state, and that its end.
-func (l *Ledger) advance(s *session, state market.SessionState, until uint64) {
-	l.forget(s.until, market.ExpireSession, s.id)
+// setSessionState sets a session's state and schedules the expiry of that state.
+func (l *Ledger) setSessionState(s *session, state market.SessionState, until uint64) {
+	l.unschedule(s.until, market.ExpireSession, s.id)
 	s.state, s.until = state, until
-	l.expect(until, market.ExpireSession, s.id)
+	l.schedule(until, market.ExpireSession, s.id)
 }
 
-// fromStation reports whether the sender may speak for the station of a session.
+// fromStation reports whether the sender may report on behalf of the session's station.
 func (l *Ledger) fromStation(s *session) bool {
 	return l.tx.Sender == s.operator || l.sender().key == s.station.key && !s.station.revoked
 }
@@ -142,7 +142,7 @@ func (l *Ledger) sessionStart(p *market.SessionStart) market.Code {
 		return market.ErrRole
 	}
 	s.start, s.noShowFee = *p, 0
-	l.advance(s, market.SessionActive, after(after(l.now, l.param(market.SessionMS, s.opened)), l.param(market.EVDispute, s.opened)))
+	l.setSessionState(s, market.SessionActive, satAdd(satAdd(l.now, l.param(market.SessionMS, s.opened)), l.param(market.EVDispute, s.opened)))
 	return market.OK
 }
 
@@ -159,14 +159,14 @@ func (l *Ledger) sessionStop(p *market.SessionStop) market.Code {
 		return market.ErrRole
 	case stopped && !agreed:
 		return market.ErrSessionState
-	case p.MeterWh < s.start.MeterWh || p.Time < s.start.Time || !agreed && p.Time > after(s.start.Time, l.param(market.SessionMS, s.opened)):
+	case p.MeterWh < s.start.MeterWh || p.Time < s.start.Time || !agreed && p.Time > satAdd(s.start.Time, l.param(market.SessionMS, s.opened)):
 		return market.ErrMeter
 	}
 	s.stop = *p
 	if agreed {
 		l.endSession(s, market.SessionClosed)
 	} else {
-		l.advance(s, market.SessionStopped, after(l.now, l.param(market.EVDispute, s.opened)))
+		l.setSessionState(s, market.SessionStopped, satAdd(l.now, l.param(market.EVDispute, s.opened)))
 	}
 	return market.OK
 }
@@ -182,7 +182,7 @@ func (l *Ledger) sessionExpire(p *market.SessionExpire) market.Code {
 
 func (l *Ledger) expireSession(s *session) {
 	switch {
-	case s.plugged():
+	case s.occupiesConnector():
 		l.endSession(s, market.SessionExpired)
 	case s.live():
 		l.endSession(s, market.SessionClosed)
@@ -191,7 +191,7 @@ func (l *Ledger) expireSession(s *session) {
 	}
 }
 
-// endSession pays the operator of a session that is closed, and the rest to the driver.
+// endSession pays the session's cost to the operator and refunds the rest to the driver.
 func (l *Ledger) endSession(s *session, state market.SessionState) {
 	if !s.station.open || s.station.owner != s.operator {
 		s.noShowFee = 0
@@ -201,6 +201,6 @@ func (l *Ledger) endSession(s *session, state market.SessionState) {
 		cost, _ = s.bill()
 	}
 	l.accounts[s.operator].balance += cost
-	l.accounts[s.driver].balance += s.most - cost
-	l.advance(s, state, l.retention())
+	l.accounts[s.driver].balance += s.maxCost - cost
+	l.setSessionState(s, state, l.pruneTime())
 }

@@ -27,7 +27,7 @@ func (l *Ledger) comparePeers(s *market.State) error {
 	for _, p := range l.peers {
 		k := federation.Pair{Local: p.openedBy, Remote: p.chain}
 		want := federation.Peer{
-			Terms: p.terms, Epoch: p.epoch, Validators: p.validators, Out: p.sent, In: p.taken,
+			Terms: p.terms, Epoch: p.epoch, Validators: p.validators, Out: p.sent, In: p.received,
 			Acked: p.acknowledged(), Unclaimed: p.unclaimed, Frozen: p.frozen,
 		}
 		if got := v.Peer(k); got == nil || *got != want || got.Backing(k) != p.backing {

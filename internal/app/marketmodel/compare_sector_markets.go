@@ -13,25 +13,25 @@ import (
 
 // locked returns the money in the objects of tier 2.
 func (l *Ledger) locked() (sessions, orders, shipments, covers uint64) {
-	for _, v := range ordered(l.sessions) {
+	for _, v := range sortedByID(l.sessions) {
 		if v.live() {
-			sessions += v.most
+			sessions += v.maxCost
 		}
 	}
-	for _, v := range ordered(l.slots) {
-		for _, who := range v.accounts() {
-			orders += v.traders[who].collateral
+	for _, v := range sortedByID(l.slots) {
+		for _, acct := range v.accounts() {
+			orders += v.traders[acct].collateral
 			if v.state == market.SlotOpened {
-				orders += v.traders[who].buy.lock()
+				orders += v.traders[acct].buy.lockedAmount()
 			}
 		}
 	}
-	for _, v := range ordered(l.shipments) {
+	for _, v := range sortedByID(l.shipments) {
 		if v.state == market.ShipmentLocked {
 			shipments += v.terms.Amount + v.deposit
 		}
 	}
-	for _, v := range ordered(l.covers) {
+	for _, v := range sortedByID(l.policies) {
 		if v.live() {
 			covers += v.terms.Sum
 		}
@@ -39,7 +39,7 @@ func (l *Ledger) locked() (sessions, orders, shipments, covers uint64) {
 	return sessions, orders, shipments, covers
 }
 
-// compareTier2 returns the first difference in the rows of tier 2. Of each it takes the fields that the model knows.
+// compareTier2 returns the first difference in the rows of tier 2. It compares only the fields that the model tracks.
 func (l *Ledger) compareTier2(s *market.State) error {
 	var diff differences
 	same := diff.same
@@ -47,7 +47,7 @@ func (l *Ledger) compareTier2(s *market.State) error {
 		got, _ := s.Announced(id)
 		same("the firmware of model", id, got, l.announced[id])
 	}
-	for _, d := range ordered(l.devices) {
+	for _, d := range sortedByID(l.devices) {
 		firmware, _ := s.Installed(d.id)
 		same("the firmware of device", d.id, firmware, d.firmware)
 		tariff, _ := s.Tariff(d.id)
@@ -57,11 +57,11 @@ func (l *Ledger) compareTier2(s *market.State) error {
 			same("a feature of device", d.id, got, d.features[n])
 		}
 	}
-	for _, v := range ordered(l.sessions) {
+	for _, v := range sortedByID(l.sessions) {
 		got, _ := s.Session(v.id)
 		want := market.Session{
 			Station: v.station.id, Connector: v.connector, Driver: v.driver, Operator: v.operator, Tariff: v.tariff, Opened: v.opened,
-			State: v.state, MaxCost: v.most, StartWh: v.start.MeterWh, StartTime: v.start.Time,
+			State: v.state, MaxCost: v.maxCost, StartWh: v.start.MeterWh, StartTime: v.start.Time,
 			StopWh: v.stop.MeterWh, StopTime: v.stop.Time, RecordHash: v.stop.RecordHash, Due: v.until,
 			NoShowFee: v.noShowFee,
 		}
@@ -70,9 +70,9 @@ func (l *Ledger) compareTier2(s *market.State) error {
 		}
 		same("session", v.id, got, want)
 		at, _ := s.SessionAt(v.station.id, v.connector)
-		same("at its connector, session", v.id, at == v.id, v.plugged())
+		same("at its connector, session", v.id, at == v.id, v.occupiesConnector())
 	}
-	for _, v := range ordered(l.slots) {
+	for _, v := range sortedByID(l.slots) {
 		got, _ := s.Slot(v.id)
 		want := got
 		want.Operator, want.Gate, want.Floor, want.Cap = v.operator, v.terms.Gate, v.terms.Floor, v.terms.Cap
@@ -80,20 +80,20 @@ func (l *Ledger) compareTier2(s *market.State) error {
 		want.Opened, want.Balancing = v.opened, v.balancing
 		same("slot", v.id, got, want)
 		same("the number of traders in slot", v.id, len(s.Traders(v.id)), len(v.traders))
-		for _, who := range v.accounts() {
-			o, _ := s.Order(v.id, who)
+		for _, acct := range v.accounts() {
+			o, _ := s.Order(v.id, acct)
 			buy, sell := order{o.Buy.Wh, o.Buy.Price, o.Buy.FilledWh}, order{o.Sell.Wh, o.Sell.Price, o.Sell.FilledWh}
-			same("an order in slot", v.id, trader{buy, sell, o.Metered, o.Collateral}, *v.traders[who])
+			same("an order in slot", v.id, trader{buy, sell, o.Metered, o.Collateral}, *v.traders[acct])
 		}
 	}
-	for _, v := range ordered(l.parcels) {
+	for _, v := range sortedByID(l.parcels) {
 		got, _ := s.Parcel(v.id)
 		want := got
 		want.Custodian, want.Receiver, want.Sensor, want.Head = v.custodian, v.receiver, v.sensor, v.head
 		want.EpcRoot, want.EpcCount, want.Events = v.contents.root, v.contents.count, got.Kept+uint64(len(v.events))
 		same("parcel", v.id, got, want)
 	}
-	for _, v := range ordered(l.shipments) {
+	for _, v := range sortedByID(l.shipments) {
 		got, _ := s.Shipment(v.terms.Parcel)
 		want := got
 		want.Buyer, want.Consignee, want.Shipper, want.Amount = v.buyer, v.terms.Consignee, v.shipper, v.terms.Amount
@@ -101,18 +101,18 @@ func (l *Ledger) compareTier2(s *market.State) error {
 		want.Opened, want.Payee, want.Deposit = v.opened, v.terms.Payee, v.deposit
 		same("the escrow of parcel", v.terms.Parcel, got, want)
 	}
-	for _, v := range ordered(l.covers) {
+	for _, v := range sortedByID(l.policies) {
 		got, _ := s.Cover(v.id)
 		want := got
-		want.Insurer, want.Insured, want.Sum, want.State, want.PaidUntil = v.insurer, v.terms.Insured, v.terms.Sum, v.state, v.paid
+		want.Insurer, want.Insured, want.Sum, want.State, want.PaidUntil = v.insurer, v.terms.Insured, v.terms.Sum, v.state, v.paidUntil
 		want.Opened, want.Gateway = v.opened, v.terms.Gateway
 		same("cover", v.id, got, want)
 	}
-	return cmp.Or(diff.first, l.compareForgotten(s))
+	return cmp.Or(diff.first, l.comparePruned(s))
 }
 
-// compareForgotten looks for rows that the marketplace keeps longer than the model.
-func (l *Ledger) compareForgotten(s *market.State) (err error) {
+// comparePruned looks for rows that the marketplace keeps longer than the model.
+func (l *Ledger) comparePruned(s *market.State) (err error) {
 	known := func(what string, id market.ID, yes bool) {
 		if !yes && err == nil {
 			err = fmt.Errorf("%s %x exists; it should have been pruned", what, id)
@@ -122,7 +122,7 @@ func (l *Ledger) compareForgotten(s *market.State) (err error) {
 		Session:  func(id market.ID, _, _ *market.Session) { known("session", id, l.sessions[id] != nil) },
 		Slot:     func(id market.ID, _, _ *market.Slot) { known("slot", id, l.slots[id] != nil) },
 		Shipment: func(id market.ID, _, _ *market.Shipment) { known("the escrow of parcel", id, l.shipments[id] != nil) },
-		Cover:    func(id market.ID, _, _ *market.Cover) { known("cover", id, l.covers[id] != nil) },
+		Cover:    func(id market.ID, _, _ *market.Cover) { known("cover", id, l.policies[id] != nil) },
 	})
 	return err
 }

@@ -22,18 +22,18 @@ func (d *differences) same(what string, id market.ID, got, want any) {
 // compareTerms returns the first difference in the terms of devices, auctions, topics and services.
 func (l *Ledger) compareTerms(s *market.State) error {
 	var diff differences
-	for _, d := range ordered(l.devices) {
+	for _, d := range sortedByID(l.devices) {
 		type terms struct{ owner, window, gateway uint64 }
 		got, _ := s.Device(d.id)
 		diff.same("device", d.id, terms{got.Owner, got.WindowMS, got.Gateway}, terms{d.owner, d.window, d.gateway})
 		diff.same("key of device", d.id, got.Key, d.key)
 	}
-	for _, c := range ordered(l.channels) {
+	for _, c := range sortedByID(l.channels) {
 		type terms struct{ price, owner, claimed uint64 }
 		got, _ := s.Channel(c.id)
 		diff.same("channel", c.id, terms{got.Price, got.Owner, got.Claimed}, terms{c.price, c.owner, c.claimed})
 	}
-	for _, a := range ordered(l.auctions) {
+	for _, a := range sortedByID(l.auctions) {
 		type terms struct{ reserve, term, deposit uint64 }
 		got, _ := s.Auction(a.id)
 		diff.same("auction", a.id, terms{got.Reserve, got.Term, got.Deposit}, terms{a.reserve, a.term, a.deposit})
@@ -42,7 +42,7 @@ func (l *Ledger) compareTerms(s *market.State) error {
 		got, _ := s.Topic(id)
 		diff.same("topic", id, got, l.topics[id])
 	}
-	for _, v := range ordered(l.services) {
+	for _, v := range sortedByID(l.services) {
 		type terms struct{ auditor, interval, bonusPool uint64 }
 		got, _ := s.Service(v.id)
 		diff.same("service", v.id, terms{got.Auditor, got.IntervalMS, got.BonusPool},

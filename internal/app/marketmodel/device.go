@@ -14,29 +14,29 @@ import (
 type device struct {
 	id        market.ID
 	key       market.Key
-	rekeyed   uint64 // position
+	rekeyed   uint64 // ledger position of the last key change
 	model     market.ID
 	oem       uint64
 	owner     uint64
 	link      market.Hash // head of the chain of owners
 	floor     uint64
-	hourly    uint64 // price of an hour at least
-	term      uint64 // ms, for which it may be auctioned; 0 for the usual
+	hourly    uint64 // minimum price per hour
+	term      uint64 // longest access term in an auction, in ms; 0 for the default
 	window    uint64 // minimum bidding time in ms; 0 for the default
 	gateway   uint64
-	about     about
+	about     metadata
 	open      bool // checked in
 	revoked   bool
-	auction   market.ID // that is live
+	auction   market.ID // the live auction, if any
 	readings  uint64
 	readUntil uint64
 	firmware  market.Firmware
 	features  map[uint16]market.Feature
-	tariff    market.Tariff // of revision 0 if there is none
+	tariff    market.Tariff // revision 0 means that no tariff is set
 }
 
-// about is what is said about a device.
-type about struct {
+// metadata is the published description of a device.
+type metadata struct {
 	description market.Hash
 	lat, lon    int32
 	caps        uint32
@@ -56,7 +56,7 @@ func (l *Ledger) modelPut(p *market.ModelPut) market.Code {
 
 func (l *Ledger) deviceRegister(p *market.DeviceRegister) market.Code {
 	oem, known := l.models[p.Model]
-	id := name("", p.DeviceKey)
+	id := deriveID("", p.DeviceKey)
 	switch {
 	case !l.sender().has(market.OEM):
 		return market.ErrRole
@@ -67,25 +67,25 @@ func (l *Ledger) deviceRegister(p *market.DeviceRegister) market.Code {
 	case l.devices[id] != nil, l.deviceWith(p.DeviceKey) != nil:
 		return market.ErrDeviceExists
 	}
-	l.register(p.DeviceKey, p.Model, l.tx.Signatures[1].Signer).about = about{p.TDHash, p.Lat, p.Lon, p.Caps, p.Attrs}
+	l.register(p.DeviceKey, p.Model, l.tx.Signatures[1].Signer).about = metadata{p.TDHash, p.Lat, p.Lon, p.Caps, p.Attrs}
 	l.body = id[:]
 	return market.OK
 }
 
-// register enters a device, whose first owner is the maker or has it from there.
+// register adds a device. Its chain of owners starts with the maker, followed by owner if that is another account.
 func (l *Ledger) register(key market.Key, model market.ID, owner uint64) *device {
 	oem := l.models[model]
-	d := &device{id: name("", key), key: key, model: model, oem: oem, owner: oem, features: make(map[uint16]market.Feature)}
+	d := &device{id: deriveID("", key), key: key, model: model, oem: oem, owner: oem, features: make(map[uint16]market.Feature)}
 	d.link = hash("BFTMKT/link/v1", l.chain, d.id, oem)
 	if owner != oem {
-		l.hand(d, owner)
+		l.transferDevice(d, owner)
 	}
 	l.devices[d.id] = d
 	return d
 }
 
-// hand gives a device to its next owner.
-func (l *Ledger) hand(d *device, to uint64) {
+// transferDevice changes a device's owner and extends its chain of owners.
+func (l *Ledger) transferDevice(d *device, to uint64) {
 	d.link = hash("", d.link, d.owner, to, l.now)
 	d.owner, d.open = to, false
 }
@@ -134,7 +134,7 @@ func (l *Ledger) deviceDescribe(p *market.DeviceDescribe) market.Code {
 	case d.auction != market.ID{}:
 		return market.ErrBusy
 	}
-	d.about = about{p.TDHash, p.Lat, p.Lon, p.Caps, p.Attrs}
+	d.about = metadata{p.TDHash, p.Lat, p.Lon, p.Caps, p.Attrs}
 	return market.OK
 }
 
@@ -143,25 +143,25 @@ func (l *Ledger) ownershipTransfer(p *market.OwnershipTransfer) market.Code {
 	switch {
 	case d == nil:
 		return market.ErrDeviceUnknown
-	case d.link != p.PrevLink: // before the owner: a second sale is stale
+	case d.link != p.PrevLink: // checked before the owner, so that a double sale fails as stale
 		return market.ErrStaleLink
 	case d.owner != l.tx.Sender:
 		return market.ErrNotOwner
 	case d.revoked:
 		return market.ErrRevoked
-	case d.auction != market.ID{}, len(l.hirers(d)) > 0, l.rules >= 6 && l.holder(d.key) == d.owner:
+	case d.auction != market.ID{}, len(l.hiringServices(d)) > 0, l.rules >= 6 && l.accountWithKey(d.key) == d.owner:
 		return market.ErrBusy
 	case l.accounts[p.To].balance < p.Price:
 		return market.ErrFunds
-	case l.fair() && l.encumbered(d, p):
+	case l.hasFairnessRules() && l.encumbered(d, p):
 		return market.ErrTermsChanged
 	}
-	if l.fair() {
+	if l.hasFairnessRules() {
 		l.endSellersRights(d)
 	}
 	l.accounts[p.To].balance -= p.Price
 	l.sender().balance += p.Price
-	l.hand(d, p.To)
+	l.transferDevice(d, p.To)
 	return market.OK
 }
 
@@ -173,10 +173,10 @@ func (l *Ledger) topicsOf(d *device) []market.ID {
 
 // encumbered reports whether a third party has a running grant that ends later than the buyer accepts.
 func (l *Ledger) encumbered(d *device, p *market.OwnershipTransfer) bool {
-	limit := max(l.now, cmp.Or(p.GrantsUntil, after(l.now, l.present(market.GrantTerm))))
+	limit := max(l.now, cmp.Or(p.GrantsUntil, satAdd(l.now, l.currentParam(market.GrantTerm))))
 	for _, object := range append(l.topicsOf(d), d.id) {
-		for _, who := range slices.Sorted(maps.Keys(l.accounts)) {
-			if who != d.owner && who != p.To && l.grants[holding{object, who}].end > limit {
+		for _, acct := range slices.Sorted(maps.Keys(l.accounts)) {
+			if acct != d.owner && acct != p.To && l.grants[grantKey{object, acct}].end > limit {
 				return true
 			}
 		}
@@ -187,9 +187,9 @@ func (l *Ledger) encumbered(d *device, p *market.OwnershipTransfer) bool {
 // endSellersRights ends the grants, gateway and prices of an owner that sells its device.
 func (l *Ledger) endSellersRights(d *device) {
 	for _, object := range append(l.topicsOf(d), d.id) {
-		if g := l.grants[holding{object, d.owner}]; g.end > l.now {
+		if g := l.grants[grantKey{object, d.owner}]; g.end > l.now {
 			g.end = l.now
-			l.grants[holding{object, d.owner}] = g
+			l.grants[grantKey{object, d.owner}] = g
 		}
 		if t := l.topics[object]; t.Kind == market.Live {
 			t.Suspended = l.applied
@@ -221,18 +221,18 @@ func (l *Ledger) deviceRevoke(p *market.DeviceRevoke) market.Code {
 	switch {
 	case d == nil:
 		return market.ErrDeviceUnknown
-	case d.owner == l.tx.Sender && len(l.hirers(d)) > 0:
+	case d.owner == l.tx.Sender && len(l.hiringServices(d)) > 0:
 		return market.ErrBusy
 	case d.oem == l.tx.Sender:
-	case l.fair() && d.owner != l.tx.Sender, !l.fair() && !l.sender().has(market.Registrar):
+	case l.hasFairnessRules() && d.owner != l.tx.Sender, !l.hasFairnessRules() && !l.sender().has(market.Registrar):
 		return market.ErrRole
-	case l.fair() && d.auction != market.ID{}:
+	case l.hasFairnessRules() && d.auction != market.ID{}:
 		return market.ErrBusy
 	}
 	if a := l.auctions[d.auction]; a != nil && !d.revoked {
 		l.abandon(a)
 	}
-	for _, v := range l.hirers(d) {
+	for _, v := range l.hiringServices(d) {
 		v.paidUntil = max(v.paidFrom, min(v.paidUntil, l.now))
 	}
 	d.revoked, d.open = true, false
@@ -240,13 +240,13 @@ func (l *Ledger) deviceRevoke(p *market.DeviceRevoke) market.Code {
 }
 
 func (l *Ledger) anchorReadings(p *market.AnchorReadings) market.Code {
-	reserved := l.fair() && slices.ContainsFunc(ordered(l.services), func(v *service) bool {
+	reserved := l.hasFairnessRules() && slices.ContainsFunc(sortedByID(l.services), func(v *service) bool {
 		return binary.BigEndian.Uint32(v.id[:]) == p.Site
 	})
 	if a := l.sender(); reserved || !a.has(market.Gateway) || a.org != p.Site {
-		// The provider of a service may anchor the data of its present epoch.
+		// The provider of a service may anchor the data of its current epoch.
 		provides, present := false, false
-		for _, v := range ordered(l.services) {
+		for _, v := range sortedByID(l.services) {
 			if binary.BigEndian.Uint32(v.id[:]) == p.Site && v.state == market.ServiceActive && v.active == l.tx.Sender {
 				provides = true
 				present = present || uint64(v.epoch) == p.Slot
@@ -271,21 +271,21 @@ func (l *Ledger) readingAppend(p *market.ReadingAppend) market.Code {
 	switch {
 	case d == nil:
 		return market.ErrDeviceUnknown
-	case l.sender().key != d.key && (!l.sender().has(market.Gateway) || l.fair() && d.gateway != l.tx.Sender):
+	case l.sender().key != d.key && (!l.sender().has(market.Gateway) || l.hasFairnessRules() && d.gateway != l.tx.Sender):
 		return market.ErrRole
 	case d.revoked:
 		return market.ErrRevoked
 	case p.Seq != d.readings+1:
 		return market.ErrSequence
-	case d.readings > 0 && p.Time <= d.readUntil || p.Time > after(l.wall, l.present(market.ReadingDrift)):
+	case d.readings > 0 && p.Time <= d.readUntil || p.Time > satAdd(l.wall, l.currentParam(market.ReadingDrift)):
 		return market.ErrTimestamp
 	}
 	d.readings, d.readUntil = p.Seq, p.Time
 	if l.rules > 1 {
 		all := append(l.readings[d.id], market.Reading{Seq: p.Seq, Time: p.Time, Value: p.Value, Unit: p.Unit})
-		l.readings[d.id] = all[len(all)-min(len(all), int(l.present(market.ReadingsKept))):]
+		l.readings[d.id] = all[len(all)-min(len(all), int(l.currentParam(market.ReadingsKept))):]
 	}
-	l.claim(p)
+	l.payClaims(p)
 	return market.OK
 }
 
@@ -298,16 +298,16 @@ func (l *Ledger) topicPut(p *market.TopicPut) market.Code {
 		return market.ErrNotOwner
 	case p.Kind != market.Public && p.Kind != market.Live:
 		return market.ErrTopicKind
-	case l.fair() && p.Kind == market.Live && p.UnitMS == 0:
+	case l.hasFairnessRules() && p.Kind == market.Live && p.UnitMS == 0:
 		return market.ErrUnits
 	}
-	id := name("BFTMKT/topic/v1", l.chain, p.Device, p.Topic)
+	id := deriveID("BFTMKT/topic/v1", l.chain, p.Device, p.Topic)
 	old, known := l.topics[id]
-	if l.fair() && !known && len(l.topicsOf(d)) >= 256 {
+	if l.hasFairnessRules() && !known && len(l.topicsOf(d)) >= 256 {
 		return market.ErrLimit
 	}
 	t := market.Topic{Device: p.Device, Kind: p.Kind, UnitPrice: p.UnitPrice, UnitMS: p.UnitMS, MinUnits: p.MinUnits}
-	if longest := max(old.LongestMS, old.UnitMS); l.fair() && longest > t.UnitMS {
+	if longest := max(old.LongestMS, old.UnitMS); l.hasFairnessRules() && longest > t.UnitMS {
 		t.LongestMS = longest
 	}
 	l.topics[id] = t
@@ -321,22 +321,22 @@ func (l *Ledger) accessBuy(p *market.AccessBuy) market.Code {
 		return market.ErrTopicKind
 	}
 	d := l.devices[t.Device]
-	price, time := portion(t.UnitPrice, uint64(p.Units), 1), portion(t.UnitMS, uint64(p.Units), 1)
-	g := l.access(p.Topic, l.tx.Sender)
+	price, time := mulDiv(t.UnitPrice, uint64(p.Units), 1), mulDiv(t.UnitMS, uint64(p.Units), 1)
+	g := l.currentGrant(p.Topic, l.tx.Sender)
 	switch {
 	case d.revoked:
 		return market.ErrRevoked
-	case t.Suspended != 0, p.Payee != 0 && p.Payee != d.owner, l.fair() && t.UnitMS < cmp.Or(p.UnitMS, t.LongestMS, 1):
+	case t.Suspended != 0, p.Payee != 0 && p.Payee != d.owner, l.hasFairnessRules() && t.UnitMS < cmp.Or(p.UnitMS, t.LongestMS, 1):
 		return market.ErrTermsChanged
 	case p.Units == 0 || p.Units < uint32(t.MinUnits):
 		return market.ErrUnits
-	case !fits(t.UnitPrice, uint64(p.Units)) || price > p.MaxTotal:
+	case !productFits(t.UnitPrice, uint64(p.Units)) || price > p.MaxTotal:
 		return market.ErrMaximumTotal
 	case l.sender().balance < price:
 		return market.ErrFunds
 	case l.rules > 1 && len(p.Cred) != 0 && len(p.Cred) != 80:
 		return market.ErrSealed
-	case !fits(t.UnitMS, uint64(p.Units)) || g.end+time < g.end:
+	case !productFits(t.UnitMS, uint64(p.Units)) || g.end+time < g.end:
 		return market.ErrOverflow
 	}
 	l.sender().balance -= price
@@ -345,17 +345,18 @@ func (l *Ledger) accessBuy(p *market.AccessBuy) market.Code {
 	if l.rules > 1 && len(p.Cred) > 0 {
 		g.sealed = string(p.Cred)
 	}
-	l.grants[holding{p.Topic, l.tx.Sender}] = g
+	l.grants[grantKey{p.Topic, l.tx.Sender}] = g
 	return market.OK
 }
 
-// access returns the present access of a consumer: one that is over counts as none, which begins and ends now.
-func (l *Ledger) access(object market.ID, consumer uint64) span {
-	g := l.grants[holding{object, consumer}]
+// currentGrant returns a consumer's access grant. If the grant is missing or has expired, the result is an empty period
+// that starts and ends now.
+func (l *Ledger) currentGrant(object market.ID, consumer uint64) grant {
+	g := l.grants[grantKey{object, consumer}]
 	if g.end > l.now {
 		return g
 	}
-	return span{l.now, l.now, g.sealed}
+	return grant{l.now, l.now, g.sealed}
 }
 
-func fits(a, b uint64) bool { return b == 0 || a <= ^uint64(0)/b }
+func productFits(a, b uint64) bool { return b == 0 || a <= ^uint64(0)/b }

@@ -15,7 +15,7 @@ func (l *Ledger) deviceWith(key market.Key) *device {
 	if l.rules < 6 {
 		return nil
 	}
-	if d := l.devices[name("", key)]; d != nil && d.key == key {
+	if d := l.devices[deriveID("", key)]; d != nil && d.key == key {
 		return d
 	}
 	for _, d := range l.rekeyed {
@@ -27,16 +27,16 @@ func (l *Ledger) deviceWith(key market.Key) *device {
 }
 
 // ownerFor returns the owner of the device that has an account's key, or 0.
-func (l *Ledger) ownerFor(who uint64) uint64 {
-	if d := l.deviceWith(l.accounts[who].key); d != nil {
+func (l *Ledger) ownerFor(acct uint64) uint64 {
+	if d := l.deviceWith(l.accounts[acct].key); d != nil {
 		return d.owner
 	}
 	return 0
 }
 
 // followsDevice reports whether only DeviceRekey changes an account's key.
-func (l *Ledger) followsDevice(who uint64) bool {
-	return l.ownerFor(who) != 0 && l.ownerFor(who) != who && !l.accounts[who].has(^(market.Meter | market.DeviceRole))
+func (l *Ledger) followsDevice(acct uint64) bool {
+	return l.ownerFor(acct) != 0 && l.ownerFor(acct) != acct && !l.accounts[acct].has(^(market.Meter | market.DeviceRole))
 }
 
 func (l *Ledger) deviceRekey(p *market.DeviceRekey) market.Code {
@@ -48,14 +48,14 @@ func (l *Ledger) deviceRekey(p *market.DeviceRekey) market.Code {
 		return market.ErrNotOwner
 	case d.revoked:
 		return market.ErrRevoked
-	case l.holder(p.Key) != 0, l.deviceWith(p.Key) != nil, l.devices[name("", p.Key)] != nil:
+	case l.accountWithKey(p.Key) != 0, l.deviceWith(p.Key) != nil, l.devices[deriveID("", p.Key)] != nil:
 		return market.ErrKeyInUse
 	}
-	if who := l.holder(d.key); who != 0 && l.followsDevice(who) {
-		a := l.accounts[who]
-		l.forget(a.next.at, market.ExpireRekey, handle(who))
+	if acct := l.accountWithKey(d.key); acct != 0 && l.followsDevice(acct) {
+		a := l.accounts[acct]
+		l.unschedule(a.next.at, market.ExpireRekey, accountObjectID(acct))
 		a.next.key = p.Key
-		l.takeKey(a)
+		l.applyPendingKey(a)
 	}
 	d.key, d.rekeyed, l.rekeyed = p.Key, l.applied, append(l.rekeyed, d)
 	return market.OK

@@ -6,23 +6,23 @@ import "github.com/edgebft/edgebft/workloads/market"
 
 const hour = 60 * minute
 
-// fair reports whether the rules of docs/reference/fairness.md apply.
-func (l *Ledger) fair() bool { return l.rules >= 5 }
+// hasFairnessRules reports whether the rules of docs/reference/fairness.md apply.
+func (l *Ledger) hasFairnessRules() bool { return l.rules >= 5 }
 
-// since5 returns the value of a record field that is 0 before version 5 of the rules.
-func (l *Ledger) since5(value uint64) uint64 {
-	if !l.fair() {
+// zeroBeforeV5 returns the value of a record field that is 0 before version 5 of the rules.
+func (l *Ledger) zeroBeforeV5(value uint64) uint64 {
+	if !l.hasFairnessRules() {
 		return 0
 	}
 	return value
 }
 
-// holdCost is the price of occupying something for a duration.
+// holdCost returns the price of reserving a resource for a duration.
 func (l *Ledger) holdCost(ms uint64) uint64 { return l.holdCostAt(ms, l.applied) }
 
-// holdCostAt uses the price at a position in the order.
+// holdCostAt is holdCost with the price that applied at the given ledger position.
 func (l *Ledger) holdCostAt(ms, position uint64) uint64 {
-	return l.since5(portion(ms/hour+min(ms%hour, 1), l.param(market.HoldPrice, position), 1))
+	return l.zeroBeforeV5(mulDiv(ms/hour+min(ms%hour, 1), l.param(market.HoldPrice, position), 1))
 }
 
 // needsVersion5 reports whether a payload has a type or field that earlier rules cannot decode.

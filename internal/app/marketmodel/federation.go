@@ -12,13 +12,13 @@ import (
 // peer is the ledger's hub, or one of its sites.
 type peer struct {
 	chain      uint32
-	openedBy   uint32 // this ledger's chain id at the time
+	openedBy   uint32 // this ledger's chain ID when the peer was opened
 	terms      federation.Terms
 	epoch      uint64
 	validators market.Hash
 
-	sent, taken federation.Stream
-	waiting     []federation.Row // the last packets sent, until they are acknowledged
+	sent, received federation.Stream
+	waiting        []federation.Row // the last packets sent, until they are acknowledged
 
 	backing, unclaimed uint64
 	frozen             bool
@@ -114,7 +114,7 @@ func (l *Ledger) remoteTransfer(p *market.RemoteTransfer) market.Code {
 		return code
 	case l.sender().balance < p.Amount:
 		return market.ErrFunds
-	case l.crowded(l.tx.Sender):
+	case l.atObjectLimit(l.tx.Sender):
 		return market.ErrLimit
 	}
 	l.sender().balance -= p.Amount
@@ -126,10 +126,10 @@ func (l *Ledger) remoteTransfer(p *market.RemoteTransfer) market.Code {
 }
 
 // pendingPayments counts an account's payments that an unfrozen peer has yet to acknowledge.
-func (l *Ledger) pendingPayments(who uint64) (n uint64) {
+func (l *Ledger) pendingPayments(acct uint64) (n uint64) {
 	for _, p := range l.peers {
 		for i := range p.waiting {
-			if x := &p.waiting[i]; !p.frozen && x.Kind == federation.Payment && x.From == l.chain && x.Account == who {
+			if x := &p.waiting[i]; !p.frozen && x.Kind == federation.Payment && x.From == l.chain && x.Account == acct {
 				n++
 			}
 		}

@@ -72,7 +72,7 @@ func (w *world) alterUpdate(u *federation.Update) {
 func (w *world) alterDelivery(d *federation.Delivery) {
 	c, other := &d.Certificate, oneOf(w, w.members...).cluster
 	oneOf(w,
-		func() { d.Packets = nil }, // still acknowledges
+		func() { d.Packets = nil }, // the delivery still carries acknowledgements
 		func() { d.Packets = d.Packets[:len(d.Packets)/2] },
 		func() {
 			w.Shuffle(len(d.Packets), func(i, j int) { d.Packets[i], d.Packets[j] = d.Packets[j], d.Packets[i] })
@@ -86,9 +86,9 @@ func (w *world) alterDelivery(d *federation.Delivery) {
 	)()
 }
 
-// lie lets all validators of the last site certify invented packets. The hub does the same to that site only, so the
-// other streams stay usable.
-func (w *world) lie(from, to *member) {
+// forgePackets makes all validators of the last site certify forged packets. The hub forges packets only for that site,
+// so the other streams stay usable.
+func (w *world) forgePackets(from, to *member) {
 	k := federation.Pair{Local: to.Chain(), Remote: from.Chain()}
 	known, last := to.Federation().Peer(k), w.members[len(w.members)-1]
 	if known == nil || known.Frozen || from != last && to != last {

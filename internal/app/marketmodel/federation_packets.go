@@ -16,7 +16,7 @@ func extended(s federation.Stream, from, to uint32, x federation.Packet) federat
 }
 
 func packetBytes(x federation.Packet) []byte {
-	return under("", uint8(x.Kind), x.From, x.Account, x.Nonce, x.To, x.Key[:], x.Amount)
+	return encodeFields("", uint8(x.Kind), x.From, x.Account, x.Nonce, x.To, x.Key[:], x.Amount)
 }
 
 // admits returns OK if a packet can be sent to the peer, which may be nil.
@@ -38,8 +38,8 @@ func (p *peer) send(x federation.Packet) {
 	}
 }
 
-// convicts reports whether a proven packet shows that the peer is Byzantine.
-func (l *Ledger) convicts(p *peer, x federation.Packet) bool {
+// provesByzantine reports whether a proven packet shows that the peer is Byzantine.
+func (l *Ledger) provesByzantine(p *peer, x federation.Packet) bool {
 	first, last := x.From, x.To
 	if x.Kind != federation.Payment {
 		first, last = last, first
@@ -50,28 +50,28 @@ func (l *Ledger) convicts(p *peer, x federation.Packet) bool {
 	case p.isSite():
 		return first != p.chain || x.Amount > p.backing
 	}
-	return last != l.chain || after(l.money(), x.Amount) > market.MaxSupply
+	return last != l.chain || satAdd(l.money(), x.Amount) > market.MaxSupply
 }
 
-// returnReasons are the kinds of returns for payments that the hub cannot forward.
+// returnReasons maps the reason why the hub cannot forward a payment to the kind of the return packet.
 var returnReasons = map[market.Code]federation.Kind{
 	market.ErrPeerUnknown: federation.ReturnUnknownSite,
 	market.ErrPeerFrozen:  federation.ReturnFrozen,
 	market.ErrPeerBacklog: federation.ReturnBacklog,
 }
 
-// take processes the next packet of a peer.
-func (l *Ledger) take(from *peer, x federation.Packet) federation.Outcome {
-	from.taken = extended(from.taken, from.chain, l.chain, x)
+// receivePacket processes the next packet of a peer.
+func (l *Ledger) receivePacket(from *peer, x federation.Packet) federation.Outcome {
+	from.received = extended(from.received, from.chain, l.chain, x)
 	if from.isSite() {
 		from.backing -= x.Amount
 	}
 	if x.Kind != federation.Payment {
-		return l.takeReturn(from, x)
+		return l.receiveReturn(from, x)
 	}
 	switch onward := l.peer(x.To).admits(x.Kind); {
-	case x.To == l.chain && l.holder(x.Key) != 0:
-		l.accounts[l.holder(x.Key)].balance += x.Amount
+	case x.To == l.chain && l.accountWithKey(x.Key) != 0:
+		l.accounts[l.accountWithKey(x.Key)].balance += x.Amount
 		return federation.Credited
 	case x.To == l.chain:
 		x.Kind = federation.ReturnUnknownKey
@@ -84,7 +84,7 @@ func (l *Ledger) take(from *peer, x federation.Packet) federation.Outcome {
 	return from.sendReturn(x, federation.Returned)
 }
 
-func (l *Ledger) takeReturn(from *peer, x federation.Packet) federation.Outcome {
+func (l *Ledger) receiveReturn(from *peer, x federation.Packet) federation.Outcome {
 	if a := l.accounts[x.Account]; x.From == l.chain && a != nil {
 		a.balance += x.Amount
 		return federation.Refunded
@@ -96,7 +96,7 @@ func (l *Ledger) takeReturn(from *peer, x federation.Packet) federation.Outcome 
 	return federation.LeftUnclaimed
 }
 
-// sendReturn makes a return unclaimed money if it cannot be sent.
+// sendReturn sends a return packet. If the peer cannot accept it, the amount is recorded as unclaimed.
 func (p *peer) sendReturn(x federation.Packet, ifSent federation.Outcome) federation.Outcome {
 	if p.admits(x.Kind) != market.OK {
 		p.unclaimed += x.Amount

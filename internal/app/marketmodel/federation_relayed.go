@@ -10,8 +10,8 @@ import (
 // peerTable holds peers and packets.
 const peerTable = 0x20
 
-// relayed applies an UPDATE or a DELIVER.
-func (l *Ledger) relayed(o federation.Operation) market.Code {
+// applyRelayed applies an UPDATE or a DELIVER.
+func (l *Ledger) applyRelayed(o federation.Operation) market.Code {
 	if u, ok := o.(*federation.Update); ok {
 		return l.update(u)
 	}
@@ -50,10 +50,10 @@ func (l *Ledger) update(u *federation.Update) market.Code {
 	return market.OK
 }
 
-// newPackets returns the packets of a delivery that have not been taken.
+// newPackets returns the packets of a delivery that have not been processed yet.
 func newPackets(p *peer, d *federation.Delivery) (packets []federation.Packet) {
 	for i, x := range d.Packets {
-		if d.After+uint64(i) >= p.taken.Count {
+		if d.After+uint64(i) >= p.received.Count {
 			packets = append(packets, x)
 		}
 	}
@@ -62,7 +62,7 @@ func newPackets(p *peer, d *federation.Delivery) (packets []federation.Packet) {
 
 func (l *Ledger) deliver(d *federation.Delivery) market.Code {
 	acks := d.Sender.In.Count
-	ended := func(p *peer) bool { return d.Sender.Frozen && d.Sender.Out.Count <= p.taken.Count }
+	ended := func(p *peer) bool { return d.Sender.Frozen && d.Sender.Out.Count <= p.received.Count }
 	p, code := l.source(&d.Header, func(p *peer) bool {
 		return len(newPackets(p, d)) > 0 || acks > p.acknowledged() || ended(p)
 	})
@@ -71,21 +71,21 @@ func (l *Ledger) deliver(d *federation.Delivery) market.Code {
 		return code
 	case d.Sender.Terms != p.terms:
 		return market.ErrPeerTerms
-	case d.After > p.taken.Count, acks > p.sent.Count, !l.certified(d.Validators, &d.Certificate), !l.proven(p, d):
+	case d.After > p.received.Count, acks > p.sent.Count, !l.certified(d.Validators, &d.Certificate), !l.proven(p, d):
 		return market.ErrRelayProof
 	}
 	for p.acknowledged() < acks {
 		p.waiting = p.waiting[1:]
 	}
 	for i, x := range newPackets(p, d) {
-		if l.convicts(p, x) {
+		if l.provesByzantine(p, x) {
 			p.freeze()
 			break
 		}
 		if i == 0 {
-			l.body = under("", p.taken.Count+1)
+			l.body = encodeFields("", p.received.Count+1)
 		}
-		l.body = append(l.body, byte(l.take(p, x)))
+		l.body = append(l.body, byte(l.receivePacket(p, x)))
 	}
 	if ended(p) {
 		p.freeze()
@@ -95,20 +95,20 @@ func (l *Ledger) deliver(d *federation.Delivery) market.Code {
 
 // proven reports whether the certified state has the sender's row, and the new packets.
 func (l *Ledger) proven(p *peer, d *federation.Delivery) bool {
-	root, key := d.Certificate.Root, under("", p.chain, l.chain)
+	root, key := d.Certificate.Root, encodeFields("", p.chain, l.chain)
 	if d.SenderProof.Verify(root, peerTable, key, d.Sender.Append(nil)) != nil {
 		return false
 	}
-	stream, lastRow := p.taken, []byte(nil)
+	stream, lastRow := p.received, []byte(nil)
 	for _, x := range newPackets(p, d) {
 		stream = extended(stream, p.chain, l.chain, x)
-		lastRow = under("", packetBytes(x), stream.Head[:])
+		lastRow = encodeFields("", packetBytes(x), stream.Head[:])
 	}
 	switch stream.Count {
-	case p.taken.Count:
+	case p.received.Count:
 		return true
 	case d.Sender.Out.Count:
 		return stream.Head == d.Sender.Out.Head
 	}
-	return d.LastProof.Verify(root, peerTable, under("", key, stream.Count), lastRow) == nil
+	return d.LastProof.Verify(root, peerTable, encodeFields("", key, stream.Count), lastRow) == nil
 }

@@ -46,7 +46,7 @@ func (l *Ledger) certified(v federation.Validators, c *smr.Certificate) bool {
 // handedOver reports whether a quorum of a peer's validators, in ascending order, signed the link to the next epoch.
 func (l *Ledger) handedOver(v federation.Validators, link *epoch.Link) bool {
 	old, next := v.Record, link.Record.Digest(sha256Hasher{})
-	overlap := 1 // of two quorums
+	overlap := 1 // required intersection of two quorums
 	if protocols.FaultModel(old.Model) == protocols.Byzantine {
 		overlap += int(old.F)
 	}

@@ -133,7 +133,7 @@ func (w *world) chain() uint32 {
 	return mostly(w, oneOf(w, w.members...).Chain(), w.Uint32N(w.chains+2), 0)
 }
 
-// keySeed draws from the users' first keys, and from as many that they can change to.
+// keySeed returns a random seed: either a user's initial seed, or one of equally many spare seeds for key changes.
 func (w *world) keySeed() [32]byte { return [32]byte{byte(firstUser + w.IntN(2*users))} }
 
 func (w *world) step() {
@@ -152,7 +152,7 @@ func (w *world) step() {
 			w.relay(from, to)
 		}
 	case n < 890:
-		w.lie(from, to)
+		w.forgePackets(from, to)
 	case n < 910:
 		from.cluster.Reconfigure()
 	case n < 920:

@@ -17,18 +17,18 @@ import (
 func New(g *market.Genesis) *Ledger {
 	l := &Ledger{
 		rules: max(uint64(g.Rules), 1), cofactored: g.Cofactored, readings: make(map[market.ID][]market.Reading),
-		chain: g.Chain, replicas: g.Replicas, f: g.F, minimum: g.Minimum, quorum: max(g.AdminQuorum, 1), kitty: g.Kitty, next: g.FirstAccount,
-		measured: make(map[market.GenesisMeasurement]bool), params: make(map[market.Param][]setting),
+		chain: g.Chain, replicas: g.Replicas, f: g.F, useMinClock: g.Minimum, quorum: max(g.AdminQuorum, 1), treasury: g.Kitty, nextAccount: g.FirstAccount,
+		measurements: make(map[market.GenesisMeasurement]bool), params: make(map[market.Param][]setting),
 		accounts: make(map[uint64]*account), models: make(map[market.ID]uint64), devices: make(map[market.ID]*device), sites: make(map[uint32]uint64),
-		auctions: make(map[market.ID]*auction), grants: make(map[holding]span), topics: make(map[market.ID]market.Topic),
+		auctions: make(map[market.ID]*auction), grants: make(map[grantKey]grant), topics: make(map[market.ID]market.Topic),
 		services: make(map[market.ID]*service), channels: make(map[market.ID]*channel), enclaves: make(map[market.Key]uint64),
 		announced: make(map[market.ID]market.Firmware), sessions: make(map[market.ID]*session), slots: make(map[market.ID]*slot),
-		parcels: make(map[market.ID]*parcel), shipments: make(map[market.ID]*shipment), covers: make(map[market.ID]*cover),
+		parcels: make(map[market.ID]*parcel), shipments: make(map[market.ID]*shipment), policies: make(map[market.ID]*policy),
 		queue:  make(map[expiry]bool),
 		beacon: beacon{commits: make(map[commitment]market.Hash), reveals: make(map[uint16]market.Hash)},
 	}
 	if l.rules >= 4 {
-		l.params[market.Tier] = []setting{{0, 2}} // unless one of the following says otherwise
+		l.params[market.Tier] = []setting{{0, 2}} // a default, which g.Params may override
 	}
 	for _, p := range g.Params {
 		l.params[p.Key] = append(l.params[p.Key], setting{0, p.Value})
@@ -37,26 +37,26 @@ func New(g *market.Genesis) *Ledger {
 		a := &g.Accounts[i]
 		rep := uint64(a.Rep)
 		if rep == 0 {
-			rep = l.present(market.RepInit)
+			rep = l.currentParam(market.RepInit)
 		}
-		l.accounts[a.ID] = &account{key: a.Key, first: a.Key, roles: a.Roles, org: a.Org, balance: a.Balance, stake: a.FreeStake, score: a.Score, rep: rep}
+		l.accounts[a.ID] = &account{key: a.Key, firstKey: a.Key, roles: a.Roles, org: a.Org, balance: a.Balance, stake: a.FreeStake, score: a.Score, rep: rep}
 		if a.Roles&market.Admin != 0 {
 			l.admins++
 		}
 		if g.FirstAccount == 0 {
-			l.next = max(l.next, a.ID+1)
+			l.nextAccount = max(l.nextAccount, a.ID+1)
 		}
 	}
-	l.next = max(l.next, 1)
+	l.nextAccount = max(l.nextAccount, 1)
 	for _, r := range g.Replicas {
 		l.accounts[r].roles |= market.Replica
 	}
-	l.expect(l.present(market.BeaconEpoch), market.ExpireBeaconEpoch, market.ID{})
+	l.schedule(l.currentParam(market.BeaconEpoch), market.ExpireBeaconEpoch, market.ID{})
 	for _, b := range g.Brokers {
 		l.brokers = append(l.brokers, broker{b.Account, b.From, b.Until})
 	}
 	for _, m := range g.Measurements {
-		l.measured[m] = true
+		l.measurements[m] = true
 	}
 	for _, m := range g.Models {
 		l.models[m.ID] = m.Model.OEM
@@ -65,21 +65,21 @@ func New(g *market.Genesis) *Ledger {
 		x := &g.Devices[i]
 		d := l.register(x.Key, x.Model, x.Owner)
 		d.open, d.floor, d.gateway = x.CheckedIn, x.MinPrice, x.Gateway
-		d.about = about{x.TDHash, x.Lat, x.Lon, x.Caps, x.Attrs}
+		d.about = metadata{x.TDHash, x.Lat, x.Lon, x.Caps, x.Attrs}
 	}
 	for i := range g.Services {
 		x := &g.Services[i]
 		v := &service{
 			id: x.ID, client: x.Client, terms: x.Post, state: market.ServiceActive, budget: (x.Post.PriceMax + x.Post.PanelFee) * uint64(x.Post.Epochs),
 			active: x.Provider, verdicts: make(map[uint32]*verdict),
-			offers: map[uint64]*offer{x.Provider: {price: x.Price, next: x.Price, stake: x.Stake, till: uint64(x.Post.Epochs), quality: []uint64{uint64(x.Q)}}},
+			offers: map[uint64]*offer{x.Provider: {price: x.Price, nextPrice: x.Price, stake: x.Stake, endEpoch: uint64(x.Post.Epochs), quality: []uint64{uint64(x.Q)}}},
 		}
-		v.fair, v.sound, v.quorum = l.fair(), l.rules >= 6, l.chooseQuorum(x.Client, &x.Post)
+		v.sinceV5, v.sinceV6, v.quorum = l.hasFairnessRules(), l.rules >= 6, l.chooseQuorum(x.Client, &x.Post)
 		v.offers[x.Provider].device = x.Device
 		v.begin(x.Start)
 		v.auditor, _ = l.chooseAuditor(x.Client, &x.Post)
 		l.services[x.ID] = v
-		l.expect(x.Start+uint64(x.Post.EpochMS), market.ExpireServiceEpoch, x.ID)
+		l.schedule(x.Start+uint64(x.Post.EpochMS), market.ExpireServiceEpoch, x.ID)
 	}
 	for _, p := range g.Panels {
 		voters := slices.Compact(slices.Sorted(slices.Values(p.Voters)))
@@ -90,26 +90,26 @@ func New(g *market.Genesis) *Ledger {
 	for i := range g.Auctions {
 		x := &g.Auctions[i]
 		d := l.devices[x.Device]
-		term, _, _ := l.asks(d, 0)
-		l.begin(auction{device: d, requester: d.owner, kind: x.Kind, mode: market.Full, reserve: x.Reserve, term: term, commit: x.CommitUntil, reveal: x.RevealUntil}, 0, 0)
+		term, _, _ := l.ownerTerms(d, 0)
+		l.startAuction(auction{device: d, requester: d.owner, kind: x.Kind, mode: market.Full, reserve: x.Reserve, term: term, commit: x.CommitUntil, reveal: x.RevealUntil}, 0, 0)
 	}
 	for i := range g.Topics {
 		t := g.Topics[i].Topic
 		t.Device = g.Topics[i].Device
-		l.topics[name("BFTMKT/topic/v1", l.chain, t.Device, g.Topics[i].Name)] = t
+		l.topics[deriveID("BFTMKT/topic/v1", l.chain, t.Device, g.Topics[i].Name)] = t
 	}
 	for _, x := range g.Channels {
-		id := name("BFTMKT/chan/v1", l.chain, x.Payer, x.Payee, uint64(0))
+		id := deriveID("BFTMKT/chan/v1", l.chain, x.Payer, x.Payee, uint64(0))
 		l.channels[id] = &channel{id: id, payer: x.Payer, payee: x.Payee, key: l.accounts[x.Payer].key, deposit: x.Deposit, settle: x.Settle, state: market.ChannelOpened}
 	}
 	for i := range g.Tariffs {
-		l.devices[g.Tariffs[i].Station].charge(&g.Tariffs[i])
+		l.devices[g.Tariffs[i].Station].setTariff(&g.Tariffs[i])
 	}
 	return l
 }
 
-// Compare returns the first difference between a marketplace and the model: in time, in a pot, or in the state of an
-// account or an object.
+// Compare returns the first difference between a marketplace and the model. It compares the ledger time, the pots
+// (pooled funds), and the state of all accounts and objects.
 func (l *Ledger) Compare(s *market.State) error {
 	if s.Now() != l.now {
 		return fmt.Errorf("ledger time is %d ms; it should be %d", s.Now(), l.now)
@@ -119,16 +119,16 @@ func (l *Ledger) Compare(s *market.State) error {
 			return fmt.Errorf("%s has %d; it should have %d", x.pot, got, x.amount)
 		}
 	}
-	for _, who := range slices.Sorted(maps.Keys(l.accounts)) {
-		a := l.accounts[who]
-		got, _ := s.Account(who)
+	for _, acct := range slices.Sorted(maps.Keys(l.accounts)) {
+		a := l.accounts[acct]
+		got, _ := s.Account(acct)
 		want := market.Account{
 			Key: a.key, Balance: a.balance, Nonce: a.nonce, Roles: a.roles, Org: a.org, FreeStake: a.stake, Score: a.score, Rep: uint16(a.rep),
 			Open: got.Open, Unbonds: uint8(len(a.withdrawn)),
 		}
 		keys := market.KeyChange{Next: a.next.key, At: a.next.at}
-		if a.changed {
-			keys.First = a.first
+		if a.keyChanged {
+			keys.First = a.firstKey
 		}
 		if got.Keys != nil && *got.Keys == keys || got.Keys == nil && keys == (market.KeyChange{}) {
 			want.Keys = got.Keys
@@ -142,20 +142,20 @@ func (l *Ledger) Compare(s *market.State) error {
 			want.Unbonding[i] = market.Unbonding{Amount: w.amount, Until: w.until}
 		}
 		if got != want {
-			return fmt.Errorf("account %d is %+v; it should be %+v", who, got, want)
+			return fmt.Errorf("account %d is %+v; it should be %+v", acct, got, want)
 		}
 	}
-	for _, k := range slices.SortedFunc(maps.Keys(l.grants), func(a, b holding) int {
+	for _, k := range slices.SortedFunc(maps.Keys(l.grants), func(a, b grantKey) int {
 		return cmp.Or(compare(a.object, b.object), cmp.Compare(a.consumer, b.consumer))
 	}) {
-		if got, _ := s.Grant(k.object, k.consumer); (span{got.Start, got.End, got.Sealed}) != l.grants[k] {
+		if got, _ := s.Grant(k.object, k.consumer); (grant{got.Start, got.End, got.Sealed}) != l.grants[k] {
 			return fmt.Errorf("account %d may read %x from %d to %d with %x; it should be from %d to %d with %x",
 				k.consumer, k.object, got.Start, got.End, got.Sealed, l.grants[k].start, l.grants[k].end, l.grants[k].sealed)
 		}
 	}
-	for _, d := range ordered(l.devices) {
+	for _, d := range sortedByID(l.devices) {
 		got, _ := s.Device(d.id)
-		if x := (about{got.TDHash, got.Lat, got.Lon, got.Caps, got.Attrs}); x.description != d.about.description || x.lat != d.about.lat || x.lon != d.about.lon ||
+		if x := (metadata{got.TDHash, got.Lat, got.Lon, got.Caps, got.Attrs}); x.description != d.about.description || x.lat != d.about.lat || x.lon != d.about.lon ||
 			x.caps != d.about.caps || !slices.Equal(x.attrs, d.about.attrs) {
 			return fmt.Errorf("device %x is described by %+v; it should be %+v", d.id, x, d.about)
 		}
@@ -168,7 +168,7 @@ func (l *Ledger) Compare(s *market.State) error {
 	return cmp.Or(l.compareTerms(s), l.compareTier2(s), l.comparePeers(s))
 }
 
-// Judge is a marketplace that compares everything it does with the model.
+// Judge is a marketplace that checks its result and state against the model after every operation.
 type Judge struct {
 	*market.State
 	model *Ledger
@@ -189,7 +189,7 @@ func (j *Judge) Apply(op []byte, verify protocols.Verify) []byte {
 // ApplyEach is market.State.ApplyEach, followed by the comparison.
 func (j *Judge) ApplyEach(op []byte, verify protocols.Verify, onResult func(tx, result []byte)) []byte {
 	if c := j.DueCommittee(); c != nil { // the model follows an upgrade of the rules, but not a change of validators
-		j.model.seated = true
+		j.model.hasCommittee = true
 		j.model.rules = max(j.model.rules, uint64(min(c.Rules, market.MaxRules())))
 	}
 	result := j.State.ApplyEach(op, verify, onResult)
@@ -211,7 +211,7 @@ func (j *Judge) ApplyEach(op []byte, verify protocols.Verify, onResult func(tx, 
 // Err returns the first difference; nothing is compared after it.
 func (j *Judge) Err() error { return j.err }
 
-// Rollback implements protocols.Application. The model does not go back.
+// Rollback implements protocols.Application. The model cannot roll back, so only the current version is accepted.
 func (j *Judge) Rollback(v uint64) error {
 	if v == j.Version() {
 		return nil

@@ -10,11 +10,12 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// read heads an operation that only asks something.
-const read = "BFTMKT/read/v1"
+// readPrefix is the prefix of a read-only operation.
+const readPrefix = "BFTMKT/read/v1"
 
-// under joins the parts of a hashed or signed text under a domain string: integers big-endian in their width.
-func under(domain string, parts ...any) []byte {
+// encodeFields concatenates a domain string and the parts of a message to be hashed or signed. Integers are big-endian,
+// with the width of their type.
+func encodeFields(domain string, parts ...any) []byte {
 	b := []byte(domain)
 	for _, p := range parts {
 		switch p := p.(type) {
@@ -41,38 +42,41 @@ func under(domain string, parts ...any) []byte {
 	return b
 }
 
-func hash(domain string, parts ...any) market.Hash { return sha256.Sum256(under(domain, parts...)) }
+func hash(domain string, parts ...any) market.Hash {
+	return sha256.Sum256(encodeFields(domain, parts...))
+}
 
-// name is the first half of a hash, which names things.
-func name(domain string, parts ...any) (id market.ID) {
+// deriveID returns an object ID, which is the first half of a hash.
+func deriveID(domain string, parts ...any) (id market.ID) {
 	h := hash(domain, parts...)
 	copy(id[:], h[:])
 	return id
 }
 
-// envelopeOf is the envelope of a transaction on the wire.
-func envelopeOf(x *market.Tx) []byte {
-	return under("", x.Version, x.Chain, uint8(x.Type), x.Sender, x.Nonce, x.ValidUntil, x.Fee, uint16(len(x.Payload)))
+// encodeEnvelope returns the wire encoding of a transaction's envelope.
+func encodeEnvelope(x *market.Tx) []byte {
+	return encodeFields("", x.Version, x.Chain, uint8(x.Type), x.Sender, x.Nonce, x.ValidUntil, x.Fee, uint16(len(x.Payload)))
 }
 
-// numbers is the stream that panels are drawn from: SHA-256(seed ‖ counter), as big-endian u64.
-type numbers struct {
+// randomStream is the stream that panels are drawn from: SHA-256(seed ‖ counter), as big-endian u64.
+type randomStream struct {
 	seed  market.Hash
 	count uint64
 }
 
-func (n *numbers) next() uint64 {
+func (n *randomStream) next() uint64 {
 	block := hash("", n.seed, uint32(n.count/4))
 	v := binary.BigEndian.Uint64(block[8*(n.count%4):])
 	n.count++
 	return v
 }
 
-// below draws from 0 to m-1, all alike: numbers from the last multiple of m on are passed over.
-func (n *numbers) below(m uint64) uint64 {
+// below returns a uniform random number from 0 to m-1. To avoid modulo bias, it rejects draws at or above the last
+// multiple of m.
+func (n *randomStream) below(m uint64) uint64 {
 	for {
 		x := n.next()
-		if top := x - x%m; top <= -m { // top+m does not pass 2^64
+		if top := x - x%m; top <= -m { // top+m does not exceed 2^64
 			return x % m
 		}
 	}

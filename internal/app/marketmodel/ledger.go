@@ -25,47 +25,47 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// Ledger is the marketplace after some operations.
+// Ledger is the model's state of the marketplace.
 type Ledger struct {
-	rules          uint64 // their version
+	rules          uint64 // version of the ledger rules
 	chain          uint32
 	replicas       []uint64
-	seated         bool // a committee holds the clock keys, so validators may rekey their accounts
+	hasCommittee   bool // a committee holds the clock keys, so validators may rekey their accounts
 	f              int
-	minimum        bool // 2f+1 replicas: the least of f+1 clocks
+	useMinClock    bool // with 2f+1 replicas, ledger time is the minimum of f+1 clock reports
 	admins, quorum int
 	brokers        []broker
-	measured       map[market.GenesisMeasurement]bool
+	measurements   map[market.GenesisMeasurement]bool
 
-	applied uint64 // transactions and reads, including the current one
-	now     uint64 // ms
-	wall    uint64 // now, plus all outages
-	saved   uint64 // time that a lagging validator may have withheld
-	tick    uint64
-	next    uint64 // account handle
-	params  map[market.Param][]setting
+	applied     uint64 // transactions and reads, including the current one
+	now         uint64 // ledger time in ms
+	wall        uint64 // now, plus all outages
+	withheldMS  uint64 // time that a lagging validator may have withheld
+	tick        uint64
+	nextAccount uint64 // number of the next account to be opened
+	params      map[market.Param][]setting
 
-	kitty, fees uint64
+	treasury, fees uint64
 
 	accounts map[uint64]*account
-	models   map[market.ID]uint64 // their OEM
+	models   map[market.ID]uint64 // the maker's account, by device model
 	devices  map[market.ID]*device
 	rekeyed  []*device
 	readings map[market.ID][]market.Reading
-	sites    map[uint32]uint64 // last slot
+	sites    map[uint32]uint64 // last anchored slot, by site
 	auctions map[market.ID]*auction
-	grants   map[holding]span
+	grants   map[grantKey]grant
 	topics   map[market.ID]market.Topic
 	services map[market.ID]*service
 	channels map[market.ID]*channel
 	enclaves map[market.Key]uint64
 
-	announced map[market.ID]market.Firmware // last, by model
+	announced map[market.ID]market.Firmware // latest firmware, by device model
 	sessions  map[market.ID]*session
 	slots     map[market.ID]*slot
 	parcels   map[market.ID]*parcel
 	shipments map[market.ID]*shipment
-	covers    map[market.ID]*cover
+	policies  map[market.ID]*policy
 
 	peers []*peer // in the order of opening
 
@@ -81,19 +81,19 @@ type Ledger struct {
 }
 
 type account struct {
-	key       market.Key
-	roles     uint16
-	org       uint32
-	balance   uint64
-	nonce     uint64
-	stake     uint64 // free
-	withdrawn []withdrawal
-	score     uint32
-	rep       uint64
-	last      market.Receipt
-	first     market.Key
-	changed   bool     // the key, if ever
-	next      struct { // that a registrar wants it to have
+	key        market.Key
+	roles      uint16
+	org        uint32
+	balance    uint64
+	nonce      uint64
+	stake      uint64 // free
+	withdrawn  []withdrawal
+	score      uint32
+	rep        uint64
+	last       market.Receipt
+	firstKey   market.Key
+	keyChanged bool     // the key has been changed at least once
+	next       struct { // pending key change, requested by a registrar
 		key market.Key
 		at  uint64
 	}
@@ -103,22 +103,22 @@ type withdrawal struct{ amount, until uint64 }
 
 type broker struct{ account, from, until uint64 }
 
-// setting is a value that a parameter has from a position in the order on.
+// setting is a parameter value and the ledger position at which it takes effect.
 type setting struct{ at, value uint64 }
 
-// holding is the access of a consumer to a device or topic, span its beginning and end.
+// grantKey identifies a consumer's access to a device or topic, and grant holds the period of that access.
 type (
-	holding struct {
+	grantKey struct {
 		object   market.ID
 		consumer uint64
 	}
-	span struct {
+	grant struct {
 		start, end uint64
 		sealed     string
 	}
 )
 
-const full = 10_000 // basis points, and the best reputation and quality
+const fullBps = 10_000 // 100 % in basis points; also the maximum reputation and quality
 
 // param returns the value of a parameter for an operation at a position.
 func (l *Ledger) param(p market.Param, position uint64) uint64 {
@@ -131,10 +131,10 @@ func (l *Ledger) param(p market.Param, position uint64) uint64 {
 	return value
 }
 
-func (l *Ledger) present(p market.Param) uint64 { return l.param(p, l.applied) }
+func (l *Ledger) currentParam(p market.Param) uint64 { return l.param(p, l.applied) }
 
-// retention is when something that ends now is forgotten.
-func (l *Ledger) retention() uint64 { return after(l.now, l.present(market.TRetain)) }
+// pruneTime returns the time at which an object that ends now will be pruned.
+func (l *Ledger) pruneTime() uint64 { return satAdd(l.now, l.currentParam(market.TRetain)) }
 
 // Apply applies an operation and returns its result. known is false for reads, which the model
 // does not answer.
@@ -149,7 +149,7 @@ func (l *Ledger) Apply(op []byte, verify protocols.Verify) (result []byte, known
 	}
 	l.applied++
 	l.freezeFormerPeers()
-	if len(op) >= len(read) && string(op[:len(read)]) == read {
+	if len(op) >= len(readPrefix) && string(op[:len(readPrefix)]) == readPrefix {
 		return nil, false
 	}
 	l.body, l.verify = nil, func(c protocols.SigCheck) bool {
@@ -166,11 +166,11 @@ func (l *Ledger) Apply(op []byte, verify protocols.Verify) (result []byte, known
 
 func (l *Ledger) run(op []byte) market.Code {
 	if o, err := federation.Decode(op); err == nil && l.rules >= 7 {
-		return l.relayed(o)
+		return l.applyRelayed(o)
 	}
 	tx, p, err := market.DecodeTx(op)
-	if err != nil || l.rules == 1 && newer(p) || !l.fair() && needsVersion5(p) ||
-		l.present(market.Tier) < 2 && tier2(p) || l.rules < 7 && needsFederationRules(p) {
+	if err != nil || l.rules == 1 && needsVersion2(p) || !l.hasFairnessRules() && needsVersion5(p) ||
+		l.currentParam(market.Tier) < 2 && tier2(p) || l.rules < 7 && needsFederationRules(p) {
 		return market.ErrEncoding
 	}
 	if l.rules < 6 && (serviceNeedsVersion6(p) || needsDeviceKeyRules(p)) {
@@ -183,7 +183,7 @@ func (l *Ledger) run(op []byte) market.Code {
 		return market.ErrEncoding
 	}
 	l.tx = tx
-	if code := l.envelope(p); code != market.OK {
+	if code := l.checkEnvelope(p); code != market.OK {
 		return code
 	}
 	if tx.Type != market.TypeClockTick {
@@ -194,8 +194,8 @@ func (l *Ledger) run(op []byte) market.Code {
 	}
 	code := l.execute(p)
 	if l.rules > 1 && tx.Type != market.TypeClockTick {
-		last := market.Receipt{Tx: hash("BFTMKT/txid/v1", envelopeOf(tx), tx.Payload), Code: code}
-		if code == market.OK && tx.Type != market.TypeAuctionBatchOpen { // whose body is a list of codes
+		last := market.Receipt{Tx: hash("BFTMKT/txid/v1", encodeEnvelope(tx), tx.Payload), Code: code}
+		if code == market.OK && tx.Type != market.TypeAuctionBatchOpen { // a batch's result lists codes, not an ID
 			copy(last.Made[16-len(l.body):], l.body)
 		}
 		l.accounts[tx.Sender].last = last
@@ -203,8 +203,8 @@ func (l *Ledger) run(op []byte) market.Code {
 	return code
 }
 
-// newer reports whether a transaction is of version 2 of the rules.
-func newer(p market.Payload) bool {
+// needsVersion2 reports whether a payload has a type or field that was added in version 2 of the rules.
+func needsVersion2(p market.Payload) bool {
 	switch p := p.(type) {
 	case *market.AccountRekey, *market.RekeyObject, *market.DeviceDescribe:
 		return true
@@ -229,8 +229,8 @@ func tier2(p market.Payload) bool {
 	return false
 }
 
-// envelope makes the checks that all transactions have in common, in their order.
-func (l *Ledger) envelope(p market.Payload) market.Code {
+// checkEnvelope runs the checks that apply to all transactions, in the specified order.
+func (l *Ledger) checkEnvelope(p market.Payload) market.Code {
 	tx := l.tx
 	switch {
 	case tx.Version != 1:
@@ -275,10 +275,10 @@ func (l *Ledger) envelope(p market.Payload) market.Code {
 			}
 		}
 	}
-	if !l.signed(p) {
+	if !l.hasRequiredSigners(p) {
 		return market.ErrCoSignature
 	}
-	message := under("BFTMKT/tx/v1", envelopeOf(tx), tx.Payload)
+	message := encodeFields("BFTMKT/tx/v1", encodeEnvelope(tx), tx.Payload)
 	for i, g := range tx.Signatures {
 		if !l.verify(protocols.SigCheck{Key: keys[i], Message: message, Signature: slices.Clone(g.Sig[:])}) {
 			return market.ErrSignature
@@ -297,24 +297,25 @@ func (l *Ledger) envelope(p market.Payload) market.Code {
 		return market.ErrExpired
 	case clock && tx.Fee != 0:
 		return market.ErrFee
-	case !clock && (uint64(tx.Fee) < l.present(market.MinimumFee) || uint64(tx.Fee) > l.accounts[tx.Sender].balance):
+	case !clock && (uint64(tx.Fee) < l.currentParam(market.MinimumFee) || uint64(tx.Fee) > l.accounts[tx.Sender].balance):
 		return market.ErrFee
 	}
 	return market.OK
 }
 
-// signed reports whether a transaction has the signatures that its type asks for, and no others.
-func (l *Ledger) signed(p market.Payload) bool {
+// hasRequiredSigners reports whether a transaction has exactly the signers that its type requires.
+func (l *Ledger) hasRequiredSigners(p market.Payload) bool {
 	type signer struct {
 		role market.Role
-		who  uint64
+		acct uint64
 	}
 	var have []signer
 	for _, g := range l.tx.Signatures {
 		have = append(have, signer{g.Role, g.Signer})
 	}
 	sender := signer{market.RoleSender, l.tx.Sender}
-	joint := len(have) == 2 && have[0] == sender && have[1].role == market.RoleCounterparty // with any account
+	// The counterparty may be any account.
+	joint := len(have) == 2 && have[0] == sender && have[1].role == market.RoleCounterparty
 	switch x := p.(type) {
 	case *market.ClockTick:
 		return len(have) == 0
@@ -330,7 +331,7 @@ func (l *Ledger) signed(p market.Payload) bool {
 	case *market.DeviceClaim, *market.DeviceRekey:
 		return slices.Equal(have, []signer{sender, {market.RoleDevice, 0}})
 	case *market.DeviceRegister: // any account can be the owner
-		return len(have) == 3 && slices.Equal(have, []signer{sender, {market.RoleOwner, have[1].who}, {market.RoleDevice, 0}})
+		return len(have) == 3 && slices.Equal(have, []signer{sender, {market.RoleOwner, have[1].acct}, {market.RoleDevice, 0}})
 	case *market.OwnershipTransfer:
 		return slices.Equal(have, []signer{sender, {market.RoleCounterparty, x.To}})
 	case *market.SessionStop:
@@ -346,9 +347,9 @@ func (l *Ledger) signed(p market.Payload) bool {
 }
 
 // signedBy reports whether an account has signed the transaction, in any role.
-func (l *Ledger) signedBy(who uint64) bool {
+func (l *Ledger) signedBy(acct uint64) bool {
 	for _, g := range l.tx.Signatures {
-		if g.Signer == who {
+		if g.Signer == acct {
 			return true
 		}
 	}
@@ -499,49 +500,49 @@ func (l *Ledger) execute(p market.Payload) market.Code {
 	case *market.UnclaimedPay:
 		return l.unclaimedPay(p)
 	}
-	panic(fmt.Sprintf("model: %s has no rule", p.Type())) // a new one needs a second opinion
+	panic(fmt.Sprintf("model: %s has no rule", p.Type())) // every new transaction type must be added to the model
 }
 
 func (l *Ledger) sender() *account { return l.accounts[l.tx.Sender] }
 
-// crowded reports whether an account has as many open objects as it may: live auctions that it
-// asked for, bids in live auctions, services, offers, channels, remote payments, and what is not settled in tier 2.
-func (l *Ledger) crowded(who uint64) bool {
-	open := l.pendingPayments(who)
+// atObjectLimit reports whether an account has reached its limit of open objects. The limit counts live auctions that
+// it requested, bids in live auctions, services, offers, channels, remote payments, and unsettled objects of tier 2.
+func (l *Ledger) atObjectLimit(acct uint64) bool {
+	open := l.pendingPayments(acct)
 	count := func(yes bool) {
 		if yes {
 			open++
 		}
 	}
-	for _, a := range ordered(l.auctions) {
-		count(a.live() && a.requester == who)
-		count(a.live() && a.bids[who] != nil)
+	for _, a := range sortedByID(l.auctions) {
+		count(a.live() && a.requester == acct)
+		count(a.live() && a.bids[acct] != nil)
 	}
-	for _, v := range ordered(l.services) {
-		count(v.state != market.ServiceEnded && v.client == who)
-		count(v.offers[who] != nil)
+	for _, v := range sortedByID(l.services) {
+		count(v.state != market.ServiceEnded && v.client == acct)
+		count(v.offers[acct] != nil)
 	}
-	for _, c := range ordered(l.channels) {
-		count(c.state != market.ChannelClosed && c.payer == who)
+	for _, c := range sortedByID(l.channels) {
+		count(c.state != market.ChannelClosed && c.payer == acct)
 	}
-	for _, s := range ordered(l.sessions) {
-		count(s.live() && s.driver == who)
+	for _, s := range sortedByID(l.sessions) {
+		count(s.live() && s.driver == acct)
 	}
-	for _, s := range ordered(l.slots) {
-		count(s.state == market.SlotOpened && s.operator == who)
-		count(s.state == market.SlotOpened && s.traders[who] != nil)
+	for _, s := range sortedByID(l.slots) {
+		count(s.state == market.SlotOpened && s.operator == acct)
+		count(s.state == market.SlotOpened && s.traders[acct] != nil)
 	}
-	for _, s := range ordered(l.shipments) {
-		count(s.state == market.ShipmentLocked && s.buyer == who)
+	for _, s := range sortedByID(l.shipments) {
+		count(s.state == market.ShipmentLocked && s.buyer == acct)
 	}
-	for _, c := range ordered(l.covers) {
-		count(c.live() && c.insurer == who)
+	for _, c := range sortedByID(l.policies) {
+		count(c.live() && c.insurer == acct)
 	}
-	return open >= l.present(market.OpenObjects)
+	return open >= l.currentParam(market.OpenObjects)
 }
 
-// ordered returns the objects of a table by their ids.
-func ordered[V any](table map[market.ID]V) []V {
+// sortedByID returns the objects of a table, sorted by ID.
+func sortedByID[V any](table map[market.ID]V) []V {
 	var out []V
 	for _, id := range slices.SortedFunc(maps.Keys(table), compare) {
 		out = append(out, table[id])
@@ -553,19 +554,19 @@ func compare(a, b market.ID) int {
 	return cmp.Or(cmp.Compare(binary.BigEndian.Uint64(a[:]), binary.BigEndian.Uint64(b[:])), cmp.Compare(binary.BigEndian.Uint64(a[8:]), binary.BigEndian.Uint64(b[8:])))
 }
 
-// after is a time so much later, or the end of time.
-func after(at, ms uint64) uint64 {
+// satAdd returns at+ms, saturating at math.MaxUint64.
+func satAdd(at, ms uint64) uint64 {
 	if sum, over := bits.Add64(at, ms, 0); over == 0 {
 		return sum
 	}
 	return math.MaxUint64
 }
 
-// share is ⌊v·bps/10⁴⌋ of an amount of money, all of which is less than 2^62.
-func share(v, bps uint64) uint64 { return portion(v, bps, full) }
+// share returns ⌊v·bps/10⁴⌋ for an amount of money v. The total supply is below 2^62.
+func share(v, bps uint64) uint64 { return mulDiv(v, bps, fullBps) }
 
-// portion is ⌊v·a/b⌋, where that fits.
-func portion(v, a, b uint64) uint64 {
+// mulDiv returns ⌊v·a/b⌋, saturating at math.MaxUint64.
+func mulDiv(v, a, b uint64) uint64 {
 	hi, lo := bits.Mul64(v, a)
 	if hi >= b {
 		return math.MaxUint64

@@ -17,33 +17,33 @@ type potBalance struct {
 // pots sums the money that objects lock.
 func (l *Ledger) pots() []potBalance {
 	var bids, awards, deposits, budgets, offers, votes uint64
-	for _, a := range ordered(l.auctions) {
+	for _, a := range sortedByID(l.auctions) {
 		awards += a.escrow
 		bids += a.deposit
-		for _, who := range a.bidders() {
-			bids += a.bids[who].locked
+		for _, acct := range a.bidders() {
+			bids += a.bids[acct].locked
 		}
 	}
-	for _, c := range ordered(l.channels) {
+	for _, c := range sortedByID(l.channels) {
 		deposits += c.deposit
 	}
-	for _, v := range ordered(l.services) {
+	for _, v := range sortedByID(l.services) {
 		budgets += v.budget + v.deposit
 		for _, x := range v.seats {
 			votes += x.bond
 		}
-		for _, who := range slices.Sorted(maps.Keys(v.offers)) {
-			offers += v.offers[who].stake
+		for _, acct := range slices.Sorted(maps.Keys(v.offers)) {
+			offers += v.offers[acct].stake
 		}
 		for _, e := range slices.Sorted(maps.Keys(v.verdicts)) {
-			for _, who := range v.verdicts[e].cast() {
-				votes += v.verdicts[e].votes[who].stake
+			for _, acct := range v.verdicts[e].voters() {
+				votes += v.verdicts[e].votes[acct].stake
 			}
 		}
 	}
 	sessions, orders, shipments, covers := l.locked()
 	return []potBalance{
-		{market.Kitty, l.kitty},
+		{market.Kitty, l.treasury},
 		{market.Fees, l.fees},
 		{market.PotBids, bids},
 		{market.PotAwards, awards},

@@ -12,23 +12,23 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// expiry is something that has to happen at a time.
+// expiry is an entry of the expiry queue: an action that is due at a deadline.
 type expiry struct {
 	deadline uint64
 	kind     market.ExpiryKind
 	id       market.ID
 }
 
-func (l *Ledger) expect(deadline uint64, kind market.ExpiryKind, id market.ID) {
+func (l *Ledger) schedule(deadline uint64, kind market.ExpiryKind, id market.ID) {
 	l.queue[expiry{deadline, kind, id}] = true
 }
 
-func (l *Ledger) forget(deadline uint64, kind market.ExpiryKind, id market.ID) {
+func (l *Ledger) unschedule(deadline uint64, kind market.ExpiryKind, id market.ID) {
 	delete(l.queue, expiry{deadline, kind, id})
 }
 
-// first is the earliest entry; of those with one deadline the one of the least kind, then id.
-func (l *Ledger) first() (e expiry, ok bool) {
+// nextExpiry returns the entry with the earliest deadline. Ties are broken by kind, then by ID.
+func (l *Ledger) nextExpiry() (e expiry, ok bool) {
 	all := slices.SortedFunc(maps.Keys(l.queue), func(a, b expiry) int {
 		return cmp.Or(cmp.Compare(a.deadline, b.deadline), cmp.Compare(a.kind, b.kind), compare(a.id, b.id))
 	})
@@ -38,19 +38,19 @@ func (l *Ledger) first() (e expiry, ok bool) {
 	return all[0], true
 }
 
-// clockTick sets the time that enough replicas vouch for, and handles the entries that are due then.
+// clockTick advances ledger time according to a quorum of clock reports, and handles the expiries that are then due.
 func (l *Ledger) clockTick(p *market.ClockTick) market.Code {
 	var times []uint64
 	for _, r := range p.Reports {
 		if int(r.Replica) < len(l.replicas) && l.verify(protocols.SigCheck{
-			Key: l.accounts[l.replicas[r.Replica]].first, Message: under("BFTMKT/clock/v1", l.chain, l.tx.Nonce, r.Time), Signature: slices.Clone(r.Sig[:]),
+			Key: l.accounts[l.replicas[r.Replica]].firstKey, Message: encodeFields("BFTMKT/clock/v1", l.chain, l.tx.Nonce, r.Time), Signature: slices.Clone(r.Sig[:]),
 		}) {
 			times = append(times, r.Time)
 		}
 	}
 	slices.Sort(times)
 	need, at := 2*l.f+1, (len(times)-1)/2
-	if l.minimum {
+	if l.useMinClock {
 		need, at = l.f+1, 0
 	}
 	if len(times) < need {
@@ -60,16 +60,16 @@ func (l *Ledger) clockTick(p *market.ClockTick) market.Code {
 		return market.ErrClockNotAhead
 	}
 	passed, saved := times[at]-l.wall, uint64(0)
-	if limit := l.present(market.MaxTickMS); l.rules >= 6 && limit != 0 { // the excess is an outage
-		limit = after(max(limit, 2*l.present(market.TickPeriod)), after(l.saved, min(p.IdleMS, l.present(market.IdleTickMS))))
+	if limit := l.currentParam(market.MaxTickMS); l.rules >= 6 && limit != 0 { // the excess is an outage
+		limit = satAdd(max(limit, 2*l.currentParam(market.TickPeriod)), satAdd(l.withheldMS, min(p.IdleMS, l.currentParam(market.IdleTickMS))))
 		passed = min(passed, limit)
-		if l.minimum && limit != market.Forever {
+		if l.useMinClock && limit != market.Forever {
 			saved = min(limit-passed, times[l.f]-times[0])
 		}
 	}
-	l.now, l.wall, l.saved, l.tick = l.now+passed, times[at], saved, l.tx.Nonce
-	for range l.present(market.ExpiryBatch) {
-		e, ok := l.first()
+	l.now, l.wall, l.withheldMS, l.tick = l.now+passed, times[at], saved, l.tx.Nonce
+	for range l.currentParam(market.ExpiryBatch) {
+		e, ok := l.nextExpiry()
 		if !ok || e.deadline > l.now {
 			break
 		}
@@ -79,19 +79,19 @@ func (l *Ledger) clockTick(p *market.ClockTick) market.Code {
 	return market.OK
 }
 
-// expire handles an entry. Objects that a transaction has ended have no entry any more.
+// expire handles a due entry. A transaction that ends an object removes the object's entry from the queue.
 func (l *Ledger) expire(e expiry) {
 	switch e.kind {
 	case market.ExpireAuctionClose:
-		l.close(l.auctions[e.id])
+		l.closeBidding(l.auctions[e.id])
 	case market.ExpirePay:
-		l.breach(l.auctions[e.id])
+		l.forfeitBond(l.auctions[e.id])
 	case market.ExpireKey:
 		l.cancel(l.auctions[e.id])
 	case market.ExpireVerdict:
-		l.lastCall(l.services[e.id], e.deadline)
+		l.expireVerdict(l.services[e.id], e.deadline)
 	case market.ExpireServiceEpoch:
-		l.edge(l.services[e.id], e.deadline)
+		l.advanceEpoch(l.services[e.id], e.deadline)
 	case market.ExpireChannelSettle:
 		l.settleChannel(l.channels[e.id], 0)
 	case market.ExpireUnbonding:
@@ -101,9 +101,9 @@ func (l *Ledger) expire(e expiry) {
 			l.unbond(a)
 		}
 	case market.ExpireBeaconEpoch:
-		l.beaconEdge(e.deadline)
+		l.endBeaconEpoch(e.deadline)
 	case market.ExpireRekey:
-		l.takeKey(l.accounts[binary.BigEndian.Uint64(e.id[8:])])
+		l.applyPendingKey(l.accounts[binary.BigEndian.Uint64(e.id[8:])])
 	case market.ExpireSession:
 		l.expireSession(l.sessions[e.id])
 	case market.ExpireSlot:
@@ -111,27 +111,27 @@ func (l *Ledger) expire(e expiry) {
 	case market.ExpirePurchaseOrder:
 		l.expireShipment(l.shipments[e.id])
 	case market.ExpireParcel:
-		l.forgetEvents(l.parcels[e.id])
+		l.pruneEvents(l.parcels[e.id])
 	case market.ExpireCover:
-		l.expireCover(l.covers[e.id])
+		l.expirePolicy(l.policies[e.id])
 	case market.ExpirePrune:
 		if a := l.auctions[e.id]; a != nil {
-			l.forgetAuction(a)
+			l.pruneAuction(a)
 		}
 		delete(l.channels, e.id)
 		delete(l.services, e.id)
 	}
 }
 
-// beacon is where the public randomness is.
+// beacon is the state of the public randomness beacon.
 type beacon struct {
 	epoch   uint32
 	value   market.Hash
 	commits map[commitment]market.Hash
-	reveals map[uint16]market.Hash // of this epoch
+	reveals map[uint16]market.Hash // values revealed in this epoch, by replica
 }
 
-// commitment is that of a replica for an epoch.
+// commitment identifies a replica's beacon commitment for an epoch.
 type commitment struct {
 	replica uint16
 	epoch   uint32
@@ -164,26 +164,26 @@ func (l *Ledger) beaconReveal(p *market.BeaconReveal) market.Code {
 	if len(b.reveals) == l.f+1 {
 		var all []byte
 		for _, r := range slices.Sorted(maps.Keys(b.reveals)) {
-			all = append(all, under("", b.reveals[r])...)
+			all = append(all, encodeFields("", b.reveals[r])...)
 		}
 		b.value = hash("", all)
 	}
 	return market.OK
 }
 
-// beaconEdge ends a beacon epoch, or several that the clock has passed at once, and hands the fees to
-// the validators.
-func (l *Ledger) beaconEdge(deadline uint64) {
-	length := l.present(market.BeaconEpoch)
+// endBeaconEpoch ends a beacon epoch, or several if the clock has jumped past them, and distributes the fees to the
+// validators.
+func (l *Ledger) endBeaconEpoch(deadline uint64) {
+	length := l.currentParam(market.BeaconEpoch)
 	passed := (l.now-deadline)/length + 1
 	l.beacon.epoch += uint32(passed)
 	clear(l.beacon.reveals)
-	l.expect(after(deadline, portion(length, passed, 1)), market.ExpireBeaconEpoch, market.ID{})
+	l.schedule(satAdd(deadline, mulDiv(length, passed, 1)), market.ExpireBeaconEpoch, market.ID{})
 	if n := uint64(len(l.replicas)); n > 0 {
 		for _, r := range l.replicas {
 			l.accounts[r].balance += l.fees / n
 		}
-		l.kitty += l.fees % n
+		l.treasury += l.fees % n
 		l.fees = 0
 	}
 }

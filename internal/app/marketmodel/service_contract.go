@@ -36,8 +36,8 @@ func badRequirements(p *market.ServicePost) bool {
 		!p.Hire && p.Device != market.ID{} || p.Quorum == 1 || p.Quorum > 33 || p.Quorum > 0 && p.Mechanism != market.Voting
 }
 
-// suitable checks the device of an offer.
-func (l *Ledger) suitable(v *service, provider uint64, id market.ID) market.Code {
+// checkOfferDevice checks the device of an offer.
+func (l *Ledger) checkOfferDevice(v *service, provider uint64, id market.ID) market.Code {
 	switch d, box := l.devices[id], v.terms.District; {
 	case !v.terms.Hire && id == market.ID{}:
 	case !v.terms.Hire, v.terms.Device != market.ID{} && v.terms.Device != id:
@@ -55,9 +55,9 @@ func (l *Ledger) suitable(v *service, provider uint64, id market.ID) market.Code
 	return market.OK
 }
 
-// hirers returns the services for which a device works now.
-func (l *Ledger) hirers(d *device) []*service {
-	return slices.DeleteFunc(ordered(l.services), func(v *service) bool {
+// hiringServices returns the services for which a device works now.
+func (l *Ledger) hiringServices(d *device) []*service {
+	return slices.DeleteFunc(sortedByID(l.services), func(v *service) bool {
 		return !v.continues() || v.active == 0 || v.offers[v.active].device != d.id
 	})
 }
@@ -68,58 +68,59 @@ func (v *service) continues() bool {
 }
 
 func (v *service) begin(at uint64) {
-	v.began, v.paidFrom, v.paidUntil = at, at, after(at, uint64(v.terms.EpochMS))
+	v.began, v.paidFrom, v.paidUntil = at, at, satAdd(at, uint64(v.terms.EpochMS))
 }
 
-// explain records a cause unless the verdict has one.
-func (v *service) explain(j *verdict, cause market.Cause) {
-	if v.sound && j.cause == market.NoCause {
+// recordCause records a cause unless the verdict has one.
+func (v *service) recordCause(j *verdict, cause market.Cause) {
+	if v.sinceV6 && j.cause == market.NoCause {
 		j.cause = cause
 	}
 }
 
 func (l *Ledger) serviceNotice(p *market.ServiceNotice) market.Code {
-	v, who := l.services[p.Service], l.tx.Sender
-	if !v.continues() || !v.sound || who == v.client && v.notice {
+	v, acct := l.services[p.Service], l.tx.Sender
+	if !v.continues() || !v.sinceV6 || acct == v.client && v.notice {
 		return market.ErrWindow
 	}
-	switch o := v.offers[who]; {
-	case who == v.client && v.state == market.ServiceOpen:
+	switch o := v.offers[acct]; {
+	case acct == v.client && v.state == market.ServiceOpen:
 		maps.DeleteFunc(l.queue, func(e expiry, _ bool) bool { return e.id == v.id && e.kind == market.ExpireServiceEpoch })
 		l.end(v)
-	case who == v.client:
+	case acct == v.client:
 		v.notice, v.terms.Epochs = true, v.epoch+1
 	case o == nil:
 		return market.ErrWrongParty
 	case o.notice || o.leaving:
 		return market.ErrWindow
-	case who == v.active:
-		o.notice, o.till = true, 0
+	case acct == v.active:
+		o.notice, o.endEpoch = true, 0
 	default:
-		l.dismiss(v, who)
+		l.endOffer(v, acct)
 	}
 	return market.OK
 }
 
-// hopeless reports whether a provider has failed too often for a service that was posted after the genesis.
-func (v *service) hopeless(o *offer) bool {
-	return !v.queues && o.failures >= 3 && v.opened > 0 || o.unpaid(8) >= 3
+// failedTooOften reports whether a provider has failed too often for a service that was posted after the genesis.
+func (v *service) failedTooOften(o *offer) bool {
+	return !v.sinceV7 && o.failures >= 3 && v.opened > 0 || o.unpaid(8) >= 3
 }
 
-// afterFailure replaces a provider in the first quarter of an epoch. One that was short of stake leaves in any case.
+// afterFailure replaces a failed provider if the epoch is still in its first quarter. A provider with too little stake
+// loses its offer in any case.
 func (l *Ledger) afterFailure(v *service, o *offer, running, short bool) {
 	if short {
-		o.till = 0
+		o.endEpoch = 0
 	}
 	if !running || l.now-v.began > uint64(v.terms.EpochMS/4) {
 		return
 	}
 	if best := l.bestOther(v); best != 0 {
-		l.engage(v, best)
+		l.switchProvider(v, best)
 		v.begin(v.began)
 		v.paidFrom = l.now
-	} else if short || v.hopeless(o) {
-		l.dismiss(v, v.active)
+	} else if short || v.failedTooOften(o) {
+		l.endOffer(v, v.active)
 	}
 }
 

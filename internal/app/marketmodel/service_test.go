@@ -12,8 +12,7 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// Epochs are reported on in their order, also where one without a provider is judged before another that
-// came before it.
+// Uptime reports must arrive in epoch order, even if an epoch without a provider is settled before an earlier epoch.
 func TestUptimeIsReportedInOrder(t *testing.T) {
 	const client, first, second, auditor = 10, 11, 12, 13
 	scheme := auth.ModelledApp(1)
@@ -31,9 +30,9 @@ func TestUptimeIsReportedInOrder(t *testing.T) {
 		require.NoError(t, j.Err())
 		return result
 	}
-	do := func(who uint64, p market.Payload) []byte {
-		a, _ := j.Account(who)
-		return apply(market.Sign(scheme, market.Envelope{Chain: 7, Sender: who, Nonce: a.Nonce + 1, ValidUntil: market.Forever}, p, market.Signer{Role: market.RoleSender, Account: who, Seed: seed(who)}))
+	do := func(acct uint64, p market.Payload) []byte {
+		a, _ := j.Account(acct)
+		return apply(market.Sign(scheme, market.Envelope{Chain: 7, Sender: acct, Nonce: a.Nonce + 1, ValidUntil: market.Forever}, p, market.Signer{Role: market.RoleSender, Account: acct, Seed: seed(acct)}))
 	}
 	at := func(ms uint64) {
 		n := j.Clock().Tick + 1
@@ -46,8 +45,8 @@ func TestUptimeIsReportedInOrder(t *testing.T) {
 	posted := do(client, &market.ServicePost{Mechanism: market.Uptime, PriceMax: 10, EpochMS: 1000, Epochs: 3, Budget: 30})
 	require.Equal(t, market.OK, market.CodeOf(posted))
 	id := market.ID(posted[2:])
-	offer := func(who uint64) {
-		require.Equal(t, market.OK, market.CodeOf(do(who, &market.ProviderOffer{Service: id, Price: 10, TTLEpochs: 1})))
+	offer := func(acct uint64) {
+		require.Equal(t, market.OK, market.CodeOf(do(acct, &market.ProviderOffer{Service: id, Price: 10, TTLEpochs: 1})))
 	}
 	report := func(epoch uint32) market.Code {
 		return market.CodeOf(do(auditor, &market.UptimeReport{Service: id, Epoch: epoch, UpMS: 1000, TotalMS: 1000}))
@@ -55,14 +54,14 @@ func TestUptimeIsReportedInOrder(t *testing.T) {
 	offer(first) // for epoch 0 only
 	at(1000)
 	at(2000)
-	offer(second) // epoch 1 goes without
+	offer(second) // epoch 1 has no provider
 	at(3000)
 	at(4000)
 	require.Equal(t, market.ErrReportGap, report(2), "epoch 0 waits for its report")
 	require.Equal(t, market.OK, report(0))
 	require.Equal(t, market.OK, report(2))
-	for _, who := range []uint64{first, second} {
-		a, _ := j.Account(who)
+	for _, acct := range []uint64{first, second} {
+		a, _ := j.Account(acct)
 		require.EqualValues(t, 1010, a.Balance)
 	}
 }

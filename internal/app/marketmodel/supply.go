@@ -8,13 +8,13 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// parcel is something that goes from hand to hand.
+// parcel is a shipped item with its chain of custody.
 type parcel struct {
 	id                          market.ID
 	custodian, receiver, sensor uint64
 	contents                    contents
-	head                        market.Hash // of the chain of all events
-	events                      []event     // that are not forgotten
+	head                        market.Hash // head of the hash chain of all events
+	events                      []event     // events that have not been pruned
 }
 
 type contents struct {
@@ -27,19 +27,19 @@ type event struct {
 	time uint64
 }
 
-// shipment is the price of a parcel.
+// shipment is the escrow that holds the payment for a parcel.
 type shipment struct {
 	buyer, shipper uint64
 	terms          market.ShipmentEscrow
 	state          market.ShipmentState
 	excursions     uint32
-	opened         uint64 // position in the order; 0 before version 5 of the rules
+	opened         uint64 // ledger position at opening; 0 before version 5 of the rules
 	deposit        uint64
 	until          uint64 // when an escrow that has ended is pruned
 }
 
-// binds reports whether an escrow, which may be nil, still waits for the delivery.
-func (l *Ledger) binds(s *shipment) bool {
+// awaitsDelivery reports whether an escrow, which may be nil, still waits for the delivery.
+func (l *Ledger) awaitsDelivery(s *shipment) bool {
 	return s != nil && s.state == market.ShipmentLocked && l.now < s.terms.Deadline
 }
 
@@ -48,9 +48,9 @@ func (s *shipment) unconfirmed(p *market.EpcisAnchor) bool {
 	return s.opened != 0 && s.terms.Payee == 0 && p.ReadPoint != s.shipper
 }
 
-const eventsGo = 256 // at a time
+const eventPruneBatch = 256 // maximum number of events that are pruned at once
 
-// repacks reports whether an event changes what is in a parcel.
+// repacks reports whether an event changes a parcel's contents.
 func repacks(p *market.EpcisAnchor, v *parcel) bool {
 	switch {
 	case p.EventType == market.TransformationEvent, p.EventType == market.AssociationEvent, p.Action == market.ActionDelete:
@@ -66,38 +66,39 @@ func repacks(p *market.EpcisAnchor, v *parcel) bool {
 func (l *Ledger) packsFirst(p *market.EpcisAnchor, v *parcel) bool {
 	packs := p.BizStep == market.Commissioning && p.EventType == market.AggregationEvent && p.Action == market.ActionAdd
 	empty := v != nil && v.contents == contents{}
-	return l.fair() && packs && p.EpcCount > 0 && empty && v.custodian == l.tx.Sender && v.receiver == 0
+	return l.hasFairnessRules() && packs && p.EpcCount > 0 && empty && v.custodian == l.tx.Sender && v.receiver == 0
 }
 
-// entitled reports whether a step is for an account to take.
-func entitled(who uint64, step market.BizStep, v *parcel) bool {
+// entitled reports whether an account may record the given step for a parcel.
+func entitled(acct uint64, step market.BizStep, v *parcel) bool {
 	switch {
 	case v == nil:
 		return step == market.Commissioning
 	case step == market.Shipping:
-		return who == v.custodian
+		return acct == v.custodian
 	case step == market.SensorReporting:
-		return who == v.custodian || who == v.sensor
+		return acct == v.custodian || acct == v.sensor
 	}
-	return step == market.Receiving && who == v.receiver
+	return step == market.Receiving && acct == v.receiver
 }
 
 func (l *Ledger) epcisAnchor(p *market.EpcisAnchor) market.Code {
-	v, who := l.parcels[p.Parent], l.tx.Sender
-	names := p.BizStep == market.Shipping || p.BizStep == market.Commissioning && p.ReadPoint != 0 // an account
+	v, acct := l.parcels[p.Parent], l.tx.Sender
+	// In these cases, ReadPoint names an account.
+	names := p.BizStep == market.Shipping || p.BizStep == market.Commissioning && p.ReadPoint != 0
 	escrow, fee := l.shipments[p.Parent], l.holdCost(hour)
 	switch {
 	case v != nil && slices.ContainsFunc(v.events, func(e event) bool { return e.hash == p.EventHash }):
 		return market.ErrDuplicateEvent
-	case !l.packsFirst(p, v) && (repacks(p, v) || !entitled(who, p.BizStep, v)):
+	case !l.packsFirst(p, v) && (repacks(p, v) || !entitled(acct, p.BizStep, v)):
 		return market.ErrCustody
-	case v == nil && l.binds(escrow) && escrow.terms.Payee != 0 && escrow.terms.Payee != who:
+	case v == nil && l.awaitsDelivery(escrow) && escrow.terms.Payee != 0 && escrow.terms.Payee != acct:
 		return market.ErrCustody
 	case names && l.accounts[p.ReadPoint] == nil:
 		return market.ErrUnknownRecipient
 	case v == nil && l.sender().balance < fee:
 		return market.ErrFunds
-	case p.BizStep == market.Receiving && l.binds(escrow) && who == escrow.buyer && who == escrow.terms.Consignee &&
+	case p.BizStep == market.Receiving && l.awaitsDelivery(escrow) && acct == escrow.buyer && acct == escrow.terms.Consignee &&
 		escrow.unconfirmed(p):
 		return market.ErrTermsChanged
 	}
@@ -108,28 +109,28 @@ func (l *Ledger) epcisAnchor(p *market.EpcisAnchor) market.Code {
 			break
 		}
 		l.sender().balance -= fee
-		l.kitty += fee
-		v = &parcel{id: p.Parent, custodian: who, sensor: p.ReadPoint, contents: contents{p.EpcRoot, p.EpcCount}}
+		l.treasury += fee
+		v = &parcel{id: p.Parent, custodian: acct, sensor: p.ReadPoint, contents: contents{p.EpcRoot, p.EpcCount}}
 		l.parcels[v.id] = v
 	case market.Shipping:
 		v.receiver = p.ReadPoint
 	case market.Receiving:
-		v.custodian, v.receiver = who, 0
+		v.custodian, v.receiver = acct, 0
 	case market.SensorReporting:
 	}
-	v.head = hash("BFTMKT/event/v1", v.id, v.head, who, uint16(p.BizStep), p.Disposition, p.EventHash, p.ReadPoint, p.EventTime, l.now)
+	v.head = hash("BFTMKT/event/v1", v.id, v.head, acct, uint16(p.BizStep), p.Disposition, p.EventHash, p.ReadPoint, p.EventTime, l.now)
 	if len(v.events) == 0 {
-		l.expect(l.retention(), market.ExpireParcel, v.id)
+		l.schedule(l.pruneTime(), market.ExpireParcel, v.id)
 	}
 	v.events = append(v.events, event{p.EventHash, l.now})
 	if s := l.shipments[v.id]; s != nil && s.state == market.ShipmentLocked {
-		l.follow(s, p)
+		l.applyEventToEscrow(s, p)
 	}
 	return market.OK
 }
 
-// follow does with the price of a parcel what an event means for it.
-func (l *Ledger) follow(s *shipment, p *market.EpcisAnchor) {
+// applyEventToEscrow updates or settles a parcel's escrow after an event.
+func (l *Ledger) applyEventToEscrow(s *shipment, p *market.EpcisAnchor) {
 	switch {
 	case l.now >= s.terms.Deadline:
 		l.expireShipment(s)
@@ -147,55 +148,55 @@ func (l *Ledger) follow(s *shipment, p *market.EpcisAnchor) {
 	}
 }
 
-// forgetEvents drops the events of a parcel that are old enough, and waits for the next one to be.
-func (l *Ledger) forgetEvents(v *parcel) {
-	due := func() uint64 { return after(v.events[0].time, l.present(market.TRetain)) }
-	for n := 0; n < eventsGo && len(v.events) > 0 && due() <= l.now; n++ {
+// pruneEvents deletes a parcel's events whose retention period has ended, and schedules the next pruning.
+func (l *Ledger) pruneEvents(v *parcel) {
+	due := func() uint64 { return satAdd(v.events[0].time, l.currentParam(market.TRetain)) }
+	for n := 0; n < eventPruneBatch && len(v.events) > 0 && due() <= l.now; n++ {
 		v.events = v.events[1:]
 	}
 	if len(v.events) > 0 {
-		l.expect(max(due(), after(l.now, 1)), market.ExpireParcel, v.id)
+		l.schedule(max(due(), satAdd(l.now, 1)), market.ExpireParcel, v.id)
 	}
 }
 
 func (l *Ledger) shipmentEscrow(p *market.ShipmentEscrow) market.Code {
 	old, v, deposit := l.shipments[p.Parcel], l.parcels[p.Parcel], l.holdCost(p.Deadline-l.now)
 	switch {
-	case old != nil && (!l.fair() || old.state == market.ShipmentLocked), p.Deadline <= l.now, p.PenaltyBps > full,
-		l.fair() && p.Deadline-l.now > l.present(market.EscrowMS):
+	case old != nil && (!l.hasFairnessRules() || old.state == market.ShipmentLocked), p.Deadline <= l.now, p.PenaltyBps > fullBps,
+		l.hasFairnessRules() && p.Deadline-l.now > l.currentParam(market.EscrowMS):
 		return market.ErrPurchaseOrder
 	case l.accounts[p.Consignee] == nil, p.Payee != 0 && l.accounts[p.Payee] == nil:
 		return market.ErrUnknownRecipient
 	case p.Payee != 0 && v != nil && v.custodian != p.Payee:
 		return market.ErrTermsChanged
-	case l.sender().balance < after(p.Amount, deposit):
+	case l.sender().balance < satAdd(p.Amount, deposit):
 		return market.ErrFunds
-	case l.crowded(l.tx.Sender):
+	case l.atObjectLimit(l.tx.Sender):
 		return market.ErrLimit
 	}
 	if old != nil {
-		l.forget(old.until, market.ExpirePurchaseOrder, p.Parcel)
+		l.unschedule(old.until, market.ExpirePurchaseOrder, p.Parcel)
 	}
 	s := &shipment{
-		buyer: l.tx.Sender, terms: *p, state: market.ShipmentLocked, opened: l.since5(l.applied), deposit: deposit,
+		buyer: l.tx.Sender, terms: *p, state: market.ShipmentLocked, opened: l.zeroBeforeV5(l.applied), deposit: deposit,
 	}
 	if v != nil && v.receiver != 0 {
 		s.shipper = v.custodian
 	}
 	l.sender().balance -= p.Amount + deposit
 	l.shipments[p.Parcel] = s
-	l.expect(p.Deadline, market.ExpirePurchaseOrder, p.Parcel)
+	l.schedule(p.Deadline, market.ExpirePurchaseOrder, p.Parcel)
 	return market.OK
 }
 
-// endShipment gives the buyer back what the shipper has not earned.
+// endShipment ends an escrow, and refunds to the buyer the amount that the shipper has not earned.
 func (l *Ledger) endShipment(s *shipment, state market.ShipmentState, rest uint64) {
-	l.forget(s.terms.Deadline, market.ExpirePurchaseOrder, s.terms.Parcel)
+	l.unschedule(s.terms.Deadline, market.ExpirePurchaseOrder, s.terms.Parcel)
 	refund := min(s.deposit, s.terms.Amount-rest)
 	l.accounts[s.buyer].balance += rest + refund
-	l.kitty += s.deposit - refund
-	s.state, s.until = state, l.retention()
-	l.expect(l.retention(), market.ExpirePurchaseOrder, s.terms.Parcel)
+	l.treasury += s.deposit - refund
+	s.state, s.until = state, l.pruneTime()
+	l.schedule(l.pruneTime(), market.ExpirePurchaseOrder, s.terms.Parcel)
 }
 
 func (l *Ledger) expireShipment(s *shipment) {

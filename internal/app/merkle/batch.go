@@ -19,17 +19,18 @@ const (
 	// A batch is submitted by Advance once it has minBatch changes, and in any case once it has maxBatchBytes.
 	minBatch      = 256
 	maxBatchBytes = 256 << 10
-	// maxJobs bounds the batches that wait for the background.
+	// maxJobs bounds the number of batches that wait to be applied in the background.
 	maxJobs = 32
-	// removed takes the place of a value's length.
+	// removed is the value length that marks a removal in a batch.
 	removed = math.MaxUint32
 )
 
-// backlog holds the changes that may not have reached the nodes. While it has jobs, they own the rest of the Tree.
+// backlog holds the changes that may not have been applied to the nodes yet. While jobs are pending, only they may
+// access the other fields of the Tree.
 type backlog struct {
 	// batch has, for each change, the lengths of table ‖ key and of the value (4 bytes each), followed by both.
 	batch   []byte
-	changes int   // in batch
+	changes int   // number of changes in batch
 	jobs    []job // oldest first
 	large   bool
 	// sinceRoot counts the changes since the last root, and lastInterval those between the last two.

@@ -9,7 +9,7 @@ import (
 
 // Proof shows that a key has a value under a root, or that it has none.
 type Proof struct {
-	Count    uint64 // leaves of the tree
+	Count    uint64 // number of leaves in the tree
 	Siblings []Hash // from the root down
 	// Other reports that the path ends at another key's leaf, whose path and value hash follow. The key is then absent.
 	Other      bool

@@ -30,10 +30,10 @@ type Tree struct {
 	// References: 0 is empty, odd values are leaves, even ones inner nodes; the
 	// upper 31 bits are the index.
 	root     uint32
-	stale    bool // root was changed since hash was made
-	hash     Hash // of what root refers to
+	stale    bool // the tree has changed since hash was computed
+	hash     Hash // hash of the node that root refers to
 	inner    pool[innerNode]
-	hashes   pool[[2]Hash] // of the children of the inner node with the same number
+	hashes   pool[[2]Hash] // child hashes of the inner node with the same index
 	leaves   pool[Leaf]
 	count    uint64
 	loaded   *buckets    // not nil during Load
@@ -45,7 +45,7 @@ type Tree struct {
 // nodes, whose cache misses would cost as much as the hashing, and a lookup reads no hashes.
 type innerNode struct {
 	child [2]uint32
-	stale uint8 // bits of the sides whose hash is out of date
+	stale uint8 // one bit for each child whose hash is out of date
 }
 
 // Leaf is a hashed key with its hashed value.
@@ -78,7 +78,7 @@ func (p *pool[T]) take(v T) uint32 {
 		return i
 	}
 	if p.used == 0 {
-		p.blocks = [][]T{make([]T, 1, 16)} // number 0 is none; small states stay small
+		p.blocks = [][]T{make([]T, 1, 16)} // index 0 is reserved; the first block starts small to save memory
 		p.used = 1
 	}
 	i := p.used
@@ -238,10 +238,10 @@ func (t *Tree) put(path, value Hash) {
 }
 
 func (t *Tree) remove(path Hash) {
-	var way [257]uint32
+	var ancestors [257]uint32
 	ref, depth := t.root, 0
 	for ref != 0 && !isLeaf(ref) {
-		way[depth] = ref
+		ancestors[depth] = ref
 		ref = t.inner.at(ref >> 1).child[bit(&path, depth)]
 		depth++
 	}
@@ -250,20 +250,19 @@ func (t *Tree) remove(path Hash) {
 	}
 	t.leaves.release(ref >> 1)
 	t.count--
-	up := uint32(0) // what takes the place below way[depth-1]
+	up := uint32(0) // the replacement for the child of ancestors[depth-1]
 	for depth > 0 {
 		side := bit(&path, depth-1)
-		sibling := t.inner.at(way[depth-1] >> 1).child[1-side]
+		sibling := t.inner.at(ancestors[depth-1] >> 1).child[1-side]
 		if up == 0 && isLeaf(sibling) {
 			up = sibling // a lone leaf rises to its shallowest unique depth
 		} else if up == 0 || sibling != 0 {
-			// up == 0 cannot meet an empty sibling: that node would have held a
-			// lone leaf, which never stands below an inner node.
-			t.link(way[depth-1], side, up)
+			// If up is 0, the sibling cannot be empty, because an inner node never has a leaf as its only child.
+			t.link(ancestors[depth-1], side, up)
 			t.descend(&path)
 			return
 		}
-		t.dropInner(way[depth-1])
+		t.dropInner(ancestors[depth-1])
 		depth--
 	}
 	t.link(0, 0, up)
@@ -286,7 +285,7 @@ func (t *Tree) Root() Hash {
 	return rootHash(t.count, &t.hash)
 }
 
-// Exchange applies a difference, in which a zero Value removes the leaf, and turns it into its inverse.
+// Exchange applies diff, in which a zero Value removes the leaf. It overwrites diff with the changes that undo it.
 func (t *Tree) Exchange(diff []Leaf) {
 	t.settle()
 	for group := range slices.Chunk(diff, interleave) {

@@ -11,7 +11,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// rootOf is the definition of the root, over a set.
+// rootOf computes the root of a set of leaves directly from the definition.
 func rootOf(leaves map[Hash]Hash) Hash {
 	var tree func(depth int, in map[Hash]Hash) Hash
 	tree = func(depth int, in map[Hash]Hash) Hash {
@@ -32,13 +32,12 @@ func rootOf(leaves map[Hash]Hash) Hash {
 	return sha256.Sum256(append(binary.BigEndian.AppendUint64([]byte{2}, uint64(len(leaves))), h[:]...))
 }
 
-// TestTreeIsItsDefinition: whatever was put, changed and removed in which order, and
-// whenever the root was asked for, it is the root of the set. Proofs hold for what is there
-// and for what is not.
-func TestTreeIsItsDefinition(t *testing.T) {
+// After any sequence of insertions, updates, removals and calls of Root, the root equals the reference root of the same
+// leaves. Prove distinguishes present from absent keys.
+func TestTreeMatchesReferenceRoot(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		tree, set := new(Tree), make(map[Hash]Hash)
-		// Few bits that differ, at the top or further down: all shapes come up.
+		// The paths differ in only a few bits, near the root or deeper, so that all tree shapes occur.
 		at := rapid.SampledFrom([]int{0, 0, 1, 9}).Draw(rt, "byte")
 		path := func() (p Hash) {
 			p[at] = rapid.Byte().Draw(rt, "path")

@@ -29,7 +29,7 @@ const (
 	maxSizeBytes = 3
 )
 
-// Is reports whether op begins like a batch.
+// Is reports whether op has the prefix of a batch.
 func Is(op []byte) bool { return bytes.HasPrefix(op, []byte(prefix)) }
 
 // CanContain reports whether op may be part of a batch.

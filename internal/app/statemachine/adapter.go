@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	// reservedPrefix begins the operations that replicas order for themselves, such as membership changes.
+	// reservedPrefix is the prefix of the replicas' internal operations, such as membership changes.
 	reservedPrefix = "\x00edgebft/"
 	// maxSnapshots bounds the snapshots in memory. A rollback to an evicted snapshot replays from an older one.
 	maxSnapshots = 4
@@ -36,7 +36,7 @@ type entry struct {
 type adapter struct {
 	name       string
 	newMachine func() Machine
-	onError    func(error) // receives the machine's bugs that the replica survives
+	onError    func(error) // reports the machine's non-fatal bugs
 	genesis    protocols.Digest
 
 	rules int // see workloads.Versioned
@@ -46,7 +46,7 @@ type adapter struct {
 	// snapshot. After a rollback both extend beyond version, until a different operation is applied.
 	snapshots []snapshot
 	log       []entry
-	logBytes  int // logged since a snapshot was last taken
+	logBytes  int // bytes logged since the last snapshot
 
 	machine        Machine // nil if it must be rebuilt
 	machineVersion uint64
@@ -157,7 +157,7 @@ func (a *adapter) snapshot() snapshot {
 	defer a.meter.start()()
 	data, err := encode(a.current())
 	a.must(err)
-	// Real replicas have no auditor. Testing ever more rarely names a bug in their logs at little cost.
+	// Real replicas have no auditor. A self-test at exponentially growing intervals logs a bug at little cost.
 	if a.snapshotsTaken++; bits.OnesCount64(a.snapshotsTaken) == 1 {
 		if err := a.selfTest(data); err != nil {
 			a.report(err)

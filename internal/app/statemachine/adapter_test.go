@@ -16,8 +16,8 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// text appends each operation to its state and returns the state. It does all that a machine may do with buffers, and
-// it panics after a partial change on "!".
+// text appends each operation to its state and returns the state. It retains, modifies and reuses buffers, as a machine
+// is allowed to. On the operation "!", it panics after a partial change.
 type text struct {
 	parts  [][]byte
 	result []byte

@@ -34,7 +34,8 @@ func (a *adapter) Audit() error {
 	return a.selfTest(data)
 }
 
-// SelfTestOn makes the adapter test the machine before the next operation whenever due is set, and clear it.
+// SelfTestOn registers a flag. Whenever the flag is set, the adapter clears it and tests the machine before the next
+// operation.
 func (a *adapter) SelfTestOn(due *atomic.Bool) { a.testDue = due }
 
 func (a *adapter) selfTestIfDue() {

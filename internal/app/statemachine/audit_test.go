@@ -17,7 +17,7 @@ type gobTable struct{ table }
 func (m gobTable) Snapshot(w io.Writer) error { return gob.NewEncoder(w).Encode(m.table) }
 func (m gobTable) Restore(r io.Reader) error  { return gob.NewDecoder(r).Decode(&m.table) }
 
-// customTable has another Apply.
+// customTable is a table with a custom Apply function.
 type customTable struct {
 	table
 	apply func(table) []byte

@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// stepper adds its rules, and an offset from outside the state, to a sum.
+// stepper adds its rules version, and an offset from outside its state, to a sum.
 type stepper struct {
 	sum, rules int
 	offset     *int

@@ -13,7 +13,7 @@ const (
 	maxSnapshotShare = 0.1
 	// meterWindow is the shortest period over which that share is measured.
 	meterWindow = 10 * time.Second
-	// warningInterval separates two warnings.
+	// warningInterval is the minimum time between two warnings.
 	warningInterval = time.Hour
 )
 

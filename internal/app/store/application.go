@@ -35,7 +35,8 @@ type application struct {
 	tree    *merkle.Tree
 	undo    undo.Log[replacedCells]
 
-	panicked, skipped []int // parts of the last and of the next operation
+	// panicked lists the parts of the last operation that panicked, and skipped the parts to skip in the next operation.
+	panicked, skipped []int
 
 	recent     recentOperations
 	uncharged  unchargedWrites

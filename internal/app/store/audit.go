@@ -26,7 +26,7 @@ const (
 
 // operation is an executed operation with its outcome.
 type operation struct {
-	version    uint64 // after it
+	version    uint64 // the application's version after the operation
 	rules      int
 	caller     string
 	op, result []byte
@@ -71,7 +71,8 @@ func (a *application) Audit() error {
 	return a.firstError
 }
 
-// SelfTestOn makes the application test itself before the next operation whenever due is set, and clear it.
+// SelfTestOn registers a flag. Whenever the flag is set, the application clears it and tests itself before the next
+// operation.
 func (a *application) SelfTestOn(due *atomic.Bool) { a.testDue = due }
 
 func (a *application) selfTestIfDue() {
@@ -83,8 +84,8 @@ func (a *application) selfTestIfDue() {
 	}
 }
 
-// sampleIfDue counts a root, and tests the latest operations eight times per doubling of that count. Real replicas have
-// no auditor, and testing ever more rarely names a bug in their logs at little cost.
+// sampleIfDue counts the calls of Root, and tests the latest operations eight times per doubling of that count. Real
+// replicas have no auditor, and a self-test at growing intervals logs a bug at little cost.
 func (a *application) sampleIfDue() {
 	if a.rootsTaken++; a.rootsTaken>>bits.TrailingZeros64(a.rootsTaken) < 16 {
 		a.report(a.testLatest(sampleSize))
@@ -110,8 +111,8 @@ func (a *application) testLatest(n int) error {
 	return nil
 }
 
-// repeat tests one operation, and takes view from the state after it to the state before it. The order of the
-// operation's writes may vary as long as the resulting state does not.
+// repeat executes one operation again and compares the outcomes. On entry, view holds the state after the operation; on
+// success, it holds the state before. The order of the writes may vary as long as the resulting state is the same.
 func (a *application) repeat(view *index, o operation) error {
 	after := make(map[string]cell, len(o.replaced)) // a copy of view would make every write clone its path
 	for _, c := range o.replaced {

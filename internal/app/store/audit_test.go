@@ -40,7 +40,7 @@ func TestDivergenceTriggersTheSelfTest(t *testing.T) {
 
 func TestRootsRepeatABoundedSample(t *testing.T) {
 	var calls, tests int
-	a := over(func(*Tx, []byte) []byte { calls++; return nil })
+	a := newTestStore(func(*Tx, []byte) []byte { calls++; return nil })
 	for range 256 {
 		for range 128 {
 			do(a, "")

@@ -39,7 +39,7 @@ func fill(a *application, keys []int) {
 func BenchmarkStore(b *testing.B) {
 	for _, n := range []int{10_000, 1_000_000} {
 		b.Run(fmt.Sprint("keys=", n), func(b *testing.B) {
-			a, r := over(putValue), rand.New(rand.NewPCG(1, 0))
+			a, r := newTestStore(putValue), rand.New(rand.NewPCG(1, 0))
 			fill(a, r.Perm(n))
 			write := func() {
 				for range 128 {
@@ -78,7 +78,7 @@ func BenchmarkMemory(b *testing.B) {
 		b.Run(fmt.Sprint("keys=", n), func(b *testing.B) {
 			r := rand.New(rand.NewPCG(1, 0))
 			for b.Loop() {
-				before, a := liveHeap(), over(putValue)
+				before, a := liveHeap(), newTestStore(putValue)
 				report := func(unit string) { b.ReportMetric((liveHeap()-before)/float64(n), unit) }
 				fill(a, r.Perm(n))
 				report("B/inserted-key")

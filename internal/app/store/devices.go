@@ -45,7 +45,7 @@ func (a *application) session(key device.Key) (device.Session, bool) {
 	return device.DecodeSession(a.devices.get(string(key[:])).bytes())
 }
 
-// admit makes the checks that cost less than a signature.
+// admit runs the checks that are cheaper than verifying the signature.
 func (a *application) admit(r *device.Request) (s device.Session, refusal device.Status) {
 	if r == nil || statemachine.IsReserved(r.Op) {
 		return s, device.Malformed
@@ -101,7 +101,7 @@ func (e *execution) executeChange(c *device.Change) device.Status {
 	for _, entry := range c.Entries {
 		s, known := e.session(entry.Key)
 		switch {
-		case entry.Name == "" && !s.Revoked: // also an unknown key, whose enrolment may be ordered later
+		case entry.Name == "" && !s.Revoked: // an unknown key is revoked too, because its enrolment may be ordered later
 			s.Revoked = true
 		case !known:
 			s.Name = entry.Name

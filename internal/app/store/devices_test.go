@@ -34,8 +34,8 @@ func fakeVerify(c protocols.SigCheck) bool {
 	return fakeSignature(c.Key, c.Message) == [ed25519.SignatureSize]byte(c.Signature)
 }
 
-// newTally returns a store that appends each operation to its caller's value. An operation that is a number returns so
-// many bytes, and "!" panics.
+// newTally returns a store that appends each operation to its caller's value. An operation that is a number n returns n
+// bytes, and "!" panics.
 func newTally() *application {
 	a := newApplication(func(tx *Tx, op []byte) []byte {
 		if tx.Put(tx.Caller(), append(tx.Get(tx.Caller()), op...)); string(op) == "!" {

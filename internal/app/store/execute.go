@@ -44,7 +44,7 @@ func (e *execution) execute(op []byte) []byte {
 	case bytes.HasPrefix(op, []byte(keyproof.Operation)):
 		value, proof := e.Prove(string(op[len(keyproof.Operation):]))
 		return statemachine.Bounded(keyproof.EncodeResult(e.Version()+1, value, proof))
-	case e.authority == nil: // earlier releases may be members
+	case e.authority == nil: // some replicas may run a release without devices and batches
 	case opbatch.Is(op):
 		return e.executeBatch(opbatch.Decode(op))
 	case device.IsRequest(op):

@@ -23,7 +23,7 @@ const (
 type index struct {
 	// pages maps a lower bound to the records from that key up to the next bound. No page is empty.
 	pages btree.Map[string, string]
-	size  int64 // of all pages
+	size  int64 // total size of all pages, in bytes
 }
 
 func appendRecord[K, V string | []byte](b []byte, key K, value V) []byte {

@@ -15,7 +15,7 @@ import (
 )
 
 func TestOrderedProofFormat(t *testing.T) {
-	a := over(script)
+	a := newTestStore(script)
 	do(a, "put k vv")
 	result := do(a, "\x00edgebft/proof k")
 	_, p := a.Prove("k")
@@ -30,10 +30,10 @@ func TestOrderedProofFormat(t *testing.T) {
 
 func TestStoredValueCannotPoseAsAWrappedStore(t *testing.T) {
 	const one = "\x00\x00\x00\x00\x00\x00\x00\x01"
-	other := over(script)
+	other := newTestStore(script)
 	do(other, "put balance 100")
 	value, p := other.Prove("balance")
-	a := over(func(tx *Tx, op []byte) []byte { tx.Put("k", op); return nil })
+	a := newTestStore(func(tx *Tx, op []byte) []byte { tx.Put("k", op); return nil })
 	do(a, magic+one+string(p.TreeRoot))
 	path := merkle.Path(keyproof.Table, []byte("k"))
 	p.StoreVersion, p.Wrappers = 1, [][]byte{append([]byte{0}, path[:]...), []byte("\x02" + one), []byte(magic + one)}
@@ -41,7 +41,7 @@ func TestStoredValueCannotPoseAsAWrappedStore(t *testing.T) {
 }
 
 func FuzzOrderedProof(f *testing.F) {
-	a := over(script)
+	a := newTestStore(script)
 	do(a, "put a 1;put b")
 	f.Add([]byte(do(a, keyproof.Operation+"a")))
 	f.Add([]byte("{}\n"))

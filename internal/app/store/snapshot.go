@@ -89,7 +89,7 @@ func readTable(r io.Reader, table byte, x *indexBuilder, tree *merkle.Tree) erro
 		return fmt.Errorf("the header of table %d: %w", table, err)
 	}
 	size := int64(min(binary.BigEndian.Uint64(number[:]), math.MaxInt64))
-	if size == 0 && table == keyproof.DeviceTable { // a state has one encoding
+	if size == 0 && table == keyproof.DeviceTable { // keeps the encoding of a state unique
 		return errors.New("the table of devices is empty")
 	}
 	r = bufio.NewReaderSize(io.LimitReader(r, size), int(min(size, bufferSize)))

@@ -46,7 +46,7 @@ func script(tx *Tx, op []byte) (result []byte) {
 	return result
 }
 
-func over(f Func) *application { return newApplication(f, f, func(error) {}) }
+func newTestStore(f Func) *application { return newApplication(f, f, func(error) {}) }
 
 func do(a *application, op string) string { return string(a.Apply([]byte(op), nil)) }
 
@@ -87,7 +87,7 @@ func (m model) step(r *rand.Rand, randomKey func() string) (command, result stri
 
 // check compares a with a store that receives the model's pairs in one operation, and tests the proof of one key.
 func (m model) check(t *testing.T, a *application, key string) {
-	fresh := over(func(tx *Tx, _ []byte) []byte {
+	fresh := newTestStore(func(tx *Tx, _ []byte) []byte {
 		for k, v := range m {
 			tx.Put(k, []byte(v))
 		}
@@ -120,7 +120,7 @@ func TestStoreMatchesMap(t *testing.T) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			r := rand.New(rand.NewPCG(seed, 0))
 			randomKey := func() string { return strings.TrimLeft(fmt.Sprint(r.IntN(2<<seed)), "0") }
-			a, versions, released := over(script), []model{{}}, 0
+			a, versions, released := newTestStore(script), []model{{}}, 0
 			for range 500 {
 				last := len(versions) - 1
 				earlier := max(released, last-r.IntN(8))
@@ -171,7 +171,7 @@ func TestLimits(t *testing.T) {
 		return script(tx, op)
 	}
 	require.Contains(t, statemachine.LimitResult, fmt.Sprint(MaxKey, " bytes or a value exceeds ", MaxValue))
-	for _, a := range []*application{over(script), over(recovering)} {
+	for _, a := range []*application{newTestStore(script), newTestStore(recovering)} {
 		for _, pair := range []string{key + "k v", "k v" + value} {
 			require.Equal(t, statemachine.LimitResult, do(a, "put a 1;put "+pair))
 			model{}.check(t, a, key+"k")
@@ -185,7 +185,7 @@ func TestLimits(t *testing.T) {
 
 func TestStoreChangesOnlyThroughItsOperation(t *testing.T) {
 	var retained *Tx
-	a := over(func(tx *Tx, op []byte) []byte {
+	a := newTestStore(func(tx *Tx, op []byte) []byte {
 		retained = tx
 		tx.Put("k", op)
 		clear(op)
@@ -234,7 +234,7 @@ func TestAuditNamesBugs(t *testing.T) {
 }
 
 func TestAuditAcceptsUnorderedWritesAndChangedRules(t *testing.T) {
-	a := over(func(tx *Tx, _ []byte) []byte {
+	a := newTestStore(func(tx *Tx, _ []byte) []byte {
 		for key := range (model{"a": "", "b": "", "c": ""}) {
 			tx.Put(key, fmt.Append(nil, tx.Rules()))
 		}
@@ -252,7 +252,7 @@ func TestAuditAcceptsUnorderedWritesAndChangedRules(t *testing.T) {
 func TestFormats(t *testing.T) {
 	const one = "\x00\x00\x00\x00\x00\x00\x00\x01"
 	h := func(s string) string { sum := sha256.Sum256([]byte(s)); return string(sum[:]) }
-	a := over(script)
+	a := newTestStore(script)
 	do(a, "put k vv")
 	require.Equal(t, "edgebft store 1\n"+one+one[:7]+"\x09\x00\x01\x00\x00\x00\x02kvv", string(snapshotOf(t, a)))
 	root := h("edgebft store 1\n" + one + h("\x02"+one+h("\x00"+h("\x00k")+h("vv"))))
@@ -261,7 +261,7 @@ func TestFormats(t *testing.T) {
 
 // Only the original snapshot has the original root, and every accepted snapshot is canonical.
 func FuzzRestore(f *testing.F) {
-	original := over(script)
+	original := newTestStore(script)
 	do(original, "put a 1;put b;put c 3")
 	valid, root := snapshotOf(f, original), original.Root()
 	f.Add(valid)
@@ -270,7 +270,7 @@ func FuzzRestore(f *testing.F) {
 		f.Add(slices.Concat(valid[:i], []byte{valid[i] + 1}, valid[i+1:]))
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
-		if a, r := over(script), bytes.NewReader(data); a.Restore(r) == nil {
+		if a, r := newTestStore(script), bytes.NewReader(data); a.Restore(r) == nil {
 			data = data[:len(data)-r.Len()]
 			require.Equal(t, data, snapshotOf(t, a))
 			require.Equal(t, bytes.Equal(data, valid), a.Root() == root)
@@ -280,7 +280,7 @@ func FuzzRestore(f *testing.F) {
 
 // No proof supports a false claim.
 func FuzzProof(f *testing.F) {
-	a := over(script)
+	a := newTestStore(script)
 	do(a, "put a 1;put b;put c 3")
 	root := a.Root()
 	for key := range strings.SplitSeq("abcdefgh", "") {

@@ -2,36 +2,38 @@
 
 package undo
 
-// Inner is the application inside another one, as far as its history goes.
+// Inner is the versioning interface of a wrapped application.
 type Inner interface {
 	Version() uint64
 	Rollback(v uint64) error
 	Release(v uint64)
 }
 
-// Around is the history of an application around another one. Each operation of the outer one is any number of operations of the
-// inner one, none included, and goes back together with them. The zero value is genesis.
+// Around is the undo log of an application that wraps another application. Each outer operation causes zero or more
+// inner operations, which are rolled back with it. The zero value is the log at genesis.
 type Around[T any] struct{ log Log[outer[T]] }
 
 type outer[T any] struct {
-	inside uint64 // version of the inner application before
+	inside uint64 // version of the inner application before the operation
 	entry  T
 }
 
 // Version is the number of operations of the outer application.
 func (a *Around[T]) Version() uint64 { return a.log.Version() }
 
-// Apply counts an operation of the outer application, which entry takes back. inside is the version that the inner
-// one had before.
+// Apply records an outer operation with the entry that undoes it. inside is the inner application's version before the
+// operation.
 func (a *Around[T]) Apply(inside uint64, entry T) { a.log.Apply(outer[T]{inside, entry}) }
 
-// Next returns the entry of the operation after version v; false if it is released or not applied yet.
+// Next returns the entry of the operation after version v. ok is false if that operation is released or not yet
+// applied.
 func (a *Around[T]) Next(v uint64) (entry T, ok bool) {
 	o, ok := a.log.Next(v)
 	return o.entry, ok
 }
 
-// Rollback goes back to version v of the outer application, and calls undo for each operation that is taken back, the latest first.
+// Rollback rolls both applications back to version v of the outer application. It calls undo for each reverted
+// operation, latest first.
 func (a *Around[T]) Rollback(v uint64, in Inner, undo func(entry T)) error {
 	inside := in.Version()
 	if err := a.log.Rollback(v, func(o outer[T]) {
@@ -43,7 +45,7 @@ func (a *Around[T]) Rollback(v uint64, in Inner, undo func(entry T)) error {
 	return in.Rollback(inside)
 }
 
-// Release gives up going back to versions before v of the outer application.
+// Release discards the history before version v of the outer application.
 func (a *Around[T]) Release(v uint64, in Inner) {
 	if v >= a.Version() {
 		in.Release(in.Version())
@@ -53,5 +55,5 @@ func (a *Around[T]) Release(v uint64, in Inner) {
 	a.log.Release(v)
 }
 
-// Reset makes the history that of a restored state, which has no way back.
+// Reset discards the history and sets the version, after a state was restored.
 func (a *Around[T]) Reset(version uint64) { a.log.Reset(version) }

@@ -10,11 +10,11 @@ import "fmt"
 // slack is how many released entries are kept before they are dropped in bulk.
 const slack = 1024
 
-// Log is the version of an application with its history. The zero value is genesis.
+// Log holds an application's version and undo history. The zero value is the log at genesis.
 type Log[T any] struct {
 	version uint64
-	// entries[i] takes back what led to version version-len(entries)+i+1; the first
-	// released of them are of no use any more.
+	// entries[i] undoes the operation that produced version version-len(entries)+i+1. entries[:released] are no longer
+	// needed.
 	entries  []T
 	released int
 }
@@ -22,14 +22,14 @@ type Log[T any] struct {
 // Version is the number of operations applied.
 func (l *Log[T]) Version() uint64 { return l.version }
 
-// Apply counts an operation, which entry takes back.
+// Apply records an operation with the entry that undoes it.
 func (l *Log[T]) Apply(entry T) {
 	l.version++
 	l.entries = append(l.entries, entry)
 }
 
-// Next returns the entry of the operation after version v; false if it is released or not
-// applied yet.
+// Next returns the entry of the operation after version v. ok is false if that operation is released or not yet
+// applied.
 func (l *Log[T]) Next(v uint64) (entry T, ok bool) {
 	if v < l.floor() || v >= l.version {
 		return entry, false
@@ -37,8 +37,8 @@ func (l *Log[T]) Next(v uint64) (entry T, ok bool) {
 	return l.entries[uint64(len(l.entries))-(l.version-v)], true
 }
 
-// Rollback goes back to version v, which is not released, and calls undo for each
-// operation that is taken back, the latest first.
+// Rollback rolls back to version v, which must not be released. It calls undo for each reverted operation, latest
+// first.
 func (l *Log[T]) Rollback(v uint64, undo func(entry T)) error {
 	if floor := l.floor(); v < floor || v > l.version {
 		return fmt.Errorf("rollback to version %d; allowed is %d to %d", v, floor, l.version)
@@ -46,18 +46,18 @@ func (l *Log[T]) Rollback(v uint64, undo func(entry T)) error {
 	for l.version > v {
 		n := len(l.entries) - 1
 		undo(l.entries[n])
-		clear(l.entries[n:]) // what it holds may be large
+		clear(l.entries[n:]) // the entry may reference a lot of memory
 		l.entries = l.entries[:n]
 		l.version--
 	}
 	return nil
 }
 
-// floor is the earliest version that can be reached.
+// floor returns the earliest version that Rollback can reach.
 func (l *Log[T]) floor() uint64 { return l.version - uint64(len(l.entries)-l.released) }
 
-// Release gives up going back to versions before v. Memory is given back once at
-// least half of the entries, and no fewer than slack, are released.
+// Release discards the history before version v. The log is compacted once the released entries number at least slack
+// and make up half of the log.
 func (l *Log[T]) Release(v uint64) {
 	if v = min(v, l.version); v <= l.floor() {
 		return
@@ -74,7 +74,7 @@ func (l *Log[T]) Release(v uint64) {
 	}
 }
 
-// Reset makes the log that of a restored state, which has no way back.
+// Reset discards the history and sets the version, after a state was restored.
 func (l *Log[T]) Reset(version uint64) {
 	clear(l.entries)
 	l.version, l.entries, l.released = version, l.entries[:0], 0

@@ -9,12 +9,12 @@ import (
 	"pgregory.net/rapid"
 )
 
-// Against a model that keeps every state: what can be reached is reached, what is
-// released is refused, and what is kept stays in proportion to what can be reached.
+// The log is compared with a model that keeps every state. A rollback restores any unreleased version and rejects
+// released versions, and the log's size stays proportional to the unreleased history.
 func TestLog(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var l Log[int]
-		state, states, base, floor := 0, []int{0}, uint64(0), uint64(0) // states[i] is that of version base+i
+		state, states, base, floor := 0, []int{0}, uint64(0), uint64(0) // states[i] is the state at version base+i
 		for range rapid.IntRange(1, 200).Draw(t, "steps") {
 			now := base + uint64(len(states)-1)
 			switch rapid.IntRange(0, 5).Draw(t, "what") {
@@ -55,7 +55,7 @@ func TestLog(t *testing.T) {
 	})
 }
 
-func TestMemoryIsBoundedByWhatIsUnreleased(t *testing.T) {
+func TestMemoryIsBoundedByUnreleasedEntries(t *testing.T) {
 	var l Log[[2]uint64]
 	for i := range uint64(200_000) {
 		l.Apply([2]uint64{})

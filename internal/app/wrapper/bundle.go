@@ -7,7 +7,7 @@ import (
 	"github.com/edgebft/edgebft/internal/app/opbatch"
 )
 
-// isBundle includes the batches of an HTTP gateway, which have the same limits.
+// isBundle reports whether op is a marketplace bundle or an HTTP gateway's batch, which has the same limits.
 func isBundle(op []byte) bool { return bundle.Is(op) || opbatch.Is(op) }
 
 // BundleSize returns the length of a bundle as it is sent and stored, and 0 for any other operation. A limit that

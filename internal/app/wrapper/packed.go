@@ -10,7 +10,7 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// PackedDomain begins a device gateway's packed operation. The size of the plain form follows as a u32.
+// PackedDomain is the prefix of a device gateway's packed operation. The unpacked size follows as a u32.
 const PackedDomain = GatewayDomain + "\xff"
 
 // maxExpansion exceeds the ratio of the plain to the packed size of any operation.

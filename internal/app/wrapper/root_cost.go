@@ -4,8 +4,8 @@ package wrapper
 
 import "github.com/edgebft/edgebft/protocols"
 
-// ChargeRoot charges the hashing for a root of app, if the application inside its wrappers and observers has a method
-// of this name. It is separate from Root, so that the roots that observers take cost no simulated time.
+// ChargeRoot charges the simulated cost of computing app's root, if the innermost application has a ChargeRoot method.
+// It is separate from Root, so that observers can compute roots without using simulated time.
 func ChargeRoot(app protocols.Application, a protocols.Auth) {
 	switch app := app.(type) {
 	case interface{ ChargeRoot(protocols.Auth) }:

@@ -5,7 +5,7 @@
 //   - [Interval] spaces the retransmissions of a request.
 //   - [Timeout] is how long a replica waits for its leader.
 //   - [Pacer] keeps a leader's batches small enough for its uplink.
-//   - [Timer] pauses work that has failed, and [Repeats] the peers that repeat an exchange without progress.
+//   - [Timer] pauses work that has failed. [Repeats] throttles peers that repeat an exchange without progress.
 //
 // None of them affects safety: they only decide when a node acts, and every wait has an upper bound.
 package backoff
@@ -24,7 +24,7 @@ func Jitter(r *rand.Rand, d time.Duration) time.Duration {
 	return d - time.Duration(r.Int64N(int64(d/4)))
 }
 
-// Doubled returns d doubled so many times, but at most limit. A d above the limit stays as it is.
+// Doubled doubles d the given number of times, up to limit. If d already exceeds limit, it is returned unchanged.
 func Doubled(d time.Duration, times uint, limit time.Duration) time.Duration {
 	for ; times > 0 && d < limit; times-- {
 		d = min(2*d, limit)
@@ -45,5 +45,5 @@ func (i *Interval) Next(r *rand.Rand, base, limit time.Duration) time.Duration {
 	return max(Jitter(r, d), base)
 }
 
-// Reset starts again from the base, after progress.
+// Reset returns to the base interval. Call it after progress.
 func (i *Interval) Reset() { i.tries = 0 }

@@ -97,7 +97,7 @@ func TestPacerFollowsTheLinkAndIgnoresFaultyPeers(t *testing.T) {
 // Other traffic fills the queue while the leader has proposed little, so the first estimate is 1 kB/s.
 func TestPacerRaisesAnEstimateThatTheLinkExceeds(t *testing.T) {
 	for name, c := range map[string]struct {
-		interval time.Duration // between batches of the permitted size
+		interval time.Duration // time between batches of the permitted size
 		want     int
 	}{
 		"the link is fast":         {10 * time.Millisecond, 64_000},

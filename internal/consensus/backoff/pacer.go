@@ -9,16 +9,16 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Pacer limits the batches of a leader whose uplink is the bottleneck. One large batch would occupy a thin link for
-// longer than the other replicas wait for progress; several small ones take as long together, but each is progress. It
-// has no effect while the link keeps up. The zero value is ready for use.
+// Pacer limits the batch size of a leader whose uplink is the bottleneck. One large batch would occupy a slow link for
+// longer than the other replicas wait for progress. Several small batches take as long in total, but each counts as
+// progress. A Pacer has no effect while the link keeps up. The zero value is ready for use.
 type Pacer struct {
-	sent  [16]proposal // a ring
+	sent  [16]proposal // ring buffer of recent proposals
 	count uint
-	// rate is the estimate of the link, as so many bytes of proposals in so much time, and when it was made.
-	bytes    int
-	per      time.Duration
-	measured protocols.Time
+	// The estimated link rate is bytes/per, counting only proposals. measuredAt is the time of the estimate.
+	bytes      int
+	per        time.Duration
+	measuredAt protocols.Time
 	// previous and current hold the start and the proposed bytes of the last two intervals without congestion.
 	previous, current proposal
 }
@@ -28,26 +28,26 @@ type proposal struct {
 	bytes int
 }
 
-// FirstBatch is the bytes that a batch of a new leader should have until its first decision. It starts with a backlog
-// and no estimate of its link, and the link may be why its predecessor failed.
+// FirstBatch is the batch size in bytes for a new leader until its first decision. A new leader starts with a backlog
+// and no estimate of its link rate, and a slow link may be why its predecessor failed.
 const FirstBatch = 16 << 10
 
-// estimateLife is for how many timeouts an estimate of the link's rate is used after the queue has drained.
-const estimateLife = 8
+// estimateLifetime is how long a rate estimate stays valid after the queue has drained, in multiples of the timeout.
+const estimateLifetime = 8
 
-// Sent notes a proposal of so many bytes.
+// Sent records a proposal of the given size.
 func (p *Pacer) Sent(now protocols.Time, bytes int) {
 	p.sent[p.count%uint(len(p.sent))] = proposal{now, bytes}
 	p.count++
 	p.current.bytes += bytes
 }
 
-// Limit returns the bytes that the next batch may have, at most limit: what the link carries in a quarter of the
-// timeout. A batch holds one request in any case. The f slowest peers are ignored, since they may be faulty.
+// Limit returns the maximum size of the next batch: the bytes that the link carries in a quarter of the timeout, but at
+// most limit. A batch may always hold one request. The f slowest peers are ignored, since they may be faulty.
 func (p *Pacer) Limit(env protocols.Env, peers protocols.Group, f int, timeout time.Duration, limit int) int {
 	now := env.Now()
 	if delay := Congestion(env, peers, f, timeout/8); delay > 0 {
-		// By Little's law the link carries about as much in the time that a message waits as is queued.
+		// By Little's law, the link rate is about the queued bytes divided by the queue delay.
 		queued := 0
 		for _, x := range p.sent[:min(p.count, uint(len(p.sent)))] {
 			if now.Sub(x.at) <= delay {
@@ -55,7 +55,7 @@ func (p *Pacer) Limit(env protocols.Env, peers protocols.Group, f int, timeout t
 			}
 		}
 		if queued > 0 {
-			p.bytes, p.per, p.measured = queued, delay, now
+			p.bytes, p.per, p.measuredAt = queued, delay, now
 		}
 		p.previous, p.current = proposal{}, proposal{at: now}
 	} else if now.Sub(p.current.at) >= timeout/8 {
@@ -67,13 +67,13 @@ func (p *Pacer) Limit(env protocols.Env, peers protocols.Group, f int, timeout t
 		}
 		p.previous, p.current = p.current, proposal{at: now}
 	}
-	if p.per == 0 || now.Sub(p.measured)/estimateLife > timeout {
+	if p.per == 0 || now.Sub(p.measuredAt)/estimateLifetime > timeout {
 		return limit
 	}
 	return int(min(bytesIn(timeout/4, p.bytes, p.per), int64(limit)))
 }
 
-// bytesIn returns how many bytes a link carries in the time d, at the rate of bytes per the time per.
+// bytesIn returns how many bytes a link with the rate bytes/per carries in the time d.
 func bytesIn(d time.Duration, bytes int, per time.Duration) int64 {
 	permille := int64(d / max(per/1000, 1))
 	return int64(bytes) * min(permille, 1<<20) / 1000

@@ -28,9 +28,9 @@ const (
 
 	minRepeatPause = time.Second
 	maxRepeatPause = time.Minute
-	// repeatLife is the idle time after which a peer starts afresh.
-	repeatLife = 20 * time.Minute
-	maxPeers   = 4096
+	// repeatIdleTimeout is the idle time after which a peer's count is reset.
+	repeatIdleTimeout = 20 * time.Minute
+	maxPeers          = 4096
 )
 
 // Repeats limits how often each peer can repeat an exchange without progress. The zero value is ready to use.
@@ -41,7 +41,7 @@ type repeat struct {
 	progress uint64
 	count    int
 	last     time.Duration
-	refused  bool // during the current pause
+	refused  bool // an exchange was refused during the current pause
 }
 
 // Allow reports whether an exchange may take place, and counts it. A higher progress than before resets the peer's
@@ -54,7 +54,7 @@ func (r *Repeats[Peer]) Allow(now time.Duration, peer Peer, progress uint64) (ok
 	if r.peers == nil || !known && len(r.peers) >= maxPeers {
 		r.peers = make(map[Peer]repeat)
 	}
-	if progress > p.progress || now-p.last > repeatLife {
+	if progress > p.progress || now-p.last > repeatIdleTimeout {
 		p = repeat{progress: progress}
 	}
 	if ok = p.Ready(now); ok {

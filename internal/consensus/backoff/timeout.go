@@ -12,8 +12,8 @@ import (
 const (
 	// margin is the ratio of the timeout to the measured wait for progress.
 	margin = 4
-	// ceilingLife is after how many of its own lengths the ceiling is halved.
-	ceilingLife = 32
+	// ceilingHalfLife is the time after which the ceiling is halved, in multiples of the ceiling.
+	ceilingHalfLife = 32
 )
 
 // Timeout is how long a replica waits for progress before it suspects the leader.
@@ -25,7 +25,7 @@ const (
 type Timeout struct {
 	Base, Max time.Duration
 
-	failed  uint // leaders since the last progress
+	failed  uint // number of leaders that failed since the last progress
 	ceiling time.Duration
 	raised  protocols.Time // when the ceiling last changed
 	waits   [32]wait
@@ -44,7 +44,7 @@ func (t *Timeout) Get() time.Duration {
 	return Doubled(max(t.Base, min(margin*t.usual, t.ceiling)), t.failed, t.Max)
 }
 
-// AtLeast returns the current timeout on a network that needs floor instead of Base.
+// AtLeast is like Get, but uses floor as the base timeout if that gives a longer result.
 func (t *Timeout) AtLeast(floor time.Duration) time.Duration {
 	return max(t.Get(), Doubled(floor, t.failed, t.Max))
 }
@@ -57,9 +57,9 @@ func (t *Timeout) Usual() time.Duration { return t.usual }
 // Failures returns the number of leaders that failed since the last progress.
 func (t *Timeout) Failures() uint { return t.failed }
 
-// Fail notes that a leader is replaced, and doubles the timeout.
+// Fail records a leader change, and doubles the timeout.
 func (t *Timeout) Fail(now protocols.Time) {
-	t.note(wait{t.Get(), true})
+	t.record(wait{t.Get(), true})
 	t.failed = min(t.failed+1, 32)
 	t.ceiling, t.raised = max(t.ceiling, t.Get()), now
 }
@@ -70,10 +70,10 @@ func (t *Timeout) Raise(now protocols.Time, d time.Duration) {
 	t.ceiling, t.raised = max(t.ceiling, min(d, t.Max)), now
 }
 
-// Progress notes a decision for which the replica has waited so long under the current leader.
+// Progress records a decision, and how long the replica waited for it under the current leader.
 func (t *Timeout) Progress(now protocols.Time, waited time.Duration) {
 	t.failed = 0
-	t.note(wait{took: min(waited, t.Max)})
+	t.record(wait{took: min(waited, t.Max)})
 	slow := slices.ContainsFunc(t.waits[:], func(w wait) bool { return !w.expired && w.took >= t.Base/8 })
 	var first, second time.Duration
 	for _, w := range t.waits {
@@ -82,13 +82,13 @@ func (t *Timeout) Progress(now protocols.Time, waited time.Duration) {
 		}
 	}
 	t.usual = max(t.waits[t.last].took, second)
-	for t.ceiling > t.Base && now.Sub(t.raised)/ceilingLife >= t.ceiling {
-		t.raised = t.raised.Add(ceilingLife * t.ceiling)
+	for t.ceiling > t.Base && now.Sub(t.raised)/ceilingHalfLife >= t.ceiling {
+		t.raised = t.raised.Add(ceilingHalfLife * t.ceiling)
 		t.ceiling /= 2
 	}
 }
 
-func (t *Timeout) note(w wait) {
+func (t *Timeout) record(w wait) {
 	t.last = (t.last + 1) % len(t.waits)
 	t.waits[t.last] = w
 }

@@ -49,14 +49,14 @@ const (
 	maxAccounts    = 4096
 )
 
-// Item identifies the content of an answer. The caller must derive it from what it sends, not from the question, so that
-// a peer cannot get the same bytes under many names.
+// Item identifies the content of an answer. The caller must derive it from the answer, not from the request, so that a
+// peer cannot get the same bytes under many identifiers.
 type Item struct {
 	Tag  protocols.Tag
 	A, B uint64
 }
 
-// Of returns the item of a body with a digest.
+// Of returns the Item for content that is identified by its digest.
 func Of(tag protocols.Tag, d protocols.Digest) Item {
 	return Item{tag, binary.BigEndian.Uint64(d[:]), binary.BigEndian.Uint64(d[8:])}
 }
@@ -65,17 +65,17 @@ func Of(tag protocols.Tag, d protocols.Digest) Item {
 type Budget struct {
 	env      protocols.Env
 	period   time.Duration
-	divisor  int64 // of the ordered bytes
+	divisor  int64 // each replica earns the ordered bytes divided by this number
 	ordered  int64
-	idleAt   protocols.Time // from when the replica counts as idle, unless it orders more
+	idleAt   protocols.Time // time at which the replica becomes idle, unless it orders more requests
 	maxState int64          // the largest state that was requested
 	accounts map[protocols.NodeID]*account
 }
 
 type account struct {
 	credit   int64
-	drawn    int64 // from the reserve for states
-	repaired int64 // from the reserve for repairs
+	drawn    int64 // bytes drawn from the reserve for state transfers
+	repaired int64 // bytes drawn from the reserve for repairs
 	small    int   // bytes of small messages in this period
 	refusals int64
 	items    map[Item]copies
@@ -83,18 +83,18 @@ type account struct {
 	earned              int64 // Budget.ordered/divisor at the last refill
 	periodAt, reliefAt  protocols.Time
 	sentAt, refusedAt   protocols.Time
-	queued              int  // bytes of answers since the queue was last seen without any
+	queued              int  // bytes of answers sent since the send queue last held no answer
 	backlog, backlogSet bool // whether earlier answers were queued at checkedAt
 	checkedAt           protocols.Time
 }
 
-// copies counts how often an item was sent: in total, and since a time.
+// copies counts how often an item was sent, in total and recently.
 type copies struct {
 	total, recent int32
 	since         protocols.Time
 }
 
-// New returns the budget of a lane of one of n replicas.
+// New returns the budget for one lane of a replica, in a cluster of n replicas.
 func New(env protocols.Env, n int, period time.Duration) *Budget {
 	return &Budget{env: env, period: max(period, 1), divisor: 4 * int64(n), accounts: make(map[protocols.NodeID]*account)}
 }
@@ -187,8 +187,8 @@ func (b *Budget) allow(to protocols.NodeID, item Item, size int, free int32, bou
 	return true
 }
 
-// AllowState reports whether StateChunks chunks, from first on, of the state at a slot may be sent to a peer now, and if
-// so charges them. size is that of the whole state.
+// AllowState reports whether up to StateChunks chunks of a slot's state, starting at chunk first, may be sent to a peer
+// now. If so, it charges them. size is the size of the whole state.
 func (b *Budget) AllowState(to protocols.NodeID, slot uint64, first uint32, size int64) bool {
 	b.maxState = max(b.maxState, size)
 	a, item := b.account(to), Item{A: slot, B: uint64(first)}
@@ -209,10 +209,10 @@ func (b *Budget) AllowState(to protocols.NodeID, slot uint64, first uint32, size
 	return true
 }
 
-// Refused counts a question that the caller has refused by a limit of its own.
+// Refused counts a request that the caller has refused because of its own limit.
 func (b *Budget) Refused(peer protocols.NodeID) { b.refuse(b.account(peer)) }
 
-// refuse counts one refusal for each question, however many items it asks for, and returns false.
+// refuse counts one refusal per request, however many items the request asks for, and returns false.
 func (b *Budget) refuse(a *account) bool {
 	if now := b.env.Now(); a.refusals == 0 || a.refusedAt != now {
 		a.refusals, a.refusedAt = min(a.refusals+1, 2*floodRefusals), now
@@ -234,7 +234,7 @@ func (b *Budget) congested(to protocols.NodeID, a *account, c copies) bool {
 	return a.backlog && (c.total > 0 || a.queued >= maxQueued)
 }
 
-// account returns the account of a peer, with everything that it has earned so far.
+// account returns a peer's account, after refilling its credit and reserves.
 func (b *Budget) account(peer protocols.NodeID) *account {
 	now, earned := b.env.Now(), b.ordered/b.divisor
 	a := b.accounts[peer]

@@ -89,7 +89,7 @@ func TestFloodPaysForFirstCopiesUntilItStops(t *testing.T) {
 	}
 	require.False(t, b.Allow(1, item(1), mib))
 	require.False(t, b.AllowState(1, 1, 0, 100))
-	for range floodRefusals { // as a correct replica retries
+	for range floodRefusals { // retry at the rate of a correct replica
 		h.pass(period)
 		b.Refused(1)
 	}

@@ -35,5 +35,5 @@
 // # Memory
 //
 // An account is created by the first request. It records up to 8,192 items for a replica or reader and 64 for a client,
-// and is cleared when it is full. At 4,096 accounts, those of all peers but replicas are dropped.
+// and is cleared when it is full. At 4,096 accounts, the accounts of all non-replicas are dropped.
 package budget

@@ -25,7 +25,7 @@ type Monitor struct {
 	env        protocols.Env
 	f          int
 	agreedAt   uint64                      // highest sequence number at which a quorum had this replica's state
-	differsAt  map[protocols.NodeID]uint64 // for each peer, the highest difference above agreedAt
+	differsAt  map[protocols.NodeID]uint64 // per peer, the highest sequence number above agreedAt with a mismatch
 	divergedAt uint64                      // 0 unless the alarm is raised
 }
 

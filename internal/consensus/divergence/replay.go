@@ -54,7 +54,8 @@ type BatchJournal interface {
 	RecordPanics(index uint64, fingerprints []protocols.Digest)
 }
 
-// ApplySkipping executes an operation as if these parts panicked. It returns the result and the further parts that did.
+// ApplySkipping executes an operation as if the given parts panicked. It returns the result and any other parts that
+// panicked.
 func ApplySkipping(app protocols.Application, op []byte, verify protocols.Verify, parts []int) ([]byte, []int) {
 	if compound, ok := app.(PartSkipper); ok {
 		compound.SkipParts(parts)

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package edge holds what the protocols share for the option "edge", which replaces parts of a published message
-// pattern by ones that need less airtime on a shared channel. A protocol declares [Option], reads it with [On], and
-// explains its changes and why they are safe in its package comment.
+// Package edge holds the shared code for the protocol option "edge", which changes parts of a published message pattern
+// to save airtime on a shared channel. A protocol declares [Option], reads it with [On], and explains its changes and
+// why they are safe in its package comment.
 package edge
 
 import "github.com/edgebft/edgebft/protocols"
@@ -10,8 +10,8 @@ import "github.com/edgebft/edgebft/protocols"
 // Name is the name of the option.
 const Name = "edge"
 
-// WireVersion is MessageType.Since of the option's messages. They need it although older releases refuse the option,
-// because a handshake compares all message types of the common version.
+// WireVersion is the MessageType.Since of the option's messages. Older releases reject the option, but the messages
+// still need a version, because the handshake compares all message types of the common wire version.
 const WireVersion = 3
 
 // Option declares the option. changes lists what it changes in one protocol.

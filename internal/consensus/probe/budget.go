@@ -12,7 +12,7 @@ const (
 	// budgetSize is the number of clients that may retransmit to a replica between two executions, and also the number
 	// of refusals that the replica sends in that time.
 	budgetSize = 128
-	// limitedRounds is the number of a request's first rounds to which the budget applies.
+	// limitedRounds is the number of initial rounds of a request in which the budget applies.
 	limitedRounds = 2
 	// invitationsPerRequest is how many waiting requests a new leader asks for per request that it executes.
 	invitationsPerRequest = 2
@@ -54,7 +54,7 @@ func (b *Budget) Limit(client protocols.NodeID, m *Probe, answer *Busy, clientMa
 	}
 }
 
-// Reset refills the budget. A replica calls it, or as the leader Invite, when it has executed a new request.
+// Reset refills the budget. A backup calls it after executing a new request; the leader calls Invite instead.
 func (b *Budget) Reset() { *b = Budget{} }
 
 // Invite refills the budget, and asks for the oldest requests that clients probed before this replica became the
@@ -63,7 +63,7 @@ func (b *Budget) Invite(env protocols.Env, has func(protocols.RequestKey) bool) 
 	b.admitted, b.refusals = nil, 0
 	for sent := 0; sent < invitationsPerRequest && len(b.waiting) > 0; b.waiting = b.waiting[1:] {
 		if k := b.waiting[0]; !has(k) {
-			// Without Stalled, a client whose copy is already in transit would take it for lost.
+			// Without Stalled, a client whose request is already in transit would consider it lost.
 			env.Send(k.Client, &Busy{Timestamp: k.Timestamp, Stalled: true, Leads: true})
 			sent++
 		}

@@ -6,7 +6,7 @@
 // [Meter] it measures the round trip that its own timeouts have to allow for.
 //
 //	PROBE   after half of its timeout a client names its open request to all replicas    Retry.OnTimeout
-//	BUSY    a replica that sees requests executed in order says so                       Progress.OnProbe, Retry.OnBusy
+//	BUSY    a replica that sees requests executed in order reports it                    Progress.OnProbe, Retry.OnBusy
 //	OFFER   a backup names retransmitted requests to the primary                         package smr
 //	WANT    the primary asks for those that it lacks, by an OFFER with a flag            package smr
 //	ECHO    a replica that waits for progress times the replies of the others            Meter.Measure, Meter.OnEcho

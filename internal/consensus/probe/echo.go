@@ -34,7 +34,7 @@ func (*Echo) Tag() protocols.Tag { return TagEcho }
 // EchoType returns the message type of a [Meter]. It has the class of the proposals and votes whose delay it measures.
 func EchoType() protocols.MessageType {
 	return protocols.MessageType{
-		Tag: TagEcho, Name: "ECHO", Class: protocols.ClassOrder, Seal: protocols.SealMAC, Since: since,
+		Tag: TagEcho, Name: "ECHO", Class: protocols.ClassOrder, Seal: protocols.SealMAC, Since: wireVersion,
 		New: func() protocols.WireMessage { return new(Echo) },
 		Mutations: []protocols.Mutation{{Name: "endless trip", Apply: func(m protocols.WireMessage, _ *rand.Rand) protocols.WireMessage {
 			return &Echo{Round: m.(*Echo).Round, Trip: math.MaxInt64}

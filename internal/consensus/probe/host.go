@@ -10,11 +10,11 @@ import (
 )
 
 const (
-	// sampleEvery is the number of a host's requests of which one reports a long wait.
+	// sampleEvery is the sampling interval: one in this many of a host's requests reports a long wait.
 	sampleEvery = 8
 	// turnsPerMax is how many late requests of a host get a turn per Config.Max while none completes.
 	turnsPerMax = 4
-	// turnLength is for how long a turn lasts, in multiples of Config.Max.
+	// turnLength is the duration of a turn (a request's permission to probe), in multiples of Config.Max.
 	turnLength = 2
 	// pollsPerMax is how often per Config.Max a postponed request checks the budget.
 	pollsPerMax = 32
@@ -29,8 +29,8 @@ type Host struct {
 	// instance that is known to accept no more requests. The clients maintain both.
 	View, Stopped uint64
 
-	requests   uint64         // started so far
-	holder     *Retry         // got the latest turn, and has not completed
+	requests   uint64         // number of requests started so far
+	holder     *Retry         // the request that got the latest turn, until it completes
 	nextTurnAt protocols.Time // earliest time of the next turn
 	overtaken  protocols.Time // requests that were last sent before this time have been overtaken
 	stalled    bool           // the latest probe found no progress, and no request has completed since
@@ -62,24 +62,24 @@ func (h *Host) admit(r *Retry, now protocols.Time) bool {
 	case h.holder == r || now < r.turnEnd || r.sent < h.overtaken:
 		return true
 	case now >= h.nextTurnAt:
-		h.holder, h.nextTurnAt = r, now.Add(r.bound()/turnsPerMax)
+		h.holder, h.nextTurnAt = r, now.Add(r.maxWait()/turnsPerMax)
 	case r.sampled && !h.stalled && now.Sub(r.sent) >= r.cfg.Max/2:
 		// One probe reports the wait. Only a wait far above the usual one needs a turn, to expose a slowed leader.
-		if r.usual == 0 || now.Sub(r.sent) < margin*r.usual {
+		if r.usualLatency == 0 || now.Sub(r.sent) < margin*r.usualLatency {
 			r.sampled = false
 			return true
 		}
 	default:
 		return false
 	}
-	r.sampled, r.turnEnd = false, now.Add(turnLength*r.bound())
+	r.sampled, r.turnEnd = false, now.Add(turnLength*r.maxWait())
 	return true
 }
 
 // completed records a result. Like an acknowledgement in TCP, it restarts the host's timeout and reveals which earlier
 // requests are lost.
 func (h *Host) completed(r *Retry, now protocols.Time) {
-	tolerance := min(now.Sub(r.sent), r.bound()/turnsPerMax)
+	tolerance := min(now.Sub(r.sent), r.maxWait()/turnsPerMax)
 	h.overtaken, h.stalled = max(h.overtaken, r.sent.Add(-tolerance)), false
 	if h.holder == r && r.recoveredByProbe(now) { // the other waiting requests probably need a probe too
 		h.overtaken = max(h.overtaken, r.probedAt)
@@ -96,8 +96,8 @@ func (r *Retry) recoveredByProbe(now protocols.Time) bool {
 	return r.timer == 0 || r.rest == 0 && (copied || r.answers < r.cfg.Need || now.Sub(r.probedAt) <= 2*r.trip.estimate)
 }
 
-// Postpone takes a timer in place of OnTimeout if a probe is due but the host's budget does not allow it. It reports
-// whether it took the timer. A request is retransmitted only after a probe, so this limits retransmissions too.
+// Postpone handles a timer instead of OnTimeout if a probe is due but the host's budget does not allow it. It reports
+// whether it handled the timer. A request is retransmitted only after a probe, so this limits retransmissions too.
 func (r *Retry) Postpone(t protocols.Timer) bool {
 	if !r.owns(t) || r.rest == 0 || r.cfg.Host.admit(r, r.env.Now()) {
 		return false
@@ -111,7 +111,7 @@ func (r *Retry) Hold() {
 	r.Cancel()
 	now := r.env.Now()
 	r.postponed = true
-	// The postponed requests of a host look again just before the same instant, oldest first.
+	// All postponed requests of a host recheck the budget just before a common instant, oldest first.
 	period := max(r.cfg.Max/pollsPerMax, time.Millisecond)
 	next := (now.Sub(0) + period + period/2).Truncate(period) - min(now.Sub(r.invokedAt)/1024, period/4)
 	if h := r.cfg.Host; h.holder == nil && h.nextTurnAt > now {

@@ -28,13 +28,13 @@ const (
 // MaxKeys bounds the requests that one Offer names.
 const MaxKeys = 1024
 
-// since is the version of the wire protocol that introduced these messages.
-const since = 2
+// wireVersion is the version of the wire protocol that introduced these messages.
+const wireVersion = 2
 
 // Probe (PROBE) is a retransmission without the body: its sender still waits for the result of a request.
 type Probe struct {
 	Timestamp uint64
-	// Waited is for how long, in nanoseconds, but at most the client's current timeout or its usual latency.
+	// Waited is the client's wait so far in nanoseconds, capped at its current timeout or its usual latency.
 	Waited int64
 	// Round counts the probes for this request.
 	Round uint32
@@ -45,17 +45,20 @@ type Busy struct {
 	Timestamp uint64
 	// Round is the round of the Probe that this message answers, or 0 in a refusal or an invitation (Budget.Invite).
 	Round uint32
-	// Stalled says that it does not, as far as the sender sees: the message only reports on the request.
+	// Stalled means that the sender sees no progress through the queue. The message then only reports the request's
+	// status.
 	Stalled bool
-	// Final says that a retransmission to the sender would change nothing. It does not imply Held.
+	// Final means that a retransmission to the sender would have no effect. It does not imply Held.
 	Final bool
-	// Held says that the sender has the request, and Leads that it is the replica that has to order it.
+	// Held means that the sender has the request. Leads means that the sender is responsible for ordering it.
 	Held, Leads bool
-	// Full says that the sender refused the request. Such a message answers the request and not a Probe.
+	// Full means that the sender refused the request because its queue is full. Such a message answers the request, not a
+	// Probe.
 	Full bool
 }
 
-// Offer (OFFER) names requests that its sender holds, or with Want (WANT) requests that its sender asks for.
+// Offer (OFFER) lists requests that its sender holds. If Want is set (WANT), it lists requests that the sender asks
+// for.
 type Offer struct {
 	Want bool
 	Keys []Key
@@ -80,12 +83,12 @@ func (*Offer) Tag() protocols.Tag { return TagOffer }
 func MessageTypes() []protocols.MessageType {
 	return []protocols.MessageType{
 		{
-			Tag: TagProbe, Name: "PROBE", Class: protocols.ClassClient, Seal: protocols.SealMAC, Since: since,
+			Tag: TagProbe, Name: "PROBE", Class: protocols.ClassClient, Seal: protocols.SealMAC, Since: wireVersion,
 			New:   func() protocols.WireMessage { return new(Probe) },
 			Round: func(m protocols.WireMessage) protocols.Round { return protocols.Round{Seq: m.(*Probe).Timestamp} },
 		},
 		{
-			Tag: TagBusy, Name: "BUSY", Class: protocols.ClassClient, Seal: protocols.SealMAC, Since: since,
+			Tag: TagBusy, Name: "BUSY", Class: protocols.ClassClient, Seal: protocols.SealMAC, Since: wireVersion,
 			New:   func() protocols.WireMessage { return new(Busy) },
 			Round: func(m protocols.WireMessage) protocols.Round { return protocols.Round{Seq: m.(*Busy).Timestamp} },
 			Mutations: []protocols.Mutation{{Name: "flags", Apply: func(m protocols.WireMessage, r *rand.Rand) protocols.WireMessage {
@@ -100,7 +103,7 @@ func MessageTypes() []protocols.MessageType {
 // with relayed ones and never delays a vote.
 func OfferType() protocols.MessageType {
 	return protocols.MessageType{
-		Tag: TagOffer, Name: "OFFER", Class: protocols.ClassClient, Seal: protocols.SealMAC, Since: since,
+		Tag: TagOffer, Name: "OFFER", Class: protocols.ClassClient, Seal: protocols.SealMAC, Since: wireVersion,
 		New: func() protocols.WireMessage { return new(Offer) },
 	}
 }

@@ -15,7 +15,8 @@ const (
 	minPadding, maxPadding = 1 << 10, 64 << 10
 	// pauseTrips is the number of round trips between two measurements, which bounds their share of the link.
 	pauseTrips = 16
-	// refreshAfter is after how many decisions or round trips a raised estimate is checked although nothing stalls.
+	// refreshAfter is the number of decisions or round trips after which a raised estimate is measured again, even
+	// without a stall.
 	refreshAfter = 128
 )
 
@@ -29,7 +30,8 @@ type MeterConfig struct {
 	// Min is the round trip that the configured timeouts already allow for, and Max the bound of the estimate. If Max
 	// is not above Min, the replica only replies to others.
 	Min, Max time.Duration
-	// Symmetric says that all replicas send about as much, so that the own backlog is part of every round trip.
+	// Symmetric means that all replicas send similar amounts of data, so the local send backlog is part of every round
+	// trip.
 	Symmetric bool
 }
 
@@ -39,17 +41,17 @@ type Meter struct {
 	cfg     MeterConfig
 	env     protocols.Env
 	own     roundTrip
-	reports []time.Duration // by replica: its own estimate
+	reports []time.Duration // the estimate that each replica has reported
 	trip    time.Duration   // see Trip
-	bytes   int             // of a request, smoothed
+	bytes   int             // smoothed request size
 
-	last    Echo // sent at sentAt
+	last    Echo // the last timed ECHO, sent at sentAt
 	sentAt  protocols.Time
-	decided int // since then
+	decided int // number of decisions since sentAt
 	retryAt protocols.Time
 	retries backoff.Interval
 
-	pingedAt protocols.Time // of the last ping that found the link idle
+	pingedAt protocols.Time // time of the last ping that found the link idle
 }
 
 // NewMeter returns the Meter of a replica that has started in env.
@@ -57,8 +59,8 @@ func NewMeter(env protocols.Env, cfg MeterConfig) Meter {
 	return Meter{cfg: cfg, env: env, reports: make([]time.Duration, len(cfg.Replicas))}
 }
 
-// Trip returns the round trip: the own estimate, or the one that f+1 replicas report if that is longer. It is 0 if
-// the configured timeouts allow for it.
+// Trip returns the round-trip time: the local estimate, or the estimate that f+1 replicas report if that is longer. It
+// returns 0 if the configured timeouts already allow for it.
 func (m *Meter) Trip() time.Duration { return m.trip }
 
 // NoteRequest records the size of an operation that the leader has to send.
@@ -91,12 +93,12 @@ func (m *Meter) Measure() {
 		m.raise(queued)
 	}
 	switch unanswered := len(m.own.probes) > 0; {
-	case unanswered && queued >= age: // the ECHO has not even left
+	case unanswered && queued >= age: // the ECHO is still in the send queue
 		m.raise(age)
 	case queued > 0 && m.pingedAt > m.sentAt && queued >= now.Sub(m.pingedAt): // the link is slow even for a ping
 		m.raise(queued)
 		m.send()
-	case queued > 0 && !m.cfg.Symmetric: // an ECHO would measure the own backlog
+	case queued > 0 && !m.cfg.Symmetric: // an ECHO would measure only the local backlog
 	case unanswered && now < m.retryAt:
 	case unanswered || age >= pauseTrips*max(m.trip, m.cfg.Min) || m.padding() > 2*len(m.last.Padding):
 		m.send()
@@ -118,7 +120,7 @@ func (m *Meter) raise(trip time.Duration) {
 	m.update()
 }
 
-// queued returns the delay of the own link, unless that is small for this network.
+// queued returns the local send queue delay, or 0 if it is small for this network.
 func (m *Meter) queued() time.Duration {
 	return backoff.Congestion(m.env, m.cfg.Replicas, m.cfg.F, max(m.cfg.Min, m.trip/4))
 }
@@ -146,8 +148,9 @@ func (m *Meter) OnEcho(from protocols.NodeID, e *Echo) (fallen bool) {
 	return m.trip < before
 }
 
-// onSample discards outdated reports, and repeats the measurement at once if the estimate has changed much. That tells
-// a slow link from an outage, which delays only one ECHO, and it informs the leader, whose link is too busy to measure.
+// onSample discards outdated reports, and repeats the measurement at once if the estimate has changed significantly.
+// The repetition distinguishes a slow link from an outage, which delays only one ECHO. It also informs the leader,
+// whose link is too busy to measure.
 func (m *Meter) onSample() {
 	m.retries.Reset()
 	for id := range m.reports {

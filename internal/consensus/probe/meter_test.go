@@ -18,7 +18,7 @@ type metered struct {
 	protocols.Env
 	Meter
 	now   protocols.Time
-	delay time.Duration // of the send queue
+	delay time.Duration // delay of the send queue
 	sent  []*Echo
 }
 

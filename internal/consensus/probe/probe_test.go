@@ -56,9 +56,9 @@ func TestRetryRetransmits(t *testing.T) {
 	}{
 		{name: "at the timeout if the leader has crashed", answers: answers{1: stalled, 2: stalled, 3: stalled}, earliest: 500 * ms, latest: 500 * ms, to: all},
 		{name: "at the timeout if only the leader claims progress", answers: answers{0: held, 1: stalled, 2: stalled}, earliest: 500 * ms, latest: 500 * ms, to: all},
-		{name: "after three rounds if nobody answers", earliest: 2750 * ms, latest: 3500 * ms, to: all},
+		{name: "after three rounds if no replica answers", earliest: 2750 * ms, latest: 3500 * ms, to: all},
 		{name: "after twice the bound if the queue moves", answers: answers{0: held, 1: moving}, earliest: 16 * time.Second, latest: 24 * time.Second, to: all},
-		{name: "after two rounds if nobody has the request", answers: answers{1: moving, 2: moving}, earliest: 1250 * ms, latest: 1500 * ms, to: all},
+		{name: "after two rounds if no replica has the request", answers: answers{1: moving, 2: moving}, earliest: 1250 * ms, latest: 1500 * ms, to: all},
 		{name: "after one round in that case if strict", answers: answers{1: moving, 2: moving}, strict: true, earliest: 500 * ms, latest: 500 * ms, to: all},
 		{name: "later if the queue is full", answers: answers{1: stalled, 2: stalled}, full: true, earliest: 750 * ms, latest: time.Second, to: all},
 		{name: "only after the first copy has left", answers: answers{1: stalled, 2: stalled}, sending: 20 * time.Second, earliest: 20 * time.Second, latest: 28 * time.Second, to: all},
@@ -105,7 +105,8 @@ func TestRetryRepeatsOnlyAfterALaterProbeIsAnswered(t *testing.T) {
 	env := &client{rand: rand.New(rand.NewPCG(1, 2))}
 	r := NewRetry(env, Config{Replicas: all, Timeout: time.Second, Max: time.Second, Need: 2, Reports: true})
 	r.Start(0, 0, 0)
-	round := func(answered ...uint32) (to protocols.Group) { // by replica: the round of the probe that it answers
+	// answered holds, for each replica, the round of the probe that it answers.
+	round := func(answered ...uint32) (to protocols.Group) {
 		for half := range 2 {
 			env.now = env.due
 			to = r.OnTimeout(protocols.Timer{}, all)
@@ -121,13 +122,13 @@ func TestRetryRepeatsOnlyAfterALaterProbeIsAnswered(t *testing.T) {
 }
 
 // A request has waited since time 0. The timeout is 1 s and the limit of fairness 8 s.
-func TestProgressTellsOverloadFromUnfairness(t *testing.T) {
+func TestProgressDistinguishesOverloadFromUnfairness(t *testing.T) {
 	for _, c := range []struct {
 		name    string
-		every   time.Duration // a request is served
-		clients int           // which take turns
+		every   time.Duration // interval between served requests
+		clients int           // number of clients, served round-robin
 		blamed  time.Duration
-		busy    bool // after 4 s
+		busy    bool // whether a probe after 4 s finds progress
 	}{
 		{"a long queue", 10 * ms, 1 << 15, 128 * time.Second, true},
 		{"censorship", 10 * ms, 50, 8 * time.Second, false},

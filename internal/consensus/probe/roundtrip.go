@@ -11,9 +11,9 @@ import (
 const (
 	// maxProbes bounds the unanswered probes that are timed.
 	maxProbes = 16
-	// maxSpread is by what factor the estimate may exceed the latest sample.
+	// maxSpread is the maximum ratio of the estimate to the latest sample.
 	maxSpread = 8
-	// boundTrips is the number of round trips below which client_timeout_max does not bound a wait.
+	// boundTrips is the number of round trips to which client_timeout_max is raised on a slow network.
 	boundTrips = 64
 )
 
@@ -26,7 +26,7 @@ func Bound(configured, trip time.Duration) time.Duration {
 // quorum, so faulty ones cannot make that longer than the round trip to a correct one. The zero value is ready for use.
 type roundTrip struct {
 	probes   []sentProbe // unanswered, oldest first
-	answered []uint32    // by replica: the latest round
+	answered []uint32    // the latest round that each replica has answered
 	estimate time.Duration
 }
 
@@ -40,7 +40,7 @@ func (t *roundTrip) sent(now protocols.Time, round uint32, n int) {
 	switch k := len(t.probes); {
 	case k == 0 || round <= t.probes[k-1].round:
 		t.probes, t.answered = t.probes[:0], append(t.answered[:0], make([]uint32, n)...)
-	case k == maxProbes: // the oldest ones are answered first
+	case k == maxProbes: // replace the newest probe, because the oldest are answered first
 		t.probes = t.probes[:k-1]
 	}
 	t.probes = append(t.probes, sentProbe{round, now})

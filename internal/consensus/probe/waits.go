@@ -11,7 +11,7 @@ import (
 const (
 	// recentWaits is the number of served requests whose waits are kept.
 	recentWaits = 128
-	// maxWaitRatio is how many times as long as other requests a request may wait in a fair queue.
+	// maxWaitRatio is the maximum ratio between the waits of requests in a fair queue.
 	maxWaitRatio = 4
 	// maxProbing bounds each of the two generations of waits.probing.
 	maxProbing = 1 << 15

@@ -60,7 +60,7 @@ func (c *censor) Receive(a *adversary.Actor, e *protocols.Envelope, m protocols.
 	env.Emit(protocols.Event{Kind: protocols.EventProtocol, Peer: e.From, Note: NoteFalseAnswer})
 }
 
-// Ignores keeps the messages that carry only censored requests from the replica.
+// Ignores reports whether to hide a message from the replica, because it carries only censored requests.
 func (c *censor) Ignores(e *protocols.Envelope, m protocols.WireMessage) bool {
 	b, ok := m.(protocols.Bringer)
 	if !ok || c.drops == "replies" || c.drops == "requests" && e.From.IsReplica() {

@@ -18,7 +18,8 @@ func omitAttack() protocols.Attack {
 		number("plan", 0, "seed that selects the types that only colluding replicas receive; 0 selects none"))
 }
 
-// omit leaves the other layers intact, so their timeouts do not replace the attacker.
+// omit withholds the messages of one protocol layer. It leaves the other layers intact, so that their timeouts do not
+// cause the attacker to be replaced.
 type omit struct {
 	adversary.Honest
 	layer   int

@@ -8,27 +8,27 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Rule is a deviation of a node from the correct protocol, in one life. Where a function is nil the node
-// behaves correctly. Functions obey the determinism rules of a node, and are called inside handlers.
+// Rule is a node's deviation from the correct protocol during one incarnation. A nil function leaves the corresponding
+// behaviour correct. The functions are called inside handlers, and must obey a node's determinism rules.
 type Rule struct {
-	// Start is called before the node starts, and may change the records of its earlier lives. env is the Env
-	// of the node, without the rule.
+	// Start is called before the node starts, and may change the log records of its earlier incarnations. env is the
+	// node's undecorated Env.
 	Start func(env protocols.Env, boot protocols.Boot) protocols.Boot
-	// Receive gets a message in place of the node, which handles only the messages that are passed to next.
+	// Receive intercepts incoming messages. The node handles only the messages that are passed to next.
 	Receive func(e *protocols.Envelope, m protocols.Message, next func(protocols.Message))
 	// After is called at the end of every handler.
 	After func()
 	// Auth returns the cryptography that the node uses instead of its own.
 	Auth func(inner protocols.Auth) protocols.Auth
-	// Send returns the message that is sent instead of another one, nil for none. Messages are immutable.
+	// Send returns the message to send instead of m, or nil to drop it. It must not modify m.
 	Send func(env protocols.Env, to protocols.Group, m protocols.WireMessage) protocols.WireMessage
-	// Log does the same for a record of the log, whichever way it is logged.
+	// Log is like Send for log records. It applies to Env.Log, Env.LogLazily and Env.Compact.
 	Log func(env protocols.Env, m protocols.WireMessage) protocols.WireMessage
-	// Emit gets an event before observers do.
+	// Emit intercepts an event before observers see it.
 	Emit func(env protocols.Env, ev *protocols.Event)
 }
 
-// Replica puts a rule around the lanes of a replica.
+// Replica wraps the lanes of a replica with a rule.
 func Replica(r Rule, lanes ...protocols.Node) []protocols.Node {
 	out := make([]protocols.Node, len(lanes))
 	for i := range lanes {
@@ -37,7 +37,7 @@ func Replica(r Rule, lanes ...protocols.Node) []protocols.Node {
 	return out
 }
 
-// Client puts a rule around a client.
+// Client wraps a client with a rule.
 func Client(r Rule, c protocols.Client) protocols.Client {
 	return &client{node{inner: c, rule: &r}, c}
 }
@@ -81,7 +81,7 @@ func (n *node) Timeout(t protocols.Timer) {
 	n.after()
 }
 
-// Bounds implements protocols.Bounded: those of the node inside, if it declares any.
+// Bounds implements protocols.Bounded. It returns the inner node's bounds, if any.
 func (n *node) Bounds(dst []protocols.Bound) []protocols.Bound {
 	if b, ok := n.inner.(protocols.Bounded); ok {
 		return b.Bounds(dst)
@@ -101,7 +101,7 @@ func (c *client) Invoke(id uint64, op []byte) {
 	c.after()
 }
 
-// env decorates the Env of a node and those of its inner instances.
+// env decorates the Env of a node or of one of its inner instances.
 type env struct {
 	protocols.Env
 	rule *Rule
@@ -141,7 +141,7 @@ func (e *env) Multicast(to protocols.Group, m protocols.WireMessage) {
 	}
 }
 
-// MulticastBad implements protocols.Tamper, as far as the Env inside does.
+// MulticastBad implements protocols.Tamper. It falls back to Multicast if the inner Env cannot tamper.
 func (e *env) MulticastBad(to protocols.Group, m protocols.WireMessage, bad func(protocols.NodeID) bool) {
 	if t, ok := e.Env.(protocols.Tamper); ok {
 		t.MulticastBad(to, m, bad)

@@ -12,30 +12,30 @@ package zoo
 
 import "github.com/edgebft/edgebft/protocols"
 
-// Own is the source of a mistake that was never published: a rule of ours, broken on purpose.
+// Own is the Source of a bug that was written for this project and never published.
 const Own = "own"
 
-// Mistake is a protocol with one rule broken.
+// Mistake is a protocol with one injected bug.
 type Mistake struct {
-	// Name on the command line: that of the correct protocol, a dash, and a word or two.
+	// Name is the name on the command line: the correct protocol's name, a dash, and one or two words.
 	Name string
 	// Of is the correct protocol.
 	Of protocols.Entry
-	// Wrong says in one line what is wrong.
+	// Wrong describes the bug in one line.
 	Wrong string
-	// Breaks names the promise to users that does not hold any more: agreement, liveness, ...
+	// Breaks names the violated guarantee, such as agreement or liveness.
 	Breaks string
 	// Source is a paper or a public issue, or Own.
 	Source string
-	// Hidden says why no schedule shows it; empty if some do.
+	// Hidden explains why no schedule exposes the bug. It is empty if some schedule does.
 	Hidden string
-	// NewReplica and NewClient build nodes that make the mistake, mostly by Replica and Client; nil
-	// builds correct ones.
+	// NewReplica and NewClient build nodes that have the bug, usually with Replica and Client. If a function is nil,
+	// correct nodes are built.
 	NewReplica func(c *protocols.Config) []protocols.Node
 	NewClient  func(c *protocols.Config) protocols.Client
 }
 
-// Entry returns the wrong protocol, which runs in the simulator only.
+// Entry returns the buggy protocol, which runs only in the simulator.
 func (m *Mistake) Entry() protocols.Entry {
 	e := m.Of
 	e.Name, e.Doc, e.Paper, e.Hosts = m.Name, m.Wrong, m.Source, protocols.OnSimulator

@@ -10,7 +10,7 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// host is an Env with everything that hosts may offer; it notes what it is asked for.
+// host is an Env that implements the optional host interfaces and records the calls to it.
 type host struct {
 	protocols.Env
 	did *[]string
@@ -35,16 +35,16 @@ func (h host) MulticastBad(protocols.Group, protocols.WireMessage, func(protocol
 	h.note("bad")
 }
 
-// speaker uses all of an Env, in an inner instance.
-type speaker struct {
+// envUser is a node that exercises the Env of an inner instance.
+type envUser struct {
 	did  *[]string
 	env  protocols.Env
 	boot protocols.Boot
 }
 
-func (s *speaker) Start(env protocols.Env, boot protocols.Boot) { s.env, s.boot = env.Sub("x"), boot }
+func (s *envUser) Start(env protocols.Env, boot protocols.Boot) { s.env, s.boot = env.Sub("x"), boot }
 
-func (s *speaker) Receive(_ *protocols.Envelope, m protocols.Message, _ protocols.Verdicts) {
+func (s *envUser) Receive(_ *protocols.Envelope, m protocols.Message, _ protocols.Verdicts) {
 	*s.did = append(*s.did, "receive")
 	r := m.(*protocols.Request)
 	s.env.Auth()
@@ -58,38 +58,38 @@ func (s *speaker) Receive(_ *protocols.Envelope, m protocols.Message, _ protocol
 	s.env.(protocols.Tamper).MulticastBad(nil, r, nil)
 }
 
-func (s *speaker) Timeout(protocols.Timer) { *s.did = append(*s.did, "timeout") }
+func (s *envUser) Timeout(protocols.Timer) { *s.did = append(*s.did, "timeout") }
 
-func (s *speaker) Invoke(uint64, []byte) { *s.did = append(*s.did, "invoke") }
+func (s *envUser) Invoke(uint64, []byte) { *s.did = append(*s.did, "invoke") }
 
-func (s *speaker) Bounds(dst []protocols.Bound) []protocols.Bound {
+func (s *envUser) Bounds(dst []protocols.Bound) []protocols.Bound {
 	return append(dst, protocols.Bound{Max: 7})
 }
 
-var everything = []string{"receive", "auth", "send", "multicast", "log", "lazily", "compact", "emit", "state", "bad"}
+var allCalls = []string{"receive", "auth", "send", "multicast", "log", "lazily", "compact", "emit", "state", "bad"}
 
-// Without any rule a node does what it does without the decorator, and its host and observers see all of it.
-func TestNothingGetsLost(t *testing.T) {
+// With an empty rule, a node behaves as it does without the decorator, and all its calls reach the host.
+func TestEmptyRuleForwardsAllCalls(t *testing.T) {
 	var did []string
-	s := &speaker{did: &did}
+	s := &envUser{did: &did}
 	n := Replica(Rule{}, s)[0]
 	n.Start(host{did: &did}, protocols.Boot{Incarnation: 3})
 	require.EqualValues(t, 3, s.boot.Incarnation)
 	n.Receive(nil, new(protocols.Request), protocols.Verdicts{})
-	require.Equal(t, everything, did)
+	require.Equal(t, allCalls, did)
 	require.True(t, protocols.PointsOf(s.env).Hit(new(protocols.Point)))
 	require.Equal(t, []protocols.Bound{{Max: 7}}, n.(protocols.Bounded).Bounds(nil))
 	c := Client(Rule{}, s)
 	c.Invoke(1, nil)
 	c.Timeout(protocols.Timer{})
-	require.Equal(t, append(everything, "invoke", "timeout"), did)
+	require.Equal(t, append(allCalls, "invoke", "timeout"), did)
 }
 
-// A rule gets hold of each thing, in inner instances too.
+// Each function of a rule intercepts its calls, including calls from inner instances.
 func TestRules(t *testing.T) {
 	var did []string
 	note := func(s string) { did = append(did, "rule: "+s) }
-	s := &speaker{did: &did}
+	s := &envUser{did: &did}
 	n := Replica(Rule{
 		Start: func(_ protocols.Env, b protocols.Boot) protocols.Boot { b.Incarnation++; return b },
 		Receive: func(_ *protocols.Envelope, m protocols.Message, next func(protocols.Message)) {

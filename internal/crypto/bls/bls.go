@@ -21,23 +21,25 @@ import (
 const (
 	SignatureSize = curve.G1SizeCompressed
 	keySize       = curve.G2SizeCompressed
-	// PublicSize is that of a key and its proof.
+	// PublicSize is the size of a public key together with its proof of possession.
 	PublicSize = keySize + SignatureSize
 )
 
-// Signatures and proofs hash to the curve apart, so that no signature is a proof.
+// Signatures and proofs of possession use separate hash domains, so that a signature cannot serve as a proof.
 const (
-	signing = "BLS_SIG_BLS12381G1_XMD:SHA-256_SSWU_RO_POP_"
-	proving = "BLS_POP_BLS12381G1_XMD:SHA-256_SSWU_RO_POP_"
+	signatureDomain = "BLS_SIG_BLS12381G1_XMD:SHA-256_SSWU_RO_POP_"
+	proofDomain     = "BLS_POP_BLS12381G1_XMD:SHA-256_SSWU_RO_POP_"
 )
 
-// Scheme implements auth.SumScheme. It remembers the keys of one cluster whose proofs were good. The zero value is ready, and safe for concurrent use.
+// Scheme implements auth.SumScheme. It caches the keys of one cluster whose proofs it has verified. The zero value is
+// ready for use, and safe for concurrent use.
 type Scheme struct {
 	proven sync.Map // [PublicSize]byte to *curve.G2
 }
 
-// secret takes twice the bits that it needs, so that all values are as likely.
-func secret(seed [32]byte) *curve.Scalar {
+// privateKey derives a private key from a seed. It reduces twice as many bits as needed, so that the key is uniformly
+// distributed.
+func privateKey(seed [32]byte) *curve.Scalar {
 	wide := sha512.Sum512(append([]byte("edgebft bls12-381"), seed[:]...))
 	k := new(curve.Scalar)
 	k.SetBytes(wide[:])
@@ -51,12 +53,13 @@ func sign(k *curve.Scalar, domain string, message []byte) []byte {
 	return p.BytesCompressed()
 }
 
-// decode also refuses points of the curve that lie outside the group.
+// decode decodes a signature. It rejects curve points outside the subgroup.
 func decode(p *curve.G1, signature []byte) bool {
 	return len(signature) == SignatureSize && p.SetBytes(signature) == nil
 }
 
-// verify refuses the key zero, under which zero would be a signature of everything.
+// verify verifies a signature. It rejects the identity as a key, because the identity would then be a valid signature
+// of every message.
 func verify(key *curve.G2, domain string, message, signature []byte) bool {
 	var s, h curve.G1
 	if key.IsIdentity() || !decode(&s, signature) || s.IsIdentity() {
@@ -68,19 +71,19 @@ func verify(key *curve.G2, domain string, message, signature []byte) bool {
 
 // Public returns the public key of a seed, followed by the proof of possession.
 func (*Scheme) Public(seed [32]byte) []byte {
-	k := secret(seed)
+	k := privateKey(seed)
 	var p curve.G2
 	p.ScalarMult(k, curve.G2Generator())
 	key := p.BytesCompressed()
-	return append(key, sign(k, proving, key)...)
+	return append(key, sign(k, proofDomain, key)...)
 }
 
 // Sign signs a message.
 func (*Scheme) Sign(seed [32]byte, message []byte) []byte {
-	return sign(secret(seed), signing, message)
+	return sign(privateKey(seed), signatureDomain, message)
 }
 
-// Add returns the sum of signatures; nil if one is malformed.
+// Add returns the aggregate of the signatures, or nil if any of them is malformed.
 func (*Scheme) Add(signatures [][]byte) []byte {
 	var sum, p curve.G1
 	sum.SetIdentity()
@@ -93,7 +96,8 @@ func (*Scheme) Add(signatures [][]byte) []byte {
 	return sum.BytesCompressed()
 }
 
-// Verify reports whether every key is proven, and sum is that of their signatures over a message.
+// Verify reports whether every key has a valid proof of possession, and sum is the aggregate of their signatures over
+// the message.
 func (s *Scheme) Verify(publics [][]byte, message, sum []byte) bool {
 	var all curve.G2
 	all.SetIdentity()
@@ -104,13 +108,13 @@ func (s *Scheme) Verify(publics [][]byte, message, sum []byte) bool {
 		}
 		all.Add(&all, key)
 	}
-	return verify(&all, signing, message, sum)
+	return verify(&all, signatureDomain, message, sum)
 }
 
-// Proven reports whether a public key comes with a good proof.
+// Proven reports whether a public key has a valid proof of possession.
 func (s *Scheme) Proven(public []byte) bool { return s.key(public) != nil }
 
-// key returns nil unless the proof is good.
+// key decodes a public key. It returns nil if the proof of possession is invalid.
 func (s *Scheme) key(public []byte) *curve.G2 {
 	if len(public) != PublicSize {
 		return nil
@@ -119,7 +123,7 @@ func (s *Scheme) key(public []byte) *curve.G2 {
 		return key.(*curve.G2)
 	}
 	key := new(curve.G2)
-	if key.SetBytes(public[:keySize]) != nil || !verify(key, proving, public[:keySize], public[keySize:]) {
+	if key.SetBytes(public[:keySize]) != nil || !verify(key, proofDomain, public[:keySize], public[keySize:]) {
 		return nil
 	}
 	s.proven.Store([PublicSize]byte(public), key)

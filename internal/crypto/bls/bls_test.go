@@ -10,33 +10,33 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// A key that is the liar's own minus the victim's would let the liar sign for both.
-func TestRogueKeyDoesNotCount(t *testing.T) {
+// A rogue key, which is the attacker's key minus the victim's key, would let the attacker sign for both.
+func TestRogueKeyIsRejected(t *testing.T) {
 	var s Scheme
-	message, liar := []byte("block"), [32]byte{2}
-	victim, own := s.Public([32]byte{1}), s.Public(liar)
-	forged := s.Sign(liar, message)
+	message, attacker := []byte("block"), [32]byte{2}
+	victim, own := s.Public([32]byte{1}), s.Public(attacker)
+	forged := s.Sign(attacker, message)
 
 	rogue, both := *s.key(victim), new(curve.G2)
 	rogue.Neg()
 	rogue.Add(&rogue, s.key(own))
 	both.Add(&rogue, s.key(victim))
-	require.True(t, verify(both, signing, message, forged), "without proofs the forgery works")
+	require.True(t, verify(both, signatureDomain, message, forged), "without proofs the forgery works")
 
 	key := rogue.BytesCompressed()
-	for _, proof := range [][]byte{nil, own[keySize:], victim[keySize:], sign(secret(liar), proving, key)} {
+	for _, proof := range [][]byte{nil, own[keySize:], victim[keySize:], sign(privateKey(attacker), proofDomain, key)} {
 		require.False(t, s.Verify([][]byte{victim, slices.Concat(key, proof)}, message, forged))
 	}
 }
 
-func TestSignatureIsNoProof(t *testing.T) {
+func TestSignatureIsRejectedAsProofOfPossession(t *testing.T) {
 	var s Scheme
 	seed := [32]byte{1}
 	key := s.Public(seed)[:keySize]
 	require.Nil(t, s.key(slices.Concat(key, s.Sign(seed, key))))
 }
 
-func TestZeroSignsNothing(t *testing.T) {
+func TestIdentitySignatureIsRejected(t *testing.T) {
 	var s Scheme
 	var key curve.G2
 	key.SetIdentity()

@@ -15,7 +15,7 @@ import (
 // the extreme values, because their scalars are hashes.
 func FuzzArithmetic(f *testing.F) {
 	ones := bytes.Repeat([]byte{0xff}, 32)
-	orderMinusOne := bytesOf(new(big.Int).Sub(little(plusOrder(make([]byte, 32))), big.NewInt(1)))
+	orderMinusOne := bytesOf(new(big.Int).Sub(fromLittleEndian(plusOrder(make([]byte, 32))), big.NewInt(1)))
 	for _, encoding := range append(smallPoints(f), edwards25519.NewGeneratorPoint().Bytes(), ones, []byte{2}, []byte{3}) {
 		for _, scalar := range [][]byte{nil, {1}, ones[:7], ones[:31], ones, orderMinusOne, append(make([]byte, 31), 0x10)} {
 			f.Add(encoding, scalar)
@@ -48,7 +48,7 @@ func FuzzArithmetic(f *testing.F) {
 // requireField repeats the operations on their own unreduced results.
 func requireField(t *testing.T, x, y element) {
 	prime := new(big.Int).Sub(new(big.Int).Lsh(big.NewInt(1), 255), big.NewInt(19))
-	value := func(e element) *big.Int { b := toBytes(e); return little(b[:]) }
+	value := func(e element) *big.Int { b := toBytes(e); return fromLittleEndian(b[:]) }
 	for range 4 {
 		a, b := value(x), value(y)
 		var got [4]element

@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// honest returns n valid claims, signed in turn by the given number of keys.
-func honest(n, keys int) []Claim {
+// validClaims returns n valid claims, signed in turn by the given number of keys.
+func validClaims(n, keys int) []Claim {
 	claims := make([]Claim, n)
 	for i := range claims {
 		seed := [32]byte{byte(i % keys), byte(i % keys >> 8), byte(keys)}
@@ -39,7 +39,7 @@ func BenchmarkVerify(b *testing.B) {
 		{128, 128, 128, false},
 	} {
 		b.Run(fmt.Sprintf("batch=%d/keys=%d/forged=%d/cold=%t", c.batch, c.keys, c.forged, c.cold), func(b *testing.B) {
-			claims := honest(c.batch, c.keys)
+			claims := validClaims(c.batch, c.keys)
 			for i := range c.forged {
 				claims[i].Message[0]++
 			}

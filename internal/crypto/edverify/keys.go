@@ -28,7 +28,7 @@ const (
 type keyCache struct {
 	mu         sync.Mutex
 	young, old map[[32]byte]*key
-	multiples  int // in the tables of young
+	multiples  int // total number of multiples in the tables of young
 }
 
 // cache serves the whole process. Its content never affects a verdict.

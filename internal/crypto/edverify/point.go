@@ -114,7 +114,7 @@ func hasSmallOrder(p point) bool {
 func normalize(dst []addend, points []point) {
 	product := one
 	for i := range points {
-		dst[i].product = product // of the earlier denominators
+		dst[i].product = product // product of the earlier denominators
 		mul(&product, &product, &points[i].z)
 	}
 	var inverse, x, y, scale element

@@ -12,7 +12,7 @@ import (
 // sum collects terms of the form ±[2^position]P, and evaluates them with one series of doublings.
 type sum struct {
 	terms []term
-	// last is the number of the last term at each position, counted from 1; 0 is none.
+	// last holds the 1-based index of the last term at each position, or 0 if the position has no term.
 	last [scalarBits]int32
 	// loaded is the target of the reads in prefetch.
 	loaded addend
@@ -20,7 +20,7 @@ type sum struct {
 
 type term struct {
 	addend   *addend
-	previous int32 // at the same position
+	previous int32 // 1-based index of the previous term at the same position
 	negative uint8
 }
 
@@ -34,7 +34,7 @@ func (s *sum) addTerm(position uint, a *addend, negative uint8) {
 func (s *sum) addProduct(k *edwards25519.Scalar, t *table, negative uint8) {
 	var padded [scalarBits/8 + 8]byte
 	copy(padded[:], k.Bytes())
-	const reach = 48 // bits that a load at any offset has in front of a whole window
+	const reach = 48 // zero bits that can be skipped in a loaded word while a whole window remains
 	mask, rowShift := uint64(1)<<t.window-1, uint(bits.TrailingZeros(t.span))
 	// After a negative digit, carry is 1. It turns the following ones into zeros. k is below 2^253, so no carry is left.
 	for position, carry := uint(0), uint64(0); position < scalarBits; {
@@ -45,7 +45,7 @@ func (s *sum) addProduct(k *edwards25519.Scalar, t *table, negative uint8) {
 		}
 		digit := word >> zeros & mask
 		carry = digit >> (t.window - 1)
-		index := uint((digit^-carry)&mask) >> 1 // of the digit's absolute value among the odd numbers
+		index := uint((digit^-carry)&mask) >> 1 // index of the digit's absolute value among the odd numbers
 		s.addTerm(position&(t.span-1), &t.multiples[position>>rowShift<<(t.window-2)+index], uint8(carry)^negative)
 		position += t.window
 	}

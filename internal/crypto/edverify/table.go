@@ -19,7 +19,7 @@ const (
 	scalarBits = 256
 	// keyWindow gives 16 multiples per row, and baseWindow 64.
 	keyWindow, baseWindow = 6, 8
-	// shortSpan gives eight rows. A batch shares its doublings, so only single verification gains by them.
+	// shortSpan gives eight rows. The extra rows speed up only single verification, because a batch shares its doublings.
 	shortSpan = 32
 )
 

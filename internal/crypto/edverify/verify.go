@@ -23,7 +23,8 @@ const (
 	MinBatch = 4
 	// MinShare is the smallest batch worth splitting off for another core. Its fixed cost is below a tenth of its total.
 	MinShare = 32
-	// MaxBatch is the most signatures in one sum. Larger batches are hardly cheaper, and take longer to bisect.
+	// MaxBatch is the maximum number of signatures in one sum. Larger batches are hardly cheaper, and take longer to
+	// bisect.
 	MaxBatch = 128
 )
 
@@ -67,7 +68,7 @@ func newVerifier() *verifier {
 
 // equation is [s]B = R + [k]A. In a batch, s and k are multiplied by the weight.
 type equation struct {
-	index  int // of the claim
+	index  int // index of the claim
 	a      *key
 	r      addend
 	s, k   edwards25519.Scalar
@@ -157,8 +158,8 @@ func (v *verifier) residue(batch []equation) point {
 	return v.sum.evaluate()
 }
 
-// bisect marks the valid signatures of a batch with the given residue. The residue of the second half follows from that
-// of the first, up to a point of small order.
+// bisect marks the valid signatures of a batch with the given residue. It gets the second half's residue by subtracting
+// the first half's residue, which is exact up to a point of small order.
 func (v *verifier) bisect(batch []equation, residue point) {
 	if hasSmallOrder(residue) {
 		for i := range batch {

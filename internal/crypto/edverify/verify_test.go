@@ -50,7 +50,7 @@ func requireAgreement(t testing.TB, claims []Claim) (invalid []int) {
 	return invalid
 }
 
-func little(b []byte) *big.Int {
+func fromLittleEndian(b []byte) *big.Int {
 	b = slices.Clone(b)
 	slices.Reverse(b)
 	return new(big.Int).SetBytes(b)
@@ -64,15 +64,16 @@ func bytesOf(x *big.Int) []byte {
 
 func plusOrder(s []byte) []byte {
 	order, _ := new(big.Int).SetString("7237005577332262213973186563042994240857116359379907606001950938285454250989", 10)
-	return bytesOf(order.Add(order, little(s)))
+	return bytesOf(order.Add(order, fromLittleEndian(s)))
 }
 
-// smallPoints are all encodings of the eight points whose order divides the cofactor: of each y below 2^255 that is one modulo p,
-// with both signs of x.
+// smallPoints returns all encodings of the eight points whose order divides the cofactor. They include every y below
+// 2^255 that is congruent modulo p to such a point's y, with both signs of x.
 func smallPoints(t testing.TB) [][]byte {
 	p := new(big.Int).Sub(new(big.Int).Lsh(big.NewInt(1), 255), big.NewInt(19))
-	// A point of order 8 is what remains of any point times the order of the large subgroup.
-	order, _ := edwards25519.NewScalar().SetCanonicalBytes(bytesOf(new(big.Int).Sub(little(plusOrder(make([]byte, 32))), big.NewInt(1))))
+	// Multiplying a point by the order of the large subgroup leaves its small-order component. Search for a component of
+	// order 8.
+	order, _ := edwards25519.NewScalar().SetCanonicalBytes(bytesOf(new(big.Int).Sub(fromLittleEndian(plusOrder(make([]byte, 32))), big.NewInt(1))))
 	var eighth *edwards25519.Point
 	for y := byte(2); eighth == nil; y++ {
 		q, err := new(edwards25519.Point).SetBytes(append([]byte{y}, make([]byte, 31)...))
@@ -88,7 +89,7 @@ func smallPoints(t testing.TB) [][]byte {
 	for i, q := 0, edwards25519.NewIdentityPoint(); i < 8; i, q = i+1, new(edwards25519.Point).Add(q, eighth) {
 		b := q.Bytes()
 		b[31] &= 127
-		for y := little(b); y.BitLen() <= 255; y = new(big.Int).Add(y, p) {
+		for y := fromLittleEndian(b); y.BitLen() <= 255; y = new(big.Int).Add(y, p) {
 			for _, sign := range []byte{0, 128} {
 				b := bytesOf(y)
 				b[31] |= sign
@@ -112,7 +113,7 @@ func TestZIP215Cases(t *testing.T) {
 				claims = append(claims, Claim{Key: [32]byte(a), Message: []byte("Zcash"), Signature: slices.Concat(r, make([]byte, 32)), Cofactored: cofactored})
 			}
 		}
-		require.Equal(t, cofactored, len(requireAgreement(t, append(claims, honest(9, 3)...))) == 0)
+		require.Equal(t, cofactored, len(requireAgreement(t, append(claims, validClaims(9, 3)...))) == 0)
 	}
 }
 
@@ -156,16 +157,16 @@ func FuzzVerify(f *testing.F) {
 
 // Two errors that cancel would pass a sum without weights.
 func TestCancellingForgeries(t *testing.T) {
-	claims := honest(8, 1)
+	claims := validClaims(8, 1)
 	for i, delta := range []int64{1, -1} {
 		s := claims[i].Signature[32:]
-		copy(s, bytesOf(new(big.Int).Add(little(s), big.NewInt(delta))))
+		copy(s, bytesOf(new(big.Int).Add(fromLittleEndian(s), big.NewInt(delta))))
 	}
 	require.Equal(t, []int{0, 1}, requireAgreement(t, claims))
 }
 
 func TestConcurrentUse(t *testing.T) {
-	claims := honest(24, 2)
+	claims := validClaims(24, 2)
 	claims[5].Message = nil
 	var all sync.WaitGroup
 	for range 4 {
@@ -181,7 +182,7 @@ func TestConcurrentUse(t *testing.T) {
 
 func TestCacheIsBoundedAndKeepsActiveKeys(t *testing.T) {
 	var c keyCache
-	claims := honest(1, 1)
+	claims := validClaims(1, 1)
 	active := c.lookup(nil, claims)[0]
 	for i := range 10_000 {
 		c.put(&key{decoding: decoding{bytes: [32]byte{byte(i), byte(i >> 8)}}}, active.table.Load())

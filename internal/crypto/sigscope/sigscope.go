@@ -6,7 +6,7 @@ package sigscope
 
 import "encoding/binary"
 
-// Scope is what a signature is bound to besides its digest.
+// Scope is the context that a signature covers in addition to the digest.
 type Scope struct {
 	Use     uint8
 	Cluster uint64

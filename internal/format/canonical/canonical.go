@@ -14,7 +14,7 @@ import (
 	"github.com/tinylib/msgp/msgp"
 )
 
-// ErrForm says that a value stands there in another form than it would be written in.
+// ErrForm means that a value is not encoded in the form that msgp writes.
 var ErrForm = errors.New("encoding is not canonical")
 
 // Leading bytes of MessagePack.
@@ -27,8 +27,9 @@ const (
 	fixarray, fixarrayEnd, negative = 0x90, 0x9f, 0xe0
 )
 
-// wrong is the error for what a fast way did not take: msgp's, or ErrForm if msgp takes it.
-func wrong(err error) error {
+// orErrForm returns the error for input that a canonical reader rejected: msgp's error, or ErrForm if msgp accepts the
+// input.
+func orErrForm(err error) error {
 	if err == nil {
 		return ErrForm
 	}
@@ -58,7 +59,7 @@ func ReadUint64Bytes(b []byte) (uint64, []byte, error) {
 		}
 	}
 	_, _, err := msgp.ReadUint64Bytes(b)
-	return 0, b, wrong(err)
+	return 0, b, orErrForm(err)
 }
 
 // ReadUint32Bytes reads an unsigned number of at most 32 bits.
@@ -66,7 +67,7 @@ func ReadUint32Bytes(b []byte) (uint32, []byte, error) {
 	v, rest, err := ReadUint64Bytes(b)
 	if err != nil || v >= 1<<32 {
 		_, _, err = msgp.ReadUint32Bytes(b)
-		return 0, b, wrong(err)
+		return 0, b, orErrForm(err)
 	}
 	return uint32(v), rest, nil
 }
@@ -76,12 +77,12 @@ func ReadUint8Bytes(b []byte) (uint8, []byte, error) {
 	v, rest, err := ReadUint64Bytes(b)
 	if err != nil || v >= 1<<8 {
 		_, _, err = msgp.ReadUint8Bytes(b)
-		return 0, b, wrong(err)
+		return 0, b, orErrForm(err)
 	}
 	return uint8(v), rest, nil
 }
 
-// ReadInt32Bytes reads a signed number. msgp writes those from 0 on, too, with the leading bytes of signed ones.
+// ReadInt32Bytes reads a signed number. msgp uses the signed leading bytes even for non-negative values.
 func ReadInt32Bytes(b []byte) (int32, []byte, error) {
 	if len(b) > 0 {
 		switch lead := b[0]; {
@@ -104,7 +105,7 @@ func ReadInt32Bytes(b []byte) (int32, []byte, error) {
 		}
 	}
 	_, _, err := msgp.ReadInt32Bytes(b)
-	return 0, b, wrong(err)
+	return 0, b, orErrForm(err)
 }
 
 // ReadArrayHeaderBytes reads the length of an array.
@@ -124,7 +125,7 @@ func ReadArrayHeaderBytes(b []byte) (uint32, []byte, error) {
 		}
 	}
 	_, _, err := msgp.ReadArrayHeaderBytes(b)
-	return 0, b, wrong(err)
+	return 0, b, orErrForm(err)
 }
 
 // ReadBytesHeader reads the length of a string of bytes.
@@ -144,7 +145,7 @@ func ReadBytesHeader(b []byte) (uint32, []byte, error) {
 		}
 	}
 	_, _, err := msgp.ReadBytesHeader(b)
-	return 0, b, wrong(err)
+	return 0, b, orErrForm(err)
 }
 
 // ReadExactBytes fills into with a string of bytes of that length.
@@ -152,7 +153,7 @@ func ReadExactBytes(b, into []byte) ([]byte, error) {
 	n, rest, err := ReadBytesHeader(b)
 	if err != nil || int64(n) != int64(len(into)) || len(rest) < len(into) {
 		_, err = msgp.ReadExactBytes(b, into)
-		return b, wrong(err)
+		return b, orErrForm(err)
 	}
 	return rest[copy(into, rest):], nil
 }

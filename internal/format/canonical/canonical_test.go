@@ -10,21 +10,21 @@ import (
 	"github.com/tinylib/msgp/msgp"
 )
 
-// one reads a value as msgp does and as this package does, and writes it again.
-type one struct {
+// readerPair holds msgp's reader and this package's reader for one type. Each decodes a value and re-encodes it.
+type readerPair struct {
 	name   string
 	theirs func(b []byte) (again, rest []byte, err error)
 	ours   func(b []byte) (again, rest []byte, err error)
 }
 
-func of[T any](name string, theirs, ours func([]byte) (T, []byte, error), write func([]byte, T) []byte) one {
+func newReaderPair[T any](name string, theirs, ours func([]byte) (T, []byte, error), write func([]byte, T) []byte) readerPair {
 	run := func(read func([]byte) (T, []byte, error)) func([]byte) ([]byte, []byte, error) {
 		return func(b []byte) ([]byte, []byte, error) {
 			v, rest, err := read(b)
 			return write(nil, v), rest, err
 		}
 	}
-	return one{name, run(theirs), run(ours)}
+	return readerPair{name, run(theirs), run(ours)}
 }
 
 func exact(read func(b, into []byte) ([]byte, error)) func([]byte) ([]byte, []byte, error) {
@@ -35,17 +35,17 @@ func exact(read func(b, into []byte) ([]byte, error)) func([]byte) ([]byte, []by
 	}
 }
 
-var kinds = []one{
-	of("uint64", msgp.ReadUint64Bytes, ReadUint64Bytes, msgp.AppendUint64),
-	of("uint32", msgp.ReadUint32Bytes, ReadUint32Bytes, msgp.AppendUint32),
-	of("uint8", msgp.ReadUint8Bytes, ReadUint8Bytes, msgp.AppendUint8),
-	of("int32", msgp.ReadInt32Bytes, ReadInt32Bytes, msgp.AppendInt32),
-	of("array", msgp.ReadArrayHeaderBytes, ReadArrayHeaderBytes, msgp.AppendArrayHeader),
-	of("bytes", msgp.ReadBytesHeader, ReadBytesHeader, msgp.AppendBytesHeader),
-	of("exact", exact(msgp.ReadExactBytes), exact(ReadExactBytes), msgp.AppendBytes),
+var kinds = []readerPair{
+	newReaderPair("uint64", msgp.ReadUint64Bytes, ReadUint64Bytes, msgp.AppendUint64),
+	newReaderPair("uint32", msgp.ReadUint32Bytes, ReadUint32Bytes, msgp.AppendUint32),
+	newReaderPair("uint8", msgp.ReadUint8Bytes, ReadUint8Bytes, msgp.AppendUint8),
+	newReaderPair("int32", msgp.ReadInt32Bytes, ReadInt32Bytes, msgp.AppendInt32),
+	newReaderPair("array", msgp.ReadArrayHeaderBytes, ReadArrayHeaderBytes, msgp.AppendArrayHeader),
+	newReaderPair("bytes", msgp.ReadBytesHeader, ReadBytesHeader, msgp.AppendBytesHeader),
+	newReaderPair("exact", exact(msgp.ReadExactBytes), exact(ReadExactBytes), msgp.AppendBytes),
 }
 
-// compare wants what msgp reads if it stands there as msgp writes it, and an error otherwise.
+// compare checks that each reader agrees with msgp on canonical input, and returns an error on any other input.
 func compare(t *testing.T, b []byte) {
 	for _, k := range kinds {
 		want, rest, err := k.theirs(b)
@@ -72,7 +72,7 @@ func TestForms(t *testing.T) {
 			for _, b := range edges {
 				for size := range 10 {
 					x := append([]byte{byte(lead)}, bytes.Repeat([]byte{a}, size)...)
-					x[len(x)-1] ^= b // with size 0 another leading byte
+					x[len(x)-1] ^= b // if size is 0, this changes the leading byte
 					compare(t, x)
 					x = append([]byte{byte(lead), 0, 0, 0, 0}, a, b, a, b)
 					compare(t, x[:1+min(size, 8)])

@@ -8,7 +8,8 @@ import (
 	"github.com/tinylib/msgp/msgp"
 )
 
-// The readers in this file accept the same forms as msgp's. On a 32-bit machine, those panic for lengths from 2 GiB.
+// The readers in this file accept the same forms as msgp's readers, which panic on 32-bit machines for lengths of 2 GiB
+// or more.
 
 // ReadStringBytes reads a string.
 func ReadStringBytes(b []byte) (string, []byte, error) {

@@ -23,10 +23,10 @@ import (
 	"strings"
 )
 
-// Column is one that a table may have.
+// Column describes a column that a table may have.
 type Column struct {
 	Name string
-	// Number says that cells are read by Reader.Number.
+	// Number means that the cells are read with Reader.Number.
 	Number bool
 }
 
@@ -36,48 +36,48 @@ func IsTable(name string) bool {
 	return strings.HasSuffix(name, ".csv") || strings.HasSuffix(name, ".tsv")
 }
 
-// Reader reads the rows of a table, one after the other. The first error ends the table.
+// Reader reads the rows of a table in sequence. It stops at the first error.
 type Reader struct {
-	file    string
-	columns []Column
-	csv     *csv.Reader
-	cells   []string // of the present row
-	line    int
-	place   []int    // of each of columns in a row, -1 if the table does not have it
-	names   []string // by place, as the table has them; "" for a column that is to be empty
-	numbers int      // place of a column that only numbers the rows, or -1
-	decimal byte     // mark before the decimals, 0 if the table does not tell
-	err     error
+	file            string
+	columns         []Column
+	csv             *csv.Reader
+	cells           []string // cells of the current row
+	line            int
+	positions       []int    // index of each known column in a row, or -1 if the table lacks it
+	names           []string // header cells as written; "" for a column that must be empty
+	rowNumberColumn int      // index of a column that only numbers the rows, or -1
+	decimal         byte     // decimal separator, or 0 if it is ambiguous
+	err             error
 
 	start start
-	unit  string // may follow a number
+	unit  string // optional suffix of numbers
 	log   bool   // see NewLogReader
 	notes []string
 }
 
-// NewReader reads the names of the columns. The first of columns must be there. file is named in
-// errors.
+// NewReader reads the header of a table. The first of the given columns is required. file is used in error messages.
 func NewReader(file string, data []byte, columns ...Column) (*Reader, error) {
 	return newReader(&Reader{file: file, columns: columns}, data)
 }
 
 func newReader(r *Reader, data []byte) (*Reader, error) {
-	r.line, r.numbers, r.decimal = 1, -1, '.'
-	s, err := r.open(data, namedColumns(r.known()))
+	r.line, r.rowNumberColumn, r.decimal = 1, -1, '.'
+	s, err := r.open(data, namedColumns(r.knownNames()))
 	if err != nil {
 		return nil, err
 	}
 	if r.cells == nil {
-		return nil, r.errorf("a header line must name the columns, for example %s", strings.Join(r.known(), ","))
+		return nil, r.errorf("a header line must name the columns, for example %s", strings.Join(r.knownNames(), ","))
 	}
-	if err := r.header(); err != nil {
+	if err := r.parseHeader(); err != nil {
 		return nil, err
 	}
 	r.findDecimalMark(s)
 	return r, nil
 }
 
-// open decodes a file and reads its header, the line with the highest score, into r.cells; nil if the file is empty.
+// open decodes a file and reads its header, the line with the highest score, into r.cells. If the file is empty,
+// r.cells stays nil.
 func (r *Reader) open(data []byte, score func(start) int) (start, error) {
 	text, line, err := decode(data)
 	if err != nil {
@@ -100,7 +100,7 @@ func (r *Reader) Rewind() {
 
 func (r *Reader) findDecimalMark(s start) {
 	if s.separator != ',' || strings.ContainsRune(s.text, '"') { // else no number has a comma
-		r.decimal = r.mark(s.text, s.separator)
+		r.decimal = r.detectDecimalMark(s.text, s.separator)
 	}
 }
 
@@ -110,7 +110,7 @@ func parser(text string, separator rune) *csv.Reader {
 	return c
 }
 
-func (r *Reader) known() []string {
+func (r *Reader) knownNames() []string {
 	names := make([]string, len(r.columns))
 	for i, c := range r.columns {
 		names[i] = c.Name
@@ -128,9 +128,9 @@ func (r *Reader) next() bool {
 		var bad *csv.ParseError
 		if errors.As(err, &bad) {
 			r.line = bad.StartLine
-			r.err = r.errorf("%s", quoting(bad))
+			r.err = r.errorf("%s", describeQuoteError(bad))
 			return false
-		} else if err != nil { // a reader of text has no other
+		} else if err != nil { // not expected when reading from a string
 			r.err = r.errorf("%v", err)
 			return false
 		}
@@ -148,14 +148,14 @@ func (r *Reader) next() bool {
 	return false
 }
 
-func quoting(e *csv.ParseError) string {
+func describeQuoteError(e *csv.ParseError) string {
 	if errors.Is(e.Err, csv.ErrBareQuote) {
 		return fmt.Sprintf(`a quotation mark is inside a cell, at character %d; quote the whole cell, and write " within it twice`, e.Column)
 	}
 	return `a cell that begins with a quotation mark does not end with one; write " within it twice`
 }
 
-// Next goes to the next row. It returns false at the end, and where Err says why.
+// Next advances to the next row. It returns false at the end of the table or after an error; see Err.
 func (r *Reader) Next() bool {
 	more := r.next()
 	for more && r.log && r.betweenBlocks() {
@@ -167,8 +167,8 @@ func (r *Reader) Next() bool {
 	for at, cell := range r.cells {
 		switch {
 		case cell == "" || at < len(r.names) && r.names[at] != "":
-		case at == r.numbers && strings.Trim(cell, "0123456789") == "":
-		case at == r.numbers:
+		case at == r.rowNumberColumn && strings.Trim(cell, "0123456789") == "":
+		case at == r.rowNumberColumn:
 			r.err = r.errorf("%q is in the first column, which has no name and does not hold row numbers", cell)
 		default:
 			r.err = r.errorf("%q is in column %d, which has no name in the header", cell, at+1)
@@ -177,16 +177,16 @@ func (r *Reader) Next() bool {
 	return r.err == nil
 }
 
-// Err is the first error, with file and line; nil at the end of the table.
+// Err returns the first error, with file and line. Reaching the end of the table is not an error.
 func (r *Reader) Err() error { return r.err }
 
-// Line is where the present row begins, counted from 1.
+// Line returns the line on which the current row begins, counted from 1.
 func (r *Reader) Line() int { return r.line }
 
-// Text returns the cell in the column with this number among those of NewReader; "" if it is empty or the
-// table does not have the column. It is valid until the next row.
+// Text returns a cell of the current row, or "" if the cell is empty or the table lacks the column. column is an index
+// into the columns passed to NewReader. The result is valid until the next row.
 func (r *Reader) Text(column int) string {
-	at := r.place[column]
+	at := r.positions[column]
 	if at < 0 || at >= len(r.cells) {
 		return ""
 	}
@@ -194,15 +194,15 @@ func (r *Reader) Text(column int) string {
 }
 
 // Position returns the position of a column in the file, counted from 1; 0 if the table does not have the column.
-func (r *Reader) Position(column int) int { return r.place[column] + 1 }
+func (r *Reader) Position(column int) int { return r.positions[column] + 1 }
 
-// Failf notes an error about a cell of the present row, unless there is one already.
+// Failf records an error about a cell of the current row, unless an error is already recorded.
 func (r *Reader) Failf(column int, format string, args ...any) {
 	if r.err != nil {
 		return
 	}
 	where := r.columns[column].Name
-	if at := r.place[column]; at >= 0 {
+	if at := r.positions[column]; at >= 0 {
 		where = fmt.Sprintf("%s (column %d)", r.names[at], at+1)
 	}
 	r.err = r.errorf("%s %s", where, fmt.Sprintf(format, args...))

@@ -14,7 +14,7 @@ import (
 
 var columns = []Column{{"t_ms", true}, {"client", true}, {"class", false}, {"key", true}}
 
-// read returns the rows of a table in one form: t_ms in thousandths, client, class, key; - is empty.
+// read returns each row of a table as "t_ms client class key", with t_ms in thousandths and "-" for an empty cell.
 func read(text string) ([]string, error) {
 	r, err := NewReader("t.csv", []byte(text), columns...)
 	if err != nil {
@@ -39,8 +39,8 @@ func read(text string) ([]string, error) {
 
 const clean = "t_ms,client,class,key\n0,0,put,17\n12.5,1,get,17\n1200,,get,4000\n"
 
-// However a table was saved, it says the same.
-func TestOrdinaryFormsAreReadLikeCleanOnes(t *testing.T) {
+// A table gives the same rows in every format in which it may be saved.
+func TestCommonDialectsGiveTheSameRows(t *testing.T) {
 	want := []string{"0 0 put 17", "12500 1 get 17", "1200000 - get 4000"}
 	wide := func(text string, big bool) string {
 		var out []byte
@@ -62,7 +62,7 @@ func TestOrdinaryFormsAreReadLikeCleanOnes(t *testing.T) {
 		"noise of floating point":     "t_ms,client,class,key\n0,0,put,17\n12.500000000000002,1,get,17\n1.2e+03,,get,4e3\n",
 		"byte order mark":             "\ufeff" + clean,
 		"UTF-16":                      wide("\ufeff"+clean, false),
-		"UTF-16 the other way round":  wide("\ufeff"+clean, true),
+		"UTF-16 big-endian":           wide("\ufeff"+clean, true),
 		"UTF-16 without a mark":       wide(clean, false),
 		"CRLF":                        strings.ReplaceAll(clean, "\n", "\r\n"),
 		"CR":                          strings.ReplaceAll(clean, "\n", "\r"),
@@ -89,22 +89,22 @@ func TestOrdinaryFormsAreReadLikeCleanOnes(t *testing.T) {
 		"extra columns":               "Remarks,t_ms,client,client_ip,class,key,Remarks\nfirst,0,0,a,put,17,\n\"1,5\",12.5,1,b,get,17,x\n,1200,,,get,4000,3\n",
 		"unit in brackets":            strings.Replace(clean, "t_ms", "T (ms)", 1),
 		"title that names a column":   "Sorted by,t_ms\nLoad of \"Monday\"\n" + clean,
-		"words for nothing":           strings.Replace(clean, ",,", ",NULL,", 1),
+		"NULL for an empty cell":      strings.Replace(clean, ",,", ",NULL,", 1),
 	} {
 		rows, err := read(text)
 		require.NoError(t, err, name)
 		require.Equal(t, want, rows, name)
 	}
 	rows, err := read("t_ms;key\n1.234;7\n5;1.234.567\n")
-	require.NoError(t, err, "1.234.567 says what the point in 1.234 is")
+	require.NoError(t, err, "1.234.567 shows that the point in 1.234 separates thousands")
 	require.Equal(t, []string{"1234000 - - 7", "5000 - - 1234567"}, rows)
 	rows, err = read("t_ms,class,key\n5\n6,get\n")
 	require.NoError(t, err, "spreadsheets leave empty cells at the end out")
 	require.Equal(t, []string{"5000 - - -", "6000 - get -"}, rows)
 }
 
-// What is refused is named with its line, its column and the value.
-func TestRefusalsNameThePlaceAndTheCause(t *testing.T) {
+// An error names the line, the column and the rejected value.
+func TestErrorsNamePositionAndCause(t *testing.T) {
 	for text, want := range map[string]string{
 		"":                                "t.csv:1: a header line must name the columns, for example t_ms,client,class,key",
 		"t_ms,clint\n":                    `t.csv:1: unknown column "clint"; did you mean "client"?`,
@@ -136,8 +136,8 @@ func TestRefusalsNameThePlaceAndTheCause(t *testing.T) {
 	}
 }
 
-// Whatever the table, numbers keep their bounds.
-func TestAnyTable(t *testing.T) {
+// Parsed numbers stay within their bounds for arbitrary input.
+func TestNumbersStayWithinBounds(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		text := strings.Join(rapid.SliceOf(rapid.SampledFrom([]string{"1", "0", "23", ",", ";", "\t", ".", " ", "\n", "\"", "-", "e", "'", "\r", "nan"})).Draw(rt, "text"), "")
 		r, err := NewReader("f", []byte(rapid.SampledFrom([]string{"t_ms,key\n", "t_ms;key\n", "sep=;\n;t_ms;client\n"}).Draw(rt, "header")+text), columns...)

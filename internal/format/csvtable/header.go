@@ -8,11 +8,11 @@ import (
 	"strings"
 )
 
-// separators that a table may have, the most likely first.
+// separators lists the possible cell separators, the most likely first.
 const separators = ",;\t|"
 
-// titles bounds the lines that may precede the header.
-const titles = 20
+// maxTitleLines bounds the lines that may precede the header.
+const maxTitleLines = 20
 
 // A start is a possible beginning of a table.
 type start struct {
@@ -21,9 +21,9 @@ type start struct {
 	separator rune
 }
 
-// findStart returns the line and separator with the highest score, the earliest of equals, and that score. score gets
-// the text from the line on. If all scores are 0, the table starts at the top, with the separator that divides its
-// first line into the most cells.
+// findStart returns the line and separator with the highest score, and that score. The earliest candidate wins a tie.
+// score receives the text starting at the candidate line. If all scores are 0, the table starts at the top, with the
+// separator that splits its first line into the most cells.
 func findStart(text string, score func(start) int) (best start, highest int) {
 	possible := separators
 	line, rest, _ := strings.Cut(text, "\n")
@@ -40,7 +40,7 @@ func findStart(text string, score func(start) int) (best start, highest int) {
 	}
 	skipped := 0
 	rest = text
-	for above, tried := 0, 0; rest != "" && tried <= titles; above++ {
+	for above, tried := 0, 0; rest != "" && tried <= maxTitleLines; above++ {
 		line, after, _ := strings.Cut(rest, "\n")
 		if strings.Trim(line, separators+" ") != "" {
 			tried++
@@ -62,7 +62,7 @@ func namedColumns(known []string) func(start) int {
 		line, _, _ := strings.Cut(s.text, "\n")
 		cells := strings.Split(line, string(s.separator))
 		for i, cell := range cells {
-			cells[i] = name(strings.Trim(cell, "\" \t"))
+			cells[i] = normalizeName(strings.Trim(cell, "\" \t"))
 		}
 		for _, k := range known {
 			if slices.Contains(cells, k) {
@@ -83,63 +83,64 @@ func CountColumns(data []byte, names ...string) int {
 	return n
 }
 
-// FindColumns returns those of the given column names that the header of a table has.
+// FindColumns returns the subset of names that appear in the header of a table.
 func FindColumns(data []byte, names ...string) []string {
 	header := Header(data, names...)
 	return slices.DeleteFunc(slices.Clone(names), func(known string) bool { return !slices.Contains(header, known) })
 }
 
-// Header returns the line that has the most of the given column names, with all its names in the form rtt_ms.
+// Header returns the cells of the line that contains the most of the given column names. The cells are normalized: "RTT
+// (ms)" becomes rtt_ms.
 func Header(data []byte, names ...string) (header []string) {
 	r := &Reader{}
 	if _, err := r.open(data, namedColumns(names)); err != nil {
 		return nil
 	}
 	for _, cell := range r.cells {
-		header = append(header, name(cell))
+		header = append(header, normalizeName(cell))
 	}
 	return header
 }
 
 // Spelling returns the name of a column as the file has it. The table must have the column.
-func (r *Reader) Spelling(column int) string { return r.names[r.place[column]] }
+func (r *Reader) Spelling(column int) string { return r.names[r.positions[column]] }
 
-// name returns a column name in lower case with underscores between its words: "RTT (ms)" is rtt_ms.
-func name(s string) string {
+// normalizeName returns a column name in lower case with underscores between its words: "RTT (ms)" is rtt_ms.
+func normalizeName(s string) string {
 	return strings.Join(strings.FieldsFunc(strings.ToLower(s), func(c rune) bool { return strings.ContainsRune(" _-\u00a0()[]", c) }), "_")
 }
 
-// header places the known columns; other named columns are ignored.
-func (r *Reader) header() error {
-	known := r.known()
-	r.place = slices.Repeat([]int{-1}, len(known))
+// parseHeader finds the positions of the known columns. Other named columns are ignored.
+func (r *Reader) parseHeader() error {
+	known := r.knownNames()
+	r.positions = slices.Repeat([]int{-1}, len(known))
 	r.names = slices.Clone(r.cells)
 	for at, cell := range r.cells {
-		is := name(cell)
+		is := normalizeName(cell)
 		switch i := slices.Index(known, is); {
 		case is == "":
 			if r.names[at] = ""; at == 0 {
-				r.numbers = 0
+				r.rowNumberColumn = 0
 			}
 		case i < 0:
-		case r.place[i] >= 0:
+		case r.positions[i] >= 0:
 			return r.errorf("column %q appears twice", cell)
 		default:
-			r.place[i] = at
+			r.positions[i] = at
 		}
 	}
 	for at, cell := range r.cells {
 		for i, k := range known {
 			switch {
-			case r.place[i] >= 0 || slices.Contains(r.place, at) || !resembles(name(cell), k):
-			case r.log && strings.Contains(name(cell), "_"):
+			case r.positions[i] >= 0 || slices.Contains(r.positions, at) || !resembles(normalizeName(cell), k):
+			case r.log && strings.Contains(normalizeName(cell), "_"):
 				r.notes = append(r.notes, fmt.Sprintf("column %q is ignored; to use it, rename it to %s", cell, k))
 			default:
 				return r.errorf("unknown column %q; did you mean %q? Rename it to that, or to an unrelated name to have it ignored", cell, k)
 			}
 		}
 	}
-	if r.place[0] < 0 {
+	if r.positions[0] < 0 {
 		return r.errorf("the column %s is missing; there are: %s", known[0], strings.Join(r.cells, ", "))
 	}
 	return nil

@@ -19,7 +19,7 @@ func (r *Reader) betweenBlocks() bool {
 	if slices.Contains([]string{"#group", "#datatype", "#default"}, r.cells[0]) {
 		return true
 	}
-	for column, at := range r.place {
+	for column, at := range r.positions {
 		if at >= 0 && r.Text(column) != r.names[at] {
 			return false
 		}

@@ -10,7 +10,7 @@ import (
 // maxMatrixRows bounds the rows that are examined to find the layout of a matrix.
 const maxMatrixRows = 256
 
-// maxLabelledRows bounds them if only the header and the label column are needed.
+// maxLabelledRows bounds the examined rows if only the header and the label column are needed.
 const maxLabelledRows = 32
 
 // Names of columns that number the rows of a matrix, and that summarize them.
@@ -39,7 +39,7 @@ func (r *Reader) trimUnits(rows [][]string, label int) {
 	without := 0
 	for _, row := range rows {
 		for at, cell := range row {
-			if at != label && r.bare(cell) != cell {
+			if at != label && r.trimUnit(cell) != cell {
 				cells = append(cells, &row[at])
 			} else if at != label && !Blank(cell) && cell != "0" {
 				without++
@@ -48,12 +48,12 @@ func (r *Reader) trimUnits(rows [][]string, label int) {
 	}
 	if len(cells) > without {
 		for _, cell := range cells {
-			*cell = r.bare(*cell)
+			*cell = r.trimUnit(*cell)
 		}
 	}
 }
 
-// NewLabelled is NewMatrix for a caller that selects the items itself: every named column is one, in header order.
+// NewLabelled is NewMatrix for a caller that selects the items itself. Every named column is an item, in header order.
 func NewLabelled(file string, data []byte, key func(string) string, unit string) (*Reader, []string, error) {
 	r := &Reader{file: file, unit: unit}
 	return r.openMatrix(data, key, maxLabelledRows, func(table [][]string, label int) (items []int) {
@@ -69,7 +69,7 @@ func NewLabelled(file string, data []byte, key func(string) string, unit string)
 func (r *Reader) openMatrix(
 	data []byte, key func(string) string, rows int, items func(table [][]string, label int) []int,
 ) (*Reader, []string, error) {
-	r.line, r.numbers, r.decimal = 1, -1, '.'
+	r.line, r.rowNumberColumn, r.decimal = 1, -1, '.'
 	s, err := r.open(data, func(s start) int {
 		_, matches := labelColumn(records(s, rows), key)
 		return matches
@@ -87,14 +87,14 @@ func (r *Reader) openMatrix(
 		r.names[label] = "row"
 	}
 	if r.names[0] == "" {
-		r.numbers = 0
+		r.rowNumberColumn = 0
 	}
-	r.place = append([]int{label}, items(table, label)...)
-	for i, at := range r.place {
+	r.positions = append([]int{label}, items(table, label)...)
+	for i, at := range r.positions {
 		r.columns = append(r.columns, Column{Name: r.names[at], Number: i > 0})
 	}
 	r.findDecimalMark(s)
-	return r, r.known(), nil
+	return r, r.knownNames(), nil
 }
 
 // records returns the header and the first rows of a table, up to the first line that is not valid CSV.
@@ -133,7 +133,7 @@ func labelColumn(table [][]string, key func(string) string) (label, matches int)
 	return label, matches
 }
 
-// itemColumns returns the places of the items' columns.
+// itemColumns returns the indexes of the items' columns.
 func itemColumns(table [][]string, label int, key func(string) string) (items []int) {
 	header, rows := table[0], table[1:]
 	rowOf := map[string]int{}
@@ -171,13 +171,13 @@ func isExtra(title string, at int, rows [][]string) bool {
 		if at < len(row) {
 			cell = row[at]
 		}
-		if plain, _ := (&Reader{decimal: '.'}).plain(cell, false); plain != "" {
+		if plain, _ := (&Reader{decimal: '.'}).normalizeNumber(cell, false); plain != "" {
 			numbers++
 		} else if !Blank(cell) {
 			words++
 		}
 		fromZero, fromOne = fromZero && cell == strconv.Itoa(i), fromOne && cell == strconv.Itoa(i+1)
 	}
-	return numbers == 0 || words > numbers || slices.Contains(summaries, name(title)) ||
-		(fromZero || fromOne) && slices.Contains(counters, name(title))
+	return numbers == 0 || words > numbers || slices.Contains(summaries, normalizeName(title)) ||
+		(fromZero || fromOne) && slices.Contains(counters, normalizeName(title))
 }

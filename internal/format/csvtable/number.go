@@ -18,18 +18,17 @@ func Blank(cell string) bool {
 	return false
 }
 
-// Number reads the cell of a column as a number from 0 to most in units of 10^-decimals, rounded to the nearest
-// one. Without decimals only whole numbers are allowed, but 3.0 is one. It returns false for an empty cell, and for
-// one with an error.
-func (r *Reader) Number(column, decimals int, most int64) (int64, bool) {
-	whole, cell := decimals == 0, r.bare(r.Text(column))
-	if v, ok := r.short(cell, decimals); ok && v <= most {
+// Number parses a cell as a number from 0 to limit in units of 10^-decimals, rounded to the nearest unit. If decimals
+// is 0, the number must be whole, which includes 3.0. Number returns false for an empty or invalid cell.
+func (r *Reader) Number(column, decimals int, limit int64) (int64, bool) {
+	whole, cell := decimals == 0, r.trimUnit(r.Text(column))
+	if v, ok := r.parseSimple(cell, decimals); ok && v <= limit {
 		return v, true
 	}
 	if Blank(cell) || r.err != nil {
 		return 0, false
 	}
-	plain, ok := r.plain(cell, whole)
+	plain, ok := r.normalizeNumber(cell, whole)
 	if !ok {
 		r.Failf(column, "is %q, which may be %s0 or %s; write one of the two", cell, strings.Replace(cell, ",", ".", 1), strings.NewReplacer(",", "", ".", "").Replace(cell))
 		return 0, false
@@ -45,8 +44,8 @@ func (r *Reader) Number(column, decimals int, most int64) (int64, bool) {
 	}
 	scale := new(big.Int).Exp(big.NewInt(10), big.NewInt(int64(decimals)), nil)
 	v.Mul(v, new(big.Rat).SetInt(scale))
-	if v.Sign() < 0 || v.Cmp(new(big.Rat).SetInt64(most)) > 0 {
-		r.Failf(column, "is %q; allowed is 0 to %s", cell, new(big.Rat).SetFrac(big.NewInt(most), scale).FloatString(0))
+	if v.Sign() < 0 || v.Cmp(new(big.Rat).SetInt64(limit)) > 0 {
+		r.Failf(column, "is %q; allowed is 0 to %s", cell, new(big.Rat).SetFrac(big.NewInt(limit), scale).FloatString(0))
 		return 0, false
 	}
 	v.Add(v, big.NewRat(1, 2))
@@ -55,15 +54,17 @@ func (r *Reader) Number(column, decimals int, most int64) (int64, bool) {
 
 // IsNumber reports whether the cell of a column has the form of a number.
 func (r *Reader) IsNumber(column int) bool {
-	plain, unambiguous := r.plain(r.Text(column), false)
+	plain, unambiguous := r.normalizeNumber(r.Text(column), false)
 	return plain != "" || !unambiguous
 }
 
-// bare returns a cell without the table's unit.
-func (r *Reader) bare(cell string) string { return strings.TrimSpace(strings.TrimSuffix(cell, r.unit)) }
+// trimUnit returns a cell without the table's unit.
+func (r *Reader) trimUnit(cell string) string {
+	return strings.TrimSpace(strings.TrimSuffix(cell, r.unit))
+}
 
-// short reads the usual cells, digits with at most a point among them, without the arithmetic of long numbers.
-func (r *Reader) short(cell string, decimals int) (int64, bool) {
+// parseSimple is the fast path for cells that have only digits and at most one decimal point. It avoids math/big.
+func (r *Reader) parseSimple(cell string, decimals int) (int64, bool) {
 	if len(cell) == 0 || len(cell)+decimals > 18 {
 		return 0, false
 	}
@@ -87,9 +88,9 @@ func (r *Reader) short(cell string, decimals int) (int64, bool) {
 	return v, true
 }
 
-// plain returns a number as programs write it, with a point before the decimals and nothing between thousands.
-// It returns false if the cell may be two numbers, and "" if it is no number.
-func (r *Reader) plain(cell string, whole bool) (string, bool) {
+// normalizeNumber rewrites a number with a decimal point and without thousands separators. It returns false if the cell
+// is ambiguous, and "" if the cell is not a number.
+func (r *Reader) normalizeNumber(cell string, whole bool) (string, bool) {
 	if len(cell) > 64 {
 		return "", true
 	}
@@ -106,12 +107,12 @@ func (r *Reader) plain(cell string, whole bool) (string, bool) {
 	} else {
 		body = strings.TrimPrefix(body, "+")
 	}
-	mark, sure := markOf(body)
+	mark, sure := decimalMarkOf(body)
 	if mark != 0 && !sure {
 		switch {
 		case r.decimal != 0:
-			mark = r.decimal // the other one stands between thousands
-		case mark == ',' || whole: // a point before decimals is the rule
+			mark = r.decimal // the other mark separates thousands
+		case mark == ',' || whole: // otherwise, assume a decimal point
 			return "", false
 		}
 	}
@@ -126,12 +127,12 @@ func (r *Reader) plain(cell string, whole bool) (string, bool) {
 	return sign + "0" + before + "." + after + "0" + exponent, true
 }
 
-// grouping are the marks between thousands.
-const grouping = ".,'\u2019 \u00a0\u202f"
+// thousandsSeparators lists the characters that may separate groups of digits.
+const thousandsSeparators = ".,'\u2019 \u00a0\u202f"
 
-// ungrouped removes the marks between thousands, which all are the same and have three digits behind them.
+// ungrouped removes the thousands separators. They must all be the same, and three digits must follow each.
 func ungrouped(whole string) (string, bool) {
-	at := strings.IndexAny(whole, grouping)
+	at := strings.IndexAny(whole, thousandsSeparators)
 	if at < 0 {
 		return whole, true
 	}
@@ -147,13 +148,13 @@ func ungrouped(whole string) (string, bool) {
 
 func digits(s string) bool { return strings.Trim(s, "0123456789") == "" }
 
-// markOf returns the mark before the decimals of a number without a sign, 0 if there is none, and whether that
-// is certain: 1,234 may be two numbers, while 12,5 or 1.234,5 are one.
-func markOf(body string) (mark byte, sure bool) {
+// decimalMarkOf returns the decimal mark of an unsigned number, or 0 if it has none. sure is false if the number is
+// ambiguous: 1,234 has two readings, whereas 12,5 and 1.234,5 have only one.
+func decimalMarkOf(body string) (mark byte, sure bool) {
 	points, commas := strings.Count(body, "."), strings.Count(body, ",")
 	last := strings.LastIndexAny(body, ".,")
 	switch {
-	case last < 0, points > 1 && commas == 0, commas > 1 && points == 0: // nothing, or thousands only
+	case last < 0, points > 1 && commas == 0, commas > 1 && points == 0: // no marks, or only thousands separators
 		return 0, true
 	case points > 0 && commas > 0:
 		return body[last], true
@@ -162,19 +163,19 @@ func markOf(body string) (mark byte, sure bool) {
 	return body[last], len(after) != 3 || before == "" || before[0] == '0' || len(before) > 3 || !digits(before)
 }
 
-// mark finds the mark before the decimals in a table, by a number in which it is certain. It returns 0 if
-// there is no such number.
-func (r *Reader) mark(text string, separator rune) byte {
-	var sure, doubtful [2]bool // a point, a comma
-	rows := &Reader{file: r.file, columns: r.columns, csv: parser(text, separator), place: r.place}
+// detectDecimalMark infers a table's decimal mark from its unambiguous numbers. It returns 0 if the mark cannot be
+// determined.
+func (r *Reader) detectDecimalMark(text string, separator rune) byte {
+	var sure, doubtful [2]bool // index 0 is the point, and index 1 the comma
+	rows := &Reader{file: r.file, columns: r.columns, csv: parser(text, separator), positions: r.positions}
 	for rows.next() && !(sure[0] && sure[1]) {
 		for i, c := range r.columns {
-			body, _, _ := strings.Cut(strings.ToLower(strings.TrimLeft(r.bare(rows.Text(i)), "+-")), "e")
-			if !c.Number || strings.Trim(body, "0123456789"+grouping) != "" {
+			body, _, _ := strings.Cut(strings.ToLower(strings.TrimLeft(r.trimUnit(rows.Text(i)), "+-")), "e")
+			if !c.Number || strings.Trim(body, "0123456789"+thousandsSeparators) != "" {
 				continue
 			}
-			mark, is := markOf(body)
-			switch { // a mark that occurs twice stands between thousands, so that the other one is for decimals
+			mark, is := decimalMarkOf(body)
+			switch { // a mark that occurs twice separates thousands, so the other mark is the decimal mark
 			case strings.Count(body, ".") > 1:
 				mark = ','
 			case strings.Count(body, ",") > 1:

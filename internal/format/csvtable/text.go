@@ -11,9 +11,9 @@ import (
 	"unicode/utf8"
 )
 
-// decode returns the text of a file with \n at the end of its lines. An error is about the line.
+// decode returns a file's text as UTF-8 with Unix line endings. After an error, line is the number of the invalid line.
 func decode(data []byte) (text string, line int, err error) {
-	if order := wide(data); order != nil {
+	if order := utf16ByteOrder(data); order != nil {
 		units := make([]uint16, len(data)/2)
 		for i := range units {
 			units[i] = order.Uint16(data[2*i:])
@@ -34,12 +34,12 @@ func decode(data []byte) (text string, line int, err error) {
 	if strings.Contains(text, "\r") {
 		text = strings.ReplaceAll(strings.ReplaceAll(text, "\r\n", "\n"), "\r", "\n")
 	}
-	return strings.TrimRight(text, "\x00\x1a"), 0, nil // some editors mark the end
+	return strings.TrimRight(text, "\x00\x1a"), 0, nil // some editors append an end-of-file marker
 }
 
-// wide is the byte order of a file in UTF-16, nil for any other. A table begins with a letter, so that
-// one of its first two bytes is 0 there also without a mark.
-func wide(data []byte) binary.ByteOrder {
+// utf16ByteOrder returns the byte order of a UTF-16 file, or nil for any other file. It needs no byte order mark: a
+// table begins with a letter, so in UTF-16 one of the first two bytes is 0.
+func utf16ByteOrder(data []byte) binary.ByteOrder {
 	switch {
 	case len(data) < 2:
 	case bytes.HasPrefix(data, []byte("\xff\xfe")), data[0] != 0 && data[1] == 0:

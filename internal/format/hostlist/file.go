@@ -19,7 +19,7 @@ const maxFileBytes = 4 << 20
 var (
 	groupSuffix  = regexp.MustCompile(`^(..+):([A-Za-z_][\w-]*)$`)
 	explicitPath = regexp.MustCompile(`^(@|(\.{0,2}|~|[A-Za-z]:)[/\\])`)
-	// likelyPath has only extensions that are not top-level domains.
+	// likelyPath matches a path separator, or a file extension that is not also a top-level domain.
 	likelyPath = regexp.MustCompile(`(?i)[/\\]|\.(txt|ini|cfg|csv|json|ya?ml)$`)
 )
 

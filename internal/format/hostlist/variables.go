@@ -10,8 +10,9 @@ import (
 	"strings"
 )
 
-// variables holds the connection variables of a host or group: the values of "host", "user", "port" and "connection",
-// and under "unsupported" the name of another one. Only the variables of the selected hosts are checked.
+// variables holds the connection variables of a host or group: the values of "host", "user", "port" and "connection".
+// The key "unsupported" holds the name of any other connection variable. Only the variables of the selected hosts are
+// checked.
 type variables map[string]line
 
 var (

@@ -69,7 +69,8 @@ func Find(wanted string, names []string) (int, error) {
 	return 0, fmt.Errorf("unknown site %q; %s", wanted, suggest(loose, names))
 }
 
-// suggest returns the names that contain a key, begin it or have a part that is closest to it, or else all names.
+// suggest returns a hint for an unknown site. It lists the names that contain key, are a prefix of key, or have the
+// smallest edit distance to it. If no name is similar, it lists all names.
 func suggest(key string, names []string) string {
 	for edits := range min(len(key)/2, maxEdits) + 1 {
 		near := filter(names, func(name string) bool {

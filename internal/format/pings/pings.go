@@ -27,39 +27,39 @@ import (
 )
 
 const (
-	mostSites = 64
+	maxSites = 64
 	// unit may follow the numbers of a matrix.
 	unit = "ms"
-	// mostMS is the longest round trip; least is 0.002 ms, which has a microsecond each way.
-	mostMS = 600_000
-	// within is the round trip inside a site that was not measured.
-	within = 300 * time.Microsecond
-	// apart is the largest difference between two pings of one path.
-	apart = 4
-	// enough pings have a 99th percentile.
-	enough = 100
-	// steepest is the largest ratio of a 99th percentile to its median that topologies have.
-	steepest = 22
+	// maxRTTMillis is the longest accepted round trip. The shortest is 0.002 ms, or one microsecond each way.
+	maxRTTMillis = 600_000
+	// defaultLocalRTT is the round trip within a site, if it was not measured.
+	defaultLocalRTT = 300 * time.Microsecond
+	// maxAsymmetry is the largest accepted ratio between the pings in the two directions of a path.
+	maxAsymmetry = 4
+	// minSamplesForP99 is the number of pings needed to estimate a 99th percentile.
+	minSamplesForP99 = 100
+	// maxP99Ratio is the largest ratio of the 99th percentile to the median that a topology allows.
+	maxP99Ratio = 22
 )
 
-// pair is a path by the places of its ends; the first is not above the second.
+// pair identifies a path by the indexes of its two sites, with a <= b.
 type pair struct{ a, b int }
 
-func between(a, b int) pair { return pair{min(a, b), max(a, b)} }
+func newPair(a, b int) pair { return pair{min(a, b), max(a, b)} }
 
-// trips are the round trips of paths in microseconds, from one moment on.
-type trips map[pair][]int64
+// rttSamples holds the round trips of each path, in microseconds, that take effect at one point in time.
+type rttSamples map[pair][]int64
 
-// Topology returns the file of a topology with these round trips. file is named in errors. If sites are wanted (see
-// Find), the topology has only those, and the values of other sites are not checked.
+// Topology converts a table of round trips to a topology file. file is used in error messages. If wanted lists sites
+// (see Find), the topology has only those sites, and the values of other sites are not checked.
 func Topology(file string, data []byte, wanted ...string) (source []byte, err error) {
 	switch columns := listColumns(data); {
 	case columns != nil:
-		source, err = list(file, data, columns, wanted)
+		source, err = convertList(file, data, columns, wanted)
 	case len(wanted) > 0:
 		source, err = submatrix(file, data, wanted)
 	default:
-		source, err = matrix(file, data)
+		source, err = convertMatrix(file, data)
 	}
 	if err != nil && len(wanted) == 0 {
 		err = fmt.Errorf("%w (to use only a part of the table, select sites with --sites A,B,C or the key sites)", err)
@@ -82,7 +82,7 @@ func listColumns(data []byte) []csvtable.Column {
 	return []csvtable.Column{{Name: from}, {Name: to}, {Name: rtt, Number: true}, {Name: "at_s", Number: true}}
 }
 
-func matrix(file string, data []byte) ([]byte, error) {
+func convertMatrix(file string, data []byte) ([]byte, error) {
 	r, names, err := csvtable.NewMatrix(file, data, siteKey, unit)
 	if err != nil {
 		return nil, err
@@ -112,20 +112,21 @@ func matrix(file string, data []byte) ([]byte, error) {
 			twoWay++
 		}
 	}
-	// Only a triangular matrix lacks a row, and only one. Any other column without a row may be a site or extra data.
+	// Only a triangular matrix may lack a row, and only one row. Any other column without a row is ambiguous: it may be a
+	// site or extra data.
 	full := twoWay > 0 && twoWay == len(rows)*(len(rows)-1)/2
 	for at := range s.names {
 		if !rows[at] && (full || len(rows) < len(s.names)-1) {
 			return nil, fmt.Errorf("%s:%d: %q (column %d) has no row; if it is a site, add its row, which may have empty cells; otherwise remove the column", file, header, names[at+1], r.Position(at+1))
 		}
 	}
-	return write(file, &s, []int64{0}, map[int64]trips{0: measured})
+	return formatTopology(file, &s, []int64{0}, map[int64]rttSamples{0: measured})
 }
 
 // readRows returns the round trips of a matrix, and the sites that have a row. columns has each site's column, or 0.
 // The median of the two directions of a path is their mean.
-func readRows(r *csvtable.Reader, s *sites, columns []int) (measured trips, rows map[int]bool, err error) {
-	measured, rows = trips{}, map[int]bool{}
+func readRows(r *csvtable.Reader, s *sites, columns []int) (measured rttSamples, rows map[int]bool, err error) {
+	measured, rows = rttSamples{}, map[int]bool{}
 	for r.Next() {
 		from, known := s.at[siteKey(r.Text(0))]
 		switch {
@@ -141,17 +142,17 @@ func readRows(r *csvtable.Reader, s *sites, columns []int) (measured trips, rows
 			if column == 0 {
 				continue
 			}
-			us, given := r.Number(column, 3, mostMS*1000)
+			us, given := r.Number(column, 3, maxRTTMillis*1000)
 			if given && us < 2 && (from != to && !s.selected || us > 0) {
 				r.Failf(column, "is %s ms from %s; no ping between two sites is that short", r.Text(column), r.Text(0))
 			}
 			if !given || us == 0 {
 				continue
 			}
-			path := between(from, to)
+			path := newPair(from, to)
 			for _, other := range measured[path] {
-				if us > apart*other || other > apart*us {
-					r.Failf(column, "is %s ms from %s, and %s ms in the other direction; both are pings of one path", r.Text(column), r.Text(0), milliseconds(other))
+				if us > maxAsymmetry*other || other > maxAsymmetry*us {
+					r.Failf(column, "is %s ms from %s, and %s ms in the other direction; they differ too much for pings of one path", r.Text(column), r.Text(0), milliseconds(other))
 				}
 			}
 			measured[path] = append(measured[path], us)
@@ -160,7 +161,7 @@ func readRows(r *csvtable.Reader, s *sites, columns []int) (measured trips, rows
 	return measured, rows, r.Err()
 }
 
-func list(file string, data []byte, columns []csvtable.Column, wanted []string) ([]byte, error) {
+func convertList(file string, data []byte, columns []csvtable.Column, wanted []string) ([]byte, error) {
 	const from, to, rtt, at = 0, 1, 2, 3
 	r, err := csvtable.NewReader(file, data, columns...)
 	if err != nil {
@@ -179,7 +180,7 @@ func list(file string, data []byte, columns []csvtable.Column, wanted []string) 
 		}
 		r.Rewind()
 	}
-	moments := map[int64]trips{}
+	moments := map[int64]rttSamples{}
 	for r.Next() {
 		if s.selected && (!s.has(r.Text(from)) || !s.has(r.Text(to))) {
 			continue
@@ -194,15 +195,15 @@ func list(file string, data []byte, columns []csvtable.Column, wanted []string) 
 				r.Failf(column, "%v", err)
 			}
 		}
-		us, given := r.Number(rtt, 3, mostMS*1000)
+		us, given := r.Number(rtt, 3, maxRTTMillis*1000)
 		if !given || us < 2 {
 			r.Failf(rtt, "is %q; a round trip in milliseconds is needed, leave lost pings out", r.Text(rtt))
 		}
 		ms, _ := r.Number(at, 3, 3600*10_000*1000)
 		if moments[ms] == nil {
-			moments[ms] = trips{}
+			moments[ms] = rttSamples{}
 		}
-		path := between(ends[0], ends[1])
+		path := newPair(ends[0], ends[1])
 		moments[ms][path] = append(moments[ms][path], us)
 	}
 	if err := r.Err(); err != nil {
@@ -214,7 +215,7 @@ func list(file string, data []byte, columns []csvtable.Column, wanted []string) 
 	}
 	slices.Sort(times)
 	// The first measurement also holds for the time before it.
-	first := trips{}
+	first := rttSamples{}
 	for _, ms := range times {
 		for path, t := range moments[ms] {
 			if first[path] == nil {
@@ -227,11 +228,11 @@ func list(file string, data []byte, columns []csvtable.Column, wanted []string) 
 		times = slices.Insert(times, 0, 0)
 	}
 	moments[0] = first
-	return write(file, s, times, moments)
+	return formatTopology(file, s, times, moments)
 }
 
-// write returns the file. Times are in milliseconds; the first is 0.
-func write(file string, s *sites, times []int64, moments map[int64]trips) ([]byte, error) {
+// formatTopology returns the topology file. times are in milliseconds, and start with 0.
+func formatTopology(file string, s *sites, times []int64, moments map[int64]rttSamples) ([]byte, error) {
 	if len(s.names) < 2 {
 		return nil, fmt.Errorf("%s: pings of %d sites; two or more are needed", file, len(s.names))
 	}
@@ -256,7 +257,7 @@ places:
 		}
 		b.WriteByte('\n')
 	}
-	fmt.Fprintf(&b, "within: {rtt: {median: %s}} # assumed where it was not measured\npaths:\n", strict.Duration(within))
+	fmt.Fprintf(&b, "within: {rtt: {median: %s}} # assumed where it was not measured\npaths:\n", strict.Duration(defaultLocalRTT))
 	for i, at := range times {
 		if i == 1 {
 			b.WriteString("changes:\n")
@@ -266,9 +267,9 @@ places:
 				measured := moments[at][pair{x, y}]
 				switch {
 				case len(measured) > 0 && i == 0:
-					fmt.Fprintf(&b, "  - {between: [%s, %s], rtt: %s}\n", s.names[x], s.names[y], delay(measured))
+					fmt.Fprintf(&b, "  - {between: [%s, %s], rtt: %s}\n", s.names[x], s.names[y], formatDelay(measured))
 				case len(measured) > 0:
-					fmt.Fprintf(&b, "  - {at: %s, between: [%s, %s], rtt: %s}\n", strict.Duration(at*int64(time.Millisecond)), s.names[x], s.names[y], delay(measured))
+					fmt.Fprintf(&b, "  - {at: %s, between: [%s, %s], rtt: %s}\n", strict.Duration(at*int64(time.Millisecond)), s.names[x], s.names[y], formatDelay(measured))
 				case i == 0 && x != y:
 					return nil, fmt.Errorf("%s: there is no ping between %q and %q, in either direction", file, s.given[x], s.given[y])
 				}
@@ -280,14 +281,14 @@ places:
 	return []byte(b.String()), nil
 }
 
-// delay writes the median of pings, with the 99th percentile if there are enough.
-func delay(us []int64) string {
+// formatDelay formats the median of the pings and, given enough samples, their 99th percentile.
+func formatDelay(us []int64) string {
 	sorted := slices.Sorted(slices.Values(us))
 	n := len(sorted)
 	median := (sorted[(n-1)/2] + sorted[n/2]) / 2
 	text := "{median: " + strict.Duration(median*int64(time.Microsecond)).String()
-	if n >= enough {
-		p99 := min(sorted[(n*99+99)/100-1], steepest*median)
+	if n >= minSamplesForP99 {
+		p99 := min(sorted[(n*99+99)/100-1], maxP99Ratio*median)
 		text += ", p99: " + strict.Duration(p99*int64(time.Microsecond)).String()
 	}
 	return text + "}"

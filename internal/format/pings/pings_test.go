@@ -21,7 +21,7 @@ func read(t *testing.T, file, table string) *topology.Topology {
 	return topo
 }
 
-// However a matrix was saved, it is the same topology.
+// A matrix gives the same topology in every format in which it may be saved.
 func TestMatrix(t *testing.T) {
 	const clean = "site,Tokyo,São Paulo,N. Virginia\nTokyo,0.25,256.3,145\nSão Paulo,256.3,,116.5\nN. Virginia,145,116.5,0\n"
 	want := read(t, "sites/My pings.csv", clean)
@@ -30,7 +30,7 @@ func TestMatrix(t *testing.T) {
 	require.Equal(t, int64(128_150*time.Microsecond), want.Paths[0][1].Floor)
 	require.Equal(t, want.Paths[0][1], want.Paths[1][0])
 	require.Equal(t, int64(125*time.Microsecond), want.Paths[0][0].Floor)
-	require.Equal(t, int64(within/2), want.Paths[1][1].Floor, "not measured")
+	require.Equal(t, int64(defaultLocalRTT/2), want.Paths[1][1].Floor, "not measured")
 	require.Equal(t, []int{0, 1, 2}, want.Replicas)
 	for name, table := range map[string]string{
 		"no corner":          strings.TrimPrefix(clean, "site"),
@@ -58,7 +58,7 @@ func TestMatrix(t *testing.T) {
 	}
 }
 
-func TestWhatMakesNoSenseIsRefused(t *testing.T) {
+func TestInvalidTablesAreRejected(t *testing.T) {
 	for table, want := range map[string]string{
 		"":                                 "p.csv:1: the table is empty",
 		"x,a\na,1\n":                       "p.csv:1: the header names 1 sites; two or more are needed",
@@ -66,7 +66,7 @@ func TestWhatMakesNoSenseIsRefused(t *testing.T) {
 		"x,a,b\na,0,-3\nb,1,0\n":           `p.csv:2: b (column 3) is "-3"; allowed is 0 to 600000`,
 		"x,a,b\na,0,fast\nb,1,0\n":         `p.csv:2: b (column 3) is "fast"; a number is needed`,
 		"x,a,b\na,0,0\nb,1,0\n":            `p.csv:2: b (column 3) is 0 ms from a; no ping between two sites is that short`,
-		"x,a,b\na,0,12\nb,120,0\n":         `p.csv:3: a (column 2) is 120 ms from b, and 12 ms in the other direction; both are pings of one path`,
+		"x,a,b\na,0,12\nb,120,0\n":         `p.csv:3: a (column 2) is 120 ms from b, and 12 ms in the other direction; they differ too much for pings of one path`,
 		"x,a,b,c\na,0,12,3\nb,,0,\n":       `p.csv: there is no ping between "b" and "c", in either direction`,
 		"x,a b,a.b\na b,0,12\n":            `p.csv:1: column 3: "a.b" would be the second site called a-b`,
 		"x,a,A\na,0,12\n":                  "p.csv:1: two columns are called A",
@@ -87,19 +87,19 @@ func TestWhatMakesNoSenseIsRefused(t *testing.T) {
 		require.ErrorContains(t, err, want, table)
 	}
 	wide := "x"
-	for i := range mostSites + 1 {
+	for i := range maxSites + 1 {
 		wide += fmt.Sprint(",s", i)
 	}
 	_, err := Topology("p.csv", []byte(wide+"\n"))
 	require.ErrorContains(t, err, "a topology has 64 at most")
 }
 
-// A list has the median of several pings, and paths that change at the times that it says.
+// A list uses the median of several pings, and changes paths at the times in its column at_s.
 func TestList(t *testing.T) {
 	topo := read(t, "log.csv", "at_s,from,to,rtt_ms\n0,a,b,10\n0,b,a,14\n0,a,b,12\n5,a,c,20\n7.5,a,b,80\n7.5,c,b,40\n")
 	half := func(ms int64) int64 { return ms * int64(time.Millisecond) / 2 }
 	require.Equal(t, half(12), topo.Paths[0][1].Floor)
-	require.Equal(t, half(20), topo.Paths[0][2].Floor, "from the start what was measured first")
+	require.Equal(t, half(20), topo.Paths[0][2].Floor, "the first measurement applies from the start")
 	require.Equal(t, half(40), topo.Paths[1][2].Floor)
 	require.Len(t, topo.Changes, 2, "one path, both directions")
 	require.Equal(t, topology.Change{At: int64(7500 * time.Millisecond), From: 0, To: 1, Path: topology.Path{Floor: half(80), Burst: 1}}, topo.Changes[0])
@@ -110,7 +110,7 @@ func TestList(t *testing.T) {
 		fmt.Fprintf(&many, "a,b,%d\n", 100+i/2)
 	}
 	topo = read(t, "log.csv", many.String())
-	require.NotNil(t, topo.Paths[0][1].Jitter, "enough for a tail")
+	require.NotNil(t, topo.Paths[0][1].Jitter, "enough samples for a 99th percentile")
 	require.InDelta(t, half(198), topo.Paths[0][1].Quantile(990_000), 1e6)
 }
 
@@ -140,7 +140,7 @@ func TestSitesInOtherScripts(t *testing.T) {
 	require.Contains(t, string(text), `{name: site-2, link: access} # "北京"`)
 }
 
-// A site whose name could be that of a column of row numbers stays a site.
+// The site "no" is not mistaken for a column of row numbers.
 func TestLastSiteWithoutRow(t *testing.T) {
 	require.Len(t, read(t, "p.csv", "country,de,se,no\nde,,25,30\nse,,,8\n").Places, 3)
 }

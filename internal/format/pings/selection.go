@@ -13,8 +13,8 @@ import (
 // selectSites returns the wanted sites, in that order. They are looked up among the names of a header and the cells of
 // some columns, for which r is read to its end.
 func selectSites(file string, wanted, header []string, r *csvtable.Reader, columns ...int) (*sites, error) {
-	if len(wanted) < 2 || len(wanted) > mostSites {
-		return nil, fmt.Errorf("%s: select 2 to %d sites, not %d; commas separate them", file, mostSites, len(wanted))
+	if len(wanted) < 2 || len(wanted) > maxSites {
+		return nil, fmt.Errorf("%s: select 2 to %d sites, not %d; commas separate them", file, maxSites, len(wanted))
 	}
 	var names []string
 	spellings, keys := map[string]bool{}, map[string]bool{}
@@ -83,5 +83,5 @@ func submatrix(file string, data []byte, wanted []string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	return write(file, s, []int64{0}, map[int64]trips{0: measured})
+	return formatTopology(file, s, []int64{0}, map[int64]rttSamples{0: measured})
 }

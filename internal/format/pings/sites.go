@@ -13,11 +13,11 @@ import (
 	"github.com/edgebft/edgebft/internal/format/strict"
 )
 
-// sites are the places of a table.
+// sites holds the sites of a table, which become the places of the topology.
 type sites struct {
-	names []string       // as topologies have them
-	at    map[string]int // by siteKey
-	given []string       // as the table has them
+	names []string       // names in the topology
+	at    map[string]int // index of each site, by siteKey
+	given []string       // names as written in the table
 	// selected is set if the table may have other sites, which are skipped.
 	selected bool
 }
@@ -39,8 +39,8 @@ func asciiName(name string) string {
 	return strings.Join(strings.FieldsFunc(strings.ToLower(norm.NFC.String(name)), other), "-")
 }
 
-// add returns the place of a site, by the name that the table has for it. A name in another script, of which too little
-// is left in ASCII, becomes site-N for the Nth site.
+// add returns the index of a site, and adds the site if it is new. If a non-ASCII name has no unique ASCII form, the
+// Nth site is named site-N.
 func (s *sites) add(name string) (int, error) {
 	key := siteKey(name)
 	if at, known := s.at[key]; known {
@@ -56,8 +56,8 @@ func (s *sites) add(name string) (int, error) {
 		return 0, fmt.Errorf("%q cannot be the name of a site; use up to 64 letters and digits", name)
 	case slices.Contains(s.names, plain):
 		return 0, fmt.Errorf("%q would be the second site called %s; give it another name", name, plain)
-	case at == mostSites:
-		return 0, fmt.Errorf("%q would be site %d; a topology has %d at most", name, mostSites+1, mostSites)
+	case at == maxSites:
+		return 0, fmt.Errorf("%q would be site %d; a topology has %d at most", name, maxSites+1, maxSites)
 	}
 	s.names, s.given, s.at[key] = append(s.names, plain), append(s.given, norm.NFC.String(name)), at
 	return at, nil

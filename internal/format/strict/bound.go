@@ -7,9 +7,9 @@ import (
 	"strings"
 )
 
-// Bound is a limit on a number whose unit the field does not know: a plain number in that number's own unit
-// (0.99, at most three decimals), or a quantity with a unit (5ms, 10k/s, 4kB). The caller that knows the unit
-// calls the method for it, which refuses the others. The text is kept as it was written.
+// Bound is a limit whose unit is unknown at parse time. It is either a plain number in the unit of the limited value
+// (0.99, at most three decimals), or a quantity with a unit (5ms, 10k/s, 4kB). The caller uses the method for the
+// expected unit, which rejects other units. The text is kept as it was written.
 type Bound string
 
 // ParseScalar implements Scalar.
@@ -30,10 +30,10 @@ func (b *Bound) ParseScalar(s string) error {
 	return fmt.Errorf("%q is not a valid limit; write a plain number in the unit of the metric, or for example 5ms, 10k/s or 4kB", s)
 }
 
-// suffix returns what follows the first number.
+// suffix returns the text after the leading number.
 func suffix(s string) string { return strings.TrimLeft(s, "-.0123456789") }
 
-// Number returns a limit on a number without a kind of its own.
+// Number returns the limit as a plain number, and rejects any unit.
 func (b Bound) Number() (float64, error) {
 	if u := suffix(string(b)); u != "" {
 		return 0, fmt.Errorf("%q has the unit %q; allowed is a plain number", string(b), u)

@@ -15,7 +15,7 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// maxErrors bounds how many mistakes are reported at once.
+// maxErrors bounds the number of errors that are reported at once.
 const maxErrors = 10
 
 // Defaulter is implemented by pointers to structs that have non-zero defaults.
@@ -27,22 +27,21 @@ type NodeDecoder interface {
 	DecodeNode(v *Value) error
 }
 
-// Value is a node at its place in a document.
+// Value is a YAML node together with its document and path.
 type Value struct {
 	Doc  *Document
 	Node *yaml.Node
 	Path string
 }
 
-// Errorf builds an error at the value.
+// Errorf returns an error with the value's position.
 func (v *Value) Errorf(format string, args ...any) error {
 	e := &Error{Path: v.Path, Msg: fmt.Sprintf(format, args...)}
-	v.Doc.place(e, v.Node)
+	v.Doc.setPosition(e, v.Node)
 	return e
 }
 
-// Scalar returns a plain value of the same place, for lists that are written in
-// a short form.
+// Scalar returns a new scalar with the position of v. It is used to expand lists that are written in a short form.
 func (v *Value) Scalar(text string) *Value {
 	n := &yaml.Node{Kind: yaml.ScalarNode, Value: text, Line: v.Node.Line, Column: v.Node.Column}
 	if o, ok := v.Doc.origins[v.Node]; ok {
@@ -51,8 +50,7 @@ func (v *Value) Scalar(text string) *Value {
 	return &Value{v.Doc, n, v.Path}
 }
 
-// Of returns the mapping v as a document of its own that reports the same
-// positions; changes to it do not reach v.
+// Of returns a copy of the mapping v as a separate document that reports the same positions.
 func Of(v *Value) *Document {
 	d := &Document{File: v.Doc.File, Root: v.Node, origins: v.Doc.origins}
 	return d.Clone()
@@ -75,7 +73,7 @@ func (v *Value) Text() (string, error) {
 	return s, nil
 }
 
-// Pair is one key of a mapping. Name is where the key stands.
+// Pair is one entry of a mapping. Name is the key's node, which has its position.
 type Pair struct {
 	Key   string
 	Name  *yaml.Node
@@ -91,7 +89,7 @@ func (v *Value) Pairs() ([]Pair, error) {
 	}
 	var pairs []Pair
 	for _, kv := range d.pairs(v.Node, v.Path) {
-		pairs = append(pairs, Pair{kv.k.Value, kv.k, &Value{v.Doc, kv.v, under(v.Path, kv.k.Value)}})
+		pairs = append(pairs, Pair{kv.k.Value, kv.k, &Value{v.Doc, kv.v, childPath(v.Path, kv.k.Value)}})
 	}
 	return pairs, errors.Join(d.errs...)
 }
@@ -108,21 +106,21 @@ func (v *Value) Items() ([]*Value, error) {
 	return items, nil
 }
 
-// IsList and IsMap tell the forms of a value apart.
+// IsList reports whether the value is a list.
 func (v *Value) IsList() bool { return v.Node.Kind == yaml.SequenceNode }
 
-// IsMap says whether the value is a mapping.
+// IsMap reports whether the value is a mapping.
 func (v *Value) IsMap() bool { return v.Node.Kind == yaml.MappingNode }
 
-// Decode decodes the document into a pointer to a struct that already holds its
-// defaults. It reports up to ten mistakes at once.
+// Decode decodes the document into a pointer to a struct that already holds its defaults. It reports up to ten errors
+// at once.
 func (d *Document) Decode(into any) error {
 	dec := decoder{doc: d}
 	rv := reflect.ValueOf(into)
 	if rv.Kind() != reflect.Pointer || rv.Elem().Kind() != reflect.Struct {
 		panic("strict: Decode needs a pointer to a struct")
 	}
-	dec.structure(d.Root, rv.Elem(), "")
+	dec.decodeStruct(d.Root, rv.Elem(), "")
 	return errors.Join(dec.errs...)
 }
 
@@ -136,11 +134,11 @@ func (d *decoder) fail(n *yaml.Node, path, format string, args ...any) {
 		return
 	}
 	e := &Error{Path: path, Msg: fmt.Sprintf(format, args...)}
-	d.doc.place(e, n)
+	d.doc.setPosition(e, n)
 	d.errs = append(d.errs, e)
 }
 
-func under(path, key string) string {
+func childPath(path, key string) string {
 	if path == "" {
 		return key
 	}
@@ -163,7 +161,7 @@ func (d *decoder) pairs(n *yaml.Node, path string) []pair {
 			continue
 		}
 		if line, ok := seen[k.Value]; ok {
-			d.fail(k, under(path, k.Value), "the key is given twice, first in line %d; keep one", line)
+			d.fail(k, childPath(path, k.Value), "the key is given twice, first in line %d; keep one", line)
 			continue
 		}
 		seen[k.Value] = k.Line
@@ -172,11 +170,11 @@ func (d *decoder) pairs(n *yaml.Node, path string) []pair {
 	return out
 }
 
-// Shorthands is implemented by a type that accepts more keys than its fields have: the reader takes them out
-// before it decodes, and messages about unknown keys name them.
+// Shorthands is implemented by types that accept extra keys besides their fields. The caller removes these keys before
+// decoding. Errors about unknown keys include them in their suggestions.
 type Shorthands interface{ Shorthands() []string }
 
-func (d *decoder) structure(n *yaml.Node, into reflect.Value, path string) {
+func (d *decoder) decodeStruct(n *yaml.Node, into reflect.Value, path string) {
 	if n.Kind != yaml.MappingNode {
 		hint := ""
 		if key, value, ok := strings.Cut(n.Value, ":"); ok && n.Kind == yaml.ScalarNode && n.Style == 0 {
@@ -205,20 +203,20 @@ func (d *decoder) structure(n *yaml.Node, into reflect.Value, path string) {
 			if s, ok := into.Addr().Interface().(Shorthands); ok {
 				names = append(names, s.Shorthands()...)
 			}
-			d.fail(kv.k, under(path, kv.k.Value), "unknown key %q%s", kv.k.Value, protocols.Suggest(kv.k.Value, names))
+			d.fail(kv.k, childPath(path, kv.k.Value), "unknown key %q%s", kv.k.Value, protocols.Suggest(kv.k.Value, names))
 			continue
 		}
 		before := len(d.errs)
 		target := into.FieldByIndex(f.index)
-		d.value(kv.v, target, under(path, f.key), f.tag)
+		d.value(kv.v, target, childPath(path, f.key), f.tag)
 		if len(d.errs) == before {
-			d.bounds(kv.v, target, under(path, f.key), f)
+			d.checkBounds(kv.v, target, childPath(path, f.key), f)
 		}
 	}
 }
 
-// bounds checks the min and max tags.
-func (d *decoder) bounds(n *yaml.Node, v reflect.Value, path string, f *field) {
+// checkBounds checks the min and max tags.
+func (d *decoder) checkBounds(n *yaml.Node, v reflect.Value, path string, f *field) {
 	if v.Kind() != reflect.Int && v.Kind() != reflect.Int64 {
 		return
 	}
@@ -236,9 +234,9 @@ func (d *decoder) bounds(n *yaml.Node, v reflect.Value, path string, f *field) {
 	}
 }
 
-// refused returns the reason why a value of any kind is not read, "" if it is: anchors and tags move the
-// meaning of a value away from its place.
-func refused(n *yaml.Node) string {
+// unsupportedReason returns an error message if a node uses an anchor, alias or explicit tag, and otherwise "". These
+// features would make a value's meaning depend on text elsewhere.
+func unsupportedReason(n *yaml.Node) string {
 	switch {
 	case n.Kind == yaml.AliasNode || n.Anchor != "":
 		return "anchors and aliases are not supported; write the value out"
@@ -250,7 +248,7 @@ func refused(n *yaml.Node) string {
 
 // scalar returns the text of a plain value.
 func (d *decoder) scalar(n *yaml.Node, path string) (string, bool) {
-	why := refused(n)
+	why := unsupportedReason(n)
 	switch {
 	case why != "":
 		d.fail(n, path, "%s", why)
@@ -265,14 +263,14 @@ func (d *decoder) scalar(n *yaml.Node, path string) (string, bool) {
 }
 
 func (d *decoder) value(n *yaml.Node, into reflect.Value, path string, tag reflect.StructTag) {
-	if why := refused(n); why != "" {
+	if why := unsupportedReason(n); why != "" {
 		d.fail(n, path, "%s", why)
 		return
 	}
 	if into.CanAddr() {
 		if nd, ok := into.Addr().Interface().(NodeDecoder); ok {
 			if err := nd.DecodeNode(&Value{d.doc, n, path}); err != nil {
-				d.adopt(n, path, err)
+				d.addErrors(n, path, err)
 			}
 			return
 		}
@@ -296,7 +294,7 @@ func (d *decoder) value(n *yaml.Node, into reflect.Value, path string, tag refle
 		if def, ok := into.Addr().Interface().(Defaulter); ok && into.IsZero() {
 			def.SetDefaults()
 		}
-		d.structure(n, into, path)
+		d.decodeStruct(n, into, path)
 	case reflect.Pointer:
 		p := reflect.New(into.Type().Elem())
 		d.value(n, p.Elem(), path, tag)
@@ -358,7 +356,7 @@ func (d *decoder) value(n *yaml.Node, into reflect.Value, path string, tag refle
 		out := reflect.MakeMap(into.Type())
 		for _, kv := range d.pairs(n, path) {
 			e := reflect.New(into.Type().Elem()).Elem()
-			d.value(kv.v, e, under(path, kv.k.Value), "")
+			d.value(kv.v, e, childPath(path, kv.k.Value), "")
 			out.SetMapIndex(reflect.ValueOf(kv.k.Value).Convert(into.Type().Key()), e)
 		}
 		into.Set(out)
@@ -367,11 +365,11 @@ func (d *decoder) value(n *yaml.Node, into reflect.Value, path string, tag refle
 	}
 }
 
-// adopt takes over the errors of a NodeDecoder, and adds a position to those that have none.
-func (d *decoder) adopt(n *yaml.Node, path string, err error) {
+// addErrors records the errors of a NodeDecoder, and adds a position where it is missing.
+func (d *decoder) addErrors(n *yaml.Node, path string, err error) {
 	if many, ok := err.(interface{ Unwrap() []error }); ok {
 		for _, e := range many.Unwrap() {
-			d.adopt(n, path, e)
+			d.addErrors(n, path, e)
 		}
 		return
 	}
@@ -392,7 +390,7 @@ var errOctal = errors.New("a leading zero")
 func ParseInt(text string) (int64, error) {
 	body := strings.TrimPrefix(text, "-")
 	if body == "" || !digits(body) {
-		if meant := plain(text); meant != text && digits(strings.TrimPrefix(meant, "-")) {
+		if meant := normalizeNumber(text); meant != text && digits(strings.TrimPrefix(meant, "-")) {
 			return 0, fmt.Errorf("%q is not a whole number; write %s", text, meant)
 		}
 		return 0, fmt.Errorf("%q is not a whole number; write for example 4", text)
@@ -447,13 +445,13 @@ type field struct {
 	hasMin, hasMax bool
 }
 
-// fields caches the results of fieldsOf, by type.
-var fields sync.Map
+// fieldCache caches the results of fieldsOf, by type.
+var fieldCache sync.Map
 
-// fieldsOf returns the fields of a struct that files may name, in its order. The list is
-// shared: it must not be changed.
+// fieldsOf returns the fields of a struct that have a key tag, in declaration order. The result is shared, and must not
+// be modified.
 func fieldsOf(t reflect.Type) []field {
-	if known, ok := fields.Load(t); ok {
+	if known, ok := fieldCache.Load(t); ok {
 		return known.([]field)
 	}
 	var out []field
@@ -464,15 +462,15 @@ func fieldsOf(t reflect.Type) []field {
 			continue
 		}
 		f := field{key: key, index: sf.Index, tag: sf.Tag, typ: sf.Type}
-		f.min, f.hasMin = bound(sf.Tag.Get("min"))
-		f.max, f.hasMax = bound(sf.Tag.Get("max"))
+		f.min, f.hasMin = parseBound(sf.Tag.Get("min"))
+		f.max, f.hasMax = parseBound(sf.Tag.Get("max"))
 		out = append(out, f)
 	}
-	fields.Store(t, out)
+	fieldCache.Store(t, out)
 	return out
 }
 
-func bound(s string) (int64, bool) {
+func parseBound(s string) (int64, bool) {
 	if s == "" {
 		return 0, false
 	}

@@ -2,11 +2,11 @@
 
 // Package strict reads YAML so that nothing is guessed: an unknown key, a
 // missing unit, a number with a leading zero, a null, a repeated key or a value
-// out of range is an error that names file, line, column, the value, what was
+// out of range is an error that names file, line, column, the value, the values
 // allowed and the nearest name.
 //
 // A struct describes a file by tags, and the same tags drive decoding, the JSON
-// Schema, the canonical form that cells are named by, and the resolved file that
+// Schema, the canonical form that identifies a suite's cells, and the resolved file that
 // is written next to results:
 //
 //	key:"rate"        the key; a field without one is not part of the file
@@ -20,7 +20,7 @@
 // written.
 //
 // Files whose values are tuples and tables (topologies, profiles) are read by a Reader
-// instead, a straight line of calls with the same rules and the same messages.
+// instead, through a sequence of calls with the same rules and the same messages.
 //
 // It is not a general YAML library: it supports only the kinds of value that scenario, suite and data files need.
 package strict

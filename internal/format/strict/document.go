@@ -17,7 +17,7 @@ import (
 // MaxFile bounds the size of a file that is read, in bytes.
 const MaxFile = 4 << 20
 
-// Error is one mistake in a file or on the command line.
+// Error is an error in a file or on the command line, with its position.
 type Error struct {
 	// File is the file name, or "--set key=value" for an override.
 	File string
@@ -26,7 +26,7 @@ type Error struct {
 	// Path of the value, for example workload.rate.
 	Path string
 	Msg  string
-	// Err is the cause, if callers may check for it; Msg has its text already.
+	// Err is the underlying error, for callers that test for it. Msg already includes its text.
 	Err error
 }
 
@@ -50,10 +50,10 @@ func (e *Error) Error() string {
 	return b.String()
 }
 
-// ExitCode says that a mistake in the configuration is a usage error.
+// ExitCode returns 2, because an invalid configuration is a usage error.
 func (e *Error) ExitCode() int { return 2 }
 
-// Document is a parsed file whose nodes still know their positions.
+// Document is a parsed file that retains the positions of its nodes.
 type Document struct {
 	// File is the name used in messages.
 	File string
@@ -115,7 +115,7 @@ func Parse(file string, data []byte) (*Document, error) {
 		return d, nil
 	}
 	if root.Kind != yaml.MappingNode {
-		if e := misshapen(string(data)); e != nil && root.Kind == yaml.ScalarNode {
+		if e := diagnoseSyntax(string(data)); e != nil && root.Kind == yaml.ScalarNode {
 			e.File = file
 			return nil, e
 		}
@@ -139,8 +139,7 @@ func lowerBooleans(n *yaml.Node) {
 	}
 }
 
-// Clone copies the document, so that overrides of one cell leave the others
-// alone.
+// Clone returns a deep copy, so that the overrides of one suite cell do not affect other cells.
 func (d *Document) Clone() *Document {
 	c := &Document{File: d.File, origins: make(map[*yaml.Node]string, len(d.origins))}
 	c.Root = d.copyInto(c, d.Root)
@@ -231,7 +230,7 @@ func (d *Document) SetNode(path string, value *yaml.Node, origin string) error {
 	}
 	v := d.copyInto(d, value)
 	if origin != "" {
-		d.mark(v, origin)
+		d.setOrigin(v, origin)
 	}
 	at := d.Root
 	for i, s := range steps {
@@ -239,7 +238,7 @@ func (d *Document) SetNode(path string, value *yaml.Node, origin string) error {
 		switch {
 		case s.index < 0:
 			if at.Kind != yaml.MappingNode {
-				return fail("%s is %s, which has no key %q", join(steps[:i]), kindName(at), s.key)
+				return fail("%s is %s, which has no key %q", joinPath(steps[:i]), kindName(at), s.key)
 			}
 			for j := 0; j+1 < len(at.Content); j += 2 {
 				if at.Content[j].Value == s.key {
@@ -256,10 +255,10 @@ func (d *Document) SetNode(path string, value *yaml.Node, origin string) error {
 			}
 		default:
 			if at.Kind != yaml.SequenceNode {
-				return fail("%s is %s, not a list", join(steps[:i]), kindName(at))
+				return fail("%s is %s, not a list", joinPath(steps[:i]), kindName(at))
 			}
 			if s.index > len(at.Content) {
-				return fail("%s has %d entries; the next free index is %d", join(steps[:i]), len(at.Content), len(at.Content))
+				return fail("%s has %d entries; the next free index is %d", joinPath(steps[:i]), len(at.Content), len(at.Content))
 			}
 			if s.index == len(at.Content) {
 				at.Content = append(at.Content, nil)
@@ -319,7 +318,7 @@ func (d *Document) Has(path string) bool {
 // HasKey is Has for a document that may be nil.
 func (d *Document) HasKey(path string) bool { return d != nil && d.Has(path) }
 
-// At returns the value at path; nil if it is not there.
+// At returns the value at path, or nil if it is absent.
 func (d *Document) At(path string) *Value {
 	n, exact := d.find(path)
 	if n == nil || !exact {
@@ -328,7 +327,7 @@ func (d *Document) At(path string) *Value {
 	return &Value{d, n, path}
 }
 
-// find returns the node at path, or the deepest one on the way to it.
+// find returns the node at path, or else its deepest existing ancestor.
 func (d *Document) find(path string) (n *yaml.Node, exact bool) {
 	steps, err := splitPath(path)
 	if err != nil {
@@ -361,11 +360,11 @@ func (d *Document) Errorf(path, format string, args ...any) error {
 		return e
 	}
 	n, _ := d.find(path)
-	d.place(e, n)
+	d.setPosition(e, n)
 	return e
 }
 
-func (d *Document) place(e *Error, n *yaml.Node) {
+func (d *Document) setPosition(e *Error, n *yaml.Node) {
 	e.File = d.File
 	if n == nil {
 		return
@@ -377,10 +376,10 @@ func (d *Document) place(e *Error, n *yaml.Node) {
 	e.Line, e.Column = n.Line, n.Column
 }
 
-func (d *Document) mark(n *yaml.Node, origin string) {
+func (d *Document) setOrigin(n *yaml.Node, origin string) {
 	d.origins[n] = origin
 	for _, c := range n.Content {
-		d.mark(c, origin)
+		d.setOrigin(c, origin)
 	}
 }
 
@@ -389,7 +388,7 @@ type step struct {
 	index int // -1 for a key
 }
 
-func join(steps []step) string {
+func joinPath(steps []step) string {
 	if len(steps) == 0 {
 		return "the file"
 	}

@@ -14,7 +14,7 @@ import (
 const DurationTermPattern = `([0-9]+(,[0-9]{3})*(\.[0-9]+)?[` + spaces + `]*` +
 	`(ns|us|µs|ms|s|m|min|h|d|(millisecond|second|minute|hour|day)s?)[` + spaces + `]*)`
 
-// spaces may surround a unit. Pages print the no-break space.
+// spaces lists the characters that may surround a unit. It includes the no-break space, which web pages print.
 const spaces = " \u00a0"
 
 var durationUnits = []unit{
@@ -30,7 +30,7 @@ var durationUnits = []unit{
 
 var (
 	unitSymbols = map[string]string{"millisecond": "ms", "second": "s", "minute": "m", "hour": "h", "day": "d"}
-	// clock is a time of day; many people write minutes and seconds like that.
+	// clock matches the form 12:30, which many people use for minutes and seconds.
 	clock     = regexp.MustCompile(`^0?([0-9]+):0?([0-9]{1,2})$`)
 	thousands = regexp.MustCompile(`^[1-9][0-9]{0,2}(,[0-9]{3})+$`)
 )
@@ -58,9 +58,9 @@ func parseDuration(s string) (int64, error) {
 	for rest := whole; rest != ""; {
 		var term string
 		term, rest = cutTerm(rest)
-		v, err := quantity(term, "duration", example, durationUnits)
+		v, err := parseQuantity(term, "duration", example, durationUnits)
 		if err != nil {
-			if better := instead(whole, "duration", durationUnits); better != nil { // 1e3s is not 1e followed by 3s
+			if better := suggestNotation(whole, "duration", durationUnits); better != nil { // 1e3s is not 1e followed by 3s
 				err = better
 			}
 			return 0, err

@@ -15,16 +15,15 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// Reader reads a document as a straight line of calls: the first error sticks, and one
-// check of Err at the end is enough. Values returned after an error are zero. It is for
-// files whose values are tuples and tables, which no struct describes; the rest is
-// decoded by Document.Decode.
+// Reader reads a document through a sequence of calls. It keeps the first error, so one check of Err at the end is
+// enough. After an error, all calls return zero values. Use a Reader for files with tuples and tables that no struct
+// describes, and Document.Decode for all other files.
 type Reader struct {
 	doc *Document
 	err error
 }
 
-// NewReader parses a file; file appears in errors. An empty one is an error.
+// NewReader parses a file, and records an error if it is empty. file is used in error messages.
 func NewReader(file string, data []byte) *Reader {
 	doc, err := Parse(file, data)
 	if err == nil && doc.Root.Line == 0 {
@@ -33,10 +32,10 @@ func NewReader(file string, data []byte) *Reader {
 	return &Reader{doc, err}
 }
 
-// Err is the first error, nil when there was none.
+// Err returns the first error, or nil.
 func (r *Reader) Err() error { return r.err }
 
-// Root is the top value.
+// Root returns the top-level value.
 func (r *Reader) Root() Cursor {
 	if r.doc == nil {
 		return Cursor{r: r}
@@ -44,7 +43,7 @@ func (r *Reader) Root() Cursor {
 	return Cursor{r: r, n: r.doc.Root}
 }
 
-// Cursor is one value of the document, or an absent one.
+// Cursor refers to a value of the document, which may be absent.
 type Cursor struct {
 	r    *Reader
 	n    *yaml.Node
@@ -54,7 +53,7 @@ type Cursor struct {
 // Present reports whether the value is there.
 func (c Cursor) Present() bool { return c.n != nil }
 
-// Failf records an error at this value, unless there is one already.
+// Failf records an error at this value, unless an error is already recorded.
 func (c Cursor) Failf(format string, args ...any) { c.failAt(c.n, c.path, format, args...) }
 
 func (c Cursor) failAt(n *yaml.Node, path, format string, args ...any) {
@@ -62,11 +61,11 @@ func (c Cursor) failAt(n *yaml.Node, path, format string, args ...any) {
 		return
 	}
 	e := &Error{Path: path, Msg: fmt.Sprintf(format, args...)}
-	c.r.doc.place(e, n)
+	c.r.doc.setPosition(e, n)
 	c.r.err = e
 }
 
-// usable reports whether the value is there and of the kind.
+// usable reports whether the value is present and has the given kind. If not, it records an error.
 func (c Cursor) usable(kind yaml.Kind, want string) bool {
 	if c.r.err != nil {
 		return false
@@ -75,7 +74,7 @@ func (c Cursor) usable(kind yaml.Kind, want string) bool {
 		c.Failf("is missing; want %s", want)
 		return false
 	}
-	if why := refused(c.n); why != "" {
+	if why := unsupportedReason(c.n); why != "" {
 		c.Failf("%s", why)
 		return false
 	}
@@ -129,7 +128,7 @@ func (m Fields) Keys() []string {
 
 // Get returns the value of a key; it may be absent.
 func (m Fields) Get(key string) Cursor {
-	c := Cursor{r: m.c.r, path: under(m.c.path, key)}
+	c := Cursor{r: m.c.r, path: childPath(m.c.path, key)}
 	for _, p := range m.pairs {
 		if p.Key == key {
 			c.n = p.Value.Node
@@ -213,7 +212,7 @@ func (c Cursor) Milli(lo, hi int64) int64 {
 	return 0
 }
 
-// MaxText bounds what Text reads, in bytes.
+// MaxText is the maximum length that Cursor.Text accepts, in bytes.
 const MaxText = 1000
 
 // Text reads a text of at most MaxText bytes.
@@ -245,7 +244,7 @@ func (c Cursor) OneOf(allowed ...string) string {
 
 var nameForm = regexp.MustCompile(`^[a-z0-9][a-z0-9._-]{0,63}$`)
 
-// IsName reports whether a text is a name as Cursor.Name reads it.
+// IsName reports whether Cursor.Name would accept s.
 func IsName(s string) bool { return nameForm.MatchString(s) }
 
 // Name reads a name: lower-case letters, digits, '.', '_' and '-', at most 64.

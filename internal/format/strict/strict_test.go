@@ -76,7 +76,7 @@ mix: {b: 1, a: 2}
 	}, o)
 }
 
-func TestMistakesNamePlaceValueAndFix(t *testing.T) {
+func TestErrorsNamePositionValueAndRemedy(t *testing.T) {
 	for _, c := range []struct{ text, want string }{
 		{"modee: sim", `f.yaml:1:1: modee: unknown key "modee"; did you mean "mode"?`},
 		{"\n\nmode: simm", `f.yaml:3:7: mode: "simm" is not allowed; did you mean "sim"? (allowed: sim, local)`},
@@ -127,7 +127,7 @@ func TestMistakesNamePlaceValueAndFix(t *testing.T) {
 	}
 }
 
-func TestSeveralMistakesAreReportedAtOnce(t *testing.T) {
+func TestSeveralErrorsAreReportedAtOnce(t *testing.T) {
 	_, err := decode(t, "n: 0\nmode: x\nfoo: 1")
 	require.Equal(t, 3, strings.Count(err.Error(), "\n")+1)
 }

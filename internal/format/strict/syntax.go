@@ -11,8 +11,8 @@ import (
 
 var yamlLine = regexp.MustCompile(`^(?:yaml: )?line (\d+): (.*)$`)
 
-// syntaxError explains why a text is no YAML: by the likely mistake of its author, if that can be found, and
-// otherwise by the message of the parser.
+// syntaxError explains why a text is not valid YAML. It names the author's likely mistake if it can find one, and
+// otherwise uses the parser's message.
 func syntaxError(file, text string, err error) *Error {
 	msg := strings.TrimPrefix(err.Error(), "yaml: ")
 	if strings.Contains(msg, "UTF-8 octet") {
@@ -25,11 +25,11 @@ func syntaxError(file, text string, err error) *Error {
 		}
 		return e
 	}
-	if e := misshapen(text); e != nil {
+	if e := diagnoseSyntax(text); e != nil {
 		e.File = file
 		return e
 	}
-	line := 1 // the parser does not name the encoding
+	line := 1 // the default if the parser's message has no line number
 	if m := yamlLine.FindStringSubmatch(msg); m != nil {
 		line, _ = strconv.Atoi(m[1])
 		msg = m[2]
@@ -40,12 +40,12 @@ func syntaxError(file, text string, err error) *Error {
 	return &Error{File: file, Msg: msg}
 }
 
-// shape reads the form of a text line by line, like a person who looks for a mistake. It knows less than the
-// parser, and is used only for texts that the parser refuses.
-type shape struct {
+// syntaxScanner scans a text line by line for common YAML mistakes. It handles only a subset of YAML, and is used only
+// for texts that the parser rejects.
+type syntaxScanner struct {
 	lines  []string
 	at     int
-	blocks []block // the mappings and lists around the present line, the innermost last
+	blocks []block // the mappings and lists that enclose the current line, innermost last
 	found  *Error
 }
 
@@ -53,14 +53,14 @@ type shape struct {
 type block struct {
 	indent int
 	list   bool
-	// last is the entry that was read last, and filled says that a value stands in its line.
-	last   string
-	filled bool
+	// last is the latest entry, and hasValue is set if that entry has a value on the same line.
+	last     string
+	hasValue bool
 }
 
-// misshapen finds the first mistake in the form of a text, nil if it finds none.
-func misshapen(text string) *Error {
-	s := &shape{lines: strings.Split(strings.ReplaceAll(strings.TrimPrefix(text, "\ufeff"), "\r\n", "\n"), "\n")}
+// diagnoseSyntax returns the first syntax error that it recognises in a text, or nil.
+func diagnoseSyntax(text string) *Error {
+	s := &syntaxScanner{lines: strings.Split(strings.ReplaceAll(strings.TrimPrefix(text, "\ufeff"), "\r\n", "\n"), "\n")}
 	for ; s.at < len(s.lines) && s.found == nil; s.at++ {
 		line := s.lines[s.at]
 		content := strings.TrimLeft(line, " ")
@@ -82,15 +82,15 @@ func misshapen(text string) *Error {
 	return s.found
 }
 
-// fail notes a mistake in the present line, behind so many bytes.
-func (s *shape) fail(behind int, format string, args ...any) {
+// fail records an error at a byte offset in the current line.
+func (s *syntaxScanner) fail(offset int, format string, args ...any) {
 	if s.found == nil {
-		s.found = &Error{Line: s.at + 1, Column: behind + 1, Msg: fmt.Sprintf(format, args...)}
+		s.found = &Error{Line: s.at + 1, Column: offset + 1, Msg: fmt.Sprintf(format, args...)}
 	}
 }
 
 // entry reads a line without its indentation.
-func (s *shape) entry(indent int, content string) {
+func (s *syntaxScanner) entry(indent int, content string) {
 	item := false
 	for content == "-" || strings.HasPrefix(content, "- ") {
 		if s.enter(indent, true, content); s.found != nil {
@@ -102,7 +102,7 @@ func (s *shape) entry(indent int, content string) {
 	if content == "" {
 		return
 	}
-	key, value, is := keyOf(content)
+	key, value, is := splitKey(content)
 	switch {
 	case is && len(content) > 1 && content[0] == '-' && content[1] != '-':
 		s.fail(indent, "a space is missing after the dash; write - %s", content[1:])
@@ -112,8 +112,8 @@ func (s *shape) entry(indent int, content string) {
 		}
 	case item || len(s.blocks) == 0 && strings.ContainsRune(`[{"'`, rune(content[0])):
 		s.value(indent, content)
-	case len(s.blocks) > 0 && s.blocks[len(s.blocks)-1].filled && indent > s.blocks[len(s.blocks)-1].indent:
-		// A long text goes on.
+	case len(s.blocks) > 0 && s.blocks[len(s.blocks)-1].hasValue && indent > s.blocks[len(s.blocks)-1].indent:
+		// This line continues a multi-line scalar.
 	case key != "":
 		s.fail(indent+len(key)+1, "a space is missing after the colon; write %s: %s", key, strings.TrimLeft(content[len(key)+1:], "\u00a0"))
 	default:
@@ -121,12 +121,12 @@ func (s *shape) entry(indent int, content string) {
 	}
 }
 
-// keyOf divides a line into its key and the text behind the colon. If there is no blank behind the colon, is is
-// false.
-func keyOf(content string) (key, value string, is bool) {
+// splitKey splits a line into its key and the text after the colon. ok is false unless white space or the end of the
+// line follows the colon.
+func splitKey(content string) (key, value string, ok bool) {
 	from := 0
 	if c := content[0]; c == '"' || c == '\'' {
-		end := quoted(content)
+		end := quotedLength(content)
 		if end < 0 {
 			return "", "", false
 		}
@@ -148,11 +148,12 @@ func keyOf(content string) (key, value string, is bool) {
 	return key, "", false
 }
 
-// quoted returns the length of the quoted text at the beginning, -1 if it does not end.
-func quoted(text string) int { return closed(text, text[0], 1) }
+// quotedLength returns the length of the quoted string at the start of text, or -1 if it is unterminated.
+func quotedLength(text string) int { return quoteEnd(text, text[0], 1) }
 
-// closed returns where a quoted text is over that goes on at a place of a line, -1 if it is not in this line.
-func closed(line string, mark byte, from int) int {
+// quoteEnd returns the offset after the closing quotation mark, searching from the given offset. It returns -1 if the
+// string does not end in this line.
+func quoteEnd(line string, mark byte, from int) int {
 	for i := from; i < len(line); i++ {
 		switch {
 		case mark == '"' && line[i] == '\\':
@@ -167,27 +168,27 @@ func closed(line string, mark byte, from int) int {
 	return -1
 }
 
-// enter finds the block to which an entry of the present line belongs.
-func (s *shape) enter(indent int, list bool, content string) {
+// enter finds the block to which an entry of the current line belongs.
+func (s *syntaxScanner) enter(indent int, list bool, content string) {
 	deeper := -1
 	for len(s.blocks) > 0 && s.blocks[len(s.blocks)-1].indent > indent {
 		deeper = s.blocks[len(s.blocks)-1].indent
 		s.blocks = s.blocks[:len(s.blocks)-1]
 	}
 	if n := len(s.blocks); n > 1 && !list && s.blocks[n-1].list && s.blocks[n-1].indent == indent && s.blocks[n-2].indent == indent {
-		s.blocks = s.blocks[:n-1] // a list may begin in the column of its key, which ends it
+		s.blocks = s.blocks[:n-1] // a list may have the same indentation as its key; the next key then ends it
 	}
 	if len(s.blocks) > 0 {
 		b := &s.blocks[len(s.blocks)-1]
 		switch {
 		case deeper >= 0 && b.indent < indent:
 			s.fail(indent, "%q is indented by %d spaces, lines above it by %d and %d; align it with its siblings", content, indent, b.indent, deeper)
-		case b.indent < indent && b.filled:
+		case b.indent < indent && b.hasValue:
 			s.fail(indent, "%q is indented below %q, which has a value in its line; begin both in the same column, or end that line with the colon", content, b.last)
 		case b.indent == indent && b.list == list:
-			b.last, b.filled = content, false
+			b.last, b.hasValue = content, false
 			return
-		case b.indent == indent && list && b.filled:
+		case b.indent == indent && list && b.hasValue:
 			s.fail(indent, "a list entry appears among keys; write its key above it, or another - before them")
 		case b.indent == indent && !list:
 			s.fail(indent, "a key appears among the entries of a list; indent it, or begin with -")
@@ -198,22 +199,22 @@ func (s *shape) enter(indent int, list bool, content string) {
 	s.blocks = append(s.blocks, block{indent: indent, list: list, last: content})
 }
 
-// value reads the text after a key or a dash, which begins after so many bytes of the line.
-func (s *shape) value(behind int, text string) {
+// value scans the text after a key or a dash, which starts at the given byte offset in the line.
+func (s *syntaxScanner) value(offset int, text string) {
 	if text == "" || text[0] == '#' {
 		return
 	}
 	in := 0
 	if n := len(s.blocks); n > 0 {
-		s.blocks[n-1].filled = true
+		s.blocks[n-1].hasValue = true
 		in = s.blocks[n-1].indent
 	}
 	switch c := text[0]; {
 	case c == '"' || c == '\'':
-		s.quote(behind)
+		s.quote(offset)
 	case c == '[' || c == '{':
-		s.flow(behind)
-	case c == '|' || c == '>': // text as it stands, as far as it is indented
+		s.flow(offset)
+	case c == '|' || c == '>': // a block scalar: skip its indented lines
 		for s.at+1 < len(s.lines) {
 			next := s.lines[s.at+1]
 			if content := strings.TrimLeft(next, " "); content != "" && len(next)-len(content) <= in {
@@ -222,25 +223,25 @@ func (s *shape) value(behind int, text string) {
 			s.at++
 		}
 	case c == '@' || c == '`' || c == '%' || c == '*':
-		s.fail(behind, "a value that begins with %c needs quotation marks: %q", c, text)
+		s.fail(offset, "a value that begins with %c needs quotation marks: %q", c, text)
 	case strings.HasPrefix(text, "- "):
-		s.fail(behind, "a list begins in the next line, or is written [%s]", text[2:])
+		s.fail(offset, "a list begins in the next line, or is written [%s]", text[2:])
 	default:
 		if i := strings.Index(text, " #"); i >= 0 {
 			text = text[:i]
 		}
-		if _, _, is := keyOf(text); is {
-			s.fail(behind, "the value %q has a colon and a space in it; put it between quotation marks, or write {%s}", text, text)
+		if _, _, is := splitKey(text); is {
+			s.fail(offset, "the value %q has a colon and a space in it; put it between quotation marks, or write {%s}", text, text)
 		}
 	}
 }
 
-// quote goes to the end of a quoted text, which may be some lines below.
-func (s *shape) quote(behind int) {
-	first, mark := s.at, s.lines[s.at][behind]
-	for from := behind + 1; s.at < len(s.lines); s.at, from = s.at+1, 0 {
+// quote advances to the end of a quoted string, which may span several lines.
+func (s *syntaxScanner) quote(offset int) {
+	first, mark := s.at, s.lines[s.at][offset]
+	for from := offset + 1; s.at < len(s.lines); s.at, from = s.at+1, 0 {
 		line := s.lines[s.at]
-		end := closed(line, mark, from)
+		end := quoteEnd(line, mark, from)
 		if end < 0 {
 			continue
 		}
@@ -249,7 +250,7 @@ func (s *shape) quote(behind int) {
 			return
 		}
 		if s.at > first {
-			break // it should have ended in its line
+			break // the closing quotation mark is probably missing from the first line
 		}
 		within := `\"`
 		if mark == '\'' {
@@ -259,24 +260,24 @@ func (s *shape) quote(behind int) {
 		return
 	}
 	s.at = first
-	s.fail(behind, "the quotation mark at the start of %.40s is never closed", s.lines[first][behind:])
+	s.fail(offset, "the quotation mark at the start of %.40s is never closed", s.lines[first][offset:])
 }
 
-// flow goes to the end of a list [..] or mapping {..}, which may be some lines below.
-func (s *shape) flow(behind int) {
+// flow advances to the end of a list [..] or mapping {..}, which may span several lines.
+func (s *syntaxScanner) flow(offset int) {
 	type bracket struct {
-		line, behind int
+		line, offset int
 		c            byte
-		full         bool // the present entry has its value, or the begin of it
+		hasValue     bool // the current entry's value has started
 	}
 	var open []bracket
-	at := func(b bracket) { s.at, behind = b.line, b.behind }
-	for i := behind; ; i++ {
+	at := func(b bracket) { s.at, offset = b.line, b.offset }
+	for i := offset; ; i++ {
 		for i >= len(s.lines[s.at]) {
 			if s.at+1 == len(s.lines) {
 				b := open[len(open)-1]
 				at(b)
-				s.fail(behind, "the %c here is never closed", b.c)
+				s.fail(offset, "the %c here is never closed", b.c)
 				return
 			}
 			s.at, i = s.at+1, 0
@@ -284,24 +285,25 @@ func (s *shape) flow(behind int) {
 		line := s.lines[s.at]
 		switch c := line[i]; {
 		case c == ',':
-			open[len(open)-1].full = false
+			open[len(open)-1].hasValue = false
 		case c == ':' && i+1 < len(line) && line[i+1] == ' ' && open[len(open)-1].c == '{':
-			if b := &open[len(open)-1]; b.full {
+			if b := &open[len(open)-1]; b.hasValue {
 				key := strings.TrimRight(line[:i], " ")
 				from := strings.LastIndexAny(key, " \t") + 1
-				if n := len(s.blocks); n > 0 && s.at > b.line && from <= s.blocks[n-1].indent { // the next entry around it
+				// A key at this indentation belongs to the enclosing block.
+				if n := len(s.blocks); n > 0 && s.at > b.line && from <= s.blocks[n-1].indent {
 					at(*b)
-					s.fail(behind, "the %c here is never closed", b.c)
+					s.fail(offset, "the %c here is never closed", b.c)
 				}
 				s.fail(from, "a comma is missing before %s", key[from:])
 				return
 			}
-			open[len(open)-1].full = true
+			open[len(open)-1].hasValue = true
 		case c == '[' || c == '{':
-			open = append(open, bracket{line: s.at, behind: i, c: c})
+			open = append(open, bracket{line: s.at, offset: i, c: c})
 		case c == ']' || c == '}':
 			last := open[len(open)-1]
-			if c-last.c != 2 { // as in ASCII
+			if c-last.c != 2 { // in ASCII, ] and } are two codes after [ and {
 				s.fail(i, "%c closes the %c of line %d; write %c", c, last.c, last.line+1, last.c+2)
 				return
 			}
@@ -314,7 +316,7 @@ func (s *shape) flow(behind int) {
 		case c == '#' && (i == 0 || line[i-1] == ' '):
 			i = len(line)
 		case (c == '"' || c == '\'') && (i == 0 || strings.IndexByte(" \t[{,:", line[i-1]) >= 0):
-			end := quoted(line[i:])
+			end := quotedLength(line[i:])
 			if end < 0 {
 				s.fail(i, "the quotation mark at the start of %.40s is never closed", line[i:])
 				return

@@ -12,7 +12,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-// A file that is not valid YAML is told what stands where, and what is right: not what the parser expected.
+// The error for invalid YAML gives the position, the offending text and the remedy, rather than the token that the
+// parser expected.
 func TestSyntaxErrorsNameTheCause(t *testing.T) {
 	for text, want := range map[string]string{
 		// Indentation.
@@ -43,13 +44,13 @@ func TestSyntaxErrorsNameTheCause(t *testing.T) {
 		"list: [{at: 5ms]}":           "f.yaml:1:16: ] closes the { of line 1; write }",
 		"mix: {a: 1}}":                `f.yaml:1:12: "}" follows the closing }; leave it out`,
 		"{\"n\": 4, \"name\": \"x}":   `the quotation mark at the start of "x} is never closed`,
-		// Characters with a meaning.
+		// Special characters.
 		"name: @home":                    "f.yaml:1:7: a value that begins with @ needs quotation marks",
 		"name: *":                        "a value that begins with * needs quotation marks",
 		"list: [{at: 5ms size: 1B}]":     "f.yaml:1:17: a comma is missing before size",
 		"{\"n\": 4 \"mode\": \"sim\"}":   `f.yaml:1:9: a comma is missing before "mode"`,
 		"list:\n  -at: 5ms\n   size: 1B": "f.yaml:2:3: a space is missing after the dash; write - at: 5ms",
-		// Whatever else there is, the line is shown.
+		// Any other error quotes the line.
 		"mix: {a: 1,, b: 2}": `f.yaml:1:1: "mix: {a: 1,, b: 2}", or the line above, is not valid YAML`,
 	} {
 		_, err := decode(t, text)
@@ -57,8 +58,8 @@ func TestSyntaxErrorsNameTheCause(t *testing.T) {
 	}
 }
 
-// What can be read has no mistake in its form, so that none is made up beside the real one.
-func TestGoodFormsAreNoMistakes(t *testing.T) {
+// Valid YAML must produce no diagnosis, or else a false positive could hide the real error.
+func TestDiagnoseSyntaxAcceptsValidYAML(t *testing.T) {
 	for _, text := range []string{
 		"# c\n---\na: 1\nb:\n  c: [1,\n 2]\n  d: {e: 'it''s', f: \"\\\"\"} # x\n",
 		"a:\n- b: 1\n  c: 2\n-   d: 3\n    e: 4\nf: g\n", "a:\n  - - 1\n    - 2\n  -\n    b: 1\n",
@@ -69,12 +70,12 @@ func TestGoodFormsAreNoMistakes(t *testing.T) {
 		if yaml.Unmarshal([]byte(text), &v) != nil {
 			continue // a tab in a text block
 		}
-		e := misshapen(text)
+		e := diagnoseSyntax(text)
 		require.Nil(t, e, "%s", text)
 	}
 }
 
-// A number that is written as elsewhere is refused with the form that it has here.
+// A number in another notation is rejected, and the error shows the accepted form.
 func TestNumbersInOtherForms(t *testing.T) {
 	for text, want := range map[string]string{
 		"n: 1e1":              `n: "1e1" is not a whole number; write 10`,
@@ -109,18 +110,18 @@ func TestNumbersInOtherForms(t *testing.T) {
 	require.ErrorContains(t, err, `duration "3x" has the unknown unit "x"`)
 }
 
-// A mistake in a large file is found in one reading of it, wherever lines end.
+// An error in a large file is found in a single pass, whatever the line lengths.
 func TestLargeTextsAreReadOnce(t *testing.T) {
 	for _, text := range []string{"name: \"x\n" + strings.Repeat("a: b\n", 10_000), "{" + strings.Repeat("\"a\": \"b\", ", 10_000)} {
-		require.Less(t, testing.AllocsPerRun(1, func() { require.NotNil(t, misshapen(text)) }), 1000.0)
+		require.Less(t, testing.AllocsPerRun(1, func() { require.NotNil(t, diagnoseSyntax(text)) }), 1000.0)
 	}
 }
 
-// Whatever the text, looking for the mistake ends.
-func TestAnyTextHasAShape(t *testing.T) {
+// The diagnosis terminates on arbitrary input.
+func TestDiagnoseSyntaxTerminates(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		text := strings.Join(rapid.SliceOf(rapid.SampledFrom([]string{"a", ":", " ", "  ", "\n", "- ", "-", "[", "]", "{", "}", ",", "\"", "'", "\\", "#", "|", "\t", "\u00a0", "? ", "---"})).Draw(rt, "text"), "")
-		if e := misshapen(text); e != nil {
+		if e := diagnoseSyntax(text); e != nil {
 			require.LessOrEqual(rt, e.Line, strings.Count(text, "\n")+1, "%q", text)
 		}
 	})

@@ -21,7 +21,7 @@ type Scalar interface {
 // string.
 type Based interface{ Base() any }
 
-// Quantities. The base units are those of the canonical form.
+// Quantities. The canonical form uses the base units given here.
 type (
 	// Duration in nanoseconds, written 5ms, 1m30s or "30 days".
 	Duration int64
@@ -69,7 +69,7 @@ func (l Length) Base() any { return int64(l) }
 
 type unit struct {
 	suffix string
-	num    int64 // base units in one
+	num    int64 // one unit equals num/den base units
 	den    int64
 }
 
@@ -114,52 +114,52 @@ func (d *Duration) ParseScalar(s string) error {
 
 // ParseScalar implements Scalar.
 func (r *Rate) ParseScalar(s string) error {
-	v, err := quantity(s, "rate", "10k/s, 500/s or 30/min", rateUnits)
+	v, err := parseQuantity(s, "rate", "10k/s, 500/s or 30/min", rateUnits)
 	*r = Rate(v)
 	return err
 }
 
 // ParseScalar implements Scalar.
 func (b *Bytes) ParseScalar(s string) error {
-	v, err := quantity(s, "size", "200B, 4kB or 1MiB", byteUnits)
+	v, err := parseQuantity(s, "size", "200B, 4kB or 1MiB", byteUnits)
 	*b = Bytes(v)
 	return err
 }
 
 // ParseScalar implements Scalar.
 func (b *BitRate) ParseScalar(s string) error {
-	v, err := quantity(s, "bit rate", "100Mbit/s or 1Gbit/s", bitRateUnits)
+	v, err := parseQuantity(s, "bit rate", "100Mbit/s or 1Gbit/s", bitRateUnits)
 	*b = BitRate(v)
 	return err
 }
 
 // ParseScalar implements Scalar.
 func (p *PPM) ParseScalar(s string) error {
-	v, err := quantity(s, "fraction", "5% or 200ppm", ppmUnits)
+	v, err := parseQuantity(s, "fraction", "5% or 200ppm", ppmUnits)
 	*p = PPM(v)
 	return err
 }
 
 // ParseScalar implements Scalar.
 func (m *Milli) ParseScalar(s string) error {
-	v, err := quantity(s, "number", "0.99 (at most three decimals)", milliUnits)
+	v, err := parseQuantity(s, "number", "0.99 (at most three decimals)", milliUnits)
 	*m = Milli(v)
 	return err
 }
 
 // ParseScalar implements Scalar.
 func (l *Length) ParseScalar(s string) error {
-	v, err := quantity(s, "length", "85mm, 8.5cm or 3.33in", lengthUnits)
+	v, err := parseQuantity(s, "length", "85mm, 8.5cm or 3.33in", lengthUnits)
 	*l = Length(v)
 	return err
 }
 
-// quantity reads a decimal number followed by one of the units, exactly. The error shows the right form for a
-// quantity in another one.
-func quantity(s, what, example string, units []unit) (int64, error) {
-	v, err := exact(s, what, example, units)
+// parseQuantity parses a decimal number followed by one of the units, without rounding. If s uses another notation, the
+// error shows the accepted form.
+func parseQuantity(s, what, example string, units []unit) (int64, error) {
+	v, err := parseExact(s, what, example, units)
 	if err != nil {
-		if better := instead(s, what, units); better != nil {
+		if better := suggestNotation(s, what, units); better != nil {
 			err = better
 		}
 		return 0, err
@@ -167,22 +167,23 @@ func quantity(s, what, example string, units []unit) (int64, error) {
 	return v, nil
 }
 
-// instead returns an error that shows the right form for a quantity in another one, nil if s is no quantity.
-func instead(s, what string, units []unit) error {
-	meant := plain(s)
-	if _, err := exact(meant, what, "", units); err != nil || meant == s {
+// suggestNotation returns an error that shows the accepted form if s is a quantity in another notation, and otherwise
+// nil.
+func suggestNotation(s, what string, units []unit) error {
+	meant := normalizeNumber(s)
+	if _, err := parseExact(meant, what, "", units); err != nil || meant == s {
 		return nil
 	}
 	return fmt.Errorf("%q is not a %s; write %s", s, what, meant)
 }
 
-// ordinary is a number as people and other programs write it: with an exponent, a decimal comma, a needless
-// sign, _ between thousands, a blank before the unit, or a trailing comma.
-var ordinary = regexp.MustCompile(`^(-?)\+?([0-9][0-9_]*)(?:[.,]([0-9]+))?(?:[eE]\+?([0-9]{1,2}))?[ \x{a0}]*([^0-9 ].*)?$`)
+// lenientNumber matches numbers in other common notations: with an exponent, a decimal comma, a plus sign, underscores
+// between digits, a space before the unit, or a trailing comma.
+var lenientNumber = regexp.MustCompile(`^(-?)\+?([0-9][0-9_]*)(?:[.,]([0-9]+))?(?:[eE]\+?([0-9]{1,2}))?[ \x{a0}]*([^0-9 ].*)?$`)
 
-// plain returns the same number in the form of this package; s if it is no number.
-func plain(s string) string {
-	m := ordinary.FindStringSubmatch(strings.TrimRight(s, ",;"))
+// normalizeNumber rewrites a number in this package's notation. It returns s unchanged if s is not a number.
+func normalizeNumber(s string) string {
+	m := lenientNumber.FindStringSubmatch(strings.TrimRight(s, ",;"))
 	if m == nil || len(m[3]) == 3 && m[4] == "" { // 1,000 may be a thousand
 		return s
 	}
@@ -200,8 +201,8 @@ func plain(s string) string {
 	return m[1] + whole + fraction + m[5]
 }
 
-// exact reads a quantity in the one form that it has here.
-func exact(s, what, example string, units []unit) (int64, error) {
+// parseExact parses a quantity in this package's notation only.
+func parseExact(s, what, example string, units []unit) (int64, error) {
 	i := 0
 	for i < len(s) && (s[i] == '-' || s[i] == '.' || s[i] >= '0' && s[i] <= '9') {
 		i++
@@ -259,19 +260,19 @@ func digits(s string) bool {
 	return true
 }
 
-// print writes v in the largest unit that leaves a short exact number.
-func print(v int64, order ...unit) string {
+// formatQuantity writes v in the largest unit that leaves a short exact number.
+func formatQuantity(v int64, order ...unit) string {
 	for _, u := range order {
 		if u.num >= u.den && v%(u.num/u.den) == 0 && v != 0 {
 			return strconv.FormatInt(v/(u.num/u.den), 10) + u.suffix
 		}
 	}
 	last := order[len(order)-1]
-	return fixed(v, last.num) + last.suffix
+	return formatFixed(v, last.num) + last.suffix
 }
 
-// fixed prints v/scale exactly; scale is a power of ten.
-func fixed(v, scale int64) string {
+// formatFixed prints v/scale exactly; scale is a power of ten.
+func formatFixed(v, scale int64) string {
 	sign := ""
 	u := uint64(v)
 	if v < 0 {
@@ -286,23 +287,23 @@ func fixed(v, scale int64) string {
 }
 
 func (d Duration) String() string {
-	return print(int64(d), unit{"s", 1e9, 1}, unit{"ms", 1e6, 1}, unit{"us", 1e3, 1}, unit{"ns", 1, 1})
+	return formatQuantity(int64(d), unit{"s", 1e9, 1}, unit{"ms", 1e6, 1}, unit{"us", 1e3, 1}, unit{"ns", 1, 1})
 }
 
 func (r Rate) String() string {
-	return print(int64(r), unit{"M/s", 1e12, 1}, unit{"k/s", 1e9, 1}, unit{"/s", 1e6, 1})
+	return formatQuantity(int64(r), unit{"M/s", 1e12, 1}, unit{"k/s", 1e9, 1}, unit{"/s", 1e6, 1})
 }
 
 func (b Bytes) String() string {
-	return print(int64(b), unit{"GiB", 1 << 30, 1}, unit{"MB", 1e6, 1}, unit{"MiB", 1 << 20, 1}, unit{"kB", 1e3, 1}, unit{"KiB", 1 << 10, 1}, unit{"B", 1, 1})
+	return formatQuantity(int64(b), unit{"GiB", 1 << 30, 1}, unit{"MB", 1e6, 1}, unit{"MiB", 1 << 20, 1}, unit{"kB", 1e3, 1}, unit{"KiB", 1 << 10, 1}, unit{"B", 1, 1})
 }
 
 func (b BitRate) String() string {
-	return print(int64(b), unit{"Gbit/s", 1e9, 1}, unit{"Mbit/s", 1e6, 1}, unit{"kbit/s", 1e3, 1}, unit{"bit/s", 1, 1})
+	return formatQuantity(int64(b), unit{"Gbit/s", 1e9, 1}, unit{"Mbit/s", 1e6, 1}, unit{"kbit/s", 1e3, 1}, unit{"bit/s", 1, 1})
 }
 
-func (p PPM) String() string { return print(int64(p), unit{"%", 10000, 1}, unit{"ppm", 1, 1}) }
+func (p PPM) String() string { return formatQuantity(int64(p), unit{"%", 10000, 1}, unit{"ppm", 1, 1}) }
 
-func (m Milli) String() string { return fixed(int64(m), 1000) }
+func (m Milli) String() string { return formatFixed(int64(m), 1000) }
 
-func (l Length) String() string { return fixed(int64(l), 1000) + "mm" }
+func (l Length) String() string { return formatFixed(int64(l), 1000) + "mm" }

@@ -16,10 +16,10 @@ import (
 	"time"
 )
 
-// Group is the control group of a process with those above it, which limit it too. The zero
-// value limits nothing.
+// Group is a process's control group together with its ancestors, whose limits also apply. The zero value has no
+// limits.
 type Group struct {
-	dirs []string // from its own up to the root that is visible
+	dirs []string // from the process's own group up to the visible root
 	v1   bool
 	// memoryDirs is like dirs for the memory controller, which has its own hierarchy in version 1.
 	memoryDirs []string
@@ -28,7 +28,7 @@ type Group struct {
 // Own returns the group of this process.
 func Own() Group { return find("/") }
 
-// find reads the files of the kernel below root.
+// find locates the process's control group, using the kernel's files under root.
 func find(root string) Group {
 	groups, err := os.ReadFile(filepath.Join(root, "proc/self/cgroup"))
 	if err != nil {
@@ -58,7 +58,8 @@ func hierarchy(root, groups, mounts, controller string) (dirs []string, v1 bool)
 		}
 	}
 	for line := range strings.Lines(mounts) {
-		// Number, parent, device, root, where, options and more, a dash, type, source, options.
+		// The fields are: mount ID, parent ID, device, root, mount point, options, optional fields, a dash, type, source,
+		// superblock options.
 		left, right, _ := strings.Cut(strings.TrimSpace(line), " - ")
 		l, r := strings.Fields(left), strings.Fields(right)
 		if len(l) < 5 || len(r) < 3 {
@@ -67,17 +68,17 @@ func hierarchy(root, groups, mounts, controller string) (dirs []string, v1 bool)
 		// A machine may have both hierarchies; a controller belongs to one.
 		switch {
 		case r[0] == "cgroup" && own != "" && slices.Contains(strings.Split(r[2], ","), controller):
-			return above(root, l[4], l[3], own), true
+			return ancestorDirs(root, l[4], l[3], own), true
 		case r[0] == "cgroup2" && own == "" && unified != "":
-			return above(root, l[4], l[3], unified), false
+			return ancestorDirs(root, l[4], l[3], unified), false
 		}
 	}
 	return nil, false
 }
 
-// above returns the folders from a group up to where the hierarchy is mounted. A container may
-// see a part of the hierarchy only, top, and yet be told its path in the whole.
-func above(root, mounted, top, path string) (dirs []string) {
+// ancestorDirs returns the directories from a group up to the hierarchy's mount point. A container may see only the
+// subtree at top, although the kernel reports the group's path in the whole hierarchy.
+func ancestorDirs(root, mounted, top, path string) (dirs []string) {
 	inside, ok := strings.CutPrefix(path, strings.TrimSuffix(top, "/"))
 	if !ok {
 		inside = "/"
@@ -90,15 +91,15 @@ func above(root, mounted, top, path string) (dirs []string) {
 	}
 }
 
-// limit returns the limit of one folder in thousandths of a core, or false if it has none.
+// limit returns the CPU limit of one directory in thousandths of a core, or false if it has none.
 func (g Group) limit(dir string) (int64, bool) {
 	var quota, period string
 	if g.v1 {
-		quota, period = word(dir, "cpu.cfs_quota_us"), word(dir, "cpu.cfs_period_us")
-	} else if f := strings.Fields(word(dir, "cpu.max")); len(f) == 2 {
+		quota, period = readValue(dir, "cpu.cfs_quota_us"), readValue(dir, "cpu.cfs_period_us")
+	} else if f := strings.Fields(readValue(dir, "cpu.max")); len(f) == 2 {
 		quota, period = f[0], f[1]
 	}
-	q, err := strconv.ParseInt(quota, 10, 64) // "max" and -1 are no limit
+	q, err := strconv.ParseInt(quota, 10, 64) // "max" and -1 mean unlimited
 	p, e := strconv.ParseInt(period, 10, 64)
 	if err != nil || e != nil || q <= 0 || p <= 0 || q > math.MaxInt64/1000 {
 		return 0, false
@@ -106,7 +107,7 @@ func (g Group) limit(dir string) (int64, bool) {
 	return max(q*1000/p, 1), true
 }
 
-func word(dir, name string) string {
+func readValue(dir, name string) string {
 	data, err := os.ReadFile(filepath.Join(dir, name))
 	if err != nil {
 		return ""
@@ -114,8 +115,8 @@ func word(dir, name string) string {
 	return strings.TrimSpace(string(data))
 }
 
-// Limit returns how much of the machine the group may use, in thousandths of a core, and the folder
-// that says so; 0 and "" are no limit.
+// Limit returns the group's CPU limit in thousandths of a core, and the directory that sets it. It returns 0 and "" if
+// the group is unlimited.
 func (g Group) Limit() (millicores int64, dir string) {
 	for _, d := range g.dirs {
 		if m, ok := g.limit(d); ok && (dir == "" || m < millicores) {
@@ -125,8 +126,8 @@ func (g Group) Limit() (millicores int64, dir string) {
 	return millicores, dir
 }
 
-// Cores returns how many cores this process can keep busy: those of the machine, or fewer if a
-// control group leaves it less. A part of a core counts as one.
+// Cores returns the number of cores that this process can keep busy: the machine's core count, or the control group's
+// limit if that is lower. Fractions are rounded up.
 func Cores() int { return Own().cores(runtime.NumCPU()) }
 
 func (g Group) cores(machine int) int {
@@ -136,20 +137,19 @@ func (g Group) cores(machine int) int {
 	return machine
 }
 
-// Throttling is how often, and for how long in all threads together, the limits of a group stopped
-// it so far.
+// Throttling holds how often the kernel has throttled a group, and the throttled time summed over all threads.
 type Throttling struct {
 	Periods int64
 	Time    time.Duration
 }
 
-// Throttling reads the counters of the group and of those above it that have a limit.
+// Throttling sums the counters of the group and its ancestors, skipping groups without a limit.
 func (g Group) Throttling() (t Throttling) {
 	for _, d := range g.dirs {
 		if _, ok := g.limit(d); !ok {
 			continue
 		}
-		for line := range strings.Lines(word(d, "cpu.stat")) {
+		for line := range strings.Lines(readValue(d, "cpu.stat")) {
 			name, value, _ := strings.Cut(strings.TrimSpace(line), " ")
 			n, err := strconv.ParseInt(value, 10, 64)
 			if err != nil {
@@ -160,7 +160,7 @@ func (g Group) Throttling() (t Throttling) {
 				t.Periods += n
 			case "throttled_usec":
 				t.Time += time.Duration(n) * time.Microsecond
-			case "throttled_time": // of version 1, in ns
+			case "throttled_time": // cgroup version 1, in ns
 				t.Time += time.Duration(n)
 			}
 		}
@@ -173,7 +173,7 @@ func (g Group) Memory() (limit int64) {
 	const unlimited = 1 << 62 // version 1 reports the largest multiple of the page size
 	for _, d := range g.memoryDirs {
 		for _, name := range []string{"memory.max", "memory.limit_in_bytes"} {
-			if n, err := strconv.ParseInt(word(d, name), 10, 64); err == nil && n < unlimited && (limit == 0 || n < limit) {
+			if n, err := strconv.ParseInt(readValue(d, name), 10, 64); err == nil && n < unlimited && (limit == 0 || n < limit) {
 				limit = n
 			}
 		}

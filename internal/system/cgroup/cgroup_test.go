@@ -18,11 +18,11 @@ const (
 	mountInside = "33 30 0:29 /docker/ab /sys/fs/cgroup/cpu ro - cgroup cgroup rw,cpu\n"
 )
 
-// The limits are those along the path of the process, wherever its hierarchy is mounted.
+// The limits come from the process's group and its ancestors, wherever the hierarchy is mounted.
 func TestLimits(t *testing.T) {
 	type want struct {
 		millicores int64
-		cores      int // of 8
+		cores      int // usable cores on a machine with 8
 		throttled  Throttling
 	}
 	for name, test := range map[string]struct {
@@ -34,7 +34,7 @@ func TestLimits(t *testing.T) {
 			"proc/self/cgroup": "0::/user\n", "proc/self/mountinfo": mountV2,
 			"sys/fs/cgroup/user/cpu.max": "max 100000\n", "sys/fs/cgroup/user/cpu.stat": "nr_throttled 5\nthrottled_usec 5\n",
 		}, want{cores: 8}},
-		"version 2, the group above has less": {map[string]string{
+		"version 2, an ancestor has a lower limit": {map[string]string{
 			"proc/self/cgroup": "0::/batch/job/task\n", "proc/self/mountinfo": mountV2,
 			"sys/fs/cgroup/batch/job/task/cpu.max":  "max 100000\n",
 			"sys/fs/cgroup/batch/job/cpu.max":       "150000 100000\n",
@@ -64,7 +64,7 @@ func TestLimits(t *testing.T) {
 			"proc/self/cgroup": "3:cpu:/docker/ab\n", "proc/self/mountinfo": mountInside,
 			"sys/fs/cgroup/cpu/cpu.cfs_quota_us": "300000\n", "sys/fs/cgroup/cpu/cpu.cfs_period_us": "100000\n",
 		}, want{3000, 3, Throttling{}}},
-		"what cannot be read limits nothing": {map[string]string{
+		"malformed files set no limit": {map[string]string{
 			"proc/self/cgroup": "0::/\nx\n", "proc/self/mountinfo": "x\n" + mountV2, "sys/fs/cgroup/cpu.max": "many 0\n",
 		}, want{cores: 8}},
 	} {

@@ -22,10 +22,10 @@ type File interface {
 	Close() error
 }
 
-// Disk makes files.
+// Disk creates files.
 type Disk interface {
-	// Create makes a file with room for size bytes, which read as 0. It fails if there is
-	// one, and leaves none behind if there is no room.
+	// Create creates a file and allocates size bytes, which read as 0. It fails if the file exists. If the disk is full,
+	// it leaves no file behind.
 	Create(path string, size int64) (File, error)
 	// SyncDir makes the names in a directory durable.
 	SyncDir(path string) error
@@ -68,7 +68,7 @@ func (f file) Sync() error {
 	return nil
 }
 
-// Unsynced is a disk that leaves the times of writing to the operating system.
+// Unsynced is a disk that ignores syncs, so the operating system decides when data is written.
 type Unsynced struct{ Disk }
 
 // Create implements Disk.

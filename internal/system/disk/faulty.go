@@ -4,7 +4,7 @@ package disk
 
 import "sync"
 
-// Faulty is a disk that fails when a test says so.
+// Faulty is a disk into which tests inject errors.
 type Faulty struct {
 	Disk
 
@@ -12,15 +12,15 @@ type Faulty struct {
 	fault func(op string) error
 }
 
-// Fail makes the disk call f before every operation, "create", "write" or "sync"; the result of f is the error
-// of that operation. nil repairs the disk.
+// Fail makes the disk call f before every operation, with "create", "write" or "sync". If f returns an error, the
+// operation fails with it. A nil f stops the injection.
 func (d *Faulty) Fail(f func(op string) error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.fault = f
 }
 
-func (d *Faulty) ask(op string) error {
+func (d *Faulty) injectedError(op string) error {
 	d.mu.Lock()
 	f := d.fault
 	d.mu.Unlock()
@@ -32,7 +32,7 @@ func (d *Faulty) ask(op string) error {
 
 // Create implements Disk.
 func (d *Faulty) Create(path string, size int64) (File, error) {
-	if err := d.ask("create"); err != nil {
+	if err := d.injectedError("create"); err != nil {
 		return nil, err
 	}
 	f, err := d.Disk.Create(path, size)
@@ -49,7 +49,7 @@ type faultyFile struct {
 
 // WriteAt implements io.WriterAt.
 func (f faultyFile) WriteAt(b []byte, at int64) (int, error) {
-	if err := f.disk.ask("write"); err != nil {
+	if err := f.disk.injectedError("write"); err != nil {
 		return 0, err
 	}
 	return f.File.WriteAt(b, at)
@@ -58,7 +58,7 @@ func (f faultyFile) WriteAt(b []byte, at int64) (int, error) {
 // Sync implements File: after an error the written data stays in the cache of the operating system, where it
 // can be read until the machine fails.
 func (f faultyFile) Sync() error {
-	if err := f.disk.ask("sync"); err != nil {
+	if err := f.disk.injectedError("sync"); err != nil {
 		return err
 	}
 	return f.File.Sync()

@@ -8,10 +8,10 @@ import (
 	"os"
 )
 
-// ErrLocked says that another process has a file.
+// ErrLocked means that another process holds the lock on a file.
 var ErrLocked = errors.New("locked by another process")
 
-// Lock makes a file that no other process can lock until this one closes it, or ends.
+// Lock opens or creates a file and locks it exclusively, until the file is closed or this process exits.
 func Lock(path string) (*os.File, error) {
 	f, err := os.OpenFile(path, os.O_CREATE|os.O_RDWR, 0o600)
 	if err != nil {

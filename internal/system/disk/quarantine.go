@@ -13,11 +13,11 @@ import (
 	"strings"
 )
 
-// keptAside is how many damaged folders stay beside the present one: the first, which shows what happened,
-// and the latest.
-const keptAside = 3
+// maxQuarantined is the number of corrupt directories that are kept: the oldest, which shows the original failure, and
+// the most recent ones.
+const maxQuarantined = 3
 
-// SetAside moves a damaged folder to a name of its own, where it can be examined, and returns that name.
+// SetAside renames a corrupt directory so that it can be examined later, and returns the new name.
 func SetAside(dir string) (string, error) {
 	names, err := filepath.Glob(dir + ".damaged-*")
 	if err != nil {
@@ -40,7 +40,7 @@ func SetAside(dir string) (string, error) {
 	} else if err != nil {
 		return "", err
 	}
-	for len(kept) >= keptAside {
+	for len(kept) >= maxQuarantined {
 		if err := os.RemoveAll(fmt.Sprintf("%s.damaged-%d", dir, kept[1])); err != nil {
 			return "", err
 		}

@@ -8,7 +8,7 @@ import (
 	"syscall"
 )
 
-// syncData leaves out the times of the file, which would cost a write of the journal each time.
+// syncData syncs a file without its timestamps, which would cost a journal write each time.
 func syncData(f *os.File) error {
 	for {
 		if err := syscall.Fdatasync(int(f.Fd())); !errors.Is(err, syscall.EINTR) {
@@ -17,8 +17,7 @@ func syncData(f *os.File) error {
 	}
 }
 
-// allocate takes the room at once, so that a full disk is noticed here and not in the middle of
-// a write.
+// allocate reserves the space up front, so that a full disk is detected here and not in the middle of a write.
 func allocate(f *os.File, size int64) error {
 	for size > 0 {
 		err := syscall.Fallocate(int(f.Fd()), 0, 0, size)

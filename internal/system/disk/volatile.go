@@ -9,17 +9,16 @@ import (
 	"sync/atomic"
 )
 
-// Forgetful is a disk on which written data reaches the file only with the next sync, all at once. The death
-// of the process then loses as much as the failure of the machine would. Files keep the writes since the last
-// sync in memory.
+// Forgetful is a disk that buffers all writes in memory until the next sync. Killing the process therefore loses as
+// much data as a machine crash would.
 type Forgetful struct {
 	Disk
 	// Dead makes all later syncs fail, as if the process had been killed.
 	Dead atomic.Bool
 }
 
-// ErrDead is the error of a sync on a dead disk.
-var ErrDead = errors.New("disk: the process that writes is dead")
+// ErrDead is returned by a sync after Forgetful.Dead is set.
+var ErrDead = errors.New("disk: the writing process was killed")
 
 // Create implements Disk.
 func (d *Forgetful) Create(path string, size int64) (File, error) {
@@ -27,33 +26,33 @@ func (d *Forgetful) Create(path string, size int64) (File, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &forgetfulFile{File: f, disk: d}, nil
+	return &volatileFile{File: f, disk: d}, nil
 }
 
-type forgetfulFile struct {
+type volatileFile struct {
 	File
 	disk *Forgetful
 
 	mu      sync.Mutex
-	pending []write
+	pending []pendingWrite
 }
 
-// write is one that was not synced yet.
-type write struct {
+// pendingWrite is a write that has not been synced yet.
+type pendingWrite struct {
 	at   int64
 	data []byte
 }
 
 // WriteAt implements io.WriterAt.
-func (f *forgetfulFile) WriteAt(b []byte, at int64) (int, error) {
+func (f *volatileFile) WriteAt(b []byte, at int64) (int, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.pending = append(f.pending, write{at, append([]byte(nil), b...)})
+	f.pending = append(f.pending, pendingWrite{at, append([]byte(nil), b...)})
 	return len(b), nil
 }
 
-// ReadAt implements io.ReaderAt: its owner sees what it wrote.
-func (f *forgetfulFile) ReadAt(b []byte, at int64) (int, error) {
+// ReadAt implements io.ReaderAt. The result includes unsynced writes.
+func (f *volatileFile) ReadAt(b []byte, at int64) (int, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	n, err := f.File.ReadAt(b, at)
@@ -74,7 +73,7 @@ func (f *forgetfulFile) ReadAt(b []byte, at int64) (int, error) {
 }
 
 // Sync implements File.
-func (f *forgetfulFile) Sync() error {
+func (f *volatileFile) Sync() error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.disk.Dead.Load() {

@@ -11,44 +11,41 @@ import (
 	"time"
 )
 
-// Garbage of a daemon. Nearly all that is allocated is a message that is soon forgotten, so a
-// small heap is collected rarely: that gives a tenth more requests per second. A large state
-// is another matter: four times as much garbage as that would fill a small machine.
+// A daemon allocates mostly short-lived messages, so a small heap is collected rarely, which raises throughput by a
+// tenth. A large heap is collected at the usual ratio, because garbage of four times its size would fill a small
+// machine.
 const (
-	garbage      = 64 << 20 // bytes that may gather, whatever is alive
-	mostPercent  = 400      // of what is alive, the most
-	leastPercent = 100      // and the least
-	lookEvery    = 2 * time.Second
-	// idle is how much a daemon allocates between two looks when nobody asks for anything:
-	// heartbeats, metrics.
-	idle = 2 << 20
+	targetGarbage = 64 << 20 // bytes that may accumulate between collections, within the bounds below
+	maxPercent    = 400      // maximum garbage, as a percentage of the live heap
+	minPercent    = 100      // minimum garbage, as a percentage of the live heap
+	pollInterval  = 2 * time.Second
+	// maxIdleBytes is how much an idle daemon may allocate per pollInterval, for heartbeats and metrics.
+	maxIdleBytes = 2 << 20
 	// A collection costs time in proportion to the live heap, so it is forced only for 1/minGarbageDivisor of that size.
 	minGarbageDivisor = 8
 )
 
-// collectAt returns how much may be allocated before the next collection, in per cent of what
-// is alive, in bytes.
-func collectAt(alive uint64) int {
-	return int(min(max(garbage*100/max(alive, 1), leastPercent), mostPercent))
+// gcPercent returns the GOGC value for a live heap of the given size in bytes.
+func gcPercent(alive uint64) int {
+	return int(min(max(targetGarbage*100/max(alive, 1), minPercent), maxPercent))
 }
 
-// resting finds out when garbage should go although nothing asks for its room: once, as soon
-// as a time without work follows one with work. Nothing else would collect it, and it would
-// stay for as long as nobody needs the daemon.
-type resting struct {
-	last uint64 // bytes allocated until the last look
-	kept uint64 // bytes allocated since garbage was given back
+// idleDetector decides when to force a collection: once, as soon as the process becomes idle after a period of work.
+// Otherwise the garbage would occupy memory for as long as the daemon stays idle.
+type idleDetector struct {
+	last         uint64 // total bytes allocated at the last observation
+	sinceRelease uint64 // bytes allocated since memory was last returned to the operating system
 }
 
-// look takes the bytes that the process has allocated so far, and the size of the live heap.
-func (r *resting) look(allocated, alive uint64) (giveBack bool) {
+// observe reports whether to release memory now, given the total bytes allocated so far and the size of the live heap.
+func (r *idleDetector) observe(allocated, alive uint64) (release bool) {
 	since := allocated - r.last
 	r.last = allocated
-	r.kept += since
-	if since > idle || r.kept <= max(idle, alive/minGarbageDivisor) {
+	r.sinceRelease += since
+	if since > maxIdleBytes || r.sinceRelease <= max(maxIdleBytes, alive/minGarbageDivisor) {
 		return false
 	}
-	r.kept = 0
+	r.sinceRelease = 0
 	return true
 }
 
@@ -59,16 +56,16 @@ func Run(ctx context.Context) {
 		return
 	}
 	heap := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/gc/heap/allocs:bytes"}}
-	t := time.NewTicker(lookEvery)
+	t := time.NewTicker(pollInterval)
 	defer t.Stop()
-	var r resting
+	var r idleDetector
 	for last := 0; ; {
 		metrics.Read(heap)
-		if r.look(heap[1].Value.Uint64(), heap[0].Value.Uint64()) {
+		if r.observe(heap[1].Value.Uint64(), heap[0].Value.Uint64()) {
 			debug.FreeOSMemory()
 			metrics.Read(heap)
 		}
-		if p := collectAt(heap[0].Value.Uint64()); p != last {
+		if p := gcPercent(heap[0].Value.Uint64()); p != last {
 			debug.SetGCPercent(p)
 			last = p
 		}

@@ -12,12 +12,12 @@ import (
 )
 
 // A small heap is collected rarely, a large one as often as usual.
-func TestCollectAt(t *testing.T) {
+func TestGCPercent(t *testing.T) {
 	for _, tc := range []struct {
 		alive uint64
 		want  int
 	}{{0, 400}, {1 << 20, 400}, {16 << 20, 400}, {32 << 20, 200}, {64 << 20, 100}, {1 << 40, 100}} {
-		require.Equal(t, tc.want, collectAt(tc.alive), "%d bytes alive", tc.alive)
+		require.Equal(t, tc.want, gcPercent(tc.alive), "%d bytes alive", tc.alive)
 	}
 }
 
@@ -38,23 +38,23 @@ func TestRunFollowsTheLiveHeap(t *testing.T) {
 	require.Less(t, set, 161, "%d bytes are alive", len(large))
 }
 
-// Garbage is given back once after work, and not again while nothing happens.
-func TestRestingGivesBackOnce(t *testing.T) {
-	var r resting
+// Memory is released once after a period of work, and not again while the process stays idle.
+func TestIdleDetectorReleasesMemoryOnce(t *testing.T) {
+	var r idleDetector
 	for i, tc := range []struct {
 		allocated uint64
 		want      bool
 	}{{100 << 20, false}, {200 << 20, false}, {200<<20 + 1000, true}, {200<<20 + 2000, false}, {300 << 20, false}, {300 << 20, true}, {300 << 20, false}} {
-		require.Equal(t, tc.want, r.look(tc.allocated, 0), "look %d", i)
+		require.Equal(t, tc.want, r.observe(tc.allocated, 0), "observation %d", i)
 	}
 }
 
 func TestLightLoadRarelyCollectsALargeHeap(t *testing.T) {
 	const alive = 1 << 30
-	var r resting
+	var r idleDetector
 	collections := 0
-	for allocated := uint64(0); allocated < alive; allocated += idle / 2 {
-		if r.look(allocated, alive) {
+	for allocated := uint64(0); allocated < alive; allocated += maxIdleBytes / 2 {
+		if r.observe(allocated, alive) {
 			collections++
 		}
 	}

@@ -21,7 +21,7 @@ const (
 	// gatherTime is how long other links may answer after the first. A machine's own name has an address on each link.
 	gatherTime   = 50 * time.Millisecond
 	maxPacket    = 9000 // RFC 6762, section 17
-	maxAddresses = 32   // fit into one DNS response
+	maxAddresses = 32   // this many addresses fit into one DNS response
 )
 
 // queryLinks asks on all links, and returns the addresses in the order of the interfaces.

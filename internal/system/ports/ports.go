@@ -13,23 +13,22 @@ import (
 	"sync"
 )
 
-// The ports that are handed out: below those that Linux (from 32768), the BSDs and Windows (from
-// 49152) give to outgoing connections by themselves, which would otherwise take the port of a
-// server between two of its lives.
+// The range of allocated ports. It is below the ephemeral ports of Linux (from 32768), the BSDs and Windows (from
+// 49152), so that an outgoing connection cannot take a server's port while the server restarts.
 const (
-	first = 12000
-	last  = 32767
-	size  = last - first + 1
+	minPort   = 12000
+	maxPort   = 32767
+	rangeSize = maxPort - minPort + 1
 )
 
-// reserved has a UDP socket at each port that this process handed out. TCP does not mind, and whoever calls
-// Free, in any process, finds the port taken until it is released or this process ends.
+// reserved holds a UDP socket on each port that this process has allocated. The socket does not block TCP listeners,
+// but makes Free skip the port in every process, until the port is released or this process exits.
 var reserved = struct {
 	sync.Mutex
 	sockets map[int]net.PacketConn
 }{sockets: make(map[int]net.PacketConn)}
 
-// Release gives back ports that Free returned.
+// Release ends the reservation of ports that Free returned.
 func Release(ports ...int) error {
 	reserved.Lock()
 	defer reserved.Unlock()
@@ -43,50 +42,50 @@ func Release(ports ...int) error {
 	return errors.Join(errs...)
 }
 
-// Free returns n different ports that are free at host now, and that no other call returns until Release has them, or this
-// process ends. It fails where host is no address of this machine or fewer than n are free.
+// Free reserves n distinct ports that are currently free on host. No other call returns them until they are released or
+// this process exits. It fails if host is not an address of this machine, or if fewer than n ports are free.
 func Free(host string, n int) ([]int, error) {
-	return from(host, rand.IntN(size), n)
+	return freeFrom(host, rand.IntN(rangeSize), n)
 }
 
-// from begins with the port at place start of the range.
-func from(host string, start, n int) ([]int, error) {
-	out, why := reserve(host, start, n)
+// freeFrom is like Free, but starts searching at the given offset in the port range.
+func freeFrom(host string, start, n int) ([]int, error) {
+	out, lastErr := reserve(host, start, n)
 	if len(out) < n {
-		return nil, errors.Join(fmt.Errorf("%d free ports at %s between %d and %d, but %d are needed: %w", len(out), host, first, last, n, why), Release(out...))
+		return nil, errors.Join(fmt.Errorf("%d free ports at %s between %d and %d, but %d are needed: %w", len(out), host, minPort, maxPort, n, lastErr), Release(out...))
 	}
 	return out, nil
 }
 
-// reserve returns as many ports as there are, and why there are no more.
-func reserve(host string, start, n int) (out []int, why error) {
+// reserve reserves up to n ports. If it finds fewer, the error gives the reason.
+func reserve(host string, start, n int) (out []int, lastErr error) {
 	reserved.Lock()
 	defer reserved.Unlock()
-	for i := 0; i < size && len(out) < n; i++ {
-		port := first + (start+i)%size
+	for i := 0; i < rangeSize && len(out) < n; i++ {
+		port := minPort + (start+i)%rangeSize
 		address := net.JoinHostPort(host, strconv.Itoa(port))
 		l, err := net.Listen("tcp", address)
 		if err != nil {
-			if why = err; i == 256 && len(out) == 0 {
-				break // it is not the port
+			if lastErr = err; i == 256 && len(out) == 0 {
+				break // every port fails, so the cause must be something else
 			}
 			continue
 		}
-		if why = l.Close(); why != nil {
+		if lastErr = l.Close(); lastErr != nil {
 			break
 		}
 		socket, err := net.ListenPacket("udp", address)
-		if err == nil && reserved.sockets[port] != nil { // at another address of this machine
+		if err == nil && reserved.sockets[port] != nil { // already reserved on another address of this machine
 			err = errors.Join(errReserved, socket.Close())
 		}
 		if err != nil {
-			why = err
+			lastErr = err
 			continue
 		}
 		reserved.sockets[port] = socket
 		out = append(out, port)
 	}
-	return out, why
+	return out, lastErr
 }
 
-var errReserved = errors.New("this process has the port already")
+var errReserved = errors.New("the port is already reserved by this process")

@@ -16,27 +16,26 @@ func TestFree(t *testing.T) {
 	require.Len(t, got, 40)
 	seen := map[int]bool{}
 	for _, p := range got {
-		require.GreaterOrEqual(t, p, first)
-		require.LessOrEqual(t, p, last)
+		require.GreaterOrEqual(t, p, minPort)
+		require.LessOrEqual(t, p, maxPort)
 		require.False(t, seen[p])
 		seen[p] = true
 	}
-	// A port on which somebody listens is not handed out: with the first of a row taken, what
-	// begins there begins behind it.
+	// A port with a listener is skipped, even if the search starts at that port.
 	l, err := net.Listen("tcp", net.JoinHostPort("127.0.0.1", strconv.Itoa(got[0])))
 	require.NoError(t, err)
 	defer func() { require.NoError(t, l.Close()) }()
-	again, err := from("127.0.0.1", got[0]-first, 3)
+	again, err := freeFrom("127.0.0.1", got[0]-minPort, 3)
 	require.NoError(t, err)
 	require.NotContains(t, again, got[0])
-	// Nor is one that was handed out and that nobody listens on yet.
-	again, err = from("127.0.0.1", got[1]-first, 3)
+	// A reserved port is skipped too, although it has no listener yet.
+	again, err = freeFrom("127.0.0.1", got[1]-minPort, 3)
 	require.NoError(t, err)
 	for _, p := range again {
 		require.NotContains(t, got, p)
 	}
 	require.NoError(t, Release(got...))
-	again, err = from("127.0.0.1", got[1]-first, 1)
+	again, err = freeFrom("127.0.0.1", got[1]-minPort, 1)
 	require.NoError(t, err)
 	require.Equal(t, got[1:2], again)
 	require.NoError(t, Release(again...))

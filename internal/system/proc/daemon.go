@@ -108,7 +108,8 @@ func (d Daemon) holdsLock() bool {
 	}
 	defer f.Close()
 	text, err := io.ReadAll(f)
-	current := err == nil && strings.TrimSpace(string(text)) == strconv.Itoa(d.PID) // not that of a successor
+	// a successor may have replaced the file
+	current := err == nil && strings.TrimSpace(string(text)) == strconv.Itoa(d.PID)
 	return current && errors.Is(disk.TryLockShared(f), disk.ErrLocked)
 }
 

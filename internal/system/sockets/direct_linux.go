@@ -11,8 +11,8 @@ import (
 	"unsafe"
 )
 
-// Direct returns a connection that reads and writes as c does, with system calls that the runtime is not told
-// of. Connections that are not TCP are returned as they are.
+// Direct wraps a TCP connection so that it reads and writes with raw system calls, which do not notify the Go runtime.
+// Other connections are returned unchanged.
 func Direct(c net.Conn) net.Conn {
 	t, ok := c.(*net.TCPConn)
 	if !ok {
@@ -20,7 +20,7 @@ func Direct(c net.Conn) net.Conn {
 	}
 	raw, err := t.SyscallConn()
 	if err != nil {
-		return c // it is closed; whoever uses it will learn that
+		return c // the connection is closed, which its next use will report
 	}
 	d := &direct{TCPConn: t, raw: raw}
 	d.in.try, d.out.try = d.in.read, d.out.write
@@ -33,7 +33,8 @@ type direct struct {
 	in, out transfer
 }
 
-// transfer is a read or write under way. try is one of its methods, made once and not for each call.
+// transfer is a read or write in progress. try caches the method value of read or write, so that it is not allocated
+// for each call.
 type transfer struct {
 	mu    sync.Mutex
 	b     []byte
@@ -42,7 +43,7 @@ type transfer struct {
 	try   func(fd uintptr) bool
 }
 
-// read takes what is there; false says that nothing is.
+// read reads the available bytes. It returns false if the call would block.
 func (t *transfer) read(fd uintptr) bool {
 	for {
 		n, _, errno := syscall.RawSyscall(syscall.SYS_READ, fd, uintptr(unsafe.Pointer(unsafe.SliceData(t.b))), uintptr(len(t.b)))
@@ -60,7 +61,7 @@ func (t *transfer) read(fd uintptr) bool {
 	}
 }
 
-// write hands over what is left; false says that there is no room for all of it.
+// write writes the remaining bytes. It returns false if the socket buffer fills up first.
 func (t *transfer) write(fd uintptr) bool {
 	for t.n < len(t.b) {
 		rest := t.b[t.n:]
@@ -79,12 +80,12 @@ func (t *transfer) write(fd uintptr) bool {
 	return true
 }
 
-// do runs a transfer on the socket: how is Read or Write of raw, which wait until there is something to do.
-func (t *transfer) do(b []byte, name string, how func(func(uintptr) bool) error) (int, error) {
+// do runs a transfer on the socket. rawOp is RawConn.Read or RawConn.Write, which waits until the socket is ready.
+func (t *transfer) do(b []byte, name string, rawOp func(func(uintptr) bool) error) (int, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.b, t.n, t.errno = b, 0, 0
-	err := how(t.try)
+	err := rawOp(t.try)
 	t.b = nil
 	if err == nil && t.errno != 0 {
 		err = os.NewSyscallError(name, t.errno)
@@ -93,10 +94,10 @@ func (t *transfer) do(b []byte, name string, how func(func(uintptr) bool) error)
 }
 
 // Read implements net.Conn.
-func (d *direct) Read(b []byte) (int, error) { return d.in.take(b, d.raw) }
+func (d *direct) Read(b []byte) (int, error) { return d.in.readFrom(b, d.raw) }
 
-// take reads what is there, or waits for something.
-func (t *transfer) take(b []byte, from syscall.RawConn) (int, error) {
+// readFrom reads into b, and blocks until data is available.
+func (t *transfer) readFrom(b []byte, from syscall.RawConn) (int, error) {
 	if len(b) == 0 {
 		return 0, nil
 	}
@@ -107,7 +108,8 @@ func (t *transfer) take(b []byte, from syscall.RawConn) (int, error) {
 	return n, err
 }
 
-// Reader returns a reader of a file that the poller watches, such as a timer of the system, with the same kind of calls.
+// Reader returns a reader that uses raw system calls, like Direct. The file must be managed by the runtime's poller,
+// for example a kernel timer.
 func Reader(f *os.File) (io.Reader, error) {
 	raw, err := f.SyscallConn()
 	if err != nil {
@@ -124,7 +126,7 @@ type reader struct {
 }
 
 // Read implements io.Reader.
-func (r *reader) Read(b []byte) (int, error) { return r.in.take(b, r.raw) }
+func (r *reader) Read(b []byte) (int, error) { return r.in.readFrom(b, r.raw) }
 
 // Write implements net.Conn.
 func (d *direct) Write(b []byte) (int, error) { return d.out.do(b, "write", d.raw.Write) }

@@ -6,5 +6,5 @@ package sockets
 
 import "net"
 
-// Direct returns the connection as it is: this system has its own ways into the kernel.
+// Direct returns the connection unchanged, because raw system calls are used only on Linux.
 func Direct(c net.Conn) net.Conn { return c }

@@ -30,7 +30,7 @@ func pair(t *testing.T) (near, far net.Conn) {
 	return near, far
 }
 
-// More than the buffers of the system hold arrives whole, in both directions at once.
+// Data that exceeds the socket buffers arrives intact, in both directions at once.
 func TestLargeTransfers(t *testing.T) {
 	near, far := pair(t)
 	data := make([]byte, 16<<20)
@@ -55,7 +55,7 @@ func TestLargeTransfers(t *testing.T) {
 	all.Wait()
 }
 
-func TestEnds(t *testing.T) {
+func TestEmptyTransfersDeadlinesAndPeerClose(t *testing.T) {
 	near, far := pair(t)
 	n, err := near.Read(nil)
 	require.Zero(t, n)
@@ -78,13 +78,13 @@ func TestEnds(t *testing.T) {
 	got, err := io.ReadAll(near)
 	require.NoError(t, err)
 	require.Equal(t, "last", string(got))
-	for err == nil { // the first one may still find a buffer
+	for err == nil { // the first write may still succeed, because it is buffered
 		_, err = near.Write([]byte("nobody"))
 	}
 	require.True(t, errors.Is(err, syscall.EPIPE) || errors.Is(err, syscall.ECONNRESET), "%v", err)
 }
 
-// Close ends a read that waits.
+// Close interrupts a blocked read.
 func TestCloseWhileReading(t *testing.T) {
 	near, _ := pair(t)
 	read := make(chan error, 1)
@@ -96,7 +96,7 @@ func TestCloseWhileReading(t *testing.T) {
 	require.ErrorIs(t, <-read, net.ErrClosed)
 }
 
-func TestOthersStayAsTheyAre(t *testing.T) {
+func TestDirectLeavesNonTCPConnectionsUnchanged(t *testing.T) {
 	a, b := net.Pipe()
 	defer b.Close()
 	defer a.Close()

@@ -18,11 +18,11 @@ import (
 )
 
 var (
-	decoder = regexp.MustCompile(`(?ms)^func \(z \*(\w+)\) UnmarshalMsg\(.*?^}$`)
-	reads   = regexp.MustCompile(`\bmsgp\.(Read(?:Uint64|Uint32|Uint8|Int32|ArrayHeader|Exact)Bytes|ReadBytesHeader)\b`)
-	left    = regexp.MustCompile(`\bmsgp\.(?:Read\w*|Skip)\b`)
-	// alike are those that accept one form only.
-	alike = regexp.MustCompile(`^msgp\.Read(?:Bool|Nil)Bytes$`)
+	decoder   = regexp.MustCompile(`(?ms)^func \(z \*(\w+)\) UnmarshalMsg\(.*?^}$`)
+	reads     = regexp.MustCompile(`\bmsgp\.(Read(?:Uint64|Uint32|Uint8|Int32|ArrayHeader|Exact)Bytes|ReadBytesHeader)\b`)
+	msgpReads = regexp.MustCompile(`\bmsgp\.(?:Read\w*|Skip)\b`)
+	// singleFormReads matches the msgp readers that accept only one encoding.
+	singleFormReads = regexp.MustCompile(`^msgp\.Read(?:Bool|Nil)Bytes$`)
 )
 
 func main() {
@@ -52,15 +52,15 @@ func rewrite(path string) error {
 	return os.WriteFile(path, data, 0o644)
 }
 
-// strict leaves types alone that are written as maps: there is more than one form of those.
+// strict rewrites the decoders in data. It skips types that are encoded as maps, because a map has several encodings.
 func strict(data []byte, source *ast.File) ([]byte, error) {
 	var types []string
 	lax := map[string]bool{}
 	data = decoder.ReplaceAllFunc(data, func(f []byte) []byte {
 		name := decoder.FindSubmatch(f)[1]
 		rewritten := reads.ReplaceAll(f, []byte("canonical.$1"))
-		for _, read := range left.FindAll(rewritten, -1) {
-			if !alike.Match(read) {
+		for _, read := range msgpReads.FindAll(rewritten, -1) {
+			if !singleFormReads.Match(read) {
 				lax[string(name)] = true
 				return bytes.ReplaceAll(f, []byte("msgp.ReadStringBytes"), []byte("canonical.ReadStringBytes"))
 			}
