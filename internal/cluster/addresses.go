@@ -18,18 +18,18 @@ import (
 // identified by their keys, so a change of address needs no consensus, and works while the cluster is down.
 const AddressesFile = "addresses.yaml"
 
-type addressesText struct {
-	Schema   int    `key:"schema" min:"1" max:"1" doc:"version of this file format"`
-	Revision int    `key:"revision" min:"0" doc:"number of changes so far; cluster deploy never installs a lower one"`
-	Replicas []move `key:"replicas" doc:"replicas that have moved"`
+type addressesFile struct {
+	Schema   int            `key:"schema" min:"1" max:"1" doc:"version of this file format"`
+	Revision int            `key:"revision" min:"0" doc:"number of changes so far; cluster deploy never installs a lower one"`
+	Replicas []movedReplica `key:"replicas" doc:"replicas that have moved"`
 }
 
-type move struct {
+type movedReplica struct {
 	Replica int    `key:"replica" min:"0" doc:"replica id"`
 	Address string `key:"address" doc:"address at which other nodes reach it, host:port"`
 }
 
-func (c *Cluster) loadAddresses() (text addressesText, err error) {
+func (c *Cluster) loadAddresses() (text addressesFile, err error) {
 	if _, err := os.Stat(c.Path(AddressesFile)); errors.Is(err, fs.ErrNotExist) {
 		return text, nil
 	}
@@ -51,7 +51,7 @@ func (c *Cluster) loadAddresses() (text addressesText, err error) {
 
 func (c *Cluster) readAddresses() error {
 	text, err := c.loadAddresses()
-	c.moved, c.moves = text.Replicas, text.Revision
+	c.moved, c.addressesRevision = text.Replicas, text.Revision
 	c.applyAddresses()
 	return err
 }
@@ -72,7 +72,7 @@ func (c *Cluster) movedTo(replica protocols.NodeID) string {
 	if err != nil {
 		moved = c.moved
 	}
-	if i := slices.IndexFunc(moved, func(m move) bool { return m.Replica == int(replica) }); i >= 0 {
+	if i := slices.IndexFunc(moved, func(m movedReplica) bool { return m.Replica == int(replica) }); i >= 0 {
 		return moved[i].Address
 	}
 	return ""
@@ -80,13 +80,13 @@ func (c *Cluster) movedTo(replica protocols.NodeID) string {
 
 // SaveAddresses records the current addresses of some replicas in AddressesFile.
 func (c *Cluster) SaveAddresses(ids []int) error {
-	c.moved = slices.DeleteFunc(slices.Clone(c.moved), func(m move) bool { return slices.Contains(ids, m.Replica) })
+	c.moved = slices.DeleteFunc(slices.Clone(c.moved), func(m movedReplica) bool { return slices.Contains(ids, m.Replica) })
 	for _, id := range ids {
-		c.moved = append(c.moved, move{id, c.Replicas[id].Address})
+		c.moved = append(c.moved, movedReplica{id, c.Replicas[id].Address})
 	}
-	slices.SortFunc(c.moved, func(a, b move) int { return a.Replica - b.Replica })
-	c.moves++
-	text := fmt.Sprintf("schema: 1\nrevision: %d\nreplicas:\n", c.moves)
+	slices.SortFunc(c.moved, func(a, b movedReplica) int { return a.Replica - b.Replica })
+	c.addressesRevision++
+	text := fmt.Sprintf("schema: 1\nrevision: %d\nreplicas:\n", c.addressesRevision)
 	for _, m := range c.moved {
 		text += fmt.Sprintf("  - {replica: %d, address: %q}\n", m.Replica, m.Address)
 	}
@@ -94,13 +94,13 @@ func (c *Cluster) SaveAddresses(ids []int) error {
 }
 
 // AddressesRevision returns the revision of AddressesFile, or 0 without one.
-func (c *Cluster) AddressesRevision() int { return c.moves }
+func (c *Cluster) AddressesRevision() int { return c.addressesRevision }
 
-// IgnoredAddress returns an error if the address of a member was edited in the cluster file, which counts only until
-// the first reconfiguration.
+// IgnoredAddress returns an error if the address of a member was edited in the cluster file. Addresses in that file
+// apply only until the first reconfiguration.
 func (c *Cluster) IgnoredAddress() error {
 	for _, id := range c.Present() {
-		if id < len(c.initial) && c.initial[id].Address != c.Replicas[id].Address && !slices.ContainsFunc(c.moved, func(m move) bool { return m.Replica == id }) {
+		if id < len(c.initial) && c.initial[id].Address != c.Replicas[id].Address && !slices.ContainsFunc(c.moved, func(m movedReplica) bool { return m.Replica == id }) {
 			return fmt.Errorf("%s has %s for replica %d, but the members have agreed on %s; change addresses with edgebft cluster member move",
 				ClusterFile, c.initial[id].Address, id, c.Replicas[id].Address)
 		}

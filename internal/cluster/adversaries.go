@@ -23,11 +23,11 @@ const (
 	LoadFile = "load-start"
 )
 
-// Liars are the adversaries of a run on real processes. A nil value has none.
+// Liars holds the adversaries (Byzantine nodes) of a run on real processes. A nil *Liars has no adversaries.
 type Liars struct {
-	roles map[protocols.NodeID]*byzantine.Role
-	c     *Cluster
-	began atomic.Int64 // start time of the load; 0 until LoadFile has been read
+	roles     map[protocols.NodeID]*byzantine.Role
+	c         *Cluster
+	loadStart atomic.Int64 // start time of the load; 0 until LoadFile has been read
 }
 
 // Liars returns the adversaries of a scenario for the nodes of this system.
@@ -53,10 +53,10 @@ func NewLiars(c *Cluster, s *scenario.Scenario, table *protocols.MessageTable, a
 	return l, err
 }
 
-// Lies reports whether a node has an adversary.
+// Lies reports whether a node is Byzantine.
 func (l *Liars) Lies(id protocols.NodeID) bool { return l != nil && l.roles[id] != nil }
 
-// Of builds the adversary of a node, nil for a correct one.
+// Of builds the adversary of a node. It returns nil for a correct node.
 func (l *Liars) Of(id protocols.NodeID, c *protocols.Config) protocols.Adversary {
 	if !Lab || !l.Lies(id) {
 		return nil
@@ -69,13 +69,13 @@ func (l *Liars) Of(id protocols.NodeID, c *protocols.Config) protocols.Adversary
 // elapsed returns the time since the load began, or -1 before that. Until then every call checks for LoadFile, so that
 // the attack already affects the first request.
 func (l *Liars) elapsed() time.Duration {
-	began := l.began.Load()
+	began := l.loadStart.Load()
 	if began == 0 {
 		at, _ := readTime(l.c.Path(LoadFile)) // an unreadable file starts no attack
 		if began = int64(at); began == 0 {
 			return -1
 		}
-		l.began.Store(began)
+		l.loadStart.Store(began)
 	}
 	return max(time.Duration(time.Now().UnixNano()-began), 0)
 }

@@ -31,7 +31,8 @@ func ApplicationRules(c *Cluster, r *epoch.Record) int {
 	return int(max(1, raised, c.Restored.Rules))
 }
 
-// checkRules is epoch.Options.Supports.
+// checkRules returns an error if an epoch needs application rules that this program lacks. It implements
+// epoch.Options.Supports.
 func (c *Cluster) checkRules(r *epoch.Record) error {
 	if have, need := MaxApplicationRules(c), ApplicationRules(c, r); have > 0 && have < need {
 		return fmt.Errorf("epoch %d uses version %d of the application's rules, and this program implements up to "+
@@ -47,10 +48,12 @@ func (c *Cluster) setRules(app protocols.Application, r *epoch.Record) {
 	}
 }
 
-// DeviceProposalFile, in a cluster's directory, holds a change of devices that waits for approvals.
+// DeviceProposalFile, in a cluster's directory, holds a proposed change to the set of devices while it awaits
+// approvals.
 const DeviceProposalFile = "device-proposal.json"
 
-// DeviceAuthority returns the authority over devices in the epoch of a record, or nil if its version has no devices.
+// DeviceAuthority returns the administrators and the number of approvals that device changes need in the epoch of a
+// record. It returns nil if the epoch's cluster version does not support devices.
 func DeviceAuthority(c *Cluster, r *epoch.Record) *device.Authority {
 	if r.Version < device.ClusterVersion {
 		return nil

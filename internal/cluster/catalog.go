@@ -67,8 +67,8 @@ func Extend(c *scenario.Catalog, own *registry.Own) {
 	}
 }
 
-// knownApplication returns an error if a cluster's scenario names an application that the catalog lacks.
-func knownApplication(s *scenario.Scenario, c *scenario.Catalog) error {
+// checkApplicationKnown returns an error if a cluster's scenario names an application that the catalog lacks.
+func checkApplicationKnown(s *scenario.Scenario, c *scenario.Catalog) error {
 	name := s.Workload.App
 	if c.Apps == nil || slices.ContainsFunc(c.Apps, func(a scenario.App) bool { return a.Name == name }) {
 		return nil
@@ -77,6 +77,6 @@ func knownApplication(s *scenario.Scenario, c *scenario.Catalog) error {
 		"contain; use the program that created the cluster, both for commands and as the replicas' %s", name, DaemonName)
 }
 
-// DaemonName is the file name under which a program acts as the daemon. This includes edgebft, which therefore needs no
-// second binary.
+// DaemonName is the executable name under which a program acts as the daemon. edgebft itself does so too, and therefore
+// needs no second binary.
 const DaemonName = "edgebftd"

@@ -21,10 +21,10 @@ import (
 // LastDays is how long before a certificate expires the warnings begin.
 const LastDays = 30 * 24 * time.Hour
 
-// readEvery is the interval between reloads of the certificate files, and remindEvery between expiry warnings.
+// Intervals between reloads of the certificate files, and between expiry warnings.
 const (
-	readEvery   = time.Minute
-	remindEvery = 24 * time.Hour
+	certReloadInterval    = time.Minute
+	expiryWarningInterval = 24 * time.Hour
 )
 
 // ReadCertificates reads a file that contains one or more PEM certificates and nothing else.
@@ -103,7 +103,7 @@ func (c *Cluster) Judge(cfg *nettcp.Config, n *Node) {
 
 // certReloader installs changed certificate files in a running host.
 type certReloader struct {
-	own, authorities string // files
+	certFile, caFile string
 	host             *nettcp.Host
 	logger           *slog.Logger
 	lastError        string    // last reload error, which is logged only once
@@ -116,8 +116,8 @@ func KeepCertificates(ctx context.Context, c *Cluster, n *Node, h *nettcp.Host, 
 	if logger == nil {
 		logger = slog.Default()
 	}
-	k := &certReloader{own: n.CertificateFile(), authorities: c.AuthorityFile(), host: h, logger: logger}
-	t := time.NewTicker(readEvery)
+	k := &certReloader{certFile: n.CertificateFile(), caFile: c.AuthorityFile(), host: h, logger: logger}
+	t := time.NewTicker(certReloadInterval)
 	defer t.Stop()
 	for {
 		k.reload()
@@ -133,10 +133,10 @@ func KeepCertificates(ctx context.Context, c *Cluster, n *Node, h *nettcp.Host, 
 }
 
 func (k *certReloader) reload() {
-	own, err := readCertificate(k.own)
+	own, err := readCertificate(k.certFile)
 	var authorities []*x509.Certificate
 	if err == nil {
-		authorities, err = ReadCertificates(k.authorities)
+		authorities, err = ReadCertificates(k.caFile)
 	}
 	if err == nil {
 		used, trusted := k.host.Certificates()
@@ -161,7 +161,7 @@ func (k *certReloader) reload() {
 func (k *certReloader) warnOfExpiry(now time.Time) {
 	own, authorities := k.host.Certificates()
 	ends := Ends(own, Issuer(own, authorities))
-	if ends.Sub(now) > LastDays || now.Sub(k.warnedAt) < remindEvery {
+	if ends.Sub(now) > LastDays || now.Sub(k.warnedAt) < expiryWarningInterval {
 		return
 	}
 	k.warnedAt = now

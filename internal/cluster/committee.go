@@ -16,9 +16,9 @@ import (
 
 // These settings of an epoch record configure the marketplace.
 const (
-	// AccountSetting names, for epoch.MemberSetting, the account that gets a member's share of the fees.
+	// AccountSetting is the name of the epoch.MemberSetting for the account that receives a member's share of the fees.
 	AccountSetting = "account"
-	// RulesSetting names, for epoch.AppSetting, the minimum version of the ledger's rules.
+	// RulesSetting is the name of the epoch.AppSetting for the minimum version of the ledger's rules.
 	RulesSetting = "rules"
 )
 
@@ -33,7 +33,8 @@ func rulesOf(version uint32) int64 {
 // apply, and for applications without validators.
 func (x *System) Committee(r *epoch.Record) *market.Committee {
 	g := x.Load.Genesis
-	// In the first epoch, a ledger that is derived from a scenario has the same states as in the simulator.
+	// A ledger that is derived from a scenario keeps its genesis validators during the first epoch, so that its states
+	// match the simulator's.
 	seated := r.Version >= epoch.Seated && (r.Epoch > 0 || x.cluster.founding != nil)
 	if g == nil || !seated && len(x.cluster.Restored.Accounts) == 0 {
 		return nil
@@ -72,7 +73,8 @@ func (x *System) usesGenesisClockKey(id protocols.NodeID, verify protocols.Diges
 		return false
 	}
 	f := x.cluster.founding
-	return f == nil || protocols.Digest(f.Validators[id].Verify) == verify // the keys of a scenario's ledger do not depend on the replica's
+	// the clock keys of a ledger that is derived from a scenario do not depend on the replica's keys
+	return f == nil || protocols.Digest(f.Validators[id].Verify) == verify
 }
 
 // AgentsOf returns the agents that run in a replica's process. seed is the replica's private seed.

@@ -13,7 +13,7 @@ import (
 
 // New ledger rules need a new cluster version. Otherwise replicas of two releases would announce the same version but
 // execute differently.
-func TestRulesComeWithAVersion(t *testing.T) {
+func TestNewRulesNeedNewClusterVersion(t *testing.T) {
 	require.Equal(t, []int64{3, 4}, []int64{rulesOf(epoch.Seated), rulesOf(epoch.Extended)})
 	require.EqualValues(t, market.MaxRules(), rulesOf(epoch.MaxVersion()))
 }

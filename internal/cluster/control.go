@@ -43,7 +43,7 @@ type Control struct {
 	mu       sync.Mutex     // serializes reloads
 	relays   *[]enrol.Relay // a pointer keeps Control comparable
 	replicas int            // number of replica ids in the epochs seen so far
-	going    atomic.Pointer[Going]
+	applied  atomic.Pointer[Going]
 }
 
 // Going describes the network emulation that a process currently applies.
@@ -55,8 +55,8 @@ type Going struct {
 	Faults   []string
 }
 
-// maxSocket is the maximum length of a socket's path, in bytes, on macOS. Linux allows 107.
-const maxSocket = 103
+// maxSocketPath is the maximum length of a socket's path, in bytes, on macOS. Linux allows 107.
+const maxSocketPath = 103
 
 // descriptorDir lists the open files of this process on Linux. Tests replace it.
 var descriptorDir = "/proc/self/fd"
@@ -64,13 +64,13 @@ var descriptorDir = "/proc/self/fd"
 // OpenControl shapes the links of a process, now and after every change of network.yaml. Call it before the host
 // starts, so that no message is sent unshaped. dir is the directory of the process, and self is its first node.
 func OpenControl(c *Cluster, h *nettcp.Host, self protocols.NodeID, dir string, logger *slog.Logger) (*Control, error) {
-	relays := c.enrolled
+	relays := c.currentRelays
 	x := &Control{cluster: c, relays: &relays, replicas: len(c.Replicas), host: h, self: self, logger: logger}
 	ln, err := x.listen(dir)
 	if err != nil {
 		return nil, err
 	}
-	// The socket comes first: if network.yaml is changed before it exists, the change is read below.
+	// Open the socket before reading network.yaml, so that no change is missed between the two steps.
 	if _, err := x.reload(); err != nil {
 		return nil, errors.Join(err, ln.Close(), os.Remove(x.path))
 	}
@@ -86,14 +86,14 @@ func OpenControl(c *Cluster, h *nettcp.Host, self protocols.NodeID, dir string, 
 	return x, nil
 }
 
-// withSocket calls f with a path of the control socket that fits maxSocket. If the real path is too long, it reaches
-// the directory through descriptorDir, which needs no writable /tmp, or else through a temporary symbolic link.
+// withSocket calls f with a path of the control socket that fits maxSocketPath. If the real path is too long, it
+// reaches the directory through descriptorDir, which needs no writable /tmp, or else through a temporary symbolic link.
 func withSocket(dir string, f func(name string) error) error {
 	path, err := filepath.Abs(filepath.Join(dir, ControlFile))
 	if err != nil {
 		return err
 	}
-	if len(path) <= maxSocket {
+	if len(path) <= maxSocketPath {
 		return f(path)
 	}
 	if _, err := os.Stat(descriptorDir); err == nil {
@@ -106,7 +106,7 @@ func withSocket(dir string, f func(name string) error) error {
 	link := "/tmp/edgebft-" + rand.Text() // TMPDIR is long on macOS
 	if err := os.Symlink(filepath.Dir(path), link); err != nil {
 		return fmt.Errorf("the socket path %s has %d bytes; the maximum on this system is %d: "+
-			"move the cluster to a directory with a shorter path (%v)", path, len(path), maxSocket, err)
+			"move the cluster to a directory with a shorter path (%v)", path, len(path), maxSocketPath, err)
 	}
 	return errors.Join(f(filepath.Join(link, ControlFile)), os.Remove(link))
 }
@@ -139,8 +139,8 @@ func (x *Control) reload() (int64, error) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	c := *x.cluster
-	c.enrolled, c.relaySlots = *x.relays, enrol.MaxRelays // the file may name relays that this process does not use
-	joined, err := c.joinedReplicas()                     // an idle client has not seen the latest epoch
+	c.currentRelays, c.relaySlots = *x.relays, enrol.MaxRelays // the file may name relays that this process does not use
+	joined, err := c.joinedReplicas()                          // an idle client has not seen the latest epoch
 	if err != nil {
 		return 0, err
 	}
@@ -160,7 +160,7 @@ func (x *Control) reload() (int64, error) {
 	if t := x.cluster.topology; t != nil {
 		g.Topology = t.Name
 	}
-	x.going.Store(g)
+	x.applied.Store(g)
 	x.logger.Info("network", "revision", g.Revision, "topology", g.Topology, "faults", strings.Join(g.Faults, "; "))
 	return n.Revision, nil
 }
@@ -181,8 +181,8 @@ func ShapeEpochPaths(x *Control, r *epoch.Record) (err error) {
 	return err
 }
 
-// Going returns the network that the process applies.
-func (x *Control) Going() Going { return *x.going.Load() }
+// Going returns the network emulation that the process currently applies.
+func (x *Control) Going() Going { return *x.applied.Load() }
 
 func (x *Control) serve(w http.ResponseWriter, _ *http.Request) {
 	revision, err := x.reload()

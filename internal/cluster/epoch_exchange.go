@@ -13,8 +13,8 @@ import (
 	"github.com/edgebft/edgebft/protocols/epoch"
 )
 
-// maxExchanged bounds the links of one exchange.
-const maxExchanged = 64
+// maxLinksPerExchange is the maximum number of epoch links that peers exchange at once.
+const maxLinksPerExchange = 64
 
 // epochExchange implements nettcp.Epochs.
 type epochExchange struct {
@@ -47,14 +47,14 @@ func (e *epochExchange) Current() uint64 {
 func (e *epochExchange) After(number uint64) []byte {
 	_, links := LatestEpoch(e.system)
 	links = links[min(number, uint64(len(links))):]
-	proof, _ := epoch.Save(links[:min(len(links), maxExchanged)]) // links always encode
+	proof, _ := epoch.Save(links[:min(len(links), maxLinksPerExchange)]) // links always encode
 	return proof
 }
 
 // Learn implements nettcp.Epochs.
 func (e *epochExchange) Learn(proof []byte) {
 	later, err := epoch.Saved(proof)
-	if err != nil || len(later) == 0 || len(later) > maxExchanged {
+	if err != nil || len(later) == 0 || len(later) > maxLinksPerExchange {
 		return
 	}
 	record, links := LatestEpoch(e.system)

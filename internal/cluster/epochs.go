@@ -26,7 +26,7 @@ const (
 	EpochsFile = "epochs"
 )
 
-// Joined is joined.yaml.
+// Joined holds the contents of joined.yaml.
 type Joined struct {
 	Schema   int       `key:"schema" min:"1" max:"1" doc:"version of this file format"`
 	Replicas []Replica `key:"replicas" doc:"replicas added to those in the cluster file, in order; their ids continue from the last id in that file"`
@@ -67,12 +67,12 @@ func (c *Cluster) joinedReplicas() ([]Replica, error) {
 // Refresh rereads the membership files and reports whether they have changed. If not, it does not write to c, which
 // other goroutines may be reading.
 func (c *Cluster) Refresh() (bool, error) {
-	now := *c
-	now.Replicas, now.links = slices.Clone(c.initial), nil
-	if err := now.readJoined(); err != nil || len(now.Replicas) == len(c.Replicas) && len(now.links) == len(c.links) {
+	updated := *c
+	updated.Replicas, updated.links = slices.Clone(c.initial), nil
+	if err := updated.readJoined(); err != nil || len(updated.Replicas) == len(c.Replicas) && len(updated.links) == len(c.links) {
 		return false, err
 	}
-	c.Replicas, c.links = now.Replicas, now.links
+	c.Replicas, c.links = updated.Replicas, updated.links
 	c.applyIdentities(c.Record())
 	return true, nil
 }
@@ -221,20 +221,20 @@ func (c *Cluster) withEpochs(e *protocols.Entry, opt epoch.Options) (*protocols.
 	if c.founders == 0 || !Changing(c.scenario.Entry()) { // founders is 0 unless c comes from LoadCluster
 		return e, nil
 	}
-	opt.LegacyBatchDigest, opt.Readers = c.BatchDigest < 2, c.followingReaders
+	opt.LegacyBatchDigest, opt.Readers = c.BatchDigest < 2, c.followerReaders
 	opt.LegacySnapshots = !c.backgroundSnapshots
 	return epoch.Of(e, c.Founding(), opt)
 }
 
-// knownLinks returns epoch.Options.Known: the longest chain from the start of this process, from the cluster's file and
-// from an exchange.
+// knownLinks returns the function for epoch.Options.Known. That function picks the longest of three epoch chains: the
+// chain known at startup, the chain in EpochsFile, and the chain received from peers.
 func (x *System) knownLinks() func() []epoch.Link {
-	began, path := x.cluster.links, x.cluster.Path(EpochsFile)
+	atStartup, path := x.cluster.links, x.cluster.Path(EpochsFile)
 	return func() []epoch.Link {
 		if x.logOnly {
 			return nil
 		}
-		known := began
+		known := atStartup
 		if links := x.exchanged.Load(); links != nil && len(*links) > len(known) {
 			known = *links
 		}

@@ -48,15 +48,16 @@ type Cluster struct {
 	// Signatures is the verification rule for signatures on protocol messages. It defaults to the rule of
 	// crypto/ed25519, which clusters used before the key existed.
 	Signatures string `key:"signatures" enum:"single,batch" doc:"verification rule for signatures on protocol messages: single follows crypto/ed25519; batch (ZIP-215) verifies many at once, in a third of the time or less"`
-	// WorkloadSignatures does not apply to a ledger with a genesis file, whose rules version decides.
+	// WorkloadSignatures does not apply to a ledger with a genesis file, where the rules version selects the verification
+	// rule.
 	WorkloadSignatures string `key:"workload_signatures" enum:"single,batch" doc:"verification rule for the transactions of a ledger that is derived from the scenario; default single; it cannot change in an existing cluster"`
 	Scenario           string `key:"scenario" doc:"scenario file, in the same directory"`
 	Authority          string `key:"authority" doc:"file with the certificates of one or more CAs that sign the node certificates, in the same directory"`
-	// WorkloadRules is 0 in clusters that a release up to acca9340 created, and in those restored from them.
+	// WorkloadRules is 0 in clusters created by release 0.2 or earlier, and in clusters restored from them.
 	WorkloadRules int `key:"workload_rules" min:"0" max:"7" doc:"minimum version of the rules of a ledger that is derived from the scenario; it cannot change"`
-	// BatchDigest is 0 in clusters that a release up to acca9340 created.
+	// BatchDigest is 0 in clusters created by release 0.2 or earlier.
 	BatchDigest int `key:"batch_digest" min:"0" max:"2" doc:"version of RBFT's batch digest below cluster version 4; 1 if omitted; it cannot change in an existing cluster"`
-	// InitialVersion is 0 for version 1, because releases up to d313ee95 reject the key.
+	// InitialVersion stores version 1 as 0, which omits the key, because releases up to 0.4 reject it.
 	InitialVersion int `key:"initial_version" min:"0" max:"6" doc:"cluster version of the first epoch; 1 if omitted; it cannot change"`
 	// TopologyFile names the topology that the links between the processes emulate.
 	TopologyFile string    `key:"topology" doc:"topology file for link shaping, in the same directory; if omitted, links are not shaped"`
@@ -77,7 +78,7 @@ type Cluster struct {
 	Portals []Grant `key:"portals" doc:"ranges of client ids, each granted to one portal"`
 	// Backups are processes that copy the state of the replicas.
 	Backups []Grant `key:"backups" doc:"ranges of client ids, each granted to a process that takes backups"`
-	// Relays and RelayRound hold only the founding values; see Followers.
+	// Relays and RelayRound hold only the initial values; Followers returns the values of an epoch.
 	Relays     []Replica       `key:"relays" doc:"the relays that the cluster was created with, in order; later changes are in the epoch records"`
 	RelayRound strict.Duration `key:"relay_round" min:"0" doc:"length of a gossip round among these relays"`
 	// Restored describes the backup from which the ledger continues. It is empty if the ledger began in this cluster.
@@ -91,16 +92,16 @@ type Cluster struct {
 	topology            *topology.Topology
 	backgroundSnapshots bool // see Node.BackgroundSnapshots
 
-	founding *founding.File
-	founders int          // initial number of replicas
-	initial  []Replica    // the initial replicas, with their initial addresses and keys
-	links    []epoch.Link // chain to the last known epoch
-	moved    []move       // from AddressesFile
-	moves    int          // revision of AddressesFile
-	revoked  []int64      // first ids of revoked grants
+	founding          *founding.File
+	founders          int            // initial number of replicas
+	initial           []Replica      // the initial replicas, with their initial addresses and keys
+	links             []epoch.Link   // chain to the last known epoch
+	moved             []movedReplica // from AddressesFile
+	addressesRevision int            // revision of AddressesFile
+	revoked           []int64        // first ids of revoked grants
 
-	enrolled   []enrol.Relay // in the last known epoch
-	relaySlots int           // above every slot that a known epoch has used
+	currentRelays []enrol.Relay // the relays of the last known epoch
+	relaySlots    int           // one more than the highest relay slot used in any known epoch
 }
 
 // Replica is one replica in cluster.yaml.
@@ -142,7 +143,7 @@ func LoadCluster(path string, catalog *scenario.Catalog) (*Cluster, error) {
 		return nil, err
 	}
 	c := DefaultCluster()
-	c.BatchDigest = 0 // a file without the key predates it
+	c.BatchDigest = 0 // a file without the key was written before the key existed
 	if err := doc.Decode(c); err != nil {
 		return nil, err
 	}
@@ -154,7 +155,7 @@ func LoadCluster(path string, catalog *scenario.Catalog) (*Cluster, error) {
 	if c.scenario, err = scenario.Load(file, scenario.AsRecorded); err != nil {
 		return nil, err
 	}
-	if err := knownApplication(c.scenario, catalog); err != nil {
+	if err := checkApplicationKnown(c.scenario, catalog); err != nil {
 		return nil, err
 	}
 	if err := c.scenario.Resolve(catalog); err != nil {
@@ -213,7 +214,7 @@ func (c *Cluster) Directory() (*nettcp.Directory, error) {
 		return nil, c.doc.Errorf("", "%w", err)
 	}
 	for i, g := range c.Gateways {
-		if !HasScenarioPortals(c) { // a portal serves HTTPS there
+		if !HasScenarioPortals(c) { // a portal uses this address for HTTPS instead
 			d.Member(c.scenario.GatewayIDs(i)[0]).Address = g.Address
 		}
 	}

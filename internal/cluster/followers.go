@@ -19,7 +19,8 @@ func (c *Cluster) Followers(r *epoch.Record) enrol.Set {
 	founding := enrol.Set{Round: c.RelayRound.Std()}
 	if c.scenario != nil && c.scenario.Gossip.Tiered() {
 		founding.MaxRound = c.scenario.Gossip.MaxRound.Std()
-	} else if founding.Round == enrol.LANRound || founding.Round == enrol.DefaultRound { // others are the operator's
+	} else if founding.Round == enrol.LANRound || founding.Round == enrol.DefaultRound {
+		// Only the default rounds adapt. Any other value was chosen by the operator.
 		founding.MaxRound = enrol.MaxAdaptiveRound
 	}
 	for slot, x := range c.Relays {
@@ -60,8 +61,8 @@ func ConfigAt(x *System, r *epoch.Record) *protocols.Config {
 
 // setRelays makes the relays of a record the current ones. A nil record stands for the first epoch.
 func (c *Cluster) setRelays(r *epoch.Record) {
-	if c.enrolled = c.Followers(r).Relays; len(c.enrolled) > 0 {
-		c.relaySlots = max(c.relaySlots, c.enrolled[len(c.enrolled)-1].Slot+1)
+	if c.currentRelays = c.Followers(r).Relays; len(c.currentRelays) > 0 {
+		c.relaySlots = max(c.relaySlots, c.currentRelays[len(c.currentRelays)-1].Slot+1)
 	}
 }
 
@@ -77,7 +78,7 @@ func (c *Cluster) checkRelays() error {
 
 // relayMembers returns the directory entries of the current relays.
 func (c *Cluster) relayMembers() (list []nettcp.Member) {
-	for _, r := range c.enrolled {
+	for _, r := range c.currentRelays {
 		list = append(list, nettcp.Member{
 			First: enrol.RelayID(r.Slot), Count: enrol.RelayIDs, Address: r.Address,
 			TLS: r.TLS, Public: auth.Public{Verify: r.Verify, Agree: r.Agree},
@@ -94,8 +95,9 @@ func RelayIDs(relays []enrol.Relay) (ids protocols.Group) {
 	return ids
 }
 
-// followingReaders is epoch.Options.Readers.
-func (c *Cluster) followingReaders(r *epoch.Record) protocols.Group {
+// followerReaders returns the client ids that may fetch certified blocks for followers in an epoch. It implements
+// epoch.Options.Readers.
+func (c *Cluster) followerReaders(r *epoch.Record) protocols.Group {
 	return enrol.Readers(RelayIDs(c.Followers(r).Relays), r)
 }
 
@@ -104,13 +106,13 @@ func (c *Cluster) followingReaders(r *epoch.Record) protocols.Group {
 func (x *System) setTable(t *protocols.MessageTable) {
 	x.Table = t
 	if !x.cluster.scenario.Certifies() {
-		x.unfollowable = fmt.Errorf("%s does not certify blocks, so it cannot have followers", x.Entry.Name)
+		x.followErr = fmt.Errorf("%s does not certify blocks, so it cannot have followers", x.Entry.Name)
 		return
 	}
 	types := relay.MessageTypes()
 	for i := range types {
 		if own := t.Lookup(types[i].Tag); own != nil {
-			x.unfollowable = fmt.Errorf("the message %s of %s has the tag %#04x, which followers need; change the tag",
+			x.followErr = fmt.Errorf("the message %s of %s has the tag %#04x, which followers need; change the tag",
 				own.Name, x.Entry.Name, uint16(own.Tag))
 			return
 		}
@@ -122,4 +124,4 @@ func (x *System) setTable(t *protocols.MessageTable) {
 }
 
 // CheckFollowable returns an error if the system's protocol cannot have followers.
-func CheckFollowable(x *System) error { return x.unfollowable }
+func CheckFollowable(x *System) error { return x.followErr }

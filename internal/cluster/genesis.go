@@ -66,8 +66,8 @@ func (c *Cluster) readers() (ids protocols.Group) {
 	for _, g := range c.possiblePortals() {
 		ids = append(ids, g.Reader())
 	}
-	if len(c.Relays) > 0 && !Changing(c.scenario.Entry()) { // otherwise each epoch has its own
-		ids = append(ids, c.followingReaders(c.Founding())...)
+	if len(c.Relays) > 0 && !Changing(c.scenario.Entry()) { // with reconfiguration, each epoch sets its own readers
+		ids = append(ids, c.followerReaders(c.Founding())...)
 	}
 	return ids
 }
@@ -96,8 +96,8 @@ func (c *Cluster) readGenesis() error {
 	return nil
 }
 
-// founded builds the application of a marketplace with a genesis file.
-func (x *System) founded(c *Cluster, s *scenario.Scenario) (err error) {
+// buildGenesisWorkload builds the application of a marketplace with a genesis file.
+func (x *System) buildGenesisWorkload(c *Cluster, s *scenario.Scenario) (err error) {
 	var collectors protocols.Group
 	for _, g := range c.possiblePortals() {
 		collectors = append(collectors, g.Collector())

@@ -24,11 +24,11 @@ func (c *Cluster) GossipDirectory() (*nettcp.Directory, error) {
 	if err != nil {
 		return nil, c.doc.Errorf("members", "%w", err)
 	}
-	d.Cluster++ // so that signatures of the gossip are not valid among the replicas; ids of clusters are odd
+	d.Cluster++ // a different id makes gossip signatures invalid among the replicas; cluster ids are odd, so it is unused
 	return d, nil
 }
 
-// ReadGossipStart returns when the first round begins, and 0 while that is not known.
+// ReadGossipStart returns the start time of the first round, or 0 if it is not yet known.
 func (c *Cluster) ReadGossipStart() (protocols.Time, error) { return readTime(c.Path(GossipFile)) }
 
 // readTime reads a file that holds a time, and returns 0 if it does not exist.

@@ -23,8 +23,8 @@ import (
 //	app.identity.portal-1                    revokes it
 const identitySetting = "identity."
 
-// firstAdded is the first client id of the range for added clients-N, each of which has PortalIDs ids.
-const firstAdded = protocols.FirstClient + 5_000_000
+// firstAddedClient is the first client id for clients-N identities that are added later. Each has PortalIDs ids.
+const firstAddedClient = protocols.FirstClient + 5_000_000
 
 // ClientIdentity is the identity of a process that is not a replica.
 type ClientIdentity struct {
@@ -36,11 +36,12 @@ type ClientIdentity struct {
 
 var identityKinds = []string{"clients", "portal", "backup"}
 
-// grantsOf returns the grants of a kind, and the first id and the size of those that are added.
+// grantsOf returns the grants of an identity kind. Grants that are added later have count ids each, numbered from
+// first.
 func (c *Cluster) grantsOf(kind string) (list *[]Grant, first protocols.NodeID, count int) {
 	switch kind {
 	case "clients":
-		return &c.Clients, firstAdded, PortalIDs
+		return &c.Clients, firstAddedClient, PortalIDs
 	case "portal":
 		return &c.Portals, FirstPortal, PortalIDs
 	}

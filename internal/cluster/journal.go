@@ -38,7 +38,8 @@ func (x *System) addJournal() {
 	x.Load.NewApplication = func() protocols.Application { return journal.New(x.unjournaled.NewApplication().(*market.State)) }
 }
 
-// applicationAt is epoch.Options.Application.
+// applicationAt returns the constructor of the ledger without a journal if the epoch has dropped the journal, and nil
+// otherwise. It implements epoch.Options.Application.
 func (x *System) applicationAt(r *epoch.Record) func() protocols.Application {
 	if x.unjournaled != nil && x.cluster.CertifiesBlocks(r) {
 		return x.unjournaled.NewApplication
@@ -46,8 +47,8 @@ func (x *System) applicationAt(r *epoch.Record) func() protocols.Application {
 	return nil
 }
 
-// removeJournal is epoch.Options.Migrate. Certificates count the journal's queries, which the ledger has not counted,
-// so its height skips them.
+// removeJournal implements epoch.Options.Migrate. Heights in certificates include the queries to the journal, which the
+// inner ledger has not counted, so the ledger's height is advanced to match.
 func (x *System) removeJournal(app protocols.Application, next *epoch.Record) protocols.Application {
 	old, journaled := app.(*journal.Ledger)
 	if !journaled || x.applicationAt(next) == nil {
@@ -62,7 +63,7 @@ func (x *System) removeJournal(app protocols.Application, next *epoch.Record) pr
 	return ledger
 }
 
-// Revive is smr.Revive for a state of the epoch of a record.
+// Revive calls smr.Revive with the options and the application of the record's epoch.
 func (x *System) Revive(a protocols.Auth, r *epoch.Record, state protocols.State, digest protocols.Digest) (*smr.Executor, error) {
 	cfg := x.Config(protocols.FirstClient, x.cluster.scenario)
 	length := OptionsAt(x.cluster, r).Int(scenario.BlockOption)

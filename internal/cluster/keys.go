@@ -18,7 +18,7 @@ import (
 // Keys are the public keys of a node.
 type Keys struct {
 	TLS, Verify, Agree Key
-	// BLS is as in Replica. It is empty in the daemon for edge nodes.
+	// BLS has the format of Replica.BLS. It is empty in the daemon for edge nodes.
 	BLS string
 }
 

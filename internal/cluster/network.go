@@ -204,7 +204,7 @@ func (c *Cluster) processes() (list []int) {
 	for p := range c.firstRelay() {
 		list = append(list, p)
 	}
-	for _, r := range c.enrolled {
+	for _, r := range c.currentRelays {
 		list = append(list, c.firstRelay()+r.Slot)
 	}
 	return list
@@ -231,13 +231,13 @@ func (c *Cluster) Processes() []scenario.Node {
 	var out []scenario.Node
 	for _, p := range c.processes() {
 		if c.machine(p) == p {
-			out = append(out, c.name(p))
+			out = append(out, c.processName(p))
 		}
 	}
 	return out
 }
 
-func (c *Cluster) name(process int) scenario.Node {
+func (c *Cluster) processName(process int) scenario.Node {
 	if i, ok := c.gateway(process); ok {
 		return scenario.Node(fmt.Sprintf("g%d", i))
 	}
@@ -247,7 +247,7 @@ func (c *Cluster) name(process int) scenario.Node {
 	if slot := process - c.firstRelay(); slot >= 0 {
 		return scenario.Node(fmt.Sprintf("m%d", slot))
 	}
-	return scenario.Node(fmt.Sprintf("c%d", c.first(process)-protocols.FirstClient))
+	return scenario.Node(fmt.Sprintf("c%d", c.firstNode(process)-protocols.FirstClient))
 }
 
 // Process returns the name that Processes gives to the process of a node.
@@ -256,11 +256,11 @@ func (c *Cluster) Process(x scenario.Node) (scenario.Node, error) {
 	if err != nil {
 		return "", err
 	}
-	return c.name(i), nil
+	return c.processName(i), nil
 }
 
-// first returns the first node of a process.
-func (c *Cluster) first(process int) protocols.NodeID {
+// firstNode returns the first node of a process.
+func (c *Cluster) firstNode(process int) protocols.NodeID {
 	if process < len(c.Replicas) {
 		return protocols.NodeID(process)
 	}
@@ -335,11 +335,11 @@ func (c *Cluster) Shape(n *Network, self protocols.NodeID) (nettcp.Shape, error)
 			s.Up, s.Down = min(cmp.Or(s.Up, rate), rate), min(cmp.Or(s.Down, rate), rate)
 		}
 		for p := range total {
-			way := &t.Paths[here][c.place(p)]
-			paths[p].Delay = protocols.Time(way.Floor).Sub(0)
+			route := &t.Paths[here][c.place(p)]
+			paths[p].Delay = protocols.Time(route.Floor).Sub(0)
 			paths[p].IndependentJitter = t.IndependentJitter
-			if way.Jitter != nil {
-				paths[p].Jitter = way.Jitter
+			if route.Jitter != nil {
+				paths[p].Jitter = route.Jitter
 			}
 		}
 	}
@@ -368,9 +368,9 @@ func (c *Cluster) Shape(n *Network, self protocols.NodeID) (nettcp.Shape, error)
 		return s, err
 	}
 	for _, p := range c.processes() {
-		if there := c.machine(p); there != home && !slices.Contains(c.revoked, int64(c.first(p))) {
+		if there := c.machine(p); there != home && !slices.Contains(c.revoked, int64(c.firstNode(p))) {
 			paths[there].Cut = side[there] != side[home] && side[there] >= 0 && side[home] >= 0
-			s.Paths[c.first(p)] = paths[there]
+			s.Paths[c.firstNode(p)] = paths[there]
 		}
 	}
 	return s, nil

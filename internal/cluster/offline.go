@@ -23,14 +23,14 @@ import (
 
 // Replayed is the state recovered from the log of a stopped replica.
 type Replayed struct {
-	// Certificate has only the signature of that replica, a member of the epoch that Links lead to.
+	// Certificate is signed only by the stopped replica, which is a member of the last epoch in Links.
 	Certificate *smr.Certificate
 	Links       []epoch.Link
 	State       []byte
 }
 
-// replayQuiet is how long an isolated replica must execute nothing before its log counts as replayed.
-const replayQuiet = time.Second
+// replayIdleTime is how long an isolated replica must execute nothing before its log counts as replayed.
+const replayIdleTime = time.Second
 
 // Replay runs the stopped replica in dir without a network, on a copy of its data in the directory scratch.
 func (c *Cluster) Replay(ctx context.Context, dir, scratch string) (*Replayed, error) {
@@ -51,7 +51,7 @@ func (c *Cluster) Replay(ctx context.Context, dir, scratch string) (*Replayed, e
 		return nil, err
 	}
 	if int(n.Node) >= len(own.Replicas) || !bytes.Equal(own.Replicas[n.Node].TLS[:], n.publicKey()) {
-		own = *c // it has not saved its last epoch
+		own = *c // the replica has not saved its last epoch
 	}
 	x, err := NewSystem(&own, c.scenario)
 	if err != nil {
@@ -59,7 +59,7 @@ func (c *Cluster) Replay(ctx context.Context, dir, scratch string) (*Replayed, e
 	}
 	x.logOnly = true
 	storage.Dir, storage.Genesis = scratch, StorageGenesis(x)
-	executor, err := x.runAlone(ctx, n, storage)
+	executor, err := x.runIsolated(ctx, n, storage)
 	if err != nil {
 		return nil, err
 	}
@@ -81,8 +81,8 @@ func (n *Node) publicKey() ed25519.PublicKey {
 	return nettcp.TLSKey(seed).Public().(ed25519.PublicKey)
 }
 
-// runAlone returns the executor of a replica that has replayed its log and stopped, or nil if it has none.
-func (x *System) runAlone(ctx context.Context, n *Node, storage *nettcp.Storage) (*smr.Executor, error) {
+// runIsolated returns the executor of a replica that has replayed its log and stopped, or nil if it has none.
+func (x *System) runIsolated(ctx context.Context, n *Node, storage *nettcp.Storage) (*smr.Executor, error) {
 	identity, err := n.Identity()
 	if err != nil {
 		return nil, err
@@ -128,7 +128,7 @@ func (x *System) runAlone(ctx context.Context, n *Node, storage *nettcp.Storage)
 		h.Probe(func() { close(idle) }, nil)
 		select {
 		case <-idle:
-			time.Sleep(replayQuiet)
+			time.Sleep(replayIdleTime)
 		case <-ctx.Done():
 		}
 	}

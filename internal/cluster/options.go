@@ -26,17 +26,18 @@ const (
 // BlockLength returns the option block in the last known epoch. The protocol must have that option.
 func BlockLength(c *Cluster) int { return OptionsAt(c, c.Record()).Int(scenario.BlockOption) }
 
-// BlockLengthIsOpen reports whether the next relay's enrolment chooses the block length. That is so if the cluster has
-// no blocks, or only its protocol's default length and no reader yet. Relays would fill such long blocks with no-ops.
+// BlockLengthIsOpen reports whether enrolling the next relay may set the block length. It may if the cluster has no
+// blocks, or if it uses its protocol's default length and has no reader yet. Default blocks are long, and relays would
+// have to fill them with no-ops.
 func BlockLengthIsOpen(c *Cluster) bool {
 	_, inScenario := c.scenario.Options.Set[scenario.BlockOption]
 	_, inRecord := c.Record().Setting(scenario.BlockOption)
-	hasReaders := len(c.enrolled) > 0 || c.founding != nil || c.scenario.Gossip != nil
+	hasReaders := len(c.currentRelays) > 0 || c.founding != nil || c.scenario.Gossip != nil
 	return BlockLength(c) == 0 || !inScenario && !inRecord && !hasReaders
 }
 
-// BlockSettings returns the changes with which the replicas certify blocks of a positive length, and retain them for
-// readers.
+// BlockSettings returns the settings that make the replicas certify blocks of the given length, which must be positive,
+// and retain them for readers.
 func BlockSettings(c *Cluster, length int) (settings []epoch.Setting) {
 	before := BlockLength(c)
 	if length != before {

@@ -31,7 +31,7 @@ type Predecessor struct {
 	Cluster int64 `json:"cluster"`
 	// Executed has the timestamp of the last executed request of each client id.
 	Executed map[protocols.NodeID]uint64 `json:"executed"`
-	// CompleteUntil, unless it is zero, is a time before which all answered requests are in the backup.
+	// CompleteUntil, if not zero, guarantees that the backup contains every request answered before this time.
 	CompleteUntil time.Time `json:"complete_until,omitzero"`
 }
 

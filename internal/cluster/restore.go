@@ -70,10 +70,10 @@ func (c *Cluster) Ledger() *market.Genesis {
 // FirstBackup is the first client id of the first process that takes backups.
 const FirstBackup = protocols.FirstClient + 15_000_000
 
-// keepers returns the clients that may copy the state: the first client of each backup process. Clusters from earlier
-// releases have no backup process. They use the load generator's last client, which otherwise only advances ledger time
-// and is free while no load runs.
-func (c *Cluster) keepers() (ids protocols.Group) {
+// backupClients returns the clients that may copy the state: the first client of each backup process. Clusters from
+// earlier releases have no backup process. They use the load generator's last client, which otherwise only advances
+// ledger time and is free while no load runs.
+func (c *Cluster) backupClients() (ids protocols.Group) {
 	if c == nil {
 		return nil
 	}
@@ -89,7 +89,7 @@ func (c *Cluster) keepers() (ids protocols.Group) {
 
 // Keeper returns a client that may copy the state, and the first client id of its process.
 func (c *Cluster) Keeper() (first, keeper protocols.NodeID, ok bool) {
-	ids := c.keepers()
+	ids := c.backupClients()
 	switch {
 	case len(ids) == 0:
 		return 0, 0, false
@@ -102,23 +102,23 @@ func (c *Cluster) Keeper() (first, keeper protocols.NodeID, ok bool) {
 // NewKeeper is NewSystem for a process that copies the state. Its Entry calls newClient once for each membership epoch.
 func NewKeeper(c *Cluster, newClient func(*protocols.Config) protocols.Client) (*System, error) {
 	e := *c.scenario.Entry()
-	e.NewClient = func(c *protocols.Config) protocols.Client { return copying{newClient(c)} }
+	e.NewClient = func(c *protocols.Config) protocols.Client { return backupClient{newClient(c)} }
 	return newSystem(c, c.scenario, &e)
 }
 
-// copying is a client that invokes nothing, so it has no request to carry into another epoch.
-type copying struct{ protocols.Client }
+// backupClient is a client that submits no requests, so it has none to carry into the next epoch.
+type backupClient struct{ protocols.Client }
 
 // Resume does nothing. Package epoch requires it of clients that may have several outstanding requests.
-func (copying) Resume(uint64, uint64, []byte) {}
+func (backupClient) Resume(uint64, uint64, []byte) {}
 
 // Proven verifies a chain of epochs that begins at the cluster's first epoch, and returns its last record.
 func (c *Cluster) Proven(links []epoch.Link, auth protocols.Auth) (*epoch.Record, error) {
 	return epoch.Prove(c.Founding(), links, auth)
 }
 
-// inherited returns a function that opens the restored state, or nil if the cluster was not restored.
-func (c *Cluster) inherited() func() (protocols.State, protocols.Digest, error) {
+// restoredStateOpener returns a function that opens the restored state, or nil if the cluster was not restored.
+func (c *Cluster) restoredStateOpener() func() (protocols.State, protocols.Digest, error) {
 	if c == nil || c.Restored.Empty() {
 		return nil
 	}
@@ -137,12 +137,12 @@ func (c *Cluster) Inheritance() (*smr.Executor, error) {
 	if err != nil {
 		return nil, err
 	}
-	state, digest, err := c.inherited()()
+	state, digest, err := c.restoredStateOpener()()
 	if err != nil {
 		return nil, err
 	}
 	defer state.Release()
-	hasher := auth.New(auth.NewReal(uint64(c.ID), nil).Keys(protocols.FirstClient), "", nil) // only hashes
+	hasher := auth.New(auth.NewReal(uint64(c.ID), nil).Keys(protocols.FirstClient), "", nil) // used only for hashing
 	return x.Revive(hasher, c.Founding(), state, digest)
 }
 
@@ -151,7 +151,7 @@ func (c *Cluster) FirstChain() int64 {
 	if c.founding != nil {
 		return c.founding.Chain
 	}
-	return chain
+	return scenarioChainID
 }
 
 // Anchor returns a hash that identifies the cluster across reconfigurations. It covers the cluster id, and the

@@ -19,7 +19,7 @@ import (
 // generated accounts of a workload, and they start and stop with the replicas.
 func HasScenarioPortals(c *Cluster) bool { return c.scenario.Gateways.Options().Portals }
 
-// PortalGrants returns the client ids of the portals, of either kind.
+// PortalGrants returns the client ids of the scenario's portals if it has any, and otherwise Cluster.Portals.
 func PortalGrants(c *Cluster) []Grant {
 	if HasScenarioPortals(c) {
 		return c.gatewayGrants()

@@ -19,8 +19,8 @@ import (
 	"github.com/edgebft/edgebft/workloads"
 )
 
-// chain is the chain id of ledgers that are derived from a scenario.
-const chain = 7
+// scenarioChainID is the chain id of ledgers that are derived from a scenario.
+const scenarioChainID = 7
 
 // System holds the protocol, application and peer directory that a process builds from a cluster's files.
 type System struct {
@@ -36,12 +36,12 @@ type System struct {
 	exchanged   atomic.Pointer[[]epoch.Link] // see EpochExchange
 	logOnly     bool                         // ignore later epochs, which would replace the state in the log
 
-	unfollowable error // why the cluster cannot have followers, or nil
+	followErr error // why the cluster cannot have followers, or nil
 }
 
 // epochTracker holds the latest epoch that a node of this process has entered.
 type epochTracker struct {
-	entered func(r *epoch.Record, links []epoch.Link)
+	onEnter func(r *epoch.Record, links []epoch.Link)
 
 	mu     sync.Mutex
 	record *epoch.Record
@@ -54,8 +54,8 @@ func (h *epochTracker) enter(r *epoch.Record, links []epoch.Link) {
 		h.record, h.links = r, slices.Clip(links)
 	}
 	h.mu.Unlock()
-	if h.entered != nil {
-		h.entered(r, links)
+	if h.onEnter != nil {
+		h.onEnter(r, links)
 	}
 }
 
@@ -69,7 +69,7 @@ func (x *System) Epoch() (*epoch.Record, []epoch.Link) {
 // Follow sets a function that is called, on the node's lane, whenever a node of this process enters an epoch. Call
 // Follow before the nodes start.
 func (x *System) Follow(entered func(r *epoch.Record, links []epoch.Link)) {
-	x.epochs.entered = entered
+	x.epochs.onEnter = entered
 }
 
 // EnterEpoch records an epoch that a follower has verified, and calls the function given to Follow.
@@ -124,10 +124,10 @@ func newSystem(c *Cluster, s *scenario.Scenario, e *protocols.Entry) (*System, e
 	}
 	x.setTable(app.Table(x.Entry, s.Gateways != nil))
 	if c.founding != nil {
-		return x, x.founded(c, s)
+		return x, x.buildGenesisWorkload(c, s)
 	}
 	x.Load, err = workloads.New(s.Spec(), workloads.Env{
-		Scheme: auth.RealApp(), Chain: chain, Successors: c.Restored.successors(), N: s.N, F: s.F, Minimum: x.Entry.FaultModel != protocols.Byzantine,
+		Scheme: auth.RealApp(), Chain: scenarioChainID, Successors: c.Restored.successors(), N: s.N, F: s.F, Minimum: x.Entry.FaultModel != protocols.Byzantine,
 		Clients: s.Spread(), Outstanding: x.Entry.Outstanding, Origin: protocols.Time(c.Origin),
 		Collector: protocols.Group{protocols.FirstClient + protocols.NodeID(s.Clients)}, Seed: uint64(s.Seed), Committee: x.currentCommittee,
 		Cofactored: c.WorkloadSignatures == string(auth.Batch), Rules: uint8(c.WorkloadRules),
@@ -143,7 +143,7 @@ func (x *System) Config(self protocols.NodeID, s *scenario.Scenario) *protocols.
 	return &protocols.Config{
 		Cluster: x.Directory.Cluster, Self: self, N: s.N, F: s.F, Replicas: protocols.Replicas(s.N),
 		Options: s.Options.Resolved, NewApplication: x.Load.NewApplication, Readers: x.cluster.readers(),
-		Keepers: x.cluster.keepers(), Inherited: x.cluster.inherited(),
+		Keepers: x.cluster.backupClients(), Inherited: x.cluster.restoredStateOpener(),
 	}
 }
 
@@ -164,13 +164,13 @@ func StorageGenesis(x *System) protocols.Digest {
 	if c.Resolved().Edge() { // the option changes batch digests, too
 		genesis = sha256.Sum256(append([]byte("edgebft/option edge"), genesis[:]...))
 	}
-	// A replica with another first record could diverge. The prefix stays, because operators compare it with the hash of
-	// the genesis file.
+	// A replica with a different first epoch record could diverge. Only the last byte changes, because operators compare
+	// the digest's prefix with the hash of the genesis file.
 	if c.InitialVersion > 1 {
 		genesis[len(genesis)-1] ^= byte(c.InitialVersion)
 	}
 	return c.Restored.genesis(genesis)
 }
 
-// Stopping is how long a node may take to stop.
+// Stopping is the timeout for a node's shutdown.
 const Stopping = 10 * time.Second

@@ -18,7 +18,7 @@ func InitialVersion(s *scenario.Scenario, requested int) (int, error) {
 	newest, limitedBy := int(epoch.MaxVersion()), "this release"
 	if !Changing(s.Entry()) {
 		newest, limitedBy = 1, s.Protocol+", which has no reconfiguration,"
-	} else if s.Gossip.Processes() > 0 { // its proofs need the signature rule of version 1
+	} else if s.Gossip.Processes() > 0 { // gossip proofs need the signature rule of version 1
 		newest, limitedBy = 1, "a scenario with gossip members"
 	}
 	if requested < 0 || requested > newest {
@@ -27,6 +27,6 @@ func InitialVersion(s *scenario.Scenario, requested int) (int, error) {
 	return cmp.Or(requested, newest), nil
 }
 
-// InitialWorkloadRules returns Cluster.WorkloadRules for a new cluster of a version. It is at least 6, with which
-// d313ee95 creates clusters of version 1.
+// InitialWorkloadRules returns Cluster.WorkloadRules for a new cluster of the given version. The result is at least 6,
+// because release 0.4 creates clusters of version 1 with those rules.
 func InitialWorkloadRules(version int) int { return int(max(6, rulesOf(uint32(version)))) }

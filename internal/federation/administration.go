@@ -23,7 +23,7 @@ func Open(l Ledger, t Terms) error {
 	return nil
 }
 
-// Freeze ends all traffic with a peer, for good.
+// Freeze permanently ends all traffic with a peer.
 func Freeze(l Ledger, peer uint32) error {
 	k := Pair{l.Chain(), peer}
 	_, err := activePeer(l, k)
@@ -43,7 +43,8 @@ func FreezeFormerPeers(l Ledger) {
 	}
 }
 
-// freeze keeps the unacknowledged packets. The peer may still take them, and administrators need them to pay out.
+// freeze freezes a peer, but keeps the unacknowledged packets: the peer may still accept them, and administrators need
+// them for payouts.
 func freeze(l Ledger, k Pair) {
 	p := l.WritablePeer(k)
 	p.Unclaimed += p.Backing(k)

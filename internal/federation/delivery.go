@@ -13,8 +13,8 @@ import (
 // MaxPackets bounds the packets of a Delivery.
 const MaxPackets = 512
 
-// Delivery (DELIVER) proves packets and acknowledgements in a certified state of the sending ledger. It proves rows,
-// because a block also contains rejected transactions.
+// Delivery (DELIVER) proves packets and acknowledgements in a certified state of the sending ledger. It proves rows of
+// the state rather than inclusion in a block, because a block also contains rejected transactions.
 type Delivery struct {
 	Header
 	// Certificate has the epoch of Header.Validators.
@@ -34,7 +34,8 @@ type Delivery struct {
 // End returns the number of the last packet.
 func (d *Delivery) End() uint64 { return d.After + uint64(len(d.Packets)) }
 
-// IsPartial reports whether the packets end before the stream does. Otherwise its head proves them.
+// IsPartial reports whether the packets end before the sender's stream does. If not, the stream's head hash proves
+// them.
 func (d *Delivery) IsPartial() bool { return len(d.Packets) > 0 && d.End() < d.Sender.Out.Count }
 
 // Encode returns the operation.

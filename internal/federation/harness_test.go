@@ -107,7 +107,7 @@ func (l *ledger) must(sender uint64, p market.Payload) {
 	require.Equal(l.t, market.OK, l.submit(sender, p))
 }
 
-// pay sends so many payments of 1 to the user of another ledger.
+// pay sends count payments of 1 token to the user of another ledger.
 func (l *ledger) pay(to *ledger, count int) {
 	l.t.Helper()
 	for range count {

@@ -4,8 +4,8 @@ package federation
 
 import "fmt"
 
-// Check verifies the peers and streams of one ledger, which has so many packet rows. It calls onPending with the sender
-// of each payment that awaits Ledger.OnHandedOver.
+// Check verifies the peers and streams of one ledger. rows is the number of packet rows in its state. It calls
+// onPending with the sender of each payment that awaits Ledger.OnHandedOver.
 func Check(v View, rows int, onPending func(account uint64)) error {
 	free := Supply(v)
 	if free > MaxSupply {

@@ -50,7 +50,8 @@ func (r *reader) validators() Validators {
 	return v
 }
 
-// isUsable also keeps quorum arithmetic independent of the size of an int.
+// isUsable reports whether a record's F and number of members are in range. The check also keeps quorum arithmetic
+// independent of the size of an int.
 func isUsable(r *epoch.Record) bool {
 	return len(r.Members) <= MaxValidators && r.F < uint32(len(r.Members))
 }

@@ -16,29 +16,31 @@ const (
 	maxClaims       = 32
 )
 
-// Freshness holds the results of Follower.Vouched, Status.ProofExpected and the result of Follower.Confirmed.
+// Freshness combines the results of Follower.Vouched, Status.ProofExpected and Follower.Confirmed.
 type Freshness struct {
 	Vouched          protocols.Time
 	Proved, Expected bool
 	Unconfirmed      error
 }
 
-// claim is a verified statement of a quorum: a state at position holds every operation acknowledged before a local time.
-type claim struct {
+// ageClaim is a verified statement by a quorum: the state at position contains every operation that was acknowledged
+// before the given local time.
+type ageClaim struct {
 	before   protocols.Time
 	position uint64
 }
 
-// ageBound turns claims into an age as the state advances.
+// ageBound bounds the age of the state. A claim is pending until the state reaches its position, and then advances the
+// vouched time.
 type ageBound struct {
 	vouched instant
-	pending []claim // ascending in both fields
+	pending []ageClaim // sorted by both time and position
 }
 
-// add records a claim, unless a later one needs no higher position. It drops the claims that the new one supersedes,
-// which include those with an inflated or rolled-back position.
-func (b *ageBound) add(c claim) {
-	var earlier, later []claim
+// add records a claim, unless a pending claim proves at least the same time at the same or a lower position. It drops
+// the claims that the new claim supersedes, which include those with an inflated or rolled-back position.
+func (b *ageBound) add(c ageClaim) {
+	var earlier, later []ageClaim
 	for _, p := range b.pending {
 		switch {
 		case p.before >= c.before && p.position <= c.position:
@@ -50,12 +52,12 @@ func (b *ageBound) add(c claim) {
 		}
 	}
 	b.pending = append(append(earlier, c), later...)
-	if n := len(b.pending); n > maxClaims { // the oldest stay, so that a follower that is far behind still reaches one
+	if n := len(b.pending); n > maxClaims { // keep the oldest claims, which a lagging follower will reach first
 		b.pending = append(b.pending[:n-2], b.pending[n-1])
 	}
 }
 
-// advance redeems the claims up to a position.
+// advance applies the pending claims up to a position.
 func (b *ageBound) advance(position uint64) {
 	for ; len(b.pending) > 0 && b.pending[0].position <= position; b.pending = b.pending[1:] {
 		b.vouched = b.vouched.later(instant{b.pending[0].before, true})
@@ -75,8 +77,9 @@ func (f *Follower) Vouched() (at protocols.Time, ok bool) {
 	return f.prover.vouched.at, f.prover.vouched.set
 }
 
-// Demand asks for a proof that the state is now at most maxAge old, and returns a function that reports whether the
-// follower has one. With 0, the state then holds every operation that was acknowledged before this call.
+// Demand requests a proof that the state is at most maxAge old at the time of the call. The returned function reports
+// whether the follower has that proof. With a maxAge of 0, the proof shows that the state contains every operation
+// acknowledged before the call.
 func (f *Follower) Demand(maxAge time.Duration) (met func() bool) {
 	p, oldest := &f.prover, f.env.Now().Add(-maxAge)
 	met = func() bool { return p.vouched.set && p.vouched.at >= oldest }
@@ -87,7 +90,8 @@ func (f *Follower) Demand(maxAge time.Duration) (met func() bool) {
 	return met
 }
 
-// updateAge redeems the claims that the state has reached. A state that retired keys could have forged has no age.
+// updateAge applies the claims whose position the state has reached. A state that retired keys could have forged has no
+// proved age.
 func (f *Follower) updateAge() {
 	p, unconfirmed := &f.prover, f.Confirmed()
 	var vouched instant
@@ -105,7 +109,8 @@ func (f *Follower) updateAge() {
 	}
 }
 
-// expectsProofs reports whether the validators are known to answer challenges. No peer can make that false.
+// expectsProofs reports whether the validators are known to answer challenges. A Byzantine peer cannot turn the result
+// from true to false.
 func (f *Follower) expectsProofs() bool {
 	return f.cfg.ProveAge && (f.prover.sawQuorum || f.trail.Record().Version >= vouchingVersion)
 }

@@ -30,8 +30,8 @@ func TestAgeBoundAdvancesFarBehindTheLedger(t *testing.T) {
 	const lag = 3 * maxClaims
 	var b ageBound
 	for now := range uint64(10 * lag) {
-		b.add(claim{protocols.Time(now), 1 << 60})
-		b.add(claim{protocols.Time(now), now + lag})
+		b.add(ageClaim{protocols.Time(now), 1 << 60})
+		b.add(ageClaim{protocols.Time(now), now + lag})
 		b.advance(now)
 		require.LessOrEqual(t, len(b.pending), maxClaims)
 		if now >= lag {
@@ -93,7 +93,7 @@ func TestMissingProofIsAcceptedOnlyBeforeTheUpgrade(t *testing.T) {
 	}
 }
 
-func TestValidatorWithoutAQuorumIsNoContact(t *testing.T) {
+func TestValidatorWithoutQuorumDoesNotCountAsContact(t *testing.T) {
 	w, connected := newWorld(t), true
 	leaf := w.leaf(w.add(Config{HasQuorum: func() bool { return connected }}, ""))
 	w.run(time.Second)
@@ -107,8 +107,8 @@ func TestSecondPeerIsAskedIfTheUpstreamGivesNoProofs(t *testing.T) {
 	upstream, other := w.relay(), w.relay()
 	w.leaf(upstream, other).cfg.ProveAge = true
 	w.run(secondOpinionAge - tick)
-	require.Positive(t, upstream.prover.owed)
-	require.Zero(t, other.prover.owed)
+	require.Positive(t, upstream.prover.unanswered)
+	require.Zero(t, other.prover.unanswered)
 	w.run(2 * challengePeriod)
-	require.Positive(t, other.prover.owed)
+	require.Positive(t, other.prover.unanswered)
 }

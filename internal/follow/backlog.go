@@ -11,15 +11,15 @@ import (
 )
 
 const (
-	// Sizes of the backlog in bytes: at the first the follower stops pulling, at the second it drops offered pieces, and
-	// above the third it executes blocks without waiting for their checks.
+	// Thresholds for the size of the backlog, in bytes. At pullBacklog the follower stops pulling, at offerBacklog it
+	// drops offered pieces, and above maxBacklog it executes blocks without waiting for their background checks.
 	pullBacklog  = 512 << 10
 	offerBacklog = 4 << 20
 	maxBacklog   = 16 << 20
-	// checkWindow is the number of signatures under verification at which later blocks wait. Messages are admitted on
-	// the same cores.
+	// checkWindow limits the signatures being verified; once it is reached, later blocks wait. The limit is needed
+	// because incoming messages are verified on the same cores.
 	checkWindow = 512
-	// checkBatch is the number of requests up to which short blocks share one check.
+	// checkBatch is the number of requests that fills a batch. Short blocks are batched into one Env.Check.
 	checkBatch = 32
 )
 
@@ -27,14 +27,14 @@ const (
 type backlog struct {
 	blocks     []*queuedBlock // ascending
 	bytes      int
-	started    int // the number of blocks whose checks have been collected
-	signatures int // of those blocks
+	started    int // number of leading blocks whose checks have started
+	signatures int // number of signatures in the started blocks
 }
 
 type queuedBlock struct {
 	certificate *smr.Certificate
 	requests    []protocols.Request
-	pieces      []stored
+	pieces      []storedPiece
 	counter     *uint64
 	size        int
 
@@ -140,7 +140,8 @@ type checkedAuth struct {
 	next  int // applications usually verify in the order of their checks
 }
 
-// VerifyApp verifies a signature itself only if it was not predicted, as after a change of keys in the backlog.
+// VerifyApp returns the precomputed verdict for a signature. It verifies the signature only if Config.Checks did not
+// predict it, for example because a block in the backlog changed a key.
 func (a *checkedAuth) VerifyApp(c protocols.SigCheck) bool {
 	for range a.block.checks {
 		i := a.next

@@ -26,7 +26,8 @@ func (j *signedJournal) Apply(op []byte, verify protocols.Verify) []byte {
 	return j.journal.Apply(op, verify)
 }
 
-// checkSignatures makes the node predict all checks, but the fourth under another rule.
+// checkSignatures enables background checks on the node. The fourth check is predicted with the wrong verification
+// rule, so its verdict must not be used.
 func (n *testNode) checkSignatures() *signedJournal {
 	app := new(signedJournal)
 	n.cfg.Machine = NewMachine(app, smr.Certificate{}, nil)

@@ -13,7 +13,8 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// Bounds of the pieces that wait for earlier ones. Beyond them the latest are dropped, and pulled later.
+// Limits on the buffered out-of-order pieces. Above a limit, the pieces with the highest positions are dropped, and
+// pulled later.
 const (
 	maxWaiting      = 8192
 	maxWaitingBytes = 16 << 20
@@ -21,17 +22,18 @@ const (
 
 // assembly holds verified requests that are not applied yet.
 type assembly struct {
-	// requests is the beginning of the next block. pieces is its encoding as received, unless recut is set.
-	requests []protocols.Request
-	pieces   []stored
-	recut    bool
+	// requests is the prefix of the next block that has arrived. pieces holds the same requests as they were encoded by
+	// the sender, unless needsEncoding is set.
+	requests      []protocols.Request
+	pieces        []storedPiece
+	needsEncoding bool
 
-	waiting      []span // by ascending start
+	waiting      []span // out-of-order pieces, sorted by start
 	waitingBytes int
 }
 
 // Offer hands over a piece that another follower passed to its Config.OnBlock. Pieces may come in any order. from is
-// named if the piece is forged. A follower with a Cache keeps the slice.
+// reported as a suspect if the piece is forged. A follower with a Cache keeps the slice.
 func (f *Follower) Offer(from protocols.NodeID, piece []byte) {
 	f.offered(from, f.addEncoded(piece, &f.status.Offered))
 }
@@ -47,7 +49,7 @@ func (f *Follower) offered(from protocols.NodeID, err error) {
 	} else if err != nil {
 		f.suspect(from, err)
 	}
-	f.proceed()
+	f.sendPending()
 }
 
 // position returns the number of requests that the follower has without a gap.
@@ -64,7 +66,8 @@ func (f *Follower) addEncoded(b []byte, counter *uint64) error {
 	return f.addPiece(p, b, counter)
 }
 
-// addPiece verifies a piece and applies the blocks that it completes. counter counts the piece's own block.
+// addPiece verifies a piece and applies the blocks that it completes. counter is incremented when the piece's own block
+// is applied.
 func (f *Follower) addPiece(p *Piece, encoded []byte, counter *uint64) error {
 	if f.stopped || p.Certificate.Applied <= f.assembled() {
 		return nil
@@ -99,10 +102,10 @@ func (a *assembly) hold(s span) {
 	}
 }
 
-// restart discards the beginning of the next block.
-func (a *assembly) restart() { a.requests, a.pieces, a.recut = nil, nil, false }
+// restart discards the partially assembled next block.
+func (a *assembly) restart() { a.requests, a.pieces, a.needsEncoding = nil, nil, false }
 
-// drain continues with the waiting pieces. They were offered, since pulled pieces arrive in order.
+// drain appends the waiting pieces whose gap has closed. They count as offered, because pulled pieces arrive in order.
 func (f *Follower) drain() {
 	for a := &f.next; len(a.waiting) > 0 && a.waiting[0].start <= f.position(); {
 		s := a.waiting[0]
@@ -128,8 +131,8 @@ func (f *Follower) extend(s span, counter *uint64) {
 	default:
 		a.requests = append(a.requests, s.Requests...)
 	}
-	if a.recut = a.recut || s.start < position || s.encoded == nil; !a.recut {
-		a.pieces = append(a.pieces, stored{s.start, s.end, s.encoded})
+	if a.needsEncoding = a.needsEncoding || s.start < position || s.encoded == nil; !a.needsEncoding {
+		a.pieces = append(a.pieces, storedPiece{s.start, s.end, s.encoded})
 	}
 	if s.end == s.Certificate.Applied {
 		f.complete(&s.Certificate, counter)
@@ -139,8 +142,8 @@ func (f *Follower) extend(s span, counter *uint64) {
 // complete moves the assembled block to the backlog.
 func (f *Follower) complete(c *smr.Certificate, counter *uint64) {
 	requests, pieces := f.next.requests, f.next.pieces
-	if f.next.recut && (f.cfg.Retain > 0 || f.cfg.OnBlock != nil) {
-		pieces = f.cut(c, requests)
+	if f.next.needsEncoding && (f.cfg.Retain > 0 || f.cfg.OnBlock != nil) {
+		pieces = f.encodeBlock(c, requests)
 	}
 	f.next.restart()
 	f.enqueue(&queuedBlock{certificate: c, requests: requests, pieces: pieces, counter: counter})
@@ -163,7 +166,7 @@ func (f *Follower) apply(b *queuedBlock) {
 	for i := range pieces {
 		encoded[i] = pieces[i].encoded
 	}
-	f.reach(c, encoded)
+	f.advanceTo(c, encoded)
 }
 
 // adopt replaces the state by a verified later one.
@@ -179,13 +182,13 @@ func (f *Follower) adopt(c *smr.Certificate, app protocols.Application) {
 	f.status.Transfers++
 	f.next.restart()
 	f.store, f.backlog, f.discarded = store{}, backlog{}, false
-	f.reach(c, nil)
-	f.recovered()
+	f.advanceTo(c, nil)
+	f.resetFailures()
 	f.drain()
 	f.upstream.leave = !slices.Contains(f.peers.preferred, f.upstream.peer)
 }
 
-func (f *Follower) reach(c *smr.Certificate, pieces [][]byte) {
+func (f *Follower) advanceTo(c *smr.Certificate, pieces [][]byte) {
 	f.at, f.advanced, f.server.news = c, instant{f.env.Now(), true}, true
 	f.noteHead(c.Applied)
 	if f.cfg.OnBlock != nil {

@@ -18,10 +18,11 @@ import (
 const (
 	// challengePeriod is the time between two challenges while no read is waiting.
 	challengePeriod = 2 * time.Second
-	// challengeLife is how long answers are accepted.
-	challengeLife = 30 * time.Second
-	maxChallenges = int((challengeLife+tick)/vouch.MinInterval) + 1
-	// secondOpinionAge is the age, beyond the delay of gossip, from which a second peer gets each challenge.
+	// challengeTTL is how long answers to a challenge are accepted.
+	challengeTTL  = 30 * time.Second
+	maxChallenges = int((challengeTTL+tick)/vouch.MinInterval) + 1
+	// secondOpinionAge is the age, in addition to the gossip delay, above which each challenge is also sent to a second
+	// peer.
 	secondOpinionAge = 3 * challengePeriod
 	maxNoncePath     = 64
 )
@@ -45,9 +46,9 @@ type prover struct {
 	bounds  [routes]ageBound
 	vouched instant
 
-	queued  []proofRequest           // for the next challenge
-	perPeer map[protocols.NodeID]int // unanswered requests
-	owed    int                      // their sum
+	queued     []proofRequest           // for the next challenge
+	perPeer    map[protocols.NodeID]int // number of unanswered requests of each peer
+	unanswered int                      // total of perPeer
 }
 
 // challenge is a fresh nonce and the answers to it.
@@ -86,12 +87,12 @@ func (f *Follower) startProver() {
 // proceedProofs updates the age, answers peers, and sends the next challenge if one is due.
 func (f *Follower) proceedProofs() {
 	p := &f.prover
-	if p.epoch != f.epoch() { // the signers of unredeemed claims may have retired
+	if p.epoch != f.epoch() { // the signers of pending claims may have retired
 		f.dropChallenges(len(p.challenges))
 		p.epoch, p.urgent = f.epoch(), f.cfg.ProveAge
 		p.bounds[usualRoute].pending, p.bounds[secondRoute].pending = nil, nil
 	}
-	if !f.cfg.ProveAge && p.owed == 0 {
+	if !f.cfg.ProveAge && p.unanswered == 0 {
 		return
 	}
 	f.updateAge()
@@ -99,7 +100,8 @@ func (f *Follower) proceedProofs() {
 	if f.stopped || !f.cfg.ProveAge && len(p.queued) == 0 {
 		return
 	}
-	// Only a reader makes its peers wait for its period. Otherwise the waits of a chain of followers would add up.
+	// Only a reader holds its peers' requests until the next period. If every follower did so, the delays would add up
+	// along a chain of followers.
 	interval := challengePeriod
 	if p.urgent || !f.cfg.Reader && len(p.queued) > 0 {
 		interval = vouch.MinInterval
@@ -114,7 +116,7 @@ func (f *Follower) proceedProofs() {
 func (f *Follower) sendChallenge() {
 	p := &f.prover
 	expired := 0
-	for expired < len(p.challenges) && f.since(p.challenges[expired].created) > challengeLife {
+	for expired < len(p.challenges) && f.since(p.challenges[expired].created) > challengeTTL {
 		expired++
 	}
 	f.dropChallenges(expired)
@@ -142,11 +144,11 @@ func (f *Follower) sendChallenge() {
 	} else {
 		ask(usualRoute, f.upstream.peer)
 	}
-	if f.since(max(p.started, p.bounds[usualRoute].vouched.at)) < secondOpinionAge+f.lag.patience {
+	if f.since(max(p.started, p.bounds[usualRoute].vouched.at)) < secondOpinionAge+f.lag.gossipWait {
 		return
 	}
 	if f.cfg.Reader {
-		// Relays ask each other, so urgency would circulate among them for ever.
+		// Relays ask each other, so an urgent request would trigger further urgent requests forever.
 		urgent = false
 		ask(secondRoute, f.contactPeer)
 	} else if f.peers.witness != f.upstream.peer {
@@ -215,7 +217,7 @@ func (f *Follower) onProofReply(from protocols.NodeID, id uint64, m protocols.Wi
 				}
 				if err := m.Verify(f.env.Auth(), f.trail.Record(), c.nonce); err != nil {
 					f.suspect(from, err)
-					f.distrust(from)
+					f.leaveUpstream(from)
 				} else {
 					f.acceptProof(c, route, m)
 				}
@@ -253,8 +255,8 @@ func (v *Voucher) verify(auth protocols.Auth, record *epoch.Record, nonce protoc
 	return nil
 }
 
-// Position returns the height from which a valid proof of the trail's last epoch covers a state. New members may lack
-// the state with which their epoch began, so no position counts as lower than that.
+// Position returns the height that a state must reach to be covered by a valid proof of the trail's last epoch. It is
+// at least the height at which that epoch began, because new members may not have that state yet.
 func (m *AgeProof) Position(trail *epoch.Trail) uint64 {
 	position := trail.Begun()
 	for _, v := range m.Vouchers {
@@ -276,5 +278,5 @@ func (f *Follower) acceptProof(c *challenge, route int, m *AgeProof) {
 		u.challenge = c
 	}
 	f.prover.sawQuorum = true
-	f.prover.bounds[route].add(claim{c.created, position})
+	f.prover.bounds[route].add(ageClaim{c.created, position})
 }

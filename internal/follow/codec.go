@@ -33,8 +33,8 @@ const (
 
 var table = protocols.NewMessageTable(MessageTypes())
 
-// MessageTypes returns the message types of this package. They need no seal, because their content proves itself and
-// the transport names the sender.
+// MessageTypes returns the message types of this package. They need no seal, because their content is
+// self-authenticating and the transport identifies the sender.
 func MessageTypes() []protocols.MessageType {
 	return append([]protocols.MessageType{
 		declare[Pull]("PULL"), declare[Blocks]("BLOCKS"), declare[Peek]("PEEK"), declare[Head]("HEAD"),
@@ -53,7 +53,7 @@ func declare[T any, P interface {
 	}
 }
 
-// Encode returns a message of this package in the form for transports other than an Env.
+// Encode serializes a message of this package for transports other than an Env.
 func Encode(m protocols.WireMessage) []byte {
 	return marshal(binary.BigEndian.AppendUint16([]byte{formatVersion}, uint16(m.Tag())), m)
 }

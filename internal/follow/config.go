@@ -35,17 +35,20 @@ type Config struct {
 	// signatures in batches on all cores, and the owner must pass protocols.Checked to Receive.
 	Checks func(dst []protocols.SigCheck, position uint64, op []byte) []protocols.SigCheck
 	// Peers returns the nodes to pull from. The follower uses fallback only while all preferred peers have failed.
-	// Peers is called about once a second and at each choice. If it is nil, the follower reads from the replicas.
+	// Peers is called about once a second and whenever an upstream is chosen. If it is nil, the follower reads from the
+	// replicas.
 	Peers func(r *epoch.Record) (preferred, fallback protocols.Group)
-	// Sources returns the peers that run beside the validators. If it is set, other peers count as contact in Status
-	// only when they deliver data, so that relays notice when they are cut off together.
+	// Sources returns the peers that are colocated with the validators. If it is set, a reply from any other peer counts
+	// as contact in Status only if it carries data. Relays thereby detect that they are all partitioned from the
+	// validators.
 	Sources func() protocols.Group
 	// Reader is true if this node is in protocols.Config.Readers. It then turns to the replicas if no peer can help.
 	Reader bool
 	// ProveAge makes the follower keep a proof of its state's age. Without it, it obtains proofs only for its peers.
 	ProveAge bool
-	// HasQuorum reports whether the validator beside this follower is connected to a quorum. While it is not, replies
-	// do not count as contact with a validator. Peers that cannot prove their age depend on that.
+	// HasQuorum reports whether the validator colocated with this follower is connected to a quorum. While it is not,
+	// this follower's replies do not count as contact with a validator. Peers without proofs of age rely on this to
+	// detect an outage.
 	HasQuorum func() bool
 	// Beside is the member id of the replica that is asked first.
 	Beside protocols.NodeID
@@ -111,7 +114,7 @@ type Status struct {
 	AgeMS        *int64 `json:"age_ms"`
 	ContactAgeMS *int64 `json:"contact_age_ms"`
 	// ProvedAgeMS is the time since a quorum vouched for the state (see Follower.Vouched), or nil without a proof.
-	// ProofExpected is false while the validators or relays may be of a release that gives none.
+	// ProofExpected is false while the validators or relays may run a release without proofs of age.
 	ProvedAgeMS   *int64 `json:"proved_age_ms"`
 	ProofExpected bool   `json:"proof_expected"`
 	// Unconfirmed is the error of Follower.Confirmed, if there is one.

@@ -25,10 +25,10 @@
 //
 // # Sources
 //
-// A follower pulls from one upstream and peeks at a second peer. It moves if the upstream is silent, refuses, forges,
-// or has not delivered a block three seconds after its certificate was seen. Sources are tried by ascending cost: the
-// blocks of three preferred peers; then a peer's state and the blocks of the fallback peers; and last the replicas,
-// if the node is one of their readers.
+// A follower pulls from one upstream and peeks at a second peer. It changes its upstream if that peer is silent,
+// refuses, sends a forgery, or has not delivered a block three seconds after its certificate was seen. Sources are
+// tried by ascending cost: the blocks of three preferred peers; then a peer's state and the blocks of the fallback
+// peers; and last the replicas, if the node is one of their readers.
 //
 // Gossip is an optimisation. It delivers pieces through Offer, and with SetPatience the follower pulls only what the
 // gossip has missed. A failure of the gossip therefore costs bandwidth and delay, but neither safety nor progress.
@@ -61,7 +61,8 @@
 // The guarantee has these limits:
 //
 //   - Under XPaxos a quorum has t+1 replicas, and may consist of Byzantine and passive ones. A passive replica therefore
-//     polls the active ones for 2Δ before it answers. Beside a Byzantine replica, it must catch up in that time.
+//     polls the active ones for 2Δ before it answers. If another replica is Byzantine, the guarantee holds only if the
+//     passive replica catches up in that time.
 //   - An orderer without LastPrepared (see smr.Replica.Barrier), which includes RBFT inside a Backup, vouches for what
 //     it has delivered. A Byzantine validator can then hide operations that at most f correct replicas have delivered.
 //   - A replica that lost its disk counts as faulty until it has caught up.
@@ -69,7 +70,8 @@
 //   - Env.Now may stand still while a machine is suspended. A demand for age 0 does not depend on it.
 //
 // Earlier releases give no proofs. Status.ProofExpected is true from cluster version 5, and after the first proof of an
-// incarnation; until then, health checks accept a missing proof. A read that demands an age never does.
+// incarnation; until then, health checks accept a missing proof. A read that demands a maximum age always requires a
+// proof.
 //
 // # Limits
 //

@@ -18,7 +18,7 @@ func TestRepeatedEpochExchangesBackOff(t *testing.T) {
 	for _, limiter := range []string{"server", "requester"} {
 		w := newWorld(t)
 		relay := w.relay()
-		relay.links = []epoch.Link{{Record: epoch.Record{Epoch: 1}}} // as of another cluster
+		relay.links = []epoch.Link{{Record: epoch.Record{Epoch: 1}}} // like a link from another cluster
 		leaf := w.leaf(relay)
 		limits, other := relay, leaf
 		if limiter == "requester" {

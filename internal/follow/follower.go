@@ -40,7 +40,7 @@ type Follower struct {
 	links    []epoch.Link
 	known    int              // the number of links in Config.Known at the last poll
 	verified *smr.Certificate // the last valid certificate
-	at       *smr.Certificate // of the state
+	at       *smr.Certificate // the certificate of the current state
 	next     assembly
 	backlog  backlog
 	store    store
@@ -82,7 +82,7 @@ type instant struct {
 	set bool
 }
 
-// call identifies a request that awaits its reply. The zero value is no request.
+// call identifies a request that awaits its reply. The zero value means that no request is outstanding.
 type call struct {
 	peer      protocols.NodeID
 	id, epoch uint64
@@ -133,7 +133,7 @@ func (f *Follower) Start(env protocols.Env, boot protocols.Boot) {
 	if f.cfg.Peers == nil {
 		f.startReader()
 	}
-	f.proceed()
+	f.sendPending()
 }
 
 // Invoke implements protocols.Client and does nothing; see Submit.
@@ -149,18 +149,18 @@ func (f *Follower) Receive(e *protocols.Envelope, m protocols.Message, _ protoco
 		f.Deliver(from, m.(protocols.WireMessage))
 	case *vouch.Vouch:
 		f.onVouch(from, m)
-		f.proceed()
+		f.sendPending()
 	case *protocols.Checked:
 		if e.Path == f.env.Path() {
 			f.onChecked(m)
-			f.proceed()
+			f.sendPending()
 		}
 	case *smr.Block, *smr.StateChunk, *epoch.Links:
 		if b, ok := m.(*smr.Block); ok && b.Certificate.Applied == 0 {
 			f.onUnfinished(from, b.From)
 		} else if (f.reader != nil || f.mismatch != nil) && from.IsReplica() {
 			f.onReplica(e, m)
-			f.proceed()
+			f.sendPending()
 		}
 	}
 }
@@ -183,7 +183,7 @@ func (f *Follower) Deliver(from protocols.NodeID, m protocols.WireMessage) {
 			f.onLateReply(c, m)
 		}
 	}
-	f.proceed()
+	f.sendPending()
 }
 
 // Timeout implements protocols.Node.
@@ -213,12 +213,12 @@ func (f *Follower) HandleTimeout(t protocols.Timer) bool {
 			f.tickPadding()
 		}
 	}
-	f.proceed()
+	f.sendPending()
 	return true
 }
 
-// proceed ends every handler: it sends the replies and requests that have become possible.
-func (f *Follower) proceed() {
+// sendPending runs at the end of every handler. It sends the replies and requests that have become possible.
+func (f *Follower) sendPending() {
 	f.finishTransfer()
 	f.answerParked()
 	if f.cfg.Peers != nil && !f.stopped {
@@ -229,7 +229,7 @@ func (f *Follower) proceed() {
 	f.proceedProofs()
 }
 
-// wakeAt arranges for proceed to run no later than t.
+// wakeAt arranges for sendPending to run no later than t.
 func (f *Follower) wakeAt(t protocols.Time) {
 	if f.wakeTimer == 0 || t < f.wakeTime {
 		f.env.CancelTimer(f.wakeTimer)
@@ -239,7 +239,7 @@ func (f *Follower) wakeAt(t protocols.Time) {
 
 func (f *Follower) since(t protocols.Time) time.Duration { return f.env.Now().Sub(t) }
 
-// suspect names the sender of a forgery. It is then chosen only if no other peer is left.
+// suspect reports the sender of a forgery. That peer is then chosen as the upstream only if no other peer is left.
 func (f *Follower) suspect(from protocols.NodeID, err error) {
 	f.env.Emit(protocols.Event{Kind: protocols.EventSuspect, Peer: from, Note: err.Error()})
 	f.countForgery(from)
@@ -267,7 +267,7 @@ func (f *Follower) noteContact(peer protocols.NodeID, ageMS uint32) {
 	}
 }
 
-// contactAgeMS returns the contact age for a reply. A follower without peers runs beside a validator.
+// contactAgeMS returns the contact age for a reply. A follower without peers is colocated with a validator.
 func (f *Follower) contactAgeMS() uint32 {
 	switch {
 	case f.cfg.HasQuorum != nil && !f.cfg.HasQuorum():
@@ -303,7 +303,7 @@ func (f *Follower) Status() Status {
 	switch {
 	case !f.contact.set || f.since(f.contact.at) > contactTimeout:
 		s.Upstream = protocols.Nobody
-	case f.upstream.answers && f.lag.patience == 0:
+	case f.upstream.responsive && f.lag.gossipWait == 0:
 		s.Upstream = f.upstream.peer
 	default:
 		s.Upstream = f.contactPeer
@@ -323,8 +323,8 @@ func (f *Follower) Bounds(dst []protocols.Bound) []protocols.Bound {
 		bound("bytes of retained blocks", f.store.bytes, f.store.limit),
 		bound("accounts of served peers", len(f.server.accounts), f.maxAccounts()),
 		bound("open challenges", len(f.prover.challenges), maxChallenges),
-		bound("requests that wait for a proof of age", f.prover.owed, f.maxOwedProofs()),
+		bound("requests that wait for a proof of age", f.prover.unanswered, f.maxUnansweredProofs()),
 		bound("submitted operations", len(f.submissions), maxSubmissions),
-		bound("positions that wait to become overdue", len(f.lag.marks), maxMarks),
+		bound("positions that wait to become overdue", len(f.lag.sightings), maxSightings),
 	)
 }

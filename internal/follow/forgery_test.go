@@ -33,14 +33,14 @@ func TestMerkleNodeIsNotARequest(t *testing.T) {
 	w.requireCurrent(n)
 }
 
-// trusting is an application that expects valid snapshots.
-type trusting struct{ journal }
+// panickingApp is an application that panics on a snapshot instead of rejecting it.
+type panickingApp struct{ journal }
 
-func (*trusting) Restore(io.Reader) error { panic("index out of range") }
+func (*panickingApp) Restore(io.Reader) error { panic("index out of range") }
 
 func TestForgedStateCannotPanicAFollower(t *testing.T) {
 	w := newWorld(t)
-	w.ledger.Config(nil).NewApplication = func() protocols.Application { return new(trusting) }
+	w.ledger.Config(nil).NewApplication = func() protocols.Application { return new(panickingApp) }
 	relay := w.add(Config{}, "forge-state")
 	w.publish(2, 8, relay)
 	leaf := w.leaf(relay)
@@ -49,7 +49,8 @@ func TestForgedStateCannotPanicAFollower(t *testing.T) {
 	require.Equal(t, []protocols.NodeID{relay.id}, leaf.Status().Suspects)
 }
 
-// A small piece would otherwise keep a large message in memory, while only its own size counts towards the bounds.
+// A piece must be copied out of its message. Otherwise a small piece would keep a large message in memory, while only
+// its own size counts towards the bounds.
 func TestOfferedPieceDoesNotRetainItsMessage(t *testing.T) {
 	w := newWorld(t)
 	n, piece := w.relay(), marshal(nil, w.certify(8))

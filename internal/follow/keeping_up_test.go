@@ -12,7 +12,7 @@ import (
 	"github.com/edgebft/edgebft/protocols/epoch"
 )
 
-// Gossip misses every fourth block, as it does beside a silent injector. That is two gaps per round trip.
+// Gossip misses every fourth block, as it does if one of four injectors is silent. That leaves two gaps per round trip.
 func TestPatientFollowerClosesManyGapsPerPull(t *testing.T) {
 	const patience = 500 * time.Millisecond
 	w := newWorld(t)
@@ -73,7 +73,7 @@ func TestLeavesFindTheRelayThatHasBlocksWithinOnePass(t *testing.T) {
 	for range 30 {
 		leaves = append(leaves, w.leaf(upstream, accomplice, correct))
 	}
-	w.run(witnessTenure/3 + 2*peekPeriod + defaultPatience + maxPark)
+	w.run(witnessRotation/3 + 2*peekPeriod + defaultLagGrace + maxPark)
 	for _, leaf := range leaves {
 		w.requireCurrent(leaf)
 	}

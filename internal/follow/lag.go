@@ -10,23 +10,23 @@ import (
 )
 
 const (
-	// defaultPatience is how long an upstream may lack a block that is known to exist.
-	defaultPatience = 3 * time.Second
-	maxMarks        = 16
-	// maxAwaitedBytes bounds the estimated size of the blocks that a follower leaves to gossip. If the ledger grows faster
-	// than gossip carries it, the peers might otherwise evict blocks before they are overdue.
+	// defaultLagGrace is how long an upstream may lack a block that is known to exist.
+	defaultLagGrace = 3 * time.Second
+	maxSightings    = 16
+	// maxAwaitedBytes bounds the estimated size of the blocks that a follower awaits from gossip instead of pulling them.
+	// Without it, if the ledger grew faster than gossip delivers it, peers could evict blocks before they became overdue.
 	maxAwaitedBytes = 4 << 20
 )
 
 // lag tracks which missing requests are overdue. Only verified certificates count, so no peer can invent a lag.
 type lag struct {
-	patience time.Duration
-	marks    []mark // ascending
-	due      uint64 // the position that the follower should have reached
+	gossipWait time.Duration
+	sightings  []headSighting // ascending
+	due        uint64         // the position that the follower should have reached
 }
 
-// mark records when a position was first known to be certified.
-type mark struct {
+// headSighting records when a position was first known to be certified.
+type headSighting struct {
 	position uint64
 	seen     protocols.Time
 }
@@ -34,13 +34,13 @@ type mark struct {
 // SetPatience makes the follower wait for Offer, and pull only what is still missing d after it is known to exist. With
 // 0, the default, the follower pulls continuously.
 func (f *Follower) SetPatience(d time.Duration) {
-	if f.env != nil && d != f.lag.patience {
+	if f.env != nil && d != f.lag.gossipWait {
 		f.wakeAt(f.env.Now())
 	}
-	f.lag.patience = d
+	f.lag.gossipWait = d
 }
 
-func (l *lag) grace() time.Duration { return cmp.Or(l.patience, defaultPatience) }
+func (l *lag) grace() time.Duration { return cmp.Or(l.gossipWait, defaultLagGrace) }
 
 // noteHead records the position of a valid certificate.
 func (f *Follower) noteHead(position uint64) {
@@ -49,23 +49,23 @@ func (f *Follower) noteHead(position uint64) {
 	}
 	f.status.Head = position
 	l := &f.lag
-	if size := f.store.bytesPerRequest(); l.patience > 0 && size > 0 {
+	if size := f.store.bytesPerRequest(); l.gossipWait > 0 && size > 0 {
 		l.due = max(l.due, position-min(position, maxAwaitedBytes/size))
 	}
-	switch n := len(l.marks); {
+	switch n := len(l.sightings); {
 	case position <= f.position():
-	case n == maxMarks || n > 0 && f.since(l.marks[n-1].seen) < l.grace()/maxMarks:
-		l.marks[n-1].position = position
+	case n == maxSightings || n > 0 && f.since(l.sightings[n-1].seen) < l.grace()/maxSightings:
+		l.sightings[n-1].position = position
 	default:
-		l.marks = append(l.marks, mark{position, f.env.Now()})
+		l.sightings = append(l.sightings, headSighting{position, f.env.Now()})
 	}
 }
 
 // overdue reports whether requests are missing that should have arrived by now.
 func (f *Follower) overdue() bool {
 	l := &f.lag
-	for len(l.marks) > 0 && (l.marks[0].position <= f.position() || f.since(l.marks[0].seen) >= l.grace()) {
-		l.due, l.marks = max(l.due, l.marks[0].position), l.marks[1:]
+	for len(l.sightings) > 0 && (l.sightings[0].position <= f.position() || f.since(l.sightings[0].seen) >= l.grace()) {
+		l.due, l.sightings = max(l.due, l.sightings[0].position), l.sightings[1:]
 	}
 	return l.due > f.position()
 }

@@ -27,7 +27,7 @@ type Machine interface {
 	Application() protocols.Application
 }
 
-// NewMachine returns a Machine over an application whose state is that of the certificate at. prepare, if not nil, is
+// NewMachine returns a Machine over an application whose state matches the certificate at. prepare, if not nil, is
 // called before the first request of each epoch and after a state transfer.
 func NewMachine(
 	app protocols.Application, at smr.Certificate, prepare func(protocols.Application, *epoch.Record),

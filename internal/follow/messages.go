@@ -10,15 +10,16 @@ import (
 
 //go:generate go tool -modfile=../../tools/go.mod msgp -file=messages.go -o=messages_gen.go -tests=false -io=false
 
-// The codecs are not marked as canonical, because that of epoch.Link accepts several encodings. DecodeMessage therefore
-// re-encodes and compares.
+// The codecs are not marked as canonical, because the codec of epoch.Link accepts several encodings. DecodeMessage
+// therefore re-encodes and compares.
 
 //msgp:tuple Piece Encoded Pull Blocks Peek Head Links GetState State Submit Result Refused
 //msgp:limit arrays:4096 maps:0
 //msgp:replace protocols.Digest with:[32]byte
 //msgp:replace protocols.NodeID with:int32
 
-// Piece is a run of requests of one block, without authenticators, and proves itself. It travels in encoded form.
+// Piece holds consecutive requests of one block, without authenticators, and can be verified on its own. It is sent in
+// encoded form.
 type Piece struct {
 	Certificate smr.Certificate
 	// From is the index of the first request in the block.

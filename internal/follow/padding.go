@@ -19,10 +19,10 @@ type padder struct {
 	head  uint64        // at the last tick
 	quiet time.Duration // since the last new block or query
 
-	needed   int             // further answers that the query needs; f+1 in all
+	needed   int             // answers still needed for the query, out of f+1
 	answered protocols.Group // replicas that reported an unfinished block
 	block    uint32
-	missing  uint32 // the largest answer, less the no-ops ordered since
+	missing  uint32 // no-ops still to order; starts at the largest number that a replica reported
 	inFlight int
 }
 

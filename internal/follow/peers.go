@@ -12,10 +12,10 @@ import (
 )
 
 const (
-	// peekPeriod is the time between two looks at a peer other than the upstream.
+	// peekPeriod is the interval between PEEKs to the witness, a peer other than the upstream.
 	peekPeriod = 3 * time.Second
-	// witnessTenure is the longest time that the same peer is looked at.
-	witnessTenure = 30 * time.Second
+	// witnessRotation is the maximum time for which the same peer stays the witness.
+	witnessRotation = 30 * time.Second
 	// preferredTries is the number of preferred peers that must fail in a row before costlier sources are used.
 	preferredTries = 3
 )
@@ -25,7 +25,7 @@ type peers struct {
 	preferred, fallback protocols.Group
 	tried               protocols.Group  // peers that failed in the current pass
 	ahead               protocols.NodeID // the last peer that showed a later certificate
-	barred, hinted      protocols.Group  // from SetBarred, and from the last HEAD
+	barred, hinted      protocols.Group  // relays to avoid, from SetBarred and from the last HEAD respectively
 
 	peeks    recentCalls // including urgent PULLs
 	ticks    int         // until the next PEEK
@@ -167,7 +167,7 @@ func (f *Follower) tickPeers() {
 // nextWitness returns the preferred peer to peek at. A new one costs a leaf a TLS handshake, so a witness that answers
 // is kept for a while. It is replaced sooner while no blocks arrive, since it may collude with the upstream.
 func (f *Follower) nextWitness() protocols.NodeID {
-	p, tenure := &f.peers, witnessTenure
+	p, tenure := &f.peers, witnessRotation
 	if !f.advanced.set || f.since(f.advanced.at) > peekPeriod {
 		tenure /= 3
 	}

@@ -26,7 +26,7 @@ type span struct {
 	size       int
 }
 
-// newSpan places a piece of a block of total requests in the history.
+// newSpan computes the ledger positions of a piece. total is the number of requests in its block.
 func newSpan(p *Piece, total uint64, encoded []byte) span {
 	s := span{Piece: p, start: p.Certificate.Applied - total + uint64(p.From), encoded: encoded, size: len(encoded)}
 	s.end = s.start + uint64(len(p.Requests))
@@ -77,32 +77,32 @@ func (f *Follower) blockLength(c *smr.Certificate) uint64 {
 	return uint64(f.cfg.Config(f.trail.At(c.Applied)).Options.Int("block"))
 }
 
-// cut encodes a whole block.
-func (f *Follower) cut(c *smr.Certificate, block []protocols.Request) (list []stored) {
+// encodeBlock splits a whole block into encoded pieces.
+func (f *Follower) encodeBlock(c *smr.Certificate, block []protocols.Request) (list []storedPiece) {
 	requests := make([]protocols.Request, len(block))
 	for i, r := range block {
 		r.Signed, r.Auth = false, nil
 		requests[i] = r
 	}
 	var tree *smr.BlockTree
-	if fitting(requests) < len(requests) && uint64(len(requests)) == f.blockLength(c) {
+	if requestsPerPiece(requests) < len(requests) && uint64(len(requests)) == f.blockLength(c) {
 		tree = smr.NewBlockTree(f.env.Auth(), smr.RequestDigests(f.env.Auth(), requests))
 	}
 	for from := 0; from < len(requests); {
 		p := Piece{Certificate: *c, From: uint32(from), Requests: requests[from:]}
 		if tree != nil {
-			p.Requests = p.Requests[:fitting(p.Requests)]
+			p.Requests = p.Requests[:requestsPerPiece(p.Requests)]
 			p.Proof = tree.Path(from, len(p.Requests))
 		}
 		s := newSpan(&p, uint64(len(requests)), marshal(nil, &p))
-		list = append(list, stored{s.start, s.end, s.encoded})
+		list = append(list, storedPiece{s.start, s.end, s.encoded})
 		from += len(p.Requests)
 	}
 	return list
 }
 
-// fitting returns how many of the requests go into the next piece, at least one.
-func fitting(requests []protocols.Request) int {
+// requestsPerPiece returns how many of the requests go into the next piece, at least one.
+func requestsPerPiece(requests []protocols.Request) int {
 	size := 0
 	for i := range requests {
 		if size += requests[i].Msgsize(); size > pieceBytes && i > 0 {

@@ -35,7 +35,7 @@ type AgeProof struct {
 	Vouchers []Voucher
 }
 
-// Voucher is the VOUCH of the replica with a rank.
+// Voucher is the VOUCH of one replica, which is identified by its rank.
 type Voucher struct {
 	Rank      protocols.NodeID
 	Position  uint64

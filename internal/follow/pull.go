@@ -17,19 +17,19 @@ const (
 	// The size of a reply adapts so that it takes about a second.
 	minReplyBytes = 16 << 10
 	maxReplyBytes = 256 << 10
-	// pause is the unit of the delay after a reply without progress.
-	pause = 50 * time.Millisecond
-	// fallbackTenure is how long a fallback peer is used before the preferred peers are tried again.
-	fallbackTenure = 10 * time.Second
+	// retryDelay is the unit of the delay after a reply without progress.
+	retryDelay = 50 * time.Millisecond
+	// maxFallbackTime is how long a fallback peer is used before the preferred peers are tried again.
+	maxFallbackTime = 10 * time.Second
 )
 
 // upstream is the peer that blocks are pulled from. One PULL is outstanding at a time.
 type upstream struct {
-	peer     protocols.NodeID
-	chosen   protocols.Time
-	answers  bool // the peer has answered since it was chosen
-	leave    bool // the next PULL goes to another peer
-	failures int  // peers in a row that did not help
+	peer       protocols.NodeID
+	chosen     protocols.Time
+	responsive bool // the peer has answered since it was chosen
+	leave      bool // the next PULL goes to another peer
+	failures   int  // number of consecutive peers that failed
 
 	call      call
 	request   *Pull
@@ -45,18 +45,18 @@ func (f *Follower) pull() {
 	switch {
 	case u.call.open(), f.discarded, f.backlog.bytes >= pullBacklog:
 		return
-	case f.lag.patience > 0 && !overdue:
-		f.recovered()
-		if len(f.lag.marks) > 0 {
-			f.wakeAt(f.lag.marks[0].seen.Add(f.lag.patience))
+	case f.lag.gossipWait > 0 && !overdue:
+		f.resetFailures()
+		if len(f.lag.sightings) > 0 {
+			f.wakeAt(f.lag.sightings[0].seen.Add(f.lag.gossipWait))
 		}
 		return
 	case f.env.Now() < u.notBefore:
 		f.wakeAt(u.notBefore)
 		return
 	}
-	if f.shouldMove(overdue) {
-		f.move()
+	if f.shouldSwitchUpstream(overdue) {
+		f.switchUpstream()
 	}
 	if u.peer == protocols.Nobody {
 		u.notBefore = f.env.Now().Add(tick)
@@ -65,24 +65,25 @@ func (f *Follower) pull() {
 	}
 	u.call = f.newCall(u.peer)
 	u.request = &Pull{ID: u.call.id, Epoch: u.call.epoch, After: f.position(), Limit: u.limit}
-	u.request.Wait = u.answers && !overdue
-	if f.lag.patience > 0 {
+	u.request.Wait = u.responsive && !overdue
+	if f.lag.gossipWait > 0 {
 		u.request.Until = f.lastOverdue()
 	}
 	f.cfg.Send(u.peer, u.request)
 }
 
-// shouldMove reports whether the next PULL goes to another peer. A follower that stays behind moves even if its
-// upstream delivers something, so trickling gains nothing. Moving between two requests wastes no download.
-func (f *Follower) shouldMove(overdue bool) bool {
+// shouldSwitchUpstream reports whether the next PULL goes to another peer. A follower that stays behind switches even
+// if its upstream delivers some data, so a peer cannot retain it by trickling blocks. Switching between two requests
+// wastes no download.
+func (f *Follower) shouldSwitchUpstream(overdue bool) bool {
 	u, p := &f.upstream, &f.peers
 	tenure := f.since(u.chosen)
-	return u.leave || !p.has(u.peer) || slices.Contains(p.tried, u.peer) || overdue && tenure >= defaultPatience ||
-		tenure >= fallbackTenure && len(p.preferred) > 0 && !slices.Contains(p.preferred, u.peer)
+	return u.leave || !p.has(u.peer) || slices.Contains(p.tried, u.peer) || overdue && tenure >= defaultLagGrace ||
+		tenure >= maxFallbackTime && len(p.preferred) > 0 && !slices.Contains(p.preferred, u.peer)
 }
 
-// move chooses another upstream. When all peers have been tried, a new pass begins.
-func (f *Follower) move() {
+// switchUpstream chooses another upstream. When all peers have been tried, a new pass begins.
+func (f *Follower) switchUpstream() {
 	u, p := &f.upstream, &f.peers
 	if u.peer != protocols.Nobody && !slices.Contains(p.tried, u.peer) {
 		p.tried = append(p.tried, u.peer)
@@ -94,7 +95,7 @@ func (f *Follower) move() {
 		next = f.choose()
 	}
 	if next != u.peer {
-		if u.answers = false; u.peer != protocols.Nobody {
+		if u.responsive = false; u.peer != protocols.Nobody {
 			f.status.Switches++
 		}
 	}
@@ -105,12 +106,12 @@ func (f *Follower) onPullReply(c call, m protocols.WireMessage) {
 	u := &f.upstream
 	switch m := m.(type) {
 	case *Blocks:
-		// A peer that holds blocks back is left even if it then delivers them all, or it could stretch the timeout.
-		u.leave = u.leave || f.overdue() && f.since(c.sent) >= defaultPatience
+		// Leave a peer that delays blocks even if it then delivers them all. Otherwise it could keep raising the timeout.
+		u.leave = u.leave || f.overdue() && f.since(c.sent) >= defaultLagGrace
 		if !f.onBlocks(c.peer, m) {
 			break
 		}
-		u.answers = true
+		u.responsive = true
 		f.noteAnswer(c.peer, m.ContactAgeMS)
 		progress := len(m.Pieces) > 0 && f.position() > u.request.After
 		if progress {
@@ -118,9 +119,9 @@ func (f *Follower) onPullReply(c call, m protocols.WireMessage) {
 		} else if f.overdue() {
 			break
 		}
-		f.recovered()
+		f.resetFailures()
 		if !progress {
-			u.notBefore = c.sent.Add(pause)
+			u.notBefore = c.sent.Add(retryDelay)
 		} else if m.Latest != nil || !u.request.Wait {
 			u.adapt(f.since(c.sent), m.Latest != nil)
 		} else { // the time includes the wait for a block, so it can only shorten the timeout
@@ -140,9 +141,9 @@ func (f *Follower) onPullReply(c call, m protocols.WireMessage) {
 			}
 		}
 	case *Refused:
-		f.report(c.peer, m)
+		f.reportRefusal(c.peer, m)
 	}
-	f.failed()
+	f.onUpstreamFailure()
 }
 
 // onBlocks adds the pieces of a reply, and reports whether all were valid.
@@ -195,15 +196,16 @@ func (f *Follower) tickUpstream() {
 	if f.since(u.call.sent) > timeout {
 		u.abandoned.add(u.call)
 		u.call, u.limit = call{}, minReplyBytes
-		f.failed()
+		f.onUpstreamFailure()
 	}
 }
 
-// failed gives up the upstream. The delay before the next attempt grows with the failures in a row.
-func (f *Follower) failed() {
+// onUpstreamFailure abandons the upstream. The delay before the next attempt grows with the number of consecutive
+// failures.
+func (f *Follower) onUpstreamFailure() {
 	u := &f.upstream
-	delay := pause * time.Duration(min(u.failures, 4)*min(u.failures, 4))
-	u.failures, u.answers = u.failures+1, false
+	delay := retryDelay * time.Duration(min(u.failures, 4)*min(u.failures, 4))
+	u.failures, u.responsive = u.failures+1, false
 	f.peers.tried = append(f.peers.tried, u.peer)
 	if f.escalate(); f.transfer.active {
 		delay = peekPeriod
@@ -222,8 +224,8 @@ func (f *Follower) escalate() {
 	}
 }
 
-// recovered ends a series of failures.
-func (f *Follower) recovered() {
+// resetFailures ends a series of failures.
+func (f *Follower) resetFailures() {
 	u, p := &f.upstream, &f.peers
 	u.failures, u.notBefore, p.tried, f.transfer.holders = 0, 0, p.tried[:0], nil
 	if f.cfg.Peers != nil && !f.discarded {
@@ -231,8 +233,8 @@ func (f *Follower) recovered() {
 	}
 }
 
-// report emits a peer's refusal for the operator.
-func (f *Follower) report(from protocols.NodeID, m *Refused) {
+// reportRefusal emits a peer's refusal for the operator.
+func (f *Follower) reportRefusal(from protocols.NodeID, m *Refused) {
 	f.env.Emit(protocols.Event{Kind: protocols.EventProtocol, Peer: from, Note: m.err().Error()})
 }
 

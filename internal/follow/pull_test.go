@@ -153,7 +153,7 @@ func TestFallbackIsUsedOnlyWhilePreferredPeersAreBehind(t *testing.T) {
 	w.run(20 * time.Second)
 	w.requireCurrent(n)
 	relay.OfferPiece(0, block)
-	w.run(fallbackTenure + maxPark)
+	w.run(maxFallbackTime + maxPark)
 	require.Equal(t, relay.id, n.Status().Upstream)
 }
 

@@ -22,7 +22,7 @@ const (
 type reader struct {
 	smr.Reader
 	env *readerEnv
-	ask backoff.Timer // for later links
+	ask backoff.Timer // paces the requests for later epoch links
 }
 
 func (f *Follower) startReader() {

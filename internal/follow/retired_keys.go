@@ -82,7 +82,8 @@ func (f *Follower) tickMismatch() {
 	}
 }
 
-// recheck drops what new links show to be false. ended is the epoch that was the latest until now.
+// recheck drops the state or pieces that newly learned links prove false. ended is the epoch that was the latest until
+// now.
 func (f *Follower) recheck(ended uint64) {
 	end := f.links[ended].Applied
 	if f.mismatch != nil { // an earlier piece of the rejected block may have had other signers than its last one
@@ -102,12 +103,13 @@ func (f *Follower) recheck(ended uint64) {
 
 // dropUnapplied drops all certificates and pieces beyond the state.
 func (f *Follower) dropUnapplied() {
-	f.next, f.backlog, f.lag = assembly{}, backlog{}, lag{patience: f.lag.patience}
+	f.next, f.backlog, f.lag = assembly{}, backlog{}, lag{gossipWait: f.lag.gossipWait}
 	f.status.Head = f.at.Applied
 }
 
 // discard returns to the genesis. A follower with a Machine then ignores blocks until it has adopted a state that
-// current validators certified, so the forgery cannot be repeated. The sender is not named: it may be a misled peer.
+// current validators certified, so the forgery cannot be repeated. The sender is not reported as a suspect, because it
+// may be a correct peer that was itself deceived.
 func (f *Follower) discard(cause error) {
 	f.halt()
 	f.stopped, f.mismatch, f.upstream.call = false, nil, call{}

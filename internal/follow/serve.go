@@ -18,8 +18,8 @@ const (
 	// peerBudget is the number of bytes served to one peer per tick. A request counts as at least requestCost.
 	peerBudget  = 8 << 20
 	requestCost = 1 << 10
-	// subscriptionLife is the idle time after which a peer no longer counts towards Config.MaxPeers.
-	subscriptionLife = 5 * time.Second
+	// subscriptionIdleTimeout is the idle time after which a peer no longer counts towards Config.MaxPeers.
+	subscriptionIdleTimeout = 5 * time.Second
 	// reservedAccounts are for the follower's own peers, so that leaves cannot lock out relays.
 	reservedAccounts = 256
 )
@@ -80,7 +80,8 @@ func (f *Follower) Serve(from protocols.NodeID, m protocols.WireMessage, reply f
 
 func (f *Follower) maxAccounts() int { return 2*f.cfg.MaxPeers + reservedAccounts }
 
-// admit charges a request to its sender's account, or refuses it. PEEK and GET-PROOF make no subscriber.
+// admit charges a request to its sender's account, or refuses it. PEEK and GET-PROOF do not make the sender a
+// subscriber.
 func (f *Follower) admit(from protocols.NodeID, m protocols.WireMessage) (*account, *Refused) {
 	s, id := &f.server, idOf(m)
 	if f.stopped {
@@ -181,7 +182,7 @@ func (f *Follower) tickServer() {
 			f.unpark(a)
 		}
 		a.spent = max(a.spent-peerBudget, 0)
-		if a.subscribed && a.submitted == 0 && f.since(a.seen) > subscriptionLife {
+		if a.subscribed && a.submitted == 0 && f.since(a.seen) > subscriptionIdleTimeout {
 			a.subscribed = false
 			s.subscribers--
 		}
@@ -190,7 +191,7 @@ func (f *Follower) tickServer() {
 		}
 	}
 	s.accounts = slices.DeleteFunc(s.accounts, func(a *account) bool { return !a.subscribed })
-	if f.since(s.snapshot.read) > snapshotLife {
+	if f.since(s.snapshot.read) > snapshotIdleTimeout {
 		s.snapshot.release()
 	}
 }

@@ -24,7 +24,7 @@ type proofRequest struct {
 	reply func(protocols.WireMessage)
 }
 
-func (f *Follower) maxOwedProofs() int { return maxProofRequests * f.maxAccounts() }
+func (f *Follower) maxUnansweredProofs() int { return maxProofRequests * f.maxAccounts() }
 
 // onGetProof handles GET-PROOF.
 func (f *Follower) onGetProof(from protocols.NodeID, m *GetProof, reply func(protocols.WireMessage)) {
@@ -32,14 +32,14 @@ func (f *Follower) onGetProof(from protocols.NodeID, m *GetProof, reply func(pro
 	switch {
 	case m.Epoch < f.epoch():
 		reply(f.linksFrom(m.ID, m.Epoch))
-	case p.perPeer[from] >= maxProofRequests || p.owed >= f.maxOwedProofs():
+	case p.perPeer[from] >= maxProofRequests || p.unanswered >= f.maxUnansweredProofs():
 		reply(f.refuse(m.ID, "the limit of %d pending proofs of age per peer is reached; retry later", maxProofRequests))
 	default:
 		if p.perPeer == nil {
 			p.perPeer = make(map[protocols.NodeID]int)
 		}
 		p.perPeer[from]++
-		p.queued, p.owed, p.urgent = append(p.queued, proofRequest{m, from, reply}), p.owed+1, p.urgent || m.Urgent
+		p.queued, p.unanswered, p.urgent = append(p.queued, proofRequest{m, from, reply}), p.unanswered+1, p.urgent || m.Urgent
 		f.proceedProofs()
 	}
 }
@@ -51,7 +51,7 @@ func (f *Follower) answerProofRequests() {
 		f.answerRequestsOf(&challenge{requests: p.queued})
 		p.queued = nil
 	}
-	if p.owed == len(p.queued) {
+	if p.unanswered == len(p.queued) {
 		return
 	}
 	for _, c := range p.challenges {
@@ -78,6 +78,6 @@ func (f *Follower) answerRequestsOf(c *challenge) {
 			r.reply(&AgeProof{ID: r.ID, Epoch: c.best.Epoch, Path: path, Vouchers: c.best.Vouchers})
 		}
 	}
-	p.owed -= len(c.requests)
+	p.unanswered -= len(c.requests)
 	c.requests, c.tree = nil, nil
 }

@@ -29,7 +29,7 @@ func TestServerLimitsPeers(t *testing.T) {
 	require.IsType(t, new(Head), n.ask(3, new(Peek)))
 	require.IsType(t, new(Blocks), n.ask(relay.id, new(Pull)), "its own peers are exempt")
 	requireRefusal(t, n.ask(4, new(Peek)), "the limit of 2 peers is reached")
-	w.run(subscriptionLife + tick)
+	w.run(subscriptionIdleTimeout + tick)
 	require.IsType(t, new(Blocks), n.ask(3, new(Pull)))
 	require.Equal(t, 1, n.Status().Peers)
 }

@@ -16,8 +16,8 @@ import (
 )
 
 const (
-	// snapshotLife is the idle time after which the shared snapshot is released.
-	snapshotLife = time.Minute
+	// snapshotIdleTimeout is the idle time after which the shared snapshot is released.
+	snapshotIdleTimeout = time.Minute
 	// An outdated snapshot is replaced once it has been idle for snapshotIdle, or is older than snapshotAge.
 	snapshotIdle = 2 * time.Second
 	snapshotAge  = 10 * time.Minute

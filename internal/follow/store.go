@@ -6,21 +6,21 @@ import (
 	"sort"
 )
 
-// stored is an encoded piece with the requests at the positions from start+1 to end.
-type stored struct {
+// storedPiece is an encoded piece with the requests at the positions from start+1 to end.
+type storedPiece struct {
 	start, end uint64
 	encoded    []byte
 }
 
 // store retains recent pieces for peers, in ascending order. It may have gaps.
 type store struct {
-	pieces []stored
+	pieces []storedPiece
 	bytes  int
 	limit  int // Config.Retain, or the size of the latest block if that is larger
 }
 
 // add appends the pieces of a block, and evicts the oldest pieces beyond retain bytes.
-func (s *store) add(block []stored, retain int) {
+func (s *store) add(block []storedPiece, retain int) {
 	size := 0
 	for _, p := range block {
 		size += len(p.encoded)
@@ -28,7 +28,7 @@ func (s *store) add(block []stored, retain int) {
 	s.pieces, s.bytes, s.limit = append(s.pieces, block...), s.bytes+size, max(retain, size)
 	for s.bytes > s.limit {
 		s.bytes -= len(s.pieces[0].encoded)
-		s.pieces[0], s.pieces = stored{}, s.pieces[1:]
+		s.pieces[0], s.pieces = storedPiece{}, s.pieces[1:]
 	}
 }
 

@@ -83,7 +83,7 @@ func (f *Follower) checkSubmission(op []byte) error {
 // forwardSubmissions sends waiting operations to an upstream that is known to answer.
 func (f *Follower) forwardSubmissions() {
 	u, inFlight := &f.upstream, 0
-	if f.cfg.Order != nil || !u.answers {
+	if f.cfg.Order != nil || !u.responsive {
 		return
 	}
 	for _, s := range f.submissions {
@@ -109,7 +109,7 @@ func (f *Follower) onSubmitReply(from protocols.NodeID, id uint64, m protocols.W
 			f.finish(s, r.Result, nil)
 			return true
 		}
-		f.distrust(from)
+		f.leaveUpstream(from)
 		if r, ok := m.(*Refused); ok {
 			f.finish(s, nil, r.err())
 		} else {
@@ -120,8 +120,9 @@ func (f *Follower) onSubmitReply(from protocols.NodeID, id uint64, m protocols.W
 	return false
 }
 
-// distrust makes the follower leave an upstream that delivers blocks, but does not get operations ordered.
-func (f *Follower) distrust(peer protocols.NodeID) {
+// leaveUpstream makes the follower switch away from peer if it is the upstream. It is used for a peer that may deliver
+// blocks, but fails to get operations ordered or sends an invalid proof of age.
+func (f *Follower) leaveUpstream(peer protocols.NodeID) {
 	u := &f.upstream
 	u.leave = u.leave || peer == u.peer
 }
@@ -138,7 +139,7 @@ func (f *Follower) expireSubmissions() {
 	for _, s := range slices.Clone(f.submissions) {
 		switch {
 		case s.call.open() && f.since(s.call.sent) > resultTimeout:
-			f.distrust(s.call.peer)
+			f.leaveUpstream(s.call.peer)
 			f.finish(s, nil, ErrOutcomeUnknown)
 		case !s.call.open() && f.since(s.queued) > queueTimeout:
 			f.finish(s, nil, fmt.Errorf("the operation was not submitted: no upstream was available within %v; "+

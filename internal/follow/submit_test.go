@@ -64,7 +64,7 @@ func TestSubmitNeverResendsAndLeavesARelayThatDropsOperations(t *testing.T) {
 	require.Equal(t, s.nodes[1].id, s.node.Status().Upstream)
 }
 
-func TestSubmitReportsWhatWasNotSubmitted(t *testing.T) {
+func TestSubmitReportsUnsubmittedOperations(t *testing.T) {
 	s := newSubmitter(t)
 	requireRefusal(t, s.nodes[0].ask(1, &Submit{Op: new(epoch.Change).Op()}), "reserved")
 	s.nodes[0].down, s.nodes[1].down = true, true

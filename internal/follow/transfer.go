@@ -16,8 +16,8 @@ import (
 )
 
 // A snapshot can be verified only when complete, and its sender states its size. A minimum rate in bytes would let
-// a Byzantine peer occupy the follower for hours. Instead the transfer must keep the pace that completes it within an
-// allowance. Allowance and size limit are quadrupled whenever several peers, or all, have missed them.
+// a Byzantine peer occupy the follower for hours. Instead the transfer must progress fast enough to complete within a
+// time allowance. The allowance and the size limit are quadrupled whenever several peers, or all, have exceeded them.
 const (
 	transferGrace  = 5 * time.Second
 	firstAllowance = 30 * time.Second
@@ -60,12 +60,12 @@ func (t *transfer) addHolder(peer protocols.NodeID) {
 func (t *transfer) endPass() {
 	if !t.active && len(t.holders) == 0 {
 		if t.failed = nil; t.misses > 0 {
-			t.relax()
+			t.raiseLimits()
 		}
 	}
 }
 
-func (t *transfer) relax() { t.level, t.misses = min(t.level+1, maxLevel), 0 }
+func (t *transfer) raiseLimits() { t.level, t.misses = min(t.level+1, maxLevel), 0 }
 
 func (t *transfer) received() uint64 {
 	if t.data == nil {
@@ -110,9 +110,9 @@ func (f *Follower) onStateReply(c call, m protocols.WireMessage) {
 		}
 	case *Refused:
 		if m.Retry {
-			return // until the next tick
+			return // the next tick retries
 		}
-		f.report(c.peer, m)
+		f.reportRefusal(c.peer, m)
 	}
 	f.failTransfer()
 }
@@ -130,7 +130,7 @@ func (f *Follower) onState(from protocols.NodeID, m *State) {
 			return
 		}
 		if limit := min(uint64(firstSizeLimit)<<(2*t.level), budget.MaxStateBytes); m.Size > limit {
-			f.missTransfer(fmt.Sprintf("the state has %d bytes; the current limit is %d", m.Size, limit))
+			f.abandonTransfer(fmt.Sprintf("the state has %d bytes; the current limit is %d", m.Size, limit))
 			if m.Size > budget.MaxStateBytes {
 				f.env.Emit(protocols.Event{
 					Kind: protocols.EventProtocol, Peer: from, Index: m.Size, Note: budget.NoteStateTooLarge,
@@ -140,7 +140,7 @@ func (f *Follower) onState(from protocols.NodeID, m *State) {
 		}
 		t.certificate, t.size, t.data = m.Certificate, m.Size, f.newState()
 	}
-	if t.certificate.Applied <= f.at.Applied { // blocks have overtaken it, or it was never useful
+	if t.certificate.Applied <= f.at.Applied { // the follower is already at or beyond this state
 		f.failTransfer()
 		return
 	}
@@ -227,20 +227,20 @@ func (f *Follower) tickTransfer() {
 	earned := allowance / steps * time.Duration(t.received()*steps/max(t.size, 1))
 	switch elapsed := f.since(t.began); {
 	case elapsed > grace+earned || f.since(t.call.sent) > grace:
-		f.missTransfer(fmt.Sprintf("%d bytes in %v is too slow", t.received(), elapsed.Round(tick)))
+		f.abandonTransfer(fmt.Sprintf("%d bytes in %v is too slow", t.received(), elapsed.Round(tick)))
 	case !t.call.open():
 		f.getState(t.call.peer)
 	}
 }
 
-// missTransfer abandons a transfer that exceeds the current limits, which a correct peer's transfer may also do.
-func (f *Follower) missTransfer(reason string) {
+// abandonTransfer abandons a transfer that exceeds the current limits, which a correct peer's transfer may also do.
+func (f *Follower) abandonTransfer(reason string) {
 	t := &f.transfer
 	f.env.Emit(protocols.Event{
 		Kind: protocols.EventProtocol, Peer: t.call.peer, Note: "state transfer abandoned: " + reason,
 	})
 	if t.misses++; t.misses == preferredTries {
-		t.relax()
+		t.raiseLimits()
 	}
 	f.failTransfer()
 }

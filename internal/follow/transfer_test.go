@@ -43,7 +43,7 @@ func TestTransferLeavesAFaultySource(t *testing.T) {
 			require.EqualValues(t, 1, leaf.Status().Transfers)
 			require.Equal(t, named, slices.Equal(leaf.Status().Suspects, protocols.Group{faulty.id}))
 
-			w.run(snapshotLife + tick)
+			w.run(snapshotIdleTimeout + tick)
 			require.Equal(t, 4, made, "each source was tried once")
 			require.Zero(t, open)
 		})

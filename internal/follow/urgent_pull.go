@@ -11,8 +11,9 @@ import (
 // urgentPullTimeout is how long an urgent PULL may stay unanswered before the next source gets one.
 const urgentPullTimeout = 500 * time.Millisecond
 
-// urgentPull fetches the blocks that a read waits for from the source agents, because gossip needs several rounds.
-// A Byzantine validator can inflate the position, so a failure counts against no peer.
+// urgentPull is the state for fetching blocks directly from the source agents while a read waits for them, because
+// gossip needs several rounds. A Byzantine validator can inflate the target position, so no peer is blamed for a
+// failure.
 type urgentPull struct {
 	challenge *challenge // the latest urgent challenge with a proof, or nil
 	source    int        // index in Config.Sources
@@ -22,7 +23,7 @@ type urgentPull struct {
 
 func (f *Follower) pullUrgently() {
 	u := &f.urgentPull
-	if c := u.challenge; c == nil || f.lag.patience == 0 || f.cfg.Sources == nil || c.position <= f.position() ||
+	if c := u.challenge; c == nil || f.lag.gossipWait == 0 || f.cfg.Sources == nil || c.position <= f.position() ||
 		f.since(c.created) >= proofTimeout {
 		u.challenge = nil
 		return

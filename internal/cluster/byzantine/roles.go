@@ -22,11 +22,11 @@ type Attacks struct {
 }
 
 // For returns the attacks on a scenario's protocol and gossip, given their message table. With a nil table, the attacks
-// can be looked up but not instantiated. ofHost are the attacks that only the calling host runs.
-func For(s *scenario.Scenario, e *protocols.Entry, table *protocols.MessageTable, ofHost ...protocols.Attack) *Attacks {
+// can be looked up but not instantiated. hostAttacks are additional attacks that only the calling host supports.
+func For(s *scenario.Scenario, e *protocols.Entry, table *protocols.MessageTable, hostAttacks ...protocols.Attack) *Attacks {
 	a := &Attacks{
 		own:     slices.Concat(e.Attacks, e.ClientAttacks),
-		generic: slices.Concat(adversary.All(table), stealth.Attacks(e), ofHost),
+		generic: slices.Concat(adversary.All(table), stealth.Attacks(e), hostAttacks),
 	}
 	if s.Gossip != nil {
 		a.members = s.Gossip.Attacks()
@@ -37,7 +37,7 @@ func For(s *scenario.Scenario, e *protocols.Entry, table *protocols.MessageTable
 	return a
 }
 
-// find returns the last attack of a name, or nil.
+// find returns the last attack with the given name, or nil.
 func find(list []protocols.Attack, name string) *protocols.Attack {
 	for i := len(list) - 1; i >= 0; i-- {
 		if list[i].Name == name {
@@ -81,8 +81,8 @@ func (r *Role) New(c protocols.Config) protocols.Adversary {
 }
 
 // Roles returns the roles of a resolved scenario's adversaries, in scenario order. If a node has two roles, the later
-// one applies. beside returns the other nodes on a replica's machine.
-func (a *Attacks) Roles(s *scenario.Scenario, beside func(replica protocols.NodeID) []protocols.NodeID) (roles []Role, err error) {
+// one applies. colocated returns the other nodes on a replica's machine.
+func (a *Attacks) Roles(s *scenario.Scenario, colocated func(replica protocols.NodeID) []protocols.NodeID) (roles []Role, err error) {
 	for i := range s.Adversaries {
 		adv := &s.Adversaries[i]
 		own, generic := a.own, find(a.generic, adv.Attack)
@@ -111,7 +111,7 @@ func (a *Attacks) Roles(s *scenario.Scenario, beside func(replica protocols.Node
 			}
 			// An adversary that controls a replica controls its whole machine. The other nodes there run the generic
 			// attack, because protocol-specific attacks do not cover agents' messages.
-			for _, other := range beside(id) {
+			for _, other := range colocated(id) {
 				roles = append(roles, Role{other, id, generic, adv.Options.Resolved, peers})
 			}
 		}

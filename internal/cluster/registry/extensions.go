@@ -46,23 +46,23 @@ func (o *Own) Program() string {
 // Registry returns the protocols that come with edgebft, and the program's own.
 func (o *Own) Registry() *protocols.Registry { return protocols.NewRegistry(o.Join(Entries())...) }
 
-// Join adds the program's protocols to the built-in ones. The names quorum, chain and zlight were free in released
-// revisions, so a program's protocol of such a name replaces the built-in one.
+// Join adds the program's protocols to the built-in ones. Earlier releases did not use the names quorum, chain and
+// zlight, so a program's protocol with one of these names replaces the built-in protocol.
 func (o *Own) Join(all []protocols.Entry) []protocols.Entry {
 	if o == nil {
 		return all
 	}
-	return append(o.unreplaced(all), o.Protocols...)
+	return append(o.withoutReplaced(all), o.Protocols...)
 }
 
-// unreplaced removes from the built-in protocols those that the program replaces.
-func (o *Own) unreplaced(all []protocols.Entry) []protocols.Entry {
+// withoutReplaced removes from the built-in protocols those that the program replaces.
+func (o *Own) withoutReplaced(all []protocols.Entry) []protocols.Entry {
 	return slices.DeleteFunc(all, func(e protocols.Entry) bool {
 		return slices.ContainsFunc(o.Protocols, func(p protocols.Entry) bool { return p.Name == e.Name }) && IsSingleInstance(&e)
 	})
 }
 
-// Named is a topology of the program.
+// Named is a topology that the program adds, with its source text.
 type Named struct {
 	*topology.Topology
 	Source []byte
@@ -89,7 +89,7 @@ func (o *Own) Check() error {
 	if o.Empty() {
 		return nil
 	}
-	taken := protocols.NewRegistry(o.unreplaced(WithMistakes())...).Names()
+	taken := protocols.NewRegistry(o.withoutReplaced(WithMistakes())...).Names()
 	for i := range o.Protocols {
 		e := &o.Protocols[i]
 		if err := claimName("protocol", e.Name, &taken); err != nil {

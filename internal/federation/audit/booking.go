@@ -9,7 +9,7 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// onTransaction returns false unless tx is one of a federation and has paid its fee.
+// onTransaction books a transaction. It returns false unless tx is a federation transaction that has paid its fee.
 func (l *Ledger) onTransaction(tx, result []byte) bool {
 	const typeAt = 5
 	if len(tx) <= typeAt || tx[typeAt] < byte(market.TypeSiteOpen) || tx[typeAt] > byte(market.TypeUnclaimedPay) {
@@ -156,7 +156,7 @@ func (l *Ledger) take(from *peer, r federation.Receipt) {
 	}
 }
 
-// routePayment books what must become of a payment.
+// routePayment books a received payment, and returns the outcome that the rules must produce.
 func (l *Ledger) routePayment(from *peer, p federation.Packet) federation.Outcome {
 	recipient, next := l.state.AccountOf(p.Key), l.byChain[p.To]
 	switch {
@@ -181,7 +181,7 @@ func (l *Ledger) routePayment(from *peer, p federation.Packet) federation.Outcom
 	return federation.LeftUnclaimed
 }
 
-// routeReturn books what must become of a return.
+// routeReturn books a received return, and returns the outcome that the rules must produce.
 func (l *Ledger) routeReturn(from *peer, p federation.Packet) federation.Outcome {
 	if _, exists := l.state.Account(p.Account); exists && p.From == l.chain {
 		l.due[p.Account] += p.Amount

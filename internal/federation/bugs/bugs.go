@@ -65,7 +65,8 @@ func ignoresChainIDs(a *attempt) bool {
 	return row.Terms != a.row.Terms && a.verifies(&d, &row)
 }
 
-// trustsBlocks needs no proof of a row. A delivery has no field for a path into a block, so Ordered stands in for it.
+// trustsBlocks accepts packets without the proof of a row. A delivery has no field for a Merkle path into a block, so
+// Ordered simulates that proof.
 func trustsBlocks(a *attempt) bool {
 	unordered := func(p federation.Packet) bool { return !a.ordered(p, a.Certificate.Applied) }
 	return a.After == a.row.In.Count && len(a.Packets) > 0 && a.isCertified() && !slices.ContainsFunc(a.Packets, unordered)

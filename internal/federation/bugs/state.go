@@ -22,8 +22,8 @@ type State struct {
 	Ordered Ordered
 }
 
-// ApplyEach replaces market.State.ApplyEach. The correct ledger gets a malformed stand-in for each relayed operation.
-// The operation is then executed in the stand-in's step of the journal, so it can be rolled back.
+// ApplyEach replaces market.State.ApplyEach. For each relayed operation, the correct ledger executes a malformed
+// placeholder. The real operation then runs in the placeholder's step of the undo journal, so it can be rolled back.
 func (s *State) ApplyEach(op []byte, verify protocols.Verify, onResult func(tx, result []byte)) (results []byte) {
 	transactions, isBundle := bundle.Decode(op)
 	if !isBundle {

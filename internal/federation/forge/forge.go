@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package forge builds what validators can sign without running a protocol, for tests and simulated adversaries.
+// Package forge signs certificates, epoch links and deliveries with validators' keys but without running a protocol,
+// for tests and simulated adversaries.
 package forge
 
 import (

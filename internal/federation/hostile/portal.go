@@ -12,12 +12,12 @@ import (
 // Attacks of a Portal.
 const (
 	Withhold    = "withhold"     // answers, but passes no operation on
-	Trickle     = "trickle"      // passes one request's operation in four on, and serves single packets
+	Trickle     = "trickle"      // forwards the operation of one request in four, and serves single packets
 	FalseStatus = "false-status" // reports wrong cursors
 	BadResponse = "bad-response" // responds with an earlier or a corrupt operation
 )
 
-// PortalAttacks lists them.
+// PortalAttacks lists the attacks of a Portal.
 func PortalAttacks() []string { return []string{Withhold, Trickle, FalseStatus, BadResponse} }
 
 // Portal makes a portal of the hub Byzantine, by changing its exchanges with the sites' correct relays.

@@ -15,17 +15,17 @@ import (
 
 // Attacks of a Relayer.
 const (
-	Replay      = "replay"       // an earlier operation
-	Reorder     = "reorder"      // packets ahead of their turn
-	Overlap     = "overlap"      // packets of which the first have been taken
-	Truncate    = "truncate"     // without its last bytes or packets
-	Alter       = "alter"        // with one bit or field changed
-	Misdirect   = "misdirect"    // to or from another site
-	RetiredKeys = "retired-keys" // invented, and signed by validators that the receiver knows to have left
-	RejectedTx  = "rejected"     // a rejected transaction in place of a packet
+	Replay      = "replay"       // resends an earlier operation
+	Reorder     = "reorder"      // sends packets ahead of their turn
+	Overlap     = "overlap"      // starts with packets that the receiver already has
+	Truncate    = "truncate"     // omits the last bytes or packets
+	Alter       = "alter"        // changes one bit or field
+	Misdirect   = "misdirect"    // sends an operation that is to or from another site
+	RetiredKeys = "retired-keys" // signs a forgery with keys that the receiver knows to be retired
+	RejectedTx  = "rejected"     // presents a rejected transaction as a packet
 )
 
-// RelayerAttacks lists them.
+// RelayerAttacks lists the attacks of a Relayer.
 func RelayerAttacks() []string {
 	return []string{Replay, Reorder, Overlap, Truncate, Alter, Misdirect, RetiredKeys, RejectedTx}
 }
@@ -129,7 +129,7 @@ func (r *Relayer) alterField(d *federation.Delivery) {
 	changes := []func(){
 		func() { d.Sender.In.Count++ },
 		func() { d.Sender.Frozen = !d.Sender.Frozen },
-		func() { // a consistent state under the signatures of another
+		func() { // a consistent state, with the signatures of a different state
 			c := d.Certificate
 			*d = *forge.Delivery(d.Header, r.row, r.row.Acked, payment(r.From, r.To, 1))
 			c.Root = d.Certificate.Root
@@ -177,7 +177,7 @@ func (r *Relayer) useRetiredKeys() []byte {
 		}
 		return r.From.Keys(id)
 	})
-	if r.Rand.IntN(3) == 0 { // the past members under the current number
+	if r.Rand.IntN(3) == 0 { // the retired members, with the current epoch number
 		past.Record = new(*past.Record)
 		past.Record.Epoch = r.row.Epoch
 	}

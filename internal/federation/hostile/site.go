@@ -22,7 +22,7 @@ const (
 	Overdraw    = "overdraw"     // pays more than the backing
 )
 
-// SiteAttacks lists them.
+// SiteAttacks lists the attacks of a Site.
 func SiteAttacks() []string {
 	return []string{Spend, FalseReturn, Flood, FalseAck, FalseEpoch, Impersonate, Overdraw}
 }

@@ -37,7 +37,7 @@ const (
 	idlePeriod = 4 * time.Second
 	// ackDelay is how long acknowledgements wait for a packet in their direction.
 	ackDelay = 10 * time.Second
-	// probePeriod, times its rank, is the time between the probes of a standby.
+	// probePeriod, multiplied by a standby's rank, is the interval between its probes.
 	probePeriod = 10 * time.Second
 	// minLimit is the smallest limit on the packets of a delivery. Its proofs have about the same size.
 	minLimit = 16
@@ -68,10 +68,10 @@ type Relay struct {
 	toSite    deadline
 }
 
-// deadline is what a receiver must have by a standby's next probe.
+// deadline is the progress that a receiver must have made by a standby's next probe.
 type deadline struct {
 	due      Cursor
-	nextAcks uint64 // get one more period, because they are delayed on purpose
+	nextAcks uint64 // acknowledgements are due one period later, because they are delayed on purpose
 }
 
 // missed reports whether a receiver has missed the deadline, and sets the next one.

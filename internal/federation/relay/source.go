@@ -14,7 +14,7 @@ type Cursor struct {
 	Frozen               bool
 }
 
-// covers reports whether a receiver at c needs nothing up to another cursor.
+// covers reports whether a receiver at c already has everything up to o.
 func (c Cursor) covers(o Cursor) bool {
 	return c.Frozen || !o.Frozen && c.Epoch >= o.Epoch && c.Packets >= o.Packets && c.Acks >= o.Acks
 }
@@ -56,8 +56,9 @@ func (s *Source) Status(peer uint32) (Status, bool) {
 	}, true
 }
 
-// Next returns the next UPDATE or DELIVER for a peer that is at a cursor, or nil. Its size is about limit packets at
-// most. A few acknowledgements without packets are worth a delivery only if acks is set. The cursor may be forged.
+// Next returns the next UPDATE or DELIVER for a peer that is at a cursor, or nil. The operation is at most about as
+// large as limit packets. If only a few acknowledgements are pending, Next returns a delivery only if acks is set. The
+// cursor is untrusted.
 func (s *Source) Next(peer uint32, at Cursor, limit int, acks bool) []byte {
 	k := s.pair(peer)
 	p, latest := s.Peer(k), uint64(len(s.Links))
@@ -85,7 +86,8 @@ func (s *Source) Next(peer uint32, at Cursor, limit int, acks bool) []byte {
 	return d.Encode()
 }
 
-// firstLinks returns at least one link, and more while they are smaller than so many packets.
+// firstLinks returns a prefix of links that is about as large as the given number of packets, and has at least one
+// link.
 func firstLinks(links []epoch.Link, packets int) []epoch.Link {
 	n := 1
 	for size := links[0].Msgsize(); n < min(len(links), federation.MaxLinks); n++ {

@@ -11,6 +11,6 @@ const (
 	transitRounds = 8
 )
 
-// MaxAge returns the highest age of a healthy follower. It allows for half as many of the longest rounds, because a leaf
-// does not know the current length.
+// MaxAge returns the maximum age of a healthy follower's state. A leaf does not know the current round length, so
+// MaxAge assumes half of MaxRound, and at least Round.
 func (s Set) MaxAge() time.Duration { return baseAge + transitRounds*max(s.Round, s.MaxRound/2) }

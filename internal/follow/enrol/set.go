@@ -32,7 +32,8 @@ var (
 	relayPrefix  = epoch.AppSetting("relay.")
 	leafPrefix   = epoch.AppSetting("leaf.")
 	roundSetting = epoch.AppSetting("relays.round")
-	// adaptiveSetting repeats the round, so that it lapses if a release that lacks it sets another.
+	// adaptiveSetting marks the round as adaptive. Its value is a copy of the round, so it stops applying if an earlier
+	// release, which ignores this setting, changes the round.
 	adaptiveSetting = epoch.AppSetting("relays.adaptive")
 )
 
@@ -96,7 +97,7 @@ type Change struct {
 	PruneLeaves []protocols.NodeID
 	// Round is 0 if it does not change.
 	Round time.Duration
-	// Adaptive lets that round grow with the measured delay.
+	// Adaptive lets Round grow with the measured delay.
 	Adaptive bool
 }
 

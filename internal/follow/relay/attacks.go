@@ -114,8 +114,9 @@ func (s *sparseVotes) Send(a *adversary.Actor, e protocols.Env, to protocols.Gro
 	a.Pass(e, to, m)
 }
 
-// hideRoster sends its proposal to one agent too few for a quorum and keeps its own vote. The other agents get the
-// certified roster during its term, before they sign their views of the next.
+// hideRoster sends its proposal to one agent fewer than a quorum and withholds its own vote, so only it holds the
+// certified roster. The other agents receive that roster during its term, before they sign their views for the next
+// term.
 type hideRoster struct {
 	delayer
 	every    int
@@ -173,7 +174,7 @@ type flow struct {
 	to  protocols.NodeID
 }
 
-// rule sends one in every messages, after a delay. If every is 0, it sends none.
+// rule delays the messages of a flow, and passes only each n-th, where n is every. If every is 0, it drops all.
 type rule struct {
 	every, count int
 	delay        time.Duration

@@ -8,10 +8,10 @@ import "github.com/edgebft/edgebft/protocols"
 // stalled can begin one round later.
 const viewRound = 3
 
-// ballot is an agent's part in the signing of one roster.
+// ballot is an agent's state for the vote on one roster.
 type ballot struct {
 	term    uint64
-	views   []received         // by rank
+	views   []acceptedView     // by rank
 	votes   []*Vote            // by rank
 	digests []protocols.Digest // of the votes' rosters
 
@@ -23,7 +23,7 @@ type ballot struct {
 func (s *Source) openBallot(term uint64) {
 	n := len(s.gossip.tier.agents)
 	s.gossip.env.CancelTimer(s.ballot.timer)
-	s.ballot = ballot{term: term, views: make([]received, n), votes: make([]*Vote, n), digests: make([]protocols.Digest, n)}
+	s.ballot = ballot{term: term, views: make([]acceptedView, n), votes: make([]*Vote, n), digests: make([]protocols.Digest, n)}
 }
 
 // proposer returns the first rank in this term's rotation whose view has arrived, or -1.
@@ -72,11 +72,11 @@ func (s *Source) sendView() {
 	}
 	d := v.digest(g.env.Auth())
 	v.Signature.Value = g.env.Auth().Sign(tagView, d)
-	s.ballot.views[s.rank()] = received{view: v, digest: d}
+	s.ballot.views[s.rank()] = acceptedView{view: v, digest: d}
 	g.env.Multicast(t.agents, v)
 }
 
-// proposeToOldAgents obtains the votes of agents of release 306e23b5, which take their views from a rotating proposer.
+// proposeToOldAgents obtains the votes of agents of release 0.3, which take their views from a rotating proposer.
 func (s *Source) proposeToOldAgents() {
 	if g, b := &s.gossip, &s.ballot; b.proposer() == s.rank() {
 		g.env.Multicast(g.tier.agents, &Proposal{Views: b.agreed()})

@@ -29,7 +29,7 @@ func (w *world) equivocate(env protocols.Env, to protocols.NodeID, m protocols.W
 	return m
 }
 
-func TestEquivocatingAgentCostsNoTerm(t *testing.T) {
+func TestEveryTermHasRosterDespiteEquivocatingAgent(t *testing.T) {
 	w := newWorld(t, setup{})
 	w.hook = w.equivocate
 	w.runTo(10, 1)
@@ -44,7 +44,7 @@ func TestEquivocatingAgentCostsNoTerm(t *testing.T) {
 	}
 }
 
-// An agent of release 306e23b5 votes for the roster that follows from the proposal.
+// An agent of release 0.3 votes for the roster that follows from the proposal.
 func TestProposalMatchesTheVotes(t *testing.T) {
 	w := newWorld(t, setup{})
 	w.runTo(2, 0)
@@ -53,7 +53,7 @@ func TestProposalMatchesTheVotes(t *testing.T) {
 	require.Equal(t, &w.source[0].gossip.rosters.at(2).Roster, w.tier().merge(w.auth(0), p[0].Views, nil))
 }
 
-func TestCrashedAgentCostsNoTerm(t *testing.T) {
+func TestEveryTermHasRosterDespiteCrashedAgent(t *testing.T) {
 	w := newWorld(t, setup{})
 	w.runTo(2, 1)
 	w.inject(netsim.Fault{Kind: netsim.FaultCrash}, agentID(3))
@@ -66,7 +66,7 @@ func TestCrashedAgentCostsNoTerm(t *testing.T) {
 func TestRestartedAgentDoesNotVoteAgain(t *testing.T) {
 	w := newWorld(t, setup{})
 	w.runTo(2, 1)
-	w.restart(agentID(0)) // its clock may have been further on in this term
+	w.restart(agentID(0)) // before a restart, its clock could have been later in this term
 	w.runTo(5, 1)
 	require.NotContains(t, w.votes, [3]uint64{uint64(agentID(0)), 0, 3})
 	require.Contains(t, w.votes, [3]uint64{uint64(agentID(0)), 0, 4})

@@ -14,8 +14,8 @@ import (
 // step has the signature of a correct agent, which has sent it to all others. With timely links, all correct agents
 // therefore end with the same views, whenever and to whomever the faulty agents send theirs.
 
-// received is what an agent has accepted from one author.
-type received struct {
+// acceptedView is the view that an agent has accepted from one author.
+type acceptedView struct {
 	view        *View
 	digest      protocols.Digest
 	equivocated bool // the author has signed a second view, so neither counts
@@ -70,13 +70,13 @@ func (s *Source) accept(w *Witnessed) bool {
 		}
 		signers = append(signers, x.Rank)
 	}
-	*r = received{view: v, digest: d, equivocated: r.view != nil}
+	*r = acceptedView{view: v, digest: d, equivocated: r.view != nil}
 	b.unsent = append(b.unsent, *w)
 	return true
 }
 
 // endStep passes on the views that were accepted in this step, or votes after the last step. The first step takes a
-// round. The others matter only beside faulty agents, and share a second round.
+// round. The remaining steps matter only if some agents are faulty, and share a second round.
 func (s *Source) endStep() {
 	g, b, a := &s.gossip, &s.ballot, s.gossip.env.Auth()
 	if b.steps++; b.steps == 1 {

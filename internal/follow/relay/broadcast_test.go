@@ -14,7 +14,7 @@ import (
 // Agents 3 and 4 of five collude, and show the view of agent 3 only to agent 0.
 func TestViewCountsAtAllCorrectAgentsOrNone(t *testing.T) {
 	for _, tc := range []struct {
-		steps     int // that have ended
+		steps     int // broadcast steps that have ended when the view arrives
 		witnesses []uint32
 		counts    bool
 	}{

@@ -38,7 +38,7 @@ type Config struct {
 	Cluster uint64
 	// Way is "pag", "push" (plain gossip among all relays) or "unicast" (relays pull from the agents).
 	Way string
-	// Offers makes the way "push" send only what the receiver lacks.
+	// Offers makes push gossip send only the updates that the receiver lacks.
 	Offers bool
 	// Gossip is a template, of which Relations, Scheme, Buffermap, Window, Expiry, Memory, Start, Sizes and Metered are
 	// used, and Plans if it is set.
@@ -48,8 +48,8 @@ type Config struct {
 	// Relays returns the relays of a record in ascending order of id, and the length of a round. It must depend on the
 	// record alone.
 	Relays func(r *epoch.Record) (ascending []Enrolled, round time.Duration)
-	// MaxRound, if set, returns the length up to which that round is doubled if the relays' links need it. It must
-	// depend on the record alone. A result of 0 fixes the round.
+	// MaxRound, if set, returns the limit up to which the round length is doubled if the relays' links need it. It must
+	// depend on the record alone. A result of 0 keeps the length fixed.
 	MaxRound func(r *epoch.Record) time.Duration
 	// Agent returns the id of the source agent that runs beside a replica and signs with the replica's key.
 	Agent func(replica protocols.NodeID) protocols.NodeID

@@ -32,27 +32,28 @@ type Conviction struct {
 	RecordEpoch uint64
 	// Barred is false for a suspension.
 	Barred bool
-	// Encoded is the form for SourceHooks.Saved.
+	// Encoded is the serialized conviction, to be stored and passed back in SourceHooks.Saved.
 	Encoded []byte
 }
 
-// sentence is the consequence of a proof.
-type sentence struct {
+// penalty is the suspension or bar that a proof of misbehaviour imposes on a relay.
+type penalty struct {
 	proof  *Proof
 	barred bool
 	until  protocols.Time // the end of a suspension, by the wall clock
-	round  time.Duration  // in which the offence took place
+	round  time.Duration  // the round length at the time of the offence
 }
 
 func (p *Proof) record() uint64 { return p.Rosters[0].Roster.Record % (1 << recordBits) }
 
 func (p *Proof) scale() uint8 { return uint8(min(p.Rosters[0].Roster.Record>>recordBits, maxScale)) }
 
-// sentence returns what a proof leads to if it is valid. Only a proof that cannot exist against a correct relay bars.
-func (t *tier) sentence(p *Proof) *sentence {
+// penaltyFor returns the penalty that a proof imposes if it is valid. A relay is barred only by a kind of proof that
+// cannot exist against a correct relay; other proofs suspend it.
+func (t *tier) penaltyFor(p *Proof) *penalty {
 	v := &p.Verdict
 	ambiguous := slices.ContainsFunc(p.Rosters, func(c Certified) bool { return len(c.Votes) < t.uniqueQuorum() })
-	return &sentence{
+	return &penalty{
 		proof:  p,
 		barred: v.Kind.Cheating() && v.Kind != pag.BadBox && !ambiguous,
 		until:  t.startOf(v.Round/TermRounds + suspensionTerms),
@@ -75,7 +76,7 @@ func (t *tier) verify(a protocols.Auth, p *Proof) error {
 		if !t.certifies(a, &p.Rosters[i]) {
 			return fmt.Errorf("the roster of term %d is not certified", r.Term)
 		}
-		// A member that starts afresh owes nothing from before, which pag.Prove does not check.
+		// A member that rejoins has no forwarding duties from earlier terms. pag.Prove does not check this.
 		rejoined := i > 1 && bit(r.Joined, t.index(v.Accused))
 		if rejoined || i > 0 && !r.continues(a, &p.Rosters[i-1].Roster) {
 			return fmt.Errorf("the roster of term %d does not continue the previous one", r.Term)
@@ -112,13 +113,13 @@ func (s *Source) onVerdict(from protocols.NodeID, v *pag.Verdict) {
 		s.onProof(from, p)
 		return
 	}
-	// The roster of term+1 may be signed already; that of term+2 is not.
-	if till := &s.applicants[i].unresponsiveTill; s.config.Evict && *till < term+3 && s.check(from, g.tier, p) {
+	// The roster of term+1 may already be signed, so the exclusion must also cover term+2.
+	if till := &s.applicants[i].unresponsiveUntil; s.config.Evict && *till < term+3 && s.check(from, g.tier, p) {
 		*till = term + 3
 	}
 }
 
-// check verifies a proof within its sender's budget of failures.
+// check verifies a proof, unless its sender has already sent maxFailures invalid proofs in this term.
 func (s *Source) check(from protocols.NodeID, t *tier, p *Proof) bool {
 	if s.failures[from] >= maxFailures {
 		return false
@@ -148,16 +149,16 @@ func (s *Source) tierOf(p *Proof) *tier {
 	return newTier(s.config, s.follow.Founding, s.links[:p.record()]).scaled(p.scale())
 }
 
-// inForce reports whether a sentence, which may be nil, excludes its relay now. A suspension lapses when the agents
+// inForce reports whether a penalty, which may be nil, excludes its relay now. A suspension lapses when the agents
 // lengthen the round, because a round that is too short makes correct relays appear to refuse.
-func (s *Source) inForce(x *sentence) bool {
+func (s *Source) inForce(x *penalty) bool {
 	t := s.gossip.tier
 	return x != nil && (x.barred || s.gossip.env.Clock() < x.until && (t.scale == 0 || t.round <= x.round))
 }
 
-// supersedes reports whether a sentence changes the standing of its relay.
-func (s *Source) supersedes(x *sentence) bool {
-	old := s.sentences[x.proof.Verdict.Accused]
+// supersedes reports whether a penalty changes the standing of its relay.
+func (s *Source) supersedes(x *penalty) bool {
+	old := s.penalties[x.proof.Verdict.Accused]
 	return s.inForce(x) && (!s.inForce(old) || x.barred && !old.barred)
 }
 
@@ -166,7 +167,7 @@ func (s *Source) onProof(from protocols.NodeID, p *Proof) {
 	if t == nil {
 		return
 	}
-	x := t.sentence(p)
+	x := t.penaltyFor(p)
 	if !s.supersedes(x) {
 		return
 	}
@@ -187,9 +188,9 @@ func (s *Source) onProof(from protocols.NodeID, p *Proof) {
 	}
 }
 
-func (s *Source) convict(t *tier, x *sentence) {
+func (s *Source) convict(t *tier, x *penalty) {
 	p := x.proof
-	s.sentences[p.Verdict.Accused] = x
+	s.penalties[p.Verdict.Accused] = x
 	if s.hooks.OnConviction != nil {
 		s.hooks.OnConviction(Conviction{
 			Verdict: &p.Verdict, Epochs: t.epochs(p), RecordEpoch: p.record(), Barred: x.barred,
@@ -203,7 +204,7 @@ func (s *Source) excluded() (suspended, barred []byte) {
 	relays := s.gossip.tier.relays
 	list := func(barred bool) []byte {
 		return bitmap(len(relays), func(i int) bool {
-			x := s.sentences[relays[i]]
+			x := s.penalties[relays[i]]
 			return s.config.Evict && s.inForce(x) && x.barred == barred
 		})
 	}
@@ -219,17 +220,17 @@ func (s *Source) shareConviction(rank int, v *View) {
 		return !bit(v.Barred, i) && (bit(barred, i) || bit(suspended, i) && !bit(v.Suspended, i))
 	}))
 	if len(missing) > 0 {
-		g.env.Send(g.tier.agents[rank], s.sentences[missing[g.env.Rand().IntN(len(missing))]].proof)
+		g.env.Send(g.tier.agents[rank], s.penalties[missing[g.env.Rand().IntN(len(missing))]].proof)
 	}
 }
 
-// reviewSentences drops the sentences that a new record lifts, and restores the saved ones whose record is now known.
-func (s *Source) reviewSentences() {
-	old := s.sentences
-	s.sentences = map[protocols.NodeID]*sentence{}
+// reviewPenalties drops the penalties that a new record lifts, and restores the saved ones whose record is now known.
+func (s *Source) reviewPenalties() {
+	old := s.penalties
+	s.penalties = map[protocols.NodeID]*penalty{}
 	for _, r := range s.gossip.tier.enrolled {
 		if x := old[r.ID]; x != nil && x.proof.record() >= r.Since {
-			s.sentences[r.ID] = x
+			s.penalties[r.ID] = x
 		}
 	}
 	saved := s.hooks.Saved
@@ -249,9 +250,9 @@ func (s *Source) restore(b []byte) error {
 	}
 	if p.record() > s.gossip.tier.record.Epoch {
 		s.hooks.Saved = append(s.hooks.Saved, b)
-	} else if t := s.tierOf(p); t != nil && s.supersedes(t.sentence(p)) {
+	} else if t := s.tierOf(p); t != nil && s.supersedes(t.penaltyFor(p)) {
 		if err = t.verify(s.gossip.env.Auth(), p); err == nil {
-			s.convict(t, t.sentence(p))
+			s.convict(t, t.penaltyFor(p))
 		}
 	}
 	return err

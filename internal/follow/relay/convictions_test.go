@@ -94,8 +94,9 @@ func TestConvictionLastsUntilReadmission(t *testing.T) {
 	w.requireStandings(Member, nil)
 }
 
-// stranger frames a correct relay with one of its requests of term 2 and a roster that lacks the receiver.
-func (w *world) stranger(record uint64, ranks ...uint32) *Proof {
+// forgeStrangerProof builds a false proof that a correct relay contacted a non-member. It combines one of the relay's
+// requests of term 2 with a roster that omits the receiver.
+func (w *world) forgeStrangerProof(record uint64, ranks ...uint32) *Proof {
 	m := sentOf(w, func(m *pag.KeyRequest) bool { return m.Exchange.From == relayID(0) })[0]
 	r := Roster{Record: record, Term: 2}
 	r.Members = bitmap(w.relays, func(i int) bool { return relayID(i) != m.Exchange.To })
@@ -128,7 +129,7 @@ func TestSecondRosterBarsNoRelay(t *testing.T) {
 				w.newRecord(0)
 			}
 			w.runTo(2, 4)
-			p := w.stranger(tc.record, tc.ranks...)
+			p := w.forgeStrangerProof(tc.record, tc.ranks...)
 			w.send(3, p, p, &Proof{Verdict: p.Verdict})
 			w.runTo(5, 1)
 			w.requireStandings(Member, map[int]string{0: tc.want})
@@ -136,21 +137,21 @@ func TestSecondRosterBarsNoRelay(t *testing.T) {
 	}
 }
 
-// Two majorities of three agents can share only the Byzantine one.
+// Two majorities of three agents may overlap in only the Byzantine agent.
 func TestCrossFaultBarsOnlyWithAllVotes(t *testing.T) {
 	w := newWorld(t, setup{})
 	w.runTo(2, 1)
 	record := *w.founding
 	record.Model, record.Members = uint8(protocols.CrossFault), record.Members[:3]
 	tier := newTier(w.config, &record, nil)
-	majority := w.stranger(0, 1, 2)
+	majority := w.forgeStrangerProof(0, 1, 2)
 	require.NoError(t, tier.verify(w.auth(0), majority))
-	require.False(t, tier.sentence(majority).barred)
-	require.True(t, tier.sentence(w.stranger(0, 0, 1, 2)).barred)
+	require.False(t, tier.penaltyFor(majority).barred)
+	require.True(t, tier.penaltyFor(w.forgeStrangerProof(0, 0, 1, 2)).barred)
 }
 
 // After a roster that does not continue the previous one, members do not forward what they received before.
-func TestFreshStartIsNoOffence(t *testing.T) {
+func TestFreshStartIsNotAnOffence(t *testing.T) {
 	w := newWorld(t, setup{})
 	w.runTo(2, 1)
 	second := *w.source[0].gossip.rosters.at(2)

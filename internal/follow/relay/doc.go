@@ -21,7 +21,7 @@
 // A roster names its predecessor by digest if f+1 views hold one, and the members' duties then carry over. Otherwise
 // all members start afresh. Each agent verifies verdicts itself, and sends a CONVICTION to agents whose views lack it.
 //
-// # Faulty agents cost no term
+// # Faulty agents cannot prevent a roster
 //
 // Views and echoes form a Dolev-Strong broadcast, which needs timely links but no two-thirds majority. Assume that at
 // most f agents are faulty, down or late. All others then hold the same views and vote for the same roster. They are a
@@ -32,7 +32,7 @@
 // This holds under XPaxos too, where the assumption is XFT's own. A Byzantine agent there can still withhold its vote,
 // which reduces bars to suspensions. In anarchy it can also keep correct relays out or have them suspended.
 //
-// Agents of release 306e23b5 send no echoes and vote on a ROSTER-PROPOSAL, which the first agent in rotation therefore
+// Agents of release 0.3 send no echoes and vote on a ROSTER-PROPOSAL, which the first agent in rotation therefore
 // sends. Without faults both kinds of agent sign the same roster.
 //
 // # Round length
@@ -82,15 +82,15 @@
 // A conviction belongs to an enrolment. It outlasts restarts, new records and changes of readiness, and a verdict
 // counts even if the accused has left since. Members pass every verdict that they accept on to the agents.
 //
-// A relay cannot rejoin in each term to shed its duties: a member of the previous roster is never listed as joined. It
-// can leave, and then its last two rounds go unchecked; or fall silent, and be removed as unresponsive within two
-// terms. Both look like a crash, so neither convicts. Instead each departure doubles the wait before the next
-// admission, from 1 to 16 terms, and only eight consecutive terms of membership undo one doubling (countDepartures).
-// The agents keep these counts in memory, per tier.
+// A relay cannot rejoin in each term to avoid its forwarding duties: a member of the previous roster is never listed as
+// joined. It can leave, and then its last two rounds go unchecked; or fall silent, and be removed as unresponsive
+// within two terms. Both look like a crash, so neither convicts. Instead each departure doubles the wait before the
+// next admission, from 1 to 16 terms, and only eight consecutive terms of membership undo one doubling
+// (countDepartures). The agents keep these counts in memory, per tier.
 //
-// A relay that always stands aside gains what a leaf has: it pulls every block from a member, one hop later, and
-// forwards nothing. It is never convicted, because it cannot be told from a relay with a slow link, and a barred relay
-// may pull too. Neither can harm gossip, since no member depends on it, and both appear in the [Report] as non-members.
-// Accountability thus ensures that the members do their share; it does not force a relay to become one. That is left
-// to the administrators, who can revoke it.
+// A relay that never joins a roster gets the same service as a leaf: it pulls every block from a member, one hop later,
+// and forwards nothing. It is never convicted, because it cannot be told from a relay with a slow link, and a barred
+// relay may pull too. Neither can harm gossip, since no member depends on it, and both appear in the [Report] as
+// non-members. Accountability thus ensures that the members do their share; it does not force a relay to become one.
+// That is left to the administrators, who can revoke it.
 package relay

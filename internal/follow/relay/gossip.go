@@ -24,8 +24,8 @@ type gossipNode interface {
 	Encoded() pag.Traffic
 }
 
-// gossip runs a gossip node during the terms of which its owner holds the roster. A run is the life of one node, over
-// rosters that continue each other. A stopped run is never resumed.
+// gossip runs a gossip node during the terms for which the relay or source has a roster. A run is the lifetime of one
+// such node, and spans rosters that continue each other. A stopped run is never resumed.
 type gossip struct {
 	env     protocols.Env // at Path
 	tier    *tier
@@ -33,24 +33,24 @@ type gossip struct {
 	produce func(protocols.NodeID, uint64) [][]byte
 	deliver func(protocols.NodeID, protocols.Time, uint64, *pag.Update)
 
-	pag        pag.Node      // reused in place, because adversaries keep its address
-	node       gossipNode    // nil between runs
-	first      uint64        // the first term of the run
-	last       *Roster       // the last roster of the run; nil for plain gossip
-	unused     uint64        // the first term in which this node cannot have signed anything
-	clockBase  time.Duration // wall clock minus monotonic time at the last step
-	convicted  bool          // the node has accepted the verdict that it was given
-	step, tick protocols.TimerID
-	stepDue    protocols.Time
-	stalled    protocols.Time // when a step was last found overdue
-	traffic    pag.Traffic    // of earlier runs
+	pag             pag.Node      // reused in place, because adversaries keep its address
+	node            gossipNode    // nil between runs
+	first           uint64        // the first term of the run
+	last            *Roster       // the last roster of the run; nil for plain gossip
+	firstUnusedTerm uint64        // the first term in which this node cannot have signed anything
+	clockBase       time.Duration // wall clock minus monotonic time at the last step
+	convicted       bool          // the node has accepted the verdict that it was given
+	step, tick      protocols.TimerID
+	stepDue         protocols.Time
+	stalled         protocols.Time // when a step was last found overdue
+	traffic         pag.Traffic    // of earlier runs
 }
 
 // reset ends all activity under the previous tier and begins under a new one.
 func (g *gossip) reset(t *tier) {
 	g.stop()
 	g.env.CancelTimer(g.tick)
-	g.tier, g.rosters, g.unused = t, history{}, 0
+	g.tier, g.rosters, g.firstUnusedTerm = t, history{}, 0
 	self := g.env.Self()
 	switch {
 	case len(t.relays) == 0 || t.index(self) < 0 && t.agents.Index(self) < 0:
@@ -74,7 +74,7 @@ func (g *gossip) running() bool { return g.node != nil && g.first <= g.term() }
 func (g *gossip) prepare() {
 	t, term := g.tier, g.term()+1
 	next := g.rosters.at(term)
-	if next == nil || term < g.unused || !t.active(&next.Roster) {
+	if next == nil || term < g.firstUnusedTerm || !t.active(&next.Roster) {
 		return
 	}
 	r, i := &next.Roster, t.index(g.env.Self())
@@ -85,13 +85,13 @@ func (g *gossip) prepare() {
 	case g.node != nil && r.continues(g.env.Auth(), g.last):
 		g.pag.Announce(t.epoch(r))
 	case !source && !bit(r.Joined, i):
-		return // a new node would lack the updates that this member owes, which is a provable offence
+		return // a new node would lack the updates that this member must forward, which is a provable offence
 	case g.node != nil && t.startOf(term).Sub(g.env.Clock()) > t.round/2:
 		return // the current run lasts until the final tick of its term
 	default:
 		g.start(t.epoch(r))
 	}
-	g.last, g.unused = r, term+1
+	g.last, g.firstUnusedTerm = r, term+1
 }
 
 func (g *gossip) start(e *pag.Epoch) {

@@ -52,7 +52,7 @@ type Roster struct {
 	Injectors []byte `msg:",zerocopy,limit=2048"`
 }
 
-// Signature is the signature of the agent with a rank in the record.
+// Signature is the signature of one agent, which is identified by its rank in the epoch record.
 type Signature struct {
 	Rank  uint32
 	Value []byte `msg:",zerocopy,limit=64"`
@@ -105,10 +105,11 @@ type Echo struct {
 	Views []Witnessed `msg:",limit=512"`
 }
 
-// RoundLength (ROUND-LENGTH) tells an agent the round that the sender finds necessary, and a relay the current round.
+// RoundLength (ROUND-LENGTH) carries a round length. Sent to an agent, it is the length that the sender needs; sent to
+// a relay, it is the current length.
 type RoundLength struct{ Nanoseconds int64 }
 
-// Proposal (ROSTER-PROPOSAL) lists views in ascending order of rank. Only agents of release 306e23b5 act on it.
+// Proposal (ROSTER-PROPOSAL) lists views in ascending order of rank. Only agents of release 0.3 act on it.
 type Proposal struct{ Views []View }
 
 // Vote (ROSTER-VOTE) is an agent's signature over a roster.

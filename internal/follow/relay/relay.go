@@ -33,16 +33,16 @@ type Relay struct {
 	// delivered holds the updates of the message that is being handled.
 	delivered []*pag.Update
 
-	timing   timing
-	synced   bool               // the clock has been confirmed once under this tier
-	heads    [TermRounds]uint64 // the ledger's head at the latest ticks
-	ticks    uint64
-	behind   bool
-	monitors protocols.Group // those that have not answered late since the latest tick
-	late     int             // the number of the other monitors
-	slowTill protocols.Time  // until then, slow links to its monitors keep the relay out
-	demand   demand
-	claims   roundClaims
+	timing    timing
+	synced    bool               // the clock has been confirmed once under this tier
+	heads     [TermRounds]uint64 // the ledger's head at the latest ticks
+	ticks     uint64
+	behind    bool
+	monitors  protocols.Group // monitors that have not answered late since the latest tick
+	late      int             // number of monitors that have answered late
+	slowUntil protocols.Time  // until then, slow links to its monitors keep the relay out
+	demand    demand
+	claims    roundClaims
 
 	ready    bool // as last sent to the agents
 	standing string
@@ -101,16 +101,16 @@ func (r *Relay) Start(env protocols.Env, boot protocols.Boot) {
 	r.update()
 }
 
-// enter begins to work under the record at the end of links.
+// enter switches to the epoch record at the end of links.
 func (r *Relay) enter(links []epoch.Link) {
 	t := newTier(r.config, r.founding, links)
 	r.timing = make(timing, len(t.agents))
-	r.begin(t.scaled(r.claims.scale(t)))
+	r.startTier(t.scaled(r.claims.scale(t)))
 }
 
-// begin ends all gossip under the previous tier. The relay may have been in the new tier before, so it proceeds as after
-// a restart.
-func (r *Relay) begin(t *tier) {
+// startTier ends all gossip under the previous tier. The relay may have been in the new tier before, so it proceeds as
+// after a restart.
+func (r *Relay) startTier(t *tier) {
 	r.gossip.reset(t)
 	r.synced, r.ready, r.monitors = false, false, nil
 	r.standing = Joining
@@ -156,8 +156,8 @@ func (r *Relay) Receive(e *protocols.Envelope, m protocols.Message, v protocols.
 	}
 }
 
-// serves reports whether a node may send requests to the follower. Its limits apply per id, and any other process owns
-// enough ids to lock out all peers.
+// serves reports whether a node may send requests to the follower. Only leaves and relays may: the follower's limits
+// apply per id, and any other process owns enough ids to lock out all peers.
 func (r *Relay) serves(id protocols.NodeID) bool {
 	return r.config.IsLeaf == nil || r.config.IsLeaf(id) || r.gossip.tier.index(id) >= 0
 }
@@ -221,9 +221,9 @@ func (r *Relay) pingAgents() {
 func (r *Relay) onAgentPong(rank int, m *Pong) {
 	g, t := &r.gossip, r.gossip.tier
 	r.timing.add(rank, g.env.Now(), m)
-	if !r.synced && r.timing.obstacle(g.env.Now(), g.env.Clock(), t.round) == "" {
+	if !r.synced && r.timing.notReadyReason(g.env.Now(), g.env.Clock(), t.round) == "" {
 		// An earlier incarnation may have signed messages in any term whose roster can exist by now.
-		r.synced, g.unused = true, (t.roundAt(g.env.Clock())+TermRounds-viewRound)/TermRounds+1
+		r.synced, g.firstUnusedTerm = true, (t.roundAt(g.env.Clock())+TermRounds-viewRound)/TermRounds+1
 		r.pingAgents()
 	}
 	if c := m.Roster; c != nil && g.rosters.lacks(c.Roster.Term) {
@@ -258,7 +258,7 @@ func (r *Relay) pingMonitors() {
 // late answers from it or to it would count as refusal.
 func (r *Relay) onMonitorPong(from protocols.NodeID, m *Pong) {
 	g := &r.gossip
-	g.noteStall() // a stall says nothing about the links, and PAG handles it as a pause
+	g.noteStall() // a local stall is not evidence of slow links, and PAG handles it as a pause
 	if r.monitors.Index(from) < 0 || m.Sent < g.stalled {
 		return
 	}
@@ -268,22 +268,22 @@ func (r *Relay) onMonitorPong(from protocols.NodeID, m *Pong) {
 	}
 	r.monitors = r.monitors.Without(from)
 	if r.late++; r.late > r.config.Gossip.Monitors/2 {
-		r.slowTill = g.env.Now().Add(TermRounds * g.tier.round)
+		r.slowUntil = g.env.Now().Add(TermRounds * g.tier.round)
 		r.demandLongerRound()
 		g.withdraw("most monitors answer too slowly")
 	}
 }
 
-// obstacle returns the local condition that keeps the relay out of the roster, or "".
-func (r *Relay) obstacle() string {
+// notReadyReason returns the local condition that keeps the relay out of the roster, or "".
+func (r *Relay) notReadyReason() string {
 	g := &r.gossip
 	switch {
 	case r.behind:
 		return CatchingUp
-	case g.env.Now() < r.slowTill:
+	case g.env.Now() < r.slowUntil:
 		return Delay
 	}
-	return r.timing.obstacle(g.env.Now(), g.env.Clock(), g.tier.round)
+	return r.timing.notReadyReason(g.env.Now(), g.env.Clock(), g.tier.round)
 }
 
 // isReady reports whether the relay asks for a place in the next roster. A member whose run has stopped must first be
@@ -294,7 +294,7 @@ func (r *Relay) isReady() bool {
 	listed := c != nil && c.Roster.Term >= g.term() && g.tier.active(&c.Roster) &&
 		bit(c.Roster.Members, g.tier.index(g.env.Self()))
 	nextBallot := (g.tier.roundAt(g.env.Clock())+TermRounds-viewRound-1)/TermRounds + 1
-	return r.synced && nextBallot >= g.unused && r.obstacle() == "" && (!listed || g.node != nil)
+	return r.synced && nextBallot >= g.firstUnusedTerm && r.notReadyReason() == "" && (!listed || g.node != nil)
 }
 
 // update recomputes the standing, and how long the follower waits for gossip before it pulls a block.
@@ -329,7 +329,7 @@ func (r *Relay) currentStanding() string {
 	case len(t.relays) < t.MinMembers():
 		return TooFew
 	}
-	if obstacle := r.obstacle(); obstacle != "" {
+	if obstacle := r.notReadyReason(); obstacle != "" {
 		return obstacle
 	}
 	if c != nil && !t.active(&c.Roster) {

@@ -79,7 +79,7 @@ func TestSourceIsSilentWithoutRelays(t *testing.T) {
 	require.Empty(t, w.sent)
 }
 
-func TestWrongClockStandsAside(t *testing.T) {
+func TestRelayWithWrongClockStaysOutOfRoster(t *testing.T) {
 	const years = 36 * 365 * 24 * time.Hour // the most that the simulator allows
 	w := newWorld(t, setup{relays: 10, clocks: map[protocols.NodeID]time.Duration{
 		relayID(0): 5 * time.Second, relayID(1): -5 * time.Second, relayID(2): -years, relayID(3): years,
@@ -132,7 +132,7 @@ func TestMemberSurvivesFault(t *testing.T) {
 }
 
 // Slow monitors withdraw before they can accuse a member whose answers reach them late.
-func TestSlowLinksBetweenRelaysSuspendNobody(t *testing.T) {
+func TestSlowLinksBetweenRelaysCauseNoSuspension(t *testing.T) {
 	w := newWorld(t, setup{})
 	w.runTo(2, 1)
 	relays := w.tier().relays

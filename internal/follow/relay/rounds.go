@@ -11,19 +11,21 @@ import (
 )
 
 const (
-	// delaysPerRound is the round that a relay asks for, in one-way delays. It leaves a margin above toleranceShare.
+	// delaysPerRound is the round length that a relay asks for, as a multiple of its one-way delay. It leaves a margin
+	// above toleranceDivisor.
 	delaysPerRound = 25
-	// congestedShare is the round trip to a monitor that shows a standing queue, as a divisor of the round.
-	congestedShare = 5
+	// A round trip to a monitor of at least round/congestionDivisor indicates a standing queue.
+	congestionDivisor = 5
 	// congestionTerms is how long a relay remembers that a round was too short for its links. Only another attempt
 	// can show that this has changed.
 	congestionTerms = 64
 	// holdTerms is the number of terms for which a shorter round must suffice before an agent asks for it.
 	holdTerms = 16
-	// outlierShare is the part of the relays that can lengthen the round, as a divisor. Fewer relays stand aside.
-	outlierShare = 4
-	// busyRoundBytes is the size of a round's blocks from which queues are due to the ledger, and not to PAG's fixed
-	// costs. A longer round then carries a larger burst, so it would only add delay.
+	// At least 1/outlierDivisor of the relays must need a longer round before it grows. If fewer need it, they stay out
+	// of the roster.
+	outlierDivisor = 4
+	// busyRoundBytes is the volume of blocks per round above which queues are attributed to the ledger's load rather than
+	// to PAG's fixed overhead. A longer round would then carry a larger burst, and only add delay.
 	busyRoundBytes = roundBytes / 4
 )
 
@@ -41,16 +43,16 @@ func (c roundClaims) scale(t *tier) uint8 {
 	return t.scaleFor(rounds[len(rounds)-t.weakQuorum()])
 }
 
-// demand is a relay's knowledge of the round that its links need.
+// demand holds the measurements from which a relay derives the round length that its links need.
 type demand struct {
 	delay time.Duration // to a majority of the agents, at the previous ping
-	// queued holds the monitors whose answer has shown a queue since the latest tick. congestedTill is one term after
+	// queued holds the monitors whose answer has shown a queue since the latest tick. congestedUntil is one term after
 	// the latest round in which most monitors did so.
-	queued        protocols.Group
-	congestedTill protocols.Time
-	// floor is twice the latest round that was too short, and counts until floorTill.
-	floor     time.Duration
-	floorTill protocols.Time
+	queued         protocols.Group
+	congestedUntil protocols.Time
+	// floor is the minimum length to demand: twice the latest round that was too short. It expires at floorUntil.
+	floor      time.Duration
+	floorUntil protocols.Time
 	// blockBytes holds the size of the applied blocks in each of the latest rounds.
 	blockBytes [TermRounds]int
 }
@@ -72,10 +74,10 @@ func (r *Relay) sendDemand() {
 		delay = min(delay, d.delay)
 	}
 	round := delaysPerRound * min(delay, d.delay)
-	if toleranceShare*min(delay, d.delay) < g.tier.maxRound {
-		round = min(round, g.tier.maxRound) // it suffices without the margin
+	if toleranceDivisor*min(delay, d.delay) < g.tier.maxRound {
+		round = min(round, g.tier.maxRound) // maxRound is long enough, although without the margin
 	}
-	if d.delay = delay; g.env.Now() < d.floorTill {
+	if d.delay = delay; g.env.Now() < d.floorUntil {
 		round = max(round, d.floor)
 	}
 	g.env.Multicast(g.tier.agents, &RoundLength{Nanoseconds: int64(round)})
@@ -84,14 +86,14 @@ func (r *Relay) sendDemand() {
 // noteQueue asks for a longer round if, twice within a term, the links to most monitors were still busy at the tick.
 func (r *Relay) noteQueue(monitor protocols.NodeID, roundTrip time.Duration) {
 	g, d := &r.gossip, &r.demand
-	if roundTrip < g.tier.round/congestedShare || d.queued.Index(monitor) >= 0 {
+	if roundTrip < g.tier.round/congestionDivisor || d.queued.Index(monitor) >= 0 {
 		return
 	}
 	if d.queued = append(d.queued, monitor); len(d.queued) == r.config.Gossip.Monitors/2+1 {
-		if g.env.Now() < d.congestedTill {
+		if g.env.Now() < d.congestedUntil {
 			r.demandLongerRound()
 		}
-		d.congestedTill = g.env.Now().Add(TermRounds * g.tier.round)
+		d.congestedUntil = g.env.Now().Add(TermRounds * g.tier.round)
 	}
 }
 
@@ -101,10 +103,10 @@ func (r *Relay) demandLongerRound() {
 		return
 	}
 	d.floor = min(2*g.tier.round, g.tier.maxRound)
-	d.floorTill = g.env.Now().Add(congestionTerms * TermRounds * d.floor)
+	d.floorUntil = g.env.Now().Add(congestionTerms * TermRounds * d.floor)
 }
 
-// onAgentRound follows the agents to another round length.
+// onAgentRound records an agent's round length, and switches to the longest length that f+1 agents use.
 func (r *Relay) onAgentRound(from protocols.NodeID, m *RoundLength) {
 	t := r.gossip.tier
 	if t.agents.Index(from) < 0 {
@@ -112,7 +114,7 @@ func (r *Relay) onAgentRound(from protocols.NodeID, m *RoundLength) {
 	}
 	r.claims[from] = time.Duration(m.Nanoseconds)
 	if scale := r.claims.scale(t); scale != t.scale {
-		r.begin(t.scaled(scale))
+		r.startTier(t.scaled(scale))
 		r.gossip.reportRound()
 		r.pingAgents()
 		r.update()
@@ -133,7 +135,7 @@ func (s *Source) demandedRound() time.Duration {
 	_, barred := s.excluded()
 	var demands []time.Duration
 	for i := range s.applicants {
-		if a := &s.applicants[i]; g.env.Now() < a.heardTill && a.demand <= t.maxRound && !bit(barred, i) {
+		if a := &s.applicants[i]; g.env.Now() < a.demandUntil && a.demand <= t.maxRound && !bit(barred, i) {
 			demands = append(demands, a.demand)
 		}
 	}
@@ -141,7 +143,7 @@ func (s *Source) demandedRound() time.Duration {
 		return 0
 	}
 	slices.Sort(demands)
-	suited := max(len(demands)-(len(demands)-1)/outlierShare, t.MinMembers())
+	suited := max(len(demands)-(len(demands)-1)/outlierDivisor, t.MinMembers())
 	return t.minRound << t.scaleFor(demands[suited-1])
 }
 
@@ -150,8 +152,8 @@ func (s *Source) demandedRound() time.Duration {
 func (s *Source) claimRound() {
 	g := &s.gossip
 	round := s.claims[g.env.Self()]
-	if demanded := s.demandedRound(); demanded >= round || g.env.Now() >= s.heldTill {
-		round, s.heldTill = demanded, g.env.Now().Add(holdTerms*TermRounds*demanded)
+	if demanded := s.demandedRound(); demanded >= round || g.env.Now() >= s.holdClaimUntil {
+		round, s.holdClaimUntil = demanded, g.env.Now().Add(holdTerms*TermRounds*demanded)
 	}
 	m := &RoundLength{Nanoseconds: int64(round)}
 	g.env.Multicast(g.tier.agents, m)
@@ -166,9 +168,9 @@ func (s *Source) onClaim(from protocols.NodeID, m *RoundLength) {
 	if scale == g.tier.scale {
 		return
 	}
-	s.begin(g.tier.scaled(scale))
-	for i, a := range s.applicants { // the rest is counted in terms of the previous length
-		s.applicants[i] = applicant{heardTill: a.heardTill, demand: a.demand}
+	s.startTier(g.tier.scaled(scale))
+	for i, a := range s.applicants { // reset the other fields, which depend on the old round length
+		s.applicants[i] = applicant{demandUntil: a.demandUntil, demand: a.demand}
 	}
 	g.env.Multicast(g.tier.relays, &RoundLength{Nanoseconds: int64(g.tier.round)})
 	g.reportRound()

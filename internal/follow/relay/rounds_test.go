@@ -37,21 +37,21 @@ func TestRoundFollowsDelay(t *testing.T) {
 		w := newWorld(t, setup{relays: 5, maxRound: longestRound})
 		w.delayRelays(delay, 0)
 		term := int(round / w.round)
-		require.Equal(t, 100, w.leastShare(2*term, 3*term+2), delay)
+		require.Equal(t, 100, w.minMemberPercent(2*term, 3*term+2), delay)
 		w.requireRound(round)
 		w.requireConvictedOnly()
 	}
 }
 
-func TestRoundGrowsAndShrinksBesideErraticAgent(t *testing.T) {
+func TestRoundGrowsAndShrinksDespiteErraticAgent(t *testing.T) {
 	for _, s := range []setup{{}, {protocol: xpaxos.Protocol}} {
 		s.relays, s.maxRound = 5, longestRound
 		w := newWorld(t, s)
 		w.hook = w.sendErratically()
 		w.delayRelays(30*time.Millisecond, 8*time.Second)
-		require.Equal(t, 100, w.leastShare(4, 2*holdTerms))
+		require.Equal(t, 100, w.minMemberPercent(4, 2*holdTerms))
 		w.requireRound(time.Second)
-		require.Equal(t, 100, w.leastShare(2*holdTerms+6, 2*holdTerms+8))
+		require.Equal(t, 100, w.minMemberPercent(2*holdTerms+6, 2*holdTerms+8))
 		w.requireRound(w.round)
 		w.requireConvictedOnly()
 	}
@@ -68,7 +68,7 @@ func TestRoundGrowsOnThinLinks(t *testing.T) {
 		exchanges[m.Attestation.Exchange] = true
 	}
 	require.Equal(t, len(exchanges), len(serves), "a queued SERVE is not repeated")
-	require.Equal(t, 100, w.leastShare(16, 24))
+	require.Equal(t, 100, w.minMemberPercent(16, 24))
 	require.Greater(t, w.reports[0].Round, w.round)
 }
 

@@ -75,7 +75,7 @@ func (w *world) sendErratically() cluster.Hook {
 	}
 }
 
-func TestLateOrSelectiveAgentsCostNoTerm(t *testing.T) {
+func TestEveryTermHasRosterDespiteLateOrSelectiveAgents(t *testing.T) {
 	for name, attack := range map[string]func(*world) cluster.Hook{
 		"hidden roster": (*world).hoardCertificates, "erratic": (*world).sendErratically,
 	} {
@@ -89,7 +89,7 @@ func TestLateOrSelectiveAgentsCostNoTerm(t *testing.T) {
 				s.relays, s.maxRound = 6, longestRound
 				w := newWorld(t, s)
 				w.hook = attack(w)
-				require.Equal(t, 100, w.leastShare(2, 2+max(testenv.Size(7, 14), *seeds)))
+				require.Equal(t, 100, w.minMemberPercent(2, 2+max(testenv.Size(7, 14), *seeds)))
 				w.requireConvictedOnly()
 			})
 		}

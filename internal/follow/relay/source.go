@@ -12,7 +12,7 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// Report is an agent's account of the current term. Suspended and Barred include the convictions that it has verified
+// Report is an agent's summary of the current term. Suspended and Barred include the convictions that it has verified
 // since the roster was signed.
 type Report struct {
 	// Term is the start of the term, counted in terms of the shortest round. Round is the current round.
@@ -36,8 +36,8 @@ type SourceHooks struct {
 	OnRoster func(Report)
 }
 
-// Source is the agent beside a replica. It reads certified blocks, injects them into gossip, serves the relays that
-// pull, signs rosters and verifies verdicts. While the ledger has no relays, it sends nothing.
+// Source is the agent that is colocated with a replica. It reads certified blocks, injects them into gossip, serves the
+// relays that pull, signs rosters and verifies verdicts. While the ledger has no relays, it sends nothing.
 type Source struct {
 	config    *Config
 	follow    follow.Config
@@ -54,11 +54,11 @@ type Source struct {
 	ballot     ballot
 	voted      [maxScale + 1]uint64 // the last term voted for under this record, by scale
 	applicants []applicant          // by index in the record
-	sentences  map[protocols.NodeID]*sentence
+	penalties  map[protocols.NodeID]*penalty
 	failures   map[protocols.NodeID]int // invalid proofs in this term, by sender
 
-	claims   roundClaims
-	heldTill protocols.Time // until then, this agent claims no shorter round
+	claims         roundClaims
+	holdClaimUntil protocols.Time // until then, this agent claims no shorter round
 }
 
 // dormantPoll is the interval at which a dormant source looks for relays in the host's links.
@@ -68,7 +68,7 @@ const dormantPoll = 250 * time.Millisecond
 func NewSource(c *Config, f follow.Config, h SourceHooks) *Source {
 	s := &Source{
 		config: c, follow: f, hooks: h, claims: roundClaims{},
-		sentences: map[protocols.NodeID]*sentence{}, failures: map[protocols.NodeID]int{},
+		penalties: map[protocols.NodeID]*penalty{}, failures: map[protocols.NodeID]int{},
 	}
 	s.follow.OnBlock = func(now protocols.Time, c *smr.Certificate, pieces [][]byte) {
 		s.inject(c, pieces)
@@ -125,21 +125,21 @@ func (s *Source) schedulePoll() {
 	s.pollTimer = s.gossip.env.SetTimer(dormantPoll, timerDormant, 0)
 }
 
-// enter begins to work under the record at the end of links.
+// enter switches to the epoch record at the end of links.
 func (s *Source) enter(links []epoch.Link) {
 	t := newTier(s.config, s.follow.Founding, links)
-	s.begin(t.scaled(s.claims.scale(t)))
+	s.startTier(t.scaled(s.claims.scale(t)))
 	s.links, s.applicants = links, make([]applicant, len(t.relays))
 	clear(s.voted[:])
-	s.reviewSentences()
+	s.reviewPenalties()
 	if len(t.relays) == 0 {
 		s.schedulePoll()
 	}
 	s.report()
 }
 
-// begin ends all gossip and voting under the previous tier.
-func (s *Source) begin(t *tier) {
+// startTier ends all gossip and voting under the previous tier.
+func (s *Source) startTier(t *tier) {
 	s.gossip.reset(t)
 	s.outbox = outbox{}
 	s.openBallot(0)
@@ -153,7 +153,7 @@ func (s *Source) Bounds(dst []protocols.Bound) []protocols.Bound {
 	return append(
 		s.gossip.bounds(s.follower.Bounds(dst)),
 		protocols.Bound{Quantity: "bytes that wait for injection", Value: uint64(s.outbox.size), Max: roundBytes},
-		protocols.Bound{Quantity: "convictions", Value: uint64(len(s.sentences)), Max: uint64(len(s.applicants))},
+		protocols.Bound{Quantity: "convictions", Value: uint64(len(s.penalties)), Max: uint64(len(s.applicants))},
 	)
 }
 

@@ -20,7 +20,8 @@ const (
 	recordBits = 20
 )
 
-// tier is what one epoch record and one round length determine: the agents, the relays, their keys and the schedule.
+// tier is the gossip configuration for one epoch record and one round length: the agents, the relays, their keys and
+// the schedule.
 type tier struct {
 	*Config
 	record   *epoch.Record
@@ -39,7 +40,8 @@ func newTier(c *Config, founding *epoch.Record, links []epoch.Link) *tier {
 	t := &tier{Config: c, record: founding}
 	seed := binary.BigEndian.AppendUint64([]byte("edgebft/relay/seed/v1"), c.Cluster)
 	if len(links) > 0 {
-		// The state is fixed only when the enrolment is ordered, so an applicant cannot pick a slot for its monitors.
+		// The seed includes the state, which is unknown until the enrolment is ordered. A new relay therefore cannot choose
+		// its monitors through its choice of slot.
 		last := &links[len(links)-1]
 		t.record = &last.Record
 		seed = append(binary.BigEndian.AppendUint64(seed, last.Applied), last.State[:]...)
@@ -62,7 +64,7 @@ func newTier(c *Config, founding *epoch.Record, links []epoch.Link) *tier {
 	return t
 }
 
-// id identifies the tier in all that is signed. With the shortest round it is the record's epoch.
+// id identifies the tier in all signed messages. With the shortest round it equals the record's epoch.
 func (t *tier) id() uint64 { return uint64(t.scale)<<recordBits | t.record.Epoch }
 
 func (t *tier) adaptive() bool { return t.maxRound > t.minRound }

@@ -11,19 +11,19 @@ import (
 )
 
 const (
-	// pingRounds is the interval of pings to the agents.
+	// pingRounds is the number of rounds between pings to the agents.
 	pingRounds = 2
-	// keptSamples is the number of samples per agent of which the fastest counts, because it was queued least.
+	// keptSamples is the number of samples kept per agent. The fastest is used, because it has the least queueing delay.
 	keptSamples = 4
-	// toleranceShare is PAG's limit for one-way delay and for clock error, as a divisor of the round.
-	toleranceShare = 20
+	// PAG tolerates a one-way delay and a clock error below round/toleranceDivisor.
+	toleranceDivisor = 20
 )
 
 // sample is one round trip to an agent.
 type sample struct {
 	at    protocols.Time // monotonic time of the reply
 	delay time.Duration  // one way
-	base  time.Duration  // the agent's clock minus this node's monotonic time, so it survives a step of the own clock
+	base  time.Duration  // the agent's clock minus this node's monotonic time; unaffected by local clock steps
 }
 
 // timing holds the latest samples of each agent, by rank.
@@ -53,7 +53,7 @@ func (t timing) fastest(now protocols.Time, round time.Duration) (list []sample)
 	return list
 }
 
-// delay returns the one-way delay within which a majority of the agents are, or 0 if fewer have answered.
+// delay returns the one-way delay needed to reach a majority of the agents, or 0 if no majority has answered.
 func (t timing) delay(now protocols.Time, round time.Duration) time.Duration {
 	if list := t.fastest(now, round); len(list) > len(t)/2 {
 		return list[len(t)/2].delay
@@ -61,15 +61,15 @@ func (t timing) delay(now protocols.Time, round time.Duration) time.Duration {
 	return 0
 }
 
-// obstacle returns the standing that keeps this node out of gossip, or "" if a majority of the agents are near enough
-// and agree with its clock.
-func (t timing) obstacle(now, clock protocols.Time, round time.Duration) string {
+// notReadyReason returns the standing that keeps this node out of gossip, or "" if a majority of the agents are near
+// enough and agree with its clock.
+func (t timing) notReadyReason(now, clock protocols.Time, round time.Duration) string {
 	var answered, near, agreeing int
 	for _, best := range t.fastest(now, round) {
 		answered++
-		if best.delay < round/toleranceShare {
+		if best.delay < round/toleranceDivisor {
 			near++
-			if (best.base - clock.Sub(now)).Abs() < round/toleranceShare {
+			if (best.base - clock.Sub(now)).Abs() < round/toleranceDivisor {
 				agreeing++
 			}
 		}

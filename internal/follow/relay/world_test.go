@@ -25,7 +25,7 @@ import (
 func agentID(replica protocols.NodeID) protocols.NodeID { return protocols.FirstAgent + replica }
 func relayID(i int) protocols.NodeID                    { return protocols.FirstAgent + 1000 + protocols.NodeID(i) }
 
-// setup describes relays beside replicas that certify about one block per round.
+// setup describes a test cluster with relays. Its replicas certify about one block per round.
 type setup struct {
 	relays   int           // default 8
 	round    time.Duration // default 500 ms
@@ -168,16 +168,16 @@ type node interface {
 	enter([]epoch.Link)
 }
 
-// puppet lets a test act on a node's lane.
-type puppet struct {
+// controlledNode lets a test act on a node's lane.
+type controlledNode struct {
 	node
 	w *world
 	g *gossip
 }
 
-func (p puppet) Gossip() *pag.Node { return &p.g.pag }
+func (p controlledNode) Gossip() *pag.Node { return &p.g.pag }
 
-func (p puppet) Timeout(t protocols.Timer) {
+func (p controlledNode) Timeout(t protocols.Timer) {
 	p.node.Timeout(t)
 	if p.g.tier.record.Epoch < uint64(len(p.w.links)) {
 		p.enter(p.w.links)
@@ -201,7 +201,7 @@ func (w *world) add(id protocols.NodeID, build func() (node, *gossip)) {
 	require.NoError(w.t, err)
 	_, err = w.Sim.AddNode(netsim.NodeSpec{ID: id, Host: host, Adversary: adversary, New: func() []protocols.Node {
 		n, g := build()
-		return []protocols.Node{puppet{n, w, g}}
+		return []protocols.Node{controlledNode{n, w, g}}
 	}})
 	require.NoError(w.t, err)
 }
@@ -260,7 +260,8 @@ func (w *world) certify(r Roster, ranks ...uint32) Certified {
 	return c
 }
 
-// requireStandings checks that all relays follow the ledger, and have a standing unless they are listed.
+// requireStandings checks that all relays follow the ledger, and that each has the standing given in others, or else
+// the usual standing.
 func (w *world) requireStandings(usual string, others map[int]string) {
 	w.t.Helper()
 	for i, r := range w.relay {
@@ -286,8 +287,8 @@ func (w *world) terms(id protocols.NodeID) (terms []uint64) {
 	return terms
 }
 
-// leastShare runs through a range of terms, and returns the percentage in which the worst-off relay gossips.
-func (w *world) leastShare(first, end int) int {
+// minMemberPercent runs through a range of terms, and returns the percentage in which the worst-off relay gossips.
+func (w *world) minMemberPercent(first, end int) int {
 	terms := make([]int, w.relays)
 	for term := first; term < end; term++ {
 		w.runTo(term, 5)

@@ -18,7 +18,7 @@ import (
 )
 
 const (
-	// maxDeliveries ends a long run, which every trial would have to repeat.
+	// maxDeliveries limits the length of a run, because every trial has to repeat the run.
 	maxDeliveries = 8000
 	// samplesPerShape is the number of deliveries with the same shape that are examined in one run.
 	samplesPerShape = 2
@@ -37,32 +37,35 @@ type Run func(configure func(*netsim.Config)) error
 type Checker struct {
 	// TrustLinks accepts messages without a seal or a proof, as a crash fault tolerant protocol may send them.
 	TrustLinks bool
-	// Counts has the number of changes that Check found bound, and the number that receivers dropped.
+	// Counts has the number of changes for which Check's trials gave the results bound and dropped.
 	Counts struct{ Bound, Dropped int }
 
 	coverage *Coverage
-	subjects map[string]*subject
+	subjects map[string]*testedField
 }
 
-// subject is one field of one type of statement.
-type subject struct {
-	trials map[fields.Change][]trial // the cheapest ones
+// testedField is one field of one type of statement.
+type testedField struct {
+	trials map[fields.Change][]trial // the cheapest trials for each change
 	last   reflect.Value             // the value in the previous statement
-	// missing records whether the value was absent from the hashed input of a statement, by statement.checked.
+	// missing records whether the value was ever absent from the hashed input of a statement. The key is the result of
+	// statement.checked.
 	missing map[bool]bool
 	exempt  bool // see statement.exempt
 	wide    bool // a 64-bit integer, which is often truncated
 }
 
-// NewChecker returns a checker that adds to a coverage, and skips the fields for which that has reasons.
-func NewChecker(c *Coverage) *Checker { return &Checker{coverage: c, subjects: map[string]*subject{}} }
+// NewChecker returns a checker that records its coverage in c, and skips the fields for which c has an exception.
+func NewChecker(c *Coverage) *Checker {
+	return &Checker{coverage: c, subjects: map[string]*testedField{}}
+}
 
 // shape groups similar deliveries.
 type shape struct {
 	tag                 protocols.Tag
 	path                string
 	view                uint64
-	size, verifications int // logarithms
+	size, verifications int // base-2 logarithms
 }
 
 // Record executes a run and collects its statements.
@@ -104,14 +107,14 @@ func (c *Checker) Record(run Run) error {
 	return nil
 }
 
-func (c *Checker) subject(name string) *subject {
+func (c *Checker) subject(name string) *testedField {
 	if c.subjects[name] == nil {
-		c.subjects[name] = &subject{trials: map[fields.Change][]trial{}, missing: map[bool]bool{}}
+		c.subjects[name] = &testedField{trials: map[fields.Change][]trial{}, missing: map[bool]bool{}}
 	}
 	return c.subjects[name]
 }
 
-// nameOf names a field by the type of a struct around it, as in "xpaxos.Commit.View".
+// nameOf names a field after the type of an enclosing struct, as in "xpaxos.Commit.View".
 func nameOf(outer, f fields.Field) string { return outer.Type().String() + f.Path[len(outer.Path):] }
 
 func (c *Checker) addChanges(s *statement, all []fields.Field, others []*statement, inputs [][]byte) {
@@ -157,7 +160,7 @@ func (c *Checker) addReplay(s *statement, all []fields.Field, samples []*deliver
 }
 
 // add keeps the trials that come earliest in their runs, preferring statements that the receiver checked.
-func (s *subject) add(x trial) {
+func (s *testedField) add(x trial) {
 	list := s.trials[x.change]
 	if slices.ContainsFunc(list, func(o trial) bool { return o.delivery == x.delivery }) {
 		return
@@ -198,7 +201,7 @@ func (c *Checker) Check(ctx context.Context) (findings []string, err error) {
 	return findings, nil
 }
 
-func (c *Checker) check(s *subject) (finding string, err error) {
+func (c *Checker) check(s *testedField) (finding string, err error) {
 	var changes [bound + 1][]string
 	var carrier string
 	for _, change := range slices.Sorted(maps.Keys(s.trials)) {

@@ -80,7 +80,8 @@ func (c *Coverage) expect(t *tap, trustLinks bool) {
 	}
 }
 
-// add marks the fields of a message as seen, and expects all fields of its types of statement.
+// add marks the fields of a message as seen. It also adds all fields of the message's statement types to the expected
+// set.
 func (c *Coverage) add(all []fields.Field, statements []*statement) {
 	c.seen[all[0].Type().String()] = true
 	for i, f := range all {

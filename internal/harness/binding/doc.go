@@ -19,7 +19,7 @@
 // an outer one. A trial has one of three results:
 //
 //   - Bound: the receiver verifies the statement's proof against another digest, signer or path, or it computes another
-//     value for a digest that the statement carries, such as that of a batch.
+//     value for a digest that the statement carries, such as a batch digest.
 //   - Accepted: it verifies and computes the same values as before. This is a finding.
 //   - Dropped: it does not verify the proof, for example because it is in another view. A receiver in that view might
 //     accept the statement, so the field must occur at full width in the hashed input of every recorded proof.
@@ -30,6 +30,6 @@
 //
 // The checker does not test that a handler acts on a failed verification; mutation testing does. It does not decode
 // statements inside byte strings, and cannot change the inputs of digests that receivers compute from their own state,
-// such as history chains. If all changes of a field are dropped, it cannot judge a boolean or a value that is always
+// such as history chains. If all changes of a field are dropped, it cannot check a boolean or a value that is always
 // zero. The digests_test.go of each package therefore also tests the digest functions directly, with [fields.Unbound].
 package binding

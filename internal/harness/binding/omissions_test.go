@@ -53,7 +53,7 @@ func TestCheckerFindsTheLegacyBatchDigestOfRBFT(t *testing.T) {
 	require.Equal(t, []string{batch + ".Client", batch + ".Timestamp"}, got)
 }
 
-// vote borrows a codec.
+// vote reuses an existing message type for its codec.
 type vote = xpaxos.Checkpoint
 
 // voter signs one vote in each of two instances. Its handler verifies the votes of view 7.

@@ -75,7 +75,7 @@ func TestEveryStatementIsSeenAndBound(t *testing.T) {
 		"pag":       {{protocol: "pag", seeds: 10}},
 		"followers": {{protocol: "pbft", strategy: "followers", seeds: 13}},
 		"xpaxos":    {{protocol: "xpaxos", strategy: "traitors", option: "detect=true", seeds: 40}},
-		// Few schedules propose a value again with its polka.
+		// Only a few schedules re-propose a value with its quorum of prevotes, so this needs many seeds.
 		"tendermint": {{protocol: "tendermint", strategy: "views", seeds: 40}},
 	}
 	names, registry := []string{"pag", "followers"}, catalog.Protocols()

@@ -15,9 +15,10 @@ import (
 type statement struct {
 	*delivery
 	position int
-	proofs   []int   // positions; none for a message that is a statement because its seal is incomplete
-	claims   []claim // of the proofs
-	// verified are the receiver's checks of the proofs, and recomputed the digests in the statement that it computed.
+	proofs   []int   // positions of the proofs; empty if the message is a statement only because its seal is incomplete
+	claims   []claim // the claims that the proofs authenticate
+	// verified holds the receiver's checks of the proofs. recomputed holds the digests in the statement that the receiver
+	// computed itself.
 	verified   []verification
 	recomputed []protocols.Digest
 	// opaque are the other digests in the statement.
@@ -85,7 +86,7 @@ func holder(all []fields.Field, proof int) int {
 	return i
 }
 
-// enclosing returns the position of the nearest struct around a field, or that of the message.
+// enclosing returns the position of the nearest struct that contains a field, or else the position of the message.
 func enclosing(all []fields.Field, i int) int {
 	for i = all[i].Parent; i > 0 && all[i].Kind() != reflect.Struct; {
 		i = all[i].Parent
@@ -107,8 +108,8 @@ func onlyNamesSigners(t reflect.Type) bool {
 	return t.NumField() <= 2
 }
 
-// exempt reports whether a field needs no trial for this statement: it is one of its proofs, a list of them, or it is
-// left to a statement inside an unsealed message.
+// exempt reports whether a field needs no trial for this statement. That is the case if the field is or contains one of
+// the statement's proofs, or if the message is unsealed and the field belongs to a nested statement.
 func (s *statement) exempt(all []fields.Field, field int, others []*statement) bool {
 	if slices.ContainsFunc(s.proofs, func(p int) bool { return fields.Within(all[p].Path, all[field].Path) }) {
 		return true

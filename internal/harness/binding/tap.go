@@ -36,7 +36,7 @@ func (v verification) equal(o verification) bool {
 type trace struct {
 	verified []verification
 	failed   bool                         // a proof was invalid
-	hashed   map[protocols.Digest]uintptr // with the call site
+	hashed   map[protocols.Digest]uintptr // the computed digests, each with its call site
 }
 
 // prefix identifies a proof by its first bytes.
@@ -61,7 +61,7 @@ type tap struct {
 // delivery is a message at its receiver.
 type delivery struct {
 	run      Run
-	number   int // in the run
+	number   int // sequence number within the run
 	envelope protocols.Envelope
 	body     []byte
 	verdicts protocols.Verdicts
@@ -113,7 +113,7 @@ func claimOf(p *protocols.Part) claim {
 func (t *tap) verified(c claim, proof []byte, valid bool) bool {
 	if valid = valid || t.acceptAll; valid && len(proof) > 0 && t.current != nil {
 		t.current.verified = append(t.current.verified, verification{c, bytes.Clone(proof)})
-		if len(proof) >= len(prefix{}) && t.proofs[prefix(proof)] == (claim{}) { // an aggregate, or by a Byzantine node
+		if len(proof) >= len(prefix{}) && t.proofs[prefix(proof)] == (claim{}) { // an aggregate or a Byzantine proof
 			t.record(c, proof[:len(prefix{})])
 		}
 	} else if t.current != nil {

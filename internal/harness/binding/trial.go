@@ -12,7 +12,7 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Replays, in addition to the changes of package fields.
+// These changes replay a proof in another context. They complement the changes of package fields.
 const (
 	otherValue fields.Change = "value of another statement"
 	otherPath  fields.Change = "path of another instance or epoch"
@@ -33,7 +33,8 @@ type trial struct {
 	field  int
 	change fields.Change
 	value  reflect.Value // for otherValue
-	// target is the delivery that the falsified message replaces: that of the statement, except for otherPath.
+	// target is the delivery that the falsified message replaces. It is the statement's own delivery, except for
+	// otherPath.
 	target *delivery
 }
 
@@ -49,7 +50,8 @@ func (x trial) falsified() protocols.WireMessage {
 	return m
 }
 
-// perform asks the message table first, and repeats the run only if admission does not notice the change.
+// perform runs the trial. It first checks the falsified message against the seal and parts in the message table, and
+// repeats the simulation only if those do not detect the change.
 func (x trial) perform() (result, error) {
 	d := *x.delivery
 	d.envelope.Path = x.target.envelope.Path
@@ -84,7 +86,7 @@ func (x trial) perform() (result, error) {
 	return x.compare(d.trace), nil
 }
 
-// compare classifies the trace of a falsified statement by the trace of the original.
+// compare returns the result of a trial by comparing the trace of the falsified statement with the original trace.
 func (s *statement) compare(after *trace) result {
 	r := accepted
 	for _, before := range s.verified {

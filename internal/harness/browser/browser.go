@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package browser opens pages that the project writes in a headless Chromium, for tests. It is not a general driver: a
-// test adds a script of its own to the page and reads what it returns. Look is for a self-contained page, Site for one
-// that loads resources from its server, and Tab for a story with several steps or users.
+// Package browser lets tests open the project's web pages in a headless Chromium. It is not a general driver: a test
+// injects a script into the page and reads its result. Use Look for a self-contained page, Site for a page that loads
+// resources from its server, and Tab for a test with several steps or users.
 package browser
 
 import (
@@ -21,15 +21,14 @@ import (
 	"github.com/edgebft/edgebft/internal/harness/testenv"
 )
 
-// Look opens a page without a network, runs script in it once it has been drawn, and returns
-// the text that it returns. A page or script that throws fails the test. The test is skipped
-// where there is no Chromium.
+// Look opens a page without network access, runs script after the page has rendered, and returns the script's result as
+// text. An exception in the page or the script fails the test. The test is skipped if Chromium is not installed.
 func Look(t *testing.T, page []byte, script string) string {
 	t.Helper()
 	chromium := chromium(t)
 	dir := t.TempDir()
-	// Errors are noted from the first line of the page on. Pages draw by timers here: a busy machine may show no frame before the virtual time
-	// is over, and timers go by that time.
+	// Record errors from the start of the page. Replace animation frames with timers, which follow virtual time: a busy
+	// machine may render no frame before the virtual time runs out.
 	const watch = `<script>window.thrown=[];window.onerror=function(m){window.thrown.push(m)};
 		window.requestAnimationFrame=function(f){return setTimeout(function(){f(performance.now())},16)};</script>`
 	run := `<script>setTimeout(function(){var out="";try{out=String((function(){` + script + `})())}catch(e){window.thrown.push(String(e))}
@@ -41,20 +40,20 @@ func Look(t *testing.T, page []byte, script string) string {
 	require.NoError(t, os.WriteFile(file, page, 0o644))
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	var out, problems bytes.Buffer
+	var out, stderr bytes.Buffer
 	cmd := exec.CommandContext(ctx, chromium, "--headless", "--no-sandbox", "--disable-gpu", "--host-resolver-rules=MAP * ~NOTFOUND",
 		"--user-data-dir="+filepath.Join(dir, "profile"), "--window-size=1300,850", "--virtual-time-budget=3000", "--dump-dom", "file://"+file)
-	cmd.Stdout, cmd.Stderr = &out, &problems
-	require.NoError(t, cmd.Run(), problems.String())
+	cmd.Stdout, cmd.Stderr = &out, &stderr
+	require.NoError(t, cmd.Run(), stderr.String())
 	dom := out.String()
-	thrown, ran := text(dom, "thrown")
+	thrown, ran := elementText(dom, "thrown")
 	require.True(t, ran, "the script did not run")
 	require.Empty(t, thrown, "the page threw")
-	result, _ := text(dom, "result")
+	result, _ := elementText(dom, "result")
 	return result
 }
 
-// chromium returns the program, or skips the test.
+// chromium returns the path of the Chromium executable, or skips the test.
 func chromium(t *testing.T) string {
 	t.Helper()
 	testenv.Needs(t, "Chromium")
@@ -65,12 +64,12 @@ func chromium(t *testing.T) string {
 			return path
 		}
 	}
-	t.Skip("no Chromium here: apt-get install chromium")
+	t.Skip("Chromium is not installed: apt-get install chromium")
 	return ""
 }
 
-// text returns the text of an element that Look added.
-func text(dom, id string) (string, bool) {
+// elementText returns the text of an element that Look added.
+func elementText(dom, id string) (string, bool) {
 	_, rest, found := strings.Cut(dom, `<pre id="`+id+`">`)
 	inner, _, _ := strings.Cut(rest, "</pre>")
 	return html.UnescapeString(inner), found

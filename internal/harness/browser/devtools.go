@@ -17,7 +17,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// timeout bounds one script or command. It is longer than the limit of until, which has the better error message.
+// timeout bounds one script or command. It is longer than the timeout of the JavaScript helper until(), which gives a
+// better error message.
 const timeout = 3 * time.Minute
 
 // command returns a headless Chromium that can reach only 127.0.0.1.

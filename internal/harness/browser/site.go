@@ -20,7 +20,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Site serves pages to a browser that reaches nothing else, and keeps its profile from one page to the next.
+// Site serves pages to a browser that can reach no other host. The browser keeps its profile between pages.
 type Site struct {
 	t       *testing.T
 	program string
@@ -30,7 +30,7 @@ type Site struct {
 	refused []string
 
 	mu      sync.Mutex
-	failed  []string // requests
+	failed  []string // status and path of each failed request
 	script  string
 	reports chan report
 }
@@ -40,17 +40,19 @@ type report struct {
 	Faults []string
 }
 
-// reporting turns the body of an async function into an expression that resolves to a report.
-func reporting(script string) string {
+// withReport turns the body of an async function into an expression that resolves to a report.
+func withReport(script string) string {
 	return `(async () => {` + script + `})().catch(e => { faults.push(String(e)); })
 		.then(x => ({result: String(x ?? ''), faults}))`
 }
 
-// own begins the addresses of what tests add to a site. It comes from the site itself, so that the policy of a page lets it in.
-const own = "/browser-test/"
+// testPrefix is the URL prefix of the resources that tests inject. The site itself serves them, so that the page's
+// Content Security Policy allows them.
+const testPrefix = "/browser-test/"
 
-// watch notes from the first line of a page on what goes wrong in it, and offers until, which waits for a condition.
-const watch = `window.faults = [];
+// watchScript runs first in a page. It records errors in window.faults, and defines until(), which waits for a
+// condition.
+const watchScript = `window.faults = [];
 addEventListener('error', e => faults.push(e.message || 'not loaded: ' + (e.target.src || e.target.href)), true);
 addEventListener('unhandledrejection', e => faults.push(String(e.reason)));
 document.addEventListener('securitypolicyviolation', e => faults.push('against the policy: ' + e.violatedDirective + ' ' + e.blockedURI));
@@ -64,7 +66,7 @@ window.until = async condition => {
 };
 `
 
-// Open starts a site. A request that fails makes the test fail, except those that it names like "404 /v1/accounts".
+// Open starts a site. A failed request fails the test, unless refused lists it in the form "404 /v1/accounts".
 func Open(t *testing.T, pages http.Handler, refused ...string) *Site {
 	t.Helper()
 	if testing.Short() {
@@ -78,7 +80,7 @@ func Open(t *testing.T, pages http.Handler, refused ...string) *Site {
 
 // ServeHTTP implements http.Handler.
 func (s *Site) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	switch name, ours := strings.CutPrefix(r.URL.Path, own); {
+	switch name, ours := strings.CutPrefix(r.URL.Path, testPrefix); {
 	case ours && name == "report":
 		var x report
 		if err := json.NewDecoder(r.Body).Decode(&x); err != nil {
@@ -95,15 +97,15 @@ func (s *Site) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "text/javascript")
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		fmt.Fprint(w, map[string]string{"watch.js": watch, "run.js": s.script}[name])
+		fmt.Fprint(w, map[string]string{"watch.js": watchScript, "run.js": s.script}[name])
 	default:
 		s.serve(w, r)
 	}
 }
 
-// serve passes a request on, and adds the scripts to pages.
+// serve forwards a request to the page handler, and injects the scripts into HTML responses.
 func (s *Site) serve(w http.ResponseWriter, r *http.Request) {
-	if r.Header.Get("Accept") == "text/event-stream" { // which has no end to wait for
+	if r.Header.Get("Accept") == "text/event-stream" { // an endless stream cannot be buffered
 		s.pages.ServeHTTP(w, r)
 		return
 	}
@@ -119,45 +121,46 @@ func (s *Site) serve(w http.ResponseWriter, r *http.Request) {
 	}
 	body := a.Body.Bytes()
 	if strings.HasPrefix(a.Header().Get("Content-Type"), "text/html") {
-		body = bytes.Replace(body, []byte("<head>"), []byte(`<head><script src="`+own+`watch.js"></script>`), 1)
-		body = bytes.Replace(body, []byte("</body>"), []byte(`<script type="module" src="`+own+`run.js"></script></body>`), 1)
+		body = bytes.Replace(body, []byte("<head>"), []byte(`<head><script src="`+testPrefix+`watch.js"></script>`), 1)
+		body = bytes.Replace(body, []byte("</body>"), []byte(`<script type="module" src="`+testPrefix+`run.js"></script></body>`), 1)
 	}
 	for name, values := range a.Header() {
 		w.Header()[name] = values
 	}
 	if policy := w.Header().Get("Content-Security-Policy"); policy != "" {
-		w.Header().Set("Content-Security-Policy", strings.Replace(policy, "frame-ancestors 'none'", "frame-ancestors 'self'", 1)) // for narrow
+		// Look shows narrow pages in a frame.
+		w.Header().Set("Content-Security-Policy", strings.Replace(policy, "frame-ancestors 'none'", "frame-ancestors 'self'", 1))
 	}
 	w.Header().Set("Content-Length", strconv.Itoa(len(body)))
 	w.WriteHeader(a.Code)
 	_, _ = w.Write(body)
 }
 
-// narrow is the width below which Chromium has no windows. There the page is in a frame.
-const narrow = 500
+// minWindowWidth is the minimum width of a Chromium window, in pixels. A narrower page is shown in a frame.
+const minWindowWidth = 500
 
-// Look opens a page in a window of a width, runs script in it, the body of an async function, and returns what it returns. What the page
-// throws, cannot load, or does against its policy fails the test.
+// Look opens a page at the given width, runs script as the body of an async function, and returns its result. Uncaught
+// errors, resources that fail to load and violations of the Content Security Policy fail the test.
 func (s *Site) Look(path string, width int, script string) string {
 	s.t.Helper()
 	s.mu.Lock()
-	s.script = reporting(script) + `.then(x => fetch('` + own + `report', {method: 'POST', body: JSON.stringify(x)}))`
+	s.script = withReport(script) + `.then(x => fetch('` + testPrefix + `report', {method: 'POST', body: JSON.stringify(x)}))`
 	s.mu.Unlock()
-	if width < narrow {
-		path = own + "frame?" + url.Values{"width": {strconv.Itoa(width)}, "page": {path}}.Encode()
+	if width < minWindowWidth {
+		path = testPrefix + "frame?" + url.Values{"width": {strconv.Itoa(width)}, "page": {path}}.Encode()
 	}
 	ctx, cancel := context.WithTimeout(s.t.Context(), timeout)
 	defer cancel()
-	var problems bytes.Buffer
+	var stderr bytes.Buffer
 	cmd := command(ctx, s.program, s.profile,
-		fmt.Sprintf("--window-size=%d,850", max(width, narrow)), "--remote-debugging-port=0", s.server.URL+path)
-	cmd.Stderr = &problems
+		fmt.Sprintf("--window-size=%d,850", max(width, minWindowWidth)), "--remote-debugging-port=0", s.server.URL+path)
+	cmd.Stderr = &stderr
 	require.NoError(s.t, cmd.Start())
 	var x report
 	select {
 	case x = <-s.reports:
 	case <-ctx.Done():
-		x.Faults = []string{"the script did not finish: " + problems.String()}
+		x.Faults = []string{"the script did not finish: " + stderr.String()}
 	}
 	cancel()
 	_ = cmd.Wait()

@@ -14,7 +14,8 @@ import (
 // screenshotDir is the environment variable that enables Tab.Screenshot.
 const screenshotDir = "EDGEBFT_SCREENSHOTS"
 
-// usable waits for a visible, enabled element. Confirmation dialogs are accepted.
+// usable defines the JavaScript helper usable(), which waits for a visible, enabled element. It also accepts all
+// confirmation dialogs.
 const usable = `window.usable = selector => until(() =>
   [...document.querySelectorAll(selector)].find(e => e.checkVisibility() && !e.disabled));
 window.confirm = () => true;
@@ -36,7 +37,7 @@ func NewTab(t *testing.T, origin string) *Tab {
 	}
 	b := &Tab{t: t, origin: origin, tools: launch(t)}
 	b.call("Page.enable", object{}, nil)
-	b.call("Page.addScriptToEvaluateOnNewDocument", object{"source": watch + usable}, nil)
+	b.call("Page.addScriptToEvaluateOnNewDocument", object{"source": watchScript + usable}, nil)
 	b.resize(1280)
 	return b
 }
@@ -73,7 +74,7 @@ func (b *Tab) Eval(script string) string {
 		ExceptionDetails any
 	}
 	b.call("Runtime.evaluate", object{
-		"expression": reporting(script), "awaitPromise": true, "returnByValue": true, "userGesture": true,
+		"expression": withReport(script), "awaitPromise": true, "returnByValue": true, "userGesture": true,
 	}, &x)
 	require.Nil(b.t, x.ExceptionDetails, script)
 	require.Empty(b.t, x.Result.Value.Faults, script)
@@ -113,7 +114,8 @@ func (b *Tab) Wait(selector, text string) string {
 		selector, text))
 }
 
-// Screenshot saves the page narrow and wide, dark and light, if $EDGEBFT_SCREENSHOTS names a directory.
+// Screenshot saves images of the page at two widths and in both colour schemes, if $EDGEBFT_SCREENSHOTS names a
+// directory.
 func (b *Tab) Screenshot(name string) {
 	b.t.Helper()
 	dir := os.Getenv(screenshotDir)

@@ -22,27 +22,27 @@ const blockSize = 64 << 10
 type App struct {
 	protocols.Application
 	Size int
-	// Most is how many bytes of memory were in use at most when a state had been written or read.
+	// Most is the peak live heap in bytes, sampled after each snapshot and restore of the extra state.
 	Most *atomic.Int64
 }
 
-// AwaitRest returns when the memory of earlier tests is free, or after five seconds. Hosts that have stopped keep theirs for up to a
-// second, and App.Most would count it.
+// AwaitRest waits up to five seconds until the memory of earlier tests is freed. A stopped host keeps its memory for up
+// to a second, and App.Most would count it.
 func AwaitRest() {
-	for end := time.Now().Add(5 * time.Second); inUse() > 12<<20 && time.Now().Before(end); {
+	for end := time.Now().Add(5 * time.Second); liveHeap() > 12<<20 && time.Now().Before(end); {
 		time.Sleep(50 * time.Millisecond)
 	}
 }
 
-// inUse is the heap that is alive, in bytes.
-func inUse() int64 {
+// liveHeap returns the size of the heap after a garbage collection, in bytes.
+func liveHeap() int64 {
 	runtime.GC()
 	var m runtime.MemStats
 	runtime.ReadMemStats(&m)
 	return int64(m.HeapAlloc)
 }
 
-func (a App) each(f func(block []byte) error) error {
+func (a App) eachBlock(f func(block []byte) error) error {
 	b := bytes.Repeat([]byte("state"), blockSize/5+1)[:blockSize]
 	for i := range uint64(a.Size / blockSize) {
 		binary.BigEndian.PutUint64(b, i)
@@ -50,7 +50,7 @@ func (a App) each(f func(block []byte) error) error {
 			return err
 		}
 	}
-	for now := inUse(); ; {
+	for now := liveHeap(); ; {
 		if old := a.Most.Load(); now <= old || a.Most.CompareAndSwap(old, now) {
 			return nil
 		}
@@ -59,7 +59,7 @@ func (a App) each(f func(block []byte) error) error {
 
 // Snapshot implements protocols.Application.
 func (a App) Snapshot(w io.Writer) error {
-	if err := a.each(func(b []byte) error { _, err := w.Write(b); return err }); err != nil {
+	if err := a.eachBlock(func(b []byte) error { _, err := w.Write(b); return err }); err != nil {
 		return err
 	}
 	return a.Application.Snapshot(w)
@@ -68,12 +68,12 @@ func (a App) Snapshot(w io.Writer) error {
 // Restore implements protocols.Application.
 func (a App) Restore(r io.Reader) error {
 	got := make([]byte, blockSize)
-	if err := a.each(func(b []byte) error {
+	if err := a.eachBlock(func(b []byte) error {
 		if _, err := io.ReadFull(r, got); err != nil {
 			return err
 		}
 		if !bytes.Equal(b, got) {
-			return errors.New("another state")
+			return errors.New("the restored padding differs from the original")
 		}
 		return nil
 	}); err != nil {

@@ -25,16 +25,16 @@ func Isolate(t *testing.T) bool {
 	}
 	testenv.Needs(t, "sshd and network namespaces")
 	if os.Geteuid() != 0 {
-		t.Skip("namespaces for machines need root")
+		t.Skip("emulating hosts with namespaces requires root")
 	}
 	for _, tool := range []string{"/usr/sbin/sshd", "ssh", "ssh-keygen", "ip", "unshare", "nsenter"} {
 		if _, err := exec.LookPath(tool); err != nil {
-			t.Skipf("machines need %s: install openssh-server, openssh-client, iproute2 and util-linux", tool)
+			t.Skipf("emulated hosts need %s: install openssh-server, openssh-client, iproute2 and util-linux", tool)
 		}
 	}
 	try := "mount -t tmpfs tmpfs /run; ip link add lan type bridge; ip link add p0 type veth peer name eth0"
 	if out, err := exec.Command("unshare", "-m", "-n", "sh", "-ec", try).CombinedOutput(); err != nil {
-		t.Skipf("machines need namespaces with networks of their own, which are unavailable: %v: %s", err, out)
+		t.Skipf("emulated hosts need network namespaces, which are unavailable: %v: %s", err, out)
 	}
 	self, err := os.Executable()
 	require.NoError(t, err)

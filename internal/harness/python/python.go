@@ -14,12 +14,12 @@ import (
 	"github.com/edgebft/edgebft/internal/harness/testenv"
 )
 
-// Run runs a script and returns what it prints. An error of the script fails the test, which is skipped where no
-// Python has the modules.
+// Run runs a script and returns its standard output. An error in the script fails the test. The test is skipped if no
+// Python installation has the modules.
 func Run(t *testing.T, modules []string, script string, args ...string) string {
 	t.Helper()
 	testenv.Needs(t, "Python with "+strings.Join(modules, " and "))
-	for _, name := range []string{"python3", "/usr/bin/python3"} { // the second has the packages of the system
+	for _, name := range []string{"python3", "/usr/bin/python3"} { // the second sees the system's packages
 		path, err := exec.LookPath(name)
 		if err != nil || exec.Command(path, "-c", "import "+strings.Join(modules, ", ")).Run() != nil {
 			continue
@@ -36,6 +36,6 @@ func Run(t *testing.T, modules []string, script string, args ...string) string {
 	for i, m := range modules {
 		packages[i] = "python3-" + m
 	}
-	t.Skip("no Python here with " + strings.Join(modules, " and ") + ": apt-get install " + strings.Join(packages, " "))
+	t.Skip("no Python installation has " + strings.Join(modules, " and ") + ": apt-get install " + strings.Join(packages, " "))
 	return ""
 }

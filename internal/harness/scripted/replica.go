@@ -15,7 +15,7 @@ type Replica struct {
 	lanes []protocols.Node
 }
 
-// Start starts the lanes of a node, each with its boot.
+// Start starts each lane of a node with the corresponding element of boots.
 func Start(lanes []protocols.Node, boots []protocols.Boot, now protocols.Time, keys auth.Keys, table *protocols.MessageTable, n int) *Replica {
 	r := &Replica{lanes: lanes}
 	for i, lane := range lanes {

@@ -9,13 +9,13 @@ import "github.com/edgebft/edgebft/protocols"
 // Listener holds functions that are called on the event loop of the clients, before the load or its host gets
 // the same event. Each may be nil.
 type Listener struct {
-	// Started: the load begins.
+	// Started is called when the load starts.
 	Started func(at protocols.Time, clients int)
-	// Invoked: a client gets an operation.
+	// Invoked is called when a client is given an operation.
 	Invoked func(at protocols.Time, client protocols.NodeID, id uint64, op []byte)
-	// Completed: a client has the result of one.
+	// Completed is called when a client has the result of an operation.
 	Completed func(at protocols.Time, client protocols.NodeID, c protocols.Completion)
-	// Restarted: a client has lost its open operations.
+	// Restarted is called when a client has restarted and lost its outstanding operations.
 	Restarted func(at protocols.Time, client protocols.NodeID)
 }
 
@@ -54,7 +54,7 @@ func (t *tapped) Completed(client int, c protocols.Completion) {
 	t.Load.Completed(client, c)
 }
 
-// restartable is a load that goes on after a crash of its clients.
+// restartable wraps a load that continues after a crash of its clients.
 type restartable struct{ *tapped }
 
 // Restarted implements protocols.Restarter.
@@ -67,7 +67,7 @@ func (t restartable) Restarted() error {
 	return t.Load.(protocols.Restarter).Restarted()
 }
 
-// tappedEnv is the host as the load sees it.
+// tappedEnv wraps the load's LoadEnv to report invocations to the listener.
 type tappedEnv struct {
 	protocols.LoadEnv
 	t *tapped

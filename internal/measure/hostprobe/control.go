@@ -37,7 +37,7 @@ type Request struct {
 	Train    *Train    `json:",omitempty"`
 }
 
-// Reply holds the result of a request, in the fields that the request's type names.
+// Reply holds the result of a request. Each request type documents the fields that it sets.
 type Reply struct {
 	Error    string
 	Address  string

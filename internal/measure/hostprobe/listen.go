@@ -90,7 +90,7 @@ func (p *Probe) accept(ctx context.Context, l net.Listener) {
 			err := binary.Read(c, binary.BigEndian, &h)
 			<-pending
 			if err == nil && p.admits(h.Token[:]) && c.SetDeadline(time.Time{}) == nil {
-				_ = p.play(c, h) // the dialling side reports errors
+				_ = p.runRole(c, h) // the dialling side reports errors
 			}
 		}()
 	}
@@ -98,8 +98,8 @@ func (p *Probe) accept(ctx context.Context, l net.Listener) {
 
 func (p *Probe) admits(token []byte) bool { return subtle.ConstantTimeCompare(token, p.Token[:]) == 1 }
 
-// play performs a role until the connection fails.
-func (p *Probe) play(c net.Conn, h header) (err error) {
+// runRole performs a role until the connection fails.
+func (p *Probe) runRole(c net.Conn, h header) (err error) {
 	buffer := make([]byte, 1<<16)
 	for err == nil {
 		switch h.Role {
@@ -138,7 +138,7 @@ func interfaceOf(host string) string {
 	if err != nil {
 		return ""
 	}
-	interfaces, _ := net.Interfaces() // none is a valid answer
+	interfaces, _ := net.Interfaces() // after an error, no interface matches
 	for _, i := range interfaces {
 		addresses, _ := i.Addrs()
 		for _, a := range addresses {

@@ -65,7 +65,7 @@ func (p *Probe) transfer(ctx context.Context, q *Transfer) (r Reply, err error) 
 	open := func(address string, own, peer uint8) {
 		c, err := p.dial(ctx, address, header{Role: peer})
 		if err == nil {
-			err = p.play(c, header{Role: own})
+			err = p.runRole(c, header{Role: own})
 		}
 		cancel(err)
 	}

@@ -12,8 +12,8 @@ import (
 	"github.com/edgebft/edgebft/netsim/topology"
 )
 
-// A message at an unbounded rate waits for every earlier one. Many paths are sampled, so that the error is the bias of
-// the process and not the noise of one path.
+// In the limit of a very high message rate, each message waits for all earlier messages. Many paths are sampled, so
+// that the error measures the bias of the process and not the noise of one path.
 func TestQuantilesSurviveInOrderDelivery(t *testing.T) {
 	for _, name := range []string{"lan", "wifi-good", "wifi-busy", "4g", "nb-iot", "wan", "ec2"} {
 		top, err := topology.Load(name)

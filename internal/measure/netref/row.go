@@ -35,7 +35,7 @@ type Row struct {
 	Reference float64
 }
 
-// The links of rows that state their own delay, loss and rate. The other links are shipped topologies.
+// Rows with these links specify their own delay, loss and rate. The other links are built-in topologies.
 const (
 	privateLink  = "private"
 	sharedUplink = "uplink"

@@ -59,8 +59,8 @@ func (c *conn) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// Connect opens a connection for later requests, so that its handshake is not measured. It sends one request, because
-// a portal closes a connection without any after seconds, and an idle one only after minutes.
+// Connect opens a connection for later requests, so that its handshake is not measured. It sends one request, because a
+// portal closes a never-used connection after seconds, but an idle connection only after minutes.
 func (c *Client) Connect() error {
 	x, err := c.dial()
 	if err == nil {

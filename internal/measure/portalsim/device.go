@@ -38,12 +38,12 @@ type device struct {
 	config *gateway.Config
 	env    protocols.Env
 	host   *host
-	first  int // portal
+	first  int // index of the portal to try first
 
 	id     uint64
 	op     []byte
 	queued protocols.Time
-	posts  int // of op
+	posts  int // number of times that op has been posted
 }
 
 type hostKey struct{}
@@ -56,7 +56,7 @@ type host struct {
 	portal   int
 	queue    []*device
 	open     []*post // by ascending number
-	last     uint64  // number
+	last     uint64  // number of the latest request
 	heard    protocols.Time
 	probing  bool // a status request is unanswered
 	posting  protocols.TimerID

@@ -133,13 +133,14 @@ func (r *relaying) onResult(op []byte) {
 	}
 }
 
-// charge pays for building or checking a relayed operation, apart from its signatures.
+// charge accounts for the CPU time of building or checking a relayed operation, apart from its signatures.
 func (r *relaying) charge(op []byte) {
 	if len(op) > 0 {
 		r.timers.Auth().Charge(protocols.OpApply, len(op)/proofCostDivisor)
 	}
 }
 
-// proofCostDivisor relates that cost to the execution of as many bytes of transactions. BenchmarkHub in
-// package federation gives less than a twentieth. The rest covers full deliveries, which execute more slowly.
+// proofCostDivisor is the cost of executing transactions divided by the cost of a relayed operation of the same size.
+// BenchmarkHub in package federation measures more than 20. The lower value allows for full deliveries, which execute
+// more slowly.
 const proofCostDivisor = 8

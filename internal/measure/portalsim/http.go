@@ -14,7 +14,8 @@ import (
 // Sizes in bytes. A test in package portal compares them with the traffic of a real portal.
 const (
 	requestHeader, responseHeader = 170, 310
-	// singleBody is the response to one transaction. That to a batch has batchBody, and batchEntry for each.
+	// singleBody is the response body for one transaction. The response body for a batch has batchBody bytes, plus
+	// batchEntry per transaction.
 	singleBody, batchBody, batchEntry = 170, 30, 15
 	// resultFields surround the hexadecimal result of a transaction, and a problem describes a rejection.
 	resultFields, problem = 24, 330

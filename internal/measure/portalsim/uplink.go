@@ -21,11 +21,11 @@ type Message struct {
 	SitePortal, HubPortal int
 	Body                  []byte
 
-	number uint64 // of the exchange; modulo the number of the site's portals, it is SitePortal
+	number uint64 // identifies the exchange; number modulo the site's portal count equals SitePortal
 }
 
-// Uplink passes messages between the portals in a site's simulation and the site's Dialer in the hub's. That simulation
-// has the network between them.
+// Uplink passes messages between the portals in a site's simulation and the site's Dialer in the hub's simulation. The
+// hub's simulation models the network between site and hub.
 type Uplink struct {
 	hub protocols.Group
 

@@ -19,7 +19,7 @@ const (
 	minIdle = 2400 * time.Millisecond
 	// A sleeping radio wakes for beacons, usually every 102.4 ms. idleStep spreads the pings evenly over that interval.
 	idlePings, idleStep = 5, 41 * time.Millisecond
-	// MaxIdle is the silence that Machine.Quietly must provide.
+	// MaxIdle is how long Machine.Quietly must keep the link idle.
 	MaxIdle = minIdle + idlePings*idleStep
 	// wakeDelay is the extra delay after a silence that indicates a sleeping radio rather than a sleeping CPU.
 	wakeDelay = 20 * time.Millisecond

@@ -24,8 +24,9 @@ const (
 )
 
 const (
-	// sharedRatio separates the two kinds of network, by the goodput of all pairs at once over the sum of their
-	// goodputs alone. That ratio is near 1 on separate links, and at most 1/2 on one channel.
+	// sharedRatio is the threshold between separate links and a shared channel. It applies to the goodput of all pairs at
+	// once, divided by the sum of their individual goodputs. That ratio is near 1 on separate links, and at most 1/2 on
+	// one channel.
 	sharedRatio = 0.65
 	// slowHostRatio is the share of a channel's goodput below which a host has a bottleneck of its own.
 	slowHostRatio = 0.75

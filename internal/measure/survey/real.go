@@ -75,7 +75,7 @@ func MeasureNetwork(ctx context.Context, boards []Machine, progress func(string)
 	if err := m.measureDelays(ctx, n); err != nil {
 		return nil, err
 	}
-	if len(boards) == 2 { // the second board has sent no ping, which tells whether it is wireless
+	if len(boards) == 2 { // only sending a ping reveals whether a board is wireless, and the second has sent none
 		if _, err := n.ping(ctx, []flow{{1, 0}}, shortPing, pingPause); err != nil {
 			return nil, err
 		}

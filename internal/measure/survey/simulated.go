@@ -16,8 +16,9 @@ import (
 
 const (
 	simulatedPings = 101
-	// A simulated transfer keeps minChunks messages of chunkBytes in each connection, plus its traffic of windowTime.
-	// Like the send buffer of a real socket, this keeps a large queue from growing throughout the measurement.
+	// A simulated transfer keeps minChunks messages of chunkBytes in each connection, plus the amount that the connection
+	// carries in windowTime. Like the send buffer of a real socket, this keeps a large queue from growing throughout the
+	// measurement.
 	chunkBytes, minChunks, maxChunks, windowTime = 8 << 10, 8, 512, 500 * time.Millisecond
 	// Its warm-up and its measurement each end after phaseDuration or phaseBytes.
 	phaseDuration, phaseBytes = 5 * time.Second, 32 << 20

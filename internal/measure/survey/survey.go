@@ -92,7 +92,8 @@ func (m *Measurements) ringFlows() (flows []flow) {
 	return flows
 }
 
-// fan returns the flows from a host to several boards, and their reverses. A single peer could be the slower end.
+// fan returns the flows from a host to several boards, and the reverse flows. Several are needed, because a single peer
+// could itself be the bottleneck.
 func (m *Measurements) fan(host int) (out, in []flow) {
 	for i := range min(m.boards(), maxPeers) {
 		peer := (host + 1 + i) % m.boards()

@@ -25,8 +25,8 @@ const (
 	maxLoops    = 4
 	// dialTimeout applies if the context has no deadline.
 	dialTimeout = 10 * time.Second
-	// dialGrace is the wait for the remaining replicas once a quorum is connected. Quorum and Chain need them all, and
-	// would otherwise fall back to Backup for the first request.
+	// dialGrace is how long Dial waits for the remaining replicas once a quorum is connected. The Quorum and Chain
+	// instances need all replicas, and would otherwise fall back to Backup for the first request.
 	dialGrace    = 250 * time.Millisecond
 	pollInterval = 10 * time.Millisecond
 )
@@ -47,7 +47,7 @@ func Dial(ctx context.Context, id *Identity) (*Conn, error) {
 // DialOrdered is Dial with one event loop, so that all replicas receive the requests in the same order.
 func DialOrdered(ctx context.Context, id *Identity) (*Conn, error) { return dial(ctx, id, 1, nil) }
 
-// dial is Dial, except that the clients of the given requests continue with the timestamps of these requests.
+// dial implements Dial. The client of each request in resend continues from that request's timestamp.
 func dial(ctx context.Context, id *Identity, loops int, resend []Request) (_ *Conn, err error) {
 	x, err := cluster.NewClientSystem(id.cluster, nil, id.node, id.logger, nil)
 	if err != nil {
@@ -83,7 +83,7 @@ func dial(ctx context.Context, id *Identity, loops int, resend []Request) (_ *Co
 		First: first, Count: min(id.grant.Count, maxSessions), Loops: loops,
 		New: func(self protocols.NodeID) protocols.Client {
 			client := x.Entry.NewClient(x.Config(self, id.cluster.Resolved()))
-			if self == first { // an idle process must follow the membership while a member that it knows is left
+			if self == first { // even an idle process must track the membership, before all members that it knows have left
 				return epoch.Attend(client)
 			}
 			return client
@@ -131,7 +131,8 @@ func (c *Conn) replicas() (connected, quorum, members int) {
 // Instances returns the protocol's Entry.BaseInstances.
 func (c *Conn) Instances() []string { return c.system.Entry.BaseInstances }
 
-// Authority returns the authority over devices in the latest known epoch, or the reason why it has none.
+// Authority returns the device.Authority of the latest known epoch, or ErrClusterVersion if that epoch does not support
+// devices.
 func (c *Conn) Authority() (*device.Authority, error) {
 	r, _ := c.system.Epoch()
 	if a := cluster.DeviceAuthority(cluster.Of(c.system), r); a != nil {
@@ -146,7 +147,8 @@ func (c *Conn) Ready() bool {
 	return connected >= quorum
 }
 
-// AwaitQuorum holds operations back during an outage, so that their callers can be certain that nothing was executed.
+// AwaitQuorum waits until a quorum of replicas is connected. It holds operations back during an outage, so that a
+// caller that times out can be certain that its operation was not executed.
 func (c *Conn) AwaitQuorum(ctx context.Context) error {
 	for !c.Ready() {
 		select {

@@ -26,8 +26,8 @@ type Pool struct {
 	sessions []Session     // by client id
 	inUse    chan struct{} // a semaphore
 
-	// free is a stack. Every protocol client must find a new leader by itself, often through a timeout, so a light load
-	// should use few of them.
+	// free is a stack, so that a light load reuses the same few clients. Each protocol client must find a new leader by
+	// itself, often through a timeout.
 	mu   sync.Mutex
 	free []*Session
 }

@@ -29,8 +29,8 @@ type Resent struct {
 	Ordering bool
 }
 
-// While results are missing, Resend orders up to maxProbes no-ops at equal intervals. minProbes of them must be
-// executed for Resent.Ordering.
+// While results are missing, Resend submits up to maxProbes no-ops at equal intervals. Resent.Ordering is set if at
+// least minProbes of them are executed.
 const minProbes, maxProbes = 3, 7
 
 // Resend sends requests again under their original client ids and timestamps. Replicas execute a request that is new to
@@ -38,7 +38,7 @@ const minProbes, maxProbes = 3, 7
 // If no quorum connects within the timeout, the error wraps context.DeadlineExceeded. Resend can be repeated.
 //
 // It uses a separate connection, so that new requests never continue from old timestamps. It sends no-ops under a
-// client id that is not among the requests, so these must be all requests whose results the caller still needs.
+// client id that is not among the requests, so requests must include every request whose result the caller still needs.
 func Resend(ctx context.Context, id *Identity, requests []Request, timeout time.Duration) (Resent, error) {
 	dialing, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
@@ -104,7 +104,7 @@ func (c *Conn) ReserveSpare() int {
 	return cap(c.pool.inUse) - len(c.pool.inUse)
 }
 
-// rewind makes each request the next one of its client. The host must not have started.
+// rewind resets the timestamps so that each request is the next request of its client. The host must not have started.
 func (p *Pool) rewind(requests []Request) error {
 	for _, r := range requests {
 		s := p.session(r.Key.Client)

@@ -73,7 +73,7 @@ func (s *Session) Release() {
 // their requests from Boot.Timestamp.
 type countingClient struct {
 	protocols.Client
-	timestamp uint64 // if set before Start, it replaces the host's
+	timestamp uint64 // if set before Start, it overrides Boot.Timestamp
 }
 
 // Start implements protocols.Node.

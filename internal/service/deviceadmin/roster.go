@@ -10,7 +10,7 @@ import (
 	"github.com/edgebft/edgebft/internal/app/device"
 )
 
-// Device is a key that the cluster knows.
+// Device is an enrolled or revoked device key.
 type Device struct {
 	Name    string `json:"name"`
 	Key     string `json:"key"` // in hexadecimal

@@ -11,10 +11,10 @@ import (
 	"github.com/edgebft/edgebft/internal/format/csvtable"
 )
 
-// maxTableBytes holds a million devices with the longest names.
+// maxTableBytes limits the size of a CSV file. It suffices for a million devices with the longest names.
 const maxTableBytes = 128 << 20
 
-// Row is a device as the operator has given it.
+// Row is a device's name and key as the operator entered them.
 type Row struct {
 	Name, Key string
 

@@ -32,15 +32,16 @@ type LedgerIdentity struct {
 	Hub         *HubProof `json:"hub,omitempty"`
 }
 
-// HubProof proves a site's row about its hub under the root of the certificate.
+// HubProof is a Merkle proof of the row in which a site stores its hub. It leads to the root in the certificate.
 type HubProof struct {
 	Row      string `json:"row"`
 	Leaves   uint64 `json:"leaves,string"`
 	Siblings string `json:"siblings" doc:"Concatenated, from the root down."`
 }
 
-// Fingerprint is what the operators of two ledgers compare. It covers the current validators too, because the keys of
-// retired founders could sign other links. It needs only the epochs of the source.
+// Fingerprint returns the hash that the operators of two ledgers compare. It also covers the current validators,
+// because the keys of retired founding validators could sign a different chain of epochs. It reads only the epochs of
+// s.
 func Fingerprint(chain uint32, s *relay.Source) string {
 	first, last := s.Validators(0).Digest(), s.Validators(uint64(len(s.Links))).Digest()
 	head := binary.BigEndian.AppendUint32([]byte("BFTMKT/fingerprint/v1"), chain)
@@ -77,7 +78,7 @@ func NewIdentity(s *relay.Source) (x LedgerIdentity, err error) {
 type Verified struct {
 	// Current names the ledger and its current validators.
 	Current federation.Identity
-	// Hub is a site's row about its hub, or nil.
+	// Hub is the row in which a site stores its hub, or nil.
 	Hub    *federation.Peer
 	epochs *relay.Source
 }

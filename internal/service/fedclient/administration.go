@@ -19,7 +19,8 @@ type ledger struct {
 	identity *fedapi.Verified
 }
 
-// inspect verifies a portal against a fingerprint. An administrator's own portal is trusted for it, and passes nil.
+// inspect verifies a portal's identity against a fingerprint. For the administrator's own portal, fingerprint is nil,
+// and the fingerprint that the portal reports is trusted.
 func inspect(ctx context.Context, c *client.Client, fingerprint *string) (l ledger, err error) {
 	if l.Federation, err = Status(ctx, c); err != nil {
 		return l, err

@@ -59,7 +59,7 @@ func Status(ctx context.Context, c *client.Client) (*fedapi.Federation, error) {
 	return get[fedapi.Federation](ctx, c, "/v1/federation")
 }
 
-// Identity returns the unverified identity of a ledger that is fit for a federation.
+// Identity returns the unverified identity of a ledger. It fails if the ledger cannot take part in a federation.
 func Identity(ctx context.Context, c *client.Client) (*fedapi.LedgerIdentity, error) {
 	return get[fedapi.LedgerIdentity](ctx, c, "/v1/federation/identity")
 }

@@ -28,7 +28,7 @@ import (
 const (
 	// Concurrent requests per route, which bound the memory for bodies and results.
 	maxQueries, maxInvocations, maxSubscribers = 64, 16, 64
-	// maxWaitingQueries of the queries may wait for their demands.
+	// maxWaitingQueries is the number of queries that may wait for the state to meet their Demand.
 	maxWaitingQueries = 48
 	maxQueryBytes     = 64 << 10
 	// resultTimeout bounds the wait for the follower, and transferTimeout the time to write its response.
@@ -73,7 +73,7 @@ func (a *API) SkippedQueries() uint64 { return a.queries.skipped.Load() }
 // Answer is the response of /v1/query, /v1/proof and /v1/session.
 type Answer struct {
 	Result []byte `json:"result"`
-	// Proof is set by the last two. Result is then the key's value, or nil if the key is absent.
+	// Proof is set by /v1/proof and /v1/session. Result is then the key's value, or nil if the key is absent.
 	Proof *keyproof.Proof `json:"proof,omitempty"`
 	// Certificate is the encoded smr.Certificate of the state that was read. Applied, Root and Epoch repeat its fields.
 	Certificate []byte `json:"certificate"`
@@ -202,7 +202,7 @@ func (a *API) query(w http.ResponseWriter, r *http.Request, _ int) ([]byte, erro
 	return body, readErr
 }
 
-// resemblesDemand matches a parameter name that has either half of max_age or min_height.
+// resemblesDemand matches likely misspellings of max_age and min_height: names that contain either half of one.
 var resemblesDemand = regexp.MustCompile(`(?i)^(max|min)([-_ .]|$)|^(max_?a|min_?h)|(^|[-_ .])age$|height$`)
 
 // readDemand rejects a misspelt demand, which would let stale data pass as fresh. It ignores other unknown parameters,

@@ -22,7 +22,7 @@ const (
 	demandPoll = 20 * time.Millisecond
 )
 
-// Demand is what a read requires of the state.
+// Demand is the freshness that a read requires of the state.
 type Demand struct {
 	// MaxAge, if set, bounds the proved age at the time of the request.
 	MaxAge    *time.Duration

@@ -17,7 +17,7 @@ import (
 	"github.com/edgebft/edgebft/internal/follow"
 )
 
-// lagging is a Follower whose state is a minute old, and becomes current at a time.
+// lagging is a Follower whose state is a minute old until the given time, and current afterwards.
 type lagging struct {
 	echo
 	until       time.Time

@@ -23,7 +23,7 @@ type Orderer struct {
 	Connected func() bool
 
 	env protocols.LoadEnv
-	// free is a stack. Each client must find a new leader by itself, so a light load should use few of them.
+	// free is a stack, so that a light load reuses the same few clients. Each client must find a new leader by itself.
 	free        []int
 	inFlight    []func([]byte, error) // by client
 	queue       []submission

@@ -8,9 +8,11 @@ const (
 	// SavePeriod is the default time between two writes of a file whose content keeps changing. Each write costs at
 	// least a page and a commit of the file system's journal, however little has changed.
 	SavePeriod = 5 * time.Minute
-	// settleTime exceeds the period of a marketplace's clock ticks, also when gossip delivers them in bursts.
+	// settleTime is how long the content must stay unchanged to count as settled. It exceeds the interval between a
+	// marketplace's clock ticks, even when gossip delivers them in bursts.
 	settleTime = 5 * time.Second
-	// earlyWrites is the burst of writes that need not wait for the period. One is regained per period.
+	// earlyWrites is the size of the token bucket for writes that do not wait for the period. The bucket gains one token
+	// per period.
 	earlyWrites = 16
 )
 
@@ -26,7 +28,7 @@ type Pacer struct {
 // Changed records a change of the content.
 func (p *Pacer) Changed(now time.Time) { p.changed = now }
 
-// Due reports whether unwritten content is written now, and counts that write.
+// Due reports whether the caller should write its unwritten content now. If so, it counts the write.
 func (p *Pacer) Due(now time.Time, urgent bool) bool {
 	if now.Sub(p.written) < p.Period {
 		debt := max(p.refilled.Sub(now), 0)

@@ -38,14 +38,15 @@ func (s *Scratch) NewState() protocols.State {
 	return hoststate.InBackground(&scratchState{State: hoststate.InMemory(), owner: s})
 }
 
-// CanStore is follow.Config.CanStore. Its pause doubles with each failed file, until a file can be read back.
+// CanStore implements follow.Config.CanStore. It returns false for a while after a file has failed. That pause doubles
+// with each failure, until a file is read back successfully.
 func (s *Scratch) CanStore() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.retry.Ready(s.now())
 }
 
-// record notes the outcome of a file.
+// record updates the backoff after a temporary file has worked or failed.
 func (s *Scratch) record(err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -18,11 +18,11 @@ const maxSignatures = 1 << 13
 // only once. All of them must follow the same cluster. The zero value is ready for concurrent use.
 type Signatures struct {
 	mu           sync.Mutex
-	recent, past map[claim]bool
+	recent, past map[signatureKey]bool
 }
 
-// claim is all that the validity of a signature depends on.
-type claim struct {
+// signatureKey is the cache key. It holds every input on which the validity of a signature depends.
+type signatureKey struct {
 	key, digest [32]byte
 	signature   [protocols.SignatureSize]byte
 	// For transactions.
@@ -33,7 +33,7 @@ type claim struct {
 	path   string
 }
 
-func (s *Signatures) valid(c claim, signature []byte, verify func() bool) bool {
+func (s *Signatures) valid(c signatureKey, signature []byte, verify func() bool) bool {
 	if len(signature) != len(c.signature) {
 		return verify()
 	}
@@ -47,7 +47,7 @@ func (s *Signatures) valid(c claim, signature []byte, verify func() bool) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.recent == nil || len(s.recent) == maxSignatures {
-		s.recent, s.past = map[claim]bool{}, s.recent
+		s.recent, s.past = map[signatureKey]bool{}, s.recent
 	}
 	s.recent[c] = true
 	return true
@@ -92,15 +92,16 @@ type cachingAuth struct {
 }
 
 func (a cachingAuth) VerifyApp(c protocols.SigCheck) bool {
-	signed := claim{key: c.Key, digest: sha256.Sum256(c.Message), transaction: true, cofactored: c.Cofactored}
+	signed := signatureKey{key: c.Key, digest: sha256.Sum256(c.Message), transaction: true, cofactored: c.Cofactored}
 	return a.cache.valid(signed, c.Signature, func() bool { return a.Auth.VerifyApp(c) })
 }
 
 func (a cachingAuth) VerifyPart(p *protocols.Part, index, size int) bool {
 	verify := func() bool { return a.Auth.VerifyPart(p, index, size) }
-	if p.Kind != protocols.PartSignature || !p.Outside || p.Key == [32]byte{} { // the host chooses the rule or the key
+	// Bypass the cache if the host chooses the verification rule or the key.
+	if p.Kind != protocols.PartSignature || !p.Outside || p.Key == [32]byte{} {
 		return verify()
 	}
-	signed := claim{key: p.Key, digest: p.Digest, tag: p.Type, signer: p.Signer, path: p.Path}
+	signed := signatureKey{key: p.Key, digest: p.Digest, tag: p.Type, signer: p.Signer, path: p.Path}
 	return a.cache.valid(signed, p.Proof, verify)
 }

@@ -19,7 +19,7 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// LogSuffix turns the name of a snapshot file into that of its block log.
+// LogSuffix is appended to the name of a snapshot file to form the name of its block log.
 const LogSuffix = ".log"
 
 const (
@@ -28,8 +28,8 @@ const (
 	flushBytes    = 1 << 20
 	// maxUnsaved bounds the bytes that wait for a stalled disk. Beyond it, the next save is a snapshot.
 	maxUnsaved = 32 << 20
-	// logFactor is the size of the log, in snapshots, at which a snapshot replaces it. Snapshots thus add one part in
-	// logFactor to the writes. A larger value lengthens the replay after a crash.
+	// logFactor triggers compaction: a new snapshot replaces the log when the log is logFactor times as large as the
+	// snapshot. Snapshots thus add 1/logFactor to the bytes written. A larger value lengthens the replay after a crash.
 	logFactor = 4
 	// The range of the pause after a failed write.
 	minDiskPause = 30 * time.Second
@@ -55,7 +55,7 @@ type Store struct {
 	unsaved batch
 	changed bool // since the last call of Save
 	dirty   bool // the files lack a change
-	gap     bool // the files and unsaved do not add up to the state, so the next save must be a snapshot
+	gap     bool // a change is in neither the files nor unsaved, so the next save must be a snapshot
 }
 
 // NewStore returns the store of a snapshot file. snapshot atomically replaces that file with the current state.

@@ -54,8 +54,8 @@ func (m *hashMachine) Apply(
 	return m.Adopt(c, nil)
 }
 
-// board runs a Store in virtual time.
-type board struct {
+// storeHarness runs a Store in virtual time.
+type storeHarness struct {
 	t         *testing.T
 	auth      protocols.Auth
 	path      string
@@ -70,8 +70,8 @@ type board struct {
 	failures       int
 }
 
-func newBoard(t *testing.T, stateSize int64) *board {
-	b := &board{t: t, path: filepath.Join(t.TempDir(), "state"), stateSize: stateSize, now: time.Now()}
+func newStoreHarness(t *testing.T, stateSize int64) *storeHarness {
+	b := &storeHarness{t: t, path: filepath.Join(t.TempDir(), "state"), stateSize: stateSize, now: time.Now()}
 	b.auth, b.beforeSnapshot = auth.New(storeRing.Keys(0), "", nil), func() error { return nil }
 	require.NoError(t, b.boot())
 	b.run(1, 1)
@@ -79,7 +79,7 @@ func newBoard(t *testing.T, stateSize int64) *board {
 	return b
 }
 
-func (b *board) boot() (err error) {
+func (b *storeHarness) boot() (err error) {
 	b.store = NewStore(b.path, SavePeriod, func() error {
 		if err := b.beforeSnapshot(); err != nil {
 			return err
@@ -92,9 +92,9 @@ func (b *board) boot() (err error) {
 	return err
 }
 
-func (b *board) height() uint64 { return b.machine.Certificate().Applied }
+func (b *storeHarness) height() uint64 { return b.machine.Certificate().Applied }
 
-func (b *board) apply(size int) {
+func (b *storeHarness) apply(size int) {
 	requests := []protocols.Request{{Client: protocols.FirstClient, Op: bytes.Repeat([]byte{byte(b.height())}, size)}}
 	c := smr.Certificate{Applied: b.height() + 1, Root: chain(b.auth, b.machine.Certificate().Root, requests)}
 	c.Signers, c.Signatures = protocols.Replicas(1), [][]byte{b.auth.Sign(smr.TagCertify, c.Digest(b.auth))}
@@ -102,7 +102,7 @@ func (b *board) apply(size int) {
 }
 
 // run applies one request per second, or none if size is 0.
-func (b *board) run(seconds, size int) {
+func (b *storeHarness) run(seconds, size int) {
 	for range seconds {
 		if b.now = b.now.Add(time.Second); size > 0 {
 			b.apply(size)
@@ -118,7 +118,7 @@ func (b *board) run(seconds, size int) {
 func TestStoreWritesInProportionToTheRequests(t *testing.T) {
 	const seconds, size = 2 * 3600, 300
 	for _, stateSize := range []int64{2 << 10, 200 << 10, 64 << 20} {
-		b := newBoard(t, stateSize)
+		b := newStoreHarness(t, stateSize)
 		b.run(seconds-7, size)
 		require.Less(t, b.written, min(seconds*size*13/10, 25*stateSize))
 		require.Less(t, b.store.logSize, logFactor*stateSize)
@@ -134,7 +134,7 @@ func TestStoreWritesInProportionToTheRequests(t *testing.T) {
 }
 
 func TestStoreLeavesRoomForTheNextSnapshot(t *testing.T) {
-	b := newBoard(t, 1<<20)
+	b := newStoreHarness(t, 1<<20)
 	b.store.freeBytes = func(string) int64 { return 3*b.stateSize/2 - b.store.logSize }
 	for range 10 {
 		b.run(300, 500)
@@ -142,8 +142,8 @@ func TestStoreLeavesRoomForTheNextSnapshot(t *testing.T) {
 	}
 }
 
-func TestStoreRecoversThePrefixOfADamagedLog(t *testing.T) {
-	b := newBoard(t, 1<<20)
+func TestStoreRecoversThePrefixOfACorruptLog(t *testing.T) {
+	b := newStoreHarness(t, 1<<20)
 	b.run(2, 1)
 	b.run(10, 0)
 	first := int(b.store.logSize)
@@ -174,7 +174,7 @@ func TestStoreRecoversThePrefixOfADamagedLog(t *testing.T) {
 }
 
 func TestStoreContinuesAfterAnAdoptedState(t *testing.T) {
-	b := newBoard(t, 1<<20)
+	b := newStoreHarness(t, 1<<20)
 	b.run(400, 1)
 	require.NoError(t, b.machine.Adopt(&smr.Certificate{Applied: 7}, nil))
 	b.beforeSnapshot = func() error { b.apply(1); return nil } // this block is in both files
@@ -185,7 +185,7 @@ func TestStoreContinuesAfterAnAdoptedState(t *testing.T) {
 }
 
 func TestStoreBacksOffOnAFullDisk(t *testing.T) {
-	b := newBoard(t, 1)
+	b := newStoreHarness(t, 1)
 	b.beforeSnapshot = func() error { return syscall.ENOSPC }
 	b.run(3*3600, 1)
 	require.InDelta(t, 9, b.failures, 1)

@@ -18,8 +18,8 @@ type connections struct {
 
 	mu  sync.Mutex
 	all map[net.Conn]*connection
-	// anonymous has the connections that have not yet carried an authenticated request, and idle the others between
-	// such requests. Both begin with the oldest.
+	// anonymous lists the connections that have not yet carried an authenticated request. idle lists the authenticated
+	// connections that are between requests. Both are ordered oldest first.
 	anonymous, idle list.List
 }
 

@@ -33,7 +33,7 @@ func (d *deduplicator) invoke(ctx context.Context, key string, op []byte) (resul
 		return nil, false, err
 	}
 	known, err := d.lookup(key, digest)
-	if known != nil && known.Pending { // since before a restart
+	if known != nil && known.Pending { // the key has been pending since before a restart
 		_ = d.link.await(ctx) // after a timeout the key may still be pending
 		known, err = d.lookup(key, digest)
 	}

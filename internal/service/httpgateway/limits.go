@@ -86,7 +86,8 @@ func (l *limits) slotOf(r *device.Request) deviceSlot {
 	return deviceSlot{r.Key, newSequence}
 }
 
-// enterDevice takes a slot for a request with a valid signature. Used sequence numbers get half of the slots at most.
+// enterDevice takes a slot for a request with a valid signature. Requests whose sequence number has already been used
+// get at most half of the slots.
 func (l *limits) enterDevice(r *device.Request) (deviceSlot, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -13,7 +13,8 @@ import (
 	"github.com/edgebft/edgebft/internal/system/httpserver"
 )
 
-// rosterPause bounds the load that requests with unknown keys can put on the cluster.
+// rosterPause is the minimum interval between reads of the enrolled keys. It bounds the load that requests with unknown
+// keys can put on the cluster.
 const rosterPause = time.Second
 
 // roster is a copy in memory of the enrolled keys. It is read from the cluster on first use, and again when a key is

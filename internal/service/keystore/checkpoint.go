@@ -19,7 +19,7 @@ const (
 const (
 	entryQueue   = iota // finished keys, oldest first
 	indexQueue          // one word per entry
-	pendingQueue        // changes, each after its length, that result in the pending requests
+	pendingQueue        // length-prefixed changes; replaying them yields the pending requests
 	queueCount
 )
 
@@ -85,7 +85,8 @@ func (s *Store) writeRoot(r root) error {
 	return s.file.Sync()
 }
 
-// savePending updates the pending queue. It repeats saved requests only when most of the queue is obsolete.
+// savePending updates the pending queue. It rewrites requests that are already saved only when most of the queue is
+// obsolete.
 func (s *Store) savePending() {
 	q, live := &s.queues[pendingQueue], uint64(0)
 	for id, r := range s.saved {

@@ -37,7 +37,7 @@ func isSealed(data []byte, offset uint64) bool {
 	return n >= 0 && bigEndian.Uint32(data[n:]) == checksum(uint32(offset^offset>>32), data[:n])
 }
 
-// change is a call of Begin or, with only the request's ID, of Finish.
+// change records a call of Begin or Finish. For Finish, only the ID of the request is set.
 type change struct {
 	Request
 	evicted  uint64 // the entries before this offset were evicted earlier
@@ -87,7 +87,7 @@ func decodeChange(data []byte) (change, error) {
 type entry struct {
 	Record
 	name string
-	id   protocols.RequestKey // zero if release 306e23b5 finished the key
+	id   protocols.RequestKey // zero if release 0.3 finished the key
 	at   int64                // Unix nanoseconds
 }
 

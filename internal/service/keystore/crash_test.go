@@ -129,7 +129,7 @@ func (m model) matches(t *testing.T, s *Store) bool {
 	return reflect.DeepEqual(m.pending, pending)
 }
 
-// crashRun checks after every write that a kill and a power cut leave a state that the store may have.
+// crashRun simulates a kill and a power cut after every write, and checks that the model allows the recovered state.
 type crashRun struct {
 	t        *testing.T
 	rng      *rand.Rand

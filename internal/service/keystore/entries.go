@@ -10,8 +10,8 @@ import (
 )
 
 const (
-	// keyOverhead counts against the limit in addition to a key's entry. It covers the index, and bounds the memory
-	// that short keys need. With it, a key still counts for less than in format 1.
+	// keyOverhead is the number of bytes that each key counts against the limit in addition to its entry. It covers the
+	// index, and bounds the memory that short keys need. Even so, a key counts for fewer bytes than in format 1.
 	keyOverhead = 41
 	// maxSearch bounds the entries that one call of isExpired reads.
 	maxSearch = 1024

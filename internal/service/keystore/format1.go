@@ -43,7 +43,7 @@ type jsonRecord struct {
 	// When it is finished:
 	Result []byte `json:"result"`
 	Lost   bool   `json:"lost"`
-	ID     []byte `json:"id"` // as from appendID; release 306e23b5 did not store it
+	ID     []byte `json:"id"` // encoded by appendID; release 0.3 did not store it
 }
 
 // writeStub creates a database that has only a header. It ends before rootOffset, and bbolt ignores what follows.

@@ -47,8 +47,8 @@ func (j *journal) write(data []byte) error {
 	return writePages(j.file, sectors, start)
 }
 
-// endPage precedes a sync, and returns the number of sectors written. It skips to the next page, so that the following
-// records neither endanger a synced page nor span more pages than they need.
+// endPage is called before a sync, and returns the number of sectors written. It skips to the next page, so that later
+// records neither rewrite a synced page nor span more pages than they need.
 func (j *journal) endPage() uint32 {
 	j.used = (j.used + pageSize - 1) / pageSize * pageSize
 	return j.written

@@ -25,7 +25,8 @@ type Config struct {
 	Path string
 	// Cluster and Client bind the store to the identity whose timestamps it contains.
 	Cluster, Client int64
-	// From, if set, makes Open also accept and convert the same client's store of that cluster.
+	// From, if set, describes the cluster from which this cluster was restored. Open then also accepts and converts the
+	// store that the same client had in the old cluster.
 	From *cluster.Predecessor
 	// Retention is the minimum time for which a finished key is kept.
 	Retention time.Duration

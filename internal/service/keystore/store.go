@@ -117,8 +117,8 @@ func (s *Store) Begin(r Request) error {
 	return s.awaitSync()
 }
 
-// Finish atomically ends a pending request with one outcome per key. The change survives the death of the process at
-// once, and a power cut after the next Begin, Sync or Close.
+// Finish atomically ends a pending request with one outcome per key. The change survives a process crash as soon as
+// Finish returns. It survives a power cut only after the next Begin, Sync or Close.
 func (s *Store) Finish(id protocols.RequestKey, outcomes []Outcome, now time.Time) error {
 	s.writing.Lock()
 	defer s.writing.Unlock()
@@ -141,7 +141,7 @@ func (s *Store) commit(c change) error {
 	c.evicted = s.queues[entryQueue].Start
 	s.mu.Unlock()
 	data := c.encode()
-	for s.syncing && !s.journal.fits(data) { // of two concurrent syncs, only one may report an error
+	for s.syncing && !s.journal.fits(data) { // if two syncs overlap, one of them may miss a disk error
 		s.syncDone.Wait()
 	}
 	s.mu.Lock()

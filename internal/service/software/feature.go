@@ -47,7 +47,7 @@ func (f Feature) String() string {
 	return "locked: the owner has switched it off"
 }
 
-// period names a duration instead of a date, because the date of a ledger time has no proof.
+// period formats the remaining time as a duration, because the calendar date of a ledger time cannot be proved.
 func period(now, until uint64) string {
 	const dayMS = 24 * 60 * 60 * 1000
 	switch left := until - now; {

@@ -110,7 +110,7 @@ func (o *Offer) complete(ctx context.Context, d *Device, ownerKey [32]byte, nonc
 	return op, err
 }
 
-// checkFunds saves the fee of a transaction that would fail.
+// checkFunds checks the owner's balance, to avoid paying the fee for a transaction that would fail.
 func (o *Offer) checkFunds(ctx context.Context, d *Device) error {
 	owner, err := d.account(ctx, o.Owner)
 	if err == nil && (owner.Balance < o.Price || owner.Balance-o.Price < uint64(o.Fee)) {

@@ -13,18 +13,18 @@ import (
 // allowPrefix starts a comment that silences findings of a pass.
 const allowPrefix = "//lint:allow "
 
-// minReason is the least number of words of a reason. Fewer say nothing.
-const minReason = 3
+// minReasonWords is the minimum number of words in the reason of an allow comment.
+const minReasonWords = 3
 
-// allowance is one comment and the stretch of source that it covers.
+// allowance is one allow comment and the source range that it covers.
 type allowance struct {
 	at         token.Pos
-	start, end token.Pos // covered stretch; unused if line is set
+	start, end token.Pos // covered range; unused if line is set
 	line       int       // covered lines are line and line+1
 	used       bool
 }
 
-// reporter passes findings on unless a comment allows them.
+// reporter reports findings, except those that an allow comment covers.
 type reporter struct {
 	pass  *analysis.Pass
 	rule  string
@@ -34,12 +34,12 @@ type reporter struct {
 func newReporter(pass *analysis.Pass, files []*ast.File) *reporter {
 	r := &reporter{pass: pass, rule: pass.Analyzer.Name, files: make(map[string][]*allowance)}
 	for _, f := range files {
-		r.gather(f)
+		r.collectAllowances(f)
 	}
 	return r
 }
 
-func (r *reporter) gather(f *ast.File) {
+func (r *reporter) collectAllowances(f *ast.File) {
 	docs := make(map[*ast.CommentGroup]*ast.FuncDecl)
 	for _, d := range f.Decls {
 		if fn, ok := d.(*ast.FuncDecl); ok && fn.Doc != nil {
@@ -57,8 +57,8 @@ func (r *reporter) gather(f *ast.File) {
 			if len(words) == 0 || words[0] != r.rule {
 				continue
 			}
-			if len(words)-1 < minReason {
-				r.pass.Reportf(c.Pos(), "%s%s needs a reason of at least %d words after it", allowPrefix, r.rule, minReason)
+			if len(words)-1 < minReasonWords {
+				r.pass.Reportf(c.Pos(), "%s%s needs a reason of at least %d words after it", allowPrefix, r.rule, minReasonWords)
 				continue
 			}
 			a := &allowance{at: c.Pos()}
@@ -88,8 +88,8 @@ func (r *reporter) reportf(pos token.Pos, format string, args ...any) {
 	r.pass.Reportf(pos, format, args...)
 }
 
-// unused reports the comments that silenced nothing.
-func (r *reporter) unused(files []*ast.File) {
+// reportUnused reports the comments that silenced nothing.
+func (r *reporter) reportUnused(files []*ast.File) {
 	for _, f := range files {
 		for _, a := range r.files[r.pass.Fset.File(f.FileStart).Name()] {
 			if !a.used {

@@ -10,8 +10,7 @@ import (
 	"strings"
 )
 
-// bannedImports names packages, and why; a path ending in "/..." names all below
-// it too.
+// bannedImports maps each banned package to the reason. A path ending in "/..." also bans all subpackages.
 var bannedImports = map[string]string{
 	"sync":                          "locks and pools depend on the scheduler and the garbage collector; deterministic code has one goroutine",
 	"sync/atomic":                   "deterministic code has one goroutine",
@@ -22,7 +21,7 @@ var bannedImports = map[string]string{
 	"crypto/ecdh":                   "its keys ignore the reader they are given",
 	"hash/maphash":                  "it is seeded per process",
 	"weak":                          "weak pointers depend on the garbage collector",
-	"unique":                        "handles order by address",
+	"unique":                        "handles are ordered by address",
 	"net/...":                       "deterministic code reaches the world through its Env only",
 	"os/...":                        "deterministic code reads nothing from the process or host; take what is needed as an argument",
 	"runtime/metrics":               "it depends on the scheduler and the garbage collector",
@@ -30,15 +29,15 @@ var bannedImports = map[string]string{
 	"testing/synctest":              "bubbles are not replayable",
 	"golang.org/x/sync/...":         "deterministic code has one goroutine",
 	"github.com/anacrolix/chansync": "deterministic code has one goroutine",
-	"github.com/google/uuid":        "it draws from outside the seed",
+	"github.com/google/uuid":        "its randomness does not come from the seed",
 	"golang.org/x/exp/rand":         "use math/rand/v2 through Env.Rand",
 	"github.com/anacrolix/sync":     "deterministic code has one goroutine",
 }
 
-// permittedBelow are exceptions from "/..." entries of bannedImports.
-var permittedBelow = map[string]bool{"net/netip": true, "net/url": true}
+// allowedSubpackages are exceptions from "/..." entries of bannedImports.
+var allowedSubpackages = map[string]bool{"net/netip": true, "net/url": true}
 
-// bannedFuncs names functions and methods by full name.
+// bannedFuncs maps the full name of each banned function or method to the reason.
 var bannedFuncs = map[string]string{
 	"time.Now":                         "use Env.Now or Env.Clock",
 	"time.Since":                       "use Env.Now",
@@ -49,8 +48,8 @@ var bannedFuncs = map[string]string{
 	"time.Tick":                        "use Env.SetTimer",
 	"time.NewTimer":                    "use Env.SetTimer",
 	"time.NewTicker":                   "use Env.SetTimer",
-	"time.LoadLocation":                "the time zone data base belongs to the host",
-	"(time.Time).Local":                "the time zone belongs to the host",
+	"time.LoadLocation":                "the time zone database depends on the host",
+	"(time.Time).Local":                "the time zone depends on the host",
 	"runtime.NumGoroutine":             "it depends on the process",
 	"runtime.NumCPU":                   "it depends on the host",
 	"runtime.NumCgoCall":               "it depends on the process",
@@ -66,24 +65,23 @@ var bannedFuncs = map[string]string{
 	"(reflect.Value).MapKeys":          "it has the order of a map",
 	"(reflect.Value).Pointer":          "addresses differ from run to run",
 	"(reflect.Value).UnsafePointer":    "addresses differ from run to run",
-	"(*math/rand/v2.Rand).Float64":     "draw integers; floats differ between architectures once computed with",
-	"(*math/rand/v2.Rand).Float32":     "draw integers; floats differ between architectures once computed with",
+	"(*math/rand/v2.Rand).Float64":     "draw integers; floating-point results differ between architectures",
+	"(*math/rand/v2.Rand).Float32":     "draw integers; floating-point results differ between architectures",
 	"(*math/rand/v2.Rand).NormFloat64": "draw from an integer table",
 	"(*math/rand/v2.Rand).ExpFloat64":  "draw from an integer table",
 }
 
-// bannedVars names package variables.
+// bannedVars maps each banned package-level variable to the reason.
 var bannedVars = map[string]string{
 	"os.Args":    "deterministic code reads nothing from the process",
-	"time.Local": "the time zone belongs to the host",
+	"time.Local": "the time zone depends on the host",
 }
 
-// osReads are the functions of package os that may not be used; the rest of the
-// package (reading data files at set-up) may.
+// osReads are the banned functions of package os. The rest of the package is allowed, so that data files can be read
+// during setup.
 var osReads = []string{"Getenv", "LookupEnv", "Environ", "ExpandEnv", "Hostname", "Getpid", "Getppid", "Getuid", "Geteuid", "Getgid", "Getegid", "Getgroups", "Getwd", "TempDir", "Executable", "UserHomeDir", "UserCacheDir", "UserConfigDir", "Getpagesize"}
 
-// exactMath are the functions of package math whose results the standards fix to
-// the last bit.
+// exactMath lists the functions of package math whose results are specified exactly, down to the last bit.
 var exactMath = map[string]bool{
 	"Float64bits": true, "Float64frombits": true, "Float32bits": true, "Float32frombits": true,
 	"IsNaN": true, "IsInf": true, "Inf": true, "NaN": true, "Signbit": true, "Copysign": true,
@@ -91,9 +89,9 @@ var exactMath = map[string]bool{
 	"Sqrt": true, "Max": true, "Min": true,
 }
 
-// freeRand are the package functions of math/rand/v2 that do not use the global
+// seededRandFuncs are the package functions of math/rand/v2 that do not use the global
 // generator.
-var freeRand = map[string]bool{"New": true, "NewPCG": true, "NewChaCha8": true, "NewZipf": true}
+var seededRandFuncs = map[string]bool{"New": true, "NewPCG": true, "NewChaCha8": true, "NewZipf": true}
 
 func init() {
 	for _, f := range osReads {
@@ -106,11 +104,11 @@ func bannedImport(path string) string {
 	if why, ok := bannedImports[path]; ok {
 		return why
 	}
-	if permittedBelow[path] {
+	if allowedSubpackages[path] {
 		return ""
 	}
 	for p := path; p != ""; {
-		if why, ok := bannedImports[p+"/..."]; ok && path != "os" { // of os itself single functions are banned
+		if why, ok := bannedImports[p+"/..."]; ok && path != "os" { // in os itself, only osReads are banned
 			return why
 		}
 		i := strings.LastIndexByte(p, '/')
@@ -142,7 +140,7 @@ func bannedUse(obj types.Object) string {
 				return "its last bits differ between architectures; use integer tables or fixed-point arithmetic"
 			}
 		case "math/rand/v2":
-			if !freeRand[obj.Name()] {
+			if !seededRandFuncs[obj.Name()] {
 				return "the global generator is seeded per process; use Env.Rand"
 			}
 		}

@@ -18,21 +18,21 @@ import (
 )
 
 var (
-	// notes are papers that only the authors of a text had: the rule belongs where it is needed.
+	// notes matches references to private working notes. Readers lack those, so a text must state the rule itself.
 	notes = regexp.MustCompile(`(?i)\b(fact|edge|design|requirements?) sheets?\b|\bthe sheets?\b|\b(facts|shared)/[a-z]+\.md\b|\bself-check \d|\bscenarios? \d|\brules? \d+ of\b`)
-	// labels are names like (W7) or "S12: ", which mean something only beside a list.
+	// labels matches labels like (W7) or "S12: ", which are meaningless without the list that defines them.
 	labels = regexp.MustCompile(`\(([A-Z]{1,2}\d{1,2}(?:\.\d+)?)(?:, [A-Z]{1,2}\d{1,2})*\)|(?:^|\. )([A-Z]{1,2}\d{1,2}): `)
-	// sections are those of a publication, and its name stands beside them.
+	// sections matches section numbers, which are allowed only in a text that also names a publication.
 	sections     = regexp.MustCompile(`(?i)\bsections? \d|§`)
 	publications = regexp.MustCompile(`\b(paper|thesis|RFC|TOCS|OSDI|EuroSys|ICDCS|arXiv)\b`)
 )
 
-// uncited returns what in a text refers to something that its readers do not have. known holds the
-// package comment, which may define labels: each at the beginning of a line.
-func uncited(text, known string) []string {
+// danglingReferences returns the references in a text that its readers cannot look up. known is the package comment,
+// which may define labels, each at the beginning of a line.
+func danglingReferences(text, known string) []string {
 	text = strings.Join(strings.Fields(text), " ")
 	lower := strings.ToLower(text)
-	ifContains := func(words ...string) string { // spares most texts the slow expressions
+	ifContains := func(words ...string) string { // avoids the slow regular expressions for most texts
 		if slices.ContainsFunc(words, func(w string) bool { return strings.Contains(lower, w) }) {
 			return text
 		}
@@ -50,7 +50,7 @@ func uncited(text, known string) []string {
 	return found
 }
 
-func TestUncited(t *testing.T) {
+func TestDanglingReferences(t *testing.T) {
 	for text, want := range map[string][]string{
 		"as the fact\nsheet has it":                   {"fact sheet"},
 		"a sheet of the user's":                       nil,
@@ -62,18 +62,18 @@ func TestUncited(t *testing.T) {
 		"as in section 4.2 of the paper":              nil,
 		"the median is P50: half of them are shorter": nil,
 	} {
-		require.Equal(t, want, uncited(text, "Package x has steps:\n\n\tC1 the first one"), text)
+		require.Equal(t, want, danglingReferences(text, "Package x has steps:\n\n\tC1 the first one"), text)
 	}
 }
 
-// TestCitations keeps out references to what readers of this repository do not have.
+// TestCitations rejects references to documents that readers of this repository cannot access.
 func TestCitations(t *testing.T) {
 	t.Parallel()
 	root := filepath.Join("..", "..", "..")
 	checked := 0
 	report := func(where, text, known string) {
 		checked++
-		for _, what := range uncited(text, known) {
+		for _, what := range danglingReferences(text, known) {
 			t.Errorf("%s cites %q: state the rule in place, define the label in the package comment, or name the publication", where, what)
 		}
 	}

@@ -10,8 +10,7 @@ import (
 	"golang.org/x/tools/go/analysis"
 )
 
-// Determinism is the pass that keeps outside input out of the code that decides
-// what happens in a run.
+// Determinism is the pass that rejects nondeterministic inputs in code that affects a simulated run.
 var Determinism = &analysis.Analyzer{
 	Name: "determinism",
 	Doc:  "rejects what would make a simulated run depend on anything but scenario and seed",
@@ -25,22 +24,22 @@ func runDeterminism(pass *analysis.Pass) (any, error) {
 	files := sources(pass)
 	c := &checker{pass: pass, info: pass.TypesInfo, report: newReporter(pass, files)}
 	c.purity = newPurity(pass, files)
-	c.times = newTimes(pass)
+	c.floats = newFloatChecker(pass)
 	for _, f := range files {
 		c.file(f)
 	}
-	c.report.unused(files)
+	c.report.reportUnused(files)
 	return nil, nil
 }
 
-// checker looks at one package.
+// checker runs the determinism checks on one package.
 type checker struct {
 	pass   *analysis.Pass
 	info   *types.Info
 	report *reporter
 	purity *purity
-	times  *times
-	// stack holds the ancestors of the node being looked at.
+	floats *floatChecker
+	// stack holds the ancestors of the current node.
 	stack []ast.Node
 }
 
@@ -50,7 +49,7 @@ func (c *checker) file(f *ast.File) {
 			c.report.reportf(spec.Pos(), "import of %s: %s", importPath(spec), why)
 		}
 	}
-	c.times.declarations(c, f)
+	c.floats.declarations(c, f)
 	ast.Inspect(f, func(n ast.Node) bool {
 		if n == nil {
 			c.stack = c.stack[:len(c.stack)-1]
@@ -75,7 +74,7 @@ func (c *checker) node(n ast.Node) {
 			c.report.reportf(n.Pos(), "channel receive: deterministic code receives through its handlers")
 		}
 	case *ast.RangeStmt:
-		c.ranged(n)
+		c.checkRange(n)
 	case *ast.Ident:
 		if obj := c.info.Uses[n]; obj != nil {
 			if why := bannedUse(obj); why != "" {
@@ -87,8 +86,8 @@ func (c *checker) node(n ast.Node) {
 	}
 }
 
-// ranged checks a range statement.
-func (c *checker) ranged(n *ast.RangeStmt) {
+// checkRange checks a range statement.
+func (c *checker) checkRange(n *ast.RangeStmt) {
 	t := c.info.TypeOf(n.X)
 	if t == nil {
 		return
@@ -111,7 +110,7 @@ func (c *checker) ranged(n *ast.RangeStmt) {
 	}
 }
 
-// call checks calls whose meaning depends on where they stand.
+// call checks calls that are nondeterministic only with certain arguments or in certain contexts.
 func (c *checker) call(n *ast.CallExpr) {
 	if formatsPointer(c.info, n) {
 		c.report.reportf(n.Pos(), "verb %%p: addresses differ from run to run")
@@ -124,7 +123,7 @@ func (c *checker) call(n *ast.CallExpr) {
 	if fn := c.mapIterator(n); fn != nil && !c.iteratorIsOrdered(n) {
 		c.report.reportf(n.Pos(), "%s has the order of a map: hand it to slices.Sorted, or sort what is collected from it before anything reads it", qualified(fn))
 	}
-	c.times.conversion(c, n)
+	c.floats.conversion(c, n)
 }
 
 // mapIterator returns the function if e calls maps.Keys, maps.Values or maps.All.
@@ -144,8 +143,8 @@ func (c *checker) mapIterator(e ast.Expr) *types.Func {
 	return nil
 }
 
-// iteratorIsOrdered reports whether what a map iterator yields is sorted, goes
-// into a map, or is looked at by the check of range statements.
+// iteratorIsOrdered reports whether the values of a map iterator are sorted, are collected into a map, or feed a range
+// statement, which checkRange checks.
 func (c *checker) iteratorIsOrdered(n *ast.CallExpr) bool {
 	parent := c.ancestor(0)
 	if r, ok := parent.(*ast.RangeStmt); ok && ast.Unparen(r.X) == n {
@@ -169,8 +168,7 @@ func (c *checker) iteratorIsOrdered(n *ast.CallExpr) bool {
 	return false
 }
 
-// ancestor returns the i-th ancestor of the node being looked at, parentheses
-// left out.
+// ancestor returns the i-th ancestor of the current node, skipping parentheses.
 func (c *checker) ancestor(i int) ast.Node {
 	for j := len(c.stack) - 1; j >= 0; j-- {
 		if _, ok := c.stack[j].(*ast.ParenExpr); ok {
@@ -184,9 +182,8 @@ func (c *checker) ancestor(i int) ast.Node {
 	return nil
 }
 
-// function returns the body of the innermost function around the node being
-// looked at.
-func (c *checker) function() *ast.BlockStmt {
+// enclosingBody returns the body of the innermost function that contains the current node.
+func (c *checker) enclosingBody() *ast.BlockStmt {
 	for j := len(c.stack) - 1; j >= 0; j-- {
 		switch f := c.stack[j].(type) {
 		case *ast.FuncDecl:

@@ -12,7 +12,7 @@ import (
 // Layering is the pass that checks imports against the architecture.
 var Layering = &analysis.Analyzer{
 	Name: "layering",
-	Doc:  "rejects imports against the arrows of the architecture",
+	Doc:  "rejects imports that violate the layers of the architecture",
 	Run: func(pass *analysis.Pass) (any, error) {
 		for _, f := range sources(pass) {
 			for _, spec := range f.Imports {
@@ -25,46 +25,43 @@ var Layering = &analysis.Analyzer{
 	},
 }
 
-// layer lists the packages that a room may import besides the standard library and its own packages.
+// layer lists the imports that the packages under root may have, besides the standard library and each other.
 type layer struct {
-	room string
-	// rooms of the module; "x" names the package x alone, "x/..." it and all below
-	// it.
-	rooms []string
-	// others are the permitted third-party modules or packages; nil leaves the
-	// choice free, none permits none.
-	others []string
+	root string
+	// allowed lists packages of this module: "x" means only package x, and "x/..." also its subpackages.
+	allowed []string
+	// thirdParty lists the permitted third-party modules or packages. nil permits all, and an empty list permits none.
+	thirdParty []string
 }
 
 var none = []string{}
 
 const msgp = "github.com/tinylib/msgp"
 
-// layers is the table of rooms. The longest room that holds a package applies;
-// "x/..." holds what lies below x, without x.
-// The protocols, the simulator's kernel and the workload models are what this
-// project exists for: they use the standard library and generated codecs.
+// layers is the table of import rules. A package belongs to the layer with the longest root that contains it. The root
+// "x/..." contains the subpackages of x, but not x itself. The protocols, the simulator's kernel and the workload
+// models are the core of this project, so they rely on the standard library and generated codecs.
 var layers = []layer{
 	{"protocols", []string{"internal/format/canonical"}, []string{msgp}},
-	{"protocols/...", ground, []string{msgp}}, // a protocol without an entry of its own
+	{"protocols/...", baseImports, []string{msgp}}, // a protocol without an entry of its own
 	{"protocols/auth", []string{"protocols", "internal/crypto/sigscope", "internal/crypto/edverify"}, []string{msgp}},
 	{"protocols/smr", []string{"internal/consensus/edge", "internal/app/wrapper", "internal/app/view", "internal/consensus/divergence", "internal/consensus/padding", "internal/consensus/backoff", "internal/consensus/budget", "internal/consensus/probe", "internal/consensus/vouch", "internal/format/canonical", "protocols", "protocols/auth"}, []string{msgp}},
 	{"protocols/adversary", []string{"protocols", "protocols/auth"}, []string{msgp}},
-	{"protocols/pbft", ground, []string{msgp}},
-	{"protocols/aardvark", append([]string{"protocols/pbft"}, ground...), []string{msgp}},
-	{"protocols/raft", append([]string{"internal/consensus/nativeraft", "protocols/raft/native/internal/nosync", "internal/system/disk", "protocols/raft/native/internal/walfiles"}, ground...), []string{msgp, "go.etcd.io/raft/v3", "google.golang.org/protobuf", "github.com/hashicorp/raft", "github.com/hashicorp/raft-wal", "github.com/hashicorp/go-hclog"}},
-	{"abstract", protocolRooms, []string{msgp}},
-	{"rbft", protocolRooms, []string{msgp}},
-	{"xpaxos", protocolRooms, []string{msgp}},
-	{"pag", append([]string{"internal/app/undo", "internal/follow"}, protocolRooms...), []string{msgp, "github.com/gtank/ristretto255"}},
+	{"protocols/pbft", baseImports, []string{msgp}},
+	{"protocols/aardvark", append([]string{"protocols/pbft"}, baseImports...), []string{msgp}},
+	{"protocols/raft", append([]string{"internal/consensus/nativeraft", "protocols/raft/native/internal/nosync", "internal/system/disk", "protocols/raft/native/internal/walfiles"}, baseImports...), []string{msgp, "go.etcd.io/raft/v3", "google.golang.org/protobuf", "github.com/hashicorp/raft", "github.com/hashicorp/raft-wal", "github.com/hashicorp/go-hclog"}},
+	{"abstract", protocolImports, []string{msgp}},
+	{"rbft", protocolImports, []string{msgp}},
+	{"xpaxos", protocolImports, []string{msgp}},
+	{"pag", append([]string{"internal/app/undo", "internal/follow"}, protocolImports...), []string{msgp, "github.com/gtank/ristretto255"}},
 	{"netsim", []string{"protocols", "protocols/auth", "internal/format/ratetrace", "internal/measure/jitter", "internal/format/strict", "internal/system/cgroup", "internal/measure/clienttap", "internal/crypto/bls", "internal/crypto/edverify"}, []string{msgp, "github.com/anishathalye/porcupine", "github.com/klauspost/compress", "go.yaml.in/yaml/v3"}},
 	{"nettcp", []string{"internal/system/netaddr", "internal/consensus/backoff", "internal/app/hoststate", "internal/measure/jitter", "protocols", "protocols/auth", "internal/system/disk", "internal/system/sockets", "internal/crypto/edverify"}, nil},
 	{"workloads", []string{"internal/app/clockview", "internal/federation", "internal/format/strict", "internal/app/bundle", "internal/app/batcher", "internal/app/wrapper", "internal/format/canonical", "protocols", "internal/app/merkle", "internal/app/undo", "internal/app/view", "internal/format/csvtable"}, []string{msgp, "go.yaml.in/yaml/v3", "filippo.io/edwards25519", "github.com/tidwall/btree"}},
 	{"workloads/market/founding", []string{"workloads/...", "internal/format/strict"}, []string{"go.yaml.in/yaml/v3"}},
 	{"experiments", []string{"internal/app/clockview", "internal/system/hidden", "internal/system/mdns", "internal/federation/...", "internal/system/memory", "internal/consensus/budget", "internal/app/view", "internal/measure/portalload", "internal/measure/portalsim", "internal/consensus/stealth", "internal/consensus/edge", "internal/measure/hostprobe", "internal/measure/survey", "internal/system/platform", "internal/system/proc", "internal/system/remotesh", "internal/system/netaddr", "internal/app/hoststate", "internal/system/gcpacer", "internal/app/wrapper", "internal/app/store", "internal/consensus/divergence", "internal/cluster/...", "internal/consensus/padding", "internal/follow/...", "internal/service/followhost", "internal/service/clusterclient", "internal/system/httpserver", "internal/format/safecsv", "protocols/...", "abstract/...", "rbft/...", "xpaxos/...", "pag/...", "netsim/...", "nettcp/...", "workloads/...", "internal/system/disk", "internal/format/strict", "internal/system/ports", "internal/system/cgroup", "internal/consensus/zoo", "internal/harness/scripted", "internal/app/marketmodel", "internal/format/pings", "internal/format/csvtable", "internal/measure/clienttap", "internal/app/founders", "internal/system/sockets", "internal/crypto/bls", "deploy/systemd"}, nil},
-	{"internal/follow", append([]string{"internal/app/wrapper", "internal/app/view", "internal/consensus/padding", "protocols/epoch"}, ground...), []string{msgp}},
+	{"internal/follow", append([]string{"internal/app/wrapper", "internal/app/view", "internal/consensus/padding", "protocols/epoch"}, baseImports...), []string{msgp}},
 	{"internal/follow/enrol", []string{"protocols", "protocols/epoch", "internal/format/strict"}, none},
-	{"internal/follow/relay", append([]string{"internal/follow/...", "pag/...", "protocols/epoch"}, ground...), []string{msgp}},
+	{"internal/follow/relay", append([]string{"internal/follow/...", "pag/...", "protocols/epoch"}, baseImports...), []string{msgp}},
 	{"internal/service/followhost", []string{"internal/app/hoststate", "internal/consensus/backoff", "internal/app/view", "internal/app/wrapper", "internal/app/keyproof", "internal/follow/...", "internal/system/disk", "internal/system/httpserver", "protocols/...", "nettcp/..."}, nil},
 	{"deploy/systemd", none, none},
 	{"portal", []string{"internal/app/clockview", "internal/service/fedapi", "internal/federation/...", "internal/system/memory", "internal/app/bundle", "internal/app/batcher", "internal/system/netaddr", "internal/app/hoststate", "internal/app/view", "internal/cluster", "internal/system/warn", "internal/follow/...", "internal/service/followhost", "internal/service/clusterclient", "internal/system/httpserver", "internal/format/safecsv", "protocols/...", "abstract/...", "rbft/...", "xpaxos/...", "pag/...", "nettcp/...", "workloads/...", "experiments/node", "experiments/deploy", "experiments/scenario", "internal/app/founders", "internal/system/disk", "internal/format/strict", "internal/harness/testenv"}, nil},
@@ -161,8 +158,8 @@ var layers = []layer{
 }
 
 var (
-	ground        = []string{"internal/consensus/edge", "internal/consensus/divergence", "internal/format/canonical", "protocols", "protocols/auth", "protocols/smr", "protocols/adversary", "internal/consensus/zoo", "internal/consensus/backoff", "internal/consensus/budget", "internal/consensus/probe", "internal/consensus/vouch"}
-	protocolRooms = []string{"internal/app/wrapper", "internal/consensus/edge", "internal/consensus/divergence", "internal/consensus/backoff", "internal/consensus/budget", "internal/consensus/probe", "internal/consensus/vouch", "internal/format/canonical", "protocols/...", "abstract/...", "internal/consensus/zoo"}
+	baseImports     = []string{"internal/consensus/edge", "internal/consensus/divergence", "internal/format/canonical", "protocols", "protocols/auth", "protocols/smr", "protocols/adversary", "internal/consensus/zoo", "internal/consensus/backoff", "internal/consensus/budget", "internal/consensus/probe", "internal/consensus/vouch"}
+	protocolImports = []string{"internal/app/wrapper", "internal/consensus/edge", "internal/consensus/divergence", "internal/consensus/backoff", "internal/consensus/budget", "internal/consensus/probe", "internal/consensus/vouch", "internal/format/canonical", "protocols/...", "abstract/...", "internal/consensus/zoo"}
 )
 
 // layerOf returns the layer of a package, or nil.
@@ -170,11 +167,11 @@ func layerOf(rel string) *layer {
 	var best *layer
 	for i := range layers {
 		l := &layers[i]
-		below, onlyBelow := strings.CutSuffix(l.room, "/...")
+		below, onlyBelow := strings.CutSuffix(l.root, "/...")
 		if !within(rel, below) || onlyBelow && rel == below {
 			continue
 		}
-		if best == nil || len(below) > len(strings.TrimSuffix(best.room, "/...")) || below == best.room && onlyBelow {
+		if best == nil || len(below) > len(strings.TrimSuffix(best.root, "/...")) || below == best.root && onlyBelow {
 			best = l
 		}
 	}
@@ -186,43 +183,43 @@ func layerOf(rel string) *layer {
 func CheckImport(from, to string) string {
 	from = strings.TrimSuffix(from, "_test")
 	rel, ok := relative(from)
-	if !ok || rel == "" || strings.HasSuffix(rel, ".test") { // the last is a generated test main
+	if !ok || rel == "" || strings.HasSuffix(rel, ".test") { // .test is a generated test main
 		return ""
 	}
 	l := layerOf(rel)
 	if l == nil {
-		return fmt.Sprintf("%s stands in no room of the architecture: put it into one, or add the room to layers.go", rel)
+		return fmt.Sprintf("%s belongs to no layer of the architecture: move it into a layer, or add a layer to layers.go", rel)
 	}
 	target, inside := relative(to)
 	if !inside {
-		return l.checkOther(rel, to)
+		return l.checkThirdParty(rel, to)
 	}
 	if own := layerOf(target); own == l {
 		return ""
 	}
-	for _, room := range l.rooms {
-		if base, below := strings.CutSuffix(room, "..."); below {
+	for _, pattern := range l.allowed {
+		if base, below := strings.CutSuffix(pattern, "..."); below {
 			if base == "" || within(target, strings.TrimSuffix(base, "/")) {
 				return ""
 			}
-		} else if target == room {
+		} else if target == pattern {
 			return ""
 		}
 	}
-	return fmt.Sprintf("%s may not import %s: room %s may import %s", rel, target, l.room, list(l.rooms))
+	return fmt.Sprintf("%s may not import %s: room %s may import %s", rel, target, l.root, list(l.allowed))
 }
 
-func (l *layer) checkOther(rel, to string) string {
+func (l *layer) checkThirdParty(rel, to string) string {
 	first, _, _ := strings.Cut(to, "/")
-	if l.others == nil || !strings.Contains(first, ".") { // the standard library
+	if l.thirdParty == nil || !strings.Contains(first, ".") { // the standard library
 		return ""
 	}
-	for _, m := range l.others {
+	for _, m := range l.thirdParty {
 		if within(to, m) {
 			return ""
 		}
 	}
-	return fmt.Sprintf("%s may not import %s: of third-party modules room %s may use %s", rel, to, l.room, list(l.others))
+	return fmt.Sprintf("%s may not import %s: the third-party modules allowed in layer %s are: %s", rel, to, l.root, list(l.thirdParty))
 }
 
 func list(names []string) string {

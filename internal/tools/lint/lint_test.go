@@ -92,7 +92,7 @@ func TestCheckImport(t *testing.T) {
 		{"cmd/edgebft", "netsim", false},
 		{"cmd/edgebft", "gonum.org/v1/plot", false},
 		{"test/conformance", "netsim", true},
-		{"util", "fmt", false}, // no such room
+		{"util", "fmt", false}, // belongs to no layer
 	}
 	for _, tt := range tests {
 		to := tt.to
@@ -109,7 +109,7 @@ func TestCheckImport(t *testing.T) {
 	}
 }
 
-// TestTreeKeepsLayers checks every import of this repository, build tags or not.
+// TestTreeKeepsLayers checks every import of this repository, regardless of build tags.
 func TestTreeKeepsLayers(t *testing.T) {
 	root := filepath.Join("..", "..", "..")
 	_, err := os.Stat(filepath.Join(root, "go.mod"))

@@ -9,24 +9,23 @@ import (
 	"go/types"
 )
 
-// effect is a change by the body of a loop that outlives an iteration.
+// effect is a change made by a loop's body that outlives the iteration.
 type effect struct {
-	target ast.Expr // what is changed
+	target ast.Expr // the changed variable or field
 	op     string   // class of the operator; effects of one class commute
-	block  ast.Node // innermost block it stands in
-	// own says that the effect on a map concerns the entry of this iteration's
-	// key only, so that reading that entry is reading this iteration.
-	own bool
+	block  ast.Node // the innermost enclosing block
+	// ownEntry is true if the effect changes only the map entry of the current iteration's key. Reading that entry then
+	// does not depend on other iterations.
+	ownEntry bool
 }
 
-// loop is a range over a map under examination.
+// loop holds the analysis of one range statement over a map.
 type loop struct {
 	c     *checker
 	stmt  *ast.RangeStmt
 	key   types.Object
 	local map[types.Object]bool // declared inside the loop
-	// depth counts the breakable statements between the loop and the statement
-	// being looked at.
+	// depth counts the breakable statements between the loop and the current statement.
 	depth   int
 	block   ast.Node
 	effects []effect
@@ -82,16 +81,15 @@ func (l *loop) stmts(block ast.Node, list []ast.Stmt) bool {
 	l.block = block
 	defer func() { l.block = outer }()
 	for _, s := range list {
-		if !l.stmt1(s) {
+		if !l.checkStmt(s) {
 			return false
 		}
 	}
 	return true
 }
 
-// stmt1 examines one statement and reports whether its effect can be indifferent
-// to the order of iterations.
-func (l *loop) stmt1(s ast.Stmt) bool {
+// checkStmt examines one statement and reports whether its effect can be independent of the iteration order.
+func (l *loop) checkStmt(s ast.Stmt) bool {
 	switch s := s.(type) {
 	case nil, *ast.EmptyStmt:
 		return true
@@ -100,11 +98,11 @@ func (l *loop) stmt1(s ast.Stmt) bool {
 	case *ast.IfStmt:
 		return l.ifStmt(s)
 	case *ast.SwitchStmt:
-		return l.stmt1(s.Init) && l.pure(s.Tag) && l.clauses(s.Body)
+		return l.checkStmt(s.Init) && l.pure(s.Tag) && l.clauses(s.Body)
 	case *ast.TypeSwitchStmt:
-		return l.stmt1(s.Init) && l.typeGuard(s.Assign) && l.clauses(s.Body)
+		return l.checkStmt(s.Init) && l.typeGuard(s.Assign) && l.clauses(s.Body)
 	case *ast.ForStmt:
-		return l.stmt1(s.Init) && l.pure(s.Cond) && l.stmt1(s.Post) && l.nested(s.Body)
+		return l.checkStmt(s.Init) && l.pure(s.Cond) && l.checkStmt(s.Post) && l.nested(s.Body)
 	case *ast.RangeStmt:
 		if s.Tok == token.ASSIGN {
 			return l.fail(s, "assigns to variables that outlive the loop")
@@ -170,14 +168,14 @@ func (l *loop) typeGuard(s ast.Stmt) bool {
 }
 
 func (l *loop) ifStmt(s *ast.IfStmt) bool {
-	if l.extreme(s) {
+	if l.isMinMaxUpdate(s) {
 		return true
 	}
-	return l.stmt1(s.Init) && l.pure(s.Cond) && l.stmts(s.Body, s.Body.List) && l.stmt1(s.Else)
+	return l.checkStmt(s.Init) && l.pure(s.Cond) && l.stmts(s.Body, s.Body.List) && l.checkStmt(s.Else)
 }
 
-// extreme recognises "if e > x { x = e }" over integers or strings.
-func (l *loop) extreme(s *ast.IfStmt) bool {
+// isMinMaxUpdate recognises "if e > x { x = e }" over integers or strings.
+func (l *loop) isMinMaxUpdate(s *ast.IfStmt) bool {
 	cond, ok := s.Cond.(*ast.BinaryExpr)
 	if !ok || s.Init != nil || s.Else != nil || len(s.Body.List) != 1 {
 		return false
@@ -350,7 +348,7 @@ func (l *loop) accumulate(s ast.Stmt, x ast.Expr, class string) bool {
 	return true
 }
 
-// deletion examines a statement that is a call: only delete is indifferent.
+// deletion examines a call statement. Only a call of delete counts as independent of the order.
 func (l *loop) deletion(s *ast.ExprStmt) bool {
 	args := l.builtin(s.X, "delete")
 	if len(args) != 2 {
@@ -365,10 +363,10 @@ func (l *loop) deletion(s *ast.ExprStmt) bool {
 
 func (l *loop) effect(x ast.Expr, op string) { l.effectOn(x, op, false) }
 func (l *loop) effectOn(x ast.Expr, op string, own bool) {
-	l.effects = append(l.effects, effect{target: x, op: op, block: l.block, own: own})
+	l.effects = append(l.effects, effect{target: x, op: op, block: l.block, ownEntry: own})
 }
 
-// verdict judges the effects together.
+// verdict checks all recorded effects together. It returns the reason why the order matters, or "".
 func (l *loop) verdict() string {
 	for i, e := range l.effects {
 		name := types.ExprString(e.target)
@@ -378,7 +376,7 @@ func (l *loop) verdict() string {
 			}
 		}
 		for _, r := range l.reads {
-			if l.mentions(r, name, e.own) {
+			if l.mentions(r, name, e.ownEntry) {
 				return fmt.Sprintf("line %d reads %s, which the loop changes", l.c.pass.Fset.Position(r.Pos()).Line, name)
 			}
 		}
@@ -425,7 +423,7 @@ func (l *loop) mentions(e ast.Expr, name string, own bool) bool {
 	return found
 }
 
-// pure examines an expression; see purity.
+// pure reports whether an expression has no side effects, and records it as a read; see purity.
 func (l *loop) pure(e ast.Expr) bool {
 	if e == nil {
 		return true
@@ -441,9 +439,8 @@ func (l *loop) pure(e ast.Expr) bool {
 	return true
 }
 
-// constant reports whether e has one value in all iterations: a constant, nil, an
-// empty composite, or a variable from outside the loop (which verdict then finds
-// unchanged by it, or not).
+// constant reports whether e has the same value in all iterations: a constant, nil, an empty composite, or a variable
+// from outside the loop. For a variable, verdict later checks that the loop does not change it.
 func (l *loop) constant(e ast.Expr) bool {
 	e = ast.Unparen(e)
 	tv := l.c.info.Types[e]
@@ -479,8 +476,8 @@ func (l *loop) isKey(x ast.Expr) bool {
 	return ok && l.key != nil && l.c.info.Uses[id] == l.key
 }
 
-// isVariable reports whether x is a variable of a function, which no function
-// called from the loop can see (closures and addresses left aside).
+// isVariable reports whether x is a function-local variable. Functions called from the loop cannot read such a
+// variable, except through closures and pointers, which the analysis ignores.
 func (l *loop) isVariable(x ast.Expr) bool {
 	id, ok := ast.Unparen(x).(*ast.Ident)
 	if !ok {

@@ -14,22 +14,22 @@ import (
 type level int
 
 const (
-	// valueOnly: it depends on its operands alone.
+	// valueOnly means that the expression depends only on its operands.
 	valueOnly level = iota
-	// readsState: it calls a function that may read variables of others.
+	// readsState means that the expression calls a function that may read shared variables.
 	readsState
-	// impure: it may change variables.
+	// impure means that the expression may change variables.
 	impure
 )
 
-// purePackages are packages all of whose functions (not methods) leave their
-// arguments alone and depend on them only.
+// purePackages lists the packages whose functions (not methods) all depend only on their arguments and do not modify
+// them.
 var purePackages = map[string]bool{
 	"bytes": true, "cmp": true, "encoding/hex": true, "errors": true, "math/bits": true, "path": true,
 	"strconv": true, "strings": true, "unicode": true, "unicode/utf8": true,
 }
 
-// pureFuncs are further functions and methods of that kind, by full name.
+// pureFuncs lists further pure functions and methods, by full name.
 var pureFuncs = map[string]bool{
 	"fmt.Errorf": true, "fmt.Sprint": true, "fmt.Sprintf": true,
 	"maps.Clone": true, "maps.Equal": true,
@@ -49,7 +49,7 @@ var pureFuncs = map[string]bool{
 	Module + "/protocols.MaxByzantine":            true,
 }
 
-// purity judges expressions and the functions of one package.
+// purity classifies the side effects of the expressions and functions of one package.
 type purity struct {
 	info  *types.Info
 	decls map[*types.Func]*ast.FuncDecl
@@ -70,7 +70,7 @@ func newPurity(pass *analysis.Pass, files []*ast.File) *purity {
 	return p
 }
 
-// expr judges an expression.
+// expr classifies an expression.
 func (p *purity) expr(e ast.Expr) level {
 	worst := valueOnly
 	ast.Inspect(e, func(n ast.Node) bool {
@@ -82,7 +82,7 @@ func (p *purity) expr(e ast.Expr) level {
 				worst = impure
 			}
 			if _, lit := ast.Unparen(n.X).(*ast.CompositeLit); n.Op == token.AND && !lit {
-				worst = impure // an alias that others may write through
+				worst = impure // other code may write through the pointer
 			}
 		case *ast.CallExpr:
 			worst = max(worst, p.call(n))
@@ -116,7 +116,7 @@ func (p *purity) call(call *ast.CallExpr) level {
 	return p.function(fn)
 }
 
-// function judges a function declared in this package; all others are impure.
+// function classifies a function declared in this package; all other functions count as impure.
 func (p *purity) function(fn *types.Func) level {
 	if l, ok := p.known[fn]; ok {
 		return l
@@ -125,7 +125,7 @@ func (p *purity) function(fn *types.Func) level {
 	if decl == nil || decl.Body == nil {
 		return impure
 	}
-	p.known[fn] = impure // while it is being judged: no recursion
+	p.known[fn] = impure // provisional, so that a recursive call counts as impure
 	worst := valueOnly
 	if !valueParameters(fn.Signature()) {
 		worst = readsState
@@ -138,16 +138,16 @@ func (p *purity) function(fn *types.Func) level {
 	return worst
 }
 
-// effect judges one node of a function's body by itself.
+// effect classifies one node of a function's body, ignoring its children.
 func (p *purity) effect(n ast.Node, decl *ast.FuncDecl) level {
 	switch n := n.(type) {
 	case *ast.GoStmt, *ast.DeferStmt, *ast.SendStmt, *ast.SelectStmt, *ast.FuncLit:
 		return impure
 	case *ast.RangeStmt:
 		if t := p.info.TypeOf(n.X); t == nil || isMap(t) || isChan(t) {
-			return impure // its result may have the order of the map
+			return impure // the result may depend on the map's iteration order
 		}
-		if n.Tok == token.ASSIGN && !(p.owned(n.Key, decl) && p.owned(n.Value, decl)) {
+		if n.Tok == token.ASSIGN && !(p.isLocalVar(n.Key, decl) && p.isLocalVar(n.Value, decl)) {
 			return impure
 		}
 	case *ast.UnaryExpr:
@@ -156,12 +156,12 @@ func (p *purity) effect(n ast.Node, decl *ast.FuncDecl) level {
 		}
 	case *ast.AssignStmt:
 		for _, x := range n.Lhs {
-			if !p.owned(x, decl) {
+			if !p.isLocalVar(x, decl) {
 				return impure
 			}
 		}
 	case *ast.IncDecStmt:
-		if !p.owned(n.X, decl) {
+		if !p.isLocalVar(n.X, decl) {
 			return impure
 		}
 	case *ast.CallExpr:
@@ -174,8 +174,8 @@ func (p *purity) effect(n ast.Node, decl *ast.FuncDecl) level {
 	return valueOnly
 }
 
-// owned reports whether x is a variable of the function itself.
-func (p *purity) owned(x ast.Expr, decl *ast.FuncDecl) bool {
+// isLocalVar reports whether x is a variable declared inside the function.
+func (p *purity) isLocalVar(x ast.Expr, decl *ast.FuncDecl) bool {
 	if blank(x) {
 		return true
 	}
@@ -187,8 +187,8 @@ func (p *purity) owned(x ast.Expr, decl *ast.FuncDecl) bool {
 	return obj != nil && decl.Pos() <= obj.Pos() && obj.Pos() < decl.End()
 }
 
-// valueParameters reports whether nothing reachable from the receiver and
-// parameters can be changed by others.
+// valueParameters reports whether the receiver and all parameters are plain values, which refer to no memory that other
+// code can change.
 func valueParameters(sig *types.Signature) bool {
 	if r := sig.Recv(); r != nil && !isValue(r.Type()) {
 		return false

@@ -12,11 +12,11 @@ import (
 // Module is the path of the module that the passes apply to.
 const Module = "github.com/edgebft/edgebft"
 
-// deterministic lists the rooms whose code decides what happens in a run.
+// deterministic lists the package trees whose code affects a simulated run.
 var deterministic = []string{"abstract", "internal/federation", "internal/app/batcher", "internal/app/bundle", "internal/app/clockview", "internal/app/device", "internal/app/opbatch", "internal/app/merkle", "internal/consensus/backoff", "internal/consensus/divergence", "internal/consensus/budget", "internal/follow", "internal/measure/jitter", "internal/measure/portalsim", "internal/consensus/probe", "internal/consensus/stealth", "internal/consensus/zoo", "netsim", "pag", "protocols", "rbft", "workloads", "xpaxos"}
 
-// native lists the rooms among them whose protocols own their goroutines and clocks (protocols.Native): these
-// cannot run in the simulator.
+// native lists the exceptions inside those trees: protocols that have their own goroutines and clocks
+// (protocols.Native), and so cannot run in the simulator.
 var native = []string{"protocols/raft/native"}
 
 // Deterministic reports whether the package with this import path is under the
@@ -26,13 +26,13 @@ func Deterministic(path string) bool {
 	if !ok {
 		return false
 	}
-	for _, room := range native {
-		if within(rel, room) {
+	for _, root := range native {
+		if within(rel, root) {
 			return false
 		}
 	}
-	for _, room := range deterministic {
-		if within(rel, room) {
+	for _, root := range deterministic {
+		if within(rel, root) {
 			return true
 		}
 	}
@@ -47,9 +47,9 @@ func relative(path string) (string, bool) {
 	return strings.CutPrefix(path, Module+"/")
 }
 
-// within reports whether path is room or lies below it.
-func within(path, room string) bool {
-	return path == room || strings.HasPrefix(path, room+"/")
+// within reports whether path is root or one of its subpackages.
+func within(path, root string) bool {
+	return path == root || strings.HasPrefix(path, root+"/")
 }
 
 // sources returns the files of a pass that are not tests.

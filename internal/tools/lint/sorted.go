@@ -10,7 +10,7 @@ import (
 	"strings"
 )
 
-// sorters are the functions that put their first argument in order.
+// sorters are the functions that sort their first argument.
 var sorters = map[string]bool{
 	"sort.Slice": true, "sort.SliceStable": true, "sort.Sort": true, "sort.Stable": true,
 	"sort.Ints": true, "sort.Strings": true,
@@ -21,7 +21,7 @@ var sorters = map[string]bool{
 // or "".
 func (c *checker) sortedAfter(x ast.Expr, pos token.Pos) string {
 	name := types.ExprString(x)
-	body := c.function()
+	body := c.enclosingBody()
 	if body == nil {
 		return fmt.Sprintf("%s is collected outside a function", name)
 	}
@@ -33,7 +33,7 @@ func (c *checker) sortedAfter(x ast.Expr, pos token.Pos) string {
 	return s.verdict
 }
 
-// sortSearch goes through a function in the order of its text.
+// sortSearch walks a function in source order, looking for the call that sorts a slice.
 type sortSearch struct {
 	c       *checker
 	name    string // the slice
@@ -41,7 +41,7 @@ type sortSearch struct {
 	local   bool
 	path    []ast.Node // from the body to the node visited
 	until   token.Pos  // end of a branch in which the slice is sorted
-	verdict string     // what holds if nothing more is found
+	verdict string     // the result if the rest of the walk finds nothing
 	done    bool
 }
 
@@ -66,22 +66,22 @@ func (s *sortSearch) end(verdict string, n ast.Node) {
 	}
 }
 
-// descend looks at one node at or after pos: it decides that x is sorted, or used
-// before it is, or says whether to look on below.
+// descend examines one node at or after pos. It ends the search if the node sorts the slice or uses it unsorted, and
+// reports whether to visit the node's children.
 func (s *sortSearch) descend(n ast.Node) bool {
 	switch n := n.(type) {
 	case *ast.CallExpr:
 		if n.Pos() < s.pos || len(n.Args) == 0 {
 			return true
 		}
-		if fn := callee(s.c.info, n); fn != nil && sorters[fn.FullName()] && spells(n.Args[0], s.name) {
+		if fn := callee(s.c.info, n); fn != nil && sorters[fn.FullName()] && refersTo(n.Args[0], s.name) {
 			const partly = "%s is sorted on line %d on some paths only"
 			switch always, until := s.reached(); {
 			case always:
 				s.end("", n)
 			case until == 0 || !s.local:
 				s.end(partly, n)
-			default: // all is well if it is used in that branch only
+			default: // acceptable if the slice is used only in that branch
 				s.until, s.verdict = until, ""
 			}
 			return false
@@ -95,7 +95,7 @@ func (s *sortSearch) descend(n ast.Node) bool {
 		}
 		if call, ok := n.Rhs[0].(*ast.CallExpr); ok && len(call.Args) > 0 && types.ExprString(call.Args[0]) == s.name {
 			if id, ok := call.Fun.(*ast.Ident); ok && id.Name == "append" {
-				return false // more is collected
+				return false // appending does not depend on the order
 			}
 		}
 	case *ast.ReturnStmt:
@@ -112,17 +112,16 @@ func (s *sortSearch) descend(n ast.Node) bool {
 	return true
 }
 
-// reached reports whether what is at the end of path happens whenever control passes
-// pos: it is in the list of statements that pos is in, or in an outer one, and nothing
-// but a test that there are several elements stands between. If not, until is the end
-// of the branch that it happens in, or 0 if it cannot be told.
+// reached reports whether the node at the end of path always executes after pos. It does if it is in the same statement
+// list as pos or in an enclosing list, and is guarded at most by a check that the slice has several elements.
+// Otherwise, until is the end of the branch that contains the node, or 0 if that is unknown.
 func (s *sortSearch) reached() (always bool, until token.Pos) {
 	for i, n := range s.path {
 		var next ast.Node
 		if i+1 < len(s.path) {
 			next = s.path[i+1]
 		}
-		if n.Pos() < s.pos { // pos is inside n, too: not in another branch of it?
+		if n.Pos() < s.pos { // n also contains pos, which must not be in a different branch of n
 			if next != nil && next.Pos() >= s.pos {
 				switch n.(type) {
 				case *ast.BlockStmt, *ast.CaseClause:
@@ -134,7 +133,7 @@ func (s *sortSearch) reached() (always bool, until token.Pos) {
 		}
 		switch n := n.(type) {
 		case *ast.IfStmt:
-			if next == n.Body && severalOf(n.Cond, s.name) {
+			if next == n.Body && isLengthGuard(n.Cond, s.name) {
 				continue
 			}
 			if next != n.Body && next != n.Else {
@@ -155,8 +154,8 @@ func (s *sortSearch) reached() (always bool, until token.Pos) {
 	return true, 0
 }
 
-// severalOf reports whether a condition holds whenever x has two elements or more.
-func severalOf(cond ast.Expr, name string) bool {
+// isLengthGuard reports whether a condition holds whenever the named slice has two or more elements.
+func isLengthGuard(cond ast.Expr, name string) bool {
 	b, ok := ast.Unparen(cond).(*ast.BinaryExpr)
 	if !ok {
 		return false
@@ -172,20 +171,20 @@ func severalOf(cond ast.Expr, name string) bool {
 	return false
 }
 
-// spells reports whether e is the expression name, or a conversion or slice of
+// refersTo reports whether e is the expression name, or a conversion or slice of
 // it.
-func spells(e ast.Expr, name string) bool {
+func refersTo(e ast.Expr, name string) bool {
 	e = ast.Unparen(e)
 	if types.ExprString(e) == name {
 		return true
 	}
 	switch e := e.(type) {
 	case *ast.CallExpr: // byName(x), sort.Reverse(byName(x))
-		return len(e.Args) == 1 && spells(e.Args[0], name)
+		return len(e.Args) == 1 && refersTo(e.Args[0], name)
 	case *ast.SliceExpr:
-		return spells(e.X, name)
+		return refersTo(e.X, name)
 	case *ast.UnaryExpr:
-		return e.Op == token.AND && spells(e.X, name)
+		return e.Op == token.AND && refersTo(e.X, name)
 	}
 	return false
 }

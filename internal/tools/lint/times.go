@@ -10,18 +10,18 @@ import (
 	"golang.org/x/tools/go/analysis"
 )
 
-// eventTypes are the interfaces whose implementations decide events.
+// eventTypes are the interfaces whose implementations affect the events of a simulation.
 var eventTypes = []string{"Node", "Client", "Env", "Application", "Load", "LoadEnv", "Adversary"}
 
-// times looks for floating point where it could decide an event.
-type times struct {
+// floatChecker finds floating-point values that could affect the events of a simulation.
+type floatChecker struct {
 	message *types.Interface   // protocols.Message
 	events  []*types.Interface // eventTypes
 }
 
-func newTimes(pass *analysis.Pass) *times {
-	t := new(times)
-	scope := contract(pass.Pkg)
+func newFloatChecker(pass *analysis.Pass) *floatChecker {
+	t := new(floatChecker)
+	scope := protocolsScope(pass.Pkg)
 	if scope == nil {
 		return t
 	}
@@ -34,8 +34,8 @@ func newTimes(pass *analysis.Pass) *times {
 	return t
 }
 
-// contract returns the scope of package protocols if pkg is it or imports it.
-func contract(pkg *types.Package) *types.Scope {
+// protocolsScope returns the scope of package protocols if pkg is or imports that package, and otherwise nil.
+func protocolsScope(pkg *types.Package) *types.Scope {
 	const path = Module + "/protocols"
 	if pkg.Path() == path {
 		return pkg.Scope()
@@ -58,7 +58,7 @@ func interfaceNamed(scope *types.Scope, name string) *types.Interface {
 }
 
 // declarations checks signatures and struct fields.
-func (t *times) declarations(c *checker, f *ast.File) {
+func (t *floatChecker) declarations(c *checker, f *ast.File) {
 	for _, d := range f.Decls {
 		switch d := d.(type) {
 		case *ast.FuncDecl:
@@ -75,7 +75,7 @@ func (t *times) declarations(c *checker, f *ast.File) {
 	}
 }
 
-func (t *times) signature(c *checker, d *ast.FuncDecl, sig *types.Signature) {
+func (t *floatChecker) signature(c *checker, d *ast.FuncDecl, sig *types.Signature) {
 	hasFloat, hasTime := false, false
 	for _, tuple := range []*types.Tuple{sig.Params(), sig.Results()} {
 		for v := range tuple.Variables() {
@@ -86,12 +86,12 @@ func (t *times) signature(c *checker, d *ast.FuncDecl, sig *types.Signature) {
 	switch {
 	case hasFloat && hasTime:
 		c.report.reportf(d.Name.Pos(), "%s takes or returns both a float and a time: floats must not decide when something happens", d.Name.Name)
-	case hasFloat && sig.Recv() != nil && t.decides(sig.Recv().Type()):
+	case hasFloat && sig.Recv() != nil && t.affectsEvents(sig.Recv().Type()):
 		c.report.reportf(d.Name.Pos(), "method %s of a type that decides events has a float in its signature: use integers", d.Name.Name)
 	}
 }
 
-func (t *times) fields(c *checker, spec *ast.TypeSpec) {
+func (t *floatChecker) fields(c *checker, spec *ast.TypeSpec) {
 	obj := c.info.Defs[spec.Name]
 	s, ok := spec.Type.(*ast.StructType)
 	if !ok || obj == nil {
@@ -101,7 +101,7 @@ func (t *times) fields(c *checker, spec *ast.TypeSpec) {
 	switch typ := obj.Type(); {
 	case implements(typ, t.message):
 		what = "message"
-	case t.decides(typ):
+	case t.affectsEvents(typ):
 		what = "type that decides events"
 	default:
 		return
@@ -115,7 +115,7 @@ func (t *times) fields(c *checker, spec *ast.TypeSpec) {
 
 // conversion checks conversions between floats and times, also through integers,
 // and the methods of time.Duration that return floats.
-func (t *times) conversion(c *checker, call *ast.CallExpr) {
+func (t *floatChecker) conversion(c *checker, call *ast.CallExpr) {
 	if fn := callee(c.info, call); fn != nil {
 		switch fn.FullName() {
 		case "(time.Duration).Seconds", "(time.Duration).Minutes", "(time.Duration).Hours":
@@ -127,7 +127,7 @@ func (t *times) conversion(c *checker, call *ast.CallExpr) {
 	if !tv.IsType() || len(call.Args) != 1 || c.info.Types[call].Value != nil {
 		return
 	}
-	from := c.beneath(call.Args[0])
+	from := c.unconvertedType(call.Args[0])
 	switch {
 	case isFloat(tv.Type) && isTime(from):
 		c.report.reportf(call.Pos(), "time converted to a float: compute with integer nanoseconds")
@@ -136,8 +136,8 @@ func (t *times) conversion(c *checker, call *ast.CallExpr) {
 	}
 }
 
-// beneath returns the type under integer conversions of e.
-func (c *checker) beneath(e ast.Expr) types.Type {
+// unconvertedType returns the type of e after stripping conversions to integer types.
+func (c *checker) unconvertedType(e ast.Expr) types.Type {
 	for {
 		call, ok := ast.Unparen(e).(*ast.CallExpr)
 		if !ok {
@@ -160,8 +160,8 @@ func (c *checker) beneath(e ast.Expr) types.Type {
 	}
 }
 
-// decides reports whether a type implements one of the event interfaces.
-func (t *times) decides(typ types.Type) bool {
+// affectsEvents reports whether a type implements one of the event interfaces.
+func (t *floatChecker) affectsEvents(typ types.Type) bool {
 	for _, i := range t.events {
 		if implements(typ, i) {
 			return true

@@ -59,8 +59,9 @@ type result struct {
 
 func (r result) untested() bool { return strings.HasPrefix(r.reason, untestedPrefix) }
 
-// gone reports whether the result contradicts the mutant's entry. A gap in the tests remains if the killer is another
-// package's test or a schedule; every change of the generator draws other schedules.
+// gone reports whether a known survivor was killed, which makes its entry obsolete. An "Untested" entry stays valid if
+// the killer is another package's test or a check schedule, because every change of the generator draws different
+// schedules.
 func (r result) gone() bool {
 	if r.untested() && (r.byCheck || r.foreignTests) {
 		return false

@@ -42,12 +42,12 @@ const (
 var kinds = []string{rejection, verification, quorumComparison, durableWrite, omission, bound, extremum}
 
 var (
-	// apparatus matches the files with attacks, injected bugs and observers, which are not part of a running replica.
-	apparatus = regexp.MustCompile(`^(zoo|attack|evidence|observe|invariants|queries|questions|forge)`)
-	threshold = regexp.MustCompile(`^(?i:f|quorum|weak|weakquorum|need|majority|threshold)$`)
-	verifier  = regexp.MustCompile(`^(Verify\w*|Signed|AllSigned|Certifies|Reported|OK|All)$`)
-	timeType  = regexp.MustCompile(`\.(Time|Duration)$`)
-	logger    = regexp.MustCompile(`^(?i:log|compact|promise|persist)$`)
+	// excludedFiles matches the files with attacks, injected bugs and observers, which are not part of a running replica.
+	excludedFiles = regexp.MustCompile(`^(zoo|attack|evidence|observe|invariants|queries|questions|forge)`)
+	threshold     = regexp.MustCompile(`^(?i:f|quorum|weak|weakquorum|need|majority|threshold)$`)
+	verifier      = regexp.MustCompile(`^(Verify\w*|Signed|AllSigned|Certifies|Reported|OK|All)$`)
+	timeType      = regexp.MustCompile(`\.(Time|Duration)$`)
+	logger        = regexp.MustCompile(`^(?i:log|compact|promise|persist)$`)
 )
 
 // mutant is one changed rule.
@@ -84,7 +84,7 @@ func generate(root string, patterns []string) ([]*mutant, error) {
 		}
 		f := finder{pkg: p, keys: map[string]int{}}
 		for _, file := range p.Syntax {
-			if ast.IsGenerated(file) || apparatus.MatchString(filepath.Base(p.Fset.File(file.Pos()).Name())) {
+			if ast.IsGenerated(file) || excludedFiles.MatchString(filepath.Base(p.Fset.File(file.Pos()).Name())) {
 				continue
 			}
 			for _, d := range file.Decls {
@@ -206,12 +206,12 @@ func (f *finder) propagate(n ast.Node) bool {
 func (f *finder) visit(n ast.Node) bool {
 	switch n := n.(type) {
 	case *ast.IfStmt:
-		if leaves(n.Body.List) {
+		if exitsEarly(n.Body.List) {
 			f.rejections(n.Cond)
 		}
 	case *ast.SwitchStmt:
 		for _, s := range n.Body.List {
-			if c := s.(*ast.CaseClause); n.Tag == nil && (len(c.Body) == 0 || leaves(c.Body)) {
+			if c := s.(*ast.CaseClause); n.Tag == nil && (len(c.Body) == 0 || exitsEarly(c.Body)) {
 				for _, cond := range c.List {
 					f.rejections(cond)
 				}
@@ -256,9 +256,9 @@ func (f *finder) is(e ast.Expr, class types.BasicInfo) bool {
 	return ok && t.Info()&class != 0
 }
 
-// leaves reports whether a branch only leaves its function or loop iteration, possibly after one call or increment that
-// reports the rejection.
-func leaves(body []ast.Stmt) bool {
+// exitsEarly reports whether a branch only leaves its function or loop iteration, possibly after one call or increment
+// that reports the rejection.
+func exitsEarly(body []ast.Stmt) bool {
 	if len(body) == 0 || len(body) > 2 {
 		return false
 	}

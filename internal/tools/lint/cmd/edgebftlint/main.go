@@ -5,7 +5,7 @@
 //
 //	go run ./internal/tools/lint/cmd/edgebftlint ./...
 //
-// It exits 0 when nothing was found, and not 0 otherwise.
+// It exits with a non-zero code if there are findings.
 package main
 
 import (

@@ -11,9 +11,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// The command runs both passes: it is silent about the contract, which keeps the
-// rules, and says no to a module that breaks one of each. What the passes find is
-// tested beside them.
+// The command runs both passes: it accepts package protocols, and rejects a module that violates one rule of each pass.
+// The individual rules are tested in package lint.
 func TestCommand(t *testing.T) {
 	command := filepath.Join(t.TempDir(), "edgebftlint")
 	out, err := exec.Command("go", "build", "-o", command, ".").CombinedOutput()
