@@ -10,7 +10,7 @@ import (
 	"github.com/edgebft/edgebft"
 )
 
-// A scenario is written as in a file. The result is typed.
+// Run takes the text of a scenario file, and returns the result as Go values.
 func ExampleRun() {
 	out, err := edgebft.Run(context.Background(), "{protocol: pbft, f: 1, clients: 4, topology: lan, duration: 200ms}")
 	if err != nil {
@@ -45,15 +45,15 @@ func ExampleRun_overrides() {
 	// 10 replicas survive 3
 }
 
-// Mistakes are found before anything runs, at their place.
+// Errors in a scenario are reported with their position, before anything runs.
 func ExampleRun_mistake() {
 	_, err := edgebft.Run(context.Background(), "protocol: pbft\nclinets: 4\n")
 	fmt.Println(err)
 	// Output: scenario:2:1: clinets: unknown key "clinets"; did you mean "clients"?
 }
 
-// A program with a topology of its own, which all its scenarios can name. Protocols, instances and applications are added alike;
-// with Main instead of Run it is the whole command.
+// This program adds a topology, which its scenarios can select by name. Protocols, instances and applications are added
+// in the same way. Call Main instead of Run to get the full command line.
 func ExampleProgram() {
 	program := edgebft.Program{Topologies: [][]byte{[]byte(`
 schema: 1

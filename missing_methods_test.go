@@ -28,7 +28,8 @@ func withBareOrderer(c *protocols.Config) protocols.Node {
 
 func withBareNode(c *protocols.Config) protocols.Node { return bareNode{pbft.NewReplica(c)} }
 
-// A protocol without optional methods runs wherever it does not need them, and is refused by name elsewhere.
+// A protocol without the optional methods runs in scenarios that do not need them. In other scenarios, the error names
+// the missing method.
 func TestMissingMethods(t *testing.T) {
 	const (
 		join  = "membership={changes: [{at: 10ms, join: [4], leave: [0]}]}"

@@ -19,8 +19,8 @@ import (
 	"github.com/edgebft/edgebft/workloads/micro"
 )
 
-// site is a topology that no other program has.
-const site = `schema: 1
+// customTopology is a topology that is not built in.
+const customTopology = `schema: 1
 name: cellar
 doc: one switch below the ground
 links: {access: {up: 1Gbit/s, down: 1Gbit/s}}
@@ -30,8 +30,8 @@ replicas: [cellar]
 clients: [cellar]
 `
 
-// mine has something of each kind of its own.
-func mine() edgebft.Program {
+// extendedProgram returns a program with a custom protocol, instance, application and topology.
+func extendedProgram() edgebft.Program {
 	protocol := pbft.Protocol()
 	protocol.Name = "mine"
 	instance := zlight.Kind()
@@ -54,13 +54,13 @@ func mine() edgebft.Program {
 				return g
 			},
 		}},
-		Topologies: [][]byte{[]byte(site)},
+		Topologies: [][]byte{[]byte(customTopology)},
 	}
 }
 
-// Scenarios name what the program has beside edgebft like everything else.
-func TestNamesOfOnesOwn(t *testing.T) {
-	out, err := mine().Run(context.Background(), "{compose: [swift, {backup: {over: mine}}], workload: {app: bell, options: {tone: 5}}, topology: cellar, clients: 4, duration: 200ms}")
+// Scenarios select a program's extensions by name, like the built-in ones.
+func TestScenariosUseProgramExtensions(t *testing.T) {
+	out, err := extendedProgram().Run(context.Background(), "{compose: [swift, {backup: {over: mine}}], workload: {app: bell, options: {tone: 5}}, topology: cellar, clients: 4, duration: 200ms}")
 	require.NoError(t, err)
 	r := out.Result
 	state, why := r.Judge()
@@ -71,11 +71,11 @@ func TestNamesOfOnesOwn(t *testing.T) {
 	require.Equal(t, "ring", r.Classes[0].Name)
 	require.Equal(t, "cellar", r.Topology)
 	require.GreaterOrEqual(t, r.LatencyMS.P50.Float(), 6.0, "three delays of 2 ms")
-	require.NoError(t, mine().Check(context.Background(), "mine", 20))
-	require.NoError(t, mine().Check(context.Background(), "[swift, backup]", 20))
-	require.NoError(t, mine().CheckBinding(context.Background(), "mine", 2, nil))
+	require.NoError(t, extendedProgram().Check(context.Background(), "mine", 20))
+	require.NoError(t, extendedProgram().Check(context.Background(), "[swift, backup]", 20))
+	require.NoError(t, extendedProgram().CheckBinding(context.Background(), "mine", 2, nil))
 
-	// Another program in the same process does not know them.
+	// The extensions are not visible to another program in the same process.
 	for text, want := range map[string]string{
 		"protocol: mine":                          `unknown protocol "mine"`,
 		"compose: [swift, backup]":                `compose[0]: unknown instance "swift"`,
@@ -85,14 +85,15 @@ func TestNamesOfOnesOwn(t *testing.T) {
 		_, err := edgebft.Run(context.Background(), text)
 		require.ErrorContains(t, err, want)
 	}
-	_, err = mine().Run(context.Background(), "compose: [swfit, backup]")
+	_, err = extendedProgram().Run(context.Background(), "compose: [swfit, backup]")
 	require.ErrorContains(t, err, `did you mean "swift"?`)
 }
 
-// The names quorum, chain and zlight were free in released revisions: a program that uses one keeps its protocol.
+// The protocol names quorum, chain and zlight were unused in earlier releases, so a program that registers one of them
+// keeps its own protocol.
 func TestOwnProtocolReplacesSingleInstance(t *testing.T) {
 	for _, name := range []string{"quorum", "chain", "zlight"} {
-		p := mine()
+		p := extendedProgram()
 		p.Protocols[0].Name = name
 		out, err := p.Run(context.Background(), "{protocol: "+name+", duration: 20ms}")
 		require.NoError(t, err)
@@ -110,8 +111,8 @@ func TestOwnProtocolReplacesSingleInstance(t *testing.T) {
 	}
 }
 
-// What cannot be added is refused at once, whatever the command.
-func TestNamesThatCannotBeAdded(t *testing.T) {
+// Invalid extensions are rejected at startup, even if the command does not use them.
+func TestProgramRejectsInvalidExtensions(t *testing.T) {
 	for want, change := range map[string]func(*edgebft.Program){
 		`protocol "pbft": the name is already registered`:             func(p *edgebft.Program) { p.Protocols[0].Name = "pbft" },
 		`protocol "pbft-hasty": the name is already registered`:       func(p *edgebft.Program) { p.Protocols[0].Name = "pbft-hasty" },
@@ -124,12 +125,12 @@ func TestNamesThatCannotBeAdded(t *testing.T) {
 		`application "bell" needs NewApplication and at least one of`: func(p *edgebft.Program) { p.Applications[0].NewApplication = nil },
 		`topology 1 of the program:1`:                                 func(p *edgebft.Program) { p.Topologies[0] = []byte("schema: 2\n") },
 	} {
-		p := mine()
+		p := extendedProgram()
 		change(&p)
 		_, err := p.Run(context.Background(), "protocol: pbft")
 		require.ErrorContains(t, err, want)
 	}
-	p := mine()
+	p := extendedProgram()
 	source, err := topology.Source("lan")
 	require.NoError(t, err)
 	p.Topologies[0] = source

@@ -69,7 +69,7 @@ func (p Program) Check(ctx context.Context, protocol string, seeds int) error {
 		return err
 	}
 	f := &sum.Findings[0]
-	return fmt.Errorf("%s; the program repeats it with: %s", f.Outcome.String(), strings.TrimPrefix(f.ReplayLine(), "edgebft "))
+	return fmt.Errorf("%s; to reproduce it, run this program with: %s", f.Outcome.String(), strings.TrimPrefix(f.ReplayLine(), "edgebft "))
 }
 
 // CheckBinding tests that the MACs and signatures of a protocol cover every field of the statements that carry them. It

@@ -33,8 +33,8 @@ func (c cluster) awaitHealthy() {
 	testenv.Eventually(c.t, "all replicas agree", func() bool { return c.command("cluster status --check").Run() == nil })
 }
 
-// lengthy runs a test for one protocol, or in the long tier for all four.
-func lengthy(t *testing.T, protocol string, test func(t *testing.T, protocol string)) {
+// runForProtocols runs a test for one protocol, or in the long tier for all four.
+func runForProtocols(t *testing.T, protocol string, test func(t *testing.T, protocol string)) {
 	testenv.Campaign(t)
 	for _, p := range mainProtocols {
 		if p == protocol || testenv.IsLong() {
@@ -120,7 +120,7 @@ func (f *fleet) write(ctx context.Context, i int, s sensor) error {
 }
 
 func TestDevicesOutliveEveryGatewayAndReplica(t *testing.T) {
-	lengthy(t, "chain", func(t *testing.T, protocol string) {
+	runForProtocols(t, "chain", func(t *testing.T, protocol string) {
 		c := startCluster(t, "--workload tally --fsync drill --protocol "+protocol)
 		c.run("cluster identity add clients-1")
 		sensors := c.enrol(1000)
@@ -190,7 +190,7 @@ func TestDevicesOutliveEveryGatewayAndReplica(t *testing.T) {
 }
 
 func TestSessionsSurviveTransferReconfigurationAndRestore(t *testing.T) {
-	lengthy(t, "rbft", func(t *testing.T, protocol string) {
+	runForProtocols(t, "rbft", func(t *testing.T, protocol string) {
 		c := startCluster(t, "--workload tally --fsync drill --protocol "+protocol)
 		sensors, g := c.enrol(3), c.startGateway("")
 		a, b, revoked := sensors[0], sensors[1], sensors[2]
@@ -247,7 +247,7 @@ func TestSessionsSurviveTransferReconfigurationAndRestore(t *testing.T) {
 }
 
 func TestGatewayIsReadyOnlyWhileTheClusterCommits(t *testing.T) {
-	lengthy(t, "quorum", func(t *testing.T, protocol string) {
+	runForProtocols(t, "quorum", func(t *testing.T, protocol string) {
 		c := startCluster(t, "--workload tally --protocol "+protocol)
 		g := c.startGateway("")
 		await := func(want string) {
@@ -265,7 +265,7 @@ func TestGatewayIsReadyOnlyWhileTheClusterCommits(t *testing.T) {
 }
 
 func TestBatchedKeysSurviveKill(t *testing.T) {
-	lengthy(t, "xpaxos", func(t *testing.T, protocol string) {
+	runForProtocols(t, "xpaxos", func(t *testing.T, protocol string) {
 		c := startCluster(t, "--workload tally --protocol "+protocol)
 		const keys = 300
 		var results [keys]string

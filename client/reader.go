@@ -40,7 +40,7 @@ type Reader struct {
 	mu       sync.Mutex // guards the remaining fields
 	trail    *epoch.Trail
 	verifier protocols.Auth
-	claim    ageClaim // the latest claim that the follower has met
+	claim    ageClaim // the latest claim whose height the follower has reached
 }
 
 // NewReader returns a Reader for a follower's URL, such as http://127.0.0.1:8480. It trusts the public keys in dir,
@@ -80,8 +80,9 @@ func NewReader(dir, follower string, opts ...Option) (*Reader, error) {
 	return r, nil
 }
 
-// Get returns the value that a key had after the cluster's first applied operations, or nil if the key was absent. It
-// verifies the Merkle proof, the replicas' certificate of the root, and the membership changes that led to them.
+// Get returns a key's value, or nil if the key is absent. applied is the number of operations that the result reflects.
+// Get verifies the Merkle proof, the replicas' certificate of the root, and the membership changes that led to these
+// replicas.
 //
 // A follower can answer from an old state. Use [Reader.GetFresh] to bound its age.
 func (r *Reader) Get(ctx context.Context, key string) (value []byte, applied uint64, err error) {

@@ -15,7 +15,8 @@ import (
 	"github.com/edgebft/edgebft/protocols/epoch"
 )
 
-// ageClaim is a verified statement of a quorum: a state at height holds every write acknowledged before a local time.
+// ageClaim is a quorum's verified statement that the state at a given height includes every write that was acknowledged
+// before a given local time.
 type ageClaim struct {
 	before        time.Time
 	epoch, height uint64
@@ -59,7 +60,8 @@ func (r *Reader) getFresh(ctx context.Context, key string, maxAge time.Duration)
 		return nil, 0, fmt.Errorf("the state has height %d, but the replicas have reached %d; read from another follower",
 			applied, claim.height)
 	}
-	// Only a claim that was met is kept, because a height may be inflated or rolled back.
+	// Cache the claim only after the follower has reached its height, because a claimed height may be inflated or rolled
+	// back.
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if claim.before.After(r.claim.before) {
@@ -76,7 +78,7 @@ func (r *Reader) recentClaim(ctx context.Context, maxAge time.Duration) (ageClai
 	if !claim.before.IsZero() && claim.epoch == known && claim.age() < maxAge {
 		return claim, nil
 	}
-	// With the highest epoch, the follower replies with a proof and never with the epochs that the reader lacks.
+	// Claim to have the highest possible epoch, so that the follower replies with a proof and not with missing epochs.
 	claim, request := ageClaim{before: time.Now()}, &follow.GetProof{Epoch: math.MaxUint64, Urgent: true}
 	_, _ = rand.Read(request.Nonce[:]) // never fails
 	proof, err := r.fetchAgeProof(ctx, request)

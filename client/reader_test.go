@@ -134,7 +134,7 @@ func requireForgeriesFail(t *testing.T, c cluster, url string) {
 	}
 }
 
-func TestNewReaderRejectsMistakes(t *testing.T) {
+func TestNewReaderRejectsInvalidArguments(t *testing.T) {
 	_, err := client.NewReader(t.TempDir(), "127.0.0.1:8480")
 	require.ErrorContains(t, err, "write http://HOST:PORT")
 	_, err = client.NewReader(t.TempDir(), "http://127.0.0.1:8480")

@@ -8,73 +8,76 @@ import (
 	"github.com/edgebft/edgebft/portal/internal/ocpp"
 )
 
-// MostFee is what the programs pay for a transaction at most, unless SetMostFee was called.
+// MostFee is the default maximum fee that an agent pays per transaction. SetMostFee overrides it.
 const MostFee = client.MostFee
 
-// SetMostFee changes that for all programs of this process.
+// SetMostFee sets the maximum fee per transaction for all agents in this process.
 func SetMostFee(fee uint32) { client.SetMostFee(fee) }
 
-// The programs that people run beside a portal. Each has a method Run, which works until its context ends or there is nothing more to do.
+// Agents are the programs that marketplace participants run against a portal. An agent's Run method returns when its
+// context ends or its work is complete.
 type (
 	// Device is a smart plug that sells its readings.
 	Device = agent.Device
-	// Buyer is what all who buy readings say.
+	// Buyer holds the settings shared by all agents that buy readings.
 	Buyer = agent.Buyer
-	// Access buys readings for a time at the owner's price.
+	// Access buys time-limited access to readings at the owner's price.
 	Access = agent.Access
 	// Auction bids for the readings of devices.
 	Auction = agent.Auction
-	// Service has the readings of a device provided by whoever does it best.
+	// Service requests a device's readings from the provider with the best offer.
 	Service = agent.Service
-	// Provider does that, and Epoch is what one earned or lost.
+	// Provider delivers the data of a Service. Epoch is a provider's gain or loss in one epoch of the service.
 	Provider = agent.Provider
 	Epoch    = agent.Epoch
-	// Auditor measures whether it does.
+	// Auditor measures a provider's uptime.
 	Auditor = agent.Auditor
-	// Registrar lets newcomers in who have an invitation.
+	// Registrar opens accounts for applicants with an invitation.
 	Registrar = agent.Registrar
-	// Bought is what a Buyer gets.
+	// Bought describes the access that a Buyer has purchased.
 	Bought = agent.Bought
 )
 
 // ParseID reads the id of a device or model: 32 hexadecimal digits.
 var ParseID = agent.ParseID
 
-// The programs of the markets for charging, energy, parcels and cover. Those without a method Run have one for each thing that people do.
+// Agents for the charging, energy, shipment and insurance markets. An agent without a Run method has one method per
+// user action.
 type (
-	// User is the portal and the key of who does such a thing, and Hardware a device that a program speaks for.
+	// User holds a participant's portal address and private key. Hardware identifies the device that an agent acts for.
 	User     = agent.User
 	Hardware = agent.Hardware
-	// Opening is an account for a meter, a device or an operator.
+	// Opening opens an account for a meter, a device or an operator.
 	Opening = agent.Opening
-	// Charger bills for a charging station, and Car is what a simulated one charges.
+	// Charger bills for a charging station. Car is the vehicle at a simulated station.
 	Charger = agent.Charger
 	Car     = agent.Car
-	// Driver reserves and pays, and Charging is what comes of that.
+	// Driver reserves and pays for charging sessions. Charging is the state of a session.
 	Driver   = agent.Driver
 	Charging = agent.Charging
-	// Slots keeps a market for energy open, and Meter is a household in it. Both go by a Schedule.
+	// Slots opens the trading slots of an energy market, and Meter trades for a household. Both follow a Schedule.
 	Slots    = agent.Slots
 	Meter    = agent.Meter
 	Schedule = agent.Schedule
-	// Escrow is the price of a parcel. A Carrier anchors its events, and a Trip makes them up.
+	// Escrow locks the payment for a parcel. Carrier anchors the parcel's events in the ledger, and Trip simulates such
+	// events.
 	Escrow  = agent.Escrow
 	Carrier = agent.Carrier
 	Trip    = agent.Trip
-	// Covers opens, pays and closes a Cover.
+	// Covers opens, pays for and closes insurance policies. Cover is the state of a policy.
 	Covers = agent.Covers
 	Cover  = agent.Cover
 )
 
 var (
-	// Fixed and Simulated make the profile of a Meter.
+	// Fixed and Simulated return energy profiles for a Meter.
 	Fixed     = agent.Fixed
 	Simulated = agent.Simulated
-	// ReadEvents reads files of EPCIS 2.0 for a Carrier.
+	// ReadEvents reads EPCIS 2.0 files for a Carrier.
 	ReadEvents = agent.ReadEvents
-	// Tier2 returns ErrTier unless the ledger of a portal has these markets.
+	// Tier2 returns ErrTier unless the portal's ledger enables the charging, energy, shipment and insurance markets.
 	Tier2   = agent.Tier2
 	ErrTier = agent.ErrTier
-	// ErrStation says that what a Charger was told about the station's connection cannot work.
+	// ErrStation reports that a Charger's settings for the connection to its station are invalid.
 	ErrStation = ocpp.ErrSettings
 )

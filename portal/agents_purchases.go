@@ -4,5 +4,5 @@ package portal
 
 import "github.com/edgebft/edgebft/portal/internal/agent"
 
-// Purchases opens all running access of an account, wherever it was bought or won.
+// Purchases retrieves all unexpired access grants of an account, whichever client bought or won them.
 type Purchases = agent.Purchases

@@ -31,7 +31,7 @@ type (
 )
 
 var (
-	// SimulatedCamera draws frames of a height.
+	// SimulatedCamera generates frames of the given height.
 	SimulatedCamera = agent.SimulatedCamera
 	// FileCamera reads a file that another program replaces with each frame.
 	FileCamera = agent.FileCamera

@@ -18,12 +18,12 @@ import (
 	"github.com/edgebft/edgebft/workloads/market/founding"
 )
 
-// BenchmarkTransaction sends transfers through a portal, validators and all on this machine: one after the other, and from
-// many accounts at once. A transaction counts when it is certified and visible at the portal.
+// BenchmarkTransaction sends transfers through a local portal and local validators, first sequentially and then from
+// many accounts concurrently. A transaction counts when it is certified and visible at the portal.
 func BenchmarkTransaction(b *testing.B) {
 	var names []string
 	seeds := make(map[string]founders.Seed)
-	w := newWorld(b, func(f *founding.File) {
+	w := newTestMarket(b, func(f *founding.File) {
 		for i := range 256 {
 			name := fmt.Sprintf("sender-%d", i)
 			seed, err := founders.NewSeed()
@@ -77,7 +77,7 @@ func BenchmarkTransaction(b *testing.B) {
 	}
 }
 
-func nonceOf(b *testing.B, g *gate, account uint64) (nonce uint64) {
+func nonceOf(b *testing.B, g *testPortal, account uint64) (nonce uint64) {
 	x := g.get("/v1/accounts/" + decimal(account))
 	_, err := scan(x["nonce"], &nonce)
 	require.NoError(b, err)

@@ -15,7 +15,7 @@ import (
 )
 
 // signIn opens an empty browser and loads a key through the account page.
-func (g *gate) signIn(t *testing.T, key [32]byte) *browser.Tab {
+func (g *testPortal) signIn(t *testing.T, key [32]byte) *browser.Tab {
 	t.Helper()
 	tab := browser.NewTab(t, g.url)
 	portaltest.Restore(tab, key)
@@ -23,7 +23,7 @@ func (g *gate) signIn(t *testing.T, key [32]byte) *browser.Tab {
 }
 
 // requireSupply checks that balances, stakes and escrows add up to the supply of the genesis.
-func (w *world) requireSupply(g *gate) {
+func (w *testMarket) requireSupply(g *testPortal) {
 	w.t.Helper()
 	var t struct {
 		Supply, Balances, Stakes uint64 `json:",string"`

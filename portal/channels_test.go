@@ -20,9 +20,9 @@ import (
 )
 
 // readingSeller starts validators with a fee of 1, a portal, and a device that has 1 token and charges 2 per reading.
-func readingSeller(t *testing.T) (w *world, g *gate, device market.ID, earned func() uint64) {
-	long(t)
-	w = newWorld(t, func(f *founding.File) { f.Params = founding.Params{"minimum_fee": 1} })
+func readingSeller(t *testing.T) (w *testMarket, g *testPortal, device market.ID, earned func() uint64) {
+	skipIfShort(t)
+	w = newTestMarket(t, func(f *founding.File) { f.Params = founding.Params{"minimum_fee": 1} })
 	g = w.portal(0)
 	d := Device{
 		Portal: g.url, Key: [32]byte{1}, Maker: new([32]byte(w.seeds["maker"])), Owner: new([32]byte(w.seeds["alice"])),
@@ -78,7 +78,7 @@ print(bob.open_channel(device, 7).close()["state"])  # not worth the device's fe
 `, g.url, fmt.Sprintf("%x", [32]byte(w.seeds["bob"])), fmt.Sprintf("%x", device))
 	require.Equal(t, "2 4 6 8\n5 10 []\nsettling\n", out)
 	require.EqualValues(t, 9, earned(), "less the fee of the claim")
-	w.balances(g, map[string]string{"bob": "49979"}) // 10 paid, 7 locked, 4 fees
+	w.requireBalancesByName(g, map[string]string{"bob": "49979"}) // 10 paid, 7 locked, 4 fees
 }
 
 // A buyer opens a channel and pays in one browser, then continues and closes it in an empty one.
@@ -113,7 +113,7 @@ func TestChannelInBrowser(t *testing.T) {
 		require.Contains(t, card, want)
 	}
 	require.EqualValues(t, 9, earned(), "less the fee of the claim")
-	w.balances(g, map[string]string{"bob": "49989"})
+	w.requireBalancesByName(g, map[string]string{"bob": "49989"})
 
 	bob, err := client.New(g.url).Account(t.Context(), w.seeds["bob"])
 	require.NoError(t, err)

@@ -20,7 +20,7 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// remoteStation is a station that the test plays message by message.
+// remoteStation is a charging station that the test drives message by message.
 type remoteStation struct {
 	*testing.T
 	conn *websocket.Conn
@@ -30,13 +30,13 @@ func dialStation(t *testing.T, url string) remoteStation {
 	conn, _, err := (&websocket.Dialer{Subprotocols: []string{ocpp.Subprotocol}}).Dial(url, nil)
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = conn.Close() })
-	require.NoError(t, conn.SetReadDeadline(time.Now().Add(patience)))
+	require.NoError(t, conn.SetReadDeadline(time.Now().Add(waitTimeout)))
 	require.NoError(t, conn.WriteJSON([]any{2, "1", "Heartbeat", struct{}{}}))
 	require.NoError(t, conn.ReadJSON(new(any)))
 	return remoteStation{t, conn}
 }
 
-// event sends an event of the transaction tx, without a register if wh is 0, and returns the token's status.
+// event sends an event of the transaction tx, and returns the token's status. It omits the meter value if wh is 0.
 func (s remoteStation) event(tx, kind, token string, evse, wh int) ocpp.Status {
 	e := ocpp.TransactionEvent{
 		Type: kind, Timestamp: time.Unix(1e9, 0), SeqNo: new(int32(wh)),
@@ -63,7 +63,7 @@ func (s remoteStation) accept(action string) string {
 // A charge is started remotely and reaches its limit. Its last event is lost, and the station is sold meanwhile.
 func TestChargerBillsAcrossRestartAndSale(t *testing.T) {
 	testenv.Campaign(t)
-	ctx, w := t.Context(), &town{world: newWorld(t, nil)}
+	ctx, w := t.Context(), &manualClockMarket{testMarket: newTestMarket(t, nil)}
 	w.g = w.portal(0)
 	w.tick(w.g, uint64(time.Since(time.Unix(0, w.Origin)).Milliseconds())+1000)
 	seller, buyer, driver := w.person(t, "seller", "", 0), w.person(t, "buyer", "", 0), w.person(t, "driver", "", 500)
@@ -123,9 +123,9 @@ func TestChargerBillsAcrossRestartAndSale(t *testing.T) {
 
 	_, err = (&Opening{Portal: w.g.url, Registrar: w.seeds["registrar"], Key: c.Key}).Open(ctx)
 	require.NoError(t, err)
-	w.later(43 * time.Hour)
+	w.advanceTime(43 * time.Hour)
 	_, end = w.charger(t, c)
-	require.Contains(t, told(t, records), `"incomplete":true`)
+	require.Contains(t, nextMessage(t, records), `"incomplete":true`)
 	end()
 	c.Car = &Car{Wh: 2000}
 	_, end = w.charger(t, c)
@@ -138,7 +138,7 @@ func TestChargerBillsAcrossRestartAndSale(t *testing.T) {
 		require.NoError(t, err)
 		require.Contains(t, bill.String(), want)
 	}
-	w.have(t, map[person]uint64{seller: 50, buyer: 20, driver: 430})
+	w.requireBalances(t, map[person]uint64{seller: 50, buyer: 20, driver: 430})
 	require.Equal(t, "expired: no-show fee 8 paid, 42 refunded",
 		Charging{State: "expired", Locked: 50, NoShowFee: 8}.String())
 }

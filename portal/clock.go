@@ -11,21 +11,23 @@ import (
 	"github.com/edgebft/edgebft/portal/internal/link"
 )
 
-// ClockOptions are those of Clock. What is zero has the default in brackets.
+// ClockOptions configures Clock. Zero fields take the defaults in parentheses.
 type ClockOptions struct {
-	// Dir is the directory of a portal that does not run, Catalog knows the protocols.
+	// Dir is the directory of a portal that is not running. Catalog resolves protocol names.
 	Dir     string
 	Catalog *scenario.Catalog
-	// Patience is how long ledger time may stand still before this process takes over (5 s). Portals with higher numbers wait longer, so
-	// that one does at a time.
+	// Patience is how long ledger time may stall before this process takes over (5 s). Portals with higher numbers wait
+	// longer, so that only one takes over at a time.
 	Patience time.Duration
 	Logger   *slog.Logger
-	// Works, if not nil, is told when this process begins and ceases to make ledger time advance. It returns at once.
+	// Works, if set, is called with true when this process starts to advance ledger time, and with false when it stops.
+	// It must not block.
 	Works func(bool)
 }
 
-// Clock collects the validators' readings of their clocks, by which ledger time advances, until ctx is done. It is for marketplaces whose
-// portals leave that to others (Options.Reserve). Of several such processes one works, and another takes over when it stops.
+// Clock advances ledger time by collecting the validators' clock readings, until ctx is done. Use it if the
+// marketplace's portals do not advance the time themselves (Options.Reserve). If several processes run Clock, one is
+// active, and a standby takes over when it stops.
 func Clock(ctx context.Context, o ClockOptions) error {
 	if o.Patience == 0 {
 		o.Patience = 5 * time.Second

@@ -11,13 +11,14 @@ import (
 // Difference is a record that two portals disagree about.
 type Difference = client.Difference
 
-// Lists are those that portals can be compared by. ErrNoList is the answer to others.
+// Lists names the lists that Compare accepts. Compare returns ErrNoList for any other name.
 var (
 	Lists     = client.Lists
 	ErrNoList = client.ErrNoList
 )
 
-// Compare looks for what one of the portals at two URLs leaves out of lists, or shows otherwise. Without lists it looks at all.
+// Compare fetches the named lists from the portals at two URLs, and returns the records that are missing from one
+// portal or differ. By default it compares all lists.
 func Compare(ctx context.Context, first, second string, lists ...string) ([]Difference, error) {
 	if len(lists) == 0 {
 		lists = Lists

@@ -35,8 +35,8 @@ func TestReadyReportsUnprovedAgeInHeader(t *testing.T) {
 
 func TestIdleLedgerIsConfirmedAfterValidatorsAreReplaced(t *testing.T) {
 	testenv.Campaign(t)
-	long(t)
-	w := newWorld(t, nil, "protocol=pbft")
+	skipIfShort(t)
+	w := newTestMarket(t, nil, "protocol=pbft")
 	g := w.portal(0, portalReserve+"=yes") // no clock ticks
 	alice, bob := w.wallet("alice"), w.wallet("bob")
 	for id := range 3 {

@@ -35,7 +35,7 @@ const sink = 10_000
 type fleet struct {
 	t       *testing.T
 	wallets []*market.Wallet
-	urls    [2]atomic.Value // of the portals
+	urls    [2]atomic.Value // the portals' URLs
 
 	acknowledged, pending atomic.Int64 // responses with status 200 and 202
 	stopping              atomic.Bool
@@ -60,7 +60,7 @@ func (f *fleet) enrol(file *founding.File, devices int) {
 // transfers returns the request with the next transaction of each wallet.
 func transfers(wallets []*market.Wallet) (path string, body []byte, ops [][]byte) {
 	for _, w := range wallets {
-		op, _ := w.Tx(&market.Transfer{To: sink, Amount: 1}) // it has no list that could be too long
+		op, _ := w.Tx(&market.Transfer{To: sink, Amount: 1}) // cannot fail: a transfer has no list that could be too long
 		ops, body = append(ops, op), append(binary.BigEndian.AppendUint16(body, uint16(len(op))), op...)
 	}
 	if len(ops) == 1 {
@@ -69,9 +69,9 @@ func transfers(wallets []*market.Wallet) (path string, body []byte, ops [][]byte
 	return "/v1/batches", body, ops
 }
 
-// start runs closed loops. Half of the devices share concentrators of the given size.
+// start runs the devices as closed-loop clients. Half of them send batches through concentrators of the given size.
 func (f *fleet) start(perConcentrator int) {
-	client := &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: len(f.wallets)}, Timeout: patience}
+	client := &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: len(f.wallets)}, Timeout: waitTimeout}
 	half := len(f.wallets) / 2
 	groups := slices.Collect(slices.Chunk(f.wallets[:half], 1))
 	for i, group := range slices.AppendSeq(groups, slices.Chunk(f.wallets[half:], perConcentrator)) {
@@ -79,7 +79,7 @@ func (f *fleet) start(perConcentrator int) {
 			retry := time.Tick(200 * time.Millisecond)
 			for !f.stopping.Load() {
 				path, body, _ := transfers(group)
-				for at := i; !f.post(&gate{url: f.urls[at%2].Load().(string), http: client}, path, body); at++ {
+				for at := i; !f.post(&testPortal{url: f.urls[at%2].Load().(string), http: client}, path, body); at++ {
 					if <-retry; f.t.Failed() {
 						return
 					}
@@ -97,7 +97,7 @@ func (f *fleet) stop() {
 }
 
 // post reports whether all transactions of a request are acknowledged.
-func (f *fleet) post(g *gate, path string, body []byte) bool {
+func (f *fleet) post(g *testPortal, path string, body []byte) bool {
 	status, x, err := g.do(http.MethodPost, path, body)
 	results, _ := x["results"].([]any)
 	for _, r := range results {
@@ -124,7 +124,7 @@ func (f *fleet) advance(when string) {
 }
 
 // finish requires that each portal shows exactly the acknowledged transactions, and that some were bundled.
-func (f *fleet) finish(portals ...*gate) {
+func (f *fleet) finish(portals ...*testPortal) {
 	f.stop()
 	for _, g := range portals {
 		g.eventually(fmt.Sprint("/v1/accounts/", sink, "?maxAge=0"), http.StatusOK, "balance")
@@ -139,7 +139,7 @@ func (f *fleet) finish(portals ...*gate) {
 }
 
 // bundled returns the number of operations that bundles have saved.
-func (g *gate) bundled() int {
+func (g *testPortal) bundled() int {
 	status := g.get("/v1/status")
 	applied, _ := strconv.Atoi(status["applied"].(string))
 	position, _ := strconv.Atoi(status["position"].(string))
@@ -157,14 +157,14 @@ func eachProtocol(t *testing.T, test func(t *testing.T, protocol string, validat
 
 func TestDevicesOutliveEachPortalAndReplica(t *testing.T) {
 	testenv.Campaign(t)
-	long(t)
+	skipIfShort(t)
 	eachProtocol(t, func(t *testing.T, protocol string, validators int) {
 		f, devices := &fleet{t: t}, 100
 		if testenv.IsLong() {
 			devices = 1000
 		}
-		w := newWorldOf(t, validators, func(file *founding.File) { f.enrol(file, devices) }, "protocol="+protocol)
-		portals := []*gate{w.portal(0), w.portal(1)}
+		w := newTestMarketOfSize(t, validators, func(file *founding.File) { f.enrol(file, devices) }, "protocol="+protocol)
+		portals := []*testPortal{w.portal(0), w.portal(1)}
 		for i, g := range portals {
 			f.urls[i].Store(g.url)
 		}
@@ -191,7 +191,7 @@ func TestDevicesOutliveEachPortalAndReplica(t *testing.T) {
 func TestSimulatedHTTPSizes(t *testing.T) {
 	t.Parallel()
 	f := &fleet{t: t}
-	g := newWorld(t, func(file *founding.File) { f.enrol(file, 100) }).portal(0)
+	g := newTestMarket(t, func(file *founding.File) { f.enrol(file, 100) }).portal(0)
 	g.eventually("/v1/status", http.StatusOK, "provedAge")
 	for _, count := range []int{1, 2, 16, 100} {
 		path, body, ops := transfers(f.wallets[:count])
@@ -204,7 +204,7 @@ func TestSimulatedHTTPSizes(t *testing.T) {
 		require.NoError(t, request.Write(io.MultiWriter(conn, &sent)))
 		response, err := http.ReadResponse(bufio.NewReader(io.TeeReader(conn, &received)), request)
 		require.NoError(t, err)
-		require.NoError(t, response.Body.Close()) // which reads it
+		require.NoError(t, response.Body.Close()) // Close reads the rest of the body
 		require.NoError(t, conn.Close())
 		require.Equal(t, http.StatusOK, response.StatusCode)
 		require.InEpsilon(t, sent.Len(), portalsim.RequestSize(count > 1, ops), 0.05)
@@ -217,7 +217,7 @@ func TestSimulatedHTTPSizes(t *testing.T) {
 func TestBatchLeavesAsOneBundle(t *testing.T) {
 	t.Parallel()
 	f := &fleet{t: t}
-	g := newWorld(t, func(file *founding.File) { f.enrol(file, 20) }).portal(0, portalReserve+"=1")
+	g := newTestMarket(t, func(file *founding.File) { f.enrol(file, 20) }).portal(0, portalReserve+"=1")
 	_, body, ops := transfers(f.wallets[:17])
 	body[len(body)-40]++
 	_, second, _ := transfers(f.wallets[:1])
@@ -234,7 +234,7 @@ func TestBatchLeavesAsOneBundle(t *testing.T) {
 func TestPortalFillsLongBlocksWithSingleTransactions(t *testing.T) {
 	t.Parallel()
 	f := &fleet{t: t}
-	g := newWorld(t, func(file *founding.File) { f.enrol(file, 16) }, "options.block=2").portal(0)
+	g := newTestMarket(t, func(file *founding.File) { f.enrol(file, 16) }, "options.block=2").portal(0)
 	path, body, _ := transfers(f.wallets)
 	testenv.Eventually(t, "the batch is acknowledged", func() bool { return f.post(g, path, body) })
 	require.Zero(t, g.bundled())

@@ -13,11 +13,11 @@ import (
 	"github.com/edgebft/edgebft/workloads/market/founding"
 )
 
-// directory is what the files say of a portal's process.
+// directory holds the configuration loaded from a portal's directory.
 type directory struct {
 	cluster *node.Cluster
 	node    *node.Node
-	number  int // of the portal
+	number  int // the portal's index in the cluster
 }
 
 func openDirectory(dir string, catalog *scenario.Catalog) (d directory, err error) {

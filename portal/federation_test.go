@@ -20,8 +20,8 @@ func TestScenarioClusterCannotFederate(t *testing.T) {
 
 func TestIdentityRequiresTheCurrentBlockLengthToBeOne(t *testing.T) {
 	testenv.Campaign(t)
-	long(t)
-	w := newWorld(t, nil)
+	skipIfShort(t)
+	w := newTestMarket(t, nil)
 	g := w.portal(0)
 	setOption := func(option string) {
 		plan, _, err := w.Step(nil, nil, -1)

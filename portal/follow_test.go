@@ -25,7 +25,7 @@ import (
 )
 
 // daemon runs edgebftd until kill is called or the test ends.
-func (w *world) daemon(args ...string) (kill func()) {
+func (w *testMarket) daemon(args ...string) (kill func()) {
 	cmd := exec.Command(w.program, args...)
 	require.NoError(w.t, cmd.Start())
 	kill = func() {
@@ -37,7 +37,7 @@ func (w *world) daemon(args ...string) (kill func()) {
 }
 
 // submit posts a transaction and returns the detail of the response, which must have the given status.
-func (g *gate) submit(op []byte, want int) any {
+func (g *testPortal) submit(op []byte, want int) any {
 	g.t.Helper()
 	status, x, err := g.do(http.MethodPost, "/v1/transactions", op)
 	require.NoError(g.t, err)
@@ -47,9 +47,9 @@ func (g *gate) submit(op []byte, want int) any {
 
 func TestFollowingPortalServesReadsWhileItsUplinkIsDown(t *testing.T) {
 	testenv.Campaign(t)
-	long(t)
+	skipIfShort(t)
 	t.Parallel()
-	w := newWorld(t, nil, "protocol=chain")
+	w := newTestMarket(t, nil, "protocol=chain")
 	centre := w.portal(0)
 	plan, err := w.PlanRelays([]string{"relay-0"}, deploy.RelayOptions{}, false, time.Now())
 	require.NoError(t, err)
@@ -70,9 +70,9 @@ func TestFollowingPortalServesReadsWhileItsUplinkIsDown(t *testing.T) {
 	}
 	site.eventually("/readyz", http.StatusOK, "ok")
 	site.submit(transfer(alice, bob, 100), http.StatusOK)
-	w.balances(site, map[string]string{"alice": "49900", "bob": "50100"})
+	w.requireBalancesByName(site, map[string]string{"alice": "49900", "bob": "50100"})
 
-	for _, g := range []*gate{centre, site} {
+	for _, g := range []*testPortal{centre, site} {
 		g.eventually("/v1/accounts/13?maxAge=0&minHeight=1", http.StatusOK, "50100")
 		require.Contains(t, g.get("/v1/status"), "provedAge")
 		g.eventually("/v1/accounts/13?minHeight=999999&wait=0", http.StatusServiceUnavailable, "demands 999999")
@@ -88,7 +88,7 @@ func TestFollowingPortalServesReadsWhileItsUplinkIsDown(t *testing.T) {
 	site.eventually("/readyz", http.StatusServiceUnavailable, "uplink is down")
 	postponed := transfer(alice, bob, 20)
 	offline := func(uplink, cause string) {
-		w.balances(site, map[string]string{"alice": "49900", "bob": "50100"})
+		w.requireBalancesByName(site, map[string]string{"alice": "49900", "bob": "50100"})
 		require.Contains(t, site.submit(postponed, http.StatusServiceUnavailable), cause)
 		require.Equal(t, uplink, site.get("/v1/status")["follower"].(map[string]any)["uplink"])
 		require.Equal(t, "1", site.get("/v1/epochs")["epoch"], "proofs need the link of the enrolment")
@@ -113,7 +113,7 @@ func TestFollowingPortalServesReadsWhileItsUplinkIsDown(t *testing.T) {
 	site.eventually("/v1/accounts/13", http.StatusOK, "50093")
 	site.eventually("/readyz", http.StatusOK, "ok")
 	site.submit(postponed, http.StatusOK)
-	w.balances(site, map[string]string{"alice": "49887", "bob": "50113"})
+	w.requireBalancesByName(site, map[string]string{"alice": "49887", "bob": "50113"})
 	site.eventually("/", http.StatusOK, `<div id="freshness"></div>`)
 
 	// A new portal catches up although the restarted leaf retains no block from before its saved state.
@@ -121,9 +121,9 @@ func TestFollowingPortalServesReadsWhileItsUplinkIsDown(t *testing.T) {
 }
 
 func TestFollowingPortalReportsAFaultyFollower(t *testing.T) {
-	long(t)
+	skipIfShort(t)
 	t.Parallel()
-	w := newWorld(t, nil)
+	w := newTestMarket(t, nil)
 	op, err := w.wallet("alice").Tx(&market.Transfer{To: 13, Amount: 1})
 	require.NoError(t, err)
 	const leaf = `{"role": "leaf", "upstream": 1}`

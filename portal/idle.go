@@ -38,8 +38,8 @@ func (v *visitors) idle(now time.Time) bool {
 	return v.open == 0 && now.Sub(v.last) > idleAfter
 }
 
-// count tracks the requests to next, except WebSockets and the polls of sites. It calls onWake before serving one
-// that ends an idle period.
+// count wraps next to count its requests as visits, except for background requests, WebSockets and the polls of
+// federated sites. It calls onWake before serving a request that ends an idle period.
 func (v *visitors) count(next http.Handler, onWake func(context.Context)) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		background := r.Header.Get(BackgroundHeader) != "" || r.URL.Path == fedapi.ExchangePath
@@ -73,7 +73,8 @@ func (p *process) minTickPeriod() time.Duration {
 	return period
 }
 
-// phaseBegins reports whether an epoch or a reveal window begins in (from, to]. Verifiers need a tick at once then.
+// phaseBegins reports whether a service epoch or a reveal window begins in (from, to]. If so, verifiers need an
+// immediate clock tick.
 func phaseBegins(s *market.Service, commitTenths, from, to uint64) bool {
 	epoch := uint64(s.EpochMS)
 	reveal := s.Start + uint64(s.Epoch)*epoch + epoch*commitTenths/10

@@ -20,26 +20,26 @@ import (
 	"github.com/edgebft/edgebft/portal/internal/broker"
 )
 
-// brokerKeyFile has the broker's secret. It goes with the portal: descriptions of devices name the public key, and credentials that were
-// bought open with no other.
+// brokerKeyFile holds the broker's private key. It must stay with the portal, because device descriptions name the
+// public key, and no other key can decrypt the buyers' credentials.
 const brokerKeyFile = "broker.key"
 
-// ErrInClear refuses to send the password of a Mosquitto's administrator over a network that others may read along.
+// ErrInClear reports that the Mosquitto administrator's password would be sent over the network unencrypted.
 var ErrInClear = errors.New("the administrator's password would travel unencrypted")
 
-// private returns ErrInClear unless a Mosquitto speaks TLS or is on this machine for certain.
-func private(mosquitto *url.URL) error {
-	if mosquitto == nil || mosquitto.Scheme == "mqtts" || local(mosquitto.Hostname()) {
+// requireSecureMosquitto returns ErrInClear unless the Mosquitto URL uses TLS or a loopback address.
+func requireSecureMosquitto(mosquitto *url.URL) error {
+	if mosquitto == nil || mosquitto.Scheme == "mqtts" || isLocalHost(mosquitto.Hostname()) {
 		return nil
 	}
 	return fmt.Errorf("%w to %s: give that Mosquitto a certificate and write mqtts://, or reach it by a tunnel from 127.0.0.1", ErrInClear, mosquitto.Host)
 }
 
-func local(host string) bool {
+func isLocalHost(host string) bool {
 	return host == "" || host == "localhost" || net.ParseIP(host).IsLoopback()
 }
 
-// brokerKey reads the broker's key, which the first start makes.
+// brokerKey reads the broker's private key, or generates it on the first start.
 func (p *process) brokerKey() (*ecdh.PrivateKey, error) {
 	path := filepath.Join(p.Dir, brokerKeyFile)
 	seed, err := founders.ReadSeed(path)
@@ -54,7 +54,8 @@ func (p *process) brokerKey() (*ecdh.PrivateKey, error) {
 	return ecdh.X25519().NewPrivateKey(seed[:])
 }
 
-// startBroker takes MQTT clients from now on, and says how they find it, and how others get its readings.
+// startBroker starts the MQTT broker, if one is configured. It returns the connection details to advertise to MQTT
+// clients, and the source of live readings for the HTTP API.
 func (p *process) startBroker(ctx context.Context) (*api.Broker, *api.Live, error) {
 	if p.MQTT == "" {
 		return nil, nil, nil
@@ -63,13 +64,13 @@ func (p *process) startBroker(ctx context.Context) (*api.Broker, *api.Live, erro
 	if err != nil {
 		return nil, nil, err
 	}
-	protocol, speak := "mqtt", (*tls.Config)(nil)
+	protocol, tlsConfig := "mqtt", (*tls.Config)(nil)
 	if p.Certificate != "" {
 		pair, err := tls.LoadX509KeyPair(p.Certificate, p.Key)
 		if err != nil {
 			return nil, nil, err
 		}
-		protocol, speak = "mqtts", &tls.Config{Certificates: []tls.Certificate{pair}, MinVersion: tls.VersionTLS12}
+		protocol, tlsConfig = "mqtts", &tls.Config{Certificates: []tls.Certificate{pair}, MinVersion: tls.VersionTLS12}
 	}
 	ln, err := netaddr.Listen(ctx, net.ListenConfig{}, p.MQTT, p.Logger)
 	if err != nil {
@@ -81,7 +82,7 @@ func (p *process) startBroker(ctx context.Context) (*api.Broker, *api.Live, erro
 		Clock: func() uint64 { return p.ledger.TimeAt(time.Since(origin)) },
 	}
 	if p.broker, err = broker.New(broker.Config{
-		Access: access, Listener: ln, TLS: speak, Logger: p.Logger, Mosquitto: p.Mosquitto, Password: p.MosquittoPassword,
+		Access: access, Listener: ln, TLS: tlsConfig, Logger: p.Logger, Mosquitto: p.Mosquitto, Password: p.MosquittoPassword,
 	}); err != nil {
 		return nil, nil, errors.Join(err, ln.Close())
 	}
@@ -94,15 +95,15 @@ func (p *process) startBroker(ctx context.Context) (*api.Broker, *api.Live, erro
 		return nil, nil, err
 	}
 	p.Logger.Info("broker up", "address", x.Address)
-	live := &api.Live{Frame: p.broker.Frame, Now: access.Now, Scheme: access.Scheme, Name: p.Name, Certified: p.certified}
+	live := &api.Live{Frame: p.broker.Frame, Now: access.Now, Scheme: access.Scheme, Name: p.Name, Certified: p.certificateCovers}
 	if b, ok := p.broker.(broker.Live); ok {
 		live.Follow = b.Follow
 	}
 	return x, live, nil
 }
 
-// certified says whether a name is in the portal's certificate.
-func (p *process) certified(name string) bool {
+// certificateCovers reports whether the portal's TLS certificate is valid for a host name.
+func (p *process) certificateCovers(name string) bool {
 	if p.Certificate == "" || name == "" {
 		return false
 	}

@@ -17,8 +17,8 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// text returns what a page or probe says.
-func (g *gate) text(path string) (status int, text string) {
+// text returns the status and body of a page or probe.
+func (g *testPortal) text(path string) (status int, text string) {
 	g.t.Helper()
 	a, err := g.http.Get(g.url + path)
 	require.NoError(g.t, err)
@@ -28,19 +28,20 @@ func (g *gate) text(path string) (status int, text string) {
 	return a.StatusCode, string(b)
 }
 
-// eventually waits until a page or probe says what it should.
-func (g *gate) eventually(path string, status int, want string) {
+// eventually waits until a page or probe returns the given status and a body that matches the pattern want.
+func (g *testPortal) eventually(path string, status int, want string) {
 	g.t.Helper()
-	says := regexp.MustCompile(want)
+	pattern := regexp.MustCompile(want)
 	testenv.Eventually(g.t, fmt.Sprintf("%s answers %d %s", path, status, want), func() bool {
 		got, text := g.text(path)
-		return got == status && says.MatchString(text)
+		return got == status && pattern.MatchString(text)
 	})
 }
 
-// With one validator down people trade on, and the operator sees it. With two down nothing is promised, and nothing lost.
-func TestValidatorsGoDown(t *testing.T) {
-	w := newWorld(t, nil)
+// With one validator down, trading continues and the operator's page shows the failure. With two down, the portal
+// rejects transactions and no funds are lost.
+func TestPortalReportsValidatorOutages(t *testing.T) {
+	w := newTestMarket(t, nil)
 	g := w.portal(0)
 	alice, bob := w.wallet("alice"), w.wallet("bob")
 	pay := func(amount uint64) int {
@@ -51,7 +52,7 @@ func TestValidatorsGoDown(t *testing.T) {
 		require.NoError(t, err)
 		if status == http.StatusServiceUnavailable {
 			require.Contains(t, x["detail"], "again later")
-			alice.Nonce-- // it was not used
+			alice.Nonce-- // the nonce was not consumed
 		}
 		return status
 	}
@@ -68,31 +69,31 @@ func TestValidatorsGoDown(t *testing.T) {
 	g.eventually("/readyz", http.StatusOK, "ok")
 	require.Equal(t, http.StatusOK, pay(100))
 
-	require.NoError(t, w.Fault(deploy.Kill, 0, "")) // who leads
+	require.NoError(t, w.Fault(deploy.Kill, 0, "")) // the leader
 	g.eventually("/readyz", http.StatusServiceUnavailable, "2 of 4 validators can be reached, 3 are needed")
 	g.eventually("/operator", http.StatusOK, "2 of 4")
 	require.Equal(t, http.StatusServiceUnavailable, pay(200))
 	status, _ := g.text("/healthz")
-	require.Equal(t, http.StatusOK, status, "the portal itself is well, and must not be started again for that")
-	require.Equal(t, "50100", g.get("/v1/accounts/13")["balance"], "reading goes on")
+	require.Equal(t, http.StatusOK, status, "the portal is healthy, and must not be restarted")
+	require.Equal(t, "50100", g.get("/v1/accounts/13")["balance"], "reads still work")
 
 	for _, r := range []int{0, 3} {
 		require.NoError(t, w.Fault(deploy.Start, r, w.program))
 	}
 	g.eventually("/operator", http.StatusOK, "4 of 4")
 	g.eventually("/readyz", http.StatusOK, "ok")
-	w.balances(g, map[string]string{"alice": "49900", "bob": "50100"})
+	w.requireBalancesByName(g, map[string]string{"alice": "49900", "bob": "50100"})
 	a, err := client.New(g.url).Account(t.Context(), w.seeds["alice"])
 	require.NoError(t, err)
 	_, err = a.Send(t.Context(), &market.Transfer{To: bob.Account, Amount: 1})
 	require.NoError(t, err)
-	w.balances(g, map[string]string{"alice": "49899", "bob": "50101"})
+	w.requireBalancesByName(g, map[string]string{"alice": "49899", "bob": "50101"})
 }
 
 func TestPortalsAreReadyOnlyWhileTheValidatorsCommit(t *testing.T) {
 	testenv.Long(t)
-	w := newWorld(t, nil)
-	portals := []*gate{w.portal(0), w.portal(1)} // one is a standby
+	w := newTestMarket(t, nil)
+	portals := []*testPortal{w.portal(0), w.portal(1)} // one is a standby
 	await := func(status int, text string) {
 		for _, g := range portals {
 			g.eventually("/readyz", status, text)

@@ -14,13 +14,13 @@ import (
 
 func TestPortalFollowsAcrossChangesOfOptions(t *testing.T) {
 	testenv.Campaign(t)
-	long(t)
+	skipIfShort(t)
 	for _, protocol := range []string{"rbft", "quorum"} {
 		t.Run(protocol, func(t *testing.T) {
 			t.Parallel()
-			w := newWorld(t, hasty, "protocol="+protocol)
+			w := newTestMarket(t, withFastTicks, "protocol="+protocol)
 			g, account := w.portal(0), fmt.Sprintf("/v1/accounts/%d", w.wallet("bob").Account)
-			balance, enough := g.number(account, "balance"), w.pays(g)
+			balance, stopPayments := g.number(account, "balance"), w.startPayments(g)
 			for _, options := range [][]string{{"options.block=3", "options.edge=true"}, {"options.block=1"}} {
 				plan, _, err := w.Step(nil, nil, -1)
 				require.NoError(t, err)
@@ -30,7 +30,7 @@ func TestPortalFollowsAcrossChangesOfOptions(t *testing.T) {
 				before := g.number(account, "balance")
 				testenv.Eventually(t, "payments continue", func() bool { return g.number(account, "balance") > before+3 })
 			}
-			balance += enough()
+			balance += stopPayments()
 			require.Equal(t, balance, g.number(account, "balance"))
 			g.Kill()
 			g.Start()

@@ -17,14 +17,14 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// A marketplace whose protocol makes no certificates can be used like any other, also by a portal that was away, and the portal
-// says that it can prove nothing. After an upgrade, the running portals provide proofs.
+// A marketplace whose protocol produces no certificates works normally, also after a portal restart, but its portals
+// report that they have no proofs. After an upgrade, the running portals provide proofs.
 func TestWithoutCertificates(t *testing.T) {
 	testenv.Campaign(t)
-	long(t)
+	skipIfShort(t)
 	for _, protocol := range []string{"aliph", "xpaxos"} {
 		t.Run(protocol, func(t *testing.T) {
-			w := newWorld(t, nil, "protocol="+protocol, "options.block=0")
+			w := newTestMarket(t, nil, "protocol="+protocol, "options.block=0")
 			here, there := w.portal(0), w.portal(1, portalReserve+"=yes")
 			supply := here.get("/v1/totals")["supply"]
 			buyer := w.wallet("alice")
@@ -58,7 +58,7 @@ func TestWithoutCertificates(t *testing.T) {
 			plan.Version, plan.Settings = epoch.MaxVersion(), w.MissingCertificates()
 			w.approveAndChange(plan)
 			require.Nil(t, w.MissingCertificates())
-			for _, g := range []*gate{here, there} {
+			for _, g := range []*testPortal{here, there} {
 				testenv.Eventually(t, "the portal proves a balance", func() bool {
 					status, _, _ := g.do(http.MethodGet, to+"?proof=1", nil)
 					return status == http.StatusOK
@@ -72,7 +72,7 @@ func TestWithoutCertificates(t *testing.T) {
 	}
 }
 
-func (w *world) approveAndChange(plan *epoch.Plan) {
+func (w *testMarket) approveAndChange(plan *epoch.Plan) {
 	change := func() error { return w.Change(w.t.Context(), plan, slog.New(slog.DiscardHandler), nil) }
 	require.ErrorContains(w.t, change(), "approvals")
 	p, err := w.Waiting()

@@ -17,14 +17,14 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// pages returns what people see.
+// pages returns the handler of the web pages.
 func (p *process) pages(chosenName func(uint64) string) (http.Handler, error) {
 	f := p.genesisFile()
 	names := make(map[uint64]string)
 	for i := range f.Accounts {
 		names[uint64(f.Accounts[i].Account)] = f.Accounts[i].Name
 	}
-	things, err := thing.Open(filepath.Join(p.Dir, "things"), 0) // only to read what the HTTP interface keeps
+	things, err := thing.Open(filepath.Join(p.Dir, "things"), 0) // read-only: the HTTP API stores the descriptions
 	if err != nil {
 		return nil, err
 	}
@@ -36,7 +36,7 @@ func (p *process) pages(chosenName func(uint64) string) (http.Handler, error) {
 		clients, lastHeard = p.broker.Clients, p.broker.LastHeard
 	}
 	options := page.Options{
-		Unproven: p.unproven(), Clients: clients, LastHeard: lastHeard, Means: means, Certificates: p.certificates,
+		Unproven: p.uncertifiedProtocol(), Clients: clients, LastHeard: lastHeard, Means: means, Certificates: p.certificates,
 		Vocabulary: f.Vocabulary, Accounts: names, Description: things.Get, Log: p.Logger, Relay: &p.relay,
 		Consensus: p.monitor.Snapshot, SetValidator: p.SetValidator, AccountName: p.AccountName,
 		ChosenName: chosenName, SampleDevice: p.SampleDevice, HubUplink: p.uplink.Status, UplinkCut: p.UplinkCut,
@@ -51,15 +51,16 @@ func (p *process) pages(chosenName func(uint64) string) (http.Handler, error) {
 	return page.New(p.ledger, options)
 }
 
-// unproven names the protocol if it makes no certificates.
-func (p *process) unproven() string {
+// uncertifiedProtocol returns the protocol's name if the cluster does not certify blocks, and "" otherwise.
+func (p *process) uncertifiedProtocol() string {
 	if !p.cluster.CertifiesBlocks(p.cluster.Record()) {
 		return p.cluster.Resolved().Protocol
 	}
 	return ""
 }
 
-// certificates are those that this portal cannot do without. Their files may be replaced while it runs.
+// certificates lists the TLS certificates that this portal depends on. It rereads the files, because they may be
+// replaced while the portal runs.
 func (p *process) certificates() (list []page.Certificate) {
 	add := func(name, path string) {
 		data, err := os.ReadFile(path)
@@ -76,7 +77,7 @@ func (p *process) certificates() (list []page.Certificate) {
 	if err == nil && p.Follow == nil {
 		list = append(list, page.Certificate{Name: "this portal in the cluster", End: own[0].NotAfter})
 		if all, err := node.ReadCertificates(p.cluster.AuthorityFile()); err == nil {
-			if a := node.Issuer(own[0], all); a != nil { // others may be there for a time
+			if a := node.Issuer(own[0], all); a != nil { // the file may temporarily contain other CAs too
 				list = append(list, page.Certificate{Name: "the cluster's CA", End: a.NotAfter})
 			}
 		}

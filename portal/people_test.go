@@ -31,21 +31,21 @@ import (
 	"github.com/edgebft/edgebft/workloads/market/founding"
 )
 
-// heard passes requests on to a portal, and keeps them.
-type heard struct {
+// recordingProxy records requests and forwards them to a portal.
+type recordingProxy struct {
 	http.Handler
 	mu  sync.Mutex
 	all bytes.Buffer
 }
 
-func (g *gate) hear() *heard {
+func (g *testPortal) recordRequests() *recordingProxy {
 	to, err := url.Parse(g.url)
 	require.NoError(g.t, err)
-	return &heard{Handler: httputil.NewSingleHostReverseProxy(to)}
+	return &recordingProxy{Handler: httputil.NewSingleHostReverseProxy(to)}
 }
 
 // ServeHTTP implements http.Handler.
-func (h *heard) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (h *recordingProxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	body, err := io.ReadAll(r.Body)
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusBadRequest)
@@ -59,12 +59,12 @@ func (h *heard) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	h.Handler.ServeHTTP(w, r)
 }
 
-// A newcomer makes a key in the browser, and has an account with 1,200 tokens. The seed of the key, and the invitation, are in nothing
-// that the portal was sent, has written or keeps.
+// An invited user generates a key in the browser, and gets an account with 1,200 tokens. Neither the private key nor
+// the invitation code appears in the portal's requests, log or files.
 func TestInvitedInBrowser(t *testing.T) {
 	testenv.Needs(t, "Chromium")
-	long(t)
-	w := newWorld(t, nil)
+	skipIfShort(t)
+	w := newTestMarket(t, nil)
 	g := w.portal(0)
 	registrar := &Registrar{Portal: g.url, Key: w.seeds["registrar"], Guests: filepath.Join(t.TempDir(), "guests.json")}
 	ctx, stop := context.WithCancel(t.Context())
@@ -73,9 +73,9 @@ func TestInvitedInBrowser(t *testing.T) {
 	code, err := registrar.Invitation(ctx, time.Hour, 1200)
 	require.NoError(t, err)
 
-	requests := g.hear()
-	site := browser.Open(t, requests, "404 /v1/accounts") // the key has none at first
-	said := site.Look("/wallet#invitation="+code, 1280, `
+	requests := g.recordRequests()
+	site := browser.Open(t, requests, "404 /v1/accounts") // the new key has no account at first
+	output := site.Look("/wallet#invitation="+code, 1280, `
 		const $ = id => document.getElementById(id);
 		await until(() => !$('without').hidden);
 		$('make').click();
@@ -89,25 +89,25 @@ func TestInvitedInBrowser(t *testing.T) {
 	require.NoError(t, <-ended)
 	var seed, account, balance string
 	var took int
-	_, err = fmt.Sscan(said, &seed, &account, &balance, &took)
-	require.NoError(t, err, said)
+	_, err = fmt.Sscan(output, &seed, &account, &balance, &took)
+	require.NoError(t, err, output)
 	t.Logf("the account was open after %d ms", took)
 	require.Equal(t, "1,200", balance)
 	require.Equal(t, "1200", g.get("/v1/accounts/" + account)["balance"])
-	require.NotContains(t, said, code, "the address does not show the invitation any more")
+	require.NotContains(t, output, code, "the address does not show the invitation any more")
 
 	g.Kill()
 	secret, err := hex.DecodeString(seed)
 	require.NoError(t, err)
 	require.Len(t, secret, 32)
-	clean := func(where string, text []byte) {
+	requireNoSecrets := func(where string, text []byte) {
 		for what, bad := range map[string][]byte{"the seed": secret, "the seed in hex": []byte(seed), "the invitation": []byte(code)} {
 			require.False(t, bytes.Contains(bytes.ToLower(text), bytes.ToLower(bad)), "%s is in %s", what, where)
 		}
 	}
 	require.Contains(t, requests.all.String(), "POST /v1/enrolments")
-	clean("a request", requests.all.Bytes())
-	clean("the log", g.log.Bytes())
+	requireNoSecrets("a request", requests.all.Bytes())
+	requireNoSecrets("the log", g.log.Bytes())
 	files := 0
 	require.NoError(t, filepath.WalkDir(g.dir, func(path string, d fs.DirEntry, err error) error {
 		if err != nil || !d.Type().IsRegular() {
@@ -115,40 +115,41 @@ func TestInvitedInBrowser(t *testing.T) {
 		}
 		files++
 		b, err := os.ReadFile(path)
-		clean(path, b)
+		requireNoSecrets(path, b)
 		return err
 	}))
 	require.NotZero(t, files)
 }
 
-// Somebody wins two of three devices in the browser, and reads them. Later the plug is off for too long after an auction: the money comes back, and
-// the page says why its owner has a worse reputation. All this over real validators; package page tells the same stories faster.
+// A bidder wins two of three devices in the browser, and reads their data. After a later auction, the plug is offline
+// until its key is overdue: the bidder is refunded, and the page explains the owner's lower reputation. This test uses
+// real validators; package page runs the same stories faster.
 func TestAuctionsInBrowser(t *testing.T) {
 	testenv.Needs(t, "Chromium")
-	long(t)
+	skipIfShort(t)
 	const brief, length = "const minute = 60_000n;", "const minute = 3_000n;"
-	w := newWorld(t, func(f *founding.File) {
+	w := newTestMarket(t, func(f *founding.File) {
 		f.Params = founding.Params{"w_min_ms": 10_000, "key_ms": 10_000}
-		has(f, "bob", 10_000)
+		setBalance(f, "bob", 10_000)
 	})
 	g := w.portal(0)
 	var plugs []*plug
 	for i, x := range []struct {
-		title string
-		least uint64
+		title  string
+		minBid uint64
 	}{{"Kitchen plug", 500}, {"Workshop saw", 900}, {"Freezer", 2000}} {
 		p := w.plug(g, byte(i+1))
-		p.Title, p.Least = x.title, x.least
+		p.Title, p.Least = x.title, x.minBid
 		p.start()
 		plugs = append(plugs, p)
 	}
 	mux := http.NewServeMux()
-	portal := g.hear()
+	portal := g.recordRequests()
 	mux.Handle("/", portal)
-	for _, name := range []string{"reveal", "close", "keys", "late"} { // which pass here by themselves
+	for _, name := range []string{"reveal", "close", "keys", "late"} { // no-ops: these phases pass in real time
 		mux.HandleFunc("/test/"+name, func(http.ResponseWriter, *http.Request) {})
 	}
-	mux.HandleFunc("/test/rival", func(http.ResponseWriter, *http.Request) { w.rival(g, plugs[0].id, 700) })
+	mux.HandleFunc("/test/rival", func(http.ResponseWriter, *http.Request) { w.placeCompetingBid(g, plugs[0].id, 700) })
 	mux.HandleFunc("/static/bids.js", func(out http.ResponseWriter, r *http.Request) {
 		r.Header.Del("If-None-Match")
 		a := httptest.NewRecorder()
@@ -156,7 +157,7 @@ func TestAuctionsInBrowser(t *testing.T) {
 		out.Header().Set("Content-Type", "text/javascript")
 		fmt.Fprint(out, strings.Replace(a.Body.String(), brief, length, 1))
 		if r.Context().Err() == nil && !strings.Contains(a.Body.String(), brief) {
-			t.Error("a minute of the page cannot be made shorter")
+			t.Error("bids.js lacks the constant that this test shortens")
 		}
 	})
 	site := browser.Open(t, mux)
@@ -170,18 +171,18 @@ func TestAuctionsInBrowser(t *testing.T) {
 		r.next()
 	}
 	after := map[string]string{"bob": "8250", "alice": "51750", "provider": "40000"}
-	w.balances(g, after)
+	w.requireBalancesByName(g, after)
 
 	plugs[0].stop()
 	portaltest.LoseKey(t, site, plugs[0].id)
-	w.balances(g, after)
+	w.requireBalancesByName(g, after)
 
 	w.openPurchasesElsewhere(t, g, plugs[:2])
 }
 
-// rival has the provider bid on a device, and returns when the bid is revealed.
-func (w *world) rival(g *gate, device market.ID, amount uint64) {
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+// placeCompetingBid bids on a device from the provider's account, and returns when the bid is revealed.
+func (w *testMarket) placeCompetingBid(g *testPortal, device market.ID, amount uint64) {
+	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 	defer cancel()
 	c := client.New(g.url)
 	a, err := c.Account(ctx, w.seeds["provider"])

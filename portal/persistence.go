@@ -22,12 +22,12 @@ import (
 	"github.com/edgebft/edgebft/workloads/market/journal"
 )
 
-// ledgerFile is the copy of the marketplace in the directory of a portal.
+// ledgerFile is the file in a portal's directory that stores its copy of the ledger.
 const ledgerFile = "ledger"
 
-// recall returns the copy that was saved, or the marketplace at its beginning. A file that is of no use is no reason to stay
-// away: everything in it can be had again.
-func (p *process) recall() (*ledger.Ledger, error) {
+// loadLedger returns the saved copy of the ledger, or else the initial state. An unusable file does not prevent
+// startup, because the portal can fetch the state again.
+func (p *process) loadLedger() (*ledger.Ledger, error) {
 	w := &workloads.Workload{Genesis: p.cluster.Ledger()}
 	if w.Genesis == nil {
 		x, err := node.NewSystem(p.cluster, p.cluster.Resolved())
@@ -38,7 +38,7 @@ func (p *process) recall() (*ledger.Ledger, error) {
 	}
 	f, err := os.Open(filepath.Join(p.Dir, ledgerFile))
 	if errors.Is(err, fs.ErrNotExist) {
-		return p.begin(w)
+		return p.initialLedger(w)
 	}
 	if err != nil {
 		return nil, err
@@ -46,15 +46,15 @@ func (p *process) recall() (*ledger.Ledger, error) {
 	l, err := ledger.Load(f, w.Genesis, scheme())
 	if err != nil {
 		p.Logger.Warn("the saved copy of the ledger is unusable; rebuilding it", "file", f.Name(), "error", err)
-		l, err = p.begin(w)
+		l, err = p.initialLedger(w)
 	}
 	return l, errors.Join(err, f.Close())
 }
 
-// begin returns the marketplace at its beginning, which is a backup if it was restored.
-func (p *process) begin(w *workloads.Workload) (*ledger.Ledger, error) {
+// initialLedger returns the genesis state or, for a restored cluster, the state from its backup.
+func (p *process) initialLedger(w *workloads.Workload) (*ledger.Ledger, error) {
 	l, err := ledger.New(w.Genesis, scheme())
-	if err == nil && w.NewApplication != nil { // a workload may add a prelude to its genesis
+	if err == nil && w.NewApplication != nil { // a workload may apply setup operations after its genesis
 		err = l.Adopt(new(smr.Certificate), w.NewApplication().(*market.State))
 	}
 	if err != nil || p.cluster.Restored.Empty() {
@@ -79,16 +79,16 @@ func (p *process) openStore() {
 	}
 }
 
-// saveFinally leaves a current snapshot, after the link has stopped.
-func (p *process) saveFinally() error {
+// saveAtShutdown writes a current snapshot. The link must have stopped.
+func (p *process) saveAtShutdown() error {
 	if p.store == nil {
 		return p.save()
 	}
 	return p.store.Close()
 }
 
-// saveNowAndThen returns when ctx is done.
-func (p *process) saveNowAndThen(ctx context.Context) {
+// savePeriodically saves the ledger at intervals until ctx is done.
+func (p *process) savePeriodically(ctx context.Context) {
 	period, save := p.SaveEvery, p.save
 	if p.store != nil {
 		period, save = min(period, time.Second), func() error { return p.store.Save(time.Now()) }

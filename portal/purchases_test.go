@@ -22,7 +22,7 @@ import (
 
 // openPurchasesElsewhere continues the auction story, in which bob won two devices; the first is off. He buys a third
 // with an unknown password. An empty browser and the command then open all three with his key alone.
-func (w *world) openPurchasesElsewhere(t *testing.T, g *gate, won []*plug) {
+func (w *testMarket) openPurchasesElsewhere(t *testing.T, g *testPortal, won []*plug) {
 	bought := w.plug(g, 9)
 	bought.Title, bought.Unit = "Heat pump", "VA"
 	for _, p := range []*plug{won[0], bought} {
@@ -78,5 +78,5 @@ func (w *world) openPurchasesElsewhere(t *testing.T, g *gate, won []*plug) {
 		b.Eval(`await until(() => document.querySelector('#free-chart canvas') && document.querySelector('.plot canvas'))`)
 	}
 	b.Screenshot("device")
-	w.balances(g, map[string]string{"bob": "8050"})
+	w.requireBalancesByName(g, map[string]string{"bob": "8050"})
 }

@@ -39,11 +39,11 @@ func TestDevicesPageShowsTheSensor(t *testing.T) {
 
 func TestDevicesPageProgramsRun(t *testing.T) {
 	testenv.Needs(t, "Python with cryptography")
-	long(t)
+	skipIfShort(t)
 	modules := []string{"cryptography"}
 	interpreter := strings.TrimSpace(python.Run(t, modules, "import sys; print(sys.executable)"))
 	_, concentrator, login := devicePrograms(t)
-	w := newWorld(t, nil, "protocol=quorum")
+	w := newTestMarket(t, nil, "protocol=quorum")
 	first, second, dir := w.portal(0), w.portal(1), t.TempDir()
 	urls := strings.NewReplacer("http://127.0.0.1:8080", first.url, "http://127.0.0.1:8081", second.url)
 	portals := first.url + "," + second.url

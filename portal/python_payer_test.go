@@ -31,8 +31,8 @@ import (
 
 // pythonShop is a device whose calls cost 2, and a buyer's key that Go and Python share.
 type pythonShop struct {
-	*world
-	gate            *gate
+	*testMarket
+	gate            *testPortal
 	device, keyFile string
 	transport       *payer.Transport
 	served          atomic.Uint64 // calls that must be charged
@@ -57,8 +57,8 @@ func (s *pythonShop) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 func newPythonShop(t *testing.T) *pythonShop {
-	w := newWorld(t, func(f *founding.File) { f.Params = founding.Params{"minimum_fee": 1} })
-	s := &pythonShop{world: w, gate: w.portal(0), keyFile: filepath.Join(t.TempDir(), "bob.key")}
+	w := newTestMarket(t, func(f *founding.File) { f.Params = founding.Params{"minimum_fee": 1} })
+	s := &pythonShop{testMarket: w, gate: w.portal(0), keyFile: filepath.Join(t.TempDir(), "bob.key")}
 	upstream := httptest.NewServer(s)
 	t.Cleanup(upstream.Close)
 	d := Device{
@@ -91,7 +91,7 @@ func (s *pythonShop) buyInGo() {
 	}
 }
 
-// requireCharged checks that the upstream and the list of payments both have a number of calls.
+// requireCharged checks that the upstream served, and the payer paid for, exactly the given number of calls.
 func (s *pythonShop) requireCharged(calls uint64) {
 	s.t.Helper()
 	amounts := make(map[string]uint64)
@@ -124,7 +124,7 @@ func (s *pythonShop) manualExample() string {
 
 func TestPayerInPython(t *testing.T) {
 	testenv.Needs(t, "Python with cryptography")
-	long(t)
+	skipIfShort(t)
 	s := newPythonShop(t)
 	secure, certificate := s.httpsPortal()
 	run := func(script string, args ...string) string {
@@ -150,7 +150,7 @@ func TestPayerInPython(t *testing.T) {
 	var concurrent sync.WaitGroup
 	defer concurrent.Wait()
 	concurrent.Go(func() {
-		assert.Eventually(t, func() bool { return s.served.Load() > 16 }, patience, time.Millisecond)
+		assert.Eventually(t, func() bool { return s.served.Load() > 16 }, waitTimeout, time.Millisecond)
 		for range 10 {
 			s.buyInGo()
 		}

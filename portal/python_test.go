@@ -17,11 +17,12 @@ import (
 	"github.com/edgebft/edgebft/workloads/market/founding"
 )
 
-// The example of the Python client works as its first lines say: it registers a device, wins an auction, and opens the key.
+// The Python client's example works as its header describes: it registers a device, wins an auction, and decrypts the
+// access key.
 func TestPython(t *testing.T) {
 	testenv.Needs(t, "Python with cryptography")
-	long(t)
-	w := newWorld(t, func(f *founding.File) { f.Params = founding.Params{"w_min_ms": 1000, "minimum_fee": 1} })
+	skipIfShort(t)
+	w := newTestMarket(t, func(f *founding.File) { f.Params = founding.Params{"w_min_ms": 1000, "minimum_fee": 1} })
 	g := w.portal(0)
 	keys := t.TempDir()
 	for name, seed := range w.seeds {
@@ -32,5 +33,5 @@ func TestPython(t *testing.T) {
 	out := python.Run(t, []string{"cryptography"}, "import sys; sys.path.insert(0, '../python')\n"+string(example), g.url, keys, w.Path(node.ClusterFile))
 	require.Contains(t, out, "\nkeyDelivered\nwon ")
 	require.True(t, strings.HasSuffix(out, "\nproven\n"), out)
-	w.balances(g, map[string]string{"alice": "50798", "bob": "49197"}) // with the fees
+	w.requireBalancesByName(g, map[string]string{"alice": "50798", "bob": "49197"}) // with the fees
 }

@@ -29,8 +29,8 @@ import (
 	"github.com/edgebft/edgebft/workloads/market/founding"
 )
 
-// has gives somebody a balance; the registrar has the rest.
-func has(f *founding.File, name string, balance int64) {
+// setBalance sets an account's genesis balance, and adjusts the registrar's so that the supply is unchanged.
+func setBalance(f *founding.File, name string, balance int64) {
 	var rest *founding.Account
 	for i := range f.Accounts {
 		if f.Accounts[i].Name == "registrar" {
@@ -45,8 +45,8 @@ func has(f *founding.File, name string, balance int64) {
 	}
 }
 
-// balances checks what people have in the end, and that no money was made or lost.
-func (w *world) balances(g *gate, want map[string]string) {
+// requireBalancesByName checks the current balances of the named genesis accounts, and that the supply is conserved.
+func (w *testMarket) requireBalancesByName(g *testPortal, want map[string]string) {
 	w.t.Helper()
 	for name, balance := range want {
 		require.Equal(w.t, balance, g.get(fmt.Sprintf("/v1/accounts/%d", w.wallet(name).Account))["balance"], name)
@@ -54,18 +54,18 @@ func (w *world) balances(g *gate, want map[string]string) {
 	w.requireSupply(g)
 }
 
-// plug is a device of alice, with a program that can be started and stopped.
+// plug is a device that alice owns, with an agent that can be started and stopped.
 type plug struct {
-	*world
+	*testMarket
 	Device
 	id   market.ID
 	stop func()
 }
 
-func (w *world) plug(g *gate, seed byte) *plug {
+func (w *testMarket) plug(g *testPortal, seed byte) *plug {
 	maker, owner := [32]byte(w.seeds["maker"]), [32]byte(w.seeds["alice"])
 	key := founders.Seed{seed, 31: 1}
-	p := &plug{world: w, id: market.DeviceID(market.Key(key.Public())), Device: Device{
+	p := &plug{testMarket: w, id: market.DeviceID(market.Key(key.Public())), Device: Device{
 		Portal: g.url, Key: key, Maker: &maker, Owner: &owner, Title: "Kitchen plug", Pause: 5 * time.Millisecond,
 		Logger: slog.New(slog.NewTextHandler(os.Stderr, nil)),
 	}}
@@ -86,8 +86,8 @@ func (p *plug) start() {
 	select {
 	case id := <-ready:
 		require.Equal(p.t, p.id, id)
-	case <-time.After(patience):
-		require.Fail(p.t, "the device does not get anywhere")
+	case <-time.After(waitTimeout):
+		require.Fail(p.t, "timed out waiting for the device to connect")
 	}
 	p.stop = func() {
 		p.stop = nil
@@ -95,8 +95,8 @@ func (p *plug) start() {
 	}
 }
 
-// run runs a program; end stops it, or waits for its own end.
-func (w *world) run(program func(context.Context) error) (end func() error) {
+// run starts an agent in the background. end cancels it, waits for it to return, and returns its error.
+func (w *testMarket) run(program func(context.Context) error) (end func() error) {
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error, 1)
 	go func() { done <- program(ctx) }()
@@ -109,16 +109,16 @@ func (w *world) run(program func(context.Context) error) (end func() error) {
 // reader is an ordinary MQTT client.
 type reader struct {
 	paho.Client
-	t     testing.TB
-	heard chan [2]string // topic, message
-	lost  chan error
+	t        testing.TB
+	received chan [2]string // topic, message
+	lost     chan error
 }
 
-func (w *world) reader(b Bought) (*reader, error) {
-	r := &reader{t: w.t, heard: make(chan [2]string, 1<<16), lost: make(chan error, 1)}
+func (w *testMarket) reader(b Bought) (*reader, error) {
+	r := &reader{t: w.t, received: make(chan [2]string, 1<<16), lost: make(chan error, 1)}
 	r.Client = paho.NewClient(paho.NewClientOptions().AddBroker(b.Broker).SetUsername(b.User).SetPassword(b.Password).
-		SetAutoReconnect(false).SetProtocolVersion(4).SetConnectTimeout(patience).
-		SetDefaultPublishHandler(func(_ paho.Client, m paho.Message) { r.heard <- [2]string{m.Topic(), string(m.Payload())} }).
+		SetAutoReconnect(false).SetProtocolVersion(4).SetConnectTimeout(waitTimeout).
+		SetDefaultPublishHandler(func(_ paho.Client, m paho.Message) { r.received <- [2]string{m.Topic(), string(m.Payload())} }).
 		SetConnectionLostHandler(func(_ paho.Client, err error) { r.lost <- err }))
 	t := r.Connect()
 	t.Wait()
@@ -136,20 +136,20 @@ func (r *reader) subscribe(topic string) bool {
 func (r *reader) next() (topic, text string) {
 	r.t.Helper()
 	select {
-	case m := <-r.heard:
+	case m := <-r.received:
 		return m[0], m[1]
-	case <-time.After(patience):
-		require.Fail(r.t, "nothing comes")
+	case <-time.After(waitTimeout):
+		require.Fail(r.t, "timed out waiting for a message")
 		return "", ""
 	}
 }
 
-// A plug gives the mean of each minute away, and sells the rest by the hour.
-func TestAnHourIsBought(t *testing.T) {
+// A plug publishes each minute's mean for free, and sells its live readings by the hour.
+func TestBuyHourlyAccess(t *testing.T) {
 	testenv.Campaign(t)
-	w := newWorld(t, func(f *founding.File) {
-		has(f, "alice", 0)
-		has(f, "bob", 1200)
+	w := newTestMarket(t, func(f *founding.File) {
+		setBalance(f, "alice", 0)
+		setBalance(f, "bob", 1200)
 	})
 	g := w.portal(0)
 	p := w.plug(g, 1)
@@ -157,10 +157,10 @@ func TestAnHourIsBought(t *testing.T) {
 	p.start()
 	live, minute := feed.Topic(p.id, feed.Live), feed.Topic(p.id, feed.Minute)
 	broker := g.get("/v1/status")["broker"].(map[string]any)["address"].(string)
-	anybody, err := w.reader(Bought{Broker: broker})
+	anonymous, err := w.reader(Bought{Broker: broker})
 	require.NoError(t, err)
-	require.True(t, anybody.subscribe(minute))
-	require.False(t, anybody.subscribe(live))
+	require.True(t, anonymous.subscribe(minute))
+	require.False(t, anonymous.subscribe(live))
 
 	bob := Buyer{Portal: g.url, Key: w.seeds["bob"], Save: filepath.Join(t.TempDir(), "power.csv")}
 	got := make(chan Bought, 1)
@@ -182,13 +182,13 @@ func TestAnHourIsBought(t *testing.T) {
 			last = append(last, v)
 			continue
 		}
-		if len(last) >= 120 { // otherwise it began before we came
+		if len(last) >= 120 { // otherwise this minute began before the subscription
 			sum := 0.0
 			for _, v := range last[len(last)-120:] {
 				sum += v
 			}
 			require.Equal(t, sum/120, v)
-			for heard := ""; heard != text; _, heard = anybody.next() {
+			for received := ""; received != text; _, received = anonymous.next() {
 			}
 			means++
 		}
@@ -199,14 +199,14 @@ func TestAnHourIsBought(t *testing.T) {
 	again.Save = ""
 	require.NoError(t, again.Run(context.Background()))
 	require.Equal(t, hour.Until+3_600_000, (<-got).Until)
-	for len(bought.heard) > 0 {
+	for len(bought.received) > 0 {
 		bought.next()
 	}
 	bought.next()
-	require.Empty(t, bought.lost, "the connection stays")
+	require.Empty(t, bought.lost, "the connection stays open")
 	err = again.Run(context.Background())
 	require.ErrorContains(t, err, "balance is 200")
-	w.balances(g, map[string]string{"alice": "1000", "bob": "200"})
+	w.requireBalancesByName(g, map[string]string{"alice": "1000", "bob": "200"})
 
 	require.NoError(t, saved())
 	f, err := os.Open(bob.Save)
@@ -219,11 +219,11 @@ func TestAnHourIsBought(t *testing.T) {
 	require.Equal(t, fmt.Sprintf("%x", p.id), rows[1][1])
 }
 
-// Access ends on time, although the broker was killed meanwhile, and the same password works until then.
-func TestAccessAndACrash(t *testing.T) {
+// After a broker crash, a buyer's password still works, and the access still expires on time.
+func TestAccessSurvivesBrokerCrash(t *testing.T) {
 	testenv.Campaign(t)
 	t.Run("embedded", func(t *testing.T) {
-		w := newWorld(t, nil)
+		w := newTestMarket(t, nil)
 		g := w.portal(0)
 		accessAndCrashes(w, g, g)
 	})
@@ -231,7 +231,7 @@ func TestAccessAndACrash(t *testing.T) {
 		free, err := ports.Free("127.0.0.1", 1)
 		require.NoError(t, err)
 		m := portaltest.NewMosquitto(t, free[0])
-		w := newWorld(t, nil)
+		w := newTestMarket(t, nil)
 		at := *m.URL
 		at.User = url.UserPassword(at.User.Username(), m.Password)
 		g := w.portal(0, portalMosquitto+"="+at.String())
@@ -239,13 +239,13 @@ func TestAccessAndACrash(t *testing.T) {
 	})
 }
 
-// mortal is a process that can be killed, and started again.
-type mortal interface {
+// restartable is a process that can be killed and restarted.
+type restartable interface {
 	Kill()
 	Start()
 }
 
-func accessAndCrashes(w *world, g *gate, crashes ...mortal) {
+func accessAndCrashes(w *testMarket, g *testPortal, crashes ...restartable) {
 	t := w.t
 	p := w.plug(g, 1)
 	p.start()
@@ -256,7 +256,7 @@ func accessAndCrashes(w *world, g *gate, crashes ...mortal) {
 	_, err = alice.Send(ctx, &market.TopicPut{Device: p.id, Topic: feed.Hash(feed.Live), Kind: market.Live, UnitPrice: 1, UnitMS: 1000})
 	require.NoError(t, err)
 
-	// The plug publishes the time, as the broker counts it.
+	// The plug publishes the current time by the broker's clock.
 	status := g.get("/v1/status")["broker"].(map[string]any)
 	key, err := hex.DecodeString(status["key"].(string))
 	require.NoError(t, err)
@@ -296,7 +296,7 @@ func accessAndCrashes(w *world, g *gate, crashes ...mortal) {
 	for _, x := range crashes {
 		x.Kill()
 		x.Start()
-		// A portal that has not yet noticed that its Mosquitto was gone lets a reader in, and then sends everybody away.
+		// A portal that has not yet detected Mosquitto's restart accepts the reader, and then disconnects all clients.
 		testenv.Eventually(t, "the reader reconnects", func() bool {
 			r, err = w.reader(long)
 			return err == nil
@@ -314,10 +314,10 @@ func accessAndCrashes(w *world, g *gate, crashes ...mortal) {
 		stalled := g.get("/v1/status")["stalled"]
 		return stalled == nil || stalled == "0"
 	})
-	if r, err := w.reader(short); err == nil { // the portal was back in time
+	if r, err := w.reader(short); err == nil { // the portal restarted before the short access expired
 		r.subscribe(short.Topic)
 		<-r.lost
-		for end := until(); len(r.heard) > 0; {
+		for end := until(); len(r.received) > 0; {
 			_, text := r.next()
 			at, err := strconv.ParseUint(text, 10, 64)
 			require.NoError(t, err)
@@ -327,19 +327,19 @@ func accessAndCrashes(w *world, g *gate, crashes ...mortal) {
 	testenv.Eventually(t, "the short access expires", func() bool { return now() >= short.Until && now() >= until() })
 	_, err = w.reader(short)
 	require.Error(t, err)
-	for len(r.heard) > 0 {
+	for len(r.received) > 0 {
 		r.next()
 	}
 	r.next()
 	require.Empty(t, r.lost)
-	w.balances(g, map[string]string{"alice": "53610", "bob": "46400", "provider": "39990"})
+	w.requireBalancesByName(g, map[string]string{"alice": "53610", "bob": "46400", "provider": "39990"})
 }
 
-// A buyer wins a plug in an auction. The plug is off at that moment, and sends the key when it is back.
-func TestAnAuctionIsWon(t *testing.T) {
+// A buyer wins the auction for a plug while the plug is offline. The plug delivers the key after it restarts.
+func TestOfflineDeviceDeliversAuctionKeyAfterRestart(t *testing.T) {
 	testenv.Campaign(t)
-	long(t)
-	w := newWorld(t, func(f *founding.File) { f.Params = founding.Params{"w_min_ms": 1000} })
+	skipIfShort(t)
+	w := newTestMarket(t, func(f *founding.File) { f.Params = founding.Params{"w_min_ms": 1000} })
 	g := w.portal(0)
 	p := w.plug(g, 1)
 	p.Least = 500
@@ -352,7 +352,7 @@ func TestAnAuctionIsWon(t *testing.T) {
 	}
 	got := make(chan Bought, 1)
 	bob.Ready = func(b Bought) { got <- b }
-	ctx, cancel := context.WithTimeout(context.Background(), 2*patience)
+	ctx, cancel := context.WithTimeout(context.Background(), 2*waitTimeout)
 	defer cancel()
 	c := client.New(g.url)
 	status, err := c.Status(ctx)
@@ -385,5 +385,5 @@ func TestAnAuctionIsWon(t *testing.T) {
 		return err == nil && info.Size() > 100
 	})
 	require.NoError(t, end())
-	w.balances(g, map[string]string{"alice": "50800", "bob": "49200"})
+	w.requireBalancesByName(g, map[string]string{"alice": "50800", "bob": "49200"})
 }

@@ -29,8 +29,8 @@ func chooseFile(tab *browser.Tab, field, content string) {
 // does not pay, and the win passes to a bidder on the page.
 func TestRegistrationInBrowser(t *testing.T) {
 	testenv.Needs(t, "Chromium")
-	long(t)
-	w := newWorld(t, nil)
+	skipIfShort(t)
+	w := newTestMarket(t, nil)
 	g := w.portal(0, portalReserve+"=1")
 	w.tick(g, uint64(time.Since(time.Unix(0, w.Origin)).Milliseconds())+1000)
 	plug := w.plug(g, 1)

@@ -27,8 +27,9 @@ import (
 	"github.com/edgebft/edgebft/workloads/market/founding"
 )
 
-// releasedWorld runs a marketplace that the programs in a directory have created, with a fleet's accounts.
-func releasedWorld(t *testing.T, programs, protocol string, validators int, f *fleet) *world {
+// releasedWorld creates and starts a marketplace with the released binaries in the directory programs. Its genesis
+// includes the fleet's accounts.
+func releasedWorld(t *testing.T, programs, protocol string, validators int, f *fleet) *testMarket {
 	dir := t.TempDir()
 	run := func(args ...string) {
 		cmd := exec.Command(filepath.Join(programs, "edgebft"), args...)
@@ -45,7 +46,7 @@ func releasedWorld(t *testing.T, programs, protocol string, validators int, f *f
 	require.NoError(t, os.WriteFile(dir+"/shop/genesis.yaml", data, 0o600))
 	run("cluster", "init", "cluster", "--genesis=shop/genesis.yaml", "--keys=shop/keys", "--portals=3",
 		"--protocol", protocol)
-	w := &world{t: t, file: file, seeds: make(map[string]founders.Seed), program: filepath.Join(programs, "edgebftd")}
+	w := &testMarket{t: t, file: file, seeds: make(map[string]founders.Seed), program: filepath.Join(programs, "edgebftd")}
 	for _, name := range []string{"administrator-0", "administrator-2"} {
 		w.seeds[name], err = founders.ReadSeed(dir + "/shop/keys/" + name + ".key")
 		require.NoError(t, err)
@@ -56,9 +57,9 @@ func releasedWorld(t *testing.T, programs, protocol string, validators int, f *f
 
 // outdated is a released follower or portal that is not upgraded.
 type outdated struct {
-	gate
+	testPortal
 	exited atomic.Bool
-	height atomic.Uint64 // of the latest state from which a read was served
+	height atomic.Uint64 // the highest ledger height from which a read was served
 }
 
 // startOutdated runs a program, and reads a path from it until it exits.
@@ -66,7 +67,7 @@ func startOutdated(t *testing.T, path, program string, args ...string) *outdated
 	free, err := ports.Free("127.0.0.1", 1)
 	require.NoError(t, err)
 	address := fmt.Sprint("127.0.0.1:", free[0])
-	o := &outdated{gate: gate{t: t, url: "http://" + address, http: &http.Client{Timeout: patience}}}
+	o := &outdated{testPortal: testPortal{t: t, url: "http://" + address, http: &http.Client{Timeout: waitTimeout}}}
 	o.cmd = exec.CommandContext(t.Context(), program, append(args, "--listen", address)...)
 	o.cmd.Stderr = &o.log
 	require.NoError(t, o.cmd.Start())
@@ -97,7 +98,7 @@ func (o *outdated) requireStop(height uint64, code int, message string) {
 }
 
 // leaveOutdated starts a leaf and a portal of the release. It returns their check, for use after the rules are raised.
-func (w *world) leaveOutdated(t *testing.T, programs string) (check func()) {
+func (w *testMarket) leaveOutdated(t *testing.T, programs string) (check func()) {
 	require.NoError(t, w.AddLeaves([]string{"leaf-outdated"}, time.Now()))
 	query := fmt.Sprintf("/v1/query?wait=0s&q=%x", market.NewQuery(market.QueryRoot))
 	leaf := startOutdated(t, query, filepath.Join(programs, "edgebftd"),
@@ -121,8 +122,8 @@ func (w *world) leaveOutdated(t *testing.T, programs string) (check func()) {
 // Devices use a portal beside the validators, and another behind a leaf and a relay.
 func TestReleasedMarketplaceBundlesAfterAnUpgradeUnderLoad(t *testing.T) {
 	testenv.Long(t)
-	long(t)
-	programs := testenv.ReleasedPrograms(t, "d313ee95") // the last release without bundles
+	skipIfShort(t)
+	programs := testenv.ReleasedPrograms(t, "d313ee95") // release 0.4, the last without bundles
 	eachProtocol(t, func(t *testing.T, protocol string, validators int) {
 		f := &fleet{t: t}
 		w := releasedWorld(t, programs, protocol, validators, f)
@@ -146,7 +147,7 @@ func TestReleasedMarketplaceBundlesAfterAnUpgradeUnderLoad(t *testing.T) {
 			if upstream != "" {
 				args = append(args, "--follow", upstream)
 			}
-			killPortal[i] = (&world{t: t, program: filepath.Join(programs, "edgebft")}).daemon(args...)
+			killPortal[i] = (&testMarket{t: t, program: filepath.Join(programs, "edgebft")}).daemon(args...)
 			f.urls[i].Store("http://" + address(i))
 		}
 		f.start(1)
@@ -157,7 +158,7 @@ func TestReleasedMarketplaceBundlesAfterAnUpgradeUnderLoad(t *testing.T) {
 			require.NoError(t, w.Again(t.Context(), i, w.program))
 			f.advance(fmt.Sprint("after the upgrade of replica ", i))
 		}
-		var portals []*gate
+		var portals []*testPortal
 		for i, upstream := range upstreams {
 			killFollower[i]()
 			w.daemon(followers[i]...)
@@ -178,7 +179,7 @@ func TestReleasedMarketplaceBundlesAfterAnUpgradeUnderLoad(t *testing.T) {
 		plan.Version = epoch.MaxVersion()
 		plan.Settings = []epoch.Setting{{Name: epoch.AppSetting(node.RulesSetting), Value: int64(market.MaxRules())}}
 		w.change(plan)
-		for _, g := range portals { // each alone, without a restart
+		for _, g := range portals { // each portal must bundle on its own, without a restart
 			f.urls[0].Store(g.url)
 			f.urls[1].Store(g.url)
 			f.advance("under the new rules")

@@ -23,14 +23,14 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// A marketplace of people goes on from a backup with the same people, whose money is there. What they signed for the old one after the
-// backup is refused, whoever sends it.
+// A marketplace restored from a backup keeps its accounts and balances. It rejects replays of transactions that were
+// signed for the old marketplace after the backup.
 func TestRestoredMarketplace(t *testing.T) {
-	w := newWorld(t, nil)
+	w := newTestMarket(t, nil)
 	here := w.portal(0)
 	alice := w.wallet("alice")
 	to := fmt.Sprintf("/v1/accounts/%d", w.wallet("bob").Account)
-	pay := func(g *gate, want int) []byte {
+	pay := func(g *testPortal, want int) []byte {
 		t.Helper()
 		op, err := alice.Tx(&market.Transfer{To: w.wallet("bob").Account, Amount: 5})
 		require.NoError(t, err)
@@ -63,9 +63,9 @@ func TestRestoredMarketplace(t *testing.T) {
 }
 
 // backUpAndRestore takes a backup, calls between, deletes the cluster, and starts the restored one.
-func (w *world) backUpAndRestore(between func()) *world {
+func (w *testMarket) backUpAndRestore(between func()) *testMarket {
 	t := w.t
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 	defer cancel()
 	file, dir := filepath.Join(t.TempDir(), "backup"), filepath.Join(t.TempDir(), "restored")
 	b, err := w.Backup(ctx, file, deploy.BackupOptions{})
@@ -85,8 +85,8 @@ func (w *world) backUpAndRestore(between func()) *world {
 	return &next
 }
 
-// allBalances returns those of all accounts of the genesis, by name.
-func (w *world) allBalances(g *gate) map[string]int64 {
+// allBalances returns the balances of all genesis accounts, by name.
+func (w *testMarket) allBalances(g *testPortal) map[string]int64 {
 	all := make(map[string]int64)
 	for _, a := range w.file.Accounts {
 		balance, err := strconv.ParseInt(g.get(fmt.Sprint("/v1/accounts/", a.Account))["balance"].(string), 10, 64)
@@ -98,11 +98,11 @@ func (w *world) allBalances(g *gate) map[string]int64 {
 
 func TestBackupUnderLoadKeepsBalancesAndDescriptions(t *testing.T) {
 	testenv.Campaign(t)
-	long(t)
+	skipIfShort(t)
 	for protocol, validators := range map[string]int{"chain": 4, "aliph": 4, "rbft": 4, "xpaxos": 3} {
 		t.Run(protocol, func(t *testing.T) {
 			t.Parallel()
-			w := newWorldOf(t, validators, nil, "protocol="+protocol)
+			w := newTestMarketOfSize(t, validators, nil, "protocol="+protocol)
 			old := w.portal(0)
 			descriptions := make(map[string]any)
 			for seed := range byte(2) {

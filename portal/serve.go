@@ -38,25 +38,28 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// Options of a portal. What is zero has the default in brackets.
+// Options configures a portal. Zero fields take the defaults in parentheses.
 type Options struct {
-	// Dir is the directory of the portal's process, which edgebft cluster init --genesis made.
+	// Dir is the portal's directory, created by "edgebft cluster init --genesis".
 	Dir string
-	// Catalog knows the protocols.
+	// Catalog resolves protocol names.
 	Catalog *scenario.Catalog
-	// Listen is the address of the HTTP interface (127.0.0.1:8080). With Certificate and Key, files in PEM, it is HTTPS.
+	// Listen is the address of the HTTP API (127.0.0.1:8080). If Certificate and Key name PEM files, the portal serves
+	// HTTPS.
 	Listen, Certificate, Key string
-	// Name of the host as people write it, if the certificate does not have it, as behind a proxy (portal.example). It has a port if they
-	// write another one than that of Listen (portal.example:8443).
+	// Name is the portal's public host name, such as portal.example. Set it if the certificate does not contain that
+	// name, for example behind a proxy. Include the public port if it differs from the port in Listen:
+	// portal.example:8443.
 	Name string
-	// MQTT is the address of the broker, which speaks TLS if the HTTP interface does; without one there is none. MQTTName is what
-	// people are told (mqtts://plug.example:8883), if that is another one.
+	// MQTT is the broker's listen address; if it is empty, no broker runs. The broker uses TLS if the HTTP API does.
+	// MQTTName, if set, overrides the address advertised to clients, such as mqtts://plug.example:8883.
 	MQTT, MQTTName string
-	// Mosquitto, if given, distributes the messages of that broker. The URL, like mqtt://admin@127.0.0.1:1884, names the administrator of its
-	// dynamic security plugin, who has the password MosquittoPassword. On another machine it has to speak TLS (mqtts).
+	// Mosquitto, if set, is a Mosquitto server that distributes the broker's messages. The URL, such as
+	// mqtt://admin@127.0.0.1:1884, names the administrator of its dynamic security plugin, and MosquittoPassword is that
+	// user's password. A server on another machine must use TLS (mqtts).
 	Mosquitto         *url.URL
 	MosquittoPassword string
-	// Reserve says that another portal makes ledger time advance.
+	// Reserve keeps this portal from advancing ledger time, which another process must then do.
 	Reserve bool
 	// Follow, if set, is the HTTP address of a leaf or relay. The portal then takes its blocks from that follower,
 	// verifies them, submits transactions through it and dials no validator. It implies Reserve.
@@ -67,13 +70,14 @@ type Options struct {
 	// that hub, this portal relays payments. HubCA, if set, is a PEM file that replaces the system's CAs for them.
 	Hubs  []*url.URL
 	HubCA string
-	// Reads an address may make in a second (100), Writes an account (20), and Streams of events that an address may have open (4).
+	// Reads limits the reads per second and client address (100), Writes the writes per second and account (20), and
+	// Streams the open event streams per client address (4).
 	Reads, Writes float64
 	Streams       int
 	// SaveEvery is the time between two saves of the ledger's changes (1 min); many changes are saved sooner.
 	SaveEvery time.Duration
 	Logger    *slog.Logger
-	// Ready, if not nil, is told the address when the portal answers.
+	// Ready, if set, is called with the listen address once the portal serves requests.
 	Ready func(address string)
 	// IdleTick, if set, is the time between clock ticks after a minute without HTTP requests. It saves disk writes but
 	// delays the ledger's timers, so use it only on a cluster's sole portal. From version 6 of the rules, the
@@ -90,19 +94,19 @@ type Options struct {
 	UplinkCut *atomic.Bool
 }
 
-// stopping is how long requests may take to end, and then the connections to the validators.
-const stopping = 5 * time.Second
+// shutdownTimeout bounds each of two shutdown steps: draining HTTP requests, and disconnecting from the validators.
+const shutdownTimeout = 5 * time.Second
 
-// inTime runs f with that limit.
-func inTime(f func(context.Context) error) error {
-	ctx, cancel := context.WithTimeout(context.Background(), stopping)
+// withShutdownTimeout calls f with a context that expires after shutdownTimeout.
+func withShutdownTimeout(f func(context.Context) error) error {
+	ctx, cancel := context.WithTimeout(context.Background(), shutdownTimeout)
 	defer cancel()
 	return f(ctx)
 }
 
 // Serve runs a portal until ctx is done.
 func Serve(ctx context.Context, o Options) (err error) {
-	if err := private(o.Mosquitto); err != nil {
+	if err := requireSecureMosquitto(o.Mosquitto); err != nil {
 		return err
 	}
 	if o.Listen == "" {
@@ -136,14 +140,14 @@ func (p *process) serve(ctx context.Context) (err error) {
 		cancel(nil) // releases the clients that wait in the broker
 		return errors.Join(err, p.close())
 	}
-	p.saveNowAndThen(ctx)
+	p.savePeriodically(ctx)
 	if cause := context.Cause(ctx); !errors.Is(cause, context.Canceled) && !errors.Is(cause, context.DeadlineExceeded) {
 		err = cause
 	}
 	return errors.Join(err, p.close())
 }
 
-// process is a portal that runs.
+// process is a running portal.
 type process struct {
 	Options
 	scenario cluster.ScenarioPortal // zero outside a scenario
@@ -165,13 +169,13 @@ type process struct {
 	fail     context.CancelCauseFunc
 }
 
-// open reads the files.
+// open loads the portal's configuration and its saved ledger.
 func (p *process) open() (err error) {
 	if p.hubRoots, err = readHubCA(p.HubCA); err != nil {
 		return err
 	}
 	if p.directory, err = openDirectory(p.Dir, p.Catalog); err == nil {
-		p.ledger, err = p.recall()
+		p.ledger, err = p.loadLedger()
 	}
 	return err
 }
@@ -212,7 +216,7 @@ func (p *process) start(ctx context.Context) (err error) {
 		lastHeard = p.broker.LastHeard
 	}
 	options := api.Options{
-		Genesis: f.Hash(), Founded: f.Data(), Cluster: uint64(p.cluster.ID), Unproven: p.unproven(), Validators: func() (up, all int) { return p.link.Up(), p.link.N() },
+		Genesis: f.Hash(), Founded: f.Data(), Cluster: uint64(p.cluster.ID), Unproven: p.uncertifiedProtocol(), Validators: func() (up, all int) { return p.link.Up(), p.link.N() },
 		Epochs: p.link.Epochs, Certified: p.ledger.Certified, Origin: func() time.Time { return time.Unix(0, p.cluster.Origin) },
 		Reads: p.Reads, Writes: p.Writes, Streams: p.Streams, Relay: &p.relay, LastHeard: lastHeard,
 		Vocabulary: f.Vocabulary, Things: filepath.Join(p.Dir, "things"), Broker: mqtt, Live: live, Log: p.Logger,
@@ -232,12 +236,12 @@ func (p *process) start(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	people, err := p.pages(options.Names.Name)
+	pages, err := p.pages(options.Names.Name)
 	if err != nil {
 		return err
 	}
 	mux := http.NewServeMux()
-	mux.Handle("/", api.Limited(p.Reads, ifConfirmed(p.link.Confirmed, people)))
+	mux.Handle("/", api.Limited(p.Reads, ifConfirmed(p.link.Confirmed, pages)))
 	for _, path := range []string{"/v1/", "/problems/", "/openapi.json"} {
 		mux.Handle(path, handler)
 	}
@@ -275,10 +279,11 @@ func (p *process) start(ctx context.Context) (err error) {
 	return nil
 }
 
-// catchUp waits until the copy has all that was ordered before now: whoever saw a transaction before this portal ended sees it
-// when it is back. Without the validators there is nothing to wait for, and people may read what there is.
+// catchUp waits until the local ledger includes every transaction ordered so far, so that clients see no older state
+// after a restart than before it. If the validators are unreachable, the portal starts with its local state and still
+// serves reads.
 func (p *process) catchUp(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, catchingUp)
+	ctx, cancel := context.WithTimeout(ctx, catchUpTimeout)
 	defer cancel()
 	answer, err := p.link.Submit(ctx, market.NewRead(market.NewQuery(market.QueryRoot)))
 	var a market.Answer
@@ -297,10 +302,11 @@ func (p *process) catchUp(ctx context.Context) {
 	}
 }
 
-// catchingUp is how long the validators may take to answer a portal that starts.
-const catchingUp = 10 * time.Second
+// catchUpTimeout bounds the wait for the validators at startup.
+const catchUpTimeout = 10 * time.Second
 
-// ifConfirmed withholds the pages while retired keys could have forged the state.
+// ifConfirmed serves the pages only while confirmed returns nil. Otherwise the state could have been forged with the
+// keys of former validators.
 func ifConfirmed(confirmed func() error, pages http.Handler) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if err := confirmed(); err != nil {
@@ -379,11 +385,11 @@ func (p *process) metrics(w http.ResponseWriter, _ *http.Request) {
 	exchange.WriteMetrics(w, new(p.uplink.Federation()))
 }
 
-// close ends what start began, and keeps the copy.
+// close stops the components that start created, and saves the ledger.
 func (p *process) close() error {
 	var errs []error
 	if p.server != nil {
-		if err := inTime(p.server.Shutdown); err != nil { // somebody takes too long
+		if err := withShutdownTimeout(p.server.Shutdown); err != nil { // a request did not finish in time
 			errs = append(errs, p.server.Close())
 		}
 	}
@@ -400,16 +406,16 @@ func (p *process) close() error {
 		p.queue.Close()
 	}
 	if p.started {
-		errs = append(errs, inTime(p.link.Stop))
+		errs = append(errs, withShutdownTimeout(p.link.Stop))
 	}
 	if p.control != nil {
 		errs = append(errs, p.control.Close())
 	}
 	if p.started {
-		errs = append(errs, p.saveFinally())
+		errs = append(errs, p.saveAtShutdown())
 	}
 	return errors.Join(errs...)
 }
 
-// scheme checks signatures of accounts.
+// scheme returns the signature scheme of accounts.
 func scheme() protocols.AppScheme { return auth.RealApp() }

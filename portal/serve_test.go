@@ -14,8 +14,8 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// The password of a Mosquitto leaves this machine by TLS only.
-func TestPasswordsInClear(t *testing.T) {
+// The Mosquitto password is sent to another machine only over TLS.
+func TestRemoteMosquittoRequiresTLS(t *testing.T) {
 	at := func(address string) *url.URL {
 		u, err := url.Parse(address)
 		require.NoError(t, err)
@@ -31,17 +31,17 @@ func TestPasswordsInClear(t *testing.T) {
 		"mqtt://admin@localhost:1884":         false,
 		"mqtt://admin@:1884":                  false,
 	} {
-		require.Equal(t, clear, errors.Is(private(at(address)), ErrInClear), address)
+		require.Equal(t, clear, errors.Is(requireSecureMosquitto(at(address)), ErrInClear), address)
 	}
-	// A portal does not even begin.
+	// The portal refuses to start.
 	require.ErrorIs(t, Serve(t.Context(), Options{Dir: t.TempDir(), Mosquitto: at("mqtt://admin@0.0.0.0:1884")}), ErrInClear)
 }
 
-// People transfer money through a portal that is killed three times. They send the same bytes until they have an answer:
-// everything arrives once, and every repetition gets the first answer.
-func TestNothingArrivesTwice(t *testing.T) {
+// A client sends transfers through a portal that is killed three times, and then resends them all. Each transfer
+// executes once, and each retry returns the original result.
+func TestTransfersExecuteOnceAcrossPortalCrashes(t *testing.T) {
 	testenv.Campaign(t)
-	w := newWorld(t, nil)
+	w := newTestMarket(t, nil)
 	g := w.portal(0)
 	alice, bob := w.wallet("alice"), w.wallet("bob")
 	const transfers = 200

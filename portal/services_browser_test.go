@@ -21,8 +21,8 @@ import (
 // are measured.
 func TestVerifiedServiceInBrowser(t *testing.T) {
 	testenv.Needs(t, "Chromium")
-	long(t)
-	w := newWorld(t, func(f *founding.File) { alsoProvides(f, "bob") })
+	skipIfShort(t)
+	w := newTestMarket(t, func(f *founding.File) { addProviderRole(f, "bob") })
 	g := w.portal(0, portalReserve+"=1")
 	camera := w.plug(g, 1)
 	camera.Title = "Garden camera"
@@ -84,16 +84,16 @@ func TestVerifiedServiceInBrowser(t *testing.T) {
 	alice.Wait("#service-hint", "Only providers can offer.")
 	auditor, err := client.New(g.url).Account(t.Context(), w.seeds["auditor"])
 	require.NoError(t, err)
-	judge := func(epoch uint32, delay uint16) {
+	reportUptime := func(epoch uint32, delay uint16) {
 		w.tick(g, begin+uint64(epoch+2)*epochMS)
 		_, err := auditor.Send(t.Context(),
 			&market.UptimeReport{Service: id, Epoch: epoch, UpMS: epochMS, TotalMS: epochMS, DelayMS: delay})
 		require.NoError(t, err)
 	}
 	w.tick(g, begin+epochMS)
-	judge(0, 500)
-	judge(1, 501)
-	judge(2, 80)
+	reportUptime(0, 500)
+	reportUptime(1, 501)
+	reportUptime(2, 80)
 	alice.Wait("#epoch-2", "bob Passed 100 % good 45 tokens paid")
 	alice.Wait("#epoch-1", "provider Failed data arrived late 200 tokens slashed switch to bob")
 	alice.Wait("#switch", "bob replaced provider, who failed epoch 1")
@@ -102,10 +102,10 @@ func TestVerifiedServiceInBrowser(t *testing.T) {
 	require.Equal(t, "390", alice.Eval("return document.documentElement.scrollWidth"))
 	alice.Screenshot("service")
 
-	judge(3, 80)
+	reportUptime(3, 80)
 	alice.Go("/services")
 	alice.Wait(".services", "Garden camera Ended")
 	alice.Click("#service-form summary")
 	alice.Screenshot("services")
-	w.balances(g, map[string]string{"alice": "49867", "provider": "40030", "auditor": "12"})
+	w.requireBalancesByName(g, map[string]string{"alice": "49867", "provider": "40030", "auditor": "12"})
 }

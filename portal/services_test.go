@@ -27,8 +27,8 @@ import (
 	"github.com/edgebft/edgebft/workloads/market/founding"
 )
 
-// alsoProvides lets somebody provide services.
-func alsoProvides(f *founding.File, name string) {
+// addProviderRole gives a genesis account the provider role.
+func addProviderRole(f *founding.File, name string) {
 	for i := range f.Accounts {
 		if a := &f.Accounts[i]; a.Name == name {
 			a.Roles = append(a.Roles, founding.Provider)
@@ -45,8 +45,9 @@ func permitClockJumps(f *founding.File) {
 	}
 }
 
-// tick sets the ledger's time with readings that the validators would sign at that moment. The portal must leave it to others.
-func (w *world) tick(g *gate, now uint64) {
+// tick sets the ledger time to now, by signing clock readings with the validators' keys. The portal must not advance
+// the time itself.
+func (w *testMarket) tick(g *testPortal, now uint64) {
 	w.t.Helper()
 	var clock struct {
 		Tick, Paused uint64 `json:",string"`
@@ -66,15 +67,15 @@ func (w *world) tick(g *gate, now uint64) {
 	require.NoError(w.t, err)
 }
 
-// hearing is a log that tells of readings which an auditor heard.
-type hearing struct {
+// readingLogHandler extracts the readings that an auditor received from its log.
+type readingLogHandler struct {
 	slog.Handler
 	values chan string
 }
 
-func (*hearing) Enabled(context.Context, slog.Level) bool { return true }
+func (*readingLogHandler) Enabled(context.Context, slog.Level) bool { return true }
 
-func (h *hearing) Handle(ctx context.Context, r slog.Record) error {
+func (h *readingLogHandler) Handle(ctx context.Context, r slog.Record) error {
 	if r.Message != "reading" {
 		return h.Handler.Handle(ctx, r)
 	}
@@ -85,22 +86,22 @@ func (h *hearing) Handle(ctx context.Context, r slog.Record) error {
 	return nil
 }
 
-// raw is the plug itself, which knows nothing of the marketplace: it publishes to a topic that providers take the readings from.
-type raw struct {
+// rawSensor is a plug without marketplace support. It publishes to a topic from which providers take the readings.
+type rawSensor struct {
 	paho.Client
-	*world
+	*testMarket
 	topic string
-	from  string // the same for providers
+	from  string // the topic's URL, for Provider.From
 }
 
-func (w *world) raw(g *gate, p *plug) *raw {
+func (w *testMarket) rawSensor(g *testPortal, p *plug) *rawSensor {
 	broker := g.get("/v1/status")["broker"].(map[string]any)
 	key, err := hex.DecodeString(broker["key"].(string))
 	require.NoError(w.t, err)
 	end := uint64(time.Since(time.Unix(0, w.Origin)).Milliseconds()) + feed.PassMS/2
 	user, address := fmt.Sprintf("%x", p.id), broker["address"].(string)
 	password := feed.NewPass(auth.RealApp(), w.seeds["alice"], uint32(w.file.Chain), p.id, [32]byte(key), end).Password()
-	r := &raw{world: w, topic: feed.Topic(p.id, "sensor/raw")}
+	r := &rawSensor{testMarket: w, topic: feed.Topic(p.id, "sensor/raw")}
 	r.from = fmt.Sprintf("mqtt://%s:%s@%s/%s", user, password, address[len("mqtt://"):], r.topic)
 	r.Client = paho.NewClient(paho.NewClientOptions().AddBroker(address).SetProtocolVersion(4).SetUsername(user).SetPassword(password))
 	t := r.Connect()
@@ -110,35 +111,36 @@ func (w *world) raw(g *gate, p *plug) *raw {
 	return r
 }
 
-// measures publishes a value until the auditor has heard it: a provider may not know yet that it is its turn.
-func (r *raw) measures(value int, heard <-chan string) {
+// publishUntilAudited republishes a value until the auditor receives it, because a provider may not yet have detected
+// that it is active.
+func (r *rawSensor) publishUntilAudited(value int, audited <-chan string) {
 	r.t.Helper()
 	want := fmt.Sprint(value)
-	again := time.NewTicker(100 * time.Millisecond)
-	defer again.Stop()
-	over := time.After(patience)
+	retry := time.NewTicker(100 * time.Millisecond)
+	defer retry.Stop()
+	timeout := time.After(waitTimeout)
 	for {
 		r.Publish(r.topic, 0, false, want)
 		for waiting := true; waiting; {
 			select {
-			case got := <-heard:
+			case got := <-audited:
 				if got == want {
 					return
 				}
-			case <-again.C:
+			case <-retry.C:
 				waiting = false
-			case <-over:
+			case <-timeout:
 				require.Fail(r.t, "the reading does not arrive", value)
 			}
 		}
 	}
 }
 
-// In an hour 72 of 7,200 readings may be missing: then the provider is paid. With one more it loses a fifth of its stake, and the next one takes
-// over. The hour is one of the ledger, and passes as fast as readings come.
+// A provider is paid if at most 72 of an hour's 7,200 readings are missing. If 73 are missing, it loses a fifth of its
+// stake and the next provider takes over. The hour is simulated, and passes as fast as the readings arrive.
 func TestUptimeOfAnHour(t *testing.T) {
 	testenv.Campaign(t)
-	long(t)
+	skipIfShort(t)
 	for missing, want := range map[int]struct {
 		verdict           string
 		provider, alice   string
@@ -150,12 +152,12 @@ func TestUptimeOfAnHour(t *testing.T) {
 	} {
 		t.Run(fmt.Sprint(missing), func(t *testing.T) {
 			t.Parallel()
-			w := newWorld(t, func(f *founding.File) { alsoProvides(f, "bob") })
+			w := newTestMarket(t, func(f *founding.File) { addProviderRole(f, "bob") })
 			g := w.portal(0, portalReserve+"=1")
 			p := w.plug(g, 1)
 			p.start()
 			p.stop()
-			plug := w.raw(g, p)
+			plug := w.rawSensor(g, p)
 			const hour = 3_600_000
 			begin := uint64(time.Since(time.Unix(0, w.Origin)).Milliseconds()) + 1000
 			w.tick(g, begin)
@@ -166,34 +168,34 @@ func TestUptimeOfAnHour(t *testing.T) {
 			path := fmt.Sprintf("/v1/services/%x", service)
 
 			log := slog.New(slog.DiscardHandler)
-			judged := make(chan Epoch, 10)
+			verdicts := make(chan Epoch, 10)
 			ready := make(chan struct{}, 10)
 			ends := make(map[string]func() error)
 			for name, price := range map[string]uint64{"provider": 1000, "bob": 1200} {
 				x := &Provider{Portal: g.url, Key: w.seeds[name], Device: p.id, Price: price, Stake: 1000, From: plug.from, Logger: log}
 				x.Ready = func() { ready <- struct{}{} }
 				if name == "provider" {
-					x.Judged = func(e Epoch) { judged <- e }
+					x.Judged = func(e Epoch) { verdicts <- e }
 				}
 				ends[name] = w.run(x.Run)
 			}
 			var at atomic.Uint64
 			at.Store(begin)
-			heard := make(chan string, 100)
+			audited := make(chan string, 100)
 			a := &Auditor{
-				Portal: g.url, Key: w.seeds["auditor"], Device: p.id, Clock: at.Load, Logger: slog.New(&hearing{log.Handler(), heard}),
+				Portal: g.url, Key: w.seeds["auditor"], Device: p.id, Clock: at.Load, Logger: slog.New(&readingLogHandler{log.Handler(), audited}),
 				Ready: func() { ready <- struct{}{} },
 			}
 			ends["auditor"] = w.run(a.Run)
 			for range ends {
 				select {
 				case <-ready:
-				case <-time.After(patience):
-					require.Fail(t, "somebody does not get anywhere")
+				case <-time.After(waitTimeout):
+					require.Fail(t, "timed out waiting for an agent to start")
 				}
 			}
 
-			begin += hour // when the first epoch does
+			begin += hour // the start of the first epoch
 			at.Store(begin)
 			w.tick(g, begin)
 			require.EqualValues(t, fmt.Sprint(w.wallet("provider").Account), g.get(path)["active"])
@@ -202,15 +204,15 @@ func TestUptimeOfAnHour(t *testing.T) {
 					continue
 				}
 				at.Store(begin + uint64(500*i))
-				plug.measures(i, heard)
+				plug.publishUntilAudited(i, audited)
 			}
 			at.Store(begin + hour)
 			w.tick(g, begin+hour)
 			var e Epoch
 			select {
-			case e = <-judged:
-			case <-time.After(patience):
-				require.Fail(t, "nobody judges")
+			case e = <-verdicts:
+			case <-time.After(waitTimeout):
+				require.Fail(t, "timed out waiting for the verdict")
 			}
 			require.Equal(t, want.verdict, e.Verdict.String(), "%v", e)
 			require.Contains(t, e.String(), want.words)
@@ -225,7 +227,7 @@ func TestUptimeOfAnHour(t *testing.T) {
 			require.NoError(t, err)
 			require.Equal(t, want.stake, fmt.Sprint(free+locked))
 
-			// Readings go on, from whoever it is now.
+			// Readings continue from the provider that is now active.
 			require.Equal(t, fmt.Sprint(w.wallet(want.next).Account), g.get(path)["active"])
 			for _, name := range []string{"provider", "bob"} {
 				if name != want.next {
@@ -233,45 +235,46 @@ func TestUptimeOfAnHour(t *testing.T) {
 					delete(ends, name)
 				}
 			}
-			plug.measures(10_000, heard)
+			plug.publishUntilAudited(10_000, audited)
 			for _, end := range ends {
 				require.NoError(t, end())
 			}
-			w.balances(g, map[string]string{"provider": want.provider, "bob": "49000", "alice": want.alice, "auditor": "50"})
+			w.requireBalancesByName(g, map[string]string{"provider": want.provider, "bob": "49000", "alice": want.alice, "auditor": "50"})
 		})
 	}
 }
 
-// Ledger time is kept by others than the portal, a service runs on short epochs, and everybody who works for it is stopped and started again.
-func TestServicesGoOn(t *testing.T) {
+// A service with short epochs continues while its provider and auditor restart. Separate Clock processes advance ledger
+// time, and the standby takes over from the active one.
+func TestServiceSurvivesAgentRestarts(t *testing.T) {
 	testenv.Campaign(t)
-	long(t)
-	w := newWorld(t, func(f *founding.File) { f.Params = founding.Params{"tick_period_ms": 100} })
+	skipIfShort(t)
+	w := newTestMarket(t, func(f *founding.File) { f.Params = founding.Params{"tick_period_ms": 100} })
 	g := w.portal(0, portalReserve+"=1")
-	works := make(chan int, 100)
+	activations := make(chan int, 100)
 	ends := make([]func() error, 3)
-	keep := func(i int) {
+	startClock := func(i int) {
 		ends[i] = w.run(func(ctx context.Context) error {
 			return Clock(ctx, ClockOptions{Dir: w.Path(fmt.Sprintf("portal-%d", i)), Catalog: node.Catalog(), Patience: time.Second, Works: func(now bool) {
 				if now {
-					works <- i
+					activations <- i
 				}
 			}})
 		})
 	}
-	working := func() int {
+	nextActive := func() int {
 		select {
-		case i := <-works:
+		case i := <-activations:
 			return i
-		case <-time.After(patience):
-			require.Fail(t, "ledger time stands still")
+		case <-time.After(waitTimeout):
+			require.Fail(t, "no clock process became active")
 			return 0
 		}
 	}
-	keep(1)
-	first := working()
+	startClock(1)
+	first := nextActive()
 	require.Equal(t, 1, first)
-	keep(2)
+	startClock(2)
 
 	p := w.plug(g, 1)
 	p.start()
@@ -285,35 +288,35 @@ func TestServicesGoOn(t *testing.T) {
 	earned, passed := uint64(0), uint32(0)
 	events := client.New(g.url)
 	for round := range 2 {
-		judged := make(chan Epoch, 1000)
+		verdicts := make(chan Epoch, 1000)
 		provider := w.run((&Provider{
-			Portal: g.url, Key: w.seeds["provider"], Device: p.id, Price: 10, Pause: 5 * time.Millisecond, Judged: func(e Epoch) { judged <- e },
+			Portal: g.url, Key: w.seeds["provider"], Device: p.id, Price: 10, Pause: 5 * time.Millisecond, Judged: func(e Epoch) { verdicts <- e },
 			Save: filepath.Join(t.TempDir(), "published.csv"), Logger: log,
 		}).Run)
 		auditor := w.run((&Auditor{Portal: g.url, Key: w.seeds["auditor"], Device: p.id, Counts: counts, Logger: log}).Run)
-		over := time.After(patience)
+		timeout := time.After(waitTimeout)
 		for good := 0; good < 2; {
 			select {
-			case e := <-judged:
+			case e := <-verdicts:
 				t.Log(e)
 				if e.Verdict == market.Pass {
 					good++
 					require.True(t, passed == 0 || e.Epoch > passed)
 					passed = e.Epoch
 				}
-			case <-over:
-				require.Fail(t, "nobody earns anything")
+			case <-timeout:
+				require.Fail(t, "timed out waiting for a passed epoch")
 			}
 		}
 		require.NoError(t, provider())
 		require.NoError(t, auditor())
 		if round == 0 {
-			require.Empty(t, works, "the second one is in reserve")
+			require.Empty(t, activations, "the second clock process is a standby")
 			require.NoError(t, ends[1]())
-			require.Equal(t, 2, working())
+			require.Equal(t, 2, nextActive())
 		}
 	}
-	// Each epoch was judged once, and what the provider published is anchored.
+	// Each epoch has one verdict, and the provider's published data is anchored.
 	var s struct{ Judged uint32 }
 	require.NoError(t, events.Get(t.Context(), path, &s))
 	reports, anchors := uint64(0), 0
@@ -337,12 +340,12 @@ func TestServicesGoOn(t *testing.T) {
 	auditor := g.get(fmt.Sprintf("/v1/accounts/%d", w.wallet("auditor").Account))
 	require.Equal(t, fmt.Sprint(reports), auditor["nonce"])
 	require.NoError(t, ends[2]())
-	w.balances(g, map[string]string{"provider": fmt.Sprint(40_000 + earned), "auditor": fmt.Sprint(reports)})
+	w.requireBalancesByName(g, map[string]string{"provider": fmt.Sprint(40_000 + earned), "auditor": fmt.Sprint(reports)})
 }
 
-// Who may not audit is told so at once.
+// An agent whose account is not eligible to audit fails immediately, with the reason.
 func TestAuditorsAreThirdParties(t *testing.T) {
-	w := newWorld(t, func(f *founding.File) {
+	w := newTestMarket(t, func(f *founding.File) {
 		var auditor, alice *founding.Account
 		for i := range f.Accounts {
 			switch a := &f.Accounts[i]; a.Name {
@@ -352,7 +355,7 @@ func TestAuditorsAreThirdParties(t *testing.T) {
 				alice = a
 			}
 		}
-		f.Accounts = append(f.Accounts, *auditor) // one of another organisation, as a marketplace needs
+		f.Accounts = append(f.Accounts, *auditor) // a marketplace needs an auditor from an independent organisation
 		x := &f.Accounts[len(f.Accounts)-1]
 		x.Account, x.Name, x.Key[0] = 1000, "another", x.Key[0]+1
 		auditor.Organisation = alice.Organisation

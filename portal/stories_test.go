@@ -33,8 +33,8 @@ import (
 	"github.com/edgebft/edgebft/workloads/market/founding"
 )
 
-// before puts a proxy before a portal, which changes what some paths answer.
-func (g *gate) before(change func(path string, fields map[string]any)) *client.Client {
+// tamperingClient returns a client that reaches the portal through a proxy, which applies change to each response.
+func (g *testPortal) tamperingClient(change func(path string, fields map[string]any)) *client.Client {
 	target, err := url.Parse(g.url)
 	require.NoError(g.t, err)
 	p := httputil.NewSingleHostReverseProxy(target)
@@ -60,8 +60,8 @@ func (g *gate) before(change func(path string, fields map[string]any)) *client.C
 	return client.New(s.URL)
 }
 
-// checker trusts the validators alone.
-func (w *world) checker() *client.Checker {
+// checker returns a light client that trusts only the validators.
+func (w *testMarket) checker() *client.Checker {
 	k := &client.Checker{Cluster: uint64(w.ID), Faults: int(w.file.F)}
 	for _, r := range w.Replicas {
 		k.Validators = append(k.Validators, r.Verify)
@@ -69,8 +69,8 @@ func (w *world) checker() *client.Checker {
 	return k
 }
 
-// register returns a device of alice that is in the ledger, and its description.
-func (w *world) register(g *gate, seed founders.Seed, lat, lon int32) (id market.ID, description []byte) {
+// register registers a device that alice owns, and returns its ID and description.
+func (w *testMarket) register(g *testPortal, seed founders.Seed, lat, lon int32) (id market.ID, description []byte) {
 	w.t.Helper()
 	ctx := context.Background()
 	c := client.New(g.url)
@@ -87,20 +87,20 @@ func (w *world) register(g *gate, seed founders.Seed, lat, lon int32) (id market
 	return id, description
 }
 
-func (w *world) describe(id market.ID) []byte {
+func (w *testMarket) describe(id market.ID) []byte {
 	return fmt.Appendf(nil, `{"@context":"https://www.w3.org/2022/wot/td/v1.1","id":%q,"title":"Kitchen plug",
 "securityDefinitions":{"free":{"scheme":"nosec"}},"security":"free"}`, thing.URN(uint32(w.file.Chain), id))
 }
 
-// A portal that lies is found out: by a proof, by another portal, and by the time after which a transaction is void.
-func TestALyingPortal(t *testing.T) {
-	w := newWorld(t, nil)
+// A proof exposes a portal's false record, and a second portal exposes an omitted one. A withheld transaction expires.
+func TestByzantinePortalIsDetected(t *testing.T) {
+	w := newTestMarket(t, nil)
 	honest, other := w.portal(0), w.portal(1)
 	ctx := context.Background()
 	c := client.New(honest.url)
 	bob := w.wallet("bob").Account
 
-	richer := honest.before(func(_ string, x map[string]any) {
+	richer := honest.tamperingClient(func(_ string, x map[string]any) {
 		proof, ok := x["proof"].(map[string]any)
 		if !ok {
 			return
@@ -123,7 +123,7 @@ func TestALyingPortal(t *testing.T) {
 		id, _ := w.register(honest, founders.Seed{i, 31: 1}, 0, 0)
 		devices = append(devices, hex.EncodeToString(id[:]))
 	}
-	dropping := honest.before(func(path string, x map[string]any) {
+	dropping := honest.tamperingClient(func(path string, x map[string]any) {
 		if path == "/v1/devices" {
 			x["items"] = slices.DeleteFunc(x["items"].([]any), func(d any) bool { return d.(map[string]any)["device"] == devices[1] })
 		}
@@ -137,7 +137,7 @@ func TestALyingPortal(t *testing.T) {
 	require.Len(t, found, 1)
 	require.Equal(t, "device "+devices[1]+" is missing from the first portal", found[0].String())
 
-	// What the account sent 61 s ago, when it was valid for a minute, arrives now.
+	// Submit a transaction as if it had been signed 61 s ago, with a validity of one minute.
 	var now uint64
 	testenv.Eventually(t, "ledger time passes one second", func() bool {
 		s, err := c.Status(ctx)
@@ -153,13 +153,13 @@ func TestALyingPortal(t *testing.T) {
 	require.Equal(t, http.StatusGone, status, x)
 	require.EqualValues(t, market.ErrExpired, x["code"])
 	require.Equal(t, false, x["nonceUsed"])
-	w.balances(honest, map[string]string{"alice": "50000", "bob": "50000"})
+	w.requireBalancesByName(honest, map[string]string{"alice": "50000", "bob": "50000"})
 }
 
-// A plug gets into the ledger with its description and the signatures of all, and is found by place, class and price.
-func TestAPlugIsFound(t *testing.T) {
+// A plug is registered with its description and all required signatures, and can be found by location, class and price.
+func TestDeviceRegistrationAndSearch(t *testing.T) {
 	schema := []byte(`{"properties":{"title":{"pattern":"plug$"}}}`)
-	w := newWorld(t, func(f *founding.File) { f.Models[0].Schema = sha256.Sum256(schema) })
+	w := newTestMarket(t, func(f *founding.File) { f.Models[0].Schema = sha256.Sum256(schema) })
 	g := w.portal(0)
 	ctx := context.Background()
 	seed := founders.Seed{1, 31: 1}
@@ -178,7 +178,8 @@ func TestAPlugIsFound(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, http.StatusUnprocessableEntity, status, x)
 
-	// What a portal cannot check yet is taken; from then on it has to fit.
+	// The portal accepts a description while it lacks the model's schema. Once it has the schema, descriptions must match
+	// it.
 	status, x = put(description)
 	require.Equal(t, http.StatusOK, status, x)
 	require.Equal(t, "missing", x["model"])
@@ -213,7 +214,7 @@ func TestAPlugIsFound(t *testing.T) {
 	require.Zero(t, find("bbox=47.5,8.4,47.6,8.7&class=1&maxPrice=500"))
 	require.Zero(t, find("class=2"))
 
-	// Who buys an hour sees the readings in a browser, without the password for the broker.
+	// A buyer of one hour's access can stream the readings over HTTP, without the broker password.
 	p := w.plug(g, 1)
 	p.Hour = 500
 	p.start()

@@ -19,8 +19,8 @@ import (
 func TestBatchThroughTwoPortalsTakesEffectOnce(t *testing.T) {
 	t.Parallel()
 	f := &fleet{t: t}
-	w := newWorld(t, func(file *founding.File) { f.enrol(file, 8) })
-	portals := []*gate{w.portal(0), w.portal(1)}
+	w := newTestMarket(t, func(file *founding.File) { f.enrol(file, 8) })
+	portals := []*testPortal{w.portal(0), w.portal(1)}
 	path, body, ops := transfers(f.wallets)
 	for _, g := range portals {
 		f.running.Go(func() { f.post(g, path, body) })
@@ -43,7 +43,7 @@ func TestBatchThroughTwoPortalsTakesEffectOnce(t *testing.T) {
 func TestClientBypassesAPortalThatForgesReceipts(t *testing.T) {
 	t.Parallel()
 	f := &fleet{t: t}
-	g := newWorld(t, func(file *founding.File) { f.enrol(file, 1) }).portal(0)
+	g := newTestMarket(t, func(file *founding.File) { f.enrol(file, 1) }).portal(0)
 	path, body, _ := transfers(f.wallets)
 	testenv.Eventually(t, "a block is certified", func() bool { return f.post(g, path, body) })
 	hostile := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

@@ -30,8 +30,8 @@ import (
 	"github.com/edgebft/edgebft/workloads/market/founding"
 )
 
-// change has two of the administrators of the marketplace approve a plan, as it takes, and the validators carry it out.
-func (w *world) change(plan *epoch.Plan) {
+// change approves a reconfiguration plan with the two required administrators, and executes it.
+func (w *testMarket) change(plan *epoch.Plan) {
 	w.t.Helper()
 	ctx, quiet := w.t.Context(), slog.New(slog.DiscardHandler)
 	for _, name := range []string{"administrator-0", "administrator-2"} {
@@ -45,10 +45,10 @@ func (w *world) change(plan *epoch.Plan) {
 	require.NoError(w.t, w.Change(ctx, plan, quiet, nil))
 }
 
-// replace puts a new validator in the place of one, with an account for its fees.
-func (w *world) replace(id int, account uint64) {
+// replace replaces a validator with a new one, whose fees go to the given account.
+func (w *testMarket) replace(id int, account uint64) {
 	w.t.Helper()
-	ctx, cancel := context.WithTimeout(w.t.Context(), patience)
+	ctx, cancel := context.WithTimeout(w.t.Context(), waitTimeout)
 	defer cancel()
 	join, err := w.Enrol([]string{""}, time.Now())
 	require.NoError(w.t, err)
@@ -63,9 +63,9 @@ func (w *world) replace(id int, account uint64) {
 }
 
 // rotate gives a validator new keys.
-func (w *world) rotate(id int) {
+func (w *testMarket) rotate(id int) {
 	w.t.Helper()
-	ctx, cancel := context.WithTimeout(w.t.Context(), patience)
+	ctx, cancel := context.WithTimeout(w.t.Context(), waitTimeout)
 	defer cancel()
 	m, err := w.NewKey(id, time.Now())
 	require.NoError(w.t, err)
@@ -78,27 +78,28 @@ func (w *world) rotate(id int) {
 	require.NoError(w.t, w.CaughtUp(ctx, id))
 }
 
-// number reads one of an answer.
-func (g *gate) number(path, field string) uint64 {
+// number fetches a path and returns a numeric field of the response.
+func (g *testPortal) number(path, field string) uint64 {
 	g.t.Helper()
 	n, err := strconv.ParseUint(g.get(path)[field].(string), 10, 64)
 	require.NoError(g.t, err)
 	return n
 }
 
-// timePasses waits until the ledger's time has gone on by some ms.
-func (g *gate) timePasses(ms uint64) {
+// awaitLedgerTime waits until ledger time has advanced by ms milliseconds.
+func (g *testPortal) awaitLedgerTime(ms uint64) {
 	g.t.Helper()
 	until := g.number("/v1/status", "time") + ms
 	testenv.Eventually(g.t, "ledger time advances", func() bool { return g.number("/v1/status", "time") >= until })
 }
 
-func hasty(f *founding.File) {
+func withFastTicks(f *founding.File) {
 	f.Rules, f.Params = 2, founding.Params{"tick_period_ms": 50, "beacon_epoch_ms": 200, "minimum_fee": 4}
 }
 
-// pays has alice pay bob a token at a time, until the function is called that it returns. That one says how many she paid.
-func (w *world) pays(g *gate) (enough func() uint64) {
+// startPayments makes alice pay bob one token at a time. stopPayments ends the loop and returns the number of tokens
+// paid.
+func (w *testMarket) startPayments(g *testPortal) (stopPayments func() uint64) {
 	alice, err := client.New(g.url).Account(w.t.Context(), w.seeds["alice"])
 	require.NoError(w.t, err)
 	paid, to := uint64(0), w.wallet("bob").Account
@@ -125,88 +126,91 @@ func (w *world) pays(g *gate) (enough func() uint64) {
 	}
 }
 
-// While people pay, a founder gets new keys, all founders are replaced, and the rules are raised. Every payment counts once, time goes on, and the
-// fees go to the new validators. So it is for a portal that was away, and for people who trust the founders only.
-func TestValidatorsComeAndGo(t *testing.T) {
+// During a stream of payments, a genesis validator rotates its keys, all genesis validators are replaced, and the rules
+// version is raised. Every payment executes once, ledger time advances, and fees go to the new validators. A portal
+// that was down, and clients that trust only the genesis validators, see the same result.
+func TestPortalFollowsValidatorReplacement(t *testing.T) {
 	testenv.Campaign(t)
-	long(t)
+	skipIfShort(t)
 	for _, protocol := range []string{"pbft", "rbft", "xpaxos"} {
 		t.Run(protocol, func(t *testing.T) {
-			w := newWorld(t, hasty, "protocol="+protocol)
+			w := newTestMarket(t, withFastTicks, "protocol="+protocol)
 			here, away := w.portal(0), w.portal(1, portalReserve+"=yes")
 			away.Kill()
 			k := w.checker()
 			device, _ := w.register(here, founders.Seed{31: 1}, 0, 0)
-			bob, heir := w.wallet("bob").Account, w.wallet("auditor").Account
+			bob, feeAccount := w.wallet("bob").Account, w.wallet("auditor").Account
 			var stale []byte
 			if protocol != "xpaxos" {
 				stale, _ = json.Marshal(here.get(fmt.Sprintf("/v1/accounts/%d?proof=1", bob))["proof"])
 			}
 
 			require.Equal(t, []int{0, 1, 1, 2}, []int{w.Most(3), w.Most(4), w.Most(6), w.Most(7)}, "the ledger's time needs 2f+1 clocks, whatever the protocol needs")
-			enough := w.pays(here)
+			stopPayments := w.startPayments(here)
 			w.rotate(3)
 			for id := range 4 {
-				w.replace(id, heir)
-				here.timePasses(100)
+				w.replace(id, feeAccount)
+				here.awaitLedgerTime(100)
 			}
 			plan, _, err := w.Step(nil, nil, -1)
 			require.NoError(t, err)
 			plan.Version, plan.Settings = epoch.MaxVersion(), []epoch.Setting{{Name: epoch.AppSetting(node.RulesSetting), Value: 5}}
 			w.change(plan)
-			here.timePasses(400)
-			balance := 50_000 + enough()
+			here.awaitLedgerTime(400)
+			balance := 50_000 + stopPayments()
 
 			account := fmt.Sprintf("/v1/accounts/%d", bob)
 			require.Equal(t, balance, here.number(account, "balance"))
-			require.Positive(t, here.number(fmt.Sprintf("/v1/accounts/%d", heir), "balance"))
+			require.Positive(t, here.number(fmt.Sprintf("/v1/accounts/%d", feeAccount), "balance"))
 			require.Equal(t, "5", here.get("/v1/params")["params"].(map[string]any)["rules_version"])
 			require.Equal(t, map[string]any{"up": 4.0, "all": 4.0}, here.get("/v1/status")["validators"])
-			w.balances(here, nil)
+			w.requireBalancesByName(here, nil)
 			away.Start()
 			testenv.Eventually(t, "the restarted portal catches up", func() bool { return away.number(account, "balance") == balance })
 
 			if protocol != "xpaxos" {
-				w.proves(here, k, balance, stale)
+				w.checkProofs(here, k, balance, stale)
 			}
 			if protocol == "pbft" {
-				t.Run("python", func(t *testing.T) { w.provesInPython(t, here, balance, stale) })
+				t.Run("python", func(t *testing.T) { w.checkProofsInPython(t, here, balance, stale) })
 				t.Run("browser", func(t *testing.T) { require.Contains(t, badgeOf(t, here, device), "✓ Verified") })
-				t.Run("restored", func(t *testing.T) { w.restoredAfterChanges(t, here, device, heir) })
+				t.Run("restored", func(t *testing.T) { w.restoredAfterChanges(t, here, device, feeAccount) })
 			}
 
-			// The portal knows who the validators are by itself: the files of the cluster on its machine may be those of the first day.
+			// The portal stores the current validator set itself, because the cluster files on its machine may never have
+			// been updated.
 			here.Kill()
-			require.NotContains(t, here.log.String(), "caught up by state transfer", "a portal that is there misses no block")
+			require.NotContains(t, here.log.String(), "caught up by state transfer", "a running portal misses no block")
 			require.NoError(t, os.Rename(w.Path(node.EpochsFile), w.Path("elsewhere")))
 			here.Start()
-			here.timePasses(100)
+			here.awaitLedgerTime(100)
 			require.NoError(t, os.Rename(w.Path("elsewhere"), w.Path(node.EpochsFile)))
 		})
 	}
 }
 
-// proves checks bob's balance from the keys of the founders on, and that neither made-up successors nor former validators are believed.
-func (w *world) proves(g *gate, k *client.Checker, balance uint64, stale []byte) {
+// checkProofs verifies bob's balance starting from the genesis validators' keys. It also checks that forged
+// reconfigurations and certificates of former validators are rejected.
+func (w *testMarket) checkProofs(g *testPortal, k *client.Checker, balance uint64, stale []byte) {
 	t, bob := w.t, w.wallet("bob").Account
-	usurpers := g.before(func(path string, x map[string]any) {
+	forgedEpochs := g.tamperingClient(func(path string, x map[string]any) {
 		if path == "/v1/epochs" {
 			l := x["links"].([]any)[0].(map[string]any)
 			l["record"] = l["record"].(string) + "00"
 		}
 	})
-	_, _, err := k.Account(t.Context(), usurpers, bob)
+	_, _, err := k.Account(t.Context(), forgedEpochs, bob)
 	require.ErrorContains(t, err, "0 of the validators of epoch 0 signed")
 
 	a, _, err := k.Account(t.Context(), client.New(g.url), bob)
 	require.NoError(t, err)
 	require.Equal(t, balance, a.Balance)
 
-	_, _, err = k.Account(t.Context(), g.before(func(_ string, x map[string]any) { x["proof"] = json.RawMessage(stale) }), bob)
+	_, _, err = k.Account(t.Context(), g.tamperingClient(func(_ string, x map[string]any) { x["proof"] = json.RawMessage(stale) }), bob)
 	require.ErrorIs(t, err, client.ErrRetired)
 }
 
-func (w *world) provesInPython(t *testing.T, g *gate, balance uint64, stale []byte) {
+func (w *testMarket) checkProofsInPython(t *testing.T, g *testPortal, balance uint64, stale []byte) {
 	out := python.Run(t, []string{"cryptography"}, `
 import json, sys
 sys.path.insert(0, "../python")
@@ -231,17 +235,17 @@ print(balance(portal))
 	require.Equal(t, []string{"4", "refused", fmt.Sprint(balance), "refused"}, strings.Fields(out))
 }
 
-// badgeOf returns what a browser that comes for the first time says of a device.
-func badgeOf(t *testing.T, g *gate, device market.ID) string {
-	return browser.Open(t, g.hear()).Look(fmt.Sprintf("/devices/%x", device), 1280, `
+// badgeOf returns the text of a device's verification badge in a fresh browser.
+func badgeOf(t *testing.T, g *testPortal, device market.ID) string {
+	return browser.Open(t, g.recordRequests()).Look(fmt.Sprintf("/devices/%x", device), 1280, `
 		const badge = await until(() => document.querySelector('#badge.fine, #badge.problem'));
 		badge.querySelector('summary').click();
 		return badge.innerText`)
 }
 
-// restoredAfterChanges restores a marketplace of whose founders nobody has a secret any more.
-func (w *world) restoredAfterChanges(t *testing.T, g *gate, device market.ID, heir uint64) {
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+// restoredAfterChanges restores a marketplace without the private key of any genesis validator.
+func (w *testMarket) restoredAfterChanges(t *testing.T, g *testPortal, device market.ID, feeAccount uint64) {
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
 	file, dir := filepath.Join(t.TempDir(), "backup"), filepath.Join(t.TempDir(), "restored")
 	_, err := w.Backup(ctx, file, deploy.BackupOptions{})
@@ -251,33 +255,34 @@ func (w *world) restoredAfterChanges(t *testing.T, g *gate, device market.ID, he
 	next := *w
 	next.t = t
 	next.up(dir)
-	there, account := next.portal(0), fmt.Sprintf("/v1/accounts/%d", heir)
-	there.timePasses(400)
+	there, account := next.portal(0), fmt.Sprintf("/v1/accounts/%d", feeAccount)
+	there.awaitLedgerTime(400)
 	before := there.number(account, "balance")
 	alice, err := client.New(there.url).Account(ctx, w.seeds["alice"])
 	require.NoError(t, err)
 	_, err = alice.Send(ctx, &market.Transfer{To: w.wallet("bob").Account, Amount: 1})
 	require.NoError(t, err)
-	there.timePasses(400)
+	there.awaitLedgerTime(400)
 	require.Equal(t, before+4, there.number(account, "balance"), "the fee goes to the account of the last validators")
 	require.Equal(t, 5, next.Rules())
 
 	next.replace(0, 0)
-	there.timePasses(100)
+	there.awaitLedgerTime(100)
 	there.eventually("/readyz", http.StatusOK, "ok")
 	fingerprint, badge := next.Fingerprint(), badgeOf(t, there, device)
 	require.Contains(t, badge, "✓ Verified")
 	require.Contains(t, badge, fmt.Sprintf("%x %x", fingerprint[:2], fingerprint[2:4]))
 }
 
-// Validators who still have the keys of the genesis keep them in a restored cluster: whoever restores it does not get their votes.
+// Validators that still use their genesis keys keep them in a restored cluster, so the operator who restores it cannot
+// vote in their place.
 func TestRestoredWithSomeFounders(t *testing.T) {
 	testenv.Campaign(t)
-	long(t)
-	w := newWorld(t, hasty)
-	g, heir := w.portal(0), w.wallet("auditor").Account
-	w.replace(1, heir)
-	g.timePasses(100)
+	skipIfShort(t)
+	w := newTestMarket(t, withFastTicks)
+	g, feeAccount := w.portal(0), w.wallet("auditor").Account
+	w.replace(1, feeAccount)
+	g.awaitLedgerTime(100)
 	file, dir := filepath.Join(t.TempDir(), "backup"), filepath.Join(t.TempDir(), "restored")
 	_, err := w.Backup(t.Context(), file, deploy.BackupOptions{})
 	require.NoError(t, err)
@@ -287,20 +292,21 @@ func TestRestoredWithSomeFounders(t *testing.T) {
 	require.NoError(t, err)
 	for i, v := range w.file.Validators {
 		_, err := os.Stat(filepath.Join(next.Path(deploy.ReplicaName(i)), node.SeedFile))
-		require.Equal(t, i == 1, err == nil, "the secret of replica %d", i)
+		require.Equal(t, i == 1, err == nil, "the private key of replica %d", i)
 		require.Equal(t, i == 1, next.Replicas[i].Verify != v.Verify)
 		if i == 1 {
-			v.Account = int64(heir)
+			v.Account = int64(feeAccount)
 		}
 		require.Equal(t, v.Account, next.Restored.Accounts[i])
 	}
 }
 
-// Nobody has signed who the files in a backup say the administrators are. Whoever changes them gets no power over the restored marketplace.
+// The administrator list in a backup's files is not signed. Tampering with it must not give control of the restored
+// marketplace.
 func TestRestoreTakesProvenAdministrators(t *testing.T) {
-	long(t)
-	w := newWorld(t, hasty)
-	w.portal(0).timePasses(100)
+	skipIfShort(t)
+	w := newTestMarket(t, withFastTicks)
+	w.portal(0).awaitLedgerTime(100)
 	path, stranger := w.Path(node.ClusterFile), node.Key{1}
 	text, err := os.ReadFile(path)
 	require.NoError(t, err)

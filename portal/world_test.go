@@ -29,16 +29,17 @@ import (
 	"github.com/edgebft/edgebft/workloads/market/founding"
 )
 
-// portalDir makes the test program run the portal in that directory, so that it can be killed.
+// portalDir is the environment variable that makes the test binary run the portal in the given directory, as a separate
+// process that can be killed.
 const portalDir = "EDGEBFT_TEST_PORTAL"
 
-// portalMQTT is the address of its broker, which stays the same when the portal is started again.
+// portalMQTT sets the broker's address, which stays the same across portal restarts.
 const portalMQTT = "EDGEBFT_TEST_MQTT"
 
-// portalReserve, if set, leaves ledger time to others.
+// portalReserve, if set, keeps the portal from advancing ledger time.
 const portalReserve = "EDGEBFT_TEST_RESERVE"
 
-// portalMosquitto is what does the work of the broker, if not the portal itself, with the password.
+// portalMosquitto, if set, is the URL, including the password, of a Mosquitto that replaces the embedded broker.
 const portalMosquitto = "EDGEBFT_TEST_MOSQUITTO"
 
 // portalFollow is the value of --follow.
@@ -67,8 +68,8 @@ func TestMain(m *testing.M) {
 	os.Exit(1)
 }
 
-// world is a cluster of real validators for a marketplace that was founded for a test, with the secrets of everybody.
-type world struct {
+// testMarket is a marketplace on real validators, together with the private keys of all participants.
+type testMarket struct {
 	*deploy.Cluster
 	t       testing.TB
 	file    *founding.File
@@ -76,12 +77,12 @@ type world struct {
 	program string // edgebftd
 }
 
-func newWorld(t testing.TB, change func(*founding.File), set ...string) *world {
+func newTestMarket(t testing.TB, change func(*founding.File), set ...string) *testMarket {
 	t.Helper()
-	return newWorldOf(t, 4, change, set...)
+	return newTestMarketOfSize(t, 4, change, set...)
 }
 
-func newWorldOf(t testing.TB, validators int, change func(*founding.File), set ...string) *world {
+func newTestMarketOfSize(t testing.TB, validators int, change func(*founding.File), set ...string) *testMarket {
 	t.Helper()
 	f, parties, err := founders.Trial(validators)
 	require.NoError(t, err)
@@ -91,7 +92,7 @@ func newWorldOf(t testing.TB, validators int, change func(*founding.File), set .
 	permitClockJumps(f)
 	_, err = f.Encode()
 	require.NoError(t, err)
-	w := &world{t: t, file: f, seeds: make(map[string]founders.Seed)}
+	w := &testMarket{t: t, file: f, seeds: make(map[string]founders.Seed)}
 	var seeds [][32]byte
 	for _, p := range parties {
 		w.seeds[p.Name] = p.Seed
@@ -110,47 +111,47 @@ func newWorldOf(t testing.TB, validators int, change func(*founding.File), set .
 }
 
 // up starts the validators of the cluster in a directory, which run until the test ends.
-func (w *world) up(dir string) {
+func (w *testMarket) up(dir string) {
 	t := w.t
 	t.Helper()
 	var err error
 	w.Cluster, err = deploy.Open(dir, node.Catalog())
 	require.NoError(t, err)
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 	defer cancel()
 	require.NoError(t, w.Up(ctx, w.program))
 	t.Cleanup(func() {
-		end, cancel := context.WithTimeout(context.Background(), patience)
+		end, cancel := context.WithTimeout(context.Background(), waitTimeout)
 		defer cancel()
 		require.NoError(t, w.Down(end, true))
 	})
 }
 
-// long leaves a test out where the race detector runs: the others start the same goroutines.
-func long(t *testing.T) {
+// skipIfShort skips a test under -short, as used with the race detector. Other tests start the same goroutines.
+func skipIfShort(t *testing.T) {
 	t.Helper()
 	if testing.Short() {
 		t.Skip("slow, and adds no coverage for the race detector; run without -short")
 	}
 }
 
-// patience bounds what a test waits for; a correct cluster needs milliseconds.
-const patience = time.Minute
+// waitTimeout bounds each wait in a test. A correct cluster needs only milliseconds.
+const waitTimeout = time.Minute
 
-// wallet signs for somebody.
-func (w *world) wallet(name string) *market.Wallet {
+// wallet returns the wallet of the named genesis account.
+func (w *testMarket) wallet(name string) *market.Wallet {
 	w.t.Helper()
 	for i := range w.file.Accounts {
 		if a := &w.file.Accounts[i]; a.Name == name {
 			return &market.Wallet{Scheme: auth.RealApp(), Chain: uint32(w.file.Chain), Account: uint64(a.Account), Seed: w.seeds[name]}
 		}
 	}
-	require.Fail(w.t, "nobody has this name", name)
+	require.Fail(w.t, "no genesis account has this name", name)
 	return nil
 }
 
-// gate is a portal in a process of its own.
-type gate struct {
+// testPortal is a portal that runs in a separate process.
+type testPortal struct {
 	t    testing.TB
 	dir  string
 	mqtt string
@@ -158,20 +159,20 @@ type gate struct {
 	url  string
 	cmd  *exec.Cmd
 	http *http.Client
-	log  bytes.Buffer // to be read when the process has ended
+	log  bytes.Buffer // safe to read only after the process has exited
 }
 
-func (w *world) portal(number int, env ...string) *gate {
+func (w *testMarket) portal(number int, env ...string) *testPortal {
 	free, err := ports.Free("127.0.0.1", 1)
 	require.NoError(w.t, err)
-	g := &gate{t: w.t, dir: w.Path(deploy.PortalName(number)), mqtt: fmt.Sprintf("127.0.0.1:%d", free[0]), http: &http.Client{Timeout: patience}, env: env}
+	g := &testPortal{t: w.t, dir: w.Path(deploy.PortalName(number)), mqtt: fmt.Sprintf("127.0.0.1:%d", free[0]), http: &http.Client{Timeout: waitTimeout}, env: env}
 	g.Start()
 	w.t.Cleanup(g.Kill)
 	return g
 }
 
-// Start waits until the portal answers.
-func (g *gate) Start() {
+// Start starts the portal and waits until it serves requests.
+func (g *testPortal) Start() {
 	g.cmd = exec.Command(os.Args[0])
 	g.cmd.Env = append(append(os.Environ(), portalDir+"="+g.dir, portalMQTT+"="+g.mqtt), g.env...)
 	g.cmd.Stderr = io.MultiWriter(os.Stderr, &g.log)
@@ -180,12 +181,12 @@ func (g *gate) Start() {
 	require.NoError(g.t, g.cmd.Start())
 	var address string
 	_, err = fmt.Fscanln(out, &address)
-	require.NoError(g.t, err, "the portal ended before it answered")
+	require.NoError(g.t, err, "the portal exited before it was ready")
 	g.url = "http://" + address
 }
 
-// Kill ends the portal as a loss of power does.
-func (g *gate) Kill() {
+// Kill stops the portal with SIGKILL, to simulate a power cut.
+func (g *testPortal) Kill() {
 	if g.cmd != nil {
 		_ = g.cmd.Process.Kill()
 		_ = g.cmd.Wait()
@@ -194,7 +195,7 @@ func (g *gate) Kill() {
 }
 
 // do sends a request and returns the status and the fields of the answer.
-func (g *gate) do(method, path string, body []byte) (int, map[string]any, error) {
+func (g *testPortal) do(method, path string, body []byte) (int, map[string]any, error) {
 	r, err := http.NewRequest(method, g.url+path, bytes.NewReader(body))
 	if err != nil {
 		return 0, nil, err
@@ -212,17 +213,17 @@ func (g *gate) do(method, path string, body []byte) (int, map[string]any, error)
 		return 0, nil, err
 	}
 	var fields map[string]any
-	return a.StatusCode, fields, errorIn(json.Unmarshal(data, &fields), data)
+	return a.StatusCode, fields, wrapWithBody(json.Unmarshal(data, &fields), data)
 }
 
-func errorIn(err error, data []byte) error {
+func wrapWithBody(err error, data []byte) error {
 	if err != nil {
 		return fmt.Errorf("%w in %q", err, data)
 	}
 	return nil
 }
 
-func (g *gate) get(path string) map[string]any {
+func (g *testPortal) get(path string) map[string]any {
 	g.t.Helper()
 	status, x, err := g.do(http.MethodGet, path, nil)
 	require.NoError(g.t, err)

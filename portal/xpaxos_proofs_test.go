@@ -16,8 +16,8 @@ import (
 
 func TestProofsVerifyOnXPaxos(t *testing.T) {
 	testenv.Needs(t, "Chromium")
-	long(t)
-	w := newWorldOf(t, 3, nil, "protocol=xpaxos")
+	skipIfShort(t)
+	w := newTestMarketOfSize(t, 3, nil, "protocol=xpaxos")
 	g := w.portal(0)
 	plug := w.plug(g, 1)
 	plug.start()

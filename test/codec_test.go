@@ -85,7 +85,7 @@ func eachMessageType(t *testing.T, f func(t *testing.T, mt *protocols.MessageTyp
 	}
 }
 
-// agentTypes are the messages of what runs beside the replicas: agents, devices and gateways, gossip.
+// agentTypes returns the message types of the nodes other than replicas: agents, devices, gateways and gossip nodes.
 func agentTypes(t testing.TB) []*protocols.MessageType {
 	app, err := workloads.Lookup("market")
 	require.NoError(t, err)
@@ -98,14 +98,14 @@ func agentTypes(t testing.TB) []*protocols.MessageType {
 	return out
 }
 
-// Every message of every protocol survives its codec, and nothing that a handler of
-// the table does panics on any content or changes the message.
-func TestEveryMessageSurvivesItsCodec(t *testing.T) {
+// Every message of every protocol round-trips through its codec. Whatever its content, the callbacks in the message
+// table neither panic nor modify it.
+func TestEveryMessageRoundTrips(t *testing.T) {
 	eachMessageType(t, func(t *testing.T, mt *protocols.MessageType) {
 		r := rand.New(rand.NewPCG(uint64(mt.Tag), 1))
 		for i := range testenv.Size(20, 200) {
 			m := mt.New()
-			if i > 0 { // the first one stays empty
+			if i > 0 { // the first message stays empty
 				fill(reflect.ValueOf(m).Elem(), r)
 			}
 			body, err := m.MarshalMsg(nil)

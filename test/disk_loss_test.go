@@ -33,7 +33,8 @@ const (
 	healing  = protocols.Time(15 * time.Second)
 )
 
-// loseDisk sets up that schedule. The returned function runs it, and requires a recovery, but only after healing.
+// loseDisk creates a cluster in which replica 0 loses its disk and the needed messages are dropped. The returned
+// function runs it, and requires that the replica recovers, but not before healing.
 func loseDisk(t *testing.T, s cluster.Setup, needed ...protocols.Tag) (*cluster.World, func()) {
 	drop := cluster.Hook(func(env protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 		if slices.Contains(needed, m.Tag()) && env.Now() < healing && (to != 0 || env.Now() >= diskLoss) {

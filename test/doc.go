@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package test holds the tests that cross packages: the codecs of every registered protocol and of the agents, and the
-// acceptance tests of the marketplace through consensus, with and without faults. The tests that every protocol must
-// pass are in its subpackage conformance. It has no code of its own; the command line is tested in cmd/edgebft, the
-// suites of faults in experiments.
+// Package test holds cross-package tests, such as the codec tests for all registered protocols and agents, and the
+// marketplace's acceptance tests under consensus, with and without faults. It contains no production code.
+//
+// The tests that every protocol must pass are in the subpackage conformance. The command line is tested in
+// internal/cli, and the fault suites in experiments.
 package test

@@ -22,11 +22,11 @@ func TestOutageAfterLeadersCrash(t *testing.T) {
 		f        int
 		limit    time.Duration
 	}{
-		{"pbft", 1, 1600 * ms},   // client_timeout and view_change_timeout
-		{"pbft", 2, 2100 * ms},   // and a quarter of the doubled timeout
-		{"rbft", 1, 1350 * ms},   // lambda and a tick
-		{"rbft", 2, 2600 * ms},   // and half of new_view_timeout and a tick
-		{"xpaxos", 1, 1600 * ms}, // request_timeout and 2Δ
+		{"pbft", 1, 1600 * ms},   // client_timeout + view_change_timeout
+		{"pbft", 2, 2100 * ms},   // as for f = 1, plus a quarter of the doubled timeout
+		{"rbft", 1, 1350 * ms},   // lambda + one tick
+		{"rbft", 2, 2600 * ms},   // as for f = 1, plus half of new_view_timeout and one tick
+		{"xpaxos", 1, 1600 * ms}, // request_timeout + 2Δ
 		{"xpaxos", 2, 1600 * ms},
 	} {
 		t.Run(fmt.Sprintf("%s/f=%d", c.protocol, c.f), func(t *testing.T) {

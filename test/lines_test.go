@@ -17,8 +17,7 @@ import (
 
 var update = flag.Bool("update", false, "rewrite the generated tables in the documents")
 
-// linesOf counts the lines of a package that somebody wrote and that are not blank, without its tests
-// and its deliberate mistakes.
+// linesOf counts the non-blank lines of a package, excluding generated code, tests and injected bugs.
 func linesOf(t *testing.T, dir string) int {
 	files, err := filepath.Glob("../" + dir + "/*.go")
 	require.NoError(t, err)
@@ -39,7 +38,7 @@ func linesOf(t *testing.T, dir string) int {
 	return n
 }
 
-// rounded is what the documentation says of a count.
+// rounded rounds a line count up for the documentation.
 func rounded(n int) int {
 	step := 50
 	if n > 2000 {
@@ -48,9 +47,9 @@ func rounded(n int) int {
 	return (n + step - 1) / step * step
 }
 
-// Quorum, Chain and ZLight each take less than a quarter of the lines of PBFT, which is what the
-// framework is for, and docs/concepts/architecture.md says how many. Counts are rounded up there, so that
-// not every change of a protocol is one of that page too.
+// Quorum, Chain and ZLight each need less than a quarter of PBFT's lines, which is the purpose of the Abstract
+// framework. docs/concepts/architecture.md lists the counts, rounded up so that small changes to a protocol do not
+// change the page.
 func TestInstancesAreSmall(t *testing.T) {
 	all := linesOf(t, "protocols/pbft")
 	var rows strings.Builder

@@ -22,11 +22,11 @@ import (
 	"github.com/edgebft/edgebft/workloads/market/stories"
 )
 
-// recording is a Load that submits a list of operations, one client each, in
-// order: the next once the one before was answered, or all a microsecond apart.
-type recording struct {
+// replayLoad submits a list of operations in order, each from its own client. It either waits for each result, or
+// submits at fixed intervals.
+type replayLoad struct {
 	ops     [][]byte
-	at      time.Duration // between two submissions; 0 waits for the answer
+	gap     time.Duration // the time between two submissions; 0 waits for each result
 	results [][]byte
 	next    int
 	// answered counts results.
@@ -34,34 +34,34 @@ type recording struct {
 	env      protocols.LoadEnv
 }
 
-func (r *recording) Start(env protocols.LoadEnv, _ int) {
+func (r *replayLoad) Start(env protocols.LoadEnv, _ int) {
 	r.env = env
 	r.results = make([][]byte, len(r.ops))
 	r.submit()
 }
 
-func (r *recording) submit() {
+func (r *replayLoad) submit() {
 	if r.next == len(r.ops) {
 		return
 	}
 	r.env.Invoke(r.next, uint64(r.next), r.ops[r.next])
 	r.next++
-	if r.at > 0 {
-		r.env.WakeAt(r.env.Now().Add(r.at))
+	if r.gap > 0 {
+		r.env.WakeAt(r.env.Now().Add(r.gap))
 	}
 }
 
-func (r *recording) Wake(protocols.Time) { r.submit() }
+func (r *replayLoad) Wake(protocols.Time) { r.submit() }
 
-func (r *recording) Completed(_ int, c protocols.Completion) {
+func (r *replayLoad) Completed(_ int, c protocols.Completion) {
 	r.results[c.ID] = c.Result
 	r.answered++
-	if r.at == 0 {
+	if r.gap == 0 {
 		r.submit()
 	}
 }
 
-func (r *recording) done() bool {
+func (r *replayLoad) done() bool {
 	for _, x := range r.results {
 		if x == nil {
 			return false
@@ -70,48 +70,48 @@ func (r *recording) done() bool {
 	return r.next == len(r.ops)
 }
 
-// script is how a story is replicated.
+// script configures a replicated run of a story.
 type script struct {
 	system
-	real    bool // signatures, rather than modelled ones
+	real    bool // use real signatures instead of modelled ones
 	options map[string]int64
-	gap     time.Duration // between two submissions; 0 waits for the answer
-	// after is how many operations are executed when then strikes.
+	gap     time.Duration // the time between two submissions; 0 waits for each result
+	// after is the number of operations that execute before fault is injected.
 	after uint64
-	then  netsim.Fault
-	// attack is what replica 0 does; "" is nothing.
+	fault netsim.Fault
+	// attack, if set, names the attack that replica 0 runs.
 	attack string
 }
 
-// outcome is what a story has led to.
+// outcome is the result of a replicated run.
 type outcome struct {
-	states   []*market.State // of the correct replicas
+	states   []*market.State // the final states of the correct replicas
 	restored int             // states that came from a snapshot
-	load     *recording
+	load     *replayLoad
 	stats    netsim.Stats
 }
 
-// witness notes which of a replica's states is the one that executes, and how often one
-// was restored.
-type witness struct {
+// trackedState records which of a replica's application instances executes operations, and counts restores from
+// snapshots.
+type trackedState struct {
 	*market.State
 	executes **market.State
 	restored *int
 }
 
-func (w witness) Apply(op []byte, verify protocols.Verify) []byte {
+func (w trackedState) Apply(op []byte, verify protocols.Verify) []byte {
 	*w.executes = w.State
 	return w.State.Apply(op, verify)
 }
 
-func (w witness) Restore(r io.Reader) error {
+func (w trackedState) Restore(r io.Reader) error {
 	*w.restored++
 	return w.State.Restore(r)
 }
 
-// replicated runs a story through a protocol. The order in which requests reach the primary
-// is that of the story: all paths take equally long.
-func replicated(t *testing.T, st *stories.Story, sc script) outcome {
+// runReplicated runs a story through a protocol. Requests reach the primary in the story's order, because all links
+// have the same delay.
+func runReplicated(t *testing.T, st *stories.Story, sc script) outcome {
 	t.Helper()
 	entry := sc.entry(t)
 	n, f := entry.Replicas(sc.f), sc.f
@@ -136,23 +136,23 @@ func replicated(t *testing.T, st *stories.Story, sc script) outcome {
 		c.NewApplication = checker.Audit(c.Self, func() protocols.Application {
 			s, err := market.New(st.Genesis)
 			require.NoError(t, err)
-			return witness{s, &out.states[i], &out.restored}
+			return trackedState{s, &out.states[i], &out.restored}
 		})
-		var lies protocols.Adversary
+		var attacker protocols.Adversary
 		if !correct(c.Self) {
 			for _, a := range adversary.All(table) {
 				if a.Name == sc.attack {
 					options, err := protocols.ResolveOptions(a.Options, nil)
 					require.NoError(t, err)
-					lies = a.New(c, options, protocols.Group{c.Self})
+					attacker = a.New(c, options, protocols.Group{c.Self})
 				}
 			}
-			require.NotNil(t, lies, sc.attack)
+			require.NotNil(t, attacker, sc.attack)
 		}
-		_, err = sim.AddNode(netsim.NodeSpec{ID: c.Self, Host: host, Adversary: lies, New: func() []protocols.Node { return entry.NewReplica(c) }})
+		_, err = sim.AddNode(netsim.NodeSpec{ID: c.Self, Host: host, Adversary: attacker, New: func() []protocols.Node { return entry.NewReplica(c) }})
 		require.NoError(t, err)
 	}
-	load := &recording{at: sc.gap}
+	load := &replayLoad{gap: sc.gap}
 	for _, step := range st.Steps {
 		load.ops = append(load.ops, step.Tx)
 	}
@@ -165,15 +165,15 @@ func replicated(t *testing.T, st *stories.Story, sc script) outcome {
 		},
 	}))
 	executed := checker.Executed
-	if entry.Finality == protocols.Speculative { // it becomes final later, if at all
+	if entry.Finality == protocols.Speculative { // speculative executions become final later, if at all
 		executed = func() uint64 { return uint64(load.answered) }
 	}
 	for sc.after > 0 && executed() < sc.after {
 		require.NoError(t, sim.Run(sim.Now().Add(500*time.Microsecond)))
 	}
 	if sc.after > 0 {
-		require.Equal(t, sc.after, executed(), "it strikes right there")
-		f := sc.then
+		require.Equal(t, sc.after, executed(), "the fault is injected at the planned position")
+		f := sc.fault
 		f.At = sim.Now()
 		require.NoError(t, sim.Inject(f))
 	}
@@ -181,7 +181,7 @@ func replicated(t *testing.T, st *stories.Story, sc script) outcome {
 		require.NoError(t, sim.Run(sim.Now().Add(100*time.Millisecond)))
 	}
 	require.True(t, load.done(), "%s: %d of %d answered", st.Name, load.next, len(load.ops))
-	require.NoError(t, sim.Run(sim.Now().Add(sc.then.For+2*time.Second))) // until everybody has caught up
+	require.NoError(t, sim.Run(sim.Now().Add(sc.fault.For+2*time.Second))) // let all replicas catch up
 	require.Empty(t, sim.Finish())
 	require.Equal(t, observe.True, checker.Report().Application)
 	if !correct(0) {
@@ -191,32 +191,32 @@ func replicated(t *testing.T, st *stories.Story, sc script) outcome {
 	return out
 }
 
-// recorded is a story with the root that it has on the state machine alone.
-type recorded struct {
+// referenceRun is a story with the state root that it produces without replication.
+type referenceRun struct {
 	stories.Story
 	root protocols.Digest
 }
 
-var alone = make(map[bool][]recorded)
+var referenceRuns = make(map[bool][]referenceRun)
 
-// record runs the stories on the state machine alone, once for each kind of signatures.
-func record(t *testing.T, real bool) []recorded {
-	if alone[real] == nil {
+// runReference runs the stories without replication. It caches the results for real and for modelled signatures.
+func runReference(t *testing.T, real bool) []referenceRun {
+	if referenceRuns[real] == nil {
 		scheme := netsim.AppSchemeOf(&netsim.Config{Seed: 1, Cluster: 1, RealCrypto: real})
 		all, err := stories.All(scheme)
 		require.NoError(t, err)
 		for i := range all {
 			s, err := all[i].Run(func(c protocols.SigCheck) bool { return scheme.Verify(c.Key, c.Message, c.Signature) })
 			require.NoError(t, err)
-			alone[real] = append(alone[real], recorded{all[i], s.Root()})
+			referenceRuns[real] = append(referenceRuns[real], referenceRun{all[i], s.Root()})
 		}
 	}
-	return alone[real]
+	return referenceRuns[real]
 }
 
-// same demands the story's codes, its balances and the root that the state machine has
-// alone: with that, roots are equal across protocols and batch sizes.
-func (r *recorded) same(t *testing.T, o outcome) {
+// requireSameOutcome checks the story's result codes and balances, and that every replica has the reference root. Roots
+// are therefore equal across protocols and batch sizes.
+func (r *referenceRun) requireSameOutcome(t *testing.T, o outcome) {
 	t.Helper()
 	for k, step := range r.Steps {
 		require.NoError(t, step.Judge(o.load.results[k]), "step %d (%s)", k, step.Comment)
@@ -228,13 +228,13 @@ func (r *recorded) same(t *testing.T, o outcome) {
 	}
 }
 
-// system is a protocol under which the stories have to come out.
+// system is a protocol configuration on which the stories are run.
 type system struct {
 	protocol string
 	f        int
-	// proposal is the type of message that carries a batch, if there are any.
+	// proposal is the message type that carries a batch, or "" if the protocol has none.
 	proposal string
-	// recovery are the types that are sent only when a replica that was needed is gone.
+	// recovery lists the message types that are sent only after a required replica has failed.
 	recovery []string
 }
 
@@ -261,7 +261,7 @@ func (s system) replicas(t *testing.T) protocols.Group {
 	return protocols.Replicas(s.entry(t).Replicas(s.f))
 }
 
-// options returns those of the wanted ones that the protocol has.
+// options returns the subset of wanted that the protocol supports.
 func (s system) options(t *testing.T, wanted map[string]int64) map[string]int64 {
 	out := make(map[string]int64)
 	for _, o := range s.entry(t).Options {
@@ -272,39 +272,39 @@ func (s system) options(t *testing.T, wanted map[string]int64) map[string]int64 
 	return out
 }
 
-// The acceptance stories of the marketplace give the same codes, balances and root under every
-// protocol as on the state machine alone, whatever the batches are.
+// The marketplace's acceptance stories give the same result codes, balances and root under every protocol and batch
+// size as without replication.
 func TestStoriesThroughProtocols(t *testing.T) {
-	all := record(t, false)
-	hour := int64(time.Hour) // nobody is ever suspected
+	all := runReference(t, false)
+	hour := int64(time.Hour) // long enough that no replica is ever suspected
 	for _, sys := range systems {
 		for i := range all {
 			st := &all[i]
 			if sys.f > 1 && st.Name != "AC13" {
-				continue // the number of replicas is nothing to the state machine
+				continue // the number of replicas does not affect the state machine
 			}
 			t.Run(sys.String()+", "+st.Name, func(t *testing.T) {
 				if sys.f > 1 || st.Name != "AC13" {
 					testenv.Campaign(t)
 				}
 				proposals := make(map[int64]uint64)
-				for _, way := range []struct {
+				for _, batching := range []struct {
 					name  string
 					batch int64
 					gap   time.Duration
 				}{{"one at a time", 64, 0}, {"batches of 1", 1, time.Microsecond}, {"batches of 256", 256, time.Microsecond}} {
-					if way.gap == 0 && len(st.Steps) > 1000 {
-						continue // it takes seconds, and shows the same
+					if batching.gap == 0 && len(st.Steps) > 1000 {
+						continue // takes seconds and adds no coverage
 					}
-					t.Log(way.name)
-					o := replicated(t, &st.Story, script{system: sys, gap: way.gap, options: sys.options(t, map[string]int64{
-						"batch_max": way.batch, "pipeline": 1, "client_timeout": hour, "client_timeout_max": hour, "view_change_timeout": hour, "request_timeout": hour,
+					t.Log(batching.name)
+					o := runReplicated(t, &st.Story, script{system: sys, gap: batching.gap, options: sys.options(t, map[string]int64{
+						"batch_max": batching.batch, "pipeline": 1, "client_timeout": hour, "client_timeout_max": hour, "view_change_timeout": hour, "request_timeout": hour,
 					})})
-					st.same(t, o)
-					for _, sign := range sys.recovery {
-						require.Zero(t, o.stats.Type(sign).Sent, sign)
+					st.requireSameOutcome(t, o)
+					for _, messageType := range sys.recovery {
+						require.Zero(t, o.stats.Type(messageType).Sent, messageType)
 					}
-					proposals[way.batch] = o.stats.Type(sys.proposal).Sent
+					proposals[batching.batch] = o.stats.Type(sys.proposal).Sent
 				}
 				if sys.proposal != "" && len(st.Steps) > 8 {
 					require.Less(t, 2*proposals[256], proposals[1], "requests were batched")
@@ -314,9 +314,9 @@ func TestStoriesThroughProtocols(t *testing.T) {
 	}
 }
 
-// The worked examples of tier 2 balance under every protocol that the simulator runs.
+// The worked examples of the tier 2 markets give the expected balances under every protocol that the simulator runs.
 func TestTier2ThroughEveryProtocol(t *testing.T) {
-	all := record(t, false)
+	all := runReference(t, false)
 	for _, name := range catalog.Protocols().Names() {
 		sys := system{protocol: name, f: 1}
 		if e := sys.entry(t); !e.Complete || e.Hosts&protocols.OnSimulator == 0 {
@@ -324,18 +324,17 @@ func TestTier2ThroughEveryProtocol(t *testing.T) {
 		}
 		for i := range all {
 			if st := &all[i]; slices.Contains([]string{"charging", "AC12", "energy", "cover"}, st.Name) {
-				t.Run(name+", "+st.Name, func(t *testing.T) { st.same(t, replicated(t, &st.Story, script{system: sys})) })
+				t.Run(name+", "+st.Name, func(t *testing.T) { st.requireSameOutcome(t, runReplicated(t, &st.Story, script{system: sys})) })
 			}
 		}
 	}
 }
 
-// One recorded log, with real signatures, ends in one root under every protocol, whatever
-// happens on the way.
+// A recorded log with real signatures produces the same root under every protocol and fault.
 func TestReplayUnderFaults(t *testing.T) {
-	all := record(t, true)
-	log := all[slices.IndexFunc(all, func(r recorded) bool { return r.Name == "AC13" })]
-	step := func(comment string) uint64 { // how many are executed when it is
+	all := runReference(t, true)
+	log := all[slices.IndexFunc(all, func(r referenceRun) bool { return r.Name == "AC13" })]
+	step := func(comment string) uint64 { // returns the number of operations up to and including a step
 		i := slices.IndexFunc(log.Steps, func(s stories.Step) bool { return s.Comment == comment })
 		require.GreaterOrEqual(t, i, 0, comment)
 		return uint64(i + 1)
@@ -355,16 +354,16 @@ func TestReplayUnderFaults(t *testing.T) {
 	for i, sys := range systems {
 		incidents := []incident{
 			{"nothing", script{}, false, false},
-			{"a replica restarts from its log", script{after: middle, then: crash(50*time.Millisecond, false, 1)}, false, false},
-			// A replica of PBFT or RBFT gets the requests instead, as long as the others have them all.
-			{"a replica restarts with an empty disk, and gets what it lacks from the others", script{after: middle, then: crash(50*time.Millisecond, true, 2)}, false, sys.protocol != "pbft" && sys.protocol != "rbft"},
-			{"everybody is killed and comes back at once", script{after: middle, then: crash(50*time.Millisecond, false, sys.replicas(t)...)}, false, false},
+			{"a replica restarts from its log", script{after: middle, fault: crash(50*time.Millisecond, false, 1)}, false, false},
+			// A PBFT or RBFT replica fetches requests instead of a snapshot, as long as its peers retain them all.
+			{"a replica restarts with an empty disk and catches up", script{after: middle, fault: crash(50*time.Millisecond, true, 2)}, false, sys.protocol != "pbft" && sys.protocol != "rbft"},
+			{"all replicas crash and restart at once", script{after: middle, fault: crash(50*time.Millisecond, false, sys.replicas(t)...)}, false, false},
 			{"replica 0 equivocates", script{attack: "equivocate"}, false, false},
 		}
 		for _, r := range sys.replicas(t) {
-			// The first replica is needed everywhere: it leads, or all are.
+			// Every protocol needs replica 0, either as the leader or because it needs all replicas.
 			name := fmt.Sprintf("replica %d is killed between the bond-mode close and the payment", r)
-			incidents = append(incidents, incident{name, script{after: closed, then: crash(3*time.Second, false, r)}, r == 0, false})
+			incidents = append(incidents, incident{name, script{after: closed, fault: crash(3*time.Second, false, r)}, r == 0, false})
 		}
 		// The quick tests give each system a different incident.
 		for _, incident := range testenv.Size(incidents[(i+1)%len(incidents):][:1], incidents) {
@@ -374,12 +373,12 @@ func TestReplayUnderFaults(t *testing.T) {
 				sc.options = sys.options(t, map[string]int64{
 					"checkpoint": 8, "client_timeout": 100 * ms, "request_timeout": 100 * ms, "view_change_timeout": 200 * ms, "resend": 20 * ms,
 				})
-				o := replicated(t, &log.Story, sc)
-				log.same(t, o)
-				for _, sign := range sys.recovery {
+				o := runReplicated(t, &log.Story, sc)
+				log.requireSameOutcome(t, o)
+				for _, messageType := range sys.recovery {
 					// Replicas can detect the crash, and send ABORT, before any client panics.
-					if incident.recovers && sign != "PANIC" {
-						require.NotZero(t, o.stats.Type(sign).Sent, sign)
+					if incident.recovers && messageType != "PANIC" {
+						require.NotZero(t, o.stats.Type(messageType).Sent, messageType)
 					}
 				}
 				if incident.restores {

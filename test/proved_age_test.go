@@ -125,8 +125,8 @@ func TestProvedAgeGrowsOnlyWithoutAQuorum(t *testing.T) {
 
 func TestInflatedPositionDoesNotRaiseTheProvedAge(t *testing.T) {
 	forEachEdgeProtocol(t, func(t *testing.T, protocol string) {
-		liars := map[protocols.NodeID]protocols.Adversary{0: vouchFor(1<<60, nil)}
-		x := newSite(t, protocol, cluster.Setup{Clients: 1, PerClient: 1000, Liars: liars}, 1)
+		byzantine := map[protocols.NodeID]protocols.Adversary{0: vouchFor(1<<60, nil)}
+		x := newSite(t, protocol, cluster.Setup{Clients: 1, PerClient: 1000, Liars: byzantine}, 1)
 		slow := protocols.Group{2, protocols.FirstClient}
 		require.NoError(t, x.Sim.Inject(netsim.Fault{Kind: netsim.FaultDelay, Nodes: slow, Delay: 20 * time.Millisecond}))
 		x.requireAges(15*time.Second, 0, 6)
@@ -142,7 +142,7 @@ func TestReplicasDoNotVouchBelowWhatTheyHelpedToCommit(t *testing.T) {
 			executes := m.Tag() == pbft.TagCommit || m.Tag() == pbft.TagStatus || m.Tag() == pbft.TagBatch
 			return m.Tag() == smr.TagBlock || to > 1 && executes
 		}
-		liar := vouchFor(0, func(to protocols.NodeID, m protocols.WireMessage) bool {
+		byzantine := vouchFor(0, func(to protocols.NodeID, m protocols.WireMessage) bool {
 			return hide(to, m) || m.Tag() == xpaxos.TagLazy
 		})
 		silent := func(to protocols.NodeID, m protocols.WireMessage) bool { // replica 3 forces a Backup
@@ -150,7 +150,7 @@ func TestReplicasDoNotVouchBelowWhatTheyHelpedToCommit(t *testing.T) {
 		}
 		x := newSite(t, protocol, cluster.Setup{
 			Plan:  []cluster.Shift{{Begin: 5900 * time.Millisecond, Ops: 1}},
-			Liars: map[protocols.NodeID]protocols.Adversary{1: liar},
+			Liars: map[protocols.NodeID]protocols.Adversary{1: byzantine},
 			Taps:  map[protocols.NodeID]protocols.Adversary{0: dropping(hide), 2: dropping(hide), 3: dropping(silent)},
 		}, 1)
 		x.requireAges(30*time.Second, 20, 30)

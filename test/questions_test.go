@@ -37,8 +37,8 @@ func questioner(t *testing.T, e *protocols.Entry) map[protocols.NodeID]protocols
 	return map[protocols.NodeID]protocols.Adversary{self: attack.New(c, options, protocols.Group{self})}
 }
 
-// The links are the bottleneck, so each byte that is served on request costs throughput. There is one row for each set
-// of handlers: Spinning and Aardvark, Jolteon and Kauri, and the other compositions share them with a protocol below.
+// The links are the bottleneck, so each byte served to the attacker costs throughput. Spinning, Aardvark, Jolteon,
+// Kauri and the other compositions are omitted, because they share their handlers with a listed protocol.
 func TestFloodOfQuestionsLeavesThroughput(t *testing.T) {
 	const warmup, window = 2 * time.Second, 2 * time.Second
 	for _, e := range []protocols.Entry{
@@ -51,11 +51,11 @@ func TestFloodOfQuestionsLeavesThroughput(t *testing.T) {
 				testenv.Campaign(t)
 			}
 			t.Parallel()
-			answered := func(liars map[protocols.NodeID]protocols.Adversary) int {
+			answered := func(byzantine map[protocols.NodeID]protocols.Adversary) int {
 				net := cluster.OneHop()
 				net.Places[0].Link = topology.Link{Up: 20e6, Down: 20e6, MTU: 1500}
 				w := cluster.New(t, cluster.Setup{
-					Entry: e, Clients: 4, PerClient: 1 << 20, OpBytes: 8000, ReplyBytes: 4000, Topology: net, Liars: liars,
+					Entry: e, Clients: 4, PerClient: 1 << 20, OpBytes: 8000, ReplyBytes: 4000, Topology: net, Liars: byzantine,
 					Options: map[string]int64{"checkpoint": 16},
 				})
 				w.Run(t, warmup)

@@ -20,14 +20,14 @@ import (
 	"github.com/edgebft/edgebft/test/cluster"
 )
 
-// bill is what the replicas of a world have done, as the simulator counts it.
-type bill struct {
-	sent            map[string]int // by type
-	signed, checked int            // without the check of each request
+// protocolCosts holds the replicas' message and signature counts from the simulator.
+type protocolCosts struct {
+	sent            map[string]int // messages by type
+	signed, checked int            // signatures; excludes the verification of client requests
 }
 
-func billOf(w *cluster.World) bill {
-	st, b := w.Sim.Stats(), bill{sent: map[string]int{}}
+func costsOf(w *cluster.World) protocolCosts {
+	st, b := w.Sim.Stats(), protocolCosts{sent: map[string]int{}}
 	for _, x := range st.Types {
 		if x.Sent > 0 && x.Name != "REQUEST" && x.Name != "REPLY" {
 			b.sent[x.Name] = int(x.Sent)
@@ -42,28 +42,30 @@ func billOf(w *cluster.World) bill {
 	return b
 }
 
-// The analytical table, for one request in an idle cluster. Delays run from the first message between replicas to the execution at the last one.
-func TestCostsOfRivals(t *testing.T) {
+// The costs of one request in an idle cluster match the analytical values. Delays are counted from the first message
+// between replicas until the last replica executes the request.
+func TestCostsOfBaselines(t *testing.T) {
 	for _, f := range []int{1, 5} {
 		n, q := 3*f+1, 2*f+1
-		// Of k chained blocks the first has no QC, and the last one's is not sent. A collector checks q-1 votes beside its own.
-		chained := func(k int) bill {
-			return bill{map[string]int{"PROPOSE": k * (n - 1), "VOTE": k * (n - 1)}, k * (n + 1), k*(n-1) + (k-1)*(n-1)*q + k*(q-1)}
+		// In a chain of k blocks, the first carries no quorum certificate (QC), and the QC for the last is not sent. A
+		// collector verifies q-1 votes, because it need not verify its own.
+		chained := func(k int) protocolCosts {
+			return protocolCosts{map[string]int{"PROPOSE": k * (n - 1), "VOTE": k * (n - 1)}, k * (n + 1), k*(n-1) + (k-1)*(n-1)*q + k*(q-1)}
 		}
-		m := map[int]int{4: 2, 16: 4}[n] // inner nodes of Kauri
+		m := map[int]int{4: 2, 16: 4}[n] // the number of inner nodes in Kauri's tree
 		all := n * (n - 1)
 		for _, c := range []struct {
 			entry   protocols.Entry
 			options map[string]int64
 			delays  int
-			want    bill
+			want    protocolCosts
 		}{
 			{hotstuff.HotStuff(), nil, 7, chained(4)},
 			{hotstuff.Jolteon(), nil, 5, chained(3)},
-			{tendermint.Protocol(), nil, 3, bill{map[string]int{"PROPOSAL": n - 1, "PREVOTE": all, "PRECOMMIT": all}, 2*n + 1, n - 1 + 2*n*(q-1)}},
-			{spinning.Protocol(), nil, 3, bill{map[string]int{"PRE-PREPARE": n - 1, "PREPARE": all, "COMMIT": all}, 2 * n, 2 * n * (q - 1)}},
-			{hotstuff.Kauri(), nil, 14, bill{sent: map[string]int{"PROPOSE": 4 * m, "FORWARD": 4 * (n - 1 - m), "VOTE": 4 * (n - 1 - m), "AGGREGATE": 4 * m}, signed: 4 * (n + 1)}},
-			{prime.Protocol(), nil, 6, bill{sent: map[string]int{
+			{tendermint.Protocol(), nil, 3, protocolCosts{map[string]int{"PROPOSAL": n - 1, "PREVOTE": all, "PRECOMMIT": all}, 2*n + 1, n - 1 + 2*n*(q-1)}},
+			{spinning.Protocol(), nil, 3, protocolCosts{map[string]int{"PRE-PREPARE": n - 1, "PREPARE": all, "COMMIT": all}, 2 * n, 2 * n * (q - 1)}},
+			{hotstuff.Kauri(), nil, 14, protocolCosts{sent: map[string]int{"PROPOSE": 4 * m, "FORWARD": 4 * (n - 1 - m), "VOTE": 4 * (n - 1 - m), "AGGREGATE": 4 * m}, signed: 4 * (n + 1)}},
+			{prime.Protocol(), nil, 6, protocolCosts{sent: map[string]int{
 				"PO-REQUEST": n - 1, "PO-ACK": all - (n - 1), "PO-SUMMARY": all, "PRE-PREPARE": n - 1, "PREPARE": all, "COMMIT": all,
 			}, signed: 4 * n, checked: 3*n*(q-1) + all}}, // a quorum of PO-ACKs, of PREPAREs and of COMMITs, and every summary
 		} {
@@ -74,24 +76,25 @@ func TestCostsOfRivals(t *testing.T) {
 				w.Finish(t, 0)
 				executed := log.Of(protocols.EventExecuted)
 				require.Len(t, executed, n)
-				require.Equal(t, time.Duration(1+c.delays)*cluster.Hop, time.Duration(executed[n-1].At).Round(cluster.Hop), "one more for the request")
-				got := billOf(w)
-				if c.entry.Name == "kauri" { // they differ by the place in the tree: see TestCostsOfKauri
+				require.Equal(t, time.Duration(1+c.delays)*cluster.Hop, time.Duration(executed[n-1].At).Round(cluster.Hop), "the client request adds one delay")
+				got := costsOf(w)
+				if c.entry.Name == "kauri" { // the counts depend on the position in the tree; see TestCostsOfKauri
 					got.checked = 0
 				}
-				require.Equal(t, c.want, got, "and the cluster is silent after that")
+				require.Equal(t, c.want, got, "the costs must match, with no further messages")
 			})
 		}
 	}
 }
 
-// With BLS a leaf of Kauri checks the root's signature and the QC, whatever n is, and an inner node also the sum of its children's votes. With listed
-// votes a QC takes q checks, and each child one. The root checks what inner nodes send until it has a quorum.
+// With BLS, a Kauri leaf verifies the root's signature and the QC, regardless of n, and an inner node also verifies the
+// aggregate of its children's votes. With Ed25519, a QC costs q verifications and each child's vote one. The root
+// verifies the inner nodes' aggregates until it has a quorum.
 func TestCostsOfKauri(t *testing.T) {
-	const blocks = 4 // for one request; the first has no QC
+	const blocks = 4 // blocks needed for one request; the first carries no QC
 	for _, c := range []struct{ f, m, children int }{{2, 2, 2}, {10, 5, 5}} {
 		n, q := 3*c.f+1, 2*c.f+1
-		sums := (q - 1 + c.children) / (c.children + 1) // that the root needs beside its own vote
+		sums := (q - 1 + c.children) / (c.children + 1) // aggregates that the root needs in addition to its own vote
 		for votes, want := range []struct {
 			name              string
 			root, inner, leaf int
@@ -106,7 +109,7 @@ func TestCostsOfKauri(t *testing.T) {
 				checked := make([]int, n)
 				for _, x := range w.Sim.Stats().Nodes {
 					if x.ID.IsReplica() {
-						checked[x.ID] = int(x.Ops[protocols.OpVerify]) - 1 // without the request
+						checked[x.ID] = int(x.Ops[protocols.OpVerify]) - 1 // exclude the client request's signature
 					}
 				}
 				require.Equal(t, slices.Concat([]int{want.root}, slices.Repeat([]int{want.inner}, c.m), slices.Repeat([]int{want.leaf}, n-1-c.m)), checked)
@@ -148,10 +151,10 @@ func TestCostsUnderLoad(t *testing.T) {
 func TestCostsOfBullshark(t *testing.T) {
 	for _, f := range []int{1, 5} {
 		n, q := 3*f+1, 2*f+1
-		made := map[uint64]protocols.Time{} // when the anchor's author began a round
+		roundStart := map[uint64]protocols.Time{} // when the anchor's author began a round
 		tap := cluster.Hook(func(env protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 			if h, ok := m.(*bullshark.Header); ok {
-				made[h.Round] = env.Now()
+				roundStart[h.Round] = env.Now()
 			}
 			return m
 		})
@@ -162,21 +165,21 @@ func TestCostsOfBullshark(t *testing.T) {
 		})
 		w.Run(t, time.Minute)
 		w.Finish(t, 0)
-		const anchor = 3 // of replica 1
-		require.Equal(t, 3*cluster.Hop, made[anchor+1].Sub(made[anchor]).Round(cluster.Hop))
+		const anchor = 3 // a round whose anchor replica 1 proposes
+		require.Equal(t, 3*cluster.Hop, roundStart[anchor+1].Sub(roundStart[anchor]).Round(cluster.Hop))
 		first := map[protocols.NodeID]protocols.Time{}
 		for _, e := range log.Of(protocols.EventCommitted) {
 			if _, ok := first[e.Node]; !ok && e.View == anchor {
 				first[e.Node] = e.At
-				require.Equal(t, 6*cluster.Hop, e.At.Sub(made[anchor]).Round(cluster.Hop))
+				require.Equal(t, 6*cluster.Hop, e.At.Sub(roundStart[anchor]).Round(cluster.Hop))
 			}
 		}
 		require.Len(t, first, n)
-		b, rounds := billOf(w), len(made)
+		b, rounds := costsOf(w), len(roundStart)
 		require.Equal(t, rounds*n*(n-1), b.sent["HEADER"])
 		require.Equal(t, rounds*n*(n-1), b.sent["CERT"])
-		require.LessOrEqual(t, b.sent["ACK"], rounds*n*(n-1), "none for a header that is certified before its parents are here")
-		require.Len(t, b.sent, 4, "and BATCH: %v", b.sent)
+		require.LessOrEqual(t, b.sent["ACK"], rounds*n*(n-1), "no ACK for a header that is certified before its parents arrive")
+		require.Len(t, b.sent, 4, "the only other type is BATCH: %v", b.sent)
 		require.InDelta(t, rounds*n*(n-1+q-1+(n-1)*q), b.checked, 0)
 	}
 }

@@ -18,7 +18,8 @@ import (
 	"github.com/edgebft/edgebft/test/cluster"
 )
 
-// On links of 100 kbit/s a round takes several times the default timeout. The replicas find that out by themselves.
+// On 100 kbit/s links, a round takes several times the default timeout. The replicas must adapt their timeouts
+// automatically.
 func TestRoundTimeoutsAdaptToThinLinks(t *testing.T) {
 	for _, e := range []protocols.Entry{
 		tendermint.Protocol(), spinning.Protocol(), bullshark.Protocol(), prime.Protocol(),

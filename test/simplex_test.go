@@ -33,7 +33,7 @@ func TestCostsOfSimplexAndMinimmit(t *testing.T) {
 					proposed := 1 + 2*(int(c.Seq)-1)
 					require.Equal(t, time.Duration(proposed+1+rounds)*cluster.Hop, time.Duration(c.At).Round(cluster.Hop))
 				}
-				b, messages := billOf(w), 0
+				b, messages := costsOf(w), 0
 				for _, count := range b.sent {
 					messages += count
 				}

@@ -38,7 +38,7 @@ func TestFastSkipWaitsOnceForADeadLeader(t *testing.T) {
 	}
 }
 
-// A replica that was skipped is waited for again once it is back: when it crashes again, it costs another timeout.
+// A skipped leader is no longer skipped once it recovers, so its second crash costs another timeout.
 func TestFastSkipEndsWhenALeaderReturns(t *testing.T) {
 	for _, e := range []protocols.Entry{tendermint.Protocol(), bullshark.Protocol(), simplex.Simplex()} {
 		t.Run(e.Name, func(t *testing.T) {

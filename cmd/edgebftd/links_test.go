@@ -10,9 +10,9 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// The daemon is carried to edge nodes over the air: it links nothing that simulates, records or draws, and not the front
-// door, which has it all.
-func TestTheDaemonLinksNoTool(t *testing.T) {
+// The daemon is distributed to edge nodes over the air, so it must not link the simulator, the result store, the
+// plotting code, or the root package, which imports them all.
+func TestDaemonLinksNoResearchTools(t *testing.T) {
 	out, err := exec.Command("go", "list", "-deps", ".").Output()
 	require.NoError(t, err)
 	linked := strings.Fields(string(out))

@@ -19,11 +19,11 @@ func TestBadCommandLines(t *testing.T) {
 	}
 }
 
-// Scripts and units decide by the code that the daemon ends with.
+// Scripts and systemd units depend on the daemon's exit codes.
 func TestExitCodes(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "node.yaml")
 	require.Equal(t, exit.Infrastructure, node.Daemon([]string{"--config", path, node.EndEarly}), "its file system may not be mounted yet")
 	require.NoError(t, os.WriteFile(path, []byte("schema: 1\n"), 0o600))
-	require.Equal(t, node.NoRestart, node.Daemon([]string{"--config", path}), "no number")
+	require.Equal(t, node.NoRestart, node.Daemon([]string{"--config", path}), "the file has no node number")
 	require.Equal(t, exit.OK, node.Daemon([]string{"--help"}))
 }

@@ -25,16 +25,16 @@ type Account struct {
 	client *Client
 	mu     sync.Mutex
 	wallet market.Wallet
-	// Ledger time is time when the clock says at.
-	time uint64
-	at   time.Time
+	// ledgerTime is the ledger time in ms that was fetched at the local time refreshedAt.
+	ledgerTime  uint64
+	refreshedAt time.Time
 }
 
 // Account returns the account whose key is derived from seed.
 func (c *Client) Account(ctx context.Context, seed [32]byte) (*Account, error) {
 	scheme := auth.RealApp()
 	a := &Account{client: c, wallet: market.Wallet{Scheme: scheme, Seed: seed}}
-	if err := a.look(ctx); err != nil {
+	if err := a.refresh(ctx); err != nil {
 		return nil, err
 	}
 	key := scheme.Public(seed)
@@ -63,29 +63,30 @@ type Receipt struct {
 }
 
 const (
-	// validity is how long a transaction may take at most, by ledger time: one that somebody holds back dies.
-	validity = time.Minute
-	// odd is how much shorter than that it may be, drawn for each.
-	odd   = 30 * time.Second
-	again = 250 * time.Millisecond
+	// maxValidity is the longest ledger time for which a transaction is valid, so that a withheld transaction expires.
+	maxValidity = time.Minute
+	// validityJitter bounds the random amount by which each transaction's validity is shortened.
+	validityJitter = 30 * time.Second
+	retryInterval  = 250 * time.Millisecond
 )
 
-// mostFee is what a program pays for a transaction at most: a portal can name any fee, and nothing proves the right one.
-var mostFee atomic.Uint32
+// maxFee is the highest fee that this process pays per transaction. The limit is needed because a portal can report any
+// fee, and fees have no proof.
+var maxFee atomic.Uint32
 
 // MostFee is the default maximum fee per transaction. SetMostFee overrides it.
 const MostFee = 100
 
-func init() { mostFee.Store(MostFee) }
+func init() { maxFee.Store(MostFee) }
 
 // SetMostFee sets the maximum fee per transaction for all accounts in this process.
-func SetMostFee(fee uint32) { mostFee.Store(fee) }
+func SetMostFee(fee uint32) { maxFee.Store(fee) }
 
-// errFee says that the least fee is above the bound.
+// errFee reports that the ledger's minimum fee exceeds maxFee.
 var errFee = errors.New("the fee is too high")
 
-// recent is how long the least fee is taken for what it was.
-const recent = 10 * time.Minute
+// feeCacheTTL is how long Send reuses the minimum fee before fetching it again.
+const feeCacheTTL = 10 * time.Minute
 
 // Fee returns the expected fee of the account's next transaction.
 func (a *Account) Fee() uint32 {
@@ -94,19 +95,21 @@ func (a *Account) Fee() uint32 {
 	return a.wallet.Fee
 }
 
-// soon is until when a transaction that is made now is valid, by ledger time. Equal bytes are one transaction: the odd time makes those
-// of two programs with one account, who want the same at once, two.
-func (a *Account) soon() uint64 {
-	return a.time + uint64((time.Since(a.at) + validity).Milliseconds()) - rand.Uint64N(uint64(odd.Milliseconds()))
+// nextExpiry returns the expiry, in ledger time, of a transaction signed now. Identical bytes count as one transaction,
+// so the jitter is needed to distinguish two programs that send the same payload from the same account at the same
+// time.
+func (a *Account) nextExpiry() uint64 {
+	return a.ledgerTime + uint64((time.Since(a.refreshedAt) + maxValidity).Milliseconds()) - rand.Uint64N(uint64(validityJitter.Milliseconds()))
 }
 
-// look asks for the ledger's time, which goes on faster than this clock while the machine sleeps, and for the least fee.
-func (a *Account) look(ctx context.Context) error {
+// refresh fetches the minimum fee and the ledger time. The local estimate of that time falls behind while the machine
+// is suspended.
+func (a *Account) refresh(ctx context.Context) error {
 	s, err := a.client.Status(ctx)
 	if err != nil {
 		return err
 	}
-	a.time, a.at, a.wallet.Chain = s.Time, time.Now(), s.Chain
+	a.ledgerTime, a.refreshedAt, a.wallet.Chain = s.Time, time.Now(), s.Chain
 	var rules struct {
 		Params struct {
 			Fee uint32 `json:"minimum_fee,string"`
@@ -119,10 +122,10 @@ func (a *Account) look(ctx context.Context) error {
 	return nil
 }
 
-// affordable refuses a fee above the bound.
-func (a *Account) affordable() error {
-	if most := mostFee.Load(); a.wallet.Fee > most {
-		return fmt.Errorf("%w: the portal reports a fee of %d per transaction, and the limit is %d; if other portals confirm the fee (/v1/params), raise --max-fee", errFee, a.wallet.Fee, most)
+// checkFee returns an error if the fee exceeds maxFee.
+func (a *Account) checkFee() error {
+	if limit := maxFee.Load(); a.wallet.Fee > limit {
+		return fmt.Errorf("%w: the portal reports a fee of %d per transaction, and the limit is %d; if other portals confirm the fee (/v1/params), raise --max-fee", errFee, a.wallet.Fee, limit)
 	}
 	return nil
 }
@@ -137,14 +140,14 @@ func (a *Account) Sign(ctx context.Context, p market.Payload) (op []byte, err er
 	if err != nil {
 		return nil, err
 	}
-	if err := a.look(ctx); err != nil {
+	if err := a.refresh(ctx); err != nil {
 		return nil, err
 	}
-	if err := a.affordable(); err != nil {
+	if err := a.checkFee(); err != nil {
 		return nil, err
 	}
 	w := a.wallet
-	w.Nonce, w.ValidUntil = nonce, a.soon()
+	w.Nonce, w.ValidUntil = nonce, a.nextExpiry()
 	return w.Tx(p)
 }
 
@@ -161,12 +164,12 @@ func (a *Account) lastNonce(ctx context.Context) (uint64, error) {
 func (a *Account) Send(ctx context.Context, p market.Payload, co ...market.Signer) (*Receipt, error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	looked := false
-	if time.Since(a.at) > recent {
-		looked = a.look(ctx) == nil // otherwise the last fee will do, or the ledger says that it does not
+	refreshed := false
+	if time.Since(a.refreshedAt) > feeCacheTTL {
+		refreshed = a.refresh(ctx) == nil // on failure, use the cached fee; the ledger rejects it if it is too low
 	}
 	for {
-		if err := a.affordable(); err != nil {
+		if err := a.checkFee(); err != nil {
 			return nil, err
 		}
 		proved := a.client.portals.proved.Load() != nil
@@ -176,7 +179,7 @@ func (a *Account) Send(ctx context.Context, p market.Payload, co ...market.Signe
 			}
 		}
 		before, fee := a.wallet.Nonce, a.wallet.Fee
-		a.wallet.ValidUntil = a.soon()
+		a.wallet.ValidUntil = a.nextExpiry()
 		op, err := a.wallet.Tx(p, co...)
 		if err != nil {
 			return nil, err
@@ -189,13 +192,15 @@ func (a *Account) Send(ctx context.Context, p market.Payload, co ...market.Signe
 		if refusal.NextNonce > 0 {
 			a.wallet.Nonce = refusal.NextNonce - 1
 		}
-		if c := market.Code(refusal.Code); (c == market.ErrExpired || c == market.ErrFee) && !looked {
-			// A transaction whose sender only lacked the fee can still execute, so it must not get a twin.
-			if looked = a.look(ctx) == nil; looked && (!proved || c == market.ErrExpired || a.wallet.Fee > fee) {
+		if c := market.Code(refusal.Code); (c == market.ErrExpired || c == market.ErrFee) && !refreshed {
+			// If the sender merely could not afford the fee, the transaction can still execute later. Do not sign a duplicate
+			// in that case.
+			if refreshed = a.refresh(ctx) == nil; refreshed && (!proved || c == market.ErrExpired || a.wallet.Fee > fee) {
 				continue
 			}
 		}
-		// Somebody else uses the account, too, and this transaction was not the one that used the nonce up.
+		// Another program uses the same account, and this transaction did not consume the nonce. Retry with the corrected
+		// nonce.
 		if c := market.Code(refusal.Code); (c == market.ErrNonceReplay || c == market.ErrNonceGap) && a.wallet.Nonce != before {
 			continue
 		}
@@ -218,7 +223,7 @@ func (c *Client) Post(ctx context.Context, op []byte) (*Receipt, error) {
 		}
 		r := new(Receipt)
 		_, err := c.do(ctx, http.MethodPost, "/v1/transactions", op, r)
-		wait := again
+		wait := retryInterval
 		p := problem(err)
 		switch {
 		case err == nil && r.Certified:
@@ -234,7 +239,8 @@ func (c *Client) Post(ctx context.Context, op []byte) (*Receipt, error) {
 		if err != nil && (p == nil || p.Status == http.StatusServiceUnavailable) {
 			warn.Printf(ctx, "the transaction is unconfirmed; retrying until interrupted: %.500q", err)
 		}
-		if err := pause(ctx, wait); err != nil { // on its way, or the portal is down: the same bytes get the same answer
+		// The transaction is pending or the portal is down. Resending the same bytes is safe and gives the same result.
+		if err := pause(ctx, wait); err != nil {
 			return nil, err
 		}
 	}

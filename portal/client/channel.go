@@ -35,7 +35,7 @@ func (c *Client) ReadingOffer(ctx context.Context, device market.ID) (o ReadingO
 	return o, err
 }
 
-// correctOffer replaces the terms that follow from the ledger. Only the price remains the portal's claim.
+// correctOffer overwrites the offer's terms with the values in the ledger. Only the price remains unverified.
 func (c *Client) correctOffer(ctx context.Context, device market.ID, o *ReadingOffer) error {
 	var d, payee struct {
 		Key            string
@@ -206,7 +206,8 @@ func (c *Channel) Last(ctx context.Context) (Sale, error) { return c.promise(ctx
 // Pay buys one new reading. It retries until ctx ends while the portal, the device or a new reading is unavailable.
 // Neither a retry nor a call after an error pays twice.
 func (c *Channel) Pay(ctx context.Context) (Sale, error) {
-	// A device may keep a promise that it refused. That is this call's payment, and no base for another promise.
+	// A device may keep a promise that it refused. Track this call's promises, so that a kept promise counts as the
+	// payment instead of being paid on top of.
 	signed := map[uint64]bool{}
 	for {
 		cum, err := c.next(ctx)
@@ -221,7 +222,7 @@ func (c *Channel) Pay(ctx context.Context) (Sale, error) {
 			return Sale{}, errors.New("the device used the promise for a call on the same channel; buy the reading again")
 		case err == nil && s.Cum > 0 && signed[s.Cum]:
 			return s, nil
-		case err == nil: // resumed, or overtaken by another process
+		case err == nil: // the reply only updated the total: the channel was resumed, or another process paid first
 			continue
 		case ctx.Err() != nil:
 			return Sale{}, context.Cause(ctx)
@@ -234,7 +235,7 @@ func (c *Channel) Pay(ctx context.Context) (Sale, error) {
 		if c.OnRetry != nil {
 			c.OnRetry(err)
 		}
-		if err := pause(ctx, again); err != nil {
+		if err := pause(ctx, retryInterval); err != nil {
 			return Sale{}, err
 		}
 	}
@@ -294,7 +295,7 @@ func (c *Channel) promise(ctx context.Context, route string, cum uint64) (Sale, 
 func (c *Channel) Close(ctx context.Context) error {
 	request, cancel := context.WithTimeout(ctx, 20*time.Second)
 	defer cancel()
-	_, _ = c.promise(request, "close", 0) // the ledger has the outcome
+	_, _ = c.promise(request, "close", 0) // the outcome is read from the ledger below
 	if err := c.refresh(ctx); err != nil || c.State != "open" {
 		return err
 	}

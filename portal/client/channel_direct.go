@@ -27,7 +27,8 @@ type directPath struct {
 	lookup, failed time.Time
 }
 
-// findDevice keeps the last result while the portals are down.
+// findDevice looks up the device's address at most once per directInterval. It keeps the last result while the portals
+// are down.
 func (c *Channel) findDevice(ctx context.Context) {
 	d, api := &c.direct, c.account.client
 	if time.Since(d.lookup) < directInterval {

@@ -25,10 +25,10 @@ type Checker struct {
 	// any protocol allows, (n-1)/2, so that omitting it never weakens the check. Use -1 for a genesis with f = 0.
 	Faults int
 
-	known atomic.Pointer[epoch.Record] // the last epoch that was proven
+	latestEpoch atomic.Pointer[epoch.Record] // the latest verified epoch
 }
 
-// proof is what a portal adds to an answer with proof=1.
+// proof is the Merkle proof and certificate that a portal returns for a request with proof=1.
 type proof struct {
 	Value    *string
 	Leaves   uint64 `json:",string"`
@@ -62,13 +62,13 @@ func (k *Checker) Grant(ctx context.Context, c *Client, object market.ID, accoun
 }
 
 // ErrAbsent reports that the record is proven not to exist.
-var ErrAbsent = errors.New("there is no such record")
+var ErrAbsent = errors.New("the record does not exist")
 
 // ErrRetired reports that a response predates a reconfiguration that the Checker has verified. Retry, or use another
 // portal.
 var ErrRetired = errors.New("the portal's certificate is signed by former validators")
 
-// read asks for a record, and decodes the bytes that the validators vouch for. Whatever else the answer says is ignored.
+// read fetches a record, verifies its proof and decodes the certified bytes. It ignores the rest of the response.
 func (k *Checker) read(ctx context.Context, c *Client, path string, query []byte, into market.Record) (uint64, error) {
 	var answer struct{ Proof *proof }
 	err := c.Get(ctx, path, &answer)
@@ -101,7 +101,7 @@ func (k *Checker) read(ctx context.Context, c *Client, path string, query []byte
 	}
 	proven := market.Proof{Count: p.Leaves}
 	for _, s := range p.Siblings {
-		h, err := hash(s)
+		h, err := parseHash(s)
 		if err != nil {
 			return 0, err
 		}
@@ -109,8 +109,8 @@ func (k *Checker) read(ctx context.Context, c *Client, path string, query []byte
 	}
 	if p.Other != nil {
 		proven.Other = true
-		if proven.OtherPath, err = hash(p.Other.Path); err == nil {
-			proven.OtherValue, err = hash(p.Other.Value)
+		if proven.OtherPath, err = parseHash(p.Other.Path); err == nil {
+			proven.OtherValue, err = parseHash(p.Other.Value)
 		}
 		if err != nil {
 			return 0, err
@@ -126,7 +126,7 @@ func (k *Checker) read(ctx context.Context, c *Client, path string, query []byte
 	return p.Certificate.Applied, market.DecodeRecord(value, into)
 }
 
-func hash(s string) (h market.Hash, err error) {
+func parseHash(s string) (h market.Hash, err error) {
 	b, err := hex.DecodeString(s)
 	if err != nil || len(b) != len(h) {
 		return h, fmt.Errorf("proof: %q is not a hash of 64 hexadecimal digits", s)
@@ -134,18 +134,18 @@ func hash(s string) (h market.Hash, err error) {
 	return market.Hash(b), nil
 }
 
-// root returns the root that enough validators signed.
+// root verifies that f+1 validators signed the proof's certificate, and returns the certified state root.
 func (k *Checker) root(validators *epoch.Record, p *proof) (market.Hash, error) {
 	c := &p.Certificate
-	block, err := hash(c.Block)
+	block, err := parseHash(c.Block)
 	if err != nil {
 		return block, err
 	}
-	root, err := hash(c.Root)
+	root, err := parseHash(c.Root)
 	if err != nil {
 		return root, err
 	}
-	state, err := hash(c.State)
+	state, err := parseHash(c.State)
 	if err != nil {
 		return state, err
 	}
@@ -159,7 +159,7 @@ func (k *Checker) root(validators *epoch.Record, p *proof) (market.Hash, error) 
 	if !plain {
 		signed = append(signed, state[:]...)
 	}
-	if good := k.certifiers(validators, c.Signatures, signed); good <= int(validators.F) {
+	if good := k.countCertifiers(validators, c.Signatures, signed); good <= int(validators.F) {
 		return root, fmt.Errorf("%d of these validators signed the portal's certificate; %d are needed", good, validators.F+1)
 	}
 	return root, nil

@@ -49,13 +49,13 @@ type Problem struct {
 	// Retry is the delay before the next attempt, if the request can be retried.
 	Retry time.Duration `json:"-"`
 
-	proof *proof // that there is no such record
+	proof *proof // proof that the record is absent
 }
 
 func (p *Problem) Error() string { return p.Detail }
 
-// answerMost bounds what is read of an answer, in bytes.
-const answerMost = 64 << 20
+// maxResponseSize is the maximum number of bytes read from a response.
+const maxResponseSize = 64 << 20
 
 // staleAge is the age of a portal's state above which commands warn.
 const staleAge = 10 * time.Second
@@ -89,7 +89,7 @@ func (c *Client) Get(ctx context.Context, path string, into any) error {
 	return err
 }
 
-// do sends a request. An answer of 400 and more is a *Problem.
+// do sends a request. It returns a *Problem for a status of 400 or above.
 func (c *Client) do(ctx context.Context, method, path string, body []byte, into any) (status int, err error) {
 	return c.send(ctx, method, path, "application/octet-stream", body, into)
 }
@@ -108,7 +108,7 @@ func (c *Client) send(ctx context.Context, method, path, contentType string, bod
 		warn.Printf(ctx, "the portal's data is %v old: its uplink is down or slow, or ledger time has stopped "+
 			"(see edgebft portal clock --help)", age.Round(time.Second))
 	}
-	data, err := io.ReadAll(io.LimitReader(a.Body, answerMost))
+	data, err := io.ReadAll(io.LimitReader(a.Body, maxResponseSize))
 	if err != nil {
 		return 0, err
 	}
@@ -116,14 +116,14 @@ func (c *Client) send(ctx context.Context, method, path, contentType string, bod
 		return a.StatusCode, json.Unmarshal(data, into)
 	}
 	p := &Problem{Status: a.StatusCode}
-	var beside struct{ Proof *proof }
-	if err := errors.Join(json.Unmarshal(data, p), json.Unmarshal(data, &beside)); err != nil {
+	var extra struct{ Proof *proof }
+	if err := errors.Join(json.Unmarshal(data, p), json.Unmarshal(data, &extra)); err != nil {
 		if strings.Contains(string(data), "HTTP request to an HTTPS server") { // net/http's reply to plaintext
 			return a.StatusCode, fmt.Errorf("%s requires TLS: begin the address with https://", c.URL())
 		}
 		return a.StatusCode, fmt.Errorf("%s answered %s, which is not a portal response: check the address", c.URL(), a.Status)
 	}
-	p.proof = beside.Proof
+	p.proof = extra.Proof
 	if s, err := time.ParseDuration(a.Header.Get("Retry-After") + "s"); err == nil {
 		p.Retry = s
 	}
@@ -145,7 +145,7 @@ func (c *Client) Status(ctx context.Context) (s Status, err error) {
 	return s, err
 }
 
-// pause waits, unless ctx ends.
+// pause sleeps for d, or until ctx ends.
 func pause(ctx context.Context, d time.Duration) error {
 	t := time.NewTimer(d)
 	defer t.Stop()

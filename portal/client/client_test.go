@@ -29,8 +29,9 @@ import (
 
 func seedOf(account uint64) [32]byte { return [32]byte{byte(account), 0xC1} }
 
-// begin returns a client of a portal with a cluster behind it. Between them stands whatever around adds.
-func begin(t *testing.T, around func(http.Handler) http.Handler) (*Client, *portaltest.Cluster) {
+// startPortal starts a portal on a fake cluster, and returns a client for it. middleware, if set, wraps the portal's
+// handler.
+func startPortal(t *testing.T, middleware func(http.Handler) http.Handler) (*Client, *portaltest.Cluster) {
 	scheme := auth.RealApp()
 	g := &market.Genesis{Chain: 7, Rules: market.MaxRules(), F: 1, Replicas: []uint64{11, 12, 13, 14}, AdminQuorum: 1}
 	for _, id := range []uint64{1, 2, 11, 12, 13, 14} {
@@ -40,31 +41,32 @@ func begin(t *testing.T, around func(http.Handler) http.Handler) (*Client, *port
 	c := portaltest.New(t, g, scheme)
 	h, err := api.New(c.Ledger, c, api.Options{Log: slog.New(slog.DiscardHandler), Reads: 1e6, Writes: 1e6})
 	require.NoError(t, err)
-	if around != nil {
-		h = around(h)
+	if middleware != nil {
+		h = middleware(h)
 	}
 	s := httptest.NewServer(h)
 	t.Cleanup(s.Close)
 	return New(s.URL + "/"), c
 }
 
-// Two programs use one account at once, over a line that loses questions and answers: everything arrives once.
-func TestNothingIsSentTwice(t *testing.T) {
+// Two programs use one account concurrently, over a connection that loses requests and responses. Each transaction
+// executes exactly once.
+func TestSendExecutesOnceDespiteMessageLoss(t *testing.T) {
 	t.Parallel()
 	var mu sync.Mutex
-	dice := rand.New(rand.NewPCG(1, 2))
+	rng := rand.New(rand.NewPCG(1, 2))
 	roll := func() int {
 		mu.Lock()
 		defer mu.Unlock()
-		return dice.IntN(5)
+		return rng.IntN(5)
 	}
-	c, w := begin(t, func(h http.Handler) http.Handler {
+	c, w := startPortal(t, func(h http.Handler) http.Handler {
 		return http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
 			if r.Method == http.MethodPost {
 				switch roll() {
-				case 0: // the question is lost
+				case 0: // the request is lost
 					panic(http.ErrAbortHandler)
-				case 1: // the answer is lost
+				case 1: // the response is lost
 					h.ServeHTTP(httptest.NewRecorder(), r)
 					panic(http.ErrAbortHandler)
 				}
@@ -97,10 +99,10 @@ func TestNothingIsSentTwice(t *testing.T) {
 	require.Equal(t, uint64(1000+2*each*3), second.Balance)
 }
 
-// Whatever a portal holds back for more than a minute is void.
-func TestNothingLastsLonger(t *testing.T) {
+// A transaction that a portal withholds for more than a minute expires.
+func TestTransactionsExpireWithinAMinute(t *testing.T) {
 	var until []uint64
-	c, _ := begin(t, func(h http.Handler) http.Handler {
+	c, _ := startPortal(t, func(h http.Handler) http.Handler {
 		return http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
 			if r.Method == http.MethodPost {
 				op, err := io.ReadAll(r.Body)
@@ -113,7 +115,7 @@ func TestNothingLastsLonger(t *testing.T) {
 			h.ServeHTTP(out, r)
 		})
 	})
-	begun := time.Now() // ledger time stands at 0
+	begun := time.Now() // ledger time stays at 0
 	a, err := c.Account(context.Background(), seedOf(1))
 	require.NoError(t, err)
 	for range 20 {
@@ -125,7 +127,7 @@ func TestNothingLastsLonger(t *testing.T) {
 }
 
 func TestRefusals(t *testing.T) {
-	c, _ := begin(t, nil)
+	c, _ := startPortal(t, nil)
 	ctx := context.Background()
 	_, err := c.Account(ctx, [32]byte{99})
 	require.ErrorContains(t, err, "no account has the key")
@@ -143,9 +145,10 @@ func TestRefusals(t *testing.T) {
 	require.ErrorIs(t, err, context.Canceled)
 }
 
-// A machine that slept has fallen behind the ledger's time, and its transactions would be over before they are sent.
-func TestSleep(t *testing.T) {
-	c, w := begin(t, nil)
+// After a suspension, a machine's estimate of ledger time is behind, so its transactions would expire before they are
+// sent.
+func TestSendRefreshesLedgerTimeAfterSuspend(t *testing.T) {
+	c, w := startPortal(t, nil)
 	a, err := c.Account(t.Context(), seedOf(1))
 	require.NoError(t, err)
 	var reports []market.ClockReport
@@ -160,9 +163,9 @@ func TestSleep(t *testing.T) {
 	require.NoError(t, err)
 }
 
-// Accounts pay the least fee, also once it has changed.
+// Accounts pay the minimum fee, also after it changes.
 func TestFees(t *testing.T) {
-	c, w := begin(t, nil)
+	c, w := startPortal(t, nil)
 	a, err := c.Account(t.Context(), seedOf(1))
 	require.NoError(t, err)
 	admin := &market.Wallet{Scheme: auth.RealApp(), Chain: 7, Account: 2, Seed: seedOf(2)}
@@ -189,7 +192,7 @@ func TestFees(t *testing.T) {
 	require.NoError(t, err)
 	require.EqualValues(t, 1000-2*(5+3), balance())
 
-	// Nobody pays whatever a portal says.
+	// The client refuses a fee above its limit.
 	admin.Fee = 3
 	op, err = admin.Tx(&market.ParamSet{Key: market.MinimumFee, Value: MostFee + 1, EffectiveAt: w.Ledger.Applied() + 2})
 	require.NoError(t, err)
@@ -201,15 +204,15 @@ func TestFees(t *testing.T) {
 	require.EqualValues(t, 1000-2*(5+3), balance())
 }
 
-// Connections end anywhere, in the middle of an event too, and nothing is missed.
-func TestEventsGoOn(t *testing.T) {
+// No event is missed when connections break, even in the middle of an event.
+func TestEventsResumeAfterDisconnects(t *testing.T) {
 	t.Parallel()
 	const one = ": connected\n\nevent: transferred\nid: 1.0\ndata: {"
 	lengths := []int{len(one) - 10, len(one) - 7, len(one), 3 * len(one), 400}
-	c, _ := begin(t, func(h http.Handler) http.Handler {
+	c, _ := startPortal(t, func(h http.Handler) http.Handler {
 		return http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
 			if r.URL.Path == "/v1/events" && len(lengths) > 0 {
-				out = &short{ResponseWriter: out, left: lengths[0]}
+				out = &truncatingWriter{ResponseWriter: out, left: lengths[0]}
 				lengths = lengths[1:]
 			}
 			h.ServeHTTP(out, r)
@@ -236,13 +239,13 @@ func TestEventsGoOn(t *testing.T) {
 	}
 }
 
-// short is a connection that breaks after so many bytes.
-type short struct {
+// truncatingWriter breaks the connection after a given number of bytes.
+type truncatingWriter struct {
 	http.ResponseWriter
 	left int
 }
 
-func (s *short) Write(b []byte) (int, error) {
+func (s *truncatingWriter) Write(b []byte) (int, error) {
 	if s.left -= len(b); s.left < 0 {
 		_, _ = s.ResponseWriter.Write(b[:len(b)+s.left])
 		_ = http.NewResponseController(s.ResponseWriter).Flush()
@@ -251,11 +254,11 @@ func (s *short) Write(b []byte) (int, error) {
 	return s.ResponseWriter.Write(b)
 }
 
-func (s *short) Unwrap() http.ResponseWriter { return s.ResponseWriter }
+func (s *truncatingWriter) Unwrap() http.ResponseWriter { return s.ResponseWriter }
 
-func TestOnlyWhatValidatorsCertifiedIsBelieved(t *testing.T) {
+func TestCheckerAcceptsOnlyCertifiedRecords(t *testing.T) {
 	var change func(body string) string
-	c, w := begin(t, func(h http.Handler) http.Handler {
+	c, w := startPortal(t, func(h http.Handler) http.Handler {
 		return http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
 			if change == nil {
 				h.ServeHTTP(out, r)
@@ -291,22 +294,22 @@ func TestOnlyWhatValidatorsCertifiedIsBelieved(t *testing.T) {
 	_, _, err = k.Grant(ctx, c, market.ID{1}, 2)
 	require.ErrorIs(t, err, ErrAbsent)
 
-	// The balance of somebody else, and one that is too high by 1.
+	// Reject another account's record, and a balance that is too high by 1.
 	change = func(s string) string { return s }
 	_, err = k.read(ctx, c, "/v1/accounts/1?proof=1", market.NewQuery(market.QueryAccount|market.QueryProof, uint64(2)), new(market.Account))
 	require.ErrorContains(t, err, "does not match the certified state")
 	change = func(s string) string { return strings.Replace(s, "00000000000003fc", "00000000000003fd", 1) }
 	_, _, err = k.Account(ctx, c, 2)
 	require.ErrorContains(t, err, "does not match the certified state")
-	// Validators of another cluster.
+	// Reject signatures for another cluster.
 	change = nil
 	k.Cluster++
 	_, _, err = k.Account(ctx, c, 2)
 	require.ErrorContains(t, err, "0 of these validators signed")
 }
 
-// Whatever a portal answers, comparing it with another one ends.
-func TestComparingEnds(t *testing.T) {
+// Compare terminates whatever pages a portal returns.
+func TestCompareTerminatesWithByzantinePortal(t *testing.T) {
 	t.Parallel()
 	model := func(n int) string { return fmt.Sprintf("%032x", n) }
 	for name, c := range map[string]struct {
@@ -322,7 +325,7 @@ func TestComparingEnds(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			asked := 0
-			liar, w := begin(t, func(h http.Handler) http.Handler {
+			byzantine, w := startPortal(t, func(h http.Handler) http.Handler {
 				return http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
 					if r.URL.Path != "/v1/models" {
 						h.ServeHTTP(out, r)
@@ -342,7 +345,7 @@ func TestComparingEnds(t *testing.T) {
 			s := httptest.NewServer(h)
 			defer s.Close()
 			honest := New(s.URL)
-			for _, two := range [][2]*Client{{liar, honest}, {honest, liar}} {
+			for _, two := range [][2]*Client{{byzantine, honest}, {honest, byzantine}} {
 				asked = 0
 				_, err := Compare(t.Context(), two[0], two[1], "models")
 				require.ErrorContains(t, err, c.want)

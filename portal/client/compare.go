@@ -28,18 +28,19 @@ type Difference struct {
 var Lists = []string{"devices", "models", "services", "auctions"}
 
 // ErrNoList is returned by Compare for a name that is not in Lists.
-var ErrNoList = errors.New("there is no such list to compare")
+var ErrNoList = errors.New("unknown list")
 
 const (
-	// rounds is how often a difference has to show before it is believed. What changes at every look is none.
-	rounds = 3
-	// lag is how much later one portal may know what the other one knows.
-	lag = 10 * time.Second
-	// pageItems is how many records a page has at most, and pagePatience how long it may take.
-	pageItems    = 500
-	pagePatience = time.Minute
-	// news is how many records may come into being while a list is read.
-	news = 10_000
+	// compareRounds is the number of consecutive comparisons in which a record must differ to be reported. A record that
+	// changes between all reads is not reported.
+	compareRounds = 3
+	// maxCompareLag is how long one portal may lag behind the other.
+	maxCompareLag = 10 * time.Second
+	// maxPageItems is the maximum number of records per page. pageTimeout bounds the request for one page.
+	maxPageItems = 500
+	pageTimeout  = time.Minute
+	// maxNewRecords is the number of records that may be created while a list is read.
+	maxNewRecords = 10_000
 )
 
 // Compare fetches a list from two portals and returns the records that are missing or differ. Lists have no proofs, so
@@ -54,7 +55,7 @@ func Compare(ctx context.Context, first, second *Client, list string) ([]Differe
 		return nil, err
 	}
 	var found []Difference
-	for round := range rounds {
+	for round := range compareRounds {
 		now, err := compareOnce(ctx, first, second, list)
 		if err != nil {
 			return nil, err
@@ -87,27 +88,27 @@ func sameMarket(ctx context.Context, first, second *Client) error {
 	return nil
 }
 
-// compareOnce reads the list from the first portal, then from the second, then from the first again. What the first one shows both times is
-// what the second one has to show in between.
-// Each portal says how long the list of the other one can be: one that invents records would go on for ever.
+// compareOnce reads the list from the first portal, then from the second, then from the first again. A record that is
+// unchanged in both reads of the first portal must be the same at the second. Each portal's record count bounds the
+// other's list, because a portal that invents records could otherwise return pages forever.
 func compareOnce(ctx context.Context, first, second *Client, list string) (found []Difference, err error) {
-	ofFirst, err := first.count(ctx, list)
+	firstCount, err := first.count(ctx, list)
 	if err != nil {
 		return nil, err
 	}
-	ofSecond, err := second.count(ctx, list)
+	secondCount, err := second.count(ctx, list)
 	if err != nil {
 		return nil, err
 	}
-	before, err := first.list(ctx, list, 0, ofSecond)
+	before, err := first.list(ctx, list, 0, secondCount)
 	if err != nil {
 		return nil, err
 	}
-	between, err := second.list(ctx, list, before.newest, ofFirst)
+	between, err := second.list(ctx, list, before.newest, firstCount)
 	if err != nil {
 		return nil, err
 	}
-	after, err := first.list(ctx, list, between.newest, ofSecond)
+	after, err := first.list(ctx, list, between.newest, secondCount)
 	if err != nil {
 		return nil, err
 	}
@@ -123,20 +124,20 @@ func compareOnce(ctx context.Context, first, second *Client, list string) (found
 	return found, nil
 }
 
-// kindOf is what a list is of, which is also the name of the field with the id.
+// kindOf returns the kind of record in a list, which is also the name of the record's ID field.
 func kindOf(list string) string {
 	name, _, _ := strings.Cut(list, "?")
 	return strings.TrimSuffix(name, "s")
 }
 
-// listing is a whole list.
+// listing holds the records from all pages of a list.
 type listing struct {
 	items map[string]json.RawMessage // by id
-	// newest is how many transactions its last page takes into account.
+	// newest is the ledger height that the last page reflects.
 	newest uint64
 }
 
-// count asks how many records a list has without filters.
+// count fetches the number of records in the unfiltered list.
 func (c *Client) count(ctx context.Context, list string) (uint64, error) {
 	var totals struct {
 		Devices, Models, Services, Auctions uint64 `json:",string"`
@@ -145,15 +146,16 @@ func (c *Client) count(ctx context.Context, list string) (uint64, error) {
 	return map[string]uint64{"device": totals.Devices, "model": totals.Models, "service": totals.Services, "auction": totals.Auctions}[kindOf(list)], err
 }
 
-// list reads all pages, once they take a number of transactions into account. There are so many records, says the other portal.
-func (c *Client) list(ctx context.Context, list string, applied, others uint64) (l listing, err error) {
-	until := time.Now().Add(lag)
-	path := fmt.Sprintf("/v1/%s?limit=%d", list, pageItems)
+// list reads all pages of a list, waiting for the portal to reach the height applied. otherCount is the number of
+// records according to the other portal.
+func (c *Client) list(ctx context.Context, list string, applied, otherCount uint64) (l listing, err error) {
+	until := time.Now().Add(maxCompareLag)
+	path := fmt.Sprintf("/v1/%s?limit=%d", list, maxPageItems)
 	if strings.Contains(list, "?") {
-		path = fmt.Sprintf("/v1/%s&limit=%d", list, pageItems)
+		path = fmt.Sprintf("/v1/%s&limit=%d", list, maxPageItems)
 	}
 	l.items = make(map[string]json.RawMessage)
-	most := others + news
+	maxRecords := otherCount + maxNewRecords
 	for pages, last, next := uint64(0), "", ""; ; {
 		page, err := c.page(ctx, path+next)
 		if err != nil {
@@ -163,7 +165,7 @@ func (c *Client) list(ctx context.Context, list string, applied, others uint64) 
 			if time.Now().After(until) {
 				return l, fmt.Errorf("%s is lagging: it has applied %d operations, the other portal %d", c.URL(), page.Applied, applied)
 			}
-			if err := pause(ctx, again/10); err != nil {
+			if err := pause(ctx, retryInterval/10); err != nil {
 				return l, err
 			}
 			continue
@@ -178,7 +180,8 @@ func (c *Client) list(ctx context.Context, list string, applied, others uint64) 
 				return l, fmt.Errorf("%s returned an unsorted list: %s comes after %s", c.URL(), id, last)
 			}
 			last = id
-			if l.items[id], err = json.Marshal(fields); err != nil { // in the order of the names, whoever wrote it
+			// re-encoding sorts the fields, so that records are comparable
+			if l.items[id], err = json.Marshal(fields); err != nil {
 				return l, err
 			}
 		}
@@ -186,9 +189,10 @@ func (c *Client) list(ctx context.Context, list string, applied, others uint64) 
 		if page.Next == "" {
 			return l, nil
 		}
-		// A page that is not full has looked at many more records than it could hold, or is the last one.
-		if pages++; uint64(len(l.items)) > most || pages > most/pageItems+1 {
-			return l, fmt.Errorf("%s returned too many %s, of which the other portal has %d: one of the portals is faulty", c.URL(), list, others)
+		// The number of pages is bounded too: except at the end of the list, a portal returns a partial page only after
+		// scanning many more records than a page holds.
+		if pages++; uint64(len(l.items)) > maxRecords || pages > maxRecords/maxPageItems+1 {
+			return l, fmt.Errorf("%s returned too many %s, of which the other portal has %d: one of the portals is faulty", c.URL(), list, otherCount)
 		}
 		if page.Next < last || next == "&after="+page.Next {
 			return l, fmt.Errorf("%s returned pages out of order: %s comes after %s", c.URL(), page.Next, last)
@@ -205,10 +209,10 @@ type page struct {
 }
 
 func (c *Client) page(ctx context.Context, path string) (p page, err error) {
-	ctx, cancel := context.WithTimeout(ctx, pagePatience)
+	ctx, cancel := context.WithTimeout(ctx, pageTimeout)
 	defer cancel()
-	if err = c.Get(ctx, path, &p); err == nil && len(p.Items) > pageItems {
-		err = fmt.Errorf("%s returned %d records; the requested limit was %d", c.URL(), len(p.Items), pageItems)
+	if err = c.Get(ctx, path, &p); err == nil && len(p.Items) > maxPageItems {
+		err = fmt.Errorf("%s returned %d records; the requested limit was %d", c.URL(), len(p.Items), maxPageItems)
 	}
 	return p, err
 }

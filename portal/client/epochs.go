@@ -17,22 +17,22 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// signature is that of a validator.
+// signature is a validator's signature in a portal's response.
 type signature struct {
 	Validator uint32
 	Signature string
 }
 
-// link is the end of an epoch as a portal tells it.
+// link is a portal's encoding of the signed reconfiguration that ends an epoch.
 type link struct {
 	Applied       uint64 `json:",string"`
 	State, Record string
 	Signatures    []signature
 }
 
-// validators returns those of an epoch, or of a later one that is known already.
+// validators returns the validator set of epoch want, or of a later epoch that was already verified.
 func (k *Checker) validators(ctx context.Context, c *Client, want uint64) (*epoch.Record, error) {
-	r := k.known.Load()
+	r := k.latestEpoch.Load()
 	if r == nil {
 		n := len(k.Validators)
 		if n == 0 || k.Faults < -1 || k.Faults >= n {
@@ -54,31 +54,32 @@ func (k *Checker) validators(ctx context.Context, c *Client, want uint64) (*epoc
 		}
 		for i := range answer.Links[:min(uint64(len(answer.Links)), want-r.Epoch)] {
 			var err error
-			if r, err = k.follow(r, &answer.Links[i]); err != nil {
+			if r, err = k.verifyLink(r, &answer.Links[i]); err != nil {
 				return nil, err
 			}
-			k.remember(r)
+			k.storeEpoch(r)
 		}
 	}
 	return r, nil
 }
 
-func (k *Checker) remember(r *epoch.Record) {
+func (k *Checker) storeEpoch(r *epoch.Record) {
 	for {
-		if old := k.known.Load(); old != nil && old.Epoch >= r.Epoch || k.known.CompareAndSwap(old, r) {
+		if old := k.latestEpoch.Load(); old != nil && old.Epoch >= r.Epoch || k.latestEpoch.CompareAndSwap(old, r) {
 			return
 		}
 	}
 }
 
-// follow returns the validators whom those of an epoch have named at its end. More than f signatures prove that as they prove a block. A
-// link has more, but one of a liar may be good only by the rule that replicas have for signatures.
-func (k *Checker) follow(r *epoch.Record, l *link) (*epoch.Record, error) {
+// verifyLink verifies the reconfiguration that ends epoch r, and returns the next validator set. As for a block, f+1
+// signatures suffice. A link carries more, but a Byzantine validator's signature may pass the replicas' verification
+// rule and fail the rule used here.
+func (k *Checker) verifyLink(r *epoch.Record, l *link) (*epoch.Record, error) {
 	record, err := hex.DecodeString(l.Record)
 	if err != nil {
 		return nil, fmt.Errorf("reconfiguration after epoch %d: %w", r.Epoch, err)
 	}
-	state, err := hash(l.State)
+	state, err := parseHash(l.State)
 	if err != nil {
 		return nil, err
 	}
@@ -86,7 +87,7 @@ func (k *Checker) follow(r *epoch.Record, l *link) (*epoch.Record, error) {
 	signed := binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64([]byte("edgebft/epoch/handover/v1"), r.Epoch), l.Applied)
 	signed = append(append(signed, state[:]...), next[:]...)
 	byNumber := func(n uint32) *epoch.Member { return r.Member(protocols.NodeID(n)) }
-	if good := k.count(l.Signatures, byNumber, epoch.TagHandover, epoch.Path, signed); good <= int(r.F) {
+	if good := k.countSigners(l.Signatures, byNumber, epoch.TagHandover, epoch.Path, signed); good <= int(r.F) {
 		return nil, fmt.Errorf("%d of the validators of epoch %d signed the portal's reconfiguration record; %d are needed", good, r.Epoch, r.F+1)
 	}
 	after := new(epoch.Record)
@@ -96,31 +97,32 @@ func (k *Checker) follow(r *epoch.Record, l *link) (*epoch.Record, error) {
 	return after, nil
 }
 
-// certifiers counts the validators of an epoch who signed a certificate. It names them by their places.
-func (k *Checker) certifiers(r *epoch.Record, list []signature, signed []byte) int {
+// countCertifiers counts the validators of an epoch that signed a certificate. Certificates identify validators by
+// their index in the member list.
+func (k *Checker) countCertifiers(r *epoch.Record, list []signature, signed []byte) int {
 	path := ""
 	if r.Epoch > 0 {
 		path = "e" + strconv.FormatUint(r.Epoch, 10)
 	}
-	return k.count(list, func(place uint32) *epoch.Member {
-		if int64(place) >= int64(len(r.Members)) {
+	return k.countSigners(list, func(index uint32) *epoch.Member {
+		if int64(index) >= int64(len(r.Members)) {
 			return nil
 		}
-		return &r.Members[place]
+		return &r.Members[index]
 	}, smr.TagCertify, path, signed)
 }
 
-// count returns how many validators have signed something.
-func (k *Checker) count(list []signature, who func(uint32) *epoch.Member, t protocols.Tag, path string, signed []byte) int {
+// countSigners returns the number of distinct validators with a valid signature over signed.
+func (k *Checker) countSigners(list []signature, memberOf func(uint32) *epoch.Member, t protocols.Tag, path string, signed []byte) int {
 	digest := sha256.Sum256(signed)
 	good := map[protocols.NodeID]bool{}
 	for _, s := range list {
 		signature, err := hex.DecodeString(s.Signature)
-		v := who(s.Validator)
+		v := memberOf(s.Validator)
 		if err != nil || v == nil {
 			continue
 		}
-		// Cluster, type of message, signer, no receiver, digest, path.
+		// The signed message consists of cluster ID, message type, signer, receiver (none), digest and path.
 		m := binary.BigEndian.AppendUint64([]byte("edgebft/1s\x02"), k.Cluster)
 		m = binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint16(m, uint16(t)), uint32(v.ID))
 		m = append(append(m, 0xff, 0xff, 0xff, 0xff), digest[:]...)

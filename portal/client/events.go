@@ -34,8 +34,8 @@ type Event struct {
 // Resync is the event type that reports missed events or an outage. The caller must reload its state.
 const Resync = "resync"
 
-// lineMost bounds a line of a stream, in bytes.
-const lineMost = 1 << 20
+// maxLineSize is the maximum length of a line in an event stream, in bytes.
+const maxLineSize = 1 << 20
 
 // Events streams events until ctx ends or the caller stops iterating. query is a filter, such as
 // "type=auctionAwarded&account=13". after is the ID of the last event seen, the Applied value of a response, or "" for
@@ -54,9 +54,9 @@ func (c *Client) Events(ctx context.Context, query, after string) iter.Seq2[Even
 				after = ""
 				continue
 			}
-			going, err := c.stream(ctx, query, &after, func(e Event) bool { return yield(e, nil) })
+			wantsMore, err := c.stream(ctx, query, &after, func(e Event) bool { return yield(e, nil) })
 			switch {
-			case !going:
+			case !wantsMore:
 				return
 			case ctx.Err() != nil:
 				yield(Event{}, context.Cause(ctx))
@@ -65,7 +65,7 @@ func (c *Client) Events(ctx context.Context, query, after string) iter.Seq2[Even
 				yield(Event{}, err)
 				return
 			}
-			if err := pause(ctx, again); err != nil {
+			if err := pause(ctx, retryInterval); err != nil {
 				yield(Event{}, err)
 				return
 			}
@@ -73,8 +73,8 @@ func (c *Client) Events(ctx context.Context, query, after string) iter.Seq2[Even
 	}
 }
 
-// stream reads one connection; going is false if the caller has had enough.
-func (c *Client) stream(ctx context.Context, query string, after *string, tell func(Event) bool) (going bool, err error) {
+// stream delivers the events of one connection. wantsMore is false if the caller has stopped iterating.
+func (c *Client) stream(ctx context.Context, query string, after *string, yield func(Event) bool) (wantsMore bool, err error) {
 	header := http.Header{"Accept": {"text/event-stream"}}
 	if *after != "" {
 		header.Set("Last-Event-ID", *after)
@@ -86,13 +86,13 @@ func (c *Client) stream(ctx context.Context, query string, after *string, tell f
 	defer a.Body.Close()
 	if a.StatusCode != http.StatusOK {
 		p := &Problem{Status: a.StatusCode}
-		if err := json.NewDecoder(io.LimitReader(a.Body, lineMost)).Decode(p); err != nil {
+		if err := json.NewDecoder(io.LimitReader(a.Body, maxLineSize)).Decode(p); err != nil {
 			p.Detail = fmt.Sprintf("%s answered %s", c.URL(), a.Status)
 		}
 		return true, p
 	}
 	lines := bufio.NewScanner(a.Body)
-	lines.Buffer(nil, lineMost)
+	lines.Buffer(nil, maxLineSize)
 	var kind, data string
 	id := *after
 	for lines.Scan() {
@@ -109,7 +109,7 @@ func (c *Client) stream(ctx context.Context, query string, after *string, tell f
 		if lines.Text() != "" {
 			continue
 		}
-		*after = id // only now is the event here as a whole
+		*after = id // advance the cursor only after the whole event has arrived
 		if data == "" {
 			continue
 		}
@@ -120,7 +120,7 @@ func (c *Client) stream(ctx context.Context, query string, after *string, tell f
 		e.Type, e.ID = kind, *after
 		kind, data = "", ""
 		c.portals.observe(e.Applied)
-		if !tell(e) {
+		if !yield(e) {
 			return false, nil
 		}
 	}

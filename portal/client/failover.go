@@ -30,20 +30,20 @@ const (
 // portals selects one of a marketplace's portals. It leaves a portal only for another one that responds.
 type portals struct {
 	urls []string
-	// proved is set once a portal has shown a certificate. Until then, conflict is set while they serve different ledgers
-	// or one limits the rate.
+	// proved is set once a portal has shown a certificate. Until then, conflict is set while the portals serve different
+	// ledgers, or one of them rate-limits the client.
 	proved   atomic.Pointer[provedLedger]
 	conflict atomic.Pointer[Problem]
 
-	// turn is held during a health check, and guards the next three fields.
-	turn       chan struct{}
+	// checkLock is held during a health check, and guards the next three fields.
+	checkLock  chan struct{}
 	checked    time.Time
 	identifyAt time.Time
 	ledger     health // the last report of the portal in use
 
 	mu      sync.Mutex
 	current string
-	applied uint64 // the newest position seen; a portal that is behind it would deny confirmed transactions
+	applied uint64 // the highest ledger height seen; a portal below it would miss confirmed transactions
 }
 
 // health is the part of a portal's status that failover needs.
@@ -53,7 +53,7 @@ type health struct {
 }
 
 func newPortals(list string) *portals {
-	p := &portals{turn: make(chan struct{}, 1)}
+	p := &portals{checkLock: make(chan struct{}, 1)}
 	for url := range strings.SplitSeq(list, ",") {
 		p.urls = append(p.urls, strings.TrimSuffix(strings.TrimSpace(url), "/"))
 	}
@@ -100,7 +100,7 @@ func (c *Client) probe(ctx context.Context, url string) (h health, err error) {
 	if a.StatusCode == http.StatusTooManyRequests {
 		return h, errThrottled
 	}
-	if json.NewDecoder(io.LimitReader(a.Body, lineMost)).Decode(&h) != nil || h.Chain == 0 {
+	if json.NewDecoder(io.LimitReader(a.Body, maxLineSize)).Decode(&h) != nil || h.Chain == 0 {
 		return h, fmt.Errorf("it answered %s without a portal's status", a.Status)
 	}
 	return h, nil
@@ -111,12 +111,12 @@ func (c *Client) probe(ctx context.Context, url string) (h health, err error) {
 func (c *Client) checkPortal(ctx context.Context, maxAge time.Duration) {
 	p := c.portals
 	select {
-	case p.turn <- struct{}{}:
+	case p.checkLock <- struct{}{}:
 	case <-ctx.Done():
 		return
 	}
 	if time.Since(p.checked) < maxAge {
-		<-p.turn
+		<-p.checkLock
 		return
 	}
 	done := make(chan struct{})
@@ -124,7 +124,7 @@ func (c *Client) checkPortal(ctx context.Context, maxAge time.Duration) {
 		defer close(done)
 		c.checkHealth(context.WithoutCancel(ctx))
 		p.checked = time.Now()
-		<-p.turn
+		<-p.checkLock
 	}()
 	select {
 	case <-done:

@@ -33,7 +33,7 @@ func TestFailover(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			var portal http.Handler
-			second, cluster := begin(t, func(h http.Handler) http.Handler { portal = h; return h })
+			second, cluster := startPortal(t, func(h http.Handler) http.Handler { portal = h; return h })
 			var failed atomic.Bool
 			streaming, events := make(chan bool, 1), make(chan Event, 1)
 			c := New(serve(t, func(w http.ResponseWriter, r *http.Request) {
@@ -86,7 +86,7 @@ func TestFailoverOutlastsTheRequest(t *testing.T) {
 	_, err := c.Status(impatient)
 	close(returned)
 	require.ErrorIs(t, err, context.Canceled)
-	c.portals.turn <- struct{}{} // waits for the check
+	c.portals.checkLock <- struct{}{} // waits for the check
 	require.Equal(t, second, c.URL())
 }
 

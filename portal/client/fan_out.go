@@ -37,17 +37,17 @@ func throttled(err error) bool {
 	return errors.Is(err, errThrottled) || hasStatus(err, http.StatusTooManyRequests)
 }
 
-// quietly suppresses the warnings about portals that are not in use.
-func quietly(ctx context.Context) context.Context { return warn.To(ctx, io.Discard) }
+// withoutWarnings suppresses the warnings about portals that are not in use.
+func withoutWarnings(ctx context.Context) context.Context { return warn.To(ctx, io.Discard) }
 
-// insist repeats a request while the portal is behind or limits the rate, until ctx ends.
-func insist[T any](ctx context.Context, request func() (T, error)) (r response[T]) {
+// retryTransient repeats a request while the portal lags or rate-limits the client, until ctx ends.
+func retryTransient[T any](ctx context.Context, request func() (T, error)) (r response[T]) {
 	for {
 		previous := r
 		if r.value, r.err = request(); r.err != nil && ctx.Err() != nil && throttled(previous.err) {
 			return previous // the portal must not count as down
 		}
-		if !throttled(r.err) && !errors.Is(r.err, errBehind) || pause(ctx, again) != nil {
+		if !throttled(r.err) && !errors.Is(r.err, errBehind) || pause(ctx, retryInterval) != nil {
 			return r
 		}
 	}
@@ -56,12 +56,12 @@ func insist[T any](ctx context.Context, request func() (T, error)) (r response[T
 // gather sends a request to all portals, and waits for at most probeTimeout.
 func gather[T any](ctx context.Context, peers []*Client, request func(context.Context, *Client) (T, error),
 ) []response[T] {
-	ctx, cancel := context.WithTimeout(quietly(ctx), probeTimeout)
+	ctx, cancel := context.WithTimeout(withoutWarnings(ctx), probeTimeout)
 	defer cancel()
 	responses := make([]response[T], len(peers))
 	var running sync.WaitGroup
 	for i, peer := range peers {
-		running.Go(func() { responses[i] = insist(ctx, func() (T, error) { return request(ctx, peer) }) })
+		running.Go(func() { responses[i] = retryTransient(ctx, func() (T, error) { return request(ctx, peer) }) })
 	}
 	running.Wait()
 	return responses
@@ -71,13 +71,13 @@ func gather[T any](ctx context.Context, peers []*Client, request func(context.Co
 // temporary, except that "not found" is accepted if no portal refutes it within catchUpTime.
 func race[T any](ctx context.Context, peers []*Client, request func(context.Context, *Client) (T, error),
 ) (none T, err error) {
-	requests, abort := context.WithTimeout(quietly(ctx), requestTimeout)
+	requests, abort := context.WithTimeout(withoutWarnings(ctx), requestTimeout)
 	defer time.AfterFunc(probeTimeout, abort) // aborting the slower requests now would close their connections
 	undecided, decide := context.WithCancel(requests)
 	defer decide()
 	responses := make(chan response[T], len(peers))
 	for _, peer := range peers {
-		go func() { responses <- insist(undecided, func() (T, error) { return request(requests, peer) }) }()
+		go func() { responses <- retryTransient(undecided, func() (T, error) { return request(requests, peer) }) }()
 	}
 	var absent error
 	for range peers {

@@ -11,7 +11,7 @@ import (
 )
 
 func TestCoSignerCannotBeMadeThePayingSender(t *testing.T) {
-	c, _ := begin(t, nil)
+	c, _ := startPortal(t, nil)
 	first, err := c.Account(t.Context(), seedOf(1))
 	require.NoError(t, err)
 	second, err := c.Account(t.Context(), seedOf(2))

@@ -71,8 +71,8 @@ func (c *Client) proved(ctx context.Context) (*provedLedger, error) {
 	return p.proved.Load(), nil
 }
 
-// identify selects the ledger that the responding portals serve. Replacing it, as after a restore from a backup, takes
-// all portals. The caller holds turn.
+// identify selects the ledger that the responding portals serve. It replaces an earlier selection, as after a restore
+// from a backup, only if all portals agree. The caller holds checkLock.
 func (c *Client) identify(ctx context.Context) {
 	p, l := c.portals, new(provedLedger)
 	for _, url := range p.urls {
@@ -135,7 +135,8 @@ func (l *provedLedger) start(ctx context.Context, up []*Client) *Client {
 	return limiting.Load()
 }
 
-// rateLimited postpones the first contact, because the portal is up and may be the only correct one.
+// rateLimited returns the error that postpones the first contact. A rate-limiting portal cannot be skipped, because it
+// is up and may be the only correct one.
 func rateLimited(peer *Client) *Problem {
 	return &Problem{Status: http.StatusServiceUnavailable, Detail: peer.URL() +
 		" limits this client's rate; retry, or remove it from the list of portals"}
@@ -169,7 +170,7 @@ func (l *provedLedger) fetchValidators(ctx context.Context, peer *Client) (*Chec
 	if a.StatusCode == http.StatusTooManyRequests {
 		return nil, errThrottled
 	}
-	data, err := io.ReadAll(io.LimitReader(a.Body, answerMost))
+	data, err := io.ReadAll(io.LimitReader(a.Body, maxResponseSize))
 	if err != nil || fmt.Sprintf("%x", sha256.Sum256(data)) != l.genesis {
 		return nil, errors.New("the genesis file does not match its fingerprint")
 	}
@@ -185,7 +186,7 @@ func (l *provedLedger) fetchValidators(ctx context.Context, peer *Client) (*Chec
 		k.Faults = -1
 	}
 	for _, v := range genesis.Validators {
-		key, err := hash(v.Verify)
+		key, err := parseHash(v.Verify)
 		if err != nil {
 			return nil, err
 		}
@@ -208,7 +209,7 @@ func (l *provedLedger) prove(ctx context.Context, peer *Client, path string, int
 	return height, err
 }
 
-// clockAt proves how far one portal has got.
+// clockAt returns the verified height and ledger time of one portal.
 func (l *provedLedger) clockAt(ctx context.Context, peer *Client) (progress, error) {
 	var clock market.Clock
 	height, err := l.prove(ctx, peer, "/v1/clock", &clock, market.QueryClock)
@@ -246,9 +247,9 @@ func (l *provedLedger) poll(ctx context.Context, peers []*Client) []response[pro
 	return responses
 }
 
-// floor returns the progress that a read must reflect. It waits for a poll only after an idle period, so that a slow
-// portal cannot delay every read.
-func (l *provedLedger) floor(ctx context.Context) progress {
+// minProgress returns the progress that a read must reflect. It waits for a poll only after an idle period, so that a
+// slow portal cannot delay every read.
+func (l *provedLedger) minProgress(ctx context.Context) progress {
 	l.mu.Lock()
 	age, done := time.Since(l.polled), l.polling
 	if age >= probeInterval && done == nil {

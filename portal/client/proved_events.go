@@ -24,14 +24,15 @@ type eventComparison struct {
 	recent [2]map[Event]bool // delivered events
 }
 
-// compareEvents reports whether the caller wants more events, which is the case after the ledger was replaced.
+// compareEvents streams events through an eventComparison. It returns true if the ledger was replaced and the caller
+// wants more events.
 func (c *Client) compareEvents(ctx context.Context, l *provedLedger, query, after string, yield func(Event, error) bool,
 ) bool {
 	ctx, cancel := c.whileUsing(ctx, l)
 	defer cancel()
 	x := &eventComparison{client: c, ledger: l, out: make(chan response[Event]), recent: [2]map[Event]bool{{}}}
 	for _, peer := range l.peers {
-		go x.follow(quietly(ctx), peer, query, after)
+		go x.follow(withoutWarnings(ctx), peer, query, after)
 	}
 	for streams := len(l.peers); ; {
 		select {
@@ -63,15 +64,15 @@ func (x *eventComparison) follow(ctx context.Context, peer *Client, query, after
 				continue
 			}
 			for begun := time.Now(); !inUse() && !x.has(e) && time.Since(begun) < catchUpTime; {
-				if pause(ctx, again) != nil {
+				if pause(ctx, retryInterval) != nil {
 					return
 				}
 			}
 			if x.has(e) {
 				continue
 			}
-			for !x.ledger.reached(ctx, peer, e.Applied) { // or the caller might read the state before the event
-				if pause(ctx, again) != nil {
+			for !x.ledger.reached(ctx, peer, e.Applied) { // otherwise the caller might read a state older than the event
+				if pause(ctx, retryInterval) != nil {
 					return
 				}
 			}

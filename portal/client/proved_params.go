@@ -11,10 +11,11 @@ import (
 	"time"
 )
 
-// Parameters are reused for paramsReuse times as long as their request exceeded promptParams.
+// If fetching the parameters takes longer than fastParamsLatency, they are cached for paramsReuseFactor times the
+// excess.
 const (
-	promptParams = 50 * time.Millisecond
-	paramsReuse  = 8
+	fastParamsLatency = 50 * time.Millisecond
+	paramsReuseFactor = 8
 )
 
 // agreedParams is the last response to /v1/params that no portal contradicted.
@@ -56,7 +57,7 @@ func (l *provedLedger) agreeOnParams(ctx context.Context) ([]byte, error) {
 	case l.params.body == nil:
 		return nil, err
 	}
-	l.params.reuseUntil = time.Now().Add(paramsReuse * (time.Since(begun) - promptParams))
+	l.params.reuseUntil = time.Now().Add(paramsReuseFactor * (time.Since(begun) - fastParamsLatency))
 	return l.params.body, nil
 }
 
@@ -75,7 +76,7 @@ func (l *provedLedger) mergeParams(responses []response[paramsBody]) ([]byte, er
 			merged.Applied, merged.Position = r.value.Applied, r.value.Position
 		}
 		for name, value := range r.value.Params {
-			// encoding/json would match another spelling to the field of a real parameter.
+			// Skip non-canonical entries: encoding/json could decode a different spelling into a real parameter's field.
 			if n, _ := strconv.ParseUint(value, 10, 64); strconv.FormatUint(n, 10) != value || !paramName.MatchString(name) {
 				continue
 			}

@@ -32,7 +32,8 @@ type outcome struct {
 	evidence evidence
 	receipt  *Receipt
 	refusal  *Problem
-	// nonceUsed is proved. Unless the outcome is too, it is unknown which transaction used the nonce.
+	// nonceUsed is set if a proof shows that the nonce was consumed. Unless the outcome is proven too, another
+	// transaction may have consumed it.
 	nonceUsed bool
 }
 
@@ -59,8 +60,8 @@ func (c *Client) postProved(ctx context.Context, l *provedLedger, x *market.Tx, 
 	outcomes, peers := make(chan outcome), l.startingWith(c.URL())
 	for i, peer := range peers {
 		go func() {
-			for wait := time.Duration(min(i, 1)) * again; pause(ctx, wait) == nil; wait = min(wait+again, probeInterval) {
-				o := l.submit(quietly(ctx), peer, x, op)
+			for wait := time.Duration(min(i, 1)) * retryInterval; pause(ctx, wait) == nil; wait = min(wait+retryInterval, probeInterval) {
+				o := l.submit(withoutWarnings(ctx), peer, x, op)
 				o.portal = i
 				select {
 				case outcomes <- o:
@@ -144,7 +145,7 @@ func (l *provedLedger) submit(ctx context.Context, peer *Client, x *market.Tx, o
 	case err != nil && o.refusal == nil:
 		return outcome{evidence: abstained}
 	case o.receipt.Certified, err != nil && !throttled(err) && status < http.StatusInternalServerError:
-		o.evidence = l.weigh(ctx, peer, x, &o)
+		o.evidence = l.verifyOutcome(ctx, peer, x, &o)
 	}
 	if o.evidence != proven && l.lags(ctx, peer) {
 		o.evidence = abstained
@@ -152,8 +153,8 @@ func (l *provedLedger) submit(ctx context.Context, peer *Client, x *market.Tx, o
 	return o
 }
 
-// weigh checks an outcome against the sender's account, and overwrites the details that the account proves.
-func (l *provedLedger) weigh(ctx context.Context, peer *Client, x *market.Tx, o *outcome) evidence {
+// verifyOutcome checks an outcome against the sender's account, and overwrites the details that the account proves.
+func (l *provedLedger) verifyOutcome(ctx context.Context, peer *Client, x *market.Tx, o *outcome) evidence {
 	if o.has(market.ErrExpired) {
 		_, _ = l.clockAt(ctx, peer)
 	}

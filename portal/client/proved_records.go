@@ -59,7 +59,7 @@ func (c *Client) getProved(ctx context.Context, l *provedLedger, path string) ([
 		return l.agreeOnParams(ctx)
 	}
 	for _, prefix := range []string{"/v1/accounts?key=", "/v1/device-keys/"} {
-		if key, err := hash(strings.TrimPrefix(path, prefix)); err == nil {
+		if key, err := parseHash(strings.TrimPrefix(path, prefix)); err == nil {
 			return l.holderOf(ctx, path, market.Key(key))
 		}
 	}
@@ -72,7 +72,7 @@ func (l *provedLedger) record(ctx context.Context, path string) ([]byte, error) 
 		if !r.pattern.MatchString(path) {
 			continue
 		}
-		floor := l.floor(ctx)
+		floor := l.minProgress(ctx)
 		key, fields := r.keyIn(path)
 		body, err := race(ctx, l.peers, func(ctx context.Context, peer *Client) ([]byte, error) {
 			record := r.newRecord()
@@ -92,7 +92,7 @@ func (l *provedLedger) record(ctx context.Context, path string) ([]byte, error) 
 			return fmt.Appendf(nil, `{%s"applied":"%d",%s`, fields, height, plain.Append(nil, record)[1:]), nil
 		})
 		switch {
-		case hasStatus(err, http.StatusNotFound): // without a proof
+		case hasStatus(err, http.StatusNotFound): // the absence was not proved
 			err = unavailable(err)
 		case err == nil && body == nil:
 			err = &Problem{Status: http.StatusNotFound, Title: "Not Found", Detail: "the ledger has no such " + r.name}
@@ -124,7 +124,8 @@ func (r *recordRoute) keyIn(path string) (key []any, fields string) {
 	return key, fields
 }
 
-// holderOf looks up an account or a device by its key. The index has no proof, but the record that it points to has.
+// holderOf looks up an account or a device by its key. The index has no proof, so holderOf verifies the record that the
+// index points to.
 func (l *provedLedger) holderOf(ctx context.Context, path string, key market.Key) ([]byte, error) {
 	return race(ctx, l.peers, func(ctx context.Context, peer *Client) ([]byte, error) {
 		var hint struct{ Account, Device string }

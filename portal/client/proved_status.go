@@ -24,10 +24,10 @@ type checkedStatus struct {
 func (c *Client) selectPortal(ctx context.Context, l *provedLedger) ([]byte, error) {
 	var best *checkedStatus
 	var reason error
-	current, floor := c.URL(), l.floor(ctx)
+	current, floor := c.URL(), l.minProgress(ctx)
 	for _, peer := range l.startingWith(current) {
 		probe, cancel := context.WithTimeout(ctx, probeTimeout)
-		r := insist(probe, func() (*checkedStatus, error) { return l.statusAt(probe, peer, floor) })
+		r := retryTransient(probe, func() (*checkedStatus, error) { return l.statusAt(probe, peer, floor) })
 		cancel()
 		reason = cmp.Or(reason, r.err, errors.New("its clock is ahead"))
 		if r.err == nil && (best == nil || r.value.lead < best.lead-maxLagMS) {
@@ -85,6 +85,6 @@ type hexKey struct{}
 
 // UnmarshalText implements encoding.TextUnmarshaler.
 func (*hexKey) UnmarshalText(text []byte) error {
-	_, err := hash(string(text))
+	_, err := parseHash(string(text))
 	return err
 }

@@ -42,12 +42,12 @@ func withTwoPortals(t *testing.T, test func(*twoPortals)) {
 	synctest.Test(t, func(t *testing.T) {
 		defer time.Sleep(time.Minute) // lets the remaining requests end
 		x := &twoPortals{T: t}
-		x.found(7)
+		x.createLedger(7)
 		x.second = New(portaltest.InMemory(t, x))
 		x.urls = portaltest.InMemory(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			(*x.hostile.Load()).ServeHTTP(w, r)
 		})) + "," + x.second.URL()
-		x.turn(x.ServeHTTP)
+		x.setHostile(x.ServeHTTP)
 		x.client = New(x.urls)
 		var err error
 		x.account, err = x.client.Account(t.Context(), seedOf(1))
@@ -57,7 +57,7 @@ func withTwoPortals(t *testing.T, test func(*twoPortals)) {
 	})
 }
 
-func (x *twoPortals) found(chain uint32) {
+func (x *twoPortals) createLedger(chain uint32) {
 	scheme := auth.RealApp()
 	x.genesis = &market.Genesis{Chain: chain, Rules: market.MaxRules(), F: 1, Replicas: []uint64{11, 12, 13, 14}}
 	for _, id := range []uint64{1, 2, 11, 12, 13, 14} {
@@ -85,10 +85,10 @@ func (x *twoPortals) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	(*x.correct.Load()).ServeHTTP(w, r)
 }
 
-func (x *twoPortals) turn(h http.HandlerFunc) { x.hostile.Store(new(http.Handler(h))) }
+func (x *twoPortals) setHostile(h http.HandlerFunc) { x.hostile.Store(new(http.Handler(h))) }
 
 func (x *twoPortals) intercept(path string, h http.HandlerFunc) {
-	x.turn(func(w http.ResponseWriter, r *http.Request) {
+	x.setHostile(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == path {
 			h(w, r)
 		} else {
@@ -98,7 +98,7 @@ func (x *twoPortals) intercept(path string, h http.HandlerFunc) {
 }
 
 func (x *twoPortals) rewrite(pattern, replacement string) {
-	x.turn(func(w http.ResponseWriter, r *http.Request) {
+	x.setHostile(func(w http.ResponseWriter, r *http.Request) {
 		response := httptest.NewRecorder()
 		(*x.correct.Load()).ServeHTTP(response, r)
 		w.WriteHeader(response.Code)
@@ -106,8 +106,8 @@ func (x *twoPortals) rewrite(pattern, replacement string) {
 	})
 }
 
-// otherProgram pays account 11 from the same account.
-func (x *twoPortals) otherProgram() {
+// sendFromOtherProgram pays account 11 from the same account.
+func (x *twoPortals) sendFromOtherProgram() {
 	nonce, _ := x.cluster.Ledger.Nonce(1)
 	w := market.Wallet{Scheme: auth.RealApp(), Chain: 7, Account: 1, Seed: seedOf(1), Nonce: nonce}
 	op, _ := w.Tx(&market.Transfer{To: 11, Amount: 1})
@@ -144,13 +144,13 @@ func TestHostilePortalCannotDropOrRepeatAPayment(t *testing.T) {
 				op, _ := io.ReadAll(r.Body)
 				first := attempts.Add(1) == 1
 				if c.before && first {
-					x.otherProgram()
+					x.sendFromOtherProgram()
 				}
 				if c.submit {
 					_, _ = x.cluster.Order(op)
 				}
 				if c.after && first {
-					x.otherProgram()
+					x.sendFromOtherProgram()
 				}
 				nonce, _ := x.cluster.Ledger.Nonce(1)
 				w.WriteHeader(c.status)
@@ -205,8 +205,8 @@ func TestHostilePortalCannotFalsifyResponses(t *testing.T) {
 			require.Equal(x, x.second.URL(), c.URL(), field)
 		}
 
-		x.turn(x.portalOf(x.cluster.Late(x, x.genesis)).ServeHTTP)
-		x.otherProgram()
+		x.setHostile(x.portalOf(x.cluster.Late(x, x.genesis)).ServeHTTP)
+		x.sendFromOtherProgram()
 		time.Sleep(2 * catchUpTime)
 		require.Equal(x, "1001", x.balance(x.client, 11), "a valid but stale proof")
 	})
@@ -218,14 +218,14 @@ func TestEventsOfSeveralPortals(t *testing.T) {
 		hang := func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }
 		expect := func(want ...string) {
 			after := fmt.Sprint(x.cluster.Ledger.Applied())
-			x.otherProgram()
+			x.sendFromOtherProgram()
 			for e, err := range x.client.Events(x.Context(), "type=transferred", after) {
 				require.NoError(x, err)
 				require.Equal(x, []any{want[0], x.cluster.Ledger.Applied()}, []any{e.Type, e.Applied})
 				if want = want[1:]; len(want) == 0 {
 					break
 				}
-				time.AfterFunc(2*catchUpTime, x.otherProgram)
+				time.AfterFunc(2*catchUpTime, x.sendFromOtherProgram)
 			}
 		}
 		expect("transferred", "transferred")
@@ -233,7 +233,7 @@ func TestEventsOfSeveralPortals(t *testing.T) {
 		expect(Resync, Resync)
 		x.intercept("/v1/events", http.NotFound)
 		expect(Resync)
-		x.turn(hang)
+		x.setHostile(hang)
 		expect("transferred", "transferred")
 	})
 }
@@ -241,7 +241,7 @@ func TestEventsOfSeveralPortals(t *testing.T) {
 func TestClientFollowsAllPortalsToARestoredLedger(t *testing.T) {
 	t.Parallel()
 	withTwoPortals(t, func(x *twoPortals) {
-		x.found(8)
+		x.createLedger(8)
 		for e := range x.client.Events(x.Context(), "", "") {
 			require.Equal(x, Resync, e.Type)
 			break
@@ -259,7 +259,7 @@ func TestRateLimitAtTheCorrectPortalKeepsVerification(t *testing.T) {
 	t.Parallel()
 	withTwoPortals(t, func(x *twoPortals) {
 		healthy := *x.correct.Load()
-		x.turn(func(w http.ResponseWriter, r *http.Request) {
+		x.setHostile(func(w http.ResponseWriter, r *http.Request) {
 			if r.URL.Path == "/v1/status" {
 				healthy.ServeHTTP(w, r)
 			} else {
@@ -294,7 +294,7 @@ func TestBrokenPortalDoesNotHoldBackARejection(t *testing.T) {
 			func(w http.ResponseWriter, _ *http.Request) { http.Error(w, "{}", http.StatusServiceUnavailable) },
 			func(http.ResponseWriter, *http.Request) { time.Sleep(2 * requestTimeout) },
 		} {
-			x.turn(broken)
+			x.setHostile(broken)
 			ctx, cancel := context.WithTimeout(x.Context(), catchUpTime)
 			_, err := x.client.Post(ctx, op)
 			cancel()

@@ -44,7 +44,7 @@ func (c *Client) thing(ctx context.Context, method string, h market.Hash, query 
 		return nil, err
 	}
 	defer a.Body.Close()
-	b, err := io.ReadAll(io.LimitReader(a.Body, answerMost))
+	b, err := io.ReadAll(io.LimitReader(a.Body, maxResponseSize))
 	if err != nil || a.StatusCode < http.StatusBadRequest {
 		return b, err
 	}

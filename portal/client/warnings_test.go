@@ -30,7 +30,7 @@ func TestClientWarnsOnceOfAnOutage(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		age      string
-		status   int // of the first two responses
+		status   int // the status of the first two responses
 		warnings int
 		want     string
 	}{

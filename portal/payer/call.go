@@ -26,7 +26,7 @@ import (
 const (
 	retryTime  = 30 * time.Second
 	retryPause = 200 * time.Millisecond
-	// maxOffers bounds the refusals after which a call pays again: for the price, the total and the channel.
+	// maxOffers bounds a call's payment attempts. It allows one refusal each for an outdated price, total and channel.
 	maxOffers = 4
 )
 
@@ -38,9 +38,9 @@ type call struct {
 	via               *direct.Link
 	// sent is the start of the first attempt that has no response.
 	sent time.Time
-	// locked reports that the call has the channel.
+	// locked reports that the call holds the channel's lock.
 	locked bool
-	// risked is channel.risked, which another call may overwrite once the channel is unlocked.
+	// risked is a copy of channel.risked, which another call may overwrite once the channel is unlocked.
 	risked uint64
 }
 
@@ -93,7 +93,7 @@ func (c *call) run(ctx context.Context) (response *http.Response, err error) {
 	if c.request.Header.Get(direct.PromiseHeader) != "" {
 		price = c.settle(ctx, response)
 	}
-	response.Request = c.answered(response)
+	response.Request = c.responseRequest(response)
 	response.Header.Set(PriceHeader, strconv.FormatUint(price, 10))
 	response.Header.Set(MakerHeader, strconv.FormatUint(c.via.Maker, 10))
 	response.Header.Set(OwnerHeader, strconv.FormatUint(c.via.Owner, 10))
@@ -106,9 +106,9 @@ func (c *call) run(ctx context.Context) (response *http.Response, err error) {
 func (c *call) negotiate(ctx context.Context) (*http.Response, error) {
 	for offers := 1; ; offers++ {
 		route := c.routeOf(c.request)
-		unable := c.offer(ctx, route)
-		if errors.Is(unable, direct.ErrUnreachable) || unable != nil && offers > 1 {
-			return nil, unable
+		offerErr := c.offer(ctx, route)
+		if errors.Is(offerErr, direct.ErrUnreachable) || offerErr != nil && offers > 1 {
+			return nil, offerErr
 		}
 		response, body, err := c.send(ctx)
 		if err != nil {
@@ -122,8 +122,8 @@ func (c *call) negotiate(ctx context.Context) (*http.Response, error) {
 		if err := c.updateTerms(ctx, body); err != nil {
 			return nil, err
 		}
-		if unable != nil && c.routeOf(c.request) == route {
-			return nil, unable
+		if offerErr != nil && c.routeOf(c.request) == route {
+			return nil, offerErr
 		}
 	}
 }

@@ -18,8 +18,8 @@ const confirmInterval = 5 * time.Second
 
 // channel is the payer's end of the channel to a device. All methods but lock need the lock.
 type channel struct {
-	device *device
-	turn   chan struct{}
+	device    *device
+	localLock chan struct{}
 	spending.Record[spending.Seller]
 	confirmed time.Time
 	refused   bool // the device last reported the channel as closed
@@ -30,28 +30,31 @@ type channel struct {
 
 func (c *channel) lock(ctx context.Context) error {
 	select {
-	case c.turn <- struct{}{}:
+	case c.localLock <- struct{}{}:
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
 	err := c.Lock(ctx, c.device.dir, c.device.name+spending.SellerSuffix)
 	if err != nil {
-		<-c.turn
+		<-c.localLock
 	}
 	return err
 }
 
 func (c *channel) unlock() {
 	c.Unlock()
-	<-c.turn
+	<-c.localLock
 }
 
 func (c *channel) exists() bool { return c.Value.Channel != direct.ID{} && c.Value.Opening == nil }
 
 func (c *channel) unspent() uint64 { return c.Value.Deposit - min(c.Value.Deposit, c.Value.Total) }
 
-// rise is the amount that a promise adds to the largest one. The promise of a failed call pays for the next.
-func (c *channel) rise(price uint64) uint64 { return price - min(price, c.Value.Signed-c.Value.Total) }
+// increase returns the amount by which a payment of price raises the largest signed promise. It can be less than price,
+// because the promise of a failed call is reused for the next call.
+func (c *channel) increase(price uint64) uint64 {
+	return price - min(price, c.Value.Signed-c.Value.Total)
+}
 
 // promise prepares the channel, counts a payment towards the limits, and signs it.
 func (c *channel) promise(ctx context.Context, p Payment) (market.Promise, error) {
@@ -59,17 +62,17 @@ func (c *channel) promise(ctx context.Context, p Payment) (market.Promise, error
 	if err := c.prepare(ctx, p.Amount); err != nil {
 		return market.Promise{}, err
 	}
-	rise := c.rise(p.Amount)
+	increase := c.increase(p.Amount)
 	if _, err := d.budget.Update(ctx, func(a *spending.Allowance) error {
-		if rise > a.PerCall-min(a.PerCall, c.risked) && c.risked > 0 {
+		if increase > a.PerCall-min(a.PerCall, c.risked) && c.risked > 0 {
 			return fmt.Errorf("%w: the device can already claim %d for a refused or redirected attempt, and the limit per "+
 				"call is %d; repeat the call or raise the limit", ErrLimit, c.risked, a.PerCall)
 		}
-		return a.Take(p.Amount, rise)
+		return a.Take(p.Amount, increase)
 	}); err != nil {
 		return market.Promise{}, err
 	}
-	c.risked, s.Signed = c.risked+rise, s.Signed+rise
+	c.risked, s.Signed = c.risked+increase, s.Signed+increase
 	p.Total = s.Total + p.Amount
 	s.Pending = new(c.stamp(p))
 	if err := c.Save(); err != nil {
@@ -93,8 +96,8 @@ func (c *channel) prepare(ctx context.Context, price uint64) (err error) {
 		}
 	}
 	allowance, err := c.device.budget.Update(ctx, nil)
-	if err == nil { // before any deposit is locked
-		err = allowance.Take(price, c.rise(price))
+	if err == nil { // check the limits before any deposit is locked
+		err = allowance.Take(price, c.increase(price))
 	}
 	if err != nil {
 		return err

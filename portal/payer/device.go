@@ -18,7 +18,8 @@ import (
 const (
 	// recheckInterval is the time between two reads of a device's record, and the pause after the ledger failed.
 	recheckInterval = time.Minute
-	// ledgerTimeout bounds the steps on the ledger that a call needs. The others take optionalTimeout per portal.
+	// ledgerTimeout bounds the ledger operations that a call depends on. Optional operations get optionalTimeout per
+	// portal.
 	ledgerTimeout   = 20 * time.Second
 	optionalTimeout = 3 * time.Second
 )
@@ -36,7 +37,7 @@ type device struct {
 
 func newDevice(t *Transport, id direct.ID) *device {
 	d := &device{Transport: t, id: id, name: fmt.Sprintf("%x", id)}
-	d.channel = channel{device: d, turn: make(chan struct{}, 1)}
+	d.channel = channel{device: d, localLock: make(chan struct{}, 1)}
 	return d
 }
 
@@ -49,7 +50,7 @@ type knownPeer struct {
 
 func recently(unix int64) bool { return time.Since(time.Unix(unix, 0)).Abs() < recheckInterval }
 
-func (t *Transport) onLedger(ctx context.Context, needed bool) (context.Context, context.CancelFunc) {
+func (t *Transport) withLedgerTimeout(ctx context.Context, needed bool) (context.Context, context.CancelFunc) {
 	timeout := ledgerTimeout
 	if !needed {
 		timeout = min(timeout, time.Duration(len(t.portals))*optionalTimeout)
@@ -91,7 +92,7 @@ func (d *device) find(ctx context.Context, force bool) error {
 		return nil
 	}
 	if known := r.Value.Key != (direct.Key{}); !known || force || !recently(r.Value.Failed) {
-		read, cancel := d.onLedger(ctx, !known)
+		read, cancel := d.withLedgerTimeout(ctx, !known)
 		defer cancel()
 		old := r.Value
 		r.Value.Device = d.id
@@ -123,7 +124,7 @@ func (d *device) find(ctx context.Context, force bool) error {
 // routeOf returns the route by the last terms that the device sent, or the zero value.
 func (d *device) routeOf(r *http.Request) (route direct.Route) {
 	if terms := d.terms.Load(); terms != nil {
-		route, _ = terms.Routes.Match(r.Method, r.URL) // the device gives the reason
+		route, _ = terms.Routes.Match(r.Method, r.URL) // if no route matches, the device reports the error
 	}
 	return route
 }

@@ -54,7 +54,7 @@ type fixture struct {
 	// portal is the payer's address of the portal. onRequest, if set, is called before each of its requests.
 	portal    string
 	onRequest atomic.Pointer[func(*http.Request)]
-	lag       atomic.Int64 // of ledger time
+	lag       atomic.Int64 // how far ledger time is behind, as a time.Duration
 	seed      [32]byte
 	dir       string
 	payer     *Transport

@@ -27,7 +27,7 @@ const (
 	maxLagMS = 30_000
 )
 
-// funding is the ledger's part of a call.
+// funding performs the ledger transactions that open, refill or replace the channel for a call.
 type funding struct {
 	*channel
 	account   *client.Account
@@ -35,15 +35,15 @@ type funding struct {
 	price     uint64
 }
 
-// fund refills or replaces the channel once half of its deposit is spent, so that an outage finds the other half.
-// While the deposit covers the price, a failure only postpones that.
+// fund refills or replaces the channel once half of its deposit is spent, so that the other half is available during an
+// outage. While the deposit covers the price, a failure only postpones the refill.
 func (c *channel) fund(ctx context.Context, a spending.Allowance, price uint64, usable bool) error {
 	s := &c.Value
 	needed := !usable || c.unspent() < price
 	if !needed && (c.unspent() >= cmp.Or(a.Deposit, s.Funded)/2 || recently(s.Failed)) {
 		return nil
 	}
-	ledger, cancel := c.device.onLedger(ctx, needed)
+	ledger, cancel := c.device.withLedgerTimeout(ctx, needed)
 	defer cancel()
 	f := funding{channel: c, allowance: a, price: price}
 	err := f.run(ledger, usable)
@@ -136,14 +136,14 @@ func (f *funding) canReplace(ctx context.Context) bool {
 }
 
 func (f *funding) close(ctx context.Context, record *client.Channel) error {
-	if err := f.checkFees(2); err != nil { // of settling and of opening
+	if err := f.checkFees(2); err != nil { // one fee to settle this channel, and one to open the next
 		return err
 	}
 	f.confirmed = time.Time{}
 	if err := record.Close(ctx); err != nil || record.State == "closed" || record.Claimed > 0 {
 		return err
 	}
-	return f.logFee() // of starting the settlement period
+	return f.logFee() // the fee for starting the settlement period
 }
 
 func (f *funding) drop(paid uint64) error {

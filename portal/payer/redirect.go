@@ -18,8 +18,8 @@ type redirect struct {
 	risked uint64
 }
 
-// answered returns the value of Response.Request.
-func (c *call) answered(response *http.Response) *http.Request {
+// responseRequest returns the value of Response.Request. For a redirect, its context carries the call's state.
+func (c *call) responseRequest(response *http.Response) *http.Request {
 	if response.Header.Get("Location") == "" {
 		return c.original
 	}

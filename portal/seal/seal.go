@@ -28,13 +28,13 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// Secret is what is sealed.
+// Secret is the plaintext of a credential or access key.
 type Secret [32]byte
 
-// Password is the secret as people and programs give it to a broker.
+// Password encodes the secret as a broker password.
 func (s Secret) Password() string { return base64.RawURLEncoding.EncodeToString(s[:]) }
 
-// ParsePassword reads what Password wrote.
+// ParsePassword is the inverse of Secret.Password.
 func ParsePassword(text string) (s Secret, err error) {
 	b, err := base64.RawURLEncoding.Strict().DecodeString(text)
 	if err != nil || len(b) != len(s) {
@@ -43,16 +43,16 @@ func ParsePassword(text string) (s Secret, err error) {
 	return Secret(b), nil
 }
 
-// Credential says that a secret is for the broker that serves a topic, and from a buyer.
+// Credential returns the HPKE info for a secret that a buyer sends to the broker of a topic.
 func Credential(chain uint32, topic market.ID, buyer uint64) []byte {
 	b := binary.BigEndian.AppendUint32([]byte("BFTMKT/cred/v1"), chain)
 	return binary.BigEndian.AppendUint64(append(b, topic[:]...), buyer)
 }
 
-// Key says that a secret is for the winner of an auction.
+// Key returns the HPKE info for the access key that is sent to the winner of an auction.
 func Key(auction market.ID) []byte { return append([]byte("BFTMKT/key/v1"), auction[:]...) }
 
-// Seal closes a secret for whoever has the private key of to. info is Credential or Key. The result has market.SealedSize bytes.
+// Seal encrypts a secret to a public key. info comes from Credential or Key. The result has market.SealedSize bytes.
 func Seal(to *ecdh.PublicKey, info []byte, s Secret) ([]byte, error) {
 	pk, err := hpke.NewDHKEMPublicKey(to)
 	if err != nil {
@@ -61,7 +61,7 @@ func Seal(to *ecdh.PublicKey, info []byte, s Secret) ([]byte, error) {
 	return hpke.Seal(pk, hpke.HKDFSHA256(), hpke.AES256GCM(), info, s[:])
 }
 
-// Open returns the secret that was sealed for a key, with the same info.
+// Open decrypts a sealed secret. info must be the value that was passed to Seal.
 func Open(key *ecdh.PrivateKey, info, sealed []byte) (s Secret, err error) {
 	if len(sealed) != market.SealedSize {
 		return s, fmt.Errorf("a sealed secret has %d bytes, this has %d", market.SealedSize, len(sealed))
@@ -77,7 +77,7 @@ func Open(key *ecdh.PrivateKey, info, sealed []byte) (s Secret, err error) {
 	return Secret(b), nil
 }
 
-// AccountKey returns the key to seal to for the owner of an Ed25519 key: the same point of the curve, as X25519 writes it.
+// AccountKey converts an account's Ed25519 public key to an X25519 key for Seal. Both encode the same curve point.
 func AccountKey(key market.Key) (*ecdh.PublicKey, error) {
 	p, err := new(edwards25519.Point).SetBytes(key[:])
 	if err != nil {
@@ -86,7 +86,8 @@ func AccountKey(key market.Key) (*ecdh.PublicKey, error) {
 	return ecdh.X25519().NewPublicKey(p.BytesMontgomery())
 }
 
-// AccountSecret returns the private key that belongs to AccountKey, from the seed of the Ed25519 key: the first half of its SHA-512.
+// AccountSecret returns the X25519 private key that matches AccountKey: the first half of the SHA-512 of the Ed25519
+// seed.
 func AccountSecret(seed [32]byte) (*ecdh.PrivateKey, error) {
 	h := sha512.Sum512(seed[:])
 	return ecdh.X25519().NewPrivateKey(h[:32])

@@ -19,12 +19,12 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// vector is one sealed secret, all in hex. Who writes a program in another language opens them.
+// vector is a test vector for implementations in other languages. All fields are hexadecimal.
 type vector struct {
-	Seed    string `json:"seed"`    // of the Ed25519 key of the receiver
-	Public  string `json:"public"`  // its public key
+	Seed    string `json:"seed"`    // the seed of the receiver's Ed25519 key
+	Public  string `json:"public"`  // the Ed25519 public key
 	Private string `json:"private"` // the X25519 key from the same seed
-	To      string `json:"to"`      // its public key, which the secret is sealed to
+	To      string `json:"to"`      // the X25519 public key, to which the secret is sealed
 	Info    string `json:"info"`
 	Sealed  string `json:"sealed"`
 	Secret  string `json:"secret"`
@@ -66,7 +66,7 @@ func vectors(t *testing.T) (list []vector) {
 	return list
 }
 
-// What was sealed once opens for ever, since it stands in the ledger.
+// Sealed secrets are stored in the ledger, so every later release must be able to decrypt them.
 func TestVectors(t *testing.T) {
 	for _, v := range vectors(t) {
 		to, err := AccountKey(market.Key(bytesOf(t, v.Public)))
@@ -85,14 +85,15 @@ func TestVectors(t *testing.T) {
 //go:embed testdata/check.py
 var script string
 
-// Another implementation opens what this one sealed, and the other way round.
+// Secrets sealed in Go can be decrypted in Python, and vice versa.
 func TestOtherLanguages(t *testing.T) {
 	t.Run("cryptography", func(t *testing.T) { other(t, "cryptography.hazmat.primitives.hpke", script) })
-	t.Run("marketplace.py", func(t *testing.T) { other(t, "cryptography", ours) })
+	t.Run("marketplace.py", func(t *testing.T) { other(t, "cryptography", pythonClientScript) })
 }
 
-// ours does with the Python client what script does with a library.
-const ours = `
+// pythonClientScript performs the same check as script, but with the project's Python client instead of an HPKE
+// library.
+const pythonClientScript = `
 import json, sys
 sys.path.insert(0, "../../python")
 from marketplace import account_key, seal_to_account, unseal
@@ -113,8 +114,8 @@ func other(t *testing.T, module, script string) {
 	require.Equal(t, v.Secret, hex.EncodeToString(s[:]))
 }
 
-// A secret opens with its key and for its purpose only, and not if one bit is another.
-func TestNobodyElseOpens(t *testing.T) {
+// A secret decrypts only with the right key and purpose, and not after a bit flip.
+func TestOpenRejectsWrongKeyPurposeOrCiphertext(t *testing.T) {
 	key, err := ecdh.X25519().GenerateKey(rand.Reader)
 	require.NoError(t, err)
 	other, err := ecdh.X25519().GenerateKey(rand.Reader)
@@ -143,7 +144,8 @@ func TestNobodyElseOpens(t *testing.T) {
 	_, err = Open(key, info, sealed[:79])
 	require.ErrorContains(t, err, "has 80 bytes, this has 79")
 
-	// An account may have any 32 bytes as its key; some are no point, and some would give everybody the same secret.
+	// An account's key can be any 32 bytes. Some values are not curve points, and others would give a predictable shared
+	// secret.
 	_, err = AccountKey(market.Key{2})
 	require.ErrorContains(t, err, "is not a valid Ed25519 key")
 	to, err := AccountKey(market.Key{1})

@@ -78,7 +78,7 @@ type world struct {
 	t         *testing.T
 	events    cluster.Events
 	installed bug
-	journals  map[protocols.NodeID]string // directories
+	journals  map[protocols.NodeID]string // each replica's journal directory
 }
 
 func newWorld(t *testing.T, s cluster.Setup, b bug) *world {
@@ -105,7 +105,7 @@ func newWorldOf(t *testing.T, s cluster.Setup, newApp func(protocols.NodeID, bug
 	return w
 }
 
-// restart stops all replicas and starts them with another program. It returns the error with which one refuses.
+// restart stops all replicas and restarts them with bug b installed. It returns an error if a replica refuses to start.
 func (w *world) restart(b bug) error {
 	all := protocols.Replicas(w.N)
 	require.NoError(w.t, w.Sim.Crash(all...))

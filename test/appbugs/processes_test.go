@@ -28,8 +28,9 @@ import (
 
 const (
 	programName = "bankbft"
-	// releaseVariable stands for rebuilding the program. The release "fixed" has no bugs, and implements rules 2.
-	// "doubled" changes the effect of an operation, and "reformatted" the encoding of snapshots.
+	// releaseVariable selects a version of the application, to simulate rebuilding the program. The version "fixed" has
+	// no bugs and implements rules 2, "doubled" changes the effect of an operation, and "reformatted" changes the
+	// snapshot encoding.
 	releaseVariable = "APPBUGS_RELEASE"
 )
 

@@ -27,12 +27,12 @@ func TestManualWorksOnOrdinaryBoards(t *testing.T) {
 	t.Run("measure", s.measure)
 	t.Run("operate", func(t *testing.T) {
 		s.deploy(t)
-		s.exchange(t, 0)
+		s.writeNextGeneration(t, 0)
 		s.replaceDisk(t)
-		s.exchange(t, 1)
+		s.writeNextGeneration(t, 1)
 		s.upgrade(t)
 		s.boards[1].root(t, "systemctl stop edgebft") // every quorum now includes the new disk and the board behind NAT
-		s.exchange(t, 2)
+		s.writeNextGeneration(t, 2)
 	})
 }
 
@@ -47,7 +47,7 @@ func (s *site) measure(t *testing.T) {
 	s.refuses(t, "empty list", `edgebft sweep marketplace --machines ""`, fault{remedy: `--machines.*empty`})
 	s.refuses(t, "several problems", calibrate, noKey, noDirectory, silent)
 
-	// The boards share this machine's processors, so their measurements spread.
+	// The boards share this machine's processors, so their measurements vary widely.
 	s.leavesNothing(t, func() { s.run(t, calibrate+" --force") }, "boards")
 	s.run(t, "test -s boards/profile.yaml; test -s boards/topology.yaml")
 	s.leavesNothing(t, func() { s.run(t, sweep+" --topology boards/topology.yaml --costs boards/profile.yaml") }, "results")

@@ -8,7 +8,8 @@ import (
 	"github.com/stretchr/testify/assert"
 )
 
-// fault is a problem of one board. Root runs both scripts there, and the remedy is a regular expression.
+// fault is a problem on one board. cause and repair are scripts that run there as root. remedy is a regular expression
+// for the advice that the failing command must print.
 type fault struct {
 	board                 int
 	cause, repair, remedy string

@@ -15,8 +15,9 @@ import (
 	"github.com/edgebft/edgebft/workloads/kv"
 )
 
-// exchange writes the next generation of values through a gateway, and checks that they replace the previous one.
-func (s *site) exchange(t *testing.T, previous uint64) {
+// writeNextGeneration writes the next generation of values through a gateway, and checks that they replace the previous
+// generation.
+func (s *site) writeNextGeneration(t *testing.T, previous uint64) {
 	s.controller.root(t, "systemd-run -u gateway --collect --uid pi --working-directory /home/pi -E GODEBUG=netdns=go "+
 		manual(t, "clients", "edgebft gateway"))
 	defer s.controller.root(t, "systemctl stop gateway")

@@ -86,7 +86,8 @@ func (l *portalLoad) submit() {
 	tx := make([]byte, signatureAt, transferBytes)
 	binary.BigEndian.PutUint64(tx[copy(tx, l.key[:]):], l.Added())
 	signature := l.env.Scheme().Sign([32]byte{}, tx)
-	_ = l.Add(batcher.Submission{Op: append(tx, signature[:]...), OnResult: func([]byte, error) { // all devices fit
+	// Add cannot fail, because the queue has room for all devices.
+	_ = l.Add(batcher.Submission{Op: append(tx, signature[:]...), OnResult: func([]byte, error) {
 		l.committed++
 		l.submit()
 	}})

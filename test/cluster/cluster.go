@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package cluster runs small simulated clusters for the tests of protocol packages: every message takes one Hop and
-// nothing else takes any time, unless a Setup says otherwise, so that delays and messages can be counted. Every cluster
-// is checked by the observers of netsim/observe and of its protocol.
+// Package cluster runs small simulated clusters for the tests of protocol packages. By default, every message takes one
+// Hop and nothing else takes any time, so that tests can count message delays. Every cluster is checked by the
+// observers of netsim/observe and of its protocol.
 //
 // Scenario files, result records and random faults are in experiments.
 package cluster
@@ -24,7 +24,7 @@ import (
 // Hop is the one-way delay of each message in OneHop.
 const Hop = time.Millisecond
 
-// ID is the cluster's, which authenticators cover.
+// ID is the cluster ID, which MACs and signatures cover.
 const ID = 7
 
 // OneHop is a network in which every message takes exactly one Hop.
@@ -38,32 +38,33 @@ func OneHop() *topology.Topology {
 // Setup describes a cluster and its clients. Only Entry has to be set, and Clients or Plan.
 type Setup struct {
 	Entry protocols.Entry
-	// F tolerated faults, 0 is 1; N replicas, 0 is what the protocol wants for F.
+	// F is the number of tolerated faults (default 1). N is the number of replicas (default: as the protocol requires for
+	// F).
 	F, N int
-	// Clients invoke PerClient operations each, one after the other. Plan replaces both.
+	// Each of Clients clients invokes PerClient operations in sequence. Plan describes clients individually instead.
 	Clients, PerClient int
 	Plan               []Shift
-	// OpBytes of an operation (16 if 0) and ReplyBytes of an answer (8 if 0).
+	// OpBytes is the size of an operation (default 16), and ReplyBytes the size of a reply (default 8).
 	OpBytes, ReplyBytes int
-	App                 func() protocols.Application // nil is micro
+	App                 func() protocols.Application // defaults to the micro application
 	Seed                uint64
 	Options             map[string]int64
-	Topology            *topology.Topology // nil is OneHop; hosts stand where it puts them
+	Topology            *topology.Topology // defaults to OneHop; also determines where hosts are placed
 	Config              func(*netsim.Config)
-	// Liars are Byzantine. Taps see and may change or lose what nodes do that count as
-	// correct: they count messages, lose them, or are deliberate bugs.
+	// Liars are the Byzantine nodes. Taps wrap nodes that the checkers still treat as correct, in order to count, modify
+	// or drop their messages, or to inject bugs.
 	Liars, Taps map[protocols.NodeID]protocols.Adversary
 	// Readers may fetch certified blocks.
 	Readers protocols.Group
 	// Keepers may copy the state.
 	Keepers protocols.Group
-	// Inherited is the state to go on from.
+	// Inherited returns the state that the cluster resumes from.
 	Inherited func() (protocols.State, protocols.Digest, error)
 	// Replica replaces Entry.NewReplica.
 	Replica func(*protocols.Config) []protocols.Node
 }
 
-// Shift says when a client begins and how many operations it invokes.
+// Shift is a client's start time and number of operations.
 type Shift struct {
 	Begin time.Duration
 	Ops   int
@@ -73,11 +74,11 @@ type Shift struct {
 type World struct {
 	Setup
 	Sim *netsim.Sim
-	// Own are the protocol's observers.
+	// Own holds the protocol-specific observers.
 	Own []protocols.Observer
-	// Nodes are the lanes of the replicas' present lives.
+	// Nodes holds the lanes of each replica's current incarnation.
 	Nodes map[protocols.NodeID][]protocols.Node
-	// Samples of all clients that do not lie, in the order of their ends.
+	// Samples holds the operations of all correct clients, in order of completion.
 	Samples []protocols.Sample
 }
 
@@ -126,7 +127,7 @@ func New(t testing.TB, s Setup) *World {
 		require.NoError(t, err)
 		c := base
 		c.Self = protocols.NodeID(i)
-		_, err = w.Sim.AddNode(netsim.NodeSpec{ID: c.Self, Host: host, Adversary: w.around(c.Self), New: func() []protocols.Node {
+		_, err = w.Sim.AddNode(netsim.NodeSpec{ID: c.Self, Host: host, Adversary: w.adversaryOf(c.Self), New: func() []protocols.Node {
 			w.Nodes[c.Self] = s.Replica(&c)
 			return w.Nodes[c.Self]
 		}})
@@ -139,12 +140,12 @@ func New(t testing.TB, s Setup) *World {
 			a, b := env.Stream("operations")
 			g, err := micro.NewGenerator(max(s.OpBytes, 16), i, users, a, b)
 			require.NoError(t, err)
-			return &limited{g, shift.Ops}
+			return &limitedGenerator{g, shift.Ops}
 		}}})
 		require.NoError(t, err)
 		id := protocols.FirstClient + protocols.NodeID(i)
 		require.NoError(t, w.Sim.AddClients(netsim.ClientsSpec{
-			Host: host, First: id, Count: 1, Load: &recorded{closed, nil, shift.Begin, id, answers}, Adversary: w.around(id),
+			Host: host, First: id, Count: 1, Load: &recordingLoad{closed, nil, shift.Begin, id, answers}, Adversary: w.adversaryOf(id),
 			New: func(id protocols.NodeID) protocols.Client {
 				c := base
 				c.Self = id
@@ -160,14 +161,14 @@ func New(t testing.TB, s Setup) *World {
 	return w
 }
 
-func (w *World) around(id protocols.NodeID) protocols.Adversary {
+func (w *World) adversaryOf(id protocols.NodeID) protocols.Adversary {
 	if a := w.Liars[id]; a != nil {
 		return a
 	}
 	return w.Taps[id]
 }
 
-// Want is how many operations the clients that do not lie invoke.
+// Want returns the total number of operations that correct clients invoke.
 func (w *World) Want() (n int) {
 	for i, s := range w.Plan {
 		if w.Liars[protocols.FirstClient+protocols.NodeID(i)] == nil {
@@ -177,28 +178,27 @@ func (w *World) Want() (n int) {
 	return n
 }
 
-// Run goes on for d.
+// Run advances the simulation by d.
 func (w *World) Run(t testing.TB, d time.Duration) {
 	t.Helper()
 	require.NoError(t, w.Sim.Run(w.Sim.Now().Add(d)))
 }
 
-// Answered goes on until as many operations are answered as are wanted, at most for d, and
-// reports whether they are.
+// Answered runs for at most d, until want operations have completed, and reports whether they have.
 func (w *World) Answered(t testing.TB, d time.Duration, want int) bool {
 	t.Helper()
 	for end := w.Sim.Now().Add(d); len(w.Samples) < want && w.Sim.Now() < end; {
 		before := w.Sim.Now()
 		w.Run(t, 50*time.Millisecond)
-		if w.Sim.Now() == before { // an observer has stopped it
+		if w.Sim.Now() == before { // an observer has stopped the simulation
 			break
 		}
 	}
 	return len(w.Samples) >= want
 }
 
-// Finish goes on until all operations of clients that do not lie are answered, at most for
-// d, and requires that they are and that no invariant was broken.
+// Finish runs for at most d, until all operations of correct clients have completed. It fails the test if any is
+// incomplete or an invariant was violated.
 func (w *World) Finish(t testing.TB, d time.Duration) {
 	t.Helper()
 	w.Answered(t, d, w.Want())
@@ -206,13 +206,13 @@ func (w *World) Finish(t testing.TB, d time.Duration) {
 	require.Len(t, w.Samples, w.Want())
 }
 
-// limited is a closed loop that ends after a number of operations.
-type limited struct {
+// limitedGenerator stops after a fixed number of operations.
+type limitedGenerator struct {
 	load.Generator
 	left int
 }
 
-func (l *limited) Next(user int, now protocols.Time) (uint8, []byte, bool) {
+func (l *limitedGenerator) Next(user int, now protocols.Time) (uint8, []byte, bool) {
 	if l.left == 0 {
 		return 0, nil, false
 	}
@@ -223,8 +223,8 @@ func (l *limited) Next(user int, now protocols.Time) (uint8, []byte, bool) {
 	return class, op, ok
 }
 
-// recorded tells a history what one client was asked for and told.
-type recorded struct {
+// recordingLoad records one client's invocations and results in a history.
+type recordingLoad struct {
 	protocols.Load
 	protocols.LoadEnv
 	begin time.Duration
@@ -232,7 +232,7 @@ type recorded struct {
 	h     *observe.History
 }
 
-func (r *recorded) Start(env protocols.LoadEnv, clients int) {
+func (r *recordingLoad) Start(env protocols.LoadEnv, clients int) {
 	r.LoadEnv = env
 	if r.begin == 0 {
 		r.Load.Start(r, clients)
@@ -241,7 +241,7 @@ func (r *recorded) Start(env protocols.LoadEnv, clients int) {
 	env.WakeAt(env.Now().Add(r.begin))
 }
 
-func (r *recorded) Wake(now protocols.Time) {
+func (r *recordingLoad) Wake(now protocols.Time) {
 	if r.begin > 0 {
 		r.begin = 0
 		r.Load.Start(r, 1)
@@ -250,12 +250,12 @@ func (r *recorded) Wake(now protocols.Time) {
 	r.Load.Wake(now)
 }
 
-func (r *recorded) Invoke(client int, id uint64, op []byte) {
+func (r *recordingLoad) Invoke(client int, id uint64, op []byte) {
 	r.h.Invoked(r.Now(), r.id, id, op)
 	r.LoadEnv.Invoke(client, id, op)
 }
 
-func (r *recorded) Completed(client int, c protocols.Completion) {
+func (r *recordingLoad) Completed(client int, c protocols.Completion) {
 	r.h.Completed(r.Now(), r.id, c.ID, c.Result)
 	r.Load.Completed(client, c)
 }

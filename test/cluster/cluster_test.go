@@ -12,7 +12,7 @@ import (
 	"github.com/edgebft/edgebft/protocols/pbft"
 )
 
-// PBFT takes five delays, and nothing else takes time.
+// A PBFT request takes exactly five message delays.
 func TestDelays(t *testing.T) {
 	w := New(t, Setup{Entry: pbft.Protocol(), Clients: 1, PerClient: 20})
 	w.Finish(t, time.Second)
@@ -23,9 +23,8 @@ func TestDelays(t *testing.T) {
 	require.EqualValues(t, 4*20, stats.Type("REPLY").Sent)
 }
 
-// What a tap loses is lost, what a liar is answered does not count, and a client begins when
-// it is told to.
-func TestActors(t *testing.T) {
+// A tap can drop messages, a Byzantine client's operations are not counted, and a client starts at its planned time.
+func TestTapsByzantineClientsAndStartTimes(t *testing.T) {
 	silent := Hook(func(protocols.Env, protocols.NodeID, protocols.WireMessage) protocols.WireMessage { return nil })
 	w := New(t, Setup{
 		Entry: pbft.Protocol(), Plan: []Shift{{Ops: 3}, {Begin: 100 * Hop, Ops: 2}, {Ops: 5}},

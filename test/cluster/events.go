@@ -12,17 +12,17 @@ import (
 // Events is an observer that keeps the events of the replicas.
 type Events []Event
 
-// Event is one with its place and time.
+// Event is a protocol event with its node and time.
 type Event struct {
 	protocols.Event
 	Node protocols.NodeID
 	At   protocols.Time
 }
 
-// Watch is a Setup.Config.
+// Watch registers l as an observer. Use it as Setup.Config.
 func (l *Events) Watch(c *netsim.Config) { c.Observers = append(c.Observers, l) }
 
-// With returns a Setup.Config that has faults, too.
+// With returns a Setup.Config that registers l as an observer and injects faults.
 func (l *Events) With(faults ...netsim.Fault) func(*netsim.Config) {
 	return func(c *netsim.Config) {
 		l.Watch(c)
@@ -40,27 +40,27 @@ func (l *Events) Observe(at protocols.Time, node protocols.NodeID, ev *protocols
 // Finish implements protocols.Observer.
 func (*Events) Finish(protocols.Time) []protocols.Violation { return nil }
 
-// Of returns those of a kind.
-func (l Events) Of(kind protocols.EventKind) (some Events) {
+// Of returns the events of the given kind.
+func (l Events) Of(kind protocols.EventKind) (matching Events) {
 	for _, e := range l {
 		if e.Kind == kind {
-			some = append(some, e)
+			matching = append(matching, e)
 		}
 	}
-	return some
+	return matching
 }
 
-// At returns those of a replica.
-func (l Events) At(node protocols.NodeID) (some Events) {
+// At returns the events of the given replica.
+func (l Events) At(node protocols.NodeID) (matching Events) {
 	for _, e := range l {
 		if e.Node == node {
-			some = append(some, e)
+			matching = append(matching, e)
 		}
 	}
-	return some
+	return matching
 }
 
-// Views returns the view of each.
+// Views returns the view number of each event.
 func (l Events) Views() (views []uint64) {
 	for _, e := range l {
 		views = append(views, e.View)
@@ -68,7 +68,7 @@ func (l Events) Views() (views []uint64) {
 	return views
 }
 
-// Crash returns the fault of replicas that crash; for good if they are down for 0.
+// Crash returns a fault that crashes replicas for the duration down, or permanently if down is 0.
 func Crash(at, down time.Duration, replicas ...protocols.NodeID) netsim.Fault {
 	return netsim.Fault{Kind: netsim.FaultCrash, At: protocols.Time(at), For: down, Nodes: replicas}
 }

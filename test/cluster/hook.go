@@ -8,8 +8,8 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Hook is called for each copy of what a node sends, and returns what is sent in its place;
-// nil loses it. It serves as a liar and as a tap.
+// Hook is called once per recipient for each message that a node sends. It returns the message to send instead, or nil
+// to drop it. Use it in Setup.Liars or Setup.Taps.
 type Hook func(env protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage
 
 // Env implements protocols.Adversary.

@@ -34,17 +34,18 @@ func (m *Memory) Size() int64 { return int64(m.Len()) }
 // Release implements protocols.State.
 func (*Memory) Release() {}
 
-// Copy adds a keeper that begins to take a copy after so long. Copies that good refuses are taken again.
-func (w *World) Copy(t testing.TB, begin time.Duration, holder protocols.NodeID, good func(*Copy) bool) *[]Copy {
+// Copy adds a node that starts to copy the cluster's state after the delay begin. The node retries until accept returns
+// true for a copy.
+func (w *World) Copy(t testing.TB, begin time.Duration, holder protocols.NodeID, accept func(*Copy) bool) *[]Copy {
 	t.Helper()
 	var list []Copy
-	k := &keeper{begin: begin}
+	k := &delayedCopier{begin: begin}
 	k.Copier = smr.Copier{
 		Config: &protocols.Config{N: w.N, F: w.F, Replicas: protocols.Replicas(w.N)}, Holder: holder,
 		NewState: func() protocols.State { return new(Memory) },
 		Done: func(c *smr.Certificate, state protocols.State) {
 			x := Copy{*c, state.(*Memory)}
-			if good(&x) {
+			if accept(&x) {
 				list = append(list, x)
 			} else {
 				k.Again()
@@ -58,21 +59,21 @@ func (w *World) Copy(t testing.TB, begin time.Duration, holder protocols.NodeID,
 	return &list
 }
 
-// keeper is a Copier that begins later.
-type keeper struct {
+// delayedCopier is a Copier that starts after a delay.
+type delayedCopier struct {
 	smr.Copier
 	begin time.Duration
 	env   protocols.Env
 }
 
 // Start implements protocols.Node.
-func (k *keeper) Start(env protocols.Env, _ protocols.Boot) {
+func (k *delayedCopier) Start(env protocols.Env, _ protocols.Boot) {
 	k.env = env
 	env.SetTimer(k.begin, timerLate, 0)
 }
 
 // Timeout implements protocols.Node.
-func (k *keeper) Timeout(t protocols.Timer) {
+func (k *delayedCopier) Timeout(t protocols.Timer) {
 	if t.Kind == timerLate {
 		k.Copier.Start(k.env, protocols.Boot{})
 		return

@@ -13,7 +13,7 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// Reader is an agent that reads the certified blocks of the replica beside it.
+// Reader is an agent that reads the certified blocks of one replica.
 type Reader struct {
 	smr.Reader
 	Blocks []ReadBlock
@@ -33,7 +33,7 @@ func AgentsOf(n int) (ids protocols.Group) {
 	return ids
 }
 
-// Read puts a reader beside each replica; block is the number of requests per block.
+// Read attaches a reader to each replica. block is the number of requests per block.
 func (w *World) Read(t testing.TB, block uint64) []*Reader {
 	t.Helper()
 	readers := make([]*Reader, w.N)
@@ -70,12 +70,12 @@ func (r *Reader) Receive(e *protocols.Envelope, m protocols.Message, _ protocols
 // Timeout implements protocols.Node.
 func (r *Reader) Timeout(t protocols.Timer) { r.Reader.Timeout(t) }
 
-// Late is a reader that begins when the rest is over, as one does that was away for long. Blocks and what it restored
-// lead to App.
+// Late is a reader that starts after a delay, like a node that was offline for a long time. App is the state that it
+// builds from blocks and state transfers.
 type Late struct {
 	smr.Reader
 	App      protocols.Application
-	Restored int // how often
+	Restored int // the number of state transfers
 	Begin    time.Duration
 	env      protocols.Env
 }
@@ -107,7 +107,7 @@ func (r *Late) Timeout(t protocols.Timer) {
 	r.Reader.Timeout(t)
 }
 
-// ReadLate adds a reader that begins after so long, beside replica 0.
+// ReadLate attaches a reader to replica 0. The reader starts after the delay begin.
 func (w *World) ReadLate(t testing.TB, block uint64, window int, begin time.Duration) *Late {
 	t.Helper()
 	r := &Late{Begin: begin, App: w.App()}

@@ -15,18 +15,19 @@ import (
 	"github.com/edgebft/edgebft/protocols/adversary"
 )
 
-// tightValues are the values of options, where a protocol has them, that make checkpoints,
-// snapshots, certificates and whole logs short.
-var tightValues = map[string]int64{"batch_max": 4, "block": 16, "checkpoint": 4, "snapshot_every": 25, "trailing": 2, "snapshot_interval": int64(20 * time.Millisecond), "election_timeout": int64(300 * time.Millisecond)}
+// frequentCheckpointOptions make checkpoints, snapshots and certificates frequent, and logs short. Each applies only if
+// the protocol has that option.
+var frequentCheckpointOptions = map[string]int64{"batch_max": 4, "block": 16, "checkpoint": 4, "snapshot_every": 25, "trailing": 2, "snapshot_interval": int64(20 * time.Millisecond), "election_timeout": int64(300 * time.Millisecond)}
 
-// hastyValues are those that make time-outs short.
-var hastyValues = map[string]time.Duration{"view_change_timeout": 200 * time.Millisecond, "client_timeout": 100 * time.Millisecond}
+// shortTimeoutOptions shorten the view change and client timeouts.
+var shortTimeoutOptions = map[string]time.Duration{"view_change_timeout": 200 * time.Millisecond, "client_timeout": 100 * time.Millisecond}
 
-// briskValues are those of every cluster. Where leaders take turns, a dead replica costs a time-out in each of its turns.
-// Kauri's root stays, and keeps the default: a busy machine would depose it all the time, and its clients would have to find each new one.
-var briskValues = map[string]time.Duration{"round_timeout": 30 * time.Millisecond}
+// commonOptions apply to every cluster, because with rotating leaders a crashed replica costs a timeout in each of its
+// turns. Kauri has a stable root and keeps the default: on a busy machine, a short timeout would replace the root
+// constantly, and clients would have to find each new root.
+var commonOptions = map[string]time.Duration{"round_timeout": 30 * time.Millisecond}
 
-// behaviour is one thing that every protocol does on every host that it declares.
+// behaviour is a test case that every protocol must pass on every host that it declares.
 type behaviour struct {
 	name string
 	spec spec
@@ -34,243 +35,244 @@ type behaviour struct {
 }
 
 var behaviours = []behaviour{
-	{"executes and replies", spec{}, func(c *cluster) { c.do(25) }},
+	{"executes and replies", spec{}, func(c *cluster) { c.submitAndWait(25) }},
 	{"many clients share batches", spec{clients: 64}, func(c *cluster) {
-		c.do(8)
-		c.agree()
-		j := c.judge
+		c.submitAndWait(8)
+		c.awaitAgreement()
+		j := c.verifier
 		j.mu.Lock()
 		defer j.mu.Unlock()
 		if slots := j.committed[0]; slots > 0 {
-			require.Less(c.t, slots, j.executed[0], "every request has a slot of its own, though 64 clients ask at the same time")
+			require.Less(c.t, slots, j.executed[0], "no requests were batched, despite 64 concurrent clients")
 		}
 	}},
-	{"requests are executed once, however often they are sent", spec{hasty: true}, func(c *cluster) {
-		// The replicas hear the clients, and not the other way round: everything is executed, and everything is sent
-		// again. The partition comes first, because a client only probes a silent replica that has once answered a probe.
-		// Protocols differ in how long they probe first, so new clients get a longer partition until one retransmits.
+	{"requests are executed once, however often they are sent", spec{shortTimeouts: true}, func(c *cluster) {
+		// Requests reach the replicas but replies are dropped, so every request is executed and then retransmitted. The
+		// partition comes first, because a client only probes a silent replica that has once answered a probe. Protocols
+		// differ in how long they probe first, so new clients get a longer partition until one retransmits.
 		for partition := 1200 * time.Millisecond; ; partition *= 2 {
-			c.cut(c.everybody(), []protocols.NodeID{crowdFirst}, true)
-			c.begin(10)
-			c.pass(partition)
+			c.partition(c.allReplicas(), []protocols.NodeID{firstClient}, true)
+			c.submit(10)
+			c.advance(partition)
 			c.heal()
-			c.all()
-			if c.crowd.again() > 0 {
+			c.awaitAll()
+			if c.clientLoad.retransmissions() > 0 {
 				return
 			}
 			require.Less(c.t, partition, 15*time.Second, "no client retransmitted")
-			c.newLife()
+			c.restartClients()
 		}
 	}},
-	{"clients come back", spec{races: true}, func(c *cluster) {
+	{"clients restart", spec{inRaceRun: true}, func(c *cluster) {
 		for range 2 {
-			c.begin(50)
-			c.reach(c.crowd.answered() + 20)
-			c.newLife()
-			c.all()
+			c.submit(50)
+			c.awaitAnswers(c.clientLoad.answered() + 20)
+			c.restartClients()
+			c.awaitAll()
 		}
 	}},
 	{"f replicas never come up", spec{}, func(c *cluster) {
 		for i := range c.f {
 			c.kill(c.n - 1 - i)
 		}
-		c.do(25)
+		c.submitAndWait(25)
 	}},
-	{"f replicas crash", spec{tight: true}, func(c *cluster) {
-		c.begin(50)
-		c.reach(50)
+	{"f replicas crash", spec{frequentCheckpoints: true}, func(c *cluster) {
+		c.submit(50)
+		c.awaitAnswers(50)
 		for i := range c.f {
 			c.kill(c.backup(i))
 		}
-		c.all()
+		c.awaitAll()
 	}},
 	{"the leader crashes", spec{}, func(c *cluster) {
-		c.begin(50)
-		c.reach(50)
+		c.submit(50)
+		c.awaitAnswers(50)
 		c.kill(c.leader())
-		c.all()
+		c.awaitAll()
 	}},
-	{"the leader crashes and comes back", spec{tight: true}, func(c *cluster) {
-		c.begin(100)
-		c.reach(50)
+	{"the leader crashes and restarts", spec{frequentCheckpoints: true}, func(c *cluster) {
+		c.submit(100)
+		c.awaitAnswers(50)
 		old := c.leader()
 		c.kill(old)
-		c.reach(200)
+		c.awaitAnswers(200)
 		c.restart(old, false)
-		c.all()
+		c.awaitAll()
 	}},
-	{"every replica crashes once", spec{tight: true}, func(c *cluster) {
-		c.begin(200)
+	{"every replica crashes once", spec{frequentCheckpoints: true}, func(c *cluster) {
+		c.submit(200)
 		for i := range c.n {
-			c.reach(c.crowd.answered() + 40)
+			c.awaitAnswers(c.clientLoad.answered() + 40)
 			c.kill(i)
 			c.restart(i, false)
 		}
-		c.all()
+		c.awaitAll()
 	}},
-	{"all replicas crash at once", spec{tight: true, races: true}, func(c *cluster) {
-		c.begin(150)
+	{"all replicas crash at once", spec{frequentCheckpoints: true, inRaceRun: true}, func(c *cluster) {
+		c.submit(150)
 		for range 2 {
-			c.reach(c.crowd.answered() + 100)
-			c.kill(c.numbers()...)
+			c.awaitAnswers(c.clientLoad.answered() + 100)
+			c.kill(c.replicaIndexes()...)
 			for i := range c.n {
 				c.restart(i, false)
 			}
 		}
-		c.all()
+		c.awaitAll()
 	}},
-	{"a wiped replica comes back", spec{tight: true}, func(c *cluster) {
-		c.begin(100)
-		c.reach(100)
+	{"a wiped replica recovers", spec{frequentCheckpoints: true}, func(c *cluster) {
+		c.submit(100)
+		c.awaitAnswers(100)
 		lost := c.backup(0)
 		c.kill(lost)
-		c.reach(200)
+		c.awaitAnswers(200)
 		c.restart(lost, true)
-		c.all()
-		c.agree()
-		// What it forgot that it said is out of date by and by. Then it counts again: with
-		// it, f others may fail.
-		c.do(60)
-		c.agree()
+		c.awaitAll()
+		c.awaitAgreement()
+		// The votes that the replica lost with its disk eventually become obsolete. It then counts as correct again, and f
+		// other replicas may fail.
+		c.submitAndWait(60)
+		c.awaitAgreement()
 		if c.e.Finality == protocols.Speculative {
-			return // the protocol inside a Backup sees too few requests to be past the loss
+			return // the protocol inside a Backup orders too few requests to make the lost votes obsolete
 		}
 		for i := range c.f {
 			c.kill((lost + 1 + i) % c.n)
 		}
-		c.do(5)
+		c.submitAndWait(5)
 	}},
-	{"a replica that was away catches up by a state", spec{tight: true}, func(c *cluster) {
-		c.do(1)
-		away := c.backup(1) // now it is known who leads
+	{"a lagging replica catches up by state transfer", spec{frequentCheckpoints: true}, func(c *cluster) {
+		c.submitAndWait(1)
+		away := c.backup(1) // the leader is known after the first operation
 		before := c.transfers(away)
-		c.cut([]protocols.NodeID{protocols.NodeID(away)}, c.but(away), false)
-		c.do(30)
-		c.pass(700 * time.Millisecond) // a leader may keep its log for who was there just now
-		c.do(30)
+		c.partition([]protocols.NodeID{protocols.NodeID(away)}, c.allExcept(away), false)
+		c.submitAndWait(30)
+		c.advance(700 * time.Millisecond) // a leader may retain its log for a recently connected replica
+		c.submitAndWait(30)
 		c.heal()
-		c.do(10)
-		c.agree()
-		// Native ones keep more of their logs, and speculative ones may take over single requests.
+		c.submitAndWait(10)
+		c.awaitAgreement()
+		// Native protocols retain more of their logs, and speculative protocols may catch up by fetching individual
+		// requests.
 		if c.compacts() && c.e.Hosts&protocols.Native == 0 && c.e.Finality == protocols.Immediate {
-			require.Greater(c.t, c.transfers(away), before, "replica %d took no state over", away)
+			require.Greater(c.t, c.transfers(away), before, "replica %d made no state transfer", away)
 		}
 	}},
 	{"a paused leader", spec{}, func(c *cluster) {
-		c.begin(50)
-		c.reach(50)
+		c.submit(50)
+		c.awaitAnswers(50)
 		old := c.leader()
 		c.pause(old)
-		c.pass(300 * time.Millisecond)
+		c.advance(300 * time.Millisecond)
 		c.resume(old)
-		c.all()
+		c.awaitAll()
 	}},
-	{"a leader that is cut off", spec{tight: true, races: true}, func(c *cluster) {
-		c.begin(100)
-		c.reach(50)
+	{"a partitioned leader", spec{frequentCheckpoints: true, inRaceRun: true}, func(c *cluster) {
+		c.submit(100)
+		c.awaitAnswers(50)
 		old := c.leader()
-		c.cut([]protocols.NodeID{protocols.NodeID(old)}, append(c.but(old), crowdFirst), false)
-		c.reach(200)
+		c.partition([]protocols.NodeID{protocols.NodeID(old)}, append(c.allExcept(old), firstClient), false)
+		c.awaitAnswers(200)
 		c.heal()
-		c.all()
+		c.awaitAll()
 	}},
 	{"no majority, no progress", spec{}, func(c *cluster) {
-		c.do(5)
-		// The clients are on one side: some protocols need no link between replicas.
-		half := append(c.everybody()[:c.n/2:c.n/2], crowdFirst)
-		c.cut(half, c.everybody()[c.n/2:], false)
+		c.submitAndWait(5)
+		// Put the clients on one side of the partition, because some protocols need no links between replicas.
+		half := append(c.allReplicas()[:c.n/2:c.n/2], firstClient)
+		c.partition(half, c.allReplicas()[c.n/2:], false)
 		if c.n%2 == 1 {
 			c.kill(c.n - 1)
 		}
-		c.pass(20 * time.Millisecond) // what was under way
-		before := c.crowd.answered()
-		c.begin(5)
-		c.pass(700 * time.Millisecond)
-		require.Equal(c.t, before, c.crowd.answered(), "half of the replicas answer")
+		c.advance(20 * time.Millisecond) // let in-flight messages arrive
+		before := c.clientLoad.answered()
+		c.submit(5)
+		c.advance(700 * time.Millisecond)
+		require.Equal(c.t, before, c.clientLoad.answered(), "half of the replicas must not make progress")
 		c.heal()
 		if c.down[c.n-1] {
 			c.restart(c.n-1, false)
 		}
-		c.all()
+		c.awaitAll()
 	}},
-	{"messages of strangers have no effect", spec{}, func(c *cluster) {
-		c.rant.mu.Lock()
-		c.rant.left = 20
-		c.rant.mu.Unlock()
-		c.begin(50)
-		c.all()
+	{"messages of a rogue client have no effect", spec{}, func(c *cluster) {
+		c.rogueLoad.mu.Lock()
+		c.rogueLoad.left = 20
+		c.rogueLoad.mu.Unlock()
+		c.submit(50)
+		c.awaitAll()
 	}},
-	{"damaged messages have no effect", spec{races: true}, func(c *cluster) {
-		c.begin(100)
+	{"corrupted messages have no effect", spec{inRaceRun: true}, func(c *cluster) {
+		c.submit(100)
 		for i := range c.n {
-			c.reach(c.crowd.answered() + 20)
-			c.garble(i)
+			c.awaitAnswers(c.clientLoad.answered() + 20)
+			c.corrupt(i)
 		}
-		c.all()
+		c.awaitAll()
 	}},
-	{"memory is bounded", spec{clients: 16, tight: true}, func(c *cluster) { c.do(100) }},
-	{"histories under crashes and cuts are linearizable", spec{clients: 6, shared: true, tight: true, seed: 11}, func(c *cluster) {
-		c.begin(400)
+	{"memory is bounded", spec{clients: 16, frequentCheckpoints: true}, func(c *cluster) { c.submitAndWait(100) }},
+	{"histories under crashes and partitions are linearizable", spec{clients: 6, shared: true, frequentCheckpoints: true, seed: 11}, func(c *cluster) {
+		c.submit(400)
 		for round := range 12 {
-			c.reach(c.crowd.answered() + 60)
-			victim := c.crowd.draw(c.n)
+			c.awaitAnswers(c.clientLoad.answered() + 60)
+			victim := c.clientLoad.randomInt(c.n)
 			switch round % 4 {
 			case 0:
 				c.kill(victim)
-				c.reach(c.crowd.answered() + 30)
+				c.awaitAnswers(c.clientLoad.answered() + 30)
 				c.restart(victim, false)
 			case 1:
-				c.cut(nodes(victim), c.but(victim), c.crowd.draw(2) == 0)
-				c.reach(c.crowd.answered() + 60)
+				c.partition(nodes(victim), c.allExcept(victim), c.clientLoad.randomInt(2) == 0)
+				c.awaitAnswers(c.clientLoad.answered() + 60)
 				c.heal()
 			case 2:
-				c.kill(c.numbers()...)
+				c.kill(c.replicaIndexes()...)
 				for i := range c.n {
 					c.restart(i, false)
 				}
 			case 3:
-				c.cut(nodes(victim), append(c.but(victim), crowdFirst), false)
-				c.pass(50 * time.Millisecond)
+				c.partition(nodes(victim), append(c.allExcept(victim), firstClient), false)
+				c.advance(50 * time.Millisecond)
 				c.heal()
 			}
 		}
-		c.all()
+		c.awaitAll()
 	}},
-	{"replicas stop when they are asked to", spec{tight: true, races: true}, func(c *cluster) {
-		c.begin(100)
-		c.reach(100)
+	{"replicas shut down gracefully", spec{frequentCheckpoints: true, inRaceRun: true}, func(c *cluster) {
+		c.submit(100)
+		c.awaitAnswers(100)
 		for i := range c.n {
 			c.stop(i)
 		}
 		for i := range c.n {
 			c.restart(i, false)
 		}
-		c.all()
+		c.awaitAll()
 	}},
 }
 
-// everybody is all replicas, but all of them except one.
-func (c *cluster) everybody() []protocols.NodeID { return protocols.Replicas(c.n) }
+// allReplicas returns the IDs of all replicas.
+func (c *cluster) allReplicas() []protocols.NodeID { return protocols.Replicas(c.n) }
 
-func (c *cluster) numbers() (all []int) {
+func (c *cluster) replicaIndexes() (all []int) {
 	for i := range c.n {
 		all = append(all, i)
 	}
 	return all
 }
 
-func (c *cluster) but(replica int) []protocols.NodeID {
+func (c *cluster) allExcept(replica int) []protocols.NodeID {
 	return protocols.Replicas(c.n).Without(protocols.NodeID(replica))
 }
 
-// transfers is how often a replica took a state over.
+// transfers returns the number of state transfers that a replica has completed.
 func (c *cluster) transfers(replica int) int {
-	c.judge.mu.Lock()
-	defer c.judge.mu.Unlock()
-	return c.judge.transfers[replica]
+	c.verifier.mu.Lock()
+	defer c.verifier.mu.Unlock()
+	return c.verifier.transfers[replica]
 }
 
-// hosts are where clusters run.
+// hosts lists the runtimes on which clusters are tested.
 var hosts = []struct {
 	name  string
 	on    func(*cluster) host
@@ -283,12 +285,12 @@ var hosts = []struct {
 // TestBehaviours runs every behaviour of every protocol on every host that it declares.
 func TestBehaviours(t *testing.T) {
 	t.Parallel()
-	everywhere(t, func(t *testing.T, name string, e *protocols.Entry, on func(*cluster) host) {
+	forEachProtocolAndHost(t, func(t *testing.T, name string, e *protocols.Entry, on func(*cluster) host) {
 		for i, b := range behaviours {
 			if quickTCP(name) && i > 0 || !quickTCP(name) && !sampled(name, e) && !selected(e, i, 10) {
 				continue
 			}
-			if (testing.Short() || sampled(name, e)) && !b.spec.races {
+			if (testing.Short() || sampled(name, e)) && !b.spec.inRaceRun {
 				continue
 			}
 			t.Run(name+b.name, func(t *testing.T) {
@@ -296,17 +298,17 @@ func TestBehaviours(t *testing.T) {
 				c := newCluster(t, e, b.spec, on)
 				c.start()
 				b.run(c)
-				c.end()
+				c.finish()
 			})
 		}
 	})
 }
 
-// TestLiars lets replica 0, the first leader, make every attack that one process can make, of
-// every protocol that tolerates it, on every host that the protocol declares.
-func TestLiars(t *testing.T) {
+// TestByzantineReplica makes replica 0, the first leader, run every attack that a single process can perform. It covers
+// every protocol that tolerates Byzantine faults, on every host that the protocol declares.
+func TestByzantineReplica(t *testing.T) {
 	t.Parallel()
-	everywhere(t, func(t *testing.T, name string, e *protocols.Entry, on func(*cluster) host) {
+	forEachProtocolAndHost(t, func(t *testing.T, name string, e *protocols.Entry, on func(*cluster) host) {
 		if e.FaultModel == protocols.Crash {
 			return
 		}
@@ -319,10 +321,10 @@ func TestLiars(t *testing.T) {
 			}
 			t.Run(name+attack.Name, func(t *testing.T) {
 				t.Parallel()
-				c := newCluster(t, e, spec{lies: &attack, hasty: true, tight: true}, on)
+				c := newCluster(t, e, spec{attack: &attack, shortTimeouts: true, frequentCheckpoints: true}, on)
 				c.start()
-				c.do(20)
-				c.end()
+				c.submitAndWait(20)
+				c.finish()
 			})
 		}
 	})
@@ -333,19 +335,21 @@ func quickTCP(name string) bool {
 	return !full() && !testing.Short() && strings.HasSuffix(name, "/tcp/")
 }
 
-// sampled reports whether only some cases run, for the time that signatures take: those of a rival over TCP, unless -protocol names it.
+// sampled reports whether only a sample of the cases runs, because real signatures are slow. This applies to baseline
+// protocols over TCP, unless -protocol selects one.
 func sampled(name string, e *protocols.Entry) bool {
 	return *only == "" && catalog.IsRival(e.Name) && strings.HasSuffix(name, "/tcp/")
 }
 
-// everywhere calls f for every complete protocol and host that it declares, with the beginning
-// of the names of tests.
-func everywhere(t *testing.T, f func(t *testing.T, name string, e *protocols.Entry, on func(*cluster) host)) {
+// forEachProtocolAndHost calls f for every complete protocol and each host that it declares. name is the prefix for
+// subtest names.
+func forEachProtocolAndHost(t *testing.T, f func(t *testing.T, name string, e *protocols.Entry, on func(*cluster) host)) {
 	reg := run.Catalog().Registry
 	for _, name := range reg.Names() {
 		e, err := reg.Lookup(name)
 		require.NoError(t, err)
-		if !e.Complete || *only != "" && *only != name || *only == "" && testing.Short() && catalog.IsRival(name) { // rivals have one lane and no goroutine
+		// The race run skips the baselines, which have one lane and start no goroutines.
+		if !e.Complete || *only != "" && *only != name || *only == "" && testing.Short() && catalog.IsRival(name) {
 			continue
 		}
 		if *only == "" && catalog.IsSingleInstance(e) { // aliph and azyzzyva run these instances

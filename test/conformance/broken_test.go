@@ -13,22 +13,22 @@ import (
 	"github.com/edgebft/edgebft/workloads/kv"
 )
 
-// TestBrokenProtocolsAreCaught runs protocols that are wrong under the same judge, on every
-// host: porcupine has to say so, whatever else does.
+// TestBrokenProtocolsAreCaught runs protocols with injected bugs under the usual verifier, on every host. Porcupine
+// must report each bug, whether or not other checks do.
 func TestBrokenProtocolsAreCaught(t *testing.T) {
 	for _, tc := range []struct {
-		name  string
-		spoil func(e *protocols.Entry)
-		run   func(c *cluster)
+		name      string
+		injectBug func(e *protocols.Entry)
+		run       func(c *cluster)
 	}{
 		{"one replica answers reads without the others", localReads, func(c *cluster) {
 			behind := c.n - 1
-			c.do(1)
-			c.cut(nodes(behind), c.but(behind), false)
-			c.do(15) // the judge lists 32 violations at most, and has other words for each read
+			c.submitAndWait(1)
+			c.partition(nodes(behind), c.allExcept(behind), false)
+			c.submitAndWait(15) // the checker lists at most 32 violations, and each read adds a distinct one
 			c.heal()
 		}},
-		{"a request is executed twice", executesTwice, func(c *cluster) { c.do(20) }},
+		{"a request is executed twice", executesTwice, func(c *cluster) { c.submitAndWait(20) }},
 	} {
 		for _, h := range hosts {
 			t.Run(tc.name+"/"+h.name, func(t *testing.T) {
@@ -36,22 +36,21 @@ func TestBrokenProtocolsAreCaught(t *testing.T) {
 				e, err := run.Catalog().Registry.Lookup("pbft")
 				require.NoError(t, err)
 				broken := *e
-				tc.spoil(&broken)
+				tc.injectBug(&broken)
 				c := newCluster(t, &broken, spec{clients: 4, shared: true, seed: 3}, h.on)
 				c.start()
 				tc.run(c)
-				var said []string
-				for _, v := range c.verdict() {
-					said = append(said, v.Detail)
+				var details []string
+				for _, v := range c.violations() {
+					details = append(details, v.Detail)
 				}
-				require.Contains(t, strings.Join(said, "\n"), "porcupine: no order of the")
+				require.Contains(t, strings.Join(details, "\n"), "porcupine: no order of the")
 			})
 		}
 	}
 }
 
-// localReads makes a protocol of which replicas answer reads from what they have, and
-// clients believe the replica that they ask.
+// localReads injects a bug: replicas answer reads from their local state, and clients trust a single replica's reply.
 func localReads(e *protocols.Entry) {
 	newReplica, newClient := e.NewReplica, e.NewClient
 	e.NewReplica = func(c *protocols.Config) []protocols.Node {
@@ -127,21 +126,20 @@ func (x *readClient) Receive(e *protocols.Envelope, m protocols.Message, v proto
 	x.Client.Receive(e, m, v)
 }
 
-// executesTwice makes a protocol that executes every compare-and-swap twice, and answers
-// what came out the second time.
+// executesTwice injects a bug: every compare-and-swap returns the result of executing it a second time.
 func executesTwice(e *protocols.Entry) {
 	newReplica := e.NewReplica
 	e.NewReplica = func(c *protocols.Config) []protocols.Node {
 		own := *c
-		own.NewApplication = func() protocols.Application { return &twice{c.NewApplication()} }
+		own.NewApplication = func() protocols.Application { return &doubleExecutingApp{c.NewApplication()} }
 		return newReplica(&own)
 	}
 }
 
-type twice struct{ protocols.Application }
+type doubleExecutingApp struct{ protocols.Application }
 
-// Apply implements protocols.Application. The second time counts as no version of its own.
-func (a *twice) Apply(op []byte, v protocols.Verify) []byte {
+// Apply implements protocols.Application. The second execution does not increment the version.
+func (a *doubleExecutingApp) Apply(op []byte, v protocols.Verify) []byte {
 	result := a.Application.Apply(op, v)
 	in, out, err := kv.Decode(op, result)
 	if err != nil || in.Kind != kv.CAS || out.Status != kv.OK {

@@ -19,108 +19,108 @@ import (
 	"github.com/edgebft/edgebft/workloads/kv"
 )
 
-// host runs a cluster. It is all that a behaviour knows of the simulator or of sockets.
+// host runs a cluster. It hides the differences between the simulator and real sockets from the behaviours.
 type host interface {
 	// start brings all replicas and clients up for the first time.
 	start()
-	// kill ends replicas at once: what they had not made durable is lost. stop asks one to
-	// end. restart starts it again, with an empty disk if wipe is set.
+	// kill crashes replicas, which lose their unsynced data. stop shuts a replica down gracefully. restart restarts it,
+	// with an empty disk if wipe is set.
 	kill(replicas ...int)
 	stop(replica int)
 	restart(replica int, wipe bool)
-	// pause and resume hold a replica up, which knows nothing of it.
+	// pause suspends a replica without notifying it, until resume is called.
 	pause(replica int)
 	resume(replica int)
-	// cut loses what two sets of nodes send each other from now on, or with oneWay what
-	// the first sends the second; heal ends all cuts.
-	cut(a, b []protocols.NodeID, oneWay bool)
+	// partition drops all messages between two sets of nodes, or only those from a to b if oneWay is set. heal ends all
+	// partitions.
+	partition(a, b []protocols.NodeID, oneWay bool)
 	heal()
-	// garble damages on the way what the replica sends now.
-	garble(replica int)
-	// newLife ends the process of the clients and starts it again.
-	newLife()
-	// poke lets the load look for work.
-	poke()
-	// wait returns when cond holds, and fails if that takes too long. pass lets time go by.
+	// corrupt corrupts the replica's next messages in transit.
+	corrupt(replica int)
+	// restartClients kills and restarts the client process.
+	restartClients()
+	// wakeLoad makes the load generators start their queued operations.
+	wakeLoad()
+	// wait returns when cond holds, and fails the test on a timeout. advance lets the duration d elapse.
 	wait(what string, cond func() bool)
-	pass(d time.Duration)
+	advance(d time.Duration)
 }
 
-// Ids of the processes of clients: the crowd, and one stranger who sends what it likes.
+// IDs of the two client processes: the correct clients, and one rogue client that sends arbitrary messages.
 const (
-	crowdFirst = protocols.FirstClient
-	stranger   = protocols.FirstClient + 1024
+	firstClient = protocols.FirstClient
+	rogueClient = protocols.FirstClient + 1024
 )
 
-// registers of the application.
+// registers is the number of keys in the key-value application.
 const registers = 1024
 
-// cluster is what a behaviour has in its hands.
+// cluster is the system under test, which a behaviour drives.
 type cluster struct {
 	host
-	t       testing.TB
-	e       *protocols.Entry
-	n, f    int
-	clients int
-	options protocols.Options
-	judge   *judge
-	crowd   *crowd
-	// newStranger makes the node of the stranger.
-	newStranger func(c *protocols.Config) protocols.Client
-	rant        rant
-	lies        *protocols.Attack
-	down        map[int]bool
+	t          testing.TB
+	e          *protocols.Entry
+	n, f       int
+	clients    int
+	options    protocols.Options
+	verifier   *verifier
+	clientLoad *clientLoad
+	// newRogueClient creates the rogue client's node.
+	newRogueClient func(c *protocols.Config) protocols.Client
+	rogueLoad      rogueLoad
+	attack         *protocols.Attack
+	down           map[int]bool
 }
 
-// spec says what a behaviour needs.
+// spec describes the cluster that a behaviour needs.
 type spec struct {
 	clients int
-	// tight makes checkpoints and the like frequent, where the protocol has such options.
-	tight bool
-	// shared lets the clients read, write and compare-and-swap a few registers instead of
-	// raising one each.
+	// frequentCheckpoints applies frequentCheckpointOptions.
+	frequentCheckpoints bool
+	// shared makes the clients read, write and compare-and-swap a few shared registers, instead of incrementing one
+	// register each.
 	shared bool
 	seed   uint64
-	// races: short runs, which look for data races, have it too.
-	races bool
-	// hasty makes time-outs short, where the protocol has such options.
-	hasty bool
-	// lies is what replica 0 does; nil is nothing but what it should.
-	lies *protocols.Attack
+	// inRaceRun includes the behaviour in -short runs, which look for data races.
+	inRaceRun bool
+	// shortTimeouts applies shortTimeoutOptions.
+	shortTimeouts bool
+	// attack, if set, makes replica 0 Byzantine.
+	attack *protocols.Attack
 }
 
-// newCluster makes a cluster on a host, which is not started yet.
+// newCluster creates a cluster on a host, without starting it.
 func newCluster(t testing.TB, e *protocols.Entry, sp spec, on func(*cluster) host) *cluster {
-	c := &cluster{t: t, e: e, f: 1, n: e.Replicas(1), clients: sp.clients, lies: sp.lies, down: make(map[int]bool)}
+	c := &cluster{t: t, e: e, f: 1, n: e.Replicas(1), clients: sp.clients, attack: sp.attack, down: make(map[int]bool)}
 	if c.clients == 0 {
 		c.clients = 4
 	}
 	set := make(map[string]int64)
 	for _, o := range e.Options {
-		if v, ok := tightValues[ownName(o.Name)]; ok && sp.tight {
+		if v, ok := frequentCheckpointOptions[baseOptionName(o.Name)]; ok && sp.frequentCheckpoints {
 			set[o.Name] = v
 		}
-		if v, ok := briskValues[o.Name]; ok && e.Name != "kauri" {
+		if v, ok := commonOptions[o.Name]; ok && e.Name != "kauri" {
 			set[o.Name] = int64(v)
 		}
-		if v, ok := hastyValues[o.Name]; ok && sp.hasty {
+		if v, ok := shortTimeoutOptions[o.Name]; ok && sp.shortTimeouts {
 			set[o.Name] = int64(v)
 		}
 	}
 	var err error
 	c.options, err = protocols.ResolveOptions(e.Options, set)
 	require.NoError(t, err)
-	c.newStranger = func(cfg *protocols.Config) protocols.Client {
-		return &junk{cfg: cfg, table: e.Messages(), seed: sp.seed}
+	c.newRogueClient = func(cfg *protocols.Config) protocols.Client {
+		return &junkClient{cfg: cfg, table: e.Messages(), seed: sp.seed}
 	}
-	c.judge = newJudge(c)
-	c.crowd = &crowd{c: c, shared: sp.shared, random: rand.New(rand.NewPCG(sp.seed, 1))}
+	c.verifier = newVerifier(c)
+	c.clientLoad = &clientLoad{c: c, shared: sp.shared, random: rand.New(rand.NewPCG(sp.seed, 1))}
 	c.host = on(c)
 	cleanup(t, func() {
 		if t.Failed() {
-			c.judge.mu.Lock()
-			defer c.judge.mu.Unlock()
-			t.Log(c.judge.trail)
+			c.verifier.mu.Lock()
+			defer c.verifier.mu.Unlock()
+			t.Log(c.verifier.recentEvents)
 		}
 	})
 	return c
@@ -135,79 +135,79 @@ func cleanup(t testing.TB, f func()) {
 	})
 }
 
-// liar is the replica that an attack has.
-const liar protocols.NodeID = 0
+// byzantineReplica is the replica that runs spec.attack.
+const byzantineReplica protocols.NodeID = 0
 
-// adversary returns who has a replica, nil if nobody has.
+// adversary returns the adversary that controls a replica, or nil if the replica is correct.
 func (c *cluster) adversary(id protocols.NodeID) protocols.Adversary {
-	if c.lies == nil || id != liar {
+	if c.attack == nil || id != byzantineReplica {
 		return nil
 	}
-	o, err := protocols.ResolveOptions(c.lies.Options, nil)
+	o, err := protocols.ResolveOptions(c.attack.Options, nil)
 	require.NoError(c.t, err)
-	return c.lies.New(c.config(id), o, protocols.Group{liar})
+	return c.attack.New(c.config(id), o, protocols.Group{byzantineReplica})
 }
 
-// compacts reports whether the protocol has options that bound its log, so that whoever was
-// away for long needs a state.
+// compacts reports whether the protocol has options that bound its log, so that a replica needs a state transfer after
+// a long absence.
 func (c *cluster) compacts() bool {
 	for _, o := range c.e.Options {
-		if _, ok := tightValues[ownName(o.Name)]; ok && o.Name != "batch_max" {
+		if _, ok := frequentCheckpointOptions[baseOptionName(o.Name)]; ok && o.Name != "batch_max" {
 			return true
 		}
 	}
 	return false
 }
 
-// config is what a node is built from; every application is under the judge's eyes.
+// config returns a node's configuration. The verifier tracks every application that a replica creates.
 func (c *cluster) config(self protocols.NodeID) *protocols.Config {
 	return &protocols.Config{
 		Cluster: 7, Self: self, N: c.n, F: c.f, Replicas: protocols.Replicas(c.n), Options: c.options,
-		NewApplication: func() protocols.Application { return c.judge.ledger(self) },
+		NewApplication: func() protocols.Application { return c.verifier.newApp(self) },
 	}
 }
 
-// begin lets every client do so many operations more.
-func (c *cluster) begin(each int) {
-	c.crowd.raise(each)
-	c.poke()
+// submit queues the given number of additional operations for each client.
+func (c *cluster) submit(each int) {
+	c.clientLoad.addOps(each)
+	c.wakeLoad()
 }
 
-// reach waits until so many operations were answered since the beginning. A fast cluster may have used up the load while a replica
-// restarted; the clients then get more.
-func (c *cluster) reach(answered int) {
+// awaitAnswers waits until the given total number of operations has completed. A fast cluster may have used up the load
+// while a replica restarted; the clients then get more operations.
+func (c *cluster) awaitAnswers(answered int) {
 	for {
-		c.wait(fmt.Sprintf("%d operations are answered", answered), func() bool { return c.crowd.idle() || c.crowd.answered() >= answered })
-		lacking := answered - c.crowd.answered()
+		c.wait(fmt.Sprintf("%d operations are answered", answered), func() bool { return c.clientLoad.idle() || c.clientLoad.answered() >= answered })
+		lacking := answered - c.clientLoad.answered()
 		if lacking <= 0 {
 			return
 		}
-		c.begin(lacking)
+		c.submit(lacking)
 	}
 }
 
-// all waits until every operation that was begun is answered.
-func (c *cluster) all() {
-	c.wait("all operations are answered", c.crowd.idle)
+// awaitAll waits until every submitted operation has completed.
+func (c *cluster) awaitAll() {
+	c.wait("all operations are answered", c.clientLoad.idle)
 }
 
-// do lets every client do so many operations and waits for the answers.
-func (c *cluster) do(each int) {
-	c.begin(each)
-	c.all()
+// submitAndWait submits the given number of operations per client, and waits for them to complete.
+func (c *cluster) submitAndWait(each int) {
+	c.submit(each)
+	c.awaitAll()
 }
 
-// leader is the replica that leads now, as far as the replicas say.
+// leader returns the leader of the most recently reported view.
 func (c *cluster) leader() int {
-	c.judge.mu.Lock()
-	defer c.judge.mu.Unlock()
-	return int(c.judge.leads)
+	c.verifier.mu.Lock()
+	defer c.verifier.mu.Unlock()
+	return int(c.verifier.leader)
 }
 
-// backup returns a replica that does not lead: the i-th.
+// backup returns the i-th replica other than the leader.
 func (c *cluster) backup(i int) int { return (c.leader() + 1 + i) % c.n }
 
-// kill is host.kill, and remembers it.
+// kill crashes replicas and marks them as down.
 func (c *cluster) kill(replicas ...int) {
 	c.host.kill(replicas...)
 	for _, i := range replicas {
@@ -221,46 +221,47 @@ func (c *cluster) stop(replica int) {
 }
 
 func (c *cluster) restart(replica int, wipe bool) {
-	c.judge.restarted(protocols.NodeID(replica))
+	c.verifier.restarted(protocols.NodeID(replica))
 	c.host.restart(replica, wipe)
 	delete(c.down, replica)
 }
 
-// agree waits until all replicas that are up have executed as much and are in one state.
-func (c *cluster) agree() {
-	c.wait("all replicas are at one height, in one state", func() bool { return c.judge.agree(c.down) })
+// awaitAgreement waits until all running replicas have the same height and state.
+func (c *cluster) awaitAgreement() {
+	c.wait("all replicas have the same height and state", func() bool { return c.verifier.agree(c.down) })
 }
 
-// end judges the run.
-func (c *cluster) end() {
-	if c.lies == nil { // a liar may give its vote to some and not to others, who then wait for more to happen
-		c.agree()
+// finish ends the run and checks all invariants.
+func (c *cluster) finish() {
+	// A Byzantine replica may withhold its vote from some replicas, which then lag until more requests arrive.
+	if c.attack == nil {
+		c.awaitAgreement()
 	}
-	for _, v := range c.verdict() {
+	for _, v := range c.violations() {
 		c.t.Errorf("%s at node %d: %s", v.Invariant, v.Node, v.Detail)
 	}
-	c.crowd.mu.Lock()
-	defer c.crowd.mu.Unlock()
-	require.Empty(c.t, c.crowd.wrong)
-	c.judge.mu.Lock()
-	defer c.judge.mu.Unlock()
-	rep := c.judge.checker.Report()
+	c.clientLoad.mu.Lock()
+	defer c.clientLoad.mu.Unlock()
+	require.Empty(c.t, c.clientLoad.wrongResults)
+	c.verifier.mu.Lock()
+	defer c.verifier.mu.Unlock()
+	rep := c.verifier.checker.Report()
 	require.Equal(c.t, observe.True, rep.Linearizable, "%v", rep.Notes)
-	require.NotZero(c.t, c.judge.windows.Checked(), "porcupine saw nothing")
-	require.NotZero(c.t, c.judge.bounds, "no lane of a replica declares bounds")
+	require.NotZero(c.t, c.verifier.windows.Checked(), "porcupine checked no operations")
+	require.NotZero(c.t, c.verifier.bounds, "no lane of a replica declares bounds")
 }
 
-// verdict returns what is wrong with the run so far, which is over for the judge.
-func (c *cluster) verdict() []protocols.Violation {
-	c.judge.mu.Lock()
-	defer c.judge.mu.Unlock()
-	return c.judge.checker.Finish(c.judge.now())
+// violations finishes the checker and returns the violations that it found.
+func (c *cluster) violations() []protocols.Violation {
+	c.verifier.mu.Lock()
+	defer c.verifier.mu.Unlock()
+	return c.verifier.checker.Finish(c.verifier.now())
 }
 
-// judge sees everything that happens in a cluster. Its mutex orders what the lanes of real
-// hosts tell it at the same time; each of them tells what it did before anybody else hears of
-// it, so the order is one that the observers understand.
-type judge struct {
+// verifier observes and checks all events of a cluster. Its mutex serialises the concurrent reports of the lanes on
+// real hosts. Each lane reports an event before other nodes can see its effects, so the checkers receive the events in
+// causal order.
+type verifier struct {
 	c       *cluster
 	mu      sync.Mutex
 	now     func() protocols.Time
@@ -268,46 +269,48 @@ type judge struct {
 	history *observe.History
 	windows *observe.Windows
 
-	leads     protocols.NodeID
-	heights   []uint64
-	transfers []int
-	committed []int
-	executed  []int
-	views     int
-	bounds    int
-	apps      [][]*ledger // of the present life, the latest last
-	trail     trail
+	leader       protocols.NodeID
+	heights      []uint64
+	transfers    []int
+	committed    []int
+	executed     []int
+	views        int
+	bounds       int
+	apps         [][]*lockedApp // the applications of each replica's current incarnation, newest last
+	recentEvents recentEvents
 }
 
-// judge is told of the simulator as of sockets.
+// The same verifier observes both simulated and TCP clusters.
 var (
-	_ protocols.SendObserver  = (*judge)(nil)
-	_ protocols.BoundObserver = (*judge)(nil)
+	_ protocols.SendObserver  = (*verifier)(nil)
+	_ protocols.BoundObserver = (*verifier)(nil)
 )
 
-func newJudge(c *cluster) *judge {
-	j := &judge{
-		c: c, heights: make([]uint64, c.n), transfers: make([]int, c.n), committed: make([]int, c.n), executed: make([]int, c.n), apps: make([][]*ledger, c.n),
-		windows: observe.NewWindows(run.KVModel(), 0, 0), trail: make(trail, c.n),
+func newVerifier(c *cluster) *verifier {
+	j := &verifier{
+		c: c, heights: make([]uint64, c.n), transfers: make([]int, c.n), committed: make([]int, c.n), executed: make([]int, c.n), apps: make([][]*lockedApp, c.n),
+		windows: observe.NewWindows(run.KVModel(), 0, 0), recentEvents: make(recentEvents, c.n),
 	}
 	j.history = observe.NewHistory(observe.HistoryConfig{
-		First: crowdFirst, NewApplication: func() protocols.Application { return kv.New(registers) }, Windows: j.windows,
+		First: firstClient, NewApplication: func() protocols.Application { return kv.New(registers) }, Windows: j.windows,
 	})
 	j.checker = observe.New(observe.Config{
-		N: c.n, Correct: func(id protocols.NodeID) bool { return id != stranger && (id != liar || c.lies == nil) }, Finality: c.e.Finality, Restarts: true, History: j.history,
+		N: c.n, Correct: func(id protocols.NodeID) bool {
+			return id != rogueClient && (id != byzantineReplica || c.attack == nil)
+		}, Finality: c.e.Finality, Restarts: true, History: j.history,
 	})
 	return j
 }
 
 // Observe implements protocols.Observer.
-func (j *judge) Observe(at protocols.Time, node protocols.NodeID, ev *protocols.Event) {
+func (j *verifier) Observe(at protocols.Time, node protocols.NodeID, ev *protocols.Event) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.checker.Observe(at, node, ev)
 	if !node.IsReplica() {
 		return
 	}
-	j.trail.add(at, node, ev)
+	j.recentEvents.add(at, node, ev)
 	switch ev.Kind {
 	case protocols.EventExecuted:
 		j.executed[node]++
@@ -320,37 +323,37 @@ func (j *judge) Observe(at protocols.Time, node protocols.NodeID, ev *protocols.
 	case protocols.EventCommitted:
 		j.committed[node]++
 	case protocols.EventNewView:
-		j.leads = ev.Peer
+		j.leader = ev.Peer
 		j.views++
 	}
 }
 
-// Sent implements protocols.SendObserver; only the simulator knows when something was sent
-// for good.
-func (j *judge) Sent(at protocols.Time, node protocols.NodeID, path string, mt *protocols.MessageType, m protocols.WireMessage) {
+// Sent implements protocols.SendObserver. Only the simulator calls it, because only there is it known when a message
+// has irrevocably been sent.
+func (j *verifier) Sent(at protocols.Time, node protocols.NodeID, path string, mt *protocols.MessageType, m protocols.WireMessage) {
 	j.checker.Sent(at, node, path, mt, m)
 }
 
 // Exceeded implements protocols.BoundObserver.
-func (j *judge) Exceeded(at protocols.Time, node protocols.NodeID, b protocols.Bound) {
+func (j *verifier) Exceeded(at protocols.Time, node protocols.NodeID, b protocols.Bound) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.checker.Exceeded(at, node, b)
 }
 
-// Finish implements protocols.Observer; cluster.end asks for what was found.
-func (j *judge) Finish(protocols.Time) []protocols.Violation { return nil }
+// Finish implements protocols.Observer. It returns nothing, because cluster.finish collects the violations.
+func (j *verifier) Finish(protocols.Time) []protocols.Violation { return nil }
 
-// restarted tells of a new life of a replica.
-func (j *judge) restarted(node protocols.NodeID) {
+// restarted records the start of a replica's new incarnation.
+func (j *verifier) restarted(node protocols.NodeID) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.checker.Restarted(node)
 	j.apps[node], j.heights[node] = nil, 0
 }
 
-// look asks a lane what it holds.
-func (j *judge) look(node protocols.NodeID, b protocols.Bounded, list []protocols.Bound) []protocols.Bound {
+// checkBounds reports a violation for each resource bound that a lane exceeds.
+func (j *verifier) checkBounds(node protocols.NodeID, b protocols.Bounded, list []protocols.Bound) []protocols.Bound {
 	list = b.Bounds(list[:0])
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -363,9 +366,8 @@ func (j *judge) look(node protocols.NodeID, b protocols.Bounded, list []protocol
 	return list
 }
 
-// agree reports whether the replicas that are up have executed as much and are in one
-// state.
-func (j *judge) agree(down map[int]bool) bool {
+// agree reports whether all running replicas have the same height and state.
+func (j *verifier) agree(down map[int]bool) bool {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	first := -1
@@ -387,128 +389,127 @@ func (j *judge) agree(down map[int]bool) bool {
 	return true
 }
 
-// root returns the state root of a replica at its height. A replica may have made
-// applications to look at a state that it then refused.
-func (j *judge) root(replica int) (protocols.Digest, bool) {
+// root returns the state root of a replica at its height. It searches the replica's applications, because some may hold
+// a transferred state that the replica then rejected.
+func (j *verifier) root(replica int) (protocols.Digest, bool) {
 	for _, a := range j.apps[replica] {
-		if v, r := a.at(); v == j.heights[replica] {
+		if v, r := a.versionAndRoot(); v == j.heights[replica] {
 			return r, true
 		}
 	}
 	return protocols.Digest{}, false
 }
 
-// kept is how many applications of one life of a replica are looked at.
-const kept = 8
+// maxTrackedApps is the number of most recent applications that are tracked per incarnation of a replica.
+const maxTrackedApps = 8
 
-// ledger returns an application for a replica.
-func (j *judge) ledger(node protocols.NodeID) protocols.Application {
-	a := &ledger{app: kv.New(registers)}
+// newApp creates an application, and tracks it if node is a replica.
+func (j *verifier) newApp(node protocols.NodeID) protocols.Application {
+	a := &lockedApp{app: kv.New(registers)}
 	if !node.IsReplica() {
 		return a
 	}
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	list := append(j.apps[node], a)
-	j.apps[node] = list[max(len(list)-kept, 0):]
+	j.apps[node] = list[max(len(list)-maxTrackedApps, 0):]
 	return a
 }
 
-// ledger is an application that can be asked from outside.
-type ledger struct {
+// lockedApp is an application that the test can inspect while its replica runs.
+type lockedApp struct {
 	mu  sync.Mutex
 	app *kv.App
 }
 
-func (a *ledger) at() (uint64, protocols.Digest) {
+func (a *lockedApp) versionAndRoot() (uint64, protocols.Digest) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.app.Version(), a.app.Root()
 }
 
-func (a *ledger) Apply(op []byte, v protocols.Verify) []byte {
+func (a *lockedApp) Apply(op []byte, v protocols.Verify) []byte {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.app.Apply(op, v)
 }
 
-func (a *ledger) Checks(dst []protocols.SigCheck, op []byte) []protocols.SigCheck {
+func (a *lockedApp) Checks(dst []protocols.SigCheck, op []byte) []protocols.SigCheck {
 	return a.app.Checks(dst, op)
 }
 
-func (a *ledger) Query(q []byte) []byte {
+func (a *lockedApp) Query(q []byte) []byte {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.app.Query(q)
 }
 
-func (a *ledger) Version() uint64 {
+func (a *lockedApp) Version() uint64 {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.app.Version()
 }
 
-func (a *ledger) Rollback(v uint64) error {
+func (a *lockedApp) Rollback(v uint64) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.app.Rollback(v)
 }
 
-func (a *ledger) Release(v uint64) {
+func (a *lockedApp) Release(v uint64) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.app.Release(v)
 }
 
-func (a *ledger) Snapshot(w io.Writer) error {
+func (a *lockedApp) Snapshot(w io.Writer) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.app.Snapshot(w)
 }
 
-func (a *ledger) Restore(r io.Reader) error {
+func (a *lockedApp) Restore(r io.Reader) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.app.Restore(r)
 }
 
-func (a *ledger) Root() protocols.Digest {
+func (a *lockedApp) Root() protocols.Digest {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.app.Root()
 }
 
-// crowd is the load: clients of which each raises a register of its own by one with each
-// operation, by compare-and-swap. If an acknowledged operation were lost, or one executed
-// twice, the next would find another value. With shared they use a few registers together,
-// and what they see is judged by its history alone.
-type crowd struct {
+// clientLoad drives the correct clients. Each client increments its own register by compare-and-swap, so if an
+// acknowledged operation were lost or executed twice, the next one would find an unexpected value. If shared is set,
+// the clients share a few registers, and only the history check verifies their results.
+type clientLoad struct {
 	c      *cluster
 	shared bool
 	random *rand.Rand
 
-	mu     sync.Mutex
-	env    protocols.LoadEnv
-	users  []user
-	count  int
-	unique uint64
-	resent int
-	wrong  []string
+	mu           sync.Mutex
+	env          protocols.LoadEnv
+	users        []user
+	count        int
+	unique       uint64
+	resent       int
+	wrongResults []string
 }
 
-// user is one client of the crowd.
+// user is the state of one client in a clientLoad.
 type user struct {
-	value uint64 // of its register
-	left  int    // operations that it still has to begin
-	open  []byte // the operation under way
-	id    uint64
-	doubt bool // whether the last raise of an earlier life took effect is not known
+	value          uint64 // the expected value of the client's register
+	left           int    // operations not yet invoked
+	inFlight       []byte // the pending operation, or nil
+	id             uint64
+	outcomeUnknown bool // the previous incarnation's last increment may or may not have executed
 }
 
-var _ protocols.Restarter = (*crowd)(nil)
+var _ protocols.Restarter = (*clientLoad)(nil)
 
-// raise lets every client do so many operations more.
-func (l *crowd) raise(each int) {
+// addOps queues the given number of additional operations for each client.
+func (l *clientLoad) addOps(each int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.users == nil {
@@ -519,68 +520,68 @@ func (l *crowd) raise(each int) {
 	}
 }
 
-func (l *crowd) answered() int {
+func (l *clientLoad) answered() int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.count
 }
 
-// again is how often something was sent again.
-func (l *crowd) again() int {
+// retransmissions returns the total number of client retransmissions.
+func (l *clientLoad) retransmissions() int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.resent
 }
 
-func (l *crowd) idle() bool {
+func (l *clientLoad) idle() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for i := range l.users {
-		if l.users[i].left > 0 || l.users[i].open != nil {
+		if l.users[i].left > 0 || l.users[i].inFlight != nil {
 			return false
 		}
 	}
 	return true
 }
 
-// draw returns a number below n, from the seed of the behaviour.
-func (l *crowd) draw(n int) int {
+// randomInt returns a number in [0, n), determined by the behaviour's seed.
+func (l *clientLoad) randomInt(n int) int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.random.IntN(n)
 }
 
 // Start implements protocols.Load.
-func (l *crowd) Start(env protocols.LoadEnv, clients int) {
+func (l *clientLoad) Start(env protocols.LoadEnv, clients int) {
 	l.mu.Lock()
 	l.env = env
 	l.mu.Unlock()
-	l.raise(0)
+	l.addOps(0)
 	l.Wake(env.Now())
 }
 
 // Restarted implements protocols.Restarter.
-func (l *crowd) Restarted() error {
+func (l *clientLoad) Restarted() error {
 	l.mu.Lock()
 	for i := range l.users {
 		u := &l.users[i]
-		if u.open != nil {
-			u.open, u.doubt = nil, true
+		if u.inFlight != nil {
+			u.inFlight, u.outcomeUnknown = nil, true
 			u.left++
 		}
 	}
 	l.mu.Unlock()
-	l.c.judge.mu.Lock()
+	l.c.verifier.mu.Lock()
 	for i := range l.c.clients {
-		l.c.judge.history.Restarted(crowdFirst + protocols.NodeID(i))
+		l.c.verifier.history.Restarted(firstClient + protocols.NodeID(i))
 	}
-	l.c.judge.mu.Unlock()
+	l.c.verifier.mu.Unlock()
 	l.Wake(l.env.Now())
 	return nil
 }
 
 // Wake implements protocols.Load.
-func (l *crowd) Wake(protocols.Time) {
+func (l *clientLoad) Wake(protocols.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for i := range l.users {
@@ -588,10 +589,10 @@ func (l *crowd) Wake(protocols.Time) {
 	}
 }
 
-// next begins an operation of a client that has none.
-func (l *crowd) next(i int) {
+// next invokes a client's next operation, unless one is in flight.
+func (l *clientLoad) next(i int) {
 	u := &l.users[i]
-	if u.open != nil || u.left == 0 {
+	if u.inFlight != nil || u.left == 0 {
 		return
 	}
 	u.left--
@@ -604,52 +605,52 @@ func (l *crowd) next(i int) {
 			in.Expected = uint64(l.random.IntN(int(l.unique) + 1))
 		}
 	}
-	u.open = in.Append(nil)
-	j := l.c.judge
+	u.inFlight = in.Append(nil)
+	j := l.c.verifier
 	j.mu.Lock()
-	j.history.Invoked(j.now(), crowdFirst+protocols.NodeID(i), u.id, u.open)
+	j.history.Invoked(j.now(), firstClient+protocols.NodeID(i), u.id, u.inFlight)
 	j.mu.Unlock()
-	l.env.Invoke(i, u.id, u.open)
+	l.env.Invoke(i, u.id, u.inFlight)
 }
 
 // Completed implements protocols.Load.
-func (l *crowd) Completed(i int, c protocols.Completion) {
-	j := l.c.judge
+func (l *clientLoad) Completed(i int, c protocols.Completion) {
+	j := l.c.verifier
 	j.mu.Lock()
-	j.history.Completed(j.now(), crowdFirst+protocols.NodeID(i), c.ID, c.Result)
+	j.history.Completed(j.now(), firstClient+protocols.NodeID(i), c.ID, c.Result)
 	j.mu.Unlock()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	u := &l.users[i]
-	in, out, err := kv.Decode(u.open, c.Result)
-	late := u.doubt && out.Status == kv.Mismatch && out.Previous == u.value+1
+	in, out, err := kv.Decode(u.inFlight, c.Result)
+	late := u.outcomeUnknown && out.Status == kv.Mismatch && out.Previous == u.value+1
 	if err != nil || c.ID != u.id || !l.shared && !late && (out.Status != kv.OK || out.Previous != in.Expected) {
-		l.wrong = append(l.wrong, fmt.Sprintf("client %d asks for %+v and is told %+v, %v", i, in, out, err))
+		l.wrongResults = append(l.wrongResults, fmt.Sprintf("client %d invoked %+v and got %+v, %v", i, in, out, err))
 	}
-	u.open, u.doubt = nil, false
+	u.inFlight, u.outcomeUnknown = nil, false
 	u.value++
 	l.count++
 	l.resent += c.Retransmissions
 	l.next(i)
 }
 
-// junk is a client that sends every message type of the protocol to every replica, empty and
-// with every lie that the type declares, under its own name.
-type junk struct {
+// junkClient sends every message type of the protocol to every replica, under its own identity: once empty, and once
+// with each mutation that the type declares.
+type junkClient struct {
 	cfg   *protocols.Config
 	table *protocols.MessageTable
 	seed  uint64
 	env   protocols.Env
 }
 
-func (x *junk) Start(env protocols.Env, _ protocols.Boot) { x.env = env }
+func (x *junkClient) Start(env protocols.Env, _ protocols.Boot) { x.env = env }
 
-func (x *junk) Receive(*protocols.Envelope, protocols.Message, protocols.Verdicts) {}
+func (x *junkClient) Receive(*protocols.Envelope, protocols.Message, protocols.Verdicts) {}
 
-func (x *junk) Timeout(protocols.Timer) {}
+func (x *junkClient) Timeout(protocols.Timer) {}
 
 // Invoke implements protocols.Client.
-func (x *junk) Invoke(id uint64, _ []byte) {
+func (x *junkClient) Invoke(id uint64, _ []byte) {
 	r := rand.New(rand.NewPCG(x.seed, 2))
 	for _, mt := range x.table.Types() {
 		if mt.Record {
@@ -657,29 +658,29 @@ func (x *junk) Invoke(id uint64, _ []byte) {
 		}
 		m := mt.New()
 		x.env.Multicast(x.cfg.Replicas, m)
-		for _, lie := range mt.Mutations {
-			x.env.Multicast(x.cfg.Replicas, lie.Apply(mt.New(), r))
+		for _, mutation := range mt.Mutations {
+			x.env.Multicast(x.cfg.Replicas, mutation.Apply(mt.New(), r))
 		}
 	}
 	x.env.Complete(protocols.Completion{ID: id})
 }
 
-// rant is the load of the stranger.
-type rant struct {
+// rogueLoad drives the rogue client.
+type rogueLoad struct {
 	mu   sync.Mutex
 	env  protocols.LoadEnv
 	id   uint64
 	left int
 }
 
-func (r *rant) Start(env protocols.LoadEnv, _ int) {
+func (r *rogueLoad) Start(env protocols.LoadEnv, _ int) {
 	r.mu.Lock()
 	r.env = env
 	r.mu.Unlock()
 	r.Wake(env.Now())
 }
 
-func (r *rant) Wake(protocols.Time) {
+func (r *rogueLoad) Wake(protocols.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.left > 0 {
@@ -689,8 +690,7 @@ func (r *rant) Wake(protocols.Time) {
 	}
 }
 
-func (r *rant) Completed(int, protocols.Completion) { r.Wake(0) }
+func (r *rogueLoad) Completed(int, protocols.Completion) { r.Wake(0) }
 
-// ownName returns the name that an option has in the protocol that it belongs to: a Backup puts that of
-// its inner protocol in front.
-func ownName(option string) string { return strings.TrimPrefix(option, "pbft_") }
+// baseOptionName strips the prefix that a Backup adds to the options of its inner protocol.
+func baseOptionName(option string) string { return strings.TrimPrefix(option, "pbft_") }

@@ -19,7 +19,7 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// fill gives a value something of every size: numbers and lengths around the places where their encoding grows.
+// fill sets a value to random content, with numbers and lengths near the boundaries at which their encoding grows.
 func fill(r *rand.Rand, v reflect.Value, depth int) {
 	edges := []uint64{0, 1, 31, 127, 128, 255, 256, 1 << 15, 1<<16 - 1, 1 << 16, 1 << 31, 1<<32 - 1, 1 << 32, 1 << 63}
 	if !v.CanSet() {
@@ -62,7 +62,8 @@ func fill(r *rand.Rand, v reflect.Value, depth int) {
 	}
 }
 
-// A message is taken in one encoding only. Otherwise a relay could make a second one of the same meaning, with another digest.
+// Decoders accept only the canonical encoding of a message. Otherwise a relay could produce an equivalent message with
+// a different digest.
 func TestMessagesHaveOneEncoding(t *testing.T) {
 	tables := map[string]*protocols.MessageTable{
 		"pag": protocols.NewMessageTable(pag.MessageTypes()), "gossip": protocols.NewMessageTable(baseline.MessageTypes()),
@@ -84,36 +85,36 @@ func TestMessagesHaveOneEncoding(t *testing.T) {
 			t.Parallel()
 			r := rand.New(rand.NewPCG(1, 2))
 			for _, mt := range table.Types() {
-				taken, other := 0, 0
+				accepted, rejected := 0, 0
 				for range rounds {
 					m := mt.New()
 					fill(r, reflect.ValueOf(m).Elem(), 0)
 					b, err := m.MarshalMsg(nil)
 					require.NoError(t, err)
 					if r.IntN(4) > 0 {
-						damage(r, &b)
+						corruptEncoding(r, &b)
 					}
 					got, err := protocols.DecodeMessage(mt, b)
 					if err != nil {
-						other++
+						rejected++
 						continue
 					}
-					taken++
+					accepted++
 					again, err := got.MarshalMsg(nil)
 					require.NoError(t, err)
-					require.True(t, bytes.Equal(b, again), "%s: %x is taken for %x", mt.Name, b, again)
+					require.True(t, bytes.Equal(b, again), "%s: %x was accepted, but the canonical encoding is %x", mt.Name, b, again)
 				}
 				if full() {
-					require.NotZero(t, taken, mt.Name)
-					require.NotZero(t, other, mt.Name)
+					require.NotZero(t, accepted, mt.Name)
+					require.NotZero(t, rejected, mt.Name)
 				}
 			}
 		})
 	}
 }
 
-// damage writes a number or length longer than it has to be, or changes a byte.
-func damage(r *rand.Rand, b *[]byte) {
+// corruptEncoding re-encodes a number or a length with more bytes than necessary, or flips a bit.
+func corruptEncoding(r *rand.Rand, b *[]byte) {
 	x, at := *b, r.IntN(min(len(*b), 64))
 	longer := map[byte][]byte{
 		0xc4: {0xc5, 0}, 0xc5: {0xc6, 0, 0}, 0xcc: {0xcd, 0}, 0xcd: {0xce, 0, 0}, 0xce: {0xcf, 0, 0, 0, 0},

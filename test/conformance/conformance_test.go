@@ -39,24 +39,24 @@ func selected(e *protocols.Entry, i, stride int) bool {
 
 var protocolNames = sync.OnceValue(func() []string { return run.Catalog().Registry.Names() })
 
-// script is one thing that a protocol must survive.
+// script is a scenario that a protocol must survive.
 type script struct {
 	name string
-	// keys of the scenario, as in a file; [all] are all replicas of f = 1.
+	// keys holds scenario keys in YAML. [all] expands to all replicas of a cluster with f = 1.
 	keys string
-	// lies says that it needs a protocol that tolerates Byzantine replicas.
-	lies bool
-	// moves says that the leader is hit, so that a view must change.
-	moves bool
-	// blind says that histories cannot be judged, since a client lies.
-	blind bool
-	// tight makes checkpoints, snapshots and certificates frequent, where the protocol
-	// has options of these names, so that restarts meet compacted logs.
-	tight bool
+	// byzantine restricts the script to protocols that tolerate Byzantine faults.
+	byzantine bool
+	// changesView is set if the fault affects the leader, so that the view must change.
+	changesView bool
+	// skipHistoryCheck is set if linearizability cannot be checked, because a client is Byzantine.
+	skipHistoryCheck bool
+	// frequentCheckpoints makes checkpoints, snapshots and certificates frequent, if the protocol has such options, so
+	// that replicas restart from compacted logs.
+	frequentCheckpoints bool
 }
 
-// tight are the options of tight scripts.
-var tight = []struct{ name, value string }{
+// frequentCheckpointKeys are the options that script.frequentCheckpoints sets.
+var frequentCheckpointKeys = []struct{ name, value string }{
 	{"batch_max", "4"}, {"block", "16"}, {"checkpoint", "4"}, {"snapshot_every", "25"}, {"trailing", "2"},
 }
 
@@ -68,39 +68,39 @@ var scripts = []script{
 	{name: "marketplace", keys: "workload: {app: market, kind: open, rate: 200/s, options: {tick: 100ms}}"},
 	{name: "wide area", keys: "topology: ec2, duration: 4s"},
 	{name: "edge radio", keys: "topology: wifi-good, transport: tcp"},
-	{name: "backup crashes for good", keys: "faults: [{kind: crash, at: 300ms, nodes: [1]}]"},
-	{name: "leader crashes for good", keys: "faults: [{kind: crash, at: 300ms, nodes: [primary]}]", moves: true},
+	{name: "backup crashes permanently", keys: "faults: [{kind: crash, at: 300ms, nodes: [1]}]"},
+	{name: "leader crashes permanently", keys: "faults: [{kind: crash, at: 300ms, nodes: [primary]}]", changesView: true},
 	{name: "leader crashes and restarts", keys: "faults: [{kind: crash, at: 300ms, for: 500ms, nodes: [primary]}]"},
 	{name: "restart with an empty disk", keys: "faults: [{kind: crash, at: 300ms, for: 100ms, nodes: [1], disk: wipe}]"},
 	{name: "pause", keys: "faults: [{kind: pause, at: 300ms, for: 500ms, nodes: [primary]}]"},
 	{name: "partition and heal", keys: "faults: [{kind: partition, at: 300ms, for: 500ms, groups: [[0, 1]]}]"},
-	{name: "one-way cut of the leader", keys: "faults: [{kind: isolate, at: 300ms, for: 700ms, nodes: [0], one_way: true}]"},
+	{name: "one-way partition of the leader", keys: "faults: [{kind: isolate, at: 300ms, for: 700ms, nodes: [0], one_way: true}]"},
 	{name: "lossy datagrams", keys: "transport: datagram, loss: 5%, duplicate: 2%, reorder: 2%"},
 	{name: "corrupted messages", keys: "faults: [{kind: corrupt, at: 300ms, for: 500ms, corrupt: 5%}]"},
 	{name: "clogged leader", keys: "faults: [{kind: clog, at: 300ms, for: 400ms, from: [0]}]"},
 	{name: "slow disk", keys: "costs: server, faults: [{kind: slow-disk, at: 300ms, for: 500ms, nodes: [0], fsync: 5ms}]"},
-	// With disks, what a crash takes back is what was not durable yet.
-	{name: "backup killed under load", keys: "costs: pi4, faults: [{kind: crash, at: 301ms, for: 100ms, nodes: [1]}, {kind: crash, at: 703ms, for: 100ms, nodes: [2]}]", tight: true},
-	{name: "leader killed under load", keys: "costs: pi4, faults: [{kind: crash, at: 301ms, for: 100ms, nodes: [primary]}]", tight: true},
-	{name: "all killed at once", keys: "costs: pi4, faults: [{kind: crash, at: 302ms, for: 100ms, nodes: [all]}]", tight: true},
-	{name: "all killed twice", keys: "costs: pi4, faults: [{kind: crash, at: 302ms, for: 100ms, nodes: [all]}, {kind: crash, at: 406ms, for: 100ms, nodes: [all]}]", tight: true},
-	{name: "killed while it recovers", keys: "costs: pi4, faults: [{kind: crash, at: 303ms, for: 50ms, nodes: [1]}, {kind: crash, at: 355ms, for: 50ms, nodes: [1]}]", tight: true},
-	{name: "wiped and killed at once", keys: "costs: pi4, faults: [{kind: crash, at: 303ms, for: 50ms, nodes: [1], disk: wipe}, {kind: crash, at: 354ms, for: 50ms, nodes: [1]}]", tight: true},
-	{name: "wiped, recovered, then all killed", keys: "costs: pi4, faults: [{kind: crash, at: 203ms, for: 50ms, nodes: [1], disk: wipe}, {kind: crash, at: 1s, for: 100ms, nodes: [all]}]", tight: true},
-	{name: "marketplace, all killed", keys: "costs: pi4, workload: {app: market, kind: open, rate: 100/s, options: {tick: 100ms}}, faults: [{kind: crash, at: 700ms, for: 100ms, nodes: [all]}]", tight: true},
-	{name: "marketplace, leader wiped", keys: "costs: pi4, workload: {app: market, kind: open, rate: 100/s, options: {tick: 100ms}}, faults: [{kind: crash, at: 500ms, for: 100ms, nodes: [0], disk: wipe}]", tight: true},
-	{name: "silent leader", keys: "duration: 6s, adversaries: [{nodes: [0], attack: silent}]", lies: true, moves: true},
-	{name: "silent backup", keys: "duration: 3s, adversaries: [{nodes: [1], attack: silent}]", lies: true},
+	// These scripts model disks, so a crash loses the writes that were not yet durable.
+	{name: "backup killed under load", keys: "costs: pi4, faults: [{kind: crash, at: 301ms, for: 100ms, nodes: [1]}, {kind: crash, at: 703ms, for: 100ms, nodes: [2]}]", frequentCheckpoints: true},
+	{name: "leader killed under load", keys: "costs: pi4, faults: [{kind: crash, at: 301ms, for: 100ms, nodes: [primary]}]", frequentCheckpoints: true},
+	{name: "all killed at once", keys: "costs: pi4, faults: [{kind: crash, at: 302ms, for: 100ms, nodes: [all]}]", frequentCheckpoints: true},
+	{name: "all killed twice", keys: "costs: pi4, faults: [{kind: crash, at: 302ms, for: 100ms, nodes: [all]}, {kind: crash, at: 406ms, for: 100ms, nodes: [all]}]", frequentCheckpoints: true},
+	{name: "killed while it recovers", keys: "costs: pi4, faults: [{kind: crash, at: 303ms, for: 50ms, nodes: [1]}, {kind: crash, at: 355ms, for: 50ms, nodes: [1]}]", frequentCheckpoints: true},
+	{name: "wiped and killed at once", keys: "costs: pi4, faults: [{kind: crash, at: 303ms, for: 50ms, nodes: [1], disk: wipe}, {kind: crash, at: 354ms, for: 50ms, nodes: [1]}]", frequentCheckpoints: true},
+	{name: "wiped, recovered, then all killed", keys: "costs: pi4, faults: [{kind: crash, at: 203ms, for: 50ms, nodes: [1], disk: wipe}, {kind: crash, at: 1s, for: 100ms, nodes: [all]}]", frequentCheckpoints: true},
+	{name: "marketplace, all killed", keys: "costs: pi4, workload: {app: market, kind: open, rate: 100/s, options: {tick: 100ms}}, faults: [{kind: crash, at: 700ms, for: 100ms, nodes: [all]}]", frequentCheckpoints: true},
+	{name: "marketplace, leader wiped", keys: "costs: pi4, workload: {app: market, kind: open, rate: 100/s, options: {tick: 100ms}}, faults: [{kind: crash, at: 500ms, for: 100ms, nodes: [0], disk: wipe}]", frequentCheckpoints: true},
+	{name: "silent leader", keys: "duration: 6s, adversaries: [{nodes: [0], attack: silent}]", byzantine: true, changesView: true},
+	{name: "silent backup", keys: "duration: 3s, adversaries: [{nodes: [1], attack: silent}]", byzantine: true},
 	// These two windows have room for a switch to the Backup and for a view change per leader, at doubling timeouts.
-	{name: "equivocating leader", keys: "duration: 3s, adversaries: [{nodes: [0], attack: equivocate}]", lies: true},
-	{name: "two liars of seven", keys: "f: 2, duration: 8s, adversaries: [{nodes: [0, 1], attack: equivocate}]", lies: true},
-	{name: "bad MACs", keys: "adversaries: [{nodes: [0], attack: bad-macs}]", lies: true},
-	{name: "double votes", keys: "adversaries: [{nodes: [1], attack: double-vote}]", lies: true},
-	{name: "wrong replies", keys: "adversaries: [{nodes: [1], attack: wrong-replies}]", lies: true},
-	{name: "replays", keys: "adversaries: [{nodes: [1], attack: replay}]", lies: true},
-	{name: "stale messages", keys: "adversaries: [{nodes: [1], attack: stale}]", lies: true},
-	{name: "byzzfuzz", keys: "adversaries: [{nodes: [0], attack: byzzfuzz}]", lies: true},
-	{name: "lying client", keys: "client_hosts: 8, adversaries: [{nodes: [c1], attack: bad-macs}]", lies: true, blind: true},
+	{name: "equivocating leader", keys: "duration: 3s, adversaries: [{nodes: [0], attack: equivocate}]", byzantine: true},
+	{name: "two Byzantine replicas of seven", keys: "f: 2, duration: 8s, adversaries: [{nodes: [0, 1], attack: equivocate}]", byzantine: true},
+	{name: "bad MACs", keys: "adversaries: [{nodes: [0], attack: bad-macs}]", byzantine: true},
+	{name: "double votes", keys: "adversaries: [{nodes: [1], attack: double-vote}]", byzantine: true},
+	{name: "wrong replies", keys: "adversaries: [{nodes: [1], attack: wrong-replies}]", byzantine: true},
+	{name: "replays", keys: "adversaries: [{nodes: [1], attack: replay}]", byzantine: true},
+	{name: "stale messages", keys: "adversaries: [{nodes: [1], attack: stale}]", byzantine: true},
+	{name: "byzzfuzz", keys: "adversaries: [{nodes: [0], attack: byzzfuzz}]", byzantine: true},
+	{name: "Byzantine client", keys: "client_hosts: 8, adversaries: [{nodes: [c1], attack: bad-macs}]", byzantine: true, skipHistoryCheck: true},
 }
 
 func eachProtocol(t *testing.T, f func(t *testing.T, e *protocols.Entry)) {
@@ -115,7 +115,7 @@ func eachProtocol(t *testing.T, f func(t *testing.T, e *protocols.Entry)) {
 		if *only != "" {
 			require.True(t, e.Complete, "%s works only inside a composition: test that", name)
 			if e.Hosts&protocols.OnSimulator == 0 {
-				t.Skipf("%s does not declare the simulator; TestBehaviours has what it must do", name)
+				t.Skipf("%s does not declare the simulator; TestBehaviours covers it", name)
 			}
 		}
 		if e.Complete && e.Hosts&protocols.OnSimulator != 0 {
@@ -137,7 +137,7 @@ func simulate(t *testing.T, e *protocols.Entry, keys string, seed int) *result.R
 	}
 	keys = strings.ReplaceAll(keys, "[all]", "["+strings.Join(all, ", ")+"]")
 	text := fmt.Sprintf("{protocol: %s, %sclients: 8, seed: %d", e.Name, n, seed)
-	s, err := scenario.Parse("conformance", []byte(text+join(keys)+"}"))
+	s, err := scenario.Parse("conformance", []byte(text+withDefaults(keys)+"}"))
 	require.NoError(t, err)
 	require.NoError(t, s.Resolve(c))
 	out, err := run.Sim(context.Background(), c, s, run.Options{})
@@ -145,8 +145,8 @@ func simulate(t *testing.T, e *protocols.Entry, keys string, seed int) *result.R
 	return out.Result
 }
 
-// join adds the defaults that the script does not give itself.
-func join(keys string) string {
+// withDefaults adds default values for the keys that a script does not set.
+func withDefaults(keys string) string {
 	out := ""
 	has := func(key string) bool { return strings.Contains(keys, key) }
 	if !has("workload:") {
@@ -164,7 +164,7 @@ func join(keys string) string {
 	return out
 }
 
-// Every request is answered in the end, and no invariant is broken on the way.
+// Every request eventually completes, and no invariant is violated.
 func TestProtocolsSurvive(t *testing.T) {
 	if testing.Short() {
 		t.Skip("a short run looks for data races, and a simulation is one goroutine")
@@ -176,11 +176,11 @@ func TestProtocolsSurvive(t *testing.T) {
 				continue
 			}
 			keys := sc.keys
-			if sc.tight {
+			if sc.frequentCheckpoints {
 				var set []string
-				for _, o := range tight {
+				for _, o := range frequentCheckpointKeys {
 					for _, have := range e.Options {
-						if ownName(have.Name) == o.name {
+						if baseOptionName(have.Name) == o.name {
 							set = append(set, have.Name+": "+o.value)
 						}
 					}
@@ -189,7 +189,7 @@ func TestProtocolsSurvive(t *testing.T) {
 					keys += ", options: {" + strings.Join(set, ", ") + "}"
 				}
 			}
-			if sc.lies && e.FaultModel == protocols.Crash {
+			if sc.byzantine && e.FaultModel == protocols.Crash {
 				continue
 			}
 			t.Run(sc.name, func(t *testing.T) {
@@ -206,10 +206,10 @@ func TestProtocolsSurvive(t *testing.T) {
 					require.Equal(t, result.Pass, r.Safety.Integrity)
 					require.Equal(t, result.Pass, r.Safety.Validity)
 					require.Equal(t, result.Pass, r.Safety.Liveness, "seed %d", seed)
-					if !sc.blind {
+					if !sc.skipHistoryCheck {
 						require.Equal(t, result.Pass, r.Safety.Linearizable, "seed %d", seed)
 					}
-					if sc.tight {
+					if sc.frequentCheckpoints {
 						require.Equal(t, result.Pass, r.Safety.Root, "seed %d", seed)
 					}
 					require.NotEqual(t, result.Fail, r.Safety.Root)
@@ -218,7 +218,7 @@ func TestProtocolsSurvive(t *testing.T) {
 						require.Equal(t, result.Pass, r.Safety.Application, "money and the other invariants of the marketplace")
 					}
 					// Reputation may skip a leader that crashed just after its proposal, without any view change.
-					if sc.moves && !slices.ContainsFunc(e.Options, func(o protocols.Option) bool { return o.Name == "leaders" }) {
+					if sc.changesView && !slices.ContainsFunc(e.Options, func(o protocols.Option) bool { return o.Name == "leaders" }) {
 						require.NotZero(t, r.ViewChanges+r.InstanceChanges)
 					}
 				}
@@ -227,7 +227,7 @@ func TestProtocolsSurvive(t *testing.T) {
 	})
 }
 
-// The same seed gives the same trace, encoded or not, and with real cryptography.
+// The same seed gives the same trace, with or without wire encoding and real cryptography.
 func TestProtocolsAreDeterministic(t *testing.T) {
 	if testing.Short() {
 		t.Skip("slow, and adds no coverage for the race detector; run without -short")

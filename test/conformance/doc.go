@@ -6,7 +6,7 @@
 //   - one table of behaviours that runs on each host that a protocol declares, the simulator and real sockets with TLS
 //     and disks, through one small harness and with the same checker: crashes, partitions, pauses, lost disks, garbage,
 //     client restarts (TestBehaviours). Client histories are checked by porcupine on both. Under the same harness a
-//     replica runs every registered attack (TestLiars);
+//     replica runs every registered attack (TestByzantineReplica);
 //   - scripts that deliver one message at a time, in a scripted order, on both hosts, whose transcripts must be equal
 //     (TestTranscripts).
 //

@@ -9,8 +9,7 @@ import (
 	"testing"
 )
 
-// TestMain lets more tests run at once than there are cores: on real sockets most of them wait
-// for time-outs nearly all the time.
+// TestMain runs more tests in parallel than there are cores, because tests on real sockets mostly wait for timeouts.
 func TestMain(m *testing.M) {
 	flag.Parse()
 	asked := false

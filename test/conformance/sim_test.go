@@ -24,13 +24,13 @@ func onSimulator(c *cluster) host {
 	h := &simHost{c: c}
 	var err error
 	h.sim, err = netsim.New(netsim.Config{
-		Seed: 5, Cluster: 7, Table: c.e.Messages(), Interactive: true, Observers: []protocols.Observer{c.judge}, BoundsEvery: 1, Wire: true,
+		Seed: 5, Cluster: 7, Table: c.e.Messages(), Interactive: true, Observers: []protocols.Observer{c.verifier}, BoundsEvery: 1, Wire: true,
 		Topology: &topology.Topology{Places: []topology.Place{{Name: "here"}}, Paths: [][]topology.Path{{{Floor: int64(200 * time.Microsecond)}}}},
 		Profile:  &profile.Profile{Fsync: 300_000_000},
 	})
 	require.NoError(c.t, err)
-	c.judge.now = h.sim.Now
-	c.judge.bounds = 1 // whoever breaks a bound is reported: see Config.BoundsEvery
+	c.verifier.now = h.sim.Now
+	c.verifier.bounds = 1 // the simulator checks the bounds itself; see Config.BoundsEvery
 	return h
 }
 
@@ -51,24 +51,24 @@ func (h *simHost) start() {
 	}
 	newClient := func(id protocols.NodeID) protocols.Client { return h.c.e.NewClient(h.c.config(id)) }
 	require.NoError(h.c.t, h.sim.AddClients(netsim.ClientsSpec{
-		Host: h.machine(), First: crowdFirst, Count: h.c.clients, New: newClient, Load: h.c.crowd, Outstanding: h.c.e.Outstanding,
+		Host: h.machine(), First: firstClient, Count: h.c.clients, New: newClient, Load: h.c.clientLoad, Outstanding: h.c.e.Outstanding,
 	}))
-	h.addStranger()
-	h.pass(1)
+	h.addRogueClient()
+	h.advance(1)
 }
 
-func (h *simHost) addStranger() {
+func (h *simHost) addRogueClient() {
 	require.NoError(h.c.t, h.sim.AddClients(netsim.ClientsSpec{
-		Host: h.machine(), First: stranger, Count: 1, Load: &h.c.rant,
-		New: func(id protocols.NodeID) protocols.Client { return h.c.newStranger(h.c.config(id)) },
+		Host: h.machine(), First: rogueClient, Count: 1, Load: &h.c.rogueLoad,
+		New: func(id protocols.NodeID) protocols.Client { return h.c.newRogueClient(h.c.config(id)) },
 	}))
 }
 
-// inject makes something happen now.
+// inject applies a fault immediately.
 func (h *simHost) inject(f netsim.Fault) {
 	f.At = h.sim.Now()
 	require.NoError(h.c.t, h.sim.Inject(f))
-	h.pass(1)
+	h.advance(1)
 }
 
 func nodes(replicas ...int) (ids []protocols.NodeID) {
@@ -82,7 +82,7 @@ func (h *simHost) kill(replicas ...int) {
 	h.inject(netsim.Fault{Kind: netsim.FaultCrash, Nodes: nodes(replicas...)})
 }
 
-// stop is a crash: the simulator knows no other end.
+// stop crashes the replica, because the simulator has no graceful shutdown.
 func (h *simHost) stop(replica int) { h.kill(replica) }
 
 func (h *simHost) restart(replica int, wipe bool) {
@@ -97,35 +97,35 @@ func (h *simHost) resume(replica int) {
 	h.inject(netsim.Fault{Kind: netsim.FaultResume, Nodes: nodes(replica)})
 }
 
-func (h *simHost) cut(a, b []protocols.NodeID, oneWay bool) {
+func (h *simHost) partition(a, b []protocols.NodeID, oneWay bool) {
 	h.inject(netsim.Fault{Kind: netsim.FaultPartition, Nodes: a, Peers: b, OneWay: oneWay})
 }
 
 func (h *simHost) heal() {
 	h.sim.Heal()
-	h.pass(1)
+	h.advance(1)
 }
 
-func (h *simHost) garble(replica int) {
+func (h *simHost) corrupt(replica int) {
 	h.inject(netsim.Fault{Kind: netsim.FaultCorrupt, Nodes: nodes(replica), PPM: 1_000_000, For: 5 * time.Millisecond})
 }
 
-func (h *simHost) newLife() {
-	h.inject(netsim.Fault{Kind: netsim.FaultCrash, Nodes: []protocols.NodeID{crowdFirst}})
-	h.inject(netsim.Fault{Kind: netsim.FaultRecover, Nodes: []protocols.NodeID{crowdFirst}})
+func (h *simHost) restartClients() {
+	h.inject(netsim.Fault{Kind: netsim.FaultCrash, Nodes: []protocols.NodeID{firstClient}})
+	h.inject(netsim.Fault{Kind: netsim.FaultRecover, Nodes: []protocols.NodeID{firstClient}})
 }
 
-func (h *simHost) poke() {
-	for _, env := range []protocols.LoadEnv{h.c.crowd.env, h.c.rant.env} {
+func (h *simHost) wakeLoad() {
+	for _, env := range []protocols.LoadEnv{h.c.clientLoad.env, h.c.rogueLoad.env} {
 		env.WakeAt(h.sim.Now())
 	}
 }
 
 func (h *simHost) wait(what string, cond func() bool) {
 	h.c.t.Helper()
-	for end := h.sim.Now().Add(2 * time.Minute); !cond(); h.pass(time.Millisecond) {
-		require.Less(h.c.t, h.sim.Now(), end, "never: %s", what)
+	for end := h.sim.Now().Add(2 * time.Minute); !cond(); h.advance(time.Millisecond) {
+		require.Less(h.c.t, h.sim.Now(), end, "timed out waiting until %s", what)
 	}
 }
 
-func (h *simHost) pass(d time.Duration) { require.NoError(h.c.t, h.sim.Run(h.sim.Now().Add(d))) }
+func (h *simHost) advance(d time.Duration) { require.NoError(h.c.t, h.sim.Run(h.sim.Now().Add(d))) }

@@ -24,32 +24,32 @@ import (
 	"github.com/edgebft/edgebft/protocols/auth"
 )
 
-// tcpHost runs a cluster on real sockets: one nettcp.Host per process, all of them in the
-// process of the test, with TLS and logs on disks that forget what is not synced.
+// tcpHost runs a cluster on real sockets with TLS. Each logical process is a nettcp.Host inside the test process. The
+// replicas' logs discard unsynced writes in a crash.
 type tcpHost struct {
 	c         *cluster
 	authority *nettcp.Authority
 	dir       *nettcp.Directory
 	data      string
-	wires     *wires
+	network   *faultyNetwork
 
-	replicas []*nettcp.Host
-	guards   [][]*guard
-	crowd    *nettcp.Host
-	crowded  bool      // the crowd had a life
-	born     time.Time // the last one's beginning
-	stranger *nettcp.Host
+	replicas         []*nettcp.Host
+	guards           [][]*guard
+	clientHost       *nettcp.Host
+	clientsStarted   bool      // the client process has started at least once
+	clientsStartedAt time.Time // when its latest incarnation started
+	rogueHost        *nettcp.Host
 }
 
-func secret(id protocols.NodeID) (s [32]byte) {
+func privateKey(id protocols.NodeID) (s [32]byte) {
 	copy(s[:], fmt.Sprintf("secret of node %d", id))
 	return s
 }
 
 func onTCP(c *cluster) host {
-	h := &tcpHost{c: c, data: c.t.TempDir(), wires: newWires(), replicas: make([]*nettcp.Host, c.n), guards: make([][]*guard, c.n)}
+	h := &tcpHost{c: c, data: c.t.TempDir(), network: newFaultyNetwork(), replicas: make([]*nettcp.Host, c.n), guards: make([][]*guard, c.n)}
 	base := time.Now()
-	c.judge.now = func() protocols.Time { return protocols.Time(time.Since(base)) }
+	c.verifier.now = func() protocols.Time { return protocols.Time(time.Since(base)) }
 	var err error
 	h.authority, err = nettcp.NewAuthority("conformance", base, time.Hour)
 	require.NoError(c.t, err)
@@ -57,27 +57,27 @@ func onTCP(c *cluster) host {
 	free, err := ports.Free("127.0.0.1", c.n)
 	require.NoError(c.t, err)
 	add := func(list *[]nettcp.Member, id protocols.NodeID, count int, address string) {
-		m, err := nettcp.MemberOf(id, count, address, secret(id))
+		m, err := nettcp.MemberOf(id, count, address, privateKey(id))
 		require.NoError(c.t, err)
 		*list = append(*list, m)
 	}
 	for i := range c.n {
 		add(&h.dir.Replicas, protocols.NodeID(i), 1, net.JoinHostPort("127.0.0.1", strconv.Itoa(free[i])))
 	}
-	add(&h.dir.Clients, crowdFirst, c.clients, "")
-	add(&h.dir.Clients, stranger, 1, "")
+	add(&h.dir.Clients, firstClient, c.clients, "")
+	add(&h.dir.Clients, rogueClient, 1, "")
 	return h
 }
 
-// config of a host.
+// config returns the configuration of a node's host.
 func (h *tcpHost) config(id protocols.NodeID) nettcp.Config {
-	identity, err := h.authority.Issue(id, secret(id), time.Now(), time.Hour)
+	identity, err := h.authority.Issue(id, privateKey(id), time.Now(), time.Hour)
 	require.NoError(h.c.t, err)
 	return nettcp.Config{
 		Directory: h.dir, Identity: identity, Table: h.c.e.Messages(), Logger: slog.New(slog.NewTextHandler(io.Discard, nil)),
-		Dial: func(ctx context.Context, to *nettcp.Member) (net.Conn, error) { return h.wires.dial(ctx, id, to) },
+		Dial: func(ctx context.Context, to *nettcp.Member) (net.Conn, error) { return h.network.dial(ctx, id, to) },
 		Observer: func(_ protocols.Time, node protocols.NodeID, ev *protocols.Event) {
-			h.c.judge.Observe(h.c.judge.now(), node, ev)
+			h.c.verifier.Observe(h.c.verifier.now(), node, ev)
 		},
 	}
 }
@@ -91,16 +91,16 @@ func (h *tcpHost) start() {
 		require.NoError(h.c.t, h.storage(i).Prepare())
 	}
 	for i := range h.c.n {
-		h.up(i)
+		h.startReplica(i)
 	}
-	h.crowdUp()
-	h.stranger = h.clients(stranger, nettcp.ClientsSpec{
-		Count: 1, Load: &h.c.rant, New: func(id protocols.NodeID) protocols.Client { return h.c.newStranger(h.c.config(id)) },
+	h.startClientLoad()
+	h.rogueHost = h.clients(rogueClient, nettcp.ClientsSpec{
+		Count: 1, Load: &h.c.rogueLoad, New: func(id protocols.NodeID) protocols.Client { return h.c.newRogueClient(h.c.config(id)) },
 	})
 }
 
-// up starts a replica.
-func (h *tcpHost) up(i int) {
+// startReplica starts replica i from its storage.
+func (h *tcpHost) startReplica(i int) {
 	id := protocols.NodeID(i)
 	cfg := h.config(id)
 	cfg.Storage = h.storage(i)
@@ -110,7 +110,7 @@ func (h *tcpHost) up(i int) {
 		nodes := h.c.e.NewReplica(h.c.config(id))
 		h.guards[i] = nil
 		for k, n := range nodes {
-			g := &guard{Node: n, self: id, judge: h.c.judge}
+			g := &guard{Node: n, self: id, verifier: h.c.verifier}
 			g.bounded, _ = n.(protocols.Bounded)
 			h.guards[i] = append(h.guards[i], g)
 			nodes[k] = g
@@ -119,37 +119,37 @@ func (h *tcpHost) up(i int) {
 	}, Adversary: h.c.adversary(id)}))
 	require.NoError(h.c.t, host.Start())
 	h.replicas[i] = host
-	cleanup(h.c.t, func() { h.ended(host.Stop) })
+	cleanup(h.c.t, func() { h.shutDown(host.Stop) })
 }
 
-// ended ends a host.
-func (h *tcpHost) ended(how func(context.Context) error) {
+// shutDown calls a host's Stop or Kill method with a timeout.
+func (h *tcpHost) shutDown(stop func(context.Context) error) {
 	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
 	defer cancel()
-	require.NoError(h.c.t, how(ctx))
+	require.NoError(h.c.t, stop(ctx))
 }
 
-// clients starts a process of clients.
+// clients starts a client process.
 func (h *tcpHost) clients(first protocols.NodeID, spec nettcp.ClientsSpec) *nettcp.Host {
 	host, err := nettcp.New(h.config(first))
 	require.NoError(h.c.t, err)
 	spec.First, spec.Seed = first, 7
 	require.NoError(h.c.t, host.AddClients(spec))
 	require.NoError(h.c.t, host.Start())
-	cleanup(h.c.t, func() { h.ended(host.Stop) })
+	cleanup(h.c.t, func() { h.shutDown(host.Stop) })
 	return host
 }
 
-// life is the load of one life of the crowd.
-type life struct {
-	*crowd
-	again bool
+// incarnationLoad adapts the clientLoad to one incarnation of the client process.
+type incarnationLoad struct {
+	*clientLoad
+	restarted bool
 }
 
 // Start implements protocols.Load.
-func (l *life) Start(env protocols.LoadEnv, clients int) {
-	if !l.again {
-		l.crowd.Start(env, clients)
+func (l *incarnationLoad) Start(env protocols.LoadEnv, clients int) {
+	if !l.restarted {
+		l.clientLoad.Start(env, clients)
 		return
 	}
 	l.mu.Lock()
@@ -160,17 +160,17 @@ func (l *life) Start(env protocols.LoadEnv, clients int) {
 	}
 }
 
-func (h *tcpHost) crowdUp() {
-	h.born = time.Now()
-	h.crowd = h.clients(crowdFirst, nettcp.ClientsSpec{
-		Count: h.c.clients, Load: &life{h.c.crowd, h.crowded}, Outstanding: h.c.e.Outstanding,
+func (h *tcpHost) startClientLoad() {
+	h.clientsStartedAt = time.Now()
+	h.clientHost = h.clients(firstClient, nettcp.ClientsSpec{
+		Count: h.c.clients, Load: &incarnationLoad{h.c.clientLoad, h.clientsStarted}, Outstanding: h.c.e.Outstanding,
 		New: func(id protocols.NodeID) protocols.Client { return h.c.e.NewClient(h.c.config(id)) },
 	})
-	h.crowded = true
+	h.clientsStarted = true
 }
 
-// kill ends the hosts at the same time: one that is alive a little longer would tell clients
-// what the others have lost already.
+// kill crashes the hosts concurrently. A replica that survived slightly longer could send clients results that the
+// others have already lost.
 func (h *tcpHost) kill(replicas ...int) {
 	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
 	defer cancel()
@@ -181,13 +181,13 @@ func (h *tcpHost) kill(replicas ...int) {
 	require.NoError(h.c.t, group.Wait())
 }
 
-func (h *tcpHost) stop(replica int) { h.ended(h.replicas[replica].Stop) }
+func (h *tcpHost) stop(replica int) { h.shutDown(h.replicas[replica].Stop) }
 
 func (h *tcpHost) restart(replica int, wipe bool) {
 	if wipe {
 		require.NoError(h.c.t, os.RemoveAll(h.storage(replica).Dir))
 	}
-	h.up(replica)
+	h.startReplica(replica)
 }
 
 func (h *tcpHost) pause(replica int) {
@@ -202,54 +202,55 @@ func (h *tcpHost) resume(replica int) {
 	}
 }
 
-func (h *tcpHost) cut(a, b []protocols.NodeID, oneWay bool) { h.wires.cut(a, b, oneWay) }
+func (h *tcpHost) partition(a, b []protocols.NodeID, oneWay bool) { h.network.partition(a, b, oneWay) }
 
-func (h *tcpHost) heal() { h.wires.heal() }
+func (h *tcpHost) heal() { h.network.heal() }
 
-func (h *tcpHost) garble(replica int) { h.wires.garble(protocols.NodeID(replica)) }
+func (h *tcpHost) corrupt(replica int) { h.network.corrupt(protocols.NodeID(replica)) }
 
-// newLife waits until a new life has another number than the old one: a process of clients
-// counts its lives in quarters of a second.
-func (h *tcpHost) newLife() {
-	h.ended(h.crowd.Kill)
-	time.Sleep(time.Until(h.born.Add(251 * time.Millisecond)))
-	h.crowdUp()
+// restartClients delays the restart until the process gets a new incarnation number. Clients derive that number from
+// the clock, in units of 250 ms.
+func (h *tcpHost) restartClients() {
+	h.shutDown(h.clientHost.Kill)
+	time.Sleep(time.Until(h.clientsStartedAt.Add(251 * time.Millisecond)))
+	h.startClientLoad()
 }
 
-func (h *tcpHost) poke() {
-	require.True(h.c.t, h.crowd.Do(crowdFirst, func(env protocols.LoadEnv) { h.c.crowd.Wake(env.Now()) }))
-	require.True(h.c.t, h.stranger.Do(stranger, func(env protocols.LoadEnv) { h.c.rant.Wake(env.Now()) }))
+func (h *tcpHost) wakeLoad() {
+	require.True(h.c.t, h.clientHost.Do(firstClient, func(env protocols.LoadEnv) { h.c.clientLoad.Wake(env.Now()) }))
+	require.True(h.c.t, h.rogueHost.Do(rogueClient, func(env protocols.LoadEnv) { h.c.rogueLoad.Wake(env.Now()) }))
 }
 
-// wait looks again and again. It gives up a minute after the last answer to a client: a busy machine is slow, and what hangs answers nobody.
+// wait polls cond. It fails only after a minute without a completed operation, to distinguish a slow machine from a
+// stalled cluster.
 func (h *tcpHost) wait(what string, cond func() bool) {
 	h.c.t.Helper()
-	answered, since := h.c.crowd.answered(), time.Now()
+	answered, since := h.c.clientLoad.answered(), time.Now()
 	for ; !cond(); time.Sleep(time.Millisecond) {
-		if n := h.c.crowd.answered(); n != answered {
+		if n := h.c.clientLoad.answered(); n != answered {
 			answered, since = n, time.Now()
 		}
 		if time.Since(since) > time.Minute {
-			h.c.t.Fatalf("never: %s; %d operations were answered", what, answered)
+			h.c.t.Fatalf("timed out waiting until %s; %d operations were answered", what, answered)
 		}
 	}
 }
 
-func (h *tcpHost) pass(d time.Duration) { time.Sleep(d) }
+func (h *tcpHost) advance(d time.Duration) { time.Sleep(d) }
 
-// guard stands before a lane: it holds it up, and looks at its bounds after every handler.
+// guard wraps a lane so that the test can pause it, and checks its bounds after every handler.
 type guard struct {
 	protocols.Node
-	mu      sync.Mutex
-	self    protocols.NodeID
-	judge   *judge
-	bounded protocols.Bounded
-	list    []protocols.Bound
+	mu       sync.Mutex
+	self     protocols.NodeID
+	verifier *verifier
+	bounded  protocols.Bounded
+	list     []protocols.Bound
 }
 
-func (g *guard) look() {
+func (g *guard) checkBounds() {
 	if g.bounded != nil {
-		g.list = g.judge.look(g.self, g.bounded, g.list)
+		g.list = g.verifier.checkBounds(g.self, g.bounded, g.list)
 	}
 }
 
@@ -258,7 +259,7 @@ func (g *guard) Start(env protocols.Env, boot protocols.Boot) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.Node.Start(env, boot)
-	g.look()
+	g.checkBounds()
 }
 
 // Receive implements protocols.Node.
@@ -266,7 +267,7 @@ func (g *guard) Receive(e *protocols.Envelope, m protocols.Message, v protocols.
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.Node.Receive(e, m, v)
-	g.look()
+	g.checkBounds()
 }
 
 // Timeout implements protocols.Node.
@@ -274,5 +275,5 @@ func (g *guard) Timeout(t protocols.Timer) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.Node.Timeout(t)
-	g.look()
+	g.checkBounds()
 }

@@ -10,26 +10,27 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// trail has the last events of each replica. No seed repeats a run on sockets, so a failure must say where the replicas stood.
-type trail [][]step
+// recentEvents holds the last events of each replica. A run on sockets cannot be reproduced from a seed, so a failure
+// must show the replicas' progress.
+type recentEvents [][]step
 
 type step struct {
 	at protocols.Time
 	protocols.Event
 }
 
-// trailLength is how many events of each replica a failure shows.
-const trailLength = 16
+// maxRecentEvents is the number of events per replica that a failure prints.
+const maxRecentEvents = 16
 
-func (t trail) add(at protocols.Time, node protocols.NodeID, ev *protocols.Event) {
+func (t recentEvents) add(at protocols.Time, node protocols.NodeID, ev *protocols.Event) {
 	steps := t[node]
 	if n := len(steps); n > 0 && steps[n-1].Kind == ev.Kind && ev.Note == "" {
-		steps = steps[:n-1] // the last one of a series says enough
+		steps = steps[:n-1] // keep only the last of consecutive events of one kind
 	}
-	t[node] = append(steps[max(len(steps)+1-trailLength, 0):], step{at, *ev})
+	t[node] = append(steps[max(len(steps)+1-maxRecentEvents, 0):], step{at, *ev})
 }
 
-func (t trail) String() string {
+func (t recentEvents) String() string {
 	var b strings.Builder
 	for node, steps := range t {
 		fmt.Fprintf(&b, "the last events of replica %d:\n", node)

@@ -13,57 +13,57 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// wires are the TCP connections of a cluster, as the side that opens them sees them. On a
-// direction that is cut bytes vanish without a word, and new connections are refused; when the
-// cut is healed, connections that lost something break.
-type wires struct {
-	mu   sync.Mutex
-	all  map[*wire]struct{}
-	cuts []oneCut
+// faultyNetwork injects faults into a cluster's TCP connections, at the dialling side. During a partition, it silently
+// drops the bytes in the blocked direction and refuses new connections. When the partition heals, it closes the
+// connections that lost data.
+type faultyNetwork struct {
+	mu           sync.Mutex
+	all          map[*faultyConn]struct{}
+	blockedLinks []blockedLink
 }
 
-type oneCut struct{ from, to []protocols.NodeID }
+type blockedLink struct{ from, to []protocols.NodeID }
 
-func newWires() *wires { return &wires{all: make(map[*wire]struct{})} }
+func newFaultyNetwork() *faultyNetwork { return &faultyNetwork{all: make(map[*faultyConn]struct{})} }
 
-var errCut = errors.New("the link is cut")
+var errPartitioned = errors.New("the link is partitioned")
 
-// dial opens a connection of a process, named by its first node.
-func (w *wires) dial(ctx context.Context, from protocols.NodeID, to *nettcp.Member) (net.Conn, error) {
+// dial opens a connection. from is the first node of the dialling process.
+func (w *faultyNetwork) dial(ctx context.Context, from protocols.NodeID, to *nettcp.Member) (net.Conn, error) {
 	if w.blocked(from, to.First) || w.blocked(to.First, from) {
-		return nil, errCut
+		return nil, errPartitioned
 	}
 	var d net.Dialer
 	raw, err := d.DialContext(ctx, "tcp", to.Address)
 	if err != nil {
 		return nil, err
 	}
-	x := &wire{Conn: raw, w: w, from: from, to: to.First}
+	x := &faultyConn{Conn: raw, w: w, from: from, to: to.First}
 	w.mu.Lock()
 	w.all[x] = struct{}{}
 	w.mu.Unlock()
 	return x, nil
 }
 
-func (w *wires) blocked(from, to protocols.NodeID) bool {
+func (w *faultyNetwork) blocked(from, to protocols.NodeID) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return slices.ContainsFunc(w.cuts, func(c oneCut) bool { return slices.Contains(c.from, from) && slices.Contains(c.to, to) })
+	return slices.ContainsFunc(w.blockedLinks, func(c blockedLink) bool { return slices.Contains(c.from, from) && slices.Contains(c.to, to) })
 }
 
-func (w *wires) cut(a, b []protocols.NodeID, oneWay bool) {
+func (w *faultyNetwork) partition(a, b []protocols.NodeID, oneWay bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.cuts = append(w.cuts, oneCut{a, b})
+	w.blockedLinks = append(w.blockedLinks, blockedLink{a, b})
 	if !oneWay {
-		w.cuts = append(w.cuts, oneCut{b, a})
+		w.blockedLinks = append(w.blockedLinks, blockedLink{b, a})
 	}
 }
 
-func (w *wires) heal() {
+func (w *faultyNetwork) heal() {
 	w.mu.Lock()
-	w.cuts = nil
-	var broken []*wire
+	w.blockedLinks = nil
+	var broken []*faultyConn
 	for x := range w.all {
 		if x.lost {
 			broken = append(broken, x)
@@ -71,30 +71,30 @@ func (w *wires) heal() {
 	}
 	w.mu.Unlock()
 	for _, x := range broken {
-		_ = x.Close() // it is broken already
+		_ = x.Close() // the connection is already broken
 	}
 }
 
-// garble damages the next bytes that a node sends, or is sent, on each of its connections.
-func (w *wires) garble(node protocols.NodeID) {
+// corrupt corrupts the next write on each connection from or to a node.
+func (w *faultyNetwork) corrupt(node protocols.NodeID) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for x := range w.all {
-		x.garble = x.garble || x.from == node || x.to == node
+		x.corrupt = x.corrupt || x.from == node || x.to == node
 	}
 }
 
-// wire is one connection.
-type wire struct {
+// faultyConn is a connection in a faultyNetwork.
+type faultyConn struct {
 	net.Conn
-	w        *wires
+	w        *faultyNetwork
 	from, to protocols.NodeID
-	lost     bool // something of it vanished
-	garble   bool
+	lost     bool // some bytes were dropped
+	corrupt  bool
 }
 
-// vanishes reports whether bytes in a direction are lost.
-func (x *wire) vanishes(from, to protocols.NodeID) bool {
+// drops reports whether bytes in the given direction are dropped, and records the loss.
+func (x *faultyConn) drops(from, to protocols.NodeID) bool {
 	if !x.w.blocked(from, to) {
 		return false
 	}
@@ -105,18 +105,18 @@ func (x *wire) vanishes(from, to protocols.NodeID) bool {
 }
 
 // Write implements net.Conn.
-func (x *wire) Write(b []byte) (int, error) {
-	if x.vanishes(x.from, x.to) {
+func (x *faultyConn) Write(b []byte) (int, error) {
+	if x.drops(x.from, x.to) {
 		return len(b), nil
 	}
 	x.w.mu.Lock()
-	garble, lost := x.garble, x.lost
-	x.garble = false
+	corrupt, lost := x.corrupt, x.lost
+	x.corrupt = false
 	x.w.mu.Unlock()
 	if lost {
-		return 0, errCut // what is missing cannot be made up for
+		return 0, errPartitioned // the stream has a gap and cannot continue
 	}
-	if garble && len(b) > 0 {
+	if corrupt && len(b) > 0 {
 		b = slices.Clone(b)
 		b[len(b)/2] ^= 1
 	}
@@ -124,10 +124,10 @@ func (x *wire) Write(b []byte) (int, error) {
 }
 
 // Read implements net.Conn.
-func (x *wire) Read(b []byte) (int, error) {
+func (x *faultyConn) Read(b []byte) (int, error) {
 	for {
 		n, err := x.Conn.Read(b)
-		if n == 0 || !x.vanishes(x.to, x.from) {
+		if n == 0 || !x.drops(x.to, x.from) {
 			return n, err
 		}
 		if err != nil {
@@ -137,7 +137,7 @@ func (x *wire) Read(b []byte) (int, error) {
 }
 
 // Close implements net.Conn.
-func (x *wire) Close() error {
+func (x *faultyConn) Close() error {
 	x.w.mu.Lock()
 	delete(x.w.all, x)
 	x.w.mu.Unlock()

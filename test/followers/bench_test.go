@@ -129,7 +129,7 @@ func (c *cluster) blockTimes(message string, processes []string) map[uint64][]ti
 	return times
 }
 
-// blockDelays returns, for each block, the time from the first source agent until 99 % of the leaves.
+// blockDelays returns, for each block, the time from its first certificate until 99 % of the leaves have applied it.
 func (c *cluster) blockDelays() (delays []time.Duration) {
 	applied := c.blockTimes("applied", c.leaves)
 	for height, certified := range c.blockTimes("certified", c.replicas) {

@@ -40,7 +40,7 @@ func size[T any](small, large T) T {
 	return small
 }
 
-// campaign marks a test that also has a small size.
+// campaign marks a test that runs on a small cluster in the campaign tier, and on a large one with -full.
 func campaign(t *testing.T) {
 	if !*full {
 		testenv.Campaign(t)
@@ -179,7 +179,7 @@ func (c *cluster) kill(names ...string) {
 	for _, name := range names {
 		if cmd := c.processes[name]; cmd != nil {
 			require.NoError(c.t, cmd.Process.Kill())
-			_ = cmd.Wait() // it reports the signal
+			_ = cmd.Wait() // the error only reports the signal
 			delete(c.processes, name)
 		}
 	}

@@ -50,12 +50,15 @@ replicas: [site]
 clients: [site]
 `
 
-// BenchmarkLag measures whether relays and a leaf keep up with a marketplace whose hosts are 10 or 50 ms apart, one way.
+// BenchmarkLag measures whether relays and a leaf keep up with a marketplace whose hosts are 10 or 50 ms apart, one
+// way.
 //
 // Block delay is the time from a block's first certificate until a follower has executed it, over all pairs of block
-// and follower. It is reported for real processes and for a simulation of the same scenario. Lag is that of the slowest
-// follower, averaged over the blocks in the first and in the last fifth of the measurement: in requests when the block
-// is certified, and in time until the block is executed.
+// and follower. It is reported for real processes and for a simulation of the same scenario.
+//
+// Lag refers to the slowest follower. It is reported both as the number of requests that the follower lacks when a
+// block is certified, and as the time until it executes the block. Both are averaged over the first and over the last
+// fifth of the measurement.
 func BenchmarkLag(b *testing.B) {
 	for _, name := range []string{"quorum", "chain", "rbft", "xpaxos"} {
 		for _, delay := range []string{"10ms", "50ms"} {

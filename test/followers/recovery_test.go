@@ -105,7 +105,8 @@ func TestIdleLedgerGetsABlockAfterAKeyRetires(t *testing.T) {
 	}
 }
 
-// copyRelayFiles returns a directory like that on the relays' own machines, which later commands do not update.
+// copyRelayFiles copies the relays' files to a new directory. As on a relay's own machine, later cluster commands do
+// not update them.
 func (c *cluster) copyRelayFiles() string {
 	dir := c.t.TempDir()
 	files := []string{"cluster.yaml", "scenario.yaml", "ca.crt"}

@@ -15,7 +15,8 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// The recordings age. These functions prepare an unpacked copy, so that a test has the same result on every date.
+// Certificates and timestamps in the recorded files grow old. These functions refresh an unpacked copy, so that a test
+// has the same result on every date.
 
 // renewCertificates replaces the CA and renews the certificates if they are due, as an operator would.
 func renewCertificates(t *testing.T, c *deploy.Cluster) {

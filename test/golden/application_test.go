@@ -21,7 +21,7 @@ import (
 // gateway. The state is complete, and no operation with a stored idempotency key executes again.
 func TestApplication(t *testing.T) {
 	testenv.Campaign(t)
-	each(t, "application/store.tar.zst", func(t *testing.T, archive string) {
+	forEachGoldenFile(t, "application/store.tar.zst", func(t *testing.T, archive string) {
 		t.Parallel()
 		type exchange struct{ Key, Op, Result string }
 		var want struct {
@@ -35,12 +35,12 @@ func TestApplication(t *testing.T) {
 		store, cluster := filepath.Join(dir, "store"), filepath.Join(dir, "cluster")
 		// The working directory selects this module, although the files are outside it.
 		execute(t, "go", append([]string{"build", "-ldflags=-w", "-o", store}, glob(t, dir, "*.go")...)...)
-		move(t, cluster)
+		reassignPorts(t, cluster)
 		execute(t, store, "cluster", "cert", "authority", cluster) // the recorded CA may have expired
 		execute(t, store, "cluster", "cert", "renew", cluster)
 		t.Cleanup(func() { execute(t, store, "cluster", "down", cluster) })
-		execute(t, store, "cluster", "up", cluster, "--wait", patience.String())
-		url, _ := serve(t, store, "gateway", filepath.Join(cluster, "clients-0"), "--timeout", patience.String())
+		execute(t, store, "cluster", "up", cluster, "--wait", waitTimeout.String())
+		url, _ := serve(t, store, "gateway", filepath.Join(cluster, "clients-0"), "--timeout", waitTimeout.String())
 
 		// Every operation is "append NAME VALUE" and returns the name's whole value. The unfinished one has its own name.
 		want.Unfinished.Result = "ok " + strings.Fields(want.Unfinished.Op)[2]

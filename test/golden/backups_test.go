@@ -16,8 +16,8 @@ import (
 	"github.com/edgebft/edgebft/internal/harness/testenv"
 )
 
-// TestBackups verifies and restores the backups of released revisions. The new cluster continues at the height of the
-// backup; one of kv has the registers that the cluster of the same name ended with.
+// TestBackups verifies and restores the backups of earlier releases. The new cluster continues at the backup's height.
+// For kv, its registers must equal the final state of the recorded cluster of the same name.
 func TestBackups(t *testing.T) {
 	testenv.Campaign(t)
 	type summary struct {
@@ -25,7 +25,7 @@ func TestBackups(t *testing.T) {
 		Height, Epoch uint64
 		StateBytes    int64 `json:"state_bytes"`
 	}
-	each(t, "backups/*.backup", func(t *testing.T, file string) {
+	forEachGoldenFile(t, "backups/*.backup", func(t *testing.T, file string) {
 		t.Parallel()
 		name := strings.TrimSuffix(filepath.Base(file), ".backup") + ".json"
 		var want, got summary
@@ -38,14 +38,14 @@ func TestBackups(t *testing.T) {
 
 		dir := filepath.Join(t.TempDir(), "cluster")
 		edgebft(t, ".", "cluster", "restore", file, dir, "--anchor", want.Anchor)
-		move(t, dir) // the reservation of its ports ended with the command
+		reassignPorts(t, dir) // the reservation of its ports ended with the command
 		c, err := deploy.Open(dir, run.Catalog())
 		require.NoError(t, err)
 		require.Equal(t, source.Protocol, c.Resolved().Protocol)
 		requireStoredOptions(t, c)
 		t.Cleanup(func() { down(t, c) })
 		up(t, c, testenv.Program(t, node.DaemonName))
-		_, state := ask(t, c, want.Height)
+		_, state := readState(t, c, want.Height)
 		if source.Application == "kv" { // a restored marketplace has a new chain id, and so another root
 			require.Equal(t, source.Root, state.root(source.RootAt))
 		}

@@ -13,7 +13,7 @@ import (
 // TestCalibration simulates with a profile that a release measured. The profile's costs determine the throughput of one
 // client on a LAN, so it stays close to the release's result while protocols and the network model change.
 func TestCalibration(t *testing.T) {
-	each(t, "calibration/sim.json", func(t *testing.T, file string) {
+	forEachGoldenFile(t, "calibration/sim.json", func(t *testing.T, file string) {
 		var want, got struct {
 			Throughput float64 `json:"throughput_tps"`
 		}

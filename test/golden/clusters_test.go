@@ -30,12 +30,11 @@ import (
 	"github.com/edgebft/edgebft/workloads/kv"
 )
 
-// patience bounds each wait for real processes; nothing here takes that long on a machine that
-// is not stuck.
-const patience = 2 * time.Minute
+// waitTimeout bounds each wait for real processes. It expires only if something hangs.
+const waitTimeout = 2 * time.Minute
 
-// recorded is what the replicas of a cluster said before they ended: the root at position RootAt is
-// that of their last state, for nothing was written behind it.
+// recorded is the status that a cluster's replicas reported before they stopped. Root, taken at position RootAt,
+// describes their final state, because no write followed it.
 type recorded struct {
 	Protocol    string
 	Application string
@@ -45,26 +44,25 @@ type recorded struct {
 	Root        string
 }
 
-// TestClusters starts every cluster that a released revision left behind with the present program:
-// all replicas go on from the height and the root that the old program said, answer more, and do
-// so again after one more restart.
+// TestClusters starts the recorded clusters of earlier releases with the current program. All replicas must resume from
+// the recorded height and root, serve new requests, and survive another restart.
 func TestClusters(t *testing.T) {
-	each(t, "*.tar.zst", func(t *testing.T, archive string) {
+	forEachGoldenFile(t, "*.tar.zst", func(t *testing.T, archive string) {
 		if filepath.Base(archive) != "pbft.tar.zst" {
 			testenv.Campaign(t)
 		}
 		t.Parallel()
 		var want recorded
 		readJSON(t, strings.TrimSuffix(archive, ".tar.zst")+".json", &want)
-		goOn(t, archive, want)
+		resumeCluster(t, archive, want)
 	})
 }
 
-func goOn(t *testing.T, archive string, want recorded) {
+func resumeCluster(t *testing.T, archive string, want recorded) {
 	program := testenv.Program(t, node.DaemonName)
 	dir := filepath.Join(unpack(t, archive), "cluster")
 	if want.Epoch == 0 {
-		move(t, dir)
+		reassignPorts(t, dir)
 	}
 	c, err := deploy.Open(dir, run.Catalog())
 	require.NoError(t, err)
@@ -83,22 +81,22 @@ func goOn(t *testing.T, archive string, want recorded) {
 	t.Cleanup(func() { down(t, c) })
 
 	up(t, c, program)
-	height, state := ask(t, c, want.Height)
-	whole(t, c)
-	require.Equal(t, want.Root, state.root(want.RootAt), "the state at height %d is another one than the old program had", want.Height)
+	height, state := readState(t, c, want.Height)
+	requireRecoveredFromLog(t, c)
+	require.Equal(t, want.Root, state.root(want.RootAt), "the state at height %d differs from the recorded state", want.Height)
 
 	// A request that was in flight when the load ended, such as a clock tick, may still be executed.
-	height, state = askAllowing(t, c, load(t, c, height), uint64(c.Resolved().Clients)+1)
+	height, state = readStateWithInFlight(t, c, load(t, c, height), uint64(c.Resolved().Clients)+1)
 
 	down(t, c)
 	up(t, c, program)
-	_, again := ask(t, c, height)
-	whole(t, c)
-	require.Equal(t, state.root(height), again.root(height), "the state at height %d is another one after a restart", height)
+	_, again := readState(t, c, height)
+	requireRecoveredFromLog(t, c)
+	require.Equal(t, state.root(height), again.root(height), "the state at height %d differs after a restart", height)
 }
 
-// requireStoredOptions checks that a cluster runs with the options in its scenario file and no others: a value that a
-// later release derived would differ from that of the members that still run the old program.
+// requireStoredOptions checks that a cluster runs with exactly the options in its scenario file. If a later release
+// derived another value, it would disagree with the members that still run the old program.
 func requireStoredOptions(t *testing.T, c *deploy.Cluster) {
 	stored, err := scenario.Load(c.Path(c.Scenario))
 	require.NoError(t, err)
@@ -112,7 +110,7 @@ func load(t *testing.T, c *deploy.Cluster, height uint64) uint64 {
 	if c.Resolved().Workload.App == "w4" {
 		return height
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 	defer cancel()
 	_, o, err := c.Load(ctx, run.Catalog(), deploy.LoadOptions{
 		Set:    []string{"window.warmup=0s", "window.measure=1s", "window.cooldown=0s"},
@@ -122,14 +120,14 @@ func load(t *testing.T, c *deploy.Cluster, height uint64) uint64 {
 	require.Positive(t, o.Result.Committed)
 	require.Zero(t, o.Result.TimedOut)
 	require.Empty(t, o.Result.Safety.Violations)
-	return together(t, c, height+uint64(o.Result.Committed))
+	return awaitEqualHeights(t, c, height+uint64(o.Result.Committed))
 }
 
 var address = regexp.MustCompile(`127\.0\.0\.1:\d+`)
 
-// move gives a cluster ports that are free now. They stand in the files that people edit, and
-// nothing else knows them.
-func move(t *testing.T, dir string) {
+// reassignPorts moves a cluster to free ports, by editing its configuration files. The ports must not be stored
+// anywhere else.
+func reassignPorts(t *testing.T, dir string) {
 	files, err := filepath.Glob(filepath.Join(dir, "*", node.NodeFile))
 	require.NoError(t, err)
 	texts, to := map[string]string{}, map[string]string{}
@@ -165,51 +163,52 @@ func lockPorts(t *testing.T, c *deploy.Cluster) {
 	t.Cleanup(func() { require.NoError(t, lock.Close()) })
 }
 
-// up starts all replicas, each with an empty log of what it says.
+// up deletes the replicas' diagnostic logs and starts all replicas.
 func up(t *testing.T, c *deploy.Cluster, program string) {
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 	defer cancel()
 	for i := range c.Replicas {
-		if err := os.Remove(said(c, i)); err != nil {
+		if err := os.Remove(logPath(c, i)); err != nil {
 			require.ErrorIs(t, err, os.ErrNotExist)
 		}
 	}
 	require.NoError(t, c.Up(ctx, program))
 }
 
-func said(c *deploy.Cluster, replica int) string {
+func logPath(c *deploy.Cluster, replica int) string {
 	return filepath.Join(c.Path(deploy.ReplicaName(replica)), "log")
 }
 
-// whole requires that each replica found its own log whole: one that took its state from the others
-// would come to the same root. All of them have executed something since they were started.
-func whole(t *testing.T, c *deploy.Cluster) {
+// requireRecoveredFromLog checks that each replica recovered from its own write-ahead log. Comparing roots is not
+// enough, because a state transfer would give the same root. Every replica must have executed an operation since it
+// started.
+func requireRecoveredFromLog(t *testing.T, c *deploy.Cluster) {
 	for i := range c.Replicas {
 		if c.Gone(i) {
 			continue
 		}
-		text, err := os.ReadFile(said(c, i))
+		text, err := os.ReadFile(logPath(c, i))
 		require.NoError(t, err)
 		require.Contains(t, string(text), `"boot":"recovered"`)
 	}
 }
 
 func down(t *testing.T, c *deploy.Cluster) {
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 	defer cancel()
 	require.NoError(t, c.Down(ctx, false))
 }
 
-// state is what a cluster answers about its state.
+// state is a cluster's application state, as read by readState.
 type state struct {
-	said string   // a root of it, by the replicas
-	keys []uint64 // the registers of kv; nil for the marketplace
+	reportedRoot string   // a state root that the replicas reported
+	keys         []uint64 // the registers of kv; nil for the marketplace
 }
 
-// root returns the root that the state has at a position. Only that of kv depends on it.
+// root returns the state's root at a position. Only kv's root depends on the position.
 func (s *state) root(at uint64) string {
 	if s.keys == nil {
-		return s.said
+		return s.reportedRoot
 	}
 	app := kv.New(len(s.keys))
 	for i, v := range s.keys {
@@ -224,18 +223,18 @@ func (s *state) root(at uint64) string {
 	return hex.EncodeToString(root[:])
 }
 
-// life is how long a process of clients runs at least before the next one may start: both number
-// their requests from such a period on.
-const life = 250 * time.Millisecond
+// minClientLifetime is how long a client process must run before the next one may start. Request numbers derive from
+// the start time at this granularity, and would otherwise collide.
+const minClientLifetime = 250 * time.Millisecond
 
-// ask has operations executed that change nothing, the first right behind height, until every
-// replica has said a root. It returns the height and the state then.
-func ask(t *testing.T, c *deploy.Cluster, height uint64) (uint64, *state) {
-	return askAllowing(t, c, height, 0)
+// readState executes operations that change nothing, starting at height, until every replica has reported a new root.
+// It returns the resulting height and state.
+func readState(t *testing.T, c *deploy.Cluster, height uint64) (uint64, *state) {
+	return readStateWithInFlight(t, c, height, 0)
 }
 
-// askAllowing is ask where up to inFlight earlier requests may be executed meanwhile.
-func askAllowing(t *testing.T, c *deploy.Cluster, height, inFlight uint64) (uint64, *state) {
+// readStateWithInFlight is like readState, but allows up to inFlight earlier requests to execute meanwhile.
+func readStateWithInFlight(t *testing.T, c *deploy.Cluster, height, inFlight uint64) (uint64, *state) {
 	x, err := node.NewSystem(c.Cluster, c.Resolved())
 	require.NoError(t, err)
 	n, err := node.LoadNode(filepath.Join(c.Path(deploy.ClientsName(0)), node.NodeFile))
@@ -244,7 +243,7 @@ func askAllowing(t *testing.T, c *deploy.Cluster, height, inFlight uint64) (uint
 	require.NoError(t, err)
 	h, err := nettcp.New(nettcp.Config{Directory: x.Directory, Identity: identity, Table: x.Table, Logger: slog.New(slog.DiscardHandler)})
 	require.NoError(t, err)
-	born := time.Now()
+	started := time.Now()
 	answered := make(chan []byte, 1)
 	require.NoError(t, h.AddClients(nettcp.ClientsSpec{
 		First: protocols.FirstClient, Count: 1,
@@ -253,7 +252,7 @@ func askAllowing(t *testing.T, c *deploy.Cluster, height, inFlight uint64) (uint
 	}))
 	require.NoError(t, h.Start())
 	defer func() {
-		ctx, cancel := context.WithTimeout(context.Background(), patience)
+		ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 		defer cancel()
 		require.NoError(t, h.Stop(ctx))
 	}()
@@ -263,8 +262,8 @@ func askAllowing(t *testing.T, c *deploy.Cluster, height, inFlight uint64) (uint
 	}
 	begun := height
 	for known := false; !known; {
-		require.Less(t, height, begun+10_000, "the replicas say no root: %+v", status(t, c))
-		op := []byte("?") // executed and refused
+		require.Less(t, height, begun+10_000, "the replicas report no root: %+v", status(t, c))
+		op := []byte("?") // an invalid operation, which is ordered but changes nothing
 		key := int(height-begun) % max(len(s.keys), 1)
 		if s.keys != nil {
 			op = kv.Input{Kind: kv.Get, Key: uint32(key)}.Append(nil)
@@ -278,22 +277,22 @@ func askAllowing(t *testing.T, c *deploy.Cluster, height, inFlight uint64) (uint
 				s.keys[key] = out.Previous
 			}
 			height++
-		case <-time.After(patience):
+		case <-time.After(waitTimeout):
 			require.Fail(t, "no answer", "at height %d: %+v", height, status(t, c))
 		}
-		if known = time.Since(born) > life && height >= begun+uint64(len(s.keys)); !known {
+		if known = time.Since(started) > minClientLifetime && height >= begun+uint64(len(s.keys)); !known {
 			continue
 		}
 		for _, st := range status(t, c) {
 			known = known && st.Said.RootAt > begun
 		}
 	}
-	reached := together(t, c, height)
+	reached := awaitEqualHeights(t, c, height)
 	require.LessOrEqual(t, reached, height+inFlight)
 	height = reached
 	for _, st := range status(t, c) {
-		if s.said == "" {
-			s.said = st.Said.Root
+		if s.reportedRoot == "" {
+			s.reportedRoot = st.Said.Root
 		}
 		require.Equal(t, s.root(st.Said.RootAt), st.Said.Root, "%s", deploy.ReplicaName(st.Replica))
 	}
@@ -306,19 +305,18 @@ func status(t *testing.T, c *deploy.Cluster) []deploy.Status {
 	return list
 }
 
-// together waits until all replicas have executed as much as each other, and at least so much, and
-// returns that.
-func together(t *testing.T, c *deploy.Cluster, least uint64) uint64 {
+// awaitEqualHeights waits until all replicas have the same height, at least minHeight, and returns it.
+func awaitEqualHeights(t *testing.T, c *deploy.Cluster, minHeight uint64) uint64 {
 	var list []deploy.Status
 	defer func() {
 		if t.Failed() {
 			t.Logf("last status: %+v", list)
 		}
 	}()
-	testenv.Eventually(t, fmt.Sprintf("the replicas have the same height, at least %d", least), func() bool {
+	testenv.Eventually(t, fmt.Sprintf("the replicas have the same height, at least %d", minHeight), func() bool {
 		list = status(t, c)
 		return !slices.ContainsFunc(list, func(st deploy.Status) bool {
-			return st.Said.Height < least || st.Said.Height != list[0].Said.Height
+			return st.Said.Height < minHeight || st.Said.Height != list[0].Said.Height
 		})
 	})
 	return list[0].Said.Height

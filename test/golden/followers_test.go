@@ -24,7 +24,7 @@ import (
 // follows new blocks.
 func TestFollowers(t *testing.T) {
 	testenv.Campaign(t)
-	each(t, "followers.tar.zst", func(t *testing.T, archive string) {
+	forEachGoldenFile(t, "followers.tar.zst", func(t *testing.T, archive string) {
 		var want recorded
 		readJSON(t, strings.TrimSuffix(archive, ".tar.zst")+".json", &want)
 		program := testenv.Program(t, node.DaemonName)
@@ -54,7 +54,7 @@ func TestFollowers(t *testing.T) {
 		requireRecovered(relay.Metrics)
 
 		up(t, c, program)
-		height, state := askAllowing(t, c, load(t, c, want.Height), uint64(c.Resolved().Clients)+1)
+		height, state := readStateWithInFlight(t, c, load(t, c, want.Height), uint64(c.Resolved().Clients)+1)
 		require.NotEqual(t, want.Root, state.root(height))
 		for _, address := range []string{relay.Metrics, leaf} {
 			require.Equal(t, state.root(height), awaitFollower(t, address, height).Root)

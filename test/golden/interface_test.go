@@ -19,7 +19,8 @@ import (
 	"github.com/edgebft/edgebft/internal/harness/testenv"
 )
 
-// flagLine is a flag in the help of either program, with the name of its value. Its default is at the end.
+// flagLine matches a flag in the help of either program, with the name of its value. defaultText matches the default at
+// the end of the flag's description.
 var (
 	flagLine    = regexp.MustCompile(`(?m)^ +(?:-\w, )?(--?[a-z][a-z-]*)(?: (\w+))?(?:$|  +(.*))`)
 	defaultText = regexp.MustCompile(`.*\(default(:?) (.*)\)$`)
@@ -58,10 +59,10 @@ func flags(help string) map[string]parameter {
 	return out
 }
 
-// TestCommands asks every command that a released revision had for its help: its flags are there and take
-// the same values, and exit codes mean what they meant. TestDefaults compares the defaults.
+// TestCommands compares the help of every released command with its current help. All flags must still exist with the
+// same value types, and exit codes must keep their meaning. TestDefaults compares the defaults.
 func TestCommands(t *testing.T) {
-	each(t, "interface/help.txt", func(t *testing.T, path string) {
+	forEachGoldenFile(t, "interface/help.txt", func(t *testing.T, path string) {
 		t.Parallel()
 		data, err := os.ReadFile(path)
 		require.NoError(t, err)
@@ -70,7 +71,7 @@ func TestCommands(t *testing.T) {
 		for _, old := range testenv.Sample(sections, 16) {
 			line, old, _ := strings.Cut(old, "\n")
 			words := strings.Fields(line)
-			// Of edgebftd the code is no matter: it once was 2.
+			// Ignore the exit code: edgebftd used to exit with code 2 after printing its help.
 			text, _ := exec.Command(testenv.Program(t, words[0]), words[1:]...).CombinedOutput()
 			now := string(text)
 			if _, usage, ok := strings.Cut(old, "\nUsage:\n"); ok {
@@ -79,9 +80,9 @@ func TestCommands(t *testing.T) {
 				require.Contains(t, usage, command)
 				require.Contains(t, now, "\nUsage:\n  "+command, "the command is gone")
 			}
-			present := flags(now)
+			current := flags(now)
 			for name, was := range flags(old) {
-				is, ok := present[name]
+				is, ok := current[name]
 				require.True(t, ok, "%s: %s is gone", line, name)
 				require.Equal(t, was.Value, is.Value, "%s: %s", line, name)
 				if strings.Contains(now, "(alias: "+name+")") { // the parser must accept it too
@@ -96,14 +97,14 @@ func TestCommands(t *testing.T) {
 				known++
 			}
 		}
-		require.Greater(t, known, testenv.Size(0, 200), "the texts are not understood")
+		require.Greater(t, known, testenv.Size(0, 200), "too few flags and exit codes were parsed")
 	})
 }
 
-// TestKeys compares the keys of file formats with those of released revisions: none is gone, and each takes
-// at least the values that it took.
+// TestKeys compares the schemas of the file formats with those of earlier releases. Every key must still exist, and
+// accept all values that it accepted before.
 func TestKeys(t *testing.T) {
-	each(t, "interface/*.schema.json", func(t *testing.T, path string) {
+	forEachGoldenFile(t, "interface/*.schema.json", func(t *testing.T, path string) {
 		format, _, _ := strings.Cut(filepath.Base(path), ".")
 		var was, is map[string]any
 		data, err := os.ReadFile(path)
@@ -111,37 +112,37 @@ func TestKeys(t *testing.T) {
 		require.NoError(t, json.Unmarshal(data, &was))
 		require.NoError(t, json.Unmarshal([]byte(edgebft(t, ".", "schema", format)), &is))
 		require.NotEmpty(t, was["properties"])
-		require.Empty(t, narrower(format, was, is, format == "result"))
+		require.Empty(t, schemaRegressions(format, was, is, format == "result"))
 	})
 }
 
-// narrower lists what a present schema has no room for and an old one had. Who reads an output
-// relies on the keys that are always there; who writes an input on those that need not be.
-func narrower(at string, was, is map[string]any, output bool) (out []string) {
+// schemaRegressions lists the incompatible changes from an old schema to the current one. In an output format, required
+// keys must stay required. In an input format, optional keys must stay optional.
+func schemaRegressions(at string, was, is map[string]any, output bool) (out []string) {
 	if is == nil {
 		return []string{at + " is gone"}
 	}
 	if either, _ := is["anyOf"].([]any); output && was["type"] == "number" && len(either) == 2 {
-		is = either[0].(map[string]any) // null where a number would be wrong, which once was written all the same
+		is = either[0].(map[string]any) // the value may now be null where earlier releases wrote a wrong number
 	}
 	for key, old := range was {
 		now := is[key]
 		switch key {
 		case "properties":
-			present, _ := now.(map[string]any)
+			current, _ := now.(map[string]any)
 			for name, p := range old.(map[string]any) {
-				q, _ := present[name].(map[string]any)
-				out = append(out, narrower(at+"."+name, p.(map[string]any), q, output)...)
+				q, _ := current[name].(map[string]any)
+				out = append(out, schemaRegressions(at+"."+name, p.(map[string]any), q, output)...)
 			}
 		case "items", "additionalProperties":
 			if p, ok := old.(map[string]any); ok {
 				q, _ := now.(map[string]any)
-				out = append(out, narrower(at+"[]", p, q, output)...)
+				out = append(out, schemaRegressions(at+"[]", p, q, output)...)
 			}
 		case "enum":
-			present, _ := now.([]any)
+			current, _ := now.([]any)
 			for _, v := range old.([]any) {
-				if now != nil && !slices.Contains(present, v) {
+				if now != nil && !slices.Contains(current, v) {
 					out = append(out, fmt.Sprintf("%s may not be %v any more", at, v))
 				}
 			}
@@ -155,45 +156,45 @@ func narrower(at string, was, is map[string]any, output bool) (out []string) {
 			}
 		case "required":
 			for _, name := range old.([]any) {
-				if present, _ := now.([]any); output && !slices.Contains(present, name) {
+				if current, _ := now.([]any); output && !slices.Contains(current, name) {
 					out = append(out, fmt.Sprintf("%s.%v may be missing", at, name))
 				}
 			}
 		case "anyOf":
-			if !output && now == nil { // anything goes
+			if !output && now == nil { // the current schema accepts any value
 				continue
 			}
-			present, _ := now.([]any)
+			current, _ := now.([]any)
 			for i, p := range old.([]any) {
 				var q map[string]any
-				if i < len(present) {
-					q = present[i].(map[string]any)
+				if i < len(current) {
+					q = current[i].(map[string]any)
 				}
-				out = append(out, narrower(fmt.Sprintf("%s anyOf[%d]", at, i), p.(map[string]any), q, output)...)
+				out = append(out, schemaRegressions(fmt.Sprintf("%s anyOf[%d]", at, i), p.(map[string]any), q, output)...)
 			}
 		case "type", "pattern":
-			if !output && now == nil { // anything goes
+			if !output && now == nil { // the current schema accepts any value
 				continue
 			}
 			if !output && key == "pattern" && strings.HasPrefix(fmt.Sprint(now), fmt.Sprint(old)+"|") {
 				continue // a further alternative only accepts more
 			}
-			out = append(out, lost(at+" "+key, old, now)...)
+			out = append(out, missingOrChanged(at+" "+key, old, now)...)
 		}
 	}
-	if present, _ := is["required"].([]any); !output {
+	if current, _ := is["required"].([]any); !output {
 		before, _ := was["required"].([]any)
-		for _, name := range present {
+		for _, name := range current {
 			if !slices.Contains(before, name) {
-				out = append(out, fmt.Sprintf("%s.%v has to be there now", at, name))
+				out = append(out, fmt.Sprintf("%s.%v is now required", at, name))
 			}
 		}
 	}
 	return out
 }
 
-// TestNames looks for everything that released revisions listed: protocols, workloads, faults and so on, with
-// their options and the defaults of these.
+// TestNames checks that all protocols, workloads, faults and other names that earlier releases listed still exist, with
+// the same options and defaults.
 func TestNames(t *testing.T) {
 	type entry struct {
 		Name    string
@@ -211,7 +212,7 @@ func TestNames(t *testing.T) {
 		}
 		return out
 	}
-	each(t, "interface/*s.json", func(t *testing.T, path string) {
+	forEachGoldenFile(t, "interface/*s.json", func(t *testing.T, path string) {
 		what := strings.TrimSuffix(filepath.Base(path), ".json")
 		data, err := os.ReadFile(path)
 		require.NoError(t, err)

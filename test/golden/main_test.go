@@ -21,18 +21,18 @@ import (
 
 func TestMain(m *testing.M) { testenv.Main(m) }
 
-// edgebft runs the present program in a directory and returns what it prints on stdout.
+// edgebft runs the current program in a directory and returns its standard output.
 func edgebft(t *testing.T, dir string, args ...string) string {
 	cmd := exec.Command(testenv.Program(t, "edgebft"), args...)
-	var said strings.Builder
-	cmd.Dir, cmd.Stderr = dir, &said
+	var stderr strings.Builder
+	cmd.Dir, cmd.Stderr = dir, &stderr
 	out, err := cmd.Output()
-	require.NoError(t, err, "edgebft %v: %s", args, said.String())
+	require.NoError(t, err, "edgebft %v: %s", args, stderr.String())
 	return string(out)
 }
 
-// each runs a test for every file that a pattern finds below the directories of all revisions.
-func each(t *testing.T, pattern string, test func(t *testing.T, path string)) {
+// forEachGoldenFile runs a subtest for every file that matches a pattern in the directory of any release.
+func forEachGoldenFile(t *testing.T, pattern string, test func(t *testing.T, path string)) {
 	paths, err := filepath.Glob(filepath.Join("testdata", "*", pattern))
 	require.NoError(t, err)
 	require.NotEmpty(t, paths)
@@ -48,7 +48,7 @@ func readJSON(t *testing.T, path string, into any) {
 	require.NoError(t, json.Unmarshal(data, into))
 }
 
-// unpack writes the files of an archive into a directory of their own.
+// unpack extracts an archive into a new temporary directory.
 func unpack(t *testing.T, archive string) string {
 	testenv.Unix(t, "symbolic links and Unix file permissions")
 	dir := t.TempDir()

@@ -31,7 +31,7 @@ type portalDevice struct{ Device, Key, Owner, Head string }
 // accepts new transactions.
 func TestDemo(t *testing.T) {
 	testenv.Campaign(t)
-	each(t, "portal/demo.tar.zst", func(t *testing.T, archive string) {
+	forEachGoldenFile(t, "portal/demo.tar.zst", func(t *testing.T, archive string) {
 		t.Parallel()
 		var want struct {
 			Status  portalStatus
@@ -56,14 +56,14 @@ func TestDemo(t *testing.T) {
 			})
 		}
 		require.Equal(t, want.Devices, devices.Items)
-		whole(t, c)
+		requireRecoveredFromLog(t, c)
 	})
 }
 
 // openDemo unpacks a demo and prepares its cluster to run on this machine.
 func openDemo(t *testing.T, archive string) (dir string, c *deploy.Cluster) {
 	dir = filepath.Join(unpack(t, archive), "demo")
-	move(t, filepath.Join(dir, "cluster"))
+	reassignPorts(t, filepath.Join(dir, "cluster"))
 	c, err := deploy.Open(filepath.Join(dir, "cluster"), run.Catalog())
 	require.NoError(t, err)
 	renewCertificates(t, c)

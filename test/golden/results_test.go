@@ -22,10 +22,10 @@ import (
 	"github.com/edgebft/edgebft/internal/harness/testenv"
 )
 
-// TestResults opens the results that released revisions recorded: what is drawn
-// and printed has the old numbers.
+// TestResults opens the results that earlier releases recorded. Regenerated figures and reports must have the same
+// numbers.
 func TestResults(t *testing.T) {
-	each(t, "results/store.tar.zst", func(t *testing.T, archive string) {
+	forEachGoldenFile(t, "results/store.tar.zst", func(t *testing.T, archive string) {
 		t.Parallel()
 		dir := filepath.Join(unpack(t, archive), "store")
 		before := tables(t, dir)
@@ -49,7 +49,7 @@ func TestResults(t *testing.T) {
 // TestMarketplaceResults opens recorded marketplace cells on a slow topology: they are drawn and reported with the old
 // numbers. Their profiles and derived timeouts have changed since.
 func TestMarketplaceResults(t *testing.T) {
-	each(t, "results/market.tar.zst", func(t *testing.T, archive string) {
+	forEachGoldenFile(t, "results/market.tar.zst", func(t *testing.T, archive string) {
 		dir := filepath.Join(unpack(t, archive), "store")
 		store := filepath.Join("results", "market")
 		before := tables(t, dir)
@@ -85,9 +85,10 @@ func TestMarketplaceResults(t *testing.T) {
 // recordedModel returns the model version of a store's index. Version 1 has no such column.
 func recordedModel(index []map[string]string) string { return cmp.Or(index[0]["model_version"], "1") }
 
-// TestResumeWithNewModel resumes a sweep of an earlier model in two parts. Both versions stay usable and apart.
+// TestResumeWithNewModel resumes, in two steps, a sweep recorded with an earlier model version. The results of both
+// versions stay usable and separate.
 func TestResumeWithNewModel(t *testing.T) {
-	each(t, "results/store.tar.zst", func(t *testing.T, archive string) {
+	forEachGoldenFile(t, "results/store.tar.zst", func(t *testing.T, archive string) {
 		t.Parallel()
 		dir := filepath.Join(unpack(t, archive), "store")
 		store := filepath.Join(dir, "results", "tiny")
@@ -163,7 +164,7 @@ func requireSameTables(t *testing.T, before, after map[string][]map[string]strin
 	}
 }
 
-// tables reads all tables below a directory; a row is its values by the names of their columns.
+// tables reads all CSV files below a directory. Each row maps column names to values.
 func tables(t *testing.T, dir string) map[string][]map[string]string {
 	out := map[string][]map[string]string{}
 	require.NoError(t, filepath.WalkDir(dir, func(path string, _ os.DirEntry, err error) error {
@@ -192,10 +193,10 @@ func tables(t *testing.T, dir string) map[string][]map[string]string {
 	return out
 }
 
-// TestSuites reads the suites of released revisions, and the scenarios in them: each has the cells that
-// it had, and what a scenario leaves out means what it meant.
+// TestSuites expands the suites of earlier releases. Each must have the same cells as before, and omitted scenario keys
+// must have the same defaults.
 func TestSuites(t *testing.T) {
-	each(t, "results/suites.tar.zst", func(t *testing.T, archive string) {
+	forEachGoldenFile(t, "results/suites.tar.zst", func(t *testing.T, archive string) {
 		t.Parallel()
 		dir := filepath.Join(unpack(t, archive), "suites")
 		files, err := filepath.Glob(filepath.Join(dir, "*.yaml"))
@@ -208,7 +209,7 @@ func TestSuites(t *testing.T) {
 			require.NoError(t, json.Unmarshal(old, &was))
 			require.NoError(t, json.Unmarshal([]byte(edgebft(t, dir, "sweep", "expand", file, "--json")), &is))
 			derived := derivedKeys(t, file)
-			require.Empty(t, slices.DeleteFunc(lost("", was, is), func(change string) bool {
+			require.Empty(t, slices.DeleteFunc(missingOrChanged("", was, is), func(change string) bool {
 				key, _, _ := strings.Cut(change, " ")
 				return derived[key]
 			}), file)
@@ -239,18 +240,18 @@ func derivedKeys(t *testing.T, file string) map[string]bool {
 	return keys
 }
 
-// lost lists what of an old JSON value is gone or changed in a present one, which may have more keys. The id of a
-// cell does not count: a corrected topology or profile is part of it.
-func lost(at string, old, now any) (out []string) {
+// missingOrChanged lists the parts of an old JSON value that are missing or different in the current one, which may
+// have more keys. It ignores cell IDs, because they change when a topology or profile is corrected.
+func missingOrChanged(at string, old, now any) (out []string) {
 	switch o := old.(type) {
 	case map[string]any:
 		n, ok := now.(map[string]any)
 		if !ok {
-			return []string{fmt.Sprintf("%s is %v, no object", at, now)}
+			return []string{fmt.Sprintf("%s is %v, not an object", at, now)}
 		}
 		for key, value := range o {
 			if key != "id" {
-				out = append(out, lost(at+"."+key, value, n[key])...)
+				out = append(out, missingOrChanged(at+"."+key, value, n[key])...)
 			}
 		}
 		return out
@@ -260,7 +261,7 @@ func lost(at string, old, now any) (out []string) {
 			return []string{fmt.Sprintf("%s is %v, not a list of %d", at, now, len(o))}
 		}
 		for i := range o {
-			out = append(out, lost(fmt.Sprintf("%s[%d]", at, i), o[i], n[i])...)
+			out = append(out, missingOrChanged(fmt.Sprintf("%s[%d]", at, i), o[i], n[i])...)
 		}
 		return out
 	}

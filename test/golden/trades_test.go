@@ -34,7 +34,7 @@ type openTrades struct {
 // TestDemoTrades continues and settles the channels and the service that were open in a release's demo.
 func TestDemoTrades(t *testing.T) {
 	testenv.Campaign(t)
-	each(t, "portal/trades.json", func(t *testing.T, file string) {
+	forEachGoldenFile(t, "portal/trades.json", func(t *testing.T, file string) {
 		t.Parallel()
 		var want openTrades
 		var final struct{ Status portalStatus }
@@ -57,11 +57,11 @@ func TestDemoTrades(t *testing.T) {
 		for path, was := range want.Responses {
 			var is any
 			p.get(path, &is)
-			require.Empty(t, lost(path, was, is))
+			require.Empty(t, missingOrChanged(path, was, is))
 		}
 		p.claimChannel(want.Paid, want.Promised)
 		p.reportFirstEpoch(want.Service)
-		whole(t, c)
+		requireRecoveredFromLog(t, c)
 		stop()
 		down(t, c)
 
@@ -117,7 +117,7 @@ func (p demoPortal) reportFirstEpoch(id string) {
 
 // payAndClose buys one reading through Alice's channel and has the grid meter claim it.
 func (p demoPortal) payAndClose(id string) {
-	ctx, cancel := context.WithTimeout(p.t.Context(), patience)
+	ctx, cancel := context.WithTimeout(p.t.Context(), waitTimeout)
 	defer cancel()
 	channel, err := p.account("alice").Channel(ctx, parseID(p.t, id))
 	require.NoError(p.t, err)

@@ -21,7 +21,7 @@ import (
 func TestRaisedDemoSettlesItsTrades(t *testing.T) {
 	testenv.Campaign(t)
 	t.Parallel()
-	each(t, "portal/upgrade.json", func(t *testing.T, file string) {
+	forEachGoldenFile(t, "portal/upgrade.json", func(t *testing.T, file string) {
 		t.Parallel()
 		var open struct {
 			Auction, Channel string
@@ -59,7 +59,7 @@ func TestRaisedDemoSettlesItsTrades(t *testing.T) {
 		require.Equal(t, channel.Payer, auction.Winner)
 		const locked = 10_000 + 1 // with the deposit for opening the auction
 		require.Equal(t, bob+locked-auction.Price+channel.Deposit-channel.Paid, p.balance(auction.Winner), "Bob pays no fine")
-		whole(t, c)
+		requireRecoveredFromLog(t, c)
 		stop()
 
 		out, err := exec.Command(program, "portal", "demo", dir, "--rules", "4", "--listen", "127.0.0.1:0").CombinedOutput()

@@ -49,7 +49,7 @@ type ledger struct {
 	host
 	t          *testing.T
 	dir        string
-	address    string // of the portal
+	address    string // the portal's listen address
 	portal     *client.Client
 	serveFlags string
 	killPortal func()
@@ -57,7 +57,8 @@ type ledger struct {
 	validators []int
 }
 
-// newLedger starts the validators of a site of a hub, or of a hub if that is nil.
+// newLedger starts the validators of a new ledger. The ledger is a site of the given hub or, if hub is nil, itself a
+// hub.
 func newLedger(t *testing.T, h host, protocol string, hub *ledger) *ledger {
 	if testing.Short() {
 		t.Skip("starts real processes, which the race detector does not see; run without -short")
@@ -167,7 +168,7 @@ func (l *ledger) as(party string, code int, format string, args ...any) string {
 		fmt.Sprintf(format, args...), l.portal.URL(), party)
 }
 
-// administer runs such a command as two administrators.
+// administer runs a "portal federation" command as each of two administrators.
 func (l *ledger) administer(format string, args ...any) {
 	l.t.Helper()
 	require.Contains(l.t, l.as("administrator-0", exit.OK, format, args...), "more signatures are needed")

@@ -17,7 +17,7 @@ import (
 // host is the network of one ledger.
 type host struct {
 	ip    string
-	enter []string // the prefix of its commands
+	enter []string // the command prefix that enters the host's network namespace
 }
 
 var loopback = host{ip: "127.0.0.1"}

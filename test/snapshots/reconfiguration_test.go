@@ -72,7 +72,7 @@ func startChanging(t *testing.T, protocol string, join bool, wrappers ...func(pr
 	})
 	require.NoError(t, err)
 	w := &changingWorld{plans: []epoch.Plan{{F: -1, Version: epoch.MaxVersion()}, {F: -1}}}
-	if fixed.FaultModel != protocols.Crash { // this converts the state
+	if fixed.FaultModel != protocols.Crash { // changing the block length converts the state
 		w.plans[1].Settings = []epoch.Setting{{Name: "block", Value: 16}}
 	}
 	if join {

@@ -60,7 +60,7 @@ const (
 	DeviceHeader  = HeaderPrefix + "Device"
 )
 
-// Problem is a response of the device itself. It charges nothing.
+// Problem is an error response from the device itself, not from its upstream. The call is not charged.
 type Problem = httpserver.Problem
 
 // Problems in addition to httpserver's.
@@ -141,7 +141,7 @@ func SetBodyOnce(r *http.Request, body []byte) {
 	r.Body, r.GetBody, r.ContentLength = nil, nil, int64(len(body))
 	if len(body) > 0 || r.Method == http.MethodGet || r.Method == http.MethodHead || r.Method == http.MethodOptions {
 		r.Body = io.NopCloser(bytes.NewReader(body))
-		r.TransferEncoding = []string{"identity"} // or the transport probes an empty body, and may send it in chunks
+		r.TransferEncoding = []string{"identity"} // otherwise the transport probes an empty body, and may chunk it
 	}
 	for _, name := range []string{KeyHeader, "X-" + KeyHeader} {
 		if values, ok := r.Header[name]; ok { // the transport looks only for the canonical spelling

@@ -35,10 +35,10 @@ type Local struct {
 	// Submit is order.Cluster.Submit.
 	Submit func(ctx context.Context, op []byte) (result []byte, err error)
 
-	turns sync.Map // for each opened peer, a semaphore that is held while one of its operations is in flight
+	peerLocks sync.Map // for each opened peer, a semaphore that is held while one of its operations is in flight
 }
 
-// epochs returns a source without a state.
+// epochs returns a relay.Source that has the epoch history but no ledger state.
 func (l *Local) epochs() *relay.Source {
 	founding, links := l.Epochs()
 	return &relay.Source{Cluster: l.Cluster, Founding: founding, Links: links}
@@ -58,7 +58,7 @@ func (l *Local) withSource(f func(*relay.Source)) error {
 
 // peerCopy has the part of a state that verification reads, so that decoding, hashes and signatures need no lock.
 type peerCopy struct {
-	federation.View // nil
+	federation.View // always nil; embedded only to satisfy the interface
 	key             federation.Pair
 	row             *federation.Peer
 }
@@ -129,20 +129,20 @@ func (l *Local) Serve(ctx context.Context, r *relay.Request) (response *relay.Re
 func (l *Local) execute(ctx context.Context, peer uint32, op []byte) (advanced bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, relay.Timeout)
 	defer cancel()
-	stored, _ := l.turns.LoadOrStore(peer, make(chan struct{}, 1))
-	turn := stored.(chan struct{})
+	stored, _ := l.peerLocks.LoadOrStore(peer, make(chan struct{}, 1))
+	peerLock := stored.(chan struct{})
 	select {
-	case turn <- struct{}{}:
+	case peerLock <- struct{}{}:
 	case <-ctx.Done():
 		return false, fmt.Errorf("%w: an earlier operation of chain %d is still pending", ErrUnavailable, peer)
 	}
 	if op, err = l.remainder(peer, op); op == nil {
-		<-turn
+		<-peerLock
 		return false, err
 	}
 	done := make(chan error, 1)
-	go func() { // outlives ctx, or a caller could submit duplicates by disconnecting
-		defer func() { <-turn }()
+	go func() { // outlives ctx; otherwise a caller could submit duplicates by disconnecting
+		defer func() { <-peerLock }()
 		done <- l.submitAndAwait(peer, op)
 	}()
 	select {

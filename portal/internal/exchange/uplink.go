@@ -44,7 +44,7 @@ type Uplink struct {
 	running sync.WaitGroup
 
 	mu          sync.Mutex
-	failures    []error // of the last exchange with each of hubs
+	failures    []error // the result of the last exchange, indexed like hubs
 	lastSuccess time.Time
 }
 

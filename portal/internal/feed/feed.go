@@ -15,16 +15,17 @@ import (
 )
 
 const (
-	// Minute is the mean of the last minute, free for everybody. The broker keeps the last one for who comes later.
+	// Minute is the free topic with the mean of the last minute. The broker retains the latest message for new
+	// subscribers.
 	Minute = "sensor/1m"
-	// Live is every reading, for who has access.
+	// Live is the topic with every reading. It requires an access grant.
 	Live = "sensor/live"
 )
 
-// Topic of a device.
+// Topic returns the full MQTT topic for a device and a topic name.
 func Topic(device market.ID, name string) string { return hex.EncodeToString(device[:]) + "/" + name }
 
-// Split takes a topic apart. ok is false for what is no topic of a device.
+// Split is the inverse of Topic. ok is false if topic is not a valid device topic.
 func Split(topic string) (device market.ID, name string, ok bool) {
 	id, name, ok := strings.Cut(topic, "/")
 	if !ok || name == "" || len(id) != 2*len(device) || strings.ToLower(id) != id {
@@ -34,13 +35,13 @@ func Split(topic string) (device market.ID, name string, ok bool) {
 	return device, name, err == nil
 }
 
-// ID is the name under which the ledger sells access to a topic.
+// ID returns the identifier under which the ledger sells access to a topic.
 func ID(chain uint32, device market.ID, name string) market.ID {
 	return market.TopicID(chain, device, Hash(name))
 }
 
-// Want is what a service asks for (ServicePost.SpecHash) that keeps the live readings of a device coming.
+// Want returns the ServicePost.SpecHash of a service that delivers a device's live readings.
 func Want(device market.ID) market.Hash { return Hash(Topic(device, Live)) }
 
-// Hash is what TopicPut carries for a name.
+// Hash returns the hash that represents a topic name in a TopicPut.
 func Hash(name string) market.Hash { return sha256.Sum256([]byte(name)) }

@@ -15,22 +15,23 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// PassMS bounds how long a pass is good for, in ms of the ledger's time. A connection that stands goes on after that.
+// PassMS is the maximum lifetime of a pass, in ms of ledger time. Established connections outlive the pass.
 const PassMS = 3_600_000
 
-// Pass lets a device log in at a broker: its user name is the id of the device, its password this, in base64url. It is signed with the key of the
-// device, or with that of its owner, and is of no use at another broker. Who provides the device's readings by a service, or audits one, signs
-// it with the key of its account, and has the user name of a Party.
+// Pass is a device's login credential for one specific broker. The MQTT user name is the device ID, and the password is
+// the pass in base64url, signed with the device's or its owner's key. A provider or auditor of a service for the device
+// signs with its own account key instead, and uses the user name from Party.
 type Pass struct {
-	// End is the first moment at which it is good no more, in ms of the ledger's time.
+	// End is the expiry time (exclusive), in ms of ledger time.
 	End uint64
 	Sig market.Sig
 }
 
-// Party is the user name of an account that has to do with the readings of a device by a service: 13@00112233445566778899aabbccddeeff.
+// Party returns the MQTT user name of an account that provides or audits a service for a device, such as
+// 13@00112233445566778899aabbccddeeff.
 func Party(account uint64, device market.ID) string { return fmt.Sprintf("%d@%x", account, device) }
 
-// ParseParty reads what Party wrote.
+// ParseParty is the inverse of Party.
 func ParseParty(user string) (account uint64, device market.ID, ok bool) {
 	number, id, ok := strings.Cut(user, "@")
 	account, err := strconv.ParseUint(number, 10, 64)
@@ -41,14 +42,14 @@ func ParseParty(user string) (account uint64, device market.ID, ok bool) {
 	return account, device, err == nil
 }
 
-// passMessage is what is signed.
+// passMessage returns the bytes that a pass's signature covers.
 func passMessage(chain uint32, device market.ID, broker [32]byte, address string, end uint64) []byte {
 	b := binary.BigEndian.AppendUint32([]byte("BFTMKT/pass/v1"), chain)
 	b = append(append(b, device[:]...), broker[:]...)
 	return append(binary.BigEndian.AppendUint64(b, end), address...)
 }
 
-// NewPass signs one. broker is the broker's X25519 key.
+// NewPass returns a signed pass. broker is the broker's X25519 public key.
 func NewPass(scheme protocols.AppScheme, seed [32]byte, chain uint32, device market.ID, broker [32]byte, end uint64) Pass {
 	return NewBoundPass(scheme, seed, chain, device, broker, "", end)
 }
@@ -60,12 +61,12 @@ func NewBoundPass(
 	return Pass{end, market.Sig(scheme.Sign(seed, passMessage(chain, device, broker, address, end)))}
 }
 
-// Password is the pass in text.
+// Password encodes the pass as an MQTT password.
 func (p Pass) Password() string {
 	return base64.RawURLEncoding.EncodeToString(append(binary.BigEndian.AppendUint64(nil, p.End), p.Sig[:]...))
 }
 
-// ParsePass reads what Password wrote.
+// ParsePass is the inverse of Pass.Password.
 func ParsePass(text string) (p Pass, err error) {
 	b, err := base64.RawURLEncoding.Strict().DecodeString(text)
 	if err != nil || len(b) != 8+len(p.Sig) {

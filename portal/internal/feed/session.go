@@ -11,34 +11,35 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// Session lets an account read over HTTP what it has access to, without a password for the broker. It is signed with the account's key,
-// and is of no use at a portal with another address. Its end is at most PassMS away.
+// Session lets an account read its purchased topics over HTTP, without a broker password. It is signed with the
+// account's key, is valid for only one portal address, and must expire within PassMS.
 type Session struct {
 	Account uint64
-	// End is the first moment at which it is good no more, in ms of the ledger's time.
+	// End is the expiry time (exclusive), in ms of ledger time.
 	End uint64
 	Sig market.Sig
 }
 
-// sessionMessage is what is signed. origin is the beginning of the portal's address, as browsers write it: https://portal.example.
+// sessionMessage returns the bytes that a session's signature covers. origin is the portal's web origin, such as
+// https://portal.example.
 func sessionMessage(chain uint32, origin string, account, end uint64) []byte {
 	b := binary.BigEndian.AppendUint32([]byte("edgebft/session/v1"), chain)
 	b = append(binary.BigEndian.AppendUint16(b, uint16(len(origin))), origin...)
 	return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(b, account), end)
 }
 
-// NewSession signs one.
+// NewSession returns a signed session.
 func NewSession(scheme protocols.AppScheme, seed [32]byte, chain uint32, origin string, account, end uint64) Session {
 	return Session{account, end, market.Sig(scheme.Sign(seed, sessionMessage(chain, origin, account, end)))}
 }
 
-// Token is the session in text.
+// Token encodes the session as a bearer token.
 func (s Session) Token() string {
 	b := binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, s.Account), s.End)
 	return base64.RawURLEncoding.EncodeToString(append(b, s.Sig[:]...))
 }
 
-// ParseToken reads what Token wrote.
+// ParseToken is the inverse of Session.Token.
 func ParseToken(text string) (s Session, err error) {
 	b, err := base64.RawURLEncoding.Strict().DecodeString(text)
 	if err != nil || len(b) != 16+len(s.Sig) {
@@ -47,7 +48,7 @@ func ParseToken(text string) (s Session, err error) {
 	return Session{binary.BigEndian.Uint64(b), binary.BigEndian.Uint64(b[8:]), market.Sig(b[16:])}, nil
 }
 
-// SignedBy says whether a session is of the owner of a key.
+// SignedBy reports whether the session was signed with the given key.
 func (s Session) SignedBy(scheme protocols.AppScheme, key market.Key, chain uint32, origin string) bool {
 	return scheme.Verify(key, sessionMessage(chain, origin, s.Account, s.End), s.Sig[:])
 }

@@ -23,19 +23,19 @@ import (
 )
 
 const (
-	openSize   = 8 + 8 + 4 + 8
+	publicSize = 8 + 8 + 4 + 8
 	secretSize = 16
 )
 
-// Invitation is the part that everybody may see.
+// Invitation holds the public fields of an invitation code.
 type Invitation struct {
-	// ID tells invitations apart.
+	// ID is the invitation's random identifier.
 	ID [8]byte
-	// Registrar is the account that invites.
+	// Registrar is the account that issued the invitation.
 	Registrar uint64
-	// End is when it is over, by the registrar's clock: a full second before the year 2106.
+	// End is the expiry time by the registrar's clock. It is stored in whole seconds, and must be before the year 2106.
 	End time.Time
-	// Tokens are what the account begins with.
+	// Tokens is the new account's initial balance.
 	Tokens uint64
 }
 
@@ -49,7 +49,7 @@ func (v *Invitation) secret(seed [32]byte, chain uint32) ([]byte, error) {
 	return hkdf.Key(sha256.New, seed[:], binary.BigEndian.AppendUint32(v.bytes(), chain), "edgebft/invitation/v1", secretSize)
 }
 
-// New returns the code of an invitation to a marketplace, by the account whose key has a seed.
+// New returns an invitation code for a marketplace. seed is the registrar's private key.
 func New(seed [32]byte, registrar uint64, chain uint32, end time.Time, tokens uint64) (string, error) {
 	if s := end.Unix(); s < 0 || s > math.MaxUint32 {
 		return "", errors.New("an invitation must expire before the year 2106")
@@ -62,7 +62,7 @@ func New(seed [32]byte, registrar uint64, chain uint32, end time.Time, tokens ui
 	return base64.RawURLEncoding.EncodeToString(append(v.bytes(), secret...)), err
 }
 
-// proof is the hash that a newcomer shows in place of the secret.
+// proof returns the HMAC that an applicant presents instead of the secret.
 func proof(secret []byte, chain uint32, key market.Key) []byte {
 	h := hmac.New(sha256.New, secret)
 	h.Write(binary.BigEndian.AppendUint32([]byte("BFTMKT/newcomer/v1"), chain))
@@ -72,29 +72,30 @@ func proof(secret []byte, chain uint32, key market.Key) []byte {
 
 var errCode = errors.New("invalid invitation: copy the whole code or link")
 
-// Show returns what somebody with a code sends to the portal, for a new key.
+// Show converts an invitation code into the credential that an applicant sends to the portal to enrol a new key.
 func Show(code string, chain uint32, key market.Key) (string, error) {
 	b, err := base64.RawURLEncoding.DecodeString(code)
-	if err != nil || len(b) != openSize+secretSize {
+	if err != nil || len(b) != publicSize+secretSize {
 		return "", errCode
 	}
-	return base64.RawURLEncoding.EncodeToString(append(b[:openSize:openSize], proof(b[openSize:], chain, key)...)), nil
+	return base64.RawURLEncoding.EncodeToString(append(b[:publicSize:publicSize], proof(b[publicSize:], chain, key)...)), nil
 }
 
-// Read returns the invitation that somebody showed, whether it is genuine or not, and the proof.
+// Read decodes a credential from Show into the invitation and its proof, without verifying them.
 func Read(shown string) (v Invitation, proof []byte, err error) {
 	b, err := base64.RawURLEncoding.Strict().DecodeString(shown)
-	if err != nil || len(b) != openSize+sha256.Size {
+	if err != nil || len(b) != publicSize+sha256.Size {
 		return v, nil, errCode
 	}
 	v.ID = [8]byte(b)
 	v.Registrar = binary.BigEndian.Uint64(b[8:])
 	v.End = time.Unix(int64(binary.BigEndian.Uint32(b[16:])), 0)
 	v.Tokens = binary.BigEndian.Uint64(b[20:])
-	return v, b[openSize:], nil
+	return v, b[publicSize:], nil
 }
 
-// Check returns the invitation that somebody showed, which is from the registrar whose key has a seed. An error says for people what is wrong.
+// Check verifies a credential from Show with the registrar's private key, seed, and returns the invitation. Its errors
+// are worded for the applicant.
 func Check(shown string, seed [32]byte, chain uint32, key market.Key, now time.Time) (v Invitation, err error) {
 	v, proven, err := Read(shown)
 	if err != nil {
@@ -112,7 +113,8 @@ func Check(shown string, seed [32]byte, chain uint32, key market.Key, now time.T
 	return v, nil
 }
 
-// Verdict is what a registrar signs about a newcomer: the draft that opens the account, or a refusal.
+// Verdict returns the bytes that a registrar signs to answer an applicant, either with the draft transaction that opens
+// the account or with a refusal.
 func Verdict(chain uint32, key market.Key, draft market.Hash, refusal string) []byte {
 	b := binary.BigEndian.AppendUint32([]byte("BFTMKT/enrol/v1"), chain)
 	return append(append(append(b, key[:]...), draft[:]...), refusal...)

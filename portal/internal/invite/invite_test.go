@@ -43,7 +43,7 @@ func TestInvitation(t *testing.T) {
 	}
 	b, err := base64.RawURLEncoding.DecodeString(shown)
 	require.NoError(t, err)
-	for i := range b { // more tokens, a later end
+	for i := range b { // tamper with each byte, including the balance and the expiry
 		b[i] ^= 1
 		_, err = Check(base64.RawURLEncoding.EncodeToString(b), registrar, 7, key, now)
 		require.Error(t, err, "byte %d", i)

@@ -38,8 +38,8 @@ type agedChannel struct {
 	Age time.Duration
 }
 
-// bootClock measures time between processes. The wall clock cannot: a board without a battery resumes it where it
-// stopped. It is zero on systems other than Linux.
+// bootClock is the time since boot, which measures elapsed time across process restarts. The wall clock is unsuitable,
+// because on a board without a battery it resumes where it stopped. bootClock is zero on systems other than Linux.
 type bootClock struct {
 	ID      string
 	Seconds float64

@@ -25,7 +25,7 @@ type Self struct {
 	Revoked        bool
 	// MaxSettleMS bounds the settlement period, for which a payer can delay a claim with the device's key.
 	MaxSettleMS uint64
-	// OwnerCaller is the holder of OwnerKey, which can therefore make its first call during an outage.
+	// OwnerCaller is the holder of OwnerKey. It is cached so that even the owner's first call works during an outage.
 	OwnerCaller Caller
 }
 

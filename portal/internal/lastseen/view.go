@@ -43,7 +43,7 @@ type Ledger interface {
 	Get(ctx context.Context, path string, into any) error
 }
 
-// View is safe for concurrent use.
+// View is a device's cache of ledger records. It is safe for concurrent use.
 type View struct {
 	client Ledger
 	key    direct.Key
@@ -52,7 +52,7 @@ type View struct {
 	saving sync.Mutex
 
 	mu       sync.Mutex
-	failed   time.Time // of the last read, if it failed
+	failed   time.Time // when the last read failed; zero if it succeeded
 	newest   position
 	self     table[direct.ID, Self]
 	callers  table[direct.Key, Caller]
@@ -139,7 +139,8 @@ func (t *table[K, V]) value(key K) (v V) {
 	return v
 }
 
-// recheck rereads a record if that is due. Concurrent calls wait for the same read, or a revoked key could overtake it.
+// recheck rereads a record if that is due. Concurrent calls wait for the same read; otherwise they could accept a
+// revoked key while the read is in progress.
 func (t *table[K, V]) recheck(ctx context.Context, key K) {
 	t.view.mu.Lock()
 	r := t.records[key]
@@ -201,7 +202,7 @@ func (t *table[K, V]) store(key K, r record[V], failure error) (changed bool) {
 	return true
 }
 
-// Refresh rereads all records, so that an outage finds them current.
+// Refresh rereads all records, so that they are current when an outage begins.
 func (v *View) Refresh(ctx context.Context) error {
 	if err := v.self.update(ctx, v.device(), readTimeout); err != nil {
 		return err
@@ -234,7 +235,8 @@ func (t *table[K, V]) refresh(ctx context.Context) error {
 func (v *View) Evict(channel direct.ID) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	if r := v.channels.records[channel]; r != nil { // Refresh deletes it, so a read in progress cannot restore it
+	// Keep an empty record until Refresh deletes it, so that a read in progress cannot restore the channel.
+	if r := v.channels.records[channel]; r != nil {
 		r.Value, r.checked = Channel{}, time.Now()
 	}
 }

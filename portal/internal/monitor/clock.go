@@ -5,7 +5,7 @@ package monitor
 // ClockProblem is the reason why a portal's ledger time is behind its wall clock.
 type ClockProblem int
 
-// The reasons.
+// The values of ClockProblem.
 const (
 	NoCollector ClockProblem = iota
 	TooFewAnswers
@@ -17,7 +17,7 @@ const (
 type ClockEvidence struct {
 	// Collects is true if the portal has a collector, which takes over whenever ticks are overdue.
 	Collects bool
-	// Unanswered is true if fewer than a quorum of validators are connected, or answer that collector.
+	// Unanswered is true if fewer than a quorum of validators are connected or answer the portal's clock collector.
 	Unanswered bool
 	// Pending is true if the collector's operation has been waiting for its result.
 	Pending bool

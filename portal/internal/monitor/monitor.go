@@ -58,7 +58,7 @@ type Snapshot struct {
 	Events     []Event
 }
 
-// Monitor is safe for concurrent use.
+// Monitor records consensus statistics and events. It is safe for concurrent use.
 type Monitor struct {
 	instances []string
 

@@ -14,7 +14,7 @@ func TestObserveRecordsAgreedChanges(t *testing.T) {
 	chain := []string{"chain", "backup"}
 	for name, c := range map[string]struct {
 		instances []string
-		reports   [4]*Position // nil is down
+		reports   [4]*Position // nil means that the validator is down
 		agreed    *Position
 		events    []string
 	}{

@@ -19,7 +19,7 @@ import (
 
 const (
 	bodyTimeout = time.Minute
-	// smallBody needs no share of a budget, so that slow uploads cannot delay commands.
+	// Bodies of up to smallBody bytes bypass the memory budgets, so that slow uploads cannot delay commands.
 	smallBody = 16 << 10
 	// maxTransit is the assumed limit of the time between sending a retry and its arrival, including connection setup.
 	maxTransit = 15 * time.Second
@@ -142,7 +142,7 @@ func (c *call) readBody() (err error) {
 		c.releaseBody = func() { budget.Release(size) }
 	}
 	_ = http.NewResponseController(c.w).SetReadDeadline(time.Now().Add(bodyTimeout))
-	encoded := *c.r // the upstream decodes it
+	encoded := *c.r // hide the headers from ReadBody: the upstream decodes the body
 	encoded.Header = nil
 	c.body, err = httpserver.ReadBody(c.w, &encoded, "request", direct.MaxBody)
 	return err

@@ -35,7 +35,8 @@ func extendWriteDeadline(w http.ResponseWriter) {
 	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(writeTimeout))
 }
 
-// priceOf exempts errors, and the redirects that ask for the same request elsewhere.
+// priceOf returns the charge for a response status. Errors are free, as are redirects that repeat the same request
+// elsewhere.
 func (c *call) priceOf(status int) uint64 {
 	if status >= http.StatusTemporaryRedirect || status == http.StatusMovedPermanently {
 		return 0

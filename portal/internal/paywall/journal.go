@@ -107,7 +107,7 @@ func openJournal(path string, completeSince time.Time) (*journal, error) {
 	now := time.Now()
 	for i := range j.entries {
 		j.started[i] = now
-		_, _ = binary.Decode(ring[i*entrySize:], binary.BigEndian, &j.entries[i]) // it fits
+		_, _ = binary.Decode(ring[i*entrySize:], binary.BigEndian, &j.entries[i]) // cannot fail: an entry fits in entrySize
 		j.sequence = max(j.sequence, j.entries[i].Sequence)
 	}
 	if j.sequence > journalCalls {
@@ -170,7 +170,7 @@ func (j *journal) put(e *entry) error {
 		return nil
 	}
 	var b [entrySize]byte
-	_, _ = binary.Encode(b[:], binary.BigEndian, e) // it fits
+	_, _ = binary.Encode(b[:], binary.BigEndian, e) // cannot fail: an entry fits in entrySize
 	_, err := j.file.WriteAt(b[:], int64(e.Sequence%journalCalls)*entrySize)
 	if err == nil {
 		j.entries[e.Sequence%journalCalls] = *e

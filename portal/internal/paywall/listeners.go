@@ -22,7 +22,7 @@ import (
 const (
 	// maxConnections is the limit of each listener. Further connections wait.
 	maxConnections = 512
-	// maxPerAddress keeps one host from taking them all. The portal limits the tunnels.
+	// maxPerAddress keeps one host from taking all connections. Tunnels are limited by the portal instead.
 	maxPerAddress = maxConnections / 4
 )
 

@@ -64,7 +64,7 @@ type Config struct {
 // Server is a device's HTTP handler.
 type Server struct {
 	Config
-	ctx              context.Context // of calls to the upstream, which continue if the caller disconnects
+	ctx              context.Context // used for upstream calls, which continue if the caller disconnects
 	scheme           protocols.AppScheme
 	reserved         http.ServeMux
 	journals         journals
@@ -185,7 +185,8 @@ func (s *Server) identify(r *http.Request) (identity, error) {
 	return identity{caller, key, false}, err
 }
 
-// balance also makes the device read a new channel or deposit while the ledger is reachable.
+// balance returns a channel's state. It also makes the device cache a new channel or deposit while the ledger is
+// reachable.
 func (s *Server) balance(r *http.Request, id direct.ID, caller direct.Key) (any, error) {
 	deposit, _ := strconv.ParseUint(r.URL.Query().Get("deposit"), 10, 64)
 	channel, refusal := s.View.Channel(r.Context(), id, caller, deposit)

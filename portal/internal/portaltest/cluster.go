@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package portaltest stands in for a cluster in tests of the portal's parts: it orders each transaction at once, in a block of
-// its own with a real certificate, and gives the block to the copy of the ledger.
+// Package portaltest provides a fake cluster for tests of the portal's components. It orders each transaction
+// immediately, in its own block with a real certificate, and applies the block to the portal's copy of the ledger.
 package portaltest
 
 import (
@@ -21,7 +21,7 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// Replicas and Faults of the cluster; F+1 of them sign each block.
+// Replicas is the cluster's size and Faults is its f. Each block is signed by f+1 replicas.
 const (
 	Replicas = 4
 	Faults   = 1
@@ -30,7 +30,7 @@ const (
 // Cluster orders transactions and implements order.Sender.
 type Cluster struct {
 	Ledger *ledger.Ledger
-	// Keys are those of the replicas, which sign certificates.
+	// Keys holds the keys with which the replicas sign certificates.
 	Keys   *auth.Ring
 	scheme protocols.AppScheme
 
@@ -41,8 +41,8 @@ type Cluster struct {
 	sent  int
 }
 
-// New returns a cluster at a genesis, with signatures of accounts under a scheme. It sets max_tick_ms to 0 in the
-// genesis, so that tests may jump the clock.
+// New returns a cluster in the genesis state, which verifies account signatures with scheme. It sets max_tick_ms to 0
+// in the genesis, so that tests may jump the clock.
 func New(t testing.TB, g *market.Genesis, scheme protocols.AppScheme) *Cluster {
 	t.Helper()
 	jumps := market.GenesisParam{Key: market.MaxTickMS, Value: 0}
@@ -70,7 +70,7 @@ func (c *Cluster) verify(x protocols.SigCheck) bool {
 	return x.Valid(c.scheme)
 }
 
-// Order has transactions executed as one block and returns their results.
+// Order executes transactions as one block and returns their results.
 func (c *Cluster) Order(ops ...[]byte) (results [][]byte, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -96,14 +96,14 @@ func (c *Cluster) order(ops [][]byte) (results [][]byte, err error) {
 	return results, c.Ledger.Apply(cert, requests)
 }
 
-// Fail lets all that is sent from now on fail with err. What fails with order.ErrPending is kept until Release.
+// Fail makes later calls of Send fail with err. If err is order.ErrPending, their transactions are held until Release.
 func (c *Cluster) Fail(err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.fail = err
 }
 
-// Release orders what was kept, and what comes from now on.
+// Release orders the held transactions and undoes Fail.
 func (c *Cluster) Release() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -116,7 +116,7 @@ func (c *Cluster) Release() error {
 	return err
 }
 
-// Sent is how many transactions were sent.
+// Sent returns the number of transactions sent.
 func (c *Cluster) Sent() int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -148,7 +148,7 @@ func (c *Cluster) Send(_ context.Context, op []byte) (ledger.Receipt, error) {
 	return r, nil
 }
 
-// Late returns another copy of the ledger, of somebody who comes now and has missed everything before: it has no receipts.
+// Late returns a new copy of the ledger as a late joiner would have it: with the current state, but without receipts.
 func (c *Cluster) Late(t testing.TB, g *market.Genesis) *ledger.Ledger {
 	t.Helper()
 	l, err := ledger.New(g, c.scheme)

@@ -16,47 +16,48 @@ import (
 	"github.com/edgebft/edgebft/internal/harness/testenv"
 )
 
-// Mosquitto is one with the dynamic security plugin, as its package brings it, in a process of its own.
+// Mosquitto is a process of the system's Mosquitto broker, with the dynamic security plugin.
 type Mosquitto struct {
-	// URL names its administrator, who has the Password.
+	// URL includes the administrator's user name, and Password is that user's password.
 	URL      *url.URL
 	Password string
 
-	t       testing.TB
-	program string
-	config  string
-	rights  string // file that says who the administrator is
-	fresh   []byte // its content
-	cmd     *exec.Cmd
+	t          testing.TB
+	program    string
+	config     string
+	aclFile    string // the plugin's file of users and permissions
+	initialACL []byte // the initial content of aclFile, with only the administrator
+	cmd        *exec.Cmd
 }
 
-// NewMosquitto starts one at a free port, which ends with the test. Where none is installed the test is skipped.
+// NewMosquitto starts a broker on the given free port, and stops it when the test ends. It skips the test if Mosquitto
+// is not installed.
 func NewMosquitto(t testing.TB, port int) *Mosquitto {
 	t.Helper()
 	testenv.Needs(t, "Mosquitto")
 	program, err := exec.LookPath("mosquitto")
 	if err != nil {
-		program, err = exec.LookPath("/usr/sbin/mosquitto") // which only root finds
+		program, err = exec.LookPath("/usr/sbin/mosquitto") // usually only in root's PATH
 	}
 	plugins, _ := filepath.Glob("/usr/lib/*/mosquitto_dynamic_security.so")
 	if err != nil || len(plugins) == 0 {
-		t.Skip("there is no mosquitto with its dynamic security plugin here")
+		t.Skip("mosquitto or its dynamic security plugin is not installed")
 	}
 	dir := t.TempDir()
 	m := &Mosquitto{
 		URL:      &url.URL{Scheme: "mqtt", User: url.User("admin"), Host: fmt.Sprintf("127.0.0.1:%d", port)},
 		Password: "of a test", t: t, program: program, config: filepath.Join(dir, "mosquitto.conf"),
 	}
-	m.rights = filepath.Join(dir, "dynamic-security.json")
-	if out, err := exec.Command("mosquitto_ctrl", "dynsec", "init", m.rights, "admin", m.Password).CombinedOutput(); err != nil {
+	m.aclFile = filepath.Join(dir, "dynamic-security.json")
+	if out, err := exec.Command("mosquitto_ctrl", "dynsec", "init", m.aclFile, "admin", m.Password).CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
-	if m.fresh, err = os.ReadFile(m.rights); err != nil {
+	if m.initialACL, err = os.ReadFile(m.aclFile); err != nil {
 		t.Fatal(err)
 	}
-	config := fmt.Sprintf("listener %d 127.0.0.1\nplugin %s\nplugin_opt_config_file %s\n", port, plugins[0], m.rights)
+	config := fmt.Sprintf("listener %d 127.0.0.1\nplugin %s\nplugin_opt_config_file %s\n", port, plugins[0], m.aclFile)
 	if os.Getuid() == 0 {
-		config += "user root\n" // others may not write to the test's directory
+		config += "user root\n" // other users cannot write to the test's directory
 	}
 	if err := os.WriteFile(m.config, []byte(config), 0o600); err != nil {
 		t.Fatal(err)
@@ -66,15 +67,15 @@ func NewMosquitto(t testing.TB, port int) *Mosquitto {
 	return m
 }
 
-// Start returns when it takes clients. It knows nobody but the administrator then: as documented it cannot write the file with their
-// rights, which a crash could cut off.
+// Start starts the broker and waits until it accepts clients. The administrator is then the only user. This matches the
+// documented setup, in which Mosquitto cannot write its permissions file because a crash could truncate it.
 func (m *Mosquitto) Start() {
 	m.t.Helper()
-	if err := os.WriteFile(m.rights, m.fresh, 0o600); err != nil { // root can
+	if err := os.WriteFile(m.aclFile, m.initialACL, 0o600); err != nil { // reset the file, which root can always write
 		m.t.Fatal(err)
 	}
 	m.cmd = exec.Command(m.program, "-c", m.config)
-	said, err := m.cmd.StderrPipe()
+	stderr, err := m.cmd.StderrPipe()
 	if err == nil {
 		err = m.cmd.Start()
 	}
@@ -82,18 +83,18 @@ func (m *Mosquitto) Start() {
 		m.t.Fatal(err)
 	}
 	var log []string
-	lines := bufio.NewScanner(said)
+	lines := bufio.NewScanner(stderr)
 	for lines.Scan() {
 		if strings.HasSuffix(lines.Text(), " running") {
-			go func() { _, _ = io.Copy(io.Discard, said) }()
+			go func() { _, _ = io.Copy(io.Discard, stderr) }()
 			return
 		}
 		log = append(log, lines.Text())
 	}
-	m.t.Fatalf("mosquitto ended before it took clients: %q", log)
+	m.t.Fatalf("mosquitto exited before it accepted clients: %q", log)
 }
 
-// Kill ends it with SIGKILL, as a loss of power does.
+// Kill stops the broker with SIGKILL, to simulate a power cut.
 func (m *Mosquitto) Kill() {
 	if m.cmd != nil {
 		_ = m.cmd.Process.Kill()

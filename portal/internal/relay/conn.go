@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	timeout        = 15 * time.Second // of a handshake, a write or a reply; also the ping interval
+	timeout        = 15 * time.Second // bounds a handshake, a write or a reply; also the ping interval
 	maxMessageSize = 4 << 10
 	maxPending     = 1024 // requests per device
 )

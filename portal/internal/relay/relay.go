@@ -40,8 +40,8 @@ type Seller struct {
 	pending map[uint64]chan *Reply
 }
 
-// Serve upgrades a request and relays to it until it disconnects, if it proves that it has the device's key. It
-// replaces the device's earlier connection, which may linger after a power cut.
+// Serve upgrades a device's request to a WebSocket, verifies that the peer has the device's key, and relays to it until
+// it disconnects. The connection replaces the device's earlier one, which may linger after a power cut.
 func (r *Relay) Serve(w http.ResponseWriter, request *http.Request, device market.ID, key market.Key, payee uint64) {
 	ws, err := new(websocket.Upgrader).Upgrade(w, request, nil)
 	if err != nil {

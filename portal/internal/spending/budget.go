@@ -22,7 +22,7 @@ type Limits struct {
 // ErrLimit reports that a call would exceed the limits.
 var ErrLimit = errors.New("spending limit reached")
 
-// Allowance is the limits and their use.
+// Allowance holds the limits and the amount promised on one day.
 type Allowance struct {
 	Limits
 	Day      string `json:"day"`
@@ -38,7 +38,8 @@ type Budget struct {
 
 func dayOf(t time.Time) string { return t.UTC().Format(time.DateOnly) }
 
-// Update returns today's allowance, after storing any change unless that fails.
+// Update returns today's allowance. If change is not nil, Update first applies it, and stores the result unless change
+// returns an error.
 func (b *Budget) Update(ctx context.Context, change func(*Allowance) error) (Allowance, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -106,7 +106,7 @@ func lockOrClose(ctx context.Context, f *os.File) error {
 	}
 }
 
-// Save writes the record. It survives a crash of the process at once.
+// Save writes the record. The write survives a process crash, but not necessarily a power cut.
 func (r *Record[T]) Save() error {
 	content, err := json.Marshal(r)
 	content = append(content, bytes.Repeat([]byte{' '}, max(0, len(r.content)-len(content)))...)
