@@ -21,10 +21,10 @@ import (
 const (
 	magic   = "edgebft-backup\n"
 	version = 1
-	ending  = "\nbackup\n"
+	trailer = "\nbackup\n"
 )
 
-// Names of parts; those of files follow on filePart.
+// Names of parts. A file's part is named filePart followed by the file name.
 const (
 	aboutPart       = "about"
 	filePart        = "file/"
@@ -33,12 +33,12 @@ const (
 	statePart       = "state"
 )
 
-// Bounds of what a file may have: parts beside the state, the bytes of them all together, and bytes of the state.
+// Limits of a backup: the number of parts, the total bytes of all parts before the state, and the bytes of the state.
 const (
 	maxParts = 4096
 	maxHead  = 512 << 20
 	maxState = 1 << 40
-	// window of the compression, which a reader needs as memory.
+	// window is the zstd window size, which determines a reader's memory use.
 	window = 4 << 20
 )
 
@@ -49,16 +49,16 @@ type Head struct {
 	Files []File
 	// Certificate for the state, encoded.
 	Certificate []byte
-	// Links are the certificates that lead from the first epoch of members to that of Certificate, in a form that is not this package's
-	// business.
+	// Links are the certificates that lead from the first membership epoch to the epoch of Certificate. They are opaque
+	// to this package.
 	Links [][]byte
 }
 
-// About is what the machine that took the backup says. Nothing proves it.
+// About is unauthenticated metadata from the machine that took the backup.
 type About struct {
-	// Taken is when, by its clock.
+	// Taken is the time of the backup, by that machine's clock.
 	Taken time.Time `json:"taken"`
-	// Program is its release.
+	// Program is the release that wrote the backup.
 	Program string `json:"program"`
 }
 
@@ -68,14 +68,14 @@ type File struct {
 	Data []byte
 }
 
-// Write writes a backup whose state has so many bytes.
+// Write writes a backup. size is the length of the state in bytes.
 func Write(w io.Writer, h *Head, state io.Reader, size int64) error {
 	sum := sha256.New()
 	out := io.MultiWriter(w, sum)
 	if _, err := out.Write(append([]byte(magic), version)); err != nil {
 		return err
 	}
-	// One thread: the replicas may be on this machine.
+	// Compress on one thread, because replicas may be running on this machine.
 	z, err := zstd.NewWriter(out, zstd.WithEncoderConcurrency(1), zstd.WithWindowSize(window))
 	if err != nil {
 		return err
@@ -86,7 +86,7 @@ func Write(w io.Writer, h *Head, state io.Reader, size int64) error {
 	if err := z.Close(); err != nil {
 		return err
 	}
-	_, err = w.Write(append(sum.Sum(nil), ending...))
+	_, err = w.Write(append(sum.Sum(nil), trailer...))
 	return err
 }
 
@@ -133,7 +133,8 @@ func writePart(w io.Writer, name string, content io.Reader, size int64) error {
 	return err
 }
 
-// Reader reads a backup: the head at once, then the state, as an io.Reader that reports damage in place of its end.
+// Reader reads a backup. Open loads the head, and Read streams the state. If the state is corrupt, Read returns an
+// error instead of io.EOF.
 type Reader struct {
 	Head
 	// Size of the state in bytes.
@@ -145,9 +146,10 @@ type Reader struct {
 	err  error
 }
 
-// Open checks that a file is a whole backup, and reads its head. Who does not close the Reader keeps some MB of memory.
+// Open verifies that a file is a complete backup, and reads its head. The caller must close the Reader to release a few
+// MB of memory.
 func Open(f io.ReadSeeker) (*Reader, error) {
-	if err := whole(f); err != nil {
+	if err := verifyFile(f); err != nil {
 		return nil, err
 	}
 	end, err := f.Seek(0, io.SeekEnd)
@@ -157,11 +159,11 @@ func Open(f io.ReadSeeker) (*Reader, error) {
 	if _, err := f.Seek(int64(len(magic))+1, io.SeekStart); err != nil {
 		return nil, err
 	}
-	return read(io.LimitReader(f, end-int64(len(magic)+1+sha256.Size+len(ending))))
+	return read(io.LimitReader(f, end-int64(len(magic)+1+sha256.Size+len(trailer))))
 }
 
-// whole compares the file with its sum.
-func whole(f io.ReadSeeker) error {
+// verifyFile checks the file's header, trailer and checksum.
+func verifyFile(f io.ReadSeeker) error {
 	head := make([]byte, len(magic)+1)
 	if _, err := io.ReadFull(f, head); err != nil || string(head[:len(magic)]) != magic {
 		return errors.New("not a cluster backup: the file header is missing")
@@ -173,8 +175,8 @@ func whole(f io.ReadSeeker) error {
 	if err != nil {
 		return err
 	}
-	size -= int64(sha256.Size + len(ending))
-	tail := make([]byte, sha256.Size+len(ending))
+	size -= int64(sha256.Size + len(trailer))
+	tail := make([]byte, sha256.Size+len(trailer))
 	if size >= int64(len(head)) {
 		if _, err := f.Seek(size, io.SeekStart); err != nil {
 			return err
@@ -183,7 +185,7 @@ func whole(f io.ReadSeeker) error {
 			return err
 		}
 	}
-	if string(tail[sha256.Size:]) != ending {
+	if string(tail[sha256.Size:]) != trailer {
 		return errors.New("the backup is truncated: it was not written or copied completely")
 	}
 	if _, err := f.Seek(0, io.SeekStart); err != nil {
@@ -206,18 +208,18 @@ func read(in io.Reader) (*Reader, error) {
 		return nil, err
 	}
 	r := &Reader{z: z}
-	if err := r.head(); err != nil {
+	if err := r.readHead(); err != nil {
 		z.Close()
 		return nil, fmt.Errorf("the backup cannot be read: %w", err)
 	}
 	return r, nil
 }
 
-// Close releases what the Reader needs.
+// Close releases the Reader's memory.
 func (r *Reader) Close() { r.z.Close() }
 
-// stage is the place of a part in the order.
-func stage(name string) int {
+// partRank returns the position of a part in the required order, or -1 for an unknown part.
+func partRank(name string) int {
 	switch {
 	case name == aboutPart:
 		return 0
@@ -233,14 +235,14 @@ func stage(name string) int {
 	return -1
 }
 
-func (r *Reader) head() error {
+func (r *Reader) readHead() error {
 	left, last := int64(maxHead), -1
 	for range maxParts {
-		name, size, err := r.next()
+		name, size, err := r.readPartHeader()
 		if err != nil {
 			return err
 		}
-		at := stage(name)
+		at := partRank(name)
 		switch {
 		case at < 0:
 			return fmt.Errorf("part %q is unknown to this release", name)
@@ -258,19 +260,19 @@ func (r *Reader) head() error {
 			return nil
 		}
 		left -= size
-		data, err := io.ReadAll(r) // grows with what there is, whatever the size says
+		data, err := io.ReadAll(r) // allocates by the actual data, not by the declared size
 		if err != nil {
 			return fmt.Errorf("%s: %w", name, err)
 		}
-		if err := r.take(at, name, data); err != nil {
+		if err := r.storePart(at, name, data); err != nil {
 			return err
 		}
 	}
 	return errors.New("too many parts")
 }
 
-// next reads name and size of a part.
-func (r *Reader) next() (name string, size int64, err error) {
+// readPartHeader reads name and size of a part.
+func (r *Reader) readPartHeader() (name string, size int64, err error) {
 	var b [255]byte
 	if _, err := io.ReadFull(r.z, b[:1]); err != nil {
 		return "", 0, unexpected(err)
@@ -297,12 +299,12 @@ func unexpected(err error) error {
 	return err
 }
 
-func (r *Reader) take(at int, name string, data []byte) error {
+func (r *Reader) storePart(at int, name string, data []byte) error {
 	switch at {
 	case 0:
 		return json.Unmarshal(data, &r.About)
 	case 1:
-		// The names become those of files.
+		// The name is later used as a file name, so it must not contain a path.
 		name = strings.TrimPrefix(name, filePart)
 		if !filepath.IsLocal(name) || name != filepath.Base(name) {
 			return fmt.Errorf("invalid file name %q", name)
@@ -316,14 +318,15 @@ func (r *Reader) take(at int, name string, data []byte) error {
 	return nil
 }
 
-// Read implements io.Reader for the present part. Its end is only reported if its sum is right, and for the state if nothing follows.
+// Read implements io.Reader for the current part. It returns io.EOF only if the part's checksum matches and, for the
+// state, no data follows.
 func (r *Reader) Read(b []byte) (int, error) {
 	if r.err != nil {
 		return 0, r.err
 	}
 	if r.left == 0 {
 		if r.sum != nil {
-			r.err = r.end()
+			r.err = r.finishPart()
 			r.sum = nil
 		}
 		if err := r.err; err != nil {
@@ -341,7 +344,7 @@ func (r *Reader) Read(b []byte) (int, error) {
 	return n, nil
 }
 
-func (r *Reader) end() error {
+func (r *Reader) finishPart() error {
 	var want [sha256.Size]byte
 	if _, err := io.ReadFull(r.z, want[:]); err != nil {
 		return unexpected(err)

@@ -53,8 +53,8 @@ func TestRoundTrip(t *testing.T) {
 	}
 }
 
-// Whatever happens to a file is found before anybody reads it.
-func TestDamage(t *testing.T) {
+// Open detects any flipped bit and any truncation before the content is read.
+func TestOpenDetectsCorruption(t *testing.T) {
 	file, _ := sample(t, 3000)
 	for i := range file {
 		bad := bytes.Clone(file)
@@ -65,8 +65,8 @@ func TestDamage(t *testing.T) {
 		require.Error(t, err, "the first %d bytes", i)
 	}
 	for _, tc := range []struct {
-		name, says string
-		file       []byte
+		name, wantErr string
+		file          []byte
 	}{
 		{"empty", "not a cluster backup", nil},
 		{"foreign", "not a cluster backup", []byte("PK\x03\x04 and so on, for long enough")},
@@ -76,11 +76,11 @@ func TestDamage(t *testing.T) {
 		{"damaged", "the backup is corrupt", append(append(bytes.Clone(file[:100]), file[100]^1), file[101:]...)},
 	} {
 		_, err := Open(bytes.NewReader(tc.file))
-		require.ErrorContains(t, err, tc.says, tc.name)
+		require.ErrorContains(t, err, tc.wantErr, tc.name)
 	}
 }
 
-// Sums do not protect from whoever can compute them: the parts themselves are checked as well.
+// An attacker can recompute the checksums, so the reader also validates the parts themselves.
 func TestParts(t *testing.T) {
 	part := func(name, content string) func(*bytes.Buffer) {
 		return func(b *bytes.Buffer) {
@@ -89,8 +89,8 @@ func TestParts(t *testing.T) {
 	}
 	about, file, cert, state := part(aboutPart, "{}"), part(filePart+"a", "x"), part(certificatePart, "c"), part(statePart, "s")
 	for _, tc := range []struct {
-		name, says string
-		parts      []func(*bytes.Buffer)
+		name, wantErr string
+		parts         []func(*bytes.Buffer)
 	}{
 		{"all", "", []func(*bytes.Buffer){about, file, cert, state}},
 		{"none", "unexpected EOF", nil},
@@ -98,9 +98,9 @@ func TestParts(t *testing.T) {
 		{"no certificate", "out of order", []func(*bytes.Buffer){about, file, state}},
 		{"two certificates", "out of order", []func(*bytes.Buffer){about, file, cert, cert, state}},
 		{"unknown", "unknown to this release", []func(*bytes.Buffer){about, part("votes", "")}},
-		{"a file elsewhere", "invalid file name", []func(*bytes.Buffer){about, part(filePart+"../seed", "")}},
+		{"path traversal", "invalid file name", []func(*bytes.Buffer){about, part(filePart+"../seed", "")}},
 		{"an absolute file", "invalid file name", []func(*bytes.Buffer){about, part(filePart+"/etc/passwd", "")}},
-		{"something behind", "data after the state", []func(*bytes.Buffer){about, file, cert, state, state}},
+		{"trailing data", "data after the state", []func(*bytes.Buffer){about, file, cert, state, state}},
 		{"a size without content", "too large", []func(*bytes.Buffer){about, func(b *bytes.Buffer) { b.WriteString("\x06file/a\xff\xff\xff\xff\xff\xff\xff\xff") }}},
 	} {
 		var b bytes.Buffer
@@ -114,22 +114,22 @@ func TestParts(t *testing.T) {
 			_, err = io.ReadAll(r)
 			r.Close()
 		}
-		if tc.says == "" {
+		if tc.wantErr == "" {
 			require.NoError(t, err, tc.name)
 		} else {
-			require.ErrorContains(t, err, tc.says, tc.name)
+			require.ErrorContains(t, err, tc.wantErr, tc.name)
 		}
 	}
 }
 
-// FuzzRead gives the reader parts that nobody wrote.
+// FuzzRead feeds arbitrary parts to the reader.
 func FuzzRead(f *testing.F) {
 	z, err := zstd.NewWriter(nil)
 	require.NoError(f, err)
 	file, _ := sample(f, 100)
 	d, err := zstd.NewReader(nil)
 	require.NoError(f, err)
-	plain, err := d.DecodeAll(file[len(magic)+1:len(file)-32-len(ending)], nil)
+	plain, err := d.DecodeAll(file[len(magic)+1:len(file)-32-len(trailer)], nil)
 	require.NoError(f, err)
 	f.Add(plain)
 	f.Fuzz(func(t *testing.T, parts []byte) {

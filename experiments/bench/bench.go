@@ -20,40 +20,40 @@ import (
 	"github.com/edgebft/edgebft/netsim/profile"
 )
 
-// Bench runs contests.
+// Bench runs benchmarks.
 type Bench struct {
 	Catalog *scenario.Catalog
-	// Daemon is the program of the replicas.
+	// Daemon is the path of the replica executable.
 	Daemon string
 	// Baseline is the edgebft binary of an earlier release, for the benchmarks that compare releases.
 	Baseline string
-	// Dir is a directory on the disk where logs shall lie.
+	// Dir is a directory on the disk that should hold the replicas' logs.
 	Dir string
-	// Results is the directory of results, in which the store of all contests is called Name.
+	// Results is the results directory. All benchmarks share one store in its subdirectory [Name].
 	Results string
-	// Pairs of measurements of each contest.
+	// Pairs is the number of measurement pairs per benchmark.
 	Pairs int
 	// Duration of one measurement.
 	Duration time.Duration
 	// Profile measures both sides once more, with a CPU profile.
 	Profile bool
-	// Logger gets warnings, Say lines about the progress.
+	// Logger receives warnings, and Say receives progress messages.
 	Logger *slog.Logger
 	Say    func(format string, args ...any)
 
 	store     *store.Store
 	env       *store.Environment
-	profiling bool             // now
-	machine   *profile.Profile // of this machine, once it was measured
+	profiling bool             // the current run is being profiled
+	machine   *profile.Profile // this machine's cost profile; nil until measured
 }
 
-// Name of the store.
+// Name is the name of the result store for benchmarks.
 const Name = "bench"
 
 // MaxPairs bounds Bench.Pairs: each cluster keeps its ports reserved until this process ends.
 const MaxPairs = 50
 
-// Find returns the contests of these names, or the default set if there are none.
+// Find returns the named benchmarks, or the default set if names is empty.
 func Find(names []string) ([]Contest, error) {
 	all := Contests()
 	if len(names) == 0 {
@@ -74,8 +74,8 @@ func Find(names []string) ([]Contest, error) {
 	return out, nil
 }
 
-// Run runs the contests one after the other. A contest that fails says so in its row and does not end the others;
-// when ctx is done, the rows of those that were complete are returned with its error.
+// Run runs the benchmarks in sequence. A failure is recorded in the benchmark's row and does not stop the others. When
+// ctx is done, Run returns the completed rows with the context's error.
 func (b *Bench) Run(ctx context.Context, contests []Contest) (*Report, error) {
 	b.env = store.Discover("")
 	baseline, err := b.baselineVersion(ctx, contests)
@@ -88,7 +88,7 @@ func (b *Bench) Run(ctx context.Context, contests []Contest) (*Report, error) {
 	out := newReport(b)
 	out.Baseline = baseline
 	for i := range contests {
-		row, err := b.contest(ctx, &contests[i])
+		row, err := b.runBenchmark(ctx, &contests[i])
 		if ctx.Err() != nil {
 			break
 		}
@@ -102,24 +102,24 @@ func (b *Bench) Run(ctx context.Context, contests []Contest) (*Report, error) {
 	return out, errors.Join(ctx.Err(), err)
 }
 
-// contest runs one contest.
-func (b *Bench) contest(ctx context.Context, c *Contest) (*Row, error) {
+// runBenchmark measures all pairs of one benchmark.
+func (b *Bench) runBenchmark(ctx context.Context, c *Contest) (*Row, error) {
 	sides := []*Side{&c.A}
 	if c.B.Measure != nil {
 		sides = append(sides, &c.B)
 	}
-	// Profiles come first: if there is none, nothing is lost.
+	// Profile first, so that a profiling failure wastes no measurements.
 	profiles, err := b.profiles(ctx, c, sides)
 	if err != nil {
 		return nil, err
 	}
-	m := make([]measured, len(sides))
+	m := make([]measurements, len(sides))
 	for pair := range b.Pairs {
 		order := []int{0, 1}[:len(sides)]
 		if pair%2 == 1 {
 			slices.Reverse(order)
 		}
-		var said []string
+		var summaries []string
 		for _, i := range order {
 			v, err := b.measure(ctx, c, sides[i], pair, &m[i])
 			if err != nil {
@@ -128,9 +128,9 @@ func (b *Bench) contest(ctx context.Context, c *Contest) (*Row, error) {
 			if i == 1 && v.Value <= 0 {
 				return nil, fmt.Errorf("%s: measured %g %s, from which no ratio can be computed", sides[i].Name, v.Value, c.Unit)
 			}
-			said = append(said, fmt.Sprintf("%s %s %s", sides[i].Name, stats.Number(v.Value), c.Unit))
+			summaries = append(summaries, fmt.Sprintf("%s %s %s", sides[i].Name, stats.Number(v.Value), c.Unit))
 		}
-		b.Say("%s: pair %d of %d: %s", c.Name, pair+1, b.Pairs, strings.Join(said, ", "))
+		b.Say("%s: pair %d of %d: %s", c.Name, pair+1, b.Pairs, strings.Join(summaries, ", "))
 	}
 	row := newRow(c, m)
 	row.WindowS = max(b.Duration, c.Window).Seconds()
@@ -140,7 +140,8 @@ func (b *Bench) contest(ctx context.Context, c *Contest) (*Row, error) {
 	return row, nil
 }
 
-// profiles measures each side once with a CPU profile, if they are wanted. Echoes, signatures and releases have none.
+// profiles measures each side once with a CPU profile, if b.Profile is set. Echo, signature and release measurements
+// produce no profile.
 func (b *Bench) profiles(ctx context.Context, c *Contest, sides []*Side) ([][]Hot, error) {
 	out := make([][]Hot, len(sides))
 	if b.profiling = b.Profile && !c.needsBaseline; !b.profiling {
@@ -148,7 +149,7 @@ func (b *Bench) profiles(ctx context.Context, c *Contest, sides []*Side) ([][]Ho
 	}
 	defer func() { b.profiling = false }()
 	for i, side := range sides {
-		v, err := b.measure(ctx, c, side, b.Pairs, new(measured))
+		v, err := b.measure(ctx, c, side, b.Pairs, new(measurements))
 		if err == nil {
 			if data := v.profile(); data != nil {
 				out[i], err = hottest(data)

@@ -29,7 +29,8 @@ import (
 	"github.com/edgebft/edgebft/netsim/profile"
 )
 
-// TestMain makes this program its own daemon, and a server of echoes, when it is called so, as cmd/edgebft is.
+// TestMain runs the test binary as the replica daemon or as an echo server if it is invoked under that name, like
+// cmd/edgebft.
 func TestMain(m *testing.M) {
 	switch filepath.Base(os.Args[0]) {
 	case node.DaemonName:
@@ -44,7 +45,7 @@ func TestMain(m *testing.M) {
 	testenv.Main(m)
 }
 
-// testBench returns a Bench whose clusters and results lie in two new directories.
+// testBench returns a Bench with temporary directories for its clusters and results.
 func testBench(t *testing.T, pairs int) *Bench {
 	self, err := os.Executable()
 	require.NoError(t, err)
@@ -54,8 +55,8 @@ func testBench(t *testing.T, pairs int) *Bench {
 	}
 }
 
-// All contests can run, and each of their runs has a cell of its own.
-func TestContestsHaveScenarios(t *testing.T) {
+// The scenarios of all benchmarks resolve, and no two runs share a cell.
+func TestBenchmarksHaveDistinctValidScenarios(t *testing.T) {
 	machine, err := profile.Load(scenario.HostProfile)
 	require.NoError(t, err)
 	catalog := run.Catalog()
@@ -80,8 +81,8 @@ func TestContestsHaveScenarios(t *testing.T) {
 	}
 }
 
-// Both sides take turns, and who was first is second in the next pair. A contest that fails leaves the others
-// alone, and decides about the exit code.
+// The sides alternate, and swap their order in each pair. A failing benchmark does not affect the others, but
+// determines the exit code.
 func TestSidesTakeTurns(t *testing.T) {
 	var order strings.Builder
 	side := func(name string, value float64, err error) Side {
@@ -108,7 +109,7 @@ func TestSidesTakeTurns(t *testing.T) {
 	require.NoError(t, err)
 }
 
-// What was complete before an interruption is returned.
+// Benchmarks that completed before an interruption are returned.
 func TestInterrupted(t *testing.T) {
 	ctx, cancel := context.WithCancel(context.Background())
 	one := func(context.Context, *Bench, *scenario.Scenario) (*Value, error) { return &Value{Value: 1}, nil }
@@ -121,15 +122,15 @@ func TestInterrupted(t *testing.T) {
 	require.Len(t, r.Contests, 1)
 }
 
-// A run that broke a promise is no measurement. It is recorded, and the report says where.
-func TestBrokenRunIsKept(t *testing.T) {
+// A run with a safety violation does not count as a measurement. It is recorded, and the error names its directory.
+func TestRunWithViolationIsRecorded(t *testing.T) {
 	forked := func(_ context.Context, _ *Bench, s *scenario.Scenario) (*Value, error) {
 		r := result.New(s)
 		r.Committed, r.Safety.Agreement = 1, result.Fail
 		return valueOf(&result.Outcome{Result: r}, "committed")
 	}
 	b := testBench(t, 1)
-	r, err := b.Run(context.Background(), []Contest{{Name: "forks", A: Side{"PBFT", small + "protocol=pbft", forked}}})
+	r, err := b.Run(context.Background(), []Contest{{Name: "forks", A: Side{"PBFT", smallRequests + "protocol=pbft", forked}}})
 	require.NoError(t, err)
 	require.Equal(t, exit.Safety, exit.Code(r.Failure()))
 	cells, err := filepath.Glob(filepath.Join(b.Results, Name, "cells", "*"))
@@ -141,7 +142,7 @@ func TestBrokenRunIsKept(t *testing.T) {
 	require.Equal(t, result.Violated, record.State())
 }
 
-// A profile is taken in a run of its own, which is no measurement.
+// A profile is taken in a separate run that does not count as a measurement.
 func TestProfile(t *testing.T) {
 	testenv.Campaign(t)
 	if testing.Short() {
@@ -149,7 +150,7 @@ func TestProfile(t *testing.T) {
 	}
 	b := testBench(t, 1)
 	b.Profile = true
-	r, err := b.Run(context.Background(), []Contest{{Name: "simulator", A: Side{"PBFT", small + "protocol=pbft clients=64 window.measure=200ms", simulation("throughput")}}})
+	r, err := b.Run(context.Background(), []Contest{{Name: "simulator", A: Side{"PBFT", smallRequests + "protocol=pbft clients=64 window.measure=200ms", simulation("throughput")}}})
 	require.NoError(t, err)
 	require.NoError(t, r.Failure())
 	require.Len(t, r.Contests[0].A.Values, 1)
@@ -159,14 +160,14 @@ func TestProfile(t *testing.T) {
 	require.Len(t, runs, 1)
 }
 
-// Real processes answer on both sides, the runs are recorded, and nothing else is left.
-func TestRealContest(t *testing.T) {
+// Both sides run on real processes. The runs are recorded, and no other files or processes remain.
+func TestBenchmarkOnRealProcesses(t *testing.T) {
 	testenv.Campaign(t)
 	if testing.Short() {
 		t.Skip("slow, and adds no coverage for the race detector; run without -short")
 	}
 	b := testBench(t, 1)
-	few := small + "mode=local fsync=off clients=4 "
+	few := smallRequests + "mode=local fsync=off clients=4 "
 	r, err := b.Run(context.Background(), []Contest{{
 		Name: "short", Unit: perSecond,
 		A: Side{"PBFT", few + "protocol=pbft", processes("throughput")},
@@ -190,7 +191,7 @@ func TestRealContest(t *testing.T) {
 	for _, path := range lines {
 		f, err := os.Open(path)
 		if err != nil {
-			continue // it has ended
+			continue // the process has exited
 		}
 		line, _ := io.ReadAll(f)
 		require.NoError(t, f.Close())

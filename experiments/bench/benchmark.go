@@ -13,26 +13,26 @@ import (
 	"github.com/edgebft/edgebft/experiments/stats"
 )
 
-// Contest is one thing beside another, or one thing alone.
+// Contest is a benchmark. It compares two sides, or measures a single one.
 type Contest struct {
 	Name string
-	// Doc says in a line what is compared.
+	// Doc is a one-line description of the comparison.
 	Doc string
 	// Unit of the values of both sides.
 	Unit string
-	// A is measured against B; without B.Measure the value of A stands in place of the ratio.
+	// A is compared with B. If B.Measure is nil, the target applies to A's value instead of the ratio.
 	A, B Side
 	Aim  Aim
-	// Window is how long a measurement takes at least: some things happen rarely.
+	// Window is the minimum duration of a measurement, so that it includes rare events.
 	Window time.Duration
 
 	reportPauses, needsBaseline bool
 }
 
-// Side is one side of a contest.
+// Side is one side of a benchmark.
 type Side struct {
 	Name string
-	// Set are the keys of its scenario, path=value with spaces between them; "" if it needs no scenario.
+	// Set holds the scenario's settings as space-separated path=value pairs, or "" if the side needs no scenario.
 	Set     string
 	Measure Measure
 }
@@ -42,10 +42,10 @@ type Measure func(ctx context.Context, b *Bench, s *scenario.Scenario) (*Value, 
 
 // Value is a measurement.
 type Value struct {
-	Value float64 // NaN if the run does not have it
-	// CPU time of one operation in ms, without that of the clients; NaN is unknown.
+	Value float64 // NaN if the run lacks the metric
+	// CPU is the CPU time per operation in ms, excluding the clients, or NaN if unknown.
 	CPU float64
-	// Outcome is recorded; nil if no scenario ran.
+	// Outcome is the run to record, or nil if no scenario ran.
 	Outcome *result.Outcome
 }
 
@@ -61,7 +61,7 @@ func (v *Value) profile() []byte {
 	return nil
 }
 
-// Aim is the range in which a ratio is good. A bound of 0 is none.
+// Aim is the target range of a ratio. A bound of 0 means unbounded.
 type Aim struct {
 	Least float64 `json:"least,omitempty"`
 	Most  float64 `json:"most,omitempty"`
@@ -70,41 +70,41 @@ type Aim struct {
 func (a Aim) String() string {
 	switch {
 	case a.Most == 0:
-		return "at least " + plain(a.Least)
+		return "at least " + formatBound(a.Least)
 	case a.Least == 0:
-		return "at most " + plain(a.Most)
+		return "at most " + formatBound(a.Most)
 	}
-	return plain(a.Least) + " to " + plain(a.Most)
+	return formatBound(a.Least) + " to " + formatBound(a.Most)
 }
 
-// plain writes a bound as people do.
-func plain(v float64) string { return fmt.Sprintf("%g", v) }
+// formatBound formats a bound without trailing zeros.
+func formatBound(v float64) string { return fmt.Sprintf("%g", v) }
 
-func (a Aim) holds(v float64) bool { return v >= a.Least && (a.Most == 0 || v <= a.Most) }
+func (a Aim) contains(v float64) bool { return v >= a.Least && (a.Most == 0 || v <= a.Most) }
 
-// Verdict says whether an aim is reached.
+// Verdict states whether a benchmark has reached its target.
 type Verdict string
 
 // Verdicts.
 const (
-	// Reached and Missed hold for the whole interval of the ratio.
+	// Reached and Missed mean that the ratio's whole confidence interval is inside or outside the target.
 	Reached Verdict = "reached"
 	Missed  Verdict = "missed"
-	// Open: the interval lies on both sides of a bound.
+	// Open means that the confidence interval contains a bound of the target.
 	Open Verdict = "undecided"
-	// TooFew pairs have no interval.
+	// TooFew means that the number of pairs is too small for a confidence interval.
 	TooFew Verdict = "too few pairs"
 )
 
-// judge compares the interval of a ratio with the aim.
-func (a Aim) judge(s stats.Summary) Verdict {
-	lo, hi := a.holds(s.Lo), a.holds(s.Hi)
+// verdict compares the confidence interval of a ratio with the target.
+func (a Aim) verdict(s stats.Summary) Verdict {
+	lo, hi := a.contains(s.Lo), a.contains(s.Hi)
 	switch {
 	case !s.HasCI:
 		return TooFew
 	case lo && hi:
 		return Reached
-	case lo || hi || s.Lo < a.Least && s.Hi > a.Least: // the last is wider than the aim
+	case lo || hi || s.Lo < a.Least && s.Hi > a.Least: // last condition: the interval encloses the whole target
 		return Open
 	}
 	return Missed

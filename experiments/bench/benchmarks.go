@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// Units of contests.
+// Units of benchmarks.
 const (
 	perSecond = "op/s"
 	millis    = "ms"
@@ -16,20 +16,20 @@ const (
 
 // Settings that several scenarios share.
 const (
-	small  = "workload.app=micro workload.request_bytes=128B checks.linearizability=false "
-	many   = small + "mode=local clients=1024 "
-	synced = "fsync=always "
-	noLog  = "fsync=off options.log=false "
+	smallRequests = "workload.app=micro workload.request_bytes=128B checks.linearizability=false "
+	manyClients   = smallRequests + "mode=local clients=1024 "
+	synced        = "fsync=always "
+	noLog         = "fsync=off options.log=false "
 
-	// Both sides of a comparison with the simulator, and each of them.
-	both      = small + "protocol=pbft n=4 client_hosts=1 options.log=false "
-	closed    = both + "clients=64 "
-	light     = both + "clients=256 workload.kind=open workload.rate=1000/s "
-	real      = "mode=local fsync=off"
-	simulated = "placement=shared topology=lan costs=" + profileFile
+	// Settings for comparing the simulator with real processes: first the shared ones, then one for each side.
+	simVersusReal = smallRequests + "protocol=pbft n=4 client_hosts=1 options.log=false "
+	closedLoop    = simVersusReal + "clients=64 "
+	lightLoad     = simVersusReal + "clients=256 workload.kind=open workload.rate=1000/s "
+	real          = "mode=local fsync=off"
+	simulated     = "placement=shared topology=lan costs=" + profileFile
 )
 
-// Contests lists all benchmarks, those of the marketplace first.
+// Contests lists all benchmarks, starting with the marketplace benchmarks.
 func Contests() []Contest {
 	return slices.Concat(defaultBenchmarks(), largeStateBenchmarks(), portalBenchmarks(), releaseBenchmarks())
 }
@@ -39,11 +39,12 @@ func defaultBenchmarks() []Contest { return append(marketBenchmarks(), microBenc
 // signaturesPerTransaction is the mean number of ledger signatures in a transaction of the workload market.
 const signaturesPerTransaction = 1.22
 
-// marketBenchmarks compare goodput with the most that replicas could reach with crypto/ed25519, if all other work were free.
+// marketBenchmarks compare goodput with the limit that crypto/ed25519 verification imposes if all other work is free.
 func marketBenchmarks() (list []Contest) {
 	for _, p := range []struct {
 		protocol, name string
-		// replicas verify the ledger's signatures, and clientChecks of them also the client's.
+		// replicas is the number of replicas that verify the ledger's signatures, and clientChecks the number that also
+		// verify the client's signature.
 		replicas, clientChecks float64
 	}{{"pbft", "PBFT", 4, 0}, {"chain", "Chain", 4, 0}, {"rbft", "RBFT", 4, 4}, {"xpaxos", "XPaxos", 3, 2}} {
 		checks := p.replicas*signaturesPerTransaction + p.clientChecks
@@ -62,74 +63,74 @@ func microBenchmarks() []Contest {
 	return []Contest{
 		{
 			Name: "pbft-raft", Doc: "throughput of PBFT (n=4) versus hashicorp/raft (n=3): 1,024 clients, 128-byte requests, no log", Unit: perSecond,
-			A:   Side{"PBFT", many + noLog + "protocol=pbft", processes("throughput")},
-			B:   Side{"Raft", many + "fsync=off protocol=raft", processes("throughput")},
+			A:   Side{"PBFT", manyClients + noLog + "protocol=pbft", processes("throughput")},
+			B:   Side{"Raft", manyClients + "fsync=off protocol=raft", processes("throughput")},
 			Aim: Aim{Least: 1},
 		},
 		{
 			Name: "pbft-raft-log", Doc: "throughput of PBFT versus hashicorp/raft, with logs synced before every acknowledgement", Unit: perSecond,
-			A:   Side{"PBFT", many + synced + "protocol=pbft", processes("throughput")},
-			B:   Side{"Raft", many + synced + "protocol=raft", processes("throughput")},
+			A:   Side{"PBFT", manyClients + synced + "protocol=pbft", processes("throughput")},
+			B:   Side{"Raft", manyClients + synced + "protocol=raft", processes("throughput")},
 			Aim: Aim{Least: 0.9},
 		},
 		{
 			// The checkpoint interval of PBFT counts batches, of up to 64 requests.
 			Name: "chain-pbft", Doc: "throughput of Chain, with a checkpoint every 1,024 requests, versus PBFT: 1,024 clients, no log", Unit: perSecond,
-			A:   Side{"Chain", many + noLog + "compose=[chain,backup] options.checkpoint=1024", processes("throughput")},
-			B:   Side{"PBFT", many + noLog + "protocol=pbft", processes("throughput")},
+			A:   Side{"Chain", manyClients + noLog + "compose=[chain,backup] options.checkpoint=1024", processes("throughput")},
+			B:   Side{"PBFT", manyClients + noLog + "protocol=pbft", processes("throughput")},
 			Aim: Aim{Least: 1.3},
 		},
 		{
 			Name: "xpaxos-signatures", Doc: "throughput of XPaxos versus the CPU limit for one Ed25519 signature and three verifications per operation", Unit: perSecond,
-			A:   Side{"XPaxos", small + noLog + "mode=local clients=256 protocol=xpaxos", processes("throughput")},
+			A:   Side{"XPaxos", smallRequests + noLog + "mode=local clients=256 protocol=xpaxos", processes("throughput")},
 			B:   Side{"signatures", "", signatures(1, 3)},
 			Aim: Aim{Least: 0.8},
 		},
 		{
 			Name: "rbft-signatures", Doc: "throughput of RBFT versus the CPU limit for one signature and four verifications", Unit: perSecond,
-			A:   Side{"RBFT", small + noLog + "mode=local clients=256 protocol=rbft", processes("throughput")},
+			A:   Side{"RBFT", smallRequests + noLog + "mode=local clients=256 protocol=rbft", processes("throughput")},
 			B:   Side{"signatures", "", signatures(1, 4)},
 			Aim: Aim{Least: 0.8},
 		},
 		{
 			Name: "hotstuff-signatures", Doc: "throughput of HotStuff with 1,024 clients versus the same CPU limit", Unit: perSecond,
-			A:   Side{"HotStuff", many + noLog + "protocol=hotstuff", processes("throughput")},
+			A:   Side{"HotStuff", manyClients + noLog + "protocol=hotstuff", processes("throughput")},
 			B:   Side{"signatures", "", signatures(1, 4)},
 			Aim: Aim{Least: 0.8},
 		},
 		{
 			Name: "jolteon-signatures", Doc: "throughput of Jolteon with 1,024 clients versus the same CPU limit", Unit: perSecond,
-			A:   Side{"Jolteon", many + noLog + "protocol=jolteon", processes("throughput")},
+			A:   Side{"Jolteon", manyClients + noLog + "protocol=jolteon", processes("throughput")},
 			B:   Side{"signatures", "", signatures(1, 4)},
 			Aim: Aim{Least: 0.8},
 		},
 		{
 			Name: "quorum-echo", Doc: "median latency of Quorum with one client versus a bare TLS echo to four processes", Unit: millis,
-			A:   Side{"Quorum", small + noLog + "mode=local clients=1 protocol=aliph", processes("latency_p50")},
+			A:   Side{"Quorum", smallRequests + noLog + "mode=local clients=1 protocol=aliph", processes("latency_p50")},
 			B:   Side{"echo", "", echo(4)},
 			Aim: Aim{Most: 1.3},
 		},
 		{
 			Name: "bytes-per-request", Doc: "disk bytes written per request by a PBFT replica, at 10 requests/s with a 650 ms batch delay", Unit: "B/op",
-			A:   Side{"PBFT", small + synced + "mode=local protocol=pbft clients=64 workload.kind=open workload.arrivals=constant workload.rate=10/s options.idle_delay=650ms options.client_timeout=1s options.view_change_timeout=2s", processes("written_bytes_per_req")},
+			A:   Side{"PBFT", smallRequests + synced + "mode=local protocol=pbft clients=64 workload.kind=open workload.arrivals=constant workload.rate=10/s options.idle_delay=650ms options.client_timeout=1s options.view_change_timeout=2s", processes("written_bytes_per_req")},
 			Aim: Aim{Most: 2000}, Window: 14 * time.Second, // at this rate there is a checkpoint every 13 s
 		},
 		{
 			Name: "simulated-closed", Doc: "simulated versus real throughput of PBFT with 64 clients", Unit: perSecond,
-			A:   Side{"simulated", closed + simulated, simulation("throughput")},
-			B:   Side{"real", closed + real, processes("throughput")},
+			A:   Side{"simulated", closedLoop + simulated, simulation("throughput")},
+			B:   Side{"real", closedLoop + real, processes("throughput")},
 			Aim: Aim{Least: 0.85, Most: 1.15},
 		},
 		{
 			Name: "simulated-light", Doc: "simulated versus real median latency of PBFT at 1,000 requests/s", Unit: millis,
-			A:   Side{"simulated", light + simulated, simulation("latency_p50")},
-			B:   Side{"real", light + real, processes("latency_p50")},
+			A:   Side{"simulated", lightLoad + simulated, simulation("latency_p50")},
+			B:   Side{"real", lightLoad + real, processes("latency_p50")},
 			Aim: Aim{Least: 0.85, Most: 1.15},
 		},
 		{
 			Name: "simulator-1000", Doc: "CPU time of the simulator for one decision of PBFT with 1,000 replicas", Unit: "s",
-			// The only client asks once, so that there is one decision.
-			A:   Side{"simulator", small + "protocol=pbft n=1000 clients=1 workload.think=1h window.warmup=0s window.measure=1s", simulatorCPU},
+			// The single client sends one request, so that the run has exactly one decision.
+			A:   Side{"simulator", smallRequests + "protocol=pbft n=1000 clients=1 workload.think=1h window.warmup=0s window.measure=1s", simulatorCPU},
 			Aim: Aim{Most: 0.6},
 		},
 	}

@@ -28,14 +28,14 @@ func largeStateBenchmarks() (list []Contest) {
 	const common = synced + "mode=local clients=512 checks.linearizability=false window.warmup=300ms protocol="
 	for _, w := range []struct {
 		name, unit, set string
-		present         int // without the last key of set
+		baseSize        int // entries that the state has regardless of the last key in set
 	}{
 		{"keys", perSecond, " workload.app=store-puts workload.keys=", 0},
 		{"devices", "tx/s", " workload.app=registrations workload.keys=1000 workload.options.idle_devices=", 1000},
 	} {
 		for _, protocol := range syncedProtocols {
 			side := func(name string, size int) Side {
-				return Side{name, common + protocol + w.set + strconv.Itoa(size-w.present), processes("goodput")}
+				return Side{name, common + protocol + w.set + strconv.Itoa(size-w.baseSize), processes("goodput")}
 			}
 			list = append(list, Contest{
 				Name: w.name + "-" + protocol, Unit: w.unit,
@@ -72,8 +72,8 @@ func (r *Row) addPauses(h *Half, runs []*result.Result) {
 				h.Name, run.Committed, 2*firstSnapshot)
 		}
 	}
-	slowest, summary := middleOf(ratios)
-	h.Pauses.Slowest, h.Pauses.Verdict = slowest, Aim{Most: maxSlowest}.judge(summary)
+	slowest, summary := medianWithInterval(ratios)
+	h.Pauses.Slowest, h.Pauses.Verdict = slowest, Aim{Most: maxSlowest}.verdict(summary)
 	if h.Pauses.ViewChanges+h.Pauses.Aborts > 0 {
 		h.Pauses.Verdict = Missed
 	}

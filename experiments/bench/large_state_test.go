@@ -22,11 +22,11 @@ func TestPausesAreComparedWithTheirTarget(t *testing.T) {
 	} {
 		r := &result.Result{Committed: 2 * firstSnapshot, LatencyMS: result.Latency{P50: 10, Max: 40}}
 		change(r)
-		var m measured
+		var m measurements
 		for range stats.MinRuns {
 			require.NoError(t, m.add(&Value{Value: 1, Outcome: &result.Outcome{Result: r}}))
 		}
-		report := Report{Contests: []Row{*newRow(&largeStateBenchmarks()[0], []measured{m, m}), {Error: "failed"}}}
+		report := Report{Contests: []Row{*newRow(&largeStateBenchmarks()[0], []measurements{m, m}), {Error: "failed"}}}
 		var out strings.Builder
 		require.NoError(t, report.Write(&out))
 		require.Regexp(t, want, out.String())

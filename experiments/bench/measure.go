@@ -21,18 +21,18 @@ import (
 	"github.com/edgebft/edgebft/netsim/profile"
 )
 
-// measured are the values of one side, and what was wrong with its runs.
-type measured struct {
+// measurements holds the values of one side, and any problems with its runs.
+type measurements struct {
 	values, cpu []float64
 	results     []*result.Result
-	// others is the largest share of the machine that processes used which are no part of the runs, in thousandths.
-	others int
-	// invalid is the reason why the last run that was not valid is not.
+	// otherCPUPermille is the largest share of the machine that unrelated processes used, in thousandths.
+	otherCPUPermille int
+	// invalid is the reason why the most recent invalid run was invalid.
 	invalid string
 }
 
-// measure measures a side once, and records the run if there is one.
-func (b *Bench) measure(ctx context.Context, c *Contest, side *Side, pair int, m *measured) (*Value, error) {
+// measure measures a side once, and records the run if the side has a scenario.
+func (b *Bench) measure(ctx context.Context, c *Contest, side *Side, pair int, m *measurements) (*Value, error) {
 	if side.Set == "" {
 		v, err := side.Measure(ctx, b, nil)
 		if err != nil {
@@ -58,7 +58,7 @@ func (b *Bench) measure(ctx context.Context, c *Contest, side *Side, pair int, m
 	}
 	stats.Judge(v.Outcome, stats.DefaultGates)
 	state, reason := v.Outcome.Result.Judge()
-	// An earlier result of the same scenario is kept under superseded.
+	// The store keeps an earlier result of the same scenario under "superseded".
 	if err := cell.Commit(v.Outcome, state, reason, true); err != nil {
 		return nil, err
 	}
@@ -68,8 +68,8 @@ func (b *Bench) measure(ctx context.Context, c *Contest, side *Side, pair int, m
 	return v, nil
 }
 
-// add takes a value, unless its run broke a promise.
-func (m *measured) add(v *Value) error {
+// add records a value. It returns an error if the run violated safety or liveness, or lacks the metric.
+func (m *measurements) add(v *Value) error {
 	if v.Outcome != nil {
 		r := v.Outcome.Result
 		m.results = append(m.results, r)
@@ -81,7 +81,7 @@ func (m *measured) add(v *Value) error {
 			m.invalid = reason
 		}
 		if r.Real != nil {
-			m.others = max(m.others, r.Real.OthersPermille)
+			m.otherCPUPermille = max(m.otherCPUPermille, r.Real.OthersPermille)
 		}
 	}
 	if math.IsNaN(v.Value) {
@@ -91,7 +91,7 @@ func (m *measured) add(v *Value) error {
 	return nil
 }
 
-// profileFile is the name of the profile of this machine in scenarios that are simulated.
+// profileFile is the name under which simulated scenarios refer to this machine's cost profile.
 const profileFile = "./this-machine.yaml"
 
 // scenario resolves the scenario of a side. Each pair has a seed of its own.
@@ -108,8 +108,8 @@ func (b *Bench) scenario(ctx context.Context, c *Contest, side *Side, pair int) 
 	return resolve(b.Catalog, side, window, seed(c.Name, pair))
 }
 
-// profileMachine measures this machine, the first time in full and then what it gives at the moment, for the scenarios
-// that are simulated.
+// profileMachine provides this machine's cost profile for simulated scenarios. The first call runs a full calibration,
+// and every call rescales the profile to the machine's current speed.
 func (b *Bench) profileMachine(ctx context.Context) (err error) {
 	runs := deploy.RunOptions{Dir: b.Dir, Daemon: b.Daemon, Logger: b.Logger}
 	if b.machine == nil {
@@ -127,14 +127,15 @@ func (b *Bench) profileMachine(ctx context.Context) (err error) {
 	return nil
 }
 
-// seed tells equal scenarios of different contests apart, which have one cell each. Released benchmarks keep their seeds.
+// seed returns a seed that differs between benchmarks, so that otherwise equal scenarios are stored in separate cells.
+// Released benchmarks must keep their seeds.
 func seed(contest string, pair int) int64 {
 	all := slices.Concat(microBenchmarks(), marketBenchmarks(), largeStateBenchmarks())
 	i := slices.IndexFunc(all, func(c Contest) bool { return c.Name == contest })
 	return int64(i+1)*1000 + int64(pair) + 1
 }
 
-// warmup is the longest time before a measured window.
+// warmup is the maximum warm-up time before a measurement window.
 const warmup = time.Second
 
 func resolve(catalog *scenario.Catalog, side *Side, window time.Duration, seed int64) (*scenario.Scenario, error) {

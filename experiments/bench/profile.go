@@ -17,19 +17,19 @@ import (
 // Hot is a function in a CPU profile.
 type Hot struct {
 	Function string `json:"function"`
-	// Self is the share of the samples in the function itself, Total that with what it called, in per cent.
+	// Self is the percentage of samples in the function itself. Total includes its callees.
 	Self  float64 `json:"self_percent"`
 	Total float64 `json:"total_percent"`
 }
 
-// shown is how many functions of a profile are printed, profileWindow the least time that it covers: there are at
-// most 100 samples a second.
+// maxHotFunctions is the number of functions printed per profile. profileWindow is the minimum duration of a profile,
+// because the profiler takes at most 100 samples per second.
 const (
-	shown         = 12
-	profileWindow = 5 * time.Second
+	maxHotFunctions = 12
+	profileWindow   = 5 * time.Second
 )
 
-// hottest returns the functions of a CPU profile that took most time themselves.
+// hottest returns the functions with the highest self time in a CPU profile.
 func hottest(data []byte) ([]Hot, error) {
 	p, err := profile.ParseData(data)
 	if err != nil {
@@ -38,11 +38,11 @@ func hottest(data []byte) ([]Hot, error) {
 	self, total := map[string]int64{}, map[string]int64{}
 	all := int64(0)
 	for _, s := range p.Sample {
-		v := s.Value[len(s.Value)-1] // the time; the number of samples comes first
+		v := s.Value[len(s.Value)-1] // the last value is CPU time; the first is the sample count
 		all += v
 		seen := map[string]bool{}
 		for i, at := range s.Location {
-			for j, line := range at.Line { // more than one for calls that are inlined, the innermost first
+			for j, line := range at.Line { // inlined calls add lines, innermost first
 				if line.Function == nil {
 					continue
 				}
@@ -50,7 +50,7 @@ func hottest(data []byte) ([]Hot, error) {
 				if i == 0 && j == 0 {
 					self[name] += v
 				}
-				if !seen[name] { // it may call itself
+				if !seen[name] { // count a recursive function once
 					seen[name] = true
 					total[name] += v
 				}
@@ -65,10 +65,10 @@ func hottest(data []byte) ([]Hot, error) {
 	slices.SortFunc(out, func(a, b Hot) int {
 		return cmp.Or(cmp.Compare(b.Self, a.Self), cmp.Compare(b.Total, a.Total), cmp.Compare(a.Function, b.Function))
 	})
-	return out[:min(len(out), shown)], nil
+	return out[:min(len(out), maxHotFunctions)], nil
 }
 
-// writeProfiles prints the profiles of all contests that have some.
+// writeProfiles prints the CPU profiles of all benchmarks.
 func (r *Report) writeProfiles(w io.Writer) error {
 	for i := range r.Contests {
 		c := &r.Contests[i]

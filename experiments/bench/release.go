@@ -19,14 +19,14 @@ import (
 )
 
 const (
-	// releaseWindow includes snapshots.
+	// releaseWindow is long enough to include snapshots.
 	releaseWindow = 10 * time.Second
 	// stopTimeout is the time that an interrupted command has to stop its replicas and remove their files.
 	stopTimeout = 30 * time.Second
 )
 
-// releaseBenchmarks compare this program with Bench.Baseline. The targets of release-* refer to 306e23b5, and the
-// others to d313ee95.
+// releaseBenchmarks compare this program with Bench.Baseline. The targets of release-* are relative to release 0.3, and
+// the others to release 0.4.
 func releaseBenchmarks() (list []Contest) {
 	for _, protocol := range syncedProtocols {
 		list = append(list, againstBaseline("release-"+protocol,
@@ -102,7 +102,7 @@ type program struct{ path, dir string }
 func (p program) command(ctx context.Context, args string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, p.path, strings.Fields(args)...)
 	cmd.Dir = p.dir
-	cmd.Env = append(cmd.Environ(), "PATH=") // which may hold the edgebftd of another release
+	cmd.Env = append(cmd.Environ(), "PATH=") // PATH may contain the edgebftd of another release
 	cmd.Cancel, cmd.WaitDelay = func() error { return cmd.Process.Signal(os.Interrupt) }, stopTimeout
 	return cmd
 }

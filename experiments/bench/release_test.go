@@ -50,8 +50,8 @@ func TestProgramIsMeasuredThroughItsCommandLine(t *testing.T) {
 	require.Empty(t, left)
 }
 
-// BenchmarkPortal is the baseline for the signed requests of BenchmarkGateway in package client: as many callers, for as
-// long. Run it with -benchtime 1x.
+// BenchmarkPortal is the baseline for the signed requests of BenchmarkGateway in package client, with the same number
+// of callers and the same duration. Run it with -benchtime 1x.
 func BenchmarkPortal(b *testing.B) {
 	for _, protocol := range portalProtocols {
 		b.Run(protocol, func(b *testing.B) {

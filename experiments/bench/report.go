@@ -16,7 +16,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/sweep"
 )
 
-// Report holds the results of contests. Its JSON form is the output of edgebft bench --json.
+// Report holds the results of benchmarks. Its JSON form is the output of edgebft bench --json.
 type Report struct {
 	Date     string         `json:"date"`
 	Revision store.Revision `json:"revision"`
@@ -42,25 +42,24 @@ func newReport(b *Bench) *Report {
 	}
 }
 
-// Row is the result of one contest.
+// Row is the result of one benchmark.
 type Row struct {
 	Name string `json:"name"`
 	Doc  string `json:"doc"`
 	Unit string `json:"unit"`
 	A    *Half  `json:"a,omitempty"`
 	B    *Half  `json:"b,omitempty"`
-	// Ratio is the median of the ratios A / B of the pairs, or of the values of A if there is no B.
+	// Ratio is the median of the pairs' ratios A / B, or the median of A if B is nil.
 	Ratio   *Middle `json:"ratio,omitempty"`
 	Aim     Aim     `json:"aim"`
 	Verdict Verdict `json:"verdict,omitempty"`
 	// WindowS is the duration of one measurement. It exceeds Report.WindowS if the benchmark needs a longer run.
 	WindowS float64 `json:"window_s,omitempty"`
-	// Others is the largest share of the machine that processes had in a measured window which are no part of it,
-	// in thousandths.
+	// Others is the largest share of the machine that unrelated processes used during a measurement, in thousandths.
 	Others int `json:"others_cpu_permille"`
 	// Invalid is the reason why a run is not valid.
 	Invalid string `json:"invalid,omitempty"`
-	// Error is the reason why there is no result.
+	// Error is set if the benchmark failed.
 	Error string `json:"error,omitempty"`
 
 	code int // exit code that belongs to Error
@@ -77,7 +76,7 @@ type Half struct {
 	Pauses *Pauses `json:"pauses,omitempty"`
 }
 
-// Middle is a median with its 95 % interval, which few values do not have.
+// Middle is a median with its 95 % confidence interval. Lo and Hi are nil if Values has too few elements.
 type Middle struct {
 	Median float64   `json:"median"`
 	Lo     *float64  `json:"lo"`
@@ -85,7 +84,7 @@ type Middle struct {
 	Values []float64 `json:"values"`
 }
 
-func middleOf(values []float64) (Middle, stats.Summary) {
+func medianWithInterval(values []float64) (Middle, stats.Summary) {
 	s := stats.Summarise(values)
 	m := Middle{Median: s.Median, Values: values}
 	if s.HasCI {
@@ -103,16 +102,16 @@ func (m *Middle) text() string {
 	return stats.Cell(s)
 }
 
-// newRow calculates the result of a contest from the measurements of A, and of B if it has one.
-func newRow(c *Contest, m []measured) *Row {
+// newRow computes a benchmark's result from the measurements of A and, if present, B.
+func newRow(c *Contest, m []measurements) *Row {
 	row := &Row{Name: c.Name, Doc: c.Doc, Unit: c.Unit, Aim: c.Aim}
 	for i, side := range []*Side{&c.A, &c.B}[:len(m)] {
 		h := &Half{Name: side.Name}
-		h.Middle, _ = middleOf(m[i].values)
+		h.Middle, _ = medianWithInterval(m[i].values)
 		if cpu := stats.Summarise(m[i].cpu); cpu.N > 0 {
 			h.CPU = &cpu.Median
 		}
-		row.Others = max(row.Others, m[i].others)
+		row.Others = max(row.Others, m[i].otherCPUPermille)
 		if m[i].invalid != "" {
 			row.Invalid = side.Name + ": " + m[i].invalid
 		}
@@ -132,8 +131,8 @@ func newRow(c *Contest, m []measured) *Row {
 			ratios[i] = m[0].values[i] / m[1].values[i]
 		}
 	}
-	ratio, s := middleOf(ratios)
-	row.Ratio, row.Verdict = &ratio, c.Aim.judge(s)
+	ratio, s := medianWithInterval(ratios)
+	row.Ratio, row.Verdict = &ratio, c.Aim.verdict(s)
 	return row
 }
 
@@ -145,10 +144,10 @@ func (r *Row) sides() []*Half {
 	return []*Half{r.A, r.B}
 }
 
-// busy is the share of the machine, in thousandths, that others may use before the table says so.
-const busy = 50
+// busyPermille is the CPU share of unrelated processes, in thousandths, above which the report warns.
+const busyPermille = 50
 
-// Write prints the table for people, and what they have to know.
+// Write prints the results as a table, followed by notes and warnings.
 func (r *Report) Write(w io.Writer) error {
 	var rows [][]string
 	var notes []string
@@ -171,7 +170,7 @@ func (r *Report) Write(w io.Writer) error {
 			}
 		}
 		ratio, aim := c.Ratio.text(), c.Aim.String()
-		if c.B == nil { // the value itself is judged, and has the interval
+		if c.B == nil { // the target and the interval apply to A's value
 			cells = []string{fmt.Sprintf("%s %s %s", c.A.Name, ratio, c.Unit), ""}
 			ratio, aim = "", aim+" "+c.Unit
 		}
@@ -189,7 +188,7 @@ func (r *Report) Write(w io.Writer) error {
 	if r.Baseline != "" {
 		note("baseline: %s", r.Baseline)
 	}
-	if others > busy {
+	if others > busyPermille {
 		note("other processes used up to %d %% of the machine: measure again when it is idle", others/10)
 	}
 	note("%d pairs of %s; medians, with 95 %% intervals from %d pairs on; %s, %d cores, %s, revision %s, %s",
@@ -217,10 +216,11 @@ func (r *Report) windows() string {
 	return fmt.Sprintf("%g s", seconds[0])
 }
 
-// severity ranks broken safety above broken liveness, and that above all other failures.
+// severity ranks safety violations highest, then liveness violations, then all other failures.
 func severity(code int) int { return slices.Index([]int{exit.Liveness, exit.Safety}, code) }
 
-// Failure returns the error of the first contest in which a protocol broke a promise, or else of the first that failed; nil if none did.
+// Failure returns the first of the most severe errors: safety, then liveness, then any other. It returns nil if no
+// benchmark failed.
 func (r *Report) Failure() error {
 	var first *Row
 	for i := range r.Contests {

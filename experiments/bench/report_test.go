@@ -18,7 +18,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/store"
 )
 
-func TestAims(t *testing.T) {
+func TestVerdictComparesIntervalWithTarget(t *testing.T) {
 	for _, c := range []struct {
 		aim    Aim
 		lo, hi float64
@@ -32,22 +32,22 @@ func TestAims(t *testing.T) {
 		{Aim{Most: 1.3}, 1.4, 1.5, Missed},
 		{Aim{0.85, 1.15}, 0.9, 1.1, Reached},
 		{Aim{0.85, 1.15}, 0.8, 1.1, Open},
-		{Aim{0.85, 1.15}, 0.8, 1.2, Open}, // the aim lies within the interval
+		{Aim{0.85, 1.15}, 0.8, 1.2, Open}, // the interval encloses the target
 		{Aim{0.85, 1.15}, 0.2, 0.3, Missed},
 		{Aim{0.85, 1.15}, 2, 3, Missed},
 	} {
-		require.Equal(t, c.want, c.aim.judge(stats.Summary{N: 6, Median: (c.lo + c.hi) / 2, Lo: c.lo, Hi: c.hi, HasCI: true}), "%v, %v to %v", c.aim, c.lo, c.hi)
-		require.Equal(t, TooFew, c.aim.judge(stats.Summary{N: 5, Median: c.lo, Lo: c.lo, Hi: c.lo}))
+		require.Equal(t, c.want, c.aim.verdict(stats.Summary{N: 6, Median: (c.lo + c.hi) / 2, Lo: c.lo, Hi: c.hi, HasCI: true}), "%v, %v to %v", c.aim, c.lo, c.hi)
+		require.Equal(t, TooFew, c.aim.verdict(stats.Summary{N: 5, Median: c.lo, Lo: c.lo, Hi: c.lo}))
 	}
 }
 
-// The machine became half as fast for the last pairs. The ratio of each pair is the same, which that of the medians
-// does not show.
-func TestRatioIsThatOfPairs(t *testing.T) {
+// The machine's speed halves for the last pairs. Every pair still has the same ratio, which a ratio of the medians
+// would not reveal.
+func TestRatioIsComputedPerPair(t *testing.T) {
 	c := &Contest{Name: "c", Unit: perSecond, A: Side{Name: "a"}, B: Side{Name: "b"}, Aim: Aim{Least: 1}}
-	r := newRow(c, []measured{
-		{values: []float64{200, 220, 200, 100, 110, 120}, cpu: []float64{1, 3, 2, math.NaN(), 2, 2}, others: 20},
-		{values: []float64{100, 110, 100, 50, 55, 60}, cpu: []float64{math.NaN()}, others: 30, invalid: "late"},
+	r := newRow(c, []measurements{
+		{values: []float64{200, 220, 200, 100, 110, 120}, cpu: []float64{1, 3, 2, math.NaN(), 2, 2}, otherCPUPermille: 20},
+		{values: []float64{100, 110, 100, 50, 55, 60}, cpu: []float64{math.NaN()}, otherCPUPermille: 30, invalid: "late"},
 	})
 	require.Equal(t, 2.0, r.Ratio.Median)
 	require.Equal(t, 2.0, *r.Ratio.Lo)
@@ -62,14 +62,14 @@ func TestRatioIsThatOfPairs(t *testing.T) {
 }
 
 func TestTable(t *testing.T) {
-	row := func(c Contest, m ...measured) Row { return *newRow(&c, m) }
-	six := func(v float64) measured {
-		return measured{values: []float64{v, v * 1.02, v * 0.98, v, v * 1.01, v * 0.99}, cpu: []float64{0.02}}
+	row := func(c Contest, m ...measurements) Row { return *newRow(&c, m) }
+	six := func(v float64) measurements {
+		return measurements{values: []float64{v, v * 1.02, v * 0.98, v, v * 1.01, v * 0.99}, cpu: []float64{0.02}}
 	}
 	r := &Report{
 		Date: "2026-01-02", Revision: store.Revision{Commit: "0123456789abcdef"}, Build: store.Build{Go: "go1.26"}, Host: store.Host{CPU: "A CPU", Cores: 4}, Pairs: 6, WindowS: 0.5,
 		Contests: []Row{
-			row(Contest{Name: "one", Unit: perSecond, A: Side{Name: "Fast"}, B: Side{Name: "Slow"}, Aim: Aim{Least: 1.5}}, six(20000), measured{values: []float64{10000, 10000, 10000, 10000, 10000, 10000}, others: 120}),
+			row(Contest{Name: "one", Unit: perSecond, A: Side{Name: "Fast"}, B: Side{Name: "Slow"}, Aim: Aim{Least: 1.5}}, six(20000), measurements{values: []float64{10000, 10000, 10000, 10000, 10000, 10000}, otherCPUPermille: 120}),
 			row(Contest{Name: "two", Unit: "B/op", A: Side{Name: "Fast"}, Aim: Aim{Most: 2000}}, six(9000)),
 			{Name: "three", Aim: Aim{0.85, 1.15}, Error: "no disk"},
 		},
@@ -78,7 +78,7 @@ func TestTable(t *testing.T) {
 	var out bytes.Buffer
 	require.NoError(t, r.Write(&out))
 	var got []string
-	for line := range strings.Lines(out.String()) { // without the widths of the columns
+	for line := range strings.Lines(out.String()) { // ignore the column widths
 		if words := strings.Fields(line); len(words) > 0 && !strings.HasPrefix(words[0], "─") {
 			got = append(got, strings.Join(words, " "))
 		}
@@ -110,7 +110,7 @@ func TestFooterStatesTheMeasuredDurations(t *testing.T) {
 	}
 }
 
-// A profile counts each function once per sample, however often it called itself, and what was inlined as itself.
+// A recursive function counts once per sample, and an inlined function counts under its own name.
 func TestHottest(t *testing.T) {
 	var functions []*profile.Function
 	for i, name := range []string{"main", "work", "inlined"} {

@@ -64,10 +64,10 @@ func valueOf(out *result.Outcome, metric string) (*Value, error) {
 	return v, nil
 }
 
-// simulatorCPU measures the CPU time of this process for each request that it simulates, in seconds. Making the
-// nodes is not part of it.
+// simulatorCPU measures this process's CPU time per simulated request, in seconds. It excludes the creation of the
+// nodes.
 func simulatorCPU(ctx context.Context, b *Bench, s *scenario.Scenario) (*Value, error) {
-	runtime.GC() // what earlier contests left is not its work
+	runtime.GC() // do not charge this run for the garbage of earlier benchmarks
 	var from, to int64
 	out, err := b.simulate(ctx, s, run.Options{
 		Ready:   func() { from = node.CPUTime() },
@@ -101,8 +101,8 @@ func (b *Bench) simulate(ctx context.Context, s *scenario.Scenario, o run.Option
 	return out, err
 }
 
-// signatures measures how many operations per second all cores can do if each takes so many signatures and, on average, so
-// many verifications by crypto/ed25519.
+// signatures measures the operations per second that all cores achieve with crypto/ed25519. signs is the number of
+// signatures per operation, and checks the mean number of verifications.
 func signatures(signs int, checks float64) Measure {
 	return func(ctx context.Context, b *Bench, _ *scenario.Scenario) (*Value, error) {
 		key, message := ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize)), make([]byte, 64)
@@ -140,12 +140,12 @@ func signatures(signs int, checks float64) Measure {
 	}
 }
 
-// echo measures the median time in ms in which so many processes echo 128 bytes over TLS. The time of this process,
-// which asks them, does not count as CPU time.
+// echo measures the median time in ms until all of the server processes have echoed 128 bytes over TLS. The CPU time
+// excludes this process, which is the client.
 func echo(servers int) Measure {
 	const (
-		size = 128
-		trip = 400 * time.Microsecond // about what one takes, to know how many fit into the window
+		size             = 128
+		typicalRoundTrip = 400 * time.Microsecond // used to estimate how many rounds fit into the window
 	)
 	return func(_ context.Context, b *Bench, _ *scenario.Scenario) (v *Value, err error) {
 		list, stop, err := floor.StartOwn(slices.Repeat([]int{floor.Anywhere}, servers)...)
@@ -164,7 +164,7 @@ func echo(servers int) Measure {
 		if err != nil {
 			return nil, err
 		}
-		rounds := max(int(b.Duration/trip), 100)
+		rounds := max(int(b.Duration/typicalRoundTrip), 100)
 		took, err := floor.Echoes(list, floor.TLS, size, rounds)
 		if err != nil {
 			return nil, err

@@ -11,8 +11,7 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Every entry is complete, its defaults are within its bounds, and what it builds
-// has the lanes that it names.
+// Every entry is complete, its defaults are within their bounds, and its replicas have the declared lanes.
 func TestEntriesKeepTheContract(t *testing.T) {
 	reg := Protocols()
 	require.NotEmpty(t, reg.Names())
@@ -43,8 +42,8 @@ func TestEntriesKeepTheContract(t *testing.T) {
 	require.ErrorContains(t, err, `did you mean "pbft"?`)
 }
 
-// Each mistake is a whole protocol beside the correct one, and nobody but those who search for violations is
-// offered it.
+// Each injected bug is registered as a separate protocol, and only in the registry that is used to search for
+// violations.
 func TestMistakes(t *testing.T) {
 	reg, all := Protocols(), WithMistakes()
 	require.Len(t, all.Names(), len(reg.Names())+len(Mistakes()))

@@ -18,7 +18,7 @@ type Own struct {
 	Instances []abstract.Kind
 	// Applications need NewApplication and Classes. Without NewGenerator they serve only real clients.
 	Applications []workloads.App
-	// Topologies are files in the format of package netsim/topology, known by the names in them.
+	// Topologies holds files in the format of package netsim/topology. Each is selected by the name that it declares.
 	Topologies [][]byte
 }
 

@@ -16,7 +16,8 @@ import (
 	"github.com/edgebft/edgebft/workloads/commute"
 )
 
-// The table of the derivation: two requests at a distance in deviations of normal jitter.
+// derived holds the analytical divergence by cluster size, for each of gaps. Gaps are in standard deviations of normal
+// jitter.
 var derived = map[int][6]float64{
 	4:  {0.875, 0.817, 0.663, 0.279, 0.066, 0.009},
 	7:  {0.984, 0.956, 0.853, 0.436, 0.113, 0.016},
@@ -39,7 +40,7 @@ func TestFormula(t *testing.T) {
 		}
 		require.Zero(t, d.At(time.Second))
 	}
-	// Averages over exponential distances of 20 ms.
+	// Averages over exponentially distributed gaps with a mean of 20 ms.
 	for _, c := range []struct {
 		sigma  time.Duration
 		n4, n7 float64
@@ -56,7 +57,7 @@ func TestFormula(t *testing.T) {
 	}
 }
 
-// trip sends a request of a client at a time; it gets to the replicas after these delays.
+// trip describes a client's request: its send time and its delay to each replica.
 type trip struct {
 	client protocols.NodeID
 	at     time.Duration
@@ -65,8 +66,7 @@ type trip struct {
 	delays []time.Duration
 }
 
-// observe tells an observer of trips as the simulator does. Requests for an instance are
-// executed as they come.
+// observe feeds trips to an observer as the simulator would. Requests for an instance are executed on arrival.
 func observe(o *Order, n int, trips []trip) result.Contention {
 	mt := protocols.RequestType()
 	type arrival struct {
@@ -106,21 +106,21 @@ func observe(o *Order, n int, trips []trip) result.Contention {
 	return r
 }
 
-// Two clients with normal jitter, at each distance of the table.
+// Two clients with normal jitter match the table derived at each gap.
 func TestMeasureFollowsTheFormula(t *testing.T) {
 	const sigma, pairs = float64(time.Millisecond), 20_000
 	r := rand.New(rand.NewPCG(1, 2))
 	for i, gap := range gaps {
 		differ := 0
 		for range pairs {
-			a, b := &request{place: make([]uint32, 4)}, &request{place: make([]uint32, 4)}
+			a, b := &request{arrivalRank: make([]uint32, 4)}, &request{arrivalRank: make([]uint32, 4)}
 			for k := range 4 {
-				a.place[k], b.place[k] = 1, 2
+				a.arrivalRank[k], b.arrivalRank[k] = 1, 2
 				if gap*sigma+r.NormFloat64()*sigma < r.NormFloat64()*sigma {
-					a.place[k], b.place[k] = 2, 1
+					a.arrivalRank[k], b.arrivalRank[k] = 2, 1
 				}
 			}
-			if crossed(a, b) {
+			if ordersDiffer(a, b) {
 				differ++
 			}
 		}
@@ -142,13 +142,13 @@ func TestOrder(t *testing.T) {
 		want  *result.Fixed
 		count int64
 	}{
-		"nobody asks several":       {[]trip{{c, 0, 0, 1, ms(5)}}, nil, 0},
-		"all in one order":          {[]trip{{c, 0, 0, 1, ms(5, 5, 5)}, {c + 1, 1e6, 0, 1, ms(5, 6, 7)}}, share(0, 2), 2},
-		"all in the other order":    {[]trip{{c, 0, 0, 1, ms(5, 5, 5)}, {c + 1, 1e6, 0, 1, ms(1, 2, 3)}}, share(0, 2), 2},
-		"in different orders":       {[]trip{{c, 0, 0, 1, ms(5, 5, 5)}, {c + 1, 1e6, 0, 1, ms(1, 5, 5)}}, share(1, 2), 2},
-		"of one client":             {[]trip{{c, 0, 0, 1, ms(5, 5, 5)}, {c, 1e6, 0, 2, ms(1, 5, 5)}}, share(0, 2), 2},
-		"repeated":                  {[]trip{{c, 0, 0, 1, ms(5, 5, 5)}, {c, 1e6, 0, 1, ms(1, 5, 5)}}, share(0, 1), 1},
-		"an instance ends with one": {[]trip{{c, 0, 1, 1, ms(5, 5, 5)}, {c + 1, 1e6, 1, 1, ms(1, 5, 5)}, {c + 2, 2e6, 1, 1, ms(1, 5, 5)}, {c + 3, 9e6, 3, 1, ms(5, 5, 5)}}, share(1, 3), 3},
+		"sent to one replica":                      {[]trip{{c, 0, 0, 1, ms(5)}}, nil, 0},
+		"all in one order":                         {[]trip{{c, 0, 0, 1, ms(5, 5, 5)}, {c + 1, 1e6, 0, 1, ms(5, 6, 7)}}, share(0, 2), 2},
+		"all in the other order":                   {[]trip{{c, 0, 0, 1, ms(5, 5, 5)}, {c + 1, 1e6, 0, 1, ms(1, 2, 3)}}, share(0, 2), 2},
+		"in different orders":                      {[]trip{{c, 0, 0, 1, ms(5, 5, 5)}, {c + 1, 1e6, 0, 1, ms(1, 5, 5)}}, share(1, 2), 2},
+		"of one client":                            {[]trip{{c, 0, 0, 1, ms(5, 5, 5)}, {c, 1e6, 0, 2, ms(1, 5, 5)}}, share(0, 2), 2},
+		"repeated":                                 {[]trip{{c, 0, 0, 1, ms(5, 5, 5)}, {c, 1e6, 0, 1, ms(1, 5, 5)}}, share(0, 1), 1},
+		"an instance ends at its first divergence": {[]trip{{c, 0, 1, 1, ms(5, 5, 5)}, {c + 1, 1e6, 1, 1, ms(1, 5, 5)}, {c + 2, 2e6, 1, 1, ms(1, 5, 5)}, {c + 3, 9e6, 3, 1, ms(5, 5, 5)}}, share(1, 3), 3},
 	} {
 		r := observe(NewOrder(3, 0, protocols.Time(time.Second), nil), 3, x.trips)
 		require.Equal(t, x.want, r.Divergence, name)
@@ -169,7 +169,7 @@ func TestMeter(t *testing.T) {
 	m.Invoked(100, c+1, 1, op(1, commute.Read)) // they commute
 	m.Invoked(120, c+2, 1, op(2, commute.Exclusive))
 	m.Completed(140, c+2, 1)
-	m.Completed(140, c+2, 1) // twice is once
+	m.Completed(140, c+2, 1) // a second completion is ignored
 	m.Invoked(150, c+2, 2, op(1, commute.Add))
 	m.Completed(160, c, 1)
 	m.Completed(160, c+1, 1)
@@ -178,7 +178,8 @@ func TestMeter(t *testing.T) {
 	m.Invoked(250, c+5, 1, op(3, commute.Exclusive)) // too late to count
 	var r result.Contention
 	m.Report(&r)
-	// Two of them all the time but from 160 on, a third for 20 and 10 ticks.
+	// Two clients are busy until 160, and a third for 20 and then 10 ticks. After that: one for 10 ticks, two for 10, and
+	// one for 20.
 	require.Equal(t, result.FixedRatio(2*60+20+10+10+10*2+20, 100), r.Overlap)
 	require.Equal(t, result.FixedRatio(1, 4), *r.Conflict)
 
@@ -187,6 +188,6 @@ func TestMeter(t *testing.T) {
 	m.Report(&r)
 	r.Conflict = nil
 	m.Report(&r)
-	require.Nil(t, r.Conflict, "nobody knows what commutes")
+	require.Nil(t, r.Conflict, "conflicts are unknown without a commutativity function")
 	require.Equal(t, result.FixedRatio(1, 2), r.Overlap)
 }

@@ -8,76 +8,75 @@ import (
 	"time"
 )
 
-// draws is how many equally likely delays stand for the distribution of a link, and steps the
-// resolution in which the distance of two requests is tabulated.
+// delaySamples is the number of equally likely delays that approximate a link's distribution. tableSteps is the number
+// of intervals into which the table divides the time between two requests.
 const (
-	draws = 2048
-	steps = 4096
+	delaySamples = 2048
+	tableSteps   = 4096
 )
 
-// Divergence is the probability that replicas get two requests in different orders, for equal
-// and independent links.
+// Divergence computes the probability that replicas receive two requests in different orders, for independent links
+// with the same delay distribution.
 type Divergence struct {
 	n      int
 	delays []float64 // ascending, in ns
-	spread float64   // of the delays: requests further apart keep their order
-	table  []float64 // by distance; NaN is not known yet
+	spread float64   // longest minus shortest delay; requests further apart keep their order
+	table  []float64 // probability by time between the requests; NaN until computed
 }
 
-// NewDivergence returns the probability for n replicas. delay maps uniform bits to the one-way
-// delay of a link in nanoseconds; it must not decrease.
+// NewDivergence returns a Divergence for n replicas. delay maps a uniform random value to a link's one-way delay in
+// nanoseconds, and must be non-decreasing.
 func NewDivergence(n int, delay func(uniform uint64) int64) *Divergence {
-	d := &Divergence{n: n, delays: make([]float64, draws), table: make([]float64, steps+2)}
+	d := &Divergence{n: n, delays: make([]float64, delaySamples), table: make([]float64, tableSteps+2)}
 	for i := range d.delays {
-		d.delays[i] = float64(delay(uint64(2*i+1) * (math.MaxUint64/(2*draws) + 1)))
+		d.delays[i] = float64(delay(uint64(2*i+1) * (math.MaxUint64/(2*delaySamples) + 1)))
 	}
 	slices.Sort(d.delays)
-	d.spread = d.delays[draws-1] - d.delays[0]
+	d.spread = d.delays[delaySamples-1] - d.delays[0]
 	for i := range d.table {
 		d.table[i] = math.NaN()
 	}
 	return d
 }
 
-// At is the probability for two requests that are sent at this distance.
+// At returns the probability for two requests that are sent gap apart.
 func (d *Divergence) At(gap time.Duration) float64 {
 	x := math.Abs(float64(gap))
 	if x >= d.spread {
 		return 0
 	}
-	i, frac := math.Modf(x / d.spread * steps)
+	i, frac := math.Modf(x / d.spread * tableSteps)
 	return (1-frac)*d.step(int(i)) + frac*d.step(int(i)+1)
 }
 
 func (d *Divergence) step(i int) float64 {
 	if math.IsNaN(d.table[i]) {
-		d.table[i] = d.exact(float64(i) / steps * d.spread)
+		d.table[i] = d.exact(float64(i) / tableSteps * d.spread)
 	}
 	return d.table[i]
 }
 
-// exact counts the pairs of delays that put a request before one that was sent earlier.
+// exact computes the probability by counting the pairs of delays with which the later request overtakes the earlier.
 func (d *Divergence) exact(gap float64) float64 {
 	pairs, below, equal := 0.0, 0, 0
-	for _, first := range d.delays { // of the earlier request
-		for below < draws && d.delays[below]+gap < first {
+	for _, first := range d.delays { // the delay of the earlier request
+		for below < delaySamples && d.delays[below]+gap < first {
 			below++
 		}
-		for equal = max(equal, below); equal < draws && d.delays[equal]+gap <= first; equal++ {
+		for equal = max(equal, below); equal < delaySamples && d.delays[equal]+gap <= first; equal++ {
 		}
 		pairs += float64(below) + float64(equal-below)/2
 	}
-	return Differ(d.n, pairs/(draws*draws))
+	return Differ(d.n, pairs/(delaySamples*delaySamples))
 }
 
-// Differ is the probability that not all of n replicas have two requests in one order, if each
-// has them turned round with probability q.
+// Differ returns the probability that n replicas disagree on the order of two requests, if each receives them in
+// reverse order with probability q.
 func Differ(n int, q float64) float64 {
 	return 1 - math.Pow(q, float64(n)) - math.Pow(1-q, float64(n))
 }
 
-// Normal is the probability that a link with normal jitter turns two requests round that are
-// sent at a distance.
+// Normal returns the probability that a link with normally distributed jitter reorders two requests sent gap apart.
 func Normal(gap, deviation time.Duration) float64 {
 	return math.Erfc(float64(gap)/(2*float64(deviation))) / 2
 }

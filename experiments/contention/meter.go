@@ -8,21 +8,21 @@ import (
 	"github.com/edgebft/edgebft/workloads/commute"
 )
 
-// Meter observes the operations of clients and their answers. Its methods must be called in the order of time,
-// up to the time by which hosts are ahead of each other; it is not safe for concurrent use.
+// Meter observes the invocations and completions of client operations. Its methods must be called in time order, apart
+// from the skew between hosts. It is not safe for concurrent use.
 type Meter struct {
 	touches  commute.Func
 	from, to protocols.Time
 
-	open  map[operation][]commute.Touch
-	busy  map[protocols.NodeID]int // open operations of a client
-	keys  map[uint64]*use
-	clash int // keys on which two open operations conflict
+	open            map[operation][]commute.Touch
+	busy            map[protocols.NodeID]int // the number of open operations per client
+	keys            map[uint64]*keyUse
+	conflictingKeys int // keys on which two open operations conflict
 
-	last             protocols.Time
-	area             int64 // busy clients times ns
-	asked, conflicts int64
-	spare            [][]commute.Touch
+	last               protocols.Time
+	busyTime           int64 // the number of busy clients integrated over time, in ns
+	invoked, conflicts int64
+	freeLists          [][]commute.Touch
 }
 
 type operation struct {
@@ -30,44 +30,43 @@ type operation struct {
 	id     uint64
 }
 
-// use counts the open operations that touch a key.
-type use struct {
-	all   int
-	mode  [commute.Modes]int
-	clash bool
+// keyUse counts the open operations that touch a key.
+type keyUse struct {
+	all         int
+	mode        [commute.Modes]int
+	conflicting bool
 }
 
-func (u *use) conflicts() bool {
+func (u *keyUse) conflicts() bool {
 	if u.all < 2 || u.mode[commute.Exclusive] > 0 {
 		return u.all > 1
 	}
 	return u.mode[commute.Read] > 0 && u.mode[commute.Add] > 0
 }
 
-// NewMeter measures from one time to another. touches may be nil: then it is not known which
-// operations commute.
+// NewMeter returns a Meter for the interval [from, to). If touches is nil, semantic conflicts are not measured.
 func NewMeter(touches commute.Func, from, to protocols.Time) *Meter {
 	return &Meter{
 		touches: touches, from: from, to: to, last: from,
-		open: make(map[operation][]commute.Touch), busy: make(map[protocols.NodeID]int), keys: make(map[uint64]*use),
+		open: make(map[operation][]commute.Touch), busy: make(map[protocols.NodeID]int), keys: make(map[uint64]*keyUse),
 	}
 }
 
-// pass adds up the busy clients until now.
-func (m *Meter) pass(at protocols.Time) {
+// advance accumulates busyTime up to the given time.
+func (m *Meter) advance(at protocols.Time) {
 	if at = min(at, m.to); at > m.last {
-		m.area += int64(len(m.busy)) * int64(at-m.last)
+		m.busyTime += int64(len(m.busy)) * int64(at-m.last)
 		m.last = at
 	}
 }
 
-// Invoked notes that a client was given an operation, which is open under this id.
+// Invoked records that a client has started an operation with the given id.
 func (m *Meter) Invoked(at protocols.Time, client protocols.NodeID, id uint64, op []byte) {
-	m.pass(at)
+	m.advance(at)
 	m.busy[client]++
 	var list []commute.Touch
-	if n := len(m.spare); n > 0 {
-		list, m.spare = m.spare[n-1], m.spare[:n-1]
+	if n := len(m.freeLists); n > 0 {
+		list, m.freeLists = m.freeLists[n-1], m.freeLists[:n-1]
 	}
 	if m.touches != nil {
 		list = m.touches(list, op)
@@ -77,8 +76,8 @@ func (m *Meter) Invoked(at protocols.Time, client protocols.NodeID, id uint64, o
 		m.touch(t, 1)
 	}
 	if at >= m.from && at < m.to {
-		m.asked++
-		if m.clash > 0 {
+		m.invoked++
+		if m.conflictingKeys > 0 {
 			m.conflicts++
 		}
 	}
@@ -87,17 +86,17 @@ func (m *Meter) Invoked(at protocols.Time, client protocols.NodeID, id uint64, o
 func (m *Meter) touch(t commute.Touch, by int) {
 	u := m.keys[t.Key]
 	if u == nil {
-		u = new(use)
+		u = new(keyUse)
 		m.keys[t.Key] = u
 	}
 	u.all += by
 	u.mode[t.Mode] += by
-	if now := u.conflicts(); now != u.clash {
-		u.clash = now
+	if now := u.conflicts(); now != u.conflicting {
+		u.conflicting = now
 		if now {
-			m.clash++
+			m.conflictingKeys++
 		} else {
-			m.clash--
+			m.conflictingKeys--
 		}
 	}
 	if u.all == 0 {
@@ -105,14 +104,14 @@ func (m *Meter) touch(t commute.Touch, by int) {
 	}
 }
 
-// Completed notes that the operation has its result, or is given up.
+// Completed records that an operation has returned or was abandoned.
 func (m *Meter) Completed(at protocols.Time, client protocols.NodeID, id uint64) {
 	key := operation{client, id}
 	list, ok := m.open[key]
 	if !ok {
 		return
 	}
-	m.pass(at)
+	m.advance(at)
 	delete(m.open, key)
 	if m.busy[client]--; m.busy[client] == 0 {
 		delete(m.busy, client)
@@ -120,7 +119,7 @@ func (m *Meter) Completed(at protocols.Time, client protocols.NodeID, id uint64)
 	for _, t := range list {
 		m.touch(t, -1)
 	}
-	m.spare = append(m.spare, list[:0])
+	m.freeLists = append(m.freeLists, list[:0])
 }
 
 // Restarted notes that a client lost its open operations.
@@ -128,7 +127,7 @@ func (m *Meter) Restarted(at protocols.Time, client protocols.NodeID) {
 	if m.busy[client] == 0 {
 		return
 	}
-	for key := range m.open { //lint:allow determinism all of them go
+	for key := range m.open { //lint:allow determinism all of the client's operations are removed
 		if key.client == client {
 			m.Completed(at, client, key.id)
 		}
@@ -137,10 +136,10 @@ func (m *Meter) Restarted(at protocols.Time, client protocols.NodeID) {
 
 // Report fills in overlap and semantic conflict.
 func (m *Meter) Report(r *result.Contention) {
-	m.pass(m.to)
-	r.Overlap = result.FixedRatio(m.area, max(int64(m.to-m.from), 1))
-	if m.touches != nil && m.asked > 0 {
-		share := result.FixedRatio(m.conflicts, m.asked)
+	m.advance(m.to)
+	r.Overlap = result.FixedRatio(m.busyTime, max(int64(m.to-m.from), 1))
+	if m.touches != nil && m.invoked > 0 {
+		share := result.FixedRatio(m.conflicts, m.invoked)
 		r.Conflict = &share
 	}
 }

@@ -1,16 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package cost calculates the price of a confirmed transaction (CPCT) and its energy, from the counts of a
-// run and from prices:
+// Package cost calculates the cost per confirmed transaction (CPCT) and its energy, from a run's resource use and from
+// prices:
 //
-//	hosts    hours that replicas run, at the price of their hosts
-//	energy   idle power all the time, and the rest per core while it works
-//	network  bytes, at the price of the links at both ends, half each
-//	storage  what every replica keeps of a transaction, for as long as it does
+//	hosts    the replicas' running time, at the price of their hosts
+//	energy   idle power throughout, plus the extra power of each core while it is busy
+//	network  bytes sent, at the mean price of the links at both ends
+//	storage  the bytes that each replica stores per transaction, for the retention period
 //
-// The total is divided by the number of answered transactions only; it includes the cost of those that were
-// refused, repeated or aborted. Prices are those of profiles and topologies, unless a scenario has its own.
-// All of them are assumptions, and so are the results.
+// The total includes the cost of rejected, repeated and aborted transactions, but is divided only by the number of
+// answered ones. Prices come from profiles and topologies, unless the scenario overrides them. All prices are
+// assumptions, so the results are estimates.
 //
 // The package uses rational arithmetic, so results are equal on every machine.
 package cost
@@ -28,27 +28,27 @@ const Month = 730 * time.Hour
 
 // Host has the prices of one host.
 type Host struct {
-	// Month is its price, building and buying included.
+	// Month is the monthly price, including building and purchase costs.
 	Month Milli
-	// Idle and Load are the power with no core at work and with all of them; a Load of 0 is not
-	// known. Included says that energy is part of the price.
+	// Idle and Load are the power with all cores idle and with all cores busy; a Load of 0 means unknown. Included is set
+	// if Month already covers energy.
 	Idle, Load Milli
 	Included   bool
 	Cores      int
 }
 
-// Prices that are the same everywhere.
+// Prices holds the prices that apply to all hosts.
 type Prices struct {
 	KWh     Milli
-	GBMonth Milli // of storage
-	Months  Milli // that a transaction is kept
+	GBMonth Milli // the price of storing one GB for a month
+	Months  Milli // the retention period, in thousandths of a month
 }
 
 // Defaults are assumed prices: electricity at 0.20 USD per kWh and storage at 0.08
 // USD per GB and month, for a year.
 func Defaults() Prices { return Prices{KWh: 200, GBMonth: 80, Months: 12_000} }
 
-// Used is the use of a host while a run was counted.
+// Used is a host's CPU use during the measurement.
 type Used struct {
 	Host Host
 	CPU  time.Duration
@@ -60,14 +60,14 @@ type Traffic struct {
 	GB    Milli
 }
 
-// Use holds the counts of a run.
+// Use holds the resource use of a run.
 type Use struct {
 	Wall      time.Duration
 	Confirmed int64
-	Hosts     []Used // of the replicas
+	Hosts     []Used // the replicas' hosts
 	Traffic   []Traffic
-	Copies    int   // replicas, each of which keeps everything
-	Kept      int64 // bytes that one keeps
+	Copies    int   // the number of replicas, each of which stores a full copy
+	Kept      int64 // bytes stored per replica
 }
 
 // Bill is the cost of one confirmed transaction, in trillionths of a US dollar, and its energy in millionths
@@ -82,7 +82,7 @@ type Bill struct {
 // Total is the cost per confirmed transaction.
 func (b *Bill) Total() int64 { return b.Hosts + b.Energy + b.Network + b.Storage }
 
-// Of makes the bill. Without confirmed transactions there is none.
+// Of computes the bill. It returns false if no transaction was confirmed or no time has elapsed.
 func Of(u *Use, p Prices) (Bill, bool) {
 	if u.Confirmed <= 0 || u.Wall <= 0 {
 		return Bill{}, false
@@ -94,20 +94,20 @@ func Of(u *Use, p Prices) (Bill, bool) {
 		h := &r.Host
 		hosts.Add(hosts, product(h.Month, int64(u.Wall), 1, int64(Month), 1000))
 		b.Metered = b.Metered && h.Load > 0
-		of := product(h.Idle, int64(u.Wall), 1, int64(time.Second), 1000)
-		of.Add(of, product(h.Load-h.Idle, int64(r.CPU), 1, int64(time.Second), 1000*int64(max(h.Cores, 1))))
-		if joules.Add(joules, of); !h.Included {
-			paid.Add(paid, of)
+		hostJoules := product(h.Idle, int64(u.Wall), 1, int64(time.Second), 1000)
+		hostJoules.Add(hostJoules, product(h.Load-h.Idle, int64(r.CPU), 1, int64(time.Second), 1000*int64(max(h.Cores, 1))))
+		if joules.Add(joules, hostJoules); !h.Included {
+			paid.Add(paid, hostJoules)
 		}
 	}
 	for _, t := range u.Traffic {
 		network.Add(network, product(t.Bytes, t.GB, 1, 2e9, 1000))
 	}
-	kept := product(int64(u.Copies)*p.GBMonth, u.Kept, p.Months, 1e9, 1e6)
+	storage := product(int64(u.Copies)*p.GBMonth, u.Kept, p.Months, 1e9, 1e6)
 	energy := new(big.Rat).Mul(paid, big.NewRat(p.KWh, 1000*3_600_000))
-	b.Hosts, b.Energy = u.each(hosts, 1e12), u.each(energy, 1e12)
-	b.Network, b.Storage = u.each(network, 1e12), u.each(kept, 1e12)
-	b.Microjoules = u.each(joules, 1e6)
+	b.Hosts, b.Energy = u.perTransaction(hosts, 1e12), u.perTransaction(energy, 1e12)
+	b.Network, b.Storage = u.perTransaction(network, 1e12), u.perTransaction(storage, 1e12)
+	b.Microjoules = u.perTransaction(joules, 1e6)
 	return b, true
 }
 
@@ -117,8 +117,8 @@ func product(a, b, c, d, e int64) *big.Rat {
 	return r.Mul(r, big.NewRat(c, 1))
 }
 
-// each returns the share of one transaction in units of 1/scale, rounded to the nearest.
-func (u *Use) each(sum *big.Rat, scale int64) int64 {
+// perTransaction returns the share of one transaction in units of 1/scale, rounded to the nearest.
+func (u *Use) perTransaction(sum *big.Rat, scale int64) int64 {
 	r := new(big.Rat).Mul(sum, big.NewRat(2*scale, u.Confirmed))
 	r.Add(r, big.NewRat(1, 1))
 	n := new(big.Int).Div(r.Num(), r.Denom())

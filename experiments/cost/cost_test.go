@@ -11,9 +11,9 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// wire is what PBFT sends for a request, in bytes: requests of 200 B, replies
-// of 100 B, headers of 120 B and MACs of 16 B for each replica.
-func wire(n, batch int64) int64 {
+// wireBytes returns the bytes that PBFT sends per request, assuming requests of 200 B, replies of 100 B, headers of 120
+// B and a MAC of 16 B per replica.
+func wireBytes(n, batch int64) int64 {
 	const s, r, h = 200, 100, 120
 	v := 16 * n
 	all := s*batch + (n-1)*(h+v+batch*s) + (n-1)*(n-1)*(h+v) + n*(n-1)*(h+v) + n*r*batch
@@ -26,7 +26,7 @@ func TestWireBytes(t *testing.T) {
 		13: {106236, 10296, 5499, 4300}, 16: {185280, 16080, 7620, 5505},
 	} {
 		for i, b := range []int64{1, 16, 64, 256} {
-			require.Equal(t, want[i], wire(n, b), "n=%d, batches of %d", n, b)
+			require.Equal(t, want[i], wireBytes(n, b), "n=%d, batches of %d", n, b)
 		}
 	}
 }
@@ -34,7 +34,7 @@ func TestWireBytes(t *testing.T) {
 // Examples worked out by hand, in US dollars for a million transactions: energy, storage, network,
 // hosts and sum. Power is constant in them.
 func TestExamples(t *testing.T) {
-	kit := func(usd int64) Milli { return usd * 1000 / 36 } // over three years
+	monthlyPrice := func(usd int64) Milli { return usd * 1000 / 36 } // a purchase, amortised over three years
 	for _, c := range []struct {
 		name               string
 		replicas           int
@@ -44,21 +44,22 @@ func TestExamples(t *testing.T) {
 		node, energy, net  string
 		store, total, each string
 	}{
-		{"four Pi 4 on a LAN", 4, Host{Month: kit(75), Idle: 5400, Load: 5400}, 500, 64, 0, "0.006", "0.002", "0.000", "1.15", "1.16", "0.043"},
-		{"seven gateways on fibre", 7, Host{Month: kit(250), Idle: 15000, Load: 15000}, 2000, 64, 10, "0.009", "0.003", "0.024", "2.02", "2.05", "0.053"},
+		{"four Pi 4 on a LAN", 4, Host{Month: monthlyPrice(75), Idle: 5400, Load: 5400}, 500, 64, 0, "0.006", "0.002", "0.000", "1.15", "1.16", "0.043"},
+		{"seven gateways on fibre", 7, Host{Month: monthlyPrice(250), Idle: 15000, Load: 15000}, 2000, 64, 10, "0.009", "0.003", "0.024", "2.02", "2.05", "0.053"},
 		{"four cloud regions", 4, Host{Month: 59_568}, 2000, 256, 20, "0.045", "0.000", "0.024", "1.15", "1.22", "0.000"},
-		{"four Pi 5 on 5G", 4, Host{Month: kit(110), Idle: 8000, Load: 8000}, 200, 64, 2000, "0.023", "0.009", "2.538", "1.15", "3.72", "0.160"},
-		{"four Pi 5 on IoT SIMs", 4, Host{Month: kit(110), Idle: 8000, Load: 8000}, 5, 16, 500_000, "0.930", "0.356", "738.000", "1.15", "740.44", "6.400"},
+		{"four Pi 5 on 5G", 4, Host{Month: monthlyPrice(110), Idle: 8000, Load: 8000}, 200, 64, 2000, "0.023", "0.009", "2.538", "1.15", "3.72", "0.160"},
+		{"four Pi 5 on IoT SIMs", 4, Host{Month: monthlyPrice(110), Idle: 8000, Load: 8000}, 5, 16, 500_000, "0.930", "0.356", "738.000", "1.15", "740.44", "6.400"},
 	} {
 		const hour = 3600
 		u := &Use{Wall: hour * time.Second, Confirmed: c.rate * hour, Copies: c.replicas, Kept: 300 * c.rate * hour}
 		for range c.replicas {
 			u.Hosts = append(u.Hosts, Used{Host: c.host, CPU: time.Minute})
 		}
-		u.Traffic = []Traffic{{2 * wire(int64(c.replicas), c.batch) * u.Confirmed, c.gb}} // each byte has two ends
+		// each byte counts at both ends of its path
+		u.Traffic = []Traffic{{2 * wireBytes(int64(c.replicas), c.batch) * u.Confirmed, c.gb}}
 		b, ok := Of(u, Defaults())
 		require.True(t, ok)
-		usd := func(v int64, digits int) string { // from millionths, halves up
+		usd := func(v int64, digits int) string { // formats millionths, rounding halves up
 			unit := int64(math.Pow10(6 - digits))
 			return fmt.Sprintf("%.*f", digits, float64((v+unit/2)/unit*unit)/1e6)
 		}
@@ -69,7 +70,7 @@ func TestExamples(t *testing.T) {
 	}
 }
 
-// Work takes energy beyond that of an idle host, by core.
+// Each busy core adds to the energy of an idle host.
 func TestWorkTakesEnergy(t *testing.T) {
 	host := Host{Idle: 2200, Load: 5400, Cores: 4}
 	for cpu, want := range map[time.Duration]int64{0: 2_200_000, time.Second: 3_000_000, 4 * time.Second: 5_400_000} {
@@ -81,7 +82,7 @@ func TestWorkTakesEnergy(t *testing.T) {
 		rented.Included = true
 		b, _ = Of(&Use{Wall: time.Second, Confirmed: 1, Hosts: []Used{{rented, cpu}}}, Defaults())
 		require.Equal(t, want, b.Microjoules)
-		require.Zero(t, b.Energy, "it is in the price")
+		require.Zero(t, b.Energy, "the host's price includes energy")
 	}
 	_, ok := Of(&Use{Wall: time.Second}, Defaults())
 	require.False(t, ok, "nothing was confirmed")

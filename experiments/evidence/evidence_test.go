@@ -22,8 +22,8 @@ import (
 
 var update = flag.Bool("update", false, "write testdata anew")
 
-// run lets 12 nodes gossip with real keys, of whom some deviate and one crashes, and returns what is
-// public and who was convicted.
+// run simulates 12 gossiping nodes with real keys, of which three are Byzantine and one crashes. It returns the group
+// file and the verdict files.
 func run(t *testing.T) []evidence.File {
 	const source, registrar = protocols.FirstAgent, protocols.FirstAgent + 1
 	scheme, err := sethash.New("ristretto255")
@@ -51,11 +51,11 @@ func run(t *testing.T) []evidence.File {
 		_, err = sim.AddNode(netsim.NodeSpec{ID: id, Host: host, New: func() []protocols.Node { return []protocols.Node{n} }, Adversary: a})
 		require.NoError(t, err)
 	}
-	liars := map[protocols.NodeID]string{2: "drop", 4: "skip", 7: "forge"}
+	attacks := map[protocols.NodeID]string{2: "drop", 4: "skip", 7: "forge"}
 	for i := range protocols.NodeID(12) {
 		var a protocols.Adversary
 		for _, x := range pag.Attacks() {
-			if x.Name == liars[i] {
+			if x.Name == attacks[i] {
 				o, err := protocols.ResolveOptions(x.Options, map[string]int64{"after": int64(3 * time.Second)})
 				require.NoError(t, err)
 				a = x.New(&protocols.Config{Self: i, N: 12, Replicas: protocols.Replicas(12)}, o, nil)
@@ -72,8 +72,8 @@ func run(t *testing.T) []evidence.File {
 	return files
 }
 
-// What a run leaves is checked by who has only that, and the files of the present version stay
-// readable: testdata holds them.
+// The evidence files alone suffice to verify the verdicts. The copies in testdata ensure that the current format stays
+// readable.
 func TestFiles(t *testing.T) {
 	const dir = "testdata"
 	files := run(t)
@@ -95,7 +95,7 @@ func TestFiles(t *testing.T) {
 		v, err := evidence.Decode(data)
 		require.NoError(t, err)
 		require.NoError(t, judge.Prove(v), f.Name)
-		// Any flipped bit makes it fail: the full run tries every bit of the shortest file, and a sample of the others.
+		// Flipping any bit invalidates a file. The full test tries every bit of the shortest file, and samples the others.
 		step := 1 + len(data)*8/testenv.Size(60, 4000)
 		for i := 0; i < len(data)*8; i += step {
 			data[i/8] ^= 1 << (i % 8)

@@ -12,25 +12,25 @@ import (
 	"github.com/edgebft/edgebft/protocols/auth"
 )
 
-// Extension of the files of verdicts.
+// Extension is the file name extension of verdict files.
 const Extension = ".verdict"
 
-// magic is the first line of such a file; the number is the version of the format.
+// magic is the first line of a verdict file. The number is the format version.
 const magic = "edgebft evidence 1\n"
 
-// Name is the name of the file of a verdict.
+// Name returns the file name for a verdict.
 func Name(v *pag.Verdict) string {
 	return fmt.Sprintf("%d-%v-%d%s", v.Accused, v.Kind, v.Round, Extension)
 }
 
-// File is one file of a directory of evidence.
+// File is one file in an evidence directory.
 type File struct {
 	Name string
 	Data []byte
 }
 
-// Files returns the files with which others can check verdicts: that of the Group, and one for each verdict.
-// Without verdicts there are none.
+// Files returns the files that a third party needs to verify the verdicts: the group file and one file per verdict. It
+// returns nil if verdicts is empty.
 func Files(c *pag.Config, cluster uint64, path string, epochs []*pag.Epoch, verdicts []*pag.Verdict, key func(protocols.NodeID) (auth.Public, bool)) ([]File, error) {
 	if len(verdicts) == 0 {
 		return nil, nil
@@ -54,10 +54,10 @@ func Files(c *pag.Config, cluster uint64, path string, epochs []*pag.Epoch, verd
 	return out, nil
 }
 
-// Encode returns the file of a verdict.
+// Encode returns the content of a verdict file.
 func Encode(v *pag.Verdict) ([]byte, error) { return v.MarshalMsg([]byte(magic)) }
 
-// Decode reads the file of a verdict. It does not check the proof.
+// Decode parses a verdict file. It does not verify the proof.
 func Decode(data []byte) (*pag.Verdict, error) {
 	body, ok := bytes.CutPrefix(data, []byte(magic))
 	if !ok {

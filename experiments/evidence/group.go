@@ -18,10 +18,10 @@ import (
 	"github.com/edgebft/edgebft/protocols/auth"
 )
 
-// GroupFile is the name of the file of a Group.
+// GroupFile is the name of the file that stores a Group.
 const GroupFile = "group.yaml"
 
-// Group is the public data of the nodes among whom content is spread.
+// Group holds the public data of the nodes that gossip with each other.
 type Group struct {
 	Schema  int    `key:"schema" min:"1" max:"1" doc:"version of this file format"`
 	Cluster int64  `key:"cluster" doc:"id that all signatures are bound to"`
@@ -29,7 +29,7 @@ type Group struct {
 
 	Hash      string `key:"hash" doc:"set hash function, as in the scenario"`
 	Buffermap string `key:"buffermap" doc:"kind of the buffermap, as in the scenario"`
-	// The relations, and for how many rounds updates count.
+	// The parameters of pag.Relations, and the lifetime of updates in rounds.
 	Successors int  `key:"successors" min:"1" max:"16" doc:"nodes that each node serves in a round"`
 	Monitors   int  `key:"monitors" min:"1" max:"16" doc:"monitors of each node"`
 	Targets    int  `key:"targets" min:"1" max:"16" doc:"nodes that each source serves in a round"`
@@ -40,7 +40,7 @@ type Group struct {
 	Nodes  []Node  `key:"nodes" doc:"the public keys of all nodes"`
 	Epochs []Epoch `key:"epochs" doc:"the epochs, in order"`
 
-	known map[protocols.NodeID]auth.Public
+	publicKeys map[protocols.NodeID]auth.Public
 }
 
 // Node is the public key of one node.
@@ -54,14 +54,14 @@ type Epoch struct {
 	Number int64      `key:"number" doc:"epoch number, from 0"`
 	First  int64      `key:"first" doc:"first round of the epoch"`
 	Seed   strict.Key `key:"seed" doc:"public randomness from which the relations between members are drawn"`
-	// Members and Sources are in the first epoch; others have the differences.
+	// Only the first epoch lists Members and Sources. Later epochs list the changes.
 	Members []int64 `key:"members" doc:"members; only in the file's first epoch"`
 	Sources []int64 `key:"sources" doc:"sources; only in the file's first epoch"`
 	Left    []int64 `key:"left" doc:"members and sources that left"`
 	Joined  []int64 `key:"joined" doc:"members and sources that joined or rejoined"`
 }
 
-// NewGroup describes nodes by their configuration, the epochs that were announced, and their keys.
+// NewGroup builds a Group from the nodes' configuration, the announced epochs and the public keys.
 func NewGroup(c *pag.Config, cluster uint64, path string, epochs []*pag.Epoch, key func(protocols.NodeID) (auth.Public, bool)) (*Group, error) {
 	if cluster > math.MaxInt64 {
 		return nil, fmt.Errorf("cluster id %d is too large; the maximum is %d", cluster, int64(math.MaxInt64))
@@ -93,13 +93,13 @@ func NewGroup(c *pag.Config, cluster uint64, path string, epochs []*pag.Epoch, k
 		}
 		g.Nodes = append(g.Nodes, Node{ID: int64(id), Verify: p.Verify})
 	}
-	// The file has to give its readers the same epochs.
-	again, err := g.epochs()
+	// Check that a reader of the file reconstructs the same epochs.
+	decoded, err := g.epochs()
 	if err != nil {
 		return nil, err
 	}
 	for i, e := range epochs {
-		if a, b := encode(e), encode(again[i]); string(a) != string(b) {
+		if a, b := encode(e), encode(decoded[i]); string(a) != string(b) {
 			return nil, fmt.Errorf("epoch %d cannot be derived from the previous epoch and the nodes that joined", e.Number)
 		}
 	}
@@ -109,7 +109,7 @@ func NewGroup(c *pag.Config, cluster uint64, path string, epochs []*pag.Epoch, k
 func encode(e *pag.Epoch) []byte {
 	b, err := e.MarshalMsg(nil)
 	if err != nil {
-		panic(err) // our own messages encode
+		panic(err) // encoding an epoch cannot fail
 	}
 	return b
 }
@@ -133,7 +133,7 @@ func nodes(ids []int64) ([]protocols.NodeID, error) {
 	return out, nil
 }
 
-// epochs builds the epochs.
+// epochs reconstructs the full epochs from the stored changes.
 func (g *Group) epochs() ([]*pag.Epoch, error) {
 	var out []*pag.Epoch
 	for i, x := range g.Epochs {
@@ -162,15 +162,15 @@ func (g *Group) epochs() ([]*pag.Epoch, error) {
 		}
 	}
 	if len(out) == 0 {
-		return nil, errors.New("there are no epochs")
+		return nil, errors.New("epochs is empty; a group needs at least one epoch")
 	}
 	return out, nil
 }
 
-// Text is the file of a Group.
+// Text returns the Group as YAML.
 func (g *Group) Text() ([]byte, error) { return yaml.Marshal(strict.Text(*g, nil)) }
 
-// ReadGroup reads the file of a Group.
+// ReadGroup reads a group file.
 func ReadGroup(path string) (*Group, error) {
 	doc, err := strict.Read(path)
 	if err != nil {
@@ -185,7 +185,7 @@ func ReadGroup(path string) (*Group, error) {
 
 // Public implements auth.Directory.
 func (g *Group) Public(id protocols.NodeID) (auth.Public, bool) {
-	p, ok := g.known[id]
+	p, ok := g.publicKeys[id]
 	return p, ok
 }
 
@@ -200,7 +200,7 @@ type Judge struct {
 	path   string
 }
 
-// Judge returns a Judge, which knows only the content of the Group.
+// Judge returns a verifier that uses only the data in the Group.
 func (g *Group) Judge() (*Judge, error) {
 	j := &Judge{path: g.Path}
 	var err error
@@ -220,11 +220,11 @@ func (g *Group) Judge() (*Judge, error) {
 	if err := c.Check(); err != nil {
 		return nil, err
 	}
-	g.known = make(map[protocols.NodeID]auth.Public, len(g.Nodes))
+	g.publicKeys = make(map[protocols.NodeID]auth.Public, len(g.Nodes))
 	for _, n := range g.Nodes {
-		g.known[protocols.NodeID(n.ID)] = auth.Public{Verify: n.Verify}
+		g.publicKeys[protocols.NodeID(n.ID)] = auth.Public{Verify: n.Verify}
 	}
-	// It signs nothing, so that its own seed does not matter.
+	// The verifier never signs, so its private seed can be zero.
 	keys, err := auth.NewKeys(uint64(g.Cluster), protocols.Nobody, [32]byte{}, g, auth.CMAC)
 	if err != nil {
 		return nil, err
@@ -233,7 +233,7 @@ func (g *Group) Judge() (*Judge, error) {
 	return j, nil
 }
 
-// Prove returns nil if a verdict proves what it says.
+// Prove verifies a verdict. It returns nil if the evidence proves the accusation.
 func (j *Judge) Prove(v *pag.Verdict) error {
 	return pag.Prove(j.config, j.epochs, j.auth, j.path, v)
 }

@@ -1,11 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package exit holds the exit codes of the edgebft command line and the typed
-// errors that lead to them. Codes are part of the interface: schedulers decide
-// by them whether a job is worth retrying.
+// Package exit defines the exit codes of the edgebft command line and the errors that carry them. The codes are part of
+// the interface: schedulers use them to decide whether to retry a job.
 //
-// It is not for control flow inside the program: only main turns an error into
-// a code, by Code.
+// Do not use them for control flow inside the program. Only main converts an error to a code, with Code.
 package exit
 
 import (
@@ -14,12 +12,12 @@ import (
 	"fmt"
 )
 
-// Exit codes. A scheduler may retry 1, 6 and 130; 5 a bounded number of times;
-// 7 with a larger budget. 2 and 3 are deterministic.
+// Exit codes. A scheduler may always retry after 1, 6 and 130. It may retry a few times after 5, and with a larger
+// budget after 7. Codes 2 and 3 are deterministic.
 const (
 	// OK: all checks passed.
 	OK = 0
-	// Infrastructure: disk, network, lost host.
+	// Infrastructure: a disk, the network or a host failed.
 	Infrastructure = 1
 	// Usage: bad command line or configuration.
 	Usage = 2
@@ -41,12 +39,12 @@ const (
 // Meaning explains a code to users.
 type Meaning struct {
 	Code int
-	// Text is one line. Retry tells whether running the same again can help.
+	// Text is a one-line description. Retry states whether a retry can help.
 	Text, Retry string
 }
 
-// Meanings returns the codes in ascending order. This is the only table of them: the command prints it, and a
-// test compares docs/reference/commands.md with it.
+// Meanings returns the codes in ascending order. It is their single source: the command prints it, and a test compares
+// docs/reference/commands.md with it.
 func Meanings() []Meaning {
 	return []Meaning{
 		{OK, "all checks passed", "-"},
@@ -61,7 +59,7 @@ func Meanings() []Meaning {
 	}
 }
 
-// Coder is implemented by errors that know their exit code.
+// Coder is implemented by errors that carry an exit code.
 type Coder interface {
 	error
 	ExitCode() int
@@ -94,8 +92,8 @@ func Errorf(code int, format string, args ...any) error {
 	return &Error{Code: code, Err: fmt.Errorf(format, args...)}
 }
 
-// Code returns the exit code for err: 0 for nil, that of the first Coder in its
-// chain, Interrupted for a cancelled context, and Infrastructure otherwise.
+// Code returns the exit code for err: 0 for nil, the code of the first Coder in its chain, Interrupted for a cancelled
+// context, and Infrastructure otherwise.
 func Code(err error) int {
 	if err == nil {
 		return OK
@@ -110,11 +108,11 @@ func Code(err error) int {
 	return Infrastructure
 }
 
-// precedence orders the codes of the cells of a sweep: the first that occurs is the code of the whole.
+// precedence ranks exit codes. A sweep exits with the first one that any of its cells has.
 var precedence = [...]int{Safety, Invalid, Undecided, Liveness, Incomplete}
 
-// Worst returns the code of a sweep from those of its cells: the first of 3, 5,
-// 7, 4, 6 that occurs, and Incomplete for any other failure.
+// Worst combines the exit codes of a sweep's cells. It returns the first of Safety, Invalid, Undecided, Liveness and
+// Incomplete that occurs, and Incomplete for any other failure.
 func Worst(codes []int) int {
 	for _, p := range precedence {
 		for _, c := range codes {

@@ -12,7 +12,7 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// UseApplication makes all schedules run an application that the program added, instead of the built-in ones.
+// UseApplication makes all schedules run a custom application from the catalog, instead of the built-in ones.
 func (sp *Space) UseApplication(name string) error {
 	if !sp.isCluster() || slices.ContainsFunc(sp.chosen, func(s Strategy) bool { return s.throughput || s.Name == portalsStrategy }) {
 		return errors.New("pag, federation and the strategies portals and throughput run only built-in applications")
@@ -37,13 +37,13 @@ func (sp *Space) UseApplication(name string) error {
 	return fmt.Errorf("%q is not an application that this program adds%s", name, hint)
 }
 
-// equipOwn gives the replicas an application that the program added.
-func (x *simulation) equipOwn() (err error) {
+// installCustomApp installs a custom application on the replicas.
+func (x *simulation) installCustomApp() (err error) {
 	if err := loadcheck.RequireGenerator(x.s.Spec().Own); err != nil {
 		return err
 	}
-	if x.own, err = x.newWorkload(); err != nil {
+	if x.customWorkload, err = x.newWorkload(); err != nil {
 		return err
 	}
-	return x.Equip(x.own.NewApplication, nil)
+	return x.Equip(x.customWorkload.NewApplication, nil)
 }

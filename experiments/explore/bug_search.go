@@ -11,22 +11,21 @@ import (
 	"github.com/edgebft/edgebft/internal/consensus/zoo"
 )
 
-// Hunt searches for a schedule that shows a known mistake: one in which the protocol with the mistake fails,
-// and the correct one does not.
+// Hunt searches for a schedule that exposes an injected bug: the protocol fails with the bug and passes without it.
 type Hunt struct {
-	// Catalog has the protocol with the mistake, and the correct one.
+	// Catalog must contain the protocol both with and without the bug.
 	Catalog *scenario.Catalog
 	Mistake *zoo.Mistake
-	// Strategies to draw from; none means all that apply.
+	// Strategies lists the strategies to draw from; empty means all that apply.
 	Strategies []string
-	// First is the first seed, Seeds how many are tried at most.
+	// First is the first seed, and Seeds the maximum number of seeds to try.
 	First int64
 	Seeds int
-	// Harm judges only what users notice; see Space.Harm.
+	// Harm checks only user-visible behaviour; see Space.Harm.
 	Harm bool
 	// Jobs is the number of workers; 0 takes one per core.
 	Jobs int
-	// Shrink bounds the runs spent on making the schedule smaller; 0 leaves it.
+	// Shrink is the maximum number of runs spent on shrinking the schedule; 0 disables shrinking.
 	Shrink int
 }
 
@@ -37,17 +36,17 @@ type Catch struct {
 	Wrong    string `json:"wrong"`
 	Breaks   string `json:"breaks"`
 	Source   string `json:"source"`
-	// Hidden is the reason why no schedule can show the mistake; then there was no search.
+	// Hidden, if set, explains why no schedule can expose the bug. The search is then skipped.
 	Hidden string `json:"hidden,omitempty"`
 	Found  bool   `json:"found"`
-	// Schedules were tried, the one that shows it included. Wall depends on the machine.
+	// Schedules counts the schedules tried, including the failing one. Wall is the wall-clock time of the search.
 	Schedules int           `json:"schedules"`
 	Wall      time.Duration `json:"wall_ns"`
 
-	// The following fields are set if the mistake was found.
+	// The following fields are set if the bug was found.
 	Seed     int64  `json:"seed,omitempty"`
 	Strategy string `json:"strategy,omitempty"`
-	// Shows is the first broken invariant.
+	// Shows is the first violated invariant.
 	Shows  string `json:"shows,omitempty"`
 	Detail string `json:"detail,omitempty"`
 	Replay string `json:"replay,omitempty"`
@@ -59,8 +58,8 @@ type Catch struct {
 
 // Size counts the parts of a schedule.
 type Size struct {
-	// Faults of the scenario, with loss, duplication and reordering of the whole network and points that are
-	// on; Liars are Byzantine nodes; Requests are those that clients sent until the mistake showed.
+	// Faults counts the scenario's faults, its enabled failpoints, and network-wide loss, duplication and reordering.
+	// Liars counts the Byzantine nodes, and Requests the requests that clients sent before the failure.
 	Faults   int `json:"faults"`
 	Liars    int `json:"liars"`
 	Requests int `json:"requests"`
@@ -88,7 +87,7 @@ func sizeOf(s *scenario.Scenario, out *Outcome) Size {
 	return z
 }
 
-// Run hunts until the mistake shows, there are no seeds left, or ctx is done.
+// Run searches until the bug is exposed, the seeds are exhausted, or ctx is done.
 func (h *Hunt) Run(ctx context.Context) (Catch, error) {
 	m := h.Mistake
 	c := Catch{Mistake: m.Name, Protocol: m.Of.Name, Wrong: m.Wrong, Breaks: m.Breaks, Source: m.Source, Hidden: m.Hidden}
@@ -114,7 +113,7 @@ func (h *Hunt) Run(ctx context.Context) (Catch, error) {
 	begin, control := time.Now(), newRunner()
 	for c.Schedules < h.Seeds {
 		campaign := Campaign{
-			Space: wrong, NewRunner: newRunner, stormsFail: true,
+			Space: wrong, NewRunner: newRunner, failOnBudget: true,
 			First: h.First + int64(c.Schedules), Seeds: h.Seeds - c.Schedules, Jobs: h.Jobs,
 		}
 		sum, err := campaign.Run(ctx)
@@ -128,11 +127,11 @@ func (h *Hunt) Run(ctx context.Context) (Catch, error) {
 		}
 		f := &sum.Findings[0]
 		c.Schedules = int(f.Seed-h.First) + 1
-		out, err := right.Run(control, without(m, f.Schedule.Scenario))
+		out, err := right.Run(control, withoutBug(m, f.Schedule.Scenario))
 		if err != nil {
 			return c, err
 		}
-		if out.bad() || out.Verdict == Undecided { // the mistake may not be the cause
+		if out.isFinding() || out.Verdict == Undecided { // the injected bug may not be the cause
 			continue
 		}
 		c.Found, c.Seed, c.Strategy = true, f.Seed, f.Strategy
@@ -144,8 +143,8 @@ func (h *Hunt) Run(ctx context.Context) (Catch, error) {
 	return c, nil
 }
 
-// without is the same schedule for the correct protocol.
-func without(m *zoo.Mistake, s *scenario.Scenario) *scenario.Scenario {
+// withoutBug returns the same schedule for the correct protocol.
+func withoutBug(m *zoo.Mistake, s *scenario.Scenario) *scenario.Scenario {
 	c := clone(s)
 	if c.Federation != nil {
 		c.Federation.Bug = ""
@@ -155,7 +154,7 @@ func without(m *zoo.Mistake, s *scenario.Scenario) *scenario.Scenario {
 	return c
 }
 
-// Median returns the median of the schedules that the successful hunts took.
+// Median returns the median number of schedules that the successful hunts needed.
 func Median(list []Catch) int {
 	var n []int
 	for i := range list {

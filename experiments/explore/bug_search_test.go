@@ -24,20 +24,20 @@ func hunt(t testing.TB, m *zoo.Mistake, more ...protocols.Entry) explore.Hunt {
 	return explore.Hunt{Catalog: c, Mistake: m, First: 1, Seeds: 300, Shrink: 100}
 }
 
-func mistake(t testing.TB, name string) *zoo.Mistake {
+func injectedBug(t testing.TB, name string) *zoo.Mistake {
 	t.Helper()
 	for _, m := range catalog.Mistakes() {
 		if m.Name == name {
 			return &m
 		}
 	}
-	t.Fatalf("no mistake %q", name)
+	t.Fatalf("unknown injected bug %q", name)
 	return nil
 }
 
-// A hunt ends with a small schedule that shows the mistake, and that the correct protocol survives.
+// A hunt returns a small schedule that exposes the bug, and that the correct protocol passes.
 func TestHunt(t *testing.T) {
-	m := mistake(t, "pbft-hasty")
+	m := injectedBug(t, "pbft-hasty")
 	h := hunt(t, m)
 	got, err := h.Run(context.Background())
 	require.NoError(t, err)
@@ -57,9 +57,9 @@ func TestHunt(t *testing.T) {
 	require.Equal(t, got.Schedules, explore.Median([]explore.Catch{got, {}}))
 }
 
-// What breaks without the mistake, too, is not its doing.
-func TestHuntNeedsAControl(t *testing.T) {
-	m := *mistake(t, "pbft-hasty")
+// A failure that also occurs without the injected bug is not attributed to it.
+func TestHuntIgnoresFailuresOfTheOriginalProtocol(t *testing.T) {
+	m := *injectedBug(t, "pbft-hasty")
 	wrong := m.Entry()
 	h := hunt(t, &zoo.Mistake{Name: "copy", Of: wrong, Wrong: "nothing", NewReplica: m.NewReplica}, protocols.Entry(m.Of))
 	h.Seeds = testenv.Size(10, 40)
@@ -74,8 +74,9 @@ func TestHuntNeedsAControl(t *testing.T) {
 	require.Zero(t, got.Schedules)
 }
 
-// BenchmarkZoo reports the median number of schedules to a finding, over ranges of seeds that have nothing in
-// common: go test ./experiments/explore -run '^$' -bench Zoo -benchtime 9x
+// BenchmarkZoo reports the median number of schedules until a finding, over disjoint ranges of seeds:
+//
+//	go test ./experiments/explore -run '^$' -bench Zoo -benchtime 9x
 func BenchmarkZoo(b *testing.B) {
 	all := catalog.Mistakes()
 	for i := range all {
@@ -98,13 +99,13 @@ func BenchmarkZoo(b *testing.B) {
 	}
 }
 
-// Both need two lone locks and a Byzantine replica that then falls silent.
+// Both bugs need two locks that are each held by a single replica, and a Byzantine replica that then falls silent.
 func TestRoundsFindTendermintsLivenessBugs(t *testing.T) {
 	if testenv.Campaign(t); testing.Short() {
 		t.Skip("slow, and adds no coverage for the race detector; run without -short")
 	}
 	for _, name := range []string{"tendermint-no-valid-value", "tendermint-lasting-locks"} {
-		h := hunt(t, mistake(t, name))
+		h := hunt(t, injectedBug(t, name))
 		h.Strategies, h.Seeds, h.Shrink = []string{"rounds"}, 5000, 0
 		got, err := h.Run(t.Context())
 		require.NoError(t, err)

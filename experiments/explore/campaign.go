@@ -33,59 +33,58 @@ type Campaign struct {
 	Jobs int
 	// KeepGoing counts findings and does not stop at the first.
 	KeepGoing bool
-	// Progress, if not nil, is told about every finished schedule, from one
-	// goroutine at a time.
+	// Progress, if set, is called after each finished schedule, from one goroutine at a time.
 	Progress func(Summary)
 
-	// stormsFail makes a run that exhausts its budget a finding. A hunt verifies that the correct protocol does not.
-	stormsFail bool
+	// failOnBudget reports a run that exhausts its event budget as a finding. Hunt then verifies that the correct
+	// protocol stays within the budget.
+	failOnBudget bool
 }
 
-// Counts says how the schedules of one strategy ended.
+// Counts holds the number of schedules per verdict for one strategy.
 type Counts struct {
 	Strategy string `json:"strategy"`
 	Ran      int    `json:"ran"`
 	OK       int    `json:"ok"`
-	// Undecided runs had a checker that gave up; they are no passes.
+	// Undecided counts the runs in which a checker exhausted its budget. They do not count as passed.
 	Undecided  int `json:"undecided"`
 	NoProgress int `json:"no_progress"`
 	Violations int `json:"violations"`
 	// Excused counts runs without progress, or without consistency, by the name of the excuse.
 	Excused map[string]int `json:"excused"`
-	// Anarchy counts the runs in which a cross-fault protocol was freed of its promises, whatever their
-	// verdict.
+	// Anarchy counts the runs of an XFT protocol that reached anarchy, regardless of their verdict.
 	Anarchy int `json:"anarchy,omitempty"`
 }
 
 // Summary is the result of a campaign.
 type Summary struct {
 	Protocol string `json:"protocol"`
-	// First and Seeds are the range asked for; Ran may be less, after a finding.
+	// First and Seeds are the requested range. Ran is less than Seeds if a finding ended the campaign early.
 	First int64 `json:"first_seed"`
 	Seeds int   `json:"seeds"`
 	Ran   int   `json:"ran"`
-	// Strategies in their fixed order.
+	// Strategies holds the counts of each strategy, in a fixed order.
 	Strategies []Counts `json:"strategies"`
-	// Unchecked names the invariants that the protocol makes no statement about.
+	// Unchecked names the invariants that were skipped because the protocol does not declare them.
 	Unchecked []string `json:"unchecked,omitempty"`
 	// Gaps lists what the campaign could not attack or check.
 	Gaps Gaps `json:"gaps,omitzero"`
-	// Coverage is empty for a protocol whose schedules do not combine features. Federations have only its Paths.
+	// Coverage is empty for a protocol whose schedules do not combine features. Federations set only Coverage.Paths.
 	Coverage Coverage `json:"coverage,omitzero"`
 	// Events, Requests and Virtual are totals over all runs.
 	Events   uint64        `json:"events"`
 	Requests int           `json:"requests"`
 	Virtual  time.Duration `json:"virtual_ns"`
-	// Changes of the members that took effect.
+	// Changes counts the completed reconfigurations.
 	Changes int `json:"changes,omitempty"`
-	// Recoveries and Rebuilds are the totals of the outcomes.
+	// Recoveries and Rebuilds sum the fields of the same name in Outcome.
 	Recoveries int `json:"recoveries,omitempty"`
 	Rebuilds   int `json:"rebuilds,omitempty"`
-	// Wall depends on the machine.
+	// Wall is the elapsed wall-clock time.
 	Wall time.Duration `json:"wall_ns"`
 	// Findings in ascending order of seed; without KeepGoing at most one.
 	Findings []Finding `json:"findings"`
-	// Points in ascending order of their names; empty without points.
+	// Points holds the counts of each failpoint, sorted by name.
 	Points []PointCounts `json:"points,omitempty"`
 	// Undecided lists the undecided schedules with the lowest seeds, at most
 	// maxUndecided.
@@ -98,14 +97,14 @@ type Finding struct {
 	Seed     int64    `json:"seed"`
 	Strategy string   `json:"strategy"`
 	Outcome  Outcome  `json:"outcome"`
-	// Points that were on.
+	// Points lists the enabled failpoints.
 	Points []string `json:"points,omitempty"`
 }
 
-// PointCounts counts the schedules with a point in a campaign.
+// PointCounts holds the statistics of one failpoint over a campaign.
 type PointCounts struct {
 	netsim.PointStats
-	// Schedules that switched it on, and those of them in which it fired.
+	// On counts the schedules that enabled the failpoint, and Reached the schedules in which it fired.
 	On      int `json:"on"`
 	Reached int `json:"reached"`
 }
@@ -125,13 +124,13 @@ func (f *Finding) ReplayLine() string {
 	if f.Schedule.ownApp != "" {
 		line += " --workload " + f.Schedule.ownApp
 	}
-	if f.Schedule.pointless {
+	if f.Schedule.noFailpoints {
 		line += " --no-failpoints"
 	}
 	if f.Schedule.benign {
 		line += " --benign"
 	}
-	if f.Schedule.harm {
+	if f.Schedule.blackBox {
 		line += " --black-box"
 	}
 	for _, x := range f.Schedule.fixed {
@@ -143,7 +142,7 @@ func (f *Finding) ReplayLine() string {
 // TraceLine returns the shell command that shows the messages around the finding.
 func (f *Finding) TraceLine() string {
 	flag := "--check"
-	if f.Schedule.harm {
+	if f.Schedule.blackBox {
 		flag = "--black-box"
 	}
 	return fmt.Sprintf(`edgebft trace %s --around violation "$(%s --show)"`, flag, f.ReplayLine())
@@ -166,7 +165,7 @@ func (s *Summary) Total() Counts {
 	return t
 }
 
-// Check reports what is wrong with the range of seeds or the number of workers.
+// Check validates the range of seeds and the number of workers.
 func (c *Campaign) Check() error {
 	switch {
 	case c.Seeds < 1:
@@ -181,9 +180,9 @@ func (c *Campaign) Check() error {
 	return nil
 }
 
-// Run explores. It returns early, with a partial summary, when ctx is done. An error means that a schedule
-// could not be run, which is a mistake in this program or in the declarations of the protocol, and names the
-// seed.
+// Run runs the campaign. When ctx is done, it returns early with a partial summary. Any other error during the campaign
+// names the seed of a schedule that could not be run, and indicates a bug in this program or in the protocol's
+// declarations.
 func (c *Campaign) Run(ctx context.Context) (Summary, error) {
 	if err := c.Check(); err != nil {
 		return Summary{}, err
@@ -192,10 +191,10 @@ func (c *Campaign) Run(ctx context.Context) (Summary, error) {
 	if jobs == 0 {
 		jobs = runtime.GOMAXPROCS(0)
 	}
-	// A schedule makes much garbage and keeps little.
+	// A run allocates a lot but retains little, so collect garbage less often.
 	defer heap.Floor()()
 	begin := time.Now()
-	r := &tour{c: c, next: c.First, end: c.First + int64(c.Seeds), begin: begin, sent: make(map[protocols.Tag]uint64)}
+	r := &campaignRun{c: c, next: c.First, end: c.First + int64(c.Seeds), begin: begin, sent: make(map[protocols.Tag]uint64)}
 	r.sum = Summary{Protocol: c.Space.Name(), First: c.First, Seeds: c.Seeds}
 	if !c.Space.gossip && c.Space.entry.Throughput.AfterGST == 0 {
 		r.sum.Unchecked = []string{Throughput}
@@ -231,8 +230,8 @@ func (c *Campaign) Run(ctx context.Context) (Summary, error) {
 // maxUndecided bounds the undecided schedules in a summary.
 const maxUndecided = 8
 
-// tour is a running campaign.
-type tour struct {
+// campaignRun is a running campaign.
+type campaignRun struct {
 	c     *Campaign
 	end   int64
 	begin time.Time
@@ -245,10 +244,9 @@ type tour struct {
 	tally tally
 }
 
-// take returns the next seed. Seeds are handed out in ascending order and every
-// one handed out is finished; so the lowest finding is the same with any number
-// of workers.
-func (r *tour) take() (int64, bool) {
+// nextSeed returns the next seed to run. Seeds are issued in ascending order and each runs to completion, so the lowest
+// failing seed does not depend on the number of workers.
+func (r *campaignRun) nextSeed() (int64, bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.err != nil || r.next >= r.end || len(r.sum.Findings) > 0 && !r.c.KeepGoing {
@@ -258,9 +256,9 @@ func (r *tour) take() (int64, bool) {
 	return r.next - 1, true
 }
 
-func (r *tour) work(ctx context.Context, runner Runner) {
+func (r *campaignRun) work(ctx context.Context, runner Runner) {
 	for ctx.Err() == nil {
-		seed, ok := r.take()
+		seed, ok := r.nextSeed()
 		if !ok {
 			return
 		}
@@ -270,8 +268,8 @@ func (r *tour) work(ctx context.Context, runner Runner) {
 	}
 }
 
-// finish counts a schedule.
-func (r *tour) finish(sched Schedule, out Outcome, err error) {
+// finish adds the outcome of a schedule to the summary.
+func (r *campaignRun) finish(sched Schedule, out Outcome, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if err != nil {
@@ -332,7 +330,7 @@ func (r *tour) finish(sched Schedule, out Outcome, err error) {
 		sort.Slice(s.Undecided, func(i, j int) bool { return s.Undecided[i].Seed < s.Undecided[j].Seed })
 		s.Undecided = s.Undecided[:min(len(s.Undecided), maxUndecided)]
 	}
-	if out.bad() || r.c.stormsFail && out.Invariant == "budget" {
+	if out.isFinding() || r.c.failOnBudget && out.Invariant == "budget" {
 		s.Findings = append(s.Findings, Finding{Schedule: sched, Seed: sched.Seed, Strategy: sched.Strategy, Outcome: out, Points: sched.Scenario.Points})
 	}
 	if r.c.Progress != nil {
@@ -378,7 +376,7 @@ func (sp *Space) resolve(s *scenario.Scenario) (*scenario.Scenario, error) {
 	return c, err
 }
 
-// excuse names the reason why a resolved scenario may make no progress, "" if it has to.
+// excuse returns the reason why a resolved scenario is allowed to stall, or "" if it must make progress.
 func (sp *Space) excuse(s *scenario.Scenario) string {
 	for _, l := range s.Ledgers() {
 		if why := sp.excuse(l); why != "" {
@@ -410,7 +408,7 @@ func (sp *Space) excuse(s *scenario.Scenario) string {
 	if len(faulty) > s.F {
 		return ExcuseBeyondF
 	}
-	if cut := cuts(s); cut != nil && !quorumLeft(cut, sp.entry.QuorumSize(s.N, s.F)) {
+	if cut := failedLinks(s); cut != nil && !hasConnectedQuorum(cut, sp.entry.QuorumSize(s.N, s.F)) {
 		return ExcuseCut
 	}
 	return ""

@@ -10,31 +10,30 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// judges watch one run: the invariants of the replicated order, and the
-// histories of the correct clients against it. (Liveness is the business of
-// simulation.run, which knows the phases.)
-type judges struct {
+// checkers verify the safety of one run: the invariants of the replicated order, and that the histories of correct
+// clients match this order. simulation.run checks liveness, because that depends on the phase.
+type checkers struct {
 	checker *observe.Checker
 	history *observe.History
-	// blind: a Byzantine client takes part. After its requests the replies of replicas are not compared any
-	// more.
-	blind bool
+	// byzantineClient is set if a Byzantine client takes part. After its requests, the replies of replicas are no longer
+	// compared.
+	byzantineClient bool
 }
 
-func newJudges(x *simulation) *judges {
-	j := new(judges)
+func newCheckers(x *simulation) *checkers {
+	j := new(checkers)
 	for c := range protocols.NodeID(x.s.Clients) {
-		j.blind = j.blind || x.Lies(protocols.FirstClient+c)
+		j.byzantineClient = j.byzantineClient || x.Lies(protocols.FirstClient+c)
 	}
 	for i := range x.s.Gateways.Options().Count {
-		j.blind = j.blind || !x.followsProtocol(x.s.GatewayIDs(i)[0])
+		j.byzantineClient = j.byzantineClient || !x.followsProtocol(x.s.GatewayIDs(i)[0])
 	}
 	h := observe.HistoryConfig{First: protocols.FirstClient, NewApplication: x.Config.NewApplication}
 	if x.scheme != nil {
 		h.Verify = func(c protocols.SigCheck) bool { return c.Valid(x.scheme) }
 	}
 	if x.market != nil {
-		h.NewApplication = x.witness
+		h.NewApplication = x.newReplayApp
 	}
 	if x.s.Checks.Linearizability && x.s.Workload.App == "kv" && x.s.Gateways == nil { // a batch concerns several keys
 		h.Windows = observe.NewWindows(run.KVModel(), x.s.Checks.Timeout.Std(), x.s.Checks.Timeout.Std())
@@ -47,27 +46,27 @@ func newJudges(x *simulation) *judges {
 	return j
 }
 
-// harm is a checker that ignores the messages between replicas.
-type harm struct{ checker *observe.Checker }
+// blackBoxChecker is a checker that ignores the messages between replicas.
+type blackBoxChecker struct{ checker *observe.Checker }
 
 // Observe implements protocols.Observer.
-func (h harm) Observe(at protocols.Time, node protocols.NodeID, ev *protocols.Event) {
+func (h blackBoxChecker) Observe(at protocols.Time, node protocols.NodeID, ev *protocols.Event) {
 	h.checker.Observe(at, node, ev)
 }
 
 // Finish implements protocols.Observer.
-func (h harm) Finish(at protocols.Time) []protocols.Violation { return h.checker.Finish(at) }
+func (h blackBoxChecker) Finish(at protocols.Time) []protocols.Violation { return h.checker.Finish(at) }
 
 // Restarted implements netsim.Restarter.
-func (h harm) Restarted(node protocols.NodeID) { h.checker.Restarted(node) }
+func (h blackBoxChecker) Restarted(node protocols.NodeID) { h.checker.Restarted(node) }
 
 // Stopped implements netsim.Stopper.
-func (h harm) Stopped() string { return h.checker.Stopped() }
+func (h blackBoxChecker) Stopped() string { return h.checker.Stopped() }
 
-// finish turns checks without a decision into a verdict.
-func (j *judges) finish(out *Outcome) {
+// finish sets the verdict Undecided if the linearizability check was inconclusive.
+func (j *checkers) finish(out *Outcome) {
 	r := j.checker.Report()
-	if r.Linearizable == observe.Undecided && !j.blind {
+	if r.Linearizable == observe.Undecided && !j.byzantineClient {
 		out.Verdict, out.Invariant = Undecided, observe.Linearizable
 		out.Detail = strings.Join(append(r.Notes, r.Unchecked...), "; ")
 	}

@@ -44,7 +44,7 @@ var (
 		readers: 100, twoFaults: 80, diskLoss: 70, reconfiguration: 10, edge: 50, gateways: 10, sharedChannel: 10,
 		timedClient: 5, byzantine: 50, faults: 80, length: 7 * time.Second, attacks: []string{stealth.Omit},
 	}
-	// The load outlasts the bound, because an ignored client is often served as soon as the others fall silent.
+	// The load outlasts the liveness bound, because a censored client is often served once the others stop sending.
 	censorshipOdds = odds{
 		readers: 5, twoFaults: 30, diskLoss: 10, reconfiguration: 10, edge: 50, gateways: 10, sharedChannel: 20,
 		timedClient: 5, byzantine: 100, faults: 10, length: timelyBound + 10*time.Second, attacks: []string{stealth.Censor},
@@ -66,7 +66,7 @@ func (sp *Space) drawCombined(seed int64, st Strategy) Schedule {
 	}
 	s.N, s.Options.Set = sp.entry.Replicas(s.F), make(map[string]string)
 	s.Topology, s.Transport, s.Costs = "lan-1ms", "stream", scenario.CostsNone
-	s.Checks.Linearizability, s.Checks.Timely = false, true // the order as a witness is always checked
+	s.Checks.Linearizability, s.Checks.Timely = false, true // histories are still checked against the agreed order
 	s.Window = scenario.Window{Measure: strict.Duration(o.length)}
 	horizon := min(o.length*3/4, 8*time.Second)
 
@@ -76,7 +76,7 @@ func (sp *Space) drawCombined(seed int64, st Strategy) Schedule {
 	}
 	w := &s.Workload
 	w.App, w.Kind, w.Keys = oneOf(d, sp.apps...), workloads.Open, 4
-	w.Rate, w.Timeout = strict.Rate(d.spread(2, 8)*1e6), strict.Duration(time.Hour)
+	w.Rate, w.Timeout = strict.Rate(d.logUniform(2, 8)*1e6), strict.Duration(time.Hour)
 
 	s.Options.Set[edge.Name] = strconv.FormatBool(d.percent(o.edge))
 	if d.percent(o.sharedChannel) {
@@ -95,9 +95,9 @@ func (sp *Space) drawCombined(seed int64, st Strategy) Schedule {
 		s.Options.Set[scenario.BlockOption], s.Options.Set[certificatesOption] = "1", deployedCertificates
 	}
 	if d.percent(o.reconfiguration) {
-		s.Membership = turnovers(s, sp.entry, 1, horizon, sp.stream(seed, "members"))
+		s.Membership = drawReconfigurations(s, sp.entry, 1, horizon, sp.stream(seed, "members"))
 	}
-	sp.fix(&s.Options)
+	sp.applyFixed(&s.Options)
 	f := faultDraw{draw: sp.stream(seed, "faults"), s: s, horizon: horizon}
 	if d.percent(o.byzantine) && !sp.benign {
 		f.byzantine = sp.collude(s, oneOf(d, o.attacks...), sp.stream(seed, "adversaries"))
@@ -133,8 +133,9 @@ func (d draw) during(lo, hi time.Duration) strict.Duration {
 	return strict.Duration(time.Duration(d.between(lo.Milliseconds(), hi.Milliseconds())) * time.Millisecond)
 }
 
-// loseDisk wipes a replica early in the run; a Byzantine one if no further replica may be faulty. If a second one may,
-// a peer is usually unreachable for the victim, which then has to recover with incomplete information.
+// loseDisk wipes a replica's disk early in the run. spare is the number of further replicas that may be faulty. If it
+// is 0, the victim is a Byzantine replica. If it exceeds 1, the victim usually gets no messages from one peer, and has
+// to recover with incomplete information.
 func (f *faultDraw) loseDisk(spare int) {
 	pair := f.Perm(f.s.N)
 	if spare == 0 {
@@ -172,7 +173,7 @@ func (f *faultDraw) mute() {
 	})
 }
 
-// lateFailover crashes the leader, so that a view change has to preserve what the earlier faults have left.
+// lateFailover crashes the leader late, so that a view change has to preserve the state left by earlier faults.
 func (f *faultDraw) lateFailover() {
 	at := f.during(f.horizon/2, f.horizon*3/4)
 	f.s.Faults = append(f.s.Faults, scenario.Fault{

@@ -24,13 +24,14 @@ func (sp *Space) collude(s *scenario.Scenario, attack string, d draw) []int {
 	switch attack {
 	case stealth.Censor:
 		set["every"], set["drops"] = d.number(2, min(s.Clients, 24)), oneOf(d, "replies", "requests", "relayed")
-		if s.Gateways != nil { // they are the only clients of the protocol
+		if s.Gateways != nil { // the gateways are the only clients of the protocol
 			set["every"] = d.number(1, 3)
 		}
 		if !d.oneIn(4) {
 			set["probes"] = oneOf(d, "held", "held", "random")
 		}
-		// The victims cannot compare their waits with those of neighbours. With portals, no device is a victim.
+		// With one client per host, victims cannot compare their latency with a neighbour's. With portals, no device is a
+		// victim.
 		if d.oneIn(4) && !s.Gateways.Options().Portals {
 			s.ClientHosts = s.Clients
 		}
@@ -61,14 +62,15 @@ func addTimedClient(s *scenario.Scenario, byzantine []int, d draw) {
 		gap *= 3
 	}
 	set := map[string]string{
-		"victims": d.victims(s, byzantine, !d.oneIn(3)), "bytes": strconv.Itoa(maxBytes >> d.spread(0, 8)),
+		"victims": d.victims(s, byzantine, !d.oneIn(3)), "bytes": strconv.Itoa(maxBytes >> d.logUniform(0, 8)),
 		"gap": gap.String(), "until": s.Window.Measure.String(),
 	}
-	// Beside Byzantine replicas, a steady load shapes the averages. Alone, the client gains more from changes of load.
+	// With Byzantine replicas, prefer a steady load, which influences the averages. A lone attacker gains more from
+	// bursts.
 	if d.oneIn(4) == (len(byzantine) > 0) {
 		set["burst"] = oneOf(d, "4", "8", "10", "16", "20") // sample counts and thresholds tend to be round numbers
 		set["pause"] = d.during(s.Window.Total()/5, s.Window.Total()/2).String()
-		set["after"] = d.during(0, s.Window.Total()/3).String() // adaptive waits have settled by then
+		set["after"] = d.during(0, s.Window.Total()/3).String() // adaptive timeouts have settled by then
 	}
 	s.Adversaries = append(s.Adversaries, scenario.Adversary{
 		Nodes: []scenario.Node{scenario.Node("c" + strconv.Itoa(s.Clients))}, Attack: stealth.TimedClient,

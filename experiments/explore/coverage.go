@@ -14,10 +14,10 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// Coverage counts the schedules of a campaign by what they combined and reached.
+// Coverage counts the schedules of a campaign by their features and by the rare paths that they reached.
 type Coverage struct {
-	// Pairs counts the schedules with at least a feature, such as "edge", or two, such as "readers+edge". It includes
-	// zeros.
+	// Pairs counts the schedules that include a given feature, such as "edge", or pair of features, such as
+	// "readers+edge". It includes zeros.
 	Pairs map[string]int `json:"pairs,omitempty"`
 	// Combinations counts the schedules with exactly a set of features; the empty set is "none".
 	Combinations map[string]int `json:"combinations,omitempty"`

@@ -15,9 +15,9 @@ import (
 
 const (
 	devicesStrategy = "devices"
-	// devicesHorizon is the length of the safety phase of that strategy.
+	// devicesHorizon is the length of the safety phase in the strategy devices.
 	devicesHorizon = 8 * time.Second
-	// minRetryInterval is the lowest unit of openLoopBound. It equals the default of client_timeout_max.
+	// minRetryInterval is the shortest timeout that openLoopBound assumes. It equals the default of client_timeout_max.
 	minRetryInterval = 8 * time.Second
 )
 
@@ -31,22 +31,22 @@ func (sp *Space) drawDevices(seed int64, st Strategy) Schedule {
 		s.F = 2
 	}
 	s.N = sp.entry.Replicas(s.F)
-	sp.fix(&s.Options)
+	sp.applyFixed(&s.Options)
 	s.Topology, s.Transport, s.Costs = "lan", "stream", scenario.CostsNone
 	if d.oneIn(2) && slices.Contains(sp.topologies, "t1-site") {
 		s.Topology, s.Transport = "t1-site", "tcp"
 	}
-	s.Clients, s.ClientHosts = int(d.spread(100, 500)), int(d.between(1, 4))
-	s.Checks.Linearizability = false // the order as a witness is always checked
+	s.Clients, s.ClientHosts = int(d.logUniform(100, 500)), int(d.between(1, 4))
+	s.Checks.Linearizability = false // histories are still checked against the agreed order
 
-	// The load outlasts the bound, because a starved client is often served as soon as the others fall silent.
+	// The load outlasts the liveness bound, because a starved client is often served once the others stop sending.
 	s.Window = scenario.Window{Measure: strict.Duration(devicesHorizon + time.Duration(s.F+3)*minRetryInterval)}
 	w := &s.Workload
 	w.App, w.Kind, w.Keys = sp.apps[d.IntN(len(sp.apps))], workloads.Open, 4
-	w.Rate, w.Timeout = strict.Rate(d.spread(2, 10)*1e6), strict.Duration(time.Hour)
+	w.Rate, w.Timeout = strict.Rate(d.logUniform(2, 10)*1e6), strict.Duration(time.Hour)
 
 	if d.oneIn(4) && sp.unusable(Strategy{members: true}) == "" {
-		s.Membership = turnovers(s, sp.entry, 2, devicesHorizon, sp.stream(seed, "members"))
+		s.Membership = drawReconfigurations(s, sp.entry, 2, devicesHorizon, sp.stream(seed, "members"))
 	}
 	f := faultDraw{draw: sp.stream(seed, "faults"), s: s, horizon: devicesHorizon}
 	f.failovers(s.Volatile())

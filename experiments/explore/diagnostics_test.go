@@ -24,7 +24,7 @@ func TestTracingChangesNoSchedule(t *testing.T) {
 	}
 	c := simCatalog()
 	for _, st := range strategies {
-		if st.cut {
+		if st.linkFailures {
 			continue
 		}
 		protocol := "chain"
@@ -103,7 +103,7 @@ type opaque struct{ Votes map[string]int }
 
 func (opaque) tag() protocols.Tag { return 0xF0FF }
 
-func TestGapsNameWhatIsNotAttacked(t *testing.T) {
+func TestGapsListUnattackedMessageTypes(t *testing.T) {
 	e := simplexEntry("")
 	e.Messages = func() *protocols.MessageTable {
 		return protocols.NewMessageTable([]protocols.MessageType{

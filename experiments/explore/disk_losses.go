@@ -14,8 +14,8 @@ import (
 // In half of the schedules, state transfer or another bulk message is held back meanwhile.
 func (sp *Space) loseDisks(f *faultDraw) {
 	s := f.s
-	delete(s.Options.Set, "log") // without a log there is no disk to lose
-	sp.fix(&s.Options)
+	delete(s.Options.Set, "log") // a disk loss requires a log
+	sp.applyFixed(&s.Options)
 	if sp.benign || s.Volatile() {
 		return
 	}
@@ -34,8 +34,8 @@ func (sp *Space) loseDisks(f *faultDraw) {
 	}
 }
 
-// afterRecovery reports whether a fault waits until a replica has recovered from a disk loss. Its victim then takes that
-// replica's place among the f faulty ones.
+// afterRecovery reports whether a fault waits until a replica has recovered from a disk loss. Its victim then takes
+// that replica's place among the f faulty ones.
 func afterRecovery(f scenario.Fault) bool {
 	return f.On != nil && f.On.Note == protocols.NoteRecovered && len(f.Nodes) == 1
 }

@@ -3,23 +3,22 @@
 // Package explore searches for a schedule that makes a protocol violate its safety or liveness guarantees. It is the
 // engine of edgebft check.
 //
-// From a registered protocol and a seed, [Space.Draw] makes a scenario: cluster size, protocol options,
-// timers, topology, transport, clients and their contention, faults, Byzantine replicas and clients. Every
-// run draws its own configuration, with some features off and ranges narrow or wide, so that rare
-// combinations are not averaged away. The result is data, an ordinary [scenario.Scenario]: it can be
-// printed, replayed and shrunk.
+// From a registered protocol and a seed, [Space.Draw] makes a scenario: cluster size, protocol options, timers,
+// topology, transport, clients and their contention, faults, Byzantine replicas and clients. Every run draws its own
+// configuration, with some features off and ranges narrow or wide, so that rare combinations are not averaged away. The
+// result is data, an ordinary [scenario.Scenario]: it can be printed, replayed and shrunk.
 //
-// A run has two phases. Faults are injected in the safety phase, and each ends at its own time. The calm phase begins
-// at the global stabilisation time (GST, see [CalmAt]): links heal, nodes are up and clocks run, but Byzantine nodes
-// stay Byzantine. Requests continue after GST, and each must be answered within [Bound] of its invocation or GST. The
-// verdict is ok, violation (an invariant was violated in either phase), no-progress, or excused. An excuse has a name
-// and is either proven from the scenario or measured.
+// A run has two phases. Faults are injected in the safety phase, and each ends at its own time. The liveness phase
+// begins at the global stabilisation time (GST, see [CalmAt]): links heal, nodes are up and clocks run, but Byzantine
+// nodes stay Byzantine. Requests continue after GST, and each must be answered within [Bound] of its invocation or GST.
+// The verdict is ok, violation (an invariant was violated in either phase), no-progress, or excused. An excused run
+// failed outside the protocol's guarantees, for a named reason that is derived from the scenario or measured.
 //
-// [Campaign] runs a range of seeds, one kernel per core, and stops at the first finding: the one of the
-// lowest seed, whatever the number of cores. [Shrink] then removes everything from the schedule that is not
-// needed to show the finding, by delta debugging over faults, adversaries, clients, requests and
-// parameters; every candidate is a complete run and must break the same invariant. Because random draws of
-// a run are keyed, removing one fault leaves all other draws as they were.
+// [Campaign] runs a range of seeds, one simulation per core, and stops at the first finding (a failing schedule). It
+// reports the lowest failing seed, regardless of the number of cores. [Shrink] then removes everything from the
+// schedule that is not needed to show the finding, by delta debugging over faults, adversaries, clients, requests and
+// parameters; every candidate is a complete run and must violate the same invariant. Because random draws of a run are
+// keyed, removing one fault does not affect the other draws.
 //
 // The faults of a schedule stay within the protocol's fault model: at most f replicas are Byzantine or restart without
 // their disk, counted together over the whole run; schedules of crash-fault protocols have neither. Any number of
@@ -43,16 +42,16 @@
 // marketplace with its clocks.
 //
 // Throughput is an invariant, too, for protocols that declare a [protocols.ThroughputShare]. Every 200th seed has a
-// schedule of its own kind for it: default options, a steady load, and either faults that end or Byzantine replicas
-// other than the first leader. It runs once without them and once with them, and the second run must reach the declared
-// share of the first one's rate. Otherwise the verdict is no-progress, with the invariant [Throughput].
+// dedicated schedule: default options, a steady load, and either faults that end or Byzantine replicas other than the
+// first leader. It runs once without them and once with them, and the second run must reach the declared share of the
+// first one's rate. Otherwise the verdict is no-progress, with the invariant [Throughput].
 //
 // Two more strategies take every 80th seed each. In devices, hundreds of mostly idle clients form an open loop and up
 // to f replicas may stay crashed; replicas are not required to catch up. In epochs, f is 2 and the membership changes
 // at least twice.
 //
-// For PBFT, Quorum, Chain, Aliph, RBFT and XPaxos, about a fifth of the seeds combine independently drawn features, such
-// as readers, disk loss, gateways and clients that choose their timing (combined.go). These schedules have default
+// For PBFT, Quorum, Chain, Aliph, RBFT and XPaxos, about a fifth of the seeds combine independently drawn features,
+// such as readers, disk loss, gateways and clients that choose their timing (combined.go). These schedules have default
 // timeouts and a timely network, which allows for tighter invariants on leaders, waits and finality (timely.go,
 // finality.go). [Coverage] counts the combinations and the rare paths that a campaign has reached.
 //
@@ -60,25 +59,26 @@
 // almost idle, and [observe.Gossip] checks them.
 //
 // The strategy followers, which runs only if it is named, adds relays and leaves to a cluster. Correct followers must
-// have only certified states and must reach the last certified block, and no correct relay may be barred. After
-// GST, and also beside a Byzantine validator, their lag must be bounded, they must need no state transfer, and relays
-// must gossip in most terms.
+// have only certified states and must reach the last certified block, and no correct relay may be barred. After GST,
+// even with a Byzantine validator, their lag must be bounded, they must need no state transfer, and relays must gossip
+// in most terms.
 //
 // Federations are explored under the name federation. Each ledger is a simulation with its own protocol, faults and
-// checkers, but its replicas are not required to catch up. Package fedcheck attacks and audits the payments between them.
+// checkers, but its replicas are not required to catch up. Package fedcheck attacks and audits the payments between
+// them.
 //
-// In a schedule with the marketplace the agreed order is replayed on a further copy, which is compared with
-// an independent model of it.
+// In a schedule with the marketplace the agreed order is replayed on a further copy, which is compared with an
+// independent model of it.
 //
-// A campaign is a sample, except with [Space.EnumerateTwins]. It reports how many schedules ran per strategy, and what
-// it could not attack or check ([Gaps]).
+// A campaign is a sample, except with [Space.EnumerateTwins]. It reports how many schedules ran per strategy, and the
+// parts of the protocol that it could not attack or check ([Gaps]).
 //
-// In strategy pctcp random priorities decide in the safety phase which message is delivered next ([netsim.Priorities]):
-// a bug that shows whenever d messages come in one order is found with a probability of at least 1/(w(w+1)/2 * k^(d-1))
-// per schedule, with k messages of which w are unordered. The rest of the schedule is fixed: timers, which fire when
-// they are due, faults and attacks. d is drawn from 1 to 3, k from the powers of two from 16 to 512. Losses and
-// partitions apply when messages are sent.
+// In the strategy pctcp, random priorities decide the delivery order before GST ([netsim.Priorities]). A bug that
+// depends on the order of d messages is found with a probability of at least 1/(w(w+1)/2 * k^(d-1)) per schedule, with
+// k messages of which w are unordered. The rest of the schedule is fixed: timers, which fire when they are due, faults
+// and attacks. d is drawn from 1 to 3, k from the powers of two from 16 to 512. Losses and partitions apply when
+// messages are sent.
 //
-// Topologies whose links are slower than 10 Mbit/s are not drawn: with the timers of a cluster their queues grow
-// without bound, whatever the schedule. Narrowband radio is studied with timers that are made for it.
+// Topologies whose links are slower than 10 Mbit/s are not drawn: with a cluster's usual timeouts, their queues grow
+// without bound in any schedule. Narrowband radio is studied separately, with suitable timeouts.
 package explore

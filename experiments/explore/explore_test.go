@@ -17,8 +17,7 @@ import (
 	"github.com/edgebft/edgebft/workloads"
 )
 
-// testCatalog has a Byzantine, a crash-fault and a cross-fault protocol that are
-// drawn for and never run.
+// testCatalog has BFT, crash fault tolerant and XFT stub protocols. Their schedules are drawn but never run.
 func testCatalog() *scenario.Catalog {
 	entry := func(name string, m protocols.FaultModel, replicas func(f int) int, more ...protocols.Option) protocols.Entry {
 		return protocols.Entry{
@@ -68,24 +67,24 @@ func newSpace(t testing.TB, protocol string, strategies ...string) *Space {
 	return sp
 }
 
-// fake judges scenarios without running them.
-type fake func(s *scenario.Scenario) (Outcome, error)
+// fakeRunner returns outcomes without running the scenarios.
+type fakeRunner func(s *scenario.Scenario) (Outcome, error)
 
-func (f fake) Run(s *scenario.Scenario) (Outcome, error) { return f(s) }
+func (f fakeRunner) Run(s *scenario.Scenario) (Outcome, error) { return f(s) }
 
-func TestDrawStaysWithinWhatTheProtocolPromises(t *testing.T) {
+func TestDrawStaysWithinTheFaultModel(t *testing.T) {
 	for _, protocol := range []string{"bft", "fast-bft", "cft", "xft"} {
 		t.Run(protocol, func(t *testing.T) {
 			sp := newSpace(t, protocol)
 			kinds, strategies, sizes, disks := map[string]int{}, map[string]int{}, map[int]int{}, map[string]int{}
-			mixtures, wipes, traitors, clients := map[string]int{}, 0, 0, 0
+			mixtures, wipes, byzantine, clients := map[string]int{}, 0, 0, 0
 			for seed := range int64(3000) {
 				sched := sp.Draw(seed)
 				s := clone(sched.Scenario)
 				require.NoError(t, s.Resolve(sp.catalog), "seed %d", seed)
 				strategies[sched.Strategy]++
 				sizes[s.N]++
-				require.LessOrEqual(t, CalmAt(s), s.Window.Total()*3/4+time.Microsecond, "requests go on into the calm phase")
+				require.LessOrEqual(t, CalmAt(s), s.Window.Total()*3/4+time.Microsecond, "requests continue after GST")
 				require.Greater(t, Bound(sp.entry, s), CalmAt(s))
 				faulty, down := map[scenario.Node]bool{}, map[int]bool{}
 				for _, a := range s.Adversaries {
@@ -95,7 +94,7 @@ func TestDrawStaysWithinWhatTheProtocolPromises(t *testing.T) {
 							continue
 						}
 						faulty[n] = true
-						traitors++
+						byzantine++
 					}
 				}
 				for _, f := range s.Faults {
@@ -113,7 +112,7 @@ func TestDrawStaysWithinWhatTheProtocolPromises(t *testing.T) {
 					}
 					client := len(f.Nodes) > 0 && f.Nodes[0][0] == 'c'
 					if lost := f.Disk == "wipe" || f.Disk == "forget"; lost || f.Kind == "disk-corrupt" || f.Kind == "disk-misdirect" || f.Kind == "crash" && !client && s.Volatile() {
-						require.NotContains(t, f.Nodes, scenario.Primary, "whoever that will be")
+						require.NotContains(t, f.Nodes, scenario.Primary, "the victim must be known in advance")
 						for _, n := range f.Nodes {
 							faulty[n] = true
 						}
@@ -122,9 +121,9 @@ func TestDrawStaysWithinWhatTheProtocolPromises(t *testing.T) {
 				}
 				require.LessOrEqual(t, len(faulty), s.F, "seed %d: Byzantine or without disk", seed)
 				require.Empty(t, sp.excuse(s))
-				benign, calm := len(faulty) == 0, s.Loss == 0 && s.Reorder == 0 && s.Schedule.Kind == ""
+				benign, synchronous := len(faulty) == 0, s.Loss == 0 && s.Reorder == 0 && s.Schedule.Kind == ""
 				for _, f := range s.Faults {
-					calm = calm && (f.Kind == "crash" || f.Kind == "slow-link" && f.Jitter == 0 && f.Delay.Std() <= sp.bound(s)/2)
+					synchronous = synchronous && (f.Kind == "crash" || f.Kind == "slow-link" && f.Jitter == 0 && f.Delay.Std() <= sp.deltaOf(s)/2)
 					for _, n := range f.Nodes {
 						if r, ok := n.Replica(); ok && !faulty[n] {
 							down[r] = true
@@ -134,7 +133,7 @@ func TestDrawStaysWithinWhatTheProtocolPromises(t *testing.T) {
 				switch {
 				case benign:
 					mixtures["benign"]++
-				case calm && len(faulty)+len(down) <= s.F:
+				case synchronous && len(faulty)+len(down) <= s.F:
 					mixtures["timely"]++
 				default:
 					mixtures["anything"]++
@@ -151,20 +150,20 @@ func TestDrawStaysWithinWhatTheProtocolPromises(t *testing.T) {
 			}
 			require.Positive(t, disks["torn"])
 			require.Equal(t, protocol != "cft", disks["forget"] > 0)
-			require.GreaterOrEqual(t, len(sizes), 6, "n goes beyond the least number")
+			require.GreaterOrEqual(t, len(sizes), 6, "n also exceeds the minimum")
 			require.Positive(t, wipes)
-			require.Equal(t, protocol != "cft", traitors > 0)
+			require.Equal(t, protocol != "cft", byzantine > 0)
 			require.Equal(t, protocol != "cft", clients > 0)
 		})
 	}
 }
 
-// Strategy pctcp draws what the network would decide out of the scenario, and no
-// Byzantine replicas for protocols that do not withstand them on such a network.
+// The strategy pctcp draws message priorities that replace network delays, and draws no Byzantine replicas for
+// protocols that do not tolerate them.
 func TestPrioritiesAreDrawn(t *testing.T) {
 	for _, protocol := range []string{"bft", "cft", "xft"} {
 		sp := newSpace(t, protocol, "pctcp")
-		depths, messages, traitors, leaders := map[int]int{}, map[int]int{}, 0, 0
+		depths, messages, byzantine, leaders := map[int]int{}, map[int]int{}, 0, 0
 		for seed := range int64(1000) {
 			s := sp.Draw(seed).Scenario
 			require.NoError(t, s.Resolve(sp.catalog), "seed %d", seed)
@@ -174,7 +173,7 @@ func TestPrioritiesAreDrawn(t *testing.T) {
 			require.LessOrEqual(t, p.For.Std(), CalmAt(s))
 			depths[p.Depth]++
 			messages[p.Messages]++
-			traitors += len(s.Byzantine())
+			byzantine += len(s.Byzantine())
 			for _, f := range s.Faults {
 				if len(f.Nodes) > 0 && f.Nodes[0] == scenario.Primary {
 					leaders++
@@ -184,8 +183,8 @@ func TestPrioritiesAreDrawn(t *testing.T) {
 		}
 		require.Len(t, depths, 3)
 		require.Len(t, messages, 6)
-		require.Equal(t, protocol != "cft", traitors > 0)
-		require.InDelta(t, 500, leaders, 200, "leaders fail in some")
+		require.Equal(t, protocol != "cft", byzantine > 0)
+		require.InDelta(t, 500, leaders, 200, "leaders fail in about half of the schedules")
 	}
 }
 
@@ -198,10 +197,10 @@ func TestDrawIsAFunctionOfProtocolAndSeed(t *testing.T) {
 		require.NoError(t, x.Scenario.Resolve(a.catalog))
 		seen[x.Scenario.ID()] = true
 	}
-	require.Len(t, seen, 200, "every seed is another schedule")
+	require.Len(t, seen, 200, "each seed gives a different schedule")
 }
 
-func TestDrawnScenarioSurvivesItsFile(t *testing.T) {
+func TestDrawnScenarioRoundTripsThroughJSON(t *testing.T) {
 	sp := newSpace(t, "bft")
 	for seed := range int64(300) {
 		s := sp.Draw(seed).Scenario
@@ -234,7 +233,7 @@ func TestStrategiesAreChecked(t *testing.T) {
 }
 
 func TestCampaignFindsTheLowestSeedWithAnyNumberOfWorkers(t *testing.T) {
-	runner := fake(func(s *scenario.Scenario) (Outcome, error) {
+	runner := fakeRunner(func(s *scenario.Scenario) (Outcome, error) {
 		out := Outcome{Events: 10, Requests: 2}
 		if s.Seed%97 == 96 {
 			out.Verdict, out.Invariant = Violation, "agreement"
@@ -259,7 +258,7 @@ func TestCampaignFindsTheLowestSeedWithAnyNumberOfWorkers(t *testing.T) {
 }
 
 func TestCampaignCounts(t *testing.T) {
-	runner := fake(func(s *scenario.Scenario) (Outcome, error) {
+	runner := fakeRunner(func(s *scenario.Scenario) (Outcome, error) {
 		switch s.Seed % 5 {
 		case 1:
 			return Outcome{Verdict: Undecided, Invariant: "linearizability"}, nil
@@ -278,12 +277,12 @@ func TestCampaignCounts(t *testing.T) {
 	require.Equal(t, Counts{Strategy: "all", Ran: 500, OK: 200, Undecided: 100, NoProgress: 100, Violations: 100, Excused: map[string]int{}}, sum.Total())
 	require.Len(t, sum.Findings, 200)
 	require.EqualValues(t, 2, sum.Findings[0].Seed)
-	require.Len(t, sum.Undecided, maxUndecided, "somebody has to look at them")
+	require.Len(t, sum.Undecided, maxUndecided, "undecided schedules are listed for review")
 	require.EqualValues(t, []int64{1, 6}, []int64{sum.Undecided[0].Seed, sum.Undecided[1].Seed})
 }
 
-func TestCampaignReportsWhatCannotBeRun(t *testing.T) {
-	runner := fake(func(s *scenario.Scenario) (Outcome, error) {
+func TestCampaignReportsRunnerErrors(t *testing.T) {
+	runner := fakeRunner(func(s *scenario.Scenario) (Outcome, error) {
 		if s.Seed == 3 {
 			return Outcome{}, errors.New("no such place")
 		}
@@ -301,9 +300,9 @@ func TestCampaignReportsWhatCannotBeRun(t *testing.T) {
 	}
 }
 
-func TestCampaignStopsWhenTold(t *testing.T) {
+func TestCampaignStopsOnCancellation(t *testing.T) {
 	ctx, cancel := context.WithCancel(context.Background())
-	runner := fake(func(s *scenario.Scenario) (Outcome, error) {
+	runner := fakeRunner(func(s *scenario.Scenario) (Outcome, error) {
 		if s.Seed == 5 {
 			cancel()
 		}
@@ -317,7 +316,7 @@ func TestCampaignStopsWhenTold(t *testing.T) {
 
 func TestPanicIsAViolation(t *testing.T) {
 	sp := newSpace(t, "bft")
-	out, err := sp.Run(fake(func(*scenario.Scenario) (Outcome, error) { panic("index out of range") }), sp.Draw(1).Scenario)
+	out, err := sp.Run(fakeRunner(func(*scenario.Scenario) (Outcome, error) { panic("index out of range") }), sp.Draw(1).Scenario)
 	require.NoError(t, err)
 	require.Equal(t, Violation, out.Verdict)
 	require.Equal(t, "panic", out.Invariant)
@@ -326,7 +325,7 @@ func TestPanicIsAViolation(t *testing.T) {
 
 func TestExcuseIsProvenFromTheScenario(t *testing.T) {
 	sp := newSpace(t, "bft")
-	stuck := fake(func(*scenario.Scenario) (Outcome, error) {
+	stuck := fakeRunner(func(*scenario.Scenario) (Outcome, error) {
 		return Outcome{Verdict: NoProgress, Invariant: "liveness"}, nil
 	})
 	s := scenario.Default()
@@ -364,10 +363,10 @@ func TestExcuseIsProvenFromTheScenario(t *testing.T) {
 	}
 }
 
-// TestShrinkKeepsWhatIsNeeded plants a fault that needs three things.
-func TestShrinkKeepsWhatIsNeeded(t *testing.T) {
-	planted := fake(func(s *scenario.Scenario) (Outcome, error) {
-		crash, lie := false, false
+// The planted violation needs a crash, an equivocating replica and an option.
+func TestShrinkKeepsOnlyTheCauses(t *testing.T) {
+	planted := fakeRunner(func(s *scenario.Scenario) (Outcome, error) {
+		crash, equivocates := false, false
 		for _, f := range s.Faults {
 			if f.Kind == "crash" && contains(replicas(f.Nodes), 1) {
 				crash = true
@@ -375,14 +374,14 @@ func TestShrinkKeepsWhatIsNeeded(t *testing.T) {
 		}
 		for _, a := range s.Adversaries {
 			if a.Attack == "equivocate" && len(replicas(a.Nodes)) > 0 {
-				lie = true
+				equivocates = true
 			}
 		}
 		switch {
-		case crash && lie && s.Options.Set["batch.max"] != "":
+		case crash && equivocates && s.Options.Set["batch.max"] != "":
 			return Outcome{Verdict: Violation, Invariant: "agreement"}, nil
 		case crash:
-			return Outcome{Verdict: Violation, Invariant: "root"}, nil // another fault: not to be confused
+			return Outcome{Verdict: Violation, Invariant: "root"}, nil // a different violation, which Shrink must not accept
 		}
 		return Outcome{}, nil
 	})
@@ -398,7 +397,7 @@ func TestShrinkKeepsWhatIsNeeded(t *testing.T) {
 		shrunk++
 		before := fmt.Sprintf("%+v", sched.Scenario)
 		got := Shrink(sp, planted, &Finding{Schedule: sched, Outcome: out}, 2000)
-		require.Equal(t, before, fmt.Sprintf("%+v", sched.Scenario), "the finding is left alone")
+		require.Equal(t, before, fmt.Sprintf("%+v", sched.Scenario), "the finding is not modified")
 		require.Equal(t, "agreement", got.Outcome.Invariant)
 		s := got.Scenario
 		require.Len(t, s.Faults, 1)
@@ -418,11 +417,10 @@ func TestShrinkKeepsWhatIsNeeded(t *testing.T) {
 	require.Equal(t, 5, shrunk)
 }
 
-// A schedule of priorities is made shallower and shorter, or goes if it is not what
-// breaks the invariant.
+// Shrinking reduces the depth and length of a priority schedule, or removes it if the violation does not need it.
 func TestShrinkOfPriorities(t *testing.T) {
 	for needed, want := range map[int]scenario.Schedule{0: {}, 2: {Kind: scenario.PCTCP, Depth: 2}} {
-		planted := fake(func(s *scenario.Scenario) (Outcome, error) {
+		planted := fakeRunner(func(s *scenario.Scenario) (Outcome, error) {
 			if s.Schedule.Depth >= needed {
 				return Outcome{Verdict: Violation, Invariant: "agreement"}, nil
 			}
@@ -443,7 +441,7 @@ func TestShrinkOfPriorities(t *testing.T) {
 func TestShrinkObeysItsBudget(t *testing.T) {
 	sp := newSpace(t, "bft")
 	runs := 0
-	always := fake(func(*scenario.Scenario) (Outcome, error) {
+	always := fakeRunner(func(*scenario.Scenario) (Outcome, error) {
 		runs++
 		return Outcome{Verdict: Violation, Invariant: "x"}, nil
 	})
@@ -451,7 +449,7 @@ func TestShrinkObeysItsBudget(t *testing.T) {
 	require.Equal(t, 3, got.Runs)
 	require.Equal(t, 3, runs)
 
-	slow := fake(func(*scenario.Scenario) (Outcome, error) {
+	slow := fakeRunner(func(*scenario.Scenario) (Outcome, error) {
 		return Outcome{Verdict: NoProgress, Invariant: "liveness", Events: Budget}, nil
 	})
 	got = Shrink(sp, slow, &Finding{Schedule: sp.Draw(1), Outcome: Outcome{Verdict: NoProgress, Invariant: "liveness"}}, 100)
@@ -478,9 +476,9 @@ func BenchmarkDraw(b *testing.B) {
 	}
 }
 
-// A cluster that stands still does not go on when something is forgotten: that must not be waited for, or no schedule ever ends with
-// "no progress".
-func TestNobodyWaitsForAMemoryToFade(t *testing.T) {
+// The expiry of retained data does not unblock a stalled cluster. If Bound waited for it, no schedule would ever end
+// with the verdict no-progress.
+func TestBoundIgnoresRetentionPeriods(t *testing.T) {
 	day := int64(24 * time.Hour)
 	for _, memory := range []bool{false, true} {
 		e := protocols.Entry{Options: []protocols.Option{{Name: "votes", Kind: protocols.OptionDuration, Default: day, Max: day, Memory: memory}}}

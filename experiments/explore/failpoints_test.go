@@ -13,23 +13,23 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// pointed returns a space with points, and with one more of another name.
-func pointed(t *testing.T, more ...string) *Space {
+// spaceWithFailpoints returns a space with the failpoints bft/a and bft/b, plus the given ones.
+func spaceWithFailpoints(t *testing.T, more ...string) *Space {
 	c := testCatalog()
 	for _, name := range append([]string{"bft/b", "bft/a"}, more...) {
 		c.Points = append(c.Points, protocols.Point{Name: name})
 	}
 	sp, err := NewSpace(c, "bft")
 	require.NoError(t, err)
-	require.False(t, c.Explores, "the catalog of the caller is left alone")
+	require.False(t, c.Explores, "the caller's catalog is not modified")
 	return sp
 }
 
-// A quarter of the schedules switches a point on, whatever other points there are;
-// everything else that a seed draws is the same without points.
+// Each failpoint is enabled in a quarter of the schedules, independently of the others. The rest of a seed's schedule
+// is the same without failpoints.
 func TestPointsAreDrawn(t *testing.T) {
 	const seeds = 2000
-	two, three, none := pointed(t), pointed(t, "bft/aa"), pointed(t).WithoutPoints()
+	two, three, none := spaceWithFailpoints(t), spaceWithFailpoints(t, "bft/aa"), spaceWithFailpoints(t).WithoutPoints()
 	on, together := make(map[string]int), 0
 	for seed := range int64(seeds) {
 		a, b, c := two.Draw(seed), three.Draw(seed), none.Draw(seed)
@@ -47,18 +47,18 @@ func TestPointsAreDrawn(t *testing.T) {
 		f := Finding{Schedule: c, Seed: seed}
 		require.Equal(t, fmt.Sprintf("edgebft check --protocol bft --first-seed %d --seeds 1 --no-failpoints", seed), f.ReplayLine())
 	}
-	require.InDelta(t, seeds/16, together, seeds/40, "each by itself")
+	require.InDelta(t, seeds/16, together, seeds/40, "failpoints are drawn independently")
 	require.Len(t, on, 3)
 	for name, n := range on {
 		require.InDelta(t, seeds/4, n, seeds/20, "%s", name)
 	}
 }
 
-// Shrinking switches points off one by one and leaves the one that is needed; the
-// scenario that is left can be read again, to be explored and not to be measured.
+// Shrinking disables all failpoints but the necessary one. The resulting scenario can be parsed and explored again, but
+// is rejected for measurements.
 func TestShrinkSwitchesPointsOff(t *testing.T) {
-	sp := pointed(t, "bft/c", "bft/d")
-	planted := fake(func(s *scenario.Scenario) (Outcome, error) {
+	sp := spaceWithFailpoints(t, "bft/c", "bft/d")
+	planted := fakeRunner(func(s *scenario.Scenario) (Outcome, error) {
 		if slices.Contains(s.Points, "bft/c") {
 			return Outcome{Verdict: Violation, Invariant: "agreement"}, nil
 		}
@@ -72,7 +72,7 @@ func TestShrinkSwitchesPointsOff(t *testing.T) {
 		before := slices.Clone(sched.Scenario.Points)
 		got := Shrink(sp, planted, &Finding{Schedule: sched, Outcome: Outcome{Verdict: Violation, Invariant: "agreement"}}, 500)
 		require.Equal(t, []string{"bft/c"}, got.Scenario.Points)
-		require.Equal(t, before, sched.Scenario.Points, "the finding is left alone")
+		require.Equal(t, before, sched.Scenario.Points, "the finding is not modified")
 
 		text, err := got.Scenario.MarshalJSON()
 		require.NoError(t, err)
@@ -88,7 +88,7 @@ func TestShrinkSwitchesPointsOff(t *testing.T) {
 	}
 }
 
-// A campaign counts what became of the points of the real thing.
+// A campaign on a real protocol counts how often each failpoint was enabled and fired.
 func TestCampaignCountsPoints(t *testing.T) {
 	sum := campaign(t, simCatalog(), "pbft", 60)
 	require.NotEmpty(t, sum.Points)

@@ -18,12 +18,12 @@ type faultDraw struct {
 	s         *scenario.Scenario
 	horizon   time.Duration
 	byzantine []int
-	// wipes is the number of replicas that may still lose their disk: a replica that forgot its signed
-	// messages is as bad as a Byzantine one. With liars one of them may even deny that it lost anything.
-	wipes int
-	liars bool
-	wiped map[int]bool
-	// volatile: every crash makes a replica forget its promises.
+	// wipes is the number of replicas that may lose their disk. It is limited because a replica that has lost its signed
+	// messages counts as Byzantine. With mayHideLoss, such a replica may even behave as if it had lost nothing.
+	wipes       int
+	mayHideLoss bool
+	wiped       map[int]bool
+	// volatile is set if replicas keep no log, so that every crash loses their votes.
 	volatile bool
 }
 
@@ -37,8 +37,8 @@ func nodes(replicas []int) []scenario.Node {
 	return out
 }
 
-// draw1 appends faults of a random selection of the kinds to the scenario.
-func (f *faultDraw) draw1(kinds []string, st Strategy) {
+// drawFaults appends faults to the scenario, from a random subset of kinds.
+func (f *faultDraw) drawFaults(kinds []string, st Strategy) {
 	if st.lossy {
 		f.s.Faults = append(f.s.Faults, scenario.Fault{
 			Kind: "loss", For: strict.Duration(f.horizon), Loss: strict.PPM(f.between(100_000, 666_000)),
@@ -56,18 +56,18 @@ func (f *faultDraw) draw1(kinds []string, st Strategy) {
 			continue
 		}
 		for range count {
-			if fault, ok := f.one(kind); ok {
+			if fault, ok := f.drawFault(kind); ok {
 				f.s.Faults = append(f.s.Faults, fault)
 			}
 		}
 	}
 	if st.leaders {
 		for range f.between(2, 6) {
-			f.s.Faults = append(f.s.Faults, f.leader())
+			f.s.Faults = append(f.s.Faults, f.leaderFault())
 		}
 	}
-	if st.cut {
-		f.cut()
+	if st.linkFailures {
+		f.failLinks()
 	}
 	if st.triggers && f.oneIn(2) {
 		for range f.between(1, 3) {
@@ -81,9 +81,8 @@ func (f *faultDraw) sort() {
 	sort.SliceStable(f.s.Faults, func(i, j int) bool { return f.s.Faults[i].At < f.s.Faults[j].At })
 }
 
-// leader draws a fault of the replica that leads when it strikes. It is over soon, so that a schedule has
-// several views.
-func (f *faultDraw) leader() scenario.Fault {
+// leaderFault draws a fault that hits the current leader. It is short, so that a schedule spans several views.
+func (f *faultDraw) leaderFault() scenario.Fault {
 	at := time.Duration(f.between(0, int64(f.horizon*9/10))).Truncate(time.Microsecond)
 	length := f.duration(f.horizon/50, min(f.horizon/3, f.horizon-at))
 	fault := scenario.Fault{Kind: "isolate", At: strict.Duration(at), For: strict.Duration(length), Nodes: []scenario.Node{scenario.Primary}}
@@ -100,7 +99,7 @@ func (f *faultDraw) leader() scenario.Fault {
 	return fault
 }
 
-// triggered draws a fault that strikes just after an event.
+// triggered draws a fault that begins just after an event.
 func (f *faultDraw) triggered() scenario.Fault {
 	events := [...]protocols.EventKind{
 		protocols.EventNewView, protocols.EventNewView, protocols.EventViewChange, protocols.EventCommitted,
@@ -108,7 +107,7 @@ func (f *faultDraw) triggered() scenario.Fault {
 	}
 	fault := scenario.Fault{
 		Kind: "isolate", For: strict.Duration(f.duration(f.horizon/50, f.horizon/3)), Nodes: nodes(f.subset(f.s.Machines(), 2)),
-		On: &scenario.Trigger{Event: events[f.IntN(len(events))].String(), Count: int(f.spread(1, 8))},
+		On: &scenario.Trigger{Event: events[f.IntN(len(events))].String(), Count: int(f.logUniform(1, 8))},
 	}
 	if f.oneIn(2) {
 		fault.On.Node = node(f.IntN(f.s.Machines()))
@@ -129,8 +128,8 @@ func (f *faultDraw) triggered() scenario.Fault {
 	return fault
 }
 
-// one draws one fault. It ends before the safety phase does.
-func (f *faultDraw) one(kind string) (scenario.Fault, bool) {
+// drawFault draws one fault. It ends before the safety phase does.
+func (f *faultDraw) drawFault(kind string) (scenario.Fault, bool) {
 	at := time.Duration(f.between(0, int64(f.horizon*9/10)))
 	at -= at % time.Microsecond
 	length := f.duration(f.horizon/100, f.horizon-at)
@@ -145,9 +144,9 @@ func (f *faultDraw) one(kind string) (scenario.Fault, bool) {
 			fault.Nodes = f.clients()
 		}
 	case "disk-corrupt":
-		return fault, f.rot(&fault)
+		return fault, f.corruptDisk(&fault)
 	case "disk-misdirect":
-		return fault, f.stray(&fault)
+		return fault, f.misdirectWrites(&fault)
 	case "disk-error", "disk-full":
 		if f.volatile {
 			return fault, false
@@ -157,17 +156,17 @@ func (f *faultDraw) one(kind string) (scenario.Fault, bool) {
 			fault.Nodes = []scenario.Node{scenario.Primary}
 		}
 		if kind == "disk-full" {
-			fault.Room = strict.Bytes(f.spread(0, 4096))
+			fault.Room = strict.Bytes(f.logUniform(0, 4096))
 		}
 	case "reorder":
 		if f.s.Transport != "datagram" {
 			return fault, false
 		}
 		f.paths(&fault)
-		fault.Reorder = strict.PPM(f.spread(10_000, 1_000_000))
+		fault.Reorder = strict.PPM(f.logUniform(10_000, 1_000_000))
 	case "capacity":
 		f.paths(&fault)
-		fault.Rate = strict.BitRate(f.spread(100_000, 100_000_000))
+		fault.Rate = strict.BitRate(f.logUniform(100_000, 100_000_000))
 	case "isolate":
 		fault.Nodes = nodes(f.subset(n, 1))
 		if f.oneIn(4) {
@@ -199,19 +198,19 @@ func (f *faultDraw) one(kind string) (scenario.Fault, bool) {
 			return fault, false
 		}
 		f.paths(&fault)
-		fault.Loss = strict.PPM(f.spread(10_000, 1_000_000))
+		fault.Loss = strict.PPM(f.logUniform(10_000, 1_000_000))
 		if f.s.Transport == "tcp" {
-			fault.Loss = min(fault.Loss, 300_000) // beyond it TCP makes no headway
+			fault.Loss = min(fault.Loss, 300_000) // TCP stalls at higher loss rates
 		}
 	case "duplicate":
 		if f.s.Transport != "datagram" {
 			return fault, false
 		}
 		f.paths(&fault)
-		fault.Duplicate = strict.PPM(f.spread(10_000, 1_000_000))
+		fault.Duplicate = strict.PPM(f.logUniform(10_000, 1_000_000))
 	case "corrupt":
 		f.paths(&fault)
-		fault.Corrupt = strict.PPM(f.spread(10_000, 500_000))
+		fault.Corrupt = strict.PPM(f.logUniform(10_000, 500_000))
 	case "clog":
 		f.paths(&fault)
 	case "slow-cpu":
@@ -219,7 +218,7 @@ func (f *faultDraw) one(kind string) (scenario.Fault, bool) {
 			return fault, false
 		}
 		fault.Nodes = nodes(f.subset(n, n))
-		fault.Slowdown = int(f.spread(2, 1000))
+		fault.Slowdown = int(f.logUniform(2, 1000))
 	case "slow-disk":
 		fault.Nodes = nodes(f.subset(n, n))
 		fault.Fsync = strict.Duration(f.duration(100*time.Microsecond, 20*time.Millisecond))
@@ -235,7 +234,7 @@ func (f *faultDraw) one(kind string) (scenario.Fault, bool) {
 				fault.Offset = -fault.Offset
 			}
 		} else {
-			fault.Drift = strict.PPM(f.spread(10, 400_000))
+			fault.Drift = strict.PPM(f.logUniform(10, 400_000))
 			if f.oneIn(2) {
 				fault.Drift = -fault.Drift
 			}
@@ -244,36 +243,36 @@ func (f *faultDraw) one(kind string) (scenario.Fault, bool) {
 	return fault, true
 }
 
-// crash chooses the nodes that stop: one replica, a few, all at once, or a process of clients. Disks are lost
-// within the bound only. It reports whether such a crash is possible.
+// crash chooses the nodes that crash: one replica, several, all, or a client process. At most f.wipes correct replicas
+// lose their disks. It reports whether the chosen crash is allowed.
 func (f *faultDraw) crash(fault *scenario.Fault) bool {
 	n := f.s.Machines()
-	who, wipe, torn := f.IntN(7), f.oneIn(2), f.oneIn(2)
-	if who == 6 {
+	targetKind, wipe, torn := f.IntN(7), f.oneIn(2), f.oneIn(2)
+	if targetKind == 6 {
 		fault.Nodes = f.clients()
-		return f.s.Workload.App == "kv" || f.s.Workload.App == "micro" // other generators may not survive it
+		return f.s.Workload.App == "kv" || f.s.Workload.App == "micro" // other load generators may not survive a crash
 	}
 	if torn {
 		fault.Disk = "torn"
 	}
-	if who > 1 || f.volatile {
+	if targetKind > 1 || f.volatile {
 		victim := f.IntN(n)
 		fault.Nodes = []scenario.Node{node(victim)}
 		if !wipe && !f.volatile {
 			return true
 		}
-		if !f.lose(victim) {
+		if !f.reserveDiskLoss(victim) {
 			return !f.volatile
 		}
 		if wipe {
 			fault.Disk = "wipe"
-			if f.liars && f.oneIn(3) {
+			if f.mayHideLoss && f.oneIn(3) {
 				fault.Disk = "forget"
 			}
 		}
 		return true
 	}
-	if who == 0 {
+	if targetKind == 0 {
 		fault.Nodes = nodes(f.subset(n, n))
 	} else {
 		fault.Nodes = []scenario.Node{scenario.Primary}
@@ -281,8 +280,8 @@ func (f *faultDraw) crash(fault *scenario.Fault) bool {
 	return true
 }
 
-// lose lets a replica lose its disk if that is within the bound.
-func (f *faultDraw) lose(victim int) bool {
+// reserveDiskLoss reports whether victim may lose its disk within the fault bound, and if so counts it as faulty.
+func (f *faultDraw) reserveDiskLoss(victim int) bool {
 	switch {
 	case contains(f.byzantine, victim), f.wiped[victim]: // counts as faulty already
 	case len(f.wiped) < f.wipes:
@@ -293,10 +292,10 @@ func (f *faultDraw) lose(victim int) bool {
 	return true
 }
 
-// rot damages the disk of a replica, and lets it find out later.
-func (f *faultDraw) rot(fault *scenario.Fault) bool {
+// corruptDisk corrupts a replica's disk, and later restarts the replica so that it detects the corruption.
+func (f *faultDraw) corruptDisk(fault *scenario.Fault) bool {
 	victim := f.IntN(f.s.Machines())
-	if f.volatile || !f.lose(victim) {
+	if f.volatile || !f.reserveDiskLoss(victim) {
 		return false
 	}
 	later := *fault
@@ -305,19 +304,19 @@ func (f *faultDraw) rot(fault *scenario.Fault) bool {
 	later.For -= later.At - fault.At
 	f.s.Faults = append(f.s.Faults, later)
 	fault.For, fault.Nodes = 0, later.Nodes
-	fault.Corrupt = strict.PPM(f.spread(10_000, 1_000_000))
+	fault.Corrupt = strict.PPM(f.logUniform(10_000, 1_000_000))
 	return true
 }
 
-// stray misdirects writes of a replica, and restarts it so that it finds out: mostly while writes still go
-// astray, so that those of the next life do, too.
-func (f *faultDraw) stray(fault *scenario.Fault) bool {
+// misdirectWrites misdirects a replica's writes, and restarts the replica so that it detects them. The restart usually
+// falls within the fault, so that the next incarnation's writes are misdirected too.
+func (f *faultDraw) misdirectWrites(fault *scenario.Fault) bool {
 	victim := f.IntN(f.s.Machines())
-	if f.volatile || !f.lose(victim) {
+	if f.volatile || !f.reserveDiskLoss(victim) {
 		return false
 	}
 	fault.Nodes = []scenario.Node{node(victim)}
-	fault.Misdirect = strict.PPM(f.spread(10_000, 1_000_000))
+	fault.Misdirect = strict.PPM(f.logUniform(10_000, 1_000_000))
 	later := scenario.Fault{Kind: "crash", At: fault.At, For: fault.For, Nodes: fault.Nodes}
 	later.At += strict.Duration(f.duration(time.Microsecond, fault.For.Std()/2))
 	later.For -= later.At - fault.At
@@ -326,7 +325,7 @@ func (f *faultDraw) stray(fault *scenario.Fault) bool {
 	return true
 }
 
-// clients chooses a process of clients.
+// clients returns the clients of a random client process.
 func (f *faultDraw) clients() []scenario.Node {
 	all := f.s.ClientProcesses()
 	p := all[f.IntN(len(all))]
@@ -337,8 +336,7 @@ func (f *faultDraw) clients() []scenario.Node {
 	return out
 }
 
-// paths chooses senders and receivers: everything, from some, to some, or from
-// some to some.
+// paths chooses the senders and the receivers that a fault affects. Each side is either all nodes or a subset.
 func (f *faultDraw) paths(fault *scenario.Fault) {
 	n := f.s.Machines()
 	if f.oneIn(2) {
@@ -348,7 +346,7 @@ func (f *faultDraw) paths(fault *scenario.Fault) {
 		fault.To = nodes(f.subset(n, n))
 	}
 	if len(fault.From) == 1 && len(fault.To) == 1 && fault.From[0] == fault.To[0] {
-		fault.To = nil // to all nodes, because there is no path to itself
+		fault.To = nil // all nodes, because a node has no link to itself
 	}
 }
 

@@ -22,9 +22,9 @@ type federationRun struct {
 	*fedcheck.Check
 	sims []*simulation
 	errs []error // by ledger
-	// After calm, all payments must end within bound.
-	calm, now protocols.Time
-	bound     time.Duration
+	// All payments must complete within bound after gst.
+	gst, now protocols.Time
+	bound    time.Duration
 }
 
 // runFederation implements Run. A trace shows the ledger of the finding, or else the hub.
@@ -47,7 +47,7 @@ func (r *Simulator) traceLedger(s *scenario.Scenario, traced int) (out Outcome, 
 }
 
 func (r *Simulator) newFederationRun(s *scenario.Scenario, traced int) (*federationRun, error) {
-	if err := honours(s); err != nil {
+	if err := checkSupportedKeys(s); err != nil {
 		return nil, err
 	}
 	check, err := fedcheck.New(s)
@@ -56,25 +56,25 @@ func (r *Simulator) newFederationRun(s *scenario.Scenario, traced int) (*federat
 	}
 	f := &federationRun{Check: check, errs: make([]error, len(check.Ledgers))}
 	for i, l := range f.Ledgers {
-		x, own := &simulation{s: l.Scenario, harm: r.Harm, progress: newProgress(l.Scenario), federated: l}, *r
+		x, own := &simulation{s: l.Scenario, blackBox: r.Harm, progress: newProgress(l.Scenario), federated: l}, *r
 		if i != traced {
 			own.Sink = nil
 		}
 		if err := x.build(&own); err != nil {
 			return nil, fmt.Errorf("%v: %w", l, err)
 		}
-		if x.judges.blind {
+		if x.checkers.byzantineClient {
 			return nil, fmt.Errorf("%v: the audit cannot replay the requests of Byzantine clients; use federation.actions", l)
 		}
 		f.sims, f.bound = append(f.sims, x), max(f.bound, cmp.Or(x.s.Checks.LivenessBound.Std(), Bound(x.Entry, x.s)))
-		f.calm = max(f.calm, protocols.Time(max(check.CalmAt(), CalmAt(x.s), x.s.Window.Total())))
+		f.gst = max(f.gst, protocols.Time(max(check.CalmAt(), CalmAt(x.s), x.s.Window.Total())))
 	}
 	return f, f.Connect()
 }
 
 func (f *federationRun) play() {
 	waits := func(x *simulation) bool { return x.waiting() > 0 }
-	for f.now <= f.calm || f.now < f.calm.Add(f.bound) && (f.Unsettled() != "" || slices.ContainsFunc(f.sims, waits)) {
+	for f.now <= f.gst || f.now < f.gst.Add(f.bound) && (f.Unsettled() != "" || slices.ContainsFunc(f.sims, waits)) {
 		f.now = f.now.Add(fedsim.Step)
 		for i, x := range f.sims {
 			if f.errs[i] = x.advance(f.now); f.errs[i] != nil || x.stopped {
@@ -88,7 +88,7 @@ func (f *federationRun) play() {
 	}
 }
 
-// outcome also returns the ledger at which a finding shows.
+// outcome returns the combined outcome, and the index of the ledger that has the finding.
 func (f *federationRun) outcome() (Outcome, int) {
 	parts := make([]Outcome, len(f.sims))
 	for i, x := range f.sims {
@@ -107,7 +107,8 @@ func (f *federationRun) outcome() (Outcome, int) {
 		out.addTotals(&parts[i])
 	}
 	switch {
-	case !out.Anarchy || parts[ledger].Verdict == Violation: // each ledger's own safety needs no other ledger
+	// anarchy in one ledger does not excuse a violation in another
+	case !out.Anarchy || parts[ledger].Verdict == Violation:
 	case out.Verdict == Violation:
 		out.Verdict, out.Invariant = Excused, ExcuseAnarchy
 	case out.Verdict > Excused:
@@ -143,7 +144,7 @@ func (f *federationRun) verdict(parts []Outcome) (Outcome, int) {
 	}
 	for i, x := range f.sims {
 		out := parts[i]
-		if x.judges.finish(&out); x.checkAnswers(&out, f.bound) {
+		if x.checkers.finish(&out); x.checkAnswers(&out, f.bound) {
 			x.explainStall(&out)
 		}
 		if out.Verdict != OK {
@@ -152,13 +153,13 @@ func (f *federationRun) verdict(parts []Outcome) (Outcome, int) {
 	}
 	if rest := f.Unsettled(); rest != "" {
 		out := found(NoProgress, audit.Settlement, fmt.Sprintf("%s after GST, %s", f.bound, rest))
-		out.Stalled = f.calm
+		out.Stalled = f.gst
 		return out, 0
 	}
 	return found(OK, "", ""), 0
 }
 
-// Cases of single ledgers, in addition to fedcheck.Cases.
+// Coverage cases of single ledgers, in addition to fedcheck.Cases.
 const (
 	caseByzantine    = "ledger: Byzantine replica"
 	caseReplicaCrash = "ledger: replica crash"

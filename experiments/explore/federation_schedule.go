@@ -57,7 +57,7 @@ func newFederationSpace(c *scenario.Catalog, name string, strategies []string) (
 	}
 	last := ledgers[len(ledgers)-1]
 	sp := &Space{entry: last.entry, catalog: last.catalog, key: hash(bugs.Correct), federation: name, ledgers: ledgers}
-	return sp, sp.choose(strategies)
+	return sp, sp.chooseStrategies(strategies)
 }
 
 // federationDraw draws one schedule.
@@ -110,7 +110,7 @@ func (sp *Space) drawFederation(seed int64, st Strategy) Schedule {
 		d.byzantineSite()
 	}
 	return Schedule{
-		Seed: seed, Strategy: st.Name, Scenario: s, restricted: sp.restricted, benign: sp.benign, harm: sp.harm,
+		Seed: seed, Strategy: st.Name, Scenario: s, restricted: sp.restricted, benign: sp.benign, blackBox: sp.blackBox,
 	}
 }
 
@@ -129,7 +129,7 @@ func (d *federationDraw) ledger(sites []int) scenario.FederatedLedger {
 	if d.strategy == fedMembers && !d.oneIn(3) {
 		s.Membership = d.replaceValidators(sp.entry, sites)
 	} else if d.oneIn(16) {
-		s.Membership = turnovers(s, sp.entry, 1, federationHorizon, d.draw)
+		s.Membership = drawReconfigurations(s, sp.entry, 1, federationHorizon, d.draw)
 	}
 	portals := oneOf(d.draw, 1, 1, 2)
 	d.faults(sp, s, portals)
@@ -153,7 +153,8 @@ func (d *federationDraw) replaceValidators(e *protocols.Entry, sites []int) *sce
 	return replacements(e, oneOf(d.draw, 2, n, n), at)
 }
 
-// replacements replaces the first replicas of the smallest cluster. If none may leave it, the successor joins first.
+// replacements replaces the first count replicas of a minimal cluster. If the cluster cannot spare a member, the
+// successor joins before the old replica leaves.
 func replacements(e *protocols.Entry, count int, at strict.Duration) *scenario.Membership {
 	m, n := new(scenario.Membership), e.Replicas(1)
 	for i := range count {
@@ -167,19 +168,19 @@ func replacements(e *protocols.Entry, count int, at strict.Duration) *scenario.M
 	return m
 }
 
-// faults keeps XPaxos out of anarchy, in which its certificates prove nothing.
+// faults draws the faults of one ledger. It keeps XPaxos out of anarchy, in which its certificates prove nothing.
 func (d *federationDraw) faults(sp *Space, s *scenario.Scenario, portals int) {
 	f := faultDraw{draw: d.draw, s: s, horizon: federationHorizon, wiped: make(map[int]bool)}
 	crossFault := sp.entry.FaultModel == protocols.CrossFault
 	if d.has(fedByzantine, 10) && !d.space.benign {
-		f.byzantine = sp.adversaries(s, Strategy{byzantine: 2, members: s.Membership != nil}, 1, f.horizon, d.draw)
+		f.byzantine = sp.drawAdversaries(s, Strategy{byzantine: 2, members: s.Membership != nil}, 1, f.horizon, d.draw)
 		s.Adversaries, s.Clients = s.Adversaries[len(s.Adversaries)-1:], 2 // without a Byzantine client
 	} else if !crossFault && !d.space.benign {
 		f.wipes = 1
 	}
 	if !crossFault || len(f.byzantine) == 0 {
 		if d.has(fedCrashes, 6) {
-			f.draw1([]string{"crash", oneOf(d.draw, "crash", "pause", "partition", "isolate")}, Strategy{triggers: true})
+			f.drawFaults([]string{"crash", oneOf(d.draw, "crash", "pause", "partition", "isolate")}, Strategy{triggers: true})
 		}
 		if d.has(fedRollbacks, 16) {
 			f.mute()

@@ -8,7 +8,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/scenario"
 )
 
-// overridesOf returns the keys of the hub and of each group.
+// overridesOf returns the ledger-specific settings of the hub and of each group of sites.
 func overridesOf(f *scenario.Federation) []*scenario.FederatedLedger {
 	list := []*scenario.FederatedLedger{&f.Hub}
 	for i := range f.Groups {
@@ -35,7 +35,7 @@ func shrinkList[T any](sh *shrinker, of func(*scenario.Federation) *[]T) bool {
 	})
 }
 
-// federation removes actions, outages, the keys in which ledgers differ, and the last site.
+// federation tries to remove actions, outages, ledger-specific settings and the last site.
 func (sh *shrinker) federation() bool {
 	return slices.Contains([]bool{
 		shrinkList(sh, func(f *scenario.Federation) *[]scenario.FederationAction { return &f.Actions }),
@@ -57,7 +57,7 @@ func (sh *shrinker) ledgers() bool {
 		changed = append(changed,
 			shrinkList(sh, func(f *scenario.Federation) *[]scenario.Fault { return &overridesOf(f)[i].Faults }),
 			shrinkList(sh, func(f *scenario.Federation) *[]scenario.Adversary { return &overridesOf(f)[i].Adversaries }),
-			sh.words(func(s *scenario.Scenario) map[string]string { return overridesOf(s.Federation)[i].Options.Set }),
+			sh.resetOptions(func(s *scenario.Scenario) map[string]string { return overridesOf(s.Federation)[i].Options.Set }),
 			sh.try(func(s *scenario.Scenario) bool {
 				l := overridesOf(s.Federation)[i]
 				was := l.Membership

@@ -28,7 +28,7 @@ func federationSpace(t testing.TB, strategies ...string) *Space {
 	return sp
 }
 
-// quietFederation returns a hub and a site with further keys of the federation, and with hardly any local load.
+// quietFederation returns a hub and one site with almost no local load. keys is added to the federation section.
 func quietFederation(t *testing.T, protocol, keys string) *scenario.Scenario {
 	s, err := scenario.Parse("test.yaml", fmt.Appendf(nil, `{protocol: %s, clients: 1, topology: lan-1ms, costs: none,
 transport: stream, window: {warmup: 0s, measure: 20s}, checks: {liveness_bound: 90s},
@@ -208,7 +208,7 @@ func TestFederationClientsThinkByDefault(t *testing.T) {
 	} {
 		s, err := scenario.Parse("test.yaml", fmt.Appendf(nil, "{protocol: pbft, %s}", keys))
 		require.NoError(t, err)
-		_, err = sp.Run(fake(func(s *scenario.Scenario) (Outcome, error) {
+		_, err = sp.Run(fakeRunner(func(s *scenario.Scenario) (Outcome, error) {
 			require.Equal(t, want, s.Workload.Think.Std(), keys)
 			return Outcome{}, nil
 		}), s)

@@ -35,8 +35,8 @@ type finality struct {
 	decisions []finalized
 	// silent holds the views that a replica has left without a VIEW-CHANGE after its recovery from a disk loss.
 	silent map[replicaInView]departure
-	// started has the latest view that has started, by epoch. atRestart has its value at a replica's last restart: a
-	// replica that was down during a view change is one of its t faults, and may skip it.
+	// started holds the latest started view of each epoch, and atRestart a copy from each replica's last restart. A
+	// replica that was down during a view change counts among the t faulty replicas, and may skip that view change.
 	started   map[string]uint64
 	atRestart map[protocols.NodeID]map[string]uint64
 }

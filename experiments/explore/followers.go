@@ -92,8 +92,8 @@ func (c *certified) Observe(at protocols.Time, node protocols.NodeID, e *protoco
 
 func (*certified) Finish(protocols.Time) []protocols.Violation { return nil }
 
-// dueHeight returns the last certified height. With checks.timely, and if no block waits to fill, acknowledged
-// requests are due as well, so that replicas cannot pass by certifying nothing.
+// dueHeight returns the height that followers must reach: normally the last certified one. With checks.timely and a
+// block size of 1, it also covers acknowledged requests, so that replicas cannot pass by certifying nothing.
 func (x *simulation) dueHeight() uint64 {
 	height := x.certified.ledger.heightAt(never)
 	if x.s.Checks.Timely && x.s.Options.Set[scenario.BlockOption] == "1" {
@@ -125,7 +125,7 @@ func (x *simulation) liveFollowers() protocols.Group {
 		return f.For > 0 || f.Kind == "clock"
 	})
 	live := protocols.Group(slices.DeleteFunc(scenario.Members(0, g.Nodes+g.Leaves).IDs(), x.Lies))
-	for _, t := range troubles(&lasting) {
+	for _, t := range disruptions(&lasting) {
 		live = live.Without(t.Node)
 	}
 	if len(live) == 0 || int(live[0]-scenario.FirstMember) >= g.Nodes {

@@ -45,7 +45,7 @@ func (sp *Space) drawFollowers(seed int64, st Strategy) Schedule {
 	if retains && (attacks != nil || d.oneIn(2)) { // otherwise blocks are pruned early
 		s.Options.Set[certificatesOption] = deployedCertificates
 	}
-	sp.fix(&s.Options)
+	sp.applyFixed(&s.Options)
 
 	distant := make([]scenario.Node, s.Machines())
 	for i := range distant {
@@ -67,7 +67,7 @@ func (sp *Space) drawFollowers(seed int64, st Strategy) Schedule {
 	return sp.schedule(seed, st, s)
 }
 
-// manyBlocks gives few followers more than one block per round trip between distant validators.
+// manyBlocks sets up a few followers, and a load of more than one block per round trip between distant validators.
 func manyBlocks(s *scenario.Scenario, d draw) {
 	length := 7 * time.Second
 	s.Gossip.Nodes, s.Gossip.Leaves = int(d.between(1, 2)), int(d.between(1, 2))
@@ -97,7 +97,7 @@ func withoutFaults(s *scenario.Scenario, length time.Duration) {
 }
 
 // byzantineValidator gives an attack to a replica and its source agent.
-func (sp *Space) byzantineValidator(s *scenario.Scenario, who scenario.Node, attack string, d draw) {
+func (sp *Space) byzantineValidator(s *scenario.Scenario, validator scenario.Node, attack string, d draw) {
 	options := map[string]map[string]string{
 		"slow-blocks":  {"by": d.duration(50*time.Millisecond, time.Second).String()},
 		"sparse-votes": {"every": d.number(2, 8)},
@@ -108,7 +108,7 @@ func (sp *Space) byzantineValidator(s *scenario.Scenario, who scenario.Node, att
 		},
 	}
 	s.Adversaries = append(s.Adversaries,
-		scenario.Adversary{Nodes: []scenario.Node{who}, Attack: attack, Options: scenario.Options{Set: options[attack]}})
+		scenario.Adversary{Nodes: []scenario.Node{validator}, Attack: attack, Options: scenario.Options{Set: options[attack]}})
 	if sp.entry.FaultModel == protocols.CrossFault { // a further faulty replica would be anarchy
 		s.Loss, s.Faults = 0, slices.DeleteFunc(s.Faults, func(f scenario.Fault) bool {
 			return len(f.Nodes) > 0 && f.Nodes[0].IDs()[0].IsReplica()
@@ -122,10 +122,10 @@ func (sp *Space) faultyFollowers(seed int64, st Strategy) *scenario.Scenario {
 	d, s := sp.stream(seed, "followers"), sp.newScenario(seed, st)
 	s.N, s.Topology, s.Costs, s.Transport = sp.entry.Replicas(s.F), "lan", scenario.CostsNone, "stream"
 	if s.Wire = d.oneIn(8); d.oneIn(3) {
-		s.Transport, s.Loss = "datagram", strict.PPM(d.spread(100, 10_000))
+		s.Transport, s.Loss = "datagram", strict.PPM(d.logUniform(100, 10_000))
 	}
 	s.Options.Set = map[string]string{scenario.BlockOption: []string{"1", "1", "3", "8"}[d.IntN(4)]}
-	sp.fix(&s.Options)
+	sp.applyFixed(&s.Options)
 
 	g := followersOf(int(d.between(1, 12)), int(d.between(1, 12)))
 	s.Gossip = g
@@ -137,9 +137,9 @@ func (sp *Space) faultyFollowers(seed int64, st Strategy) *scenario.Scenario {
 	w := &s.Workload
 	w.App, w.Kind, w.Outstanding, w.Keys = sp.apps[d.IntN(len(sp.apps))], "closed", 1, 4
 	w.Timeout = strict.Duration(time.Hour)
-	w.Think = strict.Duration((total / time.Duration(d.spread(20, 200))).Round(time.Microsecond))
+	w.Think = strict.Duration((total / time.Duration(d.logUniform(20, 200))).Round(time.Microsecond))
 	if d.oneIn(4) && sp.unusable(Strategy{members: true}) == "" {
-		s.Membership = turnovers(s, sp.entry, 1, horizon, sp.stream(seed, "members"))
+		s.Membership = drawReconfigurations(s, sp.entry, 1, horizon, sp.stream(seed, "members"))
 	}
 	if !sp.benign {
 		byzantineRelays(s, sp.stream(seed, "adversaries"))
@@ -147,7 +147,7 @@ func (sp *Space) faultyFollowers(seed int64, st Strategy) *scenario.Scenario {
 	f := faultDraw{draw: sp.stream(seed, "faults"), s: s, horizon: horizon}
 	f.followers(st.faults)
 	f.sort()
-	s.Points = sp.switchOn(seed)
+	s.Points = sp.drawFailpoints(seed)
 	return s
 }
 
@@ -173,7 +173,7 @@ func byzantineRelays(s *scenario.Scenario, d draw) {
 // followers draws faults of single followers, and perhaps a crash of all followers or of replicas.
 func (f *faultDraw) followers(kinds []string) {
 	add := func(kind string, who scenario.Node, mayWipe bool) {
-		fault := f.member(kind, who)
+		fault := f.memberFault(kind, who)
 		fault.For = cmp.Or(fault.For, strict.Duration(f.horizon)-fault.At)
 		if kind == "crash" && mayWipe && f.oneIn(2) {
 			fault.Disk = "wipe"

@@ -37,21 +37,21 @@ const (
 	joinTerms, memberPercent, spareTerms = 3, 70, 1
 )
 
-// service samples the correct followers of a run, and keeps the first violation.
-type service struct {
+// serviceChecker samples the correct followers of a run, and keeps the first violation.
+type serviceChecker struct {
 	x         *simulation
 	term      time.Duration
-	next      protocols.Time // of the next sample
+	next      protocols.Time // the time of the next sample
 	disturbed protocols.Time // GST or the latest reconfiguration; 0 if there is neither
 	epoch     uint64
 	maxLag    time.Duration
-	followers []served
+	followers []followerRecord
 	replicas  []timeline // the blocks that each replica could serve
 	violation *protocols.Violation
 }
 
-// served is the record of one correct follower.
-type served struct {
+// followerRecord is the record of one correct follower.
+type followerRecord struct {
 	id protocols.NodeID
 	// connected is true for a relay that no fault affects, and mustGossip if it has enough such peers.
 	connected, mustGossip bool
@@ -64,13 +64,13 @@ type served struct {
 	member, absent time.Duration
 }
 
-// newService returns nil if the scenario's network or hosts may be too slow for the limits above.
-func newService(x *simulation) *service {
+// newServiceChecker returns nil if the scenario's network or hosts may be too slow for the limits above.
+func newServiceChecker(x *simulation) *serviceChecker {
 	s := x.s
 	if !timelyAfterGST(s) {
 		return nil
 	}
-	v := &service{
+	v := &serviceChecker{
 		x: x, term: relay.TermRounds * s.Gossip.Round.Std(), disturbed: protocols.Time(CalmAt(s)),
 		replicas: make([]timeline, s.Machines()),
 	}
@@ -80,7 +80,7 @@ func newService(x *simulation) *service {
 	v.maxLag = followerLag + v.term + time.Duration(byzantineRelays+len(s.Byzantine()))*byzantineLag
 	faulty := *s
 	faulty.Faults = slices.DeleteFunc(slices.Clone(s.Faults), isDistance)
-	for _, t := range troubles(&faulty) {
+	for _, t := range disruptions(&faulty) {
 		if connected = connected.Without(t.Node); t.Node.IsReplica() {
 			connected = nil
 		}
@@ -89,7 +89,7 @@ func newService(x *simulation) *service {
 		len(s.Byzantine()) <= 1 && len(connected) >= (&relay.Config{Gossip: *x.Gossip.Config}).MinMembers()
 	for _, id := range x.liveFollowers() {
 		ok := connected.Index(id) >= 0
-		v.followers = append(v.followers, served{id: id, connected: ok, mustGossip: ok && gossips})
+		v.followers = append(v.followers, followerRecord{id: id, connected: ok, mustGossip: ok && gossips})
 	}
 	return v
 }
@@ -102,7 +102,7 @@ func timelyAfterGST(s *scenario.Scenario) bool {
 		s.Options.Set[certificatesOption] == deployedCertificates
 }
 
-// isDistance reports whether a fault only places validators apart.
+// isDistance reports whether a fault only models the network distance between validators.
 func isDistance(f scenario.Fault) bool {
 	other := func(n scenario.Node) bool { _, ok := n.Replica(); return !ok }
 	return f.Kind == "slow-link" && f.For == 0 && (f.Delay+f.Jitter).Std() <= maxDistance &&
@@ -110,7 +110,7 @@ func isDistance(f scenario.Fault) bool {
 }
 
 // sampleUntil runs the simulation to the last sampling time that is not after end.
-func (v *service) sampleUntil(end protocols.Time) (stopped bool, err error) {
+func (v *serviceChecker) sampleUntil(end protocols.Time) (stopped bool, err error) {
 	for ; v.next <= end && v.violation == nil; v.next = v.next.Add(samplePeriod) {
 		if err = v.x.Sim.Run(v.next); err != nil || v.x.Sim.Now() < v.next {
 			return err == nil, err
@@ -120,7 +120,7 @@ func (v *service) sampleUntil(end protocols.Time) (stopped bool, err error) {
 	return false, nil
 }
 
-func (v *service) sample(now protocols.Time) {
+func (v *serviceChecker) sample(now protocols.Time) {
 	x := v.x
 	if x.progress.epoch > v.epoch {
 		v.epoch, v.disturbed = x.progress.epoch, max(v.disturbed, now)
@@ -152,13 +152,13 @@ func (v *service) sample(now protocols.Time) {
 	}
 }
 
-func (v *service) checkBlocks(f *served, now, steady protocols.Time) {
+func (v *serviceChecker) checkBlocks(f *followerRecord, now, steady protocols.Time) {
 	if now == 0 || now < steady && !f.connected { // the follower may not be running
 		f.recovered = now >= steady
 		return
 	}
 	s, name := v.x.statusOf(f.id), f.id-scenario.FirstMember
-	// New members begin with a state, so successive reconfigurations can leave a block with too few replicas to sign it.
+	// New members start from a snapshot, so successive reconfigurations can leave too few replicas to sign a block.
 	trail := v.x.Gossip.Followers.Follower(int(name)).Trail()
 	orphaned := trail.Record().Epoch >= 2 && f.height < trail.Begun()
 	if f.height = s.Applied; s.Transfers > f.transfers && (f.recovered || f.connected) && !orphaned {
@@ -179,7 +179,7 @@ func (v *service) checkBlocks(f *served, now, steady protocols.Time) {
 	}
 }
 
-func (v *service) checkMembership(f *served, now protocols.Time) {
+func (v *serviceChecker) checkMembership(f *followerRecord, now protocols.Time) {
 	i := int(f.id - scenario.FirstMember)
 	if !f.mustGossip || now < v.disturbed.Add(joinTerms*v.term) {
 		return
@@ -198,7 +198,7 @@ func (v *service) checkMembership(f *served, now protocols.Time) {
 	}
 }
 
-func (v *service) violate(invariant string, node protocols.NodeID, format string, args ...any) {
+func (v *serviceChecker) violate(invariant string, node protocols.NodeID, format string, args ...any) {
 	if v.violation == nil {
 		v.violation = &protocols.Violation{Invariant: invariant, At: v.next, Node: node, Detail: fmt.Sprintf(format, args...)}
 	}

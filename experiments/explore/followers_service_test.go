@@ -86,7 +86,7 @@ faults:
 - {kind: crash, at: 1s, for: 5s, nodes: [m0, m1]}
 - {kind: crash, at: 4s, for: 100ms, nodes: [0, 1, 2, 3]}`)
 	x.s.Faults, x.s.Options.Set[certificatesOption] = nil, deployedCertificates // only the check sees this
-	x.service = newService(x)
+	x.service = newServiceChecker(x)
 	out, err := x.run()
 	require.NoError(t, err)
 	require.Equal(t, invariantContinuity, out.Invariant, out.String())

@@ -14,7 +14,7 @@ import (
 	"github.com/edgebft/edgebft/protocols/kit/blockchain"
 )
 
-// The letters of a schedule of the kind scenario.Forks give what a replica receives of one view.
+// In a schedule of the kind scenario.Forks, each letter selects the messages that one replica receives in one view.
 const (
 	getsNothing  = 'o'
 	getsProposal = 'a'
@@ -35,9 +35,9 @@ func (sp *Space) onBlockchain() bool {
 func (sp *Space) growForks(f *faultDraw) {
 	s, n := f.s, sp.entry.Replicas(1)
 	attack, attacker := sp.attack([]string{"", "tail-fork", "tail-fork", "traitor"}[f.IntN(4)]), f.IntN(n)
-	// An ambush lets one replica commit alone just before the attacker leads. Most other views are open, so that the
-	// attacker's branch can reach a commit too.
-	ambush, open := attack != nil && !f.oneIn(3), f.IntN(4) // of five views
+	// An ambush lets one replica commit alone just before the attacker leads. Most other views are open (all messages are
+	// delivered), so that the attacker's branch can reach a commit too.
+	ambush, open := attack != nil && !f.oneIn(3), f.IntN(4) // open is the expected number of open views out of five
 	if ambush {
 		open = 4
 	}
@@ -60,7 +60,7 @@ func (sp *Space) growForks(f *faultDraw) {
 		words[i] = string(word)
 	}
 	s.Options, s.Faults = scenario.Options{}, nil
-	sp.fix(&s.Options)
+	sp.applyFixed(&s.Options)
 	const tick = 4 * time.Second
 	sp.playPartitions(s, scenario.Forks, words, tick)
 	s.Window.Measure = strict.Duration(time.Duration(len(words)) * tick / 2)

@@ -13,28 +13,28 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// harmless are the attacks on the gossip that lead to no conviction: a member that accuses others without
-// cause only makes work, and one that answers its monitors may have lost a message.
-var harmless = []string{"no-ack", "false-accuser", "repeat"}
+// unpunishedAttacks are the gossip attacks that lead to no conviction. A false accusation only causes extra work, and a
+// member that answers its monitors may just have lost a message.
+var unpunishedAttacks = []string{"no-ack", "false-accuser", "repeat"}
 
-// judgeGossip returns the observer of the members, which is told of their deliveries.
-func (x *simulation) judgeGossip() *observe.Gossip {
+// newGossipChecker returns the observer that checks the gossip members, and routes their deliveries to it.
+func (x *simulation) newGossipChecker() *observe.Gossip {
 	s, a := x.s, x.Assembly.Gossip
 	c := a.Config
-	shown := make(map[protocols.NodeID]bool)
+	detectable := make(map[protocols.NodeID]bool)
 	for i := range s.Adversaries {
 		adv := &s.Adversaries[i]
 		own := slices.ContainsFunc(s.Gossip.Attacks(), func(a protocols.Attack) bool { return a.Name == adv.Attack })
 		for _, id := range assembly.NodeIDs(adv.Nodes) {
 			// Generic attacks may have no visible effect.
-			shown[id] = own && !slices.Contains(harmless, adv.Attack) && len(adv.Options.Set) == 0
+			detectable[id] = own && !slices.Contains(unpunishedAttacks, adv.Attack) && len(adv.Options.Set) == 0
 		}
 	}
 	g := observe.NewGossip(observe.GossipConfig{
 		Start: c.Start, Round: c.Round, Successors: c.Successors, Monitors: c.Monitors, Window: c.Window, Expiry: c.Expiry,
 		Members: c.Genesis.Members, Seed: c.Genesis.Seed, Make: s.Gossip.Make,
-		Liar: x.Lies, Shows: func(id protocols.NodeID) bool { return shown[id] },
-		Troubles: troubles(s), Calm: protocols.Time(CalmAt(s)),
+		Liar: x.Lies, Shows: func(id protocols.NodeID) bool { return detectable[id] },
+		Troubles: disruptions(s), Calm: protocols.Time(CalmAt(s)),
 		Epochs: func() (all []observe.GossipEpoch) {
 			for _, e := range a.Registrar.Epochs() {
 				all = append(all, epochOf(e))
@@ -57,8 +57,8 @@ func epochOf(e *pag.Epoch) observe.GossipEpoch {
 	return observe.GossipEpoch{Number: e.Number, First: e.First, Members: e.Members}
 }
 
-// troubles lists the nodes that the faults of a scenario keep from their part in the gossip, with the times.
-func troubles(s *scenario.Scenario) (out []observe.Trouble) {
+// disruptions lists the nodes that the scenario's faults prevent from gossiping, and the affected intervals.
+func disruptions(s *scenario.Scenario) (out []observe.Trouble) {
 	add := func(f *scenario.Fault, nodes []scenario.Node) {
 		t := observe.Trouble{From: protocols.Time(f.At), Cut: f.Kind == "isolate"}
 		if f.For > 0 {
@@ -69,10 +69,10 @@ func troubles(s *scenario.Scenario) (out []observe.Trouble) {
 			out = append(out, t)
 		}
 	}
-	everybody := []scenario.Node{scenario.Members(0, s.Gossip.Nodes)}
+	allMembers := []scenario.Node{scenario.Members(0, s.Gossip.Nodes)}
 	for i := range s.Faults {
 		switch f := &s.Faults[i]; {
-		case f.Kind == "clock" && f.Shape == "" && drift(f, s.Window.Total()) <= s.Gossip.Round.Std()/40:
+		case f.Kind == "clock" && f.Shape == "" && maxClockError(f, s.Window.Total()) <= s.Gossip.Round.Std()/40:
 			// Clocks may differ by a twentieth of a round.
 		case len(f.Nodes) > 0:
 			add(f, f.Nodes)
@@ -84,13 +84,13 @@ func troubles(s *scenario.Scenario) (out []observe.Trouble) {
 			add(f, f.From)
 			add(f, f.To)
 		default:
-			add(f, everybody)
+			add(f, allMembers)
 		}
 	}
 	return out
 }
 
-// drift is how far a clock is off at most in a run.
-func drift(f *scenario.Fault, run time.Duration) time.Duration {
+// maxClockError returns the largest error that a clock fault causes in a run of the given length.
+func maxClockError(f *scenario.Fault, run time.Duration) time.Duration {
 	return max(f.Offset.Std(), -f.Offset.Std()) + run*time.Duration(max(f.Drift, -f.Drift))/1_000_000
 }

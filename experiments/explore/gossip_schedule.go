@@ -11,16 +11,16 @@ import (
 	"github.com/edgebft/edgebft/internal/format/strict"
 )
 
-// committee is the protocol of the replicas beside the gossip, which have hardly any load.
+// committee is the ordering protocol in gossip schedules. Its replicas are almost idle.
 const committee = "pbft"
 
-// Kinds of fault that strike members of the gossip.
+// Kinds of fault for gossip members.
 var (
 	memberFaults = []string{"crash", "pause", "leave"}
 	memberLinks  = []string{"isolate", "slow-link", "clog", "loss", "corrupt", "capacity"}
 )
 
-// gossipStrategies are those of schedules of the gossip, in the order in which they are reported.
+// gossipStrategies lists the strategies for gossip schedules, in reporting order.
 var gossipStrategies = []Strategy{
 	{Name: "swarm", Doc: "members crash, pause, leave and rejoin, some are Byzantine, and links fail", weight: 4, faults: append(append([]string(nil), memberFaults...), memberLinks...), byzantine: 1},
 	{Name: "churn", Doc: "members crash, pause, leave and rejoin; no Byzantine faults", weight: 3, faults: memberFaults},
@@ -42,16 +42,16 @@ func Selection(s *scenario.Scenario) string {
 	return s.Selection()
 }
 
-// members draws a schedule of the gossip. Its faults are within those that the other members have to
-// withstand: at most a fifth of the members is in trouble, and a tenth lies.
-func (sp *Space) members(seed int64, st Strategy) Schedule {
+// drawGossip draws a gossip schedule within the faults that PAG must tolerate: at most a fifth of the members have
+// benign faults, and at most a tenth are Byzantine.
+func (sp *Space) drawGossip(seed int64, st Strategy) Schedule {
 	d := sp.stream(seed, "members")
 	s := scenario.Default()
 	s.Timing = scenario.TimingFixed // timeouts that are too short are part of the search
 	s.Name = fmt.Sprintf("%s, seed %d", st.Name, seed)
 	s.Protocol, s.Seed = sp.entry.Name, seed
 	s.F, s.N = 1, sp.entry.Replicas(1)
-	sp.fix(&s.Options)
+	sp.applyFixed(&s.Options)
 	s.Topology, s.Costs = "lan", scenario.CostsNone
 	s.Transport = "stream"
 	if !d.oneIn(3) {
@@ -65,18 +65,18 @@ func (sp *Space) members(seed int64, st Strategy) Schedule {
 	g.Updates, g.UpdateBytes = int(d.between(1, 4)), strict.Bytes(d.between(8, 60))
 	g.Successors, g.Monitors, g.Targets = int(d.between(2, 4)), int(d.between(3, 5)), int(d.between(2, 4))
 	g.Window = int(d.between(1, 3))
-	if g.Successors*g.Window < 4 { // or too little spreads
+	if g.Successors*g.Window < 4 { // otherwise updates spread too slowly
 		g.Window++
 	}
 	g.Regular = d.oneIn(2)
-	g.Expiry = g.Window + int(d.between(4, 8)) // a member that never has anything to forward cannot hold it back
+	g.Expiry = g.Window + int(d.between(4, 8)) // members need updates to forward, or withholding them has no effect
 	g.Memory = int(d.between(1, int64(g.Expiry)))
 	g.Hash = []string{"modelled-ristretto255", "modelled-modexp-1024"}[d.IntN(2)]
 	g.Buffermap = []string{"mac", "hash"}[d.IntN(2)]
 	g.Round = strict.Duration([]time.Duration{250 * time.Millisecond, time.Second}[d.IntN(2)])
 
 	horizon := g.Round.Std() * time.Duration(d.between(6, 14))
-	total := horizon + aftermath(g)
+	total := horizon + gossipSettleTime(g)
 	s.Window = scenario.Window{Measure: strict.Duration(total)}
 	s.Clients, s.ClientHosts = 1, 1
 	w := &s.Workload
@@ -84,26 +84,26 @@ func (sp *Space) members(seed int64, st Strategy) Schedule {
 	w.Timeout, w.Think = strict.Duration(time.Hour), strict.Duration((total / 3).Round(time.Microsecond))
 	s.Checks.Liveness = true
 
-	some := max(g.Nodes/10, 1)
-	busy := sp.stream(seed, "busy").Perm(g.Nodes) // each of them has one fault at most
+	tenth := max(g.Nodes/10, 1)
+	busy := sp.stream(seed, "busy").Perm(g.Nodes) // each member gets at most one fault
 	next := func() scenario.Node {
 		i := busy[0]
 		busy = busy[1:]
 		return scenario.Members(i, i+1)
 	}
 	if st.byzantine > 0 && !sp.benign {
-		lies := s.Gossip.Attacks()
-		least := int64(st.byzantine - 1)
-		for range d.between(least, int64(some)) {
-			a := &lies[d.IntN(len(lies))]
+		attacks := s.Gossip.Attacks()
+		minByzantine := int64(st.byzantine - 1)
+		for range d.between(minByzantine, int64(tenth)) {
+			a := &attacks[d.IntN(len(attacks))]
 			s.Adversaries = append(s.Adversaries, scenario.Adversary{Nodes: []scenario.Node{next()}, Attack: a.Name})
 		}
 	}
 	f := faultDraw{draw: sp.stream(seed, "faults"), s: s, horizon: horizon}
-	for range f.between(0, int64(2*some)) {
-		s.Faults = append(s.Faults, f.member(st.faults[f.IntN(len(st.faults))], next()))
+	for range f.between(0, int64(2*tenth)) {
+		s.Faults = append(s.Faults, f.memberFault(st.faults[f.IntN(len(st.faults))], next()))
 	}
-	for range f.between(0, int64(some)) { // clocks, which may be off by a little
+	for range f.between(0, int64(tenth)) { // small clock offsets, which are tolerated
 		off := f.duration(time.Microsecond, g.Round.Std()/50)
 		if f.oneIn(2) {
 			off = -off
@@ -114,14 +114,17 @@ func (sp *Space) members(seed int64, st Strategy) Schedule {
 	return sp.schedule(seed, st, s)
 }
 
-// aftermath is how long a schedule goes on after its faults, so that all members can come back, liars are
-// convicted, and some updates spread and expire.
-func aftermath(g *scenario.Gossip) time.Duration { return g.Round.Std() * time.Duration(g.Expiry+26) }
+// gossipSettleTime returns how long a schedule continues after its faults, so that all members can rejoin, Byzantine
+// members are convicted, and some updates spread and expire.
+func gossipSettleTime(g *scenario.Gossip) time.Duration {
+	return g.Round.Std() * time.Duration(g.Expiry+26)
+}
 
-// member draws a fault of one member, over before the safety phase is. One that crashes may stay away.
-func (f *faultDraw) member(kind string, who scenario.Node) scenario.Fault {
+// memberFault draws a fault of one member. It ends within the safety phase, except that a crash or a departure may be
+// permanent.
+func (f *faultDraw) memberFault(kind string, target scenario.Node) scenario.Fault {
 	at := time.Duration(f.between(0, int64(f.horizon*9/10))).Truncate(time.Microsecond)
-	fault := scenario.Fault{Kind: kind, At: strict.Duration(at), For: strict.Duration(f.duration(f.horizon/100, f.horizon-at)), Nodes: []scenario.Node{who}}
+	fault := scenario.Fault{Kind: kind, At: strict.Duration(at), For: strict.Duration(f.duration(f.horizon/100, f.horizon-at)), Nodes: []scenario.Node{target}}
 	switch kind {
 	case "crash", "leave":
 		if f.oneIn(4) {
@@ -133,9 +136,9 @@ func (f *faultDraw) member(kind string, who scenario.Node) scenario.Fault {
 	default:
 		fault.Nodes = nil
 		if f.oneIn(2) {
-			fault.From = []scenario.Node{who}
+			fault.From = []scenario.Node{target}
 		} else {
-			fault.To = []scenario.Node{who}
+			fault.To = []scenario.Node{target}
 		}
 		switch kind {
 		case "slow-link":
@@ -144,12 +147,12 @@ func (f *faultDraw) member(kind string, who scenario.Node) scenario.Fault {
 			if f.s.Transport == "stream" {
 				fault.Kind = "clog"
 			} else {
-				fault.Loss = strict.PPM(f.spread(10_000, 1_000_000))
+				fault.Loss = strict.PPM(f.logUniform(10_000, 1_000_000))
 			}
 		case "corrupt":
-			fault.Corrupt = strict.PPM(f.spread(10_000, 1_000_000))
+			fault.Corrupt = strict.PPM(f.logUniform(10_000, 1_000_000))
 		case "capacity":
-			fault.Rate = strict.BitRate(f.spread(10_000, 10_000_000))
+			fault.Rate = strict.BitRate(f.logUniform(10_000, 10_000_000))
 		}
 	}
 	return fault

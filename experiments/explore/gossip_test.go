@@ -13,7 +13,7 @@ import (
 	"github.com/edgebft/edgebft/internal/harness/testenv"
 )
 
-// Schedules of the gossip are data like all others, and draw everything that there is.
+// Gossip schedules round-trip through JSON, and cover every kind of fault and attack.
 func TestSchedulesOfTheGossip(t *testing.T) {
 	c := simCatalog()
 	sp, err := NewSpace(c, "pag")
@@ -30,7 +30,7 @@ func TestSchedulesOfTheGossip(t *testing.T) {
 		require.NoError(t, back.Resolve(sp.catalog))
 		require.Equal(t, s.ID(), back.ID(), "%s", text)
 		require.Equal(t, "pag", Selection(back))
-		require.Less(t, CalmAt(s)+15*s.Gossip.Round.Std(), s.Window.Total(), "there is time to come back")
+		require.Less(t, CalmAt(s)+15*s.Gossip.Round.Std(), s.Window.Total(), "members have time to rejoin")
 		for _, f := range s.Faults {
 			kinds[f.Kind]++
 		}
@@ -43,16 +43,16 @@ func TestSchedulesOfTheGossip(t *testing.T) {
 	require.Len(t, attacks, len((&scenario.Gossip{Way: scenario.WayPAG}).Attacks()))
 	f := Finding{Schedule: sp.Draw(3), Seed: 3}
 	require.Equal(t, "edgebft check --protocol pag --first-seed 3 --seeds 1", f.ReplayLine())
-	harmful, err := NewSpace(c, "pag")
+	blackBox, err := NewSpace(c, "pag")
 	require.NoError(t, err)
-	harmful.Harm()
-	f.Schedule = harmful.Draw(3)
+	blackBox.Harm()
+	f.Schedule = blackBox.Draw(3)
 	require.Equal(t, "edgebft check --protocol pag --first-seed 3 --seeds 1 --black-box", f.ReplayLine())
 	_, err = NewSpace(c, "pag", "twins")
 	require.ErrorContains(t, err, `unknown strategy "twins"`)
 }
 
-func TestGossipWithstandsRandomSchedules(t *testing.T) {
+func TestGossipToleratesRandomSchedules(t *testing.T) {
 	if testing.Short() {
 		t.Skip("slow, and adds no coverage for the race detector; run without -short")
 	}
@@ -65,11 +65,11 @@ func TestGossipWithstandsRandomSchedules(t *testing.T) {
 	require.Equal(t, "pag", sum.Protocol)
 }
 
-// A finding of the gossip is made smaller: what it needs is left, of a few members.
+// Shrinking a gossip finding leaves only the necessary fault and a few members.
 func TestShrinkOfTheGossip(t *testing.T) {
 	sp, err := NewSpace(simCatalog(), "pag")
 	require.NoError(t, err)
-	planted := fake(func(s *scenario.Scenario) (Outcome, error) {
+	planted := fakeRunner(func(s *scenario.Scenario) (Outcome, error) {
 		for _, f := range s.Faults {
 			if f.Kind == "leave" && s.Gossip.Nodes > 7 {
 				return Outcome{Verdict: Violation, Invariant: "membership"}, nil
@@ -86,7 +86,7 @@ func TestShrinkOfTheGossip(t *testing.T) {
 		}
 		before := fmt.Sprintf("%+v", sched.Scenario.Gossip)
 		s := Shrink(sp, planted, &Finding{Schedule: sched, Outcome: out}, 2000).Scenario
-		require.Equal(t, before, fmt.Sprintf("%+v", sched.Scenario.Gossip), "the finding is left alone")
+		require.Equal(t, before, fmt.Sprintf("%+v", sched.Scenario.Gossip), "the finding is not modified")
 		require.Len(t, s.Faults, 1)
 		require.Empty(t, s.Adversaries)
 		first, _, _ := s.Faults[0].Nodes[0].Members()
@@ -95,12 +95,11 @@ func TestShrinkOfTheGossip(t *testing.T) {
 	}
 }
 
-// The time that members need to come back and to convict is not taken from a finding: without it any
-// schedule would look like one.
-func TestShrinkLeavesTheGossipTime(t *testing.T) {
+// Shrinking keeps the time that members need to rejoin and to convict attackers. Without it, every schedule would fail.
+func TestShrinkKeepsGossipSettleTime(t *testing.T) {
 	sp, err := NewSpace(simCatalog(), "pag", "liars")
 	require.NoError(t, err)
-	planted := fake(func(*scenario.Scenario) (Outcome, error) {
+	planted := fakeRunner(func(*scenario.Scenario) (Outcome, error) {
 		return Outcome{Verdict: Violation, Invariant: "accountability"}, nil
 	})
 	sched := sp.Draw(1)
@@ -108,12 +107,12 @@ func TestShrinkLeavesTheGossipTime(t *testing.T) {
 	require.NoError(t, err)
 	s := Shrink(sp, planted, &Finding{Schedule: sched, Outcome: out}, 2000).Scenario
 	require.Empty(t, s.Faults)
-	require.GreaterOrEqual(t, s.Window.Total(), aftermath(s.Gossip))
+	require.GreaterOrEqual(t, s.Window.Total(), gossipSettleTime(s.Gossip))
 }
 
-// Who is there is held to its word: a member that the scenario does not let leave must be there in
-// the end. (The judge would not know of a clock that is off by more than it may be.)
-func TestTheGossipIsJudged(t *testing.T) {
+// A node must still be a member at the end, unless the scenario makes it leave. (The checker cannot detect a clock
+// whose error exceeds the tolerance.)
+func TestGossipMembershipIsChecked(t *testing.T) {
 	sp, err := NewSpace(simCatalog(), "pag", "churn")
 	require.NoError(t, err)
 	s := sp.Draw(1).Scenario
@@ -123,7 +122,7 @@ func TestTheGossipIsJudged(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, OK, out.Verdict, out.String())
 
-	// Without evictions who hoards stays, and everybody notices.
+	// With evictions disabled, the hoarding member stays although the others detect it.
 	s.Gossip.Evict = false
 	s.Faults = []scenario.Fault{{Kind: "crash", Nodes: []scenario.Node{"m3"}, At: strict.Duration(s.Gossip.Round), For: 3 * s.Gossip.Round}}
 	out, err = sp.Run(NewSimulator(sp.catalog), s)

@@ -20,14 +20,14 @@ func (sp *Space) holdTypes(f *faultDraw) {
 		return
 	}
 	hold := f.hold(types)
-	if s.Membership != nil && f.oneIn(2) { // everything that tells a replica of the next epoch
+	if s.Membership != nil && f.oneIn(2) { // all messages that announce the next epoch
 		hold.At, hold.For, hold.Messages = 0, hold.At+hold.For, []string{"HANDOVER", "LINKS"}
 	}
 	if !f.oneIn(4) && !f.volatile {
 		spared := f.IntN(s.N)
 		at := hold.At + strict.Duration(time.Duration(f.between(int64(hold.For/8), int64(hold.For*3/4))).Truncate(time.Microsecond))
 		crash := scenario.Fault{Kind: "crash", At: at, For: strict.Duration(f.duration(0, hold.For.Std()/16)), Nodes: nodes([]int{spared})}
-		if !f.oneIn(4) && f.lose(spared) {
+		if !f.oneIn(4) && f.reserveDiskLoss(spared) {
 			crash.Disk = "wipe"
 		}
 		rest := hold
@@ -43,7 +43,7 @@ func (sp *Space) holdTypes(f *faultDraw) {
 	f.sort()
 }
 
-// hold returns a clog until GST for one type, or for two types of one layer.
+// hold returns a clog fault that holds back one message type, or two types of the same layer, until GST.
 func (f *faultDraw) hold(types []*protocols.MessageType) scenario.Fault {
 	layer := types[f.IntN(len(types))].Tag >> 8
 	if f.s.Membership != nil && f.oneIn(2) {

@@ -9,36 +9,37 @@ import (
 	"github.com/edgebft/edgebft/internal/format/strict"
 )
 
-// A link that fails for good is neither a crash nor a partition: each replica may still hear some others. A
-// protocol for crashes has to serve clients as long as a majority hears each other. Schedules of protocols
-// that withstand Byzantine replicas have no such faults, because these replicas do worse.
+// A permanent link failure is neither a crash nor a partition: each replica may still reach some others. A crash fault
+// tolerant protocol must serve clients as long as a majority is fully connected. Schedules of BFT protocols omit these
+// faults, because Byzantine faults subsume them.
 
-// ExcuseCut: links failed for good, and no quorum is left that hears each other.
+// ExcuseCut means that links have failed permanently, and no fully connected quorum remains.
 const ExcuseCut = "cut"
 
-const whole = strict.PPM(1_000_000)
+const allMessages = strict.PPM(1_000_000)
 
-// cut makes links fail for good, except those within a majority that is drawn.
-func (f *faultDraw) cut() {
-	who := f.Perm(f.s.Machines())
-	core := len(who)/2 + 1
-	for i, a := range who {
-		for _, b := range who[max(core, i+1):] {
+// failLinks makes links fail permanently, except within a random majority.
+func (f *faultDraw) failLinks() {
+	shuffled := f.Perm(f.s.Machines())
+	majority := len(shuffled)/2 + 1
+	for i, a := range shuffled {
+		for _, b := range shuffled[max(majority, i+1):] {
 			if f.oneIn(3) {
 				continue
 			}
 			at := f.between(0, int64(f.horizon/2)) / 1000 * 1000
-			f.s.Faults = append(f.s.Faults, scenario.Fault{Kind: "corrupt", At: strict.Duration(at), From: nodes([]int{a, b}), To: nodes([]int{a, b}), Corrupt: whole})
+			f.s.Faults = append(f.s.Faults, scenario.Fault{Kind: "corrupt", At: strict.Duration(at), From: nodes([]int{a, b}), To: nodes([]int{a, b}), Corrupt: allMessages})
 		}
 	}
 }
 
-// cuts returns for each replica the set of those that it never hears again; nil if all links heal.
-func cuts(s *scenario.Scenario) []uint64 {
+// failedLinks returns, for each replica, the bit set of senders whose links to it fail permanently. It returns nil if
+// all links heal.
+func failedLinks(s *scenario.Scenario) []uint64 {
 	var out []uint64
 	for i := range s.Faults {
 		f := &s.Faults[i]
-		if f.Kind != "corrupt" || f.For != 0 || f.Corrupt != whole {
+		if f.Kind != "corrupt" || f.For != 0 || f.Corrupt != allMessages {
 			continue
 		}
 		if out == nil {
@@ -47,8 +48,8 @@ func cuts(s *scenario.Scenario) []uint64 {
 		for _, from := range f.From {
 			for _, to := range f.To {
 				a, ok := from.Replica()
-				b, too := to.Replica()
-				if ok && too && a != b && a < s.N && b < s.N && a < 64 {
+				b, toOK := to.Replica()
+				if ok && toOK && a != b && a < s.N && b < s.N && a < 64 {
 					out[b] |= 1 << a
 				}
 			}
@@ -57,17 +58,17 @@ func cuts(s *scenario.Scenario) []uint64 {
 	return out
 }
 
-// quorumLeft reports whether so many of the replicas hear each other for good.
-func quorumLeft(cut []uint64, quorum int) bool {
+// hasConnectedQuorum reports whether at least quorum replicas remain fully connected.
+func hasConnectedQuorum(cut []uint64, quorum int) bool {
 	for set := uint64(1); set < 1<<min(len(cut), 16); set++ { // explored clusters have at most a dozen replicas
 		if bits.OnesCount64(set) < quorum {
 			continue
 		}
-		good := true
+		connected := true
 		for i := range cut {
-			good = good && (set>>i&1 == 0 || cut[i]&set == 0)
+			connected = connected && (set>>i&1 == 0 || cut[i]&set == 0)
 		}
-		if good {
+		if connected {
 			return true
 		}
 	}

@@ -10,16 +10,16 @@ import (
 	"github.com/edgebft/edgebft/experiments/scenario"
 )
 
-// Nobody can expect progress where the replicas that still hear each other are no quorum, which is more than a
-// majority where some may lie.
+// A stall is excused if the connected replicas do not form a quorum. With Byzantine faults, a quorum is more than a
+// majority.
 func TestExcuseForLinksThatFail(t *testing.T) {
 	for _, c := range []struct {
 		protocol  string
-		n, f, cut int // replicas, of which the last ones hear none of the others
+		n, f, cut int // the last cut replicas are disconnected from the others
 		want      string
 	}{
 		{"cft", 5, 2, 2, ""},
-		{"cft", 5, 2, 3, ""}, // these are the majority
+		{"cft", 5, 2, 3, ""}, // the disconnected replicas form a majority themselves
 		{"cft", 4, 1, 2, ExcuseCut},
 		{"bft", 7, 2, 2, ""},
 		{"bft", 7, 2, 3, ExcuseCut},
@@ -38,7 +38,7 @@ func TestExcuseForLinksThatFail(t *testing.T) {
 			}
 		}
 		for _, way := range [][2][]int{{left, cut}, {cut, left}} {
-			s.Faults = append(s.Faults, scenario.Fault{Kind: "corrupt", From: nodes(way[0]), To: nodes(way[1]), Corrupt: whole})
+			s.Faults = append(s.Faults, scenario.Fault{Kind: "corrupt", From: nodes(way[0]), To: nodes(way[1]), Corrupt: allMessages})
 		}
 		require.Equal(t, c.want, newSpace(t, c.protocol).excuse(s), "%+v", c)
 	}

@@ -12,17 +12,17 @@ import (
 	"github.com/edgebft/edgebft/workloads/micro"
 )
 
-// equip gives the replicas their application, and a marketplace its clocks.
-func (x *simulation) equip() (err error) {
+// installApp installs the application on the replicas, and the clock agents if it is the marketplace.
+func (x *simulation) installApp() (err error) {
 	w := &x.s.Workload
 	if x.s.Spec().Own != nil {
-		return x.equipOwn()
+		return x.installCustomApp()
 	}
 	if x.s.Gateways != nil && !isMarket(w.App) {
-		if x.own, err = x.newWorkload(); err != nil {
+		if x.customWorkload, err = x.newWorkload(); err != nil {
 			return err
 		}
-		return x.Equip(x.own.NewApplication, nil)
+		return x.Equip(x.customWorkload.NewApplication, nil)
 	}
 	switch w.App {
 	case "market", "city":
@@ -36,8 +36,8 @@ func (x *simulation) equip() (err error) {
 	return x.Equip(func() protocols.Application { return micro.New(micro.Config{ReplyBytes: int(w.ReplyBytes)}) }, nil)
 }
 
-// process makes the load of a process of clients; the run does not wait for a Byzantine one.
-func (x *simulation) process(i int, p scenario.Process) (assembly.Load, error) {
+// processLoad creates the load of a client process. The run does not wait for the load of a Byzantine process.
+func (x *simulation) processLoad(i int, p scenario.Process) (assembly.Load, error) {
 	l, err := x.newLoad(i, p.First)
 	if err != nil {
 		return assembly.Load{}, err
@@ -46,17 +46,17 @@ func (x *simulation) process(i int, p scenario.Process) (assembly.Load, error) {
 	if first := protocols.FirstClient + protocols.NodeID(p.First); !x.Lies(first) {
 		x.loads = append(x.loads, l)
 		if x.s.Gateways == nil {
-			driver = x.judges.history.LoadFrom(first, l)
+			driver = x.checkers.history.LoadFrom(first, l)
 		}
 		driver = x.liveness.Watch(driver, first)
 	}
 	return assembly.Load{Load: driver, Outstanding: x.Entry.Outstanding}, nil
 }
 
-// newLoad makes the load of a process whose first client has this number among all.
+// newLoad creates the load of a client process. first is the global index of its first client.
 func (x *simulation) newLoad(process, first int) (load.Load, error) {
-	if x.own != nil {
-		return x.own.Loads[process], nil
+	if x.customWorkload != nil {
+		return x.customWorkload.Loads[process], nil
 	}
 	if x.market != nil {
 		return x.market.Loads[process], nil
@@ -100,13 +100,13 @@ func (x *simulation) waiting() int {
 	return n
 }
 
-// again offers more load when everything was answered: a replica that missed requests learns that from further
-// traffic, and catches up at the next checkpoint at the latest.
-func (x *simulation) again(operations int) {
+// offerMoreLoad submits further operations after all requests were answered. A lagging replica detects its gap from
+// this traffic, and catches up by the next checkpoint.
+func (x *simulation) offerMoreLoad(operations int) {
 	if x.offered == 0 {
 		x.offered, _ = x.requests()
 	}
-	if x.s.Gateways.Options().Portals { // checkpoints count requests, so each transaction has to be one
+	if x.s.Gateways.Options().Portals { // checkpoints count requests, so send one request per transaction
 		x.market.Gateways.Unbundled, x.market.Gateways.Delay = true, 0
 	}
 	for _, l := range x.loads {
@@ -116,8 +116,8 @@ func (x *simulation) again(operations int) {
 	}
 }
 
-// requests counts the requests of correct clients so far, and the answered ones. Requests that a crash made
-// the clients forget do not count.
+// requests returns how many requests correct clients have issued, and how many were answered. It excludes requests lost
+// in a client crash.
 func (x *simulation) requests() (asked, answered int) {
 	for _, l := range x.loads {
 		s := l.Stats()

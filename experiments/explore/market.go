@@ -15,7 +15,7 @@ import (
 	ledger "github.com/edgebft/edgebft/workloads/market"
 )
 
-// The smallest market that has everything.
+// Parameters of the smallest marketplace that exercises all features.
 const (
 	marketChain   = 7
 	marketDevices = 4
@@ -24,22 +24,22 @@ const (
 // isMarket reports whether an application is one of the marketplaces that can be explored.
 func isMarket(app string) bool { return app == "market" || app == "city" }
 
-// drawMarket makes the marketplace the application of a schedule, with the families of tier 1 or of tier 2.
+// drawMarket makes the marketplace the application of a schedule, with the transaction families of tier 1 or 2.
 func drawMarket(s *scenario.Scenario, horizon time.Duration, tier2 bool) {
 	w := &s.Workload
 	w.App, w.Keys = "market", marketDevices
 	tick := max(10*time.Millisecond, (horizon / 16).Truncate(time.Millisecond))
 	w.Options.Set = map[string]string{"tick": strict.Duration(tick).String(), "users": "8", "services": "1"}
-	if tier2 { // and a ledger that forgets within the schedule
+	if tier2 { // with a retention so short that the ledger prunes during the run
 		w.App, w.Mix = "city", map[string]int{"charging": 3, "supply-chain": 1, "energy": 2, "cover": 3, "firmware": 3}
 		w.Options.Set["param.t_retain_ms"] = strconv.FormatInt(6*tick.Milliseconds(), 10)
 	}
 }
 
-// market is the marketplace of a run, and the judge of it.
+// market holds the marketplace workload of a run and its checker.
 type market struct {
 	*workloads.Workload
-	judge *marketmodel.Judge // copy on which the agreed order is replayed
+	checker *marketmodel.Judge // copy on which the agreed order is replayed
 }
 
 func (x *simulation) newMarket() (*market, error) {
@@ -51,7 +51,7 @@ func (x *simulation) newMarket() (*market, error) {
 func (x *simulation) newWorkload() (*workloads.Workload, error) {
 	s := x.s
 	spec := s.Spec()
-	spec.Timeout = 0 // a late answer is an answer
+	spec.Timeout = 0 // late answers still count
 	x.scheme = netsim.AppSchemeOf(&x.Kernel)
 	newWorkload := workloads.New
 	if x.federated != nil {
@@ -60,30 +60,29 @@ func (x *simulation) newWorkload() (*workloads.Workload, error) {
 	return newWorkload(spec, workloads.Env{
 		Scheme: x.scheme, Chain: marketChain, N: s.N, F: s.F, Minimum: x.Entry.FaultModel != protocols.Byzantine,
 		Clients: s.Spread(), Outstanding: x.Entry.Outstanding, Collector: protocols.Group{x.Collector()}, Rules: ledger.MaxRules(),
-		CopyGenesis: spec.Gateways.Portals, // the witness still hashes its own state
+		CopyGenesis: spec.Gateways.Portals, // the replay copy still hashes its own state
 	})
 }
 
-// witness returns a marketplace that is compared with its model while the agreed order is replayed.
-func (x *simulation) witness() protocols.Application {
+// newReplayApp returns a marketplace that is compared with its model while the agreed order is replayed.
+func (x *simulation) newReplayApp() protocols.Application {
 	m := x.market
 	var err error
-	if m.judge, err = marketmodel.NewJudge(m.Genesis); err != nil {
+	if m.checker, err = marketmodel.NewJudge(m.Genesis); err != nil {
 		panic(err) // workloads.New has checked it
 	}
 	if x.federated != nil {
-		return x.federated.Witness(m.judge, &x.Kernel)
+		return x.federated.Witness(m.checker, &x.Kernel)
 	}
-	return m.judge
+	return m.checker
 }
 
 // Observe implements protocols.Observer.
 func (m *market) Observe(protocols.Time, protocols.NodeID, *protocols.Event) {}
 
-// Finish implements protocols.Observer: the marketplace has to keep its rules in the order that the replicas
-// agree on.
+// Finish implements protocols.Observer. It reports a marketplace rule that the replay of the agreed order violated.
 func (m *market) Finish(at protocols.Time) []protocols.Violation {
-	if err := m.judge.Err(); err != nil {
+	if err := m.checker.Err(); err != nil {
 		return []protocols.Violation{{Invariant: "market", At: at, Node: protocols.Nobody, Detail: err.Error()}}
 	}
 	return nil

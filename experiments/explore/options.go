@@ -11,14 +11,14 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// options draws the parameters of a protocol or an attack: many keep their
-// default, so that every one is seen alone; the others prefer small values, where
-// buffers wrap, checkpoints are taken and states are transferred.
+// drawOptions draws the parameters of a protocol or an attack. Many keep their default, so that each option is also
+// tested in isolation. The others prefer small values, which make buffers wrap and trigger checkpoints and state
+// transfers.
 //
-// Times have one scale per schedule, mostly small, and vary by a factor of four
-// around it: timers are too short or too long for the network, together and
-// against each other, but not so far apart that a run is all retransmissions.
-func options(decl []protocols.Option, scale int64, d draw) map[string]string {
+// Durations share one scale per schedule, usually small, and vary around it by a factor of four. Timeouts may thus be
+// too short or too long, for the network or relative to each other, but not so far apart that retransmissions dominate
+// the run.
+func drawOptions(decl []protocols.Option, scale int64, d draw) map[string]string {
 	set := make(map[string]string)
 	for _, o := range decl {
 		if o.Weakens || o.Name == edge.Name { // see drawEdge
@@ -32,26 +32,27 @@ func options(decl []protocols.Option, scale int64, d draw) map[string]string {
 		case protocols.OptionChoice:
 			v = d.between(0, int64(len(o.Choices)-1))
 		case protocols.OptionDuration:
-			own := d.between(-2, 2)
+			deviation := d.between(-2, 2)
 			if o.Default == 0 { // off by default
-				v = d.spread(o.Min, min(o.Max, int64(100*time.Millisecond)))
+				v = d.logUniform(o.Min, min(o.Max, int64(100*time.Millisecond)))
 			} else {
-				change, v = scale != 0 || change, times(o.Default, scale+own)
+				change, v = scale != 0 || change, scaleByPowerOfTwo(o.Default, scale+deviation)
 			}
 			v -= v % int64(time.Microsecond)
 			v = max(o.Min, min(v, o.Max))
 		default:
 			change = !d.oneIn(4)
-			v = d.spread(o.Min, min(o.Max, max(o.Min+15, o.Default)))
+			v = d.logUniform(o.Min, min(o.Max, max(o.Min+15, o.Default)))
 			if o.Name == "rate" && o.Default >= 500 { // in thousandths; attacks that multiply messages have lower defaults
 				v = d.between(o.Min, o.Max)
 			}
-			if o.Name == "limit" { // bounds what an attack sends in all
-				change, v = true, d.spread(o.Min, min(o.Max, o.Min+500))
+			if o.Name == "limit" { // limits the total that an attack sends
+				change, v = true, d.logUniform(o.Min, min(o.Max, o.Min+500))
 			}
 		}
-		if change && v != o.Default || o.Legacy != "" { // schedules have fixed timing, where leaving it out is not the default
-			set[o.Name] = word(o, v)
+		// with fixed timing, an omitted option takes its legacy value instead of the default
+		if change && v != o.Default || o.Legacy != "" {
+			set[o.Name] = formatOption(o, v)
 		}
 	}
 	if len(set) == 0 {
@@ -60,20 +61,20 @@ func options(decl []protocols.Option, scale int64, d draw) map[string]string {
 	return set
 }
 
-// small gives most counts and sizes of a protocol one of their least values.
-func small(o *scenario.Options, decl []protocols.Option, d draw) {
+// drawSmallValues sets most integer options of a protocol to values near their minimum.
+func drawSmallValues(o *scenario.Options, decl []protocols.Option, d draw) {
 	if o.Set == nil {
 		o.Set = make(map[string]string)
 	}
 	for _, x := range decl {
 		if x.Kind == protocols.OptionInt && !x.Weakens && !d.oneIn(4) {
-			o.Set[x.Name] = word(x, d.spread(x.Min, min(x.Max, x.Min+15)))
+			o.Set[x.Name] = formatOption(x, d.logUniform(x.Min, min(x.Max, x.Min+15)))
 		}
 	}
 }
 
-// word prints a value so that a scenario file reads it back.
-func word(o protocols.Option, v int64) string {
+// formatOption formats an option's value in the syntax of scenario files.
+func formatOption(o protocols.Option, v int64) string {
 	switch o.Kind {
 	case protocols.OptionDuration:
 		return strict.Duration(v).String()
@@ -93,7 +94,7 @@ func (sp *Space) drawSwitching(s *scenario.Scenario, d draw) {
 		if s.Options.Set == nil {
 			s.Options.Set = make(map[string]string)
 		}
-		if s.Options.Set[o.Name] = word(o, o.Default); d.oneIn(4) && !s.Checks.Timely {
+		if s.Options.Set[o.Name] = formatOption(o, o.Default); d.oneIn(4) && !s.Checks.Timely {
 			s.Options.Set[o.Name] = o.Legacy
 		}
 	}

@@ -18,16 +18,16 @@ type Verdict uint8
 
 // Verdicts, from good to bad.
 const (
-	// OK: no invariant broke, and every request was answered.
+	// OK means that all invariants held and every request was answered.
 	OK Verdict = iota
-	// Excused: requests stayed unanswered, or consistency was lost, for a reason that has a
-	// name and follows from the scenario or was measured.
+	// Excused means that requests stayed unanswered or consistency was lost, but outside the protocol's guarantees. The
+	// reason is either derived from the scenario or measured.
 	Excused
-	// Undecided: a checker ran out of its budget.
+	// Undecided means that a checker exhausted its budget.
 	Undecided
-	// NoProgress: requests stayed unanswered although the network had calmed, or throughput stayed too low.
+	// NoProgress means that requests stayed unanswered after GST, or that throughput stayed too low.
 	NoProgress
-	// Violation: an invariant broke.
+	// Violation means that an invariant was violated.
 	Violation
 )
 
@@ -35,25 +35,23 @@ func (v Verdict) String() string {
 	return [...]string{"ok", "excused", "undecided", "no-progress", "violation", "?"}[min(v, 5)]
 }
 
-// Excuses.
+// Reasons for the verdict Excused.
 const (
-	// ExcuseBeyondF: more replicas are Byzantine or lost their disk than the
-	// protocol withstands.
+	// ExcuseBeyondF means that more replicas are Byzantine or have lost their disk than the protocol tolerates.
 	ExcuseBeyondF = "beyond-f"
-	// ExcuseAnarchy: a cross-fault protocol lost consistency after the system had been in
-	// anarchy (observe.Anarchy).
+	// ExcuseAnarchy means that an XFT protocol lost consistency after the system reached anarchy (observe.Anarchy).
 	ExcuseAnarchy = "anarchy"
-	// ExcuseAnarchyStalled: it lost none that showed, but made no progress.
+	// ExcuseAnarchyStalled means that an XFT protocol stalled after anarchy, without a visible loss of consistency.
 	ExcuseAnarchyStalled = "anarchy-stalled"
 )
 
 // Outcome is the result of a run.
 type Outcome struct {
 	Verdict Verdict
-	// Invariant is the broken one (agreement, integrity, ..., panic), "liveness"
-	// or "throughput" for no-progress, the name of the excuse for excused runs.
+	// Invariant names the violated invariant (agreement, integrity, ..., panic). It is "liveness" or "throughput" for
+	// NoProgress, and the name of the excuse for Excused.
 	Invariant string
-	// At and Node say when and where it was seen; Detail is one line for people.
+	// At and Node locate the failure. Detail is a human-readable line.
 	At     protocols.Time
 	Node   protocols.NodeID
 	Detail string
@@ -64,11 +62,11 @@ type Outcome struct {
 	// Events and Virtual measure the length of the simulation.
 	Events  uint64
 	Virtual time.Duration
-	// Requests were submitted, Answered of them answered.
+	// Requests counts the submitted requests, and Answered the answered ones.
 	Requests, Answered int
-	// Offered are the requests that the scenario asks for; others follow where a replica is behind.
+	// Offered counts the scenario's own requests, without the extra load that helps lagging replicas to catch up.
 	Offered int
-	// Changes of the members that took effect.
+	// Changes counts the completed reconfigurations.
 	Changes int `json:",omitempty"`
 	// Recoveries counts recoveries from a disk loss, Rebuilds the replicas that checks.restarts has rebuilt.
 	Recoveries, Rebuilds int `json:",omitempty"`
@@ -76,21 +74,21 @@ type Outcome struct {
 	Untriggered int `json:",omitempty"`
 	// Share is the share of the fault-free rate, in percent, in the best window that a throughput schedule ran.
 	Share int `json:",omitempty"`
-	// Anarchy says that a cross-fault protocol was freed of its promises during the run.
+	// Anarchy reports that the run of an XFT protocol reached anarchy, in which its guarantees do not hold.
 	Anarchy bool `json:",omitempty"`
-	// Points that were on, and how often each fired.
+	// Points lists the enabled failpoints, and how often each fired.
 	Points []netsim.PointStats `json:",omitempty"`
 
 	types []netsim.TypeStats
 	paths [pathCount]bool
-	cases map[string]bool // of a federation
+	cases map[string]bool // the coverage cases that a federation reached
 }
 
-// bad reports whether a campaign stops at the outcome.
-func (o *Outcome) bad() bool { return o.Verdict >= NoProgress }
+// isFinding reports whether a campaign stops at the outcome.
+func (o *Outcome) isFinding() bool { return o.Verdict >= NoProgress }
 
-// same reports whether p shows the same fault as o.
-func (o *Outcome) same(p *Outcome) bool {
+// sameFinding reports whether o and p have the same verdict and invariant.
+func (o *Outcome) sameFinding(p *Outcome) bool {
 	return o.Verdict == p.Verdict && o.Invariant == p.Invariant
 }
 
@@ -109,16 +107,15 @@ func (o *Outcome) String() string {
 	}
 }
 
-// Runner runs scenarios, one at a time. It may keep tables between runs, and
-// nothing that changes their outcome.
+// Runner runs scenarios, one at a time. It may cache tables between runs, but no state that affects an outcome.
 type Runner interface {
 	// Run runs a resolved scenario. An error means that it could not be run at all.
 	Run(s *scenario.Scenario) (Outcome, error)
 }
 
-// CalmAt returns when the safety phase of a scenario ends: when its last fault does, and priorities no longer
-// decide about deliveries. Faults that wait for an event strike only if they can be over after three quarters
-// of the load.
+// CalmAt returns GST, the end of a scenario's safety phase: the last fault has ended, and message priorities no longer
+// control delivery. An event-triggered fault is injected only if it can end within the first three quarters of the
+// load.
 func CalmAt(s *scenario.Scenario) time.Duration {
 	end := s.Schedule.For.Std() + time.Duration(len(strings.Fields(s.Schedule.Partitions)))*s.Schedule.Tick.Std()
 	for i := range s.Faults {
@@ -134,10 +131,10 @@ func CalmAt(s *scenario.Scenario) time.Duration {
 
 // Bound returns how long a request may wait for its answer after GST. The scenario must be resolved.
 //
-// In general, timeouts that back off may have grown to about the length of the safety phase; from the longest of them
-// the timeout doubles over f+2 views at most, a client retransmits once and a replica fetches a state. An open loop
-// with at most f crashes and no other fault has a much tighter bound: usually f+2 times client_timeout_max.
-// Otherwise checks.timely gives 30 s.
+// The general bound assumes that backoff has raised the timeouts to about the length of the safety phase. It then
+// allows for the longest timeout to double over f+2 views, for one client retransmission and for one state transfer. An
+// open loop with at most f crashes and no other fault has a much tighter bound: usually f+2 times client_timeout_max.
+// Other scenarios with checks.timely have a bound of 30 s.
 func Bound(e *protocols.Entry, s *scenario.Scenario) time.Duration {
 	if s.Workload.Kind == workloads.Open && onlyFailovers(s) {
 		return openLoopBound(e, s)
@@ -157,8 +154,8 @@ func Bound(e *protocols.Entry, s *scenario.Scenario) time.Duration {
 // clone returns a deep copy of the fields that drawing and shrinking change.
 func clone(s *scenario.Scenario) *scenario.Scenario {
 	c := *s
-	c.Options.Set = cloneWords(s.Options.Set)
-	c.Workload.Options.Set = cloneWords(s.Workload.Options.Set)
+	c.Options.Set = cloneOptions(s.Options.Set)
+	c.Workload.Options.Set = cloneOptions(s.Workload.Options.Set)
 	c.Points = append([]string(nil), s.Points...)
 	if s.Gossip != nil {
 		g := *s.Gossip
@@ -190,12 +187,12 @@ func clone(s *scenario.Scenario) *scenario.Scenario {
 	for i := range c.Adversaries {
 		a := &c.Adversaries[i]
 		a.Nodes = append([]scenario.Node(nil), a.Nodes...)
-		a.Options.Set = cloneWords(a.Options.Set)
+		a.Options.Set = cloneOptions(a.Options.Set)
 	}
 	return &c
 }
 
-func cloneWords(m map[string]string) map[string]string {
+func cloneOptions(m map[string]string) map[string]string {
 	if m == nil {
 		return nil
 	}

@@ -31,7 +31,7 @@ type signature struct {
 	Bytes  []byte
 }
 
-// ballot is about a block, or about skipping an iteration if Block is zero.
+// ballot identifies a block, or a skipped iteration if Block is zero.
 type ballot struct {
 	Iteration uint64
 	Block     protocols.Digest

@@ -19,10 +19,10 @@ import (
 
 const portalsStrategy = "portals"
 
-// addGateways makes the clients devices. Their waits are still checked, but the history that is compared with the
-// agreed order holds the requests of the gateways or portals.
+// addGateways turns the clients into devices behind gateways or portals. The liveness check still covers the devices,
+// but the history that is compared with the agreed order holds the requests of the gateways or portals.
 func (x *simulation) addGateways(crew *assembly.Crew) {
-	w := x.own
+	w := x.customWorkload
 	if x.market != nil {
 		w = x.market.Workload
 	}
@@ -30,7 +30,7 @@ func (x *simulation) addGateways(crew *assembly.Crew) {
 		if !x.followsProtocol(id) {
 			return inner
 		}
-		return x.judges.history.Watch(inner, id)
+		return x.checkers.history.Watch(inner, id)
 	}
 	x.UseGateways(crew, w, watch, func(uint64, int) {})
 }
@@ -61,7 +61,8 @@ func (sp *Space) drawPortals(s *scenario.Scenario, horizon time.Duration, d draw
 	s.Clients = min(s.Clients, 16)
 	drawMarket(s, 2*horizon, false)
 	w.Kind, w.Rate, w.Think = workloads.Closed, 0, d.during(horizon/8, horizon/2)
-	if !d.oneIn(8) { // services need most of the genesis, and the checkers read all of it after each request
+	// omit services: they make up most of the genesis state, which the checkers read in full after each request
+	if !d.oneIn(8) {
 		w.Mix = map[string]int{"register": 1, "auction": 3, "channel": 3, "transfer": 1}
 	}
 	if d.oneIn(50) { // a burst that fills the window with bundles
@@ -93,7 +94,7 @@ func (sp *Space) setCheckpointInterval(s *scenario.Scenario, interval string) {
 	}
 }
 
-// corruptPortal may give an adversary the first portal, which the devices prefer.
+// corruptPortal may make the first portal Byzantine. Devices prefer that portal.
 func (sp *Space) corruptPortal(s *scenario.Scenario, horizon time.Duration, d draw) {
 	a, until := scenario.Adversary{Nodes: []scenario.Node{portalNode(0)}}, d.during(horizon/2, horizon)
 	switch attack := sp.drawClientAttack(s, d); {
@@ -113,8 +114,8 @@ func (sp *Space) corruptPortal(s *scenario.Scenario, horizon time.Duration, d dr
 	s.Adversaries = append(s.Adversaries, a)
 }
 
-// certificateDelay is the further wait that XPaxos states for the devices of a portal, which answers from certified
-// blocks. With f=2, a Byzantine replica can withhold its CONFIRM for client_timeout_max in all but one of ten groups.
+// certificateDelay returns the extra wait that XPaxos allows for devices behind a portal, which answers from certified
+// blocks. With f=2, a Byzantine replica can withhold its CONFIRM for client_timeout_max in nine of the ten groups.
 func certificateDelay(e *protocols.Entry, s *scenario.Scenario) time.Duration {
 	if !s.Gateways.Options().Portals || e.FaultModel != protocols.CrossFault || s.F < 2 || len(s.Byzantine()) == 0 {
 		return 0

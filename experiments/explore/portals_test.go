@@ -43,11 +43,11 @@ adversaries: [{nodes: [g0], attack: hostile-portal, options: {large: 8}}]}`))
 	require.NoError(t, err)
 	require.Equal(t, OK, out.Verdict, out.String())
 	require.Positive(t, x.target, "convergence is checked")
-	require.Equal(t, x.progress.most(), x.market.judge.Version())
-	require.Greater(t, x.market.judge.Position(), uint64(bundle.MaxTransactions))
+	require.Equal(t, x.progress.maxExecuted(), x.market.checker.Version())
+	require.Greater(t, x.market.checker.Position(), uint64(bundle.MaxTransactions))
 
 	s.Adversaries[0].Nodes[0] = node(0)
-	require.ErrorContains(t, honours(s), "name a portal")
+	require.ErrorContains(t, checkSupportedKeys(s), "name a portal")
 }
 
 // Each request waits up to 13 s here, so four batches in sequence would exceed the bound of 30 s.

@@ -9,16 +9,16 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// progress is an observer that knows the leader and the position of each replica.
+// progress is an observer that tracks the leader and the position of each replica.
 type progress struct {
 	faulty      []bool   // Byzantine replicas, whose events are ignored
-	absent      []bool   // replicas that are no members, or not yet
+	absent      []bool   // replicas that are not currently members
 	at          []uint64 // highest index executed or adopted
-	epoch       uint64   // of the members
+	epoch       uint64   // the current membership epoch
 	view        uint64
 	primary     protocols.NodeID
 	lastAnswer  protocols.Time
-	firstChange *leaderChange // nil while the first leader stays
+	firstChange *leaderChange // nil until the first leader is replaced
 }
 
 // leaderChange records that a correct replica has entered a later view.
@@ -69,20 +69,19 @@ func (p *progress) Observe(at protocols.Time, node protocols.NodeID, ev *protoco
 // Finish implements protocols.Observer.
 func (p *progress) Finish(protocols.Time) []protocols.Violation { return nil }
 
-// most is the highest index that a correct replica executed.
-func (p *progress) most() uint64 {
-	var most uint64
+// maxExecuted is the highest index that a correct replica executed.
+func (p *progress) maxExecuted() uint64 {
+	var highest uint64
 	for i, x := range p.at {
 		if !p.faulty[i] {
-			most = max(most, x)
+			highest = max(highest, x)
 		}
 	}
-	return most
+	return highest
 }
 
-// behind names a correct replica that has not executed everything up to the
-// index, or Nobody.
-func (p *progress) behind(index uint64) protocols.NodeID {
+// laggingReplica returns a correct replica that has not executed up to index, or Nobody.
+func (p *progress) laggingReplica(index uint64) protocols.NodeID {
 	for i, x := range p.at {
 		if !p.faulty[i] && !p.absent[i] && x < index {
 			return protocols.NodeID(i)

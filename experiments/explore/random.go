@@ -10,8 +10,8 @@ import (
 	"time"
 )
 
-// stream returns an independent random stream for a part of the drawing, so that
-// one more draw in one part leaves the others as they were.
+// stream returns an independent random stream for one part of a schedule, so that an extra draw in one part does not
+// affect the others.
 func (sp *Space) stream(seed int64, part string) draw {
 	return draw{rand.New(rand.NewPCG(uint64(seed), sp.key^hash(part)))}
 }
@@ -22,7 +22,7 @@ func hash(s string) uint64 {
 	return h.Sum64()
 }
 
-// draw has the distributions that schedules are made of.
+// draw provides the random distributions from which schedules are drawn.
 type draw struct{ *rand.Rand }
 
 // oneIn is true once in n times.
@@ -46,9 +46,8 @@ func (d draw) between(lo, hi int64) int64 {
 	return lo + d.Int64N(hi-lo+1)
 }
 
-// spread draws from lo to hi so that every order of magnitude (of two) is
-// equally likely, which prefers small values.
-func (d draw) spread(lo, hi int64) int64 {
+// logUniform draws from lo to hi so that every binary order of magnitude is equally likely, which favours small values.
+func (d draw) logUniform(lo, hi int64) int64 {
 	if hi <= lo {
 		return lo
 	}
@@ -61,22 +60,20 @@ func (d draw) spread(lo, hi int64) int64 {
 	return lo + d.Int64N(min(top, width+1))
 }
 
-// duration draws a time like spread, rounded to microseconds so that people can
-// read it.
+// duration draws a time with logUniform, in whole microseconds for readability.
 func (d draw) duration(lo, hi time.Duration) time.Duration {
 	lo = max(lo, time.Microsecond)
-	return time.Duration(d.spread(int64(lo/time.Microsecond), int64(hi/time.Microsecond))) * time.Microsecond
+	return time.Duration(d.logUniform(int64(lo/time.Microsecond), int64(hi/time.Microsecond))) * time.Microsecond
 }
 
-// subset draws a non-empty subset of 0..n-1 with at most most members, in
-// ascending order.
-func (d draw) subset(n, most int) []int {
-	out := d.Perm(n)[:d.between(1, int64(min(most, n)))]
+// subset draws a non-empty subset of 0..n-1 with at most maxSize elements, in ascending order.
+func (d draw) subset(n, maxSize int) []int {
+	out := d.Perm(n)[:d.between(1, int64(min(maxSize, n)))]
 	sort.Ints(out)
 	return out
 }
 
-// timeScale draws a power of two: the scale of all times of a schedule.
+// timeScale draws the exponent of the power of two that scales all durations of a schedule.
 func (d draw) timeScale() int64 {
 	if d.oneIn(4) {
 		return 0
@@ -84,8 +81,8 @@ func (d draw) timeScale() int64 {
 	return d.between(-6, 3)
 }
 
-// times returns v times two to the power of p.
-func times(v, p int64) int64 {
+// scaleByPowerOfTwo returns v times two to the power of p.
+func scaleByPowerOfTwo(v, p int64) int64 {
 	if p < 0 {
 		return v >> -p
 	}

@@ -12,8 +12,9 @@ import (
 	"github.com/edgebft/edgebft/protocols/epoch"
 )
 
-// turnovers draws changes of the members of a cluster: one is replaced, or as many as possible, some join, some leave.
-func turnovers(s *scenario.Scenario, e *protocols.Entry, minCount int64, horizon time.Duration, d draw) *scenario.Membership {
+// drawReconfigurations draws membership changes. Each replaces one replica or as many as possible, adds or removes
+// replicas, or raises f.
+func drawReconfigurations(s *scenario.Scenario, e *protocols.Entry, minCount int64, horizon time.Duration, d draw) *scenario.Membership {
 	m := new(scenario.Membership)
 	var members []int
 	for i := range s.N {
@@ -22,7 +23,7 @@ func turnovers(s *scenario.Scenario, e *protocols.Entry, minCount int64, horizon
 	next, f, at := s.N, s.F, time.Duration(0)
 	for count := d.between(minCount, 4); count > 0; count-- {
 		at += d.duration(time.Microsecond, (horizon-at)/2)
-		join, leave, to := 0, 0, f
+		join, leave, nextF := 0, 0, f
 		switch n := len(members); d.IntN(6) {
 		case 0, 1:
 			join, leave = 1, 1
@@ -30,23 +31,23 @@ func turnovers(s *scenario.Scenario, e *protocols.Entry, minCount int64, horizon
 			join = int(d.between(1, 3))
 		case 3:
 			leave = min(int(d.between(1, 3)), n-e.Replicas(f))
-		case 4: // one more fault
+		case 4: // tolerate one more fault
 			if f < s.F+1 {
-				to, join, leave = f+1, max(e.Replicas(f+1)-n, 1), int(d.between(0, 1))
+				nextF, join, leave = f+1, max(e.Replicas(f+1)-n, 1), int(d.between(0, 1))
 				join += leave
 			}
-		default: // everybody but as many as have to stay
+		default: // replace as many replicas as allowed
 			leave = n - epoch.Stay(e.FaultModel, n, f, f)
 			join = leave
 		}
-		may := len(members) - epoch.Stay(e.FaultModel, len(members), f, to)
-		if may < 0 { // some have to join before one more may fail
-			to, may = f, len(members)-epoch.Stay(e.FaultModel, len(members), f, f)
+		maxLeave := len(members) - epoch.Stay(e.FaultModel, len(members), f, nextF)
+		if maxLeave < 0 { // more replicas must join before f can be raised
+			nextF, maxLeave = f, len(members)-epoch.Stay(e.FaultModel, len(members), f, f)
 		}
-		if leave = min(leave, may); join == 0 && leave <= 0 {
-			join, leave = 1, min(1, may)
+		if leave = min(leave, maxLeave); join == 0 && leave <= 0 {
+			join, leave = 1, min(1, maxLeave)
 		}
-		t := scenario.Turnover{At: strict.Duration(at), F: to}
+		t := scenario.Turnover{At: strict.Duration(at), F: nextF}
 		for range leave {
 			i := d.IntN(len(members))
 			t.Leave = append(t.Leave, node(members[i]))
@@ -56,7 +57,7 @@ func turnovers(s *scenario.Scenario, e *protocols.Entry, minCount int64, horizon
 			t.Join = append(t.Join, node(next))
 			members, next = append(members, next), next+1
 		}
-		f = to
+		f = nextF
 		m.Changes = append(m.Changes, t)
 	}
 	return m

@@ -11,7 +11,7 @@ import (
 	"github.com/edgebft/edgebft/internal/harness/testenv"
 )
 
-// Members come and go in random schedules with liars, crashes and cuts, and no invariant breaks.
+// Reconfigurations violate no invariant in random schedules with Byzantine replicas, crashes and partitions.
 func TestMembersChangeInRandomSchedules(t *testing.T) {
 	if testing.Short() {
 		t.Skip("slow, and adds no coverage for the race detector; run without -short")
@@ -35,36 +35,38 @@ func TestMembersChangeInRandomSchedules(t *testing.T) {
 	}
 }
 
-// A change of the members meets the worst moments. It takes effect, and the cluster goes on.
-func TestChangesAtBadMoments(t *testing.T) {
+// A reconfiguration completes, and the cluster makes progress, even if faults occur at the worst moments.
+func TestReconfigurationUnderConcurrentFaults(t *testing.T) {
 	if testing.Short() {
 		t.Skip("slow, and adds no coverage for the race detector; run without -short")
 	}
-	t.Run("pbft", func(t *testing.T) { badMoments(t, 13, "options.view_change_timeout=20ms", "protocol=pbft") })
+	t.Run("pbft", func(t *testing.T) {
+		runReconfigurationCases(t, 13, "options.view_change_timeout=20ms", "protocol=pbft")
+	})
 	t.Run("rbft", func(t *testing.T) {
-		badMoments(t, 2, "options.new_view_timeout=20ms", "protocol=rbft", "workload.outstanding=4", "workload.think=12ms")
+		runReconfigurationCases(t, 2, "options.new_view_timeout=20ms", "protocol=rbft", "workload.outstanding=4", "workload.think=12ms")
 	})
 }
 
-// badMoments runs them for a protocol; impatient is the setting that makes its views change soon.
-// The argument sample is the number of cases in the quick tests.
-func badMoments(t *testing.T, sample int, impatient string, protocol ...string) {
+// runReconfigurationCases runs the cases for one protocol. shortTimeout is an override that causes early view changes,
+// and sample is the number of cases in the quick tests.
+func runReconfigurationCases(t *testing.T, sample int, shortTimeout string, protocol ...string) {
 	const members = "{changes: [{at: 20ms, join: [4], leave: [0]}]}"
 	const long = "window.measure=16s"
 	cases := []struct{ name, membership, faults, more string }{
-		{"the one that leaves leads", members, "[]", ""},
+		{"the leader leaves", members, "[]", ""},
 		{"the leader crashes right after the change", "{changes: [{at: 20ms, join: [4], leave: [3]}]}", "[{kind: crash, at: 21500us, for: 300ms, nodes: [0]}]", ""},
 		{"the next leader crashes right after the change", members, "[{kind: crash, at: 21500us, for: 300ms, nodes: [1]}]", ""},
-		{"the view changes at the same time", members, "[{kind: isolate, at: 19ms, for: 200ms, nodes: [0]}]", impatient},
-		{"as many as may fail are cut off during the handover", members, "[{kind: isolate, at: 20500us, for: 300ms, nodes: [2]}]", ""},
+		{"the view changes at the same time", members, "[{kind: isolate, at: 19ms, for: 200ms, nodes: [0]}]", shortTimeout},
+		{"f replicas are isolated during the handover", members, "[{kind: isolate, at: 20500us, for: 300ms, nodes: [2]}]", ""},
 		{"the new member is cut off during the handover", members, "[{kind: isolate, at: 21200us, for: 300ms, nodes: [4]}]", ""},
-		{"one that has left comes back with its log, long after", members, "[{kind: crash, at: 20500us, for: 30s, nodes: [0]}]", ""},
+		{"a former member restarts from its log much later", members, "[{kind: crash, at: 20500us, for: 30s, nodes: [0]}]", ""},
 		{"a disk is lost between the change and the first checkpoint", members, "[{kind: crash, at: 25ms, for: 20ms, nodes: [1], disk: wipe}]", ""},
 		{"all crash during the handover", members, "[{kind: crash, at: 21300us, for: 50ms, nodes: [0, 1, 2, 3, 4]}]", ""},
 		{"members leave as fast as they may", "{changes: [{at: 20ms, join: [4], leave: [0]}, {at: 20ms, join: [5], leave: [1]}, {at: 20ms, join: [6], leave: [2]}, {at: 20ms, join: [7], leave: [3]}]}", "[]", ""},
-		{"two members lost their disks long ago, and have started again since", "{changes: [{at: 14s, join: [4], leave: [0]}]}", "[{kind: crash, at: 10ms, for: 10ms, nodes: [1], disk: wipe}, {kind: crash, at: 5s, for: 5ms, nodes: [1]}, {kind: crash, at: 6s, for: 10ms, nodes: [2], disk: wipe}, {kind: crash, at: 12s, for: 5ms, nodes: [2]}]", long},
+		{"two members lost their disks long ago, and have restarted since", "{changes: [{at: 14s, join: [4], leave: [0]}]}", "[{kind: crash, at: 10ms, for: 10ms, nodes: [1], disk: wipe}, {kind: crash, at: 5s, for: 5ms, nodes: [1]}, {kind: crash, at: 6s, for: 10ms, nodes: [2], disk: wipe}, {kind: crash, at: 12s, for: 5ms, nodes: [2]}]", long},
 		{"a member is down during two replacements", "{changes: [{at: 20ms, join: [4], leave: [2]}, {at: 20ms, join: [5], leave: [3]}]}", "[{kind: crash, at: 10ms, for: 12s, nodes: [1]}]", long},
-		{"two more faults, and back", "{changes: [{at: 10ms, join: [4, 5, 6], f: 2}, {at: 20ms, leave: [0, 1], f: 1}, {at: 30ms, leave: [2], f: 1}]}", "[]", ""},
+		{"f rises to 2 and returns to 1", "{changes: [{at: 10ms, join: [4, 5, 6], f: 2}, {at: 20ms, leave: [0, 1], f: 1}, {at: 30ms, leave: [2], f: 1}]}", "[]", ""},
 	}
 	for _, tc := range testenv.Sample(cases, sample) {
 		t.Run(tc.name, func(t *testing.T) {

@@ -17,7 +17,7 @@ import (
 
 // Bounds of checks.restarts.
 const (
-	rebuiltSteps  = 150 // handlers of each replica after which it is rebuilt
+	rebuiltSteps  = 150 // a replica is rebuilt after each of this many handler calls
 	inboxKept     = 24  // recent messages that a rebuilt replica may receive again
 	rebuiltTimers = 24  // timers that fire in a rebuilt replica
 )
@@ -27,8 +27,8 @@ func (*Space) checkRestarts(f *faultDraw) {
 }
 
 // restarts implements checks.restarts. After each handler it starts a copy of the replica from the durable log, outside
-// the simulation, and tempts the copy to contradict the original: timers fire, and recent messages arrive again in
-// another order, those of one Byzantine sender in mutated form.
+// the simulation, and tries to make the copy contradict the original. It fires timers and redelivers recent messages in
+// a different order, mutating the messages of one Byzantine sender.
 type restarts struct {
 	x        *simulation
 	random   *rand.Rand
@@ -38,8 +38,8 @@ type restarts struct {
 }
 
 type replicaHistory struct {
-	steps           int
-	inbox, promises []netsim.Transit
+	steps       int
+	inbox, sent []netsim.Transit
 }
 
 func newRestarts(x *simulation) *restarts {
@@ -49,7 +49,7 @@ func newRestarts(x *simulation) *restarts {
 // Sent implements protocols.SendObserver.
 func (r *restarts) Sent(_ protocols.Time, node protocols.NodeID, path string, mt *protocols.MessageType, m protocols.WireMessage) {
 	if node.IsReplica() && r.replicas[node].steps < rebuiltSteps {
-		r.replicas[node].promises = append(r.replicas[node].promises, netsim.Transit{Path: path, Type: mt, Message: m})
+		r.replicas[node].sent = append(r.replicas[node].sent, netsim.Transit{Path: path, Type: mt, Message: m})
 	}
 }
 
@@ -68,7 +68,7 @@ func (r *restarts) onStep(t netsim.Transit) {
 	if t.Message != nil {
 		h.inbox = append(h.inbox[max(0, len(h.inbox)+1-inboxKept):], t)
 	}
-	if len(h.promises) == 0 || h.steps >= rebuiltSteps {
+	if len(h.sent) == 0 || h.steps >= rebuiltSteps {
 		return
 	}
 	h.steps++
@@ -87,10 +87,10 @@ func (r *restarts) rebuild(id protocols.NodeID, at protocols.Time, h *replicaHis
 	config, table := r.x.Config, r.x.Kernel.Table
 	config.Self = id
 	c := scripted.Start(r.x.Entry.NewReplica(&config), boots, at, netsim.KeysOf(&r.x.Kernel, id), table, config.N)
-	inputs := r.tempt(c, h)
+	inputs := r.provoke(c, h)
 
 	checker := observe.New(observe.Config{N: config.N, Table: table})
-	for _, p := range h.promises {
+	for _, p := range h.sent {
 		checker.Sent(at, id, p.Path, p.Type, p.Message)
 	}
 	for _, lane := range c.Hosts {
@@ -107,8 +107,8 @@ func (r *restarts) rebuild(id protocols.NodeID, at protocols.Time, h *replicaHis
 	return "", ""
 }
 
-// tempt gives a rebuilt replica its input, and returns a description of it.
-func (r *restarts) tempt(c *scripted.Replica, h *replicaHistory) (inputs []string) {
+// provoke feeds timeouts and messages to a rebuilt replica, and returns a description of these inputs.
+func (r *restarts) provoke(c *scripted.Replica, h *replicaHistory) (inputs []string) {
 	timeouts := func() {
 		for range rebuiltTimers {
 			c.FireTimer()

@@ -22,11 +22,10 @@ import (
 	"github.com/edgebft/edgebft/workloads/load"
 )
 
-// Simulator runs scenarios in netsim. It keeps the read-only parts that runs share.
-// One worker has one.
+// Simulator runs scenarios in netsim, and caches the read-only parts that runs share. Each worker needs its own.
 type Simulator struct {
 	parts *assembly.Parts
-	// Harm judges only what users notice; see Space.Harm.
+	// Harm checks only user-visible behaviour; see Space.Harm.
 	Harm bool
 	// Sink, SinkFrom and SinkTo record each run, as in netsim.Config.
 	Sink             netsim.TraceSink
@@ -43,31 +42,31 @@ func NewSimulator(c *scenario.Catalog) *Simulator { return &Simulator{parts: ass
 // simulation is one run.
 type simulation struct {
 	*assembly.Assembly
-	s          *scenario.Scenario
-	harm       bool
-	federated  *fedcheck.Ledger // nil outside a federation
-	restarts   *restarts        // nil without checks.restarts
-	recoveries *recoveries
-	finality   *finality // nil except for XPaxos with checks.timely
-	paths      pathRecorder
-	market     *market             // nil for other applications
-	own        *workloads.Workload // nil for built-in applications without gateways
-	scheme     protocols.AppScheme // signs for market and own
-	progress   *progress
-	certified  *certified // nil without followers
-	service    *service   // nil unless followers must be served in time
-	judges     *judges
-	liveness   *liveness.Checker
-	anarchy    *observe.Anarchy // nil for protocols that anarchy does not excuse
-	loads      []load.Load      // of correct clients
-	offered    int              // requests submitted before more load was offered for replicas that were behind; 0 if none was
-	// target is the index that every correct replica has to reach: that of the first one when all original
-	// requests were answered. Later requests may be missing for ever, because a Byzantine primary may always
-	// leave one replica out until the next checkpoint.
+	s              *scenario.Scenario
+	blackBox       bool
+	federated      *fedcheck.Ledger // nil outside a federation
+	restarts       *restarts        // nil without checks.restarts
+	recoveries     *recoveries
+	finality       *finality // nil except for XPaxos with checks.timely
+	paths          pathRecorder
+	market         *market             // nil for other applications
+	customWorkload *workloads.Workload // nil for built-in applications without gateways
+	scheme         protocols.AppScheme // the signature scheme of market and customWorkload
+	progress       *progress
+	certified      *certified      // nil without followers
+	service        *serviceChecker // nil unless followers must be served in time
+	checkers       *checkers
+	liveness       *liveness.Checker
+	anarchy        *observe.Anarchy // nil except for XFT protocols
+	loads          []load.Load      // the loads of correct clients
+	offered        int              // requests submitted before the first offerMoreLoad; 0 until then
+	// target is the index that every correct replica must reach: the highest executed index at the time when all original
+	// requests were answered. A replica may never get later requests, because a Byzantine primary can always exclude one
+	// replica until the next checkpoint.
 	target  uint64
-	planned int  // faults, including those that cannot end before GST
-	steps   int  // handlers so far
-	stopped bool // a checker has seen enough
+	planned int  // the number of faults, including those that cannot end before GST
+	steps   int  // handler calls so far
+	stopped bool // a checker has stopped the run
 }
 
 // Run implements Runner.
@@ -78,7 +77,7 @@ func (r *Simulator) Run(s *scenario.Scenario) (Outcome, error) {
 	if s.Checks.Throughput {
 		return r.runThroughput(s)
 	}
-	x := &simulation{s: s, harm: r.Harm, progress: newProgress(s)}
+	x := &simulation{s: s, blackBox: r.Harm, progress: newProgress(s)}
 	if err := x.build(r); err != nil {
 		return Outcome{}, err
 	}
@@ -99,25 +98,26 @@ func (x *simulation) begin(parts *assembly.Parts) (*assembly.Assembly, error) {
 // build makes the simulation of a scenario.
 func (x *simulation) build(r *Simulator) error {
 	s := x.s
-	if err := honours(s); err != nil {
+	if err := checkSupportedKeys(s); err != nil {
 		return err
 	}
 	var err error
 	if x.Assembly, err = x.begin(r.parts); err != nil {
 		return err
 	}
-	reordering := *x.Topology // shared with other runs
+	reordering := *x.Topology // a copy, because other runs share the topology
 	reordering.IndependentJitter = true
 	x.Kernel.Topology = &reordering
 	x.Kernel.NoRing, x.Kernel.OnStep = true, x.onStep
 	x.Kernel.Sink, x.Kernel.SinkFrom, x.Kernel.SinkTo = r.Sink, r.SinkFrom, r.SinkTo
-	x.Kernel.BoundsEvery = 16 // few steps, and crowded tables: small windows, many views
-	if err := x.equip(); err != nil {
+	// check memory bounds often: runs are short, and small windows and many views fill the tables
+	x.Kernel.BoundsEvery = 16
+	if err := x.installApp(); err != nil {
 		return err
 	}
 	x.planned = len(x.Kernel.Faults)
 	x.Kernel.Faults = slices.DeleteFunc(x.Kernel.Faults, func(f netsim.Fault) bool {
-		if f.On != nil { // the fault has to be over when the calm phase begins
+		if f.On != nil { // the fault must end by GST
 			f.On.Until = protocols.Time(CalmAt(s)-f.For) - f.At
 		}
 		return f.On != nil && f.On.Until <= 0
@@ -125,24 +125,24 @@ func (x *simulation) build(r *Simulator) error {
 	for i := range x.progress.faulty {
 		x.progress.faulty[i] = x.Faulty(protocols.NodeID(i))
 	}
-	x.judges = newJudges(x)
+	x.checkers = newCheckers(x)
 	x.liveness = liveness.New(protocols.Time(CalmAt(s)), cmp.Or(s.Checks.LivenessBound.Std(), Bound(x.Entry, s)))
 	x.recoveries = newRecoveries(x)
 	x.paths.byzantine = x.Lies
-	observers := []protocols.Observer{x.progress, x.judges.checker, &x.paths}
-	if x.harm {
-		observers[1] = harm{x.judges.checker}
+	observers := []protocols.Observer{x.progress, x.checkers.checker, &x.paths}
+	if x.blackBox {
+		observers[1] = blackBoxChecker{x.checkers.checker}
 		entry := *x.Entry
 		entry.Observers = nil
 		x.Entry = &entry
 	} else {
 		observers = append(observers, x.recoveries)
 	}
-	if s.Checks.Timely && x.Entry.FaultModel == protocols.CrossFault && !x.harm {
+	if s.Checks.Timely && x.Entry.FaultModel == protocols.CrossFault && !x.blackBox {
 		x.finality = newFinality(s.Machines(), s.F, x.Lies)
 		observers = append(observers, x.finality)
 	}
-	if s.Checks.Restarts && !x.harm {
+	if s.Checks.Restarts && !x.blackBox {
 		x.restarts = newRestarts(x)
 		observers = append(observers, x.restarts)
 	}
@@ -157,10 +157,10 @@ func (x *simulation) build(r *Simulator) error {
 	}
 	if s.Gossip.Tiered() { // the assembly checks roots and accountability
 		x.certified = newCertified(x)
-		x.service = newService(x)
+		x.service = newServiceChecker(x)
 		observers = append(observers, x.certified)
 	} else if x.Gossip != nil {
-		observers = append(observers, x.judgeGossip())
+		observers = append(observers, x.newGossipChecker())
 	}
 	if x.anarchy, err = x.Anarchy(); err != nil {
 		return err
@@ -169,14 +169,14 @@ func (x *simulation) build(r *Simulator) error {
 		observers = append(observers, x.anarchy)
 	}
 	crew := assembly.Crew{
-		Checker: x.judges.checker, Observers: observers,
+		Checker: x.checkers.checker, Observers: observers,
 		Primary: func() protocols.NodeID { return x.progress.primary },
-		Process: x.process,
-		Ordered: func(client protocols.NodeID, op []byte) { x.judges.history.Beside(x.Sim.Now(), client, op) },
+		Process: x.processLoad,
+		Ordered: func(client protocols.NodeID, op []byte) { x.checkers.history.Beside(x.Sim.Now(), client, op) },
 	}
 	if x.market != nil {
 		crew.Collector = func(inner protocols.Client, id protocols.NodeID) protocols.Client {
-			return x.market.Collector(x.judges.history.Watch(inner, id))
+			return x.market.Collector(x.checkers.history.Watch(inner, id))
 		}
 	}
 	if s.Gateways != nil {
@@ -204,24 +204,24 @@ func (x *simulation) onStep(t netsim.Transit) {
 	}
 }
 
-// run lets the faults play, calms the network and waits for the answers.
+// run simulates the faults until GST, and then waits for the answers.
 func (x *simulation) run() (Outcome, error) {
 	total := x.s.Window.Total()
-	calm := CalmAt(x.s)
-	first := max(total, calm)
+	gst := CalmAt(x.s)
+	first := max(total, gst)
 	if x.s.Schedule.Partitions != "" { // most rounds end long before their tick
 		first = max(total, CalmAt(&scenario.Scenario{Faults: x.s.Faults, Window: x.s.Window}))
 	}
 	err := x.advance(protocols.Time(first))
 	bound := x.s.Checks.LivenessBound.Std()
-	end := protocols.Time(max(total, calm) + bound)
-	step, rested := firstSlice, time.Duration(0)
+	end := protocols.Time(max(total, gst) + bound)
+	step, idle := firstSlice, time.Duration(0)
 	for round := 0; err == nil && !x.stopped && !x.settled() && x.Sim.Now() < end; {
 		if x.waiting() > 0 {
-			rested = 0
-		} else if rested += step; rested > min(pause(round), bound/16) {
-			x.again(1 << min(round, 8))
-			round, step, rested = round+1, firstSlice, 0
+			idle = 0
+		} else if idle += step; idle > min(catchUpPause(round), bound/16) {
+			x.offerMoreLoad(1 << min(round, 8))
+			round, step, idle = round+1, firstSlice, 0
 		}
 		err = x.advance(min(end, x.Sim.Now().Add(step)))
 		step = max(firstSlice, min(2*step, bound/64))
@@ -244,7 +244,7 @@ func (x *simulation) run() (Outcome, error) {
 		out.Detail = fmt.Sprintf("%d events and still %d requests unanswered (%s)", out.Events, out.Requests-out.Answered, x.progress)
 	case x.checkAnswers(&out, bound):
 	case !x.settled():
-		out.Verdict, out.Invariant, out.Node = NoProgress, "convergence", x.progress.behind(x.target)
+		out.Verdict, out.Invariant, out.Node = NoProgress, "convergence", x.progress.laggingReplica(x.target)
 		out.Detail = fmt.Sprintf("replica %d did not catch up within %s after GST (%s)", out.Node, bound.Round(time.Millisecond), x.progress)
 	case lagging != protocols.Nobody:
 		out.Verdict, out.Invariant, out.Node, out.Detail = NoProgress, "following", lagging, x.describeLag(lagging)
@@ -252,7 +252,7 @@ func (x *simulation) run() (Outcome, error) {
 		v := x.service.violation
 		out.Verdict, out.Invariant, out.At, out.Node, out.Detail = NoProgress, v.Invariant, v.At, v.Node, v.Detail
 	case !out.Anarchy:
-		x.judges.finish(&out)
+		x.checkers.finish(&out)
 	}
 	if exhausted || out.Verdict == NoProgress {
 		x.explainStall(&out)
@@ -276,7 +276,7 @@ func (x *simulation) checkAnswers(out *Outcome, bound time.Duration) bool {
 	return out.Verdict == NoProgress
 }
 
-// explainStall adds what helps to find the cause of a run without progress.
+// explainStall adds diagnostics to the outcome of a run without progress.
 func (x *simulation) explainStall(out *Outcome) {
 	stats := x.Sim.Stats()
 	out.Detail += "; " + stats.Rejections()
@@ -314,19 +314,19 @@ func (x *simulation) outcome(err error) (out Outcome, ended bool) {
 	}
 	found := x.Sim.Finish()
 	slices.SortStableFunc(found, func(a, b protocols.Violation) int { return cmp.Compare(a.At, b.At) }) // the cause first
-	void := never
+	anarchyAt := never
 	if x.anarchy != nil {
 		if at, ok := x.anarchy.Void(); ok {
-			out.Anarchy, void = true, at
+			out.Anarchy, anarchyAt = true, at
 		}
 	}
 	if len(found) > 0 {
-		i := slices.IndexFunc(found, func(v protocols.Violation) bool { return v.At < void || observe.Personal(v.Invariant) })
+		i := slices.IndexFunc(found, func(v protocols.Violation) bool { return v.At < anarchyAt || observe.Personal(v.Invariant) })
 		v := found[max(i, 0)]
 		out.Verdict, out.Invariant, out.At, out.Node, out.Detail = Violation, v.Invariant, v.At, v.Node, v.Detail
 		if i < 0 {
 			out.Verdict, out.Invariant = Excused, ExcuseAnarchy
-			out.Detail = fmt.Sprintf("%s at %s, node %d: %s; anarchy since %s", v.Invariant, time.Duration(v.At), v.Node, v.Detail, time.Duration(void))
+			out.Detail = fmt.Sprintf("%s at %s, node %d: %s; anarchy since %s", v.Invariant, time.Duration(v.At), v.Node, v.Detail, time.Duration(anarchyAt))
 		}
 		return out, true
 	}
@@ -336,7 +336,8 @@ func (x *simulation) outcome(err error) (out Outcome, ended bool) {
 // never is later than every run.
 const never = protocols.Time(math.MaxInt64)
 
-// Budget is how many events a run needs at most, but for a few in 100,000. One that goes on after overrun times as many handlers is undecided.
+// Budget is the number of events that suffices for all but a few runs in 100,000. A run that exceeds overrun*Budget
+// handler calls is undecided.
 const (
 	Budget  = 5_000_000
 	overrun = 2
@@ -356,18 +357,16 @@ const (
 	settleTime = 50 * time.Millisecond
 )
 
-// pause is how long replicas may be behind after the answers to a round of further load before the next one.
-// It grows: a replica may need many of its time-outs to fetch the missing requests, and under load there are
-// always more.
-func pause(round int) time.Duration { return settleTime << min(max(round/2, round-8), 12) }
+// catchUpPause returns the idle time before the next round of extra load. It grows with each round, because a replica
+// may need many timeouts to fetch missing requests, and further load keeps adding to them.
+func catchUpPause(round int) time.Duration { return settleTime << min(max(round/2, round-8), 12) }
 
-// settled reports whether every request of a correct client is answered and every correct replica has reached
-// the position that the first one had when all were answered for the first time.
+// settled reports whether all requests of correct clients are answered and every correct replica has reached x.target.
 func (x *simulation) settled() bool {
 	if x.waiting() > 0 {
 		return false
 	}
-	if cuts(x.s) != nil { // a replica that hears no leader cannot catch up
+	if failedLinks(x.s) != nil { // a replica that is disconnected from the leader cannot catch up
 		return true
 	}
 	// A replica may need further requests up to a checkpoint to detect its gap. An open loop offers none.
@@ -375,9 +374,9 @@ func (x *simulation) settled() bool {
 		return true
 	}
 	if x.target == 0 {
-		x.target = x.progress.most()
+		x.target = x.progress.maxExecuted()
 	}
-	return x.progress.behind(x.target) == protocols.Nobody
+	return x.progress.laggingReplica(x.target) == protocols.Nobody
 }
 
 // advance runs to a time, unless a checker stops the run before.

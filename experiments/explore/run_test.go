@@ -46,7 +46,7 @@ func campaign(t testing.TB, c *scenario.Catalog, protocol string, seeds int, str
 	return sum
 }
 
-func TestPBFTWithstandsRandomSchedules(t *testing.T) {
+func TestPBFTToleratesRandomSchedules(t *testing.T) {
 	if testing.Short() {
 		t.Skip("slow, and adds no coverage for the race detector; run without -short")
 	}
@@ -60,7 +60,7 @@ func TestPBFTWithstandsRandomSchedules(t *testing.T) {
 	require.Greater(t, sum.Requests, testenv.Size(50, 1000))
 }
 
-// Schedules that random search has once found, shrunk, for a bug that is mended.
+// These regression schedules were found by random search and shrunk. Their bugs are fixed.
 func TestFoundSchedules(t *testing.T) {
 	if testing.Short() {
 		t.Skip("slow, and adds no coverage for the race detector; run without -short")
@@ -82,24 +82,24 @@ func TestFoundSchedules(t *testing.T) {
 	}
 }
 
-// careless is PBFT whose replicas and clients believe that f is smaller than it
-// is: quorums do not meet in a correct replica.
-func careless() protocols.Entry {
+// smallQuorumPBFT is PBFT whose replicas and clients assume f=0, so that quorums need not intersect in a correct
+// replica.
+func smallQuorumPBFT() protocols.Entry {
 	e := pbft.Protocol()
 	e.Name = "careless"
-	less := func(c *protocols.Config) *protocols.Config {
+	withZeroF := func(c *protocols.Config) *protocols.Config {
 		d := *c
 		d.F = 0
 		return &d
 	}
 	newReplica, newClient := e.NewReplica, e.NewClient
-	e.NewReplica = func(c *protocols.Config) []protocols.Node { return newReplica(less(c)) }
-	e.NewClient = func(c *protocols.Config) protocols.Client { return newClient(less(c)) }
+	e.NewReplica = func(c *protocols.Config) []protocols.Node { return newReplica(withZeroF(c)) }
+	e.NewClient = func(c *protocols.Config) protocols.Client { return newClient(withZeroF(c)) }
 	return e
 }
 
-func TestCarelessQuorumsAreFoundReplayedAndShrunk(t *testing.T) {
-	c := simCatalog(careless())
+func TestSmallQuorumsAreFoundReplayedAndShrunk(t *testing.T) {
+	c := simCatalog(smallQuorumPBFT())
 	sum := campaign(t, c, "careless", 2000)
 	require.Len(t, sum.Findings, 1, "%+v", sum.Total())
 	f := sum.Findings[0]
@@ -128,8 +128,7 @@ func TestCarelessQuorumsAreFoundReplayedAndShrunk(t *testing.T) {
 	require.Equal(t, small.Outcome, out, "its file replays it")
 }
 
-// Priorities leave correct protocols alone, decide what happens, and are replayed by
-// the seed and by the file.
+// A correct protocol passes priority schedules. The priorities affect the trace, and the scenario file replays it.
 func TestPrioritiesOfPBFT(t *testing.T) {
 	if testing.Short() {
 		t.Skip("slow, and adds no coverage for the race detector; run without -short")
@@ -158,24 +157,24 @@ func TestPrioritiesOfPBFT(t *testing.T) {
 			decided++
 		}
 	}
-	require.Greater(t, decided, testenv.Size(0, 30), "another depth is another order")
+	require.Greater(t, decided, testenv.Size(0, 30), "a different depth changes the delivery order")
 }
 
-// BenchmarkSchedules reports schedules per second and core: of all kinds as a
-// campaign draws them, and of those with four replicas.
+// BenchmarkSchedules reports schedules per second and core, for a campaign's default mix and for its schedules with
+// four replicas.
 func BenchmarkSchedules(b *testing.B) {
 	defer heap.Floor()() // as in a campaign
 	c := simCatalog()
 	sp, err := NewSpace(c, "pbft")
 	require.NoError(b, err)
-	for name, most := range map[string]int{"all": protocols.MaxReplicas, "n=4": 4} {
+	for name, maxReplicas := range map[string]int{"all": protocols.MaxReplicas, "n=4": 4} {
 		b.Run(name, func(b *testing.B) {
 			r := NewSimulator(c)
 			var events uint64
 			seed := int64(0)
 			for b.Loop() {
 				s := sp.Draw(seed)
-				for s.Scenario.N > most {
+				for s.Scenario.N > maxReplicas {
 					seed++
 					s = sp.Draw(seed)
 				}

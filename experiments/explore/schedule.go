@@ -21,10 +21,10 @@ type Schedule struct {
 	// restricted names the strategies that were drawn from, if not all.
 	restricted string
 	// See Space.WithoutPoints, Benign, Harm and Fix.
-	pointless, benign, harm bool
-	fixed                   []string
-	twinRounds              int
-	ownApp                  string
+	noFailpoints, benign, blackBox bool
+	fixed                          []string
+	twinRounds                     int
+	ownApp                         string
 }
 
 // Draw returns the schedule of a seed.
@@ -33,7 +33,7 @@ func (sp *Space) Draw(seed int64) Schedule {
 		return sp.enumerated(seed)
 	}
 	d := sp.stream(seed, "strategy")
-	pick := d.IntN(sp.total)
+	pick := d.IntN(sp.totalWeight)
 	i := 0
 	for ; pick >= sp.chosen[i].weight; i++ {
 		pick -= sp.chosen[i].weight
@@ -43,7 +43,7 @@ func (sp *Space) Draw(seed int64) Schedule {
 		return sp.drawFederation(seed, st)
 	}
 	if sp.gossip {
-		return sp.members(seed, st)
+		return sp.drawGossip(seed, st)
 	}
 	for _, periodic := range sp.periodic() {
 		if seed >= max(1, periodic.offset) && (seed-periodic.offset)%periodic.every == 0 {
@@ -66,55 +66,56 @@ func (sp *Space) Draw(seed int64) Schedule {
 	if st.priorities {
 		st.leaders = d.oneIn(2)
 	}
-	var mix mixture
+	var mix faultMix
 	if sp.entry.FaultModel == protocols.CrossFault {
-		mix = drawMixture(st, sp.stream(seed, "mixture"))
+		mix = drawFaultMix(st, sp.stream(seed, "mixture"))
 	}
 	if sp.benign {
-		mix = benign
+		mix = mixBenign
 	}
 
 	s := sp.newScenario(seed, st)
 	s.Timing = scenario.TimingFixed // timeouts that are too short are part of the search
-	horizon := sp.cluster(s, st, sp.stream(seed, "cluster"))
-	sp.fix(&s.Options)
+	horizon := sp.drawCluster(s, st, sp.stream(seed, "cluster"))
+	sp.applyFixed(&s.Options)
 	if st.priorities {
-		s.Schedule = sp.priorities(s, horizon, sp.stream(seed, "priorities"))
+		s.Schedule = sp.drawPriorities(s, horizon, sp.stream(seed, "priorities"))
 	}
-	sp.load(s, st, horizon, sp.stream(seed, "load"))
+	sp.drawLoad(s, st, horizon, sp.stream(seed, "load"))
 	if st.deep {
-		s.Membership = turnovers(s, sp.entry, 2, horizon, sp.stream(seed, "members"))
+		s.Membership = drawReconfigurations(s, sp.entry, 2, horizon, sp.stream(seed, "members"))
 	} else if st.members {
-		s.Membership = turnovers(s, sp.entry, 1, horizon, sp.stream(seed, "members"))
+		s.Membership = drawReconfigurations(s, sp.entry, 1, horizon, sp.stream(seed, "members"))
 	}
-	most := s.F
-	if mix == benign {
-		most = 0
+	maxFaulty := s.F
+	if mix == mixBenign {
+		maxFaulty = 0
 	}
-	byzantine := sp.adversaries(s, st, most, horizon, sp.stream(seed, "adversaries"))
+	byzantine := sp.drawAdversaries(s, st, maxFaulty, horizon, sp.stream(seed, "adversaries"))
 	f := faultDraw{draw: sp.stream(seed, "faults"), s: s, horizon: horizon, byzantine: byzantine, wiped: make(map[int]bool)}
-	f.wipes = most - len(byzantine)
-	f.liars = sp.entry.FaultModel != protocols.Crash && mix != benign
-	if mix == benign || st.cut { // a replica that lost its disk needs a majority of others that hear each other
+	f.wipes = maxFaulty - len(byzantine)
+	f.mayHideLoss = sp.entry.FaultModel != protocols.Crash && mix != mixBenign
+	// a replica needs a connected majority of its peers to recover from a disk loss
+	if mix == mixBenign || st.linkFailures {
 		f.wipes = 0
 	}
 	f.volatile = s.Volatile()
-	if mix == timely {
-		f.few(sp.bound(s))
+	if mix == mixTimely {
+		f.drawWithoutAnarchy(sp.deltaOf(s))
 	} else {
-		f.draw1(st.faults, st)
+		f.drawFaults(st.faults, st)
 	}
-	large(s, st, sp.stream(seed, "sizes"))
-	if most := sp.entry.Outstanding; most > 1 && !isMarket(s.Workload.App) {
+	drawLargeReplies(s, st, sp.stream(seed, "sizes"))
+	if maxOutstanding := sp.entry.Outstanding; maxOutstanding > 1 && !isMarket(s.Workload.App) {
 		d := sp.stream(seed, "outstanding")
-		s.Workload.Outstanding = int(d.between(1, int64(min(most, 8))))
-		s.Workload.ReplyBytes /= 32 // replicas store as many replies for each client
+		s.Workload.Outstanding = int(d.between(1, int64(min(maxOutstanding, 8))))
+		s.Workload.ReplyBytes /= 32 // replicas store one reply per outstanding request
 	}
 	if st.shape != nil {
 		f.draw = sp.stream(seed, "shape")
 		st.shape(sp, &f)
 	}
-	s.Points = sp.switchOn(seed)
+	s.Points = sp.drawFailpoints(seed)
 	return sp.schedule(seed, st, s)
 }
 
@@ -127,34 +128,34 @@ func (sp *Space) newScenario(seed int64, st Strategy) *scenario.Scenario {
 	return s
 }
 
-// schedule returns a drawn scenario with the settings that a finding needs to name it again.
+// schedule wraps a drawn scenario with the settings that its replay command needs.
 func (sp *Space) schedule(seed int64, st Strategy, s *scenario.Scenario) Schedule {
 	sp.drawSwitching(s, sp.stream(seed, "switching"))
 	sp.drawEdge(s, sp.stream(seed, "edge"))
 	return Schedule{
-		Seed: seed, Strategy: st.Name, Scenario: s, restricted: sp.restricted, pointless: sp.pointless,
-		benign: sp.benign, harm: sp.harm, fixed: sp.fixed, twinRounds: sp.twinRounds, ownApp: sp.ownApp,
+		Seed: seed, Strategy: st.Name, Scenario: s, restricted: sp.restricted, noFailpoints: sp.noFailpoints,
+		benign: sp.benign, blackBox: sp.blackBox, fixed: sp.fixed, twinRounds: sp.twinRounds, ownApp: sp.ownApp,
 	}
 }
 
-// large makes the replies of some schedules so long that a state, which holds the last
-// ones, takes several messages to transfer. Where links are thin or TCP recovers losses,
-// such replies would keep the links busy far into the calm phase.
-func large(s *scenario.Scenario, st Strategy, d draw) {
-	thin := func(f scenario.Fault) bool { return f.Kind == "capacity" }
-	often := 8
-	if st.long { // where states are transferred
-		often = 2
+// drawLargeReplies gives some schedules such large replies that a state transfer, which includes the latest replies,
+// takes several messages. It skips slow links and TCP with its loss recovery, where these replies would congest the
+// network long after GST.
+func drawLargeReplies(s *scenario.Scenario, st Strategy, d draw) {
+	limitsCapacity := func(f scenario.Fault) bool { return f.Kind == "capacity" }
+	oneIn := 8
+	if st.long { // these schedules have state transfers
+		oneIn = 2
 	}
-	if !d.oneIn(often) || s.Workload.App != "micro" || s.Topology != "lan" || s.Transport == "tcp" || slices.ContainsFunc(s.Faults, thin) {
+	if !d.oneIn(oneIn) || s.Workload.App != "micro" || s.Topology != "lan" || s.Transport == "tcp" || slices.ContainsFunc(s.Faults, limitsCapacity) {
 		return
 	}
 	s.Workload.ReplyBytes = strict.Bytes(d.between(20_000, 300_000))
 }
 
-// switchOn draws the points that are on: each in a quarter of the schedules, on a
-// stream of its own, so that a new one leaves the others as they were.
-func (sp *Space) switchOn(seed int64) []string {
+// drawFailpoints enables each failpoint in a quarter of the schedules. Each has its own random stream, so that adding a
+// failpoint does not affect the others.
+func (sp *Space) drawFailpoints(seed int64) []string {
 	var on []string
 	for _, name := range sp.points {
 		if sp.stream(seed, "point "+name).oneIn(4) {
@@ -164,9 +165,9 @@ func (sp *Space) switchOn(seed int64) []string {
 	return on
 }
 
-// cluster draws size, options and network, and returns the length of the safety
+// drawCluster draws size, options and network, and returns the length of the safety
 // phase.
-func (sp *Space) cluster(s *scenario.Scenario, st Strategy, d draw) time.Duration {
+func (sp *Space) drawCluster(s *scenario.Scenario, st Strategy, d draw) time.Duration {
 	if d.oneIn(6) || st.deep {
 		s.F = 2
 	}
@@ -191,13 +192,13 @@ func (sp *Space) cluster(s *scenario.Scenario, st Strategy, d draw) time.Duratio
 	}
 	if s.Transport == "datagram" && st.Name != "delays" {
 		if d.oneIn(2) {
-			s.Loss = strict.PPM(d.spread(1000, 200_000))
+			s.Loss = strict.PPM(d.logUniform(1000, 200_000))
 		}
 		if d.oneIn(3) {
-			s.Duplicate = strict.PPM(d.spread(1000, 300_000))
+			s.Duplicate = strict.PPM(d.logUniform(1000, 300_000))
 		}
 		if d.oneIn(2) {
-			s.Reorder = strict.PPM(d.spread(1000, 500_000))
+			s.Reorder = strict.PPM(d.logUniform(1000, 500_000))
 		}
 	}
 	s.Costs = "none"
@@ -206,8 +207,8 @@ func (sp *Space) cluster(s *scenario.Scenario, st Strategy, d draw) time.Duratio
 	}
 	s.Wire = d.oneIn(16)
 
-	// Time-outs are bounded above too; a bound below the round trip of the network
-	// or the work of a step would be a mistake of the operator, not a schedule.
+	// The scale also applies to the upper limits of timeouts. A limit below the round-trip time or the duration of a step
+	// would be a misconfiguration, so such scales are not drawn.
 	scale := d.timeScale()
 	if s.Costs != "none" {
 		scale = max(scale, -3)
@@ -222,25 +223,25 @@ func (sp *Space) cluster(s *scenario.Scenario, st Strategy, d draw) time.Duratio
 	if st.slow {
 		scale, ratio, limit = min(scale, 0), d.between(3, 5), time.Minute
 	}
-	s.Options = scenario.Options{Set: options(sp.entry.Options, scale, d)}
+	s.Options = scenario.Options{Set: drawOptions(sp.entry.Options, scale, d)}
 	if st.long || st.leaders && d.oneIn(2) {
-		small(&s.Options, sp.entry.Options, d)
+		drawSmallValues(&s.Options, sp.entry.Options, d)
 	}
-	// From a few milliseconds of a run with fast timers to several time-outs of
-	// one with slow ones (the defaults are in the order of a second).
-	horizon := time.Duration(times(int64(time.Second), scale+ratio))
+	// The safety phase lasts from milliseconds with short timeouts to several timeouts with long ones. The default
+	// timeouts are about a second.
+	horizon := time.Duration(scaleByPowerOfTwo(int64(time.Second), scale+ratio))
 	horizon = max(20*time.Millisecond, min(horizon, limit)).Round(time.Microsecond)
 	if sp.entry.FaultModel == protocols.CrossFault {
-		return sp.synchrony(s, horizon, d)
+		return sp.drawSynchrony(s, horizon, d)
 	}
 	return horizon
 }
 
-// priorities draws the schedule of strategy pctcp, and removes settings of the network that would interfere
-// with priorities. From 256 to 4,096 messages can be delivered before the calm phase: with few, messages are
-// held for longer than time-outs, with many nearly all are delivered before a time-out fires. A schedule sends
-// some hundred; bugs that show early are found with a smaller estimate.
-func (sp *Space) priorities(s *scenario.Scenario, horizon time.Duration, d draw) scenario.Schedule {
+// drawPriorities draws the schedule of the strategy pctcp, and removes network settings that would interfere with
+// priorities. Between 256 and 4,096 messages can be delivered before GST. At the low end, messages are held for longer
+// than the timeouts; at the high end, nearly all arrive before a timeout fires. A run sends a few hundred messages, but
+// a lower estimate in Messages finds bugs that occur early.
+func (sp *Space) drawPriorities(s *scenario.Scenario, horizon time.Duration, d draw) scenario.Schedule {
 	if s.Transport == "tcp" {
 		s.Transport, s.Topology = "stream", "lan" // other topologies lose packets
 	}
@@ -252,16 +253,16 @@ func (sp *Space) priorities(s *scenario.Scenario, horizon time.Duration, d draw)
 	}
 }
 
-// load draws clients and requests. There are few of them: schedules find bugs by their faults, and a campaign
-// needs many schedules.
-func (sp *Space) load(s *scenario.Scenario, st Strategy, horizon time.Duration, d draw) {
+// drawLoad draws clients and requests. It keeps both few, because bugs are exposed by faults, and a campaign needs many
+// schedules.
+func (sp *Space) drawLoad(s *scenario.Scenario, st Strategy, horizon time.Duration, d draw) {
 	s.Clients = int(d.between(1, 4))
 	s.ClientHosts = int(d.between(1, int64(s.Clients)))
 	requests := d.between(2, max(2, int64(12/s.Clients)))
 	switch {
 	case st.long:
 		requests = d.between(50, 200) / int64(s.Clients)
-	case st.leaders, st.deep: // some in every view or epoch
+	case st.leaders, st.deep: // enough requests for every view or epoch
 		requests = d.between(4, int64(32/s.Clients))
 	}
 	w := &s.Workload
@@ -269,14 +270,14 @@ func (sp *Space) load(s *scenario.Scenario, st Strategy, horizon time.Duration, 
 	w.Kind = "closed"
 	w.Outstanding = 1
 	w.Keys = int(d.between(1, 4))
-	w.Timeout = strict.Duration(time.Hour) // an answer that comes late is an answer
-	// A quarter of the requests falls into the calm phase.
+	w.Timeout = strict.Duration(time.Hour) // late answers still count
+	// A quarter of the requests are sent after GST.
 	total := horizon + horizon/3
 	w.Think = strict.Duration((total / time.Duration(requests)).Round(time.Microsecond))
 	s.Window = scenario.Window{Measure: strict.Duration(total)}
 	if sp.market && st.shape == nil && d.oneIn(40) {
 		drawMarket(s, horizon, sp.city && w.Keys == 4)
 	}
-	s.Checks.Linearizability = w.App == "kv" && d.oneIn(4) // the order as a witness is always checked
+	s.Checks.Linearizability = w.App == "kv" && d.oneIn(4) // histories are always checked against the agreed order
 	s.Checks.Liveness = true
 }

@@ -21,9 +21,9 @@ type Shrunk struct {
 	Runs int
 }
 
-// Shrink removes the parts of a schedule that a finding does not need, with at most budget runs. Every
-// accepted candidate broke the same invariant as the finding. It also ends after shrinkEvents: a candidate
-// that makes no progress may need more than Budget.
+// Shrink removes the parts of a schedule that a finding does not need, in at most budget runs. It accepts only
+// candidates that violate the same invariant. It also stops after shrinkEvents events, because a single candidate
+// without progress may need more than Budget.
 func Shrink(sp *Space, runner Runner, f *Finding, budget int) Shrunk {
 	sh := &shrinker{sp: sp, runner: runner, goal: f.Outcome, budget: budget}
 	sh.best = Shrunk{Scenario: clone(f.Schedule.Scenario), Outcome: f.Outcome}
@@ -31,7 +31,7 @@ func Shrink(sp *Space, runner Runner, f *Finding, budget int) Shrunk {
 		sh.faults, sh.points, sh.adversaries, sh.network, sh.schedule, sh.clients, sh.requests,
 		sh.options, sh.size, sh.members, sh.withinFaults,
 	}
-	if sh.best.Scenario.Checks.Throughput { // a declared share does not hold for any network, load and window
+	if sh.best.Scenario.Checks.Throughput { // the declared share depends on the network, the load and the window
 		passes = []func() bool{sh.faults, sh.adversaries, sh.size, sh.withinFaults}
 	}
 	if sh.best.Scenario.Checks.Timely { // its invariants depend on the network and the length of the load
@@ -40,7 +40,7 @@ func Shrink(sp *Space, runner Runner, f *Finding, budget int) Shrunk {
 	if sh.best.Scenario.Federation != nil {
 		passes = []func() bool{sh.federation, sh.ledgers, sh.clients, sh.requests}
 	}
-	for changed := true; changed && !sh.spent(); {
+	for changed := true; changed && !sh.budgetSpent(); {
 		changed = false
 		for _, pass := range passes {
 			changed = pass() || changed
@@ -54,44 +54,43 @@ type shrinker struct {
 	runner Runner
 	goal   Outcome
 	budget int
-	events uint64 // of all candidates
+	events uint64 // total over all candidates
 	best   Shrunk
 }
 
 const shrinkEvents = Budget
 
-func (sh *shrinker) spent() bool { return sh.best.Runs >= sh.budget || sh.events >= shrinkEvents }
+func (sh *shrinker) budgetSpent() bool { return sh.best.Runs >= sh.budget || sh.events >= shrinkEvents }
 
-// try runs a candidate made by change from the best so far, and keeps it if it
-// fails alike. change returns false if there is nothing to change.
+// try applies change to a copy of the best scenario, and keeps the result if it fails in the same way. change returns
+// false if it has nothing to change.
 func (sh *shrinker) try(change func(s *scenario.Scenario) bool) bool {
-	if sh.spent() {
+	if sh.budgetSpent() {
 		return false
 	}
 	c := clone(sh.best.Scenario)
-	if !change(c) || sh.sp.excuse(c) != "" { // fewer replicas withstand less
+	if !change(c) || sh.sp.excuse(c) != "" { // a smaller cluster tolerates fewer faults
 		return false
 	}
 	sh.best.Runs++
 	out, err := sh.sp.Run(sh.runner, c)
 	sh.events += out.Events
-	if err != nil || !out.same(&sh.goal) { // a scenario that does not resolve is no candidate
+	if err != nil || !out.sameFinding(&sh.goal) { // an error means that the candidate does not resolve
 		return false
 	}
 	sh.best.Scenario, sh.best.Outcome = c, out
 	return true
 }
 
-// ddmin removes parts of a list of n elements, all at once first, single elements
-// last, and leaves at least least. drop removes the elements [i,j) from a
-// candidate.
-func (sh *shrinker) ddmin(least int, n func(*scenario.Scenario) int, drop func(s *scenario.Scenario, i, j int)) bool {
+// ddmin shrinks a list of n elements by delta debugging: it tries to remove all elements first and single ones last,
+// and leaves at least minLen. drop removes the elements [i,j) from a candidate.
+func (sh *shrinker) ddmin(minLen int, n func(*scenario.Scenario) int, drop func(s *scenario.Scenario, i, j int)) bool {
 	changed := false
 	for size := n(sh.best.Scenario); size >= 1; size /= 2 {
 		for i := 0; i < n(sh.best.Scenario); {
 			j := min(i+size, n(sh.best.Scenario))
-			if sh.try(func(s *scenario.Scenario) bool { drop(s, i, j); return n(s) >= least }) {
-				changed = true // what was at j is now at i
+			if sh.try(func(s *scenario.Scenario) bool { drop(s, i, j); return n(s) >= minLen }) {
+				changed = true // element j has moved to index i
 			} else {
 				i = j
 			}
@@ -114,7 +113,7 @@ func (sh *shrinker) features() bool {
 	return gateways || followers || epochs
 }
 
-// points switches points off.
+// points disables failpoints.
 func (sh *shrinker) points() bool {
 	return sh.ddmin(0, func(s *scenario.Scenario) int { return len(s.Points) }, func(s *scenario.Scenario, i, j int) {
 		s.Points = append(s.Points[:i], s.Points[j:]...)
@@ -129,7 +128,7 @@ func (sh *shrinker) adversaries() bool {
 		changed = sh.ddmin(1, func(s *scenario.Scenario) int { return len(s.Adversaries[a].Nodes) }, func(s *scenario.Scenario, i, j int) {
 			s.Adversaries[a].Nodes = append(s.Adversaries[a].Nodes[:i], s.Adversaries[a].Nodes[j:]...)
 		}) || changed
-		changed = sh.words(func(s *scenario.Scenario) map[string]string { return s.Adversaries[a].Options.Set }) || changed
+		changed = sh.resetOptions(func(s *scenario.Scenario) map[string]string { return s.Adversaries[a].Options.Set }) || changed
 	}
 	return changed
 }
@@ -164,8 +163,7 @@ func (sh *shrinker) network() bool {
 	return changed
 }
 
-// schedule lets delays decide, or makes the schedule of priorities shallower and
-// shorter.
+// schedule removes the message schedule, so that network delays decide the order, or else reduces its depth and length.
 func (sh *shrinker) schedule() bool {
 	if sh.try(func(s *scenario.Scenario) bool {
 		was := s.Schedule.Kind
@@ -210,7 +208,7 @@ func (sh *shrinker) clients() bool {
 	}) || changed
 }
 
-// requests shortens the time in which load is offered, and makes it rarer.
+// requests shortens the load and lowers its rate.
 func (sh *shrinker) requests() bool {
 	changed := false
 	for sh.try(func(s *scenario.Scenario) bool {
@@ -221,7 +219,7 @@ func (sh *shrinker) requests() bool {
 				return false
 			}
 		}
-		if s.Gossip != nil && !s.Gossip.Blocks() && shorter.Std() < CalmAt(s)+aftermath(s.Gossip) { // otherwise the run fails for lack of time
+		if s.Gossip != nil && !s.Gossip.Blocks() && shorter.Std() < CalmAt(s)+gossipSettleTime(s.Gossip) { // otherwise the run fails for lack of time
 			return false
 		}
 		s.Schedule.For = min(s.Schedule.For, shorter)
@@ -239,11 +237,11 @@ func (sh *shrinker) requests() bool {
 }
 
 func (sh *shrinker) options() bool {
-	return sh.words(func(s *scenario.Scenario) map[string]string { return s.Options.Set })
+	return sh.resetOptions(func(s *scenario.Scenario) map[string]string { return s.Options.Set })
 }
 
-// words returns options to their defaults, one by one.
-func (sh *shrinker) words(of func(s *scenario.Scenario) map[string]string) bool {
+// resetOptions returns options to their defaults, one by one.
+func (sh *shrinker) resetOptions(of func(s *scenario.Scenario) map[string]string) bool {
 	changed := false
 	for _, name := range slices.Sorted(maps.Keys(of(sh.best.Scenario))) {
 		changed = sh.try(func(s *scenario.Scenario) bool { delete(of(s), name); return true }) || changed
@@ -251,8 +249,8 @@ func (sh *shrinker) words(of func(s *scenario.Scenario) map[string]string) bool 
 	return changed
 }
 
-// size removes replicas beyond the least number, the last first, and then
-// lowers f. A candidate that still names a removed replica does not resolve.
+// size removes replicas above the minimum number, starting with the last, and then lowers f. A candidate that still
+// names a removed replica does not resolve.
 func (sh *shrinker) size() bool {
 	changed := false
 	for sh.try(func(s *scenario.Scenario) bool {
@@ -274,7 +272,7 @@ func (sh *shrinker) size() bool {
 	return changed
 }
 
-// members makes the gossip smaller: fewer members, the last first, and fewer updates.
+// members removes gossip members, starting with the last, and reduces the number of updates.
 func (sh *shrinker) members() bool {
 	if sh.best.Scenario.Gossip == nil {
 		return false
@@ -291,8 +289,8 @@ func (sh *shrinker) members() bool {
 	return sh.try(func(s *scenario.Scenario) bool { was := s.Gossip.Updates; s.Gossip.Updates = 1; return was > 1 }) || changed
 }
 
-// withinFaults makes single faults smaller: fewer nodes, shorter, with a disk. A
-// list never becomes empty, for that would mean all nodes.
+// withinFaults simplifies each fault: it removes nodes, shortens the fault and leaves the disk intact. It never empties
+// a list of nodes, because an empty list means all nodes.
 func (sh *shrinker) withinFaults() bool {
 	changed := false
 	for i := range sh.best.Scenario.Faults {

@@ -23,41 +23,40 @@ import (
 
 // Space is the set of schedules that a seed selects from.
 type Space struct {
-	entry      *protocols.Entry
-	compose    []scenario.Instance // if it is a composition
-	catalog    *scenario.Catalog
-	apps       []string
-	ownApp     string // see UseApplication
-	topologies []string
-	profiles   []string
-	market     bool               // among the applications
-	city       bool               // and that of tier 2
-	attacks    []protocols.Attack // that replicas may get
-	points     []string           // that schedules may switch on; nil: see WithoutPoints
-	pointless  bool
-	benign     bool
-	harm       bool
-	gossip     bool     // schedules are about its members; entry is the protocol of the committee
-	fixed      []string // options that all schedules have: name=value
-	chosen     []Strategy
-	total      int    // weights of chosen
-	restricted string // names of chosen, if not all that apply
-	key        uint64
-	twinRounds int // see EnumerateTwins
+	entry        *protocols.Entry
+	compose      []scenario.Instance // set if the protocol is a composition
+	catalog      *scenario.Catalog
+	apps         []string
+	ownApp       string // see UseApplication
+	topologies   []string
+	profiles     []string
+	market       bool               // the catalog has the marketplace
+	city         bool               // the catalog has the tier 2 marketplace
+	attacks      []protocols.Attack // attacks available to Byzantine replicas
+	points       []string           // failpoints that schedules may enable; nil after WithoutPoints
+	noFailpoints bool
+	benign       bool
+	blackBox     bool
+	gossip       bool     // schedules test the gossip; entry is the committee's protocol
+	fixed        []string // options that all schedules have: name=value
+	chosen       []Strategy
+	totalWeight  int    // the sum of the weights of chosen
+	restricted   string // the names of chosen; empty for the default selection
+	key          uint64
+	twinRounds   int // see EnumerateTwins
 	// federation is the name of a space of federations, and ledgers has the spaces of their protocols.
 	federation string
 	ledgers    []*Space
 }
 
-// NewSpace returns the space of a protocol of the catalog, or of a composition as
-// scenario.Select reads it, of the gossip (pag), or of federations (federation). names restricts it to some
-// strategies; none means all that apply to the protocol.
+// NewSpace returns the space of schedules for protocol, which is a name from the catalog, a composition in the syntax
+// of scenario.Select, "pag" or "federation". names restricts the strategies; empty means all that apply.
 func NewSpace(c *scenario.Catalog, protocol string, names ...string) (*Space, error) {
 	if _, err := c.Registry.Lookup(protocol); err != nil && (protocol == bugs.Correct || bugs.Named(protocol) != nil) {
 		return newFederationSpace(c, protocol, names)
 	}
 	gossip := protocol == scenario.WayPAG
-	if gossip { // relays run PAG too, but their schedules are those of a cluster
+	if gossip { // relays run PAG too, but the strategy followers draws cluster schedules
 		protocol, gossip = committee, !slices.Equal(names, []string{followersStrategy})
 	}
 	e, compose, err := c.Select(protocol)
@@ -77,7 +76,7 @@ func NewSpace(c *scenario.Catalog, protocol string, names ...string) (*Space, er
 	sp := &Space{entry: e, compose: compose, catalog: &explores, key: hash(originalName(e)), points: c.PointNames(e)}
 	if sp.gossip = gossip; gossip {
 		sp.key, sp.points = hash(scenario.WayPAG), nil
-		return sp, sp.choose(names)
+		return sp, sp.chooseStrategies(names)
 	}
 	sp.attacks = append(append(sp.attacks, e.Attacks...), c.Attacks...)
 	for _, app := range c.Apps {
@@ -91,14 +90,14 @@ func NewSpace(c *scenario.Catalog, protocol string, names ...string) (*Space, er
 		sp.apps = []string{"micro"}
 	}
 	for _, name := range c.Topologies {
-		if t, err := topology.Load(name); err == nil && quick(t) && len(t.Channels) == 0 { // a channel carries no datagrams
+		if t, err := topology.Load(name); err == nil && isFastEnough(t) && len(t.Channels) == 0 { // a channel carries no datagrams
 			sp.topologies = append(sp.topologies, name)
 		}
 	}
 	sort.Strings(sp.topologies)
 	sp.profiles = append(sp.profiles, c.Profiles...)
 	sort.Strings(sp.profiles)
-	if err := sp.choose(names); err != nil {
+	if err := sp.chooseStrategies(names); err != nil {
 		return nil, err
 	}
 	return sp, nil
@@ -112,23 +111,22 @@ func (sp *Space) Name() string {
 	return cmp.Or(sp.federation, sp.entry.Name)
 }
 
-// isCluster reports whether the schedules are about the protocol of entry.
+// isCluster reports whether the schedules test a single cluster, rather than gossip or a federation.
 func (sp *Space) isCluster() bool { return !sp.gossip && sp.federation == "" }
 
-// WithoutPoints switches all points off: only the faults of a schedule happen. All other draws of a seed stay
-// as they were.
+// WithoutPoints disables all failpoints. The rest of each seed's schedule is unchanged.
 func (sp *Space) WithoutPoints() *Space {
-	sp.points, sp.pointless = nil, true
+	sp.points, sp.noFailpoints = nil, true
 	return sp
 }
 
-// Benign leaves out replicas that lie or lose their log, whatever the strategy. All other faults stay.
+// Benign excludes Byzantine replicas and disk losses from all strategies. Other faults remain.
 func (sp *Space) Benign() { sp.benign = true }
 
-// Harm has runs judged only by what users notice: order, answers, progress. The messages between replicas and
-// the evidence on which they act are not checked, and it takes many more schedules until a mistake shows. The
-// Simulator that runs them has the same setting.
-func (sp *Space) Harm() { sp.harm = true }
+// Harm restricts the checks to user-visible behaviour: order, answers and progress. The messages between replicas and
+// the evidence on which they act are not checked, so exposing a bug takes many more schedules. Set Simulator.Harm as
+// well.
+func (sp *Space) Harm() { sp.blackBox = true }
 
 // Fix gives an option of the protocol one value in all schedules: name=value.
 func (sp *Space) Fix(option string) error {
@@ -139,8 +137,8 @@ func (sp *Space) Fix(option string) error {
 	return clone(sp.Draw(0).Scenario).Resolve(sp.catalog)
 }
 
-// fix sets the options that were fixed.
-func (sp *Space) fix(o *scenario.Options) {
+// applyFixed sets the options that were passed to Fix.
+func (sp *Space) applyFixed(o *scenario.Options) {
 	for _, x := range sp.fixed {
 		if o.Set == nil {
 			o.Set = make(map[string]string)
@@ -150,12 +148,12 @@ func (sp *Space) fix(o *scenario.Options) {
 	}
 }
 
-// quick reports whether a topology carries the traffic of a cluster with the
-// default timers of a protocol: narrowband radio does not, whatever the schedule.
-func quick(t *topology.Topology) bool {
-	const least = 10_000_000 // bit/s
+// isFastEnough reports whether a topology can carry a cluster's traffic with default timeouts. Narrowband radio cannot,
+// in any schedule.
+func isFastEnough(t *topology.Topology) bool {
+	const minBitRate = 10_000_000 // bit/s
 	for _, p := range t.Places {
-		if p.Link.Up != 0 && p.Link.Up < least || p.Link.Down != 0 && p.Link.Down < least {
+		if p.Link.Up != 0 && p.Link.Up < minBitRate || p.Link.Down != 0 && p.Link.Down < minBitRate {
 			return false
 		}
 	}
@@ -169,8 +167,8 @@ func quick(t *topology.Topology) bool {
 	return true
 }
 
-// choose fixes the strategies.
-func (sp *Space) choose(names []string) error {
+// chooseStrategies selects the named strategies, or the default ones if names is empty.
+func (sp *Space) chooseStrategies(names []string) error {
 	strategies := strategies
 	if sp.gossip {
 		strategies = gossipStrategies
@@ -207,7 +205,7 @@ func (sp *Space) choose(names []string) error {
 	for _, s := range strategies {
 		if wanted[s.Name] {
 			sp.chosen = append(sp.chosen, s)
-			sp.total += s.weight
+			sp.totalWeight += s.weight
 			chosen = append(chosen, s.Name)
 		}
 	}
@@ -217,9 +215,9 @@ func (sp *Space) choose(names []string) error {
 	return nil
 }
 
-// periodic returns the strategies that take seeds at fixed intervals. None does if strategies are named. Fixed options
-// exclude throughput and devices, whose limits are meant for the default options. Any but edge also exclude the
-// strategies that combine features.
+// periodic returns the strategies that take seeds at fixed intervals, or nil if strategies were selected by name. Any
+// fixed option excludes throughput and devices, whose limits assume the defaults. A fixed option other than edge also
+// excludes the strategies that combine features.
 func (sp *Space) periodic() []Strategy {
 	if !sp.isCluster() || sp.restricted != "" {
 		return nil
@@ -237,7 +235,7 @@ func (sp *Space) periodic() []Strategy {
 
 // unusable returns the reason why a strategy does not apply, "" if it does.
 func (sp *Space) unusable(s Strategy) string {
-	if s.priorities || sp.gossip { // worth something without Byzantine replicas, too
+	if s.priorities || sp.gossip { // these strategies are useful even without Byzantine replicas
 		return ""
 	}
 	if s.odds != nil && !sp.combinesFeatures() {
@@ -267,7 +265,7 @@ func (sp *Space) unusable(s Strategy) string {
 	if s.Name == scenario.Forks && !sp.onBlockchain() {
 		return "it is not built on package kit/blockchain"
 	}
-	if s.cut && sp.entry.FaultModel != protocols.Crash {
+	if s.linkFailures && sp.entry.FaultModel != protocols.Crash {
 		return "its Byzantine faults already cover link failures"
 	}
 	if s.byzantine > 1 && sp.entry.FaultModel == protocols.Crash {

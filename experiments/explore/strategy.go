@@ -7,32 +7,32 @@ import "github.com/edgebft/edgebft/experiments/scenario"
 // Strategy is a way of choosing faults.
 type Strategy struct {
 	Name, Doc string
-	// weight in the choice among strategies.
+	// weight is the relative probability of drawing this strategy.
 	weight int
-	// faults are the kinds drawn from; byzantine says how many of the f
-	// replicas are: 0 none, 1 some, 2 all of them.
+	// faults lists the kinds of fault to draw from. byzantine selects the number of Byzantine replicas: 0 means none, 1
+	// up to f, and 2 exactly f.
 	faults    []string
 	byzantine int
 	// attack, if set, is the only attack used; the strategy needs it registered.
 	attack string
-	// own prefers the protocol's own attacks, if it has any.
-	own bool
+	// specificAttacks prefers the protocol's own attacks, if it has any.
+	specificAttacks bool
 	// lossy schedules lose a large part of all messages in the safety phase.
 	lossy bool
 	// leaders makes the leader fail several times, so that views change.
 	leaders bool
-	// triggers adds faults that strike on events.
+	// triggers adds event-triggered faults.
 	triggers bool
-	// long schedules have many requests and small windows, so that checkpoints,
-	// snapshots, certificates and transfers of state come often.
+	// long schedules have many requests and small windows, so that checkpoints, snapshots, certificates and state
+	// transfers are frequent.
 	long bool
 	// slow schedules last for many timeouts.
 	slow bool
 	// priorities decide which message is delivered next.
 	priorities bool
-	// cut schedules have links between replicas that fail for good.
-	cut bool
-	// members join and leave.
+	// linkFailures makes links between replicas fail permanently.
+	linkFailures bool
+	// members adds reconfigurations.
 	members bool
 	// shape, if set, completes the schedule after all other draws.
 	shape func(sp *Space, f *faultDraw)
@@ -53,20 +53,20 @@ var (
 	allFaults  = []string{"crash", "pause", "partition", "isolate", "slow-link", "loss", "duplicate", "reorder", "corrupt", "capacity", "clog", "slow-cpu", "slow-disk", "disk-corrupt", "disk-error", "disk-full", "clock", "disk-misdirect"}
 )
 
-// strategies in the order in which they are reported.
+// strategies lists the strategies for clusters, in reporting order.
 var strategies = []Strategy{
 	{Name: "swarm", Doc: "any mixture of faults, with up to f Byzantine replicas", weight: 30, faults: allFaults, byzantine: 1},
 	{Name: "crashes", Doc: "crashes with intact, wiped or corrupt disks, pauses, slow, full or failing disks, misdirected writes; no Byzantine faults", weight: 12, faults: nodeFaults},
 	{Name: "network", Doc: "partitions, loss, delay, congestion, limited bandwidth; no Byzantine or crash faults", weight: 8, faults: pathFaults},
 	{Name: "byzantine", Doc: "f Byzantine replicas, each with an attack of its own, and few other faults", weight: 14, faults: []string{"isolate", "slow-link", "clog"}, byzantine: 2},
-	{Name: "traitors", Doc: "f replicas with protocol-specific attacks, while leaders fail and other replicas restart", weight: 14, faults: []string{"isolate", "crash", "slow-link"}, byzantine: 2, own: true, leaders: true},
+	{Name: "traitors", Doc: "f replicas with protocol-specific attacks, while leaders fail and other replicas restart", weight: 14, faults: []string{"isolate", "crash", "slow-link"}, byzantine: 2, specificAttacks: true, leaders: true},
 	{Name: "views", Doc: "leaders fail in sequence, replicas restart from their logs, events trigger faults", weight: 10, faults: []string{"crash", "isolate", "partition", "clog"}, byzantine: 1, leaders: true, triggers: true},
 	{Name: "byzzfuzz", Doc: "f replicas that send plausibly mutated messages in some rounds, and random partitions", weight: 8, faults: []string{"partition", "isolate"}, byzantine: 2, attack: "byzzfuzz"},
 	{Name: "twins", Doc: "f identities, each shared by two replicas that communicate with subsets of the others", weight: 6, faults: []string{"isolate", "crash"}, byzantine: 2, attack: "twins", leaders: true},
 	{Name: "lossy", Doc: "a tenth to two thirds of all messages are lost, with f Byzantine replicas: quorums form in many ways", weight: 13, faults: []string{"isolate", "crash"}, byzantine: 2, lossy: true},
 	{Name: "long", Doc: "50 to 200 requests and small windows: checkpoints, state transfer and compacted logs under crashes", weight: 5, faults: []string{"crash", "pause", "isolate", "partition", "loss", "clog"}, byzantine: 1, long: true},
-	{Name: "pctcp", Doc: "random priorities of messages instead of delays, for bugs of depth 1 to 3 (PCTCP), with f Byzantine replicas and, in half of them, failing leaders", weight: 12, faults: []string{"isolate", "crash"}, byzantine: 2, own: true, leaders: true, priorities: true},
-	{Name: "links", Doc: "links between replicas fail permanently, but a majority stays connected; for crash fault tolerant protocols only", weight: 10, faults: []string{"crash", "slow-link"}, cut: true},
+	{Name: "pctcp", Doc: "random priorities of messages instead of delays, for bugs of depth 1 to 3 (PCTCP), with f Byzantine replicas and, in half of them, failing leaders", weight: 12, faults: []string{"isolate", "crash"}, byzantine: 2, specificAttacks: true, leaders: true, priorities: true},
+	{Name: "links", Doc: "links between replicas fail permanently, but a majority stays connected; for crash fault tolerant protocols only", weight: 10, faults: []string{"crash", "slow-link"}, linkFailures: true},
 	{Name: "members", Doc: "reconfiguration: replicas join and leave, singly or in groups, under crashes, partitions and a few Byzantine faults", weight: 4, faults: []string{"crash", "pause", "isolate", "partition", "slow-link", "loss", "clog"}, byzantine: 1, members: true},
 	{Name: "forgery", Doc: "f replicas forge requests, certificates and proposals, while leaders fail and other replicas restart", weight: 16, faults: []string{"isolate", "crash", "loss"}, byzantine: 2, attack: "forge", leaders: true},
 	{Name: "held", Doc: "one or two message types are held back, often for all but one replica, which then crashes", weight: 6, faults: []string{"isolate"}, byzantine: 1, shape: (*Space).holdTypes},

@@ -10,9 +10,9 @@ import (
 	"github.com/edgebft/edgebft/internal/measure/portalsim"
 )
 
-// honours refuses a resolved scenario with keys that exploring would ignore: it runs a load of kv,
-// micro, market or a program's own application, and judges liveness in its own way.
-func honours(s *scenario.Scenario) error {
+// checkSupportedKeys rejects a resolved scenario with keys that exploration would ignore. Exploration runs only kv,
+// micro, the marketplace or a custom application, and has its own liveness check.
+func checkSupportedKeys(s *scenario.Scenario) error {
 	for _, a := range s.Adversaries {
 		for _, n := range a.Nodes {
 			if _, ok := n.Client(); !ok && a.Attack == stealth.TimedClient {
@@ -26,8 +26,8 @@ func honours(s *scenario.Scenario) error {
 	w := &s.Workload
 	fixedLoad := !isMarket(w.App) && s.Spec().Own == nil
 	for _, x := range []struct {
-		path, what string
-		bad        bool
+		path, message string
+		bad           bool
 	}{
 		{"mode", "schedules are explored in mode sim only", s.Mode != scenario.Sim},
 		{"placement", "exploration uses one host per replica: leave placement out", s.Placement != "spread" && s.Placement != scenario.Grouped},
@@ -50,7 +50,7 @@ func honours(s *scenario.Scenario) error {
 		{"trace", "exploration records no trace: leave trace out and use edgebft trace --check", s.Trace.Record != "none" || s.Trace.Requests},
 	} {
 		if x.bad {
-			return s.Document().Errorf(x.path, "%s, or run the scenario with edgebft sim", x.what)
+			return s.Document().Errorf(x.path, "%s, or run the scenario with edgebft sim", x.message)
 		}
 	}
 	return nil

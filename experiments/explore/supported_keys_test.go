@@ -14,8 +14,8 @@ import (
 	"github.com/edgebft/edgebft/protocols/pbft"
 )
 
-// What exploring would ignore is refused by its key; the rest runs as it says.
-func TestScenariosAreHonouredOrRefused(t *testing.T) {
+// A key that exploration would ignore causes an error that names it. All other scenarios run.
+func TestUnsupportedScenarioKeysAreRejected(t *testing.T) {
 	c := simCatalog()
 	c.Apps[0].Options = []protocols.Option{{Name: "work", Max: 100}}
 	c.Apps[1].Classes = []string{"get", "put"}
@@ -43,7 +43,7 @@ func TestScenariosAreHonouredOrRefused(t *testing.T) {
 	for _, x := range []struct{ keys, refused string }{
 		{"workload: {app: micro}", ""},
 		{"workload: {app: kv, keys: 3}, costs: pi4", ""},
-		{"topology: t7-heterogeneous, transport: tcp, n: 5, f: 1", ""}, // profiles by place
+		{"topology: t7-heterogeneous, transport: tcp, n: 5, f: 1", ""}, // each place has its own hardware profile
 		{"workload: {app: market, keys: 4, options: {users: 8, services: 1, tick: 20ms}}", ""},
 		{"workload: {app: market, keys: 4, mix: {auction: 1}, options: {bidders: 3}}", ""},
 		{"workload: {app: w1}", "workload.app: exploration supports only the applications kv, micro, market and city"},
@@ -73,22 +73,22 @@ func TestScenariosAreHonouredOrRefused(t *testing.T) {
 	}
 }
 
-// fussy is an invariant of a protocol's own, which breaks at once.
-type fussy struct{ broken []protocols.Violation }
+// failingObserver is a protocol-specific observer that reports a violation at the first execution.
+type failingObserver struct{ broken []protocols.Violation }
 
-func (f *fussy) Observe(at protocols.Time, node protocols.NodeID, ev *protocols.Event) {
+func (f *failingObserver) Observe(at protocols.Time, node protocols.NodeID, ev *protocols.Event) {
 	if ev.Kind == protocols.EventExecuted && len(f.broken) == 0 {
-		f.broken = []protocols.Violation{{Invariant: "fussy", At: at, Node: node, Detail: "somebody executes"}}
+		f.broken = []protocols.Violation{{Invariant: "fussy", At: at, Node: node, Detail: "a replica executed a request"}}
 	}
 }
 
-func (f *fussy) Finish(protocols.Time) []protocols.Violation { return f.broken }
+func (f *failingObserver) Finish(protocols.Time) []protocols.Violation { return f.broken }
 
 func TestInvariantsOfTheProtocolAreChecked(t *testing.T) {
 	e := pbft.Protocol()
 	e.Name = "fussy"
 	e.Observers = func(*protocols.Config, func(protocols.NodeID) bool) []protocols.Observer {
-		return []protocols.Observer{new(fussy)}
+		return []protocols.Observer{new(failingObserver)}
 	}
 	sum := campaign(t, simCatalog(e), "fussy", 20)
 	require.NotEmpty(t, sum.Findings)

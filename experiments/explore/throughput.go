@@ -22,7 +22,7 @@ const (
 	throughputEvery = 200
 	// maxWindows bounds the consecutive windows in which a protocol may reach its share.
 	maxWindows = 16
-	// greedyAttack follows the protocol and only adds questions, so no design excuses a loss of throughput.
+	// greedyAttack follows the protocol and only sends extra queries, so every protocol must keep its throughput.
 	greedyAttack = "questions"
 )
 
@@ -37,9 +37,9 @@ func declaredShare(e *protocols.Entry, s *scenario.Scenario) int {
 	return e.Throughput.AfterGST
 }
 
-// drawThroughput returns a schedule that checks throughput. Unlike the others it has default options, a steady load
-// and one kind of trouble: either faults that end, or Byzantine replicas other than the first leader. With both, a
-// view change could make a Byzantine replica the leader, which may slow most protocols down as it likes.
+// drawThroughput returns a schedule that checks throughput. Unlike the others it has default options, a steady load,
+// and either transient faults or Byzantine replicas other than the first leader. With both, a view change could elect a
+// Byzantine leader, which can slow most protocols down arbitrarily.
 func (sp *Space) drawThroughput(seed int64, st Strategy) Schedule {
 	d := sp.stream(seed, Throughput)
 	s := sp.newScenario(seed, st)
@@ -47,7 +47,7 @@ func (sp *Space) drawThroughput(seed int64, st Strategy) Schedule {
 		s.F = 2
 	}
 	s.N = sp.entry.Replicas(s.F)
-	sp.fix(&s.Options)
+	sp.applyFixed(&s.Options)
 	s.Transport, s.Costs, s.Clients, s.ClientHosts = "stream", scenario.CostsNone, 4, 2
 	s.Window = scenario.Window{Warmup: strict.Duration(time.Second), Measure: strict.Duration(2 * time.Second)}
 	s.Checks.Linearizability, s.Checks.Liveness, s.Checks.Throughput = false, true, true
@@ -57,15 +57,15 @@ func (sp *Space) drawThroughput(seed int64, st Strategy) Schedule {
 	// Both settings serve about a hundred requests per second. In the first, every timeout that a request waits for
 	// costs throughput; in the second, every byte that is sent in vain does.
 	s.Topology, w.Think = "lan-1ms", strict.Duration(30*time.Millisecond)
-	thinLinks := d.oneIn(2)
-	if thinLinks {
+	slowLinks := d.oneIn(2)
+	if slowLinks {
 		s.Topology, w.Think, w.RequestBytes = "lan-25mbit", 0, 12_000
 	}
 
 	var attack *protocols.Attack
 	if sp.entry.FaultModel != protocols.Crash && !sp.benign && len(sp.attacks) > 0 && d.oneIn(2) {
 		attack = &sp.attacks[d.IntN(len(sp.attacks))]
-		if greedy := sp.attack(greedyAttack); greedy != nil && thinLinks && d.oneIn(3) {
+		if greedy := sp.attack(greedyAttack); greedy != nil && slowLinks && d.oneIn(3) {
 			attack = greedy
 		}
 		backups := d.subset(s.N-1, s.F)
@@ -76,16 +76,16 @@ func (sp *Space) drawThroughput(seed int64, st Strategy) Schedule {
 	}
 	if attack == nil || declaredShare(sp.entry, s) == 0 {
 		s.Adversaries = nil
-		transient(s, d)
+		drawTransientFaults(s, d)
 	}
 	return sp.schedule(seed, st, s)
 }
 
-// transient draws up to three faults, most of which outlast the default timeouts.
-func transient(s *scenario.Scenario, d draw) {
+// drawTransientFaults draws up to three faults, most of which outlast the default timeouts.
+func drawTransientFaults(s *scenario.Scenario, d draw) {
 	f := faultDraw{draw: d, s: s, horizon: time.Second, volatile: s.Volatile()}
 	for count := int(d.between(1, 3)); len(s.Faults) < count; {
-		if fault, ok := f.one(transientFaults[d.IntN(len(transientFaults))]); ok {
+		if fault, ok := f.drawFault(transientFaults[d.IntN(len(transientFaults))]); ok {
 			fault.For = strict.Duration(time.Duration(d.between(500, 3000)) * time.Millisecond)
 			s.Faults = append(s.Faults, fault)
 		}
@@ -99,7 +99,7 @@ func transient(s *scenario.Scenario, d draw) {
 func (r *Simulator) runThroughput(s *scenario.Scenario) (Outcome, error) {
 	faultFree := clone(s)
 	faultFree.Faults, faultFree.Adversaries, faultFree.Points, faultFree.Schedule = nil, nil, nil, scenario.Schedule{}
-	reference := &simulation{s: faultFree, harm: r.Harm, progress: newProgress(s)}
+	reference := &simulation{s: faultFree, blackBox: r.Harm, progress: newProgress(s)}
 	if err := reference.build(&Simulator{parts: r.parts}); err != nil {
 		return Outcome{}, err
 	}
@@ -118,7 +118,7 @@ func (r *Simulator) runThroughput(s *scenario.Scenario) (Outcome, error) {
 		return first, nil
 	}
 
-	x := &simulation{s: s, harm: r.Harm, progress: newProgress(s)}
+	x := &simulation{s: s, blackBox: r.Harm, progress: newProgress(s)}
 	if err := x.build(r); err != nil {
 		return Outcome{}, err
 	}
@@ -151,8 +151,8 @@ func loadEnd(s *scenario.Scenario) time.Duration {
 	return s.Window.Total()
 }
 
-// bestWindow returns the most answers in one of several consecutive windows after the faults and the warm-up. It stops
-// at the first window that has enough.
+// bestWindow returns the highest number of answers in any of several consecutive windows after the faults and the
+// warm-up. It stops at the first window that has enough.
 func (x *simulation) bestWindow(windows, enough int) (best int, err error) {
 	err = x.advance(protocols.Time(CalmAt(x.s) + x.s.Window.Warmup.Std()))
 	for ; err == nil && !x.stopped && windows > 0; windows-- {

@@ -52,8 +52,8 @@ func TestThroughputTakesPeriodicSeedsOnlyIfDeclared(t *testing.T) {
 	require.False(t, sp.Draw(throughputEvery).Scenario.Checks.Throughput)
 }
 
-// Beside a silent replica Jolteon answers every request with either choice of leaders, but with round-robin it waits
-// for a timeout in every turn.
+// With one silent replica, Jolteon answers every request under both leader policies, but round-robin waits for a
+// timeout in every rotation.
 func TestLastingLossOfThroughputIsFoundAndShrunk(t *testing.T) {
 	e := hotstuff.Jolteon()
 	e.Throughput.Byzantine = 50

@@ -19,7 +19,7 @@ const (
 	slowLeader   = "slow-leader"
 )
 
-// timelyBound is the longest wait of a request beside Byzantine replicas in such a scenario.
+// timelyBound is the longest that a request may wait with checks.timely, even with Byzantine replicas.
 const timelyBound = 30 * time.Second
 
 // timelyProtocols state the guarantees of checks.timely. Many others rotate their leaders by design.
@@ -43,7 +43,8 @@ func originalName(e *protocols.Entry) string {
 func monitorsLeader(e *protocols.Entry) bool { return e.Name == "rbft" }
 
 // searchesManyGroups reports whether XPaxos may need more view changes than its stated bounds allow for. It tries the
-// groups in sequence until one has no Byzantine member. Each epoch restarts that search, and further members lengthen it.
+// groups in sequence until one has no Byzantine member. Each epoch restarts that search, and further members lengthen
+// it.
 func searchesManyGroups(e *protocols.Entry, s *scenario.Scenario) bool {
 	return e.FaultModel == protocols.CrossFault && s.Membership != nil && len(s.Byzantine()) > 0
 }
@@ -64,8 +65,8 @@ func (r *Simulator) checkLeader(x *simulation, out *Outcome) error {
 	return nil
 }
 
-// compareWithPublished reruns a scenario in which a slow leader has stayed, without the option edge. The published
-// monitor gets half of the delay and half of the time, so that chance does not decide a case at its threshold.
+// compareWithPublished reruns, without the option edge, a scenario whose slow leader was not replaced. The published
+// monitor must detect half the delay in half the time, so that chance does not decide a borderline case.
 func (r *Simulator) compareWithPublished(s *scenario.Scenario, out *Outcome) error {
 	i := slices.IndexFunc(s.Adversaries, func(a scenario.Adversary) bool {
 		return a.Attack == stealth.SlowDown && slices.Contains(a.Nodes, node(0))
@@ -79,7 +80,7 @@ func (r *Simulator) compareWithPublished(s *scenario.Scenario, out *Outcome) err
 	options := &published.Adversaries[i].Options
 	options.Resolved = options.Resolved.With(map[string]int64{"by": int64(max(delay/2, time.Millisecond))})
 
-	x := &simulation{s: published, harm: r.Harm, progress: newProgress(s)}
+	x := &simulation{s: published, blackBox: r.Harm, progress: newProgress(s)}
 	if err := x.build(&Simulator{parts: r.parts}); err != nil {
 		return err
 	}

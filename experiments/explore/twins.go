@@ -27,8 +27,8 @@ func (sp *Space) EnumerateTwins(rounds int) (count int, description string, err 
 	if !sp.isCluster() {
 		return 0, "", fmt.Errorf("%s has no Twins schedules; select an ordering protocol", sp.Name())
 	}
-	sp.chosen, sp.total, sp.points = nil, 0, nil
-	if err := sp.choose([]string{scenario.Rounds}); err != nil {
+	sp.chosen, sp.totalWeight, sp.points = nil, 0, nil
+	if err := sp.chooseStrategies([]string{scenario.Rounds}); err != nil {
 		return 0, "", err
 	}
 	n := sp.entry.Replicas(1)
@@ -42,8 +42,8 @@ func (sp *Space) EnumerateTwins(rounds int) (count int, description string, err 
 	return count, fmt.Sprintf("%d choices of the twin, %d partitions in each of %d rounds", n, 1<<n-1, rounds), nil
 }
 
-// enumerated returns the schedule with a number. The twin is always on side a, so side b is any non-empty set of
-// replicas.
+// enumerated returns the Twins schedule with the index seed. The twin is always on side a, so side b is any non-empty
+// set of replicas.
 func (sp *Space) enumerated(seed int64) Schedule {
 	s := sp.newScenario(seed, sp.chosen[0])
 	n := int64(sp.entry.Replicas(1))
@@ -57,7 +57,7 @@ func (sp *Space) enumerated(seed int64) Schedule {
 		}
 	}
 	s.Timing = scenario.TimingFixed
-	sp.fix(&s.Options)
+	sp.applyFixed(&s.Options)
 	sp.playRounds(s, int(twin), words, 3*time.Second)
 	return sp.schedule(seed, sp.chosen[0], s)
 }
@@ -88,10 +88,10 @@ func (sp *Space) sampleRounds(f *faultDraw) {
 		words[i] = string(word)
 	}
 	s.Options, s.Faults = scenario.Options{}, nil
-	sp.fix(&s.Options)
+	sp.applyFixed(&s.Options)
 	sp.playRounds(s, twin, words, 3*time.Second)
 	s.Schedule.Phases, s.Schedule.Silent = !f.oneIn(4), !f.oneIn(4)
-	// Messages that help replicas to catch up would undo much of what the partitions do.
+	// Catch-up messages would undo much of the effect of the partitions.
 	hold := scenario.Fault{Kind: "clog", For: s.Window.Measure}
 	for _, mt := range s.MessageTypes(sp.entry) {
 		if mt.Class == protocols.ClassOrder && mt.Once == nil && !f.oneIn(3) {
@@ -136,7 +136,7 @@ type partitioner struct {
 	words     []string
 	byzantine func(protocols.NodeID) bool
 	numbers   map[protocols.Round]int
-	starts    []protocols.Time // of the rounds so far
+	starts    []protocols.Time // the start time of each round so far
 	used      bool             // the current round has messages of its own
 }
 

@@ -34,7 +34,7 @@ func TestEnumerateTwinsCoversEveryScheduleOnce(t *testing.T) {
 func TestPartitionerFollowsRoundsAndTicks(t *testing.T) {
 	p := newPartitioner(scenario.Schedule{Partitions: "aabba xbaob", Tick: 100, Silent: true}, func(id protocols.NodeID) bool { return id == 0 })
 	for _, step := range []struct {
-		what      string
+		name      string
 		at        protocols.Time
 		iteration uint64
 		from, to  protocols.NodeID
@@ -52,6 +52,6 @@ func TestPartitionerFollowsRoundsAndTicks(t *testing.T) {
 	} {
 		m := &wire[vote]{vote{For: ballot{Iteration: step.iteration}}}
 		transit := netsim.Transit{At: step.at, From: step.from, To: step.to, FromTwin: step.twin, Type: simplexTable().Lookup(tagVote), Message: m}
-		require.Equal(t, step.ok, p.passes(transit), step.what)
+		require.Equal(t, step.ok, p.passes(transit), step.name)
 	}
 }

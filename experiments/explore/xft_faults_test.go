@@ -16,30 +16,29 @@ import (
 	"github.com/edgebft/edgebft/protocols/pbft"
 )
 
-// Consistency is due outside anarchy: the same loss of it is a finding there, and an excuse
-// has to be a measured one inside.
+// An inconsistency is a finding outside anarchy. It is excused only if anarchy was measured before it.
 func TestAnarchyExcuses(t *testing.T) {
 	c := simCatalog(testprotocol.Unordered(), testprotocol.Crossed(pbft.Protocol()))
 	const (
-		crash = "faults: [{kind: crash, nodes: [2]}]"
-		lie   = "adversaries: [{nodes: [3], attack: silent}]"
+		crash     = "faults: [{kind: crash, nodes: [2]}]"
+		byzantine = "adversaries: [{nodes: [3], attack: silent}]"
 	)
 	for _, x := range []struct {
-		name, protocol, what string
+		name, protocol, keys string
 		verdict              Verdict
 		invariant            string
 		anarchy              bool
 	}{
 		{"a crash", "unordered", crash, Violation, "agreement", false},
-		{"a traitor", "unordered", lie, Violation, "agreement", false},
-		{"both", "unordered", crash + ", " + lie, Excused, ExcuseAnarchy, true},
-		{"both, later", "unordered", "faults: [{kind: crash, nodes: [2], at: 2s}], " + lie, Violation, "agreement", false},
-		{"a traitor among others", "pbft", lie, OK, "", false},
-		{"too many for progress", "pbft", crash + ", " + lie, Excused, ExcuseAnarchyStalled, true},
-		{"withstood all the same", "pbft", "faults: [{kind: crash, nodes: [2], for: 1s}], " + lie, OK, "", true},
+		{"a Byzantine replica", "unordered", byzantine, Violation, "agreement", false},
+		{"both", "unordered", crash + ", " + byzantine, Excused, ExcuseAnarchy, true},
+		{"both, later", "unordered", "faults: [{kind: crash, nodes: [2], at: 2s}], " + byzantine, Violation, "agreement", false},
+		{"a tolerated Byzantine replica", "pbft", byzantine, OK, "", false},
+		{"too many for progress", "pbft", crash + ", " + byzantine, Excused, ExcuseAnarchyStalled, true},
+		{"tolerated despite anarchy", "pbft", "faults: [{kind: crash, nodes: [2], for: 1s}], " + byzantine, OK, "", true},
 	} {
 		t.Run(x.name, func(t *testing.T) {
-			s, err := scenario.Parse("test.yaml", []byte("{protocol: "+x.protocol+", f: 1, n: 4, clients: 3, workload: {app: kv, kind: closed, think: 50ms}, window: {measure: 3s}, checks: {liveness: true, liveness_bound: 10s}, "+x.what+"}"))
+			s, err := scenario.Parse("test.yaml", []byte("{protocol: "+x.protocol+", f: 1, n: 4, clients: 3, workload: {app: kv, kind: closed, think: 50ms}, window: {measure: 3s}, checks: {liveness: true, liveness_bound: 10s}, "+x.keys+"}"))
 			require.NoError(t, err)
 			sp, err := NewSpace(c, x.protocol)
 			require.NoError(t, err)
@@ -53,14 +52,14 @@ func TestAnarchyExcuses(t *testing.T) {
 	}
 }
 
-// A campaign counts what was excused, and goes on looking for what is not.
+// A campaign counts excused violations, and continues to search for unexcused ones.
 func TestCampaignsOfCrossFaultProtocols(t *testing.T) {
 	testenv.Long(t)
 	if testing.Short() {
 		t.Skip("slow, and adds no coverage for the race detector; run without -short")
 	}
-	c := simCatalog(testprotocol.Crossed(careless()), testprotocol.Crossed(pbft.Protocol()))
-	tour := func(protocol string) Counts {
+	c := simCatalog(testprotocol.Crossed(smallQuorumPBFT()), testprotocol.Crossed(pbft.Protocol()))
+	runCampaign := func(protocol string) Counts {
 		sp, err := NewSpace(c, protocol)
 		require.NoError(t, err)
 		camp := Campaign{Space: sp, NewRunner: func() Runner { return NewSimulator(c) }, Seeds: 400, KeepGoing: true}
@@ -68,13 +67,13 @@ func TestCampaignsOfCrossFaultProtocols(t *testing.T) {
 		require.NoError(t, err)
 		return sum.Total()
 	}
-	bad := tour("careless")
+	bad := runCampaign("careless")
 	t.Logf("careless: %+v", bad)
 	require.Greater(t, bad.Violations, 20, "outside anarchy")
 	require.Greater(t, bad.Excused[ExcuseAnarchy], 5, "inside")
-	good := tour("pbft")
+	good := runCampaign("pbft")
 	t.Logf("pbft: %+v", good)
-	require.Equal(t, good.Ran, good.OK, "more is withstood than promised")
+	require.Equal(t, good.Ran, good.OK, "PBFT tolerates more than XFT requires")
 	require.InDelta(t, good.Ran/5, good.Anarchy, 30)
 }
 
@@ -88,9 +87,8 @@ func TestDeltaIsDeclared(t *testing.T) {
 	require.ErrorContains(t, err, `no option "delta"; declare it`)
 }
 
-// Without Byzantine replicas, and with an option of the protocol that all schedules have, everything else
-// is drawn as before, and a finding can be replayed.
-func TestWhatAllSchedulesHave(t *testing.T) {
+// Benign and Fix apply to every schedule, and appear in a finding's replay command.
+func TestFixAndBenignApplyToAllSchedules(t *testing.T) {
 	sp, err := NewSpace(testCatalog(), "xft")
 	require.NoError(t, err)
 	require.ErrorContains(t, sp.Fix("flsh=1B"), `did you mean "flush"?`)

@@ -14,7 +14,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/suite"
 )
 
-// axisTitles name axes of scenarios for readers.
+// axisTitles maps scenario keys to readable axis titles.
 var axisTitles = map[string]string{
 	"gossip.nodes":       "Members",
 	"gossip.leaves":      "Leaves",
@@ -26,7 +26,7 @@ var axisTitles = map[string]string{
 	"f":                  "Tolerated faults f",
 }
 
-// axisTitle returns the name of an axis of a suite for figures.
+// axisTitle returns the title that figures use for a suite axis.
 func axisTitle(path string) string {
 	if title := axisTitles[path]; title != "" {
 		return title
@@ -49,7 +49,7 @@ func (b *builder) againstAxis() ([]Panel, error) {
 		}
 		return v, err
 	}
-	least, most := math.Inf(1), 0.0
+	minX, maxX := math.Inf(1), 0.0
 	names, series := b.seriesOf(func(g *stats.Group) string { return g.Value(b.f.X) }, b.f.X)
 	for _, name := range names {
 		s := Series{Name: name, Line: true, Markers: true}
@@ -59,23 +59,23 @@ func (b *builder) againstAxis() ([]Panel, error) {
 				return nil, err
 			}
 			b.add(&s, g, exactly(x), m, "")
-			least, most = min(least, x), max(most, x)
+			minX, maxX = min(minX, x), max(maxX, x)
 		}
 		slices.SortFunc(s.Points, func(x, y Point) int { return cmp.Compare(x.X, y.X) })
 		p.Series = append(p.Series, s)
 	}
-	if least > 0 && most >= 10*least {
+	if minX > 0 && maxX >= 10*minX {
 		p.X.Scale = Log2
 	}
-	if m.Unit != "" { // shares are near 1 where they matter
+	if m.Unit != "" { // unitless metrics are shares, whose interesting range is near 1
 		p.Y.FromZero = true
 	}
-	b.published(&p)
+	b.addPublished(&p)
 	return []Panel{p}, nil
 }
 
-// published adds the published points of the figure as thin lines.
-func (b *builder) published(p *Panel) {
+// addPublished adds the published points of the figure as thin lines.
+func (b *builder) addPublished(p *Panel) {
 	for _, c := range b.f.Published {
 		s := Series{Name: suite.ValueName(seriesAxis(b.f), c.Series), Line: true, Thin: true}
 		for _, xy := range c.Points {

@@ -12,7 +12,7 @@ import (
 // maxLineMarks bounds the marks on a line without markers. script.py has the same bound.
 const maxLineMarks = 8
 
-// markBackupSeconds marks the points of a line over time at which the Backup was in charge for most of the second.
+// markBackupSeconds marks the points of a time series at which the Backup was active for most of the second.
 func (s *Series) markBackupSeconds(g *stats.Group) {
 	for i := range s.Points {
 		var shares []float64
@@ -23,8 +23,8 @@ func (s *Series) markBackupSeconds(g *stats.Group) {
 	}
 }
 
-// backupTime returns the share of a second in which the Backup was in charge. Where the result lists no switches, it
-// returns the Backup's share of the requests.
+// backupTime returns the share of a second in which the Backup was active. If the recorded switches do not cover that
+// second, it returns the Backup's share of all requests.
 func backupTime(r *result.Result, second float64) (share float64) {
 	n := len(r.Switches)
 	if n == 0 || int64(n) < r.InstanceChanges && second >= r.Switches[n-1].AtS.Float() {

@@ -12,7 +12,7 @@ import (
 )
 
 func TestBreakdownStacksTheMedianRun(t *testing.T) {
-	d := invented(t, `
+	d := syntheticData(t, `
 suite: s
 base: {explain: latency}
 matrix: {protocol: [pbft, chain, rbft, xpaxos], clients: [1, 2], f: [1, 2], seed: [2, 4, 8]}

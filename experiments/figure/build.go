@@ -22,15 +22,15 @@ import (
 type Data struct {
 	Suite  *suite.Suite
 	Groups []*stats.Group
-	// Simulated holds the simulated twins of Groups. Figures include them if Groups ran on calibrated machines.
+	// Simulated holds the simulated counterparts of Groups. Figures include them if Groups ran on calibrated machines.
 	Simulated []*stats.Group
 	// Absent lists the configurations without a usable run, which captions name.
 	Absent []stats.Absence
 	// Warnings are repeated in every caption, for example mixed revisions.
 	Warnings []string
-	// Catalog knows the protocols; without it captions do not say that some withstand more faults than others.
+	// Catalog provides the protocols. If it is nil, captions do not mention differences between fault models.
 	Catalog *scenario.Catalog
-	// SameCode says that the revisions of the results differ in nothing that these depend on.
+	// SameCode is set if the revisions of the results differ only in code that does not affect them.
 	SameCode bool
 
 	palettes map[string]*Palette
@@ -41,8 +41,8 @@ func NewData(s *suite.Suite, groups []*stats.Group, warnings ...string) *Data {
 	return &Data{Suite: s, Groups: groups, Warnings: warnings, palettes: map[string]*Palette{}}
 }
 
-// Palette returns the looks of the values of an axis. It covers all cells of the
-// suite, so that a value looks the same in figures that show only some.
+// Palette returns the styles for the values of an axis. It covers all cells of the suite, so that a value keeps its
+// style in figures that show only some cells.
 func (d *Data) Palette(by string) *Palette {
 	p := d.palettes[by]
 	if p == nil {
@@ -70,7 +70,7 @@ func seriesValue(g *stats.Group, by string) string {
 	return g.Scenario.Protocol
 }
 
-// numberOf returns the first number in a label.
+// numberOf parses the last word of a label as a number. It returns +Inf if that fails.
 func numberOf(s string) float64 {
 	i := strings.LastIndexByte(s, ' ') + 1
 	v, err := strconv.ParseFloat(s[i:], 64)
@@ -88,8 +88,7 @@ func DefaultFigures() []suite.Figure {
 	}
 }
 
-// Build makes the figure that a suite describes. A figure without data is not an
-// error: it says so.
+// Build builds a figure from its description in a suite. Missing data is not an error: the figure then shows "no data".
 func Build(d *Data, f suite.Figure) (*Figure, error) {
 	if f.Name = f.FigureName(); f.Kind == gridKind {
 		return buildGrid(d, f)
@@ -120,7 +119,7 @@ func build(d *Data, f suite.Figure) (*Figure, *builder, error) {
 		b.groups = b.without(b.groups, notMeasured, func(g *stats.Group) bool { return medianRun(g) == nil })
 	}
 	b.ledger = slices.ContainsFunc(b.groups, hasLedger)
-	out := &Figure{Name: f.Name, Kind: f.Kind, Columns: b.divide()}
+	out := &Figure{Name: f.Name, Kind: f.Kind, Columns: b.splitIntoFacets()}
 	if f.Kind == "fault-timeline" {
 		b.keepSameFaults()
 	}
@@ -202,8 +201,8 @@ func RenderAll(d *Data, style Style, formats ...string) ([]*Rendered, error) {
 	return render(d, "", style, formats...)
 }
 
-// RenderOne draws one of the figures that RenderAll draws, in the same way. The error
-// names the figures that there are.
+// RenderOne draws a single figure exactly as RenderAll would. For an unknown name, the error lists the available
+// figures.
 func RenderOne(d *Data, name string, style Style, formats ...string) (*Rendered, error) {
 	all, err := render(d, name, style, formats...)
 	if err != nil {
@@ -217,8 +216,8 @@ func RenderOne(d *Data, name string, style Style, formats ...string) (*Rendered,
 	return nil, fmt.Errorf("the suite has no figure %q; it has: %s", name, strings.Join(Names(d.Suite), ", "))
 }
 
-// Names returns the names of the figures that RenderOne draws: those of the suite, and the scorecard,
-// which RenderAll leaves to suites that ask for it.
+// Names returns the names that RenderOne accepts: the suite's figures and the scorecard. RenderAll draws the scorecard
+// only if the suite lists it.
 func Names(s *suite.Suite) []string {
 	var names []string
 	for _, f := range figuresOf(s) {
@@ -237,15 +236,15 @@ func figuresOf(s *suite.Suite) []suite.Figure {
 	return DefaultFigures()
 }
 
-// render builds all figures, so that the looks of names do not depend on which are
-// drawn, and draws all or only one.
-func render(d *Data, only string, style Style, formats ...string) ([]*Rendered, error) {
+// render draws the figure onlyName, or all figures if that is empty. It always builds all of them, so that the styles
+// of series do not depend on the selection.
+func render(d *Data, onlyName string, style Style, formats ...string) ([]*Rendered, error) {
 	list := figuresOf(d.Suite)
-	if card := stats.ScoreFigure(d.Suite); only == card.Name && !slices.ContainsFunc(list, func(f suite.Figure) bool { return orElse(f.Name, f.Kind) == only }) {
+	if card := stats.ScoreFigure(d.Suite); onlyName == card.Name && !slices.ContainsFunc(list, func(f suite.Figure) bool { return orElse(f.Name, f.Kind) == onlyName }) {
 		list = append(slices.Clip(list), card)
 	}
 	figures, out := make([]*Figure, len(list)), make([]*Rendered, len(list))
-	if err := each(len(list), func(i int) (err error) {
+	if err := parallelFor(len(list), func(i int) (err error) {
 		figures[i], err = Build(d, list[i])
 		return err
 	}); err != nil {
@@ -257,8 +256,8 @@ func render(d *Data, only string, style Style, formats ...string) ([]*Rendered, 
 		palettes[i].include(figures[i])
 	}
 	// From here on the palettes are only read.
-	if err := each(len(list), func(i int) (err error) {
-		if only != "" && figures[i].Name != only {
+	if err := parallelFor(len(list), func(i int) (err error) {
+		if onlyName != "" && figures[i].Name != onlyName {
 			return nil
 		}
 		out[i], err = Render(figures[i], style, palettes[i], formats...)
@@ -272,13 +271,13 @@ func render(d *Data, only string, style Style, formats ...string) ([]*Rendered, 
 // seriesAxis is the axis whose values are the series of a figure.
 func seriesAxis(f suite.Figure) string {
 	if f.Kind == "bars" {
-		return "protocol" // By makes the categories
+		return "protocol" // in a bar chart, By selects the categories
 	}
 	return orElse(f.By, "protocol")
 }
 
-// each calls do for 0 to n-1 on all cores.
-func each(n int, do func(i int) error) error {
+// parallelFor calls do for 0 to n-1 on all cores.
+func parallelFor(n int, do func(i int) error) error {
 	var g errgroup.Group
 	g.SetLimit(runtime.GOMAXPROCS(0))
 	for i := range n {
@@ -297,7 +296,7 @@ func orElse[T ~string](s, other T) T {
 type builder struct {
 	d *Data
 	f suite.Figure
-	// groups and notes belong to the facet that is being built. Before and after, groups holds all facets.
+	// groups and notes belong to the facet that is being built. At other times, groups covers all facets.
 	groups []*stats.Group
 	notes  []string
 	facets []*facet
@@ -308,7 +307,7 @@ type builder struct {
 	omitted []omission
 	// leftOut has the configurations that match the figure and are not drawn, by reason.
 	leftOut map[string][]*stats.Group
-	// protocols of the series that have one, by name.
+	// protocols maps the name of a series to its protocol, if all its runs use the same one.
 	protocols map[string]string
 	// cases are the values of a figure of kind claims.
 	cases map[*stats.Group]stats.Case

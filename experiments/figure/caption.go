@@ -133,12 +133,12 @@ func (b *builder) tuning() string {
 
 // runs states the number of runs and the meaning of the error bars.
 func (b *builder) runs() string {
-	least, most, five := math.MaxInt, 0, false
+	minRuns, maxRuns, hasRangeRuns := math.MaxInt, 0, false
 	for _, g := range b.groups {
-		least, most, five = min(least, len(g.Records)), max(most, len(g.Records)), five || len(g.Records) == rangeRuns
+		minRuns, maxRuns, hasRangeRuns = min(minRuns, len(g.Records)), max(maxRuns, len(g.Records)), hasRangeRuns || len(g.Records) == rangeRuns
 	}
-	if b.f.Kind == "latency-breakdown" && most > 1 {
-		return span(float64(least), float64(most), plain) + " runs per bar; the run with the median of the mean latencies is shown."
+	if b.f.Kind == "latency-breakdown" && maxRuns > 1 {
+		return formatRange(float64(minRuns), float64(maxRuns), formatFloat) + " runs per bar; the run with the median of the mean latencies is shown."
 	}
 	// The bands of these kinds are ranges, which their notes explain.
 	banded := slices.Contains([]string{"latency-cdf", "latency-tail", "fault-timeline"}, b.f.Kind)
@@ -146,25 +146,25 @@ func (b *builder) runs() string {
 	if banded {
 		per = " per line"
 	}
-	runs := span(float64(least), float64(most), plain) + " runs" + per
+	runs := formatRange(float64(minRuns), float64(maxRuns), formatFloat) + " runs" + per
 	var bars []string
 	switch {
-	case most == 1:
+	case maxRuns == 1:
 		return "One run" + per + "."
 	case banded:
 		return runs + "."
-	case most < stats.MinRuns:
+	case maxRuns < stats.MinRuns:
 	case b.f.Kind == "bars":
 		bars = append(bars, "95 % bootstrap intervals of the ratio")
 	default:
 		bars = append(bars, "exact 95 % confidence intervals")
 	}
-	if len(bars) > 0 && least < stats.MinRuns {
+	if len(bars) > 0 && minRuns < stats.MinRuns {
 		bars[0] += " for 6 runs or more"
 	}
-	if five && b.f.Kind != "bars" && b.f.Kind != "scorecard" {
+	if hasRangeRuns && b.f.Kind != "bars" && b.f.Kind != "scorecard" {
 		text := "error bars from the minimum to the maximum"
-		if least != most {
+		if minRuns != maxRuns {
 			text += " for 5 runs"
 		}
 		bars = append(bars, text+" (a 93.75 % confidence interval of the median)")
@@ -206,14 +206,14 @@ func (b *builder) provenance() []string {
 
 var numberInText = regexp.MustCompile(`\b\d+(\.\d+)?\b`)
 
-// labels returns the caveats of the results. Labels that differ in their numbers only become one sentence with ranges,
-// and a label of some series only names them.
+// labels returns the caveats of the results. Labels that differ only in their numbers are merged into one sentence with
+// ranges. A label that does not apply to all series is followed by the names of the affected ones.
 func (b *builder) labels() []string {
-	patterns, everyone := newSet(), newSet()
+	patterns, allSeries := newSet(), newSet()
 	numbers, series := map[string][][]float64{}, map[string]*set{}
 	for _, g := range b.groups {
 		name := b.label(b.seriesName(g, b.f.By))
-		everyone.add(name)
+		allSeries.add(name)
 		for _, r := range g.Records {
 			for _, label := range slices.Concat(labelsOf(g, r.Result), doubt.Among(r.Result.Warnings)) {
 				if rest, ok := strings.CutPrefix(label, "anarchy is not detected"); ok {
@@ -237,9 +237,9 @@ func (b *builder) labels() []string {
 	for _, pattern := range patterns.list {
 		text := pattern
 		for _, values := range numbers[pattern] {
-			text = strings.Replace(text, "\x00", span(slices.Min(values), slices.Max(values), plain), 1)
+			text = strings.Replace(text, "\x00", formatRange(slices.Min(values), slices.Max(values), formatFloat), 1)
 		}
-		if some := series[pattern].list; len(some) < len(everyone.list) {
+		if some := series[pattern].list; len(some) < len(allSeries.list) {
 			text += " (" + strings.Join(some, ", ") + ")"
 		}
 		out = append(out, upperFirst(text)+".")
@@ -261,7 +261,8 @@ func eachShares(f *Figure, visit func(p *Panel, s *Series, shares *Shares)) {
 	}
 }
 
-// instanceNote gives, for each series of a composition, the range over its points of each instance's share.
+// instanceNote describes, for each series of a composition, the share of requests that each instance served, as a range
+// over the points.
 func (b *builder) instanceNote(f *Figure) string {
 	names, kinds, values := newSet(), map[string]*set{}, map[[2]string][]float64{}
 	eachShares(f, func(_ *Panel, s *Series, shares *Shares) {
@@ -293,7 +294,8 @@ func (b *builder) instanceNote(f *Figure) string {
 	return "Requests served in " + strings.Join(parts, "; in ") + "."
 }
 
-// rejectedNote gives the range over the points of the share that the ledger rejected, by panel where they differ.
+// rejectedNote describes the share of requests that the ledger rejected, as a range over the points. If panels differ,
+// it names the panel with the highest share.
 func rejectedNote(f *Figure) string {
 	titles, values := newSet(), map[string][]float64{}
 	var all []float64
@@ -347,10 +349,10 @@ func (b *builder) omissions(f *Figure) []string {
 	return out
 }
 
-func plain(v float64) string { return strconv.FormatFloat(v, 'f', -1, 64) }
+func formatFloat(v float64) string { return strconv.FormatFloat(v, 'f', -1, 64) }
 
-// span formats a range, or one number if both ends print alike.
-func span(lo, hi float64, format func(float64) string) string {
+// formatRange formats a range, or one number if both ends print alike.
+func formatRange(lo, hi float64, format func(float64) string) string {
 	if format(lo) == format(hi) {
 		return format(lo)
 	}
@@ -359,7 +361,7 @@ func span(lo, hi float64, format func(float64) string) string {
 
 // percentSpan formats the range of shares. Only 0 and 1 themselves print as 0 % and 100 %.
 func percentSpan(shares []float64) string {
-	return span(slices.Min(shares), slices.Max(shares), func(share float64) string {
+	return formatRange(slices.Min(shares), slices.Max(shares), func(share float64) string {
 		if v := 100 * share; v > 0 && v < 1 || v > 99 && v < 100 {
 			return fmt.Sprintf("%.1f", min(max(v, 0.1), 99.9))
 		}
@@ -381,7 +383,7 @@ func upperFirst(s string) string {
 	return strings.ToUpper(s[:1]) + s[1:]
 }
 
-// lowerFirst leaves abbreviations such as CPU as they are.
+// lowerFirst converts the first letter to lower case, except in abbreviations such as CPU.
 func lowerFirst(s string) string {
 	if len(s) < 2 || s[0] < 'A' || s[0] > 'Z' || s[1] < 'a' {
 		return s

@@ -72,8 +72,8 @@ func (b *builder) addLimit(panels []Panel) {
 	}
 }
 
-// guideLimit adds the channel's limit to a panel whose vertical axis is the goodput. The caption gives a limit that is
-// not drawn in full.
+// guideLimit adds the channel's limit to a panel whose vertical axis is the goodput. If the limit cannot be drawn in
+// full, the caption states it.
 func (b *builder) guideLimit(p *Panel) {
 	limits, ys := b.channelLimits(), p.yValues()
 	if len(limits) == 0 || len(ys) == 0 {

@@ -21,8 +21,8 @@ func (b *builder) selectCases() {
 	b.groups = slices.DeleteFunc(b.groups, func(g *stats.Group) bool { return b.cases[g].Group == nil })
 }
 
-// claims draws the values that claims with for_each check as bars over the protocols, one series for each value of
-// the axis By. The bound of the first claim is a horizontal line.
+// claims draws the values that for_each claims check. It has one group of bars per protocol, and one series per value
+// of the axis By. The bound of the first claim is a horizontal line.
 func (b *builder) claims() ([]Panel, error) {
 	check := b.d.Suite.ClaimsOf(&b.f)[0].Check
 	m, err := b.metric(strings.Replace(check.Ratio+check.Value, stats.PeakThroughput, "throughput", 1))
@@ -46,7 +46,7 @@ func (b *builder) claims() ([]Panel, error) {
 		}
 	}
 	slices.SortStableFunc(p.Categories, func(x, y string) int {
-		return b.d.rank("protocol", unmarked(x)) - b.d.rank("protocol", unmarked(y))
+		return b.d.rank("protocol", withoutEdgeSuffix(x)) - b.d.rank("protocol", withoutEdgeSuffix(y))
 	})
 	names, series := b.seriesOf(func(g *stats.Group) string { return b.seriesName(g, "protocol") }, "protocol")
 	if b.f.By == "protocol" { // the categories name the bars

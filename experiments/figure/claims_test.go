@@ -16,7 +16,7 @@ matrix: {protocol: [beta, alpha], workload.rate: [100/s, 200/s, 400/s]},
 claims: [{id: c, text: t, check: {ratio: throughput, to: {workload.rate: 400/s}, for_each: [protocol], except: [{workload.rate: 400/s}], min: 0.4}}]}`
 	records, err := record("claims", text)
 	require.NoError(t, err)
-	p := drawn(t, dataOf(t, text, records), suite.Figure{Kind: "claims", Claims: []string{"c"}, By: "workload.rate"}).Figure.Panels[0]
+	p := renderFigure(t, dataOf(t, text, records), suite.Figure{Kind: "claims", Claims: []string{"c"}, By: "workload.rate"}).Figure.Panels[0]
 	require.Equal(t, []string{"beta", "alpha"}, p.Categories)
 	require.Equal(t, 0.4, *p.Reference)
 	require.Len(t, p.Series, 2)

@@ -14,13 +14,13 @@ import (
 
 const answeredLabel = "Answered requests (ops/s)"
 
-// mostBins is how many bins a stack has at most, unless they are a day wide.
-const mostBins = 300
+// maxBins limits the number of time bins. It is exceeded only if the bins are already a day wide.
+const maxBins = 300
 
 // classes draws the answered requests of one run over time, as a stack of their classes.
 func (b *builder) classes() ([]Panel, error) {
 	if len(b.groups) == 0 || len(b.groups[0].Records) == 0 {
-		return []Panel{stack(nil, 0, 0, 1, 1)}, nil
+		return []Panel{stackClasses(nil, 0, 0, 1, 1)}, nil
 	}
 	g := b.groups[0]
 	rows, err := g.Records[0].Load()
@@ -39,7 +39,7 @@ func (b *builder) classes() ([]Panel, error) {
 	if to >= 2*3600 {
 		unit = 3600
 	}
-	// The bins are for the part that is shown.
+	// Choose the bin width for the visible range.
 	if l := b.f.XMax; l != nil {
 		to = int(min(max(float64(*l)*float64(unit), 0), float64(to)))
 	}
@@ -48,18 +48,19 @@ func (b *builder) classes() ([]Panel, error) {
 	}
 	var bin int
 	for _, bin = range []int{1, 5, 15, 60, 300, 900, 3600, 86_400} {
-		if to-from <= mostBins*bin {
+		if to-from <= maxBins*bin {
 			break
 		}
 	}
 	b.notes = append(b.notes, fmt.Sprintf("Bins of %s; the steadiest class is the lowest.", strict.Duration(time.Duration(bin)*time.Second)))
-	panels := []Panel{stack(rows, from, to, bin, unit)}
+	panels := []Panel{stackClasses(rows, from, to, bin, unit)}
 	b.shadeDisturbances(panels, float64(unit), g)
 	return panels, nil
 }
 
-// stack has the whole bins between two seconds. unit is that of the horizontal axis, in seconds.
-func stack(rows []result.LoadRow, from, to, bin, unit int) Panel {
+// stackClasses returns a panel with the complete bins in [from, to). from, to, bin and unit (the unit of the horizontal
+// axis) are in seconds.
+func stackClasses(rows []result.LoadRow, from, to, bin, unit int) Panel {
 	p := Panel{X: Axis{Label: "Time (s)", FromZero: from == 0, Tight: true}, Y: Axis{Label: answeredLabel, FromZero: true}, Stacked: true}
 	if unit == 3600 {
 		p.X.Label = "Time (h)"
@@ -88,7 +89,7 @@ func stack(rows []result.LoadRow, from, to, bin, unit int) Panel {
 			l.roughness += float64(d * d)
 		}
 	}
-	// What jumps would shake all that lies upon it.
+	// Put the smoothest class at the bottom, because a layer's fluctuations distort all layers above it.
 	slices.SortStableFunc(layers, func(x, y layer) int { return cmp.Compare(x.roughness, y.roughness) })
 	below := make([]float64, bins)
 	for _, l := range layers {

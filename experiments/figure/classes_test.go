@@ -10,8 +10,8 @@ import (
 	"github.com/edgebft/edgebft/experiments/result"
 )
 
-// Classes lie upon each other, the one that jumps on top. The row of all classes, classes without a request
-// and a last bin that is not whole are left out.
+// Classes are stacked with the most variable one on top. The totals row, classes without requests and an incomplete
+// last bin are omitted.
 func TestStackOfClasses(t *testing.T) {
 	var rows []result.LoadRow
 	for second := range 11 {
@@ -21,11 +21,11 @@ func TestStackOfClasses(t *testing.T) {
 			result.LoadRow{Second: second, Class: "calm", Committed: 2},
 			result.LoadRow{Second: second, Class: "unsent"})
 	}
-	p := stack(rows, 0, 11, 5, 1)
+	p := stackClasses(rows, 0, 11, 5, 1)
 	require.Len(t, p.Series, 2)
 	require.Equal(t, "calm", p.Series[0].Name)
 	require.Len(t, p.Series[1].Points, 2)
 	top := p.Series[1].Points[1]
 	require.Equal(t, []float64{7.5, 2, 12}, []float64{top.X, top.YLo, top.YHi})
-	require.Empty(t, stack(rows, 11, 11, 1, 1).Series)
+	require.Empty(t, stackClasses(rows, 11, 11, 1, 1).Series)
 }

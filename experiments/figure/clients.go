@@ -10,7 +10,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/stats"
 )
 
-// againstClients draws a metric against the number of clients, with a second one as a thin line.
+// againstClients draws a metric against the number of clients, with an optional second metric as a thin line.
 func (b *builder) againstClients() ([]Panel, error) {
 	m, err := b.metric(orElse(b.f.Y, b.rate()))
 	if err != nil {

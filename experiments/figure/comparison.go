@@ -80,11 +80,11 @@ func (b *builder) bars() ([]Panel, error) {
 			cell[c][name] = g
 		}
 	}
-	// The order of the file, not that of the index: the first value is the baseline.
+	// Use the order of the suite file rather than the result index, because the first value is the baseline.
 	sort.SliceStable(categories, func(i, j int) bool { return rank[categories[i]] < rank[categories[j]] })
 	one := 1.0
 	p := Panel{Y: Axis{Label: m.Label + " relative to baseline", FromZero: true}, Reference: &one}
-	// The common beginning of all categories is the label of the axis.
+	// The common prefix of all categories becomes the axis label.
 	axis := strings.TrimSuffix(suite.ValueName(b.f.By, ""), " = ")
 	for _, c := range categories {
 		p.Categories = append(p.Categories, strings.TrimPrefix(c, axis+" = "))

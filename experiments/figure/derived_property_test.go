@@ -56,8 +56,8 @@ func sample(t *testing.T, rng *rand.Rand, c *suite.Cell) (*result.Result, sample
 	return r, raw
 }
 
-// eachDamagedSweep calls check with results of a suite in which random cells are missing or unusable.
-func eachDamagedSweep(t *testing.T, text string, check func(d *Data, records []*store.Record, usable []sampledRun)) {
+// eachIncompleteSweep calls check with results of a suite in which random cells are missing or unusable.
+func eachIncompleteSweep(t *testing.T, text string, check func(d *Data, records []*store.Record, usable []sampledRun)) {
 	s, err := suite.Parse("s.yaml", []byte(text), "")
 	require.NoError(t, err)
 	cells, err := s.Expand(run.Catalog())
@@ -96,13 +96,13 @@ func eachDamagedSweep(t *testing.T, text string, check func(d *Data, records []*
 	}
 }
 
-func plainMedian(values []float64) float64 {
+func referenceMedian(values []float64) float64 {
 	slices.Sort(values)
 	return (values[(len(values)-1)/2] + values[len(values)/2]) / 2
 }
 
-// plainPeaks applies the documented definition. It returns one value for each run that ties for the highest rate.
-func plainPeaks(runs []sampledRun, rate func(sampledRun) float64) (peaks []float64) {
+// referencePeaks applies the documented definition. It returns one value for each run that ties for the highest rate.
+func referencePeaks(runs []sampledRun, rate func(sampledRun) float64) (peaks []float64) {
 	for _, top := range runs {
 		if rate(top) == 0 || slices.ContainsFunc(runs, func(r sampledRun) bool { return rate(r) > rate(top) }) {
 			continue
@@ -119,7 +119,7 @@ func plainPeaks(runs []sampledRun, rate func(sampledRun) float64) (peaks []float
 				values = append(values, best)
 			}
 		}
-		peaks = append(peaks, plainMedian(values))
+		peaks = append(peaks, referenceMedian(values))
 	}
 	return peaks
 }
@@ -135,7 +135,7 @@ runs:
 auto: {cap: 40500us, metric: latency_p99}
 claims: [{id: capacity, text: enough, check: {value: peak_tput, where: {protocol: quorum}, min: 1/s}}]
 `
-	eachDamagedSweep(t, text, func(d *Data, _ []*store.Record, usable []sampledRun) {
+	eachIncompleteSweep(t, text, func(d *Data, _ []*store.Record, usable []sampledRun) {
 		build := func(f suite.Figure) ([]Point, string) {
 			fig, err := Build(d, f)
 			require.NoError(t, err)
@@ -143,14 +143,14 @@ claims: [{id: capacity, text: enough, check: {value: peak_tput, where: {protocol
 		}
 		scores, _ := stats.Scorecard("", d.Groups)
 		peak := scores[0].Throughput
-		require.Contains(t, plainPeaks(usable, func(r sampledRun) float64 { return r.accepted }), peak)
+		require.Contains(t, referencePeaks(usable, func(r sampledRun) float64 { return r.accepted }), peak)
 		points, _ := build(suite.Figure{Kind: "peak-n"})
 		require.InDelta(t, peak, points[0].Y, 1e-9)
 		require.Equal(t, scores[0].LowerBound, points[0].LowerBound)
 		_, caption := build(suite.Figure{Kind: "tput-latency"})
 		require.Regexp(t, fmt.Sprintf("100 ops/s: Quorum (%.0f|%.0f) %%", peak-0.1, peak+0.1), caption)
 
-		capacities := plainPeaks(usable, func(r sampledRun) float64 {
+		capacities := referencePeaks(usable, func(r sampledRun) float64 {
 			if r.slowestMS > 40 { // the p99 of fewer than 100 requests
 				return 0
 			}
@@ -173,9 +173,9 @@ claims: [{id: capacity, text: enough, check: {value: peak_tput, where: {protocol
 					backup, rejected = append(backup, r.backup/r.answered), append(rejected, 1-r.accepted/r.answered)
 				}
 			}
-			require.InDelta(t, plainMedian(backup), pt.Y, 2e-6)
-			require.InDelta(t, plainMedian(backup), pt.Shares.Instances[1].Share, 2e-6)
-			require.InDelta(t, plainMedian(rejected), *pt.Shares.Rejected, 2e-6)
+			require.InDelta(t, referenceMedian(backup), pt.Y, 2e-6)
+			require.InDelta(t, referenceMedian(backup), pt.Shares.Instances[1].Share, 2e-6)
+			require.InDelta(t, referenceMedian(rejected), *pt.Shares.Rejected, 2e-6)
 		}
 	})
 }
@@ -194,7 +194,7 @@ runs:
     matrix: {variant: {xpaxos: {protocol: xpaxos, clients: 2}, aliph: {protocol: aliph, clients: 3}}}
   - {name: crash, set: {faults: [{kind: crash, nodes: [0], at: 1s}]}, matrix: {variant: {prime: {protocol: prime}}}}
 `
-	eachDamagedSweep(t, text, func(d *Data, records []*store.Record, _ []sampledRun) {
+	eachIncompleteSweep(t, text, func(d *Data, records []*store.Record, _ []sampledRun) {
 		table, sentences := stats.Overview(nil, d.Suite, d.Groups)
 		cards, omitted := stats.SuiteScorecards(nil, d.Suite, d.Groups), stats.Omitted(records, d.Groups)
 		for _, r := range records {

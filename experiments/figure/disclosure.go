@@ -8,7 +8,7 @@ import (
 	"github.com/edgebft/edgebft/pag/disclosure"
 )
 
-// disclosure draws how many interactions a coalition finds out about. It is calculated, and needs no runs.
+// disclosure draws the share of interactions that a coalition can discover. It is calculated, and needs no runs.
 func (b *builder) disclosure() ([]Panel, error) {
 	const interactions = 100_000
 	p := Panel{X: Axis{Label: "Members of the coalition (%)", FromZero: true}, Y: Axis{Label: "Interactions found out (%)", FromZero: true}}

@@ -10,17 +10,17 @@ import (
 	"github.com/edgebft/edgebft/experiments/stats"
 )
 
-// maxVertices bounds a distribution: 2000 steps make a file of 170 kB.
+// maxVertices limits the points of a distribution's line: 2000 points would make a file of 170 kB.
 const maxVertices = 400
 
-// distribution draws the share of requests below (or, for the tail, above) a latency, with the runs of a
-// configuration merged and the band from the lowest to the highest run around them.
+// distribution draws the share of requests below (or, for the tail, above) each latency. The line merges all runs of a
+// configuration, and the band spans the lowest to the highest run.
 func (b *builder) distribution(tail bool) ([]Panel, error) {
 	p := Panel{X: Axis{Label: "Latency (ms)", Scale: Log}, Y: Axis{Label: "Share of requests", FromZero: true}}
 	if tail {
 		p.Y = Axis{Label: "Share of requests above", Scale: Log}
 	}
-	banded, cut := false, false
+	banded, truncated := false, false
 	names, series := b.seriesOf(func(*stats.Group) string { return "" })
 	for _, name := range names {
 		var hs []*hdrhistogram.Histogram
@@ -39,8 +39,8 @@ func (b *builder) distribution(tail bool) ([]Panel, error) {
 		s := Series{Name: name, Line: true}
 		s.Points = distributionPoints(result.Merge(hs...), lost, tail)
 		s.Band = len(hs) > 1
-		banded, cut = banded || s.Band, cut || lost > 0
-		spread(s.Points, hs, tail)
+		banded, truncated = banded || s.Band, truncated || lost > 0
+		setBand(s.Points, hs, tail)
 		s.describe(series[name][0])
 		if lost > 0 && len(s.Points) == 0 {
 			b.omit(timedOut, &s)
@@ -52,7 +52,7 @@ func (b *builder) distribution(tail bool) ([]Panel, error) {
 	if banded {
 		b.notes = append(b.notes, "Lines: all runs of a configuration merged; bands: its lowest and highest run at each latency.")
 	}
-	if cut {
+	if truncated {
 		b.notes = append(b.notes, "Requests that failed or timed out count in the shares, but their points are left out: a line ends with the slowest answer.")
 	}
 	return []Panel{p}, nil
@@ -86,12 +86,12 @@ func distributionPoints(h *hdrhistogram.Histogram, censored int64, tail bool) []
 		}
 		pts = append(pts, At(float64(bar.To)/1e6, share))
 	}
-	return thin(pts, maxVertices, tail)
+	return downsample(pts, maxVertices, tail)
 }
 
-// spread sets the bounds of the points of a merged distribution to the lowest and the
+// setBand sets the bounds of the points of a merged distribution to the lowest and the
 // highest share among its runs.
-func spread(pts []Point, runs []*hdrhistogram.Histogram, tail bool) {
+func setBand(pts []Point, runs []*hdrhistogram.Histogram, tail bool) {
 	for i := range pts {
 		pts[i].N = len(runs)
 	}
@@ -107,13 +107,13 @@ func spread(pts []Point, runs []*hdrhistogram.Histogram, tail bool) {
 				seen += bars[next].Count
 				next++
 			}
-			if p.Y == 0 { // where the line begins: no run has a faster request
+			if p.Y == 0 { // the start of the line: no run has a faster request
 				continue
 			}
 			share := float64(seen) / total
 			if tail {
-				// A run without a slower request has no place on a logarithmic axis: its
-				// band ends where the merged line does.
+				// A run without a slower request has a share of 0, which a logarithmic axis cannot show. Clamp the band to the
+				// lowest value of the merged line.
 				share = math.Max(1-share, pts[len(pts)-1].Y)
 			}
 			p.YLo, p.YHi = math.Min(p.YLo, share), math.Max(p.YHi, share)
@@ -121,9 +121,9 @@ func spread(pts []Point, runs []*hdrhistogram.Histogram, tail bool) {
 	}
 }
 
-// thin keeps at most n points: the first, the last, and those that are far
-// enough from the one kept before, so that the shape stays.
-func thin(pts []Point, n int, logY bool) []Point {
+// downsample reduces a line to at most n points and preserves its shape. It keeps the first point, the last, and each
+// point that is far enough from the previously kept one.
+func downsample(pts []Point, n int, logY bool) []Point {
 	if len(pts) <= n {
 		return pts
 	}

@@ -11,8 +11,8 @@ import (
 	"github.com/edgebft/edgebft/internal/format/strict"
 )
 
-// shadeDisturbances shades the faults of the first run and the attacks of all groups, on a time axis whose unit is a
-// number of seconds.
+// shadeDisturbances shades the faults of the first run and the attacks of all groups. unit is the unit of the time
+// axis, in seconds.
 func (b *builder) shadeDisturbances(panels []Panel, unit float64, groups ...*stats.Group) {
 	if len(groups) == 0 || groups[0].Records[0].Result == nil {
 		return

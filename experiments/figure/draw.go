@@ -29,13 +29,13 @@ func (s Style) text(scale float64) text.Style {
 	}
 }
 
-// contents draws everything between the axes of one panel.
-type contents struct {
+// panelPainter draws everything between the axes of one panel.
+type panelPainter struct {
 	p      *Panel
 	style  Style
 	looks  looks
-	first  bool // the panel that labels the shades
-	texts  []inside
+	first  bool // this is the top panel of a stack, which labels the shades
+	texts  []annotation
 	shifts map[*Point]vg.Length // see tieShifts
 }
 
@@ -45,8 +45,9 @@ func within(c *draw.Canvas, p vg.Point) bool {
 	return p.X >= c.Min.X-slack && p.X <= c.Max.X+slack && p.Y >= c.Min.Y-slack && p.Y <= c.Max.Y+slack
 }
 
-// background draws what the axes may cover: shades, grid, guides, bands and bars. All values were cleaned before.
-func (d *contents) background(c draw.Canvas, plt *plot.Plot) {
+// background draws the layers beneath the axes: shades, grid, guides, bands and bars. The figure must have passed
+// through Figure.clean.
+func (d *panelPainter) background(c draw.Canvas, plt *plot.Plot) {
 	tx, ty := plt.Transforms(&c)
 	at := func(x, y float64) vg.Point { return vg.Point{X: tx(x), Y: ty(y)} }
 	clampX := func(x vg.Length) vg.Length { return min(max(x, c.Min.X), c.Max.X) }
@@ -54,7 +55,7 @@ func (d *contents) background(c draw.Canvas, plt *plot.Plot) {
 
 	for _, hatched := range []bool{false, true} {
 		top := c.Max.Y
-		if hatched && d.first { // below the labels of the others
+		if hatched && d.first { // stay below the labels of the solid shades
 			top -= d.style.Font * 1.2
 		}
 		for _, s := range d.p.Shades {
@@ -99,7 +100,7 @@ func (d *contents) background(c draw.Canvas, plt *plot.Plot) {
 }
 
 // foreground draws lines, points and labels.
-func (d *contents) foreground(c draw.Canvas, plt *plot.Plot) {
+func (d *panelPainter) foreground(c draw.Canvas, plt *plot.Plot) {
 	tx, ty := plt.Transforms(&c)
 	at := func(x, y float64) vg.Point { return vg.Point{X: tx(x), Y: ty(y)} }
 	if len(d.p.Categories)+len(d.p.Rows) > 0 {
@@ -110,7 +111,7 @@ func (d *contents) foreground(c draw.Canvas, plt *plot.Plot) {
 		d.line(&c, &s, at)
 	}
 	d.shifts = d.tieShifts(at)
-	// Points with a caveat are drawn last: a line that the Backup served often coincides with that of PBFT.
+	// Points with a caveat are drawn last, because a line that the Backup served often coincides with PBFT's line.
 	for _, marked := range []bool{false, true} {
 		for _, s := range d.p.Series {
 			d.points(&c, &s, at, marked)
@@ -119,7 +120,7 @@ func (d *contents) foreground(c draw.Canvas, plt *plot.Plot) {
 	d.labels(&c, at)
 }
 
-func (d *contents) guide(c *draw.Canvas, g Guide, at func(x, y float64) vg.Point) {
+func (d *panelPainter) guide(c *draw.Canvas, g Guide, at func(x, y float64) vg.Point) {
 	line := draw.LineStyle{Color: grey, Width: d.style.Line * 0.6, Dashes: []vg.Length{1.5, 1.5}}
 	c.StrokeLines(line, c.ClipLinesXY(g.path(at))...)
 }
@@ -132,8 +133,8 @@ func (g Guide) path(at func(x, y float64) vg.Point) []vg.Point {
 	return pts
 }
 
-// runs divides the points of a series where its gap says so.
-func (s *Series) runs() [][]Point {
+// segments splits the points of a series wherever neighbours are more than Gap apart.
+func (s *Series) segments() [][]Point {
 	var out [][]Point
 	from := 0
 	for i := 1; i <= len(s.Points); i++ {
@@ -145,8 +146,8 @@ func (s *Series) runs() [][]Point {
 	return out
 }
 
-func (d *contents) band(c *draw.Canvas, s *Series, at func(x, y float64) vg.Point) {
-	for _, run := range s.runs() {
+func (d *panelPainter) band(c *draw.Canvas, s *Series, at func(x, y float64) vg.Point) {
+	for _, run := range s.segments() {
 		if len(run) < 2 {
 			continue
 		}
@@ -168,21 +169,21 @@ func (d *contents) band(c *draw.Canvas, s *Series, at func(x, y float64) vg.Poin
 	}
 }
 
-func (d *contents) line(c *draw.Canvas, s *Series, at func(x, y float64) vg.Point) {
+func (d *panelPainter) line(c *draw.Canvas, s *Series, at func(x, y float64) vg.Point) {
 	if !s.Line && !s.Steps || len(s.Points) < 2 {
 		return
 	}
 	l := d.looks[s.Name]
 	sty := draw.LineStyle{Color: l.colour, Width: d.style.Line, Dashes: scaled(l.dash, d.style.Line)}
-	if s.Silent { // there is no other line, and dashes would look like gaps
+	if s.Silent { // this is the only line, and dashes would look like gaps
 		sty.Dashes = nil
 	}
 	if s.Thin {
 		sty.Width *= 0.5
 		sty.Color = lighter(l.colour, 0.65)
-		sty.Dashes = scaled(l.dash, d.style.Line*0.7) // in grey, the dashes identify the series
+		sty.Dashes = scaled(l.dash, d.style.Line*0.7) // in greyscale, the dashes identify the series
 	}
-	for _, run := range s.runs() {
+	for _, run := range s.segments() {
 		var pts []vg.Point
 		for i, p := range run {
 			v := at(p.X, p.Y)
@@ -194,7 +195,7 @@ func (d *contents) line(c *draw.Canvas, s *Series, at func(x, y float64) vg.Poin
 		if len(pts) > 1 {
 			c.StrokeLines(sty, c.ClipLinesXY(pts)...)
 		} else if !s.Markers {
-			// A single point between two holes has no line, and would not be seen.
+			// An isolated point between two gaps has no line, so it needs a marker to be visible.
 			drawMarker(c, l.marker, pts[0], d.style.Marker*0.5, sty.Color, sty.Width, false)
 		}
 	}
@@ -208,7 +209,7 @@ func scaled(d []vg.Length, by vg.Length) []vg.Length {
 	return out
 }
 
-func (d *contents) points(c *draw.Canvas, s *Series, at func(x, y float64) vg.Point, marked bool) {
+func (d *panelPainter) points(c *draw.Canvas, s *Series, at func(x, y float64) vg.Point, marked bool) {
 	l := d.looks[s.Name]
 	bar := draw.LineStyle{Color: l.colour, Width: d.style.Line * 0.7}
 	stride, seen := (len(s.Points)+maxLineMarks-1)/maxLineMarks, 0
@@ -226,13 +227,13 @@ func (d *contents) points(c *draw.Canvas, s *Series, at func(x, y float64) vg.Po
 		}
 		seen++
 	}
-	// A line of one point would not be seen at all.
+	// A line with a single point needs a marker to be visible.
 	if !s.Markers && len(s.Points) == 1 && !marked && !s.Points[0].marked() {
 		drawMarker(c, l.marker, at(s.Points[0].X, s.Points[0].Y), d.style.Marker, l.colour, d.style.Line*0.8, false)
 	}
 }
 
-func (d *contents) whiskers(c *draw.Canvas, sty draw.LineStyle, a, b vg.Point, vertical bool) {
+func (d *panelPainter) whiskers(c *draw.Canvas, sty draw.LineStyle, a, b vg.Point, vertical bool) {
 	a = vg.Point{X: min(max(a.X, c.Min.X), c.Max.X), Y: min(max(a.Y, c.Min.Y), c.Max.Y)}
 	b = vg.Point{X: min(max(b.X, c.Min.X), c.Max.X), Y: min(max(b.Y, c.Min.Y), c.Max.Y)}
 	if math.Abs(float64(a.X-b.X)) < 0.05 && math.Abs(float64(a.Y-b.Y)) < 0.05 {
@@ -249,7 +250,7 @@ func (d *contents) whiskers(c *draw.Canvas, sty draw.LineStyle, a, b vg.Point, v
 	}
 }
 
-func (d *contents) bars(c *draw.Canvas, at func(x, y float64) vg.Point) {
+func (d *panelPainter) bars(c *draw.Canvas, at func(x, y float64) vg.Point) {
 	n := len(d.p.Series)
 	slot := float64(at(1, 0).X - at(0, 0).X)
 	width := vg.Length(slot * 0.76 / float64(max(n, 1)))
@@ -290,8 +291,8 @@ func (d *contents) bars(c *draw.Canvas, at func(x, y float64) vg.Point) {
 	}
 }
 
-// hatch tells bars of different series apart in grey; the first is plain.
-func (d *contents) hatch(c *draw.Canvas, kind int, x0, x1, y0, y1 vg.Length) {
+// hatch draws the pattern that distinguishes the bars of a series in greyscale. Kind 0 has no pattern.
+func (d *panelPainter) hatch(c *draw.Canvas, kind int, x0, x1, y0, y1 vg.Length) {
 	if kind == 0 || y1 <= y0 {
 		return
 	}
@@ -340,8 +341,8 @@ func diagonals(c *draw.Canvas, sty draw.LineStyle, gap, x0, x1, y0, y1 vg.Length
 	}
 }
 
-// shade marks an interval. A hatched one has edges, so that it is seen however short it is.
-func (d *contents) shade(c *draw.Canvas, hatched bool, x0, x1, y0, y1 vg.Length) {
+// shade marks an interval. A hatched interval gets edges, so that it is visible even if very short.
+func (d *panelPainter) shade(c *draw.Canvas, hatched bool, x0, x1, y0, y1 vg.Length) {
 	if !hatched {
 		c.FillPolygon(shadeGrey, []vg.Point{{X: x0, Y: y0}, {X: x1, Y: y0}, {X: x1, Y: y1}, {X: x0, Y: y1}})
 		return

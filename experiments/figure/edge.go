@@ -10,10 +10,10 @@ import (
 	"github.com/edgebft/edgebft/experiments/suite"
 )
 
-// seriesName is seriesValue with the mark of the option edge, on the axes that name protocols.
+// seriesName returns seriesValue, with the suffix "(edge)" if that option is on and the axis names protocols.
 func (b *builder) seriesName(g *stats.Group, by string) string {
 	marked := g.Scenario.Edge() && (by == "protocol" || by == suite.Variant)
-	if b.f.Kind == "bars" { // the mark must not separate a bar from its baseline
+	if b.f.Kind == "bars" { // the suffix must not separate a bar from its baseline
 		marked = marked && !slices.ContainsFunc(b.groups, func(o *stats.Group) bool {
 			return !o.Scenario.Edge() && o.Value(by) == g.Value(by)
 		})
@@ -21,13 +21,13 @@ func (b *builder) seriesName(g *stats.Group, by string) string {
 	return display.WithEdge(seriesValue(g, by), marked)
 }
 
-// unmarked returns a name without the mark of the option edge.
-func unmarked(name string) string {
+// withoutEdgeSuffix returns a name without the suffix "(edge)".
+func withoutEdgeSuffix(name string) string {
 	plain, _ := display.CutEdge(name)
 	return plain
 }
 
-// edgeMarkerOffset leads from the markers of the five main protocols to five others.
+// edgeMarkerOffset maps the marker indexes of the five main protocols to distinct ones for their edge variants.
 const edgeMarkerOffset = 6
 
 // takeEdge returns the look of a series with the option edge: the colour of the published protocol, another marker, and

@@ -40,7 +40,7 @@ func (b *builder) faultModels() string {
 	return "Fault models differ: " + strings.Join(parts, "; ") + "."
 }
 
-// toleratedFaults gives each protocol's f at the largest size at which protocols differ in it.
+// toleratedFaults lists each protocol's f, for the largest n at which the protocols have different values of f.
 func (b *builder) toleratedFaults() string {
 	names := map[int]map[int]*set{} // by n and f
 	for _, g := range b.groups {

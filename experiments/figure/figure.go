@@ -29,9 +29,9 @@ type Figure struct {
 	Name    string `json:"name"`
 	Kind    string `json:"kind"`
 	Caption string `json:"caption"`
-	// Heading stands within the figure, above everything.
+	// Heading is drawn at the top of the figure.
 	Heading string `json:"heading,omitempty"`
-	// Width and Height are in points; 0 stands for the size of the style.
+	// Width and Height are in points; 0 selects the style's size.
 	Width  vg.Length `json:"width,omitempty"`
 	Height vg.Length `json:"height,omitempty"`
 	Panels []Panel   `json:"panels"`
@@ -44,7 +44,7 @@ type Figure struct {
 	Title   string   `json:"-"`
 	Remarks []string `json:"-"`
 
-	colours map[string]color.RGBA // of series whose colour the suite sets
+	colours map[string]color.RGBA // the series colours that the suite file sets
 	// thinLines is the legend's entry for thin lines, if they have one.
 	thinLines string
 }
@@ -63,27 +63,26 @@ func (f *Figure) Empty() bool {
 
 // Panel is one pair of axes.
 type Panel struct {
-	// Name tells the panels of a figure apart, where they can be left out.
+	// Name identifies the panel, in figures whose panels can be selected.
 	Name string `json:"name,omitempty"`
 	// Title is drawn above the panel, for example the name of a workload.
 	Title string `json:"title,omitempty"`
 
 	X Axis `json:"x"`
 	Y Axis `json:"y"`
-	// Weight of the height among the panels; 0 is 1.
+	// Weight is the panel's relative height within its stack; 0 means 1.
 	Weight float64  `json:"weight,omitempty"`
 	Series []Series `json:"series"`
 	Guides []Guide  `json:"guides,omitempty"`
 	Shades []Shade  `json:"shades,omitempty"`
 	Marks  []Mark   `json:"marks,omitempty"`
-	// Categories make it a bar chart: point i of a series is the bar over
-	// category X.
+	// Categories, if set, make the panel a bar chart. A point's X is the index of its category.
 	Categories []string `json:"categories,omitempty"`
-	// Stacked puts the bars of a category upon each other: each reaches from YLo to Y. Without categories it
-	// does the same with bands, which are solid then.
+	// Stacked stacks the bars of each category; each bar extends from YLo to Y. Without categories, it stacks solid bands
+	// instead.
 	Stacked bool `json:"stacked,omitempty"`
-	// Rows make it a chart of bars in rows, named from the lowest up: point i of a series is
-	// a bar from XLo to XHi in row Y, with its label.
+	// Rows, if set, make the panel a chart of horizontal bars, and name the rows from the bottom up. Each point is a
+	// labelled bar from XLo to XHi in row Y.
 	Rows []string `json:"rows,omitempty"`
 	// Reference is a horizontal line, for example at 1.
 	Reference *float64 `json:"reference,omitempty"`
@@ -93,46 +92,45 @@ type Panel struct {
 type Axis struct {
 	Label string `json:"label"`
 	Scale Scale  `json:"scale"`
-	// FromZero makes a linear axis begin at 0, Tight makes it end with the data.
-	// Whole allows whole ticks only.
+	// FromZero makes a linear axis begin at 0, and Tight makes it end with the data. Whole allows only integer ticks.
 	FromZero bool `json:"from_zero,omitempty"`
 	Tight    bool `json:"tight,omitempty"`
 	Whole    bool `json:"whole,omitempty"`
-	// Min and Max are where the axis ends, whatever the data.
+	// Min and Max, if set, fix the ends of the axis regardless of the data.
 	Min *float64 `json:"min,omitempty"`
 	Max *float64 `json:"max,omitempty"`
 }
 
-// beyond says whether a value lies outside the limits of the axis.
-func (a *Axis) beyond(v float64) bool {
+// outOfRange reports whether a value is outside the limits of the axis.
+func (a *Axis) outOfRange(v float64) bool {
 	return a.Min != nil && v < *a.Min || a.Max != nil && v > *a.Max
 }
 
 // Series is a named set of points, drawn in the style of its name.
 type Series struct {
 	Name string `json:"name"`
-	// Protocol is that of all runs of the series, "" if it has none or several.
+	// Protocol is the protocol that all runs of the series share, or "" if they share none.
 	Protocol string  `json:"protocol,omitempty"`
 	Points   []Point `json:"points"`
-	// Line joins the points, Steps in steps, Markers draws them, Thin is for a
-	// secondary line of the series of the same name.
+	// Line joins the points with straight lines and Steps with steps, and Markers draws a marker at each. Thin marks a
+	// secondary line of the series with the same name.
 	Line    bool `json:"line"`
 	Steps   bool `json:"steps,omitempty"`
 	Markers bool `json:"markers"`
 	Thin    bool `json:"thin,omitempty"`
 	// Band fills the area between YLo and YHi.
 	Band bool `json:"band,omitempty"`
-	// Gap, if positive, is the largest horizontal distance that is joined: a
-	// second without data is a hole in the line.
+	// Gap, if positive, is the largest horizontal distance between joined points, so that a second without data leaves a
+	// gap in the line.
 	Gap float64 `json:"gap,omitempty"`
 	// Silent leaves the series out of the legend.
 	Silent bool `json:"silent,omitempty"`
 
-	first string // name before the suite changed it, "" if it did not
+	originalName string // the name before any renaming by the suite; may be empty if unchanged
 }
 
-// origin is the name that the series had first.
-func (s *Series) origin() string { return orElse(s.first, s.Name) }
+// origin returns the name of the series before any renaming.
+func (s *Series) origin() string { return orElse(s.originalName, s.Name) }
 
 // Point is one point with the bounds of its uncertainty; bounds that are equal
 // to the value are not drawn.
@@ -142,7 +140,7 @@ type Point struct {
 	Hollow bool
 	// N is the number of runs.
 	N int
-	// Label adds information, for example the offered rate; it is in the CSV and in the read-out.
+	// Label adds information such as the offered rate. It appears in the CSV and in the report's tooltip.
 	Label string
 	// MostlyBackup marks a point whose requests were mostly served by the Backup of a composition.
 	MostlyBackup bool `json:",omitempty"`
@@ -150,7 +148,7 @@ type Point struct {
 	GeneratorLimited bool `json:",omitempty"`
 	// LowerBound marks a peak whose curve was still rising at the highest load.
 	LowerBound bool `json:",omitempty"`
-	// Undeployable and Unvalidated mark a point with such a result.Shape.
+	// Undeployable and Unvalidated reflect the fields of the same name in result.Shape.
 	Undeployable bool `json:",omitempty"`
 	Unvalidated  bool `json:",omitempty"`
 	// Shares is nil unless the workload has a ledger or the protocol is a composition.
@@ -184,9 +182,9 @@ type Guide struct {
 type Shade struct {
 	From, To float64
 	Label    string
-	// Name, if not empty, explains the look of such shades in the legend.
+	// Name, if not empty, is the legend entry for such shades.
 	Name string `json:",omitempty"`
-	// Hatched shades are told from the others in grey, too, and lie over them.
+	// Hatched shades are drawn over the solid ones, and remain distinguishable in greyscale.
 	Hatched bool `json:",omitempty"`
 }
 
@@ -209,7 +207,7 @@ type Style struct {
 	DPI int
 }
 
-// Styles by name. The widths are those of one and of two columns.
+// styles lists the available styles. The widths for papers match one or two text columns.
 var styles = []Style{
 	{"acm-1col", 3.33 * vg.Inch, 8, 1, 2.1, 300},
 	{"acm-2col", 7 * vg.Inch, 8, 1, 2.1, 300},
@@ -241,15 +239,15 @@ func FindStyle(name string) (Style, error) {
 
 func finite(v float64) bool { return !math.IsNaN(v) && !math.IsInf(v, 0) }
 
-// largest value that is drawn; beyond it float arithmetic of axes breaks down.
-const largest = 1e150
+// maxDrawable is the largest magnitude that is drawn. Larger values break the floating-point arithmetic of the axes.
+const maxDrawable = 1e150
 
-// usable says whether a value can be shown on a scale.
+// usable reports whether a value can be shown on a scale.
 func (s Scale) usable(v float64) bool {
-	if !finite(v) || math.Abs(v) > largest {
+	if !finite(v) || math.Abs(v) > maxDrawable {
 		return false
 	}
-	return s == Linear || s == "" || v > 1/largest
+	return s == Linear || s == "" || v > 1/maxDrawable
 }
 
 // clean returns the figure without the parts that its axes cannot show, and with notes about them. The result
@@ -259,10 +257,10 @@ func (f *Figure) clean() *Figure {
 	out.Panels = make([]Panel, len(f.Panels))
 	out.Notes = append([]string(nil), f.Notes...)
 	dropped, clamped, beyond := 0, 0, 0
-	var without []string // series with points that have no value
+	var missing []string // series with points that have no value
 	top, unplaced := 0, newSet()
 	for i, p := range f.Panels {
-		// The panels of a stack share the horizontal axis, and bars stand on a linear zero.
+		// The panels of a stack share the horizontal axis, and bar charts need linear axes.
 		if p.Title != f.Panels[top].Title {
 			top = i
 		}
@@ -284,8 +282,8 @@ func (f *Figure) clean() *Figure {
 					if at := int(pt.X); len(p.Categories) > 0 && !math.IsNaN(pt.X) && at >= 0 && at < len(p.Categories) {
 						name += " in " + p.Categories[at]
 					}
-					if !slices.Contains(without, name) {
-						without = append(without, name)
+					if !slices.Contains(missing, name) {
+						missing = append(missing, name)
 					}
 					continue
 				}
@@ -309,7 +307,7 @@ func (f *Figure) clean() *Figure {
 					}
 				}
 				t.Points = append(t.Points, pt)
-				if p.X.beyond(pt.X) || p.Y.beyond(pt.Y) {
+				if p.X.outOfRange(pt.X) || p.Y.outOfRange(pt.Y) {
 					beyond++
 				}
 			}
@@ -344,8 +342,8 @@ func (f *Figure) clean() *Figure {
 		}
 		out.Panels[i] = q
 	}
-	if len(without) > 0 {
-		out.Notes = append(out.Notes, "Points without a value are left out, because no request was answered or the metric was not measured: "+strings.Join(without, ", ")+".")
+	if len(missing) > 0 {
+		out.Notes = append(out.Notes, "Points without a value are left out, because no request was answered or the metric was not measured: "+strings.Join(missing, ", ")+".")
 	}
 	if dropped > 0 {
 		out.Notes = append(out.Notes, fmt.Sprintf("%d points could not be shown on their axes (not positive on a "+

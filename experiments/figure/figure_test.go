@@ -30,10 +30,10 @@ import (
 
 var update = flag.Bool("update", false, "rewrite the golden files")
 
-// gallery writes every figure of a test where a person can look at it.
+// gallery, if set, is the directory in which tests save their figures for visual inspection.
 var gallery = flag.String("gallery", "", "directory to write the figures to")
 
-func show(t *testing.T, r *Rendered) {
+func saveToGallery(t *testing.T, r *Rendered) {
 	t.Helper()
 	if *gallery == "" {
 		return
@@ -43,7 +43,7 @@ func show(t *testing.T, r *Rendered) {
 	require.NoError(t, err)
 }
 
-// samples are small figures that use every way of drawing.
+// samples returns small figures that cover all drawing features.
 func samples() []*Figure {
 	curve := func(name string, cap, base float64) (Series, Series) {
 		main, tail := Series{Name: name, Line: true, Markers: true}, Series{Name: name, Line: true, Thin: true}
@@ -112,18 +112,18 @@ func samples() []*Figure {
 	}
 	line.Panels[0].Marks = []Mark{{X: 12, Label: "recovered after 4 s"}}
 
-	lawless := line
-	lawless.Name, lawless.Caption = "anarchy", "Shades with names."
-	lawless.Panels = slices.Clone(line.Panels)
-	for i := range lawless.Panels {
-		lawless.Panels[i].Shades = []Shade{
+	anarchy := line
+	anarchy.Name, anarchy.Caption = "anarchy", "Shades with names."
+	anarchy.Panels = slices.Clone(line.Panels)
+	for i := range anarchy.Panels {
+		anarchy.Panels[i].Shades = []Shade{
 			{From: 8, To: 12, Label: "crash 0", Name: "fault"},
 			{From: 15, To: 17, Label: "partition", Name: "fault"},
 			{From: 10, To: 12, Name: "anarchy", Hatched: true},
 			{From: 15.5, To: 15.51, Name: "anarchy", Hatched: true},
 		}
 	}
-	return []*Figure{tput, &many, bars, &line, &lawless}
+	return []*Figure{tput, &many, bars, &line, &anarchy}
 }
 
 // gridSample has four panels and every caveat, alone and combined, also on a marker that matplotlib has no name for.
@@ -164,7 +164,7 @@ func TestGoldenSVG(t *testing.T) {
 			g := *r.Figure
 			g.Name += "-" + styleName
 			r.Figure = &g
-			show(t, r)
+			saveToGallery(t, r)
 			golden := filepath.Join("testdata", g.Name+".svg")
 			if *update {
 				require.NoError(t, os.WriteFile(golden, r.Files["svg"], 0o644))
@@ -176,8 +176,8 @@ func TestGoldenSVG(t *testing.T) {
 	}
 }
 
-// A pgfpicture has nothing that TeX does not read: groups and environments are closed,
-// numbers have no exponents, and text has no character with a meaning.
+// The pgfpicture is valid TeX: groups and environments are closed, numbers have no exponents, and special characters
+// are escaped.
 func TestTeX(t *testing.T) {
 	style, err := FindStyle("")
 	require.NoError(t, err)
@@ -198,7 +198,7 @@ func TestTeX(t *testing.T) {
 		f.Panels[0].Categories = append([]string(nil), f.Panels[0].Categories...)
 		r, err := Render(f, style, nil, "tex")
 		require.NoError(t, err)
-		show(t, r)
+		saveToGallery(t, r)
 		tex := string(r.Files["tex"])
 		require.Contains(t, tex, `5 \% of a\_b \{c\} \textbackslash{}d \$e \& \#1 \textasciitilde{} \textasciicircum{} p99 $\leq$ 5ms`)
 		require.Equal(t, strings.Count(tex, `\begin{pgfscope}`), strings.Count(tex, `\end{pgfscope}`))
@@ -332,7 +332,7 @@ func TestCSVHoldsExactlyThePlottedPoints(t *testing.T) {
 	require.Contains(t, r.Caption(), "1 error bars reach below a logarithmic axis")
 }
 
-func TestPixelsLieInTheirArea(t *testing.T) {
+func TestPixelsAreWithinTheirPanel(t *testing.T) {
 	style, err := FindStyle("acm-2col")
 	require.NoError(t, err)
 	for _, f := range samples() {
@@ -382,26 +382,26 @@ func TestNamesKeepTheirLook(t *testing.T) {
 	require.Len(t, seen, 24, "no two of 24 names look alike")
 }
 
-// A protocol looks the same whatever stands beside it, whatever its series is called, and in any suite.
+// A protocol has the same style in every suite, regardless of its series' name and of the other series.
 func TestProtocolsLookTheSameEverywhere(t *testing.T) {
 	by := func(axis string, names ...string) *Palette {
 		p := NewPalette(names)
 		p.by = axis
 		return p
 	}
-	pbft := homeOf("pbft").look()
+	pbft := protocolLook("pbft").look()
 	alone := drawnAs(by("protocol"), Series{Name: "pbft", Protocol: "pbft"})
 	require.Equal(t, pbft, alone["pbft"])
 	beside := drawnAs(by("variant", "Raft", "PBFT"), Series{Name: "Raft", Protocol: "etcd-raft"}, Series{Name: "PBFT", Protocol: "pbft"}, Series{Name: "limit"})
 	require.Equal(t, pbft, beside["PBFT"])
-	require.Equal(t, homeOf("etcd-raft").look(), beside["Raft"])
+	require.Equal(t, protocolLook("etcd-raft").look(), beside["Raft"])
 	require.NotContains(t, []color.RGBA{beside["PBFT"].colour, beside["Raft"].colour}, beside["limit"].colour)
 	require.Equal(t, pbft, drawnAs(by("variant", "calm", "late"), Series{Name: "late", Protocol: "pbft"})["late"], "one line of one protocol")
 	twice := drawnAs(by("protocol"), Series{Name: "pbft late", Protocol: "pbft"}, Series{Name: "pbft", Protocol: "pbft"}, Series{Name: "mine", Protocol: "mine"})
 	require.Equal(t, pbft, twice["pbft"])
 	require.NotEqual(t, twice["pbft"].colour, twice["pbft late"].colour)
 	require.NotEqual(t, twice["pbft"].marker, twice["pbft late"].marker)
-	require.Equal(t, homeOf("mine").look(), twice["mine"], "one that this project does not have")
+	require.Equal(t, protocolLook("mine").look(), twice["mine"], "a protocol that is not built in")
 	// Sizes of one protocol are told apart by the palette.
 	sizes := drawnAs(by("n", "n = 4", "n = 7"), Series{Name: "n = 7", Protocol: "pbft"}, Series{Name: "n = 4", Protocol: "pbft"})
 	require.NotEqual(t, sizes["n = 4"].colour, sizes["n = 7"].colour)
@@ -464,7 +464,7 @@ figures:
 
 var recorded = sync.OnceValues(func() ([]*store.Record, error) { return record("s", suiteText) })
 
-// record runs a suite and returns what was recorded.
+// record runs a suite and returns its stored records.
 func record(name, text string) ([]*store.Record, error) {
 	s, err := suite.Parse("s.yaml", []byte(text), "")
 	if err != nil {
@@ -527,8 +527,7 @@ func dataOf(t *testing.T, text string, records []*store.Record) *Data {
 	return NewData(s, groups)
 }
 
-// The band of a distribution is what the lowest and the highest run say at the latency
-// of each point, and holds the merged line.
+// At each latency, the band of a distribution spans the lowest to the highest run, and contains the merged line.
 func TestDistributionBand(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var runs [][]int64
@@ -543,7 +542,7 @@ func TestDistributionBand(t *testing.T) {
 		}
 		tail := rapid.Bool().Draw(t, "tail")
 		pts := distributionPoints(result.Merge(hs...), 0, tail)
-		spread(pts, hs, tail)
+		setBand(pts, hs, tail)
 		for i, p := range pts {
 			require.Equal(t, len(runs), p.N)
 			if i == 0 && !tail { // where the line begins
@@ -590,7 +589,7 @@ func TestBuild(t *testing.T) {
 		built[f.Name] = fig
 		r, err := Render(fig, style, d.Palette(orElse(f.By, "protocol")), "svg", "png", "pdf")
 		require.NoError(t, err)
-		show(t, r)
+		saveToGallery(t, r)
 		require.NotContains(t, r.Caption(), "could not be shown")
 		banded := f.Kind == "latency-cdf" || f.Kind == "latency-tail" || f.Kind == "fault-timeline"
 		require.Equal(t, banded, strings.Contains(string(r.Stub()), "band=True"), f.Name)
@@ -665,7 +664,7 @@ func TestSeriesThatWouldHideEachOtherAreSplit(t *testing.T) {
 	require.Equal(t, "alpha rate = 200/s", fig.Panels[0].Series[0].Name)
 }
 
-func TestBarsOfFurtherAxesAreSeries(t *testing.T) {
+func TestBarsSplitIntoSeriesAlongExtraAxes(t *testing.T) {
 	const text = "{suite: b, base: {protocol: alpha, workload: {kind: open, timeout: 1s}, window: {warmup: 100ms, measure: 200ms}}, matrix: {variant: {calm: {}, big: {f: 4}}, workload.rate: [100/s, 300/s]}, figures: [{kind: tput-latency, by: variant}, {kind: bars, by: variant, y: latency_p50}]}"
 	records, err := record("bars", text)
 	require.NoError(t, err)
@@ -694,8 +693,8 @@ matrix: {protocol: [alpha, beta]}, figures: [{kind: bars, by: protocol, y: laten
 	require.Len(t, p.Series[0].Points, 2)
 }
 
-// One figure looks as it does among all of them.
-func TestOneFigureLooksTheSame(t *testing.T) {
+// A figure is the same whether it is rendered alone or with all others.
+func TestRenderOneMatchesRenderAll(t *testing.T) {
 	if testing.Short() {
 		t.Skip("slow, and adds no coverage for the race detector; run without -short")
 	}
@@ -746,7 +745,7 @@ func TestTimelineShowsAnarchy(t *testing.T) {
 	require.Contains(t, string(r.Files["svg"]), ">fault<")
 }
 
-// After several faults the marks say how long nothing was answered: throughput may stay lower for good.
+// With several faults, the marks show the length of each outage, because throughput may never recover fully.
 func TestTimelineOfSeveralFaultsMarksOutages(t *testing.T) {
 	const text = "{suite: x, base: {protocol: alpha, workload: {kind: open, rate: 500/s, timeout: 1s}, window: {warmup: 1s, measure: 11s}, faults: [{kind: crash, at: 4s, for: 2s, nodes: [0]}]}, figures: [{kind: fault-timeline}]}"
 	records, err := record("outages", text)

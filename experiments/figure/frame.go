@@ -67,7 +67,7 @@ func (l *layout) categoryAxis(plt *plot.Plot, p *Panel) {
 	case height <= room*math.Sqrt2/2:
 		label.Rotation = math.Pi / 4
 		label.XAlign, label.YAlign = text.XRight, text.YCenter
-	default: // slanted ones would lie upon each other
+	default: // slanted labels would overlap
 		label.Rotation = math.Pi / 2
 		label.XAlign, label.YAlign = text.XRight, text.YCenter
 		label.Font.Size *= min(1, room/height)
@@ -93,8 +93,8 @@ func (l *layout) tickOffset(a *plot.Axis) vg.Length {
 	return a.Tick.Length + l.style.Font*tickPadding
 }
 
-// tickRoom returns the room that ticks and their labels take to the left of panel i and below it.
-func (l *layout) tickRoom(i int) (west, south vg.Length) {
+// tickMargins returns the space that ticks and their labels need to the left of panel i and below it.
+func (l *layout) tickMargins(i int) (west, south vg.Length) {
 	plt, fr := l.plots[i], &l.frames[i]
 	west, south = plt.Y.Tick.Length, plt.X.Tick.Length
 	for _, t := range visibleTicks(&plt.Y) {
@@ -110,10 +110,10 @@ func (l *layout) tickRoom(i int) (west, south vg.Length) {
 	return west, south
 }
 
-// margins returns the room that the texts of panel i need to the left of its data area, to the right, and below.
+// margins returns the space that the texts of panel i need to the left of its data area, to the right, and below.
 func (l *layout) margins(i int) (west, east, south vg.Length) {
 	x, fr := &l.plots[i].X, &l.frames[i]
-	west, south = l.tickRoom(i)
+	west, south = l.tickMargins(i)
 	if fr.yLabel != "" {
 		west += labelHeight * l.style.Font
 	}
@@ -173,7 +173,7 @@ func (l *layout) drawFrame(c draw.Canvas, i int) {
 		c.FillText(sty, at, s)
 	}
 	wide := min(hi.X-lo.X+font, 2*(c.Max.X-centre.X))
-	_, south := l.tickRoom(i)
+	_, south := l.tickMargins(i)
 	write(fr.title, vg.Point{X: centre.X, Y: hi.Y + titleHeight*font*0.5}, wide, 0)
 	write(fr.xLabel, vg.Point{X: centre.X, Y: lo.Y - south - labelHeight*font*0.5}, wide, 0)
 	tall := hi.Y - lo.Y + stackGap*font
@@ -183,10 +183,10 @@ func (l *layout) drawFrame(c draw.Canvas, i int) {
 	write(fr.yLabel, vg.Point{X: lo.X - l.labelIndent(i) - labelHeight*font*0.72, Y: centre.Y}, min(tall, 2*(c.Max.Y-centre.Y)-font/2), math.Pi/2)
 }
 
-// labelIndent is the room of the widest ticks in the column of panel i, so that its vertical labels are aligned.
+// labelIndent returns the widest tick margin in the column of panel i, so that the column's vertical labels line up.
 func (l *layout) labelIndent(i int) (indent vg.Length) {
 	for j := range l.frames {
-		if west, _ := l.tickRoom(j); l.frames[j].data.Min.X == l.frames[i].data.Min.X && l.frames[j].yLabel != "" {
+		if west, _ := l.tickMargins(j); l.frames[j].data.Min.X == l.frames[i].data.Min.X && l.frames[j].yLabel != "" {
 			indent = max(indent, west)
 		}
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/stats"
 )
 
-// eachGossip calls do with the first run of each series that has members.
+// eachGossip calls do with the first run of each series that has gossip results.
 func (b *builder) eachGossip(do func(name string, r *result.Gossip, g *stats.Group)) {
 	names, series := b.seriesOf(func(*stats.Group) string { return "" })
 	several := false
@@ -28,8 +28,8 @@ func (b *builder) eachGossip(do func(name string, r *result.Gossip, g *stats.Gro
 	}
 }
 
-// uploads draws the distribution of the members' upload, by published sizes where published points stand
-// beside it.
+// uploads draws the distribution of the members' upload rates. If the figure includes published points, it uses the
+// rates computed with the published message sizes.
 func (b *builder) uploads() []Panel {
 	p := Panel{X: Axis{Label: "Upload (kbit/s)"}, Y: Axis{Label: "Share of the members", FromZero: true, Tight: true}}
 	b.eachGossip(func(name string, r *result.Gossip, _ *stats.Group) {
@@ -43,7 +43,7 @@ func (b *builder) uploads() []Panel {
 		}
 		p.Series = append(p.Series, s)
 	})
-	b.published(&p)
+	b.addPublished(&p)
 	return []Panel{p}
 }
 
@@ -88,7 +88,7 @@ func (b *builder) causes() []Panel {
 	return []Panel{p}
 }
 
-// reached draws the share of the deliveries up to a number of rounds after an update was made.
+// reached draws the cumulative share of deliveries against the rounds since an update was created.
 func (b *builder) reached() []Panel {
 	p := Panel{X: Axis{Label: "Rounds since an update was made", FromZero: true, Whole: true}, Y: Axis{Label: "Share of the deliveries", FromZero: true}}
 	b.eachGossip(func(name string, r *result.Gossip, _ *stats.Group) {

@@ -14,21 +14,21 @@ import (
 	"github.com/edgebft/edgebft/experiments/suite"
 )
 
-// spreading is a group with one run of a gossip, at a place of an axis.
-func spreading(axis, value string, g *result.Gossip) *stats.Group {
+// gossipGroup returns a group with one gossip run, at the given axis value.
+func gossipGroup(axis, value string, g *result.Gossip) *stats.Group {
 	return &stats.Group{
 		Scenario: scenario.Default(), Axes: []scenario.Axis{{Path: axis, Value: value}},
 		Records: []*store.Record{{Result: &result.Result{Gossip: g}}},
 	}
 }
 
-// Bars of one category lie upon each other, and together are as high as the sum.
+// The bars of one category are stacked, and their total height is the sum.
 func TestCausesAreStacked(t *testing.T) {
 	b := &builder{d: NewData(nil, nil), f: suite.Figure{By: "variant"}, groups: []*stats.Group{
-		spreading("variant", "a", &result.Gossip{Causes: result.CausesKbps{Payload: 500e6, Monitoring: 40e6, Transport: 60e6}}),
-		spreading("variant", "b", &result.Gossip{Causes: result.CausesKbps{Payload: 300e6}}),
+		gossipGroup("variant", "a", &result.Gossip{Causes: result.CausesKbps{Payload: 500e6, Monitoring: 40e6, Transport: 60e6}}),
+		gossipGroup("variant", "b", &result.Gossip{Causes: result.CausesKbps{Payload: 300e6}}),
 	}}
-	b.divide()
+	b.splitIntoFacets()
 	p := b.causes()[0]
 	require.Equal(t, []string{"a", "b"}, p.Categories)
 	bounds := map[string][][2]float64{}
@@ -44,14 +44,14 @@ func TestCausesAreStacked(t *testing.T) {
 	require.NoError(t, err)
 }
 
-// Values of an axis become numbers, whatever their unit; what is none is told so.
+// Axis values are parsed as numbers without their unit. A non-numeric value is an error.
 func TestMetricAgainstAnAxis(t *testing.T) {
 	share := func(v result.Fixed) *result.Gossip { return &result.Gossip{Delivery: result.Delivery{Mean: v}} }
 	b := &builder{
 		d: NewData(nil, nil), f: suite.Figure{By: "protocol", X: "loss", Y: "delivery", Published: suite.Curves{{Series: "paper", Points: [][2]float64{{1, 0.9}}}}},
-		groups: []*stats.Group{spreading("loss", "5%", share(800_000)), spreading("loss", "0.1%", share(1e6))},
+		groups: []*stats.Group{gossipGroup("loss", "5%", share(800_000)), gossipGroup("loss", "0.1%", share(1e6))},
 	}
-	b.divide()
+	b.splitIntoFacets()
 	panels, err := b.againstAxis()
 	require.NoError(t, err)
 	s := panels[0].Series
@@ -59,13 +59,13 @@ func TestMetricAgainstAnAxis(t *testing.T) {
 	require.Equal(t, [][2]float64{{0.1, 1}, {5, 0.8}}, [][2]float64{{s[0].Points[0].X, s[0].Points[0].Y}, {s[0].Points[1].X, s[0].Points[1].Y}})
 	require.True(t, s[1].Thin)
 
-	b.groups = []*stats.Group{spreading("loss", "much", share(0))}
-	b.divide()
+	b.groups = []*stats.Group{gossipGroup("loss", "much", share(0))}
+	b.splitIntoFacets()
 	_, err = b.againstAxis()
 	require.ErrorContains(t, err, `is "much", which is not a number`)
 }
 
-// A proof in zero knowledge hides more than the published protocol does, whose curve is drawn too.
+// The variant with zero-knowledge proofs discloses less than the published protocol, whose curve is drawn too.
 func TestDisclosureIsCalculated(t *testing.T) {
 	f, err := Build(NewData(nil, nil), suite.Figure{Kind: "disclosure"})
 	require.NoError(t, err)

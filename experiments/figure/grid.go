@@ -16,7 +16,7 @@ import (
 // gridKind is the kind of figure whose panels are other figures of the suite.
 const gridKind = "grid"
 
-// buildGrid composes a figure from those of its parts that have data.
+// buildGrid composes a figure from other figures, and omits the empty ones.
 func buildGrid(d *Data, f suite.Figure) (*Figure, error) {
 	if d.Suite == nil || len(d.Suite.PartsOf(&f)) == 0 {
 		return nil, fmt.Errorf("figure %s: the suite has none of the figures %v", f.Name, f.Of)
@@ -88,7 +88,7 @@ func (b *builder) sizeNote() string {
 			return ""
 		}
 	}
-	return fmt.Sprintf("f = %d, n = %s.", f, span(slices.Min(sizes), slices.Max(sizes), plain))
+	return fmt.Sprintf("f = %d, n = %s.", f, formatRange(slices.Min(sizes), slices.Max(sizes), formatFloat))
 }
 
 // gridCaption sets a short caption that refers to the captions of the parts.

@@ -33,7 +33,7 @@ figures:
 
 // shapeData has results without a Shape, as earlier releases stored them. Chain leads with concentrators only.
 func shapeData(t *testing.T) (*Data, []*store.Record) {
-	d := invented(t, shapes, func(g *stats.Group, r *result.Result) {
+	d := syntheticData(t, shapes, func(g *stats.Group, r *result.Result) {
 		r.Channels = []result.Channel{{DeviceRadios: g.Scenario.ClientHosts}}
 		r.GoodputTPS = result.Fixed(min(r.Clients, 500)) * 1e6
 		if (r.Protocol == "chain") == (g.Scenario.ClientHosts <= 64) {
@@ -70,7 +70,7 @@ func TestGridComposesFigures(t *testing.T) {
 	r, err := RenderOne(d, "overview", styles[0], "svg")
 	require.NoError(t, err)
 	require.Equal(t, map[string]int{"(a) Concentrators": 4, "(b) Own radios": 4, "(c) latency-n": 2}, pointsByPanel(r.Figure))
-	require.Equal(t, looks{"chain": home["chain"].look(), "xpaxos": home["xpaxos"].look()}, r.looks)
+	require.Equal(t, looks{"chain": protocolLooks["chain"].look(), "xpaxos": protocolLooks["xpaxos"].look()}, r.looks)
 	require.Less(t, r.drawn.plots[2].X.Max, 20.0, "replicas and goodput share no axis")
 	for _, text := range []string{
 		"[a; b] f = 1, n = 3 to 4.",
@@ -80,13 +80,13 @@ func TestGridComposesFigures(t *testing.T) {
 	} {
 		require.Contains(t, r.Caption(), text)
 	}
-	for _, row := range table(t, r) {
+	for _, row := range csvRows(t, r) {
 		require.Equal(t, row["panel_title"] == "(b) Own radios" && numberOf(row["x"]) > 128, row["unvalidated"] == "true", row)
 	}
 
 	f := d.Suite.Figures[0]
 	f.Where = suite.Match{"protocol": "pbft"}
-	require.True(t, drawn(t, d, f).Figure.Empty())
+	require.True(t, renderFigure(t, d, f).Figure.Empty())
 
 	renamed, name, err := d.Suite.Restyle("own", nil, []string{"name=other"})
 	require.NoError(t, err)
@@ -108,15 +108,15 @@ func TestShapesAreNeverMerged(t *testing.T) {
 	d, records := shapeData(t)
 	curves := func(panelBy string, where suite.Match) map[string]int {
 		where["f"], where["portals"] = "1", "1"
-		return pointsByPanel(drawn(t, d, suite.Figure{Kind: "tput-latency", By: "protocol", PanelBy: panelBy, Where: where}).Figure)
+		return pointsByPanel(renderFigure(t, d, suite.Figure{Kind: "tput-latency", By: "protocol", PanelBy: panelBy, Where: where}).Figure)
 	}
 	require.Equal(t, map[string]int{"own radios": 4, "up to 64 concentrators": 4}, curves("", suite.Match{}))
 	require.Equal(t, map[string]int{"own radios": 4, "radios = 64": 4}, curves("radios", suite.Match{}))
 	require.Equal(t, map[string]int{"": 4}, curves(suite.OnePanel, suite.Match{}))
 	require.Equal(t, map[string]int{"": 4}, curves("", suite.Match{"radios": "own"}))
 	require.Equal(t, map[string]int{"": 4}, curves("", suite.Match{"radios": "64"}))
-	direct := drawn(t, d, suite.Figure{Kind: "peak-n", Where: suite.Match{"portals": "0"}})
-	require.Equal(t, "true", table(t, direct)[0]["undeployable"])
+	direct := renderFigure(t, d, suite.Figure{Kind: "peak-n", Where: suite.Match{"portals": "0"}})
+	require.Equal(t, "true", csvRows(t, direct)[0]["undeployable"])
 
 	summary, sentences := stats.Overview(d.Catalog, d.Suite, d.Groups)
 	require.Contains(t, summary.Title, "up to 64 concentrators, through 1 portal")

@@ -16,8 +16,8 @@ import (
 	"gonum.org/v1/plot/vg/draw"
 )
 
-// instances draws which instance of a composition served when, with the reasons for its end, beside throughput
-// and latency. It shows one run.
+// instances draws, for one run of a composition, when each instance was active and why it ended, together with
+// throughput and latency.
 func (b *builder) instances() ([]Panel, error) {
 	time := Axis{Label: "Time (s)", FromZero: true, Tight: true}
 	panels := []Panel{
@@ -44,7 +44,7 @@ func (b *builder) instances() ([]Panel, error) {
 	latency := served
 	total := g.Scenario.Window.Total().Seconds()
 	for _, row := range rows {
-		if row.Class != "" || row.Second >= int(total) { // the last second is not whole
+		if row.Class != "" || row.Second >= int(total) { // the last second is incomplete
 			continue
 		}
 		at := float64(row.Second) + 0.5
@@ -70,7 +70,7 @@ func (b *builder) instances() ([]Panel, error) {
 		panels[0].Marks = append(panels[0].Marks, Mark{X: p.At.Std().Seconds(), Label: label, Top: true})
 	}
 	if r.Result != nil {
-		spans(&panels[2], r.Result, total)
+		addInstanceBars(&panels[2], r.Result, total)
 	}
 	for _, p := range panels[0].Marks {
 		panels[1].Marks = append(panels[1].Marks, Mark{X: p.X})
@@ -80,21 +80,21 @@ func (b *builder) instances() ([]Panel, error) {
 	return panels, nil
 }
 
-// spans makes a row of bars for each kind of instance, the first kind on top.
-func spans(p *Panel, r *result.Result, end float64) {
+// addInstanceBars makes a row of bars for each kind of instance, the first kind on top.
+func addInstanceBars(p *Panel, r *result.Result, end float64) {
 	row := make(map[string]int)
 	for _, k := range slices.Backward(r.Instances) {
 		row[k.Kind] = len(p.Rows)
 		p.Rows = append(p.Rows, k.Kind)
 		p.Series = append(p.Series, Series{Name: k.Kind, Silent: true})
 	}
-	add := func(kind string, from, to float64, why string) {
+	add := func(kind string, from, to float64, reason string) {
 		i, ok := row[kind]
 		if !ok {
 			return
 		}
 		pt := At(from, float64(i))
-		pt.XHi, pt.Label = to, why
+		pt.XHi, pt.Label = to, reason
 		p.Series[i].Points = append(p.Series[i].Points, pt)
 	}
 	from := 0.0
@@ -103,7 +103,7 @@ func spans(p *Panel, r *result.Result, end float64) {
 		from = s.AtS.Float()
 	}
 	switch n := len(r.Switches); {
-	case n > 0 && int64(n) == r.InstanceChanges: // the list of switches is bounded
+	case n > 0 && int64(n) == r.InstanceChanges: // the list of switches was not truncated
 		add(r.Switches[n-1].To, from, max(end, from), "")
 	case n == 0 && len(r.Instances) > 0:
 		add(r.Instances[0].Kind, 0, end, "")
@@ -121,16 +121,16 @@ func (l *layout) rowAxis(plt *plot.Plot, p *Panel) {
 	plt.Y.Tick.Length = 0
 }
 
-// rows draws the points of a panel with rows as bars from XLo to XHi, and their labels behind
-// them where there is room until the next one of the row, or else at their end.
-func (d *contents) rows(c *draw.Canvas, at func(x, y float64) vg.Point) {
+// rows draws each point as a horizontal bar from XLo to XHi. Its label follows the bar if it fits before the next one,
+// and otherwise goes inside the bar's end.
+func (d *panelPainter) rows(c *draw.Canvas, at func(x, y float64) vg.Point) {
 	half := (at(0, 1).Y - at(0, 0).Y) * 0.32
 	sty := d.style.text(0.85)
 	sty.Color = color.RGBA{0x33, 0x33, 0x33, 0xFF}
 	sty.YAlign = text.YCenter
 	for i := range d.p.Series {
 		s := &d.p.Series[i]
-		colour := homeOf(s.origin()).look().colour // the rows have their names beside them
+		colour := protocolLook(s.origin()).look().colour // the axis labels identify the rows
 		for j, p := range s.Points {
 			a, b := at(p.XLo, p.Y), at(p.XHi, p.Y)
 			x0, x1 := max(a.X, c.Min.X), min(max(b.X, a.X+d.style.Line*1.5), c.Max.X)
@@ -148,16 +148,15 @@ func (d *contents) rows(c *draw.Canvas, at func(x, y float64) vg.Point) {
 			switch {
 			case p.Label == "":
 			case x1+gap+width < room:
-				d.say(c, sty, vg.Point{X: x1 + gap, Y: a.Y}, p.Label)
+				d.annotate(c, sty, vg.Point{X: x1 + gap, Y: a.Y}, p.Label)
 			case x1-x0 > width+2*gap:
-				d.say(c, sty, vg.Point{X: x1 - gap - width, Y: a.Y}, p.Label)
+				d.annotate(c, sty, vg.Point{X: x1 - gap - width, Y: a.Y}, p.Label)
 			}
 		}
 	}
 }
 
-// switching draws how long clients waited for the next instance against the length of the history that it
-// began with.
+// switching draws the time that clients waited for the next instance against the length of its initial history.
 func (b *builder) switching() ([]Panel, error) {
 	p := Panel{X: Axis{Label: "Requests in the history", FromZero: true}, Y: Axis{Label: "Switching time (ms)", FromZero: true}}
 	at := make(map[string]int)

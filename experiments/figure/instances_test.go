@@ -19,12 +19,12 @@ func composed(switches ...result.Switch) *result.Result {
 	}
 }
 
-// Bars follow each other without a gap from the beginning to the end, each with the reason why
-// it ended, in the row of its kind.
+// The bars cover the whole run without gaps. Each is in the row of its instance, and is labelled with the reason for
+// its end.
 func TestInstancesAreBars(t *testing.T) {
 	bars := func(r *result.Result) map[string][][2]float64 {
 		var p Panel
-		spans(&p, r, 9)
+		addInstanceBars(&p, r, 9)
 		require.Equal(t, []string{"chain", "quorum"}, p.Rows, "from the lowest up")
 		out := make(map[string][][2]float64)
 		for i, s := range p.Series {
@@ -39,11 +39,11 @@ func TestInstancesAreBars(t *testing.T) {
 	require.Equal(t, map[string][][2]float64{"quorum ": {{0, 9}}}, bars(composed()))
 	r := composed(result.Switch{AtS: 2e9, From: "quorum", To: "chain", Reason: "panic"}, result.Switch{AtS: 5e9, From: "chain", To: "quorum", Reason: "low load"})
 	require.Equal(t, map[string][][2]float64{"quorum panic": {{0, 2}}, "chain low load": {{2, 5}}, "quorum ": {{5, 9}}}, bars(r))
-	r.InstanceChanges = 7 // of which only two are listed: nobody knows what came after them
+	r.InstanceChanges = 7 // only two switches are listed, so the later instances are unknown
 	require.NotContains(t, bars(r), "quorum ")
 
 	f := &Figure{Name: "x", Panels: []Panel{{X: Axis{Label: "Time (s)"}}}}
-	spans(&f.Panels[0], r, 9)
+	addInstanceBars(&f.Panels[0], r, 9)
 	style, err := FindStyle("")
 	require.NoError(t, err)
 	drawn, err := Render(f, style, nil, "svg")
@@ -53,7 +53,7 @@ func TestInstancesAreBars(t *testing.T) {
 	}
 }
 
-// Runs with a history of one length make one point; a switch that nothing came of makes none.
+// Switches with the same history length form one point. A switch without a measured duration is ignored.
 func TestSwitchingTimeByHistory(t *testing.T) {
 	took := func(ms int64) *result.Millis {
 		v := result.Millis(ms * 1e6)
@@ -75,7 +75,7 @@ func TestSwitchingTimeByHistory(t *testing.T) {
 	require.Len(t, s.Points, 2)
 }
 
-// Each run has a line for what it compared, and all have the limit in common.
+// Each run with monitoring data has a line, and all runs share one threshold line.
 func TestRatiosHaveALimit(t *testing.T) {
 	s := scenario.Default()
 	r := composed()
@@ -85,7 +85,7 @@ func TestRatiosHaveALimit(t *testing.T) {
 		{Scenario: s, Records: []*store.Record{{Result: composed()}}}, // monitors nothing
 	}}
 	b.d = NewData(nil, nil)
-	b.divide()
+	b.splitIntoFacets()
 	panels, err := b.ratio()
 	require.NoError(t, err)
 	require.Len(t, panels[0].Series, 2)

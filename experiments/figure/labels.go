@@ -11,28 +11,29 @@ import (
 	"gonum.org/v1/plot/vg/draw"
 )
 
-// inside is a text between the axes: its place as shares of their lengths, its size relative to other text.
-type inside struct {
+// annotation is a text inside the data area. x and y are fractions of the axes' lengths, and size is relative to the
+// normal font.
+type annotation struct {
 	x, y, size float64
 	text       string
-	at         text.Style
+	style      text.Style
 }
 
-// say writes a text between the axes, and notes it for the script that draws the figure again.
-func (d *contents) say(c *draw.Canvas, sty text.Style, at vg.Point, s string) {
+// annotate draws a text inside the data area, and records it for the matplotlib script.
+func (d *panelPainter) annotate(c *draw.Canvas, sty text.Style, at vg.Point, s string) {
 	c.FillText(sty, at, s)
 	size := c.Size()
-	d.texts = append(d.texts, inside{float64((at.X - c.Min.X) / size.X), float64((at.Y - c.Min.Y) / size.Y), float64(sty.Font.Size / d.style.Font), s, sty})
+	d.texts = append(d.texts, annotation{float64((at.X - c.Min.X) / size.X), float64((at.Y - c.Min.Y) / size.Y), float64(sty.Font.Size / d.style.Font), s, sty})
 }
 
-func (d *contents) labelStyle() text.Style {
+func (d *panelPainter) labelStyle() text.Style {
 	sty := d.style.text(0.85)
 	sty.Color, sty.YAlign = color.RGBA{0x55, 0x55, 0x55, 0xFF}, text.YTop
 	return sty
 }
 
-// labels names the shades, and the marks and guides where nothing else is drawn.
-func (d *contents) labels(c *draw.Canvas, at func(x, y float64) vg.Point) {
+// labels draws the labels of shades, marks and guides. It moves the labels of marks and guides to free space.
+func (d *panelPainter) labels(c *draw.Canvas, at func(x, y float64) vg.Point) {
 	sty := d.labelStyle()
 	if d.first {
 		var end vg.Length
@@ -51,7 +52,7 @@ func (d *contents) labels(c *draw.Canvas, at func(x, y float64) vg.Point) {
 			if x < end {
 				y -= d.style.Font
 			}
-			d.say(c, sty, vg.Point{X: x, Y: y}, s.Label)
+			d.annotate(c, sty, vg.Point{X: x, Y: y}, s.Label)
 			end = x + w
 		}
 	}
@@ -61,15 +62,15 @@ func (d *contents) labels(c *draw.Canvas, at func(x, y float64) vg.Point) {
 		if m.Label == "" || x < c.Min.X || x > c.Max.X {
 			continue
 		}
-		box := d.place(c, x, sty.Width(m.Label), m.Top, taken, at)
+		box := d.placeMarkLabel(c, x, sty.Width(m.Label), m.Top, taken, at)
 		taken = append(taken, box)
-		d.say(c, sty, vg.Point{X: box.Min.X, Y: box.Max.Y}, m.Label)
+		d.annotate(c, sty, vg.Point{X: box.Min.X, Y: box.Max.Y}, m.Label)
 	}
 	d.labelGuides(c, taken, at)
 }
 
-// labelGuides puts the label of each guide beside its line: off all guides and labels, and if possible off the data.
-func (d *contents) labelGuides(c *draw.Canvas, taken []vg.Rectangle, at func(x, y float64) vg.Point) {
+// labelGuides puts each guide's label beside its line. It avoids guides and other labels, and if possible the data.
+func (d *panelPainter) labelGuides(c *draw.Canvas, taken []vg.Rectangle, at func(x, y float64) vg.Point) {
 	sty := d.labelStyle()
 	margin := vg.Point{X: 2 * d.style.Marker, Y: 2 * d.style.Marker}
 	penalty := func(box vg.Rectangle) int {
@@ -92,7 +93,7 @@ func (d *contents) labelGuides(c *draw.Canvas, taken []vg.Rectangle, at func(x, 
 		}
 		box := slices.MinFunc(boxes, func(a, b vg.Rectangle) int { return penalty(a) - penalty(b) })
 		taken = append(taken, box)
-		d.say(c, sty, vg.Point{X: box.Min.X, Y: box.Max.Y}, g.Label)
+		d.annotate(c, sty, vg.Point{X: box.Min.X, Y: box.Max.Y}, g.Label)
 	}
 }
 
@@ -118,9 +119,9 @@ func overlaps(box vg.Rectangle, others []vg.Rectangle) bool {
 	})
 }
 
-// place finds room for the label of a mark at x: beside its line, at the bottom or else higher up, off the data
-// and the labels that have their places.
-func (d *contents) place(c *draw.Canvas, x, width vg.Length, top bool, taken []vg.Rectangle, at func(x, y float64) vg.Point) vg.Rectangle {
+// placeMarkLabel returns the box for the label of a mark at x. The box is beside the mark's line, preferably at the
+// bottom, and avoids the data and the labels in taken.
+func (d *panelPainter) placeMarkLabel(c *draw.Canvas, x, width vg.Length, top bool, taken []vg.Rectangle, at func(x, y float64) vg.Point) vg.Rectangle {
 	font := d.style.Font
 	heights := []vg.Length{c.Min.Y + font*1.2, c.Min.Y + font*2.2, c.Max.Y - font*1.4, c.Max.Y - font*2.4}
 	if top {
@@ -139,18 +140,18 @@ func (d *contents) place(c *draw.Canvas, x, width vg.Length, top bool, taken []v
 			possible = append(possible, box)
 		}
 	}
-	if len(possible) == 0 { // wider than the panel, or there are too many
+	if len(possible) == 0 { // the label is wider than the panel, or all positions are taken
 		left := min(max(x+font*0.25, c.Min.X), max(c.Max.X-width, c.Min.X))
 		return vg.Rectangle{Min: vg.Point{X: left, Y: heights[0] - font*0.9}, Max: vg.Point{X: left + width, Y: heights[0]}}
 	}
 	return possible[0]
 }
 
-// crosses says whether a line of the panel runs through a rectangle.
-func (d *contents) crosses(box vg.Rectangle, at func(x, y float64) vg.Point) bool {
+// crosses reports whether a line of the panel runs through a rectangle.
+func (d *panelPainter) crosses(box vg.Rectangle, at func(x, y float64) vg.Point) bool {
 	inside := draw.Canvas{Rectangle: box}
 	for i := range d.p.Series {
-		for _, run := range d.p.Series[i].runs() {
+		for _, run := range d.p.Series[i].segments() {
 			path := make([]vg.Point, len(run))
 			for j, p := range run {
 				path[j] = at(p.X, p.Y)

@@ -10,8 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// The label of a mark keeps off the data: a line along the bottom drives it up.
-func TestLabelsOfMarksLieOffTheLines(t *testing.T) {
+// A mark's label avoids the data: it moves up if a line runs along the bottom.
+func TestMarkLabelsAvoidLines(t *testing.T) {
 	style, err := FindStyle("")
 	require.NoError(t, err)
 	height := func(y float64) float64 {
@@ -21,14 +21,14 @@ func TestLabelsOfMarksLieOffTheLines(t *testing.T) {
 		}}}
 		r, err := Render(f, style, nil, "svg")
 		require.NoError(t, err)
-		require.Len(t, r.drawn.inside[0].texts, 1)
-		return r.drawn.inside[0].texts[0].y
+		require.Len(t, r.drawn.painters[0].texts, 1)
+		return r.drawn.painters[0].texts[0].y
 	}
 	require.Less(t, height(90), 0.1, "at the bottom")
 	require.Greater(t, height(5), 0.15, "above the line")
 }
 
-// Names of many categories stand upright, and become smaller before they touch.
+// With many categories, the names are rotated and then shrunk so that they do not overlap.
 func TestManyCategoriesAreLegible(t *testing.T) {
 	style, err := FindStyle("")
 	require.NoError(t, err)

@@ -24,10 +24,10 @@ type layout struct {
 	height     vg.Length
 	stacks     []stackRange
 	columns    int
-	// plots, frames and inside have one element for each panel. A plot holds the ranges and ticks of the axes.
-	plots  []*plot.Plot
-	frames []frame
-	inside []*contents
+	// plots, frames and painters have one element for each panel. A plot holds the ranges and ticks of the axes.
+	plots    []*plot.Plot
+	frames   []frame
+	painters []*panelPainter
 }
 
 // stackRange holds the indexes of the panels of one cell of the grid.
@@ -73,15 +73,15 @@ func newLayout(f *Figure, style Style, looks looks) *layout {
 	l.arrangeHeading()
 	l.arrangeLegend()
 	if l.chooseColumns(); l.columns > 1 && l.cellWidth() < 20*style.Font {
-		l.style.Marker, l.style.Line = style.Marker*0.85, style.Line*0.9 // points lie closer in small panels
+		l.style.Marker, l.style.Line = style.Marker*0.85, style.Line*0.9 // points are closer together in small panels
 	}
 	if l.height = f.Height; l.height == 0 {
-		l.height = l.above() + l.gridHeight()
+		l.height = l.headerHeight() + l.gridHeight()
 	}
 	for _, s := range l.stacks {
 		for i := s.first; i <= s.last; i++ {
 			l.plots = append(l.plots, l.axes(s, i))
-			l.inside = append(l.inside, &contents{p: &f.Panels[i], style: l.style, looks: looks, first: i == s.first})
+			l.painters = append(l.painters, &panelPainter{p: &f.Panels[i], style: l.style, looks: looks, first: i == s.first})
 		}
 	}
 	for at, s := range l.stacks {
@@ -91,27 +91,27 @@ func newLayout(f *Figure, style Style, looks looks) *layout {
 	}
 	l.place()
 	if f.Height == 0 && len(l.stacks) > 1 && len(f.Panels[0].Categories) > 0 {
-		// Slanted names below the bars must not take the room of the bars.
+		// Add height so that slanted category names do not squeeze the bars.
 		l.height += max(0, 9*style.Font-l.frames[0].data.Size().Y) * vg.Length(l.rows())
 		l.place()
 	}
 	return l
 }
 
-// narrowestCell is the least width of a cell of the grid, in sizes of the font.
-const narrowestCell = 14
+// minCellWidth is the minimum width of a grid cell, in multiples of the font size.
+const minCellWidth = 14
 
 // chooseColumns takes as few rows as the width allows. If the height is given, it takes the grid whose cells are
 // closest to 4:3.
 func (l *layout) chooseColumns() {
 	n := max(len(l.stacks), 1)
-	most := min(max(int(l.style.Width/(narrowestCell*l.style.Font)), 1), n)
-	if l.f.Columns > 0 && l.f.Columns <= most {
+	maxColumns := min(max(int(l.style.Width/(minCellWidth*l.style.Font)), 1), n)
+	if l.f.Columns > 0 && l.f.Columns <= maxColumns {
 		l.columns = l.f.Columns
 		return
 	}
 	best := math.Inf(1)
-	for rows := (n + most - 1) / most; rows <= n; rows++ {
+	for rows := (n + maxColumns - 1) / maxColumns; rows <= n; rows++ {
 		columns := (n + rows - 1) / rows
 		if (n+columns-1)/columns < rows {
 			continue
@@ -120,7 +120,7 @@ func (l *layout) chooseColumns() {
 			l.columns = columns
 			return
 		}
-		high := max(l.f.Height-l.above(), 1) / vg.Length(rows) / l.weight(l.stacks[0])
+		high := max(l.f.Height-l.headerHeight(), 1) / vg.Length(rows) / l.weight(l.stacks[0])
 		if off := math.Abs(math.Log(float64(l.style.Width / vg.Length(columns) / high * 3 / 4))); off < best {
 			best, l.columns = off, columns
 		}
@@ -131,8 +131,8 @@ func (l *layout) rows() int { return max(len(l.stacks)+l.columns-1, l.columns) /
 
 func (l *layout) cellWidth() vg.Length { return l.style.Width / vg.Length(l.columns) }
 
-// gridHeight is the default height of the grid. It grows with a legend of many rows, which then takes a quarter of
-// the figure at most.
+// gridHeight returns the default height of the grid. It grows with the legend, so that the legend takes at most a
+// quarter of the figure.
 func (l *layout) gridHeight() vg.Length {
 	cell := l.cellWidth() * 0.62
 	switch {
@@ -168,7 +168,7 @@ func (l *layout) frame(at, i int) frame {
 	if at%l.columns == 0 {
 		return fr
 	}
-	// The other columns repeat the label and the ticks of the first unless all stacks have the same.
+	// Columns after the first omit the vertical label and tick labels if these are the same in all stacks.
 	sameLabel, sameRange := true, len(p.Rows) == 0
 	for _, o := range l.stacks {
 		j := o.first + i - s.first
@@ -184,10 +184,10 @@ func (l *layout) frame(at, i int) frame {
 	return fr
 }
 
-// Distances in sizes of the font.
+// Distances in multiples of the font size.
 const (
-	edge        = 0.4 // around the figure
-	labelHeight = 1.4 // of the label of an axis, with its padding
+	outerMargin = 0.4 // around the figure
+	labelHeight = 1.4 // an axis label with its padding
 	titleHeight = 1.8
 	cellGap     = 1.1 // between the cells of the grid
 	stackGap    = 0.9 // between the panels of a stack
@@ -205,7 +205,7 @@ func (l *layout) place() {
 			west, east, south := l.margins(i)
 			left[column], below[row] = max(left[column], west), max(below[row], south)
 			if column == l.columns-1 {
-				right = max(right, east+edge*font/2)
+				right = max(right, east+outerMargin*font/2)
 			} else {
 				left[column+1] = max(left[column+1], 2*east-cellGap*font/2)
 			}
@@ -216,18 +216,18 @@ func (l *layout) place() {
 	}
 	width := l.style.Width - right
 	for column := range left {
-		if left[column] += edge * font; column > 0 {
-			left[column] += (cellGap - edge) * font
+		if left[column] += outerMargin * font; column > 0 {
+			left[column] += (cellGap - outerMargin) * font
 		}
 		width -= left[column]
 	}
-	height := l.height - l.above() - edge*font
+	height := l.height - l.headerHeight() - outerMargin*font
 	for row := range above {
-		below[row] += edge * font
+		below[row] += outerMargin * font
 		height -= above[row] + below[row]
 	}
 	width, height = width/vg.Length(l.columns), height/vg.Length(l.rows())
-	x, y := vg.Length(0), l.height-l.above()-edge*font
+	x, y := vg.Length(0), l.height-l.headerHeight()-outerMargin*font
 	for at, s := range l.stacks {
 		column, row := at%l.columns, at/l.columns
 		if column == 0 {
@@ -246,19 +246,19 @@ func (l *layout) place() {
 	}
 }
 
-// lacks returns by how much a figure of a given size is too narrow and too low for its texts, 0 if it is not.
-func (l *layout) lacks() (wide, high vg.Length) {
+// missingSpace returns the extra width and height that a figure of a fixed size needs to fit its texts, or zeros.
+func (l *layout) missingSpace() (wide, high vg.Length) {
 	if l.f.Width == 0 && l.f.Height == 0 || len(l.stacks) == 0 {
 		return 0, 0
 	}
-	least, s := 5*l.style.Font, l.stacks[0]
+	minSize, s := 5*l.style.Font, l.stacks[0]
 	for i := s.first; i <= s.last; i++ {
-		high += least - l.frames[i].data.Size().Y
+		high += minSize - l.frames[i].data.Size().Y
 	}
-	wide = (least - l.frames[0].data.Size().X) * vg.Length(l.columns)
+	wide = (minSize - l.frames[0].data.Size().X) * vg.Length(l.columns)
 	// The legend must not take more room than the panels.
 	high = max(high*vg.Length(l.rows()), 2*l.legendHeight()-l.height)
-	const slack = 0.01 // rounding must not ask for another attempt
+	const slack = 0.01 // ignore rounding errors, which would trigger another layout pass
 	if wide < slack {
 		wide = 0
 	}

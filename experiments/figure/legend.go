@@ -25,7 +25,7 @@ type legendEntry struct {
 	x      vg.Length
 }
 
-// label returns the name that the suite gave a series, or else its proper name.
+// label returns the name that the suite gave a series, or else its display name.
 func (s *Series) label() string {
 	if s.Name != s.origin() {
 		return s.Name
@@ -33,11 +33,11 @@ func (s *Series) label() string {
 	return display.Series(s.Name)
 }
 
-// lineHeight is that of the heading and of the rows of the legend, in sizes of the font.
+// lineHeight is the height of a line of the heading or the legend, in multiples of the font size.
 const lineHeight = 1.45
 
-// above is the height of heading and legend, above the axes.
-func (l *layout) above() vg.Length {
+// headerHeight is the height of heading and legend, above the axes.
+func (l *layout) headerHeight() vg.Length {
 	return vg.Length(len(l.heading))*l.style.Font*lineHeight + l.legendHeight()
 }
 
@@ -128,26 +128,26 @@ func (p *Panel) has(c *caveat) bool {
 	})
 }
 
-// sample is the width of the drawing before the text of an entry, in sizes of the legend's font.
-func (e *legendEntry) sample() vg.Length {
+// sampleWidth returns the width of the symbol before an entry's text, in multiples of the legend's font size.
+func (e *legendEntry) sampleWidth() vg.Length {
 	if e.caveat != nil {
 		return 1.1
 	}
 	return 2.2
 }
 
-// legendGap is the room between the entries of a row, in sizes of the legend's font.
+// legendGap is the space between the entries of a row, in multiples of the legend's font size.
 const legendGap = 1.1
 
-// fitLegend chooses the largest text, down to a minimum size, with which the legend has at most some rows. apart
-// reports whether the caveats can then begin a row of their own.
+// fitLegend chooses the largest text size, down to minSize, at which the legend fits into the given number of rows.
+// apart reports whether the caveats can then begin a row of their own.
 func (l *layout) fitLegend(room vg.Length, rows int, minSize float64) (apart, fits bool) {
 	for size := 1.0; size > minSize-0.01; size -= 0.05 {
 		l.legendSize = size
 		sty, widest := l.style.text(size), vg.Length(0)
 		for i := range l.legend {
 			e := &l.legend[i]
-			e.width = sty.Width(e.label) + (e.sample()+0.4)*l.legendFont()
+			e.width = sty.Width(e.label) + (e.sampleWidth()+0.4)*l.legendFont()
 			widest = max(widest, e.width)
 		}
 		for _, apart := range []bool{true, false} {
@@ -159,8 +159,8 @@ func (l *layout) fitLegend(room vg.Length, rows int, minSize float64) (apart, fi
 	return false, false
 }
 
-// arrangeLegend puts the entries above the axes in rows of similar length. The text becomes a little smaller if that
-// leaves two rows, or else three, and much smaller only if an entry is wider than the figure.
+// arrangeLegend puts the entries above the axes in rows of similar length. It shrinks the text slightly to fit two
+// rows, or else three, and shrinks it further only if an entry is wider than the figure.
 func (l *layout) arrangeLegend() {
 	l.listLegend()
 	room := l.style.Width - l.style.Font
@@ -178,8 +178,8 @@ func (l *layout) arrangeLegend() {
 	l.wrapLegend(room, apart)
 }
 
-// wrapLegend breaks the entries into rows of at most a width. With apart, caveats begin a row of their own, unless
-// all entries fit into one.
+// wrapLegend breaks the entries into rows no wider than room. With apart, caveats begin a row of their own, unless all
+// entries fit into one row.
 func (l *layout) wrapLegend(room vg.Length, apart bool) {
 	gap := legendGap * l.legendFont()
 	all, x := -gap, vg.Length(0)
@@ -200,8 +200,8 @@ func (l *layout) wrapLegend(room vg.Length, apart bool) {
 func (l *layout) drawLegend(c draw.Canvas) {
 	sty, font := l.style.text(l.legendSize), l.legendFont()
 	sty.YAlign = text.YCenter
-	top := c.Max.Y - l.style.Font*0.3 - l.above() + l.legendHeight()
-	// Rows are centred, each for itself.
+	top := c.Max.Y - l.style.Font*0.3 - l.headerHeight() + l.legendHeight()
+	// Centre each row separately.
 	widths := make([]vg.Length, l.legendRows)
 	for _, e := range l.legend {
 		widths[e.row] = max(widths[e.row], e.x+e.width)
@@ -210,7 +210,7 @@ func (l *layout) drawLegend(c draw.Canvas) {
 		x := c.Min.X + (c.Max.X-c.Min.X-widths[e.row])/2 + e.x
 		y := top - font*lineHeight*(vg.Length(e.row)+0.5)
 		k := l.looks[e.name]
-		end := x + font*e.sample()
+		end := x + font*e.sampleWidth()
 		switch {
 		case e.caveat != nil:
 			var pt Point
@@ -222,7 +222,7 @@ func (l *layout) drawLegend(c draw.Canvas) {
 			l.style.drawPoint(&c, caveatLook, at, &pt)
 		case e.shade != nil:
 			h := l.style.Font * 0.45
-			(&contents{style: l.style}).shade(&c, e.shade.Hatched, x, end, y-h, y+h)
+			(&panelPainter{style: l.style}).shade(&c, e.shade.Hatched, x, end, y-h, y+h)
 		case e.series.Thin:
 			c.StrokeLine2(draw.LineStyle{Color: grey, Width: l.style.Line / 2}, x, y, end, y)
 		case e.series.Line || e.series.Steps:
@@ -232,7 +232,7 @@ func (l *layout) drawLegend(c draw.Canvas) {
 			box := []vg.Point{{X: x, Y: y - h}, {X: end, Y: y - h}, {X: end, Y: y + h}, {X: x, Y: y + h}}
 			c.FillPolygon(lighter(k.colour, 0.75), box)
 			if !e.plain {
-				(&contents{style: l.style}).hatch(&c, k.marker, x, end, y-h, y+h)
+				(&panelPainter{style: l.style}).hatch(&c, k.marker, x, end, y-h, y+h)
 			}
 			c.StrokeLines(draw.LineStyle{Color: k.colour, Width: l.style.Line * 0.7}, append(box, box[0]))
 		}

@@ -26,7 +26,7 @@ func TestFiguresMarkAttacksAndTheBackup(t *testing.T) {
 	r.Switches, r.InstanceChanges = []result.Switch{{From: "quorum", To: result.BackupKind, AtS: 2e9}}, 1
 	r.Ratios = []result.Ratio{{AtS: 1e9, Master: 1, Backup: 1}}
 	r.LatencyBreakdownMS = &result.LatencyBreakdown{Network: 1e6, CPU: 1e6}
-	of := func(kind string) *Rendered { return drawn(t, d, suite.Figure{Kind: kind, By: "protocol"}) }
+	of := func(kind string) *Rendered { return renderFigure(t, d, suite.Figure{Kind: kind, By: "protocol"}) }
 	for _, kind := range []string{"fault-timeline", "instances", "load-classes", "ratio"} {
 		require.Equal(t, []Shade{{From: 2, To: 4, Label: "attack silent"}}, of(kind).Figure.Panels[0].Shades, kind)
 	}
@@ -39,19 +39,19 @@ func TestFiguresMarkAttacksAndTheBackup(t *testing.T) {
 }
 
 func TestChannelLimitLeavesRoomForTheDataAndItsLabel(t *testing.T) {
-	d := invented(t, market("n: [4, 7, 16], clients: [16]"), nil) // the goodput is 144
+	d := syntheticData(t, market("n: [4, 7, 16], clients: [16]"), nil) // the goodput is 144
 	for _, limit := range []int64{150, 190, 210, 300, 500} {
 		for _, g := range d.Groups {
 			g.Records[0].Result.Channels = []result.Channel{{LimitTPS: result.FixedRatio(4*limit, int64(g.Scenario.N))}}
 		}
-		l := drawn(t, d, suite.Figure{Kind: "tput-latency", Where: suite.Match{"n": "4"}}).drawn
+		l := renderFigure(t, d, suite.Figure{Kind: "tput-latency", Where: suite.Match{"n": "4"}}).drawn
 		require.Less(t, l.plots[0].X.Max, 1.5*144, limit)
-		l = drawn(t, d, suite.Figure{Kind: "peak-n"}).drawn
+		l = renderFigure(t, d, suite.Figure{Kind: "peak-n"}).drawn
 		require.Less(t, l.plots[0].Y.Max, 1.5*144, limit)
 
-		label, size := l.inside[0].texts[0], l.frames[0].data.Size()
+		label, size := l.painters[0].texts[0], l.frames[0].data.Size()
 		anchor := vg.Point{X: vg.Length(label.x) * size.X, Y: vg.Length(label.y) * size.Y}
-		box := draw.Canvas{Rectangle: label.at.Rectangle(label.text).Add(anchor)}
+		box := draw.Canvas{Rectangle: label.style.Rectangle(label.text).Add(anchor)}
 		var line []vg.Point
 		for _, p := range l.f.Panels[0].Guides[0].Points {
 			x, y := l.plots[0].X.Norm(p[0]), l.plots[0].Y.Norm(p[1])
@@ -62,11 +62,11 @@ func TestChannelLimitLeavesRoomForTheDataAndItsLabel(t *testing.T) {
 }
 
 func TestLargestSizeKeepsItsLabel(t *testing.T) {
-	d := invented(t, market("workload.app: [savs, micro], n: [4, 31, 64, 100]"), nil)
+	d := syntheticData(t, market("workload.app: [savs, micro], n: [4, 31, 64, 100]"), nil)
 	d.Groups = slices.DeleteFunc(d.Groups, func(g *stats.Group) bool {
 		return g.Scenario.N == 100 && g.Scenario.Protocol == "rbft"
 	})
-	for _, plt := range drawn(t, d, suite.Figure{Kind: "latency-n"}).drawn.plots {
+	for _, plt := range renderFigure(t, d, suite.Figure{Kind: "latency-n"}).drawn.plots {
 		ticks := visibleTicks(&plt.X)
 		require.Equal(t, []string{"4", "100"}, []string{ticks[0].Label, ticks[len(ticks)-1].Label})
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/stats"
 )
 
-// tputLatency draws the achieved throughput, or the goodput of a marketplace, against latency, along the offered load.
+// tputLatency draws latency against throughput (goodput for a marketplace), with one point per offered load.
 func (b *builder) tputLatency() ([]Panel, error) {
 	tput, err := b.metric(b.rate())
 	if err != nil {
@@ -33,8 +33,8 @@ func (b *builder) tputLatency() ([]Panel, error) {
 	names, series := b.seriesOf(func(g *stats.Group) string { return g.Value("workload.rate") + g.Value("clients") }, "workload.rate", "clients")
 	load := func(g *stats.Group) float64 { return stats.Summarise(g.Values(offered)).Median }
 	for _, gs := range series {
-		// A closed loop that is saturated offers the same whatever the number of clients.
-		slices.SortStableFunc(gs, func(x, y *stats.Group) int { return cmp.Or(waiting(x)-waiting(y), cmp.Compare(load(x), load(y))) })
+		// Sort by concurrency first, because a saturated closed loop offers the same rate with any number of clients.
+		slices.SortStableFunc(gs, func(x, y *stats.Group) int { return cmp.Or(inFlight(x)-inFlight(y), cmp.Compare(load(x), load(y))) })
 	}
 	p.Series, err = b.curves(names, series, y, b.f.Band, func(g *stats.Group) (stats.Summary, string) {
 		return summarise(g.Values(tput)), "offered " + stats.Number(load(g)) + " ops/s"
@@ -42,16 +42,16 @@ func (b *builder) tputLatency() ([]Panel, error) {
 	if err != nil {
 		return nil, err
 	}
-	b.published(&p)
+	b.addPublished(&p)
 	b.markLimit(&p, names, series)
-	if latency && slices.ContainsFunc(b.groups, func(g *stats.Group) bool { return waiting(g) == 0 }) {
+	if latency && slices.ContainsFunc(b.groups, func(g *stats.Group) bool { return inFlight(g) == 0 }) {
 		b.notes = append(b.notes, "Latency counts from the intended time of a request.")
 	}
 	return []Panel{p}, nil
 }
 
-// waiting is how many requests a closed loop keeps under way, 0 for an open one.
-func waiting(g *stats.Group) int {
+// inFlight returns the number of requests that a closed loop keeps in flight, or 0 for an open loop.
+func inFlight(g *stats.Group) int {
 	if g.Scenario.Workload.Kind != "closed" {
 		return 0
 	}
@@ -70,7 +70,7 @@ func (b *builder) robustness() ([]Panel, error) {
 	}
 	p := Panel{X: Axis{Label: offered.Axis(), FromZero: true}, Y: Axis{Label: tput.Axis(), FromZero: true}}
 	names, series := b.seriesOf(func(g *stats.Group) string { return g.Value("workload.rate") }, "workload.rate", "clients")
-	most := 0.0
+	maxLoad := 0.0
 	for _, name := range names {
 		s := Series{Name: name, Line: true, Markers: true}
 		gs := series[name]
@@ -78,12 +78,12 @@ func (b *builder) robustness() ([]Panel, error) {
 		slices.SortStableFunc(gs, func(x, y *stats.Group) int { return cmp.Compare(load(x), load(y)) })
 		for _, g := range gs {
 			b.add(&s, g, summarise(g.Values(offered)), tput, "")
-			most = math.Max(most, load(g))
+			maxLoad = math.Max(maxLoad, load(g))
 		}
 		p.Series = append(p.Series, s)
 	}
-	if most > 0 && finite(most) {
-		p.Guides = []Guide{{Label: "y = x", Points: [][2]float64{{0, 0}, {most, most}}}}
+	if maxLoad > 0 && finite(maxLoad) {
+		p.Guides = []Guide{{Label: "y = x", Points: [][2]float64{{0, 0}, {maxLoad, maxLoad}}}}
 	}
 	return []Panel{p}, nil
 }

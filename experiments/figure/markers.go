@@ -18,8 +18,9 @@ type marker struct {
 	python string
 }
 
-// regular returns the corners of a polygon or a star: n corners at each of the radii in turn, from an angle in degrees.
-func regular(n int, degrees float64, radii ...float64) []vg.Point {
+// regularPolygon returns the corners of a regular polygon or star. It has n corners per radius, alternates between the
+// radii, and starts at the given angle.
+func regularPolygon(n int, degrees float64, radii ...float64) []vg.Point {
 	pts := make([]vg.Point, n*len(radii))
 	for i := range pts {
 		a, r := math.Pi*(degrees/180+2*float64(i)/float64(len(pts))), radii[i%len(radii)]
@@ -70,28 +71,28 @@ const (
 
 var markers = [...]marker{
 	circle:            {nil, "o"},
-	square:            {regular(4, 45, 1.25), "s"},
-	triangleUp:        {regular(3, 90, 1.35), "^"},
-	diamond:           {regular(4, 0, 1.35), "D"},
-	triangleDown:      {regular(3, -90, 1.35), "v"},
-	pentagon:          {regular(5, 90, 1.2), "p"},
+	square:            {regularPolygon(4, 45, 1.25), "s"},
+	triangleUp:        {regularPolygon(3, 90, 1.35), "^"},
+	diamond:           {regularPolygon(4, 0, 1.35), "D"},
+	triangleDown:      {regularPolygon(3, -90, 1.35), "v"},
+	pentagon:          {regularPolygon(5, 90, 1.2), "p"},
 	plus:              {corners(-.3, 1.2, .3, 1.2, .3, .3, 1.2, .3, 1.2, -.3, .3, -.3, .3, -1.2, -.3, -1.2, -.3, -.3, -1.2, -.3, -1.2, .3, -.3, .3), "P"},
 	cross:             {corners(0, .4, .65, 1.05, 1.05, .65, .4, 0, 1.05, -.65, .65, -1.05, 0, -.4, -.65, -1.05, -1.05, -.65, -.4, 0, -1.05, .65, -.65, 1.05), "X"},
-	triangleLeft:      {regular(3, 180, 1.35), "<"},
-	triangleRight:     {regular(3, 0, 1.35), ">"},
-	star:              {regular(5, 90, 1.4, 0.6), "*"},
-	thinDiamond:       {regular(2, 90, 1.45, 0.75), "d"},
+	triangleLeft:      {regularPolygon(3, 180, 1.35), "<"},
+	triangleRight:     {regularPolygon(3, 0, 1.35), ">"},
+	star:              {regularPolygon(5, 90, 1.4, 0.6), "*"},
+	thinDiamond:       {regularPolygon(2, 90, 1.45, 0.75), "d"},
 	bowtie:            {corners(-1.1, .95, 0, .1, 1.1, .95, 1.1, -.95, 0, -.1, -1.1, -.95), ""},
 	hourglass:         {corners(-.95, 1.1, .95, 1.1, .1, 0, .95, -1.1, -.95, -1.1, -.1, 0), ""},
-	fourStar:          {regular(4, 90, 1.5, 0.5), ""},
-	sixStar:           {regular(6, 90, 1.35, 0.7), ""},
+	fourStar:          {regularPolygon(4, 90, 1.5, 0.5), ""},
+	sixStar:           {regularPolygon(6, 90, 1.35, 0.7), ""},
 	wideBar:           {corners(-1.3, .45, 1.3, .45, 1.3, -.45, -1.3, -.45), ""},
 	tallBar:           {corners(-.45, 1.3, .45, 1.3, .45, -1.3, -.45, -1.3), ""},
-	wideDiamond:       {regular(2, 0, 1.45, 0.75), ""},
+	wideDiamond:       {regularPolygon(2, 0, 1.45, 0.75), ""},
 	trapezoid:         {corners(-.55, .7, .55, .7, 1.25, -.7, -1.25, -.7), ""},
 	invertedTrapezoid: {corners(-1.25, .7, 1.25, .7, .55, -.7, -.55, -.7), ""},
-	threeStar:         {regular(3, 90, 1.5, 0.35), ""},
-	invertedThreeStar: {regular(3, -90, 1.5, 0.35), ""},
+	threeStar:         {regularPolygon(3, 90, 1.5, 0.35), ""},
+	invertedThreeStar: {regularPolygon(3, -90, 1.5, 0.35), ""},
 	parallelogram:     {corners(-.4, .75, 1.3, .75, .4, -.75, -1.3, -.75), ""},
 	rightTriangle:     {corners(-.8, 1.3, 1.3, -.8, -.8, -.8), ""},
 	chevron:           {corners(0, 1.2, 1.2, -1.1, 0, -.2, -1.2, -1.1), ""},
@@ -104,7 +105,7 @@ func drawMarker(c *draw.Canvas, kind int, at vg.Point, r vg.Length, col color.Co
 		p.Move(vg.Point{X: at.X + r, Y: at.Y})
 		p.Arc(at, r, 0, 2*math.Pi)
 	} else {
-		p = polygon(placed(markers[kind].outline, at, r))
+		p = polygon(placeOutline(markers[kind].outline, at, r))
 	}
 	p.Close()
 	if c.SetColor(col); hollow {
@@ -115,7 +116,7 @@ func drawMarker(c *draw.Canvas, kind int, at vg.Point, r vg.Length, col color.Co
 	c.Stroke(p)
 }
 
-func placed(outline []vg.Point, at vg.Point, r vg.Length) []vg.Point {
+func placeOutline(outline []vg.Point, at vg.Point, r vg.Length) []vg.Point {
 	pts := make([]vg.Point, len(outline))
 	for i, p := range outline {
 		pts[i] = at.Add(p.Scale(r))
@@ -148,7 +149,8 @@ var caveats = []caveat{
 	{"unvalidated", "pale: more radios than validated", func(p *Point) *bool { return &p.Unvalidated }},
 }
 
-// shapeCaveats is the index of the first caveat of the shape. A CSV file has these last, and only if a point has them.
+// shapeCaveats is the index of the first caveat that comes from result.Shape. These are the last CSV columns, and are
+// present only if some point has the caveat.
 const shapeCaveats = 4
 
 // marked reports whether a point has any caveat.
@@ -156,9 +158,9 @@ func (p *Point) marked() bool {
 	return p.Hollow || p.MostlyBackup || p.GeneratorLimited || p.LowerBound || p.Undeployable || p.Unvalidated
 }
 
-// drawPoint draws the marker of a point with its caveats, which can be combined: hollow if saturated, halved if the
-// Backup served it, in a ring if the generator limited it, and with an arrow if it is a lower bound. It is struck
-// through if its shape cannot be deployed, and pale if that is not validated.
+// drawPoint draws the marker of a point with its caveats, which can be combined: hollow if saturated, half filled if
+// the Backup served it, in a ring if the generator limited it, and with an arrow if it is a lower bound. It is struck
+// through if Undeployable, and pale if Unvalidated.
 func (s Style) drawPoint(c *draw.Canvas, k look, at vg.Point, p *Point) {
 	if p.Unvalidated {
 		k.colour = lighter(k.colour, 0.45)
@@ -177,7 +179,7 @@ func (s Style) drawPoint(c *draw.Canvas, k look, at vg.Point, p *Point) {
 	}
 	if p.LowerBound {
 		c.StrokeLine2(line, at.X, at.Y, at.X, at.Y+2.8*r)
-		c.FillPolygon(k.colour, placed(corners(-.65, 2.5, 0, 3.8, .65, 2.5), at, r))
+		c.FillPolygon(k.colour, placeOutline(corners(-.65, 2.5, 0, 3.8, .65, 2.5), at, r))
 	}
 	if !p.MostlyBackup {
 		drawMarker(c, k.marker, at, r, k.colour, s.Line*0.8, p.Hollow)
@@ -187,10 +189,10 @@ func (s Style) drawPoint(c *draw.Canvas, k look, at vg.Point, p *Point) {
 	drawMarker(c, k.marker, at, r, k.colour, line.Width, true)
 	outline := markers[k.marker].outline
 	if k.marker == circle {
-		outline = regular(16, 90, 1)
+		outline = regularPolygon(16, 90, 1)
 	}
 	right := draw.Canvas{Rectangle: vg.Rectangle{Min: vg.Point{X: at.X}, Max: vg.Point{X: at.X + 2*r}}}
-	half := right.ClipPolygonX(placed(outline, at, r))
+	half := right.ClipPolygonX(placeOutline(outline, at, r))
 	if p.Hollow {
 		c.StrokeLines(line, append(half, half[0]))
 	} else {

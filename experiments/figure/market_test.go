@@ -17,9 +17,9 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// invented returns the data of a suite without running it. Each client adds 10 requests per second, a tenth of them
-// rejected; the median latency is the seed in milliseconds. edit, if not nil, changes each result.
-func invented(t *testing.T, text string, edit func(g *stats.Group, r *result.Result)) *Data {
+// syntheticData returns the data of a suite without running it. Each client adds 10 requests per second, a tenth of
+// them rejected; the median latency is the seed in milliseconds. edit, if not nil, changes each result.
+func syntheticData(t *testing.T, text string, edit func(g *stats.Group, r *result.Result)) *Data {
 	t.Helper()
 	s, err := suite.Parse("s.yaml", []byte(text), "")
 	require.NoError(t, err)
@@ -56,7 +56,7 @@ func market(axes string) string {
 		xpaxos: {protocol: xpaxos}}, ` + axes + `}}`
 }
 
-func drawn(t *testing.T, d *Data, f suite.Figure) *Rendered {
+func renderFigure(t *testing.T, d *Data, f suite.Figure) *Rendered {
 	t.Helper()
 	f.By = orElse(f.By, suite.Variant)
 	fig, err := Build(d, f)
@@ -66,8 +66,8 @@ func drawn(t *testing.T, d *Data, f suite.Figure) *Rendered {
 	return r
 }
 
-// table returns the rows of a figure's CSV by column.
-func table(t *testing.T, r *Rendered) (rows []map[string]string) {
+// csvRows returns the rows of a figure's CSV by column.
+func csvRows(t *testing.T, r *Rendered) (rows []map[string]string) {
 	t.Helper()
 	data, err := r.CSV()
 	require.NoError(t, err)
@@ -84,7 +84,7 @@ func table(t *testing.T, r *Rendered) (rows []map[string]string) {
 }
 
 func TestMarketplacesAreDrawnWithGoodput(t *testing.T) {
-	d := invented(t, market("workload.app: [savs, micro], clients: [10]"), nil)
+	d := syntheticData(t, market("workload.app: [savs, micro], clients: [10]"), nil)
 	for _, x := range []struct{ kind, y, app, label, column, want string }{
 		{"tput-latency", "", "savs", "Goodput", "x", "90"},
 		{"tput-latency", "", "micro", "Throughput", "x", "100"},
@@ -95,8 +95,8 @@ func TestMarketplacesAreDrawnWithGoodput(t *testing.T) {
 		{"metric-clients", "throughput", "savs", "Throughput", "y", "100"},
 		{"bars", "", "savs", "Goodput", "label", "90.00 ops/s"},
 	} {
-		r := drawn(t, d, suite.Figure{Kind: x.kind, Y: x.y, Where: suite.Match{"workload.app": x.app}})
-		row := table(t, r)[0]
+		r := renderFigure(t, d, suite.Figure{Kind: x.kind, Y: x.y, Where: suite.Match{"workload.app": x.app}})
+		row := csvRows(t, r)[0]
 		require.Equal(t, x.want, row[x.column], x)
 		require.Contains(t, string(r.Files["svg"]), ">"+x.label, x)
 		require.Equal(t, x.app == "savs", row["rejected_share"] == "0.1", x)
@@ -105,8 +105,8 @@ func TestMarketplacesAreDrawnWithGoodput(t *testing.T) {
 }
 
 func TestCaptionsNameTheSettingAndTheInstances(t *testing.T) {
-	d := invented(t, market("workload.app: [savs, auctions], clients: [10, 20]"), func(g *stats.Group, r *result.Result) {
-		r.Labels = []string{"other processes used " + plain(float64(r.Clients)) + " % of the machine"}
+	d := syntheticData(t, market("workload.app: [savs, auctions], clients: [10, 20]"), func(g *stats.Group, r *result.Result) {
+		r.Labels = []string{"other processes used " + formatFloat(float64(r.Clients)) + " % of the machine"}
 		switch g.Value(suite.Variant) {
 		case "quorum": // as released versions recorded it
 			r.Instances = []result.Instance{{Kind: "quorum", Committed: int64(r.Clients)}, {Kind: "backup", Committed: int64(100 - r.Clients)}}
@@ -116,12 +116,12 @@ func TestCaptionsNameTheSettingAndTheInstances(t *testing.T) {
 			r.Labels = append(r.Labels, "dual-core hosts")
 		}
 	})
-	r := drawn(t, d, suite.Figure{Kind: "tput-latency"})
+	r := renderFigure(t, d, suite.Figure{Kind: "tput-latency"})
 	require.Contains(t, r.Caption(), "Median latency against goodput. Workloads savs, auctions; topology t1-site; CPU profile pi4; f = 1. "+
 		"One run per point. Other processes used 10 to 20 % of the machine. Dual-core hosts (quorum-2-cores). "+
 		"Requests served in quorum-2-cores: 100 % by Quorum; in Quorum: 10 to 20 % by Quorum, 80 to 90 % by Backup. "+
 		"The ledger rejected 10 % of the requests. Fault models differ: cross fault tolerance (XFT) for XPaxos; Byzantine for the others. Mode")
-	rows := table(t, r)
+	rows := csvRows(t, r)
 	for i, want := range map[int][]string{0: {"quorum-2-cores", "1", "0", "false"}, 3: {"quorum", "0.2", "0.8", "true"}, 4: {"rbft", "", "", "false"}} {
 		require.Equal(t, want, []string{rows[i]["series"], rows[i]["quorum_share"], rows[i]["backup_share"], rows[i]["mostly_backup"]})
 	}
@@ -141,12 +141,12 @@ func TestPeaksAreMarked(t *testing.T) {
 		"saturated":      {goodput: map[int]int64{8: 80, 16: 160, 128: 400}, saturated: 128, lower: "false", generator: "false", y: "400"},
 		"generator knee": {goodput: map[int]int64{8: 80, 16: 160, 128: 150}, limited: 128, lower: "false", generator: "true", y: "160"},
 	} {
-		d := invented(t, market("clients: [128, 8, 16]"), func(_ *stats.Group, r *result.Result) {
+		d := syntheticData(t, market("clients: [128, 8, 16]"), func(_ *stats.Group, r *result.Result) {
 			r.GoodputTPS = result.FixedRatio(x.goodput[r.Clients], 1)
 			r.Validity.GeneratorLimited, r.Steady.Saturated = r.Clients == x.limited, r.Clients == x.saturated
 		})
-		r := drawn(t, d, suite.Figure{Kind: "peak-n"})
-		row := table(t, r)[0]
+		r := renderFigure(t, d, suite.Figure{Kind: "peak-n"})
+		row := csvRows(t, r)[0]
 		require.Equal(t, []string{x.y, x.lower, x.generator}, []string{row["y"], row["lower_bound"], row["generator_limited"]}, name)
 		require.Equal(t, x.lower == "true", strings.Contains(string(r.Files["svg"]), ">lower bound"), name)
 		require.Equal(t, x.generator == "true", strings.Contains(string(r.Files["svg"]), ">limited by the load generator<"), name)
@@ -154,33 +154,33 @@ func TestPeaksAreMarked(t *testing.T) {
 }
 
 func TestPeakHasNoCapUnlessOneIsGiven(t *testing.T) {
-	d := invented(t, market("workload.app: [savs, auctions], f: [1, 2]"), func(g *stats.Group, r *result.Result) {
+	d := syntheticData(t, market("workload.app: [savs, auctions], f: [1, 2]"), func(g *stats.Group, r *result.Result) {
 		if v := g.Value(suite.Variant); v != "quorum" && (v != "rbft" || r.F == 1) {
 			r.LatencyMS.P99 = 1e6
 		}
 	})
-	require.Len(t, table(t, drawn(t, d, suite.Figure{Kind: "peak-n"})), 16)
-	r := drawn(t, d, suite.Figure{Kind: "peak-n", Cap: 500e6})
-	require.Len(t, table(t, r), 10)
+	require.Len(t, csvRows(t, renderFigure(t, d, suite.Figure{Kind: "peak-n"})), 16)
+	r := renderFigure(t, d, suite.Figure{Kind: "peak-n", Cap: 500e6})
+	require.Len(t, csvRows(t, r), 10)
 	require.Contains(t, r.Caption(), "Left out because no load stays within the cap: Quorum (all points), RBFT (2 points).")
 	require.Equal(t, 1, strings.Count(r.Caption(), "no load"))
 }
 
 func TestTimeoutsAreNotDrawnAsLatencies(t *testing.T) {
-	d := invented(t, market("clients: [10]"), func(g *stats.Group, r *result.Result) {
+	d := syntheticData(t, market("clients: [10]"), func(g *stats.Group, r *result.Result) {
 		r.LatencyMS.Censored = map[string]int64{"quorum": 501, "rbft": 11, "xpaxos": 10}[g.Value(suite.Variant)]
 	})
 	for y, want := range map[string]int{"latency_p50": 3, "latency_p99": 2, "latency_mean": 1} {
 		for _, f := range []suite.Figure{{Kind: "tput-latency"}, {Kind: "latency-n"}, {Kind: "metric-clients"}, {Kind: "metric-axis", X: "clients"}, {Kind: "bars", By: "clients"}} {
 			f.Y = y
-			r := drawn(t, d, f)
-			require.Len(t, table(t, r), want, "%s of %s", f.Kind, y)
+			r := renderFigure(t, d, f)
+			require.Len(t, csvRows(t, r), want, "%s of %s", f.Kind, y)
 			require.Equal(t, 1, strings.Count(r.Caption(), "Left out because the latency is the timeout"), f.Kind)
 		}
 	}
-	r := drawn(t, d, suite.Figure{Kind: "latency-n", Band: "latency_p99", Where: suite.Match{"variant": "rbft"}})
+	r := renderFigure(t, d, suite.Figure{Kind: "latency-n", Band: "latency_p99", Where: suite.Match{"variant": "rbft"}})
 	require.Contains(t, r.Caption(), "RBFT (all points of the thin line)")
-	require.Len(t, table(t, drawn(t, d, suite.Figure{Kind: "peak-n", Cap: 60e9})), 2, "a timeout below the cap is not within it")
+	require.Len(t, csvRows(t, renderFigure(t, d, suite.Figure{Kind: "peak-n", Cap: 60e9})), 2, "a timeout below the cap is not within it")
 }
 
 func TestTimeoutsAreNotDrawnInDistributionsOrTimelines(t *testing.T) {
@@ -190,7 +190,7 @@ func TestTimeoutsAreNotDrawnInDistributionsOrTimelines(t *testing.T) {
 	require.NoError(t, err)
 	d := dataOf(t, text, records)
 	for _, kind := range []string{"latency-cdf", "latency-tail", "fault-timeline", "instances"} {
-		r := drawn(t, d, suite.Figure{Kind: kind, By: "protocol"})
+		r := renderFigure(t, d, suite.Figure{Kind: kind, By: "protocol"})
 		require.Contains(t, strings.ToLower(r.Caption()), "left out", kind)
 		panels := r.Figure.Panels
 		points := panels[min(1, len(panels)-1)].Series[0].Points
@@ -209,15 +209,15 @@ func TestErrorBarsFollowTheNumberOfRuns(t *testing.T) {
 		{"5", "1", "5", "5 runs per point; medians with error bars from the minimum to the maximum (a 93.75 % confidence interval of the median)."},
 		{"6", "1", "6", "6 runs per point; medians with exact 95 % confidence intervals."},
 	} {
-		d := invented(t, market("seed: {count: "+x.seeds+"}"), func(g *stats.Group, r *result.Result) {
+		d := syntheticData(t, market("seed: {count: "+x.seeds+"}"), func(g *stats.Group, r *result.Result) {
 			r.GoodputTPS = result.FixedRatio(r.Seed, 1)
 			if g.Value(suite.Variant) == "rbft" && r.Seed == 5 {
 				r.LatencyMS.Censored = 1000
 			}
 		})
 		for _, kind := range []string{"latency-n", "peak-n"} {
-			r := drawn(t, d, suite.Figure{Kind: kind})
-			row := table(t, r)[0]
+			r := renderFigure(t, d, suite.Figure{Kind: kind})
+			row := csvRows(t, r)[0]
 			require.Equal(t, []string{x.lo, x.hi}, []string{row["y_lo"], row["y_hi"]}, kind)
 			require.Contains(t, r.Caption(), x.caption)
 			require.Equal(t, kind == "latency-n" && x.seeds != "3", strings.Contains(r.Caption(), "RBFT (all points)"), "a bar would end at the timeout")
@@ -227,39 +227,39 @@ func TestErrorBarsFollowTheNumberOfRuns(t *testing.T) {
 
 func TestFiguresShowTheChannelLimit(t *testing.T) {
 	limited := func(total int64) *Data {
-		return invented(t, market("n: [4, 8], clients: [8, 16]"), func(_ *stats.Group, r *result.Result) {
+		return syntheticData(t, market("n: [4, 8], clients: [8, 16]"), func(_ *stats.Group, r *result.Result) {
 			r.Channels = []result.Channel{{LimitTPS: result.FixedRatio(total, int64(r.N))}}
 		})
 	}
 	load := suite.Figure{Kind: "tput-latency", Where: suite.Match{"n": "4"}}
-	r := drawn(t, limited(720), load)
+	r := renderFigure(t, limited(720), load)
 	require.Equal(t, []Mark{{X: 180, Label: limitLabel}}, r.Figure.Panels[0].Marks)
 	require.Contains(t, string(r.Files["svg"]), limitLabel)
 	require.Contains(t, r.Figure.Caption, "RBFT 80 %")
-	r = drawn(t, limited(720), suite.Figure{Kind: "peak-n"})
+	r = renderFigure(t, limited(720), suite.Figure{Kind: "peak-n"})
 	require.Equal(t, [][2]float64{{4, 180}, {8, 90}}, r.Figure.Panels[0].Guides[0].Points)
 	for _, kind := range []string{"metric-clients", "metric-axis", "robustness"} {
 		f := suite.Figure{Kind: kind, X: "clients", Where: load.Where}
-		guides := drawn(t, limited(720), f).Figure.Panels[0].Guides
+		guides := renderFigure(t, limited(720), f).Figure.Panels[0].Guides
 		require.Equal(t, 180.0, guides[len(guides)-1].Points[1][1], kind)
-		require.Contains(t, drawn(t, limited(12000), f).Figure.Caption, "channel limit is 3000 ops/s", kind)
+		require.Contains(t, renderFigure(t, limited(12000), f).Figure.Caption, "channel limit is 3000 ops/s", kind)
 	}
-	r = drawn(t, limited(12000), load)
+	r = renderFigure(t, limited(12000), load)
 	require.Empty(t, r.Figure.Panels[0].Marks)
 	require.Contains(t, r.Figure.Caption, "channel limit of 3000 ops/s")
 }
 
 func TestEdgeRunsHaveTheirOwnNameAndTheColourOfTheirProtocol(t *testing.T) {
-	d := invented(t, market("options.edge: [false, true], clients: [8, 16]"), nil)
+	d := syntheticData(t, market("options.edge: [false, true], clients: [8, 16]"), nil)
 	for _, where := range []suite.Match{nil, {"options.edge": "true"}} {
-		r := drawn(t, d, suite.Figure{Kind: "tput-latency", Where: where})
+		r := renderFigure(t, d, suite.Figure{Kind: "tput-latency", Where: where})
 		require.Contains(t, string(r.Files["svg"]), "RBFT (edge)")
-		got, published := d.Palette(suite.Variant).looks(r.Figure)["rbft (edge)"], home["rbft"].look()
+		got, published := d.Palette(suite.Variant).looks(r.Figure)["rbft (edge)"], protocolLooks["rbft"].look()
 		require.Equal(t, published.colour, got.colour)
 		require.NotEqual(t, published.dash, got.dash)
 		require.NotEqual(t, published.marker, got.marker)
 	}
-	bars := drawn(t, d, suite.Figure{Kind: "bars", By: "options.edge", Where: suite.Match{"clients": "8"}})
+	bars := renderFigure(t, d, suite.Figure{Kind: "bars", By: "options.edge", Where: suite.Match{"clients": "8"}})
 	require.Len(t, bars.Figure.Panels[0].Series[0].Points, 2)
 	summary, _ := stats.Overview(d.Catalog, d.Suite, d.Groups)
 	require.Subset(t, slices.Concat(summary.Rows...), []string{"RBFT", "RBFT (edge)"})

@@ -83,18 +83,18 @@ func censoredSecond(permille int64, row *result.LoadRow) bool {
 // measured summarises a metric over the runs of a group. It returns false if the median or its interval depends on a
 // censored latency. Censored runs rank above all others: dropping them would bias the median downwards.
 func measured(g *stats.Group, m stats.Metric) (stats.Summary, bool) {
-	const beyond = math.MaxFloat64 / 4
+	const censoredValue = math.MaxFloat64 / 4
 	var values []float64
 	for _, r := range g.Records {
 		if v, ok := m.Of(r.Result); ok {
 			if m.Censored(r.Result) {
-				v = beyond
+				v = censoredValue
 			}
 			values = append(values, v)
 		}
 	}
 	s := summarise(values)
-	return s, s.N == 0 || s.Hi < beyond/4
+	return s, s.N == 0 || s.Hi < censoredValue/4
 }
 
 // add appends the point of a group at x to a series, or counts it as left out if its latency is censored.
@@ -113,8 +113,8 @@ func (b *builder) add(s *Series, g *stats.Group, x stats.Summary, m stats.Metric
 	s.Points = append(s.Points, pt)
 }
 
-// curves returns a line of a metric for each series, each followed by a thin line of the metric band if that is not
-// empty. at returns the horizontal position and the label of a group's point.
+// curves returns one line of the metric m per series. If band names a second metric, each line is followed by a thin
+// line for it. at returns the horizontal position and the label of a group's point.
 func (b *builder) curves(names []string, series map[string][]*stats.Group, m stats.Metric, band string,
 	at func(*stats.Group) (stats.Summary, string),
 ) ([]Series, error) {
@@ -170,7 +170,7 @@ func (p *Point) describe(g *stats.Group) {
 	}
 }
 
-// describe gives all points of a line that shows one group the shares of that group.
+// describe copies the shares and caveats of a group to all points of its series.
 func (s *Series) describe(g *stats.Group) {
 	var all Point
 	all.describe(g)

@@ -25,7 +25,7 @@ func (b *builder) leaveOut(reason string, groups ...*stats.Group) {
 	}
 }
 
-// without returns the groups that lack a property, and leaves out the others.
+// without returns the groups for which has is false, and records the others as left out.
 func (b *builder) without(groups []*stats.Group, reason string, has func(*stats.Group) bool) []*stats.Group {
 	var kept []*stats.Group
 	for _, g := range groups {
@@ -72,7 +72,7 @@ func (b *builder) configurations(groups []*stats.Group) string {
 		n := sizes[name]
 		text := count(len(n), "configuration")
 		if b.f.X == "n" || strings.HasSuffix(b.f.Kind, "-n") {
-			text += ", n = " + span(slices.Min(n), slices.Max(n), plain)
+			text += ", n = " + formatRange(slices.Min(n), slices.Max(n), formatFloat)
 		}
 		parts = append(parts, name+" ("+text+")")
 	}

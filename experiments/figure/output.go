@@ -117,8 +117,7 @@ func (r *Rendered) Inline() string {
 	return svgSize.ReplaceAllLiteralString(s, `<svg class="figure"`+wide+` role="img" aria-label="`+name+`" style="max-width:`+strconv.FormatFloat(float64(r.Width)*1.9, 'f', 0, 64)+`px"`)
 }
 
-// Block returns the data-to-pixel mapping for the page: for every point its place
-// in the SVG and what it stands for.
+// Block returns the JSON data for the report's tooltips: each point's position in the SVG and its description.
 func (r *Rendered) Block() ([]byte, error) {
 	type point struct {
 		X     float64 `json:"x"`
@@ -160,7 +159,7 @@ func (r *Rendered) Block() ([]byte, error) {
 	}{round(r.Width), round(r.Height), r.Areas, pts})
 }
 
-// details returns the shares and caveats of a point for the read-out, each on a new line.
+// details returns the shares and caveats of a point for its tooltip, each on a new line.
 func (p *Point) details() (text string) {
 	if p.Shares != nil {
 		if p.Shares.Rejected != nil {

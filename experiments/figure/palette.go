@@ -55,7 +55,7 @@ var colours = []color.RGBA{
 
 func rgb(v uint32) color.RGBA { return color.RGBA{uint8(v >> 16), uint8(v >> 8), uint8(v), 0xFF} }
 
-// dashes belong to the markers of the same number, and repeat for the second half of the markers.
+// dashes holds the dash pattern for each marker index. The patterns repeat, because there are more markers.
 var dashes = [][]vg.Length{
 	nil,
 	{4, 1.5},
@@ -71,21 +71,23 @@ var dashes = [][]vg.Length{
 	{8, 1.5, 1, 1.5, 1, 1.5},
 }
 
-// look is the style in which a name is drawn.
+// look is the style of a series.
 type look struct {
 	colour color.RGBA
 	dash   []vg.Length
 	marker int
 }
 
-// shape is a look by its numbers: a colour, and a marker with its dashes.
-type shape struct{ colour, marker int }
+// lookIndex identifies a look by its indexes into colours and markers. The marker also selects the dashes.
+type lookIndex struct{ colour, marker int }
 
-func (s shape) look() look { return look{colours[s.colour], dashes[s.marker%len(dashes)], s.marker} }
+func (s lookIndex) look() look {
+	return look{colours[s.colour], dashes[s.marker%len(dashes)], s.marker}
+}
 
-// home has the looks of the protocols of this project, in every figure of every suite. No two share a colour or a
-// marker, so any of them can be compared.
-var home = map[string]shape{
+// protocolLooks holds the fixed style of each built-in protocol. No two share a colour or a marker, so any of them can
+// appear together.
+var protocolLooks = map[string]lookIndex{
 	"pbft":       {blue, circle},
 	"rbft":       {vermilion, square},
 	"xpaxos":     {green, triangleUp},
@@ -110,20 +112,20 @@ var home = map[string]shape{
 	"backup":     {midGrey, trapezoid},
 }
 
-// homeOf returns the look of a protocol. The look of a protocol that the project does not have follows from its name,
-// among the colours and markers that no other protocol has.
-func homeOf(protocol string) shape {
-	if s, known := home[protocol]; known {
+// protocolLook returns the style of a protocol. For an unknown protocol, a hash of the name selects among the colours
+// and markers that no built-in protocol uses.
+func protocolLook(protocol string) lookIndex {
+	if s, known := protocolLooks[protocol]; known {
 		return s
 	}
 	h := fnv.New32a()
 	h.Write([]byte(protocol))
 	n := int(h.Sum32() % 12)
-	return shape{red + n%3, invertedTrapezoid + n/3}
+	return lookIndex{red + n%3, invertedTrapezoid + n/3}
 }
 
-// Palette gives the names on one axis of a suite one look each. Names keep the look of their position in
-// the list, so that a value looks the same in all figures of a suite. Protocols have looks of their own.
+// Palette assigns a style to each name on one axis of a suite. The style depends on the name's position in the list, so
+// it is the same in all figures of the suite. Protocols have fixed styles.
 type Palette struct {
 	index map[string]int
 	by    string
@@ -133,8 +135,8 @@ type Palette struct {
 
 type namedProtocol struct{ name, protocol string }
 
-// isNamesake reports whether a series is named after its protocol.
-func (n namedProtocol) isNamesake() bool { return strings.EqualFold(n.name, n.protocol) }
+// namedAfterProtocol reports whether a series is named after its protocol.
+func (n namedProtocol) namedAfterProtocol() bool { return strings.EqualFold(n.name, n.protocol) }
 
 // NewPalette returns a palette for names in this order.
 func NewPalette(names []string) *Palette {
@@ -157,11 +159,11 @@ func (p *Palette) addProtocol(name, protocol string) {
 	}
 }
 
-// include gives every series of a figure its place, so that drawing only reads.
+// include adds all series of a figure to the palette, so that drawing does not modify it.
 func (p *Palette) include(f *Figure) {
 	for _, panel := range f.Panels {
 		for i := range panel.Series {
-			p.add(unmarked(panel.Series[i].origin()))
+			p.add(withoutEdgeSuffix(panel.Series[i].origin()))
 		}
 	}
 }
@@ -187,9 +189,9 @@ var (
 	spareMarkers = []int{star, cross, plus, triangleLeft, triangleRight, pentagon, thinDiamond}
 )
 
-// spare returns a shape that is still free, as far as there are any.
-func (a allocator) spare() shape {
-	var s shape
+// spare returns an unused colour and marker, or reuses them if none is left.
+func (a allocator) spare() lookIndex {
+	var s lookIndex
 	if i := slices.IndexFunc(spareColours, func(c int) bool { return !a.colours[colours[c]] }); i >= 0 {
 		s.colour = spareColours[i]
 	}
@@ -205,9 +207,9 @@ func (a allocator) spare() shape {
 	return s
 }
 
-// take returns the wanted look, with a spare colour or marker in place of one that is taken. A colour that the suite
-// gives is used as it is.
-func (a allocator) take(want shape, given *color.RGBA) look {
+// take returns the wanted look, substituting a spare colour or marker for one that is taken. given, if not nil, is a
+// colour from the suite file, and is always used.
+func (a allocator) take(want lookIndex, given *color.RGBA) look {
 	if a.markers[want.marker] {
 		want.marker = a.spare().marker
 	}
@@ -218,7 +220,7 @@ func (a allocator) take(want shape, given *color.RGBA) look {
 	if given != nil {
 		k.colour = *given
 	} else {
-		// All colours of the table are taken: an odd step visits every value of the three channels.
+		// If all predefined colours are taken, generate another. The odd multiplier cycles through all RGB values.
 		for step := uint32(1); a.colours[k.colour]; step++ {
 			k.colour = rgb(step * 0x9E3779 & 0xBFBFBF)
 		}
@@ -227,9 +229,9 @@ func (a allocator) take(want shape, given *color.RGBA) look {
 	return k
 }
 
-// looks chooses the styles of the series of a figure: those of their protocols if the figure compares protocols,
-// otherwise those of their positions in the palette. No two series share a colour, or a marker while there are any.
-// The exception is a series with the option edge, which has the colour of the same series without it.
+// looks chooses the styles of a figure's series: by protocol if the figure compares protocols, and otherwise by
+// position in the palette. Colours are unique, and so are markers until they run out. The exception is a series with
+// the option edge, which has the colour of the same series without it.
 func (p *Palette) looks(f *Figure) looks {
 	var series []*Series
 	for i := range f.Panels {
@@ -240,21 +242,21 @@ func (p *Palette) looks(f *Figure) looks {
 			}
 		}
 	}
-	isEdge := func(s *Series) bool { return s.origin() != unmarked(s.origin()) }
-	published, twins := slices.DeleteFunc(slices.Clone(series), isEdge), map[*Series]string{}
+	isEdge := func(s *Series) bool { return s.origin() != withoutEdgeSuffix(s.origin()) }
+	published, publishedName := slices.DeleteFunc(slices.Clone(series), isEdge), map[*Series]string{}
 	series = slices.DeleteFunc(series, func(s *Series) bool { return !isEdge(s) })
 	for _, s := range series {
-		name := unmarked(s.origin())
+		name := withoutEdgeSuffix(s.origin())
 		i := slices.IndexFunc(published, func(o *Series) bool { return o.origin() == name })
 		if i < 0 {
 			i, published = len(published), append(published, &Series{Name: name, Protocol: s.Protocol})
 		}
-		twins[s] = published[i].Name
+		publishedName[s] = published[i].Name
 	}
 	a := newAllocator()
 	out := p.distinctLooks(f, published, a)
 	for _, s := range series {
-		k := a.takeEdge(out[twins[s]])
+		k := a.takeEdge(out[publishedName[s]])
 		if c, given := f.colours[s.Name]; given {
 			k.colour = c
 		}
@@ -265,13 +267,13 @@ func (p *Palette) looks(f *Figure) looks {
 
 // distinctLooks gives each of the series its own colour and marker.
 func (p *Palette) distinctLooks(f *Figure, series []*Series, a allocator) looks {
-	// Where two series want the same look, the order of the palette decides and not that of the legend.
+	// Resolve conflicts between series in palette order, not in legend order.
 	slices.SortStableFunc(series, func(x, y *Series) int { return p.index[x.origin()] - p.index[y.origin()] })
 	out := looks{}
 	for _, c := range f.colours {
 		a.colours[c] = true
 	}
-	assign := func(s *Series, want shape) {
+	assign := func(s *Series, want lookIndex) {
 		if _, done := out[s.Name]; done {
 			return
 		}
@@ -290,7 +292,7 @@ func (p *Palette) distinctLooks(f *Figure, series []*Series, a allocator) looks 
 	}
 	for _, s := range series {
 		i := p.index[s.origin()]
-		assign(s, shape{i % yellow, i % len(markers)})
+		assign(s, lookIndex{i % yellow, i % len(markers)})
 	}
 	return out
 }
@@ -303,7 +305,7 @@ func (p *Palette) comparesProtocols(series []*Series) bool {
 			continue
 		}
 		n := namedProtocol{s.origin(), s.Protocol}
-		if _, isVariant := variants[n]; isVariant || n.isNamesake() {
+		if _, isVariant := variants[n]; isVariant || n.namedAfterProtocol() {
 			return true
 		}
 		protocols.add(s.Protocol)
@@ -312,16 +314,16 @@ func (p *Palette) comparesProtocols(series []*Series) bool {
 	return len(protocols.list) > 1 || len(protocols.list) == 1 && (p.by == "protocol" || alone)
 }
 
-// variants returns the looks of the values whose protocol is the name of another value, such as quorum-gateway beside
-// quorum. They are chosen for the whole suite, so they do not depend on the other series of a figure.
-func (p *Palette) variants() map[namedProtocol]shape {
-	a, out := newAllocator(), map[namedProtocol]shape{}
+// variants returns the styles of protocol variants, such as quorum-gateway in a suite that also has quorum. They are
+// chosen for the whole suite, so they do not depend on the other series of a figure.
+func (p *Palette) variants() map[namedProtocol]lookIndex {
+	a, out := newAllocator(), map[namedProtocol]lookIndex{}
 	for _, n := range p.named {
-		s := homeOf(n.protocol)
+		s := protocolLook(n.protocol)
 		a.colours[colours[s.colour]], a.markers[s.marker] = true, true
 	}
 	for _, n := range p.named {
-		if !n.isNamesake() && slices.ContainsFunc(p.named, func(o namedProtocol) bool { return o.protocol == n.protocol && o.isNamesake() }) {
+		if !n.namedAfterProtocol() && slices.ContainsFunc(p.named, func(o namedProtocol) bool { return o.protocol == n.protocol && o.namedAfterProtocol() }) {
 			out[n] = a.spare()
 			a.take(out[n], nil)
 		}
@@ -330,14 +332,14 @@ func (p *Palette) variants() map[namedProtocol]shape {
 }
 
 // assignProtocols gives the look of each protocol to the series that is named after it, or else to its first series.
-func (p *Palette) assignProtocols(series []*Series, assign func(*Series, shape)) {
+func (p *Palette) assignProtocols(series []*Series, assign func(*Series, lookIndex)) {
 	variants, owned := p.variants(), map[string]bool{}
 	for _, namesakes := range []bool{true, false} {
 		for _, s := range series {
 			n := namedProtocol{s.origin(), s.Protocol}
-			if _, isVariant := variants[n]; !isVariant && s.Protocol != "" && !owned[s.Protocol] && n.isNamesake() == namesakes {
+			if _, isVariant := variants[n]; !isVariant && s.Protocol != "" && !owned[s.Protocol] && n.namedAfterProtocol() == namesakes {
 				owned[s.Protocol] = true
-				assign(s, homeOf(s.Protocol))
+				assign(s, protocolLook(s.Protocol))
 			}
 		}
 	}

@@ -18,7 +18,8 @@ const workloadAxis = "workload.app"
 // They are not keys of a scenario.
 const accessAxis, radioUseAxis = "access", "radio use"
 
-// shapeKeys lists, for each axis of the shape, the keys with which a figure compares its values within one panel.
+// shapeKeys maps each axis of a deployment's shape to related keys. A figure whose By or X is such a key compares these
+// values within one panel, and is not split along the axis.
 var shapeKeys = map[string][]string{
 	accessAxis: {"portals"}, radioUseAxis: {"radios", "client_hosts"}, "portals": {"portals", "gateways.count"},
 }
@@ -43,9 +44,10 @@ type facet struct {
 	notes  []string
 }
 
-// facetAxes returns the axes that divide a figure, the one that changes fastest last: panel_by, and the workload,
-// topology, radios and portals if one series would otherwise mix several of them. Each entry gets its own panel too.
-// Shapes do not divide bars and claims, whose values are relative to a baseline.
+// facetAxes returns the axes that split a figure into panels, with the fastest-changing axis last. They are panel_by,
+// plus the workload, topology, radios and portals if a series would otherwise mix several values. Each access path
+// (accessAxis) gets its own panel too. The axes in shapeKeys do not split bars and claims, whose values are relative to
+// a baseline.
 func facetAxes(f suite.Figure, groups []*stats.Group) []string {
 	var axes []string
 	switch {
@@ -79,9 +81,9 @@ func facetAxes(f suite.Figure, groups []*stats.Group) []string {
 	return axes
 }
 
-// divide distributes the groups over facets, in the order of the suite file. It returns the number of columns that
-// gives each value of the last axis its own column, or 0 if the facets do not form such a table.
-func (b *builder) divide() (columns int) {
+// splitIntoFacets distributes the groups over facets, in the order of the suite file. It returns the number of columns
+// that gives each value of the last axis its own column, or 0 if the facets do not form such a table.
+func (b *builder) splitIntoFacets() (columns int) {
 	axes := facetAxes(b.f, b.groups)
 	if len(axes) == 0 || len(b.groups) == 0 {
 		b.facets = []*facet{{groups: b.groups}}
@@ -118,7 +120,7 @@ func (b *builder) divide() (columns int) {
 	return 0
 }
 
-// facetTitle returns the title of the panel of one value, which the key names may replace.
+// facetTitle returns the panel title for one axis value. The figure's "names" key can override it.
 func (b *builder) facetTitle(axis, value string) string {
 	b.facetValues = append(b.facetValues, value)
 	switch name, renamed := b.f.Names[value]; {
@@ -136,7 +138,7 @@ func (b *builder) facetTitle(axis, value string) string {
 	return suite.ValueName(axis, value)
 }
 
-// facetNotes returns each note once. A note that applies to some facets only begins with their titles.
+// facetNotes returns each note once. A note that does not apply to all facets is prefixed with its facets' titles.
 func (b *builder) facetNotes() []string {
 	all, titles := newSet(), map[string][]string{}
 	for _, f := range b.facets {

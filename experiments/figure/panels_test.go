@@ -17,7 +17,7 @@ import (
 )
 
 func TestPanelsByAnAxis(t *testing.T) {
-	d := invented(t, market("workload.app: [savs, auctions], topology: [t1-site, lan], clients: [16, 8]"), nil)
+	d := syntheticData(t, market("workload.app: [savs, auctions], topology: [t1-site, lan], clients: [16, 8]"), nil)
 	site := suite.Match{"topology": "t1-site"}
 	for _, x := range []struct {
 		f      suite.Figure
@@ -33,7 +33,7 @@ func TestPanelsByAnAxis(t *testing.T) {
 		{suite.Figure{Where: suite.Match{"topology": "lan", "variant": "rbft"}, By: "workload.app"}, "", 2},
 	} {
 		for _, x.f.Kind = range []string{"tput-latency", "peak-n", "robustness"} {
-			r := drawn(t, d, x.f)
+			r := renderFigure(t, d, x.f)
 			var titles []string
 			for _, p := range r.Figure.Panels {
 				titles = append(titles, p.Title)
@@ -44,17 +44,17 @@ func TestPanelsByAnAxis(t *testing.T) {
 				}
 			}
 			require.Equal(t, x.titles, strings.Join(titles, "|"), x.f)
-			require.Equal(t, titles[0], table(t, r)[0]["panel_title"])
+			require.Equal(t, titles[0], csvRows(t, r)[0]["panel_title"])
 			require.Len(t, r.looks, x.series, "one legend fits all panels")
 			require.Empty(t, r.Figure.Notes)
 		}
 	}
 }
 
-// A coordinate that one panel needs to tell its series apart is in the names of all panels.
+// If one panel needs a coordinate to distinguish its series, the series names of all panels include it.
 func TestSeriesHaveOneNameInAllPanels(t *testing.T) {
 	text := strings.TrimSuffix(market("workload.app: [savs, auctions], clients: [8, 16]"), "}") + ", exclude: [{workload.app: savs, clients: 16}]}"
-	panels := drawn(t, invented(t, text, nil), suite.Figure{Kind: "latency-n"}).Figure.Panels
+	panels := renderFigure(t, syntheticData(t, text, nil), suite.Figure{Kind: "latency-n"}).Figure.Panels
 	require.Equal(t, "quorum-2-cores clients = 8", panels[0].Series[0].Name)
 	require.Equal(t, "quorum-2-cores clients = 8", panels[1].Series[0].Name)
 }
@@ -63,7 +63,7 @@ func TestTimelinesAreStacksInAGrid(t *testing.T) {
 	const text = `{suite: x, base: {workload: {kind: open, rate: 100/s}, window: {warmup: 1s, measure: 2s}}, matrix: {protocol: [alpha, beta], topology: [lan, metro]}}`
 	records, err := record("stacks", text)
 	require.NoError(t, err)
-	r := drawn(t, dataOf(t, text, records), suite.Figure{Kind: "fault-timeline", By: "protocol", Panels: []string{"throughput", "view"}})
+	r := renderFigure(t, dataOf(t, text, records), suite.Figure{Kind: "fault-timeline", By: "protocol", Panels: []string{"throughput", "view"}})
 	require.Equal(t, []stackRange{{0, 1}, {2, 3}}, r.Figure.stacks())
 	require.Equal(t, r.Areas[0].X0, r.Areas[1].X0)
 	require.Equal(t, r.Areas[0].Y0, r.Areas[2].Y0)
@@ -108,7 +108,7 @@ func TestGridFollowsTheSize(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, x.columns, r.drawn.columns, x)
 		for i, a := range r.Areas {
-			require.True(t, a.X0 > 0 && a.X0+30 < a.X1 && a.X1 < float64(r.Width) && a.Y0 > float64(r.drawn.above()) && a.Y0+30 < a.Y1 && a.Y1 < float64(r.Height), "%v: %v", x, a)
+			require.True(t, a.X0 > 0 && a.X0+30 < a.X1 && a.X1 < float64(r.Width) && a.Y0 > float64(r.drawn.headerHeight()) && a.Y0+30 < a.Y1 && a.Y1 < float64(r.Height), "%v: %v", x, a)
 			for _, b := range r.Areas[:i] {
 				require.True(t, b.X1 < a.X0 || b.Y1 < a.Y0, "%v: panels overlap", x)
 			}
@@ -139,13 +139,13 @@ func TestEverySeriesHasItsOwnColourAndMarker(t *testing.T) {
 		require.Len(t, shapes, min(len(all), len(markers)))
 	}
 	var protocols, others []Series
-	for _, name := range sortedKeys(home) {
+	for _, name := range sortedKeys(protocolLooks) {
 		protocols = append(protocols, Series{Name: name, Protocol: name})
 	}
 	all := drawnAs(NewPalette(nil), protocols...)
 	distinct(all)
 	for name, k := range all {
-		require.Equal(t, home[name].look(), k, name)
+		require.Equal(t, protocolLooks[name].look(), k, name)
 	}
 	for i := range 40 {
 		others = append(others, Series{Name: fmt.Sprint(i), Protocol: fmt.Sprint("mine", i/3)})
@@ -153,14 +153,14 @@ func TestEverySeriesHasItsOwnColourAndMarker(t *testing.T) {
 		distinct(drawnAs(NewPalette(nil), append(others[:i:i], protocols[:5]...)...))
 	}
 
-	d := invented(t, market("clients: [8]"), nil)
-	together := drawn(t, d, suite.Figure{Kind: "latency-n"}).looks
+	d := syntheticData(t, market("clients: [8]"), nil)
+	together := renderFigure(t, d, suite.Figure{Kind: "latency-n"}).looks
 	distinct(together)
-	require.Equal(t, home["quorum"].look(), together["quorum"], "although quorum-2-cores comes first")
+	require.Equal(t, protocolLooks["quorum"].look(), together["quorum"], "although quorum-2-cores comes first")
 	for name, k := range together {
-		require.Equal(t, k, drawn(t, d, suite.Figure{Kind: "latency-n", Where: suite.Match{"variant": name}}).looks[name], name)
+		require.Equal(t, k, renderFigure(t, d, suite.Figure{Kind: "latency-n", Where: suite.Match{"variant": name}}).looks[name], name)
 	}
-	distinct(drawn(t, d, suite.Figure{Kind: "latency-n", Colours: map[string]suite.Colour{"xpaxos": "vermilion"}}).looks)
+	distinct(renderFigure(t, d, suite.Figure{Kind: "latency-n", Colours: map[string]suite.Colour{"xpaxos": "vermilion"}}).looks)
 }
 
 func TestLegendsNeitherOverlapNorCrowdOutThePlot(t *testing.T) {
@@ -189,8 +189,8 @@ func TestLegendsNeitherOverlapNorCrowdOutThePlot(t *testing.T) {
 
 func TestGatewaysAndDirectDevicesShareNoPanel(t *testing.T) {
 	text := strings.Replace(market("clients: [8]"), "rbft: {", "rbft-gateway: {gateways: {count: 1}, ", 1)
-	r := drawn(t, invented(t, text, nil), suite.Figure{Kind: "tput-latency", PanelBy: workloadAxis})
-	for _, row := range table(t, r) {
+	r := renderFigure(t, syntheticData(t, text, nil), suite.Figure{Kind: "tput-latency", PanelBy: workloadAxis})
+	for _, row := range csvRows(t, r) {
 		require.Equal(t, row["series"] == "rbft-gateway", row["panel_title"] == "savs, through device gateways", row)
 	}
 	for _, label := range []string{"XPaxos", "RBFT (gateway)", "SAVS verdicts, direct"} {

@@ -13,8 +13,8 @@ import (
 	plotfont "gonum.org/v1/plot/font"
 )
 
-// pdfCanvas writes any text. The fonts that vgpdf embeds have the characters of Windows-1252, and it passes
-// them UTF-8: n² would become nÂ². Other characters, such as ≤ or Greek, are drawn as outlines.
+// pdfCanvas adds Unicode text to vgpdf. vgpdf embeds Windows-1252 fonts but passes them UTF-8, which turns n² into nÂ²,
+// so pdfCanvas converts the text. Text with other characters, such as ≤ or Greek, is drawn as outlines.
 type pdfCanvas struct{ *vgpdf.Canvas }
 
 // FillString implements vg.Canvas.
@@ -26,13 +26,13 @@ func (c pdfCanvas) FillString(f plotfont.Face, at vg.Point, s string) {
 	c.Fill(outline(f, at, s))
 }
 
-// outline returns the letters of a text as a path. A letter that the font lacks is its box.
+// outline returns the glyphs of a text as a path. A missing glyph becomes the font's placeholder box.
 func outline(f plotfont.Face, at vg.Point, s string) vg.Path {
 	var (
 		path vg.Path
 		buf  sfnt.Buffer
 	)
-	em := fixed.I(int(f.Face.UnitsPerEm())) // letters in the units of the font, for their full precision
+	em := fixed.I(int(f.Face.UnitsPerEm())) // load glyphs in font units, for full precision
 	scale := f.Font.Size / vg.Length(em)
 	point := func(p fixed.Point26_6) vg.Point {
 		return vg.Point{X: at.X + vg.Length(p.X)*scale, Y: at.Y - vg.Length(p.Y)*scale}

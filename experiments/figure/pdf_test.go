@@ -13,8 +13,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// drawing returns what the pages of a PDF are drawn with.
-func drawing(t *testing.T, file []byte) string {
+// contentStreams returns the decompressed drawing commands of a PDF's pages.
+func contentStreams(t *testing.T, file []byte) string {
 	t.Helper()
 	var out strings.Builder
 	for _, m := range regexp.MustCompile(`(?s)/FlateDecode[^>]*>>\nstream\n(.*?)\nendstream`).FindAllSubmatch(file, -1) {
@@ -30,14 +30,14 @@ func drawing(t *testing.T, file []byte) string {
 	return out.String()
 }
 
-// Text in a PDF reads as it was written, also where the fonts know no such letter.
+// Text in a PDF is rendered correctly, even with characters outside the fonts' encoding.
 func TestTextInPDF(t *testing.T) {
 	style, err := FindStyle("")
 	require.NoError(t, err)
 	with := func(label string) string {
 		r, err := Render(&Figure{Name: "x", Panels: []Panel{{X: Axis{Label: label}, Y: Axis{Label: "y"}}}}, style, nil, "pdf")
 		require.NoError(t, err)
-		return drawing(t, r.Files["pdf"])
+		return contentStreams(t, r.Files["pdf"])
 	}
 	require.Contains(t, with("O(n²) für µs"), "O\\(n\xb2\\) f\xfcr \xb5s")
 	require.Contains(t, with("plain"), "(plain)Tj")

@@ -9,7 +9,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/stats"
 )
 
-// peakPoint returns the point of a peak. Its marks and shares are those of the load that gave the median.
+// peakPoint returns the point of a peak. Its caveats and shares come from the load that gave the median.
 func peakPoint(n int, peak *stats.Peak) Point {
 	pt := point(exactly(float64(n)), summarise(peak.Values()))
 	pt.describe(peak.At)
@@ -20,10 +20,10 @@ func peakPoint(n int, peak *stats.Peak) Point {
 
 // loadName describes the load of a group.
 func loadName(g *stats.Group) string {
-	if waiting(g) > 0 && isSite(g) {
+	if inFlight(g) > 0 && isSite(g) {
 		return count(g.Scenario.Clients, "device")
 	}
-	if waiting(g) > 0 {
+	if inFlight(g) > 0 {
 		return count(g.Scenario.Clients, "client")
 	}
 	return g.Scenario.Workload.Rate.String()
@@ -56,7 +56,7 @@ func (b *builder) peak() ([]Panel, error) {
 		missing = "no load stays within the cap"
 	}
 	b.notes = append(b.notes, note+".")
-	// Everything but n and the load is a series; the loads are searched for the peak.
+	// Series are distinguished by all axes except n and the load. The peak is the maximum over the loads.
 	names, series := b.seriesOf(func(g *stats.Group) string {
 		return g.Value("n") + "\x00" + g.Value("workload.rate") + "\x00" + g.Value("clients")
 	}, "workload.rate", "clients", "n", "f")

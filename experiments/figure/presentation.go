@@ -26,8 +26,8 @@ func protocolOf(s *scenario.Scenario) string {
 	return s.Protocol
 }
 
-// common returns the protocol of all groups, "" if they have several.
-func common(groups []*stats.Group) string {
+// commonProtocol returns the protocol of all groups, "" if they have several.
+func commonProtocol(groups []*stats.Group) string {
 	first := ""
 	for i, g := range groups {
 		if p := protocolOf(g.Scenario); i == 0 {
@@ -39,17 +39,17 @@ func common(groups []*stats.Group) string {
 	return first
 }
 
-// protocolOf returns the protocol that all runs of a series have in common, "" if there is none.
+// protocolOf returns the protocol that all runs of a series share, or "" if they share none.
 func (b *builder) protocolOf(series string) string {
 	if p, known := b.protocols[series]; known {
 		return p
 	}
-	return common(slices.DeleteFunc(slices.Clone(b.groups), func(g *stats.Group) bool {
+	return commonProtocol(slices.DeleteFunc(slices.Clone(b.groups), func(g *stats.Group) bool {
 		return b.seriesName(g, seriesAxis(b.f)) != series
 	}))
 }
 
-// presentStack applies the presentation of the suite file to the panels of one facet: their choice and their axes.
+// presentStack applies the suite file's panel selection and axis settings to the panels of one facet.
 func (b *builder) presentStack(panels []Panel, title string) []Panel {
 	f := &b.f
 	names := suite.PanelNames(f.Kind)
@@ -67,7 +67,7 @@ func (b *builder) presentStack(panels []Panel, title string) []Panel {
 		panels = slices.DeleteFunc(panels, func(p Panel) bool { return !slices.Contains(f.Panels, p.Name) })
 	}
 	for i := range panels {
-		// The panels share the horizontal axis; keys of the vertical one are about the highest panel.
+		// The panels share the horizontal axis. Settings for the vertical axis apply only to the top panel.
 		restyle(&panels[i].X, f.XLabel, f.XScale, f.XMin, f.XMax)
 		if i == 0 {
 			restyle(&panels[i].Y, f.YLabel, f.YScale, f.YMin, f.YMax)
@@ -79,17 +79,17 @@ func (b *builder) presentStack(panels []Panel, title string) []Panel {
 // present applies the presentation of the suite file to the whole figure: heading, size and series.
 func (b *builder) present(out *Figure) {
 	out.Heading = b.f.Heading
-	out.Width, out.Height = onPaper(b.f.Width), onPaper(b.f.Height)
-	b.arrange(out)
+	out.Width, out.Height = toPoints(b.f.Width), toPoints(b.f.Height)
+	b.arrangeSeries(out)
 }
 
-// onPaper converts a length to points.
-func onPaper(l strict.Length) vg.Length { return vg.Length(l) / 1000 * vg.Millimeter }
+// toPoints converts a length to points.
+func toPoints(l strict.Length) vg.Length { return vg.Length(l) / 1000 * vg.Millimeter }
 
-func restyle(a *Axis, label, scale string, least, most *suite.Limit) {
+func restyle(a *Axis, label, scale string, lower, upper *suite.Limit) {
 	a.Label = orElse(label, a.Label)
 	if scale != "" && Scale(scale) != orElse(a.Scale, Linear) {
-		// Where the scale was logarithmic, a linear one begins at 0.
+		// An axis that changes from logarithmic to linear begins at 0.
 		a.FromZero = a.FromZero || scale == string(Linear)
 		a.Scale = Scale(scale)
 	}
@@ -99,7 +99,7 @@ func restyle(a *Axis, label, scale string, least, most *suite.Limit) {
 	for _, l := range []struct {
 		from *suite.Limit
 		to   **float64
-	}{{least, &a.Min}, {most, &a.Max}} {
+	}{{lower, &a.Min}, {upper, &a.Max}} {
 		if l.from != nil {
 			v := float64(*l.from)
 			*l.to = &v
@@ -107,9 +107,9 @@ func restyle(a *Axis, label, scale string, least, most *suite.Limit) {
 	}
 }
 
-// same reports whether a key of the suite stands for a series or category.
-func (b *builder) same(key, name string) bool {
-	return name == key || unmarked(name) == key ||
+// keyMatches reports whether a key in the suite file refers to the named series or category.
+func (b *builder) keyMatches(key, name string) bool {
+	return name == key || withoutEdgeSuffix(name) == key ||
 		name == suite.ValueName(seriesAxis(b.f), key) || name == suite.ValueName(b.f.By, key)
 }
 
@@ -119,8 +119,8 @@ func (b *builder) rename(name string) string {
 		return given
 	}
 	for _, key := range sortedKeys(b.f.Names) {
-		if b.same(key, name) {
-			return display.WithEdge(b.f.Names[key], name != unmarked(name))
+		if b.keyMatches(key, name) {
+			return display.WithEdge(b.f.Names[key], name != withoutEdgeSuffix(name))
 		}
 	}
 	return name
@@ -128,15 +128,15 @@ func (b *builder) rename(name string) string {
 
 // label returns the text that the legend has for a series.
 func (b *builder) label(name string) string {
-	return (&Series{Name: b.rename(name), first: name}).label()
+	return (&Series{Name: b.rename(name), originalName: name}).label()
 }
 
-// arrange applies the order, names and colours of the suite to the series. A series can be given by its name,
-// or by the value that it stands for.
-func (b *builder) arrange(out *Figure) {
+// arrangeSeries applies the suite's order, names and colours to the series. The suite can refer to a series by its name
+// or by its axis value.
+func (b *builder) arrangeSeries(out *Figure) {
 	known := newSet()
 	find := func(key string) bool {
-		return slices.ContainsFunc(known.list, func(name string) bool { return b.same(key, name) })
+		return slices.ContainsFunc(known.list, func(name string) bool { return b.keyMatches(key, name) })
 	}
 	for _, p := range out.Panels {
 		for _, s := range p.Series {
@@ -146,17 +146,17 @@ func (b *builder) arrange(out *Figure) {
 			known.add(c)
 		}
 	}
-	var strange []string
+	var unknown []string
 	for _, key := range slices.Concat(b.f.Order, sortedKeys(b.f.Names), sortedKeys(b.f.Colours)) {
-		if !find(key) && !slices.Contains(b.facetValues, key) && !slices.Contains(strange, key) {
-			strange = append(strange, key)
+		if !find(key) && !slices.Contains(b.facetValues, key) && !slices.Contains(unknown, key) {
+			unknown = append(unknown, key)
 		}
 	}
-	if len(strange) > 0 && len(known.list) > 0 {
-		out.Notes = append(out.Notes, fmt.Sprintf("No series is called %s; there are: %s.", strings.Join(strange, ", "), strings.Join(known.list, ", ")))
+	if len(unknown) > 0 && len(known.list) > 0 {
+		out.Notes = append(out.Notes, fmt.Sprintf("No series is called %s; there are: %s.", strings.Join(unknown, ", "), strings.Join(known.list, ", ")))
 	}
 	place := func(s Series) int {
-		if i := slices.IndexFunc(b.f.Order, func(key string) bool { return b.same(key, s.origin()) }); i >= 0 {
+		if i := slices.IndexFunc(b.f.Order, func(key string) bool { return b.keyMatches(key, s.origin()) }); i >= 0 {
 			return i
 		}
 		return len(b.f.Order)
@@ -166,9 +166,9 @@ func (b *builder) arrange(out *Figure) {
 		p := &out.Panels[i]
 		for j := range p.Series {
 			s := &p.Series[j]
-			s.first, s.Name = s.Name, b.rename(s.Name)
+			s.originalName, s.Name = s.Name, b.rename(s.Name)
 			for _, key := range sortedKeys(b.f.Colours) {
-				if b.same(key, s.first) {
+				if b.keyMatches(key, s.originalName) {
 					out.colours[s.Name] = colourOf(b.f.Colours[key])
 				}
 			}
@@ -176,13 +176,13 @@ func (b *builder) arrange(out *Figure) {
 		for j := range p.Categories {
 			p.Categories[j] = b.rename(p.Categories[j])
 		}
-		if len(b.f.Order) > 0 && !p.Stacked { // a stack is in the order of what it adds up
+		if len(b.f.Order) > 0 && !p.Stacked { // stacked series must stay in stacking order
 			slices.SortStableFunc(p.Series, func(x, y Series) int { return cmp.Compare(place(x), place(y)) })
 		}
 	}
 }
 
-// colourOf returns a colour that was checked when it was read.
+// colourOf converts a colour that the suite parser has already validated.
 func colourOf(c suite.Colour) color.RGBA {
 	if i := slices.Index(suite.ColourNames(), string(c)); i >= 0 {
 		return colours[i]

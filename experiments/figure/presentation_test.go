@@ -26,11 +26,11 @@ func styled(t *testing.T, d *Data, text string) (*Figure, *Rendered) {
 	}
 	r, err := Render(f, style, d.Palette(seriesAxis(s.Figures[0])), formats...)
 	require.NoError(t, err)
-	show(t, r)
+	saveToGallery(t, r)
 	return f, r
 }
 
-func TestFiguresLookAsTheSuiteWants(t *testing.T) {
+func TestFiguresApplyPresentationSettings(t *testing.T) {
 	if testing.Short() {
 		t.Skip("slow, and adds no coverage for the race detector; run without -short")
 	}
@@ -48,20 +48,20 @@ func TestFiguresLookAsTheSuiteWants(t *testing.T) {
 	require.Equal(t, 100.0, r.drawn.plots[0].X.Min)
 	require.Equal(t, colours[4], r.looks["beta"].colour)
 	require.Equal(t, uint8(0x10), r.looks["Alpha"].colour.R)
-	require.Equal(t, homeOf("alpha").marker, r.looks["Alpha"].marker)
+	require.Equal(t, protocolLook("alpha").marker, r.looks["Alpha"].marker)
 	require.Contains(t, string(r.Files["svg"]), ">For slides<")
 	require.Contains(t, r.Caption(), "No series is called gamma; there are: alpha, beta.")
 	require.Contains(t, r.Caption(), "lie beyond the limits of the axes")
 
 	f, _ = styled(t, d, `{kind: latency-cdf, name: by-value, by: workload.rate, where: {run: "", f: 1, protocol: alpha}, names: {1k/s: light load}, order: [8k/s]}`)
 	require.Equal(t, "rate = 8k/s", f.Panels[0].Series[0].Name)
-	require.True(t, slices.ContainsFunc(f.Panels[0].Series, func(s Series) bool { return s.Name == "light load" }), "by the value that it stands for")
+	require.True(t, slices.ContainsFunc(f.Panels[0].Series, func(s Series) bool { return s.Name == "light load" }), "a series can be renamed by its axis value")
 
 	f, _ = styled(t, d, `{kind: fault-timeline, name: two-panels, where: {run: crash}, panels: [throughput, view]}`)
 	require.Equal(t, []string{"throughput", "view"}, []string{f.Panels[0].Name, f.Panels[1].Name})
 }
 
-// Protocols that went through the same faults share a timeline; what went through others is counted.
+// Protocols with the same faults share a timeline. The caption counts the configurations with other faults.
 func TestTimelineComparesProtocols(t *testing.T) {
 	const text = `{suite: x, base: {workload: {kind: open, rate: 500/s, timeout: 1s}, window: {warmup: 1s, measure: 11s}, faults: [{kind: crash, at: 4s, for: 2s, nodes: [0]}]},
 		matrix: {protocol: [beta, alpha], seed: [1, 2]}, runs: [{name: later, set: {protocol: alpha, faults: [{kind: crash, at: 7s, for: 2s, nodes: [0]}]}}],
@@ -74,7 +74,7 @@ func TestTimelineComparesProtocols(t *testing.T) {
 	require.Len(t, f.Panels, 5)
 	for _, p := range f.Panels {
 		require.Equal(t, []string{"beta", "Alpha"}, []string{p.Series[0].Name, p.Series[1].Name}, "in the order of the file")
-		require.False(t, p.Series[0].Silent, "the legend says which is which")
+		require.False(t, p.Series[0].Silent, "the legend identifies the series")
 		require.Len(t, p.Shades, 1)
 		require.Empty(t, p.Marks)
 	}
@@ -83,7 +83,7 @@ func TestTimelineComparesProtocols(t *testing.T) {
 	require.Contains(t, f.Caption, "Bands span the runs")
 }
 
-// The least size that a suite can ask for holds every kind of panel.
+// Every kind of panel can be drawn when a suite requests the minimum size.
 func TestSmallFiguresAreDrawn(t *testing.T) {
 	style, err := FindStyle("slides")
 	require.NoError(t, err)

@@ -4,8 +4,8 @@ package figure
 
 import "github.com/edgebft/edgebft/experiments/stats"
 
-// ratio draws the comparisons of the master instance with the best of the others by one node, period by
-// period, and the limit below which the node wants another primary.
+// ratio draws the throughput ratio of the master instance to the best backup instance, as one node measured it in each
+// period. It also draws the threshold below which the node requests a new primary.
 func (b *builder) ratio() ([]Panel, error) {
 	p := Panel{X: Axis{Label: "Time (s)", FromZero: true}, Y: Axis{Label: "Master / best backup"}}
 	var limit []Point

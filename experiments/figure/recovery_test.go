@@ -17,7 +17,7 @@ func TestRecoveryIgnoresNoiseOfArrivals(t *testing.T) {
 		for i, y := range perSecond {
 			line = append(line, Point{X: float64(i) + 0.5, Y: y})
 		}
-		at, ok := recovery(line, 3)
+		at, ok := recoveryTime(line, 3)
 		require.Equal(t, want, at)
 		require.Equal(t, want > 0, ok)
 	}

@@ -29,8 +29,8 @@ type Rendered struct {
 	Width, Height vg.Length
 	// Files holds the drawing by format: svg, png, pdf, tex.
 	Files map[string][]byte
-	// Pixels gives every drawn point its place in the SVG, in points from the top
-	// left corner, in the order of panels, series and points.
+	// Pixels holds the SVG position of each drawn point, in typographic points from the top left corner. It is ordered by
+	// panel, series and point.
 	Pixels []Pixel
 	// Areas are the data areas of the panels in the same coordinates.
 	Areas []Area
@@ -39,7 +39,7 @@ type Rendered struct {
 	drawn *layout
 }
 
-// Pixel is the place of a point.
+// Pixel is the position of a drawn point.
 type Pixel struct {
 	Panel, Series, Point int
 	X, Y                 float64
@@ -48,10 +48,10 @@ type Pixel struct {
 // Area is a rectangle.
 type Area struct{ X0, Y0, X1, Y1 float64 }
 
-// Formats lists the formats that Render knows.
+// Formats lists the formats that Render supports.
 func Formats() []string { return append(DefaultFormats(), "tex") }
 
-// DefaultFormats are those that are drawn unless others are asked for.
+// DefaultFormats lists the formats that are drawn by default.
 func DefaultFormats() []string { return []string{"svg", "png", "pdf"} }
 
 // Render draws a figure. The palette may be nil.
@@ -69,9 +69,9 @@ func Render(f *Figure, style Style, palette *Palette, formats ...string) (*Rende
 		return fmt.Sprintf("%.0f by %.0f mm", style.Width/vg.Millimeter, l.height/vg.Millimeter)
 	}
 	asked := size()
-	// A larger figure may get another grid or legend, and then lack room again.
+	// Enlarging a figure may change its grid or legend, so repeat until it fits.
 	for range 4 {
-		wide, high := l.lacks()
+		wide, high := l.missingSpace()
 		if wide == 0 && high == 0 {
 			break
 		}
@@ -88,7 +88,7 @@ func Render(f *Figure, style Style, palette *Palette, formats ...string) (*Rende
 	r.Width, r.Height, r.drawn = style.Width, l.height, l
 	// Drawing changes a layout, so every format has one of its own.
 	data := make([][]byte, len(formats))
-	err := each(len(formats), func(i int) (err error) {
+	err := parallelFor(len(formats), func(i int) (err error) {
 		own := l
 		if i > 0 {
 			own = newLayout(r.Figure, style, r.looks)
@@ -105,8 +105,8 @@ func Render(f *Figure, style Style, palette *Palette, formats ...string) (*Rende
 	return r, nil
 }
 
-// Prepare loads the fonts of PDF, which all drawings share. Calling it before Render is not necessary, but it
-// takes its time: a program that is busy with something else can call it meanwhile.
+// Prepare loads the PDF fonts, which all drawings share. It is optional: loading is slow, so a program can call Prepare
+// in the background before its first Render.
 func Prepare(style Style) error {
 	_, err := Render(&Figure{Name: "empty", Panels: []Panel{{X: Axis{Label: "x"}, Y: Axis{Label: "y"}}}}, style, nil, "pdf")
 	return err
@@ -142,8 +142,7 @@ func (l *layout) render(format string, r *Rendered, record bool) ([]byte, error)
 	return buf.Bytes(), nil
 }
 
-// pngCanvas encodes for speed: encoding is the longest part of drawing, and the sweep
-// waits for it.
+// pngCanvas uses the fastest compression, because encoding is the slowest part of drawing and delays the sweep.
 type pngCanvas struct{ *vgimg.Canvas }
 
 // WriteTo implements io.WriterTo.
@@ -165,9 +164,9 @@ func (l *layout) draw(c draw.Canvas, r *Rendered, record bool) {
 	}
 	for i, plt := range l.plots {
 		data := draw.Canvas{Canvas: c.Canvas, Rectangle: l.frames[i].data}
-		l.inside[i].background(data, plt)
+		l.painters[i].background(data, plt)
 		l.drawFrame(c, i)
-		l.inside[i].foreground(data, plt)
+		l.painters[i].foreground(data, plt)
 		empty := true
 		tx, ty := plt.Transforms(&data)
 		for j, s := range l.f.Panels[i].Series {

@@ -10,19 +10,20 @@ import (
 	"gonum.org/v1/plot/vg"
 )
 
-// density limits the labelled ticks of an axis to those that fit.
-type density struct {
+// tickDensity limits the labelled ticks of an axis to those that fit.
+type tickDensity struct {
 	// steps is the number of intervals of a linear axis, labels the number of labels of a logarithmic one.
 	steps, labels int
-	// gap is the least distance between labelled values of the data, as a share of the axis.
+	// gap is the minimum distance between labelled data values, as a fraction of the axis.
 	gap float64
 }
 
-// densityFor returns the density of an axis whose length and whose labels are measured in sizes of the font.
-func densityFor(length, label float64, mostSteps int) density {
+// densityFor returns the tick density of an axis. length and label are the sizes of the axis and of one label, in
+// multiples of the font size.
+func densityFor(length, label float64, maxSteps int) tickDensity {
 	length = max(length, label)
-	steps := min(max(int(length/(label+0.9)), 3), mostSteps)
-	return density{steps, min(max(int(length/(label+0.3)), 3), steps+3), label * 0.8 / length}
+	steps := min(max(int(length/(label+0.9)), 3), maxSteps)
+	return tickDensity{steps, min(max(int(length/(label+0.3)), 3), steps+3), label * 0.8 / length}
 }
 
 // xValues returns the values that the horizontal axis of a stack must show.
@@ -72,9 +73,9 @@ func (p *Panel) yValues() (ys []float64) {
 	return ys
 }
 
-// shared returns the values of all cells of the grid if they can share an axis, and otherwise those of one cell.
+// sharedValues returns the values of all cells of the grid if they can share an axis, and otherwise those of one cell.
 // Logarithmic axes are always shared. Linear axes are shared if each cell's data spans at least half of the axis.
-func (l *layout) shared(own stackRange, of func(stackRange) (*Axis, []float64)) []float64 {
+func (l *layout) sharedValues(own stackRange, of func(stackRange) (*Axis, []float64)) []float64 {
 	a, mine := of(own)
 	var all []float64
 	shortest := math.Inf(1)
@@ -108,23 +109,23 @@ func (l *layout) shared(own stackRange, of func(stackRange) (*Axis, []float64)) 
 // ranges finds the ranges of the axes of panel i of a stack.
 func (l *layout) ranges(s stackRange, i int) (x, y axisRange) {
 	p, font := &l.f.Panels[i], l.style.Font
-	xs := l.shared(s, func(o stackRange) (*Axis, []float64) { return &l.f.Panels[o.first].X, l.xValues(o) })
-	ys := l.shared(s, func(o stackRange) (*Axis, []float64) {
+	xs := l.sharedValues(s, func(o stackRange) (*Axis, []float64) { return &l.f.Panels[o.first].X, l.xValues(o) })
+	ys := l.sharedValues(s, func(o stackRange) (*Axis, []float64) {
 		q := &l.f.Panels[o.first+i-s.first]
 		return &q.Y, q.yValues()
 	})
 	// The exact size of the data area depends on the ticks, so they are chosen for an estimate.
 	wide := l.cellWidth()/font - 3.5
-	high := ((l.height-l.above())/vg.Length(l.rows())/font - 4) * p.weight() / l.weight(s)
+	high := ((l.height-l.headerHeight())/vg.Length(l.rows())/font - 4) * p.weight() / l.weight(s)
 	x, y = axisFor(p.X, xs, densityFor(float64(wide), 1.8, 6)), axisFor(p.Y, ys, densityFor(float64(high), 1.1, 5))
 	if len(l.stacks) > 1 || p.hasLimit() {
 		x.trim(&p.X, xs)
 		y.trim(&p.Y, ys)
 	}
-	if p.Y.Max != nil { // an axis with a given end needs no such room
+	if p.Y.Max != nil { // an axis with a fixed maximum is not extended
 		return x, y
 	}
-	// Room for the labels of the faults, and for those of marks that stand above the data.
+	// Leave space above the data for the labels of faults and marks.
 	if i == s.first && slices.ContainsFunc(p.Shades, func(s Shade) bool { return s.Label != "" }) {
 		y.extend(p.Y.Scale, 0.12)
 	}
@@ -134,7 +135,7 @@ func (l *layout) ranges(s stackRange, i int) (x, y axisRange) {
 	return x, y
 }
 
-func axisFor(a Axis, values []float64, n density) axisRange {
+func axisFor(a Axis, values []float64, n tickDensity) axisRange {
 	if len(values) == 0 {
 		if a.Scale == Log || a.Scale == Log2 {
 			return axisRange{min: 1, max: 10, ticks: []plot.Tick{{Value: 1, Label: "1"}, {Value: 10, Label: "10"}}}
@@ -142,7 +143,7 @@ func axisFor(a Axis, values []float64, n density) axisRange {
 		return axisRange{min: 0, max: 1, ticks: []plot.Tick{{Value: 0, Label: "0"}, {Value: 1, Label: "1"}}}
 	}
 	if a.Min != nil || a.Max != nil {
-		return limited(a, values, n)
+		return boundedAxis(a, values, n)
 	}
 	lo, hi := slices.Min(values), slices.Max(values)
 	switch a.Scale {
@@ -180,7 +181,7 @@ func (r *axisRange) trim(a *Axis, values []float64) {
 	}
 }
 
-// extend makes room above the data, a share of the height.
+// extend adds space above the data, as a fraction of the axis length.
 func (r *axisRange) extend(s Scale, share float64) {
 	if s == Log || s == Log2 {
 		r.max *= math.Pow(r.max/r.min, share)
@@ -189,11 +190,11 @@ func (r *axisRange) extend(s Scale, share float64) {
 	r.max += (r.max - r.min) * share
 }
 
-// limited returns an axis with one or both ends given. The other end follows from the data that is left.
-func limited(a Axis, values []float64, n density) axisRange {
+// boundedAxis returns an axis with one or both ends fixed. A free end is fitted to the values within the limits.
+func boundedAxis(a Axis, values []float64, n tickDensity) axisRange {
 	var inside []float64
 	for _, v := range values {
-		if !a.beyond(v) {
+		if !a.outOfRange(v) {
 			inside = append(inside, v)
 		}
 	}

@@ -46,7 +46,7 @@ func (b *builder) scorePanel(card stats.Card) Panel {
 	p := Panel{Y: Axis{Label: "Relative to the best", FromZero: true}, Reference: &one}
 	factors := []struct {
 		name string
-		// lower says that less is better, share that the value is a share, of which 1 is the best.
+		// lower is set if less is better. share is set if the value is already a fraction, with 1 as the best.
 		lower, share bool
 		of           func(*stats.Score) float64
 	}{

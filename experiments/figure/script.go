@@ -21,8 +21,8 @@ import (
 //go:embed script.py
 var helpers string
 
-// Stub returns a matplotlib script that draws the CSV again as the figure looks, for authors who
-// restyle. It runs from any directory.
+// Stub returns a matplotlib script that redraws the figure from its CSV, for authors who want to restyle it. The script
+// runs from any directory.
 func (r *Rendered) Stub() []byte {
 	f, l := r.Figure, r.drawn
 	s := script{r: r}
@@ -74,7 +74,7 @@ func (r *Rendered) Stub() []byte {
 	return []byte(s.b.String())
 }
 
-// names are those of all series, in the order in which they appear.
+// names returns the names of all series, in order of appearance.
 func (r *Rendered) names() []string {
 	all := newSet()
 	for _, p := range r.Figure.Panels {
@@ -96,7 +96,7 @@ func (s *script) panel(i int) {
 	p, plt := &s.r.Figure.Panels[i], s.r.drawn.plots[i]
 	s.line("\nax = axes[%d]", i)
 	for _, x := range p.Shades {
-		s.line("shade(ax, %s, %s%s%s)", number(x.From), number(x.To), option("name", x.Name != "", quote(x.Name)), option("hatched", x.Hatched, "True"))
+		s.line("shade(ax, %s, %s%s%s)", number(x.From), number(x.To), pyKeywordArg("name", x.Name != "", quote(x.Name)), pyKeywordArg("hatched", x.Hatched, "True"))
 	}
 	if p.Reference != nil {
 		s.line("ax.axhline(%s, color=\"#808080\", linewidth=0.6 * LINE, zorder=1)", number(*p.Reference))
@@ -122,20 +122,20 @@ func (s *script) panel(i int) {
 		for j, c := range p.Categories {
 			categories[j] = quote(c)
 		}
-		s.line("bars(ax, %d, [%s], [%s]%s)", i+1, strings.Join(names, ", "), strings.Join(categories, ", "), option("stacked", p.Stacked, "True"))
+		s.line("bars(ax, %d, [%s], [%s]%s)", i+1, strings.Join(names, ", "), strings.Join(categories, ", "), pyKeywordArg("stacked", p.Stacked, "True"))
 	case len(p.Rows) > 0:
 		for j := range p.Series {
-			s.line("spans(ax, %d, %s, color=%s)", i+1, names[j], hex(homeOf(p.Series[j].origin()).look().colour))
+			s.line("spans(ax, %d, %s, color=%s)", i+1, names[j], hex(protocolLook(p.Series[j].origin()).look().colour))
 		}
 	default:
 		for j := range p.Series {
 			x := &p.Series[j]
-			s.line("curve(ax, %d, %s%s%s%s%s%s%s%s)", i+1, names[j], option("line", x.Thin, `"thin"`), option("markers", !x.Markers, "False"), option("joined", !x.Line && !x.Steps, "False"),
-				option("steps", x.Steps, "True"), option("band", x.Band, "True"), option("gap", x.Gap > 0, number(x.Gap)), option("silent", x.Silent, "True"))
+			s.line("curve(ax, %d, %s%s%s%s%s%s%s%s)", i+1, names[j], pyKeywordArg("line", x.Thin, `"thin"`), pyKeywordArg("markers", !x.Markers, "False"), pyKeywordArg("joined", !x.Line && !x.Steps, "False"),
+				pyKeywordArg("steps", x.Steps, "True"), pyKeywordArg("band", x.Band, "True"), pyKeywordArg("gap", x.Gap > 0, number(x.Gap)), pyKeywordArg("silent", x.Silent, "True"))
 		}
 	}
-	for _, t := range s.r.drawn.inside[i].texts {
-		s.line("ax.text(%.3f, %.3f, %s, size=%g * FONT, color=%s, ha=%s, va=%s, transform=ax.transAxes)", t.x, t.y, quote(t.text), t.size, hex(t.at.Color), quote(across[t.at.XAlign]), quote(up[t.at.YAlign]))
+	for _, t := range s.r.drawn.painters[i].texts {
+		s.line("ax.text(%.3f, %.3f, %s, size=%g * FONT, color=%s, ha=%s, va=%s, transform=ax.transAxes)", t.x, t.y, quote(t.text), t.size, hex(t.style.Color), quote(pyXAlign[t.style.XAlign]), quote(pyYAlign[t.style.YAlign]))
 	}
 	fr := &s.r.drawn.frames[i]
 	if fr.title != "" {
@@ -162,13 +162,13 @@ func (s *script) panel(i int) {
 		}
 		names := a.axis.Tick.Label
 		minor := a.scale == Log && slices.ContainsFunc(a.axis.Tick.Marker.Ticks(a.axis.Min, a.axis.Max), func(t plot.Tick) bool { return t.Label == "" })
-		s.line("axis(ax, \"%s\", %s, (%s, %s), {%s}%s%s%s)", a.name, quote(a.label), number(a.axis.Min), number(a.axis.Max), strings.Join(ticks, ", "), option("minor", minor, "True"), option("rotation", names.Rotation != 0, number(math.Round(names.Rotation*180/math.Pi))),
-			option("size", names.Font.Size < s.r.drawn.style.Font*0.9, number(float64(names.Font.Size/s.r.drawn.style.Font))))
+		s.line("axis(ax, \"%s\", %s, (%s, %s), {%s}%s%s%s)", a.name, quote(a.label), number(a.axis.Min), number(a.axis.Max), strings.Join(ticks, ", "), pyKeywordArg("minor", minor, "True"), pyKeywordArg("rotation", names.Rotation != 0, number(math.Round(names.Rotation*180/math.Pi))),
+			pyKeywordArg("size", names.Font.Size < s.r.drawn.style.Font*0.9, number(float64(names.Font.Size/s.r.drawn.style.Font))))
 	}
 }
 
-// option is a named argument of a call, if there is need for it.
-func option(name string, needed bool, value string) string {
+// pyKeywordArg formats a Python keyword argument, or returns "" if it is not needed.
+func pyKeywordArg(name string, needed bool, value string) string {
 	if !needed {
 		return ""
 	}
@@ -178,8 +178,8 @@ func option(name string, needed bool, value string) string {
 var (
 	pyHatches = [len(hatches)]string{"", "////", "----", `\\\\`, "||||", "xxxx", "++++", "//--", `\\||`, "//||", `\\--`, "xx--"}
 
-	across = map[text.XAlignment]string{text.XLeft: "left", text.XCenter: "center", text.XRight: "right"}
-	up     = map[text.YAlignment]string{text.YBottom: "bottom", text.YCenter: "center", text.YTop: "top"}
+	pyXAlign = map[text.XAlignment]string{text.XLeft: "left", text.XCenter: "center", text.XRight: "right"}
+	pyYAlign = map[text.YAlignment]string{text.YBottom: "bottom", text.YCenter: "center", text.YTop: "top"}
 )
 
 // pyMarker returns matplotlib's name of a marker, or its corners.
@@ -195,7 +195,7 @@ func pyMarker(kind int) string {
 	return "(" + strings.Join(parts, ", ") + ")"
 }
 
-// pyDashes are dashes in widths of the line, which is also what they are in the figure.
+// pyDashes formats a dash pattern as a Python tuple. Both matplotlib and this package measure dashes in line widths.
 func pyDashes(d []vg.Length) string {
 	if len(d) == 0 {
 		return "()"
@@ -214,5 +214,5 @@ func hex(c color.Color) string {
 	return fmt.Sprintf(`"#%02X%02X%02X"`, r>>8, g>>8, b>>8)
 }
 
-// quote writes a text as Python reads it, which for what people read is how Go does.
+// quote returns a Python string literal. For printable text, Go's syntax is the same.
 func quote(s string) string { return strconv.Quote(s) }

@@ -13,8 +13,8 @@ import (
 	"github.com/edgebft/edgebft/internal/harness/testenv"
 )
 
-// drawAll runs the scripts of a directory, each into a picture, and says of each figure which series have no
-// pixel of their colour, and how many intervals were drawn.
+// drawAll runs each script in a directory. For each resulting image, it reports the series whose colour is missing and
+// the number of error bars.
 const drawAll = `
 import json, numpy, runpy, sys
 from pathlib import Path
@@ -34,7 +34,7 @@ for script in sorted(Path(sys.argv[1]).glob("*.py")):
 print(json.dumps(out))
 `
 
-// The script beside a figure runs from anywhere, and shows every series with its intervals.
+// A figure's script runs from any directory, and shows every series with its error bars.
 func TestScriptsDrawTheFigureAgain(t *testing.T) {
 	testenv.Needs(t, "Python with matplotlib")
 	if testing.Short() {
@@ -59,7 +59,7 @@ func TestScriptsDrawTheFigureAgain(t *testing.T) {
 	for _, f := range all {
 		r, err := Render(f, style, nil, "png")
 		require.NoError(t, err)
-		show(t, r)
+		saveToGallery(t, r)
 		_, err = r.Write(dir, nil)
 		require.NoError(t, err)
 	}
@@ -71,10 +71,10 @@ func TestScriptsDrawTheFigureAgain(t *testing.T) {
 	require.Len(t, found, len(all))
 	for _, f := range all {
 		require.Equal(t, len(f.Panels), found[f.Name].Panels, f.Name)
-		if f != rows { // whose bars have the colours of the instances
+		if f != rows { // the bars of that figure use the instances' colours
 			require.Empty(t, found[f.Name].Gone, f.Name)
 		}
 	}
 	require.Equal(t, 2*3*8, found["curves"].Intervals, "on both axes")
-	require.Equal(t, 3+2, found["bars"].Intervals, "of the bars that have one")
+	require.Equal(t, 3+2, found["bars"].Intervals, "only bars with an interval have error bars")
 }

@@ -12,10 +12,10 @@ import (
 	"github.com/edgebft/edgebft/experiments/suite"
 )
 
-// seriesOf divides the groups into series by the axis seriesAxis. Where two groups of a series would share a
-// place on the horizontal axis, the coordinates in which they differ become part of the name, so that no point
-// hides another. The same holds for groups with different faults or attacks: a run with a fault is no point on
-// the curve of those without. The names are in the order of the suite file.
+// seriesOf splits the groups into series along seriesAxis. If two groups of a series would have the same horizontal
+// position, the coordinates in which they differ are added to the name, so that no point hides another. Groups with
+// different faults or attacks are split too, so that a faulty run never joins a fault-free curve. The names are in the
+// order of the suite file.
 func (b *builder) seriesOf(place func(*stats.Group) string, along ...string) (names []string, series map[string][]*stats.Group) {
 	by := seriesAxis(b.f)
 	skip := map[string]bool{by: true, "seed": true}
@@ -31,22 +31,22 @@ func (b *builder) seriesOf(place func(*stats.Group) string, along ...string) (na
 		}
 	}
 	axes := append([]string{"run"}, axesOf(all)...)
-	// A run with other circumstances than most of its series has its run name there.
-	through, usual := map[*stats.Group]string{}, map[string]*stats.Group{}
-	calm := func(g *stats.Group) bool { return len(g.Scenario.Faults)+len(g.Scenario.Adversaries) == 0 }
+	// Each series has a reference group, fault-free if possible. A run under other conditions gets its run name appended.
+	conditions, reference := map[*stats.Group]string{}, map[string]*stats.Group{}
+	faultFree := func(g *stats.Group) bool { return len(g.Scenario.Faults)+len(g.Scenario.Adversaries) == 0 }
 	for _, g := range all {
-		through[g] = circumstances(g.Scenario) + g.Entry() + g.RadioUse()
+		conditions[g] = conditionsOf(g.Scenario) + g.Entry() + g.RadioUse()
 		name := facetOf[g] + b.seriesName(g, by)
-		if u := usual[name]; u == nil || calm(g) && !calm(u) {
-			usual[name] = g
+		if u := reference[name]; u == nil || faultFree(g) && !faultFree(u) {
+			reference[name] = g
 		}
 	}
-	odd := func(g *stats.Group) bool {
-		u := usual[facetOf[g]+b.seriesName(g, by)]
-		return g.Run != u.Run && through[g] != through[u]
+	deviates := func(g *stats.Group) bool {
+		u := reference[facetOf[g]+b.seriesName(g, by)]
+		return g.Run != u.Run && conditions[g] != conditions[u]
 	}
-	// apart returns a coordinate that tells two groups apart and that the names do not have yet.
-	apart := func(x, y *stats.Group, choose func(path string) bool) string {
+	// distinguishingAxis returns an axis on which two groups differ and that is not yet part of the names.
+	distinguishingAxis := func(x, y *stats.Group, choose func(path string) bool) string {
 		for _, path := range axes {
 			if !skip[path] && choose(path) && x.Value(path) != y.Value(path) {
 				return path
@@ -58,13 +58,13 @@ func (b *builder) seriesOf(place func(*stats.Group) string, along ...string) (na
 	for {
 		nameOf, named := map[*stats.Group]string{}, map[string][]*stats.Group{}
 		taken, first := map[string]*stats.Group{}, map[string]*stats.Group{}
-		more := ""
+		nextAxis := ""
 		for _, g := range all {
 			name := b.seriesName(g, by)
 			if b.f.Kind == "bars" && b.f.By == by { // a bar must be in the same series as its baseline
 				name = "all protocols"
 			}
-			if g.Run != "" && (skip["run"] || odd(g)) && by != "run" { // the matrix has no name
+			if g.Run != "" && (skip["run"] || deviates(g)) && by != "run" { // the matrix has no name
 				name += " " + g.Run
 			}
 			for _, path := range extra {
@@ -76,17 +76,17 @@ func (b *builder) seriesOf(place func(*stats.Group) string, along ...string) (na
 				continue
 			}
 			nameOf[g], named[name] = name, append(named[name], g)
-			if o := taken[key]; o != nil && more == "" {
-				more = apart(o, g, func(string) bool { return true })
+			if o := taken[key]; o != nil && nextAxis == "" {
+				nextAxis = distinguishingAxis(o, g, func(string) bool { return true })
 			}
 			taken[key] = g
 			if o := first[line]; o == nil {
 				first[line] = g
-			} else if more == "" && through[o] != through[g] {
-				more = apart(o, g, isCircumstance)
+			} else if nextAxis == "" && conditions[o] != conditions[g] {
+				nextAxis = distinguishingAxis(o, g, affectsConditions)
 			}
 		}
-		if more == "" {
+		if nextAxis == "" {
 			b.protocols, series = map[string]string{}, map[string][]*stats.Group{}
 			for _, g := range b.groups {
 				name, drawn := nameOf[g]
@@ -94,7 +94,7 @@ func (b *builder) seriesOf(place func(*stats.Group) string, along ...string) (na
 					continue
 				}
 				if series[name] == nil {
-					names, b.protocols[name] = append(names, name), common(named[name])
+					names, b.protocols[name] = append(names, name), commonProtocol(named[name])
 				}
 				series[name] = append(series[name], g)
 			}
@@ -103,15 +103,15 @@ func (b *builder) seriesOf(place func(*stats.Group) string, along ...string) (na
 			})
 			return names, series
 		}
-		if skip[more] = true; more != "run" {
-			extra = append(extra, more)
+		if skip[nextAxis] = true; nextAxis != "run" {
+			extra = append(extra, nextAxis)
 		}
 	}
 }
 
-// circumstances returns the faults, attacks and settings of a run, apart from the protocol, its size and the
-// load: the kinds of faults and attacks, not how many, since larger systems take more.
-func circumstances(s *scenario.Scenario) string {
+// conditionsOf describes a run's faults, attacks and settings, excluding protocol, size and load. It lists the kinds of
+// faults and attacks but not their number, which grows with the cluster size.
+func conditionsOf(s *scenario.Scenario) string {
 	w := &s.Workload
 	seen := newSet()
 	for i := range s.Faults {
@@ -124,8 +124,8 @@ func circumstances(s *scenario.Scenario) string {
 	return fmt.Sprint(seen.list, s.Loss, s.Duplicate, s.Reorder, w.App, w.Kind, w.Trace)
 }
 
-// isCircumstance reports whether a coordinate of a cell may be the reason for different circumstances.
-func isCircumstance(path string) bool {
+// affectsConditions reports whether an axis can cause groups to run under different conditions.
+func affectsConditions(path string) bool {
 	key, _, _ := strings.Cut(path, "[")
 	return slices.Contains([]string{
 		"run", suite.Variant, "faults", "adversaries", "gateways", "portals", "radios", "client_hosts",

@@ -32,24 +32,24 @@ func (b *builder) shapeNote() string {
 	return strings.Join(parts, "; ") + "."
 }
 
-// describeShape describes groups that have the same entry and use of radios.
+// describeShape describes groups that have the same access path and use of radios.
 func describeShape(groups []*stats.Group) string {
 	var devices, radios []float64
 	for _, g := range groups {
 		devices, radios = append(devices, float64(g.Scenario.Clients)), append(radios, float64(g.Scenario.ClientHosts))
 	}
 	whole := func(v float64) string { return display.Decimals(v, 0) }
-	text := span(slices.Min(devices), slices.Max(devices), whole) + " devices"
-	switch most := slices.Max(radios); {
+	text := formatRange(slices.Min(devices), slices.Max(devices), whole) + " devices"
+	switch maxRadios := slices.Max(radios); {
 	case slices.Max(devices) == 1:
 		text = "1 device"
 	case groups[0].RadioUse() == "":
 	case slices.Equal(devices, radios):
 		text += " with their own radios"
-	case slices.Min(radios) < most:
-		text += " on up to " + whole(most) + " radios"
+	case slices.Min(radios) < maxRadios:
+		text += " on up to " + whole(maxRadios) + " radios"
 	default:
-		text += " on " + count(int(most), "radio")
+		text += " on " + count(int(maxRadios), "radio")
 	}
 	if groups[0].Scenario.Federation != nil {
 		return text + " at each site"

@@ -14,7 +14,7 @@ var simulatedKinds = []string{
 	"tput-latency", "peak-n", "latency-n", "messages-n", "bytes-n", "metric-clients", "fault-timeline",
 }
 
-// simulatorError returns the caption's sentence on the error, or "" if the figure shows no simulation.
+// simulatorError returns the caption's sentence on the simulator's error, or "" if the figure shows no simulation.
 func (b *builder) simulatorError() string {
 	if !slices.Contains(simulatedKinds, b.f.Kind) {
 		return ""

@@ -14,19 +14,19 @@ import (
 )
 
 func TestFiguresOfCalibratedMachinesShowTheSimulation(t *testing.T) {
-	d := invented(t, market("n: [4], clients: [8, 16]"), func(g *stats.Group, _ *result.Result) {
+	d := syntheticData(t, market("n: [4], clients: [8, 16]"), func(g *stats.Group, _ *result.Result) {
 		g.Scenario.Mode = scenario.Cluster
 	})
-	d.Simulated = invented(t, market("n: [4, 7], clients: [8, 16]"), func(_ *stats.Group, r *result.Result) {
+	d.Simulated = syntheticData(t, market("n: [4, 7], clients: [8, 16]"), func(_ *stats.Group, r *result.Result) {
 		r.GoodputTPS, r.LatencyMS.P50 = r.GoodputTPS*3/2, r.LatencyMS.P50*3/4
 	}).Groups
 	for kind, want := range map[string][]string{
 		"peak-n":       {"main 4 144", "thin 4 216", "thin 7 216"},
 		"tput-latency": {"main 72 1", "main 144 1", "thin 108 0.75", "thin 216 0.75"},
 	} {
-		r := drawn(t, d, suite.Figure{Kind: kind, Band: "latency_p99"})
+		r := renderFigure(t, d, suite.Figure{Kind: kind, Band: "latency_p99"})
 		var got []string
-		for _, row := range table(t, r) {
+		for _, row := range csvRows(t, r) {
 			if row["series"] == "rbft" {
 				got = append(got, row["line"]+" "+row["x"]+" "+row["y"])
 			}
@@ -38,8 +38,8 @@ func TestFiguresOfCalibratedMachinesShowTheSimulation(t *testing.T) {
 	tables, _ := stats.SideBySide(d.Groups, d.Simulated)
 	require.Contains(t, tables[len(tables)-1].Rows, []string{"rbft n=4", "216.0", "144.0", "+50 %", "0.7500", "1.00", "-25 %"})
 
-	for _, g := range d.Groups { // processes on one machine are not what the twin simulates
+	for _, g := range d.Groups { // the simulation does not model processes that share one machine
 		g.Scenario.Mode = scenario.Local
 	}
-	require.NotContains(t, drawn(t, d, suite.Figure{Kind: "peak-n"}).Figure.Caption, "Simulator error")
+	require.NotContains(t, renderFigure(t, d, suite.Figure{Kind: "peak-n"}).Figure.Caption, "Simulator error")
 }

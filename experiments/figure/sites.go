@@ -44,10 +44,10 @@ func (b *builder) uplinkNote(u *scenario.Uplink) string {
 	}
 	note := "up " + rateNote(u.Up, up) + ", down " + rateNote(u.Down, down)
 	if u.RTT.Median > 0 {
-		note += fmt.Sprintf(", RTT %s ms", plain(float64(u.RTT.Median)/1e6))
+		note += fmt.Sprintf(", RTT %s ms", formatFloat(float64(u.RTT.Median)/1e6))
 	}
 	if u.RTT.P99 > 0 {
-		note += fmt.Sprintf(" at the median and %s ms at p99", plain(float64(u.RTT.P99)/1e6))
+		note += fmt.Sprintf(" at the median and %s ms at p99", formatFloat(float64(u.RTT.P99)/1e6))
 	}
 	return note
 }
@@ -60,5 +60,5 @@ func rateNote(given string, mbit []float64) string {
 	case len(mbit) == 0:
 		return "following the trace " + strings.TrimPrefix(given, "./")
 	}
-	return "following a trace with a mean of " + span(slices.Min(mbit), slices.Max(mbit), display.Number) + " Mbit/s"
+	return "following a trace with a mean of " + formatRange(slices.Min(mbit), slices.Max(mbit), display.Number) + " Mbit/s"
 }

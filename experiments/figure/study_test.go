@@ -14,7 +14,7 @@ import (
 )
 
 func TestFigureOfAStudyAcrossSites(t *testing.T) {
-	d := invented(t, `{suite: s, base: {topology: wan, uplink: {up: 1Mbit/s, down: 2Mbit/s, rtt: {median: 45ms}}},
+	d := syntheticData(t, `{suite: s, base: {topology: wan, uplink: {up: 1Mbit/s, down: 2Mbit/s, rtt: {median: 45ms}}},
 		matrix: {protocol: [pbft, chain, quorum, rbft, xpaxos], n: [4, 16]}}`, func(g *stats.Group, r *result.Result) {
 		g.Scenario.Uplink.Up, g.Records[0].Manifest.Revision.DiffHash = "lte.up", "08455bff"
 		r.Uplinks = []result.Uplink{{Up: result.UplinkTraffic{CapacityMbit: 6.37e6}}}
@@ -30,7 +30,7 @@ func TestFigureOfAStudyAcrossSites(t *testing.T) {
 			r.Steady.Steady, r.Labels = false, []string{"anarchy is not detected with more than 64 replicas"}
 		}
 	})
-	r := drawn(t, d, suite.Figure{Kind: "latency-n", By: "protocol", Names: map[string]string{"chain": "Chain-P"}})
+	r := renderFigure(t, d, suite.Figure{Kind: "latency-n", By: "protocol", Names: map[string]string{"chain": "Chain-P"}})
 	for _, want := range []string{
 		"up following a trace with a mean of 6.37 Mbit/s, down 2Mbit/s, RTT 45 ms",
 		"too short for the latency: RBFT (1 configuration, n = 16).",
@@ -40,13 +40,13 @@ func TestFigureOfAStudyAcrossSites(t *testing.T) {
 		require.Contains(t, r.Figure.Caption, want)
 	}
 	require.NotContains(t, r.Figure.Caption, "Anarchy")
-	require.Len(t, table(t, r), 9)
+	require.Len(t, csvRows(t, r), 9)
 	require.Equal(t, 2, r.drawn.legendRows)
 	for _, want := range []string{">Median latency (s)<", ">0.3<", ">30<"} {
 		require.Contains(t, string(r.Files["svg"]), want)
 	}
 
-	c, places := contents{p: &r.Figure.Panels[0], style: styles[0]}, map[vg.Length]bool{}
+	c, places := panelPainter{p: &r.Figure.Panels[0], style: styles[0]}, map[vg.Length]bool{}
 	at := func(x, y float64) vg.Point { return vg.Point{X: vg.Length(10 * x), Y: vg.Length(y)} }
 	for p, shift := range c.tieShifts(at) {
 		places[at(p.X, p.Y).X+shift] = true

@@ -11,14 +11,13 @@ import (
 	"gonum.org/v1/plot/vg/vgtex"
 )
 
-// texCanvas draws a pgfpicture to \input into a paper: text is set by the paper's own LaTeX, in its fonts. It
-// corrects output of vgtex that TeX does not read: numbers with exponents, characters with a meaning, and
-// paths that are left open.
+// texCanvas draws a pgfpicture to \input into a paper, whose LaTeX then typesets the text in the paper's fonts. It
+// fixes three problems in vgtex's output: numbers with exponents, unescaped special characters, and unclosed paths.
 type texCanvas struct{ *vgtex.Canvas }
 
 func newTeX(w, h vg.Length) texCanvas { return texCanvas{vgtex.New(w, h)} }
 
-// texUnits per point: coordinates are whole thousandths, which %g prints plainly.
+// texUnits is the resolution per point. Coordinates are rounded to thousandths, which %g prints without an exponent.
 const texUnits = 1000
 
 func texLength(l vg.Length) vg.Length { return vg.Length(math.Round(float64(l)*texUnits) / texUnits) }
@@ -38,7 +37,7 @@ func texPath(p vg.Path) vg.Path {
 		switch c.Type {
 		case vg.MoveComp:
 			start = c.Pos
-		case vg.CloseComp: // which vgtex only mentions
+		case vg.CloseComp: // vgtex only writes a comment for it
 			c = vg.PathComp{Type: vg.LineComp, Pos: start}
 		}
 		out[i] = c
@@ -73,12 +72,12 @@ func (c texCanvas) Stroke(p vg.Path) { c.Canvas.Stroke(texPath(p)) }
 // Fill implements vg.Canvas.
 func (c texCanvas) Fill(p vg.Path) { c.Canvas.Fill(texPath(p)) }
 
-// FillString implements vg.Canvas. The text is centred where it would be in the fonts
-// of the other formats, whatever its width in those of the paper.
+// FillString implements vg.Canvas. The text has the same centre as in the other formats, regardless of its width in the
+// paper's font.
 func (c texCanvas) FillString(f font.Face, p vg.Point, text string) {
 	half := f.Width(text) / 2
 	escaped := texText.Replace(text)
-	// vgtex adds half of the width of what it prints.
+	// vgtex shifts the text by half the width of the escaped string; compensate for that.
 	at := vg.Point{X: texLength(p.X + half), Y: texLength(p.Y)}
 	c.Push()
 	c.Canvas.Translate(at)

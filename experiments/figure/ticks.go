@@ -57,8 +57,8 @@ func linearAxis(lo, hi float64, fromZero, whole bool, n int) axisRange {
 	return a
 }
 
-// logAxis chooses bounds and ticks of a logarithmic axis: decades, and 2 and 5
-// between them where there are few. At most about n ticks are labelled.
+// logAxis chooses the bounds and ticks of a logarithmic axis. It labels powers of ten, and their multiples 2 and 5 if
+// the range is short. At most about n ticks are labelled.
 func logAxis(lo, hi float64, n int) axisRange {
 	if lo == hi {
 		lo, hi = lo/2, hi*2
@@ -152,8 +152,9 @@ func logSteps(lo, hi float64, multiples ...float64) (values []float64) {
 	}
 }
 
-// valueAxis is a logarithmic axis whose ticks are the values of the data. Labels keep a gap, which is a share of the
-// axis. The highest value always has a label. Values that more points have come next, and among equals the lowest.
+// valueAxis returns a logarithmic axis with a tick at each data value. gap is the minimum distance between labels, as a
+// fraction of the axis. The highest value is always labelled. Then values with more points take priority, and lower
+// values win ties.
 func valueAxis(values []float64, gap float64) axisRange {
 	points := map[float64]int{}
 	for _, v := range values {
@@ -163,7 +164,7 @@ func valueAxis(values []float64, gap float64) axisRange {
 	lo, hi := sorted[0], sorted[len(sorted)-1]
 	points[hi] = math.MaxInt32
 	a := logAxis(lo, hi, 8)
-	if pad := math.Pow(hi/lo, min(gap/2, 0.1)); lo < hi { // markers keep off the vertical axis in a narrow panel
+	if pad := math.Pow(hi/lo, min(gap/2, 0.1)); lo < hi { // keep markers clear of the vertical axis in a narrow panel
 		a.min, a.max = min(a.min, lo/pad), max(a.max, hi*pad)
 	}
 	a.ticks = nil

@@ -12,9 +12,9 @@ import (
 // Markers that are closer than tieDistance hide each other, and move by at most maxTieShift. Both are in marker radii.
 const tieDistance, maxTieShift = 1.9, 2.2
 
-// tieShifts returns the horizontal shifts that put tied markers side by side. Only an axis with a tick at each value of
-// the data has them, because a shifted marker cannot be misread there.
-func (d *contents) tieShifts(at func(x, y float64) vg.Point) map[*Point]vg.Length {
+// tieShifts returns the horizontal shifts that put overlapping markers side by side. It shifts markers only on an axis
+// with a tick at each data value, where they cannot be misread.
+func (d *panelPainter) tieShifts(at func(x, y float64) vg.Point) map[*Point]vg.Length {
 	if d.p.X.Scale != Log2 {
 		return nil
 	}

@@ -16,7 +16,7 @@ const (
 
 // axisLabel returns the drawn label of an axis. Panels share labels, so axes with one label have the same unit.
 func (l *layout) axisLabel(a *Axis) string {
-	long := func(b *Axis, v float64) bool { return b.Label == a.Label && v > minSecondsMS && !b.beyond(v) }
+	long := func(b *Axis, v float64) bool { return b.Label == a.Label && v > minSecondsMS && !b.outOfRange(v) }
 	for _, p := range l.f.Panels {
 		for _, s := range p.Series {
 			if slices.ContainsFunc(s.Points, func(pt Point) bool { return long(&p.X, pt.X) || long(&p.Y, pt.Y) }) {
@@ -27,7 +27,7 @@ func (l *layout) axisLabel(a *Axis) string {
 	return a.Label
 }
 
-// labelTimes labels the ticks of an axis in milliseconds in the unit of axisLabel, and without a prefix such as k.
+// labelTimes relabels the ticks of a millisecond axis in the unit that axisLabel chose, without a prefix such as k.
 func (l *layout) labelTimes(a *Axis, r *axisRange) {
 	if !strings.Contains(a.Label, milliseconds) {
 		return

@@ -12,8 +12,8 @@ import (
 	"github.com/edgebft/edgebft/experiments/stats"
 )
 
-// timeline draws throughput, tail latency, traffic, queues and views over time, with faults and attacks shaded and
-// anarchy hatched: one line for each configuration that went through the same faults, whose runs make its band.
+// timeline draws throughput, tail latency, traffic, queues and views over time. Faults and attacks are shaded, and
+// anarchy is hatched. Each configuration with the same faults gets one line, with a band that spans its runs.
 func (b *builder) timeline() ([]Panel, error) {
 	time := Axis{Label: "Time (s)", FromZero: true, Tight: true}
 	panels := []Panel{
@@ -27,12 +27,12 @@ func (b *builder) timeline() ([]Panel, error) {
 		return panels, nil
 	}
 	names, series := b.seriesOf(func(*stats.Group) string { return "" })
-	if len(names) > mostLines {
-		b.notes = append(b.notes, fmt.Sprintf("Shown are %d of %d configurations that match.", mostLines, len(names)))
-		for _, name := range names[mostLines:] {
+	if len(names) > maxLines {
+		b.notes = append(b.notes, fmt.Sprintf("Shown are %d of %d configurations that match.", maxLines, len(names)))
+		for _, name := range names[maxLines:] {
 			b.leaveOut("more lines would be illegible", series[name]...)
 		}
-		names = names[:mostLines]
+		names = names[:maxLines]
 	}
 	several, banded := len(names) > 1, false
 	var shown []*stats.Group
@@ -56,7 +56,7 @@ func (b *builder) timeline() ([]Panel, error) {
 		banded = banded || len(g.Records) > 1
 	}
 	b.shadeDisturbances(panels, 1, shown...)
-	b.events(panels, shown[0].Records[0].Result)
+	b.markEvents(panels, shown[0].Records[0].Result)
 	if banded {
 		b.notes = append(b.notes, "Bands span the runs, lines are medians.")
 	}
@@ -75,19 +75,19 @@ func (b *builder) shows(panel string) bool {
 func (b *builder) keepSameFaults() {
 	for _, f := range b.facets {
 		all := f.groups
-		f.groups = b.without(all, "the faults differ", func(g *stats.Group) bool { return when(g) != when(all[0]) })
+		f.groups = b.without(all, "the faults differ", func(g *stats.Group) bool { return faultSignature(g) != faultSignature(all[0]) })
 		if n := len(all) - len(f.groups); n > 0 {
 			f.notes = append(f.notes, fmt.Sprintf("Shown are the configurations with the faults of %s; %d configurations with other faults match as well.", all[0].Label(), n))
 		}
 	}
 }
 
-// mostLines is how many configurations one timeline shows.
-const mostLines = 6
+// maxLines is the maximum number of configurations in one timeline.
+const maxLines = 6
 
-// when describes the faults of a configuration and their times, without the nodes: their numbers differ
+// faultSignature describes the faults of a configuration and their times, without the nodes: their numbers differ
 // between protocols.
-func when(g *stats.Group) string {
+func faultSignature(g *stats.Group) string {
 	var out []string
 	for i := range g.Scenario.Faults {
 		f := &g.Scenario.Faults[i]
@@ -96,23 +96,23 @@ func when(g *stats.Group) string {
 	return strings.Join(out, ";")
 }
 
-// seconds are the values of several runs by the second in which they belong.
-type seconds map[int][]float64
+// valuesBySecond maps each second to its values in several runs.
+type valuesBySecond map[int][]float64
 
-func (v seconds) add(second int, value float64) { v[second] = append(v[second], value) }
+func (v valuesBySecond) add(second int, value float64) { v[second] = append(v[second], value) }
 
-// bySecond reads what the panels of a timeline show, in their order.
-func (b *builder) bySecond(name string, g *stats.Group) ([]seconds, error) {
-	perSecond, p99, messages, waiting, views := seconds{}, seconds{}, seconds{}, seconds{}, seconds{}
+// bySecond reads the values of each timeline panel, in panel order.
+func (b *builder) bySecond(name string, g *stats.Group) ([]valuesBySecond, error) {
+	perSecond, p99, messages, waiting, views := valuesBySecond{}, valuesBySecond{}, valuesBySecond{}, valuesBySecond{}, valuesBySecond{}
 	lost := map[int]bool{}
-	whole := int(g.Scenario.Window.Total().Seconds()) // the last second of a run is not whole
+	fullSeconds := int(g.Scenario.Window.Total().Seconds()) // the last second of a run is incomplete
 	for _, r := range g.Records {
 		rows, err := r.Load()
 		if err != nil {
 			return nil, err
 		}
 		for _, row := range rows {
-			if row.Class != "" || row.Second >= whole {
+			if row.Class != "" || row.Second >= fullSeconds {
 				continue
 			}
 			perSecond.add(row.Second, b.perSecond(&row))
@@ -126,10 +126,10 @@ func (b *builder) bySecond(name string, g *stats.Group) ([]seconds, error) {
 		if err != nil {
 			return nil, err
 		}
-		// Of all replicas: the messages, the longest queue, the highest view.
+		// Aggregate over all replicas: total messages, longest queue and highest view.
 		sent, queued, highest := map[int]int64{}, map[int]int64{}, map[int]uint64{}
 		for _, row := range tl {
-			if row.Second >= whole {
+			if row.Second >= fullSeconds {
 				continue
 			}
 			sent[row.Second] += row.MessagesOut
@@ -152,11 +152,11 @@ func (b *builder) bySecond(name string, g *stats.Group) ([]seconds, error) {
 			b.omit(timedOut, &Series{Name: name})
 		}
 	}
-	return []seconds{perSecond, p99, messages, waiting, views}, nil
+	return []valuesBySecond{perSecond, p99, messages, waiting, views}, nil
 }
 
 // line is the median of the runs in each second, with a band from the lowest to the highest.
-func (v seconds) line(name string, steps bool, runs int) Series {
+func (v valuesBySecond) line(name string, steps bool, runs int) Series {
 	s := Series{Name: name, Line: !steps, Steps: steps, Band: runs > 1 && !steps, Gap: 1.5}
 	for _, sec := range sortedKeys(v) {
 		sum := stats.Summarise(v[sec])
@@ -170,8 +170,8 @@ func (v seconds) line(name string, steps bool, runs int) Series {
 	return s
 }
 
-// events marks anarchy and the time until the service recovered. They are those of the first run.
-func (b *builder) events(panels []Panel, r *result.Result) {
+// markEvents marks the anarchy intervals and the recovery time of r, which is the first run.
+func (b *builder) markEvents(panels []Panel, r *result.Result) {
 	const bins = "Bins of one second; back means nine tenths of the throughput before the fault."
 	if r == nil {
 		b.notes = append(b.notes, "Bins of one second.")
@@ -183,8 +183,8 @@ func (b *builder) events(panels []Panel, r *result.Result) {
 		b.notes = append(b.notes, fmt.Sprintf("Bins of one second. The longest outage lasts %.2g s; outages are not "+
 			"marked, because a release recorded an incomplete list.", r.LongestOutageMS.Float()/1000))
 	case len(r.Faults) > 1 && len(lines) == 1:
-		// After several faults throughput need not return to that before the last one, and may never do so:
-		// then the marks say how long no request was answered.
+		// With several faults, throughput may never return to its earlier level. So mark the outages instead: the intervals
+		// in which no request was answered.
 		for _, o := range r.Outages {
 			panels[0].Marks = append(panels[0].Marks, Mark{X: o.ToS.Float(), Label: fmt.Sprintf("%.2g s out", o.Length().Float()/1000)})
 		}
@@ -196,7 +196,7 @@ func (b *builder) events(panels []Panel, r *result.Result) {
 		from := r.Faults[0].FromS.Float()
 		var took []string
 		for _, s := range lines {
-			if at, ok := recovery(s.Points, from); ok {
+			if at, ok := recoveryTime(s.Points, from); ok {
 				took = append(took, fmt.Sprintf("%s after %.3g s", b.label(s.Name), at-from))
 			}
 		}
@@ -206,7 +206,7 @@ func (b *builder) events(panels []Panel, r *result.Result) {
 		b.notes = append(b.notes, bins)
 	default:
 		from := r.Faults[0].FromS.Float()
-		if at, ok := recovery(lines[0].Points, from); ok {
+		if at, ok := recoveryTime(lines[0].Points, from); ok {
 			panels[0].Marks = append(panels[0].Marks, Mark{X: at, Label: fmt.Sprintf("back after %.3g s", at-from)})
 		}
 		b.notes = append(b.notes, bins)
@@ -221,13 +221,13 @@ func (b *builder) events(panels []Panel, r *result.Result) {
 	}
 }
 
-// recovered is the share of the throughput before a fault at which a system
+// recoveredShare is the share of the throughput before a fault at which a system
 // counts as recovered.
-const recovered = 0.9
+const recoveredShare = 0.9
 
-// recovery returns the end of the first second after the fault in which the
-// throughput is back; false if it never fell or never came back.
-func recovery(pts []Point, from float64) (float64, bool) {
+// recoveryTime returns the end of the first second after the fault in which throughput has recovered. It returns false
+// if throughput never fell or never recovered.
+func recoveryTime(pts []Point, from float64) (float64, bool) {
 	var before []float64
 	for _, p := range pts {
 		if p.X+0.5 <= from && p.X >= 1 {
@@ -238,7 +238,7 @@ func recovery(pts []Point, from float64) (float64, bool) {
 		return 0, false
 	}
 	usual := stats.Summarise(before).Median
-	target := recovered * usual
+	target := recoveredShare * usual
 	// A dip within three standard deviations of a Poisson count is noise, unless it halves the throughput.
 	dip := min(target, max(usual-3*math.Sqrt(usual), usual/2))
 	fell := false

@@ -12,7 +12,8 @@ import (
 	"github.com/edgebft/edgebft/netsim/profile"
 )
 
-// StartOwn starts servers that are this program, one for each core, which may be [Anywhere]. stop ends them all.
+// StartOwn starts this executable as an echo server on each of the given cores. A core may be [Anywhere]. stop stops
+// all servers.
 func StartOwn(cores ...int) (list []*Server, stop func() error, err error) {
 	stop = func() (err error) {
 		for _, s := range list {
@@ -37,7 +38,7 @@ func StartOwn(cores ...int) (list []*Server, stop func() error, err error) {
 // Calibrate measures a profile of this machine under the conditions of real replicas: messages travel between
 // processes of this program.
 func Calibrate(o profile.Options) (p *profile.Profile, err error) {
-	// Two processes share the first core, the third has another one if there is one.
+	// Two servers share the first core. The third runs on a second core, if the machine has one.
 	servers, stop, err := StartOwn(0, 0, 1)
 	if err != nil {
 		return nil, err
@@ -55,7 +56,7 @@ func Calibrate(o profile.Options) (p *profile.Profile, err error) {
 	return profile.Measure(o)
 }
 
-// CPU returns the CPU time that the server has had so far.
+// CPU returns the CPU time that the server has used so far.
 func (s *Server) CPU() (time.Duration, error) {
 	c, err := s.dial(TCP, modeCPU, 1, 1)
 	if err != nil {

@@ -12,13 +12,13 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// rest lets the calling goroutine do nothing for a time. The timers of the runtime may be a millisecond late.
-func rest(d time.Duration) {
+// preciseSleep sleeps with nanosleep, because the runtime's timers may be a millisecond late.
+func preciseSleep(d time.Duration) {
 	t := unix.NsecToTimespec(int64(d))
-	_ = unix.Nanosleep(&t, nil) // a signal makes it shorter
+	_ = unix.Nanosleep(&t, nil) // a signal only shortens the sleep
 }
 
-// startOn starts a process that keeps to a core: it has that from the thread that starts it.
+// startOn starts a process that is pinned to a core. The process inherits the CPU affinity of the starting thread.
 func startOn(cmd *exec.Cmd, core int) error {
 	if core == Anywhere {
 		return cmd.Start()
@@ -27,9 +27,9 @@ func startOn(cmd *exec.Cmd, core int) error {
 	defer runtime.UnlockOSThread()
 	var all, one unix.CPUSet
 	if err := unix.SchedGetaffinity(0, &all); err != nil {
-		return fmt.Errorf("cores of this process: %w", err)
+		return fmt.Errorf("reading the CPU affinity of this process: %w", err)
 	}
-	// Of the cores that this process may use.
+	// core is an index among the cores that this process may use.
 	for i, left := 0, core%all.Count(); ; i++ {
 		if all.IsSet(i) {
 			if left == 0 {

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-func rest(d time.Duration) { time.Sleep(d) }
+func preciseSleep(d time.Duration) { time.Sleep(d) }
 
-// startOn starts a process; only Linux is asked to keep it to a core.
+// startOn starts a process. Pinning to a core is implemented only on Linux.
 func startOn(cmd *exec.Cmd, _ int) error { return cmd.Start() }

@@ -40,27 +40,27 @@ import (
 	"github.com/edgebft/edgebft/internal/system/sockets"
 )
 
-// ServerName is the name under which a program is a server, if its main says so.
+// ServerName is the program name (argv[0]) under which main must call Serve.
 const ServerName = "edgebft-echo"
 
-// A server has an address for each way to make a connection.
+// A server has one listener per transport.
 const (
-	doorTCP = iota
-	doorTLS
-	doorDirect
-	numDoors
+	listenerTCP = iota
+	listenerTLS
+	listenerDirect
+	numListeners
 )
 
-// What the first bytes of a connection say.
+// Modes, selected by the header at the start of a connection.
 const (
-	modeEcho  = 1 // what is there is written back
-	modeWoken = 2 // so it is, but by other goroutines than the one that reads
-	modeSink  = 3 // what is there is counted; one byte goes back when all is
-	modeCPU   = 4 // the CPU time of the process, in ns, goes back for each byte
-	modeDrive = 5 // the server is a client of another one, as a line says, and tells how long it took
+	modeEcho    = 1 // echo all received bytes
+	modeHandoff = 2 // echo, with separate goroutines for reading, handling and writing
+	modeSink    = 3 // discard the input, and reply with one byte once all has arrived
+	modeCPU     = 4 // reply to each byte with the process's CPU time in ns
+	modeDrive   = 5 // act as a client of the server named in the next line, and reply with the timings
 
-	header   = 13 // mode, bytes of a batch, batches
-	readSize = 64 << 10
+	headerSize = 13 // mode (1 byte), batch size (4), number of batches (8)
+	readSize   = 64 << 10
 )
 
 // Kind of connection.
@@ -81,19 +81,18 @@ func (k Kind) String() string {
 	return [...]string{"tcp", "tls 1.3", "tls 1.3, goroutines", "tls 1.3, direct calls"}[k]
 }
 
-// Serve is the server. It prints its addresses and its key on a line, and returns when in
-// ends.
+// Serve runs an echo server. It prints its addresses and its certificate on one line, and returns when in reaches EOF.
 func Serve(in io.Reader, out io.Writer) error {
 	_, key, err := ed25519.GenerateKey(rand.Reader)
 	if err != nil {
 		return err
 	}
-	sheet := x509.Certificate{SerialNumber: big.NewInt(1), NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(24 * time.Hour)}
-	der, err := x509.CreateCertificate(rand.Reader, &sheet, &sheet, key.Public(), key)
+	template := x509.Certificate{SerialNumber: big.NewInt(1), NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(24 * time.Hour)}
+	der, err := x509.CreateCertificate(rand.Reader, &template, &template, key.Public(), key)
 	if err != nil {
 		return err
 	}
-	var listeners [numDoors]net.Listener
+	var listeners [numListeners]net.Listener
 	for i := range listeners {
 		if listeners[i], err = net.Listen("tcp", "127.0.0.1:0"); err != nil {
 			return err
@@ -101,9 +100,9 @@ func Serve(in io.Reader, out io.Writer) error {
 		defer listeners[i].Close()
 	}
 	config := &tls.Config{MinVersion: tls.VersionTLS13, Certificates: []tls.Certificate{{Certificate: [][]byte{der}, PrivateKey: key}}, DynamicRecordSizingDisabled: true}
-	go accept(listeners[doorTCP])
-	go accept(tls.NewListener(listeners[doorTLS], config))
-	go accept(tls.NewListener(directly{listeners[doorDirect]}, config))
+	go accept(listeners[listenerTCP])
+	go accept(tls.NewListener(listeners[listenerTLS], config))
+	go accept(tls.NewListener(directListener{listeners[listenerDirect]}, config))
 	if _, err := fmt.Fprintf(out, "%s %s %s %s\n", listeners[0].Addr(), listeners[1].Addr(), listeners[2].Addr(), hex.EncodeToString(der)); err != nil {
 		return err
 	}
@@ -111,10 +110,10 @@ func Serve(in io.Reader, out io.Writer) error {
 	return err
 }
 
-// directly is a listener whose connections cost what those of replicas do.
-type directly struct{ net.Listener }
+// directListener accepts connections that use the same system calls as replicas, and so have the same cost.
+type directListener struct{ net.Listener }
 
-func (l directly) Accept() (net.Conn, error) {
+func (l directListener) Accept() (net.Conn, error) {
 	c, err := l.Listener.Accept()
 	if err != nil {
 		return nil, err
@@ -126,23 +125,23 @@ func accept(l net.Listener) {
 	for {
 		c, err := l.Accept()
 		if err != nil {
-			return // the server ends
+			return // the server is shutting down
 		}
 		go func() {
 			defer c.Close()
-			_ = serve(c) // the client knows
+			_ = serve(c) // the client detects a failure from the closed connection
 		}()
 	}
 }
 
 func serve(c net.Conn) error {
-	var h [header]byte
+	var h [headerSize]byte
 	if _, err := io.ReadFull(c, h[:]); err != nil {
 		return err
 	}
 	batch, count := int(binary.BigEndian.Uint32(h[1:])), int(binary.BigEndian.Uint64(h[5:]))
 	if batch < 1 || batch > 1<<20 || count < 1 {
-		return fmt.Errorf("%d batches of %d bytes", count, batch)
+		return fmt.Errorf("invalid header: %d batches of %d bytes", count, batch)
 	}
 	switch h[0] {
 	case modeEcho:
@@ -156,8 +155,8 @@ func serve(c net.Conn) error {
 				return err
 			}
 		}
-	case modeWoken:
-		e := newEnd(c, count, batch)
+	case modeHandoff:
+		e := newEndpoint(c, count, batch)
 		for range e.in {
 			e.out <- struct{}{}
 		}
@@ -187,53 +186,53 @@ func serve(c net.Conn) error {
 	case modeDrive:
 		return drive(c, batch, count)
 	}
-	return fmt.Errorf("mode %d", h[0])
+	return fmt.Errorf("unknown mode %d", h[0])
 }
 
-// end is one end of a connection as the real host has it: a goroutine that reads and one that
-// writes, with queues to and from the one that handles what comes.
-type end struct {
+// endpoint is one end of a connection, structured as in a real host: a reader and a writer goroutine, with queues to
+// and from the handler goroutine.
+type endpoint struct {
 	in, out chan struct{} // one item is a batch
-	over    sync.WaitGroup
-	failed  [2]error
+	wg      sync.WaitGroup
+	errs    [2]error
 }
 
-// newEnd reads count batches, and writes as many as are put into out until that is closed.
-func newEnd(c net.Conn, count, batch int) *end {
-	e := &end{in: make(chan struct{}, 1), out: make(chan struct{}, 1)}
-	e.over.Go(func() {
+// newEndpoint starts an endpoint that reads count batches, and writes one batch per item in out until out is closed.
+func newEndpoint(c net.Conn, count, batch int) *endpoint {
+	e := &endpoint{in: make(chan struct{}, 1), out: make(chan struct{}, 1)}
+	e.wg.Go(func() {
 		defer close(e.in)
 		r, b := bufio.NewReaderSize(c, readSize), make([]byte, batch)
 		for range count {
 			if _, err := io.ReadFull(r, b); err != nil {
-				e.failed[0] = errors.Join(err, c.Close()) // then the other end learns of it
+				e.errs[0] = errors.Join(err, c.Close()) // closing notifies the peer
 				return
 			}
 			e.in <- struct{}{}
 		}
 	})
-	e.over.Go(func() {
+	e.wg.Go(func() {
 		b := make([]byte, batch)
 		for range e.out {
-			if e.failed[1] == nil {
-				_, e.failed[1] = c.Write(b)
+			if e.errs[1] == nil {
+				_, e.errs[1] = c.Write(b)
 			}
 		}
 	})
 	return e
 }
 
-func (e *end) close() error {
+func (e *endpoint) close() error {
 	close(e.out)
-	e.over.Wait()
-	return errors.Join(e.failed[:]...)
+	e.wg.Wait()
+	return errors.Join(e.errs[:]...)
 }
 
 // Server is a running server.
 type Server struct {
 	cmd    *exec.Cmd
 	stdin  io.Closer
-	doors  [numDoors]string
+	addrs  [numListeners]string
 	der    []byte
 	config *tls.Config
 }
@@ -241,9 +240,9 @@ type Server struct {
 // Anywhere lets a process run on all cores.
 const Anywhere = -1
 
-// Start starts a server: program is one whose main calls Serve when its name is ServerName.
-// Unless core is Anywhere the server keeps to that core, on systems where that is possible,
-// and has one thread, as replicas have that outnumber the cores.
+// Start starts program as a server. Its main must call Serve when it is invoked as ServerName. Unless core is Anywhere,
+// the server is pinned to that core where the system allows it, and runs with GOMAXPROCS=1, as replicas do when they
+// outnumber the cores.
 func Start(program string, core int) (*Server, error) {
 	cmd := exec.Command(program)
 	cmd.Args[0] = ServerName
@@ -266,22 +265,22 @@ func Start(program string, core int) (*Server, error) {
 	line, err := bufio.NewReader(stdout).ReadString('\n')
 	f := strings.Fields(line)
 	var der []byte
-	if err == nil && len(f) == numDoors+1 {
-		der, err = hex.DecodeString(f[numDoors])
+	if err == nil && len(f) == numListeners+1 {
+		der, err = hex.DecodeString(f[numListeners])
 	}
-	if err != nil || len(f) != numDoors+1 {
+	if err != nil || len(f) != numListeners+1 {
 		return nil, errors.Join(fmt.Errorf("%s is not an echo server: it printed %q", program, line), err, s.Stop())
 	}
-	s.know([numDoors]string(f), der)
+	s.setIdentity([numListeners]string(f), der)
 	return s, nil
 }
 
-// know sets what a server said of itself.
-func (s *Server) know(doors [numDoors]string, der []byte) {
-	s.doors, s.der = doors, der
+// setIdentity stores the addresses and the certificate that a server has printed.
+func (s *Server) setIdentity(addrs [numListeners]string, der []byte) {
+	s.addrs, s.der = addrs, der
 	s.config = &tls.Config{
 		MinVersion: tls.VersionTLS13, DynamicRecordSizingDisabled: true,
-		// It is the key that counts, not who signed it.
+		// The certificate is pinned below, so its issuer does not matter.
 		InsecureSkipVerify: true,
 		VerifyConnection: func(cs tls.ConnectionState) error {
 			if len(cs.PeerCertificates) != 1 || !slices.Equal(cs.PeerCertificates[0].Raw, der) {
@@ -299,11 +298,11 @@ func (s *Server) Stop() error { return errors.Join(s.stdin.Close(), s.cmd.Wait()
 func (s *Server) dial(k Kind, mode byte, batch, count int) (c net.Conn, err error) {
 	switch k {
 	case TCP:
-		c, err = net.Dial("tcp", s.doors[doorTCP])
+		c, err = net.Dial("tcp", s.addrs[listenerTCP])
 	case TLS:
-		c, err = tls.Dial("tcp", s.doors[doorTLS], s.config)
+		c, err = tls.Dial("tcp", s.addrs[listenerTLS], s.config)
 	default:
-		if c, err = net.Dial("tcp", s.doors[doorDirect]); err == nil {
+		if c, err = net.Dial("tcp", s.addrs[listenerDirect]); err == nil {
 			t := tls.Client(sockets.Direct(c), s.config)
 			if err = t.Handshake(); err != nil {
 				err = errors.Join(err, c.Close())
@@ -314,34 +313,34 @@ func (s *Server) dial(k Kind, mode byte, batch, count int) (c net.Conn, err erro
 	if err != nil {
 		return nil, err
 	}
-	h := [header]byte{mode}
+	h := [headerSize]byte{mode}
 	binary.BigEndian.PutUint32(h[1:], uint32(batch))
 	binary.BigEndian.PutUint64(h[5:], uint64(count))
 	_, err = c.Write(h[:])
 	return c, err
 }
 
-// Echoes sends size bytes to each server and waits for all answers, rounds times, and returns
-// how long each took, ascending. A tenth as many come before and are not counted.
+// Echoes sends size bytes to each server and waits for all replies, in each of the given rounds. It returns the
+// durations in ascending order. A warm-up of rounds/10 further rounds is not counted.
 func Echoes(servers []*Server, k Kind, size, rounds int) ([]time.Duration, error) {
 	warm := rounds / 10
 	mode := byte(modeEcho)
 	if k == Woken {
-		mode = modeWoken
+		mode = modeHandoff
 	}
-	var ends []*end
+	var ends []*endpoint
 	for _, s := range servers {
 		c, err := s.dial(k, mode, size, warm+rounds)
 		if err != nil {
 			return nil, err
 		}
 		defer c.Close()
-		ends = append(ends, newEnd(c, warm+rounds, size))
+		ends = append(ends, newEndpoint(c, warm+rounds, size))
 	}
 	took := make([]time.Duration, 0, rounds)
 	for i := range warm + rounds {
 		begun := time.Now()
-		if err := trips(ends, 1); err != nil {
+		if err := roundTrips(ends, 1); err != nil {
 			return nil, err
 		}
 		if i >= warm {
@@ -360,15 +359,15 @@ func Echoes(servers []*Server, k Kind, size, rounds int) ([]time.Duration, error
 // Pipelined sends count messages of size bytes to a server without waiting, 16 of them in each
 // write, and returns how long it took until all had been read.
 func Pipelined(s *Server, k Kind, size, count int) (time.Duration, error) {
-	const together = 16
-	c, err := s.dial(k, modeSink, size*together, (count+together-1)/together)
+	const perWrite = 16
+	c, err := s.dial(k, modeSink, size*perWrite, (count+perWrite-1)/perWrite)
 	if err != nil {
 		return 0, err
 	}
 	defer c.Close()
-	b := make([]byte, size*together)
+	b := make([]byte, size*perWrite)
 	begun := time.Now()
-	for range (count + together - 1) / together {
+	for range (count + perWrite - 1) / perWrite {
 		if _, err := c.Write(b); err != nil {
 			return 0, err
 		}
@@ -377,14 +376,13 @@ func Pipelined(s *Server, k Kind, size, count int) (time.Duration, error) {
 	return time.Since(begun), err
 }
 
-// Exchange has a server send batch bytes to another one on each of so many connections and
-// wait for all answers, n times. It returns how long that took, and the CPU time that both had.
+// Exchange runs n round trips between two servers. In each, from sends batch bytes on every connection and waits for
+// all replies. It returns the elapsed time and the CPU time of both servers.
 func Exchange(from, to *Server, connections, batch, n int) (wall, cpu time.Duration, err error) {
 	return exchange(from, to, connections, batch, n, 0)
 }
 
-// Rested returns the median time of n round trips of batch bytes, each after a pause in which both
-// servers have nothing to do.
+// Rested returns the median time of n round trips of batch bytes, each after both servers were idle for pause.
 func Rested(from, to *Server, batch, n int, pause time.Duration) (time.Duration, error) {
 	wall, _, err := exchange(from, to, 1, batch, n, pause)
 	return wall / time.Duration(n), err
@@ -396,7 +394,7 @@ func exchange(from, to *Server, connections, batch, n int, pause time.Duration) 
 		return 0, 0, err
 	}
 	defer c.Close()
-	if _, err := fmt.Fprintf(c, "%d %d %s %s %s %x\n", connections, pause, to.doors[0], to.doors[1], to.doors[2], to.der); err != nil {
+	if _, err := fmt.Fprintf(c, "%d %d %s %s %s %x\n", connections, pause, to.addrs[0], to.addrs[1], to.addrs[2], to.der); err != nil {
 		return 0, 0, err
 	}
 	var b [16]byte
@@ -406,33 +404,33 @@ func exchange(from, to *Server, connections, batch, n int, pause time.Duration) 
 	return time.Duration(binary.BigEndian.Uint64(b[:])), time.Duration(binary.BigEndian.Uint64(b[8:])), nil
 }
 
-// drive is the part of the server that begins.
+// drive implements modeDrive, the client side of an exchange between two servers.
 func drive(c net.Conn, batch, n int) error {
 	var connections int
 	var pause time.Duration
-	var doors [numDoors]string
+	var addrs [numListeners]string
 	var der []byte
-	if _, err := fmt.Fscanf(bufio.NewReader(c), "%d %d %s %s %s %x\n", &connections, &pause, &doors[0], &doors[1], &doors[2], &der); err != nil {
+	if _, err := fmt.Fscanf(bufio.NewReader(c), "%d %d %s %s %s %x\n", &connections, &pause, &addrs[0], &addrs[1], &addrs[2], &der); err != nil {
 		return err
 	}
 	if connections < 1 || connections > 1<<10 {
-		return fmt.Errorf("%d connections", connections)
+		return fmt.Errorf("invalid number of connections: %d", connections)
 	}
 	to := new(Server)
-	to.know(doors, der)
+	to.setIdentity(addrs, der)
 	clock, err := to.dial(TCP, modeCPU, 1, 1)
 	if err != nil {
 		return err
 	}
 	defer clock.Close()
-	var ends []*end
+	var ends []*endpoint
 	for range connections {
-		k, err := to.dial(Woken, modeWoken, batch, n+1)
+		k, err := to.dial(Woken, modeHandoff, batch, n+1)
 		if err != nil {
 			return err
 		}
 		defer k.Close()
-		ends = append(ends, newEnd(k, n+1, batch))
+		ends = append(ends, newEndpoint(k, n+1, batch))
 	}
 	var b [16]byte
 	cpu := func() (int64, error) {
@@ -442,7 +440,7 @@ func drive(c net.Conn, batch, n int) error {
 		_, err := io.ReadFull(clock, b[:8])
 		return int64(proc.CPUTime()) + int64(binary.BigEndian.Uint64(b[:])), err
 	}
-	if err := trips(ends, 1); err != nil { // all is set up then
+	if err := roundTrips(ends, 1); err != nil { // a first round trip completes the connection setup
 		return err
 	}
 	from, err := cpu()
@@ -452,10 +450,10 @@ func drive(c net.Conn, batch, n int) error {
 	begun := time.Now()
 	var wall time.Duration
 	if pause == 0 {
-		err = trips(ends, n)
+		err = roundTrips(ends, n)
 		wall = time.Since(begun)
 	} else {
-		wall, err = restedTrips(ends, n, pause)
+		wall, err = idleRoundTrips(ends, n, pause)
 	}
 	if err != nil {
 		return err
@@ -473,13 +471,13 @@ func drive(c net.Conn, batch, n int) error {
 	return err
 }
 
-// restedTrips makes n round trips after pauses and returns what they would take if all took as long as the median.
-func restedTrips(ends []*end, n int, pause time.Duration) (time.Duration, error) {
+// idleRoundTrips makes n round trips, each after a pause, and returns n times their median duration.
+func idleRoundTrips(ends []*endpoint, n int, pause time.Duration) (time.Duration, error) {
 	took := make([]time.Duration, 0, n)
 	for range n {
-		rest(pause)
+		preciseSleep(pause)
 		begun := time.Now()
-		if err := trips(ends, 1); err != nil {
+		if err := roundTrips(ends, 1); err != nil {
 			return 0, err
 		}
 		took = append(took, time.Since(begun))
@@ -488,8 +486,8 @@ func restedTrips(ends []*end, n int, pause time.Duration) (time.Duration, error)
 	return took[n/2] * time.Duration(n), nil
 }
 
-// trips makes n round trips with all ends.
-func trips(ends []*end, n int) error {
+// roundTrips makes n round trips on all endpoints in parallel.
+func roundTrips(ends []*endpoint, n int) error {
 	for range n {
 		for _, e := range ends {
 			e.out <- struct{}{}

@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestMain makes this program the server when it is called so.
+// TestMain runs the test binary as an echo server if it is invoked as ServerName.
 func TestMain(m *testing.M) {
 	if filepath.Base(os.Args[0]) == ServerName {
 		if err := Serve(os.Stdin, os.Stdout); err != nil {
@@ -56,7 +56,7 @@ func TestEveryKindIsMeasured(t *testing.T) {
 	}
 }
 
-func TestServersPlayWithEachOther(t *testing.T) {
+func TestExchangeBetweenServers(t *testing.T) {
 	self, err := os.Executable()
 	require.NoError(t, err)
 	var pair [2]*Server
@@ -69,30 +69,30 @@ func TestServersPlayWithEachOther(t *testing.T) {
 		wall, cpu, err := Exchange(pair[0], pair[1], connections, 1024, 200)
 		require.NoError(t, err)
 		require.Positive(t, wall)
-		require.Positive(t, cpu, "the processes cannot have worked in no time")
+		require.Positive(t, cpu, "the servers must have used CPU time")
 	}
 }
 
-// A server that ends is an error, not a wait.
-func TestServerThatEnds(t *testing.T) {
+// A server that exits causes an error rather than a hang.
+func TestStoppedServerCausesAnError(t *testing.T) {
 	self, err := os.Executable()
 	require.NoError(t, err)
 	s, err := Start(self, Anywhere)
 	require.NoError(t, err)
-	c, err := s.dial(TLS, modeWoken, 64, 2)
+	c, err := s.dial(TLS, modeHandoff, 64, 2)
 	require.NoError(t, err)
-	e := newEnd(c, 2, 64)
-	require.NoError(t, trips([]*end{e}, 1))
+	e := newEndpoint(c, 2, 64)
+	require.NoError(t, roundTrips([]*endpoint{e}, 1))
 	require.NoError(t, s.Stop())
-	require.ErrorContains(t, trips([]*end{e}, 1), "a server ended")
+	require.ErrorContains(t, roundTrips([]*endpoint{e}, 1), "a server ended")
 	_, err = Echoes([]*Server{s}, TCP, 64, 1)
 	require.Error(t, err)
 }
 
-// Only the server that was started is one.
+// The client accepts only the server that it has started.
 func TestOtherServersAreRefused(t *testing.T) {
 	servers := start(t, 2)
-	servers[0].doors[doorTLS] = servers[1].doors[doorTLS]
+	servers[0].addrs[listenerTLS] = servers[1].addrs[listenerTLS]
 	_, err := Echoes(servers[:1], TLS, 64, 1)
 	require.ErrorContains(t, err, "not the server that was started")
 	_, err = Start("/bin/true", Anywhere)

@@ -9,77 +9,78 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Bounds of the search: how near every goal has to be, and how often the references are simulated at most.
+// The search stops when every relative error is below tolerance, or after maxIterations.
 const (
-	near  = 0.02
-	tries = 16
+	tolerance     = 0.02
+	maxIterations = 16
 )
 
-// prices are what fit looks for, in microseconds: what is paid beyond the measured prices, and for rest how many times
-// as much as was measured.
-type prices struct{ wake, flush, apply, client, rest float64 }
+// adjustments holds the parameters that fit searches for. idleFactor multiplies the measured wake-up latency of an idle
+// core. The others are microseconds added to the measured costs.
+type adjustments struct{ wake, flush, apply, client, idleFactor float64 }
 
-// fit changes a profile until simulated references cost what the goals say, or as nearly as it can.
+// fit adjusts a profile until the simulated reference runs match the measured costs in goal, as closely as possible.
 //
-// Every price has a goal that it decides about more than the others do. Each try moves all prices towards their goals, by
-// about as much as they count there: with one client each of four replicas wakes once for a request of Quorum and twice for one
-// of PBFT, for which it reads and writes eleven times. A factor keeps the steps short, because the prices also count elsewhere.
+// Each parameter dominates one of these costs. Each iteration corrects all parameters by the remaining error, divided
+// by how often the parameter contributes to it. With one client, each of four replicas wakes once per Quorum request;
+// for a PBFT request it wakes twice and makes eleven reads and writes. The steps are damped, because each parameter
+// also affects the other costs.
 func fit(p *profile.Profile, goal *[numReferences]cost, simulate func(reference int) (cost, error)) error {
-	const replicas, short = 4, 0.7
-	before, x := *p, prices{rest: 1}
-	best, least := x, math.Inf(1)
-	for range tries {
+	const replicas, damping = 4, 0.7
+	before, x := *p, adjustments{idleFactor: 1}
+	best, minError := x, math.Inf(1)
+	for range maxIterations {
 		x.set(p, &before)
-		var is [numReferences]cost
-		for i := range is {
+		var got [numReferences]cost
+		for i := range got {
 			var err error
-			if is[i], err = simulate(i); err != nil {
+			if got[i], err = simulate(i); err != nil {
 				return err
 			}
 		}
 		worst := 0.0
 		for _, d := range [][2]float64{
-			{is[quorum].replicas, goal[quorum].replicas},
-			{is[single].replicas, goal[single].replicas},
-			{is[crowd].replicas, goal[crowd].replicas},
-			{is[crowd].client, goal[crowd].client},
-			{is[rested].latency, goal[rested].latency},
+			{got[refQuorum].replicas, goal[refQuorum].replicas},
+			{got[refSingleClient].replicas, goal[refSingleClient].replicas},
+			{got[refManyClients].replicas, goal[refManyClients].replicas},
+			{got[refManyClients].client, goal[refManyClients].client},
+			{got[refLightLoad].latency, goal[refLightLoad].latency},
 		} {
 			worst = max(worst, math.Abs(d[0]-d[1])/d[1])
 		}
-		if worst < least {
-			best, least = x, worst
+		if worst < minError {
+			best, minError = x, worst
 		}
-		if worst < near {
+		if worst < tolerance {
 			break
 		}
-		ofQuorum, ofSingle := goal[quorum].replicas-is[quorum].replicas, goal[single].replicas-is[single].replicas
-		flush := (ofSingle - 2*ofQuorum) / (replicas * 7)
-		x.flush += short * flush
-		x.wake += short * (ofQuorum/replicas - 2*flush)
-		x.apply += short * (goal[crowd].replicas - is[crowd].replicas) / replicas
-		x.client += short * (goal[crowd].client - is[crowd].client)
+		quorumResidual, singleResidual := goal[refQuorum].replicas-got[refQuorum].replicas, goal[refSingleClient].replicas-got[refSingleClient].replicas
+		flush := (singleResidual - 2*quorumResidual) / (replicas * 7)
+		x.flush += damping * flush
+		x.wake += damping * (quorumResidual/replicas - 2*flush)
+		x.apply += damping * (goal[refManyClients].replicas - got[refManyClients].replicas) / replicas
+		x.client += damping * (goal[refManyClients].client - got[refManyClients].client)
 		if late := float64(before.Wake.Late(2_000_000)) / 1e6; late > 0 {
-			x.rest = max(x.rest+short*(goal[rested].latency-is[rested].latency)/(3*late), 0)
+			x.idleFactor = max(x.idleFactor+damping*(goal[refLightLoad].latency-got[refLightLoad].latency)/(3*late), 0)
 		}
 	}
 	best.set(p, &before)
 	return nil
 }
 
-// set gives a profile the prices, none of them below zero.
-func (x *prices) set(p, before *profile.Profile) {
-	more := func(ps int64, us float64) int64 { return max(ps+int64(us*1e6), 0) }
+// set sets the costs of p to the costs of before with the adjustments applied, clamped at zero.
+func (x *adjustments) set(p, before *profile.Profile) {
+	adjusted := func(ps int64, us float64) int64 { return max(ps+int64(us*1e6), 0) }
 	wake := *before.Wake
-	wake.Work = more(wake.Work, x.wake)
+	wake.Work = adjusted(wake.Work, x.wake)
 	if r := wake.Rested; r != nil {
 		wake.Rested = &profile.Cost{Table: make([][2]int64, len(r.Table))}
 		for i, row := range r.Table {
-			wake.Rested.Table[i] = [2]int64{row[0], int64(float64(row[1]) * x.rest)}
+			wake.Rested.Table[i] = [2]int64{row[0], int64(float64(row[1]) * x.idleFactor)}
 		}
 	}
 	p.Wake = &wake
-	p.Send.Flush, p.Recv.Flush = more(before.Send.Flush, x.flush), more(before.Recv.Flush, x.flush)
-	p.Ops[protocols.OpApply].A = more(before.Ops[protocols.OpApply].A, x.apply)
-	p.StepClient = more(before.StepClient, x.client)
+	p.Send.Flush, p.Recv.Flush = adjusted(before.Send.Flush, x.flush), adjusted(before.Recv.Flush, x.flush)
+	p.Ops[protocols.OpApply].A = adjusted(before.Ops[protocols.OpApply].A, x.apply)
+	p.StepClient = adjusted(before.StepClient, x.client)
 }

@@ -12,57 +12,58 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// counted is a machine on which costs follow from how often things happen, with other counts than fit supposes.
-func counted(p *profile.Profile, i int) cost {
+// syntheticCost models a machine whose costs are linear in event counts. The counts differ from the ones that fit
+// assumes.
+func syntheticCost(p *profile.Profile, i int) cost {
 	us := func(ps int64) float64 { return float64(ps) / 1e6 }
 	flush := us(p.Send.Flush) + us(p.Recv.Flush)
 	apply := 4 * us(p.Ops[protocols.OpApply].A)
 	c := cost{client: 2 + us(p.StepClient), latency: 100 + 2.2*us(p.Wake.Late(2e6))}
 	switch i {
-	case quorum:
+	case refQuorum:
 		c.replicas = 4*us(p.Wake.Work) + 4*flush + apply
-	case single, rested:
+	case refSingleClient, refLightLoad:
 		c.replicas = 9*us(p.Wake.Work) + 19*flush + apply
-	case crowd:
+	case refManyClients:
 		c.replicas = 0.1*us(p.Wake.Work) + 0.4*flush + apply
 	}
 	return c
 }
 
-func some() *profile.Profile {
+func sampleProfile() *profile.Profile {
 	p := &profile.Profile{Wake: &profile.Wake{Work: 6e6, Rested: &profile.Cost{Table: [][2]int64{{0, 0}, {1000, 50e6}, {10000, 200e6}}}}}
 	p.Send.Flush, p.Recv.Flush, p.Ops[protocols.OpApply].A = 2e6, 7e6, 2e5
 	return p
 }
 
-// The prices of the machine that the goals come from are found again.
+// fit recovers the parameters from which the target costs were generated.
 func TestFit(t *testing.T) {
-	truth := some()
-	(&prices{wake: 18, flush: 5, apply: 2.5, client: 6, rest: 1.6}).set(truth, some())
+	truth := sampleProfile()
+	(&adjustments{wake: 18, flush: 5, apply: 2.5, client: 6, idleFactor: 1.6}).set(truth, sampleProfile())
 	var goal [numReferences]cost
 	for i := range goal {
-		goal[i] = counted(truth, i)
+		goal[i] = syntheticCost(truth, i)
 	}
-	p := some()
-	require.NoError(t, fit(p, &goal, func(i int) (cost, error) { return counted(p, i), nil }))
+	p := sampleProfile()
+	require.NoError(t, fit(p, &goal, func(i int) (cost, error) { return syntheticCost(p, i), nil }))
 	for i := range goal {
-		is := counted(p, i)
-		require.InEpsilon(t, goal[i].replicas, is.replicas, near, references[i].name)
-		require.InEpsilon(t, goal[i].client, is.client, near)
-		require.InEpsilon(t, goal[i].latency, is.latency, near)
+		got := syntheticCost(p, i)
+		require.InEpsilon(t, goal[i].replicas, got.replicas, tolerance, references[i].name)
+		require.InEpsilon(t, goal[i].client, got.client, tolerance)
+		require.InEpsilon(t, goal[i].latency, got.latency, tolerance)
 	}
 	require.InEpsilon(t, truth.Wake.Work, p.Wake.Work, 0.1)
 	require.InEpsilon(t, truth.Ops[protocols.OpApply].A, p.Ops[protocols.OpApply].A, 0.1)
 }
 
-// Goals below what the primitives cost make nothing negative.
-func TestFitOfTooLittle(t *testing.T) {
-	p := some()
+// Targets below the cost of the primitives do not lead to negative costs.
+func TestFitClampsCostsAtZero(t *testing.T) {
+	p := sampleProfile()
 	var goal [numReferences]cost
 	for i := range goal {
 		goal[i] = cost{replicas: 1, client: 1, latency: 1}
 	}
-	require.NoError(t, fit(p, &goal, func(i int) (cost, error) { return counted(p, i), nil }))
+	require.NoError(t, fit(p, &goal, func(i int) (cost, error) { return syntheticCost(p, i), nil }))
 	for _, price := range []int64{p.Wake.Work, p.Send.Flush, p.Recv.Flush, p.Ops[protocols.OpApply].A, p.StepClient, p.Wake.Late(2e6)} {
 		require.GreaterOrEqual(t, price, int64(0))
 	}

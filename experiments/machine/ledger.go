@@ -19,7 +19,7 @@ func measureLedger(ctx context.Context, c *scenario.Catalog, p *profile.Profile,
 	samples := make([]cost, rounds)
 	for i := range samples {
 		var err error
-		if samples[i], err = replicas(ctx, c, market+"window.warmup=1s", runs); err != nil {
+		if samples[i], err = runReal(ctx, c, market+"window.warmup=1s", runs); err != nil {
 			return err
 		}
 	}
@@ -35,7 +35,7 @@ func fitLedger(p *profile.Profile, goal cost, simulate func() (cost, error)) err
 	if err != nil {
 		return err
 	}
-	p.Ledger.Apply = 1 // 0 would be derived again
+	p.Ledger.Apply = 1 // a value of 0 would be replaced by the derived estimate
 	without, err := simulate()
 	if err != nil {
 		return err

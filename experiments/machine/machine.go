@@ -39,18 +39,18 @@ import (
 
 // The reference runs.
 const (
-	quorum = iota
-	single
-	crowd
-	rested
+	refQuorum = iota
+	refSingleClient
+	refManyClients
+	refLightLoad
 	numReferences
 )
 
 var references = [numReferences]struct{ name, set string }{
-	quorum: {"Quorum, 1 client", micro + "protocol=aliph clients=1"},
-	single: {"PBFT, 1 client", micro + "protocol=pbft clients=1"},
-	crowd:  {"PBFT, 256 clients", micro + "protocol=pbft clients=256"},
-	rested: {"PBFT, 500 requests/s", micro + "protocol=pbft clients=64 workload.kind=open workload.rate=500/s"},
+	refQuorum:       {"Quorum, 1 client", micro + "protocol=aliph clients=1"},
+	refSingleClient: {"PBFT, 1 client", micro + "protocol=pbft clients=1"},
+	refManyClients:  {"PBFT, 256 clients", micro + "protocol=pbft clients=256"},
+	refLightLoad:    {"PBFT, 500 requests/s", micro + "protocol=pbft clients=64 workload.kind=open workload.rate=500/s"},
 }
 
 // Settings of all references.
@@ -63,14 +63,14 @@ const (
 	profileFile = "./this-machine.yaml"
 )
 
-// cost is what a request takes in a reference run, in microseconds.
+// cost holds the times per request in a reference run, in microseconds.
 type cost struct {
 	replicas float64 // CPU time of all replicas
-	client   float64 // CPU time of the process of the clients
+	client   float64 // CPU time of the client process
 	latency  float64 // median
 }
 
-// Measure measures this machine. The replicas of the reference runs get their files in o.Dir.
+// Measure calibrates a cost profile for this machine. The replicas of the reference runs store their files in o.Dir.
 func Measure(ctx context.Context, c *scenario.Catalog, o profile.Options, runs deploy.RunOptions) (*profile.Profile, error) {
 	p, err := doubt.Measure(floor.Calibrate, o)
 	if err != nil {
@@ -83,7 +83,7 @@ func Measure(ctx context.Context, c *scenario.Catalog, o profile.Options, runs d
 	samples := make([][]cost, numReferences)
 	for range max(rounds/2, 1) {
 		for i := range references {
-			x, err := replicas(ctx, c, references[i].set, runs)
+			x, err := runReal(ctx, c, references[i].set, runs)
 			if err != nil {
 				return nil, err
 			}
@@ -103,29 +103,29 @@ func Measure(ctx context.Context, c *scenario.Catalog, o profile.Options, runs d
 		return nil, err
 	}
 	p.Assumed = slices.DeleteFunc(p.Assumed, func(key string) bool { return key == "ops.apply" })
-	return profile.Parse(p.Name, p.Encode()) // that makes the hash, too
+	return profile.Parse(p.Name, p.Encode()) // parsing also computes the hash
 }
 
-// Again returns the profile with the speed that the machine has now: what a machine gives that shares its cores with others
-// changes by a quarter from minute to minute, and with it all that costs CPU time.
+// Again rescales a profile to the machine's current speed. On a machine with shared cores, all CPU costs vary by a
+// quarter from minute to minute.
 func Again(ctx context.Context, c *scenario.Catalog, p *profile.Profile, runs deploy.RunOptions) (*profile.Profile, error) {
 	for _, m := range p.Measurements {
-		if m.Name != measurementOf+references[crowd].name {
+		if m.Name != measurementPrefix+references[refManyClients].name {
 			continue
 		}
-		now, err := replicas(ctx, c, references[crowd].set, runs)
+		now, err := runReal(ctx, c, references[refManyClients].set, runs)
 		if err != nil {
 			return nil, err
 		}
-		again := *p
-		again.ScalePermille = max(int64(float64(p.ScalePermille)*now.replicas*1e6/float64(m.Median)), 1)
-		return profile.Parse(p.Name, again.Encode())
+		rescaled := *p
+		rescaled.ScalePermille = max(int64(float64(p.ScalePermille)*now.replicas*1e6/float64(m.Median)), 1)
+		return profile.Parse(p.Name, rescaled.Encode())
 	}
 	return nil, fmt.Errorf("profile %s was not measured with real replicas", p.Name)
 }
 
-// replicas runs a reference on real replicas.
-func replicas(ctx context.Context, c *scenario.Catalog, set string, runs deploy.RunOptions) (cost, error) {
+// runReal runs a reference on real replicas.
+func runReal(ctx context.Context, c *scenario.Catalog, set string, runs deploy.RunOptions) (cost, error) {
 	s, err := resolve(c, real+set)
 	if err != nil {
 		return cost{}, err
@@ -150,7 +150,7 @@ func resolve(c *scenario.Catalog, set string) (*scenario.Scenario, error) {
 	return s, err
 }
 
-// costOf reads what both kinds of run tell alike.
+// costOf reads the costs that real and simulated runs report in the same way.
 func costOf(out *result.Outcome) (cost, error) {
 	r := out.Result
 	if r.Committed == 0 || r.Cost.CPUMSPerReq == nil {
@@ -180,7 +180,7 @@ func simulate(ctx context.Context, c *scenario.Catalog, p *profile.Profile, set 
 	return x, err
 }
 
-// median returns the median of each part.
+// median returns the median of each field.
 func median(list []cost) cost {
 	part := func(of func(*cost) float64) float64 {
 		v := make([]float64, len(list))
@@ -197,15 +197,15 @@ func median(list []cost) cost {
 	}
 }
 
-// measurementOf begins the names of what reference runs measured.
-const measurementOf = "request/"
+// measurementPrefix starts the name of each measurement from a reference run.
+const measurementPrefix = "request/"
 
 // measurement records the CPU time of the replicas for a request.
 func measurement(name string, list []cost) profile.Measurement {
-	least := math.Inf(1)
+	minCPU := math.Inf(1)
 	for _, c := range list {
-		least = min(least, c.replicas)
+		minCPU = min(minCPU, c.replicas)
 	}
 	ps := func(us float64) int64 { return int64(us * 1e6) }
-	return profile.Measurement{Name: measurementOf + name, Min: ps(least), Median: ps(median(list).replicas), Rounds: len(list)}
+	return profile.Measurement{Name: measurementPrefix + name, Min: ps(minCPU), Median: ps(median(list).replicas), Rounds: len(list)}
 }

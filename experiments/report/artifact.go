@@ -26,17 +26,17 @@ import (
 //go:embed artifact.md.tmpl
 var artifactPage string
 
-// ArtifactInput is the input for the page of the artifact's reviewers, in addition to that of a report.
+// ArtifactInput extends Input with the data for ARTIFACT.md, the page for artifact reviewers.
 type ArtifactInput struct {
 	Input
-	// Dir holds the results, as a command line names it.
+	// Dir is the results directory, as it should appear in commands.
 	Dir string
-	// Memory is the size of the largest run, Disk that of the results, in bytes.
+	// Memory is the memory use of the largest run, and Disk the size of the results, both in bytes.
 	Memory, Disk int64
 }
 
-// again is the directory of results that the commands of the page write into.
-const again = "again"
+// rerunDir is the results directory that the page's commands write to.
+const rerunDir = "again"
 
 type artifactView struct {
 	Title, Question, Counts, Dir, Again string
@@ -48,7 +48,7 @@ type artifactView struct {
 	Claims                              []claimView
 	Published                           string
 	Figures                             []artifactFigure
-	Named                               bool // the suite has figures of its own, which --only knows
+	Named                               bool // the suite defines its own figures, so --only can select them
 	Bad                                 []badCell
 	Files                               []checksum
 }
@@ -69,23 +69,23 @@ func Artifact(in ArtifactInput) ([]byte, error) {
 		return nil, err
 	}
 	v := artifactView{
-		Title: in.Suite.Name, Question: in.Suite.Question, Dir: in.Dir, Again: path.Join(again, in.Suite.Name),
-		Simulated: simulated(in.Records), Memory: size(in.Memory), Disk: size(in.Disk), Time: took(in.Records),
-		Facts: facts(in.Records), Bad: bad(in.Input),
+		Title: in.Suite.Name, Question: in.Suite.Question, Dir: in.Dir, Again: path.Join(rerunDir, in.Suite.Name),
+		Simulated: allSimulated(in.Records), Memory: formatMB(in.Memory), Disk: formatMB(in.Disk), Time: formatTotalTime(in.Records),
+		Facts: facts(in.Records), Bad: failedCells(in.Input),
 	}
 	if v.Question == "" {
 		v.Question = in.Suite.Doc
 	}
 	v.Counts = fmt.Sprintf("%d of %d cells are fine", len(in.Statuses)-len(v.Bad), len(in.Statuses))
 	v.revision(in.Records)
-	v.smallest(in)
+	v.findFastestRun(in)
 	for _, c := range in.Claims {
 		target := suite.Target{Claims: []suite.Claim{c.Claim}}
 		var matches []suite.Match
 		for _, p := range target.Parts() {
 			matches = append(matches, p.Matches...)
 		}
-		v.Claims = append(v.Claims, claimView{c.Claim.ID, string(c.Verdict), c.Claim.Text, took(of(in.Groups, matches...)), c.Sentence})
+		v.Claims = append(v.Claims, claimView{c.Claim.ID, string(c.Verdict), c.Claim.Text, formatTotalTime(matchingRuns(in.Groups, matches...)), c.Sentence})
 	}
 	if len(in.Compared) > 0 {
 		v.Published = markdownTable(stats.ComparedTable(in.Compared))
@@ -100,8 +100,8 @@ func Artifact(in ArtifactInput) ([]byte, error) {
 		for _, part := range in.Suite.PartsOf(f) {
 			matches = append(matches, part.Where)
 		}
-		shown := of(stats.Select(in.Groups, f.Where), matches...)
-		v.Figures = append(v.Figures, artifactFigure{f.FigureName(), cmp.Or(f.Title, f.Kind), took(shown)})
+		shown := matchingRuns(stats.Select(in.Groups, f.Where), matches...)
+		v.Figures = append(v.Figures, artifactFigure{f.FigureName(), cmp.Or(f.Title, f.Kind), formatTotalTime(shown)})
 	}
 	if v.Simulated { // measurements on real processes vary
 		if err := v.checksums(in); err != nil {
@@ -137,20 +137,20 @@ func (v *artifactView) revision(records []*store.Record) {
 	}
 }
 
-// smallest finds the fastest run to repeat, among those that passed.
-func (v *artifactView) smallest(in ArtifactInput) {
-	var least *store.Record
+// findFastestRun finds the fastest run to repeat, among those that passed.
+func (v *artifactView) findFastestRun(in ArtifactInput) {
+	var fastest *store.Record
 	for _, r := range in.Records {
-		if v.Simulated && r.State() == result.OK && (least == nil || r.Manifest.WallNS < least.Manifest.WallNS) {
-			least = r
+		if v.Simulated && r.State() == result.OK && (fastest == nil || r.Manifest.WallNS < fastest.Manifest.WallNS) {
+			fastest = r
 		}
 	}
-	if least != nil {
-		v.Smallest, v.SmallestTime = path.Join(in.Dir, "cells", least.Manifest.Cell), took([]*store.Record{least})
+	if fastest != nil {
+		v.Smallest, v.SmallestTime = path.Join(in.Dir, "cells", fastest.Manifest.Cell), formatTotalTime([]*store.Record{fastest})
 	}
 }
 
-// checksums lists the hashes of files that the same program writes again, byte for byte.
+// checksums lists the hashes of the files that the same binary reproduces byte for byte.
 func (v *artifactView) checksums(in ArtifactInput) error {
 	add := func(name string, data []byte, err error) error {
 		sum := sha256.Sum256(data)
@@ -170,13 +170,14 @@ func (v *artifactView) checksums(in ArtifactInput) error {
 	return nil
 }
 
-// simulated reports whether all runs were simulations.
-func simulated(records []*store.Record) bool {
+// allSimulated reports whether all runs were simulations.
+func allSimulated(records []*store.Record) bool {
 	return !slices.ContainsFunc(records, func(r *store.Record) bool { return r.Manifest.Mode != scenario.Sim })
 }
 
-// bad lists the cells that did not pass. The revision that writes the page does not matter.
-func bad(in Input) []badCell {
+// failedCells lists the cells that did not pass. It omits stale cells, so that the page does not depend on the revision
+// that writes it.
+func failedCells(in Input) []badCell {
 	var out []badCell
 	for i, s := range in.Statuses {
 		if s.Status != store.Status(result.OK) && s.Status != store.Stale && i < len(in.Cells) {
@@ -186,8 +187,8 @@ func bad(in Input) []badCell {
 	return out
 }
 
-// of returns the runs that belong to one of the matches.
-func of(groups []*stats.Group, matches ...suite.Match) []*store.Record {
+// matchingRuns returns the runs that belong to one of the matches.
+func matchingRuns(groups []*stats.Group, matches ...suite.Match) []*store.Record {
 	var out []*store.Record
 	seen := map[string]bool{}
 	for _, m := range matches {
@@ -203,8 +204,8 @@ func of(groups []*stats.Group, matches ...suite.Match) []*store.Record {
 	return out
 }
 
-// took returns the time of some runs one after the other.
-func took(records []*store.Record) string {
+// formatTotalTime formats the sum of the runs' wall-clock times.
+func formatTotalTime(records []*store.Record) string {
 	var sum time.Duration
 	for _, r := range records {
 		sum += time.Duration(r.Manifest.WallNS)
@@ -220,8 +221,8 @@ func took(records []*store.Record) string {
 	return fmt.Sprintf("%.0f minutes", sum.Minutes())
 }
 
-// size prints bytes in MB.
-func size(bytes int64) string { return fmt.Sprintf("%d MB", (bytes+999_999)/1_000_000) }
+// formatMB formats a size in MB, rounded up.
+func formatMB(bytes int64) string { return fmt.Sprintf("%d MB", (bytes+999_999)/1_000_000) }
 
 func markdownCell(s string) string {
 	return strings.ReplaceAll(strings.ReplaceAll(s, "|", `\|`), "\n", " ")

@@ -32,7 +32,7 @@ var js string
 // Input is the content of a report.
 type Input struct {
 	Suite *suite.Suite
-	// Cells and Statuses are those of the suite, in the same order.
+	// Cells lists the suite's cells, and Statuses their statuses in the same order.
 	Cells    []*suite.Cell
 	Statuses []store.CellStatus
 	// Records are the recorded cells.
@@ -40,19 +40,19 @@ type Input struct {
 	Groups   []*stats.Group
 	Claims   []stats.ClaimVerdict
 	Breaches []stats.Breach
-	// Compared are published numbers beside those of the suite.
+	// Compared pairs published numbers with the suite's results.
 	Compared []stats.Beside
-	// FaultNote says that the protocols do not withstand the same faults, "" if they do.
+	// FaultNote explains how the protocols' fault models differ, or is empty if they do not.
 	FaultNote string
 	// Catalog gives the scorecards their fault models; it may be nil.
 	Catalog *scenario.Catalog
-	// Simulated holds the simulated twins of Groups that ran on real processes.
+	// Simulated holds the simulated counterparts of the Groups that ran on real processes.
 	Simulated []*stats.Group
 	Figures   []*figure.Rendered
-	// Commands repeat the results.
+	// Commands reproduce the results.
 	Commands []string
-	// Dir is the directory of the results, Sweep the command that runs the suite: the page has commands that
-	// draw a figure again, and that repair failed cells.
+	// Dir is the results directory, and Sweep the command that runs the suite. The page uses them in the commands that
+	// redraw a figure or rerun failed cells.
 	Dir, Sweep string
 	NoJS       bool
 }
@@ -85,7 +85,7 @@ type view struct {
 	JS                            template.JS
 	Verdicts                      []verdict
 	Overview                      conclusion
-	// Omitted says how many runs the figures and conclusions leave out.
+	// Omitted states how many runs the figures and conclusions leave out.
 	Omitted     string
 	Conclusions []conclusion
 	// CardNote and SideBySideNote explain the tables of Conclusions and SideBySide.
@@ -106,9 +106,9 @@ type view struct {
 	Tuned      bool
 }
 
-// mostPoints bounds the CSV of a figure in the page, in bytes. A larger one is of no use there, and would make
-// the page slow.
-const mostPoints = 256 << 10
+// maxInlineCSVBytes limits the size of a figure's CSV in the page. A larger CSV would be useless there, and would slow
+// the page down.
+const maxInlineCSVBytes = 256 << 10
 
 // HTML returns the page.
 func HTML(in Input) ([]byte, error) {
@@ -123,7 +123,7 @@ func HTML(in Input) ([]byte, error) {
 	if !in.NoJS {
 		v.JS = template.JS(js)
 	}
-	common := shared(in.Figures)
+	common := commonRemarks(in.Figures)
 	v.Common = strings.Join(common, " ")
 	for _, f := range in.Figures {
 		fv := figureView{Name: f.Figure.Name, Title: strings.TrimSuffix(f.Figure.Title, "."), Caption: caption(f, common)}
@@ -143,7 +143,7 @@ func HTML(in Input) ([]byte, error) {
 		if err != nil {
 			return nil, err
 		}
-		if len(data) <= mostPoints {
+		if len(data) <= maxInlineCSVBytes {
 			fv.CSV = string(data)
 			if !in.NoJS {
 				// json.Marshal escapes <, > and &, so the block cannot end its element.
@@ -181,7 +181,7 @@ func HTML(in Input) ([]byte, error) {
 const resultsNote = "Medians over the runs of a configuration, with their range where there are five runs and an exact 95 % confidence " +
 	"interval where there are more. Latency counts from the intended time of a request, so that waiting before sending is part of it."
 
-// tables returns the tables at the end of the page, among them the scorecards that are not at its top.
+// tables returns the tables at the end of the page, including the scorecards that are not shown at the top.
 func tables(in Input, cards []stats.Card) []table {
 	var out []table
 	if in.Suite.Tune != nil {
@@ -266,11 +266,11 @@ func cellTable(records []*store.Record) table {
 	t := table{Title: "Cells", Closed: true, Header: []string{"cell", "state", "configuration", "seed", "goodput ops/s", "p50 ms", "p99 ms", "lost", "revision", "trace hash"}}
 	for _, r := range records {
 		c := suite.Cell{Run: r.Manifest.Run, Axes: r.Manifest.Axes}
-		what := ""
+		label := ""
 		if len(c.Axes) > 0 || c.Run != "" {
-			what = c.Label()
+			label = c.Label()
 		}
-		row := []string{r.Manifest.Cell, r.Manifest.State, what, fmt.Sprint(r.Manifest.Seed), "-", "-", "-", "-", r.Manifest.Revision.String(), r.Manifest.TraceHash}
+		row := []string{r.Manifest.Cell, r.Manifest.State, label, fmt.Sprint(r.Manifest.Seed), "-", "-", "-", "-", r.Manifest.Revision.String(), r.Manifest.TraceHash}
 		if x := r.Result; x != nil {
 			row[4], row[5], row[6] = stats.Number(x.GoodputTPS.Float()), stats.Number(x.LatencyMS.P50.Float()), stats.Number(x.LatencyMS.P99.Float())
 			row[7] = fmt.Sprint(x.Failed + x.TimedOut)
@@ -283,8 +283,7 @@ func cellTable(records []*store.Record) table {
 	return t
 }
 
-// facts summarises the manifests; more than one value of a fact is shown with
-// its counts.
+// facts summarises the manifests. If they differ in a field, each value is shown with its number of cells.
 func facts(records []*store.Record) []fact {
 	list := []struct {
 		name string

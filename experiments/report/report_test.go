@@ -100,16 +100,16 @@ func TestReport(t *testing.T) {
 	require.Less(t, len(page), 2<<20, "100 cells fit into 2 MB")
 	t.Logf("%d bytes", len(page))
 
-	// Nothing is loaded from anywhere.
+	// The page loads no external resources.
 	require.Empty(t, regexp.MustCompile(`(?i)(src|href)\s*=\s*"(https?:|//)`).FindAllString(page, -1))
 	require.NotContains(t, page, "@import")
 	require.NotContains(t, page, "url(")
 	for _, u := range regexp.MustCompile(`https?://[^"' )<]*`).FindAllString(page, -1) {
-		require.True(t, strings.HasPrefix(u, "http://www.w3.org/"), "%s is no XML namespace", u)
+		require.True(t, strings.HasPrefix(u, "http://www.w3.org/"), "%s is not an XML namespace", u)
 	}
 	require.Contains(t, page, "default-src 'none'")
 
-	// What matters most comes first.
+	// The sections are in order of importance.
 	at := -1
 	for _, id := range []string{"figures", "summary", "conclusions", "problems", "claims", "tables", "provenance", "commands"} {
 		i := strings.Index(page, `<section id="`+id+`">`)
@@ -133,7 +133,7 @@ func TestReport(t *testing.T) {
 	require.NotContains(t, page, "ZgotmplZ")
 }
 
-// In a browser a column sorts and a figure tells its points.
+// In a browser, columns can be sorted and figures show tooltips.
 func TestReportInBrowser(t *testing.T) {
 	testenv.Needs(t, "Chromium")
 	b, err := HTML(input(t))
@@ -151,8 +151,8 @@ func TestReportInBrowser(t *testing.T) {
 		return [up.length > 3, up.every(function (v, k) { return k === 0 || up[k - 1] <= v; }), up.slice().reverse().join() === down.join(), document.querySelector(".tip").textContent.length > 5].join();`)
 	require.Equal(t, "true,true,true,true", got)
 
-	// Without a mouse, and on a telephone: everything has a name, the arrow keys tell the points of
-	// a figure, and nothing is wider than the page.
+	// The page works without a mouse and on a phone: figures have accessible names, the arrow keys step through their
+	// points, and nothing is wider than the screen.
 	got = browser.Look(t, b, `
 		var wrong = [];
 		document.querySelectorAll("svg.figure").forEach(function (s) { if (s.getAttribute("role") !== "img" || !s.getAttribute("aria-label")) wrong.push("no name: " + s.closest("figure").id); });
@@ -173,8 +173,8 @@ func TestReportInBrowser(t *testing.T) {
 	require.Empty(t, got)
 }
 
-// Runs with one trouble are one line, however many they are.
-func TestProblemsAreGathered(t *testing.T) {
+// Runs with the same problem share one line, regardless of their number.
+func TestProblemsAreGroupedByReason(t *testing.T) {
 	in := Input{Sweep: "edgebft sweep x"}
 	for i := range 50 {
 		s := store.CellStatus{ID: fmt.Sprint(i), Status: store.Missing}
@@ -188,7 +188,7 @@ func TestProblemsAreGathered(t *testing.T) {
 	require.Equal(t, []int{25, 25}, []int{got[0].Count(), got[1].Count()})
 	require.Equal(t, "not run yet", got[0].Reason)
 	require.Equal(t, []string{"edgebft sweep x", "edgebft sweep x --rerun stale"}, []string{got[0].Fix, got[1].Fix})
-	require.Len(t, got[0].Some, mostRuns)
+	require.Len(t, got[0].Some, maxShownRuns)
 }
 
 func TestWithoutJavaScript(t *testing.T) {
@@ -201,7 +201,7 @@ func TestWithoutJavaScript(t *testing.T) {
 	require.Contains(t, string(b), "<svg")
 }
 
-// What has more points than anybody reads off a page leaves them to the file beside the figure.
+// For a figure with too many points, the page refers to the CSV file instead of embedding it.
 func TestManyPoints(t *testing.T) {
 	in := input(t)
 	series := &in.Figures[0].Figure.Panels[0].Series[0]

@@ -14,7 +14,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/store"
 )
 
-// statusOrder is the order of importance.
+// statusOrder lists the statuses from most to least severe.
 var statusOrder = []store.Status{
 	store.Status(result.Violated), store.Corrupt, store.Status(result.Invalid), store.Status(result.UndecidedState),
 	store.Status(result.NoProgress), store.Status(result.Failed), store.Missing, store.Stale, store.Status(result.OK),
@@ -55,10 +55,10 @@ func verdicts(in Input) []verdict {
 	return append(out, verdict{string(worst), fmt.Sprintf("%d runs: %s", len(in.Statuses), strings.Join(parts, ", ")), "problems"})
 }
 
-// problem is a reason why runs do not count, or not fully, with the runs.
+// problem groups the runs that are excluded or doubtful for the same reason.
 type problem struct {
 	Level, Status, Reason string
-	// Some are shown, Rest on demand.
+	// Some holds the runs that are always shown, and Rest the runs that are shown on demand.
 	Some, Rest []run
 	// Fix is the command that repairs the runs, or shows more about them.
 	Fix string
@@ -69,8 +69,8 @@ type run struct{ ID, What string }
 // Count is how many runs have the problem.
 func (p problem) Count() int { return len(p.Some) + len(p.Rest) }
 
-// mostRuns of a problem are shown at once.
-const mostRuns = 3
+// maxShownRuns is the number of a problem's runs that are shown initially.
+const maxShownRuns = 3
 
 // problems gathers the runs with the same status and reason, the worst first.
 func problems(in Input) []problem {
@@ -91,9 +91,9 @@ func problems(in Input) []problem {
 			at := first + slices.IndexFunc(out[first:], func(p problem) bool { return p.Reason == s.Reason })
 			if at < first {
 				at = len(out)
-				out = append(out, problem{Level: string(want), Status: string(want), Reason: s.Reason, Fix: fix(in, s, simulated)})
+				out = append(out, problem{Level: string(want), Status: string(want), Reason: s.Reason, Fix: fixCommand(in, s, simulated)})
 			}
-			if p := &out[at]; len(p.Some) < mostRuns {
+			if p := &out[at]; len(p.Some) < maxShownRuns {
 				p.Some = append(p.Some, r)
 			} else {
 				p.Rest = append(p.Rest, r)
@@ -103,7 +103,7 @@ func problems(in Input) []problem {
 	return out
 }
 
-func fix(in Input, s store.CellStatus, simulated bool) string {
+func fixCommand(in Input, s store.CellStatus, simulated bool) string {
 	switch {
 	case s.Status == store.Status(result.Violated) && in.Dir != "":
 		return "edgebft trace " + in.Dir + "/cells/" + s.ID + " --around violation --out violation.html"
@@ -113,21 +113,21 @@ func fix(in Input, s store.CellStatus, simulated bool) string {
 		return in.Sweep
 	case s.Record.Stopped():
 		return in.Sweep + " --cell-limit 0"
-	case repeats(s, simulated):
+	case rerunGivesSameVerdict(s, simulated):
 		return ""
 	}
 	return in.Sweep + " --rerun " + string(s.Status)
 }
 
-// repeats reports whether running a cell again would give the same verdict, because the simulator is deterministic.
-// A failed run and an undecided check can depend on the machine.
-func repeats(s store.CellStatus, simulated bool) bool {
+// rerunGivesSameVerdict reports whether running a cell again would give the same verdict, because the simulator is
+// deterministic. A failed run and an undecided check can depend on the machine.
+func rerunGivesSameVerdict(s store.CellStatus, simulated bool) bool {
 	verdict := s.Status == store.Status(result.NoProgress) || s.Status == store.Status(result.Invalid)
 	return verdict && simulated && !s.Stale
 }
 
-// shared returns the remarks that all figures with data have in common.
-func shared(figures []*figure.Rendered) []string {
+// commonRemarks returns the remarks that all figures with data have in common.
+func commonRemarks(figures []*figure.Rendered) []string {
 	var common []string
 	n := 0
 	for _, f := range figures {

@@ -33,10 +33,10 @@ func Read() Info {
 	if !ok {
 		b = new(debug.BuildInfo)
 	}
-	return of(b)
+	return infoFrom(b)
 }
 
-func of(b *debug.BuildInfo) Info {
+func infoFrom(b *debug.BuildInfo) Info {
 	i := Info{Version: "(devel)", Go: runtime.Version()}
 	if b.Main.Version != "" {
 		i.Version = b.Main.Version
@@ -50,8 +50,8 @@ func of(b *debug.BuildInfo) Info {
 			dirty = Dirty
 		}
 	}
-	if i.Revision == "" { // installed from a module proxy, which has no repository
-		if m := pseudo.FindStringSubmatch(i.Version); m != nil {
+	if i.Revision == "" { // installed from a module proxy, so without VCS information
+		if m := pseudoVersion.FindStringSubmatch(i.Version); m != nil {
 			i.Revision = m[2]
 		}
 	}
@@ -64,20 +64,20 @@ func of(b *debug.BuildInfo) Info {
 	return i
 }
 
-// pseudo is a version between releases, which ends with the time and the first digits of its commit.
-var pseudo = regexp.MustCompile(`^v[0-9].*[-.]([0-9]{14})-([0-9a-f]{12})$`)
+// pseudoVersion matches a Go pseudo-version, and captures the commit's time and abbreviated hash.
+var pseudoVersion = regexp.MustCompile(`^v[0-9].*[-.]([0-9]{14})-([0-9a-f]{12})$`)
 
-// Built returns the time of the commit that the running program was built from, which is over for certain. It is zero if
-// the toolchain did not record it.
+// Built returns the commit time of the running program, which is a lower bound for the current time. It is zero if the
+// toolchain did not record it.
 func Built() time.Time {
 	b, ok := debug.ReadBuildInfo()
 	if !ok {
 		return time.Time{}
 	}
-	return builtOf(b)
+	return commitTime(b)
 }
 
-func builtOf(b *debug.BuildInfo) time.Time {
+func commitTime(b *debug.BuildInfo) time.Time {
 	for _, s := range b.Settings {
 		if s.Key == "vcs.time" {
 			if t, err := time.Parse(time.RFC3339, s.Value); err == nil {
@@ -85,7 +85,7 @@ func builtOf(b *debug.BuildInfo) time.Time {
 			}
 		}
 	}
-	if m := pseudo.FindStringSubmatch(b.Main.Version); m != nil {
+	if m := pseudoVersion.FindStringSubmatch(b.Main.Version); m != nil {
 		if t, err := time.Parse("20060102150405", m[1]); err == nil {
 			return t
 		}
@@ -95,7 +95,7 @@ func builtOf(b *debug.BuildInfo) time.Time {
 
 // Released reports whether this is a tagged release.
 func (i Info) Released() bool {
-	return released.MatchString(i.Version) && !pseudo.MatchString(i.Version)
+	return released.MatchString(i.Version) && !pseudoVersion.MatchString(i.Version)
 }
 
 var released = regexp.MustCompile(`^v[0-9]+\.[0-9]+\.[0-9]+(-[0-9A-Za-z.-]+)?$`)

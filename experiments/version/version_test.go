@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// However a program was installed, it knows the code that it was built from as far as the toolchain does.
+// With every installation method, Info has the revision if the toolchain recorded one.
 func TestInfo(t *testing.T) {
 	vcs := func(modified string) []debug.BuildSetting {
 		return []debug.BuildSetting{{Key: "vcs.revision", Value: "0123456789abcdef0123"}, {Key: "vcs.modified", Value: modified}}
@@ -32,7 +32,7 @@ func TestInfo(t *testing.T) {
 		{"v1.2.3-rc.1", nil, "", true},
 		{"v1.2.3+dirty", nil, "", false},
 	} {
-		i := of(&debug.BuildInfo{Main: debug.Module{Version: c.version}, Settings: c.settings})
+		i := infoFrom(&debug.BuildInfo{Main: debug.Module{Version: c.version}, Settings: c.settings})
 		require.Equal(t, c.revision, i.Revision, c.version)
 		require.Equal(t, c.released, i.Released(), c.version)
 	}
@@ -51,7 +51,7 @@ func TestUntaggedBuildsHaveTheReleaseNumber(t *testing.T) {
 		{modulePath, "v1.2.3", nil, "v1.2.3"},
 		{"example.com/mine", "(devel)", nil, "(devel)"},
 	} {
-		i := of(&debug.BuildInfo{Main: debug.Module{Path: c.module, Version: c.version}, Settings: c.settings})
+		i := infoFrom(&debug.BuildInfo{Main: debug.Module{Path: c.module, Version: c.version}, Settings: c.settings})
 		require.Equal(t, c.want, i.Version)
 		require.Equal(t, c.version == "v1.2.3", i.Released(), c.version)
 	}
@@ -78,6 +78,6 @@ func TestBuilt(t *testing.T) {
 		{"v1.2.3", "", "0001-01-01T00:00:00Z"},
 	} {
 		b := &debug.BuildInfo{Main: debug.Module{Version: c.version}, Settings: []debug.BuildSetting{{Key: "vcs.time", Value: c.time}}}
-		require.Equal(t, c.want, builtOf(b).Format(time.RFC3339), c.version)
+		require.Equal(t, c.want, commitTime(b).Format(time.RFC3339), c.version)
 	}
 }
