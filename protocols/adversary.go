@@ -9,7 +9,7 @@ import "time"
 // receives, and holds the node's own keys only. Adversaries obey the same
 // determinism rules as nodes and run on both hosts.
 type Adversary interface {
-	// Env decorates the Env of a lane. It must decorate what Sub returns too.
+	// Env decorates the Env of a lane. It must also decorate the Envs that Sub returns.
 	Env(lane int, inner Env) Env
 	// Node decorates a lane.
 	Node(lane int, inner Node) Node
@@ -19,7 +19,7 @@ type Adversary interface {
 type Attack struct {
 	Name, Doc string
 	Options   []Option
-	// Copies is how many endpoints with the identity of the node the host runs; 0 means 1. New is called for each of
+	// Copies is the number of endpoints that the host runs with the node's identity; 0 means 1. New is called for each of
 	// them, with a different Config.Copy.
 	Copies int
 	// New builds the adversary of one node. peers is the set of nodes that collude with it, itself included; colluding
@@ -29,16 +29,15 @@ type Attack struct {
 
 // Age converts a node's uptime to the time that attack options refer to. Time before the run does not count, and the
 // age is negative until the run begins.
-func (c *Config) Age(lived time.Duration) time.Duration {
+func (c *Config) Age(uptime time.Duration) time.Duration {
 	if c.Elapsed == nil {
-		return lived
+		return uptime
 	}
-	return min(lived, c.Elapsed())
+	return min(uptime, c.Elapsed())
 }
 
-// Tamper is implemented by the Envs of hosts for adversaries: it sends a message
-// as Multicast would, except that the seals of the copies for which bad returns
-// true do not verify. An Env that does not implement it cannot be tampered with.
+// Tamper is implemented by host Envs that let adversaries corrupt seals. MulticastBad is like Multicast, but the
+// receivers for which bad returns true get an invalid seal. Other Envs do not allow such tampering.
 type Tamper interface {
 	MulticastBad(to Group, m WireMessage, bad func(to NodeID) bool)
 }

@@ -8,13 +8,12 @@ import "io"
 // deterministic execution; replicas usually have it cached because the check was made at admission.
 type Verify func(c SigCheck) bool
 
-// Application is the replicated deterministic state machine. Apply is the only
-// method that changes what Root covers. It reads no clock, draws no randomness
-// and never lets the order of a Go map reach its state or result.
+// Application is the replicated deterministic state machine. Apply is the only method that changes the data that Root
+// covers. It reads no clock, draws no randomness and never lets map iteration order affect its state or result.
 //
 // Versions count applied operations from genesis; Restore sets the version that the snapshot was taken at. The
-// application keeps what it needs to roll back every version above the last released one; the caller bounds the number
-// of such versions.
+// application keeps the undo data for every version above the last released version; the caller bounds the number of
+// such versions.
 type Application interface {
 	// Checks appends the signature checks that op is expected to need in the current state. It is only an optimisation;
 	// Apply determines which checks count.
@@ -35,9 +34,9 @@ type Application interface {
 	// Release declares that no operation at or below version v will be rolled back.
 	Release(v uint64)
 
-	// Snapshot writes the current state. Restore replaces the whole state by one read from r, or fails and leaves the
-	// state unusable until a Restore succeeds. Both are deterministic: equal states give equal bytes. Restore bounds
-	// what it allocates by what it reads.
+	// Snapshot writes the current state. Restore replaces the whole state with a snapshot read from r, or fails and
+	// leaves the state unusable until a Restore succeeds. Both are deterministic: equal states give equal bytes. The
+	// memory that Restore allocates is bounded by the amount of data that it reads.
 	Snapshot(w io.Writer) error
 	Restore(r io.Reader) error
 	// Root is a digest of the state that is equal on all correct replicas at
@@ -91,8 +90,8 @@ type LoadEnv interface {
 	Invoke(client int, id uint64, op []byte)
 	// Scheme signs for the accounts that the workload simulates.
 	Scheme() AppScheme
-	// Stream returns a seed for the purpose's own random stream. Equal purposes
-	// give equal seeds in every run with the same run seed.
+	// Stream returns the seed of a separate random stream for the named purpose. The seed depends only on the purpose and
+	// the run seed.
 	Stream(purpose string) (seed1, seed2 uint64)
 	// Record reports one finished, failed or timed-out operation.
 	Record(s Sample)
@@ -105,9 +104,9 @@ type Outcome uint8
 const (
 	// Done: a result was accepted and the application reported success.
 	Done Outcome = iota
-	// Rejected: the application refused the operation by rule; it was ordered.
+	// Rejected: the operation was ordered, but the application's rules rejected it.
 	Rejected
-	// TimedOut: no result within the timeout. Latency is censored at it.
+	// TimedOut: no result arrived within the timeout. The latency is censored at the timeout.
 	TimedOut
 	// Dropped: the generator had reached its own limit and did not submit the operation.
 	Dropped

@@ -30,8 +30,7 @@ type Hasher interface {
 // Op is an operation that costs CPU time and is counted.
 type Op uint8
 
-// Charged operations. Each has a cost in the profile under the name that String
-// gives.
+// Charged operations. The cost profile lists each under the name that String returns.
 const (
 	OpDigest    Op = iota // hashing; size = bytes
 	OpMAC                 // making one MAC over a digest

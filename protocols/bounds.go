@@ -5,8 +5,7 @@ package protocols
 // Bound is a quantity that a node keeps within a declared bound: the length of a queue,
 // a table, a log.
 type Bound struct {
-	// Quantity is a constant text, in the plural and with its unit: "requests that
-	// wait to be ordered".
+	// Quantity is a constant description, in the plural and with its unit, such as "requests that wait to be ordered".
 	Quantity string
 	// Value is the current size and Max its limit.
 	Value, Max uint64

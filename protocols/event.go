@@ -13,8 +13,7 @@ const (
 	EventExecuted EventKind = iota + 1
 	// EventRolledBack: the node rolled back everything above Index.
 	EventRolledBack
-	// EventFinal: everything up to Index is final at this node; Digest is the
-	// root of the state there when Root is set.
+	// EventFinal: everything up to Index is final at this node. If Root is set, Digest is the state root at Index.
 	EventFinal
 	// EventCommitted: slot Seq was decided in View with the batch Digest.
 	EventCommitted
@@ -25,7 +24,7 @@ const (
 	// the order of instance 0 is executed. A recovered or wiped node emits this event or EventViewChange in Start, or
 	// as soon as it has determined its view. A fresh node starts in view 0.
 	EventNewView
-	// EventCheckpoint: the checkpoint at slot Seq became stable; Digest.
+	// EventCheckpoint: the checkpoint at slot Seq, with the given Digest, became stable.
 	EventCheckpoint
 	// EventTransfer: the node adopted a state from a peer, up to Index.
 	EventTransfer
@@ -47,7 +46,7 @@ const (
 
 // Notes of EventViewChange.
 const (
-	// NoteFollows: the others order in this view, and the node is ready for the next.
+	// NoteFollows: the other replicas order requests in this view, while the node waits for the next view.
 	NoteFollows = "follows"
 	// NoteLearns: the node may not vote yet, because it lost its disk.
 	NoteLearns = "learns"
@@ -82,8 +81,8 @@ const (
 	NoteNoMember = "is no member any more"
 )
 
-// Notes of EventProtocol for a replica whose state differs from those of f+1 others, at a checkpoint or in a
-// certificate. Index, if not 0, is the number of requests executed up to there.
+// Notes of EventProtocol for a replica whose state differs from the state of f+1 other replicas, at a checkpoint or in
+// a certificate. Index, if not 0, is the number of requests executed in that state.
 const (
 	NoteWrongState = "own state differs from the stable checkpoint"
 	NoteWrongBlock = "own state differs from its certificate"
@@ -103,7 +102,7 @@ type Event struct {
 	Root bool
 	Peer NodeID
 	Note string
-	// Numbers for results, if the protocol has any here; otherwise nil.
+	// Numbers holds protocol-specific measurements for results, or is nil.
 	Numbers Numbers
 }
 
@@ -131,7 +130,7 @@ type SendObserver interface {
 // calls Liars before the run; otherwise all faulty replicas count as Byzantine.
 type LiarObserver interface {
 	Observer
-	Liars(lies func(NodeID) bool)
+	Liars(isByzantine func(NodeID) bool)
 }
 
 // Violation is a broken invariant.

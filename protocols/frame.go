@@ -12,8 +12,8 @@ import (
 	"sync"
 )
 
-// frameHeader is what every frame carries besides path, body and seal: length
-// u32, tag u16, from i32, to i32, path length u8.
+// frameHeader is the size of a frame's fixed fields, which exclude path, body and seal: length u32, tag u16, from i32,
+// to i32, path length u8.
 const frameHeader = 4 + 2 + 4 + 4 + 1
 
 // MaxFrame bounds a frame in bytes. Hosts refuse longer ones before they
@@ -110,9 +110,9 @@ func DecodeFrame(t *MessageTable, b []byte) (Frame, error) {
 	return f, nil
 }
 
-// DecodeMessage decodes the canonical encoding of one message. The message keeps a copy of its own, into which its
-// fields may point: one allocation instead of one per field. Types whose codec rejects non-canonical forms declare a
-// Canonical method (internal/format/canonical); others are re-encoded and compared.
+// DecodeMessage decodes the canonical encoding of one message. It copies body once and lets the message's fields alias
+// the copy, which avoids an allocation per field. Types whose codec rejects non-canonical forms declare a Canonical
+// method (internal/format/canonical); others are re-encoded and compared.
 func DecodeMessage(mt *MessageType, body []byte) (WireMessage, error) {
 	m := mt.New()
 	body = bytes.Clone(body)
@@ -123,28 +123,28 @@ func DecodeMessage(mt *MessageType, body []byte) (WireMessage, error) {
 	if len(rest) != 0 {
 		return nil, fmt.Errorf("%s: %d bytes after the message", mt.Name, len(rest))
 	}
-	// A type that embeds such a one has its method, too, which then returns something else.
+	// A type can inherit Canonical from an embedded type. The method then returns the embedded value instead of m.
 	if c, ok := m.(interface{ Canonical() any }); ok && c.Canonical() == any(m) {
 		return m, nil
 	}
-	room := spare.Get().(*[]byte)
-	defer spare.Put(room)
-	again, err := m.MarshalMsg((*room)[:0])
+	scratch := scratchPool.Get().(*[]byte)
+	defer scratchPool.Put(scratch)
+	reencoded, err := m.MarshalMsg((*scratch)[:0])
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", mt.Name, err)
 	}
-	if cap(again) <= maxSpare {
-		*room = again
+	if cap(reencoded) <= maxScratchBytes {
+		*scratch = reencoded
 	}
-	if string(again) != string(body) {
+	if string(reencoded) != string(body) {
 		return nil, fmt.Errorf("%s: encoding is not canonical", mt.Name)
 	}
 	return m, nil
 }
 
-// spare holds buffers for short use: for encodings that are compared, and for input of a hash,
-// which the compiler cannot keep on the stack behind an interface.
-var spare = sync.Pool{New: func() any { return new([]byte) }}
+// scratchPool holds temporary buffers for re-encoded messages and for hash input. Both are passed through an interface,
+// so the compiler cannot keep them on the stack.
+var scratchPool = sync.Pool{New: func() any { return new([]byte) }}
 
-// maxSpare bounds such room, in bytes.
-const maxSpare = 1 << 20
+// maxScratchBytes is the capacity of the largest buffer that scratchPool retains.
+const maxScratchBytes = 1 << 20

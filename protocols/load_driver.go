@@ -11,12 +11,12 @@ type Turns struct {
 	Outstanding int
 	Open        []int32
 
-	todo []turn
-	done []turn
+	invocations []queuedCall
+	completions []queuedCall
 }
 
-// turn is an operation to invoke, or one that was completed.
-type turn struct {
+// queuedCall is an invocation or a completion that waits for Settle.
+type queuedCall struct {
 	client int
 	id     uint64
 	op     []byte
@@ -26,13 +26,13 @@ type turn struct {
 // Invoke queues an operation of the load.
 func (t *Turns) Invoke(client int, id uint64, op []byte) error {
 	if client < 0 || client >= len(t.Open) {
-		return fmt.Errorf("the load invokes client %d; there are clients 0 to %d", client, len(t.Open)-1)
+		return fmt.Errorf("the load invokes client %d; valid clients are 0 to %d", client, len(t.Open)-1)
 	}
 	if int(t.Open[client]) >= t.Outstanding {
 		return fmt.Errorf("the load invokes client %d, which has %d operations open; at most %d are allowed", client, t.Open[client], t.Outstanding)
 	}
 	t.Open[client]++
-	t.todo = append(t.todo, turn{client: client, id: id, op: op})
+	t.invocations = append(t.invocations, queuedCall{client: client, id: id, op: op})
 	return nil
 }
 
@@ -42,33 +42,33 @@ func (t *Turns) Complete(client int, c Completion) error {
 		return fmt.Errorf("client %d completes operation %d but has none open", client, c.ID)
 	}
 	t.Open[client]--
-	t.done = append(t.done, turn{client: client, c: c})
+	t.completions = append(t.completions, queuedCall{client: client, c: c})
 	return nil
 }
 
 // Settle delivers queued completions to the load and starts queued operations until both queues are empty. Hosts call
 // it at the end of every step of the loop.
 func (t *Turns) Settle(completed func(client int, c Completion), invoke func(client int, id uint64, op []byte)) {
-	for len(t.done) > 0 || len(t.todo) > 0 {
-		for k := 0; k < len(t.done); k++ {
-			completed(t.done[k].client, t.done[k].c)
+	for len(t.completions) > 0 || len(t.invocations) > 0 {
+		for k := 0; k < len(t.completions); k++ {
+			completed(t.completions[k].client, t.completions[k].c)
 		}
-		clear(t.done)
-		t.done = t.done[:0]
-		for k := 0; k < len(t.todo); k++ {
-			x := &t.todo[k]
+		clear(t.completions)
+		t.completions = t.completions[:0]
+		for k := 0; k < len(t.invocations); k++ {
+			x := &t.invocations[k]
 			client, id, op := x.client, x.id, x.op
 			invoke(client, id, op)
 		}
-		clear(t.todo)
-		t.todo = t.todo[:0]
+		clear(t.invocations)
+		t.invocations = t.invocations[:0]
 	}
 }
 
 // Forget drops all operations after a crash of the clients' process.
 func (t *Turns) Forget() {
 	clear(t.Open)
-	clear(t.todo)
-	clear(t.done)
-	t.todo, t.done = t.todo[:0], t.done[:0]
+	clear(t.invocations)
+	clear(t.completions)
+	t.invocations, t.completions = t.invocations[:0], t.completions[:0]
 }

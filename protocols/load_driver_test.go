@@ -9,8 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestTurns lets the load answer a completion by an operation, and a client complete one
-// while it is invoked: neither is called while the other is.
+// The load invokes an operation from its completion callback, and a client completes an operation during its
+// invocation. The callbacks must never nest.
 func TestTurns(t *testing.T) {
 	turns := Turns{Outstanding: 2, Open: make([]int32, 2)}
 	var log []string
@@ -29,14 +29,14 @@ func TestTurns(t *testing.T) {
 	}
 	invoke := func(client int, id uint64, _ []byte) {
 		defer call("invoked %d of %d", id, client)()
-		if id > 1 { // it has the answer at hand
+		if id > 1 { // the client completes the operation immediately
 			require.NoError(t, turns.Complete(client, Completion{ID: id}))
 		}
 	}
 	require.NoError(t, turns.Invoke(1, 1, nil))
 	require.NoError(t, turns.Invoke(1, 2, nil))
 	require.ErrorContains(t, turns.Invoke(1, 9, nil), "the load invokes client 1, which has 2 operations open; at most 2 are allowed")
-	require.ErrorContains(t, turns.Invoke(2, 9, nil), "the load invokes client 2; there are clients 0 to 1")
+	require.ErrorContains(t, turns.Invoke(2, 9, nil), "the load invokes client 2; valid clients are 0 to 1")
 	require.ErrorContains(t, turns.Complete(0, Completion{ID: 5}), "client 0 completes operation 5 but has none open")
 	turns.Settle(completed, invoke)
 	require.Equal(t, []string{"invoked 1 of 1", "invoked 2 of 1", "completed 2 of 1", "invoked 4 of 1", "completed 4 of 1"}, log)
@@ -45,5 +45,5 @@ func TestTurns(t *testing.T) {
 	turns.Forget()
 	require.Equal(t, []int32{0, 0}, turns.Open)
 	turns.Settle(completed, invoke)
-	require.Len(t, log, 5, "what was forgotten does not come")
+	require.Len(t, log, 5, "Forget drops queued operations")
 }

@@ -8,9 +8,10 @@ type Numbers interface{ numbers() }
 
 // InstanceBegun reports that a replica of a composition has switched to another instance.
 type InstanceBegun struct {
-	// Instance is its number, from 1; Entry.Instances names the kinds.
+	// Instance is the number of the new instance, from 1; Entry.Instances names the kinds.
 	Instance uint64
-	// Out indicates that the replica takes no part in it, because it may have done so before it lost its disk.
+	// Out indicates that the replica does not participate in the instance, because it may already have participated
+	// before it lost its disk.
 	Out bool
 }
 
@@ -25,7 +26,7 @@ type InstanceEnded struct {
 // InstancesCompared reports the progress, over one period, of instances that order the same requests in parallel.
 type InstancesCompared struct {
 	View uint64
-	// Master and Backup are the requests that the master instance and the best of the others ordered.
+	// Master and Backup count the requests ordered by the master instance and by the fastest backup instance.
 	Master, Backup uint64
 	// Limit is the minimum acceptable ratio of Master to Backup, in thousandths.
 	Limit uint64

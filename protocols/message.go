@@ -65,8 +65,8 @@ type Seal uint8
 
 // Kinds of seal.
 const (
-	// SealNone: the receiver learns nothing about the sender; the parts carry
-	// what authentication there is, or the content is checked by digest.
+	// SealNone: the sender is not authenticated. Any authentication comes from the message's parts, or from checking its
+	// content against a digest.
 	SealNone Seal = iota
 	// SealMAC: each copy carries one MAC for its receiver (MACSize bytes).
 	SealMAC
@@ -77,15 +77,14 @@ const (
 
 func (s Seal) String() string { return [...]string{"none", "mac", "signature", "?"}[min(s, 3)] }
 
-// Round places a message in a protocol's progress, for adversaries and traces.
+// Round is the view, slot and phase that a message belongs to. Adversaries and traces use it.
 type Round struct {
 	View, Seq uint64
 	Phase     uint8
 }
 
-// TraceHash receives what identifies a message's content. Digests enter as
-// first-occurrence numbers, so that real and modelled cryptography give one
-// trace; MACs and signatures never enter.
+// TraceHash receives the values that identify a message's content. Digests are numbered in order of first occurrence,
+// so that real and modelled cryptography give the same trace. MACs and signatures are never included.
 type TraceHash interface {
 	U64(v uint64)
 	Digest(d Digest)
@@ -110,15 +109,14 @@ const (
 type Part struct {
 	Kind   PartKind
 	Signer NodeID
-	// Path and Type are what the signer's seal was bound to.
+	// Path and Type are the instance path and message type that the signer bound the proof to.
 	Path string
 	Type Tag
-	// Digest is what was authenticated.
+	// Digest is the authenticated digest.
 	Digest Digest
 	Proof  []byte
-	// Size and Index describe the group that a PartMAC was made for, if it was not all
-	// replicas: how many members it has, and which of them the receiver is. Size 0 is all
-	// replicas.
+	// Size is the size of the group that a PartMAC was made for, and Index is the receiver's position in it. Size 0 means
+	// all replicas.
 	Index, Size int
 	// Outside indicates that parties outside the cluster also verify the signature, with crypto/ed25519. That rule then
 	// applies instead of the cluster's verification rule. The value is the same for all parts of a type.
@@ -129,7 +127,7 @@ type Part struct {
 
 // Verdicts records which parts of a message failed their check; the zero value means that none did. A value never
 // changes: it may be kept like the message.
-type Verdicts struct{ failed []uint64 } // empty and not nil: Unchecked
+type Verdicts struct{ failed []uint64 } // a bitmap; an empty, non-nil slice means Unchecked
 
 // Unchecked returns the verdicts of a message with a PartUnknown: no part has passed.
 func Unchecked() Verdicts { return Verdicts{[]uint64{}} }
@@ -169,7 +167,8 @@ type Mutation struct {
 // Question is a message that makes its receiver send data, such as a request for a missing block.
 type Question struct {
 	Message WireMessage
-	// Outer indicates that the query goes to the instance enclosing the one whose message it was derived from.
+	// Outer indicates that the query is sent to the enclosing instance, rather than to the instance of the message that
+	// it was derived from.
 	Outer bool
 }
 
@@ -188,13 +187,13 @@ type MessageType struct {
 	Lane func(e *Envelope, m Message) int
 	// New returns an empty message to decode into.
 	New func() WireMessage
-	// Parts appends what admission has to check inside the message; nil is none.
-	// Hashing is charged to the admission core.
+	// Parts, if set, appends the items inside the message that admission must verify. Hashing is charged to the admission
+	// core.
 	Parts func(dst []Part, h Hasher, e *Envelope, m WireMessage) []Part
-	// Likely appends signatures that the handler will probably check by Auth.VerifyPart if all parts are valid. A host
-	// may batch-verify them in advance and cache the results. nil is none.
+	// Likely, if set, appends the signatures that the handler will probably check with Auth.VerifyPart if all parts are
+	// valid. A host may batch-verify them in advance and cache the results.
 	Likely func(dst []Part, h Hasher, e *Envelope, m WireMessage) []Part
-	// Round places the message; nil is the zero round.
+	// Round returns the message's view, slot and phase. nil means the zero round.
 	Round func(m WireMessage) Round
 	// Trace feeds the content to the trace hash; nil feeds the round and size.
 	Trace func(m WireMessage, t TraceHash)
@@ -210,9 +209,9 @@ type MessageType struct {
 	Evidence *Evidence
 	// Mutations lists plausible falsifications; may be empty.
 	Mutations []Mutation
-	// Questions returns the expensive queries that one of n replicas can derive from a message of this type that it
-	// sent or received, in the same order for each message. The attack "questions" floods the others with them, to test
-	// that the answers are limited. nil is none.
+	// Questions, if set, returns the expensive queries that a replica can derive from a sent or received message of this
+	// type, in the same order for each message. n is the number of replicas. The attack "questions" floods the other
+	// replicas with these queries, to test that the answers are limited.
 	Questions func(m WireMessage, n int) []Question
 	// Asks marks the message that carries a client's request. Its Round identifies the request, and the round's view is
 	// the target instance, if any.
@@ -230,9 +229,8 @@ type MessageTable struct {
 	list  []*MessageType
 }
 
-// NewMessageTable gathers types. Several lists are given where a protocol
-// contains others. It panics on a repeated tag or an incomplete type: both are
-// programming errors.
+// NewMessageTable builds a table from lists of types. A protocol that contains other protocols passes their lists too.
+// It panics on a repeated tag or an incomplete type: both are programming errors.
 func NewMessageTable(lists ...[]MessageType) *MessageTable {
 	t := new(MessageTable)
 	for _, l := range lists {

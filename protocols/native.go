@@ -14,9 +14,8 @@ type NativeHost interface {
 	// Tell delivers m to the lane whose Env provided this host, as a local message (Envelope.FromLane -1), in call
 	// order. The queue is unbounded, so the caller must limit it.
 	Tell(m Message)
-	// Dial opens a stream to another replica; Accept returns the next one that another replica opened, io.EOF when the
-	// host stops. Both ends are authenticated by TLS, and network faults apply as to all connections. A stream is a
-	// net.Conn.
+	// Dial opens a stream to another replica. Accept returns the next incoming stream, or io.EOF when the host stops.
+	// Both ends are authenticated by TLS, and network faults apply as to all connections. A stream is a net.Conn.
 	Dial(to NodeID, timeout time.Duration) (io.ReadWriteCloser, error)
 	Accept() (io.ReadWriteCloser, error)
 	// Dir returns the replica's data directory, which is lost with its disk; "" means that everything is kept in
@@ -36,13 +35,13 @@ type NativeHost interface {
 type NativeLog interface {
 	// Damaged reports that the replica's stored data is corrupt.
 	Damaged()
-	// Found reports, during Start, the log from which the replica resumes: the incarnation that created it (later than
-	// that of any lost log) and its durable position. If peers have recorded a later position, the host fails and the
-	// replica restarts as after a disk loss.
-	Found(birth, place uint64)
+	// Found reports, during Start, the log from which the replica resumes. createdIn is the incarnation that created the
+	// log, which is higher than for any lost log, and position is its durable position. If peers have recorded a later
+	// position, the host fails and the replica restarts as after a disk loss.
+	Found(createdIn, position uint64)
 	// Reached reports the current durable position of the log. Positions never decrease, even if entries at the end of
 	// the log are removed.
-	Reached(place uint64)
+	Reached(position uint64)
 }
 
 // NativeEnv is implemented by the Envs of hosts that run native protocols.
@@ -50,8 +49,8 @@ type NativeEnv interface {
 	Native() NativeHost
 }
 
-// NativeOf returns the native side of a host, for Start. An Env that an adversary decorates
-// has none, nor has the simulator.
+// NativeOf returns the NativeHost of the Env passed to Start. It returns nil in the simulator and for an Env that an
+// adversary decorates.
 func NativeOf(env Env) NativeHost {
 	if e, ok := env.(NativeEnv); ok {
 		return e.Native()

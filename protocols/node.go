@@ -23,10 +23,10 @@ const (
 	Nobody NodeID = -1
 )
 
-// IsReplica reports whether id lies in the range of replicas.
+// IsReplica reports whether id is in the range of replica ids.
 func (id NodeID) IsReplica() bool { return id >= 0 && id < FirstClient }
 
-// IsClient reports whether id lies in the range of clients.
+// IsClient reports whether id is in the range of client ids.
 func (id NodeID) IsClient() bool { return id >= FirstClient && id < FirstAgent }
 
 // Name returns the id as transcripts show it: 0 for a replica, c0 for a client, a0 for an agent, and - for Nobody.
@@ -164,10 +164,10 @@ type Record struct {
 	Message WireMessage
 }
 
-// TimerID names a timer of one node. The zero value is no timer.
+// TimerID identifies a timer of one node. The zero value never identifies a timer.
 type TimerID uint64
 
-// Timer is what Timeout receives.
+// Timer describes the expired timer in a call to Timeout.
 type Timer struct {
 	ID TimerID
 	// Path of the instance that set it.
@@ -276,8 +276,7 @@ type NoticeKind uint8
 const (
 	// BadSeal: messages of the peer failed admission.
 	BadSeal NoticeKind = iota + 1
-	// Lost: messages between this node and the peer were lost; the order of what
-	// arrives is kept, but there is a gap.
+	// Lost: messages between this node and the peer were lost. The remaining messages still arrive in order.
 	Lost
 )
 

@@ -38,12 +38,12 @@ type Option struct {
 	// Memory indicates that the duration is a validity or retention period, not a timeout: its expiry does not unblock
 	// a stalled cluster.
 	Memory bool
-	// Hops and ClientHops make a duration follow the topology. Where a scenario leaves the option out, its value is at
-	// least Hops worst-case message delays between replicas plus ClientHops such delays between a client and a replica.
-	// A longer Default stays.
+	// Hops and ClientHops scale a duration with the topology. If a scenario omits the option, its value is at least Hops
+	// worst-case message delays between replicas plus ClientHops such delays between a client and a replica. Default is
+	// used if it is longer.
 	Hops, ClientHops int
-	// Legacy is set for a choice whose Default differs from what a released revision did without the option, and names
-	// that revision's behaviour. Scenarios write the default out; a stored one that lacks the option means Legacy.
+	// Legacy names the choice that matches the behaviour of releases without this option, if it differs from Default. New
+	// scenarios record the default explicitly, so a stored scenario that lacks the option gets Legacy.
 	Legacy string
 	// Tune lists the values that edgebft tune may try, in ascending order; Default is always tried too. A protocol has
 	// at most five options with such a list, each with at most eight values. Declare it only for options that affect
@@ -96,8 +96,8 @@ func ResolveOptions(decl []Option, set map[string]int64) (Options, error) {
 	return o, nil
 }
 
-// Nested returns the options of a protocol inside another one, which declares each of them
-// as prefix+name; fixed ones have the values given and need no declaration.
+// Nested returns the options of an inner protocol. The outer protocol declares each of them as prefix+name, except for
+// the options in fixed, which take the given values.
 func (o Options) Nested(prefix string, decl []Option, fixed map[string]int64) Options {
 	in := Options{decl: decl, values: make(map[string]int64, len(decl))}
 	for _, d := range decl {

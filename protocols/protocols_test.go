@@ -17,8 +17,8 @@ type sha struct{ charged []int }
 func (s *sha) Digest(b []byte) protocols.Digest { return sha256.Sum256(b) }
 func (s *sha) Charge(_ protocols.Op, n int)     { s.charged = append(s.charged, n) }
 
-// Two quorums meet in a correct replica, and the correct replicas alone make one.
-func TestQuorumsMeetInACorrectReplica(t *testing.T) {
+// Any two quorums intersect in a correct replica, and the correct replicas alone form a quorum.
+func TestQuorumsIntersectInACorrectReplica(t *testing.T) {
 	for f := 0; f <= 5; f++ {
 		for n := 3*f + 1; n <= 3*f+8; n++ {
 			q := protocols.Quorum(n, f)
@@ -35,11 +35,11 @@ func TestRequestDigest(t *testing.T) {
 	h := &sha{}
 	r := &protocols.Request{Client: protocols.FirstClient, Timestamp: 7, Op: []byte("op"), Auth: []byte{1}}
 	d := r.Digest(h)
-	require.Empty(t, h.charged, "computing charges through the hasher itself")
+	require.Empty(t, h.charged, "the first call leaves charging to the hasher")
 	require.Equal(t, d, r.Digest(h))
-	require.Len(t, h.charged, 1, "a memo costs what computing it would")
+	require.Len(t, h.charged, 1, "a cached digest is charged like a computed digest")
 	require.Equal(t, d, r.Known(h))
-	require.Len(t, h.charged, 1, "reading what admission paid for is free")
+	require.Len(t, h.charged, 1, "Known does not charge again")
 
 	other := r.Clone()
 	other.Auth, other.Signed = []byte{2}, true
@@ -56,7 +56,7 @@ func TestRequestDigest(t *testing.T) {
 	ident := &protocols.Request{Client: r.Client, Timestamp: r.Timestamp, Ident: d[:]}
 	require.Equal(t, d, ident.Digest(h), "the identifier form has the digest of the body")
 	ident.Digest(h)
-	require.Len(t, h.charged, 1, "and nothing to compute")
+	require.Len(t, h.charged, 1, "the identifier form is not charged")
 
 	fresh := r.Clone()
 	var both [2][]int
@@ -70,10 +70,10 @@ func TestRequestDigest(t *testing.T) {
 		r.Known(counted)
 		both[i] = h.charged
 	}
-	require.Equal(t, both[0], both[1], "with a memo or without: one hash of the same bytes")
+	require.Equal(t, both[0], both[1], "the charge is the same with and without a cached digest")
 }
 
-// countingHash charges for what it computes, as hosts do.
+// countingHash charges for each digest that it computes, as hosts do.
 type countingHash struct{ *sha }
 
 func (h *countingHash) Digest(b []byte) protocols.Digest {
@@ -81,9 +81,9 @@ func (h *countingHash) Digest(b []byte) protocols.Digest {
 	return h.sha.Digest(b)
 }
 
-// An authenticator of a body is not good for its identifier, under whatever client
-// and timestamp, nor the other way round; what is malformed has no proof.
-func TestRequestFormsDoNotMix(t *testing.T) {
+// An authenticator for a request's body is not valid for its identifier form, with any client and timestamp, and vice
+// versa. A malformed request has no proof.
+func TestAuthenticatorIsBoundToRequestForm(t *testing.T) {
 	h := &sha{}
 	body := &protocols.Request{Client: protocols.FirstClient, Timestamp: 7, Op: []byte("op"), Auth: []byte{1}}
 	d := body.Digest(h)
@@ -142,7 +142,7 @@ func TestFrameRoundTrip(t *testing.T) {
 	require.ErrorContains(t, err, "seal has 0 bytes, want 16")
 }
 
-func TestDecodeRefusesWhatIsNotCanonical(t *testing.T) {
+func TestDecodeRejectsNonCanonicalEncodings(t *testing.T) {
 	mt := table().Lookup(protocols.TagReply)
 	good, err := (&protocols.Reply{View: 1, Client: 1, Timestamp: 1, Replica: 1}).MarshalMsg(nil)
 	require.NoError(t, err)
@@ -150,11 +150,11 @@ func TestDecodeRefusesWhatIsNotCanonical(t *testing.T) {
 	require.NoError(t, err)
 	_, err = protocols.DecodeMessage(mt, append(append([]byte(nil), good...), 0))
 	require.ErrorContains(t, err, "1 bytes after the message")
-	// The view as a two-byte integer: the same value, another encoding.
+	// Encode the same view non-canonically, in two bytes.
 	long := append([]byte{good[0], 0xcc, 0x01}, good[2:]...)
 	_, err = protocols.DecodeMessage(mt, long)
 	require.ErrorContains(t, err, "not canonical")
-	// A header that promises more than it may.
+	// The length prefix exceeds the field's limit.
 	_, err = protocols.DecodeMessage(table().Lookup(protocols.TagRequest), []byte{0x96, 0, 0, 0xc6, 0xff, 0xff, 0xff, 0xff})
 	require.Error(t, err)
 }
@@ -219,10 +219,10 @@ func TestVerdicts(t *testing.T) {
 	require.False(t, v.All())
 	w := v.Fail(3)
 	require.False(t, w.OK(3))
-	require.True(t, v.OK(3), "verdicts may be kept")
+	require.True(t, v.OK(3), "Fail does not modify its receiver")
 }
 
-func TestTablesRefuseConfusion(t *testing.T) {
+func TestMessageTableAndRegistryRejectInvalidEntries(t *testing.T) {
 	require.PanicsWithValue(t, `protocols: tag 0x0003 is both "REQUEST" and "REQUEST"`, func() {
 		protocols.NewMessageTable([]protocols.MessageType{protocols.RequestType()}, []protocols.MessageType{protocols.RequestType()})
 	})
@@ -243,7 +243,7 @@ func TestGroup(t *testing.T) {
 }
 
 // Mutations must not touch the message they were given: it is shared.
-func TestMutationsCopy(t *testing.T) {
+func TestMutationsLeaveTheOriginalUnchanged(t *testing.T) {
 	for _, mt := range table().Types() {
 		for _, mut := range mt.Mutations {
 			r := &protocols.Request{Client: protocols.FirstClient, Timestamp: 5, Op: []byte("abc")}

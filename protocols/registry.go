@@ -8,17 +8,17 @@ import (
 	"time"
 )
 
-// FaultModel is what a protocol tolerates.
+// FaultModel is the class of faults that a protocol tolerates.
 type FaultModel uint8
 
 // Fault models.
 const (
 	// Crash: replicas may stop; no Byzantine faults.
 	Crash FaultModel = iota
-	// CrossFault: XFT; Byzantine replicas as long as the system is not in anarchy. A delay above the bound declared as
-	// DeltaOption counts as a network fault.
+	// CrossFault: XFT, which tolerates Byzantine replicas as long as the system is not in anarchy. A delay above the
+	// bound declared as DeltaOption counts as a network fault.
 	CrossFault
-	// Byzantine: f arbitrary replicas, any number of arbitrary clients.
+	// Byzantine: up to f Byzantine replicas, and any number of Byzantine clients.
 	Byzantine
 )
 
@@ -36,7 +36,7 @@ type Finality uint8
 
 // Kinds of finality.
 const (
-	// Immediate: a replica executes only what is decided.
+	// Immediate: a replica executes only decided requests.
 	Immediate Finality = iota
 	// Speculative: a replica may roll back executed requests.
 	Speculative
@@ -44,8 +44,7 @@ const (
 
 func (f Finality) String() string { return [...]string{"immediate", "speculative", "?"}[min(f, 2)] }
 
-// Config is what a node of a protocol is built from. It is shared and must not be
-// changed.
+// Config holds the parameters of a protocol's node. It is shared and must not be changed.
 type Config struct {
 	// Cluster is bound into every MAC and signature.
 	Cluster uint64
@@ -58,7 +57,7 @@ type Config struct {
 	N, F int
 	// Replicas is the group 0..N-1.
 	Replicas Group
-	// Options are the protocol's own.
+	// Options holds the values of the protocol's options.
 	Options Options
 	// NewApplication returns a fresh application at genesis.
 	NewApplication func() Application
@@ -79,13 +78,14 @@ type Config struct {
 	// OnStateChange, if set, is called with the replica's application at the start, and after every execution, rollback
 	// and state transfer (package smr). The lane that executes requests calls it. It may only read the application.
 	OnStateChange func(Application)
-	// SingleRelease declares that all nodes run this release, and that no other has written their logs, as in a
+	// SingleRelease declares that all nodes run this release, and that no other release has written their logs, as in a
 	// simulation. A protocol may then use rules that otherwise need a cluster version.
 	SingleRelease bool
 	// ClusterVersion is the version that all members of the current epoch support, or 0 without reconfiguration.
 	ClusterVersion uint32
-	// Elapsed is for adversaries whose processes start before the run does: how long the run has lasted, negative
-	// before it begins. Any lane may call it. It is nil where nodes and run begin together, as in the simulator.
+	// Elapsed returns the time since the start of the run, which is negative before the start. Adversaries need it if
+	// their processes start before the run. Any lane may call it. It is nil if the nodes start with the run, as in the
+	// simulator.
 	Elapsed func() time.Duration
 }
 
@@ -96,8 +96,8 @@ type Hosts uint8
 const (
 	OnSimulator Hosts = 1 << iota
 	OnTCP
-	// Native: it brings its own goroutines and streams, runs on TCP only, and is
-	// outside the determinism rule.
+	// Native: the protocol has its own goroutines and streams, runs on TCP only, and is exempt from the determinism
+	// rules.
 	Native
 )
 
@@ -166,7 +166,7 @@ type Entry struct {
 	// Attacks lists the protocol's published attacks; the generic ones are in
 	// protocols/adversary.
 	Attacks []Attack
-	// ClientAttacks are those that only a client can make.
+	// ClientAttacks lists the attacks that only a client can run.
 	ClientAttacks []Attack
 	// Throughput is optional.
 	Throughput ThroughputShare
@@ -192,8 +192,8 @@ func (e *Entry) Check(n, f int) error {
 	if f < 0 {
 		return fmt.Errorf("f is %d; it must be 0 or more", f)
 	}
-	if least := e.Replicas(f); n < least {
-		return fmt.Errorf("%s with f=%d needs at least %d replicas, not %d", e.Name, f, least, n)
+	if minReplicas := e.Replicas(f); n < minReplicas {
+		return fmt.Errorf("%s with f=%d needs at least %d replicas, not %d", e.Name, f, minReplicas, n)
 	}
 	if n > MaxReplicas {
 		return fmt.Errorf("n is %d; at most %d replicas are supported", n, MaxReplicas)

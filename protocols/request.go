@@ -72,22 +72,22 @@ func (r *Request) Known(h Hasher) Digest {
 
 const requestHeader = 12
 
-// isIdent reports whether r is in the identifier form; with an Ident and still not,
-// it is malformed.
+// isIdent reports whether r is in the identifier form. Any other request with a non-empty Ident is malformed.
 func (r *Request) isIdent() bool { return len(r.Ident) == DigestSize && len(r.Op) == 0 }
 
 func (r *Request) digestBody(h Hasher) Digest {
-	room := spare.Get().(*[]byte)
-	defer spare.Put(room)
-	b := binary.BigEndian.AppendUint32((*room)[:0], uint32(r.Client))
+	scratch := scratchPool.Get().(*[]byte)
+	defer scratchPool.Put(scratch)
+	b := binary.BigEndian.AppendUint32((*scratch)[:0], uint32(r.Client))
 	b = append(binary.BigEndian.AppendUint64(b, r.Timestamp), r.Op...)
 	d := h.Digest(b)
-	if len(r.Ident) != 0 { // malformed: no body has this digest, since no client has the id "edge"
+	// malformed: the prefix prevents a collision with a body, since the bytes "edge" are not a client id
+	if len(r.Ident) != 0 {
 		b = append(append(append(b[:0], "edgebft/malformed/v1"...), d[:]...), r.Ident...)
 		d = h.Digest(b)
 	}
-	if cap(b) <= maxSpare {
-		*room = b
+	if cap(b) <= maxScratchBytes {
+		*scratch = b
 	}
 	return d
 }

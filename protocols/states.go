@@ -8,7 +8,7 @@ import "io"
 // sequentially and is then read-only. It belongs to one lane.
 type State interface {
 	io.Writer
-	// ReaderAt gives back what was written, or an error if the disk does not.
+	// ReaderAt returns the written data, or an error if the disk cannot return it intact.
 	io.ReaderAt
 	// Size is the number of bytes written.
 	Size() int64

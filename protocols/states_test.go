@@ -14,13 +14,13 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestDecoratorsPassOptionalMethodsOn searches the source of the module for Envs around other Envs. Without NewState a
+// TestEnvWrappersForwardOptionalMethods searches the module's source for types that wrap an Env. Without NewState a
 // replica would keep large states in memory, and without QueueDelay a node would retransmit into a full queue, both
 // without any error.
-func TestDecoratorsPassOptionalMethodsOn(t *testing.T) {
+func TestEnvWrappersForwardOptionalMethods(t *testing.T) {
 	exempt := map[string]bool{
 		"../netsim/observe.recordingEnv.NewState": true, "../workloads/gateway.tap.NewState": true, // clients have no states
-		"../pag/roster.clientEnv.NewState": true, "../workloads/agents.innerEnv.NewState": true, // nor have agents
+		"../pag/roster.clientEnv.NewState": true, "../workloads/agents.innerEnv.NewState": true, // agents have no states
 		"../protocols/smr.hostlessEnv.QueueDelay": true, // sends nothing
 	}
 	root, decorators, passing := "..", map[string]string{}, map[string]bool{}
@@ -60,10 +60,10 @@ func TestDecoratorsPassOptionalMethodsOn(t *testing.T) {
 		})
 		return nil
 	}))
-	require.Greater(t, len(decorators), 3, "the walk found them")
+	require.Greater(t, len(decorators), 3, "the search must find the Env wrappers")
 	for name, path := range decorators {
 		for _, method := range []string{name + ".NewState", name + ".QueueDelay"} {
-			require.True(t, passing[method] || exempt[method], "%s has an Env around another one, and lacks %s", path, method)
+			require.True(t, passing[method] || exempt[method], "%s wraps an Env, but lacks %s", path, method)
 		}
 	}
 }

@@ -21,8 +21,7 @@ const (
 	SystemRestart
 )
 
-// SystemEvent is something that happens to replicas and to the messages between them,
-// under any protocol.
+// SystemEvent is a protocol-independent event of a replica, or of a message or link between replicas.
 type SystemEvent struct {
 	Kind SystemEventKind
 	// At is the time of the event. A host may run nodes ahead of time, so events may be reported out of order, but At

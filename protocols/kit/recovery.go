@@ -22,8 +22,8 @@ func (r *Replica) Resend(to protocols.NodeID, m protocols.WireMessage, x, y uint
 	return r.base().Budget.Send(to, m, x, y)
 }
 
-// AllowQuery counts a query of the protocol's own, such as a request for a block, and reports whether the peer is
-// within its rate limit.
+// AllowQuery counts a protocol-specific query, such as a request for a block, and reports whether the peer is within
+// its rate limit.
 func (r *Replica) AllowQuery(from protocols.NodeID) bool { return r.base().Allow(from) }
 
 // NeedsState reports whether the other replicas are more than a window ahead. Fetching blocks is then pointless: the

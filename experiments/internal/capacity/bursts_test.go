@@ -49,7 +49,7 @@ func TestBurstsLowerCapacityOfQueue(t *testing.T) {
 		require.NoError(t, err)
 		arrivals, err := arrival.New(arrival.Seeded(s.Workload.Process, uint64(s.Seed)), 1, 2)
 		require.NoError(t, err)
-		// A first sample after the window spares the recorder a histogram for every second.
+		// Adding a sample after the window first keeps the recorder from allocating a histogram for every second.
 		end := protocols.Time(s.Window.Total())
 		rec.Add(protocols.Sample{Intended: end, Sent: end, Finished: end, Outcome: protocols.Done})
 		var done protocols.Time

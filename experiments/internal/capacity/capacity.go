@@ -29,10 +29,10 @@ const Precision strict.PPM = 50_000
 const (
 	firstRate, maxRate strict.Rate = 100e6, 10_000_000e6
 	maxClients                     = 1 << 16
-	// timeouts is the multiple of the latency limit for which a run waits for its last answers.
-	timeouts = 4
-	// failover is the minimum warm-up for each crashed replica. An adaptive window extends it while a backlog remains.
-	failover = 10 * time.Second
+	// timeoutFactor is how long a run waits for its last answers, as a multiple of the latency limit.
+	timeoutFactor = 4
+	// failoverWarmup is the minimum warm-up per crashed replica. An adaptive window extends it while a backlog remains.
+	failoverWarmup = 10 * time.Second
 )
 
 // Search is the search for the capacity of one scenario.
@@ -47,7 +47,8 @@ type Search struct {
 func New(c *scenario.Catalog, s *scenario.Scenario, metric string, limit time.Duration) (*Search, error) {
 	doc := s.Document()
 	if s.Workload.Trace != "" {
-		return nil, doc.Errorf("workload.trace", "a recorded load has no rate to vary; leave it out, or run it with sim")
+		return nil, doc.Errorf("workload.trace",
+			"a recorded load has no rate to vary; remove workload.trace, or run the scenario with edgebft sim")
 	}
 	set := []string{"workload.kind=open"}
 	for _, d := range [][2]string{
@@ -56,7 +57,7 @@ func New(c *scenario.Catalog, s *scenario.Scenario, metric string, limit time.Du
 		{"window.precision", Precision.String()},
 		// Probes above the capacity leave requests unanswered.
 		{"checks.liveness", "false"},
-		{"checks.liveness_bound", strict.Duration(max(timeouts*limit, time.Second)).String()},
+		{"checks.liveness_bound", strict.Duration(max(timeoutFactor*limit, time.Second)).String()},
 	} {
 		if !doc.HasKey(d[0]) {
 			set = append(set, d[0]+"="+d[1])
@@ -64,9 +65,9 @@ func New(c *scenario.Catalog, s *scenario.Scenario, metric string, limit time.Du
 	}
 	if s.Workload.Timeout.Std() <= limit { // a timeout would count as an answer within the limit
 		if doc.HasKey("workload.timeout") {
-			return nil, shortTimeout(s, limit)
+			return nil, shortTimeoutError(s, limit)
 		}
-		set = append(set, "workload.timeout="+strict.Duration(timeouts*limit).String())
+		set = append(set, "workload.timeout="+strict.Duration(timeoutFactor*limit).String())
 	}
 	base, err := s.Clone(set...)
 	if err != nil {
@@ -78,7 +79,7 @@ func New(c *scenario.Catalog, s *scenario.Scenario, metric string, limit time.Du
 	return &Search{catalog: c, base: base, rule: rule}, nil
 }
 
-func shortTimeout(s *scenario.Scenario, limit time.Duration) error {
+func shortTimeoutError(s *scenario.Scenario, limit time.Duration) error {
 	return s.Document().Errorf("workload.timeout", "%s must be longer than the latency limit of %v", s.Workload.Timeout, limit)
 }
 
@@ -95,9 +96,9 @@ func firstProbe(s *scenario.Scenario) strict.Rate {
 }
 
 // First returns the resolved scenario of the first probe.
-func (x *Search) First() (*scenario.Scenario, error) { return x.at(x.rule.From) }
+func (x *Search) First() (*scenario.Scenario, error) { return x.scenarioAt(x.rule.From) }
 
-func (x *Search) at(rate strict.Rate, overrides ...string) (*scenario.Scenario, error) {
+func (x *Search) scenarioAt(rate strict.Rate, overrides ...string) (*scenario.Scenario, error) {
 	set := []string{"workload.rate=" + rate.String()}
 	if hosts := max(x.base.ClientHosts, x.base.Radios); x.base.Clients == 0 && hosts > 0 {
 		// An arrival needs a free client on its own host, and the default pool ignores the number of hosts.
@@ -111,9 +112,10 @@ func (x *Search) at(rate strict.Rate, overrides ...string) (*scenario.Scenario, 
 	return s, s.Resolve(x.catalog)
 }
 
-// probe runs one rate. Unless the scenario fixes the pool of clients, it grows while it is the only reason for failure.
+// probe runs the scenario at one rate. If the run fails only because arrivals waited for a free client, probe doubles
+// the client pool and retries, unless the scenario sets the number of clients.
 func (x *Search) probe(rate strict.Rate, run func(*scenario.Scenario) (*result.Result, error)) (*scenario.Scenario, *result.Result, error) {
-	s, err := x.at(rate)
+	s, err := x.scenarioAt(rate)
 	for err == nil {
 		var r *result.Result
 		if r, err = run(s); err != nil {
@@ -125,7 +127,7 @@ func (x *Search) probe(rate strict.Rate, run func(*scenario.Scenario) (*result.R
 		if !waited || x.base.Clients > 0 || s.Mode != scenario.Sim || 2*s.Clients > maxClients {
 			return s, r, nil
 		}
-		s, err = x.at(rate, fmt.Sprint("clients=", 2*s.Clients), fmt.Sprint("client_hosts=", s.ClientHosts))
+		s, err = x.scenarioAt(rate, fmt.Sprint("clients=", 2*s.Clients), fmt.Sprint("client_hosts=", s.ClientHosts))
 	}
 	return nil, nil, err
 }
@@ -136,7 +138,7 @@ func (x *Search) Degraded(f int) (*Search, error) {
 	for i := range nodes {
 		nodes[i] = fmt.Sprint(i)
 	}
-	warmup := max(x.base.Window.Warmup, strict.Duration(time.Duration(f)*failover))
+	warmup := max(x.base.Window.Warmup, strict.Duration(time.Duration(f)*failoverWarmup))
 	base, err := x.base.Clone("faults=[{kind: crash, at: 0s, nodes: ["+strings.Join(nodes, ", ")+"]}]",
 		"window.warmup="+warmup.String())
 	return &Search{catalog: x.catalog, base: base, rule: x.rule}, err
@@ -150,7 +152,7 @@ type Probe struct {
 	DurationS  result.Seconds `json:"duration_s"`
 	// ClientHosts is the number of device radios, on a shared channel.
 	ClientHosts int `json:"client_hosts"`
-	// Failure says why the rate is too high, and is empty if it is not.
+	// Failure explains why the rate is too high. It is empty if the probe passed.
 	Failure string `json:"failure,omitempty"`
 
 	// The remaining fields describe the trial of a site, whose LatencyMS is from before the crash. A trial that was
@@ -172,7 +174,7 @@ type Found struct {
 	Probes []*Probe `json:"probes"`
 	// Warnings name the variation of the load or the network that the windows of the probes missed or averaged.
 	Warnings []string `json:"warnings,omitempty"`
-	// Asked is the trial of the scenario's own number of devices.
+	// Asked is the trial with the number of devices that the scenario specifies.
 	Asked *Probe `json:"asked,omitempty"`
 }
 

@@ -14,7 +14,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/scenario"
 )
 
-// The system serves up to 1,000 requests per second in 3 s each, so a rate needs three clients per request per second.
+// The fake system serves up to 1,000 requests per second with a latency of 3 s, so a rate of r/s needs 3r clients.
 func TestPoolLimitsCapacityOnlyIfScenarioFixesIt(t *testing.T) {
 	for text, want := range map[string]float64{"{protocol: pbft}": 1000, "{protocol: pbft, clients: 900}": 300} {
 		s, err := scenario.Parse("test", []byte(text))

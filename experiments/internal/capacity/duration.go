@@ -8,14 +8,14 @@ import (
 	"github.com/edgebft/edgebft/experiments/internal/simwatch"
 )
 
-// CPUTime estimates the cost of simulating a site on a slow server core. A pilot of package forecast would spend
-// up to seconds on the setup of each site.
+// CPUTime estimates the cost of simulating a site on a slow server core. It uses a formula, because a pilot run of
+// package forecast can spend seconds on the setup of each site.
 func CPUTime(replicas int, rate float64, length time.Duration) time.Duration {
 	const perSecond, perTransaction = 0.035, 0.00035 // seconds, with four replicas
 	return simwatch.Seconds(length.Seconds() * (perSecond + rate*perTransaction) * float64(replicas) / 4)
 }
 
-// TypicalSearch returns the CPU time of a search whose result is the returned number of devices.
+// TypicalSearch returns a typical capacity in devices, and the estimated CPU time of a search that finds it.
 func (x *Site) TypicalSearch(replicas int) (devices int, cpu time.Duration) {
 	const typicalRate, trials = 800, 7
 	devices = max(x.devicesFor(typicalRate), x.Start(), x.Asked)

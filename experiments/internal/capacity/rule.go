@@ -26,7 +26,7 @@ type Rule struct {
 
 // NewRule returns a rule with the default recovery time.
 func NewRule(percentile string, limit time.Duration) Rule {
-	return Rule{percentile, limit, min(max(30*time.Second, timeouts*limit), time.Hour)}
+	return Rule{percentile, limit, min(max(30*time.Second, timeoutFactor*limit), time.Hour)}
 }
 
 // Describe states the rule in one sentence.
@@ -46,8 +46,9 @@ func (x Rule) Of(l result.Latency) result.Millis {
 	return l.P99
 }
 
-// queueing is the growth of the median latency from which a backlog is a queue, and not radios that fail over.
-const queueing = 4
+// queueingFactor is the growth of the median latency above which a backlog is attributed to overload rather than to
+// radios that are failing over.
+const queueingFactor = 4
 
 // Failure returns why the result of a trial breaks the rule, or "" if it passes.
 func (x Rule) Failure(r *result.Result) string {
@@ -60,10 +61,10 @@ func (x Rule) Failure(r *result.Result) string {
 	case x.Of(c.BeforeMS) > result.Millis(x.Limit):
 		return exceeds(c.BeforeMS, "before the crash")
 	case r.TimedOut+r.Failed > 0:
-		return x.unanswered()
+		return x.unansweredReason()
 	case x.Of(c.AfterMS) > result.Millis(x.Limit):
 		return exceeds(c.AfterMS, fmt.Sprintf("from %s after the crash", strict.Duration(x.Recovery)))
-	case r.Steady.Saturated && c.AfterMS.P50 > queueing*c.BeforeMS.P50:
+	case r.Steady.Saturated && c.AfterMS.P50 > queueingFactor*c.BeforeMS.P50:
 		return "the backlog grows"
 	case !r.Validity.Valid:
 		return "invalid: " + strings.Join(r.Validity.Reasons, "; ")
@@ -71,7 +72,7 @@ func (x Rule) Failure(r *result.Result) string {
 	return ""
 }
 
-func (x Rule) unanswered() string {
+func (x Rule) unansweredReason() string {
 	return fmt.Sprintf("transactions are not answered within %s", strict.Duration(x.Recovery))
 }
 
@@ -85,11 +86,11 @@ func (t *Trial) watch(ctx context.Context, devices int) (context.Context, contex
 	ctx, cancel := context.WithCancelCause(ctx)
 	rate, crash := t.Rate(devices), siteWarmup+t.Period(devices)
 	return simwatch.With(ctx, func(r *simwatch.Run) {
-		const deviations = 6 // of the number of arrivals
+		const deviations = 6 // tolerance, in standard deviations of the number of arrivals
 		overdue := max(rate*(r.Now-2*t.Limit).Seconds(), 0)
 		switch {
 		case r.TimedOut > 0:
-			cancel(overload(t.unanswered()))
+			cancel(overload(t.unansweredReason()))
 		case r.Now > siteWarmup && r.Now < crash && float64(r.Answered) < overdue-deviations*math.Sqrt(overdue):
 			cancel(overload("the backlog grows before the crash"))
 		}

@@ -16,7 +16,7 @@ import (
 // Site is a scenario whose number of devices varies.
 type Site struct {
 	Trial
-	// Asked is the scenario's own number of devices, or 0.
+	// Asked is the number of devices that the scenario specifies, or 0.
 	Asked int
 
 	catalog  *scenario.Catalog
@@ -68,7 +68,7 @@ func NewSite(c *scenario.Catalog, s *scenario.Scenario, rule Rule, interval time
 	}
 	if doc.HasKey("workload.timeout") {
 		if x.Recovery = s.Workload.Timeout.Std(); x.Recovery <= x.Limit {
-			return nil, shortTimeout(s, x.Limit)
+			return nil, shortTimeoutError(s, x.Limit)
 		}
 	}
 	first, err := x.First()
@@ -93,7 +93,7 @@ func checkSite(s *scenario.Scenario) error {
 	return nil
 }
 
-// Overrides returns the changes to the scenario that give one trial.
+// Overrides returns the settings that turn the scenario into the trial for a number of devices and a seed.
 func (x *Site) Overrides(devices int, seed int64) []string {
 	keys := slices.Concat(x.defaults, x.Keys(devices), []string{fmt.Sprint("seed=", seed)})
 	if x.base.Document().HasKey("workload.kind") { // this removes the keys of a closed loop

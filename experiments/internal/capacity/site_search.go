@@ -16,12 +16,14 @@ import (
 const (
 	// startRate is the first load of a search, in transactions per second.
 	startRate = 200
-	// enoughRate ends the search if the scenario asks about at most half of that load. Higher loads take minutes.
-	enoughRate = 1600
-	// bracket is the ratio of a failing to a passing number at which the limit counts as found.
-	bracket = 1.1
-	// margin is the share of that limit that is reported, because the load at which a channel tips into congestion
-	// depends on the seed.
+	// sufficientRate is the load at which the search stops if the scenario's devices generate at most half of it. Higher
+	// loads take minutes to simulate.
+	sufficientRate = 1600
+	// maxBracketRatio ends the search for the limit once the failing number of devices is at most this multiple of the
+	// passing number.
+	maxBracketRatio = 1.1
+	// margin is the fraction of the limit that is reported as the capacity. It is below 1 because the load at which a
+	// channel becomes congested depends on the seed.
 	margin = 0.9
 )
 
@@ -42,7 +44,7 @@ func (x *Site) Start() int {
 func (x *Site) Search(ctx context.Context, run Runner, onProbe func(*Probe)) (*Found, error) {
 	s := &siteSearch{Site: x, run: run, onProbe: onProbe}
 	if x.Asked > 0 {
-		if _, err := s.round(ctx, 0, x.Asked); err != nil {
+		if _, err := s.runTrials(ctx, 0, x.Asked); err != nil {
 			return nil, err
 		}
 		s.found.Asked = s.found.Probes[0]
@@ -58,7 +60,7 @@ func (x *Site) Search(ctx context.Context, run Runner, onProbe func(*Probe)) (*F
 	}
 	devices := roundDown(max(margin*limit, min(limit, 1)))
 	for step := margin; devices > 0 && x.Check(devices) == nil; step *= step {
-		passed, err := s.round(ctx, 1, devices, devices)
+		passed, err := s.runTrials(ctx, 1, devices, devices)
 		if err != nil {
 			return nil, err
 		}
@@ -83,12 +85,12 @@ type siteSearch struct {
 func (s *siteSearch) findLimit(ctx context.Context) (float64, error) {
 	lowest, highest := s.devicesFor(1), maxDevices
 	if s.Asked > 0 {
-		highest = min(max(2*s.Asked, s.devicesFor(enoughRate)), maxDevices)
+		highest = min(max(2*s.Asked, s.devicesFor(sufficientRate)), maxDevices)
 	}
 	var passes, fails int
 	for next := []int{s.Start(), min(2*s.Start(), maxDevices)}; ; {
 		next = slices.Compact(next)
-		passed, err := s.round(ctx, 0, next...)
+		passed, err := s.runTrials(ctx, 0, next...)
 		if err != nil {
 			return 0, err
 		}
@@ -105,7 +107,7 @@ func (s *siteSearch) findLimit(ctx context.Context) (float64, error) {
 			next = []int{min(2*passes, maxDevices), min(4*passes, maxDevices)}
 		case passes == 0:
 			next = []int{max(fails/4, lowest), max(fails/2, lowest)}
-		case high <= bracket*low:
+		case high <= maxBracketRatio*low:
 			return math.Sqrt(low * high), nil
 		default:
 			third := math.Cbrt(high / low)
@@ -123,9 +125,9 @@ func roundDown(devices float64) int {
 	return n / unit * unit
 }
 
-// round runs trials in parallel, each with a seed that is seedStep higher than the previous one. It returns how many
-// pass before the first failure, and abandons the trials after that failure.
-func (s *siteSearch) round(ctx context.Context, seedStep int64, devices ...int) (passed int, err error) {
+// runTrials runs trials in parallel, each with a seed that is seedStep higher than the previous one. It returns how
+// many pass before the first failure, and cancels the trials after that failure.
+func (s *siteSearch) runTrials(ctx context.Context, seedStep int64, devices ...int) (passed int, err error) {
 	type outcome struct {
 		probe *Probe
 		err   error

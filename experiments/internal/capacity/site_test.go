@@ -113,8 +113,8 @@ func TestOverloadedTrialEndsEarly(t *testing.T) {
 	require.Equal(t, "the backlog grows before the crash", p.Failure)
 }
 
-// The long runs have another seed, and are checked without the rule.
-func TestCapacityHoldsInLongRunAndQuarterMoreFails(t *testing.T) {
+// The long runs use a different seed from the search, and are checked independently of capacity.Rule.
+func TestLongRunPassesAtCapacityAndFailsAt125Percent(t *testing.T) {
 	testenv.Long(t)
 	found, err := newSite(t, "protocol=rbft", "radios=64").Search(t.Context(), simulate, func(*capacity.Probe) {})
 	require.NoError(t, err)

@@ -21,14 +21,14 @@ import (
 const DefaultInterval = 10 * time.Second
 
 const (
-	maxDevices = 1_000_000 // of a scenario
+	maxDevices = 1_000_000 // the maximum that a scenario allows
 	siteWarmup = 2 * time.Second
 )
 
 // MaxRadios returns the number of radios that fit on a channel with the replicas, and that the workloads support.
 func MaxRadios(replicas int) int { return max(min(2000, topology.MaxStations-replicas), 1) }
 
-// HasStories reports whether a workload has stories and a steady start.
+// HasStories reports whether a workload has the option stories, and therefore supports the option start=steady.
 func HasStories(workload string) bool {
 	return slices.ContainsFunc(workloads.Apps(), func(a workloads.App) bool {
 		return a.Name == workload &&
@@ -39,12 +39,12 @@ func HasStories(workload string) bool {
 // Trial describes the run in which a number of devices is checked against a [Rule].
 type Trial struct {
 	Rule
-	// Radios is the maximum; fewer devices each have their own.
+	// Radios is the maximum number of radios. With fewer devices than that, each device has its own radio.
 	F, Radios, Portals int
 	Interval           time.Duration
 	// OwnBoards is set if the portals do not share the replicas' boards.
 	OwnBoards bool
-	// SteadyStart is set if the workload starts in its steady mix.
+	// SteadyStart is set if the workload starts with its steady-state mix of transactions.
 	SteadyStart bool
 	// MinWindow lengthens the periods before the crash and after the recovery.
 	MinWindow time.Duration
@@ -75,8 +75,8 @@ func (t *Trial) Period(devices int) time.Duration {
 	return max(time.Duration(seconds)*time.Second, ((t.MinWindow-t.Recovery)/3 + time.Second - 1).Truncate(time.Second))
 }
 
-// Crashed returns the boards that crash: the first f, which have the leaders and the active portal. One portal is
-// always spared.
+// Crashed returns the boards that crash: the first f, which host the leaders and the active portal. The board of the
+// last portal is skipped, so that one portal survives.
 func (t *Trial) Crashed() []int {
 	var boards []int
 	for i := 0; len(boards) < t.F; i++ {
@@ -100,14 +100,15 @@ func (t *Trial) Keys(devices int) []string {
 		fmt.Sprintf("checks={linearizability: false, liveness: false, liveness_bound: %s}", recovery),
 	}
 	if t.SteadyStart {
-		// The derived horizon provides for an outage of any length, so its genesis takes far longer to build.
+		// Set the horizon explicitly. The default allows for an outage of any length, so its genesis state takes far longer
+		// to build.
 		horizon := min(max(1.25*t.Rate(devices)*t.Recovery.Seconds(), mix.MinHorizon), mix.MaxHorizon)
 		keys = append(keys, "workload.options.start=steady", fmt.Sprint("workload.options.horizon=", int(horizon)))
 	}
 	return keys
 }
 
-// Notes returns the caveats of a verdict on a number of devices.
+// Notes returns the caveats that apply to the result of a trial with the given numbers of devices and replicas.
 func (t *Trial) Notes(devices, replicas int) (notes []string) {
 	if devices > t.Radios && t.Radios == MaxRadios(replicas) {
 		notes = append(notes, fmt.Sprintf("above %d devices, devices share radios, because a channel and the workloads "+

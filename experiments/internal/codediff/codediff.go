@@ -27,60 +27,61 @@ import (
 
 const module = "github.com/edgebft/edgebft"
 
-// These packages import what a scenario may choose from. Only what it did choose matters.
+// These packages import everything that a scenario can select. Their imports are not followed, because a result depends
+// only on the packages that its scenario selected.
 const (
 	publicRegistry = "experiments/catalog"
 	registry       = "internal/cluster/registry"
 	runner         = "experiments/internal/runner"
 )
 
-// modes are the packages that run cells of each mode.
-var modes = map[string]string{scenario.Sim: "experiments/run", scenario.Local: "experiments/deploy", scenario.Cluster: "experiments/remote"}
+// modePackages maps each mode to the package that runs its cells.
+var modePackages = map[string]string{scenario.Sim: "experiments/run", scenario.Local: "experiments/deploy", scenario.Cluster: "experiments/remote"}
 
-// common are the packages that every result depends on: those that run a cell and judge its result.
-var common = []string{publicRegistry, registry, runner, "experiments/sweep"}
+// commonPackages run a cell and check its result, so every result depends on them.
+var commonPackages = []string{publicRegistry, registry, runner, "experiments/sweep"}
 
-// Checker compares results with the present program. It may be used concurrently.
+// Checker compares the code that produced a result with the current program. It is safe for concurrent use.
 type Checker struct {
-	commit  string // of the present program
+	commit  string // the commit of the current program
 	catalog *scenario.Catalog
 	git     func(args ...string) (string, error)
 
 	mu      sync.Mutex
 	changed map[string]*changes // by the commit of the result
-	imports map[string][]string // of each package, by its directory; nil before they were read
+	imports map[string][]string // direct imports by package directory; nil until readImports succeeds
 	closure map[string]map[string]bool
 }
 
-// changes are what two commits differ in.
+// changes lists the packages that differ between two commits.
 type changes struct {
 	known    bool
 	packages []string // directories
 }
 
-// New returns a Checker for a program with that revision, which looks protocols up in the catalog.
+// New returns a Checker for a program built at revision now. It looks up protocols in the catalog c.
 func New(now store.Revision, c *scenario.Catalog) *Checker {
 	x := &Checker{catalog: c, changed: map[string]*changes{}, closure: map[string]map[string]bool{}}
 	x.git = func(args ...string) (string, error) {
 		out, err := exec.Command("git", args...).Output()
 		return string(out), err
 	}
-	if committed(now) && c.Program == "" {
+	if isCleanCommit(now) && c.Program == "" {
 		x.commit = now.Commit
 	}
 	return x
 }
 
-var hash = regexp.MustCompile(`^[0-9a-f]{12,64}$`)
+var commitHash = regexp.MustCompile(`^[0-9a-f]{12,64}$`)
 
-// committed reports whether the commit says all about the code.
-func committed(r store.Revision) bool {
-	return !r.Dirty && r.DiffHash == "" && hash.MatchString(r.Commit)
+// isCleanCommit reports whether a revision is a commit hash without uncommitted changes.
+func isCleanCommit(r store.Revision) bool {
+	return !r.Dirty && r.DiffHash == "" && commitHash.MatchString(r.Commit)
 }
 
-// Same reports whether nothing has changed that the result with this manifest depends on.
+// Same reports whether all code that the manifest's result depends on is unchanged.
 func (x *Checker) Same(m *store.Manifest) bool {
-	if x.commit == "" || !committed(m.Revision) {
+	if x.commit == "" || !isCleanCommit(m.Revision) {
 		return false
 	}
 	x.mu.Lock()
@@ -92,11 +93,11 @@ func (x *Checker) Same(m *store.Manifest) bool {
 	if len(c.packages) == 0 {
 		return true
 	}
-	needed := x.needed(m)
+	needed := x.dependencies(m)
 	return needed != nil && !slices.ContainsFunc(c.packages, func(p string) bool { return needed[p] })
 }
 
-// changes returns the packages that are not what they were in a commit.
+// changes returns the packages that differ between commit and the current program.
 func (x *Checker) changes(commit string) *changes {
 	if c := x.changed[commit]; c != nil {
 		return c
@@ -110,12 +111,12 @@ func (x *Checker) changes(commit string) *changes {
 	for _, f := range strings.Split(strings.TrimSuffix(files, "\x00"), "\x00") {
 		switch dir := path.Dir(f); {
 		case f == "", strings.HasSuffix(f, "_test.go"), strings.Contains("/"+f, "/testdata/"):
-			continue // no program is built from them
+			continue // these files are not part of any program
 		case f == "go.mod" || f == "go.sum":
-			c.packages = append(c.packages, registry) // libraries: everything depends on that
+			c.packages = append(c.packages, registry) // a library change affects every result
 		case strings.HasSuffix(f, ".go"):
 			c.packages = append(c.packages, dir)
-		default: // perhaps embedded in the package above it
+		default: // the nearest enclosing package may embed the file
 			for x.imports[dir] == nil && dir != "." {
 				dir = path.Dir(dir)
 			}
@@ -126,10 +127,10 @@ func (x *Checker) changes(commit string) *changes {
 	return c
 }
 
-// imported is a line with an import of this module, as git grep prints it.
-var imported = regexp.MustCompile(`(?m)^[^:]*:([^:]+):\s*(?:import\s+)?(?:[\w.]+\s+)?"` + regexp.QuoteMeta(module) + `(?:/([^"]+))?"`)
+// importLine matches a line of git grep output that imports a package of this module.
+var importLine = regexp.MustCompile(`(?m)^[^:]*:([^:]+):\s*(?:import\s+)?(?:[\w.]+\s+)?"` + regexp.QuoteMeta(module) + `(?:/([^"]+))?"`)
 
-// readImports reads which package imports which, and reports whether it could.
+// readImports loads the module's import graph, and reports whether it succeeded.
 func (x *Checker) readImports() bool {
 	if x.imports != nil {
 		return true
@@ -148,7 +149,7 @@ func (x *Checker) readImports() bool {
 			x.imports[path.Dir(f)] = []string{}
 		}
 	}
-	for _, m := range imported.FindAllStringSubmatch(lines, -1) {
+	for _, m := range importLine.FindAllStringSubmatch(lines, -1) {
 		if dir := path.Dir(m[1]); !strings.HasSuffix(m[1], "_test.go") {
 			x.imports[dir] = append(x.imports[dir], path.Clean(m[2]))
 		}
@@ -156,16 +157,16 @@ func (x *Checker) readImports() bool {
 	return true
 }
 
-// needed returns the packages that a result depends on, nil if that is not known.
-func (x *Checker) needed(m *store.Manifest) map[string]bool {
+// dependencies returns the packages that a result depends on, or nil if they cannot be determined.
+func (x *Checker) dependencies(m *store.Manifest) map[string]bool {
 	var s struct {
 		Protocol string            `json:"protocol"`
 		Compose  []json.RawMessage `json:"compose"`
 	}
-	if json.Unmarshal(m.Scenario, &s) != nil || modes[m.Mode] == "" {
+	if json.Unmarshal(m.Scenario, &s) != nil || modePackages[m.Mode] == "" {
 		return nil
 	}
-	roots := append(slices.Clone(common), modes[m.Mode])
+	roots := append(slices.Clone(commonPackages), modePackages[m.Mode])
 	key := m.Mode + " " + s.Protocol
 	if len(s.Compose) > 0 {
 		key = m.Mode
@@ -178,7 +179,7 @@ func (x *Checker) needed(m *store.Manifest) map[string]bool {
 		if err != nil {
 			return nil
 		}
-		own, ok := implementation(e)
+		own, ok := implementingPackages(e)
 		if !ok {
 			return nil
 		}
@@ -187,7 +188,7 @@ func (x *Checker) needed(m *store.Manifest) map[string]bool {
 			s.Compose = make([]json.RawMessage, 1)
 		}
 	}
-	if len(s.Compose) > 0 { // instances may hold any protocol
+	if len(s.Compose) > 0 { // the instances of a composition may run any protocol
 		roots = slices.Concat(roots, x.imports[publicRegistry], x.imports[registry])
 	}
 	needed := map[string]bool{}
@@ -205,8 +206,9 @@ func (x *Checker) needed(m *store.Manifest) map[string]bool {
 	return needed
 }
 
-// implementation returns the packages of the functions that make a protocol, and whether all are of this module.
-func implementation(e *protocols.Entry) (packages []string, ok bool) {
+// implementingPackages returns the packages that define the functions of a protocol's entry. ok is false if any of them
+// is outside this module.
+func implementingPackages(e *protocols.Entry) (packages []string, ok bool) {
 	for _, f := range []any{e.NewReplica, e.NewClient, e.Messages, e.Observers, e.Replicas} {
 		v := reflect.ValueOf(f)
 		if v.IsNil() {

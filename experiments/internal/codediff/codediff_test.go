@@ -19,7 +19,7 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// source is a repository with the packages of this module that matter, as small as they can be.
+// source is a repository with minimal stubs of the relevant packages of this module.
 var source = map[string]string{
 	"go.mod":                                "module " + module + "\n",
 	"README.md":                             "a",
@@ -42,7 +42,7 @@ var source = map[string]string{
 	"abstract/abstract.go":                  "package abstract\n",
 }
 
-// A change makes those results stale that depend on it, and no others.
+// A change invalidates exactly the results that depend on the changed file.
 func TestSame(t *testing.T) {
 	testenv.Needs(t, "git")
 	dir := t.TempDir()
@@ -110,7 +110,7 @@ func TestSame(t *testing.T) {
 		before = after
 	}
 
-	// What cannot be told counts as a change.
+	// Uncertain cases count as a change.
 	m := func(r store.Revision, protocol string) *store.Manifest {
 		return &store.Manifest{Mode: scenario.Sim, Revision: r, Scenario: []byte(`{"protocol": "` + protocol + `"}`)}
 	}
@@ -131,6 +131,6 @@ func TestSame(t *testing.T) {
 	write("nettcp/host.go", "package nettcp")
 	next = store.Revision{Commit: commit()}
 	require.False(t, check(next, known, m(here, "unknown")))
-	_, inside := implementation(&protocols.Entry{Replicas: runtime.GOMAXPROCS})
+	_, inside := implementingPackages(&protocols.Entry{Replicas: runtime.GOMAXPROCS})
 	require.False(t, inside, "a protocol of another module")
 }

@@ -19,13 +19,14 @@ const (
 	minBursts = 3
 	// maxSkipped bounds the bursts that Cover adds to the warm-up.
 	maxSkipped = 128
-	// coverPercent bounds the share of a window in a partial cycle, and the error of its share of bursts.
+	// coverPercent bounds the fraction of a window that is in a partial cycle, and the relative error of the fraction
+	// that is spent in bursts.
 	coverPercent = 2
 )
 
-// Cover lengthens a window to include all changes after its warm-up, and so that each of a number of equal parts has
-// whole cycles. Bursts cannot be divided equally, so only the window as a whole covers theirs. The error is a usage
-// error with a remedy.
+// Cover lengthens a window so that it includes all changes after its warm-up, and so that it divides into the given
+// number of equal parts with whole cycles each. Random bursts cannot be divided equally, so they are covered only by
+// the window as a whole. Any error is a usage error that names a remedy.
 func (v *Variation) Cover(w scenario.Window, parts time.Duration) (scenario.Window, error) {
 	start, length, limit := max(w.Start(), v.arrivals.Start), w.Measure.Std(), w.End()+maxExtension
 	if last := v.lastChange; last > start {
@@ -49,18 +50,18 @@ func (v *Variation) Cover(w scenario.Window, parts time.Duration) (scenario.Wind
 	case v.Cyclic():
 		step := parts * max(v.Load, v.Network)
 		length = (length + step - 1) / step * step
-		for start+length <= limit && !whole(length/parts, min(v.Load, v.Network), coverPercent) {
+		for start+length <= limit && !hasWholeCycles(length/parts, min(v.Load, v.Network), coverPercent) {
 			length += step
 		}
 	}
 	if start+length > limit {
-		return w, v.tooSlow()
+		return w, v.cycleTooLongError()
 	}
 	w.Warmup, w.Measure = strict.Duration(start), strict.Duration(length)
 	return w, nil
 }
 
-func (v *Variation) tooSlow() error {
+func (v *Variation) cycleTooLongError() error {
 	subject, remedy := "the arrivals "+v.arrivals.Kind, "shorten the cycle in workload.arrivals"
 	switch {
 	case v.Network > v.Load:
@@ -100,7 +101,7 @@ func (v *Variation) coverBursts(minStart, minLength, limit time.Duration) (start
 			start = max(min(max(from-ideal, p.from), p.to).Truncate(time.Millisecond), minStart)
 			length = (from - start).Truncate(time.Millisecond)
 			if p.bursts >= minBursts && length >= minLength && (length-ideal).Abs() <= length/100*coverPercent &&
-				whole(length, v.Network, partialPercent) {
+				hasWholeCycles(length, v.Network, partialPercent) {
 				return start, length
 			}
 			p.bursts, p.burstTime = p.bursts+1, p.burstTime+to-from

@@ -13,15 +13,15 @@ import (
 
 // Variation describes how the conditions of a scenario vary over time.
 type Variation struct {
-	// Load and Network are the lengths of their cycles, or 0. The cycles of a Bursty load have random lengths, and Load
-	// is their mean.
+	// Load and Network are the cycle lengths of the load and the network, or 0 without a cycle. The cycles of a Bursty
+	// load have random lengths, and Load is their mean.
 	Load, Network time.Duration
 	Bursty        bool
 	// SingleWave is set if the load ends after one wave.
 	SingleWave bool
 
 	arrivals   arrival.Config
-	changes    int // of the topology and the members, and starts of attacks
+	changes    int // counts topology changes, reconfigurations and starts of attacks
 	lastChange time.Duration
 	attackEnds []time.Duration
 }
@@ -43,7 +43,7 @@ func Of(s *scenario.Scenario) *Variation {
 	case arrival.Timetable:
 		v.Load = a.Day
 		if app := s.Workload.App; (app == "energy" || app == "w9") && len(s.Workload.Mix) == 0 {
-			v.Load /= slotsPerDay // all of its slots are alike
+			v.Load /= slotsPerDay // all trading slots of the energy workload are alike
 		}
 	case arrival.Beta, arrival.Uniform:
 		v.Load, v.SingleWave = a.Every, a.Every == 0
@@ -71,7 +71,7 @@ func Of(s *scenario.Scenario) *Variation {
 // Cyclic reports whether the load or the network has cycles.
 func (v *Variation) Cyclic() bool { return v.Load > 0 || v.Network > 0 }
 
-// LastChange returns the time of the last change that is not part of a cycle within a window from Cover, or 0. A window
+// LastChange returns the time of the last non-periodic change within w, or 0. w must be a result of Cover. A window
 // with such a change has no steady state.
 func (v *Variation) LastChange(w scenario.Window) (last time.Duration) {
 	for _, at := range append([]time.Duration{v.lastChange}, v.attackEnds...) {
@@ -85,12 +85,12 @@ func (v *Variation) LastChange(w scenario.Window) (last time.Duration) {
 // UnlikeHalves reports whether a window without other changes has whole cycles, but its halves cover different phases.
 func (v *Variation) UnlikeHalves(w scenario.Window) bool {
 	covers := func(d time.Duration) bool {
-		return whole(d, v.Load, partialPercent) && whole(d, v.Network, partialPercent)
+		return hasWholeCycles(d, v.Load, partialPercent) && hasWholeCycles(d, v.Network, partialPercent)
 	}
 	return !v.Bursty && v.LastChange(w) == 0 && covers(w.Measure.Std()) && !covers(w.Measure.Std()/2)
 }
 
-// whole reports whether length is a multiple of cycle, to within a percentage of the length.
-func whole(length, cycle, percent time.Duration) bool {
+// hasWholeCycles reports whether length is a multiple of cycle, to within a percentage of the length.
+func hasWholeCycles(length, cycle, percent time.Duration) bool {
 	return cycle == 0 || min(length%cycle, cycle-length%cycle) <= length*percent/100
 }

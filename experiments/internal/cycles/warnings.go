@@ -41,11 +41,11 @@ func Warnings(s *scenario.Scenario) (list []string) {
 			warn("the wave of arrivals; set window.warmup=%s and window.measure=%s",
 				strict.Duration(a.Start), strict.Duration(a.Over))
 		}
-	case !whole(length, v.Load, partialPercent):
+	case !hasWholeCycles(length, v.Load, partialPercent):
 		warn("whole cycles of the arrivals %s; set window.measure to a multiple of %s, or change workload.arrivals",
 			a.Kind, strict.Duration(v.Load))
 	}
-	if !whole(length, v.Network, partialPercent) {
+	if !hasWholeCycles(length, v.Network, partialPercent) {
 		warn("whole cycles of the topology's rate traces; set window.measure to a multiple of %s",
 			strict.Duration(v.Network))
 	}
@@ -75,7 +75,7 @@ func lastScheduled(s *scenario.Scenario) time.Duration {
 
 // MissesRate reports whether the mean rate of a cyclic load within a window is far from the requested rate.
 func (v *Variation) MissesRate(w scenario.Window) bool {
-	if v.Load == 0 || v.arrivals.Rate == 0 || !v.Bursty && whole(w.Measure.Std(), v.Load, partialPercent) {
+	if v.Load == 0 || v.arrivals.Rate == 0 || !v.Bursty && hasWholeCycles(w.Measure.Std(), v.Load, partialPercent) {
 		return false
 	}
 	low, high, ok := arrival.Expected(v.arrivals, w.Start(), w.End())
@@ -89,8 +89,8 @@ func TransientWarning(lastChange time.Duration) string {
 		"to measure the last state only, raise window.warmup to that time", strict.Duration(lastChange))
 }
 
-// WarningsOf returns the warnings of a result that commands print even if they do not print their runs: those of this
-// package, and doubtful calibrations.
+// WarningsOf returns a result's warnings about window coverage and doubtful calibrations. Commands print these even if
+// they do not print the individual runs.
 func WarningsOf(r *result.Result) []string {
 	own := slices.DeleteFunc(slices.Clone(r.Warnings), func(text string) bool { return !strings.HasPrefix(text, prefix) })
 	return append(own, doubt.Among(r.Warnings)...)

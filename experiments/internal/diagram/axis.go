@@ -14,7 +14,7 @@ import (
 // Horizontal dimensions, in pixels.
 const (
 	axisLeft       = 112 // position of the first instant
-	preferredWidth = 760 // of the axis; exceeded if a message delay would get less than minDelayWidth
+	preferredWidth = 760 // axis width; exceeded if a message delay would get less than minDelayWidth
 	minDelayWidth  = 56
 	maxDelayWidth  = 190
 	cutWidth       = 44

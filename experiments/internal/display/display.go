@@ -33,8 +33,8 @@ var topologies = map[string]string{
 // GatewaySuffix ends the name of a variant whose devices are behind gateways.
 const GatewaySuffix = "-gateway"
 
-// Series returns the proper name of a series or category: a protocol that other words may follow, a topology, or
-// "app = " and a workload. Other text is unchanged.
+// Series returns the display name of a series or category. It recognises a protocol or topology as the first word, and
+// "app = WORKLOAD" at the end. Other text is unchanged.
 func Series(name string) string {
 	if before, app, ok := strings.Cut(name, "app = "); ok && workloads[app] != "" {
 		name = before + workloads[app]
@@ -51,8 +51,8 @@ func Series(name string) string {
 	return proper + name[len(first):]
 }
 
-// Title returns the proper names of a comma-separated list of workloads, topologies and series. An item may also be a
-// workload "on" a topology.
+// Title returns the display names of a comma-separated list of workloads, topologies and series. An item may also have
+// the form "WORKLOAD on TOPOLOGY".
 func Title(title string) string {
 	items := strings.Split(title, ", ")
 	for i, item := range items {

@@ -6,8 +6,8 @@ import "strings"
 
 const edgeMark = " (edge)"
 
-// WithEdge marks the name of a run that has the option edge, unless the name shows the option already. A protocol's
-// name alone means the published protocol.
+// WithEdge appends " (edge)" to the name of a run with the option edge, unless the name already shows the option. An
+// unmarked name refers to the protocol as published.
 func WithEdge(name string, on bool) string {
 	if !on || strings.Contains(name, edgeMark) || strings.Contains(name, "edge=true") {
 		return name

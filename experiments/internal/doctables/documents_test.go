@@ -19,7 +19,8 @@ import (
 	"github.com/edgebft/edgebft/internal/harness/testenv"
 )
 
-// sampleWork bounds the sample beyond the cheapest entry of each table, in the units of run.Estimate.
+// sampleWork is the budget for entries that are sampled in addition to the cheapest entry of each table, in the units
+// of run.Estimate.
 const sampleWork = 5e6
 
 // TestDocumentsAreCurrent reruns a sample of the cells behind the generated tables. The simulator is deterministic, so

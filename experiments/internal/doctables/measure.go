@@ -131,7 +131,7 @@ func (e *entry) format(s *suite.Suite, groups []*stats.Group) (string, error) {
 	}
 	var values []float64
 	for seed, ofSeed := range bySeed(groups) {
-		if !c.counts(s, stats.Select(groups, e.where), seed) {
+		if !c.includesSeed(s, stats.Select(groups, e.where), seed) {
 			continue
 		}
 		if v, _, err := e.value(s, ofSeed); err == nil && !math.IsNaN(v) { // a seed may lack a usable run
@@ -144,8 +144,9 @@ func (e *entry) format(s *suite.Suite, groups []*stats.Group) (string, error) {
 	return text, nil
 }
 
-// counts reports whether a seed is part of the column's value. A seed that ran only far from a peak is not.
-func (c *column) counts(s *suite.Suite, groups []*stats.Group, seed int64) bool {
+// includesSeed reports whether a seed contributes to the column's value. For a peak, a seed that ran only at loads far
+// from the peak does not contribute.
+func (c *column) includesSeed(s *suite.Suite, groups []*stats.Group, seed int64) bool {
 	ok := true
 	if latency, err := stats.FindMetric(s.Auto.Metric); err == nil && c.Metric == stats.PeakThroughput {
 		_, ok = stats.Capacity(groups, latency, float64(s.Auto.Cap)/1e6).BySeed[seed]
@@ -168,7 +169,8 @@ func bySeed(groups []*stats.Group) map[int64][]*stats.Group {
 	return out
 }
 
-// value returns the number of an entry, and a mark if it depends on a peak that the loads did not reach.
+// value returns the numeric value of an entry. mark is "≥" or "~" if the value depends on a peak that the measured
+// loads did not reach.
 func (e *entry) value(s *suite.Suite, groups []*stats.Group) (v float64, mark string, err error) {
 	c := e.column
 	v, lowerBound, err := c.value(s, stats.Select(groups, e.where))

@@ -15,8 +15,8 @@ import (
 
 const markerStart = "<!-- table"
 
-// marked matches the YAML of a marker, and the table after it if there is one.
-var marked = regexp.MustCompile(`(?m)^` + markerStart + `\n((?s:.*?))-->\n((?:\n?(?:\|.*\n)+)?)`)
+// markedTable matches the YAML of a marker, and the table after it if there is one.
+var markedTable = regexp.MustCompile(`(?m)^` + markerStart + `\n((?s:.*?))-->\n((?:\n?(?:\|.*\n)+)?)`)
 
 // readPage returns the text of a page and its marked tables, except those of an older model version.
 func readPage(path string) (string, []*table, error) {
@@ -27,7 +27,7 @@ func readPage(path string) (string, []*table, error) {
 	text := string(data)
 	var tables []*table
 	outdated := 0
-	for _, at := range marked.FindAllStringSubmatchIndex(text, -1) {
+	for _, at := range markedTable.FindAllStringSubmatchIndex(text, -1) {
 		line := strings.Count(text[:at[2]], "\n")
 		t := &table{page: path, line: line, start: at[4], end: at[5], printed: parseMarkdown(text[at[4]:at[5]])}
 		// The empty lines make errors cite the line of the page.

@@ -31,7 +31,7 @@ func TestSitesAreCurrent(t *testing.T) {
 		require.NoError(t, err)
 		seed := int64(1)
 		if rows[0].Asked == 0 {
-			seed += 2 // the last confirmation
+			seed += 2 // the seed of the search's last confirmation run
 		}
 		p, err := rows[0].Try(t.Context(), simulateSite, devices, seed)
 		require.NoError(t, err)

@@ -63,7 +63,7 @@ type table struct {
 	marker
 	page       string
 	line       int
-	start, end int        // of the table in the page, in bytes
+	start, end int        // byte offsets of the table in the page
 	printed    [][]string // header and rows as the page has them
 
 	suite  *suite.Suite
@@ -161,7 +161,7 @@ func (t *table) layOut() (err error) {
 	if t.NoSizes {
 		sizes = nil
 	}
-	// Columns by size name it in their headers.
+	// If the columns are split by n or f, their headers show that value, so its own column is omitted.
 	sizes = slices.DeleteFunc(sizes, func(key string) bool { return len(columns) > 0 && columns[0].By == key })
 	t.header = append([]string{cmp.Or(t.Title, "protocol")}, sizes...)
 	for _, c := range columns {

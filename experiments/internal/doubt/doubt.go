@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package doubt marks unreliable calibrations. The mark is part of the key doc of a profile or topology, so it stays
-// with copies of the file, and earlier releases can read the file.
+// Package doubt marks unreliable calibrations. The mark is stored in the "doc" key of a profile or topology, so it is
+// preserved in copies of the file, and earlier releases can still read the file.
 package doubt
 
 import (
@@ -23,7 +23,7 @@ const (
 	remedy = "; repeat edgebft calibrate, or the sweep that calibrated with --rerun all"
 )
 
-// Mark adds reasons to a file that a calibration has encoded.
+// Mark appends reasons for doubt to the "doc" key of a file that a calibration has generated.
 func Mark(file []byte, reasons ...string) []byte {
 	for line := range bytes.Lines(file) {
 		quoted, ok := bytes.CutPrefix(bytes.TrimSpace(line), []byte("doc: "))
@@ -44,7 +44,8 @@ func markDoc(doc string, reasons ...string) string {
 	return doc
 }
 
-// Measure calls measure, and marks a profile that only o.Force makes acceptable.
+// Measure calls measure. If the measurements are too noisy and o.Force is set, it returns the profile marked as
+// doubtful instead of an error.
 func Measure(measure func(profile.Options) (*profile.Profile, error), o profile.Options) (*profile.Profile, error) {
 	forced := o.Force
 	o.Force = false

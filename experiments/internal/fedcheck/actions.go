@@ -16,7 +16,7 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// Actions of users and administrators. Package hostile has the others.
+// Actions of users and administrators. Package hostile defines the attacks.
 const (
 	Pay            = "pay"
 	PayUnknownKey  = "pay-unknown-key"
@@ -25,7 +25,7 @@ const (
 
 	FreezeSite = "freeze-site"
 	FreezeHub  = "freeze-hub"
-	PayOut     = "pay-out" // half of the site's unclaimed money at the hub
+	PayOut     = "pay-out" // pays out half of the site's unclaimed money at the hub
 )
 
 // Payments lists the actions of users.
@@ -39,14 +39,15 @@ func actionKinds() []string {
 // maxPause bounds the time between two actions of one actor.
 const maxPause = 3 * time.Second
 
-// actor performs one entry of federation.actions. It has its own random stream, so shrinking leaves the others alone.
+// actor performs one entry of federation.actions. It has its own random stream, so removing an actor while shrinking a
+// schedule does not affect the other actors.
 type actor struct {
 	scenario.FederationAction
 	check     *Check
 	hub, site *Ledger
 	random    *rand.Rand
 	act       func()
-	portal    *hostile.Portal // replaces act
+	portal    *hostile.Portal // set instead of act for an attack by a portal
 	next      time.Duration
 }
 
@@ -65,7 +66,7 @@ func (c *Check) newActor(action scenario.FederationAction) *actor {
 		}
 	case slices.Contains(hostile.SiteAttacks(), a.Kind):
 		c.Auditor.Distrust(a.site.Chain)
-		site := &hostile.Site{Own: &a.site.exposed, Hub: &a.hub.exposed, Others: a.others(), Rand: a.random}
+		site := &hostile.Site{Own: &a.site.attackerView, Hub: &a.hub.attackerView, Others: a.others(), Rand: a.random}
 		a.act = func() { a.submit(a.hub, site.Attack(a.Kind)) }
 	case slices.Contains(hostile.PortalAttacks(), a.Kind):
 		a.portal = &hostile.Portal{Rand: a.random}
@@ -81,7 +82,7 @@ func (c *Check) newActor(action scenario.FederationAction) *actor {
 func (a *actor) others() (list []*hostile.Ledger) {
 	for _, l := range a.check.Ledgers {
 		if l != a.site {
-			list = append(list, &l.exposed)
+			list = append(list, &l.attackerView)
 		}
 	}
 	return list
@@ -89,7 +90,7 @@ func (a *actor) others() (list []*hostile.Ledger) {
 
 func (a *actor) relayer(from, to *Ledger) *hostile.Relayer {
 	return &hostile.Relayer{
-		From: &from.exposed, To: &to.exposed, Hub: &a.hub.exposed, Others: a.others()[1:], Rand: a.random,
+		From: &from.attackerView, To: &to.attackerView, Hub: &a.hub.attackerView, Others: a.others()[1:], Rand: a.random,
 	}
 }
 
@@ -101,7 +102,8 @@ func (a *actor) step() {
 	}
 }
 
-// submit bypasses the checks of the portals. Without an operation, the actor retries after the next step.
+// submit submits operations, bypassing the portals' checks. If the first operation is nil, nothing is submitted and the
+// actor retries after the next step.
 func (a *actor) submit(l *Ledger, ops ...[]byte) {
 	if ops[0] == nil {
 		return
@@ -111,7 +113,7 @@ func (a *actor) submit(l *Ledger, ops ...[]byte) {
 	a.next = a.check.now + time.Duration(a.random.Int64N(int64(maxPause)))
 }
 
-// sign submits transactions that follow the last final one of a wallet.
+// sign signs and submits count transactions, whose nonces follow the wallet's last finalised transaction.
 func (a *actor) sign(l *Ledger, w market.Wallet, count int, p market.Payload) {
 	account, _ := l.final.Account(w.Account)
 	w.Nonce = account.Nonce
@@ -139,11 +141,12 @@ func (a *actor) pay() {
 	a.sign(a.site, a.site.Spare, count, p)
 }
 
-// administer waits for the openings, which have the administrators' first nonces.
+// administer performs an administrator's action. It waits until the sites are open, because the SiteOpen transactions
+// use the administrators' first nonces.
 func (a *actor) administer() {
-	atHub, atSite := a.hub.rowAbout(a.site), a.site.rowAbout(a.hub)
-	switch unclaimed := federation.Unclaimed(&a.hub.exposed, a.site.Chain); {
-	case atSite == nil || len(a.hub.exposed.Peers()) < len(a.check.Ledgers)-1:
+	atHub, atSite := a.hub.peerRecord(a.site), a.site.peerRecord(a.hub)
+	switch unclaimed := federation.Unclaimed(&a.hub.attackerView, a.site.Chain); {
+	case atSite == nil || len(a.hub.attackerView.Peers()) < len(a.check.Ledgers)-1:
 	case a.Kind == FreezeSite && !atHub.Frozen:
 		a.sign(a.hub, a.hub.Admin, 1, &market.PeerFreeze{Peer: a.site.Chain})
 	case a.Kind == FreezeHub && !atSite.Frozen:

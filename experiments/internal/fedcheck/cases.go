@@ -11,7 +11,7 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// RolledBack is the case in which a replica has rolled back a speculative DELIVER that took packets.
+// RolledBack is the case in which a replica has rolled back a speculative DELIVER that accepted packets.
 const RolledBack = "DELIVER: rolled back"
 
 const (
@@ -26,13 +26,14 @@ const (
 	standby     = "relay: standby took over"
 )
 
-// refunds has a case for each kind of return, from federation.ReturnUnknownKey on.
+// refunds names the case for each kind of returned payment, in order, starting with federation.ReturnUnknownKey.
 var refunds = []string{
 	"payment: refunded, unknown key", "payment: refunded, unknown site", "payment: refunded, frozen site",
 	"payment: refunded, stream full",
 }
 
-// actionCase is reached when a ledger has executed an operation of an action, or an exchange has been changed.
+// actionCase names the case that is reached when an action takes effect: a ledger executes one of its operations, or it
+// alters a relay message.
 func actionCase(kind string) string { return "action: " + kind }
 
 // Cases lists the cases that this package adds to Check.Reached.
@@ -53,7 +54,7 @@ func (c *Check) Reach(name string, reached bool) {
 	}
 }
 
-// onFinal notes the cases of a transaction in the agreed order, and shows rejected payments to the attackers.
+// onFinal records the cases that a finalised transaction reaches, and exposes rejected payments to the attackers.
 func (l *Ledger) onFinal(tx, result []byte) {
 	c, code := l.check, market.CodeOf(result)
 	if kind, ok := c.submitted[string(tx)]; ok {
@@ -81,7 +82,7 @@ func (l *Ledger) onRejected(tx []byte) {
 			Kind: federation.Payment, From: l.Chain, Account: x.Sender, Nonce: x.Nonce,
 			To: t.Chain, Key: t.Key, Amount: t.Amount,
 		}
-		l.exposed.Rejected = append(l.exposed.Rejected, hostile.Rejected{Packet: p, Applied: l.final.Version()})
+		l.attackerView.Rejected = append(l.attackerView.Rejected, hostile.Rejected{Packet: p, Applied: l.final.Version()})
 	}
 }
 
@@ -89,7 +90,7 @@ func (l *Ledger) onDelivery(d *federation.Delivery, receipts []federation.Receip
 	c := l.check
 	c.Reach(partial, d.IsPartial())
 	c.Reach(overlapping, len(receipts) > 0 && receipts[0].Number > d.After+1)
-	c.Reach(freezing, l.exposed.Peer(d.Receiver).Frozen)
+	c.Reach(freezing, l.attackerView.Peer(d.Receiver).Frozen)
 	for _, r := range receipts {
 		c.Reach(credited, r.Outcome == federation.Credited)
 		c.Reach(unclaimed, r.Outcome == federation.LeftUnclaimed)

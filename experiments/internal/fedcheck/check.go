@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package fedcheck adds to a simulated federation what schedule exploration needs: the audit of its money, the attacks
-// and transactions of federation.actions, an injected bug, and a record of the cases that a run has reached.
+// Package fedcheck extends a simulated federation for schedule exploration. It audits the money, runs the attacks and
+// transactions of federation.actions, can inject a bug, and records the coverage cases that a run has reached.
 //
 // It is used like package fedsim, except that the ledgers must not run in parallel.
 package fedcheck
@@ -80,10 +80,11 @@ func (c *Check) validate() error {
 	return nil
 }
 
-// Connect is fedsim.Federation.Connect.
+// Connect calls fedsim.Federation.Connect.
 func (c *Check) Connect() error { return c.federation.Connect() }
 
-// CalmAt returns the end of all outages and actions. A Byzantine portal need not stop if the hub has another.
+// CalmAt returns the global stabilisation time (GST): the end of all outages and actions. The attack of a Byzantine
+// portal is ignored if the hub has another portal.
 func (c *Check) CalmAt() time.Duration {
 	end := time.Duration(fedsim.Reconnected(c.scenario))
 	for _, a := range c.actors {
@@ -94,7 +95,7 @@ func (c *Check) CalmAt() time.Duration {
 	return end
 }
 
-// Exchange is fedsim.Federation.Exchange, followed by the actions that are due.
+// Exchange calls fedsim.Federation.Exchange, and then performs the actions that are due.
 func (c *Check) Exchange(now protocols.Time) {
 	c.now = time.Duration(now)
 	c.federation.Exchange(now)
@@ -107,7 +108,7 @@ func (c *Check) Exchange(now protocols.Time) {
 func (c *Check) Unsettled() string {
 	hub := c.Ledgers[0]
 	for _, site := range c.Ledgers[1:] {
-		if hub.rowAbout(site) == nil || site.rowAbout(hub) == nil {
+		if hub.peerRecord(site) == nil || site.peerRecord(hub) == nil {
 			return site.String() + " is not open"
 		}
 	}
@@ -117,7 +118,7 @@ func (c *Check) Unsettled() string {
 	return ""
 }
 
-// Index returns the place of a chain in Ledgers, or -1.
+// Index returns the index in Ledgers of the ledger with a chain id, or -1.
 func (c *Check) Index(chain uint32) int {
 	return slices.IndexFunc(c.Ledgers, func(l *Ledger) bool { return l.Chain == chain })
 }
@@ -125,7 +126,7 @@ func (c *Check) Index(chain uint32) int {
 // ordered implements bugs.Ordered.
 func (c *Check) ordered(p federation.Packet, applied uint64) bool {
 	i := c.Index(p.From)
-	return i >= 0 && slices.ContainsFunc(c.Ledgers[i].exposed.Rejected, func(r hostile.Rejected) bool {
+	return i >= 0 && slices.ContainsFunc(c.Ledgers[i].attackerView.Rejected, func(r hostile.Rejected) bool {
 		return r.Packet == p && r.Applied <= applied
 	})
 }

@@ -20,9 +20,9 @@ import (
 // Ledger is the hub or a site.
 type Ledger struct {
 	*fedsim.Ledger
-	check   *Check
-	final   *market.State // the witness
-	exposed hostile.Ledger
+	check        *Check
+	final        *market.State // the state on which the agreed order is replayed; see Witness
+	attackerView hostile.Ledger
 }
 
 // NewWorkload replaces workloads.New. Its applications have the injected bug.
@@ -40,10 +40,11 @@ func (l *Ledger) NewWorkload(spec workloads.Spec, env workloads.Env) (*workloads
 }
 
 // Witness returns the application on which the caller must replay the agreed order. Unlike a portal's copy, it skips no
-// operation after a crash. It is compared with the model unless a bug is injected, which the audit has to find alone.
+// operation after a crash. It is compared with the reference model unless a bug is injected, because the audit must
+// find an injected bug without the model's help.
 func (l *Ledger) Witness(j *marketmodel.Judge, kernel *netsim.Config) protocols.Application {
 	l.final = j.State
-	l.exposed = hostile.Ledger{
+	l.attackerView = hostile.Ledger{
 		View: j.Federation(), Source: l.Source, Account: l.Spare.Account, Key: l.Spare.Scheme.Public(l.Spare.Seed),
 		Keys: func(id protocols.NodeID) auth.Keys { return netsim.KeysOf(kernel, id) },
 	}
@@ -55,13 +56,13 @@ func (l *Ledger) Witness(j *marketmodel.Judge, kernel *netsim.Config) protocols.
 	return app
 }
 
-func (l *Ledger) rowAbout(peer *Ledger) *federation.Peer {
-	return l.exposed.Peer(federation.Pair{Local: l.Chain, Remote: peer.Chain})
+func (l *Ledger) peerRecord(peer *Ledger) *federation.Peer {
+	return l.attackerView.Peer(federation.Pair{Local: l.Chain, Remote: peer.Chain})
 }
 
 type applyEach func(op []byte, verify protocols.Verify, onResult func(tx, result []byte)) []byte
 
-// application is a copy of a ledger that notes the rollback of a DELIVER with packets.
+// application is a copy of a ledger that records when a DELIVER with packets is rolled back.
 type application struct {
 	*market.State
 	check     *Check

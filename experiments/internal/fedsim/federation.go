@@ -64,7 +64,7 @@ func (f *Federation) Connect() error {
 	return f.addDialers()
 }
 
-// Exchange ends the step that all simulations have run up to now.
+// Exchange passes messages between the ledgers at the end of a step. All simulations must have run up to the time now.
 func (f *Federation) Exchange(now protocols.Time) {
 	for i, l := range f.Ledgers {
 		l.open(now)
@@ -76,7 +76,7 @@ func (f *Federation) Exchange(now protocols.Time) {
 	f.meter.endStep(now)
 }
 
-// Settled reports whether each ledger has taken all packets that its peers have certified, or has frozen the peer.
+// Settled reports whether each ledger has received all packets that its peers have certified, or has frozen the peer.
 func (f *Federation) Settled() bool {
 	hub := f.Ledgers[0].Source()
 	for _, l := range f.Ledgers[1:] {

@@ -90,7 +90,7 @@ func TestEachProtocolRunsHubAndSiteThroughReconfiguration(t *testing.T) {
 	}
 }
 
-func TestOnlySitePaysHub(t *testing.T) { settle(t, "federation.sites=1") }
+func TestSingleSitePaysHub(t *testing.T) { settle(t, "federation.sites=1") }
 
 func TestFullStreamsRejectAndReturnPayments(t *testing.T) {
 	r, p := settle(t, "federation.window=2", "duration=10s", "federation.remote=30%",
@@ -148,7 +148,7 @@ func TestSiteTradesThroughDayOfOutage(t *testing.T) {
 	checkOutage(t, 24*time.Hour, "workload.rate=6/min", "workload.options.tick=1m")
 }
 
-func TestOneClusterDoesNotServeCutSite(t *testing.T) {
+func TestOneClusterDoesNotServePartitionedSite(t *testing.T) {
 	for _, entry := range []string{"portals", "direct"} {
 		r := simulate(t, small, "protocol=pbft", "workload.timeout=2s", "duration=10s",
 			"federation={sites: 4, outages: [{sites: [3], at: 0s, for: 14s}], one_cluster: "+entry+"}")

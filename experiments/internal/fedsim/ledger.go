@@ -20,7 +20,7 @@ import (
 const (
 	// hubChain is the hub's chain id. Site i has hubChain+i.
 	hubChain = 1
-	// reopenAfter is the time after which the next portal submits the openings that are still missing.
+	// reopenAfter is the interval at which unexecuted SiteOpen transactions are resubmitted through the next portal.
 	reopenAfter = 3 * time.Second
 )
 
@@ -32,15 +32,16 @@ type Ledger struct {
 	Portals []portalsim.Handle
 	// Admin and Spare are funded accounts that the load does not use. Admin's first transactions open the peers.
 	Admin, Spare market.Wallet
-	// OnExecuted, if set, is called during a step for each transaction that any portal executes, with its copy.
+	// OnExecuted, if set, is called during a step for each transaction that any portal executes. app is that portal's
+	// copy of the ledger.
 	OnExecuted func(app protocols.Application, tx, result []byte)
 
 	federation *Federation
 	assembly   *assembly.Assembly
 	uplink     *portalsim.Uplink // nil at the hub
 	openings   [][]byte
-	keys       []market.Key // of the added accounts; constant after NewWorkload
-	version    uint64       // the highest that a portal's copy has had
+	keys       []market.Key // public keys of the added accounts; constant after NewWorkload
+	version    uint64       // the highest version that any portal's copy has reached
 	events     events
 }
 
@@ -52,7 +53,7 @@ func (l *Ledger) String() string {
 	return fmt.Sprint("site ", l.Chain-hubChain)
 }
 
-// Begin replaces Parts.Begin. apart is assembly.Options.Apart.
+// Begin must be called instead of Parts.Begin. apart is passed on as assembly.Options.Apart.
 func (l *Ledger) Begin(parts *assembly.Parts, apart bool) (*assembly.Assembly, error) {
 	a, err := parts.Begin(l.Scenario, assembly.Options{Cluster: uint64(l.Chain), Apart: apart, Federated: true})
 	if err != nil {
@@ -113,7 +114,7 @@ func (f *Federation) signOpening(site *Ledger) error {
 	return nil
 }
 
-// open notes the progress of the portals, and submits the openings that the ledger has not executed.
+// open records the progress of the portals, and submits the SiteOpen transactions that the ledger has not executed.
 func (l *Ledger) open(now protocols.Time) {
 	for i := range l.Portals {
 		l.version = max(l.version, l.Portals[i].Applied())

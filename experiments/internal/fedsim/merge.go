@@ -43,7 +43,8 @@ func mergeSite(r, site *result.Result) {
 	}
 }
 
-// mergeInstances weights the shares of the sites that run a composition by their requests.
+// mergeInstances combines the instance statistics of the sites that run a composition. Each site's shares are weighted
+// by its committed requests.
 func mergeInstances(sites []*result.Result) (list []result.Instance) {
 	var total int64
 	served := make(map[string]int64)
@@ -73,7 +74,8 @@ func verdicts(s *result.Safety) map[string]*result.Verdict {
 	}
 }
 
-// mergeSafety keeps the worst verdicts. Anarchy excuses nothing, because other ledgers rely on the certificates.
+// mergeSafety keeps the worst verdicts. A violation counts even during XFT anarchy, because other ledgers rely on this
+// ledger's certificates.
 func mergeSafety(all, own *result.Safety, l *Ledger) {
 	merged := verdicts(all)
 	for name, v := range verdicts(own) {
@@ -88,7 +90,7 @@ func mergeSafety(all, own *result.Safety, l *Ledger) {
 	}
 }
 
-// mergeValidity keeps the reasons of the first invalid ledger, and the busiest resource of any.
+// mergeValidity keeps the reasons of the first invalid ledger, and the busiest resource among all ledgers.
 func mergeValidity(all, own *result.Validity, l *Ledger) {
 	if all.Valid {
 		all.Valid = own.Valid

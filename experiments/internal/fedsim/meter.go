@@ -35,7 +35,8 @@ type event struct {
 	kind    eventKind
 }
 
-// events are those of one ledger in one step. Each portal reports the same receipts.
+// events holds the payment events of one ledger in one step. It has duplicates, because every portal reports each
+// receipt.
 type events []event
 
 func (e *events) add(at protocols.Time, p payment, kind eventKind) {
@@ -54,7 +55,8 @@ func (e *events) onReceipt(at protocols.Time, r *federation.Receipt) {
 // maxSettlement exceeds the length of any run.
 const maxSettlement = 10_000 * time.Hour
 
-// usualWindow covers two exchanges of a busy relay. An earlier peak, as at the start, is not a usual backlog.
+// usualWindow is the period before the first outage in which the normal backlog is measured. It covers two exchanges of
+// a busy relay, and excludes earlier peaks, such as at startup.
 const usualWindow = 2 * time.Second
 
 // meter measures the payments of the load.
@@ -62,7 +64,7 @@ type meter struct {
 	window  scenario.Window
 	pending map[payment]protocols.Time // the time of submission
 
-	// Of the payments that were submitted in the window.
+	// These fields cover the payments that were submitted in the measured window.
 	counts            [returned + 1]int64
 	times             *hdrhistogram.Histogram
 	sumMicros, latest int64
@@ -71,7 +73,7 @@ type meter struct {
 	lastEnd          protocols.Time
 
 	disconnected, reconnected protocols.Time // the start of the first outage, and the end of the last
-	usualPending, maxPending  int            // maxima in usualWindow before the first outage, and overall
+	usualPending, maxPending  int            // peak backlogs: during usualWindow, and over the whole run
 	recovery                  *result.Seconds
 }
 

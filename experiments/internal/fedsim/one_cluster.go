@@ -12,7 +12,8 @@ import (
 	"github.com/edgebft/edgebft/workloads/gateway"
 )
 
-// LocalDevices returns the Crew.Device of the baseline Federation.OneCluster: each device prefers its site's portal.
+// LocalDevices returns the device constructor (Crew.Device) for the baseline Federation.OneCluster. Each device prefers
+// its own site's portal.
 func LocalDevices(cluster *scenario.Scenario, c *gateway.Config) func(protocols.NodeID) protocols.Client {
 	hosts := cluster.ClientProcesses()
 	return func(id protocols.NodeID) protocols.Client {
@@ -21,7 +22,7 @@ func LocalDevices(cluster *scenario.Scenario, c *gateway.Config) func(protocols.
 	}
 }
 
-// CutUplinks gives the built baseline of a scenario the outages that its federation would have.
+// CutUplinks injects the uplink outages of a scenario's federation into its assembled single-cluster baseline.
 func CutUplinks(s *scenario.Scenario, cluster *assembly.Assembly) error {
 	nodes := make(map[int][]protocols.NodeID)
 	add := func(i int, ids ...protocols.NodeID) { // hosts are placed round-robin
@@ -30,7 +31,7 @@ func CutUplinks(s *scenario.Scenario, cluster *assembly.Assembly) error {
 	}
 	for i := range cluster.Scenario.Machines() {
 		if add(i, protocols.NodeID(i)); i < cluster.Scenario.N {
-			add(i, protocols.FirstAgent+protocols.NodeID(i)) // its clock
+			add(i, protocols.FirstAgent+protocols.NodeID(i)) // the replica's clock agent
 		}
 	}
 	if cluster.Scenario.Gateways == nil {

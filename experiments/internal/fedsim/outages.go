@@ -19,7 +19,7 @@ type outage struct {
 	from, to time.Duration
 }
 
-// outagesOf lists the outages of a federation. Those of the key downtime end with the load.
+// outagesOf lists the outages of a federation. The periodic outages of federation.downtime stop when the load ends.
 func outagesOf(s *scenario.Scenario) (list []outage) {
 	f, total := s.Federation, s.Window.Total()
 	period, phases := f.Period.Std(), rand.New(rand.NewPCG(uint64(s.Seed), 1))
@@ -47,7 +47,7 @@ func Reconnected(s *scenario.Scenario) (t protocols.Time) {
 	return t
 }
 
-// inject separates the nodes of each site from all others during its outages.
+// inject partitions the nodes of each site from all other nodes during the site's outages.
 func inject(sim *netsim.Sim, outages []outage, nodesOf func(site int) []protocols.NodeID) error {
 	for _, o := range outages {
 		err := sim.Inject(netsim.Fault{

@@ -20,7 +20,8 @@ import (
 var (
 	// siteLink connects a site's portals to its uplink.
 	siteLink = topology.Link{Up: 1e9, Down: 1e9, MTU: 1500, Queue: 1 << 28}
-	// backbone leads from an uplink to the hub. The round trip of the uplink includes the real delay.
+	// backbone is the path from an uplink to the hub. Its delay is negligible, because the uplink's round-trip time
+	// already includes the delay to the hub.
 	backbone = topology.Path{Floor: 10_000, Burst: 1}
 )
 
@@ -45,8 +46,8 @@ func CheckUplinks(f *scenario.Federation, fail func(path, format string, args ..
 	return err
 }
 
-// addSites appends a place for each site to the hub's topology. Without TCP, which only edgebft check omits, an uplink
-// is only a delay.
+// addSites appends a place for each site to the hub's topology. If the transport is not TCP, which happens only in
+// edgebft check, an uplink is modelled as a plain delay.
 func addSites(hub *assembly.Assembly, f *scenario.Federation) error {
 	t := new(*hub.Topology)
 	t.Places, t.Paths = slices.Clone(t.Places), slices.Clone(t.Paths)
@@ -76,7 +77,7 @@ func dialerOf(site int) []protocols.NodeID {
 	return []protocols.NodeID{portalsim.FirstDialer + protocols.NodeID(site)}
 }
 
-// addDialers puts a host at each of these places.
+// addDialers adds a host with the site's dialer at each place that addSites created, and injects the outages.
 func (f *Federation) addDialers() error {
 	hub, sites := f.Ledgers[0].assembly, f.Ledgers[1:]
 	for i, site := range sites {

@@ -16,11 +16,12 @@ import (
 
 const (
 	funds     = 1_000_000_000
-	hubFunds  = market.MaxSupply / 2 // for the backings
+	hubFunds  = market.MaxSupply / 2 // the hub's administrator pays for the backing of each site
 	maxAmount = 100
 )
 
-// The added accounts of a ledger. Each device has a payer, because the workload scripts the nonces of its own accounts.
+// Indexes of the accounts that are added to a ledger. Each device gets a separate account for remote payments, because
+// the workload controls the nonces of its own accounts.
 const (
 	adminIndex = iota
 	spareIndex
@@ -91,7 +92,7 @@ type generator struct {
 	random *rand.Rand
 	payers []market.Wallet // by user
 	paying map[int]bool    // the user's last transaction is a remote payment
-	held   bool            // the last draw asked for a local transaction, and there was none
+	held   bool            // the last draw selected a local transaction, but none was available
 }
 
 func (g *generator) Next(user int, now protocols.Time) (class uint8, op []byte, ok bool) {

@@ -53,7 +53,7 @@ type Follower struct {
 	Revoked, Retired bool
 }
 
-// Valid reports whether the follower has not lost its right to connect. Its certificate may have expired.
+// Valid reports whether the follower is neither revoked nor retired. Its certificate may still have expired.
 func (f *Follower) Valid() bool { return !f.Revoked && !f.Retired }
 
 // Path returns the path of one of a follower's files in Dir.
@@ -147,7 +147,7 @@ func All(c *node.Cluster) ([]Follower, error) {
 }
 
 func savedHost(c *node.Cluster, name string) string {
-	text, _ := os.ReadFile(Path(c, name, HostExt)) // most followers have none
+	text, _ := os.ReadFile(Path(c, name, HostExt)) // most followers have no host file
 	return strings.TrimSpace(strings.TrimPrefix(string(text), "\ufeff"))
 }
 
@@ -162,14 +162,14 @@ func SetHost(c *node.Cluster, name, host string) error {
 	return os.WriteFile(Path(c, name, HostExt), []byte(host+"\n"), 0o644)
 }
 
-// Pending reports whether a follower has a machine to which no command has copied its key yet. Its address or host may
-// then be corrected.
+// Pending reports whether a follower's key has yet to be copied to its machine. Until then, its address or host may be
+// corrected.
 func Pending(c *node.Cluster, name string) bool {
 	_, err := os.Stat(Path(c, name, pendingExt))
 	return err == nil
 }
 
-// SetPending sets the result of Pending.
+// SetPending creates or removes the marker file that Pending checks.
 func SetPending(c *node.Cluster, name string, pending bool) error {
 	if pending == Pending(c, name) {
 		return nil

@@ -24,7 +24,7 @@ func Revocation(c *node.Cluster, names []string) (*enrol.Change, error) {
 	for _, name := range names {
 		switch f, ok := lookUp(all, name); {
 		case !ok:
-			return nil, exit.Errorf(exit.Usage, "there is no follower %q; see: edgebft cluster follower list %s", name, c.Dir)
+			return nil, exit.Errorf(exit.Usage, "the cluster has no follower %q; see: edgebft cluster follower list %s", name, c.Dir)
 		case f.Relay != nil:
 			change.RevokeRelays = append(change.RevokeRelays, f.Relay.Slot)
 		case !slices.Contains(revoked, f.ID):

@@ -13,7 +13,7 @@ import (
 
 const invariantFreshness = "freshness"
 
-// acknowledgements records when clients accepted the results of ever higher positions.
+// acknowledgements records each time at which a client accepted a result for a new highest position in the total order.
 type acknowledgements struct {
 	// executing holds the lowest position at which a replica has executed each invoked request, or 0.
 	executing map[protocols.RequestKey]uint64
@@ -25,7 +25,7 @@ type acknowledgement struct {
 	position uint64
 }
 
-// observe takes the events of correct nodes.
+// observe processes an event of a correct node.
 func (a *acknowledgements) observe(at protocols.Time, node protocols.NodeID, e *protocols.Event) {
 	switch key := (protocols.RequestKey{Client: node, Timestamp: e.Timestamp}); e.Kind {
 	case protocols.EventInvoked:
@@ -46,7 +46,8 @@ func (a *acknowledgements) observe(at protocols.Time, node protocols.NodeID, e *
 	}
 }
 
-// checkFreshness requires that a member's state holds every operation acknowledged before the time that it claims.
+// checkFreshness verifies a member's claim that its state was current at f.Vouched: the state must include every
+// operation that was acknowledged before that time.
 func (g *Group) checkFreshness(m *member, f follow.Freshness) {
 	if !f.Proved || f.Vouched == m.vouched {
 		return

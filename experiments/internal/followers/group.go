@@ -36,7 +36,7 @@ type Config struct {
 type Group struct {
 	// Rosters are the rosters that correct source agents have seen certified, by ascending term.
 	Rosters []relay.Report
-	// Convictions are those of correct source agents, one for each relay and offence.
+	// Convictions holds the convictions that correct source agents have reported, one per relay and offence.
 	Convictions []relay.Conviction
 
 	config  Config
@@ -83,7 +83,7 @@ func New(c Config) *Group {
 	return g
 }
 
-// Readers is epoch.Options.Readers. A nil record stands for the first epoch.
+// Readers implements epoch.Options.Readers. A nil record means the first epoch.
 func (g *Group) Readers(r *epoch.Record) protocols.Group {
 	return enrol.Readers(g.relays, cmp.Or(r, g.ledger.Founding))
 }

@@ -26,7 +26,7 @@ type member struct {
 	links []epoch.Link
 
 	env      protocols.Env
-	vouched  protocols.Time // as last checked
+	vouched  protocols.Time // the last freshness time that checkFreshness verified
 	follower *follow.Follower
 	relay    *relay.Relay // nil for a leaf
 }
@@ -105,7 +105,7 @@ func (g *Group) onBlock(m *member, now protocols.Time, c *smr.Certificate) {
 	m.env.SetTimer(0, 0, 0)
 }
 
-// checks is follow.Config.Checks.
+// checks implements follow.Config.Checks.
 func (m *member) checks(dst []protocols.SigCheck, position uint64, op []byte) []protocols.SigCheck {
 	if leaf, ok := m.Machine.(*sharedMachine); ok {
 		return leaf.shared.checks(dst, position, op)

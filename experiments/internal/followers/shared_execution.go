@@ -29,7 +29,8 @@ func (s *sharedExecution) checks(dst []protocols.SigCheck, position uint64, op [
 	return s.machine.Application().Checks(dst, op)
 }
 
-// recordingAuth fills in a sharedExecution. A Machine charges OpApply before each request, and OpDigest for a root.
+// recordingAuth records the costs of execution in a sharedExecution. It relies on a Machine charging OpApply before
+// each request, and OpDigest for each state root.
 type recordingAuth struct {
 	protocols.Auth
 	shared *sharedExecution

@@ -16,10 +16,10 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// sourceState outlives the incarnations of a source agent.
+// sourceState is the state of a source agent that is kept across restarts.
 type sourceState struct {
 	saved  [][]byte     // the conviction on disk for each relay, or nil
-	links  []epoch.Link // up to the epoch of its replica
+	links  []epoch.Link // the epoch chain up to the replica's current epoch
 	pieces uint64
 	height uint64
 }
@@ -31,12 +31,12 @@ type sourceNode struct {
 	replica protocols.NodeID
 }
 
-// NewSource returns the next incarnation of the source agent beside a replica.
+// NewSource returns the next incarnation of a replica's source agent.
 func (g *Group) NewSource(replica protocols.NodeID) protocols.Node {
 	return &sourceNode{group: g, replica: replica}
 }
 
-// SourceHeight returns the end of the last block that the source agent beside a replica has read.
+// SourceHeight returns the height of the last block that a replica's source agent has read.
 func (g *Group) SourceHeight(replica protocols.NodeID) uint64 { return g.sources[replica].height }
 
 // Pieces returns the largest number of block pieces that a source agent has read.

@@ -20,11 +20,11 @@ import (
 )
 
 const (
-	// Once the pilots have used budgetShare of the forecast, only cells that are unlike all pilots get one: a cheap
-	// protocol must not hide an expensive one. No pilot starts after maxBudget.
+	// Once the pilots have used budgetShare of the forecast total, only cells that are dissimilar to all piloted cells
+	// get a pilot, so that an expensive protocol is not estimated from a cheap one. No pilot starts after maxBudget.
 	budgetShare, maxBudget = 0.04, 4 * time.Second
-	// unlike is the distance between cells of different protocols.
-	unlike = 2
+	// dissimilarDistance is the distance between cells of different protocols.
+	dissimilarDistance = 2
 	// The lengths of adaptive windows and searches depend on their results. These are typical costs, in multiples of
 	// the first attempt and of one probe.
 	adaptiveFactor, searchFactor = 3, 12
@@ -37,7 +37,7 @@ type Cell struct {
 	*suite.Cell
 	// Limit is the CPU time at which a run is stopped; 0 is unlimited.
 	Limit time.Duration
-	// CPU is set by Fill, and Limited if Limit has lowered it.
+	// CPU is the estimate that Fill sets. Limited reports whether it was capped at Limit.
 	CPU     time.Duration
 	Limited bool
 
@@ -71,7 +71,7 @@ func fill(
 		}
 		var sum float64
 		for i := range cells {
-			cells[i].learn(next, p)
+			cells[i].applyPilot(next, p)
 			sum += cells[i].CPU.Seconds()
 		}
 		total = simwatch.Seconds(sum)
@@ -96,7 +96,7 @@ func typicalRun(catalog *scenario.Catalog, c *suite.Cell) *scenario.Scenario {
 }
 
 // leastCertain returns the cell whose pilot would improve the forecast most, or nil if none needs one.
-func leastCertain(cells []Cell, onlyUnlike bool) (next *Cell) {
+func leastCertain(cells []Cell, onlyDissimilar bool) (next *Cell) {
 	var highest float64
 	for i := range cells {
 		c := &cells[i]
@@ -104,16 +104,17 @@ func leastCertain(cells []Cell, onlyUnlike bool) (next *Cell) {
 		if size == 0 {
 			size = c.work
 		}
-		// The root keeps a few large cells from taking all pilots.
-		if doubt := math.Sqrt(size) * c.distance; doubt > highest && (!onlyUnlike || c.distance >= unlike) {
-			next, highest = c, doubt
+		// The square root keeps a few large cells from getting all pilots.
+		if uncertainty := math.Sqrt(size) * c.distance; uncertainty > highest &&
+			(!onlyDissimilar || c.distance >= dissimilarDistance) {
+			next, highest = c, uncertainty
 		}
 	}
 	return next
 }
 
-// learn scales the pilot of another cell to c, unless c has a more similar one.
-func (c *Cell) learn(from *Cell, p pilot) {
+// applyPilot estimates c by scaling the pilot of the cell from, unless c has an estimate from a more similar cell.
+func (c *Cell) applyPilot(from *Cell, p pilot) {
 	d := distance(c, from)
 	if d >= c.distance {
 		return
@@ -140,7 +141,7 @@ func distance(a, b *Cell) float64 {
 		s.Explain != t.Explain, (s.Gateways == nil) != (t.Gateways == nil), (s.Gossip == nil) != (t.Gossip == nil),
 	} {
 		if differs {
-			d += unlike
+			d += dissimilarDistance
 		}
 	}
 	if a.Run != b.Run {

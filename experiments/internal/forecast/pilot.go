@@ -16,7 +16,7 @@ import (
 // window and an answer, because the start of a run is not typical.
 const minPilot, maxPilot, pilotShare = 40 * time.Millisecond, 300 * time.Millisecond, 0.02
 
-// pilot holds CPU times.
+// pilot holds the CPU times from a short trial run of a cell.
 type pilot struct {
 	setup  time.Duration // before the first event
 	events time.Duration // extrapolated to the first window and its reruns
@@ -53,7 +53,7 @@ func runPilot(ctx context.Context, catalog *scenario.Catalog, s *scenario.Scenar
 	return p
 }
 
-// continues reports whether a pilot needs more events than those that took cpu. After a long setup it may exceed
+// continues reports whether a pilot that has spent cpu on events should keep running. After a long setup it may exceed
 // maxPilot, because the first events of a large site also have a one-time cost that grows with its size.
 func (p *pilot) continues(r *simwatch.Run, cpu time.Duration) bool {
 	typical := r.Answered > 0 && r.Now.Seconds() > pilotShare*r.Total.Seconds()

@@ -15,78 +15,79 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// followed records the blocks of the committee, which take the place of the updates of a stream.
-type followed struct {
-	at      map[uint64]protocols.Time   // when a correct replica had the first certificate
-	roots   map[uint64]protocols.Digest // of the states that members had, by number of requests
-	differ  uint64                      // the first state of which there were two
-	heights []uint64                    // the keys of at, ascending
-	size    int64                       // requests per block
-	late    int64
-	byRound []int64 // certified blocks
+// blockLog records the committee's blocks when the members disseminate blocks instead of a stream of updates.
+type blockLog struct {
+	certifiedAt map[uint64]protocols.Time   // by height, when a correct replica first had a certificate
+	roots       map[uint64]protocols.Digest // the members' state roots, by height
+	divergedAt  uint64                      // the first height at which two roots differed, or 0
+	heights     []uint64                    // the keys of certifiedAt, ascending
+	size        int64                       // requests per block
+	late        int64
+	byRound     []int64 // number of blocks certified in each round
 }
 
-func (f *followed) certified(at protocols.Time, requests uint64) {
-	if f.at == nil {
-		f.at, f.roots = make(map[uint64]protocols.Time), make(map[uint64]protocols.Digest)
+func (f *blockLog) recordCertificate(at protocols.Time, requests uint64) {
+	if f.certifiedAt == nil {
+		f.certifiedAt, f.roots = make(map[uint64]protocols.Time), make(map[uint64]protocols.Digest)
 	}
 	if i, known := slices.BinarySearch(f.heights, requests); !known {
-		f.at[requests], f.heights = at, slices.Insert(f.heights, i, requests)
+		f.certifiedAt[requests], f.heights = at, slices.Insert(f.heights, i, requests)
 	}
 }
 
-// round returns the current length of a round, which relays can lengthen. The window and the timeline always count the
-// scenario's rounds.
-func (g *Meter) round() time.Duration {
+// roundLength returns the current length of a round, which relays can increase. The window and the timeline always use
+// the scenario's round length.
+func (g *Meter) roundLength() time.Duration {
 	if g.Followers != nil {
 		return g.Followers.Round()
 	}
 	return g.Config.Round
 }
 
-// roundOf returns the round of a time, 0 for times before the first.
+// roundOf returns the round that contains a time, or 0 for times before the first round.
 func (g *Meter) roundOf(at protocols.Time) uint64 {
 	return uint64(max(at.Sub(g.Config.Start), 0) / g.Config.Round)
 }
 
-// applied is called when a member has the state after a block. It compares the real state of the member.
-func (g *Meter) applied(node protocols.NodeID, now protocols.Time, c *smr.Certificate) {
+// onApplied is called when a member has applied a block. It compares the member's actual state root with the other
+// members' roots, and records the delivery.
+func (g *Meter) onApplied(node protocols.NodeID, now protocols.Time, c *smr.Certificate) {
 	m := memberOf(node)
-	if m < 0 || g.lies(node) {
+	if m < 0 || g.deviates(node) {
 		return
 	}
 	app, _ := g.Members[m].(*blocks.Edge).State()
 	root := app.Root()
 	if known, ok := g.blocks.roots[c.Applied]; !ok {
 		g.blocks.roots[c.Applied] = root
-	} else if known != root && g.blocks.differ == 0 {
-		g.blocks.differ = c.Applied
+	} else if known != root && g.blocks.divergedAt == 0 {
+		g.blocks.divergedAt = c.Applied
 	}
-	if g.counts[m] {
-		g.delivered(m, now, c.Applied)
+	if g.measured[m] {
+		g.recordBlockDelivery(m, now, c.Applied)
 	}
 }
 
-// delivered records the delay of the block that ends at a height.
-func (g *Meter) delivered(m int, now protocols.Time, height uint64) {
-	at := g.blocks.at[height]
+// recordBlockDelivery records the delay with which member m received the block that ends at a height.
+func (g *Meter) recordBlockDelivery(m int, now protocols.Time, height uint64) {
+	at := g.blocks.certifiedAt[height]
 	created, took := g.roundOf(at), max(now.Sub(at), 0)
 	switch {
-	case took <= time.Duration(g.s.Deadline)*g.round():
-		g.had(m, created, uint64(took/g.round()), protocols.Time(took))
+	case took <= time.Duration(g.s.Deadline)*g.roundLength():
+		g.recordDelivery(m, created, uint64(took/g.roundLength()), protocols.Time(took))
 	case created >= g.first && created < g.end:
 		g.blocks.late++
 	}
 }
 
-// madeIn returns how many updates or blocks there were in a round; at least 1, to divide by.
-func (g *Meter) madeIn(round uint64) int64 {
+// producedIn returns the number of updates or blocks produced in a round. It is at least 1, for use as a divisor.
+func (g *Meter) producedIn(round uint64) int64 {
 	if !g.s.Blocks() {
 		return int64(g.s.Updates)
 	}
 	if g.blocks.byRound == nil {
 		g.blocks.byRound = make([]int64, max(len(g.byRound), 1))
-		for _, at := range g.blocks.at {
+		for _, at := range g.blocks.certifiedAt {
 			if r := g.roundOf(at); r < uint64(len(g.blocks.byRound)) {
 				g.blocks.byRound[r]++
 			}
@@ -95,9 +96,9 @@ func (g *Meter) madeIn(round uint64) int64 {
 	return max(g.blocks.byRound[round], 1)
 }
 
-// made returns the number of blocks that count.
-func (g *Meter) made() (n int64) {
-	for _, at := range g.blocks.at {
+// measuredBlocks returns the number of blocks that were certified in the measured rounds.
+func (g *Meter) measuredBlocks() (n int64) {
+	for _, at := range g.blocks.certifiedAt {
 		if r := g.roundOf(at); r >= g.first && r < g.end {
 			n++
 		}
@@ -105,7 +106,7 @@ func (g *Meter) made() (n int64) {
 	return n
 }
 
-// epochs returns the epochs that the committee or the registrar ordered, nil if neither does.
+// epochs returns the membership epochs that the committee or the registrar ordered, or nil if neither orders epochs.
 func (g *Meter) epochs() (latest []*pag.Epoch) {
 	if g.Registrar != nil {
 		return g.Registrar.Epochs()
@@ -128,7 +129,7 @@ func (g *Meter) epochs() (latest []*pag.Epoch) {
 	return latest
 }
 
-// convicted returns the members that were convicted before the committee or the registrar.
+// convicted returns the convictions that the committee or the registrar has accepted.
 func (g *Meter) convicted() (all []roster.Barred) {
 	for _, n := range g.Sources {
 		if v, ok := n.(*blocks.Validator); ok {
@@ -160,20 +161,20 @@ func (g *Meter) evicted() int {
 	return 0
 }
 
-func (g *Meter) followed(pieces int64) *result.GossipBlocks {
-	equal := g.blocks.differ == 0 && (g.Followers == nil || g.Followers.RootsEqual())
+func (g *Meter) reportBlocks(pieces int64) *result.GossipBlocks {
+	equal := g.blocks.divergedAt == 0 && (g.Followers == nil || g.Followers.RootsEqual())
 	return &result.GossipBlocks{Requests: g.blocks.size, Pieces: pieces, Late: g.blocks.late, Roots: equal}
 }
 
-// exclusion returns the time from the first proof about a member to its exclusion, over all excluded members.
-func (g *Meter) exclusion() *result.DetectionRounds {
+// exclusionDelay returns the mean and maximum number of rounds from the first proof against a member to its exclusion.
+func (g *Meter) exclusionDelay() *result.DetectionRounds {
 	sum, n, longest := int64(0), int64(0), int64(0)
 	epochs := g.epochs()
 	for _, id := range g.accused {
-		p := g.blamed[id]
-		i := slices.IndexFunc(epochs, func(e *pag.Epoch) bool { return e.First >= p.found*p.stretch && !member(e, id) })
+		p := g.proofs[id]
+		i := slices.IndexFunc(epochs, func(e *pag.Epoch) bool { return e.First >= p.detectedIn*p.roundScale && !isMember(e, id) })
 		if i >= 0 && p.timed {
-			took := int64(epochs[i].First/p.stretch - p.found)
+			took := int64(epochs[i].First/p.roundScale - p.detectedIn)
 			sum, n, longest = sum+took, n+1, max(longest, took)
 		}
 	}
@@ -183,7 +184,7 @@ func (g *Meter) exclusion() *result.DetectionRounds {
 	return &result.DetectionRounds{Mean: result.FixedRatio(sum, n), Max: longest}
 }
 
-func member(e *pag.Epoch, id protocols.NodeID) bool {
+func isMember(e *pag.Epoch, id protocols.NodeID) bool {
 	_, found := slices.BinarySearch(e.Members, id)
 	return found
 }

@@ -13,8 +13,8 @@ import (
 	"github.com/edgebft/edgebft/protocols/auth"
 )
 
-// Evidence returns the files by which another process can check verdicts (package evidence), for the
-// results of a run.
+// Evidence returns the files with which another process can verify verdicts (package evidence), as attachments to the
+// result of a run.
 func Evidence(c *pag.Config, cluster uint64, epochs []*pag.Epoch, verdicts []*pag.Verdict, keys func(protocols.NodeID) (auth.Public, bool)) ([]result.Attachment, error) {
 	files, err := evidence.Files(c, cluster, "", epochs, verdicts, keys)
 	return attachments("gossip/", files), err
@@ -27,7 +27,7 @@ func attachments(dir string, files []evidence.File) (out []result.Attachment) {
 	return out
 }
 
-// Recorded is Evidence with verdicts that a process reported as files of package evidence.
+// Recorded is like Evidence, but takes verdicts that a process has encoded with package evidence.
 func Recorded(c *pag.Config, cluster uint64, epochs []*pag.Epoch, files [][]byte, keys func(protocols.NodeID) (auth.Public, bool)) ([]result.Attachment, error) {
 	verdicts := make([]*pag.Verdict, len(files))
 	for i, data := range files {
@@ -39,7 +39,7 @@ func Recorded(c *pag.Config, cluster uint64, epochs []*pag.Epoch, files [][]byte
 	return Evidence(c, cluster, epochs, verdicts, keys)
 }
 
-// Evidence returns the files about the verdicts of a registrar or of source agents; none if there is no verdict.
+// Evidence returns the evidence files for the verdicts of the registrar or the source agents, if any.
 func (g *Meter) Evidence(cluster uint64, keys func(protocols.NodeID) (auth.Public, bool)) ([]result.Attachment, error) {
 	if g != nil && g.Followers != nil {
 		var out []result.Attachment

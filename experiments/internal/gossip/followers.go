@@ -12,16 +12,16 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// advanced records that member m has the state after a number of operations. That delivers all earlier blocks too,
-// because blocks may be merged, or replaced by a state transfer.
-func (g *Meter) advanced(m int, now protocols.Time, height uint64) {
-	if !g.counts[m] {
+// onAdvanced records that member m has reached a height. All earlier blocks count as delivered too, because blocks may
+// be merged, or replaced by a state transfer.
+func (g *Meter) onAdvanced(m int, now protocols.Time, height uint64) {
+	if !g.measured[m] {
 		return
 	}
 	heights := g.blocks.heights
 	i, _ := slices.BinarySearch(heights, g.reached[m]+1)
 	for ; i < len(heights) && heights[i] <= height; i++ {
-		g.delivered(m, now, heights[i])
+		g.recordBlockDelivery(m, now, heights[i])
 		g.reached[m] = heights[i]
 	}
 }
@@ -29,9 +29,9 @@ func (g *Meter) advanced(m int, now protocols.Time, height uint64) {
 // tierCounters are the Counters that only relays and leaves have.
 type tierCounters struct {
 	validators          int64 // bytes sent by all processes on the replicas' hosts
-	hosts               int64 // of the replicas
+	hosts               int64 // number of hosts that run a replica
 	relayCPU            int64
-	offered, pulled     uint64 // blocks at relays
+	offered, pulled     uint64 // blocks that relays received by gossip, and by pulling
 	switches, transfers uint64
 	standings           map[string]int64
 	round               time.Duration
@@ -47,7 +47,7 @@ func wireBytes(n *netsim.NodeStats) (sum int64) {
 // countTiers adds the counters of simulated relays and leaves.
 func (g *Meter) countTiers(c *Counters, st *netsim.Stats) {
 	t := &c.tiers
-	t.round = g.round()
+	t.round = g.roundLength()
 	hosts := make(map[netsim.HostID]bool)
 	for i := range st.Nodes { // a replica is the first process on its host
 		n := &st.Nodes[i]
@@ -57,12 +57,12 @@ func (g *Meter) countTiers(c *Counters, st *netsim.Stats) {
 		if hosts[n.Host] {
 			t.validators += wireBytes(n)
 		}
-		if m := memberOf(n.ID); m >= 0 && m < g.s.Nodes && g.counts[m] {
+		if m := memberOf(n.ID); m >= 0 && m < g.s.Nodes && g.measured[m] {
 			t.relayCPU += n.CPU
 		}
 	}
 	t.hosts, t.standings, c.pieces = int64(len(hosts)), make(map[string]int64), g.Followers.Pieces()
-	for m, counts := range g.counts {
+	for m, counts := range g.measured {
 		if !counts {
 			continue
 		}
@@ -89,7 +89,7 @@ func (g *Meter) reportTiers(from, to *Counters, window time.Duration, charged bo
 	}
 	sent := func(first, end int) (bytes, nodes int64) {
 		for m := first; m < end; m++ {
-			if g.counts[m] {
+			if g.measured[m] {
 				bytes, nodes = bytes+to.wire[m]-from.wire[m], nodes+1
 			}
 		}
@@ -103,7 +103,7 @@ func (g *Meter) reportTiers(from, to *Counters, window time.Duration, charged bo
 		GossipShare:   result.FixedRatio(offered, offered+int64(b.pulled-a.pulled)),
 		ValidatorKbps: kbps(b.validators-a.validators, b.hosts),
 		RelayKbps:     kbps(relayBytes, relays),
-		LeafKbps:      kbps(sent(g.s.Nodes, len(g.counts))),
+		LeafKbps:      kbps(sent(g.s.Nodes, len(g.measured))),
 		RelayCores:    result.None,
 		Switches:      int64(b.switches),
 		Transfers:     int64(b.transfers),

@@ -13,14 +13,14 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Local measures a gossip among real processes as that of a simulation is measured. Times
-// and rounds count from the start of the load; the first round begins one round after that.
+// Local measures gossip among real processes in the same way as Meter measures a simulation. Times and rounds count
+// from the start of the load; the first round begins one round after that.
 type Local struct {
 	g        *Meter
 	from, to Counters
 }
 
-// NewLocal begins to measure.
+// NewLocal returns a Local for a scenario with gossip.
 func NewLocal(s *scenario.Scenario) (*Local, error) {
 	c, err := s.Gossip.Config(s.Seed)
 	if err != nil {
@@ -30,11 +30,11 @@ func NewLocal(s *scenario.Scenario) (*Local, error) {
 	for i := range s.Adversaries {
 		named = append(named, assembly.NodeIDs(s.Adversaries[i].Nodes)...)
 	}
-	lies := func(id protocols.NodeID) bool {
+	deviates := func(id protocols.NodeID) bool {
 		return memberOf(id) >= 0 && (memberOf(id) < s.Gossip.Riders() || named.Index(id) >= 0)
 	}
 	members := s.Gossip.Nodes + s.Gossip.Leaves
-	g := NewMeter(s, &assembly.Gossip{Config: c, Members: make([]protocols.Node, members)}, lies)
+	g := NewMeter(s, &assembly.Gossip{Config: c, Members: make([]protocols.Node, members)}, deviates)
 	counters := func() Counters {
 		return Counters{
 			wire: make([]int64, members), published: make([]int64, members),
@@ -44,36 +44,36 @@ func NewLocal(s *scenario.Scenario) (*Local, error) {
 	return &Local{g: g, from: counters(), to: counters()}, nil
 }
 
-// Deliver takes an update that was made in one round and came to a member in another.
+// Deliver records that a member received an update. The last two arguments are the rounds of its creation and arrival.
 func (l *Local) Deliver(member int, at time.Duration, created, in uint64) {
 	l.g.deliver(scenario.FirstMember+protocols.NodeID(member), protocols.Time(at), in, &pag.Update{Created: created})
 }
 
 // Certified records when the block that ends at a height was first certified. Call it before Applied.
 func (l *Local) Certified(at time.Duration, height uint64) {
-	l.g.blocks.certified(protocols.Time(at), height)
+	l.g.blocks.recordCertificate(protocols.Time(at), height)
 }
 
 // Applied records when a relay or leaf reached a height. Call it in ascending order for each member.
 func (l *Local) Applied(member int, at time.Duration, height uint64) {
-	l.g.advanced(member, protocols.Time(at), height)
+	l.g.onAdvanced(member, protocols.Time(at), height)
 }
 
 // Deviates reports whether a member is a free rider or runs another attack.
 func (l *Local) Deviates(member int) bool {
-	return l.g.lies(scenario.FirstMember + protocols.NodeID(member))
+	return l.g.deviates(scenario.FirstMember + protocols.NodeID(member))
 }
 
-// Blame takes a proof of a process about a member.
+// Blame records a proof of misbehaviour against member. by is the member that found the proof.
 func (l *Local) Blame(by, member int, at time.Duration, kind string, round uint64) {
 	l.g.Observe(protocols.Time(at), scenario.FirstMember+protocols.NodeID(by), &protocols.Event{
 		Kind: protocols.EventSuspect, Peer: scenario.FirstMember + protocols.NodeID(member), Seq: round, Note: kind,
 	})
 }
 
-// Count takes the traffic of a member until the window begins, or until it ends: bytes on the wire, and its
-// own counts by encoded and by published sizes. cpu is its CPU time in ns. The member after the last is the
-// source.
+// Count records a member's cumulative counters at the start of the window, or at its end if end is set. wire is the
+// bytes on the wire, and cpu the CPU time in ns. encoded and published are the member's own traffic counts, with actual
+// and with published message sizes. The index after the last member denotes the source.
 func (l *Local) Count(end bool, member int, wire, cpu int64, encoded, published *pag.Traffic) {
 	c := &l.from
 	if end {
@@ -83,25 +83,25 @@ func (l *Local) Count(end bool, member int, wire, cpu int64, encoded, published 
 	switch {
 	case member == len(c.wire):
 		c.source = wire
-	case l.g.counts[member]:
+	case l.g.measured[member]:
 		c.wire[member], c.published[member] = wire, int64(published.Published())
 		c.cpu += cpu
 		c.encoded.Add(encoded)
-		c.bySizes.Add(published)
+		c.byPublishedSizes.Add(published)
 	}
 }
 
 // Convicted records that a validator has a proof against a relay.
 func (l *Local) Convicted(member int, kind string) {
 	id := scenario.FirstMember + protocols.NodeID(member)
-	if _, known := l.g.blamed[id]; !known {
-		l.g.blamed[id], l.g.accused = proof{kind: kind}, append(l.g.accused, id)
+	if _, known := l.g.proofs[id]; !known {
+		l.g.proofs[id], l.g.accused = proof{kind: kind}, append(l.g.accused, id)
 	}
 }
 
 // CountFollower is Count for a relay or a leaf.
 func (l *Local) CountFollower(end bool, member int, wire int64, s *follow.Status, encoded *pag.Traffic) {
-	if !l.g.counts[member] {
+	if !l.g.measured[member] {
 		return
 	}
 	l.Count(end, member, wire, 0, encoded, new(pag.Traffic))
@@ -124,7 +124,7 @@ func (l *Local) CountValidator(sent int64) {
 	l.to.tiers.hosts++
 }
 
-// Report fills in the section of the result.
+// Report fills in the gossip section of the result, and adds any violations.
 func (l *Local) Report(r *result.Result, window time.Duration, evicted int) {
 	l.g.Report(r, l.from, l.to, window, !l.g.s.Tiered())
 	if l.g.s.Tiered() {

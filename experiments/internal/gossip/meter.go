@@ -22,47 +22,48 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// Meter measures how content reaches the members of a gossip, and the convictions. It observes a simulation; a
-// nil one, of a scenario without gossip, counts and reports nothing.
+// Meter observes a simulation, and measures the delivery of content to gossip members and their convictions. A scenario
+// without gossip has a nil Meter, which counts and reports nothing.
 type Meter struct {
 	*assembly.Gossip
 	s          *scenario.Gossip
-	first, end uint64 // rounds whose updates count
-	counts     []bool // members that the numbers are about
-	stopped    []bool // members that a fault stops
-	lies       func(protocols.NodeID) bool
+	first, end uint64 // the measured rounds are [first, end)
+	measured   []bool // by member: included in the statistics
+	stopped    []bool // by member: stopped by an injected fault
+	deviates   func(protocols.NodeID) bool
 
-	got     []int64 // updates of these rounds, by member
-	byRound []int64 // deliveries of the updates made in each round of the run
-	after   []int64 // deliveries after so many rounds
-	delays  *hdrhistogram.Histogram
-	latest  int64 // the longest delay
-	blamed  map[protocols.NodeID]proof
-	accused []protocols.NodeID // in the order of the first proof
-	blocks  followed
-	reached []uint64 // the last block delivered to each relay and leaf
+	deliveriesByMember []int64 // for updates of the measured rounds
+	byRound            []int64 // deliveries, by the round in which the update was created
+	deliveriesByDelay  []int64 // indexed by the delay in rounds
+	delays             *hdrhistogram.Histogram
+	maxDelay           int64 // in ns
+	proofs             map[protocols.NodeID]proof
+	accused            []protocols.NodeID // in the order of the first proof
+	blocks             blockLog
+	reached            []uint64 // the last block delivered to each relay and leaf
 }
 
-// proof is the first proof about a member.
+// proof is the first proof of misbehaviour against a member.
 type proof struct {
-	kind         string
-	round, found uint64
-	// stretch is the length of these rounds in rounds of the scenario, if timed is set.
-	stretch uint64
-	// timed is false if only members that deviate themselves found it, whose times cannot be trusted.
+	kind              string
+	round, detectedIn uint64
+	// roundScale is the round length at detection, as a multiple of the scenario's round length. It is valid only if
+	// timed is set.
+	roundScale uint64
+	// timed is false if only deviating members found the proof, because their detection times cannot be trusted.
 	timed bool
 }
 
-// NewMeter returns nil for a scenario without gossip.
-func NewMeter(s *scenario.Scenario, a *assembly.Gossip, lies func(protocols.NodeID) bool) *Meter {
+// NewMeter returns a Meter, or nil for a scenario without gossip.
+func NewMeter(s *scenario.Scenario, a *assembly.Gossip, deviates func(protocols.NodeID) bool) *Meter {
 	if a == nil {
 		return nil
 	}
 	members := s.Gossip.Nodes + s.Gossip.Leaves
 	g := &Meter{
-		Gossip: a, s: s.Gossip, lies: lies, blamed: make(map[protocols.NodeID]proof),
-		counts: make([]bool, members), stopped: make([]bool, members), got: make([]int64, members),
-		after: make([]int64, s.Gossip.Useful()+2),
+		Gossip: a, s: s.Gossip, deviates: deviates, proofs: make(map[protocols.NodeID]proof),
+		measured: make([]bool, members), stopped: make([]bool, members), deliveriesByMember: make([]int64, members),
+		deliveriesByDelay: make([]int64, s.Gossip.Useful()+2),
 	}
 	g.first, g.end = s.Gossip.Measured(s.Window)
 	g.delays = hdrhistogram.New(1, int64(max(s.Gossip.Round, s.Gossip.MaxRound))*int64(s.Gossip.Useful()+2), 3)
@@ -75,8 +76,8 @@ func NewMeter(s *scenario.Scenario, a *assembly.Gossip, lies func(protocols.Node
 			}
 		}
 	}
-	for i := range g.counts {
-		g.counts[i] = !g.stopped[i] && !lies(scenario.FirstMember+protocols.NodeID(i))
+	for i := range g.measured {
+		g.measured[i] = !g.stopped[i] && !deviates(scenario.FirstMember+protocols.NodeID(i))
 	}
 	if g.s.Blocks() {
 		g.blocks.size = int64(s.Options.Resolved.Int(scenario.BlockOption))
@@ -87,7 +88,7 @@ func NewMeter(s *scenario.Scenario, a *assembly.Gossip, lies func(protocols.Node
 	}
 	g.Config.Metered = true
 	if g.Blocks != nil {
-		g.Blocks.Applied = g.applied
+		g.Blocks.Applied = g.onApplied
 	} else {
 		g.Config.Produce, g.Config.Deliver = g.produce, g.deliver
 	}
@@ -109,15 +110,16 @@ func (g *Meter) produce(_ protocols.NodeID, round uint64) [][]byte { return g.s.
 
 func (g *Meter) deliver(node protocols.NodeID, now protocols.Time, round uint64, u *pag.Update) {
 	m := memberOf(node)
-	if m < 0 || !g.counts[m] {
+	if m < 0 || !g.measured[m] {
 		return
 	}
-	// Clocks differ: it may be the round before for the receiver.
-	g.had(m, u.Created, max(round, u.Created)-u.Created, now-g.begins(u.Created))
+	// Because of clock skew, the receiver may still be in the round before the update's creation.
+	g.recordDelivery(m, u.Created, max(round, u.Created)-u.Created, now-g.roundStart(u.Created))
 }
 
-// had counts that a member got an update of a round, so many rounds and so much time later.
-func (g *Meter) had(m int, created, rounds uint64, took protocols.Time) {
+// recordDelivery records that member m received an update from round created. rounds and took are the delay in rounds
+// and in time.
+func (g *Meter) recordDelivery(m int, created, rounds uint64, took protocols.Time) {
 	for uint64(len(g.byRound)) <= created {
 		g.byRound = append(g.byRound, 0)
 	}
@@ -125,36 +127,37 @@ func (g *Meter) had(m int, created, rounds uint64, took protocols.Time) {
 	if created < g.first || created >= g.end {
 		return
 	}
-	g.got[m]++
-	g.after[min(rounds, uint64(len(g.after)-1))]++
+	g.deliveriesByMember[m]++
+	g.deliveriesByDelay[min(rounds, uint64(len(g.deliveriesByDelay)-1))]++
 	delay := max(int64(took), 1)
-	g.latest = max(g.latest, delay)
-	_ = g.delays.RecordValue(min(delay, g.delays.HighestTrackableValue())) // in range
+	g.maxDelay = max(g.maxDelay, delay)
+	_ = g.delays.RecordValue(min(delay, g.delays.HighestTrackableValue())) // clamped, so it cannot fail
 }
 
-// begins is when a round does.
-func (g *Meter) begins(round uint64) protocols.Time {
+// roundStart returns the start time of a round.
+func (g *Meter) roundStart(round uint64) protocols.Time {
 	return g.Config.Start.Add(time.Duration(round) * g.Config.Round)
 }
 
-// Observe implements protocols.Observer: it keeps the first proof about each member.
+// Observe implements protocols.Observer. It records certified and applied blocks, and the first proof against each
+// member.
 func (g *Meter) Observe(at protocols.Time, node protocols.NodeID, e *protocols.Event) {
 	if e.Kind == protocols.EventProtocol && e.Note == followers.NoteApplied {
-		g.advanced(memberOf(node), at, e.Index)
+		g.onAdvanced(memberOf(node), at, e.Index)
 	}
-	if g.s.Blocks() && node.IsReplica() && !g.lies(node) && e.Kind == protocols.EventProtocol && e.Note == smr.Certified {
-		g.blocks.certified(at, e.Index)
+	if g.s.Blocks() && node.IsReplica() && !g.deviates(node) && e.Kind == protocols.EventProtocol && e.Note == smr.Certified {
+		g.blocks.recordCertificate(at, e.Index)
 	}
-	if e.Kind != protocols.EventSuspect || memberOf(node) < 0 || g.lies(node) {
+	if e.Kind != protocols.EventSuspect || memberOf(node) < 0 || g.deviates(node) {
 		return
 	}
-	if _, known := g.blamed[e.Peer]; !known && memberOf(e.Peer) >= 0 {
-		g.blamed[e.Peer] = proof{
-			kind: e.Note, round: e.Seq, found: uint64(at.Sub(g.Config.Start) / g.round()),
-			stretch: uint64(g.round() / g.Config.Round), timed: true,
+	if _, known := g.proofs[e.Peer]; !known && memberOf(e.Peer) >= 0 {
+		g.proofs[e.Peer] = proof{
+			kind: e.Note, round: e.Seq, detectedIn: uint64(at.Sub(g.Config.Start) / g.roundLength()),
+			roundScale: uint64(g.roundLength() / g.Config.Round), timed: true,
 		}
 		if g.s.Tiered() && e.Path == follow.Path { // a forged block, certificate, link or state has no round
-			g.blamed[e.Peer] = proof{kind: "forgery", found: g.roundOf(at)}
+			g.proofs[e.Peer] = proof{kind: "forgery", detectedIn: g.roundOf(at)}
 		}
 		g.accused = append(g.accused, e.Peer)
 	}
@@ -163,18 +166,18 @@ func (g *Meter) Observe(at protocols.Time, node protocols.NodeID, e *protocols.E
 // Finish implements protocols.Observer. A correct member must never be convicted of cheating; it may be
 // convicted of not responding if too many messages get lost.
 func (g *Meter) Finish(at protocols.Time) (found []protocols.Violation) {
-	if n := g.blocks.differ; n > 0 {
+	if n := g.blocks.divergedAt; n > 0 {
 		found = append(found, protocols.Violation{Invariant: "root", At: at, Detail: fmt.Sprintf("members have different states after %d requests", n)})
 	}
 	for _, id := range g.accused {
-		if p := g.blamed[id]; !g.lies(id) && p.kind != pag.Refusal.String() && p.kind != pag.Unresponsive.String() {
-			found = append(found, protocols.Violation{Invariant: "accountability", At: g.begins(p.found), Node: id, Detail: "a correct member was convicted of " + p.kind})
+		if p := g.proofs[id]; !g.deviates(id) && p.kind != pag.Refusal.String() && p.kind != pag.Unresponsive.String() {
+			found = append(found, protocols.Violation{Invariant: "accountability", At: g.roundStart(p.detectedIn), Node: id, Detail: "a correct member was convicted of " + p.kind})
 		}
 	}
 	return found
 }
 
-// sender is implemented by the nodes of all ways: the traffic that a member sent.
+// sender reports the traffic that a node has sent. The nodes of every dissemination protocol implement it.
 type sender interface{ Encoded() pag.Traffic }
 
 func senderOf(n protocols.Node) sender {
@@ -184,15 +187,15 @@ func senderOf(n protocols.Node) sender {
 	return n.(sender)
 }
 
-// Counters are sums over the counted members so far.
+// Counters holds the cumulative counters of the measured members.
 type Counters struct {
-	wire             []int64 // bytes on the link, by member
-	published        []int64 // bits by published sizes
-	encoded, bySizes pag.Traffic
-	source, cpu      int64
-	copies           uint64 // of updates, those of the source included
-	pieces           uint64 // of blocks
-	tiers            tierCounters
+	wire                      []int64 // bytes on the link, by member
+	published                 []int64 // bits with the published message sizes, by member
+	encoded, byPublishedSizes pag.Traffic
+	source, cpu               int64
+	copies                    uint64 // update copies sent, including by the source
+	pieces                    uint64 // block pieces
+	tiers                     tierCounters
 }
 
 func (g *Meter) Count(st *netsim.Stats) (c Counters) {
@@ -206,11 +209,12 @@ func (g *Meter) Count(st *netsim.Stats) (c Counters) {
 		switch m := memberOf(n.ID); {
 		case n.ID == scenario.SourceID:
 			c.source = wire
-		case g.Blocks != nil && n.ID >= scenario.FirstValidator && n.ID < scenario.FirstValidator+protocols.NodeID(len(g.Sources)): // it is a client, too
+		// a validator is also a client, so count only its gossip
+		case g.Blocks != nil && n.ID >= scenario.FirstValidator && n.ID < scenario.FirstValidator+protocols.NodeID(len(g.Sources)):
 			c.source += int64(n.Sent[protocols.ClassGossip].Wire)
 		case enrol.IsAgent(n.ID):
 			c.source += wire
-		case m >= 0 && g.counts[m]:
+		case m >= 0 && g.measured[m]:
 			c.wire[m] = wire
 			c.cpu += n.CPU
 		}
@@ -223,14 +227,14 @@ func (g *Meter) Count(st *netsim.Stats) (c Counters) {
 		s := senderOf(n)
 		t := s.Encoded()
 		c.copies += t.Copies
-		if !g.counts[i] {
+		if !g.measured[i] {
 			continue
 		}
 		c.encoded.Add(&t)
 		if p, ok := s.(*pag.Node); ok {
 			t := p.Traffic()
 			c.published[i] = int64(t.Published())
-			c.bySizes.Add(&t)
+			c.byPublishedSizes.Add(&t)
 		}
 	}
 	for _, n := range g.Sources {
@@ -243,22 +247,22 @@ func (g *Meter) Count(st *netsim.Stats) (c Counters) {
 	return c
 }
 
-// report fills in the section of the result.
+// Report fills in the gossip section of the result.
 func (g *Meter) Report(r *result.Result, from, to Counters, window time.Duration, charged bool) {
 	if g == nil {
 		return
 	}
 	counted, evicted := int64(0), g.evicted()
-	for _, c := range g.counts {
+	for _, c := range g.measured {
 		if c {
 			counted++
 		}
 	}
 	rounds := int64(g.end - g.first)
-	out := &result.Gossip{Way: g.s.Way, Members: len(g.counts), Counted: int(counted), Rounds: rounds, Updates: rounds * int64(g.s.Updates)}
+	out := &result.Gossip{Way: g.s.Way, Members: len(g.measured), Counted: int(counted), Rounds: rounds, Updates: rounds * int64(g.s.Updates)}
 	if g.s.Blocks() {
-		out.Updates = g.made()
-		out.Blocks = g.followed(int64(to.pieces - from.pieces))
+		out.Updates = g.measuredBlocks()
+		out.Blocks = g.reportBlocks(int64(to.pieces - from.pieces))
 	}
 	r.Gossip = out
 	g.coverage(out, counted)
@@ -277,7 +281,7 @@ func (g *Meter) Report(r *result.Result, from, to Counters, window time.Duration
 	sent := func(from, to []int64, unit int64) (u result.UploadKbps) {
 		var list []int64
 		sum := int64(0)
-		for i, counts := range g.counts {
+		for i, counts := range g.measured {
 			if counts {
 				list = append(list, (to[i]-from[i])*unit)
 				sum += (to[i] - from[i]) * unit
@@ -301,12 +305,12 @@ func (g *Meter) Report(r *result.Result, from, to Counters, window time.Duration
 		c.Transport = out.Upload.Mean - c.Payload - c.Buffermap - c.Signatures - c.Monitoring - c.Disputes
 	}
 	if g.s.Way == scenario.WayPAG && !g.s.Tiered() {
-		u, c := sent(from.published, to.published, 1), causes(&from.bySizes, &to.bySizes)
-		c.Disputes = 0 // which the published numbers do not have
+		u, c := sent(from.published, to.published, 1), causes(&from.byPublishedSizes, &to.byPublishedSizes)
+		c.Disputes = 0 // the published figures exclude disputes
 		out.Published, out.PublishedCauses = &u, &c
 	}
 	out.SourceKbps = kbps((to.source - from.source) * 8)
-	passed := int64(window / g.Config.Round) // rounds
+	passed := int64(window / g.Config.Round) // rounds in the window
 	travelled := passed * int64(g.s.Updates)
 	if g.Blocks != nil {
 		travelled = out.Blocks.Pieces
@@ -325,25 +329,25 @@ func (g *Meter) Report(r *result.Result, from, to Counters, window time.Duration
 		ms := result.FixedRatio(to.cpu-from.cpu, passed*counted*int64(time.Millisecond))
 		out.CPUMS = &ms
 	}
-	out.Verdicts, out.Exclusion = g.verdicts(int64(evicted)), g.exclusion()
+	out.Verdicts, out.Exclusion = g.verdicts(int64(evicted)), g.exclusionDelay()
 }
 
-// coverage returns how far and how fast updates spread.
+// coverage fills in how many members the updates reached, and how quickly.
 func (g *Meter) coverage(out *result.Gossip, counted int64) {
-	least, sum := out.Updates, int64(0)
-	for i, counts := range g.counts {
+	minDeliveries, sum := out.Updates, int64(0)
+	for i, counts := range g.measured {
 		if counts {
-			least, sum = min(least, g.got[i]), sum+g.got[i]
+			minDeliveries, sum = min(minDeliveries, g.deliveriesByMember[i]), sum+g.deliveriesByMember[i]
 		}
 	}
 	due := out.Updates * counted
-	out.Delivery = result.Delivery{Mean: result.FixedRatio(sum, due), Least: result.FixedRatio(least, out.Updates)}
+	out.Delivery = result.Delivery{Mean: result.FixedRatio(sum, due), Least: result.FixedRatio(minDeliveries, out.Updates)}
 	reached := int64(0)
 	out.Reached = []result.Fixed{}
 	for _, percent := range []int{50, 90, 99, 100} {
 		out.Coverage = append(out.Coverage, result.Coverage{Percent: percent})
 	}
-	for i, n := range g.after {
+	for i, n := range g.deliveriesByDelay {
 		reached += n
 		if due > 0 {
 			out.Reached = append(out.Reached, result.FixedRatio(reached, due))
@@ -351,8 +355,8 @@ func (g *Meter) coverage(out *result.Gossip, counted int64) {
 		for j := range out.Coverage {
 			if c := &out.Coverage[j]; c.Rounds == nil && reached*100 >= due*int64(c.Percent) && due > 0 {
 				rounds := int64(i) + 1
-				// The quantile is one of the deliveries that took place.
-				ms := result.Millis(min(result.Quantile(g.delays, (due*int64(c.Percent)*10+sum-1)/max(sum, 1)), g.latest))
+				// The histogram holds only actual deliveries, so rescale the percentile from the expected deliveries.
+				ms := result.Millis(min(result.Quantile(g.delays, (due*int64(c.Percent)*10+sum-1)/max(sum, 1)), g.maxDelay))
 				c.Rounds, c.MS = &rounds, &ms
 			}
 		}
@@ -362,24 +366,24 @@ func (g *Meter) coverage(out *result.Gossip, counted int64) {
 		last = uint64(n - g.s.Useful() - 1)
 	}
 	for round := range last {
-		out.Timeline = append(out.Timeline, result.GossipRound{Round: int64(round), Delivery: result.FixedRatio(g.byRound[round], counted*g.madeIn(round))})
+		out.Timeline = append(out.Timeline, result.GossipRound{Round: int64(round), Delivery: result.FixedRatio(g.byRound[round], counted*g.producedIn(round))})
 	}
 }
 
-// verdicts judges the convictions.
+// verdicts counts correct, wrongful and missed convictions, and computes the detection delay.
 func (g *Meter) verdicts(evicted int64) result.Verdicts {
 	v := result.Verdicts{Kinds: make(map[string]int64), Evicted: evicted}
 	for _, proved := range g.convicted() {
-		if _, known := g.blamed[proved.Node]; !known && memberOf(proved.Node) >= 0 {
-			g.blamed[proved.Node] = proof{kind: proved.Offence.String(), round: proved.Round}
+		if _, known := g.proofs[proved.Node]; !known && memberOf(proved.Node) >= 0 {
+			g.proofs[proved.Node] = proof{kind: proved.Offence.String(), round: proved.Round}
 			g.accused = append(g.accused, proved.Node)
 		}
 	}
 	delay, longest, timed := int64(0), int64(0), int64(0)
 	for _, id := range g.accused {
-		p := g.blamed[id]
+		p := g.proofs[id]
 		v.Kinds[p.kind]++
-		if !g.lies(id) && (!g.stopped[memberOf(id)] || p.kind != pag.Unresponsive.String()) {
+		if !g.deviates(id) && (!g.stopped[memberOf(id)] || p.kind != pag.Unresponsive.String()) {
 			v.Wrong++
 			continue
 		}
@@ -388,15 +392,15 @@ func (g *Meter) verdicts(evicted int64) result.Verdicts {
 			continue
 		}
 		timed++
-		took := int64(max(p.found, p.round) - p.round)
+		took := int64(max(p.detectedIn, p.round) - p.round)
 		delay, longest = delay+took, max(longest, took)
 	}
 	if timed > 0 {
 		v.Delay = &result.DetectionRounds{Mean: result.FixedRatio(delay, timed), Max: longest}
 	}
-	for i := range g.counts {
+	for i := range g.measured {
 		id := scenario.FirstMember + protocols.NodeID(i)
-		if _, known := g.blamed[id]; g.lies(id) && !known {
+		if _, known := g.proofs[id]; g.deviates(id) && !known {
 			v.Missed++
 		}
 	}

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package heap paces the garbage collector for sweeps and explorations, whose runs range from many that allocate much
-// and keep little to a few that keep gigabytes.
+// Package heap paces the garbage collector for sweeps and explorations. Some of these have many runs with a high
+// allocation rate and a small live heap, and others have a few runs with live heaps of gigabytes.
 package heap
 
 import (
@@ -10,13 +10,12 @@ import (
 	"runtime/debug"
 )
 
-// floor is how much may be allocated between two collections at least, in bytes.
+// floor is the minimum allocation between two collections, in bytes.
 const floor = 64 << 20
 
-// Floor makes the collector wait for another 64 MiB of garbage however little is alive,
-// until the returned function is called. It reserves as much address space, which is never
-// touched and so needs no memory: the collector counts it as alive. A percentage would
-// do the same for small heaps, but cost large ones their memory.
+// Floor allows another 64 MiB of garbage between collections, however small the live heap, until release is called. It
+// allocates a ballast of that size, which the collector counts as live, but which is never touched and so uses no
+// physical memory. A higher GOGC would do the same for small heaps, but would waste memory on large heaps.
 func Floor() (release func()) {
 	ballast := make([]byte, floor)
 	return func() { runtime.KeepAlive(ballast) }
@@ -25,8 +24,8 @@ func Floor() (release func()) {
 // growthPercent is how much a large heap may grow between two collections.
 const growthPercent = 75
 
-// Limit makes the collector run before the heap has doubled, and as often as it takes to stay below usable bytes (0 is
-// unknown), until the returned function is called. GOGC and a lower GOMEMLIMIT take precedence.
+// Limit sets the GC percentage to growthPercent and the memory limit to usable bytes (0 if unknown), until restore is
+// called. GOGC and a lower GOMEMLIMIT take precedence.
 func Limit(usable int64) (restore func()) {
 	percent, limit := debug.SetGCPercent(growthPercent), debug.SetMemoryLimit(-1)
 	if os.Getenv("GOGC") != "" {

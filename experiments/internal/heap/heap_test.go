@@ -9,8 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestFloorSparesCollections allocates garbage while little is alive.
-func TestFloorSparesCollections(t *testing.T) {
+// TestFloorReducesCollections allocates garbage while the live heap is small.
+func TestFloorReducesCollections(t *testing.T) {
 	var kept []byte
 	collections := func() uint32 {
 		runtime.GC()

@@ -45,7 +45,8 @@ func checkLittle(r *result.Result, s *scenario.Scenario, e Evidence) []string {
 		return []string{fmt.Sprintf("by Little's law, the request rate and mean latency imply %.4g outstanding requests, "+
 			"but the clients had %.4g", implied/window, busy/window)}
 	}
-	// Short requests hardly contribute to the law if others waited through an outage.
+	// Also compare the counts. If some requests waited through an outage, they dominate the sum above, which then hides
+	// errors in the number of short requests.
 	if differs(float64(count), float64(sent), 0) || differs(float64(r.Committed), float64(answered), 0) {
 		return []string{fmt.Sprintf("the samples show %d requests and %d answers in the window, but the clients had "+
 			"%d and %d", count, r.Committed, sent, answered)}

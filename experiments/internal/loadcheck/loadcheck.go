@@ -17,8 +17,8 @@ import (
 )
 
 const (
-	// maxHeldPercent bounds the arrivals of an open loop for which the generator had no request. Their latency counts
-	// from the arrival, so part of it is not the system's.
+	// maxHeldPercent bounds the share of open-loop arrivals for which the generator had no request ready. Their latency
+	// counts from the arrival, so it includes a delay that the measured system did not cause.
 	maxHeldPercent = 1
 	// maxIdlePercent bounds the time that the clients of a closed loop wait for the generator.
 	maxIdlePercent = 5

@@ -43,7 +43,7 @@ func SelfCheck(r *result.Result, l *result.Load, s *scenario.Scenario, e Evidenc
 	l.MissesRate, l.UnlikeHalves = v.MissesRate(s.Window), len(s.Faults) == 0 && v.UnlikeHalves(s.Window)
 }
 
-// checkLinks names the first overrun. A large run can have thousands with one cause.
+// checkLinks reports only the first overrun, because a large run can have thousands with the same cause.
 func checkLinks(overruns []netsim.Overrun) []string {
 	if len(overruns) == 0 {
 		return nil

@@ -112,7 +112,7 @@ func TestOfferedLoadMustMatchRequestedLoad(t *testing.T) {
 	}
 }
 
-func TestSmallCountsRaiseNoAlarm(t *testing.T) {
+func TestOfferedLoadCheckAcceptsSmallCounts(t *testing.T) {
 	for _, rate := range []string{"3/min", "1/s", "20/s"} {
 		m := newMeasurement(t, "kind: open, rate: "+rate)
 		seen := map[int64]bool{}

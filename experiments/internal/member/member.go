@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package member creates the nodes of a gossip that runs as real processes: those of package pag, or of a baseline, as
-// the scenario specifies. [Node] has the same methods for all of them, so that packages node and deploy depend on none
-// of these protocols.
+// Package member creates the gossip nodes that run as real processes, from package pag or from a baseline, as the
+// scenario specifies. [Node] has the same methods for all of them, so that packages node and deploy depend on none of
+// these protocols.
 package member
 
 import (
@@ -16,18 +16,18 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Types in which processes report what they did.
+// Types that appear in the reports of processes.
 type (
-	// Config is what all nodes of a gossip have in common.
+	// Config is the configuration that all gossip nodes share.
 	Config = pag.Config
-	// Epoch is a list of members with the round from which it holds.
+	// Epoch is a list of members and the round in which it takes effect.
 	Epoch = pag.Epoch
-	// Traffic counts what a member sent, by its purpose.
+	// Traffic counts the data that a member sent, by purpose.
 	Traffic = pag.Traffic
 )
 
-// NewConfig returns the configuration of the processes of a gossip, which are numbered from 0: the
-// members, the source, the registrar.
+// NewConfig returns the configuration of the gossip processes. They are numbered from 0: first the members, then the
+// source, then the registrar.
 func NewConfig(s *scenario.Scenario) (*Config, error) {
 	g := s.Gossip
 	c, err := g.Config(s.Seed)
@@ -39,8 +39,8 @@ func NewConfig(s *scenario.Scenario) (*Config, error) {
 		c.Genesis = &pag.Epoch{Members: protocols.Replicas(g.Nodes), Sources: []protocols.NodeID{source}, Seed: c.Genesis.Seed}
 	}
 	c.Committee = protocols.Group{source + 1}
-	c.Plans = nil // those of other members
-	// Real processes have secrets.
+	c.Plans = nil // the plans were computed for other member ids
+	// Real processes use real cryptography instead of the modelled hash.
 	if c.Scheme, err = sethash.New(strings.TrimPrefix(g.Hash, sethash.ModelledPrefix)); err != nil {
 		return nil, err
 	}
@@ -52,7 +52,7 @@ func NewConfig(s *scenario.Scenario) (*Config, error) {
 	return c, c.Check()
 }
 
-// Messages returns the table of the messages that nodes send, whatever the way.
+// Messages returns the message table for PAG and all baselines.
 func Messages() *protocols.MessageTable {
 	return protocols.NewMessageTable(pag.MessageTypes(), baseline.MessageTypes())
 }
@@ -60,18 +60,18 @@ func Messages() *protocols.MessageTable {
 // Node is a member, the source or the registrar. Only its lane may call the methods.
 type Node struct {
 	protocols.Node
-	// Adversary of a free rider, or of a member that is Byzantine otherwise; nil for the others.
+	// Adversary is set for a free rider or another Byzantine member, and nil for a correct node.
 	Adversary protocols.Adversary
 
 	config    *Config
 	registrar *pag.Registrar // nil for members and the source
-	// encoded holds the files of the verdicts proved, in the same order.
+	// proved lists the verdicts encoded so far, and encoded caches their encodings in the same order.
 	proved  []*pag.Verdict
 	encoded [][]byte
 }
 
-// New makes the node of a process. deliver is called for every update that a member receives in time,
-// with the round in which it was made and the one in which it came.
+// New creates the node of a process. deliver is called for every update that a member receives in time, with the rounds
+// of the update's creation and arrival.
 func New(s *scenario.Scenario, id protocols.NodeID, deliver func(created, in uint64)) (*Node, error) {
 	g := s.Gossip
 	c, err := NewConfig(s)
@@ -109,10 +109,10 @@ func New(s *scenario.Scenario, id protocols.NodeID, deliver func(created, in uin
 	return n, nil
 }
 
-// BeginAt sets when the first round begins; it is called before Start.
+// BeginAt sets the start time of the first round. Call it before Start.
 func (n *Node) BeginAt(t protocols.Time) { n.config.Start = t }
 
-// Sent returns what the node sent as it was encoded, and by published sizes, which only package pag counts.
+// Sent returns the node's outgoing traffic, with actual and with published message sizes. Only PAG counts the latter.
 func (n *Node) Sent() (encoded, published Traffic) {
 	if x, ok := n.Node.(interface{ Encoded() Traffic }); ok {
 		encoded = x.Encoded()
@@ -123,7 +123,7 @@ func (n *Node) Sent() (encoded, published Traffic) {
 	return encoded, published
 }
 
-// Epochs returns those that the registrar announced; nil for other nodes.
+// Epochs returns the epochs that the registrar has announced, or nil for other nodes.
 func (n *Node) Epochs() []*Epoch {
 	if n.registrar == nil {
 		return nil
@@ -131,7 +131,7 @@ func (n *Node) Epochs() []*Epoch {
 	return n.registrar.Epochs()
 }
 
-// Verdicts returns those that the registrar has checked, as files of package evidence; nil for other nodes.
+// Verdicts returns the verdicts that the registrar has verified, encoded by package evidence, or nil for other nodes.
 func (n *Node) Verdicts() ([][]byte, error) {
 	if n.registrar == nil {
 		return nil, nil

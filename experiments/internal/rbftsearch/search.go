@@ -8,7 +8,8 @@ import (
 	"time"
 )
 
-// knob is one parameter of an attack. set applies a strength between 0 and 1, which is bisected in steps runs.
+// knob is one parameter of an attack. set applies a strength between 0 and 1, and steps is the number of bisection
+// steps.
 type knob struct {
 	steps int
 	set   func(a *attack, strength float64)

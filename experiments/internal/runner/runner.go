@@ -15,7 +15,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/sweep"
 )
 
-// New returns what runs a cell. The options are for real processes.
+// New returns the function that runs a cell. The options apply only to real processes.
 func New(c *scenario.Catalog, o deploy.RunOptions) sweep.Run {
 	return func(ctx context.Context, cell *suite.Cell) (*result.Outcome, error) {
 		if cell.Scenario.Mode == scenario.Sim {

@@ -21,12 +21,12 @@ import (
 // machine.
 const Loopback = "loopback"
 
-// Unshaped are the topologies whose links need no shaping on real processes: the loopback
-// interface stands in for them, and the result says so.
+// Unshaped lists the topologies that need no traffic shaping between real processes. The loopback interface replaces
+// their links, which the result records.
 var Unshaped = []string{"lan", "real"}
 
-// Shape returns the file of the topology whose links the connections between the real processes of a scenario
-// imitate, or nil if the links of the machine are used as they are.
+// Shape returns the topology file that the connections between a scenario's real processes emulate, or nil if the
+// machine's links are used without traffic shaping.
 func Shape(s *scenario.Scenario) ([]byte, error) {
 	switch {
 	case s.Mode == scenario.Cluster: // the topology only describes the links
@@ -39,16 +39,17 @@ func Shape(s *scenario.Scenario) ([]byte, error) {
 	return topology.Source(s.Topology)
 }
 
-// MaxApart bounds the gateways, and the hosts of clients that are apart: each of the latter is connected to each
-// gateway and replica.
+// MaxApart bounds the number of gateways, and the number of separate client hosts (see [Apart]), because each such host
+// connects to every gateway and replica.
 const MaxApart = 64
 
-// Apart reports whether each host of the clients of a scenario has an identity, connections and a link of its own on real
-// processes. Otherwise all of them share these, which costs less, and changes nothing where links are not shaped and
-// nobody lies.
+// Apart reports whether each client host gets its own identity, connections and link in a run with real processes.
+// Otherwise all client hosts share them, which is cheaper and makes no difference without traffic shaping or Byzantine
+// nodes.
 func Apart(s *scenario.Scenario) bool {
 	hosts, shaped := len(s.Spread()), s.TopologyFile != nil || !slices.Contains(Unshaped, s.Topology)
-	// Connections decide whether requests keep their order, so a run that is compared with its simulation has the same.
+	// The connections affect the order of requests, so a run that is compared with its simulation needs the same
+	// connections as the simulation.
 	return s.Mode != scenario.Sim && hosts <= MaxApart &&
 		(NeedApart(s) || s.Placement == "controller" || s.Mode == scenario.Local && shaped && hosts > 1)
 }
@@ -63,18 +64,18 @@ func NeedApart(s *scenario.Scenario) bool {
 // NetworkFaults are the fault kinds that affect the network between real processes.
 var NetworkFaults = []string{"partition", "isolate", "slow-link", "clog"}
 
-// OfNetwork reports whether a kind of fault strikes the network between real processes.
+// OfNetwork reports whether a kind of fault affects the network between real processes.
 func OfNetwork(kind string) bool { return slices.Contains(NetworkFaults, kind) }
 
-// NamesPrimary reports whether a fault strikes the primary as such.
+// NamesPrimary reports whether a fault targets the primary by role rather than by replica id.
 func NamesPrimary(f *scenario.Fault) bool {
 	return slices.ContainsFunc(append([][]scenario.Node{f.Nodes, f.From, f.To}, f.Groups...), func(list []scenario.Node) bool {
 		return slices.Contains(list, scenario.Primary)
 	})
 }
 
-// Interval is how a fault is shown in figures. Triggered faults have no place on
-// the time axis before they strike, and are left out.
+// Interval returns the interval that figures show for a fault. It returns false for an event-triggered fault, whose
+// time is not known in advance.
 func Interval(f *scenario.Fault, end time.Duration) (result.FaultInterval, bool) {
 	if f.On != nil {
 		return result.FaultInterval{}, false
@@ -91,7 +92,7 @@ func Interval(f *scenario.Fault, end time.Duration) (result.FaultInterval, bool)
 	if f.For > 0 {
 		to = min(end, f.At.Std()+f.For.Std())
 	}
-	if f.Kind == "disk-corrupt" { // at a point in time
+	if f.Kind == "disk-corrupt" { // this fault is instantaneous
 		to = f.At.Std()
 	}
 	return result.FaultInterval{Label: label, FromS: result.Seconds(f.At), ToS: result.Seconds(to)}, true

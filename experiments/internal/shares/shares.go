@@ -43,7 +43,7 @@ type Commit struct {
 	At       time.Time `json:"at"`
 }
 
-// NewGateway returns zero counts for a composition of so many positions.
+// NewGateway returns zeroed counts for a composition with the given number of positions.
 func NewGateway(positions int) *Gateway {
 	return &Gateway{Requests: make(Counts, positions), Transactions: make(Counts, positions)}
 }
@@ -56,7 +56,7 @@ func (g *Gateway) Merge(other *Gateway) {
 	}
 }
 
-// MaxSwitches bounds the list of switches in a result; a label counts the others.
+// MaxSwitches bounds the list of instance switches in a result. A label gives the number of omitted switches.
 const MaxSwitches = 4096
 
 // Kind returns the kind of an instance, given the kinds of the composition. Instances are numbered from 1.

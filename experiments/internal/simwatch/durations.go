@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// Seconds converts an extrapolated time without overflow.
+// Seconds converts seconds to a Duration. It caps the value, so that an extrapolated time cannot overflow.
 func Seconds(s float64) time.Duration { return time.Duration(min(s, 1e9) * float64(time.Second)) }
 
 // Rough formats an estimate in a single unit.

@@ -39,7 +39,7 @@ func Limit(ctx context.Context, limit time.Duration) (_ context.Context, release
 	ctx, cancel := context.WithCancelCause(WithOneThread(ctx))
 	used, unlock := CPUClock()
 	outer, violated := From(ctx), false
-	var due time.Time // reading the CPU clock is a system call, and it cannot run faster than real time
+	var due time.Time // the earliest real time at which the limit can be reached; checking it first saves a system call
 	ctx = With(ctx, func(r *Run) {
 		outer(r)
 		if violated = violated || r.Violated; violated || r.Done || time.Until(due) > 0 {

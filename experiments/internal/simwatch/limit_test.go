@@ -21,7 +21,7 @@ func TestLimitIgnoresWaiting(t *testing.T) {
 	})
 }
 
-func TestLimitSparesTheRerunsOfAViolation(t *testing.T) {
+func TestLimitDoesNotCancelRerunsAfterAViolation(t *testing.T) {
 	for violated, want := range map[bool]error{false: ErrLimit, true: nil} {
 		ctx, release := Limit(t.Context(), 1)
 		for start := threadTime(); threadTime() == start; {

@@ -15,21 +15,22 @@ import (
 )
 
 const (
-	// warmupLatencies and windowLatencies are minimum lengths in mean latencies. Slices that are not clearly longer than
-	// a request would be correlated, and their interval too narrow.
+	// warmupLatencies and windowLatencies are the minimum lengths of the warm-up and the window, as multiples of the mean
+	// latency. Slices of the window that are not clearly longer than a request would be correlated, and their confidence
+	// interval too narrow.
 	warmupLatencies, windowLatencies = 3, 10
-	// student is the 97.5th percentile of Student's t, in thousandths, for the six slices.
-	student = 2571
-	// studentPairs is the same for three pairs of slices, and normal for a known variance.
-	studentPairs, normal = 3182, 1960
+	// studentQuantile is the 97.5th percentile of Student's t, in thousandths, for the six slices of a window.
+	studentQuantile = 2571
+	// studentPairsQuantile is the same percentile for three pairs of slices, and normalQuantile for a known variance.
+	studentPairsQuantile, normalQuantile = 3182, 1960
 	// trendPercent bounds the change of an open loop's latency, because its goodput follows the arrivals even while a
 	// queue builds up or drains.
 	trendPercent = 25
 	million      = 1_000_000
 )
 
-// assess returns why an attempt is not a steady measurement, or "" if it is one. factor says how much longer the next
-// window should be; it is 1 if this one was merely too short for the latency.
+// assess returns why an attempt is not a steady measurement, or "" if it is steady. factor is the multiplier for the
+// length of the next window; it is 1 if this window was merely too short for the latency.
 func assess(
 	s *scenario.Scenario, v *cycles.Variation, w scenario.Window, out *result.Outcome,
 ) (reason string, factor int64) {
@@ -90,15 +91,15 @@ func interval(v *cycles.Variation, out *result.Outcome) int64 {
 	switch {
 	case v.Bursty: // no two slices are alike, but the window has the mean rate: only the count and the backlog vary
 		backlog := deviation(out.Result.Committed, max(out.Load.Offered, 1))
-		squares = normal*normal*million/max(out.Load.Offered, 1) + backlog*backlog
+		squares = normalQuantile*normalQuantile*million/max(out.Load.Offered, 1) + backlog*backlog
 	case v.Cyclic(): // slices half a window apart cover the same phase of the cycle
 		for i := range n / 2 {
-			d := deviation(total+int64(s[i].Accepted-s[i+n/2].Accepted), total) * studentPairs / 1000
+			d := deviation(total+int64(s[i].Accepted-s[i+n/2].Accepted), total) * studentPairsQuantile / 1000
 			squares += d * d
 		}
 	default:
 		for i := range s {
-			d := deviation(int64(s[i].Accepted)*n, total) * student / 1000
+			d := deviation(int64(s[i].Accepted)*n, total) * studentQuantile / 1000
 			squares += d * d
 		}
 		squares /= n * (n - 1)
@@ -126,7 +127,8 @@ func beginsInTransient(s *result.Slices, precision int64) bool {
 }
 
 // latencyTrend reports whether the mean latency rises from each third of the window to the next, or whether the first
-// third still has the backlog of a transient. Under cycles only the halves are comparable, and under bursts no parts.
+// third still has the backlog of a transient. With cycles it compares the two halves instead. With bursts it returns
+// false, because no parts of the window are comparable.
 func latencyTrend(v *cycles.Variation, s *result.Slices) bool {
 	if v.Cyclic() {
 		var sum, count [2]int64

@@ -98,7 +98,7 @@ func TestWindowsCoverRateTracesOrWarn(t *testing.T) {
 	require.Contains(t, fmt.Sprint(simulateOpen(t, topology, fixedWindow).Warnings), "a multiple of 2500ms")
 }
 
-func TestRefusalsNameRemedyThatWorks(t *testing.T) {
+func TestWindowErrorsSuggestValidArrivals(t *testing.T) {
 	for arrivals, remedy := range map[string]string{"workday": "workday:day=10m", "beta": "beta:every=10s"} {
 		s, err := resolve(openLoop, "workload.arrivals="+arrivals)
 		require.NoError(t, err, "stored results must still open")

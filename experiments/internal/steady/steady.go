@@ -2,9 +2,9 @@
 
 // Package steady measures scenarios with an adaptive window (window.precision).
 //
-// [Run] repeats a scenario with longer and longer fixed windows until one of them shows a steady state, and returns
+// [Run] repeats a scenario with increasingly long fixed windows until one of them shows a steady state, and returns
 // that attempt. An attempt is an ordinary run, so the method works for the simulator and for real processes, and its
-// result can be reproduced with a fixed window. All decisions use integers, so that every architecture takes the same.
+// result can be reproduced with a fixed window. All decisions use integers, so they are the same on every architecture.
 package steady
 
 import (
@@ -20,7 +20,7 @@ import (
 )
 
 const (
-	// maxGrowth bounds the factor by which noise or drift may lengthen a window, and maxAttempts the runs.
+	// maxGrowth bounds the factor by which noise or drift may lengthen a window. maxAttempts bounds the number of runs.
 	maxGrowth   = 16
 	maxAttempts = 8
 	resolution  = 100 * time.Millisecond
@@ -62,8 +62,8 @@ func Run(c *scenario.Catalog, s *scenario.Scenario, attempt func(*scenario.Scena
 		case r.Safety.Liveness == result.Fail:
 			r.Steady.Steady, r.Steady.Undecided, r.Steady.Reason = false, true, "requests remained unanswered"
 		case r.Steady.Saturated:
-			// A backlog also grows by chance, or while clients connect. If it grows again, or over bursts or changes,
-			// the load is above the capacity.
+			// A backlog can also grow by chance, or while clients connect, so retry once. If it grows again, or in a window
+			// that covers bursts or changes, the load is above the capacity.
 			if !saturated && !v.Bursty && lastChange == 0 && retry(lengthen(w, 2)) {
 				saturated = true
 				continue
@@ -115,7 +115,8 @@ func firstWindow(s *scenario.Scenario) scenario.Window {
 	return w
 }
 
-// lengthen multiplies a window. The warm-up follows, because a drift is usually the end of a transient.
+// lengthen multiplies the length of a window. It also extends the warm-up, because a drift is usually the end of a
+// transient.
 func lengthen(w scenario.Window, factor int64) scenario.Window {
 	if factor > 1 {
 		w.Warmup, w.Measure = w.Warmup+w.Measure/2, w.Measure*strict.Duration(factor)
@@ -123,7 +124,8 @@ func lengthen(w scenario.Window, factor int64) scenario.Window {
 	return w
 }
 
-// Cover raises a window to the required number of latencies, with a margin for the error of the estimate.
+// Cover lengthens each phase of a window to the required multiple of the latency, with a margin for the error of the
+// latency estimate.
 func Cover(w scenario.Window, latency time.Duration) scenario.Window {
 	times := func(n time.Duration) strict.Duration {
 		return strict.Duration((n*latency + resolution - 1).Truncate(resolution))

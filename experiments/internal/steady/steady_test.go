@@ -29,7 +29,7 @@ func resolve(text string, set ...string) (*scenario.Scenario, error) {
 
 const adaptive = "{protocol: pbft, clients: 1, window: {measure: 2s, precision: 5%}}"
 
-// measure applies the method to one client whose latency is a function of the time, both in seconds.
+// measure calls steady.Run with one fake client, whose latency is a function of the time, both in seconds.
 func measure(t *testing.T, latency func(at float64) float64) *result.Result {
 	s, err := resolve(adaptive)
 	require.NoError(t, err)
@@ -92,7 +92,8 @@ func TestEndlessDriftIsUndecided(t *testing.T) {
 	require.Equal(t, exit.Undecided, r.ExitCode())
 }
 
-// Stopping at the first narrow interval lowers its coverage. Exponential latencies have a known goodput to check it with.
+// Stopping at the first narrow confidence interval lowers the coverage probability. This test measures the coverage
+// with exponential latencies, for which the true goodput is known.
 func TestPrecisionHoldsForPoissonProcess(t *testing.T) {
 	testenv.Campaign(t)
 	random, within := rand.New(rand.NewPCG(1, 2)), 0

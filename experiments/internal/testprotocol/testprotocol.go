@@ -9,7 +9,7 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Crossed declares that a protocol has the XFT model, whatever it is worth.
+// Crossed returns an entry that declares the XFT fault model, whether or not the protocol satisfies it.
 func Crossed(e protocols.Entry) protocols.Entry {
 	e.FaultModel = protocols.CrossFault
 	e.Options = append(e.Options[:len(e.Options):len(e.Options)], protocols.Option{
@@ -18,18 +18,18 @@ func Crossed(e protocols.Entry) protocols.Entry {
 	return e
 }
 
-// reckless is a replica that executes requests in the order in which they come.
-type reckless struct {
+// unorderedReplica executes requests in arrival order, without agreement.
+type unorderedReplica struct {
 	env   protocols.Env
 	self  protocols.NodeID
 	app   protocols.Application
 	index uint64
 }
 
-func (r *reckless) Start(env protocols.Env, _ protocols.Boot) { r.env = env }
-func (r *reckless) Timeout(protocols.Timer)                   {}
+func (r *unorderedReplica) Start(env protocols.Env, _ protocols.Boot) { r.env = env }
+func (r *unorderedReplica) Timeout(protocols.Timer)                   {}
 
-func (r *reckless) Receive(_ *protocols.Envelope, m protocols.Message, _ protocols.Verdicts) {
+func (r *unorderedReplica) Receive(_ *protocols.Envelope, m protocols.Message, _ protocols.Verdicts) {
 	if q, ok := m.(*protocols.Request); ok {
 		r.index++
 		result := r.app.Apply(q.Op, nil)
@@ -38,18 +38,18 @@ func (r *reckless) Receive(_ *protocols.Envelope, m protocols.Message, _ protoco
 	}
 }
 
-// hasty is a client that tells everybody and believes the first answer.
-type hasty struct {
-	env  protocols.Env
-	c    *protocols.Config
-	open uint64
+// firstReplyClient sends each request to all replicas and accepts the first reply.
+type firstReplyClient struct {
+	env       protocols.Env
+	c         *protocols.Config
+	pendingID uint64
 }
 
-func (h *hasty) Start(env protocols.Env, _ protocols.Boot) { h.env = env }
-func (h *hasty) Timeout(protocols.Timer)                   {}
+func (h *firstReplyClient) Start(env protocols.Env, _ protocols.Boot) { h.env = env }
+func (h *firstReplyClient) Timeout(protocols.Timer)                   {}
 
-func (h *hasty) Invoke(id uint64, op []byte) {
-	h.open = id
+func (h *firstReplyClient) Invoke(id uint64, op []byte) {
+	h.pendingID = id
 	q := &protocols.Request{Client: h.c.Self, Timestamp: id, Op: op}
 	d := q.Digest(h.env.Auth())
 	q.Auth = h.env.Auth().MACs(q.Tag(), h.c.Replicas, d)
@@ -57,14 +57,14 @@ func (h *hasty) Invoke(id uint64, op []byte) {
 	h.env.Multicast(h.c.Replicas, q)
 }
 
-func (h *hasty) Receive(_ *protocols.Envelope, m protocols.Message, _ protocols.Verdicts) {
-	if r, ok := m.(*protocols.Reply); ok && r.Timestamp == h.open {
-		h.open = 0
+func (h *firstReplyClient) Receive(_ *protocols.Envelope, m protocols.Message, _ protocols.Verdicts) {
+	if r, ok := m.(*protocols.Reply); ok && r.Timestamp == h.pendingID {
+		h.pendingID = 0
 		h.env.Complete(protocols.Completion{ID: r.Timestamp, Result: r.Result})
 	}
 }
 
-// Unordered is a protocol without order among requests.
+// Unordered returns an unsafe protocol whose replicas do not agree on an order of requests.
 func Unordered() protocols.Entry {
 	return Crossed(protocols.Entry{
 		Name: "unordered", Complete: true, Hosts: protocols.OnSimulator, Replicas: func(f int) int { return 2*f + 1 },
@@ -72,8 +72,8 @@ func Unordered() protocols.Entry {
 			return protocols.NewMessageTable([]protocols.MessageType{protocols.RequestType(), protocols.ReplyType()})
 		},
 		NewReplica: func(c *protocols.Config) []protocols.Node {
-			return []protocols.Node{&reckless{self: c.Self, app: c.NewApplication()}}
+			return []protocols.Node{&unorderedReplica{self: c.Self, app: c.NewApplication()}}
 		},
-		NewClient: func(c *protocols.Config) protocols.Client { return &hasty{c: c} },
+		NewClient: func(c *protocols.Config) protocols.Client { return &firstReplyClient{c: c} },
 	})
 }

@@ -18,7 +18,7 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Catalog knows the protocols "alpha" (3f+1) and "beta" (2f+1).
+// Catalog returns a catalog with the protocols "alpha" (3f+1) and "beta" (2f+1).
 func Catalog() *scenario.Catalog {
 	entry := func(name string, k int, model protocols.FaultModel) protocols.Entry {
 		return protocols.Entry{
@@ -48,8 +48,7 @@ func Capacity(s *scenario.Scenario) int64 {
 	return c * 4 / int64(s.N)
 }
 
-// Run returns an outcome that depends on the scenario only. It honours faults of
-// kind crash by a gap in the timeline.
+// Run returns an outcome that depends only on the scenario. A crash fault causes a gap in the timeline.
 func Run(_ context.Context, s *scenario.Scenario) (*result.Outcome, error) {
 	h := fnv.New64a()
 	fmt.Fprint(h, s.Hash())

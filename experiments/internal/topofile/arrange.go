@@ -51,8 +51,8 @@ func arrange(s *scenario.Scenario) (*scenario.File, error) {
 	return scenario.NewFile(source.Path, "", data), err
 }
 
-// selectSites puts the replicas at the selected sites, and removes all hosts from the other sites of replicas. Places
-// that never had replicas, such as those of devices, keep their hosts.
+// selectSites puts the replicas at the selected sites, and removes all hosts from the replica sites that are not
+// selected. Places that never had replicas, such as device locations, keep their hosts.
 func selectSites(s *scenario.Scenario, t *topology.Topology, doc *strict.Document) error {
 	selected, err := FindPlaces(s, "sites", s.Sites, t)
 	if err != nil || len(selected) == 0 {
@@ -97,7 +97,7 @@ func placeReplicas(s *scenario.Scenario, t *topology.Topology, doc *strict.Docum
 		return s.Document().Errorf(key, "at most %d replicas can be placed by site, not %d; leave %s out",
 			maxListedReplicas, len(places), key)
 	}
-	if !doc.Has("gateways") && !slices.Equal(places, t.Replicas) { // they would follow the replicas
+	if !doc.Has("gateways") && !slices.Equal(places, t.Replicas) { // by default, gateways would move with the replicas
 		if err := setPlaces(doc, "gateways", t, t.Replicas); err != nil {
 			return err
 		}
@@ -105,7 +105,8 @@ func placeReplicas(s *scenario.Scenario, t *topology.Topology, doc *strict.Docum
 	return setPlaces(doc, "replicas", t, places)
 }
 
-// grouped returns the place of each of n replicas. Every place has as many as round-robin gives it.
+// grouped returns the place of each of n replicas, with consecutive replicas together. Each place gets as many replicas
+// as with round-robin placement.
 func grouped(places []int, n int) []int {
 	each := slices.Repeat(places, n/len(places)+1)[:n]
 	slices.SortFunc(each, func(a, b int) int { return slices.Index(places, a) - slices.Index(places, b) })

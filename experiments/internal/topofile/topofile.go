@@ -27,8 +27,8 @@ func Parse(path string, data []byte) (*topology.Topology, error) {
 	return t, err
 }
 
-// Source returns the topology file for the given sites, or for all, of an embedded topology, a topology file
-// or a latency table. file is the content of name, if that was read already.
+// Source returns a topology file that is restricted to the given sites, or complete if sites is empty. name is an
+// embedded topology, a topology file or a latency table. file is its content, if that was already read.
 func Source(name string, file *scenario.File, sites []string) (*scenario.File, error) {
 	if file == nil {
 		data, err := topology.Source(name)
@@ -36,7 +36,7 @@ func Source(name string, file *scenario.File, sites []string) (*scenario.File, e
 			data, err = os.ReadFile(name)
 		}
 		if err != nil {
-			_, err = topology.Load(name) // its error tells a misspelt name from a missing file
+			_, err = topology.Load(name) // this error distinguishes a misspelt name from a missing file
 		} else if csvtable.IsTable(name) {
 			data, err = pings.CachedTopology(name, data, sites)
 			sites = nil
@@ -54,7 +54,7 @@ func Source(name string, file *scenario.File, sites []string) (*scenario.File, e
 	return Arrange(&scenario.Scenario{Topology: name, TopologyFile: file, Sites: sites})
 }
 
-// Load returns an embedded topology, or that of a file, which may be a table of pings.
+// Load loads an embedded topology, a topology file or a latency table.
 func Load(name string, file *scenario.File) (*topology.Topology, error) {
 	if file == nil && slices.Contains(topology.Names(), name) {
 		return topology.Load(name)

@@ -30,9 +30,9 @@ type Plan struct {
 // subject is a protocol, or a variant of it, that gets one setting.
 type subject struct {
 	where suite.Match
-	// cells are the cells of the suite that get the setting, and selected those of them that match tune.where.
+	// cells are the suite's cells to which the setting applies. selected is the subset that matches tune.where.
 	cells, selected []*suite.Cell
-	// loads are the scenarios that are simulated. They differ only in their load. An empty space has none.
+	// loads are the simulated scenarios, which differ only in their load. It is empty if the search space is empty.
 	loads []*scenario.Scenario
 	space space
 	// trials caches the cells of the search, because every Step repeats the search from its start.
@@ -127,7 +127,8 @@ func SettingOf(t *suite.Tuning, at scenario.Position, s *scenario.Scenario) *sui
 	return nil
 }
 
-// unusedSeeds returns the seeds of the tuning runs. None is a seed of the suite, whose results are thus fresh too.
+// unusedSeeds returns the seeds of the tuning runs. They differ from the suite's seeds, so the suite is not measured on
+// seeds that it was tuned on.
 func unusedSeeds(seed int64, cells []*suite.Cell) (seeds []int64) {
 	used := map[int64]bool{}
 	for _, c := range cells {
@@ -233,8 +234,8 @@ var ErrPending = errors.New("the cell has not run yet")
 type Lookup func(*suite.Cell) (*result.Result, error)
 
 // Step advances every search as far as the recorded results allow. It returns the report on the finished searches, and
-// the cells that the others need next. If only is not nil, the unfinished searches whose setting applies to none of the
-// suite's cells that it accepts are left out.
+// the cells that the others need next. If the filter only is not nil, an unfinished search is skipped unless the filter
+// accepts one of the suite's cells that use its setting.
 func (p *Plan) Step(lookup Lookup, only func(*suite.Cell) bool) (*Report, []*suite.Cell, error) {
 	rep := p.newReport()
 	next := map[string]*suite.Cell{}

@@ -18,7 +18,7 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// planOf plans a suite without its name. own are additional protocols.
+// planOf returns the plan for a suite's YAML, to which it adds the suite name. own lists additional protocols.
 func planOf(text string, own ...protocols.Entry) (*Plan, error) {
 	c := run.CatalogOf(&catalog.Own{Protocols: own})
 	s, err := suite.Parse("test.yaml", []byte("suite: test\n"+text), "")

@@ -119,8 +119,8 @@ func (p *Plan) result(sub *subject, out *outcome, runs int) Result {
 		out.best, out.fresh.tuned, margin = setting{}, out.fresh.defaults, 0
 	}
 	tuned := mean(out.fresh.tuned)
-	r.Options, r.Margin = sub.space.options(out.best), known(margin)
-	r.Default, r.Tuned = known(p.objective.signed(defaults.utility)), known(p.objective.signed(tuned.utility))
+	r.Options, r.Margin = sub.space.options(out.best), nilIfNaN(margin)
+	r.Default, r.Tuned = nilIfNaN(p.objective.signed(defaults.utility)), nilIfNaN(p.objective.signed(tuned.utility))
 	for i, o := range sub.space {
 		if sub.space.atEnd(out.best, i) {
 			warn("%s=%s is at the end of its list, so a value beyond it may be better", o.Name, r.Options[o.Name])
@@ -150,8 +150,8 @@ func (p *Plan) result(sub *subject, out *outcome, runs int) Result {
 	return r
 }
 
-// known returns nil for NaN, which JSON cannot hold.
-func known(v float64) *float64 {
+// nilIfNaN returns a pointer to v, or nil for NaN, which JSON cannot represent.
+func nilIfNaN(v float64) *float64 {
 	if math.IsNaN(v) {
 		return nil
 	}

@@ -31,7 +31,7 @@ func maxRuns(settings, options int) int {
 		runs += min(st.settings, settings) * (st.seeds - seeds)
 		seeds = st.seeds
 	}
-	if settings > stages[0].settings { // otherwise the first stage has the runs of dropInert
+	if settings > stages[0].settings { // otherwise the first stage already includes the runs that dropInert needs
 		runs += options
 	}
 	return runs

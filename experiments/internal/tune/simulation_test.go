@@ -88,7 +88,7 @@ func TestSearchIsCloseToExhaustiveSearch(t *testing.T) {
 	}
 }
 
-func TestIdenticalRegistrationsAgreeAndInertOptionsStay(t *testing.T) {
+func TestIdenticalProtocolsTuneAlikeAndInertOptionsKeepDefaults(t *testing.T) {
 	var own []protocols.Entry
 	for _, name := range []string{"first", "second"} {
 		e := redeclared(t, "pbft", name, map[string][]int64{"pipeline": {1}})

@@ -49,7 +49,7 @@ const maxForkDepth = 4
 func (t *attacker) Receive(a *adversary.Actor, e *protocols.Envelope, m protocols.WireMessage) {
 	if p, ok := m.(*Proposal); ok && a.Env(e.Path) != nil {
 		b, env := p.Block, a.Env(e.Path)
-		b.Requests = slices.Clone(b.Requests) // hashing writes to them
+		b.Requests = slices.Clone(b.Requests) // hashing caches a digest in each request
 		others, _ := a.Split(a.Config().Replicas, func(protocols.NodeID) bool { return true })
 		if ref := b.Ref(env.Auth()); !slices.Contains(t.recent, ref) {
 			t.recent = append(t.recent[max(len(t.recent)+1-maxForkDepth, 0):], ref)

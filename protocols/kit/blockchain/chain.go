@@ -19,7 +19,7 @@ type Chain struct {
 	err        error           // the first misuse
 
 	view      uint64
-	reported  uint64   // the last view that observers were told of
+	reported  uint64   // the last view reported to observers
 	rounds    []*round // ascending
 	peerViews []uint64 // by replica, the highest view that it has reported
 
@@ -34,9 +34,9 @@ type Chain struct {
 	blockFetch, certificateFetch fetcher
 	expected                     Ref // the parent of the last fetched block, which the same answer probably includes
 
-	lazyRecords int // since the last vote
+	lazyRecords int // certificates logged since the last vote
 	stepping    bool
-	changed     bool // by the rule that is running
+	changed     bool // the running rule has had an effect
 }
 
 func newChain(s *Spec, r *kit.Replica) *Chain {
@@ -105,7 +105,7 @@ func (e engine) Step() {
 	}
 	c.stepping = true
 	for c.changed = true; c.changed && c.err == nil; {
-		c.changed, c.awaited, c.certificateFetch.wanted = false, 0, want{}
+		c.changed, c.awaited, c.certificateFetch.wanted = false, 0, fetchItem{}
 		c.decide()
 		c.finishRecovery()
 		for i := 0; i < len(c.spec.Rules) && !c.changed; i++ {
@@ -125,9 +125,9 @@ func (e engine) Step() {
 
 func (e engine) Busy() bool { return e.busy() }
 
-// busy reports whether the replica needs the others for more than its queued requests.
+// busy reports whether the replica is waiting for other replicas for any reason besides its queued requests.
 func (c *Chain) busy() bool {
-	if c.root.ref != c.committed || c.contested() {
+	if c.root.ref != c.committed || c.peersActive() {
 		return true
 	}
 	if r := c.round(c.view); r != nil && (r.proposal != nil || r.voted()) {
@@ -140,8 +140,8 @@ func (c *Chain) busy() bool {
 	return false
 }
 
-// contested reports whether a correct replica has voted in the current view or left it.
-func (c *Chain) contested() bool {
+// peersActive reports whether at least one correct replica has voted in the current view or left it.
+func (c *Chain) peersActive() bool {
 	count := 0
 	r := c.round(c.view)
 	for _, id := range c.replica.Replicas {

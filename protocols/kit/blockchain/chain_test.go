@@ -180,7 +180,7 @@ func TestFloodsDoNotGrowTheTables(t *testing.T) {
 		f.deliver(0, proposalBy(0, &Block{View: view, Requests: signedRequests(1)}))
 		f.deliver(0, &Block{View: view})
 	}
-	require.Len(t, f.rounds, 2*reach+1)
+	require.Len(t, f.rounds, 2*viewWindow+1)
 	require.Empty(t, f.nodes, "this far above the committed view, only empty proposals are stored")
 }
 

@@ -11,15 +11,15 @@ import (
 )
 
 const (
-	// One FETCH-ANCESTORS is answered with at most this many blocks and, beyond the first block, bytes.
+	// Limits of the answer to one FETCH-ANCESTORS. The first block is sent even if it exceeds the byte limit.
 	maxFetchBlocks = 32
 	maxFetchBytes  = 1 << 20
 	// maxFetchDoublings bounds the backoff between two requests.
 	maxFetchDoublings = 3
 )
 
-// want identifies a missing block or certificate. The zero value means that nothing is missing.
-type want struct {
+// fetchItem identifies a missing block or certificate. The zero value means that nothing is missing.
+type fetchItem struct {
 	kind Kind
 	ref  Ref
 }
@@ -29,23 +29,23 @@ type want struct {
 type fetcher struct {
 	replica *kit.Replica
 	timer   *kit.Timer
-	missing func(want) bool
-	request func(want) protocols.WireMessage
+	missing func(fetchItem) bool
+	request func(fetchItem) protocols.WireMessage
 
-	wanted   want // as of the last step
-	target   want // the item for which the timer runs
+	wanted   fetchItem // the item that was missing in the last step
+	target   fetchItem // the item for which the timer runs
 	attempts int
 	source   protocols.NodeID // the likely holder, which a Byzantine replica can influence
 	next     protocols.NodeID // the position in the rotation
 }
 
 func (f *fetcher) update(urgent bool) {
-	if f.wanted == (want{}) || !f.missing(f.target) {
+	if f.wanted == (fetchItem{}) || !f.missing(f.target) {
 		f.timer.Stop()
 		f.target, f.attempts = f.wanted, 0
 	}
 	switch {
-	case f.wanted == want{}:
+	case f.wanted == fetchItem{}:
 	case urgent && f.attempts == 0:
 		f.send()
 	case !f.timer.Running():
@@ -76,8 +76,8 @@ func (f *fetcher) send() {
 func (c *Chain) initFetchers() {
 	c.blockFetch = fetcher{
 		replica: c.replica, timer: c.replica.NewTimer(c.blockFetch.send),
-		missing: func(w want) bool { return w.ref.View > c.root.View && c.blocks[w.ref] == nil },
-		request: func(w want) protocols.WireMessage {
+		missing: func(w fetchItem) bool { return w.ref.View > c.root.View && c.blocks[w.ref] == nil },
+		request: func(w fetchItem) protocols.WireMessage {
 			if at := c.above(w.ref.View - 1); at > 0 {
 				return &fetchAncestors{w.ref, c.nodes[at-1].View}
 			}
@@ -86,25 +86,26 @@ func (c *Chain) initFetchers() {
 	}
 	c.certificateFetch = fetcher{
 		replica: c.replica, timer: c.replica.NewTimer(c.certificateFetch.send),
-		missing: func(w want) bool {
+		missing: func(w fetchItem) bool {
 			return w.ref.View > c.committed.View && c.tally(w.kind, w.ref.View).certified(w.ref.ID) == 0
 		},
-		request: func(w want) protocols.WireMessage { return &fetchCertificates{w.ref.View, c.committed.View} },
+		request: func(w fetchItem) protocols.WireMessage { return &fetchCertificates{w.ref.View, c.committed.View} },
 	}
 }
 
-// updateFetchers requests what is missing. A leader does not wait for its parent block, since all others wait for it.
+// updateFetchers requests missing certificates and blocks. A leader requests its parent block immediately, because all
+// other replicas are waiting for its proposal.
 func (c *Chain) updateFetchers() {
 	c.certificateFetch.update(false)
 	block := c.missingBlock()
-	// An early voter has the block, and unlike the author it has no copies in its send queue.
+	// Prefer an early voter. It has the block, and unlike the proposer it has no copies waiting in its send queue.
 	for voter, ref := range c.Votes(0, block.View) {
 		if ref == block && voter != c.replica.Self && voter != c.leader(block.View) {
 			c.blockFetch.source = voter
 			break
 		}
 	}
-	c.blockFetch.wanted = want{ref: block}
+	c.blockFetch.wanted = fetchItem{ref: block}
 	c.blockFetch.update(c.leads() && !c.Voted(0, c.view) && block != c.expected)
 }
 
@@ -179,7 +180,7 @@ func (c *Chain) findDecided(ref Ref, slot uint64) (*Block, uint64) {
 func (c *Chain) onAncestor(from protocols.NodeID, b *Block) {
 	f := &c.blockFetch
 	for _, ref := range [...]Ref{f.target.ref, f.wanted.ref, c.expected} {
-		if ref.View == b.View && f.missing(want{ref: ref}) && c.replica.WellFormed(b.Requests) && b.Ref(c.auth()) == ref {
+		if ref.View == b.View && f.missing(fetchItem{ref: ref}) && c.replica.WellFormed(b.Requests) && b.Ref(c.auth()) == ref {
 			c.addBlock(ref, b)
 			c.expected, f.source = b.Parent, from
 			return

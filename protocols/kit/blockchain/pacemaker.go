@@ -38,7 +38,7 @@ func (c *Chain) Expired(multiple int) bool {
 	switch {
 	case c.elapsed >= multiple:
 		return true
-	case c.stalls(c.view) > 0:
+	case c.stallLevel(c.view) > 0:
 	case r != nil && r.invalid, (r == nil || r.proposal == nil) && c.skip.Skips(c.leader(c.view)):
 		return c.active()
 	}
@@ -48,32 +48,33 @@ func (c *Chain) Expired(multiple int) bool {
 	return false
 }
 
-// stalls measures how far a view is above the committed block, in units of more than one rotation of the leaders.
-func (c *Chain) stalls(view uint64) uint64 {
-	return (view - min(view, c.committed.View)) / uint64(reach+c.replica.N)
+// stallLevel returns the distance of a view above the committed view, in units of n+viewWindow views, which is more
+// than one rotation of the leaders.
+func (c *Chain) stallLevel(view uint64) uint64 {
+	return (view - min(view, c.committed.View)) / uint64(viewWindow+c.replica.N)
 }
 
-// active reports whether the replica drives views forward. It does not while it is idle, nor after many views without
-// a commit while too few replicas follow for a commit to be possible.
+// active reports whether the replica should advance views. It returns false while the replica is idle. After many views
+// without a commit, it also returns false while fewer than a quorum of replicas are in recent views.
 func (c *Chain) active() bool {
 	if !c.replica.HasWork() && !c.busy() {
 		return false
 	}
-	if c.stalls(c.view) == 0 {
+	if c.stallLevel(c.view) == 0 {
 		return true
 	}
 	c.peerViews[c.replica.Self] = c.view
-	return kit.KthHighest(c.peerViews, c.replica.Quorum()) >= c.view-reach
+	return kit.KthHighest(c.peerViews, c.replica.Quorum()) >= c.view-viewWindow
 }
 
 // slowdown returns how often all waits are doubled because views pass without a commit.
-func (c *Chain) slowdown() uint64 { return max(c.stalls(c.view), 2) - 2 }
+func (c *Chain) slowdown() uint64 { return max(c.stallLevel(c.view), 2) - 2 }
 
 // emptyBlockDue reports whether an active leader without new requests should extend a block. It first waits for D/2 if
 // the votes in flight will probably commit that block, or if empty blocks have not led to a commit for many views.
 func (c *Chain) emptyBlockDue(parent *node) bool {
 	needed := c.spec.Chained || parent == c.root && c.replica.PeerWaiting()
-	if stalls := c.stalls(c.view); c.emptyDue || stalls == 1 || stalls == 0 && needed {
+	if stalls := c.stallLevel(c.view); c.emptyDue || stalls == 1 || stalls == 0 && needed {
 		return true
 	}
 	c.emptyTimer.StartAdaptive(func() time.Duration { return c.replica.RoundTimeout(c.slowdown()) / 4 })

@@ -24,7 +24,7 @@ func (c *Chain) Propose(parent Ref) {
 		return
 	}
 	b := &Block{View: c.view, Parent: parent}
-	if c.stalls(c.view) == 0 && r.Backlog() > 0 {
+	if c.stallLevel(c.view) == 0 && r.Backlog() > 0 {
 		b.Requests = r.NextBatch(c.inFlight(parent))
 	}
 	if len(b.Requests) == 0 && !c.emptyBlockDue(tip) {
@@ -33,7 +33,7 @@ func (c *Chain) Propose(parent Ref) {
 	n, round := c.addBlock(b.Ref(c.auth()), b), c.round(c.view)
 	round.proposal, round.verified = n, true
 	m := &Proposal{Block: *b, Signature: c.cast(0, n.ref).Signature}
-	r.Env().Multicast(c.successors, m) // on a thin uplink, the next leader gets its copy first
+	r.Env().Multicast(c.successors, m) // on a slow uplink, the next leader gets its copy first
 	r.Preverify(n.ref.ID, n.Requests)
 }
 
@@ -48,7 +48,7 @@ func (c *Chain) awaitsBlockAbove(view uint64) bool {
 	return false
 }
 
-// inFlight returns a test for the requests in a block and its undecided ancestors.
+// inFlight returns a function that reports whether a request is in the block tip or one of its undecided ancestors.
 func (c *Chain) inFlight(tip Ref) func(protocols.RequestKey) bool {
 	keys := make(map[protocols.RequestKey]bool)
 	for _, n := range c.path(tip) {
@@ -88,7 +88,7 @@ func (c *Chain) onProposal(from protocols.NodeID, m *Proposal) {
 	if r == nil || from != c.leader(b.View) || b.View <= c.root.View || r.proposal != nil || r.invalid {
 		return
 	}
-	if len(b.Requests) > 0 && c.stalls(b.View) > 1 { // a correct leader has seen a later commit
+	if len(b.Requests) > 0 && c.stallLevel(b.View) > 1 { // if the leader is correct, it has seen a later commit
 		c.replica.CatchUp(from)
 		return
 	}

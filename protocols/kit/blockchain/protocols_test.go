@@ -88,7 +88,7 @@ func TestPackageCommentShowsTheTestedExample(t *testing.T) {
 	require.Contains(t, code("doc.go"), example)
 }
 
-// streamlet exercises what Simplex does not use: heights, and commits through descendants.
+// streamlet exercises the features that Simplex does not use: heights, and commits through descendants.
 var streamlet = blockchain.Spec{
 	Name: "streamlet", Chained: true, Votes: spec.Votes[:2],
 	Rules: []blockchain.Rule{

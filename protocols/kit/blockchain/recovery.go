@@ -24,7 +24,7 @@ func (c *Chain) logVote(v *Vote) {
 // logCertificate logs lazily. A replica that casts no votes falls back to Persist, which compacts the log.
 func (c *Chain) logCertificate(m *certificate) {
 	r := &record{Certificates: []certificate{*m}}
-	if c.lazyRecords++; c.lazyRecords%reach == 0 {
+	if c.lazyRecords++; c.lazyRecords%viewWindow == 0 {
 		c.replica.Persist(r, c.summary)
 	} else {
 		c.replica.PersistLazily(r)

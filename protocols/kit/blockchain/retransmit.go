@@ -10,11 +10,11 @@ import (
 	"github.com/edgebft/edgebft/protocols/kit"
 )
 
-// Position returns the current view, the committed view, and one bit for each view from the current one on whose
-// proposal has arrived.
+// Position returns the current view, the committed view, and a bitmap in which bit i is set if the proposal for the
+// current view plus i has arrived.
 func (e engine) Position() (uint64, [2]uint64) {
 	var proposals uint64
-	for _, r := range e.lastRounds(e.view, e.view+reach-1) {
+	for _, r := range e.lastRounds(e.view, e.view+viewWindow-1) {
 		if r.proposal != nil {
 			proposals |= 1 << (r.view - e.view)
 		}
@@ -44,14 +44,14 @@ func (e engine) Retransmit(to protocols.NodeID, s kit.Status) {
 	}
 }
 
-// lastRounds returns the rounds of a range of views, or the last reach of them.
+// lastRounds returns the stored rounds of the views first to last, limited to the highest viewWindow rounds.
 func (c *Chain) lastRounds(first, last uint64) []*round {
 	from, _ := c.findRound(first)
 	end, found := c.findRound(last)
 	if found {
 		end++
 	}
-	return c.rounds[min(max(from, end-reach), end):end]
+	return c.rounds[min(max(from, end-viewWindow), end):end]
 }
 
 // resendCertificates sends the highest view first, so that the receiver does not enter views that are over.
@@ -67,7 +67,7 @@ func (c *Chain) resendCertificates(to protocols.NodeID, first, last uint64) {
 func (c *Chain) resendCommit(to protocols.NodeID, committed uint64) {
 	first, last := c.committed.View, c.committed.View
 	if c.spec.Chained {
-		last += reach - 1
+		last += viewWindow - 1
 	}
 	if committed < first {
 		c.resendCertificates(to, first, last)

@@ -84,7 +84,7 @@ func (s Spec) Entry() protocols.Entry {
 		New:        func(r *kit.Replica) kit.Protocol { return engine{newChain(&s, r)} },
 	}.Entry()
 	if err := s.validate(); err != nil {
-		entry.Messages = func() *protocols.MessageTable { panic(err) } // registration recovers it
+		entry.Messages = func() *protocols.MessageTable { panic(err) } // registration turns the panic into an error
 	}
 	entry.Attacks = s.attacks(entry.Messages)
 	return entry

@@ -31,7 +31,7 @@ func (c *Chain) above(view uint64) int {
 	return sort.Search(len(c.nodes), func(i int) bool { return c.nodes[i].View > view })
 }
 
-// addBlock stores a block whose view is above that of the root, unless it is present.
+// addBlock stores a block unless it is already present. The block's view must be above the root's view.
 func (c *Chain) addBlock(ref Ref, b *Block) *node {
 	n := c.blocks[ref]
 	if n == nil {
@@ -99,7 +99,7 @@ func (c *Chain) Commit(block Ref) {
 	if block.View <= c.committed.View {
 		return
 	}
-	if block.ID.IsZero() || !c.vouched(block) {
+	if block.ID.IsZero() || !c.coveredByCertificate(block) {
 		c.misuse("Commit needs a certified block or an ancestor of one, but got %s of view %d", block.ID, block.View)
 		return
 	}
@@ -107,8 +107,8 @@ func (c *Chain) Commit(block Ref) {
 	c.decide()
 }
 
-// vouched reports whether a certificate covers a block or one of its descendants.
-func (c *Chain) vouched(block Ref) bool {
+// coveredByCertificate reports whether a certificate covers a block or one of its descendants.
+func (c *Chain) coveredByCertificate(block Ref) bool {
 	at, _ := c.findRound(block.View)
 	for _, r := range c.rounds[at:] {
 		for _, m := range r.certificates() {
@@ -148,7 +148,7 @@ func (c *Chain) decide() {
 	c.prune()
 }
 
-// prune drops what the root has made obsolete.
+// prune drops the rounds and blocks that the last decided block has made obsolete.
 func (c *Chain) prune() {
 	c.pruneRounds()
 	c.dropBlocks(func(n *node) bool { return n.View <= c.root.View })
@@ -157,7 +157,7 @@ func (c *Chain) prune() {
 // evictBlocks drops old blocks while the replica is so far behind that a state transfer will replace them.
 func (c *Chain) evictBlocks() {
 	if c.replica.NeedsState() {
-		kept := uint64(2*c.replica.Options.Int("checkpoint") + reach)
+		kept := uint64(2*c.replica.Options.Int("checkpoint") + viewWindow)
 		c.dropBlocks(func(n *node) bool { return n.View+kept < c.view && (!n.logged || n.View < c.committed.View) })
 	}
 }

@@ -10,8 +10,8 @@ import (
 )
 
 const (
-	// reach is the number of views by which a proposal or vote may be early or late.
-	reach = 16
+	// viewWindow is the number of views by which a proposal or vote may be early or late.
+	viewWindow = 16
 	// maxRounds bounds the views that a replica stores. See "Limits" in the package comment.
 	maxRounds = 1 << 16
 )
@@ -71,17 +71,20 @@ func (c *Chain) openRound(view uint64) *round {
 }
 
 // firstView is the lowest view that is stored. It is below the committed view while proposals may still be in flight.
-func (c *Chain) firstView() uint64 { return max(c.root.View, max(c.committed.View, reach+1)-reach) }
+func (c *Chain) firstView() uint64 {
+	return max(c.root.View, max(c.committed.View, viewWindow+1)-viewWindow)
+}
 
-// admit records that a replica takes part in a view, and returns the round for its message; nil if it is out of reach.
+// admit records that a replica takes part in a view, and returns the round for its message. It returns nil if the view
+// is too far from the current view.
 func (c *Chain) admit(from protocols.NodeID, view uint64) *round {
 	c.peerViews[from] = max(c.peerViews[from], view)
 	c.skip.Heard(from)
 	switch {
-	case view > c.view+reach:
+	case view > c.view+viewWindow:
 		c.replica.CatchUp(from)
 		return nil
-	case view+reach < c.view:
+	case view+viewWindow < c.view:
 		return c.round(view)
 	}
 	return c.openRound(view)

@@ -16,7 +16,7 @@ type tally struct {
 	votes        kit.Votes
 	ballots      []ballot // the same votes, in the order of arrival
 	own          *Vote
-	certificates []*certificate // for each subject, the largest
+	certificates []*certificate // the largest certificate for each subject
 }
 
 type ballot struct {
@@ -154,8 +154,8 @@ func (c *Chain) Require(kind Kind, ref Ref) bool {
 	if c.tally(kind, ref.View).certified(ref.ID) > 0 {
 		return true
 	}
-	if f := &c.certificateFetch; f.wanted == (want{}) {
-		f.wanted = want{kind, ref}
+	if f := &c.certificateFetch; f.wanted == (fetchItem{}) {
+		f.wanted = fetchItem{kind, ref}
 	}
 	return false
 }
