@@ -22,26 +22,27 @@ import (
 	"github.com/edgebft/edgebft/protocols/auth"
 )
 
-// AdministratorFile holds the secret of the administrator of a new cluster. Whoever has it decides who the members are, until others are appointed.
+// AdministratorFile holds the private key of a new cluster's administrator. This key controls the membership until
+// other administrators are appointed.
 const AdministratorFile = "administrator.key"
 
-// OperatorName names the directory of the process that asks for changes of the members.
+// OperatorName names the directory of the process that requests reconfigurations.
 func OperatorName(i int) string { return fmt.Sprintf("operator-%d", i) }
 
-// ReadSecret reads the secret of an administrator.
+// ReadSecret reads an administrator's private key.
 func ReadSecret(path string) (secret node.Key, err error) {
 	text, err := os.ReadFile(path)
 	if err != nil {
 		return secret, exit.Wrap(exit.Usage, err)
 	}
-	// The error of the parser would show the secret.
+	// The parser's error would reveal the key.
 	if secret.ParseScalar(strings.TrimSpace(strings.TrimPrefix(string(text), "\ufeff"))) != nil {
 		return secret, exit.Errorf(exit.Usage, "%s is not a valid administrator private key: expected one line of 64 hexadecimal digits, in ASCII", path)
 	}
 	return secret, nil
 }
 
-// Administrator returns the public key for the secret in a file. If there is no such file, it makes one.
+// Administrator returns the public key for the private key in a file. It creates the file if it is missing.
 func Administrator(path string) (key node.Key, made bool, err error) {
 	secret, err := ReadSecret(path)
 	if made = errors.Is(err, fs.ErrNotExist); made {
@@ -55,9 +56,9 @@ func Administrator(path string) (key node.Key, made bool, err error) {
 	return node.Key(auth.RealApp().Public(secret)), made, nil
 }
 
-// administer makes an administrator, and the identity of an operator, for a cluster whose members can change. A marketplace of people has
-// its own administrators: whoever writes the files of its cluster gets no power by that.
-func administer(a *nettcp.Authority, dir string, c *node.Cluster, o InitOptions) (err error) {
+// initAdministration sets the administrators and creates the operator identity of a reconfigurable cluster. A
+// marketplace with a genesis file has its own administrators, so creating its cluster files grants no control over it.
+func initAdministration(a *nettcp.Authority, dir string, c *node.Cluster, o InitOptions) (err error) {
 	switch {
 	case o.Genesis == nil:
 		key, _, err := Administrator(filepath.Join(dir, AdministratorFile))
@@ -74,17 +75,17 @@ func administer(a *nettcp.Authority, dir string, c *node.Cluster, o InitOptions)
 	return err
 }
 
-// settled says why the members of a cluster can never change, nil if they can.
-func (c *Cluster) settled() error {
+// checkReconfigurable returns an error if the protocol does not support reconfiguration.
+func (c *Cluster) checkReconfigurable() error {
 	if s := c.Resolved(); !node.Changing(s.Entry()) {
 		return exit.Errorf(exit.Usage, "%s does not support reconfiguration; docs/concepts/protocols.md lists the protocols that do", s.Protocol)
 	}
 	return nil
 }
 
-// MayChange says why nobody can change the members now, nil if somebody can.
+// MayChange returns an error if the cluster cannot currently be reconfigured.
 func (c *Cluster) MayChange() error {
-	if err := c.settled(); err != nil {
+	if err := c.checkReconfigurable(); err != nil {
 		return err
 	}
 	if len(c.Operators) == 0 || len(c.Administrators) == 0 {
@@ -93,20 +94,20 @@ func (c *Cluster) MayChange() error {
 	return nil
 }
 
-// Appoint makes an administrator for a cluster of a release that had none. All processes of the cluster have to read its file again before the members
-// can change.
+// Appoint creates an administrator for a cluster from a release without administrators. All processes must reread the
+// cluster file before the first reconfiguration.
 func (c *Cluster) Appoint(now time.Time) error {
 	if len(c.Administrators) > 0 {
 		return exit.Errorf(exit.Usage, "%[1]s already has an administrator; see: edgebft cluster admin list %[1]s", c.Dir)
 	}
-	if err := c.settled(); err != nil {
+	if err := c.checkReconfigurable(); err != nil {
 		return err
 	}
 	authority, err := c.issuer()
 	if err != nil {
 		return err
 	}
-	if err := administer(authority, c.Dir, c.Cluster, InitOptions{Genesis: c.Genesis(), Log: "info", Now: now, origin: time.Unix(0, c.Origin)}); err != nil {
+	if err := initAdministration(authority, c.Dir, c.Cluster, InitOptions{Genesis: c.Genesis(), Log: "info", Now: now, origin: time.Unix(0, c.Origin)}); err != nil {
 		return err
 	}
 	added, err := yaml.Marshal(strict.Text(struct {
@@ -122,5 +123,5 @@ func (c *Cluster) Appoint(now time.Time) error {
 	if err != nil {
 		return err
 	}
-	return wal.ReplaceFile(path, string(old)+"\n"+string(added)) // the rest stays as people have written it
+	return wal.ReplaceFile(path, string(old)+"\n"+string(added)) // appending preserves manual edits
 }

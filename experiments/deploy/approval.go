@@ -31,7 +31,7 @@ func (c *Cluster) Waiting() (*Proposal, error) {
 func (c *Cluster) propose(plan *epoch.Plan) (*Proposal, error) {
 	next, err := plan.Draft(c.Record(), sha{}, c.Resolved().Entry().Replicas)
 	if err != nil {
-		return nil, c.refusal(err)
+		return nil, c.rejectionError(err)
 	}
 	p, err := c.Waiting()
 	if err != nil {
@@ -55,7 +55,8 @@ func (c *Cluster) Approved(plan *epoch.Plan) bool {
 	return err == nil && p.Lacks() == ""
 }
 
-// approve returns the approvals of a plan. If they are too few, it leaves the proposal for the administrators, and says so.
+// approve returns the approvals of a plan. If there are too few, it writes ProposalFile for the administrators to sign,
+// and returns an error.
 func (c *Cluster) approve(plan *epoch.Plan) ([]epoch.Approval, error) {
 	p, err := c.propose(plan)
 	if err != nil {
@@ -64,8 +65,8 @@ func (c *Cluster) approve(plan *epoch.Plan) ([]epoch.Approval, error) {
 	return c.approvalsOf(p)
 }
 
-// ApproveBoth returns nil if first has its approvals. Otherwise it leaves one proposal for first and then, and returns
-// the error of Change.
+// ApproveBoth returns nil if the plan first has enough approvals. Otherwise it writes a single proposal that covers
+// both plans, and returns the same error as Change.
 func (c *Cluster) ApproveBoth(first, then *epoch.Plan) error {
 	p, err := c.propose(first)
 	if err != nil {
@@ -90,6 +91,6 @@ func (c *Cluster) approvalsOf(p *Proposal) ([]epoch.Approval, error) {
 	return p.approvals(p.Present), nil
 }
 
-func (c *Cluster) refusal(why error) error {
-	return exit.Errorf(exit.Usage, "the cluster rejected the change: %w; edgebft cluster member list %s shows the current members", why, c.Dir)
+func (c *Cluster) rejectionError(cause error) error {
+	return exit.Errorf(exit.Usage, "the cluster rejected the change: %w; edgebft cluster member list %s shows the current members", cause, c.Dir)
 }

@@ -31,16 +31,16 @@ import (
 // Backup describes a backup whose state has the digest that the replicas certified.
 type Backup struct {
 	File string `json:"file"`
-	// Cluster is the id of the cluster, and Anchor says which one it is to whoever has no file of it: see node.Cluster.Anchor.
+	// Cluster is the cluster's id. Anchor identifies the cluster without its files; see node.Cluster.Anchor.
 	Cluster int64  `json:"cluster"`
 	Anchor  string `json:"anchor"`
-	// Height is how many requests had been executed.
+	// Height is the number of executed requests.
 	Height uint64 `json:"height"`
-	// Epoch is that of the members who certified the state.
+	// Epoch is the epoch whose members certified the state.
 	Epoch uint64 `json:"epoch"`
-	// Taken is when, by the clock of the machine that took it.
+	// Taken is the time of the backup, by the clock of the machine that took it.
 	Taken time.Time `json:"taken"`
-	// Bytes of the state, and of the file.
+	// Bytes is the size of the state, and FileBytes the size of the file.
 	Bytes     int64 `json:"state_bytes"`
 	FileBytes int64 `json:"file_bytes"`
 	Signers   int   `json:"signers"`
@@ -52,9 +52,9 @@ type Backup struct {
 
 // BackupOptions are the settings of a backup.
 type BackupOptions struct {
-	// Logger gets events of the connections.
+	// Logger receives connection events.
 	Logger *slog.Logger
-	// Progress, if not nil, is told how many bytes of the state have come.
+	// Progress, if set, is called with the number of state bytes received so far.
 	Progress func(bytes int64)
 	// Offline, if set, is the directory of a stopped replica. The state is read from its log, and only it signs.
 	Offline string
@@ -64,14 +64,15 @@ type BackupOptions struct {
 	Prepare func()
 }
 
-// While a backup brings no news, it looks every backupLook whether enough replicas are connected, and ends after backupPatience.
+// While a backup makes no progress, it checks every backupPollInterval that enough replicas are connected. It fails
+// after backupStallTimeout.
 const (
-	backupLook     = 10 * time.Second
-	backupPatience = 5 * time.Minute
+	backupPollInterval = 10 * time.Second
+	backupStallTimeout = 5 * time.Minute
 )
 
-// Backup copies the state of the running cluster to a file, which must not exist. The replicas go on; one of them, not the primary if
-// that can be avoided, writes its state to its disk and sends it.
+// Backup copies the state of the running cluster to a file, which must not exist. The replicas keep running. One of
+// them, preferably not the primary, writes its state to its disk and sends it.
 func (c *Cluster) Backup(ctx context.Context, path string, o BackupOptions) (*Backup, error) {
 	if err := c.CheckBackup(path); err != nil {
 		return nil, err
@@ -82,7 +83,7 @@ func (c *Cluster) Backup(ctx context.Context, path string, o BackupOptions) (*Ba
 	}
 	h := backup.Head{About: backup.About{Taken: time.Now().UTC().Truncate(time.Second), Program: version.Read().Version}}
 	for _, name := range c.Files() {
-		if name == c.Restored.File && name != "" { // the state has moved on
+		if name == c.Restored.File && name != "" { // the current state supersedes this file
 			continue
 		}
 		data, err := os.ReadFile(c.Path(name))
@@ -129,14 +130,14 @@ func (c *Cluster) Backup(ctx context.Context, path string, o BackupOptions) (*Ba
 	}, nil
 }
 
-// copied is what came from a replica.
-type copied struct {
-	links []epoch.Link // to the members who signed the certificate
+// copiedState is a state obtained from a replica, with its certificate.
+type copiedState struct {
+	links []epoch.Link // the epoch chain up to the members that signed cert
 	cert  *smr.Certificate
 	state protocols.State
 }
 
-// linksOf reads the links of a backup. There is one part for all of them, or none.
+// linksOf decodes the epoch chain of a backup, which is either absent or stored in a single part.
 func linksOf(parts [][]byte) ([]epoch.Link, error) {
 	switch len(parts) {
 	case 0:
@@ -147,9 +148,9 @@ func linksOf(parts [][]byte) ([]epoch.Link, error) {
 	return nil, errors.New("the backup contains more than one membership history")
 }
 
-// copyState gets the present state, which has the certified digest, by way of a file in dir.
-func (c *Cluster) copyState(ctx context.Context, v *verifier, dir string, o BackupOptions) (x *copied, err error) {
-	holder, err := c.spare(ctx)
+// copyState downloads the current state to a file in dir, and verifies it against the certified digest.
+func (c *Cluster) copyState(ctx context.Context, v *verifier, dir string, o BackupOptions) (x *copiedState, err error) {
+	holder, err := c.chooseBackupSource(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -177,18 +178,18 @@ func (c *Cluster) copyState(ctx context.Context, v *verifier, dir string, o Back
 	}
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
-	came, news := make(chan *copied, 1), make(chan int64, 1)
-	// These two belong to the client's lane.
+	copies, progress := make(chan *copiedState, 1), make(chan int64, 1)
+	// Only the client's lane accesses these two variables.
 	var copier *smr.Copier
 	var links []epoch.Link
 	system, err := node.NewKeeper(c.Cluster, func(cfg *protocols.Config) protocols.Client {
 		copier = &smr.Copier{
 			Config: cfg, Holder: min(holder, protocols.NodeID(cfg.N-1)),
 			NewState: func() protocols.State { return &localState{node.NewState(dir), dir, fail} },
-			Done:     func(cert *smr.Certificate, state protocols.State) { came <- &copied{links, cert, state} },
+			Done:     func(cert *smr.Certificate, state protocols.State) { copies <- &copiedState{links, cert, state} },
 			Tell: func(bytes int64) {
 				select {
-				case news <- bytes:
+				case progress <- bytes:
 				default:
 				}
 			},
@@ -221,23 +222,23 @@ func (c *Cluster) copyState(ctx context.Context, v *verifier, dir string, o Back
 		defer cancel()
 		err = errors.Join(err, host.Stop(end))
 	}()
-	var bad error
+	var verifyErr error
 	for last := time.Now(); ; {
 		select {
-		case x := <-came:
-			if _, bad = v.revive(x.links, x.cert, x.state); bad == nil {
+		case x := <-copies:
+			if _, verifyErr = v.verifyAndLoad(x.links, x.cert, x.state); verifyErr == nil {
 				return x, nil
 			}
 			x.state.Release()
 			host.Do(keeper, func(protocols.LoadEnv) { copier.Again() })
-		case bytes := <-news:
+		case bytes := <-progress:
 			last = time.Now()
 			if o.Progress != nil {
 				o.Progress(bytes)
 			}
 		case <-ctx.Done():
 			return nil, context.Cause(ctx)
-		case <-time.After(backupLook):
+		case <-time.After(backupPollInterval):
 			if err := c.checkDivergence(ctx); err != nil { // replicas that cannot end their epoch sign nothing
 				return nil, err
 			}
@@ -245,11 +246,11 @@ func (c *Cluster) copyState(ctx context.Context, v *verifier, dir string, o Back
 			switch up := host.Connected(); {
 			case up < need:
 				return nil, exit.Errorf(exit.Infrastructure, "%d replicas are reachable, but %d must sign the state; see edgebft cluster status, or read a stopped replica with --offline", up, need)
-			case time.Since(last) < backupPatience:
-			case bad != nil:
-				return nil, exit.Errorf(exit.Infrastructure, "no replica returned a state with the certified digest: %w", bad)
+			case time.Since(last) < backupStallTimeout:
+			case verifyErr != nil:
+				return nil, exit.Errorf(exit.Infrastructure, "no replica returned a state with the certified digest: %w", verifyErr)
 			default:
-				return nil, exit.Errorf(exit.Infrastructure, "%d replicas are connected but returned no certified state within %v; %d replicas on a release that supports backups must have the same state; otherwise use --offline", up, backupPatience, need)
+				return nil, exit.Errorf(exit.Infrastructure, "%d replicas are connected but returned no certified state within %v; %d replicas on a release that supports backups must have the same state; otherwise use --offline", up, backupStallTimeout, need)
 			}
 		}
 	}
@@ -285,8 +286,9 @@ func divergedError(position uint64) error {
 		"back up its state with --offline; see docs/operations/application-bugs.md", position)
 }
 
-// spare is the rank of a replica that the others can do without for a while: not the primary, and one that has caught up, if replicas say so.
-func (c *Cluster) spare(ctx context.Context) (protocols.NodeID, error) {
+// chooseBackupSource returns the rank of the replica that should send the state. Based on their status reports, it
+// prefers a replica that has caught up and is not the primary, because the others can spare it for a while.
+func (c *Cluster) chooseBackupSource(ctx context.Context) (protocols.NodeID, error) {
 	list, err := c.Status(ctx)
 	if err != nil {
 		return 0, err
@@ -311,7 +313,8 @@ func (c *Cluster) spare(ctx context.Context) (protocols.NodeID, error) {
 	return protocols.NodeID(best), nil
 }
 
-// openBackup checks that a file is whole, and reads its cluster from a directory that the caller removes.
+// openBackup checks the integrity of a backup, extracts its cluster files into dir and opens that cluster. The caller
+// removes dir.
 func openBackup(path, dir string, catalog *scenario.Catalog) (f *os.File, r *backup.Reader, c *Cluster, err error) {
 	if f, err = os.Open(path); err != nil {
 		return nil, nil, nil, exit.Wrap(exit.Usage, err)

@@ -12,7 +12,7 @@ import (
 )
 
 // replayState is copyState for the stopped replica of BackupOptions.Offline.
-func (c *Cluster) replayState(ctx context.Context, v *verifier, dir string, o BackupOptions) (x *copied, err error) {
+func (c *Cluster) replayState(ctx context.Context, v *verifier, dir string, o BackupOptions) (x *copiedState, err error) {
 	scratch, err := os.MkdirTemp(dir, ".replay-")
 	if err != nil {
 		return nil, storageError(dir, err)
@@ -22,9 +22,9 @@ func (c *Cluster) replayState(ctx context.Context, v *verifier, dir string, o Ba
 	if err != nil {
 		return nil, exit.Wrap(exit.Usage, err)
 	}
-	x = &copied{r.Links, r.Certificate, memoryState{bytes.NewReader(r.State)}}
+	x = &copiedState{r.Links, r.Certificate, memoryState{bytes.NewReader(r.State)}}
 	v.trustSigner = true
-	_, err = v.revive(x.links, x.cert, x.state)
+	_, err = v.verifyAndLoad(x.links, x.cert, x.state)
 	return x, err
 }
 

@@ -16,8 +16,8 @@ import (
 	"github.com/edgebft/edgebft/experiments/internal/portalfiles"
 )
 
-// portalArchive ends the names of the files in a backup that hold the files of a portal. The certificate does not cover
-// them; a portal verifies each description against its hash.
+// portalArchive is the name suffix of the backup entries that hold a portal's files. The certificate does not cover
+// them; a portal verifies each device description against its hash.
 const portalArchive = ".portal.tar"
 
 func (c *Cluster) packPortals(h *backup.Head, o *BackupOptions) error {

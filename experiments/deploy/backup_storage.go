@@ -13,7 +13,7 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// CheckBackup returns the errors of Backup that need no contact with a replica.
+// CheckBackup runs the checks of Backup that need no contact with a replica.
 func (c *Cluster) CheckBackup(path string) error {
 	if !c.Resolved().Certifies() {
 		return exit.Errorf(exit.Usage, "replicas of %s do not sign their state, so a backup could not be verified; docs/concepts/protocols.md lists the protocols that can be backed up", c.Resolved().Protocol)
@@ -44,7 +44,7 @@ func checkWritable(dir string) error {
 }
 
 func storageError(dir string, err error) error {
-	if file, ok := errors.AsType[*fs.PathError](err); ok { // its name is a temporary one
+	if file, ok := errors.AsType[*fs.PathError](err); ok { // omit the temporary file's name
 		err = file.Err
 	}
 	return exit.Errorf(exit.Infrastructure, "cannot write the backup to the directory %s: %w", dir, err)

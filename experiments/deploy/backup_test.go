@@ -23,8 +23,8 @@ import (
 	"github.com/edgebft/edgebft/protocols/epoch"
 )
 
-// A backup is taken under load, which does not notice it. A new cluster has the data, and goes on with them. Neither takes the data of
-// the other's replicas.
+// A backup does not disturb a running load, and the restored cluster continues from its data. Each of the two clusters
+// rejects the other's replica data.
 func TestBackupAndRestore(t *testing.T) {
 	testenv.Campaign(t)
 	if testing.Short() {
@@ -45,7 +45,7 @@ func TestBackupAndRestore(t *testing.T) {
 			loaded := make(chan struct{})
 			go func() {
 				defer close(loaded)
-				old.used(t)
+				old.assertLoadSucceeds(t)
 			}()
 			file := filepath.Join(t.TempDir(), "cluster.backup")
 			b, err := old.Backup(ctx, file, BackupOptions{Logger: quiet()})
@@ -82,14 +82,14 @@ func TestBackupAndRestore(t *testing.T) {
 				}
 				return true
 			})
-			r := next.used(t)
-			require.Less(t, r.Rejected, r.Committed/10, "the application refuses what it gets: %v", r.Counters)
+			r := next.assertLoadSucceeds(t)
+			require.Less(t, r.Rejected, r.Committed/10, "too many requests were rejected: %v", r.Counters)
 			require.NoError(t, next.Down(ctx, false))
 			require.NoError(t, next.wipe(3))
 			require.NoError(t, next.Up(ctx, program))
-			next.used(t)
+			next.assertLoadSucceeds(t)
 
-			// What was restored can be backed up and restored again.
+			// A restored cluster can itself be backed up and restored.
 			again := filepath.Join(t.TempDir(), "again.backup")
 			later, err := next.Backup(ctx, again, BackupOptions{Logger: quiet()})
 			require.NoError(t, err)
@@ -101,7 +101,7 @@ func TestBackupAndRestore(t *testing.T) {
 			require.NoError(t, err)
 			require.Len(t, c.Restored.Chains, 2)
 
-			// Nobody helps a cluster by copying the data of another one.
+			// A replica rejects data copied from the other cluster.
 			require.NoError(t, old.Down(ctx, false))
 			require.NoError(t, next.Down(ctx, false))
 			for _, x := range []struct{ from, to *Cluster }{{old, next}, {next, old}} {
@@ -118,8 +118,8 @@ func TestBackupAndRestore(t *testing.T) {
 	}
 }
 
-// used loads a cluster for a moment, whatever its application, and requires that all was answered and is right.
-func (c *Cluster) used(t testing.TB) *result.Result {
+// assertLoadSucceeds runs a short load of any application, and asserts that all requests were answered correctly.
+func (c *Cluster) assertLoadSucceeds(t testing.TB) *result.Result {
 	t.Helper()
 	_, out, err := c.Load(context.Background(), run.Catalog(), LoadOptions{Logger: quiet()})
 	if !assert.NoError(t, err) {
@@ -135,14 +135,14 @@ func (c *Cluster) used(t testing.TB) *result.Result {
 	return r
 }
 
-func TestNoBackup(t *testing.T) {
+func TestBackupNeedsSignedState(t *testing.T) {
 	c := newCluster(t, "never", "protocol=etcd-raft")
 	_, err := c.Backup(context.Background(), filepath.Join(t.TempDir(), "x"), BackupOptions{Logger: quiet()})
 	require.ErrorContains(t, err, "do not sign their state")
 	require.Equal(t, exit.Usage, exit.Code(err))
 }
 
-// Clusters of earlier releases have no process for backups. There the process of the load takes them, while nobody loads the cluster.
+// Clusters from earlier releases have no backup identity. They use the load's identity, while no load is running.
 func TestBackupOfAnEarlierCluster(t *testing.T) {
 	if testing.Short() {
 		t.Skip("slow: starts replicas as real processes, whose work the race detector does not see; run without -short")
@@ -156,16 +156,16 @@ func TestBackupOfAnEarlierCluster(t *testing.T) {
 	c, err := Open(c.Dir, catalog)
 	require.NoError(t, err)
 	c.up(t, program)
-	c.used(t)
+	c.assertLoadSucceeds(t)
 	file := filepath.Join(t.TempDir(), "backup")
 	_, err = c.Backup(context.Background(), file, BackupOptions{Logger: quiet()})
 	require.NoError(t, err)
-	c.used(t)
+	c.assertLoadSucceeds(t)
 	_, err = Verify(file, "", catalog)
 	require.NoError(t, err)
 }
 
-// Whoever knows the first members of a cluster can check what later ones signed.
+// The initial members' keys suffice to verify a backup that later members signed.
 func TestBackupByLaterMembers(t *testing.T) {
 	testenv.Campaign(t)
 	if testing.Short() {
@@ -175,10 +175,10 @@ func TestBackupByLaterMembers(t *testing.T) {
 	c := newCluster(t, "never", "clients=4", "window={warmup: 0s, measure: 200ms, cooldown: 0s}")
 	anchor := c.Anchor()
 	c.up(t, program)
-	c.used(t)
-	c.turn(t, program, 1, 0)
-	c.turn(t, program, 1, 3)
-	c.used(t)
+	c.assertLoadSucceeds(t)
+	c.reconfigure(t, program, 1, 0)
+	c.reconfigure(t, program, 1, 3)
+	c.assertLoadSucceeds(t)
 	file := filepath.Join(t.TempDir(), "backup")
 	b, err := c.Backup(context.Background(), file, BackupOptions{Logger: quiet()})
 	require.NoError(t, err)
@@ -192,7 +192,7 @@ func TestBackupByLaterMembers(t *testing.T) {
 	next, err := Open(dir, catalog)
 	require.NoError(t, err)
 	next.up(t, program)
-	next.used(t)
+	next.assertLoadSucceeds(t)
 }
 
 func TestRestoreKeepsTheUpgradedSwitchingRule(t *testing.T) {
@@ -207,7 +207,7 @@ func TestRestoreKeepsTheUpgradedSwitchingRule(t *testing.T) {
 	require.NoError(t, err)
 	upgrade.Version, upgrade.Settings = epoch.MaxVersion(), []epoch.Setting{{Name: "switching", Value: 1}}
 	require.NoError(t, c.Change(t.Context(), upgrade, quiet(), nil))
-	c.used(t)
+	c.assertLoadSucceeds(t)
 	file, dir := filepath.Join(t.TempDir(), "backup"), filepath.Join(t.TempDir(), "restored")
 	_, err = c.Backup(t.Context(), file, BackupOptions{Logger: quiet()})
 	require.NoError(t, err)

@@ -22,16 +22,16 @@ var rounds = flag.Int("rounds", 1, "rounds of TestKillCampaign; each kills one r
 
 var settings = flag.String("set", "", "keys of the scenario for TestKillCampaign, with commas between them: topology=ec2,options.delta=1250ms")
 
-var rivals = flag.Bool("rivals", testenv.IsLong(), "run the campaigns for the BFT baselines and for quorum, chain and zlight too")
+var withBaselines = flag.Bool("rivals", testenv.IsLong(), "run the campaigns for the BFT baselines and for quorum, chain and zlight too")
 
-// inCampaigns reports whether the campaigns run a protocol. Those of aliph and azyzzyva run the instances that quorum,
-// chain and zlight consist of.
+// inCampaigns reports whether the campaigns cover a protocol. The campaigns of aliph and azyzzyva already exercise the
+// instances of quorum, chain and zlight.
 func inCampaigns(e *protocols.Entry) bool {
-	return e.Complete && e.Hosts&protocols.OnTCP != 0 && (*rivals || !catalog.IsSingleInstance(e) && !catalog.IsRival(e.Name))
+	return e.Complete && e.Hosts&protocols.OnTCP != 0 && (*withBaselines || !catalog.IsSingleInstance(e) && !catalog.IsRival(e.Name))
 }
 
-// explain says of a test that failed what the replicas say.
-func (c *Cluster) explain(t testing.TB) {
+// logStatusOnFailure logs the replicas' status and log tails if the test has failed.
+func (c *Cluster) logStatusOnFailure(t testing.TB) {
 	if !t.Failed() {
 		return
 	}
@@ -42,17 +42,17 @@ func (c *Cluster) explain(t testing.TB) {
 	}
 }
 
-// short are the values of options, where a protocol has them, that have logs cut all the time.
-var short = map[string]int{"checkpoint": 8, "snapshot_every": 100, "block": 64}
+// shortLogOptions cause frequent log truncation, in the protocols that have these options.
+var shortLogOptions = map[string]int{"checkpoint": 8, "snapshot_every": 100, "block": 64}
 
-// TestKillCampaign kills one replica, and then all of them, under load, again and again, for
-// every protocol that runs over TCP; more rounds with
+// TestKillCampaign repeatedly kills one replica and then all replicas under load, for every protocol that runs over
+// TCP. For more rounds:
 //
 //	go test ./experiments/deploy -run TestKillCampaign -rounds 20 -v
 //
-// With fsync always, a killed process loses what it had not written; with drill also what it
-// had written and not synced, and logs are short. Each client raises a register of its own by compare-and-swap, so
-// an operation that was acknowledged and lost, or executed twice, makes the next one fail.
+// With fsync always, a killed process loses its unwritten data. With drill it also loses unsynced writes, and logs are
+// short. Each client increments its own register by compare-and-swap, so a lost or repeated operation makes the next
+// operation fail.
 func TestKillCampaign(t *testing.T) {
 	testenv.Campaign(t)
 	if testing.Short() {
@@ -69,8 +69,8 @@ func TestKillCampaign(t *testing.T) {
 		for _, fsync := range []string{"always", "drill"} {
 			t.Run(name+"/"+fsync, func(t *testing.T) {
 				set := []string{"clients=8", "protocol=" + name}
-				for _, o := range e.Options { // so that kills meet logs that are being cut
-					if v, ok := short[o.Name]; ok && fsync == "drill" {
+				for _, o := range e.Options { // so that kills coincide with log truncation
+					if v, ok := shortLogOptions[o.Name]; ok && fsync == "drill" {
 						set = append(set, fmt.Sprintf("options.%s=%d", o.Name, v))
 					}
 				}
@@ -83,7 +83,7 @@ func TestKillCampaign(t *testing.T) {
 	}
 }
 
-// Votes that add up have their keys in the file of the cluster.
+// The keys for aggregate signatures come from the cluster file.
 func TestKillCampaignWithBLS(t *testing.T) {
 	testenv.Long(t)
 	if testing.Short() {
@@ -94,13 +94,13 @@ func TestKillCampaignWithBLS(t *testing.T) {
 
 func (c *Cluster) killCampaign(t *testing.T, program string) {
 	c.up(t, program)
-	t.Cleanup(func() { c.explain(t) })
-	l := c.climb(t, 1<<60)
+	t.Cleanup(func() { c.logStatusOnFailure(t) })
+	l := c.startCounterLoad(t, 1<<60)
 	random := rand.New(rand.NewPCG(1, 2))
 	kills := 0
 	kill := func(replicas ...int) {
-		// At any moment: not when something has just been answered.
-		l.reach(t, l.acked.Load()+int64(20+random.IntN(200)))
+		// Kill at a random moment, not right after a reply.
+		l.awaitAcks(t, l.acked.Load()+int64(20+random.IntN(200)))
 		for _, i := range replicas {
 			require.NoError(t, c.Fault(Kill, i, ""))
 			kills++
@@ -117,10 +117,10 @@ func (c *Cluster) killCampaign(t *testing.T, program string) {
 		kill(round % len(c.Replicas))
 		kill(all...)
 	}
-	l.reach(t, l.acked.Load()+200)
-	l.enough.Store(true)
+	l.awaitAcks(t, l.acked.Load()+200)
+	l.stop.Store(true)
 	<-l.finished
 	require.Empty(t, l.wrong)
-	c.agree(t)
+	c.requireAgreement(t)
 	t.Logf("%d rounds, %d kills: %d operations acknowledged, none lost, none executed twice, replicas agree", *rounds, kills, l.acked.Load())
 }

@@ -32,9 +32,9 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Lifetimes are how long new certificates are good for.
+// Lifetimes are the validity periods of new certificates.
 type Lifetimes struct {
-	// Authority is 5 years, Node 1 year if zero.
+	// Zero means 5 years for Authority and 1 year for Node.
 	Authority, Node time.Duration
 }
 
@@ -43,9 +43,10 @@ const year = 365 * 24 * time.Hour
 func (l Lifetimes) authority() time.Duration { return cmp.Or(l.Authority, 5*year) }
 func (l Lifetimes) node() time.Duration      { return cmp.Or(l.Node, year) }
 
-// start returns when the certificates of a cluster begin: with the cluster, not when they are issued, so that they are good on a machine
-// whose clock is behind. Programs that take the clock as it is may be an hour behind even then.
-func start(origin time.Time) time.Time { return origin.Add(-time.Hour) }
+// notBefore returns the start of validity for a cluster's certificates. It depends on the cluster's creation time, not
+// on the time of issue, so that a machine whose clock is behind accepts them. The extra hour allows for programs that
+// use their clock uncorrected.
+func notBefore(origin time.Time) time.Time { return origin.Add(-time.Hour) }
 
 // earliestDate precedes every release. It applies to binaries without a build date.
 var earliestDate = time.Date(2020, 1, 1, 0, 0, 0, 0, time.UTC)
@@ -62,92 +63,93 @@ func checkClock(origin, now time.Time) error {
 	return nil
 }
 
-func newAuthority(origin, now time.Time, good Lifetimes) (*nettcp.Authority, error) {
+func newAuthority(origin, now time.Time, lifetimes Lifetimes) (*nettcp.Authority, error) {
 	if err := checkClock(origin, now); err != nil {
 		return nil, err
 	}
-	return nettcp.NewAuthorityBetween("edgebft cluster authority", start(origin), now.Add(good.authority()))
+	return nettcp.NewAuthorityBetween("edgebft cluster authority", notBefore(origin), now.Add(lifetimes.authority()))
 }
 
-func certify(a *nettcp.Authority, first protocols.NodeID, key [32]byte, origin, now time.Time, good Lifetimes) (*nettcp.Identity, error) {
+func certify(a *nettcp.Authority, first protocols.NodeID, key [32]byte, origin, now time.Time, lifetimes Lifetimes) (*nettcp.Identity, error) {
 	if err := checkClock(origin, now); err != nil {
 		return nil, err
 	}
-	return a.IssueBetween(first, key, start(origin), now.Add(good.node()))
+	return a.IssueBetween(first, key, notBefore(origin), now.Add(lifetimes.node()))
 }
 
-// due reports whether two thirds of the life of a certificate are over. That life began when it was issued, which does not stand in
-// it; so a third of its lifetime before its end is what counts. Certificates that are good for longer, as those of earlier
-// releases, are due no earlier.
-func due(x *x509.Certificate, now time.Time, good time.Duration) bool {
-	return x.NotAfter.Sub(now) < min(good, x.NotAfter.Sub(x.NotBefore))/3
+// renewalDue reports whether two thirds of a certificate's lifetime have passed. A certificate does not record its time
+// of issue, so the test is whether less than a third of the lifetime remains. Longer-lived certificates, such as those
+// from earlier releases, become due at the same time before their expiry.
+func renewalDue(x *x509.Certificate, now time.Time, lifetime time.Duration) bool {
+	return x.NotAfter.Sub(now) < min(lifetime, x.NotAfter.Sub(x.NotBefore))/3
 }
 
-// AuthorityName is the Name of the certificate of an authority.
+// AuthorityName is the Name of a CA certificate.
 const AuthorityName = "authority"
 
 // Certificate is one certificate of a cluster.
 type Certificate struct {
-	// Name is authority, or the directory of the process.
+	// Name is AuthorityName, or the name of the process's directory.
 	Name string `json:"name"`
 	File string `json:"file"`
-	// Ends is when it is of no use any more: at its own end, or at that of its authority.
+	// Ends is the expiry of the certificate or of its CA, whichever is earlier.
 	Ends time.Time `json:"ends"`
-	// Due says why it should be renewed, "" if it should not.
+	// Due is the reason to renew the certificate, or "".
 	Due string `json:"due,omitempty"`
-	// Renewed says that this was done now.
+	// Renewed reports that the certificate has just been renewed.
 	Renewed bool `json:"renewed,omitempty"`
-	// Machine is where the file has to be copied to; "" is this one.
+	// Machine is the host to which the file must be copied, or "" for this machine.
 	Machine string `json:"machine,omitempty"`
-	// Waits says what a running process uses instead of the file, "" if it uses that or does not answer.
+	// Waits describes the certificate that the running process uses instead of File. It is "" if the process uses File or
+	// does not respond.
 	Waits string `json:"waits,omitempty"`
-	// Moved reports that the directory of this client identity is not in the cluster's. File is then the certificate
-	// that was last issued for it, which the operator must copy there.
+	// Moved reports that this client identity's directory has been moved out of the cluster directory. File is then the
+	// last certificate issued for it, which the operator must copy to the new location.
 	Moved bool `json:"moved,omitempty"`
 
-	first protocols.NodeID
-	key   [32]byte
-	node  *node.Node
-	x     *x509.Certificate
-	said  *node.Certificates // nil if the process did not answer
-	older bool               // it answered, but does not know the question
+	first      protocols.NodeID
+	key        [32]byte
+	node       *node.Node
+	cert       *x509.Certificate
+	report     *node.Certificates // nil if the process did not answer
+	oldRelease bool               // the process responded, but does not serve /certificates
 
 	unrenewable bool // a leaf whose file is not in the directory
 }
 
-// Certificates are those of a cluster whose directories are in one place.
+// Certificates holds the certificates found in a cluster directory.
 type Certificates struct {
-	// Authorities are all that are trusted, in the order in which they were made; the last one issues.
+	// Authorities lists the trusted CAs, oldest first. The last CA issues new certificates.
 	Authorities []Certificate `json:"authorities"`
 	Nodes       []Certificate `json:"nodes"`
 
-	c      *Cluster
-	now    time.Time
-	good   Lifetimes
-	issuer *nettcp.Authority
-	noKey  error // why there is no issuer
+	c         *Cluster
+	now       time.Time
+	lifetimes Lifetimes
+	issuer    *nettcp.Authority
+	issuerErr error // set if issuer is nil
 }
 
 // Certificates reads the certificates of a cluster, and asks the processes which ones they use.
-func (c *Cluster) Certificates(ctx context.Context, now time.Time, good Lifetimes) (*Certificates, error) {
+func (c *Cluster) Certificates(ctx context.Context, now time.Time, lifetimes Lifetimes) (*Certificates, error) {
 	list, err := node.ReadCertificates(c.AuthorityFile())
 	if err != nil {
 		return nil, exit.Wrap(exit.Usage, err)
 	}
-	s := &Certificates{c: c, now: now, good: good}
+	s := &Certificates{c: c, now: now, lifetimes: lifetimes}
 	if key, err := os.ReadFile(c.Path(node.CAKeyFile)); err != nil {
-		s.noKey = err
+		s.issuerErr = err
 	} else if s.issuer, err = nettcp.LoadAuthority(key, list); err != nil {
-		s.noKey = fmt.Errorf("%s: %w", c.Path(node.CAKeyFile), err)
+		s.issuerErr = fmt.Errorf("%s: %w", c.Path(node.CAKeyFile), err)
 	}
 	for _, x := range list {
-		s.Authorities = append(s.Authorities, Certificate{Name: AuthorityName, File: c.AuthorityFile(), Ends: x.NotAfter, x: x})
+		s.Authorities = append(s.Authorities, Certificate{Name: AuthorityName, File: c.AuthorityFile(), Ends: x.NotAfter, cert: x})
 	}
 	newest := &s.Authorities[len(list)-1]
-	if due(newest.x, now, good.authority()) {
+	if renewalDue(newest.cert, now, lifetimes.authority()) {
 		newest.Due = "a new CA is needed: edgebft cluster cert authority"
 	}
-	for _, i := range c.present() {
+	for _, i := range c.activeReplicas() {
 		s.add(ReplicaName(i), protocols.NodeID(i), c.Replicas[i].TLS)
 	}
 	for i, r := range c.Members {
@@ -168,7 +170,7 @@ func (c *Cluster) Certificates(ctx context.Context, now time.Time, good Lifetime
 		s.add(OperatorName(i), protocols.NodeID(g.First), g.TLS)
 	}
 	for i := range s.Nodes {
-		if err := s.look(&s.Nodes[i], list); err != nil {
+		if err := s.readCertificate(&s.Nodes[i], list); err != nil {
 			return nil, exit.Wrap(exit.Usage, err)
 		}
 	}
@@ -176,11 +178,11 @@ func (c *Cluster) Certificates(ctx context.Context, now time.Time, good Lifetime
 	all.SetLimit(16)
 	for i := range s.Nodes {
 		all.Go(func() error {
-			s.Nodes[i].ask(ctx)
+			s.Nodes[i].poll(ctx)
 			return nil
 		})
 	}
-	_ = all.Wait() // none fails
+	_ = all.Wait() // the goroutines return no errors
 	s.Nodes = slices.DeleteFunc(s.Nodes, func(x Certificate) bool { return x.node == nil && !x.Moved })
 	return s, s.addLeaves()
 }
@@ -189,8 +191,8 @@ func (s *Certificates) add(name string, first protocols.NodeID, key [32]byte) {
 	s.Nodes = append(s.Nodes, Certificate{Name: name, first: first, key: key})
 }
 
-// look reads the certificate of a node. It leaves x without a node if its directory is not here.
-func (s *Certificates) look(x *Certificate, authorities []*x509.Certificate) error {
+// readCertificate reads a node's certificate. It leaves x.node nil if the node's directory is missing.
+func (s *Certificates) readCertificate(x *Certificate, authorities []*x509.Certificate) error {
 	n, err := node.LoadNode(filepath.Join(s.c.Path(x.Name), node.NodeFile))
 	switch {
 	case err == nil:
@@ -202,7 +204,7 @@ func (s *Certificates) look(x *Certificate, authorities []*x509.Certificate) err
 	default:
 		x.Moved, x.File = true, s.c.Path(x.Name+".crt")
 	}
-	if i := int(x.first); strings.HasPrefix(x.Name, "replica-") && s.c.elsewhere(i) {
+	if i := int(x.first); strings.HasPrefix(x.Name, "replica-") && s.c.hasRemoteAddress(i) {
 		x.Machine, _, _ = net.SplitHostPort(s.c.Replicas[i].Address)
 	}
 	list, err := node.ReadCertificates(x.File)
@@ -216,16 +218,16 @@ func (s *Certificates) look(x *Certificate, authorities []*x509.Certificate) err
 	case err != nil:
 		return err
 	}
-	x.x = list[0]
+	x.cert = list[0]
 	s.assess(x, authorities)
 	return nil
 }
 
 // assess sets Ends and Due.
 func (s *Certificates) assess(x *Certificate, authorities []*x509.Certificate) {
-	issuer := node.Issuer(x.x, authorities)
-	x.Ends = node.Ends(x.x, issuer)
-	key, _ := x.x.PublicKey.(ed25519.PublicKey)
+	issuer := node.Issuer(x.cert, authorities)
+	x.Ends = node.Ends(x.cert, issuer)
+	key, _ := x.cert.PublicKey.(ed25519.PublicKey)
 	switch {
 	case !bytes.Equal(key, x.key[:]):
 		x.Due = "it does not match the node's key"
@@ -233,57 +235,57 @@ func (s *Certificates) assess(x *Certificate, authorities []*x509.Certificate) {
 		x.Due = "it is not signed by any CA of the cluster"
 	case s.issuer != nil && !issuer.Equal(s.issuer.Certificate):
 		x.Due = "it was issued by an older CA"
-	case due(x.x, s.now, s.good.node()):
+	case renewalDue(x.cert, s.now, s.lifetimes.node()):
 		x.Due = "two thirds of its lifetime have passed"
 	}
 }
 
-// ask asks the process of a node what it uses.
-func (x *Certificate) ask(ctx context.Context) {
+// poll asks a node's process which certificates it uses.
+func (x *Certificate) poll(ctx context.Context) {
 	if x.node == nil || x.node.Metrics == "" {
 		return
 	}
 	short, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	data, err := fetch(short, x.node, "/certificates", 1<<20)
-	said := new(node.Certificates)
-	x.said, x.Waits = nil, ""
+	report := new(node.Certificates)
+	x.report, x.Waits = nil, ""
 	switch {
-	case errors.Is(err, errUnknown):
-		x.older = true
-	case err == nil && json.Unmarshal(data, said) == nil:
-		x.said = said
-		if x.x == nil || said.Own != node.Name(x.x) {
-			x.Waits = "the process still uses a certificate that expires on " + said.Ends.UTC().Format(time.DateOnly)
+	case errors.Is(err, errUnknownPath):
+		x.oldRelease = true
+	case err == nil && json.Unmarshal(data, report) == nil:
+		x.report = report
+		if x.cert == nil || report.Own != node.Name(x.cert) {
+			x.Waits = "the process still uses a certificate that expires on " + report.Ends.UTC().Format(time.DateOnly)
 		}
 	}
 }
 
-// takeTimeout is how long processes on this machine may take to read their files.
-const takeTimeout = 5 * time.Second
+// certReloadTimeout is how long processes on this machine may take to read their files.
+const certReloadTimeout = 5 * time.Second
 
-// Tell has the processes on this machine read their files now, and waits until they use them. Those on other machines look once a
-// minute. Processes that do not know the question would end at the signal, and get none.
+// Tell signals the local processes to reload their certificate files, and waits until they use them. Remote processes
+// check their files once a minute. Releases without /certificates are not signalled, because they would exit.
 func (s *Certificates) Tell(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, takeTimeout)
+	ctx, cancel := context.WithTimeout(ctx, certReloadTimeout)
 	defer cancel()
-	var told []*Certificate
+	var signalled []*Certificate
 	for i := range s.Nodes {
 		x := &s.Nodes[i]
-		if x.said == nil {
+		if x.report == nil {
 			continue
 		}
-		p, err := s.c.named(x.Name)
+		p, err := s.c.processByName(x.Name)
 		if err != nil {
 			return err
 		}
-		if p.pid == 0 || p.signal(syscall.SIGHUP) != nil { // elsewhere, or gone meanwhile
+		if p.pid == 0 || p.signal(syscall.SIGHUP) != nil { // it is remote, or has exited
 			continue
 		}
-		told = append(told, x)
+		signalled = append(signalled, x)
 	}
-	for _, x := range told {
-		for x.ask(ctx); x.said != nil && (x.Waits != "" || s.Behind(x)); x.ask(ctx) {
+	for _, x := range signalled {
+		for x.poll(ctx); x.report != nil && (x.Waits != "" || s.Behind(x)); x.poll(ctx) {
 			select {
 			case <-ctx.Done():
 				return exit.Errorf(exit.Infrastructure, "%s did not load its new certificate files; see its log: %s", x.Name, s.c.Path(filepath.Join(x.Name, logFile)))
@@ -294,27 +296,28 @@ func (s *Certificates) Tell(ctx context.Context) error {
 	return nil
 }
 
-// All returns the authorities and the certificates of the nodes.
+// All returns the CA certificates and the node certificates.
 func (s *Certificates) All() []Certificate { return slices.Concat(s.Authorities, s.Nodes) }
 
-// Used is when the certificate ends that the process of a node uses, or that of its file if it does not answer.
+// Used returns the expiry of the certificate that the node's process uses. If the process does not respond, it returns
+// the expiry of the certificate in File.
 func (x *Certificate) Used() time.Time {
-	if x.said != nil {
-		return x.said.Ends
+	if x.report != nil {
+		return x.report.Ends
 	}
 	return x.Ends
 }
 
-// Behind reports whether the running process of a node trusts other authorities than the file of the cluster says.
+// Behind reports whether the CAs that a running node trusts differ from the cluster's CA file.
 func (s *Certificates) Behind(x *Certificate) bool {
-	if x.said == nil {
+	if x.report == nil {
 		return false
 	}
 	var names []string
 	for _, a := range s.Authorities {
-		names = append(names, node.Name(a.x))
+		names = append(names, node.Name(a.cert))
 	}
-	return !slices.Equal(names, x.said.Trusts)
+	return !slices.Equal(names, x.report.Trusts)
 }
 
 // Due returns how many certificates should be renewed.
@@ -328,24 +331,24 @@ func (s *Certificates) Due() int {
 	return n
 }
 
-// early says that a process has not taken the last step yet.
-const early = "%s %s; copy %s there if it runs on another machine, and wait a minute"
+// notReloadedFormat is the error for a process that has not yet applied the previous step of a CA rotation.
+const notReloadedFormat = "%s %s; copy %s there if it runs on another machine, and wait a minute"
 
-// Renew issues the certificates that are due, or all, for the keys that the nodes have. Each file is replaced at once. Where a running
-// process would not trust the authority it changes nothing.
+// Renew reissues the certificates that are due, or all certificates, for the nodes' existing keys. Each file is
+// replaced atomically. Renew changes nothing if a running process would not trust the issuing CA.
 func (s *Certificates) Renew(all bool) error {
 	if s.issuer == nil {
-		return exit.Errorf(exit.Usage, "issuing certificates requires the CA's private key: %w", s.noKey)
+		return exit.Errorf(exit.Usage, "issuing certificates requires the CA's private key: %w", s.issuerErr)
 	}
 	todo := slices.ContainsFunc(s.Nodes, func(x Certificate) bool { return all || x.Due != "" })
 	for i := range s.Nodes {
 		x, name := &s.Nodes[i], node.Name(s.issuer.Certificate)
 		switch {
 		case !todo:
-		case x.older && !s.issuer.Certificate.Equal(s.Authorities[0].x):
+		case x.oldRelease && !s.issuer.Certificate.Equal(s.Authorities[0].cert):
 			return exit.Errorf(exit.Infrastructure, "%s runs a release that trusts only one CA; install this release there first", x.Name)
-		case x.said != nil && !slices.Contains(x.said.Trusts, name):
-			return exit.Errorf(exit.Infrastructure, early, x.Name, "does not trust the newest CA yet", s.c.AuthorityFile())
+		case x.report != nil && !slices.Contains(x.report.Trusts, name):
+			return exit.Errorf(exit.Infrastructure, notReloadedFormat, x.Name, "does not trust the newest CA yet", s.c.AuthorityFile())
 		}
 	}
 	for i := range s.Nodes {
@@ -353,39 +356,39 @@ func (s *Certificates) Renew(all bool) error {
 		if !all && x.Due == "" || x.unrenewable {
 			continue
 		}
-		id, err := certify(s.issuer, x.first, x.key, time.Unix(0, s.c.Origin), s.now, s.good)
+		id, err := certify(s.issuer, x.first, x.key, time.Unix(0, s.c.Origin), s.now, s.lifetimes)
 		if err != nil {
 			return err
 		}
 		if err := disk.ReplacePublic(x.File, id.CertificatePEM()); err != nil {
 			return err
 		}
-		if x.x, err = x509.ParseCertificate(id.Certificate.Certificate[0]); err != nil {
+		if x.cert, err = x509.ParseCertificate(id.Certificate.Certificate[0]); err != nil {
 			return err
 		}
-		x.Ends, x.Due, x.Renewed = node.Ends(x.x, s.issuer.Certificate), "", true
+		x.Ends, x.Due, x.Renewed = node.Ends(x.cert, s.issuer.Certificate), "", true
 	}
 	return s.c.refreshLeaves()
 }
 
-// AddAuthority makes a new authority that is trusted beside the present one, and issues from now on. It reports whether it did: if
-// the last one is not retired yet, there is nothing to do.
+// AddAuthority creates a CA that is trusted alongside the current CA and issues all future certificates. It does
+// nothing and returns false if the previous rotation still awaits Retire.
 func (s *Certificates) AddAuthority() (bool, error) {
 	if s.issuer == nil {
-		return false, exit.Errorf(exit.Usage, "creating a new CA requires the current CA's private key: %w", s.noKey)
+		return false, exit.Errorf(exit.Usage, "creating a new CA requires the current CA's private key: %w", s.issuerErr)
 	}
 	list := s.authorities()
 	at := slices.IndexFunc(list, s.issuer.Certificate.Equal)
 	if at > 0 {
 		return false, nil
 	}
-	a, err := newAuthority(time.Unix(0, s.c.Origin), s.now, s.good)
+	a, err := newAuthority(time.Unix(0, s.c.Origin), s.now, s.lifetimes)
 	if err != nil {
 		return false, err
 	}
-	// What comes behind the issuer was made by a call that ended before it had written the key.
+	// Any CA after the issuer is left from a call that was interrupted before it wrote the key.
 	list = append(list[:at+1:at+1], a.Certificate)
-	// The certificate comes first: until the key is there, the present authority issues.
+	// Write the certificate first. The current CA remains the issuer until the key is replaced.
 	if err := s.write(list); err != nil {
 		return false, err
 	}
@@ -393,7 +396,7 @@ func (s *Certificates) AddAuthority() (bool, error) {
 		return false, err
 	}
 	s.issuer = a
-	s.Authorities = append(s.Authorities[:at+1], Certificate{Name: AuthorityName, File: s.c.AuthorityFile(), Ends: a.Certificate.NotAfter, Renewed: true, x: a.Certificate})
+	s.Authorities = append(s.Authorities[:at+1], Certificate{Name: AuthorityName, File: s.c.AuthorityFile(), Ends: a.Certificate.NotAfter, Renewed: true, cert: a.Certificate})
 	s.Authorities[at].Due = ""
 	return true, s.c.refreshLeaves()
 }
@@ -401,7 +404,7 @@ func (s *Certificates) AddAuthority() (bool, error) {
 func (s *Certificates) authorities() []*x509.Certificate {
 	var list []*x509.Certificate
 	for _, x := range s.Authorities {
-		list = append(list, x.x)
+		list = append(list, x.cert)
 	}
 	return list
 }
@@ -414,26 +417,27 @@ func (s *Certificates) write(list []*x509.Certificate) error {
 	return disk.ReplacePublic(s.c.AuthorityFile(), text)
 }
 
-// Retire removes all authorities but the newest, and returns how many. It refuses while a certificate depends on one of them.
+// Retire removes all CAs but the newest, and returns their number. It fails if a certificate still depends on one of
+// them.
 func (s *Certificates) Retire() (int, error) {
 	if s.issuer == nil {
-		return 0, exit.Errorf(exit.Usage, "retiring old CAs requires the newest CA's private key: %w", s.noKey)
+		return 0, exit.Errorf(exit.Usage, "retiring old CAs requires the newest CA's private key: %w", s.issuerErr)
 	}
 	for _, x := range s.Nodes {
-		if x.x == nil || node.Issuer(x.x, []*x509.Certificate{s.issuer.Certificate}) == nil {
+		if x.cert == nil || node.Issuer(x.cert, []*x509.Certificate{s.issuer.Certificate}) == nil {
 			return 0, exit.Errorf(exit.Usage, "the certificate of %s depends on an old CA; renew it first: edgebft cluster cert renew %s", x.Name, s.c.Dir)
 		}
-		if x.said != nil && x.said.Authority != node.Name(s.issuer.Certificate) {
-			return 0, exit.Errorf(exit.Infrastructure, early, x.Name, "still uses a certificate from an old CA", x.File)
+		if x.report != nil && x.report.Authority != node.Name(s.issuer.Certificate) {
+			return 0, exit.Errorf(exit.Infrastructure, notReloadedFormat, x.Name, "still uses a certificate from an old CA", x.File)
 		}
 	}
-	gone := len(s.Authorities) - 1
-	if gone == 0 {
+	retired := len(s.Authorities) - 1
+	if retired == 0 {
 		return 0, nil
 	}
 	if err := s.write([]*x509.Certificate{s.issuer.Certificate}); err != nil {
 		return 0, err
 	}
-	s.Authorities = slices.DeleteFunc(s.Authorities, func(x Certificate) bool { return !x.x.Equal(s.issuer.Certificate) })
-	return gone, nil
+	s.Authorities = slices.DeleteFunc(s.Authorities, func(x Certificate) bool { return !x.cert.Equal(s.issuer.Certificate) })
+	return retired, nil
 }

@@ -26,14 +26,14 @@ import (
 )
 
 // A certificate is due when two thirds of the time since its issue are over, however long ago the cluster began.
-func TestDue(t *testing.T) {
+func TestRenewalDue(t *testing.T) {
 	const day = 24 * time.Hour
 	origin := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	for _, tc := range []struct {
 		name       string
 		issued     time.Duration // after the cluster began
-		good       time.Duration // of the certificate
-		lifetime   time.Duration // of new ones
+		validity   time.Duration // validity period of this certificate
+		lifetime   time.Duration // lifetime of new certificates
 		after, due time.Duration // since the issue
 	}{
 		{"new cluster", 0, year, year, 243 * day, 244 * day},
@@ -42,9 +42,9 @@ func TestDue(t *testing.T) {
 		{"earlier release", 0, 10 * year, year, 3528 * day, 3529 * day},
 		{"already over", 0, year, year, 0, 400 * day},
 	} {
-		x := &x509.Certificate{NotBefore: start(origin), NotAfter: origin.Add(tc.issued + tc.good)}
-		require.False(t, due(x, origin.Add(tc.issued+tc.after), tc.lifetime), tc.name)
-		require.True(t, due(x, origin.Add(tc.issued+tc.due), tc.lifetime), tc.name)
+		x := &x509.Certificate{NotBefore: notBefore(origin), NotAfter: origin.Add(tc.issued + tc.validity)}
+		require.False(t, renewalDue(x, origin.Add(tc.issued+tc.after), tc.lifetime), tc.name)
+		require.True(t, renewalDue(x, origin.Add(tc.issued+tc.due), tc.lifetime), tc.name)
 	}
 }
 
@@ -54,7 +54,8 @@ func (c *Cluster) certificates(t testing.TB, good Lifetimes) *Certificates {
 	return s
 }
 
-// Renewal touches what is due and nothing else, begins certificates with the cluster, and keeps keys and modes of files.
+// Renewal replaces only the certificates that are due, backdates them to the cluster's creation, and preserves keys and
+// file modes.
 func TestRenewFiles(t *testing.T) {
 	c := newCluster(t, "never")
 	read := func(i int) string {
@@ -106,16 +107,16 @@ func TestCertificatesAreNotIssuedWithAnOldClock(t *testing.T) {
 	require.NoDirExists(t, dir)
 }
 
-// The three steps can each be repeated, also after a crash between the two files that the first one writes.
+// Each of the three steps of a CA rotation can be repeated, even after a crash between the first step's two writes.
 func TestAuthorityFiles(t *testing.T) {
 	c := newCluster(t, "never")
 	key, err := os.ReadFile(c.Path(node.CAKeyFile))
 	require.NoError(t, err)
-	first := c.certificates(t, Lifetimes{}).Authorities[0].x
+	first := c.certificates(t, Lifetimes{}).Authorities[0].cert
 	added, err := c.certificates(t, Lifetimes{}).AddAuthority()
 	require.NoError(t, err)
 	require.True(t, added)
-	require.NoError(t, wal.ReplaceFile(c.Path(node.CAKeyFile), string(key))) // the crash
+	require.NoError(t, wal.ReplaceFile(c.Path(node.CAKeyFile), string(key))) // simulates the crash
 	require.Zero(t, c.certificates(t, Lifetimes{}).Due(), "the old authority still issues")
 	for i, want := range []bool{true, false} {
 		added, err = c.certificates(t, Lifetimes{}).AddAuthority()
@@ -124,7 +125,7 @@ func TestAuthorityFiles(t *testing.T) {
 	}
 	s := c.certificates(t, Lifetimes{})
 	require.Len(t, s.Authorities, 2)
-	require.True(t, first.Equal(s.Authorities[0].x), "earlier releases know the first")
+	require.True(t, first.Equal(s.Authorities[0].cert), "earlier releases read only the first CA")
 	require.Equal(t, len(c.Replicas)+len(c.Clients)+len(c.Operators)+len(c.Backups), s.Due())
 	_, err = s.Retire()
 	require.ErrorContains(t, err, "depends on an old CA")
@@ -137,13 +138,13 @@ func TestAuthorityFiles(t *testing.T) {
 	require.Zero(t, c.certificates(t, Lifetimes{}).Due())
 }
 
-// reconnect ends the connections between a replica and the others under load, so that the certificates of both sides count again,
-// and waits until the replica has executed what the others ordered meanwhile.
-func (c *Cluster) reconnect(t testing.TB, l *ladder, replica int) {
+// reconnect breaks a replica's connections under load, so that both sides verify certificates again. It waits until the
+// replica has executed the requests ordered in the meantime.
+func (c *Cluster) reconnect(t testing.TB, l *counterLoad, replica int) {
 	others := slices.DeleteFunc([]string{"0", "1", "2", "3"}, func(x string) bool { return x == strconv.Itoa(replica) })
 	_, err := c.NetworkFault(context.Background(), Partition, []string{strings.Join(others, ",") + "|" + strconv.Itoa(replica)})
 	require.NoError(t, err)
-	l.reach(t, l.acked.Load()+50)
+	l.awaitAcks(t, l.acked.Load()+50)
 	heights := func() (own, most uint64) {
 		list, err := c.Status(context.Background())
 		require.NoError(t, err)
@@ -161,21 +162,21 @@ func (c *Cluster) reconnect(t testing.TB, l *ladder, replica int) {
 	})
 }
 
-// All certificates end under load and are renewed, and then the authority is replaced, while no process is started again
-// and every request is answered.
+// Under load, all certificates are renewed as they expire, and then the CA is replaced. No process restarts, and every
+// request is answered.
 func TestCertificatesUnderLoad(t *testing.T) {
 	testenv.Campaign(t)
 	c := newCluster(t, "never", "clients=4")
 	c.up(t, daemon(t))
 	before, err := c.Status(context.Background())
 	require.NoError(t, err)
-	l := c.climb(t, 1<<40)
-	l.reach(t, 100)
+	l := c.startCounterLoad(t, 1<<40)
+	l.awaitAcks(t, 100)
 	step := func(good Lifetimes, f func(*Certificates)) {
 		s := c.certificates(t, good)
 		f(s)
 		require.NoError(t, s.Tell(context.Background()))
-		l.reach(t, l.acked.Load()+50)
+		l.awaitAcks(t, l.acked.Load()+50)
 	}
 	renew := func(s *Certificates) { require.NoError(t, s.Renew(true)) }
 	var ends time.Time
@@ -185,7 +186,7 @@ func TestCertificatesUnderLoad(t *testing.T) {
 	})
 	step(Lifetimes{}, renew)
 	for time.Now().Before(ends) {
-		l.reach(t, l.acked.Load()+1)
+		l.awaitAcks(t, l.acked.Load()+1)
 	}
 	c.reconnect(t, l, 3)
 
@@ -203,10 +204,10 @@ func TestCertificatesUnderLoad(t *testing.T) {
 	})
 	c.reconnect(t, l, 1)
 
-	l.enough.Store(true)
+	l.stop.Store(true)
 	<-l.finished
 	require.Empty(t, l.wrong)
-	c.agree(t)
+	c.requireAgreement(t)
 	after, err := c.Status(context.Background())
 	require.NoError(t, err)
 	for i := range before {
@@ -214,19 +215,19 @@ func TestCertificatesUnderLoad(t *testing.T) {
 	}
 }
 
-// heard is a log that a test reads.
-type heard struct {
+// logBuffer is a log that a test reads.
+type logBuffer struct {
 	mu   sync.Mutex
 	text strings.Builder
 }
 
-func (h *heard) Write(b []byte) (int, error) {
+func (h *logBuffer) Write(b []byte) (int, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.text.Write(b)
 }
 
-func (h *heard) await(t testing.TB, text string) {
+func (h *logBuffer) await(t testing.TB, text string) {
 	testenv.Eventually(t, "the log contains: "+text, func() bool {
 		h.mu.Lock()
 		defer h.mu.Unlock()
@@ -234,8 +235,8 @@ func (h *heard) await(t testing.TB, text string) {
 	})
 }
 
-// Files that are of no use are refused and logged, and the old certificates stay in use.
-func TestWrongFilesAreNotTaken(t *testing.T) {
+// Invalid files are rejected and logged, and the old certificates stay in use.
+func TestInvalidCertificateFilesAreRejected(t *testing.T) {
 	c, other := newCluster(t, "never"), newCluster(t, "never")
 	n, err := node.LoadNode(filepath.Join(c.Path(ReplicaName(0)), node.NodeFile))
 	require.NoError(t, err)
@@ -243,10 +244,10 @@ func TestWrongFilesAreNotTaken(t *testing.T) {
 	require.NoError(t, err)
 	x, err := node.NewSystem(c.Cluster, c.Resolved())
 	require.NoError(t, err)
-	log := new(heard)
+	log := new(logBuffer)
 	cfg := nettcp.Config{Directory: x.Directory, Identity: identity, Table: x.Table, Logger: slog.New(slog.NewTextHandler(log, nil))}
 	c.Judge(&cfg, n)
-	require.Equal(t, c.Origin, cfg.Since.UnixNano(), "test programs do not know when they were built")
+	require.Equal(t, c.Origin, cfg.Since.UnixNano(), "test binaries have no build date")
 	h, err := nettcp.New(cfg)
 	require.NoError(t, err)
 	own, authorities := h.Certificates()
@@ -258,7 +259,7 @@ func TestWrongFilesAreNotTaken(t *testing.T) {
 	require.NoError(t, err)
 	certificate, err := os.ReadFile(filepath.Join(other.Path(ReplicaName(0)), node.TLSFile))
 	require.NoError(t, err)
-	for _, tc := range []struct{ path, text, says string }{
+	for _, tc := range []struct{ path, text, want string }{
 		{c.AuthorityFile(), "half a fi", "contains no certificate"},
 		{c.AuthorityFile(), string(foreign), "peers would reject the certificate"},
 		{n.CertificateFile(), string(certificate), "does not match the key of replica 0"},
@@ -267,7 +268,7 @@ func TestWrongFilesAreNotTaken(t *testing.T) {
 		require.NoError(t, err)
 		require.NoError(t, wal.ReplaceFile(tc.path, tc.text))
 		look <- os.Interrupt
-		log.await(t, tc.says)
+		log.await(t, tc.want)
 		nowOwn, now := h.Certificates()
 		require.True(t, own.Equal(nowOwn))
 		require.Equal(t, authorities, now)

@@ -20,11 +20,10 @@ import (
 	"github.com/edgebft/edgebft/internal/harness/testenv"
 )
 
-// harm is one way to damage what a replica has stored.
-type harm struct {
+// corruption is one way to corrupt a replica's data.
+type corruption struct {
 	name string
-	// do damages a file; older is the same file as it was at the end of an earlier round, "" if it
-	// was not there.
+	// do corrupts a file. older is the path of its copy from an earlier round, or "".
 	do func(r *rand.Rand, file, older string) error
 }
 
@@ -37,7 +36,7 @@ func overwrite(file string, change func(b []byte)) error {
 	return os.WriteFile(file, b, 0o600)
 }
 
-var harms = []harm{
+var corruptions = []corruption{
 	{"a bit", func(r *rand.Rand, file, _ string) error {
 		return overwrite(file, func(b []byte) { b[r.IntN(len(b))] ^= 1 << r.IntN(8) })
 	}},
@@ -69,8 +68,8 @@ var harms = []harm{
 	}},
 }
 
-// stored returns the files with content below a directory of data, but for the lock.
-func stored(t testing.TB, dir string) (files []string) {
+// dataFiles returns the non-empty files under a data directory, except the lock.
+func dataFiles(t testing.TB, dir string) (files []string) {
 	require.NoError(t, filepath.WalkDir(dir, func(path string, e fs.DirEntry, err error) error {
 		if err != nil || e.IsDir() || e.Name() == "lock" || strings.Contains(path, "damaged") {
 			return err
@@ -84,15 +83,14 @@ func stored(t testing.TB, dir string) (files []string) {
 	return files
 }
 
-// serves waits until a replica takes part again.
-func (c *Cluster) serves(t testing.TB, replica int) {
+// awaitServing waits until a replica can serve requests.
+func (c *Cluster) awaitServing(t testing.TB, replica int) {
 	path := filepath.Join(c.Path(ReplicaName(replica)), node.NodeFile)
 	testenv.Eventually(t, ReplicaName(replica)+" is ready", func() bool { return node.Check(path, node.CanServe) == nil })
 }
 
-// TestDamageCampaign kills all replicas under load, damages a random place in the data of one of them,
-// and starts all: whatever was acknowledged is there, executed once, and the replica takes part
-// again. More rounds with
+// TestDamageCampaign kills all replicas under load, corrupts one replica's data at random, and restarts them. Every
+// acknowledged operation must have been executed exactly once, and the replica must rejoin. For more rounds:
 //
 //	go test ./experiments/deploy -run TestDamageCampaign -rounds 200 -timeout 0 -v
 func TestDamageCampaign(t *testing.T) {
@@ -111,25 +109,25 @@ func TestDamageCampaign(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			set := []string{"clients=8", "protocol=" + name}
 			for _, o := range e.Options {
-				if v, ok := short[o.Name]; ok {
+				if v, ok := shortLogOptions[o.Name]; ok {
 					set = append(set, fmt.Sprintf("options.%s=%d", o.Name, v))
 				}
 			}
 			c := newCluster(t, "always", set...)
 			c.up(t, program)
-			t.Cleanup(func() { c.explain(t) })
-			l := c.climb(t, 1<<60)
+			t.Cleanup(func() { c.logStatusOnFailure(t) })
+			l := c.startCounterLoad(t, 1<<60)
 			random := rand.New(rand.NewPCG(1, 2))
 			older := t.TempDir()
 			seen := make(map[string]int)
 			for round := range *rounds {
 				victim := round % len(c.Replicas)
-				l.reach(t, l.acked.Load()+int64(100+random.IntN(200)))
+				l.awaitAcks(t, l.acked.Load()+int64(100+random.IntN(200)))
 				for i := range c.Replicas {
 					require.NoError(t, c.Fault(Kill, i, ""))
 				}
 				data := filepath.Join(c.Path(ReplicaName(victim)), node.DataDir)
-				files := stored(t, data)
+				files := dataFiles(t, data)
 				file := files[random.IntN(len(files))]
 				name, err := filepath.Rel(data, file)
 				require.NoError(t, err)
@@ -137,7 +135,7 @@ func TestDamageCampaign(t *testing.T) {
 				if _, err := os.Stat(was); err != nil {
 					was = ""
 				}
-				h := harms[random.IntN(len(harms))]
+				h := corruptions[random.IntN(len(corruptions))]
 				require.NoError(t, os.RemoveAll(filepath.Join(older, fmt.Sprint(victim, "new"))))
 				require.NoError(t, os.CopyFS(filepath.Join(older, fmt.Sprint(victim, "new")), os.DirFS(data)))
 				require.NoError(t, h.do(random, file, was))
@@ -149,8 +147,8 @@ func TestDamageCampaign(t *testing.T) {
 				for i := range c.Replicas {
 					require.NoError(t, c.Fault(Start, i, program))
 				}
-				l.reach(t, l.acked.Load()+100)
-				c.serves(t, victim)
+				l.awaitAcks(t, l.acked.Load()+100)
+				c.awaitServing(t, victim)
 				after, err := os.ReadFile(log)
 				require.NoError(t, err)
 				what := "as if nothing had happened"
@@ -158,18 +156,18 @@ func TestDamageCampaign(t *testing.T) {
 					what = "as one that lost its disk"
 				}
 				seen[what]++
-				t.Logf("round %d: %s in %s: replica %d goes on %s", round, h.name, name, victim, what)
+				t.Logf("round %d: %s in %s: replica %d continues %s", round, h.name, name, victim, what)
 				require.Empty(t, l.wrong)
 			}
-			l.reach(t, l.acked.Load()+200)
-			l.enough.Store(true)
+			l.awaitAcks(t, l.acked.Load()+200)
+			l.stop.Store(true)
 			<-l.finished
 			require.Empty(t, l.wrong)
 			ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 			defer cancel()
 			_, err := c.Status(ctx)
 			require.NoError(t, err)
-			c.agree(t)
+			c.requireAgreement(t)
 			t.Logf("%d rounds: %d operations acknowledged, none lost, none executed twice; %v", *rounds, l.acked.Load(), seen)
 		})
 	}

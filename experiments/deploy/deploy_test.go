@@ -35,7 +35,7 @@ func TestMain(m *testing.M) {
 
 func daemon(t testing.TB, flags ...string) string { return testenv.Program(t, "edgebftd", flags...) }
 
-// newCluster makes the files of a cluster and reads them again.
+// newCluster creates and opens a cluster.
 func newCluster(t testing.TB, fsync string, set ...string) *Cluster {
 	catalog := run.Catalog()
 	s, err := scenario.Parse("test", []byte("{}"), append([]string{"mode=local", "protocol=pbft", "f=1", "workload.app=kv", "workload.keys=64"}, set...)...)
@@ -60,22 +60,21 @@ func (c *Cluster) up(t testing.TB, program string) {
 	})
 }
 
-// ladder is a load in which each client owns a register and raises it by one with each
-// operation, by compare-and-swap: if an acknowledged operation were lost, or one executed
-// twice, the next would find another value.
-type ladder struct {
+// counterLoad is a load in which each client increments its own register by compare-and-swap. If an acknowledged
+// operation is lost or executed twice, the next operation finds an unexpected value.
+type counterLoad struct {
 	env      protocols.LoadEnv
 	values   []uint64
-	from     uint64 // what the registers hold at the beginning
-	most     uint64
-	enough   atomic.Bool // everybody ends with the operation that is under way
+	from     uint64 // initial value of the registers
+	limit    uint64
+	stop     atomic.Bool // each client stops after its current operation
 	open     int
 	finished chan struct{}
 	wrong    []string
 	acked    atomic.Int64
 }
 
-func (l *ladder) Start(env protocols.LoadEnv, clients int) {
+func (l *counterLoad) Start(env protocols.LoadEnv, clients int) {
 	l.env, l.values, l.open = env, make([]uint64, clients), clients
 	for i := range clients {
 		l.values[i] = l.from
@@ -83,14 +82,14 @@ func (l *ladder) Start(env protocols.LoadEnv, clients int) {
 	}
 }
 
-func (l *ladder) next(i int) {
+func (l *counterLoad) next(i int) {
 	v := l.values[i]
 	l.env.Invoke(i, v, kv.Input{Kind: kv.CAS, Key: uint32(i), Expected: v, Value: v + 1}.Append(nil))
 }
 
-func (l *ladder) Wake(protocols.Time) {}
+func (l *counterLoad) Wake(protocols.Time) {}
 
-func (l *ladder) Completed(i int, c protocols.Completion) {
+func (l *counterLoad) Completed(i int, c protocols.Completion) {
 	v := l.values[i]
 	in := kv.Input{Kind: kv.CAS, Key: uint32(i), Expected: v, Value: v + 1}
 	_, out, err := kv.Decode(in.Append(nil), c.Result)
@@ -98,7 +97,7 @@ func (l *ladder) Completed(i int, c protocols.Completion) {
 		l.wrong = append(l.wrong, fmt.Sprintf("client %d raises %d: %+v, %v", i, v, out, err))
 	}
 	l.acked.Add(1)
-	if l.values[i]++; l.values[i] < l.most && !l.enough.Load() {
+	if l.values[i]++; l.values[i] < l.limit && !l.stop.Load() {
 		l.next(i)
 		return
 	}
@@ -107,15 +106,15 @@ func (l *ladder) Completed(i int, c protocols.Completion) {
 	}
 }
 
-// climb starts the clients of the cluster on a ladder.
-func (c *Cluster) climb(t testing.TB, most uint64) *ladder {
-	l := &ladder{most: most, finished: make(chan struct{})}
-	c.drivenBy(t, l)
+// startCounterLoad starts the cluster's clients with a counterLoad.
+func (c *Cluster) startCounterLoad(t testing.TB, limit uint64) *counterLoad {
+	l := &counterLoad{limit: limit, finished: make(chan struct{})}
+	c.startLoad(t, l)
 	return l
 }
 
-// drivenBy starts the clients of the cluster in this process, with a load.
-func (c *Cluster) drivenBy(t testing.TB, l protocols.Load) {
+// startLoad starts the clients of the cluster in this process, with a load.
+func (c *Cluster) startLoad(t testing.TB, l protocols.Load) {
 	x, err := node.NewSystem(c.Cluster, c.Resolved())
 	require.NoError(t, err)
 	n, err := node.LoadNode(filepath.Join(c.Path(ClientsName(0)), node.NodeFile))
@@ -136,14 +135,14 @@ func (c *Cluster) drivenBy(t testing.TB, l protocols.Load) {
 	})
 }
 
-// reach waits until so many operations were acknowledged.
-func (l *ladder) reach(t testing.TB, n int64) {
+// awaitAcks waits until n operations are acknowledged.
+func (l *counterLoad) awaitAcks(t testing.TB, n int64) {
 	testenv.Eventually(t, fmt.Sprintf("%d operations are acknowledged", n), func() bool { return l.acked.Load() >= n })
 }
 
-// agree waits until all replicas have executed as much and have one root at one height. A
-// native protocol tells its root too seldom for that, every 16,384 requests.
-func (c *Cluster) agree(t testing.TB) {
+// requireAgreement waits until all replicas are at the same height, and compares their roots. It does not wait for the
+// roots of a native protocol, which reports one only every 16,384 requests.
+func (c *Cluster) requireAgreement(t testing.TB) {
 	e, err := catalog.Protocols().Lookup(c.Resolved().Protocol)
 	require.NoError(t, err)
 	rootless := e.Hosts&protocols.Native != 0
@@ -172,15 +171,15 @@ func TestKilledReplicas(t *testing.T) {
 	program := daemon(t)
 	c := newCluster(t, "always", "clients=8")
 	c.up(t, program)
-	l := c.climb(t, 600)
+	l := c.startCounterLoad(t, 600)
 	step := int64(400)
 	for i := range c.Replicas {
-		l.reach(t, int64(i+1)*step)
+		l.awaitAcks(t, int64(i+1)*step)
 		require.NoError(t, c.Fault(Kill, i, ""))
 		require.NoError(t, c.Fault(Start, i, program))
 	}
 	for round := range 3 {
-		l.reach(t, int64(5+round)*step)
+		l.awaitAcks(t, int64(5+round)*step)
 		for i := range c.Replicas {
 			require.NoError(t, c.Fault(Kill, i, ""))
 		}
@@ -188,10 +187,10 @@ func TestKilledReplicas(t *testing.T) {
 			require.NoError(t, c.Fault(Start, i, program))
 		}
 	}
-	l.reach(t, 8*600)
+	l.awaitAcks(t, 8*600)
 	<-l.finished
 	require.Empty(t, l.wrong)
-	c.agree(t)
+	c.requireAgreement(t)
 }
 
 // TestPausedReplica stops a replica for a while; then it catches up.
@@ -200,21 +199,21 @@ func TestPausedReplica(t *testing.T) {
 	program := daemon(t)
 	c := newCluster(t, "never", "clients=8")
 	c.up(t, program)
-	l := c.climb(t, 400)
-	l.reach(t, 200)
+	l := c.startCounterLoad(t, 400)
+	l.awaitAcks(t, 200)
 	require.NoError(t, c.Fault(Pause, 3, ""))
 	list, err := c.Status(context.Background())
 	require.NoError(t, err)
 	require.Equal(t, "paused", list[3].State)
-	l.reach(t, 2000)
+	l.awaitAcks(t, 2000)
 	require.NoError(t, c.Fault(Resume, 3, ""))
-	l.reach(t, 8*400)
+	l.awaitAcks(t, 8*400)
 	<-l.finished
 	require.Empty(t, l.wrong)
-	c.agree(t)
+	c.requireAgreement(t)
 }
 
-// TestMarketLoad runs what a user runs: the marketplace with its clocks, over TLS.
+// TestMarketLoad runs the marketplace as a user would, with its clocks and over TLS.
 func TestMarketLoad(t *testing.T) {
 	testenv.Campaign(t)
 	program := daemon(t)
@@ -227,10 +226,10 @@ func TestMarketLoad(t *testing.T) {
 	require.Greater(t, out.Result.Committed, int64(100))
 	require.Zero(t, out.Result.TimedOut)
 	require.NotNil(t, out.Result.Real)
-	require.Less(t, out.Result.Rejected, out.Result.Committed/4, "ledger time advances, so sessions come to their ends")
-	c.agree(t)
+	require.Less(t, out.Result.Rejected, out.Result.Committed/4, "ledger time advances, so sessions end")
+	c.requireAgreement(t)
 
-	// The second load goes on with the nonces of the first.
+	// The second load continues from the first load's nonces.
 	_, out, err = c.Load(context.Background(), catalog, LoadOptions{Set: []string{"window.measure=2s"}})
 	require.NoError(t, err)
 	require.Greater(t, out.Result.Committed, int64(30))
@@ -246,7 +245,7 @@ func TestMarketLoad(t *testing.T) {
 	require.Equal(t, exit.Usage, exit.Code(err))
 }
 
-func TestInitRefusesWhatIsThere(t *testing.T) {
+func TestInitRejectsExistingCluster(t *testing.T) {
 	c := newCluster(t, "never")
 	require.ErrorContains(t, Init(c.Dir, InitOptions{Scenario: c.Resolved(), Host: "127.0.0.1", Fsync: "never", Log: "info", Now: time.Now()}), "already contains a cluster")
 	info, err := os.Stat(filepath.Join(c.Dir, node.CAKeyFile))
@@ -254,9 +253,8 @@ func TestInitRefusesWhatIsThere(t *testing.T) {
 	require.Equal(t, os.FileMode(0o600), info.Mode().Perm())
 }
 
-// TestUpSaysWhatCannotStart has the address of a replica in use: whoever starts it is told so at
-// once, although the daemon alone would try again for ever.
-func TestUpSaysWhatCannotStart(t *testing.T) {
+// Up fails at once if a replica's address is in use, although a standalone daemon would retry forever.
+func TestUpReportsAddressInUse(t *testing.T) {
 	c := newCluster(t, "never")
 	program := daemon(t)
 	ln, err := net.Listen("tcp", c.Replicas[2].Address)
@@ -268,7 +266,7 @@ func TestUpSaysWhatCannotStart(t *testing.T) {
 	require.ErrorContains(t, c.Up(context.Background(), program), "address already in use")
 }
 
-// TestUpWaitsForAQuorum starts a cluster into a partition that leaves no side enough replicas.
+// TestUpWaitsForAQuorum starts a cluster during a partition in which neither side has a quorum.
 func TestUpWaitsForAQuorum(t *testing.T) {
 	c := newCluster(t, "never")
 	program := daemon(t)

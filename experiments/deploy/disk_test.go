@@ -19,12 +19,12 @@ import (
 	"github.com/edgebft/edgebft/internal/harness/testenv"
 )
 
-// onSmallDisk starts a replica whose log lies on a file system of its own with 9 MiB, as root of
-// a name space that any user may make: room for one segment and not for two.
+// onSmallDisk starts a replica with its log on a 9 MiB file system, which fits one segment but not two. It runs as root
+// in an unprivileged user namespace.
 const onSmallDisk = `cp -a "$0/data" "$0/kept" && mount -t tmpfs -o size=9m tmpfs "$0/data" && cp -a "$0/kept/." "$0/data" && rm -r "$0/kept" && exec "$1" --config "$0/node.yaml"`
 
-// TestFullDisk fills the disk of one replica under load. It takes no more part, says why, and tries
-// again, in case somebody makes room; the others answer everything.
+// TestFullDisk fills one replica's disk under load. The replica stops participating, logs the reason, and retries in
+// case space is freed. The other replicas answer all requests.
 func TestFullDisk(t *testing.T) {
 	testenv.Needs(t, "unshare and user namespaces")
 	if out, err := exec.Command("unshare", "-Urm", "true").CombinedOutput(); err != nil {
@@ -40,28 +40,28 @@ func TestFullDisk(t *testing.T) {
 	cmd.Stdout, cmd.Stderr = log, log
 	require.NoError(t, cmd.Start())
 	require.NoError(t, log.Close())
-	go func() { _ = cmd.Wait() }()               // its end is seen by its number
-	t.Cleanup(func() { _ = cmd.Process.Kill() }) // it has ended, if all is well
+	go func() { _ = cmd.Wait() }()               // its exit is detected through its pid
+	t.Cleanup(func() { _ = cmd.Process.Kill() }) // normally it has already exited
 	require.NoError(t, os.WriteFile(filepath.Join(dir, pidFile), []byte(strconv.Itoa(cmd.Process.Pid)+"\n"), 0o644))
 	wait, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	testenv.Eventually(t, "the process runs the daemon", func() bool {
-		p, err := find(dir)
+		p, err := findProcess(dir)
 		return err == nil && p.pid != 0
 	})
 	c.up(t, program)
 	_, out, err := c.Load(wait, run.Catalog(), LoadOptions{Logger: quiet(), Daemon: program})
 	require.NoError(t, err)
-	said := ""
-	for !strings.Contains(said, "retrying") { // a slow machine takes several loads to fill it
+	logged := ""
+	for !strings.Contains(logged, "retrying") { // a slow machine takes several loads to fill it
 		_, out, err = c.Load(wait, run.Catalog(), LoadOptions{Logger: quiet(), Daemon: program})
 		require.NoError(t, err, "the disk never filled")
 		text, err := os.ReadFile(filepath.Join(dir, logFile))
 		require.NoError(t, err)
-		said = string(text)
+		logged = string(text)
 	}
-	require.Contains(t, said, "the disk failed")
-	require.Contains(t, said, "no space left on device")
+	require.Contains(t, logged, "the disk failed")
+	require.Contains(t, logged, "no space left on device")
 	require.Equal(t, result.Pass, out.Result.Safety.Liveness, "%+v", out.Result.Safety)
 	require.Empty(t, out.Result.Safety.Violations)
 	require.Zero(t, out.Result.TimedOut)

@@ -17,8 +17,9 @@ import (
 	"github.com/edgebft/edgebft/experiments/node"
 )
 
-// Enrol makes the directories of replicas that are to join. Those that were made before, and have not joined yet, come first. An address may be a
-// host on which the replica listens at the usual port, or "" for free ports of this machine.
+// Enrol creates the directories of joining replicas. It first reuses replicas that were enrolled earlier and have not
+// joined. Each entry of hosts is a host, which defaults to the members' usual port, or "" for free ports on this
+// machine.
 func (c *Cluster) Enrol(hosts []string, now time.Time) (ids []int, err error) {
 	return c.EnrolReplacing(hosts, nil, now)
 }
@@ -29,7 +30,7 @@ func (c *Cluster) EnrolReplacing(hosts []string, lost []int, now time.Time) (ids
 		return nil, err
 	}
 	for id := int(c.Record().Next); id < len(c.Replicas) && len(ids) < len(hosts); id++ {
-		if !c.at(id, hosts[len(ids)]) { // it and those behind it were made for other machines
+		if !c.enrolledAt(id, hosts[len(ids)]) { // this replica and the later ones were enrolled for other hosts
 			if err := c.Withdraw(id); err != nil {
 				return nil, err
 			}
@@ -50,11 +51,11 @@ func (c *Cluster) EnrolReplacing(hosts []string, lost []int, now time.Time) (ids
 		if host != "" {
 			o.Hosts, o.Port = []string{host}, c.usualPort()
 		}
-		at, err := placeOf(o)
+		at, err := allocateEndpoint(o)
 		if err != nil {
 			return nil, exit.Wrap(exit.Usage, err)
 		}
-		for _, i := range c.present() {
+		for _, i := range c.activeReplicas() {
 			if c.Replicas[i].Address == at.node && !slices.Contains(lost, i) {
 				return nil, exit.Errorf(exit.Usage, "%s is the address of replica %d; only the replacement of a member that "+
 					"is down can take its address. Name another host with --hosts, or another port: host:port", at.node, i)
@@ -85,22 +86,22 @@ func (c *Cluster) EnrolReplacing(hosts []string, lost []int, now time.Time) (ids
 }
 
 // writeReplica creates the directory of a new replica, with the settings of an existing member.
-func (c *Cluster) writeReplica(who party, at place, now time.Time) (*node.Node, error) {
+func (c *Cluster) writeReplica(who party, at endpoint, now time.Time) (*node.Node, error) {
 	authority, err := c.issuer()
 	if err != nil {
 		return nil, err
 	}
-	like, err := node.LoadNode(filepath.Join(c.Path(ReplicaName(c.Present()[0])), node.NodeFile))
+	template, err := node.LoadNode(filepath.Join(c.Path(ReplicaName(c.Present()[0])), node.NodeFile))
 	if err != nil {
 		return nil, err
 	}
 	dir := c.Path(ReplicaName(int(who.First)))
-	if err := os.RemoveAll(dir); err != nil { // of a replica that never joined
+	if err := os.RemoveAll(dir); err != nil { // left by a replica that never joined
 		return nil, err
 	}
 	n := &node.Node{
-		Node: int64(who.First), Fsync: like.Fsync, Log: like.Log, Metrics: at.metrics,
-		BackgroundSnapshots: like.BackgroundSnapshots,
+		Node: int64(who.First), Fsync: template.Fsync, Log: template.Log, Metrics: at.metrics,
+		BackgroundSnapshots: template.BackgroundSnapshots,
 	}
 	_, err = issue(authority, dir, n, who, InitOptions{Now: now, origin: time.Unix(0, c.Origin)})
 	return n, err
@@ -111,7 +112,7 @@ func (c *Cluster) usualPort() (usual int) {
 	users := make(map[int]int)
 	for _, id := range c.Present() {
 		_, text, _ := net.SplitHostPort(c.Replicas[id].Address)
-		if port, err := strconv.Atoi(text); err == nil && c.elsewhere(id) {
+		if port, err := strconv.Atoi(text); err == nil && c.hasRemoteAddress(id) {
 			if users[port]++; users[port] > users[usual] {
 				usual = port
 			}
@@ -120,17 +121,17 @@ func (c *Cluster) usualPort() (usual int) {
 	return usual
 }
 
-// at reports whether a replica was made for a host, "" for this machine.
-func (c *Cluster) at(id int, host string) bool {
+// enrolledAt reports whether a replica was enrolled for a host; "" means this machine.
+func (c *Cluster) enrolledAt(id int, host string) bool {
 	if host == "" {
-		return !c.elsewhere(id)
+		return !c.hasRemoteAddress(id)
 	}
 	address := c.Replicas[id].Address
 	own, port, _ := net.SplitHostPort(address)
 	return host == address || host == own && port == strconv.Itoa(cmp.Or(c.usualPort(), firstPort))
 }
 
-// Withdraw undoes Enrol for the replicas from a number on, which must not have joined.
+// Withdraw undoes Enrol for all replicas with id >= from. They must not have joined.
 func (c *Cluster) Withdraw(from int) error {
 	if from < int(c.Record().Next) || from >= len(c.Replicas) {
 		return exit.Errorf(exit.Usage, "replica %d is not waiting to join; see edgebft cluster member list", from)
@@ -145,7 +146,8 @@ func (c *Cluster) Withdraw(from int) error {
 	return c.SaveJoined(slices.Clone(c.Replicas[c.Founders():from]))
 }
 
-// Discard is Withdraw for replicas that were never installed. It also deletes their files and the unfinished command.
+// Discard is Withdraw for replicas that were never installed. It also deletes their files and the record of the
+// unfinished command.
 func (c *Cluster) Discard(from int) error {
 	end := len(c.Replicas)
 	err := cmp.Or(c.IntendTurnover(nil, nil, nil), c.Withdraw(from))
@@ -158,14 +160,14 @@ func (c *Cluster) Discard(from int) error {
 	return err
 }
 
-// placeOf returns where one more replica listens.
-func placeOf(o InitOptions) (place, error) {
+// allocateEndpoint returns the endpoint for one additional replica.
+func allocateEndpoint(o InitOptions) (endpoint, error) {
 	one := *o.Scenario
 	one.N, one.Gossip = 1, nil
 	o.Scenario = &one
-	all, err := placesOf(o)
+	all, err := allocateEndpoints(o)
 	if err != nil {
-		return place{}, err
+		return endpoint{}, err
 	}
 	return all[0], nil
 }

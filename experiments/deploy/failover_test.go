@@ -31,9 +31,9 @@ func TestIdleDevicesSurviveKillOfEachReplica(t *testing.T) {
 			t.Parallel()
 			c := newCluster(t, "always", "protocol="+protocol, "clients=300", "workload.keys=300")
 			c.up(t, program)
-			t.Cleanup(func() { c.explain(t) })
+			t.Cleanup(func() { c.logStatusOnFailure(t) })
 			l := &idleDevices{open: make(map[int]deviceRequest)}
-			c.drivenBy(t, l)
+			c.startLoad(t, l)
 			l.serve(t, 300)
 			for i := range c.Replicas {
 				require.NoError(t, c.Fault(Kill, i, ""))

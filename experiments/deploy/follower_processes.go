@@ -16,11 +16,11 @@ import (
 	"github.com/edgebft/edgebft/internal/follow/enrol"
 )
 
-// leavesPerProcess applies to the leaves of a scenario.
+// leavesPerProcess is the number of a scenario's leaves that share a process.
 const leavesPerProcess = 50
 
-// measuredLog is the level at which followers log each block, from which a run computes the delays.
-const measuredLog = "debug"
+// measurementLogLevel is the level at which followers log each block, from which a run computes the delays.
+const measurementLogLevel = "debug"
 
 func leafName(i int) string { return followerdir.LeafPrefix + strconv.Itoa(i) }
 
@@ -29,7 +29,7 @@ func leavesName(i int) string { return "leaves-" + strconv.Itoa(i/leavesPerProce
 
 // followerArgs returns the daemon's arguments for the local relays and for the scenario's leaves, by process name.
 func (c *Cluster) followerArgs() map[string][]string {
-	dir, _ := filepath.Abs(c.Dir) // named reports the error
+	dir, _ := filepath.Abs(c.Dir) // processByName reports the error
 	args := make(map[string][]string)
 	for _, f := range followerdir.Relays(c.Cluster) {
 		path := filepath.Join(dir, f.Name, node.NodeFile)
@@ -63,7 +63,7 @@ func (c *Cluster) daemonArgs(name, dir string) ([]string, error) {
 	if args := c.followerArgs()[name]; slices.Contains(args, "--join") {
 		return args, os.MkdirAll(dir, 0o755)
 	}
-	if err := c.vacant(name); err != nil {
+	if err := c.checkPortsFree(name); err != nil {
 		return nil, err
 	}
 	return []string{"--config", filepath.Join(dir, node.NodeFile)}, nil
@@ -75,7 +75,7 @@ func (c *Cluster) SyncRelays(ctx context.Context, names []string, daemon string)
 	var started []string
 	var revoked []process
 	for _, name := range names {
-		p, err := c.named(name)
+		p, err := c.processByName(name)
 		if enrolled[name] != nil {
 			_, err = c.start(name, daemon)
 			started = append(started, name)
@@ -87,11 +87,11 @@ func (c *Cluster) SyncRelays(ctx context.Context, names []string, daemon string)
 		}
 	}
 	for _, name := range started {
-		if err := c.alive(ctx, name); err != nil {
+		if err := c.awaitAlive(ctx, name); err != nil {
 			return err
 		}
 	}
-	return c.finish(ctx, revoked)
+	return c.stopProcesses(ctx, revoked)
 }
 
 // RestartRelay restarts a relay if it runs from this directory, and reports whether it does. It waits until the relay
@@ -100,18 +100,18 @@ func (c *Cluster) RestartRelay(ctx context.Context, name, daemon string) (bool, 
 	if c.followerArgs()[name] == nil {
 		return false, nil
 	}
-	p, err := c.named(name)
+	p, err := c.processByName(name)
 	if err != nil || p.pid == 0 {
 		return false, err
 	}
-	if err := c.finish(ctx, []process{p}); err != nil {
+	if err := c.stopProcesses(ctx, []process{p}); err != nil {
 		return true, err
 	}
 	return true, c.SyncRelays(ctx, []string{name}, daemon)
 }
 
-// upFollowers starts the local relays, and then the scenario's leaves.
-func (c *Cluster) upFollowers(ctx context.Context, daemon string) error {
+// startFollowers starts the local relays, and then the scenario's leaves.
+func (c *Cluster) startFollowers(ctx context.Context, daemon string) error {
 	var relays []string
 	others := c.followerArgs()
 	for _, f := range followerdir.Relays(c.Cluster) {

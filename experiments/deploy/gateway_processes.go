@@ -18,13 +18,13 @@ import (
 	"github.com/edgebft/edgebft/internal/cluster"
 )
 
-// GatewayName names the directory of the process of a gateway.
+// GatewayName names the directory of a gateway process.
 func GatewayName(i int) string { return gatewayPrefix + strconv.Itoa(i) }
 
 const gatewayPrefix = "gateway-"
 
-// portalProgram returns a daemon that contains the portal, which edgebftd does not: the edgebft beside it, or else this
-// program.
+// portalProgram returns a daemon binary that includes the portal. Since edgebftd does not, it is replaced by the
+// edgebft in the same directory, or else by this program.
 func portalProgram(daemon string) string {
 	if filepath.Base(daemon) != node.DaemonName {
 		return daemon
@@ -35,18 +35,18 @@ func portalProgram(daemon string) string {
 	if self, err := os.Executable(); err == nil && cluster.ServePortal != nil {
 		return self
 	}
-	return daemon // it exits with the reason
+	return daemon // it will exit with an explanation
 }
 
-// upGateways starts the device gateways and waits until each is connected to all replicas.
-func (c *Cluster) upGateways(ctx context.Context, daemon string) error {
+// startGateways starts the device gateways and waits until each is connected to all replicas.
+func (c *Cluster) startGateways(ctx context.Context, daemon string) error {
 	for i := range c.Gateways {
 		if _, err := c.start(GatewayName(i), daemon); err != nil {
 			return fmt.Errorf("%s: %w", GatewayName(i), err)
 		}
 	}
 	for i := range c.Gateways {
-		if err := c.alive(ctx, GatewayName(i)); err != nil {
+		if err := c.awaitAlive(ctx, GatewayName(i)); err != nil {
 			return err
 		}
 		if c.launch == nil { // a persistent cluster may start during a partition
@@ -66,7 +66,7 @@ func (c *Cluster) awaitGateway(ctx context.Context, name string) error {
 	}
 	var report node.Gateway
 	for {
-		attempt, cancel := context.WithTimeout(ctx, questionTimeout)
+		attempt, cancel := context.WithTimeout(ctx, pollTimeout)
 		data, err := fetch(attempt, n, "/gateway", 64<<20)
 		cancel()
 		if err == nil && json.Unmarshal(data, &report) == nil && report.Connected >= len(c.Present()) {
@@ -82,15 +82,15 @@ func (c *Cluster) awaitGateway(ctx context.Context, name string) error {
 
 // GatewayState returns the state of the local process of a gateway, or of a scenario's portal: up, paused or down.
 func (c *Cluster) GatewayState(i int) (string, error) {
-	p, err := c.named(GatewayName(i))
+	p, err := c.processByName(GatewayName(i))
 	if p.pid == 0 {
 		return "down", err
 	}
-	state, _ := p.look()
+	state, _ := p.inspect()
 	return state, nil
 }
 
-// FaultGateway is Fault for such a process. After Start, it waits until the process is up.
+// FaultGateway is Fault for a local gateway or portal. After Start, it waits until the process is up.
 func (c *Cluster) FaultGateway(ctx context.Context, kind string, i int, daemon string) error {
 	if i < 0 || i >= len(c.Gateways) {
 		return exit.Errorf(exit.Usage, "g%d is not a valid portal; the cluster's scenario has %d", i, len(c.Gateways))
@@ -103,5 +103,5 @@ func (c *Cluster) FaultGateway(ctx context.Context, kind string, i int, daemon s
 	}
 	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
-	return c.alive(ctx, GatewayName(i))
+	return c.awaitAlive(ctx, GatewayName(i))
 }

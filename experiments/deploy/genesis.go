@@ -26,7 +26,8 @@ func asOptions(settings []epoch.Setting) (set []string) {
 	return set
 }
 
-// MissingCertificates returns the settings that give a marketplace certified blocks, or nil if it has them or cannot.
+// MissingCertificates returns the settings that enable block certificates for a marketplace. It returns nil if they are
+// already enabled or are not supported.
 func (c *Cluster) MissingCertificates() []epoch.Setting {
 	if c.Genesis() == nil || !c.Resolved().Certifies() || c.CertifiesBlocks(c.Record()) {
 		return nil
@@ -34,9 +35,10 @@ func (c *Cluster) MissingCertificates() []epoch.Setting {
 	return slices.Clone(portalBlocks)
 }
 
-// FoundedScenario returns the resolved scenario of a cluster for a founded marketplace, with overrides,
-// path=value. Where the protocol makes certificates, a block is one request or one batch, so that nobody waits for others, and replicas keep
-// enough of them for portals that were away for a while. There is no load, but a scenario has a client.
+// FoundedScenario returns the resolved scenario of a cluster for a genesis file, with overrides of the form path=value.
+// If the protocol certifies blocks, each block is one request or one batch, so that no request waits for a block to
+// fill. Replicas then also keep enough certificates for portals that were offline for a while. The scenario has one
+// client because that is the minimum, although it generates no load.
 func FoundedScenario(catalog *scenario.Catalog, f *founding.File, set []string) (*scenario.Scenario, error) {
 	own := []string{
 		"mode=" + scenario.Local, "protocol=pbft", fmt.Sprintf("n=%d", len(f.Validators)), fmt.Sprintf("f=%d", f.F),
@@ -54,17 +56,17 @@ func FoundedScenario(catalog *scenario.Catalog, f *founding.File, set []string) 
 		} else if err != nil {
 			return nil, err
 		}
-		if credulous(catalog, s) {
+		if trustsReplicas(catalog, s) {
 			return nil, fmt.Errorf("the replicas of %s trust each other, so a single validator could steal all funds; use pbft or rbft", s.Protocol)
 		} else if !s.Certifies() {
-			break // it has none of the options for that
+			break // the protocol lacks the options in portalBlocks
 		}
 	}
 	return s, nil
 }
 
-// credulous reports whether the protocol, or one inside a backup, trusts its replicas.
-func credulous(catalog *scenario.Catalog, s *scenario.Scenario) bool {
+// trustsReplicas reports whether the protocol, or a protocol inside a Backup instance, tolerates only crash faults.
+func trustsReplicas(catalog *scenario.Catalog, s *scenario.Scenario) bool {
 	trusts := func(e *protocols.Entry) bool { return e.FaultModel == protocols.Crash }
 	return trusts(s.Entry()) || slices.ContainsFunc(s.Compose, func(i scenario.Instance) bool {
 		over, err := catalog.Registry.Lookup(i.Over)
@@ -72,8 +74,8 @@ func credulous(catalog *scenario.Catalog, s *scenario.Scenario) bool {
 	})
 }
 
-// checkFounded says why a marketplace cannot be run like that.
-func (o *InitOptions) checkFounded() error {
+// checkGenesis returns an error if the options are incompatible with the genesis file.
+func (o *InitOptions) checkGenesis() error {
 	s, f := o.Scenario, o.Genesis
 	if f == nil {
 		return nil

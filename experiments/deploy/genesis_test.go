@@ -30,28 +30,28 @@ import (
 	"github.com/edgebft/edgebft/workloads/mix"
 )
 
-// founded is a cluster for a marketplace that was founded for a test, with the secrets of everybody.
-type founded struct {
+// genesisCluster is a marketplace cluster with a test genesis, and the private keys of all participants.
+type genesisCluster struct {
 	*Cluster
 	seeds map[string]founders.Seed
 }
 
-func newFounded(t testing.TB, set ...string) *founded {
+func newGenesisCluster(t testing.TB, set ...string) *genesisCluster {
 	t.Helper()
-	return newFoundedOf(t, 4, set...)
+	return newGenesisClusterOf(t, 4, set...)
 }
 
 func TestFoundedClusterNeedsTheReplicasOfItsProtocol(t *testing.T) {
-	x := newFoundedOf(t, 6, "protocol=minimmit")
+	x := newGenesisClusterOf(t, 6, "protocol=minimmit")
 	require.Equal(t, []int{0, 1, 1, 2}, []int{x.Most(5), x.Most(6), x.Most(10), x.Most(11)})
 	require.ErrorContains(t, x.Room(5), "6 are needed")
 }
 
-func newFoundedOf(t testing.TB, validators int, set ...string) *founded {
+func newGenesisClusterOf(t testing.TB, validators int, set ...string) *genesisCluster {
 	t.Helper()
 	f, parties, err := founders.Trial(validators)
 	require.NoError(t, err)
-	x := &founded{seeds: make(map[string]founders.Seed)}
+	x := &genesisCluster{seeds: make(map[string]founders.Seed)}
 	var seeds [][32]byte
 	for _, p := range parties {
 		x.seeds[p.Name] = p.Seed
@@ -69,8 +69,8 @@ func newFoundedOf(t testing.TB, validators int, set ...string) *founded {
 	return x
 }
 
-// wallet signs for somebody.
-func (x *founded) wallet(t testing.TB, name string) *market.Wallet {
+// wallet returns the wallet of the named participant.
+func (x *genesisCluster) wallet(t testing.TB, name string) *market.Wallet {
 	t.Helper()
 	f := x.Genesis()
 	for i := range f.Accounts {
@@ -78,18 +78,18 @@ func (x *founded) wallet(t testing.TB, name string) *market.Wallet {
 			return &market.Wallet{Scheme: auth.RealApp(), Chain: uint32(f.Chain), Account: uint64(a.Account), Seed: x.seeds[name]}
 		}
 	}
-	require.Fail(t, "nobody has this name", name)
+	require.Fail(t, "unknown participant", name)
 	return nil
 }
 
-// door is a process with the grant of a portal. It reads all blocks, applies them to a state of its own,
-// and sends what a test wants.
-type door struct {
+// portalClient is a host with a portal's identity. It applies all blocks to its own state, and submits the test's
+// operations.
+type portalClient struct {
 	t       testing.TB
 	host    *nettcp.Host
 	sender  protocols.NodeID
 	answers chan []byte
-	// certified gets the certificate of each block, when the state has the root that stands there.
+	// certified receives each block's certificate if its root matches the local state.
 	certified chan smr.Certificate
 }
 
@@ -111,8 +111,8 @@ func (r *blockReader) Timeout(t protocols.Timer) { r.Reader.Timeout(t) }
 
 func (*blockReader) Invoke(uint64, []byte) { panic("a reader invokes nothing") }
 
-// open starts the process of a portal. collect says whether it makes ledger time advance.
-func (x *founded) open(t testing.TB, portal int, collect bool) *door {
+// open starts a portalClient. If collect is set, it advances ledger time.
+func (x *genesisCluster) open(t testing.TB, portal int, collect bool) *portalClient {
 	t.Helper()
 	sys, err := node.NewSystem(x.Cluster.Cluster, x.Resolved())
 	require.NoError(t, err)
@@ -124,7 +124,7 @@ func (x *founded) open(t testing.TB, portal int, collect bool) *door {
 	require.NoError(t, err)
 	g := &x.Portals[portal]
 	first, _ := g.Senders()
-	d := &door{t: t, host: h, sender: first, answers: make(chan []byte, 1), certified: make(chan smr.Certificate, 1<<14)}
+	d := &portalClient{t: t, host: h, sender: first, answers: make(chan []byte, 1), certified: make(chan smr.Certificate, 1<<14)}
 	newClient := func(id protocols.NodeID) protocols.Client { return sys.Entry.NewClient(sys.Config(id, x.Resolved())) }
 	state := sys.Load.NewApplication()
 	verify := func(c protocols.SigCheck) bool { return auth.RealApp().Verify(c.Key, c.Message, c.Signature) }
@@ -153,33 +153,33 @@ func (x *founded) open(t testing.TB, portal int, collect bool) *door {
 	return d
 }
 
-// close ends the process; a second time changes nothing.
-func (d *door) close() {
+// close stops the host. It is idempotent.
+func (d *portalClient) close() {
 	end, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 	defer cancel()
 	require.NoError(d.t, d.host.Stop(end))
 }
 
-// patience bounds what a test waits for; a correct cluster needs milliseconds.
-const patience = time.Minute
+// waitTimeout bounds each wait; a correct cluster needs milliseconds.
+const waitTimeout = time.Minute
 
 // send sends an operation and returns the answer.
-func (d *door) send(op []byte) []byte {
+func (d *portalClient) send(op []byte) []byte {
 	d.t.Helper()
 	require.True(d.t, d.host.Do(d.sender, func(env protocols.LoadEnv) { env.Invoke(0, 1, op) }))
 	select {
 	case a := <-d.answers:
 		return a
-	case <-time.After(patience):
+	case <-time.After(waitTimeout):
 		require.Fail(d.t, "no answer")
 		return nil
 	}
 }
 
-// until waits for the certificate of so many requests.
-func (d *door) until(applied uint64) smr.Certificate {
+// awaitCertificate waits for a certificate that covers at least applied requests.
+func (d *portalClient) awaitCertificate(applied uint64) smr.Certificate {
 	d.t.Helper()
-	for end := time.After(patience); ; {
+	for end := time.After(waitTimeout); ; {
 		select {
 		case c := <-d.certified:
 			if c.Applied >= applied {
@@ -191,11 +191,11 @@ func (d *door) until(applied uint64) smr.Certificate {
 	}
 }
 
-// A portal gets every block over TCP and comes to the certified state; so does one that opens later.
+// A portal receives every block over TCP and reaches the certified state, even if it starts late.
 func TestPortalsReadBlocks(t *testing.T) {
 	for _, protocol := range []string{"pbft", "rbft"} {
 		t.Run(protocol, func(t *testing.T) {
-			x := newFounded(t, "protocol="+protocol)
+			x := newGenesisCluster(t, "protocol="+protocol)
 			x.up(t, daemon(t))
 			d := x.open(t, 0, false)
 			alice := x.wallet(t, "alice")
@@ -204,31 +204,31 @@ func TestPortalsReadBlocks(t *testing.T) {
 				op, err := alice.Tx(&market.Transfer{To: x.wallet(t, "bob").Account, Amount: 1})
 				require.NoError(t, err)
 				require.Equal(t, market.OK, market.CodeOf(d.send(op)))
-				require.Equal(t, i+1, d.until(i+1).Applied)
+				require.Equal(t, i+1, d.awaitCertificate(i+1).Applied)
 			}
 			later := x.open(t, 1, false)
-			require.Equal(t, uint64(transfers), later.until(transfers).Applied)
+			require.Equal(t, uint64(transfers), later.awaitCertificate(transfers).Applied)
 		})
 	}
 }
 
 // read reads a record through the replicas.
-func (d *door) read(into market.Record, kind market.QueryKind, args ...any) {
+func (d *portalClient) read(into market.Record, kind market.QueryKind, args ...any) {
 	d.t.Helper()
 	answer, err := market.DecodeAnswer(d.send(market.NewRead(market.NewQuery(kind, args...))))
 	require.NoError(d.t, err)
 	require.NoError(d.t, market.DecodeRecord(answer.Body, into))
 }
 
-func (d *door) balance(w *market.Wallet) uint64 {
+func (d *portalClient) balance(w *market.Wallet) uint64 {
 	d.t.Helper()
 	var a market.Account
 	d.read(&a, market.QueryAccount, w.Account)
 	return a.Balance
 }
 
-// heights returns how much each replica has executed, when all have executed as much.
-func (x *founded) heights(t testing.TB) (height uint64) {
+// awaitSameHeight waits until all replicas are at the same height, and returns it.
+func (x *genesisCluster) awaitSameHeight(t testing.TB) (height uint64) {
 	t.Helper()
 	testenv.Eventually(t, "all replicas are at the same height", func() bool {
 		list, err := x.Status(context.Background())
@@ -239,17 +239,16 @@ func (x *founded) heights(t testing.TB) (height uint64) {
 	return height
 }
 
-// The people of a marketplace found it: nobody else can sign the time of its ledger, and replicas go on with
-// no other beginning than theirs.
-func TestTheGenesisIsTheirs(t *testing.T) {
+// Only the validators in the genesis can sign ledger time, and replicas refuse to restart with a different genesis.
+func TestGenesisFixesClockKeysAndInitialState(t *testing.T) {
 	testenv.Campaign(t)
-	x, program := newFounded(t), daemon(t)
+	x, program := newGenesisCluster(t), daemon(t)
 	x.up(t, program)
 	require.Len(t, x.Genesis().Validators, 4)
 	require.Equal(t, 2, x.Genesis().AdminQuorum)
 	require.EqualValues(t, 1_000_000, x.Genesis().Supply())
 
-	// Time goes on by the clocks of the replicas, and not by keys that everybody can derive.
+	// Clock reports must be signed by the replicas, not with publicly derivable keys.
 	d := x.open(t, 0, false)
 	alice, bob := x.wallet(t, "alice"), x.wallet(t, "bob")
 	chain, scheme := uint32(x.Genesis().Chain), auth.RealApp()
@@ -264,7 +263,7 @@ func TestTheGenesisIsTheirs(t *testing.T) {
 	}
 	d.close()
 	d = x.open(t, 0, true)
-	d.until(4) // the two from above, and two ticks
+	d.awaitCertificate(4) // the two rejected ticks above, and two valid ticks
 	var clock market.Clock
 	d.read(&clock, market.QueryClock)
 	require.Positive(t, clock.Now)
@@ -272,12 +271,12 @@ func TestTheGenesisIsTheirs(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, market.OK, market.CodeOf(d.send(op)))
 	d.close()
-	height := x.heights(t)
-	end, cancel := context.WithTimeout(context.Background(), patience)
+	height := x.awaitSameHeight(t)
+	end, cancel := context.WithTimeout(context.Background(), waitTimeout)
 	defer cancel()
 	require.NoError(t, x.Down(end, false))
 
-	// One more token for somebody is another beginning, with and without the root that goes with it.
+	// A genesis with one extra token is rejected, whether or not its root is updated to match.
 	path := x.Path(x.GenesisFile)
 	theirs := x.Genesis().Hash()
 	before, err := os.ReadFile(filepath.Join(x.Path(ReplicaName(0)), node.DataDir, "identity"))
@@ -305,11 +304,11 @@ func TestTheGenesisIsTheirs(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, before, after)
 
-	// With their file back, everything is as it was.
+	// With the original genesis file, the cluster resumes unchanged.
 	require.NoError(t, os.WriteFile(path, x.Genesis().Data(), 0o644))
 	require.NoError(t, x.Up(end, program))
-	require.Equal(t, height, x.heights(t))
-	require.Equal(t, height, x.open(t, 1, false).until(height).Applied, "the blocks of before the outage are still there")
+	require.Equal(t, height, x.awaitSameHeight(t))
+	require.Equal(t, height, x.open(t, 1, false).awaitCertificate(height).Applied, "blocks survive the outage")
 	d = x.open(t, 0, false)
 	require.EqualValues(t, 43_000, d.balance(alice))
 	require.EqualValues(t, 57_000, d.balance(bob))

@@ -15,17 +15,17 @@ import (
 	"github.com/edgebft/edgebft/nettcp/wal"
 )
 
-// MemberName names the directory of a process of the gossip: the members, then the source and the
+// MemberName names the directory of a gossip process. The members are numbered first, then the source and the
 // registrar.
 func MemberName(i int) string { return "member-" + strconv.Itoa(i) }
 
-// joinTimeout is how long each process of the gossip may take until it is connected to all others, on
-// a machine that starts them all at once.
+// joinTimeout is the time allowed per gossip process to connect to all others, when one machine starts them all at
+// once.
 const joinTimeout = 2 * time.Second
 
-// upMembers starts the processes of the gossip and waits until all are connected to each other. Then
-// the first round begins, a moment later.
-func (c *Cluster) upMembers(ctx context.Context, daemon string) error {
+// startMembers starts the gossip processes and waits until all are connected to each other. It then schedules the first
+// round.
+func (c *Cluster) startMembers(ctx context.Context, daemon string) error {
 	if len(c.Members) == 0 {
 		return nil
 	}
@@ -37,11 +37,11 @@ func (c *Cluster) upMembers(ctx context.Context, daemon string) error {
 		}
 	}
 	for i := range c.Members {
-		if err := c.alive(ctx, MemberName(i)); err != nil {
+		if err := c.awaitAlive(ctx, MemberName(i)); err != nil {
 			return err
 		}
 		for {
-			g, ok := c.askMember(ctx, i, true)
+			g, ok := c.pollMember(ctx, i, true)
 			if ok && g.Connected == len(c.Members)-1 {
 				break
 			}
@@ -53,19 +53,18 @@ func (c *Cluster) upMembers(ctx context.Context, daemon string) error {
 		}
 	}
 	if at, err := c.ReadGossipStart(); at > 0 || err != nil {
-		return err // the gossip began earlier, and goes on
+		return err // the gossip is already running
 	}
-	// All processes look for the file many times until then.
+	// The delay lets every process poll the file many times before the first round.
 	begin := time.Now().Add(max(c.Resolved().Gossip.Round.Std(), time.Second))
 	return wal.ReplaceFile(c.Path(node.GossipFile), strconv.FormatInt(begin.UnixNano(), 10)+"\n")
 }
 
-// maxGossip bounds the report of a process of the gossip, in bytes.
-const maxGossip = 256 << 20
+// maxGossipReportBytes bounds the report of a gossip process.
+const maxGossipReportBytes = 256 << 20
 
-// askMember asks a process of the gossip for its report; short leaves deliveries, suspicions, epochs and
-// verdicts out.
-func (c *Cluster) askMember(ctx context.Context, i int, short bool) (g node.Gossip, ok bool) {
+// pollMember fetches the report of a gossip process. A short report omits deliveries, suspicions, epochs and verdicts.
+func (c *Cluster) pollMember(ctx context.Context, i int, short bool) (g node.Gossip, ok bool) {
 	n, err := node.LoadNode(filepath.Join(c.Path(MemberName(i)), node.NodeFile))
 	if err != nil || n.Metrics == "" {
 		return g, false
@@ -74,11 +73,11 @@ func (c *Cluster) askMember(ctx context.Context, i int, short bool) (g node.Goss
 	if short {
 		path += "?short"
 	}
-	data, err := fetch(ctx, n, path, maxGossip)
+	data, err := fetch(ctx, n, path, maxGossipReportBytes)
 	return g, err == nil && json.Unmarshal(data, &g) == nil
 }
 
-// FaultMember applies a fault to a process of the gossip: kill -9, pause, resume, or start again.
+// FaultMember applies Kill, Pause, Resume or Start to a gossip process.
 func (c *Cluster) FaultMember(kind string, i int, daemon string) error {
 	if i >= 0 && i < len(c.Relays) {
 		return c.fault(kind, relayName(i), daemon)

@@ -49,7 +49,7 @@ func runWithMembers(t *testing.T, round time.Duration) (*result.Gossip, map[stri
 		"faults=[{kind: crash, at: "+rounds(6)+", for: "+rounds(2)+", nodes: [m5]}]")
 	out, err := Run(context.Background(), run.Catalog(), s, RunOptions{Dir: dir, Daemon: daemon(t), Logger: quiet()})
 	require.NoError(t, err)
-	nothingLeft(t, dir)
+	requireCleanedUp(t, dir)
 	require.Empty(t, out.Result.Safety.Violations)
 	require.Equal(t, 6, out.Result.Gossip.Counted)
 	files := map[string]int{}
@@ -66,7 +66,7 @@ func TestFreeRiderConvictedBeforeTheLoadIsNotMissed(t *testing.T) {
 	l, err := dissemination.NewLocal(c.Resolved())
 	require.NoError(t, err)
 	const round = 500 * time.Millisecond
-	g := &gossip{c: c, l: l, round: round, skipped: 10, base: int64(10 * round)}
+	g := &gossipMeter{c: c, l: l, round: round, skipped: 10, base: int64(10 * round)}
 	g.blame(1, node.Suspicion{Node: 0, Kind: "unbalanced", Round: 2, At: int64(4 * round)})
 	g.blame(1, node.Suspicion{Node: 3, Kind: "unresponsive", Round: 2, At: int64(4 * round)})
 	var r result.Result

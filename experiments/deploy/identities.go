@@ -15,7 +15,8 @@ import (
 	"github.com/edgebft/edgebft/nettcp"
 )
 
-// IdentityToChange returns an identity that can be revoked, or else one that can be added: a revoked or a new one.
+// IdentityToChange returns the named identity. If revoke is set, the identity must exist. Otherwise it is about to be
+// added, and must be new or revoked.
 func (c *Cluster) IdentityToChange(name string, revoke bool) (node.ClientIdentity, error) {
 	var names []string
 	known := c.Identities()
@@ -33,8 +34,8 @@ func (c *Cluster) IdentityToChange(name string, revoke bool) (node.ClientIdentit
 	return node.ClientIdentity{}, exit.Errorf(exit.Usage, "%q is not a valid identity for this command; choose one of: %s", name, strings.Join(names, ", "))
 }
 
-// NewIdentityKey writes the directory of an identity that is about to be granted, and sets its keys. It reuses the key of
-// an earlier call that has never been granted, so that a proposal keeps its approvals.
+// NewIdentityKey writes the directory of an identity that is about to be granted, and sets its keys. It reuses the key
+// of an earlier call that has never been granted, so that a proposal keeps its approvals.
 func (c *Cluster) NewIdentityKey(x *node.ClientIdentity, now time.Time) error {
 	return c.proposeKey(x, &node.Node{Node: x.First, Fsync: "off", Log: "info"}, now)
 }
@@ -62,7 +63,8 @@ func (c *Cluster) proposeKey(x *node.ClientIdentity, n *node.Node, now time.Time
 	return os.WriteFile(filepath.Join(c.Path(x.Name), proposedFile), c.proposedMark(), 0o644)
 }
 
-// proposedFile names the epoch in which the key beside it was generated. In that epoch, the key cannot be a revoked one.
+// proposedFile records the epoch in which an identity's key was generated. While that epoch lasts, the key cannot have
+// been revoked.
 const proposedFile = "proposed"
 
 func (c *Cluster) proposedMark() []byte { return fmt.Appendln(nil, c.Record().Epoch) }

@@ -54,7 +54,8 @@ func (c *Cluster) continueAllTimestamps(x *smr.Executor) error {
 }
 
 // ContinueIdentity makes a reissued identity use higher timestamps than its previous holder, whose clock may have been
-// ahead. It reads these from the running cluster's state, which it fetches as Backup does. Call it after NewIdentityKey.
+// ahead. It reads these from the running cluster's state, which it fetches as Backup does. Call it after
+// NewIdentityKey.
 func (c *Cluster) ContinueIdentity(ctx context.Context, id *node.ClientIdentity) error {
 	if id.Name == BackupName(0) { // it orders no requests
 		return nil
@@ -68,7 +69,7 @@ func (c *Cluster) ContinueIdentity(ctx context.Context, id *node.ClientIdentity)
 		return err
 	}
 	defer fetched.state.Release()
-	x, err := v.revive(fetched.links, fetched.cert, fetched.state)
+	x, err := v.verifyAndLoad(fetched.links, fetched.cert, fetched.state)
 	if err != nil {
 		return err
 	}

@@ -31,68 +31,69 @@ import (
 
 // InitOptions describe a new cluster.
 type InitOptions struct {
-	// Scenario, resolved.
+	// Scenario must be resolved.
 	Scenario *scenario.Scenario
 	// Model, if set, is a resolved scenario whose simulated hardware describes the cluster's. See Cluster.Simulation.
 	Model *scenario.Scenario
-	// Host that all replicas listen on; Port of the first, 0 for free ones.
+	// Host is the host on which all replicas listen. Port is the first replica's port, or 0 to use free ports.
 	Host string
 	Port int
-	// Hosts, if given, are the machines of the replicas, in order, as host or host:port; each listens
-	// at Port there (7000 if that is 0) unless its own says something else.
+	// Hosts, if set, lists the replicas' machines in order, as host or host:port. The default port is Port, or 7000 if
+	// Port is 0.
 	Hosts []string
-	// Metrics says whether replicas serve metrics: on ports of this machine that are free now, or on
-	// Hosts one port above that of the replica.
+	// Metrics makes the replicas serve metrics. Local replicas use free ports; replicas on Hosts use the port after their
+	// own.
 	Metrics bool
-	// Pprof says whether replicas on this machine serve profiles, on ports that are free now.
+	// Pprof makes local replicas serve profiles on free ports.
 	Pprof bool
 	// Fsync is the policy of all replicas.
 	Fsync string
-	// Log is the least level that is logged.
+	// Log is the minimum log level.
 	Log string
 	// Now is the wall clock.
 	Now time.Time
-	// Good is how long certificates are good for; what is zero has its default.
+	// Good holds the certificate lifetimes. Zero fields have their defaults.
 	Good Lifetimes
-	// Genesis, if not nil, is the first state of a marketplace of people. Its validators run the replicas, and
-	// there is no load, but Portals grants of client ids.
+	// Genesis, if set, is the initial state of a production marketplace, whose validators run the replicas. Such a
+	// cluster has no load generator; instead, Portals portals are each granted a range of client ids.
 	Genesis *founding.File
 	Portals int
-	// Seeds are the secrets of validators that are known here, in any order. Every other validator puts the
-	// file with its own secret into the directory of its replica.
+	// Seeds are the validators' private keys that are available here, in any order. Each remaining validator copies its
+	// own key file into its replica's directory.
 	Seeds [][32]byte
-	// Restored is the backup that the ledger goes on from, nil for a new one.
+	// Restored is the backup from which the ledger continues, or nil for a new ledger.
 	Restored *Restored
 	// Relays is the number of founding relays. Their hosts, if any, follow those of the replicas in Hosts.
 	Relays int
 	// ClusterVersion is the version of the new cluster, or 0 for the newest.
 	ClusterVersion int
 
-	// origin is when the cluster began, if that is not now: certificates are good since then, for boards whose clock is behind.
+	// origin is the cluster's creation time, if it differs from Now. Certificates are valid from that time, to allow for
+	// boards whose clock is behind.
 	origin time.Time
-	// taken, if not nil, gets the ports that are reserved for the cluster in this process.
-	taken *[]int
-	// once says that the cluster is made for one run of the scenario.
-	once bool
+	// reservedPorts, if set, collects the ports that this process reserves for the cluster.
+	reservedPorts *[]int
+	// temporary marks a cluster that is created for a single run of the scenario.
+	temporary bool
 }
 
-// apart reports whether each host of clients gets an identity of its own.
-func (o *InitOptions) apart() bool { return o.once && setup.Apart(o.Scenario) }
+// separateClientHosts reports whether each client host gets its own identity.
+func (o *InitOptions) separateClientHosts() bool { return o.temporary && setup.Apart(o.Scenario) }
 
-// gateways returns how many the cluster gets.
+// gateways returns the number of gateways.
 func (o *InitOptions) gateways() int {
 	return o.Scenario.Gateways.Options().Count
 }
 
-// Init makes the files of a cluster in a directory that must not hold one.
+// Init creates a cluster's files in a directory, which must not already contain a cluster.
 func Init(dir string, o InitOptions) error {
-	if err := unused(dir); err != nil {
+	if err := checkNoCluster(dir); err != nil {
 		return err
 	}
-	if err := o.checkFounded(); err != nil {
+	if err := o.checkGenesis(); err != nil {
 		return err
 	}
-	if err := checkLasting(o.Scenario); err != nil && !o.once {
+	if err := checkPersistent(o.Scenario); err != nil && !o.temporary {
 		return err
 	}
 	if s := o.Scenario; o.gateways() > 0 && len(o.Hosts) > 0 && (!s.Gateways.Beside() || o.gateways() > s.N) {
@@ -103,21 +104,21 @@ func Init(dir string, o InitOptions) error {
 	if err != nil {
 		return err
 	}
-	top, err := shape(o.Scenario, o.apart())
+	top, err := shapingTopology(o.Scenario, o.separateClientHosts())
 	if err != nil {
 		return err
 	}
-	relays, err := o.relayPlaces()
+	relays, err := o.relayEndpoints()
 	if err != nil {
 		return err
 	}
-	places, err := placesOf(o)
+	places, err := allocateEndpoints(o)
 	if err != nil {
 		return err
 	}
 	var profilers []int
 	if o.Pprof {
-		if profilers, err = o.free("127.0.0.1", o.Scenario.N); err != nil {
+		if profilers, err = o.reservePorts("127.0.0.1", o.Scenario.N); err != nil {
 			return err
 		}
 	}
@@ -136,7 +137,8 @@ func Init(dir string, o InitOptions) error {
 	if version > 1 {
 		c.InitialVersion = version
 	}
-	if o.Scenario.Gossip.Processes() == 0 { // others judge the proofs of a gossip, by the rule that everybody has
+	// third parties verify gossip proofs, so gossip keeps the standard signature rule
+	if o.Scenario.Gossip.Processes() == 0 {
 		c.Signatures = string(auth.Batch)
 	}
 	if app, err := o.Scenario.Application(); err == nil && app.Ledger && o.Genesis == nil {
@@ -155,7 +157,7 @@ func Init(dir string, o InitOptions) error {
 		if o.Pprof {
 			n.Pprof = net.JoinHostPort("127.0.0.1", strconv.Itoa(profilers[i]))
 		}
-		who, err := o.runner(i)
+		who, err := o.replicaParty(i)
 		if err != nil {
 			return err
 		}
@@ -178,7 +180,7 @@ func Init(dir string, o InitOptions) error {
 	gateways := len(places) - o.gateways()
 	for i, at := range places[o.Scenario.N:gateways] {
 		address := at.node
-		// Otherwise the connections of the processes could not be counted.
+		// Metrics are always enabled, because they are needed to count the process's connections.
 		n := &node.Node{Node: int64(i), Gossip: true, Fsync: "off", Log: o.Log, Metrics: at.metrics}
 		who, err := newParty(n.Node, 1)
 		if err != nil {
@@ -191,8 +193,8 @@ func Init(dir string, o InitOptions) error {
 		}
 		c.Members = append(c.Members, node.Replica{Address: address, TLS: m.TLS, Verify: m.Public.Verify, Agree: m.Public.Agree})
 	}
-	if o.apart() {
-		err = grantApart(authority, dir, c, o)
+	if o.separateClientHosts() {
+		err = grantClientHosts(authority, dir, c, o)
 	} else if o.Genesis == nil {
 		// One id more than the clients have, for the client that advances ledger time.
 		c.Clients, err = grant(authority, []string{filepath.Join(dir, ClientsName(0))}, protocols.FirstClient, o.Scenario.Clients+1, o)
@@ -214,7 +216,7 @@ func Init(dir string, o InitOptions) error {
 		return err
 	}
 	if node.Changing(o.Scenario.Entry()) {
-		if err := administer(authority, dir, c, o); err != nil {
+		if err := initAdministration(authority, dir, c, o); err != nil {
 			return err
 		}
 	}
@@ -228,7 +230,8 @@ func Init(dir string, o InitOptions) error {
 		}
 	}
 	s := *o.Scenario
-	if o.apart() { // a Byzantine client has a host of its own, and the first state of a ledger depends on their number
+	// each Byzantine client has its own host, and a ledger's initial state depends on the number of hosts
+	if o.separateClientHosts() {
 		s.ClientHosts = len(s.Spread())
 	}
 	var more []string
@@ -241,7 +244,7 @@ func Init(dir string, o InitOptions) error {
 			return err
 		}
 	}
-	text, err := yaml.Marshal(settled(&s, more...))
+	text, err := yaml.Marshal(deployedSettings(&s, more...))
 	if err != nil {
 		return err
 	}
@@ -272,18 +275,18 @@ func Init(dir string, o InitOptions) error {
 	if err := writeInstallerKey(dir, o.Scenario); err != nil {
 		return err
 	}
-	if err := foundRelays(authority, dir, c, relays, o); err != nil {
+	if err := initRelays(authority, dir, c, relays, o); err != nil {
 		return err
 	}
 	// This file marks the directory as a cluster. Only the leaf files, which contain it, are written later.
 	if err := node.Write(filepath.Join(dir, node.ClusterFile), *c); err != nil {
 		return err
 	}
-	return foundLeaves(authority, dir, *c, o)
+	return initLeaves(authority, dir, *c, o)
 }
 
-// shape returns the file of the topology that the links of a scenario are shaped like, nil for none.
-func shape(s *scenario.Scenario, apart bool) ([]byte, error) {
+// shapingTopology returns the topology file that the scenario's links emulate, or nil.
+func shapingTopology(s *scenario.Scenario, apart bool) ([]byte, error) {
 	data, err := setup.Shape(s)
 	if data == nil || err != nil {
 		return nil, err
@@ -295,7 +298,8 @@ func shape(s *scenario.Scenario, apart bool) ([]byte, error) {
 	if err := node.CheckTopology(t); err != nil {
 		return nil, err
 	}
-	if s.Gateways.Options().Portals { // the number of radios stays; unless they are apart, all are at the first location
+	// the number of radios is preserved; without separate client hosts, all are at the first location
+	if s.Gateways.Options().Portals {
 		return data, nil
 	}
 	if places := slices.Compact(slices.Sorted(slices.Values(t.Clients))); len(places) > 1 && len(s.Spread()) > 1 && !apart {
@@ -304,9 +308,9 @@ func shape(s *scenario.Scenario, apart bool) ([]byte, error) {
 	return data, nil
 }
 
-// settled returns the part of a scenario that concerns real processes, and some more keys; the rest describes
-// simulated machines, networks and faults.
-func settled(s *scenario.Scenario, more ...string) strict.Ordered {
+// deployedSettings returns the scenario keys that apply to real processes, plus the keys in more. The other keys
+// describe simulated machines, networks and faults.
+func deployedSettings(s *scenario.Scenario, more ...string) strict.Ordered {
 	var out strict.Ordered
 	for _, e := range s.Text() {
 		switch e.Key {
@@ -321,16 +325,16 @@ func settled(s *scenario.Scenario, more ...string) strict.Ordered {
 	return out
 }
 
-// place is the address at which a process listens.
-type place struct{ node, metrics string }
+// endpoint holds the addresses at which a process listens.
+type endpoint struct{ node, metrics string }
 
-// firstPort of a replica on a machine of its own.
+// firstPort is the default port of a replica that has its own machine.
 const firstPort = 7000
 
-// placesOf returns the places of all replicas, followed by those of the processes of a gossip and of the gateways.
-func placesOf(o InitOptions) ([]place, error) {
+// allocateEndpoints returns the endpoints of the replicas, the gossip processes and the gateways, in that order.
+func allocateEndpoints(o InitOptions) ([]endpoint, error) {
 	n, members := o.Scenario.N, o.Scenario.Gossip.Processes()
-	out := make([]place, n+members+o.gateways())
+	out := make([]endpoint, n+members+o.gateways())
 	if len(o.Hosts) == 0 {
 		listen, err := portsOf(o, 2*len(out))
 		if err != nil {
@@ -341,7 +345,7 @@ func placesOf(o InitOptions) ([]place, error) {
 			if i >= n {
 				own, metrics = listen[2*i], listen[2*i+1]
 			}
-			out[i] = place{net.JoinHostPort(o.Host, strconv.Itoa(own)), net.JoinHostPort("127.0.0.1", strconv.Itoa(metrics))}
+			out[i] = endpoint{net.JoinHostPort(o.Host, strconv.Itoa(own)), net.JoinHostPort("127.0.0.1", strconv.Itoa(metrics))}
 		}
 		return out, nil
 	}
@@ -358,10 +362,10 @@ func placesOf(o InitOptions) ([]place, error) {
 		if err != nil {
 			return nil, fmt.Errorf("invalid host %q: %w", h, err)
 		}
-		out[i] = place{net.JoinHostPort(host, strconv.Itoa(port)), net.JoinHostPort(host, strconv.Itoa(port+1))}
+		out[i] = endpoint{net.JoinHostPort(host, strconv.Itoa(port)), net.JoinHostPort(host, strconv.Itoa(port+1))}
 		used := []string{out[i].node, out[i].metrics}
 		if i < o.gateways() {
-			out[n+i] = place{net.JoinHostPort(host, strconv.Itoa(port+2)), net.JoinHostPort(host, strconv.Itoa(port+3))}
+			out[n+i] = endpoint{net.JoinHostPort(host, strconv.Itoa(port+2)), net.JoinHostPort(host, strconv.Itoa(port+3))}
 			used = append(used, out[n+i].node, out[n+i].metrics)
 		}
 		for _, a := range used {
@@ -375,18 +379,18 @@ func placesOf(o InitOptions) ([]place, error) {
 	return out, nil
 }
 
-func (o *InitOptions) free(host string, n int) ([]int, error) {
+func (o *InitOptions) reservePorts(host string, n int) ([]int, error) {
 	list, err := ports.Free(host, n)
-	if o.taken != nil {
-		*o.taken = append(*o.taken, list...)
+	if o.reservedPorts != nil {
+		*o.reservedPorts = append(*o.reservedPorts, list...)
 	}
 	return list, err
 }
 
-// portsOf returns ports in a row from the first, or ones that are free now.
+// portsOf returns n consecutive ports starting at o.Port, or n free ports if o.Port is 0.
 func portsOf(o InitOptions, n int) ([]int, error) {
 	if o.Port == 0 {
-		return o.free(o.Host, n)
+		return o.reservePorts(o.Host, n)
 	}
 	if o.Port+n > 65536 {
 		return nil, fmt.Errorf("ports %d to %d are out of range; the maximum is 65535", o.Port, o.Port+n-1)

@@ -15,8 +15,8 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// relayPlaces returns the places of the founding relays, and removes their hosts from o.Hosts.
-func (o *InitOptions) relayPlaces() ([]place, error) {
+// relayEndpoints returns the endpoints of the founding relays, and removes their hosts from o.Hosts.
+func (o *InitOptions) relayEndpoints() ([]endpoint, error) {
 	s, count := o.Scenario, o.Relays
 	if s.Gossip.Tiered() {
 		count = s.Gossip.Nodes
@@ -35,16 +35,16 @@ func (o *InitOptions) relayPlaces() ([]place, error) {
 	case len(o.Hosts) > 0 && s.Gossip != nil:
 		return nil, errors.New("gossip members can run on this machine only; omit either the hosts or the gossip")
 	case len(o.Hosts) > 0:
-		return o.remoteRelayPlaces()
+		return o.remoteRelayEndpoints()
 	}
-	relays := InitOptions{Scenario: &scenario.Scenario{N: count}, Host: o.Host, taken: o.taken}
+	relays := InitOptions{Scenario: &scenario.Scenario{N: count}, Host: o.Host, reservedPorts: o.reservedPorts}
 	if o.Port != 0 {
 		relays.Port = o.Port + 2*(s.N+o.gateways())
 	}
-	return placesOf(relays)
+	return allocateEndpoints(relays)
 }
 
-func (o *InitOptions) remoteRelayPlaces() (places []place, err error) {
+func (o *InitOptions) remoteRelayEndpoints() (places []endpoint, err error) {
 	n := o.Scenario.N
 	if len(o.Hosts) != n+o.Relays {
 		return nil, fmt.Errorf("%d hosts for %d replicas and %d relays; give one for each, the replicas first",
@@ -52,7 +52,7 @@ func (o *InitOptions) remoteRelayPlaces() (places []place, err error) {
 	}
 	hosts := o.Hosts[n:]
 	o.Hosts = o.Hosts[:n]
-	replicas, err := placesOf(*o)
+	replicas, err := allocateEndpoints(*o)
 	if err != nil {
 		return nil, err
 	}
@@ -61,7 +61,7 @@ func (o *InitOptions) remoteRelayPlaces() (places []place, err error) {
 		taken[at.node], taken[at.metrics] = ReplicaName(i), ReplicaName(i)
 	}
 	for slot, host := range hosts {
-		at, err := relayPlace(host)
+		at, err := relayEndpoint(host)
 		if err == nil {
 			err = taken.claim(relayName(slot), at)
 		}
@@ -73,13 +73,13 @@ func (o *InitOptions) remoteRelayPlaces() (places []place, err error) {
 	return places, nil
 }
 
-// foundRelays creates the directories of the founding relays and lists them in c.
-func foundRelays(a *nettcp.Authority, dir string, c *node.Cluster, places []place, o InitOptions) error {
+// initRelays creates the directories of the founding relays and lists them in c.
+func initRelays(a *nettcp.Authority, dir string, c *node.Cluster, places []endpoint, o InitOptions) error {
 	var relays []enrol.Relay
 	for slot, at := range places {
 		n := &node.Node{Node: int64(enrol.RelayID(slot)), Fsync: "always", Log: o.Log, Metrics: at.metrics}
-		if o.once {
-			n.Log = measuredLog
+		if o.temporary {
+			n.Log = measurementLogLevel
 		}
 		who, err := newParty(n.Node, enrol.RelayIDs)
 		if err != nil {
@@ -100,8 +100,8 @@ func foundRelays(a *nettcp.Authority, dir string, c *node.Cluster, places []plac
 	return nil
 }
 
-// foundLeaves writes the files of the scenario's leaves, once all other files of the cluster exist.
-func foundLeaves(a *nettcp.Authority, dir string, founded node.Cluster, o InitOptions) error {
+// initLeaves writes the files of the scenario's leaves, once all other files of the cluster exist.
+func initLeaves(a *nettcp.Authority, dir string, founded node.Cluster, o InitOptions) error {
 	if !o.Scenario.Gossip.Tiered() {
 		return nil
 	}

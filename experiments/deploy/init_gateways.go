@@ -15,9 +15,9 @@ import (
 	"github.com/edgebft/edgebft/workloads/mix"
 )
 
-// grantApart creates the directories of the client hosts. The client that advances ledger time gets the last host to
-// itself.
-func grantApart(a *nettcp.Authority, dir string, c *node.Cluster, o InitOptions) error {
+// grantClientHosts creates the directories of the client hosts. The client that advances ledger time gets the last host
+// to itself.
+func grantClientHosts(a *nettcp.Authority, dir string, c *node.Cluster, o InitOptions) error {
 	first := protocols.FirstClient
 	for i, count := range append(o.Scenario.Spread(), 1) {
 		g, err := grant(a, []string{filepath.Join(dir, ClientsName(i))}, first, count, o)
@@ -30,7 +30,7 @@ func grantApart(a *nettcp.Authority, dir string, c *node.Cluster, o InitOptions)
 }
 
 // grantGateways creates the directories of the gateways or portals that listen at places.
-func grantGateways(a *nettcp.Authority, dir string, c *node.Cluster, places []place, o InitOptions) error {
+func grantGateways(a *nettcp.Authority, dir string, c *node.Cluster, places []endpoint, o InitOptions) error {
 	for i, at := range places {
 		ids := o.Scenario.GatewayIDs(i)
 		n := &node.Node{Node: int64(ids[0]), Fsync: "off", Log: o.Log, Metrics: at.metrics}
@@ -58,9 +58,9 @@ func writeInstallerKey(dir string, s *scenario.Scenario) error {
 	return os.WriteFile(filepath.Join(dir, installerFile), fmt.Appendf(nil, "%x\n", mix.InstallerSeed()), 0o600)
 }
 
-// checkLasting rejects a scenario whose system a persistent cluster would not reproduce. The adversaries of a simulated
-// scenario are conditions of the experiment, like its faults and load.
-func checkLasting(s *scenario.Scenario) error {
+// checkPersistent rejects a scenario whose system a persistent cluster would not reproduce. The adversaries of a
+// simulated scenario are conditions of the experiment, like its faults and load.
+func checkPersistent(s *scenario.Scenario) error {
 	switch gateways := s.Gateways != nil && !s.Gateways.Options().Portals; {
 	case s.Mode != scenario.Sim && (gateways || len(s.Adversaries) > 0):
 		return exit.Errorf(exit.Usage, "a persistent cluster supports neither gateways nor adversaries; remove them, write gateways.mode: portal, or run the scenario on a temporary cluster: edgebft sim --mode local")

@@ -15,11 +15,11 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// intentFile says which commands have not finished. One may take several epochs. Given again after the first of them, it must not let as
-// many others in once more.
+// intentFile records unfinished commands. A command may span several epochs; if it is rerun after the first, it must
+// resume instead of adding another set of members.
 const intentFile = "unfinished.yaml"
 
-// intent is intentFile: the last command that has members join and leave, and the last one that gives them new keys.
+// intent is the content of intentFile: the last membership change and the last key rotation.
 type intent struct {
 	Schema int      `key:"schema" min:"1" max:"1" doc:"version of this file format"`
 	Hosts  []string `key:"hosts" doc:"hosts of the new members; an empty name means this machine"`
@@ -28,7 +28,7 @@ type intent struct {
 	Rotate []int    `key:"rotate" doc:"members that get new keys, in order"`
 }
 
-func (c *Cluster) intent() (*intent, error) {
+func (c *Cluster) readIntent() (*intent, error) {
 	x := &intent{Schema: 1}
 	if _, err := os.Stat(c.Path(intentFile)); errors.Is(err, fs.ErrNotExist) {
 		return x, nil
@@ -40,9 +40,9 @@ func (c *Cluster) intent() (*intent, error) {
 	return x, doc.Decode(x)
 }
 
-// intend changes the file, which is there only while it says something.
-func (c *Cluster) intend(change func(x *intent)) error {
-	x, err := c.intent()
+// updateIntent applies change to intentFile, and removes the file if no command is unfinished.
+func (c *Cluster) updateIntent(change func(x *intent)) error {
+	x, err := c.readIntent()
 	if err != nil {
 		return err
 	}
@@ -56,14 +56,16 @@ func (c *Cluster) intend(change func(x *intent)) error {
 	return wal.ReplaceFile(c.Path(intentFile), string(text))
 }
 
-// IntendTurnover notes that replicas were made for some hosts, and that some members are to leave. Without any, that is finished.
+// IntendTurnover records a reconfiguration in progress: the hosts of the new members, the members to remove and the
+// replicas created to join. Empty arguments mark it as finished.
 func (c *Cluster) IntendTurnover(hosts []string, remove, join []int) error {
-	return c.intend(func(x *intent) { x.Hosts, x.Remove, x.Join = hosts, remove, join })
+	return c.updateIntent(func(x *intent) { x.Hosts, x.Remove, x.Join = hosts, remove, join })
 }
 
-// ResumeTurnover returns the replicas that have yet to join, if the last command had these hosts and members that leave, and did not finish.
+// ResumeTurnover reports whether an unfinished reconfiguration had the same hosts and removals. If so, it returns the
+// replicas that have yet to join.
 func (c *Cluster) ResumeTurnover(hosts []string, remove []int) (join []int, ok bool, err error) {
-	last, err := c.intent()
+	last, err := c.readIntent()
 	if err != nil {
 		return nil, false, err
 	}
@@ -74,14 +76,16 @@ func (c *Cluster) ResumeTurnover(hosts []string, remove []int) (join []int, ok b
 	return slices.DeleteFunc(last.Join, func(id int) bool { return protocols.NodeID(id) < c.Record().Next }), true, nil
 }
 
-// IntendRotation notes that some members are to get new keys; without any, that is finished. It returns how many of them have theirs already:
-// none, unless the same command stopped for the approvals of a proposal that still waits. Keys that were new long ago may be the stolen ones.
+// IntendRotation records a key rotation in progress for the given members. An empty list marks it as finished.
+//
+// It returns the number of members that are already rotated. That is 0 unless the same command stopped for approvals
+// and its proposal is still pending, because keys from an older attempt may be the stolen ones.
 func (c *Cluster) IntendRotation(ids []int) (done int, err error) {
 	waiting, err := c.Waiting()
 	if err != nil {
 		return 0, err
 	}
-	err = c.intend(func(x *intent) {
+	err = c.updateIntent(func(x *intent) {
 		if waiting != nil && slices.Equal(x.Rotate, ids) {
 			done = max(slices.IndexFunc(ids, waiting.rotates), 0)
 		}

@@ -23,7 +23,7 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// NeverRan reports whether no replica was given the file yet with which it begins for the first time.
+// NeverRan reports whether no replica has yet been given its first-start marker file.
 func (c *Cluster) NeverRan() (bool, error) {
 	if len(c.Replicas) != c.Founders() {
 		return false, nil
@@ -42,8 +42,9 @@ func (c *Cluster) NeverRan() (bool, error) {
 	return true, nil
 }
 
-// SetKeys gives the replicas of a cluster that never ran the keys whose secrets their machines made. It writes cluster.yaml, issues the
-// certificates, and removes the secrets that were made here and count no more. Whoever is interrupted calls it again.
+// SetKeys adopts the public keys that the replicas' machines generated, for a cluster that has never run. It writes
+// cluster.yaml, issues the certificates, and removes the locally generated private keys that are now obsolete. Call it
+// again after an interruption.
 func (c *Cluster) SetKeys(ctx context.Context, keys []node.Keys, now time.Time) error {
 	for i, k := range keys {
 		if other := slices.IndexFunc(keys, func(x node.Keys) bool { return x.TLS == k.TLS }); other < i {
@@ -64,7 +65,7 @@ func (c *Cluster) SetKeys(ctx context.Context, keys []node.Keys, now time.Time) 
 		return err
 	}
 	if s.issuer == nil {
-		return exit.Errorf(exit.Usage, "cannot issue certificates for the machines' keys: %w", s.noKey)
+		return exit.Errorf(exit.Usage, "cannot issue certificates for the machines' keys: %w", s.issuerErr)
 	}
 	if changed {
 		text, err := yaml.Marshal(strict.Text(*c.Cluster, nil))
@@ -114,7 +115,8 @@ func (c *Cluster) CertifyNext(replica int, k node.Keys, now time.Time) ([]byte, 
 	return x.CertificatePEM(), nil
 }
 
-// Renewed notes that a replica on another machine uses its next keys. A secret that was made here for it is good for nothing any more.
+// Renewed records that a remote replica has switched to its next keys. It removes any local private key of the replica,
+// which is now obsolete.
 func (c *Cluster) Renewed(replica int, certificate []byte) error {
 	dir := c.Path(ReplicaName(replica))
 	if err := disk.ReplacePublic(filepath.Join(dir, node.TLSFile), certificate); err != nil {

@@ -14,8 +14,8 @@ import (
 	"github.com/edgebft/edgebft/experiments/run"
 )
 
-// Replicas whose machines made other secrets get their keys and certificates, and the secrets made here are gone. One that has the secret from
-// here keeps everything, and a second call changes nothing.
+// Replicas whose machines generated their own keys get matching certificates, and their local private keys are removed.
+// A replica that uses the locally generated key is unchanged. A second call changes nothing.
 func TestSetKeys(t *testing.T) {
 	c := newCluster(t, "never", "protocol=hotstuff", "options.votes=bls")
 	fresh, err := c.NeverRan()

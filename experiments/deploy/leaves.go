@@ -171,7 +171,7 @@ func (s *Certificates) addLeaves() error {
 		if !ok || !f.Valid() {
 			continue
 		}
-		x := Certificate{Name: f.Name, File: s.c.leafCertificate(f.Name), first: f.ID, key: [32]byte(key), x: f.Certificate}
+		x := Certificate{Name: f.Name, File: s.c.leafCertificate(f.Name), first: f.ID, key: [32]byte(key), cert: f.Certificate}
 		s.assess(&x, s.authorities())
 		if _, err := os.Stat(s.c.leafPath(f.Name)); err != nil {
 			if x.unrenewable = true; x.Due != "" {

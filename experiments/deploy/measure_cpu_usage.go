@@ -18,8 +18,8 @@ import (
 // tick is the time unit of /proc/stat on all Linux architectures.
 const tick = 10 * time.Millisecond
 
-// busy returns the total busy time of all cores since boot, in ns, or false if the system does not report it.
-func busy() (int64, bool) {
+// busyCPUTime returns the total busy time of all cores since boot, in ns, or false if the system does not report it.
+func busyCPUTime() (int64, bool) {
 	data, err := os.ReadFile("/proc/stat")
 	if err != nil {
 		return 0, false
@@ -51,44 +51,44 @@ type machineTime struct {
 	own   int64 // this process
 	run   int64 // this process and the local replicas
 
-	limit      int64 // of the control group in thousandths of a core, 0 for none
+	limit      int64 // the control group's CPU limit in thousandths of a core; 0 means none
 	throttling cgroup.Throttling
 }
 
-func (w *watch) machineTime(c []node.Counters) machineTime {
+func (w *monitor) machineTime(c []node.Counters) machineTime {
 	group := cgroup.Own()
 	m := machineTime{at: time.Now(), own: node.CPUTime(), throttling: group.Throttling()}
 	m.limit, _ = group.Limit()
-	m.all, m.known = busy()
+	m.all, m.known = busyCPUTime()
 	m.run = m.own
 	for i := range c {
-		if !w.replicas[i].elsewhere {
+		if !w.replicas[i].remote {
 			m.run += c[i].CPU
 		}
 	}
 	return m
 }
 
-// judge fills in the machine's CPU load between two snapshots, and the share of the cores that was available to the
-// run. Replicas started by this program share its control group.
-func judge(r *result.Result, x *result.Real, a, b *machineTime) {
+// reportCPUUsage fills in the machine's CPU load between two snapshots, and the share of the cores that was available
+// to the run. Replicas started by this program share its control group.
+func reportCPUUsage(r *result.Result, x *result.Real, a, b *machineTime) {
 	window := int64(b.at.Sub(a.at))
 	machine := window * int64(runtime.NumCPU())
 	if machine <= 0 {
 		return
 	}
-	ours := machine
+	available := machine
 	if b.limit > 0 && b.limit < int64(runtime.NumCPU())*1000 {
-		ours = max(window/1000*b.limit, 1)
+		available = max(window/1000*b.limit, 1)
 		r.Labels = append(r.Labels, fmt.Sprintf("a control group leaves %d.%02d of %d cores", b.limit/1000, b.limit%1000/10, runtime.NumCPU()))
 	}
-	r.Validity.GeneratorCPUPermille = int((b.own - a.own) * 1000 / ours)
+	r.Validity.GeneratorCPUPermille = int((b.own - a.own) * 1000 / available)
 	if a.known && b.known {
 		x.HostPermille = int(min((b.all-a.all)*1000/machine, 1000))
 		x.OthersPermille = int(max(b.all-a.all-(b.run-a.run), 0) * 1000 / machine)
 		r.Validity.Bottleneck, r.Validity.BottleneckPermille = "cpu", x.HostPermille
-		if ours < machine {
-			r.Validity.BottleneckPermille = int(min((b.run-a.run)*1000/ours, 1000))
+		if available < machine {
+			r.Validity.BottleneckPermille = int(min((b.run-a.run)*1000/available, 1000))
 		}
 	}
 	if n := b.throttling.Periods - a.throttling.Periods; n > 0 {

@@ -12,7 +12,7 @@ import (
 	"github.com/edgebft/edgebft/internal/system/cgroup"
 )
 
-// A run that its control group stopped measured the group, and is not valid.
+// A run that its control group throttled is invalid, because it measured the group's limit.
 func TestThrottledRun(t *testing.T) {
 	begin := machineTime{at: time.Unix(100, 0), known: true, limit: 500, throttling: cgroup.Throttling{Periods: 7, Time: time.Second}}
 	end := begin
@@ -20,7 +20,7 @@ func TestThrottledRun(t *testing.T) {
 	end.own, end.run, end.all = int64(time.Second), int64(4*time.Second), int64(4*time.Second)
 	judged := func() (*result.Result, *result.Real) {
 		r, x := &result.Result{Validity: result.Validity{Valid: true}}, new(result.Real)
-		judge(r, x, &begin, &end)
+		reportCPUUsage(r, x, &begin, &end)
 		return r, x
 	}
 	r, x := judged()

@@ -12,10 +12,10 @@ import (
 	"github.com/edgebft/edgebft/internal/system/disk"
 )
 
-// written returns the bytes that a replica's process has written to disk, or -1 if the process is not running here or
-// the count is unavailable. Linux counts whole dirtied pages, and excludes the file system's journal and in-memory file
-// systems.
-func (c *testbed) written(i int) int64 {
+// diskBytesWritten returns the bytes that a replica's process has written to disk, or -1 if the process is not running
+// here or the count is unavailable. Linux counts whole dirtied pages, and excludes the file system's journal and
+// in-memory file systems.
+func (c *testbed) diskBytesWritten(i int) int64 {
 	p, err := c.process(i)
 	if err != nil || p.pid == 0 {
 		return -1
@@ -37,17 +37,17 @@ func (c *testbed) written(i int) int64 {
 	return -1
 }
 
-// written returns the bytes written per request in the measured window, averaged over the replicas. It returns nil if a
-// replica's count is unavailable or a replica has restarted.
-func (d *drive) written(p *played, requests int64) *result.Fixed {
+// diskBytesPerRequest returns the bytes written per request in the measured window, averaged over the replicas. It
+// returns nil if a replica's count is unavailable or a replica has restarted.
+func (d *loadRun) diskBytesPerRequest(p *observations, requests int64) *result.Fixed {
 	sum := int64(0)
-	for i, f := range d.watch.replicas {
+	for i, f := range d.monitor.replicas {
 		from, to := p.from.written[i], p.to.written[i]
-		if from < 0 || to < 0 || f.lives > 0 {
+		if from < 0 || to < 0 || f.restarts > 0 {
 			return nil
 		}
 		sum += to - from
 	}
-	per := result.FixedRatio(sum, requests*int64(len(d.watch.replicas)))
+	per := result.FixedRatio(sum, requests*int64(len(d.monitor.replicas)))
 	return &per
 }

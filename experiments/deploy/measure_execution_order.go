@@ -9,29 +9,29 @@ import (
 	"github.com/edgebft/edgebft/experiments/node"
 )
 
-// ledger collects the execution orders that replicas report.
-type ledger struct {
-	blocks map[uint64][]*block // by the last position
-	ahead  map[uint64]*block   // executions that may still be rolled back
-	roots  map[uint64]rooted
-	views  map[node.View]bool // some replica entered it since the load began
-	found  []finding
+// orderChecker collects and compares the execution orders that replicas report.
+type orderChecker struct {
+	blocks      map[uint64][]*block // by the last position
+	speculative map[uint64]*block   // executions that may still be rolled back
+	roots       map[uint64]reportedRoot
+	views       map[node.View]bool // true if a replica entered the view after the load began
+	findings    []finding
 }
 
-func newLedger() *ledger {
-	return &ledger{blocks: make(map[uint64][]*block), ahead: make(map[uint64]*block), roots: make(map[uint64]rooted), views: make(map[node.View]bool)}
+func newOrderChecker() *orderChecker {
+	return &orderChecker{blocks: make(map[uint64][]*block), speculative: make(map[uint64]*block), roots: make(map[uint64]reportedRoot), views: make(map[node.View]bool)}
 }
 
 // block is a range of the execution order, with the replicas that reported it identically.
 type block struct {
 	node.Block
-	by   []int
-	form int // see node.Order
+	reporters []int
+	form      int // see node.Order
 }
 
-type rooted struct {
-	root string
-	by   []int
+type reportedRoot struct {
+	root      string
+	reporters []int
 }
 
 // finding is a contradiction in the reports of replicas.
@@ -44,32 +44,32 @@ type finding struct {
 // maxFindings bounds the findings, because one fault often causes many.
 const maxFindings = 32
 
-func (l *ledger) violate(invariant string, replica int, format string, args ...any) {
-	if len(l.found) < maxFindings {
-		l.found = append(l.found, finding{invariant, replica, fmt.Sprintf(format, args...)})
+func (l *orderChecker) violate(invariant string, replica int, format string, args ...any) {
+	if len(l.findings) < maxFindings {
+		l.findings = append(l.findings, finding{invariant, replica, fmt.Sprintf(format, args...)})
 	}
 }
 
 // add compares a replica's report with the other replicas' reports. base is the block that the replica was filling when
 // the load began. The later part of that block is also compared separately, because a restarted replica's blocks may
 // start at a different position.
-func (l *ledger) add(replica int, o *node.Order, base node.Block) {
-	if o.Breaches > 0 && !slices.ContainsFunc(l.found, func(f finding) bool { return f.node == replica && f.invariant == "integrity" }) {
+func (l *orderChecker) add(replica int, o *node.Order, base node.Block) {
+	if o.Breaches > 0 && !slices.ContainsFunc(l.findings, func(f finding) bool { return f.node == replica && f.invariant == "integrity" }) {
 		l.violate("integrity", replica, "%s, and %d times more", o.Breach, o.Breaches-1)
 	}
 	for _, b := range append(slices.Clip(o.Blocks), o.Open) {
 		if l.compare(replica, o.Form, b) && b.From == base.From && base.To > base.From {
-			l.compare(replica, o.Form, beyond(b, base))
+			l.compare(replica, o.Form, trimBlockPrefix(b, base))
 		}
 	}
 	for _, r := range o.Roots {
 		switch have, ok := l.roots[r.At]; {
 		case !ok:
-			l.roots[r.At] = rooted{r.Root, []int{replica}}
+			l.roots[r.At] = reportedRoot{r.Root, []int{replica}}
 		case have.root != r.Root:
-			l.violate("root", replica, "state root at position %d is %s, at replica %d it is %s", r.At, r.Root, have.by[0], have.root)
-		case !slices.Contains(have.by, replica):
-			have.by = append(have.by, replica)
+			l.violate("root", replica, "state root at position %d is %s, at replica %d it is %s", r.At, r.Root, have.reporters[0], have.root)
+		case !slices.Contains(have.reporters, replica):
+			have.reporters = append(have.reporters, replica)
 			l.roots[r.At] = have
 		}
 	}
@@ -80,8 +80,8 @@ func (l *ledger) add(replica int, o *node.Order, base node.Block) {
 	}
 }
 
-// beyond returns the part of b that follows its prefix base.
-func beyond(b, base node.Block) node.Block {
+// trimBlockPrefix returns the part of b that follows its prefix base.
+func trimBlockPrefix(b, base node.Block) node.Block {
 	rest := b
 	rest.From, rest.Hash, rest.Late = base.To, b.Hash-base.Hash, b.Late-base.Late
 	if b.Life == base.Life {
@@ -92,7 +92,7 @@ func beyond(b, base node.Block) node.Block {
 
 // compare compares a block with those of the other replicas at the same positions, and reports whether it
 // equals one of them.
-func (l *ledger) compare(replica, form int, b node.Block) bool {
+func (l *orderChecker) compare(replica, form int, b node.Block) bool {
 	if b.To <= b.From {
 		return true
 	}
@@ -101,11 +101,11 @@ func (l *ledger) compare(replica, form int, b node.Block) bool {
 			continue
 		}
 		if have.Hash != b.Hash {
-			l.violate("agreement", replica, "executed other requests than replica %d at the positions %d to %d", have.by[0], b.From+1, b.To)
+			l.violate("agreement", replica, "executed other requests than replica %d at the positions %d to %d", have.reporters[0], b.From+1, b.To)
 			return false
 		}
-		if !slices.Contains(have.by, replica) {
-			have.by = append(have.by, replica)
+		if !slices.Contains(have.reporters, replica) {
+			have.reporters = append(have.reporters, replica)
 		}
 		return true
 	}
@@ -115,11 +115,11 @@ func (l *ledger) compare(replica, form int, b node.Block) bool {
 
 // covering returns the best evidence for the positions in (at, to]: the block that covers most of them, and among
 // equals the block reported by most replicas. It returns nil if no block ends at to.
-func (l *ledger) covering(at, to uint64) *block {
-	best := l.ahead[to]
+func (l *orderChecker) covering(at, to uint64) *block {
+	best := l.speculative[to]
 	for _, b := range l.blocks[to] {
 		from := max(b.From, at)
-		if best == nil || from < max(best.From, at) || from == max(best.From, at) && len(b.by) > len(best.by) {
+		if best == nil || from < max(best.From, at) || from == max(best.From, at) && len(b.reporters) > len(best.reporters) {
 			best = b
 		}
 	}
@@ -133,18 +133,18 @@ type extent struct {
 	// executed counts the positions since the first request of this load's clients. Of these, compared were reported
 	// identically by at least two replicas, and unseen were reported by none.
 	executed, compared, unseen uint64
-	// sum of the hashes of the requests of these clients.
+	// sum is the sum of the request hashes of this load's clients.
 	sum uint64
 	// foreign is set if requests of other clients or earlier incarnations were executed after this load's first
 	// request.
 	foreign bool
 }
 
-// between returns the extent of the positions in (since, height] for the clients with incarnation life, or for all
-// clients if life is 0. None of their requests may have been executed up to since.
-func (l *ledger) between(since, height uint64, life uint32) extent {
+// between returns the extent of the positions in (since, height] for the clients with the given incarnation, or for all
+// clients if it is 0. None of their requests may have been executed up to since.
+func (l *orderChecker) between(since, height uint64, incarnation uint32) extent {
 	x := extent{height: height}
-	begun := life == 0
+	begun := incarnation == 0
 	for at, to := since, uint64(0); at < height; at = to {
 		to = min((at/node.BlockLength+1)*node.BlockLength, height)
 		b := l.covering(at, to)
@@ -154,15 +154,16 @@ func (l *ledger) between(since, height uint64, life uint32) extent {
 		}
 		from := max(b.From, at)
 		x.unseen += from - at
-		x.foreign = x.foreign || life > 0 && (b.Life > life || begun && b.Life < life || b.Life == life && b.Late > 0)
-		if b.Life == life {
+		x.foreign = x.foreign || incarnation > 0 && (b.Life > incarnation || begun && b.Life < incarnation || b.Life == incarnation && b.Late > 0)
+		if b.Life == incarnation {
 			x.sum += b.Sum
 		}
-		if begun = begun || b.Life >= life; !begun { // a restarted gateway's incarnation hides their requests
+		// a restarted gateway's higher incarnation hides the clients' requests
+		if begun = begun || b.Life >= incarnation; !begun {
 			continue
 		}
 		x.executed += to - from
-		if len(b.by) > 1 {
+		if len(b.reporters) > 1 {
 			x.compared += to - from
 		}
 	}
@@ -170,23 +171,22 @@ func (l *ledger) between(since, height uint64, life uint32) extent {
 	return x
 }
 
-// rootsCompared reports whether two replicas or more had a root for the same position above the given one.
-func (l *ledger) rootsCompared(since uint64) bool {
+// rootsCompared reports whether at least two replicas reported a root for the same position above since.
+func (l *orderChecker) rootsCompared(since uint64) bool {
 	for at, r := range l.roots { //lint:allow determinism any of them will do
-		if at > since && len(r.by) > 1 {
+		if at > since && len(r.reporters) > 1 {
 			return true
 		}
 	}
 	return false
 }
 
-// lastRoot returns the replicas that have the root at the highest position above the given one, nil if there
-// is none.
-func (l *ledger) lastRoot(since uint64) []int {
+// lastRoot returns the replicas that reported the root at the highest position above since, or nil.
+func (l *orderChecker) lastRoot(since uint64) []int {
 	var by []int
 	for at, r := range l.roots { //lint:allow determinism the highest
 		if at > since {
-			since, by = at, r.by
+			since, by = at, r.reporters
 		}
 	}
 	return by

@@ -28,15 +28,15 @@ import (
 type logLine struct {
 	Time          time.Time
 	Msg, Follower string
-	// "certified" at a validator, and "applied" at a follower.
+	// Fields of a validator's "certified" line and a follower's "applied" line.
 	Height uint64
 	Root   string
 	Pieces int64
-	// "counters", once a second at a follower.
+	// Fields of the "counters" line, which a follower logs once a second.
 	Sent    int64
 	Status  *follow.Status
 	Traffic *pag.Traffic
-	// "a relay was convicted", at a validator.
+	// Fields of a validator's "a relay was convicted" line.
 	Relay, Kind string
 }
 
@@ -83,18 +83,18 @@ func checkLeafFaults(s *scenario.Scenario) error {
 
 // followerRun evaluates the logs of a run with relays and leaves.
 type followerRun struct {
-	*drive
-	local     *dissemination.Local
-	members   map[string]int    // by follower name
-	roots     map[uint64]string // the certified ones, by height
-	pieces    int64             // of the blocks in the window
-	convicted map[string]bool   // by relay name
-	differ    *result.Violation
+	*loadRun
+	local        *dissemination.Local
+	members      map[string]int    // by follower name
+	roots        map[uint64]string // certified roots, by height
+	pieces       int64             // total for the blocks certified in the window
+	convicted    map[string]bool   // by relay name
+	rootMismatch *result.Violation
 }
 
 // measureFollowers fills in the gossip section of the result, and returns the proofs against relays. Only a cluster
 // that Run started has the necessary logs.
-func (d *drive) measureFollowers(ctx context.Context, r *result.Result, p *played) ([]result.Attachment, error) {
+func (d *loadRun) measureFollowers(ctx context.Context, r *result.Result, p *observations) ([]result.Attachment, error) {
 	g, w := d.s.Gossip, d.s.Window
 	if !g.Tiered() || !d.c.temporary {
 		return nil, nil
@@ -104,7 +104,7 @@ func (d *drive) measureFollowers(ctx context.Context, r *result.Result, p *playe
 		return nil, err
 	}
 	m := &followerRun{
-		drive: d, local: local,
+		loadRun: d, local: local,
 		members: make(map[string]int), roots: make(map[uint64]string), convicted: make(map[string]bool),
 	}
 	var processes []string
@@ -129,14 +129,14 @@ func (d *drive) measureFollowers(ctx context.Context, r *result.Result, p *playe
 	}
 	local.Report(r, window, len(m.convicted))
 	r.Labels = append(r.Labels, "uploads exclude TLS and TCP, and source_kbps includes consensus")
-	if r.Gossip.Blocks.Pieces, r.Gossip.Blocks.Roots = m.pieces, m.differ == nil; m.differ != nil {
-		r.Safety.Root, r.Safety.Violations = result.Fail, append(r.Safety.Violations, *m.differ)
+	if r.Gossip.Blocks.Pieces, r.Gossip.Blocks.Roots = m.pieces, m.rootMismatch == nil; m.rootMismatch != nil {
+		r.Safety.Root, r.Safety.Violations = result.Fail, append(r.Safety.Violations, *m.rootMismatch)
 	}
 	return m.evidence(ctx), nil
 }
 
 func (m *followerRun) correctReplicas() []int {
-	byzantine := func(id int) bool { return m.c.liars.Lies(protocols.NodeID(id)) }
+	byzantine := func(id int) bool { return m.c.adversaries.Lies(protocols.NodeID(id)) }
 	return slices.DeleteFunc(slices.Clone(m.c.Present()), byzantine)
 }
 
@@ -194,8 +194,8 @@ func (m *followerRun) readFollowers(process string, window time.Duration) error 
 }
 
 func (m *followerRun) diverged(member int, at time.Duration, detail string) {
-	if m.differ == nil {
-		m.differ = &result.Violation{
+	if m.rootMismatch == nil {
+		m.rootMismatch = &result.Violation{
 			Invariant: "root", AtS: result.Seconds(protocols.Time(at)), Node: int(scenario.FirstMember) + member, Detail: detail,
 		}
 	}

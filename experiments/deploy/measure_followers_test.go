@@ -28,7 +28,7 @@ func TestRunMeasuresRelaysAndLeaves(t *testing.T) {
 
 	out, err := Run(t.Context(), run.Catalog(), resolved(t, set...), o)
 	require.NoError(t, err)
-	nothingLeft(t, dir)
+	requireCleanedUp(t, dir)
 	g := out.Result.Gossip
 	require.Equal(t, 5, g.Counted)
 	require.Positive(t, g.Delivery.Least)

@@ -14,19 +14,19 @@ import (
 	"github.com/edgebft/edgebft/experiments/result"
 )
 
-// gossip measures the members during a load, by the reports of their processes.
-type gossip struct {
+// gossipMeter measures the gossip members during a load, using their reports.
+type gossipMeter struct {
 	c     *Cluster
 	l     *dissemination.Local
 	round time.Duration
-	// skipped counts the rounds that began before the load did. base is when the first one after them began,
-	// in ns since 1970; it counts as round 0.
+	// skipped counts the rounds that began before the load. The next round counts as round 0, and base is its start time
+	// in Unix nanoseconds.
 	skipped uint64
 	base    int64
 }
 
-// newGossip returns nil for a cluster without gossip.
-func (d *drive) newGossip(begun time.Time) (*gossip, error) {
+// newGossipMeter returns nil for a cluster without gossip.
+func (d *loadRun) newGossipMeter(begun time.Time) (*gossipMeter, error) {
 	if len(d.c.Members) == 0 {
 		return nil, nil
 	}
@@ -38,7 +38,7 @@ func (d *drive) newGossip(begun time.Time) (*gossip, error) {
 	if err != nil {
 		return nil, err
 	}
-	g := &gossip{c: d.c.Cluster, l: l, round: d.s.Gossip.Round.Std(), base: int64(at)}
+	g := &gossipMeter{c: d.c.Cluster, l: l, round: d.s.Gossip.Round.Std(), base: int64(at)}
 	if late := begun.Add(g.round).UnixNano() - int64(at); late > 0 {
 		g.skipped = uint64((late + int64(g.round) - 1) / int64(g.round))
 		g.base += int64(g.skipped) * int64(g.round)
@@ -46,51 +46,51 @@ func (d *drive) newGossip(begun time.Time) (*gossip, error) {
 	return g, nil
 }
 
-// ask polls all gossip processes concurrently. The report of a process that does not respond is nil.
-func (g *gossip) ask(ctx context.Context, short bool) []*node.Gossip {
+// poll polls all gossip processes concurrently. The report of a process that does not respond is nil.
+func (g *gossipMeter) poll(ctx context.Context, short bool) []*node.Gossip {
 	out := make([]*node.Gossip, len(g.c.Members))
 	var all errgroup.Group
 	all.SetLimit(16)
 	for i := range out {
 		all.Go(func() error {
-			if x, ok := g.c.askMember(ctx, i, short); ok {
+			if x, ok := g.c.pollMember(ctx, i, short); ok {
 				out[i] = &x
 			}
 			return nil
 		})
 	}
-	_ = all.Wait() // none fails
+	_ = all.Wait() // the goroutines return no errors
 	return out
 }
 
 // count reads the traffic of the members up to the beginning of the window, or up to its end.
-func (g *gossip) count(ctx context.Context, end bool) {
+func (g *gossipMeter) count(ctx context.Context, end bool) {
 	if g == nil {
 		return
 	}
 	wait, cancel := context.WithTimeout(ctx, g.round)
 	defer cancel()
-	for i, x := range g.ask(wait, true)[:g.source()+1] {
+	for i, x := range g.poll(wait, true)[:g.source()+1] {
 		if x != nil {
 			g.l.Count(end, i, int64(x.SentBytes), x.CPU, &x.Encoded, &x.Published)
 		}
 	}
 }
 
-// source is the number of the process of the source.
-func (g *gossip) source() int { return g.c.Resolved().Gossip.Nodes }
+// source returns the index of the source's process.
+func (g *gossipMeter) source() int { return g.c.Resolved().Gossip.Nodes }
 
 // since converts a time in ns since 1970 to the run's time scale, on which round 0 begins after one round length.
-func (g *gossip) since(at int64) time.Duration { return time.Duration(at-g.base) + g.round }
+func (g *gossipMeter) since(at int64) time.Duration { return time.Duration(at-g.base) + g.round }
 
 // finish reads the updates and suspicions of the members, and fills in the result.
-func (g *gossip) finish(ctx context.Context, r *result.Result, window time.Duration) ([]result.Attachment, error) {
+func (g *gossipMeter) finish(ctx context.Context, r *result.Result, window time.Duration) ([]result.Attachment, error) {
 	if g == nil {
 		return nil, nil
 	}
 	silent, forgotten := 0, 0
 	var registrar *node.Gossip
-	for i, x := range g.ask(ctx, false) {
+	for i, x := range g.poll(ctx, false) {
 		if x == nil {
 			silent++
 			continue
@@ -129,7 +129,7 @@ func (g *gossip) finish(ctx context.Context, r *result.Result, window time.Durat
 
 // blame records a proof that a process found. A deviating member may have been convicted and evicted before the load
 // began; its offence then counts for round 0, with the same detection delay.
-func (g *gossip) blame(by int, b node.Suspicion) {
+func (g *gossipMeter) blame(by int, b node.Suspicion) {
 	early := g.skipped - min(b.Round, g.skipped)
 	if b.Node >= int64(g.source()) || early > 0 && !g.l.Deviates(int(b.Node)) {
 		return
@@ -137,8 +137,8 @@ func (g *gossip) blame(by int, b node.Suspicion) {
 	g.l.Blame(by, int(b.Node), g.since(b.At)+time.Duration(early)*g.round, b.Kind, b.Round+early-g.skipped)
 }
 
-// evidence returns the files by which others can check the verdicts.
-func (g *gossip) evidence(x *node.Gossip) ([]result.Attachment, error) {
+// evidence returns the files with which third parties can verify the verdicts.
+func (g *gossipMeter) evidence(x *node.Gossip) ([]result.Attachment, error) {
 	c, err := node.GossipConfig(g.c.Resolved())
 	if err != nil {
 		return nil, err

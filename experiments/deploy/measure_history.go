@@ -20,49 +20,49 @@ import (
 // maxRecorded bounds the recorded operations of one client process. Each takes about 200 bytes.
 const maxRecorded = 1 << 20
 
-// record is the history of one process of clients, written by its event loop.
-type record struct {
-	list  []moment
-	cut   bool           // operations are missing
-	until protocols.Time // when the first missing operation was invoked
+// clientHistory is the history of one client process. Only its event loop writes it.
+type clientHistory struct {
+	list      []historyEvent
+	truncated bool           // operations are missing
+	until     protocols.Time // when the first missing operation was invoked
 }
 
-// moment is an invocation or a completion.
-type moment struct {
-	at     protocols.Time
-	client protocols.NodeID
-	id     uint64
-	data   []byte
-	answer bool
+// historyEvent is an invocation or a completion.
+type historyEvent struct {
+	at           protocols.Time
+	client       protocols.NodeID
+	id           uint64
+	data         []byte
+	isCompletion bool
 }
 
-func (r *record) invoked(at protocols.Time, client protocols.NodeID, id uint64, op []byte) {
-	if r.cut {
+func (r *clientHistory) invoked(at protocols.Time, client protocols.NodeID, id uint64, op []byte) {
+	if r.truncated {
 		return
 	}
 	if len(r.list) >= 2*maxRecorded {
-		r.cut, r.until = true, at
+		r.truncated, r.until = true, at
 		return
 	}
-	r.list = append(r.list, moment{at: at, client: client, id: id, data: op})
+	r.list = append(r.list, historyEvent{at: at, client: client, id: id, data: op})
 }
 
-func (r *record) completed(at protocols.Time, client protocols.NodeID, c protocols.Completion) {
-	if !r.cut {
-		r.list = append(r.list, moment{at: at, client: client, id: c.ID, data: c.Result, answer: true})
+func (r *clientHistory) completed(at protocols.Time, client protocols.NodeID, c protocols.Completion) {
+	if !r.truncated {
+		r.list = append(r.list, historyEvent{at: at, client: client, id: c.ID, data: c.Result, isCompletion: true})
 	}
 }
 
-// unknown is the value of a register before any result has shown it.
-type unknown struct{}
+// unknownValue is the value of a register before any result has shown it.
+type unknownValue struct{}
 
-// registers is the porcupine model of key-value clients whose registers may hold values of earlier clients.
-func registers() observe.Model {
+// registerModel is the porcupine model of key-value clients whose registers may hold values of earlier clients.
+func registerModel() observe.Model {
 	m := setup.KVModel()
 	known := m.Step
-	m.Init = func(string) any { return unknown{} }
+	m.Init = func(string) any { return unknownValue{} }
 	m.Step = func(state any, op, result []byte) (bool, any) {
-		if state != (unknown{}) {
+		if state != (unknownValue{}) {
 			return known(state, op, result)
 		}
 		in, out, err := kv.Decode(op, result)
@@ -80,20 +80,20 @@ func registers() observe.Model {
 }
 
 // linearizable checks the register histories up to the time at which the first of them was truncated.
-func linearizable(records []*record, timeout time.Duration) observe.Report {
-	var all []moment
-	h := observe.NewHistories(observe.NewWindows(registers(), timeout, 6*timeout))
+func linearizable(records []*clientHistory, timeout time.Duration) observe.Report {
+	var all []historyEvent
+	h := observe.NewHistories(observe.NewWindows(registerModel(), timeout, 6*timeout))
 	until := protocols.Time(math.MaxInt64)
 	for _, r := range records {
-		if r.cut {
+		if r.truncated {
 			until = min(until, r.until)
 		}
 		all = append(all, r.list...)
 	}
-	all = slices.DeleteFunc(all, func(m moment) bool { return m.at >= until })
+	all = slices.DeleteFunc(all, func(m historyEvent) bool { return m.at >= until })
 	// The lists are sorted by time, apart from the last few entries, whose times were taken at the beginning
 	// of a step or after it.
-	slices.SortStableFunc(all, func(a, b moment) int {
+	slices.SortStableFunc(all, func(a, b historyEvent) int {
 		switch {
 		case a.at < b.at:
 			return -1
@@ -106,7 +106,7 @@ func linearizable(records []*record, timeout time.Duration) observe.Report {
 	for i := range all {
 		m := &all[i]
 		end = m.at
-		if m.answer {
+		if m.isCompletion {
 			h.Completed(m.at, m.client, m.id, m.data)
 		} else {
 			h.Invoked(m.at, m.client, m.id, m.data)
@@ -123,17 +123,17 @@ func linearizable(records []*record, timeout time.Duration) observe.Report {
 // tally counts the invoked and the accepted requests of some clients, and sums the hashes of the accepted requests.
 type tally struct{ invoked, accepted, sum uint64 }
 
-// requests sums up the requests whose results clients accepted, to be compared with the executed ones.
+// requests sums the requests whose results clients accepted, for comparison with the executed requests.
 type requests struct {
 	collector         protocols.NodeID
-	invoked, accepted atomic.Uint64 // requests of the other clients
-	sum               atomic.Uint64 // of all that was accepted
-	life              atomic.Uint32 // of these clients
+	invoked, accepted atomic.Uint64 // excluding the collector's requests
+	sum               atomic.Uint64 // hash sum of all accepted requests
+	incarnation       atomic.Uint32 // shared by this load's clients
 
 	relayed tally // from the gateways' last reports
 
 	mu    sync.Mutex
-	ticks map[uint64]uint64 // open requests of the collector of clock reports, which always has some
+	ticks map[uint64]uint64 // outstanding requests of the clock report collector, which always has some
 }
 
 // observe is the observer of the host that runs the clients.
@@ -141,7 +141,7 @@ func (r *requests) observe(_ protocols.Time, id protocols.NodeID, ev *protocols.
 	if !id.IsClient() || ev.Kind != protocols.EventInvoked && ev.Kind != protocols.EventAccepted {
 		return
 	}
-	r.life.Store(node.LifeOf(ev.Timestamp))
+	r.incarnation.Store(node.LifeOf(ev.Timestamp))
 	h := node.RequestHash(id, ev.Timestamp, ev.Digest)
 	if id == r.collector {
 		r.mu.Lock()
@@ -164,11 +164,11 @@ func (r *requests) observe(_ protocols.Time, id protocols.NodeID, ev *protocols.
 	r.sum.Add(h)
 }
 
-// maxTicks bounds the open requests of which any subset may have been executed.
+// maxTicks bounds the collector's outstanding requests, because matchesExecuted tries every subset of them.
 const maxTicks = 12
 
-// counted reports whether all requests were answered, so that the executed ones are known.
-func (r *requests) counted() bool {
+// allAnswered reports whether all requests were answered, so that the executed ones are known.
+func (r *requests) allAnswered() bool {
 	invoked := r.invoked.Load() + r.relayed.invoked
 	return invoked > 0 && invoked == r.results() && len(r.ticks) <= maxTicks
 }
@@ -178,9 +178,9 @@ func (r *requests) results() uint64 {
 	return r.accepted.Load() + r.relayed.accepted
 }
 
-// explains reports whether the hash sum of the executed requests equals the sum of the accepted requests plus some
-// subset of the collector's outstanding requests, which may have been executed without a reply.
-func (r *requests) explains(executed uint64) bool {
+// matchesExecuted reports whether the hash sum of the executed requests equals the sum of the accepted requests plus
+// some subset of the collector's outstanding requests, which may have been executed without a reply.
+func (r *requests) matchesExecuted(executed uint64) bool {
 	var open []uint64
 	for _, h := range r.ticks { //lint:allow determinism a set
 		open = append(open, h)

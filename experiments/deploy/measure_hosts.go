@@ -28,7 +28,7 @@ type host struct {
 	begun protocols.Time
 	// gateways has one function per gateway, which reports whether the host is connected to it.
 	gateways []func() bool
-	// running ends before the host stops.
+	// running is cancelled before the host stops.
 	running context.Context
 	cancel  context.CancelFunc
 }
@@ -36,15 +36,15 @@ type host struct {
 // hosts are the client hosts of a load. There is only one unless setup.Apart holds.
 type hosts []*host
 
-// openHosts makes the hosts of the clients. Certificates are kept up to date until ctx is done.
-func (d *drive) openHosts(ctx context.Context) error {
+// openHosts creates the client hosts. Certificates are kept up to date until ctx is done.
+func (d *loadRun) openHosts(ctx context.Context) error {
 	logger := d.options.Logger
 	if logger == nil {
 		logger = slog.New(slog.DiscardHandler)
 	}
 	for i, g := range d.c.Clients {
 		h := &host{first: protocols.NodeID(g.First), count: g.Count}
-		if i > 0 && (!d.c.apart || h.first == d.requests.collector && !d.collects()) {
+		if i > 0 && (!d.c.separateHosts || h.first == d.requests.collector && !d.collects()) {
 			break
 		}
 		dir := d.c.Path(ClientsName(i))
@@ -59,7 +59,7 @@ func (d *drive) openHosts(ctx context.Context) error {
 		if d.usesPortals() && i > 0 { // devices dial no replica; the first host only checks that a quorum is up
 			cfg.Follower = &nettcp.Follower{Leaf: true}
 		}
-		if !d.liars.Lies(h.first) {
+		if !d.adversaries.Lies(h.first) {
 			cfg.Observer = d.requests.observe
 		}
 		if h.Host, err = cluster.NewClientHost(d.c.files(), d.x, h.node, cfg); err != nil {
@@ -79,7 +79,7 @@ func (d *drive) openHosts(ctx context.Context) error {
 }
 
 // collects reports whether a client of the load advances ledger time.
-func (d *drive) collects() bool { return d.x.Load.Collector != nil && !d.usesPortals() }
+func (d *loadRun) collects() bool { return d.x.Load.Collector != nil && !d.usesPortals() }
 
 // of returns the host of a client, or the first host if the id is in no host's range.
 func (all hosts) of(client protocols.NodeID) *host {
@@ -87,7 +87,7 @@ func (all hosts) of(client protocols.NodeID) *host {
 }
 
 // start starts all hosts, and connects each to the given gateways.
-func (all hosts) start(gateways relays) error {
+func (all hosts) start(gateways gatewayPollers) error {
 	for _, h := range all {
 		if err := h.Start(); err != nil {
 			return err

@@ -11,34 +11,35 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// instances counts what the instances of a composition served to clients that ask the replicas directly.
+// instances counts the requests that each instance of a composition served to clients without a gateway.
 type instances struct {
 	first               uint64 // the current instance when the load began
 	committed, answered shares.Counts
 }
 
-// countAnswer counts a completion at a time from the start of the load. The caller holds d.mu.
-func (d *drive) countAnswer(at protocols.Time, c *protocols.Completion) {
+// countAnswer counts a completion; at is relative to the start of the load. The caller holds d.mu.
+func (d *loadRun) countAnswer(at protocols.Time, c *protocols.Completion) {
 	d.instances.committed.Add(c.View, 1)
-	d.watch.switches.answered(d.origin.Add(time.Duration(at)), c.View)
+	d.monitor.switches.answered(d.origin.Add(time.Duration(at)), c.View)
 	if w := d.s.Window; at >= protocols.Time(w.Start()) && at < protocols.Time(w.End()) {
 		d.instances.answered.Add(c.View, 1)
 	}
 }
 
 // currentInstance returns the latest instance that a correct replica has reported.
-func (d *drive) currentInstance() uint64 {
+func (d *loadRun) currentInstance() uint64 {
 	latest := uint64(1)
-	for _, f := range d.watch.replicas {
-		if !f.lies {
+	for _, f := range d.monitor.replicas {
+		if !f.byzantine {
 			latest = max(latest, f.last.View)
 		}
 	}
 	return latest
 }
 
-// reportInstances fills in the switches and the service of each kind of instance. The clients have ended.
-func (d *drive) reportInstances(r *result.Result, p *played) {
+// reportInstances fills in the switches and the requests served by each kind of instance. The clients must have
+// stopped.
+func (d *loadRun) reportInstances(r *result.Result, p *observations) {
 	kinds, x := d.x.Entry.Instances, &d.instances
 	if len(kinds) == 0 {
 		return
@@ -51,7 +52,7 @@ func (d *drive) reportInstances(r *result.Result, p *played) {
 		ended.Add(i, 1)
 		r.InstanceChanges++
 	}
-	r.Switches = d.watch.switches.since(d.origin, kinds)
+	r.Switches = d.monitor.switches.since(d.origin, kinds)
 	if listed := int64(len(r.Switches)); listed < r.InstanceChanges {
 		r.Labels = append(r.Labels, fmt.Sprintf("%d switches of instances; %d are listed", r.InstanceChanges, listed))
 	} else { // the instance numbers miss a switch that is under way, and those of other epochs

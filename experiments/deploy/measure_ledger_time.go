@@ -22,20 +22,20 @@ type inquiry struct {
 	questions []market.Question
 	next      int
 	err       error
-	heard     atomic.Int64
-	behind    atomic.Int64  // time of the ledger in ns, by its latest answer
-	done      chan struct{} // closed when all is answered
+	answered  atomic.Int64
+	lag       atomic.Int64  // lag of ledger time in ns, according to the latest answer
+	done      chan struct{} // closed when all queries are answered
 }
 
 // begin sends as many queries as the clients may have outstanding.
 func (a *inquiry) begin(env protocols.LoadEnv, clients, outstanding int) {
 	a.env = env
 	for i := range min(clients*outstanding, len(a.questions)) {
-		a.ask(i % clients)
+		a.sendNext(i % clients)
 	}
 }
 
-func (a *inquiry) ask(client int) {
+func (a *inquiry) sendNext(client int) {
 	if a.next < len(a.questions) {
 		a.next++
 		a.env.Invoke(client, uint64(a.next-1), a.questions[a.next-1].Op)
@@ -46,29 +46,29 @@ func (a *inquiry) completed(client int, c protocols.Completion) {
 	q := &a.questions[c.ID]
 	err := q.Answer(c.Result)
 	if b := (*market.Behind)(nil); errors.As(err, &b) {
-		if a.behind.Swap(int64(b.By)) == 0 && b.By >= noticeable {
+		if a.lag.Swap(int64(b.By)) == 0 && b.By >= lagWarningThreshold {
 			a.logger.Warn("waiting for ledger time to catch up before starting the load", "behind", b.By.Round(time.Second).String())
 		}
 		a.env.Invoke(client, c.ID, q.Op)
 		return
 	}
 	a.err = errors.Join(a.err, err)
-	if a.heard.Add(1) == int64(len(a.questions)) {
+	if a.answered.Add(1) == int64(len(a.questions)) {
 		close(a.done)
 		return
 	}
-	a.ask(client)
+	a.sendNext(client)
 }
 
-// noticeable is the lag of ledger time at which a warning explains the delayed start of the load.
-const noticeable = time.Minute
+// lagWarningThreshold is the lag of ledger time at which a warning explains the delayed start of the load.
+const lagWarningThreshold = time.Minute
 
-// silence is the timeout for the next reply or advance of ledger time. It allows for a view change.
-const silence = 30 * time.Second
+// progressTimeout is the timeout for the next reply or advance of ledger time. It allows for a view change.
+const progressTimeout = 30 * time.Second
 
 // wait returns when all questions are answered, or the error that prevents it.
 func (a *inquiry) wait(ctx context.Context) error {
-	for heard, behind := int64(0), int64(0); ; {
+	for answered, behind := int64(0), int64(0); ; {
 		select {
 		case <-a.done:
 			if a.err != nil {
@@ -77,18 +77,18 @@ func (a *inquiry) wait(ctx context.Context) error {
 			return nil
 		case <-ctx.Done():
 			return ctx.Err()
-		case <-time.After(silence):
+		case <-time.After(progressTimeout):
 		}
-		h, b := a.heard.Load(), a.behind.Load()
-		if h == heard && (b == 0 || behind > 0 && b >= behind) {
-			return fmt.Errorf("for %v the replicas have neither responded nor advanced ledger time, which is %v behind; %d of %d queries were answered; edgebft cluster status shows which replicas are up", silence, time.Duration(b).Round(time.Second), h, len(a.questions))
+		h, b := a.answered.Load(), a.lag.Load()
+		if h == answered && (b == 0 || behind > 0 && b >= behind) {
+			return fmt.Errorf("for %v the replicas have neither responded nor advanced ledger time, which is %v behind; %d of %d queries were answered; edgebft cluster status shows which replicas are up", progressTimeout, time.Duration(b).Round(time.Second), h, len(a.questions))
 		}
-		heard, behind = h, b
+		answered, behind = h, b
 	}
 }
 
-// inquire asks the ledger through the clients of a process.
-func (d *drive) inquire(ctx context.Context, process int, questions []market.Question) error {
+// inquire queries the ledger through the clients of a process.
+func (d *loadRun) inquire(ctx context.Context, process int, questions []market.Question) error {
 	if len(questions) == 0 {
 		return nil
 	}
@@ -113,7 +113,7 @@ func (d *drive) inquire(ctx context.Context, process int, questions []market.Que
 
 // resume advances ledger time to the wall clock, and lets the loads continue from the state left by earlier loads.
 // fresh means that there was no earlier load.
-func (d *drive) resume(ctx context.Context, fresh bool) error {
+func (d *loadRun) resume(ctx context.Context, fresh bool) error {
 	if due := d.x.Load.Due; due != nil {
 		clock := func() protocols.Time { return protocols.Time(time.Now().UnixNano()) }
 		if err := d.inquire(ctx, 0, due(clock)); err != nil {

@@ -18,29 +18,29 @@ import (
 	"github.com/edgebft/edgebft/workloads/kv"
 )
 
-// scramble is a load in which all clients read, write and compare-and-swap three registers,
-// and what they were told is written down.
-type scramble struct {
-	record
+// randomKVLoad is a load in which all clients read, write and compare-and-swap three registers. It records their
+// history.
+type randomKVLoad struct {
+	clientHistory
 	env      protocols.LoadEnv
 	random   *rand.Rand
 	ids      uint64
 	open     int
-	enough   atomic.Bool
+	stop     atomic.Bool
 	acked    atomic.Int64
 	finished chan struct{}
 }
 
-func (l *scramble) Start(env protocols.LoadEnv, clients int) {
+func (l *randomKVLoad) Start(env protocols.LoadEnv, clients int) {
 	l.env, l.open = env, clients
 	for i := range clients {
 		l.next(i)
 	}
 }
 
-func (l *scramble) Wake(protocols.Time) {}
+func (l *randomKVLoad) Wake(protocols.Time) {}
 
-func (l *scramble) next(i int) {
+func (l *randomKVLoad) next(i int) {
 	l.ids++
 	in := kv.Input{Kind: kv.Kind(1 + l.random.IntN(3)), Key: uint32(l.random.IntN(3)), Value: l.ids}
 	if in.Kind == kv.CAS {
@@ -51,25 +51,24 @@ func (l *scramble) next(i int) {
 	l.env.Invoke(i, l.ids, op)
 }
 
-func (l *scramble) Completed(i int, c protocols.Completion) {
+func (l *randomKVLoad) Completed(i int, c protocols.Completion) {
 	l.completed(l.env.Now(), protocols.FirstClient+protocols.NodeID(i), c)
 	l.acked.Add(1)
-	if !l.enough.Load() {
+	if !l.stop.Load() {
 		l.next(i)
 	} else if l.open--; l.open == 0 {
 		close(l.finished)
 	}
 }
 
-// reach waits until so many operations more were answered.
-func (l *scramble) reach(t testing.TB, more int64) {
+// awaitAcks waits until the given number of further operations is answered.
+func (l *randomKVLoad) awaitAcks(t testing.TB, more int64) {
 	n := l.acked.Load() + more
 	testenv.Eventually(t, fmt.Sprintf("%d operations are acknowledged", n), func() bool { return l.acked.Load() >= n })
 }
 
-// TestHistoriesUnderKillsAndPartitions kills and divides real processes while clients use a
-// few registers together, for every protocol that runs over TCP, and lets porcupine say
-// whether what the clients saw could be.
+// TestHistoriesUnderKillsAndPartitions kills and partitions real processes while clients share a few registers, for
+// every protocol that runs over TCP. Porcupine checks that the history is linearizable.
 func TestHistoriesUnderKillsAndPartitions(t *testing.T) {
 	testenv.Campaign(t)
 	if testing.Short() {
@@ -86,39 +85,40 @@ func TestHistoriesUnderKillsAndPartitions(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			c := newCluster(t, "drill", "clients=6", "protocol="+name)
 			c.up(t, program)
-			l := &scramble{random: rand.New(rand.NewPCG(5, 6)), finished: make(chan struct{})}
-			c.drivenBy(t, l)
+			l := &randomKVLoad{random: rand.New(rand.NewPCG(5, 6)), finished: make(chan struct{})}
+			c.startLoad(t, l)
 			n := len(c.Replicas)
 			for round := range 2 {
-				l.reach(t, 150)
+				l.awaitAcks(t, 150)
 				alone, rest := round%n, ""
 				for i := range n {
 					if i != alone {
 						rest += fmt.Sprintf(",%d", i)
 					}
 				}
-				c.network(t, fmt.Sprintf("partition %d|%s", alone, rest[1:]))
-				l.reach(t, 150)
-				for i := range n { // all, while the one is alone
+				c.applyNetworkFault(t, fmt.Sprintf("partition %d|%s", alone, rest[1:]))
+				l.awaitAcks(t, 150)
+				for i := range n { // kill all replicas during the partition
 					require.NoError(t, c.Fault(Kill, i, ""))
 				}
 				for i := range n {
 					require.NoError(t, c.Fault(Start, i, program))
 				}
-				l.reach(t, 50)
-				c.network(t, "heal")
-				l.reach(t, 50)
+				l.awaitAcks(t, 50)
+				c.applyNetworkFault(t, "heal")
+				l.awaitAcks(t, 50)
 				require.NoError(t, c.Fault(Kill, alone, ""))
 				require.NoError(t, c.Fault(Start, alone, program))
 			}
-			// Compositions send each CHECKPOINT once, every 128 requests. The replica that was down last needs a later one for a root to compare.
-			l.reach(t, 300)
-			l.enough.Store(true)
+			// Compositions send each CHECKPOINT once, every 128 requests. The replica that was down last needs a later one
+			// for a root to compare.
+			l.awaitAcks(t, 300)
+			l.stop.Store(true)
 			<-l.finished
-			rep := linearizable([]*record{&l.record}, 20*time.Second)
+			rep := linearizable([]*clientHistory{&l.clientHistory}, 20*time.Second)
 			require.Empty(t, rep.Violations)
 			require.Equal(t, observe.True, rep.Linearizable, "%v", rep.Notes)
-			c.agree(t)
+			c.requireAgreement(t)
 			t.Logf("%d operations, linearizable", l.acked.Load())
 		})
 	}

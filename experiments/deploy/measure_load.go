@@ -28,22 +28,21 @@ import (
 
 // LoadOptions are the settings of a load.
 type LoadOptions struct {
-	// Set are overrides of the scenario of the cluster, path=value, in order. Those that would change the
-	// replicas are refused.
+	// Set lists overrides of the cluster's scenario as path=value, in order. Overrides that would change the replicas are
+	// rejected.
 	Set []string
-	// Logger gets events of the connections.
+	// Logger receives connection events.
 	Logger *slog.Logger
-	// Daemon is the program with which replicas are started again after a fault of the scenario killed them;
-	// "" looks for it.
+	// Daemon is the binary that restarts replicas after a crash fault. If it is "", DaemonOf finds one.
 	Daemon string
-	// Progress, if not nil, is called now and then with the number of answered requests.
+	// Progress, if set, is called periodically with the number of answered requests.
 	Progress func(elapsed, total time.Duration, answered int64)
 
 	profile bool // as in RunOptions
 }
 
-// fixed returns an error if a load changes a setting that is fixed when the cluster is created.
-func fixed(a, b *scenario.Scenario) error {
+// checkFixedSettings returns an error if a load changes a setting that is fixed when the cluster is created.
+func checkFixedSettings(a, b *scenario.Scenario) error {
 	ga, gb := a.Gateways.Options(), b.Gateways.Options()
 	if a.Gateways.Beside() != b.Gateways.Beside() || ga.Count != gb.Count || ga.Unbundled != gb.Unbundled {
 		return exit.Errorf(exit.Usage, "gateways differs from the cluster's setting, which has %d portals; "+
@@ -75,8 +74,7 @@ func fixed(a, b *scenario.Scenario) error {
 // connectTimeout is how long a load waits for a quorum of replicas at the beginning.
 const connectTimeout = 10 * time.Second
 
-// Load drives the clients of the cluster against it, for the window of its scenario with
-// overrides, and returns what it measured.
+// Load runs the cluster's clients for the window of its scenario, with overrides, and returns the measurements.
 func (c *Cluster) Load(ctx context.Context, catalog *scenario.Catalog, o LoadOptions) (*scenario.Scenario, *result.Outcome, error) {
 	return (&testbed{Cluster: c}).load(ctx, catalog, o)
 }
@@ -90,7 +88,7 @@ func (c *testbed) load(
 	if err := loadcheck.RequireGenerator(c.Resolved().Spec().Own); err != nil {
 		return nil, nil, err
 	}
-	shaped, set, err := c.shaped(catalog)
+	shaped, set, err := c.shapedScenario(catalog)
 	if err != nil {
 		return nil, nil, exit.Wrap(exit.Usage, err)
 	}
@@ -103,10 +101,10 @@ func (c *testbed) load(
 	if err != nil {
 		return nil, nil, exit.Wrap(exit.Usage, err)
 	}
-	if err := checkLasting(s); err != nil {
+	if err := checkPersistent(s); err != nil {
 		return nil, nil, err
 	}
-	if err := fixed(shaped, s); err != nil {
+	if err := checkFixedSettings(shaped, s); err != nil {
 		return nil, nil, err
 	}
 	replicas, _ := c.Status(ctx) // a load does not need the replicas' directories
@@ -118,18 +116,18 @@ func (c *testbed) load(
 			return nil, nil, err
 		}
 	}
-	other, err := c.otherShaper(ctx)
+	other, err := c.modelMismatch(ctx)
 	if err != nil {
 		return nil, nil, err
 	}
-	out, err := c.drive(ctx, s, o)
+	out, err := c.runLoad(ctx, s, o)
 	if err == nil && other != "" { // no error, because a cluster can be loaded during a rolling upgrade
 		out.Result.Labels = append(out.Result.Labels, other)
 	}
 	return s, out, err
 }
 
-// checkInitialState returns an error if the workload of x begins with another state than the replicas did.
+// checkInitialState returns an error if the initial state of x's workload differs from the replicas' initial state.
 func (c *testbed) checkInitialState(x *node.System) error {
 	base, err := node.NewSystem(c.files(), c.Resolved())
 	if err != nil {
@@ -146,8 +144,8 @@ func (c *testbed) checkInitialState(x *node.System) error {
 	return nil
 }
 
-// drive runs a load whose scenario agrees with the cluster on everything that concerns the replicas.
-func (c *testbed) drive(ctx context.Context, s *scenario.Scenario, o LoadOptions) (*result.Outcome, error) {
+// runLoad runs a load whose scenario agrees with the cluster on everything that concerns the replicas.
+func (c *testbed) runLoad(ctx context.Context, s *scenario.Scenario, o LoadOptions) (*result.Outcome, error) {
 	x, err := node.NewSystem(c.files(), s)
 	if err != nil {
 		return nil, exit.Wrap(exit.Usage, err)
@@ -155,8 +153,8 @@ func (c *testbed) drive(ctx context.Context, s *scenario.Scenario, o LoadOptions
 	if err := c.checkInitialState(x); err != nil {
 		return nil, exit.Wrap(exit.Usage, err)
 	}
-	d := &drive{c: c, s: s, x: x, options: o, requests: requests{collector: protocols.FirstClient + protocols.NodeID(s.Clients)}}
-	if d.watch, err = newWatch(c); err != nil {
+	d := &loadRun{c: c, s: s, x: x, options: o, requests: requests{collector: protocols.FirstClient + protocols.NodeID(s.Clients)}}
+	if d.monitor, err = newMonitor(c); err != nil {
 		return nil, err
 	}
 	if d.recorder, err = result.NewRecorder(result.RecorderConfig{
@@ -166,14 +164,14 @@ func (c *testbed) drive(ctx context.Context, s *scenario.Scenario, o LoadOptions
 		return nil, err
 	}
 	d.meter = contention.NewMeter(x.Load.App.Touches, protocols.Time(s.Window.Start()), protocols.Time(s.Window.End()))
-	if d.liars, err = x.Liars(s); err != nil {
+	if d.adversaries, err = x.Liars(s); err != nil {
 		return nil, exit.Wrap(exit.Usage, err)
 	}
-	if d.gateways, err = c.relays(); err != nil {
+	if d.gateways, err = c.newGatewayPollers(); err != nil {
 		return nil, err
 	}
-	if c.apart {
-		d.requests.life.Store(commonLife) // devices emit no events
+	if c.separateHosts {
+		d.requests.incarnation.Store(commonIncarnation) // devices emit no events
 	}
 	keep, end := context.WithCancel(ctx)
 	defer end()
@@ -184,16 +182,16 @@ func (c *testbed) drive(ctx context.Context, s *scenario.Scenario, o LoadOptions
 	return out, errors.Join(err, d.hosts.close())
 }
 
-// drive holds the state of a running load.
-type drive struct {
-	c        *testbed
-	s        *scenario.Scenario
-	x        *node.System
-	options  LoadOptions
-	hosts    hosts
-	watch    *watch
-	gateways relays
-	liars    *node.Liars
+// loadRun holds the state of a running load.
+type loadRun struct {
+	c           *testbed
+	s           *scenario.Scenario
+	x           *node.System
+	options     LoadOptions
+	hosts       hosts
+	monitor     *monitor
+	gateways    gatewayPollers
+	adversaries *node.Liars
 
 	evidence loadcheck.Evidence // each tap belongs to the event loop of its clients until the hosts stop
 
@@ -203,38 +201,38 @@ type drive struct {
 
 	mu       sync.Mutex
 	recorder *result.Recorder
-	meter    *contention.Meter // of the requests, by the time from the start of the load
-	origin   time.Time         // not after the start of the load
+	meter    *contention.Meter // measures request contention; times are relative to the start of the load
+	origin   time.Time         // taken just before the load starts
 	answered atomic.Int64
 	open     atomic.Int64
 	requests requests
-	loads    []*clients // one for each process of clients
-	gossip   *gossip    // nil without members
-	records  []*record  // histories, one of each process of clients; nil if they are not judged
+	loads    []*clients       // one per client process
+	gossip   *gossipMeter     // nil without members
+	records  []*clientHistory // one per client process; nil if linearizability is not checked
 }
 
-// clients is the load of one process of clients. Before it begins they may send an inquiry instead.
+// clients is the load of one client process. Before the load begins, the clients may run an inquiry.
 type clients struct {
 	protocols.Load
 	host  *host
 	first protocols.NodeID
-	// lies marks a process whose only client is Byzantine. It is neither awaited nor measured.
-	lies bool
+	// byzantine marks a process whose only client is Byzantine. It is neither awaited nor measured.
+	byzantine bool
 	// devices is the configuration shared by clients that submit through gateways, and nil without gateways.
-	devices *gateway.Config
-	portals []*portalload.Client
-	lasts   time.Duration
-	until   protocols.Time // when it ends
-	open    int            // operations without an answer
+	devices  *gateway.Config
+	portals  []*portalload.Client
+	duration time.Duration
+	until    protocols.Time // end of the load
+	open     int            // operations without an answer
 	// inquiry holds the requests of the clients before the load begins.
 	inquiry *inquiry
 }
 
-// newClients returns a load that passes its events to the meter and to the record, which may be nil.
-func (d *drive) newClients(inner protocols.Load, first protocols.NodeID, r *record) *clients {
+// newClients returns a load that passes its events to the meter and to the history r, which may be nil.
+func (d *loadRun) newClients(inner protocols.Load, first protocols.NodeID, r *clientHistory) *clients {
 	h := d.hosts.of(first)
-	l := &clients{Load: inner, host: h, first: first, lies: d.liars.Lies(first), lasts: d.s.Window.Total()}
-	if l.lies {
+	l := &clients{Load: inner, host: h, first: first, byzantine: d.adversaries.Lies(first), duration: d.s.Window.Total()}
+	if l.byzantine {
 		return l
 	}
 	tap := loadcheck.NewTap(d.s)
@@ -273,7 +271,7 @@ func (l *clients) do(f func(env protocols.LoadEnv)) { l.host.Do(l.first, f) }
 
 // Start implements protocols.Load.
 func (l *clients) Start(env protocols.LoadEnv, count int) {
-	l.until = env.Now().Add(l.lasts)
+	l.until = env.Now().Add(l.duration)
 	l.Load.Start(env, count)
 }
 
@@ -286,14 +284,14 @@ func (l *clients) Completed(client int, c protocols.Completion) {
 	l.Load.Completed(client, c)
 }
 
-// over reports whether the load has ended and no operation is outstanding. It uses the event loop's clock, because the
-// load starts there slightly later than its caller observes.
-func (l *clients) over(now protocols.Time) bool {
+// finished reports whether the load has ended and no operation is outstanding. It uses the event loop's clock, because
+// the load starts there slightly later than its caller observes.
+func (l *clients) finished(now protocols.Time) bool {
 	return now >= l.until && l.open == 0
 }
 
-func (d *drive) record(l *clients, x protocols.Sample) {
-	if l.lies {
+func (d *loadRun) record(l *clients, x protocols.Sample) {
+	if l.byzantine {
 		return
 	}
 	begun := l.host.begun
@@ -306,17 +304,17 @@ func (d *drive) record(l *clients, x protocols.Sample) {
 	}
 }
 
-// elsewhere returns an error if replicas of another cluster use so many of the addresses that no quorum is
+// checkForeignReplicas returns an error if replicas of another cluster use so many of the addresses that no quorum is
 // left.
-func (d *drive) elsewhere(quorum int) error {
-	if left := d.watch.own(); left < quorum {
+func (d *loadRun) checkForeignReplicas(quorum int) error {
+	if left := d.monitor.countOwnReplicas(); left < quorum {
 		return fmt.Errorf("replicas of another cluster answer at the addresses of %d of %d replicas, and %d are needed; stop that cluster, or create this one with other ports", d.s.N-left, d.s.N, quorum)
 	}
 	return nil
 }
 
-// connect waits until all hosts of clients reach a quorum of replicas, and all gateways.
-func (d *drive) connect(ctx context.Context, quorum int) error {
+// connect waits until all client hosts reach a quorum of replicas and all gateways.
+func (d *loadRun) connect(ctx context.Context, quorum int) error {
 	end, cancel := context.WithTimeout(ctx, connectTimeout)
 	defer cancel()
 	for {
@@ -331,8 +329,8 @@ func (d *drive) connect(ctx context.Context, quorum int) error {
 			if replicas >= quorum {
 				return fmt.Errorf("not all devices connected to all gateways within %v", connectTimeout)
 			}
-			d.look(ctx) // On a busy machine the replicas may not have identified themselves before.
-			if err := d.elsewhere(quorum); err != nil {
+			d.pollBeforeLoad(ctx) // On a busy machine the replicas may not have identified themselves before.
+			if err := d.checkForeignReplicas(quorum); err != nil {
 				return err
 			}
 			return fmt.Errorf("%d of %d replicas responded within %v, but %d are needed; edgebft cluster status shows which are up", replicas, d.s.N, connectTimeout, quorum)
@@ -341,21 +339,21 @@ func (d *drive) connect(ctx context.Context, quorum int) error {
 	}
 }
 
-func (d *drive) run(ctx context.Context) (out *result.Outcome, err error) {
+func (d *loadRun) run(ctx context.Context) (out *result.Outcome, err error) {
 	s, x := d.s, d.x
 	newClient := func(id protocols.NodeID) protocols.Client { return x.Entry.NewClient(x.Config(id, s)) }
-	judged := s.Checks.Linearizability && s.Workload.App == "kv"
+	checkHistories := s.Checks.Linearizability && s.Workload.App == "kv"
 	first := protocols.FirstClient
 	for i, count := range s.Spread() {
-		var r *record
-		if judged {
-			r = new(record)
+		var r *clientHistory
+		if checkHistories {
+			r = new(clientHistory)
 			d.records = append(d.records, r)
 		}
 		l := d.newClients(x.Load.Loads[i], first, r)
 		d.loads = append(d.loads, l)
 		spec := nettcp.ClientsSpec{
-			First: first, Count: count, New: newClient, Load: l, Hold: true, Adversary: d.liars.Of(first, x.Config(first, s)),
+			First: first, Count: count, New: newClient, Load: l, Hold: true, Adversary: d.adversaries.Of(first, x.Config(first, s)),
 			Outstanding: x.Entry.Outstanding, Seed: uint64(s.Seed) + 1, Record: func(x protocols.Sample) { d.record(l, x) },
 		}
 		if g := x.Load.Gateways; g != nil {
@@ -378,13 +376,13 @@ func (d *drive) run(ctx context.Context) (out *result.Outcome, err error) {
 		}
 	}
 	// Poll before any client starts, so that nothing is executed in between.
-	since := d.look(ctx)
+	since := d.pollBeforeLoad(ctx)
 	positions := len(x.Entry.Instances)
 	d.instances = instances{d.currentInstance(), make(shares.Counts, positions), make(shares.Counts, positions)}
-	// Replicas of Raft that were started again report position 0 until they have a leader.
-	fresh := since == 0 && (d.c.apart || !nettcp.Lived(d.c.Path(ClientsName(0))))
+	// Restarted Raft replicas report position 0 until they have a leader.
+	fresh := since == 0 && (d.c.separateHosts || !nettcp.Lived(d.c.Path(ClientsName(0))))
 	quorum := d.quorum()
-	if err := d.elsewhere(quorum); err != nil {
+	if err := d.checkForeignReplicas(quorum); err != nil {
 		return nil, err
 	}
 	defer func() {
@@ -405,12 +403,11 @@ func (d *drive) run(ctx context.Context) (out *result.Outcome, err error) {
 	if err := d.resume(ctx, fresh); err != nil {
 		return nil, err
 	}
-	p, err := d.play(ctx)
+	p, err := d.runWindow(ctx)
 	if err != nil {
 		return nil, err
 	}
-	// The clients end before the replicas are compared: the one that advances ledger time would go on for
-	// ever.
+	// Stop the clients before comparing the replicas, because the client that advances ledger time never finishes.
 	if err := d.hosts.stop(); err != nil {
 		return nil, err
 	}

@@ -14,14 +14,14 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// idler asks only when the test does.
-type idler struct{ protocols.LoadEnv }
+// manualLoad invokes operations only when the test calls Invoke.
+type manualLoad struct{ protocols.LoadEnv }
 
-func (i *idler) Start(env protocols.LoadEnv, _ int)  { i.LoadEnv = env }
-func (i *idler) Wake(protocols.Time)                 {}
-func (i *idler) Completed(int, protocols.Completion) {}
+func (i *manualLoad) Start(env protocols.LoadEnv, _ int)  { i.LoadEnv = env }
+func (i *manualLoad) Wake(protocols.Time)                 {}
+func (i *manualLoad) Completed(int, protocols.Completion) {}
 
-// clock is what a load sees of its host.
+// clock is a fake LoadEnv with a settable time.
 type clock struct {
 	protocols.LoadEnv
 	now protocols.Time
@@ -30,19 +30,19 @@ type clock struct {
 func (c *clock) Now() protocols.Time        { return c.now }
 func (c *clock) Invoke(int, uint64, []byte) {}
 
-// A load is over by its own clock, which starts a little after the load was told to begin. Until then its
-// clients may ask, although nothing is open at the moment.
-func TestLoadIsOver(t *testing.T) {
+// A load finishes by its own clock, which starts slightly after the call to start it. Until then its clients may invoke
+// operations, even if none is outstanding.
+func TestLoadFinishesByItsOwnClock(t *testing.T) {
 	s := &scenario.Scenario{}
 	s.Window.Measure = strict.Duration(time.Second)
 	total := protocols.Time(s.Window.Total())
-	env, asks := &clock{now: 100}, &idler{}
-	l := (&drive{s: s, hosts: hosts{{}}, watch: new(watch), meter: contention.NewMeter(nil, 0, total)}).newClients(asks, protocols.FirstClient, nil)
+	env, asks := &clock{now: 100}, &manualLoad{}
+	l := (&loadRun{s: s, hosts: hosts{{}}, monitor: new(monitor), meter: contention.NewMeter(nil, 0, total)}).newClients(asks, protocols.FirstClient, nil)
 	l.Start(env, 1)
-	require.False(t, l.over(total), "nothing is open, and its clients may ask")
+	require.False(t, l.finished(total), "clients may still invoke operations")
 	asks.Invoke(0, 1, nil)
-	require.False(t, l.over(100+total))
+	require.False(t, l.finished(100+total))
 	l.Completed(0, protocols.Completion{ID: 1})
-	require.False(t, l.over(99+total))
-	require.True(t, l.over(100+total))
+	require.False(t, l.finished(99+total))
+	require.True(t, l.finished(100+total))
 }

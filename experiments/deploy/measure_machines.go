@@ -20,7 +20,7 @@ type Machines interface {
 	// About describes the replicas' machines, and returns the statfs type of their log file systems, or 0 if it is
 	// unknown or differs between machines.
 	About() (what string, logs int64)
-	// Fault strikes a replica: Kill, Pause, Resume, Start, or Wipe for one that is down.
+	// Fault applies Kill, Pause, Resume or Start to a replica, or Wipe to a stopped replica.
 	Fault(kind string, replica int) error
 	// Logs returns the tail of each replica's log, limited to the given number of bytes.
 	Logs(most int) ([][]byte, error)

@@ -9,16 +9,17 @@ import (
 	"github.com/edgebft/edgebft/experiments/scenario"
 )
 
-// otherShaper describes a replica that shapes its links with another model version than this program, or returns "".
-func (c *testbed) otherShaper(ctx context.Context) (string, error) {
+// modelMismatch describes a replica that shapes its links with a different model version from this program's, or
+// returns "".
+func (c *testbed) modelMismatch(ctx context.Context) (string, error) {
 	if c.Topology() == nil {
 		return "", nil
 	}
 	replicas, err := c.Status(ctx)
-	return describeOtherShaper(replicas), err
+	return describeModelMismatch(replicas), err
 }
 
-func describeOtherShaper(replicas []Status) string {
+func describeModelMismatch(replicas []Status) string {
 	for _, r := range replicas {
 		if version := max(r.Said.ModelVersion, 1); r.Said.Topology != "" && version != scenario.ModelVersion {
 			return fmt.Sprintf("replica %d shapes links with model version %d, the clients with version %d",

@@ -13,7 +13,7 @@ import (
 
 func TestShaperOfAnotherModelIsDetected(t *testing.T) {
 	replicas := []Status{{Said: node.State{Topology: "wan", ModelVersion: scenario.ModelVersion}}, {Replica: 1, State: "down"}}
-	require.Empty(t, describeOtherShaper(replicas))
+	require.Empty(t, describeModelMismatch(replicas))
 	replicas = append(replicas, Status{Replica: 2, Said: node.State{Topology: "wan"}})
-	require.Contains(t, describeOtherShaper(replicas), "replica 2 shapes links with model version 1")
+	require.Contains(t, describeModelMismatch(replicas), "replica 2 shapes links with model version 1")
 }

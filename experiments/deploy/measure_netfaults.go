@@ -26,8 +26,8 @@ type netFault struct {
 	paths  []node.Link
 }
 
-// strike begins or ends a fault.
-func (x *netFaults) strike(ctx context.Context, s stroke) error {
+// apply begins or ends a fault.
+func (x *netFaults) apply(ctx context.Context, s faultEvent) error {
 	if s.end {
 		x.active = slices.DeleteFunc(x.active, func(f netFault) bool { return f.fault == s.fault })
 	} else {
@@ -50,7 +50,7 @@ func (x *netFaults) strike(ctx context.Context, s stroke) error {
 	return err
 }
 
-// begin finds out which paths a fault changes now, and how.
+// begin computes the partition or the path changes of a fault that starts now.
 func (x *netFaults) begin(f *scenario.Fault) (netFault, error) {
 	out := netFault{fault: f}
 	// list names each process once, by one of its nodes. "primary" resolves to the current leader.
@@ -58,7 +58,7 @@ func (x *netFaults) begin(f *scenario.Fault) (netFault, error) {
 	if setup.NamesPrimary(f) {
 		leader = scenario.Node(strconv.Itoa(x.primary()))
 	}
-	list := func(nodes []scenario.Node, here bool) ([]scenario.Node, error) {
+	list := func(nodes []scenario.Node, excludeLeader bool) ([]scenario.Node, error) {
 		var names []scenario.Node
 		for _, n := range nodes {
 			name := leader
@@ -67,7 +67,7 @@ func (x *netFaults) begin(f *scenario.Fault) (netFault, error) {
 				if name, err = x.c.Process(n); err != nil {
 					return nil, err
 				}
-				if here && name == leader && !slices.Contains(nodes, scenario.Primary) {
+				if excludeLeader && name == leader && !slices.Contains(nodes, scenario.Primary) {
 					continue
 				}
 			}

@@ -20,7 +20,7 @@ type PortalStatus struct {
 
 // PollPortals polls the portals of the cluster's scenario.
 func PollPortals(ctx context.Context, c *Cluster) ([]PortalStatus, error) {
-	portals, err := (&testbed{Cluster: c}).relays()
+	portals, err := (&testbed{Cluster: c}).newGatewayPollers()
 	if err != nil {
 		return nil, err
 	}
@@ -30,7 +30,7 @@ func PollPortals(ctx context.Context, c *Cluster) ([]PortalStatus, error) {
 	portals.count(ctx)
 	list := make([]PortalStatus, len(portals))
 	for i, p := range portals {
-		list[i] = PortalStatus{URL: netaddr.URL("http", p.node.Metrics), State: "up", Began: p.said.Counters.Began}
+		list[i] = PortalStatus{URL: netaddr.URL("http", p.node.Metrics), State: "up", Began: p.report.Counters.Began}
 		if p.up {
 			continue
 		}

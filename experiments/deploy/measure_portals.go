@@ -19,10 +19,10 @@ import (
 )
 
 // usesPortals reports whether the clients are devices that post their transactions to portals.
-func (d *drive) usesPortals() bool { return d.s.Gateways.Options().Portals }
+func (d *loadRun) usesPortals() bool { return d.s.Gateways.Options().Portals }
 
 // portalDevices returns the constructor of a load's devices. Their connections last until the host stops.
-func (d *drive) portalDevices(l *clients) func(protocols.NodeID) protocols.Client {
+func (d *loadRun) portalDevices(l *clients) func(protocols.NodeID) protocols.Client {
 	for i, id := range l.devices.Gateways() {
 		g := &d.c.Gateways[i]
 		l.portals = append(l.portals, portalload.NewClient(l.host.running, portalload.Config{
@@ -49,7 +49,7 @@ const parallelHandshakes = 32
 
 // connectPortal opens the connections to the first portal that accepts them: one for each concentrator, or for each
 // device that posts singly.
-func (d *drive) connectPortal() (err error) {
+func (d *loadRun) connectPortal() (err error) {
 	for portal := range d.gateways {
 		handshakes, failed := errgroup.WithContext(context.Background())
 		handshakes.SetLimit(parallelHandshakes)
@@ -69,7 +69,7 @@ func (d *drive) connectPortal() (err error) {
 }
 
 // newestPortal returns the portal with the most recent state, or the first portal if none responds.
-func (d *drive) newestPortal(ctx context.Context) *relay {
+func (d *loadRun) newestPortal(ctx context.Context) *gatewayPoller {
 	newest, applied := d.gateways[0], uint64(0)
 	for _, portal := range d.gateways {
 		answer, _ := portal.read(ctx, market.NewRead(market.NewQuery(market.QueryClock))) // decoding then fails too
@@ -81,14 +81,14 @@ func (d *drive) newestPortal(ctx context.Context) *relay {
 }
 
 // read queries the state of a portal.
-func (r *relay) read(ctx context.Context, op []byte) ([]byte, error) {
+func (r *gatewayPoller) read(ctx context.Context, op []byte) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
 	defer cancel()
 	return fetch(ctx, r.node, "/read/"+hex.EncodeToString(op), 1<<20)
 }
 
 // inquirePortal is inquire without ordered reads, which would contend with the portal's clock ticks and abort Quorum.
-func (d *drive) inquirePortal(ctx context.Context, questions []market.Question) error {
+func (d *loadRun) inquirePortal(ctx context.Context, questions []market.Question) error {
 	portal := d.newestPortal(ctx)
 	answers := make([][]byte, len(questions))
 	reads, reading := errgroup.WithContext(ctx)
@@ -110,11 +110,11 @@ func (d *drive) inquirePortal(ctx context.Context, questions []market.Question) 
 }
 
 // deliver passes an answer to its question, and repeats the query while ledger time is behind but catching up.
-func (r *relay) deliver(ctx context.Context, q market.Question, answer []byte) error {
+func (r *gatewayPoller) deliver(ctx context.Context, q market.Question, answer []byte) error {
 	for lag, advanced := time.Duration(0), time.Now(); ; {
 		var behind *market.Behind
 		err := q.Answer(answer)
-		if !errors.As(err, &behind) || time.Since(advanced) > silence {
+		if !errors.As(err, &behind) || time.Since(advanced) > progressTimeout {
 			return err
 		}
 		if lag == 0 || behind.By < lag {
@@ -128,7 +128,7 @@ func (r *relay) deliver(ctx context.Context, q market.Question, answer []byte) e
 }
 
 // countHTTP adds the traffic between devices and portals to the counters of both.
-func (d *drive) countHTTP(m *measure) {
+func (d *loadRun) countHTTP(m *counterSnapshot) {
 	for i, l := range d.loads {
 		host := &m.clients[min(i, len(m.clients)-1)] // all loads may share one host
 		for k, c := range l.portals {

@@ -64,7 +64,7 @@ func TestRunWithPortals(t *testing.T) {
 			dir, s := t.TempDir(), resolved(t, slices.Concat(portalScenario, strings.Split(c.set, ";"))...)
 			out, err := Run(t.Context(), run.Catalog(), s, RunOptions{Dir: dir, Daemon: portalDaemon(t), Logger: quiet()})
 			require.NoError(t, err)
-			nothingLeft(t, dir)
+			requireCleanedUp(t, dir)
 			if requireServed(t, out.Result); c.check != nil {
 				c.check(t, out.Result)
 			}
@@ -89,7 +89,7 @@ func TestLoadsResumeThroughAPortal(t *testing.T) {
 	certificates, err := c.Certificates(t.Context(), time.Now(), Lifetimes{})
 	require.NoError(t, err)
 	require.True(t, slices.ContainsFunc(certificates.Nodes, func(x Certificate) bool { return x.Name == GatewayName(0) }))
-	portals, err := (&testbed{Cluster: c}).relays()
+	portals, err := (&testbed{Cluster: c}).newGatewayPollers()
 	require.NoError(t, err)
 	testenv.Eventually(t, "no load counts the transactions of another", func() bool {
 		_, total := portals.count(t.Context())

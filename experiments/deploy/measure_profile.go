@@ -11,23 +11,23 @@ import (
 // ProfileFile is the name of the CPU profile among the attachments of a result; go tool pprof reads it.
 const ProfileFile = "cpu.pprof"
 
-// profile takes a CPU profile of the leader of the moment when the measured window begins. It lasts as long as
-// the window, in whole seconds.
-func (d *drive) profile(ctx context.Context, begun time.Time) ([]byte, error) {
+// profile takes a CPU profile of the replica that leads when the measurement window begins. The profile lasts as long
+// as the window, rounded up to whole seconds.
+func (d *loadRun) profile(ctx context.Context, begun time.Time) ([]byte, error) {
 	select {
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	case <-time.After(time.Until(begun.Add(d.s.Window.Start()))):
 	}
-	leader := d.watch.primary()
-	if leader < 0 || leader >= len(d.watch.replicas) { // there is none, or it is not known
+	leader := d.monitor.primary()
+	if leader < 0 || leader >= len(d.monitor.replicas) { // no known leader
 		leader = 0
 	}
-	n := d.watch.of(leader).node
+	n := d.monitor.of(leader).node
 	seconds := (d.s.Window.Measure.Std() + time.Second - 1) / time.Second
 	data, err := fetchAt(ctx, n, n.Pprof, fmt.Sprintf("/debug/pprof/profile?seconds=%d", seconds), 64<<20)
 	if err != nil && ctx.Err() == nil {
-		err = fmt.Errorf("no CPU profile of replica %d: %w", leader, err)
+		err = fmt.Errorf("cannot get the CPU profile of replica %d: %w", leader, err)
 	}
 	return data, err
 }

@@ -27,16 +27,16 @@ import (
 )
 
 // outcome compares the replicas and gathers the result.
-func (d *drive) outcome(ctx context.Context, p *played) (*result.Outcome, error) {
+func (d *loadRun) outcome(ctx context.Context, p *observations) (*result.Outcome, error) {
 	s := d.s
-	together := d.settle(ctx, p)
+	converged := d.settle(ctx, p)
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
 	r := result.New(s)
 	r.Topology, r.Costs = setup.Loopback, "real" // the values in the scenario concern the simulator only
 	where := "on one machine"
-	if slices.ContainsFunc(d.watch.replicas, func(f *follower) bool { return f.elsewhere }) {
+	if slices.ContainsFunc(d.monitor.replicas, func(f *nodePoller) bool { return f.remote }) {
 		r.Topology = "real"
 		where = "replicas on several machines; the load of the machine is that of the clients"
 	}
@@ -51,7 +51,7 @@ func (d *drive) outcome(ctx context.Context, p *played) (*result.Outcome, error)
 	d.mu.Lock()
 	d.meter.Report(r.Contention)
 	d.mu.Unlock()
-	for v, entered := range d.watch.ledger.views { //lint:allow determinism counting only
+	for v, entered := range d.monitor.checker.views { //lint:allow determinism counting only
 		if v.View > 0 && entered {
 			r.ViewChanges++
 		}
@@ -69,10 +69,10 @@ func (d *drive) outcome(ctx context.Context, p *played) (*result.Outcome, error)
 	if s.Workload.Kind == workloads.Closed {
 		r.Labels = append(r.Labels, "closed loop")
 	}
-	d.cost(r, p)
-	d.real(r, p)
-	d.safety(r, p, together)
-	d.links(r, p)
+	d.reportCost(r, p)
+	d.reportProcesses(r, p)
+	d.checkSafety(r, p, converged)
+	d.reportLinks(r, p)
 	if all := sum(d.hosts.count()); all.Dropped > 0 {
 		r.Labels = append(r.Labels, fmt.Sprintf("%d messages of the clients were lost on the way", all.Dropped))
 	}
@@ -80,7 +80,7 @@ func (d *drive) outcome(ctx context.Context, p *played) (*result.Outcome, error)
 		if g.Mode != "portal" {
 			r.Labels = append(r.Labels, "gateway mode "+g.Mode)
 		}
-		if !d.c.apart && len(d.loads) > 1 && d.c.Topology() != nil {
+		if !d.c.separateHosts && len(d.loads) > 1 && d.c.Topology() != nil {
 			r.Labels = append(r.Labels, "all client hosts share the link of the first")
 		}
 		if g.Beside() && d.c.Topology() != nil {
@@ -112,9 +112,9 @@ func (d *drive) outcome(ctx context.Context, p *played) (*result.Outcome, error)
 
 // sawOutage reports whether a replica was down, restarted or unresponsive. Such a fault explains expired timeouts even
 // if the scenario does not list it.
-func (d *drive) sawOutage(p *played) bool {
+func (d *loadRun) sawOutage(p *observations) bool {
 	return len(p.from.silent)+len(p.to.silent) > 0 ||
-		slices.ContainsFunc(d.watch.replicas, func(f *follower) bool { return !f.up || f.lives > 0 })
+		slices.ContainsFunc(d.monitor.replicas, func(f *nodePoller) bool { return !f.up || f.restarts > 0 })
 }
 
 // sum adds up counters.
@@ -130,15 +130,15 @@ func traffic(a, b *node.Counters) uint64 {
 	return b.SentBytes - a.SentBytes + b.ReceivedBytes - a.ReceivedBytes
 }
 
-// cost fills in the cost of a request in the measured window.
-func (d *drive) cost(r *result.Result, p *played) {
+// reportCost fills in the cost of a request in the measured window.
+func (d *loadRun) reportCost(r *result.Result, p *observations) {
 	before, after := sum(p.from.clients, p.from.gateways), sum(p.to.clients, p.to.gateways)
 	w := usage.Window{
 		Messages: after.Sent - before.Sent, Bytes: after.SentBytes - before.SentBytes, CPU: new(after.CPU - before.CPU),
-		OperationBytes: p.to.asked - p.from.asked,
+		OperationBytes: p.to.submittedBytes - p.from.submittedBytes,
 	}
 	var dropped uint64
-	if d.c.apart { // otherwise the client that advances ledger time shares their connections
+	if d.c.separateHosts { // otherwise the client that advances ledger time shares their connections
 		access := uint64(0)
 		for i := range d.loads {
 			access += traffic(&p.from.clients[i], &p.to.clients[i])
@@ -157,30 +157,30 @@ func (d *drive) cost(r *result.Result, p *played) {
 	}
 	d.addHosts(&w, p)
 	w.Report(r, d.s)
-	r.Cost.WrittenBytesPerReq = d.written(p, r.Committed)
+	r.Cost.WrittenBytesPerReq = d.diskBytesPerRequest(p, r.Committed)
 	if dropped > 0 {
 		r.Labels = append(r.Labels, fmt.Sprintf("%d messages of replicas were lost on the way", dropped))
 	}
-	// The counts of a killed process since it was read last are lost.
+	// A killed process loses the counts since its last poll.
 	restarts := 0
-	for _, f := range d.watch.replicas {
-		restarts += f.lives
+	for _, f := range d.monitor.replicas {
+		restarts += f.restarts
 	}
 	if restarts > 0 || len(p.from.silent)+len(p.to.silent) > 0 {
 		r.Labels = append(r.Labels, "counters of replicas that were killed or paused lack up to a second before that")
 	}
-	if slices.ContainsFunc(d.gateways, func(g *relay) bool { return g.killed.Load() }) {
+	if slices.ContainsFunc(d.gateways, func(g *gatewayPoller) bool { return g.killed.Load() }) {
 		r.Labels = append(r.Labels, "counters of gateways that were killed lack up to a second before that")
 	}
 }
 
 // addHosts lists the machines and links to be priced. Every replica, and every gateway that does not share a replica's
 // machine, counts as one host with the simulator's server profile. Link prices come from the scenario or the topology.
-func (d *drive) addHosts(use *usage.Window, p *played) {
+func (d *loadRun) addHosts(use *usage.Window, p *observations) {
 	s := d.s
 	host, err := profile.Load(scenario.HostProfile)
 	if err != nil {
-		return // it is embedded
+		return // cannot happen: the profile is embedded
 	}
 	link := func(first protocols.NodeID, a, b *node.Counters) {
 		use.Traffic = append(use.Traffic, cost.Traffic{Bytes: int64(traffic(a, b)), GB: assembly.LinkPrice(s, d.c.Link(first))})
@@ -190,7 +190,7 @@ func (d *drive) addHosts(use *usage.Window, p *played) {
 		link(first, a, b)
 	}
 	for i := range p.to.replicas {
-		machine(protocols.NodeID(d.watch.replicas[i].id), p.from.of(i), &p.to.replicas[i])
+		machine(protocols.NodeID(d.monitor.replicas[i].id), p.from.of(i), &p.to.replicas[i])
 	}
 	for i := range d.gateways {
 		id, a, b := s.GatewayIDs(i)[0], &p.from.gateways[i], &p.to.gateways[i]
@@ -206,14 +206,14 @@ func (d *drive) addHosts(use *usage.Window, p *played) {
 	}
 }
 
-// real describes the processes and the load of the machine.
-func (d *drive) real(r *result.Result, p *played) {
+// reportProcesses describes the processes and the load of the machine.
+func (d *loadRun) reportProcesses(r *result.Result, p *observations) {
 	x := &result.Real{MAC: string(d.x.Directory.MAC), Transport: "tls 1.3 over tcp", Cores: runtime.NumCPU(), HostPermille: -1, OthersPermille: -1}
-	for i, f := range d.watch.replicas {
-		x.Restarts += f.lives
+	for i, f := range d.monitor.replicas {
+		x.Restarts += f.restarts
 		switch {
 		case i == 0:
-			if x.Fsync = f.fsync; !f.elsewhere {
+			if x.Fsync = f.fsync; !f.remote {
 				x.LogFS = disk.FileSystem(f.data)
 			}
 		case x.Fsync != f.fsync:
@@ -228,7 +228,7 @@ func (d *drive) real(r *result.Result, p *played) {
 		x.LogFS = disk.FileSystemName(logs)
 		r.Labels = append(r.Labels, "replicas on "+what)
 	}
-	judge(r, x, &p.from.machine, &p.to.machine)
+	reportCPUUsage(r, x, &p.from.machine, &p.to.machine)
 	if d.c.machines != nil { // this machine's load says nothing about the replicas
 		r.Validity.Bottleneck, r.Validity.BottleneckPermille = "", -1
 	}
@@ -241,8 +241,8 @@ func (d *drive) real(r *result.Result, p *played) {
 	r.Real = x
 }
 
-// links describes the shape of the links between the processes.
-func (d *drive) links(r *result.Result, p *played) {
+// reportLinks describes how the links between the processes were shaped.
+func (d *loadRun) reportLinks(r *result.Result, p *observations) {
 	r.Real.Links = "none"
 	if t := d.c.Topology(); t != nil {
 		r.Real.Links = fmt.Sprintf("userspace: topology %s, content %s", t.Name, t.Hash)
@@ -278,7 +278,7 @@ func (d *drive) links(r *result.Result, p *played) {
 }
 
 // counters adds up the counters of the correct loads, and those of devices and gateways. The clients have ended.
-func (d *drive) counters(ctx context.Context) map[string]uint64 {
+func (d *loadRun) counters(ctx context.Context) map[string]uint64 {
 	all := make(map[string]uint64)
 	if len(d.gateways) > 0 {
 		_, st := d.gateways.count(ctx)
@@ -288,7 +288,7 @@ func (d *drive) counters(ctx context.Context) map[string]uint64 {
 		st.Report(all)
 	}
 	for i, l := range d.x.Load.Loads {
-		if d.loads[i].lies {
+		if d.loads[i].byzantine {
 			continue
 		}
 		l.Counters(func(name string, value uint64, peak bool) {

@@ -30,9 +30,9 @@ import (
 type RunOptions struct {
 	// Dir is a directory on the disk that should hold the logs. The run creates a temporary cluster in it. Required.
 	Dir string
-	// Daemon is the program of the replicas; "" looks for it.
+	// Daemon is the replicas' binary. If it is "", DaemonOf finds one.
 	Daemon string
-	// Logger and Progress are those of LoadOptions.
+	// Logger and Progress are as in LoadOptions.
 	Logger   *slog.Logger
 	Progress func(elapsed, total time.Duration, answered int64)
 	// Machines run the replicas of scenarios of mode cluster.
@@ -47,20 +47,20 @@ type RunOptions struct {
 // runPrefix begins the name of a temporary cluster's directory. The id of the creating process follows.
 const runPrefix = ".edgebft-"
 
-// Run runs a resolved scenario of mode local or cluster: it makes a cluster, starts its replicas, loads them, applies
-// the faults, and removes everything again, also after an error. If this process is killed, the replicas end too, and
+// Run runs a resolved scenario of mode local or cluster. It creates a cluster, starts its replicas, applies the load
+// and the faults, and removes the cluster, even after an error. If this process is killed, the replicas exit too, and
 // the next run in the same directory removes the files.
 func Run(ctx context.Context, catalog *scenario.Catalog, s *scenario.Scenario, o RunOptions) (out *result.Outcome, err error) {
 	if s.Window.Precision > 0 {
 		return steady.Run(catalog, s, func(fixed *scenario.Scenario) (*result.Outcome, error) { return Run(ctx, catalog, fixed, o) })
 	}
-	away := s.Mode == scenario.Cluster
+	remote := s.Mode == scenario.Cluster
 	switch {
 	case s.Mode == scenario.Sim:
 		return nil, exit.Errorf(exit.Usage, "mode is %s; to run processes on this machine, set mode: local", s.Mode)
-	case away && o.Machines == nil:
+	case remote && o.Machines == nil:
 		return nil, exit.Errorf(exit.Usage, "mode %s needs machines, but none were given", s.Mode)
-	case away && o.Profile:
+	case remote && o.Profile:
 		return nil, exit.Errorf(exit.Usage, "CPU profiles can be taken on this machine only; set mode: local")
 	}
 	if err := platform.Require(platform.Replicas, "mode "+s.Mode); err != nil {
@@ -72,12 +72,12 @@ func Run(ctx context.Context, catalog *scenario.Catalog, s *scenario.Scenario, o
 	if err := checkLeafFaults(s); err != nil {
 		return nil, err
 	}
-	if o.Daemon == "" && !away {
+	if o.Daemon == "" && !remote {
 		if o.Daemon, err = DaemonOf(catalog); err != nil {
 			return nil, err
 		}
 	}
-	if err := removeDead(o.Dir); err != nil {
+	if err := removeStaleRunDirs(o.Dir); err != nil {
 		return nil, err
 	}
 	dir, err := os.MkdirTemp(o.Dir, runPrefix+strconv.Itoa(os.Getpid())+"-")
@@ -85,7 +85,7 @@ func Run(ctx context.Context, catalog *scenario.Catalog, s *scenario.Scenario, o
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
-	same, err := lasting(catalog, s)
+	effective, err := withEnoughEpochs(catalog, s)
 	if err != nil {
 		return nil, err
 	}
@@ -95,11 +95,11 @@ func Run(ctx context.Context, catalog *scenario.Catalog, s *scenario.Scenario, o
 	}
 	var taken []int
 	defer func() { err = errors.Join(err, ports.Release(taken...)) }()
-	init := InitOptions{taken: &taken, once: true, Scenario: same, Host: "127.0.0.1", Metrics: true, Pprof: o.Profile, Fsync: fsync, Log: "warn", Now: time.Now()}
+	init := InitOptions{reservedPorts: &taken, temporary: true, Scenario: effective, Host: "127.0.0.1", Metrics: true, Pprof: o.Profile, Fsync: fsync, Log: "warn", Now: time.Now()}
 	if s.Gossip.Tiered() {
-		init.Log = measuredLog
+		init.Log = measurementLogLevel
 	}
-	if away {
+	if remote {
 		if init.Hosts, err = o.Machines.Addresses(s.N); err != nil {
 			return nil, err
 		}
@@ -112,50 +112,50 @@ func Run(ctx context.Context, catalog *scenario.Catalog, s *scenario.Scenario, o
 		return nil, err
 	}
 	c := &testbed{Cluster: opened}
-	if err := c.prepare(same); err != nil {
+	if err := c.prepare(effective); err != nil {
 		return nil, err
 	}
-	tie, hold, err := os.Pipe()
+	parentRead, parentWrite, err := os.Pipe()
 	if err != nil {
 		return nil, err
 	}
-	c.launch.parent = tie
-	if away {
+	c.launch.parent = parentRead
+	if remote {
 		c.machines = o.Machines
 	}
 	defer func() {
-		err = errors.Join(err, c.tearDown(), tie.Close(), hold.Close())
+		err = errors.Join(err, c.tearDown(), parentRead.Close(), parentWrite.Close())
 		if err != nil {
 			out = nil
 		}
 	}()
 	wait, cancel := context.WithTimeout(ctx, startTimeout+genesisTimeout(s)+joinTimeout*time.Duration(len(c.Members)+len(c.Gateways)+len(c.Relays)))
 	defer cancel()
-	if away {
-		err = c.upRemotely(ctx)
+	if remote {
+		err = c.startRemotely(ctx)
 	} else if err = c.Up(wait, o.Daemon); err == nil {
 		// Up waits only for a quorum. A replica that is still building a large state would act like a crashed one.
 		building, cancel := context.WithTimeout(wait, genesisTimeout(s))
 		defer cancel()
-		_ = c.ready(building, s.N) // a Byzantine replica may never be ready
+		_ = c.awaitReady(building, s.N) // a Byzantine replica may never be ready
 	}
 	if err != nil {
 		return nil, err
 	}
-	other, err := c.otherShaper(ctx)
+	other, err := c.modelMismatch(ctx)
 	if err != nil {
 		return nil, err
 	}
 	if other != "" {
 		return nil, exit.Errorf(exit.Usage, "%s; build %s from the revision of this program", other, o.Daemon)
 	}
-	if out, err = c.drive(ctx, same, LoadOptions{Logger: o.Logger, Progress: o.Progress, Daemon: o.Daemon, profile: o.Profile}); err != nil {
+	if out, err = c.runLoad(ctx, effective, LoadOptions{Logger: o.Logger, Progress: o.Progress, Daemon: o.Daemon, profile: o.Profile}); err != nil {
 		return nil, fmt.Errorf("%w%s", err, c.logTails())
 	}
 	if o.inspect != nil {
 		o.inspect(c.Cluster)
 	}
-	// The result names the scenario that was asked for, which left some settings open.
+	// Identify the result by the requested scenario, without the settings that Run filled in.
 	out.Result.Cell, out.Result.ConfigHash = s.ID(), s.Hash()
 	if logs := c.logTails(); logs != "" {
 		out.Attachments = append(out.Attachments, result.Attachment{Name: "logs/replicas.log", Data: []byte(strings.TrimPrefix(logs, "\n"))})
@@ -170,9 +170,9 @@ func genesisTimeout(s *scenario.Scenario) time.Duration {
 	return time.Duration(keys*int64(s.N)) * perKey
 }
 
-// lasting returns the scenario with enough voting epochs for the marketplace's services to outlast both the cluster's
-// startup and the load.
-func lasting(catalog *scenario.Catalog, s *scenario.Scenario) (*scenario.Scenario, error) {
+// withEnoughEpochs returns the scenario with enough voting epochs for the marketplace's services to outlast both the
+// cluster's startup and the load.
+func withEnoughEpochs(catalog *scenario.Catalog, s *scenario.Scenario) (*scenario.Scenario, error) {
 	app := slices.IndexFunc(catalog.Apps, func(a scenario.App) bool { return a.Name == s.Workload.App })
 	if app < 0 || !slices.ContainsFunc(catalog.Apps[app].Options, func(o protocols.Option) bool { return o.Name == "epochs" }) || s.Workload.Options.Values["epochs"] != 0 {
 		return s, nil
@@ -190,8 +190,8 @@ func lasting(catalog *scenario.Catalog, s *scenario.Scenario) (*scenario.Scenari
 	return out, out.Resolve(catalog)
 }
 
-// removeDead removes the directories of runs whose processes are gone.
-func removeDead(dir string) error {
+// removeStaleRunDirs removes the directories of runs whose processes are gone.
+func removeStaleRunDirs(dir string) error {
 	left, err := filepath.Glob(filepath.Join(dir, runPrefix+"*"))
 	if err != nil {
 		return err

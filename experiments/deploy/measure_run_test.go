@@ -28,9 +28,9 @@ func resolved(t testing.TB, set ...string) *scenario.Scenario {
 	return s
 }
 
-// nothingLeft requires that no process has a file in dir on its command line, and that dir is
+// requireCleanedUp requires that no process has a file in dir on its command line, and that dir is
 // empty.
-func nothingLeft(t testing.TB, dir string) {
+func requireCleanedUp(t testing.TB, dir string) {
 	entries, err := os.ReadDir(dir)
 	require.NoError(t, err)
 	require.Empty(t, entries)
@@ -44,7 +44,7 @@ func nothingLeft(t testing.TB, dir string) {
 
 func quiet() *slog.Logger { return slog.New(slog.NewTextHandler(io.Discard, nil)) }
 
-// TestRun runs one cell on real processes and asks for everything that a result says.
+// TestRun runs one scenario on real processes and checks every part of the result.
 func TestRun(t *testing.T) {
 	var (
 		s   *scenario.Scenario
@@ -57,7 +57,7 @@ func TestRun(t *testing.T) {
 		out, err = Run(context.Background(), run.Catalog(), s, RunOptions{Dir: dir, Daemon: daemon(t), Logger: quiet(), Profile: true})
 		require.NoError(t, err)
 		require.Empty(t, out.Result.Safety.Violations)
-		nothingLeft(t, dir)
+		requireCleanedUp(t, dir)
 		return out.Result.Committed > 50
 	})
 	r := out.Result
@@ -72,12 +72,12 @@ func TestRun(t *testing.T) {
 	require.Greater(t, r.Real.Positions, r.Committed, "warm-up and cool-down included")
 	require.Equal(t, r.Real.Positions, r.Real.Compared)
 	require.Greater(t, r.Real.HostPermille, 0)
-	// Every request takes a request to each replica, its phases, and replies.
+	// Each request needs a message to each replica, the protocol phases and the replies.
 	require.Greater(t, int64(r.Cost.MsgsPerReq), int64(3*1e6))
 	require.Greater(t, r.Cost.BytesPerReq, 50*r.Cost.MsgsPerReq)
 	require.Greater(t, int64(r.Cost.MACOpsBottleneckPerReq), int64(1e6))
 	require.Greater(t, int64(*r.Cost.CPUMSPerReq), int64(0))
-	if r.Real.LogFS == "ext4" { // nothing is written where files lie in memory
+	if r.Real.LogFS == "ext4" { // in-memory file systems report no writes
 		require.Positive(t, *r.Cost.WrittenBytesPerReq)
 	}
 	require.Equal(t, ProfileFile, out.Attachments[0].Name)
@@ -98,8 +98,8 @@ func TestRun(t *testing.T) {
 	require.NoError(t, err)
 }
 
-// A composition is known to the replicas from their files. Its last requests are speculative
-// when the load is over, and counted all the same.
+// Replicas read a composition from their files. Its last requests are counted although they are still speculative when
+// the load ends.
 func TestRunOfAComposition(t *testing.T) {
 	testenv.Campaign(t)
 	dir := t.TempDir()
@@ -123,8 +123,8 @@ func TestRunOfAComposition(t *testing.T) {
 	}
 }
 
-// TestRunWithFaults kills the primary, which comes back with its disk, and a backup that comes
-// back without, and pauses a third.
+// TestRunWithFaults restarts the primary with its disk, restarts a backup with a wiped disk, and pauses a third
+// replica.
 func TestRunWithFaults(t *testing.T) {
 	testenv.Campaign(t)
 	dir := t.TempDir()
@@ -132,7 +132,7 @@ func TestRunWithFaults(t *testing.T) {
 		"faults=[{kind: crash, at: 300ms, for: 500ms, nodes: [primary]}, {kind: crash, at: 1500ms, for: 300ms, nodes: [3], disk: wipe}, {kind: pause, at: 2200ms, for: 400ms, nodes: [2]}]")
 	out, err := Run(context.Background(), run.Catalog(), s, RunOptions{Dir: dir, Daemon: daemon(t), Logger: quiet()})
 	require.NoError(t, err)
-	nothingLeft(t, dir)
+	requireCleanedUp(t, dir)
 	r := out.Result
 	require.Empty(t, r.Safety.Violations)
 	require.Equal(t, result.Pass, r.Safety.Agreement)
@@ -145,7 +145,7 @@ func TestRunWithFaults(t *testing.T) {
 	require.Equal(t, int64(300*time.Millisecond), int64(r.Faults[0].FromS))
 }
 
-// An interrupted run leaves nothing.
+// An interrupted run leaves no files or processes behind.
 func TestRunInterrupted(t *testing.T) {
 	dir := t.TempDir()
 	ctx, cancel := context.WithCancel(context.Background())
@@ -153,37 +153,37 @@ func TestRunInterrupted(t *testing.T) {
 		Dir: dir, Daemon: daemon(t), Logger: quiet(), Progress: func(time.Duration, time.Duration, int64) { cancel() },
 	})
 	require.ErrorIs(t, err, context.Canceled)
-	nothingLeft(t, dir)
+	requireCleanedUp(t, dir)
 }
 
-// What a process left that was killed goes with the next run; that of a living one stays.
-func TestRunRemovesWhatTheDeadLeft(t *testing.T) {
+// A run removes the directories of killed processes, and keeps the directories of running processes.
+func TestRunRemovesStaleDirectories(t *testing.T) {
 	dir := t.TempDir()
 	dead, mine := filepath.Join(dir, runPrefix+"2147483647-1"), filepath.Join(dir, runPrefix+"1-1")
 	require.NoError(t, os.MkdirAll(dead, 0o755))
 	require.NoError(t, os.MkdirAll(mine, 0o755))
-	require.NoError(t, removeDead(dir))
+	require.NoError(t, removeStaleRunDirs(dir))
 	require.NoDirExists(t, dead)
 	require.DirExists(t, mine)
 }
 
-// Replicas of a run end when the process that started them does.
+// The replicas of a run exit with the process that started them.
 func TestReplicasEndWithTheirParent(t *testing.T) {
 	program := daemon(t)
 	c := newCluster(t, "never")
-	tie, hold, err := os.Pipe()
+	parentRead, parentWrite, err := os.Pipe()
 	require.NoError(t, err)
-	c.launch = &launchOptions{parent: tie}
+	c.launch = &launchOptions{parent: parentRead}
 	c.up(t, program)
-	require.NoError(t, tie.Close())
-	require.NoError(t, hold.Close()) // as the system does when a process is killed
+	require.NoError(t, parentRead.Close())
+	require.NoError(t, parentWrite.Close()) // as the system does when a process is killed
 	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
 	defer cancel()
 	for i := range c.Replicas {
 		p, err := c.process(i)
 		require.NoError(t, err)
 		if p.pid != 0 {
-			require.NoError(t, p.gone(ctx), "replica %d", i)
+			require.NoError(t, p.awaitExit(ctx), "replica %d", i)
 		}
 	}
 }
@@ -197,7 +197,7 @@ func TestRunRefusesOtherModes(t *testing.T) {
 	require.Equal(t, exit.Usage, exit.Code(err))
 }
 
-// A load needs to know what the replicas count.
+// A load needs access to the replicas' counters.
 func TestLoadNeedsCounters(t *testing.T) {
 	c := newCluster(t, "never")
 	path := filepath.Join(c.Path(ReplicaName(2)), "node.yaml")
@@ -214,13 +214,12 @@ func TestLoadNeedsCounters(t *testing.T) {
 	require.ErrorContains(t, err, "replica 2 has no metrics address")
 }
 
-// A wiped replica finds an empty directory, as one that lost its disk does: not even the mark
-// of a node that never ran.
+// Wiping empties the data directory as a disk loss would, including the first-start marker.
 func TestWipe(t *testing.T) {
 	c := newCluster(t, "never")
 	data := filepath.Join(c.Path(ReplicaName(1)), "data")
 	require.NoError(t, os.WriteFile(filepath.Join(data, "lives"), []byte("3\n"), 0o600))
-	err := (&testbed{Cluster: c}).strike(stroke{fault: &scenario.Fault{Kind: "crash", Disk: "wipe"}, end: true}, 1, filepath.Join(t.TempDir(), "nothing"), new(follower))
+	err := (&testbed{Cluster: c}).applyToReplica(faultEvent{fault: &scenario.Fault{Kind: "crash", Disk: "wipe"}, end: true}, 1, filepath.Join(t.TempDir(), "nothing"), new(nodePoller))
 	require.ErrorIs(t, err, os.ErrNotExist, "there is no program to start")
 	entries, err := os.ReadDir(data)
 	require.NoError(t, err)

@@ -20,7 +20,7 @@ const settleTimeout = 10 * time.Second
 
 // settle waits until the replicas have reached a common position and executed every request whose result a client has
 // accepted. It reports whether they did so within settleTimeout.
-func (d *drive) settle(ctx context.Context, p *played) bool {
+func (d *loadRun) settle(ctx context.Context, p *observations) bool {
 	wait, cancel := context.WithTimeout(ctx, settleTimeout)
 	defer cancel()
 	// A gateway may still have a request outstanding although another gateway has already answered its devices.
@@ -28,36 +28,36 @@ func (d *drive) settle(ctx context.Context, p *played) bool {
 		d.gateways.count(ctx)
 		t, whole := d.gateways.requests()
 		d.requests.relayed = t
-		return d.usesPortals() || d.gateways.forgot() || p.missing > 0 || whole && t.accepted == t.invoked
+		return d.usesPortals() || d.gateways.lostRequests() || p.missing > 0 || whole && t.accepted == t.invoked
 	}
 	idle() // poll the gateways even if the replicas never converge
-	return d.watch.settle(wait, p.since, func() bool {
-		return idle() && (!d.counted(p) || d.requests.explains(d.extent(p).sum))
+	return d.monitor.settle(wait, p.since, func() bool {
+		return idle() && (!d.allAnswered(p) || d.requests.matchesExecuted(d.extent(p).sum))
 	})
 }
 
-// counted reports whether all requests of the load were answered, and so were executed.
-func (d *drive) counted(p *played) bool {
+// allAnswered reports whether all requests of the load were answered, and so were executed.
+func (d *loadRun) allAnswered(p *observations) bool {
 	_, whole := d.gateways.requests()
-	return p.missing == 0 && whole && d.requests.counted()
+	return p.missing == 0 && whole && d.requests.allAnswered()
 }
 
 // extent returns the extent of the executions since the load began.
-func (d *drive) extent(p *played) extent {
-	return d.watch.ledger.between(p.since, d.watch.reached(), d.requests.life.Load())
+func (d *loadRun) extent(p *observations) extent {
+	return d.monitor.checker.between(p.since, d.monitor.knownHeight(), d.requests.incarnation.Load())
 }
 
-// safety checks the executions since the load began against the reports of replicas and clients. A replica that
+// checkSafety checks the executions since the load began against the reports of replicas and clients. A replica that
 // restarted, received a state transfer or is down cannot report all of them; labels give the number missing, and the
 // verdicts cover the rest. A property is unchecked if there is no data for it, and undecided if there is too little.
-func (d *drive) safety(r *result.Result, p *played, together bool) {
-	s, w, x := &r.Safety, d.watch, d.extent(p)
+func (d *loadRun) checkSafety(r *result.Result, p *observations, converged bool) {
+	s, w, x := &r.Safety, d.monitor, d.extent(p)
 	note := func(format string, args ...any) { r.Labels = append(r.Labels, fmt.Sprintf(format, args...)) }
 	violate := func(invariant string, replica int, detail string) {
 		s.Violations = append(s.Violations, result.Violation{Invariant: invariant, AtS: result.Seconds(p.lasted), Node: replica, Detail: detail})
 	}
 	broken := make(map[string]bool)
-	for _, f := range w.ledger.found {
+	for _, f := range w.checker.findings {
 		broken[f.invariant] = true
 		violate(f.invariant, f.node, f.detail)
 	}
@@ -88,30 +88,31 @@ func (d *drive) safety(r *result.Result, p *played, together bool) {
 		note("the requests executed at %d of %d positions are known from one replica only", single, x.executed)
 	}
 	decide(&s.Agreement, "agreement", x.compared > 0 || x.executed > 0 && w.running() > 1, x.compared > 0)
-	decide(&s.Root, "root", w.ledger.rootsCompared(p.since), true)
+	decide(&s.Root, "root", w.checker.rootsCompared(p.since), true)
 
 	// Integrity and validity: every request of our clients was executed once, and nothing else was executed
 	// for them.
-	looked, sure := d.counted(p), false
+	looked, sure := d.allAnswered(p), false
 	switch {
 	case d.usesPortals():
 		note("integrity and validity were not checked: a portal keeps no record of its requests")
 	case !looked:
-		if d.gateways.forgot() {
+		if d.gateways.lostRequests() {
 			note("integrity and validity were not checked: a gateway that was killed does not know its requests any more")
 		}
-	case d.requests.explains(x.sum):
+	case d.requests.matchesExecuted(x.sum):
 		sure = true
-	case x.unseen > 0 || w.incomparable(x.height) || w.running() < d.quorum() || len(d.c.Clients) > 1 && !d.c.apart:
+	case x.unseen > 0 || w.incomparable(x.height) || w.running() < d.quorum() || len(d.c.Clients) > 1 && !d.c.separateHosts:
 		looked = false
 		note("integrity and validity were not checked: not all executions for these clients are known")
-	case together || len(w.behind()) == 0:
+	case converged || len(w.behind()) == 0:
 		broken["validity"] = true
 		violate("validity", -1, fmt.Sprintf("the %d executions are not those of the %d requests that clients had results of", x.executed, d.requests.results()))
 	}
 	decide(&s.Integrity, "integrity", looked, sure)
 	decide(&s.Validity, "validity", looked, sure)
-	d.linearizable(r, x.foreign && !d.c.apart) // if apart, only adversaries and restarted gateways are foreign
+	// with separate hosts, only adversaries and restarted gateways are foreign
+	d.linearizable(r, x.foreign && !d.c.separateHosts)
 	if d.x.Entry.FaultModel == protocols.CrossFault && len(d.s.Byzantine()) > 0 {
 		note("anarchy is not detected on real processes, and excuses nothing")
 	}
@@ -119,11 +120,11 @@ func (d *drive) safety(r *result.Result, p *played, together bool) {
 
 // linearizable checks the clients' histories with porcupine. It skips the check if other clients may have written to
 // the same objects meanwhile.
-func (d *drive) linearizable(r *result.Result, foreign bool) {
+func (d *loadRun) linearizable(r *result.Result, foreign bool) {
 	s := &r.Safety
-	if len(d.records) == 0 || foreign || d.misled() {
+	if len(d.records) == 0 || foreign || d.hasByzantineClient() {
 		s.Unchecked = append(s.Unchecked, "linearizable")
-		if len(d.records) > 0 && d.misled() {
+		if len(d.records) > 0 && d.hasByzantineClient() {
 			r.Labels = append(r.Labels, "linearizability was not checked: the histories of correct clients lack what Byzantine clients and gateways did")
 		} else if foreign {
 			r.Labels = append(r.Labels, "linearizability was not checked: requests of other clients, or of an earlier load, were executed meanwhile")
@@ -142,7 +143,7 @@ func (d *drive) linearizable(r *result.Result, foreign bool) {
 }
 
 // quorum returns the number of current members needed for progress.
-func (d *drive) quorum() int {
+func (d *loadRun) quorum() int {
 	n, f := d.c.Size()
 	return node.Quorum(d.x.Entry, n, f)
 }

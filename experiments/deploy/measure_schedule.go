@@ -13,15 +13,15 @@ import (
 	"github.com/edgebft/edgebft/experiments/scenario"
 )
 
-// stroke is the beginning or the end of a fault of a scenario.
-type stroke struct {
+// faultEvent is the beginning or the end of a fault of a scenario.
+type faultEvent struct {
 	at    time.Duration // from the start of the load
 	fault *scenario.Fault
 	end   bool // the fault ends
 }
 
 // kind returns the process action, such as Kill, that starts or ends a crash or pause.
-func (x stroke) kind() string {
+func (x faultEvent) kind() string {
 	kinds := map[string][2]string{"crash": {Kill, Start}, "pause": {Pause, Resume}}[x.fault.Kind]
 	if x.end {
 		return kinds[1]
@@ -29,17 +29,17 @@ func (x stroke) kind() string {
 	return kinds[0]
 }
 
-// strokes returns the starts and ends of a scenario's faults in time order. At equal times, ends come first.
-func strokes(s *scenario.Scenario) []stroke {
-	var out []stroke
+// faultEvents returns the starts and ends of a scenario's faults in time order. At equal times, ends come first.
+func faultEvents(s *scenario.Scenario) []faultEvent {
+	var out []faultEvent
 	for i := range s.Faults {
 		f := &s.Faults[i]
-		out = append(out, stroke{at: f.At.Std(), fault: f})
+		out = append(out, faultEvent{at: f.At.Std(), fault: f})
 		if f.For > 0 {
-			out = append(out, stroke{at: (f.At + f.For).Std(), fault: f, end: true})
+			out = append(out, faultEvent{at: (f.At + f.For).Std(), fault: f, end: true})
 		}
 	}
-	slices.SortStableFunc(out, func(a, b stroke) int {
+	slices.SortStableFunc(out, func(a, b faultEvent) int {
 		switch {
 		case a.at != b.at:
 			return int(max(min(a.at-b.at, 1), -1))
@@ -53,51 +53,51 @@ func strokes(s *scenario.Scenario) []stroke {
 	return out
 }
 
-// disturb applies the faults of a scenario to the replicas, at their times from begun, until all are over or
-// ctx is done. Replicas that are still paused in the end are resumed.
-func (c *testbed) disturb(ctx context.Context, w *watch, gateways relays, s *scenario.Scenario, begun time.Time, daemon string) (err error) {
-	struck := make(map[*scenario.Fault][]int) // replicas that were chosen when the fault struck
+// injectFaults applies a scenario's faults at their times relative to begun, until all have ended or ctx is done. It
+// resumes any paused replicas before it returns.
+func (c *testbed) injectFaults(ctx context.Context, w *monitor, gateways gatewayPollers, s *scenario.Scenario, begun time.Time, daemon string) (err error) {
+	affected := make(map[*scenario.Fault][]int) // the replicas chosen when each fault began
 	net := &netFaults{c: c.Cluster, primary: w.primary}
 	defer func() {
 		for _, f := range w.replicas {
-			if f.deaf.Swap(false) {
+			if f.paused.Swap(false) {
 				if e := c.faultReplica(Resume, f.id, daemon); err == nil {
 					err = e
 				}
 			}
 		}
 	}()
-	for _, x := range strokes(s) {
+	for _, x := range faultEvents(s) {
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-time.After(time.Until(begun.Add(x.at))):
 		}
 		if setup.OfNetwork(x.fault.Kind) {
-			if err := net.strike(ctx, x); err != nil && ctx.Err() == nil {
+			if err := net.apply(ctx, x); err != nil && ctx.Err() == nil {
 				return fmt.Errorf("fault %s at %v: %w", x.fault.Kind, x.at, err)
 			}
 			continue
 		}
-		if err := c.strikeMembers(x, daemon); err != nil {
+		if err := c.applyToMembers(x, daemon); err != nil {
 			return fmt.Errorf("fault %s at %v: %w", x.fault.Kind, x.at, err)
 		}
 		if !x.end {
-			struck[x.fault] = targets(x.fault, w.primary)
+			affected[x.fault] = targets(x.fault, w.primary)
 		}
-		for _, r := range struck[x.fault] {
-			if err := c.strike(x, r, daemon, w.of(r)); err != nil {
+		for _, r := range affected[x.fault] {
+			if err := c.applyToReplica(x, r, daemon, w.of(r)); err != nil {
 				return fmt.Errorf("fault %s of replica %d at %v: %w", x.fault.Kind, r, x.at, err)
 			}
 		}
-		if err := c.strikeGateways(x, struck[x.fault], gateways, daemon); err != nil {
+		if err := c.applyToGateways(x, affected[x.fault], gateways, daemon); err != nil {
 			return fmt.Errorf("fault %s at %v: %w", x.fault.Kind, x.at, err)
 		}
 	}
 	return nil
 }
 
-// targets returns the replicas that a fault strikes.
+// targets returns the replicas that a fault affects.
 func targets(f *scenario.Fault, primary func() int) []int {
 	var out []int
 	for _, n := range f.Nodes {
@@ -114,13 +114,13 @@ func targets(f *scenario.Fault, primary func() int) []int {
 	return out
 }
 
-func (c *testbed) strike(x stroke, r int, daemon string, f *follower) error {
+func (c *testbed) applyToReplica(x faultEvent, r int, daemon string, f *nodePoller) error {
 	switch {
 	case x.fault.Kind == "pause" && !x.end:
-		f.deaf.Store(true)
+		f.paused.Store(true)
 		return c.faultReplica(Pause, r, daemon)
 	case x.fault.Kind == "pause":
-		defer f.deaf.Store(false)
+		defer f.paused.Store(false)
 		return c.faultReplica(Resume, r, daemon)
 	case !x.end:
 		return c.faultReplica(Kill, r, daemon)
@@ -133,8 +133,8 @@ func (c *testbed) strike(x stroke, r int, daemon string, f *follower) error {
 	return c.faultReplica(Start, r, daemon)
 }
 
-// strikeMembers applies a fault of a scenario to members, or ends it.
-func (c *testbed) strikeMembers(x stroke, daemon string) error {
+// applyToMembers begins or ends a fault for the gossip members that it names.
+func (c *testbed) applyToMembers(x faultEvent, daemon string) error {
 	for _, n := range x.fault.Nodes {
 		first, end, ok := n.Members()
 		for i := first; ok && i < end; i++ {
@@ -146,24 +146,24 @@ func (c *testbed) strikeMembers(x stroke, daemon string) error {
 	return nil
 }
 
-// strikeGateways begins or ends a fault for the gateways that it names, and for the gateways that share a machine with
+// applyToGateways begins or ends a fault for the gateways that it names, and for the gateways that share a machine with
 // the affected replicas.
-func (c *testbed) strikeGateways(x stroke, replicas []int, all relays, daemon string) error {
+func (c *testbed) applyToGateways(x faultEvent, replicas []int, all gatewayPollers, daemon string) error {
 	for i, r := range all {
 		g := c.Resolved().Gateways
 		if !slices.Contains(x.fault.Nodes, scenario.Node("g"+strconv.Itoa(i))) && !(g.Beside() && slices.Contains(replicas, i%c.Resolved().N)) {
 			continue
 		}
-		if c.machines != nil { // the fault of its replica has struck it
-			r.deaf.Store(x.kind() == Pause)
+		if c.machines != nil { // a remote gateway has already received its replica's fault
+			r.paused.Store(x.kind() == Pause)
 			r.killed.CompareAndSwap(false, x.kind() == Kill)
 			continue
 		}
-		p, err := c.named(GatewayName(i))
+		p, err := c.processByName(GatewayName(i))
 		if err != nil {
 			return err
 		}
-		if r.deaf.Store(x.kind() == Pause); p.pid == 0 && x.kind() != Start { // another fault has killed it
+		if r.paused.Store(x.kind() == Pause); p.pid == 0 && x.kind() != Start { // another fault has killed it
 			continue
 		}
 		if x.kind() == Kill {

@@ -11,7 +11,7 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Results of the baselines name every setting, given or not; those of others none.
+// Results of crash-fault baselines list all settings, including defaults. Other protocols list none.
 func TestSettingsOfBaselines(t *testing.T) {
 	for name, want := range map[string][]string{
 		"raft":      {"crash faults only", "window=77 batch_max=16 max_append_entries=1024 batch_apply=true commit_timeout=50ms"},

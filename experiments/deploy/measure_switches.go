@@ -76,11 +76,12 @@ func (l *switchLog) since(origin time.Time, kinds []string) (list []result.Switc
 	return list
 }
 
-// took returns the time until the first result of a later instance, or nil if that is unknown. A stop appears later by
-// the transit time of its report. A result that precedes it by more is from an earlier epoch.
+// took returns the time from a stop to the first result of a later instance, or nil if that is unknown. The recorded
+// time of a stop is late by the transit time of its report. A result that precedes the stop by more than that is from
+// an earlier epoch.
 func (l *switchLog) took(s instanceStop) *result.Millis {
 	i := slices.IndexFunc(l.answers, func(a instanceAnswer) bool { return a.instance > s.Instance })
-	if i < 0 || s.at.Sub(l.answers[i].at) > questionTimeout {
+	if i < 0 || s.at.Sub(l.answers[i].at) > pollTimeout {
 		return nil
 	}
 	return new(result.Millis(max(l.answers[i].at.Sub(s.at), 0)))

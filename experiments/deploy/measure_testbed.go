@@ -28,20 +28,20 @@ import (
 // temporary cluster for one load; only such a cluster has device gateways, adversaries and separate client hosts.
 type testbed struct {
 	*Cluster
-	temporary bool        // created by Run
-	machines  Machines    // runs the replicas remotely; nil if they are not managed that way
-	liars     *node.Liars // the scenario's Byzantine nodes
-	apart     bool        // each client host has its own identity and connections (setup.Apart)
+	temporary     bool        // created by Run
+	machines      Machines    // runs the replicas remotely; nil if they are not managed that way
+	adversaries   *node.Liars // the scenario's Byzantine nodes
+	separateHosts bool        // each client host has its own identity and connections (setup.Apart)
 }
 
 // files returns the cluster's configuration.
 func (c *testbed) files() *node.Cluster { return c.Cluster.Cluster }
 
 // isRemote reports whether a replica runs on another machine.
-func (c *testbed) isRemote(replica int) bool { return c.machines != nil || c.elsewhere(replica) }
+func (c *testbed) isRemote(replica int) bool { return c.machines != nil || c.hasRemoteAddress(replica) }
 
-// upRemotely starts the replicas and gateways on their machines.
-func (c *testbed) upRemotely(ctx context.Context) error {
+// startRemotely starts the replicas and gateways on their machines.
+func (c *testbed) startRemotely(ctx context.Context) error {
 	if err := c.machines.Up(ctx, c.files()); err != nil {
 		return err
 	}
@@ -74,24 +74,24 @@ func (c *testbed) wipeReplica(replica int) error {
 	return c.wipe(replica)
 }
 
-// commonLife is the incarnation number of all correct clients and gateways on separate hosts. Replicas sum only the
-// requests of the highest incarnation (node.Block). Byzantine clients derive theirs from the clock, which never reaches
-// this value, so the sums cover exactly the correct clients.
-const commonLife = math.MaxUint32 - 1<<20
+// commonIncarnation is the incarnation number of all correct clients and gateways on separate hosts. Replicas sum only
+// the requests of the highest incarnation (node.Block). Byzantine clients derive theirs from the clock, which never
+// reaches this value, so the sums cover exactly the correct clients.
+const commonIncarnation = math.MaxUint32 - 1<<20
 
 // prepare sets up a temporary cluster for the load of a scenario. Call it before any process starts.
 func (c *testbed) prepare(s *scenario.Scenario) (err error) {
 	c.temporary, c.launch = true, &launchOptions{args: make(map[string][]string)}
 	for i := 0; s.Gossip.Tiered() && i < s.Gossip.Leaves; i += leavesPerProcess {
-		c.launch.args[leavesName(i)] = []string{"--log", measuredLog}
+		c.launch.args[leavesName(i)] = []string{"--log", measurementLogLevel}
 	}
-	if c.liars, err = c.LiarsOf(s); err != nil {
+	if c.adversaries, err = c.LiarsOf(s); err != nil {
 		return err
 	}
-	if c.apart = setup.Apart(s); c.apart {
+	if c.separateHosts = setup.Apart(s); c.separateHosts {
 		for name, id := range c.nodes() { //lint:allow determinism the iterations are independent
-			if id.IsClient() && !c.liars.Lies(id) {
-				if err := nettcp.LiveAfter(c.Path(name), commonLife-1); err != nil {
+			if id.IsClient() && !c.adversaries.Lies(id) {
+				if err := nettcp.LiveAfter(c.Path(name), commonIncarnation-1); err != nil {
 					return err
 				}
 			}
@@ -100,7 +100,7 @@ func (c *testbed) prepare(s *scenario.Scenario) (err error) {
 	if len(s.Adversaries) == 0 {
 		return nil
 	}
-	text, err := yaml.Marshal(settled(s, "gateways", "adversaries", "beyond_f"))
+	text, err := yaml.Marshal(deployedSettings(s, "gateways", "adversaries", "beyond_f"))
 	if err != nil {
 		return err
 	}
@@ -109,14 +109,14 @@ func (c *testbed) prepare(s *scenario.Scenario) (err error) {
 		return err
 	}
 	for name, id := range c.nodes() { //lint:allow determinism the iterations are independent
-		if c.liars.Lies(id) {
+		if c.adversaries.Lies(id) {
 			c.launch.args[name] = []string{node.Adversaries, path}
 		}
 	}
 	return os.WriteFile(path, text, 0o644)
 }
 
-// nodes returns the first node of every process and host of clients, by the name of its directory.
+// nodes returns the first node id of every process and client host, by directory name.
 func (c *testbed) nodes() map[string]protocols.NodeID {
 	all := make(map[string]protocols.NodeID)
 	for i := range c.Replicas {
@@ -137,18 +137,18 @@ func (c *testbed) nodes() map[string]protocols.NodeID {
 	return all
 }
 
-// cue signals to the adversaries that the load has begun.
-func (d *drive) cue() error {
+// signalLoadStart signals to the adversaries that the load has begun.
+func (d *loadRun) signalLoadStart() error {
 	if len(d.s.Adversaries) == 0 {
 		return nil
 	}
 	return wal.ReplaceFile(d.c.Path(node.LoadFile), strconv.FormatInt(time.Now().UnixNano(), 10)+"\n")
 }
 
-// misled reports whether a client or gateway is Byzantine. Correct clients may then read values whose writes are in no
-// recorded history.
-func (d *drive) misled() bool {
-	return slices.ContainsFunc(d.loads, func(l *clients) bool { return l.lies }) || slices.ContainsFunc(d.gateways, func(r *relay) bool { return r.lies })
+// hasByzantineClient reports whether a client or gateway is Byzantine. Correct clients may then read values whose
+// writes are in no recorded history.
+func (d *loadRun) hasByzantineClient() bool {
+	return slices.ContainsFunc(d.loads, func(l *clients) bool { return l.byzantine }) || slices.ContainsFunc(d.gateways, func(r *gatewayPoller) bool { return r.byzantine })
 }
 
 // tearDown stops the processes and removes their files. It ignores the run's context, which may be cancelled.
@@ -161,7 +161,7 @@ func (c *testbed) tearDown() error {
 	return c.Down(ctx, true)
 }
 
-// maxLogTail bounds the part of the log of a replica that is kept.
+// maxLogTail is the number of bytes kept from the end of a replica's log.
 const maxLogTail = 64 << 10
 
 // routineLines matches the log lines below the level warn, which processes write only to be measured.

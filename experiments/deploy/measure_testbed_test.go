@@ -27,7 +27,7 @@ import (
 )
 
 // Attacks and gateways show in the results of real processes, and correct nodes pass.
-func TestRunWithLiarsAndGateways(t *testing.T) {
+func TestRunWithAdversariesAndGateways(t *testing.T) {
 	testenv.Campaign(t)
 	if testing.Short() {
 		t.Skip("slow: starts replicas as real processes, whose work the race detector does not see; run without -short")
@@ -44,11 +44,12 @@ func TestRunWithLiarsAndGateways(t *testing.T) {
 			last := out.Timeline[len(out.Timeline)-4]
 			require.Equal(t, []int64{0, 0}, []int64{int64(last.Replica), last.MessagesOut})
 		}},
-		{"an attack of the protocol's own", []string{"protocol=xpaxos", "adversaries=[{nodes: [1], attack: forget, options: {period: 100ms}}]", "options.delta=100ms"}, nil, func(t *testing.T, out *result.Outcome) {
+		{"protocol-specific attack", []string{"protocol=xpaxos", "adversaries=[{nodes: [1], attack: forget, options: {period: 100ms}}]", "options.delta=100ms"}, nil, func(t *testing.T, out *result.Outcome) {
 			require.Positive(t, out.Result.ViewChanges)
-			require.NotContains(t, strings.Join(out.Result.Labels, "\n"), "replica 1", "nobody waits for it to catch up")
+			require.NotContains(t, strings.Join(out.Result.Labels, "\n"), "replica 1", "a Byzantine replica is not awaited")
 		}},
-		// One is never answered; the requests of the other are executed, and no correct client asked for them.
+		// The silent client is never answered. The stale client's requests are executed although no correct client sent
+		// them.
 		{"clients", []string{"workload={app: market, keys: 64}", "adversaries=[{nodes: [c0], attack: silent}, {nodes: [c5], attack: stale}]"}, []string{"linearizable"}, nil},
 		{"transparent", []string{"gateways={count: 2, delay: 2ms}", "topology=lan-1ms"}, nil, func(t *testing.T, out *result.Outcome) {
 			r := out.Result
@@ -56,7 +57,7 @@ func TestRunWithLiarsAndGateways(t *testing.T) {
 			require.EqualValues(t, r.Counters["gateway_requests"], r.Real.Positions)
 			require.Positive(t, *r.Cost.ClientBytesPerReq)
 		}},
-		{"anchored, and one lies", []string{
+		{"anchored, with a Byzantine gateway", []string{
 			"workload={app: micro}", "gateways={count: 3, mode: anchored, delay: 2ms, check: 100%}", "adversaries=[{nodes: [g1], attack: wrong-replies}]",
 		}, []string{"linearizable"}, func(t *testing.T, out *result.Outcome) {
 			require.Positive(t, out.Result.Counters["gateway_lies"])
@@ -74,7 +75,7 @@ func TestRunWithLiarsAndGateways(t *testing.T) {
 			s := resolved(t, append([]string{"window.measure=500ms", "fsync=never", "workload.timeout=30s"}, x.set...)...)
 			out, err := Run(context.Background(), run.Catalog(), s, RunOptions{Dir: dir, Daemon: program, Logger: quiet()})
 			require.NoError(t, err)
-			nothingLeft(t, dir)
+			requireCleanedUp(t, dir)
 			safety := &out.Result.Safety
 			require.Empty(t, safety.Violations)
 			for name, v := range map[string]result.Verdict{
@@ -93,34 +94,34 @@ func TestRunWithLiarsAndGateways(t *testing.T) {
 	}
 }
 
-// What a Byzantine replica reports breaks no promise, and names no leader.
-func TestLiarsAreNotJudged(t *testing.T) {
-	for _, lies := range []bool{false, true} {
-		w := &watch{ledger: newLedger()}
+// A Byzantine replica's reports neither cause a violation nor determine the leader.
+func TestByzantineReportsAreIgnored(t *testing.T) {
+	for _, byzantine := range []bool{false, true} {
+		w := &monitor{checker: newOrderChecker()}
 		for i, hash := range []uint64{7, 7, 8} {
 			site := httptest.NewServer(http.HandlerFunc(func(rw http.ResponseWriter, r *http.Request) {
-				var said any = node.Order{Began: 1, Open: node.Block{To: 5, Hash: hash}}
+				var report any = node.Order{Began: 1, Open: node.Block{To: 5, Hash: hash}}
 				if r.URL.Path == "/counters" {
-					said = node.Counters{Began: 1, View: hash, Primary: int64(hash)}
+					report = node.Counters{Began: 1, View: hash, Primary: int64(hash)}
 				}
-				_ = json.NewEncoder(rw).Encode(said) // the question may have timed out
+				_ = json.NewEncoder(rw).Encode(report) // the poll may have timed out
 			}))
 			t.Cleanup(site.Close)
-			w.replicas = append(w.replicas, &follower{id: i, lies: lies && i == 2, node: &node.Node{Metrics: site.Listener.Addr().String()}})
+			w.replicas = append(w.replicas, &nodePoller{id: i, byzantine: byzantine && i == 2, node: &node.Node{Metrics: site.Listener.Addr().String()}})
 		}
-		for slices.ContainsFunc(w.replicas, func(f *follower) bool { return !f.up || !f.lies && f.order == 0 }) {
-			w.count(t.Context())
-			w.follow(t.Context())
+		for slices.ContainsFunc(w.replicas, func(f *nodePoller) bool { return !f.up || !f.byzantine && f.orderBegan == 0 }) {
+			w.pollCounters(t.Context())
+			w.pollOrders(t.Context())
 		}
-		require.Equal(t, lies, len(w.ledger.found) == 0, "%v", w.ledger.found)
-		require.Equal(t, lies, w.primary() == 7)
+		require.Equal(t, byzantine, len(w.checker.findings) == 0, "%v", w.checker.findings)
+		require.Equal(t, byzantine, w.primary() == 7)
 	}
 }
 
-// onceCluster makes the files of the cluster of one run.
-func onceCluster(t *testing.T, host string, set ...string) *testbed {
+// temporaryCluster creates a cluster's files as Run does.
+func temporaryCluster(t *testing.T, host string, set ...string) *testbed {
 	dir, s := t.TempDir(), resolved(t, set...)
-	require.NoError(t, Init(dir, InitOptions{once: true, Scenario: s, Host: host, Port: 7000, Fsync: "never", Log: "warn", Now: time.Now()}))
+	require.NoError(t, Init(dir, InitOptions{temporary: true, Scenario: s, Host: host, Port: 7000, Fsync: "never", Log: "warn", Now: time.Now()}))
 	opened, err := Open(dir, run.Catalog())
 	require.NoError(t, err)
 	c := &testbed{Cluster: opened}
@@ -128,9 +129,10 @@ func onceCluster(t *testing.T, host string, set ...string) *testbed {
 	return c
 }
 
-// A gateway beside a replica is at its place and on its side of a partition, and each host of devices has a place of its own.
+// A gateway on a replica's machine shares its location and its side of a partition. Each device host has its own
+// location.
 func TestLinksOfGateways(t *testing.T) {
-	c := onceCluster(t, "127.0.0.1", "topology=t2-metro", "client_hosts=2", "gateways={count: 2, place: replicas}")
+	c := temporaryCluster(t, "127.0.0.1", "topology=t2-metro", "client_hosts=2", "gateways={count: 2, place: replicas}")
 	cut := &node.Network{Groups: [][]scenario.Node{{"1"}}}
 	own, err := c.Shape(cut, gateway.First+1)
 	require.NoError(t, err)
@@ -143,8 +145,9 @@ func TestLinksOfGateways(t *testing.T) {
 	require.NotEqual(t, c.Link(protocols.FirstClient), c.Link(protocols.FirstClient+4), "4G and LTE-M")
 }
 
-// No file makes a daemon Byzantine, and the flag does so in an experiment on one machine only. None of these gets as far as to listen.
-func TestDaemonsDoNotLieByAccident(t *testing.T) {
+// No configuration file makes a daemon Byzantine, and the flag works only in a single-machine experiment. The rejected
+// daemons exit before they listen.
+func TestDaemonRejectsAdversariesOutsideExperiments(t *testing.T) {
 	testenv.Campaign(t)
 	if testing.Short() {
 		t.Skip("slow: builds the daemon twice; run without -short")
@@ -152,28 +155,28 @@ func TestDaemonsDoNotLieByAccident(t *testing.T) {
 	refuses := func(program string, c *testbed, want string, args ...string) {
 		t.Helper()
 		cmd := exec.Command(program, append([]string{"--config", filepath.Join(c.Path(ReplicaName(0)), node.NodeFile)}, args...)...)
-		out, _ := cmd.CombinedOutput() // its input is at its end, so that one that does not refuse ends, too
+		out, _ := cmd.CombinedOutput() // stdin is at EOF, so the daemon exits even if it wrongly starts
 		require.Contains(t, string(out), want)
 		require.Equal(t, node.NoRestart, cmd.ProcessState.ExitCode())
 	}
 	const silent = "adversaries=[{nodes: [0], attack: silent}]"
-	program, c := daemon(t), onceCluster(t, "127.0.0.1", silent)
+	program, c := daemon(t), temporaryCluster(t, "127.0.0.1", silent)
 	file := c.Path(node.AdversariesFile)
 	text, err := os.ReadFile(c.Path(node.ScenarioFile))
 	require.NoError(t, err)
 	require.NotContains(t, string(text), "adversaries")
 	require.Equal(t, map[string][]string{ReplicaName(0): {node.Adversaries, file}}, c.launch.args)
 	refuses(program, c, "for processes managed by an experiment", node.Adversaries, file)
-	refuses(program, onceCluster(t, "0.0.0.0", silent), "not a loopback address", node.Adversaries, file, node.WithParent)
+	refuses(program, temporaryCluster(t, "0.0.0.0", silent), "not a loopback address", node.Adversaries, file, node.WithParent)
 
 	small := daemon(t, "-tags", "nobaselines")
 	refuses(small, c, "built for edge nodes", node.Adversaries, file, node.WithParent)
-	refuses(small, onceCluster(t, "127.0.0.1", "gateways={}"), "built for edge nodes", node.WithParent)
+	refuses(small, temporaryCluster(t, "127.0.0.1", "gateways={}"), "built for edge nodes", node.WithParent)
 
 	site := newCluster(t, "never", portalScenario...)
 	t.Cleanup(func() { require.NoError(t, site.Down(context.Background(), false)) })
 	require.NoError(t, site.Fault(Start, 0, small))
-	require.NoError(t, site.alive(t.Context(), ReplicaName(0)), "the replicas behind portals are ordinary ones")
+	require.NoError(t, site.awaitAlive(t.Context(), ReplicaName(0)), "the replicas behind portals are ordinary ones")
 }
 
 func TestInitDoesNotDropSimulatedGateways(t *testing.T) {
@@ -184,7 +187,7 @@ func TestInitDoesNotDropSimulatedGateways(t *testing.T) {
 	require.Len(t, newCluster(t, "never", "mode=sim", "workload={app: market}", "gateways.mode=portal").Gateways, 1)
 }
 
-func TestClustersThatStayHaveNoLiarsAndNoGateways(t *testing.T) {
+func TestPersistentClustersRejectAdversariesAndGateways(t *testing.T) {
 	for _, set := range []string{"gateways={}", "adversaries=[{nodes: [0], attack: silent}]"} {
 		err := Init(t.TempDir(), InitOptions{Scenario: resolved(t, set), Host: "127.0.0.1", Fsync: "never", Log: "warn", Now: time.Now()})
 		require.ErrorContains(t, err, "neither gateways nor adversaries")

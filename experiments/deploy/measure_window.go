@@ -18,105 +18,105 @@ import (
 	"github.com/edgebft/edgebft/workloads/gateway"
 )
 
-// look reads the replicas' counters and execution orders before the load. It returns the last final position; no
-// request up to that position belongs to this load.
-func (d *drive) look(ctx context.Context) uint64 {
+// pollBeforeLoad reads the replicas' counters and execution orders before the load. It returns the last final position;
+// no request up to that position belongs to this load.
+func (d *loadRun) pollBeforeLoad(ctx context.Context) uint64 {
 	wait, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
-	d.watch.settle(wait, math.MaxUint64, nil)
+	d.monitor.settle(wait, math.MaxUint64, nil)
 	since := uint64(0)
-	for _, f := range d.watch.replicas {
-		if f.order == 0 { // it is down, and all its later reports are new
+	for _, f := range d.monitor.replicas {
+		if f.orderBegan == 0 { // it is down, and all its later reports are new
 			f.serial = 0
 		}
 		since = max(since, f.open.To)
 		f.base = f.open
 	}
-	for v := range d.watch.ledger.views { //lint:allow determinism all of them
-		d.watch.ledger.views[v] = false
+	for v := range d.monitor.checker.views { //lint:allow determinism all of them
+		d.monitor.checker.views[v] = false
 	}
 	return since
 }
 
-// played holds the observations made while a load ran.
-type played struct {
-	since    uint64     // position up to which the order was final before
-	network  node.Going // when the load began
-	from, to measure    // both ends of the window
+// observations holds the observations made while a load ran.
+type observations struct {
+	since    uint64          // last final position before the load
+	network  node.Going      // network state when the load began
+	from, to counterSnapshot // both ends of the window
 	timeline []result.ReplicaRow
-	missing  int64 // operations without an answer in the end
+	missing  int64 // operations that were never answered
 	lasted   time.Duration
 	profile  []byte // the leader's CPU profile, if requested
 }
 
-// measure is a snapshot of all cumulative counters.
-type measure struct {
-	replicas   []node.Counters
-	clients    []node.Counters // by host
-	gateways   []node.Counters
-	machine    machineTime
-	generators loadcheck.Counts
-	asked      uint64 // bytes of submitted operations
-	silent     []int  // replicas that run and did not answer
-	written    []int64
-	served     shares.Counts // transactions of devices, by instance
+// counterSnapshot is a snapshot of all cumulative counters.
+type counterSnapshot struct {
+	replicas       []node.Counters
+	clients        []node.Counters // by host
+	gateways       []node.Counters
+	machine        machineTime
+	generators     loadcheck.Counts
+	submittedBytes uint64 // bytes of submitted operations
+	silent         []int  // members that did not respond
+	written        []int64
+	served         shares.Counts // transactions of devices, by instance
 }
 
 // of returns the counters of a replica, or zeros if it joined after the snapshot.
-func (m *measure) of(i int) *node.Counters {
+func (m *counterSnapshot) of(i int) *node.Counters {
 	if i < len(m.replicas) {
 		return &m.replicas[i]
 	}
 	return new(node.Counters)
 }
 
-func (d *drive) measure(ctx context.Context) measure {
-	m := measure{replicas: d.watch.count(ctx)}
+func (d *loadRun) measure(ctx context.Context) counterSnapshot {
+	m := counterSnapshot{replicas: d.monitor.pollCounters(ctx)}
 	var relayed gateway.Stats
 	m.gateways, relayed = d.gateways.count(ctx)
 	m.served = d.gateways.served(len(d.x.Entry.Instances)).Transactions
 	m.clients = d.hosts.count()
 	d.countHTTP(&m)
-	m.machine = d.watch.machineTime(m.replicas)
+	m.machine = d.monitor.machineTime(m.replicas)
 	for i, g := range d.gateways {
-		if served := g.said.Served; served != nil && !g.lies {
+		if served := g.report.Served; served != nil && !g.byzantine {
 			for _, c := range served.FirstCommits {
-				d.watch.switches.answered(c.At, c.Instance)
+				d.monitor.switches.answered(c.At, c.Instance)
 			}
 		}
-		if !g.elsewhere {
+		if !g.remote {
 			m.machine.run += m.gateways[i].CPU
 		}
 	}
 	for i, l := range d.loads {
-		if l.lies {
+		if l.byzantine {
 			continue
 		}
 		l.do(func(protocols.LoadEnv) {
 			st := d.x.Load.Loads[i].Stats()
 			m.generators.Add(&st)
-			m.asked += st.Bytes
+			m.submittedBytes += st.Bytes
 		})
 	}
 	if len(d.gateways) > 0 {
-		m.asked = relayed.Bytes // replicas store nothing else
+		m.submittedBytes = relayed.Bytes // replicas store nothing else
 	}
-	for _, f := range d.watch.replicas {
+	for _, f := range d.monitor.replicas {
 		if !f.up && !f.left {
 			m.silent = append(m.silent, f.id)
 		}
-		m.written = append(m.written, d.c.written(f.id))
+		m.written = append(m.written, d.c.diskBytesWritten(f.id))
 	}
 	return m
 }
 
-// play runs the load until all its operations have completed or timed out. Meanwhile it injects the scenario's faults
-// and polls the replicas.
-func (d *drive) play(ctx context.Context) (*played, error) {
+// runWindow runs the load until all its operations have completed or timed out. Meanwhile it injects the scenario's
+// faults and polls the replicas.
+func (d *loadRun) runWindow(ctx context.Context) (*observations, error) {
 	s := d.s
-	p := &played{network: d.hosts[0].control.Going()}
+	p := &observations{network: d.hosts[0].control.Going()}
 	total := s.Window.Total()
-	if err := d.cue(); err != nil {
+	if err := d.signalLoadStart(); err != nil {
 		return nil, err
 	}
 	if d.usesPortals() {
@@ -128,14 +128,14 @@ func (d *drive) play(ctx context.Context) (*played, error) {
 	}
 	begun := time.Now()
 	var err error
-	if d.gossip, err = d.newGossip(begun); err != nil {
+	if d.gossip, err = d.newGossipMeter(begun); err != nil {
 		return nil, err
 	}
 	g, during := errgroup.WithContext(ctx)
 	g.Go(func() error {
-		return d.c.disturb(during, d.watch, d.gateways, s, begun, d.options.Daemon)
+		return d.c.injectFaults(during, d.monitor, d.gateways, s, begun, d.options.Daemon)
 	})
-	g.Go(func() error { return d.follow(during, p, begun) })
+	g.Go(func() error { return d.pollDuringLoad(during, p, begun) })
 	if d.options.profile {
 		g.Go(func() (err error) {
 			p.profile, err = d.profile(during, begun)
@@ -144,10 +144,10 @@ func (d *drive) play(ctx context.Context) (*played, error) {
 	}
 	g.Go(func() error {
 		// The last fault may end after the load, and operations that it delayed are answered then.
-		limit := max(total, calm(s)) + max(s.Workload.Timeout.Std(), s.Checks.LivenessBound.Std())
+		limit := max(total, lastFaultTime(s)) + max(s.Workload.Timeout.Std(), s.Checks.LivenessBound.Std())
 		tick := time.NewTicker(50 * time.Millisecond)
 		defer tick.Stop()
-		for elapsed := time.Duration(0); elapsed < total || elapsed < limit && !d.over(); elapsed = time.Since(begun) {
+		for elapsed := time.Duration(0); elapsed < total || elapsed < limit && !d.finished(); elapsed = time.Since(begun) {
 			select {
 			case <-during.Done():
 				return during.Err()
@@ -173,17 +173,17 @@ func (d *drive) play(ctx context.Context) (*played, error) {
 	return p, nil
 }
 
-// over reports whether all loads have ended and no operation is outstanding.
-func (d *drive) over() bool {
+// finished reports whether all loads have ended and no operation is outstanding.
+func (d *loadRun) finished() bool {
 	over := true
 	for _, l := range d.loads {
-		l.do(func(env protocols.LoadEnv) { over = over && (l.lies || l.over(env.Now())) })
+		l.do(func(env protocols.LoadEnv) { over = over && (l.byzantine || l.finished(env.Now())) })
 	}
 	return over
 }
 
-// calm returns the time of the last scheduled start or end of a fault.
-func calm(s *scenario.Scenario) time.Duration {
+// lastFaultTime returns the time of the last scheduled start or end of a fault.
+func lastFaultTime(s *scenario.Scenario) time.Duration {
 	t := time.Duration(0)
 	for _, f := range s.Faults {
 		t = max(t, (f.At + f.For).Std())
@@ -191,12 +191,12 @@ func calm(s *scenario.Scenario) time.Duration {
 	return t
 }
 
-// follow polls the replicas once a second, and at both ends of the window, until the load ends.
-func (d *drive) follow(ctx context.Context, p *played, begun time.Time) error {
+// pollDuringLoad polls the replicas once a second, and at both ends of the window, until the load ends.
+func (d *loadRun) pollDuringLoad(ctx context.Context, p *observations, begun time.Time) error {
 	w := d.s.Window
-	before := make([]node.Counters, len(d.watch.replicas))
-	reached := make([]uint64, len(d.watch.replicas))
-	for i, f := range d.watch.replicas {
+	before := make([]node.Counters, len(d.monitor.replicas))
+	reached := make([]uint64, len(d.monitor.replicas))
+	for i, f := range d.monitor.replicas {
 		before[i], reached[i] = f.total(), f.tail.To
 	}
 	second := 0
@@ -216,13 +216,13 @@ func (d *drive) follow(ctx context.Context, p *played, begun time.Time) error {
 			return ctx.Err()
 		case <-time.After(time.Until(begun.Add(at))):
 		}
-		if news, err := d.c.Refresh(); err != nil {
+		if changed, err := d.c.Refresh(); err != nil {
 			return err
-		} else if news {
-			if err := d.watch.meet(d.c); err != nil {
+		} else if changed {
+			if err := d.monitor.updateMembers(d.c); err != nil {
 				return err
 			}
-			for len(before) < len(d.watch.replicas) {
+			for len(before) < len(d.monitor.replicas) {
 				before, reached = append(before, node.Counters{}), append(reached, 0)
 			}
 		}
@@ -238,14 +238,14 @@ func (d *drive) follow(ctx context.Context, p *played, begun time.Time) error {
 		if at != time.Duration(second+1)*time.Second && at != w.Total() {
 			continue
 		}
-		d.watch.follow(ctx)
-		for i, f := range d.watch.replicas {
+		d.monitor.pollOrders(ctx)
+		for i, f := range d.monitor.replicas {
 			now := m.replicas[i]
 			row := result.ReplicaRow{Second: second, Replica: f.id, View: now.View, Up: f.up, CPU: now.CPU - before[i].CPU, Queued: result.NotRecorded}
 			row.MessagesOut, row.MessagesIn = int64(now.Sent-before[i].Sent), int64(now.Received-before[i].Received)
 			row.BytesOut, row.BytesIn = int64(now.SentBytes-before[i].SentBytes), int64(now.ReceivedBytes-before[i].ReceivedBytes)
 			// Requests that are executed again after a restart, or adopted with a state, do not count.
-			if f.lies { // its order is not followed
+			if f.byzantine { // its order is not followed
 				row.Committed = int64(now.Executed - before[i].Executed)
 			} else if f.tail.To > reached[i] {
 				row.Committed = int64(min(f.tail.To-reached[i], now.Executed-before[i].Executed))

@@ -39,7 +39,7 @@ func (c *Cluster) PlanMove(ids []int, hosts []string) (*Move, error) {
 		}
 		oldHost, oldPort, _ := net.SplitHostPort(c.Replicas[id].Address)
 		port, _ := strconv.Atoi(oldPort)
-		at, err := placeOf(InitOptions{Scenario: c.Resolved(), Hosts: hosts[i : i+1], Port: port})
+		at, err := allocateEndpoint(InitOptions{Scenario: c.Resolved(), Hosts: hosts[i : i+1], Port: port})
 		if err != nil {
 			return nil, exit.Wrap(exit.Usage, err)
 		}
@@ -61,7 +61,7 @@ func (c *Cluster) PlanMove(ids []int, hosts []string) (*Move, error) {
 		moved.Replicas[id].Address, m.nodes = at.node, append(m.nodes, n)
 	}
 	for _, id := range ids {
-		for _, other := range c.present() {
+		for _, other := range c.activeReplicas() {
 			if address := moved.Replicas[id].Address; other != id && address == moved.Replicas[other].Address {
 				return nil, exit.Errorf(exit.Usage, "replicas %d and %d would both have the address %s", id, other, address)
 			}
@@ -85,7 +85,8 @@ func (m *Move) Save() error {
 		if old.Metrics != m.nodes[i].Metrics {
 			text = metricsLine.ReplaceAllLiteral(text, fmt.Appendf(nil, "metrics: %q", m.nodes[i].Metrics))
 		}
-		// The comment changes the file, so the next deployment restarts the replica. A guessed file has to be deployed too.
+		// Appending a comment changes the file, so the next deployment restarts the replica. The GuessedNodeFile line is
+		// removed because it would prevent the file from being deployed.
 		text = movedLine.ReplaceAllLiteral(bytes.TrimPrefix(text, []byte(GuessedNodeFile)), nil)
 		text = fmt.Appendf(bytes.TrimRight(text, "\n"), "\n# Moved to %s\n", m.Cluster.Replicas[id].Address)
 		if err := disk.ReplacePublic(path, text); err != nil {

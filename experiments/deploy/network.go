@@ -25,7 +25,7 @@ import (
 	"github.com/edgebft/edgebft/nettcp/wal"
 )
 
-// Kinds of fault that strike the network between the processes.
+// Kinds of network fault.
 const (
 	Partition = "partition"
 	Heal      = "heal"
@@ -34,14 +34,14 @@ const (
 	Clear     = "clear"
 )
 
-// NetworkFaults lists the kinds of fault that strike the network.
+// NetworkFaults lists the kinds of network fault.
 func NetworkFaults() []string { return []string{Partition, Heal, Shape, Stall, Clear} }
 
 // reloadTimeout bounds the time in which a process applies a change.
 const reloadTimeout = 5 * time.Second
 
-// ChangeNetwork lets f change the network of the cluster, writes it down, and returns when
-// every process that runs goes by it. A paused one will when it goes on.
+// ChangeNetwork applies f to the cluster's network settings, saves them, and waits until every running process has
+// applied them. A paused process applies them when it resumes.
 func (c *Cluster) ChangeNetwork(ctx context.Context, f func(n *node.Network) error) (n *node.Network, err error) {
 	lock, err := c.openLock()
 	if err != nil {
@@ -69,7 +69,7 @@ func (c *Cluster) ChangeNetwork(ctx context.Context, f func(n *node.Network) err
 		return nil, err
 	}
 	names := []string{}
-	for _, i := range c.present() {
+	for _, i := range c.activeReplicas() {
 		names = append(names, ReplicaName(i))
 	}
 	for i := range c.Clients {
@@ -85,16 +85,16 @@ func (c *Cluster) ChangeNetwork(ctx context.Context, f func(n *node.Network) err
 		names = append(names, f.Name)
 	}
 	for _, name := range names {
-		if err := c.tell(ctx, name, n.Revision); err != nil {
+		if err := c.reloadNetwork(ctx, name, n.Revision); err != nil {
 			return nil, fmt.Errorf("%s did not apply the network change: %w", name, err)
 		}
 	}
 	return n, nil
 }
 
-// tell lets the process of a node go by the network, if there is one. It asks again now and
-// then, because a process may be paused, or end, while it is asked.
-func (c *Cluster) tell(ctx context.Context, name string, revision int64) error {
+// reloadNetwork makes a node's process, if it is running, apply the network file. It retries with short timeouts,
+// because the process may be paused or exit during a request.
+func (c *Cluster) reloadNetwork(ctx context.Context, name string, revision int64) error {
 	dir, err := filepath.Abs(c.Path(name))
 	if err != nil {
 		return err
@@ -104,15 +104,16 @@ func (c *Cluster) tell(ctx context.Context, name string, revision int64) error {
 		got, err := node.Tell(wait, dir)
 		cancel()
 		switch {
-		case err == nil && got >= revision, errors.Is(err, node.ErrNotRunning): // it will read the file
+		// a stopped process reads the file at startup
+		case err == nil && got >= revision, errors.Is(err, node.ErrNotRunning):
 			return nil
 		case err == nil:
 			return fmt.Errorf("it applies revision %d of %s, not %d", got, node.NetworkFile, revision)
-		case ctx.Err() != nil || !errors.As(err, new(*url.Error)): // it has answered
+		case ctx.Err() != nil || !errors.As(err, new(*url.Error)): // cancelled, or the process returned an error
 			return err
 		}
-		if p, e := find(dir); e == nil && p.pid != 0 {
-			if state, _ := p.look(); state == "paused" {
+		if p, e := findProcess(dir); e == nil && p.pid != 0 {
+			if state, _ := p.inspect(); state == "paused" {
 				return nil // it reads the file when it is resumed
 			}
 		}
@@ -146,7 +147,7 @@ func (c *Cluster) parseFault(kind string, args []string) (func(n *node.Network) 
 		return func(n *node.Network) error {
 			n.Groups = nil
 			return nil
-		}, none(kind, args)
+		}, rejectArgs(kind, args)
 	case Clear:
 		if len(args) == 0 {
 			return func(n *node.Network) error {
@@ -154,12 +155,12 @@ func (c *Cluster) parseFault(kind string, args []string) (func(n *node.Network) 
 				return nil
 			}, nil
 		}
-		return c.onPaths(args[:1], func(l *node.Link) { *l = node.Link{From: l.From, To: l.To} }, none(kind, args[1:]))
+		return c.onPaths(args[:1], func(l *node.Link) { *l = node.Link{From: l.From, To: l.To} }, rejectArgs(kind, args[1:]))
 	case Stall:
 		if len(args) == 0 {
 			return nil, fmt.Errorf("stall takes a path ('0->2', '0<->2'), or a process (1, c0) to stall all its paths")
 		}
-		return c.onPaths(args[:1], func(l *node.Link) { l.Stall = true }, none(kind, args[1:]))
+		return c.onPaths(args[:1], func(l *node.Link) { l.Stall = true }, rejectArgs(kind, args[1:]))
 	case Shape:
 		if len(args) < 2 {
 			return nil, fmt.Errorf("shape takes a path ('0->2', '0<->2') or a process (1, c0), and settings: delay=50ms jitter=5ms rate=10Mbit/s")
@@ -170,14 +171,14 @@ func (c *Cluster) parseFault(kind string, args []string) (func(n *node.Network) 
 	return nil, fmt.Errorf("unknown fault %q%s", kind, strict.Suggest(kind, NetworkFaults()))
 }
 
-func none(kind string, args []string) error {
+func rejectArgs(kind string, args []string) error {
 	if len(args) > 0 {
 		return fmt.Errorf("%s does not take %q", kind, args[0])
 	}
 	return nil
 }
 
-// onPaths returns a change of every path that a word names.
+// onPaths returns a change that applies f to every path named by the argument word[0].
 func (c *Cluster) onPaths(word []string, f func(l *node.Link), err error) (func(n *node.Network) error, error) {
 	if err != nil {
 		return nil, err
@@ -224,7 +225,7 @@ func parseNode(text string) (scenario.Node, error) {
 	return x, nil
 }
 
-// IsPath reports whether a word names paths, and not, say, a directory.
+// IsPath reports whether an argument names network paths rather than, for example, a directory.
 func IsPath(word string) bool {
 	if strings.Contains(word, "->") || word == all {
 		return true
@@ -284,7 +285,7 @@ func (c *Cluster) parsePaths(text string) ([]node.Link, error) {
 	return out, nil
 }
 
-// parseSettings reads the settings of a shape.
+// parseSettings parses the settings of a shape fault.
 func parseSettings(words []string) (node.Link, error) {
 	var l node.Link
 	settings := []struct {
@@ -316,11 +317,11 @@ func parseSettings(words []string) (node.Link, error) {
 			return l, fmt.Errorf("%s: %w", key, err)
 		}
 	}
-	switch most := strict.Duration(10 * time.Minute); {
-	case l.Delay < 0 || l.Delay > most:
-		return l, fmt.Errorf("delay is %s; the allowed range is 0ns to %s", l.Delay, most)
-	case l.Jitter < 0 || l.Jitter > most:
-		return l, fmt.Errorf("jitter is %s; the allowed range is 0ns to %s", l.Jitter, most)
+	switch limit := strict.Duration(10 * time.Minute); {
+	case l.Delay < 0 || l.Delay > limit:
+		return l, fmt.Errorf("delay is %s; the allowed range is 0ns to %s", l.Delay, limit)
+	case l.Jitter < 0 || l.Jitter > limit:
+		return l, fmt.Errorf("jitter is %s; the allowed range is 0ns to %s", l.Jitter, limit)
 	case seen["rate"] && l.Rate < 1:
 		return l, fmt.Errorf("rate is %s; give at least 1bit/s, or use stall", l.Rate)
 	case l.Same():
@@ -329,18 +330,19 @@ func parseSettings(words []string) (node.Link, error) {
 	return l, nil
 }
 
-// shaped returns the cluster's scenario with the topology that its links emulate, and the overrides that select this
-// topology.
-func (c *Cluster) shaped(catalog *scenario.Catalog) (*scenario.Scenario, []string, error) {
+// shapedScenario returns the cluster's scenario with the topology that its links emulate, and the overrides that select
+// this topology.
+func (c *Cluster) shapedScenario(catalog *scenario.Catalog) (*scenario.Scenario, []string, error) {
 	set := []string{"mode=" + scenario.Local}
-	if t := c.Topology(); t != nil { // results are identified by it, too
+	if t := c.Topology(); t != nil { // the topology is part of a result's identity
 		name := t.Name
 		if x, err := assembly.LoadTopology(name, catalog.TopologyFiles[name]); err != nil || x.Hash != t.Hash {
 			name = c.Path(c.TopologyFile)
 		}
 		set = append(set, "topology="+name)
 	}
-	if value, changed := c.Record().Setting(edge.Name); changed { // results name the form of the protocol that runs
+	// results must name the protocol variant that is running
+	if value, changed := c.Record().Setting(edge.Name); changed {
 		set = append(set, fmt.Sprintf("%s=%t", scenario.EdgeKey, value != 0))
 	}
 	s, err := c.Resolved().Clone(set...)

@@ -22,15 +22,15 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// network does something to the network and returns what it is like then.
-func (c *Cluster) network(t testing.TB, command string) []string {
+// applyNetworkFault runs a fault command and returns the active faults.
+func (c *Cluster) applyNetworkFault(t testing.TB, command string) []string {
 	words := strings.Fields(command)
 	n, err := c.NetworkFault(context.Background(), words[0], words[1:])
 	require.NoError(t, err, command)
 	return n.Lines()
 }
 
-// TestNetworkFaults goes through what can be done to the network, and what remains of it.
+// TestNetworkFaults runs each fault command in turn and checks which faults remain active.
 func TestNetworkFaults(t *testing.T) {
 	c := newCluster(t, "never", "clients=4")
 	for _, x := range []struct {
@@ -51,10 +51,10 @@ func TestNetworkFaults(t *testing.T) {
 		{"shape all->3 delay=2s", []string{"0->3 delay=2s", "1->3 delay=2s", "2->3 delay=2s", "c0->3 delay=2s"}},
 		{"clear all", nil},
 	} {
-		require.Equal(t, x.want, c.network(t, x.command), x.command)
+		require.Equal(t, x.want, c.applyNetworkFault(t, x.command), x.command)
 		n, err := c.Network()
 		require.NoError(t, err)
-		require.Equal(t, x.want, n.Lines(), "it is written down")
+		require.Equal(t, x.want, n.Lines(), "the faults are persisted")
 	}
 }
 
@@ -97,12 +97,12 @@ func TestBadNetworkFaults(t *testing.T) {
 	require.NoFileExists(t, c.Path(node.NetworkFile))
 }
 
-// TestShapes holds what each process makes of topology and faults.
+// TestShapes checks the link shaping that each process derives from the topology and the faults.
 func TestShapes(t *testing.T) {
 	c := newCluster(t, "never", "clients=4", "topology=ec2")
-	c.network(t, "partition 0,c0|1")
-	c.network(t, "shape 1->2 delay=7ms jitter=3ms rate=5Mbit/s")
-	c.network(t, "stall 2->1")
+	c.applyNetworkFault(t, "partition 0,c0|1")
+	c.applyNetworkFault(t, "shape 1->2 delay=7ms jitter=3ms rate=5Mbit/s")
+	c.applyNetworkFault(t, "stall 2->1")
 	n, err := c.Network()
 	require.NoError(t, err)
 	top := c.Topology()
@@ -117,7 +117,7 @@ func TestShapes(t *testing.T) {
 	way := func(from, to int) nettcp.Path {
 		return nettcp.Path{Delay: time.Duration(top.Paths[from][to].Floor), Jitter: top.Paths[from][to].Jitter}
 	}
-	// Replicas 0 to 3 stand at places 0 to 3, clients at place 0; 2 and 3 are a third side.
+	// Replicas 0 to 3 are at locations 0 to 3, and the clients at location 0. Replicas 2 and 3 form a third side.
 	cut := func(p nettcp.Path) nettcp.Path { p.Cut = true; return p }
 	c0 := protocols.FirstClient
 	require.Equal(t, map[protocols.NodeID]nettcp.Path{1: cut(way(0, 1)), 2: cut(way(0, 2)), 3: cut(way(0, 3)), c0: way(0, 0)}, shape(0).Paths)
@@ -132,22 +132,22 @@ func TestShapes(t *testing.T) {
 	require.ErrorContains(t, err, "node 17 is not the first id of any process")
 }
 
-// TestPartitionOfRealProcesses cuts the primary off, kills it there, and lets it come back into
-// the partition: the others go on in a later view, it does not, and after the end all agree.
+// TestPartitionOfRealProcesses isolates the primary, and restarts it during the partition. The other replicas continue
+// in a later view without it, and all agree after the partition heals.
 func TestPartitionOfRealProcesses(t *testing.T) {
 	testenv.Campaign(t)
 	program := daemon(t)
 	c := newCluster(t, "always", "clients=8", "options.view_change_timeout=300ms")
 	c.up(t, program)
-	l := c.climb(t, 400)
-	l.reach(t, 200)
-	c.network(t, "partition 0|1,2,3")
+	l := c.startCounterLoad(t, 400)
+	l.awaitAcks(t, 200)
+	c.applyNetworkFault(t, "partition 0|1,2,3")
 	status := func() []Status {
 		list, err := c.Status(context.Background())
 		require.NoError(t, err)
 		return list
 	}
-	l.reach(t, l.acked.Load()+400)
+	l.awaitAcks(t, l.acked.Load()+400)
 	list := status()
 	alone := list[0].Said
 	require.Equal(t, []string{"partition 0|1,2,3"}, alone.Faults)
@@ -155,29 +155,28 @@ func TestPartitionOfRealProcesses(t *testing.T) {
 	require.Greater(t, list[1].Said.View, uint64(0))
 	require.NoError(t, c.Fault(Kill, 0, ""))
 	require.NoError(t, c.Fault(Start, 0, program))
-	l.reach(t, l.acked.Load()+400)
+	l.awaitAcks(t, l.acked.Load()+400)
 	wait, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
-	require.NoError(t, c.alive(wait, ReplicaName(0)))
+	require.NoError(t, c.awaitAlive(wait, ReplicaName(0)))
 	list = status()
 	require.Equal(t, alone.Faults, list[0].Said.Faults, "a partition outlives processes")
 	require.LessOrEqual(t, list[0].Said.Height, alone.Height)
 
-	// One that is paused goes by the change when it goes on.
+	// A paused replica applies the change when it resumes.
 	require.NoError(t, c.Fault(Pause, 3, ""))
-	c.network(t, "heal")
-	c.network(t, "stall 3->0")
+	c.applyNetworkFault(t, "heal")
+	c.applyNetworkFault(t, "stall 3->0")
 	require.NoError(t, c.Fault(Resume, 3, ""))
 	testenv.Eventually(t, "replica 3 applies revision 3", func() bool { return status()[3].Said.Network == 3 })
 	require.Equal(t, []string{"3->0 stalled"}, status()[3].Said.Faults)
-	c.network(t, "clear")
+	c.applyNetworkFault(t, "clear")
 	<-l.finished
 	require.Empty(t, l.wrong)
-	c.agree(t)
+	c.requireAgreement(t)
 }
 
-// TestShapedLoad loads a cluster whose links are those of a topology. Nothing is answered
-// before five messages in a row have taken their least time.
+// TestShapedLoad loads a cluster whose links emulate a topology. A request takes at least five minimum link delays.
 func TestShapedLoad(t *testing.T) {
 	testenv.Campaign(t)
 	program := daemon(t)
@@ -195,7 +194,7 @@ func TestShapedLoad(t *testing.T) {
 	require.Empty(t, r.Safety.Violations)
 	require.GreaterOrEqual(t, time.Duration(r.LatencyMS.P50), 5*time.Duration(c.Topology().Paths[0][0].Floor))
 
-	c.network(t, "shape c0->all delay=1ms")
+	c.applyNetworkFault(t, "shape c0->all delay=1ms")
 	_, out, err = c.Load(context.Background(), catalog, LoadOptions{Logger: quiet(), Daemon: program})
 	require.NoError(t, err)
 	require.Contains(t, out.Result.Real.Links, "c0->0 delay=1ms; c0->1 delay=1ms; c0->2 delay=1ms; c0->3 delay=1ms")
@@ -206,15 +205,15 @@ func TestShapedLoad(t *testing.T) {
 	require.ErrorIs(t, err, os.ErrNotExist)
 }
 
-// TestShapesThatCannotBe refuses clients at several places, which one process cannot stand at.
-func TestShapesThatCannotBe(t *testing.T) {
+// Init rejects clients at several locations, because they all run in one process.
+func TestInitRejectsUnsupportedTopologies(t *testing.T) {
 	s, err := scenario.Parse("test", []byte("{}"), "mode=local", "protocol=pbft", "f=1", "clients=8", "client_hosts=2", "topology=t3-edge-cloud")
 	require.NoError(t, err)
 	require.NoError(t, s.Resolve(run.Catalog()))
 	err = Init(filepath.Join(t.TempDir(), "cluster"), InitOptions{Scenario: s, Host: "127.0.0.1", Fsync: "never", Log: "info", Now: time.Now()})
 	require.ErrorContains(t, err, "set client_hosts: 1")
 
-	// Paths that change at times of the run, which a cluster that goes on for ever does not have.
+	// Init also rejects paths that change during a run, because a persistent cluster has no such timeline.
 	table := filepath.Join(t.TempDir(), "drift.csv")
 	require.NoError(t, os.WriteFile(table, []byte("at_s,from,to,rtt_ms\n0,a,b,10\n5,a,b,90\n"), 0o644))
 	s, err = scenario.Parse("test", []byte("{}"), "mode=local", "protocol=pbft", "f=1", "clients=8", "client_hosts=1", "topology="+table)
@@ -224,9 +223,8 @@ func TestShapesThatCannotBe(t *testing.T) {
 	require.ErrorContains(t, err, "only the simulator applies")
 }
 
-// TestFaultsOfTheNetwork holds what the faults of a scenario make of the network, one after the
-// other, while replica 1 leads.
-func TestFaultsOfTheNetwork(t *testing.T) {
+// A scenario's faults are applied in sequence while replica 1 leads, and the network is checked after each event.
+func TestScenarioNetworkFaults(t *testing.T) {
 	c := newCluster(t, "never", "clients=2")
 	s := resolved(t, "clients=2", `faults=[{kind: slow-link, at: 1ms, from: [0], to: [1, c0, c1], delay: 5ms, jitter: 1ms}, {kind: partition, at: 2ms, for: 4ms, groups: [[0, 1], [primary, c0, c1]]}, {kind: slow-link, at: 3ms, for: 2ms, from: [0], to: [1], delay: 2ms}, {kind: isolate, at: 6ms, for: 1ms, nodes: [2, primary]}, {kind: clog, at: 8ms, for: 1ms, from: [primary]}]`)
 	net := &netFaults{c: c, primary: func() int { return 1 }}
@@ -242,29 +240,29 @@ func TestFaultsOfTheNetwork(t *testing.T) {
 		append(slow[:2:2], "1->0 stalled", "1->2 stalled", "1->3 stalled", "1->c0 stalled"),
 		slow,
 	} {
-		x := strokes(s)[i]
-		require.NoError(t, net.strike(context.Background(), x))
+		x := faultEvents(s)[i]
+		require.NoError(t, net.apply(context.Background(), x))
 		n, err := c.Network()
 		require.NoError(t, err)
-		require.Equal(t, want, n.Lines(), "stroke %d: %s at %v", i, x.fault.Kind, x.at)
+		require.Equal(t, want, n.Lines(), "event %d: %s at %v", i, x.fault.Kind, x.at)
 	}
 	n, err := c.Network()
 	require.NoError(t, err)
 	n.Paths = append(n.Paths, node.Link{From: "0", To: "1", Delay: 2e6})
 	shape, err := c.Shape(n, 0)
 	require.NoError(t, err)
-	require.Equal(t, nettcp.Path{Delay: 7 * time.Millisecond, Uniform: time.Millisecond}, shape.Paths[1], "what several faults do to a path adds up")
+	require.Equal(t, nettcp.Path{Delay: 7 * time.Millisecond, Uniform: time.Millisecond}, shape.Paths[1], "faults on one path add up")
 }
 
-// TestRunWithPartition isolates the primary for a while, in a run of mode local on a topology,
-// and later leaves the clients with one replica: what they have open then waits for the end.
+// TestRunWithPartition temporarily isolates the primary in a local run with a topology. It then partitions the clients
+// with a single replica, so that their requests wait until the partition heals.
 func TestRunWithPartition(t *testing.T) {
 	testenv.Campaign(t)
 	dir := t.TempDir()
 	s := resolved(t, "fsync=never", "topology=lan-1ms", "window.measure=3s", "workload.timeout=20s", "options.view_change_timeout=300ms", `faults=[{kind: isolate, at: 400ms, for: 800ms, nodes: [primary]}, {kind: partition, at: 1500ms, for: 1s, groups: [[3, c0, c1, c2, c3, c4, c5, c6, c7], [0, 1, 2]]}]`)
 	out, err := Run(context.Background(), run.Catalog(), s, RunOptions{Dir: dir, Daemon: daemon(t), Logger: quiet()})
 	require.NoError(t, err)
-	nothingLeft(t, dir)
+	requireCleanedUp(t, dir)
 	r := out.Result
 	require.Empty(t, r.Safety.Violations)
 	require.Greater(t, r.ViewChanges, int64(0))

@@ -16,10 +16,10 @@ import (
 	"github.com/edgebft/edgebft/protocols/auth"
 )
 
-// ReplicaName and ClientsName name the directories of nodes.
+// ReplicaName names the directory of a replica.
 func ReplicaName(i int) string { return "replica-" + strconv.Itoa(i) }
 
-// ClientsName names the directory of a process of clients.
+// ClientsName names the directory of a client process.
 func ClientsName(i int) string { return "clients-" + strconv.Itoa(i) }
 
 // PortalName names the directory of a portal.
@@ -28,13 +28,13 @@ func PortalName(i int) string { return "portal-" + strconv.Itoa(i) }
 // BackupName names the directory of a process that takes backups.
 func BackupName(i int) string { return "backup-" + strconv.Itoa(i) }
 
-// party is who runs a process: what everybody knows, and the secret if it is known here.
+// party is the identity of a process: its public keys, and its private key if that is available here.
 type party struct {
 	nettcp.Member
 	seed *[32]byte
 }
 
-// newParty makes a party with a new secret.
+// newParty returns a party with a new private key.
 func newParty(first int64, count int) (party, error) {
 	seed := new([32]byte)
 	if _, err := rand.Read(seed[:]); err != nil {
@@ -44,8 +44,8 @@ func newParty(first int64, count int) (party, error) {
 	return party{m, seed}, err
 }
 
-// runner returns who runs a replica.
-func (o *InitOptions) runner(i int) (party, error) {
+// replicaParty returns the identity of replica i.
+func (o *InitOptions) replicaParty(i int) (party, error) {
 	if o.Genesis == nil || o.Restored != nil && slices.Contains(o.Restored.renewed, i) {
 		return newParty(int64(i), 1)
 	}
@@ -63,7 +63,7 @@ func (o *InitOptions) runner(i int) (party, error) {
 	return p, nil
 }
 
-// grant makes the directories of processes of clients, each with so many ids, one range behind the other.
+// grant creates the directories of client processes, and assigns them consecutive ranges of count ids.
 func grant(a *nettcp.Authority, dirs []string, first protocols.NodeID, count int, o InitOptions) (list []node.Grant, err error) {
 	for i, dir := range dirs {
 		n := &node.Node{Node: int64(first) + int64(i*count), Fsync: "off", Log: o.Log}
@@ -80,7 +80,7 @@ func grant(a *nettcp.Authority, dirs []string, first protocols.NodeID, count int
 	return list, nil
 }
 
-// issue makes the directory of a node: its configuration, its certificate, and its secret if that is known.
+// issue creates a node's directory with its configuration, its certificate and, if available, its private key.
 func issue(a *nettcp.Authority, dir string, n *node.Node, who party, o InitOptions) (nettcp.Member, error) {
 	m := who.Member
 	origin := o.origin
@@ -109,7 +109,7 @@ func issue(a *nettcp.Authority, dir string, n *node.Node, who party, o InitOptio
 	return m, writeNode(filepath.Join(dir, node.NodeFile), full)
 }
 
-// writeNode writes node.yaml; node stands in it also when it is 0.
+// writeNode writes node.yaml, including the key "node" even if its value is 0.
 func writeNode(path string, n *node.Node) error {
 	if err := node.Write(path, *n); err != nil {
 		return err

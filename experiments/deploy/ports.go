@@ -23,15 +23,15 @@ import (
 // portReleaseTimeout is how long a process that is ending may still hold its addresses.
 const portReleaseTimeout = time.Second
 
-// vacant returns an error that names the process at the address of one of these processes of the cluster, if
-// that process is down. Other reasons why a daemon cannot listen are in its own messages.
-func (c *Cluster) vacant(names ...string) error {
+// checkPortsFree returns an error if any of the named processes is down and its address is in use. The error names the
+// process that holds the address. The daemon itself reports other failures to listen.
+func (c *Cluster) checkPortsFree(names ...string) error {
 	var taken []error
 	for end := time.Now().Add(portReleaseTimeout); ; time.Sleep(10 * time.Millisecond) {
 		last := time.Now().After(end)
 		taken = taken[:0]
 		for _, name := range names {
-			p, err := c.named(name)
+			p, err := c.processByName(name)
 			if err != nil {
 				return err
 			}
@@ -42,7 +42,7 @@ func (c *Cluster) vacant(names ...string) error {
 			if err != nil {
 				return err
 			}
-			for _, address := range c.listens(n) {
+			for _, address := range c.listenAddresses(n) {
 				ln, err := net.Listen("tcp", address)
 				switch {
 				case err == nil:
@@ -50,7 +50,7 @@ func (c *Cluster) vacant(names ...string) error {
 				case !errors.Is(err, syscall.EADDRINUSE):
 					err = nil
 				case last:
-					err = fmt.Errorf("%s: %w%s", name, err, listener(address))
+					err = fmt.Errorf("%s: %w%s", name, err, describeListener(address))
 				}
 				if err != nil {
 					taken = append(taken, err)
@@ -72,7 +72,7 @@ func (c *Cluster) checkOwnAddress(name string) error {
 	if err != nil {
 		return err
 	}
-	host, _, _ := net.SplitHostPort(c.listens(n)[0])
+	host, _, _ := net.SplitHostPort(c.listenAddresses(n)[0])
 	ln, err := net.Listen("tcp", net.JoinHostPort(host, "0"))
 	if err != nil {
 		return fmt.Errorf("%s belongs to another machine (%w); start it with edgebft cluster deploy", name, err)
@@ -80,8 +80,8 @@ func (c *Cluster) checkOwnAddress(name string) error {
 	return ln.Close()
 }
 
-// listens returns the addresses at which a process listens.
-func (c *Cluster) listens(n *node.Node) []string {
+// listenAddresses returns the addresses at which a process listens.
+func (c *Cluster) listenAddresses(n *node.Node) []string {
 	all := []string{n.Listen, n.Metrics, n.Pprof}
 	if n.Listen == "" {
 		list := c.Replicas
@@ -102,9 +102,9 @@ func (c *Cluster) listens(n *node.Node) []string {
 	return slices.DeleteFunc(all, func(a string) bool { return a == "" })
 }
 
-// listener names the process that listens at a port of this machine, "" if the system does not tell, as for
-// processes of other users.
-func listener(address string) string {
+// describeListener names the process that listens on a local port. It returns "" if the system does not reveal it, as
+// for processes of other users.
+func describeListener(address string) string {
 	_, port, err := net.SplitHostPort(address)
 	if err != nil {
 		return ""
@@ -120,7 +120,7 @@ func listener(address string) string {
 			continue
 		}
 		for line := range strings.Lines(string(data)) {
-			// Its number, local and remote address, state (0A: listening), ..., inode.
+			// Fields: slot, local address, remote address, state (0A: listening), ..., inode.
 			f := strings.Fields(line)
 			if len(f) > 9 && f[3] == "0A" && strings.HasSuffix(f[1], fmt.Sprintf(":%04X", number)) {
 				sockets = append(sockets, "socket:["+f[9]+"]")

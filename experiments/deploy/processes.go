@@ -56,16 +56,16 @@ func Open(dir string, catalog *scenario.Catalog) (*Cluster, error) {
 // process is the process of a replica on this machine.
 type process struct {
 	dir string
-	pid int // 0: none is running
+	pid int // 0 if it is not running
 }
 
 // process looks for the process of a replica.
-func (c *Cluster) process(i int) (process, error) { return c.named(ReplicaName(i)) }
+func (c *Cluster) process(i int) (process, error) { return c.processByName(ReplicaName(i)) }
 
 // processes names the directories of all processes that Up starts.
 func (c *Cluster) processes() []string {
 	var names []string
-	for _, i := range c.present() {
+	for _, i := range c.activeReplicas() {
 		names = append(names, ReplicaName(i))
 	}
 	for i := range c.Members {
@@ -77,18 +77,18 @@ func (c *Cluster) processes() []string {
 	return names
 }
 
-// named looks for the process of a directory of the cluster.
-func (c *Cluster) named(name string) (process, error) {
+// processByName looks up a process by the name of its directory.
+func (c *Cluster) processByName(name string) (process, error) {
 	dir, err := filepath.Abs(c.Path(name))
 	if err != nil {
 		return process{}, err
 	}
-	return find(dir)
+	return findProcess(dir)
 }
 
-// find looks whether the process of a replica is running. The id in its file counts only
-// if that process was started for this very file.
-func find(dir string) (process, error) {
+// findProcess looks up the process of a node directory. The id in the pid file counts only if that process was started
+// for this directory.
+func findProcess(dir string) (process, error) {
 	p := process{dir: dir}
 	data, err := os.ReadFile(filepath.Join(dir, pidFile))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -108,13 +108,13 @@ func find(dir string) (process, error) {
 }
 
 func (p *process) daemon() proc.Daemon {
-	return proc.Daemon{PID: p.pid, PIDFile: filepath.Join(p.dir, pidFile), Matches: p.is}
+	return proc.Daemon{PID: p.pid, PIDFile: filepath.Join(p.dir, pidFile), Matches: p.matchesCommandLine}
 }
 
 func (p *process) signal(s syscall.Signal) error { return p.daemon().Signal(s) }
 
-// gone waits until the process has ended and holds no port, file or lock any more.
-func (p *process) gone(ctx context.Context) error {
+// awaitExit waits until the process has exited and released its ports, files and locks.
+func (p *process) awaitExit(ctx context.Context) error {
 	for !p.daemon().Exited() {
 		select {
 		case <-ctx.Done():
@@ -125,8 +125,8 @@ func (p *process) gone(ctx context.Context) error {
 	return nil
 }
 
-// is reports whether a command line is that of the process of this replica.
-func (p *process) is(line []byte) bool {
+// matchesCommandLine reports whether a command line belongs to this node's process.
+func (p *process) matchesCommandLine(line []byte) bool {
 	return strings.Contains(string(line), "\x00"+filepath.Join(p.dir, node.NodeFile)+"\x00") ||
 		strings.Contains(string(line), "\x00--data\x00"+p.dir+"\x00")
 }
@@ -135,9 +135,9 @@ func (p *process) is(line []byte) bool {
 // which acts as the daemon under that name.
 func Daemon() (string, error) { return DaemonOf(new(scenario.Catalog)) }
 
-// DaemonOf is Daemon for clusters whose scenarios are resolved against the catalog. A program with names of
-// its own is always the daemon itself, because an edgebftd does not know them. Other programs prefer an
-// edgebftd, which may be smaller or built for the purpose.
+// DaemonOf is Daemon for clusters whose scenarios are resolved against the catalog. A program that extends the catalog
+// is always its own daemon, because edgebftd lacks the extensions. Other programs prefer an edgebftd, which may be
+// smaller or built for the purpose.
 func DaemonOf(catalog *scenario.Catalog) (string, error) {
 	self, err := os.Executable()
 	if catalog.Program != "" {
@@ -162,8 +162,8 @@ func DaemonOf(catalog *scenario.Catalog) (string, error) {
 // startTimeout is how long a cluster may take to come up.
 const startTimeout = 30 * time.Second
 
-// threads is the variable that says how many threads of a process may run at once.
-const threads = "GOMAXPROCS"
+// maxProcsEnv is the environment variable that limits a process's running threads.
+const maxProcsEnv = "GOMAXPROCS"
 
 // Start starts the process of a replica and returns its id; its output goes to its log.
 func (c *Cluster) Start(i int, daemon string) (int, error) { return c.start(ReplicaName(i), daemon) }
@@ -172,7 +172,7 @@ func (c *Cluster) start(name, daemon string) (int, error) {
 	if err := platform.Require(platform.Replicas, "starting a node"); err != nil {
 		return 0, exit.Wrap(exit.Usage, err)
 	}
-	p, err := c.named(name)
+	p, err := c.processByName(name)
 	if err != nil || p.pid != 0 {
 		return p.pid, err
 	}
@@ -188,13 +188,13 @@ func (c *Cluster) start(name, daemon string) (int, error) {
 	if strings.HasPrefix(name, gatewayPrefix) && c.Resolved().Gateways.Options().Portals {
 		daemon = portalProgram(daemon)
 	}
-	// The caller waits for the process, and wants to know at once why it cannot run.
+	// The caller is waiting, so the process must exit on a startup error instead of retrying.
 	cmd := exec.Command(daemon, append(args, node.EndEarly)...)
 	cmd.Args[0] = node.DaemonName
 	cmd.Stdout, cmd.Stderr = out, out
-	if os.Getenv(threads) == "" {
+	if os.Getenv(maxProcsEnv) == "" {
 		// Processes that outnumber the cores slow each other down if each uses all of them.
-		cmd.Env = append(os.Environ(), fmt.Sprintf("%s=%d", threads, max(cgroup.Cores()/(len(c.Replicas)+len(c.Members)+len(c.Gateways)+len(c.Relays)), 1)))
+		cmd.Env = append(os.Environ(), fmt.Sprintf("%s=%d", maxProcsEnv, max(cgroup.Cores()/(len(c.Replicas)+len(c.Members)+len(c.Gateways)+len(c.Relays)), 1)))
 	}
 	if o := c.launch; o != nil {
 		cmd.Args = append(cmd.Args, o.args[name]...)
@@ -208,8 +208,8 @@ func (c *Cluster) start(name, daemon string) (int, error) {
 	return cmd.Process.Pid, nil
 }
 
-// elsewhere reports whether a replica runs on another machine, by the name in its address.
-func (c *Cluster) elsewhere(i int) bool {
+// hasRemoteAddress reports whether a replica's address belongs to another machine.
+func (c *Cluster) hasRemoteAddress(i int) bool {
 	return remoteAddress(c.Replicas[i].Address)
 }
 
@@ -219,25 +219,25 @@ func remoteAddress(address string) bool {
 	return err == nil && host != "localhost" && (ip == nil || !ip.IsLoopback())
 }
 
-// Up starts all replicas that are down, and waits until all live and a quorum of them is ready: one
-// that lost its disk, or is cut off, may need much longer.
+// Up starts all replicas that are down, and waits until all are alive and a quorum is ready. A replica that lost its
+// disk or is partitioned may need much longer to become ready.
 func (c *Cluster) Up(ctx context.Context, daemon string) error {
-	for _, i := range c.present() {
-		if c.elsewhere(i) {
+	for _, i := range c.activeReplicas() {
+		if c.hasRemoteAddress(i) {
 			return exit.Errorf(exit.Usage, "%s belongs to %s, but up starts replicas on this machine only; see docs/operations/deployment.md for starting remote replicas; status and load also work from here", ReplicaName(i), c.Replicas[i].Address)
 		}
 	}
-	if err := c.vacant(c.processes()...); err != nil {
-		return err // before any is started
+	if err := c.checkPortsFree(c.processes()...); err != nil {
+		return err // fail before starting any process
 	}
-	for _, i := range c.present() {
+	for _, i := range c.activeReplicas() {
 		if _, err := c.Start(i, daemon); err != nil {
 			return fmt.Errorf("%s: %w", ReplicaName(i), err)
 		}
 	}
 	all := func() error {
-		for _, i := range c.present() {
-			if err := c.alive(ctx, ReplicaName(i)); err != nil {
+		for _, i := range c.activeReplicas() {
+			if err := c.awaitAlive(ctx, ReplicaName(i)); err != nil {
 				return err
 			}
 		}
@@ -247,44 +247,44 @@ func (c *Cluster) Up(ctx context.Context, daemon string) error {
 		return err
 	}
 	size, f := c.Size()
-	if err := c.ready(ctx, node.Quorum(c.Resolved().Entry(), size, f)); err != nil {
+	if err := c.awaitReady(ctx, node.Quorum(c.Resolved().Entry(), size, f)); err != nil {
 		return err
 	}
-	if err := all(); err != nil { // a replica whose data does not fit ends a moment after it is up
+	if err := all(); err != nil { // a replica with mismatched data exits shortly after it comes up
 		return err
 	}
-	if err := c.upGateways(ctx, daemon); err != nil {
+	if err := c.startGateways(ctx, daemon); err != nil {
 		return err
 	}
-	if err := c.upFollowers(ctx, daemon); err != nil {
+	if err := c.startFollowers(ctx, daemon); err != nil {
 		return err
 	}
-	return c.upMembers(ctx, daemon)
+	return c.startMembers(ctx, daemon)
 }
 
-// ready waits until need replicas are ready. Replicas without an address for questions count as ready.
-func (c *Cluster) ready(ctx context.Context, need int) error {
+// awaitReady waits until need replicas are ready. Replicas without a metrics address count as ready.
+func (c *Cluster) awaitReady(ctx context.Context, need int) error {
 	for size, _ := c.Size(); ; {
-		var why []string
+		var reasons []string
 		for _, i := range c.Present() {
 			path := filepath.Join(c.Path(ReplicaName(i)), node.NodeFile)
 			if err := node.Check(path, node.CanServe); err != nil && exit.Code(err) != exit.Usage {
-				why = append(why, err.Error())
+				reasons = append(reasons, err.Error())
 			}
 		}
-		if size-len(why) >= need {
+		if size-len(reasons) >= need {
 			return nil
 		}
 		select {
 		case <-ctx.Done():
-			return fmt.Errorf("all replicas are running, but %d must be ready before the cluster can serve requests: %w\n%s", need, ctx.Err(), strings.Join(why, "\n"))
+			return fmt.Errorf("all replicas are running, but %d must be ready before the cluster can serve requests: %w\n%s", need, ctx.Err(), strings.Join(reasons, "\n"))
 		case <-time.After(20 * time.Millisecond):
 		}
 	}
 }
 
-// alive waits until a process answers that it is up.
-func (c *Cluster) alive(ctx context.Context, name string) error {
+// awaitAlive waits until a process answers that it is up.
+func (c *Cluster) awaitAlive(ctx context.Context, name string) error {
 	dir, err := filepath.Abs(c.Path(name))
 	if err != nil {
 		return err
@@ -294,20 +294,20 @@ func (c *Cluster) alive(ctx context.Context, name string) error {
 		return err
 	}
 	for {
-		p, err := find(dir)
+		p, err := findProcess(dir)
 		if err != nil {
 			return err
 		}
 		if p.pid == 0 {
 			return fmt.Errorf("%s exited during startup; its log %s ends with:\n%s", name, filepath.Join(dir, logFile), tail(filepath.Join(dir, logFile)))
 		}
-		if state, _ := p.look(); state == "paused" {
+		if state, _ := p.inspect(); state == "paused" {
 			return exit.Errorf(exit.Usage, "%s is paused; resume it with: edgebft cluster fault resume", name)
 		}
 		if n.Metrics == "" {
 			return nil
 		}
-		if said, err := fetch(ctx, n, "/healthz", 1<<10); err == nil && strings.TrimSpace(string(said)) != node.Starting {
+		if body, err := fetch(ctx, n, "/healthz", 1<<10); err == nil && strings.TrimSpace(string(body)) != node.Starting {
 			return nil
 		}
 		select {
@@ -328,8 +328,8 @@ func tail(path string) string {
 	return strings.Join(lines[max(len(lines)-3, 0):], "\n")
 }
 
-// Down ends all replicas: by asking, and by force when ctx is done. With purge it removes
-// the directory of the cluster.
+// Down stops all processes gracefully, and kills them once ctx is done. If purge is set, it removes the cluster
+// directory.
 func (c *Cluster) Down(ctx context.Context, purge bool) error {
 	var running []process
 	names := append(c.processes(), c.followerDirs()...)
@@ -339,7 +339,7 @@ func (c *Cluster) Down(ctx context.Context, purge bool) error {
 		}
 	}
 	for _, name := range names {
-		p, err := c.named(name)
+		p, err := c.processByName(name)
 		if err != nil {
 			return err
 		}
@@ -347,7 +347,7 @@ func (c *Cluster) Down(ctx context.Context, purge bool) error {
 			running = append(running, p)
 		}
 	}
-	if err := c.finish(ctx, running); err != nil {
+	if err := c.stopProcesses(ctx, running); err != nil {
 		return err
 	}
 	for _, name := range names {
@@ -361,17 +361,17 @@ func (c *Cluster) Down(ctx context.Context, purge bool) error {
 	return c.purge()
 }
 
-// finish asks processes to end, and awaits that.
-func (c *Cluster) finish(ctx context.Context, running []process) error {
+// stopProcesses asks processes to exit, and waits until they have.
+func (c *Cluster) stopProcesses(ctx context.Context, running []process) error {
 	for i := range running {
 		if err := running[i].stop(); err != nil {
 			return err
 		}
 	}
-	return c.await(ctx, running)
+	return c.awaitOrKill(ctx, running)
 }
 
-// stop asks a process to end.
+// stop asks a process to exit.
 func (p *process) stop() error {
 	for _, sig := range []syscall.Signal{syscall.SIGTERM, proc.SIGCONT} { // a paused process handles SIGTERM only when it continues
 		if err := p.signal(sig); err != nil && !errors.Is(err, syscall.ESRCH) {
@@ -381,17 +381,17 @@ func (p *process) stop() error {
 	return nil
 }
 
-// await waits until processes have ended, and ends them by force when ctx is done.
-func (c *Cluster) await(ctx context.Context, running []process) error {
+// awaitOrKill waits until processes have exited, and kills them once ctx is done.
+func (c *Cluster) awaitOrKill(ctx context.Context, running []process) error {
 	for _, p := range running {
-		if p.gone(ctx) == nil {
+		if p.awaitExit(ctx) == nil {
 			continue
 		}
 		if err := p.signal(syscall.SIGKILL); err != nil && !errors.Is(err, syscall.ESRCH) {
 			return err
 		}
 		end, cancel := context.WithTimeout(context.Background(), node.Stopping)
-		err := p.gone(end)
+		err := p.awaitExit(end)
 		cancel()
 		if err != nil {
 			return fmt.Errorf("process %d of %s did not exit: %w", p.pid, p.dir, err)
@@ -410,13 +410,13 @@ func (c *Cluster) purge() error {
 	if _, err := os.Stat(filepath.Join(c.Path(modelDir), modelFile)); err == nil {
 		names = append(names, modelDir)
 	}
-	if c.GenesisFile == founding.Name { // another one is not from here
+	if c.GenesisFile == founding.Name { // Init did not create a genesis file with any other name
 		names = append(names, founding.Name)
 	}
 	for _, x := range append(c.Identities(), c.NextIdentities()...) {
 		names = append(names, x.Name)
 	}
-	for i := range c.Replicas { // those that have left, too
+	for i := range c.Replicas { // including former members
 		names = append(names, ReplicaName(i))
 	}
 	if !c.Restored.Empty() {
@@ -433,7 +433,7 @@ func (c *Cluster) purge() error {
 	return nil
 }
 
-// Kinds of fault that Fault knows.
+// Kinds of fault that Fault accepts.
 const (
 	Kill   = "kill"
 	Pause  = "pause"
@@ -441,12 +441,12 @@ const (
 	Start  = "start"
 )
 
-// Fault applies a fault to a replica: kill -9, pause, resume, or start again.
+// Fault applies Kill (SIGKILL), Pause, Resume or Start to a replica.
 func (c *Cluster) Fault(kind string, replica int, daemon string) error {
 	if err := c.checkReplicaID(replica); err != nil {
 		return err
 	}
-	if kind == Start && c.elsewhere(replica) {
+	if kind == Start && c.hasRemoteAddress(replica) {
 		if err := c.checkOwnAddress(ReplicaName(replica)); err != nil {
 			return err
 		}
@@ -461,10 +461,10 @@ func (c *Cluster) checkReplicaID(replica int) error {
 	return nil
 }
 
-// Begun waits until a replica that was started is up, and returns the error that ended it if one did. When ctx
-// is done the replica may still be reading its log, which is no error.
+// Begun waits until a started replica is up, and returns an error if it exits instead. It returns nil once ctx is done,
+// because the replica may still be replaying its log.
 func (c *Cluster) Begun(ctx context.Context, replica int) error {
-	if err := c.alive(ctx, ReplicaName(replica)); ctx.Err() == nil {
+	if err := c.awaitAlive(ctx, ReplicaName(replica)); ctx.Err() == nil {
 		return err
 	}
 	return nil
@@ -475,7 +475,7 @@ func (c *Cluster) fault(kind, name, daemon string) error {
 		_, err := c.start(name, daemon)
 		return err
 	}
-	p, err := c.named(name)
+	p, err := c.processByName(name)
 	if err != nil {
 		return err
 	}
@@ -489,22 +489,22 @@ func (c *Cluster) fault(kind, name, daemon string) error {
 		}
 		end, cancel := context.WithTimeout(context.Background(), node.Stopping)
 		defer cancel()
-		return p.gone(end)
+		return p.awaitExit(end)
 	case Pause:
-		return p.signalAndLeave(proc.SIGSTOP, "up")
+		return p.signalAndWait(proc.SIGSTOP, "up")
 	default:
-		return p.signalAndLeave(proc.SIGCONT, "paused")
+		return p.signalAndWait(proc.SIGCONT, "paused")
 	}
 }
 
-// signalAndLeave sends a signal and waits until the process has left a state. On a busy machine a signal takes effect
+// signalAndWait sends a signal and waits until the process has left a state. On a busy machine a signal takes effect
 // only when the process is next scheduled.
-func (p *process) signalAndLeave(signal syscall.Signal, state string) error {
+func (p *process) signalAndWait(signal syscall.Signal, state string) error {
 	if err := p.signal(signal); err != nil {
 		return err
 	}
 	for end := time.Now().Add(node.Stopping); ; time.Sleep(time.Millisecond) {
-		if now, _ := p.look(); now != state {
+		if now, _ := p.inspect(); now != state {
 			return nil
 		}
 		if time.Now().After(end) {

@@ -20,19 +20,19 @@ import (
 	"github.com/edgebft/edgebft/protocols/epoch"
 )
 
-// ProposalFile holds a change that waits for administrators whose secrets are not in the directory of the cluster. It has no secret: each
-// of them signs it where their key is, and it comes back.
+// ProposalFile holds a change that awaits approval by administrators whose private keys are not in the cluster
+// directory. It contains no secrets: each administrator signs it on their own machine and returns it.
 const ProposalFile = "proposal.yaml"
 
 // Proposal is a change with the approvals that it has so far.
 type Proposal struct {
 	Present, Next *epoch.Record
-	signatures    map[protocols.Digest][]byte // by key; all are good
+	signatures    map[protocols.Digest][]byte // by public key; all are verified
 	// then, if not nil, is the change that follows Next. Administrators approve both at once.
 	then *Proposal
 }
 
-// proposalText is ProposalFile.
+// proposalText is the content of ProposalFile.
 type proposalText struct {
 	Schema        int            `key:"schema" min:"1" max:"1" doc:"version of this file format"`
 	Present       string         `key:"present" doc:"record of the current epoch, in base64"`
@@ -53,7 +53,7 @@ type sha struct{}
 // Digest implements protocols.Hasher.
 func (sha) Digest(data []byte) protocols.Digest { return sha256.Sum256(data) }
 
-// ReadProposal reads a proposal, and refuses one whose parts do not fit together.
+// ReadProposal reads a proposal, and rejects it if its records or signatures are inconsistent.
 func ReadProposal(path string) (*Proposal, error) {
 	doc, err := strict.Read(path)
 	if err != nil {
@@ -83,22 +83,22 @@ func parseProposal(doc *strict.Document, present, next, key string, approvals []
 		return r
 	}
 	p := &Proposal{Present: record(present), Next: record(next), signatures: make(map[protocols.Digest][]byte)}
-	const again = "remove the file and rerun the command that created it"
+	const remedy = "remove the file and rerun the command that created it"
 	if p.Present == nil || p.Next == nil || p.Next.Former != p.Present.Digest(sha{}) {
-		return nil, doc.Errorf("", "the epoch records are corrupt; %s", again)
+		return nil, doc.Errorf("", "the epoch records are corrupt; %s", remedy)
 	}
 	message := p.message()
 	for i, a := range approvals {
 		signature, err := hex.DecodeString(a.Signature)
 		if err != nil || !auth.RealApp().Verify(a.Key, message, signature) {
-			return nil, doc.Errorf(fmt.Sprintf("%s[%d]", key, i), "%s has not signed this change; %s", a.Key, again)
+			return nil, doc.Errorf(fmt.Sprintf("%s[%d]", key, i), "%s has not signed this change; %s", a.Key, remedy)
 		}
 		p.signatures[protocols.Digest(a.Key)] = signature
 	}
 	return p, nil
 }
 
-// Write writes the proposal, whole or not at all.
+// Write writes the proposal atomically.
 func (p *Proposal) Write(path string) error {
 	encode := func(r *epoch.Record) string {
 		b, _ := r.MarshalMsg(nil) // records always encode
@@ -126,7 +126,7 @@ func (p *Proposal) approvalTexts() (list []approvalText) {
 
 func (p *Proposal) message() []byte { return epoch.ApprovalMessage(p.Next.Digest(sha{})) }
 
-// Signers lists the keys whose signatures count: the present administrators, and behind them the new ones.
+// Signers lists the keys whose signatures count: the current administrators, followed by the new administrators.
 func (p *Proposal) Signers() []protocols.Digest {
 	list := slices.Clone(p.Present.Administrators)
 	for _, key := range p.Next.Administrators {
@@ -140,7 +140,7 @@ func (p *Proposal) Signers() []protocols.Digest {
 // Signed reports whether an administrator has approved.
 func (p *Proposal) Signed(key protocols.Digest) bool { return p.signatures[key] != nil }
 
-// Sign adds an approval. It reports false for the secret of somebody who is no administrator, before or after the change.
+// Sign adds an approval. It returns false if the key belongs to neither a current nor a proposed administrator.
 func (p *Proposal) Sign(secret node.Key) bool {
 	key := protocols.Digest(auth.RealApp().Public(secret))
 	if !slices.Contains(p.Signers(), key) {
@@ -163,8 +163,9 @@ func (p *Proposal) approvals(r *epoch.Record) (list []epoch.Approval) {
 	return list
 }
 
-// Lacks says whose approvals are missing, "" if none is. The members ask for those of the present administrators only. Enough of the next
-// ones have to sign, too: with a mistyped key nobody could ever change the cluster again.
+// Lacks describes the missing approvals, or returns "". The members require approvals only from the current
+// administrators. Lacks also requires enough of the proposed administrators to sign, because a mistyped key could block
+// all future changes.
 func (p *Proposal) Lacks() string {
 	if has, need := len(p.approvals(p.Present)), int(p.Present.Need); has < need {
 		return fmt.Sprintf("the change has %d of %d required administrator approvals", has, need)
@@ -175,13 +176,13 @@ func (p *Proposal) Lacks() string {
 	return ""
 }
 
-// rotates reports whether a member stays, with another key.
+// rotates reports whether the change gives an existing member a new key.
 func (p *Proposal) rotates(id int) bool {
 	before, after := p.Present.Member(protocols.NodeID(id)), p.Next.Member(protocols.NodeID(id))
 	return before != nil && after != nil && before.Verify != after.Verify
 }
 
-// Upgrades reports whether the change raises the version or the rules of the ledger, and leaves the members who they are.
+// Upgrades reports whether the change raises the cluster version or the ledger rules without changing the members.
 func (p *Proposal) Upgrades() bool {
 	before, _ := p.Present.Setting(epoch.AppSetting(node.RulesSetting))
 	after, _ := p.Next.Setting(epoch.AppSetting(node.RulesSetting))
@@ -189,13 +190,13 @@ func (p *Proposal) Upgrades() bool {
 	return same && (p.Next.Version > p.Present.Version || after > before || slices.Contains(p.Next.Settings, portalBlocks[0]) != slices.Contains(p.Present.Settings, portalBlocks[0]))
 }
 
-// Changes says in words all that the next record has otherwise than the present one.
+// Changes describes every difference between the current and the proposed record.
 func (p *Proposal) Changes() (lines []string) {
 	old, next := p.Present, p.Next
-	say := func(format string, args ...any) { lines = append(lines, fmt.Sprintf(format, args...)) }
+	addLine := func(format string, args ...any) { lines = append(lines, fmt.Sprintf(format, args...)) }
 	for _, m := range old.Members {
 		if next.Member(m.ID) == nil {
-			say("replica %d leaves", m.ID)
+			addLine("replica %d leaves", m.ID)
 		}
 	}
 	for _, m := range next.Members {
@@ -207,39 +208,39 @@ func (p *Proposal) Changes() (lines []string) {
 			continue
 		case before.Verify != m.Verify:
 			how = "gets new keys"
-		case before.Address == "": // the first record has neither addresses nor keys for connections
+		case before.Address == "": // the first record has neither addresses nor TLS keys
 			how = "is recorded in full; compare it with " + node.ClusterFile
 		}
-		say("replica %d %s: address %q", m.ID, how, m.Address)
-		say("  tls    %s", node.Key(m.TLS))
-		say("  verify %s", node.Key(m.Verify))
-		say("  agree  %s", node.Key(m.Agree))
+		addLine("replica %d %s: address %q", m.ID, how, m.Address)
+		addLine("  tls    %s", node.Key(m.TLS))
+		addLine("  verify %s", node.Key(m.Verify))
+		addLine("  agree  %s", node.Key(m.Agree))
 	}
 	if first := next.Members[0].ID; first != old.Members[0].ID {
-		say("replica %d is the first leader", first)
+		addLine("replica %d is the first leader", first)
 	}
 	if next.F != old.F {
-		say("f changes to %d (was %d)", next.F, old.F)
+		addLine("f changes to %d (was %d)", next.F, old.F)
 	}
 	if next.Version != old.Version {
-		say("the cluster version changes to %d (was %d)", next.Version, old.Version)
+		addLine("the cluster version changes to %d (was %d)", next.Version, old.Version)
 	}
 	for _, s := range next.Settings {
 		identity, ofIdentity := node.IdentityOf(s)
 		switch id, name, ofMember := s.OfMember(); {
 		case slices.Contains(old.Settings, s):
 		case enrol.Describe(s) != "":
-			say("%s", enrol.Describe(s))
+			addLine("%s", enrol.Describe(s))
 		case ofIdentity && identity.Revoked:
-			say("the identity %q is revoked", identity.Name)
+			addLine("the identity %q is revoked", identity.Name)
 		case ofIdentity:
-			say("the identity %q is granted to the TLS key %s", identity.Name, identity.TLS)
+			addLine("the identity %q is granted to the TLS key %s", identity.Name, identity.TLS)
 		case ofMember && name == node.AccountSetting:
-			say("account %d gets the fees of replica %d", s.Value, id)
+			addLine("account %d gets the fees of replica %d", s.Value, id)
 		case s.Name == epoch.AppSetting(node.RulesSetting):
-			say("the ledger uses version %d of the rules", s.Value)
+			addLine("the ledger uses version %d of the rules", s.Value)
 		default:
-			say("option %q is %d", s.Name, s.Value)
+			addLine("option %q is %d", s.Name, s.Value)
 		}
 	}
 	for _, s := range old.Settings {
@@ -249,24 +250,24 @@ func (p *Proposal) Changes() (lines []string) {
 		switch _, kept := next.Setting(s.Name); {
 		case kept:
 		case enrol.Describe(s) != "":
-			say("this no longer applies: %s", enrol.Describe(s))
+			addLine("this no longer applies: %s", enrol.Describe(s))
 		default:
-			say("option %q is reset to the scenario's value", s.Name)
+			addLine("option %q is reset to the scenario's value", s.Name)
 		}
 	}
 	for _, key := range p.Signers() {
 		if !slices.Contains(next.Administrators, key) {
-			say("%s is no longer an administrator", node.Key(key))
+			addLine("%s is no longer an administrator", node.Key(key))
 		} else if !slices.Contains(old.Administrators, key) {
-			say("%s becomes an administrator", node.Key(key))
+			addLine("%s becomes an administrator", node.Key(key))
 		}
 	}
 	if next.Need != old.Need {
-		say("a change needs %d approvals (was %d)", next.Need, old.Need)
+		addLine("a change needs %d approvals (was %d)", next.Need, old.Need)
 	}
 	if p.then != nil {
 		for _, line := range p.then.Changes() {
-			say("in epoch %d, %s", p.then.Next.Epoch, line)
+			addLine("in epoch %d, %s", p.then.Next.Epoch, line)
 		}
 	}
 	return lines

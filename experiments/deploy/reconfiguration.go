@@ -40,12 +40,13 @@ func (c *Cluster) Reserve() (release func(), err error) {
 	return func() { _ = f.Close() }, nil
 }
 
-// Step plans one change: all who join, and as many who leave as may at once. It says nothing of the others: what this directory knows of them may be old.
+// Step plans one reconfiguration, which adds all replicas in join and removes as many of leave as is allowed at once.
+// The plan omits the other members, because this directory's data on them may be stale.
 func (c *Cluster) Step(join, leave []int, f int) (plan *epoch.Plan, left []int, err error) {
 	r := c.Record()
 	n, old := len(r.Members), int(r.F)
 	at := min(len(leave), n-r.Stay(old))
-	if at == 0 && len(join) == 0 && len(leave) > 0 { // 2f+1 members lower f first
+	if at == 0 && len(join) == 0 && len(leave) > 0 { // a cluster of 2f+1 members must lower f first
 		if most := c.Most(n - len(leave)); f < 0 || f > most {
 			f = most
 		}
@@ -75,32 +76,32 @@ func (c *Cluster) Step(join, leave []int, f int) (plan *epoch.Plan, left []int, 
 	}
 	switch left = leave[at:]; {
 	case f > most && len(left) == 0:
-		return nil, nil, exit.Errorf(exit.Usage, "%d members tolerate at most %d faults, not %d; that requires %d members", size, most, f, c.least(f))
+		return nil, nil, exit.Errorf(exit.Usage, "%d members tolerate at most %d faults, not %d; that requires %d members", size, most, f, c.minMembers(f))
 	case f >= 0 && f < most:
 		most = f
 	}
 	if most == 0 && old > 0 {
-		return nil, nil, exit.Errorf(exit.Usage, "%d members would tolerate no fault; %d are needed: add members first", size, c.least(1))
+		return nil, nil, exit.Errorf(exit.Usage, "%d members would tolerate no fault; %d are needed: add members first", size, c.minMembers(1))
 	}
-	for most > old && n-at < r.Stay(most) { // the next change goes on
+	for most > old && n-at < r.Stay(most) { // a later step raises f further
 		most--
 	}
 	plan.F = most
 	return plan, left, nil
 }
 
-// Most is how many faults a number of members can withstand.
+// Most returns the maximum number of faults that the given number of members tolerates.
 func (c *Cluster) Most(members int) int {
 	f := 0
-	for c.least(f+1) <= members {
+	for c.minMembers(f+1) <= members {
 		f++
 	}
 	return f
 }
 
-// least returns how many members tolerate f faults. A marketplace that was founded with 3f+1 validators needs 2f+1 clock
-// reports, whatever its protocol.
-func (c *Cluster) least(f int) int {
+// minMembers returns the number of members needed to tolerate f faults. A marketplace that was founded with 3f+1
+// validators needs 2f+1 clock reports, whatever its protocol.
+func (c *Cluster) minMembers(f int) int {
 	n := c.Resolved().Entry().Replicas(f)
 	if g := c.Ledger(); g != nil && !g.Minimum {
 		return max(n, 3*f+1)
@@ -108,15 +109,16 @@ func (c *Cluster) least(f int) int {
 	return n
 }
 
-// Room says why a cluster cannot have a number of members.
+// Room returns an error if the given number of members is too small for the cluster.
 func (c *Cluster) Room(members int) error {
 	if _, f := c.Size(); f > 0 && c.Most(members) == 0 {
-		return exit.Errorf(exit.Usage, "%d members would tolerate no fault; %d are needed: add members first", max(members, 0), c.least(1))
+		return exit.Errorf(exit.Usage, "%d members would tolerate no fault; %d are needed: add members first", max(members, 0), c.minMembers(1))
 	}
 	return nil
 }
 
-// More reports whether the members withstand more faults than they agreed on so far; f is the number that is asked for, -1 the most.
+// More reports whether the members could tolerate more faults than currently configured. f is the requested number, or
+// -1 for the maximum.
 func (c *Cluster) More(f int) bool {
 	n, now := c.Size()
 	most := c.Most(n)
@@ -126,13 +128,13 @@ func (c *Cluster) More(f int) bool {
 	return now < most
 }
 
-// Turns is how many members can be replaced at once.
+// Turns returns the number of members that can be replaced at once.
 func (c *Cluster) Turns() int {
 	r := c.Record()
 	return len(r.Members) - r.Stay(int(r.F))
 }
 
-// Member returns what the others have to know of a replica.
+// Member returns a replica's entry for an epoch record.
 func (c *Cluster) Member(id int) epoch.Member {
 	r := c.Replicas[id]
 	if m := c.Record().Member(protocols.NodeID(id)); m != nil && m.Address != "" { // a move does not change the record
@@ -141,11 +143,12 @@ func (c *Cluster) Member(id int) epoch.Member {
 	return epoch.Member{ID: protocols.NodeID(id), Address: r.Address, TLS: protocols.Digest(r.TLS), Verify: protocols.Digest(r.Verify), Agree: protocols.Digest(r.Agree)}
 }
 
-// changeTimeout is how long a change may take, beside the time in which replicas come up.
+// changeTimeout bounds a reconfiguration, excluding the startup of replicas.
 const changeTimeout = time.Minute
 
-// Change has the members change, and returns when the cluster has done so. Where approvals are missing it leaves ProposalFile. told gets the number of members that are ready, and of all.
-func (c *Cluster) Change(ctx context.Context, plan *epoch.Plan, logger *slog.Logger, told func(ready, all int)) error {
+// Change submits a reconfiguration and waits until it is complete. If approvals are missing, it writes ProposalFile and
+// returns an error. onProgress is called with the number of ready members and the total.
+func (c *Cluster) Change(ctx context.Context, plan *epoch.Plan, logger *slog.Logger, onProgress func(ready, all int)) error {
 	if err := c.MayChange(); err != nil {
 		return err
 	}
@@ -174,19 +177,19 @@ func (c *Cluster) Change(ctx context.Context, plan *epoch.Plan, logger *slog.Log
 	if err != nil {
 		return err
 	}
-	once, at := &wish{done: make(chan []byte, 1)}, c.Record().Epoch
+	once, at := &changeRequest{done: make(chan []byte, 1)}, c.Record().Epoch
 	if err := h.AddClients(nettcp.ClientsSpec{
 		First: identity.First, Count: 1, Load: once, Outstanding: 1,
 		New: func(id protocols.NodeID) protocols.Client {
 			o := epoch.Operate(x.Entry.NewClient(x.Config(id, s)))
 			o.Plan = func(uint64) *epoch.Plan {
-				if o.Record().Epoch != at { // it was made for other members
+				if o.Record().Epoch != at { // the plan was made for another epoch
 					return nil
 				}
 				return plan
 			}
 			o.Approve = func([]byte) []epoch.Approval { return approvals }
-			o.Told = told
+			o.Told = onProgress
 			return o
 		},
 	}); err != nil {
@@ -215,34 +218,34 @@ func (c *Cluster) Change(ctx context.Context, plan *epoch.Plan, logger *slog.Log
 		return err
 	}
 	if err := epoch.Verdict(answer); err != nil {
-		return c.refusal(err)
+		return c.rejectionError(err)
 	}
-	if p, _ := c.Waiting(); p != nil { // its second step
+	if p, _ := c.Waiting(); p != nil { // the proposal's second step is still pending
 		return nil
 	}
 	return os.RemoveAll(c.Path(ProposalFile))
 }
 
-// wish is the load of an operator: one change.
-type wish struct{ done chan []byte }
+// changeRequest is the operator client's load, which submits one reconfiguration.
+type changeRequest struct{ done chan []byte }
 
 // Start implements protocols.Load.
-func (w *wish) Start(env protocols.LoadEnv, _ int) { env.Invoke(0, 0, nil) }
+func (w *changeRequest) Start(env protocols.LoadEnv, _ int) { env.Invoke(0, 0, nil) }
 
 // Wake implements protocols.Load.
-func (*wish) Wake(protocols.Time) {}
+func (*changeRequest) Wake(protocols.Time) {}
 
 // Completed implements protocols.Load.
-func (w *wish) Completed(_ int, c protocols.Completion) { w.done <- c.Result }
+func (w *changeRequest) Completed(_ int, c protocols.Completion) { w.done <- c.Result }
 
-// Gone reports whether a replica was a member and is none any more.
+// Gone reports whether a replica is a former member.
 func (c *Cluster) Gone(id int) bool {
 	r := c.Record()
 	return protocols.NodeID(id) < r.Next && r.Member(protocols.NodeID(id)) == nil
 }
 
-// present lists the replicas that run, or should: the members, and those that are to join.
-func (c *Cluster) present() (list []int) {
+// activeReplicas lists the replicas that should be running: the members and the replicas waiting to join.
+func (c *Cluster) activeReplicas() (list []int) {
 	for i := range c.Replicas {
 		if !c.Gone(i) {
 			list = append(list, i)
@@ -251,16 +254,16 @@ func (c *Cluster) present() (list []int) {
 	return list
 }
 
-// Retire ends the process of a replica that has left, if it runs on this machine.
+// Retire stops the process of a replica that has left, if it runs on this machine.
 func (c *Cluster) Retire(ctx context.Context, id int) error {
 	p, err := c.process(id)
 	if err != nil || p.pid == 0 {
 		return err
 	}
-	return c.finish(ctx, []process{p})
+	return c.stopProcesses(ctx, []process{p})
 }
 
-// NewKey makes a new key for a replica, unless one waits to be used already, and returns the replica with it.
+// NewKey generates a replica's next key, unless one is already pending, and returns the member entry with that key.
 func (c *Cluster) NewKey(id int, now time.Time) (epoch.Member, error) {
 	m, dir := c.Member(id), c.Path(ReplicaName(id))
 	text, err := os.ReadFile(filepath.Join(dir, node.SeedFile+node.NextSuffix))
@@ -289,7 +292,8 @@ func (c *Cluster) NewKey(id int, now time.Time) (epoch.Member, error) {
 	return m, node.WriteNext(dir, seed, x.CertificatePEM())
 }
 
-// MayTakeKeys refuses a key that the replicas do not know yet, if they cannot learn it: the record of an epoch has no place for a BLS key.
+// MayTakeKeys returns an error if the cluster cannot accept new keys. That is the case with BLS votes, because an epoch
+// record has no field for a BLS key.
 func (c *Cluster) MayTakeKeys() error {
 	if c.Resolved().AddsVotes() {
 		return exit.Errorf(exit.Usage, "a cluster with votes: bls keeps its initial keys, so replicas can leave it but cannot join or get new keys; that requires votes: ed25519")
@@ -297,7 +301,7 @@ func (c *Cluster) MayTakeKeys() error {
 	return nil
 }
 
-// issuer returns the authority, whose key is where the cluster was made.
+// issuer loads the CA, whose private key is on the machine that created the cluster.
 func (c *Cluster) issuer() (*nettcp.Authority, error) {
 	list, err := node.ReadCertificates(c.AuthorityFile())
 	if err != nil {
@@ -319,7 +323,7 @@ func (c *Cluster) CaughtUp(ctx context.Context, id int) error {
 	path := filepath.Join(c.Path(ReplicaName(id)), node.NodeFile)
 	for {
 		err := node.Check(path, node.CaughtUp)
-		if err == nil || exit.Code(err) == exit.Usage { // it has no address for questions
+		if err == nil || exit.Code(err) == exit.Usage { // a usage error means that it has no metrics address
 			return nil
 		}
 		select {
@@ -331,9 +335,9 @@ func (c *Cluster) CaughtUp(ctx context.Context, id int) error {
 }
 
 // Elsewhere reports whether a replica runs on another machine.
-func (c *Cluster) Elsewhere(id int) bool { return c.elsewhere(id) }
+func (c *Cluster) Elsewhere(id int) bool { return c.hasRemoteAddress(id) }
 
-// Turned waits until a replica on this machine has taken its next key into use.
+// Turned waits until a local replica has switched to its next key.
 func (c *Cluster) Turned(ctx context.Context, id int) error {
 	for {
 		_, err := os.Stat(filepath.Join(c.Path(ReplicaName(id)), node.SeedFile+node.NextSuffix))
@@ -348,7 +352,8 @@ func (c *Cluster) Turned(ctx context.Context, id int) error {
 	}
 }
 
-// Again ends the process of a replica and starts it with another program, when all others have caught up. It returns when the replica has, too.
+// Again restarts a replica with the given binary, once all other members have caught up. It returns when the replica
+// has caught up too.
 func (c *Cluster) Again(ctx context.Context, id int, daemon string) error {
 	for _, other := range c.Present() {
 		if other != id {

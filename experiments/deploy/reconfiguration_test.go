@@ -22,8 +22,8 @@ import (
 	"github.com/edgebft/edgebft/protocols/epoch"
 )
 
-// turn has replicas join and leave, in as many changes as that takes.
-func (c *Cluster) turn(t testing.TB, program string, count int, leave ...int) {
+// reconfigure adds count replicas and removes those in leave, in as many steps as needed.
+func (c *Cluster) reconfigure(t testing.TB, program string, count int, leave ...int) {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	join, err := c.Enrol(make([]string, count), time.Now())
@@ -63,37 +63,38 @@ func (c *Cluster) rotate(t testing.TB) {
 	}
 }
 
-// A cluster under load grows from four members to seven, all founders are replaced, all keys are, its programs are started again one after the other,
-// its version is raised, and it shrinks to four. No acknowledged operation is lost, and none is executed twice. Clients that slept all the while go on.
-func TestMembersComeAndGo(t *testing.T) {
+// A cluster under load grows from four members to seven, replaces all founders, rotates all keys, does a rolling
+// restart, raises its version and shrinks to four. No acknowledged operation is lost or executed twice. Clients that
+// were idle throughout can continue.
+func TestReconfigurationUnderLoad(t *testing.T) {
 	testenv.Campaign(t)
 	if testing.Short() {
 		t.Skip("slow: starts replicas as real processes, whose work the race detector does not see; run without -short")
 	}
 	for _, protocol := range []string{"pbft", "rbft"} {
-		t.Run(protocol, func(t *testing.T) { comeAndGo(t, protocol) })
+		t.Run(protocol, func(t *testing.T) { reconfigureUnderLoad(t, protocol) })
 	}
 }
 
-func comeAndGo(t *testing.T, protocol string) {
+func reconfigureUnderLoad(t *testing.T, protocol string) {
 	program := daemon(t)
 	c := newCluster(t, "always", "clients=4", "protocol="+protocol)
 	c.InitialVersion = 0 // the test raises the version
 	require.NoError(t, node.Write(c.Path(node.ClusterFile), c.Cluster))
 	c.up(t, program)
-	l := c.climb(t, 1<<40)
-	l.reach(t, 100)
+	l := c.startCounterLoad(t, 1<<40)
+	l.awaitAcks(t, 100)
 
-	c.turn(t, program, 3)
+	c.reconfigure(t, program, 3)
 	require.Equal(t, []int{0, 1, 2, 3, 4, 5, 6}, c.Present())
 	n, f := c.Size()
 	require.Equal(t, [2]int{7, 2}, [2]int{n, f})
-	l.reach(t, l.acked.Load()+100)
+	l.awaitAcks(t, l.acked.Load()+100)
 
-	c.turn(t, program, 2, 0, 1)
-	c.turn(t, program, 2, 2, 3)
+	c.reconfigure(t, program, 2, 0, 1)
+	c.reconfigure(t, program, 2, 2, 3)
 	require.Equal(t, []int{4, 5, 6, 7, 8, 9, 10}, c.Present())
-	l.reach(t, l.acked.Load()+100)
+	l.awaitAcks(t, l.acked.Load()+100)
 
 	c.rotate(t)
 	for _, id := range c.Present() {
@@ -106,17 +107,17 @@ func comeAndGo(t *testing.T, protocol string) {
 	raise.Version = epoch.MaxVersion()
 	require.NoError(t, c.Change(t.Context(), raise, slog.New(slog.DiscardHandler), nil))
 	require.EqualValues(t, epoch.MaxVersion(), c.Record().Version)
-	l.reach(t, l.acked.Load()+100)
+	l.awaitAcks(t, l.acked.Load()+100)
 
-	c.turn(t, program, 0, 4, 5, 6)
+	c.reconfigure(t, program, 0, 4, 5, 6)
 	n, f = c.Size()
 	require.Equal(t, [2]int{4, 1}, [2]int{n, f})
-	l.reach(t, l.acked.Load()+100)
-	l.enough.Store(true)
+	l.awaitAcks(t, l.acked.Load()+100)
+	l.stop.Store(true)
 	<-l.finished
 	require.Empty(t, l.wrong)
-	c.agree(t)
-	c.survive(t, program)
+	c.requireAgreement(t)
+	c.killAndRestartAll(t, program)
 }
 
 func TestFaultsOfALoadNameTheCurrentMembers(t *testing.T) {
@@ -124,7 +125,7 @@ func TestFaultsOfALoadNameTheCurrentMembers(t *testing.T) {
 	program := daemon(t)
 	c := newCluster(t, "never", "clients=4", "protocol=pbft")
 	c.up(t, program)
-	c.turn(t, program, 1, 0)
+	c.reconfigure(t, program, 1, 0)
 	load := func(replica string) error {
 		_, _, err := c.Load(t.Context(), run.Catalog(), LoadOptions{Daemon: program, Set: []string{
 			"window={warmup: 0s, measure: 500ms}", "faults=[{kind: pause, at: 100ms, for: 100ms, nodes: [" + replica + "]}]",
@@ -135,8 +136,8 @@ func TestFaultsOfALoadNameTheCurrentMembers(t *testing.T) {
 	require.ErrorContains(t, load("0"), "the cluster's members are [1 2 3 4]")
 }
 
-// Members that fail only by crashing change likewise. Of three nobody can leave before another one has joined.
-func TestMembersThatOnlyCrashComeAndGo(t *testing.T) {
+// A crash-fault cluster can be reconfigured too. With three members, a replica must join before another can leave.
+func TestRaftReconfigurationUnderLoad(t *testing.T) {
 	testenv.Campaign(t)
 	if testing.Short() {
 		t.Skip("slow: starts replicas as real processes, whose work the race detector does not see; run without -short")
@@ -144,41 +145,41 @@ func TestMembersThatOnlyCrashComeAndGo(t *testing.T) {
 	program := daemon(t)
 	c := newCluster(t, "always", "clients=4", "protocol=etcd-raft")
 	c.up(t, program)
-	l := c.climb(t, 1<<40)
-	l.reach(t, 100)
+	l := c.startCounterLoad(t, 1<<40)
+	l.awaitAcks(t, 100)
 	require.Zero(t, c.Turns())
-	c.turn(t, program, 1)
-	c.turn(t, program, 1, 0)
-	c.turn(t, program, 1, 1)
-	c.turn(t, program, 0, 2)
+	c.reconfigure(t, program, 1)
+	c.reconfigure(t, program, 1, 0)
+	c.reconfigure(t, program, 1, 1)
+	c.reconfigure(t, program, 0, 2)
 	require.Equal(t, []int{3, 4, 5}, c.Present())
-	l.reach(t, l.acked.Load()+100)
+	l.awaitAcks(t, l.acked.Load()+100)
 	c.rotate(t)
-	l.reach(t, l.acked.Load()+100)
-	l.enough.Store(true)
+	l.awaitAcks(t, l.acked.Load()+100)
+	l.stop.Store(true)
 	<-l.finished
 	require.Empty(t, l.wrong)
-	c.agree(t)
-	c.survive(t, program)
+	c.requireAgreement(t)
+	c.killAndRestartAll(t, program)
 }
 
-// survive ends all processes at once: the members know each other afterwards, too.
-func (c *Cluster) survive(t *testing.T, program string) {
+// killAndRestartAll kills and restarts all members, and checks that they still form a cluster.
+func (c *Cluster) killAndRestartAll(t *testing.T, program string) {
 	for _, id := range c.Present() {
 		p, err := c.process(id)
 		require.NoError(t, err)
 		require.NoError(t, p.signal(syscall.SIGKILL))
-		require.NoError(t, p.gone(context.Background()))
+		require.NoError(t, p.awaitExit(context.Background()))
 	}
 	again, err := Open(c.Dir, run.Catalog())
 	require.NoError(t, err)
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	require.NoError(t, again.Up(ctx, program))
-	again.agree(t)
+	again.requireAgreement(t)
 }
 
-// A cluster that shrank to fewer members than it began with starts again after a power cut: nobody waits for those who have left.
+// A cluster that shrank below its initial size restarts after a power failure without waiting for former members.
 func TestAShrunkClusterStarts(t *testing.T) {
 	testenv.Campaign(t)
 	if testing.Short() {
@@ -187,25 +188,26 @@ func TestAShrunkClusterStarts(t *testing.T) {
 	program := daemon(t)
 	c := newCluster(t, "always", "clients=1", "f=2")
 	c.up(t, program)
-	c.turn(t, program, 0, 0, 1, 2)
+	c.reconfigure(t, program, 0, 0, 1, 2)
 	require.Equal(t, []int{3, 4, 5, 6}, c.Present())
 	for _, id := range c.Present() {
 		p, err := c.process(id)
 		require.NoError(t, err)
 		require.NoError(t, p.signal(syscall.SIGKILL))
-		require.NoError(t, p.gone(context.Background()))
+		require.NoError(t, p.awaitExit(context.Background()))
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	require.NoError(t, c.Up(ctx, program))
-	l := c.climb(t, 20)
+	l := c.startCounterLoad(t, 20)
 	<-l.finished
 	require.Empty(t, l.wrong)
-	c.agree(t)
+	c.requireAgreement(t)
 }
 
-// A client that knows the founders only, and slept while all of them left, finds the members in the file that the changes left.
-func TestAClientSleeps(t *testing.T) {
+// A client that slept while all founders were replaced finds the new members in the file that the reconfigurations
+// wrote.
+func TestSleepingClientFindsNewMembers(t *testing.T) {
 	testenv.Campaign(t)
 	if testing.Short() {
 		t.Skip("slow: starts replicas as real processes, whose work the race detector does not see; run without -short")
@@ -213,24 +215,24 @@ func TestAClientSleeps(t *testing.T) {
 	program := daemon(t)
 	c := newCluster(t, "always", "clients=1")
 	c.up(t, program)
-	l := &sleeper{ladder: ladder{most: 1 << 40, finished: make(chan struct{})}, wake: make(chan struct{})}
-	c.drivenBy(t, l)
-	l.reach(t, 10)
+	l := &sleeper{counterLoad: counterLoad{limit: 1 << 40, finished: make(chan struct{})}, wake: make(chan struct{})}
+	c.startLoad(t, l)
+	l.awaitAcks(t, 10)
 	l.asleep.Store(true)
 	for id := range 4 {
-		c.turn(t, program, 1, id)
+		c.reconfigure(t, program, 1, id)
 	}
 	l.asleep.Store(false)
 	close(l.wake)
-	l.reach(t, l.acked.Load()+50)
-	l.enough.Store(true)
+	l.awaitAcks(t, l.acked.Load()+50)
+	l.stop.Store(true)
 	<-l.finished
 	require.Empty(t, l.wrong)
 }
 
-// sleeper is a ladder that stands still in the middle, with its process: the event loop of the clients handles nothing.
+// sleeper is a counterLoad that can block the clients' event loop, as if their process were suspended.
 type sleeper struct {
-	ladder
+	counterLoad
 	asleep atomic.Bool
 	wake   chan struct{}
 }
@@ -240,10 +242,10 @@ func (l *sleeper) Completed(i int, c protocols.Completion) {
 	if l.asleep.Load() {
 		<-l.wake
 	}
-	l.ladder.Completed(i, c)
+	l.counterLoad.Completed(i, c)
 }
 
-// A cluster of a release without administrators gets one while it runs. Nobody can change its members before.
+// A running cluster from a release without administrators gets an administrator. Until then, it cannot be reconfigured.
 func TestAppointAnAdministrator(t *testing.T) {
 	testenv.Campaign(t)
 	if testing.Short() {
@@ -266,7 +268,7 @@ func TestAppointAnAdministrator(t *testing.T) {
 	require.ErrorContains(t, c.Change(t.Context(), plan, slog.New(slog.DiscardHandler), nil), "edgebft cluster member admin")
 
 	t.Run("before", func(t *testing.T) {
-		l := c.climb(t, 20)
+		l := c.startCounterLoad(t, 20)
 		<-l.finished
 		require.Empty(t, l.wrong)
 	})
@@ -274,24 +276,24 @@ func TestAppointAnAdministrator(t *testing.T) {
 	require.ErrorContains(t, c.Appoint(time.Now()), "already")
 	again, err := Open(c.Dir, run.Catalog())
 	require.NoError(t, err)
-	*c = *again // what ends the cluster has this one
+	*c = *again // the cleanup function holds this pointer
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	for _, id := range c.Present() {
 		require.NoError(t, c.Again(ctx, id, program))
 	}
-	l := &ladder{from: 20, most: 1 << 40, finished: make(chan struct{})}
-	c.drivenBy(t, l)
-	l.reach(t, 10)
-	c.turn(t, program, 1, 0)
+	l := &counterLoad{from: 20, limit: 1 << 40, finished: make(chan struct{})}
+	c.startLoad(t, l)
+	l.awaitAcks(t, 10)
+	c.reconfigure(t, program, 1, 0)
 	require.Equal(t, []int{1, 2, 3, 4}, c.Present())
-	l.reach(t, l.acked.Load()+50)
-	l.enough.Store(true)
+	l.awaitAcks(t, l.acked.Load()+50)
+	l.stop.Store(true)
 	<-l.finished
 	require.Empty(t, l.wrong)
 }
 
-// The time of a scenario's ledger goes on, too, when none of the replicas is left whose clocks its genesis names.
+// The ledger time of a scenario advances even after all replicas named in its genesis have left.
 func TestLedgerTimeOutlivesTheFounders(t *testing.T) {
 	testenv.Campaign(t)
 	if testing.Short() {
@@ -301,7 +303,7 @@ func TestLedgerTimeOutlivesTheFounders(t *testing.T) {
 	c := newCluster(t, "always", "workload.app=market", "workload.keys=16", "clients=8", "window.warmup=500ms", "window.measure=2s", "workload.options.epochs=60")
 	c.up(t, program)
 	for id := range 4 {
-		c.turn(t, program, 1, id)
+		c.reconfigure(t, program, 1, id)
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()

@@ -24,7 +24,7 @@ type RelayStatus struct {
 	Address string `json:"address"`
 	// State is up or down.
 	State string `json:"state"`
-	// Standing is the relay's part in PAG. If f+1 validators report it as barred or suspended, their report counts.
+	// Standing is the relay's status in PAG. Reports by f+1 validators that it is barred or suspended override its own.
 	Standing string `json:"standing,omitempty"`
 	// Height, Root and Peers, the number of followers that it serves, are the relay's own report.
 	Height   uint64   `json:"height"`
@@ -91,7 +91,7 @@ func (c *Cluster) relayStatus(ctx context.Context, f followerdir.Follower) Relay
 		return st
 	}
 	st.State, st.Height, st.Root, st.Peers = "up", report.Applied, report.Root, report.Peers
-	if enrol.PlainName(report.Standing) { // a relay is not trusted with the operator's terminal
+	if enrol.PlainName(report.Standing) { // keep untrusted text from reaching the operator's terminal
 		st.Standing = report.Standing
 	}
 	if report.ContactAgeMS == nil {
@@ -120,7 +120,7 @@ func (c *Cluster) reachable(name string) (*node.Node, error) {
 	}
 	for _, f := range followerdir.Relays(c.Cluster) {
 		if f.Name == name && f.Host != "" {
-			at, err := relayPlace(f.Relay.Address)
+			at, err := relayEndpoint(f.Relay.Address)
 			return &node.Node{Metrics: at.metrics}, err
 		}
 	}

@@ -39,8 +39,8 @@ type RelayOptions struct {
 	AdaptiveRound bool
 	// Readmit enrols relays again with their keys, which lifts their convictions.
 	Readmit bool
-	// Block is the number of operations per certified block, for a cluster that has no blocks yet or, from cluster
-	// version 6, only the default length of its protocol. 0 means 1.
+	// Block is the number of operations per certified block; 0 means 1. It applies if the cluster has no blocks yet or,
+	// from cluster version 6, still uses its protocol's default block length.
 	Block int
 }
 
@@ -129,11 +129,11 @@ func (c *Cluster) placeRelays(names []string, o *RelayOptions, current enrol.Set
 		if err != nil {
 			return nil, nil, err
 		}
-		old, at := current.Relay(slot), place{}
+		old, at := current.Relay(slot), endpoint{}
 		if len(o.Addresses) > 0 {
-			at, err = relayPlace(o.Addresses[i])
+			at, err = relayEndpoint(o.Addresses[i])
 		} else if old == nil {
-			at, err = c.localRelayPlace(slot)
+			at, err = c.localRelayEndpoint(slot)
 		}
 		if old != nil && at.node != "" && at.node != old.Address && !o.Readmit && followerdir.Pending(c.Cluster, name) {
 			old = nil // a corrected address; the new key replaces the old one
@@ -143,7 +143,7 @@ func (c *Cluster) placeRelays(names []string, o *RelayOptions, current enrol.Set
 		case err != nil:
 		case old == nil && o.Readmit:
 			err = fmt.Errorf("%s is not enrolled; omit --readmit to add it", name)
-		case old == nil && remoteAddress(at.node) != slices.ContainsFunc(c.Present(), c.elsewhere):
+		case old == nil && remoteAddress(at.node) != slices.ContainsFunc(c.Present(), c.hasRemoteAddress):
 			err = fmt.Errorf("%s would be at %s and a replica is at %s; either all or none must have loopback addresses, "+
 				"so check --address", name, at.node, c.Replicas[c.Present()[0]].Address)
 		case old == nil:
@@ -161,21 +161,21 @@ func (c *Cluster) placeRelays(names []string, o *RelayOptions, current enrol.Set
 	return relays, metrics, nil
 }
 
-// relayPlace parses host or host:port. The relay serves HTTP on the next port.
-func relayPlace(address string) (place, error) {
+// relayEndpoint parses host or host:port. The relay serves HTTP on the next port.
+func relayEndpoint(address string) (endpoint, error) {
 	host, port, err := netaddr.ParseHost(address, relayPort)
 	if net.ParseIP(host).IsUnspecified() {
 		err = fmt.Errorf("other machines cannot dial %s; give the relay's own name or address", host)
 	}
 	if err != nil {
-		return place{}, fmt.Errorf("%.300q is not a valid relay address: %w", address, err)
+		return endpoint{}, fmt.Errorf("%.300q is not a valid relay address: %w", address, err)
 	}
-	return place{net.JoinHostPort(host, strconv.Itoa(port)), net.JoinHostPort(host, strconv.Itoa(port+1))}, nil
+	return endpoint{net.JoinHostPort(host, strconv.Itoa(port)), net.JoinHostPort(host, strconv.Itoa(port+1))}, nil
 }
 
-// localRelayPlace returns free ports, but keeps the address in a waiting proposal.
-func (c *Cluster) localRelayPlace(slot int) (place, error) {
-	at, err := placeOf(InitOptions{Scenario: c.Resolved(), Host: "127.0.0.1"})
+// localRelayEndpoint returns free ports, but keeps the address in a waiting proposal.
+func (c *Cluster) localRelayEndpoint(slot int) (endpoint, error) {
+	at, err := allocateEndpoint(InitOptions{Scenario: c.Resolved(), Host: "127.0.0.1"})
 	if err != nil {
 		return at, err
 	}
@@ -191,7 +191,7 @@ func (c *Cluster) localRelayPlace(slot int) (place, error) {
 // addressOwners maps addresses to the names of the processes that listen there.
 type addressOwners map[string]string
 
-func (taken addressOwners) claim(name string, at place) error {
+func (taken addressOwners) claim(name string, at endpoint) error {
 	for _, address := range []string{at.node, at.metrics} {
 		if owner := taken[address]; owner != "" {
 			return fmt.Errorf("%s and %s would both listen at %s; choose ports that differ by at least 2", owner, name, address)
@@ -209,7 +209,7 @@ func (c *Cluster) addressesInUse() addressOwners {
 			taken[n.Metrics] = name
 		}
 	}
-	for _, id := range c.present() {
+	for _, id := range c.activeReplicas() {
 		add(ReplicaName(id), c.Replicas[id].Address)
 	}
 	for _, f := range followerdir.Relays(c.Cluster) {

@@ -31,7 +31,7 @@ func TestRollingUpgradeFromLastRelease(t *testing.T) {
 			})
 		}
 	}
-	// XPaxos has another commit path from five replicas.
+	// XPaxos uses a different commit path with five or more replicas.
 	t.Run("xpaxos/f=2", func(t *testing.T) { upgradeUnderLoad(t, released, "xpaxos", 2, false) })
 }
 
@@ -51,20 +51,20 @@ func upgradeUnderLoad(t *testing.T, released, protocol string, f int, edge bool)
 	}
 	c, err := Open(dir, run.Catalog())
 	require.NoError(t, err)
-	t.Cleanup(func() { c.explain(t) })
+	t.Cleanup(func() { c.logStatusOnFailure(t) })
 
-	l := c.climb(t, 1<<60)
-	l.reach(t, requestsPerStep)
+	l := c.startCounterLoad(t, 1<<60)
+	l.awaitAcks(t, requestsPerStep)
 	for i := range c.Replicas {
 		ctx, cancel := context.WithTimeout(t.Context(), testenv.Hang)
 		err := c.Again(ctx, i, currentDaemon)
 		cancel()
 		require.NoError(t, err)
-		l.reach(t, l.acked.Load()+requestsPerStep)
+		l.awaitAcks(t, l.acked.Load()+requestsPerStep)
 	}
 	command(current, "upgrade")
-	l.reach(t, l.acked.Load()+requestsPerStep)
-	l.enough.Store(true)
+	l.awaitAcks(t, l.acked.Load()+requestsPerStep)
+	l.stop.Store(true)
 	testenv.Eventually(t, "every request is acknowledged", func() bool {
 		select {
 		case <-l.finished:
@@ -77,6 +77,6 @@ func upgradeUnderLoad(t *testing.T, released, protocol string, f int, edge bool)
 	upgraded, err := Open(dir, run.Catalog())
 	require.NoError(t, err)
 	require.Equal(t, epoch.MaxVersion(), upgraded.Record().Version)
-	upgraded.agree(t)
+	upgraded.requireAgreement(t)
 	t.Logf("%d requests were acknowledged", l.acked.Load())
 }

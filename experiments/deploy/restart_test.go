@@ -18,9 +18,8 @@ import (
 	"github.com/edgebft/edgebft/internal/harness/testenv"
 )
 
-// loaded loads a cluster for a moment, and requires that all that was executed meanwhile was judged
-// and is right.
-func (c *Cluster) loaded(t testing.TB, set ...string) *result.Result {
+// requireCheckedLoad runs a short load, and requires that the safety checks ran and passed.
+func (c *Cluster) requireCheckedLoad(t testing.TB, set ...string) *result.Result {
 	t.Helper()
 	_, out, err := c.Load(context.Background(), run.Catalog(), LoadOptions{Set: set, Logger: quiet()})
 	require.NoError(t, err)
@@ -36,9 +35,8 @@ func (c *Cluster) loaded(t testing.TB, set ...string) *result.Result {
 	return r
 }
 
-// Whatever a cluster went through before, a load judges what is executed for it: after a stop, after
-// kill -9 of all replicas, and with a replica that has a new disk. No replica knows by then what was
-// executed in the beginning.
+// A load checks its own executions whatever happened before: a clean stop, kill -9 of all replicas, or a disk loss. By
+// then no replica can report the earliest executions.
 func TestLoadsAfterRestarts(t *testing.T) {
 	testenv.Campaign(t)
 	if testing.Short() {
@@ -49,24 +47,23 @@ func TestLoadsAfterRestarts(t *testing.T) {
 		t.Run(protocol, func(t *testing.T) {
 			c := newCluster(t, "never", "protocol="+protocol, "clients=8", "options.snapshot_every=300", "window={warmup: 0s, measure: 400ms, cooldown: 0s}")
 			c.up(t, program)
-			c.loaded(t)
+			c.requireCheckedLoad(t)
 			wait, cancel := context.WithTimeout(context.Background(), time.Minute)
 			defer cancel()
 			require.NoError(t, c.Down(wait, false))
 			require.NoError(t, c.Up(wait, program))
-			c.loaded(t)
+			c.requireCheckedLoad(t)
 			for i := range c.Replicas {
 				require.NoError(t, c.Fault(Kill, i, ""))
 			}
 			require.NoError(t, c.wipe(len(c.Replicas)-1))
 			require.NoError(t, c.Up(wait, program))
-			c.loaded(t, "window.measure=3s") // clients of compositions wait for the next instance first
+			c.requireCheckedLoad(t, "window.measure=3s") // clients of compositions wait for the next instance first
 		})
 	}
 }
 
-// A minority that is down keeps nobody from working: two of three replicas are enough where nobody
-// lies.
+// A stopped minority does not block a load. Without Byzantine faults, two of three replicas suffice.
 func TestLoadWithOneReplicaDown(t *testing.T) {
 	testenv.Campaign(t)
 	program := daemon(t)
@@ -75,20 +72,20 @@ func TestLoadWithOneReplicaDown(t *testing.T) {
 			c := newCluster(t, "never", "protocol="+protocol, "clients=4", "window={warmup: 0s, measure: 1s, cooldown: 0s}")
 			c.up(t, program)
 			require.NoError(t, c.Fault(Kill, len(c.Replicas)-1, ""))
-			c.loaded(t)
+			c.requireCheckedLoad(t)
 		})
 	}
 }
 
-// When nobody is left to answer, the load has made no progress. That outranks what could not be
-// judged for the same reason.
+// If all replicas die, the verdict is "no progress". It takes precedence over the checks that the same outage left
+// undecided.
 func TestLoadWhileAllReplicasDie(t *testing.T) {
 	testenv.Campaign(t)
 	c := newCluster(t, "never", "clients=4", "workload.timeout=1s", "checks.liveness_bound=1s", "options.checkpoint=4", "window={warmup: 0s, measure: 3s, cooldown: 0s}")
 	c.up(t, daemon(t))
 	killed := false
 	_, out, err := c.Load(context.Background(), run.Catalog(), LoadOptions{Logger: quiet(), Progress: func(elapsed, _ time.Duration, answered int64) {
-		if killed || elapsed < 1200*time.Millisecond || answered < 20 { // they were compared once by then
+		if killed || elapsed < 1200*time.Millisecond || answered < 20 { // wait until the replicas have been compared once
 			return
 		}
 		killed = true
@@ -101,8 +98,8 @@ func TestLoadWhileAllReplicasDie(t *testing.T) {
 	require.Equal(t, result.NoProgress, state, "%s %+v %v", reason, out.Result.Safety, out.Result.Labels)
 }
 
-// The processes of another cluster have the ports of this one. It does not come up, says who is
-// there, and takes nothing that they say for its own.
+// If another cluster holds the ports, Up fails and names its processes, and their responses are not mistaken for this
+// cluster's.
 func TestPortsOfAnotherCluster(t *testing.T) {
 	testenv.Campaign(t)
 	program := daemon(t)
@@ -140,13 +137,13 @@ func TestPortsOfAnotherCluster(t *testing.T) {
 		require.Equal(t, "down", st.State)
 	}
 	require.NoError(t, two.Down(wait, true))
-	one.loaded(t, "window={warmup: 0s, measure: 200ms, cooldown: 0s}")
+	one.requireCheckedLoad(t, "window={warmup: 0s, measure: 200ms, cooldown: 0s}")
 }
 
 func TestExpiredPollKeepsTheIdentityOfAReplica(t *testing.T) {
-	f := follower{node: &node.Node{Metrics: "127.0.0.1:0"}, another: true}
+	f := nodePoller{node: &node.Node{Metrics: "127.0.0.1:0"}, wrongNode: true}
 	expired, cancel := context.WithCancel(t.Context())
 	cancel()
 	require.False(t, f.get(expired, "/counters", nil))
-	require.True(t, f.another)
+	require.True(t, f.wrongNode)
 }

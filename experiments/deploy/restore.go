@@ -22,16 +22,16 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// Restored is what a new cluster has from an old one.
+// Restored holds the data that a restored cluster inherits from the old cluster.
 type Restored struct {
 	node.Restored
-	// Origin of the old cluster: its ledger time goes on.
+	// Origin is the old cluster's origin, so that ledger time continues.
 	Origin int64
 
-	// Who could change its members.
+	// The old cluster's administrators, and the number of approvals that it required.
 	administrators []node.Key
 	approvals      int
-	// renewed are the validators of the genesis who had left, or had other keys: their secrets are gone.
+	// renewed lists the genesis validators that had left or rotated their keys. Their original private keys are gone.
 	renewed []int
 	// workloadRules is node.Cluster.WorkloadRules of the old cluster.
 	workloadRules int
@@ -39,20 +39,21 @@ type Restored struct {
 	clients []node.Grant
 }
 
-// Verify checks a backup by the certificate in it. anchor says which cluster it must be of; "" believes the keys in the file.
+// Verify checks a backup against the certificate in it. anchor identifies the expected cluster; if it is "", the keys
+// in the file are trusted.
 func Verify(path, anchor string, catalog *scenario.Catalog) (*Backup, error) {
 	return RestoreOptions{Anchor: anchor}.Verify(path, catalog)
 }
 
 // Verify checks a backup as Restore would, and writes nothing.
 func (o RestoreOptions) Verify(path string, catalog *scenario.Catalog) (*Backup, error) {
-	b, _, err := reviveBackup(path, &o, catalog, io.Discard, nil)
+	b, _, err := loadBackup(path, &o, catalog, io.Discard, nil)
 	return b, err
 }
 
-// reviveBackup checks a backup, and copies its state to w. then, if not nil, gets its cluster, whose files are gone afterwards, and the
-// members who signed.
-func reviveBackup(path string, o *RestoreOptions, catalog *scenario.Catalog, w io.Writer, then func(*Backup, *Cluster, *epoch.Record, *smr.Executor) error) (b *Backup, cert *smr.Certificate, err error) {
+// loadBackup verifies a backup and copies its state to w. onLoaded, if set, is called with the backup's cluster and the
+// record of the members that signed. That cluster's files are deleted afterwards.
+func loadBackup(path string, o *RestoreOptions, catalog *scenario.Catalog, w io.Writer, onLoaded func(*Backup, *Cluster, *epoch.Record, *smr.Executor) error) (b *Backup, cert *smr.Certificate, err error) {
 	dir, err := os.MkdirTemp("", "edgebft-backup-")
 	if err != nil {
 		return nil, nil, err
@@ -85,11 +86,11 @@ func reviveBackup(path string, o *RestoreOptions, catalog *scenario.Catalog, w i
 		return wrong(err)
 	}
 	v.trustSigner = o.TrustReplica
-	x, err := v.revive(links, &signed, &stream{Reader: io.TeeReader(r, w), size: r.Size})
+	x, err := v.verifyAndLoad(links, &signed, &stream{Reader: io.TeeReader(r, w), size: r.Size})
 	if err != nil {
 		return wrong(err)
 	}
-	if _, err := r.Read(make([]byte, 1)); !errors.Is(err, io.EOF) { // it says whether the sum is right
+	if _, err := r.Read(make([]byte, 1)); !errors.Is(err, io.EOF) { // reading to the end verifies the checksum
 		return wrong(fmt.Errorf("reading the end of the state: %w", err))
 	}
 	info, err := f.Stat()
@@ -100,19 +101,19 @@ func reviveBackup(path string, o *RestoreOptions, catalog *scenario.Catalog, w i
 		File: path, Cluster: c.ID, Anchor: c.Anchor(), Height: signed.Applied, Epoch: uint64(len(links)), Taken: r.Taken, Bytes: r.Size, FileBytes: info.Size(), Signers: len(signed.Signers),
 		Tentative: signed.Root.IsZero(), Portals: portalsIn(&r.Head),
 	}
-	if then != nil {
+	if onLoaded != nil {
 		last := c.Founding()
 		if n := len(links); n > 0 {
 			last = &links[n-1].Record
 		}
-		err = then(b, c, last, x)
+		err = onLoaded(b, c, last, x)
 	}
 	return b, &signed, err
 }
 
-// RestoreOptions say where the new cluster runs; the rest is as in the old one.
+// RestoreOptions specify where the new cluster runs. Its other settings come from the old cluster.
 type RestoreOptions struct {
-	// Anchor of the old cluster, "" to believe the keys in the backup.
+	// Anchor is the old cluster's anchor, or "" to trust the keys in the backup.
 	Anchor string
 	// TrustReplica accepts an offline backup, which only one replica has signed.
 	TrustReplica bool
@@ -128,10 +129,11 @@ type RestoreOptions struct {
 	ClusterVersion int
 }
 
-// Restore makes the files of a new cluster whose ledger goes on from a backup, in a directory that must not hold one. It has an id, keys
-// and, for a marketplace, a chain id of its own, so that nothing that was signed for the old one counts there.
+// Restore creates a cluster whose ledger continues from a backup. dir must not already contain a cluster. The new
+// cluster has its own id, keys and, for a marketplace, chain id, so that signatures for the old cluster are invalid in
+// it.
 func Restore(path, dir string, catalog *scenario.Catalog, o RestoreOptions) (b *Backup, err error) {
-	if err := unused(dir); err != nil {
+	if err := checkNoCluster(dir); err != nil {
 		return nil, exit.Wrap(exit.Usage, err)
 	}
 	if _, missing := os.Lstat(dir); errors.Is(missing, fs.ErrNotExist) {
@@ -149,11 +151,11 @@ func Restore(path, dir string, catalog *scenario.Catalog, o RestoreOptions) (b *
 	if err != nil {
 		return nil, err
 	}
-	b, _, err = reviveBackup(path, &o, catalog, f, func(b *Backup, c *Cluster, last *epoch.Record, x *smr.Executor) error {
+	b, _, err = loadBackup(path, &o, catalog, f, func(b *Backup, c *Cluster, last *epoch.Record, x *smr.Executor) error {
 		if err := f.Sync(); err != nil {
 			return err
 		}
-		if err := c.succeed(dir, catalog, last, x, o); err != nil {
+		if err := c.initSuccessor(dir, catalog, last, x, o); err != nil {
 			return err
 		}
 		return writePredecessors(dir, b, cluster.GrantsAt(c.Cluster, last), x)
@@ -174,9 +176,9 @@ func (c *Cluster) upgradedOptions(last *epoch.Record) (set []string) {
 	return set
 }
 
-// succeed makes the cluster that follows on c, whose state is x in the epoch of a record.
-func (c *Cluster) succeed(dir string, catalog *scenario.Catalog, last *epoch.Record, x *smr.Executor, o RestoreOptions) error {
-	s, _, err := c.shaped(catalog)
+// initSuccessor creates the cluster that continues from c, given c's state x and its last epoch record.
+func (c *Cluster) initSuccessor(dir string, catalog *scenario.Catalog, last *epoch.Record, x *smr.Executor, o RestoreOptions) error {
+	s, _, err := c.shapedScenario(catalog)
 	if set := c.upgradedOptions(last); err == nil && len(set) > 0 {
 		if s, err = s.Clone(set...); err == nil {
 			err = s.Resolve(catalog)
@@ -208,7 +210,7 @@ func (c *Cluster) succeed(dir string, catalog *scenario.Catalog, last *epoch.Rec
 	return errors.Join(next.continueAllTimestamps(x), c.unpackPortals(next), next.WriteTargets())
 }
 
-// nextChains returns the chain ids of all restorations, and one more that none had.
+// nextChains returns the chain ids of all earlier restores, followed by a new, unused id.
 func (c *Cluster) nextChains() ([]int64, error) {
 	for {
 		var b [4]byte
@@ -223,8 +225,8 @@ func (c *Cluster) nextChains() ([]int64, error) {
 	}
 }
 
-// unused returns an error if a directory holds a cluster.
-func unused(dir string) error {
+// checkNoCluster returns an error if a directory holds a cluster.
+func checkNoCluster(dir string) error {
 	if _, err := os.Lstat(filepath.Join(dir, node.ClusterFile)); err == nil {
 		return fmt.Errorf("%s already contains a cluster; use it as it is, or give another directory", dir)
 	}

@@ -13,7 +13,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/node"
 )
 
-// Look is what can be seen of a replica at a moment.
+// Look is a snapshot of a replica's status and metrics.
 type Look struct {
 	Status
 	At time.Time
@@ -23,23 +23,23 @@ type Look struct {
 
 // Metrics are the metrics of one replica whose names begin with edgebft_.
 type Metrics struct {
-	// Values by name, without the prefix, and by labels, without those that all metrics of a replica have:
-	// view, or ready{check="alive"}.
+	// Values is keyed by name and labels, without the prefix and without the labels that all metrics of a replica share.
+	// Examples: view, ready{check="alive"}.
 	Values map[string]float64
-	// Buckets are those of the histograms without such labels, by name, in ascending order.
+	// Buckets holds the buckets of each histogram that has only the shared labels, by name, in ascending order.
 	Buckets map[string][]Bucket
 }
 
-// Bucket counts the durations up to a bound, in seconds, which is +Inf for the last one.
+// Bucket counts the durations up to Bound seconds. The last bucket's bound is +Inf.
 type Bucket struct{ Bound, Count float64 }
 
-// Look looks at all replicas at once. One that does not answer takes a second, whatever their number.
+// Look polls all replicas concurrently, so unresponsive replicas delay it by one second in total.
 func (c *Cluster) Look(ctx context.Context) ([]Look, error) {
-	list := c.present()
+	list := c.activeReplicas()
 	out, errs := make([]Look, len(list)), make([]error, len(list))
 	var group sync.WaitGroup
 	for k, i := range list {
-		group.Go(func() { out[k], errs[k] = c.look(ctx, i) })
+		group.Go(func() { out[k], errs[k] = c.scrape(ctx, i) })
 	}
 	group.Wait()
 	for _, err := range errs {
@@ -50,7 +50,7 @@ func (c *Cluster) Look(ctx context.Context) ([]Look, error) {
 	return out, nil
 }
 
-func (c *Cluster) look(ctx context.Context, i int) (l Look, err error) {
+func (c *Cluster) scrape(ctx context.Context, i int) (l Look, err error) {
 	if l.Status, err = c.status(ctx, i, time.Second); err != nil || l.State != "up" {
 		return l, err
 	}
@@ -67,7 +67,7 @@ func (c *Cluster) look(ctx context.Context, i int) (l Look, err error) {
 	return l, nil
 }
 
-// parseMetrics reads the text that replicas serve; what it does not understand is passed over.
+// parseMetrics parses a replica's /metrics response, and skips lines that it cannot parse.
 func parseMetrics(text string) *Metrics {
 	m := &Metrics{Values: make(map[string]float64), Buckets: make(map[string][]Bucket)}
 	for line := range strings.Lines(text) {
@@ -81,7 +81,7 @@ func parseMetrics(text string) *Metrics {
 		if err != nil || !ok {
 			continue
 		}
-		_, labels, _ = strings.Cut(labels, `replica="`) // the last of those that all have
+		_, labels, _ = strings.Cut(labels, `replica="`) // the last of the shared labels
 		_, labels, _ = strings.Cut(labels, `"`)
 		labels = strings.TrimPrefix(labels, ",")
 		if histogram, ok := strings.CutSuffix(name, "_bucket"); ok {
@@ -99,8 +99,8 @@ func parseMetrics(text string) *Metrics {
 	return m
 }
 
-// Quantile returns the duration, in seconds, that a part q of those counted since an earlier look did not exceed, and false
-// if none was. Within a bucket they count as spread evenly.
+// Quantile returns the q-quantile, in seconds, of the observations made after the snapshot since. It returns false if
+// there are none. It interpolates linearly within a bucket.
 func (m *Metrics) Quantile(histogram string, q float64, since *Metrics) (float64, bool) {
 	list, below := m.Buckets[histogram], 0.0
 	counts := make([]float64, len(list))

@@ -33,9 +33,9 @@ type Status struct {
 	Reason string `json:"reason,omitempty"`
 }
 
-// Status asks every replica.
+// Status polls every replica.
 func (c *Cluster) Status(ctx context.Context) ([]Status, error) {
-	ids := c.present()
+	ids := c.activeReplicas()
 	out := make([]Status, len(ids))
 	var all errgroup.Group
 	for i, id := range ids {
@@ -65,7 +65,7 @@ func (c *Cluster) CheckEdge(replicas []Status) error {
 // statusTimeout allows for the two round trips of an HTTP request on a radio link.
 const statusTimeout = 3 * time.Second
 
-// status asks one replica.
+// status polls one replica.
 func (c *Cluster) status(ctx context.Context, i int, timeout time.Duration) (Status, error) {
 	p, err := c.process(i)
 	if err != nil {
@@ -78,20 +78,20 @@ func (c *Cluster) status(ctx context.Context, i int, timeout time.Duration) (Sta
 	}
 	short, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	if p.pid == 0 && n.Metrics != "" && st.ask(short, n) {
+	if p.pid == 0 && n.Metrics != "" && st.poll(short, n) {
 		st.State = "up"
 	}
 	if p.pid != 0 {
-		st.State, st.RSSMB = p.look()
-		if n.Metrics != "" && st.State != "paused" && !st.ask(short, n) {
+		st.State, st.RSSMB = p.inspect()
+		if n.Metrics != "" && st.State != "paused" && !st.poll(short, n) {
 			st.State = "starting"
 		}
 	}
 	return st, nil
 }
 
-// look reads state and memory of the process.
-func (p *process) look() (state string, rss int64) {
+// inspect returns the process's state and its resident memory in MiB.
+func (p *process) inspect() (state string, rss int64) {
 	switch s, running := p.daemon().Status(); {
 	case !running:
 		return "down", 0
@@ -102,8 +102,8 @@ func (p *process) look() (state string, rss int64) {
 	}
 }
 
-// ask reads the replica's own report.
-func (st *Status) ask(ctx context.Context, n *node.Node) bool {
+// poll reads the replica's own report.
+func (st *Status) poll(ctx context.Context, n *node.Node) bool {
 	data, err := fetch(ctx, n, "/status", 1<<20)
 	if err == nil {
 		err = json.Unmarshal(data, &st.Said)
@@ -123,48 +123,48 @@ func (st *Status) ask(ctx context.Context, n *node.Node) bool {
 	return err == nil
 }
 
-// errAnother says that another node answers at the address of a node, which is down.
-var errAnother = errors.New("a node with another key answers at that address")
+// errWrongNode means that the expected node is down and a different node answers at its address.
+var errWrongNode = errors.New("a node with another key answers at that address")
 
-// errUnknown says that a node does not know what it is asked, because it runs an older release.
-var errUnknown = errors.New("404 Not Found")
+// errUnknownPath means that a node does not serve the requested path, because it runs an older release.
+var errUnknownPath = errors.New("404 Not Found")
 
-// direct ignores proxies in the environment, as the connections of clients to replicas do.
-var direct = &http.Client{
+// directClient ignores proxies in the environment, as the connections of clients to replicas do.
+var directClient = &http.Client{
 	Transport: &http.Transport{IdleConnTimeout: 90 * time.Second, MaxIdleConnsPerHost: parallelReads},
 }
 
-// fetch asks a node for at most so many bytes.
-func fetch(ctx context.Context, n *node.Node, path string, most int64) ([]byte, error) {
-	return fetchAt(ctx, n, n.Metrics, path, most)
+// fetch gets path from a node's metrics address, and reads at most maxBytes.
+func fetch(ctx context.Context, n *node.Node, path string, maxBytes int64) ([]byte, error) {
+	return fetchAt(ctx, n, n.Metrics, path, maxBytes)
 }
 
 // fetchAt is fetch for another address of the node.
-func fetchAt(ctx context.Context, n *node.Node, address, path string, most int64) ([]byte, error) {
+func fetchAt(ctx context.Context, n *node.Node, address, path string, maxBytes int64) ([]byte, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, netaddr.URL("http", address)+path, nil)
 	if err != nil {
 		return nil, err
 	}
-	res, err := direct.Do(req)
+	res, err := directClient.Do(req)
 	if err != nil {
 		return nil, err
 	}
-	data, err := io.ReadAll(io.LimitReader(res.Body, most))
+	data, err := io.ReadAll(io.LimitReader(res.Body, maxBytes))
 	switch err = errors.Join(err, res.Body.Close()); {
 	case err != nil:
 		return nil, err
 	case n.Another(res.Header.Get(node.FingerprintHeader)):
-		return nil, errAnother
+		return nil, errWrongNode
 	case res.StatusCode == http.StatusNotFound:
-		return nil, errUnknown
+		return nil, errUnknownPath
 	case res.StatusCode != http.StatusOK:
 		return nil, errors.New(res.Status)
 	}
 	return data, nil
 }
 
-// questionTimeout bounds one HTTP request to a process, because a paused process never responds.
-const questionTimeout = 500 * time.Millisecond
+// pollTimeout bounds one HTTP request to a process, because a paused process never responds.
+const pollTimeout = 500 * time.Millisecond
 
 // parallelReads bounds the open queries of a portal's state. A site has thousands of accounts.
 const parallelReads = 16

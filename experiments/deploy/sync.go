@@ -22,7 +22,7 @@ import (
 	"github.com/edgebft/edgebft/protocols/epoch"
 )
 
-// maxChainBytes bounds a replica's answer with its epochs, of which each takes about 1 kB.
+// maxChainBytes bounds a replica's /epochs response. Each epoch takes about 1 kB.
 const maxChainBytes = 16 << 20
 
 // Sync asks the running replicas for later epochs, verifies them and updates the directory. It returns an error if the
@@ -89,7 +89,8 @@ func (c *Cluster) laterEpochs(ctx context.Context) ([]epoch.Link, error) {
 	return nil, nil
 }
 
-// adoptEpochs writes the files of members with unknown keys, and then the chain, so that an interrupted call is repeated.
+// adoptEpochs writes the files of members with unknown keys, and then the chain, so that an interrupted call is
+// repeated.
 func (c *Cluster) adoptEpochs(links []epoch.Link, now time.Time) error {
 	record := &links[len(links)-1].Record
 	unknown := slices.DeleteFunc(slices.Clone(record.Members), c.knowsKeyOf)
@@ -139,7 +140,7 @@ func (c *Cluster) writeFilesOf(m epoch.Member, now time.Time) error {
 		return err
 	}
 	if m.ID >= c.Record().Next {
-		at, err := placeOf(InitOptions{Scenario: c.Resolved(), Hosts: []string{m.Address}})
+		at, err := allocateEndpoint(InitOptions{Scenario: c.Resolved(), Hosts: []string{m.Address}})
 		if err != nil {
 			return err
 		}

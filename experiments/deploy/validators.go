@@ -32,7 +32,7 @@ func administratorsOf(f *founding.File) (keys []node.Key, approvals int) {
 	return keys, f.AdminQuorum
 }
 
-// Accounts returns, for each of some members, the account that gets its share of the fees: 0 for none.
+// Accounts returns the account that receives each given member's share of the fees, or 0 if it has none.
 func (c *Cluster) Accounts(ids []int) (list []int64, err error) {
 	x, err := node.NewSystem(c.Cluster, c.Resolved())
 	if err != nil {
@@ -44,21 +44,22 @@ func (c *Cluster) Accounts(ids []int) (list []int64, err error) {
 	return list, nil
 }
 
-// Reseat has a plan that changes members or keys tell the ledger of that, if there is one. Otherwise its time would stop with the last clocks of the genesis.
+// Reseat makes a plan that changes members or keys also update the ledger's validators, if the cluster has a ledger.
+// Otherwise ledger time would stop once the clock keys in the genesis are out of use.
 func (c *Cluster) Reseat(plan *epoch.Plan) {
 	if c.HasLedger() {
 		plan.Version = max(plan.Version, epoch.Seated)
 	}
 }
 
-// Pay has a plan name the account of a member that joins.
+// Pay adds the fee account of a joining member to a plan.
 func Pay(plan *epoch.Plan, id int, account int64) {
 	if account > 0 {
 		plan.Settings = append(plan.Settings, epoch.Setting{Name: epoch.MemberSetting(protocols.NodeID(id), node.AccountSetting), Value: account})
 	}
 }
 
-// Rules returns the version of the rules that a marketplace of people goes by, as far as is known here.
+// Rules returns the version of the ledger rules, according to this directory.
 func (c *Cluster) Rules() int {
 	if c.Genesis() == nil {
 		return cluster.ApplicationRules(c.Cluster, c.Record())
@@ -86,8 +87,8 @@ func (c *Cluster) MayRaise(rules int) error {
 	return nil
 }
 
-// Fingerprint is what people compare in a marketplace of theirs: the SHA-256 of its genesis. If it was restored with other keys than those that
-// stand there, it covers these, too.
+// Fingerprint returns the hash that participants compare to identify their marketplace: the SHA-256 of its genesis. If
+// the cluster was restored with validator keys that differ from the genesis, the hash covers those keys too.
 func (c *Cluster) Fingerprint() [sha256.Size]byte {
 	genesis, first := c.Genesis().Hash(), c.Founding()
 	if slices.EqualFunc(first.Members, c.Genesis().Validators, func(m epoch.Member, v founding.Validator) bool { return m.Verify == protocols.Digest(v.Verify) }) {
@@ -100,11 +101,12 @@ func (c *Cluster) Fingerprint() [sha256.Size]byte {
 	return sha256.Sum256(b)
 }
 
-// inherit notes what a restored cluster has to know of the last epoch of the old one: who administered it, and the validators of a ledger if
-// they have changed. Founders who were still there keep their places; those who joined later give their accounts to the other places.
+// inherit copies from the old cluster's last epoch its administrators and, if they have changed, the ledger's
+// validators. Founders that were still members keep their seats. The other seats get the accounts of members that
+// joined later.
 func (r *Restored) inherit(old *Cluster, last *epoch.Record) error {
 	r.workloadRules = old.WorkloadRules
-	if last.Epoch > 0 { // members have signed that record; the first one is what the files of the backup say
+	if last.Epoch > 0 { // the members signed this record, whereas epoch 0 comes only from the backup's files
 		for _, key := range last.Administrators {
 			r.administrators = append(r.administrators, node.Key(key))
 		}
@@ -123,7 +125,7 @@ func (r *Restored) inherit(old *Cluster, last *epoch.Record) error {
 	}
 	r.Accounts, r.Rules = make([]int64, old.Founders()), int64(committee.Rules)
 	others := slices.DeleteFunc(slices.Clone(committee.Seats), func(s market.Seat) bool { return int(s.Replica) < len(r.Accounts) || s.Account == 0 })
-	for i := range r.Accounts { // a successor that has a founder's account keeps that place
+	for i := range r.Accounts { // a successor with a founder's account keeps that founder's seat
 		id := protocols.NodeID(i)
 		account := x.Account(last, id)
 		if last.Member(id) != nil {

@@ -13,7 +13,7 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// verifier checks states of a cluster by what its public files say.
+// verifier verifies states against a cluster's public files.
 type verifier struct {
 	c      *Cluster
 	system *node.System
@@ -31,8 +31,9 @@ func (c *Cluster) newVerifier() (*verifier, error) {
 	return &verifier{c: c, system: x, auth: a}, err
 }
 
-// revive checks the certificate, whose signers are the members to whom links lead, and that the state is the certified one.
-func (v *verifier) revive(links []epoch.Link, cert *smr.Certificate, state protocols.State) (*smr.Executor, error) {
+// verifyAndLoad checks that the members at the end of the epoch chain signed the certificate and that the state matches
+// it. It returns an executor with that state.
+func (v *verifier) verifyAndLoad(links []epoch.Link, cert *smr.Certificate, state protocols.State) (*smr.Executor, error) {
 	members, err := v.c.Proven(links, v.auth)
 	if err != nil {
 		return nil, err
@@ -65,7 +66,7 @@ type stream struct {
 	size, at int64
 }
 
-// ReadAt implements io.ReaderAt for the place behind what was read last.
+// ReadAt implements io.ReaderAt for sequential reads only.
 func (s *stream) ReadAt(b []byte, at int64) (int, error) {
 	if at != s.at {
 		return 0, fmt.Errorf("non-sequential read of the state: offset %d, expected %d", at, s.at)

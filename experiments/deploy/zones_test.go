@@ -10,9 +10,9 @@ import (
 )
 
 func TestAddressesMayHaveZones(t *testing.T) {
-	at, err := relayPlace("fe80::1%lo")
+	at, err := relayEndpoint("fe80::1%lo")
 	require.NoError(t, err)
-	require.Equal(t, place{"[fe80::1%lo]:7100", "[fe80::1%lo]:7101"}, at)
+	require.Equal(t, endpoint{"[fe80::1%lo]:7100", "[fe80::1%lo]:7101"}, at)
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	_, err = fetchAt(ctx, nil, at.metrics, "/status", 1)

@@ -19,18 +19,18 @@ import (
 // cluster on the loopback interface without a genesis file.
 const Adversaries = "--adversaries"
 
-// errNoLab is returned when the daemon for edge nodes is given a role that only experiments use.
-var errNoLab = errors.New("this daemon was built for edge nodes (make edge), without gateways and Byzantine nodes; for this experiment use the edgebftd from make build, or no edgebftd at all, in which case edgebft acts as the daemon")
+// errEdgeBuild is returned when the daemon for edge nodes is given a role that only experiments use.
+var errEdgeBuild = errors.New("this daemon was built for edge nodes (make edge), without gateways and Byzantine nodes; for this experiment use the edgebftd from make build, or no edgebftd at all, in which case edgebft acts as the daemon")
 
-// liars returns the adversaries that the process of a node was started with.
-func (n *localNode) liars(x *System) (*Liars, error) {
+// newAdversaries returns the adversaries given by the Adversaries flag, or nil.
+func (n *localNode) newAdversaries(x *System) (*Liars, error) {
 	if !cluster.Lab || n.adversaries == nil {
 		return nil, nil
 	}
 	return x.Liars(n.adversaries)
 }
 
-// readAdversaries reads the scenario of the flag Adversaries, if this cluster may have any.
+// readAdversaries reads the scenario named by the Adversaries flag. It fails unless the cluster is a local experiment.
 func readAdversaries(c *Cluster, path string, catalog *scenario.Catalog, logger *slog.Logger) (*scenario.Scenario, error) {
 	if c.Genesis() != nil {
 		return nil, fmt.Errorf("%s is for experiments, but this cluster runs a marketplace with real users; omit the flag", Adversaries)
@@ -58,7 +58,7 @@ func readAdversaries(c *Cluster, path string, catalog *scenario.Catalog, logger 
 
 // relayAdversary returns the adversary of the relay in a slot, or nil if the relay is correct.
 func (n *localNode) relayAdversary(x *System, slot int) (protocols.Adversary, error) {
-	all, err := n.liars(x)
+	all, err := n.newAdversaries(x)
 	if err != nil {
 		return nil, err
 	}

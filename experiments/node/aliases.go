@@ -34,7 +34,7 @@ type (
 	Going = cluster.Going
 	// Grant is one range of clients in cluster.yaml.
 	Grant = cluster.Grant
-	// Joined is joined.yaml.
+	// Joined holds joined.yaml.
 	Joined = cluster.Joined
 	// Key is 32 bytes, written as 64 hexadecimal digits.
 	Key = cluster.Key
@@ -102,7 +102,7 @@ const (
 	GossipFile = cluster.GossipFile
 	// JoinedFile has the addresses and keys of all replicas added later, whether or not they are currently members.
 	JoinedFile = cluster.JoinedFile
-	// LastDays is how long before a certificate expires the warnings begin.
+	// LastDays is the period before a certificate's expiry in which warnings are logged.
 	LastDays = cluster.LastDays
 	// LoadFile contains the start time of the load, in ns since 1970. Adversaries do not attack until it exists, and
 	// their schedules are relative to that time.

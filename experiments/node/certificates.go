@@ -38,6 +38,6 @@ func serveCertificates(mux *http.ServeMux, h *nettcp.Host) {
 		for _, a := range authorities {
 			x.Trusts = append(x.Trusts, Name(a))
 		}
-		answer(w, x)
+		writeJSON(w, x)
 	})
 }

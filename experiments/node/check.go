@@ -20,17 +20,17 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// question is the value of the flag --check, which may stand without one.
-type question string
+// checkFlag is the flag --check, whose value is optional.
+type checkFlag string
 
 // String implements flag.Value.
-func (q *question) String() string { return string(*q) }
+func (q *checkFlag) String() string { return string(*q) }
 
 // IsBoolFlag lets the flag stand alone.
-func (q *question) IsBoolFlag() bool { return true }
+func (q *checkFlag) IsBoolFlag() bool { return true }
 
 // Set implements flag.Value.
-func (q *question) Set(text string) error {
+func (q *checkFlag) Set(text string) error {
 	known := []string{Alive, CanServe, CaughtUp}
 	switch {
 	case text == "true":
@@ -38,18 +38,18 @@ func (q *question) Set(text string) error {
 	case text == "false":
 		*q = ""
 	case slices.Contains(known, text):
-		*q = question(text)
+		*q = checkFlag(text)
 	default:
 		return fmt.Errorf("expected one of %s%s", strings.Join(known, ", "), strict.Suggest(text, known))
 	}
 	return nil
 }
 
-// Ready returns nil if the replica of a file is running and reports that it is ready.
+// Ready returns nil if the replica with the given node file is running and ready.
 func Ready(path string) error { return Check(path, CanServe) }
 
-// Check asks the running replica of a file a question: Alive, CanServe or CaughtUp. It returns nil
-// for yes.
+// Check runs a health check (Alive, CanServe or CaughtUp) on the replica with the given node file. It returns nil if
+// the check passes.
 func Check(path, question string) error { return checkNode(path, question, false) }
 
 // checkNode is Check. With sameMachine it first tries the loopback interface, because a machine behind NAT may not
@@ -69,39 +69,39 @@ func checkNode(path, question string, sameMachine bool) error {
 	if n.Metrics == "" {
 		return exit.Wrap(exit.Usage, n.doc.Errorf("", "the %s has no metrics address; set metrics: 127.0.0.1:PORT", role))
 	}
-	status, by, said, err := n.askMetrics(questions[question], sameMachine)
+	status, fingerprint, body, err := n.getFromMetrics(checkPaths[question], sameMachine)
 	if err != nil {
 		return err
 	}
-	if n.Another(by) {
+	if n.Another(fingerprint) {
 		return fmt.Errorf("the %s is down: a %[1]s of another cluster, or with another id, answers at its address %s", role, n.Metrics)
 	}
 	if status != http.StatusOK {
-		return fmt.Errorf("the %s at %s is not %s: %s", role, n.Metrics, strings.ReplaceAll(question, "-", " "), said)
+		return fmt.Errorf("the %s at %s is not %s: %s", role, n.Metrics, strings.ReplaceAll(question, "-", " "), body)
 	}
 	return nil
 }
 
-// askMetrics calls ask with the addresses at which the node may answer.
-func (n *localNode) askMetrics(path string, sameMachine bool) (status int, by, said string, err error) {
+// getFromMetrics tries httpGet on each address at which the node may serve metrics.
+func (n *localNode) getFromMetrics(path string, sameMachine bool) (status int, fingerprint, body string, err error) {
 	if _, port, _ := net.SplitHostPort(n.Metrics); sameMachine && !httpserver.IsLoopback(n.Metrics) {
-		status, by, said, err = ask(cmp.Or(n.MetricsListen, "127.0.0.1:"+port), path)
-		if err == nil && by != "" && !n.Another(by) {
-			return status, by, said, nil
+		status, fingerprint, body, err = httpGet(cmp.Or(n.MetricsListen, "127.0.0.1:"+port), path)
+		if err == nil && fingerprint != "" && !n.Another(fingerprint) {
+			return status, fingerprint, body, nil
 		}
 	}
-	if status, by, said, err = ask(n.Metrics, path); err != nil && n.MetricsListen != "" {
-		return ask(n.MetricsListen, path)
+	if status, fingerprint, body, err = httpGet(n.Metrics, path); err != nil && n.MetricsListen != "" {
+		return httpGet(n.MetricsListen, path)
 	}
-	return status, by, said, err
+	return status, fingerprint, body, err
 }
 
-// maxAnswer bounds an answer, in bytes.
-const maxAnswer = 4 << 10
+// maxResponseBytes bounds the response that httpGet reads.
+const maxResponseBytes = 4 << 10
 
-// ask returns status and text of the answer to a GET, and the fingerprint of the node that answered. The
-// client of net/http would make the daemon larger by a quarter of a megabyte.
-func ask(address, path string) (status int, by, said string, err error) {
+// httpGet returns the status and body of a GET response, and the fingerprint of the responding node. It avoids the
+// net/http client, which would add a quarter of a megabyte to the daemon.
+func httpGet(address, path string) (status int, fingerprint, body string, err error) {
 	conn, err := net.DialTimeout("tcp", address, 2*time.Second)
 	if err != nil {
 		return 0, "", "", err
@@ -113,14 +113,14 @@ func ask(address, path string) (status int, by, said string, err error) {
 	if _, err := fmt.Fprintf(conn, "GET %s HTTP/1.0\r\nHost: %s\r\n\r\n", path, address); err != nil {
 		return 0, "", "", err
 	}
-	r := bufio.NewReader(io.LimitReader(conn, maxAnswer))
+	r := bufio.NewReader(io.LimitReader(conn, maxResponseBytes))
 	if _, err := fmt.Fscanf(r, "HTTP/1.0 %d", &status); err != nil {
 		return 0, "", "", fmt.Errorf("%s is not a replica: %w", address, err)
 	}
 	rest, err := io.ReadAll(r)
-	head, said, _ := strings.Cut(string(rest), "\r\n\r\n")
+	head, body, _ := strings.Cut(string(rest), "\r\n\r\n")
 	if _, after, ok := strings.Cut(head, FingerprintHeader+": "); ok {
-		by, _, _ = strings.Cut(after, "\r\n")
+		fingerprint, _, _ = strings.Cut(after, "\r\n")
 	}
-	return status, by, strings.TrimSpace(said), err
+	return status, fingerprint, strings.TrimSpace(body), err
 }

@@ -18,8 +18,8 @@ import (
 	"github.com/edgebft/edgebft/nettcp"
 )
 
-// TestControl lets a process of clients be told of changes, at a socket whose path is longer
-// than the system takes, too.
+// TestControl notifies a client process of network changes, including through a socket whose path exceeds the system's
+// length limit.
 func TestControl(t *testing.T) {
 	for _, longer := range []int{0, 200} {
 		c := newCluster(t)
@@ -44,7 +44,7 @@ func TestControl(t *testing.T) {
 		require.NoError(t, err)
 		control, err := node.OpenControl(c.Cluster, h, id.First, dir, quiet)
 		require.NoError(t, err)
-		require.Equal(t, node.Going{Revision: 7, Faults: []string{"partition 0|1"}}, control.Going(), "what is written down holds from the beginning")
+		require.Equal(t, node.Going{Revision: 7, Faults: []string{"partition 0|1"}}, control.Going(), "stored faults apply from startup")
 		info, err := os.Stat(filepath.Join(dir, node.ControlFile))
 		require.NoError(t, err)
 		require.Equal(t, os.FileMode(0o600), info.Mode().Perm())
@@ -71,7 +71,7 @@ func TestControl(t *testing.T) {
 			_, err = node.Tell(ctx, dir)
 			require.ErrorContains(t, err, want)
 		}
-		require.EqualValues(t, 8, control.Going().Revision, "what is wrong changes nothing")
+		require.EqualValues(t, 8, control.Going().Revision, "an invalid file changes nothing")
 
 		operator, err := node.LoadCluster(c.Path(node.ClusterFile), node.Catalog())
 		require.NoError(t, err)
@@ -89,8 +89,8 @@ func TestControl(t *testing.T) {
 	}
 }
 
-// TestSocketOfTheDead replaces the socket of a process that was killed.
-func TestSocketOfTheDead(t *testing.T) {
+// A node replaces the control socket left by a killed process.
+func TestStaleControlSocketIsReplaced(t *testing.T) {
 	c := newCluster(t)
 	dir := c.Path(deploy.ReplicaName(0))
 	require.NoError(t, os.WriteFile(filepath.Join(dir, node.ControlFile), nil, 0o600))

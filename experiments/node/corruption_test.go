@@ -18,12 +18,11 @@ import (
 	"github.com/edgebft/edgebft/experiments/node"
 )
 
-// Whoever watches the metrics learns that a log was damaged, even if nobody reads what the replica
-// says when it starts.
-func TestDamageIsCounted(t *testing.T) {
+// Log corruption appears in the metrics, so operators see it without reading the startup log.
+func TestCorruptionIsCounted(t *testing.T) {
 	c := newCluster(t)
 	path := filepath.Join(c.Path(deploy.ReplicaName(1)), node.NodeFile)
-	up, err := live(path, false)
+	up, err := runNode(path, false)
 	require.NoError(t, err)
 	require.True(t, up)
 	n, err := node.LoadNode(path)

@@ -20,34 +20,34 @@ import (
 // Counters are the counts of a replica since its process began, served at /counters. A measurement reads them
 // at both ends of its window.
 type Counters struct {
-	// Began is when the process began, in ns since 1970: counters of another life begin at 0.
+	// Began is the process's start time in Unix nanoseconds. The counters restart at 0 in each incarnation.
 	Began int64 `json:"began"`
 	// Frames and their bytes, without TLS.
 	Sent          uint64 `json:"sent"`
 	Received      uint64 `json:"received"`
 	SentBytes     uint64 `json:"sent_bytes"`
 	ReceivedBytes uint64 `json:"received_bytes"`
-	// MACs are made or checked; Signs and Verifies are signatures, those that the
-	// application asks for included.
+	// MACs counts the MACs computed or verified. Signs and Verifies count signature operations, including the
+	// application's.
 	MACs     uint64 `json:"macs"`
 	Signs    uint64 `json:"signs"`
 	Verifies uint64 `json:"verifies"`
-	// CPU is the time that the process has had of all cores, in ns, system calls included.
+	// CPU is the process's user and system CPU time on all cores, in ns.
 	CPU int64 `json:"cpu_ns"`
-	// Threads that may run Go code at once; it is no count.
+	// Threads is the number of threads that may run Go code at once. It is not cumulative.
 	Threads int `json:"threads"`
-	// Executed requests; those that are executed again after a rollback or a restart count again.
+	// Executed counts executed requests, including re-executions after a rollback or restart.
 	Executed uint64 `json:"executed"`
-	// View that the replica takes part in, and the Primary of that view.
+	// View is the view in which the replica participates, and Primary is its leader.
 	View    uint64 `json:"view"`
 	Primary int64  `json:"primary"`
-	// Dropped frames that a full queue or a broken connection lost.
+	// Dropped counts the frames lost to a full queue or a broken connection.
 	Dropped uint64 `json:"dropped"`
-	// Syncs of the log.
+	// Syncs counts the syncs of the log.
 	Syncs uint64 `json:"log_syncs"`
 }
 
-// Add adds the counts of another life; fields that are no counts stay.
+// Add adds the counters of another incarnation. Fields that are not cumulative are unchanged.
 func (c *Counters) Add(o *Counters) {
 	c.Sent, c.Received = c.Sent+o.Sent, c.Received+o.Received
 	c.SentBytes, c.ReceivedBytes = c.SentBytes+o.SentBytes, c.ReceivedBytes+o.ReceivedBytes
@@ -68,11 +68,11 @@ func (c *Counters) Count(s *nettcp.Stats) {
 	c.Dropped, c.Syncs = s.Dropped, s.LogSyncs
 }
 
-// CPUTime is how long this process has had a core so far, in ns.
+// CPUTime returns the CPU time used by this process, in ns.
 func CPUTime() int64 { return int64(proc.CPUTime()) }
 
-// witness keeps the records by which a replica can be compared with others.
-type witness struct {
+// executionRecorder records a replica's order, roots, views and switches, for comparison with other replicas.
+type executionRecorder struct {
 	began    int64
 	order    order
 	mu       sync.Mutex
@@ -84,12 +84,12 @@ type witness struct {
 	replaying func() bool
 }
 
-func newWitness(f protocols.Finality) *witness {
-	return &witness{began: time.Now().UnixNano(), order: order{speculative: f == protocols.Speculative}}
+func newExecutionRecorder(f protocols.Finality) *executionRecorder {
+	return &executionRecorder{began: time.Now().UnixNano(), order: order{speculative: f == protocols.Speculative}}
 }
 
-// observe takes the events of the replica.
-func (w *witness) observe(ev *protocols.Event) {
+// observe handles an event of the replica.
+func (w *executionRecorder) observe(ev *protocols.Event) {
 	switch ev.Kind {
 	case protocols.EventExecuted:
 		w.order.executed(ev)
@@ -101,7 +101,7 @@ func (w *witness) observe(ev *protocols.Event) {
 		w.order.finalUpTo(ev.Index)
 		if ev.Root {
 			w.mu.Lock()
-			w.roots = keep(w.roots, Root{ev.Index, hex.EncodeToString(ev.Digest[:])}, maxRoots)
+			w.roots = appendBounded(w.roots, Root{ev.Index, hex.EncodeToString(ev.Digest[:])}, maxRoots)
 			w.mu.Unlock()
 		}
 	case protocols.EventProtocol:
@@ -112,22 +112,22 @@ func (w *witness) observe(ev *protocols.Event) {
 		}
 		w.mu.Lock()
 		if v := (View{ev.Path, ev.View}); ev.View > 0 && !slices.Contains(w.views, v) {
-			w.views = keep(w.views, v, maxViews)
+			w.views = appendBounded(w.views, v, maxViews)
 		}
 		w.mu.Unlock()
 	}
 }
 
-// keep appends to a list that holds no more than a bound; the oldest goes first.
-func keep[T any](list []T, x T, most int) []T {
-	if len(list) >= most {
+// appendBounded appends x to a list of at most limit elements, evicting the oldest if necessary.
+func appendBounded[T any](list []T, x T, limit int) []T {
+	if len(list) >= limit {
 		list = append(list[:0], list[1:]...)
 	}
 	return append(list, x)
 }
 
 // serveOrder answers /order?from=SERIAL.
-func (w *witness) serveOrder(rw http.ResponseWriter, req *http.Request) {
+func (w *executionRecorder) serveOrder(rw http.ResponseWriter, req *http.Request) {
 	from := uint64(0)
 	if text := req.URL.Query().Get("from"); text != "" {
 		var err error
@@ -141,23 +141,23 @@ func (w *witness) serveOrder(rw http.ResponseWriter, req *http.Request) {
 	w.mu.Lock()
 	out.Roots, out.Views = slices.Clone(w.roots), slices.Clone(w.views)
 	w.mu.Unlock()
-	answer(rw, out)
+	writeJSON(rw, out)
 }
 
 // serveCounters answers /counters.
 func (m *metrics) serveCounters(rw http.ResponseWriter, _ *http.Request) {
-	w := m.witness
+	w := m.recorder
 	c := Counters{Began: w.began, CPU: CPUTime(), Threads: runtime.GOMAXPROCS(0), Executed: m.events[protocols.EventExecuted].Load()}
-	view, primary := m.stand.joined()
+	view, primary := m.views.joined()
 	c.View, c.Primary = view, int64(primary)
 	if w.stats != nil {
 		s := w.stats()
 		c.Count(&s)
 	}
-	answer(rw, c)
+	writeJSON(rw, c)
 }
 
-func answer(w http.ResponseWriter, v any) {
+func writeJSON(w http.ResponseWriter, v any) {
 	w.Header().Set("Content-Type", "application/json")
 	_ = json.NewEncoder(w).Encode(v) // an error means that the client is gone
 }

@@ -25,20 +25,19 @@ import (
 	"github.com/edgebft/edgebft/internal/system/platform"
 )
 
-// WithParent is a flag of the daemon: it ends when its standard input does, that is, when the process that
-// started it has ended for whatever reason.
+// WithParent is the flag that makes the daemon exit when its standard input closes, which happens when its parent
+// process exits for any reason.
 const WithParent = "--with-parent"
 
-// EndEarly is a flag of the daemon: it ends with the first error that occurs before it is up, for a caller
-// that waits for it. Later errors do not end it.
+// EndEarly is the flag that makes the daemon exit on the first error during startup, for callers that wait for it. It
+// has no effect once the node is up.
 const EndEarly = "--end-early"
 
-// Daemon is the program edgebftd: it parses its arguments, runs a replica or followers until it is told to stop, and
-// returns the exit code of the process. Errors that may pass do not end it; it returns NoRestart where no
-// restart can help.
+// Daemon implements edgebftd. It parses its arguments, runs a replica or followers until it is told to stop, and
+// returns the exit code. It retries after transient errors, and returns NoRestart for permanent errors.
 func Daemon(args []string) int { return DaemonOf(nil, args) }
 
-// DaemonOf is Daemon for a program with names of its own.
+// DaemonOf is Daemon for a program with its own protocols, applications or topologies.
 func DaemonOf(own *catalog.Own, args []string) int {
 	if os.Args[0] == floor.ServerName {
 		return serveStdio(floor.Serve)
@@ -47,18 +46,18 @@ func DaemonOf(own *catalog.Own, args []string) int {
 	fs := flag.NewFlagSet(DaemonName, flag.ContinueOnError)
 	config := fs.String("config", "", "path of the node file (node.yaml)")
 	text := fs.Bool("log-text", false, "write logs as plain text instead of JSON")
-	var check question
+	var check checkFlag
 	fs.Var(&check, "check", "check whether the running replica is ready; --check=alive requires only that it is alive, and --check=caught-up requires that it is ready and has caught up")
 	keys := ""
 	fs.BoolFunc("keys", "print the node's public keys, generating its private seed if there is none; --keys=next prints the keys for the next key rotation", func(which string) error {
 		keys = which
 		return nil
 	})
-	about := fs.Bool("version", false, "print version, revision and Go version")
+	showVersion := fs.Bool("version", false, "print version, revision and Go version")
 	parent := fs.Bool(WithParent[2:], false, "exit when standard input is closed")
-	early := fs.Bool("fail-fast", false, "exit on the first error during startup instead of retrying")
-	fs.BoolVar(early, EndEarly[2:], false, "alias for --fail-fast")
-	lies := fs.String(Adversaries[2:], "", "run the Byzantine attacks in this scenario file (only for experiments in mode local)")
+	failFast := fs.Bool("fail-fast", false, "exit on the first error during startup instead of retrying")
+	fs.BoolVar(failFast, EndEarly[2:], false, "alias for --fail-fast")
+	adversaries := fs.String(Adversaries[2:], "", "run the Byzantine attacks in this scenario file (only for experiments in mode local)")
 	offset := fs.Duration("clock-offset", 0, "add this to a follower's wall clock (only for experiments)")
 	probe := fs.Bool("probe", false, "measure this machine for edgebft calibrate --machines until standard input is closed")
 	var join joinFlags
@@ -75,7 +74,7 @@ func DaemonOf(own *catalog.Own, args []string) int {
 	case err != nil:
 		return NoRestart
 	}
-	if *about {
+	if *showVersion {
 		fmt.Println(DaemonName, version.Read())
 		return exit.OK
 	}
@@ -107,12 +106,12 @@ func DaemonOf(own *catalog.Own, args []string) int {
 	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "edgebftd:", err)
-		if refused(err) { // the file's disk may not be mounted yet
+		if isOSError(err) { // the file's disk may not be mounted yet
 			return exit.Infrastructure
 		}
 		return NoRestart
 	}
-	if *lies != "" && !*parent {
+	if *adversaries != "" && !*parent {
 		fmt.Fprintf(os.Stderr, "edgebftd: %s makes the process Byzantine and is only for processes managed by an experiment (%s); omit the flag\n", Adversaries, WithParent)
 		return NoRestart
 	}
@@ -139,7 +138,7 @@ func DaemonOf(own *catalog.Own, args []string) int {
 		ctx, end = context.WithCancel(ctx)
 		defer end()
 		go func() {
-			_, _ = io.Copy(io.Discard, os.Stdin) // whatever the reason
+			_, _ = io.Copy(io.Discard, os.Stdin) // a read error counts as EOF
 			end()
 		}()
 	}
@@ -151,7 +150,7 @@ func DaemonOf(own *catalog.Own, args []string) int {
 	}
 	logger := slog.New(handler)
 	slog.SetDefault(logger) // for the program's own applications
-	d := &daemon{own, logger, level, *early, launch{adversaries: *lies, clockOffset: *offset, experiment: *early && *parent}}
+	d := &daemon{own, logger, level, *failFast, launch{adversaries: *adversaries, clockOffset: *offset, experiment: *failFast && *parent}}
 	if len(leaves) > 0 {
 		err = join.run(ctx, leaves, d)
 	} else {
@@ -171,7 +170,7 @@ type launch struct {
 	experiment  bool // an experiment supervises the process
 	adversaries string
 	clockOffset time.Duration
-	name        string         // of a leaf
+	name        string         // the leaf's name, if the node is a leaf
 	shared      *sharedLedgers // nil unless the process runs several leaves
 }
 
@@ -184,13 +183,13 @@ type daemon struct {
 	launch   launch
 }
 
-// run serves the node of a file, and restarts it after transient errors, until ctx is done.
+// run serves the node with the given node file, and restarts it after transient errors, until ctx is done.
 func (d *daemon) run(ctx context.Context, path string) (wasUp bool, err error) {
-	look := make(chan os.Signal, 1) // renewed certificates are there
-	signal.Notify(look, syscall.SIGHUP)
-	defer signal.Stop(look)
-	err = persist(ctx, d.logger, d.failFast, func(ctx context.Context, up func()) error {
-		return serve(ctx, path, d.launch, CatalogOf(d.own), d.logger, d.level, func() { wasUp = true; up() }, look)
+	reload := make(chan os.Signal, 1) // SIGHUP reloads the certificates
+	signal.Notify(reload, syscall.SIGHUP)
+	defer signal.Stop(reload)
+	err = runWithRetries(ctx, d.logger, d.failFast, func(ctx context.Context, up func()) error {
+		return serve(ctx, path, d.launch, CatalogOf(d.own), d.logger, d.level, func() { wasUp = true; up() }, reload)
 	})
 	return wasUp, err
 }

@@ -13,11 +13,11 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// divergenceAlarm tracks whether the replica's state differs from those of its peers.
+// divergenceAlarm tracks whether the replica's state differs from its peers' states.
 type divergenceAlarm struct {
 	logger   *slog.Logger
 	position atomic.Uint64 // number of requests after which the difference was found; 0 if there is none
-	selfTest atomic.Bool   // the application has yet to look for the cause
+	selfTest atomic.Bool   // the application's self-test is pending
 }
 
 // observeDivergence raises or clears the alarm on an EventProtocol.
@@ -25,13 +25,13 @@ func (m *metrics) observeDivergence(ev *protocols.Event) {
 	a := &m.divergence
 	switch ev.Note {
 	case protocols.NoteWrongBlock: // the next checkpoint shows whether the difference lasts
-		if bits.OnesCount64(m.wrong.Add(1)) == 1 {
+		if bits.OnesCount64(m.rootMismatches.Add(1)) == 1 {
 			a.logger.Error("this replica's state differs from a block certificate", "position", ev.Index,
 				"remedy", divergence.Remedy)
 		}
 	case protocols.NoteWrongState:
 		position := cmp.Or(ev.Index, m.stable.heightAt(ev.Seq), m.height.Load(), 1)
-		m.wrong.Add(1)
+		m.rootMismatches.Add(1)
 		a.position.Store(position)
 		a.selfTest.Store(true)
 		a.logger.Error("this replica's state has diverged from the other replicas", "position", position,

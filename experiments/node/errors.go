@@ -12,54 +12,53 @@ import (
 	"github.com/edgebft/edgebft/nettcp"
 )
 
-// NoRestart is the exit code of the daemon when no restart can help: a file is wrong, or an identity or stored
-// data does not fit. It is EX_CONFIG of sysexits.h, which the Go runtime never returns; a panic ends with 2.
+// NoRestart is the daemon's exit code for errors that a restart cannot fix: an invalid file, or a mismatched identity
+// or stored data. It is EX_CONFIG from sysexits.h, which the Go runtime never uses; a panic exits with code 2.
 const NoRestart = 78
 
-// wrong marks an error about a file or an identity as one that another try cannot mend, unless the operating
-// system caused it: a missing file, whose file system may not be mounted yet, or an address that is in use or
-// does not exist yet.
-func wrong(err error) error {
+// classifyError marks an error about a file or identity as permanent, unless it comes from the operating system. Such
+// errors are transient: a missing file's file system may not be mounted yet, and an address may be in use or not yet
+// assigned.
+func classifyError(err error) error {
 	if err == nil {
 		return nil
 	}
-	if refused(err) {
+	if isOSError(err) {
 		return exit.Wrap(exit.Infrastructure, err)
 	}
 	return exit.Wrap(exit.Usage, err)
 }
 
-// permanent marks an error of a host in the same way if no other try mends it: the stored data belong to other
-// files.
-func permanent(err error) error {
+// classifyHostError marks a host's error as permanent if the stored data does not match the configuration.
+func classifyHostError(err error) error {
 	if errors.As(err, new(*nettcp.Unfit)) {
 		return exit.Wrap(exit.Usage, err)
 	}
 	return err
 }
 
-// refused reports whether the operating system caused an error.
-func refused(err error) bool {
+// isOSError reports whether the operating system caused an error.
+func isOSError(err error) bool {
 	var number syscall.Errno
 	var name *net.DNSError
 	return errors.As(err, &number) || errors.As(err, &name)
 }
 
-// stuck is the error of a host that could not be closed: its files and ports are free only when the process
-// has ended.
-type stuck struct{ error }
+// stopTimeoutError means that a host did not stop in time. Its files and ports stay in use until the process exits.
+type stopTimeoutError struct{ error }
 
-func (s stuck) Unwrap() error { return s.error }
+func (s stopTimeoutError) Unwrap() error { return s.error }
 
-// finish stops a host and returns the cause of its end, nil if it was asked to stop.
-func finish(life context.Context, h *nettcp.Host) error {
+// stopHost stops a host. It returns the failure that cancelled ctx and any error from stopping, or nil after a clean
+// shutdown.
+func stopHost(ctx context.Context, h *nettcp.Host) error {
 	end, cancel := context.WithTimeout(context.Background(), Stopping)
 	defer cancel()
 	err := h.Stop(end)
 	if err != nil && end.Err() != nil {
-		err = stuck{err}
+		err = stopTimeoutError{err}
 	}
-	if cause := context.Cause(life); cause != nil && !errors.Is(cause, context.Canceled) {
+	if cause := context.Cause(ctx); cause != nil && !errors.Is(cause, context.Canceled) {
 		err = errors.Join(cause, err)
 	}
 	return err

@@ -36,7 +36,7 @@ func (x exposition) add(name string, v uint64, label ...string) {
 	x.sample(name, decimal(v), label...)
 }
 
-// flag is 1 for true.
+// flag writes a boolean sample as 1 or 0.
 func (x exposition) flag(name string, v bool, label ...string) {
 	value := "0"
 	if v {
@@ -61,12 +61,12 @@ func (x exposition) buildInfo(name string) {
 	x.add(name, 1, "version", program.Version, "revision", program.Revision, "go", program.Go)
 }
 
-// date is a time in seconds since 1970.
+// date writes a time in Unix seconds.
 func (x exposition) date(name string, t time.Time, label ...string) {
 	x.sample(name, strconv.FormatFloat(float64(t.UnixMilli())/1000, 'f', -1, 64), label...)
 }
 
-// histogram writes durations in seconds. Of the classes every one in step has a bucket of its own.
+// histogram writes durations in seconds, with one bucket for every step classes of d.
 func (x exposition) histogram(name string, d *nettcp.Durations, step int, label ...string) {
 	sum := uint64(0)
 	for i, n := range d.Classes {

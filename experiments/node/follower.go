@@ -67,7 +67,7 @@ func isFollower(id protocols.NodeID) bool {
 
 // serveFollower runs a relay or a leaf until ctx is done.
 func serveFollower(
-	ctx context.Context, n *localNode, c *Cluster, logger *slog.Logger, ready func(), look <-chan os.Signal,
+	ctx context.Context, n *localNode, c *Cluster, logger *slog.Logger, ready func(), reload <-chan os.Signal,
 ) (err error) {
 	LimitMemory()
 	ctx, cancel := context.WithCancelCause(ctx)
@@ -78,7 +78,7 @@ func serveFollower(
 	f.name = cmp.Or(n.launch.name, enrol.Name(f.id))
 	f.logger = logger.With("follower", f.name)
 	if err := f.load(c); err != nil {
-		return wrong(err)
+		return classifyError(err)
 	}
 	build := f.buildRelay
 	if enrol.IsLeaf(f.id) {
@@ -87,15 +87,15 @@ func serveFollower(
 	if err := build(ctx, &open); errors.Is(err, ErrRunning) {
 		return err
 	} else if err != nil {
-		return wrong(err)
+		return classifyError(err)
 	}
-	f.health = &health{host: f.host, born: time.Now()}
+	f.health = &health{host: f.host, started: time.Now()}
 	f.health.up.Store(true)
 	if err := f.host.Start(); err != nil {
 		return err
 	}
 	if err := f.serveHTTP(&open); err != nil {
-		return errors.Join(wrong(err), finish(ctx, f.host))
+		return errors.Join(classifyError(err), stopHost(ctx, f.host))
 	}
 	f.logger.Info("up", "id", f.id, "protocol", c.Resolved().Protocol, "application", c.Resolved().Workload.App,
 		"height", f.files.recovered, "data", f.files.dir, "http", n.Metrics)
@@ -103,7 +103,7 @@ func serveFollower(
 		go gcpacer.Run(ctx)
 	}
 	go f.health.watch(ctx)
-	go KeepCertificates(ctx, c, n.config, f.host, f.logger, look)
+	go KeepCertificates(ctx, c, n.config, f.host, f.logger, reload)
 	if ready != nil {
 		ready()
 	}
@@ -111,7 +111,7 @@ func serveFollower(
 	watching.Go(func() { f.watch(ctx) }) // it may block on the lane until the host stops
 	<-ctx.Done()
 	f.health.up.Store(false)
-	if err = finish(ctx, f.host); !errors.As(err, new(stuck)) {
+	if err = stopHost(ctx, f.host); !errors.As(err, new(stopTimeoutError)) {
 		watching.Wait()
 		f.files.close()
 	}
@@ -136,7 +136,7 @@ func (f *follower) load(c *Cluster) (err error) {
 		return err
 	}
 	f.epoch, f.machine = c.Record().Epoch, f.files.loadState(f.system, f.lane)
-	f.system.Follow(f.enter)
+	f.system.Follow(f.enterEpoch)
 	return nil
 }
 
@@ -144,12 +144,12 @@ func (f *follower) load(c *Cluster) (err error) {
 func (f *follower) checkEnrolment(set *enrol.Set) error {
 	slot, isRelay := enrol.Slot(f.id)
 	if !isRelay {
-		return wrong(admitLeaf(set, f.id))
+		return classifyError(admitLeaf(set, f.id))
 	}
 	was, now := f.enrolment.Load().Relay(slot), set.Relay(slot)
 	switch {
 	case now == nil:
-		return wrong(fmt.Errorf("%s is not enrolled, or was removed; enrol it with edgebft cluster follower add, "+
+		return classifyError(fmt.Errorf("%s is not enrolled, or was removed; enrol it with edgebft cluster follower add, "+
 			"and copy the cluster's file %s to this machine", f.name, EpochsFile))
 	case now.TLS != was.TLS || now.Address != was.Address:
 		return errMissedEpochs
@@ -193,7 +193,7 @@ func (f *follower) newHost(cfg nettcp.Config) (err error) {
 // logSuspects returns an observer that logs the senders of forgeries to one node, at most once a second, and
 // the node's own gossip events, such as the reason why it left.
 func logSuspects(logger *slog.Logger, id protocols.NodeID) func(protocols.Time, protocols.NodeID, *protocols.Event) {
-	var next, nextNote protocols.Time // belong to that node's lane
+	var next, nextNote protocols.Time // accessed only on that node's lane
 	logOversized := cluster.LogOversizedStates(logger)
 	return func(at protocols.Time, node protocols.NodeID, ev *protocols.Event) {
 		logOversized(at, node, ev)
@@ -231,7 +231,7 @@ func (f *follower) config() follow.Config {
 		NewState: f.files.scratch.NewState, CanStore: f.files.scratch.CanStore,
 		OnError: func(err error) {
 			f.logger.Debug("diverged")
-			f.fail(wrong(err))
+			f.fail(classifyError(err))
 		},
 		OnBlock: func(_ protocols.Time, c *smr.Certificate, pieces [][]byte) {
 			if pieces == nil {
@@ -276,7 +276,8 @@ func (f *follower) buildRelay(ctx context.Context, open *closers) error {
 	cfg := f.config()
 	cfg.Order = orderer.Order
 	gossip.Gossip.Metered = f.logger.Enabled(ctx, slog.LevelDebug) // for logCounters
-	if !c.Resolved().Gossip.Tiered() {                             // an experiment measures the block length that it sets
+	// experiments do not pad, so that they measure the configured block length
+	if !c.Resolved().Gossip.Tiered() {
 		cfg.PadAfter = f.padAfter
 	}
 	f.relay = roles.NewRelay(gossip, slot, c.Record(), cfg)
@@ -312,7 +313,7 @@ func (f *follower) buildLeaf(context.Context, *closers) error {
 		node.admit(r)
 		cluster.EnterEpoch(f.system, r, links)
 	}
-	if f.node.launch.shared != nil { // the leaves of one process share a cache of verdicts instead
+	if f.node.launch.shared != nil { // leaves in one process share a signature cache instead
 		cfg.Checks = nil
 	}
 	f.core = follow.New(cfg)
@@ -322,7 +323,8 @@ func (f *follower) buildLeaf(context.Context, *closers) error {
 	})
 }
 
-// leafNode keeps a leaf's host informed of the replicas, which it asks for epochs when no relay is reachable.
+// leafNode keeps the replica list of a leaf's host current. The host asks the replicas for epochs when no relay is
+// reachable.
 type leafNode struct {
 	protocols.Client
 	env protocols.Env
@@ -346,8 +348,8 @@ func (l *leafNode) admit(r *epoch.Record) {
 	protocols.Admit(l.env, peers)
 }
 
-// enter applies an epoch that the follower or one of a relay's clients has verified.
-func (f *follower) enter(r *epoch.Record, links []epoch.Link) {
+// enterEpoch applies an epoch that the follower or one of a relay's clients has verified.
+func (f *follower) enterEpoch(r *epoch.Record, links []epoch.Link) {
 	if r.Epoch <= f.epoch {
 		return
 	}
@@ -412,7 +414,7 @@ func (f *follower) watch(ctx context.Context) {
 			f.logger.Info("the relay's standing in PAG changed", "standing", standing)
 		}
 		switch err := f.hasUpstream(&s); {
-		case err != nil && !isolated && time.Since(f.health.born) > upstreamTimeout:
+		case err != nil && !isolated && time.Since(f.health.started) > upstreamTimeout:
 			isolated = true
 			f.logger.Warn("this follower is cut off or far behind; reads return its last state", "reason", err)
 		case err == nil && isolated:

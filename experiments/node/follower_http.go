@@ -31,10 +31,10 @@ func (f *follower) serveHTTP(open *closers) error {
 			Follower: f.core, Machine: f.machine, Lane: f.lane, Loopback: httpserver.IsLoopback(address), Logger: f.logger,
 		}
 		f.api.Register(mux)
-		mux.HandleFunc("GET "+questions[Alive], f.health.answers("ok", f.health.alive))
-		mux.HandleFunc("GET "+questions[CanServe], f.check("ready", f.hasUpstream))
-		mux.HandleFunc("GET "+questions[CaughtUp], f.check("caught up", f.caughtUp))
-		mux.HandleFunc("GET /status", f.withStatus(func(w http.ResponseWriter, s *follow.Status) { answer(w, s) }))
+		mux.HandleFunc("GET "+checkPaths[Alive], f.health.handler("ok", f.health.alive))
+		mux.HandleFunc("GET "+checkPaths[CanServe], f.check("ready", f.hasUpstream))
+		mux.HandleFunc("GET "+checkPaths[CaughtUp], f.check("caught up", f.caughtUp))
+		mux.HandleFunc("GET /status", f.withStatus(func(w http.ResponseWriter, s *follow.Status) { writeJSON(w, s) }))
 		mux.HandleFunc("GET /metrics", f.withStatus(f.serveMetrics))
 		mux.HandleFunc("GET /epochs", epochsHandler(f.system))
 		serveCertificates(mux, f.host)
@@ -57,13 +57,13 @@ func (f *follower) withStatus(serve func(http.ResponseWriter, *follow.Status)) h
 	}
 }
 
-func (f *follower) check(yes string, test func(*follow.Status) error) http.HandlerFunc {
+func (f *follower) check(okText string, test func(*follow.Status) error) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		s, err := f.status()
 		if s.ProvedAgeMS == nil {
 			w.Header().Set("Edgebft-Age", "unproved")
 		}
-		f.health.answers(yes, func() error { return cmp.Or(err, test(&s)) })(w, r)
+		f.health.handler(okText, func() error { return cmp.Or(err, test(&s)) })(w, r)
 	}
 }
 
@@ -103,7 +103,7 @@ func (p *progress) observe(now time.Time, s *follow.Status, limit time.Duration)
 	if s.Applied >= p.target {
 		p.keepingUp = p.target > 0
 		p.target, p.since = s.Head, now
-		if s.ContactAgeMS == nil { // the head is only that of the stored state
+		if s.ContactAgeMS == nil { // without upstream contact, Head only reflects the stored state
 			p.target = 0
 		}
 	}

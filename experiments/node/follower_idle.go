@@ -21,14 +21,14 @@ func (f *follower) padAfter() time.Duration {
 	return time.Duration(2+5*rank) * time.Second
 }
 
-// firstBlock gets a stranded relay a state on an idle ledger. Replicas can serve a state only after the first block of
-// their epoch, so a relay that cannot reach the start of the epoch by blocks orders one no-op. After a key has retired,
-// relays order a whole block of no-ops, because any follower may hold a certificate that rests on that key.
+// firstBlock forces the first block of an epoch on an idle ledger. Replicas can serve a state only after that block, so
+// a relay that needs a state transfer to reach the epoch orders one no-op. After a key has been retired, relays order a
+// whole block of no-ops, because any follower may hold a certificate that depends on that key.
 type firstBlock struct {
 	order     func(op []byte, done func([]byte, error))
 	requested uint64 // the last epoch with a no-op
 	applied   uint64 // the relay's height at the last tick
-	ticks     int    // at that height
+	ticks     int    // ticks spent at that height
 }
 
 // requestFirstBlock runs on a relay's lane once a second.

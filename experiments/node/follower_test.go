@@ -43,7 +43,7 @@ type site struct {
 	*deploy.Cluster
 	t      *testing.T
 	own    *catalog.Own
-	listen string // of leaf a
+	listen string // HTTP address of leaf a
 }
 
 func newSite(t *testing.T, own *catalog.Own, protocol, app string) *site {
@@ -116,7 +116,7 @@ func (s *site) call(method, path string, body []byte) (status int, response []by
 	return res.StatusCode, response
 }
 
-// post retries while the leaf responds that it has done nothing.
+// post retries while the leaf responds with 503, which means that the request had no effect.
 func (s *site) post(path string, body []byte) (response []byte) {
 	var status int
 	testenv.Eventually(s.t, path+" is available", func() bool {
@@ -157,7 +157,7 @@ func TestLeafProvesReadsAndKeepsItsStateOnDisk(t *testing.T) {
 	require.NoError(t, s.check(node.CaughtUp))
 	_, metrics := s.call(http.MethodGet, "/metrics", nil)
 	require.Contains(t, string(metrics), `edgebft_follower_applied_height{follower="leaf-a",role="leaf"} 1`)
-	documented(t, "follower metrics", string(metrics))
+	requireDocumented(t, "follower metrics", string(metrics))
 
 	stopRelay()
 	stopLeaf()

@@ -17,30 +17,31 @@ import (
 	"github.com/edgebft/edgebft/workloads/gateway"
 )
 
-// Gateway is what the process of a gateway has done in its present life, served at /gateway.
+// Gateway is the report of a gateway's current incarnation, served at /gateway.
 type Gateway struct {
 	Counters Counters      `json:"counters"`
 	Stats    gateway.Stats `json:"stats"`
 	// Connected counts the replicas that it reaches.
 	Connected int `json:"connected"`
-	// Invoked counts its requests, Accepted those with a result, and Sum adds the RequestHash of these.
+	// Invoked counts the gateway's requests, and Accepted counts the answered requests. Sum is the sum of RequestHash
+	// over the accepted requests.
 	Invoked  uint64 `json:"invoked"`
 	Accepted uint64 `json:"accepted"`
 	Sum      uint64 `json:"sum"`
-	// Served counts what each instance of a composition has committed for the gateway.
+	// Served counts the gateway's committed requests and transactions for each instance of a composition.
 	Served *shares.Gateway `json:"served,omitempty"`
 }
 
 // gatewayProcess is the process of a gateway.
 type gatewayProcess struct {
-	id     protocols.NodeID
-	born   time.Time
-	host   *nettcp.Host
-	config *gateway.Config // nil in a portal
-	served *shares.Gateway // a gateway uses it on its event loop, a portal under mu
+	id      protocols.NodeID
+	started time.Time
+	host    *nettcp.Host
+	config  *gateway.Config // nil in a portal
+	served  *shares.Gateway // owned by the event loop in a gateway; guarded by mu in a portal
 
-	mu   sync.Mutex
-	said Gateway
+	mu     sync.Mutex
+	report Gateway
 }
 
 // observe counts the requests of the protocol's client.
@@ -49,33 +50,33 @@ func (r *gatewayProcess) observe(_ protocols.Time, id protocols.NodeID, ev *prot
 	defer r.mu.Unlock()
 	switch ev.Kind {
 	case protocols.EventInvoked:
-		r.said.Invoked++
+		r.report.Invoked++
 	case protocols.EventAccepted:
-		r.said.Accepted++
-		r.said.Sum += RequestHash(id, ev.Timestamp, ev.Digest)
+		r.report.Accepted++
+		r.report.Sum += RequestHash(id, ev.Timestamp, ev.Digest)
 	}
 }
 
-func (r *gatewayProcess) answer(w http.ResponseWriter, _ *http.Request) {
-	said := make(chan Gateway, 1)
+func (r *gatewayProcess) serveReport(w http.ResponseWriter, _ *http.Request) {
+	reports := make(chan Gateway, 1)
 	if !r.host.Do(r.id, func(protocols.LoadEnv) {
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		if r.config != nil {
-			r.said.Stats = r.config.Stats()
+			r.report.Stats = r.config.Stats()
 		}
-		r.said.Served = shares.NewGateway(len(r.served.Requests))
-		r.said.Served.Merge(r.served)
-		r.said.Served.FirstCommits = r.served.FirstCommits
-		said <- r.said
+		r.report.Served = shares.NewGateway(len(r.served.Requests))
+		r.report.Served.Merge(r.served)
+		r.report.Served.FirstCommits = r.served.FirstCommits
+		reports <- r.report
 	}) {
 		http.Error(w, "the process is shutting down", http.StatusServiceUnavailable)
 		return
 	}
-	g, st := <-said, r.host.Stats()
-	g.Connected, g.Counters = r.host.Connected(), Counters{Began: r.born.UnixNano(), CPU: CPUTime()}
+	g, st := <-reports, r.host.Stats()
+	g.Connected, g.Counters = r.host.Connected(), Counters{Began: r.started.UnixNano(), CPU: CPUTime()}
 	g.Counters.Count(&st)
-	answer(w, g)
+	writeJSON(w, g)
 }
 
 func (r *gatewayProcess) countServed(instance uint64, transactions int) {
@@ -89,55 +90,55 @@ func (r *gatewayProcess) countServed(instance uint64, transactions int) {
 
 // routes returns the routes of the metrics address, and watches the host's health until ctx is done.
 func (r *gatewayProcess) routes(ctx context.Context) *http.ServeMux {
-	state := &health{host: r.host, born: r.born}
+	state := &health{host: r.host, started: r.started}
 	state.up.Store(true)
 	go state.watch(ctx)
 	mux := http.NewServeMux()
-	mux.HandleFunc("GET /healthz", state.answers("ok", state.alive))
-	mux.HandleFunc("GET /gateway", r.answer)
+	mux.HandleFunc("GET /healthz", state.handler("ok", state.alive))
+	mux.HandleFunc("GET /gateway", r.serveReport)
 	serveCertificates(mux, r.host)
 	return mux
 }
 
 // serveGateway runs a gateway until ctx is done.
-func serveGateway(ctx context.Context, n *localNode, c *Cluster, logger *slog.Logger, ready func(), look <-chan os.Signal) (err error) {
+func serveGateway(ctx context.Context, n *localNode, c *Cluster, logger *slog.Logger, ready func(), reload <-chan os.Signal) (err error) {
 	identity, err := n.Identity()
 	if err != nil {
-		return wrong(err)
+		return classifyError(err)
 	}
 	s := c.Resolved()
 	x, err := NewSystem(c, s)
 	if err != nil {
-		return wrong(err)
+		return classifyError(err)
 	}
-	lies, err := n.liars(x)
+	adversaries, err := n.newAdversaries(x)
 	if err != nil {
-		return wrong(err)
+		return classifyError(err)
 	}
 	var open closers
 	defer func() { err = errors.Join(err, open.Close()) }()
-	r := &gatewayProcess{id: protocols.NodeID(n.Node), born: time.Now(), config: x.Load.Gateways}
+	r := &gatewayProcess{id: protocols.NodeID(n.Node), started: time.Now(), config: x.Load.Gateways}
 	r.served = shares.NewGateway(len(x.Entry.Instances))
 	cfg := nettcp.Config{Directory: x.Directory, Identity: identity, Table: x.Table, Logger: logger, Observer: r.observe}
 	c.Judge(&cfg, n.config)
 	index, _ := gateway.Locate(r.id)
 	n.chooseListen(ctx, c, c.Gateways[index].Address, thisMachine(), logger)
 	if cfg.Listener, err = n.listener(ctx, logger); err != nil {
-		return wrong(err)
+		return classifyError(err)
 	} else if cfg.Listener != nil {
 		open = append(open, cfg.Listener)
 	}
 	if r.host, err = nettcp.New(cfg); err != nil {
-		return wrong(err)
+		return classifyError(err)
 	}
 	newNode := gateway.NewNodes(r.config, x.Entry.BaseInstances, func(g *gateway.Gateway, _ protocols.NodeID) {
 		g.OnCommit = r.countServed
 	})
 	if err := r.host.AddClients(nettcp.ClientsSpec{
-		First: r.id, Count: len(s.GatewayIDs(index)), Adversary: lies.Of(r.id, x.Config(r.id, s)),
+		First: r.id, Count: len(s.GatewayIDs(index)), Adversary: adversaries.Of(r.id, x.Config(r.id, s)),
 		New: func(id protocols.NodeID) protocols.Client { return newNode(x.Entry.NewClient(x.Config(id, s)), id) },
 	}); err != nil {
-		return wrong(err)
+		return classifyError(err)
 	}
 	control, err := OpenControl(c, r.host, r.id, n.dir, logger)
 	if err != nil {
@@ -150,15 +151,15 @@ func serveGateway(ctx context.Context, n *localNode, c *Cluster, logger *slog.Lo
 	if n.Metrics != "" {
 		site, err := n.openMetrics(r.routes(ctx), logger)
 		if err != nil {
-			return errors.Join(wrong(err), finish(ctx, r.host))
+			return errors.Join(classifyError(err), stopHost(ctx, r.host))
 		}
 		open = append(open, site)
 	}
 	logger.Info("up", "gateway", index, "mode", s.Gateways.Mode)
-	go KeepCertificates(ctx, c, n.config, r.host, logger, look)
+	go KeepCertificates(ctx, c, n.config, r.host, logger, reload)
 	if ready != nil {
 		ready()
 	}
 	<-ctx.Done()
-	return finish(ctx, r.host)
+	return stopHost(ctx, r.host)
 }

@@ -15,25 +15,25 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Gossip is the report of a process of the gossip, served at /gossip.
+// Gossip is the report of a gossip process, served at /gossip.
 type Gossip struct {
-	// Began is when the process began, in ns since 1970; the counts begin at 0 then.
+	// Began is the process's start time in Unix nanoseconds. All counters start from 0 at that time.
 	Began int64 `json:"began"`
 	// Connected counts the other processes that it has a connection to.
 	Connected int `json:"connected"`
-	// SentBytes in frames, without TLS; CPU in ns, of all cores.
+	// SentBytes counts frame bytes, excluding TLS. CPU is the CPU time on all cores, in ns.
 	SentBytes uint64 `json:"sent_bytes"`
 	CPU       int64  `json:"cpu_ns"`
-	// Encoded counts the traffic by encoded sizes, Published by the sizes that were published.
+	// Encoded counts the traffic with the actual encoded sizes, and Published with the sizes given in the paper.
 	Encoded   member.Traffic `json:"encoded"`
 	Published member.Traffic `json:"published"`
-	// Deliveries are the latest ones, Forgotten counts those before them.
+	// Deliveries holds the latest deliveries. Forgotten counts the older deliveries that were evicted.
 	Deliveries []Delivery `json:"deliveries"`
 	Forgotten  int        `json:"forgotten"`
 	// Suspicions are the nodes for which the process found a proof of misbehaviour, each once.
 	Suspicions []Suspicion `json:"suspicions"`
-	// Epochs and Verdicts are those of the registrar, nil for others. Verdicts, which it has checked, are
-	// files of package evidence.
+	// Epochs and Verdicts are set only by the registrar. Verdicts holds the verdicts that it has verified, in the file
+	// format of package evidence.
 	Epochs   []*member.Epoch `json:"epochs,omitempty"`
 	Verdicts [][]byte        `json:"verdicts,omitempty"`
 }
@@ -43,109 +43,109 @@ type Delivery struct {
 	// Created is the round in which the update was made, In the round in which it was received.
 	Created uint64 `json:"created"`
 	In      uint64 `json:"in"`
-	// At in ns since 1970.
+	// At is the time of receipt in Unix nanoseconds.
 	At int64 `json:"at"`
 }
 
-// Suspicion is a proof about a node.
+// Suspicion describes a proof of a node's misbehaviour.
 type Suspicion struct {
 	Node int64 `json:"node"`
-	// Kind of offence, Round in which it was committed, At in ns since 1970 when it was proved.
+	// Kind and Round identify the offence. At is the time of the proof in Unix nanoseconds.
 	Kind  string `json:"kind"`
 	Round uint64 `json:"round"`
 	At    int64  `json:"at"`
 }
 
-// maxDeliveries bounds those that a process remembers, 24 bytes each.
+// maxDeliveries bounds the deliveries that a process keeps. Each takes 24 bytes.
 const maxDeliveries = 1 << 16
 
-// tally counts for a process of the gossip. The lane of the node writes it, and /gossip reads it.
-type tally struct {
+// gossipRecorder builds the report of a gossip process. The node's lane writes it, and /gossip reads it.
+type gossipRecorder struct {
 	id     protocols.NodeID
 	began  time.Time
 	failed func(error)
 	host   *nettcp.Host
 	member *member.Node
 
-	mu   sync.Mutex
-	said Gossip
-	next int // in Deliveries, when that is full
+	mu     sync.Mutex
+	report Gossip
+	next   int // index to overwrite once Deliveries is full
 }
 
-func newTally(id protocols.NodeID, failed func(error)) *tally {
+func newGossipRecorder(id protocols.NodeID, failed func(error)) *gossipRecorder {
 	now := time.Now()
-	return &tally{id: id, began: now, failed: failed, said: Gossip{Began: now.UnixNano()}}
+	return &gossipRecorder{id: id, began: now, failed: failed, report: Gossip{Began: now.UnixNano()}}
 }
 
-func (t *tally) fail(err error) { t.failed(err) }
+func (t *gossipRecorder) fail(err error) { t.failed(err) }
 
-// deliver notes an update that came.
-func (t *tally) deliver(created, in uint64) {
+// deliver records a received update.
+func (t *gossipRecorder) deliver(created, in uint64) {
 	d := Delivery{Created: created, In: in, At: time.Now().UnixNano()}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if len(t.said.Deliveries) < maxDeliveries {
-		t.said.Deliveries = append(t.said.Deliveries, d)
+	if len(t.report.Deliveries) < maxDeliveries {
+		t.report.Deliveries = append(t.report.Deliveries, d)
 		return
 	}
-	t.said.Deliveries[t.next] = d
+	t.report.Deliveries[t.next] = d
 	t.next = (t.next + 1) % maxDeliveries
-	t.said.Forgotten++
+	t.report.Forgotten++
 }
 
 // observe is the observer of the host.
-func (t *tally) observe(_ protocols.Time, _ protocols.NodeID, e *protocols.Event) {
+func (t *gossipRecorder) observe(_ protocols.Time, _ protocols.NodeID, e *protocols.Event) {
 	if e.Kind != protocols.EventSuspect {
 		return
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	for i := range t.said.Suspicions {
-		if t.said.Suspicions[i].Node == int64(e.Peer) {
+	for i := range t.report.Suspicions {
+		if t.report.Suspicions[i].Node == int64(e.Peer) {
 			return
 		}
 	}
-	t.said.Suspicions = append(t.said.Suspicions, Suspicion{Node: int64(e.Peer), Kind: e.Note, Round: e.Seq, At: time.Now().UnixNano()})
+	t.report.Suspicions = append(t.report.Suspicions, Suspicion{Node: int64(e.Peer), Kind: e.Note, Round: e.Seq, At: time.Now().UnixNano()})
 }
 
 // update copies the counts that only the lane may read.
-func (t *tally) update() {
+func (t *gossipRecorder) update() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.said.Encoded, t.said.Published = t.member.Sent()
-	t.said.Epochs = t.member.Epochs()
+	t.report.Encoded, t.report.Published = t.member.Sent()
+	t.report.Epochs = t.member.Epochs()
 	verdicts, err := t.member.Verdicts()
 	if err != nil {
 		t.failed(err)
 		return
 	}
-	t.said.Verdicts = verdicts
+	t.report.Verdicts = verdicts
 }
 
-// serve opens the address of the metrics. A process of the gossip stores nothing and has nothing to catch up
-// with: it is ready as long as it runs.
-func (t *tally) serve(n *localNode, state *health, h *nettcp.Host, logger *slog.Logger) (io.Closer, error) {
+// serve starts the metrics server. A gossip process stores nothing and never has to catch up, so it is ready whenever
+// it is alive.
+func (t *gossipRecorder) serve(n *localNode, state *health, h *nettcp.Host, logger *slog.Logger) (io.Closer, error) {
 	mux := http.NewServeMux()
-	for _, path := range questions {
-		mux.HandleFunc("GET "+path, state.answers("ok", state.alive))
+	for _, path := range checkPaths {
+		mux.HandleFunc("GET "+path, state.handler("ok", state.alive))
 	}
-	mux.HandleFunc("GET /gossip", t.answer)
+	mux.HandleFunc("GET /gossip", t.serveReport)
 	serveCertificates(mux, h)
 	return n.openMetrics(mux, logger)
 }
 
-func (t *tally) answer(w http.ResponseWriter, r *http.Request) {
+func (t *gossipRecorder) serveReport(w http.ResponseWriter, r *http.Request) {
 	st := t.host.Stats()
 	t.mu.Lock()
-	said := t.said
+	report := t.report
 	if r.URL.Query().Has("short") {
-		said.Deliveries, said.Suspicions, said.Epochs, said.Verdicts = nil, nil, nil, nil
+		report.Deliveries, report.Suspicions, report.Epochs, report.Verdicts = nil, nil, nil, nil
 	}
-	said.Connected, said.CPU = t.host.Connected(), CPUTime()
+	report.Connected, report.CPU = t.host.Connected(), CPUTime()
 	for _, b := range st.BytesOut {
-		said.SentBytes += b
+		report.SentBytes += b
 	}
-	data, err := json.Marshal(&said)
+	data, err := json.Marshal(&report)
 	t.mu.Unlock()
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusInternalServerError)

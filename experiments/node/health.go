@@ -14,14 +14,13 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Three questions about a replica, each stricter than the one before. A supervisor that restarts dead replicas
-// asks Alive. Neither peers nor quorum play a part in it: after an outage of all replicas, the supervisor
-// would kill each of them before the others are there. An operator who restarts one replica after the other
-// asks CaughtUp.
+// The health checks, from weakest to strictest. A supervisor that restarts dead replicas should use Alive, which
+// ignores peers and quorums. Otherwise, after an outage of all replicas, it would kill each replica before the others
+// are up. A rolling restart should use CaughtUp.
 const (
 	// Alive: every lane has answered within 10 s.
 	Alive = "alive"
-	// CanServe: the replica takes part in a view, is connected to a quorum, and its log is written.
+	// CanServe: the replica participates in a view, is connected to a quorum, and can write its log.
 	CanServe = "ready"
 	// CaughtUp: it can serve, and is no more than one checkpoint interval behind the others.
 	CaughtUp = "caught-up"
@@ -30,13 +29,13 @@ const (
 // Starting is the answer of a running replica before it is up, and while it stops.
 const Starting = "starting or stopping"
 
-// questions maps each question to the path at which a replica answers it.
-var questions = map[string]string{Alive: "/healthz", CanServe: "/readyz", CaughtUp: "/caughtup"}
+// checkPaths maps each health check to its HTTP path.
+var checkPaths = map[string]string{Alive: "/healthz", CanServe: "/readyz", CaughtUp: "/caughtup"}
 
 const (
 	probeEvery = time.Second
-	// patience is how long a lane, or the disk, may take to answer a probe.
-	patience = 10 * time.Second
+	// probeTimeout is how long a lane, or the disk, may take to answer a probe.
+	probeTimeout = 10 * time.Second
 )
 
 // hostView is the part of a host that health depends on.
@@ -48,41 +47,41 @@ type hostView interface {
 	Probe(answered, written func())
 }
 
-// heights is implemented by hosts whose peers tell them their positions.
-type heights interface {
+// heightReporter is implemented by hosts that track their peers' executed heights.
+type heightReporter interface {
 	// Heights returns for every replica the last position that it reported as executed, or 0 if it reported
 	// none.
 	Heights() []uint64
 }
 
-// health answers the questions.
+// health implements the health checks.
 type health struct {
 	host  hostView
-	stand *stand
+	views *viewTracker
 	// height is the last position that the replica has executed.
 	height *atomic.Uint64
 	self   int
-	// size of the cluster, which may change.
-	size *atomic.Pointer[size]
-	// The replica may be interval behind the others.
+	// epochInfo holds the cluster's size, which reconfigurations may change.
+	epochInfo *atomic.Pointer[epochInfo]
+	// interval is the maximum lag at which the replica counts as caught up.
 	interval uint64
 
 	up                atomic.Bool
-	born              time.Time
-	answered, written atomic.Int64 // the last time, in ns since born; 0 is not yet
+	started           time.Time
+	answered, written atomic.Int64 // time of the last probe response, in ns since started; 0 before the first
 
 	onTick func() // if set, watch calls it once per probeEvery
 }
 
-// Quorum returns how many replicas a protocol needs to make progress: a majority for protocols that withstand
-// crashes only, or lies only while the network works.
+// Quorum returns the number of replicas that a protocol needs to make progress. That is a majority for crash-fault and
+// XFT protocols.
 func Quorum(e *protocols.Entry, n, f int) int { return e.QuorumSize(n, f) }
 
 // newHealth returns the health of a replica that is not up yet.
-func newHealth(e *protocols.Entry, c *protocols.Config, h hostView, s *stand, height *atomic.Uint64, at *atomic.Pointer[size]) *health {
+func newHealth(e *protocols.Entry, c *protocols.Config, h hostView, s *viewTracker, height *atomic.Uint64, at *atomic.Pointer[epochInfo]) *health {
 	x := &health{
-		host: h, stand: s, height: height, self: int(c.Self), size: at,
-		interval: defaultInterval, born: time.Now(),
+		host: h, views: s, height: height, self: int(c.Self), epochInfo: at,
+		interval: defaultInterval, started: time.Now(),
 	}
 	if slices.ContainsFunc(e.Options, func(o protocols.Option) bool { return o.Name == "checkpoint" }) {
 		x.interval = uint64(c.Options.Int("checkpoint"))
@@ -90,15 +89,16 @@ func newHealth(e *protocols.Entry, c *protocols.Config, h hostView, s *stand, he
 	return x
 }
 
-// others says how many others a quorum takes beside the replica, and how many of them have to have reached a position so that it counts.
-func (x *health) others() (peers, weak int) {
-	at := x.size.Load()
+// peerThresholds returns the number of peers that the replica needs for a quorum, and the number of peers that must
+// report a height before it is trusted.
+func (x *health) peerThresholds() (peers, weak int) {
+	at := x.epochInfo.Load()
 	peers = at.quorum - 1
 	return peers, min(protocols.WeakQuorum(at.f), peers) // f of 2f+1 replicas may be down, which leaves f others
 }
 
-// defaultInterval is for protocols without an option for it. Intervals are counted in slots, of
-// which each holds a request or more.
+// defaultInterval is the checkpoint interval of protocols without that option. It is measured in slots, each of which
+// holds at least one request.
 const defaultInterval = 128
 
 // watch probes the host until ctx is done.
@@ -108,7 +108,7 @@ func (x *health) watch(ctx context.Context) {
 	var lanes, disk atomic.Bool // a probe is under way
 	note := func(at *atomic.Int64, open *atomic.Bool) func() {
 		return func() {
-			at.Store(max(int64(time.Since(x.born)), 1))
+			at.Store(max(int64(time.Since(x.started)), 1))
 			open.Store(false)
 		}
 	}
@@ -133,11 +133,11 @@ func (x *health) watch(ctx context.Context) {
 
 // late returns the time since the last answer to a probe, and whether it is too long.
 func (x *health) late(at *atomic.Int64) (time.Duration, bool) {
-	ago := time.Since(x.born) - time.Duration(at.Load())
-	return ago.Truncate(time.Second), at.Load() > 0 && ago > patience
+	ago := time.Since(x.started) - time.Duration(at.Load())
+	return ago.Truncate(time.Second), at.Load() > 0 && ago > probeTimeout
 }
 
-// alive returns nil also while the replica reads its log, however long that takes.
+// alive checks that the lanes respond. It also passes while the replica replays its log, however long that takes.
 func (x *health) alive() error {
 	if ago, late := x.late(&x.answered); late && x.up.Load() {
 		return fmt.Errorf("a lane has not responded for %s", ago)
@@ -155,15 +155,15 @@ func (x *health) ready() error {
 	if ago, late := x.late(&x.written); late || x.written.Load() == 0 {
 		return fmt.Errorf("the log has not been written for %s", ago)
 	}
-	if x.size.Load().removed {
+	if x.epochInfo.Load().removed {
 		return errors.New("this replica was removed from the cluster")
 	}
-	if peers, _ := x.others(); x.host.Responsive() < peers {
+	if peers, _ := x.peerThresholds(); x.host.Responsive() < peers {
 		return fmt.Errorf("connected to %d other replicas that respond; a quorum needs %d", x.host.Responsive(), peers)
 	}
-	if view, _, part := x.stand.now(); !part {
+	if view, _, participating := x.views.current(); !participating {
 		hint := ""
-		if x.stand.learning() {
+		if x.views.recovering() {
 			hint = ". After a disk loss, most protocols must first order new requests"
 		}
 		return fmt.Errorf("not participating in a view yet; the last known view is %d%s", view, hint)
@@ -175,7 +175,7 @@ func (x *health) caughtUp() error {
 	if err := x.ready(); err != nil {
 		return err
 	}
-	h, ok := x.host.(heights)
+	h, ok := x.host.(heightReporter)
 	if !ok {
 		return errors.New("this program does not track the heights of its peers")
 	}
@@ -184,61 +184,61 @@ func (x *health) caughtUp() error {
 		list = slices.Delete(list, x.self, x.self+1)
 	}
 	slices.Sort(list)
-	own, told := x.height.Load(), uint64(0)
-	_, weak := x.others()
+	own, peerHeight := x.height.Load(), uint64(0)
+	_, weak := x.peerThresholds()
 	if weak > 0 && weak <= len(list) {
-		told = list[len(list)-weak]
+		peerHeight = list[len(list)-weak]
 	}
-	// All others report 0 where nothing was executed yet, but also in the first moments.
-	if told == 0 && weak > 0 && (own > 0 || time.Since(x.born) < patience) {
-		return fmt.Errorf("%d peers %w", weak, errSilent)
+	// Peer heights are 0 if nothing has been executed, but also just after startup.
+	if peerHeight == 0 && weak > 0 && (own > 0 || time.Since(x.started) < probeTimeout) {
+		return fmt.Errorf("%d peers %w", weak, errNoPeerHeights)
 	}
-	if own+x.interval < told {
-		return fmt.Errorf("has executed %d requests, but %d peers have executed %d", own, weak, told)
+	if own+x.interval < peerHeight {
+		return fmt.Errorf("has executed %d requests, but %d peers have executed %d", own, weak, peerHeight)
 	}
 	return nil
 }
 
-// errSilent is the cause when the others have not reported their positions yet.
-var errSilent = errors.New("have not reported their height yet")
+// errNoPeerHeights means that too few peers have reported their heights.
+var errNoPeerHeights = errors.New("have not reported their height yet")
 
-// behind says why the replica has not caught up, or does not know whether it has; "" if it has. A replica that
-// never ran before has nothing to catch up with as long as no other one reports a position.
+// behind returns the reason why the CaughtUp check fails, or "". A replica that starts for the first time counts as
+// caught up while its peers report no height.
 func (x *health) behind() string {
 	err := x.caughtUp()
-	if err == nil || errors.Is(err, errSilent) && x.stand.neverRan() && x.height.Load() == 0 {
+	if err == nil || errors.Is(err, errNoPeerHeights) && x.views.neverRan() && x.height.Load() == 0 {
 		return ""
 	}
 	return err.Error()
 }
 
-// inquiry is a question with what is answered if there is nothing against it.
-type inquiry struct {
-	name, yes string
-	ask       func() error
+// healthCheck is a named check, with the response text for success.
+type healthCheck struct {
+	name, okText string
+	run          func() error
 }
 
-func (x *health) questions() []inquiry {
-	return []inquiry{{Alive, "ok", x.alive}, {CanServe, "ready", x.ready}, {CaughtUp, "caught up", x.caughtUp}}
+func (x *health) checks() []healthCheck {
+	return []healthCheck{{Alive, "ok", x.alive}, {CanServe, "ready", x.ready}, {CaughtUp, "caught up", x.caughtUp}}
 }
 
-// serve adds the paths of the questions to a site.
+// serve registers the handlers of the health checks.
 func (x *health) serve(mux *http.ServeMux) {
-	for _, q := range x.questions() {
-		mux.HandleFunc("GET "+questions[q.name], x.answers(q.yes, q.ask))
+	for _, q := range x.checks() {
+		mux.HandleFunc("GET "+checkPaths[q.name], x.handler(q.okText, q.run))
 	}
 }
 
-// answers returns the handler for one question: its answer is yes, or the reason against it.
-func (x *health) answers(yes string, ask func() error) http.HandlerFunc {
+// handler returns the HTTP handler of a check. It responds with okText or with the check's error.
+func (x *health) handler(okText string, run func() error) http.HandlerFunc {
 	return func(w http.ResponseWriter, _ *http.Request) {
-		switch err := ask(); {
+		switch err := run(); {
 		case err != nil:
 			http.Error(w, err.Error(), http.StatusServiceUnavailable)
 		case !x.up.Load():
 			fmt.Fprintln(w, Starting)
 		default:
-			fmt.Fprintln(w, yes)
+			fmt.Fprintln(w, okText)
 		}
 	}
 }

@@ -17,20 +17,20 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// bench is a host that a test holds up.
-type bench struct {
+// fakeHost is a host whose lanes and disk a test can stall.
+type fakeHost struct {
 	mu        sync.Mutex
 	connected int
 	lanes     []func() // probes that wait for a lane
-	disk      []func() // and for the disk
+	disk      []func() // probes that wait for the disk
 	stuck     bool
 	slow      bool
 	heights   []uint64
 }
 
-func (b *bench) Responsive() int { return b.connected }
+func (b *fakeHost) Responsive() int { return b.connected }
 
-func (b *bench) Probe(answered, written func()) {
+func (b *fakeHost) Probe(answered, written func()) {
 	b.set(func() {
 		b.lanes = append(b.lanes, answered)
 		if written != nil {
@@ -39,8 +39,8 @@ func (b *bench) Probe(answered, written func()) {
 	})
 }
 
-// set changes something, and answers what can be answered then.
-func (b *bench) set(change func()) {
+// set applies a change, and then answers the probes that are not stalled.
+func (b *fakeHost) set(change func()) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	change()
@@ -58,20 +58,20 @@ func (b *bench) set(change func()) {
 	}
 }
 
-func (b *bench) Heights() []uint64 { return b.heights }
+func (b *fakeHost) Heights() []uint64 { return b.heights }
 
-// deaf is a host without Heights.
-type deaf struct{ hostView }
+// hostWithoutHeights hides the Heights method of a host.
+type hostWithoutHeights struct{ hostView }
 
-// check starts the health of replica 0 of n, which has executed so many requests.
-func check(t *testing.T, model protocols.FaultModel, n, f int, h hostView, height uint64) *health {
+// startHealth starts the health checks of replica 0 of n, at the given height.
+func startHealth(t *testing.T, model protocols.FaultModel, n, f int, h hostView, height uint64) *health {
 	e := &protocols.Entry{FaultModel: model}
-	s := newStand(e)
+	s := newViewTracker(e)
 	s.observe(&protocols.Event{Kind: protocols.EventNewView})
 	at := new(atomic.Uint64)
 	at.Store(height)
-	var of atomic.Pointer[size]
-	of.Store(&size{n: n, f: f, quorum: Quorum(e, n, f)})
+	var of atomic.Pointer[epochInfo]
+	of.Store(&epochInfo{n: n, f: f, quorum: Quorum(e, n, f)})
 	x := newHealth(e, &protocols.Config{N: n, F: f}, h, s, at, &of)
 	ctx, cancel := context.WithCancel(context.Background())
 	t.Cleanup(cancel)
@@ -81,23 +81,23 @@ func check(t *testing.T, model protocols.FaultModel, n, f int, h hostView, heigh
 	return x
 }
 
-// Who waits for a replica can tell one that is up from one that may still fail to start.
+// The response distinguishes a replica that is up from a replica that may still fail to start.
 func TestStarting(t *testing.T) {
 	x := &health{}
 	for _, want := range []string{Starting, "ok"} {
 		w := httptest.NewRecorder()
-		x.answers("ok", x.alive)(w, nil)
+		x.handler("ok", x.alive)(w, nil)
 		require.Equal(t, http.StatusOK, w.Code)
 		require.Equal(t, want+"\n", w.Body.String())
 		x.up.Store(true)
 	}
 }
 
-// Peers and views play no part in whether a replica lives, only its lanes do.
+// The Alive check depends only on the lanes, not on peers or views.
 func TestAlive(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := &bench{stuck: true}
-		x := check(t, protocols.Byzantine, 4, 1, b, 0)
+		b := &fakeHost{stuck: true}
+		x := startHealth(t, protocols.Byzantine, 4, 1, b, 0)
 		time.Sleep(time.Hour)
 		require.NoError(t, x.alive(), "it reads its log")
 		require.ErrorContains(t, x.ready(), "starting")
@@ -106,7 +106,7 @@ func TestAlive(t *testing.T) {
 		require.NoError(t, x.alive())
 		require.ErrorContains(t, x.ready(), "connected to 0 other replicas that respond; a quorum needs 2")
 		b.set(func() { b.stuck = true })
-		time.Sleep(patience - probeEvery)
+		time.Sleep(probeTimeout - probeEvery)
 		require.NoError(t, x.alive())
 		time.Sleep(3 * probeEvery)
 		require.ErrorContains(t, x.alive(), "a lane has not responded for 1")
@@ -129,18 +129,18 @@ func TestReady(t *testing.T) {
 		{protocols.Crash, 5, 2, 2},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			b := &bench{connected: tc.needs}
-			x := check(t, tc.model, tc.n, tc.f, b, 0)
+			b := &fakeHost{connected: tc.needs}
+			x := startHealth(t, tc.model, tc.n, tc.f, b, 0)
 			require.NoError(t, x.ready())
 			b.connected--
 			require.ErrorContains(t, x.ready(), "connected to")
 		})
 	}
 	synctest.Test(t, func(t *testing.T) {
-		b := &bench{connected: 3}
-		x := check(t, protocols.Byzantine, 4, 1, b, 0)
+		b := &fakeHost{connected: 3}
+		x := startHealth(t, protocols.Byzantine, 4, 1, b, 0)
 		b.set(func() { b.slow = true })
-		time.Sleep(patience + 2*probeEvery)
+		time.Sleep(probeTimeout + 2*probeEvery)
 		require.ErrorContains(t, x.ready(), "the log has not been written for 1")
 		require.NoError(t, x.alive())
 		b.set(func() {
@@ -148,9 +148,9 @@ func TestReady(t *testing.T) {
 			b.slow = false
 		})
 		require.NoError(t, x.ready())
-		x.stand.observe(&protocols.Event{Kind: protocols.EventViewChange, View: 1})
+		x.views.observe(&protocols.Event{Kind: protocols.EventViewChange, View: 1})
 		require.ErrorContains(t, x.ready(), "not participating in a view")
-		x.stand.observe(&protocols.Event{Kind: protocols.EventNewView, View: 1})
+		x.views.observe(&protocols.Event{Kind: protocols.EventNewView, View: 1})
 		require.NoError(t, x.ready())
 		x.up.Store(false)
 		require.ErrorContains(t, x.ready(), "starting or stopping")
@@ -162,20 +162,20 @@ func TestCaughtUp(t *testing.T) {
 		name    string
 		own     uint64
 		heights []uint64
-		want    string // "" for yes
+		want    string // "" if the check passes
 	}{
 		{"with the others", 1000, []uint64{0, 1000, 1001, 1002}, ""},
 		{"an interval behind", 1000, []uint64{0, 5000, 1128, 900}, ""},
 		{"further behind", 1000, []uint64{0, 1129, 1129, 0}, "has executed 1000 requests, but 2 peers have executed 1129"},
-		{"what it says itself does not count", 1000, []uint64{9000, 9000, 1000, 1000}, ""},
-		{"one other has spoken", 1000, []uint64{0, 1000, 0, 0}, "2 peers have not reported their height yet"},
+		{"its own height is ignored", 1000, []uint64{9000, 9000, 1000, 1000}, ""},
+		{"one peer has reported", 1000, []uint64{0, 1000, 0, 0}, "2 peers have not reported their height yet"},
 		{"new to a cluster that ran", 0, []uint64{0, 500, 500, 500}, "has executed 0 requests"},
-		{"no word yet", 0, []uint64{0, 0, 0, 0}, "have not reported"},
+		{"no reports yet", 0, []uint64{0, 0, 0, 0}, "have not reported"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				b := &bench{connected: 3, heights: tc.heights}
-				x := check(t, protocols.Byzantine, 4, 1, b, tc.own)
+				b := &fakeHost{connected: 3, heights: tc.heights}
+				x := startHealth(t, protocols.Byzantine, 4, 1, b, tc.own)
 				if tc.want == "" {
 					require.NoError(t, x.caughtUp())
 				} else {
@@ -186,33 +186,33 @@ func TestCaughtUp(t *testing.T) {
 			})
 		})
 	}
-	// Of 2f+1 replicas f are down: those that are left are enough to catch up with.
+	// With f of 2f+1 replicas down, the remaining peers suffice for the check.
 	for _, tc := range []struct {
 		model   protocols.FaultModel
 		f       int
 		heights []uint64
 	}{{protocols.Crash, 1, []uint64{0, 1000, 0}}, {protocols.CrossFault, 2, []uint64{0, 0, 1000, 1000, 0}}} {
 		synctest.Test(t, func(t *testing.T) {
-			b := &bench{connected: tc.f, heights: tc.heights}
-			require.NoError(t, check(t, tc.model, 2*tc.f+1, tc.f, b, 1000).caughtUp())
-			require.ErrorContains(t, check(t, tc.model, 2*tc.f+1, tc.f, b, 9).caughtUp(), "has executed 9 requests")
+			b := &fakeHost{connected: tc.f, heights: tc.heights}
+			require.NoError(t, startHealth(t, tc.model, 2*tc.f+1, tc.f, b, 1000).caughtUp())
+			require.ErrorContains(t, startHealth(t, tc.model, 2*tc.f+1, tc.f, b, 9).caughtUp(), "has executed 9 requests")
 		})
 	}
 	synctest.Test(t, func(t *testing.T) {
-		b := &bench{connected: 3, heights: make([]uint64, 4)}
-		x := check(t, protocols.Byzantine, 4, 1, b, 0)
-		x.stand.begin(protocols.Fresh)
+		b := &fakeHost{connected: 3, heights: make([]uint64, 4)}
+		x := startHealth(t, protocols.Byzantine, 4, 1, b, 0)
+		x.views.begin(protocols.Fresh)
 		require.Empty(t, x.behind(), "a new cluster has nothing to catch up with")
-		x.stand.begin(protocols.Recovered)
-		x.stand.observe(&protocols.Event{Kind: protocols.EventNewView})
+		x.views.begin(protocols.Recovered)
+		x.views.observe(&protocols.Event{Kind: protocols.EventNewView})
 		require.Equal(t, "2 peers have not reported their height yet", x.behind(), "its log may hold more than it has executed")
-		time.Sleep(patience)
-		require.NoError(t, x.caughtUp(), "nobody has executed anything")
+		time.Sleep(probeTimeout)
+		require.NoError(t, x.caughtUp(), "no replica has executed anything")
 		require.Empty(t, x.behind())
-		x.stand.begin(protocols.Fresh)
+		x.views.begin(protocols.Fresh)
 		b.heights = []uint64{0, 500, 500, 500}
 		require.Contains(t, x.behind(), "has executed 0 requests", "new to a cluster that ran")
-		x = check(t, protocols.Byzantine, 4, 1, deaf{b}, 0)
+		x = startHealth(t, protocols.Byzantine, 4, 1, hostWithoutHeights{b}, 0)
 		require.ErrorContains(t, x.caughtUp(), "does not track the heights of its peers")
 	})
 }

@@ -19,11 +19,10 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// closers are the open files, listeners and hosts of one life of a node, in the order in which they were
-// opened.
+// closers holds the open files, listeners and hosts of one incarnation, in the order in which they were opened.
 type closers []io.Closer
 
-// Close closes them, the last one first.
+// Close closes them in reverse order.
 func (c closers) Close() error {
 	var err error
 	for i := len(c) - 1; i >= 0; i-- {
@@ -34,7 +33,7 @@ func (c closers) Close() error {
 	return err
 }
 
-// open starts a server at an address that the file of the node has under a key.
+// open starts an HTTP server. key names the address's setting in node.yaml, for error messages.
 func (n *localNode) open(key, address string, mux *http.ServeMux, logger *slog.Logger) (io.Closer, error) {
 	ln, err := netaddr.Listen(context.Background(), net.ListenConfig{}, address, logger)
 	if err != nil && enrol.IsLeaf(protocols.NodeID(n.Node)) {
@@ -55,10 +54,10 @@ func (n *localNode) open(key, address string, mux *http.ServeMux, logger *slog.L
 			logger.Error("the HTTP server failed", "key", key, "error", err)
 		}
 	}()
-	// A server that is closed before it began leaves its listener open for a moment.
+	// Close the listener explicitly: a server that is closed before Serve runs leaves it open for a moment.
 	return closers{ln, srv}, nil
 }
 
-// FingerprintHeader is a header of all answers of a node, and identifies it: another process may listen at the
-// address of a node that is down.
+// FingerprintHeader identifies the node in all its responses, because another process may listen at the address of a
+// node that is down.
 const FingerprintHeader = "Edgebft-Node"

@@ -17,8 +17,7 @@ import (
 	"github.com/edgebft/edgebft/internal/system/netaddr"
 )
 
-// listener opens the address at which a node listens if that is not the one in the file of the
-// cluster; otherwise it returns nil.
+// listener opens the node's listen address if one overrides the address in the cluster file. Otherwise it returns nil.
 func (n *localNode) listener(ctx context.Context, logger *slog.Logger) (net.Listener, error) {
 	if n.Listen == "" {
 		return nil, nil
@@ -36,7 +35,7 @@ func (n *localNode) listener(ctx context.Context, logger *slog.Logger) (net.List
 // lookupTimeout bounds all name lookups of chooseListen.
 const lookupTimeout = 5 * time.Second
 
-// machineView is how this machine sees names and addresses.
+// machineView abstracts this machine's name resolution and local addresses.
 type machineView struct {
 	lookup    func(ctx context.Context, network, host string) ([]netip.Addr, error)
 	has       func(netip.Addr) bool
@@ -60,8 +59,8 @@ func (v machineView) resolve(ctx context.Context, address string) (list []netip.
 	return list, err
 }
 
-// chooseListen makes a node listen on all interfaces if a listener on address, which its peers dial, would miss them.
-// Explicit listen addresses, and metrics on another host than that address, are not changed.
+// chooseListen makes a node listen on all interfaces if its peers could not reach a listener bound to the address that
+// they dial. It changes neither explicit listen addresses nor a metrics address with a different host.
 func (n *localNode) chooseListen(ctx context.Context, c *Cluster, address string, v machineView, logger *slog.Logger) {
 	host, port, _ := net.SplitHostPort(address)
 	metricsHost, metricsPort, _ := net.SplitHostPort(n.Metrics)

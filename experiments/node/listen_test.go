@@ -19,7 +19,7 @@ import (
 
 func TestChooseListen(t *testing.T) {
 	for _, c := range []struct {
-		name, own, peer string // what the two names resolve to
+		name, own, peer string // own and peer are the addresses that pi1 and pi2 resolve to
 		listen, metrics string
 		want            [2]string
 	}{
@@ -83,10 +83,10 @@ func TestLocalCheckNeedsNoRouteToTheMetricsAddress(t *testing.T) {
 	defer server.Close()
 	_, port, _ := net.SplitHostPort(server.Listener.Addr().String())
 	n := &localNode{config: &Node{Metrics: "not..resolvable:" + port}}
-	_, _, _, err := n.askMetrics("/node", true)
+	_, _, _, err := n.getFromMetrics("/node", true)
 	require.NoError(t, err)
-	_, _, _, err = n.askMetrics("/other-program", true)
+	_, _, _, err = n.getFromMetrics("/other-program", true)
 	require.Error(t, err)
-	_, _, _, err = n.askMetrics("/node", false)
+	_, _, _, err = n.getFromMetrics("/node", false)
 	require.Error(t, err)
 }

@@ -25,7 +25,7 @@ func LimitMemory() {
 	limitMemory(total)
 }
 
-// capacity writes the two limits on the state, and their use.
+// capacity writes the memory limit and the state size limit, with their current usage.
 func (x exposition) capacity(prefix string, stateBytes int64) {
 	gauge := func(name, help string, bytes int64) {
 		if x.family(prefix+name, "gauge", help); bytes > 0 {

@@ -25,51 +25,51 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// metrics of one replica.
+// metrics holds the metrics of one replica.
 type metrics struct {
 	labels string // common to all metrics, in the syntax of Prometheus
 
 	instances      []string // protocols.Entry.Instances
 	loggedInstance string   // owned by the caller of logInstance
 
-	stand         *stand
-	height, final atomic.Uint64
-	root          atomic.Pointer[root]
-	events        [16]atomic.Uint64
-	witness       *witness
-	network       func() Going
-	behind        func() string // why the replica has not caught up
-	health        *health
-	source        *sourceAgent
-	clock         *clockview.View // may be nil
-	readings      func() nettcp.Readings
-	certificates  func() (own *x509.Certificate, authorities []*x509.Certificate)
-	about         about
-	size          atomic.Pointer[size]
-	stable        stable
-	divergence    divergenceAlarm
-	replayTarget  atomic.Uint64 // see State.ReplayTarget
-	stateBytes    atomic.Int64  // see protocols.Config.OnStateSize
-	panics        recentPanics
-	born          time.Time
-	executed      atomic.Int64  // when the last request was, in ns since born; 0 is not yet
-	changes       atomic.Uint64 // of the view
-	wrong         atomic.Uint64 // states
+	views          *viewTracker
+	height, final  atomic.Uint64
+	root           atomic.Pointer[root]
+	events         [16]atomic.Uint64
+	recorder       *executionRecorder
+	network        func() Going
+	behind         func() string // why the replica has not caught up
+	health         *health
+	source         *sourceAgent
+	clock          *clockview.View // may be nil
+	readings       func() nettcp.Readings
+	certificates   func() (own *x509.Certificate, authorities []*x509.Certificate)
+	static         staticInfo
+	epochInfo      atomic.Pointer[epochInfo]
+	stable         checkpointTracker
+	divergence     divergenceAlarm
+	replayTarget   atomic.Uint64 // see State.ReplayTarget
+	stateBytes     atomic.Int64  // see protocols.Config.OnStateSize
+	panics         recentPanics
+	started        time.Time
+	lastExecutedAt atomic.Int64 // in ns since started; 0 before the first request
+	viewChanges    atomic.Uint64
+	rootMismatches atomic.Uint64
 
-	mu     sync.Mutex
-	damage map[string]uint64 // by kind
+	mu          sync.Mutex
+	corruptions map[string]uint64 // by kind
 }
 
-// about is what does not change in the life of a process.
-type about struct {
+// staticInfo holds the values that are constant for an incarnation.
+type staticInfo struct {
 	self     protocols.NodeID
-	data     string // directory, "" for none
+	data     string // data directory, or ""
 	maxRules int    // see State.MaxRules
 	edge     bool   // options.edge in the scenario file
 }
 
-// size is how many members the cluster has in an epoch.
-type size struct {
+// epochInfo holds the cluster's size and settings in an epoch.
+type epochInfo struct {
 	epoch        uint64
 	n, f, quorum int
 	version      uint32
@@ -85,38 +85,38 @@ type root struct {
 
 func newMetrics(e *protocols.Entry, id protocols.NodeID) *metrics {
 	return &metrics{
-		witness: newWitness(e.Finality), stand: newStand(e), damage: make(map[string]uint64),
-		stable: stable{composed: len(e.Instances) > 0}, born: time.Now(), instances: e.Instances,
+		recorder: newExecutionRecorder(e.Finality), views: newViewTracker(e), corruptions: make(map[string]uint64),
+		stable: checkpointTracker{composed: len(e.Instances) > 0}, started: time.Now(), instances: e.Instances,
 		divergence: divergenceAlarm{logger: slog.New(slog.DiscardHandler)},
 		labels:     fmt.Sprintf("protocol=%q,replica=%q", e.Name, strconv.Itoa(int(id))),
 	}
 }
 
-// damaged counts a damage of the storage, by one of a few kinds.
-func (m *metrics) damaged(kind string) {
+// countCorruption counts a detected storage corruption. The set of kinds is small.
+func (m *metrics) countCorruption(kind string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.damage[kind]++
+	m.corruptions[kind]++
 }
 
-// observe takes the events of the replica, from any of its lanes, with the time since the host was made.
+// observe handles an event from any of the replica's lanes. at is the time since the host was created.
 func (m *metrics) observe(at protocols.Time, ev *protocols.Event) {
 	if int(ev.Kind) < len(m.events) {
 		m.events[ev.Kind].Add(1)
 	}
-	m.witness.observe(ev)
-	m.stand.observe(ev)
+	m.recorder.observe(ev)
+	m.views.observe(ev)
 	m.stable.observe(ev)
 	m.panics.observe(ev)
 	switch ev.Kind {
 	case protocols.EventExecuted:
 		m.height.Store(ev.Index)
-		m.executed.Store(int64(at))
+		m.lastExecutedAt.Store(int64(at))
 	case protocols.EventTransfer:
 		m.height.Store(ev.Index)
 	case protocols.EventViewChange:
 		if ev.Note == "" && ev.Index == 0 {
-			m.changes.Add(1)
+			m.viewChanges.Add(1)
 		}
 	case protocols.EventProtocol:
 		m.observeDivergence(ev)
@@ -128,39 +128,38 @@ func (m *metrics) observe(at protocols.Time, ev *protocols.Event) {
 	}
 }
 
-// State describes a replica to people, at /status.
+// State is a replica's status report for operators, served at /status.
 type State struct {
-	// View or instance of the replica, and the number of its leader.
+	// View is the replica's view or instance, and Primary is the id of its leader.
 	View    uint64 `json:"view"`
 	Primary int64  `json:"primary"`
 	// Instance is the kind of a composition's current instance, such as quorum, chain or backup. View is its number.
 	Instance string `json:"instance,omitempty"`
-	// Learns says that the replica lost its disk. It may not vote until the others have told it the votes that
-	// it forgot.
+	// Learns is true if the replica lost its disk. It may not vote until it has recovered its earlier votes from its
+	// peers.
 	Learns bool `json:"learns,omitempty"`
 	// Unready is true if the replica fails the check CanServe; Behind then has the reason.
 	Unready bool `json:"unready,omitempty"`
-	// Behind says why the replica has not caught up with the others, or does not know; until then Height
-	// may be 0 although its log holds more.
+	// Behind is the reason why the replica is not known to have caught up. While it is set, Height may be 0 although the
+	// log holds more.
 	Behind string `json:"behind,omitempty"`
 	Height uint64 `json:"height"`
 	Final  uint64 `json:"final"`
 	// ReplayTarget is the last checkpoint before the restart. It is omitted while Height is at or above it.
 	ReplayTarget uint64 `json:"replay_target,omitempty"`
-	// RootAt is the position at which Root, in hexadecimal, was the root of the state; 0
-	// if none is known.
+	// Root is the state root at position RootAt, in hexadecimal. RootAt is 0 if no root is known.
 	RootAt uint64 `json:"root_at"`
 	Root   string `json:"root,omitempty"`
-	// Network is the revision of network.yaml that the replica applies, Topology the shape of its links, and
-	// Faults the faults of the network on top of it.
+	// Network is the revision of network.yaml that the replica has applied. Topology is the topology that its links
+	// emulate, and Faults lists the injected network faults.
 	Network  int64    `json:"network"`
 	Topology string   `json:"topology,omitempty"`
 	Faults   []string `json:"faults,omitempty"`
-	// Release is the version of the binary, and ClusterVersion that of the epoch. Older releases omit all three.
+	// Release is the binary's version, and ClusterVersion is the cluster version of Epoch. Older releases omit all three.
 	Release        string `json:"release,omitempty"`
 	Epoch          uint64 `json:"epoch"`
 	ClusterVersion uint32 `json:"cluster_version,omitempty"`
-	// ModelVersion is that of the binary's link shaper. Binaries of version 1 omit it.
+	// ModelVersion is the model version of the binary's link shaper. Binaries with version 1 omit it.
 	ModelVersion int `json:"model_version,omitempty"`
 	// DivergedAt is the position at which the replica found that its state differs from those of f+1 others. It is 0
 	// again once a quorum shares a later checkpoint with the replica.
@@ -182,12 +181,12 @@ type State struct {
 
 // status serves State.
 func (m *metrics) status(w http.ResponseWriter, _ *http.Request) {
-	view, primary, _ := m.stand.now()
-	st := State{View: view, Primary: int64(primary), Learns: m.stand.learning(), Behind: m.behind(), Height: m.height.Load(), Final: m.final.Load()}
+	view, primary, _ := m.views.current()
+	st := State{View: view, Primary: int64(primary), Learns: m.views.recovering(), Behind: m.behind(), Height: m.height.Load(), Final: m.final.Load()}
 	st.Instance = m.instanceKind(view)
-	going, at := m.network(), m.size.Load()
-	st.ModelVersion, st.Edge, st.EdgeChanged = scenario.ModelVersion, at.edge, at.edge != m.about.edge
-	st.DivergedAt, st.MaxRules = m.divergence.position.Load(), m.about.maxRules
+	network, at := m.network(), m.epochInfo.Load()
+	st.ModelVersion, st.Edge, st.EdgeChanged = scenario.ModelVersion, at.edge, at.edge != m.static.edge
+	st.DivergedAt, st.MaxRules = m.divergence.position.Load(), m.static.maxRules
 	st.LedgerTime = m.clockStatus()
 	m.panics.report(&st)
 	if target := m.replayTarget.Load(); st.Height < target {
@@ -195,17 +194,17 @@ func (m *metrics) status(w http.ResponseWriter, _ *http.Request) {
 	}
 	st.Unready = m.health.ready() != nil
 	st.Release, st.Epoch, st.ClusterVersion = version.Read().Version, at.epoch, at.version
-	st.Network, st.Topology, st.Faults = going.Revision, going.Topology, going.Faults
+	st.Network, st.Topology, st.Faults = network.Revision, network.Topology, network.Faults
 	if r := m.root.Load(); r != nil {
 		st.RootAt, st.Root = r.index, hex.EncodeToString(r.digest[:])
 	}
-	answer(w, st)
+	writeJSON(w, st)
 }
 
-// watch adds the counters of the host.
-func (m *metrics) watch(h *nettcp.Host) {
-	m.witness.stats, m.readings, m.certificates = h.Stats, h.Readings, h.Certificates
-	m.witness.replaying = h.Replaying
+// attachHost connects the metrics to the host's counters.
+func (m *metrics) attachHost(h *nettcp.Host) {
+	m.recorder.stats, m.readings, m.certificates = h.Stats, h.Readings, h.Certificates
+	m.recorder.replaying = h.Replaying
 }
 
 // serve answers /metrics.
@@ -222,8 +221,8 @@ func (m *metrics) serve(w http.ResponseWriter, _ *http.Request) {
 	}
 	x.capacity("", m.stateBytes.Load())
 	m.storage(x)
-	if m.witness.stats != nil {
-		s := m.witness.stats()
+	if m.recorder.stats != nil {
+		s := m.recorder.stats()
 		x.host(&s)
 	}
 	if m.readings != nil {
@@ -234,60 +233,60 @@ func (m *metrics) serve(w http.ResponseWriter, _ *http.Request) {
 	vm.WriteProcessMetrics(w)
 }
 
-// membership says who the replica is among the others.
+// membership writes the metrics of the cluster's size and of the replica's role and health.
 func (m *metrics) membership(x exposition) {
-	at := m.size.Load()
+	at := m.epochInfo.Load()
 	if at == nil {
-		at = new(size)
+		at = new(epochInfo)
 	}
 	x.gauge("epoch", "number of reconfigurations so far", at.epoch)
 	x.gauge("replicas", "number of replicas in the cluster", uint64(at.n))
 	x.gauge("faults_tolerated", "number of replicas that may fail at the same time", uint64(at.f))
 	x.gauge("quorum", "number of replicas needed for progress", uint64(at.quorum))
-	view, primary, part := m.stand.now()
+	view, primary, participating := m.views.current()
 	x.gauge("view", "current view or instance of the replica", view)
 	m.servingInstance(x, view)
 	x.family("is_primary", "gauge", "1 if the replica leads its view")
-	x.flag("is_primary", part && primary == m.about.self)
-	x.counter("view_changes_total", "number of times the replica left a view because of its leader", m.changes.Load())
+	x.flag("is_primary", participating && primary == m.static.self)
+	x.counter("view_changes_total", "number of times the replica left a view because of its leader", m.viewChanges.Load())
 	x.family("voting", "gauge", "0 if the replica lost its disk and may not vote yet")
-	x.flag("voting", !m.stand.learning())
+	x.flag("voting", !m.views.recovering())
 	x.family("ready", "gauge", "1 if the health check passes: alive, ready, caught-up")
 	if m.health != nil {
-		for _, q := range m.health.questions() {
-			x.flag("ready", q.ask() == nil, "check", q.name)
+		for _, q := range m.health.checks() {
+			x.flag("ready", q.run() == nil, "check", q.name)
 		}
 	}
 }
 
-// progress says how far the replica is.
+// progress writes the metrics of execution progress.
 func (m *metrics) progress(x exposition) {
 	x.gauge("executed_height", "last executed position in the total order", m.height.Load())
 	x.gauge("final_height", "position up to which the order is final", m.final.Load())
 	x.family("stable_checkpoint_height", "gauge", "position of the replica's latest stable checkpoint; absent before the first")
-	if height, known := m.stable.now(); known {
+	if height, known := m.stable.current(); known {
 		x.add("stable_checkpoint_height", height)
 	}
 	x.family("last_execution_timestamp_seconds", "gauge", "time of the last executed request; absent if none was executed since startup")
-	if at := m.executed.Load(); at > 0 {
-		x.date("last_execution_timestamp_seconds", time.Now().Add(time.Duration(at)-time.Since(m.born)))
+	if at := m.lastExecutedAt.Load(); at > 0 {
+		x.date("last_execution_timestamp_seconds", time.Now().Add(time.Duration(at)-time.Since(m.started)))
 	}
 	x.family("requests_total", "counter", "ordered requests: executed, or skipped as duplicate")
 	x.add("requests_total", m.events[protocols.EventExecuted].Load(), "result", "executed")
 	x.add("requests_total", m.events[protocols.EventDuplicate].Load(), "result", "duplicate")
-	x.counter("root_mismatch_total", "number of times the replica's state differed from those of f+1 other replicas", m.wrong.Load())
+	x.counter("root_mismatch_total", "number of times the replica's state differed from those of f+1 other replicas", m.rootMismatches.Load())
 }
 
-// storage says how the stored data are.
+// storage writes the metrics of corruption, disk space and certificate expiry.
 func (m *metrics) storage(x exposition) {
 	m.mu.Lock()
-	damage := maps.Clone(m.damage)
+	damage := maps.Clone(m.corruptions)
 	m.mu.Unlock()
 	x.family("storage_damage_total", "counter", "corruption detected in the replica's stored data")
 	for _, kind := range slices.Sorted(maps.Keys(damage)) {
 		x.add("storage_damage_total", damage[kind], "kind", kind)
 	}
-	free, size, err := disk.Space(m.about.data)
+	free, size, err := disk.Space(m.static.data)
 	known := err == nil
 	x.family("data_free_bytes", "gauge", "bytes available to the replica on the data file system")
 	if known {
@@ -307,7 +306,7 @@ func (m *metrics) storage(x exposition) {
 	}
 }
 
-// readings writes what the host measures.
+// readings writes the host's measurements of peers, requests and the log.
 func (x exposition) readings(r *nettcp.Readings) {
 	x.family("peer_connected", "gauge", "1 if the replica is connected to the peer")
 	for _, p := range r.Peers {

@@ -14,15 +14,15 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Damage is counted by kind, and the view is shown as soon as a replica says it.
+// Corruption is counted by kind, and the view appears as soon as the replica reports it.
 func TestMetrics(t *testing.T) {
 	m := newMetrics(&protocols.Entry{Name: "pbft", FaultModel: protocols.Byzantine}, 2)
-	m.stand.begin(protocols.Recovered)
+	m.views.begin(protocols.Recovered)
 	m.observe(1, &protocols.Event{Kind: protocols.EventNewView, View: 5, Peer: 1})
 	m.observe(2, &protocols.Event{Kind: protocols.EventProtocol, Note: protocols.NoteWrongState})
-	m.about.self = 1
+	m.static.self = 1
 	for _, kind := range []string{"record", "state", "record"} {
-		m.damaged(kind)
+		m.countCorruption(kind)
 	}
 	w := httptest.NewRecorder()
 	m.serve(w, nil)

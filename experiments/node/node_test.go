@@ -23,7 +23,7 @@ import (
 	"github.com/edgebft/edgebft/internal/harness/testenv"
 )
 
-// newCluster makes the files of a cluster and reads them again.
+// newCluster creates and opens a cluster.
 func newCluster(t testing.TB, set ...string) *deploy.Cluster {
 	catalog := node.Catalog()
 	s, err := scenario.Parse("test", []byte("{}"), append([]string{"mode=local", "protocol=pbft", "f=1", "workload.app=kv", "workload.keys=64"}, set...)...)
@@ -46,13 +46,13 @@ func TestBadNodeFiles(t *testing.T) {
 		{name: "unknown value", replace: "fsync: always", by: "fsync: sometimes", want: "always, drill, never, off"},
 		{name: "no such replica", replace: "node: 1", by: "node: 9", want: "9 is not a replica of"},
 		{name: "no node", replace: "node: 1\n", by: "", want: "node is missing"},
-		{name: "profiler for all", replace: "fsync: always", by: "fsync: always\npprof: 0.0.0.0:6060", want: "is not on a loopback interface"},
+		{name: "public profiler", replace: "fsync: always", by: "fsync: always\npprof: 0.0.0.0:6060", want: "is not on a loopback interface"},
 		{name: "seed of another", want: "does not belong to replica 1", change: func(t *testing.T, c *deploy.Cluster) {
 			data, err := os.ReadFile(filepath.Join(c.Path(deploy.ReplicaName(0)), node.SeedFile))
 			require.NoError(t, err)
 			require.NoError(t, os.WriteFile(filepath.Join(c.Path(deploy.ReplicaName(1)), node.SeedFile), data, 0o600))
 		}},
-		{name: "seed for all to see", want: "can be read by others", change: func(t *testing.T, c *deploy.Cluster) {
+		{name: "world-readable seed", want: "can be read by others", change: func(t *testing.T, c *deploy.Cluster) {
 			require.NoError(t, os.Chmod(filepath.Join(c.Path(deploy.ReplicaName(1)), node.SeedFile), 0o644))
 		}},
 		{name: "certificate of another", want: "does not match the key of replica 1", change: func(t *testing.T, c *deploy.Cluster) {
@@ -76,7 +76,7 @@ func TestBadNodeFiles(t *testing.T) {
 				require.NoError(t, os.WriteFile(path, []byte(strings.Replace(string(data), tc.replace, tc.by, 1)), 0o600))
 			}
 			ctx, cancel := context.WithCancel(context.Background())
-			cancel() // if nothing is wrong it ends at once
+			cancel() // so that Serve returns even if it accepts the files
 			err := node.Serve(ctx, path, catalog, slog.New(slog.NewTextHandler(io.Discard, nil)), new(slog.LevelVar), nil)
 			require.ErrorContains(t, err, tc.want)
 			require.Equal(t, exit.Usage, exit.Code(err), "%v", err)
@@ -156,14 +156,14 @@ func TestBadBLSKeys(t *testing.T) {
 		require.NoError(t, err)
 		require.NoError(t, os.WriteFile(c.Path(node.ClusterFile), []byte(strings.Replace(string(data), c.Replicas[1].BLS, instead(c), 1)), 0o600))
 		ctx, cancel := context.WithCancel(t.Context())
-		cancel() // if nothing is wrong it ends at once
+		cancel() // so that Serve returns even if it accepts the files
 		err = node.Serve(ctx, filepath.Join(c.Path(deploy.ReplicaName(1)), node.NodeFile), node.Catalog(), slog.New(slog.DiscardHandler), new(slog.LevelVar), nil)
 		require.ErrorContains(t, err, want)
 		require.Equal(t, exit.Usage, exit.Code(err))
 	}
 }
 
-// TestServe runs a node and asks it what it is asked in operation.
+// TestServe runs a node and queries its HTTP endpoints.
 func TestServe(t *testing.T) {
 	c := newCluster(t)
 	path := filepath.Join(c.Path(deploy.ReplicaName(0)), node.NodeFile)
@@ -186,15 +186,15 @@ func TestServe(t *testing.T) {
 		text, err := io.ReadAll(res.Body)
 		require.NoError(t, err)
 		require.NoError(t, res.Body.Close())
-		if want == "" { // it is alone
+		if want == "" { // the replica has no peers, so these checks fail
 			require.Equal(t, http.StatusServiceUnavailable, res.StatusCode, url)
 			continue
 		}
 		require.Equal(t, http.StatusOK, res.StatusCode)
 		require.Contains(t, string(text), want)
 		if url == "/metrics" {
-			exposed(t, string(text))
-			documented(t, "metrics", string(text))
+			requireExpositionFormat(t, string(text))
+			requireDocumented(t, "metrics", string(text))
 		}
 	}
 	res, err := http.Get("http://" + n.Metrics + "/order?from=first")
@@ -210,8 +210,8 @@ func TestServe(t *testing.T) {
 	require.Error(t, err, "it is down")
 }
 
-// exposed checks the text format of Prometheus: each series once, after the type of its family.
-func exposed(t *testing.T, text string) {
+// requireExpositionFormat checks the text format of Prometheus: each series once, after the type of its family.
+func requireExpositionFormat(t *testing.T, text string) {
 	t.Helper()
 	sample := regexp.MustCompile(`^([a-z_]+)\{protocol="pbft",replica="0"((?:,[a-z]+="[^"]*")*)\} [0-9.]+$`)
 	types, series := make(map[string]bool), make(map[string]bool)
@@ -241,8 +241,8 @@ func exposed(t *testing.T, text string) {
 	require.Contains(t, text, "process_resident_memory_bytes ")
 }
 
-// documented checks that the manual for operators has all metrics, with what they say of themselves.
-func documented(t *testing.T, section, text string) {
+// requireDocumented checks that the metrics reference lists all metrics with their help texts.
+func requireDocumented(t *testing.T, section, text string) {
 	t.Helper()
 	table := "| metric | type | description |\n|---|---|---|\n"
 	for _, m := range regexp.MustCompile(`# HELP (edgebft_\w+) (.*)\n# TYPE \w+ (\w+)\n`).FindAllStringSubmatch(text, -1) {

@@ -9,11 +9,11 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// BlockLength is how many positions of the total order one Block covers.
+// BlockLength is the number of positions of the total order that one Block covers.
 const BlockLength = 256
 
-// Bounds on the part of its order that a replica remembers. The oldest records go first; a load that compares
-// replicas reads them often enough.
+// Bounds on the records that a replica keeps. The oldest are evicted first; a load that compares replicas polls often
+// enough to miss none.
 const (
 	maxBlocks    = 1 << 15
 	maxRoots     = 256
@@ -21,19 +21,19 @@ const (
 	maxTentative = 1 << 16
 )
 
-// Block describes the executions of a replica at the positions From+1 to To. Replicas that agree have equal
-// blocks. The first block of a life may begin in the middle of a block of the others.
+// Block describes a replica's executions at the positions From+1 to To. Replicas that agree have equal blocks. The
+// first block of an incarnation may begin in the middle of the other replicas' block.
 type Block struct {
 	From uint64 `json:"from"`
 	To   uint64 `json:"to"`
-	// Hash of the requests and their positions. It is a sum, so that for two blocks with a common beginning,
-	// the difference is the hash of the part that only the longer one has.
+	// Hash covers the requests and their positions. It is a sum, so subtracting the hash of a prefix gives the hash of
+	// the rest.
 	Hash uint64 `json:"hash"`
-	// Life is the latest life of clients with requests in the block. Sum adds the hashes of the requests of
-	// that life, whatever their order.
+	// Life is the highest client incarnation with requests in the block. Sum is the order-independent sum of that
+	// incarnation's request hashes.
 	Life uint32 `json:"life"`
 	Sum  uint64 `json:"sum"`
-	// Late counts requests of earlier lives that were executed after one of a later life.
+	// Late counts the requests that were executed after a request of a higher incarnation.
 	Late uint64 `json:"late,omitempty"`
 }
 
@@ -42,25 +42,25 @@ func (b *Block) add(e execution) {
 	b.To++
 	b.Hash += mix(e.hash ^ mix(b.To))
 	switch {
-	case e.beside:
-	case e.life > b.Life:
-		b.Life, b.Sum = e.life, e.hash
-	case e.life == b.Life:
+	case e.administrative:
+	case e.incarnation > b.Life:
+		b.Life, b.Sum = e.incarnation, e.hash
+	case e.incarnation == b.Life:
 		b.Sum += e.hash
 	default:
 		b.Late++
 	}
 }
 
-// execution of a request of a life of its client.
+// execution is an executed request, with its client's incarnation.
 type execution struct {
-	hash uint64
-	life uint32
-	// beside: it is a change of the members, which no load asks for.
-	beside bool
+	hash        uint64
+	incarnation uint32
+	// administrative marks a reconfiguration request, which is not part of any load.
+	administrative bool
 }
 
-// LifeOf returns the life of the client that made a request, by the timestamp of the request.
+// LifeOf extracts the client's incarnation from a request's timestamp.
 func LifeOf(timestamp uint64) uint32 { return uint32(timestamp >> 32) }
 
 // Root is the state root at a position of the total order, in hexadecimal.
@@ -80,35 +80,35 @@ type View struct {
 
 // Order is the execution order of a replica, served at /order.
 type Order struct {
-	// Began is when the process began, in ns since 1970. A process does not know what an earlier one executed.
+	// Began is the process's start time in Unix nanoseconds. The report excludes executions of earlier incarnations.
 	Began int64 `json:"began"`
 	// Form is the version of the hashes of blocks; only blocks of equal Form can be compared. It is 0 for
 	// releases that had no such field, whose hashes differ.
 	Form int `json:"form"`
-	// Blocks from the serial number that was asked for; Next is the one after the last.
+	// Blocks starts at the requested serial number. Next is the serial number after the last block.
 	Next   uint64  `json:"next"`
 	Blocks []Block `json:"blocks"`
-	// Open is the block that is being filled. After a restart or a transfer of state it begins in the middle:
-	// the replica does not know what was executed up to From.
+	// Open is the block being filled. After a restart or state transfer it may start between block boundaries, because
+	// the replica has no record of the executions up to From.
 	Open Block `json:"open"`
-	// Tail holds the executions above Open that may still be taken back. If there are any, Ahead is Open and
-	// Tail together, in blocks.
+	// Tail holds the executions after Open that may still be rolled back. If there are any, Ahead holds Open and Tail
+	// together, split into blocks.
 	Tail  Block   `json:"tail"`
 	Ahead []Block `json:"ahead,omitempty"`
 	// Roots are the latest state roots, Views the latest views above the first.
 	Roots []Root `json:"roots"`
 	Views []View `json:"views"`
-	// Switches are the latest instance switches of a composition. Releases up to 306e23b5 report none.
+	// Switches are the latest instance switches of a composition. Releases up to 0.3 report none.
 	Switches []Switch `json:"switches,omitempty"`
 	// Breaches counts executions that skip or repeat a position; Breach describes the first.
 	Breaches uint64 `json:"breaches"`
 	Breach   string `json:"breach,omitempty"`
-	// Lost says that more executions were speculative than a replica remembers, so that blocks are missing.
+	// Lost is true if blocks are missing because the speculative executions exceeded the replica's bound.
 	Lost bool `json:"lost"`
 }
 
-// RequestHash is what one execution of a request adds to Block.Sum. It is not a cryptographic hash: it finds
-// faults of programs, and no forgeries.
+// RequestHash returns the value that one execution of a request adds to Block.Sum. It is not cryptographic: it detects
+// bugs, not forgeries.
 func RequestHash(client protocols.NodeID, timestamp uint64, digest protocols.Digest) uint64 {
 	h := mix(uint64(uint32(client)) ^ 0x6f72646572)
 	h = mix(h ^ timestamp)
@@ -132,9 +132,9 @@ func mix(h uint64) uint64 {
 type order struct {
 	mu          sync.Mutex
 	speculative bool
-	last        uint64 // executed
-	final       uint64 // of them, those that cannot be taken back
-	// tentative is what was executed above open and is not final.
+	last        uint64 // last executed position
+	final       uint64 // last position that cannot be rolled back
+	// tentative holds the executions after open, which are not final.
 	tentative []execution
 	open      Block
 	blocks    []Block
@@ -144,7 +144,7 @@ type order struct {
 	lost      bool
 }
 
-// executed notes an execution.
+// executed records an execution.
 func (o *order) executed(ev *protocols.Event) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -158,7 +158,7 @@ func (o *order) executed(ev *protocols.Event) {
 	e := execution{RequestHash(ev.Client, ev.Timestamp, ev.Digest), LifeOf(ev.Timestamp), ev.Client >= FirstOperator}
 	if !o.speculative {
 		o.final = o.last
-		o.settle(e)
+		o.appendFinal(e)
 		return
 	}
 	if len(o.tentative) >= maxTentative {
@@ -169,8 +169,8 @@ func (o *order) executed(ev *protocols.Event) {
 	o.tentative = append(o.tentative, e)
 }
 
-// settle puts the execution at the next position into its block.
-func (o *order) settle(e execution) {
+// appendFinal puts the execution at the next position into its block.
+func (o *order) appendFinal(e execution) {
 	o.open.add(e)
 	if o.open.To%BlockLength != 0 {
 		return
@@ -183,11 +183,10 @@ func (o *order) settle(e execution) {
 	o.begin(o.open.To)
 }
 
-// begin begins a block behind a position.
+// begin opens a new block after position at.
 func (o *order) begin(at uint64) { o.open = Block{From: at, To: at} }
 
-// rolledBack takes back everything above a position. Where execution is final that is a
-// breach.
+// rolledBack discards the executions after index. Rolling back a final execution counts as a breach.
 func (o *order) rolledBack(index uint64) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -198,7 +197,7 @@ func (o *order) rolledBack(index uint64) {
 			o.breach = "rolls back to position " + decimal(index) + ", though " + decimal(o.final) + " is final"
 		}
 		o.jump(index)
-	case index < o.open.To: // further back than it remembers
+	case index < o.open.To: // the target precedes the retained executions
 		o.last, o.tentative = index, o.tentative[:0]
 		o.begin(index)
 	default:
@@ -213,12 +212,12 @@ func (o *order) finalUpTo(index uint64) {
 	o.final = max(o.final, min(index, o.last))
 	n := 0
 	for ; o.open.To < o.final; n++ {
-		o.settle(o.tentative[n])
+		o.appendFinal(o.tentative[n])
 	}
 	o.tentative = append(o.tentative[:0], o.tentative[n:]...)
 }
 
-// transferred continues behind a state that was taken over from others.
+// transferred records a state transfer up to index.
 func (o *order) transferred(index uint64) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -230,7 +229,7 @@ func (o *order) jump(index uint64) {
 	o.begin(index)
 }
 
-// read returns what is known from a serial number of a block on.
+// read returns the recorded order, starting at the block with serial number from.
 func (o *order) read(from uint64) Order {
 	o.mu.Lock()
 	defer o.mu.Unlock()

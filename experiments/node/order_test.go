@@ -11,13 +11,13 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// run is the execution of position i of an order that all tests share.
+// run executes position i of a fixed order that all tests share.
 func (o *order) run(i uint64) {
 	o.executed(&protocols.Event{Kind: protocols.EventExecuted, Index: i, Client: protocols.FirstClient + protocols.NodeID(i%7), Timestamp: i, Digest: protocols.Digest{byte(i), byte(i >> 8)}})
 }
 
-// stretch is what a replica has that came to a position with a state and executed up to another one.
-func stretch(t require.TestingT, from, to uint64) Block {
+// referenceBlock returns the block of a replica that received a state at position from and executed up to position to.
+func referenceBlock(t require.TestingT, from, to uint64) Block {
 	o := new(order)
 	o.transferred(from)
 	for i := from + 1; i <= to; i++ {
@@ -33,9 +33,9 @@ func stretch(t require.TestingT, from, to uint64) Block {
 	return got.Blocks[0]
 }
 
-// However a replica came to execute an order, with states taken over, restarts and
-// speculation, the blocks that it has are those of a replica that executed everything.
-func TestBlocksAreThoseOfTheOrder(t *testing.T) {
+// State transfers, restarts and speculation do not affect the blocks, which must match a plain execution of the same
+// order.
+func TestBlocksDependOnlyOnTheOrder(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		speculative := rapid.Bool().Draw(t, "speculative")
 		o := &order{speculative: speculative}
@@ -71,7 +71,7 @@ func TestBlocksAreThoseOfTheOrder(t *testing.T) {
 			next := got.Open.From
 			for _, b := range got.Ahead {
 				require.Equal(t, next, b.From)
-				require.Equal(t, stretch(t, b.From, b.To), b)
+				require.Equal(t, referenceBlock(t, b.From, b.To), b)
 				next = b.To
 			}
 			require.True(t, next == at || len(got.Ahead) == 0 && final == at)
@@ -81,13 +81,13 @@ func TestBlocksAreThoseOfTheOrder(t *testing.T) {
 		require.Zero(t, got.Breaches, got.Breach)
 		require.False(t, got.Lost)
 		for _, b := range append(got.Blocks, got.Open) {
-			require.Equal(t, stretch(t, b.From, b.To), b)
+			require.Equal(t, referenceBlock(t, b.From, b.To), b)
 		}
 		require.Equal(t, at, got.Open.To)
 	})
 }
 
-func TestExecutionsOutOfTurn(t *testing.T) {
+func TestOutOfOrderExecutions(t *testing.T) {
 	for _, tc := range []struct {
 		name string
 		do   func(o *order)
@@ -95,7 +95,7 @@ func TestExecutionsOutOfTurn(t *testing.T) {
 	}{
 		{"twice", func(o *order) { o.run(1); o.run(1) }, "executes position 1 after 1"},
 		{"a gap", func(o *order) { o.run(1); o.run(3) }, "executes position 3 after 1"},
-		{"taken back though final", func(o *order) { o.run(1); o.run(2); o.rolledBack(1) }, "rolls back to position 1, though 2 is final"},
+		{"rollback of a final execution", func(o *order) { o.run(1); o.run(2); o.rolledBack(1) }, "rolls back to position 1, though 2 is final"},
 		{"in turn after a transfer", func(o *order) { o.run(1); o.transferred(9); o.run(10) }, ""},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
@@ -106,9 +106,9 @@ func TestExecutionsOutOfTurn(t *testing.T) {
 	}
 }
 
-// Two orders that differ in one request, or in the order of two, have other blocks.
+// Changing one request, or swapping two, changes the block.
 func TestBlocksTellOrdersApart(t *testing.T) {
-	want := stretch(t, 0, BlockLength)
+	want := referenceBlock(t, 0, BlockLength)
 	change := func(f func(i uint64) uint64) Block {
 		o := new(order)
 		for i := uint64(1); i <= BlockLength; i++ {
@@ -139,7 +139,7 @@ func TestBlocksTellOrdersApart(t *testing.T) {
 	require.Equal(t, want.Sum, swapped.Sum, "the same requests, each once")
 }
 
-// The oldest blocks go; their numbers go on.
+// The oldest blocks are evicted, and serial numbers keep increasing.
 func TestBlocksAreBounded(t *testing.T) {
 	o := new(order)
 	o.blocks = make([]Block, maxBlocks)
@@ -153,14 +153,14 @@ func TestBlocksAreBounded(t *testing.T) {
 	require.Len(t, o.read(0).Blocks, maxBlocks/2+2)
 }
 
-// A block says what the latest life of clients has in it, and how much of earlier ones came after that.
-func TestBlocksTellLivesApart(t *testing.T) {
+// A block sums the requests of the highest client incarnation, and counts late requests of earlier incarnations.
+func TestBlocksDistinguishIncarnations(t *testing.T) {
 	o := new(order)
 	sum := uint64(0)
-	for i, life := range []uint64{3, 3, 4, 3, 5, 5, 4} {
-		ev := protocols.Event{Index: uint64(i) + 1, Client: protocols.FirstClient, Timestamp: life<<32 | uint64(i)}
+	for i, incarnation := range []uint64{3, 3, 4, 3, 5, 5, 4} {
+		ev := protocols.Event{Index: uint64(i) + 1, Client: protocols.FirstClient, Timestamp: incarnation<<32 | uint64(i)}
 		o.executed(&ev)
-		if life == 5 {
+		if incarnation == 5 {
 			sum += RequestHash(ev.Client, ev.Timestamp, ev.Digest)
 		}
 	}
@@ -168,8 +168,8 @@ func TestBlocksTellLivesApart(t *testing.T) {
 	require.Equal(t, Block{To: 7, Hash: got.Hash, Life: 5, Sum: sum, Late: 2}, got)
 }
 
-// A replica that hears for long of nothing that is final forgets the oldest, says so, and knows the rest.
-func TestMoreSpeculationThanIsRemembered(t *testing.T) {
+// If executions stay speculative for too long, the replica evicts the oldest, sets Lost and keeps the rest.
+func TestSpeculativeExecutionsAreBounded(t *testing.T) {
 	o := &order{speculative: true}
 	const n = maxTentative + 3
 	for i := uint64(1); i <= n; i++ {
@@ -179,15 +179,15 @@ func TestMoreSpeculationThanIsRemembered(t *testing.T) {
 	require.True(t, got.Lost)
 	require.Equal(t, uint64(maxTentative/2), got.Open.From)
 	require.Equal(t, uint64(n), got.Tail.To)
-	o.finalUpTo(5) // among what is forgotten
+	o.finalUpTo(5) // an evicted position
 	o.rolledBack(n - 1)
 	o.run(n)
 	o.finalUpTo(n)
 	got = o.read(0)
 	require.Zero(t, got.Breaches, got.Breach)
-	require.Equal(t, stretch(t, n-3, n), got.Open)
+	require.Equal(t, referenceBlock(t, n-3, n), got.Open)
 	for _, b := range got.Blocks {
-		require.Equal(t, stretch(t, b.From, b.To), b)
+		require.Equal(t, referenceBlock(t, b.From, b.To), b)
 	}
 	o.rolledBack(n - 1)
 	require.Equal(t, uint64(1), o.read(0).Breaches)
@@ -196,8 +196,8 @@ func TestMoreSpeculationThanIsRemembered(t *testing.T) {
 	for i := uint64(1); i <= n; i++ {
 		o.run(i)
 	}
-	o.rolledBack(9) // that is not final either
+	o.rolledBack(9) // evicted, but not final
 	o.run(10)
 	require.Zero(t, o.read(0).Breaches)
-	require.Equal(t, []Block{stretch(t, 9, 10)}, o.read(0).Ahead)
+	require.Equal(t, []Block{referenceBlock(t, 9, 10)}, o.read(0).Ahead)
 }

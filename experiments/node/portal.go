@@ -34,11 +34,11 @@ func servePortal(
 	ctx context.Context, n *localNode, c *Cluster, catalog *scenario.Catalog, logger *slog.Logger, ready func(),
 ) (err error) {
 	if cluster.ServePortal == nil {
-		return wrong(errNoPortal)
+		return classifyError(errNoPortal)
 	}
 	identity, err := n.Identity()
 	if err != nil {
-		return wrong(err)
+		return classifyError(err)
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -46,7 +46,7 @@ func servePortal(
 	go gcpacer.Run(ctx)
 	var open closers
 	defer func() { err = errors.Join(err, open.Close()) }()
-	r := &gatewayProcess{id: protocols.NodeID(n.Node), born: time.Now()}
+	r := &gatewayProcess{id: protocols.NodeID(n.Node), started: time.Now()}
 	r.served = shares.NewGateway(len(c.Resolved().Entry().Instances))
 	listen := func(host *nettcp.Host, api http.Handler, query func([]byte) []byte) (net.Listener, error) {
 		index, _ := gateway.Locate(r.id)
@@ -62,7 +62,7 @@ func servePortal(
 		mux.Handle("/", api)
 		site, err := n.openMetrics(mux, logger)
 		if err != nil {
-			return nil, wrong(err)
+			return nil, classifyError(err)
 		}
 		if open = append(open, site); ready != nil {
 			ready()
@@ -75,7 +75,7 @@ func servePortal(
 			r.mu.Lock()
 			defer r.mu.Unlock()
 			r.countServed(view, transactions)
-			r.said.Stats.Add(gateway.Stats{Requests: 1, Transactions: uint64(transactions), Bytes: uint64(size)})
+			r.report.Stats.Add(gateway.Stats{Requests: 1, Transactions: uint64(transactions), Bytes: uint64(size)})
 		},
 	})
 }

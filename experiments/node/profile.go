@@ -10,9 +10,9 @@ import (
 	"time"
 )
 
-// profile serves what go tool pprof asks for, as net/http/pprof does, which would make the
-// daemon a tenth of a megabyte larger: /debug/pprof/profile?seconds=5 is a profile of the CPU, and
-// heap, goroutine, mutex and others are those of package runtime/pprof.
+// profile serves profiles for go tool pprof. It replaces net/http/pprof, which would add a tenth of a megabyte to the
+// daemon. /debug/pprof/profile?seconds=5 is a CPU profile; heap, goroutine, mutex and the other names come from
+// runtime/pprof.
 func profile(w http.ResponseWriter, req *http.Request) {
 	name := req.PathValue("name")
 	number := func(key string, otherwise int) int {

@@ -12,8 +12,8 @@ import (
 
 const maxRecentPanics = 64
 
-// recentPanics tracks which of the requests that this replica has executed itself panicked. "cluster status" compares
-// them between replicas, because an idle cluster may not reach its next checkpoint for a long time.
+// recentPanics tracks the requests that panicked when this replica executed them. "cluster status" compares them
+// between replicas, because an idle cluster may not reach its next checkpoint for a long time.
 type recentPanics struct {
 	enabled bool // the replica has a custom application and a journal, so it reports its panics
 

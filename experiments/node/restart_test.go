@@ -19,8 +19,8 @@ import (
 	"github.com/edgebft/edgebft/experiments/node"
 )
 
-// live runs a node until it ends by itself, or ends it as soon as it is up.
-func live(path string, stay bool) (up bool, err error) {
+// runNode runs a node until it is up or, if stay is set, until it fails.
+func runNode(path string, stay bool) (up bool, err error) {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	err = node.Serve(ctx, path, node.Catalog(), slog.New(slog.NewTextHandler(io.Discard, nil)), new(slog.LevelVar), func() {
@@ -31,9 +31,9 @@ func live(path string, stay bool) (up bool, err error) {
 	return up, err
 }
 
-// Whatever keeps a replica from starting leaves nothing open in the process, which tries again
-// when that is over. None of it is a fault of the files.
-func TestAgainInTheSameProcess(t *testing.T) {
+// A failed start leaks no resources, so a retry in the same process succeeds once the cause is gone. All of these
+// errors are transient.
+func TestRetryInTheSameProcess(t *testing.T) {
 	c := newCluster(t)
 	dir := c.Path(deploy.ReplicaName(1))
 	path := filepath.Join(dir, node.NodeFile)
@@ -94,21 +94,21 @@ func TestAgainInTheSameProcess(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			if undo := tc.do(); undo != nil {
-				up, err := live(path, false)
+				up, err := runNode(path, false)
 				require.Error(t, err)
 				require.Equal(t, exit.Infrastructure, exit.Code(err), "%v", err)
 				require.False(t, up)
 				undo()
 			}
-			up, err := live(path, false)
+			up, err := runNode(path, false)
 			require.NoError(t, err)
 			require.True(t, up)
 		})
 	}
 }
 
-// A host that ends by itself, because its disk fails under it, is closed as one that was told to.
-func TestAgainAfterAFailure(t *testing.T) {
+// A host that stops because of a disk failure is closed as in a normal shutdown.
+func TestRetryAfterDiskFailure(t *testing.T) {
 	c := newCluster(t, "protocol=raft")
 	path := filepath.Join(c.Path(deploy.ReplicaName(1)), node.NodeFile)
 	n, err := node.LoadNode(path)
@@ -116,18 +116,18 @@ func TestAgainAfterAFailure(t *testing.T) {
 	folder := filepath.Join(n.Storage().Dir, "native")
 	require.NoError(t, os.WriteFile(folder, nil, 0o600)) // where the library wants a folder
 	for range 2 {
-		up, err := live(path, true)
+		up, err := runNode(path, true)
 		require.ErrorContains(t, err, folder)
 		require.Equal(t, exit.Infrastructure, exit.Code(err))
 		require.True(t, up)
 	}
 	require.NoError(t, os.Remove(folder))
-	up, err := live(path, false)
+	up, err := runNode(path, false)
 	require.NoError(t, err)
 	require.True(t, up)
 }
 
-// A wrong address in a file is a fault of the file, as is all that the file says itself.
+// A malformed address is a permanent error, like any invalid content of the node file.
 func TestWrongAddress(t *testing.T) {
 	for _, key := range []string{"listen", "metrics"} {
 		c := newCluster(t)
@@ -141,7 +141,7 @@ func TestWrongAddress(t *testing.T) {
 			}
 		}
 		require.NoError(t, os.WriteFile(path, []byte(strings.Join(lines, "")+key+": 127.0.0.1\n"), 0o600))
-		_, err = live(path, false)
+		_, err = runNode(path, false)
 		require.ErrorContains(t, err, "missing port")
 		require.Equal(t, exit.Usage, exit.Code(err))
 	}

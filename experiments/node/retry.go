@@ -12,52 +12,53 @@ import (
 	"github.com/edgebft/edgebft/experiments/exit"
 )
 
-// Pauses between two lives of a node in one process. They double from the first to the last, and
-// each is up to a quarter shorter, so that the replicas of a cluster do not try in step.
+// The backoff between incarnations doubles from minBackoff to maxBackoff. Jitter shortens each wait by up to a quarter,
+// so that replicas do not retry in lockstep.
 const (
-	firstPause = time.Second
-	lastPause  = time.Minute
-	// turnPause is how long a replica waits with a new key: the file that names it may not be written yet.
-	turnPause = 50 * time.Millisecond
-	// served is how long a life must have been up for the next pause to be the first again.
-	served = time.Minute
+	minBackoff = time.Second
+	maxBackoff = time.Minute
+	// keyRotationDelay is the wait before restarting with a new key, because the file that names the key may not be
+	// written yet.
+	keyRotationDelay = 50 * time.Millisecond
+	// backoffResetAfter is the uptime after which the backoff resets.
+	backoffResetAfter = time.Minute
 )
 
-// persist runs one life after the other until ctx is done, and returns nil then. It returns an error that no
-// other life in this process can mend. life calls up when it serves. With early it also returns any error that
-// occurs before the first life is up.
-func persist(ctx context.Context, logger *slog.Logger, early bool, life func(ctx context.Context, up func()) error) error {
-	pause := firstPause
+// runWithRetries calls runOnce for each incarnation until ctx is done, which is not an error. It returns any error that
+// a retry in this process cannot fix. runOnce calls up when the node is serving. With failFast, any error before the
+// first call of up is returned too.
+func runWithRetries(ctx context.Context, logger *slog.Logger, failFast bool, runOnce func(ctx context.Context, up func()) error) error {
+	pause := minBackoff
 	for {
 		var since time.Time
-		err := life(ctx, func() { since, early = time.Now(), false })
-		var held stuck
+		err := runOnce(ctx, func() { since, failFast = time.Now(), false })
+		var held stopTimeoutError
 		switch {
 		case ctx.Err() != nil:
-			if errors.Is(err, context.Canceled) { // the first life was still starting
+			if errors.Is(err, context.Canceled) { // the node was still starting
 				return nil
 			}
 			return err
 		case err == nil:
 			err = errors.New("the node stopped unexpectedly")
-		case exit.Code(err) == exit.Usage, errors.As(err, &held), early:
+		case exit.Code(err) == exit.Usage, errors.As(err, &held), failFast:
 			return err
 		}
 		if errors.Is(err, errNewKey) {
 			logger.Info("restarting with a new key")
-			time.Sleep(turnPause)
+			time.Sleep(keyRotationDelay)
 			continue
 		}
 		if errors.Is(err, errMissedEpochs) {
 			logger.Info("restarting with the current members")
 			continue
 		}
-		if !since.IsZero() && time.Since(since) >= served {
-			pause = firstPause
+		if !since.IsZero() && time.Since(since) >= backoffResetAfter {
+			pause = minBackoff
 		}
 		wait := pause - rand.N(pause/4)
 		logger.Error("the node failed; retrying", "in", wait.Truncate(time.Millisecond).String(), "error", err)
-		pause = min(2*pause, lastPause)
+		pause = min(2*pause, maxBackoff)
 		select {
 		case <-time.After(wait):
 		case <-ctx.Done():

@@ -19,33 +19,33 @@ import (
 
 var quiet = slog.New(slog.NewTextHandler(io.Discard, nil))
 
-// Pauses grow to a minute and stay there. A life that served begins them anew, one that only
-// took long to fail does not.
-func TestPauses(t *testing.T) {
+// The backoff grows to a minute. It resets after an incarnation that served long enough, but not after a slow failure
+// to start.
+func TestRetryBackoff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, stop := context.WithCancel(context.Background())
 		var ended time.Time
 		var pauses []time.Duration
-		err := persist(ctx, quiet, false, func(_ context.Context, up func()) error {
+		err := runWithRetries(ctx, quiet, false, func(_ context.Context, up func()) error {
 			if !ended.IsZero() {
 				pauses = append(pauses, time.Since(ended))
 			}
 			switch len(pauses) {
 			case 3:
-				time.Sleep(2 * served) // before it is up
+				time.Sleep(2 * backoffResetAfter) // before it is up
 			case 9:
 				up()
-				time.Sleep(served)
+				time.Sleep(backoffResetAfter)
 			case 10:
 				up()
-				time.Sleep(served / 2)
+				time.Sleep(backoffResetAfter / 2)
 			case 12:
 				stop()
 			}
 			ended = time.Now()
 			return syscall.EADDRNOTAVAIL
 		})
-		require.ErrorIs(t, err, syscall.EADDRNOTAVAIL, "of the life that was to end")
+		require.ErrorIs(t, err, syscall.EADDRNOTAVAIL, "the last incarnation's error")
 		require.Len(t, pauses, 12)
 		for i, most := range []time.Duration{1, 2, 4, 8, 16, 32, 60, 60, 60, 1, 2, 4} {
 			most *= time.Second
@@ -55,50 +55,50 @@ func TestPauses(t *testing.T) {
 	})
 }
 
-func TestWhatEndsTheProcess(t *testing.T) {
-	passing := wrong(&exit.Error{Code: exit.Usage, Err: syscall.EADDRINUSE})
+func TestPermanentErrorsStopRetries(t *testing.T) {
+	transient := classifyError(&exit.Error{Code: exit.Usage, Err: syscall.EADDRINUSE})
 	for _, tc := range []struct {
-		name  string
-		early bool
-		lives []error // and then it is told to stop
-		want  int     // lives until it ends by itself, 0 if it does not
+		name     string
+		failFast bool
+		results  []error // one per incarnation; then the context is cancelled
+		want     int     // number of incarnations before the retries stop; 0 if they do not
 	}{
-		{name: "address in use", lives: []error{passing, passing}},
-		{name: "a life without a cause", lives: []error{nil}},
-		{name: "wrong file", lives: []error{passing, wrong(errors.New("wrong"))}, want: 2},
-		{name: "a host that cannot be closed", lives: []error{errors.Join(errors.New("a failed disk"), stuck{errors.New("stopping")})}, want: 1},
-		{name: "first error", early: true, lives: []error{passing, passing}, want: 1},
+		{name: "address in use", results: []error{transient, transient}},
+		{name: "stop without an error", results: []error{nil}},
+		{name: "wrong file", results: []error{transient, classifyError(errors.New("wrong"))}, want: 2},
+		{name: "a host that cannot be closed", results: []error{errors.Join(errors.New("a failed disk"), stopTimeoutError{errors.New("stopping")})}, want: 1},
+		{name: "first error", failFast: true, results: []error{transient, transient}, want: 1},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				ctx, stop := context.WithCancel(context.Background())
 				defer stop()
 				n := 0
-				err := persist(ctx, quiet, tc.early, func(context.Context, func()) error {
-					if n++; n > len(tc.lives) {
+				err := runWithRetries(ctx, quiet, tc.failFast, func(context.Context, func()) error {
+					if n++; n > len(tc.results) {
 						stop()
 						return context.Canceled
 					}
-					return tc.lives[n-1]
+					return tc.results[n-1]
 				})
 				if tc.want == 0 {
 					require.NoError(t, err)
-					require.Equal(t, len(tc.lives)+1, n)
+					require.Equal(t, len(tc.results)+1, n)
 					return
 				}
-				require.Equal(t, tc.lives[tc.want-1], err)
+				require.Equal(t, tc.results[tc.want-1], err)
 				require.Equal(t, tc.want, n)
 			})
 		})
 	}
 }
 
-// With the flag for those who wait, a replica that was up once goes on as ever.
-func TestEarlyEndsWithTheFirstLife(t *testing.T) {
+// Once a replica has been up, it retries as usual despite failFast.
+func TestFailFastAppliesOnlyBeforeFirstStartup(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, stop := context.WithCancel(context.Background())
 		n := 0
-		require.NoError(t, persist(ctx, quiet, true, func(_ context.Context, up func()) error {
+		require.NoError(t, runWithRetries(ctx, quiet, true, func(_ context.Context, up func()) error {
 			if n++; n == 1 {
 				up()
 			} else if n == 3 {

@@ -26,7 +26,7 @@ func (m *metrics) servingInstance(x exposition, number uint64) {
 // logInstance logs the current instance if its kind has changed. It is called periodically and not for each switch,
 // because contention can cause many switches per second.
 func (m *metrics) logInstance(logger *slog.Logger) {
-	number, _, _ := m.stand.now()
+	number, _, _ := m.views.current()
 	if kind := m.instanceKind(number); kind != "" && kind != m.loggedInstance {
 		m.loggedInstance = kind
 		logger.Info("serving instance", "kind", kind, "number", number)

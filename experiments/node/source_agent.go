@@ -48,7 +48,7 @@ type sourceAgent struct {
 	config *relay.Config
 	dir    string // "" if the replica stores nothing
 	logger *slog.Logger
-	links  []epoch.Link // that the agent has verified; only for its lane
+	links  []epoch.Link // the chain that the agent has verified; accessed only on its lane
 
 	mu          sync.Mutex
 	roster      relay.Report
@@ -160,7 +160,7 @@ func (a *sourceAgent) report() relay.Report {
 }
 
 func (a *sourceAgent) register(mux *http.ServeMux) {
-	mux.HandleFunc("GET /followers", func(w http.ResponseWriter, _ *http.Request) { answer(w, a.report()) })
+	mux.HandleFunc("GET /followers", func(w http.ResponseWriter, _ *http.Request) { writeJSON(w, a.report()) })
 	mux.HandleFunc("GET /evidence", func(w http.ResponseWriter, _ *http.Request) {
 		files := []evidence.File{}
 		a.mu.Lock()
@@ -170,7 +170,7 @@ func (a *sourceAgent) register(mux *http.ServeMux) {
 			}
 		}
 		a.mu.Unlock()
-		answer(w, files)
+		writeJSON(w, files)
 	})
 }
 

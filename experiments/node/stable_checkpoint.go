@@ -8,24 +8,24 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// stable finds out up to which position in the total order the last stable checkpoint reaches. Checkpoints are named by
-// slots, of which each holds any number of requests.
-type stable struct {
+// checkpointTracker tracks the position of the last stable checkpoint in the total order. Checkpoint events give only a
+// slot number, and a slot holds any number of requests.
+type checkpointTracker struct {
 	composed bool
 
 	mu     sync.Mutex
-	recent []place // whose checkpoint may still become stable
+	recent []slotEnd // slots whose checkpoints may still become stable
 	height uint64
 	known  bool
 }
 
-// place is the position in the order that a slot ends with.
-type place struct{ slot, height uint64 }
+// slotEnd maps a slot to the position of its last request.
+type slotEnd struct{ slot, height uint64 }
 
-// maxRecent is more than the checkpoints that a window has.
+// maxRecent exceeds the number of checkpoints in a log window.
 const maxRecent = 64
 
-func (s *stable) observe(ev *protocols.Event) {
+func (s *checkpointTracker) observe(ev *protocols.Event) {
 	switch ev.Kind {
 	case protocols.EventFinal, protocols.EventCheckpoint, protocols.EventTransfer:
 	default:
@@ -35,15 +35,15 @@ func (s *stable) observe(ev *protocols.Event) {
 	defer s.mu.Unlock()
 	switch ev.Kind {
 	case protocols.EventFinal:
-		s.recent = keep(s.recent, place{ev.Seq, ev.Index}, maxRecent)
-	case protocols.EventTransfer: // others had agreed on that state, or this replica before it was restarted
+		s.recent = appendBounded(s.recent, slotEnd{ev.Seq, ev.Index}, maxRecent)
+	case protocols.EventTransfer: // the state was agreed on by the peers, or by this replica before its restart
 		s.height, s.known = max(s.height, ev.Index), true
 	case protocols.EventCheckpoint:
 		if s.composed && ev.Path != "" || ev.Path != "" && ev.Path[0] >= '1' && ev.Path[0] <= '9' {
-			return // of an orderer inside, or of an instance whose order is not executed
+			return // the checkpoint belongs to a nested orderer, or to an instance whose order is not executed
 		}
 		for i := range s.recent {
-			// A composition says what is final just before it names the place in the history of the instance.
+			// A composition's checkpoint is numbered within its instance, so use the EventFinal that directly precedes it.
 			if f := &s.recent[i]; f.slot == ev.Seq && !s.composed || s.composed && i == len(s.recent)-1 {
 				s.height, s.known = max(s.height, f.height), true
 			}
@@ -51,15 +51,15 @@ func (s *stable) observe(ev *protocols.Event) {
 	}
 }
 
-// now returns that position, and false if there was no checkpoint yet, or the protocol speaks of none.
-func (s *stable) now() (height uint64, known bool) {
+// current returns the position of the last stable checkpoint, or false if the protocol has reported none.
+func (s *checkpointTracker) current() (height uint64, known bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.height, s.known
 }
 
 // heightAt returns the position at which a recent checkpoint's slot ends, or 0 if it is unknown.
-func (s *stable) heightAt(slot uint64) (height uint64) {
+func (s *checkpointTracker) heightAt(slot uint64) (height uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, p := range s.recent {

@@ -26,7 +26,7 @@ type Switch struct {
 	at time.Time
 }
 
-func (w *witness) observeSwitch(ev *protocols.Event) {
+func (w *executionRecorder) observeSwitch(ev *protocols.Event) {
 	e, ok := ev.Numbers.(protocols.InstanceEnded)
 	if !ok || w.replaying != nil && w.replaying() {
 		return
@@ -34,11 +34,11 @@ func (w *witness) observeSwitch(ev *protocols.Event) {
 	s := Switch{Epoch: epoch.OfPath(ev.Path), Instance: e.Instance, Reason: e.Reason, History: e.History, at: time.Now()}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.switches = keep(w.switches, s, maxSwitches)
+	w.switches = appendBounded(w.switches, s, maxSwitches)
 }
 
 // latestSwitches returns the remembered switches, oldest first.
-func (w *witness) latestSwitches() []Switch {
+func (w *executionRecorder) latestSwitches() []Switch {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	list, now := slices.Clone(w.switches), time.Now()

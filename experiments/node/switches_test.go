@@ -11,7 +11,7 @@ import (
 )
 
 func TestWitnessOmitsReplayedSwitches(t *testing.T) {
-	w := newWitness(protocols.Speculative)
+	w := newExecutionRecorder(protocols.Speculative)
 	for instance := uint64(1); instance <= 2; instance++ {
 		w.replaying = func() bool { return instance == 1 }
 		w.observe(&protocols.Event{Kind: protocols.EventProtocol, Numbers: protocols.InstanceEnded{Instance: instance}})

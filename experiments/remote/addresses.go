@@ -26,7 +26,7 @@ type addressFacts struct {
 
 	target  netip.Addr // the host that ssh was given, as this machine resolves it
 	literal bool       // that host is an IP address
-	bypass  bool       // ssh takes a detour, but this machine reaches server directly
+	bypass  bool       // ssh uses a proxy or port forward, but this machine can reach server directly
 }
 
 // parseConnection reads the value of SSH_CONNECTION.
@@ -56,7 +56,8 @@ func (f *addressFacts) has(a netip.Addr) bool {
 	return dialable(a) && (a == f.server || slices.Contains(f.interfaces, a))
 }
 
-// unknownAddress is the address of a machine that is known only by its SSH destination, until findAddresses.
+// unknownAddress returns the placeholder address of a machine known only by its SSH destination. findAddresses fills in
+// the host.
 func unknownAddress() string { return ":" + strconv.Itoa(firstPort) }
 
 // findAddresses completes the addresses that have no host, or adds a problem to the machine.

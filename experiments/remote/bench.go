@@ -28,39 +28,40 @@ import (
 //go:embed script/unpack.sh
 var unpackScript string
 
-// Bench are machines that run the replicas of experiments, beside whatever runs there. Nothing needs root, and nothing stays there.
+// Bench is a set of machines that run temporary replicas for experiments, alongside any installed services. It needs no
+// root access and leaves nothing behind.
 type Bench struct {
 	all        []*machine
-	hands      []*hand
-	used       int // machines that have a replica of the present cluster
+	sessions   []*session
+	used       int // number of machines that the current cluster uses
 	o          Options
 	disconnect func() error
 	// lost is cancelled when the first machine is lost, with the reason.
-	lost context.Context
-	lose context.CancelCauseFunc
+	lost     context.Context
+	markLost context.CancelCauseFunc
 	// daemons holds a function for each program file, which compresses it once.
 	daemons sync.Map
 }
 
 var _ deploy.Machines = (*Bench)(nil)
 
-// firstPort is where replicas of experiments listen if it and the next three are free on all machines.
+// firstPort is the port of an experiment's replicas, if it and the next three ports are free on all machines.
 const firstPort = 7100
 
-// benchKeepalive makes SSH report a dead machine within 12 s, and leaves time for the queues of a saturated link and
-// for the silence of quietly.
+// These keepalive settings make SSH report a dead machine within 12 s. They leave time for queueing on a saturated
+// link, and for the silence during withTrafficPaused.
 const benchKeepalive, benchKeepaliveCount = 4, 2
 
-// OpenBench connects to the machines of a cluster, or to those that the options name if c is nil, and brings the daemon there. need is the
-// greatest number of replicas of a cell; more machines are left alone. Of the options, Wait bounds how long replicas may take to
-// start.
+// OpenBench connects to the machines of a cluster, or to o.Machines if c is nil, and copies the daemon to them. need is
+// the largest number of replicas in any experiment cell; further machines are not used. o.Wait bounds the replicas'
+// startup.
 func OpenBench(ctx context.Context, c *node.Cluster, need int, o Options) (*Bench, error) {
 	b, err := checkedBench(ctx, c, need, o)
 	if err != nil {
 		return nil, err
 	}
 	if err := b.Guard(ctx, func(ctx context.Context) error {
-		return each(b.all, func(m *machine) error { return b.ready(ctx, m) })
+		return each(b.all, func(m *machine) error { return b.ensureSession(ctx, m) })
 	}); err != nil {
 		return nil, errors.Join(err, b.Close())
 	}
@@ -69,17 +70,17 @@ func OpenBench(ctx context.Context, c *node.Cluster, need int, o Options) (*Benc
 
 // checkedBench connects to the machines and checks them.
 func checkedBench(ctx context.Context, c *node.Cluster, need int, o Options) (_ *Bench, err error) {
-	o.inTurn()
+	o.serializeSay()
 	b := &Bench{o: o}
-	b.lost, b.lose = context.WithCancelCause(context.Background())
+	b.lost, b.markLost = context.WithCancelCause(context.Background())
 	switch {
 	case c != nil:
 		b.all, err = machines(c, &o)
 	case len(o.Machines) >= need:
 		o.Machines = o.Machines[:need]
-		b.all, err = named(&o)
+		b.all, err = machinesByDestination(&o)
 	case len(o.Machines) > 0:
-		err = tooFew(len(o.Machines), need)
+		err = tooFewMachines(len(o.Machines), need)
 	default:
 		err = exit.Errorf(exit.Usage, "mode cluster needs machines: pass a cluster directory with remote hosts (--cluster edge) or SSH destinations (--machines pi1,pi2,pi3,pi4)")
 	}
@@ -87,14 +88,14 @@ func checkedBench(ctx context.Context, c *node.Cluster, need int, o Options) (_ 
 		return nil, err
 	}
 	if len(b.all) < need {
-		return nil, tooFew(len(b.all), need)
+		return nil, tooFewMachines(len(b.all), need)
 	}
 	b.all = b.all[:need]
 	for i, m := range b.all {
-		m.Replica = i // the number in the cells
+		m.Replica = i // experiments number their replicas from 0
 		m.keepalive, m.keepaliveCount = benchKeepalive, benchKeepaliveCount
 	}
-	b.hands = make([]*hand, need)
+	b.sessions = make([]*session, need)
 	if b.disconnect, err = connect(b.all); err != nil {
 		return nil, err
 	}
@@ -119,12 +120,12 @@ func (b *Bench) Guard(ctx context.Context, f func(context.Context) error) error 
 	return cmp.Or(context.Cause(b.lost), err)
 }
 
-func tooFew(machines, replicas int) error {
+func tooFewMachines(machines, replicas int) error {
 	return exit.Errorf(exit.Usage, "%d machines, but a cell has %d replicas; each replica needs its own machine", machines, replicas)
 }
 
-// named lists machines by the names that ssh has for them.
-func named(o *Options) (list []*machine, err error) {
+// machinesByDestination returns a machine for each SSH destination in o.Machines.
+func machinesByDestination(o *Options) (list []*machine, err error) {
 	for i, name := range o.Machines {
 		name = o.destination(name)
 		if err := checkDestination(name); err != nil {
@@ -137,16 +138,16 @@ func named(o *Options) (list []*machine, err error) {
 	return list, nil
 }
 
-// ready connects a machine, for the first time or after the connection was lost, and brings the program there.
-func (b *Bench) ready(ctx context.Context, m *machine) error {
-	if h := b.hands[m.Replica]; h != nil && !h.gone() {
+// ensureSession starts a session on a machine that has none, or has lost it, and copies the daemon there.
+func (b *Bench) ensureSession(ctx context.Context, m *machine) error {
+	if h := b.sessions[m.Replica]; h != nil && !h.ended() {
 		return nil
 	}
-	h, err := m.newHand(m.Found.scratch.path, func(err error) { b.lose(m.named(err)) })
+	h, err := m.newSession(m.Found.scratch.path, func(err error) { b.markLost(m.wrapError(err)) })
 	if err != nil {
 		return err
 	}
-	b.hands[m.Replica] = h
+	b.sessions[m.Replica] = h
 	compressed, _ := b.daemons.LoadOrStore(m.program, sync.OnceValues(func() ([]byte, error) { return compress(m.program) }))
 	program, err := compressed.(func() ([]byte, error))()
 	if err != nil {
@@ -172,7 +173,7 @@ func compress(file string) ([]byte, error) {
 // Addresses implements deploy.Machines.
 func (b *Bench) Addresses(n int) ([]string, error) {
 	if n > len(b.all) {
-		return nil, tooFew(len(b.all), n)
+		return nil, tooFewMachines(len(b.all), n)
 	}
 	var list []string
 	for _, m := range b.all[:n] {
@@ -206,10 +207,10 @@ func (b *Bench) About() (what string, logs int64) {
 func (b *Bench) Up(ctx context.Context, c *node.Cluster) error {
 	b.used = len(c.Replicas)
 	if err := each(b.all[:b.used], func(m *machine) error {
-		if err := b.ready(ctx, m); err != nil {
+		if err := b.ensureSession(ctx, m); err != nil {
 			return err
 		}
-		h := b.hands[m.Replica]
+		h := b.sessions[m.Replica]
 		files, err := pack(c, m.Replica)
 		if err != nil {
 			return err
@@ -225,16 +226,16 @@ func (b *Bench) Up(ctx context.Context, c *node.Cluster) error {
 	defer cancel()
 	return each(b.all[:b.used], func(m *machine) error {
 		for {
-			why := node.Check(filepath.Join(c.Path(deploy.ReplicaName(m.Replica)), node.NodeFile), node.CanServe)
-			if why == nil {
+			notReady := node.Check(filepath.Join(c.Path(deploy.ReplicaName(m.Replica)), node.NodeFile), node.CanServe)
+			if notReady == nil {
 				return nil
 			}
-			if err := b.hands[m.Replica].do("alive"); err != nil {
+			if err := b.sessions[m.Replica].do("alive"); err != nil {
 				return err
 			}
 			select {
 			case <-ctx.Done():
-				return errors.Join(ctx.Err(), why)
+				return errors.Join(ctx.Err(), notReady)
 			case <-time.After(100 * time.Millisecond):
 			}
 		}
@@ -277,19 +278,19 @@ func pack(c *node.Cluster, replica int) (*bytes.Buffer, error) {
 }
 
 // Fault implements deploy.Machines.
-func (b *Bench) Fault(kind string, replica int) error { return b.hands[replica].do(kind) }
+func (b *Bench) Fault(kind string, replica int) error { return b.sessions[replica].do(kind) }
 
 // Logs implements deploy.Machines.
-func (b *Bench) Logs(most int) ([][]byte, error) {
+func (b *Bench) Logs(maxBytes int) ([][]byte, error) {
 	ctx, cancel := context.WithTimeout(b.lost, closeTimeout)
 	defer cancel()
 	list := make([][]byte, b.used)
 	return list, each(b.all[:b.used], func(m *machine) error {
-		if h := b.hands[m.Replica]; h == nil || h.gone() {
+		if h := b.sessions[m.Replica]; h == nil || h.ended() {
 			return nil
 		}
-		said, err := m.run(ctx, `tail -c "$2" "$1"`, nil, path.Join(b.hands[m.Replica].dir, "cell/log"), strconv.Itoa(most))
-		list[m.Replica] = []byte(said)
+		out, err := m.run(ctx, `tail -c "$2" "$1"`, nil, path.Join(b.sessions[m.Replica].dir, "cell/log"), strconv.Itoa(maxBytes))
+		list[m.Replica] = []byte(out)
 		return err
 	})
 }
@@ -297,7 +298,7 @@ func (b *Bench) Logs(most int) ([][]byte, error) {
 // Down implements deploy.Machines.
 func (b *Bench) Down() error {
 	return each(b.all[:b.used], func(m *machine) error {
-		if h := b.hands[m.Replica]; h != nil {
+		if h := b.sessions[m.Replica]; h != nil {
 			return h.do("end") // it fails if the machine was lost, which invalidates the run
 		}
 		return nil
@@ -309,10 +310,10 @@ func (b *Bench) Close() error {
 	var errs []error
 	var group sync.WaitGroup
 	var mu sync.Mutex
-	for i, h := range b.hands {
+	for i, h := range b.sessions {
 		if h != nil {
 			group.Go(func() {
-				err := b.all[i].named(h.close())
+				err := b.all[i].wrapError(h.close())
 				mu.Lock()
 				errs = append(errs, err)
 				mu.Unlock()

@@ -28,8 +28,8 @@ func CheckBench(ctx context.Context, c *node.Cluster, need int, o Options) error
 func (b *Bench) check(ctx context.Context) error {
 	b.o.Say("checking %d machines", len(b.all))
 	c := check{
-		all: b.all, programs: b.o.Programs, look: (*machine).lookForBench, routes: b.routes,
-		problems: func(m *machine) []string { return append(m.Found.unfit("gzip"), m.Found.chooseScratch()...) },
+		all: b.all, programs: b.o.Programs, inspect: (*machine).inspectForBench, routes: b.routes,
+		problems: func(m *machine) []string { return append(m.Found.basicProblems("gzip"), m.Found.chooseScratch()...) },
 	}
 	err := c.run(ctx)
 	for _, warning := range b.Warnings() {
@@ -49,12 +49,12 @@ func (b *Bench) check(ctx context.Context) error {
 	return err
 }
 
-// lookForBench inspects a machine without sudo.
-func (m *machine) lookForBench(ctx context.Context) (*Found, error) {
-	return m.inspect(ctx, directoryScript+scratchScript, strconv.Itoa(leastFree))
+// inspectForBench inspects a machine without sudo.
+func (m *machine) inspectForBench(ctx context.Context) (*Found, error) {
+	return m.inspect(ctx, directoryScript+scratchScript, strconv.Itoa(minFreeKB))
 }
 
-// routes moves the machines' addresses to ports that are free on all of them, and returns the routes to those.
+// routes moves the machines' addresses to ports that are free on all of them, and returns the routes to those ports.
 func (b *Bench) routes(all []*machine) (list []route) {
 	port := firstPort
 	taken := func(m *machine) bool {

@@ -22,26 +22,27 @@ import (
 	"github.com/edgebft/edgebft/internal/harness/testenv"
 )
 
-// Scenarios run on machines one after the other, with faults, beside what is there already; whatever ends them, nothing stays.
+// Scenarios with faults run in sequence on machines that have other services. However they end, they leave nothing
+// behind.
 func TestBench(t *testing.T) {
 	t.Parallel()
-	if !apart(t) {
+	if !isolateNetwork(t) {
 		return
 	}
 	machines, config := startMachines(t, 4)
-	machines[1].in(t, "/usr/sbin/sshd -p 7100 -f "+config[:len(config)-len("config")]+"m1") // somebody listens there
+	machines[1].in(t, "/usr/sbin/sshd -p 7100 -f "+config[:len(config)-len("config")]+"m1") // occupies the default port
 	defer machines[1].in(t, "kill $(cat /run/sshd.pid)")
 	self, err := os.Executable()
 	require.NoError(t, err)
-	o := Options{SSHConfig: config, Programs: []string{self}, Wait: patience, Say: t.Logf}
+	o := Options{SSHConfig: config, Programs: []string{self}, Wait: waitTimeout, Say: t.Logf}
 	for _, m := range machines {
 		o.Machines = append(o.Machines, m.name)
 	}
 	_, err = OpenBench(t.Context(), nil, 5, o)
 	require.ErrorContains(t, err, "4 machines, but a cell has 5 replicas")
 
-	// The machines of a cluster, of which one is enough here.
-	dir, _, _ := inventory(t, machines, config, "f=1")
+	// Take the machines from a cluster, and use only the first.
+	dir, _, _ := newRemoteCluster(t, machines, config, "f=1")
 	c, err := node.LoadCluster(filepath.Join(dir, node.ClusterFile), run.Catalog())
 	require.NoError(t, err)
 	b, err := OpenBench(t.Context(), c, 1, o)
@@ -75,7 +76,7 @@ func TestBench(t *testing.T) {
 	require.Equal(t, "tmpfs", out.Result.Real.LogFS)
 	require.Contains(t, strings.Join(out.Result.Labels, "\n"), "replicas on 4 x ")
 
-	// Another cell strikes them.
+	// The next cell injects faults.
 	out, err = play(t.Context(), "window.measure=4s", "fsync=always", "faults=[{kind: crash, at: 500ms, for: 500ms, nodes: [3]}, {kind: pause, at: 2s, for: 300ms, nodes: [1]}]")
 	require.NoError(t, err)
 	require.Positive(t, out.Result.Committed)
@@ -90,16 +91,17 @@ func TestBench(t *testing.T) {
 	require.Zero(t, out.Result.Rejected)
 	require.Empty(t, out.Result.Safety.Violations)
 
-	// A connection is lost: the machine is named and cleans up by itself, and the next cell has a new connection.
+	// After a lost connection, the error names the machine, the machine cleans up by itself, and the next cell
+	// reconnects.
 	err = b.Guard(t.Context(), func(ctx context.Context) error {
-		require.NoError(t, b.hands[2].cmd.Process.Kill())
+		require.NoError(t, b.sessions[2].cmd.Process.Kill())
 		<-ctx.Done()
 		return ctx.Err()
 	})
 	require.ErrorContains(t, err, machines[2].name)
 	require.ErrorContains(t, err, "connection was lost")
 	testenv.Eventually(t, "the machine has cleaned up", func() bool { return machines[2].in(t, "ls /var/tmp") == "" })
-	require.Error(t, b.hands[2].do("alive"))
+	require.Error(t, b.sessions[2].do("alive"))
 
 	// An interrupted cell leaves no replica.
 	ctx, cancel := context.WithCancel(t.Context())

@@ -18,8 +18,8 @@ import (
 type check struct {
 	all      []*machine
 	programs []string
-	// look inspects one machine, and problems evaluates its Found. Both are called concurrently for all machines.
-	look     func(*machine, context.Context) (*Found, error)
+	// inspect inspects one machine, and problems evaluates its Found. Both are called concurrently for all machines.
+	inspect  func(*machine, context.Context) (*Found, error)
 	problems func(*machine) []string
 	// routes returns the connections that the command needs on the machines that have answered.
 	routes func(answered []*machine) []route
@@ -31,11 +31,11 @@ type check struct {
 
 // serviceCheck returns the check of machines that run services.
 func serviceCheck(all []*machine, programs []string, problems func(*machine) []string) *check {
-	return &check{all: all, programs: programs, look: (*machine).look, problems: problems, routes: peerRoutes}
+	return &check{all: all, programs: programs, inspect: (*machine).inspectServices, problems: problems, routes: peerRoutes}
 }
 
-// lookAtAll runs a serviceCheck.
-func lookAtAll(ctx context.Context, all []*machine, programs []string, problems func(*machine) []string) error {
+// checkMachines runs a serviceCheck.
+func checkMachines(ctx context.Context, all []*machine, programs []string, problems func(*machine) []string) error {
 	return serviceCheck(all, programs, problems).run(ctx)
 }
 
@@ -58,7 +58,7 @@ func (c *check) run(ctx context.Context) error {
 	if c.overdue {
 		collect(done, len(c.all), nil)
 	} else {
-		early := collect(done, len(c.all), time.After(shortGreetingTimeout-routeTimeout))
+		early := collect(done, len(c.all), time.After(shortBannerTimeout-routeTimeout))
 		if len(early) == len(c.all) || c.awaitLate(ctx, early, done) {
 			c.testRoutesAmong(ctx, c.all)
 		}
@@ -129,8 +129,8 @@ func (c *check) testRoutesAmong(ctx context.Context, examined []*machine) {
 func (c *check) examine(ctx context.Context, m *machine, err error) {
 	var f *Found
 	if err == nil {
-		err = m.promptly(ctx, func(ctx context.Context) (err error) {
-			f, err = c.look(m, ctx)
+		err = m.withLoginTimeout(ctx, func(ctx context.Context) (err error) {
+			f, err = c.inspect(m, ctx)
 			return err
 		})
 	}

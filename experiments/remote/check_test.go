@@ -32,14 +32,14 @@ func TestCommandsWorkWithBusyBoxAndInteractiveSSHOptions(t *testing.T) {
 		t.Skip("needs busybox")
 	}
 	t.Parallel()
-	if !apart(t) {
+	if !isolateNetwork(t) {
 		return
 	}
 	machines, config := startMachines(t, 2)
 	prependToFile(t, config, "RemoteCommand tmux\nRequestTTY force\nLocalForward 8080 localhost:80\n"+
 		"ExitOnForwardFailure yes\nStdinNull yes\nSessionType none\nForkAfterAuthentication yes\n")
 	machines[0].restrictToBusyBox(t, config)
-	_, o, ship := inventory(t, machines, config, "n=2", "f=0")
+	_, o, ship := newRemoteCluster(t, machines, config, "n=2", "f=0")
 
 	machines[0].in(t, "mount -o remount,noexec /var/tmp; ip route add unreachable "+machines[1].address)
 	machines[1].in(t, "mount -o remount,ro /etc/systemd/system; mount -o remount,noexec /usr/local/bin")
@@ -56,7 +56,7 @@ func TestCommandsWorkWithBusyBoxAndInteractiveSSHOptions(t *testing.T) {
 
 	b, err := OpenBench(t.Context(), nil, 1, o)
 	require.NoError(t, err)
-	dir := b.hands[0].dir
+	dir := b.sessions[0].dir
 	require.NotContains(t, dir, "/var/tmp")
 	machines[0].in(t, dir+"/edgebftd --version")
 	require.NoError(t, b.Close())
@@ -65,11 +65,11 @@ func TestCommandsWorkWithBusyBoxAndInteractiveSSHOptions(t *testing.T) {
 
 func TestCheckReportsAllProblemsAndLeavesNothing(t *testing.T) {
 	t.Parallel()
-	if !apart(t) {
+	if !isolateNetwork(t) {
 		return
 	}
 	machines, config := startMachines(t, 4)
-	_, o, _ := inventory(t, machines, config, "f=1")
+	_, o, _ := newRemoteCluster(t, machines, config, "f=1")
 	sockets, err := os.MkdirTemp("", "")
 	require.NoError(t, err)
 	require.NoError(t, os.Setenv("XDG_RUNTIME_DIR", sockets)) // the process runs only this test

@@ -12,23 +12,23 @@ import (
 	"github.com/edgebft/edgebft/experiments/node"
 )
 
-// Options of Deploy.
+// Options configure Deploy and the other remote operations.
 type Options struct {
-	// Machines are where ssh finds the replicas, in order; nil takes the hosts of their addresses.
+	// Machines are the replicas' SSH destinations, in order. If it is nil, the hosts of their addresses are used.
 	Machines []string
 	// User is the SSH user of every destination that names none.
 	User string
-	// SSHConfig is a file for ssh -F, "" for the usual ones.
+	// SSHConfig is a file for ssh -F, or "" for the default configuration.
 	SSHConfig string
-	// Without are replicas whose machines are left alone, because they are lost.
+	// Without lists replicas to skip because their machines are lost.
 	Without []int
-	// Programs may be the daemon; each machine gets the first that runs there. See Programs.
+	// Programs lists the candidate daemon binaries. Each machine gets the first that it can run. See Programs.
 	Programs []string
-	// CopySecrets gives the machines the secrets that were made here with the cluster, instead of having each make its own.
+	// CopySecrets copies the locally generated private keys to the machines, instead of generating keys there.
 	CopySecrets bool
 	// Wait bounds how long one replica may take to catch up.
 	Wait time.Duration
-	// Look changes nothing.
+	// Look selects a dry run, which changes nothing.
 	Look bool
 	// Portals are the SSH destinations of the first portals, for DeployPortals. They are remembered for later calls.
 	Portals []string
@@ -38,7 +38,7 @@ type Options struct {
 	Installed bool
 	// Ports is the number of consecutive ports of each machine to which OpenBench tests a connection; 0 means 1.
 	Ports int
-	// Say tells what is being done.
+	// Say prints a progress message.
 	Say func(format string, args ...any)
 	// CheckFlags, if set, validates the flags of the service "portal" or "gateway" before they are deployed.
 	CheckFlags func(service string, args []string) error
@@ -46,8 +46,8 @@ type Options struct {
 	selects func(destination string) bool // see skips
 }
 
-// inTurn lets several machines say something.
-func (o *Options) inTurn() {
+// serializeSay makes o.Say safe for concurrent use.
+func (o *Options) serializeSay() {
 	var mu sync.Mutex
 	say := o.Say
 	o.Say = func(format string, args ...any) {
@@ -57,7 +57,8 @@ func (o *Options) inTurn() {
 	}
 }
 
-// Deploy brings the replicas of a cluster to their machines and returns what was found there, in the order of the replicas.
+// Deploy installs or updates a cluster's replicas on their machines. It returns a report for each machine, in replica
+// order.
 func Deploy(ctx context.Context, c *node.Cluster, o Options) (list []Machine, err error) {
 	if app := c.Resolved().Spec().Own; app != nil {
 		if err := rejectStock(o.Programs, app.Name); err != nil {
@@ -74,7 +75,7 @@ func Deploy(ctx context.Context, c *node.Cluster, o Options) (list []Machine, er
 	}
 	defer func() { err = errors.Join(err, disconnect()) }()
 	defer func() { list = results(all) }()
-	o.inTurn()
+	o.serializeSay()
 	o.Say("checking %d machines", len(all))
 	r := &rollout{c, all, &o}
 	check := newReplicaCheck(r)
@@ -85,19 +86,20 @@ func Deploy(ctx context.Context, c *node.Cluster, o Options) (list []Machine, er
 	if err := dropStaleMarkers(c, all); err != nil {
 		return nil, err
 	}
-	if err := ownKeys(ctx, c, all, &o); err != nil {
+	if err := generateKeysRemotely(ctx, c, all, &o); err != nil {
 		return nil, err
 	}
 	if err := shareAddresses(ctx, c, all, &o); err != nil {
-		return nil, goOn(ctx, err)
+		return nil, resumableError(ctx, err)
 	}
 	if err := r.run(ctx); err != nil {
-		return nil, goOn(ctx, err)
+		return nil, resumableError(ctx, err)
 	}
 	return nil, nil
 }
 
-// shareAddresses updates the addresses on all machines first. A replica that has moved catches up only once the others dial it.
+// shareAddresses updates the addresses on all machines first. A replica that has moved catches up only once the others
+// dial it.
 func shareAddresses(ctx context.Context, c *node.Cluster, all []*machine, o *Options) error {
 	if !slices.Contains(c.Files(), node.AddressesFile) {
 		return nil

@@ -41,7 +41,7 @@ func parseDirectory(line string) (d directory) {
 	return d
 }
 
-// fault returns why the directory cannot take need kB of data or programs, or "".
+// fault returns the reason why the directory cannot hold need kB of data or programs, or "".
 func (d directory) fault(need int64, programs bool) string {
 	switch {
 	case d.free < need:
@@ -70,7 +70,7 @@ func (f *Found) chooseScratch() []string {
 	var faults []string
 	byRank := func(a, b directory) int { return cmp.Compare(a.rank(), b.rank()) }
 	for _, d := range slices.SortedStableFunc(slices.Values(f.directories), byRank) {
-		fault := d.fault(leastFree, true)
+		fault := d.fault(minFreeKB, true)
 		if fault == "" {
 			f.scratch = d
 			return nil
@@ -87,7 +87,7 @@ func (f *Found) scratchWarning() string {
 		return ""
 	}
 	return fmt.Sprintf("using %s (%s), because %s", f.scratch.path,
-		cmp.Or(disk.FileSystemName(f.scratch.fileSystem), "unknown file system"), f.directories[0].fault(leastFree, true))
+		cmp.Or(disk.FileSystemName(f.scratch.fileSystem), "unknown file system"), f.directories[0].fault(minFreeKB, true))
 }
 
 // installDirProblems checks the directories that the machine's service is installed into.
@@ -101,7 +101,7 @@ func (m *machine) installDirProblems(ctx context.Context) (list []string) {
 		var fault string
 		isState := strings.HasPrefix(d.path, path.Dir(stateDir))
 		switch {
-		case m.Found.root == "": // an experiment
+		case m.Found.root == "": // experiments install nothing
 		case isState || d.path == path.Dir(unitFile):
 			fault = d.fault(0, false)
 		case strings.HasPrefix(program, d.path+"/"):
@@ -131,7 +131,7 @@ func (m *machine) installedProgram() string {
 func (m *machine) hasProgram(ctx context.Context) bool {
 	files, err := load([]file{{path: m.installedProgram(), from: m.program, large: true}})
 	if err == nil {
-		err = m.promptly(ctx, func(ctx context.Context) (err error) {
+		err = m.withLoginTimeout(ctx, func(ctx context.Context) (err error) {
 			files, _, err = m.missing(ctx, files)
 			return err
 		})

@@ -20,7 +20,7 @@ func localStorage(c *node.Cluster, replica int) *nettcp.Storage {
 }
 
 func markedFresh(c *node.Cluster, replica int) bool {
-	name, _, _ := localStorage(c, replica).Fresh() // first reports the error
+	name, _, _ := localStorage(c, replica).Fresh() // moveFreshMarker reports the error
 	return name != ""
 }
 
@@ -31,7 +31,7 @@ func dropStaleMarkers(c *node.Cluster, all []*machine) error {
 		return nil
 	}
 	for _, id := range c.Present() {
-		// The markers that prove the staleness stay until first removes them, in case of an interruption.
+		// Keep the markers that prove the staleness until moveFreshMarker removes them, in case this call is interrupted.
 		proof := slices.ContainsFunc(all, func(m *machine) bool { return m.Replica == id && m.hasRun })
 		if markedFresh(c, id) && !proof {
 			if err := os.RemoveAll(localStorage(c, id).Dir); err != nil {
@@ -48,9 +48,9 @@ func generatesKeys(c *node.Cluster, o *Options) (bool, error) {
 	return fresh && !o.CopySecrets && c.Genesis() == nil, err
 }
 
-// ownKeys has the machines of a cluster that never ran make their own secrets. Only their public keys come here. A marketplace names
-// those of its validators, who keep their secrets.
-func ownKeys(ctx context.Context, c *node.Cluster, all []*machine, o *Options) error {
+// generateKeysRemotely makes the machines of a new cluster generate their own private keys, and fetches only the public
+// keys. It skips a marketplace, whose genesis already fixes the validators' keys.
+func generateKeysRemotely(ctx context.Context, c *node.Cluster, all []*machine, o *Options) error {
 	generates, err := generatesKeys(c, o)
 	if !generates || slices.ContainsFunc(all, func(m *machine) bool { return m.Found.Data || m.Found.Active }) {
 		return err
@@ -63,14 +63,15 @@ func ownKeys(ctx context.Context, c *node.Cluster, all []*machine, o *Options) e
 		keys[m.Replica], err = m.makeKeys(ctx, c, o)
 		return err
 	}); err != nil {
-		return goOn(ctx, err)
+		return resumableError(ctx, err)
 	}
 	return (&deploy.Cluster{Cluster: c}).SetKeys(ctx, keys, time.Now())
 }
 
-// first tells a replica that never ran that it did not: without that it would be one that lost its disk. The file that says
-// so goes there once, because a replica that gets it again would forget what it promised.
-func (m *machine) first(ctx context.Context, c *node.Cluster) error {
+// moveFreshMarker moves a new replica's first-start marker to its machine. Without the marker, the replica would assume
+// a disk loss. The marker is delivered only once, because a second fresh start would discard the replica's earlier
+// promises.
+func (m *machine) moveFreshMarker(ctx context.Context, c *node.Cluster) error {
 	storage := localStorage(c, m.Replica)
 	name, content, err := storage.Fresh()
 	if name == "" || err != nil {

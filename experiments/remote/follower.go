@@ -46,7 +46,7 @@ const parallelLeaves = 8
 
 // DeployFollowers installs or updates followers as systemd services: the named ones, or all remote relays and all
 // leaves that have a host. Relays restart one at a time. A machine that fails its checks is skipped and reported,
-// whereas a relay that does not come up ends the deployment. An offline leaf is an error only if it is named.
+// whereas a relay that does not come up aborts the deployment. An offline leaf is an error only if it is named.
 func DeployFollowers(ctx context.Context, c *node.Cluster, o Options, names ...string) ([]Machine, error) {
 	followers, err := followerdir.All(c)
 	if app := c.Resolved().Spec().Own; app != nil {
@@ -58,7 +58,7 @@ func DeployFollowers(ctx context.Context, c *node.Cluster, o Options, names ...s
 	followers = slices.DeleteFunc(followers, func(f followerdir.Follower) bool {
 		return f.Host == "" || !f.Valid() || len(names) > 0 && !slices.Contains(names, f.Name) || o.skips(f.Host)
 	})
-	o.inTurn()
+	o.serializeSay()
 	list, errs := make([]Machine, len(followers)), make([]error, len(followers))
 	owners := make(map[string]string)
 	var leaves errgroup.Group
@@ -84,7 +84,7 @@ func DeployFollowers(ctx context.Context, c *node.Cluster, o Options, names ...s
 	_ = leaves.Wait() // the errors are in errs
 	list = slices.DeleteFunc(list, func(m Machine) bool { return m.Follower == "" })
 	if err := errors.Join(errs...); err != nil {
-		return list, goOn(ctx, fmt.Errorf("these followers failed (cluster follower remove revokes lost ones):\n%w", err))
+		return list, resumableError(ctx, fmt.Errorf("these followers failed (cluster follower remove revokes lost ones):\n%w", err))
 	}
 	return list, nil
 }
@@ -93,14 +93,14 @@ func deployFollower(ctx context.Context, c *node.Cluster, f *followerdir.Followe
 	m := o.machineAt(o.destination(f.Host))
 	m.Follower = f.Name
 	if err := checkDestination(m.Destination); err != nil {
-		return m.Machine, m.named(err)
+		return m.Machine, m.wrapError(err)
 	}
 	all := []*machine{m}
 	disconnect, err := connect(all)
 	if err != nil {
 		return m.Machine, err
 	}
-	err = lookAtAll(ctx, all, o.Programs, func(m *machine) []string {
+	err = checkMachines(ctx, all, o.Programs, func(m *machine) []string {
 		list := m.followerProblems(c, f, o)
 		return append(list, m.programProblems(ctx, c, o)...)
 	})
@@ -109,7 +109,7 @@ func deployFollower(ctx context.Context, c *node.Cluster, f *followerdir.Followe
 	} else if err == nil && !o.Look {
 		err = m.installFollower(ctx, c, f, o)
 	}
-	return m.Machine, m.named(errors.Join(err, disconnect()))
+	return m.Machine, m.wrapError(errors.Join(err, disconnect()))
 }
 
 // followerIdentity returns Found.follower for a machine on which the follower is installed.
@@ -120,7 +120,7 @@ func followerIdentity(c *node.Cluster, f *followerdir.Follower) string {
 	return fmt.Sprintf("%d %s %x", c.ID, f.Name, f.Certificate.PublicKey)
 }
 
-// followerOf returns the installed follower, or nil unless it is one of all and is not revoked.
+// followerOf returns the installed follower if it is in the list all and is not revoked, and nil otherwise.
 func (f *Found) followerOf(c *node.Cluster, all []followerdir.Follower) *followerdir.Follower {
 	for i := range all {
 		if all[i].Valid() && f.follower == followerIdentity(c, &all[i]) {
@@ -171,11 +171,11 @@ func (m *machine) installFollower(ctx context.Context, c *node.Cluster, f *follo
 	if err := m.update(ctx, files, o); err != nil {
 		return err
 	}
-	said, err := m.run(ctx, followerStartScript, nil)
+	out, err := m.run(ctx, followerStartScript, nil)
 	if err != nil {
 		return err
 	}
-	if m.Started = strings.Contains(said, "started"); m.Started {
+	if m.Started = strings.Contains(out, "started"); m.Started {
 		o.Say("%s: waiting until it is %s", m.label(), node.CanServe)
 	} else if len(m.Changed) > 0 {
 		_, _ = m.run(ctx, "systemctl reload "+followerUnit, nil) // otherwise it reads certificates within a minute

@@ -22,11 +22,11 @@ func TestDeployFollowers(t *testing.T) {
 		t.Skip("slow: copies the test binary three times over SSH")
 	}
 	t.Parallel()
-	if !apart(t) {
+	if !isolateNetwork(t) {
 		return
 	}
 	machines, config := startMachines(t, 2)
-	dir, o, ship := inventory(t, machines[:1], config, "n=1", "f=0")
+	dir, o, ship := newRemoteCluster(t, machines[:1], config, "n=1", "f=0")
 	_, err := ship(o)
 	require.NoError(t, err)
 	c, err := deploy.Open(dir, run.Catalog())

@@ -57,7 +57,7 @@ func DeployGateways(ctx context.Context, c *node.Cluster, o Options) (list []Mac
 	problems := func(m *machine) []string {
 		return append(m.gatewayProblems(c, &o), gatewayService.problems(ctx, m, c.Path(m.Gateway), &o)...)
 	}
-	if err := lookAtAll(ctx, all, o.Programs, problems); err != nil {
+	if err := checkMachines(ctx, all, o.Programs, problems); err != nil {
 		if allReached(all) {
 			return results(all), err
 		}
@@ -67,7 +67,7 @@ func DeployGateways(ctx context.Context, c *node.Cluster, o Options) (list []Mac
 	for _, m := range all {
 		if m.Found.Due, m.Found.Active = false, false; !o.Look { // these describe a replica on the same machine
 			if err := m.installGateway(ctx, c, &o); err != nil {
-				return list, goOn(ctx, m.named(err))
+				return list, resumableError(ctx, m.wrapError(err))
 			}
 		}
 		list = append(list, m.Machine)
@@ -190,12 +190,13 @@ func (m *machine) installGateway(ctx context.Context, c *node.Cluster, o *Option
 	if err := os.WriteFile(flagsPath+deployedSuffix, flags, 0o644); err != nil {
 		return err
 	}
-	said, err := m.run(ctx, gatewayStartScript, nil)
-	m.Started = strings.Contains(said, "started")
+	out, err := m.run(ctx, gatewayStartScript, nil)
+	m.Started = strings.Contains(out, "started")
 	return err
 }
 
-// gatewayFiles returns the files of a gateway's machine. Before the first start they include the identity's local state.
+// gatewayFiles returns the files of a gateway's machine. Before the first start they include the identity's local
+// state.
 func (m *machine) gatewayFiles(c *node.Cluster, flags []byte, first bool) []file {
 	files := []file{{path: gatewayStateDir + "/identity", data: []byte(gatewayIdentity(c, m.Gateway) + "\n")}}
 	for _, name := range c.Files() {

@@ -17,7 +17,7 @@ import (
 func TestGatewayIsInstalledOnceWithItsKeys(t *testing.T) {
 	testenv.Campaign(t)
 	t.Parallel()
-	if !apart(t) {
+	if !isolateNetwork(t) {
 		return
 	}
 	machines, config := startMachines(t, 2)

@@ -36,21 +36,21 @@ var (
 	firstScript string
 )
 
-// Where things are on a machine.
+// Paths on a replica's machine.
 const (
-	stateDir    = "/var/lib/edgebft"
-	nodeDir     = stateDir + "/node"
-	secretFile  = nodeDir + "/" + node.SeedFile
-	unitFile    = "/etc/systemd/system/edgebft.service"
-	programFile = "/usr/local/bin/" + node.DaemonName
+	stateDir       = "/var/lib/edgebft"
+	nodeDir        = stateDir + "/node"
+	privateKeyFile = nodeDir + "/" + node.SeedFile
+	unitFile       = "/etc/systemd/system/edgebft.service"
+	programFile    = "/usr/local/bin/" + node.DaemonName
 )
 
-// file is one that a machine has to have.
+// file is a file to install on a machine.
 type file struct {
 	path string
-	mode string // "" is 644
-	from string // where it is here, "" for nowhere
-	// data is the content, unless that is large: a state of a restored cluster stays where it is.
+	mode string // defaults to 644
+	from string // local source path, or ""
+	// data is the content, unless large is set. Large files, such as a restored state, are streamed from disk.
 	data  []byte
 	large bool
 	size  int64
@@ -73,8 +73,8 @@ func (f *file) open() (io.ReadCloser, error) {
 	return io.NopCloser(bytes.NewReader(f.data)), nil
 }
 
-// measure reads a large file without keeping it.
-func (f *file) measure() error {
+// hashLarge computes the size and hash of a large file without loading it into memory.
+func (f *file) hashLarge() error {
 	r, err := f.open()
 	if err != nil {
 		return err
@@ -85,8 +85,8 @@ func (f *file) measure() error {
 	return errors.Join(err, r.Close())
 }
 
-// files returns what the machine of a replica needs, the program last: until it is there the old one can still start. Without a secret
-// of its own here, the replica has it there.
+// files returns the files for a replica's machine. The binary comes last, so that the old binary can still start until
+// then. The private key is included only if it exists locally; otherwise it is already on the machine.
 func (m *machine) files(c *node.Cluster) ([]file, error) {
 	own := c.Path(deploy.ReplicaName(m.Replica)) + "/"
 	if x, err := node.ReadCertificates(own + node.TLSFile); err != nil {
@@ -101,7 +101,7 @@ func (m *machine) files(c *node.Cluster) ([]file, error) {
 		{path: programFile, mode: "755", from: m.program, large: m.program != ""},
 	}
 	if _, err := os.Lstat(own + node.SeedFile); err == nil {
-		list = slices.Insert(list, 2, file{path: secretFile, mode: "600", from: own + node.SeedFile})
+		list = slices.Insert(list, 2, file{path: privateKeyFile, mode: "600", from: own + node.SeedFile})
 	}
 	for i, name := range c.Files() {
 		list = slices.Insert(list, i, file{path: path.Join(stateDir, name), from: c.Path(name), large: name == c.Restored.File})
@@ -109,7 +109,7 @@ func (m *machine) files(c *node.Cluster) ([]file, error) {
 	return load(list)
 }
 
-// load reads the files that are here.
+// load reads the local source files, or only hashes them if they are large.
 func load(list []file) ([]file, error) {
 	for i := range list {
 		f := &list[i]
@@ -117,7 +117,7 @@ func load(list []file) ([]file, error) {
 		var err error
 		switch {
 		case f.large:
-			err = f.measure()
+			err = f.hashLarge()
 		case f.from != "":
 			f.data, err = os.ReadFile(f.from)
 		}
@@ -128,25 +128,26 @@ func load(list []file) ([]file, error) {
 	return list, nil
 }
 
-// missing returns those of the files that the machine does not have, and the checksums of what it has in their places and of its secret.
+// missing returns the files that are absent or different on the machine. It also returns the checksums of the machine's
+// copies and of its private key, by path.
 func (m *machine) missing(ctx context.Context, files []file) ([]file, map[string]string, error) {
-	paths := []string{secretFile}
+	paths := []string{privateKeyFile}
 	for _, f := range files {
 		paths = append(paths, f.path)
 	}
-	said, err := m.run(ctx, sumsScript, nil, paths...)
-	there := make(map[string]string)
-	for line := range strings.Lines(said) {
+	out, err := m.run(ctx, sumsScript, nil, paths...)
+	remoteSums := make(map[string]string)
+	for line := range strings.Lines(out) {
 		if sum, name, ok := strings.Cut(strings.TrimSpace(line), " "); ok {
-			there[name] = sum
+			remoteSums[name] = sum
 		}
 	}
 	return slices.DeleteFunc(files, func(f file) bool {
-		return there[f.path] == f.sum() || there[f.path] != "" && bytes.HasPrefix(f.data, []byte(deploy.GuessedNodeFile))
-	}), there, err
+		return remoteSums[f.path] == f.sum() || remoteSums[f.path] != "" && bytes.HasPrefix(f.data, []byte(deploy.GuessedNodeFile))
+	}), remoteSums, err
 }
 
-// update copies those of the files that differ on the machine.
+// update copies the files that differ on the machine.
 func (m *machine) update(ctx context.Context, files []file, o *Options) error {
 	files, err := load(files)
 	if err == nil {
@@ -158,7 +159,7 @@ func (m *machine) update(ctx context.Context, files []file, o *Options) error {
 	return m.put(ctx, files, o)
 }
 
-// makeKeys returns the public keys of the replica there, whose secret is made there if there is none.
+// makeKeys returns the replica's public keys. The machine first generates a private key if it has none.
 func (m *machine) makeKeys(ctx context.Context, c *node.Cluster, o *Options) (node.Keys, error) {
 	err := m.update(ctx, []file{
 		{path: nodeDir + "/" + node.NodeFile, from: c.Path(deploy.ReplicaName(m.Replica)) + "/" + node.NodeFile},
@@ -167,33 +168,33 @@ func (m *machine) makeKeys(ctx context.Context, c *node.Cluster, o *Options) (no
 	if err != nil {
 		return node.Keys{}, err
 	}
-	said, err := m.run(ctx, keysScript, nil, "")
+	out, err := m.run(ctx, keysScript, nil, "")
 	if err != nil {
 		return node.Keys{}, err
 	}
-	return node.ParseKeys(said)
+	return node.ParseKeys(out)
 }
 
-// install brings what is new to the machine, and notes it. A replica keeps the secret that it has.
+// install copies the changed files to the machine, and records them in m.Changed. It never replaces a private key.
 func (m *machine) install(ctx context.Context, c *node.Cluster, o *Options) error {
 	files, err := m.files(c)
 	if err != nil {
 		return err
 	}
-	files, there, err := m.missing(ctx, files)
+	files, remoteSums, err := m.missing(ctx, files)
 	if err != nil {
 		return err
 	}
-	if err := m.checkCredentials(c, files, there, o); err != nil {
+	if err := m.checkCredentials(c, files, remoteSums, o); err != nil {
 		return err
 	}
 	if err := m.put(ctx, files, o); err != nil {
 		return err
 	}
-	return m.first(ctx, c)
+	return m.moveFreshMarker(ctx, c)
 }
 
-// put brings files to the machine, all over one connection and in one go: the shell of a machine may take a second to start.
+// put copies files to the machine in a single ssh call, because a remote shell may take a second to start.
 func (m *machine) put(ctx context.Context, files []file, o *Options) error {
 	if len(files) == 0 {
 		return nil
@@ -206,8 +207,8 @@ func (m *machine) put(ctx context.Context, files []file, o *Options) error {
 	} else if m.Follower != "" {
 		home = followerStateDir
 	}
-	if !m.Found.Due && slices.ContainsFunc(files, func(f file) bool { return needsStart(f.path) }) {
-		// Whoever is interrupted before the restart has to make up for it next time.
+	if !m.Found.Due && slices.ContainsFunc(files, func(f file) bool { return needsRestart(f.path) }) {
+		// If this run is interrupted before the restart, the marker makes the next run restart the service.
 		all = slices.Insert(slices.Clone(files), 0, file{path: home + "/restart-due", mode: "644"})
 		m.Found.Due = true
 	}
@@ -219,7 +220,7 @@ func (m *machine) put(ctx context.Context, files []file, o *Options) error {
 		names = append(names, f.path)
 	}
 	archive, w := io.Pipe()
-	go func() { _ = w.CloseWithError(writeArchive(w, all)) }() // whoever reads gets the error
+	go func() { _ = w.CloseWithError(writeArchive(w, all)) }() // the reader receives the error
 	defer archive.Close()
 	o.Say("%s: %s", m.label(), strings.Join(names, " "))
 	if _, err := m.run(ctx, putScript, archive, args...); err != nil {
@@ -229,7 +230,7 @@ func (m *machine) put(ctx context.Context, files []file, o *Options) error {
 	return nil
 }
 
-// writeArchive writes the files as an archive, under their numbers.
+// writeArchive writes a tar archive in which each file is named by its index.
 func writeArchive(to io.Writer, files []file) error {
 	w := tar.NewWriter(to)
 	for i := range files {

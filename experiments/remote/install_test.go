@@ -20,7 +20,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/scenario"
 )
 
-// A restored cluster brings the state that it begins with to every machine, from where it lies.
+// A restored cluster's initial state is streamed from disk to every machine.
 func TestARestoredStateGoesToMachines(t *testing.T) {
 	catalog := run.Catalog()
 	s, err := scenario.Parse("test", []byte("{}"), "mode=local", "protocol=pbft", "f=1", "workload.app=kv")

@@ -14,19 +14,20 @@ import (
 )
 
 const (
-	// greetingTimeout is how long ssh waits for a server's first line. It does not limit the authentication.
-	greetingTimeout = 10 * time.Second
-	// shortGreetingTimeout replaces it in a check. It keeps a refusal within ten seconds, including the three in which a
-	// command queries the cluster.
-	shortGreetingTimeout = 6 * time.Second
+	// bannerTimeout is how long ssh waits for a server's first line. It does not limit the authentication.
+	bannerTimeout = 10 * time.Second
+	// shortBannerTimeout replaces bannerTimeout during a check. A command then fails within ten seconds, including the
+	// three seconds in which it queries the cluster.
+	shortBannerTimeout = 6 * time.Second
 	// inspectTimeout bounds a login and its script. By default, sshd allows two minutes for the login.
 	inspectTimeout = 3 * time.Minute
 )
 
 var errNoAnswer = errors.New("the machine did not answer in time (ConnectTimeout in your SSH configuration extends it)")
 
-// promptly calls f, whose scripts fail early if the SSH server is silent. A slow login or machine has inspectTimeout.
-func (s *shell) promptly(ctx context.Context, f func(context.Context) error) error {
+// withLoginTimeout calls f, whose scripts fail early if the SSH server is silent. A slow login or machine is allowed
+// inspectTimeout.
+func (s *shell) withLoginTimeout(ctx context.Context, f func(context.Context) error) error {
 	if !s.loggedIn.Load() {
 		settings, _ := s.settings(ctx) // the login reports a faulty configuration
 		s.firstTimeout.Store(int64(firstTimeout(settings)))
@@ -45,19 +46,19 @@ func (s *shell) promptly(ctx context.Context, f func(context.Context) error) err
 
 // firstTimeout returns the ConnectTimeout of a check's login. With a proxy, it includes the login to the jump host.
 func firstTimeout(settings map[string]string) time.Duration {
-	least := shortGreetingTimeout
+	minimum := shortBannerTimeout
 	if proxied(settings) {
-		least = greetingTimeout
+		minimum = bannerTimeout
 	}
 	seconds, _ := strconv.Atoi(settings["connecttimeout"]) // "none" by default
-	return max(least, time.Duration(seconds)*time.Second)
+	return max(minimum, time.Duration(seconds)*time.Second)
 }
 
 // connectTimeout returns the ConnectTimeout of the next login.
 func (s *shell) connectTimeout() time.Duration {
 	first := time.Duration(s.firstTimeout.Load())
 	if first == 0 || s.loggedIn.Load() {
-		return max(first, greetingTimeout)
+		return max(first, bannerTimeout)
 	}
 	return first
 }
@@ -71,12 +72,12 @@ type failedLogin struct {
 	err error
 }
 
-// tryLogin calls f like promptly. If a machine is unreachable, and a second attempt would take too long, it leaves the
-// error for the next check to report.
+// tryLogin calls f like withLoginTimeout. If a machine is unreachable, and a second attempt would take too long, it
+// saves the error for the next check to report.
 func (s *shell) tryLogin(ctx context.Context, f func(context.Context) error) {
 	begun := time.Now()
-	err := s.promptly(ctx, f)
-	if err != nil && offline.MatchString(err.Error()) && time.Since(begun) > shortGreetingTimeout-routeTimeout {
+	err := s.withLoginTimeout(ctx, f)
+	if err != nil && offline.MatchString(err.Error()) && time.Since(begun) > shortBannerTimeout-routeTimeout {
 		failedLogins.Store(s.destination, failedLogin{time.Now(), err})
 	}
 }
@@ -84,7 +85,7 @@ func (s *shell) tryLogin(ctx context.Context, f func(context.Context) error) {
 // recentFailure returns, once, the error with which tryLogin has just failed.
 func (s *shell) recentFailure() error {
 	value, _ := failedLogins.LoadAndDelete(s.destination)
-	if failed, ok := value.(failedLogin); ok && time.Since(failed.at) < greetingTimeout {
+	if failed, ok := value.(failedLogin); ok && time.Since(failed.at) < bannerTimeout {
 		return failed.err
 	}
 	return nil

@@ -44,13 +44,13 @@ func TestOpenBenchNamesRefusedLogins(t *testing.T) {
 	require.ErrorContains(t, err, "not a valid SSH destination")
 }
 
-func TestOnlyTheFirstDirectGreetingHasTheShortTimeout(t *testing.T) {
-	require.Equal(t, greetingTimeout, firstTimeout(map[string]string{"proxyjump": "gate"}))
+func TestOnlyTheFirstDirectLoginHasTheShortTimeout(t *testing.T) {
+	require.Equal(t, bannerTimeout, firstTimeout(map[string]string{"proxyjump": "gate"}))
 	require.Equal(t, time.Minute, firstTimeout(map[string]string{"connecttimeout": "60"}))
 	mockSSH(t, `exec sh -c "$3"`)
 	s := &shell{destination: "board"}
 	synctest.Test(t, func(t *testing.T) {
-		require.NoError(t, s.promptly(t.Context(), func(ctx context.Context) error {
+		require.NoError(t, s.withLoginTimeout(t.Context(), func(ctx context.Context) error {
 			require.Contains(t, s.command(ctx, "true").Args, "ConnectTimeout=6")
 			<-time.After(2 * time.Minute) // a slow login, in virtual time
 			_, err := s.run(ctx, "true", nil)

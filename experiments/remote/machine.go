@@ -17,7 +17,7 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Machine is what became of the machine of one replica.
+// Machine reports the outcome of a deployment on one machine.
 type Machine struct {
 	Replica int `json:"replica"`
 	// Portal, Gateway or Follower is the name of a process that is not a replica; Replica is then -1.
@@ -27,9 +27,9 @@ type Machine struct {
 	Destination string   `json:"machine"`
 	Found       *Found   `json:"found,omitempty"`
 	Problems    []string `json:"problems,omitempty"`
-	// Changed are the files that were new there.
+	// Changed lists the files that were copied.
 	Changed []string `json:"changed,omitempty"`
-	// Started says that the replica was started, or started again.
+	// Started reports that the process was started or restarted.
 	Started bool `json:"started"`
 	// Offline is true for a leaf that was skipped because SSH could not reach it.
 	Offline bool `json:"offline,omitempty"`
@@ -41,7 +41,7 @@ type machine struct {
 	address  string
 	program  string
 	members  []string // addresses, of which the machine must reach at least one
-	portal   string   // what Found.portal is once the portal is installed
+	portal   string   // expected value of Found.portal after installation
 	optional bool     // the machine has only a leaf, and is skipped if it is offline
 	joins    bool     // the replica has not joined yet
 	ready    bool     // the replica passed the check CanServe
@@ -59,33 +59,33 @@ func (m *machine) label() string {
 	return fmt.Sprintf("replica %d, %s", m.Replica, m.Destination)
 }
 
-// each calls f for all machines at once, and returns what went wrong, with the names of the machines.
+// each calls f concurrently for all machines. It returns their errors, each prefixed with the machine's label.
 func each(all []*machine, f func(m *machine) error) error {
 	errs := make([]error, len(all))
 	var group sync.WaitGroup
 	for i, m := range all {
-		group.Go(func() { errs[i] = m.named(f(m)) })
+		group.Go(func() { errs[i] = m.wrapError(f(m)) })
 	}
 	group.Wait()
 	return errors.Join(errs...)
 }
 
-func (m *machine) named(err error) error {
+func (m *machine) wrapError(err error) error {
 	if err == nil {
 		return nil
 	}
 	return fmt.Errorf("%s: %w", m.label(), err)
 }
 
-// goOn is what somebody reads whose call did not come to its end.
-func goOn(ctx context.Context, err error) error {
+// resumableError adds to an error the advice to rerun the command.
+func resumableError(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
 	return exit.Errorf(exit.Infrastructure, "%w\nCompleted steps are kept; rerun the command to resume", err)
 }
 
-// machines lists where the replicas shall run, without those that have left.
+// machines lists the replicas' machines, except for former, replaced and excluded members.
 func machines(c *node.Cluster, o *Options) ([]*machine, error) {
 	for _, id := range o.Without {
 		if id < 0 || id >= len(c.Replicas) {

@@ -23,7 +23,7 @@ import (
 	"github.com/edgebft/edgebft/internal/harness/testenv"
 )
 
-// TestMain lets this program be the daemon on the machines of the tests.
+// TestMain lets the test binary act as the daemon on the test machines.
 func TestMain(m *testing.M) {
 	if filepath.Base(os.Args[0]) == node.DaemonName {
 		os.Exit(node.Daemon(os.Args[1:]))
@@ -37,7 +37,7 @@ func TestMain(m *testing.M) {
 	testenv.Main(m)
 }
 
-// systemctl stands in for systemd, which runs once per system. It does not restart failed units.
+// systemctl is a stand-in for systemd, which cannot run once per test machine. It does not restart failed units.
 const systemctl = `#!/bin/sh
 for unit; do :; done
 pid=/run/$unit.pid
@@ -59,7 +59,7 @@ restart)
 esac
 `
 
-// machine is a namespace with a network interface, places of its own for what is installed, and an sshd.
+// testMachine is a namespace with a network interface, private installation directories and an sshd.
 type testMachine struct {
 	name, address string
 	pid           string
@@ -72,10 +72,10 @@ func (m *testMachine) in(t testing.TB, command string) string {
 	return strings.TrimSpace(string(out))
 }
 
-var apart = netns.Isolate
+var isolateNetwork = netns.Isolate
 
-// startMachines makes machines that reach this process, each other and nobody else, and returns a file for ssh -F that
-// knows them.
+// startMachines creates machines that can reach only this process and each other. It also returns their configuration
+// file for ssh -F.
 func startMachines(t *testing.T, n int) (list []*testMachine, config string) {
 	dir := t.TempDir()
 	key, host := filepath.Join(dir, "key"), filepath.Join(dir, "host")
@@ -110,7 +110,7 @@ func startMachines(t *testing.T, n int) (list []*testMachine, config string) {
 	require.NoError(t, err)
 	var hosts strings.Builder
 	for i := range n {
-		// Without a home of its own each command would read the start-up files of whoever runs the tests.
+		// A private home directory keeps commands from reading the real user's shell startup files.
 		m := start(fmt.Sprintf("m%d", i), `ip link set lo up
 for d in /root /run /var/tmp /var/lib /usr/local/bin /usr/local/lib /etc/systemd/system; do mount -t tmpfs tmpfs $d; done
 mkdir -p /run/sshd
@@ -133,12 +133,12 @@ chmod 755 /usr/local/bin/systemctl`)
 	return list, config
 }
 
-// restarts tells how often the replica of a machine was started.
+// restarts returns the number of service starts on the machine.
 func (m *testMachine) restarts(t testing.TB) string {
 	return m.in(t, "cat /run/restarts 2>/dev/null | wc -l")
 }
 
-const patience = 2 * time.Minute
+const waitTimeout = 2 * time.Minute
 
 // installed lists the files and running services that deployments have left on the machine.
 func (m *testMachine) installed(t testing.TB) string {

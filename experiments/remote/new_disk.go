@@ -53,7 +53,7 @@ func ReinstallServices(ctx context.Context, c *node.Cluster, o Options) error {
 		hosts = append(hosts, host, hostName(m.Destination))
 	}
 	o.selects = func(destination string) bool { return slices.Contains(hosts, hostName(destination)) }
-	_, followerErr := DeployFollowers(ctx, c, o) // a portal may follow one
+	_, followerErr := DeployFollowers(ctx, c, o) // followers come first, because a portal may depend on one
 	_, portalErr := DeployPortals(ctx, c, o)
 	_, gatewayErr := DeployGateways(ctx, c, o)
 	return errors.Join(followerErr, portalErr, gatewayErr)

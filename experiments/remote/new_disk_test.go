@@ -81,7 +81,7 @@ func (s *site) awaitListener(machine, port int) {
 
 func TestNewDiskTakesOneCommand(t *testing.T) {
 	testenv.Long(t)
-	if !apart(t) {
+	if !isolateNetwork(t) {
 		return
 	}
 	machines, config := startMachines(t, 4)
@@ -154,7 +154,7 @@ func TestNewDiskTakesOneCommand(t *testing.T) {
 
 func TestDeployProtectsAServingCluster(t *testing.T) {
 	testenv.Long(t)
-	if !apart(t) {
+	if !isolateNetwork(t) {
 		return
 	}
 	machines, config := startMachines(t, 4)
@@ -190,7 +190,7 @@ echo 'fsynk: never' >>edge/replica-3/node.yaml; echo 'FLAGS=--token-file token -
 	s.fails(replace, "still has the key or data")
 	require.NotContains(t, s.run("cluster member list edge"), "waits")
 	require.NoDirExists(t, "edge/replica-4")
-	machines[down].in(t, "rm -r "+secretFile+" "+nodeDir+"/data") // as if an older release had deployed to a new disk
+	machines[down].in(t, "rm -r "+privateKeyFile+" "+nodeDir+"/data") // as if an older release had deployed to a new disk
 	s.run(replace)
 	s.fails("cluster member replace edge 4 SSH", "is the address of replica 4")
 }

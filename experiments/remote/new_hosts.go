@@ -21,7 +21,7 @@ func CheckNewHosts(ctx context.Context, c *node.Cluster, o Options, hosts []stri
 			o.Machines = append(o.Machines, strings.Trim(address, "[]"))
 		}
 	}
-	all, err := named(&o)
+	all, err := machinesByDestination(&o)
 	if err != nil {
 		return err
 	}
@@ -32,8 +32,8 @@ func CheckNewHosts(ctx context.Context, c *node.Cluster, o Options, hosts []stri
 	if err != nil {
 		return err
 	}
-	o.inTurn()
-	err = lookAtAll(ctx, all, o.Programs, func(m *machine) []string {
+	o.serializeSay()
+	err = checkMachines(ctx, all, o.Programs, func(m *machine) []string {
 		for _, warning := range m.Found.warnings(c.MAC) {
 			o.Say("warning: %s: %s", m.label(), warning)
 		}

@@ -123,7 +123,7 @@ func DeployPortals(ctx context.Context, c *node.Cluster, o Options) (list []Mach
 	problems := func(m *machine) []string {
 		return append(m.portalProblems(c, &o), portalService.problems(ctx, m, c.Path(m.Portal), &o)...)
 	}
-	if err := lookAtAll(ctx, all, o.Programs, problems); err != nil {
+	if err := checkMachines(ctx, all, o.Programs, problems); err != nil {
 		if cluster.HasScenarioPortals(c) || allReached(all) {
 			return results(all), err
 		}
@@ -132,7 +132,7 @@ func DeployPortals(ctx context.Context, c *node.Cluster, o Options) (list []Mach
 	for _, m := range all {
 		if m.Found.Due, m.Found.Active = false, false; !o.Look { // these describe a replica on the same machine
 			if err := m.installPortal(ctx, c, &o); err != nil {
-				return list, goOn(ctx, m.named(err))
+				return list, resumableError(ctx, m.wrapError(err))
 			}
 		}
 		list = append(list, m.Machine)
@@ -234,12 +234,13 @@ func (m *machine) installPortal(ctx context.Context, c *node.Cluster, o *Options
 	if err != nil {
 		return err
 	}
-	said, err := m.run(ctx, portalStartScript, nil)
-	m.Started = strings.Contains(said, "started")
+	out, err := m.run(ctx, portalStartScript, nil)
+	m.Started = strings.Contains(out, "started")
 	return err
 }
 
-// rememberPortal records the portal's machine, and creates its flags if it has none. They expose nothing to the network.
+// rememberPortal records the portal's machine, and creates its flags if it has none. They expose nothing to the
+// network.
 func (m *machine) rememberPortal(dir string) error {
 	if _, err := os.Stat(filepath.Join(dir, flagsFile)); errors.Is(err, fs.ErrNotExist) {
 		flags := "--listen 127.0.0.1:8080 --mqtt 127.0.0.1:1883"
@@ -253,7 +254,7 @@ func (m *machine) rememberPortal(dir string) error {
 	return os.WriteFile(filepath.Join(dir, machineFile), []byte(m.Destination+"\n"), 0o644)
 }
 
-// firstPortalFiles returns what a portal takes over from its local directory before its first start on the machine.
+// firstPortalFiles returns the local state files that a portal needs for its first start on the machine.
 func (m *machine) firstPortalFiles(ctx context.Context, dir string) (files []file, err error) {
 	if installed, err := m.run(ctx, sumsScript, nil, portalNodeDir+"/installed"); err != nil || strings.TrimSpace(installed) != "" {
 		return nil, err
@@ -286,7 +287,7 @@ func FetchPortalFiles(ctx context.Context, c *node.Cluster, o Options) (err erro
 	}
 	defer func() { err = errors.Join(err, disconnect()) }()
 	return each(all, func(m *machine) error {
-		found, err := m.look(ctx)
+		found, err := m.inspectServices(ctx)
 		if err != nil {
 			return err
 		}

@@ -36,7 +36,7 @@ func TestPortalMovesWithItsFiles(t *testing.T) {
 		t.Skip("slow: copies the test binary twice over SSH")
 	}
 	t.Parallel()
-	if !apart(t) {
+	if !isolateNetwork(t) {
 		return
 	}
 	machines, config := startMachines(t, 2)

@@ -21,9 +21,10 @@ func (b *Bench) Warnings() []string {
 	return []string{survey.PowerSavingWarning(interfaces)}
 }
 
-// quietly calls f while heartbeats and scripts wait, so that the machine's radio can fall asleep. SSH keepalives cannot
-// be suspended, but a reply from the machine postpones the next one by at least benchKeepalive-1 seconds.
-func (s *shell) quietly(h *hand, f func() error) error {
+// withTrafficPaused calls f while heartbeats and scripts wait, so that the machine's radio can fall asleep. SSH
+// keepalives cannot be suspended, but a reply from the machine postpones the next one by at least benchKeepalive-1
+// seconds.
+func (s *shell) withTrafficPaused(h *session, f func() error) error {
 	s.traffic.Lock()
 	defer s.traffic.Unlock()
 	if err := h.do("alive"); err != nil {

@@ -29,9 +29,9 @@ func TestMachineCheckWarnsOfPowerSaving(t *testing.T) {
 	}
 	mockSSH(t, `exec sh -c "$(printf %s "$3" | sed 's#/sys/class/net#`+dir+`#g')"`)
 	t.Setenv("PATH", dir+":"+os.Getenv("PATH"))
-	all, err := named(&Options{Machines: []string{"pi1"}})
+	all, err := machinesByDestination(&Options{Machines: []string{"pi1"}})
 	require.NoError(t, err)
-	all[0].Found, err = all[0].look(t.Context())
+	all[0].Found, err = all[0].inspectServices(t.Context())
 	require.NoError(t, err)
 	require.Contains(t, all[0].Found.warnings(""), survey.PowerSavingWarning([]string{"wlan0"}))
 	require.Regexp(t, "raspi-config", all[0].Found.rootProblem())

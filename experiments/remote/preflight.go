@@ -30,35 +30,35 @@ var (
 	installedScript string
 )
 
-// Bounds of what a machine may be like.
+// Requirements for a machine.
 const (
-	leastFree = 256 << 10       // kB below /var/lib
-	mostDrift = 5 * time.Minute // of its clock: certificates are checked by it
+	minFreeKB    = 256 << 10       // free space under /var/lib
+	maxClockSkew = 5 * time.Minute // certificate validation depends on the clock
 )
 
-// Found is what a machine said of itself.
+// Found is the result of inspecting a machine.
 type Found struct {
 	OS        string `json:"os"`
 	Processor string `json:"processor"`
 	Model     string `json:"model,omitempty"`
 	Cores     int    `json:"cores,omitempty"`
 	Systemd   string `json:"systemd"`
-	// Free kilobytes where the replica keeps its data.
+	// Free is the free space for the replica's data, in kilobytes.
 	Free int64 `json:"free_kb"`
-	// Ahead is by how much its clock is ahead of ours.
+	// Ahead is the offset of the machine's clock from the local clock.
 	Ahead time.Duration `json:"clock_ahead_ns"`
-	// Cluster and Node are those of the files that are there already, "" for none.
+	// Cluster and Node are the ids in the installed files, or "".
 	Cluster string `json:"cluster,omitempty"`
 	Node    string `json:"node,omitempty"`
-	// Data says that a replica has data there, Active that it runs, CaughtUp that it is as far as the others, and
-	// Behind why it is not.
+	// Data, Active and CaughtUp report whether a replica has data on the machine, is running and has caught up. Behind is
+	// the reason why it has not caught up.
 	Data     bool   `json:"data"`
 	Active   bool   `json:"active"`
 	CaughtUp bool   `json:"caught_up"`
 	Behind   string `json:"behind,omitempty"`
-	// Due says that new files came, and the replica was not started again since.
+	// Due reports that files have changed since the replica's last start, so it needs a restart.
 	Due bool `json:"restart_due"`
-	// Unreachable are other replicas that it cannot reach, and why.
+	// Unreachable lists the replica addresses that the machine cannot reach, each with the reason.
 	Unreachable []string `json:"unreachable,omitempty"`
 
 	directories []directory // in the order in which they were tested
@@ -66,17 +66,17 @@ type Found struct {
 	missing     []string    // standard tools that the machine lacks
 	dialer      string      // the tool that tests its outgoing connections
 
-	ports []int  // at which somebody listens
-	root  string // yes, or how to become root, or false; empty for experiments
-	boot  string // no two machines have the same
+	ports []int  // listening ports
+	root  string // "yes" if the user is root, else the command to become root, or "false"; empty for experiments
+	boot  string // boot id and network namespace, which identify the machine
 	keys  string // the public keys of its current and next private key; empty if its binary cannot print them
 	// orphaned is true if systemd's directory with the replica's files exists, but the link to it does not.
 	orphaned     bool
 	portal       string // cluster id and first client id of the installed portal
 	follower     string // cluster id, name and public key of the installed follower
-	portalFlags  string // SHA-256 of its flags
+	portalFlags  string // SHA-256 of the portal's flags
 	gateway      string // cluster id and identity of the installed HTTP gateway
-	gatewayFlags string // SHA-256 of its flags
+	gatewayFlags string // SHA-256 of the gateway's flags
 	epochs       int64  // size of the replica's own copy of the epochs
 	authorities  string // installed ca.crt
 	addresses    int    // revision of the installed addresses.yaml
@@ -90,8 +90,8 @@ type Found struct {
 	network addressFacts
 }
 
-// look inspects a machine and its installed services.
-func (m *machine) look(ctx context.Context) (*Found, error) {
+// inspectServices inspects a machine and its installed services.
+func (m *machine) inspectServices(ctx context.Context) (*Found, error) {
 	return m.inspect(ctx, rootScript, directoryScript+installedScript)
 }
 
@@ -105,7 +105,7 @@ func (m *machine) inspect(ctx context.Context, script string, args ...string) (*
 	return parseFound(out, begun, time.Now())
 }
 
-// parseFound reads what the script printed between two moments.
+// parseFound parses the output of an inspection that ran between begun and ended.
 func parseFound(out string, begun, ended time.Time) (*Found, error) {
 	f := new(Found)
 	lines := bufio.NewScanner(strings.NewReader(out))
@@ -130,7 +130,7 @@ func parseFound(out string, begun, ended time.Time) (*Found, error) {
 		case "interfaces":
 			f.network.parseInterfaces(value)
 		case "cores":
-			f.Cores, _ = strconv.Atoi(value) // nothing is not known
+			f.Cores, _ = strconv.Atoi(value) // 0 means unknown
 		case "directory":
 			f.directories = append(f.directories, parseDirectory(value))
 		case "missing":
@@ -146,7 +146,7 @@ func parseFound(out string, begun, ended time.Time) (*Found, error) {
 			if err != nil {
 				return nil, fmt.Errorf("invalid clock reading %q", value)
 			}
-			// It was read to whole seconds, at some time in between.
+			// The clock was read between begun and ended, and truncated to whole seconds.
 			if t := time.Unix(at, 0); t.After(ended) {
 				f.Ahead = t.Sub(ended)
 			} else if t = t.Add(time.Second); t.Before(begun) {
@@ -185,7 +185,7 @@ func parseFound(out string, begun, ended time.Time) (*Found, error) {
 		case "due":
 			f.Due = true
 		case "free":
-			f.Free, _ = strconv.ParseInt(value, 10, 64) // nothing is too little
+			f.Free, _ = strconv.ParseInt(value, 10, 64) // a missing value counts as no free space
 		case "cluster":
 			f.Cluster = value
 		case "node":
@@ -206,14 +206,15 @@ func parseFound(out string, begun, ended time.Time) (*Found, error) {
 	return f, lines.Err()
 }
 
-// unfit lists what keeps a machine from running replicas of any cluster. tool is needed besides the common ones.
-func (f *Found) unfit(tool string) (list []string) {
+// basicProblems lists the problems that prevent a machine from running any replica. tool names a command that is
+// required in addition to the common commands.
+func (f *Found) basicProblems(tool string) (list []string) {
 	add := func(format string, args ...any) { list = append(list, fmt.Sprintf(format, args...)) }
 	if f.OS != "Linux" {
 		add("the machine runs %s; use a machine with Linux", f.OS)
 		return list
 	}
-	if f.Ahead > mostDrift || f.Ahead < -mostDrift {
+	if f.Ahead > maxClockSkew || f.Ahead < -maxClockSkew {
 		how := "ahead"
 		if f.Ahead < 0 {
 			how = "behind"
@@ -228,17 +229,17 @@ func (f *Found) unfit(tool string) (list []string) {
 	return list
 }
 
-// problems says what keeps a replica of a cluster from running on a machine as long as it lasts.
+// problems lists the problems that prevent installing the given replica as a service.
 func (f *Found) problems(cluster, node string) []string {
 	list := f.serviceProblems()
 	if f.Cluster == cluster && f.Node != node {
 		list = append(list, fmt.Sprintf("the machine already has replica %s of this cluster; check the order of the hosts. If that replica was removed, run edgebft cluster uninstall for this host", f.Node))
 	} else if f.Cluster != "" && f.Cluster != cluster {
-		list = append(list, fmt.Sprintf("the machine already has replica %s of cluster %s and cannot host replica %s of cluster %s; use another machine, or %s", f.Node, f.Cluster, node, cluster, cleanup))
+		list = append(list, fmt.Sprintf("the machine already has replica %s of cluster %s and cannot host replica %s of cluster %s; use another machine, or %s", f.Node, f.Cluster, node, cluster, cleanupAdvice))
 	}
 	if f.orphaned {
 		list = append(list, "the machine still has the files of an earlier replica. To keep using them, as after "+
-			"a new system disk, run there: sudo ln -s private/edgebft /var/lib/edgebft; "+cleanup)
+			"a new system disk, run there: sudo ln -s private/edgebft /var/lib/edgebft; "+cleanupAdvice)
 	}
 	return list
 }
@@ -262,14 +263,14 @@ func (f *Found) warnings(mac string) (list []string) {
 	return list
 }
 
-// serviceProblems lists what keeps the machine from running any service.
+// serviceProblems lists the problems that prevent the machine from running any service.
 func (f *Found) serviceProblems() []string {
-	list := f.unfit("sha256sum")
+	list := f.basicProblems("sha256sum")
 	if f.OS != "Linux" {
 		return list
 	}
-	if f.Free < leastFree {
-		list = append(list, fmt.Sprintf("%d MB are free in /var/lib; free at least %d MB", f.Free>>10, leastFree>>10))
+	if f.Free < minFreeKB {
+		list = append(list, fmt.Sprintf("%d MB are free in /var/lib; free at least %d MB", f.Free>>10, minFreeKB>>10))
 	}
 	list = append(list, f.rootProblem()...)
 	if f.Systemd == "" {
@@ -286,22 +287,23 @@ func (f *Found) rootProblem() (list []string) {
 	return list
 }
 
-// cleanup names both directories, because systemd makes the first one a link to the second.
-const cleanup = "if its data and private key are no longer needed, run edgebft cluster uninstall for this host, which deletes /var/lib/edgebft and /var/lib/private/edgebft"
+// cleanupAdvice names both directories, because systemd makes the first one a link to the second.
+const cleanupAdvice = "if its data and private key are no longer needed, run edgebft cluster uninstall for this host, which deletes /var/lib/edgebft and /var/lib/private/edgebft"
 
-// keyProblem reports a replica that has run with another key than the one in the directory. It could not start with
-// the directory's certificate.
+// keyProblem reports a replica whose key differs from the key recorded in the directory. It could not start with the
+// directory's certificate.
 func (f *Found) keyProblem(key [32]byte, joins bool) []string {
 	if !f.Data || f.keys == "" || strings.Contains(f.keys, hex.EncodeToString(key[:])) {
 		return nil
 	}
 	if joins {
-		return []string{"the machine has another replica with this number, perhaps a cancelled one; " + cleanup}
+		return []string{"the machine has another replica with this number, perhaps a cancelled one; " + cleanupAdvice}
 	}
 	return []string{"the replica has another key than this directory records, so the directory is probably a stale copy; use the current copy, or start the replicas and rerun this command to update it"}
 }
 
-// staleProblem reports a machine that knows a later epoch, address or CA than the directory. It works while all replicas are down.
+// staleProblem reports a machine that knows a later epoch, address or CA than the directory. It works while all
+// replicas are down.
 func (f *Found) staleProblem(c *node.Cluster) []string {
 	if own, _ := os.ReadFile(c.Path(node.EpochsFile)); f.epochs > int64(len(own)) { // a longer chain extends a shorter one
 		return []string{fmt.Sprintf("the replica is at a later epoch than this directory; start the replicas and rerun this command, or copy %s/data/epochs from the machine into %s", nodeDir, c.Dir)}

@@ -37,10 +37,10 @@ func (b *Bench) WithProbes(ctx context.Context, use func([]survey.Machine) error
 		group.Wait()
 	}()
 	err := each(b.all, func(m *machine) error {
-		if err := b.ready(ctx, m); err != nil {
+		if err := b.ensureSession(ctx, m); err != nil {
 			return err
 		}
-		dir := b.hands[m.Replica].dir
+		dir := b.sessions[m.Replica].dir
 		p, err := m.startProbe(path.Join(dir, node.DaemonName))
 		if err != nil {
 			return err
@@ -50,7 +50,7 @@ func (b *Bench) WithProbes(ctx context.Context, use func([]survey.Machine) error
 		machines[m.Replica] = survey.Machine{
 			Name: m.Destination, Address: m.address, Dir: dir, Kernel: bootID, Do: hostprobe.NewClient(p).Do,
 			Local:   m.Found.boot == ownBoot(),
-			Quietly: func(f func() error) error { return m.quietly(b.hands[m.Replica], f) },
+			Quietly: func(f func() error) error { return m.withTrafficPaused(b.sessions[m.Replica], f) },
 		}
 		return nil
 	})
@@ -103,7 +103,7 @@ func (s *shell) startProbe(program string) (*probe, error) {
 	return &probe{in, output, sync.OnceValue(stop)}, nil
 }
 
-// Read replaces the end of the output with its reason.
+// Read replaces EOF and other read errors with the reason why the probe exited.
 func (p *probe) Read(b []byte) (int, error) {
 	n, err := p.output.Read(b)
 	if err != nil {

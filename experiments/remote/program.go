@@ -32,8 +32,9 @@ var processors = map[string]target{
 	"riscv64": {elf.EM_RISCV, "riscv64"}, "ppc64le": {elf.EM_PPC64, "ppc64le"}, "s390x": {elf.EM_S390, "s390x"},
 }
 
-// Programs returns the files that may be the daemon: those given, and those beside this program that are called edgebftd or
-// edgebftd-something. This program itself is a daemon, too, and comes last. With names of its own, which no edgebftd knows, it is the only one.
+// Programs returns the candidate daemon binaries in order: the given files, the files edgebftd and edgebftd-* next to
+// this program, and this program, which can act as the daemon. If own is set, this program has extensions that edgebftd
+// lacks, so the files next to it are omitted.
 func Programs(given []string, own bool) []string {
 	list := slices.Clone(given)
 	self, err := os.Executable()
@@ -46,7 +47,7 @@ func Programs(given []string, own bool) []string {
 	if own {
 		return append(list, self)
 	}
-	beside, _ := filepath.Glob(filepath.Join(filepath.Dir(self), node.DaemonName+"*")) // the pattern is good
+	beside, _ := filepath.Glob(filepath.Join(filepath.Dir(self), node.DaemonName+"*")) // the pattern is valid
 	return append(append(list, beside...), self)
 }
 
@@ -77,7 +78,7 @@ func programFor(processor string, programs []string) (string, error) {
 	for _, path := range programs {
 		f, err := elf.Open(path)
 		if err != nil {
-			continue // no program for Linux
+			continue // not a Linux binary
 		}
 		is, static := f.Machine, f.Section(".interp") == nil
 		if f.Close(); is != want.machine || !static && want.goarch != runtime.GOARCH {
@@ -91,7 +92,7 @@ func programFor(processor string, programs []string) (string, error) {
 	if want.goarch == "arm" {
 		env += " GOARM=6"
 	}
-	return "", fmt.Errorf("there is no edgebftd for the machine's architecture (%s) among %s: build one and pass it "+
+	return "", fmt.Errorf("found no edgebftd for the machine's architecture (%s) among %s: build one and pass it "+
 		"with --program: CGO_ENABLED=0 GOOS=linux %s go build -o FILE ./cmd/edgebftd (or your own main package)",
 		processor, strings.Join(programs, ", "), env)
 }

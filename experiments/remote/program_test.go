@@ -14,7 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Each machine gets a program for its processor, whichever are there.
+// Each machine gets the binary that matches its processor.
 func TestProgramFor(t *testing.T) {
 	dir := t.TempDir()
 	var list []string

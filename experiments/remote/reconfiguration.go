@@ -12,8 +12,9 @@ import (
 	"github.com/edgebft/edgebft/experiments/node"
 )
 
-// NextKeys has the machine of a replica make the secret that the replica uses as soon as the members agree on it, unless one waits there
-// already. certify returns the certificate for its public keys, which goes there, too.
+// NextKeys makes a replica's machine generate its next private key, unless one is already pending. The replica switches
+// to that key once the members agree on it. certify returns the certificate for the new public keys, which is then
+// copied to the machine.
 func NextKeys(ctx context.Context, c *node.Cluster, replica int, o Options, certify func(k node.Keys) ([]byte, error)) (err error) {
 	all, err := machines(c, &o)
 	if err != nil {
@@ -28,23 +29,23 @@ func NextKeys(ctx context.Context, c *node.Cluster, replica int, o Options, cert
 		return err
 	}
 	defer func() { err = errors.Join(err, disconnect()) }()
-	if err := lookAtAll(ctx, all, o.Programs, func(*machine) []string { return nil }); err != nil {
+	if err := checkMachines(ctx, all, o.Programs, func(*machine) []string { return nil }); err != nil {
 		return err
 	}
 	m := all[0]
-	said, err := m.run(ctx, keysScript, nil, node.NextSuffix)
+	out, err := m.run(ctx, keysScript, nil, node.NextSuffix)
 	if err != nil {
-		return m.named(err)
+		return m.wrapError(err)
 	}
-	keys, err := node.ParseKeys(said)
+	keys, err := node.ParseKeys(out)
 	if err != nil {
-		return m.named(err)
+		return m.wrapError(err)
 	}
 	certificate, err := certify(keys)
 	if err != nil {
 		return err
 	}
-	return m.named(m.put(ctx, []file{{path: nodeDir + "/" + node.TLSFile + node.NextSuffix, mode: "644", data: certificate}}, &o))
+	return m.wrapError(m.put(ctx, []file{{path: nodeDir + "/" + node.TLSFile + node.NextSuffix, mode: "644", data: certificate}}, &o))
 }
 
 // ShareMembership copies the files that record the membership to the replicas' machines, and restarts nothing.
@@ -58,9 +59,9 @@ func ShareMembership(ctx context.Context, c *node.Cluster, o Options) (err error
 		return err
 	}
 	defer func() { err = errors.Join(err, disconnect()) }()
-	o.inTurn()
+	o.serializeSay()
 	return each(all, func(m *machine) (err error) {
-		if m.Found, err = m.look(ctx); err != nil {
+		if m.Found, err = m.inspectServices(ctx); err != nil {
 			return err
 		}
 		if m.sudo = m.Found.root != "yes"; m.Found.Cluster != fmt.Sprint(c.ID) {

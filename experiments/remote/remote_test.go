@@ -23,8 +23,8 @@ import (
 	"github.com/edgebft/edgebft/protocols/epoch"
 )
 
-// inventory makes a cluster for machines, and returns its directory and a function that deploys it.
-func inventory(t *testing.T, machines []*testMachine, config string, set ...string) (dir string, o Options, ship func(o Options) ([]Machine, error)) {
+// newRemoteCluster creates a cluster for the machines, and returns its directory and a function that deploys it.
+func newRemoteCluster(t *testing.T, machines []*testMachine, config string, set ...string) (dir string, o Options, ship func(o Options) ([]Machine, error)) {
 	catalog := run.Catalog()
 	s, err := scenario.Parse("test", []byte("{}"), append([]string{"mode=local", "protocol=pbft", "workload.app=kv"}, set...)...)
 	require.NoError(t, err)
@@ -37,21 +37,22 @@ func inventory(t *testing.T, machines []*testMachine, config string, set ...stri
 	require.NoError(t, deploy.Init(dir, deploy.InitOptions{Scenario: s, Hosts: hosts, Metrics: true, Fsync: "always", Log: "info", Now: time.Now()}))
 	self, err := os.Executable()
 	require.NoError(t, err)
-	return dir, Options{Machines: names, SSHConfig: config, Programs: []string{self}, Wait: patience, Say: t.Logf}, func(o Options) ([]Machine, error) {
+	return dir, Options{Machines: names, SSHConfig: config, Programs: []string{self}, Wait: waitTimeout, Say: t.Logf}, func(o Options) ([]Machine, error) {
 		c, err := node.LoadCluster(filepath.Join(dir, node.ClusterFile), catalog)
 		require.NoError(t, err)
 		return Deploy(t.Context(), c, o)
 	}
 }
 
-// Looking changes nothing, and says everything that is wrong at once. Machines may get the secrets that were made with the cluster.
-func TestDeployLooks(t *testing.T) {
+// A dry run changes nothing, and the checks report all problems at once. CopySecrets installs the locally generated
+// keys.
+func TestDeployDryRunMoveAndUninstall(t *testing.T) {
 	t.Parallel()
-	if !apart(t) {
+	if !isolateNetwork(t) {
 		return
 	}
 	machines, config := startMachines(t, 2)
-	dir, o, ship := inventory(t, machines, config, "n=2", "f=0")
+	dir, o, ship := newRemoteCluster(t, machines, config, "n=2", "f=0")
 	o.Look = true
 	list, err := ship(o)
 	require.NoError(t, err)
@@ -90,7 +91,8 @@ func TestDeployLooks(t *testing.T) {
 		require.Equal(t, strings.TrimSpace(string(read(t, filepath.Join(dir, deploy.ReplicaName(i), node.SeedFile)))), m.in(t, "cat /var/lib/edgebft/node/seed"))
 	}
 
-	// A machine gets a new address. Without the old one, the other replica's connections have to time out, which is slow.
+	// A machine gets a new address. Removing the old address is slow, because the other replica's connections must time
+	// out.
 	if !testing.Short() {
 		machines[0].in(t, "ip addr flush dev eth0")
 	}
@@ -119,20 +121,20 @@ func TestDeployLooks(t *testing.T) {
 	}
 }
 
-// A cluster comes to four machines, stays as it is when nothing is new, and is renewed where something is.
+// A cluster is deployed to four machines. Later deployments update only the machines with changes.
 func TestDeploy(t *testing.T) {
 	if testing.Short() {
 		t.Skip("it starts a cluster several times")
 	}
 	t.Parallel()
-	if !apart(t) {
+	if !isolateNetwork(t) {
 		return
 	}
 	machines, config := startMachines(t, 5)
 	spare := machines[4]
 	machines = machines[:4]
-	dir, o, ship := inventory(t, machines, config, "f=1")
-	for _, m := range machines[1:] { // what is there already stays, and is not sent
+	dir, o, ship := newRemoteCluster(t, machines, config, "f=1")
+	for _, m := range machines[1:] { // a binary that is already installed is not copied again
 		m.in(t, "cp -p "+o.Programs[0]+" /usr/local/bin/edgebftd")
 	}
 
@@ -141,11 +143,11 @@ func TestDeploy(t *testing.T) {
 	for i, m := range list {
 		require.True(t, m.Started)
 		require.Equal(t, "1", machines[i].restarts(t))
-		require.NoDirExists(t, filepath.Join(dir, deploy.ReplicaName(i), node.DataDir), "a replica begins for the first time once")
-		require.NoFileExists(t, filepath.Join(dir, deploy.ReplicaName(i), node.SeedFile), "it made its own secret")
+		require.NoDirExists(t, filepath.Join(dir, deploy.ReplicaName(i), node.DataDir), "the first-start marker is used only once")
+		require.NoFileExists(t, filepath.Join(dir, deploy.ReplicaName(i), node.SeedFile), "the machine generated its own key")
 	}
 
-	// Replicas that have executed nothing yet wait longer before they believe that nobody is ahead of them.
+	// Run a load, because replicas that have executed nothing take longer to report that they have caught up.
 	c, err := deploy.Open(dir, run.Catalog())
 	require.NoError(t, err)
 	_, out, err := c.Load(t.Context(), run.Catalog(), deploy.LoadOptions{Set: []string{"window={warmup: 0s, measure: 300ms, cooldown: 0s}"}})
@@ -162,7 +164,8 @@ func TestDeploy(t *testing.T) {
 		require.Equal(t, "1", machines[i].restarts(t))
 	}
 
-	// One machine has lost everything, another one gets a new setting, and for a third a call was interrupted before the restart.
+	// One machine has lost its disk, a second gets a new setting, and a third had a deployment interrupted before the
+	// restart.
 	secret := machines[1].in(t, `cat /var/lib/edgebft/node/seed; kill -9 "$(cat /run/edgebft.pid)"; rm -rf /var/lib/edgebft /var/lib/private`)
 	_, err = ship(o)
 	require.ErrorContains(t, err, "the private key of replica 1 is missing")
@@ -177,9 +180,9 @@ func TestDeploy(t *testing.T) {
 	require.True(t, list[1].Started && list[2].Started && list[3].Started)
 	require.Empty(t, list[3].Changed)
 	require.Equal(t, []string{"/var/lib/edgebft/node/node.yaml"}, list[2].Changed)
-	require.Contains(t, machines[1].in(t, "cat /run/edgebft.log"), `"boot":"wiped"`, "it knows that it is not new")
+	require.Contains(t, machines[1].in(t, "cat /run/edgebft.log"), `"boot":"wiped"`, "it must not boot as fresh")
 
-	// A machine is lost for good. The others can be brought up to date without it, but none may start again.
+	// A machine is lost permanently. The other machines can be updated without it, but must not restart.
 	machines[3].in(t, `kill -9 "$(cat /run/edgebft.pid)"; ip link set eth0 down; rm /usr/local/bin/systemctl`)
 	o.Machines, o.Without = o.Machines[:3:3], []int{3}
 	machines[0].in(t, "touch /var/lib/edgebft/restart-due")
@@ -187,7 +190,7 @@ func TestDeploy(t *testing.T) {
 	require.ErrorContains(t, err, "replica 0, m0: cannot restart the replica without losing the quorum")
 	machines[0].in(t, "rm /var/lib/edgebft/restart-due")
 
-	// A new replica takes its place, and the members that stay do not start again for that.
+	// A new replica replaces it, without a restart of the remaining members.
 	c, err = deploy.Open(dir, run.Catalog())
 	require.NoError(t, err)
 	_, err = c.Enrol([]string{spare.address}, time.Now())
@@ -220,7 +223,7 @@ func TestDeploy(t *testing.T) {
 	plan.Add, plan.Lead = []epoch.Member{next}, 1
 	require.NoError(t, c.Change(t.Context(), plan, slog.New(slog.DiscardHandler), nil))
 	require.NoError(t, c.Renewed(0, certificate))
-	wait, cancel := context.WithTimeout(t.Context(), patience)
+	wait, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
 	require.NoError(t, c.CaughtUp(wait, 0))
 	require.Equal(t, strings.TrimSpace(string(certificate)), machines[0].in(t, "cat /var/lib/edgebft/node/tls.crt"))
@@ -231,7 +234,7 @@ func TestDeploy(t *testing.T) {
 	_, err = Deploy(t.Context(), stale.Cluster, o)
 	require.ErrorContains(t, err, "replica 0, m0: the replica has another key")
 
-	// A cluster that stands still as a whole gets its files everywhere before anybody is waited for.
+	// If the whole cluster is stalled, Deploy updates all machines before it waits for any replica.
 	for _, m := range machines {
 		m.in(t, `kill -9 "$(cat /run/edgebft.pid)"; sleep 300 >/dev/null 2>&1 & echo $! >/run/edgebft.pid`)
 	}

@@ -27,7 +27,7 @@ const (
 // replicaCheck validates the new files against the replicas' machines. It changes nothing.
 type replicaCheck struct {
 	*rollout
-	genesis func() (string, error) // of the new files, in hexadecimal
+	genesis func() (string, error) // genesis digest of the new files, in hexadecimal
 }
 
 func newReplicaCheck(r *rollout) *replicaCheck {
@@ -53,12 +53,12 @@ func (k *replicaCheck) problems(ctx context.Context, m *machine) []string {
 	if f.OS != "Linux" || f.rootProblem() != nil || f.orphaned || f.Cluster != "" && f.Cluster != id {
 		return f.problems(id, replica)
 	}
-	_, there, err := m.missing(ctx, []file{{path: secretFile + node.NextSuffix}, {path: incarnationFile}})
+	_, remoteSums, err := m.missing(ctx, []file{{path: privateKeyFile + node.NextSuffix}, {path: incarnationFile}})
 	if err != nil {
 		return []string{err.Error()}
 	}
-	m.hasRun = there[incarnationFile] != ""
-	vacant := len(there) == 0 && !f.Data // any files are from an incomplete installation
+	m.hasRun = remoteSums[incarnationFile] != ""
+	vacant := len(remoteSums) == 0 && !f.Data // any files are from an incomplete installation
 	list := f.serviceProblems()
 	switch old, err := strconv.Atoi(f.Node); {
 	case k.o.Installed && !f.Data && !m.joins:
@@ -74,18 +74,18 @@ func (k *replicaCheck) problems(ctx context.Context, m *machine) []string {
 	if stale := append(f.keyProblem(c.Replicas[m.Replica].TLS, m.joins), f.staleProblem(c)...); len(stale) > 0 {
 		return append(list, stale...)
 	}
-	m.ready = f.CaughtUp || f.alive && m.ask(ctx, node.CanServe, 0) == nil
+	m.ready = f.CaughtUp || f.alive && m.pollHealth(ctx, node.CanServe, 0) == nil
 	return append(list, k.fileProblems(ctx, m)...)
 }
 
 func (k *replicaCheck) fileProblems(ctx context.Context, m *machine) []string {
 	c, f := k.c, m.Found
-	m.program, _ = programFor(f.Processor, k.o.Programs) // lookAtAll reports the error
+	m.program, _ = programFor(f.Processor, k.o.Programs) // checkMachines reports the error
 	list := nodeFileProblems(c, deploy.ReplicaName(m.Replica), int64(m.Replica))
 	if list == nil {
 		list = m.programProblems(ctx, c, k.o)
 	}
-	if generates, _ := generatesKeys(c, k.o); generates && !f.Data { // the error is that node file's problem
+	if generates, _ := generatesKeys(c, k.o); generates && !f.Data { // nodeFileProblems reports the error
 		return list
 	}
 	files, err := m.files(c)
@@ -95,17 +95,17 @@ func (k *replicaCheck) fileProblems(ctx context.Context, m *machine) []string {
 	if !k.lacksSpare() { // no other check depends on the binary, which is slow to hash
 		files = slices.DeleteFunc(files, func(f file) bool { return f.path == programFile })
 	}
-	files, there, err := m.missing(ctx, files)
+	files, remoteSums, err := m.missing(ctx, files)
 	if err != nil {
 		return append(list, err.Error())
 	}
-	if err := m.checkCredentials(c, files, there, k.o); err != nil {
+	if err := m.checkCredentials(c, files, remoteSums, k.o); err != nil {
 		list = append(list, err.Error())
-	} else if there[secretFile] == "" && !f.Data && !m.joins && !markedFresh(c, m.Replica) {
+	} else if remoteSums[privateKeyFile] == "" && !f.Data && !m.joins && !markedFresh(c, m.Replica) {
 		k.o.Say("warning: %s: the machine is blank. The replica gets its key from %s, and counts as a fault until it has "+
 			"recovered from its peers. To revoke that key instead, run: %s", m.label(), c.Dir, m.replaceCommand(c, k.o))
 	}
-	if f.Active && !f.Due && !slices.ContainsFunc(files, func(f file) bool { return needsStart(f.path) }) {
+	if f.Active && !f.Due && !slices.ContainsFunc(files, func(f file) bool { return needsRestart(f.path) }) {
 		return list
 	}
 	if m.ready && k.lacksSpare() {
@@ -127,18 +127,18 @@ func nodeFileProblems(c *node.Cluster, name string, id int64) []string {
 
 // checkCredentials returns an error unless the replica will have its key and a valid certificate. The arguments are
 // the results of missing.
-func (m *machine) checkCredentials(c *node.Cluster, files []file, there map[string]string, o *Options) error {
-	switch secret := slices.IndexFunc(files, func(f file) bool { return f.path == secretFile }); {
-	case there[secretFile] != "" && secret >= 0:
+func (m *machine) checkCredentials(c *node.Cluster, files []file, remoteSums map[string]string, o *Options) error {
+	switch secret := slices.IndexFunc(files, func(f file) bool { return f.path == privateKeyFile }); {
+	case remoteSums[privateKeyFile] != "" && secret >= 0:
 		return fmt.Errorf("the machine's private key (%s) differs from %s; deployment does not change keys, so restore "+
-			"the correct file", secretFile, files[secret].from)
-	case there[secretFile] == "" && secret < 0 && markedFresh(c, m.Replica):
+			"the correct file", privateKeyFile, files[secret].from)
+	case remoteSums[privateKeyFile] == "" && secret < 0 && markedFresh(c, m.Replica):
 		return fmt.Errorf("the private key of replica %d is missing; copy it with mode 600 to %s, or to %s on the machine",
-			m.Replica, c.Path(deploy.ReplicaName(m.Replica)+"/"+node.SeedFile), secretFile)
-	case there[secretFile] == "" && secret < 0 && m.Found.Data:
+			m.Replica, c.Path(deploy.ReplicaName(m.Replica)+"/"+node.SeedFile), privateKeyFile)
+	case remoteSums[privateKeyFile] == "" && secret < 0 && m.Found.Data:
 		return fmt.Errorf("the private key of replica %d is missing and has no local copy; restore it to %s on the "+
-			"machine, or uninstall this host and run: %s", m.Replica, secretFile, m.replaceCommand(c, o))
-	case there[secretFile] == "" && secret < 0:
+			"machine, or uninstall this host and run: %s", m.Replica, privateKeyFile, m.replaceCommand(c, o))
+	case remoteSums[privateKeyFile] == "" && secret < 0:
 		return fmt.Errorf("the machine is blank: the private key of replica %d is missing and has no local copy. "+
 			"If the machine has a new disk, run: %s", m.Replica, m.replaceCommand(c, o))
 	}

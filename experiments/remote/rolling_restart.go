@@ -45,7 +45,7 @@ func (r *rollout) run(ctx context.Context) error {
 	slices.SortStableFunc(order, func(a, b *machine) int { return cmp.Compare(a.healthRank(), b.healthRank()) })
 	for _, m := range order {
 		if err := r.update(ctx, m); err != nil {
-			return m.named(err)
+			return m.wrapError(err)
 		}
 	}
 	return nil
@@ -81,7 +81,7 @@ func (r *rollout) mayBeServing(ctx context.Context) bool {
 	if len(r.members(ready)) < need && len(running) >= need {
 		r.o.Say("waiting for a quorum before any restart")
 		_ = each(running, func(m *machine) error { // never fails
-			m.ready = m.ready || m.ask(ctx, node.CanServe, settleTimeout) == nil
+			m.ready = m.ready || m.pollHealth(ctx, node.CanServe, settleTimeout) == nil
 			return nil
 		})
 	}
@@ -98,11 +98,11 @@ func (r *rollout) startTogether(ctx context.Context) error {
 	}); err != nil {
 		return err
 	}
-	question := node.CaughtUp
+	healthCheck := node.CaughtUp
 	if !slices.ContainsFunc(r.all, func(m *machine) bool { return m.Found.Data }) {
-		question = node.CanServe // no replica can be behind
+		healthCheck = node.CanServe // no replica can be behind
 	}
-	return each(r.all, func(m *machine) error { return m.wait(ctx, question, r.o) })
+	return each(r.all, func(m *machine) error { return m.wait(ctx, healthCheck, r.o) })
 }
 
 // update brings one machine of a serving cluster up to date.
@@ -127,7 +127,7 @@ func (r *rollout) awaitOthers(ctx context.Context, m *machine) error {
 		return errNoSpareReplica
 	}
 	for _, x := range r.members(func(x *machine) bool { return x != m && (m.ready || x.ready) }) {
-		if err := x.ask(ctx, node.CaughtUp, r.o.Wait); err != nil {
+		if err := x.pollHealth(ctx, node.CaughtUp, r.o.Wait); err != nil {
 			return fmt.Errorf("cannot restart the replica while replica %d has not caught up: %w", x.Replica, err)
 		}
 	}
@@ -146,13 +146,13 @@ func (m *machine) healthRank() int {
 	return 3
 }
 
-// ask repeats a health check until it passes. It checks once if the timeout is below a second.
-func (m *machine) ask(ctx context.Context, question string, timeout time.Duration) error {
-	_, err := m.run(ctx, waitScript, nil, question, strconv.Itoa(int(timeout/time.Second)))
+// pollHealth repeats a health check until it passes. It checks once if the timeout is below a second.
+func (m *machine) pollHealth(ctx context.Context, healthCheck string, timeout time.Duration) error {
+	_, err := m.run(ctx, waitScript, nil, healthCheck, strconv.Itoa(int(timeout/time.Second)))
 	return err
 }
 
-// start starts the replica if it does not run, and again if there is something new for it.
+// start starts a stopped replica, or restarts a running replica if changed files require it.
 func (m *machine) start(ctx context.Context, o *Options) error {
 	if m.Found.Active && !m.Found.Due {
 		if slices.ContainsFunc(m.Changed, func(file string) bool { return filepath.Ext(file) == ".crt" }) {
@@ -166,17 +166,17 @@ func (m *machine) start(ctx context.Context, o *Options) error {
 	return err
 }
 
-// wait waits until the replica answers a question with yes.
-func (m *machine) wait(ctx context.Context, question string, o *Options) error {
+// wait waits until the replica passes a health check.
+func (m *machine) wait(ctx context.Context, healthCheck string, o *Options) error {
 	if m.joins {
-		question = node.Alive // the members let it in when it is ready
+		healthCheck = node.Alive // it cannot serve until the members admit it
 	}
-	o.Say("replica %d, %s: waiting until it is %s", m.Replica, m.Destination, question)
-	return m.ask(ctx, question, o.Wait)
+	o.Say("replica %d, %s: waiting until it is %s", m.Replica, m.Destination, healthCheck)
+	return m.pollHealth(ctx, healthCheck, o.Wait)
 }
 
-// needsStart reports whether a process must restart to use a file. It reloads certificates and addresses by itself, and
-// learns of new members from the others.
-func needsStart(file string) bool {
+// needsRestart reports whether a process must restart to use a file. It reloads certificates and addresses by itself,
+// and learns of new members from the others.
+func needsRestart(file string) bool {
 	return !slices.Contains([]string{node.TLSFile, node.TLSFile + node.NextSuffix, node.CAFile, node.JoinedFile, node.EpochsFile, node.AddressesFile}, filepath.Base(file))
 }

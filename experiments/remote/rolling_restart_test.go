@@ -23,7 +23,7 @@ func mockRollout(t *testing.T) *rollout {
 	for i := range 4 {
 		hosts = append(hosts, &testMachine{name: fmt.Sprint("m", i), address: fmt.Sprint("127.0.0.", i+2)})
 	}
-	dir, o, _ := inventory(t, hosts, "", "f=1")
+	dir, o, _ := newRemoteCluster(t, hosts, "", "f=1")
 	c, err := deploy.Open(dir, run.Catalog())
 	require.NoError(t, err)
 	all, err := machines(c.Cluster, &o)

@@ -141,7 +141,7 @@ func (m *machine) dial(ctx context.Context, addresses []string) (failures []stri
 		}
 		args = append(args, host, port)
 	}
-	err = m.promptly(ctx, func(ctx context.Context) error {
+	err = m.withLoginTimeout(ctx, func(ctx context.Context) error {
 		out, err := m.run(ctx, dialScript, nil, args...)
 		failures = dialFailures(out)
 		return err

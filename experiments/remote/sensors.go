@@ -117,7 +117,7 @@ func Identify(ctx context.Context, c *node.Cluster, n int, o Options) (found []r
 	if c != nil {
 		all, err = machines(c, &o)
 	} else {
-		all, err = named(&o)
+		all, err = machinesByDestination(&o)
 	}
 	if err != nil {
 		return nil, err

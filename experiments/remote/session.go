@@ -32,8 +32,8 @@ const (
 	closeTimeout = 30 * time.Second
 )
 
-// hand is the session of runScript on one machine.
-type hand struct {
+// session is a running instance of runScript on one machine.
+type session struct {
 	dir string // the session's directory on the machine
 
 	cmd     *exec.Cmd
@@ -45,10 +45,10 @@ type hand struct {
 	err     error         // why it exited; nil after an orderly close
 }
 
-// newHand starts the script in a new directory below parent. onLost is called if the session ends before close,
+// newSession starts the script in a new directory below parent. onLost is called if the session ends before close,
 // and before do reports that.
-func (s *shell) newHand(parent string, onLost func(error)) (*hand, error) {
-	h := &hand{
+func (s *shell) newSession(parent string, onLost func(error)) (*session, error) {
+	h := &session{
 		cmd:     s.command(context.Background(), runScript, strconv.Itoa(heartbeatSeconds), parent),
 		replies: make(chan string, 1), done: make(chan struct{}),
 	}
@@ -76,7 +76,7 @@ func (s *shell) newHand(parent string, onLost func(error)) (*hand, error) {
 }
 
 // read passes on the script's replies.
-func (h *hand) read(output io.Reader) {
+func (h *session) read(output io.Reader) {
 	out := bufio.NewReader(output)
 	remotesh.SkipLogin(out)
 	for lines := bufio.NewScanner(out); lines.Scan(); {
@@ -90,7 +90,7 @@ func (h *hand) read(output io.Reader) {
 	_, _ = io.Copy(io.Discard, out)
 }
 
-func (h *hand) sendHeartbeats(traffic sync.Locker) {
+func (h *session) sendHeartbeats(traffic sync.Locker) {
 	for {
 		select {
 		case <-h.done:
@@ -103,7 +103,7 @@ func (h *hand) sendHeartbeats(traffic sync.Locker) {
 	}
 }
 
-func (h *hand) reply() (string, error) {
+func (h *session) reply() (string, error) {
 	select {
 	case line := <-h.replies:
 		return line, nil
@@ -113,7 +113,7 @@ func (h *hand) reply() (string, error) {
 }
 
 // do runs one command of the script.
-func (h *hand) do(command string) error {
+func (h *session) do(command string) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	fmt.Fprintln(h.in, command)
@@ -124,8 +124,8 @@ func (h *hand) do(command string) error {
 	return err
 }
 
-// gone reports whether the session has ended.
-func (h *hand) gone() bool {
+// ended reports whether the session has ended.
+func (h *session) ended() bool {
 	select {
 	case <-h.done:
 		return true
@@ -135,8 +135,8 @@ func (h *hand) gone() bool {
 }
 
 // close ends the script, which removes its processes and files. A lost session does that by itself.
-func (h *hand) close() error {
-	if h.gone() {
+func (h *session) close() error {
+	if h.ended() {
 		return nil
 	}
 	h.closing.Store(true)

@@ -30,7 +30,7 @@ func TestSessionReportsAnExitedDaemonAndAFullDisk(t *testing.T) {
 	mockSSH(t, `printf "no mail\nok\nwelcome"; exec sh -c "$3"`)
 	t.Setenv("PATH", dir+":"+os.Getenv("PATH"))
 	lost := make(chan error, 1)
-	h, err := (&shell{destination: "board"}).newHand(dir, func(err error) { lost <- err })
+	h, err := (&shell{destination: "board"}).newSession(dir, func(err error) { lost <- err })
 	require.NoError(t, err)
 	require.NoError(t, os.Mkdir(filepath.Join(h.dir, "cell"), 0o700))
 	require.NoError(t, h.do("start")) // there is no daemon

@@ -23,17 +23,17 @@ import (
 // shell runs scripts on a machine, over one connection that they share.
 type shell struct {
 	destination string
-	config      string // file for ssh -F, "" for that of the user
+	config      string // file for ssh -F; "" uses the user's configuration
 	control     string // socket of the shared connection
-	sudo        bool   // needed to be root
+	sudo        bool   // scripts need sudo to run as root
 	// keepalive is the interval of SSH keepalives in seconds, 15 by default. The connection ends after
 	// keepaliveCount unanswered ones, 3 by default.
 	keepalive, keepaliveCount int
-	// traffic is held for reading by scripts and heartbeats, and for writing by quietly.
+	// traffic is held for reading by scripts and heartbeats, and for writing by withTrafficPaused.
 	traffic sync.RWMutex
 	// loggedIn is set once a script has started.
 	loggedIn atomic.Bool
-	// firstTimeout is the time.Duration that promptly has chosen for the first login, or 0.
+	// firstTimeout is the time.Duration that withLoginTimeout has chosen for the first login, or 0.
 	firstTimeout atomic.Int64
 }
 
@@ -107,7 +107,7 @@ func errorText(stderr *bytes.Buffer) string {
 	return strings.TrimSpace(remotesh.Output(stderr.String()))
 }
 
-// checkDestination refuses what ssh would take for an option.
+// checkDestination rejects invalid destinations, including any that ssh would parse as an option.
 func checkDestination(d string) error {
 	if d == "" || strings.HasPrefix(d, "-") || strings.ContainsAny(d, " \t\n") {
 		return fmt.Errorf("machine %q is not a valid SSH destination; use a host name, an address or user@host", d)

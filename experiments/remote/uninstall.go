@@ -35,17 +35,18 @@ type Uninstalled struct {
 // UninstallOptions select the hosts, and what may be deleted besides removed members and revoked portals.
 type UninstallOptions struct {
 	Options
-	// Hosts default to those of all members, portals and followers.
+	// Hosts defaults to the hosts of all members, portals and followers.
 	Hosts []string
-	// Force allows the cluster's members and portals, and OtherCluster those of the cluster with that id.
+	// Force allows deleting the cluster's current members and portals. OtherCluster is the id of another cluster whose
+	// services may be deleted.
 	Force        bool
 	OtherCluster string
 	// FollowersOnly keeps the replicas and portals on the hosts.
 	FollowersOnly bool
 }
 
-// Uninstall removes services, binaries, keys and data from hosts. It first copies the device descriptions and broker keys
-// of the cluster's portals into its directory.
+// Uninstall removes services, binaries, keys and data from hosts. It first copies the device descriptions and broker
+// keys of the cluster's portals into its directory.
 func Uninstall(ctx context.Context, c *node.Cluster, o UninstallOptions) (list []Uninstalled, err error) {
 	followers, err := followerdir.All(c)
 	if err != nil {
@@ -60,7 +61,7 @@ func Uninstall(ctx context.Context, c *node.Cluster, o UninstallOptions) (list [
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, disconnect()) }()
-	if err := lookAtAll(ctx, all, nil, func(m *machine) []string { return m.Found.rootProblem() }); err != nil {
+	if err := checkMachines(ctx, all, nil, func(m *machine) []string { return m.Found.rootProblem() }); err != nil {
 		return nil, fmt.Errorf("%w\nTo skip a machine, name the other hosts with --hosts", err)
 	}
 	all = slices.DeleteFunc(slices.Clone(all), func(m *machine) bool {
@@ -104,7 +105,7 @@ func Uninstall(ctx context.Context, c *node.Cluster, o UninstallOptions) (list [
 		units = append(units, "edgebft", "edgebft-portal", gatewayUnit)
 	}
 	if err := each(all, func(m *machine) error { return m.uninstall(ctx, c, units) }); err != nil {
-		return nil, goOn(ctx, err)
+		return nil, resumableError(ctx, err)
 	}
 	for _, m := range all {
 		if x := m.Found.gatewayOf(c); x != nil && hostOf(deployedAt(c, x.Name)) == hostOf(m.Destination) {
