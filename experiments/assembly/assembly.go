@@ -18,19 +18,19 @@ import (
 	"github.com/edgebft/edgebft/workloads"
 )
 
-// Options of an assembly that the scenario does not have.
+// Options holds the settings of an assembly that are not part of the scenario.
 type Options struct {
 	// Cluster is the id that messages are bound to.
 	Cluster uint64
-	// Apart gives every process, twins and the collector included, a machine of its
-	// own, client hosts like those of replicas. The agents beside a replica then
-	// neither fail nor lie with it, except for its source agent.
+	// Apart gives every process its own machine, including twins and the collector, and gives client hosts the replicas'
+	// hardware. The agents co-located with a replica then neither fail nor become Byzantine with it, except for its
+	// source agent.
 	Apart bool
 	// Federated gives the validators public keys, with which other simulations verify their certificates.
 	Federated bool
 }
 
-// Assembly is a simulation in the making.
+// Assembly is a simulation under construction.
 type Assembly struct {
 	Scenario *scenario.Scenario
 	Entry    *protocols.Entry
@@ -40,37 +40,37 @@ type Assembly struct {
 	Config protocols.Config
 	// Kernel has the settings of the scenario; the caller may add to it until Build.
 	Kernel netsim.Config
-	// Sim is there after Build.
+	// Sim is set by Build.
 	Sim *netsim.Sim
-	// Hosts of the replicas, and the cores of each of these hosts.
+	// Hosts holds the host of each replica, and Cores the number of cores of each such host.
 	Hosts []netsim.HostID
 	Cores map[netsim.HostID]int64
-	// Links of all hosts, those of clients included.
+	// Links holds the link of every host, including client hosts.
 	Links map[netsim.HostID]*topology.Link
-	// Gateways are the hosts of gateways, except those on hosts of replicas.
+	// Gateways lists the hosts of the gateways that do not share a replica's host.
 	Gateways []netsim.HostID
 
-	// Gossip is nil without a section of that name.
+	// Gossip is nil unless the scenario has a gossip section.
 	Gossip *Gossip
 	// Federation, if it is set before UseGateways, connects the portals to other ledgers.
 	Federation *portalsim.Federation
 
-	opt    Options
-	parts  *protocolParts
-	turns  *turnovers // nil unless the protocol runs under package epoch
-	agents []workloads.Agent
-	plan   *Faults
-	lies   map[protocols.NodeID]protocols.Adversary
-	twins  []twin
-	faulty []bool // replicas
+	opt         Options
+	parts       *protocolParts
+	reconfig    *reconfigDriver // nil unless the protocol runs under package epoch
+	agents      []workloads.Agent
+	faultPlan   *Faults
+	adversaryOf map[protocols.NodeID]protocols.Adversary
+	twins       []twin
+	faulty      []bool // indexed by replica
 	// controller is the machine of all client hosts with placement: controller, once it exists.
 	controller *netsim.HostID
 }
 
 // twin is a further endpoint with the identity of a Byzantine replica.
 type twin struct {
-	id  protocols.NodeID
-	lie protocols.Adversary
+	id        protocols.NodeID
+	adversary protocols.Adversary
 }
 
 // Begin starts the assembly of a resolved scenario.
@@ -82,7 +82,7 @@ func (p *Parts) Begin(s *scenario.Scenario, o Options) (*Assembly, error) {
 		return nil, s.Document().Errorf("federation", "this command runs one ledger; use edgebft sim or edgebft sweep")
 	}
 	a := &Assembly{
-		Scenario: s, opt: o, lies: make(map[protocols.NodeID]protocols.Adversary),
+		Scenario: s, opt: o, adversaryOf: make(map[protocols.NodeID]protocols.Adversary),
 		faulty: make([]bool, s.Machines()), Cores: make(map[netsim.HostID]int64), Links: make(map[netsim.HostID]*topology.Link),
 	}
 	var err error
@@ -100,7 +100,7 @@ func (p *Parts) Begin(s *scenario.Scenario, o Options) (*Assembly, error) {
 		Cluster: o.Cluster, N: s.N, F: s.F, Replicas: protocols.Replicas(s.N), Options: s.Options.Resolved,
 		SingleRelease: true,
 	}
-	a.Kernel = a.kernel()
+	a.Kernel = a.kernelConfig()
 	a.observeProofs()
 	if s.Membership != nil || s.Gossip.Tiered() && cluster.Changing(a.Entry) {
 		if err = a.withEpochs(); err != nil {
@@ -113,7 +113,8 @@ func (p *Parts) Begin(s *scenario.Scenario, o Options) (*Assembly, error) {
 		}
 	}
 	faulty := s.Byzantine()
-	if a.Entry.FaultModel == protocols.CrossFault && !lossesInTurn(s) { // losing a log is such a fault, too
+	// In the XFT model, losing the log also counts as a non-crash fault.
+	if a.Entry.FaultModel == protocols.CrossFault && !diskLossesAreSequential(s) {
 		faulty = append(faulty, s.Forgetful()...)
 	}
 	for _, n := range faulty {
@@ -122,8 +123,9 @@ func (p *Parts) Begin(s *scenario.Scenario, o Options) (*Assembly, error) {
 	return a, nil
 }
 
-// lossesInTurn reports whether several disks are lost, each after the replica that lost the previous one has recovered.
-func lossesInTurn(s *scenario.Scenario) bool {
+// diskLossesAreSequential reports whether the scenario has several disk losses, and each happens only after the replica
+// with the previous loss has recovered.
+func diskLossesAreSequential(s *scenario.Scenario) bool {
 	var wiped []scenario.Node
 	single := *s
 	for i, f := range s.Faults {
@@ -141,8 +143,8 @@ func lossesInTurn(s *scenario.Scenario) bool {
 	return len(wiped) > 1
 }
 
-// kernel translates the keys of the network.
-func (a *Assembly) kernel() netsim.Config {
+// kernelConfig translates the scenario's network keys into a simulator configuration.
+func (a *Assembly) kernelConfig() netsim.Config {
 	s := a.Scenario
 	k := netsim.Config{
 		Seed: uint64(s.Seed), Cluster: a.opt.Cluster, Table: a.parts.table, Topology: a.Topology,
@@ -172,10 +174,9 @@ func (a *Assembly) kernel() netsim.Config {
 	return k
 }
 
-// Equip gives the replicas an application, with the agents that stand beside them,
-// and builds the adversaries and the faults.
+// Equip sets the replicas' application and their co-located agents, and builds the adversaries and the faults.
 func (a *Assembly) Equip(app func() protocols.Application, agents []workloads.Agent) error {
-	app, err := a.follow(app)
+	app, err := a.setUpBlockGossip(app)
 	if err != nil {
 		return err
 	}
@@ -185,26 +186,26 @@ func (a *Assembly) Equip(app func() protocols.Application, agents []workloads.Ag
 			a.Config.Readers = append(a.Config.Readers, o.IDs(i)[0])
 		}
 	}
-	if err := a.adversaries(); err != nil {
+	if err := a.buildAdversaries(); err != nil {
 		return err
 	}
-	beside := make(map[protocols.NodeID][]protocols.NodeID)
+	colocated := make(map[protocols.NodeID][]protocols.NodeID)
 	if !a.opt.Apart {
 		for _, g := range agents {
-			beside[g.Beside] = append(beside[g.Beside], g.ID)
+			colocated[g.Beside] = append(colocated[g.Beside], g.ID)
 		}
 	}
 	for r := range protocols.NodeID(a.Scenario.Machines()) {
-		beside[r] = append(beside[r], byzantine.Colocated(a.Scenario, r)...)
+		colocated[r] = append(colocated[r], byzantine.Colocated(a.Scenario, r)...)
 	}
-	a.plan = NewFaults(a.Scenario, beside)
-	faults, err := a.plan.All()
+	a.faultPlan = NewFaults(a.Scenario, colocated)
+	faults, err := a.faultPlan.All()
 	a.Kernel.Faults = append(a.Kernel.Faults, faults...)
 	return err
 }
 
-// adversaries builds those of the scenario.
-func (a *Assembly) adversaries() error {
+// buildAdversaries creates the scenario's adversaries and twins.
+func (a *Assembly) buildAdversaries() error {
 	roles, err := a.parts.attacks.Roles(a.Scenario, func(replica protocols.NodeID) (ids []protocols.NodeID) {
 		if a.opt.Apart && a.Scenario.Gossip.Tiered() { // a source agent signs with its replica's key
 			return byzantine.Colocated(a.Scenario, replica)
@@ -218,7 +219,7 @@ func (a *Assembly) adversaries() error {
 		return err
 	}
 	for _, r := range roles {
-		a.lies[r.Node] = r.New(a.Config)
+		a.adversaryOf[r.Node] = r.New(a.Config)
 		for k := 1; k < r.Attack.Copies && r.Node == r.Self; k++ {
 			if !r.Node.IsReplica() {
 				return fmt.Errorf("attack %s runs several endpoints with one identity, which clients cannot have; give it to a replica, not to c%d", r.Attack.Name, r.Node-protocols.FirstClient)
@@ -231,28 +232,27 @@ func (a *Assembly) adversaries() error {
 	for i := range a.Scenario.Gateways.Options().Count { // an adversary controls all clients of a gateway
 		if ids := a.Scenario.GatewayIDs(i); a.Lies(ids[0]) {
 			for _, id := range ids[1:] {
-				a.lies[id] = a.lies[ids[0]]
+				a.adversaryOf[id] = a.adversaryOf[ids[0]]
 			}
 		}
 	}
-	return a.freeRiders()
+	return a.assignFreeRiders()
 }
 
-// Correct reports whether a node is expected to keep its promises.
+// Correct reports whether a node is expected to uphold the protocol's invariants.
 func (a *Assembly) Correct(id protocols.NodeID) bool { return !a.Lies(id) && !a.Faulty(id) }
 
-// Lies reports whether a node has an adversary.
-func (a *Assembly) Lies(id protocols.NodeID) bool { return a.lies[id] != nil }
+// Lies reports whether a node is Byzantine, that is, controlled by an adversary.
+func (a *Assembly) Lies(id protocols.NodeID) bool { return a.adversaryOf[id] != nil }
 
-// Faulty reports whether a replica may break its promises: it has an adversary, or forgets its signed
-// messages.
+// Faulty reports whether a replica may violate the protocol's invariants, because it is Byzantine or loses the log of
+// its signed messages.
 func (a *Assembly) Faulty(id protocols.NodeID) bool {
 	return id.IsReplica() && int(id) < len(a.faulty) && a.faulty[id]
 }
 
-// Anarchy returns an observer that knows when the system is in anarchy, for a protocol of the
-// model of cross-fault tolerance; nil for other protocols, and for more replicas than it can
-// watch.
+// Anarchy returns an observer that detects when a cross-fault (XFT) protocol is in anarchy. It returns nil for other
+// protocols, and for more than observe.MaxAnarchyReplicas replicas.
 func (a *Assembly) Anarchy() (*observe.Anarchy, error) {
 	s := a.Scenario
 	if a.Entry.FaultModel != protocols.CrossFault || s.N > observe.MaxAnarchyReplicas {
@@ -265,7 +265,7 @@ func (a *Assembly) Anarchy() (*observe.Anarchy, error) {
 	}
 	return observe.NewAnarchy(observe.AnarchyConfig{
 		N: s.N, T: s.F, Delta: s.Options.Resolved.Duration(protocols.DeltaOption), Adversary: a.Lies, Volatile: s.Volatile(),
-		Recovers: lossesInTurn(s),
+		Recovers: diskLossesAreSequential(s),
 	})
 }
 
@@ -273,26 +273,26 @@ func (a *Assembly) Anarchy() (*observe.Anarchy, error) {
 type Crew struct {
 	// Checker audits the applications of the replicas.
 	Checker *observe.Checker
-	// Observers, the checker among them; those of the protocol come behind them.
+	// Observers includes the checker. The protocol's own observers are appended to this list.
 	Observers []protocols.Observer
-	// Primary is the replica that leads now, which faults may name.
+	// Primary returns the current primary, for faults that target it.
 	Primary func() protocols.NodeID
-	// Process returns the load of a process of clients.
+	// Process returns the load of a client process.
 	Process func(i int, p scenario.Process) (Load, error)
 	// Collector wraps the client that makes ledger time advance; nil if the
 	// application keeps no time.
 	Collector func(inner protocols.Client, id protocols.NodeID) protocols.Client
-	// Device returns a client that asks gateways, Gateway one of these around a client of the
-	// protocol; for scenarios with gateways.
+	// Device and Gateway are for scenarios with gateways. Device creates a client that sends its requests to gateways.
+	// Gateway wraps a protocol client in a gateway.
 	Device  func(id protocols.NodeID) protocols.Client
 	Gateway func(inner protocols.Client, id protocols.NodeID) protocols.Client
-	// Ordered, if not nil, is shown the operations that change the members.
+	// Ordered, if not nil, is called with each reconfiguration operation.
 	Ordered func(client protocols.NodeID, op []byte)
 	// Agent may wrap the client by which an agent of the gossip submits operations.
 	Agent func(inner protocols.Client, id protocols.NodeID) protocols.Client
 }
 
-// Load drives one process of clients.
+// Load drives one client process.
 type Load struct {
 	protocols.Load
 	// Outstanding bounds the open operations of each client.
@@ -301,7 +301,7 @@ type Load struct {
 	Record func(protocols.Sample)
 }
 
-// Build makes the simulation.
+// Build creates the simulation.
 func (a *Assembly) Build(c Crew) error {
 	k := a.Kernel
 	k.Observers = append(k.Observers, c.Observers...)
@@ -317,28 +317,27 @@ func (a *Assembly) Build(c Crew) error {
 			k.Observers = append(k.Observers, o)
 		}
 	}
-	k.Leader = func() []protocols.NodeID { return a.plan.Machine(c.Primary()) }
+	k.Leader = func() []protocols.NodeID { return a.faultPlan.Machine(c.Primary()) }
 	var err error
 	if a.Sim, err = netsim.New(k); err != nil {
 		return err
 	}
-	if err := a.replicas(c.Checker); err != nil {
+	if err := a.addReplicas(c.Checker); err != nil {
 		return err
 	}
-	if err := a.clients(&c); err != nil {
+	if err := a.addClients(&c); err != nil {
 		return err
 	}
-	return a.members(&c)
+	return a.addGossipMembers(&c)
 }
 
-// Collector is the id of the client that makes ledger time advance: one more than
-// the load has.
+// Collector returns the id of the client that advances ledger time. It is the first id after the workload's clients.
 func (a *Assembly) Collector() protocols.NodeID {
 	return protocols.FirstClient + protocols.NodeID(a.Scenario.Clients)
 }
 
-// hostmate returns the first replica on the host of a replica.
-func (a *Assembly) hostmate(i int) int {
+// firstReplicaOnHost returns the lowest-numbered replica on the host of replica i.
+func (a *Assembly) firstReplicaOnHost(i int) int {
 	s := a.Scenario
 	switch {
 	case s.Placement == "shared":
@@ -351,11 +350,10 @@ func (a *Assembly) hostmate(i int) int {
 
 // Place returns the place of the host of a replica: an index into Topology.Places.
 func (a *Assembly) Place(replica int) int {
-	return a.Topology.Replicas[a.hostmate(replica)%len(a.Topology.Replicas)]
+	return a.Topology.Replicas[a.firstReplicaOnHost(replica)%len(a.Topology.Replicas)]
 }
 
-// addHost adds a machine. Where priorities decide when messages arrive, its link has
-// no rate.
+// addHost adds a machine. If priority scheduling determines the delivery times, its link has no rate limit.
 func (a *Assembly) addHost(spec netsim.HostSpec) (netsim.HostID, error) {
 	if a.Kernel.Priorities != nil {
 		spec.Link = &topology.Link{MTU: a.Topology.Places[spec.Place].Link.MTU}
@@ -366,11 +364,11 @@ func (a *Assembly) addHost(spec netsim.HostSpec) (netsim.HostID, error) {
 }
 
 func (a *Assembly) replicaHost(i int, name string) (netsim.HostID, error) {
-	return a.machine(a.Place(i), name)
+	return a.addMachine(a.Place(i), name)
 }
 
-// machine adds a host as replicas have it at a place.
-func (a *Assembly) machine(place int, name string) (netsim.HostID, error) {
+// addMachine adds a host with the hardware that replicas have at the given place.
+func (a *Assembly) addMachine(place int, name string) (netsim.HostID, error) {
 	s, p := a.Scenario, a.Costs.Replica(place)
 	h, err := a.addHost(netsim.HostSpec{Name: name, Place: place, Cores: s.Cores, Profile: p})
 	if err != nil {
@@ -384,19 +382,19 @@ func (a *Assembly) machine(place int, name string) (netsim.HostID, error) {
 	return h, nil
 }
 
-func (a *Assembly) addReplica(c protocols.Config, host netsim.HostID, lie protocols.Adversary, copied bool) error {
+func (a *Assembly) addReplica(c protocols.Config, host netsim.HostID, adversary protocols.Adversary, isTwin bool) error {
 	_, err := a.Sim.AddNode(netsim.NodeSpec{
-		ID: c.Self, Host: host, Adversary: lie, Lanes: a.Entry.Lanes(&c), Twin: copied,
+		ID: c.Self, Host: host, Adversary: adversary, Lanes: a.Entry.Lanes(&c), Twin: isTwin,
 		New: func() []protocols.Node { return a.Entry.NewReplica(&c) },
 	})
 	return err
 }
 
-// replicas puts the replicas, their twins and the agents on their hosts.
-func (a *Assembly) replicas(checker *observe.Checker) error {
+// addReplicas puts the replicas, their twins and the agents on their hosts.
+func (a *Assembly) addReplicas(checker *observe.Checker) error {
 	a.Hosts = make([]netsim.HostID, a.Scenario.Machines())
 	for i := range a.Hosts {
-		if first := a.hostmate(i); first < i {
+		if first := a.firstReplicaOnHost(i); first < i {
 			a.Hosts[i] = a.Hosts[first]
 		} else {
 			var err error
@@ -411,12 +409,13 @@ func (a *Assembly) replicas(checker *observe.Checker) error {
 			c.NewApplication = followers.KeepCoalescing(c.NewApplication)
 		}
 		for _, g := range a.agents {
-			// A simulated ledger keeps its first clocks, so the clock of a replica that leaves must outlast it.
-			if g.Beside == c.Self && !a.leaves(c.Self) {
+			// A simulated ledger keeps its initial set of clock agents, so a clock must keep running after its replica
+			// leaves.
+			if g.Beside == c.Self && !a.removesReplica(c.Self) {
 				g.Attach(&c)
 			}
 		}
-		if err := a.addReplica(c, a.Hosts[i], a.lies[c.Self], false); err != nil {
+		if err := a.addReplica(c, a.Hosts[i], a.adversaryOf[c.Self], false); err != nil {
 			return err
 		}
 		if a.opt.Apart {
@@ -432,7 +431,7 @@ func (a *Assembly) replicas(checker *observe.Checker) error {
 	}
 	for _, g := range a.agents {
 		if _, err := a.Sim.AddNode(netsim.NodeSpec{
-			ID: g.ID, Host: a.Hosts[g.Beside], Adversary: a.lies[g.ID],
+			ID: g.ID, Host: a.Hosts[g.Beside], Adversary: a.adversaryOf[g.ID],
 			New: func() []protocols.Node { return []protocols.Node{g.New()} },
 		}); err != nil {
 			return err
@@ -441,7 +440,7 @@ func (a *Assembly) replicas(checker *observe.Checker) error {
 	return nil
 }
 
-// addTwins adds the twins of a replica, or all for Nobody.
+// addTwins adds the twins of one replica, or of all replicas for protocols.Nobody.
 func (a *Assembly) addTwins(of protocols.NodeID) error {
 	for i, t := range a.twins {
 		if of != protocols.Nobody && of != t.id {
@@ -456,7 +455,7 @@ func (a *Assembly) addTwins(of protocols.NodeID) error {
 		}
 		c := a.Config
 		c.Self = t.id
-		if err := a.addReplica(c, host, t.lie, true); err != nil {
+		if err := a.addReplica(c, host, t.adversary, true); err != nil {
 			return err
 		}
 	}
@@ -485,14 +484,14 @@ func (a *Assembly) clientHost(name string, i int) (netsim.HostID, error) {
 	return host, err
 }
 
-// clients puts the clients on their hosts, and the collector.
-func (a *Assembly) clients(c *Crew) error {
+// addClients puts the clients, the collector, the operator and the gateways on their hosts.
+func (a *Assembly) addClients(c *Crew) error {
 	if a.opt.Apart && c.Collector != nil {
 		host, err := a.clientHost("collector", a.Scenario.Clients)
 		if err != nil {
 			return err
 		}
-		if err := a.collector(c, host); err != nil {
+		if err := a.addCollector(c, host); err != nil {
 			return err
 		}
 	}
@@ -516,27 +515,27 @@ func (a *Assembly) clients(c *Crew) error {
 		}
 		if err := a.Sim.AddClients(netsim.ClientsSpec{
 			Host: host, First: first, Count: p.Count, New: newClient,
-			Load: l.Load, Outstanding: l.Outstanding, Adversary: a.lies[first], Record: l.Record,
+			Load: l.Load, Outstanding: l.Outstanding, Adversary: a.adversaryOf[first], Record: l.Record,
 		}); err != nil {
 			return err
 		}
 		if i == 0 && !a.opt.Apart && c.Collector != nil {
-			if err := a.collector(c, host); err != nil {
+			if err := a.addCollector(c, host); err != nil {
 				return err
 			}
 		}
 	}
-	if err := a.operator(c); err != nil {
+	if err := a.addOperator(c); err != nil {
 		return err
 	}
-	return a.gateways(c)
+	return a.addGateways(c)
 }
 
-// GatewayPlace is where the host of a gateway stands that is on none of a replica.
+// GatewayPlace returns the place of gateway i if it has its own host.
 func (a *Assembly) GatewayPlace(i int) int { return a.Topology.Gateways[i%len(a.Topology.Gateways)] }
 
-// gateways puts them on machines like those of replicas at their places.
-func (a *Assembly) gateways(c *Crew) error {
+// addGateways adds the gateways. A gateway with its own host gets the hardware that replicas have at its place.
+func (a *Assembly) addGateways(c *Crew) error {
 	g := a.Scenario.Gateways
 	if g == nil {
 		return nil
@@ -545,13 +544,13 @@ func (a *Assembly) gateways(c *Crew) error {
 		ids, host := a.Scenario.GatewayIDs(i), a.Hosts[i%a.Scenario.N]
 		if !g.Beside() && a.Scenario.Placement != "shared" {
 			var err error
-			if host, err = a.machine(a.GatewayPlace(i), fmt.Sprintf("gateway-%d", i)); err != nil {
+			if host, err = a.addMachine(a.GatewayPlace(i), fmt.Sprintf("gateway-%d", i)); err != nil {
 				return err
 			}
 			a.Gateways = append(a.Gateways, host)
 		}
 		if err := a.Sim.AddClients(netsim.ClientsSpec{
-			Host: host, First: ids[0], Count: len(ids), Adversary: a.lies[ids[0]],
+			Host: host, First: ids[0], Count: len(ids), Adversary: a.adversaryOf[ids[0]],
 			New: func(id protocols.NodeID) protocols.Client { return c.Gateway(a.newClient(id), id) },
 		}); err != nil {
 			return err
@@ -560,7 +559,7 @@ func (a *Assembly) gateways(c *Crew) error {
 	return nil
 }
 
-func (a *Assembly) collector(c *Crew, host netsim.HostID) error {
+func (a *Assembly) addCollector(c *Crew, host netsim.HostID) error {
 	return a.Sim.AddClients(netsim.ClientsSpec{
 		Host: host, First: a.Collector(), Count: 1,
 		New: func(id protocols.NodeID) protocols.Client { return c.Collector(a.newClient(id), id) },

@@ -17,10 +17,10 @@ import (
 	"github.com/edgebft/edgebft/workloads"
 )
 
-const twins = "{protocol: pbft, clients: 4, client_hosts: 2, adversaries: [{nodes: [1], attack: twins}], workload: {app: market, kind: closed}}"
+const twinsScenario = "{protocol: pbft, clients: 4, client_hosts: 2, adversaries: [{nodes: [1], attack: twins}], workload: {app: market, kind: closed}}"
 
-// built assembles a scenario without a load.
-func built(t *testing.T, text string, o assembly.Options) *assembly.Assembly {
+// assemble assembles a scenario without a load.
+func assemble(t *testing.T, text string, o assembly.Options) *assembly.Assembly {
 	t.Helper()
 	a, err := assembly.NewParts(run.Catalog()).Begin(resolved(t, text), o)
 	require.NoError(t, err)
@@ -41,7 +41,7 @@ func built(t *testing.T, text string, o assembly.Options) *assembly.Assembly {
 	return a
 }
 
-// hosts lists who stands on each host, in the order in which they joined.
+// hosts lists each node with its host, in the order in which the nodes were added.
 func hosts(a *assembly.Assembly) (on []string) {
 	for _, n := range a.Sim.Stats().Nodes {
 		role, number := netsim.Role(n.ID)
@@ -50,27 +50,26 @@ func hosts(a *assembly.Assembly) (on []string) {
 	return on
 }
 
-// Who shares a machine with whom, and the order of joining, on which the ids of hosts
-// and with them trace hashes depend.
+// Pins the placement of nodes and their order of creation, because host ids and thus trace hashes depend on both.
 func TestLayout(t *testing.T) {
-	together := built(t, twins, assembly.Options{Cluster: 1})
+	together := assemble(t, twinsScenario, assembly.Options{Cluster: 1})
 	require.Equal(t, []string{"r0@0", "r1@1", "r2@2", "r3@3", "r1@1", "a0@0", "a1@1", "a2@2", "a3@3", "c0@4", "c4@4", "c2@5"}, hosts(together))
-	require.Equal(t, []bool{false, true}, []bool{together.Lies(protocols.FirstAgent), together.Lies(protocols.FirstAgent + 1)}, "who has the replica has what stands beside it")
-	apart := built(t, twins, assembly.Options{Cluster: 1, Apart: true})
+	require.Equal(t, []bool{false, true}, []bool{together.Lies(protocols.FirstAgent), together.Lies(protocols.FirstAgent + 1)}, "a replica's adversary also controls its co-located agent")
+	apart := assemble(t, twinsScenario, assembly.Options{Cluster: 1, Apart: true})
 	require.Equal(t, []string{"r0@0", "r1@1", "r1@2", "r2@3", "r3@4", "a0@0", "a1@1", "a2@3", "a3@4", "c4@5", "c0@6", "c2@7"}, hosts(apart))
 	require.False(t, apart.Lies(protocols.FirstAgent+1))
 	for _, a := range []*assembly.Assembly{together, apart} {
 		require.Equal(t, []bool{true, false, true}, []bool{a.Correct(0), a.Correct(1), a.Correct(protocols.FirstClient)})
 	}
-	shared := built(t, "{protocol: pbft, clients: 2, hosts: [0, 1, 0, 1], workload: {app: market, kind: closed}}", assembly.Options{Cluster: 1})
+	shared := assemble(t, "{protocol: pbft, clients: 2, hosts: [0, 1, 0, 1], workload: {app: market, kind: closed}}", assembly.Options{Cluster: 1})
 	require.Equal(t, []netsim.HostID{0, 1, 0, 1}, shared.Hosts)
 }
 
-// Client hosts are off the bottleneck, or like those of replicas.
+// Client hosts are servers by default, and have the replicas' hardware with Options.Apart.
 func TestCostsOfClientHosts(t *testing.T) {
 	const text = "{protocol: pbft, clients: 1, costs: pi4, cores: 2, workload: {app: market, kind: closed}}"
 	names := func(o assembly.Options) (list []string) {
-		a := built(t, text, o)
+		a := assemble(t, text, o)
 		list = append(list, a.Costs.Replica(0).Name, a.Costs.Client(0).Name)
 		for _, p := range a.Costs.Used {
 			list = append(list, p.Name)
@@ -81,8 +80,7 @@ func TestCostsOfClientHosts(t *testing.T) {
 	require.Equal(t, []string{"pi4", "pi4", "pi4"}, names(assembly.Options{Apart: true}))
 }
 
-// The parts of one worker serve many scenarios; a file is never mistaken for the
-// embedded one of its name.
+// One Parts value serves many scenarios, and never confuses a file with the embedded topology of the same name.
 func TestPartsAreShared(t *testing.T) {
 	parts := assembly.NewParts(run.Catalog())
 	begin := func(change func(*scenario.Scenario)) *assembly.Assembly {

@@ -10,28 +10,26 @@ import (
 	"github.com/edgebft/edgebft/netsim/topology"
 )
 
-// clientCores of hosts that are not the bottleneck under study.
+// clientCores is the number of cores of a client host, which should not be the bottleneck.
 const clientCores = 8
 
 // Costs are the CPU profiles of the hosts of a run.
 type Costs struct {
-	// Replica and Client return the profile of such a host at a place of the
-	// topology; nil costs nothing.
+	// Replica and Client return the profile of a replica host or client host at a place in the topology. A nil profile
+	// charges no costs.
 	Replica, Client func(place int) *profile.Profile
 	// clientCores replaces the cores of a client's profile, if not 0.
 	clientCores int
-	// Used are the profiles of replicas, then those of clients only, each once; the
-	// first Replicas of them are those of replicas.
+	// Used lists each profile once. The first Replicas entries are used by replicas, and the rest only by clients.
 	Used     []*profile.Profile
 	Replicas int
 }
 
-// costs chooses the profiles of a scenario. If alike, client hosts are like those of
-// replicas.
-func (p *Parts) costs(s *scenario.Scenario, t *topology.Topology, alike bool) (*Costs, error) {
+// costs selects the profiles for a scenario. If uniform is set, client hosts get the replicas' hardware.
+func (p *Parts) costs(s *scenario.Scenario, t *topology.Topology, uniform bool) (*Costs, error) {
 	free := func(int) *profile.Profile { return nil }
 	c := &Costs{Replica: free, Client: free, clientCores: clientCores}
-	if alike {
+	if uniform {
 		c.clientCores = s.Cores
 	}
 	if s.Costs == scenario.CostsNone {
@@ -52,7 +50,7 @@ func (p *Parts) costs(s *scenario.Scenario, t *topology.Topology, alike bool) (*
 		c.Replicas = len(c.Used)
 		c.Replica = func(int) *profile.Profile { return r }
 		c.Client = c.Replica
-		if alike {
+		if uniform {
 			return c, nil
 		}
 		k, err := load(scenario.HostProfile, nil)
@@ -88,8 +86,8 @@ func (p *Parts) costs(s *scenario.Scenario, t *topology.Topology, alike bool) (*
 	}
 	c.Replica = func(place int) *profile.Profile { return at[place] }
 	c.Client = c.Replica
-	if !alike {
-		c.clientCores = 0 // those of the profile
+	if !uniform {
+		c.clientCores = 0 // use the profile's number of cores
 	}
 	return c, nil
 }

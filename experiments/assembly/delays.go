@@ -24,8 +24,8 @@ const (
 	requestBytes, batchBytes = 256, 4096
 )
 
-// shared caches the embedded profiles for Delays, which runs for every cell of a suite.
-var shared = struct {
+// sharedParts caches the embedded profiles for Delays, which runs for every cell of a suite.
+var sharedParts = struct {
 	sync.Mutex
 	*Parts
 }{Parts: NewParts(nil)}
@@ -36,13 +36,13 @@ var shared = struct {
 //   - the wait for a shared channel (channelDelays) or uplink (uplinkDelay), and the delay of the radios at both ends;
 //   - the 99th percentile of syncing one batch on the slowest disk of a replica.
 func Delays(s *scenario.Scenario) (scenario.Delays, error) {
-	shared.Lock()
-	defer shared.Unlock()
+	sharedParts.Lock()
+	defer sharedParts.Unlock()
 	t, err := topofile.LoadShared(s.Topology, s.EffectiveTopology())
 	if err != nil {
 		return scenario.Delays{}, err
 	}
-	costs, err := shared.costs(s, t, false)
+	costs, err := sharedParts.costs(s, t, false)
 	if err != nil {
 		return scenario.Delays{}, err
 	}
@@ -64,31 +64,31 @@ func Delays(s *scenario.Scenario) (scenario.Delays, error) {
 	uplink := uplinkDelay(s, t, s.ActiveClients(), size+packetOverhead, max(size, batchBytes), tailPPM)
 	replicaWait += uplink + 2*radio.replica
 	clientWait += uplink + radio.client + radio.replica
-	d := scenario.Delays{Replica: fsync + replicaWait + slowest(t, replicas, replicas, int64(s.N-1)*max(size, batchBytes), frequentLossPPM)}
-	d.Client = max(d.Replica, fsync+clientWait+slowest(t, clients, replicas, int64(s.N)*size, 1))
+	d := scenario.Delays{Replica: fsync + replicaWait + maxTransferDelay(t, replicas, replicas, int64(s.N-1)*max(size, batchBytes), frequentLossPPM)}
+	d.Client = max(d.Replica, fsync+clientWait+maxTransferDelay(t, clients, replicas, int64(s.N)*size, 1))
 	d.Expected = estimate(s, t, replicas, costs.Replica(replicas[0]), medianSync, radio)
 	d.Expected.Stall = d.Client + d.Replica
 	return d, nil
 }
 
-// slowest returns the longest time in which a sender at one of the places from transmits so many bytes to one of the
-// places to. Both directions of a path count, because every message is answered.
-func slowest(t *topology.Topology, from, to []int, bytes, lossPPM int64) (longest time.Duration) {
+// maxTransferDelay returns the longest time to deliver bytes from any place in from to any place in to. Both directions
+// of a path count, because every message is answered.
+func maxTransferDelay(t *topology.Topology, from, to []int, bytes, lossPPM int64) (longest time.Duration) {
 	for _, i := range from {
 		var transmit time.Duration
 		if rate := t.Places[i].Link.Up; rate > 0 {
 			transmit = time.Duration(bytes*8_000_000/rate) * time.Microsecond
 		}
 		for _, j := range to {
-			longest = max(longest, transmit+tail(t, i, j, lossPPM), transmit+tail(t, j, i, lossPPM))
+			longest = max(longest, transmit+tailDelay(t, i, j, lossPPM), transmit+tailDelay(t, j, i, lossPPM))
 		}
 	}
 	return longest
 }
 
-// tail returns the one-way delay that a route rarely exceeds. Any loss adds minRTO; a loss of lossPPM or more adds the
-// rest of a retransmission timeout, one round trip.
-func tail(t *topology.Topology, from, to int, lossPPM int64) time.Duration {
+// tailDelay returns the one-way delay that a route rarely exceeds. Any loss adds minRTO. A loss of at least lossPPM
+// also adds one round trip, the remainder of a retransmission timeout.
+func tailDelay(t *topology.Topology, from, to int, lossPPM int64) time.Duration {
 	delay, loss := t.Route(from, to, tailPPM)
 	d := time.Duration(delay)
 	if loss > 0 {

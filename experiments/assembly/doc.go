@@ -7,8 +7,7 @@
 // The caller adds the load and the observers, and decides how long to run. A simulation is made in three
 // steps, because each needs the one before:
 //
-//   - [Parts.Begin] finds protocol, topology and profiles, and translates the keys of
-//     the network;
+//   - [Parts.Begin] finds protocol, topology and profiles, and translates the network settings;
 //   - [Assembly.Equip] takes application and agents, and builds the adversaries and the faults: this fixes the set of
 //     correct nodes;
 //   - [Assembly.Build] takes observers and loads, and puts every node on its host.

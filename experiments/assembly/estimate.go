@@ -55,7 +55,8 @@ func estimate(s *scenario.Scenario, t *topology.Topology, replicas []int, host *
 	return e
 }
 
-// delayRange returns the least and the greatest delay at a quantile, over the places from, to the middle one of the places to.
+// delayRange computes, for each place in from, the median over the places in to of the delay at quantile ppm. It
+// returns the minimum and maximum of these medians.
 func delayRange(t *topology.Topology, from, to []int, ppm int64) (least, greatest time.Duration) {
 	if len(to) == 0 {
 		return 0, 0

@@ -13,8 +13,7 @@ import (
 	"github.com/edgebft/edgebft/workloads/gateway"
 )
 
-// HoldBack is how long a datagram is held back, or its copy comes later, where the
-// scenario does not say.
+// HoldBack is the default bound on the extra delay of a reordered or duplicated datagram.
 const HoldBack = 20 * time.Millisecond
 
 // NodeID returns the id of a node of a scenario; the primary is netsim.Leader.
@@ -36,15 +35,15 @@ func NodeIDs(list []scenario.Node) []protocols.NodeID {
 // Faults translates the faults of a scenario for the simulator.
 type Faults struct {
 	s *scenario.Scenario
-	// beside holds the agents on the host of each replica, which fail together with it.
-	beside map[protocols.NodeID][]protocols.NodeID
-	// process names a client's process by its first client.
+	// colocated holds the agents on the host of each replica, which fail together with it.
+	colocated map[protocols.NodeID][]protocols.NodeID
+	// process maps each client to the first client of its process.
 	process map[protocols.NodeID]protocols.NodeID
 }
 
 // NewFaults returns the translation for a resolved scenario. beside may be nil.
 func NewFaults(s *scenario.Scenario, beside map[protocols.NodeID][]protocols.NodeID) *Faults {
-	t := &Faults{s: s, beside: beside, process: make(map[protocols.NodeID]protocols.NodeID, s.Clients)}
+	t := &Faults{s: s, colocated: beside, process: make(map[protocols.NodeID]protocols.NodeID, s.Clients)}
 	for _, p := range s.ClientProcesses() {
 		first := protocols.FirstClient + protocols.NodeID(p.First)
 		for c := range protocols.NodeID(p.Count) {
@@ -59,10 +58,10 @@ func NewFaults(s *scenario.Scenario, beside map[protocols.NodeID][]protocols.Nod
 
 // Machine returns a replica and the nodes that fail with it.
 func (t *Faults) Machine(replica protocols.NodeID) []protocols.NodeID {
-	return append([]protocols.NodeID{replica}, t.beside[replica]...)
+	return append([]protocols.NodeID{replica}, t.colocated[replica]...)
 }
 
-// machines returns the nodes that fail with each node of a list, one entry per replica and process of clients.
+// machines returns the groups of nodes that fail together, one group for each replica or client process in list.
 func (t *Faults) machines(list []scenario.Node) [][]protocols.NodeID {
 	var out [][]protocols.NodeID
 	seen := make(map[protocols.NodeID]bool)
@@ -91,8 +90,8 @@ func (t *Faults) All() ([]netsim.Fault, error) {
 	return out, nil
 }
 
-// Translate returns the faults of the simulator for a fault of the scenario: several entries if single nodes
-// are cut off from everybody, each other included.
+// Translate converts a scenario fault to simulator faults. It returns several faults if the affected nodes must also be
+// separated from each other.
 func (t *Faults) Translate(f *scenario.Fault) ([]netsim.Fault, error) {
 	base := netsim.Fault{At: protocols.Time(f.At), For: f.For.Std(), Delay: f.Delay.Std(), Jitter: f.Jitter.Std()}
 	if f.On != nil {
@@ -116,7 +115,7 @@ func (t *Faults) Translate(f *scenario.Fault) ([]netsim.Fault, error) {
 	paths := func(kind netsim.FaultKind, ppm int64) []netsim.Fault {
 		out := base
 		out.Kind, out.PPM, out.OneWay = kind, ppm, true
-		return t.paths(out, t.machines(f.From), t.machines(f.To))
+		return t.faultsPerSender(out, t.machines(f.From), t.machines(f.To))
 	}
 	switch f.Kind {
 	case "crash":
@@ -129,10 +128,10 @@ func (t *Faults) Translate(f *scenario.Fault) ([]netsim.Fault, error) {
 	case "isolate":
 		out := base
 		out.Kind, out.OneWay = netsim.FaultPartition, f.OneWay
-		return t.paths(out, t.machines(f.Nodes), nil), nil
+		return t.faultsPerSender(out, t.machines(f.Nodes), nil), nil
 	case "partition":
 		out := base
-		out.Kind, out.Groups = netsim.FaultPartition, t.sides(f)
+		out.Kind, out.Groups = netsim.FaultPartition, t.partitionGroups(f)
 		if f.OneWay && len(out.Groups) > 1 {
 			out.Nodes, out.Peers, out.OneWay = out.Groups[0], slices.Concat(out.Groups[1:]...), true
 			out.Groups = nil
@@ -154,7 +153,7 @@ func (t *Faults) Translate(f *scenario.Fault) ([]netsim.Fault, error) {
 		base.Rate = int64(f.Rate)
 		return paths(netsim.FaultCapacity, 0), nil
 	case "leave":
-		return nil, nil // see office
+		return nil, nil // handled by churnRegistrar
 	case "disk-corrupt":
 		base.PPM = int64(f.Corrupt)
 		return nodes(netsim.FaultDiskCorrupt), nil
@@ -187,9 +186,9 @@ func (t *Faults) Translate(f *scenario.Fault) ([]netsim.Fault, error) {
 
 var clockShapes = map[string]netsim.ClockShape{"periodic": netsim.ClockPeriodic, "step": netsim.ClockStep, "noisy": netsim.ClockNoisy}
 
-// paths makes one entry per sending machine, for in netsim the nodes of one entry
-// still reach each other. No senders or no receivers mean all.
-func (t *Faults) paths(f netsim.Fault, from, to [][]protocols.NodeID) []netsim.Fault {
+// faultsPerSender returns one copy of f for each sending machine, because netsim does not apply a fault between the
+// nodes that it lists. An empty from or to means all nodes.
+func (t *Faults) faultsPerSender(f netsim.Fault, from, to [][]protocols.NodeID) []netsim.Fault {
 	if len(from) == 0 {
 		f.Peers = slices.Concat(to...)
 		return []netsim.Fault{f}
@@ -210,8 +209,8 @@ func (t *Faults) paths(f netsim.Fault, from, to [][]protocols.NodeID) []netsim.F
 	return out
 }
 
-// sides returns the groups of a partition; replicas in no group form one more.
-func (t *Faults) sides(f *scenario.Fault) [][]protocols.NodeID {
+// partitionGroups returns the groups of a partition. Unlisted replicas form an additional group.
+func (t *Faults) partitionGroups(f *scenario.Fault) [][]protocols.NodeID {
 	var groups [][]protocols.NodeID
 	named := make(map[protocols.NodeID]bool)
 	for _, g := range f.Groups {

@@ -23,8 +23,8 @@ func resolved(t *testing.T, text string) *scenario.Scenario {
 	return s
 }
 
-// Who is named reaches nobody, the others that are named included; what stands
-// beside a replica shares its fate; a process of clients counts once.
+// Isolated nodes cannot reach each other either, co-located agents fail with their replica, and a client process counts
+// once.
 func TestFaultsAreTranslated(t *testing.T) {
 	type list = []protocols.NodeID
 	const a, c = protocols.FirstAgent, protocols.FirstClient

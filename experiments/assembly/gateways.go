@@ -25,10 +25,10 @@ func (a *Assembly) UseGateways(
 	var newNode func(protocols.Client, protocols.NodeID) protocols.Client
 	if w.Gateways.Portals {
 		var founding *epoch.Record
-		if a.turns != nil {
-			founding = a.turns.founding
+		if a.reconfig != nil {
+			founding = a.reconfig.founding
 		}
-		c.Collector = nil // each portal has one
+		c.Collector = nil // each portal has its own collector
 		c.Device = func(protocols.NodeID) protocols.Client { return portalsim.NewDevice(w.Gateways) }
 		newNode = portalsim.NewNodes(&portalsim.Config{
 			Gateways: w.Gateways, Ledger: followers.Ledger(a.Scenario.Entry(), a.Config, founding),

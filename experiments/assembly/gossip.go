@@ -19,22 +19,22 @@ import (
 	"github.com/edgebft/edgebft/protocols/epoch"
 )
 
-// Gossip is the layer of members beside the committee.
+// Gossip is the dissemination layer, whose members run alongside the consensus committee.
 type Gossip struct {
 	// Config is common to all members. The caller adds Produce, Deliver and Sizes before Build.
 	Config *pag.Config
-	// Members, by number, and the sources are the nodes of the present lives. A stream has one
-	// source, blocks have a validator beside each replica.
+	// Members and Sources hold the current incarnation of each node, by number. A stream has one source. For blocks, the
+	// sources are validator agents, one per replica.
 	Members, Sources []protocols.Node
-	// Registrar orders evictions from a stream; nil for ways without verdicts, and for blocks, where
-	// the committee does.
+	// Registrar orders the evictions from a stream. It is nil for dissemination methods without verdicts, and for blocks,
+	// where the committee orders evictions.
 	Registrar *pag.Registrar
 	// Blocks is nil for a stream, and for relays and leaves. The caller may add Applied before Build.
 	Blocks *blocks.Config
 	// Followers is set by Equip if the members are relays and leaves. Sources is then empty.
 	Followers *followers.Group
 
-	way *scenario.Gossip
+	spec *scenario.Gossip
 }
 
 func newGossip(s *scenario.Scenario) (*Gossip, error) {
@@ -43,10 +43,10 @@ func newGossip(s *scenario.Scenario) (*Gossip, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Gossip{Config: c, Members: make([]protocols.Node, g.Nodes+g.Leaves), Sources: make([]protocols.Node, 1), way: g}, nil
+	return &Gossip{Config: c, Members: make([]protocols.Node, g.Nodes+g.Leaves), Sources: make([]protocols.Node, 1), spec: g}, nil
 }
 
-// withGossip adds the messages of all ways to a table.
+// withGossip returns table t extended by the gossip message types.
 func withGossip(t *protocols.MessageTable, g *scenario.Gossip) *protocols.MessageTable {
 	var types []protocols.MessageType
 	for _, mt := range t.Types() {
@@ -58,11 +58,11 @@ func withGossip(t *protocols.MessageTable, g *scenario.Gossip) *protocols.Messag
 	return protocols.NewMessageTable(types, pag.MessageTypes(), baseline.MessageTypes(), blocks.MessageTypes(), roster.MessageTypes())
 }
 
-// node makes a member or the source.
-func (g *Gossip) node() protocols.Node {
-	switch g.way.Way {
+// newNode creates a gossip member or the source.
+func (g *Gossip) newNode() protocols.Node {
+	switch g.spec.Way {
 	case scenario.WayPush:
-		return baseline.NewPush(g.Config, g.way.Offers)
+		return baseline.NewPush(g.Config, g.spec.Offers)
 	case scenario.WayLedger:
 		return baseline.NewLedger(g.Config, baseline.Fabric())
 	case scenario.WayUnicast:
@@ -74,15 +74,15 @@ func (g *Gossip) node() protocols.Node {
 	return pag.New(g.Config)
 }
 
-// follow lets members follow the blocks of the committee, which keeps their membership beside the application
-// if members may be excluded. It returns the application of the replicas.
-func (a *Assembly) follow(app func() protocols.Application) (func() protocols.Application, error) {
+// setUpBlockGossip configures the gossip members to follow the committee's blocks. It returns the replicas'
+// application, which also maintains the gossip membership if members can be evicted.
+func (a *Assembly) setUpBlockGossip(app func() protocols.Application) (func() protocols.Application, error) {
 	g, s := a.Gossip, a.Scenario
 	if !s.Gossip.Blocks() {
 		return app, nil
 	}
 	if s.Gossip.Tiered() {
-		a.followInTiers(app)
+		a.setUpRelaysAndLeaves(app)
 		return app, nil
 	}
 	agents := scenario.Validators(s.N)
@@ -92,39 +92,39 @@ func (a *Assembly) follow(app func() protocols.Application) (func() protocols.Ap
 	g.Sources = make([]protocols.Node, s.Machines())
 	g.Blocks = &blocks.Config{
 		N: s.N, F: s.F, Block: uint64(a.Config.Options.Int(scenario.BlockOption)), Validators: agents,
-		Gossip: g.Config, Piece: int(g.way.PieceBytes), NewApplication: app, Protocol: a.Entry,
+		Gossip: g.Config, Piece: int(g.spec.PieceBytes), NewApplication: app, Protocol: a.Entry,
 	}
-	if g.way.Evict {
+	if g.spec.Evict {
 		r := &roster.Config{Judge: netsim.JudgeOf(&a.Kernel)}
 		g.Blocks.Roster = r
 		g.Blocks.NewApplication = func() protocols.Application { return roster.NewLedger(r, app()) }
 	}
 	a.Config.Readers = scenario.Validators(s.Machines())
-	if a.turns != nil {
-		g.Blocks.Members = &blocks.Members{Founding: a.turns.founding, Validators: a.Config.Readers}
+	if a.reconfig != nil {
+		g.Blocks.Members = &blocks.Members{Founding: a.reconfig.founding, Validators: a.Config.Readers}
 	}
 	return g.Blocks.NewApplication, g.Blocks.Check()
 }
 
-// followInTiers creates relays and leaves, whose roster is not part of the application.
-func (a *Assembly) followInTiers(app func() protocols.Application) {
+// setUpRelaysAndLeaves creates relays and leaves, whose roster is not part of the application.
+func (a *Assembly) setUpRelaysAndLeaves(app func() protocols.Application) {
 	c := followers.Config{Scenario: a.Scenario, Replicas: a.Config, Gossip: a.Gossip.Config, Byzantine: a.Lies}
 	c.Replicas.NewApplication = app
-	if t := a.turns; t != nil {
+	if t := a.reconfig; t != nil {
 		c.Founding, c.Links = t.founding, func() []epoch.Link { return t.links }
 	}
 	a.Gossip.Followers, a.Gossip.Sources = followers.New(c), nil
-	if a.turns == nil { // otherwise each epoch has its own
+	if a.reconfig == nil { // otherwise each epoch has its own readers
 		a.Config.Readers = a.Gossip.Followers.Readers(nil)
 	}
 }
 
-// sourceAgents puts a source agent on the host of each replica.
-func (a *Assembly) sourceAgents() error {
+// addSourceAgents puts a source agent on the host of each replica.
+func (a *Assembly) addSourceAgents() error {
 	for replica := range protocols.NodeID(len(a.Hosts)) {
 		id := enrol.AgentID(replica)
 		if _, err := a.Sim.AddNode(netsim.NodeSpec{
-			ID: id, Host: a.Hosts[replica], Adversary: a.lies[id],
+			ID: id, Host: a.Hosts[replica], Adversary: a.adversaryOf[id],
 			New: func() []protocols.Node { return []protocols.Node{a.Gossip.Followers.NewSource(replica)} },
 		}); err != nil {
 			return err
@@ -133,11 +133,12 @@ func (a *Assembly) sourceAgents() error {
 	return nil
 }
 
-// validators puts an agent beside each replica that injects blocks, for roster: ledger.
-func (a *Assembly) validators(watch func(inner protocols.Client, id protocols.NodeID) protocols.Client) error {
+// addValidators puts an agent that injects blocks into the gossip on each replica's host. It is used with "roster:
+// ledger".
+func (a *Assembly) addValidators(watch func(inner protocols.Client, id protocols.NodeID) protocols.Client) error {
 	for i, host := range a.Hosts {
 		id := scenario.FirstValidator + protocols.NodeID(i)
-		if err := a.Sim.AddClients(netsim.ClientsSpec{Host: host, First: id, Count: 1, Adversary: a.lies[id], New: func(protocols.NodeID) protocols.Client {
+		if err := a.Sim.AddClients(netsim.ClientsSpec{Host: host, First: id, Count: 1, Adversary: a.adversaryOf[id], New: func(protocols.NodeID) protocols.Client {
 			v := blocks.NewValidator(a.Gossip.Blocks, i, watch(a.newClient(id), id))
 			a.Gossip.Sources[i] = v
 			return v
@@ -148,21 +149,21 @@ func (a *Assembly) validators(watch func(inner protocols.Client, id protocols.No
 	return nil
 }
 
-// MemberPlace is where the machine of a member stands: members are at the places of gateways.
+// MemberPlace returns the place of a gossip member's machine. Members use the same places as gateways.
 func (a *Assembly) MemberPlace(i int) int { return a.GatewayPlace(i) }
 
-// members puts each member on a machine of its own, as well as the source of a stream.
-func (a *Assembly) members(c *Crew) error {
+// addGossipMembers puts each member on a machine of its own, as well as the source of a stream.
+func (a *Assembly) addGossipMembers(c *Crew) error {
 	g := a.Gossip
 	if g == nil {
 		return nil
 	}
 	add := func(id protocols.NodeID, name string, place int, node func() protocols.Node) error {
-		host, err := a.machine(place, name)
+		host, err := a.addMachine(place, name)
 		if err != nil {
 			return err
 		}
-		_, err = a.Sim.AddNode(netsim.NodeSpec{ID: id, Host: host, Adversary: a.lies[id], New: func() []protocols.Node { return []protocols.Node{node()} }})
+		_, err = a.Sim.AddNode(netsim.NodeSpec{ID: id, Host: host, Adversary: a.adversaryOf[id], New: func() []protocols.Node { return []protocols.Node{node()} }})
 		return err
 	}
 	for i := range g.Members {
@@ -170,51 +171,51 @@ func (a *Assembly) members(c *Crew) error {
 			if g.Followers != nil {
 				g.Members[i] = g.Followers.NewMember(i)
 			} else {
-				g.Members[i] = g.node()
+				g.Members[i] = g.newNode()
 			}
 			return g.Members[i]
 		}); err != nil {
 			return err
 		}
 	}
-	if g.way.Tiered() {
-		return a.sourceAgents()
+	if g.spec.Tiered() {
+		return a.addSourceAgents()
 	}
-	if g.way.Blocks() {
-		return a.validators(c.Agent)
+	if g.spec.Blocks() {
+		return a.addValidators(c.Agent)
 	}
 	if err := add(scenario.SourceID, "source", a.Place(0), func() protocols.Node {
-		g.Sources[0] = g.node()
+		g.Sources[0] = g.newNode()
 		return g.Sources[0]
 	}); err != nil {
 		return err
 	}
-	if g.way.Way != scenario.WayPAG {
+	if g.spec.Way != scenario.WayPAG {
 		return nil
 	}
 	return add(scenario.RegistrarID, "registrar", a.Place(0), func() protocols.Node {
-		g.Registrar = pag.NewRegistrar(g.Config, g.way.Evict)
-		return newOffice(g.Registrar, a.Scenario)
+		g.Registrar = pag.NewRegistrar(g.Config, g.spec.Evict)
+		return newChurnRegistrar(g.Registrar, a.Scenario)
 	})
 }
 
-// freeRiders gives the first members the attack that saves them most.
-func (a *Assembly) freeRiders() error {
-	if a.Gossip == nil || a.Gossip.way.Riders() == 0 {
+// assignFreeRiders makes the first members free riders, using the attack with the greatest savings.
+func (a *Assembly) assignFreeRiders() error {
+	if a.Gossip == nil || a.Gossip.spec.Riders() == 0 {
 		return nil
 	}
-	attack := a.parts.attacks.OfMembers(a.Gossip.way.FreeRide())
+	attack := a.parts.attacks.OfMembers(a.Gossip.spec.FreeRide())
 	o, err := protocols.ResolveOptions(attack.Options, nil)
 	if err != nil {
 		return err
 	}
-	ids := make([]protocols.NodeID, a.Gossip.way.Riders())
+	ids := make([]protocols.NodeID, a.Gossip.spec.Riders())
 	for i := range ids {
 		ids[i] = scenario.FirstMember + protocols.NodeID(i)
 	}
 	for _, id := range ids {
 		role := byzantine.Role{Node: id, Self: id, Attack: attack, Options: o, Peers: ids}
-		a.lies[id] = role.New(a.Config)
+		a.adversaryOf[id] = role.New(a.Config)
 	}
 	return nil
 }

@@ -12,29 +12,29 @@ import (
 	"github.com/edgebft/edgebft/protocols/epoch"
 )
 
-// turnovers are the changes of the members of a run, and the administrator who approves them. It is the load of the client that asks for
-// them.
-type turnovers struct {
-	scheme  protocols.AppScheme
-	seed    [32]byte
-	list    []scenario.Turnover
-	env     protocols.LoadEnv
-	next    int
-	open    bool
-	refused []string
-	members []epoch.Member // all that ever join, by id
+// reconfigDriver holds a run's membership changes and the administrator key that approves them. It is the load of the
+// operator client, which submits the changes.
+type reconfigDriver struct {
+	scheme   protocols.AppScheme
+	seed     [32]byte
+	list     []scenario.Turnover
+	env      protocols.LoadEnv
+	next     int
+	inFlight bool
+	refused  []string
+	members  []epoch.Member // all initial and future members, by id
 
 	founding *epoch.Record
-	links    []epoch.Link // the most that any node knows
+	links    []epoch.Link // the longest chain of epochs that any node has seen
 }
 
-var _ protocols.Restarter = (*turnovers)(nil)
+var _ protocols.Restarter = (*reconfigDriver)(nil)
 
 // withEpochs runs the protocol under package epoch, as the daemon does. Its message types then belong to this run,
 // because they depend on its members.
 func (a *Assembly) withEpochs() error {
 	s := a.Scenario
-	t := &turnovers{scheme: netsim.AppSchemeOf(&a.Kernel), seed: [32]byte{1}}
+	t := &reconfigDriver{scheme: netsim.AppSchemeOf(&a.Kernel), seed: [32]byte{1}}
 	if s.Membership != nil {
 		t.list = s.Membership.Changes
 	}
@@ -55,7 +55,7 @@ func (a *Assembly) withEpochs() error {
 			t.links = links
 		}
 	}
-	opt := epoch.Options{MaxFaults: faults, Joins: s.Machines() > s.N, Prepare: a.seat, Entered: entered}
+	opt := epoch.Options{MaxFaults: faults, Joins: s.Machines() > s.N, Prepare: a.setValidators, Entered: entered}
 	opt.Beside = func(client protocols.NodeID) protocols.NodeID {
 		for _, p := range processes {
 			if first := protocols.FirstClient + protocols.NodeID(p.First); client >= first && client < first+protocols.NodeID(p.Count) {
@@ -75,15 +75,15 @@ func (a *Assembly) withEpochs() error {
 	if err != nil {
 		return err
 	}
-	a.Entry, a.Kernel.Table, a.turns = entry, app.Table(entry, s.Gateways != nil), t
+	a.Entry, a.Kernel.Table, a.reconfig = entry, app.Table(entry, s.Gateways != nil), t
 	if t.founding = founding; s.Gossip != nil {
 		a.Kernel.Table = withGossip(a.Kernel.Table, s.Gossip)
 	}
 	return nil
 }
 
-// leaves reports whether a change of the members removes a replica.
-func (a *Assembly) leaves(replica protocols.NodeID) bool {
+// removesReplica reports whether any reconfiguration removes the replica.
+func (a *Assembly) removesReplica(replica protocols.NodeID) bool {
 	if m := a.Scenario.Membership; m != nil {
 		for _, c := range m.Changes {
 			if slices.Contains(NodeIDs(c.Leave), replica) {
@@ -94,29 +94,30 @@ func (a *Assembly) leaves(replica protocols.NodeID) bool {
 	return false
 }
 
-// seat tells an application that keeps the membership of a gossip who the validators are.
-func (a *Assembly) seat(app protocols.Application, r *epoch.Record) {
+// setValidators passes an epoch's validators to an application that maintains the gossip membership.
+func (a *Assembly) setValidators(app protocols.Application, r *epoch.Record) {
 	if a.Gossip != nil && a.Gossip.Blocks != nil {
 		a.Gossip.Blocks.Prepare(app, r)
 	}
 }
 
-// Prepare tells an application that replays the order what the replicas told theirs for the request at an index.
+// Prepare gives an application that replays the history the validator set that the replicas used for the request at
+// index.
 func (a *Assembly) Prepare(app protocols.Application, index uint64) {
-	if a.turns == nil || a.Gossip == nil {
+	if a.reconfig == nil || a.Gossip == nil {
 		return
 	}
-	r := a.turns.founding
-	for i := range a.turns.links {
-		if l := &a.turns.links[i]; l.Applied < index {
+	r := a.reconfig.founding
+	for i := range a.reconfig.links {
+		if l := &a.reconfig.links[i]; l.Applied < index {
 			r = &l.Record
 		}
 	}
-	a.seat(app, r)
+	a.setValidators(app, r)
 }
 
-// operator adds the client that asks for the changes.
-func (a *Assembly) operator(c *Crew) error {
+// addOperator adds the client that submits the reconfigurations.
+func (a *Assembly) addOperator(c *Crew) error {
 	if a.Scenario.Membership == nil {
 		return nil
 	}
@@ -125,10 +126,10 @@ func (a *Assembly) operator(c *Crew) error {
 		return err
 	}
 	return a.Sim.AddClients(netsim.ClientsSpec{
-		Host: host, First: a.Operator(), Count: 1, Load: a.turns, Outstanding: 1,
+		Host: host, First: a.Operator(), Count: 1, Load: a.reconfig, Outstanding: 1,
 		New: func(id protocols.NodeID) protocols.Client {
 			o := epoch.Operate(a.newClient(id))
-			o.Plan, o.Approve, o.ChooseLeader = a.turns.plan, a.turns.approve, true
+			o.Plan, o.Approve, o.ChooseLeader = a.reconfig.plan, a.reconfig.approve, true
 			if c.Ordered != nil {
 				o.Ordered = func(op []byte) { c.Ordered(id, op) }
 			}
@@ -137,26 +138,26 @@ func (a *Assembly) operator(c *Crew) error {
 	})
 }
 
-// Operator is the id of the client that asks for changes of the members.
+// Operator returns the id of the client that submits the reconfigurations.
 func (a *Assembly) Operator() protocols.NodeID { return a.Collector() + 1 }
 
-// Changed is how many changes of the members took effect.
+// Changed returns the number of reconfigurations that took effect.
 func (a *Assembly) Changed() int {
-	if a.turns == nil {
+	if a.reconfig == nil {
 		return 0
 	}
-	return a.turns.next - len(a.turns.refused)
+	return a.reconfig.next - len(a.reconfig.refused)
 }
 
-// Refused returns why changes of the members were refused.
+// Refused returns the reason for each rejected reconfiguration.
 func (a *Assembly) Refused() []string {
-	if a.turns == nil {
+	if a.reconfig == nil {
 		return nil
 	}
-	return a.turns.refused
+	return a.reconfig.refused
 }
 
-func (t *turnovers) plan(number uint64) *epoch.Plan {
+func (t *reconfigDriver) plan(number uint64) *epoch.Plan {
 	c := &t.list[number]
 	p := &epoch.Plan{F: -1, Lead: protocols.Nobody, Remove: NodeIDs(c.Leave)}
 	if c.F > 0 {
@@ -168,44 +169,44 @@ func (t *turnovers) plan(number uint64) *epoch.Plan {
 	return p
 }
 
-func (t *turnovers) approve(message []byte) []epoch.Approval {
+func (t *reconfigDriver) approve(message []byte) []epoch.Approval {
 	signature := t.scheme.Sign(t.seed, message)
 	return []epoch.Approval{{Signature: signature[:]}}
 }
 
 // Start implements protocols.Load.
-func (t *turnovers) Start(env protocols.LoadEnv, _ int) {
+func (t *reconfigDriver) Start(env protocols.LoadEnv, _ int) {
 	t.env = env
-	t.wait()
+	t.scheduleNext()
 }
 
-// Restarted implements protocols.Restarter: whether the open change took effect is not known, so it is asked for again.
-func (t *turnovers) Restarted() error {
-	t.open = false
-	t.wait()
+// Restarted implements protocols.Restarter. It resubmits the change in flight, whose outcome is unknown.
+func (t *reconfigDriver) Restarted() error {
+	t.inFlight = false
+	t.scheduleNext()
 	return nil
 }
 
-func (t *turnovers) wait() {
+func (t *reconfigDriver) scheduleNext() {
 	if t.next < len(t.list) {
 		t.env.WakeAt(max(protocols.Time(t.list[t.next].At), t.env.Now()))
 	}
 }
 
 // Wake implements protocols.Load.
-func (t *turnovers) Wake(protocols.Time) {
-	if !t.open && t.next < len(t.list) {
-		t.open = true
+func (t *reconfigDriver) Wake(protocols.Time) {
+	if !t.inFlight && t.next < len(t.list) {
+		t.inFlight = true
 		t.env.Invoke(0, uint64(t.next), nil)
 	}
 }
 
 // Completed implements protocols.Load.
-func (t *turnovers) Completed(_ int, c protocols.Completion) {
+func (t *reconfigDriver) Completed(_ int, c protocols.Completion) {
 	if err := epoch.Verdict(c.Result); err != nil {
 		t.refused = append(t.refused, fmt.Sprintf("change %d: %v", c.ID, err))
 	}
-	t.open = false
+	t.inFlight = false
 	t.next++
-	t.wait()
+	t.scheduleNext()
 }

@@ -52,12 +52,12 @@ func ProfileHash(name string, file *scenario.File) (string, error) {
 	return p.Hash, nil
 }
 
-// LoadTopology returns an embedded topology, or that of a file, which may be a table of pings.
+// LoadTopology loads an embedded topology or a topology file, which may be a latency table.
 func LoadTopology(name string, file *scenario.File) (*topology.Topology, error) {
 	return topofile.Load(name, file)
 }
 
-// LoadProfile returns an embedded CPU profile, or that of a file.
+// LoadProfile loads an embedded CPU profile or a profile file.
 func LoadProfile(name string, file *scenario.File) (*profile.Profile, error) {
 	if file != nil {
 		return profile.Parse(file.Path, file.Data)

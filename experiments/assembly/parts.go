@@ -11,8 +11,8 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Parts keeps data that runs only read and can share: topologies, profiles, message tables, attacks. It grows
-// with the names that are used, and is not safe for concurrent use: each worker has its own.
+// Parts caches read-only data that runs can share: topologies, profiles, message tables and attacks. It grows with each
+// name that is used. It is not safe for concurrent use, so each worker has its own.
 type Parts struct {
 	catalog    *scenario.Catalog
 	topologies map[string]*topology.Topology
@@ -20,13 +20,13 @@ type Parts struct {
 	protocols  map[protocolKey]*protocolParts
 }
 
-// protocolKey names a protocol with the agents of an application beside it.
+// protocolKey identifies a protocol together with the application and other layers that add message types.
 type protocolKey struct {
 	protocol string
 	composed bool
 	app      string
 	gateways bool
-	gossip   string // way
+	gossip   string // dissemination method (gossip.way)
 	tiered   bool
 }
 
@@ -46,9 +46,9 @@ func NewParts(c *scenario.Catalog) *Parts {
 	}
 }
 
-// kept returns m[name], made by load at the first request. The content of files is not kept: only embedded
-// names identify it.
-func kept[T any](m map[string]*T, name string, file *scenario.File, load func(string, *scenario.File) (*T, error)) (*T, error) {
+// loadCached returns m[name], and calls load on first use. Files are never cached, because a name identifies only
+// embedded content.
+func loadCached[T any](m map[string]*T, name string, file *scenario.File, load func(string, *scenario.File) (*T, error)) (*T, error) {
 	if x := m[name]; x != nil && file == nil {
 		return x, nil
 	}
@@ -60,11 +60,11 @@ func kept[T any](m map[string]*T, name string, file *scenario.File, load func(st
 }
 
 func (p *Parts) topology(name string, file *scenario.File) (*topology.Topology, error) {
-	return kept(p.topologies, name, file, LoadTopology)
+	return loadCached(p.topologies, name, file, LoadTopology)
 }
 
 func (p *Parts) profile(name string, file *scenario.File) (*profile.Profile, error) {
-	return kept(p.profiles, name, file, LoadProfile)
+	return loadCached(p.profiles, name, file, LoadProfile)
 }
 
 func (p *Parts) protocol(s *scenario.Scenario) (*protocolParts, error) {

@@ -47,8 +47,7 @@ func LinkPrice(s *scenario.Scenario, l *topology.Link) cost.Milli {
 	return l.GB
 }
 
-// Kept returns the bytes of a number of transactions that a replica keeps, whose requests had
-// so many.
+// Kept returns the bytes that a replica stores for a number of transactions. bytes is the total size of their requests.
 func Kept(s *scenario.Scenario, transactions int64, bytes uint64) int64 {
 	if x := int64(s.Prices.Record); x > 0 {
 		return x * transactions
@@ -56,8 +55,8 @@ func Kept(s *scenario.Scenario, transactions int64, bytes uint64) int64 {
 	return int64(bytes)
 }
 
-// Metered are the hosts of the replicas and gateways with their CPU time, and the traffic of all hosts, each by
-// what cpu and bytes say of a host.
+// Metered returns the CPU usage of the replica and gateway hosts, and the traffic of all hosts, with their prices. cpu
+// and bytes return the measurements for one host.
 func (a *Assembly) Metered(cpu, bytes func(netsim.HostID) int64) (hosts []cost.Used, traffic []cost.Traffic) {
 	s := a.Scenario
 	for h := range netsim.HostID(len(a.Links)) {
@@ -65,18 +64,18 @@ func (a *Assembly) Metered(cpu, bytes func(netsim.HostID) int64) (hosts []cost.U
 	}
 	for i, h := range a.Hosts {
 		if slices.Index(a.Hosts, h) < i {
-			continue // it has been counted
+			continue // a shared host counts once
 		}
-		hosts = append(hosts, a.metered(h, a.Place(i), cpu))
+		hosts = append(hosts, a.hostUsage(h, a.Place(i), cpu))
 	}
 	for i, h := range a.Gateways {
-		hosts = append(hosts, a.metered(h, a.GatewayPlace(i), cpu))
+		hosts = append(hosts, a.hostUsage(h, a.GatewayPlace(i), cpu))
 	}
 	return hosts, traffic
 }
 
-// metered is a host at a place, as replicas have it there.
-func (a *Assembly) metered(h netsim.HostID, place int, cpu func(netsim.HostID) int64) cost.Used {
+// hostUsage returns a host's CPU time, with the price of a replica host at the given place.
+func (a *Assembly) hostUsage(h netsim.HostID, place int, cpu func(netsim.HostID) int64) cost.Used {
 	host := cost.Host{}
 	if p := a.Costs.Replica(place); p != nil {
 		host = HostPrice(a.Scenario, p, int(a.Cores[h]))

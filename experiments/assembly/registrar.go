@@ -10,18 +10,17 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// office is the registrar together with the members that leave by a fault of the scenario: it is told of their
-// wish at its time. A member that is out asks to come back in every round, and the office ignores that until
-// the fault is over.
-type office struct {
+// churnRegistrar wraps the registrar to implement the scenario's "leave" faults. It removes members at the fault's
+// start time. An absent member asks to rejoin in every round; these requests are dropped until the fault ends.
+type churnRegistrar struct {
 	*pag.Registrar
 	env     protocols.Env
 	leaving []*scenario.Fault
 }
 
-// newOffice returns the registrar itself if no member leaves.
-func newOffice(r *pag.Registrar, s *scenario.Scenario) protocols.Node {
-	o := &office{Registrar: r}
+// newChurnRegistrar returns the registrar itself if no member leaves.
+func newChurnRegistrar(r *pag.Registrar, s *scenario.Scenario) protocols.Node {
+	o := &churnRegistrar{Registrar: r}
 	for i := range s.Faults {
 		if s.Faults[i].Kind == "leave" {
 			o.leaving = append(o.leaving, &s.Faults[i])
@@ -33,12 +32,12 @@ func newOffice(r *pag.Registrar, s *scenario.Scenario) protocols.Node {
 	return o
 }
 
-// timerLeave is the kind of its timers, whose argument is the place of the fault. Those of the registrar
-// have kind 0.
+// timerLeave is the timer kind that starts a leave fault. Its argument is an index into churnRegistrar.leaving. The
+// wrapped registrar's timers have kind 0.
 const timerLeave = 1
 
 // Start implements protocols.Node.
-func (o *office) Start(env protocols.Env, boot protocols.Boot) {
+func (o *churnRegistrar) Start(env protocols.Env, boot protocols.Boot) {
 	o.env = env
 	o.Registrar.Start(env, boot)
 	for i, f := range o.leaving {
@@ -47,7 +46,7 @@ func (o *office) Start(env protocols.Env, boot protocols.Boot) {
 }
 
 // Timeout implements protocols.Node.
-func (o *office) Timeout(t protocols.Timer) {
+func (o *churnRegistrar) Timeout(t protocols.Timer) {
 	if t.Kind != timerLeave {
 		o.Registrar.Timeout(t)
 		return
@@ -58,15 +57,15 @@ func (o *office) Timeout(t protocols.Timer) {
 }
 
 // Receive implements protocols.Node.
-func (o *office) Receive(e *protocols.Envelope, m protocols.Message, v protocols.Verdicts) {
-	if _, ok := m.(*pag.Join); ok && o.gone(e.From) {
+func (o *churnRegistrar) Receive(e *protocols.Envelope, m protocols.Message, v protocols.Verdicts) {
+	if _, ok := m.(*pag.Join); ok && o.isAway(e.From) {
 		return
 	}
 	o.Registrar.Receive(e, m, v)
 }
 
-// gone reports whether a member has left and not yet decided to come back.
-func (o *office) gone(id protocols.NodeID) bool {
+// isAway reports whether a leave fault is currently active for a member.
+func (o *churnRegistrar) isAway(id protocols.NodeID) bool {
 	now := o.env.Now()
 	return slices.ContainsFunc(o.leaving, func(f *scenario.Fault) bool {
 		at := protocols.Time(f.At)

@@ -17,16 +17,16 @@ import (
 
 // Check is a requirement with the measured value of a protocol.
 type Check struct {
-	// What is required, in words, and the unit of the numbers.
+	// What describes the requirement. Unit is the unit of Asked and Got.
 	What, Unit string
 	// Asked and Got are limit and measurement; Got is NaN if no request was answered.
 	Asked, Got float64
-	// Least says that Asked is a lower bound.
+	// Least is set if Asked is a lower bound.
 	Least bool
 }
 
-// Margin is the distance of the measurement from the limit, as a share of it: 0 meets it exactly, 1 is twice
-// as good, below 0 fails.
+// Margin returns the relative distance between the measurement and the limit: 0 meets the limit exactly, 1 is twice as
+// good, and a negative value fails.
 func (c *Check) Margin() float64 {
 	m := c.Asked/c.Got - 1
 	if c.Least {
@@ -38,18 +38,18 @@ func (c *Check) Margin() float64 {
 	return m
 }
 
-// Measured is a candidate with its numbers. Unknown ones are NaN.
+// Measured is a candidate with its measurements. Unknown values are NaN.
 type Measured struct {
 	Candidate
 	P50, P99 float64 // ms, under the expected load
-	Peak     float64 // ops/s, the highest load that keeps the latency
-	// Unbounded says that no load above Peak was tried.
+	Peak     float64 // ops/s, the highest load within the latency limit
+	// Unbounded is set if no load above Peak was tried.
 	Unbounded bool
 	Pause     float64 // ms, the longest outage of the run in which the leader crashes
 	Cost      float64 // US dollars for a million transactions
 	Energy    float64 // J per transaction
 	CPU       float64 // ms per transaction, of all replicas
-	// Stuck says that the load was no longer served after the leader had crashed.
+	// Stuck is set if the load was no longer served after the leader crashed.
 	Stuck  bool
 	Checks []Check
 	// Devices is the highest number that passed, for a description with devices. If it is 0, Failure has the reason.
@@ -58,9 +58,9 @@ type Measured struct {
 }
 
 // Margin is the smallest margin of all requirements.
-func (m *Measured) Margin() float64 { return m.narrowest().Margin() }
+func (m *Measured) Margin() float64 { return m.tightestCheck().Margin() }
 
-func (m *Measured) narrowest() *Check {
+func (m *Measured) tightestCheck() *Check {
 	least := &m.Checks[0]
 	for i := range m.Checks {
 		if m.Checks[i].Margin() < least.Margin() {
@@ -75,7 +75,7 @@ func (m *Measured) Verdict() string {
 	var broken []string
 	for i := range m.Checks {
 		if c := &m.Checks[i]; c.Margin() < 0 {
-			broken = append(broken, c.broken())
+			broken = append(broken, c.describeFailure())
 		}
 	}
 	if m.Failure != "" {
@@ -87,10 +87,10 @@ func (m *Measured) Verdict() string {
 	if m.Devices > 0 && !m.Unbounded {
 		return "fits, but not with twice the devices"
 	}
-	return fmt.Sprintf("fits, margin %.0f %% (%s)", 100*min(m.Margin(), 99), m.narrowest().What)
+	return fmt.Sprintf("fits, margin %.0f %% (%s)", 100*min(m.Margin(), 99), m.tightestCheck().What)
 }
 
-func (c *Check) broken() string {
+func (c *Check) describeFailure() string {
 	if c.Least && c.Got == 0 {
 		return "exceeds the latency limit at every load"
 	}
@@ -104,24 +104,25 @@ func (c *Check) broken() string {
 	return fmt.Sprintf("%s %s%s, required %s%s", c.What, stats.Number(c.Got), c.Unit, asked, c.Unit)
 }
 
-// Advice is the outcome.
+// Advice is the recommendation, with the measurements behind it.
 type Advice struct {
 	// Best is the recommended protocol, nil if none fits, and Why the reason for it.
 	Best *Measured
 	Why  string
 	// All are the measured protocols, the best first.
 	All []*Measured
-	// Change is the smallest change of the requirements after which one fits, if none does.
+	// Change is set if no protocol fits. It describes the smallest relaxation of the requirements that lets a protocol
+	// fit.
 	Change string
 	// Site is nil for a description without devices.
 	Site *SiteAdvice
 }
 
-// Advise judges the results of the suite.
+// Advise evaluates the results of the suite and recommends a protocol.
 func Advise(n *Need, candidates []Candidate, groups []*stats.Group) (*Advice, error) {
 	a := new(Advice)
 	for _, c := range candidates {
-		m, err := measured(n, c, groups)
+		m, err := evaluateCandidate(n, c, groups)
 		if err != nil {
 			return nil, err
 		}
@@ -134,7 +135,7 @@ func Advise(n *Need, candidates []Candidate, groups []*stats.Group) (*Advice, er
 		return a, nil
 	}
 	if a.All[0].Margin() < 0 {
-		a.Change = a.All[0].change()
+		a.Change = a.All[0].suggestRelaxation()
 	} else {
 		a.pick()
 	}
@@ -144,17 +145,17 @@ func Advise(n *Need, candidates []Candidate, groups []*stats.Group) (*Advice, er
 	return a, nil
 }
 
-// plenty is the margin beyond which more does not count: everything is twice as good as required.
-const plenty = 1
+// ampleMargin is the margin at which every requirement is met twofold. A larger margin gives no further advantage.
+const ampleMargin = 1
 
-// alike is the factor up to which a price counts as equal to the lowest: prices depend on the trades that a
-// run happens to have.
-const alike = 1.05
+// priceTieFactor is the ratio to the lowest price up to which prices count as equal. Prices vary with the trades that a
+// run happens to contain.
+const priceTieFactor = 1.05
 
 // pick recommends one of the protocols that fit, and puts it in front.
 func (a *Advice) pick() {
 	fit := slices.DeleteFunc(slices.Clone(a.All), func(m *Measured) bool { return m.Margin() < 0 })
-	ample := slices.DeleteFunc(slices.Clone(fit), func(m *Measured) bool { return m.Margin() < plenty })
+	ample := slices.DeleteFunc(slices.Clone(fit), func(m *Measured) bool { return m.Margin() < ampleMargin })
 	a.Best = fit[0]
 	switch {
 	case len(fit) == 1:
@@ -171,7 +172,7 @@ func (a *Advice) pick() {
 		for _, m := range ample {
 			lowest = math.Min(lowest, m.Cost)
 		}
-		cheap := slices.DeleteFunc(slices.Clone(ample), func(m *Measured) bool { return m.Cost > alike*lowest })
+		cheap := slices.DeleteFunc(slices.Clone(ample), func(m *Measured) bool { return m.Cost > priceTieFactor*lowest })
 		if len(cheap) > 1 {
 			a.Why = fmt.Sprintf("%d protocols meet all requirements at least twofold; of the %d cheapest, this one uses the least CPU time", len(ample), len(cheap))
 		}
@@ -181,8 +182,8 @@ func (a *Advice) pick() {
 	a.All = slices.Insert(slices.Delete(a.All, i, i+1), 0, a.Best)
 }
 
-// change lists the requirements that would have to change for the protocol to fit.
-func (m *Measured) change() string {
+// suggestRelaxation lists the requirements that would have to change for the protocol to fit.
+func (m *Measured) suggestRelaxation() string {
 	if m.Failure != "" {
 		return fmt.Sprintf("with %s, %s; edgebft capacity finds how many devices fit", m.Name, m.Failure)
 	}
@@ -190,7 +191,7 @@ func (m *Measured) change() string {
 	for i := range m.Checks {
 		c := &m.Checks[i]
 		switch {
-		case c.Margin() >= 0, c.Least && c.Got == 0: // no load keeps the latency, which is named
+		case c.Margin() >= 0, c.Least && c.Got == 0: // if no load meets the latency limit, the latency check reports it
 		case math.IsNaN(c.Got) || math.IsInf(c.Got, 0):
 			return ""
 		case c.Least:
@@ -202,7 +203,7 @@ func (m *Measured) change() string {
 	return fmt.Sprintf("%s would fit with %s", m.Name, strings.Join(out, " and "))
 }
 
-func measured(n *Need, c Candidate, groups []*stats.Group) (*Measured, error) {
+func evaluateCandidate(n *Need, c Candidate, groups []*stats.Group) (*Measured, error) {
 	m := &Measured{Candidate: c}
 	// value is the median of a metric over the runs of one part of the suite.
 	value := func(run, metric string) (float64, error) {
@@ -210,7 +211,7 @@ func measured(n *Need, c Candidate, groups []*stats.Group) (*Measured, error) {
 		if err != nil {
 			return 0, err
 		}
-		for _, g := range of(groups, run, c.Name) {
+		for _, g := range groupsOf(groups, run, c.Name) {
 			if v := g.Values(x); len(v) > 0 {
 				return stats.Summarise(v).Median, nil
 			}
@@ -246,7 +247,7 @@ func measured(n *Need, c Candidate, groups []*stats.Group) (*Measured, error) {
 
 // checkRate checks the latency, the highest load and the service after a crash.
 func (m *Measured) checkRate(n *Need, groups []*stats.Group) error {
-	crashed := of(groups, "crash", m.Name)
+	crashed := groupsOf(groups, "crash", m.Name)
 	m.Stuck = len(crashed) == 0 || slices.ContainsFunc(crashed, func(g *stats.Group) bool {
 		return slices.ContainsFunc(g.Records, func(r *store.Record) bool { return r.Result.Safety.Liveness == result.Fail })
 	})
@@ -254,7 +255,7 @@ func (m *Measured) checkRate(n *Need, groups []*stats.Group) error {
 	if err != nil {
 		return err
 	}
-	loads := slices.Concat(of(groups, "peak", m.Name), of(groups, "", m.Name))
+	loads := slices.Concat(groupsOf(groups, "peak", m.Name), groupsOf(groups, "", m.Name))
 	if peak := stats.Capacity(loads, latency, n.Latency.Std().Seconds()*1000); peak.At != nil {
 		m.Peak = peak.Median()
 	}
@@ -263,7 +264,7 @@ func (m *Measured) checkRate(n *Need, groups []*stats.Group) error {
 	m.Unbounded = m.Peak > 0.95*headroom*rate
 	m.Checks = []Check{
 		{What: "99th percentile", Unit: " ms", Asked: n.Latency.Std().Seconds() * 1000, Got: m.P99},
-		{What: "highest load", Unit: " ops/s", Asked: rate * (1 - 3/math.Sqrt(rate*n.measured(maxWindow).Seconds())), Got: m.Peak, Least: true},
+		{What: "highest load", Unit: " ops/s", Asked: rate * (1 - 3/math.Sqrt(rate*n.windowLength(maxWindow).Seconds())), Got: m.Peak, Least: true},
 	}
 	if m.Stuck {
 		m.Checks = append(m.Checks, Check{What: "steady service after the leader crashed", Got: math.Inf(1)})
@@ -271,7 +272,7 @@ func (m *Measured) checkRate(n *Need, groups []*stats.Group) error {
 	return nil
 }
 
-// of returns the groups of a candidate in one part of the suite.
-func of(groups []*stats.Group, run, variant string) []*stats.Group {
+// groupsOf returns the groups of a candidate in one part of the suite.
+func groupsOf(groups []*stats.Group, run, variant string) []*stats.Group {
 	return stats.Select(groups, suite.Match{"run": run, "variant": variant})
 }

@@ -30,7 +30,7 @@ func names(list []Candidate) (out []string) {
 	return out
 }
 
-// Who is a candidate follows from the faults and the number of nodes alone.
+// The candidates follow from the fault requirements and the number of nodes, without any simulation.
 func TestCandidates(t *testing.T) {
 	for _, c := range []struct {
 		set  []string
@@ -46,7 +46,7 @@ func TestCandidates(t *testing.T) {
 		{[]string{"rivals=true"}, []string{"aardvark", "aliph", "azyzzyva", "bullshark", "chain", "hotstuff", "jolteon", "kauri", "pbft", "prime", "quorum", "r-aliph", "rbft", "simplex", "spinning", "tendermint", "zlight"}},
 		{[]string{"survive=2"}, nil},
 		{[]string{"survive=2", "nodes=7"}, []string{"aliph", "azyzzyva", "chain", "pbft", "quorum", "rbft", "zlight"}},
-		// Where links lose packets, clients that ask all replicas are a candidate of their own.
+		// On lossy links, the option ask_all adds a separate candidate.
 		{[]string{"topology=wifi-busy"}, []string{"aliph", "azyzzyva", "chain", "pbft", "pbft ask_all", "quorum", "rbft", "zlight"}},
 	} {
 		in, out, err := Candidates(load(t, "", c.set...), catalog.Protocols())
@@ -59,8 +59,7 @@ func TestCandidates(t *testing.T) {
 	}
 }
 
-// Every description that comes with the program makes a suite that expands, and for each
-// candidate a scenario that a cluster of real processes takes.
+// Every built-in example gives a valid suite, and a valid cluster scenario for each candidate.
 func TestExamplesMakeSuitesAndClusters(t *testing.T) {
 	c := &scenario.Catalog{Registry: catalog.Protocols()}
 	require.Len(t, Examples(), 4)
@@ -109,7 +108,7 @@ func TestClusterTimeoutsFollowTheLinks(t *testing.T) {
 	}
 }
 
-// The narrowest requirement decides; where none fits, the smallest change is named.
+// The tightest requirement determines the margin, and the verdict lists the requirements that are missed.
 func TestMargins(t *testing.T) {
 	latency := func(got float64) Check { return Check{What: "99th percentile", Unit: " ms", Asked: 100, Got: got} }
 	peak := func(got float64) Check {
@@ -132,9 +131,9 @@ func TestMargins(t *testing.T) {
 	}
 }
 
-// What is twice as good as asked is good enough: then price decides, and CPU time where prices are
-// the same. Otherwise the margin does.
-func TestWhoIsRecommended(t *testing.T) {
+// Among protocols that meet all requirements twofold, the cheapest wins, and CPU time breaks ties. Otherwise the
+// largest margin wins.
+func TestRecommendationOrder(t *testing.T) {
 	protocol := func(name string, p99, usd, cpu float64) *Measured {
 		return &Measured{Candidate: Candidate{Name: name}, Cost: usd, CPU: cpu, Checks: []Check{{What: "99th percentile", Asked: 100, Got: p99}}}
 	}
@@ -162,11 +161,11 @@ func TestWhoIsRecommended(t *testing.T) {
 // Enough requests for a 99th percentile are measured, and no more than that.
 func TestMeasuredTimeFollowsTheLoad(t *testing.T) {
 	for rate, want := range map[string]time.Duration{"20/s": 20 * time.Second, "250/s": 10 * time.Second, "10k/s": 5 * time.Second} {
-		require.Equal(t, want, load(t, "", "rate="+rate).measured(maxWindow))
+		require.Equal(t, want, load(t, "", "rate="+rate).windowLength(maxWindow))
 	}
 }
 
-func TestMistakesNameTheKey(t *testing.T) {
+func TestErrorsNameTheKey(t *testing.T) {
 	for set, want := range map[string]string{
 		"node=4": "nodes", "latency=5": "unit", "faults=byzantin": "byzantine", "nodes=0": "minimum is 1", "name=A b": "not a valid name",
 	} {

@@ -14,7 +14,8 @@ import (
 	"github.com/edgebft/edgebft/workloads/arrival"
 )
 
-// maxLoadCycle is the longest cycle of a workload's arrivals that the many runs of a choice can afford to cover.
+// maxLoadCycle is the longest arrival cycle that the measurement windows cover. Longer cycles would make the many runs
+// too slow.
 const maxLoadCycle = time.Minute
 
 // CoveringSuite is [Suite] with windows that cover the variation of the workload and the topology. Arrivals that vary

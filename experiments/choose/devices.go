@@ -20,8 +20,8 @@ import (
 	"github.com/edgebft/edgebft/internal/format/strict"
 )
 
-// growth is the multiple of the devices with which a site is also tried. It gives a margin of plenty.
-const growth = 1 + plenty
+// growthFactor multiplies the number of devices in a second trial. Passing that trial gives ampleMargin.
+const growthFactor = 1 + ampleMargin
 
 // resolveDevices checks the keys of a site, and fills in their defaults.
 func (n *Need) resolveDevices(doc *strict.Document) error {
@@ -35,7 +35,7 @@ func (n *Need) resolveDevices(doc *strict.Document) error {
 	}
 	for _, key := range []string{"rate", "clients"} {
 		if doc.HasKey(key) {
-			return doc.Errorf(key, "devices and interval give the load; leave out %s", key)
+			return doc.Errorf(key, "devices and interval determine the load; leave out %s", key)
 		}
 	}
 	n.Interval = cmp.Or(n.Interval, strict.Duration(capacity.DefaultInterval))
@@ -75,8 +75,9 @@ func (n *Need) site(c *Candidate) map[string]any {
 	return s
 }
 
-// anchorFiles makes the paths in a scenario absolute, because they would be looked up beside its file.
-func anchorFiles(s map[string]any) {
+// makePathsAbsolute rewrites the file paths in a scenario, which would otherwise be relative to the scenario's own
+// file.
+func makePathsAbsolute(s map[string]any) {
 	for _, key := range []string{"topology", "costs"} {
 		name, _ := s[key].(string)
 		if info, err := os.Stat(name); err == nil && !info.IsDir() && strings.ContainsAny(name, "./") {
@@ -87,7 +88,8 @@ func anchorFiles(s map[string]any) {
 	}
 }
 
-// siteSuite runs the candidates without faults, in the trial of the devices, and in the trial of more devices.
+// siteSuite returns a suite with three runs per candidate: without faults, with a crash, and with a crash and more
+// devices.
 func siteSuite(n *Need, candidates []Candidate) map[string]any {
 	type m = map[string]any
 	t, base := n.trial(), n.site(&candidates[0])
@@ -113,7 +115,7 @@ func siteSuite(n *Need, candidates []Candidate) map[string]any {
 	return m{
 		"suite": n.Name, "base": base, "matrix": matrix,
 		"doc":  fmt.Sprintf("which protocol serves %d devices on %s, so that %s", n.Devices, n.Topology, t.Describe()),
-		"runs": []m{trial("crash", n.Devices), trial("growth", growth*n.Devices)}, "figures": commonFigures(),
+		"runs": []m{trial("crash", n.Devices), trial("growth", growthFactor*n.Devices)}, "figures": commonFigures(),
 	}
 }
 
@@ -132,7 +134,7 @@ func (m *Measured) checkSite(n *Need, groups []*stats.Group) {
 	}
 	if m.Failure = failure("crash"); m.Failure == "" {
 		if m.Devices, m.Unbounded = n.Devices, failure("growth") == ""; m.Unbounded {
-			m.Devices *= growth
+			m.Devices *= growthFactor
 		}
 	}
 	m.Peak = t.Rate(m.Devices)
@@ -162,7 +164,7 @@ func siteAdvice(n *Need, best *Measured, groups []*stats.Group) *SiteAdvice {
 
 // resultOf returns the result of a candidate in a part of the suite that has one seed, or nil if it is not usable.
 func resultOf(groups []*stats.Group, run, variant string) *result.Result {
-	for _, g := range of(groups, run, variant) {
+	for _, g := range groupsOf(groups, run, variant) {
 		if len(g.Records) > 0 {
 			return g.Records[0].Result
 		}

@@ -39,7 +39,7 @@ type Need struct {
 	Faults  string          `key:"faults" enum:"crash,cross-fault,byzantine" doc:"fault model; cross-fault tolerates Byzantine replicas while a majority is correct and synchronous"`
 	Survive int             `key:"survive" min:"1" max:"33" doc:"number of simultaneous faults to tolerate"`
 	Latency strict.Duration `key:"latency" min:"1000000" max:"3600000000000" doc:"maximum 99th percentile latency"`
-	// Pause and Budget are not required if 0.
+	// A Pause or Budget of 0 means no limit.
 	Pause  strict.Duration `key:"pause" max:"3600000000000" doc:"maximum outage after a leader crash; unlimited by default"`
 	Budget strict.Milli    `key:"budget" max:"1000000000000" doc:"maximum cost in US dollars per million transactions; unlimited by default"`
 
@@ -58,7 +58,7 @@ var examples embed.FS
 // Examples lists the descriptions that come with the program.
 func Examples() []string {
 	entries, err := examples.ReadDir("examples")
-	if err != nil { // it is embedded
+	if err != nil { // reading an embedded directory cannot fail
 		panic(err)
 	}
 	var names []string
@@ -68,7 +68,7 @@ func Examples() []string {
 	return names
 }
 
-var otherLoad = map[string][]string{"devices": {"rate", "clients"}, "rate": {"devices", "radios", "portals", "interval"}}
+var conflictingLoadKeys = map[string][]string{"devices": {"rate", "clients"}, "rate": {"devices", "radios", "portals", "interval"}}
 
 // Load reads a description: the name of an example, a file, or "" for the defaults, with
 // overrides key=value.
@@ -90,7 +90,7 @@ func Load(file string, set ...string) (*Need, error) {
 	}
 	for _, s := range set { // a load on the command line replaces the other kind of load in the file
 		key, _, _ := strings.Cut(s, "=")
-		for _, other := range otherLoad[key] {
+		for _, other := range conflictingLoadKeys[key] {
 			doc.Delete(other)
 		}
 	}
@@ -123,7 +123,7 @@ func (n *Need) model() protocols.FaultModel {
 	return protocols.Byzantine
 }
 
-// JSONSchema describes a description.
+// JSONSchema returns the JSON Schema of [Need].
 func JSONSchema() map[string]any {
 	return strict.JSONSchema(new(Need), "edgebft choose", "A cluster, its load, and the requirements.")
 }

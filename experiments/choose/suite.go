@@ -22,14 +22,14 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Candidate is a protocol that the cluster could run, in one of the ways to run it.
+// Candidate is one configuration of a protocol that the cluster could run.
 type Candidate struct {
-	// Name is that of the protocol, and of the option that this candidate has on.
+	// Name is the protocol's name, followed by the option that this candidate enables, if any.
 	Name  string
 	Entry *protocols.Entry
-	// N replicas are needed.
+	// N is the number of replicas needed.
 	N int
-	// Options that the candidate sets, as a scenario writes them. Its timeouts are derived like those of any scenario.
+	// Options holds the candidate's protocol options in scenario syntax. Timeouts are derived as in any scenario.
 	Options map[string]string
 }
 
@@ -38,7 +38,7 @@ type Unfit struct {
 	Protocol, Why string
 }
 
-// Candidates sorts the protocols of a registry.
+// Candidates divides the protocols of a registry into candidates and unfit protocols.
 func Candidates(n *Need, r *protocols.Registry) ([]Candidate, []Unfit, error) {
 	top, err := topofile.LoadSites(n.Topology, nil, n.Sites)
 	if err != nil {
@@ -49,7 +49,7 @@ func Candidates(n *Need, r *protocols.Registry) ([]Candidate, []Unfit, error) {
 
 // CandidatesAt is Candidates on a topology that was read already.
 func CandidatesAt(n *Need, r *protocols.Registry, top *topology.Topology) ([]Candidate, []Unfit, error) {
-	lossy := clientsLose(top)
+	lossy := hasLossyClientLinks(top)
 	var in []Candidate
 	var out []Unfit
 	for _, name := range r.Names() {
@@ -87,20 +87,19 @@ func certifies(e *protocols.Entry) bool {
 		slices.ContainsFunc(e.Options, func(o protocols.Option) bool { return o.Name == scenario.BlockOption })
 }
 
-// askAll is an option of protocols whose clients ask one replica, unless it is on. Where links
-// lose packets it decides how long the slowest requests take, and it is no default because links
-// may be metered: both ways are measured.
+// askAll is the option that makes clients send requests to all replicas instead of one. On lossy links it determines
+// the tail latency. It is off by default because links may be metered, so both settings are measured.
 const askAll = "ask_all"
 
-// noticeable is the loss, in packets per million, from which on one request in a hundred may wait
-// for a packet that is sent again: a request is a few packets.
-const noticeable = 1000
+// significantLossPPM is the packet loss, in parts per million, at which 1 % of the requests may wait for a
+// retransmission. A request takes a few packets.
+const significantLossPPM = 1000
 
-// clientsLose reports whether packets between clients and replicas get lost noticeably.
-func clientsLose(t *topology.Topology) bool {
+// hasLossyClientLinks reports whether any path from a client to a replica has significant packet loss.
+func hasLossyClientLinks(t *topology.Topology) bool {
 	for _, i := range t.Replicas {
 		for _, j := range t.Clients {
-			if _, loss := t.Route(j, i, 0); loss >= noticeable {
+			if _, loss := t.Route(j, i, 0); loss >= significantLossPPM {
 				return true
 			}
 		}
@@ -108,7 +107,7 @@ func clientsLose(t *topology.Topology) bool {
 	return false
 }
 
-// The leader crashes at crashAt, and may take the rest of afterCrash to be replaced.
+// Timing of the crash run: the leader crashes at crashAt, and must be replaced within afterCrash.
 const (
 	warmup     = 5 * time.Second
 	crashAt    = 10 * time.Second
@@ -118,25 +117,24 @@ const (
 // The search for the peak has one seed. Its window may be longer, so that one episode of high delay does not end it.
 const maxWindow, maxPeakWindow = 20 * time.Second, time.Minute
 
-// measured is how long a load is measured: from 5 s, in which a backlog shows, to limit, until the expected load has
-// enough requests for a 99th percentile.
-func (n *Need) measured(limit time.Duration) time.Duration {
+// windowLength returns a measurement window with enough requests at the expected load for a 99th percentile. It is at
+// least 5 s, so that a backlog becomes visible, and at most limit.
+func (n *Need) windowLength(limit time.Duration) time.Duration {
 	const requests = 2500
 	enough := time.Duration(requests * 1e6 / float64(n.Rate) * float64(time.Second))
 	return min(max(enough.Round(time.Second), 5*time.Second), limit)
 }
 
-// headroom bounds the search for the highest load, as a multiple of the expected one: a cluster with so much
-// headroom needs no exact number, and finding it would take most of the time.
+// headroom bounds the search for the peak load, as a multiple of the expected load. A cluster with that much headroom
+// needs no exact figure, and finding it would dominate the run time.
 const headroom = 4
 
-// patience bounds the wait for an answer on the way to the highest load, as a multiple of the required
-// latency: later answers are worthless, and overload takes long to simulate. Unanswered requests are no
-// failure there.
-const patience = 4
+// timeoutFactor is the request timeout in the search for the peak load, as a multiple of the latency limit. Later
+// replies are useless, and overload is slow to simulate. Unanswered requests do not fail these runs.
+const timeoutFactor = 4
 
-// clients is the number of clients that can offer a load though answers are late: with fewer the measured
-// limit would be theirs.
+// clients returns the number of clients needed to sustain rate if each reply takes as long as late. With fewer, the
+// clients would be the bottleneck.
 func (c *Candidate) clients(rate strict.Rate, late time.Duration) int {
 	waiting := float64(rate) / 1e6 * late.Seconds() / float64(max(c.Entry.Outstanding, 1))
 	return int(min(max(waiting, 64), 8192))
@@ -191,7 +189,7 @@ func commonFigures() []map[string]any {
 func rateSuite(n *Need, candidates []Candidate) map[string]any {
 	type m = map[string]any
 	latency, top := n.Latency.Std(), min(headroom*n.Rate, 1_000_000_000_000)
-	// variants returns the variants of the candidates, under a load whose answers may be that late.
+	// variants returns the candidates' variants, with enough clients for the given rate and reply delay.
 	variants := func(rate strict.Rate, late time.Duration) m {
 		all := variantsOf(candidates)
 		for _, c := range candidates {
@@ -199,8 +197,8 @@ func rateSuite(n *Need, candidates []Candidate) map[string]any {
 		}
 		return all
 	}
-	window := m{"warmup": strict.Duration(warmup).String(), "measure": strict.Duration(n.measured(maxWindow)).String(), "cooldown": "1s"}
-	peakWindow := m{"warmup": "2s", "measure": strict.Duration(n.measured(maxPeakWindow)).String(), "cooldown": "1s"}
+	window := m{"warmup": strict.Duration(warmup).String(), "measure": strict.Duration(n.windowLength(maxWindow)).String(), "cooldown": "1s"}
+	peakWindow := m{"warmup": "2s", "measure": strict.Duration(n.windowLength(maxPeakWindow)).String(), "cooldown": "1s"}
 	peakWindow["precision"] = capacity.Precision.String()
 	base := m{
 		"protocol": candidates[0].Entry.Name, "f": n.Survive, "topology": n.Topology, "transport": "tcp", "window": window,
@@ -220,9 +218,9 @@ func rateSuite(n *Need, candidates []Candidate) map[string]any {
 	return m{
 		"suite": n.Name,
 		"doc":   fmt.Sprintf("which protocol fits %d nodes on %s that must survive %d (%s) and answer %s within %s", n.Nodes, n.Topology, n.Survive, n.Faults, n.Rate, n.Latency),
-		"base":  base, "matrix": m{"variant": variants(n.Rate, patience*latency), "seed": m{"count": 3}},
+		"base":  base, "matrix": m{"variant": variants(n.Rate, timeoutFactor*latency), "seed": m{"count": 3}},
 		"runs": []m{
-			{"name": "peak", "set": m{"window": peakWindow, "workload.timeout": strict.Duration(patience * latency).String(), "checks.liveness": false}, "matrix": m{"variant": variants(top, patience*latency), "workload.rate": []string{"auto"}}},
+			{"name": "peak", "set": m{"window": peakWindow, "workload.timeout": strict.Duration(timeoutFactor * latency).String(), "checks.liveness": false}, "matrix": m{"variant": variants(top, timeoutFactor*latency), "workload.rate": []string{"auto"}}},
 			{"name": "crash", "set": m{"faults": []m{{"kind": "crash", "nodes": crashed, "at": strict.Duration(crashAt).String()}}, "window": m{"warmup": strict.Duration(warmup).String(), "measure": strict.Duration(crashAt - warmup + afterCrash).String(), "cooldown": "1s"}}, "matrix": m{"variant": variants(n.Rate, 30*time.Second)}},
 		},
 		"auto": m{"cap": n.Latency.String(), "metric": "latency_p99", "from": n.Rate.String(), "to": top.String(), "precision": capacity.Precision.String()},
@@ -242,7 +240,7 @@ func Cluster(n *Need, c *Candidate) ([]byte, error) {
 	if n.Devices > 0 {
 		s = n.site(c)
 	}
-	anchorFiles(s)
+	makePathsAbsolute(s)
 	if n.Sites != nil {
 		s["sites"] = n.Sites
 	}

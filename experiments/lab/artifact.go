@@ -12,19 +12,19 @@ import (
 	"github.com/edgebft/edgebft/experiments/store"
 )
 
-// artifactFile is the page for the reviewers of a paper's artifact, beside the results.
+// artifactFile is the page for the reviewers of a paper's artifact. It is stored in the results directory.
 const artifactFile = "ARTIFACT.md"
 
 // Artifact writes ARTIFACT.md into a directory of results.
 func Artifact(w IO, path string) error {
-	x, err := recorded(w, path)
+	x, err := openResultsDir(w, path)
 	if err == nil {
-		err = x.unknown
+		err = x.expandErr
 	}
 	if err != nil {
 		return err
 	}
-	in, err := x.report(nil)
+	in, err := x.reportInput(nil)
 	if err != nil {
 		return err
 	}

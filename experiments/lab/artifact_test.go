@@ -19,11 +19,11 @@ import (
 	"github.com/edgebft/edgebft/netsim/profile"
 )
 
-// A suite may leave its figures to the program, and a clean build of it has no changes.
+// A suite without figures gets the default figures, and a clean build causes no warning about modified code.
 func TestArtifactOfASuiteWithoutFigures(t *testing.T) {
 	store.LinkedRevision = "0123456789abcdef"
 	defer func() { store.LinkedRevision = "" }()
-	_, o := inRoom(t, "plain.yaml", "{suite: plain, base: {protocol: pbft, clients: 2, window: {warmup: 5ms, measure: 20ms, cooldown: 0s}}}")
+	_, o := tempSuite(t, "plain.yaml", "{suite: plain, base: {protocol: pbft, clients: 2, window: {warmup: 5ms, measure: 20ms, cooldown: 0s}}}")
 	w, _ := capture()
 	require.NoError(t, Sweep(context.Background(), w, o))
 	results := filepath.Join(o.Results, "plain")
@@ -40,17 +40,17 @@ func TestArtifactOfASuiteWithoutFigures(t *testing.T) {
 	require.NotContains(t, page, "**Some results")
 }
 
-// Whoever follows the page gets the results that it promises, byte for byte, though the files that
-// the suite named are gone; and for a claim only what it needs is run.
-func TestArtifactKeepsItsPromises(t *testing.T) {
-	text := strings.Replace(strings.Replace(tiny, "{protocol", "{costs: ./pi.yaml, protocol", 1), "figures: [{kind: tput-latency}]\n", "", 1) + `question: is two more than one?
+// Following the artifact page reproduces the results byte for byte, even after the suite's input files are deleted.
+// Reproducing one claim runs only the cells that it needs.
+func TestArtifactInstructionsReproduceResults(t *testing.T) {
+	text := strings.Replace(strings.Replace(tinySuite, "{protocol", "{costs: ./pi.yaml, protocol", 1), "figures: [{kind: tput-latency}]\n", "", 1) + `question: is two more than one?
 matrix: {variant: {one: {clients: 1}, two: {clients: 2}, three: {clients: 3}}, seed: {count: 2}}
 figures: [{kind: bars, name: speed, by: variant, y: throughput, title: "Throughput | by clients"}]
 claims:
   - {id: more, text: two clients get more than one, check: {ratio: throughput, of: {variant: two}, to: {variant: one}, min: 1.01}}
   - {id: false-hope, text: one gets a million, check: {value: throughput, where: {variant: one}, min: 1M/s}}
 `
-	dir, o := inRoom(t, "tiny.yaml", text)
+	dir, o := tempSuite(t, "tiny.yaml", text)
 	pi, err := profile.Load("pi4")
 	require.NoError(t, err)
 	costs := filepath.Join(dir, "pi.yaml")

@@ -20,11 +20,11 @@ import (
 
 // BenchOptions are the flags of edgebft bench.
 type BenchOptions struct {
-	// Names of contests; none are the default set.
+	// Names selects the benchmarks. If it is empty, the default set runs.
 	Names []string
-	// List only names the contests.
+	// List prints the benchmarks instead of running them.
 	List bool
-	// Pairs of measurements, each for Duration.
+	// Pairs is the number of paired measurements. Each measurement lasts for Duration.
 	Pairs    int
 	Duration time.Duration
 	// Profile prints where both sides spend their CPU time.
@@ -35,27 +35,27 @@ type BenchOptions struct {
 	Baseline string
 }
 
-// benchFile holds the last table in the store of its runs.
+// benchFile holds the latest result table, in the same directory as the benchmark runs.
 const benchFile = "bench.json"
 
-// Bench runs contests, and prints how they ended.
+// Bench runs benchmarks and prints their results.
 func Bench(ctx context.Context, w IO, o BenchOptions) error {
-	contests, err := bench.Find(o.Names)
+	benchmarks, err := bench.Find(o.Names)
 	if err != nil {
 		return err
 	}
 	if o.List {
 		if len(o.Names) == 0 {
-			contests = bench.Contests()
+			benchmarks = bench.Contests()
 		}
-		return listContests(w, contests)
+		return listBenchmarks(w, benchmarks)
 	}
 	if o.Pairs < 1 || o.Pairs > bench.MaxPairs || o.Duration <= 0 {
 		return exit.Errorf(exit.Usage, "--pairs is %d and --duration is %v; use 1 to %d pairs and a positive duration", o.Pairs, o.Duration, bench.MaxPairs)
 	}
 	b := &bench.Bench{
 		Catalog: w.catalog(), Dir: ".", Results: o.Results, Pairs: o.Pairs, Duration: o.Duration, Profile: o.Profile,
-		Baseline: o.Baseline, Logger: warnings(w.Err), Say: func(string, ...any) {},
+		Baseline: o.Baseline, Logger: warningLogger(w.Err), Say: func(string, ...any) {},
 	}
 	if !w.Quiet {
 		b.Say = func(format string, args ...any) { fmt.Fprintf(w.Err, format+"\n", args...) }
@@ -65,7 +65,7 @@ func Bench(ctx context.Context, w IO, o BenchOptions) error {
 	}
 	ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	r, err := b.Run(ctx, contests)
+	r, err := b.Run(ctx, benchmarks)
 	interrupted := ctx.Err() != nil
 	if err != nil && !interrupted {
 		return err
@@ -81,7 +81,7 @@ func Bench(ctx context.Context, w IO, o BenchOptions) error {
 	return r.Failure()
 }
 
-// writeBench prints the table, and keeps it beside the runs.
+// writeBench prints the result table and saves it as benchFile.
 func writeBench(w IO, o BenchOptions, r *bench.Report) error {
 	dir := filepath.Join(o.Results, bench.Name)
 	data, err := r.Encode()
@@ -102,7 +102,7 @@ func writeBench(w IO, o BenchOptions, r *bench.Report) error {
 	return err
 }
 
-// Contests returns the names of all contests.
+// Contests returns the names of all benchmarks.
 func Contests() (names []string) {
 	for _, c := range bench.Contests() {
 		names = append(names, c.Name)
@@ -110,16 +110,16 @@ func Contests() (names []string) {
 	return names
 }
 
-func listContests(w IO, contests []bench.Contest) error {
+func listBenchmarks(w IO, benchmarks []bench.Contest) error {
 	type listed struct {
 		Name string    `json:"name"`
 		Doc  string    `json:"doc"`
 		Unit string    `json:"unit"`
 		Aim  bench.Aim `json:"aim"`
 	}
-	out := make([]listed, len(contests))
-	rows := make([][]string, len(contests))
-	for i, c := range contests {
+	out := make([]listed, len(benchmarks))
+	rows := make([][]string, len(benchmarks))
+	for i, c := range benchmarks {
 		out[i] = listed{c.Name, c.Doc, c.Unit, c.Aim}
 		rows[i] = []string{c.Name, c.Aim.String(), c.Doc}
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/edgebft/edgebft/internal/harness/testenv"
 )
 
-func openBenchmark(t *testing.T, where ...string) (*opened, error) {
+func openBenchmark(t *testing.T, where ...string) (*openedSuite, error) {
 	w, _ := capture()
 	return openSuite(w, SweepOptions{Suite: "marketplace", Where: append(where, "run="), Results: t.TempDir()})
 }
@@ -22,7 +22,7 @@ func TestBenchmarkAcceptsTheLoadsOfEarlierReleases(t *testing.T) {
 	for load, searched := range map[string]bool{"auto": true, "32": true, "64": false} {
 		x, err := openBenchmark(t, "clients="+load)
 		require.NoError(t, err)
-		require.Equal(t, searched, x.cells[slices.IndexFunc(x.cells, x.only)].SearchesClients(), load)
+		require.Equal(t, searched, x.cells[slices.IndexFunc(x.cells, x.cellFilter)].SearchesClients(), load)
 	}
 	_, err := openBenchmark(t, "clients=atuo")
 	require.ErrorContains(t, err, `no cell has clients "atuo"`)
@@ -33,7 +33,7 @@ func TestBenchmarkCurvesAreNotServedByTheBackup(t *testing.T) {
 	for _, protocol := range []string{"quorum", "chain"} {
 		x, err := openBenchmark(t, "protocol="+protocol, "workload.app=savs", "devices=64")
 		require.NoError(t, err)
-		out, err := run.Sim(t.Context(), x.catalog, x.cells[slices.IndexFunc(x.cells, x.only)].Scenario, run.Options{})
+		out, err := run.Sim(t.Context(), x.catalog, x.cells[slices.IndexFunc(x.cells, x.cellFilter)].Scenario, run.Options{})
 		require.NoError(t, err)
 		require.Positive(t, out.Result.Committed)
 		require.Empty(t, out.Result.Switches, protocol)

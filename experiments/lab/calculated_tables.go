@@ -14,39 +14,39 @@ import (
 	"github.com/edgebft/edgebft/xpaxos/nines"
 )
 
-// exactTarget is a published table that is calculated, not run.
-type exactTarget struct {
+// calculatedTarget is a published table that is reproduced by calculation instead of simulation.
+type calculatedTarget struct {
 	id, text, source string
 	calculate        func() ([]stats.Beside, error)
 }
 
-// exactTargets are listed by the suite that they belong to.
-var exactTargets = map[string][]exactTarget{
+// calculatedTargets maps the name of a suite to its calculated tables.
+var calculatedTargets = map[string][]calculatedTarget{
 	"pag": {disclosureTarget},
-	"xpaxos": append([]exactTarget{
-		{"table3", "round trips between regions, as the topology ec2 has them", "XFT (OSDI 2016), table 3", roundTrips},
-	}, reliability()...),
+	"xpaxos": append([]calculatedTarget{
+		{"table3", "round trips between regions, as the topology ec2 has them", "XFT (OSDI 2016), table 3", compareRoundTrips},
+	}, ninesTargets()...),
 }
 
-// reliability returns the tables of nines.
-func reliability() []exactTarget {
-	var out []exactTarget
+// ninesTargets returns the reliability tables ("nines") of the XFT paper.
+func ninesTargets() []calculatedTarget {
+	var out []calculatedTarget
 	for _, t := range nines.Published() {
 		property := "consistency"
 		if t.Available {
 			property = "availability"
 		}
 		text := fmt.Sprintf("nines of %s, t = %d", property, t.T)
-		out = append(out, exactTarget{
+		out = append(out, calculatedTarget{
 			fmt.Sprintf("table%d", t.Number), text, fmt.Sprintf("XFT, long version (arXiv 2016), table %d", t.Number),
-			func() ([]stats.Beside, error) { return sameNines(&t, text) },
+			func() ([]stats.Beside, error) { return compareNines(&t, text) },
 		})
 	}
 	return out
 }
 
-// sameNines counts the numbers of a table that the calculation reproduces, and lists the misprints.
-func sameNines(t *nines.Table, text string) ([]stats.Beside, error) {
+// compareNines counts the numbers of a table that the calculation reproduces, and lists the misprints.
+func compareNines(t *nines.Table, text string) ([]stats.Beside, error) {
 	var out, misprints []stats.Beside
 	for _, model := range ninesModels {
 		b := stats.Beside{Text: text + ": equal numbers", Of: model}
@@ -78,8 +78,8 @@ func sameNines(t *nines.Table, text string) ([]stats.Beside, error) {
 	return append(out, misprints...), nil
 }
 
-// pings are the published round trips in milliseconds: their average and the 99.99th percentile.
-var pings = []struct {
+// publishedRTTs holds the mean and the 99.99th percentile of the published round-trip times, in milliseconds.
+var publishedRTTs = []struct {
 	a, b       string
 	mean, tail float64
 }{
@@ -100,8 +100,9 @@ var pings = []struct {
 	{"au", "br", 392, 1496},
 }
 
-// roundTrips draws round trips as the simulator does: one delay for each direction.
-func roundTrips() ([]stats.Beside, error) {
+// compareRoundTrips compares the topology ec2 with publishedRTTs. Like the simulator, it samples one delay for each
+// direction.
+func compareRoundTrips() ([]stats.Beside, error) {
 	const draws = 200_000
 	topo, err := topology.Load("ec2")
 	if err != nil {
@@ -113,7 +114,7 @@ func roundTrips() ([]stats.Beside, error) {
 	var means, tails []stats.Beside
 	r := rand.New(rand.NewPCG(1, 2))
 	trips := make([]int64, draws)
-	for _, p := range pings {
+	for _, p := range publishedRTTs {
 		there, back := &topo.Paths[place(p.a)][place(p.b)], &topo.Paths[place(p.b)][place(p.a)]
 		sum := 0.0
 		for i := range trips {

@@ -28,11 +28,11 @@ type CalibrateOptions struct {
 	Real bool
 }
 
-// calibrateReal measures this host with real replicas, whose files lie where durability is measured.
+// calibrateReal measures this host with real replicas. They store their files in o.Dir, where syncs are measured.
 func calibrateReal(w IO, o profile.Options) (*profile.Profile, error) {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	return machine.Measure(ctx, w.catalog(), o, deploy.RunOptions{Dir: o.Dir, Logger: warnings(w.Err)})
+	return machine.Measure(ctx, w.catalog(), o, deploy.RunOptions{Dir: o.Dir, Logger: warningLogger(w.Err)})
 }
 
 // syncDir returns the directory in which syncs are measured. It accepts a RAM disk only with Force.
@@ -78,7 +78,7 @@ func Calibrate(w IO, o CalibrateOptions) error {
 	if opt.Dir, err = o.syncDir(w); err != nil {
 		return err
 	}
-	// The file is created first, so that an existing one is found before a minute of measuring.
+	// Create the file first, so that a name conflict is reported before the minute-long measurement.
 	var f *os.File
 	if o.Out != "" {
 		if err := os.MkdirAll(filepath.Dir(o.Out), 0o755); err != nil {
@@ -110,7 +110,7 @@ func Calibrate(w IO, o CalibrateOptions) error {
 		text = p.Encode()
 	}
 	if f != nil {
-		err = fill(f, text, err)
+		err = finishFile(f, text, err)
 	}
 	switch {
 	case err != nil:

@@ -26,7 +26,7 @@ import (
 )
 
 const (
-	// Files of a calibration. The topology is written last, so its presence marks a complete one.
+	// Files of a calibration. The topology is written last, so its presence marks the calibration as complete.
 	profileFile, topologyFile = "profile.yaml", "topology.yaml"
 
 	defaultCalibrationName   = "boards"
@@ -52,7 +52,7 @@ type calibratedMachine struct {
 	SyncMS   float64 `json:"sync_ms"`
 	UpMbps   float64 `json:"up_mbps"`
 	DownMbps float64 `json:"down_mbps"`
-	// Round trips from the controller: the median on an active link, and the median and maximum after silence.
+	// Round-trip times from the controller: the median on an active link, and the median and maximum on an idle link.
 	RTTMS        float64 `json:"rtt_ms"`
 	IdleRTTMS    float64 `json:"idle_rtt_ms"`
 	MaxIdleRTTMS float64 `json:"max_idle_rtt_ms"`
@@ -83,7 +83,7 @@ func CalibrateMachines(ctx context.Context, w IO, o CalibrateOptions, machines M
 	if err := checkMachineCount(count); err != nil {
 		return err
 	}
-	b, err := remote.OpenBench(ctx, cluster, count, w.ssh(machines.Options))
+	b, err := remote.OpenBench(ctx, cluster, count, w.sshOptions(machines.Options))
 	if err != nil {
 		return err
 	}

@@ -19,8 +19,8 @@ import (
 
 const ramDiskDoubt = "syncs were measured on a RAM disk"
 
-// observeCalibration calls measure, which writes a calibration into dir, and marks that as doubtful if a machine was
-// throttled meanwhile.
+// observeCalibration calls measure, which writes a calibration into dir. It marks the calibration as doubtful if a
+// machine was throttled during the measurement.
 func observeCalibration(
 	ctx context.Context, w IO, b *remote.Bench, dir string, measure func() error,
 ) ([]result.Machine, error) {
@@ -49,8 +49,8 @@ func markThrottled(w IO, dir string, machines []result.Machine) error {
 	return nil
 }
 
-// noteDoubts warns once of each doubtful calibration that the cells use.
-func (w IO) noteDoubts(cells []*suite.Cell) {
+// warnOfDoubtfulCalibrations prints one warning for each doubtful calibration that the cells use.
+func (w IO) warnOfDoubtfulCalibrations(cells []*suite.Cell) {
 	var list []string
 	for _, c := range cells {
 		list = append(list, doubt.Warnings(c.Scenario)...)

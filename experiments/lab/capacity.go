@@ -28,7 +28,7 @@ import (
 // CapacityOptions are the flags of edgebft capacity.
 type CapacityOptions struct {
 	Sim SimOptions
-	// Percentile of the latency, p50, p95 or p99, must stay at or below Limit.
+	// Percentile names the latency percentile (p50, p95 or p99) that must not exceed Limit.
 	Percentile string
 	Limit      time.Duration
 	// Interval is the time between two requests of one device. The scenario's key interval takes precedence, unless
@@ -39,8 +39,8 @@ type CapacityOptions struct {
 
 const maxLatencyLimit, maxInterval = 15 * time.Minute, 1000 * time.Hour
 
-// capacities is the output of edgebft capacity --json.
-type capacities struct {
+// capacityOutput is the output of edgebft capacity --json.
+type capacityOutput struct {
 	Protocol   string         `json:"protocol"`
 	Edge       bool           `json:"edge,omitempty"`
 	N          int            `json:"n"`
@@ -52,8 +52,8 @@ type capacities struct {
 	LimitMS    result.Millis  `json:"limit_ms"`
 	IntervalS  result.Seconds `json:"interval_s"`
 	capacityCase
-	// Degraded is nil if f is 0, or the scenario has faults of its own. Every trial of a site has a crash, so there it
-	// repeats the main case.
+	// Degraded is the capacity with f crashed replicas. It is nil if f is 0 or the scenario has its own faults. For a
+	// site it equals the main case, because every trial of a site includes a crash.
 	Degraded *capacityCase `json:"degraded"`
 	// Without DevicesSimulated, Devices is only the rate times the interval.
 	DevicesSimulated bool     `json:"devices_simulated"`
@@ -86,7 +86,7 @@ func Capacity(ctx context.Context, w IO, o CapacityOptions) error {
 		return exit.Errorf(exit.Usage, "--interval is %v; it must be between 1ms and %v", o.Interval, maxInterval)
 	}
 	c := w.catalog()
-	s, err := oneLedger(readScenario(o.Sim.File, o.Sim.Set))
+	s, err := rejectFederation(readScenario(o.Sim.File, o.Sim.Set))
 	if err != nil {
 		return err
 	}
@@ -106,8 +106,8 @@ func Capacity(ctx context.Context, w IO, o CapacityOptions) error {
 	return o.rateCapacity(ctx, w, c, s, "no devices were simulated: "+err.Error())
 }
 
-func (o *CapacityOptions) header(s *scenario.Scenario) *capacities {
-	return &capacities{
+func (o *CapacityOptions) header(s *scenario.Scenario) *capacityOutput {
+	return &capacityOutput{
 		Protocol: s.Protocol, Edge: s.Edge(), N: s.N, F: s.F,
 		Workload: s.Workload.App, Topology: s.Topology, Costs: s.Costs,
 		Percentile: o.Percentile, LimitMS: result.Millis(o.Limit), IntervalS: result.Seconds(o.Interval),
@@ -119,7 +119,7 @@ func (o *CapacityOptions) runner(w IO, c *scenario.Catalog) capacity.Runner {
 	return func(ctx context.Context, s *scenario.Scenario) (*result.Result, error) {
 		r, err := o.Sim.run(ctx, w, c, s)
 		if err == nil && r.ExitCode() == exit.Safety {
-			err = verdict(s, r)
+			err = resultError(s, r)
 		}
 		return r, err
 	}
@@ -162,21 +162,21 @@ func (o *CapacityOptions) rateCapacity(ctx context.Context, w IO, c *scenario.Ca
 	return nil
 }
 
-// announceRateSearch prints the expected duration of a number of searches that begin with a scenario.
+// announceRateSearch prints the expected duration of the given number of rate searches, which start from scenario s.
 func announceRateSearch(ctx context.Context, w IO, c *scenario.Catalog, s *scenario.Scenario, searches int) {
 	if w.Quiet {
 		return
 	}
-	const runs = 30 // of a search, with the attempts of adaptive windows
+	const runs = 30 // per search, including the repeated attempts of adaptive windows
 	expected := time.Duration(searches*runs) * s.Window.Total()
 	if s.Mode == scenario.Sim {
 		cpu := forecast.Fill(ctx, c, []forecast.Cell{{Cell: &suite.Cell{Scenario: s, Auto: new(suite.Auto)}}})
-		expected = onCores(time.Duration(searches)*cpu, searches)
+		expected = wallTime(time.Duration(searches)*cpu, searches)
 	}
 	fmt.Fprintf(w.Err, "expected duration: roughly %s; adaptive windows can take several times longer\n", simwatch.Rough(expected))
 }
 
-// search fills in the cases. Simulations run in parallel, and real processes in sequence.
+// search finds the capacity for each case. Simulations run in parallel, and real processes in sequence.
 func (o *CapacityOptions) search(ctx context.Context, w IO, c *scenario.Catalog, mode string, cases []*capacityCase) error {
 	defer heap.Floor()()
 	group, ctx := errgroup.WithContext(ctx)
@@ -201,7 +201,7 @@ func (o *CapacityOptions) search(ctx context.Context, w IO, c *scenario.Catalog,
 	return group.Wait()
 }
 
-func (c *capacities) print(w IO, cases []*capacityCase) error {
+func (c *capacityOutput) print(w IO, cases []*capacityCase) error {
 	if w.JSON {
 		return w.json(c)
 	}

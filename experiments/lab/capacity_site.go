@@ -58,7 +58,7 @@ func (o *CapacityOptions) siteCapacity(ctx context.Context, w IO, c *scenario.Ca
 	if !w.Quiet {
 		devices, cpu := site.TypicalSearch(s.N)
 		fmt.Fprintf(w.Err, "expected duration: roughly %s if the site serves %d devices, and longer if it serves more\n",
-			simwatch.Rough(onCores(cpu, 2)), devices)
+			simwatch.Rough(wallTime(cpu, 2)), devices)
 	}
 	out := o.header(s)
 	out.Found, err = site.Search(ctx, o.runner(w, c), func(p *capacity.Probe) {
@@ -92,13 +92,13 @@ func (o *CapacityOptions) siteCapacity(ctx context.Context, w IO, c *scenario.Ca
 	return err
 }
 
-// onCores converts CPU time to real time, for a number of parallel jobs; 0 is one per core.
-func onCores(cpu time.Duration, jobs int) time.Duration {
+// wallTime converts CPU time to wall-clock time for a number of parallel jobs. 0 means one job per core.
+func wallTime(cpu time.Duration, jobs int) time.Duration {
 	cores := runtime.GOMAXPROCS(0)
 	return cpu / time.Duration(min(cmp.Or(jobs, cores), cores))
 }
 
-func (c *capacities) printSite(w IO, rule capacity.Rule) error {
+func (c *capacityOutput) printSite(w IO, rule capacity.Rule) error {
 	fmt.Fprintf(w.Out, "%s, n=%d, f=%d; %s on %s; one transaction per device every %s; portals: %d; crashed boards: %s\n",
 		display.WithEdge(c.Protocol, c.Edge), c.N, c.F, c.Workload, c.Topology, strict.Duration(c.IntervalS), c.Portals,
 		strings.Trim(fmt.Sprint(c.Crashed), "[]"))
@@ -125,7 +125,7 @@ func (c *capacities) printSite(w IO, rule capacity.Rule) error {
 	return err
 }
 
-func (c *capacities) conclusion() (text string) {
+func (c *capacityOutput) conclusion() (text string) {
 	switch {
 	case c.Asked == nil:
 	case *c.Fits:

@@ -44,7 +44,7 @@ func TestSimCommandOmitsReplacedOverrides(t *testing.T) {
 func TestChooseWritesSiteThatItSimulated(t *testing.T) {
 	testenv.Campaign(t)
 	dir := t.TempDir()
-	choose := func(latency string) (c chosen, err error) {
+	choose := func(latency string) (c chooseOutput, err error) {
 		w, out := capture()
 		w.JSON = true
 		err = Choose(t.Context(), w, ChooseOptions{

@@ -21,13 +21,13 @@ import (
 type CertOptions struct {
 	// Dir is the directory of the cluster.
 	Dir string
-	// All renews also what is not due; Check only says what is.
+	// All also renews certificates that are not due yet. Check only reports which certificates are due.
 	All, Check bool
-	// Retire removes the old authorities instead of adding one.
+	// Retire removes the old certificate authorities (CAs) instead of adding a new CA.
 	Retire bool
 	// Copied confirms, for Retire, that the moved identities have received their new certificates.
 	Copied bool
-	// SSH, if it names a user, machines or a configuration, has the changed files deployed. With SSH.Look, nothing changes.
+	// If SSH names a user, machines or a configuration, the changed files are deployed. SSH.Look requests a dry run.
 	SSH *remote.Options
 }
 
@@ -39,7 +39,7 @@ func openCertificates(ctx context.Context, w IO, dir string) (*deploy.Certificat
 	return c.Certificates(ctx, time.Now(), deploy.Lifetimes{})
 }
 
-// CertRenew renews the certificates of a cluster that are due, and prints what ends when.
+// CertRenew renews the certificates of a cluster that are due, and prints all expiry dates.
 func CertRenew(ctx context.Context, w IO, o CertOptions) error {
 	o.SSH = cmp.Or(o.SSH, new(remote.Options))
 	s, err := openCertificates(ctx, w, o.Dir)
@@ -75,7 +75,7 @@ func CertRenew(ctx context.Context, w IO, o CertOptions) error {
 	return nil
 }
 
-// CertAuthority adds a new authority to a cluster, or retires the old ones.
+// CertAuthority adds a new certificate authority (CA) to a cluster, or retires the old CAs.
 func CertAuthority(ctx context.Context, w IO, o CertOptions) error {
 	o.SSH = cmp.Or(o.SSH, new(remote.Options))
 	s, err := openCertificates(ctx, w, o.Dir)
@@ -88,16 +88,16 @@ func CertAuthority(ctx context.Context, w IO, o CertOptions) error {
 	case o.SSH.Look:
 		return w.dryRun("trust a new CA, and replace %s by its private key", node.CAKeyFile)
 	}
-	said := ""
+	message := ""
 	if o.Retire {
 		if err := checkMoved(s, &o); err != nil {
 			return err
 		}
-		gone, err := s.Retire()
+		retired, err := s.Retire()
 		if err != nil {
 			return err
 		}
-		said = fmt.Sprintf("%d old CAs retired", gone)
+		message = fmt.Sprintf("%d old CAs retired", retired)
 	} else {
 		added, err := s.AddAuthority()
 		if err != nil {
@@ -109,22 +109,23 @@ func CertAuthority(ctx context.Context, w IO, o CertOptions) error {
 					x.Name, s.Authorities[0].File)
 			}
 		}
-		said = "the new CA already exists"
+		message = "the new CA already exists"
 		if added {
-			said = "a new CA is trusted"
+			message = "a new CA is trusted"
 		}
-		said += "; next: edgebft cluster cert renew, then edgebft cluster cert authority --retire"
+		message += "; next: edgebft cluster cert renew, then edgebft cluster cert authority --retire"
 	}
 	if s, err = w.distribute(ctx, s, &o); err != nil {
 		return err
 	}
 	if !w.JSON {
-		fmt.Fprintln(w.Out, said)
+		fmt.Fprintln(w.Out, message)
 	}
 	return printCertificates(w, s)
 }
 
-// checkMoved keeps the retirement of a CA from locking out moved identities, whose certificates in use are unknown.
+// checkMoved refuses to retire a CA if that could lock out identities that were moved to other machines. The
+// certificates that they currently use cannot be checked from here.
 func checkMoved(s *deploy.Certificates, o *CertOptions) error {
 	var names []string
 	for _, x := range s.Nodes {
@@ -140,7 +141,7 @@ func checkMoved(s *deploy.Certificates, o *CertOptions) error {
 		strings.Join(names, ", "), s.Authorities[0].File, filepath.Join(o.Dir, "NAME.crt"), node.TLSFile)
 }
 
-// distribute brings changed certificates to the processes, and returns their state afterwards.
+// distribute delivers changed certificates to the processes, and returns the resulting state of the certificates.
 func (w IO) distribute(ctx context.Context, s *deploy.Certificates, o *CertOptions) (*deploy.Certificates, error) {
 	if err := s.Tell(ctx); err != nil || !usesSSH(o.SSH) {
 		return s, err
@@ -157,9 +158,9 @@ func printCertificates(w IO, s *deploy.Certificates) error {
 	}
 	fmt.Fprintf(w.Out, "%-12s %-11s %s\n", "certificate", "expires", "")
 	for _, x := range s.All() {
-		ends := "-"
+		expiry := "-"
 		if !x.Ends.IsZero() {
-			ends = x.Ends.UTC().Format(time.DateOnly)
+			expiry = x.Ends.UTC().Format(time.DateOnly)
 		}
 		note := ""
 		switch {
@@ -174,7 +175,7 @@ func printCertificates(w IO, s *deploy.Certificates) error {
 		case x.Waits != "":
 			note = x.Waits
 		}
-		fmt.Fprintf(w.Out, "%-12s %-11s %s\n", x.Name, ends, note)
+		fmt.Fprintf(w.Out, "%-12s %-11s %s\n", x.Name, expiry, note)
 	}
 	copies := false
 	for _, x := range s.Nodes {
@@ -195,7 +196,7 @@ func printCertificates(w IO, s *deploy.Certificates) error {
 	return nil
 }
 
-// warnOfCertificates names the certificates of a cluster that end soon.
+// warnOfCertificates prints the certificates of a cluster that expire soon.
 func warnOfCertificates(ctx context.Context, w IO, c *deploy.Cluster) {
 	out := w.text()
 	now := time.Now()
@@ -206,8 +207,8 @@ func warnOfCertificates(ctx context.Context, w IO, c *deploy.Cluster) {
 	}
 	var leaves []string
 	for _, x := range s.All() {
-		ends := x.Used()
-		if ends.IsZero() || ends.Sub(now) > node.LastDays {
+		expiry := x.Used()
+		if expiry.IsZero() || expiry.Sub(now) > node.LastDays {
 			continue
 		}
 		if strings.HasPrefix(x.Name, followerdir.LeafPrefix) {
@@ -218,7 +219,7 @@ func warnOfCertificates(ctx context.Context, w IO, c *deploy.Cluster) {
 		if x.Name == deploy.AuthorityName {
 			command = "authority"
 		}
-		fmt.Fprintf(out, "the certificate of %s expires on %s: edgebft cluster cert %s %s\n", x.Name, ends.UTC().Format(time.DateOnly), command, filepath.Clean(c.Dir))
+		fmt.Fprintf(out, "the certificate of %s expires on %s: edgebft cluster cert %s %s\n", x.Name, expiry.UTC().Format(time.DateOnly), command, filepath.Clean(c.Dir))
 	}
 	if len(leaves) > 0 {
 		fmt.Fprintf(out, "the certificates of %s expire soon: edgebft cluster cert renew %s\n", summarize(leaves), c.Dir)

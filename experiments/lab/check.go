@@ -27,23 +27,24 @@ type CheckOptions struct {
 	Jobs       int
 	Strategies []string
 	KeepGoing  bool
-	// NoPoints switches all points off.
+	// NoPoints disables all failpoints.
 	NoPoints bool
-	// Benign leaves out replicas that lie or lose their logs.
+	// Benign omits Byzantine replicas and log losses.
 	Benign bool
-	// Harm judges only what users notice (order, answers, progress), not the messages between replicas.
+	// Harm checks only user-visible behaviour (order, replies, progress), not the messages between replicas.
 	Harm bool
-	// Options are set to one value in all schedules: name=value.
+	// Options fixes protocol options in all schedules. Each entry has the form name=value.
 	Options []string
-	// Shrink bounds the runs spent on making a finding smaller; 0 leaves it.
+	// Shrink is the maximum number of runs spent on shrinking a finding. 0 disables shrinking.
 	Shrink int
 	// Show prints the schedules as scenarios and runs nothing.
 	Show bool
 	// Scenario is one schedule to run instead: a file, or JSON text.
 	Scenario string
-	// Twins enumerates the Twins schedules of so many rounds. Seeds then number these, and Seeds 0 means all.
+	// Twins, if not 0, enumerates the Twins schedules with this number of rounds. A seed is then the index of a schedule,
+	// and Seeds = 0 runs all schedules.
 	Twins int
-	// Zoo searches for known mistakes instead, those that are named or all.
+	// Zoo searches for the injected bugs named in Mistakes, or for all injected bugs if Mistakes is empty.
 	Zoo      bool
 	Mistakes []string
 	// Workload names an application of the program, which all schedules then run.
@@ -53,9 +54,9 @@ type CheckOptions struct {
 // Check explores random schedules of a protocol.
 func Check(ctx context.Context, w IO, o CheckOptions) error {
 	if o.Zoo {
-		return checkZoo(ctx, w, o)
+		return checkInjectedBugs(ctx, w, o)
 	}
-	c := explored(w)
+	c := catalogWithBugs(w)
 	var one *scenario.Scenario
 	var err error
 	if o.Scenario != "" {
@@ -172,15 +173,15 @@ func Check(ctx context.Context, w IO, o CheckOptions) error {
 	if err == nil {
 		return found
 	}
-	if found != nil { // the exit code says that the search was interrupted
+	if found != nil { // print the findings here, because the returned error reports the interruption
 		fmt.Fprintln(w.Err, found)
 	}
 	fmt.Fprintf(w.Err, "to resume: --first-seed %d --seeds %d\n", sum.First+int64(sum.Ran), sum.Seeds-sum.Ran)
 	return err
 }
 
-// campaignVerdict turns the findings of a campaign into an error: the worst of them decides about the exit
-// code, and each comes with the line that replays it. The first one is made smaller by at most shrink runs.
+// campaignVerdict converts the findings of a campaign to an error that lists each finding with its replay command. The
+// worst finding determines the exit code. The first finding is minimized in at most shrink runs.
 func campaignVerdict(r explore.Runner, sp *explore.Space, sum *explore.Summary, shrink int) error {
 	var codes []int
 	var lines []string
@@ -190,10 +191,10 @@ func campaignVerdict(r explore.Runner, sp *explore.Space, sum *explore.Summary, 
 		if rev == "" {
 			rev = store.Discover("").Revision.String()
 		}
-		codes = append(codes, codeOf(f.Outcome.Verdict))
-		lines = append(lines, fmt.Sprintf("seed %d (%s%s): %s\nreproduce: %s   # rev %s\ntrace: %s", f.Seed, f.Strategy, points(f), f.Outcome.String(), f.ReplayLine(), rev, f.TraceLine()))
+		codes = append(codes, exitCodeOf(f.Outcome.Verdict))
+		lines = append(lines, fmt.Sprintf("seed %d (%s%s): %s\nreproduce: %s   # rev %s\ntrace: %s", f.Seed, f.Strategy, describeFailpoints(f), f.Outcome.String(), f.ReplayLine(), rev, f.TraceLine()))
 		if i == 0 && shrink > 0 {
-			lines = append(lines, shrunk(r, sp, f, shrink))
+			lines = append(lines, shrinkFinding(r, sp, f, shrink))
 		}
 	}
 	if n := sum.Total().Undecided; n > 0 {
@@ -203,7 +204,7 @@ func campaignVerdict(r explore.Runner, sp *explore.Space, sum *explore.Summary, 
 		lines = append(lines, fmt.Sprintf("%d of %d schedules are undecided: a checker ran out of its budget", n, sum.Ran))
 		for i := range sum.Undecided {
 			f := &sum.Undecided[i]
-			lines = append(lines, fmt.Sprintf("seed %d (%s%s): %s\nreproduce: %s\ntrace: %s", f.Seed, f.Strategy, points(f), f.Outcome.String(), f.ReplayLine(), f.TraceLine()))
+			lines = append(lines, fmt.Sprintf("seed %d (%s%s): %s\nreproduce: %s\ntrace: %s", f.Seed, f.Strategy, describeFailpoints(f), f.Outcome.String(), f.ReplayLine(), f.TraceLine()))
 		}
 	}
 	code := exit.Worst(codes)
@@ -213,8 +214,8 @@ func campaignVerdict(r explore.Runner, sp *explore.Space, sum *explore.Summary, 
 	return exit.Errorf(code, "%s", strings.Join(lines, "\n"))
 }
 
-// points lists the points that were switched on.
-func points(f *explore.Finding) string {
+// describeFailpoints lists the failpoints that were enabled.
+func describeFailpoints(f *explore.Finding) string {
 	if len(f.Points) == 0 {
 		return ""
 	}
@@ -237,7 +238,7 @@ func checkOne(w IO, r *explore.Simulator, sp *explore.Space, s *scenario.Scenari
 	if out.Untriggered > 0 {
 		fmt.Fprintf(w.Err, "warning: %d faults never began, because their event (on) did not occur in time to end before GST\n", out.Untriggered)
 	}
-	if code := codeOf(out.Verdict); code != exit.OK {
+	if code := exitCodeOf(out.Verdict); code != exit.OK {
 		text, err := json.Marshal(s)
 		if err != nil {
 			return err
@@ -246,12 +247,12 @@ func checkOne(w IO, r *explore.Simulator, sp *explore.Space, s *scenario.Scenari
 		if r.Harm {
 			flag = "--black-box"
 		}
-		return exit.Errorf(code, "%s\ntrace: edgebft trace %s --around violation '%s'", out.String(), flag, quotable(text))
+		return exit.Errorf(code, "%s\ntrace: edgebft trace %s --around violation '%s'", out.String(), flag, escapeApostrophes(text))
 	}
 	return nil
 }
 
-func codeOf(v explore.Verdict) int {
+func exitCodeOf(v explore.Verdict) int {
 	switch v {
 	case explore.Violation:
 		return exit.Safety
@@ -263,7 +264,7 @@ func codeOf(v explore.Verdict) int {
 	return exit.OK
 }
 
-func shrunk(r explore.Runner, sp *explore.Space, f *explore.Finding, budget int) string {
+func shrinkFinding(r explore.Runner, sp *explore.Space, f *explore.Finding, budget int) string {
 	sh := explore.Shrink(sp, r, f, budget)
 	b, err := json.Marshal(sh.Scenario)
 	if err != nil {
@@ -273,7 +274,7 @@ func shrunk(r explore.Runner, sp *explore.Space, f *explore.Finding, budget int)
 	if s, ok := r.(*explore.Simulator); ok && s.Harm {
 		command += " --black-box"
 	}
-	return fmt.Sprintf("shrunk in %d runs (%s): %s --scenario '%s'", sh.Runs, sh.Outcome.String(), command, quotable(b))
+	return fmt.Sprintf("shrunk in %d runs (%s): %s --scenario '%s'", sh.Runs, sh.Outcome.String(), command, escapeApostrophes(b))
 }
 
 func printSummary(w IO, s explore.Summary, coverage string) error {

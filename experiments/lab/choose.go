@@ -32,32 +32,32 @@ type ChooseOptions struct {
 	// Set are overrides key=value.
 	File string
 	Set  []string
-	// Sweep runs the suite; its Suite is made here.
+	// Sweep holds the options for running the generated suite. Sweep.Suite is ignored.
 	Sweep SweepOptions
 	// DryRun prints the suite and runs nothing.
 	DryRun bool
-	// Out is the file for edgebft cluster up; "" puts it beside the results.
+	// Out is the path of the scenario file for edgebft cluster up. By default it is written to the results directory.
 	Out string
 }
 
-// chosen is the output of edgebft choose --json.
-type chosen struct {
-	Protocol string       `json:"protocol" doc:"empty if none fits"`
-	Why      string       `json:"why,omitempty"`
-	Change   string       `json:"change,omitempty"`
-	Measured []candidate  `json:"measured"`
-	Unfit    []unfit      `json:"unfit"`
-	Need     *choose.Need `json:"-"`
-	Results  string       `json:"results"`
-	Cluster  string       `json:"cluster,omitempty"`
-	Tuning   *tune.Report `json:"tuning,omitempty"`
-	Warning  string       `json:"warning,omitempty"`
+// chooseOutput is the output of edgebft choose --json.
+type chooseOutput struct {
+	Protocol string          `json:"protocol" doc:"empty if none fits"`
+	Why      string          `json:"why,omitempty"`
+	Change   string          `json:"change,omitempty"`
+	Measured []candidate     `json:"measured"`
+	Unfit    []unfitProtocol `json:"unfit"`
+	Need     *choose.Need    `json:"-"`
+	Results  string          `json:"results"`
+	Cluster  string          `json:"cluster,omitempty"`
+	Tuning   *tune.Report    `json:"tuning,omitempty"`
+	Warning  string          `json:"warning,omitempty"`
 
-	// Site and Command, which repeats the run with the crash, belong to a description with devices.
+	// Site and Command are set only if the description has devices. Command repeats the run with the crash.
 	Site    *choose.SiteAdvice `json:"site,omitempty"`
 	Command string             `json:"command,omitempty"`
 
-	faults string // see sweep.Report.FaultNote
+	faultNote string // see sweep.Report.FaultNote
 }
 
 type candidate struct {
@@ -75,12 +75,12 @@ type candidate struct {
 	Devices  int      `json:"devices,omitempty"`
 }
 
-type unfit struct {
+type unfitProtocol struct {
 	Protocol string `json:"protocol"`
 	Why      string `json:"why"`
 }
 
-// Choose simulates what a cluster could run, and recommends one protocol.
+// Choose simulates the protocols that a cluster could run, and recommends one of them.
 func Choose(ctx context.Context, w IO, o ChooseOptions) error {
 	need, err := choose.Load(o.File, o.Set...)
 	if err != nil {
@@ -95,9 +95,9 @@ func Choose(ctx context.Context, w IO, o ChooseOptions) error {
 	if err != nil {
 		return exit.Wrap(exit.Usage, err)
 	}
-	c := chosen{Need: need}
+	c := chooseOutput{Need: need}
 	for _, u := range out {
-		c.Unfit = append(c.Unfit, unfit(u))
+		c.Unfit = append(c.Unfit, unfitProtocol(u))
 	}
 	if len(candidates) == 0 {
 		return c.print(w, nil, exit.Errorf(exit.Liveness, "no protocol tolerates %d %s fault(s) on %d nodes (reasons above); add nodes or relax the requirements", need.Survive, need.Faults, need.Nodes))
@@ -114,7 +114,7 @@ func Choose(ctx context.Context, w IO, o ChooseOptions) error {
 		_, err := w.Out.Write(text)
 		return err
 	}
-	x := &opened{catalog: catalog, env: environment(catalog)}
+	x := &openedSuite{catalog: catalog, env: environment(catalog)}
 	if x.suite, err = suite.Parse(need.Name, text, ""); err != nil {
 		return exit.Wrap(exit.Usage, err)
 	}
@@ -142,22 +142,23 @@ func Choose(ctx context.Context, w IO, o ChooseOptions) error {
 	if rep.Interrupted {
 		return exit.Errorf(exit.Interrupted, "interrupted; run the same command again to resume")
 	}
-	if err := illustrate(x, rep.Records, new(swept)); err != nil {
+	if err := writeFiguresAndReport(x, rep.Records, new(sweepOutput)); err != nil {
 		return err
 	}
 	advice, err := choose.Advise(need, candidates, rep.Groups)
 	if err != nil {
 		return err
 	}
-	c.Change, c.Site, c.faults = advice.Change, advice.Site, rep.FaultNote
+	c.Change, c.Site, c.faultNote = advice.Change, advice.Site, rep.FaultNote
 	if advice.Best == nil {
 		return c.print(w, advice, exit.Errorf(exit.Liveness, "no protocol meets all requirements; %s", advice.Change))
 	}
 	c.Protocol, c.Why = advice.Best.Name, advice.Why
-	if text, err = choose.Cluster(need, c.tuned(advice.Best.Candidate)); err != nil {
+	if text, err = choose.Cluster(need, c.withTunedOptions(advice.Best.Candidate)); err != nil {
 		return err
 	}
-	if c.Cluster = o.Out; c.Cluster != "" { // never overwritten, unlike the file beside the results, which is made from them
+	// A file that the user named is never overwritten. The default file is, because it is derived from the results.
+	if c.Cluster = o.Out; c.Cluster != "" {
 		err = writeNew(c.Cluster, text)
 	} else {
 		c.Cluster = filepath.Join(c.Results, "cluster.yaml")
@@ -173,11 +174,11 @@ func Choose(ctx context.Context, w IO, o ChooseOptions) error {
 }
 
 // announceChoice prints the expected duration of the cells that have no result yet.
-func (x *opened) announceChoice(ctx context.Context, w IO, o SweepOptions, need *choose.Need) error {
+func (x *openedSuite) announceChoice(ctx context.Context, w IO, o SweepOptions, need *choose.Need) error {
 	if need.Devices == 0 || w.Quiet {
 		return x.announceCPU(ctx, w, o, suite.Shard{N: 1}, nil)
 	}
-	due, _, _, err := x.due(suite.Shard{N: 1}, nil)
+	due, _, _, err := x.dueCells(suite.Shard{N: 1}, nil)
 	if err != nil {
 		return err
 	}
@@ -185,7 +186,7 @@ func (x *opened) announceChoice(ctx context.Context, w IO, o SweepOptions, need 
 	for _, c := range due {
 		cpu += capacity.CPUTime(c.Scenario.N, float64(c.Scenario.Workload.Rate)/1e6, c.Scenario.Window.Total())
 	}
-	line := "expected duration: roughly " + simwatch.Rough(onCores(cpu, o.Jobs))
+	line := "expected duration: roughly " + simwatch.Rough(wallTime(cpu, o.Jobs))
 	if need.Tune {
 		line += ", and several times as long for tuning"
 	}
@@ -193,8 +194,8 @@ func (x *opened) announceChoice(ctx context.Context, w IO, o SweepOptions, need 
 	return nil
 }
 
-// tuned returns a candidate with the options that it was measured with.
-func (c *chosen) tuned(best choose.Candidate) *choose.Candidate {
+// withTunedOptions returns a candidate with the options that it was measured with.
+func (c *chooseOutput) withTunedOptions(best choose.Candidate) *choose.Candidate {
 	if c.Tuning == nil {
 		return &best
 	}
@@ -210,25 +211,25 @@ func (c *chosen) tuned(best choose.Candidate) *choose.Candidate {
 }
 
 // print writes the advice and returns verdict.
-func (c *chosen) print(w IO, a *choose.Advice, verdict error) error {
+func (c *chooseOutput) print(w IO, a *choose.Advice, verdict error) error {
 	var rows [][]string
 	if a != nil {
 		for _, m := range a.All {
-			c.Measured = append(c.Measured, candidate{m.Name, m.N, known(m.P50), known(m.P99), known(m.Peak), known(m.Pause), known(m.Cost), known(m.Energy), known(m.CPU), m.Margin(), m.Verdict(), m.Devices})
+			c.Measured = append(c.Measured, candidate{m.Name, m.N, nilIfNaN(m.P50), nilIfNaN(m.P99), nilIfNaN(m.Peak), nilIfNaN(m.Pause), nilIfNaN(m.Cost), nilIfNaN(m.Energy), nilIfNaN(m.CPU), m.Margin(), m.Verdict(), m.Devices})
 			pause := "-"
 			switch {
 			case m.Stuck:
 				pause = "not steady"
 			case m.Pause > 0:
-				pause = number(m.Pause/1000) + " s"
+				pause = formatNumber(m.Pause/1000) + " s"
 			}
-			peak := number(m.Peak)
+			peak := formatNumber(m.Peak)
 			if c.Site != nil {
 				peak = fmt.Sprint(m.Devices)
 			} else if m.Unbounded {
 				peak = "over " + peak
 			}
-			rows = append(rows, []string{m.Name, fmt.Sprint(m.N), number(m.P50), number(m.P99), peak, pause, number(m.Cost), number(m.Energy), number(m.CPU), m.Verdict()})
+			rows = append(rows, []string{m.Name, fmt.Sprint(m.N), formatNumber(m.P50), formatNumber(m.P99), peak, pause, formatNumber(m.Cost), formatNumber(m.Energy), formatNumber(m.CPU), m.Verdict()})
 		}
 	}
 	if w.JSON {
@@ -259,8 +260,8 @@ func (c *chosen) print(w IO, a *choose.Advice, verdict error) error {
 	if c.Warning != "" {
 		fmt.Fprintln(w.Out, "warning:", c.Warning)
 	}
-	if c.faults != "" {
-		fmt.Fprintln(w.Out, c.faults)
+	if c.faultNote != "" {
+		fmt.Fprintln(w.Out, c.faultNote)
 	}
 	if c.Site != nil {
 		fmt.Fprintln(w.Out, strings.Join(append([]string{"rule: " + c.Site.Rule}, c.Site.Notes...), "\nnote: "))
@@ -270,21 +271,21 @@ func (c *chosen) print(w IO, a *choose.Advice, verdict error) error {
 	}
 	if c.Protocol != "" {
 		fmt.Fprintf(w.Out, "\n%s: %s; %s\nresults  %s\nreport   %s\nstart    edgebft cluster up --scenario %s\n", c.Protocol, a.Best.Verdict(), c.Why, c.Results, filepath.Join(c.Results, "report.html"), c.Cluster)
-		if c.Command != "" { // only a site with devices has one
+		if c.Command != "" { // only set for a site with devices
 			fmt.Fprintf(w.Out, "deploy   edgebft cluster init DIR --scenario %s --hosts HOST,...\n", c.Cluster)
 		}
 	}
 	return verdict
 }
 
-func known(v float64) *float64 {
+func nilIfNaN(v float64) *float64 {
 	if math.IsNaN(v) {
 		return nil
 	}
 	return &v
 }
 
-func number(v float64) string {
+func formatNumber(v float64) string {
 	if math.IsNaN(v) {
 		return "-"
 	}

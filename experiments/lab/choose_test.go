@@ -15,14 +15,14 @@ import (
 	"github.com/edgebft/edgebft/experiments/run"
 )
 
-// Three nodes that may lie while most are in time have one protocol; a latency that no network
-// of this kind has is refused with what would do; and what is written a cluster takes.
+// With three nodes and cross-fault tolerance, only XPaxos fits, and the written scenario is valid. An unreachable
+// latency limit is rejected with a suggestion of a feasible limit.
 func TestChoose(t *testing.T) {
 	if testing.Short() {
 		t.Skip("slow, and adds no coverage for the race detector; run without -short")
 	}
 	dir := t.TempDir()
-	choose := func(set ...string) (c chosen, err error) {
+	choose := func(set ...string) (c chooseOutput, err error) {
 		w, out := capture()
 		w.JSON = true
 		set = append([]string{"name=three", "nodes=3", "faults=cross-fault", "topology=lan", "workload=micro", "rate=20/s", "tune=false"}, set...)
@@ -34,14 +34,14 @@ func TestChoose(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, "xpaxos", c.Protocol)
 	require.Equal(t, filepath.Join(dir, "three", "cluster.yaml"), c.Cluster)
-	require.Contains(t, c.Unfit, unfit{"pbft", "needs 4 nodes for f = 1, but the cluster has 3"})
+	require.Contains(t, c.Unfit, unfitProtocol{"pbft", "needs 4 nodes for f = 1, but the cluster has 3"})
 	require.Positive(t, c.Measured[0].Margin)
 	_, err = loadScenario(run.Catalog(), c.Cluster, nil)
 	require.NoError(t, err)
 	_, err = os.Stat(filepath.Join(dir, "three", "report.html"))
 	require.NoError(t, err)
 
-	// A file of somebody else stays as it is.
+	// An existing file is not overwritten.
 	mine := filepath.Join(dir, "mine.yaml")
 	require.NoError(t, os.WriteFile(mine, []byte("mine"), 0o644))
 	w, _ := capture()

@@ -36,18 +36,18 @@ type ClusterOptions struct {
 	// File is a scenario, Set are overrides, as in SimOptions; only init and up read them.
 	File string
 	Set  []string
-	// Fsync is the policy of the logs, Port the first of the replicas (0: free ones).
+	// Fsync is the sync policy of the write-ahead logs. Port is the first replica's port; 0 picks free ports.
 	Fsync string
 	Port  int
-	// Hosts are the machines of the replicas; none is this one.
+	// Hosts are the machines of the replicas. If it is empty, all replicas run on this machine.
 	Hosts []string
-	// Genesis is the file with the first state of a marketplace of people, "" for none; Keys is a directory
-	// with key files of its validators, and Portals the number of portals that get client ids.
+	// Genesis is the genesis file of a production marketplace, or "". Keys is a directory with the key files of its
+	// validators. Portals is the number of portals that get client ids.
 	Genesis, Keys string
 	Portals       int
 	// AdoptPortals raises Portals to the number in File.
 	AdoptPortals bool
-	// Log is the least level that daemons log.
+	// Log is the minimum log level of the daemons.
 	Log string
 	// Wait bounds how long up and down wait.
 	Wait time.Duration
@@ -66,14 +66,14 @@ type ClusterOptions struct {
 // clusterScenario is the default scenario of a cluster.
 var clusterScenario = []string{"mode=" + scenario.Local, "workload.app=market"}
 
-// epochs of services under vote, unless more are asked for: ten minutes of the default
-// length. A load that begins when they are over finds nothing to vote on.
-const epochs = "600"
+// defaultServiceEpochs is the default number of epochs in which the marketplace votes on services: ten minutes at the
+// default epoch length. A load that starts after the last epoch finds nothing to vote on.
+const defaultServiceEpochs = "600"
 
-// ClusterInit makes the files of a cluster.
+// ClusterInit creates the files of a cluster.
 func ClusterInit(w IO, o ClusterOptions) error {
 	if o.Genesis != "" {
-		return foundedInit(w, o)
+		return initFromGenesis(w, o)
 	}
 	if o.Keys != "" {
 		return exit.Errorf(exit.Usage, "--keys requires --genesis, which lists the validators")
@@ -86,7 +86,7 @@ func ClusterInit(w IO, o ClusterOptions) error {
 	if o.File == "" {
 		set = append(slices.Clone(clusterScenario), set...)
 	}
-	s, err := oneLedger(loadScenario(c, o.File, set))
+	s, err := rejectFederation(loadScenario(c, o.File, set))
 	if err != nil {
 		return err
 	}
@@ -112,10 +112,10 @@ func ClusterInit(w IO, o ClusterOptions) error {
 	if s.Spec().Own == nil {
 		w.noteOwnApplication()
 	}
-	// Services under vote have their panels in the first state, for all epochs that they will ever have: their
-	// number cannot follow from the length of one load.
+	// The genesis state contains the services' voting panels for all future epochs. The number of epochs therefore cannot
+	// be derived from the duration of a single load.
 	if app, e := s.Application(); e == nil && slices.ContainsFunc(app.Options, func(d protocols.Option) bool { return d.Name == "epochs" }) && s.Workload.Options.Values["epochs"] == 0 {
-		if s, err = loadScenario(c, o.File, append(set, "workload.options.epochs="+epochs)); err != nil {
+		if s, err = loadScenario(c, o.File, append(set, "workload.options.epochs="+defaultServiceEpochs)); err != nil {
 			return err
 		}
 	}
@@ -123,7 +123,7 @@ func ClusterInit(w IO, o ClusterOptions) error {
 	if o.File != "" || s.Gateways != nil {
 		model = s
 	}
-	// A file may describe the links for simulations. Between real machines there are real ones.
+	// The topology in a scenario file may be meant for simulations. Between real machines, emulate it only on request.
 	asked := slices.ContainsFunc(o.Set, func(x string) bool { return strings.HasPrefix(x, "topology=") })
 	if shape, e := run.Shape(s); len(o.Hosts) > 0 && !asked && (shape != nil || e != nil) {
 		if !w.Quiet {
@@ -165,8 +165,8 @@ func ClusterInit(w IO, o ClusterOptions) error {
 	return nil
 }
 
-// warnNoFaultTolerance warns about a new cluster with f = 0, which follows silently from too small an n, or
-// with a failover that needs a later cluster version.
+// warnNoFaultTolerance warns if a new cluster has f = 0, which a small n implies without any error. It also warns if
+// the cluster version is too old for fast failover.
 func (w IO) warnNoFaultTolerance(s *scenario.Scenario, version int) {
 	const fastFailoverVersion = 5
 	if s.F == 0 {
@@ -177,7 +177,7 @@ func (w IO) warnNoFaultTolerance(s *scenario.Scenario, version int) {
 	}
 }
 
-// ClusterUp starts the replicas of a cluster, which it makes if there is none.
+// ClusterUp starts the replicas of a cluster. It creates the cluster if it does not exist.
 func ClusterUp(ctx context.Context, w IO, o ClusterOptions) error {
 	if _, err := os.Stat(filepath.Join(o.Dir, node.ClusterFile)); errors.Is(err, fs.ErrNotExist) {
 		if o.File == "" && o.Genesis == "" && len(o.Set) == 0 {
@@ -219,41 +219,41 @@ func ClusterUp(ctx context.Context, w IO, o ClusterOptions) error {
 	return ClusterStatus(ctx, w, o)
 }
 
-// ClusterFault applies a fault to a replica, which is given by its number, or to the network: args are the
-// kind of fault, its arguments, and perhaps the directory of the cluster, which is dir if left out.
+// ClusterFault injects a fault into a replica, identified by its number, or into the network. args holds the kind of
+// fault, its arguments and optionally the cluster directory, which defaults to dir.
 func ClusterFault(ctx context.Context, w IO, dir string, args []string) error {
 	replicaFaults := []string{deploy.Kill, deploy.Pause, deploy.Resume, deploy.Start}
 	kind, rest := args[0], args[1:]
-	own := 1 // number of the arguments of the fault
+	argCount := 1 // number of arguments that belong to the fault
 	switch kind {
 	case deploy.Heal:
-		own = 0
+		argCount = 0
 	case deploy.Clear:
 		if len(rest) == 0 || !deploy.IsPath(rest[0]) {
-			own = 0
+			argCount = 0
 		}
 	case deploy.Shape:
-		for own < len(rest) && strings.Contains(rest[own], "=") {
-			own++
+		for argCount < len(rest) && strings.Contains(rest[argCount], "=") {
+			argCount++
 		}
 	default:
 		if kinds := append(replicaFaults, deploy.NetworkFaults()...); !slices.Contains(kinds, kind) {
 			return exit.Errorf(exit.Usage, "unknown fault %q%s", kind, strict.Suggest(kind, kinds))
 		}
 	}
-	switch own = min(own, len(rest)); len(rest) - own {
+	switch argCount = min(argCount, len(rest)); len(rest) - argCount {
 	case 0:
 	case 1:
-		dir = rest[own]
+		dir = rest[argCount]
 	default:
-		return exit.Errorf(exit.Usage, "fault %[2]s takes no argument %[1]q; see edgebft cluster fault --help", rest[own+1], kind)
+		return exit.Errorf(exit.Usage, "fault %[2]s takes no argument %[1]q; see edgebft cluster fault --help", rest[argCount+1], kind)
 	}
 	c, catalog, err := openCluster(w, dir)
 	if err != nil {
 		return err
 	}
 	if slices.Contains(deploy.NetworkFaults(), kind) {
-		n, err := c.NetworkFault(ctx, kind, rest[:own])
+		n, err := c.NetworkFault(ctx, kind, rest[:argCount])
 		if err != nil {
 			return err
 		}
@@ -263,7 +263,7 @@ func ClusterFault(ctx context.Context, w IO, dir string, args []string) error {
 		printNetwork(w, c, n)
 		return nil
 	}
-	if own == 0 {
+	if argCount == 0 {
 		return exit.Errorf(exit.Usage, "%s needs the number of a replica", kind)
 	}
 	if strings.HasPrefix(rest[0], "relay-") {
@@ -303,19 +303,19 @@ func ClusterFault(ctx context.Context, w IO, dir string, args []string) error {
 	return nil
 }
 
-// startTimeout bounds the wait for a replica that a fault starts.
+// startTimeout bounds the wait for a replica in edgebft cluster fault start.
 const startTimeout = 5 * time.Second
 
-// network describes the network in the output of edgebft cluster status and fault.
-type network struct {
+// networkOutput describes the network in the output of edgebft cluster status and fault.
+type networkOutput struct {
 	Revision  int64    `json:"revision"`
 	Topology  string   `json:"topology,omitempty"`
 	Partition string   `json:"partition,omitempty"`
 	Paths     []string `json:"paths"`
 }
 
-func networkOf(c *deploy.Cluster, n *node.Network) network {
-	x := network{Revision: n.Revision, Partition: n.Partition(), Paths: []string{}}
+func networkOf(c *deploy.Cluster, n *node.Network) networkOutput {
+	x := networkOutput{Revision: n.Revision, Partition: n.Partition(), Paths: []string{}}
 	if t := c.Topology(); t != nil {
 		x.Topology = t.Name
 	}
@@ -345,7 +345,7 @@ func printNetwork(w IO, c *deploy.Cluster, n *node.Network) {
 	}
 }
 
-// ClusterDown ends the replicas.
+// ClusterDown stops the replicas.
 func ClusterDown(ctx context.Context, w IO, o ClusterOptions) error {
 	c, _, err := openCluster(w, o.Dir)
 	if err != nil {
@@ -401,8 +401,8 @@ type LoadOptions struct {
 	Results string
 }
 
-// loading prints the progress of a load; it is nil if there is nothing to print.
-func loading(w IO) func(elapsed, total time.Duration, answered int64) {
+// loadProgress returns a callback that prints the progress of a load, or nil if w is quiet.
+func loadProgress(w IO) func(elapsed, total time.Duration, answered int64) {
 	if w.Quiet {
 		return nil
 	}
@@ -424,7 +424,7 @@ func Load(ctx context.Context, w IO, o LoadOptions) error {
 	if err != nil {
 		return err
 	}
-	opt := deploy.LoadOptions{Set: o.Set, Logger: warnings(w.Err), Progress: loading(w)}
+	opt := deploy.LoadOptions{Set: o.Set, Logger: warningLogger(w.Err), Progress: loadProgress(w)}
 	env := store.Discover("")
 	start := time.Now()
 	s, out, err := c.Load(ctx, catalog, opt)
@@ -445,7 +445,7 @@ func Load(ctx context.Context, w IO, o LoadOptions) error {
 		return err
 	}
 	state, reason := out.Result.Judge()
-	// An earlier result of the same scenario is kept under superseded.
+	// An earlier result of the same scenario is moved to the directory "superseded".
 	if err := p.Commit(out, state, reason, true); err != nil {
 		return err
 	}
@@ -459,5 +459,5 @@ func Load(ctx context.Context, w IO, o LoadOptions) error {
 	if !w.JSON {
 		fmt.Fprintf(w.Out, "\nresults  %s\n", st.CellDir(m.Cell))
 	}
-	return verdict(s, out.Result)
+	return resultError(s, out.Result)
 }

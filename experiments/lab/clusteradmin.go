@@ -13,7 +13,7 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// AdminKey prints the public key of the administrator whose secret is in a file. It makes the file if there is none.
+// AdminKey prints the public key for an administrator's private key file. It creates the file if it does not exist.
 func AdminKey(w IO, path string) error {
 	key, made, err := deploy.Administrator(path)
 	if err != nil {
@@ -31,7 +31,7 @@ func AdminKey(w IO, path string) error {
 	return nil
 }
 
-// AdminList prints who approves changes of a cluster, as far as is known here.
+// AdminList prints the administrators of a cluster, according to the latest known membership record.
 func AdminList(w IO, dir string) error {
 	c, _, err := openToRead(context.Background(), w, dir)
 	if err != nil {
@@ -59,7 +59,8 @@ func AdminList(w IO, dir string) error {
 	return nil
 }
 
-// AdminSet has the members agree on who the administrators are, and how many of them have to approve a change; 0 is a majority.
+// AdminSet replaces the administrators through a reconfiguration. approvals is the number of administrators that must
+// approve a change; 0 means a majority.
 func AdminSet(ctx context.Context, w IO, dir string, keys []node.Key, approvals int) error {
 	return AdminChange(ctx, w, MemberOptions{Dir: dir}, keys, approvals)
 }
@@ -67,7 +68,7 @@ func AdminSet(ctx context.Context, w IO, dir string, keys []node.Key, approvals 
 // AdminChange is AdminSet with the options Dir and DryRun.
 func AdminChange(ctx context.Context, w IO, o MemberOptions, keys []node.Key, approvals int) error {
 	dir := o.Dir
-	c, _, unlock, err := toChange(ctx, w, dir)
+	c, _, unlock, err := openToChange(ctx, w, dir)
 	if err != nil {
 		return err
 	}
@@ -83,7 +84,7 @@ func AdminChange(ctx context.Context, w IO, o MemberOptions, keys []node.Key, ap
 	for _, key := range keys {
 		plan.Administrators = append(plan.Administrators, protocols.Digest(key))
 	}
-	// One order, so that the same keys find the approvals that they have gathered.
+	// Sort the keys, so that a rerun with the same keys matches the approvals collected so far.
 	slices.SortFunc(plan.Administrators, func(a, b protocols.Digest) int { return slices.Compare(a[:], b[:]) })
 	if plan.Need = approvals; approvals == 0 {
 		plan.Need = len(keys)/2 + 1
@@ -95,14 +96,15 @@ func AdminChange(ctx context.Context, w IO, o MemberOptions, keys []node.Key, ap
 		return w.dryRun("replace %d administrators by %d, of which %d must approve a change", len(r.Administrators), len(keys), plan.Need)
 	}
 	if !slices.Equal(plan.Administrators, r.Administrators) || plan.Need != int(r.Need) {
-		if err := w.change(ctx, c, plan); err != nil {
+		if err := w.reconfigure(ctx, c, plan); err != nil {
 			return err
 		}
 	}
 	return AdminList(w, dir)
 }
 
-// AdminApprove shows what a proposal changes, and who has approved it. With the file of a secret it adds that approval.
+// AdminApprove prints the changes and approvals of a proposal. If secretFile is set, it first approves the proposal
+// with that private key.
 func AdminApprove(w IO, path, secretFile string) error {
 	p, err := deploy.ReadProposal(path)
 	if err != nil {

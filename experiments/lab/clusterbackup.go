@@ -23,8 +23,8 @@ import (
 type BackupOptions struct {
 	// Dir is the directory of the cluster, File the backup.
 	Dir, File string
-	// Cluster is the directory of the cluster that a backup must be of, and Anchor says the same without one; both are "" to believe the
-	// keys in the backup.
+	// Cluster is the directory of the cluster that the backup must belong to. Anchor identifies that cluster by its trust
+	// anchor instead. If both are empty, the keys inside the backup are trusted.
 	Cluster, Anchor string
 	// Offline is the directory of a stopped replica to read the state from. TrustReplica accepts such a backup.
 	Offline      string
@@ -50,8 +50,8 @@ func ClusterBackup(ctx context.Context, w IO, o BackupOptions) error {
 	ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	complete := o.Offline == ""
-	opt := deploy.BackupOptions{NoPortals: o.NoPortals, Logger: warnings(w.Err), Offline: o.Offline, Prepare: func() {
-		if err := remote.FetchPortalFiles(ctx, c.Cluster, w.ssh(remote.Options{SSHConfig: o.SSHConfig})); err != nil {
+	opt := deploy.BackupOptions{NoPortals: o.NoPortals, Logger: warningLogger(w.Err), Offline: o.Offline, Prepare: func() {
+		if err := remote.FetchPortalFiles(ctx, c.Cluster, w.sshOptions(remote.Options{SSHConfig: o.SSHConfig})); err != nil {
 			complete = false
 			fmt.Fprintf(w.Err, "warning: the backup has only the portal files that are already in %s: %v\n", o.Dir, err)
 		}
@@ -78,9 +78,9 @@ func ClusterBackup(ctx context.Context, w IO, o BackupOptions) error {
 	return printBackup(w, b, "certificate verified with the keys of "+o.Dir)
 }
 
-// BackupVerify checks a backup by the certificate in it.
+// BackupVerify verifies a backup against the certificate that it contains.
 func BackupVerify(w IO, o BackupOptions) error {
-	anchor, whose, err := o.anchor(w)
+	anchor, trustNote, err := o.anchor(w)
 	if err != nil {
 		return err
 	}
@@ -88,11 +88,12 @@ func BackupVerify(w IO, o BackupOptions) error {
 	if err != nil {
 		return err
 	}
-	return printBackup(w, b, whose)
+	return printBackup(w, b, trustNote)
 }
 
-// anchor returns that of the cluster which the backup must be of, and whose word a good backup rests on.
-func (o *BackupOptions) anchor(w IO) (anchor, whose string, err error) {
+// anchor returns the trust anchor of the cluster that the backup must belong to, and a note for the user on which keys
+// the verification trusts.
+func (o *BackupOptions) anchor(w IO) (anchor, trustNote string, err error) {
 	switch {
 	case o.Cluster != "":
 		c, _, err := openCluster(w, o.Cluster)
@@ -109,12 +110,12 @@ func (o *BackupOptions) anchor(w IO) (anchor, whose string, err error) {
 	return "", "certificate verified only with the keys in the file itself, which could be forged; use --cluster or --anchor to authenticate them", nil
 }
 
-func printBackup(w IO, b *deploy.Backup, whose string) error {
+func printBackup(w IO, b *deploy.Backup, trustNote string) error {
 	if w.JSON {
 		return w.json(b)
 	}
 	fmt.Fprintf(w.Out, "%s: the state after request %d of cluster %d, in epoch %d, taken %s\n", b.File, b.Height, b.Cluster, b.Epoch, b.Taken.Format(time.RFC3339))
-	fmt.Fprintf(w.Out, "%s, with a state of %s; signed by %d replicas: %s\n", size(b.FileBytes), size(b.Bytes), b.Signers, whose)
+	fmt.Fprintf(w.Out, "%s, with a state of %s; signed by %d replicas: %s\n", formatBytes(b.FileBytes), formatBytes(b.Bytes), b.Signers, trustNote)
 	if b.Tentative {
 		fmt.Fprintln(w.Out, "the cluster has not confirmed this state: it may include requests that were never answered")
 	}
@@ -125,7 +126,7 @@ func printBackup(w IO, b *deploy.Backup, whose string) error {
 	return nil
 }
 
-func size(bytes int64) string {
+func formatBytes(bytes int64) string {
 	if bytes < 1e6 {
 		return fmt.Sprintf("%.1f kB", float64(bytes)/1e3)
 	}
@@ -135,9 +136,9 @@ func size(bytes int64) string {
 // RestoreOptions are the flags of edgebft cluster restore.
 type RestoreOptions struct {
 	BackupOptions
-	// Keys is a directory with key files of validators, for a marketplace of people.
+	// Keys is a directory with the key files of the validators of a production marketplace.
 	Keys string
-	// Hosts, Port, Fsync and Log are those of ClusterOptions.
+	// Hosts, Port, Fsync and Log have the same meaning as in ClusterOptions.
 	Hosts      []string
 	Port       int
 	Fsync, Log string
@@ -147,9 +148,9 @@ type RestoreOptions struct {
 	ClusterVersion int
 }
 
-// ClusterRestore makes a cluster that goes on from a backup.
+// ClusterRestore creates a cluster that resumes from a backup.
 func ClusterRestore(w IO, o RestoreOptions) error {
-	anchor, whose, err := o.anchor(w)
+	anchor, trustNote, err := o.anchor(w)
 	if err != nil {
 		return err
 	}
@@ -183,7 +184,7 @@ func ClusterRestore(w IO, o RestoreOptions) error {
 			Missing []string       `json:"missing_seeds"`
 		}{o.Dir, b, lost, missing})
 	}
-	if err := printBackup(w, b, whose); err != nil {
+	if err := printBackup(w, b, trustNote); err != nil {
 		return err
 	}
 	start := "up"

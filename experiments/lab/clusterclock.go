@@ -34,7 +34,7 @@ func describeStoppedClock(list []deploy.Status, h health) string {
 	switch {
 	case delay < maxTickDelay:
 		return ""
-	case h.spare() < 0:
+	case h.spareFaults() < 0:
 		cause = "too few validators are ready; restore the others"
 	case signed >= h.quorum:
 		cause = "the validators have signed the next tick, but have not ordered it; " +

@@ -27,7 +27,7 @@ type DeployOptions struct {
 	remote.Options
 }
 
-// ClusterDeploy brings the replicas of a cluster to their machines.
+// ClusterDeploy installs or updates the replicas of a cluster on their machines.
 func ClusterDeploy(ctx context.Context, w IO, o DeployOptions) error {
 	c, _, err := openCurrent(ctx, w, o.Dir)
 	if err != nil {
@@ -57,18 +57,18 @@ func ClusterDeploy(ctx context.Context, w IO, o DeployOptions) error {
 			rows = append(rows, []string{m.Follower, m.Destination, "-", "-", "-", "offline, skipped"})
 			continue
 		}
-		did := "up to date"
+		state := "up to date"
 		switch {
 		case o.Look && m.Found.Active && m.Found.CaughtUp:
-			did = "running"
+			state = "running"
 		case o.Look && m.Found.Active:
-			did = "running, but: " + m.Found.Behind
+			state = "running, but: " + m.Found.Behind
 		case o.Look:
-			did = "ready to deploy"
+			state = "ready to deploy"
 		case m.Started:
-			did = fmt.Sprintf("started, %d files updated", len(m.Changed))
+			state = fmt.Sprintf("started, %d files updated", len(m.Changed))
 		}
-		rows = append(rows, []string{cmp.Or(m.Portal, m.Gateway, m.Follower, strconv.Itoa(m.Replica)), m.Destination, m.Found.Processor, strconv.FormatInt(m.Found.Free>>10, 10), m.Found.Ahead.Round(time.Second).String(), strings.TrimSpace(did)})
+		rows = append(rows, []string{cmp.Or(m.Portal, m.Gateway, m.Follower, strconv.Itoa(m.Replica)), m.Destination, m.Found.Processor, strconv.FormatInt(m.Found.Free>>10, 10), m.Found.Ahead.Round(time.Second).String(), strings.TrimSpace(state)})
 	}
 	header := []string{"replica", "machine", "architecture", "free MB", "clock offset", "state"}
 	if err := sweep.WriteTable(w.Out, header, rows); err != nil || o.Look {
@@ -77,9 +77,10 @@ func ClusterDeploy(ctx context.Context, w IO, o DeployOptions) error {
 	return printPortals(ctx, w, c)
 }
 
-// deploy updates the replicas first, so that an unreachable portal, HTTP gateway or follower holds up none of them.
+// deploy updates all machines. Replicas come first, so that an unreachable portal, HTTP gateway or follower cannot
+// delay them.
 func (w IO) deploy(ctx context.Context, c *deploy.Cluster, o remote.Options) ([]remote.Machine, error) {
-	o = w.ssh(o)
+	o = w.sshOptions(o)
 	if list, err := remote.CheckServices(ctx, c.Cluster, o); err != nil {
 		return list, err
 	}
@@ -104,13 +105,13 @@ func (w IO) deploy(ctx context.Context, c *deploy.Cluster, o remote.Options) ([]
 	return slices.Concat(replicas, portals, gateways, followers), errors.Join(err, failed)
 }
 
-// usesSSH reports whether the operator has said how to reach the machines.
+// usesSSH reports whether the options specify SSH access to the machines.
 func usesSSH(o *remote.Options) bool { return o.User != "" || o.SSHConfig != "" || len(o.Machines) > 0 }
 
 // deployTimeout is how long a replica may take to catch up when another command deploys.
 const deployTimeout = 5 * time.Minute
 
-// deployStep deploys the directory as part of another command, if that was given SSH options.
+// deployStep deploys the cluster as a step of another command. It does nothing without SSH options.
 func (w IO) deployStep(ctx context.Context, dir string, o remote.Options) error {
 	if !usesSSH(&o) {
 		return nil
@@ -127,7 +128,7 @@ func (w IO) deployStep(ctx context.Context, dir string, o remote.Options) error 
 // an error is a warning.
 func (w IO) shareMembership(ctx context.Context, c *deploy.Cluster, o remote.Options) {
 	if usesSSH(&o) && slices.ContainsFunc(c.Present(), c.Elsewhere) {
-		if err := remote.ShareMembership(ctx, c.Cluster, w.ssh(o)); err != nil {
+		if err := remote.ShareMembership(ctx, c.Cluster, w.sshOptions(o)); err != nil {
 			fmt.Fprintf(w.Err, "warning: the change is complete, but some machines lack its files; run edgebft cluster deploy %s later: %v\n", c.Dir, err)
 		}
 	}

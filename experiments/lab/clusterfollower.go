@@ -34,10 +34,10 @@ type FollowerOptions struct {
 	Count int
 	// Hosts has an SSH destination for each follower. A relay's default is the host of its address.
 	Hosts []string
-	// SSH, if it names a user or a configuration, has the new followers installed.
+	// If SSH names a user or a configuration, the new followers are installed on their machines.
 	SSH remote.Options
-	// Force tries a change although no quorum answers, or a relay's machine cannot reach its address. DryRun only
-	// checks and prints it.
+	// Force attempts the change even if no quorum answers or a relay's machine cannot reach the relay's address. DryRun
+	// only checks and prints the change.
 	Force, DryRun bool
 	// KeepBlocks leaves certified blocks enabled when the last relay is removed.
 	KeepBlocks bool
@@ -100,7 +100,7 @@ func FollowerAdd(ctx context.Context, w IO, o FollowerOptions) error {
 	if err := o.resolve(); err != nil {
 		return err
 	}
-	c, _, unlock, err := toChange(ctx, w, o.Dir)
+	c, _, unlock, err := openToChange(ctx, w, o.Dir)
 	if err != nil {
 		return err
 	}
@@ -128,7 +128,7 @@ func FollowerAdd(ctx context.Context, w IO, o FollowerOptions) error {
 	}
 	if usesSSH(&o.SSH) {
 		o.SSH.Wait = cmp.Or(o.SSH.Wait, deployTimeout)
-		if _, err := remote.DeployFollowers(ctx, c.Cluster, w.ssh(o.SSH), o.Names...); err != nil {
+		if _, err := remote.DeployFollowers(ctx, c.Cluster, w.sshOptions(o.SSH), o.Names...); err != nil {
 			return fmt.Errorf("the followers are added, but not installed: %w", err)
 		}
 	} else if len(o.Hosts) > 0 || isRelay(o.Names[0]) && slices.ContainsFunc(c.Present(), c.Elsewhere) {
@@ -235,7 +235,8 @@ func addRelays(ctx context.Context, w IO, c *deploy.Cluster, o *FollowerOptions)
 		}
 		return changeFollowers(ctx, w, c, o, plan, "enrol")
 	}
-	if c.Record().Version < version { // in an epoch of its own, so that no older release changes the block length
+	// Raise the version in a separate epoch first, so that no older release changes the block length.
+	if c.Record().Version < version {
 		if current > 0 {
 			fmt.Fprintf(w.Err, "another block length needs cluster version %d; --block %d keeps the length\n", version, current)
 		}
@@ -285,9 +286,9 @@ func explainBlocks(w IO, c *deploy.Cluster, before, block int) {
 	}
 }
 
-// FollowerRemove has the members revoke relays and leaves.
+// FollowerRemove revokes relays and leaves through a reconfiguration.
 func FollowerRemove(ctx context.Context, w IO, o FollowerOptions) error {
-	c, _, unlock, err := toChange(ctx, w, o.Dir)
+	c, _, unlock, err := openToChange(ctx, w, o.Dir)
 	if err != nil {
 		return err
 	}
@@ -375,7 +376,7 @@ func submitFollowerPlan(ctx context.Context, w IO, c *deploy.Cluster, o *Followe
 		fmt.Fprintf(w.Err, "raising the cluster version to %d, which changes of followers need\n", plan.Version)
 	}
 	guard.chooseLeader(plan)
-	return w.change(ctx, c, plan)
+	return w.reconfigure(ctx, c, plan)
 }
 
 func describeFollowerPlan(plan *epoch.Plan, action string) string {

@@ -18,8 +18,8 @@ import (
 	"github.com/edgebft/edgebft/workloads/market/founding"
 )
 
-// foundedInit makes the files of a cluster for a marketplace that people founded.
-func foundedInit(w IO, o ClusterOptions) error {
+// initFromGenesis creates the files of a cluster for a production marketplace with the genesis file o.Genesis.
+func initFromGenesis(w IO, o ClusterOptions) error {
 	if o.File != "" {
 		set, err := o.adoptScenario(w.catalog())
 		if err != nil {
@@ -74,7 +74,7 @@ func foundedInit(w IO, o ClusterOptions) error {
 // applies AdoptPortals.
 func (o *ClusterOptions) adoptScenario(catalog *scenario.Catalog) ([]string, error) {
 	file := o.File
-	s, err := oneLedger(loadScenario(catalog, file, nil))
+	s, err := rejectFederation(loadScenario(catalog, file, nil))
 	if err != nil {
 		return nil, err
 	}

@@ -18,12 +18,12 @@ import (
 
 // toleranceGuard refuses changes after which the cluster would tolerate fewer faults than it does now.
 type toleranceGuard struct {
-	c       *deploy.Cluster
-	o       *MemberOptions
-	running []int // members
-	stopped []int // replicas that do not answer
-	before  health
-	blind   bool // no member answers, so all are assumed to run
+	c             *deploy.Cluster
+	o             *MemberOptions
+	running       []int // members that are running
+	stopped       []int // replicas that do not answer
+	before        health
+	statusUnknown bool // no member answers, so all are assumed to run
 }
 
 func newToleranceGuard(ctx context.Context, c *deploy.Cluster, o *MemberOptions) (*toleranceGuard, error) {
@@ -50,11 +50,11 @@ func guardFromStatus(ctx context.Context, c *deploy.Cluster, o *MemberOptions, l
 		}
 	}
 	if len(g.running) == 0 && slices.ContainsFunc(c.Present(), c.Elsewhere) { // a firewall may block the status ports
-		g.running, g.stopped, g.blind = c.Present(), nil, true
+		g.running, g.stopped, g.statusUnknown = c.Present(), nil, true
 	}
 	members, f := c.Size()
 	g.before = newHealth(c, members, f, len(g.running))
-	if g.before.spare() < 0 && !o.Force {
+	if g.before.spareFaults() < 0 && !o.Force {
 		return nil, exit.Errorf(exit.Infrastructure, "cannot reconfigure: %s; see edgebft cluster status %s, or add --force to try anyway", g.before, c.Dir)
 	}
 	return g, nil
@@ -73,8 +73,9 @@ func checkOwnProcesses(ctx context.Context, c *deploy.Cluster, list []deploy.Sta
 	return nil
 }
 
-// after returns the health after a change in which so many replicas join, of which some are not running.
-func (g *toleranceGuard) after(join, absent int, leave []int) health {
+// healthAfter predicts the health after a change. join is the number of new replicas, and absent is how many of them
+// are not running.
+func (g *toleranceGuard) healthAfter(join, absent int, leave []int) health {
 	members := g.before.members + join - len(leave)
 	f := g.c.Most(members)
 	if g.o.F >= 0 {
@@ -84,23 +85,23 @@ func (g *toleranceGuard) after(join, absent int, leave []int) health {
 	return newHealth(g.c, members, f, len(stay)+join-absent)
 }
 
-// allows reports whether the operator loses no fault tolerance, or has asked for the loss.
+// allows reports whether a change preserves the fault tolerance, or the operator has accepted the reduction.
 func (g *toleranceGuard) allows(after health) bool {
-	required := g.before.spare()
+	required := g.before.spareFaults()
 	if g.o.F >= 0 {
 		required = min(required, g.o.F)
 	}
-	return g.o.Force || after.spare() >= required
+	return g.o.Force || after.spareFaults() >= required
 }
 
 // checkChange checks a change under the assumption that all new replicas will run.
 func (g *toleranceGuard) checkChange(join int, leave []int) error {
-	switch after := g.after(join, 0, leave); {
+	switch after := g.healthAfter(join, 0, leave); {
 	case g.o.F > after.f:
 		return exit.Errorf(exit.Usage, "%d members tolerate at most %d faults, not %d; nothing was changed", after.members, after.f, g.o.F)
 	case g.allows(after):
 		return nil
-	case after.spare() == after.f:
+	case after.spareFaults() == after.f:
 		return exit.Errorf(exit.Usage, "this change lowers f from %d to %d; nothing was changed. Confirm it with --f %[2]d", g.before.f, after.f)
 	default:
 		return exit.Errorf(exit.Usage, "this change lowers the fault tolerance, because a member is down (afterwards: %s); nothing was changed. Restart or replace that member first, or add --force", after)
@@ -110,7 +111,7 @@ func (g *toleranceGuard) checkChange(join int, leave []int) error {
 // checkAbsent allows a new replica that is not running only in place of a member that is not running either.
 func (g *toleranceGuard) checkAbsent(join int, absent []deploy.Status, leave []int) error {
 	dead := slices.DeleteFunc(slices.Clone(leave), func(id int) bool { return slices.Contains(g.running, id) })
-	if len(absent) == 0 || g.o.Force || len(absent) <= len(dead) && g.allows(g.after(join, len(absent), leave)) {
+	if len(absent) == 0 || g.o.Force || len(absent) <= len(dead) && g.allows(g.healthAfter(join, len(absent), leave)) {
 		return nil
 	}
 	st := absent[0]
@@ -121,15 +122,16 @@ If the address is wrong, rerun it with the right one, or cancel: edgebft cluster
 
 // checkRestart checks that the given members can restart in turn without stopping the cluster.
 func (g *toleranceGuard) checkRestart(ids []int) error {
-	stops := g.before.spare() == 0 && g.before.available < g.before.members
+	stops := g.before.spareFaults() == 0 && g.before.available < g.before.members
 	if stops && !g.o.Force && slices.ContainsFunc(ids, func(id int) bool { return slices.Contains(g.running, id) }) {
 		return exit.Errorf(exit.Usage, "a new key needs a restart, but only %s. Nothing was changed; restart or replace the missing members first, or add --force", g.before)
 	}
 	return nil
 }
 
-// chooseLeader has a running member lead the next epoch, other than those that leave or restart. A stopped leader would
-// cost the clients a view change. A plan that needs further approvals is not changed: it must be the same in every run.
+// chooseLeader selects a running member as leader of the next epoch, because a stopped leader would force a view
+// change. except lists the members that leave or restart. A plan that needs further approvals is left unchanged,
+// because it must be identical in every run of the command.
 func (g *toleranceGuard) chooseLeader(plan *epoch.Plan, except ...int) {
 	for _, m := range g.c.Record().Members {
 		if slices.Contains(g.running, int(m.ID)) && !slices.Contains(except, int(m.ID)) {
@@ -142,12 +144,13 @@ func (g *toleranceGuard) chooseLeader(plan *epoch.Plan, except ...int) {
 	}
 }
 
-// awaitReady waits until so many members are ready, so that the next command finds the promised fault tolerance.
+// awaitReady waits until the given number of members are ready, so that the next command sees the expected fault
+// tolerance.
 func (g *toleranceGuard) awaitReady(ctx context.Context, w IO, members int) error {
 	for deadline := time.Now().Add(g.o.Wait); ; time.Sleep(50 * time.Millisecond) {
 		list, err := g.c.Status(ctx)
 		h := healthOf(g.c, list)
-		if err = cmp.Or(err, ctx.Err()); err != nil || h.available >= members || g.blind {
+		if err = cmp.Or(err, ctx.Err()); err != nil || h.available >= members || g.statusUnknown {
 			return err
 		}
 		if time.Now().After(deadline) {
@@ -159,7 +162,7 @@ func (g *toleranceGuard) awaitReady(ctx context.Context, w IO, members int) erro
 
 // describe prints the outcome of a change without making it.
 func (g *toleranceGuard) describe(w IO, join int, leave []int) error {
-	after := g.after(join, 0, leave)
+	after := g.healthAfter(join, 0, leave)
 	if w.JSON {
 		return w.json(struct {
 			Join  int   `json:"join"`
@@ -167,7 +170,7 @@ func (g *toleranceGuard) describe(w IO, join int, leave []int) error {
 			N     int   `json:"n"`
 			F     int   `json:"f"`
 			Spare int   `json:"spare"`
-		}{join, append([]int{}, leave...), after.members, after.f, after.spare()})
+		}{join, append([]int{}, leave...), after.members, after.f, after.spareFaults()})
 	}
 	_, err := fmt.Fprintf(w.Out, "now: %s\nchange: add %d, remove %d %v\nonce all new replicas run: %s\nnothing was changed\n", g.before, join, len(leave), leave, after)
 	return err

@@ -46,9 +46,9 @@ func printIdentities(w IO, c *deploy.Cluster) error {
 	return sweep.WriteTable(w.Out, []string{"identity", "first client id", "ids", "state"}, rows)
 }
 
-// IdentityChange has the members add or revoke the identity of a client process or a portal.
+// IdentityChange adds or revokes the identity of a client process or a portal through a reconfiguration.
 func IdentityChange(ctx context.Context, w IO, o MemberOptions, name string, revoke bool) error {
-	c, _, unlock, err := toChange(ctx, w, o.Dir)
+	c, _, unlock, err := openToChange(ctx, w, o.Dir)
 	if err != nil {
 		return err
 	}
@@ -92,7 +92,7 @@ func IdentityChange(ctx context.Context, w IO, o MemberOptions, name string, rev
 	}
 	plan.Settings = []epoch.Setting{x.Setting(r.Epoch + 1)}
 	guard.chooseLeader(plan)
-	if err := w.change(ctx, c, plan); err != nil {
+	if err := w.reconfigure(ctx, c, plan); err != nil {
 		return err
 	}
 	switch portal := strings.HasPrefix(name, "portal-"); {

@@ -18,9 +18,10 @@ import (
 	"github.com/edgebft/edgebft/protocols/epoch"
 )
 
-// KeyRotate gives members new keys, one after the other. Whoever has an old key cannot speak for its replica any more.
+// KeyRotate performs a rolling rotation of the members' keys. Afterwards, an old key no longer authenticates its
+// replica.
 func KeyRotate(ctx context.Context, w IO, o MemberOptions) error {
-	c, _, unlock, err := toChange(ctx, w, o.Dir)
+	c, _, unlock, err := openToChange(ctx, w, o.Dir)
 	if err != nil {
 		return err
 	}
@@ -60,7 +61,7 @@ func KeyRotate(ctx context.Context, w IO, o MemberOptions) error {
 		fmt.Fprintf(w.Err, "the keys of replicas %v were rotated before this command paused for approvals; resuming with replica %d\n", ids[:done], ids[done])
 	}
 	for _, id := range ids[done:] {
-		m, there, err := w.newKey(ctx, c, id, o)
+		m, remoteCert, err := w.newKey(ctx, c, id, o)
 		if err != nil {
 			return err
 		}
@@ -71,7 +72,7 @@ func KeyRotate(ctx context.Context, w IO, o MemberOptions) error {
 		plan.Add = append(slices.DeleteFunc(plan.Add, func(x epoch.Member) bool { return x.ID == m.ID }), m)
 		c.Reseat(plan)
 		for _, other := range c.Present() {
-			if other != id { // the one that starts again does not lead meanwhile
+			if other != id { // the replica that restarts must not be the leader
 				plan.Lead = protocols.NodeID(other)
 			}
 		}
@@ -80,8 +81,8 @@ func KeyRotate(ctx context.Context, w IO, o MemberOptions) error {
 		if err := c.Change(ctx, plan, slog.New(slog.DiscardHandler), nil); err != nil {
 			return err
 		}
-		if there != nil {
-			if err := c.Renewed(id, there); err != nil {
+		if remoteCert != nil {
+			if err := c.Renewed(id, remoteCert); err != nil {
 				return err
 			}
 		}
@@ -90,7 +91,7 @@ func KeyRotate(ctx context.Context, w IO, o MemberOptions) error {
 			continue
 		}
 		wait, cancel := context.WithTimeout(ctx, o.Wait)
-		if there == nil {
+		if remoteCert == nil {
 			err = c.Turned(wait, id)
 		}
 		if err == nil {
@@ -130,10 +131,11 @@ func (w IO) enableRotation(ctx context.Context, c *deploy.Cluster) error {
 		fmt.Fprintf(w.Err, "raising the cluster version to %d, which %d members need to rotate keys\n",
 			plan.Version, len(r.Members))
 	}
-	return w.change(ctx, c, plan)
+	return w.reconfigure(ctx, c, plan)
 }
 
-// newKey makes the next key of a replica where it runs, and returns the replica with it; on another machine also the certificate.
+// newKey generates the next key of a replica on the replica's machine, and returns the member with that key. For a
+// remote replica it also returns the new certificate.
 func (w IO) newKey(ctx context.Context, c *deploy.Cluster, id int, o MemberOptions) (epoch.Member, []byte, error) {
 	if !c.Elsewhere(id) {
 		m, err := c.NewKey(id, time.Now())
@@ -141,7 +143,7 @@ func (w IO) newKey(ctx context.Context, c *deploy.Cluster, id int, o MemberOptio
 	}
 	m := c.Member(id)
 	var certificate []byte
-	err := remote.NextKeys(ctx, c.Cluster, id, w.ssh(o.SSH), func(k node.Keys) (_ []byte, err error) {
+	err := remote.NextKeys(ctx, c.Cluster, id, w.sshOptions(o.SSH), func(k node.Keys) (_ []byte, err error) {
 		m.TLS, m.Verify, m.Agree = protocols.Digest(k.TLS), protocols.Digest(k.Verify), protocols.Digest(k.Agree)
 		certificate, err = c.CertifyNext(id, k, time.Now())
 		return certificate, err

@@ -24,19 +24,20 @@ import (
 // MemberOptions are the flags of edgebft cluster member.
 type MemberOptions struct {
 	Dir string
-	// Count of new members on this machine, or Hosts for them.
+	// Count is the number of new members on this machine. Hosts lists the machines of new remote members.
 	Count int
 	Hosts []string
-	// Remove are members that leave. With Replace as many others take their places.
+	// Remove lists the members that leave. With Replace, a new member replaces each of them.
 	Remove  []int
 	Replace bool
-	// Accounts of a marketplace that get the fees of the new members, one for each. Who replaces a member has its account otherwise.
+	// Accounts holds, for each new member, the marketplace account that receives its fees. By default, a replacement
+	// inherits its predecessor's account.
 	Accounts []int64
-	// Rules is the version of the rules that an upgrade raises a ledger to, 0 for none.
+	// Rules is the version of the ledger rules to upgrade to. 0 keeps the current rules.
 	Rules int
 	// Set, if not empty, makes Upgrade change only these protocol options, given as options.NAME=VALUE.
 	Set []string
-	// F is the number of faults to withstand afterwards; -1 is the most that the members allow.
+	// F is the number of faults to tolerate after the change. -1 selects the maximum for the number of members.
 	F int
 	// Wait bounds how long new replicas may take to come up.
 	Wait time.Duration
@@ -46,18 +47,18 @@ type MemberOptions struct {
 	Force, DryRun bool
 }
 
-// member is one line of edgebft cluster member list.
-type member struct {
+// memberRow is one line of edgebft cluster member list.
+type memberRow struct {
 	Replica int    `json:"replica"`
 	Address string `json:"address"`
-	// State is member, waits or left.
+	// State is "member", "waits" (has not joined yet) or "left".
 	State string `json:"state"`
 	Leads bool   `json:"leads,omitempty"`
-	// Account of a marketplace of people that gets its fees.
+	// Account receives the member's fees in a production marketplace.
 	Account int64 `json:"account,omitempty"`
 }
 
-// MemberList prints who the members are, as far as is known here.
+// MemberList prints the members of a cluster, according to the latest known membership record.
 func MemberList(w IO, o MemberOptions) error {
 	c, _, err := openToRead(context.Background(), w, o.Dir)
 	if err != nil {
@@ -68,9 +69,9 @@ func MemberList(w IO, o MemberOptions) error {
 
 func printMembers(w IO, c *deploy.Cluster) error {
 	r := c.Record()
-	list := make([]member, len(c.Replicas))
+	list := make([]memberRow, len(c.Replicas))
 	for i := range list {
-		list[i] = member{Replica: i, Address: c.Replicas[i].Address, State: "member"}
+		list[i] = memberRow{Replica: i, Address: c.Replicas[i].Address, State: "member"}
 		switch id := protocols.NodeID(i); {
 		case c.Gone(i):
 			list[i].State = "left"
@@ -91,9 +92,9 @@ func printMembers(w IO, c *deploy.Cluster) error {
 	}
 	if w.JSON {
 		return w.json(struct {
-			Epoch   uint64   `json:"epoch"`
-			F       uint32   `json:"f"`
-			Members []member `json:"members"`
+			Epoch   uint64      `json:"epoch"`
+			F       uint32      `json:"f"`
+			Members []memberRow `json:"members"`
 		}{r.Epoch, r.F, list})
 	}
 	var rows [][]string
@@ -117,10 +118,10 @@ func printMembers(w IO, c *deploy.Cluster) error {
 	return nil
 }
 
-// MemberChange adds members, removes some, or replaces them. What an earlier attempt has done already is not done again.
+// MemberChange adds, removes or replaces members. It skips the steps that an earlier attempt has completed.
 func MemberChange(ctx context.Context, w IO, o MemberOptions) error {
 	status := prefetchStatus(ctx, w, o.Dir)
-	c, catalog, unlock, err := toChange(ctx, w, o.Dir)
+	c, catalog, unlock, err := openToChange(ctx, w, o.Dir)
 	if err != nil {
 		return err
 	}
@@ -136,12 +137,12 @@ func MemberChange(ctx context.Context, w IO, o MemberOptions) error {
 			return exit.Errorf(exit.Usage, "replica %d is not a member; see edgebft cluster member list", id)
 		}
 	}
-	seats, err := o.seats(c)
+	incoming, err := o.newMembers(c)
 	if err != nil {
 		return err
 	}
-	o.inheritAddresses(c, seats)
-	if len(seats) > 0 {
+	o.inheritAddresses(c, incoming)
+	if len(incoming) > 0 {
 		if _, err := epoch.Of(c.Resolved().Entry(), c.Founding(), epoch.Options{Joins: true}); err != nil {
 			return exit.Wrap(exit.Usage, err)
 		}
@@ -150,10 +151,10 @@ func MemberChange(ctx context.Context, w IO, o MemberOptions) error {
 	leave := slices.DeleteFunc(slices.Compact(slices.Clone(o.Remove)), c.Gone)
 	var asked, hosts []string
 	var accounts []int64
-	for _, s := range seats {
+	for _, s := range incoming {
 		if asked = append(asked, s.host); !o.Replace || !c.Gone(s.replaces) {
 			hosts, accounts = append(hosts, s.host), append(accounts, s.account)
-		} else if !s.taken(c) {
+		} else if !s.mayHaveJoined(c) {
 			return exit.Errorf(exit.Usage, "replica %d has already left, and no member runs at %s; see edgebft cluster member list", s.replaces, s.host)
 		}
 	}
@@ -196,7 +197,8 @@ func MemberChange(ctx context.Context, w IO, o MemberOptions) error {
 	}
 	known := slices.Clone(c.Replicas)
 	if !resumed {
-		if err := c.IntendTurnover(nil, nil, nil); err != nil { // Enrol may give its replicas to other machines
+		// Clear the recorded change first, because enrolment may reassign its replicas to other machines.
+		if err := c.IntendTurnover(nil, nil, nil); err != nil {
 			return err
 		}
 		if join, err = c.EnrolReplacing(hosts, guard.vacated(leave), time.Now()); err != nil {
@@ -222,18 +224,19 @@ func MemberChange(ctx context.Context, w IO, o MemberOptions) error {
 	if err := guard.checkAbsent(len(join), absent, leave); err != nil {
 		return err
 	}
-	expected := guard.after(len(join), len(absent), leave)
-	pays := make(map[int]int64)
-	for i := range min(len(join), len(accounts)) { // from behind: an earlier attempt may have let the first ones in
-		pays[join[len(join)-1-i]] = accounts[len(accounts)-1-i]
+	expected := guard.healthAfter(len(join), len(absent), leave)
+	feeAccounts := make(map[int]int64)
+	// Match from the end, because the first replicas may have joined in an earlier attempt.
+	for i := range min(len(join), len(accounts)) {
+		feeAccounts[join[len(join)-1-i]] = accounts[len(accounts)-1-i]
 	}
-	steps := memberSteps{guard, join, leave, pays, len(absent) == 0}
+	steps := memberSteps{guard, join, leave, feeAccounts, len(absent) == 0}
 	if err := steps.run(ctx, w); err != nil {
 		return err
 	}
 	wait, cancel := context.WithTimeout(ctx, o.Wait)
 	defer cancel()
-	for id := range c.Replicas { // also those that an earlier attempt left running
+	for id := range c.Replicas { // includes removed replicas that an earlier attempt left running
 		if c.Gone(id) {
 			if err := c.Retire(wait, id); err != nil {
 				return err
@@ -249,7 +252,7 @@ func MemberChange(ctx context.Context, w IO, o MemberOptions) error {
 	for _, st := range absent {
 		fmt.Fprintf(w.Err, "warning: replica %d counts as a fault until it is installed: edgebft cluster deploy %s\n", st.Replica, o.Dir)
 	}
-	if len(o.SSH.Machines) == 0 { // these name only the new members
+	if len(o.SSH.Machines) == 0 { // if set, Machines lists only the new members
 		w.shareMembership(ctx, c, o.SSH)
 	}
 	if err := w.reinstallServices(ctx, c, &o); err != nil {
@@ -277,23 +280,23 @@ func cancelJoin(ctx context.Context, w IO, c *deploy.Cluster, dryRun bool) error
 	return printMembers(w, c)
 }
 
-// seat is what a command says of a new member.
-type seat struct {
+// newMember holds the command-line arguments for one joining member.
+type newMember struct {
 	host     string // "" is this machine
 	account  int64
 	replaces int
 }
 
-// taken reports whether an earlier run of the command may have put a member on the seat's host.
-func (s seat) taken(c *deploy.Cluster) bool {
+// mayHaveJoined reports whether an earlier run of the command may have added a member on s.host.
+func (s newMember) mayHaveJoined(c *deploy.Cluster) bool {
 	return s.host == "" || slices.ContainsFunc(c.Present(), func(id int) bool {
 		host, _, _ := net.SplitHostPort(c.Replicas[id].Address)
 		return s.host == c.Replicas[id].Address || strings.Trim(s.host, "[]") == host
 	})
 }
 
-// seats returns the new members in the order in which they join: with Replace, that of the numbers of those who leave.
-func (o *MemberOptions) seats(c *deploy.Cluster) (list []seat, err error) {
+// newMembers returns the new members in joining order. With Replace, they are sorted by the id of the replaced member.
+func (o *MemberOptions) newMembers(c *deploy.Cluster) (list []newMember, err error) {
 	count, accounts := o.Count+len(o.Hosts), o.Accounts
 	switch {
 	case len(accounts) == 0 && o.Replace && c.HasLedger():
@@ -307,12 +310,12 @@ func (o *MemberOptions) seats(c *deploy.Cluster) (list []seat, err error) {
 	case len(accounts) != count || slices.Min(accounts) < 0:
 		return nil, exit.Errorf(exit.Usage, "--accounts needs one account number for each of %d new members; 0 sends that member's fees to the treasury", count)
 	}
-	return o.pair(accounts), nil
+	return o.zipMembers(accounts), nil
 }
 
-// pair puts together what has the same place on the command line.
-func (o *MemberOptions) pair(accounts []int64) []seat {
-	list := make([]seat, len(accounts))
+// zipMembers combines the hosts, accounts and replaced members by their position on the command line.
+func (o *MemberOptions) zipMembers(accounts []int64) []newMember {
+	list := make([]newMember, len(accounts))
 	for i := range list {
 		if list[i].account = accounts[i]; i < len(o.Hosts) {
 			list[i].host = o.Hosts[i]
@@ -324,8 +327,8 @@ func (o *MemberOptions) pair(accounts []int64) []seat {
 	if !o.Replace {
 		return list
 	}
-	slices.SortStableFunc(list, func(a, b seat) int { return a.replaces - b.replaces })
-	return slices.CompactFunc(list, func(a, b seat) bool { return a.replaces == b.replaces })
+	slices.SortStableFunc(list, func(a, b newMember) int { return a.replaces - b.replaces })
+	return slices.CompactFunc(list, func(a, b newMember) bool { return a.replaces == b.replaces })
 }
 
 // startNew starts the new local replicas. It returns the new replicas that do not answer
@@ -352,8 +355,8 @@ func (w IO) startNew(ctx context.Context, c *deploy.Cluster, catalog *scenario.C
 	return slices.DeleteFunc(list, func(st deploy.Status) bool { return st.State == "up" || !slices.Contains(join, st.Replica) }), err
 }
 
-// change has the members agree on a plan, and says how that goes.
-func (w IO) change(ctx context.Context, c *deploy.Cluster, plan *epoch.Plan) error {
+// reconfigure submits a reconfiguration plan to the members and prints its progress.
+func (w IO) reconfigure(ctx context.Context, c *deploy.Cluster, plan *epoch.Plan) error {
 	if err := c.Change(ctx, plan, slog.New(slog.DiscardHandler), func(ready, all int) {
 		if !w.Quiet {
 			fmt.Fprintf(w.Err, "%d of %d members are ready\n", ready, all)
@@ -367,9 +370,10 @@ func (w IO) change(ctx context.Context, c *deploy.Cluster, plan *epoch.Plan) err
 	return nil
 }
 
-// MemberAdmin appoints an administrator in a cluster of a release that had none, and starts its replicas on this machine again.
+// MemberAdmin appoints an administrator for a cluster that was created by a release without administrators, and
+// restarts the local replicas.
 func MemberAdmin(ctx context.Context, w IO, o MemberOptions) error {
-	c, catalog, unlock, err := toChange(ctx, w, o.Dir)
+	c, catalog, unlock, err := openToChange(ctx, w, o.Dir)
 	if err != nil {
 		return err
 	}

@@ -11,9 +11,10 @@ import (
 	"github.com/edgebft/edgebft/experiments/remote"
 )
 
-// MemberMove gives the members o.Remove, or all members, the addresses o.Hosts. It needs no running replica.
+// MemberMove assigns the addresses in o.Hosts to the members in o.Remove, or to all members if o.Remove is empty. It
+// needs no running replica.
 func MemberMove(ctx context.Context, w IO, o MemberOptions) error {
-	c, _, unlock, err := toChange(ctx, w, o.Dir)
+	c, _, unlock, err := openToChange(ctx, w, o.Dir)
 	if err != nil {
 		return err
 	}
@@ -48,7 +49,7 @@ func MemberMove(ctx context.Context, w IO, o MemberOptions) error {
 // answering at the old ones.
 func (w IO) checkMove(ctx context.Context, old, moved *deploy.Cluster, o *MemberOptions) error {
 	if usesSSH(&o.SSH) {
-		look := w.ssh(o.SSH)
+		look := w.sshOptions(o.SSH)
 		look.Look, look.Installed = true, !o.Force
 		_, err := remote.Deploy(ctx, moved.Cluster, look)
 		return err

@@ -63,8 +63,9 @@ func syncCluster(ctx context.Context, w IO, c *deploy.Cluster) error {
 	return err
 }
 
-// toChange opens a cluster for a command that changes who its members are, or what they run. Two of these at once would undo each other's files.
-func toChange(ctx context.Context, w IO, dir string) (*deploy.Cluster, *scenario.Catalog, func(), error) {
+// openToChange opens and locks a cluster for a command that changes its membership or what the members run. Two such
+// commands at once would overwrite each other's files. The returned function releases the lock.
+func openToChange(ctx context.Context, w IO, dir string) (*deploy.Cluster, *scenario.Catalog, func(), error) {
 	c, _, err := openCurrent(ctx, w, dir)
 	if err != nil {
 		return nil, nil, nil, err
@@ -73,7 +74,7 @@ func toChange(ctx context.Context, w IO, dir string) (*deploy.Cluster, *scenario
 	if err != nil {
 		return nil, nil, nil, err
 	}
-	c, catalog, err := openCluster(w, dir) // as the command before left it
+	c, catalog, err := openCluster(w, dir) // reread under the lock, to see the previous command's changes
 	if err != nil {
 		release()
 		return nil, nil, nil, err
@@ -84,7 +85,7 @@ func toChange(ctx context.Context, w IO, dir string) (*deploy.Cluster, *scenario
 	}, nil
 }
 
-// updateTargets only warns of an error, because the command itself has done its work.
+// updateTargets rewrites the Prometheus targets. An error is only a warning, because the command itself has succeeded.
 func (w IO) updateTargets(dir string) {
 	c, _, err := openCluster(w, dir)
 	if err == nil {

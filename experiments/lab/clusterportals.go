@@ -16,7 +16,7 @@ import (
 
 // This file administers the portals of a cluster that was created from a scenario with gateways.mode: portal.
 
-// testSiteDefaults returns the overrides with which such a cluster serves repeated loads and real devices.
+// testSiteDefaults returns the overrides that let a test cluster with portals serve repeated loads and real devices.
 func testSiteDefaults(s *scenario.Scenario) []string {
 	set := []string{fmt.Sprint("client_hosts=", s.ClientHosts)} // its default depends on the topology
 	app, err := s.Application()
@@ -31,7 +31,7 @@ func testSiteDefaults(s *scenario.Scenario) []string {
 	}
 	add("persistent", "true")
 	add("start", "cold")
-	add("epochs", epochs)
+	add("epochs", defaultServiceEpochs)
 	if s.Workload.Kind == workloads.Open {
 		add("tick", "1s") // as in a production marketplace
 	}

@@ -24,7 +24,7 @@ import (
 // PredictOptions are the flags of edgebft cluster predict.
 type PredictOptions struct {
 	Dir string
-	// Topology and Costs, if set, replace those of the scenario from which the cluster was created.
+	// Topology and Costs, if set, override the values in the scenario from which the cluster was created.
 	Topology, Costs string
 	// Duration is the length of the measured window; 0 derives it from the rate.
 	Duration time.Duration
@@ -43,7 +43,7 @@ func ClusterPredict(ctx context.Context, w IO, o PredictOptions) error {
 		return err
 	}
 	window := fmt.Sprint("window.measure=", strict.Duration(cmp.Or(o.Duration, predictWindow(c.Resolved()))))
-	s, err := c.Simulation(catalog, append(o.hardware(), window)...)
+	s, err := c.Simulation(catalog, append(o.hardwareOverrides(), window)...)
 	if err = cmp.Or(err, loadcheck.RequireGenerator(c.Resolved().Spec().Own)); err != nil {
 		return err
 	}
@@ -51,7 +51,7 @@ func ClusterPredict(ctx context.Context, w IO, o PredictOptions) error {
 	if err != nil {
 		return err
 	} else if len(faults) > 0 {
-		return fmt.Errorf("the prediction is for a cluster without faults, but %s; %s", strings.Join(faults, ", "), repair(c))
+		return fmt.Errorf("the prediction is for a cluster without faults, but %s; %s", strings.Join(faults, ", "), restartHint(c))
 	}
 	if !w.Quiet {
 		fmt.Fprintf(w.Err, "about %v: the simulation, then %v of warm-up and %v of measurement on the cluster\n",
@@ -61,7 +61,7 @@ func ClusterPredict(ctx context.Context, w IO, o PredictOptions) error {
 	if err != nil {
 		return err
 	}
-	load := deploy.LoadOptions{Set: []string{window}, Logger: warnings(w.Err), Progress: loading(w)}
+	load := deploy.LoadOptions{Set: []string{window}, Logger: warningLogger(w.Err), Progress: loadProgress(w)}
 	loaded, measured, err := c.Load(ctx, catalog, load)
 	if w.Terminal && !w.Quiet {
 		fmt.Fprintln(w.Err)
@@ -78,13 +78,13 @@ func ClusterPredict(ctx context.Context, w IO, o PredictOptions) error {
 		return err
 	}
 	if measured.Result.ExitCode() == exit.Safety {
-		return verdict(loaded, measured.Result)
+		return resultError(loaded, measured.Result)
 	}
 	return p.err()
 }
 
-// hardware returns Topology and Costs as overrides.
-func (o *PredictOptions) hardware() (set []string) {
+// hardwareOverrides returns Topology and Costs as overrides.
+func (o *PredictOptions) hardwareOverrides() (set []string) {
 	for _, flag := range [][2]string{{"topology", o.Topology}, {"costs", o.Costs}} {
 		key, name := flag[0], flag[1]
 		if _, err := os.Stat(name); err == nil && filepath.Ext(name) != "" {
@@ -138,8 +138,8 @@ func currentFaults(
 	return portals, faults, nil
 }
 
-// repair names the command that starts a cluster's processes.
-func repair(c *deploy.Cluster) string {
+// restartHint names the command that starts a cluster's processes.
+func restartHint(c *deploy.Cluster) string {
 	if slices.ContainsFunc(c.Present(), c.Elsewhere) {
 		return "edgebft cluster deploy " + c.Dir + " starts stopped processes"
 	}

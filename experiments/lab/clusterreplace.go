@@ -15,16 +15,17 @@ import (
 	"github.com/edgebft/edgebft/experiments/remote"
 )
 
-// inheritAddresses gives a replacement over SSH the address of its predecessor, unless it names another host or port.
-func (o *MemberOptions) inheritAddresses(c *deploy.Cluster, seats []seat) {
-	for i, s := range seats {
+// inheritAddresses gives each replacement that is installed over SSH its predecessor's address, unless the command
+// names another host or port.
+func (o *MemberOptions) inheritAddresses(c *deploy.Cluster, incoming []newMember) {
+	for i, s := range incoming {
 		if !o.Replace || !usesSSH(&o.SSH) || !c.Elsewhere(s.replaces) {
 			continue
 		}
 		address := c.Replicas[s.replaces].Address
 		host, _, _ := net.SplitHostPort(address)
 		if (s.host == "" || strings.Trim(s.host, "[]") == host) && memberAt(c, address) >= 0 {
-			seats[i].host = address
+			incoming[i].host = address
 		}
 	}
 }
@@ -49,15 +50,16 @@ func (o *MemberOptions) successors(c *deploy.Cluster) (ids []int) {
 	return ids
 }
 
-// vacated returns those of the leaving members whose addresses their replacements may take.
+// vacated returns the leaving members whose addresses their replacements may reuse.
 func (g *toleranceGuard) vacated(leave []int) []int {
 	return slices.DeleteFunc(slices.Clone(leave), func(id int) bool {
-		checkedOverSSH := g.blind && usesSSH(&g.o.SSH)
+		checkedOverSSH := g.statusUnknown && usesSSH(&g.o.SSH)
 		return !g.o.Replace || !slices.Contains(g.stopped, id) && !checkedOverSSH
 	})
 }
 
-// checkSuccessors refuses the number of a replica that was replaced earlier, if the same machine has failed again.
+// checkSuccessors returns an error if the command names a replica that was already replaced, and its successor on the
+// same machine is down.
 func (g *toleranceGuard) checkSuccessors() error {
 	for _, id := range g.o.successors(g.c) {
 		if slices.Contains(g.stopped, id) && !slices.Contains(g.o.Remove, id) {
@@ -70,7 +72,7 @@ func (g *toleranceGuard) checkSuccessors() error {
 
 // sshTo returns the options of a deployment to some of the replicas.
 func (w IO) sshTo(c *deploy.Cluster, ids []int, o *MemberOptions) remote.Options {
-	ssh := w.ssh(o.SSH)
+	ssh := w.sshOptions(o.SSH)
 	ssh.Wait = o.Wait
 	for id := range c.Replicas {
 		if !slices.Contains(ids, id) || !c.Elsewhere(id) {
@@ -80,8 +82,8 @@ func (w IO) sshTo(c *deploy.Cluster, ids []int, o *MemberOptions) remote.Options
 	return ssh
 }
 
-// installNew installs the joining replicas over SSH. If the checks refuse that, it discards the replicas that this
-// command has created, which are those that are not in before.
+// installNew installs the joining replicas over SSH. If the machine checks fail, it discards the replicas that this
+// command created. before lists the replicas that existed earlier.
 func (w IO) installNew(ctx context.Context, c *deploy.Cluster, join []int, before []node.Replica, o *MemberOptions) error {
 	if !usesSSH(&o.SSH) || !slices.ContainsFunc(join, c.Elsewhere) {
 		return nil

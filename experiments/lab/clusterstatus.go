@@ -45,7 +45,7 @@ func ClusterStatus(ctx context.Context, w IO, o ClusterOptions) error {
 	diverged := slices.IndexFunc(list, func(st deploy.Status) bool { return st.Said.DivergedAt > 0 })
 	if o.Check && diverged >= 0 {
 		verdict = exit.Errorf(exit.Liveness, "%s; %s", describeDivergence(&list[diverged]), divergence.Remedy)
-	} else if o.Check && h.spare() < 0 {
+	} else if o.Check && h.spareFaults() < 0 {
 		verdict = exit.Errorf(exit.Liveness, "%s", h)
 	}
 	if w.JSON {
@@ -189,16 +189,16 @@ func healthOf(c *deploy.Cluster, list []deploy.Status) health {
 	return h
 }
 
-// spare is the number of further faults that the cluster tolerates. It is negative without a quorum.
-func (h health) spare() int { return min(h.f, h.available-h.quorum) }
+// spareFaults returns the number of further faults that the cluster tolerates. It is negative without a quorum.
+func (h health) spareFaults() int { return min(h.f, h.available-h.quorum) }
 
 func (h health) String() string {
 	ready := fmt.Sprintf("%d of %d members are ready", h.available, h.members)
-	switch spare := h.spare(); {
+	switch spare := h.spareFaults(); {
 	case spare < 0:
 		return fmt.Sprintf("no quorum: %s, and %d are needed", ready, h.quorum)
 	case spare == 0:
 		return ready + "; the next fault can stop the cluster"
 	}
-	return fmt.Sprintf("%s; %d more may fail", ready, h.spare())
+	return fmt.Sprintf("%s; %d more may fail", ready, h.spareFaults())
 }

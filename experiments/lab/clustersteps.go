@@ -17,7 +17,7 @@ import (
 // memberSteps divides a membership change into the reconfigurations that the members accept.
 type memberSteps struct {
 	*toleranceGuard
-	join, leave []int // what remains to be done
+	join, leave []int // replicas that have yet to join or leave
 	accounts    map[int]int64
 	started     bool // all new replicas are running
 }
@@ -34,7 +34,7 @@ func (s *memberSteps) run(ctx context.Context, w IO) error {
 			}
 		}
 		s.chooseLeader(plan, s.leave...)
-		if err := w.change(ctx, s.c, plan); err != nil {
+		if err := w.reconfigure(ctx, s.c, plan); err != nil {
 			return err
 		}
 		s.join = slices.DeleteFunc(s.join, func(id int) bool { return slices.Contains(s.c.Present(), id) })
@@ -43,8 +43,8 @@ func (s *memberSteps) run(ctx context.Context, w IO) error {
 	return nil
 }
 
-// next plans one reconfiguration. A running member is replaced in two, so that it leaves only after its successor has
-// caught up.
+// next plans one reconfiguration. Replacing a running member takes two reconfigurations, so that it leaves only after
+// its successor has caught up.
 func (s *memberSteps) next() (*epoch.Plan, error) {
 	if !s.o.Replace {
 		return s.plan(s.join, s.leave, s.o.F)
@@ -63,7 +63,7 @@ func (s *memberSteps) next() (*epoch.Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	if count == 0 { // 2f+1 members cannot swap one, and approve each step separately
+	if count == 0 { // with 2f+1 members, a swap takes two steps that are approved separately
 		return first, nil
 	}
 	split := s.started && s.removesRunning(plan)
@@ -95,11 +95,11 @@ func (s *memberSteps) removesRunning(plan *epoch.Plan) bool {
 	return slices.ContainsFunc(plan.Remove, func(id protocols.NodeID) bool { return slices.Contains(s.running, int(id)) })
 }
 
-// awaitSuccessors waits until the members that have joined in place of those that are about to leave have the state.
+// awaitSuccessors waits until the replacements of the leaving members have completed their state transfer.
 func (s *memberSteps) awaitSuccessors(ctx context.Context) error {
 	members := s.c.Present()
 	successors := members[len(members)-max(len(s.leave)-len(s.join), 0):]
-	for deadline := time.Now().Add(s.o.Wait); len(successors) > 0 && !s.o.Force && !s.blind; time.Sleep(50 * time.Millisecond) {
+	for deadline := time.Now().Add(s.o.Wait); len(successors) > 0 && !s.o.Force && !s.statusUnknown; time.Sleep(50 * time.Millisecond) {
 		list, err := s.c.Status(ctx)
 		i := slices.IndexFunc(list, func(st deploy.Status) bool {
 			return slices.Contains(successors, st.Replica) && (st.State != "up" || st.Said.Height == 0 || st.Said.Behind != "")

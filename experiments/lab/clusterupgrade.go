@@ -22,10 +22,10 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// Upgrade starts the replicas on this machine again, one after the other, with the present program, and has the cluster speak the newest version that
-// all members know.
+// Upgrade performs a rolling restart of the local replicas on the installed binary. It then raises the cluster version
+// to the newest version that all members support.
 func Upgrade(ctx context.Context, w IO, o MemberOptions) error {
-	c, catalog, unlock, err := toChange(ctx, w, o.Dir)
+	c, catalog, unlock, err := openToChange(ctx, w, o.Dir)
 	if err != nil {
 		return err
 	}
@@ -74,7 +74,8 @@ func Upgrade(ctx context.Context, w IO, o MemberOptions) error {
 	if err != nil {
 		return err
 	}
-	if waiting == nil || !waiting.Upgrades() { // otherwise this command has done that before it stopped for approvals
+	// Skip the restarts if an earlier run performed them and then paused for approvals.
+	if waiting == nil || !waiting.Upgrades() {
 		if err := restartLocal(ctx, w, c, daemon, o.Wait); err != nil {
 			return err
 		}
@@ -89,11 +90,11 @@ func Upgrade(ctx context.Context, w IO, o MemberOptions) error {
 		if o.Rules != 0 {
 			fmt.Fprintf(w.text(), "the ledger already uses version %d of the rules\n", c.Rules())
 		}
-		return w.upgraded(c, false)
+		return w.printUpgradeResult(c, false)
 	}
 	if why := c.MayChange(); why != nil {
 		fmt.Fprintf(w.text(), "%s stays at version %d: %v\n", o.Dir, r.Version, why)
-		return w.upgraded(c, false)
+		return w.printUpgradeResult(c, false)
 	}
 	plan, _, err := c.Step(nil, nil, int(r.F))
 	if err != nil {
@@ -124,7 +125,7 @@ func Upgrade(ctx context.Context, w IO, o MemberOptions) error {
 			fmt.Fprintln(w.text(), "to open the tier 2 markets, the administrators must set an activation height: edgebft portal param tier 2 --help")
 		}
 	}
-	return w.upgraded(c, true)
+	return w.printUpgradeResult(c, true)
 }
 
 // setOptions changes protocol options in one reconfiguration.
@@ -140,13 +141,14 @@ func setOptions(ctx context.Context, w IO, c *deploy.Cluster, o *MemberOptions) 
 	options := strings.Join(o.Set, " and ")
 	if len(settings) == 0 {
 		fmt.Fprintf(w.text(), "%s already runs with %s\n", o.Dir, options)
-		return w.upgraded(c, false)
+		return w.printUpgradeResult(c, false)
 	}
-	guard, err := newToleranceGuard(ctx, c, &MemberOptions{Force: true}) // its refusal names --force, which upgrade lacks
+	// Check the quorum below: the guard's own error would suggest --force, which upgrade does not have.
+	guard, err := newToleranceGuard(ctx, c, &MemberOptions{Force: true})
 	if err != nil {
 		return err
 	}
-	if guard.before.spare() < 0 {
+	if guard.before.spareFaults() < 0 {
 		return exit.Errorf(exit.Infrastructure, "cannot reconfigure: %s; see edgebft cluster status %s", guard.before, o.Dir)
 	}
 	for _, s := range settings {
@@ -163,11 +165,11 @@ func setOptions(ctx context.Context, w IO, c *deploy.Cluster, o *MemberOptions) 
 	}
 	plan.Settings = settings
 	guard.chooseLeader(plan)
-	if err := w.change(ctx, c, plan); err != nil {
+	if err := w.reconfigure(ctx, c, plan); err != nil {
 		return err
 	}
 	fmt.Fprintf(w.text(), "%s runs with %s\n", o.Dir, options)
-	return w.upgraded(c, true)
+	return w.printUpgradeResult(c, true)
 }
 
 // checkMembersImplement returns an error unless every member reports that it implements these rules of a custom
@@ -202,8 +204,8 @@ func missingSwitching(c *deploy.Cluster) []epoch.Setting {
 	return nil
 }
 
-// upgraded prints the JSON result of Upgrade.
-func (w IO) upgraded(c *deploy.Cluster, changed bool) error {
+// printUpgradeResult prints the JSON result of Upgrade.
+func (w IO) printUpgradeResult(c *deploy.Cluster, changed bool) error {
 	out := map[string]any{"version": c.Record().Version, "changed": changed}
 	if c.Genesis() != nil || cluster.MaxApplicationRules(c.Cluster) > 0 {
 		out["rules"] = c.Rules()
@@ -220,7 +222,7 @@ func restartLocal(ctx context.Context, w IO, c *deploy.Cluster, daemon string, b
 	if err := c.CheckEdge(status); err != nil {
 		return err
 	}
-	for _, st := range status { // no other replica may restart before these are back
+	for _, st := range status { // start stopped replicas before restarting any other replica
 		if st.State == "down" && !c.Elsewhere(st.Replica) && slices.Contains(c.Present(), st.Replica) {
 			fmt.Fprintf(w.Err, "starting replica %d, which is down\n", st.Replica)
 			if _, err := c.Start(st.Replica, daemon); err != nil {
@@ -232,15 +234,16 @@ func restartLocal(ctx context.Context, w IO, c *deploy.Cluster, daemon string, b
 	list := slices.DeleteFunc(c.Present(), func(id int) bool { return id == lead })
 	for _, id := range append(list, lead) {
 		if c.Elsewhere(id) {
-			continue // edgebft cluster deploy does it there
+			continue // edgebft cluster deploy restarts remote replicas
 		}
-		if id == lead && len(list) > 0 && c.MayChange() == nil { // clients would wait until the others miss it
+		// Hand over the leadership first. Otherwise clients would wait until the other replicas suspect the leader.
+		if id == lead && len(list) > 0 && c.MayChange() == nil {
 			plan, _, err := c.Step(nil, nil, int(c.Record().F))
 			if err != nil {
 				return err
 			}
 			plan.Lead = protocols.NodeID(list[0])
-			if c.Approved(plan) { // it is not worth asking people for
+			if c.Approved(plan) { // skip the handover if it needs further approvals
 				if err := c.Change(ctx, plan, slog.New(slog.DiscardHandler), nil); err != nil {
 					return err
 				}

@@ -21,26 +21,27 @@ import (
 // WatchOptions are the flags of edgebft cluster watch.
 type WatchOptions struct {
 	Dir string
-	// Interval between two looks, and how many are shown; 0 is no end.
+	// Interval is the time between two polls. Count is the number of snapshots to print; 0 means unlimited.
 	Interval time.Duration
 	Count    int
-	// Redraw shows each look in the place of the one before, on a terminal.
+	// Redraw overwrites the previous snapshot on a terminal.
 	Redraw bool
 }
 
-// watched is what is shown of a cluster at a moment.
-type watched struct {
+// clusterSnapshot is the displayed state of a cluster at one moment.
+type clusterSnapshot struct {
 	Time     time.Time `json:"time"`
 	Cluster  string    `json:"cluster"`
 	CaughtUp int       `json:"caught_up"`
-	// Spare is how many more may fail before the cluster stands still; below 0 it does.
+	// Spare is the number of further replicas that may fail without stopping the cluster. It is negative without a
+	// quorum.
 	Spare    int                  `json:"spare"`
-	Replicas []watchedReplica     `json:"replicas"`
+	Replicas []replicaSnapshot    `json:"replicas"`
 	Relays   []deploy.RelayStatus `json:"relays,omitempty"`
 }
 
-// watchedReplica is one line. What is not known is null.
-type watchedReplica struct {
+// replicaSnapshot is one row of a clusterSnapshot. Unknown values are nil.
+type replicaSnapshot struct {
 	Replica int    `json:"replica"`
 	Address string `json:"address"`
 	State   string `json:"state"`
@@ -48,17 +49,17 @@ type watchedReplica struct {
 	Role   string  `json:"role,omitempty"`
 	View   *uint64 `json:"view"`
 	Height *uint64 `json:"height"`
-	// Rate of executed requests per second; P50 and P99 are how long they took, in ms.
+	// Rate is the number of executed requests per second. P50 and P99 are their latencies in milliseconds.
 	Rate *float64 `json:"rate"`
 	P50  *float64 `json:"p50_ms"`
 	P99  *float64 `json:"p99_ms"`
-	// Peers is how many others it is connected to, Free which part of its disk is free.
+	// Peers is the number of connected peers. Free is the free fraction of the disk.
 	Peers   *int     `json:"peers"`
 	Free    *float64 `json:"disk_free"`
 	Trouble []string `json:"trouble"`
 }
 
-// ClusterWatch shows a cluster until ctx is done, which is no error.
+// ClusterWatch prints the state of a cluster periodically. It returns nil when ctx is done.
 func ClusterWatch(ctx context.Context, w IO, o WatchOptions) error {
 	if o.Interval < 100*time.Millisecond || o.Count < 0 {
 		return exit.Errorf(exit.Usage, "--interval must be at least 100ms, and --count must not be negative")
@@ -86,10 +87,10 @@ func ClusterWatch(ctx context.Context, w IO, o WatchOptions) error {
 		if err != nil {
 			return err
 		}
-		if ctx.Err() != nil { // what did not answer was not asked
+		if ctx.Err() != nil { // the poll was cancelled, so missing replies mean nothing
 			return nil
 		}
-		x := watch(c, before, now)
+		x := newClusterSnapshot(c, before, now)
 		x.Relays, before = relays, now
 		if w.JSON {
 			err = json.NewEncoder(w.Out).Encode(x)
@@ -103,12 +104,12 @@ func ClusterWatch(ctx context.Context, w IO, o WatchOptions) error {
 	return nil
 }
 
-// watch makes of two looks what is shown.
-func watch(c *deploy.Cluster, before, now []deploy.Look) *watched {
-	x := &watched{Time: time.Now().Truncate(time.Second), Cluster: c.Dir}
+// newClusterSnapshot computes a snapshot from two consecutive polls.
+func newClusterSnapshot(c *deploy.Cluster, before, now []deploy.Look) *clusterSnapshot {
+	x := &clusterSnapshot{Time: time.Now().Truncate(time.Second), Cluster: c.Dir}
 	size, f := c.Size()
 	for i := range now {
-		r := watchReplica(&before[i], &now[i])
+		r := newReplicaSnapshot(&before[i], &now[i])
 		if m := now[i].Metrics; m != nil && m.Values[`ready{check="caught-up"}`] == 1 {
 			x.CaughtUp++
 		}
@@ -118,8 +119,8 @@ func watch(c *deploy.Cluster, before, now []deploy.Look) *watched {
 	return x
 }
 
-func watchReplica(before, l *deploy.Look) watchedReplica {
-	r := watchedReplica{Replica: l.Replica, Address: l.Address, State: l.State, Trouble: []string{}}
+func newReplicaSnapshot(before, l *deploy.Look) replicaSnapshot {
+	r := replicaSnapshot{Replica: l.Replica, Address: l.Address, State: l.State, Trouble: []string{}}
 	if l.State != "up" {
 		return r
 	}
@@ -168,7 +169,8 @@ func watchReplica(before, l *deploy.Look) watchedReplica {
 	}
 	slices.Sort(r.Trouble)
 	const executed = `requests_total{result="executed"}`
-	if old := before.Metrics; old != nil && m.Values[executed] >= old.Values[executed] { // otherwise it was started again
+	// A counter that has decreased means that the replica has restarted.
+	if old := before.Metrics; old != nil && m.Values[executed] >= old.Values[executed] {
 		rate := (m.Values[executed] - old.Values[executed]) / l.At.Sub(before.At).Seconds()
 		r.Rate = &rate
 		for _, q := range []struct {
@@ -185,9 +187,9 @@ func watchReplica(before, l *deploy.Look) watchedReplica {
 }
 
 // print writes one block of text.
-func (x *watched) print(w io.Writer, redraw bool) error {
+func (x *clusterSnapshot) print(w io.Writer, redraw bool) error {
 	var b strings.Builder
-	fmt.Fprintf(&b, "%s  %s: %d of %d replicas have caught up, %s\n", x.Time.Format("15:04:05"), x.Cluster, x.CaughtUp, len(x.Replicas), spare(x.Spare))
+	fmt.Fprintf(&b, "%s  %s: %d of %d replicas have caught up, %s\n", x.Time.Format("15:04:05"), x.Cluster, x.CaughtUp, len(x.Replicas), describeSpareFaults(x.Spare))
 	const columns = "%-7s  %-8s  %-8s  %6s  %10s  %9s  %7s  %7s  %5s  %5s  %s"
 	line := func(cells ...any) {
 		fmt.Fprintln(&b, strings.TrimRight(fmt.Sprintf(columns, cells...), " "))
@@ -203,19 +205,19 @@ func (x *watched) print(w io.Writer, redraw bool) error {
 		if r.Free != nil {
 			free = fmt.Sprintf("%.0f%%", 100**r.Free)
 		}
-		line(strconv.Itoa(r.Replica), r.State, role, whole(r.View), whole(r.Height), measure(r.Rate), measure(r.P50), measure(r.P99), whole(r.Peers), free, strings.Join(r.Trouble, "; "))
+		line(strconv.Itoa(r.Replica), r.State, role, formatOptionalInt(r.View), formatOptionalInt(r.Height), formatOptionalFloat(r.Rate), formatOptionalFloat(r.P50), formatOptionalFloat(r.P99), formatOptionalInt(r.Peers), free, strings.Join(r.Trouble, "; "))
 	}
 	printRelays(&b, x.Relays)
 	text := b.String() + "\n"
 	if redraw {
-		// From the upper left corner, each line and then the rest of the screen is cleared behind the text.
+		// Move the cursor to the top left, and clear the rest of each line and the rest of the screen.
 		text = "\x1b[H" + strings.ReplaceAll(b.String(), "\n", "\x1b[K\n") + "\x1b[J"
 	}
 	_, err := io.WriteString(w, text)
 	return err
 }
 
-func spare(n int) string {
+func describeSpareFaults(n int) string {
 	switch {
 	case n > 0:
 		return fmt.Sprintf("%d more may fail", n)
@@ -225,16 +227,17 @@ func spare(n int) string {
 	return "too few for progress"
 }
 
-// whole prints a number, or - for none.
-func whole[T int | uint64](v *T) string {
+// formatOptionalInt formats an integer, or returns "-" for nil.
+func formatOptionalInt[T int | uint64](v *T) string {
 	if v == nil {
 		return "-"
 	}
 	return fmt.Sprint(*v)
 }
 
-// measure prints three digits or more, or - for nothing.
-func measure(v *float64) string {
+// formatOptionalFloat formats three significant digits, or all integer digits if there are more. It returns "-" for
+// nil.
+func formatOptionalFloat(v *float64) string {
 	switch {
 	case v == nil:
 		return "-"

@@ -23,7 +23,7 @@ import (
 type CompareOptions struct {
 	// A and B are directories of results, cells, or manifests.
 	A, B string
-	// Metrics are those of DefaultCompared if there are none.
+	// Metrics names the metrics to compare. It defaults to DefaultCompared.
 	Metrics []string
 	// Manifest compares scenarios, program and host instead of numbers.
 	Manifest bool
@@ -68,7 +68,7 @@ func readSide(w IO, path string) (*compareSide, error) {
 	}
 	if suite, err := st.ReadSuite(); err != nil {
 		return nil, err
-	} else if suite == nil { // edgebft load records cells without one
+	} else if suite == nil { // edgebft load records cells without a suite
 		if s.records, err = st.Records(); err == nil {
 			noteOtherModels(w, st)
 			s.records, _ = st.SplitByModel(s.records)
@@ -76,7 +76,7 @@ func readSide(w IO, path string) (*compareSide, error) {
 		}
 		return s, err
 	}
-	x, err := recorded(w, path)
+	x, err := openResultsDir(w, path)
 	if err != nil {
 		return nil, err
 	}
@@ -124,7 +124,7 @@ func (s compareSummary) String() string {
 	return text + ", revision " + strings.Join(s.Revisions, ", ")
 }
 
-// keyDifference is a key that the sides differ in.
+// keyDifference is a key whose values differ between the two sides.
 type keyDifference struct {
 	Key string   `json:"key"`
 	A   []string `json:"a"`
@@ -146,16 +146,16 @@ type comparedRow struct {
 	Unit          string       `json:"unit"`
 	A             comparedRuns `json:"a"`
 	B             comparedRuns `json:"b"`
-	// Change is ~ where no difference is shown.
+	// Change is "~" if the difference is not statistically significant.
 	Change string  `json:"change"`
 	P      float64 `json:"p"`
 	// Verdict is better, worse, different, no difference shown, or too few runs.
 	Verdict string `json:"verdict"`
-	// beyond says that B is worse by more than the tolerance.
-	beyond bool
+	// exceedsTolerance is set if B is worse by more than the tolerance.
+	exceedsTolerance bool
 }
 
-// comparedRuns is a median with its interval, which fewer than six runs do not have.
+// comparedRuns is a median with its confidence interval. The interval is nil for fewer than six runs.
 type comparedRuns struct {
 	Runs   int      `json:"runs"`
 	Median float64  `json:"median"`
@@ -174,7 +174,7 @@ func runsOf(s stats.Summary) comparedRuns {
 // Verdicts of a row.
 const (
 	better, worse, different = "better", "worse", "different"
-	noDifference, tooFew     = "no difference shown", "too few runs"
+	noDifference, tooFewRuns = "no difference shown", "too few runs"
 )
 
 // comparison is the output of edgebft compare --json.
@@ -193,7 +193,7 @@ type comparison struct {
 	// Regressions describe the metrics that are worse in B.
 	Regressions []string `json:"regressions"`
 
-	// FaultNote says that the protocols do not withstand the same faults.
+	// FaultNote warns that the protocols do not tolerate the same faults.
 	FaultNote string `json:"fault_note,omitempty"`
 	// ModelNote warns that the sides have different model versions.
 	ModelNote string `json:"model_note,omitempty"`
@@ -201,7 +201,7 @@ type comparison struct {
 	tables []comparedTable
 }
 
-// comparedTable is one metric in the output for people.
+// comparedTable holds the human-readable table of one metric.
 type comparedTable struct {
 	metric stats.Metric
 	rows   [][]string
@@ -276,8 +276,8 @@ func compare(a, b *compareSide, match stats.Matching, metrics []stats.Metric, to
 		}
 		c.Regressions = append(c.Regressions, newFailures(p, p.Label(match.Apart))...)
 	}
-	missing := map[string][]string{} // metrics by the configurations that have no value
-	var gaps []string                // their keys in the order of the metrics
+	missing := map[string][]string{} // metric names, keyed by the configurations that lack a value
+	var gaps []string                // the keys of missing, in metric order
 	for _, m := range metrics {
 		table := comparedTable{metric: m}
 		counts := map[string]int{}
@@ -291,14 +291,14 @@ func compare(a, b *compareSide, match stats.Matching, metrics []stats.Metric, to
 			row := compareRow(m, stats.Compare(va, vb), tolerance)
 			row.Configuration = p.Label(match.Apart)
 			counts[row.Verdict]++
-			if row.beyond {
+			if row.exceedsTolerance {
 				c.Regressions = append(c.Regressions, fmt.Sprintf("%s of %s is worse: %s %s, was %s (%s)", m.Name, row.Configuration, stats.Number(row.B.Median), m.Unit, stats.Number(row.A.Median), row.Change))
 			}
 			c.Rows = append(c.Rows, row)
 			table.rows = append(table.rows, row.cells(stats.Summarise(va), stats.Summarise(vb)))
 		}
 		if len(without) > 0 {
-			where := some(without)
+			where := abbreviateList(without)
 			if missing[where] == nil {
 				gaps = append(gaps, where)
 			}
@@ -309,7 +309,7 @@ func compare(a, b *compareSide, match stats.Matching, metrics []stats.Metric, to
 		}
 		c.tables = append(c.tables, table)
 		var parts []string
-		for _, verdict := range []string{worse, better, different, noDifference, tooFew} {
+		for _, verdict := range []string{worse, better, different, noDifference, tooFewRuns} {
 			if n := counts[verdict]; n > 0 {
 				parts = append(parts, fmt.Sprintf("%s in %d", verdict, n))
 			}
@@ -324,7 +324,7 @@ func compare(a, b *compareSide, match stats.Matching, metrics []stats.Metric, to
 	return c
 }
 
-// missingIn says on which side there is no value.
+// missingIn names the side that lacks a value. It returns "" if both sides do.
 func missingIn(a, b []float64) string {
 	switch {
 	case len(a) > 0:
@@ -348,28 +348,28 @@ func compareRow(m stats.Metric, s stats.Comparison, tolerance float64) comparedR
 	up := s.B.Median > s.A.Median
 	switch {
 	case s.TooFew:
-		row.Verdict = tooFew
+		row.Verdict = tooFewRuns
 	case !s.Differs:
 	case s.B.Median == s.A.Median:
 		row.Verdict = different
 	case up == m.Lower:
 		row.Verdict = worse
 		change := s.B.Median - s.A.Median
-		row.beyond = max(change, -change) > tolerance*s.A.Median
+		row.exceedsTolerance = max(change, -change) > tolerance*s.A.Median
 	default:
 		row.Verdict = better
 	}
 	return row
 }
 
-// cells returns the row of the table for people.
+// cells formats the row for the human-readable table.
 func (r comparedRow) cells(a, b stats.Summary) []string {
 	p, runs, verdict := fmt.Sprintf("%.3f", r.P), fmt.Sprint(a.N), r.Verdict
 	switch verdict {
-	case tooFew:
+	case tooFewRuns:
 		p = "-"
 	case noDifference:
-		verdict = "" // the change is ~ already
+		verdict = "" // the change column already shows "~"
 	}
 	if a.N != b.N {
 		runs = fmt.Sprintf("%d, %d", a.N, b.N)
@@ -408,14 +408,14 @@ func compareClaims(a, b []stats.ClaimVerdict, sameSuite bool) (sentences, failed
 	for _, va := range a {
 		vb := find(b, va)
 		if vb == nil {
-			sentences = append(sentences, fmt.Sprintf("claim %s (%s) %s in A and is not made in B: %s", va.Claim.ID, va.Claim.Text, is(va.Verdict), va.Sentence))
+			sentences = append(sentences, fmt.Sprintf("claim %s (%s) %s in A and is not made in B: %s", va.Claim.ID, va.Claim.Text, verdictPhrase(va.Verdict), va.Sentence))
 			continue
 		}
 		if va.Verdict == vb.Verdict {
-			sentences = append(sentences, fmt.Sprintf("claim %s (%s) %s in both: %s; in B %s", vb.Claim.ID, vb.Claim.Text, is(va.Verdict), va.Sentence, vb.Sentence))
+			sentences = append(sentences, fmt.Sprintf("claim %s (%s) %s in both: %s; in B %s", vb.Claim.ID, vb.Claim.Text, verdictPhrase(va.Verdict), va.Sentence, vb.Sentence))
 			continue
 		}
-		line := fmt.Sprintf("claim %s (%s) %s in A and %s in B: %s; in B %s", vb.Claim.ID, vb.Claim.Text, is(va.Verdict), is(vb.Verdict), va.Sentence, vb.Sentence)
+		line := fmt.Sprintf("claim %s (%s) %s in A and %s in B: %s; in B %s", vb.Claim.ID, vb.Claim.Text, verdictPhrase(va.Verdict), verdictPhrase(vb.Verdict), va.Sentence, vb.Sentence)
 		sentences = append(sentences, line)
 		if vb.Verdict == stats.Fails || vb.Verdict == stats.FailsAsKnown && va.Verdict != stats.Fails {
 			failed = append(failed, line)
@@ -423,14 +423,14 @@ func compareClaims(a, b []stats.ClaimVerdict, sameSuite bool) (sentences, failed
 	}
 	for _, vb := range b {
 		if find(a, vb) == nil {
-			sentences = append(sentences, fmt.Sprintf("claim %s (%s) %s in B and is not made in A: %s", vb.Claim.ID, vb.Claim.Text, is(vb.Verdict), vb.Sentence))
+			sentences = append(sentences, fmt.Sprintf("claim %s (%s) %s in B and is not made in A: %s", vb.Claim.ID, vb.Claim.Text, verdictPhrase(vb.Verdict), vb.Sentence))
 		}
 	}
 	return sentences, failed
 }
 
-// is returns a verdict as the predicate of a sentence.
-func is(v stats.Verdict) string {
+// verdictPhrase returns a verdict as the predicate of a sentence.
+func verdictPhrase(v stats.Verdict) string {
 	if v == stats.Open {
 		return "is " + string(v)
 	}
@@ -443,7 +443,7 @@ func (c *comparison) write(w IO) error {
 		fmt.Fprintln(w.Out, "WARNING:", c.ModelNote)
 	}
 	for _, d := range c.Differ {
-		fmt.Fprintf(w.Out, "   %s: %s, %s in B\n", d.Key, some(d.A), some(d.B))
+		fmt.Fprintf(w.Out, "   %s: %s, %s in B\n", d.Key, abbreviateList(d.A), abbreviateList(d.B))
 	}
 	for _, t := range c.tables {
 		good := "more"
@@ -470,35 +470,35 @@ func (c *comparison) write(w IO) error {
 		only []string
 	}{{"A", c.OnlyA}, {"B", c.OnlyB}} {
 		if len(l.only) > 0 {
-			fmt.Fprintf(w.Out, "only in %s: %s\n", l.side, some(l.only))
+			fmt.Fprintf(w.Out, "only in %s: %s\n", l.side, abbreviateList(l.only))
 		}
 	}
 	_, err := fmt.Fprintln(w.Out, "Medians, with 95 % confidence intervals for 6 or more runs; ~ and p are from Mann-Whitney tests, with a false positive rate of 1 in 20.")
 	return err
 }
 
-// some lists the first values, and counts the others.
-func some(values []string) string {
-	const most = 4
-	shown := make([]string, 0, most)
-	for _, v := range values[:min(len(values), most)] {
+// abbreviateList lists the first few values and counts the rest.
+func abbreviateList(values []string) string {
+	const maxShown = 4
+	shown := make([]string, 0, maxShown)
+	for _, v := range values[:min(len(values), maxShown)] {
 		if v == "" {
 			v = "not set"
 		}
 		shown = append(shown, v)
 	}
 	text := strings.Join(shown, " | ")
-	if len(values) > most {
-		text += fmt.Sprintf(" | and %d more", len(values)-most)
+	if len(values) > maxShown {
+		text += fmt.Sprintf(" | and %d more", len(values)-maxShown)
 	}
 	return text
 }
 
-// everyRun are the keys of manifests that no two runs share.
-var everyRun = []string{"start_utc", "end_utc", "wall_ns", "pid"}
+// perRunKeys are the manifest keys that differ between any two runs.
+var perRunKeys = []string{"start_utc", "end_utc", "wall_ns", "pid"}
 
-// ofACell are the keys that tell the cells of one suite apart.
-var ofACell = []string{"cell", "config_hash", "trace_hash", "axes", "repetition", "reason"}
+// perCellKeys are the manifest keys that distinguish the cells of one suite.
+var perCellKeys = []string{"cell", "config_hash", "trace_hash", "axes", "repetition", "reason"}
 
 // compareManifests prints the keys of manifests that differ.
 func compareManifests(w IO, o CompareOptions) error {
@@ -529,7 +529,7 @@ func compareManifests(w IO, o CompareOptions) error {
 	}
 	differ := slices.DeleteFunc(stats.Differences(sides[0], sides[1]), func(d stats.Difference) bool {
 		// The load of the machine does not affect a simulation.
-		return slices.Contains(everyRun, d.Key) || several && slices.Contains(ofACell, d.Key) || !real && d.Key == "host.load_average"
+		return slices.Contains(perRunKeys, d.Key) || several && slices.Contains(perCellKeys, d.Key) || !real && d.Key == "host.load_average"
 	})
 	if w.JSON {
 		return w.json(keyDifferences(differ))
@@ -540,7 +540,7 @@ func compareManifests(w IO, o CompareOptions) error {
 	}
 	rows := make([][]string, len(differ))
 	for i, d := range differ {
-		rows[i] = []string{d.Key, some(d.A), some(d.B)}
+		rows[i] = []string{d.Key, abbreviateList(d.A), abbreviateList(d.B)}
 	}
 	return sweep.WriteTable(w.Out, []string{"key", "A", "B"}, rows)
 }

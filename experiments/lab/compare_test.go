@@ -16,13 +16,13 @@ import (
 	"github.com/edgebft/edgebft/experiments/store"
 )
 
-const calm = `suite: compared
+const comparedSuite = `suite: compared
 base: {protocol: pbft, workload: {app: micro, kind: closed}, window: {warmup: 5ms, measure: 30ms, cooldown: 5ms}}
 matrix: {clients: [2, 4], seed: {count: 6}}
 claims: [{id: C1, text: quick, check: {value: latency_p50, where: {clients: 4}, max: 3ms}}]
 `
 
-// derive copies a store, with other results, without those that change returns false for.
+// derive copies a store and applies change to each result. It omits the results for which change returns false.
 func derive(t *testing.T, from, name string, change func(m *store.Manifest, r *result.Result) bool) string {
 	t.Helper()
 	a := store.At(from)
@@ -47,7 +47,7 @@ func derive(t *testing.T, from, name string, change func(m *store.Manifest, r *r
 }
 
 func TestCompare(t *testing.T) {
-	_, o := inRoom(t, "compared.yaml", calm)
+	_, o := tempSuite(t, "compared.yaml", comparedSuite)
 	o.NoFigures = true
 	w, out := capture()
 	require.NoError(t, Sweep(context.Background(), w, o))
@@ -62,32 +62,32 @@ func TestCompare(t *testing.T) {
 		}
 	}
 	for _, c := range []struct {
-		name      string
-		change    func(*store.Manifest, *result.Result) bool
-		tolerance string
-		code      int
-		verdict   string // of the latency with 2 clients
-		says      string
+		name       string
+		change     func(*store.Manifest, *result.Result) bool
+		tolerance  string
+		code       int
+		verdict    string // of the latency with 2 clients
+		wantOutput string
 	}{
-		{name: "same", change: func(*store.Manifest, *result.Result) bool { return true }, verdict: noDifference, says: "2 of 2 configurations ran the same traces"},
-		{name: "slower", change: slower(50), code: exit.Liveness, verdict: worse, says: "latency_p50: worse in 2 of 2 configurations"},
-		{name: "tolerated", change: slower(50), tolerance: "60%", verdict: worse, says: "claim C1 (quick) holds in both"},
-		{name: "faster", change: slower(-50), verdict: better, says: "latency_p50: better in 2 of 2"},
-		{name: "claim", change: slower(900), tolerance: "2000%", code: exit.Liveness, verdict: worse, says: "claim C1 (quick) holds in A and fails in B"},
-		{name: "few", change: func(m *store.Manifest, r *result.Result) bool { return slower(100)(m, r) && m.Seed <= 2 }, verdict: tooFew, says: "too few runs"},
+		{name: "same", change: func(*store.Manifest, *result.Result) bool { return true }, verdict: noDifference, wantOutput: "2 of 2 configurations ran the same traces"},
+		{name: "slower", change: slower(50), code: exit.Liveness, verdict: worse, wantOutput: "latency_p50: worse in 2 of 2 configurations"},
+		{name: "tolerated", change: slower(50), tolerance: "60%", verdict: worse, wantOutput: "claim C1 (quick) holds in both"},
+		{name: "faster", change: slower(-50), verdict: better, wantOutput: "latency_p50: better in 2 of 2"},
+		{name: "claim", change: slower(900), tolerance: "2000%", code: exit.Liveness, verdict: worse, wantOutput: "claim C1 (quick) holds in A and fails in B"},
+		{name: "few", change: func(m *store.Manifest, r *result.Result) bool { return slower(100)(m, r) && m.Seed <= 2 }, verdict: tooFewRuns, wantOutput: "too few runs"},
 		{name: "silent", change: func(_ *store.Manifest, r *result.Result) bool {
 			if r.Clients == 4 {
 				r.LatencyMS = result.Latency{}
 			}
 			return true
-		}, verdict: noDifference, says: "omitted because no request was answered or the metric was not measured: latency_p50 of clients=4 (in B)"},
-		{name: "lacking", change: func(_ *store.Manifest, r *result.Result) bool { return r.Clients == 2 }, code: exit.Incomplete, verdict: noDifference, says: "only in A: clients=4"},
+		}, verdict: noDifference, wantOutput: "omitted because no request was answered or the metric was not measured: latency_p50 of clients=4 (in B)"},
+		{name: "lacking", change: func(_ *store.Manifest, r *result.Result) bool { return r.Clients == 2 }, code: exit.Incomplete, verdict: noDifference, wantOutput: "only in A: clients=4"},
 		{name: "unsafe", change: func(m *store.Manifest, r *result.Result) bool {
 			if m.Seed == 3 {
 				r.Safety.Agreement = result.Fail
 			}
 			return true
-		}, code: exit.Liveness, verdict: noDifference, says: "12 cells, 2 violation"},
+		}, code: exit.Liveness, verdict: noDifference, wantOutput: "12 cells, 2 violation"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			b := derive(t, a, c.name, c.change)
@@ -95,7 +95,7 @@ func TestCompare(t *testing.T) {
 			out.Reset()
 			err := Compare(w, o)
 			require.Equal(t, c.code, exit.Code(err), "%v", err)
-			require.Contains(t, out.String(), c.says)
+			require.Contains(t, out.String(), c.wantOutput)
 			o.Fail = false
 			require.NoError(t, Compare(w, o))
 
@@ -107,7 +107,7 @@ func TestCompare(t *testing.T) {
 			require.NoError(t, json.Unmarshal(out.Bytes(), &got))
 			require.Equal(t, "clients=2", got.Rows[0].Configuration)
 			require.Equal(t, c.verdict, got.Rows[0].Verdict)
-			require.Equal(t, c.verdict == noDifference || c.verdict == tooFew, got.Rows[0].Change == "~")
+			require.Equal(t, c.verdict == noDifference || c.verdict == tooFewRuns, got.Rows[0].Change == "~")
 			require.Equal(t, c.code == exit.Liveness, len(got.Regressions) > 0)
 			require.Empty(t, got.Differ)
 		})
@@ -119,7 +119,7 @@ func TestCompare(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, exit.Usage, exit.Code(Compare(w, CompareOptions{A: a, B: empty.Dir})))
 
-	// Two cells, and manifests that came without their cells.
+	// Compare single cells, and manifests outside their cell directories.
 	cells, err := filepath.Glob(filepath.Join(a, "cells", "*"))
 	require.NoError(t, err)
 	out.Reset()

@@ -11,19 +11,19 @@ import (
 	"github.com/edgebft/edgebft/pag/disclosure"
 )
 
-// disclosureTarget is calculated, like the tables of nines.
-var disclosureTarget = exactTarget{
-	"disclosure", "interactions that a coalition of members finds out about", "PAG (ICDCS 2016), data of its figure on privacy", disclosed,
+// disclosureTarget is the privacy figure of the PAG paper. It is calculated instead of simulated.
+var disclosureTarget = calculatedTarget{
+	"disclosure", "interactions that a coalition of members finds out about", "PAG (ICDCS 2016), data of its figure on privacy", compareDisclosure,
 }
 
-// disclosed compares the published curves with what the coalition can really compute.
-func disclosed() ([]stats.Beside, error) {
+// compareDisclosure compares the published curves with what the coalition can really compute.
+func compareDisclosure() ([]stats.Beside, error) {
 	const interactions = 100_000
 	var out []stats.Beside
 	for _, x := range []struct {
 		monitors int
 		model    disclosure.Model
-		known    map[float64]float64 // recorded results that differ, by the size of the coalition
+		known    map[float64]float64 // our known results that differ from the paper, by coalition size
 		reason   string
 	}{
 		{3, disclosure.Faithful, map[float64]float64{10: 28.5, 20: 58.1, 30: 79.3}, "two monitors find all secrets as common divisors of what they hold, and a successor with one monitor can test guesses; the published curve has neither"},
@@ -32,7 +32,7 @@ func disclosed() ([]stats.Beside, error) {
 	} {
 		for _, c := range disclosure.Published(x.monitors) {
 			if c.Coalition != 10 && c.Coalition != 20 && c.Coalition != 30 {
-				continue // with more members the coalition finds out everything in any model
+				continue // larger coalitions learn everything in every model
 			}
 			found, err := disclosure.Estimate(disclosure.Neighbourhood{Successors: x.monitors, Monitors: x.monitors}, int(c.Coalition)*10, interactions, rand.New(rand.NewPCG(1, uint64(c.Coalition))))
 			if err != nil {

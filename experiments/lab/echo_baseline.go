@@ -17,18 +17,17 @@ import (
 	"github.com/edgebft/edgebft/experiments/sweep"
 )
 
-// Sizes of the measurements of the floor: bytes of a message, round trips, messages sent one
-// way, and servers.
+// Parameters of the echo baseline: the message size, the number of round trips, and the number of one-way messages.
 const (
-	floorBytes    = 128
-	floorRounds   = 5000
-	floorMessages = 2_000_000
+	echoBytes    = 128
+	echoRounds   = 5000
+	echoMessages = 2_000_000
 )
 
-// floored is one row of the table.
-type floored struct {
+// baselineRow is one row of the table that Floor prints.
+type baselineRow struct {
 	What string `json:"what"`
-	// Servers that a message is sent to.
+	// Servers is the number of servers that each message is sent to.
 	Servers int           `json:"servers"`
 	P50     result.Millis `json:"latency_p50_ms"`
 	P99     result.Millis `json:"latency_p99_ms"`
@@ -37,9 +36,9 @@ type floored struct {
 	PerS int64 `json:"one_way_per_s,omitempty"`
 }
 
-// Floor measures processes that only echo, beside PBFT with one client.
+// Floor measures echo servers as a latency baseline, and compares them with PBFT serving one client.
 func Floor(ctx context.Context, w IO, o ValidateOptions) error {
-	rows, err := floorRows(ctx, w, o)
+	rows, err := baselineRows(ctx, w, o)
 	if err != nil {
 		return err
 	}
@@ -58,11 +57,11 @@ func Floor(ctx context.Context, w IO, o ValidateOptions) error {
 		return err
 	}
 	_, err = fmt.Fprintf(w.Out, "\n%d-byte messages; one client sends to all servers and waits for all replies (with PBFT, for a quorum); %d cores, %s/%s, Go %s, %s\n",
-		floorBytes, runtime.NumCPU(), runtime.GOOS, runtime.GOARCH, runtime.Version()[2:], time.Now().UTC().Format(time.DateOnly))
+		echoBytes, runtime.NumCPU(), runtime.GOOS, runtime.GOARCH, runtime.Version()[2:], time.Now().UTC().Format(time.DateOnly))
 	return err
 }
 
-func floorRows(ctx context.Context, w IO, o ValidateOptions) (rows []floored, err error) {
+func baselineRows(ctx context.Context, w IO, o ValidateOptions) (rows []baselineRow, err error) {
 	servers, stop, err := floor.StartOwn(slices.Repeat([]int{floor.Anywhere}, slices.Max(o.N))...)
 	if err != nil {
 		return nil, err
@@ -70,23 +69,23 @@ func floorRows(ctx context.Context, w IO, o ValidateOptions) (rows []floored, er
 	defer func() { err = errors.Join(err, stop()) }()
 	for _, k := range []floor.Kind{floor.TCP, floor.TLS, floor.Direct, floor.Woken} {
 		for _, n := range o.N {
-			took, err := floor.Echoes(servers[:n], k, floorBytes, floorRounds)
+			took, err := floor.Echoes(servers[:n], k, echoBytes, echoRounds)
 			if err != nil {
 				return nil, err
 			}
-			r := floored{What: "echo, " + k.String(), Servers: n, P50: result.Millis(took[len(took)/2]), P99: result.Millis(took[len(took)*99/100])}
-			if n == o.N[0] && k != floor.Woken { // no process has to be woken there
-				d, err := floor.Pipelined(servers[0], k, floorBytes, floorMessages)
+			r := baselineRow{What: "echo, " + k.String(), Servers: n, P50: result.Millis(took[len(took)/2]), P99: result.Millis(took[len(took)*99/100])}
+			if n == o.N[0] && k != floor.Woken { // a one-way stream involves no wake-ups
+				d, err := floor.Pipelined(servers[0], k, echoBytes, echoMessages)
 				if err != nil {
 					return nil, err
 				}
-				r.PerS = int64(floorMessages * time.Second / max(d, 1))
+				r.PerS = int64(echoMessages * time.Second / max(d, 1))
 			}
 			rows = append(rows, r)
 		}
 	}
 	for _, n := range o.N {
-		r, err := floorPBFT(ctx, w, o, n)
+		r, err := pbftBaselineRow(ctx, w, o, n)
 		if err != nil {
 			return nil, err
 		}
@@ -95,8 +94,8 @@ func floorRows(ctx context.Context, w IO, o ValidateOptions) (rows []floored, er
 	return rows, nil
 }
 
-// floorPBFT measures PBFT with one client and no log.
-func floorPBFT(ctx context.Context, w IO, o ValidateOptions, n int) (*floored, error) {
+// pbftBaselineRow measures PBFT with one client and no log.
+func pbftBaselineRow(ctx context.Context, w IO, o ValidateOptions, n int) (*baselineRow, error) {
 	v, err := newValidator(w, o)
 	if err != nil {
 		return nil, err
@@ -105,9 +104,9 @@ func floorPBFT(ctx context.Context, w IO, o ValidateOptions, n int) (*floored, e
 	if err != nil {
 		return nil, err
 	}
-	out, err := deploy.Run(ctx, v.c, s, deploy.RunOptions{Dir: ".", Daemon: v.daemon, Logger: warnings(w.Err)})
+	out, err := deploy.Run(ctx, v.c, s, deploy.RunOptions{Dir: ".", Daemon: v.daemon, Logger: warningLogger(w.Err)})
 	if err != nil {
 		return nil, err
 	}
-	return &floored{What: "pbft, one client", Servers: n, P50: out.Result.LatencyMS.P50, P99: out.Result.LatencyMS.P99}, nil
+	return &baselineRow{What: "pbft, one client", Servers: n, P50: out.Result.LatencyMS.P50, P99: out.Result.LatencyMS.P99}, nil
 }

@@ -16,20 +16,20 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// checked describes one file in the output of edgebft evidence --json.
-type checked struct {
+// evidenceResult describes one file in the output of edgebft evidence --json.
+type evidenceResult struct {
 	File   string `json:"file"`
 	Proved bool   `json:"proved"`
-	// Node did it, in Round; Cheating is false for omissions, which its monitors state.
+	// Node committed the Offence in Round. Cheating is false for omissions, which the node's monitors attest.
 	Node     int64  `json:"node"`
 	Offence  string `json:"offence"`
 	Round    uint64 `json:"round"`
 	Cheating bool   `json:"cheating"`
-	Why      string `json:"why,omitempty"` // the file proves nothing
+	Why      string `json:"why,omitempty"` // why the proof is invalid
 }
 
-// Evidence checks files with verdicts of gossip, or all in some directories, with the public data of its
-// nodes: the file group, or the one beside each verdict if group is "".
+// Evidence verifies files with gossip verdicts. A directory in paths selects all verdict files in it. group is the file
+// with the public data of the gossip nodes; it defaults to the group file next to each verdict.
 func Evidence(w IO, paths []string, group string) error {
 	var files []string
 	for _, p := range paths {
@@ -41,7 +41,7 @@ func Evidence(w IO, paths []string, group string) error {
 			files = append(files, p)
 			continue
 		}
-		in, err := hidden.Glob(filepath.Join(escaped(p), "*"+evidence.Extension))
+		in, err := hidden.Glob(filepath.Join(escapeGlob(p), "*"+evidence.Extension))
 		if err != nil {
 			return err
 		}
@@ -50,15 +50,15 @@ func Evidence(w IO, paths []string, group string) error {
 		}
 		files = append(files, in...)
 	}
-	judges := make(map[string]*evidence.Judge)
-	var all []checked
+	verifiers := make(map[string]*evidence.Judge)
+	var all []evidenceResult
 	bad := 0
 	for _, f := range files {
 		from := group
 		if from == "" {
 			from = filepath.Join(filepath.Dir(f), evidence.GroupFile)
 		}
-		j := judges[from]
+		j := verifiers[from]
 		if j == nil {
 			g, err := evidence.ReadGroup(from)
 			if err != nil {
@@ -67,9 +67,9 @@ func Evidence(w IO, paths []string, group string) error {
 			if j, err = g.Judge(); err != nil {
 				return exit.Errorf(exit.Usage, "%s: %w", from, err)
 			}
-			judges[from] = j
+			verifiers[from] = j
 		}
-		c, err := check(f, j)
+		c, err := checkEvidenceFile(f, j)
 		if err != nil {
 			return err
 		}
@@ -78,7 +78,7 @@ func Evidence(w IO, paths []string, group string) error {
 		}
 		all = append(all, c)
 	}
-	if err := w.evidence(all); err != nil {
+	if err := w.printEvidence(all); err != nil {
 		return err
 	}
 	if bad > 0 {
@@ -87,13 +87,13 @@ func Evidence(w IO, paths []string, group string) error {
 	return nil
 }
 
-// escaped returns a directory with the special characters of patterns escaped.
-func escaped(dir string) string {
+// escapeGlob escapes the glob metacharacters in a directory name.
+func escapeGlob(dir string) string {
 	return strings.NewReplacer(`\`, `\\`, `*`, `\*`, `?`, `\?`, `[`, `\[`).Replace(dir)
 }
 
-func check(file string, j *evidence.Judge) (checked, error) {
-	c := checked{File: file}
+func checkEvidenceFile(file string, j *evidence.Judge) (evidenceResult, error) {
+	c := evidenceResult{File: file}
 	data, err := os.ReadFile(file)
 	if err != nil {
 		return c, exit.Wrap(exit.Usage, err)
@@ -109,7 +109,7 @@ func check(file string, j *evidence.Judge) (checked, error) {
 	return c, nil
 }
 
-func (w IO) evidence(all []checked) error {
+func (w IO) printEvidence(all []evidenceResult) error {
 	if w.JSON {
 		return w.json(all)
 	}

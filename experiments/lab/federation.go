@@ -10,8 +10,8 @@ import (
 	"github.com/edgebft/edgebft/experiments/scenario"
 )
 
-// oneLedger passes on a loaded scenario, unless it is a federation.
-func oneLedger(s *scenario.Scenario, err error) (*scenario.Scenario, error) {
+// rejectFederation returns its arguments unchanged, or an error if the scenario is a federation.
+func rejectFederation(s *scenario.Scenario, err error) (*scenario.Scenario, error) {
 	if err == nil && s.Federation != nil {
 		return nil, exit.Wrap(exit.Usage, s.Document().Errorf("federation",
 			"this command handles one ledger; leave the key out for a single site, or use edgebft sim or edgebft sweep"))

@@ -22,9 +22,9 @@ func createNew(path string) (*os.File, error) {
 	return f, nil
 }
 
-// fill writes a file that createNew made and closes it. After an error, in err or of its own, it removes the
-// file: an incomplete file would block the next try.
-func fill(f *os.File, data []byte, err error) error {
+// finishFile writes data to a file from createNew and closes it. If err is not nil or writing fails, it removes the
+// file, because an incomplete file would block a retry.
+func finishFile(f *os.File, data []byte, err error) error {
 	if err == nil {
 		_, err = f.Write(data)
 	}
@@ -43,5 +43,5 @@ func writeNew(path string, data []byte) error {
 	if err != nil {
 		return err
 	}
-	return fill(f, data, nil)
+	return finishFile(f, data, nil)
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/edgebft/edgebft/workloads/market/founding"
 )
 
-// KeyNew makes a file with a new secret key and prints the public one.
+// KeyNew writes a new private key to a file and prints the public key.
 func KeyNew(w IO, path string) error {
 	seed, err := founders.NewSeed()
 	if err != nil {
@@ -27,7 +27,7 @@ func KeyNew(w IO, path string) error {
 	return printKey(w, path, seed)
 }
 
-// KeyShow prints the public key that belongs to a file.
+// KeyShow prints the public key for a private key file.
 func KeyShow(w IO, path string) error {
 	seed, err := founders.ReadSeed(path)
 	if err != nil {
@@ -49,18 +49,18 @@ func printKey(w IO, path string, seed founders.Seed) error {
 
 // EntryOptions are the flags of edgebft portal genesis entry.
 type EntryOptions struct {
-	// Key is the file of the party's secret; Out gets the entry.
+	// Key is the party's private key file. Out is the file that the entry is written to.
 	Key, Out string
-	// Chain is the number of the ledger, Name the party in its description.
+	// Chain is the chain id of the ledger. Name is the party's name in the marketplace description.
 	Chain int64
 	Name  string
-	// Organisation stands behind the party; "" is the party itself.
+	// Organisation is the organisation that the party belongs to. It defaults to the party itself.
 	Organisation string
-	// Validator says that the party runs a replica.
+	// Validator is set if the party runs a replica.
 	Validator bool
 }
 
-// GenesisEntry writes what a party says of itself.
+// GenesisEntry writes a party's signed entry for the genesis.
 func GenesisEntry(w IO, o EntryOptions) error {
 	seed, err := founders.ReadSeed(o.Key)
 	if err != nil {
@@ -87,7 +87,7 @@ func GenesisEntry(w IO, o EntryOptions) error {
 	return nil
 }
 
-// GenesisDescribe writes a description to be filled in.
+// GenesisDescribe writes a template for a marketplace description.
 func GenesisDescribe(w IO, path string) error {
 	chain, err := founders.NewChain()
 	if err != nil {
@@ -106,7 +106,7 @@ func GenesisDescribe(w IO, path string) error {
 	return nil
 }
 
-// GenesisCollect makes the file of a marketplace from a description and the entries of all parties.
+// GenesisCollect creates the genesis file of a marketplace from its description and the entries of all parties.
 func GenesisCollect(w IO, description string, entries []string, out string) error {
 	d, err := founders.ReadDescription(description)
 	if err != nil {
@@ -130,7 +130,7 @@ func GenesisCollect(w IO, description string, entries []string, out string) erro
 	return printGenesis(w, out, f)
 }
 
-// GenesisShow checks a file and prints the hash by which people compare it.
+// GenesisShow validates a genesis file and prints its hash, which the parties compare.
 func GenesisShow(w IO, path string) error {
 	f, err := founding.Read(path)
 	if err != nil {
@@ -161,10 +161,10 @@ func printGenesis(w IO, path string, f *founding.File) error {
 	return nil
 }
 
-// keyDir is where GenesisNew puts the secrets, beside the file of the marketplace.
+// keyDir is the directory, next to the genesis file, in which GenesisNew stores the private keys.
 const keyDir = "keys"
 
-// GenesisNew makes a marketplace for trying it out, with everybody's secret.
+// GenesisNew creates a test marketplace, including the private keys of all parties.
 func GenesisNew(w IO, dir string, validators int) error {
 	return GenesisNewWithRules(w, dir, validators, 0)
 }
@@ -174,7 +174,8 @@ func GenesisNewWithRules(w IO, dir string, validators int, rules uint8) error {
 	return GenesisNewWithBacking(w, dir, validators, rules, 0)
 }
 
-// GenesisNewWithBacking is GenesisNewWithRules with further tokens for the first administrator, as a hub needs them.
+// GenesisNewWithBacking is like GenesisNewWithRules, but gives the first administrator additional tokens, which the hub
+// of a federation needs.
 func GenesisNewWithBacking(w IO, dir string, validators int, rules uint8, backing uint64) error {
 	f, parties, err := founders.TrialWithBacking(validators, rules, backing)
 	if err != nil {
@@ -192,7 +193,7 @@ func GenesisNewWithBacking(w IO, dir string, validators int, rules uint8, backin
 			return exit.Wrap(exit.Usage, err)
 		}
 	}
-	if err := writeNew(path, f.Data()); err != nil { // last: then it is complete
+	if err := writeNew(path, f.Data()); err != nil { // written last, to mark the directory as complete
 		return err
 	}
 	if err := printGenesis(w, path, f); err != nil || w.JSON {

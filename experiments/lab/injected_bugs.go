@@ -23,46 +23,46 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Defaults for the search for a mistake: schedules, and runs to make a finding smaller.
+// Defaults of the search for an injected bug: the number of schedules, and the number of runs for shrinking a finding.
 const (
 	ZooSeeds  = 50_000
 	ZooShrink = 40
 )
 
-// explored returns a catalog that has the known mistakes, too, for searches.
-func explored(w IO) *scenario.Catalog {
+// catalogWithBugs returns a catalog that also contains the protocol variants with injected bugs.
+func catalogWithBugs(w IO) *scenario.Catalog {
 	c := w.catalog()
 	c.Registry = w.Own.WithMistakes()
 	return c
 }
 
-// checkZoo hunts for the known mistakes, all or those that are named.
-func checkZoo(ctx context.Context, w IO, o CheckOptions) error {
-	mistakes, err := selectMistakes(o.Mistakes, o.Strategies)
+// checkInjectedBugs searches for the named injected bugs, or for all of them.
+func checkInjectedBugs(ctx context.Context, w IO, o CheckOptions) error {
+	injected, err := selectInjectedBugs(o.Mistakes, o.Strategies)
 	if err != nil {
 		return err
 	}
 	if err := (&explore.Campaign{First: o.First, Seeds: o.Seeds, Jobs: o.Jobs}).Check(); err != nil {
 		return exit.Wrap(exit.Usage, err)
 	}
-	// Each mistake has a worker of its own: making a finding smaller goes step by step.
+	// Each bug gets its own worker, because shrinking a finding is sequential.
 	workers := o.Jobs
 	if workers == 0 {
 		workers = runtime.GOMAXPROCS(0)
 	}
-	c := explored(w)
-	caught := make([]explore.Catch, len(mistakes))
+	c := catalogWithBugs(w)
+	caught := make([]explore.Catch, len(injected))
 	var mu sync.Mutex
 	ended := 0
-	g, hunting := errgroup.WithContext(ctx)
+	g, groupCtx := errgroup.WithContext(ctx)
 	g.SetLimit(workers)
-	for i := range mistakes {
+	for i := range injected {
 		h := explore.Hunt{
-			Catalog: c, Mistake: &mistakes[i], Strategies: o.Strategies, Harm: o.Harm,
-			First: o.First, Seeds: o.Seeds, Jobs: max(workers/len(mistakes), 1), Shrink: o.Shrink,
+			Catalog: c, Mistake: &injected[i], Strategies: o.Strategies, Harm: o.Harm,
+			First: o.First, Seeds: o.Seeds, Jobs: max(workers/len(injected), 1), Shrink: o.Shrink,
 		}
 		g.Go(func() error {
-			got, err := h.Run(hunting)
+			got, err := h.Run(groupCtx)
 			if err != nil {
 				return fmt.Errorf("%s: %w", h.Mistake.Name, err)
 			}
@@ -70,7 +70,7 @@ func checkZoo(ctx context.Context, w IO, o CheckOptions) error {
 			defer mu.Unlock()
 			caught[i] = got
 			if ended++; !w.Quiet {
-				fmt.Fprintf(w.Err, "%d of %d: %s, %s\n", ended, len(mistakes), got.Mistake, seen(&got))
+				fmt.Fprintf(w.Err, "%d of %d: %s, %s\n", ended, len(injected), got.Mistake, describeSearchResult(&got))
 			}
 			return nil
 		})
@@ -87,7 +87,7 @@ func checkZoo(ctx context.Context, w IO, o CheckOptions) error {
 	if w.JSON {
 		err = w.json(caught)
 	} else {
-		err = printZoo(w, caught)
+		err = printInjectedBugs(w, caught)
 	}
 	if err == nil && len(missed) > 0 {
 		return exit.Errorf(exit.Liveness, "not found in %d schedules: %s", o.Seeds, strings.Join(missed, ", "))
@@ -95,8 +95,8 @@ func checkZoo(ctx context.Context, w IO, o CheckOptions) error {
 	return err
 }
 
-// allMistakes returns the injected bugs of protocols and of federations.
-func allMistakes() []zoo.Mistake {
+// allInjectedBugs returns the injected bugs of protocols and of federations.
+func allInjectedBugs() []zoo.Mistake {
 	all := catalog.Mistakes()
 	for _, b := range bugs.All() {
 		all = append(all, zoo.Mistake{
@@ -106,11 +106,11 @@ func allMistakes() []zoo.Mistake {
 	return all
 }
 
-func selectMistakes(names, strategies []string) ([]zoo.Mistake, error) {
+func selectInjectedBugs(names, strategies []string) ([]zoo.Mistake, error) {
 	if len(names) == 0 && len(strategies) > 0 { // federations have other strategies
 		return catalog.Mistakes(), nil
 	}
-	all := allMistakes()
+	all := allInjectedBugs()
 	if len(names) == 0 {
 		return all, nil
 	}
@@ -129,8 +129,8 @@ func selectMistakes(names, strategies []string) ([]zoo.Mistake, error) {
 	return some, nil
 }
 
-// seen describes the result of a hunt in a few words.
-func seen(c *explore.Catch) string {
+// describeSearchResult summarizes the search for one injected bug.
+func describeSearchResult(c *explore.Catch) string {
 	switch {
 	case c.Hidden != "":
 		return "cannot be seen: " + c.Hidden
@@ -140,11 +140,11 @@ func seen(c *explore.Catch) string {
 	return "found by " + c.Shows
 }
 
-func printZoo(w IO, caught []explore.Catch) error {
+func printInjectedBugs(w IO, caught []explore.Catch) error {
 	rows := make([][]string, len(caught))
 	for i := range caught {
 		c := &caught[i]
-		rows[i] = []string{c.Mistake, c.Breaks, "", "", "", seen(c)}
+		rows[i] = []string{c.Mistake, c.Breaks, "", "", "", describeSearchResult(c)}
 		if c.Hidden == "" {
 			rows[i][2], rows[i][3] = fmt.Sprint(c.Schedules), c.Wall.Round(10*time.Millisecond).String()
 		}
@@ -167,11 +167,11 @@ func printZoo(w IO, caught []explore.Catch) error {
 	return err
 }
 
-// listMistakes describes the mistakes for edgebft list.
-func listMistakes() []listed {
-	var all []listed
-	for _, m := range allMistakes() {
-		all = append(all, listed{Name: m.Name, Doc: m.Wrong, Of: m.Of.Name, Breaks: m.Breaks, Paper: m.Source})
+// listInjectedBugs describes the injected bugs for edgebft list.
+func listInjectedBugs() []listEntry {
+	var all []listEntry
+	for _, m := range allInjectedBugs() {
+		all = append(all, listEntry{Name: m.Name, Doc: m.Wrong, Of: m.Of.Name, Breaks: m.Breaks, Paper: m.Source})
 	}
 	return all
 }

@@ -14,8 +14,8 @@ import (
 	"github.com/edgebft/edgebft/experiments/explore"
 )
 
-// The zoo prints a line for each mistake, with a command that shows it again; one that is not found fails.
-func TestCheckZoo(t *testing.T) {
+// The search prints each injected bug with a replay command, and fails if a bug is not found.
+func TestCheckFindsInjectedBugs(t *testing.T) {
 	w, out := capture()
 	o := CheckOptions{Zoo: true, Mistakes: []string{"pbft-hasty", "etcd-raft-hasty"}, First: 1, Seeds: 500, Shrink: 20}
 	require.NoError(t, Check(context.Background(), w, o))

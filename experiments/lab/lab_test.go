@@ -28,7 +28,7 @@ func capture() (IO, *bytes.Buffer) {
 	return IO{Out: &out, Err: new(bytes.Buffer), Quiet: true}, &out
 }
 
-func TestListKnowsEverythingItOffers(t *testing.T) {
+func TestListPrintsEveryCategory(t *testing.T) {
 	if testing.Short() {
 		t.Skip("slow, and adds no coverage for the race detector; run without -short")
 	}
@@ -39,7 +39,7 @@ func TestListKnowsEverythingItOffers(t *testing.T) {
 		w.JSON = true
 		out.Reset()
 		require.NoError(t, List(w, what, ""))
-		var all []listed
+		var all []listEntry
 		require.NoError(t, json.Unmarshal(out.Bytes(), &all))
 		for _, l := range testenv.Sample(all, 3) {
 			require.NotEmpty(t, l.Name)
@@ -62,7 +62,7 @@ func TestSchemasAreJSON(t *testing.T) {
 func TestDryRunIsAScenario(t *testing.T) {
 	w, out := capture()
 	require.NoError(t, Sim(context.Background(), w, SimOptions{Set: []string{"protocol=pbft", "seed=9", "duration=20ms"}, DryRun: true}))
-	// What it prints runs, and is the same scenario again.
+	// The printed scenario resolves to itself, and runs.
 	text := out.String()
 	out.Reset()
 	require.NoError(t, Sim(context.Background(), w, SimOptions{File: text, DryRun: true}))
@@ -94,7 +94,7 @@ func TestTraceFilesAndTranscript(t *testing.T) {
 	err := Trace(context.Background(), w, TraceOptions{Set: set, Files: files[:1]})
 	require.Equal(t, exit.Usage, exit.Code(err), "nothing is overwritten")
 
-	// What fails leaves no file that is in the way of the next try.
+	// A failed trace leaves no file that would block a retry.
 	a, b := filepath.Join(dir, "e.json"), filepath.Join(dir, "e.txt")
 	err = Trace(context.Background(), w, TraceOptions{Set: set, Files: []string{a, b}})
 	require.Equal(t, exit.Usage, exit.Code(err))
@@ -105,7 +105,7 @@ func TestTraceFilesAndTranscript(t *testing.T) {
 	require.NoFileExists(t, a)
 }
 
-func TestTheTranscriptHoldsNothingBack(t *testing.T) {
+func TestTranscriptPrintsBufferedRecords(t *testing.T) {
 	var out bytes.Buffer
 	text := &transcript{limit: 10}
 	text.Record(&netsim.Record{Kind: netsim.RecordSend})
@@ -113,25 +113,25 @@ func TestTheTranscriptHoldsNothingBack(t *testing.T) {
 	require.NotEmpty(t, out.String())
 }
 
-// fleeting is a context that ends when somebody has looked at it so many times.
-type fleeting struct {
+// countdownContext is a context that reports cancellation after a fixed number of calls to Err.
+type countdownContext struct {
 	context.Context
 	left int
 }
 
-func (c *fleeting) Err() error {
+func (c *countdownContext) Err() error {
 	if c.left--; c.left < 0 {
 		return context.Canceled
 	}
 	return nil
 }
 
-// Whoever interrupts a long search hears what it has found, and how it goes on.
+// An interrupted search prints its results so far and the flags that resume it.
 func TestCheckIsInterrupted(t *testing.T) {
 	w, out := capture()
 	errs := new(bytes.Buffer)
 	w.Err = errs
-	err := Check(&fleeting{t.Context(), 5}, w, CheckOptions{Protocol: "pbft", First: 11, Seeds: 40, Jobs: 1})
+	err := Check(&countdownContext{t.Context(), 5}, w, CheckOptions{Protocol: "pbft", First: 11, Seeds: 40, Jobs: 1})
 	require.ErrorIs(t, err, context.Canceled)
 	require.Contains(t, out.String(), "pbft: seeds 11 to 15, ")
 	require.Contains(t, errs.String(), "to resume: --first-seed 16 --seeds 35\n")
@@ -160,8 +160,7 @@ func TestCheckExploresAndShows(t *testing.T) {
 	}
 }
 
-// The worst finding gives the code, every one is printed, and what no checker decided
-// is no success.
+// The worst finding determines the exit code, every finding is printed, and undecided schedules do not count as passed.
 func TestAllFindingsOfACampaignCount(t *testing.T) {
 	c := run.Catalog()
 	sp, err := explore.NewSpace(c, "pbft")
@@ -183,9 +182,8 @@ func TestAllFindingsOfACampaignCount(t *testing.T) {
 	require.NoError(t, campaignVerdict(explore.NewSimulator(c), sp, sum(0), 0))
 }
 
-// Usage errors of a calibration are found before it measures, the file that it is to
-// write among them.
-func TestCalibrationBeginsWithItsInput(t *testing.T) {
+// Usage errors, including an existing output file, are reported before the measurement starts.
+func TestCalibrateValidatesOptionsFirst(t *testing.T) {
 	w, _ := capture()
 	taken := filepath.Join(t.TempDir(), "pi.yaml")
 	require.NoError(t, os.WriteFile(taken, []byte("a"), 0o644))
@@ -205,10 +203,10 @@ func TestReproduceLinesSurviveAShell(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, s.Name, back.Name)
 	require.Equal(t, s.ID(), back.ID())
-	require.Equal(t, `'it'\''s'`, shellWord("it's"))
+	require.Equal(t, `'it'\''s'`, shellQuote("it's"))
 }
 
-func TestNothingIsOverwritten(t *testing.T) {
+func TestWriteNewRefusesExistingFile(t *testing.T) {
 	p := filepath.Join(t.TempDir(), "profile.yaml")
 	require.NoError(t, writeNew(p, []byte("a")))
 	require.ErrorContains(t, writeNew(p, []byte("b")), "exists")
@@ -217,7 +215,7 @@ func TestNothingIsOverwritten(t *testing.T) {
 	require.Equal(t, "a", string(b))
 }
 
-// Runs in anarchy are no findings, but nobody shall take them for passes.
+// Runs in anarchy are not findings, but the summary must distinguish them from passes.
 func TestSummaryNamesAnarchy(t *testing.T) {
 	var out bytes.Buffer
 	s := explore.Summary{Protocol: "xft", Ran: 9, Wall: time.Second, Strategies: []explore.Counts{{Ran: 9, OK: 5, Anarchy: 6, Excused: map[string]int{explore.ExcuseAnarchy: 3, explore.ExcuseAnarchyStalled: 1}}}}
@@ -230,7 +228,7 @@ func TestSummaryNamesAnarchy(t *testing.T) {
 	require.NotContains(t, out.String(), "anarchy:")
 }
 
-// A trace is recorded around what is asked for; two runs make one page.
+// A trace covers the window around the requested event, and two runs can share one HTML page.
 func TestTraceLooksForEventsAndComparesRuns(t *testing.T) {
 	dir := t.TempDir()
 	set := []string{"protocol=pbft", "clients=1", "window={warmup: 0s, measure: 20ms}", "faults=[{kind: crash, nodes: [3], at: 10ms}]"}

@@ -25,8 +25,8 @@ import (
 	"github.com/edgebft/edgebft/workloads/market/founding"
 )
 
-// listed is one line of edgebft list.
-type listed struct {
+// listEntry is one line of edgebft list.
+type listEntry struct {
 	Name string `json:"name"`
 	Doc  string `json:"doc"`
 	// For protocols only.
@@ -35,9 +35,9 @@ type listed struct {
 	Finality   string   `json:"finality,omitempty"`
 	Hosts      []string `json:"hosts,omitempty"`
 	Paper      string   `json:"paper,omitempty"`
-	// Throughput is nil if the protocol declares no share.
+	// Throughput is nil if the protocol does not declare a guaranteed share of throughput.
 	Throughput *throughputShare `json:"throughput,omitempty"`
-	// For mistakes only: Of is the correct protocol, Breaks the property that does not hold any more.
+	// For injected bugs only: Of is the correct protocol, and Breaks is the property that the bug violates.
 	Of     string `json:"of,omitempty"`
 	Breaks string `json:"breaks,omitempty"`
 	// Question belongs to suites only.
@@ -45,7 +45,7 @@ type listed struct {
 	Options  []option `json:"options,omitempty"`
 	// Keys belong to faults only.
 	Keys []faultKey `json:"keys,omitempty"`
-	// Source of a topology or profile is its file, to be changed and given back.
+	// Source is the file content of a topology or profile, which users can edit and pass to other commands.
 	Source string `json:"source,omitempty"`
 }
 
@@ -61,7 +61,8 @@ type option struct {
 	Default string `json:"default"`
 	Allowed string `json:"allowed"`
 	Doc     string `json:"doc"`
-	// AtLeast is the rule of a timeout that follows the topology, in the delays R and C of docs/concepts/timeouts.md.
+	// AtLeast is the lower bound of a topology-dependent timeout, as a formula in the delays R and C of
+	// docs/concepts/timeouts.md.
 	AtLeast string `json:"at_least,omitempty"`
 	// Tune lists the values that edgebft tune tries.
 	Tune []string `json:"tune,omitempty"`
@@ -75,7 +76,7 @@ func List(w IO, what, name string) error {
 	if what == "topologies" && strings.ContainsAny(name, `./\`) {
 		return ListTopology(w, name)
 	}
-	var all []listed
+	var all []listEntry
 	switch what {
 	case "protocols":
 		all = listProtocols(w.catalog().Registry)
@@ -92,12 +93,12 @@ func List(w IO, what, name string) error {
 	case "faults":
 		all = listFaults()
 	case "points":
-		all = listPoints(w.catalog())
+		all = listFailpoints(w.catalog())
 	case "mistakes":
-		all = listMistakes()
+		all = listInjectedBugs()
 	case "workloads":
 		for _, a := range w.catalog().Apps {
-			all = append(all, listed{Name: a.Name, Doc: a.Doc, Options: options(a.Options)})
+			all = append(all, listEntry{Name: a.Name, Doc: a.Doc, Options: describeOptions(a.Options)})
 		}
 	case "topologies":
 		for _, n := range topology.Names() {
@@ -109,16 +110,16 @@ func List(w IO, what, name string) error {
 			if err != nil {
 				return err
 			}
-			all = append(all, listed{Name: n, Doc: t.Doc, Source: string(source)})
+			all = append(all, listEntry{Name: n, Doc: t.Doc, Source: string(source)})
 		}
 		for _, t := range w.Own.Named() {
-			all = append(all, listed{Name: t.Name, Doc: t.Doc, Source: string(t.Source)})
+			all = append(all, listEntry{Name: t.Name, Doc: t.Doc, Source: string(t.Source)})
 		}
 	case "profiles":
 		return listProfiles(w, name)
 	case "metrics":
 		for _, m := range stats.Metrics() {
-			all = append(all, listed{Name: m.Name, Doc: m.Axis()})
+			all = append(all, listEntry{Name: m.Name, Doc: m.Axis()})
 		}
 	case "suites":
 		for _, n := range suite.Names() {
@@ -126,7 +127,7 @@ func List(w IO, what, name string) error {
 			if err != nil {
 				return err
 			}
-			all = append(all, listed{Name: n, Doc: s.Doc, Question: s.Question})
+			all = append(all, listEntry{Name: n, Doc: s.Doc, Question: s.Question})
 		}
 	default:
 		return exit.Errorf(exit.Usage, "cannot list %q%s", what, protocols.Suggest(what, Listable))
@@ -135,14 +136,14 @@ func List(w IO, what, name string) error {
 		var names []string
 		for _, l := range all {
 			if names = append(names, l.Name); l.Name == name {
-				return detail(w, l)
+				return printDetails(w, l)
 			}
 		}
 		return exit.Errorf(exit.Usage, "no %q among the %s%s", name, what, protocols.Suggest(name, names))
 	}
 	if w.JSON {
 		for i := range all {
-			all[i].Source = "" // one item has details, a list has none
+			all[i].Source = "" // the source is printed only for a single entry
 		}
 		return w.json(all)
 	}
@@ -150,7 +151,7 @@ func List(w IO, what, name string) error {
 }
 
 // writeList prints the table of a category.
-func writeList(w IO, what string, all []listed) error {
+func writeList(w IO, what string, all []listEntry) error {
 	footer, total := "", len(all)
 	if w.Brief {
 		all = mainEntries(what, all, w.Own)
@@ -193,8 +194,8 @@ const legend = `faults: crash: replicas stop; byzantine: arbitrary faults; cross
 finality: immediate: execution is final; speculative: a replica may roll back, but never a request that a client has completed
 `
 
-// listPoints lists the points of all protocols, which share many, and of the hosts.
-func listPoints(c *scenario.Catalog) []listed {
+// listFailpoints lists the failpoints of all protocols and of the hosts, without duplicates.
+func listFailpoints(c *scenario.Catalog) []listEntry {
 	found := slices.Clone(c.Points)
 	for _, name := range c.Registry.Names() {
 		if e, err := c.Registry.Lookup(name); err == nil {
@@ -203,21 +204,21 @@ func listPoints(c *scenario.Catalog) []listed {
 	}
 	slices.SortFunc(found, func(a, b protocols.Point) int { return strings.Compare(a.Name, b.Name) })
 	found = slices.CompactFunc(found, func(a, b protocols.Point) bool { return a.Name == b.Name })
-	all := make([]listed, len(found))
+	all := make([]listEntry, len(found))
 	for i, p := range found {
-		all[i] = listed{Name: p.Name, Doc: p.Doc}
+		all[i] = listEntry{Name: p.Name, Doc: p.Doc}
 	}
 	return all
 }
 
-func listProtocols(reg *protocols.Registry) []listed {
-	var all []listed
+func listProtocols(reg *protocols.Registry) []listEntry {
+	var all []listEntry
 	for _, name := range reg.Names() {
 		e, err := reg.Lookup(name)
 		if err != nil {
 			continue
 		}
-		l := listed{Name: name, Doc: e.Doc, FaultModel: e.FaultModel.String(), Finality: e.Finality.String(), Paper: e.Paper, Options: options(e.Options)}
+		l := listEntry{Name: name, Doc: e.Doc, FaultModel: e.FaultModel.String(), Finality: e.Finality.String(), Paper: e.Paper, Options: describeOptions(e.Options)}
 		if e.Throughput.AfterGST > 0 {
 			l.Throughput = (*throughputShare)(&e.Throughput)
 		}
@@ -237,7 +238,7 @@ func listProtocols(reg *protocols.Registry) []listed {
 	return all
 }
 
-func options(decl []protocols.Option) []option {
+func describeOptions(decl []protocols.Option) []option {
 	var out []option
 	for _, d := range decl {
 		o := option{Name: d.Name, Default: d.Format(d.Default), Doc: d.Doc, Allowed: d.Format(d.Min) + " to " + d.Format(d.Max)}
@@ -263,7 +264,7 @@ func options(decl []protocols.Option) []option {
 	return out
 }
 
-func detail(w IO, l listed) error {
+func printDetails(w IO, l listEntry) error {
 	if w.JSON {
 		return w.json(l)
 	}
@@ -307,7 +308,7 @@ func detail(w IO, l listed) error {
 	return err
 }
 
-// UnknownFlag adds the nearest flag to an error about an unknown one.
+// UnknownFlag adds a suggestion of the most similar flag to an unknown-flag error.
 func UnknownFlag(err error, name string, known []string) error {
 	return fmt.Errorf("%w%s", err, protocols.Suggest(name, known))
 }
@@ -316,9 +317,9 @@ func UnknownFlag(err error, name string, known []string) error {
 func Schema(w IO, what string) error {
 	switch what {
 	case "scenario":
-		return w.json(w.known(scenario.JSONSchema()))
+		return w.json(w.withOwnInstances(scenario.JSONSchema()))
 	case "suite":
-		return w.json(w.known(suite.JSONSchema()))
+		return w.json(w.withOwnInstances(suite.JSONSchema()))
 	case "result":
 		return w.json(result.JSONSchema())
 	case "choose":
@@ -339,9 +340,8 @@ func Schema(w IO, what string) error {
 	return exit.Errorf(exit.Usage, "unknown schema %q%s", what, protocols.Suggest(what, []string{"scenario", "suite", "result", "topology", "choose", "cluster", "node", "genesis", "founders", "entry"}))
 }
 
-// known returns a schema in which the program's own instances are added wherever those of compositions are
-// listed.
-func (w IO) known(schema map[string]any) map[string]any {
+// withOwnInstances adds the program's own instances to every enumeration of composition instances in a schema.
+func (w IO) withOwnInstances(schema map[string]any) map[string]any {
 	if w.Own == nil {
 		return schema
 	}

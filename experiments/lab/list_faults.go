@@ -19,9 +19,9 @@ type faultKey struct {
 	Doc      string `json:"doc"`
 }
 
-func listFaults() (all []listed) {
+func listFaults() (all []listEntry) {
 	for _, kind := range scenario.FaultKinds() {
-		l, accepted := listed{Name: kind.Name, Doc: kind.Doc}, slices.Concat(kind.Need, kind.May, []string{"at", "on"})
+		l, accepted := listEntry{Name: kind.Name, Doc: kind.Doc}, slices.Concat(kind.Need, kind.May, []string{"at", "on"})
 		if !kind.Instant {
 			accepted = append(accepted, "for")
 		}
@@ -35,16 +35,16 @@ func listFaults() (all []listed) {
 	return all
 }
 
-func describeAttacks(attacks []protocols.Attack) (all []listed) {
+func describeAttacks(attacks []protocols.Attack) (all []listEntry) {
 	for _, a := range attacks {
-		all = append(all, listed{Name: a.Name, Doc: a.Doc, Options: options(a.Options)})
+		all = append(all, listEntry{Name: a.Name, Doc: a.Doc, Options: describeOptions(a.Options)})
 	}
 	return all
 }
 
 // listAttacks resolves the argument of "list attacks": a generic attack, PROTOCOL or PROTOCOL/ATTACK. It returns the
 // attacks in scope and the name of the requested attack, if any. Protocols may use one name for different attacks.
-func listAttacks(c *scenario.Catalog, argument string) (all []listed, name string, err error) {
+func listAttacks(c *scenario.Catalog, argument string) (all []listEntry, name string, err error) {
 	requested := func(a protocols.Attack) bool { return a.Name == argument }
 	if argument == "" || slices.ContainsFunc(c.Attacks, requested) {
 		return describeAttacks(c.Attacks), argument, nil

@@ -17,14 +17,14 @@ var mainNames = map[string][]string{
 }
 
 // mainEntries returns the entries that the program adds to a category, followed by the main built-in entries.
-func mainEntries(category string, all []listed, own *catalog.Own) []listed {
+func mainEntries(category string, all []listEntry, own *catalog.Own) []listEntry {
 	if mainNames[category] == nil {
 		return all
 	}
 	names := slices.Concat(ownNames(own)[category], mainNames[category])
-	rank := func(l listed) int { return slices.Index(names, l.Name) }
-	main := slices.DeleteFunc(slices.Clone(all), func(l listed) bool { return rank(l) < 0 })
-	slices.SortFunc(main, func(a, b listed) int { return rank(a) - rank(b) })
+	rank := func(l listEntry) int { return slices.Index(names, l.Name) }
+	main := slices.DeleteFunc(slices.Clone(all), func(l listEntry) bool { return rank(l) < 0 })
+	slices.SortFunc(main, func(a, b listEntry) int { return rank(a) - rank(b) })
 	return main
 }
 

@@ -29,8 +29,8 @@ func TestBriefListsBeginWithOwnEntries(t *testing.T) {
 		Protocols:    []protocols.Entry{{Name: "mine"}, {Name: "chain"}},
 		Applications: []workloads.App{{Name: "store"}},
 	}
-	all := []listed{{Name: "chain"}, {Name: "kv"}, {Name: "mine"}, {Name: "prime"}, {Name: "quorum"}, {Name: "store"}}
-	require.Equal(t, []listed{{Name: "mine"}, {Name: "chain"}, {Name: "quorum"}}, mainEntries("protocols", all, own))
-	require.Equal(t, []listed{{Name: "store"}, {Name: "kv"}}, mainEntries("workloads", all, own))
+	all := []listEntry{{Name: "chain"}, {Name: "kv"}, {Name: "mine"}, {Name: "prime"}, {Name: "quorum"}, {Name: "store"}}
+	require.Equal(t, []listEntry{{Name: "mine"}, {Name: "chain"}, {Name: "quorum"}}, mainEntries("protocols", all, own))
+	require.Equal(t, []listEntry{{Name: "store"}, {Name: "kv"}}, mainEntries("workloads", all, own))
 	require.Equal(t, all, mainEntries("faults", all, own))
 }

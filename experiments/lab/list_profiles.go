@@ -14,12 +14,12 @@ import (
 )
 
 type listedProfile struct {
-	listed
+	listEntry
 	Constants []profile.Constant `json:"constants"`
 }
 
 func describeProfile(p *profile.Profile) listedProfile {
-	return listedProfile{listed{Name: p.Name, Doc: fmt.Sprintf("%d cores, %s", p.Cores, p.Origin)}, p.Constants()}
+	return listedProfile{listEntry{Name: p.Name, Doc: fmt.Sprintf("%d cores, %s", p.Cores, p.Origin)}, p.Constants()}
 }
 
 // listProfiles prints the embedded profiles, or the details of one profile or file.

@@ -22,5 +22,5 @@ func ListTopology(w IO, name string, set ...string) error {
 	if err != nil {
 		return exit.Wrap(exit.Usage, err)
 	}
-	return detail(w, listed{Name: t.Name, Doc: t.Doc, Source: string(source.Data)})
+	return printDetails(w, listEntry{Name: t.Name, Doc: t.Doc, Source: string(source.Data)})
 }

@@ -21,8 +21,7 @@ import (
 	"github.com/edgebft/edgebft/internal/harness/testenv"
 )
 
-// TestMain makes this program its own daemon, and a server of echoes, when it is called so, as
-// cmd/edgebft is.
+// TestMain runs the daemon or the echo server if the test binary is invoked under that name, as cmd/edgebft does.
 func TestMain(m *testing.M) {
 	switch filepath.Base(os.Args[0]) {
 	case node.DaemonName:
@@ -37,21 +36,21 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// without edgebftd in PATH, so that this program is the daemon.
-func without(t *testing.T) { t.Setenv("PATH", t.TempDir()) }
+// useTestBinaryAsDaemon removes edgebftd from PATH, so that the test binary serves as the daemon.
+func useTestBinaryAsDaemon(t *testing.T) { t.Setenv("PATH", t.TempDir()) }
 
-// both is a suite of one short cell that runs in both modes.
-const both = `suite: both
+// bothModesSuite is a suite of one short cell that runs in both modes.
+const bothModesSuite = `suite: both
 base: {protocol: pbft, clients: 4, workload: {app: kv, kind: closed, keys: 16}, window: {warmup: 50ms, measure: 500ms, cooldown: 50ms}}
 figures: [{kind: tput-latency}]
 `
 
-// One suite runs in the simulator and on real processes. The results lie apart, have one
-// schema, and are drawn alike; a second sweep finds nothing to do.
+// One suite runs in the simulator and on real processes. The results are stored separately, share one schema, and are
+// plotted the same way. A second sweep has nothing to run.
 func TestSweepOnRealProcesses(t *testing.T) {
 	testenv.Campaign(t)
-	without(t)
-	_, o := inRoom(t, "both.yaml", both)
+	useTestBinaryAsDaemon(t)
+	_, o := tempSuite(t, "both.yaml", bothModesSuite)
 	o.Jobs = 0
 	w, _ := capture()
 	require.NoError(t, Sweep(context.Background(), w, o))
@@ -59,7 +58,7 @@ func TestSweepOnRealProcesses(t *testing.T) {
 	w, out := capture()
 	w.JSON = true
 	require.NoError(t, Sweep(context.Background(), w, o))
-	var rep swept
+	var rep sweepOutput
 	require.NoError(t, json.Unmarshal(out.Bytes(), &rep))
 	require.Len(t, rep.Cells, 1)
 	require.Equal(t, result.OK, rep.Cells[0].State, rep.Cells[0].Reason)
@@ -97,7 +96,7 @@ func TestSweepOnRealProcesses(t *testing.T) {
 // A scenario of mode local runs on real processes, in one command.
 func TestSimOfModeLocal(t *testing.T) {
 	testenv.Unix(t, "real replicas")
-	without(t)
+	useTestBinaryAsDaemon(t)
 	t.Chdir(t.TempDir())
 	w, out := capture()
 	w.JSON = true
@@ -113,14 +112,14 @@ func TestSimOfModeLocal(t *testing.T) {
 	require.Empty(t, entries)
 }
 
-// An interrupted run says so, and leaves nothing.
+// An interrupted run returns exit.Interrupted and leaves no files.
 func TestSimOfModeLocalInterrupted(t *testing.T) {
 	testenv.Unix(t, "real replicas")
-	without(t)
+	useTestBinaryAsDaemon(t)
 	t.Chdir(t.TempDir())
 	ctx, cancel := context.WithCancel(context.Background())
 	w, _ := capture()
-	w.Quiet, w.Err = false, writer(func() { cancel() }) // as soon as it says how far it is
+	w.Quiet, w.Err = false, callbackWriter(func() { cancel() }) // cancel at the first progress report
 	err := Sim(ctx, w, SimOptions{Set: []string{"mode=local", "protocol=pbft", "clients=4", "duration=1h"}})
 	require.Equal(t, exit.Interrupted, exit.Code(err), "%v", err)
 	entries, err := os.ReadDir(".")
@@ -128,10 +127,10 @@ func TestSimOfModeLocalInterrupted(t *testing.T) {
 	require.Empty(t, entries)
 }
 
-// writer calls a function for everything that is written.
-type writer func()
+// callbackWriter calls a function for everything that is written.
+type callbackWriter func()
 
-func (w writer) Write(b []byte) (int, error) {
+func (w callbackWriter) Write(b []byte) (int, error) {
 	w()
 	return len(b), nil
 }

@@ -18,14 +18,14 @@ import (
 	"github.com/edgebft/edgebft/experiments/suite"
 )
 
-// sshForCells returns the options of a bench for the cells. The controller connects to each replica and gateway, and
-// to their metrics.
+// sshForCells returns the options for connecting to the machines that run the cells. The controller needs a port for
+// each replica and gateway, and another for its metrics.
 func (w IO) sshForCells(o remote.Options, cells []*suite.Cell) remote.Options {
 	o.Ports = 2
 	if slices.ContainsFunc(cells, func(c *suite.Cell) bool { return c.Scenario.Gateways.Options().Count > 0 }) {
 		o.Ports = 4
 	}
-	return w.ssh(o)
+	return w.sshOptions(o)
 }
 
 // previewCheck runs a check of machines for a dry run that prints a plan. Problems are only a warning, so that scripts
@@ -43,7 +43,7 @@ func (w IO) previewCheck(ctx context.Context, check func(context.Context) error)
 
 // previewBench checks the machines that the cells would run on, if the options name any.
 func (w IO) previewBench(ctx context.Context, o *MachineOptions, cells ...*suite.Cell) error {
-	if !o.named() || machinesNeeded(cells) == 0 {
+	if !o.hasMachines() || machinesNeeded(cells) == 0 {
 		return nil
 	}
 	return w.previewCheck(ctx, func(ctx context.Context) error {
@@ -61,13 +61,13 @@ func (w IO) previewNewHosts(ctx context.Context, c *deploy.Cluster, o remote.Opt
 		return nil
 	}
 	return w.previewCheck(ctx, func(ctx context.Context) error {
-		return remote.CheckNewHosts(ctx, c.Cluster, w.ssh(o), hosts)
+		return remote.CheckNewHosts(ctx, c.Cluster, w.sshOptions(o), hosts)
 	})
 }
 
-// removeUnusedStore returns a function that removes the results directory and its parents, if they do not exist now and
-// are empty then. A sweep whose machines are refused thus leaves nothing.
-func (x *opened) removeUnusedStore() func() {
+// unusedStoreCleanup returns a function that removes the results directory and its parents if they were created after
+// this call and are still empty. A sweep whose machines fail their checks thus leaves nothing behind.
+func (x *openedSuite) unusedStoreCleanup() func() {
 	var missing []string
 	for dir := x.store.Dir; dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
 		if _, err := os.Lstat(dir); err != nil {

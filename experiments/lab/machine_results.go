@@ -20,8 +20,8 @@ import (
 	"github.com/edgebft/edgebft/experiments/sweep"
 )
 
-// observed returns run, extended to record the machines of cells of mode cluster. b may be nil.
-func observed(b *remote.Bench, run sweep.Run) sweep.Run {
+// withMachineInfo wraps run so that cells in mode cluster also record their machines. b may be nil.
+func withMachineInfo(b *remote.Bench, run sweep.Run) sweep.Run {
 	return func(ctx context.Context, c *suite.Cell) (*result.Outcome, error) {
 		if b == nil || c.Scenario.Mode != scenario.Cluster {
 			return run(ctx, c)
@@ -46,9 +46,9 @@ func sweepOn(ctx context.Context, b *remote.Bench, cfg sweep.Config) (rep *sweep
 
 // selectStore selects the first of the directories SUITE, SUITE.2, SUITE.3 and so on that has no results of other
 // machines.
-func (x *opened) selectStore(ctx context.Context, w IO, o SweepOptions) error {
+func (x *openedSuite) selectStore(ctx context.Context, w IO, o SweepOptions) error {
 	need := machinesNeeded(x.cells)
-	if need == 0 || !o.Machines.named() || !store.IsStore(x.store.Dir) && calibratedMachines(x.store) == nil {
+	if need == 0 || !o.Machines.hasMachines() || !store.IsStore(x.store.Dir) && calibratedMachines(x.store) == nil {
 		return nil
 	}
 	c, err := o.Machines.cluster(ctx, w)
@@ -60,19 +60,19 @@ func (x *opened) selectStore(ctx context.Context, w IO, o SweepOptions) error {
 	if err != nil {
 		return err
 	}
-	if x.suite.Calibrates() { // it uses only the machines of its largest cluster that fits
+	if x.suite.Calibrates() { // such a suite uses only the machines for its largest cluster that fits
 		fitting := slices.DeleteFunc(slices.Clone(x.cells), func(c *suite.Cell) bool { return c.Scenario.N > len(machines) })
 		if machines = machines[:machinesNeeded(fitting)]; len(machines) == 0 {
 			return nil
 		}
 	}
 	first := x.store.Dir
-	other, unknown := otherMachine(x.store, machines)
+	other, unknown := machineDifference(x.store, machines)
 	for i := 2; other != ""; i++ {
 		next := store.At(fmt.Sprintf("%s.%d", first, i))
 		fmt.Fprintf(w.Err, "%s has results of other machines (%s); continuing in %s\n", x.store.Dir, other, next.Dir)
 		x.store = next
-		other, unknown = otherMachine(x.store, machines)
+		other, unknown = machineDifference(x.store, machines)
 	}
 	if unknown {
 		fmt.Fprintf(w.Err, "%s has results that do not record their machines; if these machines are different, "+
@@ -81,9 +81,9 @@ func (x *opened) selectStore(ctx context.Context, w IO, o SweepOptions) error {
 	return nil
 }
 
-// otherMachine describes a difference between the given machines and those of a store, or returns "". unknown reports
-// cells that do not record their machines.
-func otherMachine(s *store.Store, machines []result.Machine) (difference string, unknown bool) {
+// machineDifference describes how the given machines differ from the machines recorded in a store, or returns "".
+// unknown is set if some cells do not record their machines.
+func machineDifference(s *store.Store, machines []result.Machine) (difference string, unknown bool) {
 	if n := len(calibratedMachines(s)); n > 0 && n != len(machines) {
 		return fmt.Sprintf("%d were calibrated, not %d", n, len(machines)), false
 	}
@@ -120,7 +120,7 @@ func recordedMachines(s *store.Store) (list []result.Machine, unknown bool) {
 // lacks.
 func mergeMachines(dst, src *store.Store) error {
 	machines, _ := recordedMachines(src)
-	if other, _ := otherMachine(dst, machines); other != "" && len(machines) > 0 {
+	if other, _ := machineDifference(dst, machines); other != "" && len(machines) > 0 {
 		return exit.Errorf(exit.Usage, "%s has results of other machines than %s (%s); edgebft compare shows their "+
 			"difference", dst.Dir, src.Dir, other)
 	}

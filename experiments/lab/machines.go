@@ -15,22 +15,23 @@ import (
 	"github.com/edgebft/edgebft/experiments/suite"
 )
 
-// MachineOptions say where scenarios of mode cluster run.
+// MachineOptions select the machines for scenarios in mode cluster.
 type MachineOptions struct {
-	// Cluster is the directory of a cluster whose machines these are; "" takes Machines.
+	// Cluster is the directory of a cluster whose machines are used. If it is empty, Machines lists them.
 	Cluster string
 	remote.Options
 
 	opened *node.Cluster // opening waits for unreachable replicas, so it is done once
 }
 
-// named reports whether there are any.
-func (o *MachineOptions) named() bool { return o.Cluster != "" || len(o.Machines) > 0 }
+// hasMachines reports whether the options specify any machines.
+func (o *MachineOptions) hasMachines() bool { return o.Cluster != "" || len(o.Machines) > 0 }
 
-// bench connects to machines for those of the cells that are due and have mode cluster, or returns nil if there are none. The caller closes it.
-func (w IO) bench(ctx context.Context, o *MachineOptions, cells, due []*suite.Cell) (*remote.Bench, error) {
-	away := func(c *suite.Cell) bool { return c.Scenario.Mode == scenario.Cluster }
-	if o.named() && !slices.ContainsFunc(cells, away) {
+// openBench connects to the machines that the due cells in mode cluster need. It returns nil if no such cell is due.
+// The caller must close the result.
+func (w IO) openBench(ctx context.Context, o *MachineOptions, cells, due []*suite.Cell) (*remote.Bench, error) {
+	isRemote := func(c *suite.Cell) bool { return c.Scenario.Mode == scenario.Cluster }
+	if o.hasMachines() && !slices.ContainsFunc(cells, isRemote) {
 		return nil, exit.Errorf(exit.Usage, "remote machines are specified but this mode does not use them; add --mode %s", scenario.Cluster)
 	}
 	need := machinesNeeded(due)
@@ -67,8 +68,8 @@ func (o *MachineOptions) cluster(ctx context.Context, w IO) (*node.Cluster, erro
 	return o.opened, nil
 }
 
-// ssh completes the options of package remote.
-func (w IO) ssh(o remote.Options) remote.Options {
+// sshOptions adds this program's binaries and progress output to o.
+func (w IO) sshOptions(o remote.Options) remote.Options {
 	o.Programs = remote.Programs(o.Programs, w.Own.Program() != "")
 	o.Say = func(format string, args ...any) {
 		if !w.Quiet {
@@ -78,9 +79,9 @@ func (w IO) ssh(o remote.Options) remote.Options {
 	return o
 }
 
-// runOptions returns the options for real processes, here or on a bench, which may be nil.
+// runOptions returns the options for running real processes on the machines of b, or locally if b is nil.
 func runOptions(w IO, dir string, b *remote.Bench) deploy.RunOptions {
-	o := deploy.RunOptions{Dir: dir, Logger: warnings(w.Err)}
+	o := deploy.RunOptions{Dir: dir, Logger: warningLogger(w.Err)}
 	if b != nil {
 		o.Machines = b
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/remote"
 )
 
-// Mode cluster and machines belong together, and a cluster on this machine has none.
+// Mode cluster requires remote machines, and other modes reject them. A local cluster does not provide any.
 func TestMachinesAndModes(t *testing.T) {
 	named := MachineOptions{Options: remote.Options{Machines: []string{"pi1"}}}
 	t.Chdir(t.TempDir())

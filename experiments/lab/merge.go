@@ -13,22 +13,22 @@ import (
 	"github.com/edgebft/edgebft/experiments/sweep"
 )
 
-// merged describes one pair of directories in the output of edgebft sweep merge --json.
-type merged struct {
+// mergePair describes one pair of directories in the output of edgebft sweep merge --json.
+type mergePair struct {
 	Into string `json:"into"`
 	From string `json:"from"`
 	*store.MergeReport
 }
 
-// SweepMerge adds the cells of other directories to the first one: those of one suite,
-// or of all suites below roots such as results/. Nothing is overwritten; conflicts end
-// with exit.Invalid, because one of two equal runs must be wrong.
+// SweepMerge copies the cells of the directories from into the directory into. Each directory holds either one suite
+// or, like results/, several suites. Nothing is overwritten. A conflict returns exit.Invalid, because identical runs
+// must have the same outcome.
 func SweepMerge(w IO, into string, from []string) error {
 	pairs, err := mergePairs(into, from)
 	if err != nil {
 		return err
 	}
-	all := []merged{}
+	all := []mergePair{}
 	conflicts := 0
 	for i, p := range pairs {
 		dst, err := store.Open(p.Into)
@@ -67,14 +67,14 @@ func SweepMerge(w IO, into string, from []string) error {
 
 // mergePairs pairs the directories to merge with their targets, in the order of the targets. It creates
 // nothing.
-func mergePairs(into string, from []string) ([]merged, error) {
-	var pairs []merged
+func mergePairs(into string, from []string) ([]mergePair, error) {
+	var pairs []mergePair
 	for _, path := range from {
 		if store.IsStore(path) {
 			if names, err := store.Below(into); err == nil && len(names) > 0 && !store.IsStore(into) {
-				return nil, exit.Errorf(exit.Usage, "%s holds one suite and %s several (%s); name the directory that it belongs to, for example %s", path, into, strings.Join(names, ", "), filepath.Join(into, filepath.Base(path)))
+				return nil, exit.Errorf(exit.Usage, "%s holds one suite, but %s holds several (%s); name the directory that it belongs to, for example %s", path, into, strings.Join(names, ", "), filepath.Join(into, filepath.Base(path)))
 			}
-			pairs = append(pairs, merged{Into: into, From: path})
+			pairs = append(pairs, mergePair{Into: into, From: path})
 			continue
 		}
 		names, err := store.Below(path)
@@ -85,17 +85,17 @@ func mergePairs(into string, from []string) ([]merged, error) {
 		case len(names) == 0:
 			return nil, exit.Errorf(exit.Usage, "%s holds no results; name the directory of a suite, for example results/quickstart, or one that holds such directories", path)
 		case store.IsStore(into):
-			return nil, exit.Errorf(exit.Usage, "%s holds one suite and %s several (%s); name one of them", into, path, strings.Join(names, ", "))
+			return nil, exit.Errorf(exit.Usage, "%s holds one suite, but %s holds several (%s); name one of them", into, path, strings.Join(names, ", "))
 		}
 		for _, name := range names {
-			pairs = append(pairs, merged{Into: filepath.Join(into, name), From: filepath.Join(path, name)})
+			pairs = append(pairs, mergePair{Into: filepath.Join(into, name), From: filepath.Join(path, name)})
 		}
 	}
 	sort.SliceStable(pairs, func(i, j int) bool { return pairs[i].Into < pairs[j].Into })
 	return pairs, nil
 }
 
-func writeMerged(w IO, all []merged) error {
+func writeMerged(w IO, all []mergePair) error {
 	var rows [][]string
 	for _, m := range all {
 		note := ""

@@ -16,8 +16,8 @@ import (
 	"github.com/edgebft/edgebft/experiments/exit"
 )
 
-// A run that answers nobody has no latency and no cost, and is no success.
-func TestNobodyAnswered(t *testing.T) {
+// A run in which no request is answered fails, and reports neither latency nor cost.
+func TestRunWithoutRepliesFails(t *testing.T) {
 	w, out := capture()
 	o := SimOptions{File: "{protocol: pbft, options: {view_change_timeout: 2s}, duration: 1s, faults: [{kind: crash, nodes: [0]}]}"}
 	err := Sim(context.Background(), w, o)
@@ -43,9 +43,9 @@ func TestNobodyAnswered(t *testing.T) {
 	}
 }
 
-// A recorded load is played and measured to its end, unless the scenario says how much of it is; then the result says
-// what is left out.
-func TestARecordedLoadIsNotCutWithoutAWord(t *testing.T) {
+// A recorded load is measured in full by default. If the scenario sets a shorter window, the result reports how many
+// requests were not measured.
+func TestUnmeasuredRecordedRequestsAreReported(t *testing.T) {
 	dir := t.TempDir()
 	var trace strings.Builder
 	trace.WriteString("t_ms,class,key\n")

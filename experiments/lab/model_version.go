@@ -45,7 +45,7 @@ func noteRepeatedModel(w IO, path string, version int) {
 
 // explainReruns reports how many of the missing cells were recorded with another model version, and sets their reasons.
 // list holds the statuses of cells.
-func (x *opened) explainReruns(w IO, cells []*suite.Cell, list []store.CellStatus) error {
+func (x *openedSuite) explainReruns(w IO, cells []*suite.Cell, list []store.CellStatus) error {
 	missing := 0
 	for _, st := range list {
 		if st.Status == store.Missing {

@@ -60,7 +60,7 @@ func asModel1(t *testing.T, from string) *store.Store {
 
 func TestOlderModelKeepsSharedCellsAndSearches(t *testing.T) {
 	w, _ := capture()
-	_, o := inRoom(t, "tiny.yaml", tiny+`auto: {from: 1k/s, to: 2k/s}
+	_, o := tempSuite(t, "tiny.yaml", tinySuite+`auto: {from: 1k/s, to: 2k/s}
 runs:
   - {name: first}
   - {name: shared}
@@ -72,9 +72,9 @@ profiles: {other: {base.window.measure: 40ms}}
 		require.NoError(t, Sweep(t.Context(), w, o))
 	}
 	table := func(dir string) (rows []string) {
-		x, err := recorded(w, dir)
+		x, err := openResultsDir(w, dir)
 		require.NoError(t, err)
-		in, err := x.report(nil)
+		in, err := x.reportInput(nil)
 		require.NoError(t, err)
 		for _, g := range in.Groups {
 			rows = append(rows, fmt.Sprint(g.Label(), len(g.Records), g.Records[0].Manifest.TraceHash))
@@ -125,11 +125,11 @@ func TestModelsAreMatchedButNeverPooled(t *testing.T) {
 
 func TestExpandedCellsCarryTheirModelVersion(t *testing.T) {
 	w, out := capture()
-	_, o := inRoom(t, "tiny.yaml", tiny)
+	_, o := tempSuite(t, "tiny.yaml", tinySuite)
 	require.NoError(t, SweepExpand(w, o))
 	list, version := out.String(), fmt.Sprintf(`"model_version": %d`, scenario.ModelVersion)
 	expand := func(replace ...string) error {
-		_, o := inRoom(t, "list.json", strings.NewReplacer(replace...).Replace(list))
+		_, o := tempSuite(t, "list.json", strings.NewReplacer(replace...).Replace(list))
 		return SweepExpand(w, o)
 	}
 	require.ErrorContains(t, expand(version, `"model_version": 99`), "run the program that expanded the suite")
@@ -139,7 +139,7 @@ func TestExpandedCellsCarryTheirModelVersion(t *testing.T) {
 
 func TestConcurrentShardsKeepTheOlderSuite(t *testing.T) {
 	w, _ := capture()
-	_, o := inRoom(t, "tiny.yaml", tiny)
+	_, o := tempSuite(t, "tiny.yaml", tinySuite)
 	o.NoFigures = true
 	require.NoError(t, Sweep(t.Context(), w, o))
 	st := asModel1(t, filepath.Join(o.Results, "tiny"))
@@ -147,7 +147,7 @@ func TestConcurrentShardsKeepTheOlderSuite(t *testing.T) {
 	require.NoError(t, err)
 	var shards errgroup.Group
 	for range 8 {
-		shards.Go(func() error { return store.At(st.Dir).WriteSuite(store.Suite{Text: []byte(tiny)}) })
+		shards.Go(func() error { return store.At(st.Dir).WriteSuite(store.Suite{Text: []byte(tinySuite)}) })
 	}
 	require.NoError(t, shards.Wait())
 	kept, err := store.At(st.ModelDir(1)).ReadSuite()

@@ -18,8 +18,8 @@ import (
 	"github.com/edgebft/edgebft/experiments/lab"
 )
 
-// TestClusterNetwork disturbs the network of a cluster that is down, in words of the command
-// line, with its directory and without.
+// TestClusterNetwork injects network faults into a stopped cluster, using command-line arguments with and without the
+// cluster directory.
 func TestClusterNetwork(t *testing.T) {
 	t.Chdir(t.TempDir())
 	dir := "edgebft-cluster"
@@ -60,7 +60,7 @@ func TestClusterNetwork(t *testing.T) {
 	require.NoDirExists(t, filepath.Join(".", dir))
 }
 
-// Links between real machines are real, unless somebody asks for others on top.
+// Links between real machines are shaped only if the command line requests a topology.
 func TestRealMachinesHaveRealLinks(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "scenario.yaml")
 	require.NoError(t, os.WriteFile(file, []byte("{protocol: pbft, f: 1, mode: local, topology: ec2, workload: {app: kv}}"), 0o644))
@@ -76,13 +76,13 @@ func TestRealMachinesHaveRealLinks(t *testing.T) {
 		{"asked", hosts, []string{"topology=ec2"}, true},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			var said bytes.Buffer
+			var stderr bytes.Buffer
 			dir := filepath.Join(t.TempDir(), "edge")
-			w := lab.IO{Out: io.Discard, Err: &said}
+			w := lab.IO{Out: io.Discard, Err: &stderr}
 			require.NoError(t, lab.ClusterInit(w, lab.ClusterOptions{Dir: dir, File: file, Set: tc.set, Hosts: tc.hosts, Fsync: "never", Log: "info"}))
 			_, err := os.Stat(filepath.Join(dir, "topology.yaml"))
 			require.Equal(t, tc.shaped, err == nil)
-			require.Equal(t, tc.shaped, said.Len() == 0, said.String())
+			require.Equal(t, tc.shaped, stderr.Len() == 0, stderr.String())
 			stored, err := os.ReadFile(filepath.Join(dir, "scenario.yaml"))
 			require.NoError(t, err)
 			require.Contains(t, string(stored), "view_change_timeout", "timeouts suit the links that the file describes")

@@ -14,24 +14,23 @@ import (
 	"github.com/edgebft/edgebft/xpaxos/nines"
 )
 
-// NinesOptions are the flags of edgebft nines. The first five are whole numbers, or
-// ranges of them such as 3..8; "" is for not given.
+// NinesOptions are the flags of edgebft nines. The first five fields are integers or ranges such as 3..8, or "" if the
+// flag is not given.
 type NinesOptions struct {
 	// T is the number of tolerated faults.
 	T string
-	// Benign, Correct and Sync are nines of one replica; Avail replaces the last two.
+	// Benign, Correct and Sync give the reliability of one replica, in nines. Avail replaces Correct and Sync.
 	Benign, Correct, Sync, Avail string
-	// Digits, if positive, adds the probabilities of failure with so many digits.
+	// Digits, if positive, adds the failure probabilities with this number of digits.
 	Digits int
 	// Plot is a file to draw; its extension is the format.
 	Plot string
 }
 
 const (
-	// ninesCombinations bounds the points of one table, ninesDigits the digits of a
-	// probability.
-	ninesCombinations = 100_000
-	ninesDigits       = 1000
+	// Limits on the number of points in a table and on the digits of a probability.
+	maxNinesCombinations = 100_000
+	maxNinesDigits       = 1000
 )
 
 // perModel has a value for each fault model.
@@ -41,7 +40,7 @@ type perModel[T any] struct {
 	BFT T `json:"bft"`
 }
 
-// perProperty has them for each property.
+// perProperty has a value for each property and fault model.
 type perProperty[T any] struct {
 	Consistency  perModel[T] `json:"consistency"`
 	Availability perModel[T] `json:"availability"`
@@ -63,15 +62,15 @@ func perPropertyOf[T any](r *nines.Reliability, f func(*big.Rat) T) perProperty[
 	return perProperty[T]{each(r.Consistency), each(r.Availability)}
 }
 
-// ninesResult is what edgebft nines --json prints: the nines of systems, and with
-// --digits their probabilities of failure, as text because floats have neither the digits
-// nor the range. Keys are only ever added.
+// ninesResult is the output of edgebft nines --json: the nines of each system and, with --digits, its failure
+// probabilities. These are strings, because floats have too little precision and range. Keys may be added, but never
+// removed.
 type ninesResult struct {
 	perProperty[int]
 	Failure *perProperty[string] `json:"failure,omitempty"`
 }
 
-// ninesPoint is an element of the list that it prints where a range is given.
+// ninesPoint is one element of the list that edgebft nines --json prints if a parameter is a range.
 type ninesPoint struct {
 	T       int `json:"t"`
 	Benign  int `json:"benign"`
@@ -81,18 +80,18 @@ type ninesPoint struct {
 	ninesResult
 }
 
-// ninesParam is a parameter that was given, with its least and its largest value.
+// ninesParam is a command-line parameter with its minimum and maximum value.
 type ninesParam struct {
 	flag   string
 	lo, hi int
-	// ranges says that it was written as a range, if only of one value.
-	ranges bool
-	// of is its place in a point.
-	of func(*ninesPoint) *int
+	// isRange is set if the parameter was written as a range, even a range of one value.
+	isRange bool
+	// field returns the parameter's field in a point.
+	field func(*ninesPoint) *int
 }
 
 // parse reads a number or a range.
-func (p *ninesParam) parse(text string, most int) error {
+func (p *ninesParam) parse(text string, maxValue int) error {
 	lo, hi, ranges := strings.Cut(text, "..")
 	if !ranges {
 		hi = lo
@@ -100,8 +99,8 @@ func (p *ninesParam) parse(text string, most int) error {
 	var errLo, errHi error
 	p.lo, errLo = strconv.Atoi(lo)
 	p.hi, errHi = strconv.Atoi(hi)
-	if p.ranges = ranges; errLo != nil || errHi != nil || p.lo < 1 || p.hi < p.lo || p.hi > most {
-		return exit.Errorf(exit.Usage, "--%s %q: expected a whole number from 1 to %d, or an ascending range such as 3..8", p.flag, text, most)
+	if p.isRange = ranges; errLo != nil || errHi != nil || p.lo < 1 || p.hi < p.lo || p.hi > maxValue {
+		return exit.Errorf(exit.Usage, "--%s %q: expected a whole number from 1 to %d, or an ascending range such as 3..8", p.flag, text, maxValue)
 	}
 	return nil
 }
@@ -114,8 +113,8 @@ func (o *NinesOptions) params() ([]*ninesParam, error) {
 	var given []*ninesParam
 	for _, f := range []struct {
 		flag, text string
-		most       int
-		of         func(*ninesPoint) *int
+		maxValue   int
+		field      func(*ninesPoint) *int
 	}{
 		{"t", o.T, nines.MaxFaults, func(p *ninesPoint) *int { return &p.T }},
 		{"benign", o.Benign, nines.MaxNines, func(p *ninesPoint) *int { return &p.Benign }},
@@ -126,8 +125,8 @@ func (o *NinesOptions) params() ([]*ninesParam, error) {
 		if f.text == "" {
 			continue
 		}
-		p := &ninesParam{flag: f.flag, of: f.of}
-		if err := p.parse(f.text, f.most); err != nil {
+		p := &ninesParam{flag: f.flag, field: f.field}
+		if err := p.parse(f.text, f.maxValue); err != nil {
 			return nil, err
 		}
 		given = append(given, p)
@@ -141,8 +140,8 @@ func Nines(w IO, o NinesOptions) error {
 	if err != nil {
 		return err
 	}
-	if o.Digits < 0 || o.Digits > ninesDigits {
-		return exit.Errorf(exit.Usage, "--digits %d: expected 1 to %d, or 0 to omit probabilities", o.Digits, ninesDigits)
+	if o.Digits < 0 || o.Digits > maxNinesDigits {
+		return exit.Errorf(exit.Usage, "--digits %d: expected 1 to %d, or 0 to omit probabilities", o.Digits, maxNinesDigits)
 	}
 	points, err := calculateNines(w, params, o.Digits)
 	if err != nil {
@@ -156,32 +155,31 @@ func Nines(w IO, o NinesOptions) error {
 	switch {
 	case !w.JSON:
 		return writeNines(w, params, points)
-	case slices.ContainsFunc(params, func(p *ninesParam) bool { return p.ranges }):
+	case slices.ContainsFunc(params, func(p *ninesParam) bool { return p.isRange }):
 		return w.json(points)
 	default:
 		return w.json(points[0].ninesResult)
 	}
 }
 
-// calculateNines returns a point for each combination of the parameters that can be; there
-// is at least one.
+// calculateNines returns a point for each possible combination of the parameters, or an error if none is possible.
 func calculateNines(w IO, params []*ninesParam, digits int) ([]ninesPoint, error) {
 	all := []ninesPoint{{}}
 	for _, p := range params {
-		if len(all)*(p.hi-p.lo+1) > ninesCombinations {
-			return nil, exit.Errorf(exit.Usage, "the ranges up to --%s %d..%d have more than %d combinations; make them shorter", p.flag, p.lo, p.hi, ninesCombinations)
+		if len(all)*(p.hi-p.lo+1) > maxNinesCombinations {
+			return nil, exit.Errorf(exit.Usage, "the ranges up to --%s %d..%d have more than %d combinations; make them shorter", p.flag, p.lo, p.hi, maxNinesCombinations)
 		}
 		var next []ninesPoint
 		for _, pt := range all {
 			for v := p.lo; v <= p.hi; v++ {
-				*p.of(&pt) = v
+				*p.field(&pt) = v
 				next = append(next, pt)
 			}
 		}
 		all = next
 	}
 	var points []ninesPoint
-	var impossible error // the first
+	var impossible error // the error of the first impossible combination
 	for _, pt := range all {
 		r, err := nines.Calculate(pt.T, nines.Replica{Benign: pt.Benign, Correct: pt.Correct, Sync: pt.Sync, Avail: pt.Avail})
 		if err != nil {
@@ -217,7 +215,7 @@ func writeNines(w IO, params []*ninesParam, points []ninesPoint) error {
 		for _, pt := range points {
 			row := []string{property}
 			for _, p := range params {
-				row = append(row, strconv.Itoa(*p.of(&pt)))
+				row = append(row, strconv.Itoa(*p.field(&pt)))
 			}
 			for j, n := range pt.values()[i] {
 				cell := strconv.Itoa(n)

@@ -15,8 +15,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/figure"
 )
 
-// What programs read: a point is an object of two keys, a range makes a list, also one of
-// a single value, and --digits adds a key.
+// A single point is a JSON object with two keys. A range, even of one value, gives a list. --digits adds a key.
 func TestNinesAsJSON(t *testing.T) {
 	w, out := capture()
 	w.JSON = true
@@ -64,7 +63,7 @@ func TestNinesAsTable(t *testing.T) {
 	require.Contains(t, errs.String(), "skipped 1 of 6 combinations as impossible; the first: correct is 4 and benign is 3")
 }
 
-func TestNinesAreDrawnOnce(t *testing.T) {
+func TestNinesPlotsEachFormatWithoutOverwriting(t *testing.T) {
 	dir := t.TempDir()
 	w, _ := capture()
 	o := NinesOptions{T: "1", Benign: "4", Correct: "3", Sync: "1..6"}

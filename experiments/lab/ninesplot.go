@@ -44,7 +44,7 @@ func plotNines(path string, params []*ninesParam, points []ninesPoint) error {
 		for j, model := range ninesModels {
 			s := figure.Series{Name: model, Line: true, Markers: true}
 			for _, pt := range points {
-				s.Points = append(s.Points, figure.At(float64(*x.of(&pt)), float64(pt.values()[i][j])))
+				s.Points = append(s.Points, figure.At(float64(*x.field(&pt)), float64(pt.values()[i][j])))
 			}
 			panel.Series = append(panel.Series, s)
 		}

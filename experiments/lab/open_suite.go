@@ -18,24 +18,23 @@ import (
 	"github.com/edgebft/edgebft/internal/format/strict"
 )
 
-// opened is a suite with its store and its cells.
-type opened struct {
+// openedSuite is a suite with its store and its cells.
+type openedSuite struct {
 	catalog *scenario.Catalog
 	suite   *suite.Suite
 	store   *store.Store
 	cells   []*suite.Cell
 	env     *store.Environment
-	// only selects some of the cells to run; nil is all.
-	only func(*suite.Cell) bool
-	// ids are the cells that were recorded as those of the suite; nil if there is no such record.
-	ids []string
-	// model is the model version of a recorded suite that depends on another model than this program's, or 0.
+	// cellFilter selects the cells to run. nil selects all cells.
+	cellFilter func(*suite.Cell) bool
+	// recordedIDs lists the suite's cells according to the results directory, or is nil if no list was recorded.
+	recordedIDs []string
+	// model is the model version of a recorded suite if it differs from this program's version, and otherwise 0.
 	model int
-	// counterparts are the statuses of the cells in that model version; groups sets them.
+	// counterparts holds the statuses of the cells under the recorded model version. It is set by the method groups.
 	counterparts []store.CellStatus
-	// unknown is the reason why this program cannot expand a recorded suite; its results can be drawn all the
-	// same.
-	unknown error
+	// expandErr is set if this program cannot expand a recorded suite. The results can still be plotted.
+	expandErr error
 	// bench is the connection to the machines of mode cluster, while it is open.
 	bench *remote.Bench
 	lock  *os.File // see lockMachines
@@ -44,20 +43,19 @@ type opened struct {
 }
 
 // cellLimit returns the CPU time that a cell may use, or 0 if it is unlimited.
-func (x *opened) cellLimit() time.Duration {
+func (x *openedSuite) cellLimit() time.Duration {
 	if x.limitFlag != nil {
 		return *x.limitFlag
 	}
 	return x.suite.CellLimit.Std()
 }
 
-// openSuite reads a suite and opens its store; the directory is made only when the
-// first cell is written.
-func openSuite(w IO, o SweepOptions) (*opened, error) {
+// openSuite reads a suite and opens its store. The directory is created only when the first cell is written.
+func openSuite(w IO, o SweepOptions) (*openedSuite, error) {
 	if o.namesResults() {
-		return openAgain(w, o)
+		return openForRerun(w, o)
 	}
-	x := &opened{catalog: w.catalog(), env: environment(w.catalog())}
+	x := &openedSuite{catalog: w.catalog(), env: environment(w.catalog())}
 	var err error
 	if x.suite, err = loadSuite(w, o); err != nil {
 		return nil, err
@@ -71,7 +69,7 @@ func openSuite(w IO, o SweepOptions) (*opened, error) {
 		fmt.Fprintf(w.Err, "protocols without the option edge run unchanged; --where %s skips them\n", set)
 	}
 	x.store = store.At(filepath.Join(o.Results, x.suite.Name))
-	if err = x.narrow(o.Only, o.Where); err != nil && o.selectsSearchedLoad() {
+	if err = x.selectCells(o.Only, o.Where); err != nil && o.selectsSearchedLoad() {
 		o.Set = append(slices.Clip(o.Set), searchLoads)
 		if searched, again := openSuite(w, o); again == nil {
 			fmt.Fprintf(w.Err, "no fixed load matches --where, so the loads are searched, as with --set %s\n", searchLoads)
@@ -83,8 +81,8 @@ func openSuite(w IO, o SweepOptions) (*opened, error) {
 
 const searchLoads = "clients=auto"
 
-// selectsSearchedLoad reports whether the options may come from a script for a release whose benchmark searched its
-// loads. There, --where clients= matched auto and every power of two.
+// selectsSearchedLoad reports whether the options may come from a script for an earlier release, whose marketplace
+// suite searched for the number of clients. There, --where clients= matched auto and every power of two.
 func (o *SweepOptions) selectsSearchedLoad() bool {
 	isLoad := func(s string) bool { return strings.HasPrefix(s, "clients=") }
 	return o.Suite == "marketplace" && slices.ContainsFunc(o.Where, isLoad) && !slices.ContainsFunc(o.Set, isLoad)
@@ -96,17 +94,17 @@ func (o *SweepOptions) namesResults() bool {
 	return err == nil && info.IsDir() && !slices.Contains(suite.Names(), o.Suite)
 }
 
-// openToInspect is openSuite for commands that run nothing. A directory of results stands for itself, unless --results
-// names another place than its parent for a repetition.
-func openToInspect(w IO, o SweepOptions) (*opened, error) {
-	if o.namesResults() && (o.Results == "results" || same(o.Results, filepath.Dir(filepath.Clean(o.Suite)))) {
+// openToInspect is openSuite for commands that run nothing. A results directory is inspected in place, unless --results
+// names a directory other than its parent, which then holds the rerun to inspect.
+func openToInspect(w IO, o SweepOptions) (*openedSuite, error) {
+	if o.namesResults() && (o.Results == "results" || samePath(o.Results, filepath.Dir(filepath.Clean(o.Suite)))) {
 		return openResults(w, o)
 	}
 	return openSuite(w, o)
 }
 
 // openResults reads the suite of a directory of results, with the files that it was run with.
-func openResults(w IO, o SweepOptions) (*opened, error) {
+func openResults(w IO, o SweepOptions) (*openedSuite, error) {
 	if o.Profile != "" || o.Mode != "" {
 		return nil, exit.Errorf(exit.Usage, "%s holds results of one profile and one mode; omit --profile and --mode", o.Suite)
 	}
@@ -115,19 +113,19 @@ func openResults(w IO, o SweepOptions) (*opened, error) {
 	}
 	x, err := openRecorded(w.catalog(), environment(w.catalog()), o.Suite)
 	if err == nil {
-		err = x.unknown
+		err = x.expandErr
 	}
 	return x, err
 }
 
-// openAgain is openResults for a repetition in another directory.
-func openAgain(w IO, o SweepOptions) (*opened, error) {
+// openForRerun is like openResults, but directs new results to another directory.
+func openForRerun(w IO, o SweepOptions) (*openedSuite, error) {
 	x, err := openResults(w, o)
 	if err != nil {
 		return nil, err
 	}
-	x.store, x.ids = store.At(filepath.Join(o.Results, x.suite.Name)), nil
-	if same(x.store.Dir, o.Suite) {
+	x.store, x.recordedIDs = store.At(filepath.Join(o.Results, x.suite.Name)), nil
+	if samePath(x.store.Dir, o.Suite) {
 		return nil, exit.Errorf(exit.Usage, "%s would be compared with itself; give another directory, for example --results again", o.Suite)
 	}
 	if x.model != 0 {
@@ -137,14 +135,15 @@ func openAgain(w IO, o SweepOptions) (*opened, error) {
 		}
 		x.model = 0
 	}
-	return x, x.narrow(o.Only, o.Where)
+	return x, x.selectCells(o.Only, o.Where)
 }
 
-// narrow selects the cells that some claims and figures need and that meet the conditions; without either it is all.
-func (x *opened) narrow(names, conditions []string) error {
+// selectCells selects the cells that the named claims and figures need and that meet the conditions. Without names and
+// conditions, all cells are selected.
+func (x *openedSuite) selectCells(names, conditions []string) error {
 	if len(names) > 0 {
 		var err error
-		if x.only, err = x.suite.Needed(names); err != nil {
+		if x.cellFilter, err = x.suite.Needed(names); err != nil {
 			return exit.Wrap(exit.Usage, err)
 		}
 	}
@@ -155,18 +154,18 @@ func (x *opened) narrow(names, conditions []string) error {
 	if err != nil {
 		return exit.Wrap(exit.Usage, err)
 	}
-	needed := x.only
-	x.only = func(c *suite.Cell) bool { return where.Selects(c) && (needed == nil || needed(c)) }
+	needed := x.cellFilter
+	x.cellFilter = func(c *suite.Cell) bool { return where.Selects(c) && (needed == nil || needed(c)) }
 	return nil
 }
 
-// loadSuite reads a suite, and applies the overrides and mode of the options. It says which cells that mode cannot run.
+// loadSuite reads a suite and applies the overrides and the mode in o. It reports the cells that the mode cannot run.
 func loadSuite(w IO, o SweepOptions) (*suite.Suite, error) {
 	s, err := suite.Load(o.Suite, o.Profile)
 	if err == nil {
 		s, err = s.With(o.Set)
 	}
-	if err == nil && o.Mode == "" && o.Machines.named() && len(s.Cells) == 0 {
+	if err == nil && o.Mode == "" && o.Machines.hasMachines() && len(s.Cells) == 0 {
 		if cells, _ := s.Expand(w.catalog()); machinesNeeded(cells) == 0 { // a suite that mixes modes keeps them
 			o.Mode = scenario.Cluster
 		}

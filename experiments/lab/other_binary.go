@@ -15,13 +15,13 @@ import (
 
 // staleWarning describes the n records that are not current. The code of another program, such as one with a user's
 // protocol, cannot be compared with this one's.
-func (x *opened) staleWarning(records []*store.Record, n int) string {
+func (x *openedSuite) staleWarning(records []*store.Record, n int) string {
 	changed := func(r *store.Record) bool {
 		m := r.Manifest
 		otherName := len(m.Command) > 0 && filepath.Base(m.Command[0]) != filepath.Base(os.Args[0])
 		return !x.env.Current(m) && (m.Revision.Commit != "" || !otherName)
 	}
-	if x.unknown != nil || !slices.ContainsFunc(records, changed) {
+	if x.expandErr != nil || !slices.ContainsFunc(records, changed) {
 		return fmt.Sprintf("%d of %d results were recorded by another binary.", n, len(records))
 	}
 	return fmt.Sprintf("%d of %d results are stale: code that they depend on has changed since "+
@@ -29,8 +29,8 @@ func (x *opened) staleWarning(records []*store.Record, n int) string {
 }
 
 // knownCells returns the cells of the suite or, if this program cannot expand it, the cells of the records.
-func (x *opened) knownCells(records []*store.Record) []*suite.Cell {
-	if x.unknown == nil {
+func (x *openedSuite) knownCells(records []*store.Record) []*suite.Cell {
+	if x.expandErr == nil {
 		return x.cells
 	}
 	var cells []*suite.Cell

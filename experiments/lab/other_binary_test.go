@@ -15,7 +15,7 @@ import (
 )
 
 func TestResultsOpenElsewhereAndInAnotherBinary(t *testing.T) {
-	dir, o := inRoom(t, "tiny.yaml", tiny)
+	dir, o := tempSuite(t, "tiny.yaml", tinySuite)
 	w, out := capture()
 	require.NoError(t, Sweep(t.Context(), w, o))
 	status := func(path, results string) string {
@@ -29,9 +29,9 @@ func TestResultsOpenElsewhereAndInAnotherBinary(t *testing.T) {
 	require.Contains(t, status(moved, "results"), "\n1 ok")
 	require.Contains(t, status(moved, filepath.Join(dir, "again")), "\n1 missing")
 
-	x, err := recorded(w, moved)
+	x, err := openResultsDir(w, moved)
 	require.NoError(t, err)
-	x.cells, x.unknown, x.env = nil, errors.New("unknown protocol"), new(store.Environment)
+	x.cells, x.expandErr, x.env = nil, errors.New("unknown protocol"), new(store.Environment)
 	records, _, err := x.groups()
 	require.NoError(t, err)
 	records[0].Result, records[0].Manifest.State = nil, string(result.UndecidedState)

@@ -12,7 +12,7 @@ func (w IO) text() io.Writer {
 	return w.Out
 }
 
-// summary prints the result of a command that has written its prose to text, if JSON was requested.
+// summary prints v if JSON output was requested. It is for commands that write their prose to w.text().
 func (w IO) summary(v map[string]any) error {
 	if w.JSON {
 		return w.json(v)

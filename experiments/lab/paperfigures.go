@@ -17,8 +17,8 @@ import (
 
 // draw writes a figure for each target with published numbers, and the figures of the suite that show its
 // cells or its published points.
-func (p *paper) draw(x *outcome, data *figure.Data, dir string) error {
-	if err := prepare(); err != nil {
+func (p *paper) draw(x *paperOutcome, data *figure.Data, dir string) error {
+	if err := loadFonts(); err != nil {
 		return err
 	}
 	if err := os.MkdirAll(dir, 0o755); err != nil {
@@ -36,14 +36,14 @@ func (p *paper) draw(x *outcome, data *figure.Data, dir string) error {
 	}
 	byID := map[string][]stats.Beside{}
 	var ids []string
-	for _, b := range x.beside {
+	for _, b := range x.comparisons {
 		if byID[b.ID] == nil {
 			ids = append(ids, b.ID)
 		}
 		byID[b.ID] = append(byID[b.ID], b)
 	}
 	for _, id := range ids {
-		r, err := figure.Render(besideFigure(id, byID[id]), style, nil, "svg")
+		r, err := figure.Render(comparisonFigure(id, byID[id]), style, nil, "svg")
 		if err != nil {
 			return err
 		}
@@ -76,7 +76,7 @@ func (p *paper) figuresOf(t *suite.Target) []string {
 	if len(t.Claims) == 0 {
 		return names
 	}
-	needed := p.needed([]suite.Target{*t})
+	needed := p.neededCells([]suite.Target{*t})
 	for _, f := range p.suite.Figures {
 		if slices.ContainsFunc(needed, f.Shows) {
 			names = append(names, f.Name)
@@ -85,8 +85,8 @@ func (p *paper) figuresOf(t *suite.Target) []string {
 	return names
 }
 
-// besideFigure draws measured numbers as shares of the published ones.
-func besideFigure(id string, list []stats.Beside) *figure.Figure {
+// comparisonFigure plots the ratios of measured to published numbers.
+func comparisonFigure(id string, list []stats.Beside) *figure.Figure {
 	one := 1.0
 	panel := figure.Panel{Y: figure.Axis{Label: "Measured / published", FromZero: true}, Reference: &one}
 	for _, b := range list {

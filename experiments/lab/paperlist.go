@@ -29,11 +29,11 @@ func paperTargets(ids []string) ([]paperTarget, error) {
 	var out []paperTarget
 	at := map[string]int{}
 	for _, profile := range []string{quickProfile, fullProfile} {
-		all, err := papers(profile)
+		all, err := readPapers(profile)
 		if err != nil {
 			return nil, err
 		}
-		if all, err = selected(all, ids); err != nil {
+		if all, err = selectPapers(all, ids); err != nil {
 			return nil, err
 		}
 		for _, p := range all {
@@ -50,7 +50,7 @@ func paperTargets(ids []string) ([]paperTarget, error) {
 					out[i].full, out[i].Full = d, d.Minutes()
 				}
 			}
-			for _, t := range p.exact {
+			for _, t := range p.calculated {
 				add(t.id, t.text, t.source, 0)
 			}
 			for _, t := range p.targets {
@@ -71,22 +71,22 @@ func listPapers(w IO, ids []string) error {
 	}
 	rows := make([][]string, len(list))
 	for i, t := range list {
-		rows[i] = []string{t.ID, t.Text, t.Source, minutes(t.quick), minutes(t.full)}
+		rows[i] = []string{t.ID, t.Text, t.Source, formatMinutes(t.quick), formatMinutes(t.full)}
 	}
 	return sweep.WriteTable(w.Out, []string{"id", "description", "source", "quick, minutes", "full, minutes"}, rows)
 }
 
-// checkPapers verifies that everybody can repeat each claim and published number: there must be a quick
-// profile, cells in both profiles, a source, an estimate and a figure. The command is its id.
+// checkPapers verifies that each claim and published number can be reproduced from its id. That requires a quick
+// profile, cells in both profiles, a source, a time estimate and a figure.
 func checkPapers(w IO, ids []string) error {
 	problems := []string{}
 	checked := 0
 	for _, profile := range []string{quickProfile, fullProfile} {
-		all, err := papers(profile)
+		all, err := readPapers(profile)
 		if err != nil {
 			return err
 		}
-		if all, err = selected(all, ids); err != nil {
+		if all, err = selectPapers(all, ids); err != nil {
 			return err
 		}
 		for _, p := range all {

@@ -30,7 +30,7 @@ import (
 type PapersOptions struct {
 	// IDs are suites, or targets of them such as xpaxos:fig7a; none means all.
 	IDs []string
-	// Full runs the scale of the papers, instead of minutes.
+	// Full runs at the scale of the papers, instead of the quick profile that takes minutes.
 	Full bool
 	// List prints the targets. Check verifies that each can be repeated.
 	List, Check bool
@@ -40,51 +40,51 @@ type PapersOptions struct {
 	Stop        *chansync.SetOnce
 }
 
-// Profiles that edgebft reproduce applies. A suite without the second runs without a profile.
+// Profiles that edgebft reproduce applies. A suite that lacks the full profile runs without a profile.
 const (
 	quickProfile = "quick"
 	fullProfile  = "full"
 )
 
-// estimateCores is the machine for which estimates are printed.
+// estimateCores is the number of cores that the printed time estimates assume.
 const estimateCores = 2
 
-// paper holds the targets of one suite, in one profile. Without a suite they are calculated.
+// paper holds the reproduction targets of one suite in one profile, both simulated and calculated.
 type paper struct {
-	name    string
-	suite   *suite.Suite
-	cells   []*suite.Cell
-	targets []suite.Target
-	exact   []exactTarget
-	// tuning forecasts the runs that tune the suite.
+	name       string
+	suite      *suite.Suite
+	cells      []*suite.Cell
+	targets    []suite.Target
+	calculated []calculatedTarget
+	// tuning holds the expected tuning runs of the suite.
 	tuning []*suite.Cell
-	// speed is how much of the work of run.Estimate one core does in a second of this suite.
+	// speed is the work, in the units of run.Estimate, that one core completes per second in this suite.
 	speed float64
 }
 
-// papers reads all suites that have something to reproduce.
-func papers(profile string) ([]paper, error) {
+// readPapers reads all suites that have something to reproduce.
+func readPapers(profile string) ([]paper, error) {
 	var out []paper
 	for _, name := range suite.Names() {
 		p, err := readPaper(name, profile)
 		if err != nil {
 			return nil, err
 		}
-		if len(p.targets)+len(p.exact) > 0 {
+		if len(p.targets)+len(p.calculated) > 0 {
 			out = append(out, *p)
 		}
 	}
 	return out, nil
 }
 
-// readPaper reads an embedded suite in a profile, if it has it.
+// readPaper reads an embedded suite, and applies the profile if the suite has it.
 func readPaper(name, profile string) (*paper, error) {
 	s, err := suite.Load(name, "")
 	if err != nil {
 		return nil, err
 	}
-	p := &paper{name: name, exact: exactTargets[name]}
-	for _, apply := range []string{quickProfile, profile} { // the quick profile tells the speed
+	p := &paper{name: name, calculated: calculatedTargets[name]}
+	for _, apply := range []string{quickProfile, profile} { // the speed is derived from the quick profile
 		p.suite = s
 		if slices.Contains(s.ProfileNames(), apply) {
 			if p.suite, err = suite.Load(name, apply); err != nil {
@@ -95,7 +95,7 @@ func readPaper(name, profile string) (*paper, error) {
 			return nil, err
 		}
 		if apply == quickProfile {
-			sum, _ := work(p.cells)
+			sum, _ := estimateWork(p.cells)
 			p.speed = sum / s.QuickCPU.Std().Seconds()
 		}
 	}
@@ -106,12 +106,12 @@ func readPaper(name, profile string) (*paper, error) {
 		}
 		p.tuning = plan.Forecast()
 	}
-	p.targets = p.suite.Targets() // a profile may leave numbers out, with their cells
+	p.targets = p.suite.Targets() // a profile may omit published numbers and their cells
 	return p, nil
 }
 
-// needed returns the cells of some targets.
-func (p *paper) needed(targets []suite.Target) []*suite.Cell {
+// neededCells returns the cells of some targets.
+func (p *paper) neededCells(targets []suite.Target) []*suite.Cell {
 	var out []*suite.Cell
 	for _, c := range p.cells {
 		if slices.ContainsFunc(targets, func(t suite.Target) bool { return t.Needs(c) }) {
@@ -121,16 +121,16 @@ func (p *paper) needed(targets []suite.Target) []*suite.Cell {
 	return out
 }
 
-// work returns the estimates of run.Estimate: the sum over all cells, and the longest.
-func work(cells []*suite.Cell) (sum, most float64) {
+// estimateWork returns the sum and the maximum of run.Estimate over the cells.
+func estimateWork(cells []*suite.Cell) (sum, longest float64) {
 	for _, c := range cells {
 		one, _ := run.Estimate(c.Scenario)
 		if c.Auto != nil {
 			one *= sweep.SearchWork
 		}
-		sum, most = sum+one, math.Max(most, one)
+		sum, longest = sum+one, math.Max(longest, one)
 	}
-	return sum, most
+	return sum, longest
 }
 
 // duration estimates how long some targets take; no cell is spread over several cores.
@@ -138,17 +138,17 @@ func (p *paper) duration(targets ...suite.Target) time.Duration {
 	if len(targets) == 0 {
 		return 0
 	}
-	return p.takes(p.needed(targets))
+	return p.estimateDuration(p.neededCells(targets))
 }
 
-// takes estimates how long some cells take, including the tuning of the suite.
-func (p *paper) takes(cells []*suite.Cell) time.Duration {
-	sum, most := work(slices.Concat(cells, p.tuning))
-	return time.Duration(math.Max(sum/estimateCores, most) / p.speed * float64(time.Second))
+// estimateDuration estimates how long some cells take, including the tuning of the suite.
+func (p *paper) estimateDuration(cells []*suite.Cell) time.Duration {
+	sum, longest := estimateWork(slices.Concat(cells, p.tuning))
+	return time.Duration(math.Max(sum/estimateCores, longest) / p.speed * float64(time.Second))
 }
 
-// minutes prints an estimate in whole minutes, because it is not exact.
-func minutes(d time.Duration) string {
+// formatMinutes rounds an estimate up to whole minutes, because it is not exact.
+func formatMinutes(d time.Duration) string {
 	switch m := d.Minutes(); {
 	case d == 0:
 		return "0"
@@ -159,15 +159,15 @@ func minutes(d time.Duration) string {
 	}
 }
 
-// announce prints an estimate before anything starts.
-func announce(w IO, total time.Duration, results string) {
+// announceDuration prints an estimate before anything starts.
+func announceDuration(w IO, total time.Duration, results string) {
 	if !w.Quiet {
-		fmt.Fprintf(w.Err, "about %s minutes on %d cores (this machine has %d), less for cells that are recorded below %s already\n", minutes(total), estimateCores, runtime.GOMAXPROCS(0), results)
+		fmt.Fprintf(w.Err, "about %s minutes on %d cores (this machine has %d), less for cells that are recorded below %s already\n", formatMinutes(total), estimateCores, runtime.GOMAXPROCS(0), results)
 	}
 }
 
-// selected reduces papers to the given ids.
-func selected(all []paper, ids []string) ([]paper, error) {
+// selectPapers reduces papers to the given ids.
+func selectPapers(all []paper, ids []string) ([]paper, error) {
 	if len(ids) == 0 {
 		return all, nil
 	}
@@ -177,7 +177,7 @@ func selected(all []paper, ids []string) ([]paper, error) {
 		for _, t := range p.targets {
 			known = append(known, p.name+":"+t.ID)
 		}
-		for _, t := range p.exact {
+		for _, t := range p.calculated {
 			known = append(known, p.name+":"+t.id)
 		}
 	}
@@ -190,8 +190,8 @@ func selected(all []paper, ids []string) ([]paper, error) {
 	for _, p := range all {
 		asked := func(id string) bool { return slices.Contains(ids, p.name) || slices.Contains(ids, p.name+":"+id) }
 		p.targets = slices.DeleteFunc(slices.Clone(p.targets), func(t suite.Target) bool { return !asked(t.ID) })
-		p.exact = slices.DeleteFunc(slices.Clone(p.exact), func(t exactTarget) bool { return !asked(t.id) })
-		if len(p.targets)+len(p.exact) > 0 {
+		p.calculated = slices.DeleteFunc(slices.Clone(p.calculated), func(t calculatedTarget) bool { return !asked(t.id) })
+		if len(p.targets)+len(p.calculated) > 0 {
 			out = append(out, p)
 		}
 	}
@@ -208,11 +208,11 @@ func Papers(ctx context.Context, w IO, o PapersOptions) error {
 	if err != nil {
 		return exit.Wrap(exit.Usage, err)
 	}
-	all, err := papers(profile)
+	all, err := readPapers(profile)
 	if err != nil {
 		return err
 	}
-	chosen, err := selected(all, o.IDs)
+	chosen, err := selectPapers(all, o.IDs)
 	switch {
 	case err != nil:
 		return err
@@ -225,8 +225,8 @@ func Papers(ctx context.Context, w IO, o PapersOptions) error {
 	for _, p := range chosen {
 		total += p.duration(p.targets...)
 	}
-	announce(w, total, o.Results)
-	out := reproduced{Profile: profile, Compared: []compared{}, Claims: []claim{}, Figures: []string{}}
+	announceDuration(w, total, o.Results)
+	out := reproduceOutput{Profile: profile, Compared: []publishedComparison{}, Claims: []claim{}, Figures: []string{}}
 	var codes []int
 	noProgress := false
 	for _, p := range chosen {
@@ -235,7 +235,7 @@ func Papers(ctx context.Context, w IO, o PapersOptions) error {
 			return err
 		}
 		codes, noProgress = append(codes, one.codes...), noProgress || one.noProgress
-		out.Compared = append(out.Compared, comparedTo(one.beside)...)
+		out.Compared = append(out.Compared, publishedComparisons(one.comparisons)...)
 		out.Claims = append(out.Claims, claims(one.claims)...)
 		out.Figures = append(out.Figures, one.figures...)
 		if !w.JSON {
@@ -256,17 +256,17 @@ func Papers(ctx context.Context, w IO, o PapersOptions) error {
 	return nil
 }
 
-// reproduced is the output of edgebft reproduce --json.
-type reproduced struct {
-	Profile  string     `json:"profile"`
-	ExitCode int        `json:"exit_code"`
-	Compared []compared `json:"published"`
-	Claims   []claim    `json:"claims"`
-	Figures  []string   `json:"figures"`
+// reproduceOutput is the output of edgebft reproduce --json.
+type reproduceOutput struct {
+	Profile  string                `json:"profile"`
+	ExitCode int                   `json:"exit_code"`
+	Compared []publishedComparison `json:"published"`
+	Claims   []claim               `json:"claims"`
+	Figures  []string              `json:"figures"`
 }
 
 // failures counts the numbers and claims that do not agree, and names those that are not as recorded.
-func (r *reproduced) failures() string {
+func (r *reproduceOutput) failures() string {
 	counts := map[string]int{}
 	var changes []string
 	for _, c := range r.Compared {
@@ -288,27 +288,27 @@ func (r *reproduced) failures() string {
 		cmp.Or(strings.Join(changes, ", "), "none"))
 }
 
-// outcome holds the results of the targets of one suite.
-type outcome struct {
-	beside  []stats.Beside
-	claims  []stats.ClaimVerdict
-	figures []string
-	codes   []int
+// paperOutcome holds the results of the targets of one suite.
+type paperOutcome struct {
+	comparisons []stats.Beside
+	claims      []stats.ClaimVerdict
+	figures     []string
+	codes       []int
 	// noProgress is set if a cell failed for lack of progress.
 	noProgress bool
-	// faults is the note for protocols that do not withstand the same faults.
-	faults string
+	// faultNote warns that the protocols do not tolerate the same faults.
+	faultNote string
 }
 
-func (x *outcome) write(w IO) error {
-	if len(x.beside) > 0 {
-		header, rows := stats.ComparedTable(x.beside)
+func (x *paperOutcome) write(w IO) error {
+	if len(x.comparisons) > 0 {
+		header, rows := stats.ComparedTable(x.comparisons)
 		for i := range rows {
-			id := x.beside[i].ID
-			if i > 0 && x.beside[i-1].ID == id {
+			id := x.comparisons[i].ID
+			if i > 0 && x.comparisons[i-1].ID == id {
 				id = ""
 			}
-			if novelty := x.beside[i].Novelty(); novelty != "" {
+			if novelty := x.comparisons[i].Novelty(); novelty != "" {
 				rows[i][slices.Index(header, "difference")] += " (" + novelty + ")"
 			}
 			rows[i] = append([]string{id}, rows[i]...)
@@ -317,8 +317,8 @@ func (x *outcome) write(w IO) error {
 			return err
 		}
 	}
-	if x.faults != "" {
-		fmt.Fprintln(w.Out, x.faults)
+	if x.faultNote != "" {
+		fmt.Fprintln(w.Out, x.faultNote)
 	}
 	for _, c := range x.claims {
 		fmt.Fprintf(w.Out, "claim %s %s: %s (%s)\n", c.Claim.ID, c.Verdict, c.Claim.Text, c.Sentence)
@@ -330,10 +330,10 @@ func (x *outcome) write(w IO) error {
 	return nil
 }
 
-// reproduce runs the cells of the targets of one suite, and compares.
-func (p *paper) reproduce(ctx context.Context, w IO, o PapersOptions, profile string, rerun map[store.Status]bool) (*outcome, error) {
-	out := new(outcome)
-	for _, t := range p.exact {
+// reproduce runs the cells that the targets need, and compares the results with the published numbers.
+func (p *paper) reproduce(ctx context.Context, w IO, o PapersOptions, profile string, rerun map[store.Status]bool) (*paperOutcome, error) {
+	out := new(paperOutcome)
+	for _, t := range p.calculated {
 		list, err := t.calculate()
 		if err != nil {
 			return nil, err
@@ -341,7 +341,7 @@ func (p *paper) reproduce(ctx context.Context, w IO, o PapersOptions, profile st
 		for i := range list {
 			list[i].ID = p.name + ":" + t.id
 		}
-		out.beside = append(out.beside, list...)
+		out.comparisons = append(out.comparisons, list...)
 	}
 	var data *figure.Data
 	if len(p.targets) > 0 {
@@ -357,21 +357,21 @@ func (p *paper) reproduce(ctx context.Context, w IO, o PapersOptions, profile st
 		if err != nil {
 			return nil, err
 		}
-		if n := stale(records, x.env); n > 0 {
+		if n := countStale(records, x.env); n > 0 {
 			fmt.Fprintf(w.Err, "%s: %d of %d results depend on code that has changed since; --rerun stale renews them\n", p.name, n, len(records))
 		}
 		if err := out.compare(p, groups); err != nil {
 			return nil, err
 		}
-		out.faults = stats.FaultNote(x.catalog, slices.DeleteFunc(slices.Clone(groups), func(g *stats.Group) bool {
+		out.faultNote = stats.FaultNote(x.catalog, slices.DeleteFunc(slices.Clone(groups), func(g *stats.Group) bool {
 			c := &suite.Cell{Run: g.Run, Axes: g.Axes, Scenario: g.Scenario}
 			return !slices.ContainsFunc(p.targets, func(t suite.Target) bool { return t.Needs(c) })
 		}), nil)
 		data = figure.NewData(x.suite, groups)
-		data.Catalog, data.SameCode = x.catalog, stale(records, x.env) == 0
+		data.Catalog, data.SameCode = x.catalog, countStale(records, x.env) == 0
 		data.Absent = stats.Absences(x.cells, records, groups)
 	}
-	for _, b := range out.beside {
+	for _, b := range out.comparisons {
 		if b.Agreement == stats.Differs || b.Agreement == stats.NotMeasured {
 			out.codes = append(out.codes, exit.Liveness)
 		}
@@ -385,10 +385,10 @@ func (p *paper) reproduce(ctx context.Context, w IO, o PapersOptions, profile st
 }
 
 // sweep runs the cells that are missing.
-func (p *paper) sweep(ctx context.Context, w IO, o PapersOptions, rerun map[store.Status]bool) (*sweep.Report, *opened, error) {
-	x := &opened{catalog: w.catalog(), suite: p.suite, cells: p.cells, env: environment(w.catalog())}
+func (p *paper) sweep(ctx context.Context, w IO, o PapersOptions, rerun map[store.Status]bool) (*sweep.Report, *openedSuite, error) {
+	x := &openedSuite{catalog: w.catalog(), suite: p.suite, cells: p.cells, env: environment(w.catalog())}
 	x.store = store.At(filepath.Join(o.Results, p.name))
-	x.only = func(c *suite.Cell) bool {
+	x.cellFilter = func(c *suite.Cell) bool {
 		return slices.ContainsFunc(p.targets, func(t suite.Target) bool { return t.Needs(c) })
 	}
 	options := SweepOptions{Jobs: o.Jobs, Stop: o.Stop}
@@ -403,8 +403,8 @@ func (p *paper) sweep(ctx context.Context, w IO, o PapersOptions, rerun map[stor
 	return rep, x, err
 }
 
-// compare keeps the numbers and claims of the targets.
-func (x *outcome) compare(p *paper, groups []*stats.Group) error {
+// compare evaluates the published numbers and claims of the targets, and stores the results in x.
+func (x *paperOutcome) compare(p *paper, groups []*stats.Group) error {
 	all, err := stats.Compared(p.suite, groups)
 	if err != nil {
 		return err
@@ -417,7 +417,7 @@ func (x *outcome) compare(p *paper, groups []*stats.Group) error {
 		for _, b := range all {
 			if b.ID == t.ID && b.ID != "" {
 				b.ID = p.name + ":" + b.ID
-				x.beside = append(x.beside, b)
+				x.comparisons = append(x.comparisons, b)
 			}
 		}
 		if len(t.Claims) > 0 {

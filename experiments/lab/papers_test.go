@@ -18,7 +18,7 @@ import (
 	"github.com/edgebft/edgebft/internal/harness/testenv"
 )
 
-// Every claim and published number of the embedded suites can be repeated by somebody else.
+// Every claim and published number of the embedded suites is reproducible.
 func TestEverythingCanBeReproduced(t *testing.T) {
 	testenv.Long(t)
 	if testing.Short() {
@@ -38,11 +38,11 @@ func TestEverythingCanBeReproduced(t *testing.T) {
 		require.GreaterOrEqual(t, x.Full, x.Quick, x.ID)
 		total += x.Quick
 	}
-	require.Less(t, total, 30.0, "minutes for everything quick")
+	require.Less(t, total, 30.0, "total minutes of all quick profiles")
 }
 
-// All suites together say before they start how long they take, under either name.
-func TestAllSuitesSayHowLongTheyTake(t *testing.T) {
+// A sweep of all suites prints its estimated duration first, under both names for all suites.
+func TestSweepOfAllSuitesPrintsEstimate(t *testing.T) {
 	testenv.Campaign(t)
 	if testing.Short() {
 		t.Skip("slow, and adds no coverage for the race detector; run without -short")
@@ -51,18 +51,18 @@ func TestAllSuitesSayHowLongTheyTake(t *testing.T) {
 	for _, name := range suite.Names() {
 		p, err := readPaper(name, quickProfile)
 		require.NoError(t, err)
-		require.Positive(t, p.suite.QuickCPU, "quick_cpu of %s, as time edgebft sweep %s --profile quick --jobs 1 says", name, name)
-		total += p.takes(p.cells)
+		require.Positive(t, p.suite.QuickCPU, "quick_cpu of %s is missing; measure it with: time edgebft sweep %s --profile quick --jobs 1", name, name)
+		total += p.estimateDuration(p.cells)
 	}
 	page, err := os.ReadFile("../../docs/research/suites.md")
 	require.NoError(t, err)
-	require.Contains(t, string(page), "an estimated "+minutes(total)+" minutes on two cores")
+	require.Contains(t, string(page), "an estimated "+formatMinutes(total)+" minutes on two cores")
 	for _, name := range []string{AllSuites, PaperSuites} {
 		w, out := capture()
 		var progress bytes.Buffer
 		w.Quiet, w.Err = false, &progress
 		require.NoError(t, Sweep(context.Background(), w, SweepOptions{Suite: name, Profile: quickProfile, Results: t.TempDir(), DryRun: true}))
-		require.Contains(t, progress.String(), "about "+minutes(total)+" minutes on 2 cores")
+		require.Contains(t, progress.String(), "about "+formatMinutes(total)+" minutes on 2 cores")
 		for _, name := range suite.Names() {
 			require.Contains(t, out.String(), "\n"+name+": ")
 		}
@@ -76,14 +76,14 @@ func TestReproduceTellsKnownDifferencesFromNewOnes(t *testing.T) {
 	require.ErrorContains(t, err, "new, worse or gone: none")
 	require.Contains(t, out.String(), "% (known)")
 
-	r := reproduced{
-		Compared: []compared{{ID: "a:x", Of: "1", Novelty: "known"}, {ID: "a:x", Of: "2", Novelty: "new"}},
+	r := reproduceOutput{
+		Compared: []publishedComparison{{ID: "a:x", Of: "1", Novelty: "known"}, {ID: "a:x", Of: "2", Novelty: "new"}},
 		Claims:   []claim{{ID: "old", Verdict: "fails as known"}, {ID: "fresh", Verdict: "fails"}},
 	}
 	require.Contains(t, r.failures(), "gone: a:x 2 (new), claim fresh")
 }
 
-// Runs a table, and compares its exact counts; the second time nothing is run.
+// Reproduces a table and compares its exact counts. The second call reuses the recorded cells.
 func TestReproduceATable(t *testing.T) {
 	testenv.Campaign(t)
 	if testing.Short() {
@@ -93,7 +93,7 @@ func TestReproduceATable(t *testing.T) {
 	w, out := capture()
 	w.JSON = true
 	o := PapersOptions{IDs: []string{"aliph:table", "xpaxos:table6"}, Results: dir}
-	var got reproduced
+	var got reproduceOutput
 	for range 2 {
 		out.Reset()
 		require.NoError(t, Papers(context.Background(), w, o))

@@ -12,7 +12,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/suite"
 )
 
-// maxListed bounds the replicas of a site, and the unused sites, that text output lists.
+// maxListed is the maximum number of replicas per site, and of unused sites, in text output.
 const maxListed = 4
 
 func placementRows(p *result.Placement) [][]string {

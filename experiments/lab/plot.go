@@ -32,12 +32,12 @@ type DrawOptions struct {
 	Style   string
 	// Mixed allows results of several revisions in one figure.
 	Mixed bool
-	// Set overrides keys of the figures as the suite has them: key=value.
+	// Set overrides keys of the suite's figure definitions. Each entry has the form key=value.
 	Set []string
 }
 
-// recorded opens a directory of results with the suite that is recorded there.
-func recorded(w IO, path string) (*opened, error) {
+// openResultsDir opens a directory of results with the suite that is recorded there.
+func openResultsDir(w IO, path string) (*openedSuite, error) {
 	x, err := openRecorded(w.catalog(), environment(w.catalog()), path)
 	if err == nil {
 		noteOtherModels(w, x.store)
@@ -45,8 +45,8 @@ func recorded(w IO, path string) (*opened, error) {
 	return x, err
 }
 
-// openRecorded is recorded with a catalog, to which it adds the files of the suite.
-func openRecorded(c *scenario.Catalog, env *store.Environment, path string) (*opened, error) {
+// openRecorded is like openResultsDir, but takes a catalog, to which it adds the suite's recorded files.
+func openRecorded(c *scenario.Catalog, env *store.Environment, path string) (*openedSuite, error) {
 	st, err := store.OpenExisting(path)
 	if err != nil {
 		return nil, exit.Wrap(exit.Usage, err)
@@ -58,16 +58,16 @@ func openRecorded(c *scenario.Catalog, env *store.Environment, path string) (*op
 	if data == nil {
 		return nil, exit.Errorf(exit.Usage, "%s holds no suite.resolved.yaml; pass a suite's results directory, for example results/quickstart", path)
 	}
-	x := &opened{catalog: c, store: st, env: env}
-	x.catalog.Files, x.ids = data.Files, data.Cells
+	x := &openedSuite{catalog: c, store: st, env: env}
+	x.catalog.Files, x.recordedIDs = data.Files, data.Cells
 	if x.suite, err = suite.Parse(filepath.Join(st.Dir, "suite.resolved.yaml"), data.Text, ""); err != nil {
 		return nil, err
 	}
 	x.suite.ResolvedWith(data.Profile)
-	if x.cells, err = x.suite.Expand(x.catalog); err != nil && x.ids == nil {
+	if x.cells, err = x.suite.Expand(x.catalog); err != nil && x.recordedIDs == nil {
 		return nil, err
 	}
-	x.unknown = err
+	x.expandErr = err
 	if data.ModelVersion != scenario.ModelVersion && slices.ContainsFunc(x.cells, usesModel) {
 		x.model = data.ModelVersion
 	}
@@ -75,7 +75,7 @@ func openRecorded(c *scenario.Catalog, env *store.Environment, path string) (*op
 }
 
 // groups reads the recorded cells that belong to the suite.
-func (x *opened) groups() ([]*store.Record, []*stats.Group, error) {
+func (x *openedSuite) groups() ([]*store.Record, []*stats.Group, error) {
 	all, err := x.store.Records()
 	if err != nil {
 		return nil, nil, err
@@ -85,20 +85,20 @@ func (x *opened) groups() ([]*store.Record, []*stats.Group, error) {
 	if x.model == 0 {
 		positions, err = sweep.Positions(x.cells, x.store)
 	} else {
-		x.counterparts, positions, err = sweep.Counterparts(x.cells, x.store, x.env, x.catalog, all, x.ids)
+		x.counterparts, positions, err = sweep.Counterparts(x.cells, x.store, x.env, x.catalog, all, x.recordedIDs)
 	}
 	if err != nil {
 		return nil, nil, err
 	}
-	// A later version of the program may expand the suite to other cells; the results belong to the cells that
-	// were run. This version cannot tell which of them are the probes of a search.
+	// A later release may expand the suite to different cells, so use the cells that were actually run. If a search has a
+	// different id now, its probes cannot be identified, and all records are included.
 	mine := map[string]bool{}
-	for _, id := range x.ids {
+	for _, id := range x.recordedIDs {
 		mine[id] = true
 	}
 	other := false
 	for _, c := range x.cells {
-		other = other || x.model == 0 && c.Auto != nil && x.ids != nil && !slices.Contains(x.ids, c.ID)
+		other = other || x.model == 0 && c.Auto != nil && x.recordedIDs != nil && !slices.Contains(x.recordedIDs, c.ID)
 	}
 	var records []*store.Record
 	for _, r := range all {
@@ -126,7 +126,7 @@ func revisions(records []*store.Record) []string {
 }
 
 // draw writes the figures and returns them with the names of their files.
-func draw(x *opened, o DrawOptions) ([]*figure.Rendered, []string, error) {
+func draw(x *openedSuite, o DrawOptions) ([]*figure.Rendered, []string, error) {
 	records, groups, err := x.groups()
 	if err != nil {
 		return nil, nil, err
@@ -140,7 +140,7 @@ func draw(x *opened, o DrawOptions) ([]*figure.Rendered, []string, error) {
 		return nil, nil, err
 	}
 	for _, r := range rendered {
-		if err := keepsData(dir, r); err != nil {
+		if err := checkKeepsData(dir, r); err != nil {
 			return nil, nil, err
 		}
 	}
@@ -155,8 +155,8 @@ func draw(x *opened, o DrawOptions) ([]*figure.Rendered, []string, error) {
 	return rendered, written, nil
 }
 
-// keepsData refuses to replace a figure that shows something by one that shows nothing.
-func keepsData(dir string, r *figure.Rendered) error {
+// checkKeepsData returns an error if an empty figure would replace a figure with data points.
+func checkKeepsData(dir string, r *figure.Rendered) error {
 	path := filepath.Join(dir, r.Figure.Name+".csv")
 	old, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -175,16 +175,15 @@ func keepsData(dir string, r *figure.Rendered) error {
 	return nil
 }
 
-// environment describes this program and host. It can tell which results do not depend on the latest changes
-// of the code.
+// environment describes this program and host. Its Same function detects results that later code changes do not affect.
 func environment(c *scenario.Catalog) *store.Environment {
 	env := store.Discover("")
 	env.Same = codediff.New(env.Revision, c).Same
 	return env
 }
 
-// stale counts the records that depend on code that has changed.
-func stale(records []*store.Record, env *store.Environment) int {
+// countStale counts the records that depend on code that has changed.
+func countStale(records []*store.Record, env *store.Environment) int {
 	n := 0
 	for _, r := range records {
 		if !env.Current(r.Manifest) {
@@ -194,16 +193,16 @@ func stale(records []*store.Record, env *store.Environment) int {
 	return n
 }
 
-// missing counts the cells of the suite that are not recorded, searches apart. Cells that only this version of
-// the program has in the suite do not count.
-func (x *opened) missing(records []*store.Record) int {
+// countMissing counts the suite's cells that have no record. It ignores searches, and cells that the suite did not have
+// when it was recorded.
+func (x *openedSuite) countMissing(records []*store.Record) int {
 	have := map[string]bool{}
 	for _, r := range records {
 		have[r.Manifest.Cell] = true
 	}
 	n := 0
 	for i, c := range x.cells {
-		absent := !have[c.ID] && (x.ids == nil || slices.Contains(x.ids, c.ID))
+		absent := !have[c.ID] && (x.recordedIDs == nil || slices.Contains(x.recordedIDs, c.ID))
 		if x.model != 0 {
 			absent = x.counterparts[i].Record == nil
 		}
@@ -214,7 +213,7 @@ func (x *opened) missing(records []*store.Record) int {
 	return n
 }
 
-func render(x *opened, records []*store.Record, groups []*stats.Group, o DrawOptions) ([]*figure.Rendered, error) {
+func render(x *openedSuite, records []*store.Record, groups []*stats.Group, o DrawOptions) ([]*figure.Rendered, error) {
 	style, err := figure.FindStyle(o.Style)
 	if err != nil {
 		return nil, exit.Wrap(exit.Usage, err)
@@ -225,7 +224,7 @@ func render(x *opened, records []*store.Record, groups []*stats.Group, o DrawOpt
 		}
 	}
 	var warnings []string
-	old := stale(records, x.env)
+	old := countStale(records, x.env)
 	if old > 0 {
 		warnings = append(warnings, x.staleWarning(records, old))
 	}
@@ -235,7 +234,7 @@ func render(x *opened, records []*store.Record, groups []*stats.Group, o DrawOpt
 		}
 		warnings = append(warnings, "results of several revisions: "+strings.Join(revs, ", "))
 	}
-	if n := x.missing(records); n > 0 {
+	if n := x.countMissing(records); n > 0 {
 		warnings = append(warnings, fmt.Sprintf("%d of %d cells are missing: sweep runs them.", n, len(x.cells)))
 	}
 	if names := figure.Names(x.suite); o.Figure != "" && !slices.Contains(names, o.Figure) {
@@ -276,7 +275,7 @@ func restyle(s *suite.Suite, o DrawOptions) (*suite.Suite, string, error) {
 
 // Plot draws figures from recorded results.
 func Plot(w IO, o DrawOptions) error {
-	x, err := recorded(w, o.Store)
+	x, err := openResultsDir(w, o.Store)
 	if err != nil {
 		return err
 	}

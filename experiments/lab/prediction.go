@@ -47,7 +47,7 @@ type predictedFigure struct {
 	label string
 }
 
-// comparePrediction compares two results. faults are those that the cluster had after its load.
+// comparePrediction compares a simulated with a measured result. faults lists the cluster's faults after the load.
 func comparePrediction(predicted, measured *result.Result, faults []string) *prediction {
 	p := &prediction{Verdict: predictionHolds, Tolerance: predictionTolerance, Predicted: predicted, Measured: measured}
 	add := func(metric, label string, simulated, real float64, decides bool) {
@@ -81,7 +81,7 @@ func comparePrediction(predicted, measured *result.Result, faults []string) *pre
 	return p
 }
 
-// noteEvents reports what a healthy run does not have. Two overloaded runs can agree.
+// noteEvents adds notes on timeouts, failovers and view changes, because two overloaded runs can also agree.
 func (p *prediction) noteEvents(side string, r *result.Result) {
 	for _, e := range []struct {
 		name  string
@@ -104,7 +104,7 @@ func (p *prediction) advise(c *deploy.Cluster, simulated *scenario.Scenario) {
 	switch {
 	case p.Verdict == predictionHolds:
 	case p.Verdict == predictionDisturbed:
-		p.Next = "remove the cause and repeat the check; " + repair(c)
+		p.Next = "remove the cause and repeat the check; " + restartHint(c)
 	case !slices.ContainsFunc(c.Present(), c.Elsewhere):
 		p.Next = "local processes have neither the boards' CPUs and disks nor a shared channel; " +
 			"create the cluster on its hosts with edgebft cluster init --hosts"

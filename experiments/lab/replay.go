@@ -29,8 +29,8 @@ func readCell(w IO, c *scenario.Catalog, dir string) (*store.Record, *scenario.S
 	return rec, s, exit.Wrap(exit.Usage, err)
 }
 
-// Replay runs a recorded cell of the simulator again and compares the trace. Where
-// it differs, it names the node and the part of its life in which the runs diverge.
+// Replay reruns a recorded simulator cell and compares the traces. If they differ, it reports the node and the range of
+// steps in which the runs diverge.
 func Replay(ctx context.Context, w IO, dir string) error {
 	c := w.catalog()
 	rec, s, err := readCell(w, c, dir)
@@ -40,7 +40,7 @@ func Replay(ctx context.Context, w IO, dir string) error {
 	if rec.Result == nil || rec.Result.Sim == nil {
 		return exit.Errorf(exit.Usage, "%s was not recorded in the simulator; only such cells can be replayed", dir)
 	}
-	seen := replayed{Recorded: rec.Result.Sim.TraceHash}
+	seen := replayOutput{Recorded: rec.Result.Sim.TraceHash}
 	var chains run.Chains
 	out, err := run.Sim(ctx, c, s, run.Options{Inspect: func(sim *netsim.Sim) { chains = run.ChainsOf(sim) }})
 	if err != nil {
@@ -75,20 +75,20 @@ func Replay(ctx context.Context, w IO, dir string) error {
 	return err
 }
 
-// replayed is the output of edgebft replay --json.
-type replayed struct {
+// replayOutput is the output of edgebft replay --json.
+type replayOutput struct {
 	Same     bool   `json:"same"`
 	Recorded string `json:"recorded_trace_hash"`
 	Replayed string `json:"replayed_trace_hash"`
 	Events   int64  `json:"events"`
-	// Revisions are that of the record and that of this program, where they differ.
-	Revisions  []string  `json:"revisions,omitempty"`
-	Divergence *diverged `json:"divergence,omitempty"`
+	// Revisions holds the record's revision and this program's revision, if they differ.
+	Revisions  []string          `json:"revisions,omitempty"`
+	Divergence *replayDivergence `json:"divergence,omitempty"`
 }
 
-// diverged locates the difference: a node, the numbers of its steps around the difference, and the window of
-// virtual time with its first records, in this version.
-type diverged struct {
+// replayDivergence locates a divergence by node, range of steps and window of virtual time. Records holds the node's
+// first trace records of that window in the replay.
+type replayDivergence struct {
 	Node    protocols.NodeID `json:"node"`
 	After   uint64           `json:"after_step"`
 	Before  uint64           `json:"before_step"`
@@ -97,9 +97,8 @@ type diverged struct {
 	Records []string         `json:"records"`
 }
 
-// firstDifference finds the place where a replay left the record, notes it in seen, and returns the error that the
-// program ends with.
-func firstDifference(ctx context.Context, c *scenario.Catalog, s *scenario.Scenario, rec *store.Record, chains run.Chains, seen *replayed) error {
+// firstDifference locates the divergence of a replay and stores it in seen. It returns the command's error.
+func firstDifference(ctx context.Context, c *scenario.Catalog, s *scenario.Scenario, rec *store.Record, chains run.Chains, seen *replayOutput) error {
 	data, err := rec.Read(run.ChainsFile)
 	if err != nil {
 		return exit.Errorf(exit.Invalid, "the replay differs, and the record has no checkpoints to locate the divergence: %v", err)
@@ -112,26 +111,26 @@ func firstDifference(ctx context.Context, c *scenario.Catalog, s *scenario.Scena
 	if !found {
 		return exit.Errorf(exit.Invalid, "the replay differs after the last common checkpoint of every node")
 	}
-	// It records that window of this version in full.
-	first := &firstOf{node: d.Node, left: 20}
+	// Run once more, to record the full trace of that window.
+	first := &firstRecordsSink{node: d.Node, remaining: 20}
 	if _, err := run.Sim(ctx, c, s, run.Options{Sink: first, SinkFrom: time.Duration(d.From), SinkTo: time.Duration(d.Until) + 1}); err != nil {
 		return err
 	}
-	seen.Divergence = &diverged{Node: d.Node, After: d.After, Before: d.Before, FromNS: int64(d.From), UntilNS: int64(d.Until), Records: first.lines}
+	seen.Divergence = &replayDivergence{Node: d.Node, After: d.After, Before: d.Before, FromNS: int64(d.From), UntilNS: int64(d.Until), Records: first.lines}
 	return exit.Errorf(exit.Invalid, "the replay diverged at node %d; the output shows its first trace records in that window, as replayed by this version", d.Node)
 }
 
-// firstOf keeps the first records of one node.
-type firstOf struct {
-	node  protocols.NodeID
-	lines []string
-	left  int
+// firstRecordsSink keeps the first records of one node.
+type firstRecordsSink struct {
+	node      protocols.NodeID
+	lines     []string
+	remaining int
 }
 
 // Record implements netsim.TraceSink.
-func (f *firstOf) Record(r *netsim.Record) {
-	if r.Node == f.node && r.Kind != netsim.RecordReceive && f.left > 0 {
-		f.left--
+func (f *firstRecordsSink) Record(r *netsim.Record) {
+	if r.Node == f.node && r.Kind != netsim.RecordReceive && f.remaining > 0 {
+		f.remaining--
 		f.lines = append(f.lines, r.String())
 	}
 }

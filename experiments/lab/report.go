@@ -20,17 +20,17 @@ import (
 	"github.com/edgebft/edgebft/experiments/sweep"
 )
 
-// Report writes the self-contained page.
+// Report writes a self-contained HTML report for a results directory.
 func Report(w IO, path, out string, noJS bool) error {
-	x, err := recorded(w, path)
+	x, err := openResultsDir(w, path)
 	if err != nil {
 		return err
 	}
-	if x.unknown != nil { // then missing cells are unknown, too
-		return x.unknown
+	if x.expandErr != nil { // the missing cells cannot be determined
+		return x.expandErr
 	}
 	own := filepath.Join(x.store.Dir, "report.html")
-	if out == "" || same(out, own) {
+	if out == "" || samePath(out, own) {
 		out = own
 	} else if _, err := os.Lstat(out); err == nil {
 		return exit.Errorf(exit.Usage, "%s exists, and only DIR/report.html is ever overwritten; remove it or choose another name", out)
@@ -47,24 +47,24 @@ func Report(w IO, path, out string, noJS bool) error {
 	return nil
 }
 
-// same reports whether two paths name one file, as far as the system can tell.
-func same(a, b string) bool {
+// samePath reports whether two paths are equal once they are made absolute.
+func samePath(a, b string) bool {
 	x, err := filepath.Abs(a)
 	y, err2 := filepath.Abs(b)
 	return err == nil && err2 == nil && x == y
 }
 
-// commands returns the distinct commands that recorded the cells, as the manifests have
-// them, and then those that draw the results again.
-func commands(dir string, records []*store.Record) []string {
-	const most = 10
+// recordedCommands returns the distinct commands in the cells' manifests, followed by the commands that regenerate the
+// figures and the report.
+func recordedCommands(dir string, records []*store.Record) []string {
+	const maxCommands = 10
 	var out []string
 	seen := map[string]bool{}
 	for _, r := range records {
 		words := []string{"edgebft"}
 		for i, arg := range r.Manifest.Command {
 			if i > 0 { // the first word is the path of the program
-				words = append(words, shellWord(arg))
+				words = append(words, shellQuote(arg))
 			}
 		}
 		if line := strings.Join(words, " "); !seen[line] {
@@ -73,22 +73,21 @@ func commands(dir string, records []*store.Record) []string {
 		}
 	}
 	sort.Strings(out)
-	if len(out) > most {
-		out = append(out[:most], fmt.Sprintf("# and %d more; see the manifests", len(out)-most))
+	if len(out) > maxCommands {
+		out = append(out[:maxCommands], fmt.Sprintf("# and %d more; see the manifests", len(out)-maxCommands))
 	}
-	return append(out, "edgebft plot "+shellWord(dir), "edgebft report "+shellWord(dir))
+	return append(out, "edgebft plot "+shellQuote(dir), "edgebft report "+shellQuote(dir))
 }
 
-// rerun is the flag that is dropped from a recorded command when that is shown as the command to run the suite
-// again.
-var rerun = regexp.MustCompile(` --rerun[ =]\S+`)
+// rerunFlagPattern matches the --rerun flag, which sweepCommand removes from a recorded command.
+var rerunFlagPattern = regexp.MustCompile(` --rerun[ =]\S+`)
 
-// again returns the command that runs a suite again: a recorded one, or the command for an embedded suite; ""
-// if neither is known.
-func again(s *suite.Suite, commands []string) string {
+// sweepCommand returns the command that reruns a suite: a recorded command, or else the command for an embedded suite.
+// It returns "" if neither exists.
+func sweepCommand(s *suite.Suite, commands []string) string {
 	for _, c := range commands {
 		if strings.HasPrefix(c, "edgebft sweep ") {
-			return rerun.ReplaceAllLiteralString(c, "")
+			return rerunFlagPattern.ReplaceAllLiteralString(c, "")
 		}
 	}
 	switch {
@@ -100,17 +99,17 @@ func again(s *suite.Suite, commands []string) string {
 	return "edgebft sweep " + s.Name
 }
 
-// shellWord quotes a word for a shell if that is necessary.
-func shellWord(s string) string {
+// shellQuote quotes a word for a shell if that is necessary.
+func shellQuote(s string) string {
 	if s != "" && strings.Trim(s, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_@%+=:,./-") == "" {
 		return s
 	}
 	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
 }
 
-// writeReport writes the page; it draws the figures unless they are given, as SVG.
-func writeReport(x *opened, out string, figures []*figure.Rendered, noJS bool) error {
-	in, err := x.report(figures)
+// writeReport writes the HTML report. figures must be in SVG format; if it is nil, the figures are rendered first.
+func writeReport(x *openedSuite, out string, figures []*figure.Rendered, noJS bool) error {
+	in, err := x.reportInput(figures)
 	if err != nil {
 		return err
 	}
@@ -122,8 +121,8 @@ func writeReport(x *opened, out string, figures []*figure.Rendered, noJS bool) e
 	return store.Replace(out, []byte(Called(string(page), x.catalog.Program)))
 }
 
-// report gathers the data of the pages about the results; it draws the figures unless they are given.
-func (x *opened) report(figures []*figure.Rendered) (*report.Input, error) {
+// reportInput collects the data for the report and the artifact page. It renders the figures if figures is nil.
+func (x *openedSuite) reportInput(figures []*figure.Rendered) (*report.Input, error) {
 	records, groups, err := x.groups()
 	if err != nil {
 		return nil, err
@@ -152,10 +151,10 @@ func (x *opened) report(figures []*figure.Rendered) (*report.Input, error) {
 	if err != nil {
 		return nil, err
 	}
-	lines := commands(x.store.Dir, records)
+	lines := recordedCommands(x.store.Dir, records)
 	return &report.Input{
 		Suite: x.suite, Cells: x.cells, Statuses: statuses, Records: records, Groups: groups, Claims: claims, Breaches: breaches, Compared: beside,
 		FaultNote: stats.FaultNote(x.catalog, groups, nil), Catalog: x.catalog, Simulated: simulated,
-		Figures: figures, Commands: lines, Dir: shellWord(x.store.Dir), Sweep: again(x.suite, lines),
+		Figures: figures, Commands: lines, Dir: shellQuote(x.store.Dir), Sweep: sweepCommand(x.suite, lines),
 	}, nil
 }

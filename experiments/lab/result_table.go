@@ -43,10 +43,10 @@ func printResult(w IO, r *result.Result) error {
 		rows = append(rows, []string{"adaptive window", fmt.Sprintf("%s s after a warm-up of %s s; goodput within %.1f %%",
 			r.DurationS, st.WarmupS, 100*st.Interval.Float())})
 	}
-	rows = append(rows, usefulWork(r)...)
+	rows = append(rows, goodputRows(r)...)
 	rows = append(rows, [][]string{
 		{"latency p50, p95, p99, max", fmt.Sprintf("%s, %s, %s, %s ms", short(r.LatencyMS.P50), short(r.LatencyMS.P95), short(r.LatencyMS.P99), short(r.LatencyMS.Max))},
-		{"checks", checks(&r.Safety)},
+		{"checks", describeChecks(&r.Safety)},
 		{"view changes", fmt.Sprint(r.ViewChanges)},
 	}...)
 	if r.LongestOutageMS > 0 && (r.ViewChanges > 0 || r.InstanceChanges > 0 || r.Recovery != nil) {
@@ -56,7 +56,7 @@ func printResult(w IO, r *result.Result) error {
 	rows = append(rows, recoveryRows(r.Recovery)...)
 	rows = append(rows, placementRows(r.Placement)...)
 	rows = append(rows, contentionRows(r.Contention)...)
-	rows = append(rows, instances(r)...)
+	rows = append(rows, instanceRows(r)...)
 	rows = append(rows, gossipRows(r.Gossip)...)
 	if c := r.Counters; c["gateway_requests"] > 0 {
 		rows = append(rows, []string{"gateways", fmt.Sprintf("%d transactions in %d requests; devices timed out %d times, had %d replies verified and detected %d false replies",
@@ -68,14 +68,14 @@ func printResult(w IO, r *result.Result) error {
 		{"signatures, verifications per request", short(r.Cost.SignPerReq) + ", " + short(r.Cost.VerifyPerReq)},
 	}...)
 	rows = append(rows, channelRows(r)...)
-	rows = append(rows, price(&r.Cost)...)
+	rows = append(rows, priceRows(&r.Cost)...)
 	if r.Sim != nil {
 		rows = append(rows, []string{"simulated", fmt.Sprintf("%s s in %s s, %s events/s", short(r.Sim.VirtualS), short(r.Sim.WallS), short(r.Sim.EventsPerS))},
 			[]string{"trace hash", r.Sim.TraceHash})
 	}
 	if x := r.Real; x != nil {
 		fsync := x.Fsync
-		if x.LogFS != "" { // it is not known of replicas on other machines
+		if x.LogFS != "" { // unknown for remote replicas
 			fsync += " (" + x.LogFS + ")"
 		}
 		rows = append(rows, []string{"fsync, MACs", fsync + ", " + x.MAC},
@@ -139,9 +139,9 @@ func contentionRows(c *result.Contention) [][]string {
 	return rows
 }
 
-// usefulWork returns the rows on the work that the application accepted. A workload that has no outcomes and no
-// rejected requests, such as micro, needs none.
-func usefulWork(r *result.Result) (rows [][]string) {
+// goodputRows returns the rows that describe the work that the application accepted. A workload without outcomes and
+// rejected requests, such as micro, needs no such rows.
+func goodputRows(r *result.Result) (rows [][]string) {
 	if r.Committed > 0 && (len(r.Outcomes) > 0 || r.Rejected > 0) {
 		rows = append(rows, []string{"goodput", fmt.Sprintf("%s requests/s (%.3g %% rejected)", short(r.GoodputTPS), 100*r.RejectedShare().Float())})
 	}
@@ -157,11 +157,11 @@ func usefulWork(r *result.Result) (rows [][]string) {
 	return rows
 }
 
-// short rounds a number for people; --json has all digits.
+// short rounds a number for human-readable output. The JSON output keeps all digits.
 func short(v interface{ Float() float64 }) string { return stats.Number(v.Float()) }
 
-// checks lists the verdicts on a run, the broken ones first.
-func checks(s *result.Safety) string {
+// describeChecks lists the verdicts of a run's checks, with the failed checks first.
+func describeChecks(s *result.Safety) string {
 	by, skipped := map[result.Verdict][]string{}, ""
 	for _, c := range []struct {
 		name string
@@ -181,7 +181,7 @@ func checks(s *result.Safety) string {
 		}
 		by[c.v] = append(by[c.v], c.name)
 	}
-	for _, v := range s.Violations { // invariants of the protocol itself have no verdict of their own
+	for _, v := range s.Violations { // protocol-specific invariants have no verdict field
 		if !slices.Contains(by[result.Fail], v.Invariant) && v.Invariant != "linearizable" && v.Invariant != "root" {
 			by[result.Fail] = append(by[result.Fail], v.Invariant)
 		}
@@ -198,8 +198,8 @@ func checks(s *result.Safety) string {
 	return strings.Join(parts, "; ") + skipped
 }
 
-// price describes the energy of a transaction and the cost of a million.
-func price(c *result.Cost) [][]string {
+// priceRows describes the energy per transaction and the cost per million transactions.
+func priceRows(c *result.Cost) [][]string {
 	if c.CPCTUSD == nil {
 		if c.CPUMSPerReq != nil {
 			return [][]string{{"cost", "- (no transaction was confirmed)"}}
@@ -216,11 +216,11 @@ func price(c *result.Cost) [][]string {
 		million(*c.CPCTUSD), million(p.HostsUSD), million(p.EnergyUSD), million(p.NetworkUSD), million(p.StorageUSD))})
 }
 
-// shownSwitches bounds the printed switches; the result has more.
-const shownSwitches = 8
+// maxShownSwitches limits the number of printed instance switches. The JSON result lists more.
+const maxShownSwitches = 8
 
-// instances describes which instances of a composition served, and when they changed.
-func instances(r *result.Result) [][]string {
+// instanceRows describes which instances of a composition served, and when they changed.
+func instanceRows(r *result.Result) [][]string {
 	if len(r.Instances) == 0 {
 		return nil
 	}
@@ -237,7 +237,7 @@ func instances(r *result.Result) [][]string {
 	}
 	rows = append(rows,
 		[]string{"requests served in the whole run", strings.Join(served, ", ")}, []string{"switches", fmt.Sprint(r.InstanceChanges)})
-	for _, s := range r.Switches[:min(len(r.Switches), shownSwitches)] {
+	for _, s := range r.Switches[:min(len(r.Switches), maxShownSwitches)] {
 		took := "nothing committed after it"
 		if s.TookMS != nil {
 			took = "next commit after " + short(s.TookMS) + " ms"

@@ -14,5 +14,5 @@ func TestChecksLineNamesEachViolatedInvariantOnce(t *testing.T) {
 	s := result.Safety{Linearizable: result.Fail, Violations: []result.Violation{
 		{Invariant: "linearizable"}, {Invariant: "commit order"}, {Invariant: "commit order"},
 	}}
-	require.Contains(t, checks(&s), "BROKEN: linearizability, commit order;")
+	require.Contains(t, describeChecks(&s), "BROKEN: linearizability, commit order;")
 }

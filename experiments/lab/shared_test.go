@@ -14,8 +14,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// sharing has one scenario at three positions: in the matrix, and in two variants of the run scale.
-const sharing = `suite: sharing
+// sharedCellSuite has one scenario at three positions: in the matrix, and in two variants of the run "scale".
+const sharedCellSuite = `suite: sharing
 base: {protocol: pbft, topology: lan-1ms, window: {warmup: 10ms, measure: 30ms}}
 matrix: {clients: [1, 4]}
 runs:
@@ -47,7 +47,7 @@ func column(t *testing.T, path, name string) []string {
 }
 
 func TestSharedCellRunsOnceAndBelongsToEveryRun(t *testing.T) {
-	_, o := inRoom(t, "sharing.yaml", sharing)
+	_, o := tempSuite(t, "sharing.yaml", sharedCellSuite)
 	dir := filepath.Join(o.Results, "sharing")
 	w, out := capture()
 	dry := o
@@ -71,7 +71,7 @@ func TestSharedCellRunsOnceAndBelongsToEveryRun(t *testing.T) {
 	// The list of expanded cells keeps the positions.
 	out.Reset()
 	require.NoError(t, SweepExpand(w, o))
-	_, listed := inRoom(t, "listed.json", out.String())
+	_, listed := tempSuite(t, "listed.json", out.String())
 	listed.DryRun = true
 	out.Reset()
 	require.NoError(t, Sweep(context.Background(), w, listed))

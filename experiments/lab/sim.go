@@ -30,7 +30,7 @@ import (
 // IO holds the output streams of a subcommand, its output format, and the names that the program adds.
 type IO struct {
 	Out, Err io.Writer
-	// Terminal says that Err is a terminal.
+	// Terminal is set if Err is a terminal.
 	Terminal bool
 	// JSON asks for machine-readable results, Quiet for no progress.
 	JSON, Quiet bool
@@ -66,7 +66,7 @@ type SimOptions struct {
 	File string
 	// Set are overrides path=value, applied in order.
 	Set []string
-	// Machines run a scenario of mode cluster.
+	// Machines selects the machines for a scenario in mode cluster.
 	Machines MachineOptions
 	// DryRun prints the resolved scenario and does not run it.
 	DryRun bool
@@ -114,7 +114,7 @@ func Sim(ctx context.Context, w IO, o SimOptions) error {
 		w.noteOwnApplication()
 	}
 	defer heap.Floor()()
-	if s.Federation != nil { // many ledgers keep gigabytes
+	if s.Federation != nil { // a federation's ledgers can occupy gigabytes
 		defer heap.Limit(store.Discover("").Host.Usable())()
 	}
 	r, err := o.run(ctx, w, c, s)
@@ -124,14 +124,14 @@ func Sim(ctx context.Context, w IO, o SimOptions) error {
 	if err := printResult(w, r); err != nil {
 		return err
 	}
-	return verdict(s, r)
+	return resultError(s, r)
 }
 
 // run runs a resolved scenario in its mode.
 func (o *SimOptions) run(ctx context.Context, w IO, c *scenario.Catalog, s *scenario.Scenario) (r *result.Result, err error) {
 	var out *result.Outcome
-	if s.Mode != scenario.Sim || o.Machines.named() {
-		out, err = real(ctx, w, c, s, &o.Machines)
+	if s.Mode != scenario.Sim || o.Machines.hasMachines() {
+		out, err = runOnProcesses(ctx, w, c, s, &o.Machines)
 	} else {
 		out, err = run.Sim(ctx, c, s, run.Options{})
 	}
@@ -142,8 +142,8 @@ func (o *SimOptions) run(ctx context.Context, w IO, c *scenario.Catalog, s *scen
 	return out.Result, nil
 }
 
-// real runs a scenario on real processes, which end also when this program is interrupted.
-func real(ctx context.Context, w IO, c *scenario.Catalog, s *scenario.Scenario, o *MachineOptions) (out *result.Outcome, err error) {
+// runOnProcesses runs a scenario on real processes, and stops them if this program is interrupted.
+func runOnProcesses(ctx context.Context, w IO, c *scenario.Catalog, s *scenario.Scenario, o *MachineOptions) (out *result.Outcome, err error) {
 	ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	defer func() {
@@ -152,13 +152,14 @@ func real(ctx context.Context, w IO, c *scenario.Catalog, s *scenario.Scenario, 
 		}
 	}()
 	cell := []*suite.Cell{{Scenario: s}}
-	bench, err := w.bench(ctx, o, cell, cell)
+	bench, err := w.openBench(ctx, o, cell, cell)
 	if err != nil {
 		return nil, err
 	}
-	options := runOptions(w, ".", bench) // the directory for temporary files may be in memory, where a sync costs nothing
-	options.Progress = loading(w)
-	measure := observed(bench, runner.New(c, options))
+	// Use the working directory: the temporary directory may be a RAM disk, where a sync costs nothing.
+	options := runOptions(w, ".", bench)
+	options.Progress = loadProgress(w)
+	measure := withMachineInfo(bench, runner.New(c, options))
 	if bench == nil {
 		return measure(ctx, cell[0])
 	}
@@ -169,9 +170,9 @@ func real(ctx context.Context, w IO, c *scenario.Catalog, s *scenario.Scenario, 
 	return out, errors.Join(err, bench.Close())
 }
 
-// verdict turns a result into the error that the program ends with. A safety violation comes with the line
-// that reproduces it.
-func verdict(s *scenario.Scenario, r *result.Result) error {
+// resultError converts a result to the command's error. For a safety violation, the error includes the command that
+// reproduces it.
+func resultError(s *scenario.Scenario, r *result.Result) error {
 	state, reason := r.Judge()
 	if state == result.OK {
 		return nil
@@ -185,8 +186,8 @@ func verdict(s *scenario.Scenario, r *result.Result) error {
 	return exit.Errorf(r.ExitCode(), "%s", reason)
 }
 
-// Reproduce returns the command line that runs a scenario again, with the program that ran it: the one that
-// wrote m, or this one if m is nil.
+// Reproduce returns the command line that reruns a scenario, annotated with the build that wrote m. If m is nil, it
+// names the running build.
 func Reproduce(s *scenario.Scenario, m *store.Manifest) string {
 	// Absolute paths work from every directory.
 	named := *s
@@ -209,9 +210,11 @@ func Reproduce(s *scenario.Scenario, m *store.Manifest) string {
 	} else {
 		rev = store.Discover("").Revision.String()
 	}
-	return fmt.Sprintf("edgebft sim '%s'   # rev %s, %s, %s/%s", quotable(b), rev, version, system, arch)
+	return fmt.Sprintf("edgebft sim '%s'   # rev %s, %s, %s/%s", escapeApostrophes(b), rev, version, system, arch)
 }
 
-// quotable writes JSON so that it can stand between single quotes of a shell: an apostrophe can only occur in
-// strings, where JSON has an escape sequence for it.
-func quotable(text []byte) []byte { return bytes.ReplaceAll(text, []byte("'"), []byte("\\u0027")) }
+// escapeApostrophes makes JSON safe to put in a shell's single quotes. An apostrophe can occur only inside a JSON
+// string, where it can be escaped.
+func escapeApostrophes(text []byte) []byte {
+	return bytes.ReplaceAll(text, []byte("'"), []byte("\\u0027"))
+}

@@ -14,11 +14,12 @@ var simFlagKeys = []string{
 	"protocol", "f", "n", "topology", "costs", "devices", "radios", "portals", "interval", "duration", "seed",
 }
 
-// simCommand returns the shell command that runs a scenario with overrides. It omits those that a later one replaces.
+// simCommand returns the shell command that runs a scenario with overrides. It omits overrides that a later override
+// replaces.
 func simCommand(file string, overrides []string) string {
 	flags, sets := []string{"edgebft", "sim"}, []string(nil)
 	if file != "" {
-		flags = append(flags, shellWord(file))
+		flags = append(flags, shellQuote(file))
 	}
 	for i, o := range overrides {
 		key, value, _ := strings.Cut(o, "=")
@@ -29,9 +30,9 @@ func simCommand(file string, overrides []string) string {
 		switch {
 		case slices.ContainsFunc(overrides[i+1:], replaces):
 		case slices.Contains(simFlagKeys, key):
-			flags = append(flags, "--"+key, shellWord(value))
+			flags = append(flags, "--"+key, shellQuote(value))
 		default:
-			sets = append(sets, "--set", shellWord(o))
+			sets = append(sets, "--set", shellQuote(o))
 		}
 	}
 	return strings.Join(append(flags, sets...), " ")

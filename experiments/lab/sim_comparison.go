@@ -17,10 +17,10 @@ import (
 	"github.com/edgebft/edgebft/experiments/sweep"
 )
 
-// twin opens the simulated twin of a suite on real processes. It returns nil if the suite has none, and also, with a
-// message, if the simulator cannot run any of its cells.
-func (x *opened) twin(w IO) *opened {
-	twin := &opened{catalog: x.catalog, env: x.env, only: x.only, store: store.At(x.sibling(x.twinName()))}
+// twin opens the simulated counterpart ("twin") of a suite that runs on real processes. It returns nil if the suite has
+// no twin. If the simulator can run none of the cells, it prints the reason and returns nil.
+func (x *openedSuite) twin(w IO) *openedSuite {
+	twin := &openedSuite{catalog: x.catalog, env: x.env, cellFilter: x.cellFilter, store: store.At(x.sibling(x.twinName()))}
 	var err error
 	if twin.suite, err = x.suite.Twin(x.catalog); twin.suite != nil {
 		twin.cells, err = twin.suite.Expand(x.catalog)
@@ -35,25 +35,25 @@ func (x *opened) twin(w IO) *opened {
 }
 
 // twinName names the directory of the twin. Each set of machines has its own (see selectStore).
-func (x *opened) twinName() string {
+func (x *openedSuite) twinName() string {
 	if name := filepath.Base(x.store.Dir); strings.HasPrefix(name, x.suite.Name+".") {
 		return name + "-" + scenario.Sim
 	}
 	return x.suite.TwinName()
 }
 
-// sibling returns the directory of another suite's results beside those of x.
-func (x *opened) sibling(name string) string { return filepath.Join(x.store.Dir, "..", name) }
+// sibling returns the path of the named results directory next to x's directory.
+func (x *openedSuite) sibling(name string) string { return filepath.Join(x.store.Dir, "..", name) }
 
 // runTwin records the cells of the twin of x. Cells that the suite already has in the simulator are copied.
-func runTwin(ctx context.Context, w IO, x, twin *opened, o SweepOptions, shard suite.Shard, rerun map[store.Status]bool) (*sweep.Report, error) {
+func runTwin(ctx context.Context, w IO, x, twin *openedSuite, o SweepOptions, shard suite.Shard, rerun map[store.Status]bool) (*sweep.Report, error) {
 	var err error
 	if twin.store, err = store.Open(twin.store.Dir); err != nil {
 		return nil, err
 	}
 	original := store.At(x.sibling(strings.TrimSuffix(x.suite.Name, "-"+x.suite.Mode)))
 	for _, c := range twin.cells {
-		// A cell that cannot be read there is run here.
+		// A cell that cannot be copied is simulated below.
 		if st, err := original.StatusIn(c.ID, c.Scenario.Hash(), x.env); err == nil && st.Record != nil && !st.Stale {
 			if err := twin.store.Adopt(st.Record); err != nil {
 				return nil, err
@@ -76,7 +76,7 @@ func addTwin(rep, twin *sweep.Report) {
 }
 
 // recordedTwin reads the results of the simulated twin of recorded real processes, if there are any.
-func (x *opened) recordedTwin() ([]*store.Record, []*stats.Group, error) {
+func (x *openedSuite) recordedTwin() ([]*store.Record, []*stats.Group, error) {
 	dir := x.sibling(x.twinName())
 	if parent := filepath.Dir(x.store.Dir); store.At(parent).ModelDir(x.model) == x.store.Dir {
 		dir = filepath.Join(parent, "..", x.twinName())

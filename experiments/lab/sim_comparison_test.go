@@ -15,7 +15,7 @@ import (
 	"github.com/edgebft/edgebft/internal/harness/testenv"
 )
 
-const paired = `suite: paired
+const pairedSuite = `suite: paired
 base: {protocol: pbft, clients: 2, topology: lan-1ms, window: {warmup: 50ms, measure: 500ms, cooldown: 50ms}}
 matrix: {f: [1, 2]}
 modes: {local: {matrix.f: [1], base.fsync: never}}
@@ -24,8 +24,8 @@ figures: [{kind: tput-latency}]
 
 func TestLocalSweepShowsSimulatedAndRealSideBySide(t *testing.T) {
 	testenv.Campaign(t)
-	without(t)
-	_, o := inRoom(t, "paired.yaml", paired)
+	useTestBinaryAsDaemon(t)
+	_, o := tempSuite(t, "paired.yaml", pairedSuite)
 	// recordedBy returns the suite that ran each cell of a directory.
 	recordedBy := func(name string) map[string]string {
 		records, err := store.At(filepath.Join(o.Results, name)).Records()

@@ -15,8 +15,8 @@ import (
 )
 
 // dryRun prints the cells that a sweep would run.
-func dryRun(w IO, x *opened, shard suite.Shard, rerun map[store.Status]bool) error {
-	due, why, of, err := x.due(shard, rerun)
+func dryRun(w IO, x *openedSuite, shard suite.Shard, rerun map[store.Status]bool) error {
+	due, why, total, err := x.dueCells(shard, rerun)
 	if err != nil {
 		return err
 	}
@@ -24,20 +24,20 @@ func dryRun(w IO, x *opened, shard suite.Shard, rerun map[store.Status]bool) err
 		return err
 	}
 	if w.JSON {
-		return w.json(statuses(due, why))
+		return w.json(cellStatusRows(due, why))
 	}
 	if len(due) == 0 {
-		fmt.Fprintf(w.Out, "nothing to run: %d of %d cells are recorded; --rerun runs recorded ones again\n", of, of)
+		fmt.Fprintf(w.Out, "nothing to run: %d of %d cells are recorded; --rerun runs recorded ones again\n", total, total)
 		return nil
 	}
 	return sweep.WriteStatuses(w.Out, due, why)
 }
 
-// due returns the cells that would run, of how many.
-func (x *opened) due(shard suite.Shard, rerun map[store.Status]bool) (due []*suite.Cell, why []store.CellStatus, of int, err error) {
+// dueCells returns the cells that a sweep would run, their statuses, and the total number of selected cells.
+func (x *openedSuite) dueCells(shard suite.Shard, rerun map[store.Status]bool) (due []*suite.Cell, why []store.CellStatus, total int, err error) {
 	var cells []*suite.Cell
 	for _, c := range x.cells {
-		if shard.Has(c.ID) && (x.only == nil || x.only(c)) {
+		if shard.Has(c.ID) && (x.cellFilter == nil || x.cellFilter(c)) {
 			cells = append(cells, c)
 		}
 	}
@@ -54,28 +54,28 @@ func isDue(st store.CellStatus, rerun map[store.Status]bool) bool {
 	return st.Status == store.Missing || rerun[st.Status] || st.Stale && rerun[store.Stale]
 }
 
-// writers reports other processes that write into the store, and unfinished cells whose processes run, or
-// died, on another host.
-func writers(w IO, st *store.Store) error {
+// warnOfOtherWriters reports other processes that write to the store, and unfinished cells of processes on other hosts,
+// which may have died.
+func warnOfOtherWriters(w IO, st *store.Store) error {
 	left, err := st.Leftovers()
 	if err != nil {
 		return err
 	}
-	told := map[int]bool{}
+	reported := map[int]bool{}
 	for _, l := range left {
 		switch {
 		case l.Foreign:
 			fmt.Fprintf(w.Err, "%s is being written by process %d on %s; remove it if that process is gone\n", l.Dir, l.PID, l.Host)
-		case l.Alive && !told[l.PID]:
-			told[l.PID] = true
+		case l.Alive && !reported[l.PID]:
+			reported[l.PID] = true
 			fmt.Fprintf(w.Err, "process %d is also writing to %s; if both run a cell, the first record is kept\n", l.PID, st.Dir)
 		}
 	}
 	return nil
 }
 
-// status is one line in the output of edgebft sweep status --json.
-type status struct {
+// cellStatusRow is one line in the output of edgebft sweep status --json.
+type cellStatusRow struct {
 	Cell   string       `json:"cell"`
 	What   string       `json:"what"`
 	Shared []string     `json:"shared,omitempty"`
@@ -84,16 +84,16 @@ type status struct {
 	Reason string       `json:"reason,omitempty"`
 }
 
-func statuses(cells []*suite.Cell, list []store.CellStatus) []status {
-	out := make([]status, len(list))
+func cellStatusRows(cells []*suite.Cell, list []store.CellStatus) []cellStatusRow {
+	out := make([]cellStatusRow, len(list))
 	for i, c := range list {
-		out[i] = status{c.ID, cells[i].Label(), cells[i].SharedLabels(), c.Status, c.Stale, c.Reason}
+		out[i] = cellStatusRow{c.ID, cells[i].Label(), cells[i].SharedLabels(), c.Status, c.Stale, c.Reason}
 	}
 	return out
 }
 
 // applyRecorded applies the calibration and tuning that earlier sweeps have recorded.
-func (x *opened) applyRecorded(w IO) error {
+func (x *openedSuite) applyRecorded(w IO) error {
 	ctx, o := context.Background(), SweepOptions{DryRun: true}
 	if err := x.fitMachines(ctx, w, o, suite.Shard{}, nil); err != nil {
 		return err
@@ -102,13 +102,13 @@ func (x *opened) applyRecorded(w IO) error {
 	return err
 }
 
-// SweepStatus prints the status of the cells of a suite: an embedded one, a file, a directory of results, or one that
-// is recorded under that name.
+// SweepStatus prints the status of a suite's cells. o.Suite names an embedded suite, a file, a results directory, or a
+// suite recorded under o.Results.
 func SweepStatus(w IO, o SweepOptions) error {
 	x, err := openToInspect(w, o)
 	if err != nil {
-		named, e := recorded(w, filepath.Join(o.Results, o.Suite))
-		if e != nil || named.unknown != nil || o.Profile != "" || len(o.Set) > 0 || strings.ContainsAny(o.Suite, `/\.`) {
+		named, e := openResultsDir(w, filepath.Join(o.Results, o.Suite))
+		if e != nil || named.expandErr != nil || o.Profile != "" || len(o.Set) > 0 || strings.ContainsAny(o.Suite, `/\.`) {
 			return err
 		}
 		x = named
@@ -127,11 +127,11 @@ func SweepStatus(w IO, o SweepOptions) error {
 	if err := x.explainReruns(w, x.cells, list); err != nil {
 		return err
 	}
-	if err := writers(w, x.store); err != nil {
+	if err := warnOfOtherWriters(w, x.store); err != nil {
 		return err
 	}
 	if w.JSON {
-		return w.json(statuses(x.cells, list))
+		return w.json(cellStatusRows(x.cells, list))
 	}
 	return sweep.WriteStatuses(w.Out, x.cells, list)
 }

@@ -40,9 +40,9 @@ type SweepOptions struct {
 	Only []string
 	// Where holds conditions of the form key=value[,value...]; cells that do not meet all of them are left out.
 	Where []string
-	// Mode, if not empty, takes the place of that of the suite.
+	// Mode, if not empty, overrides the suite's mode.
 	Mode string
-	// Machines run the cells of mode cluster.
+	// Machines selects the machines for the cells in mode cluster.
 	Machines MachineOptions
 	// Results is the directory of results.
 	Results string
@@ -81,8 +81,8 @@ func (o *SweepOptions) check() (rerun map[store.Status]bool, err error) {
 	return rerun, exit.Wrap(exit.Usage, err)
 }
 
-// asked leaves out the verdicts on claims and published numbers that were not asked for.
-func asked(rep *sweep.Report, names []string) {
+// keepRequestedVerdicts removes the claims and published numbers that are not in names. An empty list keeps them all.
+func keepRequestedVerdicts(rep *sweep.Report, names []string) {
 	if len(names) == 0 {
 		return
 	}
@@ -92,14 +92,14 @@ func asked(rep *sweep.Report, names []string) {
 	rep.Compared = slices.DeleteFunc(rep.Compared, func(b stats.Beside) bool { return !slices.Contains(names, b.ID) })
 }
 
-// warnings returns a logger for warnings and errors.
-func warnings(w io.Writer) *slog.Logger {
+// warningLogger returns a logger for warnings and errors.
+func warningLogger(w io.Writer) *slog.Logger {
 	return slog.New(slog.NewTextHandler(w, &slog.HandlerOptions{Level: slog.LevelWarn}))
 }
 
-// alone returns how many cells of a suite run at once: real processes are measured, and have the machine for
-// themselves.
-func alone(cells []*suite.Cell, jobs int) (int, error) {
+// parallelJobs returns how many cells may run at once. Cells on real processes run one at a time, because their
+// measurement needs the whole machine.
+func parallelJobs(cells []*suite.Cell, jobs int) (int, error) {
 	real := slices.IndexFunc(cells, func(c *suite.Cell) bool { return c.Scenario.Mode != scenario.Sim })
 	if real < 0 {
 		return jobs, nil
@@ -138,12 +138,12 @@ func Sweep(ctx context.Context, w IO, o SweepOptions) error {
 	tidy := func() {}
 	defer func() { tidy() }()
 	if err := o.interruptible(ctx, func(ctx context.Context) error {
-		_, _ = o.Machines.cluster(ctx, w) // for all later steps, which report an error
+		_, _ = o.Machines.cluster(ctx, w) // caches the cluster; later steps report any error
 		if err := x.selectStore(ctx, w, o); err != nil {
 			return err
 		}
-		if o.Machines.named() && !o.DryRun && shard.N <= 1 {
-			tidy = x.removeUnusedStore()
+		if o.Machines.hasMachines() && !o.DryRun && shard.N <= 1 {
+			tidy = x.unusedStoreCleanup()
 		}
 		if err := x.fitMachines(ctx, w, o, shard, rerun); err != nil {
 			return err
@@ -152,7 +152,7 @@ func Sweep(ctx context.Context, w IO, o SweepOptions) error {
 	}); err != nil {
 		return err
 	}
-	w.noteDoubts(x.cells)
+	w.warnOfDoubtfulCalibrations(x.cells)
 	tuning, err := x.tune(ctx, w, o, rerun)
 	if err != nil {
 		return err
@@ -164,7 +164,7 @@ func Sweep(ctx context.Context, w IO, o SweepOptions) error {
 		if twin != nil {
 			fmt.Fprintf(w.Err, "the same cells are also simulated, into %s, unless they are recorded\n", twin.store.Dir)
 		}
-		if due, _, _, err := x.due(shard, rerun); err != nil {
+		if due, _, _, err := x.dueCells(shard, rerun); err != nil {
 			return err
 		} else if err := w.previewBench(ctx, &o.Machines, due...); err != nil {
 			return err
@@ -185,8 +185,8 @@ func Sweep(ctx context.Context, w IO, o SweepOptions) error {
 		}
 		addTwin(rep, simulated)
 	}
-	asked(rep, o.Only)
-	if len(o.Where) > 0 { // claims about other cells were not asked for either
+	keepRequestedVerdicts(rep, o.Only)
+	if len(o.Where) > 0 { // also omit claims about cells that --where excludes
 		rep.Claims = slices.DeleteFunc(rep.Claims, func(c stats.ClaimVerdict) bool {
 			return len(stats.Select(rep.Groups, c.Claim.Check.Subject())) == 0
 		})
@@ -199,15 +199,15 @@ func Sweep(ctx context.Context, w IO, o SweepOptions) error {
 	if err != nil {
 		return err
 	}
-	if n := stale(rep.Records, x.env); n > 0 {
+	if n := countStale(rep.Records, x.env); n > 0 {
 		fmt.Fprintf(w.Err, "%d of %d results depend on code that has changed since; --rerun stale renews them\n", n, len(rep.Records))
 	}
 	code := rep.ExitCode()
-	out := swept{Store: x.store.Dir, ExitCode: code, Interrupted: rep.Interrupted, Cells: rep.Cells, Claims: claims(rep.Claims), Compared: comparedTo(rep.Compared), Breaches: breaches(rep.Breaches)}
+	out := sweepOutput{Store: x.store.Dir, ExitCode: code, Interrupted: rep.Interrupted, Cells: rep.Cells, Claims: claims(rep.Claims), Compared: publishedComparisons(rep.Compared), Breaches: breaches(rep.Breaches)}
 	out.Tuning = tuning
 	if !o.NoFigures && !rep.Interrupted && len(rep.Records) > 0 {
-		// An error while drawing must not hide those of the cells: if a cell failed, its code counts.
-		if err := illustrate(x, rep.Records, &out); err != nil {
+		// A plotting error must not hide a failed cell, whose exit code takes precedence.
+		if err := writeFiguresAndReport(x, rep.Records, &out); err != nil {
 			if code == exit.OK {
 				return err
 			}
@@ -226,7 +226,7 @@ func Sweep(ctx context.Context, w IO, o SweepOptions) error {
 			return err
 		}
 	}
-	message := failures(rep)
+	message := describeFailures(rep)
 	if !w.JSON && o.Summary {
 		message = briefFailures(rep)
 	}
@@ -250,8 +250,7 @@ const (
 	PaperSuites = "paper"
 )
 
-// sweepAll runs every embedded suite, each in the profile that was asked for if it has it. It ends
-// with the worst code of them.
+// sweepAll runs every embedded suite, in the requested profile if the suite has it. It returns the worst exit code.
 func sweepAll(ctx context.Context, w IO, o SweepOptions) error {
 	if len(o.Only) > 0 {
 		return exit.Errorf(exit.Usage, "--only is for one suite; name it instead of %s", o.Suite)
@@ -259,7 +258,7 @@ func sweepAll(ctx context.Context, w IO, o SweepOptions) error {
 	if len(o.Where) > 0 {
 		return exit.Errorf(exit.Usage, "--where is for one suite; name it instead of %s", o.Suite)
 	}
-	if o.Machines.named() && o.Mode == "" {
+	if o.Machines.hasMachines() && o.Mode == "" {
 		return exit.Errorf(exit.Usage, "most built-in suites need the simulator; for your machines, name marketplace instead of %s", o.Suite)
 	}
 	var all []*paper
@@ -269,9 +268,9 @@ func sweepAll(ctx context.Context, w IO, o SweepOptions) error {
 		if err != nil {
 			return err
 		}
-		all, total = append(all, p), total+p.takes(p.cells)
+		all, total = append(all, p), total+p.estimateDuration(p.cells)
 	}
-	announce(w, total, o.Results)
+	announceDuration(w, total, o.Results)
 	o.announced = true
 	var codes []int
 	var bad []string
@@ -300,8 +299,8 @@ func sweepAll(ctx context.Context, w IO, o SweepOptions) error {
 }
 
 // runSuite runs the cells of a suite that are not recorded.
-func runSuite(ctx context.Context, w IO, x *opened, o SweepOptions, shard suite.Shard, rerun map[store.Status]bool) (rep *sweep.Report, err error) {
-	jobs, err := alone(x.cells, o.Jobs)
+func runSuite(ctx context.Context, w IO, x *openedSuite, o SweepOptions, shard suite.Shard, rerun map[store.Status]bool) (rep *sweep.Report, err error) {
+	jobs, err := parallelJobs(x.cells, o.Jobs)
 	if err != nil {
 		return nil, err
 	}
@@ -314,12 +313,12 @@ func runSuite(ctx context.Context, w IO, x *opened, o SweepOptions, shard suite.
 	if x.store, err = store.Open(x.store.Dir); err != nil {
 		return nil, err
 	}
-	if shard.N <= 1 { // the parts of a suite may be written at once
-		if err := writers(w, x.store); err != nil {
+	if shard.N <= 1 { // shards are expected to write concurrently
+		if err := warnOfOtherWriters(w, x.store); err != nil {
 			return nil, err
 		}
 	}
-	due, why, _, err := x.due(shard, rerun)
+	due, why, _, err := x.dueCells(shard, rerun)
 	if err == nil {
 		err = x.explainReruns(w, due, why)
 	}
@@ -333,7 +332,7 @@ func runSuite(ctx context.Context, w IO, x *opened, o SweepOptions, shard suite.
 	}
 	if x.bench == nil {
 		if err := o.interruptible(ctx, func(ctx context.Context) (err error) {
-			x.bench, err = w.bench(ctx, &o.Machines, x.cells, due)
+			x.bench, err = w.openBench(ctx, &o.Machines, x.cells, due)
 			return err
 		}); err != nil {
 			return nil, err
@@ -344,25 +343,25 @@ func runSuite(ctx context.Context, w IO, x *opened, o SweepOptions, shard suite.
 	}
 	options := runOptions(w, x.store.Dir, x.bench)
 	options.Daemon = daemon
-	cell := observed(x.bench, runner.New(x.catalog, options))
+	cell := withMachineInfo(x.bench, runner.New(x.catalog, options))
 	if !o.NoFigures {
 		simulate := cell
 		cell = func(ctx context.Context, c *suite.Cell) (*result.Outcome, error) {
-			go func() { _ = prepare() }() // while the cells run; drawing reports its error
+			go func() { _ = loadFonts() }() // overlaps with the runs; plotting reports any error
 			return simulate(ctx, c)
 		}
 	}
 	defer heap.Limit(x.env.Host.Usable())()
 	rep, err = sweepOn(ctx, x.bench, sweep.Config{
 		Catalog: x.catalog, Suite: x.suite, Cells: x.cells, Store: x.store, Run: cell, Env: x.env, Jobs: jobs, FailFast: o.FailFast,
-		Shard: shard, Only: x.only, Rerun: rerun, Stop: o.Stop, Stderr: w.Err, Terminal: w.Terminal, Quiet: w.Quiet, Verbose: o.Verbose,
+		Shard: shard, Only: x.cellFilter, Rerun: rerun, Stop: o.Stop, Stderr: w.Err, Terminal: w.Terminal, Quiet: w.Quiet, Verbose: o.Verbose,
 		Reproduce: func(c *suite.Cell, m *store.Manifest) string { return Reproduce(c.Scenario, m) },
 		Estimate:  func(c *suite.Cell) (float64, int64) { return run.Estimate(c.Scenario) }, Memory: x.env.Host.Usable(),
 		CellLimit: x.cellLimit(),
 	})
 	if err == nil {
 		rep.FaultNote = stats.FaultNote(x.catalog, rep.Groups, nil)
-		if x.suite.Document() != nil { // not after every stage of a tuning
+		if x.suite.Document() != nil { // skip this for the stages of a tuning
 			noteOtherModels(w, x.store)
 		}
 	}

@@ -16,8 +16,8 @@ import (
 	"github.com/edgebft/edgebft/experiments/store"
 )
 
-// prepare loads the fonts for the figures, once.
-var prepare = sync.OnceValue(func() error {
+// loadFonts loads the fonts for the figures, once.
+var loadFonts = sync.OnceValue(func() error {
 	style, err := figure.FindStyle(figure.StyleNames()[0])
 	if err != nil {
 		return err
@@ -25,18 +25,18 @@ var prepare = sync.OnceValue(func() error {
 	return figure.Prepare(style)
 })
 
-// drawing records the figures and the report that a sweep made last.
-type drawing struct {
-	// Of identifies the results and the program.
+// figureIndex records the figures that the latest sweep generated together with its report.
+type figureIndex struct {
+	// Of is the hash of the results and the program; see figureInputsHash.
 	Of      string   `json:"of"`
 	Figures []string `json:"figures"`
 }
 
-// drawingFile holds a drawing, in the directory of the figures.
-const drawingFile = "drawn.json"
+// figureIndexFile holds a figureIndex, in the figures directory.
+const figureIndexFile = "drawn.json"
 
-// identify hashes everything that figures and report depend on.
-func (x *opened) identify(records []*store.Record) string {
+// figureInputsHash hashes everything that figures and report depend on.
+func (x *openedSuite) figureInputsHash(records []*store.Record) string {
 	h := sha256.New()
 	fmt.Fprintf(h, "%+v\n%s\n", x.env.Revision, x.suite.Profile())
 	for _, c := range x.cells {
@@ -44,24 +44,24 @@ func (x *opened) identify(records []*store.Record) string {
 	}
 	simulated, _, err := x.recordedTwin()
 	if err != nil {
-		return "" // as below
+		return "" // forces a redraw, which reports the error
 	}
 	for _, r := range slices.Concat(records, simulated) {
 		fmt.Fprintln(h, r.Manifest.Cell, r.Files()[store.ManifestFile])
 	}
 	text, err := x.suite.Resolved()
 	if err != nil {
-		return "" // "" makes the sweep draw again, which reports the error
+		return "" // forces a redraw, which reports the error
 	}
 	h.Write(text)
 	return hex.EncodeToString(h.Sum(nil))
 }
 
-// drawn returns the existing figures of these results, nil if one is missing.
-func drawn(dir, of string) []string {
-	data, err := os.ReadFile(filepath.Join(dir, drawingFile))
-	var d drawing
-	if err != nil || json.Unmarshal(data, &d) != nil || d.Of != of || of == "" {
+// existingFigures returns the figure files in dir, or nil if any is missing or they were drawn from other inputs.
+func existingFigures(dir, inputsHash string) []string {
+	data, err := os.ReadFile(filepath.Join(dir, figureIndexFile))
+	var d figureIndex
+	if err != nil || json.Unmarshal(data, &d) != nil || d.Of != inputsHash || inputsHash == "" {
 		return nil
 	}
 	names := make([]string, len(d.Figures))
@@ -74,20 +74,20 @@ func drawn(dir, of string) []string {
 	return names
 }
 
-// illustrate draws the figures of a sweep and writes its report, unless they are there.
-func illustrate(x *opened, records []*store.Record, out *swept) error {
+// writeFiguresAndReport writes the figures and the report of a sweep, unless they are up to date.
+func writeFiguresAndReport(x *openedSuite, records []*store.Record, out *sweepOutput) error {
 	page, dir := filepath.Join(x.store.Dir, "report.html"), filepath.Join(x.store.Dir, "figures")
-	of := x.identify(records)
+	inputsHash := x.figureInputsHash(records)
 	if _, err := os.Stat(page); err == nil {
-		if out.Figures = drawn(dir, of); out.Figures != nil {
+		if out.Figures = existingFigures(dir, inputsHash); out.Figures != nil {
 			out.Report = page
 			return nil
 		}
 	}
-	if err := prepare(); err != nil {
+	if err := loadFonts(); err != nil {
 		return err
 	}
-	// Stale results stay until they are run again; the captions say so.
+	// Stale results are plotted until they are rerun, with a warning in the caption.
 	figures, written, err := draw(x, DrawOptions{Style: figure.StyleNames()[0], Formats: figure.DefaultFormats(), Mixed: true})
 	if err != nil {
 		return err
@@ -96,7 +96,7 @@ func illustrate(x *opened, records []*store.Record, out *swept) error {
 		return err
 	}
 	out.Figures, out.Report = written, page
-	d := drawing{Of: of, Figures: []string{}}
+	d := figureIndex{Of: inputsHash, Figures: []string{}}
 	for _, name := range written {
 		d.Figures = append(d.Figures, filepath.Base(name))
 	}
@@ -104,5 +104,5 @@ func illustrate(x *opened, records []*store.Record, out *swept) error {
 	if err != nil {
 		return err
 	}
-	return store.Replace(filepath.Join(dir, drawingFile), append(data, '\n'))
+	return store.Replace(filepath.Join(dir, figureIndexFile), append(data, '\n'))
 }

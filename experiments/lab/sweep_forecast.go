@@ -24,7 +24,7 @@ import (
 const maxNamedCells, minNamedCPU = 3, time.Second
 
 // announceCPU prints the estimated CPU time of the pending cells and tuning runs of a simulated suite.
-func (x *opened) announceCPU(
+func (x *openedSuite) announceCPU(
 	ctx context.Context, w IO, o SweepOptions, shard suite.Shard, rerun map[store.Status]bool,
 ) error {
 	real := func(c *suite.Cell) bool { return c.Scenario.Mode != scenario.Sim }
@@ -37,7 +37,7 @@ func (x *opened) announceCPU(
 	if err != nil {
 		return err
 	}
-	due, _, _, err := tuned.due(shard, rerun)
+	due, _, _, err := tuned.dueCells(shard, rerun)
 	if err != nil {
 		return err
 	}

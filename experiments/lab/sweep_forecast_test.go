@@ -13,7 +13,7 @@ import (
 )
 
 func TestSweepEstimatesPendingCellsAndStopsThemAtTheLimit(t *testing.T) {
-	_, o := inRoom(t, "long.yaml", `suite: long
+	_, o := tempSuite(t, "long.yaml", `suite: long
 cell_limit: 10ms
 base: {protocol: pbft, clients: 4, window: {warmup: 0s, measure: 1h}}
 figures: [{kind: tput-latency}]

@@ -49,7 +49,7 @@ func calibratedMachines(s *store.Store) (list []result.Machine) {
 
 // fitMachines adapts a suite that is compared with its simulation to the machines of the options. It calibrates them
 // unless that is recorded, the suite names a topology file, or o.DryRun is set. The caller must call closeBench.
-func (x *opened) fitMachines(ctx context.Context, w IO, o SweepOptions, shard suite.Shard, rerun map[store.Status]bool) error {
+func (x *openedSuite) fitMachines(ctx context.Context, w IO, o SweepOptions, shard suite.Shard, rerun map[store.Status]bool) error {
 	if !x.suite.Calibrates() {
 		return nil
 	}
@@ -57,7 +57,7 @@ func (x *opened) fitMachines(ctx context.Context, w IO, o SweepOptions, shard su
 	if err != nil {
 		return err
 	}
-	if o.Machines.named() && !o.DryRun && shard.N <= 1 {
+	if o.Machines.hasMachines() && !o.DryRun && shard.N <= 1 {
 		if err := x.lockMachines(); err != nil {
 			return err
 		}
@@ -82,14 +82,14 @@ func (x *opened) fitMachines(ctx context.Context, w IO, o SweepOptions, shard su
 		}
 		return exit.Wrap(exit.Usage, err)
 	}
-	if recorded != nil && o.Machines.named() && x.recalibrates(w, shard, rerun) {
+	if recorded != nil && o.Machines.hasMachines() && x.recalibrates(w, shard, rerun) {
 		recorded = nil
 	}
 	pending := recorded == nil && all[0].Scenario.TopologyFile == nil
 	if err := fit(recorded != nil); err != nil {
 		return err
 	}
-	if _, err := alone(x.cells, o.Jobs); err != nil || !o.Machines.named() {
+	if _, err := parallelJobs(x.cells, o.Jobs); err != nil || !o.Machines.hasMachines() {
 		return err
 	}
 	if err := checkMeasuredKeys(o.Set, all[0].Scenario); err != nil {
@@ -100,11 +100,11 @@ func (x *opened) fitMachines(ctx context.Context, w IO, o SweepOptions, shard su
 		fmt.Fprintf(w.Err, "warning: the machines are not calibrated, because %s; timeouts and the simulation assume "+
 			"servers on a LAN unless --topology and --costs name the files of edgebft calibrate --machines\n", why)
 	}
-	due, _, _, err := x.due(shard, rerun)
+	due, _, _, err := x.dueCells(shard, rerun)
 	if err != nil {
 		return err
 	}
-	larger := slices.DeleteFunc(all, func(c *suite.Cell) bool { return c.Scenario.N <= count || x.only != nil && !x.only(c) })
+	larger := slices.DeleteFunc(all, func(c *suite.Cell) bool { return c.Scenario.N <= count || x.cellFilter != nil && !x.cellFilter(c) })
 	announceMachines(w, due, len(larger), pending)
 	if !pending || o.DryRun {
 		return nil
@@ -121,8 +121,8 @@ func (x *opened) fitMachines(ctx context.Context, w IO, o SweepOptions, shard su
 
 // recalibrates reports whether --rerun all replaces the recorded calibration. That changes the identity of every cell,
 // so a part of a sweep keeps the calibration.
-func (x *opened) recalibrates(w IO, shard suite.Shard, rerun map[store.Status]bool) bool {
-	all, partial := rerun[store.Status(result.OK)], shard.N > 1 || x.only != nil
+func (x *openedSuite) recalibrates(w IO, shard suite.Shard, rerun map[store.Status]bool) bool {
+	all, partial := rerun[store.Status(result.OK)], shard.N > 1 || x.cellFilter != nil
 	if all && partial {
 		fmt.Fprintln(w.Err, "keeping the calibration, which the other cells use; to repeat it, omit --only, --where and --shard")
 	}
@@ -130,7 +130,7 @@ func (x *opened) recalibrates(w IO, shard suite.Shard, rerun map[store.Status]bo
 }
 
 // lockMachines keeps a second sweep into the same directory from disturbing the measurements, until closeBench.
-func (x *opened) lockMachines() (err error) {
+func (x *openedSuite) lockMachines() (err error) {
 	if err := os.MkdirAll(x.store.Dir, 0o755); err != nil {
 		return err
 	}
@@ -140,7 +140,8 @@ func (x *opened) lockMachines() (err error) {
 	return nil // some file systems have no locks
 }
 
-// checkMeasuredKeys rejects overrides that the calibration would replace, and half of an earlier calibration.
+// checkMeasuredKeys rejects overrides that the calibration would replace, and overrides that name only one of the two
+// files of an earlier calibration.
 func checkMeasuredKeys(overrides []string, s *scenario.Scenario) error {
 	for _, o := range overrides {
 		switch key, _, _ := strings.Cut(o, "="); {
@@ -168,7 +169,7 @@ func cannotCalibrate(cells []*suite.Cell, shard suite.Shard) string {
 }
 
 // calibrate measures the machines into dir. It writes machinesFile last, which marks the calibration as complete.
-func (x *opened) calibrate(ctx context.Context, w IO, dir string) error {
+func (x *openedSuite) calibrate(ctx context.Context, w IO, dir string) error {
 	machines, err := observeCalibration(ctx, w, x.bench, dir, func() error { return calibrateBench(ctx, w, x.bench, dir) })
 	if err != nil {
 		return err
@@ -196,14 +197,14 @@ func announceMachines(w IO, due []*suite.Cell, onlySimulated int, calibrates boo
 		bound = "at least"
 	}
 	fmt.Fprintf(w.Err, "%s %s min: %s%d runs on %d machines and their simulation\n",
-		bound, minutes(max(total, time.Minute)), first, len(due), machinesNeeded(due))
+		bound, formatMinutes(max(total, time.Minute)), first, len(due), machinesNeeded(due))
 	if onlySimulated > 0 {
 		fmt.Fprintf(w.Err, "%d further cells have more replicas than there are machines, and are only simulated\n", onlySimulated)
 	}
 }
 
 // closeBench removes everything from the machines. It is idempotent.
-func (x *opened) closeBench() error {
+func (x *openedSuite) closeBench() error {
 	if x.lock != nil {
 		defer x.lock.Close()
 	}

@@ -21,7 +21,7 @@ import (
 	"github.com/edgebft/edgebft/netsim/topology"
 )
 
-func planMarketplace(t *testing.T, machines string, set ...string) (*opened, error) {
+func planMarketplace(t *testing.T, machines string, set ...string) (*openedSuite, error) {
 	w, _ := capture()
 	o := SweepOptions{Suite: "marketplace", Results: "results", DryRun: true, Set: set}
 	o.Machines.Machines = strings.Fields(machines)
@@ -92,7 +92,7 @@ func TestCalibrationSetsTimeoutsAndBelongsToItsMachines(t *testing.T) {
 	require.Contains(t, stderr.String(), "min: calibration")
 	require.False(t, again.recalibrates(w, suite.Shard{N: 2}, rerun))
 
-	second := &opened{store: x.store}
+	second := &openedSuite{store: x.store}
 	require.NoError(t, x.lockMachines())
 	require.ErrorContains(t, second.lockMachines(), "another sweep")
 	require.NoError(t, x.closeBench())

@@ -13,18 +13,18 @@ import (
 	"github.com/edgebft/edgebft/experiments/sweep"
 )
 
-// swept is the output of edgebft sweep --json.
-type swept struct {
-	Store       string             `json:"store"`
-	ExitCode    int                `json:"exit_code"`
-	Interrupted bool               `json:"interrupted"`
-	Cells       []sweep.CellReport `json:"cells"`
-	Claims      []claim            `json:"claims"`
-	Compared    []compared         `json:"published,omitempty"`
-	Breaches    []breach           `json:"thresholds_broken"`
-	Tuning      *tune.Report       `json:"tuning,omitempty"`
-	Figures     []string           `json:"figures"`
-	Report      string             `json:"report,omitempty"`
+// sweepOutput is the output of edgebft sweep --json.
+type sweepOutput struct {
+	Store       string                `json:"store"`
+	ExitCode    int                   `json:"exit_code"`
+	Interrupted bool                  `json:"interrupted"`
+	Cells       []sweep.CellReport    `json:"cells"`
+	Claims      []claim               `json:"claims"`
+	Compared    []publishedComparison `json:"published,omitempty"`
+	Breaches    []breach              `json:"thresholds_broken"`
+	Tuning      *tune.Report          `json:"tuning,omitempty"`
+	Figures     []string              `json:"figures"`
+	Report      string                `json:"report,omitempty"`
 }
 
 type claim struct {
@@ -34,9 +34,9 @@ type claim struct {
 	Found   string `json:"found"`
 }
 
-// compared is a published number; Here is null where the runs have none, Interval where they are
-// too few.
-type compared struct {
+// publishedComparison compares a published number with the measured value, Here. Here is nil if the runs gave no value,
+// and Interval is nil if there are too few runs.
+type publishedComparison struct {
 	ID        string      `json:"id,omitempty"`
 	Text      string      `json:"text"`
 	Of        string      `json:"of"`
@@ -49,7 +49,7 @@ type compared struct {
 	Reason    string      `json:"reason,omitempty"`
 	// Calibrated names the input that was fitted to the published number.
 	Calibrated string `json:"calibrated,omitempty"`
-	// Known and Novelty are those of stats.Beside.
+	// Known and Novelty have the same meaning as in stats.Beside.
 	Known   *float64 `json:"known,omitempty"`
 	Novelty string   `json:"novelty,omitempty"`
 }
@@ -67,10 +67,10 @@ func claims(list []stats.ClaimVerdict) []claim {
 	return out
 }
 
-func comparedTo(list []stats.Beside) []compared {
-	out := make([]compared, len(list))
+func publishedComparisons(list []stats.Beside) []publishedComparison {
+	out := make([]publishedComparison, len(list))
 	for i, b := range list {
-		out[i] = compared{ID: b.ID, Text: b.Text, Of: b.Of, Unit: b.Unit, Published: b.Published, Runs: b.N, Verdict: string(b.Agreement), Reason: b.Reason}
+		out[i] = publishedComparison{ID: b.ID, Text: b.Text, Of: b.Of, Unit: b.Unit, Published: b.Published, Runs: b.N, Verdict: string(b.Agreement), Reason: b.Reason}
 		out[i].Calibrated, out[i].Known, out[i].Novelty = b.Calibrated, b.Known, b.Novelty()
 		if !math.IsNaN(b.Here) {
 			out[i].Here = &list[i].Here
@@ -90,9 +90,9 @@ func breaches(list []stats.Breach) []breach {
 	return out
 }
 
-// failures describes all failures of a sweep. The text is printed last, also with --quiet, so it has the lines
-// that reproduce violations.
-func failures(rep *sweep.Report) string {
+// describeFailures lists all failures of a sweep. The text is printed last, even with --quiet, so it includes the
+// commands that reproduce violations.
+func describeFailures(rep *sweep.Report) string {
 	var bad []string
 	for _, c := range rep.Cells {
 		if c.Code == exit.OK {
@@ -123,7 +123,8 @@ func failures(rep *sweep.Report) string {
 	return strings.Join(bad, "\n")
 }
 
-// briefFailures is failures after a summary, which has named them. It keeps the command that reproduces a violation.
+// briefFailures replaces describeFailures after a summary that has already listed the failures. It keeps the command
+// that reproduces a violation.
 func briefFailures(rep *sweep.Report) string {
 	for _, c := range rep.Cells {
 		if c.Code == exit.Safety && c.Reproduce != "" {

@@ -57,7 +57,7 @@ func TestEmbeddedSuitesAcceptOverrides(t *testing.T) {
 
 func TestChangedSuiteHasItsOwnResults(t *testing.T) {
 	testenv.Unix(t, "symbolic links")
-	_, o := inRoom(t, "tiny.yaml", tiny)
+	_, o := tempSuite(t, "tiny.yaml", tinySuite)
 	o.Set, o.Summary, o.NoFigures = []string{"n=7"}, true, true
 	w, out := capture()
 	require.NoError(t, Sweep(t.Context(), w, o))

@@ -21,14 +21,14 @@ import (
 	"github.com/edgebft/edgebft/netsim/profile"
 )
 
-// tiny is a suite of one short cell.
-const tiny = `suite: tiny
+// tinySuite is a suite of one short cell.
+const tinySuite = `suite: tiny
 base: {protocol: pbft, clients: 4, workload: {app: micro, kind: closed}, window: {warmup: 10ms, measure: 50ms, cooldown: 10ms}}
 figures: [{kind: tput-latency}]
 `
 
-// broken has twice as many liars as PBFT withstands, which breaks its safety.
-const broken = `suite: broken
+// unsafeSuite has twice as many Byzantine replicas as PBFT tolerates, which violates safety.
+const unsafeSuite = `suite: broken
 base:
   protocol: pbft
   clients: 8
@@ -39,9 +39,8 @@ base:
 figures: [{kind: tput-latency}]
 `
 
-// inRoom writes a suite file into a directory of its own and returns the options that run
-// it there.
-func inRoom(t *testing.T, name, text string) (dir string, o SweepOptions) {
+// tempSuite writes a suite file to a temporary directory and returns the options that run it there.
+func tempSuite(t *testing.T, name, text string) (dir string, o SweepOptions) {
 	t.Helper()
 	dir = t.TempDir()
 	o = SweepOptions{Suite: filepath.Join(dir, name), Results: filepath.Join(dir, "results"), Jobs: 1}
@@ -49,16 +48,15 @@ func inRoom(t *testing.T, name, text string) (dir string, o SweepOptions) {
 	return dir, o
 }
 
-// A figure that cannot be drawn does not hide a violation, and quiet does not hide the
-// line that shows it again.
-func TestTheWorstCellGivesTheCodeOfASweep(t *testing.T) {
-	_, o := inRoom(t, "broken.yaml", broken)
+// A plotting error does not hide a violation, and --quiet does not hide the command that reproduces it.
+func TestWorstCellDeterminesSweepExitCode(t *testing.T) {
+	_, o := tempSuite(t, "broken.yaml", unsafeSuite)
 	require.NoError(t, os.MkdirAll(filepath.Join(o.Results, "broken"), 0o755))
 	require.NoError(t, os.WriteFile(filepath.Join(o.Results, "broken", "figures"), nil, 0o644))
 	w, _ := capture()
 	var progress bytes.Buffer
 	w.Err = &progress
-	for range 2 { // the second reads the record
+	for range 2 { // the second sweep reads the recorded result
 		err := Sweep(context.Background(), w, o)
 		require.Equal(t, exit.Safety, exit.Code(err))
 		require.Contains(t, progress.String(), "no figures")
@@ -71,10 +69,10 @@ func TestTheWorstCellGivesTheCodeOfASweep(t *testing.T) {
 	}
 }
 
-// Results of other code are drawn by sweep and said to be: they are no reason to end
-// with a usage error after everything ran.
+// A sweep plots results of other revisions and marks them as stale. They must not cause a usage error after all cells
+// have run.
 func TestStaleResultsAreDrawnAndMarked(t *testing.T) {
-	_, o := inRoom(t, "tiny.yaml", tiny)
+	_, o := tempSuite(t, "tiny.yaml", tinySuite)
 	w, out := capture()
 	require.NoError(t, Sweep(context.Background(), w, o))
 	caption := filepath.Join(o.Results, "tiny", "figures", "tput-latency.txt")
@@ -87,11 +85,11 @@ func TestStaleResultsAreDrawnAndMarked(t *testing.T) {
 	if store.Discover("").Revision.Source != "ldflags" {
 		t.Skip("this test binary carries its own revision")
 	}
-	require.NoError(t, os.WriteFile(o.Suite, []byte(tiny+"matrix: {seed: [1, 2]}\n"), 0o644))
+	require.NoError(t, os.WriteFile(o.Suite, []byte(tinySuite+"matrix: {seed: [1, 2]}\n"), 0o644))
 	w.JSON = true
 	out.Reset()
 	require.NoError(t, Sweep(context.Background(), w, o))
-	var got swept
+	var got sweepOutput
 	require.NoError(t, json.Unmarshal(out.Bytes(), &got))
 	require.Len(t, got.Cells, 2)
 	require.Equal(t, exit.OK, got.ExitCode)
@@ -100,11 +98,11 @@ func TestStaleResultsAreDrawnAndMarked(t *testing.T) {
 	require.NoError(t, err)
 	require.Contains(t, string(text), "1 of 2 results are stale")
 	require.Contains(t, string(text), "several revisions")
-	require.Equal(t, exit.Usage, exit.Code(Plot(w, DrawOptions{Store: filepath.Join(o.Results, "tiny")})), "plot wants to be asked for it")
+	require.Equal(t, exit.Usage, exit.Code(Plot(w, DrawOptions{Store: filepath.Join(o.Results, "tiny")})), "plot requires --mixed-revisions")
 }
 
-func TestNothingIsMadeBeforeTheFlagsAreRead(t *testing.T) {
-	_, o := inRoom(t, "tiny.yaml", tiny)
+func TestInvalidFlagsAndDryRunsCreateNoFiles(t *testing.T) {
+	_, o := tempSuite(t, "tiny.yaml", tinySuite)
 	w, out := capture()
 	for _, bad := range []SweepOptions{
 		{Suite: o.Suite, Results: o.Results, Shard: "9/3"},
@@ -126,7 +124,7 @@ func TestNothingIsMadeBeforeTheFlagsAreRead(t *testing.T) {
 	out.Reset()
 	require.NoError(t, Sweep(context.Background(), w, dry))
 	require.Contains(t, out.String(), "nothing to run: 1 of 1 cells are recorded")
-	// What is recorded is found by its name, too.
+	// A recorded suite can also be found by its name.
 	out.Reset()
 	named := o
 	named.Suite = "tiny"
@@ -134,10 +132,9 @@ func TestNothingIsMadeBeforeTheFlagsAreRead(t *testing.T) {
 	require.Contains(t, out.String(), "1 ok")
 }
 
-// A finished sweep leaves figures and report as they are, and makes them again when one is gone
-// or the results are others.
+// Repeating a finished sweep regenerates the figures and the report only if a file is missing or the results changed.
 func TestFiguresAreDrawnWhenSomethingChanged(t *testing.T) {
-	_, o := inRoom(t, "tiny.yaml", tiny)
+	_, o := tempSuite(t, "tiny.yaml", tinySuite)
 	w, out := capture()
 	results := filepath.Join(o.Results, "tiny")
 	svg := filepath.Join(results, "figures", "tput-latency.svg")
@@ -156,11 +153,11 @@ func TestFiguresAreDrawnWhenSomethingChanged(t *testing.T) {
 	require.False(t, edited())
 	require.NoError(t, os.Remove(filepath.Join(results, "figures", "tput-latency.png")))
 	require.False(t, edited())
-	require.NoError(t, os.WriteFile(o.Suite, []byte(tiny+"doc: another text\n"), 0o644))
+	require.NoError(t, os.WriteFile(o.Suite, []byte(tinySuite+"doc: another text\n"), 0o644))
 	require.False(t, edited())
 	require.True(t, edited())
-	// A cell that somebody deleted is missed in what is drawn without it.
-	require.NoError(t, os.WriteFile(o.Suite, []byte(tiny+"matrix: {seed: {count: 2}}\n"), 0o644))
+	// The caption reports a deleted cell as missing.
+	require.NoError(t, os.WriteFile(o.Suite, []byte(tinySuite+"matrix: {seed: {count: 2}}\n"), 0o644))
 	require.False(t, edited())
 	cells, err := filepath.Glob(filepath.Join(results, "cells", "*"))
 	require.NoError(t, err)
@@ -175,8 +172,8 @@ func TestFiguresAreDrawnWhenSomethingChanged(t *testing.T) {
 }
 
 // The report repeats the commands that were given, and overwrites itself only.
-func TestReportSaysHowAndOverwritesNothing(t *testing.T) {
-	dir, o := inRoom(t, "tiny.yaml", tiny+"profiles: {small: {base.seed: 2}}\n")
+func TestReportListsCommandsAndOverwritesOnlyItself(t *testing.T) {
+	dir, o := tempSuite(t, "tiny.yaml", tinySuite+"profiles: {small: {base.seed: 2}}\n")
 	o.Profile = "small"
 	w, out := capture()
 	old := os.Args
@@ -214,25 +211,25 @@ func TestReportSaysHowAndOverwritesNothing(t *testing.T) {
 	require.Equal(t, exit.Usage, exit.Code(Trace(context.Background(), w, TraceOptions{Cells: []string{cells[0]}, Set: []string{"seed=2"}})), "a record has no overrides")
 	require.Equal(t, exit.Usage, exit.Code(Plot(w, DrawOptions{Store: results, Formats: []string{"jpg"}})))
 
-	// Keys of figures can be given for one drawing, which may have a name of its own.
+	// Figure keys, including the name, can be overridden for a single plot command.
 	styled := DrawOptions{Store: results, Figure: "tput-latency", Formats: []string{"svg"}, Set: []string{"name=wide", "width=200mm", "x_label=ms"}}
 	require.NoError(t, Plot(w, styled))
 	drawn, err := os.ReadFile(filepath.Join(results, "figures", "wide.svg"))
 	require.NoError(t, err)
 	require.Contains(t, string(drawn), `width="566.93pt"`)
 	require.Contains(t, string(drawn), ">ms<")
-	require.NoError(t, Plot(w, DrawOptions{Store: results, Figure: "scorecard", Formats: []string{"svg"}, Set: []string{"height=60mm"}}), "also of figures that the suite does not name")
+	require.NoError(t, Plot(w, DrawOptions{Store: results, Figure: "scorecard", Formats: []string{"svg"}, Set: []string{"height=60mm"}}), "overrides also apply to figures that the suite does not list")
 	styled.Set = []string{"widht=200mm"}
 	err = Plot(w, styled)
 	require.Equal(t, exit.Usage, exit.Code(err))
 	require.ErrorContains(t, err, `unknown key "widht"; did you mean "width"?`)
 }
 
-// A merged directory can be drawn; whole results directories are merged suite by suite;
-// what two records disagree on is said and ends with a code.
-func TestMergedResultsAreWhole(t *testing.T) {
-	text := tiny + "matrix: {seed: [1, 2, 3, 4]}\n"
-	dir, o := inRoom(t, "tiny.yaml", text)
+// Results directories are merged suite by suite, and the merged directory can be plotted. Conflicting records are
+// reported with exit.Invalid.
+func TestMergedResultsAreComplete(t *testing.T) {
+	text := tinySuite + "matrix: {seed: [1, 2, 3, 4]}\n"
+	dir, o := tempSuite(t, "tiny.yaml", text)
 	w, out := capture()
 	for i := range 2 {
 		part := o
@@ -248,14 +245,14 @@ func TestMergedResultsAreWhole(t *testing.T) {
 	out.Reset()
 	w.JSON = true
 	require.NoError(t, SweepMerge(w, filepath.Join(both, "tiny"), []string{filepath.Join(dir, "host0", "tiny"), filepath.Join(dir, "host1", "tiny")}))
-	var got []merged
+	var got []mergePair
 	require.NoError(t, json.Unmarshal(out.Bytes(), &got))
 	require.Len(t, got, 2)
 	require.Empty(t, got[0].Added)
 	require.Len(t, append(got[0].Same, got[1].Same...), 4)
 	w.JSON = false
 
-	// Roots and suites are not mixed up.
+	// A directory of one suite cannot be merged with a directory of several suites.
 	require.Equal(t, exit.Usage, exit.Code(SweepMerge(w, both, []string{filepath.Join(dir, "host0", "tiny")})))
 	require.Equal(t, exit.Usage, exit.Code(SweepMerge(w, filepath.Join(both, "tiny"), []string{filepath.Join(dir, "host0")})))
 	nothing := filepath.Join(dir, "nothing")
@@ -280,7 +277,7 @@ func TestMergedResultsAreWhole(t *testing.T) {
 // are gone, and no figure loses its points.
 func TestResultsOutliveTheirFiles(t *testing.T) {
 	onPi := strings.NewReplacer("{protocol", "{costs: ./pi.yaml, protocol", "measure: 50ms", "measure: 500ms")
-	dir, o := inRoom(t, "edge.yaml", onPi.Replace(tiny))
+	dir, o := tempSuite(t, "edge.yaml", onPi.Replace(tinySuite))
 	pi, err := profile.Load("pi4")
 	require.NoError(t, err)
 	costs := filepath.Join(dir, "pi.yaml")
@@ -310,14 +307,14 @@ func TestResultsOutliveTheirFiles(t *testing.T) {
 		require.NoError(t, Replay(context.Background(), w, cells[0]))
 		require.Contains(t, out.String(), "same trace")
 	}
-	// A version whose defaults lead to other cells draws what was recorded.
-	x, err := recorded(IO{}, results)
+	// A release that expands the suite to different cells still plots the recorded cells.
+	x, err := openResultsDir(IO{}, results)
 	require.NoError(t, err)
 	x.cells[0].ID = "000000000000"
 	records, _, err := x.groups()
 	require.NoError(t, err)
 	require.Len(t, records, 1)
-	// So does one that knows some name of it no more.
+	// Plotting also works if the suite names a protocol that this release does not have.
 	suite := filepath.Join(results, "suite.resolved.yaml")
 	text, err := os.ReadFile(suite)
 	require.NoError(t, err)
@@ -325,7 +322,7 @@ func TestResultsOutliveTheirFiles(t *testing.T) {
 	require.NoError(t, Plot(w, DrawOptions{Store: results}))
 	require.Equal(t, exit.Usage, exit.Code(Report(w, results, "", false)))
 	require.NoError(t, os.WriteFile(suite, text, 0o644))
-	// Without any result the figure stays.
+	// Without any result, the existing figure is kept.
 	require.NoError(t, os.Rename(cells[0], filepath.Join(dir, "away")))
 	require.Equal(t, exit.Usage, exit.Code(Plot(w, DrawOptions{Store: results})))
 	again, err := os.ReadFile(figure)
@@ -334,7 +331,7 @@ func TestResultsOutliveTheirFiles(t *testing.T) {
 }
 
 // The line that reproduces a run finds its files from any directory.
-func TestReproduceNamesFilesForGood(t *testing.T) {
+func TestReproduceUsesAbsolutePaths(t *testing.T) {
 	dir := t.TempDir()
 	pi, err := profile.Load("pi4")
 	require.NoError(t, err)

@@ -19,14 +19,14 @@ import (
 	"github.com/edgebft/edgebft/experiments/sweep"
 )
 
-// tuningName is the name of the directory with the tuning runs of a suite, beside its results. All modes share it.
-func (x *opened) tuningName() string {
+// tuningName returns the name of the directory for a suite's tuning runs, next to its results. All modes share it.
+func (x *openedSuite) tuningName() string {
 	return strings.TrimSuffix(x.suite.Name, "-"+x.suite.Mode) + "-tuning"
 }
 
 // tune applies tuned settings to the suite and its cells. It returns nil if the suite does not ask for tuning. With
 // o.DryRun it runs nothing, and applies only the searches that are finished.
-func (x *opened) tune(ctx context.Context, w IO, o SweepOptions, rerun map[store.Status]bool) (*tune.Report, error) {
+func (x *openedSuite) tune(ctx context.Context, w IO, o SweepOptions, rerun map[store.Status]bool) (*tune.Report, error) {
 	if x.suite.Tune == nil {
 		return nil, nil
 	}
@@ -34,7 +34,7 @@ func (x *opened) tune(ctx context.Context, w IO, o SweepOptions, rerun map[store
 	if err := stats.CheckMetrics(x.suite); err != nil {
 		return nil, err
 	}
-	if _, err := alone(x.cells, o.Jobs); err != nil {
+	if _, err := parallelJobs(x.cells, o.Jobs); err != nil {
 		return nil, err
 	}
 	rep, err := x.searchSettings(ctx, w, o, rerun)
@@ -55,7 +55,7 @@ func (x *opened) tune(ctx context.Context, w IO, o SweepOptions, rerun map[store
 }
 
 // searchSettings simulates the tuning runs that are not recorded, stage by stage.
-func (x *opened) searchSettings(ctx context.Context, w IO, o SweepOptions, rerun map[store.Status]bool) (*tune.Report, error) {
+func (x *openedSuite) searchSettings(ctx context.Context, w IO, o SweepOptions, rerun map[store.Status]bool) (*tune.Report, error) {
 	plan, err := tune.NewPlan(x.suite, x.cells, x.catalog)
 	if err != nil {
 		return nil, exit.Wrap(exit.Usage, err)
@@ -72,12 +72,12 @@ func (x *opened) searchSettings(ctx context.Context, w IO, o SweepOptions, rerun
 	}
 	name := x.tuningName()
 	runs := tuningRuns{
-		opened: opened{catalog: x.catalog, env: x.env, suite: &suite.Suite{Name: name}, store: store.At(x.sibling(name))},
-		rerun:  rerun, ran: map[string]bool{}, stale: map[string]bool{},
+		openedSuite: openedSuite{catalog: x.catalog, env: x.env, suite: &suite.Suite{Name: name}, store: store.At(x.sibling(name))},
+		rerun:       rerun, ran: map[string]bool{}, stale: map[string]bool{},
 	}
 	o.NoFigures, o.FailFast, o.Machines = true, false, MachineOptions{}
 	for {
-		rep, next, err := plan.Step(runs.lookup, x.only)
+		rep, next, err := plan.Step(runs.lookup, x.cellFilter)
 		if err != nil {
 			return nil, err
 		}
@@ -102,7 +102,7 @@ func (x *opened) searchSettings(ctx context.Context, w IO, o SweepOptions, rerun
 
 // tuningRuns is the store of the tuning runs.
 type tuningRuns struct {
-	opened
+	openedSuite
 	rerun map[store.Status]bool
 	// ran and stale hold the ids of the cells that this command ran, and of the stale cells that it used.
 	ran, stale map[string]bool

@@ -23,38 +23,38 @@ import (
 
 // TraceOptions are the flags of edgebft trace.
 type TraceOptions struct {
-	// Cells are one run, or two to be compared: directories of recorded cells, or scenarios
-	// as for Sim. None is a scenario made of Set alone.
+	// Cells names one run, or two runs to compare. Each is the directory of a recorded cell or a scenario as for Sim. If
+	// Cells is empty, the scenario is built from Set alone.
 	Cells []string
 	Set   []string
-	// Beside are overrides path=value that make a second run of the first.
+	// Beside holds overrides (path=value) that derive a second run from the first, for comparison.
 	Beside []string
-	// Files are written by extension: .svg, .html, .jsonl, .json (Perfetto), .shiviz, and .zst
-	// after the last three. None prints a transcript.
+	// Files are the output files. The extension selects the format: .svg, .html, .jsonl, .json (Perfetto) or .shiviz; the
+	// last three may be followed by .zst. Without files, a transcript is printed.
 	Files []string
-	// From and To bound the recorded window, in virtual time; To 0 is the end of the run. Around sets them by
-	// an event instead: its name as protocols has it, with :SLOT if that matters, "fault" or "violation".
+	// From and To bound the recorded window in virtual time; To = 0 means the end of the run. Around places the window
+	// around an event instead: "fault", "violation", or the name of a protocols.EventKind with an optional :SLOT.
 	From, To time.Duration
 	Around   string
-	// Limit bounds the lines of a transcript, Bytes each file.
+	// Limit is the maximum number of transcript lines. Bytes is the maximum size of each file.
 	Limit int
 	Bytes int64
-	// Check runs a scenario as edgebft check does, which is the default for one with keys that only check supports.
-	// BlackBox implies it, and is as CheckOptions.Harm.
+	// Check runs the scenario as edgebft check does. This is the default if the scenario has keys that only check
+	// supports. BlackBox implies Check, and corresponds to CheckOptions.Harm.
 	Check, BlackBox bool
 	// Nodes, Messages and Events select by name the contents of an SVG diagram. Hide omits messages or events.
 	Nodes, Messages, Events, Hide []string
 }
 
 // runs resolves the runs to record.
-func (o *TraceOptions) runs(w IO) ([]traced, error) {
+func (o *TraceOptions) runs(w IO) ([]tracedRun, error) {
 	cells := o.Cells
 	if len(cells) == 0 {
 		cells = []string{""}
 	}
-	var out []traced
+	var out []tracedRun
 	add := func(cell string, set []string) error {
-		t := traced{title: strings.TrimSpace(cell + " " + strings.Join(set, " ")), catalog: w.catalog(), blackBox: o.BlackBox}
+		t := tracedRun{title: strings.TrimSpace(cell + " " + strings.Join(set, " ")), catalog: w.catalog(), blackBox: o.BlackBox}
 		var err error
 		if info, e := os.Stat(cell); e == nil && info.IsDir() {
 			if len(set) > 0 {
@@ -63,7 +63,7 @@ func (o *TraceOptions) runs(w IO) ([]traced, error) {
 			_, t.s, err = readCell(w, t.catalog, cell)
 		} else if t.s, err = readScenario(cell, set); err == nil {
 			if o.Check || o.BlackBox || t.s.CheckOnly() {
-				t.catalog, t.title = explored(w), cmp.Or(t.s.Name, t.title)
+				t.catalog, t.title = catalogWithBugs(w), cmp.Or(t.s.Name, t.title)
 				t.space, err = explore.NewSpace(t.catalog, explore.Selection(t.s))
 			} else {
 				err = t.s.Resolve(t.catalog)
@@ -109,7 +109,7 @@ func Trace(ctx context.Context, w IO, o TraceOptions) error {
 	}
 	options := export.Options{Limit: o.Bytes}
 	if o.Around != "" {
-		if o.From, o.To, options.Look, err = around(ctx, &runs[0], o.Around); err != nil {
+		if o.From, o.To, options.Look, err = findWindowAround(ctx, &runs[0], o.Around); err != nil {
 			return err
 		}
 	}
@@ -144,14 +144,14 @@ func Trace(ctx context.Context, w IO, o TraceOptions) error {
 	if err != nil {
 		return errors.Join(err, removeAll(o.Files))
 	}
-	if err := w.traced(o.Files, out.result); err != nil {
+	if err := w.printTraceFiles(o.Files, out.result); err != nil {
 		return err
 	}
 	return out.verdict
 }
 
 // traceBoth writes a page with two runs.
-func traceBoth(ctx context.Context, w IO, runs []traced, o TraceOptions, page export.Options) (err error) {
+func traceBoth(ctx context.Context, w IO, runs []tracedRun, o TraceOptions, page export.Options) (err error) {
 	f, err := os.OpenFile(o.Files[0], os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
 	if err != nil {
 		return exit.Wrap(exit.Usage, fmt.Errorf("trace: %w", err))
@@ -176,11 +176,11 @@ func traceBoth(ctx context.Context, w IO, runs []traced, o TraceOptions, page ex
 		}
 		results = append(results, out.result)
 	}
-	return w.traced(o.Files, results...)
+	return w.printTraceFiles(o.Files, results...)
 }
 
-// traced reports the written files.
-func (w IO) traced(files []string, results ...any) error {
+// printTraceFiles reports the written files.
+func (w IO) printTraceFiles(files []string, results ...any) error {
 	var names []string
 	for _, name := range files {
 		abs, err := filepath.Abs(name)
@@ -206,16 +206,16 @@ func (w IO) traced(files []string, results ...any) error {
 	return nil
 }
 
-// Records on both sides of the event.
+// Number of trace records to keep before and after the event of --around.
 const (
 	recordsBefore = 600
 	recordsAfter  = 300
 )
 
-// around runs a scenario to find an event, and the window of virtual time around it.
-func around(ctx context.Context, t *traced, what string) (from, to time.Duration, at protocols.Time, err error) {
+// findWindowAround runs a scenario to find an event, and the window of virtual time around it.
+func findWindowAround(ctx context.Context, t *tracedRun, what string) (from, to time.Duration, at protocols.Time, err error) {
 	name, slot, _ := strings.Cut(what, ":")
-	look := &lookout{}
+	finder := &eventFinder{}
 	switch {
 	case what == "violation":
 		out, err := t.record(ctx, nil, 0, 0)
@@ -225,19 +225,19 @@ func around(ctx context.Context, t *traced, what string) (from, to time.Duration
 		if !out.violated {
 			return 0, 0, 0, exit.Errorf(exit.Usage, "this run has no violation to record; omit --around")
 		}
-		look.at = out.violation
+		finder.at = out.violation
 		if t.space != nil && out.verdict != nil {
 			finding, _, _ := strings.Cut(out.verdict.Error(), "\n")
 			t.title += ": " + finding
 		}
-		look.is = func(r *netsim.Record) bool { return r.At >= out.violation }
+		finder.matches = func(r *netsim.Record) bool { return r.At >= out.violation }
 	case what == "fault":
-		look.is = func(r *netsim.Record) bool { return r.Kind == netsim.RecordFault }
+		finder.matches = func(r *netsim.Record) bool { return r.Kind == netsim.RecordFault }
 	default:
 		var seq uint64
 		if slot != "" {
 			if seq, err = strconv.ParseUint(slot, 10, 64); err != nil {
-				return 0, 0, 0, exit.Errorf(exit.Usage, "--around %s: %q is not the number of a slot, as in committed:17", what, slot)
+				return 0, 0, 0, exit.Errorf(exit.Usage, "--around %s: %q is not a valid slot number, as in committed:17", what, slot)
 			}
 		}
 		var names []string
@@ -247,38 +247,38 @@ func around(ctx context.Context, t *traced, what string) (from, to time.Duration
 		if !slices.Contains(names, name) {
 			return 0, 0, 0, exit.Errorf(exit.Usage, "--around %s: expected one of violation, fault, %s; an event may include a slot number, as in committed:17", what, strings.Join(names, ", "))
 		}
-		look.is = func(r *netsim.Record) bool {
+		finder.matches = func(r *netsim.Record) bool {
 			return r.Event != nil && r.Event.Kind.String() == name && (slot == "" || r.Event.Seq == seq)
 		}
 	}
-	if _, err := t.record(ctx, look, 0, 0); err != nil {
+	if _, err := t.record(ctx, finder, 0, 0); err != nil {
 		return 0, 0, 0, err
 	}
-	if !look.found && what != "violation" { // a violation may come after the last record
+	if !finder.found && what != "violation" { // a violation may come after the last record
 		return 0, 0, 0, exit.Errorf(exit.Usage, "--around %s: no such event in this run", what)
 	}
-	return time.Duration(look.before[look.next]), time.Duration(look.last) + 1, look.at, nil
+	return time.Duration(finder.before[finder.next]), time.Duration(finder.last) + 1, finder.at, nil
 }
 
-// lookout notes the times of the records around the first matching event.
-type lookout struct {
-	is     func(*netsim.Record) bool
-	found  bool
-	at     protocols.Time                // time of the event
-	before [recordsBefore]protocols.Time // a ring; next is the oldest
-	next   int
-	after  int
-	last   protocols.Time
+// eventFinder notes the times of the records around the first matching event.
+type eventFinder struct {
+	matches func(*netsim.Record) bool
+	found   bool
+	at      protocols.Time                // time of the event
+	before  [recordsBefore]protocols.Time // ring buffer; next indexes the oldest entry
+	next    int
+	after   int
+	last    protocols.Time
 }
 
 // Record implements netsim.TraceSink.
-func (l *lookout) Record(r *netsim.Record) {
+func (l *eventFinder) Record(r *netsim.Record) {
 	switch {
 	case l.found && l.after < recordsAfter:
 		l.after++
 		l.last = max(l.last, r.At)
 	case !l.found:
-		if l.found = l.is(r); l.found {
+		if l.found = l.matches(r); l.found {
 			l.at = cmp.Or(l.at, r.At)
 		}
 		l.before[l.next] = r.At

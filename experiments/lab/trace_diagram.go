@@ -40,7 +40,7 @@ func (o *TraceOptions) checkFiles() error {
 }
 
 // traceDiagram runs a scenario and writes its message diagram. focus is the time of the event that o.Around names.
-func traceDiagram(ctx context.Context, w IO, t *traced, o TraceOptions, focus protocols.Time) error {
+func traceDiagram(ctx context.Context, w IO, t *tracedRun, o TraceOptions, focus protocols.Time) error {
 	recorder, err := diagram.NewRecorder(diagram.Options{
 		Title: t.title, From: protocols.Time(o.From), To: protocols.Time(o.To), Focus: o.Around, FocusAt: focus,
 		Nodes: o.Nodes, Messages: o.Messages, Events: o.Events, Hide: o.Hide,
@@ -64,7 +64,7 @@ func traceDiagram(ctx context.Context, w IO, t *traced, o TraceOptions, focus pr
 	if err = errors.Join(err, f.Close()); err != nil {
 		return errors.Join(err, removeAll(o.Files))
 	}
-	if err := w.traced(o.Files, out.result); err != nil {
+	if err := w.printTraceFiles(o.Files, out.result); err != nil {
 		return err
 	}
 	return out.verdict

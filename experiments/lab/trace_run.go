@@ -15,8 +15,8 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// traced is a run to be recorded.
-type traced struct {
+// tracedRun is a run to be recorded.
+type tracedRun struct {
 	title    string
 	s        *scenario.Scenario
 	catalog  *scenario.Catalog
@@ -24,23 +24,23 @@ type traced struct {
 	blackBox bool
 }
 
-// traceOutcome is the end of a traced run.
+// traceOutcome is the outcome of a traced run.
 type traceOutcome struct {
 	result    any   // for --json
 	verdict   error // nil if all invariants held
 	violated  bool
-	stalled   bool // violation is the time since which there was no progress
+	stalled   bool // if set, violation is the time at which progress stopped
 	violation protocols.Time
 }
 
 // record runs the scenario and passes the records of a window to the sink, which may be nil.
-func (t *traced) record(ctx context.Context, sink netsim.TraceSink, from, to time.Duration) (traceOutcome, error) {
+func (t *tracedRun) record(ctx context.Context, sink netsim.TraceSink, from, to time.Duration) (traceOutcome, error) {
 	if t.space == nil {
 		out, err := run.Sim(ctx, t.catalog, t.s, run.Options{Sink: sink, SinkFrom: from, SinkTo: to})
 		if err != nil {
 			return traceOutcome{}, err
 		}
-		r := traceOutcome{result: out.Result, verdict: verdict(t.s, out.Result)}
+		r := traceOutcome{result: out.Result, verdict: resultError(t.s, out.Result)}
 		if found := out.Result.Safety.Violations; len(found) > 0 {
 			r.violated, r.violation = true, protocols.Time(found[0].AtS)
 		}
@@ -53,7 +53,7 @@ func (t *traced) record(ctx context.Context, sink netsim.TraceSink, from, to tim
 		return traceOutcome{}, exit.Wrap(exit.Usage, err)
 	}
 	r := traceOutcome{result: out, violated: out.Verdict != explore.OK, stalled: out.Stalled > 0, violation: cmp.Or(out.Stalled, out.At)}
-	if code := codeOf(out.Verdict); code != exit.OK {
+	if code := exitCodeOf(out.Verdict); code != exit.OK {
 		r.verdict = exit.Errorf(code, "%s", out.String())
 	}
 	return r, ctx.Err()

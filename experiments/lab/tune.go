@@ -90,7 +90,7 @@ func printTuning(w IO, rep *tune.Report, dir string) error {
 }
 
 // open reads the suite or the scenario to tune.
-func (o *TuneOptions) open(w IO) (*opened, error) {
+func (o *TuneOptions) open(w IO) (*openedSuite, error) {
 	name := o.Sweep.Suite
 	if name == "" || strings.HasPrefix(strings.TrimSpace(name), "{") {
 		return o.openScenario(w)
@@ -120,7 +120,7 @@ func (o *TuneOptions) open(w IO) (*opened, error) {
 }
 
 // openScenario returns a suite with one cell for each protocol.
-func (o *TuneOptions) openScenario(w IO) (*opened, error) {
+func (o *TuneOptions) openScenario(w IO) (*openedSuite, error) {
 	if o.Sweep.Profile != "" || len(o.Sweep.Where) > 0 {
 		return nil, fmt.Errorf("--profile and --where need a suite, for example: edgebft tune marketplace --profile full")
 	}
@@ -131,9 +131,9 @@ func (o *TuneOptions) openScenario(w IO) (*opened, error) {
 		}
 		set = slices.Concat(defaultTuneScenario, set)
 	}
-	x := &opened{catalog: w.catalog(), env: environment(w.catalog())}
+	x := &openedSuite{catalog: w.catalog(), env: environment(w.catalog())}
 	for _, one := range perProtocol(set) {
-		s, err := oneLedger(loadScenario(x.catalog, o.Sweep.Suite, one))
+		s, err := rejectFederation(loadScenario(x.catalog, o.Sweep.Suite, one))
 		if err == nil && o.Sweep.Suite == "" && !s.Document().Has("client_hosts") {
 			s, err = loadScenario(x.catalog, "", append(one, fmt.Sprint("client_hosts=", min(s.Clients, defaultTuneHosts))))
 		}

@@ -23,7 +23,7 @@ import (
 	"github.com/edgebft/edgebft/internal/harness/testenv"
 )
 
-// tunedSuite writes a suite in which only pipeline is open. One slot in flight needs the fewest messages.
+// tunedSuite writes a suite in which only the option pipeline is tuned. One slot in flight needs the fewest messages.
 func tunedSuite(t *testing.T) SweepOptions {
 	o := SweepOptions{Suite: filepath.Join(t.TempDir(), "suite.yaml"), Results: t.TempDir(), Jobs: 1}
 	require.NoError(t, os.WriteFile(o.Suite, []byte(`suite: small
@@ -57,9 +57,9 @@ func TestSweepAppliesAndReportsTunedSettings(t *testing.T) {
 	// The recorded suite needs no tuning runs.
 	require.NoError(t, os.RemoveAll(filepath.Join(o.Results, "small-tuning")))
 	latest := filepath.Join(o.Results, "latest")
-	x, err := recorded(w, latest)
+	x, err := openResultsDir(w, latest)
 	require.NoError(t, err)
-	require.ElementsMatch(t, x.ids, []string{x.cells[0].ID, x.cells[1].ID})
+	require.ElementsMatch(t, x.recordedIDs, []string{x.cells[0].ID, x.cells[1].ID})
 	require.NoError(t, Report(w, latest, "", false))
 	page, err := os.ReadFile(filepath.Join(latest, "report.html"))
 	require.NoError(t, err)
@@ -142,7 +142,7 @@ func TestSafetyViolationEndsTuning(t *testing.T) {
 	w, _ := capture()
 	s, err := loadScenario(w.catalog(), "", []string{"protocol=pbft"})
 	require.NoError(t, err)
-	runs := tuningRuns{opened: opened{env: environment(w.catalog())}}
+	runs := tuningRuns{openedSuite: openedSuite{env: environment(w.catalog())}}
 	runs.store, err = store.Open(t.TempDir())
 	require.NoError(t, err)
 	pending, err := runs.store.Begin(store.NewManifest(s, "test", nil, runs.env))
@@ -177,9 +177,9 @@ func TestEstimateOfFullMarketplaceIncludesTuning(t *testing.T) {
 	testenv.Campaign(t)
 	p, err := readPaper("marketplace", fullProfile)
 	require.NoError(t, err)
-	with := p.takes(p.cells)
+	with := p.estimateDuration(p.cells)
 	p.tuning = nil
-	require.Greater(t, with, p.takes(p.cells))
+	require.Greater(t, with, p.estimateDuration(p.cells))
 }
 
 func TestChooseCarriesTunedOptionsIntoCluster(t *testing.T) {
@@ -193,7 +193,7 @@ func TestChooseCarriesTunedOptionsIntoCluster(t *testing.T) {
 	// XPaxos is the only candidate. Its default pipeline is too short for this rate and distance.
 	set := []string{"nodes=3", "faults=cross-fault", "topology=jitter-200us", "workload=micro", "rate=60/s", "latency=3s"}
 	require.NoError(t, Choose(t.Context(), w, ChooseOptions{Set: set, Sweep: SweepOptions{Results: dir}}))
-	var c chosen
+	var c chooseOutput
 	require.NoError(t, json.Unmarshal(out.Bytes(), &c))
 	tuned := c.Tuning.Results[0].Options
 	require.NotEmpty(t, tuned)

@@ -23,14 +23,14 @@ import (
 	"github.com/edgebft/edgebft/netsim/profile"
 )
 
-// Targets of edgebft validate, in thousandths. judgedUpTo and othersUpTo bound the utilisation of the
-// machine, by all processes and by others, up to which a row is judged: on a busier machine the scheduler
-// decides about the result.
+// Accuracy targets and load limits of edgebft validate, in thousandths. A row is checked only if total CPU utilisation
+// is at most maxBusyPermille and unrelated processes use at most maxOthersPermille. On a busier machine, the OS
+// scheduler dominates the result.
 const (
-	throughputTarget = 150
-	latencyTarget    = 100
-	judgedUpTo       = 800
-	othersUpTo       = 100
+	throughputTarget  = 150
+	latencyTarget     = 100
+	maxBusyPermille   = 800
+	maxOthersPermille = 100
 )
 
 // ValidateOptions are the flags of edgebft validate.
@@ -39,46 +39,46 @@ type ValidateOptions struct {
 	N []int
 	// Set are overrides of the scenario of all rows.
 	Set []string
-	// Costs is a profile of this machine; "" measures one first.
+	// Costs is a cost profile of this machine. If it is empty, the machine is calibrated first.
 	Costs string
 	// Rounds is how often every row runs on real processes; the medians are shown.
 	Rounds int
 	// Duration is the length of each measured window.
 	Duration time.Duration
-	// Clients are those of the closed loop that finds the peak.
+	// Clients is the number of closed-loop clients that measure the peak throughput.
 	Clients int
-	// Floor measures processes that only echo instead.
+	// Floor measures the echo baseline instead; see [Floor].
 	Floor bool
 }
 
-// validated is one row of the comparison.
-type validated struct {
+// validationRow is one row of the comparison.
+type validationRow struct {
 	N    int    `json:"n"`
 	Load string `json:"load"`
 	// RateTPS is the offered load, 0 in a closed loop.
-	RateTPS int64 `json:"rate_tps"`
-	Clients int   `json:"clients"`
-	Real    side  `json:"real"`
-	Sim     side  `json:"sim"`
+	RateTPS int64       `json:"rate_tps"`
+	Clients int         `json:"clients"`
+	Real    measurement `json:"real"`
+	Sim     measurement `json:"sim"`
 	// Errors are signed: (sim - real) / real in thousandths.
 	ThroughputError int64 `json:"throughput_error_permille"`
 	P50Error        int64 `json:"latency_p50_error_permille"`
 	P99Error        int64 `json:"latency_p99_error_permille"`
-	// Spread is the distance of the extremes of the rounds, in thousandths of the median.
+	// A spread is the maximum minus the minimum over the rounds, in thousandths of the median.
 	ThroughputSpread int64 `json:"throughput_spread_permille"`
 	P50Spread        int64 `json:"latency_p50_spread_permille"`
-	// Others is the share of the machine that was used by others, the median of the rounds.
+	// Others is the CPU share of unrelated processes in thousandths, as the median over the rounds.
 	Others int `json:"others_cpu_permille"`
-	// LagP99 is how late the real generator sent, the median of the rounds.
+	// LagP99 is the 99th percentile of the real load generator's send lag, as the median over the rounds.
 	LagP99 result.Millis `json:"generator_lag_p99_ms"`
-	// Judged says whether the row counts, and if not, why.
+	// Judged is set if the row is checked against the targets. Otherwise Why gives the reason.
 	Judged bool   `json:"judged"`
 	Why    string `json:"not_judged_because,omitempty"`
 	Within bool   `json:"within_targets"`
 }
 
-// side holds the measurements of one side.
-type side struct {
+// measurement holds the results of either the real processes or the simulator.
+type measurement struct {
 	ThroughputTPS result.Fixed  `json:"throughput_tps"`
 	P50           result.Millis `json:"latency_p50_ms"`
 	P99           result.Millis `json:"latency_p99_ms"`
@@ -88,8 +88,8 @@ type side struct {
 	CPU result.Fixed `json:"cpu_ms_per_req"`
 }
 
-func sideOf(r *result.Result) side {
-	s := side{ThroughputTPS: r.ThroughputTPS, P50: r.LatencyMS.P50, P99: r.LatencyMS.P99, Busy: r.Validity.BottleneckPermille}
+func measurementOf(r *result.Result) measurement {
+	s := measurement{ThroughputTPS: r.ThroughputTPS, P50: r.LatencyMS.P50, P99: r.LatencyMS.P99, Busy: r.Validity.BottleneckPermille}
 	if r.Cost.CPUMSPerReq != nil {
 		s.CPU = *r.Cost.CPUMSPerReq
 	}
@@ -98,17 +98,17 @@ func sideOf(r *result.Result) side {
 
 // validation is the output of edgebft validate --json.
 type validation struct {
-	Host        profile.Host `json:"host"`
-	Profile     string       `json:"profile"`
-	Hash        string       `json:"profile_hash"`
-	Date        string       `json:"date"`
-	Cores       int          `json:"cores"`
-	Rounds      int          `json:"rounds"`
-	Rows        []validated  `json:"rows"`
-	Marketplace marketRows   `json:"marketplace"`
+	Host        profile.Host    `json:"host"`
+	Profile     string          `json:"profile"`
+	Hash        string          `json:"profile_hash"`
+	Date        string          `json:"date"`
+	Cores       int             `json:"cores"`
+	Rounds      int             `json:"rounds"`
+	Rows        []validationRow `json:"rows"`
+	Marketplace marketRows      `json:"marketplace"`
 }
 
-// validator runs the rows.
+// validator runs the scenarios of edgebft validate.
 type validator struct {
 	w       IO
 	o       ValidateOptions
@@ -135,7 +135,7 @@ func Validate(ctx context.Context, w IO, o ValidateOptions) error {
 	if err != nil {
 		return err
 	}
-	out, err := v.all(ctx)
+	out, err := v.runAll(ctx)
 	if err != nil && ctx.Err() != nil {
 		return exit.Errorf(exit.Interrupted, "interrupted; the processes were stopped and their files removed")
 	}
@@ -152,7 +152,7 @@ func Validate(ctx context.Context, w IO, o ValidateOptions) error {
 	}
 	for _, r := range out.Rows {
 		if r.Judged && !r.Within {
-			return exit.Errorf(exit.Liveness, "n = %d, %s: throughput is off by %s and median latency by %s; the targets are %s and %s", r.N, r.Load, signed(r.ThroughputError), signed(r.P50Error), signed(throughputTarget), signed(latencyTarget))
+			return exit.Errorf(exit.Liveness, "n = %d, %s: throughput is off by %s and median latency by %s; the targets are %s and %s", r.N, r.Load, signedPercent(r.ThroughputError), signedPercent(r.P50Error), signedPercent(throughputTarget), signedPercent(latencyTarget))
 		}
 	}
 	return out.Marketplace.check()
@@ -165,26 +165,26 @@ func newValidator(w IO, o ValidateOptions) (v *validator, err error) {
 	return v, err
 }
 
-func (v *validator) say(format string, args ...any) {
+func (v *validator) logf(format string, args ...any) {
 	if !v.w.Quiet {
 		fmt.Fprintf(v.w.Err, format+"\n", args...)
 	}
 }
 
-func (v *validator) all(ctx context.Context) (*validation, error) {
+func (v *validator) runAll(ctx context.Context) (*validation, error) {
 	var err error
 	if v.o.Costs != "" {
 		v.profile, err = profile.Load(v.o.Costs)
 		err = exit.Wrap(exit.Usage, err)
 	} else {
-		v.say("measuring this machine")
+		v.logf("measuring this machine")
 		// The spread in the rows shows how noisy the machine is.
-		v.profile, err = machine.Measure(ctx, v.c, profile.Options{Name: "this-machine", Dir: ".", Force: true}, deploy.RunOptions{Dir: ".", Daemon: v.daemon, Logger: warnings(v.w.Err)})
+		v.profile, err = machine.Measure(ctx, v.c, profile.Options{Name: "this-machine", Dir: ".", Force: true}, deploy.RunOptions{Dir: ".", Daemon: v.daemon, Logger: warningLogger(v.w.Err)})
 	}
 	if err != nil {
 		return nil, err
 	}
-	v.use(v.profile)
+	v.useProfile(v.profile)
 	out := &validation{
 		Host: v.profile.Host, Profile: v.profile.Name, Hash: v.profile.Hash, Date: time.Now().UTC().Format(time.DateOnly),
 		Cores: cgroup.Cores(), Rounds: v.o.Rounds,
@@ -193,7 +193,7 @@ func (v *validator) all(ctx context.Context) (*validation, error) {
 		return nil, err
 	}
 	for _, n := range v.o.N {
-		rows, err := v.size(ctx, n)
+		rows, err := v.rowsForSize(ctx, n)
 		if err != nil {
 			return nil, err
 		}
@@ -202,22 +202,21 @@ func (v *validator) all(ctx context.Context) (*validation, error) {
 	return out, nil
 }
 
-// fewest is about the least number of requests in a measured window: with fewer a median means little.
-const fewest = 30
+// minWindowRequests is the approximate minimum number of requests per window for a meaningful median.
+const minWindowRequests = 30
 
-// size runs the loads of one number of replicas. The peak comes first, because the others
-// are shares of it.
-func (v *validator) size(ctx context.Context, n int) ([]validated, error) {
+// rowsForSize runs all loads with n replicas. It measures the peak first, because the other loads are fractions of it.
+func (v *validator) rowsForSize(ctx context.Context, n int) ([]validationRow, error) {
 	peak, err := v.row(ctx, n, "closed loop", v.o.Clients, 0)
 	if err != nil {
 		return nil, err
 	}
-	var rows []validated
+	var rows []validationRow
 	for _, x := range []struct {
 		name    string
 		percent int64
 	}{{"unloaded", 1}, {"light", 10}, {"half", 50}, {"near the knee", 80}} {
-		rate := max(int64(peak.Real.ThroughputTPS)*x.percent/100/1e6, 1, int64(fewest*time.Second/v.o.Duration))
+		rate := max(int64(peak.Real.ThroughputTPS)*x.percent/100/1e6, 1, int64(minWindowRequests*time.Second/v.o.Duration))
 		r, err := v.row(ctx, n, x.name, 4*v.o.Clients, rate)
 		if err != nil {
 			return nil, err
@@ -227,42 +226,42 @@ func (v *validator) size(ctx context.Context, n int) ([]validated, error) {
 	return append(rows, *peak), nil
 }
 
-// use simulates with a profile from now on.
-func (v *validator) use(p *profile.Profile) {
+// useProfile selects the cost profile for subsequent simulations.
+func (v *validator) useProfile(p *profile.Profile) {
 	v.c.Files = map[string]*scenario.File{ownProfileFile: scenario.NewFile(ownProfileFile, ownProfileFile, p.Encode())}
 }
 
-// row runs one load on both sides. A rate of 0 is a closed loop.
-func (v *validator) row(ctx context.Context, n int, name string, clients int, rate int64) (*validated, error) {
-	if v.o.Costs == "" { // measured here: the machine may have become slower or faster since
-		now, err := machine.Again(ctx, v.c, v.profile, deploy.RunOptions{Dir: ".", Daemon: v.daemon, Logger: warnings(v.w.Err)})
+// row runs one load in the simulator and on real processes. A rate of 0 selects a closed loop.
+func (v *validator) row(ctx context.Context, n int, name string, clients int, rate int64) (*validationRow, error) {
+	if v.o.Costs == "" { // recalibrate, because the machine's speed may have changed
+		now, err := machine.Again(ctx, v.c, v.profile, deploy.RunOptions{Dir: ".", Daemon: v.daemon, Logger: warningLogger(v.w.Err)})
 		if err != nil {
 			return nil, err
 		}
-		v.use(now)
+		v.useProfile(now)
 	}
 	real, model, err := v.scenarios(v.settings(n, clients, rate))
 	if err != nil {
 		return nil, err
 	}
-	out := &validated{N: n, Load: name, RateTPS: rate, Clients: clients}
-	v.say("n = %d, %s: simulating", n, name)
+	out := &validationRow{N: n, Load: name, RateTPS: rate, Clients: clients}
+	v.logf("n = %d, %s: simulating", n, name)
 	sim, err := run.Sim(ctx, v.c, model, run.Options{})
 	if err != nil {
 		return nil, err
 	}
-	out.Sim = sideOf(sim.Result)
-	var rounds []side
+	out.Sim = measurementOf(sim.Result)
+	var rounds []measurement
 	var others []int
 	var lags []result.Millis
 	for i := range v.o.Rounds {
-		v.say("n = %d, %s: round %d of %d", n, name, i+1, v.o.Rounds)
-		r, err := deploy.Run(ctx, v.c, real, deploy.RunOptions{Dir: ".", Daemon: v.daemon, Logger: warnings(v.w.Err)})
+		v.logf("n = %d, %s: round %d of %d", n, name, i+1, v.o.Rounds)
+		r, err := deploy.Run(ctx, v.c, real, deploy.RunOptions{Dir: ".", Daemon: v.daemon, Logger: warningLogger(v.w.Err)})
 		if err != nil {
 			return nil, err
 		}
-		rounds, others = append(rounds, sideOf(r.Result)), append(others, r.Result.Real.OthersPermille)
-		// The lateness of the generator is one of the effects that the model lacks; it is shown.
+		rounds, others = append(rounds, measurementOf(r.Result)), append(others, r.Result.Real.OthersPermille)
+		// The simulator does not model generator lag, so the table reports it.
 		lags = append(lags, r.Result.Validity.GeneratorLagP99MS)
 		if state, reason := r.Result.Judge(); state == result.Violated || r.Result.ExitCode() == exit.Liveness {
 			return nil, exit.Errorf(r.Result.ExitCode(), "n = %d, %s: %s", n, name, reason)
@@ -274,7 +273,7 @@ func (v *validator) row(ctx context.Context, n int, name string, clients int, ra
 	return out, nil
 }
 
-// settings are common to both sides of a row.
+// settings returns the overrides that the simulated and the real run of a row share.
 func (v *validator) settings(n, clients int, rate int64) []string {
 	set := []string{
 		"protocol=pbft", "n=" + strconv.Itoa(n), "clients=" + strconv.Itoa(clients), "client_hosts=1",
@@ -300,10 +299,10 @@ func (v *validator) scenario(set []string) (*scenario.Scenario, error) {
 	return loadScenario(v.c, "", set)
 }
 
-// compare takes the medians of the rounds and judges the row.
-func (r *validated) compare(rounds []side, others []int) {
+// compare takes the medians of the rounds and checks the row against the targets.
+func (r *validationRow) compare(rounds []measurement, others []int) {
 	var spread int64
-	pick := func(of func(*side) int64) (median int64) {
+	pick := func(of func(*measurement) int64) (median int64) {
 		list := make([]int64, len(rounds))
 		for i := range rounds {
 			list[i] = of(&rounds[i])
@@ -313,25 +312,25 @@ func (r *validated) compare(rounds []side, others []int) {
 		spread = permille(list[len(list)-1]-list[0], median)
 		return median
 	}
-	r.Real.ThroughputTPS = result.Fixed(pick(func(s *side) int64 { return int64(s.ThroughputTPS) }))
+	r.Real.ThroughputTPS = result.Fixed(pick(func(s *measurement) int64 { return int64(s.ThroughputTPS) }))
 	r.ThroughputSpread = spread
-	r.Real.P50 = result.Millis(pick(func(s *side) int64 { return int64(s.P50) }))
+	r.Real.P50 = result.Millis(pick(func(s *measurement) int64 { return int64(s.P50) }))
 	r.P50Spread = spread
-	r.Real.P99 = result.Millis(pick(func(s *side) int64 { return int64(s.P99) }))
-	r.Real.Busy = int(pick(func(s *side) int64 { return int64(s.Busy) }))
-	r.Real.CPU = result.Fixed(pick(func(s *side) int64 { return int64(s.CPU) }))
+	r.Real.P99 = result.Millis(pick(func(s *measurement) int64 { return int64(s.P99) }))
+	r.Real.Busy = int(pick(func(s *measurement) int64 { return int64(s.Busy) }))
+	r.Real.CPU = result.Fixed(pick(func(s *measurement) int64 { return int64(s.CPU) }))
 	slices.Sort(others)
 	r.Others = others[(len(others)-1)/2]
 	r.ThroughputError = permille(int64(r.Sim.ThroughputTPS)-int64(r.Real.ThroughputTPS), int64(r.Real.ThroughputTPS))
 	r.P50Error = permille(int64(r.Sim.P50)-int64(r.Real.P50), int64(r.Real.P50))
 	r.P99Error = permille(int64(r.Sim.P99)-int64(r.Real.P99), int64(r.Real.P99))
 	switch {
-	case r.Real.Busy > judgedUpTo || r.Sim.Busy > judgedUpTo:
-		r.Why = fmt.Sprintf("the machine was busier than %d %%", judgedUpTo/10)
+	case r.Real.Busy > maxBusyPermille || r.Sim.Busy > maxBusyPermille:
+		r.Why = fmt.Sprintf("the machine was busier than %d %%", maxBusyPermille/10)
 	case r.Real.Busy < 0:
 		r.Why = "the load of the machine is unknown"
-	case r.Others > othersUpTo:
-		r.Why = fmt.Sprintf("other processes used more than %d %% of the machine", othersUpTo/10)
+	case r.Others > maxOthersPermille:
+		r.Why = fmt.Sprintf("other processes used more than %d %% of the machine", maxOthersPermille/10)
 	}
 	r.Judged = r.Why == ""
 	r.Within = max(r.ThroughputError, -r.ThroughputError) <= throughputTarget && max(r.P50Error, -r.P50Error) <= latencyTarget
@@ -345,8 +344,8 @@ func permille(a, b int64) int64 {
 	return a * 1000 / b
 }
 
-// signed writes thousandths as per cent with a sign.
-func signed(permille int64) string {
+// signedPercent writes thousandths as per cent with a sign.
+func signedPercent(permille int64) string {
 	sign := "+"
 	if permille < 0 {
 		sign, permille = "-", -permille
@@ -372,8 +371,8 @@ func (x *validation) print(w IO) error {
 		}
 		rows = append(rows, []string{
 			strconv.Itoa(r.N), load,
-			rounded(r.Real.ThroughputTPS), rounded(r.Sim.ThroughputTPS), signed(r.ThroughputError),
-			r.Real.P50.String(), r.Sim.P50.String(), signed(r.P50Error), signed(r.P99Error),
+			rounded(r.Real.ThroughputTPS), rounded(r.Sim.ThroughputTPS), signedPercent(r.ThroughputError),
+			r.Real.P50.String(), r.Sim.P50.String(), signedPercent(r.P50Error), signedPercent(r.P99Error),
 			percent(r.Real.Busy), percent(r.Sim.Busy), percent(r.Others), percent(int(r.P50Spread)), r.LagP99.String(), r.Real.CPU.String(), r.Sim.CPU.String(), verdict,
 		})
 	}
@@ -381,7 +380,7 @@ func (x *validation) print(w IO) error {
 		return err
 	}
 	_, err := fmt.Fprintf(w.Out, "\n%s, %d cores, %s/%s, Go %s, %s; profile %s (%s); medians of %d rounds; targets: throughput within %d %%, median latency within %d %%, where the machine is busy for at most %d %%\n",
-		x.Host.CPU, x.Cores, x.Host.OS, x.Host.Arch, x.Host.Go, x.Date, x.Profile, x.Hash, x.Rounds, throughputTarget/10, latencyTarget/10, judgedUpTo/10)
+		x.Host.CPU, x.Cores, x.Host.OS, x.Host.Arch, x.Host.Go, x.Date, x.Profile, x.Hash, x.Rounds, throughputTarget/10, latencyTarget/10, maxBusyPermille/10)
 	if err != nil {
 		return err
 	}

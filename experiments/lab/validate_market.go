@@ -47,14 +47,14 @@ type marketRows []marketRow
 func (v *validator) marketplace(ctx context.Context) (marketRows, error) {
 	for _, set := range v.o.Set {
 		if !strings.HasPrefix(set, "window.") && !strings.HasPrefix(set, "seed=") {
-			v.say("skipping the marketplace: --set %s may not apply to its protocols", set)
+			v.logf("skipping the marketplace: --set %s may not apply to its protocols", set)
 			return nil, nil
 		}
 	}
 	measured := make([][]*result.Result, len(marketProtocols))
 	for round := range v.o.Rounds {
 		for i, protocol := range marketProtocols {
-			v.say("marketplace, %s: round %d of %d", protocol, round+1, v.o.Rounds)
+			v.logf("marketplace, %s: round %d of %d", protocol, round+1, v.o.Rounds)
 			r, err := v.marketOnProcesses(ctx, protocol, round)
 			if err != nil {
 				return nil, err
@@ -63,7 +63,7 @@ func (v *validator) marketplace(ctx context.Context) (marketRows, error) {
 		}
 	}
 	if v.o.Costs == "" {
-		defer v.use(v.profile)
+		defer v.useProfile(v.profile)
 		if err := v.matchSpeed(ctx, measured[slices.Index(marketProtocols, marketReference)]); err != nil {
 			return nil, err
 		}
@@ -109,8 +109,8 @@ func (v *validator) matchSpeed(ctx context.Context, reference []*result.Result) 
 	}
 	scaled := *v.profile
 	scaled.ScalePermille = max(scaled.ScalePermille*real/cpu(simulated), 1)
-	v.say("scaling the calibrated costs to %s, as %s measured in these rounds", percent(int(scaled.ScalePermille)), marketReference)
-	v.use(&scaled)
+	v.logf("scaling the calibrated costs to %s, as %s measured in these rounds", percent(int(scaled.ScalePermille)), marketReference)
+	v.useProfile(&scaled)
 	return nil
 }
 
@@ -145,7 +145,7 @@ func (v *validator) marketOnProcesses(ctx context.Context, protocol string, roun
 	if err != nil {
 		return nil, err
 	}
-	out, err := deploy.Run(ctx, v.c, s, deploy.RunOptions{Dir: ".", Daemon: v.daemon, Logger: warnings(v.w.Err)})
+	out, err := deploy.Run(ctx, v.c, s, deploy.RunOptions{Dir: ".", Daemon: v.daemon, Logger: warningLogger(v.w.Err)})
 	if err != nil {
 		return nil, err
 	}
@@ -158,15 +158,15 @@ func (v *validator) marketOnProcesses(ctx context.Context, protocol string, roun
 // miss describes the target that a row misses, or returns "". Rows that other processes disturbed are not checked.
 func (rows marketRows) miss(r *marketRow) string {
 	switch {
-	case r.Others > othersUpTo:
+	case r.Others > maxOthersPermille:
 		return ""
 	case r.Real == 0:
 		return "real processes accepted no transaction"
 	case max(r.Error, -r.Error) > goodputTarget:
-		return "goodput is off by " + signed(r.Error)
+		return "goodput is off by " + signedPercent(r.Error)
 	}
 	for _, slower := range rows {
-		if slower.Others <= othersUpTo && permille(int64(r.Real-slower.Real), int64(slower.Real)) > goodputTarget && r.Sim <= slower.Sim {
+		if slower.Others <= maxOthersPermille && permille(int64(r.Real-slower.Real), int64(slower.Real)) > goodputTarget && r.Sim <= slower.Sim {
 			return "wrongly ranked below " + slower.Protocol
 		}
 	}
@@ -189,12 +189,12 @@ func (rows marketRows) print(w IO) error {
 	var cells [][]string
 	for _, r := range rows {
 		verdict := rows.miss(&r)
-		if r.Others > othersUpTo {
+		if r.Others > maxOthersPermille {
 			verdict = "not checked"
 		} else if verdict == "" {
 			verdict = "within"
 		}
-		cells = append(cells, []string{r.Protocol, rounded(r.Real), rounded(r.Sim), signed(r.Error), percent(int(r.Spread)), percent(r.Others), verdict})
+		cells = append(cells, []string{r.Protocol, rounded(r.Real), rounded(r.Sim), signedPercent(r.Error), percent(int(r.Spread)), percent(r.Others), verdict})
 	}
 	if _, err := fmt.Fprintf(w.Out, "\nmarketplace, f = 1, %d clients, quorum behind one gateway, costs fitted to pbft; targets: goodput within %d %%, and the same ranking where protocols differ by more\n", rows[0].Clients, goodputTarget/10); err != nil {
 		return err

@@ -18,19 +18,19 @@ import (
 	"github.com/edgebft/edgebft/netsim/profile"
 )
 
-// validates the smallest cluster for a moment.
-func validates() ValidateOptions {
+// shortValidateOptions returns the options for a short validation of the smallest cluster.
+func shortValidateOptions() ValidateOptions {
 	return ValidateOptions{N: []int{4}, Rounds: 1, Duration: 200 * time.Millisecond, Clients: 4, Costs: "server", Set: []string{"window.warmup=50ms"}}
 }
 
-// Every row runs on both sides, and says how far they are apart.
+// Every row runs in the simulator and on real processes, and reports the error between them.
 func TestValidate(t *testing.T) {
 	testenv.Long(t)
-	without(t)
+	useTestBinaryAsDaemon(t)
 	t.Chdir(t.TempDir())
 	w, out := capture()
 	w.JSON = true
-	if err := Validate(context.Background(), w, validates()); err != nil {
+	if err := Validate(context.Background(), w, shortValidateOptions()); err != nil {
 		require.Equal(t, exit.Liveness, exit.Code(err), "only the targets may be missed: %v", err)
 	}
 	var got validation
@@ -53,36 +53,36 @@ func TestValidate(t *testing.T) {
 	require.NoError(t, err)
 	require.Empty(t, entries)
 
-	o := validates()
+	o := shortValidateOptions()
 	o.Rounds = 0
 	require.Equal(t, exit.Usage, exit.Code(Validate(context.Background(), w, o)))
-	o = validates()
+	o = shortValidateOptions()
 	o.Costs = "epic"
 	require.Equal(t, exit.Usage, exit.Code(Validate(context.Background(), w, o)))
 }
 
-// Errors are signed and of medians; rows on a busy machine are not judged.
-func TestRowsAreJudged(t *testing.T) {
-	at := func(tps, p50 int64, busy int) side {
-		return side{ThroughputTPS: result.Fixed(tps * 1e6), P50: result.Millis(p50 * 1000), Busy: busy}
+// Errors are signed and computed from medians. Rows measured on a busy machine are not checked.
+func TestValidationRowsAreCheckedAgainstTargets(t *testing.T) {
+	at := func(tps, p50 int64, busy int) measurement {
+		return measurement{ThroughputTPS: result.Fixed(tps * 1e6), P50: result.Millis(p50 * 1000), Busy: busy}
 	}
 	for _, tc := range []struct {
 		name           string
-		sim            side
-		rounds         []side
+		sim            measurement
+		rounds         []measurement
 		tps, p50       int64
 		judged, within bool
 	}{
-		{"within", at(1100, 460, 500), []side{at(1000, 500, 400), at(900, 9000, 400), at(1200, 400, 400)}, 100, -80, true, true},
-		{"slow", at(800, 500, 500), []side{at(1000, 500, 400)}, -200, 0, true, false},
-		{"late", at(1000, 560, 500), []side{at(1000, 500, 400)}, 0, 120, true, false},
-		{"busy", at(1000, 500, 500), []side{at(1000, 500, 801)}, 0, 0, false, true},
-		{"busy in the model", at(1000, 500, 801), []side{at(1000, 500, 400)}, 0, 0, false, true},
-		{"unknown", at(1000, 500, 500), []side{at(1000, 500, -1)}, 0, 0, false, true},
-		{"not alone", at(1000, 500, 500), []side{at(1000, 500, 400)}, 0, 0, false, true},
+		{"within", at(1100, 460, 500), []measurement{at(1000, 500, 400), at(900, 9000, 400), at(1200, 400, 400)}, 100, -80, true, true},
+		{"slow", at(800, 500, 500), []measurement{at(1000, 500, 400)}, -200, 0, true, false},
+		{"late", at(1000, 560, 500), []measurement{at(1000, 500, 400)}, 0, 120, true, false},
+		{"busy", at(1000, 500, 500), []measurement{at(1000, 500, 801)}, 0, 0, false, true},
+		{"busy in the model", at(1000, 500, 801), []measurement{at(1000, 500, 400)}, 0, 0, false, true},
+		{"unknown", at(1000, 500, 500), []measurement{at(1000, 500, -1)}, 0, 0, false, true},
+		{"not alone", at(1000, 500, 500), []measurement{at(1000, 500, 400)}, 0, 0, false, true},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			r := validated{Sim: tc.sim}
+			r := validationRow{Sim: tc.sim}
 			others := make([]int, len(tc.rounds))
 			if tc.name == "not alone" {
 				others[0] = 101
@@ -114,19 +114,19 @@ func TestMarketplaceTargets(t *testing.T) {
 	}
 }
 
-func TestFloor(t *testing.T) {
+func TestEchoBaseline(t *testing.T) {
 	testenv.Long(t)
 	if testing.Short() {
 		t.Skip("slow, and adds no coverage for the race detector; run without -short")
 	}
-	without(t)
+	useTestBinaryAsDaemon(t)
 	t.Chdir(t.TempDir())
 	w, out := capture()
 	w.JSON = true
-	o := validates()
+	o := shortValidateOptions()
 	o.Floor = true
 	require.NoError(t, Validate(context.Background(), w, o))
-	var rows []floored
+	var rows []baselineRow
 	require.NoError(t, json.Unmarshal(out.Bytes(), &rows))
 	require.Len(t, rows, 5)
 	for _, r := range rows {
@@ -136,7 +136,7 @@ func TestFloor(t *testing.T) {
 	require.Positive(t, rows[1].PerS)
 }
 
-// A profile of real replicas is one that the simulator takes.
+// Calibrating with real replicas gives a profile that the simulator can load.
 func TestCalibrateReal(t *testing.T) {
 	testenv.Long(t)
 	if testing.Short() {

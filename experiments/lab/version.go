@@ -9,7 +9,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/version"
 )
 
-// Program returns the version and revision of this program, as manifests of results have them.
+// Program returns the version and revision of this program, as recorded in result manifests.
 func Program() version.Info {
 	i := version.Read()
 	if store.LinkedVersion != "" {

@@ -10,9 +10,9 @@ import (
 	"github.com/edgebft/edgebft/experiments/scenario"
 )
 
-// adaptive simulates a scenario with an adaptive window. Callbacks and explanations concern one run only, so the last
-// attempt is repeated for them.
-func adaptive(ctx context.Context, c *scenario.Catalog, s *scenario.Scenario, opt Options) (*result.Outcome, error) {
+// simAdaptive simulates a scenario with an adaptive window. Callbacks and explanations apply to a single run, so the
+// last attempt is repeated for them.
+func simAdaptive(ctx context.Context, c *scenario.Catalog, s *scenario.Scenario, opt Options) (*result.Outcome, error) {
 	var last *scenario.Scenario
 	found, err := steady.Run(c, s, func(fixed *scenario.Scenario) (*result.Outcome, error) {
 		last = fixed

@@ -11,8 +11,8 @@ import (
 	"github.com/edgebft/edgebft/internal/harness/testenv"
 )
 
-// Also where a replica spoils what it sends, which real and modelled sums notice in different places.
-func TestRealSumsGiveTheTraceOfModelledOnes(t *testing.T) {
+// One replica corrupts its messages, which real and modelled aggregate signatures detect at different points.
+func TestRealAndModelledAggregateSignaturesGiveSameTrace(t *testing.T) {
 	const text = "{protocol: kauri, n: 4, clients: 1, options: {votes: bls, gather: 2ms}, window: {warmup: 0s, measure: 40ms, cooldown: 0s}, adversaries: [{nodes: [3], attack: mutate}], crypto: %s}"
 	modelled, real := simulate(t, fmt.Sprintf(text, "modelled"), Options{}).Result, simulate(t, fmt.Sprintf(text, "real"), Options{}).Result
 	require.Positive(t, real.Committed)
@@ -20,8 +20,9 @@ func TestRealSumsGiveTheTraceOfModelledOnes(t *testing.T) {
 	require.Equal(t, modelled.Sim.TraceHash, real.Sim.TraceHash)
 }
 
-// One size of the target blockchain:formula, which edgebft reproduce runs from 64 to 400 replicas. The formula counts blocks alone.
-func TestThroughputIsWhatTheLeadersUplinkAllows(t *testing.T) {
+// Tests one cluster size of the target blockchain:formula, which edgebft reproduce runs with 64 to 400 replicas. The
+// formula counts only the traffic of blocks.
+func TestThroughputMatchesLeaderUplinkLimit(t *testing.T) {
 	testenv.Campaign(t)
 	const (
 		n, block    = 21, 400

@@ -12,9 +12,9 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// excuse reports when a cross-fault protocol was in anarchy, and excuses the violations that happened because
-// of that.
-func (x *run) excuse(r *result.Result, found []protocols.Violation) {
+// reportAnarchy records the intervals in which a cross-fault (XFT) protocol was in anarchy, where it gives no
+// guarantees, and marks the resulting violations as excused.
+func (x *run) reportAnarchy(r *result.Result, found []protocols.Violation) {
 	if x.anarchy == nil {
 		if x.Entry.FaultModel == protocols.CrossFault {
 			r.Labels = append(r.Labels, fmt.Sprintf("anarchy is not detected with more than %d replicas", observe.MaxAnarchyReplicas))
@@ -35,23 +35,23 @@ func (x *run) excuse(r *result.Result, found []protocols.Violation) {
 	s := &r.Safety
 	s.VoidS = &since
 	// Violations are listed in the order in which they were found, and the list is bounded.
-	early := func(v protocols.Violation) bool { return v.At < void || observe.Personal(v.Invariant) }
-	look := func(name string, v result.Verdict) {
+	inexcusable := func(v protocols.Violation) bool { return v.At < void || observe.Personal(v.Invariant) }
+	tryExcuse := func(name string, v result.Verdict) {
 		if v == result.Pass || slices.Contains(s.Unchecked, name) || slices.Contains(s.Excused, name) {
 			return
 		}
-		if !slices.ContainsFunc(found, func(v protocols.Violation) bool { return v.Invariant == name && early(v) }) {
+		if !slices.ContainsFunc(found, func(v protocols.Violation) bool { return v.Invariant == name && inexcusable(v) }) {
 			s.Excused = append(s.Excused, name)
 		}
 	}
-	look(observe.Agreement, s.Agreement)
-	look(observe.Integrity, s.Integrity)
-	look(observe.Validity, s.Validity)
-	look(observe.Linearizable, s.Linearizable)
-	look(observe.Root, s.Root)
-	look(observe.Liveness, s.Liveness)
+	tryExcuse(observe.Agreement, s.Agreement)
+	tryExcuse(observe.Integrity, s.Integrity)
+	tryExcuse(observe.Validity, s.Validity)
+	tryExcuse(observe.Linearizable, s.Linearizable)
+	tryExcuse(observe.Root, s.Root)
+	tryExcuse(observe.Liveness, s.Liveness)
 	for _, v := range found {
-		look(v.Invariant, result.Fail)
+		tryExcuse(v.Invariant, result.Fail)
 	}
 	broken := slices.DeleteFunc(slices.Clone(s.Excused), func(name string) bool {
 		return !slices.ContainsFunc(found, func(v protocols.Violation) bool { return v.Invariant == name })

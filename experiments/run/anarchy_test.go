@@ -16,34 +16,34 @@ import (
 	"github.com/edgebft/edgebft/protocols/pbft"
 )
 
-// A protocol of the XFT model that loses consistency after anarchy has not failed, and the
-// result says what was lost, since when, and why that is excused.
+// An XFT protocol that loses consistency after anarchy does not fail the run. The result reports the violated
+// invariants, the start of the anarchy and the reason for excusing them.
 func TestAnarchyOfARun(t *testing.T) {
 	c := Catalog()
 	c.Registry = protocols.NewRegistry(testprotocol.Unordered(), testprotocol.Crossed(pbft.Protocol()))
-	const lie = "adversaries: [{nodes: [3], attack: silent}]"
+	const byzantine = "adversaries: [{nodes: [3], attack: silent}]"
 	for _, x := range []struct {
 		name, protocol, what string
 		anarchy              []result.Anarchy
 		void                 bool
-		excused              string // among others
+		excused              string // one of the excused invariants
 		state                result.State
 		label                string
 	}{
-		{"consistent", "pbft", lie, nil, false, "", result.OK, ""},
+		{"consistent", "pbft", byzantine, nil, false, "", result.OK, ""},
 		{
-			"too much is faulty for a while", "pbft", lie + ", faults: [{kind: crash, nodes: [1], at: 1s, for: 500ms}]",
+			"too much is faulty for a while", "pbft", byzantine + ", faults: [{kind: crash, nodes: [1], at: 1s, for: 500ms}]",
 			[]result.Anarchy{{FromS: 1e9, ToS: 15e8, Crashed: 1, NonCrash: 1}},
 			true, "", result.OK, "anarchy: no guarantee holds from 1 s on",
 		},
-		{"consistency is lost outside", "unordered", lie, nil, false, "", result.Violated, ""},
+		{"consistency is lost outside", "unordered", byzantine, nil, false, "", result.Violated, ""},
 		{
-			"before", "unordered", lie + ", faults: [{kind: crash, nodes: [1], at: 1s, for: 500ms}]",
+			"before", "unordered", byzantine + ", faults: [{kind: crash, nodes: [1], at: 1s, for: 500ms}]",
 			[]result.Anarchy{{FromS: 1e9, ToS: 15e8, Crashed: 1, NonCrash: 1}},
 			true, "", result.Violated, "",
 		},
 		{
-			"inside", "unordered", lie + ", faults: [{kind: crash, nodes: [1], at: 0s, for: 500ms}]",
+			"inside", "unordered", byzantine + ", faults: [{kind: crash, nodes: [1], at: 0s, for: 500ms}]",
 			[]result.Anarchy{{FromS: 0, ToS: 5e8, Crashed: 1, NonCrash: 1}},
 			true, "agreement", result.OK, "violated since then: agreement",
 		},
@@ -61,7 +61,7 @@ func TestAnarchyOfARun(t *testing.T) {
 			require.Equal(t, x.state, state, reason)
 			if x.excused != "" {
 				require.Contains(t, r.Safety.Excused, x.excused)
-				require.Equal(t, result.Fail, r.Safety.Agreement, "it is lost all the same")
+				require.Equal(t, result.Fail, r.Safety.Agreement, "an excused violation is still reported")
 				require.NotEmpty(t, r.Safety.Violations)
 			}
 			require.Contains(t, strings.Join(r.Labels, "; "), x.label)

@@ -11,8 +11,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/scenario"
 )
 
-// BenchmarkWorkload reports simulated requests per second of wall time, with all
-// checks on, beside the kernel's events.
+// BenchmarkWorkload reports simulated requests and kernel events per second of wall time, with all checks enabled.
 func BenchmarkWorkload(b *testing.B) {
 	for _, app := range []string{"micro", "kv", "market"} {
 		b.Run(app, func(b *testing.B) {

@@ -10,8 +10,8 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// through returns the time in nanoseconds that bytes occupy a link, exact to a microsecond.
-func through(bytes, rate int64) int64 {
+// transmitTime returns the time in nanoseconds to send bytes at rate bit/s, with microsecond precision.
+func transmitTime(bytes, rate int64) int64 {
 	if rate == 0 {
 		return 0
 	}
@@ -21,9 +21,9 @@ func through(bytes, rate int64) int64 {
 // saturated reports whether a busy time covers nine tenths of the measured window.
 func (x *run) saturated(busy int64) bool { return busy*10 >= int64(x.s.Window.Measure)*9 }
 
-// bottleneck returns the busiest resource of a correct replica between two counts, and its busy time in nanoseconds.
-// The resources are a lane (core), the cores of a host on average (cpu), the disk, each direction of the link, the
-// Wi-Fi bus, and the shared channels and uplinks.
+// bottleneck returns the busiest resource of a correct replica between two counter readings, and its busy time in
+// nanoseconds. The resources are a lane (core), the cores of a host on average (cpu), the disk, each direction of the
+// link, the Wi-Fi bus, and the shared channels and uplinks.
 func (x *run) bottleneck(from, to counters) (resource string, busy int64) {
 	consider := func(name string, t int64) {
 		if t > busy {
@@ -39,14 +39,14 @@ func (x *run) bottleneck(from, to counters) (resource string, busy int64) {
 		}
 		link := &x.Topology.Places[x.Place(i)].Link
 		// Sent bytes include those that a full link has queued or dropped.
-		consider("uplink", min(through(to.sent[h]-from.sent[h], link.Up), int64(x.s.Window.Measure)))
-		consider("downlink", through(to.received[h]-from.received[h], link.Down))
+		consider("uplink", min(transmitTime(to.sent[h]-from.sent[h], link.Up), int64(x.s.Window.Measure)))
+		consider("downlink", transmitTime(to.received[h]-from.received[h], link.Down))
 		consider("bus", to.buses[h]-from.buses[h])
 		consider("cpu", (to.hosts[h]-from.hosts[h])/x.Cores[h])
 	}
 	consider("site-uplink", x.uplinkBusyTime(from, to))
-	// A channel and a disk are busy well below their capacity, because aggregates and group commits grow with the load.
-	// Another resource that is saturated is the limit.
+	// A channel or a disk looks busy well below its capacity, because frame aggregates and group commits grow with the
+	// load. They therefore count only if no other resource is saturated.
 	if !x.saturated(busy) {
 		for i, c := range to.channels {
 			consider("channel", c.Airtime+c.Neighbours-from.channels[i].Airtime-from.channels[i].Neighbours)
@@ -80,7 +80,7 @@ func (x *run) warnOfClientHosts(r *result.Result, from, to counters) {
 			continue
 		case x.saturated(n.CPU - from.clients[i].CPU):
 			resource = "CPUs"
-		case x.saturated(through(to.sent[h]-from.sent[h], link.Up)), x.saturated(through(to.received[h]-from.received[h], link.Down)):
+		case x.saturated(transmitTime(to.sent[h]-from.sent[h], link.Up)), x.saturated(transmitTime(to.received[h]-from.received[h], link.Down)):
 			resource = "links"
 		case x.saturated(to.buses[h] - from.buses[h]):
 			resource = "Wi-Fi buses"

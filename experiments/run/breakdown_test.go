@@ -116,7 +116,7 @@ func TestBreakdownMatchesCalculation(t *testing.T) {
 			require.NoError(t, err)
 			require.NoError(t, s.Resolve(Catalog()))
 			x := newRun(s, Options{})
-			x.upgrade = func(a *assembly.Assembly) { a.Costs.Client = a.Costs.Replica }
+			x.changeHardware = func(a *assembly.Assembly) { a.Costs.Client = a.Costs.Replica }
 			require.NoError(t, x.build(Catalog()))
 			out, err := x.play(t.Context())
 			require.NoError(t, err)

@@ -21,7 +21,7 @@ import (
 // Catalog returns the catalog that scenarios are resolved against: all names that this program knows.
 func Catalog() *scenario.Catalog { return CatalogOf(nil) }
 
-// CatalogOf is Catalog together with the names of a program's own.
+// CatalogOf is like Catalog, but includes the protocols, applications and topologies that a program adds.
 func CatalogOf(own *catalog.Own) *scenario.Catalog {
 	c := &scenario.Catalog{
 		Registry: own.Registry(), Attacks: adversary.All(nil), Points: netsim.Points(),
@@ -35,7 +35,7 @@ func CatalogOf(own *catalog.Own) *scenario.Catalog {
 	c.Check, c.AddUplinks, c.Arrange = check, topofile.AddUplinks, topofile.Arrange
 	node.Add(c, own)
 	for _, name := range profile.Names() {
-		if name != scenario.CostsNone { // package scenario has these already
+		if name != scenario.CostsNone { // package scenario already accepts this name
 			c.Profiles = append(c.Profiles, name)
 		}
 	}

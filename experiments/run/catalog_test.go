@@ -14,9 +14,9 @@ import (
 	"github.com/edgebft/edgebft/experiments/scenario"
 )
 
-// What no run can do is found when the scenario is resolved, before anything runs: at
-// its place in the file, with what is allowed, and as a usage error.
-func TestBadDescriptionsAreFoundAtResolution(t *testing.T) {
+// An invalid scenario is rejected before anything runs, with a usage error that gives the position in the file and the
+// allowed values.
+func TestResolveRejectsInvalidScenarios(t *testing.T) {
 	dir := t.TempDir()
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "bad.yaml"), []byte("schema: 1\nnmae: x\n"), 0o644))
 	for _, c := range []struct{ text, want string }{
@@ -50,8 +50,8 @@ func TestBadDescriptionsAreFoundAtResolution(t *testing.T) {
 	}
 }
 
-// A few devices are divided among as many processes as they are enough for.
-func TestFewArrivalsTakeFewProcesses(t *testing.T) {
+// With few devices, the default number of client processes is reduced to the number of devices.
+func TestClientProcessesDoNotOutnumberDevices(t *testing.T) {
 	s, err := scenario.Parse("s.yaml", []byte("{protocol: pbft, clients: 16, workload: {kind: open, arrivals: 'beta:devices=3'}}"))
 	require.NoError(t, err)
 	require.NoError(t, s.Resolve(Catalog()))
@@ -59,20 +59,20 @@ func TestFewArrivalsTakeFewProcesses(t *testing.T) {
 	require.Equal(t, []int{6, 5, 5}, s.Spread())
 }
 
-// A Byzantine client has a process of its own, and nobody else moves.
-func TestByzantineClientsAreAlone(t *testing.T) {
+// A Byzantine client gets its own process, and the other processes are unchanged.
+func TestByzantineClientsGetSeparateProcesses(t *testing.T) {
 	for _, c := range []struct {
-		liars string
-		want  []int
+		byzantine string
+		want      []int
 	}{{"", []int{4, 4, 4, 4}}, {"c0", []int{1, 3, 4, 4, 4}}, {"c5, c6", []int{4, 1, 1, 1, 1, 4, 4}}, {"c15", []int{4, 4, 4, 3, 1}}} {
 		text := "{protocol: pbft, clients: 16, duration: 50ms"
-		if c.liars != "" {
-			text += ", adversaries: [{nodes: [" + c.liars + "], attack: silent}]"
+		if c.byzantine != "" {
+			text += ", adversaries: [{nodes: [" + c.byzantine + "], attack: silent}]"
 		}
 		s, err := scenario.Parse("s.yaml", []byte(text+"}"))
 		require.NoError(t, err)
 		require.NoError(t, s.Resolve(Catalog()))
-		require.Equal(t, c.want, s.Spread(), c.liars)
+		require.Equal(t, c.want, s.Spread(), c.byzantine)
 		out, err := Sim(context.Background(), Catalog(), s, Options{})
 		require.NoError(t, err)
 		require.NotZero(t, out.Result.Committed)

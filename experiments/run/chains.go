@@ -17,8 +17,7 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// ChainsFile holds the checkpoints of every node's chain, so that a replay that
-// diverges can be told where.
+// ChainsFile holds checkpoints of each node's trace hash chain, which locate the point where a replay diverges.
 const ChainsFile = "chains.csv.zst"
 
 // Chains are the checkpoints of a run by node, in the order of Nodes.
@@ -90,11 +89,11 @@ func DecodeChains(data []byte) (Chains, error) {
 	}
 }
 
-// Divergence is where two runs part.
+// Divergence is the point at which two runs start to differ.
 type Divergence struct {
 	Node protocols.NodeID
-	// After and Before bound the steps of the node in which they part; Until is the
-	// virtual time of the later bound. Before is 0 if it was never reached by one.
+	// After and Before bound the node's steps in which the runs diverge. From and Until are the corresponding virtual
+	// times. Before is 0 if one run never reached the later checkpoint.
 	After, Before uint64
 	From, Until   protocols.Time
 }

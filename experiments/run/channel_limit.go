@@ -44,8 +44,9 @@ func (x *run) channelLimit(c *topology.Channel, capacity int64, p payload) resul
 	}
 	replicas, otherReplicas := x.hostsOn(c.Name, protocols.NodeID.IsReplica)
 	devices, otherDevices := x.hostsOn(c.Name, x.generatesLoad)
-	// The fewest crossings of a request and of its reply, for a device on the channel and for one off it. On Wi-Fi, a
-	// message crosses once for each end that is a station, so copies are best sent from off the channel.
+	// on and off hold the minimum number of channel crossings of {request, reply}, for a device on and off the channel.
+	// On Wi-Fi, a message crosses once for each endpoint that is a station, so copies are cheapest if a host off the
+	// channel sends them.
 	on, off := [2]int64{2 * replicas, 2}, [2]int64{replicas, 1}
 	switch {
 	case c.Plain && otherReplicas > 0:

@@ -10,7 +10,7 @@ import (
 	"github.com/edgebft/edgebft/netsim/topology"
 )
 
-// channels reports the use of the shared channels between two counts.
+// channels reports the use of the shared channels between two counter readings.
 func (x *run) channels(r *result.Result, from, to counters) {
 	window := max(int64(x.s.Window.Measure), 1)
 	for i, b := range to.channels {

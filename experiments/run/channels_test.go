@@ -87,13 +87,14 @@ func TestOverloadDoesNotCollapseAChannel(t *testing.T) {
 		seeds          int
 	}{
 		{"quorum", "", 1},
-		{"rbft", `, kind: open, arrivals: "piecewise:0s=100/s,300ms=20k/s"`, 3}, // single seeds lie on both sides of the bound
+		// a single seed can fall on either side of the bound
+		{"rbft", `, kind: open, arrivals: "piecewise:0s=100/s,300ms=20k/s"`, 3},
 	} {
 		var knee, over float64
 		for seed := range c.seeds {
 			site := fmt.Sprintf("topology: site-2.4ghz, seed: %d", 1+seed)
-			knee += stressed(t, c.protocol, site, "clients: 1024, window: {warmup: 3s, measure: 8s, cooldown: 0s}").ThroughputTPS.Float()
-			over += stressed(t, c.protocol, site, "clients: 8192, window: {warmup: 25s, measure: 25s, cooldown: 0s}",
+			knee += simulateStress(t, c.protocol, site, "clients: 1024, window: {warmup: 3s, measure: 8s, cooldown: 0s}").ThroughputTPS.Float()
+			over += simulateStress(t, c.protocol, site, "clients: 8192, window: {warmup: 25s, measure: 25s, cooldown: 0s}",
 				"workload: {timeout: 1h"+c.load+"}").ThroughputTPS.Float()
 		}
 		require.Greater(t, over, 0.85*knee, c.protocol)

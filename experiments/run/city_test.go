@@ -11,7 +11,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/suite"
 )
 
-// In the short day of a small city every family has transactions, the ledger takes them all, and its money is
+// In the quick profile of the suite city-day, every transaction class occurs, the ledger rejects nothing, and money is
 // conserved.
 func TestCityDay(t *testing.T) {
 	if testing.Short() {

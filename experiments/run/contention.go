@@ -10,8 +10,8 @@ import (
 	"github.com/edgebft/edgebft/netsim/topology"
 )
 
-// divergence returns the expected differences between the orders in which replicas get requests, or nil where
-// the links between clients and replicas are not all alike, or share a channel.
+// divergence returns a model of how the arrival order of requests differs between replicas. It returns nil if the links
+// between clients and replicas differ or share a channel.
 func divergence(s *scenario.Scenario, t *topology.Topology) *contention.Divergence {
 	used := slices.Concat(t.Replicas, t.Clients)
 	if s.Placement == "shared" || len(t.Channels) > 0 || slices.ContainsFunc(used, func(place int) bool { return place != used[0] }) {

@@ -33,7 +33,7 @@ var windowOptions = []*regexp.Regexp{
 // maxGatewayBatch is the upper bound of the key gateways.batch.
 const maxGatewayBatch = 4096
 
-// doublings lists the resources that the scenario has.
+// doublings returns a doubling for each resource that the scenario has.
 func (x *run) doublings() []doubling {
 	list := []doubling{x.doubleClients()}
 	hardware := func(present bool, resource, change string, apply func(*assembly.Assembly)) {
@@ -59,8 +59,8 @@ func (x *run) doublings() []doubling {
 	return list
 }
 
-// changed returns a lookup of modified copies of the profiles.
-func changed(at func(place int) *profile.Profile, change func(*profile.Profile)) func(int) *profile.Profile {
+// modifiedProfiles wraps the profile lookup at, so that it returns copies with change applied.
+func modifiedProfiles(at func(place int) *profile.Profile, change func(*profile.Profile)) func(int) *profile.Profile {
 	return func(place int) *profile.Profile {
 		p := at(place)
 		if p != nil {
@@ -73,10 +73,12 @@ func changed(at func(place int) *profile.Profile, change func(*profile.Profile))
 
 func halveCPUCosts(p *profile.Profile) { p.ScalePermille = max(cmp.Or(p.ScalePermille, 1000)/2, 1) }
 
-func doubleCPU(a *assembly.Assembly) { a.Costs.Replica = changed(a.Costs.Replica, halveCPUCosts) }
+func doubleCPU(a *assembly.Assembly) {
+	a.Costs.Replica = modifiedProfiles(a.Costs.Replica, halveCPUCosts)
+}
 
 func doubleDisk(a *assembly.Assembly) {
-	a.Costs.Replica = changed(a.Costs.Replica, func(p *profile.Profile) {
+	a.Costs.Replica = modifiedProfiles(a.Costs.Replica, func(p *profile.Profile) {
 		p.Fsync, p.PerRecord, p.DiskPerByte = p.Fsync/2, p.PerRecord/2, p.DiskPerByte/2
 		p.SlowSyncs = slices.Clone(p.SlowSyncs)
 		for i := range p.SlowSyncs {
@@ -85,8 +87,8 @@ func doubleDisk(a *assembly.Assembly) {
 	})
 }
 
-// ownTopology replaces the topology of an assembly by a copy whose places and channels may be modified.
-func ownTopology(a *assembly.Assembly) *topology.Topology {
+// cloneTopology replaces the topology of an assembly by a copy whose places and channels may be modified.
+func cloneTopology(a *assembly.Assembly) *topology.Topology {
 	t := new(*a.Topology)
 	t.Places, t.Channels = slices.Clone(t.Places), slices.Clone(t.Channels)
 	a.Topology, a.Kernel.Topology = t, t
@@ -94,17 +96,17 @@ func ownTopology(a *assembly.Assembly) *topology.Topology {
 }
 
 func doubleLinks(a *assembly.Assembly) {
-	places := ownTopology(a).Places
+	places := cloneTopology(a).Places
 	for i := range places {
 		places[i].Link.Up *= 2
 		places[i].Link.Down *= 2
 	}
 	doubleBus := func(p *profile.Profile) { p.WiFiBus *= 2 }
-	a.Costs.Replica, a.Costs.Client = changed(a.Costs.Replica, doubleBus), changed(a.Costs.Client, doubleBus)
+	a.Costs.Replica, a.Costs.Client = modifiedProfiles(a.Costs.Replica, doubleBus), modifiedProfiles(a.Costs.Client, doubleBus)
 }
 
 func doubleChannels(a *assembly.Assembly) {
-	channels := ownTopology(a).Channels
+	channels := cloneTopology(a).Channels
 	for i := range channels {
 		channels[i].DoubleSpeed = true
 	}
@@ -138,7 +140,7 @@ func doubleGatewayBatch(_ *scenario.Catalog, s *scenario.Scenario) error {
 // doubleClients doubles the load, and the CPU speed of the hosts that generate it.
 func (x *run) doubleClients() doubling {
 	d := doubling{resource: "clients", change: "clients", scenario: doubleLoad}
-	d.hardware = func(a *assembly.Assembly) { a.Costs.Client = changed(a.Costs.Client, halveCPUCosts) }
+	d.hardware = func(a *assembly.Assembly) { a.Costs.Client = modifiedProfiles(a.Costs.Client, halveCPUCosts) }
 	if x.s.Workload.Rate > 0 {
 		d.change = "clients, workload.rate"
 	}
@@ -160,7 +162,7 @@ func doubleLoad(c *scenario.Catalog, s *scenario.Scenario) error {
 	return s.Resolve(c)
 }
 
-// unresolved returns an unresolved copy of a scenario, also of one that a program has built.
+// unresolved returns an unresolved copy of a scenario, whether it was parsed or constructed in code.
 func unresolved(s *scenario.Scenario) (*scenario.Scenario, error) {
 	if s.Document() != nil {
 		return s.Clone()

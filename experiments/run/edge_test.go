@@ -14,8 +14,8 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Every complete protocol of the simulator answers on every edge topology, t1-site to t8-hierarchical,
-// with nothing said but their names.
+// Every complete simulator protocol answers requests with default options on every edge topology, from t1-site to
+// t8-hierarchical.
 func TestEveryProtocolRunsOnEveryEdgeTopology(t *testing.T) {
 	registry := catalog.Protocols()
 	topologies := []string{"t1-site", "t2-metro", "t3-edge-cloud", "t4-geo", "t5-xft", "t6-scale", "t7-heterogeneous", "t8-hierarchical"}
@@ -33,9 +33,9 @@ func TestEveryProtocolRunsOnEveryEdgeTopology(t *testing.T) {
 				more := "duration: 2s"
 				switch topology {
 				case "t6-scale":
-					more = "duration: 100ms" // a LAN of servers does as much in that time
+					more = "duration: 100ms" // servers on a LAN complete enough requests in this time
 				case "t7-heterogeneous":
-					more += fmt.Sprintf(", n: %d, f: 1", max(5, e.Replicas(1))) // all of its places
+					more += fmt.Sprintf(", n: %d, f: 1", max(5, e.Replicas(1))) // one replica at each of the five places
 				}
 				r := simulate(t, fmt.Sprintf("{protocol: %s, topology: %s, clients: 4, %s}", name, topology, more), Options{}).Result
 				state, why := r.Judge()

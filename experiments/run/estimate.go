@@ -12,8 +12,9 @@ import (
 	"github.com/edgebft/edgebft/workloads"
 )
 
-// Assumptions of the estimates: closedRate is the number of operations per second for each place of a closed
-// load without pauses, and closedPeak bounds their sum. The rest are bytes, as measured with PBFT.
+// Assumptions of the estimates. closedRate is the number of operations per second for each outstanding request of a
+// closed loop without think time, and closedPeak bounds the total rate. The bytes constants are memory sizes measured
+// with PBFT, and the work constants are relative costs.
 const (
 	closedRate     = 700
 	closedPeak     = 50_000
@@ -21,11 +22,11 @@ const (
 	bytesReplica   = 6 << 20
 	bytesPair      = 300
 	bytesClient    = 10 << 10
-	bytesLedgerOp  = 2 << 10 // at each replica, as the ledger keeps what was traded
-	workLedgerOp   = 10      // against a message
+	bytesLedgerOp  = 2 << 10 // per replica, because the ledger retains all trades
+	workLedgerOp   = 10      // relative to one message
 	workPairSecond = 50      // idle traffic of two replicas
 	bytesMember    = 300 << 10
-	workExchange   = 4 // of a member with a successor in a round, beside the updates
+	workExchange   = 4 // per gossip member, successor and round, excluding the updates
 	workUpdate     = 0.1
 	bytesLeaf      = 30 << 10
 	workLeafBlock  = 3

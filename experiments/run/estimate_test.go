@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// What a sweep orders by must at least tell the small from the large.
+// Sweeps order their runs by the estimate, so it must at least distinguish small runs from large runs.
 func TestEstimateGrowsWithTheRun(t *testing.T) {
 	estimate := func(text string) (float64, int64) {
 		s, err := scenario.Parse("test.yaml", []byte(text))

@@ -13,9 +13,8 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// The clocks of a marketplace stand beside the replicas: without a quorum of them
-// ledger time stands still, whether they are down, cut off or in the hands of the
-// adversary.
+// A marketplace's clock agents are co-located with the replicas, and ledger time needs a quorum of them. A clock stops
+// answering if its replica is down, partitioned or controlled by the adversary.
 func TestFaultsReachTheClocks(t *testing.T) {
 	readings := func(more string) (sent, ofOne uint64) {
 		simulate(t, "{protocol: pbft, clients: 4, seed: 7, window: {warmup: 0s, measure: 300ms, cooldown: 0s}, checks: {liveness_bound: 1ms}, beyond_f: true, workload: {app: market, kind: closed, think: 50ms}, "+more+"}", Options{Inspect: func(s *netsim.Sim) {
@@ -32,7 +31,7 @@ func TestFaultsReachTheClocks(t *testing.T) {
 		}})
 		return sent, ofOne
 	}
-	calm, one := readings("cores: 0")
+	faultFree, one := readings("cores: 0")
 	require.Greater(t, one, uint64(0))
 	for _, fault := range []string{
 		"{kind: crash, at: 0s, nodes: [3]}",
@@ -41,14 +40,14 @@ func TestFaultsReachTheClocks(t *testing.T) {
 	} {
 		sent, of3 := readings("faults: [" + fault + "]")
 		require.Zero(t, of3, "%s", fault)
-		require.Greater(t, sent, calm/2, "%s: the others go on", fault)
+		require.Greater(t, sent, faultFree/2, "%s: the other clocks continue", fault)
 	}
 	_, of3 := readings("adversaries: [{nodes: [3], attack: silent}]")
 	require.Zero(t, of3)
 }
 
-// The primary that a triggered fault names is the one of that moment.
-func TestTriggeredFaultStrikesThePrimaryOfThatMoment(t *testing.T) {
+// An event-triggered fault on "primary" hits the replica that is primary when the event occurs.
+func TestTriggeredFaultHitsCurrentPrimary(t *testing.T) {
 	out := simulate(t, `
 protocol: pbft
 clients: 4
@@ -69,8 +68,8 @@ faults:
 	require.GreaterOrEqual(t, out.Result.ViewChanges, int64(2))
 }
 
-// What is measured has no points, whoever resolved the scenario.
-func TestPointsAreNotMeasured(t *testing.T) {
+// Sim refuses to measure a scenario with failpoints, even if the catalog allows them.
+func TestSimRejectsFailpoints(t *testing.T) {
 	c := Catalog()
 	c.Explores = true
 	s, err := scenario.Parse("test.yaml", []byte("{protocol: pbft, duration: 10ms, points: [pbft/split-batch]}"))

@@ -25,9 +25,9 @@ type federationRun struct {
 	*fedsim.Federation
 	s        *scenario.Scenario
 	runs     []*run
-	recorder *result.Recorder // of all sites
+	recorder *result.Recorder // records the samples of all sites
 	auditor  *audit.Auditor
-	stopped  bool // by a checker
+	stopped  bool // a checker has stopped the run
 	watched  simwatch.Run
 	now      protocols.Time
 }
@@ -90,14 +90,14 @@ func (f *federationRun) build(ctx context.Context, c *scenario.Catalog, opt Opti
 // play continues after the load until all requests and payments have ended, or the liveness bound has passed.
 func (f *federationRun) play(ctx context.Context) error {
 	total := protocols.Time(f.s.Window.Total())
-	calm := max(total, fedsim.Reconnected(f.s))
+	gst := max(total, fedsim.Reconnected(f.s))
 	for _, x := range f.runs {
-		calm = max(calm, x.calm())
+		gst = max(gst, x.gst())
 	}
-	waits, stopped := func(x *run) bool { return x.open() > 0 }, func(x *run) bool { return x.evidence.Stopped }
+	waits, stopped := func(x *run) bool { return x.openRequestCount() > 0 }, func(x *run) bool { return x.evidence.Stopped }
 	for f.now < total || slices.ContainsFunc(f.runs, waits) || !f.Settled() {
 		// A long backlog may take longer than the bound, as long as payments keep ending.
-		if f.now >= max(calm, f.LastEnd()).Add(f.runs[0].bound()) || f.stopped {
+		if f.now >= max(gst, f.LastEnd()).Add(f.runs[0].maxRequestWait()) || f.stopped {
 			break
 		}
 		if f.now >= protocols.Time(time.Second) { // forecasts must count the start of the ledgers as setup

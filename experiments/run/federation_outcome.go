@@ -23,7 +23,7 @@ func (f *federationRun) outcome() *result.Outcome {
 		x := f.runs[i]
 		x.evidence.Stopped = f.stopped
 		x.closeLoads()
-		parts[i] = x.measure(x.marks[0], x.marks[1]).Result
+		parts[i] = x.measure(x.windowCounters[0], x.windowCounters[1]).Result
 		parts[i].Sim = x.describeSim(0)
 		return nil
 	})
@@ -44,22 +44,22 @@ func (f *federationRun) outcome() *result.Outcome {
 	return out
 }
 
-// checkPayments adds the verdicts on the money of all ledgers together.
+// checkPayments adds the results of the cross-ledger payment audit to r.
 func (f *federationRun) checkPayments(r *result.Result) {
 	if v := f.auditor.Finish(); v != nil {
 		r.Safety.Application = result.Fail
-		f.violate(r, v.Invariant, fmt.Sprintf("%v: %s", f.Ledgers[v.Chain-f.Ledgers[0].Chain], v.Detail))
+		f.addViolation(r, v.Invariant, fmt.Sprintf("%v: %s", f.Ledgers[v.Chain-f.Ledgers[0].Chain], v.Detail))
 	} else if !f.auditor.Complete() {
 		r.Safety.Unchecked = append(r.Safety.Unchecked, audit.Backing)
 		r.Labels = append(r.Labels, "the audit across ledgers ended early, because a ledger's portals skipped blocks")
 	}
 	if f.s.Checks.Liveness && !f.stopped && (!f.Settled() || f.auditor.Complete() && f.auditor.Pending() > 0) {
 		r.Safety.Liveness = result.Fail
-		f.violate(r, "liveness", "remote payments have not ended")
+		f.addViolation(r, "liveness", "remote payments have not ended")
 	}
 }
 
-func (f *federationRun) violate(r *result.Result, invariant, detail string) {
+func (f *federationRun) addViolation(r *result.Result, invariant, detail string) {
 	r.Safety.Violations = append(r.Safety.Violations, result.Violation{
 		Invariant: invariant, AtS: result.Seconds(f.now), Node: int(protocols.Nobody), Detail: detail,
 	})
@@ -68,8 +68,8 @@ func (f *federationRun) violate(r *result.Result, invariant, detail string) {
 func (f *federationRun) describe(committed int64) *result.Federation {
 	hub, p := f.runs[0], f.Payments(f.now, !f.auditor.Complete())
 	p.UplinkBytes = result.FixedRatio(hub.uplinkBytes(), p.Sent)
-	from, window := slices.Concat(hub.marks[0].lanes, hub.marks[0].gateways), int64(f.s.Window.Measure)
-	for i, busy := range slices.Concat(hub.marks[1].lanes, hub.marks[1].gateways) {
+	from, window := slices.Concat(hub.windowCounters[0].lanes, hub.windowCounters[0].gateways), int64(f.s.Window.Measure)
+	for i, busy := range slices.Concat(hub.windowCounters[1].lanes, hub.windowCounters[1].gateways) {
 		p.HubBusy = max(p.HubBusy, result.FixedRatio(min(busy-from[i], window), window))
 	}
 	validators := 0
@@ -84,13 +84,14 @@ func (f *federationRun) describe(committed int64) *result.Federation {
 
 // uplinkBytes returns the traffic on all uplinks in the window.
 func (x *run) uplinkBytes() (bytes int64) {
-	for _, t := range x.uplinkTraffic(x.marks[0], x.marks[1]) {
+	for _, t := range x.uplinkTraffic(x.windowCounters[0], x.windowCounters[1]) {
 		bytes += t.Bytes
 	}
 	return bytes
 }
 
-// mergeSims describes the first site's simulation, with the events and the traces of all.
+// mergeSims returns the first site's simulation statistics, with the event count and trace hash combined over all
+// ledgers.
 func mergeSims(parts []*result.Result, wall time.Duration) *result.Sim {
 	sim, hash := *parts[1].Sim, sha256.New()
 	sim.Events = 0

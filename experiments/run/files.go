@@ -19,13 +19,12 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// attachment is a further file of a cell.
+// attachment is an additional result file of a cell.
 type attachment interface {
 	attach(out *result.Outcome) error
 }
 
-// traceFile records the trace of a run, capped, for trace.jsonl.zst. A nil one
-// records nothing.
+// traceFile records the trace of a run for trace.jsonl.zst, up to a size limit. A nil traceFile records nothing.
 type traceFile struct {
 	buf    bytes.Buffer
 	out    export.Exporter
@@ -58,22 +57,22 @@ func (t *traceFile) attach(out *result.Outcome) error {
 	return attachZstd(out, "trace.jsonl.zst", t.buf.Bytes())
 }
 
-// requestFile records every request for requests.csv.zst, compressed on the way, up to a bound: the last line
-// counts the requests that are missing. A nil one records nothing.
+// requestFile records and compresses every request for requests.csv.zst, up to a size limit. The last line counts the
+// omitted requests. A nil requestFile records nothing.
 type requestFile struct {
-	buf     bytes.Buffer
-	z       *zstd.Encoder
-	classes []string
-	left    int64 // bytes of text
-	cut     int   // requests beyond the bound
-	row     []byte
+	buf       bytes.Buffer
+	z         *zstd.Encoder
+	classes   []string
+	bytesLeft int64 // uncompressed bytes until the limit
+	omitted   int   // requests beyond the bound
+	row       []byte
 }
 
 func newRequestFile(s *scenario.Scenario, classes []string) (*requestFile, error) {
 	if !s.Trace.Requests {
 		return nil, nil
 	}
-	f := &requestFile{classes: classes, left: int64(s.Trace.Cap)}
+	f := &requestFile{classes: classes, bytesLeft: int64(s.Trace.Cap)}
 	var err error
 	if f.z, err = zstd.NewWriter(&f.buf, zstd.WithEncoderConcurrency(1)); err != nil {
 		return nil, fmt.Errorf("requests: %w", err)
@@ -93,11 +92,11 @@ func (f *requestFile) add(x *protocols.Sample) {
 		class = safecsv.Cell(f.classes[x.Class])
 	}
 	f.row = fmt.Appendf(f.row[:0], "%s,%d,%d,%d,%s,%d\n", class, x.Intended, x.Sent, x.Finished, outcomes[x.Outcome], x.Retransmissions)
-	if f.cut > 0 || int64(len(f.row)) > f.left {
-		f.cut++
+	if f.omitted > 0 || int64(len(f.row)) > f.bytesLeft {
+		f.omitted++
 		return
 	}
-	f.left -= int64(len(f.row))
+	f.bytesLeft -= int64(len(f.row))
 	_, _ = f.z.Write(f.row) // it writes into memory and cannot fail
 }
 
@@ -105,8 +104,8 @@ func (f *requestFile) attach(out *result.Outcome) error {
 	if f == nil {
 		return nil
 	}
-	if f.cut > 0 {
-		fmt.Fprintf(f.z, "# %d more requests; trace.cap is the bound\n", f.cut)
+	if f.omitted > 0 {
+		fmt.Fprintf(f.z, "# %d more requests; trace.cap is the bound\n", f.omitted)
 	}
 	if err := f.z.Close(); err != nil {
 		return fmt.Errorf("requests: %w", err)

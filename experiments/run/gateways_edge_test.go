@@ -45,7 +45,7 @@ func TestEdgeGatewayKeepsQuorumRunning(t *testing.T) {
 	}
 }
 
-// Devices cross-check half of their answers, so a result or proof from the wrong batch would count as a lie.
+// Devices cross-check half of their replies, so a result or proof from the wrong batch would count as a false reply.
 func TestEdgeGatewaysFailOver(t *testing.T) {
 	const crash = `duration: 1500ms, faults: [{kind: crash, at: 300ms, for: 700ms, nodes: [g1]}]`
 	for _, tc := range []struct{ protocol, mode, app string }{

@@ -12,14 +12,13 @@ import (
 	"github.com/edgebft/edgebft/experiments/scenario"
 )
 
-// Devices are answered whatever becomes of one gateway, and the ledger has each of their
-// transactions once.
+// Devices get replies despite any fault of one gateway, and the ledger executes each transaction once.
 func TestGateways(t *testing.T) {
 	const base = `{protocol: pbft, topology: lan, clients: 12, workload: {app: kv}, duration: 1500ms, gateways: {count: 3, delay: 5ms, patience: 200ms`
 	const anchored = `{protocol: pbft, topology: lan, clients: 12, duration: 1500ms, gateways: {count: 3, mode: anchored, delay: 5ms, patience: 200ms`
 	for _, x := range []struct {
-		name, text   string
-		silent, lies bool
+		name, text           string
+		silent, falseReplies bool
 	}{
 		{"kv", base + `}}`, false, false},
 		{"market", `{protocol: xpaxos, topology: lan, clients: 12, workload: {app: market, options: {tick: 20ms}}, duration: 500ms, gateways: {place: replicas}}`, false, false},
@@ -40,14 +39,14 @@ func TestGateways(t *testing.T) {
 			require.Positive(t, r.Committed)
 			require.Greater(t, r.Counters["gateway_transactions"], r.Counters["gateway_requests"])
 			require.Equal(t, x.silent, r.Counters["gateway_silent"] > 0)
-			require.Equal(t, x.lies, r.Counters["gateway_lies"] > 0)
+			require.Equal(t, x.falseReplies, r.Counters["gateway_lies"] > 0)
 		})
 	}
 }
 
-// What gateways cannot carry is refused, at the key that says so, and what is left out comes back
-// from the written form.
-func TestGatewaysOfScenarios(t *testing.T) {
+// Workloads that gateways cannot carry are rejected with the offending key. Valid scenarios keep their defaults in a
+// JSON round trip.
+func TestGatewayScenarioValidation(t *testing.T) {
 	for _, tc := range []struct{ text, want string }{
 		{"gateways: {mode: anchored}, workload: {app: kv}", "gateways: anchored readings are not executed"},
 		{"gateways: {}, workload: {reply_bytes: 20kB}", "gateways: the results of 100 transactions"},

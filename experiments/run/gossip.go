@@ -11,27 +11,26 @@ import (
 	"github.com/edgebft/edgebft/protocols/auth"
 )
 
-// LocalGossip measures a gossip among real processes as that of a simulation is measured.
-type LocalGossip struct{ *measured }
+// LocalGossip measures gossip among real processes in the same way as simulated gossip.
+type LocalGossip struct{ *localMeter }
 
-type measured = gossip.Local
+type localMeter = gossip.Local
 
-// NewLocalGossip begins to measure.
+// NewLocalGossip starts a measurement.
 func NewLocalGossip(s *scenario.Scenario) (*LocalGossip, error) {
 	l, err := gossip.NewLocal(s)
 	return &LocalGossip{l}, err
 }
 
-// Evidence returns the files by which another process can check verdicts (package evidence), for the
-// results of a run.
+// Evidence returns the result attachments with which another process can verify gossip verdicts (see package evidence).
 func Evidence(c *pag.Config, cluster uint64, epochs []*pag.Epoch, verdicts []*pag.Verdict, keys func(protocols.NodeID) (auth.Public, bool)) ([]result.Attachment, error) {
 	return gossip.Evidence(c, cluster, epochs, verdicts, keys)
 }
 
-// proofs are the verdicts of a simulated gossip, for others if its signatures are real.
-type proofs struct{ x *run }
+// gossipEvidence attaches the verdicts of simulated gossip for third parties to verify, if the signatures are real.
+type gossipEvidence struct{ x *run }
 
-func (p proofs) attach(out *result.Outcome) error {
+func (p gossipEvidence) attach(out *result.Outcome) error {
 	if p.x.s.Crypto != "real" {
 		return nil
 	}

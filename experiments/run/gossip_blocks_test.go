@@ -13,8 +13,8 @@ import (
 	"github.com/edgebft/edgebft/pag/blocks" //lint:ignore SA1019 roster: ledger is still supported
 )
 
-// Edge nodes follow the marketplace of the committee: every honest one has each block by the deadline
-// and the same state as all others, free riders are excluded by order, whatever one validator does.
+// Edge nodes follow the committee's ledger despite one faulty validator. Every honest node receives each block by the
+// deadline and reaches the same state, and free riders are excluded through consensus.
 func TestGossipOfBlocks(t *testing.T) {
 	const base = `{protocol: pbft, f: 1, duration: 4s, workload: {app: market, kind: open, rate: 100/s}, options: {block: 25},
 		gossip: {content: blocks, nodes: 30, free_riders: 20%}`
@@ -47,17 +47,17 @@ func TestGossipOfBlocks(t *testing.T) {
 	}
 }
 
-// Every founding replica is replaced and switched off, and the cluster grows. Edge nodes check the chain of epochs and go on, also those that were
-// away all the while. A member that cheats late is excluded by validators that no edge node knew at first.
-func TestGossipFollowsTheMembers(t *testing.T) {
+// Every founding replica is replaced and shut down, and the cluster grows. Edge nodes verify the chain of epochs and
+// continue, even if they were offline throughout. A member that cheats later is excluded by the new validators.
+func TestGossipFollowsReconfigurations(t *testing.T) {
 	testenv.Campaign(t)
-	const turnover = `{protocol: pbft, f: 1, duration: 16s, workload: {app: market, kind: open, rate: 30/s}, options: {block: 25}, gossip: {content: blocks, nodes: 16, deadline: 20},
+	const reconfigurations = `{protocol: pbft, f: 1, duration: 16s, workload: {app: market, kind: open, rate: 30/s}, options: {block: 25}, gossip: {content: blocks, nodes: 16, deadline: 20},
 		membership: {changes: [{at: 1s, join: [4], leave: [0]}, {at: 3s, join: [5], leave: [1]}, {at: 5s, join: [6], leave: [2]},
 			{at: 7s, join: [7], leave: [3]}, {at: 9s, join: [8, 9, 10], f: 2}]},
 		faults: [{kind: crash, at: 2s, nodes: [0]}, {kind: crash, at: 4s, nodes: [1]}, {kind: crash, at: 6s, nodes: [2]}, {kind: crash, at: 8s, nodes: [3]},
 			{kind: pause, at: 500ms, for: 10s, nodes: [m5]}, {kind: crash, at: 1s, for: 10s, nodes: [m6]}],
 		adversaries: [{nodes: [m3], attack: refuse, options: {after: 12s}}]}`
-	s, err := scenario.Parse("test.yaml", []byte(turnover))
+	s, err := scenario.Parse("test.yaml", []byte(reconfigurations))
 	require.NoError(t, err)
 	require.NoError(t, s.Resolve(Catalog()))
 	x := newRun(s, Options{})
@@ -78,6 +78,6 @@ func TestGossipFollowsTheMembers(t *testing.T) {
 	epochs := x.Gossip.Sources[10].(*blocks.Validator).Epochs()
 	last := epochs[len(epochs)-1]
 	require.EqualValues(t, scenario.Validators(11)[4:], last.Sources)
-	require.Len(t, last.Members, 15, "those that were away are back")
+	require.Len(t, last.Members, 15, "the offline members have rejoined")
 	require.NotContains(t, last.Members, scenario.FirstMember+3)
 }

@@ -12,23 +12,23 @@ import (
 	"github.com/edgebft/edgebft/internal/harness/testenv"
 )
 
-// small is a gossip in which few bytes travel.
-const small = `{protocol: pbft, duration: 8s, workload: {think: 1s}, gossip: {nodes: 60, updates: 5, update_bytes: 100B`
+// smallGossip is the beginning of a gossip scenario with little traffic.
+const smallGossip = `{protocol: pbft, duration: 8s, workload: {think: 1s}, gossip: {nodes: 60, updates: 5, update_bytes: 100B`
 
-// Members get nearly everything whatever the way, and what a run measures adds up.
+// With every dissemination method, members receive nearly all updates and the measurements are consistent.
 func TestGossip(t *testing.T) {
 	for _, x := range []struct {
 		name, text string
 		check      func(t *testing.T, g *result.Gossip)
 	}{
-		{"pag", small + `}}`, func(t *testing.T, g *result.Gossip) {
+		{"pag", smallGossip + `}}`, func(t *testing.T, g *result.Gossip) {
 			require.Greater(t, g.PublishedCauses.Buffermap, g.PublishedCauses.Payload, "128 bytes for each update of 100")
 			require.Positive(t, g.Causes.Monitoring)
 		}},
-		{"push", small + `, way: push}}`, func(t *testing.T, g *result.Gossip) { require.Less(t, g.Copies.Float(), 2.5) }},
-		{"push everything", small + `, way: push, offers: false}}`, func(t *testing.T, g *result.Gossip) { require.Greater(t, g.Copies.Float(), 4.0) }},
-		{"ledger", small + `, way: ledger}}`, func(t *testing.T, g *result.Gossip) { require.Less(t, g.Coverage[0].MS.Float(), 1000.0) }},
-		{"unicast", small + `, way: unicast}}`, func(t *testing.T, g *result.Gossip) {
+		{"push", smallGossip + `, way: push}}`, func(t *testing.T, g *result.Gossip) { require.Less(t, g.Copies.Float(), 2.5) }},
+		{"push everything", smallGossip + `, way: push, offers: false}}`, func(t *testing.T, g *result.Gossip) { require.Greater(t, g.Copies.Float(), 4.0) }},
+		{"ledger", smallGossip + `, way: ledger}}`, func(t *testing.T, g *result.Gossip) { require.Less(t, g.Coverage[0].MS.Float(), 1000.0) }},
+		{"unicast", smallGossip + `, way: unicast}}`, func(t *testing.T, g *result.Gossip) {
 			require.Equal(t, []result.Fixed{1e6, 0}, []result.Fixed{g.Copies, g.Upload.Max})
 			require.Equal(t, int64(1), *g.Coverage[3].Rounds)
 			require.Greater(t, g.SourceKbps.Float(), 60*5*100*8/1000.0)
@@ -52,45 +52,45 @@ func TestGossip(t *testing.T) {
 	}
 }
 
-// Who deviates or is down is found out, nobody else is, and the others go on without it.
-func TestGossipOfTheUnwilling(t *testing.T) {
+// Deviating and crashed members are detected, no correct member is convicted, and the remaining members continue.
+func TestGossipDetectsFaultyMembers(t *testing.T) {
 	cases := []struct {
 		name, text string
 		want       result.Verdicts
 		counted    int
 	}{
 		{
-			"free riders", small + `, free_riders: 10%}}`,
+			"free riders", smallGossip + `, free_riders: 10%}}`,
 			result.Verdicts{Right: 6, Kinds: map[string]int64{"unbalanced": 6}, Evicted: 6},
 			54,
 		},
 		{
-			"free riders stay", small + `, free_riders: 10%, evict: false}}`,
+			"free riders stay", smallGossip + `, free_riders: 10%, evict: false}}`,
 			result.Verdicts{Right: 6, Kinds: map[string]int64{"unbalanced": 6}},
 			54,
 		},
 		{
-			"free riders of push", small + `, free_riders: 10%, way: push}}`,
+			"free riders of push", smallGossip + `, free_riders: 10%, way: push}}`,
 			result.Verdicts{Kinds: map[string]int64{}, Missed: 6},
 			54,
 		},
 		{
-			"attack by name", small + `}, adversaries: [{nodes: [m3, m7-8], attack: refuse, options: {after: 5s}}]}`,
+			"attack by name", smallGossip + `}, adversaries: [{nodes: [m3, m7-8], attack: refuse, options: {after: 5s}}]}`,
 			result.Verdicts{Right: 3, Kinds: map[string]int64{"refusal": 3}, Evicted: 3},
 			57,
 		},
 		{
-			"crash", small + `}, faults: [{kind: crash, at: 5s, nodes: [m0-4]}, {kind: crash, at: 9s, for: 2s, nodes: [m9]}]}`,
-			result.Verdicts{Right: 6, Kinds: map[string]int64{"unresponsive": 6}, Evicted: 5}, // m9 is let in again
+			"crash", smallGossip + `}, faults: [{kind: crash, at: 5s, nodes: [m0-4]}, {kind: crash, at: 9s, for: 2s, nodes: [m9]}]}`,
+			result.Verdicts{Right: 6, Kinds: map[string]int64{"unresponsive": 6}, Evicted: 5}, // m9 is readmitted
 			54,
 		},
 		{
-			"pause", small + `}, faults: [{kind: pause, at: 5s, for: 4s, nodes: [m5]}]}`,
-			result.Verdicts{Right: 1, Kinds: map[string]int64{"unresponsive": 1}}, // it is let in again
+			"pause", smallGossip + `}, faults: [{kind: pause, at: 5s, for: 4s, nodes: [m5]}]}`,
+			result.Verdicts{Right: 1, Kinds: map[string]int64{"unresponsive": 1}}, // m5 is readmitted
 			59,
 		},
 		{
-			"loss and clocks", small + `}, transport: datagram, loss: 0.1%, faults: [{kind: clock, nodes: [m5-9], drift: 50ppm, offset: 20ms}]}`,
+			"loss and clocks", smallGossip + `}, transport: datagram, loss: 0.1%, faults: [{kind: clock, nodes: [m5-9], drift: 50ppm, offset: 20ms}]}`,
 			result.Verdicts{Kinds: map[string]int64{}},
 			60,
 		},
@@ -112,10 +112,10 @@ func TestGossipOfTheUnwilling(t *testing.T) {
 	}
 }
 
-// Equal seeds give equal results, in the file too.
+// Equal seeds give identical encoded results.
 func TestGossipIsReproducible(t *testing.T) {
 	run := func(seed string) []byte {
-		r := simulate(t, small+`, free_riders: 5%}, transport: datagram, loss: 1%, seed: `+seed+`}`, Options{}).Result
+		r := simulate(t, smallGossip+`, free_riders: 5%}, transport: datagram, loss: 1%, seed: `+seed+`}`, Options{}).Result
 		b, err := r.WithoutWallTimes().Encode()
 		require.NoError(t, err)
 		again, err := result.Decode(b)
@@ -128,9 +128,9 @@ func TestGossipIsReproducible(t *testing.T) {
 	require.NotEqual(t, string(first), string(run("4")))
 }
 
-// What cannot be is refused, at the key that says so, and what is left out comes back from the
-// written form.
-func TestGossipOfScenarios(t *testing.T) {
+// Invalid gossip settings are rejected with the offending key. Valid scenarios keep their defaults in a JSON round
+// trip.
+func TestGossipScenarioValidation(t *testing.T) {
 	for _, tc := range []struct{ text, want string }{
 		{"gossip: {}", ""},
 		{"gossip: {way: push, offers: false, evict: false}, faults: [{kind: crash, nodes: [m0-9]}]", ""},

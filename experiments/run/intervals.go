@@ -10,8 +10,8 @@ import (
 	"github.com/edgebft/edgebft/experiments/scenario"
 )
 
-// Interval is how a fault is shown in figures. Triggered faults have no place on
-// the time axis before they strike, and are left out.
+// Interval returns the time span of a fault for figures. It returns false for an event-triggered fault, whose start is
+// not known in advance.
 func Interval(f *scenario.Fault, end time.Duration) (result.FaultInterval, bool) {
 	return setup.Interval(f, end)
 }

@@ -11,9 +11,9 @@ import (
 	"github.com/edgebft/edgebft/internal/harness/testenv"
 )
 
-// Thousands of clients on small boards wait longer than a client that is alone would. They do not end the instance that
-// serves them, and where they all have to leave Quorum at once, the next one gets going.
-func TestCrowdsAreServed(t *testing.T) {
+// Thousands of clients on small boards wait longer than a single client would. They must not abort the serving
+// instance, and if they all leave Quorum at once, the next instance must make progress.
+func TestCompositionsServeThousandsOfClients(t *testing.T) {
 	testenv.Campaign(t)
 	for _, protocol := range []string{"compose: [chain, backup]", "protocol: azyzzyva", "protocol: aliph"} {
 		t.Run(protocol, func(t *testing.T) {

@@ -81,7 +81,7 @@ func TestBenchmarkWorkloadsDoNotRunDry(t *testing.T) {
 	}
 }
 
-// When the epochs of its genesis are used up, savs has services sampled.
+// After the voting epochs in its genesis are used up, the workload savs switches to sampling services.
 func TestSAVSOutlastsItsEpochs(t *testing.T) {
 	r := requireUsefulWork(t, "{protocol: xpaxos, topology: t1-site, window: {warmup: 8s, measure: 4s}, workload: {app: savs, options: {epochs: 1}}}", "verdicts").Result
 	require.Contains(t, strings.Join(r.Labels, "; "), "services were sampled")

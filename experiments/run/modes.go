@@ -17,22 +17,22 @@ import (
 // machine.
 const Loopback = setup.Loopback
 
-// Shape returns the file of the topology whose links the connections between the real processes of a scenario
-// imitate, or nil if the links of the machine are used as they are.
+// Shape returns the topology file to emulate on the connections between a scenario's real processes, or nil if the
+// links are not shaped.
 func Shape(s *scenario.Scenario) ([]byte, error) { return setup.Shape(s) }
 
-// Apart reports whether each host of the clients of a scenario has an identity, connections and a link of its own on real
-// processes. Otherwise all of them share these, which costs less, and changes nothing where links are not shaped and
-// nobody lies.
+// Apart reports whether each client host gets its own identity, connections and link when a scenario runs on real
+// processes. Otherwise all client hosts share them, which is cheaper, and equivalent if links are not shaped and no
+// node is Byzantine.
 func Apart(s *scenario.Scenario) bool { return setup.Apart(s) }
 
-// localFaults are the kinds of fault that can strike real processes.
+// localFaults are the kinds of fault that can be injected into real processes.
 var localFaults = append([]string{"crash", "pause"}, setup.NetworkFaults...)
 
-// OfNetwork reports whether a kind of fault strikes the network between real processes.
+// OfNetwork reports whether a kind of fault affects the network between real processes.
 func OfNetwork(kind string) bool { return setup.OfNetwork(kind) }
 
-// NamesPrimary reports whether a fault strikes the primary as such.
+// NamesPrimary reports whether a fault targets the role "primary" rather than a fixed replica.
 func NamesPrimary(f *scenario.Fault) bool { return setup.NamesPrimary(f) }
 
 // checkMode refuses settings that the mode of a scenario cannot apply. Settings that describe simulated
@@ -53,7 +53,7 @@ func checkMode(s *scenario.Scenario, fail func(path, format string, args ...any)
 	case s.Transport == "datagram":
 		return fail("transport", "real processes talk over TCP; write transport: tcp or stream, or mode: sim")
 	case s.Loss > 0:
-		return fail("loss", "mode %s loses no packets by itself; leave loss out, or write mode: sim", s.Mode)
+		return fail("loss", "mode %s cannot emulate packet loss; leave loss out, or write mode: sim", s.Mode)
 	case len(s.Hosts) > 0:
 		return fail("hosts", "in mode local all processes share this machine; leave hosts out, or write mode: sim")
 	case s.Cores > 0:
@@ -105,11 +105,11 @@ func checkAdversaries(s *scenario.Scenario, fail func(path, format string, args 
 	return nil
 }
 
-// checkMachines refuses what cannot be had on machines of a cluster, where the links are as they are.
+// checkMachines rejects settings that mode cluster cannot apply, because it uses real machines and unshaped links.
 func checkMachines(s *scenario.Scenario, fail func(path, format string, args ...any) error) error {
 	switch {
 	case s.TopologyFile == nil && !slices.Contains(setup.Unshaped, s.Topology):
-		return fail("topology", "in mode cluster the links are those between the machines, and topology %s would come on top of them; "+
+		return fail("topology", "mode cluster uses the real network links, and cannot emulate topology %s; "+
 			"leave topology out, name the file that edgebft calibrate --machines wrote, or write mode: local", s.Topology)
 	case len(s.Hosts) > 0:
 		return fail("hosts", "in mode cluster each replica has a machine of its own; leave hosts out, or write mode: sim")
@@ -119,9 +119,9 @@ func checkMachines(s *scenario.Scenario, fail func(path, format string, args ...
 		return fail("gateways", "in mode cluster each gateway shares the machine of one replica; write place: replicas "+
 			"and a count of at most %d, or mode: local", s.N)
 	case len(s.Adversaries) > 0:
-		return fail("adversaries", "a daemon refuses to be Byzantine in a cluster that spans machines; leave adversaries out, or write mode: local")
+		return fail("adversaries", "Byzantine replicas are not allowed in a cluster that spans machines; leave adversaries out, or write mode: local")
 	case s.Gossip != nil:
-		return fail("gossip", "the members of a gossip run on this machine only; leave gossip out, or write mode: local")
+		return fail("gossip", "gossip members run on this machine only; leave gossip out, or write mode: local")
 	}
 	for i := range s.Faults {
 		if f := &s.Faults[i]; OfNetwork(f.Kind) {
@@ -193,7 +193,7 @@ func checkPartitions(s *scenario.Scenario, fail func(path, format string, args .
 	for i := range s.Faults {
 		for j := range i {
 			a, b := &s.Faults[j], &s.Faults[i]
-			if !cuts(a) || !cuts(b) {
+			if !isPartition(a) || !isPartition(b) {
 				continue
 			}
 			if b.At > a.At {
@@ -207,5 +207,5 @@ func checkPartitions(s *scenario.Scenario, fail func(path, format string, args .
 	return nil
 }
 
-// cuts reports whether a fault divides the network.
-func cuts(f *scenario.Fault) bool { return f.Kind == "partition" || f.Kind == "isolate" }
+// isPartition reports whether a fault divides the network.
+func isPartition(f *scenario.Fault) bool { return f.Kind == "partition" || f.Kind == "isolate" }

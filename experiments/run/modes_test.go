@@ -16,7 +16,7 @@ import (
 func TestModesRefuseWhatTheyCannotDo(t *testing.T) {
 	for _, tc := range []struct{ text, want string }{
 		{"mode: local, transport: datagram", "real processes talk over TCP"},
-		{"mode: local, transport: tcp, loss: 1%", "loses no packets by itself"},
+		{"mode: local, transport: tcp, loss: 1%", "cannot emulate packet loss"},
 		{"mode: local, hosts: [0, 0, 1, 1]", "share this machine"},
 		{"mode: local, cores: 2", "the cores of this machine"},
 		{"mode: local, adversaries: [{nodes: [0], attack: silent}, {nodes: [c0, g0], attack: replay}], gateways: {}", ""},
@@ -40,12 +40,12 @@ func TestModesRefuseWhatTheyCannotDo(t *testing.T) {
 		{"mode: local, faults: [{kind: crash, at: 1s, for: 1s, nodes: [0]}], fsync: off", "loses its votes"},
 		{"mode: local, client_hosts: 16, faults: [{kind: pause, at: 1s, for: 1s, nodes: [c0]}]", "faults apply to replicas"},
 		{"mode: local, fsync: sometimes", "always, drill, never, off"},
-		{"mode: cluster, topology: ec2", "those between the machines"},
+		{"mode: cluster, topology: ec2", "uses the real network links"},
 		{"mode: cluster, topology: lan, cores: 2", "the cores of their machines"},
 		{"mode: cluster, hosts: [0, 0, 1, 1]", "a machine of its own"},
 		{"mode: cluster, gossip: {nodes: 12, updates: 5, expiry: 5}", "this machine only"},
 		{"mode: cluster, faults: [{kind: isolate, at: 1s, for: 1s, nodes: [0]}]", "crash and pause, not isolate"},
-		{"mode: cluster, adversaries: [{nodes: [0], attack: silent}]", "refuses to be Byzantine"},
+		{"mode: cluster, adversaries: [{nodes: [0], attack: silent}]", "Byzantine replicas are not allowed"},
 		{"mode: cluster, faults: [{kind: crash, at: 1s, for: 1s, nodes: [primary], disk: wipe}, {kind: pause, at: 1s, for: 1s, nodes: [1]}]", ""},
 		{"mode: sim, fsync: never", "fsync is a policy of real processes"},
 		{"mode: local", ""},
@@ -67,7 +67,7 @@ func TestModesRefuseWhatTheyCannotDo(t *testing.T) {
 				return
 			}
 			require.ErrorContains(t, err, tc.want)
-			require.ErrorContains(t, err, "test.yaml:1:", "it says where")
+			require.ErrorContains(t, err, "test.yaml:1:", "the error gives the position")
 		})
 	}
 }

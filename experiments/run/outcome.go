@@ -21,7 +21,7 @@ import (
 	"github.com/edgebft/edgebft/workloads/gateway"
 )
 
-// counters are sums over a run so far.
+// counters holds cumulative totals since the start of a run.
 type counters struct {
 	messages, bytes uint64
 	macs            []uint64 // per replica
@@ -30,7 +30,7 @@ type counters struct {
 	cpus            []int64                 // per replica
 	lanes           []int64                 // all lanes of the replicas that are not Byzantine
 	gateways        []int64                 // CPU of each gateway or portal
-	hosts           map[netsim.HostID]int64 // CPU
+	hosts           map[netsim.HostID]int64 // CPU time
 	disks           map[netsim.HostID]int64 // time that syncs take
 	sent, received  map[netsim.HostID]int64 // bytes on the link
 	buses           map[netsim.HostID]int64 // busy time of the Wi-Fi bus
@@ -40,12 +40,12 @@ type counters struct {
 	payload         payload
 	clients         []*netsim.NodeStats // the processes that generate the load
 	generators      loadcheck.Counts
-	asked           uint64 // bytes of submitted operations
-	access          uint64 // bytes on the links of clients, in both directions
+	operationBytes  uint64 // bytes of submitted operations
+	clientLinkBytes uint64 // bytes on the links of clients, in both directions
 	gossip          gossip.Counters
 }
 
-func (x *run) count() counters {
+func (x *run) readCounters() counters {
 	st := x.Sim.Stats()
 	perHost := func() map[netsim.HostID]int64 { return make(map[netsim.HostID]int64) }
 	c := counters{
@@ -56,17 +56,17 @@ func (x *run) count() counters {
 		if !l.ignored {
 			st := l.Stats()
 			c.generators.Add(&st)
-			c.asked += st.Bytes
+			c.operationBytes += st.Bytes
 			c.payload.add(&st)
 		}
 	}
 	if g := x.load.Gateways; g != nil {
-		c.asked = g.Stats().Bytes // replicas store nothing else
+		c.operationBytes = g.Stats().Bytes // replicas store only the gateways' requests
 	}
 	c.gossip = x.gossip.Count(&st)
 	for i := range st.Nodes {
 		n := &st.Nodes[i]
-		if n.ID >= scenario.FirstMember { // requests have no price there
+		if n.ID >= scenario.FirstMember { // gossip members do not count towards the cost of requests
 			continue
 		}
 		for class, t := range n.Sent {
@@ -96,7 +96,7 @@ func (x *run) count() counters {
 		case x.generatesLoad(n.ID):
 			c.clients = append(c.clients, n)
 			for class := range n.Sent {
-				c.access += n.Sent[class].Wire + n.Received[class].Wire
+				c.clientLinkBytes += n.Sent[class].Wire + n.Received[class].Wire
 			}
 		}
 	}
@@ -106,13 +106,13 @@ func (x *run) count() counters {
 // generatesLoad reports whether a node is a client or device of the workload.
 func (x *run) generatesLoad(id protocols.NodeID) bool { return id.IsClient() && id < x.Collector() }
 
-// maxTimeline bounds the rows of the timeline: later ones are left out, and a label of the result says so.
-const maxTimeline = 1 << 20
+// maxTimelineRows limits the size of the timeline. Later rows are dropped, and a label in the result reports that.
+const maxTimelineRows = 1 << 20
 
-// tick closes a second of the timeline.
-func (x *run) tick() {
-	if len(x.timeline)+x.s.Machines() > maxTimeline {
-		x.cut = true
+// sampleTimeline appends the timeline rows for the second that has just ended.
+func (x *run) sampleTimeline() {
+	if len(x.timeline)+x.s.Machines() > maxTimelineRows {
+		x.timelineFull = true
 		return
 	}
 	st := x.Sim.Stats()
@@ -123,12 +123,12 @@ func (x *run) tick() {
 			continue
 		}
 		row := result.ReplicaRow{Second: second, Replica: int(n.ID), View: x.progress.view[n.ID], Up: !n.Down && !n.Paused}
-		// It is less than before only where speculation was taken back.
+		// The count decreases only if speculative execution was rolled back.
 		row.Committed = max(x.progress.executed[n.ID]-x.executed[n.ID], 0)
 		x.executed[n.ID] = x.progress.executed[n.ID]
 		var old netsim.NodeStats
-		if i < len(x.before) {
-			old = x.before[i]
+		if i < len(x.lastNodeStats) {
+			old = x.lastNodeStats[i]
 		}
 		row.CPU, row.Queued = n.CPU-old.CPU, n.Queued-old.Queued
 		for c := range n.Sent {
@@ -139,7 +139,7 @@ func (x *run) tick() {
 		}
 		x.timeline = append(x.timeline, row)
 	}
-	x.before = st.Nodes
+	x.lastNodeStats = st.Nodes
 	x.types.tick(second, st.Types)
 }
 
@@ -150,12 +150,12 @@ func (x *run) measure(from, to counters) *result.Outcome {
 	l := x.recorder.Finish()
 	r.SetLoad(l)
 	r.LatencyBreakdownMS = x.breakdown(r.LatencyMS)
-	r.Counters = x.counters()
+	r.Counters = x.loadCounters()
 	found := x.Sim.Finish()
-	x.safety(r, found)
-	x.devices(r)
-	x.silence(r)
-	x.excuse(r, append(found, x.lateAnswers(r)...))
+	x.reportSafety(r, found)
+	x.checkDeviceLiveness(r)
+	x.checkAnyAnswered(r)
+	x.reportAnarchy(r, append(found, x.checkLateAnswers(r)...))
 	for k := range x.progress.views { //lint:allow determinism counting only
 		if k.view > 0 {
 			r.ViewChanges++
@@ -176,8 +176,8 @@ func (x *run) measure(from, to counters) *result.Outcome {
 	x.usage().Report(r, s)
 	x.gossip.Report(r, from.gossip, to.gossip, s.Window.Measure.Std(), x.Costs.Charged())
 	r.Labels = append(r.Labels, labelsOf(x.Costs)...)
-	if x.cut {
-		r.Labels = append(r.Labels, fmt.Sprintf("the timeline ends after %d s, at its bound of %d rows", len(x.timeline)/s.Machines(), maxTimeline))
+	if x.timelineFull {
+		r.Labels = append(r.Labels, fmt.Sprintf("the timeline ends after %d s, at its bound of %d rows", len(x.timeline)/s.Machines(), maxTimelineRows))
 	}
 	if s.Workload.Kind == "closed" {
 		r.Labels = append(r.Labels, "closed loop")
@@ -210,9 +210,9 @@ func (x *run) measure(from, to counters) *result.Outcome {
 
 // outcome adds the validity gates and the attachments to the measurements.
 func (x *run) outcome() (*result.Outcome, error) {
-	out := x.measure(x.marks[0], x.marks[1])
+	out := x.measure(x.windowCounters[0], x.windowCounters[1])
 	stats.Judge(out, stats.DefaultGates)
-	for _, a := range []attachment{x.trace, x.requests, &x.types, ChainsOf(x.Sim), proofs{x}} {
+	for _, a := range []attachment{x.trace, x.requests, &x.types, ChainsOf(x.Sim), gossipEvidence{x}} {
 		if err := a.attach(out); err != nil {
 			return nil, err
 		}
@@ -220,8 +220,8 @@ func (x *run) outcome() (*result.Outcome, error) {
 	return out, nil
 }
 
-// counters gathers what the loads of correct clients counted.
-func (x *run) counters() map[string]uint64 {
+// loadCounters aggregates the counters of the correct clients' load generators.
+func (x *run) loadCounters() map[string]uint64 {
 	all := make(map[string]uint64)
 	for _, l := range x.loads {
 		if l.ignored {
@@ -241,9 +241,9 @@ func (x *run) counters() map[string]uint64 {
 	return all
 }
 
-// silence finds clients that observers cannot judge: these learn of a request by the events of its client, and
-// a protocol whose clients emit none would pass all checks without answering anybody.
-func (x *run) silence(r *result.Result) {
+// checkAnyAnswered fails a run in which requests were submitted but none completed. Observers see requests only through
+// client events, so a protocol whose clients emit no events would otherwise pass all checks.
+func (x *run) checkAnyAnswered(r *result.Result) {
 	if !x.s.Checks.Liveness || x.s.Gateways != nil || r.Safety.Liveness != result.Pass {
 		return
 	}
@@ -264,14 +264,14 @@ func (x *run) silence(r *result.Result) {
 	})
 }
 
-// devices judges whether all requests of devices behind gateways were answered. The observers see only
-// gateways, some of which may be gone.
-func (x *run) devices(r *result.Result) {
+// checkDeviceLiveness checks that all requests of the devices behind gateways were answered. The observers see only the
+// gateways, some of which may have failed.
+func (x *run) checkDeviceLiveness(r *result.Result) {
 	if x.load.Gateways == nil || !x.s.Checks.Liveness {
 		return
 	}
 	r.Safety.Liveness = result.Pass
-	if n := x.open(); n > 0 {
+	if n := x.openRequestCount(); n > 0 {
 		r.Safety.Liveness = result.Fail
 		r.Safety.Violations = append(r.Safety.Violations, result.Violation{
 			Invariant: "liveness", AtS: result.Seconds(x.Sim.Now()), Node: int(protocols.FirstClient), Detail: fmt.Sprintf("%d operations of devices have no answer", n),
@@ -279,8 +279,8 @@ func (x *run) devices(r *result.Result) {
 	}
 }
 
-// lateAnswers fails a run that answered all requests, but some of them after the bound. It returns the violation.
-func (x *run) lateAnswers(r *result.Result) []protocols.Violation {
+// checkLateAnswers fails a run that answered all requests, but some after the liveness bound. It returns the violation.
+func (x *run) checkLateAnswers(r *result.Result) []protocols.Violation {
 	if x.liveness == nil || r.Safety.Liveness == result.Fail {
 		return nil
 	}
@@ -297,11 +297,11 @@ func (x *run) lateAnswers(r *result.Result) []protocols.Violation {
 
 // usage returns the resources that were used in the measured window.
 func (x *run) usage() *usage.Window {
-	from, to := x.marks[0], x.marks[1]
+	from, to := x.windowCounters[0], x.windowCounters[1]
 	w := &usage.Window{
 		Messages: to.messages - from.messages, Bytes: to.bytes - from.bytes,
 		Signs: to.signs - from.signs, Verifies: to.verifies - from.verifies,
-		OperationBytes: to.asked - from.asked, ClientBytes: new(to.access - from.access),
+		OperationBytes: to.operationBytes - from.operationBytes, ClientBytes: new(to.clientLinkBytes - from.clientLinkBytes),
 	}
 	busiest := int64(0)
 	for i := range to.macs {
@@ -320,7 +320,7 @@ func (x *run) usage() *usage.Window {
 	return w
 }
 
-func (x *run) safety(r *result.Result, found []protocols.Violation) {
+func (x *run) reportSafety(r *result.Result, found []protocols.Violation) {
 	rep := x.checker.Report()
 	verdict := func(v observe.Verdict) result.Verdict { return result.Verdict(v) }
 	r.Safety = result.Safety{

@@ -109,14 +109,14 @@ func TestOverloadedPortalStaysBoundedAndKeepsLedgerTime(t *testing.T) {
 				fmt.Sprintf("window={warmup: 0s, measure: %ds}", seconds))
 			require.NoError(t, s.Resolve(Catalog()))
 			x, portal := newRun(s, Options{}), new(portalTap)
-			x.upgrade = func(a *assembly.Assembly) { a.Kernel.Tap = portal }
+			x.changeHardware = func(a *assembly.Assembly) { a.Kernel.Tap = portal }
 			require.NoError(t, x.build(Catalog()))
 			var maxPending, ledgerMS uint64
 			for at := time.Duration(0); at <= seconds*time.Second; at += 10 * time.Millisecond {
 				require.NoError(t, x.Sim.Run(protocols.Time(at)))
 				bounds := portal.Bounds(nil)
 				maxPending = max(maxPending, bounds[len(bounds)-1].Value)
-				// Generated ledgers disable pauses. By default, a longer step would be one.
+				// Generated ledgers disable pauses. With the default parameters, a longer clock step would count as a pause.
 				require.LessOrEqual(t, portal.Clock().Now-ledgerMS, market.MaxTickMS.Default())
 				ledgerMS = portal.Clock().Now
 			}
@@ -145,7 +145,7 @@ func (o openRequests) Observe(_ protocols.Time, id protocols.NodeID, e *protocol
 func runUntilInFlight(t *testing.T, s *scenario.Scenario, requests int) (*run, openRequests) {
 	require.NoError(t, s.Resolve(Catalog()))
 	x, open := newRun(s, Options{}), make(openRequests)
-	x.upgrade = func(a *assembly.Assembly) { a.Kernel.Observers = append(a.Kernel.Observers, open) }
+	x.changeHardware = func(a *assembly.Assembly) { a.Kernel.Observers = append(a.Kernel.Observers, open) }
 	require.NoError(t, x.build(Catalog()))
 	for len(open) < requests {
 		require.Less(t, time.Duration(x.Sim.Now()), time.Second, "%d requests are in flight", len(open))

@@ -46,8 +46,8 @@ func TestQuickstartMeasuresWholeSessions(t *testing.T) {
 	require.Equal(t, 2, looked)
 }
 
-// A generator that has nothing to send is not a slow system.
-func TestStarvationIsNamed(t *testing.T) {
+// A generator that has nothing to send invalidates the run, so that it is not mistaken for a slow system.
+func TestStarvedGeneratorIsReported(t *testing.T) {
 	for workload, want := range map[string]bool{
 		"app: w3, rate: 2k/s, keys: 4":                                     true, // four auctions at a time
 		"app: market, rate: 400/s, options: {tick: 20ms, epoch_ticks: 30}": false,

@@ -7,10 +7,10 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// maxRatios bounds the list of comparisons: one per second and more than an hour.
+// maxRatios limits the list of comparisons. At one comparison per second, it covers more than an hour.
 const maxRatios = 4096
 
-// ratios lists how one correct replica compares the instances of a protocol that monitors them.
+// ratios records one correct replica's comparisons of the master and backup instances, in protocols such as RBFT.
 type ratios struct {
 	correct func(protocols.NodeID) bool
 	node    protocols.NodeID // the first replica with a comparison

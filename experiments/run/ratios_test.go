@@ -10,8 +10,8 @@ import (
 	"github.com/edgebft/edgebft/internal/harness/testenv"
 )
 
-// A node of RBFT finds its instances equally fast while nothing is wrong, and those of a primary
-// that holds back slower, until it is replaced.
+// Without faults, an RBFT node measures equal throughput for its instances. A primary that delays requests makes the
+// master instance slower until that primary is replaced.
 func TestRatiosOfMonitoredInstances(t *testing.T) {
 	testenv.Campaign(t)
 	const base = `

@@ -57,7 +57,7 @@ func (d doubling) run(
 	}
 	s.Explain, s.Trace, s.Checks.Linearizability = "", scenario.Default().Trace, false
 	x := newRun(&s, Options{})
-	x.upgrade, x.watched.Following = d.hardware, following
+	x.changeHardware, x.watched.Following = d.hardware, following
 	if err := x.build(c); err != nil {
 		return nil, err
 	}

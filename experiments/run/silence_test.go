@@ -14,18 +14,18 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// mute is a client that says nothing to anybody, and has no events that observers could judge.
-type mute struct{}
+// silentClient sends no messages and emits no events for the observers to check.
+type silentClient struct{}
 
-func (mute) Start(protocols.Env, protocols.Boot)                                {}
-func (mute) Timeout(protocols.Timer)                                            {}
-func (mute) Invoke(uint64, []byte)                                              {}
-func (mute) Receive(*protocols.Envelope, protocols.Message, protocols.Verdicts) {}
+func (silentClient) Start(protocols.Env, protocols.Boot)                                {}
+func (silentClient) Timeout(protocols.Timer)                                            {}
+func (silentClient) Invoke(uint64, []byte)                                              {}
+func (silentClient) Receive(*protocols.Envelope, protocols.Message, protocols.Verdicts) {}
 
-// A protocol does not pass by answering nobody without a word.
-func TestSilenceIsNoProgress(t *testing.T) {
+// A protocol that answers no request must fail, even if its clients emit no events.
+func TestRunWithoutClientEventsFailsLiveness(t *testing.T) {
 	e := testprotocol.Unordered()
-	e.NewClient = func(*protocols.Config) protocols.Client { return mute{} }
+	e.NewClient = func(*protocols.Config) protocols.Client { return silentClient{} }
 	c := Catalog()
 	c.Registry = protocols.NewRegistry(e)
 	s, err := scenario.Parse("test.yaml", []byte("{protocol: unordered, clients: 3, duration: 100ms, workload: {app: micro, kind: closed}}"))

@@ -25,64 +25,64 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// Options do not belong to the scenario, because they do not change the result.
+// Options holds the settings that do not affect the result, and are therefore not part of the scenario.
 type Options struct {
 	// Sink receives the full trace.
 	Sink netsim.TraceSink
-	// SinkFrom and SinkTo bound it; SinkTo 0 is the end.
+	// SinkFrom and SinkTo bound the traced window. SinkTo = 0 means the end of the run.
 	SinkFrom, SinkTo time.Duration
-	// Ready, if not nil, is called when all nodes are made and nothing has happened yet.
+	// Ready, if not nil, is called after all nodes are created and before the first event.
 	Ready func()
 	// Inspect is called with the simulation when it has ended, unless the run has several ledgers.
 	Inspect func(*netsim.Sim)
-	// Mode and Streams of the kernel; traces are equal.
+	// Mode and Streams configure the simulator kernel. They do not change the trace.
 	Mode    netsim.Mode
 	Streams netsim.Streams
 }
 
 const (
 	livenessBound = time.Minute
-	chain         = 7
-	cluster       = 1
+	chainID       = 7
+	clusterID     = 1
 	// ledgerAuditGap is the minimum number of transactions between two audits of the marketplace. A large ledger has
 	// far more rows than a checkpoint interval changes, so an audit at every checkpoint would dominate the run.
 	ledgerAuditGap = 10_000
 )
 
-// netsim tells the checker of new lives, which Config.Restarts relies on.
+// netsim notifies the checker of restarts, which observe.Config.Restarts relies on.
 var _ netsim.Restarter = (*observe.Checker)(nil)
 
 // run is one simulation of a scenario.
 type run struct {
 	*assembly.Assembly
-	s        *scenario.Scenario
-	opt      Options
-	load     *workloads.Workload
-	loads    []process
-	progress *progress
-	switches *switches // nil for a protocol that is no composition
-	ratios   *ratios
-	recovery *recovery
-	order    *contention.Order
-	meter    *contention.Meter
-	checker  *observe.Checker
-	liveness *liveness.Checker // nil without checks.liveness, or if GST is not known in advance
-	anarchy  *observe.Anarchy  // nil for protocols whose promises do not depend on it
-	gossip   *gossip.Meter     // nil for a scenario without it
-	history  *observe.History
-	recorder *result.Recorder
-	evidence loadcheck.Evidence
-	timeline []result.ReplicaRow
-	before   []netsim.NodeStats // at the last tick of the timeline
-	types    typeRows
-	watched  simwatch.Run
-	executed []int64 // at the last tick
-	cut      bool    // the timeline has reached its bound
-	trace    *traceFile
-	requests *requestFile
-	pathSum  netsim.CriticalPath      // of the answered requests of the window
-	upgrade  func(*assembly.Assembly) // changes the hardware of a rerun; may be nil
-	marks    []counters               // at the start and the end of the window
+	s              *scenario.Scenario
+	opt            Options
+	load           *workloads.Workload
+	loads          []clientProcess
+	progress       *progress
+	switches       *switches // nil unless the protocol is a composition
+	ratios         *ratios
+	recovery       *recovery
+	order          *contention.Order
+	meter          *contention.Meter
+	checker        *observe.Checker
+	liveness       *liveness.Checker // nil without checks.liveness, or if GST is not known in advance
+	anarchy        *observe.Anarchy  // nil if the protocol's guarantees do not depend on anarchy
+	gossip         *gossip.Meter     // nil without gossip
+	history        *observe.History
+	recorder       *result.Recorder
+	evidence       loadcheck.Evidence
+	timeline       []result.ReplicaRow
+	lastNodeStats  []netsim.NodeStats // at the last timeline sample
+	types          typeRows
+	watched        simwatch.Run
+	executed       []int64 // per replica, at the last timeline sample
+	timelineFull   bool    // the timeline has reached its bound
+	trace          *traceFile
+	requests       *requestFile
+	pathSum        netsim.CriticalPath      // sum over the answered requests in the window
+	changeHardware func(*assembly.Assembly) // changes the hardware of a rerun; may be nil
+	windowCounters []counters               // at the start and the end of the window
 
 	// For a ledger of a federation, or for its baseline.
 	ledger      *fedsim.Ledger
@@ -101,7 +101,7 @@ func Sim(ctx context.Context, c *scenario.Catalog, s *scenario.Scenario, opt Opt
 		return simFederation(ctx, c, s, opt)
 	}
 	if s.Window.Precision > 0 {
-		return adaptive(ctx, c, s, opt)
+		return simAdaptive(ctx, c, s, opt)
 	}
 	if err := loadcheck.RequireGenerator(s.Spec().Own); err != nil {
 		return nil, err
@@ -164,16 +164,16 @@ func (x *run) build(c *scenario.Catalog) error {
 		newWorkload = x.ledger.NewWorkload
 		x.Assembly, err = x.ledger.Begin(parts, false)
 	} else {
-		x.Assembly, err = parts.Begin(s, assembly.Options{Cluster: cluster})
+		x.Assembly, err = parts.Begin(s, assembly.Options{Cluster: clusterID})
 	}
 	if err != nil {
 		return err
 	}
-	if x.upgrade != nil {
-		x.upgrade(x.Assembly)
+	if x.changeHardware != nil {
+		x.changeHardware(x.Assembly)
 	}
 	if x.load, err = newWorkload(s.Spec(), workloads.Env{
-		Scheme: netsim.AppSchemeOf(&x.Kernel), Chain: chain, N: s.N, F: s.F, Minimum: x.Entry.FaultModel != protocols.Byzantine,
+		Scheme: netsim.AppSchemeOf(&x.Kernel), Chain: chainID, N: s.N, F: s.F, Minimum: x.Entry.FaultModel != protocols.Byzantine,
 		Clients: s.Spread(), Outstanding: x.Entry.Outstanding, Collector: protocols.Group{x.Collector()}, Seed: uint64(s.Seed),
 		CopyGenesis: true, Rules: market.MaxRules(), SharedExecution: x.sharedExecution(),
 	}); err != nil {
@@ -184,7 +184,7 @@ func (x *run) build(c *scenario.Catalog) error {
 		return err
 	}
 	classes := x.load.App.Classes
-	if x.ledger != nil { // the federation records them for all sites, and each has a large histogram
+	if x.ledger != nil { // skip the large per-class histograms; the federation records them for all sites
 		classes = nil
 	}
 	if x.recorder, err = x.newRecorder(classes); err != nil {
@@ -193,13 +193,13 @@ func (x *run) build(c *scenario.Catalog) error {
 	if x.requests, err = newRequestFile(s, x.load.App.Classes); err != nil {
 		return err
 	}
-	if err := x.tracing(); err != nil {
+	if err := x.configureTracing(); err != nil {
 		return err
 	}
 	if x.anarchy, err = x.Anarchy(); err != nil {
 		return err
 	}
-	crew := assembly.Crew{Process: x.process, Primary: func() protocols.NodeID { return x.progress.primary }}
+	crew := assembly.Crew{Process: x.newProcessLoad, Primary: func() protocols.NodeID { return x.progress.primary }}
 	crew.Observers = x.observers()
 	crew.Checker = x.checker
 	if x.history != nil {
@@ -217,7 +217,7 @@ func (x *run) build(c *scenario.Catalog) error {
 		}
 	}
 	if x.load.Gateways != nil {
-		x.UseGateways(&crew, x.load, crew.Agent, func(instance uint64, n int) { x.switches.answered(x.Sim.Now(), instance, n) })
+		x.UseGateways(&crew, x.load, crew.Agent, func(instance uint64, n int) { x.switches.countAnswered(x.Sim.Now(), instance, n) })
 	}
 	if x.amendCrew != nil {
 		x.amendCrew(&crew)
@@ -232,8 +232,8 @@ func (x *run) newRecorder(classes []string) (*result.Recorder, error) {
 	})
 }
 
-// tracing sets the mode of the kernel and the sinks of the trace.
-func (x *run) tracing() error {
+// configureTracing sets the mode of the kernel and the sinks of the trace.
+func (x *run) configureTracing() error {
 	var err error
 	if x.trace, err = newTraceFile(x.s); err != nil {
 		return err
@@ -250,7 +250,7 @@ func (x *run) tracing() error {
 	return nil
 }
 
-// observers makes the observers of the run.
+// observers creates the observers of the run.
 func (x *run) observers() []protocols.Observer {
 	s := x.s
 	end := protocols.Time(s.Window.Total())
@@ -260,15 +260,15 @@ func (x *run) observers() []protocols.Observer {
 	}
 	oc := observe.Config{N: s.Machines(), Correct: x.Correct, Finality: x.Entry.Finality, Restarts: true, Table: x.Kernel.Table}
 	oc.StopAtFirst = x.anarchy == nil           // violations that anarchy may excuse do not end the run
-	if s.Checks.Liveness && s.Gateways == nil { // with gateways it is the devices that wait
+	if s.Checks.Liveness && s.Gateways == nil { // with gateways, checkDeviceLiveness applies instead
 		oc.Deadline = end
-		if !x.waiting() {
-			// Once the faults are over, no client may wait longer than that.
-			oc.Calm, oc.Stall = x.calm(), x.bound()
+		if !x.hasTriggeredFault() {
+			// After GST, no client may wait longer than the liveness bound.
+			oc.Calm, oc.Stall = x.gst(), x.maxRequestWait()
 		}
 	}
-	if s.Checks.Liveness && !x.waiting() {
-		x.liveness = liveness.New(x.calm(), x.bound())
+	if s.Checks.Liveness && !x.hasTriggeredFault() {
+		x.liveness = liveness.New(x.gst(), x.maxRequestWait())
 	}
 	if x.load.Genesis != nil {
 		oc.AuditGap = ledgerAuditGap
@@ -302,14 +302,14 @@ func (x *run) observers() []protocols.Observer {
 	return list
 }
 
-// process makes the load of a process of clients. The run does not wait for the requests of Byzantine clients,
-// and does not measure them.
-func (x *run) process(i int, p scenario.Process) (assembly.Load, error) {
+// newProcessLoad creates the load of a client process. Requests of Byzantine clients are neither awaited nor measured.
+func (x *run) newProcessLoad(i int, p scenario.Process) (assembly.Load, error) {
 	first := protocols.FirstClient + protocols.NodeID(p.First)
-	l := process{Load: x.load.Loads[i], ignored: x.Lies(first)} // a Byzantine client has a process of its own
+	l := clientProcess{Load: x.load.Loads[i], ignored: x.Lies(first)} // a Byzantine client has a process of its own
 	x.loads = append(x.loads, l)
 	var driver protocols.Load = l
-	if x.history != nil && x.s.Gateways == nil { // the history of the gateways is the one with the order
+	// with gateways, the history records the gateways' requests, because those are the requests that get ordered
+	if x.history != nil && x.s.Gateways == nil {
 		driver = x.history.LoadFrom(first, driver)
 	}
 	if !l.ignored && x.liveness != nil {
@@ -327,7 +327,7 @@ func (x *run) process(i int, p scenario.Process) (assembly.Load, error) {
 			Completed: func(at protocols.Time, client protocols.NodeID, c protocols.Completion) {
 				tap.Completed(at, c.ID)
 				x.meter.Completed(at, client, c.ID)
-				x.switches.answered(at, c.View, 1) // a device reports no instance; its gateway counts for it
+				x.switches.countAnswered(at, c.View, 1) // a device reports no instance; its gateway counts for it
 			},
 			Restarted: func(at protocols.Time, client protocols.NodeID) {
 				tap.Abandon(at)
@@ -357,15 +357,15 @@ func (x *run) play(ctx context.Context) (*result.Outcome, error) {
 	if err := x.advance(ctx, total); err != nil {
 		return nil, err
 	}
-	end := max(total, x.calm()).Add(x.bound())
-	for step := 10 * time.Millisecond; x.open() > 0 && x.Sim.Now() < end && !x.evidence.Stopped; {
+	end := max(total, x.gst()).Add(x.maxRequestWait())
+	for step := 10 * time.Millisecond; x.openRequestCount() > 0 && x.Sim.Now() < end && !x.evidence.Stopped; {
 		if err := x.advance(ctx, min(end, x.Sim.Now().Add(step))); err != nil {
 			return nil, err
 		}
 		step = min(2*step, time.Second)
 	}
 	if x.Sim.Now()%protocols.Time(time.Second) != 0 {
-		x.tick()
+		x.sampleTimeline()
 	}
 	x.closeLoads()
 	return x.outcome()
@@ -373,12 +373,12 @@ func (x *run) play(ctx context.Context) (*result.Outcome, error) {
 
 // advance simulates up to a time, unless an observer stops the run. It reads the counters at the ends of the window.
 func (x *run) advance(ctx context.Context, until protocols.Time) error {
-	for _, mark := range []time.Duration{x.s.Window.Start(), x.s.Window.End()}[len(x.marks):] {
+	for _, mark := range []time.Duration{x.s.Window.Start(), x.s.Window.End()}[len(x.windowCounters):] {
 		if protocols.Time(mark) <= until {
 			if err := x.runUntil(ctx, protocols.Time(mark)); err != nil {
 				return err
 			}
-			x.marks = append(x.marks, x.count())
+			x.windowCounters = append(x.windowCounters, x.readCounters())
 		}
 	}
 	return x.runUntil(ctx, until)
@@ -396,7 +396,7 @@ func (x *run) runUntil(ctx context.Context, until protocols.Time) error {
 		}
 		x.evidence.Stopped = x.Sim.Now() < next
 		if x.Sim.Now()%second == 0 && x.ledger == nil { // a federation has no timeline of replicas
-			x.tick()
+			x.sampleTimeline()
 		}
 	}
 	return nil
@@ -404,24 +404,24 @@ func (x *run) runUntil(ctx context.Context, until protocols.Time) error {
 
 // closeLoads ends the measurement, also of a run that was stopped before the end of its window.
 func (x *run) closeLoads() {
-	for len(x.marks) < 2 {
-		x.marks = append(x.marks, x.count())
+	for len(x.windowCounters) < 2 {
+		x.windowCounters = append(x.windowCounters, x.readCounters())
 	}
 	for _, l := range x.loads {
 		l.Close(x.Sim.Now())
 	}
 }
 
-// bound is how long a request may wait once the faults are over.
-func (x *run) bound() time.Duration {
+// maxRequestWait returns the liveness bound: how long a request may wait after GST.
+func (x *run) maxRequestWait() time.Duration {
 	if b := x.s.Checks.LivenessBound.Std(); b > 0 {
 		return b
 	}
 	return livenessBound
 }
 
-// waiting reports whether some fault waits for an event, so that its end is not known in advance.
-func (x *run) waiting() bool {
+// hasTriggeredFault reports whether any fault is triggered by an event, so that its end is not known in advance.
+func (x *run) hasTriggeredFault() bool {
 	for i := range x.s.Faults {
 		if x.s.Faults[i].On != nil {
 			return true
@@ -430,8 +430,8 @@ func (x *run) waiting() bool {
 	return false
 }
 
-// calm is when the last fault with an end is over.
-func (x *run) calm() protocols.Time {
+// gst returns the global stabilization time (GST): the time at which the last temporary fault ends.
+func (x *run) gst() protocols.Time {
 	t := x.reconnected
 	for _, f := range x.s.Faults {
 		t = max(t, protocols.Time(f.At+f.For))
@@ -439,10 +439,10 @@ func (x *run) calm() protocols.Time {
 	return t
 }
 
-// open counts the unanswered requests of correct clients: operations without a result, arrivals without a
-// client, and the last ticks of ledger time.
-func (x *run) open() int {
-	n := len(x.progress.ticks)
+// openRequestCount counts the unanswered requests of correct clients: operations without a result, arrivals that wait
+// for a free client, and the last ticks of ledger time.
+func (x *run) openRequestCount() int {
+	n := len(x.progress.openAgentOps)
 	for _, l := range x.loads {
 		if !l.ignored {
 			st := l.Stats()

@@ -37,8 +37,8 @@ func simulate(t *testing.T, text string, opt Options) *result.Outcome {
 }
 
 func TestEveryWorkloadRuns(t *testing.T) {
-	// w3b and w3c wait for their auctions most of the time, so that a short run of them says nothing about
-	// throughput; nor do w2 and w2d, which come fifteen times as fast as on average at the edge of a slot.
+	// A short run cannot measure the throughput of these workloads: w3b and w3c mostly wait for their auctions, and w2
+	// and w2d peak at fifteen times their mean rate at slot boundaries.
 	scarce := map[string]bool{"w2": true, "w2d": true, "w3b": true, "w3c": true}
 	for _, app := range testenv.Sample(Catalog().Apps, 4) {
 		t.Run(app.Name, func(t *testing.T) {
@@ -57,8 +57,7 @@ func TestEveryWorkloadRuns(t *testing.T) {
 	}
 }
 
-// The trace does not depend on how the kernel goes about it, on the encoding, or on
-// the cryptography.
+// The trace does not depend on the kernel mode, the wire encoding or the cryptography.
 func TestTraceIsTheSameInEveryMode(t *testing.T) {
 	measure := testenv.Size("20ms", "100ms")
 	base := "{protocol: pbft, clients: 8, seed: 3, window: {warmup: 10ms, measure: " + measure + "}, workload: {app: market, kind: closed}"
@@ -72,7 +71,7 @@ func TestTraceIsTheSameInEveryMode(t *testing.T) {
 	require.NotEqual(t, want, other.Result.Sim.TraceHash)
 }
 
-func TestFaultsAreJudgedAndDrawn(t *testing.T) {
+func TestRunWithFaultsIsCheckedAndListsThem(t *testing.T) {
 	out := simulate(t, `
 protocol: pbft
 clients: 8
@@ -94,7 +93,7 @@ beyond_f: true
 	require.Equal(t, "crash primary", r.Faults[0].Label)
 }
 
-// Which replicas share a host, and what network cards do, is part of a scenario.
+// The scenario keys for host placement and network cards each affect the run.
 func TestHostsAndNetworkCards(t *testing.T) {
 	hashes := make(map[string]string)
 	for _, text := range []string{"cores: 0", "nic: {sched: fair}", "faults: [{kind: crash, nodes: [0], at: 50ms, for: 20ms}], nic: {sched: fair}", "nic: {forward: store}", "hosts: [0, 0, 1, 1]", "placement: shared", "hosts: [0, 0, 0, 0]"} {
@@ -114,11 +113,11 @@ func TestHostsAndNetworkCards(t *testing.T) {
 		}
 		require.Len(t, hosts, want, text)
 	}
-	require.Len(t, hashes, 7, "each of them matters; placement: shared puts the clients there, too")
+	require.Len(t, hashes, 7, "each setting changes the trace; placement: shared also moves the clients")
 }
 
-// An open loop that offers ten times what its clients can submit: everything that was
-// intended is counted, served late or censored.
+// An open loop offers ten times the load that its clients can submit. Every intended request is counted, either as
+// served late or as censored at the timeout.
 func TestOverloadIsCounted(t *testing.T) {
 	out := simulate(t, `
 protocol: pbft
@@ -136,7 +135,7 @@ workload: {kind: open, arrivals: constant, rate: 200/s, timeout: 2s}
 	require.Positive(t, r.TimedOut)
 	require.Equal(t, result.Millis(2e9), r.LatencyMS.Max)
 	state, _ := r.Judge()
-	require.Equal(t, result.Invalid, state, "one client is not the system's fault")
+	require.Equal(t, result.Invalid, state, "the single client is the bottleneck, not the system")
 }
 
 // The collector of ledger time is a client, too: a run does not end while a tick
@@ -181,15 +180,14 @@ func TestHostsHaveTheProfilesOfTheirPlaces(t *testing.T) {
 	require.Greater(t, own.Cost.CPUBusiestCores.Float(), all/float64(own.N))
 	require.Less(t, own.Cost.CPUBusiestCores.Float(), all)
 
-	// Four Pi 5 and one Pi 4 draw at least what they draw idle; dearer energy costs more, and
-	// nothing else does.
+	// Four Pi 5 and one Pi 4 draw at least their idle power. A higher energy price raises only the energy cost.
 	require.Greater(t, own.Cost.EnergyJPerReq.Float()*own.ThroughputTPS.Float(), 4*3+2.2)
-	require.Nil(t, server.Cost.EnergyJPerReq, "part of the price")
-	dear := simulate(t, text+", prices: {kwh: 0.4}}", Options{}).Result
-	require.Equal(t, own.Sim.TraceHash, dear.Sim.TraceHash)
-	require.InDelta(t, 2*own.Cost.CPCTParts.EnergyUSD.Float(), dear.Cost.CPCTParts.EnergyUSD.Float(), 2e-12)
-	dear.Cost.CPCTParts.EnergyUSD = own.Cost.CPCTParts.EnergyUSD
-	require.Equal(t, own.Cost.CPCTParts, dear.Cost.CPCTParts)
+	require.Nil(t, server.Cost.EnergyJPerReq, "a server's price includes its energy")
+	expensive := simulate(t, text+", prices: {kwh: 0.4}}", Options{}).Result
+	require.Equal(t, own.Sim.TraceHash, expensive.Sim.TraceHash)
+	require.InDelta(t, 2*own.Cost.CPCTParts.EnergyUSD.Float(), expensive.Cost.CPCTParts.EnergyUSD.Float(), 2e-12)
+	expensive.Cost.CPCTParts.EnergyUSD = own.Cost.CPCTParts.EnergyUSD
+	require.Equal(t, own.Cost.CPCTParts, expensive.Cost.CPCTParts)
 
 	none := simulate(t, text+", costs: none}", Options{}).Result
 	require.Nil(t, none.Cost.CPCTUSD)
@@ -198,9 +196,9 @@ func TestHostsHaveTheProfilesOfTheirPlaces(t *testing.T) {
 	require.Equal(t, -1, none.Validity.BottleneckPermille)
 }
 
-// A resource that is always busy makes a run saturated, not invalid, however short the
-// window is and however many cores the host has; cores that share a little work do not.
-func TestSaturationIsTheSystemsFault(t *testing.T) {
+// A run with a fully busy resource is saturated but valid, for any window length and number of cores. A run that is
+// limited by too few clients while its cores are mostly idle is invalid.
+func TestSaturatedResourceKeepsRunValid(t *testing.T) {
 	const text = "{protocol: pbft, duration: 100ms, workload: {kind: open, timeout: 1s, rate: "
 	for name, c := range map[string]struct {
 		text  string
@@ -223,8 +221,8 @@ func TestSaturationIsTheSystemsFault(t *testing.T) {
 	}
 }
 
-// When the leader crashes nobody is answered for a while, and all clients wait. That is what such a run
-// measures, whether requests come at random or as they were recorded; it does not make it invalid.
+// After a leader crash, all clients wait for a while. The run measures this outage and stays valid, with both random
+// and recorded arrivals.
 func TestOutagesAreMeasured(t *testing.T) {
 	trace := filepath.Join(t.TempDir(), "trace.csv")
 	var b strings.Builder
@@ -241,12 +239,12 @@ func TestOutagesAreMeasured(t *testing.T) {
 		state, reason := out.Result.Judge()
 		require.Equal(t, result.OK, state, "%s: %s", name, reason)
 		require.NotEmpty(t, out.Result.Outages, name)
-		require.Greater(t, int64(out.Result.LatencyMS.P95), int64(500*time.Millisecond), "%s: those who waited count", name)
+		require.Greater(t, int64(out.Result.LatencyMS.P95), int64(500*time.Millisecond), "%s: requests that waited are included", name)
 	}
 }
 
-// built returns a run that has not begun.
-func built(t *testing.T, text string) *run {
+// buildRun returns a run that is built but not started.
+func buildRun(t *testing.T, text string) *run {
 	t.Helper()
 	c := Catalog()
 	s, err := scenario.Parse("test.yaml", []byte(text))
@@ -259,8 +257,8 @@ func built(t *testing.T, text string) *run {
 
 // A replica that executes from the beginning again without having restarted breaks
 // integrity.
-func TestOnlyARestartBeginsAgain(t *testing.T) {
-	x := built(t, "{protocol: pbft, clients: 1}")
+func TestReexecutionWithoutRestartViolatesIntegrity(t *testing.T) {
+	x := buildRun(t, "{protocol: pbft, clients: 1}")
 	first := protocols.Event{Kind: protocols.EventExecuted, Index: 1, Client: protocols.FirstClient, Timestamp: 1}
 	x.checker.Observe(1, protocols.FirstClient, &protocols.Event{Kind: protocols.EventInvoked, Timestamp: 1})
 	x.checker.Observe(2, 0, &first)
@@ -271,8 +269,8 @@ func TestOnlyARestartBeginsAgain(t *testing.T) {
 	require.Contains(t, x.checker.Stopped(), "executes index 1 after 1")
 }
 
-// Nobody may wait longer than the liveness bound once the faults are over.
-func TestAStallInCalmIsLostLiveness(t *testing.T) {
+// No client may wait longer than the liveness bound after GST.
+func TestStallAfterGSTViolatesLiveness(t *testing.T) {
 	for _, c := range []struct {
 		name, text string
 		at         time.Duration
@@ -286,7 +284,7 @@ func TestAStallInCalmIsLostLiveness(t *testing.T) {
 		{"faults that wait", ", faults: [{kind: pause, on: {event: view-change}, for: 1m, nodes: [0]}]", time.Hour, false},
 		{"not asked for", ", checks: {liveness: false}", time.Hour, false},
 	} {
-		x := built(t, "{protocol: pbft, clients: 1, duration: 2h"+c.text+"}")
+		x := buildRun(t, "{protocol: pbft, clients: 1, duration: 2h"+c.text+"}")
 		x.checker.Observe(0, protocols.FirstClient, &protocols.Event{Kind: protocols.EventInvoked, Timestamp: 1})
 		x.checker.Observe(protocols.Time(c.at), protocols.FirstClient, &protocols.Event{Kind: protocols.EventInvoked, Timestamp: 2})
 		require.Equal(t, c.stalls, x.checker.Stopped() != "", "%s: %s", c.name, x.checker.Stopped())
@@ -300,7 +298,7 @@ func TestCountersOfTheLoadAreInTheResult(t *testing.T) {
 	require.GreaterOrEqual(t, r.Counters["submitted"], uint64(r.Committed))
 	require.NotContains(t, r.Counters, "sessions_auction")
 	require.NotNil(t, r.ArrivalDispersion)
-	require.Greater(t, r.ArrivalDispersion.Float(), 2.0, "bursts are no Poisson process")
+	require.Greater(t, r.ArrivalDispersion.Float(), 2.0, "bursts are not a Poisson process")
 	poisson := simulate(t, "{protocol: pbft, clients: 12, seed: 7, duration: 11s, workload: {kind: open, rate: 100/s}}", Options{}).Result
 	require.Less(t, poisson.ArrivalDispersion.Float(), 2.0)
 	require.Empty(t, poisson.Counters["promises"])
@@ -309,7 +307,7 @@ func TestCountersOfTheLoadAreInTheResult(t *testing.T) {
 	require.Positive(t, closed.Counters["completed"])
 }
 
-// The seconds add up to what the simulator counted, the unfinished last one included.
+// The per-second rows, including the last partial second, add up to the simulator's totals.
 func TestMessagesByTypeAddUp(t *testing.T) {
 	want := map[string][3]uint64{}
 	out := simulate(t, "{protocol: pbft, clients: 4, window: {warmup: 0s, measure: 2500ms, cooldown: 0s}, workload: {app: kv, kind: open, rate: 200/s}}", Options{Inspect: func(s *netsim.Sim) {
@@ -343,24 +341,24 @@ func TestMessagesByTypeAddUp(t *testing.T) {
 	require.Len(t, seconds, 3)
 }
 
-// What a liar sends instead of its protocol's messages is marked in the trace, and only that;
-// what it keeps to itself is no lie. Watching changes nothing.
+// The trace marks exactly the messages that a Byzantine replica altered; withheld messages are not marked. Tracing does
+// not change the run.
 func TestTraceMarksWhatAnAdversaryChanged(t *testing.T) {
-	for attack, lies := range map[string]bool{"equivocate": true, "silent-to": false} {
+	for attack, alters := range map[string]bool{"equivocate": true, "silent-to": false} {
 		text := `{protocol: pbft, clients: 2, window: {warmup: 0s, measure: 50ms}, adversaries: [{nodes: [0], attack: ` + attack + `}]}`
-		altered, told := 0, 0
-		look := simulate(t, text, Options{Sink: sinkFunc(func(r *netsim.Record) {
+		altered, annotated := 0, 0
+		traced := simulate(t, text, Options{Sink: sinkFunc(func(r *netsim.Record) {
 			if r.Altered {
 				require.Equal(t, protocols.NodeID(0), r.Node)
 				altered++
 			}
 			if strings.Contains(r.Note, " instead of ") {
-				told++
+				annotated++
 			}
 		})})
-		require.Equal(t, lies, altered > 0, attack)
-		require.Equal(t, lies, told > 0, attack)
-		require.Equal(t, simulate(t, text, Options{}).Result.Sim.TraceHash, look.Result.Sim.TraceHash)
+		require.Equal(t, alters, altered > 0, attack)
+		require.Equal(t, alters, annotated > 0, attack)
+		require.Equal(t, simulate(t, text, Options{}).Result.Sim.TraceHash, traced.Result.Sim.TraceHash)
 	}
 }
 

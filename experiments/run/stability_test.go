@@ -14,8 +14,8 @@ import (
 	"github.com/edgebft/edgebft/internal/harness/testenv"
 )
 
-// stressed runs a protocol on Raspberry Pis with further keys in YAML. It does not wait for a backlog at the end.
-func stressed(t *testing.T, protocol string, keys ...string) *result.Result {
+// simulateStress runs a protocol on Raspberry Pis with additional YAML keys. It does not wait for the final backlog.
+func simulateStress(t *testing.T, protocol string, keys ...string) *result.Result {
 	t.Helper()
 	return simulate(t, "{protocol: "+protocol+", costs: pi4, client_hosts: 16, "+strings.Join(keys, ", ")+
 		", checks: {linearizability: false, liveness: false, liveness_bound: 1ms}}", Options{}).Result
@@ -42,16 +42,16 @@ func TestTimeoutsAdaptToNBIoT(t *testing.T) {
 				testenv.Campaign(t)
 			}
 			committed := func(timing string) int64 {
-				return stressed(t, c.protocol, "topology: nb-iot, clients: 16", c.load, "timing: "+timing).Committed
+				return simulateStress(t, c.protocol, "topology: nb-iot, clients: 16", c.load, "timing: "+timing).Committed
 			}
 			require.Greater(t, committed("fixed"), committed("long")*8/10)
 		})
 	}
 }
 
-// Most clients of the spike still name Quorum, so their first requests are wasted and delay those of Chain.
+// Most clients of the spike still address Quorum, so their first requests are wasted and delay Chain's requests.
 func TestAliphKeepsChainInASpike(t *testing.T) {
-	got := stressed(t, "aliph", "topology: lan-25mbit, clients: 1024, window: {warmup: 3s, measure: 10s, cooldown: 0s}",
+	got := simulateStress(t, "aliph", "topology: lan-25mbit, clients: 1024, window: {warmup: 3s, measure: 10s, cooldown: 0s}",
 		`workload: {kind: open, request_bytes: 4kB, timeout: 1h, arrivals: "piecewise:0s=5k/s,20ms=71/s,3s=7810/s"}`)
 	require.Len(t, got.Switches, 1)
 	require.Greater(t, got.Committed, int64(5000))
@@ -60,7 +60,7 @@ func TestAliphKeepsChainInASpike(t *testing.T) {
 // The spike begins during the trial of Aardvark, whose primary still has a full link when the next Chain starts.
 func TestRAliphKeepsChainAfterAnOverloadedTrial(t *testing.T) {
 	testenv.Long(t)
-	got := stressed(t, "r-aliph", "topology: lan-25mbit, clients: 1024, window: {warmup: 3s, measure: 29s, cooldown: 0s}",
+	got := simulateStress(t, "r-aliph", "topology: lan-25mbit, clients: 1024, window: {warmup: 3s, measure: 29s, cooldown: 0s}",
 		`workload: {kind: open, request_bytes: 4kB, timeout: 1h, arrivals: "piecewise:0s=5k/s,20ms=71/s,10s=7810/s,20s=71/s"}`)
 	require.Len(t, got.Switches, 4, "to Chain, the trial, Quorum and Chain")
 	require.Greater(t, got.Committed, int64(6000))
@@ -71,7 +71,7 @@ func TestSlowPhaseDoesNotDelayTheNextViewChange(t *testing.T) {
 	for _, protocol := range []string{"pbft", "aardvark", "rbft", "xpaxos", "etcd-raft"} {
 		t.Run(protocol, func(t *testing.T) {
 			for _, victim := range testenv.Sample([]string{"0", "1", "2"}, 1) {
-				got := stressed(t, protocol, "clients: 16, workload: {think: 1s, timeout: 1h}, window: {warmup: 79s, measure: 8s, cooldown: 0s}",
+				got := simulateStress(t, protocol, "clients: 16, workload: {think: 1s, timeout: 1h}, window: {warmup: 79s, measure: 8s, cooldown: 0s}",
 					"faults: [{kind: slow-link, at: 1s, for: 20s, from: [0, 1, 2], to: [0, 1, 2], delay: 1s}, {kind: crash, at: 80s, nodes: ["+victim+"]}]")
 				require.Greater(t, got.Committed, int64(80), "of 128, with replica %s down", victim)
 			}
@@ -82,7 +82,7 @@ func TestSlowPhaseDoesNotDelayTheNextViewChange(t *testing.T) {
 // If the nodes propagated all requests at once, the first votes would wait behind them.
 func TestRBFTOrdersWhileABurstIsPropagated(t *testing.T) {
 	testenv.Campaign(t)
-	got := stressed(t, "rbft", "f: 2, topology: t1-site, clients: 4096, workload: {request_bytes: 300B, timeout: 1h}",
+	got := simulateStress(t, "rbft", "f: 2, topology: t1-site, clients: 4096, workload: {request_bytes: 300B, timeout: 1h}",
 		"window: {warmup: 0s, measure: 2s, cooldown: 0s}")
 	require.Greater(t, got.Committed, int64(2000))
 	require.Zero(t, got.ViewChanges)
@@ -92,7 +92,7 @@ func TestRBFTOrdersWhileABurstIsPropagated(t *testing.T) {
 // The root crashes while the first block is uncommitted. Idle replicas would not be waiting, and need a second timeout.
 func TestKauriServesAllClientsOneTimeoutAfterACrash(t *testing.T) {
 	for seed := 1; seed <= 4; seed++ {
-		got := stressed(t, "kauri", "clients: 16, workload: {think: 50ms, timeout: 1h}, faults: [{kind: crash, at: 35ms, nodes: [0]}]",
+		got := simulateStress(t, "kauri", "clients: 16, workload: {think: 50ms, timeout: 1h}, faults: [{kind: crash, at: 35ms, nodes: [0]}]",
 			"window: {warmup: 1235ms, measure: 1s, cooldown: 0s}", fmt.Sprint("seed: ", seed))
 		require.Greater(t, got.Committed, int64(100), "seed %d", seed)
 	}
@@ -100,7 +100,7 @@ func TestKauriServesAllClientsOneTimeoutAfterACrash(t *testing.T) {
 
 // The queue at the primary takes minutes to send, while probes return within seconds.
 func TestZLightDoesNotAbortWhileLargeRequestsAreSent(t *testing.T) {
-	got := stressed(t, "zlight", "topology: nb-iot, clients: 16, timing: fixed, workload: {request_bytes: 17kB, timeout: 1h}",
+	got := simulateStress(t, "zlight", "topology: nb-iot, clients: 16, timing: fixed, workload: {request_bytes: 17kB, timeout: 1h}",
 		"window: {warmup: 40m, measure: 2h, cooldown: 0s}")
 	require.Greater(t, got.Committed, int64(295), "the link carries 327")
 	for _, s := range got.Switches {
@@ -108,7 +108,7 @@ func TestZLightDoesNotAbortWhileLargeRequestsAreSent(t *testing.T) {
 	}
 }
 
-// The tail fills its own link, so that its answers come later and later. The clients must not get used to that.
+// The tail floods its own link, so its replies get gradually slower. The clients' timeouts must not adapt to that.
 func TestChainLeavesATailThatSlowsDownGradually(t *testing.T) {
 	got := simulate(t, `{protocol: chain, topology: lan-25mbit, costs: none, clients: 4, client_hosts: 2, seed: 10000,
   workload: {request_bytes: 12kB, timeout: 1h}, window: {warmup: 0s, measure: 6s, cooldown: 0s},

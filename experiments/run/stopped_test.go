@@ -15,18 +15,18 @@ import (
 	"github.com/edgebft/edgebft/protocols/pbft"
 )
 
-// accuser is an observer of a protocol that finds fault with the first answer.
-type accuser struct{ found []protocols.Violation }
+// failingObserver reports a violation at the first accepted reply.
+type failingObserver struct{ found []protocols.Violation }
 
-func (a *accuser) Observe(at protocols.Time, node protocols.NodeID, ev *protocols.Event) {
+func (a *failingObserver) Observe(at protocols.Time, node protocols.NodeID, ev *protocols.Event) {
 	if ev.Kind == protocols.EventAccepted && len(a.found) == 0 {
 		a.found = append(a.found, protocols.Violation{Invariant: "silence", At: at, Node: node})
 	}
 }
 
-func (a *accuser) Finish(protocols.Time) []protocols.Violation { return a.found }
+func (a *failingObserver) Finish(protocols.Time) []protocols.Violation { return a.found }
 
-func (a *accuser) Stopped() string {
+func (a *failingObserver) Stopped() string {
 	if len(a.found) > 0 {
 		return "silence"
 	}
@@ -37,7 +37,7 @@ func (a *accuser) Stopped() string {
 func TestObserversOfAProtocolEndTheRun(t *testing.T) {
 	c, e := Catalog(), pbft.Protocol()
 	e.Observers = func(*protocols.Config, func(protocols.NodeID) bool) []protocols.Observer {
-		return []protocols.Observer{new(accuser)}
+		return []protocols.Observer{new(failingObserver)}
 	}
 	c.Registry = protocols.NewRegistry(e)
 	s, err := scenario.Parse("s.yaml", []byte("{protocol: pbft, clients: 1, duration: 100ms}"))
@@ -49,7 +49,7 @@ func TestObserversOfAProtocolEndTheRun(t *testing.T) {
 	require.Equal(t, "silence", out.Result.Safety.Violations[0].Invariant)
 }
 
-// One replica is a cluster that tolerates nothing, but answers.
+// A single replica tolerates no faults, but serves requests.
 func TestOneReplica(t *testing.T) {
 	for _, protocol := range []string{"pbft", "rbft"} {
 		r := simulate(t, "{protocol: "+protocol+", n: 1, f: 0, clients: 2, duration: 100ms}", Options{}).Result
@@ -58,7 +58,8 @@ func TestOneReplica(t *testing.T) {
 		require.Equal(t, result.Pass, r.Safety.Agreement, protocol)
 	}
 
-	// What it had not written when it crashed nobody knows of, and it may do something else.
+	// State that was not durable at the crash was never visible to clients, so the replica may decide differently after
+	// its restart.
 	for _, protocol := range []string{"pbft", "rbft", "etcd-raft", "xpaxos"} {
 		for seed := range 6 {
 			r := simulate(t, fmt.Sprintf("{protocol: %s, n: 1, f: 0, clients: 4, duration: 100ms, seed: %d, faults: [{kind: crash, at: 60ms, for: 10ms, nodes: [0]}]}", protocol, seed), Options{}).Result

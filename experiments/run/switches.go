@@ -12,12 +12,12 @@ import (
 
 // switches records when and why the instances of a composition ended, and how many requests each served.
 type switches struct {
-	kinds   []string
-	correct func(protocols.NodeID) bool
-	ignored protocols.NodeID // the collector of ledger time, whose requests do not belong to the load
-	ended   uint64           // number of the last instance that a correct replica stopped
-	list    []result.Switch
-	waiting int // first of list without a commit after it
+	kinds        []string
+	correct      func(protocols.NodeID) bool
+	ignored      protocols.NodeID // the collector of ledger time, whose requests do not belong to the load
+	lastEnded    uint64           // number of the last instance that a correct replica stopped
+	list         []result.Switch
+	firstPending int // index in list of the first switch that no commit has followed yet
 
 	stops, committed, inWindow shares.Counts
 	// aborts counts instances of the first kind that ended in the window.
@@ -25,7 +25,7 @@ type switches struct {
 	aborts   int64
 }
 
-// newSwitches returns nil for a protocol that is no composition.
+// newSwitches returns nil unless the protocol is a composition.
 func newSwitches(e *protocols.Entry, correct func(protocols.NodeID) bool, ignored protocols.NodeID, from, to protocols.Time) *switches {
 	if len(e.Instances) == 0 {
 		return nil
@@ -37,8 +37,8 @@ func newSwitches(e *protocols.Entry, correct func(protocols.NodeID) bool, ignore
 	}
 }
 
-// answered counts n requests of the load that an instance served; behind gateways these are the devices' transactions.
-func (x *switches) answered(at protocols.Time, instance uint64, n int) {
+// countAnswered counts n requests that an instance served. With gateways, n counts the devices' transactions.
+func (x *switches) countAnswered(at protocols.Time, instance uint64, n int) {
 	if x != nil && at >= x.from && at < x.to {
 		x.inWindow.Add(instance, int64(n))
 	}
@@ -51,13 +51,13 @@ func (x *switches) Observe(at protocols.Time, node protocols.NodeID, ev *protoco
 	}
 	switch ev.Kind {
 	case protocols.EventProtocol:
-		if e, ok := ev.Numbers.(protocols.InstanceEnded); ok && e.Instance > x.ended {
-			x.stopped(at, &e)
+		if e, ok := ev.Numbers.(protocols.InstanceEnded); ok && e.Instance > x.lastEnded {
+			x.recordStop(at, &e)
 		}
 	case protocols.EventAccepted:
-		for ; x.waiting < len(x.list) && uint64(x.list[x.waiting].Instance) < ev.View; x.waiting++ {
-			took := result.Millis(at) - result.Millis(x.list[x.waiting].AtS)
-			x.list[x.waiting].TookMS = &took
+		for ; x.firstPending < len(x.list) && uint64(x.list[x.firstPending].Instance) < ev.View; x.firstPending++ {
+			took := result.Millis(at) - result.Millis(x.list[x.firstPending].AtS)
+			x.list[x.firstPending].TookMS = &took
 		}
 		if node != x.ignored {
 			x.committed.Add(ev.View, 1)
@@ -65,8 +65,8 @@ func (x *switches) Observe(at protocols.Time, node protocols.NodeID, ev *protoco
 	}
 }
 
-func (x *switches) stopped(at protocols.Time, e *protocols.InstanceEnded) {
-	x.ended = e.Instance
+func (x *switches) recordStop(at protocols.Time, e *protocols.InstanceEnded) {
+	x.lastEnded = e.Instance
 	from := shares.Kind(x.kinds, e.Instance)
 	x.stops.Add(e.Instance, 1)
 	if from == x.kinds[0] && at >= x.from && at < x.to {

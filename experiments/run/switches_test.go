@@ -13,8 +13,8 @@ import (
 )
 
 func TestSwitchesOfAComposition(t *testing.T) {
-	liar, collector := protocols.NodeID(3), protocols.FirstClient+9
-	x := newSwitches(&protocols.Entry{Instances: []string{"a", "b"}}, func(id protocols.NodeID) bool { return id != liar }, collector, 0, 5)
+	byzantine, collector := protocols.NodeID(3), protocols.FirstClient+9
+	x := newSwitches(&protocols.Entry{Instances: []string{"a", "b"}}, func(id protocols.NodeID) bool { return id != byzantine }, collector, 0, 5)
 	accepted := func(at protocols.Time, client protocols.NodeID, instance uint64) {
 		x.Observe(at, client, &protocols.Event{Kind: protocols.EventAccepted, View: instance})
 	}
@@ -23,24 +23,24 @@ func TestSwitchesOfAComposition(t *testing.T) {
 	}
 	c := protocols.FirstClient
 	accepted(1, c, 1)
-	ended(2, liar, 1, 99, "bored")
+	ended(2, byzantine, 1, 99, "bored")
 	ended(3, 0, 1, 5, "panic")
-	ended(4, 1, 1, 4, "overtaken") // the first one counts
+	ended(4, 1, 1, 4, "overtaken") // only the first report for an instance counts
 	x.Observe(5, 0, &protocols.Event{Kind: protocols.EventProtocol, View: 2, Numbers: protocols.InstanceBegun{Instance: 2}})
-	accepted(6, c, 1) // late, and no sign of the next instance
+	accepted(6, c, 1) // a late reply from instance 1 does not complete the switch
 	ended(7, 0, 2, 5, "panic")
 	accepted(9, collector, 3)
 	accepted(11, c, 3)
 	ended(12, 1, 3, 7, "low load")
 	x.Observe(13, 1, &protocols.Event{Kind: protocols.EventProtocol, Path: "inner", View: 8, Numbers: protocols.InstanceEnded{Instance: 8}})
 
-	x.answered(1, 1, 3)
-	x.answered(4, 2, 1)
-	x.answered(5, 2, 7) // after the window
+	x.countAnswered(1, 1, 3)
+	x.countAnswered(4, 2, 1)
+	x.countAnswered(5, 2, 7) // after the window
 
 	r := &result.Result{Contention: new(result.Contention)}
 	x.report(r)
-	require.EqualValues(t, 1, *r.Contention.Aborts, "the other one was later than the window")
+	require.EqualValues(t, 1, *r.Contention.Aborts, "the second abort came after the window")
 	took := func(ns result.Millis) *result.Millis { return &ns }
 	require.Equal(t, []result.Switch{
 		{AtS: 3, From: "a", To: "b", Reason: "panic", Instance: 1, History: 5, TookMS: took(6)},
@@ -61,7 +61,7 @@ func TestSwitchesOfAComposition(t *testing.T) {
 	require.Len(t, r.Switches, shares.MaxSwitches)
 	require.Contains(t, r.Labels[0], "the first 4096 are listed")
 
-	require.Nil(t, newSwitches(&protocols.Entry{}, nil, 0, 0, 1), "a protocol that is no composition has none")
+	require.Nil(t, newSwitches(&protocols.Entry{}, nil, 0, 0, 1), "only compositions have switches")
 }
 
 // Under 1, 10, 50 and 1 clients Aliph goes from Quorum to Chain, and, when one client is left,
@@ -99,9 +99,9 @@ window: {warmup: 0s, measure: 700ms, cooldown: 0s}
 	require.Equal(t, result.OK, state, reason)
 }
 
-// The request that had a client give up Quorum may stand in the history that Chain begins with.
-// The head is asked for it first and has executed it, the others do not know yet that Chain has begun.
-func TestChainAnswersWhatItBeginsWith(t *testing.T) {
+// The request that made a client abort Quorum may be in Chain's init history. The head receives the request first and
+// has already executed it, while the other replicas have not started Chain yet.
+func TestChainAnswersRequestsInItsInitHistory(t *testing.T) {
 	r := simulate(t, `
 protocol: aliph
 clients: 1

@@ -127,7 +127,8 @@ func TestBottleneckNamesTheResource(t *testing.T) {
 	}
 }
 
-// A stored scenario that lacks an option with a legacy choice is the cell, and the cluster, that it was.
+// A stored scenario that predates an option gets the option's legacy value, so its cell id and its cluster are
+// unchanged.
 func TestLegacyChoiceOfStoredScenarios(t *testing.T) {
 	const text = "{protocol: jolteon}"
 	stored, fresh := resolveText(t, text, scenario.AsRecorded), resolveText(t, text)

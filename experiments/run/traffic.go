@@ -13,7 +13,7 @@ import (
 // transportTraffic names the airtime that belongs to no message.
 const transportTraffic = "TCP acknowledgements and losses"
 
-// traffic returns the cost of each message type between two counts, if the scenario asks for an explanation.
+// traffic returns the cost of each message type between two counter readings, if the scenario sets the key explain.
 func (x *run) traffic(committed int64, from, to counters) (rows []result.Traffic) {
 	if x.s.Explain == "" || committed == 0 {
 		return nil

@@ -11,11 +11,11 @@ import (
 	"github.com/edgebft/edgebft/netsim"
 )
 
-// typesFile holds the traffic of all nodes together, second by second and type by type: copies of messages,
-// their bytes as frames, and how many reached a handler. Seconds without messages of a type have no row.
+// typesFile holds the total traffic per second and message type: the copies sent, their framed size in bytes, and the
+// number delivered to a handler. Rows without messages are omitted.
 const typesFile = "messages.csv.zst"
 
-// typeRows writes typesFile as the run goes on.
+// typeRows builds typesFile during the run.
 type typeRows struct {
 	buf    bytes.Buffer
 	before []netsim.TypeStats
@@ -26,7 +26,7 @@ func (f *typeRows) tick(second int, now []netsim.TypeStats) {
 		f.buf.WriteString("second,type,sent,bytes,delivered\n")
 	}
 	for i, t := range now {
-		if i < len(f.before) { // types are added in order and stay
+		if i < len(f.before) { // the list of types is append-only
 			old := &f.before[i]
 			t.Sent, t.Bytes, t.Delivered = t.Sent-old.Sent, t.Bytes-old.Bytes, t.Delivered-old.Delivered
 		}

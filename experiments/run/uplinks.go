@@ -15,7 +15,7 @@ import (
 	"github.com/edgebft/edgebft/netsim/topology"
 )
 
-// uplinks reports the use of the shared uplinks between two counts.
+// uplinks reports the use of the shared uplinks between two counter readings.
 func (x *run) uplinks(r *result.Result, from, to counters) {
 	micros := max(x.s.Window.Measure.Std().Microseconds(), 1)
 	direction := func(rate *topology.Rate, a, b netsim.UplinkTraffic) result.UplinkTraffic {
@@ -69,7 +69,7 @@ func (x *run) uplinkTraffic(from, to counters) (list []cost.Traffic) {
 }
 
 func doubleUplinks(a *assembly.Assembly) {
-	places := ownTopology(a).Places
+	places := cloneTopology(a).Places
 	for i := range places {
 		if u := places[i].Uplink; u != nil {
 			u = new(*u)
